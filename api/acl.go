@@ -12,10 +12,11 @@ import (
 	"praetor/internal/state"
 )
 
-// aclRoutes are the routes of access control. As in Consul, a row that the store
-// refuses is answered with 500.
+// aclRoutes returns the ACL routes. As in Consul, the status is 500 if the store
+// rejects a row (a token, policy, role, auth method or binding rule).
 func (a *API) aclRoutes() []route {
-	// row is the route of one kind of row. A PUT without an ID creates one.
+	// crudRoute returns the route for one kind of row. A PUT without an ID creates a
+	// row.
 	crudRoute := func(path, parameters string, get, put, remove handler) route {
 		return route{path: path, audience: anyone, methods: []method{{"GET", parameters, aclRead, get}, {"PUT", "", aclWrite, put}, {"DELETE", "", aclWrite, remove}}}
 	}
@@ -47,27 +48,29 @@ func (a *API) aclRoutes() []route {
 		{path: "/v1/acl/binding-rules", audience: anyone, methods: []method{{"GET", "authmethod", aclRead, a.bindingList}}},
 		crudRoute("/v1/acl/binding-rule/", "", readRow(a, acl.Get, unchanged[*acl.BindingRule]), a.bindingPut, deleteRow[*acl.BindingRule](a)),
 		{path: "/v1/acl/login", audience: anyone, methods: []method{{"POST", "", public, a.aclLogin}}},
-		{path: "/v1/acl/logout", audience: anyone, methods: []method{{"POST", "", &permission{text: "a token that a login has made"}, a.aclLogout}}},
+		{path: "/v1/acl/logout", audience: anyone, methods: []method{{"POST", "", &permission{text: "a token created by login"}, a.aclLogout}}},
 	}
 }
 
-// isACLPath reports whether a route exists only while access control is on.
+// isACLPath reports whether path exists only when ACLs are enabled.
 func isACLPath(path string) bool {
 	return strings.HasPrefix(path, "/v1/acl/") || strings.HasPrefix(path, "/v1/internal/acl/") || strings.HasPrefix(path, "/v1/agent/token/")
 }
 
-// headerPrimary marks a request that was sent to the primary datacenter. It goes
-// no further, even if datacenters disagree about which one that is.
+// headerPrimary marks a request that was forwarded to the primary datacenter. Such a
+// request is not forwarded again, even if datacenters disagree about which one is the
+// primary.
 const headerPrimary = "X-Praetor-Primary"
 
-// forwardToPrimary returns the error that lets the primary datacenter answer.
+// forwardToPrimary prepares the request for the primary datacenter and returns the
+// error that makes serve forward it there.
 func (a *API) forwardToPrimary(c *call) error {
 	if c.r.Header.Get(headerPrimary) != "" {
 		return a.cfg.Access.NotPrimary()
 	}
 	c.r = c.r.Clone(c.r.Context())
 	c.r.Header.Set(headerPrimary, "true")
-	c.r.Header.Del(headerDatacenter) // it may have come from there
+	c.r.Header.Del(headerDatacenter) // the request may have come from the primary
 	q := c.r.URL.Query()
 	q.Del("dc")
 	q.Del("datacenter")
@@ -75,7 +78,7 @@ func (a *API) forwardToPrimary(c *call) error {
 	return otherDatacenterError(a.cfg.Access.Primary)
 }
 
-// inPrimary runs a handler in the primary datacenter.
+// inPrimary wraps h so that it runs in the primary datacenter.
 func (a *API) inPrimary(h handler) handler {
 	return func(c *call) (any, error) {
 		if a.cfg.Access.Secondary() {
@@ -85,7 +88,8 @@ func (a *API) inPrimary(h handler) handler {
 	}
 }
 
-// inReplicaOrPrimary runs a handler here if the policies and roles are here, and else in the primary datacenter.
+// inReplicaOrPrimary wraps h so that it runs locally if policies and roles have been
+// replicated to this datacenter, and in the primary datacenter otherwise.
 func (a *API) inReplicaOrPrimary(h handler) handler {
 	return func(c *call) (any, error) {
 		if a.cfg.Store.View().ACL.Copy.Index == 0 {
@@ -95,8 +99,9 @@ func (a *API) inReplicaOrPrimary(h handler) handler {
 	}
 }
 
-// readACL is read for tokens and policies. If the last value is an error, it is
-// the answer; a blocking query waits for it to go.
+// readACL is like read, but for the ACL state. eval may return an error as its value. A
+// blocking query treats that error like any other result and waits for it to change; if
+// the final result is an error, readACL returns it.
 func (a *API) readACL(c *call, eval func(*acl.State, *radix.Waiter) any) (any, error) {
 	value, err := a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) { return eval(v.ACL, w), v.ACL.Index })
 	if e, ok := value.(error); ok {
@@ -105,18 +110,18 @@ func (a *API) readACL(c *call, eval func(*acl.State, *radix.Waiter) any) (any, e
 	return value, err
 }
 
-// aclRow is a pointer to a row.
+// aclRow is satisfied by pointers to the ACL row types.
 type aclRow interface {
 	comparable
 	acl.Row
 }
 
-// readRow answers the row that the path names.
+// readRow returns a handler that responds with the row named in the path.
 func readRow[R aclRow](a *API, find func(*acl.State, string, *radix.Waiter) R, convert func(*call, *acl.State, R) R) handler {
 	return func(c *call) (any, error) {
 		var zero R
 		if c.rest == "" {
-			return nil, Invalidf("Missing %s ID or name: it is the last part of the path", zero.Kind())
+			return nil, Invalidf("Missing %s ID or name: add it to the end of the path", zero.Kind())
 		}
 		return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
 			if r := find(s, c.rest, w); r != zero {
@@ -129,12 +134,12 @@ func readRow[R aclRow](a *API, find func(*acl.State, string, *radix.Waiter) R, c
 
 func unchanged[R acl.Row](_ *call, _ *acl.State, r R) R { return r }
 
-// deleteRow deletes the row that the path names.
+// deleteRow returns a handler that deletes the row named in the path.
 func deleteRow[R aclRow](a *API) handler {
 	return func(c *call) (any, error) {
 		var zero R
 		if c.rest == "" {
-			return nil, Invalidf("Missing %s ID: it is the last part of the path", zero.Kind())
+			return nil, Invalidf("Missing %s ID: add it to the end of the path", zero.Kind())
 		}
 		r := acl.Get[R](a.cfg.Store.View().ACL, c.rest, nil)
 		if r == zero {
@@ -149,7 +154,8 @@ func (a *API) deleteACLRow(c *call, r acl.Row) (any, error) {
 	return boolOrError(true, err)
 }
 
-// putACLRow stores a row and answers it. It warns if one rule now hides another.
+// putACLRow stores a row and returns the stored version. It warns the client if one
+// rule now shadows another.
 func (a *API) putACLRow(c *call, op acl.Op, r acl.Row) (any, error) {
 	stored, err := a.cfg.Access.Write(c.r.Context(), acl.Put(op, r))
 	if err != nil {
@@ -163,7 +169,8 @@ func (a *API) putACLRow(c *call, op acl.Op, r acl.Row) (any, error) {
 	return stored, nil
 }
 
-// putWithID creates a row with a new ID, or replaces the one that the path names.
+// putWithID replaces the row named in the path or, if the path names none, creates a
+// row with a new ID.
 func (a *API) putWithID(c *call, r acl.Row, id *string) (any, error) {
 	if c.rest != "" {
 		if err := setIDFromPath(c, r, id); err != nil {
@@ -178,7 +185,8 @@ func (a *API) putWithID(c *call, r acl.Row, id *string) (any, error) {
 	return a.putACLRow(c, acl.OpCreate, r)
 }
 
-// setIDFromPath gives a row the ID in the path.
+// setIDFromPath sets *id to the ID in the path. It fails if the body specified a
+// different ID.
 func setIDFromPath(c *call, r acl.Row, id *string) error {
 	if *id != "" && !strings.EqualFold(*id, c.rest) {
 		return Invalidf("The %s's ID in URL and payload do not match", r.Kind())
@@ -192,23 +200,23 @@ func (a *API) newID() string {
 	return entropy.UUID([16]byte(seed[:]))
 }
 
-// aclBody is a body that apitypes.DecodeFields reads into v.
+// aclBody decodes a request body into v with apitypes.DecodeFields.
 type aclBody struct {
 	v           any
 	extraFields apitypes.Fields
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts. Clients send back
-// the stamp of the row that they have read.
+// UnmarshalJSON accepts the same field spellings as Consul. It ignores the hash and
+// indexes, which clients send back when they update a row that they have read.
 func (w *aclBody) UnmarshalJSON(b []byte) error {
 	return apitypes.DecodeFields(b, w.v, w.extraFields, apitypes.Fields{"Hash": nil, "CreateIndex": nil, "ModifyIndex": nil})
 }
 
-// strictList is a list of objects without unknown fields: with a misspelt
-// Datacenters, an identity would count everywhere.
+// strictList decodes a list of objects and rejects unknown fields. Otherwise, an
+// identity with a misspelled Datacenters field would apply in every datacenter.
 type strictList[T any] struct{ dst *[]T }
 
-// UnmarshalJSON reads each element with apitypes.DecodeFields.
+// UnmarshalJSON decodes each element with apitypes.DecodeFields.
 func (l *strictList[T]) UnmarshalJSON(b []byte) error {
 	var items []json.RawMessage
 	err := json.Unmarshal(b, &items)

@@ -14,7 +14,8 @@ var explainPermission = &permission{anyToken.text + "; agent read with `?as`", f
 	return agentRead.requests(a, c)
 }}
 
-// aclExplain explains the token of the request, or with ?as one of the agent's own.
+// aclExplain explains the permissions of the request's token or, with ?as, of one of
+// the agent's own tokens.
 func (a *API) aclExplain(c *call) (any, error) {
 	guard, token := a.cfg.Access, access.CredentialOf(c.r)
 	if as := c.q.text("as"); as != "" {
@@ -34,7 +35,7 @@ func (a *API) aclExplain(c *call) (any, error) {
 		Sources: mapSlice(caller.Rules, func(s *acl.Ruleset) string { return s.From }),
 	}
 	if token.Secret == "" {
-		e.Origin = "nowhere: no token was given, and agent " + guard.Node + " has no default token"
+		e.Origin = "none: the request has no token, and agent " + guard.Node + " has no default token"
 	}
 	if caller.Token != nil {
 		e.AccessorID, e.Description = caller.Token.AccessorID, caller.Token.Description
@@ -53,7 +54,8 @@ func (a *API) aclExplain(c *call) (any, error) {
 	return e, nil
 }
 
-// authorization is a question of /v1/internal/acl/authorize, and its answer.
+// authorization is one permission to check in /v1/internal/acl/authorize. The response
+// sets Allow.
 type authorization struct {
 	Resource string
 	Segment  string `json:",omitempty"`
@@ -63,7 +65,7 @@ type authorization struct {
 
 const maxAuthorizations = 64
 
-// aclAuthorize answers many questions at once.
+// aclAuthorize checks a batch of permissions for the request's token.
 func (a *API) aclAuthorize(c *call) (any, error) {
 	var list []authorization
 	if err := c.decode(&strictList[authorization]{&list}); err != nil {
@@ -74,7 +76,7 @@ func (a *API) aclAuthorize(c *call) (any, error) {
 	}
 	for i, item := range list {
 		q, err := acl.ParseRequest(item.Resource, item.Access, item.Segment)
-		if err != nil && item.Resource != "intention" { // Consul's page asks for those of the mesh
+		if err != nil && item.Resource != "intention" { // Consul's UI also queries service mesh permissions
 			return nil, Invalidf("%v", err)
 		}
 		list[i].Allow = err == nil && c.caller.May(q)

@@ -19,7 +19,8 @@ import (
 	"praetor/internal/lib/redact"
 )
 
-// redactAuthMethod hides the secret of an auth method from who may not see secrets.
+// redactAuthMethod hides the secrets in an auth method's configuration from callers
+// that may not read secrets.
 func redactAuthMethod(c *call, _ *acl.State, stored *acl.AuthMethod) *acl.AuthMethod {
 	var config map[string]any
 	if c.canReadSecrets() || json.Unmarshal(stored.Config, &config) != nil {
@@ -30,12 +31,12 @@ func redactAuthMethod(c *call, _ *acl.State, stored *acl.AuthMethod) *acl.AuthMe
 			config[key] = redacted
 		} else if text, ok := value.(string); ok && strings.Contains(text, "://") {
 			config[key] = redact.URL(text)
-		} else if ok && key == "Host" { // its scheme is optional
+		} else if ok && key == "Host" { // the URL scheme is optional in Host
 			config[key] = strings.TrimPrefix(redact.URL("https://"+text), "https://")
 		}
 	}
 	m := *stored
-	m.Config, _ = json.Marshal(config) // it was JSON
+	m.Config, _ = json.Marshal(config) // cannot fail: config was decoded from JSON
 	return &m
 }
 
@@ -68,7 +69,7 @@ func (a *API) authMethodPut(c *call) (any, error) {
 	case a.cfg.Access.Secondary() && !a.cfg.Access.CopyTokens:
 		return nil, errNoLocalTokens
 	case a.cfg.Access.Secondary() && m.TokenLocality == "global":
-		return nil, errors.New("Invalid Auth Method: only the primary datacenter makes global tokens")
+		return nil, errors.New("Invalid Auth Method: only the primary datacenter can create global tokens")
 	case ttl != 0 && time.Duration(ttl) < minTokenTTL:
 		return nil, fmt.Errorf("Invalid Auth Method: MaxTokenTTL cannot be less than %v", minTokenTTL)
 	case ttl != 0:
@@ -77,7 +78,8 @@ func (a *API) authMethodPut(c *call) (any, error) {
 	return a.putACLRow(c, op, m)
 }
 
-// bindingRules returns the binding rules of an auth method, or with "" of all.
+// bindingRules returns the binding rules of an auth method, or all binding rules if
+// method is empty.
 func bindingRules(s *acl.State, method string, w *radix.Waiter) []*acl.BindingRule {
 	return filterSlice(acl.All[*acl.BindingRule](s, w), func(b *acl.BindingRule) bool { return method == "" || strings.EqualFold(b.AuthMethod, method) })
 }
@@ -86,7 +88,7 @@ func (a *API) bindingList(c *call) (any, error) {
 	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any { return bindingRules(s, c.q.text("authmethod"), w) })
 }
 
-// bindingPut stores a binding rule, after trying it with an example.
+// bindingPut validates a binding rule against example claims and stores it.
 func (a *API) bindingPut(c *call) (any, error) {
 	b, s := new(acl.BindingRule), a.cfg.Store.View().ACL
 	if err := c.decode(&aclBody{v: b}); err != nil {
@@ -98,7 +100,7 @@ func (a *API) bindingPut(c *call) (any, error) {
 	if b.BindName == "" {
 		return nil, errors.New("Invalid Binding Rule: no BindName is set")
 	}
-	if m := acl.Get[*acl.AuthMethod](s, b.AuthMethod, nil); m != nil { // if not, the store refuses
+	if m := acl.Get[*acl.AuthMethod](s, b.AuthMethod, nil); m != nil { // the store rejects an unknown auth method
 		verifier, err := a.logins.verifier(a.cfg.Access.Network, m)
 		if err != nil {
 			return nil, err
@@ -111,20 +113,22 @@ func (a *API) bindingPut(c *call) (any, error) {
 	return a.putWithID(c, b, &b.ID)
 }
 
-// The bounds of logins, which need no token.
+// Limits on login requests, which are unauthenticated.
 const (
-	maxLogins    = 256      // at the same time
+	maxLogins    = 256      // concurrent requests
 	maxLoginBody = 64 << 10 // bytes
 )
 
-// logins keeps the verifier of each auth method, and so the keys that it has fetched.
+// logins counts active logins and caches each auth method's verifier, including the
+// keys that the verifier has fetched.
 type logins struct {
 	active atomic.Int64
 	mu     sync.Mutex
 	byName map[string]verifier
 }
 
-// A verifier serves one version of an auth method, so that an update drops the cached keys.
+// A verifier is tied to one version of an auth method, so updating the method discards
+// the cached keys.
 type verifier struct {
 	login.Method
 	version acl.Stamp
@@ -147,7 +151,7 @@ func (l *logins) verifier(n network.Network, m *acl.AuthMethod) (login.Method, e
 	return v, nil
 }
 
-// aclLogin exchanges a bearer token for a token.
+// aclLogin exchanges a bearer token for an ACL token.
 func (a *API) aclLogin(c *call) (any, error) {
 	var body struct {
 		AuthMethod, BearerToken string
@@ -159,7 +163,7 @@ func (a *API) aclLogin(c *call) (any, error) {
 	}
 	defer a.logins.active.Add(-1)
 	if a.logins.active.Add(1) > maxLogins {
-		return nil, &Error{kindBusy, "Too many logins are under way, try again later"}
+		return nil, &Error{kindBusy, "Too many concurrent logins, try again later"}
 	}
 	if err := a.cfg.Access.Confirm(c.r.Context()); err != nil {
 		return nil, err
@@ -189,7 +193,8 @@ func (a *API) aclLogin(c *call) (any, error) {
 	return a.putACLRow(c, acl.OpCreate, t)
 }
 
-// newLoginToken returns a new token with what the binding rules give for the claims.
+// newLoginToken returns a new token with the permissions that the binding rules grant
+// for claims.
 func (a *API) newLoginToken(m *acl.AuthMethod, verifier login.Method, claims login.Claims) (*acl.Token, error) {
 	t := &acl.Token{AccessorID: a.newID(), SecretID: a.newID(), Description: "token created via login",
 		Local: m.TokenLocality != "global", AuthMethod: m.Name, CreateTime: a.cfg.Now()}
@@ -207,18 +212,18 @@ func (a *API) newLoginToken(m *acl.AuthMethod, verifier login.Method, claims log
 		}
 	}
 	if t.Empty() {
-		return nil, fmt.Errorf("the bearer token is valid, but no binding rule of %s grants it anything", m.Name)
+		return nil, fmt.Errorf("the bearer token is valid, but no binding rule of %s grants it any permissions", m.Name)
 	}
 	return t, nil
 }
 
-// aclLogout deletes the token of the request.
+// aclLogout deletes the request's token.
 func (a *API) aclLogout(c *call) (any, error) {
 	switch {
 	case c.caller.Anonymous():
-		return nil, fmt.Errorf("no token was given: %w", acl.ErrNotFound)
+		return nil, fmt.Errorf("the request has no token: %w", acl.ErrNotFound)
 	case c.caller.Token.AuthMethod == "":
-		return nil, fmt.Errorf("%w: only a token that a login has made can log out", acl.ErrDenied)
+		return nil, fmt.Errorf("%w: only tokens created by login can log out", acl.ErrDenied)
 	case a.ownedByPrimary(c.caller.Token):
 		return nil, a.forwardToPrimary(c)
 	}

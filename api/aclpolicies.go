@@ -30,7 +30,8 @@ func (a *API) policyPut(c *call) (any, error) {
 	if err := c.decode(&aclBody{p, apitypes.Fields{"Syntax": nil}}); err != nil {
 		return nil, err
 	}
-	// A newer server may read more than this one. Such a text stays out of the log.
+	// A newer server may accept syntax that this one does not. Keep rules that fail to
+	// parse here out of the Raft log.
 	rules, err := acl.Parse("", p.Rules)
 	if err != nil {
 		return nil, err
@@ -49,7 +50,7 @@ func withCurrentLinks(_ *call, s *acl.State, stored *acl.Role) *acl.Role {
 
 func (a *API) roleList(c *call) (any, error) {
 	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
-		acl.All[*acl.Policy](s, w) // the answer has their names
+		acl.All[*acl.Policy](s, w) // watch policies: the response includes their names
 		roles := mapSlice(acl.All[*acl.Role](s, w), func(r *acl.Role) *acl.Role { return withCurrentLinks(c, s, r) })
 		return filterSlice(roles, func(r *acl.Role) bool { return c.q.text("policy") == "" || acl.HasLink(r.Policies, c.q.text("policy")) })
 	})
@@ -79,7 +80,7 @@ func templateGet(c *call) (any, error) {
 	return t, nil
 }
 
-// templatePreview answers the policy that a template stands for.
+// templatePreview returns the policy that a template expands to.
 func templatePreview(c *call) (any, error) {
 	var vars acl.Variables
 	if err := c.decodeOptional(&aclBody{v: &vars}); err != nil {
@@ -95,5 +96,5 @@ func templatePreview(c *call) (any, error) {
 	}
 	sum := sha256.Sum256([]byte(rules))
 	id := entropy.UUID([16]byte(sum[:]))
-	return acl.Policy{ID: id, Name: "synthetic-policy-" + id, Description: "made from " + t.TemplateName, Rules: rules}, nil
+	return acl.Policy{ID: id, Name: "synthetic-policy-" + id, Description: "generated from " + t.TemplateName, Rules: rules}, nil
 }

@@ -14,16 +14,16 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// minTokenTTL is the shortest life of a token, as in Consul.
+// minTokenTTL is the minimum lifetime of a token, as in Consul.
 const minTokenTTL = time.Minute
 
 var (
 	errNoToken = fmt.Errorf("token does not exist: %w", acl.ErrNotFound)
 
-	errNoLocalTokens = errors.New("Local tokens are disabled: a secondary datacenter needs acl.enable_token_replication for them")
+	errNoLocalTokens = errors.New("Local tokens are disabled: set acl.enable_token_replication to use them in a secondary datacenter")
 )
 
-// aclBootstrap answers the first token, once.
+// aclBootstrap creates and returns the initial management token. It succeeds only once.
 func (a *API) aclBootstrap(c *call) (any, error) {
 	var body struct{ BootstrapSecret string }
 	if err := c.decodeOptional(&aclBody{v: &body}); err != nil {
@@ -43,13 +43,15 @@ func (a *API) aclBootstrap(c *call) (any, error) {
 	}{t.SecretID, stored.(*acl.Token)}, nil
 }
 
-// lacksGlobalTokens reports whether only the primary datacenter has the global tokens.
+// lacksGlobalTokens reports whether this is a secondary datacenter without a replica of
+// the global tokens.
 func (a *API) lacksGlobalTokens() bool {
 	guard := a.cfg.Access
 	return guard.Secondary() && !(guard.CopyTokens && a.cfg.Store.View().ACL.Copy.Tokens)
 }
 
-// liveToken returns the token with that accessor, or nil if there is none or it has expired.
+// liveToken returns the token with the given accessor ID, or nil if it does not exist
+// or has expired.
 func (a *API) liveToken(s *acl.State, accessor string, w *radix.Waiter) *acl.Token {
 	if t := acl.Get[*acl.Token](s, accessor, w); t != nil && !t.Expired(a.cfg.Now()) {
 		return t
@@ -57,7 +59,8 @@ func (a *API) liveToken(s *acl.State, accessor string, w *radix.Waiter) *acl.Tok
 	return nil
 }
 
-// ownedByPrimary reports whether the primary datacenter must change the token, which may be nil.
+// ownedByPrimary reports whether changes to t must be forwarded to the primary
+// datacenter. t may be nil.
 func (a *API) ownedByPrimary(t *acl.Token) bool {
 	return a.cfg.Access.Secondary() && (t == nil || !t.Local)
 }
@@ -80,7 +83,7 @@ func (a *API) tokenList(c *call) (any, error) {
 		return nil, errors.New("can only filter by one of policy, role, servicename and authmethod at a time")
 	}
 	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
-		acl.All[*acl.Policy](s, w) // the answer has their names
+		acl.All[*acl.Policy](s, w) // watch policies and roles: the response includes their names
 		acl.All[*acl.Role](s, w)
 		now, showSecrets := a.cfg.Now(), c.canReadSecrets()
 		return mapSlice(filterSlice(acl.All[*acl.Token](s, w), func(t *acl.Token) bool {
@@ -92,7 +95,7 @@ func (a *API) tokenList(c *call) (any, error) {
 
 func (a *API) tokenGet(c *call) (any, error) {
 	if c.rest == "" {
-		return nil, Invalidf("Missing token AccessorID: it is the last part of the path")
+		return nil, Invalidf("Missing token AccessorID: add it to the end of the path")
 	}
 	return a.readToken(c, c.rest, false)
 }
@@ -123,7 +126,7 @@ func (a *API) readToken(c *call, accessor string, isSelf bool) (any, error) {
 	})
 }
 
-// expandedToken is a token with all that it links to.
+// expandedToken is a token together with the policies and roles that it links to.
 type expandedToken struct {
 	ExpandedPolicies      []*acl.Policy
 	ExpandedRoles         []*acl.Role
@@ -178,7 +181,7 @@ func (a *API) tokenPut(c *call) (any, error) {
 	switch err := setIDFromPath(c, t, &t.AccessorID); {
 	case err != nil:
 		return nil, err
-	case old == nil: // the path is not repeated: people put the secret there
+	case old == nil: // do not echo the path: users sometimes put the secret in it
 		return nil, errors.New("Cannot find token: the path must end in its AccessorID")
 	case ttl != 0:
 		return nil, fmt.Errorf("Cannot change expiration time of %s", accessor)
@@ -237,7 +240,7 @@ func (a *API) agentToken(c *call) (any, error) {
 		return nil, Invalidf("%v", err)
 	}
 	if a.cfg.Access.Tokens.Persist == nil {
-		c.warn("the agent forgets this token when it stops: set acl.enable_token_persistence")
+		c.warn("this token will be lost when the agent stops; set acl.enable_token_persistence to persist it")
 	}
 	return nil, a.cfg.Access.Tokens.Set(purpose, secret)
 }

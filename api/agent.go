@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// agentRoutes are the routes about the agent and its gossip pool. Every agent
-// answers them itself.
+// agentRoutes returns the routes for the agent and its gossip pool. Every agent serves
+// them locally.
 func (a *API) agentRoutes() []route {
 	return []route{
 		{path: "/v1/agent/self", audience: users, local: true, methods: []method{{"GET", "", agentRead, a.agentSelf}}},
@@ -39,7 +39,7 @@ func (a *API) agentSelf(*call) (any, error) {
 	return self, nil
 }
 
-// Version is the answer of /v1/agent/version.
+// Version is the response to /v1/agent/version.
 type Version struct {
 	SHA          string
 	BuildDate    string
@@ -54,7 +54,7 @@ func (a *API) agentVersion(*call) (any, error) {
 
 func (a *API) agentMembers(c *call) (any, error) {
 	keep, err := parseFilter(c, memberFields)
-	if err != nil { // clients of Consul know this error by the last words
+	if err != nil { // Consul clients match the phrase in parentheses
 		return nil, Invalidf("%v (Failed to create boolean expression evaluator)", err)
 	}
 	wan := c.q.flag("wan")
@@ -83,7 +83,7 @@ func (a *API) agentLeaveWAN(c *call) (any, error) {
 	if p, ok := a.cfg.Agent.(WANPool); ok {
 		return nil, p.LeaveWAN(c.r.Context())
 	}
-	return nil, Invalidf("This agent cannot leave the pool between datacenters")
+	return nil, Invalidf("This agent does not support leaving the WAN pool")
 }
 
 func (a *API) agentForceLeave(c *call) (any, error) {
@@ -91,19 +91,20 @@ func (a *API) agentForceLeave(c *call) (any, error) {
 		return nil, Invalidf("Missing node name: the path is /v1/agent/force-leave/NODE")
 	}
 	if c.q.flag("wan") && !strings.Contains(c.rest, ".") {
-		return nil, Invalidf("Missing datacenter: with ?wan the node is NODE.DATACENTER")
+		return nil, Invalidf("Missing datacenter: with ?wan, specify the node as NODE.DATACENTER")
 	}
 	err := a.cfg.Agent.ForceLeave(c.contextWithToken(), c.rest, c.q.flag("prune"))
-	if errors.Is(err, ErrAlive) { // Consul answers 200 too, and does not say that nothing was done
+	if errors.Is(err, ErrAlive) { // Consul also returns 200 here, but without a warning
 		c.warn(err.Error())
 		return nil, nil
 	}
 	return nil, err
 }
 
-// ReloadReporter is an Agent that can tell what a reload has not applied.
+// ReloadReporter is implemented by an Agent that can report which settings a reload did
+// not apply.
 type ReloadReporter interface {
-	// ReloadAndReport is Agent.Reload, and returns warnings for the caller.
+	// ReloadAndReport is like Agent.Reload, but also returns warnings for the client.
 	ReloadAndReport(ctx context.Context) (warnings []string, err error)
 }
 
@@ -121,8 +122,8 @@ func (a *API) agentReload(c *call) (any, error) {
 
 func (a *API) agentMaintenance(c *call) (any, error) { return a.setMaintenance(c, "") }
 
-// setMaintenance switches the maintenance mode of a service on or off. "" means
-// the whole node.
+// setMaintenance enables or disables maintenance mode for a service, or for the whole
+// node if service is empty.
 func (a *API) setMaintenance(c *call, service string) (any, error) {
 	if !c.q.has("enable") {
 		return nil, Invalidf("Missing value for enable: add ?enable=true or ?enable=false")
@@ -142,8 +143,7 @@ func defaultReason(service string) string {
 	return "Maintenance mode is enabled for " + subject + ", but no reason was provided. This is a default message."
 }
 
-// agentLogRoutes are the routes with which an operator examines the agent and
-// its machine.
+// agentLogRoutes returns the routes for inspecting the agent's log and its host.
 func (a *API) agentLogRoutes() []route {
 	return []route{
 		{path: "/v1/agent/host", audience: users, local: true, methods: []method{{"GET", "", operatorRead, a.agentHost}}},
@@ -153,8 +153,8 @@ func (a *API) agentLogRoutes() []route {
 
 func (a *API) agentHost(*call) (any, error) { return a.cfg.Agent.Host(), nil }
 
-// LogLevels are the log levels by the names that ?loglevel accepts. The names
-// are not case-sensitive.
+// LogLevels maps the names that ?loglevel accepts to log levels. The parameter is
+// case-insensitive.
 var LogLevels = map[string]slog.Level{
 	"trace": slog.LevelDebug - 4, "debug": slog.LevelDebug, "info": slog.LevelInfo,
 	"warn": slog.LevelWarn, "warning": slog.LevelWarn, "err": slog.LevelError, "error": slog.LevelError,

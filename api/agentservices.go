@@ -13,8 +13,7 @@ import (
 	"praetor/internal/acl"
 )
 
-// agentServiceRoutes are the routes of the services that are registered with
-// this agent.
+// agentServiceRoutes returns the routes for the services registered with this agent.
 func (a *API) agentServiceRoutes() []route {
 	return []route{
 		{path: "/v1/agent/services", audience: users, local: true, methods: []method{{"GET", "filter", perServiceRead, a.agentServices}}},
@@ -27,7 +26,7 @@ func (a *API) agentServiceRoutes() []route {
 	}
 }
 
-// agentServices answers all services by ID.
+// agentServices returns the agent's services, keyed by ID.
 func (a *API) agentServices(c *call) (any, error) {
 	keep, err := parseFilter(c, serviceFields)
 	if err != nil {
@@ -40,8 +39,8 @@ func (a *API) agentServices(c *call) (any, error) {
 	return services, nil
 }
 
-// agentService answers one service with a hash of the answer. With ?hash it is
-// a blocking query: it waits until the hash differs from ?hash.
+// agentService returns one service and its content hash. With ?hash, it blocks until
+// the content hash differs from the given one.
 func (a *API) agentService(c *call) (any, error) {
 	id, knownHash := c.rest, c.q.text("hash")
 	list, _ := a.cfg.Agent.WatchServices()
@@ -54,14 +53,15 @@ func (a *API) agentService(c *call) (any, error) {
 		})
 		err = cmp.Or(waitErr, a.checkPermission(c, nil), err)
 	}
-	if err = cmp.Or(err, c.caller.Require(acl.Service.Read(service.Service))); err != nil { // it may be newer than the router's check
+	if err = cmp.Or(err, c.caller.Require(acl.Service.Read(service.Service))); err != nil { // the service may have changed since the router's check
 		return nil, err
 	}
 	c.w.Header().Set("X-Consul-Contenthash", service.ContentHash)
 	return service, nil
 }
 
-// findAgentService returns the service with this ID, and its hash.
+// findAgentService returns the service in list that has the given ID, with its
+// ContentHash set.
 func (a *API) findAgentService(list []*catalog.Service, id string) (AgentService, error) {
 	i := slices.IndexFunc(list, func(s *catalog.Service) bool { return s.ID == id })
 	if i < 0 {
@@ -94,7 +94,8 @@ func (a *API) agentServiceDeregister(c *call) (any, error) {
 	if c.rest == "" {
 		return nil, Invalidf("Missing service ID: the path is /v1/agent/service/deregister/ID")
 	}
-	// An unknown ID may be that of a file that the agent cannot read. Who may write the node may delete it.
+	// An unknown ID may belong to a persisted service file that the agent cannot read.
+	// A caller with write permission on the node may delete it.
 	if err := a.reauthorize(c, "service"); err != nil && (acl.IsForbidden(err) || !c.caller.May(acl.Node.Write(a.cfg.Access.Node))) {
 		return nil, err
 	}
@@ -111,8 +112,7 @@ func (a *API) agentServiceMaintenance(c *call) (any, error) {
 	return a.setMaintenance(c, c.rest)
 }
 
-// agentCheckRoutes are the routes of the checks that are registered with this
-// agent.
+// agentCheckRoutes returns the routes for the checks registered with this agent.
 func (a *API) agentCheckRoutes() []route {
 	return []route{
 		{path: "/v1/agent/checks", audience: users, local: true, methods: []method{{"GET", "filter", perLocalCheckRead, a.agentChecks}}},
@@ -125,7 +125,7 @@ func (a *API) agentCheckRoutes() []route {
 	}
 }
 
-// agentChecks answers all checks by ID.
+// agentChecks returns the agent's checks, keyed by ID.
 func (a *API) agentChecks(c *call) (any, error) {
 	keep, err := parseFilter(c, checkFields)
 	if err != nil {
@@ -162,8 +162,8 @@ func (a *API) agentCheckDeregister(c *call) (any, error) {
 	return nil, a.cfg.Agent.DeregisterCheck(c.r.Context(), c.rest)
 }
 
-// agentCheckSetStatus sets a TTL check to a status. ?note becomes the check's
-// output.
+// agentCheckSetStatus returns a handler that sets a TTL check's status. ?note becomes
+// the check's output.
 func (a *API) agentCheckSetStatus(status string) handler {
 	return func(c *call) (any, error) {
 		if err := requireCheckID(c.rest); err != nil {
@@ -198,30 +198,31 @@ func (a *API) agentCheckUpdate(c *call) (any, error) {
 
 func requireCheckID(id string) error {
 	if id == "" {
-		return Invalidf("Missing check ID: it is the last part of the path")
+		return Invalidf("Missing check ID: add it to the end of the path")
 	}
 	return nil
 }
 
-// truncateOutput shortens an output to what the catalog accepts, and marks the cut.
+// truncateOutput shortens check output to the catalog's limit and appends a marker if
+// it did so.
 func truncateOutput(output string) string {
 	const marker = " ... (cut)"
 	if len(output) <= catalog.MaxOutput {
 		return output
 	}
-	return strings.ToValidUTF8(output[:catalog.MaxOutput-len(marker)], "") + marker // do not keep half a character
+	return strings.ToValidUTF8(output[:catalog.MaxOutput-len(marker)], "") + marker // drop a split UTF-8 sequence
 }
 
-// ServiceHealth is the answer of /v1/agent/health/service: a service of this
-// agent with the worst status among its own checks and the node's.
+// ServiceHealth is the response to /v1/agent/health/service. It describes a service on
+// this agent and the worst status among the service's and the node's checks.
 type ServiceHealth struct {
 	AggregatedStatus string
 	Service          AgentService
 	Checks           []Check
 }
 
-// agentHealthRoutes tell a load balancer, by their HTTP status, whether a
-// service of this agent is healthy.
+// agentHealthRoutes returns the routes for load balancers, which report the health of a
+// local service in the HTTP status code.
 func (a *API) agentHealthRoutes() []route {
 	return []route{
 		{path: "/v1/agent/health/service/id/", audience: users, local: true, methods: []method{{"GET", "format", localServiceRead, a.agentHealthByID}}},
@@ -229,12 +230,11 @@ func (a *API) agentHealthRoutes() []route {
 	}
 }
 
-// maintenance is the status of a service or node in maintenance mode. It ranks
-// below critical.
+// maintenance is the status of a service or node in maintenance mode. It is worse than
+// critical.
 const maintenance = "maintenance"
 
-// healthStatus has the HTTP status for each health status, from the best to the
-// worst.
+// healthStatus lists each health status with its HTTP status code, from best to worst.
 var healthStatus = []struct {
 	name string
 	code int
@@ -258,8 +258,8 @@ func (a *API) agentHealthByID(c *call) (any, error) {
 	}{AggregatedStatus: catalog.Critical})
 }
 
-// agentHealthByName answers all instances of a service on this agent, with the
-// HTTP status of the worst one.
+// agentHealthByName returns all instances of a service on this agent. The least healthy
+// instance determines the status code.
 func (a *API) agentHealthByName(c *call) (any, error) {
 	var list []ServiceHealth
 	worst := 0
@@ -276,8 +276,8 @@ func (a *API) agentHealthByName(c *call) (any, error) {
 	return c.healthResponse(worst, list)
 }
 
-// serviceHealth returns a service with its own checks and the node's. worst is
-// the status of the worst check, as an index of healthStatus.
+// serviceHealth returns a service together with its own and the node's checks. worst is
+// the index in healthStatus of the worst check status.
 func (a *API) serviceHealth(s *catalog.Service, canRead func(*catalog.Check) bool) (h ServiceHealth, worst int) {
 	checks := filterSlice(a.cfg.Agent.Checks(), func(c *catalog.Check) bool {
 		return c.ServiceID == "" || c.ServiceID == s.ID
@@ -288,7 +288,7 @@ func (a *API) serviceHealth(s *catalog.Service, canRead func(*catalog.Check) boo
 	return ServiceHealth{healthStatus[worst].name, toAgentService(s, a.cfg.Datacenter), mapSlice(filterSlice(checks, canRead), toAPICheck)}, worst
 }
 
-// healthRank returns the status of a check as an index of healthStatus.
+// healthRank returns the index of a check's status in healthStatus.
 func healthRank(c *catalog.Check) int {
 	if c.CheckID == "_node_maintenance" || strings.HasPrefix(c.CheckID, "_service_maintenance:") {
 		return len(healthStatus) - 1
@@ -301,18 +301,18 @@ func healthRank(c *catalog.Check) int {
 	return len(healthStatus) - 1 // treat an unknown status as the worst
 }
 
-// healthResponse answers with the HTTP status of a rank.
+// healthResponse returns value with the status code of healthStatus[rank].
 func (c *call) healthResponse(rank int, value any) (any, error) {
 	return c.formatHealth(healthStatus[rank].code, healthStatus[rank].name, value)
 }
 
-// healthNotFound answers that there is no such service.
+// healthNotFound returns the response for an unknown service.
 func (c *call) healthNotFound(reason string, value any) (any, error) {
 	return c.formatHealth(http.StatusNotFound, reason, value)
 }
 
-// formatHealth answers with a value, or only with the reason for the HTTP status if
-// the client asked for text. The reason is always in a header. ?format takes
+// formatHealth returns value with the given status code or, if the client requested
+// text, only the reason. The reason is always sent in a header as well. ?format takes
 // precedence over the Accept header.
 func (c *call) formatHealth(code int, reason string, value any) (any, error) {
 	format := c.q.text("format")
@@ -324,7 +324,7 @@ func (c *call) formatHealth(code int, reason string, value any) (any, error) {
 		value = plain(reason)
 	case "", "json":
 	default:
-		return nil, Invalidf("Invalid format %q: expected json (as without it) or text", format)
+		return nil, Invalidf("Invalid format %q: expected json (the default) or text", format)
 	}
 	c.w.Header().Set("X-Consul-Reason", reason)
 	return withStatus{code, value}, nil

@@ -16,66 +16,67 @@ import (
 	"praetor/kv"
 )
 
-// Config has what an API needs.
+// Config configures an API.
 type Config struct {
-	Datacenter string // of this agent
+	Datacenter string // this agent's datacenter
 	Agent      Agent
 	Store      Store        // nil on a client agent
-	Forward    http.Handler // on a client agent: sends requests that need a Store to a server
+	Forward    http.Handler // on a client agent, forwards requests that need a Store to a server
 
-	// MaxWaiting limits how many blocking queries wait at the same time. One
-	// more is answered with 429. 0 means DefaultMaxWaiting.
+	// MaxWaiting limits the number of blocking queries that wait concurrently. Further
+	// queries are rejected with 429. Zero means DefaultMaxWaiting.
 	MaxWaiting int
 	// ParkBeyond has no effect.
 	//
 	// Deprecated: every blocking query waits in its handler.
 	ParkBeyond int
-	// MaxValue and MaxTxn limit the bodies of PUT /v1/kv and of /v1/txn, in
-	// bytes. 0 means 512 KiB. No value can be longer than kv.MaxValue.
+	// MaxValue and MaxTxn limit the request bodies of PUT /v1/kv and /v1/txn, in bytes.
+	// Zero means 512 KiB. A value can never exceed kv.MaxValue.
 	MaxValue, MaxTxn int
 	Rates            Rates // limits on requests that need the Store
-	// DiscoveryMaxStale lets any server answer reads of the catalog and of
-	// health that name no consistency mode, as long as its state is not older
-	// than this. 0: only the leader answers them.
+	// DiscoveryMaxStale lets any server serve catalog and health reads that specify no
+	// consistency mode, provided that its state is no older than this. If zero, only
+	// the leader serves them.
 	DiscoveryMaxStale time.Duration
-	// MetricsHost is the host's name in the names of gauges. "" means none.
+	// MetricsHost is the host name to include in gauge names, or empty for none.
 	MetricsHost string
-	// NoCache turns ?cached off: the parameter is accepted and has no effect.
+	// NoCache disables the cache. ?cached is still accepted but has no effect.
 	NoCache bool
-	// Context ends the work that goes on between requests: refreshing cached
-	// answers. nil: it never ends.
+	// Context stops the background refresh of cached responses when it is canceled. If
+	// nil, the refresh is never stopped.
 	Context context.Context
-	// Jitter returns a random duration in [0, max) for max > 0. It is added to
-	// the wait of a blocking query, so that many queries do not all time out
-	// together. nil means the system's randomness.
+	// Jitter returns a random duration in [0, max) for max > 0. The result is added to
+	// a blocking query's wait time so that queries do not all time out together. If
+	// nil, system randomness is used.
 	Jitter func(max time.Duration) time.Duration
-	// Now returns the time of day, for answers that contain a time. nil means
-	// the system's clock.
+	// Now returns the current time, for responses that contain timestamps. If nil,
+	// time.Now is used.
 	Now func() time.Time
-	// Seed returns random bytes, from which IDs and random orders are made. nil
-	// means the system's randomness.
+	// Seed returns random bytes for generating IDs and shuffling results. If nil,
+	// system randomness is used.
 	Seed func() [32]byte
-	// Datacenters sends requests to other datacenters. nil: there are none.
+	// Datacenters forwards requests to other datacenters. It is nil if there are none.
 	Datacenters Datacenters
-	// AskDatacenter sends a request of this server's own to another datacenter.
-	// nil: keyring operations cover only the pools that Agent is in.
+	// AskDatacenter sends a request that originates at this server to another
+	// datacenter. If nil, keyring operations cover only the pools that Agent belongs
+	// to.
 	AskDatacenter func(datacenter string, r *http.Request) (*http.Response, error)
-	// Elsewhere returns how a prepared query reaches other datacenters. nil:
-	// there are none.
+	// Elsewhere returns the means by which a prepared query fails over to other
+	// datacenters. It is nil if there are none.
 	Elsewhere func(context.Context) catalog.Elsewhere
-	// Gossip returns the members of the local gossip pool as they are now. nil:
-	// they are unknown.
+	// Gossip returns the current members of the local gossip pool. If nil, no members
+	// are reported.
 	Gossip func(context.Context) []GossipMember
-	// SessionTTLMin is the shortest TTL that a session may have. 0 means 10 s.
+	// SessionTTLMin is the minimum session TTL. Zero means 10 s.
 	SessionTTLMin time.Duration
-	// Access tells who makes a request. nil: everybody may do everything.
+	// Access resolves the token of each request. If nil, ACLs are disabled and every
+	// request is allowed.
 	Access *access.Guard
 }
 
-// DefaultMaxWaiting is the default limit on an agent's blocking queries. Each
-// one costs a connection, two goroutines of net/http and some 20 KiB, so
-// together they take at most 1 GiB. The system's limit on open files may be
-// lower.
+// DefaultMaxWaiting is the default limit on an agent's blocking queries. Each query
+// costs a connection, two net/http goroutines and about 20 KiB, so together they use at
+// most 1 GiB. The system's open file limit may be reached first.
 const DefaultMaxWaiting = 50000
 
 // API is the HTTP API of an agent. It is an http.Handler.
@@ -83,8 +84,8 @@ type API struct {
 	cfg     Config
 	router  router
 	limiter atomic.Pointer[rateLimiter]
-	waiting atomic.Int64 // how many blocking queries wait now
-	waker   waker        // wakes them
+	waiting atomic.Int64 // number of blocking queries currently waiting
+	waker   waker        // wakes blocking queries
 	cache   *cache
 	logins  logins
 }
@@ -124,7 +125,7 @@ func New(cfg Config) *API {
 	return a
 }
 
-// serveTo serves one request of a caller.
+// serveTo serves a request from the given kind of caller.
 func (a *API) serveTo(from audience, w http.ResponseWriter, r *http.Request) {
 	start := a.cfg.Now()
 	setBodyDeadline(w, r)
@@ -143,8 +144,8 @@ func (a *API) serveTo(from audience, w http.ResponseWriter, r *http.Request) {
 	route.stats.forMethod(r.Method).record(status, a.cfg.Now().Sub(start), c.waited)
 }
 
-// serve answers a request for a route. It returns the status, or 0 if another
-// agent answered.
+// serve handles a request for route. It returns the status code, or 0 if the request
+// was forwarded to another agent.
 func (a *API) serve(c *call, route *route) (status int) {
 	if c.r.Method == http.MethodOptions {
 		c.w.Header().Set("Allow", route.allow())
@@ -183,7 +184,8 @@ func (a *API) serve(c *call, route *route) (status int) {
 	return status
 }
 
-// callHandler checks the request's parameters and its token, and calls the method's handler.
+// callHandler validates the request's parameters, authorizes it, and calls the method's
+// handler.
 func (a *API) callHandler(c *call, route *route, m method, useCache bool) (any, error) {
 	var err error
 	if c.q, err = parseQuery(withoutNamespace(c.r.URL), m, c.deletes); err != nil {
@@ -193,8 +195,8 @@ func (a *API) callHandler(c *call, route *route, m method, useCache bool) (any, 
 		return nil, err
 	}
 	if isRead(c.r.Method) && c.r.ContentLength != 0 {
-		// No handler needs this body. But net/http notices that a client has
-		// gone only after the body is read.
+		// No handler needs this body, but net/http detects a client disconnect only
+		// after the body has been read.
 		if _, err := c.body(maxJSON); err != nil {
 			return nil, err
 		}
@@ -219,22 +221,22 @@ func (a *API) callHandler(c *call, route *route, m method, useCache bool) (any, 
 		return nil, err
 	}
 	if len(c.q.ignored) > 0 {
-		c.warn("parameters without effect here: " + strings.Join(c.q.ignored, ", "))
+		c.warn("ignored parameters: " + strings.Join(c.q.ignored, ", "))
 	}
 	return m.handle(c)
 }
 
-// isRead reports whether a method only reads.
+// isRead reports whether an HTTP method is read-only.
 func isRead(method string) bool { return method == http.MethodGet || method == http.MethodHead }
 
-// serveUncached answers a request that the cache makes to refresh an answer.
+// serveUncached serves the requests that the cache sends to refresh its entries.
 func (a *API) serveUncached(w http.ResponseWriter, r *http.Request) {
 	route, rest := a.router.find(r.URL.Path)
 	a.serve(&call{w: w, r: r, rest: rest, isDiscovery: isDiscoveryPath(route.path), forwardable: route.forwardable()}, route)
 }
 
-// checkTenant refuses a namespace or partition in a header. parseQuery refuses
-// those in the query string.
+// checkTenant rejects a non-default namespace or partition in a header. parseQuery does
+// the same for the query string.
 func checkTenant(h http.Header) error {
 	for _, name := range []string{"X-Consul-Namespace", "X-Consul-Partition"} {
 		if v := h.Get(name); v != "" && !defaultOnly.accepts(v, false) {
@@ -244,10 +246,10 @@ func checkTenant(h http.Header) error {
 	return nil
 }
 
-// resolveNearAgent replaces ?near=_agent by ?near= with this agent's name: to the server
-// that may answer, "the agent" would mean itself. A prepared query may contain
-// "near the agent", and a new session belongs to the agent's node, so these
-// requests carry the name as well.
+// resolveNearAgent replaces ?near=_agent with this agent's node name, because a server
+// that receives the forwarded request would resolve _agent to itself. It also adds the
+// name to prepared query requests, whose definition may contain _agent, and to session
+// creation requests, because a new session belongs to the agent's node.
 func (a *API) resolveNearAgent(r *http.Request) *http.Request {
 	if strings.HasPrefix(r.URL.Path, queryPath) || r.URL.Path == sessionCreatePath {
 		r = a.addOriginHeaders(r)
@@ -268,8 +270,8 @@ func (a *API) resolveNearAgent(r *http.Request) *http.Request {
 	return r
 }
 
-// addMaxStale adds this client agent's DiscoveryMaxStale to a request that it
-// applies to. The server that answers would use its own otherwise.
+// addMaxStale adds this client agent's DiscoveryMaxStale to requests that it applies
+// to. Otherwise the server would use its own setting.
 func (a *API) addMaxStale(r *http.Request) *http.Request {
 	if a.cfg.DiscoveryMaxStale <= 0 || !isDiscoveryPath(r.URL.Path) {
 		return r
@@ -286,20 +288,19 @@ func (a *API) addMaxStale(r *http.Request) *http.Request {
 	return r
 }
 
-// The limits for clients that are slow, by accident or on purpose. There is no
-// limit on a whole request or answer, because a blocking query may take 10
-// minutes. Instead, each body and each answer gets its own deadline when it
-// starts (bodyTimeout, responseTimeout).
+// Limits that protect against slow or malicious clients. There is no overall timeout,
+// because a blocking query may take 10 minutes. Instead, each request body and each
+// response gets its own deadline when it starts (bodyTimeout, responseTimeout).
 const (
 	headerTimeout = 10 * time.Second
 	idleTimeout   = 2 * time.Minute
 	maxHeader     = 64 * 1024 // bytes: the request line and all headers
 )
 
-// NewServer returns an HTTP server for the handler that limits the time and
-// memory that a client can take. Requests live in ctx: when it ends, waiting
-// blocking queries are answered with 500 at once, so that the server's Shutdown
-// need not wait for them.
+// NewServer returns an HTTP server for h that limits the time and memory a client can
+// consume. Request contexts derive from ctx. When ctx is canceled, waiting blocking
+// queries fail immediately with 500, so the server's Shutdown does not have to wait for
+// them.
 func NewServer(ctx context.Context, h http.Handler) *http.Server {
 	return &http.Server{
 		Handler:           h,

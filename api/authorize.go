@@ -12,24 +12,26 @@ import (
 	"praetor/internal/state"
 )
 
-// authorize finds out who asks, and checks what the route needs. It runs before
-// the body of a write is read.
+// authorize identifies the caller and checks the route's permission. It runs before the
+// body of a write is read.
 //
-// A request that needs the leader is judged by the newest tokens and policies,
-// on every server. So a deleted token is refused as soon as its deletion is answered.
+// On every server, a request that needs the leader is checked against the latest tokens
+// and policies. A token is therefore rejected as soon as its deletion has been
+// acknowledged.
 func (a *API) authorize(c *call, route *route, perm *permission, useCache bool) error {
 	if a.cfg.Access == nil || perm == public {
 		return nil
 	}
 	c.permission, c.local = perm, route.local || perm == operatorOrRecovery
-	mayBeStale := isRead(c.r.Method) || route.path == txnPath // a transaction that writes asks again
+	mayBeStale := isRead(c.r.Method) || route.path == txnPath // a transaction that writes is checked again later
 	if !route.local && !route.leaderless && !useCache && !(mayBeStale && a.canServeStale(c)) {
 		return a.checkPermissionAfterBarrier(c)
 	}
 	return a.checkPermission(c, nil)
 }
 
-// checkPermissionAfterBarrier is judge after a barrier.
+// checkPermissionAfterBarrier waits until the ACL state is current and then calls
+// checkPermission.
 func (a *API) checkPermissionAfterBarrier(c *call) error {
 	if c.permission == nil || c.passedBarrier {
 		return nil
@@ -41,8 +43,9 @@ func (a *API) checkPermissionAfterBarrier(c *call) error {
 	return a.checkPermission(c, nil)
 }
 
-// checkPermission sets c.who and checks the route's need. Whatever has waited calls it
-// again, because the token may have lost its rights meanwhile. w may be nil.
+// checkPermission sets c.caller and checks the route's permission. Handlers call it
+// again after waiting, because the token may have lost permissions during the wait. w
+// may be nil.
 func (a *API) checkPermission(c *call, w *radix.Waiter) (err error) {
 	if c.permission == nil {
 		return nil
@@ -64,8 +67,9 @@ func (a *API) checkPermission(c *call, w *radix.Waiter) (err error) {
 	return caller.Require(c.permission.requests(a, c)...)
 }
 
-// withAuthorization makes a read check its token at each evaluation. The token is looked up
-// after the view was taken, so nothing that was written after its deletion is answered.
+// withAuthorization wraps eval so that every evaluation checks the token. The token is
+// resolved after the view is taken, so the response never includes data written after
+// the token was deleted.
 func (a *API) withAuthorization(c *call, eval readFunc) readFunc {
 	if c.permission == nil {
 		return eval
@@ -78,8 +82,9 @@ func (a *API) withAuthorization(c *call, eval readFunc) readFunc {
 	}
 }
 
-// authorizedStream ends a stream when its token has lost the right to it. It looks
-// at most once a second: looking may write a line into the log that is streamed.
+// authorizedStream wraps a stream so that it ends when the token loses permission. It
+// checks at most once per second, because the check itself may write to the log that is
+// being streamed.
 func (a *API) authorizedStream(c *call, run stream) stream {
 	return func(ctx context.Context, write func([]byte) error) {
 		lastCheck := a.cfg.Now()
@@ -95,16 +100,18 @@ func (a *API) authorizedStream(c *call, run stream) stream {
 	}
 }
 
-// abortRead is the value of an evaluation that ends a read at once with an error.
+// abortRead is a readFunc result that makes the read fail immediately with an error.
 type abortRead struct{ error }
 
-// sameRules reports whether two callers, which may be nil, have the same rules.
+// sameRules reports whether two callers have the same rules. It returns true if either
+// is nil.
 func sameRules(a, b *acl.Caller) bool { return a == nil || b == nil || slices.Equal(a.Rules, b.Rules) }
 
 const headerFiltered = "X-Consul-Results-Filtered-By-Acls"
 
-// filterByACL returns the elements that the caller may see. Call it before ?filter
-// is applied: its header would otherwise tell whether a guess matches a hidden element.
+// filterByACL returns the elements that the caller may read. Call it before applying
+// ?filter. Otherwise, the header that it sets would reveal whether a guess matches a
+// hidden element.
 func filterByACL[T any](c *call, list []T, canRead func(T) bool) []T {
 	if c.caller == nil {
 		return list
@@ -112,8 +119,8 @@ func filterByACL[T any](c *call, list []T, canRead func(T) bool) []T {
 	return filterSlice(list, func(x T) bool { return c.recordFiltered(canRead(x)) })
 }
 
-// recordFiltered returns its argument. If that is false, a caller with a token is told
-// that something was left out.
+// recordFiltered returns allowed. If allowed is false and the caller has a token, it
+// sets the header that reports filtered results.
 func (c *call) recordFiltered(allowed bool) bool {
 	if !allowed && !c.caller.Anonymous() {
 		c.w.Header().Set(headerFiltered, "true")
@@ -125,8 +132,9 @@ func (c *call) canReadKey(key string) bool   { return c.caller.May(acl.Key.Read(
 func (c *call) canReadNode(name string) bool { return c.caller.May(acl.Node.Read(name)) }
 func (c *call) canReadSecrets() bool         { return c.caller.May(acl.ACL.Write("")) }
 
-// withoutLocalToken returns a request for another datacenter. The secret of a
-// local token stays here, and the request is anonymous there.
+// withoutLocalToken removes a local token from a request that is bound for another
+// datacenter. The secret never leaves this datacenter, and the request is anonymous in
+// the other one.
 func (a *API) withoutLocalToken(r *http.Request) *http.Request {
 	if a.cfg.Access != nil {
 		if t := a.cfg.Store.View().ACL.BySecret(access.CredentialOf(r).Secret, nil); t != nil && t.Local {

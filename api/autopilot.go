@@ -36,9 +36,9 @@ func (a *API) autopilotGet(c *call) (any, error) {
 	return resp, nil
 }
 
-// autopilotSet replaces the configuration. As in Consul, a field that the body
-// leaves out gets its default. It answers true, or false if the condition of
-// ?cas did not hold.
+// autopilotSet replaces the configuration. As in Consul, fields omitted from the body
+// are reset to their defaults. It returns false if the ?cas check fails, and true
+// otherwise.
 func (a *API) autopilotSet(c *call) (any, error) {
 	body := toAPIAutopilotConfig(state.DefaultAutopilot)
 	if err := c.decode(&body); err != nil {
@@ -49,9 +49,9 @@ func (a *API) autopilotSet(c *call) (any, error) {
 		MaxTrailingLogs: body.MaxTrailingLogs, ServerStabilizationTime: time.Duration(body.ServerStabilizationTime),
 		MinQuorum: body.MinQuorum,
 	}
-	if config.MaxTrailingLogs == 0 { // Consul's Go client writes every field
+	if config.MaxTrailingLogs == 0 { // Consul's Go client sends every field, even if unset
 		config.MaxTrailingLogs = state.DefaultAutopilot.MaxTrailingLogs
-		c.warn("MaxTrailingLogs 0 would let no server be healthy: the default is kept")
+		c.warn("MaxTrailingLogs of 0 would make every server unhealthy; using the default instead")
 	}
 	if err := config.Validate(); err != nil {
 		return nil, Invalidf("%v", err)
@@ -63,7 +63,7 @@ func (a *API) autopilotSet(c *call) (any, error) {
 	return boolOrError(a.write(c, cmd))
 }
 
-// autopilotHealth answers the health of the servers, with status 429 if one is
+// autopilotHealth returns the health of the servers. The status is 429 if any server is
 // unhealthy.
 func (a *API) autopilotHealth(c *call) (any, error) {
 	h, err := a.cfg.Store.ServerHealth(c.r.Context())
@@ -84,8 +84,8 @@ func (a *API) autopilotHealth(c *call) (any, error) {
 	return out, nil
 }
 
-// autopilotState answers the same information in the form that newer clients
-// use.
+// autopilotState returns the same information as autopilotHealth, in the format that
+// newer clients use.
 func (a *API) autopilotState(c *call) (any, error) {
 	h, err := a.cfg.Store.ServerHealth(c.r.Context())
 	if err != nil {
@@ -112,7 +112,7 @@ func (a *API) autopilotState(c *call) (any, error) {
 	return out, nil
 }
 
-// timeAgo returns the time d ago, in whole seconds.
+// timeAgo returns the current time minus d, truncated to whole seconds.
 func (a *API) timeAgo(d time.Duration) time.Time {
 	return a.cfg.Now().Add(-d).UTC().Truncate(time.Second)
 }

@@ -16,18 +16,18 @@ import (
 	"praetor/internal/state"
 )
 
-// discard is a ResponseWriter that costs nothing itself.
+// discard is a ResponseWriter with no overhead.
 type discard struct{ h http.Header }
 
 func (d discard) Header() http.Header         { return d.h }
 func (d discard) Write(b []byte) (int, error) { return len(b), nil }
 func (d discard) WriteHeader(int)             {}
 
-// SetWriteDeadline is what a connection has.
+// SetWriteDeadline makes discard support deadlines, like a real connection.
 func (d discard) SetWriteDeadline(time.Time) error { return nil }
 
-// BenchmarkGetKey is a read of one key through everything above the store,
-// beside a handler that writes the same bytes and does nothing else.
+// BenchmarkGetKey measures a single-key read through every layer above the store. As a
+// baseline, it also measures a handler that only writes the same bytes.
 func BenchmarkGetKey(b *testing.B) {
 	store := apitest.NewStore()
 	store.Put("app/config/name", strings.Repeat("x", 100))
@@ -49,15 +49,15 @@ func BenchmarkGetKey(b *testing.B) {
 	}
 }
 
-// noBarrierStore is a store whose barrier does not remember, as it would a request
-// without end.
+// noBarrierStore is a store whose Barrier does not record its calls, which would
+// accumulate without limit in a benchmark.
 type noBarrierStore struct{ *apitest.Store }
 
 func (noBarrierStore) Barrier(context.Context, state.ReadMode) error { return nil }
 
-// BenchmarkWake5000 is a write to a key that 5,000 blocking queries wait for:
-// how long it holds up the one who applies it (apply-ns), and how long until all
-// have their answers (ns/op).
+// BenchmarkWake5000 measures a write to a key that 5,000 blocking queries are watching.
+// apply-ns/op is how long the writer is delayed, and ns/op is the time until every
+// query has received its response.
 func BenchmarkWake5000(b *testing.B) {
 	const watchers = 5000
 	store := apitest.NewStore()

@@ -10,13 +10,14 @@ import (
 // DatacenterBindings is implemented by a [Datacenters] that binds each datacenter's name
 // to one cluster.
 type DatacenterBindings interface {
-	// AwaitNames waits briefly until Names is complete. It returns an error if Names
-	// is likely to lack datacenters.
+	// AwaitNames waits briefly for the result of Names to be complete. It returns an
+	// error if datacenters are probably still missing.
 	AwaitNames(ctx context.Context) error
-	// Bindings returns the names that are bound or claimed. It takes some seconds at most.
+	// Bindings returns the names that are bound or claimed. It returns within a few
+	// seconds.
 	Bindings(ctx context.Context) ([]DatacenterBinding, error)
-	// Accept gives a name to a waiting cluster, in all datacenters. cluster selects one
-	// of several, and may otherwise be "".
+	// Accept binds name to a pending cluster in all datacenters. If several clusters
+	// claim the name, cluster selects one; otherwise it may be empty.
 	Accept(ctx context.Context, name, cluster string) (AcceptResult, error)
 }
 
@@ -37,7 +38,7 @@ func (a *API) acceptDatacenter(c *call) (any, error) {
 	b, ok := a.cfg.Datacenters.(DatacenterBindings)
 	switch {
 	case c.rest == "" || strings.Contains(c.rest, "/"):
-		return nil, Invalidf("The path must end in the name of a datacenter")
+		return nil, Invalidf("Missing or invalid datacenter name: the path is /v1/operator/datacenter/accept/NAME")
 	case !ok:
 		return nil, errNoPath
 	}

@@ -20,12 +20,12 @@ import (
 // pendingQuery is a blocking query that runs in the background.
 type pendingQuery struct {
 	*httptest.ResponseRecorder
-	done    atomic.Bool // then took is set, and the answer is whole
+	done    atomic.Bool // once true, elapsed is set and the response is complete
 	elapsed time.Duration
 	cancel  context.CancelFunc
 }
 
-// startQuery begins a request under a context of its own.
+// startQuery starts a cancelable GET request in the background.
 func startQuery(a *api.API, target string) *pendingQuery {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &pendingQuery{ResponseRecorder: httptest.NewRecorder(), cancel: cancel}
@@ -39,14 +39,14 @@ func startQuery(a *api.API, target string) *pendingQuery {
 	return w
 }
 
-// get returns the body of an answer.
+// get sends a GET request and returns the response body.
 func get(h http.Handler, target string) string {
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest("GET", target, nil))
 	return w.Body.String()
 }
 
-// put sends a body, which must be taken.
+// put sends a PUT request and fails the test unless it succeeds.
 func put(t *testing.T, h http.Handler, path, body string) {
 	t.Helper()
 	w := httptest.NewRecorder()
@@ -56,31 +56,31 @@ func put(t *testing.T, h http.Handler, path, body string) {
 	}
 }
 
-// wantBlocked fails the test if the query has been answered.
+// wantBlocked fails the test if the query has returned.
 func (w *pendingQuery) wantBlocked(t *testing.T) {
 	t.Helper()
 	synctest.Wait()
 	if w.done.Load() {
-		t.Fatalf("answered after %v with %d %s, want it to wait", w.elapsed, w.Code, w.Body)
+		t.Fatalf("query returned after %v with %d %s, want it to block", w.elapsed, w.Code, w.Body)
 	}
 }
 
-// wantResponse fails the test unless the query has been answered after took, with
-// index in its header.
+// wantResponse fails the test unless the query returned after exactly elapsed, with the
+// given X-Consul-Index.
 func (w *pendingQuery) wantResponse(t *testing.T, elapsed time.Duration, index string) {
 	t.Helper()
 	synctest.Wait()
 	if !w.done.Load() {
-		t.Fatal("no answer yet")
+		t.Fatal("query is still blocked, want a response")
 	}
 	if w.elapsed != elapsed || w.Header().Get("X-Consul-Index") != index {
-		t.Fatalf("answered after %v with index %q, want after %v with index %q",
+		t.Fatalf("query returned after %v with index %q, want after %v with index %q",
 			w.elapsed, w.Header().Get("X-Consul-Index"), elapsed, index)
 	}
 }
 
-// runBlockingTest runs a test with virtual time over a store that has key a at index
-// 11. When it ends, no query may still count as waiting.
+// runBlockingTest runs test in virtual time against a store that has key a at index 11.
+// Afterward, it checks that no query is still counted as waiting.
 func runBlockingTest(t *testing.T, cfg api.Config, test func(t *testing.T, a *api.API, s *apitest.Store)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := apitest.NewStore()
@@ -94,7 +94,7 @@ func runBlockingTest(t *testing.T, cfg api.Config, test func(t *testing.T, a *ap
 		synctest.Wait()
 		const noneWaiting = "\nconsul_http_blocking_queries 0\n"
 		if m := get(a, "/v1/agent/metrics?format=prometheus"); !strings.Contains(m, noneWaiting) {
-			t.Errorf("queries still count as waiting:\n%s", m)
+			t.Errorf("metrics still report waiting queries:\n%s", m)
 		}
 	})
 }
@@ -118,7 +118,7 @@ func TestBlockingQueryIgnoresUnrelatedWrites(t *testing.T) {
 		s.Put("b", "1")
 		key.wantBlocked(t)
 		tree.wantBlocked(t)
-		s.Put("a/below", "1") // under the prefix, but another key
+		s.Put("a/below", "1") // a different key under the same prefix
 		key.wantBlocked(t)
 		tree.wantResponse(t, 0, "13")
 		key.cancel()
@@ -144,7 +144,7 @@ func TestBlockingQueryWakesOnDeletionUnderItsPrefix(t *testing.T) {
 		}
 		w.wantResponse(t, 0, "12")
 		if w.Code != http.StatusNotFound {
-			t.Errorf("got %d, want 404: nothing is left", w.Code)
+			t.Errorf("got %d, want 404 after the last key was deleted", w.Code)
 		}
 	})
 }
@@ -152,12 +152,12 @@ func TestBlockingQueryWakesOnDeletionUnderItsPrefix(t *testing.T) {
 func TestBlockingQueryWithOldIndexReturnsImmediately(t *testing.T) {
 	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
 		startQuery(a, "/v1/kv/a?index=10").wantResponse(t, 0, "11")
-		startQuery(a, "/v1/kv/a?index=12").wantResponse(t, 0, "11") // from another life of the cluster
+		startQuery(a, "/v1/kv/a?index=12").wantResponse(t, 0, "11") // an index from before the cluster was rebuilt
 	})
 }
 
-// laggingStore is a store whose server has not heard of the newest writes. A question to
-// the leader brings it up to date.
+// laggingStore simulates a server that has not received the latest writes. A barrier
+// that contacts the leader brings it up to date.
 type laggingStore struct {
 	*apitest.Store
 	old atomic.Pointer[state.View]
@@ -176,8 +176,8 @@ func (s *laggingStore) Barrier(ctx context.Context, mode state.ReadMode) error {
 	return err
 }
 
-// A client that follows a key with ?stale asks now this server, now that one. The
-// one that is a moment behind does not take it back to what it has seen already.
+// A client that watches a key with ?stale may reach a different server each time. A
+// slightly lagging server must not return data older than the client has already seen.
 func TestStaleQueryAtLaggingServerDoesNotGoBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &laggingStore{Store: apitest.NewStore()}
@@ -190,9 +190,9 @@ func TestStaleQueryAtLaggingServerDoesNotGoBack(t *testing.T) {
 		w.wantBlocked(t)
 		s.Put("a", "z")
 		w.wantResponse(t, 0, "13")
-		startQuery(a, "/v1/kv/a?stale&index=99").wantResponse(t, 0, "13") // from another life of the cluster
+		startQuery(a, "/v1/kv/a?stale&index=99").wantResponse(t, 0, "13") // an index from before the cluster was rebuilt
 
-		s.Fail = state.ErrNoLeader // nobody can tell whether it is behind
+		s.Fail = state.ErrNoLeader // the server cannot find out whether it is lagging
 		w = startQuery(a, "/v1/kv/a?stale&index=14&wait=10s")
 		w.wantBlocked(t)
 		time.Sleep(10 * time.Second)
@@ -200,7 +200,7 @@ func TestStaleQueryAtLaggingServerDoesNotGoBack(t *testing.T) {
 	})
 }
 
-// wait defaults to 5 minutes, at most 10, plus a random 0..wait/16.
+// ?wait defaults to 5 minutes and is capped at 10, plus up to 1/16 of jitter.
 func TestWaitHasLimitAndJitter(t *testing.T) {
 	for _, test := range []struct {
 		query string
@@ -228,7 +228,7 @@ func TestBlockingQueryEndsWhenClientDisconnects(t *testing.T) {
 		w.cancel()
 		synctest.Wait()
 		if !w.done.Load() || w.Code != http.StatusInternalServerError {
-			t.Fatalf("done=%v status %d, want an end with 500", w.done.Load(), w.Code)
+			t.Fatalf("done=%v status %d, want done with status 500", w.done.Load(), w.Code)
 		}
 	})
 }
@@ -243,7 +243,8 @@ func TestTooManyBlockingQueriesAreRejected(t *testing.T) {
 		if third.Code != http.StatusTooManyRequests {
 			t.Errorf("got %d, want 429", third.Code)
 		}
-		// A read that does not wait is not counted, and a place comes free.
+		// A nonblocking read does not count toward the limit, and canceling a query
+		// frees its slot.
 		startQuery(a, "/v1/kv/a").wantResponse(t, 0, "11")
 		first.cancel()
 		synctest.Wait()
@@ -280,13 +281,13 @@ func TestBlockingQueryForChangesWakesOnChange(t *testing.T) {
 		w.wantResponse(t, 0, "13")
 		const want = `{"Index":13,"Since":11,"Complete":true,"Added":[{"LockIndex":0,"Key":"a/new",`
 		if got := w.Body.String(); !strings.HasPrefix(got, want) {
-			t.Errorf("got %s, want it to begin with %s", got, want)
+			t.Errorf("got %s, want prefix %s", got, want)
 		}
 	})
 }
 
-// Nothing came of it: the answer at the end of the wait goes on from the state
-// as it is, so that the client is not left behind by what happens elsewhere.
+// When a ?changes query times out, the response carries the current index of the state,
+// so writes to other keys do not leave the client behind.
 func TestIndexOfChangesAdvancesUnderQuietPrefix(t *testing.T) {
 	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
 		w := startQuery(a, "/v1/kv/a?recurse&changes&index=11&wait=1s")
@@ -309,7 +310,7 @@ func TestBlockingQueryWakesOnFilteredFields(t *testing.T) {
 		byMeta.wantBlocked(t)
 		byPort.wantResponse(t, 0, "13")
 		if got := byPort.Body.String(); got != `{"web":[]}` {
-			t.Errorf("got %s", got)
+			t.Errorf("got %s, want only service web", got)
 		}
 		register(`{"Node":"n1","Address":"10.0.0.1","NodeMeta":{"rack":"b"}}`)
 		names.wantBlocked(t)
@@ -318,7 +319,7 @@ func TestBlockingQueryWakesOnFilteredFields(t *testing.T) {
 	})
 }
 
-// ?hash waits until the agent's own service is another one than the client knows.
+// A query with ?hash blocks until the agent's service differs from the client's copy.
 func TestQueryWithHashBlocksUntilServiceChanges(t *testing.T) {
 	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
 		const path = "/v1/agent/service/web"
@@ -327,7 +328,7 @@ func TestQueryWithHashBlocksUntilServiceChanges(t *testing.T) {
 		synctest.Wait()
 		hash := first.Header().Get("X-Consul-ContentHash")
 		if hash == "" || !strings.Contains(first.Body.String(), hash) {
-			t.Fatalf("hash %q of %s", hash, first.Body)
+			t.Fatalf("content hash = %q, want a nonempty hash that appears in the body %s", hash, first.Body)
 		}
 		startQuery(a, path+"?hash=another").wantResponse(t, 0, "")
 
@@ -340,7 +341,7 @@ func TestQueryWithHashBlocksUntilServiceChanges(t *testing.T) {
 		w.wantResponse(t, time.Second, "")
 		newHash := w.Header().Get("X-Consul-ContentHash")
 		if newHash == hash || !strings.Contains(w.Body.String(), `"Port":81`) {
-			t.Errorf("hash %s after %s: %s", newHash, hash, w.Body)
+			t.Errorf("hash = %s (was %s), body = %s; want a new hash and port 81", newHash, hash, w.Body)
 		}
 
 		timed := startQuery(a, path+"?wait=5s&hash="+newHash)
@@ -351,13 +352,13 @@ func TestQueryWithHashBlocksUntilServiceChanges(t *testing.T) {
 		put(t, a, "/v1/agent/service/deregister/web", "")
 		gone.wantResponse(t, 0, "")
 		if gone.Code != http.StatusNotFound {
-			t.Errorf("got %d for a service that is gone, want 404", gone.Code)
+			t.Errorf("got %d for a deregistered service, want 404", gone.Code)
 		}
 		startQuery(a, "/v1/agent/service/none?hash=x").wantResponse(t, 0, "")
 	})
 }
 
-// A node can be named by its ID, or by as much of it as no other one has.
+// A node can be looked up by its ID or by a unique prefix of its ID.
 func TestNodeServicesAreFoundByNodeID(t *testing.T) {
 	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
 		register := func(body string) { put(t, a, "/v1/catalog/register", body) }
@@ -375,7 +376,7 @@ func TestNodeServicesAreFoundByNodeID(t *testing.T) {
 			t.Helper()
 			for i, w := range queries {
 				if w.wantResponse(t, 0, index); !strings.Contains(w.Body.String(), want) {
-					t.Errorf("%s: got %s, want %s in it", paths[i], w.Body, want)
+					t.Errorf("%s: got %s, want it to contain %s", paths[i], w.Body, want)
 				}
 			}
 			queries = nil
@@ -391,7 +392,7 @@ func TestNodeServicesAreFoundByNodeID(t *testing.T) {
 		register(`{"Node":"n1","Address":"10.0.0.1","ID":"` + id + `","Service":{"Service":"web"}}`)
 		wantAll("14", `"web":{`)
 		if got := get(a, "/v1/catalog/node-services/"+id); !strings.Contains(got, `"Service":"web"`) {
-			t.Errorf("got %s", got)
+			t.Errorf("got %s, want service web", got)
 		}
 		for _, badID := range []string{"0", id + "0", "2b"} {
 			if got := get(a, "/v1/catalog/node/"+badID); got != "null" {
@@ -400,11 +401,11 @@ func TestNodeServicesAreFoundByNodeID(t *testing.T) {
 		}
 		register(`{"Node":"n2","Address":"10.0.0.2","ID":"0b2c1f6e-9d5d-4d6b-8a43-1a1f0c7e5a01"}`)
 		if got := get(a, "/v1/catalog/node/0b"); got != "null" {
-			t.Errorf("what two IDs begin with: got %s, want null", got)
+			t.Errorf("ambiguous ID prefix: got %s, want null", got)
 		}
 		register(`{"Node":"0b","Address":"10.0.0.3"}`)
 		if got := get(a, "/v1/catalog/node/0b"); !strings.Contains(got, `"Node":"0b"`) {
-			t.Errorf("a name goes before an ID: got %s", got)
+			t.Errorf("got %s, want the node name to take precedence over an ID prefix", got)
 		}
 		paths = paths[:2]
 		startAll("14")

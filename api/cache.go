@@ -10,43 +10,43 @@ import (
 	"time"
 )
 
-// The limits of an agent's cache. An entry costs its bytes, a goroutine and a
-// blocking query at a server.
+// Limits on an agent's cache. Each entry costs memory for its body, a goroutine, and a
+// blocking query on a server.
 const (
-	maxCached         = 1024             // entries; one more replaces the least recently used one
-	maxCachedBody     = 8 << 20          // bytes of an answer; a larger one is not cached
+	maxCached         = 1024             // entries; the least recently used one is evicted first
+	maxCachedBody     = 8 << 20          // bytes; larger responses are not cached
 	cacheIdle         = 20 * time.Minute // an entry is removed this long after its last use
-	refreshWait       = time.Minute      // for the blocking query that keeps an entry fresh
-	minRefreshBackoff = time.Second      // after a failed query; doubled each time
+	refreshWait       = time.Minute      // wait time of the blocking query that refreshes an entry
+	minRefreshBackoff = time.Second      // initial backoff after a failed refresh; doubles each time
 	maxRefreshBackoff = time.Minute
 )
 
-// cache keeps answers of the servers. A blocking query in the background keeps
-// each of them fresh. If many clients of an agent read or watch the same thing,
-// its servers have only one watcher.
+// cache stores responses from the servers and keeps each one fresh with a background
+// blocking query. However many of an agent's clients read or watch the same data, the
+// servers see only one watcher.
 //
 //	client            agent                       server
 //	GET ?cached --->  miss      --------------->  "x" at index 7
-//	            <---  keeps "x" <---------------
+//	            <---  stores "x" <--------------
 //	                  index=7 ------------------>  (waits for a change)
 //	GET ?cached --->  hit
 //	            <---  "x", Age: 0
-//	                  keeps "y" <----------------  "y" at index 9
+//	                  stores "y" <---------------  "y" at index 9
 //	                  index=9 ------------------>  (waits)
 type cache struct {
-	ctx     context.Context // of the background queries
-	fetch   http.Handler    // answers requests without the cache
+	ctx     context.Context // context for background queries
+	fetch   http.Handler    // serves requests, bypassing the cache
 	mu      sync.Mutex      // guards everything below, including the entries' fields
 	entries map[string]*cacheEntry
 }
 
-// cacheEntry is one entry of the cache.
+// A cacheEntry is a cached response and its refresh state.
 type cacheEntry struct {
 	resp         *bufferedResponse
 	lastUsed     time.Time
-	failingSince time.Time     // since when it could not be refreshed; zero: it is fresh
-	changed      chan struct{} // closed when the answer is replaced; nil: the entry was removed
-	waiting      int           // how many blocking queries wait for changed
+	failingSince time.Time     // when refreshes began to fail; zero if the entry is fresh
+	changed      chan struct{} // closed when resp is replaced; nil once the entry is removed
+	waiting      int           // number of blocking queries waiting on changed
 	stop         context.CancelFunc
 }
 
@@ -54,7 +54,7 @@ func newCache(ctx context.Context, fetch http.Handler) *cache {
 	return &cache{ctx: ctx, fetch: fetch, entries: map[string]*cacheEntry{}}
 }
 
-// get returns the entry with this key, or nil.
+// get returns the entry for key, or nil.
 func (c *cache) get(key string) *cacheEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -65,8 +65,8 @@ func (c *cache) get(key string) *cacheEntry {
 	return e
 }
 
-// load returns an entry's answer and since when it could not be refreshed.
-// changed is closed when the answer is replaced. It is nil if the entry was
+// load returns an entry's response and the time at which its refreshes began to fail.
+// changed is closed when the response is replaced, and is nil if the entry has been
 // removed.
 func (c *cache) load(e *cacheEntry) (resp *bufferedResponse, failingSince time.Time, changed <-chan struct{}) {
 	c.mu.Lock()
@@ -74,8 +74,8 @@ func (c *cache) load(e *cacheEntry) (resp *bufferedResponse, failingSince time.T
 	return e.resp, e.failingSince, e.changed
 }
 
-// addWaiters changes the number of blocking queries that wait on an entry. The entry
-// is not removed while there are any.
+// addWaiters adds delta to the number of blocking queries waiting on e. An entry with
+// waiters is not evicted.
 func (c *cache) addWaiters(e *cacheEntry, delta int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,8 +83,8 @@ func (c *cache) addWaiters(e *cacheEntry, delta int) {
 	e.lastUsed = time.Now()
 }
 
-// put stores an answer that was just fetched, and from then on keeps it fresh.
-// It returns nil if the cache has no room.
+// put stores a newly fetched response and starts refreshing it in the background. It
+// returns nil if the cache is full and no entry can be evicted.
 func (c *cache) put(key string, r *http.Request, resp *bufferedResponse) *cacheEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -103,7 +103,7 @@ func (c *cache) put(key string, r *http.Request, resp *bufferedResponse) *cacheE
 	return e
 }
 
-// replace stores another answer in an entry. The caller holds the mutex.
+// replace stores a new response in e. The caller must hold c.mu.
 func (c *cache) replace(e *cacheEntry, resp *bufferedResponse) {
 	e.failingSince = time.Time{}
 	if e.resp == nil || e.resp.index != resp.index || !bytes.Equal(e.resp.body, resp.body) {
@@ -113,9 +113,8 @@ func (c *cache) replace(e *cacheEntry, resp *bufferedResponse) {
 	e.resp = resp
 }
 
-// makeRoom removes the least recently used entry if the cache is full. It
-// returns false if blocking queries wait on all entries. The caller holds the
-// mutex.
+// makeRoom evicts the least recently used entry if the cache is full. It returns false
+// if every entry has waiters. The caller must hold c.mu.
 func (c *cache) makeRoom() bool {
 	if len(c.entries) < maxCached {
 		return true
@@ -133,8 +132,8 @@ func (c *cache) makeRoom() bool {
 	return true
 }
 
-// drop removes an entry. A query that is about to wait on it sees that changed
-// is nil. The caller holds the mutex.
+// drop removes an entry. A query that is about to wait on the entry sees that changed
+// is nil. The caller must hold c.mu.
 func (c *cache) drop(key string) {
 	e := c.entries[key]
 	delete(c.entries, key)
@@ -143,7 +142,7 @@ func (c *cache) drop(key string) {
 	e.changed = nil
 }
 
-// refresh keeps an entry fresh until ctx ends or the entry is removed.
+// refresh keeps e fresh until ctx is canceled or e is removed.
 func (c *cache) refresh(ctx context.Context, key string, e *cacheEntry, r *http.Request, index uint64) {
 	defer e.stop()
 	backoff := minRefreshBackoff
@@ -171,8 +170,8 @@ func (c *cache) refresh(ctx context.Context, key string, e *cacheEntry, r *http.
 	}
 }
 
-// recordRefresh records the result of a background query that asked for a change after
-// index. It reports whether the entry stays in the cache.
+// recordRefresh records the response to a background query that waited for a change
+// after index. It reports whether the entry remains in the cache.
 func (c *cache) recordRefresh(key string, e *cacheEntry, resp *bufferedResponse, index uint64) (retained bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,14 +188,14 @@ func (c *cache) recordRefresh(key string, e *cacheEntry, resp *bufferedResponse,
 			e.failingSince = time.Now()
 		}
 	case resp.index >= e.resp.index || resp.index < index:
-		c.replace(e, resp) // ignore the answer if the entry has been fetched again since the query began
+		c.replace(e, resp) // skipped if the entry was refetched during the query
 	default:
 		e.failingSince = time.Time{}
 	}
 	return true
 }
 
-// asBlockingQuery returns the request as a blocking query for a change after index.
+// asBlockingQuery returns a copy of r that waits for a change after index.
 func asBlockingQuery(r *http.Request, index uint64, wait time.Duration) *http.Request {
 	r = r.Clone(r.Context())
 	q := r.URL.Query()
@@ -206,7 +205,7 @@ func asBlockingQuery(r *http.Request, index uint64, wait time.Duration) *http.Re
 	return r
 }
 
-// do sends a request and returns the answer.
+// do sends a request and returns the response.
 func (c *cache) do(ctx context.Context, r *http.Request) *bufferedResponse {
 	r = r.Clone(ctx)
 	f := &bufferedResponse{header: http.Header{}}
@@ -215,7 +214,7 @@ func (c *cache) do(ctx context.Context, r *http.Request) *bufferedResponse {
 	return f
 }
 
-// bufferedResponse is an answer in memory. It is an http.ResponseWriter.
+// bufferedResponse is an http.ResponseWriter that stores the response in memory.
 type bufferedResponse struct {
 	header   http.Header
 	status   int
@@ -234,8 +233,8 @@ func (f *bufferedResponse) WriteHeader(status int) {
 	}
 }
 
-// Write implements http.ResponseWriter. It accepts everything and keeps what
-// fits.
+// Write implements http.ResponseWriter. It always succeeds, but discards data once the
+// body would exceed maxCachedBody.
 func (f *bufferedResponse) Write(b []byte) (int, error) {
 	f.WriteHeader(http.StatusOK)
 	if f.tooLarge = f.tooLarge || len(f.body)+len(b) > maxCachedBody; !f.tooLarge {
@@ -244,14 +243,13 @@ func (f *bufferedResponse) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// cacheable reports whether the answer can be cached: it must be a success, and have
-// an index to wait on for the next answer.
+// cacheable reports whether the response is complete and successful, and has an index
+// for the next blocking query.
 func (f *bufferedResponse) cacheable() bool {
 	return f.status == http.StatusOK && f.index > 0 && !f.tooLarge
 }
 
-// copyHeader copies the headers that describe the answer: Consul's own and the
-// type of the body.
+// copyHeader copies the X-Consul and content type headers to h.
 func (f *bufferedResponse) copyHeader(h http.Header) {
 	for name, values := range f.header {
 		if strings.HasPrefix(name, "X-Consul-") || strings.HasPrefix(name, "X-Content-") || name == "Content-Type" {

@@ -15,21 +15,21 @@ import (
 	"praetor/internal/server"
 )
 
-// clientAgent is a client agent with a cache and the server that it asks, in
-// virtual time. broken makes the server answer 500.
+// clientAgent is a caching client agent and the server it forwards to, running in
+// virtual time. While broken is set, forwarded requests fail with 500.
 type clientAgent struct {
 	t        *testing.T
 	store    *apitest.Store
 	server   *api.API
 	agent    *api.API
-	requests atomic.Int64 // that reached the server
+	requests atomic.Int64 // number of requests forwarded to the server
 	broken   atomic.Bool
 }
 
 func runCacheTest(t *testing.T, test func(c *clientAgent)) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		defer synctest.Wait() // for what the cache does in the background
+		defer synctest.Wait() // wait for the background refreshes to stop
 		defer cancel()
 		noJitter := func(time.Duration) time.Duration { return 0 }
 		c := &clientAgent{t: t, store: apitest.NewStore()}
@@ -58,7 +58,8 @@ func (c *clientAgent) register(body string) {
 	synctest.Wait()
 }
 
-// get asks the client agent, and fails the test unless the answer came so.
+// get sends a request with the given Cache-Control header to the client agent and
+// checks the response's X-Cache and Age headers.
 func (c *clientAgent) get(target, cacheControl, wantCache, wantAge string) *httptest.ResponseRecorder {
 	c.t.Helper()
 	r := httptest.NewRequest("GET", target, nil)
@@ -80,14 +81,14 @@ func TestCacheRefreshesInBackground(t *testing.T) {
 		before := c.requests.Load()
 		again := c.get(cachedWeb+"&pretty=false", "", "HIT", "0")
 		if c.requests.Load() != before {
-			t.Error("a hit went to the server")
+			t.Error("cache hit sent a request to the server")
 		}
 		if first.Body.String() != again.Body.String() || first.Header().Get("X-Consul-Index") != "11" || again.Header().Get("X-Consul-Index") != "11" {
-			t.Errorf("got %v %s\nand then %v %s", first.Header(), first.Body, again.Header(), again.Body)
+			t.Errorf("miss: %v %s\nhit: %v %s\nwant equal bodies at index 11", first.Header(), first.Body, again.Header(), again.Body)
 		}
 		c.register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"web","Port":81}}`)
 		if w := c.get(cachedWeb, "", "HIT", "0"); !strings.Contains(w.Body.String(), `"Port":81`) {
-			t.Errorf("the hit is not fresh: %s", w.Body)
+			t.Errorf("cache hit = %s, want port 81", w.Body)
 		}
 		c.register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"db"}}`)
 		time.Sleep(time.Hour / 4)
@@ -110,7 +111,7 @@ func TestCacheSharesOneWatcherAtServer(t *testing.T) {
 			w.wantResponse(t, time.Second, "12")
 		}
 		if got := c.requests.Load() - before; got > 2 {
-			t.Errorf("50 watchers cost %d requests, want the one of the cache", got)
+			t.Errorf("50 watchers caused %d server requests, want only the cache's refresh", got)
 		}
 		timed := startQuery(c.agent, cachedWeb+"&index=12&wait=10s")
 		time.Sleep(10 * time.Second)
@@ -118,8 +119,9 @@ func TestCacheSharesOneWatcherAtServer(t *testing.T) {
 	})
 }
 
-// An index from another life of the cluster will not come, so its client is answered
-// at once; one that another write has brought is waited for.
+// An index from before the cluster was rebuilt will never be reached, so the query
+// returns immediately. An index produced by an unrelated write is valid, so the query
+// blocks.
 func TestCacheForwardsQueryWithUnknownIndex(t *testing.T) {
 	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
@@ -136,24 +138,24 @@ func TestCachedResponseAgesWhileServersAreUnreachable(t *testing.T) {
 	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
 		c.broken.Store(true)
-		time.Sleep(time.Minute) // the query in the background is answered, and the next one fails
+		time.Sleep(time.Minute) // the background query times out, and the next one fails
 		synctest.Wait()
 		time.Sleep(30 * time.Second)
 		c.get(cachedWeb, "", "HIT", "30")
 		c.get(cachedWeb, "max-age=31", "HIT", "30")
 		if w := c.get(cachedWeb, "max-age=29", "MISS", ""); w.Code != http.StatusInternalServerError {
-			t.Errorf("got %d for an answer that is too old, want 500", w.Code)
+			t.Errorf("got %d for an entry older than max-age, want 500", w.Code)
 		}
 		c.get(cachedWeb, "max-age=29, stale-if-error=30", "HIT", "30")
 		c.get(cachedWeb, "must-revalidate stale-if-error=60", "HIT", "30")
 		if w := c.get(cachedWeb, "max-age=0 stale-if-error=29", "MISS", ""); w.Code != http.StatusInternalServerError {
-			t.Errorf("got %d for an answer beyond stale-if-error, want 500", w.Code)
+			t.Errorf("got %d for an entry older than stale-if-error, want 500", w.Code)
 		}
 		c.broken.Store(false)
 		c.get(cachedWeb, "max-age=29", "MISS", "")
 		c.get(cachedWeb, "", "HIT", "0")
 		if w := c.get(cachedWeb, "must-revalidate", "MISS", ""); w.Code != http.StatusOK {
-			t.Errorf("got %d", w.Code)
+			t.Errorf("got %d, want 200", w.Code)
 		}
 		if w := c.get(cachedWeb, "max-age=soon", "", ""); w.Code != http.StatusBadRequest {
 			t.Errorf("got %d for a bad header, want 400", w.Code)
@@ -170,7 +172,7 @@ func TestCacheRemovesUnusedEntries(t *testing.T) {
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		if c.requests.Load() != before {
-			t.Errorf("%d requests for what nobody has used for two hours", c.requests.Load()-before)
+			t.Errorf("got %d refresh requests for an idle entry, want 0", c.requests.Load()-before)
 		}
 		c.get(cachedWeb, "", "MISS", "")
 	})
@@ -188,8 +190,8 @@ func TestCacheHasLimit(t *testing.T) {
 	})
 }
 
-// What is waited on stays in the cache, however much else is asked for; and when
-// all of it is waited on, one more waits at the server.
+// An entry with waiters is never evicted, however many other entries are requested.
+// When every entry has waiters, the next query blocks on the server instead.
 func TestFullCacheWakesItsWatchers(t *testing.T) {
 	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
@@ -234,13 +236,13 @@ func TestOtherRequestsBypassCache(t *testing.T) {
 			w := httptest.NewRecorder()
 			c.agent.ServeHTTP(w, r)
 			if got := w.Header().Get("X-Cache"); got != "MISS" {
-				t.Errorf("the first answer with token %q is a %s", r.Header.Get("X-Consul-Token"), got)
+				t.Errorf("first request with token %q: X-Cache = %s, want MISS", r.Header.Get("X-Consul-Token"), got)
 			}
 		}
 	})
 }
 
-// A server's own cache is as old as the server's state.
+// On a server, the age of a cached response is the age of the server's state.
 func TestCacheOnServerIsAsOldAsItsState(t *testing.T) {
 	runCacheTest(t, func(c *clientAgent) {
 		getHeader := func() http.Header {
@@ -259,8 +261,8 @@ func TestCacheOnServerIsAsOldAsItsState(t *testing.T) {
 	})
 }
 
-// discovery_max_stale: what names no mode is answered by any server that is
-// current enough; what names one is not touched.
+// With discovery_max_stale, any sufficiently fresh server may serve a request that
+// specifies no consistency mode. Requests that specify a mode are unaffected.
 func TestDiscoveryMaxStaleAllowsStaleReads(t *testing.T) {
 	for _, test := range []struct {
 		target string
@@ -285,7 +287,8 @@ func TestDiscoveryMaxStaleAllowsStaleReads(t *testing.T) {
 		if got := w.Header().Get("X-Consul-Effective-Consistency"); got != test.mode {
 			t.Errorf("%s at age %v: %q, want %q", test.target, test.age, got, test.mode)
 		}
-		// A client agent asks for it on its own account, and its server need not be set so.
+		// A client agent sends its own setting, so the server does not need to be
+		// configured.
 		cfg.DiscoveryMaxStale = 0
 		client := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, DiscoveryMaxStale: 5 * time.Second, Forward: api.New(cfg)})
 		w = httptest.NewRecorder()

@@ -13,24 +13,24 @@ import (
 	"praetor/internal/state"
 )
 
-// usesCache reports whether a request is to be answered from the cache. This is
-// possible for reads of the catalog and of health. Elsewhere ?cached has no
-// effect, because an answer that was never cached is always fresh enough.
+// usesCache reports whether a request should be served from the cache. Only catalog and
+// health reads can be. Other routes ignore ?cached, because an uncached response is
+// always fresh enough.
 func (a *API) usesCache(c *call, route *route) bool {
 	if !isRead(c.r.Method) || a.cfg.NoCache || !strings.Contains(c.r.URL.RawQuery, "cached") {
-		return false // most requests end here, before their parameters are parsed
+		return false // fast path: avoid parsing the query string
 	}
 	return c.isDiscovery && !strings.HasPrefix(route.path, queryPath) && query{values: c.r.URL.Query()}.flag("cached")
 }
 
-// readCached answers from the cache. If the answer is missing, it fetches and
-// stores it. A blocking query waits on the entry, not on a server.
+// readCached serves a request from the cache, fetching and storing the response on a
+// miss. A blocking query waits on the cache entry rather than on a server.
 func (a *API) readCached(c *call) (any, error) {
 	directives, err := parseCacheControl(c.r.Header.Get("Cache-Control"))
 	if err != nil {
 		return nil, err
 	}
-	if a.cfg.Store != nil { // a server's cache is no better than its state
+	if a.cfg.Store != nil { // a server's cache is only as fresh as its state
 		if err := a.cfg.Store.Barrier(c.r.Context(), state.Stale); err != nil {
 			return nil, err
 		}
@@ -48,7 +48,7 @@ func (a *API) readCached(c *call) (any, error) {
 		case e != nil && resp.status >= http.StatusInternalServerError && a.age(e) <= directives.staleIfError:
 			hit = true
 		case resp.tooLarge:
-			return nil, tooLargef("The answer is larger than %d bytes, which is the most that is cached: ask without ?cached", maxCachedBody)
+			return nil, tooLargef("Response is too large to cache (limit %d bytes): retry without ?cached", maxCachedBody)
 		default:
 			return relayedResponse{resp}, nil
 		}
@@ -78,8 +78,8 @@ func (a *API) readCached(c *call) (any, error) {
 	return relayedResponse{resp}, nil
 }
 
-// bypassCache answers a request without the cache. A blocking query then waits
-// at a server, but at most as long as the cache's own queries do.
+// bypassCache serves a request without the cache. A blocking query waits on a server
+// instead, for at most refreshWait.
 func (a *API) bypassCache(c *call, r *http.Request, resp *bufferedResponse) (any, error) {
 	if minIndex := c.q.number("index"); minIndex > 0 && resp.index <= minIndex {
 		c.waited = true
@@ -88,10 +88,11 @@ func (a *API) bypassCache(c *call, r *http.Request, resp *bufferedResponse) (any
 	return relayedResponse{resp}, nil
 }
 
-// relayedResponse is an answer that was made elsewhere.
+// relayedResponse is a handler result that is already encoded and is passed on to the
+// client.
 type relayedResponse struct{ *bufferedResponse }
 
-// send writes the answer, indented for ?pretty.
+// send writes the response, indenting it if ?pretty is set.
 func (p relayedResponse) send(c *call) int {
 	h := c.w.Header()
 	p.copyHeader(h)
@@ -107,9 +108,9 @@ func (p relayedResponse) send(c *call) int {
 	return p.status
 }
 
-// fetch sends a request without using the cache. It does not use the request's
-// own context: that belongs to an HTTP server, where a proxy panics when its
-// client disconnects. The context here just ends.
+// fetch sends a request, bypassing the cache. It is canceled along with ctx but does
+// not derive its context from ctx: under an HTTP server's context, a reverse proxy
+// panics when the client disconnects.
 func (a *API) fetch(ctx context.Context, r *http.Request) *bufferedResponse {
 	fetchCtx, cancel := context.WithCancel(a.cache.ctx)
 	defer cancel()
@@ -117,8 +118,8 @@ func (a *API) fetch(ctx context.Context, r *http.Request) *bufferedResponse {
 	return a.cache.do(fetchCtx, r)
 }
 
-// age returns how old an entry's answer is: for how long it could not be
-// refreshed or, on a server, how long ago the server's state was current.
+// age returns how long e's refreshes have been failing or, on a server, the age of the
+// server's state if that is greater.
 func (a *API) age(e *cacheEntry) time.Duration {
 	_, failingSince, _ := a.cache.load(e)
 	var age time.Duration
@@ -132,9 +133,8 @@ func (a *API) age(e *cacheEntry) time.Duration {
 	return age
 }
 
-// cacheKey returns the request without the parameters that only concern this
-// client and this agent. Requests that are equal without them have the same
-// key.
+// cacheKey returns the request's cache key and a copy of the request for fetching the
+// entry. Both omit the parameters that affect only this client and this agent.
 func (c *call) cacheKey() (key string, r *http.Request) {
 	q := c.r.URL.Query()
 	for _, param := range []string{"cached", "index", "wait", "pretty"} {
@@ -151,7 +151,7 @@ func (c *call) cacheKey() (key string, r *http.Request) {
 			key += "\n" + name + ": " + strings.Join(values, ", ")
 		}
 	}
-	if c.caller != nil { // with other rules it is another answer
+	if c.caller != nil { // the response depends on the caller's ACL rules
 		rules := sha256.New()
 		for _, s := range c.caller.Rules {
 			fmt.Fprintln(rules, s.Text)
@@ -161,20 +161,20 @@ func (c *call) cacheKey() (key string, r *http.Request) {
 	return key, r
 }
 
-// directives are the contents of a request's Cache-Control header.
+// directives holds the parsed Cache-Control header of a request.
 type directives struct {
-	maxAge       time.Duration // an older answer must be fetched again; -1: every answer must be
-	hasMaxAge    bool          // maxAge was given
-	staleIfError time.Duration // if fetching fails, an answer up to this age is good enough; -1: none is
+	maxAge       time.Duration // older responses must be refetched; -1 means always refetch
+	hasMaxAge    bool          // whether maxAge is set
+	staleIfError time.Duration // maximum age to accept if fetching fails; -1 accepts none
 }
 
-// allowsAge reports whether an answer of this age can be used without fetching it
-// again.
+// allowsAge reports whether a response of the given age can be used without refetching
+// it.
 func (d directives) allowsAge(age time.Duration) bool { return !d.hasMaxAge || age <= d.maxAge }
 
-// parseCacheControl parses a Cache-Control header. Directives are separated by
-// commas or, as in Consul's documentation, by spaces. Directives that Consul
-// does not know are ignored.
+// parseCacheControl parses a Cache-Control header. Directives are separated by commas
+// or, as in Consul's documentation, by spaces. Directives that Consul does not support
+// are ignored.
 func parseCacheControl(header string) (directives, error) {
 	d := directives{staleIfError: -1}
 	for _, word := range strings.FieldsFunc(header, func(r rune) bool { return r == ',' || r == ' ' }) {

@@ -17,67 +17,67 @@ import (
 	"praetor/internal/state"
 )
 
-// call is one request, together with what its handler needs to answer it.
+// A call holds the state of one request while it is being served.
 type call struct {
 	w    http.ResponseWriter
 	r    *http.Request
 	rest string // the path after the route's prefix
 	q    query
 
-	isDiscovery bool   // the route is about nodes, services and checks
-	deletes     bool   // the request deletes something, and must be exact
-	forwardable bool   // if ?dc= names another datacenter, that one answers
-	bodyBytes   []byte // the body, once it was read
+	isDiscovery bool   // the route concerns nodes, services or checks
+	deletes     bool   // the request deletes data, so it is validated strictly
+	forwardable bool   // ?dc= forwards the request to another datacenter
+	bodyBytes   []byte // the request body, once it has been read
 
-	waited bool // the request was asked to wait, so its duration says nothing about our speed
+	waited bool // the request blocked, so it is excluded from latency metrics
 
-	chunks chunkWriter  // what was sent of a long answer so far
-	gzip   *gzip.Writer // compresses the answer; or nil
+	chunks chunkWriter  // sends a long response in chunks
+	gzip   *gzip.Writer // nil unless the response is compressed
 
-	mode state.ReadMode // in which a read is answered
+	mode state.ReadMode // the consistency mode in which a read is served
 
 	permission    *permission // nil if no token is checked
 	caller        *acl.Caller // nil if no token is checked
-	local         bool        // the agent itself answers
-	passedBarrier bool        // a barrier of the default mode has passed
+	local         bool        // the token is resolved for an agent-local request
+	passedBarrier bool        // a default-mode read barrier has completed
 }
 
-// The values that are not answered as JSON.
+// Handler results that are not encoded as plain JSON.
 type (
-	// missing is answered with 404 and an empty body.
+	// missing is sent as a 404 with an empty body.
 	missing struct{}
-	// raw is a value that a client stored. It is answered as plain text, with
-	// headers that keep a browser from treating it as a page of this agent.
+	// raw is a value that a client stored. It is sent as plain text, with headers that
+	// prevent a browser from rendering it as a page from this agent.
 	raw []byte
-	// plain is answered as plain text.
+	// plain is sent as plain text.
 	plain []byte
-	// exposition is metrics in the text format of Prometheus.
+	// exposition holds metrics in the Prometheus text format.
 	exposition []byte
-	// stream writes a body line by line and sends each line at once, until the
-	// client disconnects or the agent stops.
+	// stream writes a body line by line, flushing each line, until the client
+	// disconnects or the agent stops.
 	stream func(ctx context.Context, write func(line []byte) error)
-	// download writes a body that is not held in memory. An error closes the
-	// connection, so that no client takes a part of the body for the whole.
+	// download writes a body without buffering it in memory. An error aborts the
+	// connection so that the client cannot mistake a partial body for a complete one.
 	download func(io.Writer) error
-	// withStatus is another value with a status of its own.
+	// withStatus wraps another result and overrides its status code.
 	withStatus struct {
 		status int
 		value  any
 	}
 )
 
-// How long a client may take to send a body or to receive an answer.
+// Timeouts for a client to send a request body or receive a response.
 const (
 	bodyTimeout     = 30 * time.Second
 	responseTimeout = 5 * time.Minute
 	streamTimeout   = 30 * time.Second // for each line of a stream
 )
 
-// maxWarnings limits the headers of an answer to a request with many slips.
+// maxWarnings limits the number of Warning headers in a response.
 const maxWarnings = 4
 
-// warn tells the client something about a request that is carried out. It is a
-// header, because the body must be the same as Consul's.
+// warn adds a warning to the response without failing the request. It uses a header
+// because the body must match Consul's.
 func (c *call) warn(text string) {
 	warning := warningHeader(text)
 	if existing := c.w.Header().Values("Warning"); len(existing) < maxWarnings && !slices.Contains(existing, warning) {
@@ -87,8 +87,8 @@ func (c *call) warn(text string) {
 
 func warningHeader(text string) string { return "299 praetor " + strconv.QuoteToASCII(text) }
 
-// respond writes the value that a handler returned, and returns the status. nil
-// becomes an empty body.
+// respond writes a handler's result and returns the status code. A nil result produces
+// an empty body.
 func (c *call) respond(value any) int {
 	h := c.w.Header()
 	status, body := http.StatusOK, []byte(nil)
@@ -124,19 +124,19 @@ func (c *call) respond(value any) int {
 	return status
 }
 
-// writeHeader sends the status and the headers of an answer. A negative length means
-// that the length is not known yet.
+// writeHeader sends the status code and headers. A negative length means that the
+// body's length is not yet known.
 func (c *call) writeHeader(status, length int) {
 	if !c.startCompression(length) && length >= 0 {
 		c.w.Header().Set("Content-Length", strconv.Itoa(length))
 	}
-	// Some ResponseWriters have no connection below them. Then there is nothing
-	// to limit.
+	// Ignore the error: a ResponseWriter without an underlying connection needs no
+	// deadline.
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(responseTimeout))
 	c.w.WriteHeader(status)
 }
 
-// write sends the body of an answer, or a part of it.
+// write sends all or part of the response body.
 func (c *call) write(body []byte) {
 	// An error means that the client has disconnected.
 	switch {
@@ -148,7 +148,7 @@ func (c *call) write(body []byte) {
 	}
 }
 
-// sendDownload answers with a download.
+// sendDownload writes a download as the response.
 func (c *call) sendDownload(write download) int {
 	c.w.Header().Set("Content-Type", "application/octet-stream")
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(responseTimeout))
@@ -161,8 +161,8 @@ func (c *call) sendDownload(write download) int {
 	return http.StatusOK
 }
 
-// sendStream answers with a stream. A client has streamTimeout to receive each
-// line.
+// sendStream writes a stream as the response. The client has streamTimeout to receive
+// each line.
 func (c *call) sendStream(run stream) int {
 	c.waited = true
 	rc := http.NewResponseController(c.w)
@@ -181,8 +181,8 @@ func (c *call) sendStream(run stream) int {
 	return http.StatusOK
 }
 
-// writeError answers with the text and status of an error, even while the body is still
-// arriving, and returns the status.
+// writeError responds with err's message and status code, even if the request body is
+// still arriving. It returns the status code.
 func writeError(w http.ResponseWriter, r *http.Request, err error) int {
 	status := statusOf(err)
 	var m *methodError
@@ -191,28 +191,29 @@ func writeError(w http.ResponseWriter, r *http.Request, err error) int {
 		w.Header().Set("Allow", m.allow)
 	}
 	msg := err.Error()
-	if errors.Is(err, context.Canceled) { // the agent stops: if the client had cancelled, nobody would read this
+	if errors.Is(err, context.Canceled) { // the agent is stopping; a client that canceled would not see this
 		msg = stoppingMessage
 	}
 	early.Reject(w, r, elideLongWords(redact.Text(msg)), status)
 	return status
 }
 
-// forward lets another agent answer. That agent may do so while the body is
-// still arriving.
+// forward passes the request to another agent, which may respond while the request body
+// is still arriving.
 func (c *call) forward(h http.Handler) {
-	c.waited = true // for the network and the other agent
+	c.waited = true // the duration depends on the network and the other agent
 	if !early.MayBeLong(c.r) {
 		h.ServeHTTP(c.w, c.r)
 		return
 	}
 	r := c.r.WithContext(c.r.Context())
-	r.Body = io.NopCloser(c.r.Body) // early.Respond reads on
+	r.Body = io.NopCloser(c.r.Body) // early.Respond continues to read the body
 	early.Respond(c.w, c.r, func() { h.ServeHTTP(flushingWriter{c.w}, r) })
 }
 
-// flushingWriter sends everything at once. The HTTP/2 transport waits for the
-// body that it is reading from, even when it already has the answer.
+// flushingWriter flushes after every write. This is needed because the HTTP/2 transport
+// waits for its pending read of the request body even after it has received the
+// response.
 type flushingWriter struct{ http.ResponseWriter }
 
 // Write implements http.ResponseWriter.
@@ -227,8 +228,8 @@ func (p flushingWriter) Write(b []byte) (int, error) {
 // Unwrap lets http.ResponseController reach the wrapped writer.
 func (p flushingWriter) Unwrap() http.ResponseWriter { return p.ResponseWriter }
 
-// body reads the request's body, at most limit bytes. A longer one is refused,
-// before it is read if the request states its length.
+// body reads the request body and rejects it if it exceeds limit bytes. If the request
+// declares its length, an oversized body is rejected without being read.
 func (c *call) body(limit int64) ([]byte, error) {
 	length := c.r.ContentLength
 	if length > limit {
@@ -251,10 +252,10 @@ func (c *call) body(limit int64) ([]byte, error) {
 	return b, nil
 }
 
-// setBodyDeadline limits the time to read a request's body. The deadline also
-// applies to a body that the handler does not read: net/http reads it after the
-// answer, to keep the connection. Once a body has been read whole, net/http
-// removes the deadline.
+// setBodyDeadline limits the time allowed for reading the request body. The deadline
+// also covers a body that the handler ignores, which net/http drains after the response
+// in order to reuse the connection. net/http clears the deadline once the body has been
+// read completely.
 func setBodyDeadline(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength == 0 {
 		return
@@ -267,5 +268,5 @@ func setBodyDeadline(w http.ResponseWriter, r *http.Request) {
 }
 
 func bodyTooLarge(limit int64) error {
-	return tooLargef("Request body is too large: at most %d bytes are taken", limit)
+	return tooLargef("Request body is too large: the limit is %d bytes", limit)
 }

@@ -10,8 +10,8 @@ import (
 	"praetor/internal/state"
 )
 
-// catalogRoutes are the routes that read and write the catalog. Health does not
-// matter to them.
+// catalogRoutes returns the routes that read and write the catalog. Their results do
+// not depend on health.
 func (a *API) catalogRoutes() []route {
 	return []route{
 		{path: "/v1/catalog/register", audience: anyone, methods: []method{{"PUT", "", registerWrite, a.catalogRegister}}},
@@ -25,9 +25,9 @@ func (a *API) catalogRoutes() []route {
 	}
 }
 
-// catalogRegister writes a node directly into the catalog, together with a
-// service and checks. It is meant for nodes without an agent: an agent removes
-// what it does not know from its node.
+// catalogRegister writes a node, and optionally a service and checks, directly to the
+// catalog. It is intended for nodes without an agent, because an agent removes unknown
+// entries from its own node.
 func (a *API) catalogRegister(c *call) (any, error) {
 	var body CatalogRegistration
 	if err := c.decode(&body); err != nil {
@@ -47,22 +47,22 @@ func (a *API) catalogRegister(c *call) (any, error) {
 		c.warnAboutMeshFields(reg.Service.Meta)
 	}
 	if reg.Service != nil || len(reg.Checks) > 0 {
-		a.warnIfAgentOwned(c, reg.Node.Node, "what is registered here and not there it removes")
+		a.warnIfAgentOwned(c, reg.Node.Node, "it will remove entries that are registered only in the catalog")
 	}
 	return boolOrError(a.write(c, state.RegisterCommand(reg)))
 }
 
-// warnIfAgentOwned adds a warning if an agent owns the node's entries, because that
-// agent will undo the write. Clients have often wondered why (Consul's issues
-// 1188, 3703, 7513).
+// warnIfAgentOwned adds a warning if a live agent owns the node's entries, because that
+// agent will undo the write. This often confuses users (Consul issues 1188, 3703 and
+// 7513).
 func (a *API) warnIfAgentOwned(c *call, node, consequence string) {
 	if h := a.cfg.Store.View().Catalog.Check(node, catalog.SerfHealth); h != nil && h.Status == catalog.Passing {
-		c.warn("the agent on node " + node + " owns its services and checks: " + consequence + "; write to that agent, under /v1/agent/")
+		c.warn("the agent on node " + node + " owns its services and checks: " + consequence + "; use that agent's /v1/agent/ endpoints instead")
 	}
 }
 
-// catalogDeregister removes a check, a service or a whole node from the
-// catalog. It also answers true if there was nothing to remove.
+// catalogDeregister removes a check, a service or a whole node from the catalog. It
+// returns true even if there was nothing to remove.
 func (a *API) catalogDeregister(c *call) (any, error) {
 	var body CatalogDeregistration
 	if err := c.decode(&body); err != nil {
@@ -78,7 +78,7 @@ func (a *API) catalogDeregister(c *call) (any, error) {
 	if err := c.caller.RequireDeregister(a.cfg.Store.View().Catalog, d); err != nil {
 		return nil, err
 	}
-	a.warnIfAgentOwned(c, body.Node, "what is removed here and not there it registers again")
+	a.warnIfAgentOwned(c, body.Node, "it will restore entries that are removed only from the catalog")
 	return boolOrError(a.write(c, state.DeregisterCommand(d)))
 }
 
@@ -95,8 +95,8 @@ func (a *API) catalogNodes(c *call) (any, error) {
 	})
 }
 
-// catalogServices answers the names of all services with their tags. With
-// ?filter or ?node-meta, only the matching instances count.
+// catalogServices returns the names and tags of all services. With ?filter or
+// ?node-meta, only matching instances are considered.
 func (a *API) catalogServices(c *call) (any, error) {
 	keep, err := parseFilter(c, catalogServiceFields)
 	if err != nil {
@@ -105,7 +105,7 @@ func (a *API) catalogServices(c *call) (any, error) {
 	if c.q.has("filter") || c.q.has("node-meta") {
 		return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 			list, index := v.Catalog.AllInstances(w)
-			list = filterByACL(c, list, c.caller.SeesInstance) // a filter can ask about the node
+			list = filterByACL(c, list, c.caller.SeesInstance) // a filter can select on node fields
 			return tagsByName(filterSlice(list, func(i catalog.Instance) bool { return c.q.matchesMeta(i.Node) && keep(toCatalogService(i)) })), index
 		})
 	}
@@ -121,8 +121,7 @@ func (a *API) catalogServices(c *call) (any, error) {
 	})
 }
 
-// tagsByName returns the names of the instances' services, each with the tags
-// of all its instances.
+// tagsByName maps each service name in list to the sorted union of its instances' tags.
 func tagsByName(list []catalog.Instance) map[string][]string {
 	names := map[string][]string{}
 	for _, i := range list {
@@ -150,7 +149,8 @@ func (a *API) catalogService(c *call) (any, error) {
 	})
 }
 
-// catalogNode answers a node with its services by ID, or null.
+// catalogNode returns a node and its services keyed by ID, or null if the node does not
+// exist.
 func (a *API) catalogNode(c *call) (any, error) {
 	return a.readNode(c, func(n *Node, services []Service) any {
 		if n == nil {
@@ -164,20 +164,20 @@ func (a *API) catalogNode(c *call) (any, error) {
 	})
 }
 
-// catalogNodeServices answers a node, or null, with the list of its services.
+// catalogNodeServices returns a node (null if it does not exist) and a list of its
+// services.
 func (a *API) catalogNodeServices(c *call) (any, error) {
 	return a.readNode(c, func(n *Node, services []Service) any {
 		return NodeServiceList{Node: n, Services: services}
 	})
 }
 
-// readNode reads the node that the path names, together with those of its
-// services that pass ?filter. The path may have the node's name, its ID or the
-// beginning of its ID. shape turns both into the answer. Its node is nil if no
-// node was found.
+// readNode reads the node named in the path and its services that match ?filter. The
+// path may contain the node's name, its ID or a prefix of its ID. build creates the
+// response, and receives a nil node if none was found.
 func (a *API) readNode(c *call, build func(*Node, []Service) any) (any, error) {
 	if c.rest == "" {
-		return nil, Invalidf("Missing node name: it is the last part of the path")
+		return nil, Invalidf("Missing node name: add it to the end of the path")
 	}
 	keep, err := parseFilter(c, serviceFields)
 	if err != nil {
@@ -202,8 +202,8 @@ func (a *API) readNode(c *call, build func(*Node, []Service) any) (any, error) {
 	})
 }
 
-// matchesInstance reports whether an instance has every ?tag, ignoring case, and its
-// node has every ?node-meta. An empty tag, as from a variable that is not set,
+// matchesInstance reports whether an instance has every ?tag (ignoring case) and its
+// node has every ?node-meta. An empty tag, which may come from an unset variable,
 // matches no instance.
 func (q query) matchesInstance(i catalog.Instance) bool {
 	for _, want := range q.values["tag"] {

@@ -7,16 +7,17 @@ import (
 )
 
 const (
-	// minCompressSize is the length, in bytes, from which an answer is
-	// compressed. A shorter one fits into a few packets as it is.
+	// minCompressSize is the size, in bytes, of the smallest response that is
+	// compressed. Smaller responses already fit in a few packets.
 	minCompressSize = 4 << 10
-	// maxCompressors limits how many answers are compressed at the same time.
-	// Each takes about 1 MiB for as long as its client reads. More answers than
-	// that are sent as they are.
+	// maxCompressors limits the number of responses that are compressed concurrently.
+	// Each compressor holds about 1 MiB until its client finishes reading. Further
+	// responses are sent uncompressed.
 	maxCompressors = 16
 )
 
-// compressors are free to use. One that is nil must still be made.
+// compressors is the pool of idle gzip writers. A nil element stands for a writer that
+// has not been allocated yet.
 var compressors = func() chan *gzip.Writer {
 	free := make(chan *gzip.Writer, maxCompressors)
 	for range maxCompressors {
@@ -25,11 +26,12 @@ var compressors = func() chan *gzip.Writer {
 	return free
 }()
 
-// startCompression makes c.write compress the answer from now on, if the client accepts
-// that and if it pays. A negative length is that of a long answer.
+// startCompression makes c.write compress the response if the client accepts gzip and
+// the response is large enough, and reports whether it did so. A negative length
+// indicates a long response of unknown size.
 //
-// What a blocking query waited for is not compressed: one write may wake
-// thousands of clients, and would then cost its compression as many times.
+// Responses to blocking queries that waited are not compressed, because one write may
+// wake thousands of clients and each response would be compressed separately.
 func (c *call) startCompression(length int) bool {
 	h := c.w.Header()
 	if length >= 0 && length < minCompressSize || c.waited || h.Get("Content-Type") != "application/json" {
@@ -45,16 +47,16 @@ func (c *call) startCompression(length int) bool {
 		return false
 	}
 	if c.gzip == nil {
-		c.gzip, _ = gzip.NewWriterLevel(nil, gzip.BestSpeed) // this level exists, so there is no error
+		c.gzip, _ = gzip.NewWriterLevel(nil, gzip.BestSpeed) // cannot fail: the level is valid
 	}
 	c.gzip.Reset(c.w)
 	h.Set("Content-Encoding", "gzip")
 	return true
 }
 
-// endCompression sends what is left of a compressed answer. If whole is false,
-// it only gives the compressor back: a client must see that its answer ends too
-// early.
+// endCompression flushes a compressed response and returns the compressor to the pool.
+// If complete is false, it skips the flush so that the client can detect the
+// truncation.
 func (c *call) endCompression(complete bool) {
 	if c.gzip == nil {
 		return
@@ -67,8 +69,8 @@ func (c *call) endCompression(complete bool) {
 	c.gzip = nil
 }
 
-// acceptsGzip reports whether a client accepts gzip: "gzip, br" does, and so
-// does "*", but not "gzip;q=0".
+// acceptsGzip reports whether the Accept-Encoding header allows gzip. For example,
+// "gzip, br" and "*" do, but "gzip;q=0" does not.
 func acceptsGzip(h http.Header) bool {
 	for coding := range strings.SplitSeq(strings.Join(h.Values("Accept-Encoding"), ","), ",") {
 		name, weight, _ := strings.Cut(strings.ReplaceAll(coding, " ", ""), ";q=")

@@ -13,11 +13,11 @@ import (
 	"praetor/api/apitest"
 )
 
-// A client that accepts gzip gets the same answer in fewer bytes, if there is
-// something to gain.
+// A client that accepts gzip receives the same content in fewer bytes, provided that
+// compression is worthwhile.
 func TestLongResponsesAreCompressed(t *testing.T) {
 	store := apitest.NewStore()
-	for i := range 2000 { // more than one piece
+	for i := range 2000 { // more than one chunk
 		store.Put(fmt.Sprintf("long/%04d", i), "value")
 	}
 	store.Put("short", "value")
@@ -34,21 +34,21 @@ func TestLongResponsesAreCompressed(t *testing.T) {
 	}{
 		{"/v1/kv/long/?recurse", "gzip", true},
 		{"/v1/kv/long/?recurse", "br;q=1.0, gzip;q=0.8", true},
-		{"/v1/kv/long/00?recurse&pretty", "deflate, gzip", true}, // in one piece
+		{"/v1/kv/long/00?recurse&pretty", "deflate, gzip", true}, // a single chunk
 		{"/v1/kv/long/?recurse", "gzip;q=0, br", false},
 		{"/v1/kv/long/?recurse", "", false},
 		{"/v1/kv/short", "gzip", false},
-		{"/v1/kv/long/?recurse&index=1", "gzip", false}, // of a blocking query
+		{"/v1/kv/long/?recurse&index=1", "gzip", false}, // a blocking query
 	} {
 		want, got := send(tc.path, "").Body.String(), send(tc.path, tc.accepts)
 		if compressed := got.Header().Get("Content-Encoding") == "gzip"; compressed != tc.compressed {
-			t.Errorf("%s for a client that accepts %q: compressed %v", tc.path, tc.accepts, compressed)
+			t.Errorf("%s with Accept-Encoding %q: compressed = %v, want the opposite", tc.path, tc.accepts, compressed)
 			continue
 		}
 		body := io.Reader(got.Body)
 		if tc.compressed {
 			if short := got.Body.Len() < len(want)/5; !short {
-				t.Errorf("%s: %d bytes became %d", tc.path, len(want), got.Body.Len())
+				t.Errorf("%s: compressed %d bytes to %d, want less than a fifth", tc.path, len(want), got.Body.Len())
 			}
 			z, err := gzip.NewReader(body)
 			if err != nil {
@@ -57,12 +57,12 @@ func TestLongResponsesAreCompressed(t *testing.T) {
 			body = z
 		}
 		if b, err := io.ReadAll(body); err != nil || string(b) != want {
-			t.Errorf("%s for a client that accepts %q: another answer, %v", tc.path, tc.accepts, err)
+			t.Errorf("%s with Accept-Encoding %q: body differs from the uncompressed body (read error: %v)", tc.path, tc.accepts, err)
 		}
 	}
 }
 
-// BenchmarkCompress is a list of some 100 kB with and without compression.
+// BenchmarkCompress measures a list of about 100 kB with and without compression.
 func BenchmarkCompress(b *testing.B) {
 	store := apitest.NewStore()
 	for i := range 1000 {

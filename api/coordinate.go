@@ -9,7 +9,7 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// coordinateRoutes are the routes of network coordinates.
+// coordinateRoutes returns the routes for network coordinates.
 func (a *API) coordinateRoutes() []route {
 	return []route{
 		{path: "/v1/coordinate/datacenters", audience: users | agents, global: true, methods: []method{{"GET", "", public, a.coordinateDatacenters}}},
@@ -23,7 +23,7 @@ func toAPICoordinate(c *catalog.Coordinate) Coordinate {
 	return Coordinate{Node: c.Node, Coord: c.Coord}
 }
 
-// coordinateDatacenters answers the coordinates of the servers by datacenter.
+// coordinateDatacenters returns the servers' coordinates, grouped by datacenter.
 func (a *API) coordinateDatacenters(c *call) (any, error) {
 	if a.cfg.Datacenters != nil {
 		if all := a.cfg.Datacenters.Coordinates(); all != nil {
@@ -56,7 +56,7 @@ func (a *API) coordinateNodes(c *call) (any, error) {
 	})
 }
 
-// coordinateNode answers a list with the node's coordinate, or 404.
+// coordinateNode returns the node's coordinate as a one-element list, or 404.
 func (a *API) coordinateNode(c *call) (any, error) {
 	if c.rest == "" {
 		return nil, Invalidf("Missing node name: the path is /v1/coordinate/node/NODE")
@@ -75,9 +75,9 @@ func (a *API) coordinateNode(c *call) (any, error) {
 	})
 }
 
-// soleMemberCoordinate returns a list with the coordinate of this server if it is the
-// only member, and else nil. Such a server measures nothing, so it writes no
-// coordinate to the catalog.
+// soleMemberCoordinate returns this server's coordinate as a one-element list if the
+// server is the only member, and nil otherwise. A sole member has no round trips to
+// measure, so it never writes a coordinate to the catalog.
 func (a *API) soleMemberCoordinate() []*catalog.Coordinate {
 	if len(a.cfg.Agent.Members(false)) != 1 {
 		return nil
@@ -89,8 +89,8 @@ func (a *API) soleMemberCoordinate() []*catalog.Coordinate {
 	return []*catalog.Coordinate{{Node: self.Config.NodeName, Coord: *self.Coord}}
 }
 
-// inSegment returns the list, or nil if the request asks for a network segment
-// other than the only one. "_all" means all segments.
+// inSegment returns list, or nil if the request names a network segment. Praetor has
+// only the default segment. "_all" selects all segments.
 func inSegment[T any](c *call, list []T) []T {
 	if segment := c.q.text("segment"); segment != "" && segment != "_all" {
 		return nil
@@ -119,7 +119,7 @@ func (a *API) coordinateUpdate(c *call) (any, error) {
 	coord := body.Coord.Coordinate
 	copy(coord.Vec[:], body.Coord.vec)
 	if !coord.Valid() {
-		return nil, Invalidf("Invalid coordinate: Error must be 0 to %v, Height not negative, and all within 100 s", coordinate.ErrorMax)
+		return nil, Invalidf("Invalid coordinate: Error must be between 0 and %v, Height must not be negative, and no component may exceed 100 s", coordinate.ErrorMax)
 	}
 	_, err := a.write(c, state.CatalogCommand(catalog.Command{
 		Op: catalog.OpLocate, Coordinates: []catalog.Coordinate{{Node: body.Node, Coord: coord}},
@@ -133,25 +133,25 @@ type coordinateBody struct {
 	Coord            coordinateFields
 }
 
-// coordinateFields is a coordinate whose number of dimensions is still
-// unchecked.
+// coordinateFields is a coordinate whose number of dimensions has not been validated
+// yet.
 type coordinateFields struct {
 	coordinate.Coordinate
 	vec []float64
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (b *coordinateBody) UnmarshalJSON(data []byte) error {
 	return apitypes.DecodeFields(data, b, apitypes.Fields{"Segment": apitypes.Absent})
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (f *coordinateFields) UnmarshalJSON(data []byte) error {
 	return apitypes.DecodeFields(data, f, apitypes.Fields{"Vec": &f.vec})
 }
 
-// sortNear sorts a list by the distance of its nodes from the node in ?near.
-// See catalog.SortNear.
+// sortNear sorts list by each element's distance from the node in ?near. See
+// catalog.SortNear.
 func sortNear[T any](c *call, v *state.View, list []T, node func(T) string) []T {
 	sorted, _ := catalog.SortNear(v.Catalog, c.q.text("near"), list, node)
 	return sorted

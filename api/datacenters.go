@@ -10,29 +10,29 @@ import (
 	"praetor/internal/state"
 )
 
-// Datacenters is what a server knows about the other datacenters.
+// Datacenters gives a server access to the other datacenters.
 type Datacenters interface {
-	// Names returns all known datacenters, this one too, the nearest first.
+	// Names returns all known datacenters, including this one, nearest first.
 	Names() []string
-	// Coordinates returns the network coordinates of all their servers.
+	// Coordinates returns the network coordinates of the servers in all datacenters.
 	Coordinates() []DatacenterCoordinates
-	// Check finds out whether this server reaches the others: those of all
-	// datacenters, this one too. It takes some seconds at most.
+	// Check tests whether this server can reach the other servers in every datacenter,
+	// including its own. It returns within a few seconds.
 	Check(ctx context.Context) ([]ServerReach, error)
-	// Forward returns a handler that sends requests to a server of another
-	// datacenter. The error says that no such server is known.
+	// Forward returns a handler that forwards requests to a server in another
+	// datacenter. It returns an error if no such server is known.
 	Forward(datacenter string) (http.Handler, error)
 }
 
-// otherDatacenterError is the error of a handler whose request is for another datacenter. Its
-// value is the name of that datacenter.
+// otherDatacenterError is returned by a handler when the request must be forwarded to
+// another datacenter. Its value is the datacenter's name.
 type otherDatacenterError string
 
 // Error implements error.
 func (otherDatacenterError) Error() string { return errNoPath.Error() }
 
-// checkDatacenter returns an elsewhere error if dc names another datacenter. ""
-// means this one.
+// checkDatacenter returns an otherDatacenterError if dc names another datacenter. An
+// empty dc means the local datacenter.
 func (a *API) checkDatacenter(dc string) error {
 	if dc == "" || strings.EqualFold(dc, a.cfg.Datacenter) {
 		return nil
@@ -45,12 +45,12 @@ const headerDatacenter = "X-Praetor-Datacenter"
 
 func fromOtherDatacenter(r *http.Request) bool { return r.Header.Get(headerDatacenter) != "" }
 
-// forwardable reports whether another datacenter answers the request if ?dc= names it.
+// forwardable reports whether ?dc= forwards the route's requests to another datacenter.
 func (r *route) forwardable() bool { return r.crossDC || !r.local && !r.global }
 
-// forwardToDatacenter lets another datacenter answer. A client agent does not know the other
-// datacenters, so it asks a server of its own. If travel returns an error, nothing
-// was answered.
+// forwardToDatacenter forwards the request to another datacenter. A client agent does
+// not know the other datacenters, so it forwards to a local server. If
+// forwardToDatacenter returns an error, no response has been written.
 func (a *API) forwardToDatacenter(c *call, datacenter string) error {
 	h := a.cfg.Forward
 	if a.cfg.Store != nil {
@@ -61,13 +61,13 @@ func (a *API) forwardToDatacenter(c *call, datacenter string) error {
 		if h, err = a.cfg.Datacenters.Forward(datacenter); err != nil {
 			return err
 		}
-		if a.cfg.Access != nil { // only a known state tells whether the token is local
+		if a.cfg.Access != nil { // the ACL state is needed to recognize a local token
 			if err := a.cfg.Store.Barrier(c.r.Context(), state.Stale); err != nil {
 				return err
 			}
 		}
 		c.r = a.withoutLocalToken(c.r).Clone(c.r.Context())
-		c.r.Header.Del(headerAgent) // that agent has no node there
+		c.r.Header.Del(headerAgent) // the agent is not a node in the other datacenter
 		if c.r.URL.Path == sessionCreatePath {
 			if err := detachOutgoing(c, datacenter); err != nil {
 				return err
@@ -82,7 +82,7 @@ func (a *API) forwardToDatacenter(c *call, datacenter string) error {
 	return nil
 }
 
-// catalogDatacenters answers the names of all datacenters.
+// catalogDatacenters returns the names of all datacenters.
 func (a *API) catalogDatacenters(c *call) (any, error) {
 	if a.cfg.Datacenters == nil {
 		return []string{a.cfg.Datacenter}, nil
@@ -95,7 +95,8 @@ func (a *API) catalogDatacenters(c *call) (any, error) {
 	return a.cfg.Datacenters.Names(), nil
 }
 
-// operatorWAN checks which servers of all datacenters this one reaches, and how.
+// operatorWAN reports which servers in each datacenter this server can reach, and by
+// which paths.
 func (a *API) operatorWAN(c *call) (any, error) {
 	if a.cfg.Datacenters == nil {
 		return []ServerReach{}, nil

@@ -15,8 +15,8 @@ import (
 // maxJSON limits the length of a JSON body, in bytes.
 const maxJSON = 1 << 20
 
-// decode reads the request's body into v, which is one of the types that
-// implement UnmarshalJSON with apitypes.DecodeFields.
+// decode decodes the request body into v, whose UnmarshalJSON method uses
+// apitypes.DecodeFields.
 func (c *call) decode(v json.Unmarshaler) error {
 	b, err := c.body(maxJSON)
 	if err != nil {
@@ -25,8 +25,8 @@ func (c *call) decode(v json.Unmarshaler) error {
 	return unmarshal(b, v)
 }
 
-// decodeOptional is like decode, but the body may be empty. Then v stays as it is.
-// An empty body is fine even without Content-Length: 0.
+// decodeOptional is like decode, but leaves v unchanged if the body is empty. An empty
+// body is accepted even without Content-Length: 0.
 func (c *call) decodeOptional(v json.Unmarshaler) error {
 	b, err := c.body(maxJSON)
 	if err != nil || len(b) == 0 {
@@ -36,7 +36,7 @@ func (c *call) decodeOptional(v json.Unmarshaler) error {
 }
 
 func unmarshal(b []byte, v json.Unmarshaler) error {
-	if text, err := textfile.UTF8(b); err == nil { // a body is often a file that an editor has saved
+	if text, err := textfile.UTF8(b); err == nil { // bodies are often files saved by a text editor
 		b = text
 	}
 	if err := json.Unmarshal(b, v); err != nil {
@@ -49,36 +49,35 @@ func unmarshal(b []byte, v json.Unmarshaler) error {
 	return nil
 }
 
-// Notes and outputs are shown on terminals, and DNS answers with addresses. So
-// nothing that is registered may contain control characters. The check is here
-// and not in the stores, because they may hold values that earlier releases
-// accepted.
+// Registered data must not contain control characters, because notes and outputs are
+// displayed on terminals and addresses appear in DNS responses. The check is here
+// rather than in the stores, which may hold values that earlier releases accepted.
 
-// checkLine refuses control characters.
+// checkLine rejects text that contains control characters.
 func checkLine(field, text string) error {
 	if strings.ContainsFunc(text, unicode.IsControl) {
-		return Invalidf("%s %.100q has a control character", field, text)
+		return Invalidf("%s %.100q contains a control character", field, text)
 	}
 	return nil
 }
 
-// checkLines refuses control characters other than line ends and tabs.
+// checkLines is like checkLine, but allows line breaks and tabs.
 func checkLines(field, text string) error {
 	return checkLine(field, strings.NewReplacer("\r", "", "\n", "", "\t", "").Replace(text))
 }
 
-// checkMeta refuses control characters in the values of metadata. The stores
-// check the keys.
+// checkMeta rejects control characters in metadata values. The stores validate the
+// keys.
 func checkMeta(meta map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(meta)) {
-		if err := checkLines("Value of metadata", meta[key]); err != nil {
+		if err := checkLines("Metadata value", meta[key]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkAddresses refuses control characters in the addresses of a service.
+// checkAddresses rejects control characters in a service's addresses.
 func checkAddresses(address string, tagged map[string]catalog.ServiceAddress) error {
 	for _, tag := range slices.Sorted(maps.Keys(tagged)) {
 		address += tagged[tag].Address

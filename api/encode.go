@@ -9,12 +9,12 @@ import (
 	"sync"
 )
 
-// encode answers with a value as JSON, indented for ?pretty, and returns the
-// status.
+// encode writes v as a JSON response, indented if ?pretty is set, and returns the
+// status code.
 //
-// A long list is encoded in pieces, while the client receives it. If a client
-// reads slowly, or not at all, the agent holds only the list, which it shares
-// with the store, and not its text, which may be a hundred times as long.
+// A long list is encoded in chunks as the client reads it. For a slow or stalled
+// client, the agent therefore holds only the list, which it shares with the store, and
+// not the JSON, which may be a hundred times larger.
 func (c *call) encode(status int, v any) int {
 	c.w.Header().Set("Content-Type", "application/json")
 	buf := scratch.Get().(*[]byte)
@@ -28,7 +28,7 @@ func (c *call) encode(status int, v any) int {
 	*buf = b
 	switch {
 	case err != nil && out.started():
-		panic(http.ErrAbortHandler) // so that no client takes a part of the answer for the whole
+		panic(http.ErrAbortHandler) // the client must not mistake a partial response for a complete one
 	case err != nil:
 		return writeError(c.w, c.r, err)
 	case c.q.flag("pretty"):
@@ -41,15 +41,14 @@ func (c *call) encode(status int, v any) int {
 	return status
 }
 
-// canDetectEnd reports whether the client can tell the end of an answer from a
-// broken connection when the answer does not state its length. HTTP/1.0, which
-// some proxies use, has no way to do so. A client agent passes its client's
-// version on in the Via header.
+// canDetectEnd reports whether the client can distinguish the end of a response from a
+// broken connection when there is no Content-Length. HTTP/1.0, which some proxies use,
+// cannot. A client agent reports its own client's protocol version in the Via header.
 func canDetectEnd(r *http.Request) bool {
 	return r.ProtoAtLeast(1, 1) && !strings.HasPrefix(r.Header.Get("Via"), "1.0 ")
 }
 
-// appendValue appends a value as JSON. Long lists may be sent in pieces.
+// appendValue appends v to b as JSON. It may flush long lists to out in chunks.
 func appendValue(b []byte, v any, out *chunkWriter) ([]byte, error) {
 	switch v := v.(type) {
 	case entryList:
@@ -82,18 +81,19 @@ func appendList(b []byte, list reflect.Value, out *chunkWriter) ([]byte, error) 
 	return append(b, ']'), nil
 }
 
-// chunkWriter sends an answer while it is still being encoded. A nil *pieces sends
-// nothing early.
+// A chunkWriter sends a response while it is still being encoded. A nil *chunkWriter
+// never flushes.
 type chunkWriter struct {
 	call   *call
 	status int
 	sent   bool
 }
 
-// chunkSize is the length, in bytes, at which a part of an answer is sent.
+// chunkSize is the number of buffered bytes at which a chunk is sent.
 const chunkSize = 32 << 10
 
-// flush sends b if it is long enough. It returns the buffer to continue with.
+// flush sends b if it holds at least chunkSize bytes. It returns the buffer to continue
+// appending to.
 func (w *chunkWriter) flush(b []byte) []byte {
 	if w == nil || len(b) < chunkSize {
 		return b
@@ -108,7 +108,7 @@ func (w *chunkWriter) flush(b []byte) []byte {
 
 func (w *chunkWriter) started() bool { return w != nil && w.sent }
 
-// indentJSON returns JSON with line breaks and indentation, for people.
+// indentJSON formats JSON with line breaks and indentation.
 func indentJSON(b []byte) []byte {
 	var out bytes.Buffer
 	if json.Indent(&out, b, "", "    ") != nil {
@@ -118,12 +118,12 @@ func indentJSON(b []byte) []byte {
 	return out.Bytes()
 }
 
-// scratch keeps buffers in which answers are encoded. A buffer is free again
-// when Write has returned.
+// scratch is a pool of buffers for encoding responses. A buffer can be reused once
+// Write has returned.
 var scratch = sync.Pool{New: func() any { return new([]byte) }}
 
-// maxScratch limits the size of a buffer that is kept, so that one large answer
-// does not hold its memory forever.
+// maxScratch is the capacity of the largest buffer that is returned to the pool, so
+// that one large response does not pin its memory forever.
 const maxScratch = 64 << 10
 
 func putScratch(buf *[]byte) {

@@ -12,7 +12,8 @@ import (
 	"praetor/kv"
 )
 
-// element is 100 bytes of JSON, and counts how many of it were encoded.
+// element encodes to 100 bytes of JSON and increments a shared counter each time it is
+// encoded.
 type element struct{ encoded *int }
 
 func (e element) MarshalJSON() ([]byte, error) {
@@ -20,7 +21,7 @@ func (e element) MarshalJSON() ([]byte, error) {
 	return []byte(`"` + strings.Repeat("x", 98) + `"`), nil
 }
 
-// firstWriteRecorder is a client that notes how much was encoded when it takes the first part.
+// firstWriteRecorder records how many elements had been encoded at the first Write.
 type firstWriteRecorder struct {
 	*httptest.ResponseRecorder
 	encoded *int
@@ -34,7 +35,7 @@ func (t *firstWriteRecorder) Write(b []byte) (int, error) {
 	return t.ResponseRecorder.Write(b)
 }
 
-// A list is encoded while its client reads it, so a client that reads nothing costs little.
+// A list is encoded as the client reads it, so a stalled client uses little memory.
 func TestLongResponseIsEncodedIncrementally(t *testing.T) {
 	encoded := 0
 	list := make([]element, 10*chunkSize/100)
@@ -44,17 +45,18 @@ func TestLongResponseIsEncodedIncrementally(t *testing.T) {
 	w := &firstWriteRecorder{ResponseRecorder: httptest.NewRecorder(), encoded: &encoded}
 	c := &call{w: w, r: httptest.NewRequest(http.MethodGet, "/", nil)}
 	if status := c.respond(withStatus{http.StatusTooManyRequests, list}); status != w.Code || status != http.StatusTooManyRequests {
-		t.Errorf("%d, and %d was sent", status, w.Code)
+		t.Errorf("respond returned %d and sent %d, want 429 for both", status, w.Code)
 	}
 	if w.first > chunkSize/100+1 {
-		t.Errorf("%d of %d elements were encoded when the first was taken", w.first, len(list))
+		t.Errorf("%d of %d elements were encoded before the first write, want at most one chunk", w.first, len(list))
 	}
 	if want, _ := json.Marshal(list); !bytes.Equal(want, w.Body.Bytes()) {
-		t.Errorf("%d bytes came, want %d", w.Body.Len(), len(want))
+		t.Errorf("got %d bytes, want %d", w.Body.Len(), len(want))
 	}
 }
 
-// HTTP/1.0 takes a broken connection for the end, so it needs the length.
+// An HTTP/1.0 client cannot tell a broken connection from the end of the body, so it
+// needs Content-Length.
 func TestHTTP10ResponseHasContentLength(t *testing.T) {
 	list := []string{strings.Repeat("k", chunkSize), strings.Repeat("k", chunkSize)}
 	for _, via := range []string{"", "1.0 praetor"} {
@@ -65,12 +67,12 @@ func TestHTTP10ResponseHasContentLength(t *testing.T) {
 		}
 		c.respond(list)
 		if got := w.Header().Get("Content-Length"); got != strconv.Itoa(w.Body.Len()) {
-			t.Errorf("via %q: Content-Length %q of %d bytes", via, got, w.Body.Len())
+			t.Errorf("via %q: Content-Length = %q, want %d", via, got, w.Body.Len())
 		}
 	}
 }
 
-// In pieces or whole, an answer is the same.
+// A response has the same body whether or not it is sent in chunks.
 func TestChunkedResponseMatchesUnchunked(t *testing.T) {
 	entry := &kv.Entry{Key: "a", Value: make([]byte, chunkSize/2)}
 	many := []*kv.Entry{entry, entry, entry, entry}
@@ -83,10 +85,10 @@ func TestChunkedResponseMatchesUnchunked(t *testing.T) {
 		c.respond(v)
 		want, _ := appendValue(nil, v, nil)
 		if !bytes.Equal(w.Body.Bytes(), want) || !json.Valid(want) {
-			t.Errorf("%T: %d bytes came, want %d", v, w.Body.Len(), len(want))
+			t.Errorf("%T: got %d bytes, want %d", v, w.Body.Len(), len(want))
 		}
 		if hasLength := w.Header().Get("Content-Length") != ""; hasLength != (len(want) < chunkSize+chunkSize/2) {
-			t.Errorf("%T: %d bytes in pieces: %t", v, len(want), !hasLength)
+			t.Errorf("%T: %d bytes: chunked = %t, want the opposite", v, len(want), !hasLength)
 		}
 	}
 }

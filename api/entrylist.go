@@ -11,10 +11,9 @@ import (
 	"praetor/internal/apitypes"
 )
 
-// entryList is the answer of /v1/health/service, which load balancers request
-// all the time. It writes its own JSON, byte for byte the same as encoding/json
-// writes for a list of ServiceEntry. This saves a third of a request's CPU
-// time.
+// entryList is the response to /v1/health/service, which load balancers poll
+// constantly. Its hand-written encoder produces exactly the same bytes as encoding/json
+// does for a []ServiceEntry, and saves a third of the request's CPU time.
 type entryList []catalog.Instance
 
 // appendJSON appends the list as JSON. After each element it continues with the
@@ -34,7 +33,7 @@ func (list entryList) appendJSON(b []byte, out *chunkWriter) []byte {
 	return append(b, ']')
 }
 
-// appendComma appends a comma before every element but the first.
+// appendComma appends a comma unless i is the index of the first element.
 func appendComma(b []byte, i int) []byte {
 	if i > 0 {
 		b = append(b, ',')
@@ -70,7 +69,7 @@ func appendService(b []byte, s *catalog.Service) []byte {
 	b = strconv.AppendInt(append(b, `,"Weights":{"Passing":`...), int64(s.Weights.Passing), 10)
 	b = strconv.AppendInt(append(b, `,"Warning":`...), int64(s.Weights.Warning), 10)
 	b = strconv.AppendBool(append(b, `},"EnableTagOverride":`...), s.EnableTagOverride)
-	if len(meta) == len(s.Meta) { // no kept fields
+	if len(meta) == len(s.Meta) { // no pass-through fields
 		b = append(b, `,"Proxy":{},"Connect":{}`...)
 	} else {
 		b = appendKeptFields(b, extra)
@@ -107,8 +106,8 @@ func appendIndexes(b []byte, created, modified uint64) []byte {
 	return append(b, '}')
 }
 
-// appendRaw appends JSON that a client has stored, without its white space. If
-// there is none, it appends {}.
+// appendRaw appends JSON that a client stored, with whitespace removed. It appends {}
+// if raw is empty.
 func appendRaw(b []byte, raw string) []byte {
 	if raw == "" || raw == "{}" {
 		return append(b, "{}"...)
@@ -130,7 +129,7 @@ func appendStrings(b []byte, list []string) []byte {
 
 func appendStringMap(b []byte, m map[string]string) []byte { return appendMap(b, m, appendString) }
 
-// appendMap appends a map in the order of its keys.
+// appendMap appends m as a JSON object with sorted keys.
 func appendMap[V any](b []byte, m map[string]V, value func([]byte, V) []byte) []byte {
 	b = append(b, '{')
 	if len(m) > 0 {
@@ -141,8 +140,8 @@ func appendMap[V any](b []byte, m map[string]V, value func([]byte, V) []byte) []
 	return append(b, '}')
 }
 
-// appendString appends s as a JSON string. Bytes that are not UTF-8 become
-// U+FFFD, and <, > and & are escaped, both as encoding/json does.
+// appendString appends s as a JSON string. Like encoding/json, it replaces invalid
+// UTF-8 with U+FFFD and escapes <, > and &.
 func appendString(b []byte, s string) []byte {
 	const hex = "0123456789abcdef"
 	b = append(b, '"')
@@ -154,7 +153,7 @@ func appendString(b []byte, s string) []byte {
 			if r == utf8.RuneError && n == 1 {
 				b = append(append(b, s[start:i]...), `\ufffd`...)
 				start = i + 1
-			} else if r == '\u2028' || r == '\u2029' { // line ends in JavaScript
+			} else if r == '\u2028' || r == '\u2029' { // line terminators in JavaScript
 				b = append(append(b, s[start:i]...), `\u202`...)
 				b = append(b, hex[r&0xf])
 				start = i + n

@@ -49,7 +49,7 @@ func BenchmarkServiceEntries(b *testing.B) {
 			Checks:  []*catalog.Check{{CheckID: "a", Status: "passing"}, {CheckID: "b", Status: "passing"}},
 		})
 	}
-	b.Run("own", func(b *testing.B) {
+	b.Run("handwritten", func(b *testing.B) {
 		b.ReportAllocs()
 		var buf []byte
 		for b.Loop() {

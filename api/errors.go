@@ -11,19 +11,18 @@ import (
 	"praetor/internal/state"
 )
 
-// errorKind is the kind of an error. It determines the status of the answer.
+// errorKind classifies an Error and determines its HTTP status code.
 type errorKind uint8
 
 const (
-	kindInvalid  errorKind = iota // the request is wrong, and so it will be when it is repeated
+	kindInvalid  errorKind = iota // the request is invalid, and retrying will not help
 	kindMissing                   // the request names something that does not exist
-	kindDisabled                  // the request is about a feature that is switched off
-	kindTooLarge                  // the request's body is too long
-	kindBusy                      // too many requests at the same time
+	kindDisabled                  // the request uses a disabled feature
+	kindTooLarge                  // the request body is too large
+	kindBusy                      // there are too many concurrent requests
 )
 
-// Error is an error that the client can correct. Its text is the body of the
-// answer.
+// Error is an error that the client can correct. Its message becomes the response body.
 type Error struct {
 	kind errorKind
 	text string
@@ -31,15 +30,13 @@ type Error struct {
 
 func (e *Error) Error() string { return e.text }
 
-// Invalidf returns an error that is answered with 400: the request is wrong,
-// and repeating it unchanged is pointless. The text should say what was
-// expected.
+// Invalidf returns an error with status 400: the request is invalid and should not be
+// retried unchanged. The message should say what was expected.
 func Invalidf(format string, args ...any) error {
 	return &Error{kindInvalid, fmt.Sprintf(format, args...)}
 }
 
-// Missingf returns an error that is answered with 404: the subject of the
-// request does not exist.
+// Missingf returns an error with status 404: the requested object does not exist.
 func Missingf(format string, args ...any) error {
 	return &Error{kindMissing, fmt.Sprintf(format, args...)}
 }
@@ -48,9 +45,8 @@ func tooLargef(format string, args ...any) error {
 	return &Error{kindTooLarge, fmt.Sprintf(format, args...)}
 }
 
-// statusOf maps errors to HTTP statuses. Every other error is a failure of the
-// agent or of the cluster. It becomes 500, which tells Consul's clients to try
-// again.
+// statusOf returns the HTTP status code for err. An unrecognized error is a failure of
+// the agent or the cluster and maps to 500, which tells Consul clients to retry.
 func statusOf(err error) int {
 	var e *Error
 	switch {
@@ -74,30 +70,31 @@ func statusOf(err error) int {
 	case errors.Is(err, state.ErrTooLarge):
 		return http.StatusRequestEntityTooLarge
 	}
-	// This is state.ErrNoLeader, ErrLeadershipLost and others. It is also a
-	// context that has ended: the agent is stopping, or the client has
+	// This covers state.ErrNoLeader, ErrLeadershipLost and similar errors, as well as a
+	// context that was canceled because the agent is stopping or the client
 	// disconnected.
 	return http.StatusInternalServerError
 }
 
-// errTooManyWaiting is the answer to a blocking query beyond Config.MaxWaiting.
+// errTooManyWaiting rejects a blocking query that would exceed Config.MaxWaiting.
 var errTooManyWaiting = &Error{kindBusy, "Too many blocking queries are waiting on this agent, try again later"}
 
-// errNoPath is the answer to an unknown ?dc=. The status is 500, as in Consul.
+// errNoPath is returned for an unknown ?dc=. Its status is 500, as in Consul.
 var errNoPath = errors.New("No path to datacenter")
 
-// methodError is answered with 405 and an Allow header.
+// A methodError produces a 405 response with an Allow header.
 type methodError struct{ method, allow string }
 
 func (e *methodError) Error() string { return "method " + e.method + " not allowed" }
 
-// stoppingMessage is the answer to requests that wait while the agent stops.
-const stoppingMessage = "The agent is stopping, ask another one"
+// stoppingMessage is the response to requests that are still waiting when the agent
+// stops.
+const stoppingMessage = "The agent is stopping, try another agent"
 
-// unsupportedPaths are the paths of Consul's API that Praetor does not have, by
-// prefix, and the features that they belong to. Whoever asks for one has not
-// mistyped the path, so the error names the feature. A prefix without a final
-// "/" covers several paths, such as /v1/namespace and /v1/namespaces.
+// unsupportedPaths lists the path prefixes of Consul features that Praetor does not
+// implement. A request for one of them is not a typo, so the error names the feature. A
+// prefix without a trailing slash covers several paths, such as /v1/namespace and
+// /v1/namespaces.
 var unsupportedPaths = []struct{ prefix, feature string }{
 	{"/v1/operator/utilization", "utilization reports are"},
 	{"/v1/operator/area", "network areas are"},
@@ -118,11 +115,11 @@ var unsupportedPaths = []struct{ prefix, feature string }{
 	{"/v1/partition", "admin partitions are"},
 }
 
-// errNoACL answers the paths of access control while it is off. Clients
-// recognize its status and text, and go on without tokens.
+// errNoACL is returned for ACL paths when ACLs are disabled. Clients recognize its
+// status and message and continue without tokens.
 var errNoACL = &Error{kindDisabled, "ACL support disabled"}
 
-// noRouteError is the error for a path that has no route.
+// noRouteError returns the error for a path that has no route.
 func noRouteError(path string) error {
 	for _, a := range unsupportedPaths {
 		if strings.HasPrefix(path+"/", a.prefix) {
@@ -132,16 +129,16 @@ func noRouteError(path string) error {
 	return Missingf("Invalid URL path: %q is not an HTTP API endpoint", path)
 }
 
-// How much an error repeats of one word, in bytes: enough to recognize the
-// word.
+// In error messages, a word longer than longWord bytes is reduced to its first wordHead
+// and last wordTail bytes, which is enough to recognize it.
 const (
 	longWord = 256
 	wordHead = 100
 	wordTail = 20
 )
 
-// elideLongWords cuts the middle out of long words in an error's text: a name that is
-// refused because it has 100 kB need not be repeated whole.
+// elideLongWords removes the middle of each long word in an error message, so that a
+// 100 kB name that was rejected for its length is not echoed in full.
 func elideLongWords(text string) string {
 	if len(text) <= longWord {
 		return text

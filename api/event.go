@@ -14,16 +14,16 @@ import (
 	"praetor/swim"
 )
 
-// Events are the user events that an agent fires and receives.
+// Events sends and receives an agent's user events.
 type Events interface {
-	// Fire sends an event to all members and returns it with its ID.
+	// Fire broadcasts an event to all members and returns it with its ID set.
 	Fire(ctx context.Context, e UserEvent) (UserEvent, error)
-	// Events returns the newest events that were meant for this agent, at most
-	// 256, oldest first. more is closed when another one arrives.
+	// Events returns the most recent events addressed to this agent (at most 256),
+	// oldest first. more is closed when another event arrives.
 	Events() (list []UserEvent, more <-chan struct{})
 }
 
-// eventRoutes are the routes of user events. Every agent answers them itself.
+// eventRoutes returns the routes for user events. Every agent serves them locally.
 func (a *API) eventRoutes() []route {
 	return []route{
 		{path: "/v1/event/fire/", audience: anyone, local: true, crossDC: true, methods: []method{{"PUT", "node service tag", eventWrite, a.eventFire}}},
@@ -62,9 +62,9 @@ func (a *API) eventFire(c *call) (any, error) {
 	return e, err
 }
 
-// eventList answers the events that this agent has received, oldest first. The
-// index does not grow: it is a hash of the newest event. A blocking query waits
-// until it changes.
+// eventList returns the events that this agent has received, oldest first. The index is
+// not monotonic: it is a hash of the newest event, and a blocking query waits until it
+// changes.
 func (a *API) eventList(c *call) (any, error) {
 	knownIndex := c.q.number("index")
 	list, index, _ := a.events(c)
@@ -82,8 +82,8 @@ func (a *API) eventList(c *call) (any, error) {
 	return list, nil
 }
 
-// events returns the agent's events that match the query, by name and by the
-// filters that they were fired with. It also returns their index.
+// events returns the agent's events whose name and filters match the query parameters,
+// along with the list's index.
 func (a *API) events(c *call) (list []UserEvent, index uint64, more <-chan struct{}) {
 	all, more := a.cfg.Agent.Events()
 	q := c.q
@@ -98,12 +98,11 @@ func (a *API) events(c *call) (list []UserEvent, index uint64, more <-chan struc
 	return all, eventIndex(all[len(all)-1].ID), more
 }
 
-// mismatches reports whether a value was asked for and this is not it.
+// mismatches reports whether want is set and differs from got.
 func mismatches(want, got string) bool { return want != "" && want != got }
 
-// eventIndex computes the index of a list from the ID of its last event.
-// Consul's clients compute it in the same way, to wait for the event after one
-// that they know.
+// eventIndex computes the index of an event list from the ID of its last event. Consul
+// clients use the same formula to wait for the event that follows a known one.
 func eventIndex(id string) uint64 {
 	b, err := hex.DecodeString(strings.ReplaceAll(id, "-", ""))
 	if err != nil || len(b) != 16 {

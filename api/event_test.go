@@ -10,8 +10,8 @@ import (
 	"praetor/api/apitest"
 )
 
-// A blocking query of the events waits until the newest one is another, of the
-// name that it asks for, or until its wait is over.
+// A blocking query on the event list waits until a new event with the requested name
+// arrives or ?wait expires.
 func TestEventListBlocksOnTheNewestEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		agent := &apitest.Agent{}
@@ -37,29 +37,29 @@ func TestEventListBlocksOnTheNewestEvent(t *testing.T) {
 		agent.Fire(t.Context(), api.UserEvent{Name: "a"})
 		first, done := get("name=a")
 		if !isDone(done) {
-			t.Fatal("a query without an index waits")
+			t.Fatal("query without an index blocked")
 		}
 		index := first.Header().Get("X-Consul-Index")
 		if _, done := get("name=a&index=7"); !isDone(done) {
-			t.Error("a query waits at an index that is not the list's")
+			t.Error("query blocked although its index differs from the list's")
 		}
 		w, done := get("name=a&index=" + index)
 		if isDone(done) {
-			t.Fatalf("a query at index %s does not wait: %s", index, w.Body)
+			t.Fatalf("query at index %s returned %s, want it to block", index, w.Body)
 		}
 		agent.Fire(t.Context(), api.UserEvent{Name: "b"})
 		if isDone(done) {
-			t.Fatal("an event of another name wakes it")
+			t.Fatal("an event with a different name woke the query")
 		}
 		agent.Fire(t.Context(), api.UserEvent{Name: "a"})
 		if !isDone(done) || w.Header().Get("X-Consul-Index") == index {
-			t.Errorf("after an event: ended %v, index %s", isDone(done), w.Header().Get("X-Consul-Index"))
+			t.Errorf("after a matching event: done = %v, index = %s; want true and a new index", isDone(done), w.Header().Get("X-Consul-Index"))
 		}
 		startTime := time.Now()
 		w, done = get("wait=10s&index=" + w.Header().Get("X-Consul-Index"))
 		<-done
 		if d := time.Since(startTime); d < 10*time.Second || d > 11*time.Second || w.Code != 200 {
-			t.Errorf("a wait of 10s took %v: %d", d, w.Code)
+			t.Errorf("query with wait=10s took %v and returned %d, want 10s to 11s and 200", d, w.Code)
 		}
 	})
 }

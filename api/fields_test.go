@@ -15,8 +15,8 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// refExpr is a filter that is evaluated over the JSON of an answer's element, as
-// the table in the documentation says.
+// refExpr is a reference implementation of a filter expression. It is evaluated
+// directly on the JSON of a response element, following the table in the documentation.
 type refExpr interface {
 	eval(element any) bool
 	source() string
@@ -35,7 +35,7 @@ type (
 	quantifierExpr struct {
 		all   bool
 		path  []string
-		names []string // of the element, or of its key and value
+		names []string // variables for the element, or for its key and value
 		inner refExpr
 	}
 )
@@ -57,7 +57,8 @@ func (e quantifierExpr) source() string {
 	return word + strings.Join(e.path, ".") + " as " + strings.Join(e.names, ", ") + " { " + e.inner.source() + " }"
 }
 
-// eval looks at each element as if it were a field of v, with its name.
+// eval evaluates the inner expression for each element, binding the variables as if
+// they were fields of v.
 func (e quantifierExpr) eval(v any) bool {
 	collection := v
 	for _, name := range e.path {
@@ -129,7 +130,7 @@ func (e matchExpr) evalPath(v any, path []string) bool {
 	return e.evalOp(v) != e.not
 }
 
-// evalOp is what the operator says of a value.
+// evalOp applies the operator to v.
 func (e matchExpr) evalOp(v any) bool {
 	switch v := v.(type) {
 	case string:
@@ -149,10 +150,10 @@ func (e matchExpr) evalOp(v any) bool {
 		_, hasKey := v[e.value]
 		return e.op != "empty" && hasKey || e.op == "empty" && len(v) == 0
 	}
-	panic(fmt.Sprintf("no answer has a %T", v))
+	panic(fmt.Sprintf("unexpected type %T in a response", v))
 }
 
-// What random filters are made of: selectors by the operators that they take.
+// Selectors for random filters, grouped by the operators that they support.
 var (
 	textPaths = []string{"Node.Node", "Node.Address", "Node.Meta.k1", "Node.Meta.k2", "Service.ID", "Service.Kind", "Service.Meta.k1",
 		"Service.TaggedAddresses.k1.Address", "Checks.Status", "Checks.Output", "Checks.Name"}
@@ -166,7 +167,7 @@ func randomFilter(r *rand.Rand, depth int) refExpr {
 	if depth > 0 {
 		switch r.IntN(6) {
 		case 5:
-			if depth > 1 { // any and all in each other, and no deeper
+			if depth > 1 { // allow one level of nested any and all
 				return randomQuantifier(r, depth)
 			}
 		case 0:
@@ -255,7 +256,8 @@ func randomInstance(r *rand.Rand) catalog.Instance {
 	return i
 }
 
-// A filter keeps exactly the elements in whose JSON its words are true.
+// A compiled filter matches exactly the elements whose JSON satisfies the reference
+// implementation.
 func TestFilterAgreesWithJSON(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	matched := 0
@@ -276,23 +278,24 @@ func TestFilterAgreesWithJSON(t *testing.T) {
 		}
 		for field, zero := range map[string]any{"Kind": "", "TaggedAddresses": map[string]any{}} {
 			if service := element["Service"].(map[string]any); service[field] == nil {
-				service[field] = zero // it is left out when it is empty
+				service[field] = zero // empty fields are omitted from the JSON
 			}
 		}
 		want := f.eval(element)
 		if got := keep(i); got != want {
-			t.Fatalf("%s\nis %v of %s\nwant %v", f.source(), got, b, want)
+			t.Fatalf("filter %s\n= %v for %s\nwant %v", f.source(), got, b, want)
 		}
 		if want {
 			matched++
 		}
 	}
 	if matched < rounds/4 || matched > rounds*3/4 {
-		t.Errorf("%d of %d filters held: they tell nothing apart", matched, rounds)
+		t.Errorf("%d of %d filters matched, want between 25%% and 75%% for a meaningful test", matched, rounds)
 	}
 }
 
-// The flat answer has the fields of the nested one under other names.
+// The flat CatalogService has the same fields as the nested ServiceEntry, under
+// different names.
 func TestFlatAndNestedFiltersAgree(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	flat := strings.NewReplacer("Node.Node", "Node", "Node.Address", "Address", "Node.Meta", "NodeMeta", "Service.", "Service")
@@ -311,7 +314,7 @@ func TestFlatAndNestedFiltersAgree(t *testing.T) {
 			t.Fatalf("%s: %v", flat.Replace(f.source()), err)
 		}
 		if nested(i) != flatFilter(toCatalogService(i)) {
-			t.Fatalf("%s is %v, %s is %v", f.source(), nested(i), flat.Replace(f.source()), flatFilter(toCatalogService(i)))
+			t.Fatalf("filter %s = %v, but %s = %v", f.source(), nested(i), flat.Replace(f.source()), flatFilter(toCatalogService(i)))
 		}
 	}
 }

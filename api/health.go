@@ -9,8 +9,8 @@ import (
 	"praetor/internal/state"
 )
 
-// healthRoutes are the routes that read checks, and services together with
-// their checks.
+// healthRoutes returns the routes that read checks, either alone or together with their
+// services.
 func (a *API) healthRoutes() []route {
 	return []route{
 		{path: "/v1/health/node/", audience: anyone, methods: []method{{"GET", "filter", perInstanceRead, a.healthNode}}},
@@ -20,33 +20,33 @@ func (a *API) healthRoutes() []route {
 	}
 }
 
-// healthNode answers all checks on a node.
+// healthNode returns all checks on a node.
 func (a *API) healthNode(c *call) (any, error) {
 	return a.readChecks(c, "node name", (*catalog.State).NodeChecks)
 }
 
-// healthChecks answers the checks of a service's instances.
+// healthChecks returns the checks of a service's instances.
 func (a *API) healthChecks(c *call) (any, error) {
 	return a.readChecks(c, "service name", (*catalog.State).ServiceChecks)
 }
 
-// healthState answers the checks with a status, in any letter case, or all
-// checks. No check has another status, such as "unknown" from the first
-// versions of Consul.
+// healthState returns the checks that have the given status (case-insensitive), or all
+// checks for "any". Other statuses, such as "unknown" from early Consul versions, match
+// nothing.
 func (a *API) healthState(c *call) (any, error) {
 	c.rest = strings.ToLower(c.rest)
 	if err := normalizeStatus(&c.rest); err != nil && c.rest != catalog.AnyState {
-		c.warn("no check has this state: expected any, passing, warning or critical")
+		c.warn("unknown check state: expected any, passing, warning or critical")
 	}
 	return a.readChecks(c, "check state", (*catalog.State).ChecksInState)
 }
 
-// readChecks answers the checks that list returns for the last part of the
-// path. what describes this part in an error.
+// readChecks returns the checks that list finds for the last part of the path. argName
+// describes that part in error messages.
 func (a *API) readChecks(c *call, argName string,
 	list func(*catalog.State, string, *radix.Waiter) ([]*catalog.Check, uint64)) (any, error) {
 	if c.rest == "" {
-		return nil, Invalidf("Missing %s: it is the last part of the path", argName)
+		return nil, Invalidf("Missing %s: add it to the end of the path", argName)
 	}
 	keep, err := parseFilter(c, checkFields)
 	if err != nil {
@@ -64,10 +64,10 @@ func (a *API) readChecks(c *call, argName string,
 	})
 }
 
-// filterByNodeMeta returns the checks whose nodes have every ?node-meta. The answer then
-// depends on the nodes too, so its index is at least theirs. When a check is
-// removed, its node's index no longer counts. The answer's index still does not
-// decrease, because the removal increases the index of the checks.
+// filterByNodeMeta returns the checks whose nodes have every ?node-meta. The result
+// also depends on those nodes, so the returned index is at least as high as theirs.
+// When a check is removed, its node no longer contributes to the index, but the index
+// cannot decrease because the removal itself raises the index of the checks.
 func (q query) filterByNodeMeta(v *state.View, checks []*catalog.Check, index uint64, w *radix.Waiter) ([]*catalog.Check, uint64) {
 	checks = filterSlice(checks, func(k *catalog.Check) bool {
 		node, nodeIndex := v.Catalog.Node(k.Node, w)
@@ -77,8 +77,8 @@ func (q query) filterByNodeMeta(v *state.View, checks []*catalog.Check, index ui
 	return checks, index
 }
 
-// healthService answers the instances of a service with their checks. With
-// ?passing, it leaves out every instance with a check that does not pass.
+// healthService returns a service's instances and their checks. With ?passing, it omits
+// instances that have a non-passing check.
 func (a *API) healthService(c *call) (any, error) {
 	if c.rest == "" {
 		return nil, Invalidf("Missing service name: the path is /v1/health/service/NAME")

@@ -15,18 +15,18 @@ import (
 	"praetor/kv"
 )
 
-// trackedURL is a URL whose index is watched.
+// trackedURL is a URL whose index the test monitors.
 type trackedURL struct {
 	target string
-	exact  bool // its index moves with its answer, and with nothing else
+	exact  bool // the index changes only when the response does
 
 	body     string
 	index    uint64
-	expected uint64 // of the last write that changed the body
+	expected uint64 // index of the last write that changed the body
 }
 
-// trackedURLs are URLs of every kind of read. Those that leave something out of
-// what they watch (values, checks) wake for nothing at times.
+// trackedURLs returns URLs for every kind of read. Reads that omit part of the data
+// they watch, such as values or checks, may have spurious wakeups.
 func trackedURLs() (list []*trackedURL) {
 	for _, target := range []string{
 		"/v1/kv/a", "/v1/kv/a/x", "/v1/kv/b", "/v1/kv/a?recurse", "/v1/kv/a/?recurse", "/v1/kv/?recurse", "/v1/kv/zzz?recurse",
@@ -45,17 +45,17 @@ func trackedURLs() (list []*trackedURL) {
 	return list
 }
 
-// workload is a cluster under random writes.
+// workload applies random writes to a cluster.
 type workload struct {
 	*world
 	t            *testing.T
 	rng          *rand.Rand
-	ids          []string // of sessions and queries, which may have ended
-	exactIndexes bool     // nothing is forgotten or replaced, or comes and goes at once: indexes are exact
-	saved        []byte   // a snapshot of some time ago
+	ids          []string // session and query IDs, which may no longer exist
+	exactIndexes bool     // no reaps, restores, or keys set and deleted in one transaction
+	saved        []byte   // an earlier snapshot
 }
 
-// send makes a request, which must succeed or name what is missing.
+// send sends a request and fails the test unless the status is 200, 404 or 409.
 func (wl *workload) send(method, target, body string) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	wl.api.ServeHTTP(w, httptest.NewRequest(method, target, strings.NewReader(body)))
@@ -67,7 +67,7 @@ func (wl *workload) send(method, target, body string) *httptest.ResponseRecorder
 
 func (wl *workload) pick(list ...string) string { return list[wl.rng.IntN(len(list))] }
 
-// try makes a request that may well be refused.
+// try sends a request that is allowed to fail, and returns a description of it.
 func (wl *workload) try(method, target, body string) string {
 	w := httptest.NewRecorder()
 	wl.api.ServeHTTP(w, httptest.NewRequest(method, target, strings.NewReader(body)))
@@ -77,10 +77,10 @@ func (wl *workload) try(method, target, body string) string {
 	return fmt.Sprint(method, " ", target, " ", body, ": ", w.Code)
 }
 
-// recentID is one of the last IDs.
+// recentID returns one of the most recently created IDs.
 func (wl *workload) recentID() string { return wl.pick(wl.ids[max(0, len(wl.ids)-4):]...) }
 
-// write makes a random change, and returns what it was.
+// write makes a random change and returns a description of it.
 func (wl *workload) write() string {
 	key, node := wl.pick("a", "a/x", "a/y", "ab", "b"), wl.pick("n1", "n2")
 	service, check := wl.pick("web", "db"), wl.pick("c1", "c2", "serfHealth")
@@ -120,7 +120,7 @@ func (wl *workload) write() string {
 	default:
 		last := wl.pick("get", "check-not-exists", "delete")
 		if wl.exactIndexes && last == "delete" {
-			last = "get" // a key that is set and deleted in one transaction
+			last = "get" // avoid setting and deleting a key in one transaction
 		}
 		method, target = "PUT", "/v1/txn"
 		body = fmt.Sprintf(`[{"KV":{"Verb":%q,"Key":%q,"Value":"MQ=="}},{"Node":{"Verb":"set","Node":{"Node":%q,"Address":"10.0.0.3"}}},{"KV":{"Verb":%q,"Key":%q}}]`,
@@ -130,7 +130,8 @@ func (wl *workload) write() string {
 	return method + " " + target + " " + body
 }
 
-// disrupt is what changes how the state is kept, or all of it at once.
+// disrupt reaps tombstones, restarts the store, or saves or restores a snapshot. It
+// returns a description of the action.
 func (wl *workload) disrupt() string {
 	switch wl.rng.IntN(4) {
 	case 0:
@@ -156,8 +157,8 @@ func (wl *workload) disrupt() string {
 	return "restore"
 }
 
-// checkIndexes reads everything again after what was done: an index never goes
-// backwards, and moves when the answer changes.
+// checkIndexes rereads every URL after an action. It checks that no index decreased and
+// that the index increased wherever the response changed.
 func (wl *workload) checkIndexes(list []*trackedURL, action string) {
 	for _, r := range list {
 		w := wl.send("GET", r.target, "")
@@ -172,24 +173,23 @@ func (wl *workload) checkIndexes(list []*trackedURL, action string) {
 		}
 		switch {
 		case index < r.index:
-			wl.t.Errorf("after %s: the index of %s went back from %d to %d", action, r.target, r.index, index)
+			wl.t.Errorf("after %s: the index of %s decreased from %d to %d", action, r.target, r.index, index)
 		case changed && index <= r.index && r.index > 0:
-			wl.t.Errorf("after %s: %s has changed from %s to %s, and its index stayed at %d", action, r.target, r.body, body, index)
+			wl.t.Errorf("after %s: %s changed from %s to %s, but its index stayed at %d", action, r.target, r.body, body, index)
 		case wl.exactIndexes && r.exact && index != max(1, r.expected):
-			wl.t.Errorf("after %s: %s last changed at %d, and its index is %d", action, r.target, r.expected, index)
+			wl.t.Errorf("after %s: %s last changed at %d, but its index is %d", action, r.target, r.expected, index)
 		}
 		r.body, r.index = body, index
 	}
 }
 
-// Whatever happens to the state, a client that waits with the index that it has
-// misses nothing; and as long as nothing was forgotten or replaced, it does not
-// wake for nothing either.
+// Whatever happens to the state, a client that blocks on its last index misses no
+// change. As long as nothing is reaped or restored, it also has no spurious wakeups.
 func TestIndexChangesWithResponseAndNeverDecreases(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](1, 2, 5) {
 		wl := &workload{world: newWorld(), t: t, rng: rand.New(rand.NewPCG(seed, 2)), ids: []string{"none"}}
 		list := trackedURLs()
-		for _, r := range list { // an absent answer is no change
+		for _, r := range list { // the initial empty response does not count as a change
 			w := wl.send("GET", r.target, "")
 			r.body, r.index = w.Body.String(), 1
 		}

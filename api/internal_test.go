@@ -13,8 +13,8 @@ import (
 	"praetor/catalog"
 )
 
-// The route of a path is the longest one that begins it: the obvious way to
-// find it is to try them all.
+// The router picks the longest route that is a prefix of the path. The test compares it
+// with a linear scan of all routes.
 func TestRouterPrefersLongestRoute(t *testing.T) {
 	a := New(Config{})
 	paths := []string{"", "/", "/v1/kv", "/v1/kv/", "/v1/kv//", "/v1/kv/a/b", "/v1/agent/service/register",
@@ -38,18 +38,19 @@ func TestRouterPrefersLongestRoute(t *testing.T) {
 		case got == nil || got.path != want:
 			t.Errorf("%q: got %v, want %q", path, got, want)
 		case got.path+rest != path && got.path+rest != path+"/":
-			t.Errorf("%q: route %q and rest %q do not make the path", path, got.path, rest)
+			t.Errorf("%q: route %q and rest %q do not add up to the path", path, got.path, rest)
 		}
 	}
 }
 
-// The paths in unsupportedPaths must have no route, and the error must say so.
+// No route may match a path in unsupportedPaths, or it would hide the error that names
+// the feature.
 func TestUnsupportedPathsHaveNoRoute(t *testing.T) {
 	a := New(Config{})
 	for _, unsupported := range unsupportedPaths {
 		for _, r := range a.router.all {
 			if strings.HasPrefix(r.path, unsupported.prefix) {
-				t.Errorf("%s is a route, and %s said to be absent", r.path, unsupported.feature)
+				t.Errorf("route %s exists, but %s listed as unsupported", r.path, unsupported.feature)
 			}
 		}
 		path := unsupported.prefix
@@ -57,13 +58,13 @@ func TestUnsupportedPathsHaveNoRoute(t *testing.T) {
 			path += "x"
 		}
 		if r, _ := a.router.find(path); r != nil {
-			t.Errorf("%s leads to %s, and not to the word that %s absent", path, r.path, unsupported.feature)
+			t.Errorf("%s matches route %s, but %s listed as unsupported", path, r.path, unsupported.feature)
 		}
 	}
 }
 
-// Every parameter that a route accepts must be known: a misspelled one would
-// never be checked.
+// Every parameter that a route accepts must be in the parameters table. A misspelled
+// one would never be validated.
 func TestRoutesAcceptOnlyKnownParameters(t *testing.T) {
 	for _, r := range New(Config{}).router.all {
 		for _, m := range r.methods {
@@ -76,8 +77,8 @@ func TestRoutesAcceptOnlyKnownParameters(t *testing.T) {
 	}
 }
 
-// No body panics a decoder, and what decodes is still itself when it has been
-// encoded and decoded again.
+// Decoders must not panic on any input, and every decoded value must survive a JSON
+// round trip.
 func FuzzDefinitions(f *testing.F) {
 	f.Add([]byte(`{"Name":"web","Tags":["a"],"Check":{"HTTP":"http://x","Interval":"10s"},"checks":[{"ttl":"1m"}]}`))
 	f.Add([]byte(`{"service":{"service":"x","tagged_addresses":{"lan":{"address":"::1","port":1}}},"node":"n","check":{"name":"c"}}`))
@@ -115,15 +116,15 @@ func FuzzQuery(f *testing.F) {
 func TestTruncateOutputEnforcesCatalogLimit(t *testing.T) {
 	long := truncateOutput(strings.Repeat("x", catalog.MaxOutput+1))
 	if len(long) != catalog.MaxOutput || !strings.HasSuffix(long, " ... (cut)") {
-		t.Errorf("got %d bytes that end in %q", len(long), long[len(long)-12:])
+		t.Errorf("got %d bytes ending in %q, want catalog.MaxOutput bytes ending in the marker", len(long), long[len(long)-12:])
 	}
 	if got := truncateOutput("short"); got != "short" {
-		t.Errorf("got %q", got)
+		t.Errorf("got %q, want the input unchanged", got)
 	}
 }
 
-// Of two answers to the background query of an entry the newer one stays, unless
-// the cluster has begun anew and its indexes with it.
+// A background refresh does not replace a cached response with an older one, unless the
+// cluster was rebuilt and its indexes were reset.
 func TestOlderResponseDoesNotReplaceCachedOne(t *testing.T) {
 	response := func(index uint64) *bufferedResponse {
 		return &bufferedResponse{status: http.StatusOK, index: index, body: fmt.Append(nil, index)}
@@ -132,10 +133,10 @@ func TestOlderResponseDoesNotReplaceCachedOne(t *testing.T) {
 		name                                     string
 		cachedIndex, queryIndex, respIndex, want uint64
 	}{
-		{"a newer one", 10, 10, 12, 12},
-		{"the same again", 10, 10, 10, 10},
-		{"one that was asked for before the entry was fetched anew", 10, 5, 8, 10},
-		{"one of another life of the cluster", 10, 10, 3, 3},
+		{"newer response", 10, 10, 12, 12},
+		{"same index", 10, 10, 10, 10},
+		{"query started before the entry was refetched", 10, 5, 8, 10},
+		{"cluster was rebuilt", 10, 10, 3, 3},
 	} {
 		c := newCache(t.Context(), nil)
 		e := &cacheEntry{resp: response(tc.cachedIndex), lastUsed: time.Now(), changed: make(chan struct{})}
@@ -146,8 +147,8 @@ func TestOlderResponseDoesNotReplaceCachedOne(t *testing.T) {
 	}
 }
 
-// What somebody has stored is shown as it is and never run: not as a page of
-// this agent's, whose scripts could write to it.
+// A browser must display a stored value as plain text. If it rendered the value as a
+// page from this agent, the page's scripts could write to the agent.
 func TestStoredBytesAreNotShownAsPage(t *testing.T) {
 	w := httptest.NewRecorder()
 	c := &call{w: w, r: httptest.NewRequest("GET", "/v1/kv/a?raw", nil)}

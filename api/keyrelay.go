@@ -16,20 +16,20 @@ import (
 	"praetor/swim/keyring"
 )
 
-// headerRelayed marks a keyring request that another datacenter has relayed. It
-// covers only the LAN pool. An older release ignores the header and repeats the
-// change in the WAN pool, which is harmless.
+// headerRelayed marks a keyring request relayed by another datacenter. Such a request
+// applies only to the LAN pool. Older releases ignore the header and repeat the change
+// in the WAN pool, which is harmless.
 const headerRelayed = "X-Praetor-Keyring-Relayed"
 
 // maxKeyringResponse limits another datacenter's response, in bytes.
 const maxKeyringResponse = 16 << 20
 
-// keyringMethods are the HTTP methods of the operations that change keys.
+// keyringMethods maps the operations that change keys to HTTP methods.
 var keyringMethods = map[keyring.Op]string{keyring.Install: "POST", keyring.Use: "PUT", keyring.Remove: "DELETE"}
 
-// keyRelay applies a keyring operation to the LAN pools of other datacenters. It
-// uses their public HTTP API with the caller's token, so each applies its own
-// ACLs, and older releases take part.
+// keyRelay applies a keyring operation to the LAN pools of other datacenters. It calls
+// their public HTTP API with the caller's token, so each datacenter enforces its own
+// ACLs and older releases can participate.
 type keyRelay struct {
 	ctx         context.Context
 	datacenters []string
@@ -37,8 +37,8 @@ type keyRelay struct {
 	roundTrip   func(datacenter string, r *http.Request) (*http.Response, error)
 }
 
-// newKeyRelay returns the relay for a request. With localOnly it covers no
-// datacenter.
+// newKeyRelay returns the relay for a request. If localOnly is set, the relay has no
+// datacenters.
 func (a *API) newKeyRelay(c *call, localOnly bool) keyRelay {
 	if localOnly || a.cfg.Datacenters == nil || a.cfg.AskDatacenter == nil {
 		return keyRelay{}
@@ -47,8 +47,8 @@ func (a *API) newKeyRelay(c *call, localOnly bool) keyRelay {
 	return keyRelay{c.r.Context(), others, access.CredentialOf(a.withoutLocalToken(c.r)), a.cfg.AskDatacenter}
 }
 
-// each runs a step for all datacenters concurrently, and returns one result for
-// each.
+// each runs step concurrently for every datacenter and returns one result per
+// datacenter.
 func (k keyRelay) each(req keyring.Request, step func(dc string, req keyring.Request) (Keyring, error)) []Keyring {
 	rings := make([]Keyring, len(k.datacenters))
 	var wg sync.WaitGroup
@@ -56,7 +56,7 @@ func (k keyRelay) each(req keyring.Request, step func(dc string, req keyring.Req
 		wg.Go(func() {
 			ring, err := step(dc, req)
 			if ring.Datacenter = dc; err != nil {
-				ring.Error = strings.TrimPrefix(err.Error(), dc+" (LAN) error: ") // failure adds it again
+				ring.Error = strings.TrimPrefix(err.Error(), dc+" (LAN) error: ") // poolFailure adds the prefix again
 			}
 			rings[i] = ring
 		})
@@ -73,16 +73,16 @@ func (k keyRelay) list(dc string, _ keyring.Request) (Keyring, error) {
 	}
 	var rings []Keyring
 	if json.Unmarshal(body, &rings) != nil || len(rings) != 1 {
-		return Keyring{}, errors.New("the response is not the list of keys of one pool")
+		return Keyring{}, errors.New("unexpected response: want the key list of exactly one pool")
 	}
 	return rings[0], nil
 }
 
-// check returns an error unless a datacenter can use or remove a key. It changes
-// nothing.
+// check verifies, without changing anything, that a datacenter can use or remove a key.
 func (k keyRelay) check(dc string, req keyring.Request) (Keyring, error) {
-	// A policy may grant write in some datacenters only. A request without a key
-	// is rejected as invalid only after it has been authorized.
+	// A policy may grant write permission in only some datacenters. Test for it by
+	// sending a request without a key, which is authorized first and then rejected as
+	// invalid.
 	if _, err := k.send(dc, "POST", "", []byte("{}"), http.StatusBadRequest); err != nil {
 		return Keyring{}, err
 	}
@@ -122,7 +122,7 @@ func (k keyRelay) send(dc, method, query string, body []byte, want int) ([]byte,
 	k.token.AddTo(r.Header)
 	resp, err := k.roundTrip(dc, r)
 	if err != nil {
-		return nil, fmt.Errorf("%w; if the datacenter is gone for good, remove its servers with 'praetor force-leave NODE.%s'", err, dc)
+		return nil, fmt.Errorf("%w; if the datacenter is permanently gone, remove its servers with 'praetor force-leave NODE.%s'", err, dc)
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxKeyringResponse))

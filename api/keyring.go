@@ -15,9 +15,9 @@ const keyringPath = "/v1/operator/keyring"
 // maxRelayFactor is the largest ?relay-factor that Consul accepts.
 const maxRelayFactor = 5
 
-// keyringRoutes are the routes for the encryption keys of all members at once.
-// A server answers them, because it is in both gossip pools of its datacenter
-// and reaches the other datacenters.
+// keyringRoutes returns the routes that manage the gossip encryption keys of all
+// members. Servers handle them, because a server belongs to both gossip pools and can
+// reach the other datacenters.
 func (a *API) keyringRoutes() []route {
 	return []route{{path: keyringPath, audience: anyone, leaderless: true, methods: []method{
 		{"GET", "relay-factor local-only", keyringRead, a.keyringList},
@@ -38,13 +38,13 @@ func (a *API) keyringList(c *call) (any, error) {
 // keyringBody is the body of a request that changes keys.
 type keyringBody struct{ Key string }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (b *keyringBody) UnmarshalJSON(data []byte) error {
 	return apitypes.DecodeFields(data, b)
 }
 
-// keyringChange returns the handler that applies an operation to the key in the
-// body. No answer contains the key.
+// keyringChange returns a handler that applies op to the key in the request body. The
+// response never contains the key.
 func (a *API) keyringChange(op keyring.Op) handler {
 	return func(c *call) (any, error) {
 		var body keyringBody
@@ -60,12 +60,12 @@ func (a *API) keyringChange(op keyring.Op) handler {
 	}
 }
 
-// runKeyringOp sends a request to all members of all datacenters. The relay factor
-// is checked but has no effect: each answer comes back on the connection of its
+// runKeyringOp sends req to all members in all datacenters. ?relay-factor is validated
+// but has no effect, because each response returns over the connection that carried its
 // request.
 //
-// A key is used or removed only after a first round has shown that every pool
-// can do so. Installing a key cuts nobody off, so it goes as far as it can.
+// Use and Remove proceed only after a preliminary round has confirmed that every pool
+// can apply them. Install cannot isolate a member, so it is applied wherever possible.
 func (a *API) runKeyringOp(c *call, req keyring.Request) ([]Keyring, error) {
 	if n := c.q.number("relay-factor"); n > maxRelayFactor {
 		return nil, Invalidf("Invalid relay-factor: must be in the range 0 to %d, got %d", maxRelayFactor, n)
@@ -99,7 +99,7 @@ func (a *API) runKeyringOp(c *call, req keyring.Request) ([]Keyring, error) {
 	return rings, joinPoolErrors(rings)
 }
 
-// reportFailed makes it an error that a removal has not reached the failed members.
+// reportFailed sets r.Error if a key removal did not reach the failed members.
 func reportFailed(r *Keyring) {
 	if len(r.Failed) == 0 || r.Error != "" {
 		return
@@ -110,7 +110,7 @@ func reportFailed(r *Keyring) {
 	}
 }
 
-// joinPoolErrors returns the errors of all pools, or nil.
+// joinPoolErrors returns the combined errors of all pools, or nil.
 func joinPoolErrors(rings []Keyring) (err error) {
 	for _, r := range rings {
 		err = errors.Join(err, poolFailure(r))

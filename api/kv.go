@@ -15,8 +15,8 @@ import (
 
 const kvPath = "/v1/kv/"
 
-// kvRoutes are the routes of the key/value store. The path after the prefix is
-// the key. It may be any text, with slashes and dots.
+// kvRoutes returns the routes for the key/value store. The rest of the path is the key,
+// which may be any string and may contain slashes and dots.
 func (a *API) kvRoutes() []route {
 	return []route{{path: kvPath, audience: anyone, methods: []method{
 		{"GET", "changes keys raw recurse separator", keyRead, a.kvGet},
@@ -25,8 +25,8 @@ func (a *API) kvRoutes() []route {
 	}}}
 }
 
-// kvGet reads keys. If there is none, and the path has a slash too many, it
-// shows the way to the path without it, as Consul always does.
+// kvGet reads keys. If nothing is found and the path contains a double slash, it
+// redirects to the cleaned path. (Consul always redirects such paths.)
 func (a *API) kvGet(c *call) (any, error) {
 	value, err := a.kvRead(c)
 	if value == (missing{}) && hasDoubleSlash(c.r) {
@@ -40,8 +40,8 @@ func (a *API) kvGet(c *call) (any, error) {
 	return value, err
 }
 
-// kvRead reads a key. With ?recurse or ?keys it reads all keys with this prefix,
-// and with ?changes it reads what has changed under the prefix.
+// kvRead reads a key. With ?recurse or ?keys it reads all keys under the prefix, and
+// with ?changes it reads the changes under the prefix.
 func (a *API) kvRead(c *call) (any, error) {
 	key := c.rest
 	switch {
@@ -52,7 +52,7 @@ func (a *API) kvRead(c *call) (any, error) {
 		return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 			keys, index := v.KV.Keys(key, separator, w)
 			keys = filterByACL(c, keys, func(name string) bool { return c.canReadListed(v, name, key, separator) })
-			if len(keys) == 0 && key != "" { // the list of all keys may be empty, but always exists
+			if len(keys) == 0 && key != "" { // listing all keys never returns 404
 				return missing{}, index
 			}
 			return orEmpty(keys), index
@@ -84,8 +84,8 @@ func (a *API) kvRead(c *call) (any, error) {
 
 func (c *call) canReadEntry(e *kv.Entry) bool { return c.canReadKey(e.Key) }
 
-// canReadListed reports whether a name in the answer to ?keys is visible. A folder
-// is, if one of the keys in it is.
+// canReadListed reports whether the caller may see a name in a ?keys response. A folder
+// is visible if any key in it is.
 func (c *call) canReadListed(v *state.View, name, prefix, separator string) bool {
 	if separator == "" || !strings.HasSuffix(name[len(prefix):], separator) {
 		return c.canReadKey(name)
@@ -98,9 +98,8 @@ func (c *call) canReadListed(v *state.View, name, prefix, separator string) bool
 	return false
 }
 
-// kvPut writes a key and answers true. It answers false if the condition of
-// ?cas did not hold, if ?acquire did not get the lock, or if the session of
-// ?release does not hold the lock.
+// kvPut writes a key and returns true. It returns false if the ?cas check fails, if
+// ?acquire does not get the lock, or if the session in ?release does not hold the lock.
 func (a *API) kvPut(c *call) (any, error) {
 	if err := checkKey(c.rest); err != nil {
 		return nil, err
@@ -123,13 +122,13 @@ func (a *API) kvPut(c *call) (any, error) {
 	return boolOrError(res.OK, err)
 }
 
-// setCondition makes a write depend on the key's index or on its lock, if the
-// query asks for it.
+// setCondition makes cmd conditional on the key's index or lock if the query contains
+// ?cas, ?acquire or ?release.
 func setCondition(cmd *kv.Command, q query) error {
 	cas, acquire, release := q.has("cas"), q.has("acquire"), q.has("release")
 	switch {
 	case cas && acquire, cas && release, acquire && release:
-		return Invalidf("Conflicting flags: only one of ?cas, ?acquire and ?release can be there")
+		return Invalidf("Conflicting flags: specify only one of ?cas, ?acquire and ?release")
 	case cas:
 		cmd.Op, cmd.CAS = kv.OpCAS, q.number("cas")
 		return nil
@@ -141,30 +140,30 @@ func setCondition(cmd *kv.Command, q query) error {
 		return nil
 	}
 	if cmd.Session == "" {
-		return Invalidf("Missing session: ?acquire and ?release need the ID of a session")
+		return Invalidf("Missing session: ?acquire and ?release require a session ID")
 	}
 	return nil
 }
 
-// kvDelete removes a key, or with ?recurse all keys with this prefix. It
-// answers true, or false if the condition of ?cas did not hold.
+// kvDelete deletes a key or, with ?recurse, all keys under a prefix. It returns false
+// if the ?cas check fails, and true otherwise.
 func (a *API) kvDelete(c *call) (any, error) {
 	cmd := kv.Command{Op: kv.OpDelete, Key: c.rest}
 	if c.q.flag("recurse") {
-		// An unknown parameter, such as ?prefix, may be meant to limit what is
-		// deleted.
+		// An unknown parameter, such as ?prefix, may have been intended to limit the
+		// deletion.
 		if name := c.q.firstUnknown(); name != "" {
-			return nil, Invalidf("Unknown parameter %.40q: a delete with ?recurse ignores none", name)
+			return nil, Invalidf("Unknown parameter %.40q: a recursive delete does not allow unknown parameters", name)
 		}
 		if c.rest == "" && !strings.HasSuffix(c.r.URL.Path, "/") {
-			return nil, Invalidf("Missing key name: the path of all keys is /v1/kv/")
+			return nil, Invalidf("Missing key name: to delete all keys, use /v1/kv/ with the trailing slash")
 		}
 	}
 	switch {
 	case c.q.flag("recurse") && c.q.has("cas"):
-		return nil, Invalidf("Cannot specify ?recurse with ?cas: a condition is on one key")
+		return nil, Invalidf("Cannot specify ?recurse with ?cas: check-and-set applies to a single key")
 	case c.q.flag("recurse"):
-		cmd.Op = kv.OpDeleteTree // the empty prefix is all keys
+		cmd.Op = kv.OpDeleteTree // an empty prefix matches all keys
 	case c.q.has("cas"):
 		cmd.Op, cmd.CAS = kv.OpDeleteCAS, c.q.number("cas")
 	}
@@ -176,7 +175,7 @@ func (a *API) kvDelete(c *call) (any, error) {
 	return boolOrError(a.write(c, state.KVCommand(cmd)))
 }
 
-// checkKey refuses a key that the store would refuse.
+// checkKey rejects a key that the store would reject.
 func checkKey(key string) error {
 	if key == "" {
 		return Invalidf("Missing key name: the path is /v1/kv/KEY")
@@ -187,7 +186,7 @@ func checkKey(key string) error {
 	return nil
 }
 
-// boolOrError returns the answer to a write: true, false or an error.
+// boolOrError converts the result of a write to a handler result.
 func boolOrError(ok bool, err error) (any, error) {
 	if err != nil {
 		return nil, err
@@ -195,27 +194,26 @@ func boolOrError(ok bool, err error) (any, error) {
 	return ok, nil
 }
 
-// changes is the answer to ?changes: what has changed under a prefix since the
-// index that the client asks with. The client continues from Index.
+// changes is the response to ?changes. It lists the changes under a prefix since the
+// client's index. The client passes Index in its next request.
 //
 //	{"Index":20,"Since":12,"Complete":true,"Added":[],"Updated":[{...}],"Deleted":[{"Key":"a/x","ModifyIndex":17}]}
 //
-// If Complete is false, Added contains every key that exists, and replaces all
-// that the client knows. This happens in the first answer, when the deletions
-// since the client's index are no longer remembered, and when the client has
-// seen a newer state than this server has.
+// If Complete is false, Added contains every existing key and replaces the client's
+// copy. This happens on the first request, when the tombstones since the client's index
+// have been reaped, and when the client has seen a newer state than this server has.
 type changes struct {
 	kv.Changes
 	index, since uint64
 }
 
-// responseIndex is the index of the state that was read, not of the last change
-// under the prefix. So a client that follows a quiet prefix does not fall
-// behind the deletions that are remembered.
+// responseIndex returns the index of the state that was read, rather than that of the
+// last change under the prefix. This keeps a client that watches an idle prefix from
+// falling behind the retained tombstones.
 func (c changes) responseIndex() uint64 { return c.index }
 
-// appendJSON appends the changes as JSON. The first answer may contain every
-// key that exists, so the lists may be sent in pieces.
+// appendJSON appends the changes as JSON. The first response may contain every key, so
+// the lists may be flushed in chunks.
 func (c changes) appendJSON(b []byte, out *chunkWriter) ([]byte, error) {
 	b = fmt.Appendf(b, `{"Index":%d,"Since":%d,"Complete":%t`, c.index, c.since, c.Complete)
 	for _, l := range []struct {
@@ -230,20 +228,20 @@ func (c changes) appendJSON(b []byte, out *chunkWriter) ([]byte, error) {
 	return append(b, '}'), nil
 }
 
-// kvChanges answers what has changed under a prefix since ?index. Like any
-// blocking query, it waits until something has.
+// kvChanges returns the changes under a prefix since ?index. Like any blocking query,
+// it waits if there are none.
 func (a *API) kvChanges(c *call) (any, error) {
 	if !c.q.flag("recurse") || c.q.flag("keys") || c.q.flag("raw") {
-		return nil, Invalidf("?changes tells what changed of the keys under a prefix: it needs ?recurse, and neither ?keys nor ?raw")
+		return nil, Invalidf("Invalid use of ?changes: it requires ?recurse and cannot be combined with ?keys or ?raw")
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		since := c.q.number("index")
 		from := since
 		if since > v.ClientIndex() {
-			from = 0 // this state has never had the client's index
+			from = 0 // the client's index is ahead of this state
 		}
 		if c.caller != nil && v.ACL.Index > since {
-			from = 0 // old keys may have become visible, or hidden
+			from = 0 // an ACL change may have revealed or hidden old keys
 		}
 		ch, index := v.KV.Changes(c.rest, from, w)
 		ch.Added, ch.Updated = filterByACL(c, ch.Added, c.canReadEntry), filterByACL(c, ch.Updated, c.canReadEntry)

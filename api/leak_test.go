@@ -14,9 +14,9 @@ import (
 	"praetor/api/apitest"
 )
 
-// Clients that connect, block, and vanish leave nothing behind: no goroutine,
-// no place among the waiting, and no watch in the store's trees, which would
-// show in the memory after a few hundred each round.
+// Clients that connect, block and disconnect must not leak goroutines, blocking query
+// slots, or watches in the store's trees. With a few hundred clients per round, leaked
+// watches would show up in the heap size.
 func TestDisconnectedClientsDoNotLeak(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := pipeListener{make(chan net.Conn), make(chan struct{})}
@@ -40,7 +40,7 @@ func TestDisconnectedClientsDoNotLeak(t *testing.T) {
 			}
 			synctest.Wait()
 			if got := get(a, "/v1/agent/metrics?format=prometheus"); !strings.Contains(got, fmt.Sprintf("consul_http_blocking_queries %d\n", clients)) {
-				t.Fatalf("not all clients wait: %s", got)
+				t.Fatalf("not all clients are blocked: %s", got)
 			}
 			time.Sleep(wait) // virtual time
 			for _, c := range conns {
@@ -48,25 +48,25 @@ func TestDisconnectedClientsDoNotLeak(t *testing.T) {
 			}
 			synctest.Wait()
 			if got := get(a, "/v1/agent/metrics?format=prometheus"); !strings.Contains(got, "consul_http_blocking_queries 0\n") {
-				t.Fatalf("some still wait: %s", got)
+				t.Fatalf("queries are still blocked after their clients disconnected: %s", got)
 			}
-			time.Sleep(10 * time.Minute) // virtual time, after which no timer holds a client
-			for range 3 {                // one to mark, and two that empty the pools
+			time.Sleep(10 * time.Minute) // virtual time; lets all timers that reference a client expire
+			for range 3 {                // one cycle to mark, and two to empty the sync.Pools
 				runtime.GC()
 			}
 			var m runtime.MemStats
 			runtime.ReadMemStats(&m)
 			return runtime.NumGoroutine(), m.HeapAlloc
 		}
-		round(time.Minute) // maps have grown to their size
+		round(time.Minute) // warm up, so that maps reach their final size
 		goroutines, heap := round(0)
 		for i := range 6 {
 			n, h := round(time.Duration(i%2) * time.Minute)
 			if n > goroutines {
-				t.Errorf("%d goroutines, %d after the second round", n, goroutines)
+				t.Errorf("got %d goroutines, want at most the %d after the second round", n, goroutines)
 			}
-			if h > heap+clients*1024 { // a client that was kept whole would be some 10 KiB, in each round
-				t.Errorf("%d bytes in use, %d after the second round", h, heap)
+			if h > heap+clients*1024 { // a leaked client would add about 10 KiB per round
+				t.Errorf("got %d bytes in use, want close to the %d after the second round", h, heap)
 			}
 		}
 	})

@@ -2,14 +2,14 @@ package api
 
 import "net/http"
 
-// audience is the set of callers to which a route is served. A route that names
-// none is served to nobody.
+// audience is the set of callers that may use a route. A route with an empty audience
+// is unreachable.
 type audience uint8
 
 const (
-	users       audience = 1 << iota // at the HTTP and HTTPS ports, and at a Unix socket
-	agents                           // of this datacenter, at the server port
-	datacenters                      // servers of other datacenters, at the server port
+	users       audience = 1 << iota // on the HTTP and HTTPS ports or a Unix socket
+	agents                           // agents in this datacenter, on the server port
+	datacenters                      // servers in other datacenters, on the server port
 
 	anyone = users | agents | datacenters
 )
@@ -17,8 +17,8 @@ const (
 // ServeHTTP serves a user's request.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.serveTo(users, w, r) }
 
-// ServeForwarded serves a request that another agent has forwarded to this server.
-// The routes that control the server's own agent do not exist here.
+// ServeForwarded serves a request that another agent forwarded to this server. The
+// routes that control the server's own agent are not available.
 func (a *API) ServeForwarded(w http.ResponseWriter, r *http.Request) {
 	if fromOtherDatacenter(r) {
 		a.serveTo(datacenters, w, r)
@@ -27,8 +27,9 @@ func (a *API) ServeForwarded(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Resolve returns the path of a request as the route table spells it: both
-// "/v1/kv" and "//v1/kv/" become "/v1/kv/". A path without a route is unchanged.
+// Resolve returns the request's path in the canonical form used by the route table:
+// both "/v1/kv" and "//v1/kv/" become "/v1/kv/". A path that has no route is returned
+// unchanged.
 func (a *API) Resolve(r *http.Request) string {
 	route, rest := a.router.find(a.router.cleanPath(r).URL.Path)
 	if route == nil {

@@ -10,15 +10,15 @@ import (
 	"praetor/catalog"
 )
 
-// put makes a request of a world's API, and returns the status and the body.
+// put sends a PUT request and returns the status code and body.
 func (w *world) put(path, body string) (int, string) {
 	rec := httptest.NewRecorder()
 	w.api.ServeHTTP(rec, httptest.NewRequest("PUT", path, strings.NewReader(body)))
 	return rec.Code, rec.Body.String()
 }
 
-// Monitors outside of the agents send more output than is kept, and the status must
-// arrive all the same: the output is cut, as that of the agent's own checks.
+// External monitors may send more output than the catalog stores. The status must still
+// be recorded, so the output is truncated, just as it is for the agent's own checks.
 func TestLongOutputIsTruncated(t *testing.T) {
 	w := newWorld()
 	check := fmt.Sprintf(`{"Node": "n1", "CheckID": "c", "Status": "critical", "Output": "%s"}`, strings.Repeat("ö", catalog.MaxOutput))
@@ -37,7 +37,7 @@ func TestLongOutputIsTruncated(t *testing.T) {
 			t.Fatalf("%s: %v", rec.Body, err)
 		}
 		if out := checks[0].Output; len(out) > catalog.MaxOutput || !strings.HasSuffix(out, "ö ... (cut)") {
-			t.Errorf("PUT %s: the output has %d bytes, and ends in %q", path, len(out), out[max(0, len(out)-20):])
+			t.Errorf("PUT %s: output has %d bytes and ends in %q, want it truncated at a character boundary", path, len(out), out[max(0, len(out)-20):])
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 
 var emptyObject = json.RawMessage("{}")
 
-// withMeshDefaults returns the fields with an empty Proxy and Connect in the place of
-// none. They are pointers in Consul's Go client, which programs follow unchecked.
+// withMeshDefaults replaces a missing Proxy or Connect with an empty object. Both are
+// pointers in Consul's Go client, and programs dereference them without a nil check.
 func withMeshDefaults(m apitypes.KeptFields) apitypes.KeptFields {
 	if m.Proxy == nil {
 		m.Proxy = emptyObject
@@ -23,14 +23,15 @@ func withMeshDefaults(m apitypes.KeptFields) apitypes.KeptFields {
 	return m
 }
 
-// appendKeptFields appends the kept fields that are set, each after a comma. It is the
-// slow path of appendService, for a service that has such fields.
+// appendKeptFields appends the pass-through fields that are set, each preceded by a
+// comma. It is the slow path of appendService.
 func appendKeptFields(b []byte, m apitypes.KeptFields) []byte {
 	object, _ := json.Marshal(withMeshDefaults(m)) // cannot fail: the fields were decoded from JSON
 	return append(append(b, ','), object[1:len(object)-1]...)
 }
 
-// warnAboutMeshFields tells the client which fields of its service have no effect.
+// warnAboutMeshFields warns the client about service mesh fields, which are stored but
+// have no effect.
 func (c *call) warnAboutMeshFields(meta map[string]string) {
 	var names []string
 	for key := range meta {
@@ -40,6 +41,6 @@ func (c *call) warnAboutMeshFields(meta map[string]string) {
 	}
 	if len(names) > 0 {
 		slices.Sort(names)
-		c.warn("kept without effect, as there is no service mesh here: " + strings.Join(names, ", "))
+		c.warn("fields stored but not used, because Praetor has no service mesh: " + strings.Join(names, ", "))
 	}
 }

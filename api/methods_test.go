@@ -12,8 +12,8 @@ import (
 	"praetor/api/apitest"
 )
 
-// HEAD, OPTIONS, a slash too many and a method that nobody has are the same
-// everywhere, whatever the route does.
+// Every route handles HEAD, OPTIONS, trailing slashes and unsupported methods in the
+// same way.
 func TestEveryRouteBehavesAlike(t *testing.T) {
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: apitest.NewStore()})
 	send := func(method, path string) *httptest.ResponseRecorder {
@@ -27,7 +27,7 @@ func TestEveryRouteBehavesAlike(t *testing.T) {
 		if allow.Code != 200 || allow.Body.Len() > 0 || !strings.HasPrefix(allow.Header().Get("Allow"), "OPTIONS") {
 			t.Errorf("OPTIONS %s: %d %q %s", path, allow.Code, allow.Header(), allow.Body)
 		}
-		if send("PATCH", path).Code == 401 { // access control is off, and its routes say so to every method
+		if send("PATCH", path).Code == 401 { // with ACLs disabled, ACL routes return 401 for every method
 			continue
 		}
 		for _, method := range []string{"PATCH", "TRACE", "BREW", "head"} {
@@ -41,32 +41,32 @@ func TestEveryRouteBehavesAlike(t *testing.T) {
 			if head.Code != 405 {
 				t.Errorf("HEAD %s: %d, want 405 as there is no GET", path, head.Code)
 			}
-		case path == "/v1/snapshot": // a download does not say its length
-		case path == "/v1/agent/metrics/stream": // it does not end
+		case path == "/v1/snapshot": // a download has no Content-Length
+		case path == "/v1/agent/metrics/stream": // the stream never ends
 		default:
 			get := send("GET", path)
 			h := maps.Clone(get.Header())
-			if path == "/v1/agent/metrics" { // which has counted the other request
+			if path == "/v1/agent/metrics" { // the metrics differ, because they count the HEAD request
 				h["Content-Length"] = head.Header()["Content-Length"]
 			}
 			if head.Code != get.Code || !maps.EqualFunc(head.Header(), h, slices.Equal[[]string]) {
-				t.Errorf("HEAD %s: %d %v, and GET: %d %v", path, head.Code, head.Header(), get.Code, h)
+				t.Errorf("HEAD %s: %d %v, want the same as GET: %d %v", path, head.Code, head.Header(), get.Code, h)
 			}
 		}
 		if !strings.HasSuffix(path, "/") {
 			if w := send("GET", path+"/"); w.Code != http.StatusNotFound && w.Header().Get("Allow") == allow.Header().Get("Allow") {
-				t.Errorf("GET %s/: %d, want what another path gets", path, w.Code)
+				t.Errorf("GET %s/: %d, want 404 or a different route", path, w.Code)
 			}
 			continue
 		}
-		// Without its slash a prefix is the same route with an empty rest, unless
-		// that is a route of its own.
+		// A prefix without its trailing slash matches the same route with an empty
+		// remainder, unless that path has its own route.
 		if r, ok := a.RouteOf(strings.TrimSuffix(path, "/")); !ok {
-			t.Errorf("%s without its slash is nothing", path)
+			t.Errorf("%s has no route without its trailing slash", path)
 		} else if r.Path == path {
 			with, without := send("OPTIONS", path), send("OPTIONS", strings.TrimSuffix(path, "/"))
 			if with.Header().Get("Allow") != without.Header().Get("Allow") {
-				t.Errorf("%s: allows %q, and without its slash %q", path, with.Header().Get("Allow"), without.Header().Get("Allow"))
+				t.Errorf("%s: Allow = %q, but %q without the trailing slash", path, with.Header().Get("Allow"), without.Header().Get("Allow"))
 			}
 		}
 	}

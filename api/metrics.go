@@ -16,10 +16,10 @@ import (
 	"praetor/internal/lib/metric"
 )
 
-// quantiles are the quantiles in the Prometheus format.
+// quantiles lists the quantiles reported in the Prometheus format.
 var quantiles = []float64{0.5, 0.9, 0.99}
 
-// Count returns a counter that has counted n events.
+// Count returns the sample for a counter with value n.
 func Count(name string, n uint64, labels map[string]string) Sample {
 	one := float64(min(n, 1))
 	return Sample{Name: name, Count: n, Sum: float64(n), Min: one, Max: one, Mean: one, Labels: labels}
@@ -38,7 +38,7 @@ func Times(name string, d *metric.Distribution, labels map[string]string) Sample
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// collectMetrics returns the measurements of the agent and its API.
+// collectMetrics returns the metrics of the agent and its API.
 func (a *API) collectMetrics() Metrics {
 	m := a.cfg.Agent.Metrics()
 	m.Timestamp = a.cfg.Now().UTC().Round(time.Second).String()
@@ -52,8 +52,7 @@ func (a *API) collectMetrics() Metrics {
 	return m
 }
 
-// agentMetrics answers the measurements as JSON or in the text format of
-// Prometheus.
+// agentMetrics returns the metrics as JSON or in the Prometheus text format.
 func (a *API) agentMetrics(c *call) (any, error) {
 	m := a.collectMetrics()
 	switch format := c.q.text("format"); {
@@ -62,12 +61,12 @@ func (a *API) agentMetrics(c *call) (any, error) {
 	case format == "":
 		return withHost(m, a.cfg.MetricsHost), nil
 	default:
-		return nil, Invalidf("Invalid format %q: expected prometheus, or none for JSON", format)
+		return nil, Invalidf("Invalid format %q: use prometheus, or omit the parameter for JSON", format)
 	}
 }
 
-// withHost adds the gauges of the runtime under the names that they have in
-// Consul's JSON, such as consul.HOST.runtime.alloc_bytes.
+// withHost adds copies of the runtime gauges under the names that Consul's JSON uses,
+// such as consul.HOST.runtime.alloc_bytes.
 func withHost(m Metrics, host string) Metrics {
 	for _, g := range m.Gauges {
 		if name, ok := strings.CutPrefix(g.Name, "consul.runtime."); ok && host != "" {
@@ -78,11 +77,11 @@ func withHost(m Metrics, host string) Metrics {
 	return m
 }
 
-// metricsInterval is the time between two lines of the stream, as in Consul.
+// metricsInterval is the interval between lines of the metrics stream, as in Consul.
 const metricsInterval = 10 * time.Second
 
-// agentMetricsStream sends the measurements as a line of JSON, now and after
-// each interval.
+// agentMetricsStream sends the metrics as one line of JSON immediately and then every
+// metricsInterval.
 func (a *API) agentMetricsStream(c *call) (any, error) {
 	c.w.Header().Set("Content-Type", "application/json")
 	return stream(func(ctx context.Context, write func([]byte) error) {
@@ -107,8 +106,8 @@ func wantsPrometheus(accept string) bool {
 		strings.Contains(accept, "text/plain;version=0.0.4") || strings.Contains(accept, "application/vnd.google.protobuf")
 }
 
-// normalizeMetrics sorts the lists by name and labels, and replaces nil by empty lists
-// and labels.
+// normalizeMetrics sorts the metrics by name and labels, and replaces nil lists and
+// label maps with empty ones.
 func normalizeMetrics(m *Metrics) {
 	for i := range m.Gauges {
 		m.Gauges[i].Labels = orEmptyMap(m.Gauges[i].Labels)
@@ -129,7 +128,7 @@ func normalizeMetrics(m *Metrics) {
 	}
 }
 
-// formatPrometheus writes the metrics in the Prometheus text format, version 0.0.4.
+// formatPrometheus encodes m in the Prometheus text format, version 0.0.4.
 func formatPrometheus(m *Metrics) []byte {
 	var b []byte
 	last := ""
@@ -158,8 +157,8 @@ func formatPrometheus(m *Metrics) []byte {
 	return b
 }
 
-// formatLabels formats labels as {a="1",b="2"}, sorted by name, with one more at the
-// end if it is given.
+// formatLabels formats m as {a="1",b="2"}, sorted by name. extra is an optional name
+// and value to add at the end.
 func formatLabels(m map[string]string, extra ...string) string {
 	var parts []string
 	for k, v := range m {
@@ -175,23 +174,23 @@ func formatLabels(m map[string]string, extra ...string) string {
 	return "{" + strings.Join(parts, ",") + "}"
 }
 
-// routeStats measure the requests to a route, by method. The tally of a method is
-// created at its first request.
+// routeStats holds a route's request statistics by method. Each entry is allocated on
+// first use.
 type routeStats [len(trackedMethods)]atomic.Pointer[methodStats]
 
-// trackedMethods are the methods that are counted separately. HEAD counts as
-// GET. The last entry counts all other methods.
+// trackedMethods lists the methods that are counted separately. HEAD counts as GET, and
+// the last entry covers all other methods.
 var trackedMethods = [...]string{http.MethodGet, http.MethodPut, http.MethodDelete, http.MethodPost, "other"}
 
-// methodStats measures the requests to a route with one method.
+// methodStats holds the request statistics for one method of a route.
 type methodStats struct {
-	latencies metric.Distribution // of the requests that were not asked to wait
+	latencies metric.Distribution // excludes requests that blocked
 	statuses  [len(trackedStatuses)]atomic.Uint64
 }
 
-// trackedStatuses are the statuses that are counted separately. 0 counts
-// requests that a client agent forwarded to a server. The last entry counts all
-// other statuses.
+// trackedStatuses lists the status codes that are counted separately. 0 stands for
+// requests that a client agent forwarded to a server, and the last entry covers all
+// other codes.
 var trackedStatuses = [...]int{200, 0, 400, 403, 404, 405, 409, 413, 429, 500, 503, -1}
 
 func (t *routeStats) forMethod(method string) *methodStats {
@@ -209,7 +208,7 @@ func (t *routeStats) forMethod(method string) *methodStats {
 	return t[i].Load()
 }
 
-// record counts a request with its status and duration.
+// record counts a request with the given status code and duration.
 func (t *methodStats) record(status int, elapsed time.Duration, waited bool) {
 	i := slices.Index(trackedStatuses[:], status)
 	if i < 0 {
@@ -221,8 +220,8 @@ func (t *methodStats) record(status int, elapsed time.Duration, waited bool) {
 	}
 }
 
-// addMetrics adds the measurements of the route to m. Names and paths are
-// written as in Consul, where _ stands for the rest of a path after its prefix.
+// addMetrics adds the route's metrics to m. Names and paths follow Consul's convention,
+// in which _ stands for the part of the path after the prefix.
 //
 //	/v1/kv/ -> v1.kv._
 func (r *route) addMetrics(m *Metrics) {

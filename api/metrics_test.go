@@ -29,7 +29,7 @@ func TestMetricsAreStreamedUntilClientDisconnects(t *testing.T) {
 			times[m.Timestamp] = true
 		}
 		if len(times) != 3 {
-			t.Errorf("measured at %v, want after 0, 10 and 20 seconds", times)
+			t.Errorf("got timestamps %v, want samples at 0, 10 and 20 seconds", times)
 		}
 	})
 }

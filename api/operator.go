@@ -10,13 +10,13 @@ import (
 	"praetor/internal/state"
 )
 
-// TransferResult is the answer of /v1/operator/raft/transfer-leader.
+// TransferResult is the response to /v1/operator/raft/transfer-leader.
 type TransferResult struct{ Success bool }
 
 // raftProtocol is the ProtocolVersion of every server.
 const raftProtocol = "3"
 
-// operatorRoutes are the routes with which an operator manages Raft.
+// operatorRoutes returns the routes for managing Raft.
 func (a *API) operatorRoutes() []route {
 	return []route{
 		{path: "/v1/operator/raft/configuration", audience: anyone, methods: []method{{"GET", "", operatorRead, a.raftConfiguration}}},
@@ -28,8 +28,9 @@ func (a *API) operatorRoutes() []route {
 	}
 }
 
-// raftConfiguration answers the list of servers. It comes from the log, not from the
-// state, so with ?stale even a server that has not caught up can tell.
+// raftConfiguration returns the list of servers. The list comes from the log rather
+// than the state machine, so with ?stale even a server that has not caught up can
+// provide it.
 func (a *API) raftConfiguration(c *call) (any, error) {
 	if c.q.mode != state.Stale {
 		if _, err := a.view(c); err != nil {
@@ -51,8 +52,8 @@ func (a *API) raftConfiguration(c *call) (any, error) {
 // staleIndexTimeout is how long a stale read of the configuration waits for the leader.
 const staleIndexTimeout = 250 * time.Millisecond
 
-// lastIndexes asks the leader for the end of each server's log, by ID. The list of
-// servers is useful without them, so a failure is no error.
+// lastIndexes fetches each server's last log index from the leader, keyed by server ID.
+// Failures are ignored, because the server list is useful without the indexes.
 func (a *API) lastIndexes(c *call) map[string]uint64 {
 	ctx, last := c.r.Context(), map[string]uint64{}
 	if c.q.mode == state.Stale {
@@ -70,8 +71,8 @@ func (a *API) lastIndexes(c *call) map[string]uint64 {
 	return last
 }
 
-// raftRemovePeer removes a server from the configuration. It answers when the
-// change is committed.
+// raftRemovePeer removes a server from the configuration and returns once the change is
+// committed.
 func (a *API) raftRemovePeer(c *call) (any, error) {
 	id, addr := c.q.text("id"), c.q.text("address")
 	switch {
@@ -83,7 +84,7 @@ func (a *API) raftRemovePeer(c *call) (any, error) {
 	return nil, a.cfg.Store.RemovePeer(c.r.Context(), id, addr)
 }
 
-// raftTransfer transfers the leadership. It answers when another server leads.
+// raftTransfer transfers leadership and returns once another server is the leader.
 func (a *API) raftTransfer(c *call) (any, error) {
 	if err := a.cfg.Store.Transfer(c.r.Context(), c.q.text("id")); err != nil {
 		return nil, err
@@ -104,9 +105,9 @@ func (a *API) usageRoutes() []route {
 	}
 }
 
-// operatorUsage counts what is registered. ?global asks for all known
-// datacenters. The request does not block, because nearly
-// every write changes one of the counts.
+// operatorUsage counts the registered nodes and services. With ?global, it includes all
+// known datacenters. It does not support blocking, because almost every write changes
+// one of the counts.
 func (a *API) operatorUsage(c *call) (any, error) {
 	v, err := a.view(c)
 	if err != nil {
@@ -117,14 +118,14 @@ func (a *API) operatorUsage(c *call) (any, error) {
 	if c.q.flag("global") && a.cfg.Datacenters != nil {
 		for _, dc := range a.cfg.Datacenters.Names() {
 			if dc != a.cfg.Datacenter && !a.addUsage(c, dc, &all) {
-				c.warn("datacenter " + dc + " is left out: ?dc=" + dc + " tells why")
+				c.warn("datacenter " + dc + " was omitted; request ?dc=" + dc + " to see the error")
 			}
 		}
 	}
 	return all, nil
 }
 
-// addUsage asks another datacenter for its counts, and reports whether it gave them.
+// addUsage adds another datacenter's counts to all and reports whether it succeeded.
 func (a *API) addUsage(c *call, datacenter string, all *Usage) bool {
 	h, err := a.cfg.Datacenters.Forward(datacenter)
 	if err != nil {
@@ -155,7 +156,8 @@ func toServiceUsage(u catalog.Usage) ServiceUsage {
 	return out
 }
 
-// statusRoutes are the routes about the servers. They need no leader.
+// statusRoutes returns the routes that report the leader and its peers. They work
+// without a leader.
 func (a *API) statusRoutes() []route {
 	return []route{
 		{path: "/v1/status/leader", audience: anyone, methods: []method{{"GET", "", public, a.statusLeader}}},
@@ -163,8 +165,8 @@ func (a *API) statusRoutes() []route {
 	}
 }
 
-// statusLeader answers the leader's address, or "" if there is no leader.
+// statusLeader returns the leader's address, or "" if there is no leader.
 func (a *API) statusLeader(*call) (any, error) { return a.cfg.Store.Leader(), nil }
 
-// statusPeers answers the addresses of the Raft configuration's members.
+// statusPeers returns the addresses of the servers in the Raft configuration.
 func (a *API) statusPeers(*call) (any, error) { return orEmpty(a.cfg.Store.Peers()), nil }

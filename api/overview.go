@@ -9,44 +9,44 @@ import (
 	"praetor/internal/state"
 )
 
-// ServiceOverview is a service as a list of many shows it. The fields are those of
-// Consul's own page, which other programs read too.
+// ServiceOverview summarizes a service for a list view. It has the fields that Consul's
+// UI uses, which other programs also read.
 type ServiceOverview struct {
 	Name           string
 	Datacenter     string
 	Kind           string
-	Tags           []string // of all instances
-	Nodes          []string // where they are
+	Tags           []string // tags of all instances
+	Nodes          []string // nodes that run an instance
 	InstanceCount  int
-	ChecksPassing  int // the checks of the instances, and those of their nodes
+	ChecksPassing  int // counts include the checks of the instances' nodes
 	ChecksWarning  int
 	ChecksCritical int
 
-	// Consul does not have these: how many instances have a check like that, and
-	// none that is worse.
+	// InstancesWarning and InstancesCritical count instances by their worst check
+	// status. Consul does not have these fields.
 	InstancesWarning  int
 	InstancesCritical int
 }
 
-// NodeOverview is a node as a list of many shows it.
+// NodeOverview summarizes a node for a list view.
 type NodeOverview struct {
 	Node
 	InstanceCount  int
-	ChecksPassing  int // the node's own checks, and those of its services
+	ChecksPassing  int // counts include the checks of the node's services
 	ChecksWarning  int
 	ChecksCritical int
 }
 
-// GossipMember is a member as the gossip of one agent has it.
+// GossipMember is one agent's view of a gossip member.
 type GossipMember struct {
 	Name        string
 	State       string // "alive", "suspect", "dead" or "left"
-	Incarnation uint64 // how often it has spoken against a suspicion
+	Incarnation uint64 // increases each time the member refutes a suspicion
 	Server      bool
 }
 
-// overviewRoutes are for the web page. The first two count what other endpoints list;
-// Consul's page has them too.
+// overviewRoutes returns the routes for the web UI. The first two summarize data that
+// other endpoints list in full, and also exist in Consul.
 func (a *API) overviewRoutes() []route {
 	return []route{
 		{path: "/v1/internal/ui/services", audience: anyone, methods: []method{{"GET", "filter", perInstanceRead, a.serviceOverview}}},
@@ -55,8 +55,8 @@ func (a *API) overviewRoutes() []route {
 	}
 }
 
-// serviceOverview counts the instances that pass ?filter, which has the fields of
-// /v1/health/service/. Services without one are left out.
+// serviceOverview summarizes the instances that match ?filter, which uses the fields of
+// /v1/health/service/. Services without a matching instance are omitted.
 func (a *API) serviceOverview(c *call) (any, error) {
 	keep, err := parseFilter(c, entryFields)
 	if err != nil {
@@ -98,7 +98,7 @@ func (a *API) serviceOverview(c *call) (any, error) {
 	})
 }
 
-// nodeOverview lists the nodes that pass ?filter, which has the fields of
+// nodeOverview summarizes the nodes that match ?filter, which uses the fields of
 // /v1/catalog/nodes.
 func (a *API) nodeOverview(c *call) (any, error) {
 	keep, err := parseFilter(c, nodeFields)
@@ -130,7 +130,7 @@ func (a *API) nodeOverview(c *call) (any, error) {
 	})
 }
 
-// countCheck adds a check to the number for its state.
+// countCheck increments the counter for k's status.
 func countCheck(k *catalog.Check, passing, warning, critical *int) {
 	switch k.Status {
 	case catalog.Passing:

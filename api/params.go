@@ -23,17 +23,16 @@ type paramType uint8
 
 const (
 	text        paramType = iota
-	flag                  // ?name or ?name=true; ?name=false is the same as no parameter
+	flag                  // ?name or ?name=true; ?name=false is the same as omitting it
 	boolean               // ?name=true or ?name=false; the value is required
 	number                // an unsigned 64-bit integer
 	duration              // "10s", "5m"
 	pair                  // key:value; may be repeated
-	defaultOnly           // "default" or no value, where only the default exists
+	defaultOnly           // "default" or empty; no other value is supported
 )
 
-// parameters are all query parameters of Consul's API, and our own ?changes. A
-// parameter that is not in this table is ignored, as in Consul, unless it looks
-// like a misspelling.
+// parameters lists all query parameters of Consul's API, plus Praetor's ?changes. As in
+// Consul, other parameters are ignored, unless they look like misspellings.
 var parameters = map[string]paramType{
 	"acquire": text, "address": text, "cas": number, "changes": flag, "cluster": text, "connect": flag, "enable": boolean, "filter": text, "flags": number,
 	"format": text, "global": flag, "hash": text, "id": text, "keys": flag, "limit": number, "local-only": flag,
@@ -46,10 +45,9 @@ var parameters = map[string]paramType{
 
 	"access": text, "as": text, "authmethod": text, "expanded": flag, "policy": text, "resource": text, "role": text, "servicename": text,
 
-	// These are accepted everywhere, because they do no harm where they have no
-	// effect. A write is at least as consistent as any mode asks for. An answer
-	// that was never cached is fresher than ?cached allows. The default
-	// namespace and partition are the only ones.
+	// These parameters are accepted everywhere, because they are harmless where they
+	// have no effect: a write satisfies every consistency mode, an uncached response is
+	// fresh enough for ?cached, and only the default namespace and partition exist.
 	"cached": flag, "consistent": flag, "datacenter": text, "dc": text, "index": number, "leader": flag,
 	"max_stale": duration, "ns": defaultOnly, "partition": defaultOnly, "peer": defaultOnly, "pretty": flag, "stale": flag,
 	"token": text, "wait": duration,
@@ -57,42 +55,41 @@ var parameters = map[string]paramType{
 
 const commonParams = "cached consistent datacenter dc index leader max_stale ns partition peer pretty stale token wait"
 
-// mayBeBlank lists the numbers and durations whose value may be empty, which
-// means the same as no parameter. A script that keeps the last index in a
-// variable has an empty variable the first time. ?cas is not in the list: a
-// write with an empty ?cas is refused.
+// mayBeBlank lists the numeric and duration parameters for which an empty value is the
+// same as omitting the parameter. For example, a script that stores the last index in a
+// variable sends an empty index the first time. ?cas is not listed: a write with an
+// empty ?cas is rejected.
 const mayBeBlank = "index limit max_stale relay-factor wait"
 
-// ignorableOnDelete lists the parameters without which a request deletes no more
-// than with them.
+// ignorableOnDelete lists the parameters that a delete can safely ignore, because they
+// would not limit what is deleted.
 const ignorableOnDelete = "connect format global hash merge-central-config near pretty raw relay-factor"
 
-// writeGuards lists the parameters without which a write could replace a value that
-// it was meant to leave alone.
+// writeGuards lists the parameters that must not be ignored on a write, because the
+// write could then overwrite a value unintentionally.
 const writeGuards = "acquire cas datacenter dc release"
 
-// expected describes each form, for the error about a value that does not have
-// it.
+// expected describes the valid values of each parameter type, for error messages.
 var expected = map[paramType]string{
 	flag:        "true or false, or no value for true",
 	boolean:     "true or false",
 	number:      "a number between 0 and 18446744073709551615",
 	duration:    "a duration such as 10s or 5m",
 	pair:        "a pair such as key:value",
-	defaultOnly: "default or nothing, as there are no namespaces, partitions and peers here",
+	defaultOnly: "default or an empty value, because Praetor does not support namespaces, partitions or peers",
 }
 
-// query is the checked query string of a request.
+// query is a request's validated query string.
 type query struct {
 	values  url.Values
 	mode    state.ReadMode
-	ignored []string // the parameters that have no effect here, for a warning
+	ignored []string // parameters that had no effect, reported in a warning
 }
 
-// parseQuery checks every parameter that the method uses: after this, reading
-// one cannot fail. The others are ignored where that does no harm. But a write
-// may not miss a misspelled parameter that protects data, nor a delete one that
-// may be meant to limit it.
+// parseQuery validates every parameter that the method uses, so the accessors of the
+// returned query cannot fail. Other parameters are ignored if that is harmless. A write
+// is rejected if it misspells one of writeGuards, and a delete is rejected if an unused
+// parameter may have been intended to limit it.
 func parseQuery(raw string, m method, deletes bool) (query, error) {
 	if raw == "" {
 		return query{}, nil
@@ -118,8 +115,8 @@ func parseQuery(raw string, m method, deletes bool) (query, error) {
 		case suggestion != "":
 			return query{}, Invalidf("Unknown parameter %.40q, did you mean %q?", name, suggestion)
 		case known && deletes && !containsWord(ignorableOnDelete, name):
-			return query{}, Invalidf("Parameter %q is not supported here: %s takes %s",
-				name, m.name, cmp.Or(strings.ReplaceAll(m.params, " ", ", "), "no parameters of its own"))
+			return query{}, Invalidf("Parameter %q is not supported here: %s accepts %s",
+				name, m.name, cmp.Or(strings.ReplaceAll(m.params, " ", ", "), "only the common parameters"))
 		case known:
 			q.ignored = append(q.ignored, "?"+name)
 		}
@@ -128,12 +125,13 @@ func parseQuery(raw string, m method, deletes bool) (query, error) {
 	return q, err
 }
 
-// namespacelessPaths matches the paths about agents and servers, which are the
-// same in every namespace.
+// namespacelessPaths matches the paths that concern agents and servers and therefore do
+// not depend on a namespace.
 var namespacelessPaths = regexp.MustCompile(`^/v1/(status/|operator/|coordinate/|catalog/datacenters|agent/(members|self|host|version|metrics|monitor|reload|join))`)
 
-// withoutNamespace returns the query string, without ?ns if the path is outside
-// of namespaces. With $CONSUL_NAMESPACE, clients add it to every request.
+// withoutNamespace returns u's query string, with ?ns removed if the path does not
+// depend on a namespace. Clients add ?ns to every request when $CONSUL_NAMESPACE is
+// set.
 func withoutNamespace(u *url.URL) string {
 	if !strings.Contains(u.RawQuery, "ns=") || !namespacelessPaths.MatchString(u.Path) {
 		return u.RawQuery
@@ -141,9 +139,9 @@ func withoutNamespace(u *url.URL) string {
 	return strings.Join(slices.DeleteFunc(strings.Split(u.RawQuery, "&"), func(p string) bool { return strings.HasPrefix(p, "ns=") }), "&")
 }
 
-// checkValues checks the values of a parameter. A flag may have any, as in
-// Consul: Python, for example, sends one without a value as ?recurse=None. Only
-// if exact is true must it say clearly whether it is meant.
+// checkValues validates the values of a parameter. As in Consul, a flag may have any
+// value; Python, for example, sends a valueless flag as ?recurse=None. If strict is
+// set, a flag's value must be recognizably true or false.
 func checkValues(name string, values []string, strict bool) error {
 	f := parameters[name]
 	for _, v := range values {
@@ -154,10 +152,10 @@ func checkValues(name string, values []string, strict bool) error {
 	return nil
 }
 
-// suggestParam returns the parameter of the method that an unknown name most
-// likely stands for, or "". It is stricter than the suggestions in other
-// errors, because people add parameters of their own, such as ?ts and ?user,
-// for caches and proxies.
+// suggestParam returns the parameter of m that the unknown name is most likely a
+// misspelling of, or "". It requires a closer match than the suggestions in other
+// errors do, because users add their own parameters, such as ?ts and ?user, for caches
+// and proxies.
 func suggestParam(name string, m method) string {
 	maxDistance := 0
 	switch {
@@ -176,7 +174,7 @@ func suggestParam(name string, m method) string {
 	return suggestion
 }
 
-// firstUnknown returns the name of a parameter that is ignored, or "".
+// firstUnknown returns the name of the first unknown parameter, or "".
 func (q query) firstUnknown() string {
 	for _, name := range slices.Sorted(maps.Keys(q.values)) {
 		if _, known := parameters[name]; !known {
@@ -186,7 +184,8 @@ func (q query) firstUnknown() string {
 	return ""
 }
 
-// accepts reports whether v has this form. Only an exact flag has one.
+// accepts reports whether v is a valid value of this type. A flag accepts any value
+// unless strict is set.
 func (f paramType) accepts(v string, strict bool) bool {
 	var err error
 	switch f {
@@ -213,8 +212,8 @@ func (f paramType) accepts(v string, strict bool) bool {
 	return err == nil
 }
 
-// consistency returns the read mode. A limit on staleness asks for a stale
-// read. Two modes at once are refused.
+// consistency returns the requested read mode. ?max_stale implies a stale read.
+// Specifying more than one mode is an error.
 func (q query) consistency() (state.ReadMode, error) {
 	mode, chosen := state.Default, ""
 	for _, m := range []struct {
@@ -255,8 +254,8 @@ func (q query) flag(name string) bool {
 	return on
 }
 
-// parseFlag returns what the value of a flag means. Whatever does not mean false
-// means true; clear reports whether a person would say so, too.
+// parseFlag parses the value of a flag. Any value that does not mean false counts as
+// true. recognized reports whether v is a conventional spelling of true or false.
 func parseFlag(v string) (on, recognized bool) {
 	switch strings.ToLower(v) {
 	case "0", "f", "false", "n", "no", "off":
@@ -285,8 +284,7 @@ func (q query) duration(name string) time.Duration {
 	return d
 }
 
-// containsWord reports whether a list of words, separated by spaces, contains the
-// word.
+// containsWord reports whether the space-separated list words contains word.
 func containsWord(words, word string) bool {
 	for w := range strings.SplitSeq(words, " ") {
 		if w == word {
@@ -296,8 +294,8 @@ func containsWord(words, word string) bool {
 	return false
 }
 
-// The fields that ?filter= can select: those of the answer's elements, as in
-// Consul, without the indexes.
+// The fields that ?filter= can select. As in Consul, they are the fields of the
+// response's elements, except for the indexes.
 var (
 	nodeFields           = filter.Of[*catalog.Node]("CreateIndex", "ModifyIndex")
 	serviceFields        = filter.Of[*catalog.Service]("CreateIndex", "ModifyIndex")
@@ -313,8 +311,8 @@ var entryFields = filter.Schema[catalog.Instance]{
 	"Checks":  filter.Each(func(i catalog.Instance) []*catalog.Check { return i.Checks }, checkFields),
 }
 
-// parseFilter returns the request's ?filter as a function. Without a filter, every
-// element passes.
+// parseFilter compiles the request's ?filter into a predicate. Without a filter, the
+// predicate matches every element.
 func parseFilter[T any](c *call, fields filter.Schema[T]) (func(T) bool, error) {
 	expr := c.q.text("filter")
 	if expr == "" {

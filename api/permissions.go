@@ -12,12 +12,13 @@ import (
 	"praetor/internal/state"
 )
 
-// A permission is what a token must have for a method of a route. The table in the
-// manual is made of the texts.
+// A permission describes what a token must be allowed to do in order to call one method
+// of a route. The table in the manual is generated from the text fields.
 type permission struct {
 	text string
-	// requests returns what the path and the parameters need. It is nil if that
-	// depends on the body or on the answer; then the handler asks c.who.
+	// requests returns the ACL requests implied by the path and query parameters. The
+	// field is nil if they depend on the request body or on the result, in which case
+	// the handler checks c.caller itself.
 	requests func(*API, *call) []acl.Request
 }
 
@@ -25,20 +26,20 @@ func fixedPermission(q acl.Request) *permission {
 	return &permission{string(q.Resource) + " " + q.Access.String(), func(*API, *call) []acl.Request { return []acl.Request{q} }}
 }
 
-// pathPermission is a need for what the rest of the path names.
+// pathPermission returns a permission on the resource named by the rest of the path.
 func pathPermission(text string, newRequest func(string) acl.Request) *permission {
 	return &permission{text, func(_ *API, c *call) []acl.Request { return []acl.Request{newRequest(c.rest)} }}
 }
 
-// agentPermission is a need for the node of the agent that answers.
+// agentPermission returns a permission on the local agent's node.
 func agentPermission(text string, newRequest func(string) acl.Request) *permission {
 	return &permission{text, func(a *API, _ *call) []acl.Request { return []acl.Request{newRequest(a.cfg.Access.Node)} }}
 }
 
-// The needs that the router checks.
+// Permissions that the router checks.
 var (
-	public   = &permission{text: "nothing"} // the token is not even looked at
-	anyToken = &permission{text: "a token that exists, or none"}
+	public   = &permission{text: "nothing"} // the token is ignored
+	anyToken = &permission{text: "any valid token, or no token"}
 
 	aclRead, aclWrite           = fixedPermission(acl.ACL.Read("")), fixedPermission(acl.ACL.Write(""))
 	operatorRead, operatorWrite = fixedPermission(acl.Operator.Read("")), fixedPermission(acl.Operator.Write(""))
@@ -57,35 +58,35 @@ var (
 	eventWrite  = pathPermission("event write", acl.Event.Write)
 	keyWrite    = pathPermission("key write", acl.Key.Write)
 
-	keyRead   = &permission{"key read; of many keys, rows: key read, and with `enable_key_list_policy` key list on the prefix", keyReadRequests}
-	keyDelete = &permission{"key write; with `?recurse` on the prefix and in every rule below it", keyDeleteRequests}
+	keyRead   = &permission{"key read; when listing keys, rows: key read, plus key list on the prefix if `enable_key_list_policy` is set", keyReadRequests}
+	keyDelete = &permission{"key write; with `?recurse`, on the prefix and in every rule under it", keyDeleteRequests}
 
 	localServiceRead   = &permission{"service read", pathServiceRequests(acl.Read)}
 	localServiceWrite  = &permission{"service write", pathServiceRequests(acl.Write)}
-	localCheckWrite    = &permission{"write on the check's service, or else on the node", func(a *API, c *call) []acl.Request { return a.localCheckRequests(c.rest) }}
+	localCheckWrite    = &permission{"write on the check's service, or on the node for a node check", func(a *API, c *call) []acl.Request { return a.localCheckRequests(c.rest) }}
 	sessionWrite       = &permission{"session write on the session's node", sessionWriteRequests}
-	existingQueryWrite = &permission{"query write on its name, if it has one; also on a new name", queryWriteRequests}
+	existingQueryWrite = &permission{"query write on the query's current and new names, if any", queryWriteRequests}
 )
 
-// The needs that handlers check.
+// Permissions that the handlers check.
 var (
 	perNodeRead       = &permission{text: "rows: node read"}
 	perServiceRead    = &permission{text: "rows: service read"}
 	perInstanceRead   = &permission{text: "rows: node read, and service read if there is a service"}
-	perLocalCheckRead = &permission{text: "rows: read on the check's service, or else on the node"}
+	perLocalCheckRead = &permission{text: "rows: read on the check's service, or on the node for a node check"}
 	perSessionRead    = &permission{text: "rows: session read on the session's node"}
 	perEventRead      = &permission{text: "rows: event read"}
 	perQueryRead      = &permission{text: "rows: query read; acl write for queries without a name"}
 
-	newServiceWrite = &permission{text: "service write, also on the service that it replaces"}
+	newServiceWrite = &permission{text: "service write on the new service and on any service that it replaces"}
 	newCheckWrite   = &permission{text: localCheckWrite.text}
 	newSessionWrite = &permission{text: sessionWrite.text}
-	newQueryWrite   = &permission{text: "query write on its name; without a name, a token or a session is enough"}
+	newQueryWrite   = &permission{text: "query write on the query's name; an unnamed query needs only a token or a session"}
 	nodeWrite       = &permission{text: "node write"}
-	registerWrite   = &permission{text: "write on each node and service that it changes, or whose check it changes"}
+	registerWrite   = &permission{text: "write on each node and service that is changed or whose checks are changed"}
 	deregisterWrite = &permission{text: "node write; or service write for a service or its check"}
-	queryRead       = &permission{text: "query read, if it has a name; `/execute`, rows: node read and service read, by the query's token if it has one"}
-	perOperation    = &permission{text: "for each operation what the single request needs; the answer to a refusal is 409"}
+	queryRead       = &permission{text: "query read for a named query; for `/execute`, rows: node read and service read, using the query's token if it has one"}
+	perOperation    = &permission{text: "for each operation, the permission of the equivalent single request; a denial returns 409"}
 )
 
 func keyReadRequests(a *API, c *call) []acl.Request {
@@ -109,7 +110,8 @@ func pathServiceRequests(level acl.Access) func(*API, *call) []acl.Request {
 	return func(a *API, c *call) []acl.Request { return a.localServiceRequests(c.rest, level) }
 }
 
-// localServiceRequests returns the question for a service of this agent, if it has one with that ID.
+// localServiceRequests returns the ACL request for this agent's service with the given
+// ID, or nil if there is no such service.
 func (a *API) localServiceRequests(id string, level acl.Access) []acl.Request {
 	for _, s := range a.cfg.Agent.Services() {
 		if s.ID == id {
@@ -119,7 +121,8 @@ func (a *API) localServiceRequests(id string, level acl.Access) []acl.Request {
 	return nil
 }
 
-// localCheckRequests returns the question for changing a check of this agent, if it has one with that ID.
+// localCheckRequests returns the ACL request for modifying this agent's check with the
+// given ID, or nil if there is no such check.
 func (a *API) localCheckRequests(id string) []acl.Request {
 	for _, k := range a.cfg.Agent.Checks() {
 		if k.CheckID == id {
@@ -129,9 +132,9 @@ func (a *API) localCheckRequests(id string) []acl.Request {
 	return nil
 }
 
-// reauthorize checks again, right before the agent acts, the questions for its
-// service or check in the path. The router asks nothing for an unknown ID, and
-// that may have been registered since.
+// reauthorize checks the permission for the service or check in the path again, just
+// before the agent acts. The router checks nothing for an unknown ID, and the ID may
+// have been registered since then.
 func (a *API) reauthorize(c *call, noun string) error {
 	if c.caller == nil {
 		return nil
@@ -154,8 +157,9 @@ func (a *API) authorizeService(c *call, def ServiceDefinition) error {
 	return c.caller.Require(reqs...)
 }
 
-// extraCheckRequests returns what a check needs that concerns more than its service. An
-// alias shows the health of another one, and the ID of a maintenance blocks it.
+// extraCheckRequests returns the ACL requests that a check needs beyond write
+// permission on its own service. An alias check exposes another service's health, and a
+// check with a maintenance ID would block maintenance mode.
 func (a *API) extraCheckRequests(def CheckDefinition) []acl.Request {
 	reqs := a.localServiceRequests(def.AliasService, acl.Read)
 	if id := cmp.Or(def.ID, def.Name); id == "_node_maintenance" || strings.HasPrefix(id, "_service_maintenance:") {
@@ -177,8 +181,8 @@ func (a *API) authorizeCheck(c *call, def CheckDefinition) error {
 	return c.caller.Require(slices.Concat(owner, a.extraCheckRequests(def), a.localCheckRequests(cmp.Or(def.ID, def.Name)))...)
 }
 
-// contextWithToken returns the request's context with its token, for what the agent
-// writes to the catalog on the caller's behalf.
+// contextWithToken returns the request's context with the token attached, for catalog
+// writes that the agent makes on the caller's behalf.
 func (c *call) contextWithToken() context.Context {
 	return access.CredentialOf(c.r).NewContext(c.r.Context())
 }
@@ -195,8 +199,8 @@ func queryWriteRequests(a *API, c *call) []acl.Request {
 	return queryRequests(q, acl.Write)
 }
 
-// queryRequests returns the question for a prepared query. One without a name is
-// protected only by its ID, which nobody can guess.
+// queryRequests returns the ACL request for a prepared query, or nil for an unnamed
+// query, which is protected only by its unguessable ID.
 func queryRequests(q *catalog.Query, level acl.Access) []acl.Request {
 	if q == nil || q.Name == "" && q.Template.Type == "" {
 		return nil
@@ -209,7 +213,7 @@ func (c *call) canReadQuery(q *catalog.Query) bool {
 	return c.canReadSecrets() || reqs != nil && c.caller.May(reqs[0])
 }
 
-// redactQuery hides the token of a query from who may not see secrets.
+// redactQuery hides a query's token from callers that may not read secrets.
 func (c *call) redactQuery(q *catalog.Query) *catalog.Query {
 	if q.Token == "" || c.canReadSecrets() {
 		return q
@@ -219,7 +223,8 @@ func (c *call) redactQuery(q *catalog.Query) *catalog.Query {
 	return &clone
 }
 
-// deniedOperations returns an error for each operation of a transaction that the caller may not do.
+// deniedOperations returns an error for each transaction operation that the caller is
+// not allowed to perform.
 func (a *API) deniedOperations(c *call, ops []state.Operation) (denied []state.OpError) {
 	if c.caller == nil {
 		return nil
@@ -243,7 +248,7 @@ func (a *API) authorizeKeyOp(c *call, op *state.Operation) error {
 	switch key := op.Entry.Key; op.Verb {
 	case state.VerbGet, state.VerbGetOrEmpty:
 		if !c.canReadKey(key) {
-			op.Verb = state.VerbGetOrEmpty // its result is left out, and no error tells whether it exists
+			op.Verb = state.VerbGetOrEmpty // the result is filtered out; no error may reveal whether the key exists
 		}
 	case state.VerbGetTree:
 		if a.cfg.Access.KeyList {
@@ -259,14 +264,15 @@ func (a *API) authorizeKeyOp(c *call, op *state.Operation) error {
 	return nil
 }
 
-// authorizeCatalogOp checks an operation on the catalog, which follows those in before.
+// authorizeCatalogOp authorizes a catalog operation. before holds the transaction's
+// preceding operations.
 func authorizeCatalogOp(caller *acl.Caller, cat *catalog.State, before []state.Operation, op state.Operation) error {
 	reg := op.Row.Normalize()
 	switch op.Verb {
 	case state.VerbGet:
 		return nil
 	case state.VerbSet, state.VerbCAS:
-		for _, b := range before { // the service of a check may be new too
+		for _, b := range before { // an earlier operation may create the check's service
 			if len(reg.Checks) > 0 && b.Row != nil && b.Row.Node.Node == reg.Node.Node && (b.Verb == state.VerbSet || b.Verb == state.VerbCAS) {
 				if s := b.Row.Normalize().Service; s != nil && s.ID == reg.Checks[0].ServiceID {
 					reg.Service = s
@@ -280,7 +286,7 @@ func authorizeCatalogOp(caller *acl.Caller, cat *catalog.State, before []state.O
 		d.ServiceID = reg.Service.ID
 	} else if len(reg.Checks) > 0 {
 		d.CheckID = reg.Checks[0].CheckID
-	} else if n, _ := cat.NodeByID(reg.Node.ID, nil); n != nil { // the ID counts, whatever name stands beside it
+	} else if n, _ := cat.NodeByID(reg.Node.ID, nil); n != nil { // the ID takes precedence over the name
 		d.Node = n.Node
 	}
 	return caller.RequireDeregister(cat, d)

@@ -22,7 +22,7 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// newACLWorld returns a world with access control.
+// newACLWorld returns a world with ACLs enabled.
 func newACLWorld(ctx context.Context, defaultAllow, keyList bool) *world {
 	w := &world{store: apitest.NewStore(), agent: &apitest.Agent{}, secret: "root"}
 	seeds, now := 0, func() time.Time { return time.Date(2030, 1, 2, 13, 0, 0, 0, time.UTC) }
@@ -36,7 +36,7 @@ func newACLWorld(ctx context.Context, defaultAllow, keyList bool) *world {
 	return w
 }
 
-// bootstrap makes the token "root", which may do everything.
+// bootstrap creates the management token "root" and returns w.
 func (w *world) bootstrap() *world {
 	w.write(acl.Put(acl.OpBootstrap, acl.Management("root-accessor", "root", "", w.guard.Now())))
 	return w
@@ -48,19 +48,20 @@ func (w *world) write(c acl.Command) {
 	}
 }
 
-// grant makes a token and a policy that are called as the secret.
+// grant creates a token and a policy with the given rules, both named after secret. It
+// returns secret.
 func (w *world) grant(secret, rules string) string {
 	w.write(acl.Put(acl.OpCreate, &acl.Policy{ID: secret, Name: secret, Rules: rules}))
 	w.write(acl.Put(acl.OpCreate, &acl.Token{AccessorID: secret + "-accessor", SecretID: secret, Grants: acl.Grants{Policies: []acl.Link{{ID: secret}}}}))
 	return secret
 }
 
-// send makes a request such as "PUT kv/a the body".
+// send sends a request of the form "METHOD PATH BODY", such as "PUT kv/a hello".
 func (w *world) send(secret, request string) *httptest.ResponseRecorder {
 	parts := append(strings.SplitN(request, " ", 3), "")
 	r, rec := httptest.NewRequest(parts[0], "/v1/"+parts[1], strings.NewReader(parts[2])), httptest.NewRecorder()
 	r.Header.Set("X-Consul-Token", secret)
-	if strings.HasSuffix(r.URL.Path, "/stream") { // it ends when its client goes
+	if strings.HasSuffix(r.URL.Path, "/stream") { // a stream ends only when the client disconnects
 		canceledCtx, cancel := context.WithCancel(r.Context())
 		cancel()
 		r = r.WithContext(canceledCtx)
@@ -92,9 +93,10 @@ var setupRequests = []string{
 	`PUT coordinate/update {"Node":"n1",` + coordJSON + `}`,
 }
 
-// requestsByPermission has, for the least rights, the requests that they allow. A right is
-// RESOURCE:ACCESS:NAME. After "=>" stands what the answer of a list contains if
-// it is allowed; if not, it is left out without an error.
+// requestsByPermission maps each minimal set of permissions to the requests that it
+// allows. A permission has the form RESOURCE:ACCESS:NAME. For list requests, the text
+// after "=>" must appear in the response if the request is allowed, and must be omitted
+// without an error if it is not.
 var requestsByPermission = map[string][]string{
 	"nothing": {"GET agent/version", "GET status/leader", "GET status/peers", "GET catalog/datacenters", "GET coordinate/datacenters",
 		"GET acl/replication", "PUT acl/bootstrap", "POST acl/login []"},
@@ -152,7 +154,8 @@ var requestsByPermission = map[string][]string{
 	"query:write:q query:write:r": {"PUT query/" + testQueryID + ` {"Name":"r","Service":{"Service":"web"}}`},
 }
 
-// rulesFor returns the rules for rights. The one at position weak is a level lower.
+// rulesFor returns ACL rules that grant perms. The permission at index weakened, if
+// any, is lowered by one level.
 func rulesFor(perms []string, weakened int) (text string) {
 	for i, perm := range perms {
 		p := strings.Split(perm, ":")
@@ -204,7 +207,7 @@ func tryWithAllTokens(t *testing.T, request, required string, allow bool) {
 			ok = denied && !changed
 		}
 		if !ok {
-			t.Errorf("token %q, right %d too weak, allowed=%v: %d %.300s", secret, weakened, allowed, rec.Code, body)
+			t.Errorf("token %q with permission %d weakened: want allowed=%v, got %d %.300s", secret, weakened, allowed, rec.Code, body)
 		}
 	}
 	expect("root", -1, true)
@@ -216,7 +219,7 @@ func tryWithAllTokens(t *testing.T, request, required string, allow bool) {
 		}
 	}
 	if rec, changed := try("wrong", -1); changed || (rec.Code == 403 && rec.Body.String() == "ACL not found\n") == (required == "nothing") {
-		t.Errorf("an unknown token: %d %s", rec.Code, rec.Body)
+		t.Errorf("unexpected result for an unknown token: %d %s", rec.Code, rec.Body)
 	}
 }
 
@@ -231,20 +234,20 @@ func TestPermissionTableCoversEveryRoute(t *testing.T) {
 					longest = r.Path
 				}
 			}
-			tried[strings.Replace(words[0], "HEAD", "GET", 1)+" "+longest] = true // HEAD stands for a stream without end
+			tried[strings.Replace(words[0], "HEAD", "GET", 1)+" "+longest] = true // the table uses HEAD for endless streams
 		}
 	}
 	for _, r := range routes {
 		for _, m := range r.Methods {
 			if !tried[m.Name+" "+r.Path] {
-				t.Errorf("add a request for %s %s to the table needed", m.Name, r.Path)
+				t.Errorf("add a request for %s %s to requestsByPermission", m.Name, r.Path)
 			}
 		}
 	}
 }
 
-// The oracle of a filtered list is the whole list of a cluster in which the
-// hidden things have never been.
+// An ACL-filtered list must equal the unfiltered list of a cluster in which the hidden
+// objects never existed.
 func TestFilteredListMatchesClusterWithoutHiddenObjects(t *testing.T) {
 	lists := strings.Fields(`kv/?recurse kv/?keys kv/?keys&separator=/ catalog/nodes catalog/services catalog/service/a catalog/node/a catalog/node-services/b
 		coordinate/nodes health/service/b health/checks/a health/node/a health/state/any internal/ui/nodes internal/ui/services
@@ -278,13 +281,13 @@ func TestFilteredListMatchesClusterWithoutHiddenObjects(t *testing.T) {
 		for _, path := range lists {
 			got, want := full.send("own", "GET "+path), visibleOnly.send("root", "GET "+path)
 			if got.Code != want.Code || serialNumbers.ReplaceAllString(got.Body.String(), "") != serialNumbers.ReplaceAllString(want.Body.String(), "") {
-				t.Fatalf("%s with\n%sis %s, want %s", path, rules, got.Body, want.Body)
+				t.Fatalf("GET %s with rules\n%sgot %s, want %s", path, rules, got.Body, want.Body)
 			}
 		}
 	}
 }
 
-// serialNumbers are what depends on how much was written before.
+// serialNumbers matches the values that depend on the number of earlier writes.
 var serialNumbers = regexp.MustCompile(`(Index|LTime)":\d+|-0000000000\w\w`)
 
 func TestBlockingQueryFailsWhenTokenIsDeleted(t *testing.T) {
@@ -299,7 +302,7 @@ func TestBlockingQueryFailsWhenTokenIsDeleted(t *testing.T) {
 			w.mustSend(t, "DELETE acl/token/own-accessor", "PUT event/fire/secret")
 			startTime := time.Now()
 			if rec := <-respCh; rec.Code != 403 || time.Since(startTime) > 0 {
-				t.Errorf("%s after %v: %d %s", path, time.Since(startTime), rec.Code, rec.Body)
+				t.Errorf("%s returned after %v with %d %s, want an immediate 403", path, time.Since(startTime), rec.Code, rec.Body)
 			}
 		})
 	}
@@ -317,7 +320,7 @@ func TestBlockingQueryWakesWhenPolicyGrantsAccess(t *testing.T) {
 		w.mustSend(t, "PUT acl/policy/own "+string(body))
 		startTime := time.Now()
 		if rec := <-respCh; !strings.Contains(rec.Body.String(), "app/x") || time.Since(startTime) > 0 {
-			t.Errorf("after %v: %d %s", time.Since(startTime), rec.Code, rec.Body)
+			t.Errorf("query returned after %v with %d %s, want app/x immediately", time.Since(startTime), rec.Code, rec.Body)
 		}
 	})
 }
@@ -328,7 +331,7 @@ func TestUnauthorizedRequestsDoNotWriteToLog(t *testing.T) {
 	for _, request := range []string{"PUT session/destroy/" + testSessionID, "DELETE query/" + testQueryID, "PUT acl/bootstrap", `PUT catalog/deregister {"Node":"n9"}`,
 		`POST query {"Service":{"Service":"web"}}`, `POST query {"Session":"` + testSessionID + `","Service":{"Service":"web"}}`} {
 		if rec := w.send("", request); w.store.View() != before {
-			t.Fatalf("%s: %d %s", request, rec.Code, rec.Body)
+			t.Fatalf("anonymous %s changed the state: %d %s", request, rec.Code, rec.Body)
 		}
 	}
 }
@@ -345,7 +348,7 @@ func TestCheckRegisteredDuringRequestIsProtected(t *testing.T) {
 	}()
 	rec := httptest.NewRecorder()
 	if w.api.ServeHTTP(rec, httptest.NewRequest("PUT", "/v1/agent/check/update/disk", body)); rec.Code != 403 {
-		t.Errorf("%d %s", rec.Code, rec.Body)
+		t.Errorf("got %d %s, want 403", rec.Code, rec.Body)
 	}
 }
 
@@ -358,12 +361,12 @@ func TestSecondBootstrapTokenIsAlsoSaved(t *testing.T) {
 	w.write(again)
 	for range 2 {
 		if err := w.guard.SetUp(t.Context()); err != nil || saved != "root other " {
-			t.Errorf("kept %q: %v", saved, err)
+			t.Errorf("saved %q with error %v, want both tokens saved once", saved, err)
 		}
 	}
 }
 
-// BenchmarkToken is the read of a key, without the network.
+// BenchmarkToken measures a key read with and without ACLs, excluding the network.
 func BenchmarkToken(b *testing.B) {
 	checked := newACLWorld(b.Context(), false, false)
 	checked.grant("own", `key_prefix "app/" { policy = "read" }`)
@@ -372,7 +375,7 @@ func BenchmarkToken(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				if w.send("own", "GET kv/app/x").Code != 200 {
-					b.Fatal("refused")
+					b.Fatal("request was rejected")
 				}
 			}
 		})

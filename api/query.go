@@ -16,11 +16,11 @@ import (
 	"praetor/internal/state"
 )
 
-// queryPath is the prefix of the paths of single queries.
+// queryPath is the path prefix for individual prepared queries.
 const queryPath = "/v1/query/"
 
-// queryRoutes are the routes of prepared queries. After /v1/query/ comes an ID,
-// or an ID or name followed by /execute or /explain.
+// queryRoutes returns the routes for prepared queries. /v1/query/ is followed either by
+// an ID, or by an ID or name and then /execute or /explain.
 func (a *API) queryRoutes() []route {
 	return []route{
 		{path: "/v1/query", audience: anyone, methods: []method{{"GET", "", perQueryRead, a.queryList}, {"POST", "", newQueryWrite, a.queryCreate}}},
@@ -30,7 +30,7 @@ func (a *API) queryRoutes() []route {
 	}
 }
 
-// queryID is the answer to the creation of a query.
+// queryID is the response to creating a query.
 type queryID struct{ ID string }
 
 func (a *API) queryList(c *call) (any, error) {
@@ -78,7 +78,7 @@ func (a *API) queryDelete(c *call) (any, error) {
 	return nil, queryWriteError(a.write(c, state.CatalogCommand(catalog.Command{Op: catalog.OpDeleteQuery, QueryID: c.rest})))
 }
 
-// checkQueryID refuses an ID in the path that no query can have.
+// checkQueryID rejects a missing or oversized query ID in the path.
 func checkQueryID(c *call) error {
 	if c.rest == "" {
 		return Invalidf("Missing query ID: the path is /v1/query/ID")
@@ -89,8 +89,9 @@ func checkQueryID(c *call) error {
 	return nil
 }
 
-// checkQueryToChange is checkQueryID for a write. No right was checked for a query
-// that does not exist, so nothing goes into the log for it.
+// checkQueryToChange is like checkQueryID, but for writes. With ACLs enabled, it also
+// rejects a nonexistent query: no permission was checked for it, so the request must
+// not reach the Raft log.
 func (a *API) checkQueryToChange(c *call) error {
 	if q, _ := a.cfg.Store.View().Catalog.Query(c.rest, nil); q == nil && c.caller != nil {
 		return cmp.Or(checkQueryID(c), errNoQuery)
@@ -100,7 +101,8 @@ func (a *API) checkQueryToChange(c *call) error {
 
 var errNoQuery = Missingf("%v", catalog.ErrNoQuery)
 
-// queryWriteError returns an error if a write found no query to change.
+// queryWriteError converts the result of a write to an error, which is errNoQuery if
+// the query did not exist.
 func queryWriteError(ok bool, err error) error {
 	if err == nil && !ok {
 		return errNoQuery
@@ -108,8 +110,8 @@ func queryWriteError(ok bool, err error) error {
 	return err
 }
 
-// queryGet answers a list with the query that has the ID. It also serves the
-// paths that end in /execute and /explain.
+// queryGet returns the query with the given ID as a one-element list. It also
+// dispatches the paths that end in /execute and /explain.
 func (a *API) queryGet(c *call) (any, error) {
 	if name, ok := strings.CutSuffix(c.rest, "/execute"); ok {
 		return a.queryExecute(c, name)
@@ -136,7 +138,7 @@ func (a *API) queryGet(c *call) (any, error) {
 	return value, err
 }
 
-// queryExplain answers the query that a name resolves to.
+// queryExplain returns the query that name resolves to.
 func (a *API) queryExplain(c *call, name string) (any, error) {
 	q, _, err := a.resolveQuery(c, name)
 	if err != nil {
@@ -145,12 +147,12 @@ func (a *API) queryExplain(c *call, name string) (any, error) {
 	return QueryExplanation{Query: c.redactQuery(q)}, c.caller.Require(queryRequests(q, acl.Read)...)
 }
 
-// HeaderIncomplete marks the empty result of a prepared query that could not ask all
-// of its failover datacenters.
+// HeaderIncomplete is set when a prepared query returns no results and could not reach
+// all of its failover datacenters.
 const HeaderIncomplete = "X-Praetor-Incomplete"
 
-// queryExecute executes a query and answers its result. As in Consul, it does
-// not block: the order changes each time, and there is no way to wait for
+// queryExecute executes a query and returns its result. As in Consul, it does not
+// support blocking: the order changes on every call, and there is no way to wait for
 // changes in another datacenter.
 func (a *API) queryExecute(c *call, name string) (any, error) {
 	q, v, err := a.resolveQuery(c, name)
@@ -165,7 +167,7 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 	}
 	seed := a.cfg.Seed()
 	e := v.Catalog.Execute(q, queryOrigin(c), a.cfg.Elsewhere(token.NewContext(c.r.Context())), rand.New(rand.NewChaCha8(seed)))
-	if e.Datacenter == "" { // another datacenter has applied its own rules
+	if e.Datacenter == "" { // a remote datacenter has already applied its own ACLs
 		e.Instances = filterByACL(c, e.Instances, caller.SeesInstance)
 	}
 	if limit := c.q.number("limit"); limit > 0 && limit < uint64(len(e.Instances)) {
@@ -176,7 +178,7 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 	}
 	if len(e.Instances) == 0 && e.Silent > 0 { // the status stays 200, as in Consul
 		c.w.Header().Set(HeaderIncomplete, "true")
-		c.warn("a failover datacenter did not respond, so there may be instances")
+		c.warn("a failover datacenter did not respond, so the result may be incomplete")
 	}
 	out := QueryExecution{Service: q.Service.Service, Nodes: mapSlice(e.Instances, toServiceEntry),
 		DNS: q.DNS, Datacenter: e.Datacenter, Failovers: e.Failovers}
@@ -186,9 +188,8 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 	return out, nil
 }
 
-// resolveQuery finds the query for a name or an ID, in the consistency mode of the
-// request. It also returns the view that the query was found in, and sets the
-// headers of a read.
+// resolveQuery looks up a query by name or ID using the request's consistency mode, and
+// sets the read headers. It also returns the view in which it found the query.
 func (a *API) resolveQuery(c *call, name string) (*catalog.Query, *state.View, error) {
 	v, err := a.view(c)
 	if err != nil {
@@ -197,7 +198,7 @@ func (a *API) resolveQuery(c *call, name string) (*catalog.Query, *state.View, e
 	q, index, err := v.Catalog.Resolve(name, nil)
 	switch {
 	case errors.Is(err, catalog.ErrNoQuery):
-		a.setReadHeaders(c, index) // some clients need them on a 404 too
+		a.setReadHeaders(c, index) // some clients need the headers even on a 404
 		return nil, nil, cmp.Or(state.ConfirmAbsence(a.cfg.Store), errNoQuery)
 	case err != nil:
 		return nil, nil, Invalidf("%v", err)
@@ -206,16 +207,17 @@ func (a *API) resolveQuery(c *call, name string) (*catalog.Query, *state.View, e
 	return q, v, nil
 }
 
-// These headers tell a server who asks for a query: the name of the agent that
-// was asked, and the address of its client. They only affect the order of the answer.
+// These headers tell a server where a query originated: the name of the agent that
+// received it and the address of that agent's client. They affect only the order of the
+// results.
 const (
 	headerAgent  = "X-Praetor-Agent"
 	headerClient = "X-Praetor-Client"
 )
 
-// addOriginHeaders returns the request with the two headers, unless another agent has
-// already set them. A request from another datacenter has no agent here, and the
-// server that receives it must not pose as one.
+// addOriginHeaders returns r with headerAgent and headerClient set, unless another
+// agent has already set them. A request from another datacenter is left unchanged: it
+// has no local agent, and the receiving server must not act as one.
 func (a *API) addOriginHeaders(r *http.Request) *http.Request {
 	if fromOtherDatacenter(r) {
 		return r
@@ -235,7 +237,8 @@ func (a *API) addOriginHeaders(r *http.Request) *http.Request {
 	return r
 }
 
-// queryOrigin reads the headers that introduced has set.
+// queryOrigin returns the origin of a request, from ?near and the headers set by
+// addOriginHeaders.
 func queryOrigin(c *call) catalog.Asker {
 	addr, _ := netip.ParseAddr(c.r.Header.Get(headerClient)) // the zero Addr means unknown
 	return catalog.Asker{Near: c.q.text("near"), Node: c.r.Header.Get(headerAgent), Addr: addr}
@@ -253,22 +256,23 @@ type (
 	queryDNSBody      catalog.QueryDNS
 )
 
-// redacted is what Consul shows instead of a token that the client may not see.
+// redacted is the placeholder that Consul shows for a token that the client may not
+// read.
 const redacted = "<hidden>"
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (q *QueryBody) UnmarshalJSON(b []byte) error {
 	var near string
 	err := apitypes.DecodeFields(b, q, apitypes.Fields{
 		"Template": (*queryTemplateBody)(&q.Template), "Service": (*queryServiceBody)(&q.Service),
 		"DNS": (*queryDNSBody)(&q.DNS), "CreateIndex": nil, "ModifyIndex": nil,
-		"Near": &near, // it belongs in Service, but an example in Consul's documentation had it here
+		"Near": &near, // belongs in Service, but an example in Consul's docs put it here
 	})
 	q.Service.Near = cmp.Or(q.Service.Near, near)
 	return err
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (s *queryServiceBody) UnmarshalJSON(b []byte) error {
 	return apitypes.DecodeFields(b, s, apitypes.Fields{
 		"Failover": (*queryFailoverBody)(&s.Failover),
@@ -276,7 +280,7 @@ func (s *queryServiceBody) UnmarshalJSON(b []byte) error {
 	})
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (f *queryFailoverBody) UnmarshalJSON(b []byte) error {
 	var targets []queryTargetBody
 	err := apitypes.DecodeFields(b, f, apitypes.Fields{"Targets": &targets})
@@ -287,22 +291,23 @@ func (f *queryFailoverBody) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (t *queryTargetBody) UnmarshalJSON(b []byte) error {
 	return apitypes.DecodeFields(b, t, apitypes.Fields{"PeerName": &t.Peer})
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (t *queryTemplateBody) UnmarshalJSON(b []byte) error {
 	return apitypes.DecodeFields(b, t)
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (d *queryDNSBody) UnmarshalJSON(b []byte) error {
 	return apitypes.DecodeFields(b, d)
 }
 
-// decodeQuery reads a query from the request's body, if the caller may write it.
+// decodeQuery decodes the query in the request body and checks that the caller may
+// write it.
 func (a *API) decodeQuery(c *call) (*catalog.Query, error) {
 	var body QueryBody
 	if err := c.decode(&body); err != nil {
@@ -311,22 +316,22 @@ func (a *API) decodeQuery(c *call) (*catalog.Query, error) {
 	q := (*catalog.Query)(&body)
 	reqs := queryRequests(q, acl.Write)
 	if reqs == nil && c.caller != nil && c.caller.Anonymous() {
-		if session, _ := a.cfg.Store.View().KV.Session(q.Session, nil); session == nil { // a stranger must not fill the servers' memory
+		if session, _ := a.cfg.Store.View().KV.Session(q.Session, nil); session == nil { // anonymous callers must not fill the servers' memory
 			reqs = append(reqs, acl.Query.Write(""))
 		}
 	}
 	return q, c.caller.Require(reqs...)
 }
 
-// checkQuery refuses a query that the catalog would refuse in every state,
-// before it gets into the log. It also refuses queries that the catalog would
-// accept but that must be mistakes.
+// checkQuery rejects a query that the catalog would always reject, before it reaches
+// the Raft log. It also rejects queries that the catalog would accept but that are
+// clearly mistakes.
 func checkQuery(q *catalog.Query) error {
 	if q.Service.Service == "" {
 		return Invalidf("Must provide a Service name to query")
 	}
 	if q.Token == redacted {
-		return Invalidf("Bad Token %q: it is what is shown for a token that is not, give the token itself", redacted)
+		return Invalidf("Bad Token %q: this is the placeholder for a redacted token; provide the actual token", redacted)
 	}
 	if _, err := catalog.CompileRegexp(q.Template.Regexp); err != nil {
 		return Invalidf("%v", err)

@@ -11,7 +11,7 @@ import (
 	"praetor/api/apitest"
 )
 
-// namedAgent is an agent with a name of its own.
+// namedAgent is an agent with a custom node name.
 type namedAgent struct {
 	*apitest.Agent
 	name string
@@ -23,8 +23,8 @@ func (n namedAgent) Self() api.Self {
 	return self
 }
 
-// TestQueryNearUsesOriginatingAgentAndClient: near the client agent that the request
-// came to and not the server that answers it, and near the client's address.
+// _agent refers to the client agent that received the request, not to the server that
+// executes the query. _ip refers to the client's address.
 func TestQueryNearUsesOriginatingAgentAndClient(t *testing.T) {
 	server := newWorld()
 	put := func(method, path, body string) {
@@ -35,7 +35,7 @@ func TestQueryNearUsesOriginatingAgentAndClient(t *testing.T) {
 			t.Fatalf("%s: %d %s", path, w.Code, w.Body)
 		}
 	}
-	for i := 1; i <= 3; i++ { // n1, the server, is 1 ms from everything, n3 is 3 ms
+	for i := 1; i <= 3; i++ { // node n<i> has a height of i ms; n1 is the server
 		put("PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node": "n%d", "Address": "10.0.0.%d", "Service": {"Service": "web"}}`, i, i))
 		put("PUT", "/v1/coordinate/update", fmt.Sprintf(`{"Node": "n%d", "Coord": {"Vec": [0,0,0,0,0,0,0,0], "Error": 1.5, "Height": 0.00%d}}`, i, i))
 	}
@@ -46,7 +46,7 @@ func TestQueryNearUsesOriginatingAgentAndClient(t *testing.T) {
 	for _, test := range []struct {
 		api           *api.API
 		path          string
-		remote, proxy string // the addresses of the client
+		remote, proxy string // the client's RemoteAddr and X-Forwarded-For
 		want          string
 	}{
 		{server.api, "agent/execute", "", "", "n1 n2 n3"},
@@ -58,7 +58,7 @@ func TestQueryNearUsesOriginatingAgentAndClient(t *testing.T) {
 		{client, "agent/execute?near=_ip", "10.0.0.2:4711", "", "n2 n1 n3"},
 		{server.api, "ip/execute", "[::ffff:10.0.0.3]:4711", "", "n3 n1 n2"},
 	} {
-		for range 3 { // chance alone is right once in 216
+		for range 3 { // random order would pass 1 time in 216
 			r := httptest.NewRequest("GET", "/v1/query/"+test.path, nil)
 			r.RemoteAddr = test.remote
 			if test.proxy != "" {

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Over any stretch of time no more requests are let in than the burst and the
-// rate allow, and of those that come slower than the rate none is refused. The
-// oracle keeps every time at which one was let in.
+// In any interval, the bucket admits no more requests than the burst and the rate
+// allow, and it never rejects requests that arrive more slowly than the rate. The test
+// records the time of every admitted request and checks all intervals.
 func TestBucketEnforcesRate(t *testing.T) {
 	for seed := range uint64(50) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
@@ -30,14 +30,14 @@ func TestBucketEnforcesRate(t *testing.T) {
 			}
 			limit := rate*rateBurst + rate*admitted[j].Sub(admitted[i]).Seconds() + 1e-6
 			if n := j - i + 1; float64(n) > limit {
-				t.Fatalf("seed %d: %d within %v at %.2f a second", seed, n, admitted[j].Sub(admitted[i]), rate)
+				t.Fatalf("seed %d: admitted %d requests within %v at a rate of %.2f/s", seed, n, admitted[j].Sub(admitted[i]), rate)
 			}
 		}
 		rejected := b.exceeded.Load()
 		for range 100 {
 			now = now.Add(time.Duration(float64(time.Second)/rate) + time.Millisecond)
 			if !b.take(now) && b.exceeded.Load() > rejected+1 {
-				t.Fatalf("seed %d: refused below the rate", seed)
+				t.Fatalf("seed %d: rejected a request below the rate limit", seed)
 			}
 		}
 	}

@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// Rates limits how many requests per second a server answers from the
-// replicated state. 0 means no limit.
+// Rates limits the number of requests per second that a server serves from the
+// replicated state. Zero means no limit.
 type Rates struct {
 	Read, Write float64
-	Count       bool // only count the requests over the limit, and answer them anyway
+	Count       bool // count requests over the limit, but serve them anyway
 }
 
-// rateBurst is how many seconds' worth of requests may arrive at once after a
-// quiet time. Consul uses the same number.
+// rateBurst is the burst size after an idle period, in seconds' worth of requests.
+// Consul uses the same value.
 const rateBurst = 10
 
-// rateLimiter enforces the limits of Rates.
+// rateLimiter enforces Rates.
 type rateLimiter struct {
 	read, write *bucket
 	rates       Rates
@@ -28,15 +28,16 @@ func newRateLimiter(r Rates) *rateLimiter {
 	return &rateLimiter{read: newBucket(r.Read), write: newBucket(r.Write), rates: r}
 }
 
-// SetRates replaces Config.Rates while the API serves requests. New limits begin with
-// a full burst and with counters of zero; the same limits change nothing.
+// SetRates replaces Config.Rates while the API is serving. Changed limits start with a
+// full burst and zeroed counters. Setting the same limits again has no effect.
 func (a *API) SetRates(r Rates) {
 	if m := a.limiter.Load(); m == nil || m.rates != r {
 		a.limiter.Store(newRateLimiter(r))
 	}
 }
 
-// errRateLimited is the answer to a request over the limit. The text is Consul's.
+// errRateLimited rejects a request that exceeds the limit. The message matches
+// Consul's.
 var errRateLimited = &Error{kindBusy, "rate limit exceeded, try again later or against a different server"}
 
 // admit returns an error if a request is over the limit.
@@ -51,7 +52,7 @@ func (m *rateLimiter) admit(method string, now func() time.Time) error {
 	return errRateLimited
 }
 
-// counters returns how many requests were over each limit.
+// counters returns the number of requests that exceeded each limit.
 func (m *rateLimiter) counters() (list []Sample) {
 	mode := "enforcing"
 	if m.rates.Count {
@@ -78,7 +79,7 @@ type bucket struct {
 
 	mu      sync.Mutex
 	tokens  float64
-	updated time.Time // the time at which tokens was computed
+	updated time.Time // when tokens was last computed
 }
 
 // newBucket returns a full bucket, or nil if there is no limit.

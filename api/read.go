@@ -15,26 +15,26 @@ import (
 	"praetor/internal/state"
 )
 
-// readFunc computes an answer and its index from a view. If w is not nil, it
-// must register w on everything that it reads: a change to these things, and to
-// nothing else, wakes a blocking query.
+// A readFunc computes a result and its index from a view. If w is not nil, the function
+// must register w on all the data it reads, because only changes to that data wake a
+// blocking query.
 type readFunc func(v *state.View, w *radix.Waiter) (value any, index uint64)
 
-// How long a blocking query waits.
+// Wait times for blocking queries.
 const (
 	defaultWait   = 5 * time.Minute
 	maxWait       = 10 * time.Minute
-	jitterDivisor = 16 // at most a sixteenth of the wait is added at random
+	jitterDivisor = 16 // up to 1/16 of the wait time is added as jitter
 )
 
-// read answers a read of the replicated state in the consistency mode that the
-// request asks for. The read may be a blocking query.
+// read performs a read of the replicated state in the requested consistency mode. The
+// read may be a blocking query.
 //
 //	client                        agent
 //	GET /v1/kv/a          --->    evaluate: "x" at index 7
 //	                      <---    X-Consul-Index: 7, "x"
-//	GET /v1/kv/a?index=7  --->    evaluate: still index 7. Wait on what was read.
-//	                              ... a write to b wakes nobody ...
+//	GET /v1/kv/a?index=7  --->    evaluate: still index 7. Watch key a.
+//	                              ... a write to b does not wake the query ...
 //	                              ... a write to a: evaluate again: "y" at index 9
 //	                      <---    X-Consul-Index: 9, "y"
 func (a *API) read(c *call, eval readFunc) (any, error) {
@@ -58,13 +58,13 @@ func (a *API) read(c *call, eval readFunc) (any, error) {
 	return value, nil
 }
 
-// isEmpty reports whether the result of a read says that there is nothing.
+// isEmpty reports whether the result of a read contains no data.
 func isEmpty(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.Invalid:
 		return true
 	case reflect.Slice, reflect.Map:
-		return v.Len() == 0 && v.Type() != reflect.TypeFor[raw]() // raw is the value of a key that exists
+		return v.Len() == 0 && v.Type() != reflect.TypeFor[raw]() // an empty raw value still means that the key exists
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if !isEmpty(v.Field(i)) {
@@ -76,16 +76,16 @@ func isEmpty(v reflect.Value) bool {
 	return v.IsZero()
 }
 
-// indexed is an answer that determines its own index: the one from which the
-// client must continue. It is at least the index of the last change of what was
-// read.
+// indexed is implemented by results that supply their own index, from which the client
+// must continue. That index is at least the index of the last change to the data that
+// was read.
 type indexed interface{ responseIndex() uint64 }
 
-// view passes a read through state.Gate and returns the state to read. It sets
-// c.mode to the mode in which the read is served.
+// view waits for state.AdmitRead and returns the state to read. It sets c.mode to the
+// mode in which the read is served.
 func (a *API) view(c *call) (_ *state.View, err error) {
 	mode, maxStale := a.readMode(c)
-	if c.passedBarrier && mode == state.Default { // the token check has just passed that barrier
+	if c.passedBarrier && mode == state.Default { // the ACL check has already waited for this barrier
 		c.mode = mode
 	} else if c.mode, err = state.AdmitRead(c.r.Context(), a.cfg.Store, mode, maxStale); err != nil {
 		return nil, err
@@ -93,9 +93,9 @@ func (a *API) view(c *call) (_ *state.View, err error) {
 	return a.cfg.Store.View(), nil
 }
 
-// readMode returns the mode that a read asks for, and its bound on staleness or 0.
-// A default read of the catalog or of health is a stale one if
-// Config.DiscoveryMaxStale is set.
+// readMode returns the requested consistency mode and the staleness limit, or 0 if
+// there is no limit. If Config.DiscoveryMaxStale is set, catalog and health reads
+// default to stale.
 func (a *API) readMode(c *call) (state.ReadMode, time.Duration) {
 	maxStale := c.q.duration("max_stale")
 	if c.q.mode == state.Default && c.isDiscovery && !c.q.flag("leader") {
@@ -107,7 +107,7 @@ func (a *API) readMode(c *call) (state.ReadMode, time.Duration) {
 	return state.Stale, maxStale
 }
 
-// canServeStale reports whether a read could be served now without a leader.
+// canServeStale reports whether the read could be served now without a leader.
 func (a *API) canServeStale(c *call) bool {
 	mode, maxStale := a.readMode(c)
 	if mode != state.Stale || maxStale == 0 {
@@ -117,19 +117,18 @@ func (a *API) canServeStale(c *call) bool {
 	return age <= maxStale
 }
 
-// isDiscoveryPath reports whether a path is about nodes, services and checks.
+// isDiscoveryPath reports whether path concerns nodes, services or checks.
 func isDiscoveryPath(path string) bool {
 	return strings.HasPrefix(path, "/v1/catalog/") || strings.HasPrefix(path, "/v1/health/") || strings.HasPrefix(path, queryPath)
 }
 
-// block evaluates on the newest view, and again whenever something that was
-// read has changed. It returns when the index is past ?index and the answer
-// differs from the one that the client has, or when ?wait is over.
+// block runs eval on the latest view, and again whenever the data that it read changes.
+// It returns when the index exceeds ?index and the result differs from the client's, or
+// when ?wait expires.
 //
-// There is one barrier, before the first evaluation. It makes the first view at
-// least as new as the request. Every later view is newer, and was the newest
-// state of the cluster at some moment since the request, so the answer is
-// linearizable.
+// A single barrier before the first evaluation ensures that the first view is at least
+// as recent as the request. Every later view is newer and was the cluster's latest
+// state at some point after the request began, so the result is linearizable.
 func (a *API) block(c *call, eval readFunc) (any, uint64, error) {
 	q := blocking.Query{Index: c.q.number("index")}
 	if !a.mustWait(c, &q) {
@@ -151,10 +150,10 @@ func (a *API) block(c *call, eval readFunc) (any, uint64, error) {
 		return w.changed, changed
 	})
 	if err == nil && !changed {
-		err = a.cfg.Store.Barrier(c.r.Context(), state.Stale) // the server may have missed a recovery meanwhile
+		err = a.cfg.Store.Barrier(c.r.Context(), state.Stale) // the server may have missed a recovery during the wait
 	}
 	if err == nil && !changed {
-		value, index = eval(a.cfg.Store.View(), nil) // the same answer may have a newer index now
+		value, index = eval(a.cfg.Store.View(), nil) // the same result may now have a higher index
 	}
 	return value, index, err
 }
@@ -171,9 +170,9 @@ func (a *API) mustWait(c *call, q *blocking.Query) bool {
 	return action == blocking.Wait
 }
 
-// await is the wait of a blocking query. It calls look, and calls it again
-// whenever the channel that look returned is ready. It ends when look is done
-// or ?wait is over. If the client disconnects, it returns an error.
+// await implements the waiting part of a blocking query. It calls poll, and calls it
+// again each time the returned channel is ready, until poll reports done or ?wait
+// expires. It returns an error if the client disconnects.
 func (a *API) await(c *call, poll func() (changed <-chan struct{}, done bool)) error {
 	defer a.waiting.Add(-1)
 	if a.waiting.Add(1) > int64(a.cfg.MaxWaiting) {
@@ -196,7 +195,7 @@ func (a *API) await(c *call, poll func() (changed <-chan struct{}, done bool)) e
 	return nil
 }
 
-// waitTime returns how long a blocking query may wait.
+// waitTime returns how long a blocking query may wait, including jitter.
 func (a *API) waitTime(c *call) time.Duration {
 	wait := c.q.duration("wait")
 	if wait == 0 {
@@ -209,8 +208,8 @@ func (a *API) waitTime(c *call) time.Duration {
 	return wait
 }
 
-// setReadHeaders tells the client how new the answer is. The index is never 0,
-// because a query with ?index=0 does not block.
+// setReadHeaders sets the headers that describe the response's freshness. The index is
+// never 0, because a query with ?index=0 does not block.
 func (a *API) setReadHeaders(c *call, index uint64) {
 	known, age := a.cfg.Store.Contact()
 	h := c.w.Header()
@@ -223,7 +222,7 @@ func (a *API) setReadHeaders(c *call, index uint64) {
 	}
 }
 
-// modeName returns the query parameter that asks for the mode.
+// modeName returns the query parameter that selects m.
 func modeName(m state.ReadMode) string {
 	switch m {
 	case state.Stale:
@@ -234,8 +233,8 @@ func modeName(m state.ReadMode) string {
 	return "leader"
 }
 
-// write appends a command to the log and returns whether its condition held. If
-// the state refused the command, the request was wrong.
+// write appends a command to the log and reports whether its condition held. If the
+// state machine rejects the command, write returns an Invalidf error.
 func (a *API) write(c *call, cmd []byte) (bool, error) {
 	res, err := a.cfg.Store.Write(c.r.Context(), cmd)
 	if err != nil {
@@ -247,11 +246,11 @@ func (a *API) write(c *call, cmd []byte) (bool, error) {
 	return res.OK, nil
 }
 
-// A watch tells a blocking query, once, that something that it read in the
-// Store has changed.
+// A watch notifies a blocking query, at most once, that data it read from the Store has
+// changed.
 type watch struct {
 	waiter  *radix.Waiter
-	changed chan struct{} // has room for the one value that is sent
+	changed chan struct{} // buffered, so the single send never blocks
 }
 
 // newWatch returns a watch that is woken through w.
@@ -261,28 +260,28 @@ func newWatch(w *waker) *watch {
 	return wt
 }
 
-// stop ends the watch. The watch may be nil.
+// stop cancels the watch. It does nothing if wt is nil.
 func (wt *watch) stop() {
 	if wt != nil {
 		wt.waiter.Stop()
 	}
 }
 
-// A waker wakes blocking queries a few at a time. One write may concern
-// thousands of them. If all became runnable at once, everything else in the
-// agent would queue up behind them, above all the goroutine that runs Raft and
-// wakes them. Writes would stall for seconds, and the other servers could take
-// the leader for dead.
+// A waker wakes blocking queries in small batches. One write may affect thousands of
+// queries. If they all became runnable at once, every other goroutine in the agent
+// would queue behind them, including the one that runs Raft and wakes them. Writes
+// would stall for seconds, and the other servers might conclude that the leader had
+// failed.
 type waker struct {
 	mu      sync.Mutex
 	queue   []*watch // guarded by mu
-	running bool     // guarded by mu: a goroutine is working on queue
+	running bool     // guarded by mu; whether a goroutine is draining queue
 }
 
-// wakeBatchSize is how many watches are woken before other goroutines may run.
+// wakeBatchSize is the number of watches to wake before yielding to other goroutines.
 const wakeBatchSize = 64
 
-// wake notifies a watch soon. It never blocks.
+// wake queues a notification for wt. It never blocks.
 func (w *waker) wake(wt *watch) {
 	w.mu.Lock()
 	w.queue = append(w.queue, wt)
@@ -294,7 +293,7 @@ func (w *waker) wake(wt *watch) {
 	}
 }
 
-// run wakes the watches in the queue and ends when the queue is empty.
+// run wakes the queued watches and returns when the queue is empty.
 func (w *waker) run() {
 	for {
 		w.mu.Lock()

@@ -12,11 +12,9 @@ import (
 // uuidPattern matches a UUID (RFC 9562 section 4).
 var uuidPattern = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
 
-// toRegistration returns the registration for the catalog, with defaults for what
-// was left out. What the catalog would refuse in every state is refused here,
-// before it gets into the log.
-//
-// warn is told what has no effect.
+// toRegistration converts a request body to a catalog registration and fills in
+// defaults. It rejects input that the catalog would always reject, before it reaches
+// the Raft log. It calls warn for input that has no effect.
 func toRegistration(r *CatalogRegistration, datacenter string, warn func(string)) (catalog.Registration, error) {
 	reg := catalog.Registration{
 		Node: catalog.Node{
@@ -29,10 +27,10 @@ func toRegistration(r *CatalogRegistration, datacenter string, warn func(string)
 		return reg, Invalidf("Must provide node: the field Node is missing or empty")
 	}
 	if r.ID != "" && !uuidPattern.MatchString(r.ID) {
-		return reg, Invalidf("Bad node ID %.40q: expected a UUID such as 2d9b3e6c-7a4f-4c1e-9d52-0b6f8e1a7c33, or none", r.ID)
+		return reg, Invalidf("Bad node ID %.40q: expected a UUID such as 2d9b3e6c-7a4f-4c1e-9d52-0b6f8e1a7c33, or no ID", r.ID)
 	}
 	if s := r.Service; s != nil && r.SkipNodeUpdate && r.Address == "" {
-		reg.Node.Address = s.Address // for a node that is not registered yet; another one keeps its own
+		reg.Node.Address = s.Address // used only for a new node; an existing node keeps its address
 	}
 	if r.Address == "" && !r.SkipNodeUpdate {
 		return reg, Invalidf("Must provide address: the field Address is missing or empty, and SkipNodeUpdate is not set")
@@ -57,7 +55,7 @@ func toRegistration(r *CatalogRegistration, datacenter string, warn func(string)
 			return reg, err
 		}
 		if err := normalizeStatus(&c.Status); err != nil {
-			warn(err.Error() + "; it counts as critical")
+			warn(err.Error() + "; treating it as critical")
 			c.Status = catalog.Critical
 		}
 		c.Output, c.Type = truncateOutput(c.Output), cmp.Or(c.Type, apitypes.CheckType(c.Definition))
@@ -70,8 +68,8 @@ func toRegistration(r *CatalogRegistration, datacenter string, warn func(string)
 	return reg, nil
 }
 
-// validateServiceDefinition refuses a definition that is wrong for every agent. The agent itself
-// checks the rest.
+// validateServiceDefinition rejects a definition that no agent would accept. The agent
+// performs the remaining checks.
 func validateServiceDefinition(d *ServiceDefinition) error {
 	if d.Name == "" {
 		return Invalidf("Missing service name: the field Name is missing or empty")
@@ -97,8 +95,8 @@ func checkPort(port int) error {
 	return nil
 }
 
-// normalizeStatus turns a status to lower case, and refuses an unknown one. ""
-// means the default.
+// normalizeStatus converts *status to lowercase and rejects unknown values. An empty
+// status selects the default.
 func normalizeStatus(status *string) error {
 	switch lower := strings.ToLower(*status); lower {
 	case "", catalog.Passing, catalog.Warning, catalog.Critical:

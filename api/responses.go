@@ -63,8 +63,8 @@ func toServiceEntry(i catalog.Instance) ServiceEntry {
 	return ServiceEntry{Node: toAPINode(i.Node), Service: toAPIService(i.Service), Checks: mapSlice(i.Checks, toAPICheck)}
 }
 
-// mapSlice applies f to every element. The result is never nil, so an empty list
-// becomes [] and not null.
+// mapSlice applies f to every element of in. The result is never nil, so an empty list
+// is encoded as [] rather than null.
 func mapSlice[A, B any](in []A, f func(A) B) []B {
 	out := make([]B, len(in))
 	for i, a := range in {
@@ -73,7 +73,7 @@ func mapSlice[A, B any](in []A, f func(A) B) []B {
 	return out
 }
 
-// filterSlice returns a new list of the elements for which f returns true. The result
+// filterSlice returns a new slice of the elements for which f returns true. The result
 // is never nil.
 func filterSlice[A any](in []A, f func(A) bool) []A {
 	out := make([]A, 0, len(in))

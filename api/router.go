@@ -6,14 +6,15 @@ import (
 	"strings"
 )
 
-// handler answers one request. The value that it returns becomes the body (see
-// (*call).answer). An error becomes its text with the status of statusOf.
+// A handler serves one request. The returned value becomes the response body (see
+// (*call).respond). An error is sent as its message, with the status code from
+// statusOf.
 type handler func(*call) (any, error)
 
-// method is what one HTTP method does on a path.
+// method describes one HTTP method of a route.
 type method struct {
 	name       string // "GET", "PUT" or "DELETE"
-	params     string // the query parameters of this method, separated by spaces
+	params     string // accepted query parameters, separated by spaces
 	permission *permission
 	handle     handler
 }
@@ -21,18 +22,17 @@ type method struct {
 // route describes a path.
 type route struct {
 	path       string   // "/v1/status/leader", or a prefix that ends in "/"
-	audience   audience // who is served
-	local      bool     // every agent answers it; other routes need the Store
-	global     bool     // the answer is about all datacenters: ?dc= has no effect
-	crossDC    bool     // with another ?dc=, an agent there answers, although it is local
-	deletes    bool     // its PUT deletes what the request names, as every DELETE does
-	leaderless bool     // it is answered without a leader, even without ?stale
+	audience   audience // callers that may use the route
+	local      bool     // served by every agent; other routes need the Store
+	global     bool     // the response covers all datacenters, so ?dc= has no effect
+	crossDC    bool     // a local route that ?dc= still forwards to another datacenter
+	deletes    bool     // PUT deletes data, so it is as strict as DELETE
+	leaderless bool     // works without a leader, even without ?stale
 	methods    []method
-	stats      *routeStats // count the requests for this route
+	stats      *routeStats // request metrics
 }
 
-// method returns what the HTTP method does here. HEAD is GET without the body,
-// which net/http leaves out by itself.
+// method looks up an HTTP method. HEAD is treated as GET; net/http omits the body.
 func (r *route) method(name string) (method, bool) {
 	if name == "HEAD" {
 		name = "GET"
@@ -56,12 +56,11 @@ func (r *route) allow() string {
 	return strings.Join(names, ", ")
 }
 
-// router finds routes by path. It uses maps and not an http.ServeMux, because a
-// key may be any text, even "a//b", and ServeMux would redirect to a cleaned
-// path.
+// router finds routes by path. It uses maps rather than an http.ServeMux, because a key
+// may be any string, such as "a//b", and ServeMux would redirect to the cleaned path.
 type router struct {
 	all      []*route
-	exact    map[string]*route // by path; prefixes also without their final "/"
+	exact    map[string]*route // by path; prefixes also appear without the trailing slash
 	prefixes map[string]*route
 	longest  int // length of the longest prefix
 }
@@ -88,9 +87,9 @@ func newRouter(groups ...[]route) router {
 	return rt
 }
 
-// find returns the route of a path, and the rest of the path after the route's
-// prefix. An exact route comes first, then the longest prefix. Without either,
-// the route is nil.
+// find returns the route for path and the part of the path after the route's prefix. An
+// exact match takes precedence over the longest matching prefix. If neither exists, the
+// route is nil.
 //
 //	/v1/agent/services         exact
 //	/v1/agent/service/web      prefix /v1/agent/service/       rest "web"
@@ -111,11 +110,11 @@ func (rt *router) find(path string) (r *route, rest string) {
 	return nil, ""
 }
 
-// cleanPath returns the request without the slashes that are too many before what
-// its path names. They come from a base address that ends in a slash, or from a
-// name that begins with one. Consul redirects such requests, and many clients
-// do not follow. Keys keep their slashes (see kvGet), and so does what is
-// deleted.
+// cleanPath returns r with duplicate slashes removed from its path, up to the start of
+// the name that follows the route's prefix. Such slashes come from a base URL that ends
+// in a slash or a name that starts with one. Consul redirects these requests, but many
+// clients do not follow redirects. Keys (see kvGet) and the names of objects being
+// deleted keep their slashes.
 //
 //	//v1/kv/a//b              /v1/kv/a//b
 //	/v1/health/service//web   /v1/health/service/web
@@ -143,6 +142,6 @@ func (rt *router) cleanPath(r *http.Request) *http.Request {
 	return r
 }
 
-// hasDoubleSlash reports whether a request's path has an empty segment. A
-// client that means one writes the second slash as %2F, and is believed.
+// hasDoubleSlash reports whether the request's path has an empty segment. A client that
+// intends a double slash can escape the second one as %2F, which does not count.
 func hasDoubleSlash(r *http.Request) bool { return strings.Contains(r.URL.EscapedPath(), "//") }

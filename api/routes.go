@@ -2,30 +2,29 @@ package api
 
 import "strings"
 
-// Route is what the API does on one path. A test compares docs/reference with
-// the routes.
+// Route describes one path of the API. A test checks docs/reference against the routes.
 type Route struct {
 	Path    string // such as "/v1/status/leader", or a prefix that ends in "/"
-	Local   bool   // the agent that is asked answers; other paths are answered by a server
+	Local   bool   // served by the agent that receives the request, rather than by a server
 	Methods []Method
 }
 
-// Method is what one HTTP method accepts on a path.
+// Method describes the parameters that one HTTP method accepts on a path.
 type Method struct {
-	Name       string      // "GET", "PUT", "POST" or "DELETE"; HEAD goes with GET
-	Parameters []Parameter // besides those that are accepted everywhere
+	Name       string      // "GET", "PUT", "POST" or "DELETE"; GET implies HEAD
+	Parameters []Parameter // in addition to those returned by Everywhere
 }
 
-// Parameter is a parameter of a query string.
+// Parameter describes a query parameter.
 type Parameter struct{ Name, Form string }
 
-// paramTypeNames names each form in one or two words. expected says what each form
-// accepts.
+// paramTypeNames holds a short name for each parameter type. See expected for longer
+// descriptions.
 var paramTypeNames = map[paramType]string{
-	text: "text", flag: "flag", boolean: "truth", number: "number", duration: "duration", pair: "key:value", defaultOnly: "default",
+	text: "text", flag: "flag", boolean: "boolean", number: "number", duration: "duration", pair: "key:value", defaultOnly: "default",
 }
 
-// Routes returns all routes, group by group.
+// Routes returns all routes, with related routes next to each other.
 func (a *API) Routes() []Route {
 	return mapSlice(a.router.all, func(r *route) Route {
 		return Route{r.path, r.local, mapSlice(r.methods, func(m method) Method {
@@ -37,14 +36,14 @@ func (a *API) Routes() []Route {
 // Everywhere returns the parameters that every method of every path accepts.
 func Everywhere() []Parameter { return describeParams(commonParams) }
 
-// describeParams returns the parameters in a list of names.
+// describeParams returns a Parameter for each of the space-separated names.
 func describeParams(names string) []Parameter {
 	return mapSlice(strings.Fields(names), func(name string) Parameter {
 		return Parameter{name, paramTypeNames[parameters[name]]}
 	})
 }
 
-// Needs says what a token must have for a method of a route.
+// Needs returns a description of the ACL permission that a method of a route requires.
 func (a *API) Needs(path, method string) string {
 	if r := a.router.exact[path]; r != nil {
 		if m, ok := r.method(method); ok {

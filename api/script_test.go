@@ -25,31 +25,31 @@ import (
 	"praetor/kv"
 )
 
-// TestScripts runs testdata/*.txt: requests, each with its whole answer. The
-// verbs beside the HTTP methods:
+// TestScripts runs testdata/*.txt, which list requests and their complete responses. In
+// addition to the HTTP methods, scripts can use these commands:
 //
 //	store [known=BOOL] [age=DURATION] [error=noleader|busy|lost|toolarge|none]
-//	upload PATH bytes=N [chunked=true]   PUT a body of that size; says how much of it was read
-//	calls                                what the agent was asked for since the last calls
-//	acl allow|deny [list=true]           begin anew with access control, as the token "root"; with fresh=true there is none yet
-//	as [SECRET]                          go on with this token; rules below make it
-//	unwell                               n3 has failed
-//	filter PATH                          GET it with the ?filter below; says who is kept, in a word each
-//	from DC PATH                         GET it through an agent of DC that translates addresses
-//	reap INDEX                           the store forgets deletions up to there
-//	modes                                the barriers that were asked for since the last modes
+//	upload PATH bytes=N [chunked=true]   PUT a body of N bytes and print how many were read
+//	calls                                print the calls to the agent since the last "calls"
+//	acl allow|deny [list=true]           reset with ACLs enabled and use the token "root"; fresh=true skips bootstrapping
+//	as [SECRET]                          switch to this token, creating it if rules follow
+//	unwell                               mark server n3 as failed
+//	filter PATH                          GET with the ?filter that follows and print the names of the matches
+//	from DC PATH                         GET through an agent in DC that translates addresses
+//	reap INDEX                           remove tombstones up to INDEX
+//	modes                                print the barriers requested since the last "modes"
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(*testing.T) func(script.Command) string { return newWorld().run })
 }
 
-// world is an API with what is below it, under a fixed clock.
+// world is an API with a fake store, a fake agent and a fixed clock.
 type world struct {
 	store *apitest.Store
 	agent *apitest.Agent
 	api   *api.API
 
-	guard  *access.Guard // nil without access control
-	secret string        // of the requests of a script
+	guard  *access.Guard // nil if ACLs are disabled
+	secret string        // the token that script requests send
 }
 
 func newWorld() *world {
@@ -63,8 +63,8 @@ func newWorld() *world {
 	return w
 }
 
-// remoteDatacenters are two more datacenters: dc2, which does not answer, and dc3, which
-// has an instance of everything.
+// remoteDatacenters simulates two other datacenters: dc2 is unreachable, and dc3 has an
+// instance of every service.
 func remoteDatacenters(context.Context) catalog.Elsewhere {
 	return catalog.Elsewhere{Nearest: []string{"dc2", "dc3"}, Ask: func(dc string, q *catalog.Query) ([]catalog.Instance, error) {
 		if dc == "dc2" {
@@ -78,7 +78,7 @@ func remoteDatacenters(context.Context) catalog.Elsewhere {
 	}}
 }
 
-// run runs a command of a script.
+// run executes one script command.
 func (w *world) run(c script.Command) string {
 	switch c.Verb {
 	case "store":
@@ -117,8 +117,8 @@ func (w *world) run(c script.Command) string {
 	return exchange(w.api, r)
 }
 
-// target returns the request's path and query, which is argument i. The script
-// takes what follows the first "=" for the value of a named argument.
+// target returns the request's path and query, which is argument i. The script parser
+// treats an argument that contains "=" as a named argument, so target reassembles it.
 func target(c script.Command, i int) string {
 	for k, v := range c.Named {
 		if strings.HasPrefix(k, "/") {
@@ -128,15 +128,14 @@ func target(c script.Command, i int) string {
 	return c.Arg(i)
 }
 
-// exchange answers a request and renders the answer.
+// exchange serves a request and returns the rendered response.
 func exchange(h http.Handler, r *http.Request) string {
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)
 	return render(w)
 }
 
-// render renders an answer: the status, the headers that say something, the
-// body.
+// render formats a response's status, notable headers and body.
 func render(w *httptest.ResponseRecorder) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d %s\n", w.Code, http.StatusText(w.Code))
@@ -151,7 +150,7 @@ func render(w *httptest.ResponseRecorder) string {
 			name == "X-Consul-Knownleader" && value == "true",
 			name == "X-Consul-Lastcontact" && value == "0",
 			name == "X-Consul-Effective-Consistency" && value == "leader":
-			continue // what is usual would drown what is not
+			continue // omit default values to keep the output readable
 		}
 		fmt.Fprintf(&b, "%s: %s\n", name, value)
 	}
@@ -169,7 +168,8 @@ func reap(s *apitest.Store, upTo string) string {
 	return ""
 }
 
-// runFilter answers a GET with a filter, and names each element of the answer.
+// runFilter sends a GET request with a filter and lists the names of the elements in
+// the response.
 func runFilter(h http.Handler, c script.Command) string {
 	target := target(c, 0)
 	sep := "?"
@@ -188,8 +188,8 @@ func runFilter(h http.Handler, c script.Command) string {
 	return strings.TrimSpace("kept: " + strings.Join(elementNames(resp), " ") + "; index " + w.Header().Get("X-Consul-Index"))
 }
 
-// elementNames names the elements of an answer: by their keys, or by what tells them
-// apart.
+// elementNames returns a name for each element of a response: its map key or its
+// identifying fields.
 func elementNames(resp any) []string {
 	var names []string
 	switch v := resp.(type) {
@@ -240,7 +240,7 @@ func modes(s *apitest.Store) string {
 	return strings.Join(list, " ")
 }
 
-// countingReader counts the bytes that are read of a body.
+// countingReader counts the bytes read from a request body.
 type countingReader struct {
 	io.Reader
 	n int

@@ -21,8 +21,8 @@ import (
 	"praetor/kv"
 )
 
-// On a client agent there is no store: what needs one goes to a server as it
-// is, and the agent's own endpoints stay.
+// A client agent has no store. It forwards requests that need one to a server
+// unchanged, and serves its own endpoints locally.
 func TestClientAgentForwardsStoreRequests(t *testing.T) {
 	var forwarded []string
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Forward: http.HandlerFunc(
@@ -43,7 +43,8 @@ func TestClientAgentForwardsStoreRequests(t *testing.T) {
 	}
 }
 
-// serve runs the real server on a real socket and returns its address.
+// serve starts a real HTTP server on a loopback socket and returns the server and its
+// address.
 func serve(t *testing.T, ctx context.Context, h http.Handler) (*http.Server, string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -56,9 +57,9 @@ func serve(t *testing.T, ctx context.Context, h http.Handler) (*http.Server, str
 	return srv, l.Addr().String()
 }
 
-// A body that says that it is too large is refused before it is read: the
-// client has sent nothing but the headers when the answer comes, and soon after
-// it the connection ends.
+// A request with an oversized Content-Length is rejected before its body is read. The
+// response arrives when the client has sent only the headers, and the connection closes
+// soon afterward.
 func TestOversizedBodyIsRejectedUnread(t *testing.T) {
 	_, addr := serve(t, t.Context(), api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: apitest.NewStore()}))
 	conn, err := net.Dial("tcp", addr)
@@ -77,11 +78,11 @@ func TestOversizedBodyIsRejectedUnread(t *testing.T) {
 		t.Errorf("got %d %s, want 413", resp.StatusCode, body)
 	}
 	if _, err := r.ReadByte(); err == nil {
-		t.Error("the connection goes on")
+		t.Error("connection is still open, want it closed")
 	}
 }
 
-// A client that sends before it listens still learns why it was refused.
+// A client that sends its whole body before reading still receives the error response.
 func TestOversizedBodyIsRejectedWhileClientSends(t *testing.T) {
 	_, addr := serve(t, t.Context(), api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: apitest.NewStore()}))
 	for _, head := range []string{"Content-Length: %d\r\n\r\n", "Transfer-Encoding: chunked\r\n\r\n%x\r\n"} {
@@ -125,7 +126,7 @@ func TestOversizedHeadersAreRejected(t *testing.T) {
 	}
 }
 
-// notifyingStore is a store that tells when a read has come to it.
+// notifyingStore is a store that signals each time a read reaches it.
 type notifyingStore struct {
 	*apitest.Store
 	reads chan struct{}
@@ -136,8 +137,7 @@ func (s notifyingStore) Barrier(context.Context, state.ReadMode) error {
 	return nil
 }
 
-// When the server's context ends, blocking queries are answered, so that
-// Shutdown returns.
+// Canceling the server's context ends blocking queries, so Shutdown can return.
 func TestShutdownDoesNotWaitForBlockingQueries(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	store := notifyingStore{apitest.NewStore(), make(chan struct{}, 1)}
@@ -175,7 +175,7 @@ func TestMetricsCountRequests(t *testing.T) {
 	}
 	wantLabels := map[string]string{"method": "GET", "path": "v1.kv._", "status": "404"}
 	if !slices.ContainsFunc(m.Counters, func(c api.Sample) bool { return maps.Equal(c.Labels, wantLabels) && c.Count == 2 }) {
-		t.Errorf("no counter of 2 requests that found no key in %+v", m.Counters)
+		t.Errorf("counters = %+v, want a count of 2 for KV requests with status 404", m.Counters)
 	}
 	want := `# TYPE consul_http_blocking_queries gauge
 consul_http_blocking_queries 0
@@ -204,13 +204,12 @@ consul_api_http_count{method="GET",path="v1.kv._"} 2
 	w := httptest.NewRecorder()
 	a.ServeHTTP(w, r)
 	if got := w.Header().Get("Content-Type"); got != "text/plain; version=0.0.4; charset=utf-8" {
-		t.Errorf("a Prometheus server is answered with %s", got)
+		t.Errorf("Content-Type for a Prometheus scraper = %s, want the Prometheus text format", got)
 	}
 }
 
-// No request makes the agent panic or answer with a status that is not in the
-// documentation, and every answer that is no success says why, but for a
-// missing key.
+// No request may cause a panic or an undocumented status code. Every error response
+// must have a message, except the 404 for a missing key.
 func FuzzRequest(f *testing.F) {
 	f.Add("GET", "/v1/kv/a?recurse&index=1", "")
 	f.Add("PUT", "/v1/catalog/register", `{"Node":"n","Address":"::","Service":{"Service":"s"},"Checks":[{"Name":"c"}]}`)
@@ -223,12 +222,12 @@ func FuzzRequest(f *testing.F) {
 	f.Add("POST", "/v1/query", `{"Name":"q","Service":{"Service":"s"}}`)
 	known := []int{200, 400, 404, 405, 409, 413, 500, 503}
 	ctx, cancel := context.WithCancel(context.Background())
-	cancel() // so that what would wait is answered at once
+	cancel() // make blocking queries return immediately
 	a := api.New(api.Config{Datacenter: "dc1", Store: apitest.NewStore(), Agent: &apitest.Agent{}})
 	f.Fuzz(func(t *testing.T, method, target, body string) {
 		r, err := http.NewRequestWithContext(ctx, method, "http://agent"+target, strings.NewReader(body))
 		if err != nil {
-			return // not a request
+			return // not a valid request
 		}
 		w := httptest.NewRecorder()
 		a.ServeHTTP(w, r)
@@ -236,7 +235,7 @@ func FuzzRequest(f *testing.F) {
 			t.Errorf("%s %q: %d %s", method, target, w.Code, w.Body)
 		}
 		if w.Code >= 400 && w.Body.Len() == 0 && !strings.HasPrefix(r.URL.Path, "/v1/kv") {
-			t.Errorf("%s %q: %d without a word", method, target, w.Code)
+			t.Errorf("%s %q: status %d with an empty body, want an error message", method, target, w.Code)
 		}
 	})
 }

@@ -16,12 +16,11 @@ import (
 	"praetor/kv"
 )
 
-// sessionCreatePath is the path whose requests carry the name of the agent that
-// was asked.
+// sessionCreatePath is the path for creating sessions. Its requests carry the name of
+// the agent that first received them.
 const sessionCreatePath = "/v1/session/create"
 
-// sessionRoutes are the routes of sessions. A session can hold the locks of
-// keys.
+// sessionRoutes returns the routes for sessions, which can hold locks on keys.
 func (a *API) sessionRoutes() []route {
 	read := func(h handler) []method { return []method{{"GET", "", perSessionRead, h}} }
 	write := func(perm *permission, h handler) []method { return []method{{"PUT", "", perm, h}} }
@@ -35,23 +34,22 @@ func (a *API) sessionRoutes() []route {
 	}
 }
 
-// Defaults for a new session. A TTL must not be shorter than
-// Config.SessionTTLMin, whose default is the second.
+// Defaults for a new session's lock delay and for Config.SessionTTLMin.
 const (
 	defaultLockDelay     = 15 * time.Second
 	defaultSessionTTLMin = 10 * time.Second
 )
 
-// Session is a session in an answer.
+// Session is a session as it appears in responses.
 type Session struct {
 	ID            string
 	Name          string
 	Node          string
-	LockDelay     time.Duration // a number, in nanoseconds
+	LockDelay     time.Duration // encoded as a number of nanoseconds
 	Behavior      string
 	TTL           string // in seconds, such as "90s"; "" means no TTL
 	NodeChecks    []string
-	ServiceChecks []kv.ServiceCheck // null if there is none
+	ServiceChecks []kv.ServiceCheck // null if empty
 	CreateIndex   uint64
 	ModifyIndex   uint64
 }
@@ -72,8 +70,8 @@ func toAPISession(s *kv.Session) Session {
 	}
 }
 
-// formatTTL writes a TTL in seconds if it can, because some clients can read
-// nothing else.
+// formatTTL formats a TTL in seconds when possible, because some clients cannot parse
+// other units.
 func formatTTL(ttl time.Duration) string {
 	switch {
 	case ttl == 0:
@@ -84,12 +82,12 @@ func formatTTL(ttl time.Duration) string {
 	return ttl.String()
 }
 
-// readableSessions returns the sessions that the caller may see.
+// readableSessions returns the sessions that the caller may read.
 func readableSessions(c *call, all ...*kv.Session) []Session {
 	return mapSlice(filterByACL(c, all, func(s *kv.Session) bool { return c.caller.May(acl.Session.Read(sessionNodeName(s))) }), toAPISession)
 }
 
-// sessionRequest is the body of /v1/session/create. A nil field was not given.
+// sessionRequest is the body of /v1/session/create. Omitted fields are nil.
 type sessionRequest struct {
 	Name          string
 	Node          string
@@ -103,12 +101,12 @@ type sessionRequest struct {
 	ignored apitypes.IgnoredFields
 }
 
-// UnmarshalJSON accepts unknown fields, as Consul and the first release do.
+// UnmarshalJSON accepts unknown fields, as Consul and Praetor's first release do.
 func (s *sessionRequest) UnmarshalJSON(b []byte) error {
 	return apitypes.DecodeFields(b, s, apitypes.Fields{"ID": nil, "CreateIndex": nil, "ModifyIndex": nil, "*": &s.ignored})
 }
 
-// decodeSession reads the request's body, and warns of the fields that it ignores.
+// decodeSession decodes the request body and warns about ignored fields.
 func (c *call) decodeSession() (req sessionRequest, err error) {
 	err = c.decodeOptional(&req)
 	for _, s := range req.ServiceChecks {
@@ -126,19 +124,19 @@ type sessionCheck struct {
 	ignored apitypes.IgnoredFields
 }
 
-// UnmarshalJSON reads the fields with apitypes.DecodeFields.
+// UnmarshalJSON decodes the fields with apitypes.DecodeFields.
 func (s *sessionCheck) UnmarshalJSON(b []byte) error {
 	return apitypes.DecodeFields(b, s, apitypes.Fields{"*": &s.ignored})
 }
 
-// lockDelay is a duration in a request. Like Consul, it takes numbers below 1000
-// as seconds: nobody would ask for a delay of a few nanoseconds.
+// lockDelay is the LockDelay field of a request. As in Consul, numbers below 1000 are
+// interpreted as seconds, since a delay of a few nanoseconds would be useless.
 type lockDelay time.Duration
 
-// minNanoseconds is the smallest number that is taken as nanoseconds.
+// minNanoseconds is the smallest number that is interpreted as nanoseconds.
 const minNanoseconds = 1000
 
-// UnmarshalJSON reads "15s", 15 and 15000000000 as the same.
+// UnmarshalJSON treats "15s", 15 and 15000000000 as equivalent.
 func (d *lockDelay) UnmarshalJSON(b []byte) error {
 	if string(b) == `""` { // an unset variable in a script: use the default, not 0
 		*d = lockDelay(defaultLockDelay)
@@ -158,14 +156,14 @@ func (d *lockDelay) UnmarshalJSON(b []byte) error {
 	if n < 0 {
 		return errors.New("expected a duration from 0s to 60s")
 	}
-	// Longer delays become the longest one, as in Consul.
+	// Cap the delay at the maximum, as Consul does.
 	*d = lockDelay(min(n, float64(kv.MaxLockDelay)))
 	return nil
 }
 
-// sessionCreate starts a session and answers its ID. By default the session
-// belongs to this agent's node and ends when the node fails. For a request from
-// another datacenter, see detach.
+// sessionCreate creates a session and returns its ID. By default, the session belongs
+// to this agent's node and is invalidated when the node fails. See detach for requests
+// from another datacenter.
 func (a *API) sessionCreate(c *call) (any, error) {
 	req, err := c.decodeSession()
 	if err != nil {
@@ -192,7 +190,7 @@ func (a *API) sessionCreate(c *call) (any, error) {
 	return struct{ ID string }{session.ID}, nil
 }
 
-// newSession returns the session that a request asks for.
+// newSession builds the session that req describes.
 func (a *API) newSession(c *call, req sessionRequest) (*kv.Session, error) {
 	if req.Node == "" && fromOtherDatacenter(c.r) {
 		if err := req.detach(a.cfg.Datacenter); err != nil {
@@ -227,19 +225,19 @@ func (a *API) newSession(c *call, req sessionRequest) (*kv.Session, error) {
 	return session, nil
 }
 
-// detach adapts a request without a Node that crosses into another datacenter.
-// The caller's agent has no node there, and the health of the server that
-// happens to respond says nothing about the caller. So only a TTL can end the
-// session when its holder dies.
+// detach adapts a request that has no Node and is bound for another datacenter. The
+// caller's agent is not a node there, and the health of whichever server responds says
+// nothing about the caller. Only a TTL can therefore invalidate the session when its
+// holder dies.
 func (s *sessionRequest) detach(datacenter string) error {
 	if s.NodeChecks == nil {
-		s.NodeChecks = []string{} // not the default check
+		s.NodeChecks = []string{} // suppress the default check
 	}
 	switch {
 	case s.TTL == 0:
 		return Invalidf("A session in another datacenter needs a TTL or a Node: this agent is not a node of %s, so nothing would end the session if its holder failed. Set a TTL and renew it, or name a Node of %[1]s", datacenter)
 	case len(nodeChecks(*s))+len(s.ServiceChecks) > 0:
-		return Invalidf("A session in another datacenter needs a Node for its checks: this agent is not a node of %s. Leave the checks out and rely on the TTL, or name a Node of %[1]s", datacenter)
+		return Invalidf("A session in another datacenter needs a Node for its checks: this agent is not a node of %s. Omit the checks and rely on the TTL, or name a Node of %[1]s", datacenter)
 	}
 	return nil
 }
@@ -259,11 +257,10 @@ func detachOutgoing(c *call, datacenter string) error {
 	return err
 }
 
-// nodeChecks returns the checks of the node that the new session depends on.
-// The request may name them in NodeChecks, in the older field Checks, or in
-// both. Without NodeChecks, the check that follows gossip is one of them, so
-// that no lock outlives its node. An empty list, or one that contains only "",
-// means no checks.
+// nodeChecks returns the node checks that a new session depends on. The request may
+// list them in NodeChecks, in the older Checks field, or in both. If NodeChecks is
+// omitted, the serfHealth check is included so that a lock cannot outlive its node. An
+// empty list, or a list that contains only "", means no checks.
 func nodeChecks(req sessionRequest) []string {
 	if req.NodeChecks == nil && (req.Checks == nil || len(req.Checks) > 0) {
 		req.NodeChecks = []string{catalog.SerfHealth}
@@ -274,15 +271,15 @@ func nodeChecks(req sessionRequest) []string {
 	return slices.Compact(ids)
 }
 
-// sessionDestroy ends a session and answers true, even if the session had
-// already ended.
+// sessionDestroy destroys a session. It returns true even if the session no longer
+// exists.
 func (a *API) sessionDestroy(c *call) (any, error) {
 	id, err := sessionID(c)
 	if err != nil {
 		return nil, err
 	}
 	if c.caller != nil && sessionWriteRequests(a, c) == nil {
-		return true, nil // no right was checked, so nothing goes into the log
+		return true, nil // no permission was checked, so do not write to the log
 	}
 	cmd := kv.Command{Op: kv.OpSessionDestroy, Session: id}
 	if err := cmd.Validate(); err != nil {
@@ -291,7 +288,7 @@ func (a *API) sessionDestroy(c *call) (any, error) {
 	return boolOrError(a.write(c, state.KVCommand(cmd)))
 }
 
-// sessionRenew restarts a session's TTL and answers the session.
+// sessionRenew resets a session's TTL and returns the session.
 func (a *API) sessionRenew(c *call) (any, error) {
 	id, err := sessionID(c)
 	if err != nil {
@@ -344,7 +341,7 @@ func (a *API) sessionList(c *call) (any, error) {
 // sessionID returns the session ID in the path.
 func sessionID(c *call) (string, error) {
 	if c.rest == "" {
-		return "", Invalidf("Missing session: the path ends in the session's ID")
+		return "", Invalidf("Missing session: add the session ID to the end of the path")
 	}
 	return c.rest, nil
 }

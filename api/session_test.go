@@ -12,8 +12,8 @@ import (
 	"praetor/kv"
 )
 
-// A session is of the node of the agent that was asked, also if that is a client,
-// and the server that answers has another name.
+// A session belongs to the node of the agent that received the request, even if that
+// agent is a client and forwards the request to a server.
 func TestSessionBelongsToOriginatingAgent(t *testing.T) {
 	w := newWorld()
 	for _, node := range []string{"n1", "n3"} {
@@ -35,24 +35,24 @@ func TestSessionBelongsToOriginatingAgent(t *testing.T) {
 	} {
 		rec := httptest.NewRecorder()
 		r := httptest.NewRequest("PUT", "/v1/session/create", strings.NewReader(tc.body))
-		r.ContentLength = -1 // sent in chunks
+		r.ContentLength = -1 // chunked encoding
 		tc.via.ServeHTTP(rec, r)
 		if rec.Code != 200 {
 			t.Fatalf("%d: %s", rec.Code, rec.Body)
 		}
 		id := strings.Split(rec.Body.String(), `"`)[3]
 		if session, _ := w.store.View().KV.Session(id, nil); session == nil || session.Node != tc.node {
-			t.Errorf("with the body %q the session is %+v, want one of node %s", tc.body, session, tc.node)
+			t.Errorf("body %q: session = %+v, want node %s", tc.body, session, tc.node)
 		}
 	}
 }
 
-// The request may come from a datacenter with an older release, which forwards it
+// The request may come from a datacenter that runs an older release and forwards it
 // unchanged.
 func TestSessionFromAnotherDatacenterDoesNotDependOnTheServer(t *testing.T) {
 	for _, tc := range []struct {
 		body   string
-		old    bool // a server here has an older release
+		old    bool // a local server runs an older release
 		status int
 		node   string
 		checks int

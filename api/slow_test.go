@@ -16,7 +16,7 @@ import (
 	"praetor/api/apitest"
 )
 
-// pipeListener is a listener of connections in memory, for servers in virtual time.
+// pipeListener is an in-memory listener for servers that run in virtual time.
 type pipeListener struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -34,9 +34,9 @@ func (p pipeListener) Accept() (net.Conn, error) {
 func (p pipeListener) Close() error   { close(p.closed); return nil }
 func (p pipeListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 
-// A client that takes its time costs the agent a bounded one: each line is what
-// the client sends before it falls silent, or goes on with a byte a second, and
-// when the agent gives up on it.
+// A slow client can hold a connection for only a limited time. Each case lists what the
+// client sends before it stalls (or slows to one byte per second), and when the agent
+// disconnects it.
 func TestSlowClientsAreDisconnected(t *testing.T) {
 	for _, test := range []struct {
 		name, sends string
@@ -44,13 +44,13 @@ func TestSlowClientsAreDisconnected(t *testing.T) {
 		wantResp    string
 		trickles    bool
 	}{
-		{"nothing", "", 10 * time.Second, "", false},
-		{"half a header", "GET /v1/status/leader HTTP/1.1\r\nHost:", 10 * time.Second, "", false},
-		{"half a body", "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\nabc", 30 * time.Second, "400 Bad Request", false},
-		{"a body byte by byte", "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n", 30 * time.Second, "400 Bad Request", true},
-		{"half a chunk", "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nabc", 30 * time.Second, "400 Bad Request", false},
-		{"a body that nobody wants", "GET /v1/status/leader HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\nabc", 30 * time.Second, "400 Bad Request", false},
-		{"one request", "GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n", 2 * time.Minute, "200 OK", false},
+		{"no data", "", 10 * time.Second, "", false},
+		{"partial header", "GET /v1/status/leader HTTP/1.1\r\nHost:", 10 * time.Second, "", false},
+		{"partial body", "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\nabc", 30 * time.Second, "400 Bad Request", false},
+		{"one body byte per second", "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n", 30 * time.Second, "400 Bad Request", true},
+		{"partial chunk", "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nabc", 30 * time.Second, "400 Bad Request", false},
+		{"partial body on a GET", "GET /v1/status/leader HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\nabc", 30 * time.Second, "400 Bad Request", false},
+		{"idle after one request", "GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n", 2 * time.Minute, "200 OK", false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -77,7 +77,7 @@ func TestSlowClientsAreDisconnected(t *testing.T) {
 					t.Fatal(err)
 				}
 				if elapsed := time.Since(startTime); elapsed < test.after || elapsed > test.after+time.Second {
-					t.Errorf("cut off after %v, want %v", elapsed, test.after)
+					t.Errorf("disconnected after %v, want %v", elapsed, test.after)
 				}
 				if !strings.Contains(string(resp), test.wantResp) {
 					t.Errorf("got %q, want %q", resp, test.wantResp)
@@ -89,7 +89,7 @@ func TestSlowClientsAreDisconnected(t *testing.T) {
 	}
 }
 
-// A client that asks and does not read the answer loses its connection.
+// A client that sends a request but never reads the response is disconnected.
 func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := pipeListener{make(chan net.Conn), make(chan struct{})}
@@ -121,9 +121,9 @@ func (a slowAgent) RegisterService(ctx context.Context, _ api.ServiceDefinition,
 	}
 }
 
-// The deadline of a body ends when it has been read: what the request is
-// about may take longer. Nor does it reach into the connection's next request,
-// a blocking query.
+// The body deadline is cleared once the body has been read, so the handler may take
+// longer. It also does not affect the next request on the connection, which here is a
+// blocking query.
 func TestBodyDeadlineIsClearedAfterRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := pipeListener{make(chan net.Conn), make(chan struct{})}
@@ -138,7 +138,7 @@ func TestBodyDeadlineIsClearedAfterRead(t *testing.T) {
 		for _, request := range []string{
 			"PUT /v1/agent/service/register HTTP/1.1\r\nHost: x\r\nContent-Length: 14\r\n\r\n{\"Name\":\"web\"}",
 			"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\nabc",
-			"GET /v1/kv/a?raw&index=11 HTTP/1.1\r\nHost: x\r\n\r\n", // 5 minutes and more
+			"GET /v1/kv/a?raw&index=11 HTTP/1.1\r\nHost: x\r\n\r\n", // blocks for at least 5 minutes
 		} {
 			go func() { _, _ = io.WriteString(clientConn, request) }()
 			resp, err := http.ReadResponse(r, nil)

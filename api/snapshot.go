@@ -20,7 +20,7 @@ import (
 
 const snapshotPath = "/v1/snapshot"
 
-// snapshotRoutes is the route that saves and restores the state of the cluster.
+// snapshotRoutes returns the route that saves and restores the cluster's state.
 func (a *API) snapshotRoutes() []route {
 	return []route{{path: snapshotPath, audience: anyone, deletes: true, methods: []method{
 		{"GET", "format", aclWrite, a.snapshotSave},
@@ -28,21 +28,21 @@ func (a *API) snapshotRoutes() []route {
 	}}}
 }
 
-// snapshotSave answers an archive of the state. The view is immutable, so the
-// server continues its work however slowly the client reads.
+// snapshotSave returns an archive of the state. The view is immutable, so a slow client
+// does not hold up the server.
 func (a *API) snapshotSave(c *call) (any, error) {
 	v, err := a.view(c)
 	if err != nil {
 		return nil, err
 	}
 	if state.ConfirmAbsence(a.cfg.Store) != nil {
-		c.warn("this server has had no leader since its start; the snapshot lacks whatever was written while it was down")
+		c.warn("this server has not had a leader since it started; the snapshot does not include writes made while it was down")
 	}
 	servers, index := a.cfg.Store.RaftServers()
 	meta := archive.Meta{ID: fmt.Sprintf("%d-%d", v.Term, v.ClientIndex()), Index: v.ClientIndex(), Term: v.Term, ConfigurationIndex: index}
 	switch format := c.q.text("format"); {
 	case format != "" && format != "1":
-		return nil, Invalidf("Invalid format %q: expected 1 for the first release, or none", format)
+		return nil, Invalidf("Invalid format %q: use 1 for the first release's format, or omit the parameter", format)
 	case format == "" && a.cfg.Store.Level() > state.FirstLevel: // every server can restore it
 		meta.Version = archive.OwnVersion
 	}
@@ -59,19 +59,19 @@ func (a *API) snapshotSave(c *call) (any, error) {
 	}), nil
 }
 
-// How long a client may take to send an archive, and how long the servers may
-// take to read the state in it.
+// archiveTimeout limits how long a client may take to upload an archive. loadTimeout
+// limits how long the servers may take to load the state in it.
 const (
 	archiveTimeout = 30 * time.Minute
 	loadTimeout    = 10 * time.Minute
 	restoreRetry   = 50 * time.Millisecond
 )
 
-// snapshotRestore replaces the state by the one of the archive in the body. The
-// archive may have any size, and Consul may have saved it. It goes through the
-// log in parts as it arrives. When all of it has arrived and is verified, one
-// last write restores it. If the answer is an error, nothing has changed,
-// unless the outcome of that last write is unknown.
+// snapshotRestore replaces the state with the one in the uploaded archive. The archive
+// may be of any size and may have been saved by Consul. It is written to the log in
+// chunks as it arrives. Once it is complete and verified, a final write restores it. If
+// snapshotRestore returns an error, nothing has changed, unless the outcome of that
+// final write is unknown.
 func (a *API) snapshotRestore(c *call) (any, error) {
 	target := state.Target{Datacenter: a.cfg.Datacenter, Secondary: a.cfg.Access != nil && a.cfg.Access.Secondary()}
 	u := newUpload(a.cfg.Store.Level(), target, a.cfg.Seed())
@@ -82,7 +82,7 @@ func (a *API) snapshotRestore(c *call) (any, error) {
 			u.notes = imported.Notes
 			for _, p := range acl.All[*acl.Policy](imported.ACL, nil) {
 				if level := state.PolicyLevel(p); level > max(state.ACLLevel, a.cfg.Store.Level()) {
-					err = fmt.Errorf("the policy %q needs servers of level %d: upgrade all servers first", p.Name, level)
+					err = fmt.Errorf("policy %q requires servers at level %d: upgrade all servers first", p.Name, level)
 				}
 			}
 		}
@@ -103,9 +103,9 @@ func (a *API) snapshotRestore(c *call) (any, error) {
 		c.reportRestore(append(u.notes, a.aclDisabledNotes(c)...))
 	}
 	if restoreErr != nil && u.size > 0 {
-		// Every server holds the parts that have arrived. The leader would
-		// discard them too, but later. The client may have disconnected, so its
-		// context does not count here.
+		// Every server holds the chunks uploaded so far. Discard them now rather than
+		// waiting for the leader to do so. The client may have disconnected, so ignore
+		// the cancellation of its context.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.r.Context()), time.Second)
 		defer cancel()
 		_, _ = a.cfg.Store.Write(ctx, u.abort(u.id))
@@ -113,22 +113,21 @@ func (a *API) snapshotRestore(c *call) (any, error) {
 	return nil, restoreErr
 }
 
-// upload is a saved state on its way into the log.
+// upload tracks a saved state while it is being written to the log.
 type upload struct {
 	id, size uint64 // size is the number of bytes sent so far
 	checksum hash.Hash
-	level    state.Level  // of the oldest server
-	notes    []state.Note // how the result differs from the archive
+	level    state.Level  // command level of the oldest server
+	notes    []state.Note // differences between the archive and the restored state
 
-	begin    func(id, size uint64) []byte // nil: the first part begins the upload
+	begin    func(id, size uint64) []byte // nil if the first chunk starts the upload
 	chunk    func(id, offset uint64, data []byte) []byte
-	complete func(id, size uint64, sum [sha256.Size]byte) []byte // nil: last carries the checksum
+	complete func(id, size uint64, sum [sha256.Size]byte) []byte // nil if commit carries the checksum
 	commit   func(id uint64, sum [sha256.Size]byte) []byte
 	abort    func(id uint64) []byte
 }
 
-// newUpload returns an upload that uses the newest commands that all servers
-// know.
+// newUpload returns an upload that uses the newest commands that all servers support.
 func newUpload(level state.Level, target state.Target, random [32]byte) *upload {
 	u := &upload{id: binary.LittleEndian.Uint64(random[:])>>1 | 1, checksum: sha256.New(), level: level}
 	if level < state.BackupLevel {
@@ -145,8 +144,8 @@ func newUpload(level state.Level, target state.Target, random [32]byte) *upload 
 	return u
 }
 
-// uploadChunks sends a state part by part. If the first part is not the beginning of
-// a state, it sends nothing.
+// uploadChunks writes a saved state to the log in chunks. It writes nothing if the
+// first chunk is not the start of a valid state.
 func (a *API) uploadChunks(c *call, u *upload, saved io.Reader, size uint64) error {
 	chunk := make([]byte, state.MaxRestoreChunk)
 	for {
@@ -171,14 +170,14 @@ func (a *API) uploadChunks(c *call, u *upload, saved io.Reader, size uint64) err
 		switch err {
 		case nil:
 		case io.EOF, io.ErrUnexpectedEOF:
-			return nil // the rest of the archive tells whether this is all
+			return nil // the remainder of the archive shows whether the state is complete
 		default:
 			return Invalidf("restore: %v", err)
 		}
 	}
 }
 
-// restore replaces the state by the one that was sent.
+// restore replaces the state with the uploaded one.
 func (a *API) restore(c *call, u *upload) error {
 	sum := [sha256.Size]byte(u.checksum.Sum(nil))
 	if u.complete != nil {
@@ -199,7 +198,7 @@ func (a *API) restore(c *call, u *upload) error {
 			u.notes = append(u.notes, restoreNotes(res, u.level, before)...)
 			return nil
 		}
-		select { // the leader is still reading the state
+		select { // the leader is still loading the state
 		case <-time.After(restoreRetry):
 		case <-ctx.Done():
 			return ctx.Err()
@@ -207,12 +206,13 @@ func (a *API) restore(c *call, u *upload) error {
 	}
 }
 
-// restoreNotes returns the report of a restore that has succeeded. The commands of older
-// levels make none, so their known faults are listed for the state before the restore.
+// restoreNotes returns the report of a successful restore. Commands from older levels
+// produce no report, so for those it derives the known shortcomings from the state
+// before the restore.
 func restoreNotes(res state.Result, level state.Level, before *state.View) (notes []state.Note) {
 	if level >= state.MergeLevel {
 		if err := json.Unmarshal(res.Data, &notes); err != nil {
-			return []state.Note{{What: "the report of the restore cannot be read: " + err.Error()}}
+			return []state.Note{{What: "cannot decode the restore report: " + err.Error()}}
 		}
 		return notes
 	}
@@ -220,36 +220,37 @@ func restoreNotes(res state.Result, level state.Level, before *state.View) (note
 	sessions, _ := before.KV.Sessions(nil)
 	for _, x := range sessions {
 		for _, key := range before.KV.Held(x.ID) {
-			report.Add(key, "locked key not kept: it has the backup's value, or is deleted")
+			report.Add(key, "locked key not preserved: it now has the backup's value or was deleted")
 		}
 	}
-	msg := "a server runs an older release, so this restore cannot list all that it skipped"
+	msg := "a server runs an older release, so this restore cannot list everything that it skipped"
 	if level < state.BackupLevel {
-		msg += "; sessions, locks and the nodes of agents are those of the backup"
+		msg += "; sessions, locks and agent nodes were restored from the backup"
 	} else if before.ACL.Used() {
-		msg += "; tokens and policies are left out if the backup is from a secondary datacenter"
+		msg += "; tokens and policies are omitted if the backup is from a secondary datacenter"
 	}
 	return append(report.Notes(), state.Note{What: msg + ". To avoid this, upgrade all servers before a restore"})
 }
 
-// aclDisabledNotes warns if a restore has left tokens in a cluster that checks none.
+// aclDisabledNotes returns a warning if the restored state contains tokens but ACLs are
+// disabled.
 func (a *API) aclDisabledNotes(c *call) []state.Note {
 	if a.cfg.Access != nil || a.cfg.Store.Barrier(c.r.Context(), state.Default) != nil || !a.cfg.Store.View().ACL.Used() {
 		return nil
 	}
-	return []state.Note{{What: "the state has tokens, but this server checks none: anybody can read all data, and the tokens' secrets through a snapshot. Turn ACLs on"}}
+	return []state.Note{{What: "the state contains tokens, but ACLs are disabled on this server: anyone can read all data and get the token secrets from a snapshot. Enable ACLs"}}
 }
 
-// maxNotes bounds the headers of a restore's response. Only a Consul backup with many
-// different invalid records has more notes.
+// maxNotes limits the number of headers in the response to a restore. Only a Consul
+// backup with many different kinds of invalid records produces more notes.
 const maxNotes = 64
 
 // reportRestore sends each note as a Warning header, because clients expect an empty
-// body. The count tells them that no warning means nothing to report.
+// body. The count header lets clients confirm that there was nothing to report.
 func (c *call) reportRestore(notes []state.Note) {
 	h := c.w.Header()
 	h.Set("X-Praetor-Restore-Notes", strconv.Itoa(len(notes)))
-	if excess := len(notes) - maxNotes; excess > 0 { // those of the import come first
+	if excess := len(notes) - maxNotes; excess > 0 { // drop import notes, which come first
 		notes = append(notes[excess:], state.Note{What: fmt.Sprintf("%d more notes: 'praetor snapshot inspect' lists them", excess)})
 	}
 	for _, n := range notes {

@@ -17,7 +17,7 @@ import (
 	"praetor/kv"
 )
 
-// putSnapshot puts a body to /v1/snapshot.
+// putSnapshot sends body to PUT /v1/snapshot.
 func putSnapshot(a http.Handler, body []byte) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	a.ServeHTTP(w, httptest.NewRequest("PUT", "/v1/snapshot", bytes.NewReader(body)))
@@ -27,7 +27,7 @@ func putSnapshot(a http.Handler, body []byte) *httptest.ResponseRecorder {
 func TestSnapshotIsSavedAndRestored(t *testing.T) {
 	store := apitest.NewStore()
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store})
-	large := strings.Repeat("x", kv.MaxValue) // so that a state has parts
+	large := strings.Repeat("x", kv.MaxValue) // large enough that the state needs several chunks
 	for i := range 5 {
 		store.Put(fmt.Sprint("k", i), large)
 	}
@@ -45,7 +45,7 @@ func TestSnapshotIsSavedAndRestored(t *testing.T) {
 	before := store.View().KV.Hash()
 	var foreign bytes.Buffer
 	if err := archive.Write(&foreign, archive.Meta{}, func(w io.Writer) error {
-		_, err := io.WriteString(w, "\x81\xa9LastIndex\x0c") // Consul's begin so
+		_, err := io.WriteString(w, "\x81\xa9LastIndex\x0c") // the start of a Consul snapshot
 		return err
 	}); err != nil {
 		t.Fatal(err)
@@ -64,12 +64,12 @@ func TestSnapshotIsSavedAndRestored(t *testing.T) {
 		t.Fatalf("%d %s", w.Code, w.Body)
 	}
 	if e, _ := store.View().KV.Get("k0", nil); string(e.Value) != large {
-		t.Errorf("k0 has %d bytes", len(e.Value))
+		t.Errorf("k0 has %d bytes, want the restored value", len(e.Value))
 	}
 }
 
-// slowLoadingStore is a store whose leader still reads a backup when it is first told to
-// restore it.
+// slowLoadingStore is a store whose leader is still loading the backup during the first
+// few restore attempts.
 type slowLoadingStore struct {
 	*apitest.Store
 	retriesLeft int
@@ -95,11 +95,11 @@ func TestRestoreWaitsUntilLeaderHasLoadedState(t *testing.T) {
 		t.Fatalf("%d %s", w.Code, w.Body)
 	}
 	if e, _ := store.View().KV.Get("k", nil); string(e.Value) != "then" || store.retriesLeft > 0 {
-		t.Errorf("got %s, with %d to go", e.Value, store.retriesLeft)
+		t.Errorf("got value %s with %d retries left, want the backup's value and 0", e.Value, store.retriesLeft)
 	}
 }
 
-// olderCluster is a store with a server of the second release.
+// olderCluster is a store in a cluster where one server runs Praetor's second release.
 type olderCluster struct{ *apitest.Store }
 
 func (olderCluster) Level() state.Level { return state.ACLLevel }
@@ -109,7 +109,7 @@ func TestRestoreReportsLockedKeys(t *testing.T) {
 		store := apitest.NewStore()
 		cfg, value, want := api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store}, "now", "key kept"
 		if older {
-			cfg.Store, value, want = olderCluster{store}, "then", "locked key not kept"
+			cfg.Store, value, want = olderCluster{store}, "then", "locked key not preserved"
 		}
 		a := api.New(cfg)
 		do := func(method, target, body string) *httptest.ResponseRecorder {
@@ -131,12 +131,12 @@ func TestRestoreReportsLockedKeys(t *testing.T) {
 			t.Errorf("older=%v: body %q, report:\n%s", older, w.Body, report)
 		}
 		if got := do("GET", "/v1/kv/leader?raw", "").Body.String(); got != value || older && store.View().Level > state.ACLLevel {
-			t.Errorf("older=%v: the key has %q at level %d", older, got, store.View().Level)
+			t.Errorf("older=%v: unexpected value %q or level %d after the restore", older, got, store.View().Level)
 		}
 	}
 }
 
-// A download that fails must not look like a whole one.
+// A failed download must not look like a complete one.
 func TestFailedDownloadAbortsConnection(t *testing.T) {
 	store := apitest.NewStore()
 	for i := range 5 {
@@ -145,7 +145,7 @@ func TestFailedDownloadAbortsConnection(t *testing.T) {
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store})
 	defer func() {
 		if recover() != http.ErrAbortHandler {
-			t.Error("the handler ended as if all was well")
+			t.Error("handler returned normally, want a panic with http.ErrAbortHandler")
 		}
 	}()
 	a.ServeHTTP(&brokenWriter{httptest.NewRecorder()}, httptest.NewRequest("GET", "/v1/snapshot", nil))

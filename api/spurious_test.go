@@ -9,8 +9,8 @@ import (
 	"praetor/api/apitest"
 )
 
-// A blocking query sleeps through a change of what it does not show, though the index
-// moves, and wakes for one that it does.
+// A blocking query ignores a change that does not affect its response, even though the
+// index increases, and wakes for a change that does.
 func TestBlockingQueryIgnoresInvisibleChanges(t *testing.T) {
 	type write struct{ path, body string }
 	service := func(id, tag, port string) write {
@@ -52,7 +52,7 @@ func TestBlockingQueryIgnoresInvisibleChanges(t *testing.T) {
 				put(t, a, test.shown.path, test.shown.body)
 				w.wantResponse(t, 0, "19")
 				if w.Body.String() == before.Body.String() {
-					t.Errorf("it was answered with what it had: %s", strings.TrimSpace(w.Body.String()))
+					t.Errorf("query returned an unchanged response: %s", strings.TrimSpace(w.Body.String()))
 				}
 			})
 		})

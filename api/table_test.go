@@ -12,17 +12,18 @@ import (
 	"praetor/internal/state"
 )
 
-// TestTable runs testdata/table/*.txt: every route with every method, in every
-// consistency mode. Each file is a group of routes on a cluster of its own. The
-// verbs:
+// TestTable runs testdata/table/*.txt, which exercise every method of every route
+// in every consistency mode. Each file covers a group of routes on its own cluster.
+// In addition to the commands of TestScripts, the files can use these:
 //
-//	good METHOD TARGET      it succeeds; a read in each mode: what differs follows the default's answer
-//	missing METHOD TARGET   what the target names is not there
-//	bad METHOD TARGET       an argument is wrong
-//	refused PATH            other methods, a wait that is none and two modes are all refused; says what
-//	                        the route takes
+//	good METHOD TARGET      the request succeeds; a read is repeated in each mode,
+//	                        and the differences from the default response are printed
+//	missing METHOD TARGET   the target does not exist
+//	bad METHOD TARGET       an argument is invalid
+//	refused PATH            unsupported methods, an invalid ?wait and conflicting modes
+//	                        are all rejected; prints what the route accepts
 //
-// and those of TestScripts. Every route and method must have its rows.
+// The test fails if a route or method is not covered.
 func TestTable(t *testing.T) {
 	table := &table{t: t, rows: map[string]bool{}}
 	files := 0
@@ -31,21 +32,21 @@ func TestTable(t *testing.T) {
 		return table.newRunner(t)
 	})
 	if all, _ := filepath.Glob("testdata/table/*.txt"); files < len(all) {
-		return // -run has chosen some
+		return // -run selected only some of the files
 	}
 	for _, row := range table.missingRows() {
-		t.Errorf("testdata/table has no row: %s", row)
+		t.Errorf("testdata/table is missing a row for: %s", row)
 	}
 }
 
-// table is what the files have rows for.
+// table records which cases the files cover.
 type table struct {
 	t    *testing.T
 	api  *api.API
 	rows map[string]bool // "good GET /v1/kv/"
 }
 
-// newRunner returns what runs the rows of a file.
+// newRunner returns the function that runs the commands of one file.
 func (tb *table) newRunner(t *testing.T) func(script.Command) string {
 	w := newWorld()
 	tb.api = w.api
@@ -73,7 +74,7 @@ func (tb *table) newRunner(t *testing.T) func(script.Command) string {
 
 func (tb *table) runRow(t *testing.T, w *world, c script.Command, method, target string, route api.Route, saved *string) string {
 	send := func(target string) (*httptest.ResponseRecorder, string) {
-		w.store.Modes() // of what came before
+		w.store.Modes() // discard the barriers of earlier requests
 		rec := httptest.NewRecorder()
 		r := httptest.NewRequest(method, target, strings.NewReader(c.Input))
 		r.Header.Set("X-Consul-Token", w.secret)
@@ -86,7 +87,7 @@ func (tb *table) runRow(t *testing.T, w *world, c script.Command, method, target
 		output = strings.Replace(output, *saved, "(a download)", 1)
 	}
 	if c.Verb == "good" && rec.Code != 200 || c.Verb == "bad" && (rec.Code < 400 || rec.Code > 499 || rec.Code == 404 || rec.Code == 405) {
-		t.Errorf("%s: %d %s is no answer to what is %s", c.Pos, rec.Code, rec.Body, c.Verb)
+		t.Errorf("%s: got %d %s, which is the wrong status for a %s request", c.Pos, rec.Code, rec.Body, c.Verb)
 	}
 	if c.Verb != "good" || method != "GET" || route.Local {
 		return output
@@ -98,10 +99,10 @@ func (tb *table) runRow(t *testing.T, w *world, c script.Command, method, target
 		rec, got := send(withParam(target, mode.name))
 		barriers := w.store.Modes()
 		if w.guard != nil && mode.mode == state.Consistent && len(barriers) > 0 {
-			barriers = barriers[1:] // the first is for the token
+			barriers = barriers[1:] // the first barrier is for the ACL check
 		}
 		if len(barriers) > 1 || len(barriers) == 1 && barriers[0] != mode.mode {
-			t.Errorf("%s: ?%s made the barriers %v", c.Pos, mode.name, barriers)
+			t.Errorf("%s: ?%s caused barriers %v, want at most one in that mode", c.Pos, mode.name, barriers)
 		}
 		if rec.Header().Get("Content-Type") == "application/octet-stream" {
 			got = strings.Replace(got, rec.Body.String(), "(a download)", 1)
@@ -111,7 +112,7 @@ func (tb *table) runRow(t *testing.T, w *world, c script.Command, method, target
 	return output
 }
 
-// withParam returns the target with one more parameter.
+// withParam appends a query parameter to target.
 func withParam(target, parameter string) string {
 	if strings.Contains(target, "?") {
 		return target + "&" + parameter
@@ -134,7 +135,8 @@ func difference(a, b string) string {
 	return strings.Join(added, "; ")
 }
 
-// checkRejections asks a route for what it does not do, and returns what it does.
+// checkRejections verifies that a route rejects unsupported methods and invalid
+// parameters. It returns a description of what the route accepts.
 func checkRejections(t *testing.T, a *api.API, path string) string {
 	route, ok := a.RouteOf(path)
 	if !ok {
@@ -154,14 +156,14 @@ func checkRejections(t *testing.T, a *api.API, path string) string {
 			continue
 		}
 		if w := send(method, path, 405); w.Header().Get("Allow") != allow {
-			t.Errorf("%s %s: the methods are %q, to OPTIONS they were %q", method, path, w.Header().Get("Allow"), allow)
+			t.Errorf("%s %s: Allow = %q, want %q as for OPTIONS", method, path, w.Header().Get("Allow"), allow)
 		}
 	}
 	lines := []string{"Allow: " + allow}
 	for _, method := range route.Methods {
 		send(method.Name, path+"?wait=soon", 400)
 		send(method.Name, path+"?stale&consistent", 400)
-		params := "no parameters of its own"
+		params := "only the common parameters"
 		for i, p := range method.Parameters {
 			params = map[bool]string{true: "", false: params + ", "}[i == 0] + p.Name
 		}
@@ -170,13 +172,13 @@ func checkRejections(t *testing.T, a *api.API, path string) string {
 	return strings.Join(lines, "\n")
 }
 
-// exempt are the rows that cannot be, and why.
+// exempt lists the rows that the table cannot contain, with the reason for each.
 var exempt = map[string]string{
 	"good PUT /v1/operator/datacenter/accept/": "it needs several datacenters; package agent tests it",
-	"good GET /v1/agent/metrics/stream":        "it does not end: see TestMetricsAreStreamedUntilTheClientGoes",
+	"good GET /v1/agent/metrics/stream":        "it never ends; see TestMetricsAreStreamedUntilClientDisconnects",
 }
 
-// missingRows returns the rows that are missing, in order.
+// missingRows returns the required rows that no file contains, sorted.
 func (tb *table) missingRows() (rows []string) {
 	require := func(row string) {
 		if !tb.rows[row] && exempt[row] == "" {

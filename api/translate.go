@@ -8,16 +8,15 @@ import (
 	"praetor/internal/address"
 )
 
-// headerTranslate is a header of requests whose client wants the addresses for the
-// outside of what is in other datacenters. Its value is the client's datacenter. The
-// agent that the client asks sets it, and the one that answers translates: only that
-// one has the addresses at hand.
+// headerTranslate requests WAN addresses for nodes and services in other datacenters.
+// Its value is the client's datacenter. The agent that receives the client's request
+// sets the header, and the agent that serves the request translates the addresses,
+// because only that agent has them.
 const headerTranslate = "X-Praetor-Translate"
 
-// TranslateAddresses returns a handler for the users of an agent in the given
-// datacenter. It passes requests to h, and the answers have, for nodes and services
-// of other datacenters, the WAN address and port if there is one, as in DNS. The
-// addresses in TaggedAddresses stay as they are.
+// TranslateAddresses wraps h, the user-facing handler of an agent in the given
+// datacenter. In its responses, nodes and services in other datacenters have their WAN
+// address and port, if they have one, as in DNS. TaggedAddresses is left unchanged.
 func TranslateAddresses(datacenter string, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r = r.WithContext(r.Context())
@@ -28,12 +27,13 @@ func TranslateAddresses(datacenter string, h http.Handler) http.Handler {
 	})
 }
 
-// translateResult returns an answer with translated addresses, if the client wants them.
-// It may change value. The datacenter whose catalog answered decides, not the Datacenter
-// of each node, which is out of date after a rename.
+// translateResult translates the addresses in a handler's result if the client
+// requested it. It may modify value. The decision is based on the datacenter whose
+// catalog produced the result, not on each node's Datacenter field, which is stale
+// after a rename.
 func (c *call) translateResult(value any, datacenter string) any {
 	if e, ok := value.(QueryExecution); ok {
-		datacenter = e.Datacenter // it may have failed over
+		datacenter = e.Datacenter // the query may have failed over
 	}
 	if clientDC := c.r.Header.Get(headerTranslate); clientDC == "" || strings.EqualFold(clientDC, datacenter) {
 		return value

@@ -9,7 +9,8 @@ import (
 	"praetor/api/apitest"
 )
 
-// The node is registered while the datacenter is called "old", and read after a rename.
+// The node is registered while the datacenter is named "old", and read after the
+// datacenter has been renamed.
 func TestTranslationIgnoresStaleNodeDatacenter(t *testing.T) {
 	store := apitest.NewStore()
 	newAPI := func(dc string) *api.API {

@@ -15,8 +15,8 @@ import (
 
 const txnPath = "/v1/txn"
 
-// txnRoutes is the route of transactions: operations that take effect together
-// or not at all (state.Operation).
+// txnRoutes returns the route for transactions, whose operations (state.Operation) take
+// effect atomically.
 func (a *API) txnRoutes() []route {
 	return []route{{path: txnPath, audience: anyone, deletes: true, methods: []method{{"PUT", "", perOperation, a.txn}}}}
 }
@@ -24,13 +24,13 @@ func (a *API) txnRoutes() []route {
 // maxTxn is the default of Config.MaxTxn, in bytes. Consul has the same limit.
 const maxTxn = 512 * 1024
 
-// txnResponse is the answer of /v1/txn. One of its two fields is null.
+// txnResponse is the response to /v1/txn. One of its two fields is null.
 type txnResponse struct {
 	Results []txnResult
 	Errors  []txnError
 }
 
-// txnResult is what one operation wrote or read. Exactly one field is set.
+// txnResult is the value that one operation read or wrote. Exactly one field is set.
 type txnResult struct {
 	KV      *kv.Entry `json:",omitempty"`
 	Node    *Node     `json:",omitempty"`
@@ -38,16 +38,15 @@ type txnResult struct {
 	Check   *Check    `json:",omitempty"`
 }
 
-// txnError says why an operation failed. OpIndex counts from 0.
+// txnError describes why an operation failed. OpIndex is zero-based.
 type txnError struct {
 	OpIndex int
 	What    string
 }
 
-// txn executes a transaction. A transaction that only reads is like a GET: it
-// may use any consistency mode and does not go through the log. A transaction
-// that was rolled back is answered with 409 and an error for each operation
-// that failed.
+// txn executes a transaction. A read-only transaction behaves like a GET: it may use
+// any consistency mode and bypasses the log. If a transaction is rolled back, the
+// response has status 409 and lists an error for each failed operation.
 func (a *API) txn(c *call) (any, error) {
 	ops, err := a.parseOperations(c)
 	if err != nil {
@@ -80,16 +79,16 @@ func (a *API) txn(c *call) (any, error) {
 	return c.txnOutcomeResponse(out), err
 }
 
-// lacksSession reports whether an operation on a lock names no session.
+// lacksSession reports whether op is a lock or unlock operation without a session.
 func lacksSession(op state.Operation) bool {
 	return (op.Verb == state.VerbLock || op.Verb == state.VerbUnlock) && op.Entry.Session == ""
 }
 
-// missingSessionOutcome answers a transaction that has an operation without a session. It
-// need not go through the log to fail. Like Consul's answer, this one says what
-// is wrong with every operation.
+// missingSessionOutcome returns the outcome of a transaction in which an operation
+// lacks a session. Such a transaction always fails, so it bypasses the log. As in
+// Consul, the outcome lists the error of every failed operation.
 func missingSessionOutcome(v *state.View, ops []state.Operation) state.Outcome {
-	out := v.ReadTxn(ops) // of the writes, nothing stays
+	out := v.ReadTxn(ops) // the writes are discarded
 	for i, e := range out.Errors {
 		if lacksSession(ops[e.Op]) {
 			out.Errors[i].What = "missing session: the field KV.Session is missing or empty"
@@ -101,7 +100,7 @@ func missingSessionOutcome(v *state.View, ops []state.Operation) state.Outcome {
 func (a *API) txnWrite(c *call, ops []state.Operation) (any, error) {
 	for _, op := range ops {
 		if op.Verb.Writes() && op.Row != nil && (op.Row.Service != nil || len(op.Row.Checks) > 0) {
-			a.warnIfAgentOwned(c, op.Row.Node.Node, "what is changed here and not there it changes back")
+			a.warnIfAgentOwned(c, op.Row.Node.Node, "it will revert changes that are made only in the catalog")
 		}
 	}
 	res, err := a.cfg.Store.Write(c.r.Context(), state.TxnCommand(ops))
@@ -118,7 +117,7 @@ func (a *API) txnWrite(c *call, ops []state.Operation) (any, error) {
 	return c.txnOutcomeResponse(out), nil
 }
 
-// txnOutcomeResponse returns the answer for the outcome of a transaction.
+// txnOutcomeResponse converts the outcome of a transaction to a handler result.
 func (c *call) txnOutcomeResponse(out state.Outcome) any {
 	if len(out.Errors) > 0 {
 		return withStatus{http.StatusConflict, txnResponse{Errors: mapSlice(out.Errors, func(e state.OpError) txnError {
@@ -145,8 +144,8 @@ func (c *call) txnOutcomeResponse(out state.Outcome) any {
 	})}
 }
 
-// parseOperations reads and checks the operations in the body. What the stores would
-// refuse in every state is refused here, before it gets into the log.
+// parseOperations decodes and validates the operations in the request body. It rejects
+// input that the stores would always reject, before it reaches the Raft log.
 func (a *API) parseOperations(c *call) ([]state.Operation, error) {
 	b, err := c.body(int64(a.cfg.MaxTxn))
 	if err != nil {
@@ -169,11 +168,12 @@ func (a *API) parseOperations(c *call) ([]state.Operation, error) {
 	return ops, nil
 }
 
-// parseOperation checks one operation. warn is told what has no effect.
+// parseOperation validates and converts one operation. It calls warn for input that has
+// no effect.
 func (a *API) parseOperation(op *txnOp, warn func(string)) (state.Operation, error) {
 	switch {
 	case op.count() != 1:
-		return state.Operation{}, Invalidf("Must have one of KV, Node, Service and Check, not %d", op.count())
+		return state.Operation{}, Invalidf("Must have exactly one of KV, Node, Service and Check, got %d", op.count())
 	case op.KV != nil:
 		return op.KV.toOperation(a.cfg.MaxValue)
 	}
@@ -184,7 +184,7 @@ func (a *API) parseOperation(op *txnOp, warn func(string)) (state.Operation, err
 	}
 	out := state.Operation{Verb: verb, Index: index}
 	if a.checkDatacenter(reg.Datacenter) != nil {
-		return out, Invalidf("A transaction is for one datacenter: name %.40q in ?dc=, not in an operation", reg.Datacenter)
+		return out, Invalidf("A transaction cannot span datacenters: specify %.40q in ?dc=, not in an operation", reg.Datacenter)
 	}
 	if verb == state.VerbSet || verb == state.VerbCAS {
 		row, err := toRegistration(&reg, a.cfg.Datacenter, warn)
@@ -196,8 +196,8 @@ func (a *API) parseOperation(op *txnOp, warn func(string)) (state.Operation, err
 	return out, err
 }
 
-// toOperation checks an operation on a key. maxValue limits the value's length,
-// in bytes.
+// toOperation validates and converts an operation on a key. maxValue is the maximum
+// size of the value in bytes.
 func (k *txnKV) toOperation(maxValue int) (state.Operation, error) {
 	verb, ok := state.ParseVerb(k.Verb, true)
 	op := state.Operation{Verb: verb, Index: k.Index, Entry: &kv.Entry{Key: k.Key, Value: k.Value, Flags: k.Flags, Session: k.Session}}
@@ -207,7 +207,7 @@ func (k *txnKV) toOperation(maxValue int) (state.Operation, error) {
 		return op, Invalidf("Unknown verb %.40q: expected set, cas, lock, unlock, get, get-or-empty, get-tree, "+
 			"check-index, check-session, check-not-exists, delete, delete-tree or delete-cas", k.Verb)
 	case isTree && len(k.Key) > kv.MaxKey:
-		return op, Invalidf("Prefix of %d bytes: at most %d are taken", len(k.Key), kv.MaxKey)
+		return op, Invalidf("Prefix is too long (%d > %d bytes)", len(k.Key), kv.MaxKey)
 	case verb != state.VerbGetTree && k.Key == "": // a get-tree without a key reads all keys
 		return op, Invalidf("Must provide key: the field KV.Key is missing or empty")
 	case len(k.Value) > maxValue:
@@ -221,9 +221,8 @@ func (k *txnKV) toOperation(maxValue int) (state.Operation, error) {
 	return op, nil
 }
 
-// registration describes an operation on the catalog. It returns the
-// registration that would write the operation's row, the row's ModifyIndex and
-// the name of the verb.
+// registration returns, for a catalog operation, the registration that would write its
+// row, the row's ModifyIndex, and the verb.
 func (op *txnOp) registration() (reg CatalogRegistration, index uint64, verb string) {
 	switch {
 	case op.Node != nil:
@@ -240,7 +239,8 @@ func (op *txnOp) registration() (reg CatalogRegistration, index uint64, verb str
 	return CatalogRegistration{Node: c.Node, SkipNodeUpdate: true, Checks: []CatalogCheckBody{c}}, c.ModifyIndex, op.Check.Verb
 }
 
-// rowKey checks an operation that only names its row, such as a delete.
+// rowKey validates an operation that only identifies a row, such as a delete, and
+// returns the identifying fields.
 func (op *txnOp) rowKey(reg CatalogRegistration) (catalog.Registration, error) {
 	row := catalog.Registration{Node: catalog.Node{Node: reg.Node, ID: reg.ID}}
 	id := reg.Node + reg.ID
@@ -258,11 +258,11 @@ func (op *txnOp) rowKey(reg CatalogRegistration) (catalog.Registration, error) {
 	case id == "":
 		return row, Invalidf("Must provide ID: the field Service.ID or Check.CheckID is missing or empty")
 	case op.Node == nil && reg.Node == "":
-		return row, Invalidf("Must provide node: the name of the node is missing or empty")
+		return row, Invalidf("Must provide node: the node name is missing or empty")
 	}
 	for _, name := range []string{reg.Node, reg.ID, id} {
 		if len(name) > catalog.MaxName {
-			return row, Invalidf("Name of %d bytes: at most %d are taken", len(name), catalog.MaxName)
+			return row, Invalidf("Name is too long (%d > %d bytes)", len(name), catalog.MaxName)
 		}
 	}
 	return row, nil
@@ -299,7 +299,7 @@ type txnNode struct {
 	Node txnNodeBody
 }
 
-// txnNodeBody is a node as Consul's clients write it.
+// txnNodeBody is a node in the format that Consul clients send.
 type txnNodeBody catalog.Node
 
 // txnService is an operation on a service of a node.
@@ -335,8 +335,8 @@ func decodeTxn(b []byte) ([]txnOp, error) {
 	return ops, nil
 }
 
-// The functions below accept every spelling that Consul accepts. A null means
-// that the field was left out.
+// The decoders below accept the same field spellings as Consul. They treat null as an
+// omitted field.
 
 func (op *txnOp) decode(b []byte) error {
 	return apitypes.DecodeFields(b, op)

@@ -10,8 +10,8 @@ import (
 	"praetor/kv"
 )
 
-// What is taken from a body is within the bounds of the log, and the log's
-// decoder takes it.
+// Every accepted body must produce a command that fits in the log and that the state
+// machine can decode.
 func FuzzTxnBody(f *testing.F) {
 	for _, body := range []string{
 		`[]`, `null`, `[{}]`, `[null]`, `{}`, `[`, strings.Repeat(`[`, 100),
@@ -41,7 +41,7 @@ func FuzzTxnBody(f *testing.F) {
 		}
 		cmd := state.TxnCommand(ops)
 		if len(cmd) > state.MaxCommand {
-			t.Fatalf("a body of %d bytes makes a command of %d", len(b), len(cmd))
+			t.Fatalf("a body of %d bytes produced a command of %d bytes, want at most state.MaxCommand", len(b), len(cmd))
 		}
 		v := &state.View{KV: kv.New(), Catalog: catalog.New()}
 		_, res, _, err := v.Apply(cmd)
@@ -51,13 +51,13 @@ func FuzzTxnBody(f *testing.F) {
 	})
 }
 
-// What bounds a value of PUT /v1/kv bounds one within a transaction too.
+// The value size limit of PUT /v1/kv also applies inside a transaction.
 func TestMaxValueAppliesInTransaction(t *testing.T) {
 	a := New(Config{Datacenter: "dc1", MaxValue: 3})
 	for value, accepted := range map[string]bool{"123": true, "1234": false} {
 		_, err := a.parseOperation(&txnOp{KV: &txnKV{Verb: "set", Key: "k", Value: []byte(value)}}, nil)
 		if (err == nil) != accepted || !accepted && !strings.Contains(err.Error(), "too large (4 > 3 bytes)") {
-			t.Errorf("a value of %d bytes where 3 are taken: %v", len(value), err)
+			t.Errorf("value of %d bytes with MaxValue 3: unexpected result %v", len(value), err)
 		}
 	}
 }

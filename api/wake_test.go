@@ -29,7 +29,7 @@ func TestWakerWakesEveryWatchOnce(t *testing.T) {
 			}
 			synctest.Wait()
 			if w.running || len(w.queue) > 0 {
-				t.Fatalf("the queue has %d, running is %v, when all should have been woken", len(w.queue), w.running)
+				t.Fatalf("queue length = %d, running = %v; want 0, false", len(w.queue), w.running)
 			}
 		}
 		for i, wt := range all {
@@ -40,9 +40,9 @@ func TestWakerWakesEveryWatchOnce(t *testing.T) {
 	})
 }
 
-// The goroutine that applies a write does not wake the waiting queries itself: the waker does.
+// The goroutine that applies a write leaves it to the waker to wake blocking queries.
 func TestChangesGoThroughWaker(t *testing.T) {
-	w := waker{running: true} // so that it does not begin
+	w := waker{running: true} // prevents the waker from starting its goroutine
 	wt := newWatch(&w)
 	tree := radix.New[int]()
 	tree.Get("a", wt.waiter)
@@ -51,11 +51,11 @@ func TestChangesGoThroughWaker(t *testing.T) {
 	txn.Commit()
 	txn.Notify()
 	if len(w.queue) != 1 || w.queue[0] != wt || len(wt.changed) > 0 {
-		t.Errorf("the queue has %d, and %d were woken, want 1 and none", len(w.queue), len(wt.changed))
+		t.Errorf("got %d queued and %d woken, want 1 and 0", len(w.queue), len(wt.changed))
 	}
 }
 
-// viewStore is a Store that has only views.
+// viewStore is a minimal Store that only serves views.
 type viewStore struct {
 	Store
 	view atomic.Pointer[state.View]
@@ -74,13 +74,13 @@ func (m *viewStore) put(t *testing.T, key string) {
 	notify()
 }
 
-// However a blocking query ends, none of its watches is left in the Store's
-// trees, where it would stay until a change of what was read.
+// However a blocking query ends, it must remove its watches from the Store's trees.
+// Otherwise they would remain there until the watched data changed.
 func TestBlockingQueryStopsItsWatch(t *testing.T) {
 	for name, end := range map[string]func(index *uint64, m *viewStore, cancel func()){
-		"answered":  func(index *uint64, m *viewStore, _ func()) { *index = 12; m.put(t, "a") },
+		"changed":   func(index *uint64, m *viewStore, _ func()) { *index = 12; m.put(t, "a") },
 		"timed out": func(*uint64, *viewStore, func()) { time.Sleep(time.Hour) }, // virtual time
-		"given up":  func(_ *uint64, _ *viewStore, cancel func()) { cancel() },
+		"canceled":  func(_ *uint64, _ *viewStore, cancel func()) { cancel() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -98,25 +98,25 @@ func TestBlockingQueryStopsItsWatch(t *testing.T) {
 					_, _, _ = a.block(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 						v.KV.List("a", w)
 						v.KV.List("b", w)
-						if w != nil { // as it is for the last look of one that has timed out
+						if w != nil { // w is nil in the final evaluation after a timeout
 							waiters = append(waiters, weak.Make(w))
 						}
 						return index, index
 					})
 				}()
 				synctest.Wait()
-				m.put(t, "a") // for which it looks again
+				m.put(t, "a") // triggers a second evaluation
 				synctest.Wait()
 				end(&index, m, cancel)
 				synctest.Wait()
 				runtime.GC()
 				for i, w := range waiters {
 					if w.Value() != nil {
-						t.Errorf("of %d watches, the tree has number %d", len(waiters), i)
+						t.Errorf("created %d watches; the tree still references watch %d", len(waiters), i)
 					}
 				}
 				if len(waiters) < 2 {
-					t.Errorf("it has looked %d times, want twice at least", len(waiters))
+					t.Errorf("query was evaluated %d times, want at least 2", len(waiters))
 				}
 				runtime.KeepAlive(m)
 			})

@@ -8,8 +8,8 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// What moves the index of an answer wakes who waits for it, and nothing else
-// does, however the commands are cut into batches.
+// A waiter wakes if and only if the index of its result advances, regardless of how
+// commands are batched.
 func TestBatchWakesWaitersWhoseIndexChanged(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 7))
 	s, reads := New(), newTrackedReads()
@@ -29,7 +29,7 @@ func TestBatchWakesWaitersWhoseIndexChanged(t *testing.T) {
 				c = randomCommand(rng, index)
 			}
 			index++
-			_ = txn.Apply(index, c) // that one was refused changes nothing
+			_ = txn.Apply(index, c) // a rejected command changes nothing
 		}
 		s = txn.Commit()
 		txn.Notify()
@@ -49,12 +49,12 @@ func TestBatchWakesWaitersWhoseIndexChanged(t *testing.T) {
 		allWaiter.Stop()
 	}
 	if woken < commands/3 {
-		t.Errorf("only %d woke: the test says little", woken)
+		t.Errorf("only %d waiters woke, want at least 1000 for adequate coverage", woken)
 	}
 }
 
-// The instances of all services are those of each, and their index is the newest
-// of theirs and of the list of names.
+// AllInstances returns the instances of every service. Its index is the highest of
+// their indexes and the index of the service list.
 func TestAllInstancesAgreesWithInstances(t *testing.T) {
 	rng := rand.New(rand.NewPCG(8, 8))
 	s := New()
@@ -65,7 +65,7 @@ func TestAllInstancesAgreesWithInstances(t *testing.T) {
 		all, gotIndex := s.AllInstances(nil)
 		_, want := s.Services(nil)
 		count := 0
-		for _, name := range []string{"web", "db"} { // Web is web
+		for _, name := range []string{"web", "db"} { // "web" also matches "Web"
 			list, i := s.Instances(name, nil)
 			if count += len(list); len(list) > 0 {
 				want = max(want, i)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// newClusterState returns a catalog of that many nodes, each alive, and on each an
-// instance of the service web with a check.
+// newClusterState returns a catalog with the given number of live nodes, each running
+// an instance of the service web with one check.
 func newClusterState(nodes int) *State {
 	txn := New().Txn()
 	for i := range nodes {
@@ -16,8 +16,8 @@ func newClusterState(nodes int) *State {
 	return txn.Commit()
 }
 
-// registerWithStatus registers the node with that number, its service, and the status of the
-// service's check.
+// registerWithStatus returns a command that registers the given node and its service,
+// and sets the status of the service's check.
 func registerWithStatus(node int, status string) Command {
 	return Command{Op: OpRegister, Registration: Registration{
 		Node:    Node{Node: fmt.Sprintf("node-%06d", node), Address: fmt.Sprintf("10.%d.%d.%d", node>>16, node>>8&255, node&255)},
@@ -29,8 +29,8 @@ func registerWithStatus(node int, status string) Command {
 	}}
 }
 
-// BenchmarkFlip writes a check that turns critical and back, in a large
-// cluster: its cost must not grow with the cluster.
+// BenchmarkFlip flips a check between critical and passing. The cost must not grow with
+// the size of the cluster.
 func BenchmarkFlip(b *testing.B) {
 	for _, nodes := range []int{100, 10_000} {
 		b.Run(fmt.Sprintf("nodes=%d", nodes), func(b *testing.B) {
@@ -46,8 +46,8 @@ func BenchmarkFlip(b *testing.B) {
 	}
 }
 
-// BenchmarkRegisterBeside registers a service with a check on a node that has very
-// many: its cost must not grow with their number.
+// BenchmarkRegisterBeside registers a service with a check on a node that already has
+// many services. The cost must not grow with their number.
 func BenchmarkRegisterBeside(b *testing.B) {
 	register := func(s *State, index uint64, service, port int) *State {
 		txn, id := s.Txn(), fmt.Sprint("service-", service)
@@ -74,7 +74,7 @@ func BenchmarkRegisterBeside(b *testing.B) {
 	}
 }
 
-// BenchmarkRepeat writes what is there already, as anti-entropy does.
+// BenchmarkRepeat re-registers unchanged data, as anti-entropy does.
 func BenchmarkRepeat(b *testing.B) {
 	s := newClusterState(10_000)
 	b.ReportAllocs()
@@ -86,7 +86,7 @@ func BenchmarkRepeat(b *testing.B) {
 	}
 }
 
-// BenchmarkInstances is the read behind a health query and a DNS answer.
+// BenchmarkInstances measures the read that serves health queries and DNS responses.
 func BenchmarkInstances(b *testing.B) {
 	for _, nodes := range []int{3, 1000} {
 		b.Run(fmt.Sprintf("instances=%d", nodes), func(b *testing.B) {
@@ -101,8 +101,8 @@ func BenchmarkInstances(b *testing.B) {
 	}
 }
 
-// BenchmarkQuery resolves a template and executes what it became, for a service
-// of five instances.
+// BenchmarkQuery resolves a template and executes the resulting query for a service
+// with five instances.
 func BenchmarkQuery(b *testing.B) {
 	txn := New().Txn()
 	for i := range 5 {

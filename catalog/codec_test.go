@@ -16,7 +16,7 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// sample has a value of its own in every field that is encoded.
+// sample returns a registration with a value in every encoded field.
 func sample() Command {
 	return Command{Op: OpRegister, Registration: Registration{
 		Node: Node{
@@ -38,7 +38,7 @@ func sample() Command {
 	}}
 }
 
-// sampleQuery has a value of its own in every field that is encoded.
+// sampleQuery returns a query with a value in every encoded field.
 func sampleQuery() *Query {
 	return &Query{
 		ID: "5e1c1f7a-0000-4000-8000-000000000001", Name: "geo", Session: "session", Token: "token",
@@ -73,7 +73,7 @@ func TestCommandsRoundTrip(t *testing.T) {
 		}
 		for n := range b {
 			if _, err := DecodeCommand(b[:n]); !errors.Is(err, wire.ErrShort) && !errors.Is(err, wire.ErrValue) {
-				t.Fatalf("cut after %d bytes: %v", n, err)
+				t.Fatalf("truncated to %d bytes: got %v, want ErrShort or ErrValue", n, err)
 			}
 		}
 	}
@@ -99,14 +99,14 @@ func TestDecodeCommandRejectsInvalidInput(t *testing.T) {
 		{"an unknown version", []byte{3, 0}, wire.ErrNewer},
 		{"an unknown operation", []byte{1, 99}, wire.ErrNewer},
 		{"an operation that has no second version", []byte{2, byte(OpReap), 1}, wire.ErrNewer},
-		{"bytes left over", append(AppendCommand(nil, sample()), 0), wire.ErrTrailing},
+		{"trailing bytes", append(AppendCommand(nil, sample()), 0), wire.ErrTrailing},
 		{"a long name", register(func(r *Registration) { r.Node.Node = strings.Repeat("n", MaxName+1) }), wire.ErrTooLong},
 		{"a long output", register(func(r *Registration) { r.Checks[0].Output = strings.Repeat("n", MaxOutput+1) }), wire.ErrTooLong},
 		{"too much meta", register(func(r *Registration) { r.Node.Meta = tooMuchMeta }), wire.ErrTooLong},
 		{"too many tags", register(func(r *Registration) { r.Service.Tags = make([]string, MaxTags+1) }), wire.ErrTooLong},
 		{"too many checks", register(func(r *Registration) { r.Checks = make([]Check, MaxChecks+1) }), wire.ErrTooLong},
-		{"a map in disorder", swapped, wire.ErrValue},
-		{"a coordinate of NaN", AppendCommand(nil, Command{Op: OpLocate, Coordinates: []Coordinate{{"n", coordinate.Coordinate{Height: math.NaN()}}}}), wire.ErrValue},
+		{"unsorted map keys", swapped, wire.ErrValue},
+		{"a NaN coordinate", AppendCommand(nil, Command{Op: OpLocate, Coordinates: []Coordinate{{"n", coordinate.Coordinate{Height: math.NaN()}}}}), wire.ErrValue},
 		{"a long regular expression", AppendCommand(nil, Command{Op: OpCreateQuery, Query: &Query{Template: QueryTemplate{Regexp: strings.Repeat("a", MaxRegexp+1)}}}), wire.ErrTooLong},
 		{"too many targets", AppendCommand(nil, Command{Op: OpCreateQuery, Query: &Query{Service: ServiceQuery{
 			Failover: QueryFailover{Targets: make([]QueryTarget, MaxTags+1)}}}}), wire.ErrTooLong},
@@ -122,7 +122,7 @@ func TestApplyRejectsInvalidCommands(t *testing.T) {
 	for name, mutate := range map[string]func(*Registration){
 		"no node name":               func(r *Registration) { r.Node.Node = "" },
 		"a separator in a node name": func(r *Registration) { r.Node.Node = "n\x00x" },
-		"a node name not of UTF-8":   func(r *Registration) { r.Node.Node = "\xff" },
+		"a non-UTF-8 node name":      func(r *Registration) { r.Node.Node = "\xff" },
 		"no address":                 func(r *Registration) { r.Node.Address = "" },
 		"an ID without a name":       func(r *Registration) { r.Service.Service = "" },
 		"a newline in a service":     func(r *Registration) { r.Service.Service = "a\nb" },
@@ -132,10 +132,10 @@ func TestApplyRejectsInvalidCommands(t *testing.T) {
 		"a negative port":            func(r *Registration) { r.Service.Port = -1 },
 		"a large tagged port":        func(r *Registration) { r.Service.TaggedAddresses["lan"] = ServiceAddress{Port: 65536} },
 		"a weight of zero":           func(r *Registration) { r.Service.Weights.Passing = 0 },
-		"a meta key without name":    func(r *Registration) { r.Service.Meta[""] = "v" },
-		"a check without ID":         func(r *Registration) { r.Checks[0].CheckID, r.Checks[0].Name = "", "" },
+		"an empty meta key":          func(r *Registration) { r.Service.Meta[""] = "v" },
+		"a check without an ID":      func(r *Registration) { r.Checks[0].CheckID, r.Checks[0].Name = "", "" },
 		"an unknown status":          func(r *Registration) { r.Checks[0].Status = "maintenance" },
-		"a check of another node":    func(r *Registration) { r.Checks[0].Node = "n2" },
+		"a check on another node":    func(r *Registration) { r.Checks[0].Node = "n2" },
 		"a large output":             func(r *Registration) { r.Checks[0].Output = strings.Repeat("o", MaxOutput+1) },
 		"too many checks":            func(r *Registration) { r.Checks = make([]Check, MaxChecks+1) },
 	} {
@@ -144,14 +144,14 @@ func TestApplyRejectsInvalidCommands(t *testing.T) {
 		mutate(&c.Registration)
 		txn := New().Txn()
 		if err := txn.Apply(1, c); !errors.Is(err, ErrInvalid) {
-			t.Errorf("%s: got %v", name, err)
+			t.Errorf("%s: got %v, want ErrInvalid", name, err)
 		}
 		if s := txn.Commit(); s.Hash() != New().Hash() {
-			t.Errorf("%s: the refused command changed the state", name)
+			t.Errorf("%s: the rejected command changed the state", name)
 		}
 	}
 	if err := New().Txn().Apply(1, Command{Op: 99}); !errors.Is(err, ErrInvalid) {
-		t.Errorf("an unknown operation: got %v", err)
+		t.Errorf("an unknown operation: got %v, want ErrInvalid", err)
 	}
 }
 
@@ -174,11 +174,11 @@ func TestNormalizeDoesNotModifyRegistration(t *testing.T) {
 		t.Error(d)
 	}
 	if r.Service.ID != "" || r.Checks[0].CheckID != "" || len(r.Checks) != 3 {
-		t.Errorf("Normalize wrote to its receiver: %+v", r)
+		t.Errorf("Normalize modified its receiver: %+v", r)
 	}
 }
 
-// populatedState returns a state with something in every table.
+// populatedState returns a state with at least one row in every table.
 func populatedState(t *testing.T) *State {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(5, 7))
@@ -207,7 +207,7 @@ func TestLoadRejectsCorruptSnapshot(t *testing.T) {
 	}
 	for n := range b.Len() {
 		if _, err := Load(bytes.NewReader(b.Bytes()[:n])); !errors.Is(err, io.ErrUnexpectedEOF) {
-			t.Fatalf("cut after %d bytes: got %v", n, err)
+			t.Fatalf("truncated to %d bytes: got %v, want io.ErrUnexpectedEOF", n, err)
 		}
 	}
 	node := string(appendIndexes(appendNode(nil, &Node{Node: "n", Address: "a", ID: "i"}), 1, 1))
@@ -218,7 +218,7 @@ func TestLoadRejectsCorruptSnapshot(t *testing.T) {
 	}
 	check := func(node, service string) string {
 		c := Check{Node: node, CheckID: "c", Status: Passing, ServiceID: service}
-		return string(appendIndexes(appendCheck(nil, &c), 1, 1)) // before version 4, which adds the definition
+		return string(appendIndexes(appendCheck(nil, &c), 1, 1)) // no definition: it was added in version 4
 	}
 	coord := string(appendCoordinate(nil, &Coordinate{"n", coordinate.Origin()}))
 	query := func(id, name string) string {
@@ -234,32 +234,32 @@ func TestLoadRejectsCorruptSnapshot(t *testing.T) {
 		return err
 	}
 	for name, err := range map[string]error{
-		"another kind of snapshot": loadFrames("logcata\x01\x00\x00\x00\x00\x00\x00"),
-		"a node twice":             loadFrames("catalog\x01\x00\x02\x00\x00\x00\x00", node, node),
-		"an ID twice":              loadFrames("catalog\x01\x00\x02\x00\x00\x00\x00", node, sameID),
-		"a service of nothing":     loadFrames("catalog\x01\x00\x01\x01\x00\x00\x00", node, service("x")),
-		"a service twice":          loadFrames("catalog\x01\x00\x01\x02\x00\x00\x00", node, service("n"), service("n")),
-		"a check of nothing":       loadFrames("catalog\x01\x00\x01\x00\x01\x00\x00", node, check("n", "s")),
-		"a check of no node":       loadFrames("catalog\x01\x00\x00\x00\x01\x00\x00", check("n", "")),
-		"a check of another case":  loadFrames("catalog\x01\x00\x01\x00\x01\x00\x00", node, check("N", "")),
-		"a check twice":            loadFrames("catalog\x01\x00\x01\x00\x02\x00\x00", node, check("n", ""), check("n", "")),
-		"a coordinate of nothing":  loadFrames("catalog\x02\x00\x00\x00\x00\x00\x00\x01", coord),
-		"a coordinate twice":       loadFrames("catalog\x02\x00\x01\x00\x00\x00\x00\x02", node, coord, coord),
-		"a query twice":            loadFrames("catalog\x04\x00\x00\x00\x00\x00\x00\x00\x02", query("i", "a"), query("i", "b")),
-		"a mark without topic":     loadFrames("catalog\x01\x00\x00\x00\x00\x01\x00", "\x00\x01"),
+		"another kind of snapshot":  loadFrames("logcata\x01\x00\x00\x00\x00\x00\x00"),
+		"a duplicate node":          loadFrames("catalog\x01\x00\x02\x00\x00\x00\x00", node, node),
+		"a duplicate node ID":       loadFrames("catalog\x01\x00\x02\x00\x00\x00\x00", node, sameID),
+		"an orphaned service":       loadFrames("catalog\x01\x00\x01\x01\x00\x00\x00", node, service("x")),
+		"a duplicate service":       loadFrames("catalog\x01\x00\x01\x02\x00\x00\x00", node, service("n"), service("n")),
+		"a check without a service": loadFrames("catalog\x01\x00\x01\x00\x01\x00\x00", node, check("n", "s")),
+		"a check without a node":    loadFrames("catalog\x01\x00\x00\x00\x01\x00\x00", check("n", "")),
+		"a node name case mismatch": loadFrames("catalog\x01\x00\x01\x00\x01\x00\x00", node, check("N", "")),
+		"a duplicate check":         loadFrames("catalog\x01\x00\x01\x00\x02\x00\x00", node, check("n", ""), check("n", "")),
+		"an orphaned coordinate":    loadFrames("catalog\x02\x00\x00\x00\x00\x00\x00\x01", coord),
+		"a duplicate coordinate":    loadFrames("catalog\x02\x00\x01\x00\x00\x00\x00\x02", node, coord, coord),
+		"a duplicate query":         loadFrames("catalog\x04\x00\x00\x00\x00\x00\x00\x00\x02", query("i", "a"), query("i", "b")),
+		"a mark without a topic":    loadFrames("catalog\x01\x00\x00\x00\x00\x01\x00", "\x00\x01"),
 	} {
 		if !errors.Is(err, wire.ErrValue) {
-			t.Errorf("%s: got %v", name, err)
+			t.Errorf("%s: got %v, want ErrValue", name, err)
 		}
 	}
 	if err := loadFrames("catalog\x05\x00\x00\x00\x00\x00\x00\x00\x00"); !errors.Is(err, wire.ErrNewer) {
-		t.Errorf("a later version: got %v", err)
+		t.Errorf("a newer version: got %v, want ErrNewer", err)
 	}
 	if err := loadFrames("catalog\x04\x00\x00\x00\x00\x00\x00\x00\x02", query("i", "a"), query("j", "A")); !errors.Is(err, ErrConflict) {
-		t.Errorf("two queries of one name: got %v", err)
+		t.Errorf("two queries with the same name: got %v, want ErrConflict", err)
 	}
 	if err := loadFrames("catalog\x01\x00\x01\x01\x01\x00\x00", node, service("n"), check("n", "s")); err != nil {
-		t.Errorf("the frames of this test do not load: %v", err)
+		t.Errorf("loading a valid snapshot: %v", err)
 	}
 }
 
@@ -277,7 +277,7 @@ func FuzzDecodeCommand(f *testing.F) {
 		}
 		decoded, err := DecodeCommand(AppendCommand(nil, c))
 		if d := cmp.Diff(c, decoded, cmpopts.EquateEmpty()); err != nil || d != "" {
-			t.Fatalf("decoding twice: %v\n%s", err, d)
+			t.Fatalf("round trip: %v\n%s", err, d)
 		}
 		txn := New().Txn()
 		txn.Apply(1, c)
@@ -300,7 +300,7 @@ func FuzzLoad(f *testing.F) {
 			return
 		}
 		if loaded := reload(t, s); loaded.Hash() != s.Hash() {
-			t.Fatal("a state differs from its own snapshot")
+			t.Fatal("hash changed after Save and Load")
 		}
 		for _, q := range newTrackedReads() {
 			q.run(s, nil)

@@ -7,20 +7,20 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// Op is what a Command does.
+// Op identifies the operation that a Command performs.
 type Op uint8
 
 const (
-	OpRegister    Op = iota // add or change what is in Registration
-	OpDeregister            // remove what Deregistration names
-	OpReap                  // forget what was removed up to index UpTo
+	OpRegister    Op = iota // apply Registration
+	OpDeregister            // apply Deregistration
+	OpReap                  // discard tombstones up to index UpTo
 	OpLocate                // store Coordinates of registered nodes
 	OpCreateQuery           // store Query as a new query
-	OpUpdateQuery           // replace the query that has the ID of Query
+	OpUpdateQuery           // replace the stored query that has Query's ID
 	OpDeleteQuery           // remove the query with the ID QueryID
 )
 
-// Command is one change of the catalog, as an entry of the replicated log. Only
+// Command is a single change to the catalog, as recorded in the replicated log. Only
 // the fields for its Op are used.
 type Command struct {
 	Op             Op
@@ -32,13 +32,12 @@ type Command struct {
 	QueryID        string
 }
 
-// The first byte of an encoded command is its version. A server refuses
-// versions that it does not know, because replicas that guess could differ. A
-// registration has the second version only if it contains something that the
-// first cannot express.
+// The first byte of an encoded command is its version. A server rejects unknown
+// versions, because guessing could make the replicas diverge. A registration uses
+// version 2 only if it contains data that version 1 cannot express.
 const (
 	commandVersion          = 1
-	checkDefinitionsVersion = 2 // a registration with the definitions of its checks
+	checkDefinitionsVersion = 2 // registration with check definitions
 )
 
 // AppendCommand appends the encoded form of c.
@@ -68,8 +67,8 @@ func AppendCommand(dst []byte, c Command) []byte {
 	return dst
 }
 
-// DecodeCommand is the inverse of AppendCommand. An empty map or slice may
-// become nil. It only checks the limits; Apply checks everything else.
+// DecodeCommand is the inverse of AppendCommand, except that an empty map or slice may
+// decode as nil. It checks only size limits; Apply checks everything else.
 func DecodeCommand(b []byte) (Command, error) {
 	r := wire.NewReader(b)
 	version := r.Byte()

@@ -12,7 +12,7 @@ import (
 // Coordinate is the position of a node in the network, as its agent last
 // reported it. Published values are never modified.
 type Coordinate struct {
-	Node  string // spelled as it is registered
+	Node  string // name as registered
 	Coord coordinate.Coordinate
 }
 
@@ -26,20 +26,21 @@ func (s *State) Coordinates(w *radix.Waiter) ([]*Coordinate, uint64) {
 	return values(s.coordinates, ""), index
 }
 
-// Coordinate returns the coordinate of a node, or nil. Case is ignored.
+// Coordinate returns the coordinate of a node, or nil if it has none. The node name is
+// case-insensitive.
 func (s *State) Coordinate(node string, w *radix.Waiter) (*Coordinate, uint64) {
 	index := s.marks.index(topicCoordinate, foldName(node), w)
 	c, _ := s.coordinates.Get(foldName(node), nil)
 	return c, index
 }
 
-// updateCoordinates stores coordinates. They come in batches, so a node that has been
-// removed in the meantime is skipped. It is an error if all of them are
-// skipped. If a node has several coordinates in the batch, the last one counts.
+// updateCoordinates stores a batch of coordinates. It skips nodes that have been
+// removed since the batch was collected, and returns an error if it skips all of them.
+// If a node appears more than once, its last coordinate wins.
 func (t *Txn) updateCoordinates(list []Coordinate) error {
 	for _, c := range list {
 		if !c.Coord.Valid() {
-			return fmt.Errorf("%w: the coordinate of %q is not finite or out of bounds", ErrInvalid, abbreviate(c.Node))
+			return fmt.Errorf("%w: the coordinate of %q is not finite or is out of range", ErrInvalid, abbreviate(c.Node))
 		}
 	}
 	seen := map[string]bool{} // never iterated
@@ -55,7 +56,7 @@ func (t *Txn) updateCoordinates(list []Coordinate) error {
 		}
 	}
 	if len(seen) == 0 {
-		return fmt.Errorf("locate %d nodes: %w: none of them is registered", len(list), ErrUnknown)
+		return fmt.Errorf("update coordinates of %d nodes: %w: none of them is registered", len(list), ErrUnknown)
 	}
 	return nil
 }

@@ -9,11 +9,11 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// The encodings of nodes, services, checks and queries, for both commands and
-// snapshots. They do not include the indexes, because a command has none yet.
+// This file encodes nodes, services, checks and queries for both commands and
+// snapshots. The encodings omit the indexes, because a command does not have any yet.
 
-// appendFields appends fields one after the other. It does not write their
-// number, because the decoder knows it.
+// appendFields appends a fixed sequence of strings. It omits their count, which the
+// decoder knows.
 func appendFields(dst []byte, fields ...string) []byte {
 	for _, s := range fields {
 		dst = wire.AppendString(dst, s)
@@ -136,11 +136,12 @@ func decodeTargets(r *wire.Reader) []QueryTarget {
 	return list
 }
 
-// readCount reads a number of elements. Each element takes at least one byte.
+// readCount reads an element count and fails r if it exceeds limit. Each element takes
+// at least one byte.
 func readCount(r *wire.Reader, limit int) int {
 	n := r.Count(1)
 	if n > limit {
-		r.Fail(fmt.Errorf("%w: %d elements, at most %d", wire.ErrTooLong, n, limit))
+		r.Fail(fmt.Errorf("%w: %d elements, limit is %d", wire.ErrTooLong, n, limit))
 		return 0
 	}
 	return n
@@ -158,8 +159,8 @@ func decodeStrings(r *wire.Reader) []string {
 	return list
 }
 
-// Maps are encoded in the order of their keys, so that equal values have equal
-// encodings. Decoders refuse any other order.
+// Maps are encoded in key order, so that equal values have equal encodings. Decoders
+// reject any other order.
 
 func appendPairs(dst []byte, m map[string]string) []byte {
 	dst = wire.AppendUvarint(dst, uint64(len(m)))
@@ -208,7 +209,7 @@ type Row struct {
 	Check   *Check
 }
 
-// ModifyIndex returns the index of the last change of the row.
+// ModifyIndex returns the index at which the row last changed.
 func (r Row) ModifyIndex() uint64 {
 	switch {
 	case r.Node != nil:
@@ -219,9 +220,8 @@ func (r Row) ModifyIndex() uint64 {
 	return r.Check.ModifyIndex
 }
 
-// Node returns the node with this ID or, if the ID is "", with this name. It
-// sees the changes of the transaction so far. If there is no such node, it
-// returns nil.
+// Node returns the node with the given ID or, if id is empty, with the given name. It
+// returns nil if there is no such node. It sees uncommitted changes.
 func (t *Txn) Node(name, id string) *Node {
 	name = foldName(name)
 	if id != "" {
@@ -231,13 +231,15 @@ func (t *Txn) Node(name, id string) *Node {
 	return n
 }
 
-// Service returns a service of a node, or nil. It sees the changes so far.
+// Service returns a node's service, or nil if it does not exist. It sees uncommitted
+// changes.
 func (t *Txn) Service(node, id string) *Service {
 	s, _ := t.services.Get(radix.Key(foldName(node), id))
 	return s
 }
 
-// Check returns a check on a node, or nil. It sees the changes so far.
+// Check returns a node's check, or nil if it does not exist. It sees uncommitted
+// changes.
 func (t *Txn) Check(node, id string) *Check {
 	c, _ := t.checks.Get(radix.Key(foldName(node), id))
 	return c
@@ -264,15 +266,15 @@ func AppendRow(dst []byte, row Row) []byte {
 	return appendIndexes(dst, row.Check.CreateIndex, row.Check.ModifyIndex)
 }
 
-// appendFullCheck also appends the fields that appendCheck omits.
+// appendFullCheck is like appendCheck but includes the fields that appendCheck omits.
 func appendFullCheck(dst []byte, c *Check) []byte {
 	dst = appendCheck(dst, c)
 	dst = appendStrings(wire.AppendString(dst, c.ServiceName), c.ServiceTags)
 	return wire.AppendString(dst, c.Definition)
 }
 
-// DecodeRow reads what AppendRow wrote. If this fails, r has the error and the
-// row must not be used.
+// DecodeRow reads a row written by AppendRow. On failure, r holds the error and the row
+// must not be used.
 func DecodeRow(r *wire.Reader) Row {
 	switch kind := r.Byte(); kind {
 	case rowNode:
@@ -289,7 +291,7 @@ func DecodeRow(r *wire.Reader) Row {
 		c.CreateIndex, c.ModifyIndex = r.Uvarint(), r.Uvarint()
 		return Row{Check: &c}
 	default:
-		r.Fail(fmt.Errorf("%w: row of kind %d", wire.ErrValue, kind))
+		r.Fail(fmt.Errorf("%w: unknown row kind %d", wire.ErrValue, kind))
 		return Row{}
 	}
 }

@@ -9,45 +9,43 @@ import (
 	"strings"
 )
 
-// Values of ServiceQuery.Near that depend on who asks.
+// Values of ServiceQuery.Near that depend on the client.
 const (
-	NearAgent = "_agent" // the agent that was asked
+	NearAgent = "_agent" // the agent that received the request
 	NearIP    = "_ip"    // the node that has the client's address
 )
 
 // Asker describes the client that executes a query.
 type Asker struct {
-	Near string     // replaces the query's own Near, unless it is ""
-	Node string     // the agent that was asked
+	Near string     // overrides the query's Near if not empty
+	Node string     // the agent that received the request
 	Addr netip.Addr // the client's address; the zero Addr means unknown
 }
 
-// Elsewhere lets a query reach other datacenters. The zero value knows none.
+// Elsewhere gives a query access to other datacenters. The zero value has none.
 type Elsewhere struct {
-	// Nearest are the names of the other datacenters, nearest first.
+	// Nearest lists the names of the other datacenters, nearest first.
 	Nearest []string
-	// Incomplete says that there may be datacenters that Nearest lacks.
+	// Incomplete indicates that Nearest may be missing some datacenters.
 	Incomplete bool
-	// Ask returns the instances that the query selects in another datacenter,
-	// in any order. The query need not exist there, and does not fail over from
-	// there.
+	// Ask returns the instances that q selects in another datacenter, in any order. The
+	// query need not be stored in that datacenter, and does not fail over any further.
 	Ask func(datacenter string, q *Query) ([]Instance, error)
 }
 
-// Execution is the answer to a query.
+// Execution is the result of executing a query.
 type Execution struct {
 	Instances  []Instance
-	Sorted     bool   // by distance; otherwise the order is random
-	Datacenter string // of the instances; "" means this one
-	Failovers  int    // how many other datacenters were asked
-	Silent     int    // how many of those did not answer, plus one if some are not known yet
+	Sorted     bool   // whether sorted by distance; if not, the order is random
+	Datacenter string // datacenter of the instances; "" means the local one
+	Failovers  int    // number of other datacenters queried
+	Silent     int    // number of those that failed, plus one if some are not yet known
 }
 
-// Execute answers a query that Resolve has returned. The answer has the
-// instances of this datacenter that the query selects. If there are none, it
-// has those of the first datacenter in the query's failover that has any.
-// Unknown datacenters are skipped. A datacenter that fails counts as one
-// without instances.
+// Execute runs a query returned by Resolve. The result contains the matching instances
+// in this datacenter or, if there are none, those of the first failover datacenter that
+// has any. Unknown datacenters are skipped. A datacenter that fails is treated as
+// having no instances.
 func (s *State) Execute(q *Query, client Asker, elsewhere Elsewhere, rng *rand.Rand) Execution {
 	var e Execution
 	all, _ := s.Instances(q.Service.Service, nil)
@@ -65,7 +63,7 @@ func (s *State) Execute(q *Query, client Asker, elsewhere Elsewhere, rng *rand.R
 		e.Failovers++
 		found, err := elsewhere.Ask(dc, q)
 		if err == nil && len(found) > 0 {
-			shuffle(found, rng) // coordinates of two datacenters cannot be compared
+			shuffle(found, rng) // coordinates are not comparable across datacenters
 			e.Instances, e.Datacenter = found, dc
 			return e
 		}
@@ -83,7 +81,8 @@ func shuffle(instances []Instance, rng *rand.Rand) {
 	rng.Shuffle(len(instances), func(i, j int) { instances[i], instances[j] = instances[j], instances[i] })
 }
 
-// nearNode returns the node that the instances should be near to, or "".
+// nearNode returns the node from which distances are measured when sorting instances,
+// or "" if there is none.
 func (s *State) nearNode(q *Query, client Asker) string {
 	switch near := cmp.Or(client.Near, q.Service.Near); near {
 	case NearAgent:
@@ -99,9 +98,9 @@ func (s *State) nearNode(q *Query, client Asker) string {
 	}
 }
 
-// Order returns the datacenters to ask if this one has no instance, each of them
-// once. nearest has the names of all others, nearest first; names that are not in
-// it are left out.
+// Order returns the datacenters to query, without duplicates, when the local one has no
+// matching instance. nearest lists all other datacenters, nearest first; names that are
+// not in it are omitted.
 func (f *QueryFailover) Order(nearest []string) []string {
 	candidates := slices.Clone(nearest[:min(f.NearestN, len(nearest))])
 	candidates = append(candidates, f.Datacenters...)
@@ -120,8 +119,8 @@ func (f *QueryFailover) Order(nearest []string) []string {
 	return order
 }
 
-// Selects reports whether the query selects an instance of its service. It
-// checks health, tags and metadata.
+// Selects reports whether an instance of the query's service passes its health, tag and
+// metadata filters.
 func (s *ServiceQuery) Selects(i Instance) bool {
 	for _, c := range i.Checks {
 		healthy := c.Status == Passing || c.Status == Warning && !s.OnlyPassing
@@ -138,7 +137,7 @@ func (s *ServiceQuery) Selects(i Instance) bool {
 	return containsAll(i.Node.Meta, s.NodeMeta) && containsAll(i.Service.Meta, s.ServiceMeta)
 }
 
-// containsAll reports whether m has every pair of part.
+// containsAll reports whether m contains every key/value pair of subset.
 func containsAll(m, subset map[string]string) bool {
 	// unordered: every pair must match, so the order does not matter.
 	for k, v := range subset {
@@ -149,11 +148,10 @@ func containsAll(m, subset map[string]string) bool {
 	return true
 }
 
-// SortNear sorts a list by the estimated distance of its nodes from the node
-// near, which itself comes first. Nodes without a coordinate come last, and
-// nodes at the same distance keep their order. If near has no coordinate, the
-// list stays as it is, and known is false. There is no way to wait for a
-// change, because distances change all the time.
+// SortNear sorts list by the estimated distance of each element's node from the node
+// named near, which itself comes first. Nodes without a coordinate come last, and ties
+// keep their order. If near has no coordinate, SortNear returns list unchanged and
+// known is false. It takes no waiter, because distances change constantly.
 func SortNear[T any](s *State, near string, list []T, node func(T) string) (sorted []T, known bool) {
 	from, _ := s.Coordinate(near, nil)
 	if from == nil {

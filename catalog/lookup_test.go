@@ -8,8 +8,8 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// txnWithNodes returns a transaction in which these nodes are registered, with
-// the IDs that they are given by.
+// txnWithNodes returns a transaction in which the given nodes are registered. ids maps
+// each node ID to its name.
 func txnWithNodes(t *testing.T, ids map[string]string) *Txn {
 	t.Helper()
 	txn := New().Txn()
@@ -21,8 +21,8 @@ func txnWithNodes(t *testing.T, ids map[string]string) *Txn {
 	return txn
 }
 
-// The beginning of an ID stands for a node if it is that of no other, and long
-// enough not to be a guess.
+// An ID prefix identifies a node only if it is unique and at least minIDPrefix bytes
+// long.
 func TestNodeByIDPrefixNeedsUniquePrefix(t *testing.T) {
 	s := txnWithNodes(t, map[string]string{"ab1": "n1", "ab2": "n2", "cd3": "n3", "e": "n4"}).Commit()
 	for prefix, want := range map[string]string{
@@ -34,12 +34,12 @@ func TestNodeByIDPrefixNeedsUniquePrefix(t *testing.T) {
 			got = n.Node
 		}
 		if got != want {
-			t.Errorf("%q stands for %q, want %q", prefix, got, want)
+			t.Errorf("NodeByIDPrefix(%q) = %q, want %q", prefix, got, want)
 		}
 	}
 }
 
-// An ID names a machine, so the name beside it does not matter.
+// An ID identifies a machine, so the name is ignored when an ID is given.
 func TestTxnNodePrefersIDToName(t *testing.T) {
 	txn := txnWithNodes(t, map[string]string{"ab1": "n1", "ab2": "n2"})
 	for _, tc := range []struct{ name, id, want string }{
@@ -50,12 +50,13 @@ func TestTxnNodePrefersIDToName(t *testing.T) {
 			got = n.Node
 		}
 		if got != tc.want {
-			t.Errorf("name %q and ID %q stand for %q, want %q", tc.name, tc.id, got, tc.want)
+			t.Errorf("Node(%q, %q) = %q, want %q", tc.name, tc.id, got, tc.want)
 		}
 	}
 }
 
-// What depends on a node, or on a check, is told when it goes or fails.
+// TakeLosses reports removed nodes and removed or critical checks, so that dependent
+// sessions can be invalidated.
 func TestLossesAreRemovedNodesAndRemovedOrCriticalChecks(t *testing.T) {
 	txn := txnWithNodes(t, map[string]string{"ab1": "n1", "ab2": "N2"})
 	check := func(status string) Command {
@@ -82,8 +83,7 @@ func TestLossesAreRemovedNodesAndRemovedOrCriticalChecks(t *testing.T) {
 	}
 }
 
-// A State that another one takes the place of, without a transaction between
-// them, wakes whoever waits on it.
+// When a State is replaced without a transaction, Abandon wakes all of its waiters.
 func TestAbandonWakesAllWaiters(t *testing.T) {
 	s := txnWithNodes(t, map[string]string{"ab1": "n1"}).Commit()
 	present, absent := radix.NewWaiter(nil), radix.NewWaiter(nil)
@@ -91,6 +91,6 @@ func TestAbandonWakesAllWaiters(t *testing.T) {
 	s.Instances("web", absent)
 	s.Abandon()
 	if !present.Fired() || !absent.Fired() {
-		t.Errorf("woken: who waits for a node %v, for a service that is not there %v", present.Fired(), absent.Fired())
+		t.Errorf("Fired() = %v for an existing node and %v for an absent service, want true for both", present.Fired(), absent.Fired())
 	}
 }

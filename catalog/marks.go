@@ -7,10 +7,9 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// A topic is a kind of question that the catalog answers, such as "the
-// instances of a service". A topic and a name are the key of a mark: the index
-// of the last change of the answer. Whoever waits for a change of the answer
-// waits on the mark.
+// A topic is a kind of catalog read, such as "the instances of a service". A topic and
+// a name together identify a mark, which is the index at which the read's result last
+// changed. A blocking query waits on the mark.
 type topic byte
 
 const (
@@ -30,20 +29,20 @@ const (
 	topicQuery         topic = 'q' // Query, by folded ID
 )
 
-// key returns the key of the mark for a name.
+// key returns the key of the mark for name within the topic.
 func (t topic) key(name string) string { return string(t) + name }
 
-// marks are the indexes of all answers. While an answer is not empty, its mark
-// is in live, where waiters wait. When the answer becomes empty, the mark moves
-// to tombs. Nobody waits there, so forgetting a mark wakes nobody.
+// marks holds the index of every read result. The mark of a nonempty result is in live,
+// the tree that waiters watch. When the result becomes empty, its mark moves to tombs.
+// No waiter watches tombs, so reaping a mark wakes no waiters.
 type marks struct {
 	live  radix.Tree[uint64]
 	tombs radix.Tree[uint64]
-	floor uint64 // the newest mark that was ever forgotten
+	floor uint64 // newest mark ever reaped
 }
 
-// index returns the index of the answer to a question, and registers w for the
-// next change of the answer.
+// index returns the index of a read's result and registers w to fire when the result
+// next changes.
 func (m *marks) index(kind topic, name string, w *radix.Waiter) uint64 {
 	if mark, ok := m.live.Get(kind.key(name), w); ok {
 		return mark
@@ -52,12 +51,13 @@ func (m *marks) index(kind topic, name string, w *radix.Waiter) uint64 {
 	return max(mark, m.floor)
 }
 
-// Tombstones returns how many marks of empty answers are still remembered.
+// Tombstones returns the number of marks of empty results that have not yet been
+// reaped.
 func (s *State) Tombstones() int { return s.marks.tombs.Len() }
 
-// indexUnder returns the newest index among all names with a prefix, including
-// names that no longer exist. w, which may be nil, fires when one of them gets
-// a new mark.
+// indexUnder returns the newest index among all names with the given prefix, including
+// names that no longer exist. If w is not nil, it fires when the mark of such a name
+// changes.
 func (m *marks) indexUnder(kind topic, prefix string, w *radix.Waiter) uint64 {
 	index := m.floor
 	for _, mark := range m.live.All(kind.key(prefix), w) {
@@ -74,14 +74,14 @@ type marksTxn struct {
 	live    radix.Txn[uint64]
 	tombs   radix.Txn[uint64]
 	floor   uint64
-	changed []string // the keys of the marks to set at the end of the command
+	changed []string // keys of the marks to set when the command finishes
 }
 
-// mark notes that the current command changes the answer to a question.
+// mark records that the current command changes the result of a read.
 func (m *marksTxn) mark(kind topic, name string) { m.changed = append(m.changed, kind.key(name)) }
 
-// flushMarks sets the marks that the command has noted. It runs at the end,
-// when it is known which answers are now empty.
+// flushMarks sets the marks recorded during the command. It runs at the end of the
+// command, once it is known which results are empty.
 func (t *Txn) flushMarks() {
 	slices.Sort(t.marks.changed)
 	for _, key := range slices.Compact(t.marks.changed) {
@@ -96,9 +96,9 @@ func (t *Txn) flushMarks() {
 	t.marks.changed = t.marks.changed[:0]
 }
 
-// resultIsEmpty reports whether the answer to a question is empty. Questions
-// without a name always count as answered: there are only a few, so their marks
-// need not be forgotten.
+// resultIsEmpty reports whether the result of a read is empty. Topics that take no name
+// always count as nonempty: there are only a few, so their marks never need to be
+// reaped.
 func (t *Txn) resultIsEmpty(kind topic, name string) bool {
 	isEmpty := false
 	switch kind {
@@ -134,8 +134,8 @@ func empty[V any](seq iter.Seq2[string, V]) bool {
 	return true
 }
 
-// reap forgets the marks of empty answers up to an index. It raises the floor
-// to the newest of them, so that no answer's index decreases.
+// reap discards the marks of empty results up to index upTo. It raises the floor to the
+// newest of them, so that no result's index decreases.
 func (m *marksTxn) reap(upTo uint64) {
 	var keys []string
 	for key, mark := range m.tombs.All("") {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// setQuery creates or updates a query, and reports whether that is allowed.
+// setQuery creates or updates a query and reports whether the change was accepted.
 func (n *naive) setQuery(index uint64, op Op, q Query) bool {
 	id := strings.ToLower(q.ID)
 	old, exists := n.queries[id]
@@ -14,7 +14,7 @@ func (n *naive) setQuery(index uint64, op Op, q Query) bool {
 	}
 	for other, o := range n.queries {
 		sameName := strings.EqualFold(o.Name, q.Name) && (q.Name != "" || q.Template.Type != "" && o.Template.Type != "")
-		shadows := !exists && strings.EqualFold(o.Name, id) // the new one would hide the other's name
+		shadows := !exists && strings.EqualFold(o.Name, id) // the new ID would shadow the other query's name
 		if other != id && (strings.EqualFold(q.Name, other) || sameName || shadows) {
 			return false
 		}
@@ -33,8 +33,8 @@ func (n *naive) endSession(session string) {
 	maps.DeleteFunc(n.queries, func(_ string, q Query) bool { return q.Session == session })
 }
 
-// resolve finds a query by going through all of them. It fills in the few
-// services that random templates have.
+// resolve finds a query by scanning all of them. It expands only the few service
+// patterns that the random templates use.
 func (n *naive) resolve(requested string) string {
 	lower := strings.ToLower(requested)
 	if q, ok := n.queries[lower]; ok {

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// naive is the catalog as one would write it on a page: maps by name, and a
-// scan of everything for every question. It shares the validation and the
-// comparison of equal content with the real one, and nothing else.
+// naive is a reference implementation of the catalog that uses maps keyed by name and
+// scans everything for each read. It shares only validation and content comparison with
+// the real implementation.
 type naive struct {
 	nodes   map[string]*naiveNode // by name in lower case
 	queries map[string]Query      // by ID in lower case
@@ -151,8 +151,7 @@ func (n *naiveNode) registerCheck(index uint64, c Check) {
 	}
 }
 
-// result renders the answer to a question in the form that ask gives to the
-// real one.
+// result renders the expected result of a read in the same form as trackedRead.run.
 func (n *naive) result(q trackedRead) string {
 	if q.topic == topicServices {
 		return format(n.services())
@@ -176,7 +175,7 @@ func (n *naive) result(q trackedRead) string {
 	return strings.Join(lines, "\n")
 }
 
-// result renders what n contributes to the answer.
+// result renders n's contribution to the result of a read.
 func (n *naiveNode) result(q trackedRead) []string {
 	nameMatches := strings.EqualFold(q.name, n.Node.Node)
 	checks := sortedValues(n.checks)
@@ -215,7 +214,7 @@ func (n *naiveNode) result(q trackedRead) []string {
 	return lines
 }
 
-// linesIf returns lines if the condition holds.
+// linesIf returns lines if cond is true, and nil otherwise.
 func linesIf(cond bool, lines ...string) []string {
 	if cond {
 		return lines
@@ -253,12 +252,13 @@ func filter[V any](all []V, keep func(V) bool) []V {
 	return kept
 }
 
-// format renders a value so that equal values, and only those, look the same;
-// with quotes, for an empty tag is not no tag.
-// fmt prints maps in the order of their keys.
+// format renders a value so that two values have the same string only if they are
+// equal. It quotes strings to distinguish an empty tag from no tag. fmt prints maps in
+// key order.
 func format(v any) string { return fmt.Sprintf("%q", v) }
 
-// deref copies the values that a State shares, so that show sees no pointers.
+// deref dereferences the elements of a list, so that format prints values rather than
+// pointers.
 func deref[V any](all []*V) []V {
 	var values []V
 	for _, v := range all {
@@ -267,7 +267,7 @@ func deref[V any](all []*V) []V {
 	return values
 }
 
-// formatEach renders a list, a line each.
+// formatEach renders a list, one element per line.
 func formatEach[V any](all []V) []string {
 	var lines []string
 	for _, v := range all {
@@ -276,7 +276,7 @@ func formatEach[V any](all []V) []string {
 	return lines
 }
 
-// parseAddr returns the address that a question is about, or the zero Addr.
+// parseAddr parses s, and returns the zero Addr if it is not an IP address.
 func parseAddr(s string) netip.Addr {
 	a, _ := netip.ParseAddr(s)
 	return a

@@ -16,7 +16,8 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// trackedRead is a read with its last answer and the waiter for the next one.
+// A trackedRead is a catalog read with its last result and a waiter for the next
+// change.
 type trackedRead struct {
 	topic  topic
 	name   string
@@ -25,7 +26,7 @@ type trackedRead struct {
 	w      *radix.Waiter
 }
 
-// run puts q to the real catalog and renders the answer.
+// run performs the read against the real catalog and renders the result.
 func (q trackedRead) run(s *State, w *radix.Waiter) (result string, index uint64) {
 	optional := func(n *Node, index uint64) (string, uint64) {
 		if n == nil {
@@ -88,10 +89,10 @@ func (q trackedRead) run(s *State, w *radix.Waiter) (result string, index uint64
 		checks, index := s.ChecksInState(q.name, w)
 		return strings.Join(formatEach(deref(checks)), "\n"), index
 	}
-	panic("unknown question")
+	panic("unknown topic")
 }
 
-// reportsChange reports whether the catalog claims that the answer has changed.
+// reportsChange reports whether the catalog signals that the result has changed.
 func (q *trackedRead) reportsChange(s *State) bool {
 	name := foldName(q.name)
 	if q.topic == topicAddress {
@@ -100,8 +101,9 @@ func (q *trackedRead) reportsChange(s *State) bool {
 	return q.w.Fired() || s.marks.index(q.topic, name, nil) != q.index
 }
 
-// check asks anew and compares: the answer with the naive one; the index with
-// the one before; and the waiter with whether the answer has changed.
+// check repeats the read. It compares the result with the reference implementation,
+// compares the index with the previous one, and verifies that the waiter fired if and
+// only if the result changed.
 func (q *trackedRead) check(t *testing.T, s *State, n *naive, logIndex uint64, reaped bool) {
 	t.Helper()
 	result, index := q.run(s, nil)
@@ -110,17 +112,17 @@ func (q *trackedRead) check(t *testing.T, s *State, n *naive, logIndex uint64, r
 	}
 	changed := result != q.result
 	if changed && index != logIndex || !changed && !reaped && index != q.index || index < q.index {
-		t.Fatalf("%c%q: index %d after %d, answer changed: %v\n%s", q.topic, q.name, index, q.index, changed, result)
+		t.Fatalf("%c%q: index %d after %d, result changed: %v\n%s", q.topic, q.name, index, q.index, changed, result)
 	}
 	if q.w.Fired() != changed {
-		t.Fatalf("%c%q: fired %v, answer changed: %v\nbefore: %s\nafter: %s",
+		t.Fatalf("%c%q: fired %v, result changed: %v\nbefore: %s\nafter: %s",
 			q.topic, q.name, q.w.Fired(), changed, q.result, result)
 	}
 	q.result, q.index = result, index
 }
 
-// What the random commands are about. Few names, in different spellings, so
-// that they collide often.
+// Names used by the random commands. There are only a few, in varying case, so that
+// they collide often.
 var (
 	nodeNames    = []string{"n1", "N1", "n2", "n3", "n4"}
 	nodeIDs      = []string{"", "", "id-1", "id-2", "id-3"}
@@ -223,8 +225,7 @@ func randomRegistration(rng *rand.Rand) Registration {
 	return r
 }
 
-// compareHosts compares the services at each address with what a look at every
-// instance finds.
+// compareHosts compares ServicesByAddress with a scan of all instances.
 func compareHosts(t *testing.T, s *State) {
 	t.Helper()
 	instances, _ := s.AllInstances(nil)
@@ -257,7 +258,7 @@ func TestStateMatchesReferenceImplementation(t *testing.T) {
 	for index := uint64(1); index <= uint64(commands); index++ {
 		c := randomCommand(rng, index)
 		txn := s.Txn()
-		if rng.IntN(50) == 0 { // it is no command of its own, but a part of others
+		if rng.IntN(50) == 0 { // EndSession is not a command; it runs as part of other log entries
 			txn.EndSession(index, "x")
 			n.endSession("x")
 			c = Command{Op: OpReap}
@@ -265,7 +266,7 @@ func TestStateMatchesReferenceImplementation(t *testing.T) {
 		err := txn.Apply(index, c)
 		ok := n.apply(index, c)
 		if ok != (err == nil) {
-			t.Fatalf("%d: %+v: %v, want refused %v", index, c, err, !ok)
+			t.Fatalf("Apply(%d, %+v) = %v, want rejected = %v", index, c, err, !ok)
 		}
 		outcomes[ok]++
 		s = txn.Commit()
@@ -274,7 +275,7 @@ func TestStateMatchesReferenceImplementation(t *testing.T) {
 		compareHosts(t, s)
 		for _, q := range reads {
 			if !q.reportsChange(s) && rng.IntN(4) > 0 {
-				continue // a change that it missed is still there when it is checked
+				continue // a missed change is still detected by a later check
 			}
 			q.check(t, s, n, index, c.Op == OpReap)
 			if q.w.Fired() || rng.IntN(100) == 0 {
@@ -285,11 +286,11 @@ func TestStateMatchesReferenceImplementation(t *testing.T) {
 		}
 	}
 	if outcomes[false] < commands/12 {
-		t.Errorf("only %d commands were refused: the test says little", outcomes[false])
+		t.Errorf("only %d commands were rejected, want at least 1000 for adequate coverage", outcomes[false])
 	}
 }
 
-// compareResolved checks what names and IDs stand for.
+// compareResolved compares Resolve with the reference implementation.
 func compareResolved(t *testing.T, s *State, n *naive) {
 	t.Helper()
 	for _, requested := range []string{"q1", "Q3", "geo", "GEO-db", "geo-db-x", "g", "other", ""} {
@@ -320,7 +321,7 @@ func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 		if index%20 != 0 {
 			continue
 		}
-		batched = reload(t, txn.Commit()) // batches of entries, and a restart from a snapshot
+		batched = reload(t, txn.Commit()) // commit the batch and restart from a snapshot
 		if unbatched.Hash() != batched.Hash() {
 			t.Fatalf("hashes differ at index %d", index)
 		}
@@ -357,19 +358,19 @@ func reload(t *testing.T, s *State) *State {
 	return loaded
 }
 
-// check fails the test if a mark is not where it belongs: in live if the
-// answer has something in it, or else in tombs and above the floor.
+// check fails the test if a mark is misplaced. A mark must be in live if its result is
+// nonempty; otherwise it must be in tombs and above the floor.
 func (s *State) check(t *testing.T) {
 	t.Helper()
 	txn := s.Txn()
 	for key := range s.marks.live.All("", nil) {
 		if txn.resultIsEmpty(topic(key[0]), key[1:]) {
-			t.Fatalf("mark %q is live, but the answer is empty", key)
+			t.Fatalf("mark %q is live, but its result is empty", key)
 		}
 	}
 	for key, mark := range s.marks.tombs.All("", nil) {
 		if _, live := s.marks.live.Get(key, nil); live || mark <= s.marks.floor || !txn.resultIsEmpty(topic(key[0]), key[1:]) {
-			t.Fatalf("mark %q at %d is a tomb, live %v, floor %d", key, mark, live, s.marks.floor)
+			t.Fatalf("invalid tombstone %q at index %d: also live: %v, floor %d", key, mark, live, s.marks.floor)
 		}
 	}
 }
@@ -381,7 +382,7 @@ func ExampleState_Instances() {
 		Service: &Service{Service: "web", Port: 80},
 		Checks:  []Check{{CheckID: "ping", ServiceID: "web", Status: Passing}},
 	}})
-	next := txn.Commit() // to be published here
+	next := txn.Commit() // publish next here
 	txn.Notify()
 	instances, index := next.Instances("web", nil)
 	for _, i := range instances {

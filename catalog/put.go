@@ -8,10 +8,10 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// Only the functions in this file write to the tables. Each of them also
-// updates the views and marks the answers that change.
+// Only the functions in this file write to the tables. Each one also updates the views
+// and marks the results that change.
 
-// putNode stores n and replaces the node with the same name.
+// putNode stores n, replacing any node with the same name.
 func (t *Txn) putNode(n *Node) {
 	node := foldName(n.Node)
 	if old, ok := t.nodes.Get(node); ok {
@@ -31,7 +31,7 @@ func (t *Txn) putNode(n *Node) {
 	t.stale = append(t.stale, instanceRef{node: node})
 }
 
-// removeNode removes a node with everything on it.
+// removeNode removes a node along with its services, checks and coordinate.
 func (t *Txn) removeNode(node string) {
 	n, ok := t.nodes.Get(node)
 	if !ok {
@@ -75,7 +75,7 @@ func (t *Txn) markNode(node string, n *Node) {
 	}
 }
 
-// putService stores s and replaces the service with the same ID.
+// putService stores s, replacing any service with the same ID on the node.
 func (t *Txn) putService(node string, s *Service) {
 	old, existed := t.services.Insert(radix.Key(node, s.ID), s)
 	t.recordTagCounts(s, +1)
@@ -114,8 +114,8 @@ func (t *Txn) dropInstance(node string, s *Service) {
 	t.marks.mark(topicInstances, foldName(s.Service))
 }
 
-// recordTagCounts notes that the number of instances with the name of s, and with each of
-// its tags, changes by delta.
+// recordTagCounts records a change of delta in the instance counts for the name of s
+// and for each of its tags.
 func (t *Txn) recordTagCounts(s *Service, delta int) {
 	t.counts = append(t.counts, tagCount{radix.Key(s.Service, ""), delta})
 	for _, tag := range s.Tags {
@@ -123,15 +123,15 @@ func (t *Txn) recordTagCounts(s *Service, delta int) {
 	}
 }
 
-// tagCount is a change of one row in the view of tags.
+// A tagCount is a pending change to one row of the tags view.
 type tagCount struct {
 	row   string
 	delta int
 }
 
-// flushTagCounts applies the counts that the command has noted. Only at the end is
-// it known whether a name or tag has appeared or disappeared, because one
-// instance may replace another.
+// flushTagCounts applies the count changes recorded during the command. One instance
+// may replace another, so whether a name or tag has appeared or disappeared is known
+// only when the command finishes.
 func (t *Txn) flushTagCounts() {
 	slices.SortFunc(t.counts, func(a, b tagCount) int { return strings.Compare(a.row, b.row) })
 	for i := 0; i < len(t.counts); {
@@ -153,22 +153,22 @@ func (t *Txn) flushTagCounts() {
 	t.counts = t.counts[:0]
 }
 
-// In the view of tags, a service has one row for its name, which also counts
-// instances without tags, and one row for each tag. The byte 1 before the tag
-// distinguishes the empty tag from no tag.
+// In the tags view, a service has one row for its name, which also counts untagged
+// instances, and one row per tag. tagPrefix precedes each tag to distinguish the empty
+// tag from no tag.
 const tagPrefix = "\x01"
 
 func tagKey(service, tag string) string { return radix.Key(service, tagPrefix+tag) }
 
-// splitTagKey splits the key of a row of tags. ok is false for the row that
-// counts the service itself.
+// splitTagKey splits a key of the tags view. ok is false for the row that counts the
+// service itself.
 func splitTagKey(row string) (service, tag string, ok bool) {
 	service, rest, _ := strings.Cut(row, radix.Separator)
 	tag, ok = strings.CutPrefix(rest, tagPrefix)
 	return service, tag, ok
 }
 
-// putCheck stores c and replaces the check with the same ID.
+// putCheck stores c, replacing any check with the same ID on the node.
 func (t *Txn) putCheck(node string, c *Check) {
 	if old, existed := t.checks.Insert(radix.Key(node, c.CheckID), c); existed {
 		t.unindexCheck(node, old)
@@ -211,8 +211,8 @@ func (t *Txn) checksOf(node, service string) []*Check {
 	return values(t.owned.Tree(), radix.Key(node, service, ""))
 }
 
-// rebuildInstances rebuilds the rows that ref names in the view of instances,
-// and marks the answers that contain them.
+// rebuildInstances rebuilds the rows of the instances view that ref identifies, and
+// marks the results that contain them.
 func (t *Txn) rebuildInstances(ref instanceRef) {
 	n, ok := t.nodes.Get(ref.node)
 	if !ok {
@@ -239,32 +239,33 @@ func compareRefs(a, b instanceRef) int {
 	return cmp.Or(strings.Compare(a.node, b.node), strings.Compare(a.service, b.service))
 }
 
-// lanAddresses returns the IP addresses that reverse lookups find the node by.
+// lanAddresses returns the node's LAN IP addresses for reverse lookups.
 func (n *Node) lanAddresses() []string {
 	return canonicalIPs(n.Address, n.TaggedAddresses["lan_ipv4"], n.TaggedAddresses["lan_ipv6"])
 }
 
-// lanAddresses returns the IP addresses that reverse lookups find the service by.
+// lanAddresses returns the service's LAN IP addresses for reverse lookups.
 func (s *Service) lanAddresses() []string {
 	return canonicalIPs(s.Address, s.TaggedAddresses["lan_ipv4"].Address, s.TaggedAddresses["lan_ipv6"].Address)
 }
 
-// wanPrefix marks the WAN addresses in the views for reverse lookups.
+// wanPrefix identifies WAN addresses in the reverse lookup views.
 const wanPrefix = "wan "
 
-// reverseKeys returns the node's addresses in the view for reverse lookups.
+// reverseKeys returns the node's keys in the reverse lookup view.
 func (n *Node) reverseKeys() []string {
 	tagged := n.TaggedAddresses
 	return withWAN(n.lanAddresses(), tagged["wan"], tagged["wan_ipv4"], tagged["wan_ipv6"])
 }
 
-// reverseKeys returns the service's addresses in the view for reverse lookups.
+// reverseKeys returns the service's keys in the reverse lookup view.
 func (s *Service) reverseKeys() []string {
 	tagged := s.TaggedAddresses
 	return withWAN(s.lanAddresses(), tagged["wan"].Address, tagged["wan_ipv4"].Address, tagged["wan_ipv6"].Address)
 }
 
-// withWAN appends the WAN addresses that are not LAN addresses too, each with wanPrefix.
+// withWAN returns lan followed by each WAN address that is not also a LAN address,
+// prefixed with wanPrefix.
 func withWAN(lan []string, wan ...string) []string {
 	keys := lan
 	for _, a := range canonicalIPs(wan...) {

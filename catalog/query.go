@@ -10,14 +10,13 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// Query is a prepared query: a stored question about a service, which can be
-// executed by its ID or its name. The JSON names are Consul's. Published values
-// are never modified.
+// Query is a prepared query: a stored service lookup that can be executed by ID or by
+// name. Its JSON field names match Consul's. A published Query is never modified.
 type Query struct {
 	ID          string // a UUID
-	Name        string // unique, ignoring case; or ""
-	Session     string // the query is deleted when this session ends; "": never
-	Token       string // used to execute the query
+	Name        string // optional; unique, ignoring case
+	Session     string // if set, the query is deleted when this session ends
+	Token       string // ACL token used to execute the query
 	Template    QueryTemplate
 	Service     ServiceQuery
 	DNS         QueryDNS
@@ -25,72 +24,72 @@ type Query struct {
 	ModifyIndex uint64
 }
 
-// NamePrefixMatch is the only type of template.
+// NamePrefixMatch is the only template type.
 const NamePrefixMatch = "name_prefix_match"
 
-// QueryTemplate makes a query match every name that begins with the query's own
-// name. An empty name matches everything. See expand for the variables in its
-// strings.
+// QueryTemplate makes a query match every name that begins with the query's own name.
+// An empty name matches everything. See expand for the syntax of variables in the
+// query's strings.
 type QueryTemplate struct {
 	Type            string // "" or NamePrefixMatch
-	Regexp          string // RE2; its groups are matched against the name that was asked for
-	RemoveEmptyTags bool   // remove tags that are empty after they were filled in
+	Regexp          string // RE2; matched against the requested name to capture groups
+	RemoveEmptyTags bool   // remove tags that are empty after expansion
 }
 
 // ServiceQuery describes which instances a query selects.
 type ServiceQuery struct {
 	Service        string
 	Failover       QueryFailover
-	OnlyPassing    bool // also leave out instances with a warning
+	OnlyPassing    bool // also exclude instances with a warning
 	IgnoreCheckIDs []string
 	Near           string   // a node, NearAgent or NearIP; "" means random order
-	Tags           []string // the instance must have all of these, and none of those written "!tag"
+	Tags           []string // required tags; "!tag" excludes instances with that tag
 	NodeMeta       map[string]string
 	ServiceMeta    map[string]string
 }
 
-// QueryFailover describes which datacenters to ask if this one has no instance:
-// first the NearestN others and then Datacenters, or each of Targets in turn.
+// QueryFailover specifies which datacenters to query when the local one has no matching
+// instance: either the NearestN others followed by Datacenters, or each of Targets in
+// order.
 type QueryFailover struct {
 	NearestN    int
 	Datacenters []string
 	Targets     []QueryTarget
 }
 
-// QueryTarget is one place to fail over to.
+// QueryTarget is one failover target.
 type QueryTarget struct {
-	Peer       string // a cluster peer; not supported, so such a target is skipped
+	Peer       string // cluster peer; unsupported, so the target is skipped
 	Datacenter string
 }
 
-// QueryDNS describes how a query is answered over DNS.
+// QueryDNS controls how a query's results are served over DNS.
 type QueryDNS struct {
-	TTL string // such as "10s"; "" means the one in the agent's configuration
+	TTL string // such as "10s"; "" uses the agent's configuration
 }
 
-// Lifetime returns how long an answer over DNS may be cached. ok is false if
-// the query does not specify it.
+// Lifetime returns how long a DNS response may be cached. ok is false if the query does
+// not specify a TTL.
 func (d QueryDNS) Lifetime() (ttl time.Duration, ok bool) {
 	ttl, err := time.ParseDuration(d.TTL)
 	return ttl, err == nil
 }
 
-// ErrNoQuery is the error for a query that does not exist. The text is
-// Consul's.
+// ErrNoQuery is returned for a query that does not exist. The text matches Consul's.
 var ErrNoQuery = errors.New("Query not found")
 
-// ErrTemplateByID is the error for executing a template by its ID: there is no
-// name to fill it in with.
+// ErrTemplateByID is returned when a template is executed by its ID, which provides no
+// name to expand it with.
 var ErrTemplateByID = errors.New("a query template can only be executed by a name that it matches, not by its ID")
 
 // MaxRegexp limits the regular expression of a template, in bytes.
 const MaxRegexp = 1024
 
-// queryTables are the table of prepared queries and its views.
+// queryTables holds the table of prepared queries and its views.
 type queryTables struct {
 	queries   radix.Tree[*Query]    // folded ID
 	names     radix.Tree[string]    // folded name -> folded ID
-	templates radix.Tree[*template] // folded name, of templates only
+	templates radix.Tree[*template] // folded name; templates only
 	bound     radix.Tree[string]    // session, folded ID -> folded ID
 }
 
@@ -125,7 +124,8 @@ func (s *State) Queries(w *radix.Waiter) ([]*Query, uint64) {
 	return values(s.queries, ""), index
 }
 
-// Query returns the prepared query with this ID, or nil. Case is ignored.
+// Query returns the prepared query with the given ID, or nil if there is none. The ID
+// is case-insensitive.
 func (s *State) Query(id string, w *radix.Waiter) (*Query, uint64) {
 	index := s.marks.index(topicQuery, foldName(id), w)
 	q, _ := s.queries.Get(foldName(id), nil)
@@ -135,15 +135,15 @@ func (s *State) Query(id string, w *radix.Waiter) (*Query, uint64) {
 // HasBoundQueries reports whether any query depends on a session.
 func (s *State) HasBoundQueries() bool { return s.bound.Len() > 0 }
 
-// Resolve returns the query that a name or an ID stands for, ready to be
-// executed. It looks for a query with this ID, then for one with this name, and
-// then for the template with the longest matching prefix, which it fills in.
-// The error is ErrNoQuery, ErrTemplateByID or an error in the filled-in
-// template. Queries rarely change, so a waiter waits for changes of any query.
+// Resolve returns the query identified by nameOrID, ready to execute. It looks for a
+// query with that ID, then for one with that name, and finally for the template with
+// the longest matching prefix, which it expands. The error is ErrNoQuery,
+// ErrTemplateByID or an error from expanding the template. Because queries rarely
+// change, w fires when any query changes.
 func (s *State) Resolve(nameOrID string, w *radix.Waiter) (*Query, uint64, error) {
 	index := s.marks.index(topicQueries, "", w)
 	if len(nameOrID) > MaxName {
-		return nil, index, ErrNoQuery // so that no filled-in template becomes too long
+		return nil, index, ErrNoQuery // limits the size of an expanded template
 	}
 	if q, ok := s.queries.Get(foldName(nameOrID), nil); ok {
 		if q.Template.Type != "" {
@@ -170,7 +170,7 @@ func (t *Txn) createQuery(q *Query) error {
 		return err
 	}
 	if _, exists := t.queries.Get(foldName(q.ID)); exists {
-		return fmt.Errorf("register query %q: %w: there is one with this ID", q.ID, ErrConflict)
+		return fmt.Errorf("register query %q: %w: a query with this ID already exists", q.ID, ErrConflict)
 	}
 	if holder, taken := t.names.Get(foldName(q.ID)); taken {
 		return fmt.Errorf("register query %q: %w: the ID is the name of the query with ID %s", q.ID, ErrConflict, holder)
@@ -208,8 +208,8 @@ func (t *Txn) deleteQuery(id string) error {
 	return nil
 }
 
-// EndSession removes the queries that depend on a session that has ended. index
-// is the log entry that ended the session.
+// EndSession removes the queries bound to a session that has ended. index is that of
+// the log entry that ended the session.
 func (t *Txn) EndSession(index uint64, session string) {
 	t.index = index
 	for _, id := range values(t.bound.Tree(), radix.Under(session)) {
@@ -219,12 +219,12 @@ func (t *Txn) EndSession(index uint64, session string) {
 	t.finishCommand()
 }
 
-// checkQuery returns an error if a query may not be stored. It does not compile
-// the regular expression: whether that succeeds may depend on the release that
-// a server was built with, and replicas must agree. See CompileRegexp.
+// checkQuery returns an error if q cannot be stored. It does not compile the regular
+// expression: whether that succeeds may depend on the release a server was built with,
+// and replicas must agree. See CompileRegexp.
 func (t *Txn) checkQuery(q *Query) error {
 	if q == nil {
-		return fmt.Errorf("%w: no query is given", ErrInvalid)
+		return fmt.Errorf("%w: no query specified", ErrInvalid)
 	}
 	if err := q.Validate(); err != nil {
 		return err
@@ -242,7 +242,7 @@ func (t *Txn) checkQuery(q *Query) error {
 	return nil
 }
 
-// putQuery stores q. Its ID and its name must be free.
+// putQuery stores q. Its ID and name must not be in use.
 func (t *Txn) putQuery(q *Query) {
 	id := foldName(q.ID)
 	t.queries.Insert(id, q)
@@ -280,7 +280,7 @@ func (t *Txn) markQuery(id string) {
 
 func sameQuery(a, b *Query) bool { return bytes.Equal(appendQuery(nil, a), appendQuery(nil, b)) }
 
-// Validate returns an error that wraps ErrInvalid if q may not be stored in any
+// Validate returns an error that wraps ErrInvalid if q is invalid regardless of the
 // state.
 func (q *Query) Validate() error {
 	err := cmp.Or(
@@ -301,7 +301,7 @@ func (q *Query) Validate() error {
 	switch {
 	case err != nil:
 	case q.Template.Type == "" && q.Template.Regexp != "":
-		err = fmt.Errorf("%w: Template.Type is missing, it must be %q", ErrInvalid, NamePrefixMatch)
+		err = fmt.Errorf("%w: Template.Type is missing; it must be %q", ErrInvalid, NamePrefixMatch)
 	case q.Template.Type == NamePrefixMatch:
 		_, err = q.Service.rewrite(func(s string) (string, error) { return expand(s, variables{}.value) })
 	case q.Template.Type != "":

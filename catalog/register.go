@@ -8,16 +8,16 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// Reasons to refuse a command. Each error of Apply and Validate wraps one of
+// Reasons for rejecting a command. Every error from Apply and Validate wraps one of
 // them.
 var (
-	ErrInvalid  = errors.New("invalid registration")    // it is wrong in every state
-	ErrConflict = errors.New("registration conflicts")  // another living node has this name or ID
-	ErrUnknown  = errors.New("unknown node or service") // the check belongs to something that is not registered
+	ErrInvalid  = errors.New("invalid registration")    // invalid regardless of the state
+	ErrConflict = errors.New("registration conflicts")  // another live node has this name or ID
+	ErrUnknown  = errors.New("unknown node or service") // a check's node or service is not registered
 )
 
-// register adds or changes a node, a service and checks. It checks everything
-// before the first write.
+// register adds or updates a node, a service and checks. It validates everything before
+// the first write.
 func (t *Txn) register(r Registration) error {
 	r = r.Normalize()
 	if err := r.Validate(); err != nil {
@@ -51,14 +51,14 @@ func (t *Txn) register(r Registration) error {
 	return nil
 }
 
-// nodeChange is how a registration changes the table of nodes.
+// A nodeChange describes how a registration changes the nodes table.
 type nodeChange struct {
-	node    *Node  // to store; nil if the node does not change
-	oldName string // the old name of a renamed node, to be removed first; or ""
+	node    *Node  // node to store; nil if unchanged
+	oldName string // previous name of a renamed node, to remove first; otherwise ""
 }
 
-// planNodeChange decides what a registration does to its node. The node may be known
-// by its name, by its ID, by both or by neither.
+// planNodeChange determines how a registration changes its node. The node may already
+// be registered under its name, its ID, both or neither.
 func (t *Txn) planNodeChange(r Registration) (nodeChange, error) {
 	n, node := r.Node, foldName(r.Node.Node)
 	existing, exists := t.nodes.Get(node)
@@ -70,7 +70,7 @@ func (t *Txn) planNodeChange(r Registration) (nodeChange, error) {
 		return nodeChange{}, fmt.Errorf("%w: the node has no address", ErrInvalid)
 	}
 	if exists {
-		n.Node = existing.Node // the spelling of the first registration stays
+		n.Node = existing.Node // keep the spelling of the first registration
 		n.CreateIndex = existing.CreateIndex
 		if n.ID == "" {
 			n.ID = existing.ID // external registrations have no IDs
@@ -93,16 +93,16 @@ func (t *Txn) planNodeChange(r Registration) (nodeChange, error) {
 	return nodeChange{node: &n, oldName: oldName}, nil
 }
 
-// resolveID decides whether n may have its name and its ID. named is the node
-// that has the name now, or nil. If n is an existing node with a new name, it
+// resolveID checks whether n may use its name and ID. existing is the node that
+// currently has the name, or nil. If n is a registered node with a new name, resolveID
 // returns the old name.
 //
-// A name belongs to the node that registered it until the node's serfHealth
-// fails. Then another node may take the name: a machine was replaced. A node
-// without an ID may be given one. An ID belongs to a machine. If the machine
-// gets a new name, everything under the old name is removed. But if the ID is
-// alive at another address, n is a copy of that machine. It is refused, because
-// the two would replace each other forever.
+// A name belongs to the node that registered it until that node's serfHealth check
+// fails. Another node may then take the name, as happens when a machine is replaced. A
+// node without an ID may be given one. An ID belongs to a machine: if the machine is
+// renamed, everything under the old name is removed. However, if the ID belongs to a
+// live node at another address, n is a clone of that machine. It is rejected, because
+// the two would otherwise keep replacing each other.
 func (t *Txn) resolveID(n Node, existing *Node) (oldName string, err error) {
 	if n.ID == "" {
 		return "", nil
@@ -110,21 +110,21 @@ func (t *Txn) resolveID(n Node, existing *Node) (oldName string, err error) {
 	holder, idTaken := t.ids.Get(foldName(n.ID))
 	idTaken = idTaken && holder != foldName(n.Node)
 	if existing != nil && foldName(existing.ID) != foldName(n.ID) && (existing.ID != "" || idTaken) && t.alive(foldName(n.Node)) {
-		return "", fmt.Errorf("%w: the name is taken by the living node with ID %q at %s",
+		return "", fmt.Errorf("%w: the name is taken by the live node with ID %q at %s",
 			ErrConflict, existing.ID, existing.Address)
 	}
 	if !idTaken {
 		return "", nil
 	}
 	if h, _ := t.nodes.Get(holder); t.alive(holder) && h.Address != n.Address {
-		return "", fmt.Errorf("%w: the ID %q is in use by the living node %q at %s",
+		return "", fmt.Errorf("%w: the ID %q is in use by the live node %q at %s",
 			ErrConflict, n.ID, h.Node, h.Address)
 	}
 	return holder, nil
 }
 
-// alive reports whether gossip considers the node alive. A node outside the
-// gossip pool has no such check, and does not count as alive.
+// alive reports whether gossip considers the node alive. A node outside the gossip pool
+// has no serfHealth check and does not count as alive.
 func (t *Txn) alive(node string) bool {
 	c, ok := t.checks.Get(radix.Key(node, SerfHealth))
 	return ok && c.Status != Critical
@@ -186,7 +186,7 @@ func (t *Txn) registerCheck(n *Node, c Check) {
 	t.putCheck(node, &c)
 }
 
-// deregister removes what d names. If it does not exist, nothing happens.
+// deregister removes the service, check or node that d identifies, if it exists.
 func (t *Txn) deregister(d Deregistration) {
 	node := foldName(d.Node)
 	switch {
@@ -199,8 +199,8 @@ func (t *Txn) deregister(d Deregistration) {
 	}
 }
 
-// These functions compare everything but the indexes. Two values are the same
-// if their encodings are, so empty and missing slices and maps are the same.
+// These functions compare everything except the indexes. Two values are equal if their
+// encodings are equal, so nil and empty slices and maps compare equal.
 
 func sameNode(a, b *Node) bool { return bytes.Equal(appendNode(nil, a), appendNode(nil, b)) }
 

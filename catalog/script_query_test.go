@@ -12,17 +12,17 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// The verbs about prepared queries:
+// runQuery runs the verbs for prepared queries:
 //
 //	create-query ID name=N service=S session=S template=RE|- remove-empty=true
 //	             tags=T,... node-meta=K:V,... meta=K:V,... only-passing=true
 //	             ignore=ID,... near=N nearest=N dcs=D,... ttl=D
-//	update-query ID ...      the same
+//	update-query ID ...      same arguments
 //	delete-query ID
 //	end-session ID
-//	queries, query ID, resolve NAME, each with "wait" at the end
-//	execute NAME near=N node=N ip=A seed=N elsewhere=dc2:HOST/...,dc3   dc3 does not answer
-//	             dc2 answers with an instance on each host; dc3 cannot be asked
+//	queries, query ID, resolve NAME, each optionally followed by "wait"
+//	execute NAME near=N node=N ip=A seed=N elsewhere=dc2:HOST/...,dc3
+//	             dc2 returns an instance on each host; dc3 is unreachable
 func (r *scriptRunner) runQuery(c script.Command) string {
 	switch c.Verb {
 	case "create-query":
@@ -101,7 +101,7 @@ func (r *scriptRunner) execute(c script.Command) string {
 	var requests []string
 	hosts := map[string][]string{}
 	elsewhere := Elsewhere{Ask: func(dc string, q *Query) (found []Instance, err error) {
-		requests = append(requests, fmt.Sprintf("asks %s for %s", dc, q.Service.Service))
+		requests = append(requests, fmt.Sprintf("queries %s for %s", dc, q.Service.Service))
 		if hosts[dc] == nil {
 			return nil, errors.New("unreachable")
 		}
@@ -127,12 +127,12 @@ func (r *scriptRunner) execute(c script.Command) string {
 	lines = append(slices.Clip(requests), lines...)
 	result := fmt.Sprintf("datacenter %q, sorted %v, %d failovers", e.Datacenter, e.Sorted, e.Failovers)
 	if e.Silent > 0 {
-		result += fmt.Sprintf(", %d without an answer", e.Silent)
+		result += fmt.Sprintf(", %d without a response", e.Silent)
 	}
 	return strings.Join(append(lines, result), "\n")
 }
 
-// renderQuery shows what of a query is not empty.
+// renderQuery renders the nonempty fields of a query.
 func renderQuery(q *Query) string {
 	line := "query " + q.ID
 	add := func(label string, present bool, value any) {

@@ -18,8 +18,8 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// scriptRunner runs the commands of a script on a catalog. Every write is one log
-// entry; indexes count up from 1.
+// A scriptRunner runs script commands against a catalog. Each write is one log entry,
+// with indexes counting up from 1.
 type scriptRunner struct {
 	t       *testing.T
 	state   *State
@@ -27,7 +27,7 @@ type scriptRunner struct {
 	waiters []namedWaiter
 }
 
-// namedWaiter is a waiter of the script that has not fired yet.
+// A namedWaiter is a waiter registered by the script that has not fired yet.
 type namedWaiter struct {
 	name string
 	w    *radix.Waiter
@@ -58,9 +58,9 @@ func (r *scriptRunner) run(c script.Command) string {
 	return r.read(c)
 }
 
-// scriptRegistration makes a registration of the arguments: a node, its addr and id;
-// a service with its id, tags and port; and checks as ID:status, each with
-// "of" as its service.
+// scriptRegistration builds a Registration from a script command: a node with its addr
+// and id; a service with its sid, tags and port; and a check written as ID:status,
+// whose service is given by "of".
 func scriptRegistration(c script.Command) Registration {
 	r := Registration{Node: Node{Node: c.Arg(0), ID: c.Named["id"], Address: c.Named["addr"]}}
 	r.SkipNodeUpdate = r.Node.Address == ""
@@ -77,12 +77,13 @@ func scriptRegistration(c script.Command) Registration {
 	return r
 }
 
-// write applies one command and reports who woke up.
+// write applies one command and reports which waiters fired.
 func (r *scriptRunner) write(c Command) string {
 	return r.applyEntry(func(txn *Txn) error { return txn.Apply(r.index, c) })
 }
 
-// applyEntry makes one change as one log entry.
+// applyEntry runs apply as the next log entry and reports the result and the waiters
+// that fired.
 func (r *scriptRunner) applyEntry(apply func(*Txn) error) string {
 	r.index++
 	txn := r.state.Txn()
@@ -106,7 +107,7 @@ func (r *scriptRunner) applyEntry(apply func(*Txn) error) string {
 	return out
 }
 
-// read answers a question and, if it ends with "wait", leaves a waiter behind.
+// read runs a read verb. If the last argument is "wait", it also registers a waiter.
 func (r *scriptRunner) read(c script.Command) string {
 	var w *radix.Waiter
 	name := c.Arg(0)
@@ -158,7 +159,8 @@ func (r *scriptRunner) read(c script.Command) string {
 	return strings.Join(append(lines, fmt.Sprintf("index %d", index)), "\n")
 }
 
-// renderEach returns a function that renders the values of an answer.
+// renderEach returns a function that renders each value of a result and passes its
+// index through.
 func renderEach[V any](render func(V) string) func([]V, uint64) ([]string, uint64) {
 	return func(values []V, index uint64) (lines []string, _ uint64) {
 		for _, v := range values {
@@ -184,7 +186,7 @@ func renderNode(n *Node) string {
 }
 
 func renderCoordinate(c *Coordinate) string {
-	return fmt.Sprintf("%s is %.0f ms high", c.Node, 1000*c.Coord.Height)
+	return fmt.Sprintf("%s has height %.0f ms", c.Node, 1000*c.Coord.Height)
 }
 
 func renderService(s *Service) string {

@@ -9,22 +9,22 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// The first frame of a snapshot begins with these two.
+// The first frame of a snapshot begins with a magic string and a version.
 const (
 	snapshotMagic   = "catalog"
-	snapshotVersion = 4 // 1 has no coordinates, 2 no queries, 3 no definitions of checks
+	snapshotVersion = 4 // version 2 added coordinates, 3 queries, 4 check definitions
 )
 
-// maxKey limits the length of a topic with a folded name. Some letters need
-// more bytes in lower case.
+// maxKey limits the length of a mark's key: a topic followed by a folded name. Some
+// letters take more bytes in lower case.
 const maxKey = 1 + 2*MaxName
 
-// maxFrame limits a frame of a snapshot. The largest possible frame is a
-// service whose maps and lists are all full.
+// maxFrame is the size limit for a snapshot frame. The largest possible frame is a
+// service with all of its maps and lists full.
 const maxFrame = 16*MaxText + (MaxTags+4*MaxMeta)*MaxName + 2*MaxMeta*MaxText
 
-// Save writes the state to w. Equal states give equal bytes. The writes are
-// buffered.
+// Save writes the state to w. Equal states produce identical bytes. Save buffers its
+// output.
 func (s *State) Save(w io.Writer) error {
 	buf := bufio.NewWriter(w)
 	s.write(buf)
@@ -34,8 +34,7 @@ func (s *State) Save(w io.Writer) error {
 	return nil
 }
 
-// write writes the whole state. w must remember its errors, because write
-// ignores them.
+// write writes the whole state to w. It ignores write errors, so w must record them.
 func (s *State) write(w io.Writer) {
 	var frame []byte
 	writeFrame := func(payload []byte) []byte {
@@ -76,8 +75,8 @@ func appendIndexes(dst []byte, create, modify uint64) []byte {
 	return wire.AppendUvarint(wire.AppendUvarint(dst, create), modify)
 }
 
-// Load reads exactly what Save wrote, and builds the views from it. It makes
-// many small reads, so src should be buffered.
+// Load reads a state written by Save, without reading past its end, and rebuilds the
+// views. It makes many small reads, so src should be buffered.
 func Load(src io.Reader) (*State, error) {
 	l := &loader{src: src, txn: New().Txn()}
 	h := l.readHeader()
@@ -96,14 +95,13 @@ func Load(src io.Reader) (*State, error) {
 	return l.txn.Commit(), nil
 }
 
-// header is the first frame of a snapshot. It has the number of frames of each
-// kind that follow.
+// header is the first frame of a snapshot. It holds the floor and the number of frames
+// of each kind that follow.
 type header struct {
 	floor, nodes, services, checks, live, tombs, coordinates, queries uint64
 }
 
-// loader reads a snapshot frame by frame. It keeps the first error and then
-// stops.
+// loader reads a snapshot frame by frame. It stops at the first error and retains it.
 type loader struct {
 	src     io.Reader
 	buf     []byte
@@ -112,7 +110,7 @@ type loader struct {
 	version byte
 }
 
-// readFrames reads n frames with decode.
+// readFrames reads n frames, calling decode for each.
 func (l *loader) readFrames(n uint64, decode func(*wire.Reader)) {
 	for ; n > 0 && l.err == nil; n-- {
 		if l.buf, l.err = wire.ReadFrame(l.src, l.buf, maxFrame); l.err == io.EOF {
@@ -134,7 +132,7 @@ func (l *loader) readHeader() (h header) {
 		v := r.Byte()
 		l.version = v
 		if v < 1 || v > snapshotVersion {
-			r.Fail(fmt.Errorf("%w: snapshot version %d, this server knows 1 to %d", wire.ErrNewer, v, snapshotVersion))
+			r.Fail(fmt.Errorf("%w: snapshot version %d, this server supports versions 1 to %d", wire.ErrNewer, v, snapshotVersion))
 		}
 		h = header{floor: r.Uvarint(), nodes: r.Uvarint(), services: r.Uvarint(), checks: r.Uvarint(), live: r.Uvarint(), tombs: r.Uvarint()}
 		if v > 1 {
@@ -219,11 +217,11 @@ func (l *loader) loadMark(r *wire.Reader, marks *radix.Txn[uint64]) {
 	}
 }
 
-// checkRow fails r if a row is invalid, if it is a duplicate, or if it belongs to
-// something unknown.
+// checkRow fails r if the row is inconsistent (a duplicate or an orphan) or if
+// validationErr is not nil.
 func (l *loader) checkRow(r *wire.Reader, inconsistent bool, validationErr error) {
 	if inconsistent {
-		r.Fail(fmt.Errorf("%w: a row is double or belongs to nothing", wire.ErrValue))
+		r.Fail(fmt.Errorf("%w: duplicate or orphaned row", wire.ErrValue))
 	}
 	if validationErr != nil {
 		r.Fail(validationErr)

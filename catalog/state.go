@@ -11,25 +11,24 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// State is the whole catalog after some log entry. It is immutable: any number
-// of goroutines can read it without locks while a Txn builds the next one. New
-// and Load return the first State. The values that it returns are shared and
-// must not be modified.
+// State is the entire catalog as of some log entry. It is immutable: any number of
+// goroutines can read it without locks while a Txn builds the next State. Create the
+// initial State with New or Load. Values returned by its methods are shared and must
+// not be modified.
 //
-// Every question returns its answer and the answer's index. The index increases
-// when the answer changes, and never decreases. It is 0 if there has never been
-// an answer. The Waiter, which may be nil, fires when the answer changes. No
-// other write wakes it.
+// Each read returns a result and the result's index. The index increases when the
+// result changes and never decreases. It is 0 if the result has always been empty. If
+// the Waiter is not nil, it fires when the result changes, and on no other write.
 type State struct {
 	tables
 	views
 	queryTables
 	marks marks
 
-	hash atomic.Uint64 // of the whole state; 0 if not computed yet
+	hash atomic.Uint64 // cached result of Hash; 0 if not yet computed
 }
 
-// tables are what was registered. All keys have node names in folded form.
+// tables holds the registered data. Node names in keys are folded to lower case.
 type tables struct {
 	nodes    radix.Tree[*Node]    // node
 	services radix.Tree[*Service] // node, service ID
@@ -38,8 +37,8 @@ type tables struct {
 	coordinates radix.Tree[*Coordinate] // node
 }
 
-// views are the answers to questions for which the tables would be slow. They
-// can be computed from the tables.
+// views holds secondary indexes for reads that would be slow on the tables. They are
+// derived entirely from the tables.
 type views struct {
 	ids       radix.Tree[string]    // folded node ID -> node
 	addresses radix.Tree[string]    // address, node -> node
@@ -83,14 +82,16 @@ func (s *State) Nodes(w *radix.Waiter) ([]*Node, uint64) {
 	return values(s.nodes, ""), index
 }
 
-// Node returns the node with this name, or nil. Case is ignored.
+// Node returns the node with the given name, or nil if there is none. The name is
+// case-insensitive.
 func (s *State) Node(name string, w *radix.Waiter) (*Node, uint64) {
 	index := s.marks.index(topicNode, foldName(name), w)
 	n, _ := s.nodes.Get(foldName(name), nil)
 	return n, index
 }
 
-// NodeByID returns the node with this ID, or nil. Case is ignored.
+// NodeByID returns the node with the given ID, or nil if there is none. The ID is
+// case-insensitive.
 func (s *State) NodeByID(id string, w *radix.Waiter) (*Node, uint64) {
 	index := s.marks.index(topicNodeID, foldName(id), w)
 	if node, ok := s.ids.Get(foldName(id), nil); ok {
@@ -137,9 +138,9 @@ func (s *State) NodesByAddress(addr netip.Addr, w *radix.Waiter) ([]*Node, uint6
 	return nodes, index
 }
 
-// NodesByLANAddress is like NodesByAddress, but also finds a node by its tagged
-// addresses lan_ipv4 and lan_ipv6. Reverse DNS lookups use it. There is no way
-// to wait for a change, so it has no mark.
+// NodesByLANAddress is like NodesByAddress, but also matches the tagged addresses
+// lan_ipv4 and lan_ipv6. It serves reverse DNS lookups. It does not support blocking
+// queries, so it has no mark.
 func (s *State) NodesByLANAddress(addr netip.Addr) []*Node {
 	var nodes []*Node
 	for _, node := range s.reverse.All(radix.Under(canonicalIP(addr.String())), nil) {
@@ -149,9 +150,9 @@ func (s *State) NodesByLANAddress(addr netip.Addr) []*Node {
 	return nodes
 }
 
-// ServicesByAddress returns the sorted names of the services with an instance
-// whose own address, lan_ipv4 or lan_ipv6 is this IP address. Reverse DNS lookups
-// use it. There is no way to wait for a change, so it has no mark.
+// ServicesByAddress returns the sorted names of the services that have an instance with
+// addr as its own address, lan_ipv4 or lan_ipv6. It serves reverse DNS lookups. It does
+// not support blocking queries, so it has no mark.
 func (s *State) ServicesByAddress(addr netip.Addr) []string {
 	var names []string
 	for _, name := range s.hosts.All(radix.Under(canonicalIP(addr.String())), nil) {
@@ -161,8 +162,8 @@ func (s *State) ServicesByAddress(addr netip.Addr) []string {
 	return slices.Compact(names)
 }
 
-// ByWANAddress returns the nodes, and the sorted names of the services, that have
-// this IP address as wan, wan_ipv4 or wan_ipv6, but not as a LAN address.
+// ByWANAddress returns the nodes and the sorted service names that have addr as their
+// wan, wan_ipv4 or wan_ipv6 address but not as a LAN address.
 func (s *State) ByWANAddress(addr netip.Addr) (nodes []*Node, services []string) {
 	prefix := radix.Under(wanPrefix + canonicalIP(addr.String()))
 	for _, node := range s.reverse.All(prefix, nil) {
@@ -184,8 +185,8 @@ func (s *State) NodeServices(node string, w *radix.Waiter) (*Node, []*Service, u
 	return n, values(s.services, radix.Under(foldName(node))), index
 }
 
-// Services returns the names of all services. Each has the sorted tags of all
-// its instances.
+// Services returns a map from each service name to the sorted tags of all its
+// instances.
 func (s *State) Services(w *radix.Waiter) (map[string][]string, uint64) {
 	index := s.marks.index(topicServices, "", w)
 	services := map[string][]string{}
@@ -199,8 +200,8 @@ func (s *State) Services(w *radix.Waiter) (map[string][]string, uint64) {
 	return services, index
 }
 
-// Instances returns the instances of a service, sorted by node and ID. Case is
-// ignored in the service's name.
+// Instances returns the instances of a service, sorted by node and ID. The service name
+// is case-insensitive.
 func (s *State) Instances(service string, w *radix.Waiter) ([]Instance, uint64) {
 	index := s.marks.index(topicInstances, foldName(service), w)
 	var instances []Instance
@@ -233,15 +234,15 @@ func (s *State) NodeChecks(node string, w *radix.Waiter) ([]*Check, uint64) {
 	return values(s.checks, radix.Under(foldName(node))), index
 }
 
-// Check returns the check with this ID on a node, or nil. Case is ignored in
-// the node's name. There is no way to wait for a change, so it has no mark.
+// Check returns a node's check with the given ID, or nil if there is none. The node
+// name is case-insensitive. It does not support blocking queries, so it has no mark.
 func (s *State) Check(node, id string) *Check {
 	c, _ := s.checks.Get(radix.Key(foldName(node), id), nil)
 	return c
 }
 
-// ServiceChecks returns the checks of a service's instances, without those of
-// their nodes, sorted by node, service ID and check ID.
+// ServiceChecks returns the checks of a service's instances, excluding node checks,
+// sorted by node, service ID and check ID.
 func (s *State) ServiceChecks(service string, w *radix.Waiter) ([]*Check, uint64) {
 	index := s.marks.index(topicServiceChecks, foldName(service), w)
 	var checks []*Check
@@ -251,8 +252,8 @@ func (s *State) ServiceChecks(service string, w *radix.Waiter) ([]*Check, uint64
 	return checks, index
 }
 
-// serviceChecks yields the instances' own checks, without those of their nodes.
-// Each comes with the key of its instance.
+// serviceChecks yields each instance's service checks, excluding node checks, along
+// with the instance's key.
 func serviceChecks(instances iter.Seq2[string, *Instance]) iter.Seq2[string, *Check] {
 	return func(yield func(string, *Check) bool) {
 		for key, i := range instances {
@@ -297,12 +298,11 @@ func (s *State) Hash() uint64 {
 	return h.Sum64()
 }
 
-// foldName returns a name in lower case, so that names that differ only in case
-// become equal.
+// foldName converts a name to lower case for case-insensitive comparison.
 func foldName(name string) string { return strings.ToLower(name) }
 
-// canonicalIP returns the form in which an IP address is indexed. It returns ""
-// if s is something else, such as a host name.
+// canonicalIP returns the form in which an IP address is indexed. It returns "" if s is
+// not an IP address, for example if it is a host name.
 func canonicalIP(s string) string {
 	addr, err := netip.ParseAddr(s)
 	if err != nil {
@@ -311,19 +311,19 @@ func canonicalIP(s string) string {
 	return addr.Unmap().WithZone("").String()
 }
 
-// Usage counts what is in a catalog.
+// Usage holds counts of the catalog's contents.
 type Usage struct {
 	Nodes     int
 	Services  int            // distinct names
-	Instances int            // of all services
+	Instances int            // across all services
 	Kinds     map[string]int // instances by kind; "" is a typical service
-	Servers   int            // instances of the servers' own service
+	Servers   int            // instances of ServersService
 }
 
-// ServersService is the name of the service that the servers are registered as.
+// ServersService is the service name under which the servers are registered.
 const ServersService = "consul"
 
-// Usage returns the counts. It takes time proportional to the number of
+// Usage counts the catalog's contents. It takes time proportional to the number of
 // instances.
 func (s *State) Usage() Usage {
 	u := Usage{Nodes: s.nodes.Len(), Instances: s.services.Len(), Kinds: map[string]int{}}

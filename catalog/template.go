@@ -9,17 +9,17 @@ import (
 	"strings"
 )
 
-// A template is a prepared query with variables in its strings. It matches all
-// names with the same prefix:
+// A template is a prepared query with variables in its strings. It matches every name
+// that begins with the query's name:
 //
 //	Name "geo-db", Regexp "^geo-db-(.*?)-([^\-]+?)$",
 //	Service "mysql-${match(1)}", Tags ["${match(2)}"]
 //
-//	asked for geo-db-customer-primary:
+//	a request for geo-db-customer-primary expands to:
 //	Service "mysql-customer", Tags ["primary"]
 type template struct {
 	query *Query
-	re    *regexp.Regexp // nil: there is none, or this release cannot compile it
+	re    *regexp.Regexp // nil if there is none or this release cannot compile it
 }
 
 func newTemplate(q *Query) *template {
@@ -27,9 +27,9 @@ func newTemplate(q *Query) *template {
 	return &template{q, re}
 }
 
-// CompileRegexp compiles the regular expression of a template. For "" it
-// returns nil. Call it when a client sends a query, but not when the log is
-// applied: what compiles depends on the release of the program.
+// CompileRegexp compiles the regular expression of a template, and returns nil if re is
+// empty. Call it when a client submits a query, but not when applying the log, because
+// which expressions compile depends on the release.
 func CompileRegexp(re string) (*regexp.Regexp, error) {
 	if re == "" {
 		return nil, nil
@@ -41,10 +41,10 @@ func CompileRegexp(re string) (*regexp.Regexp, error) {
 	return compiled, nil
 }
 
-// instantiate returns the query for a name that the template matches.
+// instantiate expands the template for a name that it matches.
 func (t *template) instantiate(requested string) (*Query, error) {
 	vars := variables{full: requested, prefix: t.query.Name}
-	if len(foldName(requested)) == len(requested) { // folding kept every letter at its offset
+	if len(foldName(requested)) == len(requested) { // folding preserved byte offsets
 		vars.suffix = requested[len(foldName(t.query.Name)):]
 	} else {
 		vars.suffix = foldName(requested)[len(foldName(t.query.Name)):]
@@ -61,10 +61,10 @@ func (t *template) instantiate(requested string) (*Query, error) {
 	return &q, err
 }
 
-// variables are the values that a template is filled in with.
+// variables holds the values that are substituted into a template.
 type variables struct {
-	full, prefix, suffix string   // the name that was asked for, and its two parts
-	groups               []string // matched by the regular expression; nil if it does not match
+	full, prefix, suffix string   // the requested name and its two parts
+	groups               []string // regexp submatches; nil if there is no match
 }
 
 // value returns the value of a variable, or an error if there is no such
@@ -82,7 +82,7 @@ func (v variables) value(name string) (string, error) {
 	}
 	n, ok := groupNumber(name)
 	if !ok {
-		return "", fmt.Errorf("%w: the variable ${%s} is none of name.full, name.prefix, name.suffix, match(N) and agent.segment",
+		return "", fmt.Errorf("%w: unknown variable ${%s}; use name.full, name.prefix, name.suffix, match(N) or agent.segment",
 			ErrInvalid, abbreviate(name))
 	}
 	if n < len(v.groups) {
@@ -91,7 +91,7 @@ func (v variables) value(name string) (string, error) {
 	return "", nil
 }
 
-// groupNumber returns N of "match(N)".
+// groupNumber parses "match(N)" and returns N.
 func groupNumber(name string) (n int, ok bool) {
 	arg, isMatch := strings.CutPrefix(name, "match")
 	arg, hasOpen := strings.CutPrefix(strings.TrimSpace(arg), "(")
@@ -116,7 +116,7 @@ func expand(s string, value func(name string) (string, error)) (string, error) {
 		}
 		variable, after, closed := strings.Cut(rest, "}")
 		if !closed {
-			return "", fmt.Errorf("%w: %q lacks the } of ${", ErrInvalid, abbreviate(s))
+			return "", fmt.Errorf("%w: %q has a ${ without a closing }", ErrInvalid, abbreviate(s))
 		}
 		text, err := value(strings.TrimSpace(variable))
 		if err != nil {
@@ -127,8 +127,8 @@ func expand(s string, value func(name string) (string, error)) (string, error) {
 	}
 }
 
-// rewrite returns a copy of s with f applied to each of its strings, and the
-// first error of f. The keys of maps stay as they are.
+// rewrite returns a copy of s with f applied to each of its strings, and the first
+// error that f returned. Map keys are not changed.
 func (s ServiceQuery) rewrite(f func(string) (string, error)) (ServiceQuery, error) {
 	var firstErr error
 	rewriteString := func(in string) string {

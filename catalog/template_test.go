@@ -14,18 +14,18 @@ func TestResolveRejectsNameOverLimit(t *testing.T) {
 	}
 	s := txn.Commit()
 	if q, _, err := s.Resolve(strings.Repeat("n", MaxName), nil); err != nil || len(q.Service.Service) != MaxName/12*MaxName {
-		t.Errorf("the longest name: %v", err)
+		t.Errorf("Resolve(name of MaxName bytes): wrong result, error %v", err)
 	}
 	if _, _, err := s.Resolve(strings.Repeat("n", MaxName+1), nil); !errors.Is(err, ErrNoQuery) {
-		t.Errorf("one byte more: got %v", err)
+		t.Errorf("Resolve(name of MaxName+1 bytes) = %v, want ErrNoQuery", err)
 	}
 }
 
-// TestInvalidRegexpIsStored: whether it compiles may depend on the
-// release, so the log takes it, and who resolves it finds no group.
+// Whether a regular expression compiles may depend on the release, so Apply accepts an
+// invalid one, and Resolve treats it as matching no groups.
 func TestInvalidRegexpIsStored(t *testing.T) {
 	if _, err := CompileRegexp("("); !errors.Is(err, ErrInvalid) {
-		t.Errorf("compile: got %v", err)
+		t.Errorf("CompileRegexp() = %v, want ErrInvalid", err)
 	}
 	txn := New().Txn()
 	if err := txn.Apply(1, Command{Op: OpCreateQuery, Query: &Query{ID: "t", Template: QueryTemplate{Type: NamePrefixMatch, Regexp: "("},
@@ -33,11 +33,11 @@ func TestInvalidRegexpIsStored(t *testing.T) {
 		t.Fatal(err)
 	}
 	if q, _, err := txn.Commit().Resolve("x", nil); err != nil || q.Service.Service != "web" {
-		t.Errorf("resolve: got %+v, %v", q, err)
+		t.Errorf("Resolve() = %+v, %v, want service web", q, err)
 	}
 }
 
-// FuzzTemplate stores any template and resolves any name with it.
+// FuzzTemplate stores an arbitrary template and resolves an arbitrary name with it.
 func FuzzTemplate(f *testing.F) {
 	f.Add("geo-", "^geo-(.*)$", "${match(1)}-${name.suffix}$${", "geo-db")
 	f.Add("", "", "${name.full", "x")
@@ -53,11 +53,11 @@ func FuzzTemplate(f *testing.F) {
 		switch {
 		case errors.Is(err, ErrNoQuery), errors.Is(err, ErrTemplateByID):
 		case err != nil:
-			t.Fatalf("a template that was accepted cannot be filled in: %v", err)
+			t.Fatalf("expanding an accepted template: %v", err)
 		case !strings.Contains(service, "${") && got.Service.Service != service:
-			t.Fatalf("%q became %q", service, got.Service.Service)
+			t.Fatalf("%q has no variables but expanded to %q", service, got.Service.Service)
 		case q.Service.Service != service || q.Service.NodeMeta["k"] != service:
-			t.Fatal("filling in wrote to the query")
+			t.Fatal("expansion modified the stored query")
 		}
 	})
 }

@@ -7,33 +7,32 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// A Txn builds the next State from any number of commands. Only one goroutine
-// may use it. After Commit, the caller publishes the new State and then calls
-// Notify. A Txn without a Commit has no effect.
+// A Txn builds the next State from any number of commands. It is not safe for
+// concurrent use. After Commit, the caller publishes the new State and then calls
+// Notify. A Txn that is never committed has no effect.
 type Txn struct {
 	tablesTxn
 	viewsTxn
 	queryTxn
 	marks marksTxn
 
-	index uint64 // of the current command
+	index uint64 // log index of the current command
 
-	// Work that the current command leaves for its end.
+	// Work deferred until the current command finishes.
 	stale  []instanceRef // instances to rebuild
-	counts []tagCount    // changes in the number of names and tags
+	counts []tagCount    // pending changes to the tags view
 
 	losses []Loss // since the last TakeLosses
 }
 
-// Loss is something that sessions may depend on and that has failed: a node
-// that was removed, or a check that was removed or has become critical.
+// A Loss is the failure of something that sessions may depend on: a node that was
+// removed, or a check that was removed or became critical.
 type Loss struct {
-	Node  string // spelled as it was registered, or folded
-	Check string // its ID; "" means the node itself with everything on it
+	Node  string // name as registered, or in lower case
+	Check string // check ID; "" means the whole node
 }
 
-// TakeLosses returns the losses since the last call, in order, and forgets
-// them.
+// TakeLosses returns and clears the losses recorded since the last call, in order.
 func (t *Txn) TakeLosses() []Loss {
 	losses := t.losses
 	t.losses = nil
@@ -104,14 +103,14 @@ func (t *Txn) Commit() *State {
 	}
 }
 
-// Notify fires the waiters of all answers that the transaction changed. Call it
-// once, after the new State is published.
+// Notify wakes the waiters on all results that the transaction changed. Call it once,
+// after publishing the new State.
 func (t *Txn) Notify() { t.marks.live.Notify() }
 
-// Apply executes one command as the log entry with this index. The index must
-// not be lower than any before. The state keeps the slices and maps of c, so
-// the caller must not modify them afterwards. If there is an error, nothing has
-// changed. The error wraps ErrInvalid, ErrConflict, ErrUnknown or ErrNoQuery.
+// Apply executes c as the log entry at index, which must not be lower than any
+// previously applied index. The state retains the slices and maps of c, so the caller
+// must not modify them afterward. On error, the state is unchanged and the error wraps
+// ErrInvalid, ErrConflict, ErrUnknown or ErrNoQuery.
 func (t *Txn) Apply(index uint64, c Command) error {
 	t.index = index
 	var err error
@@ -140,22 +139,22 @@ func (t *Txn) Apply(index uint64, c Command) error {
 	return nil
 }
 
-// finishCommand ends a command. It updates the views that depend on more than one row,
-// and then sets the marks.
+// finishCommand completes a command: it updates the views that depend on more than one
+// row and then sets the marks.
 func (t *Txn) finishCommand() {
 	t.rebuildStale()
 	t.flushTagCounts()
 	t.flushMarks()
 }
 
-// instanceRef names a service on a node. If service is "", it names all of
-// them.
+// An instanceRef identifies a service on a node, or all of the node's services if
+// service is empty.
 type instanceRef struct{ node, service string }
 
 // rebuildStale rebuilds the instances that the command has changed.
 func (t *Txn) rebuildStale() {
 	slices.SortFunc(t.stale, compareRefs)
-	rebuiltNode := "" // the node whose instances were all rebuilt; its ref with service "" sorts first
+	rebuiltNode := "" // node whose instances are all rebuilt; its ref with service "" sorts first
 	for _, ref := range slices.Compact(t.stale) {
 		if ref.node == rebuiltNode {
 			continue
@@ -168,6 +167,6 @@ func (t *Txn) rebuildStale() {
 	t.stale = t.stale[:0]
 }
 
-// Abandon wakes all waiters on s. Call it when s was replaced by a State that
-// was not made from it by a transaction, such as a restored one.
+// Abandon wakes all waiters on s. Call it after s has been replaced by a State that was
+// not derived from it by a transaction, such as a restored one.
 func (s *State) Abandon() { s.marks.live.WakeAll() }

@@ -7,18 +7,18 @@ const (
 	Critical = "critical"
 )
 
-// AnyState means every status, for State.ChecksInState.
+// AnyState matches every status in State.ChecksInState.
 const AnyState = "any"
 
-// SerfHealth is the ID of the check that tells whether a node is alive. The
-// leader keeps one for every member of the gossip pool.
+// SerfHealth is the ID of the check that reports whether a node is alive. The leader
+// maintains one for every member of the gossip pool.
 const (
 	SerfHealth     = "serfHealth"
 	SerfHealthName = "Serf Health Status"
 )
 
-// Node is a registered machine. The JSON names are Consul's. Published values
-// are never modified.
+// Node is a registered machine. Its JSON field names match Consul's. A published Node
+// is never modified.
 type Node struct {
 	ID              string
 	Node            string // the name; unique in the datacenter, ignoring case
@@ -36,8 +36,8 @@ type Weights struct {
 	Warning int
 }
 
-// KeptField begins the keys in a service's metadata under which the HTTP API
-// keeps fields that have no meaning here.
+// KeptField is the prefix of the service metadata keys under which the HTTP API stores
+// fields that the catalog does not interpret.
 const KeptField = "praetor-kept-"
 
 // ServiceAddress is one of a service's tagged addresses.
@@ -53,7 +53,7 @@ type Service struct {
 	ID                string // unique on its node
 	Service           string // the name
 	Tags              []string
-	Address           string // "" means the node's
+	Address           string // "" means the node's address
 	TaggedAddresses   map[string]ServiceAddress
 	Meta              map[string]string
 	Port              int
@@ -63,8 +63,8 @@ type Service struct {
 	ModifyIndex       uint64
 }
 
-// Check is the result of one health check. If ServiceID is "", it belongs to
-// the node, otherwise to a service instance.
+// Check is the result of one health check. It belongs to the node if ServiceID is
+// empty, and to a service instance otherwise.
 type Check struct {
 	Node        string
 	CheckID     string // unique on its node
@@ -76,24 +76,24 @@ type Check struct {
 	ServiceName string
 	ServiceTags []string
 	Type        string // "script", "http", "tcp", "ttl", ... or ""
-	Interval    string // for people to read, such as "30s"
+	Interval    string // for display, such as "30s"
 	Timeout     string
-	Definition  string // JSON for a monitor outside the cluster, stored but not interpreted; or ""
+	Definition  string // optional JSON for an external monitor; stored but not interpreted
 	CreateIndex uint64
 	ModifyIndex uint64
 }
 
-// Registration adds or changes a node in one step with one service and some
-// checks on it, if they are given.
+// Registration atomically adds or updates a node and, optionally, one service and any
+// number of checks on it.
 type Registration struct {
 	Node           Node
-	SkipNodeUpdate bool // do not change the fields of a node that exists
+	SkipNodeUpdate bool // leave an existing node's fields unchanged
 	Service        *Service
 	Checks         []Check
 }
 
-// Deregistration removes a check, or a service with its checks. If both IDs are
-// "", it removes the node with everything on it.
+// Deregistration removes a check, or a service and its checks. If both IDs are empty,
+// it removes the node with all its services and checks.
 type Deregistration struct {
 	Node      string
 	ServiceID string
@@ -108,9 +108,9 @@ type Instance struct {
 	Checks  []*Check
 }
 
-// The limits of a registration. The decoder and the HTTP API both enforce them.
+// Limits on a registration, enforced by both the decoder and the HTTP API.
 const (
-	MaxName   = 512       // bytes of a name or ID of a node, service or check, of a tag, or of a key in metadata
+	MaxName   = 512       // bytes in a node, service or check name or ID, a tag, or a metadata key
 	MaxMeta   = 64        // pairs
 	MaxTags   = 256       // tags of a service
 	MaxChecks = 1024      // checks in one Registration

@@ -39,7 +39,7 @@ func TestUsageCountsNodesServicesAndInstances(t *testing.T) {
 		}
 		want.Services = len(names)
 		if d := cmp.Diff(want, s.Usage()); d != "" {
-			t.Fatalf("at %d:\n%s", index, d)
+			t.Fatalf("index %d: Usage() mismatch (-want +got):\n%s", index, d)
 		}
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"unicode/utf8"
 )
 
-// Normalize returns r with defaults filled in. A service's ID is its name, and
-// its weights are 1. A check's ID is its name, its node is the node of r, and
-// its status is critical. If several checks have the same ID, the last one
-// counts. Normalize does not modify the values that r points to.
+// Normalize returns r with defaults filled in. A service's ID defaults to its name and
+// its weights to 1. A check's ID defaults to its name, its node to the node of r, and
+// its status to critical. If several checks have the same ID, the last one wins.
+// Normalize does not modify the values that r points to.
 func (r Registration) Normalize() Registration {
 	if r.Service != nil {
 		s := *r.Service
@@ -38,8 +38,8 @@ func (r Registration) Normalize() Registration {
 	return r
 }
 
-// Validate returns an error that wraps ErrInvalid if r may not be applied in
-// any state. r must be normalized.
+// Validate returns an error that wraps ErrInvalid if r is invalid regardless of the
+// state. r must be normalized.
 func (r Registration) Validate() error {
 	if err := r.Node.validate(); err != nil {
 		return fmt.Errorf("register node %q: %w", abbreviate(r.Node.Node), err)
@@ -50,13 +50,13 @@ func (r Registration) Validate() error {
 		}
 	}
 	if len(r.Checks) > MaxChecks {
-		return fmt.Errorf("register node %q: %w: %d checks, at most %d", abbreviate(r.Node.Node), ErrInvalid, len(r.Checks), MaxChecks)
+		return fmt.Errorf("register node %q: %w: %d checks, limit is %d", abbreviate(r.Node.Node), ErrInvalid, len(r.Checks), MaxChecks)
 	}
 	for i := range r.Checks {
 		c := &r.Checks[i]
 		err := c.validate()
 		if err == nil && foldName(c.Node) != foldName(r.Node.Node) {
-			err = fmt.Errorf("%w: it is of node %q, not %q", ErrInvalid, abbreviate(c.Node), abbreviate(r.Node.Node))
+			err = fmt.Errorf("%w: check belongs to node %q, not %q", ErrInvalid, abbreviate(c.Node), abbreviate(r.Node.Node))
 		}
 		if err != nil {
 			return fmt.Errorf("register check %q: %w", abbreviate(c.CheckID), err)
@@ -97,7 +97,7 @@ func (s *Service) validate() error {
 		err = cmp.Or(err, validateName("tagged address", k), validateLength("tagged address", a.Address, MaxName), validateUint16("tagged port", a.Port))
 	}
 	if err == nil && s.Weights.Passing == 0 {
-		err = fmt.Errorf("%w: the passing weight is 0", ErrInvalid)
+		err = fmt.Errorf("%w: the passing weight must not be 0", ErrInvalid)
 	}
 	return err
 }
@@ -120,8 +120,8 @@ func (c *Check) validate() error {
 	return err
 }
 
-// validateName checks a name or an ID. Names are used in keys, URLs and DNS questions,
-// and are shown on terminals, so they must not contain control characters.
+// validateName checks a required name or ID. Names appear in keys, URLs, DNS queries
+// and terminal output, so they must not contain control characters.
 func validateName(field, s string) error {
 	if s == "" {
 		return fmt.Errorf("%w: %s is empty", ErrInvalid, field)
@@ -132,26 +132,26 @@ func validateName(field, s string) error {
 func validateOptionalName(field, s string) error {
 	switch {
 	case !utf8.ValidString(s):
-		return fmt.Errorf("%w: %s %q is not UTF-8", ErrInvalid, field, abbreviate(s))
+		return fmt.Errorf("%w: %s %q is not valid UTF-8", ErrInvalid, field, abbreviate(s))
 	case strings.ContainsFunc(s, unicode.IsControl):
-		return fmt.Errorf("%w: %s %q has a control character", ErrInvalid, field, abbreviate(s))
+		return fmt.Errorf("%w: %s %q contains a control character", ErrInvalid, field, abbreviate(s))
 	}
 	return validateLength(field, s, MaxName)
 }
 
-// validateLength checks the length of a field whose content does not matter.
+// validateLength checks the length of a free-form field.
 func validateLength(field, s string, limit int) error {
 	return validateCount("bytes of "+field, len(s), limit)
 }
 
 func validateCount(noun string, n, limit int) error {
 	if n > limit {
-		return fmt.Errorf("%w: %d %s, at most %d", ErrInvalid, n, noun, limit)
+		return fmt.Errorf("%w: %d %s, limit is %d", ErrInvalid, n, noun, limit)
 	}
 	return nil
 }
 
-// validateUint16 checks a port or a weight. DNS has 16 bits for both.
+// validateUint16 checks a port or a weight. Both are 16-bit values in DNS.
 func validateUint16(field string, n int) error {
 	if n < 0 || n > 65535 {
 		return fmt.Errorf("%w: %s %d is not in 0..65535", ErrInvalid, field, n)
@@ -167,7 +167,7 @@ func validatePairs(field string, m map[string]string) error {
 	return err
 }
 
-// abbreviate shortens a name for an error message.
+// abbreviate shortens a name for use in an error message.
 func abbreviate(s string) string {
 	const maxLen = 64
 	if len(s) <= maxLen {

@@ -14,7 +14,7 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// sourceWith returns a source for dc2 that has the node and its services.
+// sourceWith returns a Source for dc2 that contains the given registrations.
 func sourceWith(t *testing.T, regs ...catalog.Registration) Source {
 	txn := catalog.New().Txn()
 	for i, r := range regs {
@@ -26,7 +26,7 @@ func sourceWith(t *testing.T, regs ...catalog.Registration) Source {
 	return SnapshotSource(func() *catalog.State { return state }, "dc2")
 }
 
-// dcClient asks about dc2 from a datacenter.
+// A dcClient sends queries about dc2 from the datacenter dc.
 type dcClient struct {
 	t         *testing.T
 	src       Source
@@ -44,8 +44,8 @@ func (c dcClient) ips(name string) []string {
 	return append(answerData(c.query(name, dns.TypeA)), answerData(c.query(name, dns.TypeAAAA))...)
 }
 
-// endpoints returns the addresses and ports that SRV gives for web, and fails
-// unless all other record types agree.
+// endpoints returns the addresses and ports in the SRV answer for web. It fails the
+// test unless all other record types are consistent with them.
 func (c dcClient) endpoints(desc string) (found []string) {
 	const web = "web.service.dc2.consul."
 	r := c.query(web, dns.TypeSRV)
@@ -61,18 +61,18 @@ func (c dcClient) endpoints(desc string) (found []string) {
 		}
 	}
 	if ips := c.ips(web); len(ips) == 0 || !slices.Equal(ips, all) {
-		c.t.Errorf("%s: A and AAAA give %v, SRV gives %v", desc, ips, all)
+		c.t.Errorf("%s: A and AAAA return %v, but SRV returns %v", desc, ips, all)
 	}
 	for _, ip := range all {
 		reverse, _ := dns.ReverseAddr(ip)
 		if names := answerData(dcClient{c.t, c.src, "dc2", false}.query(reverse, dns.TypePTR)); len(names) != 1 || !slices.Contains(c.ips(names[0]), ip) {
-			c.t.Errorf("%s: the PTR of %s is %v, which does not lead back", desc, ip, names)
+			c.t.Errorf("%s: the PTR of %s is %v, want one name that resolves back to it", desc, ip, names)
 		}
 	}
 	return found
 }
 
-// taggedAddresses returns the subset of all tags that the bits of set select.
+// taggedAddresses returns the tagged addresses selected by the bits of set.
 func taggedAddresses(set, owner int) map[string]catalog.ServiceAddress {
 	tags := map[string]catalog.ServiceAddress{}
 	for i, tag := range []string{"lan", "lan_ipv4", "lan_ipv6", "wan", "wan_ipv4", "wan_ipv6"} {
@@ -105,7 +105,7 @@ func TestAllRecordTypesAgreeForEveryTaggedAddress(t *testing.T) {
 				remote := dcClient{t, src, "dc1", true}.endpoints(desc)
 				http := address.OfService(serviceAddr, 80, s.TaggedAddresses, true).Main
 				if http.Address != "" && !slices.Contains(remote, netip.AddrPortFrom(netip.MustParseAddr(http.Address), uint16(http.Port)).String()) {
-					t.Errorf("%s: HTTP gives %v, DNS gives %v", desc, http, remote)
+					t.Errorf("%s: HTTP returns %v, but DNS returns %v", desc, http, remote)
 				}
 			}
 		}

@@ -7,14 +7,14 @@ import (
 	"github.com/miekg/dns"
 )
 
-// These limits bound the cost of aliases for one question.
+// These limits cap the cost of following aliases for one query.
 const (
-	maxAliasChain      = 3 // aliases in a row within our own zones
-	maxRecursorQueries = 3 // questions to recursors
+	maxAliasChain      = 3 // consecutive aliases within the local zones
+	maxRecursorQueries = 3 // queries sent to recursors
 )
 
-// aliasRecords answers for a host name from the catalog: with a CNAME, followed by the
-// addresses of that name.
+// aliasRecords returns the records for a catalog address that is a host name: a CNAME,
+// followed by that name's addresses.
 func (l *lookup) aliasRecords(ctx context.Context, addr string, ttl uint32) []record {
 	switch l.qtype {
 	case dns.TypeA, dns.TypeAAAA, dns.TypeANY, dns.TypeCNAME:
@@ -32,9 +32,8 @@ func (l *lookup) aliasRecords(ctx context.Context, addr string, ttl uint32) []re
 	return prependAliases(alias, l.followAlias(ctx, target))
 }
 
-// prependAliases puts the aliases before the first of the records to which they
-// lead. The other records stay separate, so that a reply can be cut between
-// them.
+// prependAliases adds the aliases to the front of the first record that they resolve
+// to. The other records stay separate, so that a reply can be truncated between them.
 func prependAliases(aliases []dns.RR, found []record) []record {
 	if len(found) == 0 && len(aliases) > 0 {
 		return []record{{answer: aliases}}
@@ -45,16 +44,16 @@ func prependAliases(aliases []dns.RR, found []record) []record {
 	return found
 }
 
-// toFQDN returns a host name with its final dot, if DNS can express it. A
-// backslash at the end of the name would escape that dot.
+// toFQDN returns a host name with a trailing dot and reports whether it is a valid DNS
+// name. A backslash at the end of the name would escape that dot.
 func toFQDN(addr string) (string, bool) {
 	name := dns.Fqdn(addr)
 	_, ok := dns.IsDomainName(name)
 	return name, ok && dns.IsFqdn(name) && name != "."
 }
 
-// followAlias returns the addresses of name. It returns nil if they cannot be found
-// now; the client gets the name and can ask for it.
+// followAlias returns the addresses of name. It returns nil if they cannot currently be
+// resolved, in which case the client gets only the alias and can resolve it itself.
 func (l *lookup) followAlias(ctx context.Context, name string) []record {
 	next := *l
 	next.sorted = false
@@ -72,13 +71,13 @@ func (l *lookup) followAlias(ctx context.Context, name string) []record {
 	if err != nil {
 		return nil
 	}
-	l.limits.answers = min(l.limits.answers, next.limits.answers) // next has looked for no more than that
+	l.limits.answers = min(l.limits.answers, next.limits.answers) // next collected no more than this
 	return found
 }
 
-// queryRecursors asks the recursors about an alias outside of our zones. If the reply is
-// truncated, it asks again over TCP (RFC 2181, 9), because the client must get
-// all addresses.
+// queryRecursors resolves an alias outside the local zones through the recursors. If
+// the reply is truncated, it retries over TCP (RFC 2181, section 9), because the client
+// must get all addresses.
 func (l *lookup) queryRecursors(ctx context.Context) []record {
 	if *l.recursorQueries >= maxRecursorQueries {
 		return nil

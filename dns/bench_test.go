@@ -11,9 +11,9 @@ import (
 	"praetor/catalog"
 )
 
-// BenchmarkReply measures a question and its packed reply, for services of
-// different sizes: over UDP without and with EDNS0, and over TCP. Compare it
-// with BenchmarkBare, which makes the same records without a catalog.
+// BenchmarkReply measures building and packing a reply for services of various sizes,
+// over UDP with and without EDNS0 and over TCP. Compare it with BenchmarkBare, which
+// builds the same records without a catalog.
 func BenchmarkReply(b *testing.B) {
 	for _, instances := range []int{3, 100, 1000} {
 		src := newMemorySource()
@@ -48,7 +48,7 @@ func BenchmarkReply(b *testing.B) {
 	}
 }
 
-// fixedSource is a Source that always has the same answer ready.
+// fixedSource is a Source that returns the same instances for every service.
 type fixedSource struct {
 	Source
 	instances []catalog.Instance
@@ -58,7 +58,8 @@ func (s *fixedSource) Service(context.Context, string, string) ([]catalog.Instan
 	return s.instances, nil
 }
 
-// BenchmarkBare measures what miekg/dns costs for such a reply.
+// BenchmarkBare measures the baseline cost of building and packing an equivalent reply
+// with miekg/dns.
 func BenchmarkBare(b *testing.B) {
 	b.Run("A", func(b *testing.B) {
 		q := new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeA)

@@ -10,13 +10,13 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Config says how to answer questions. Start with [DefaultConfig] and change
-// what you need.
+// Config controls how queries are answered. Start with [DefaultConfig] and change the
+// fields you need.
 type Config struct {
-	Domain     string // our zone, such as "consul."
+	Domain     string // the local zone, such as "consul."
 	AltDomain  string // a second name for the same zone; "" for none
-	Datacenter string // for names without a datacenter
-	NodeName   string // this agent's node; it is the zone's name server while no server is known
+	Datacenter string // default for names without a datacenter
+	NodeName   string // this agent's node; acts as the zone's name server while no server is known
 
 	TTL       TTL
 	SOA       SOA
@@ -25,69 +25,71 @@ type Config struct {
 	Recursion Recursion
 }
 
-// TTL says how long an answer may be cached. With zero, the default, nothing is
-// cached, and every lookup sees the current health.
+// TTL specifies how long answers may be cached. With the default of zero, nothing is
+// cached and every lookup reflects current health.
 type TTL struct {
 	Node    time.Duration
-	Service map[string]time.Duration // keys are a service's name, "prefix*", or "*" for all others
+	Service map[string]time.Duration // keyed by service name, "prefix*", or "*" for all others
 }
 
-// SOA has the timers of the zone's start of authority (RFC 1035, 3.3.13). A
-// negative answer may be cached for MinTTL (RFC 2308, 5). In Consul this was
-// fixed for years (issue 4713).
+// SOA holds the timers of the zone's start-of-authority record (RFC 1035, section
+// 3.3.13). A negative answer may be cached for MinTTL (RFC 2308, section 5). Consul
+// hard-coded this value for years (Consul issue 4713).
 type SOA struct {
 	Refresh, Retry, Expire, MinTTL time.Duration
 }
 
-// Instances says which instances of a service an answer has, and how.
+// Instances controls which service instances an answer includes and how they are
+// presented.
 type Instances struct {
-	OnlyPassing bool // also leave out instances with a check in warning
-	NodeMetaTXT bool // add TXT records of the nodes' metadata to SRV and node answers
-	// MostAddresses limits the addresses in an answer, over TCP too. The client
-	// does not learn that there are more. 0 means no limit.
+	OnlyPassing bool // also exclude instances with a warning
+	NodeMetaTXT bool // add TXT records with node metadata to SRV and node answers
+	// MostAddresses limits the number of addresses in an answer, even over TCP. The
+	// client is not told that there are more. Zero means no limit.
 	MostAddresses int
-	// TranslateWAN gives the addresses that nodes and instances of other
-	// datacenters have for the outside, instead of those in their own network.
+	// TranslateWAN returns the WAN addresses of nodes and instances in other
+	// datacenters instead of their LAN addresses.
 	TranslateWAN bool
 }
 
-// UDPLimits says what to do with an answer that is too long for UDP.
+// UDPLimits controls how answers that are too large for UDP are handled.
 type UDPLimits struct {
-	// AnswerLimit is the maximum number of records in an answer to a client
-	// without EDNS0, which does not say how large a reply may be.
+	// AnswerLimit is the maximum number of records in an answer to a client without
+	// EDNS0, which cannot advertise a maximum reply size.
 	AnswerLimit int
-	// Truncate sets the TC bit on every truncated answer, so that the client asks
-	// again over TCP. Most clients that cannot use TCP then get no address at all.
+	// Truncate sets the TC bit on every truncated answer, so that the client retries
+	// over TCP. Most clients that cannot use TCP then get no address at all.
 	Truncate bool
 	// OfferTCP sets the TC bit only where it can help: on answers to clients with
-	// EDNS0. A [Server] also leaves it out when a client asks the same question
-	// again over UDP. With neither Truncate nor OfferTCP, a client is never told
-	// that there are more instances, as in Consul (issues 375, 788).
+	// EDNS0. A [Server] also omits the bit when a client repeats the same query over
+	// UDP. With neither Truncate nor OfferTCP, a client is never told that there are
+	// more instances, as in Consul (Consul issues 375, 788).
 	OfferTCP bool
 }
 
-// Strategy is the order in which recursors are asked.
+// Strategy is the order in which recursors are tried.
 type Strategy string
 
-// The two strategies have the names that the configuration file uses.
+// The strategies, named as in the configuration file.
 const (
 	Sequential Strategy = "sequential"
 	Random     Strategy = "random"
 )
 
-// Recursion says which servers answer questions outside of our zones.
+// Recursion specifies the servers that handle queries outside the local zones.
 type Recursion struct {
-	Servers  []string // "host" or "host:port"; none: such questions are refused
+	Servers  []string // "host" or "host:port"; if empty, such queries get REFUSED
 	Strategy Strategy
-	Timeout  time.Duration // for each server; shorter if there are many, see Limits.Time
-	Exchange Exchange      // nil: NewServer provides one that uses the network
+	Timeout  time.Duration // per server; shortened if there are many (see Limits.Time)
+	Exchange Exchange      // if nil, NewServer provides one that uses the network
 
-	// Dial opens the sockets of that default Exchange. nil: those of the system.
+	// Dial opens connections for the default Exchange. If it is nil, the operating
+	// system's sockets are used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// An Exchange sends one question to one server ("host:port") and waits for the
-// reply. It must have its own timeout.
+// An Exchange sends one query to one server ("host:port") and waits for the reply. It
+// must enforce its own timeout.
 type Exchange func(ctx context.Context, q *dns.Msg, transport Transport, server string) (*dns.Msg, error)
 
 // DefaultConfig returns Consul's defaults, except that UDP.OfferTCP is on.
@@ -102,8 +104,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// normalize checks c and returns it with canonical zone names (lower case,
-// final dot) and with a port on every recursor.
+// normalize validates c and returns it with canonical zone names (lower case, trailing
+// dot) and a port on every recursor.
 func (c Config) normalize() (Config, error) {
 	var err error
 	if c.Domain, err = canonicalZone("domain", c.Domain); err != nil {
@@ -123,7 +125,7 @@ func (c Config) normalize() (Config, error) {
 	switch c.Recursion.Strategy {
 	case Sequential, Random:
 	default:
-		return c, fmt.Errorf("dns: recursor_strategy %q is neither %q nor %q", c.Recursion.Strategy, Sequential, Random)
+		return c, fmt.Errorf("dns: recursor_strategy is %q, must be %q or %q", c.Recursion.Strategy, Sequential, Random)
 	}
 	ttls := make(map[string]time.Duration, len(c.TTL.Service))
 	for pattern, ttl := range c.TTL.Service {
@@ -134,25 +136,25 @@ func (c Config) normalize() (Config, error) {
 	return c, err
 }
 
-// maxZone is the longest name of a zone, in bytes. A name has at most 255, and
-// the longest that this package makes up is the address of an IPv6 node in a
-// datacenter of 63 letters: 32 digits, ".addr.", 63 letters and a dot.
+// maxZone is the maximum length of a zone name, in bytes. A DNS name has at most 255
+// bytes, and the longest prefix that this package generates is for an IPv6 address in a
+// datacenter with a 63-letter name: 32 hex digits, ".addr.", 63 letters and a dot.
 const maxZone = 128
 
 func canonicalZone(key, name string) (string, error) {
 	zone := dns.CanonicalName(name)
-	// The root cannot be our zone: it would contain every name.
+	// The root cannot be the local zone, because it contains every name.
 	if _, ok := dns.IsDomainName(zone); !ok || zone == "." {
-		return "", fmt.Errorf("dns: %s %q is not the name of a zone", key, name)
+		return "", fmt.Errorf("dns: %s %q is not a valid zone name", key, name)
 	}
 	if len(zone) > maxZone {
-		return "", fmt.Errorf("dns: %s is %d bytes long, at most %d leave room for names in it", key, len(zone), maxZone)
+		return "", fmt.Errorf("dns: %s is %d bytes long; the limit is %d, to leave room for names in the zone", key, len(zone), maxZone)
 	}
 	return zone, nil
 }
 
-// lookupTTL returns how long an answer about the service may be cached. The
-// exact name of the service comes first, and then the longest matching prefix.
+// lookupTTL returns how long an answer for the service may be cached. An exact match on
+// the service name takes precedence over the longest matching prefix.
 func (t TTL) lookupTTL(service string) time.Duration {
 	if ttl, ok := t.Service[service]; ok {
 		return ttl
@@ -167,8 +169,8 @@ func (t TTL) lookupTTL(service string) time.Duration {
 	return ttl
 }
 
-// seconds returns d as the TTL field of a record, which is at most 2^31-1
-// seconds (RFC 2181, 8).
+// seconds converts d to a record's TTL field, which is at most 2^31-1 seconds (RFC
+// 2181, section 8).
 func seconds(d time.Duration) uint32 {
 	return uint32(min(max(d/time.Second, 0), 1<<31-1))
 }

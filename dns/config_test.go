@@ -17,13 +17,13 @@ func TestInvalidConfigIsRejected(t *testing.T) {
 		{`datacenter "d c"`, func(c *Config) { c.Datacenter = "d c" }},
 		{`datacenter "a.b"`, func(c *Config) { c.Datacenter = "a.b" }},
 		{"udp_answer_limit is 0", func(c *Config) { c.UDP.AnswerLimit = 0 }},
-		{`recursor_strategy "fast"`, func(c *Config) { c.Recursion.Strategy = "fast" }},
+		{`recursor_strategy is "fast"`, func(c *Config) { c.Recursion.Strategy = "fast" }},
 		{`recursor ":53"`, func(c *Config) { c.Recursion.Servers = []string{":53"} }},
 	} {
 		cfg := DefaultConfig()
 		test.change(&cfg)
 		if _, err := NewHandler(cfg, newMemorySource()); err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("got error %v, want one with %q", err, test.want)
+			t.Errorf("got error %v, want one containing %q", err, test.want)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"praetor/catalog"
 )
 
-// AnswerQuery executes the prepared query with that name, without failover.
+// AnswerQuery executes the named prepared query, without failover.
 //
 // Deprecated: use [Snapshot.Query].
 func AnswerQuery(s *catalog.State, rng *rand.Rand, name string, client catalog.Asker) (*QueryAnswer, error) {

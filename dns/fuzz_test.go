@@ -11,7 +11,7 @@ import (
 	"praetor/catalog"
 )
 
-// sampleSource holds one of everything that a question can find.
+// sampleSource returns a Source with every kind of data that a query can return.
 func sampleSource() *memorySource {
 	src := newMemorySource()
 	for i := range 20 {
@@ -66,7 +66,7 @@ func FuzzReply(f *testing.F) {
 		rng := rand.New(rand.NewPCG(1, 1))
 		r := h.Reply(context.Background(), rng, q, transport)
 		if q.Response != (r == nil) {
-			t.Fatalf("reply to a reply, or none to a question: %v", r)
+			t.Fatalf("Reply() = %v, want nil if and only if the message is a response", r)
 		}
 		if r != nil {
 			checkReply(t, q, r, transport)
@@ -74,8 +74,8 @@ func FuzzReply(f *testing.F) {
 	})
 }
 
-// FuzzCatalog answers from a catalog with arbitrary strings. Whatever people
-// have registered, it must be possible to pack the reply.
+// FuzzCatalog serves queries from a catalog that contains arbitrary strings. The reply
+// must be packable regardless of what was registered.
 func FuzzCatalog(f *testing.F) {
 	f.Add("n1", "10.0.0.1", "", "rack", "r1", 80, 1)
 	f.Add("a b", "db.example.", "2001:db8::1", "rfc1035-x", `"\`, -1, 70000)

@@ -10,32 +10,31 @@ import (
 	"github.com/miekg/dns"
 )
 
-// A Transport carries a question and its reply.
+// A Transport is the protocol that carries a query and its reply.
 type Transport uint8
 
-// The two transports of RFC 1035, 4.2.
+// The two transports of RFC 1035, section 4.2.
 const (
 	UDP Transport = iota
 	TCP
 )
 
-// These errors say why there is no answer. rcodeOf turns them into response
-// codes.
+// These errors explain why there is no answer. rcodeOf maps them to response codes.
 var (
 	errNoName           = errors.New("no such name")
-	errNotAuthoritative = errors.New("not in our zones")
-	errUnavailable      = errors.New("not known now")
+	errNotAuthoritative = errors.New("name is outside the local zones")
+	errUnavailable      = errors.New("answer is temporarily unavailable")
 )
 
-// A Handler answers DNS questions from a Source. It keeps no state between
-// questions, and many goroutines may use it at once.
+// A Handler answers DNS queries from a Source. It keeps no state between queries and is
+// safe for concurrent use.
 type Handler struct {
 	cfg Config
 	src Source
 }
 
-// NewHandler returns a Handler that answers from src. The error says what is
-// wrong in cfg.
+// NewHandler returns a Handler that answers from src. It returns an error if cfg is
+// invalid.
 func NewHandler(cfg Config, src Source) (*Handler, error) {
 	cfg, err := cfg.normalize()
 	if err != nil {
@@ -44,16 +43,16 @@ func NewHandler(cfg Config, src Source) (*Handler, error) {
 	return &Handler{cfg: cfg, src: src}, nil
 }
 
-// Reply returns the reply to q, which is no larger than q and the transport
-// allow. It returns nil if q is itself a reply; otherwise two servers could
-// answer each other forever. rng decides the order of the records. The reply
-// depends on nothing else but the Source and, for other zones, the Exchange.
+// Reply returns the reply to q, within the size that q and the transport allow. It
+// returns nil if q is itself a reply, because two servers could otherwise reply to each
+// other forever. rng determines the order of the records. Beyond its arguments, the
+// reply depends only on the Source and, for other zones, the Exchange.
 func (h *Handler) Reply(ctx context.Context, rng *rand.Rand, q *dns.Msg, transport Transport) *dns.Msg {
 	return h.ReplyTo(ctx, rng, q, transport, netip.Addr{})
 }
 
-// ReplyTo is Reply for a client with a known address, by which a prepared query
-// may sort instances. The zero Addr means that the address is not known.
+// ReplyTo is like Reply but takes the client's address, which a prepared query may use
+// to sort instances. The zero Addr means that the address is unknown.
 func (h *Handler) ReplyTo(ctx context.Context, rng *rand.Rand, q *dns.Msg, transport Transport, from netip.Addr) *dns.Msg {
 	if q.Response {
 		return nil
@@ -77,15 +76,15 @@ func (h *Handler) ReplyTo(ctx context.Context, rng *rand.Rand, q *dns.Msg, trans
 	r.Authoritative = true
 	echoSubnet(r, q, l.clientSpecific)
 	if len(found) == 0 {
-		// A resolver caches a negative answer only with a SOA record (RFC 2308,
-		// 2.1 and 2.2).
+		// A resolver caches a negative answer only if it includes an SOA record (RFC
+		// 2308, sections 2.1 and 2.2).
 		r.Ns = []dns.RR{h.soa(cmp.Or(l.apexName, l.zone), l.zone)}
 	}
 	fillReply(r, found, l.limits)
 	return r
 }
 
-// rcodeOf is the table from errors to response codes.
+// rcodeOf maps an error to a response code.
 func rcodeOf(err error) int {
 	switch {
 	case err == nil:
@@ -96,8 +95,8 @@ func rcodeOf(err error) int {
 	return dns.RcodeServerFailure
 }
 
-// checkQuery returns the response code for a question that we do not answer, and
-// success for all others.
+// checkQuery returns the response code for rejecting a malformed or unsupported query,
+// or RcodeSuccess if q is acceptable.
 func checkQuery(q *dns.Msg) int {
 	switch {
 	case q.Opcode != dns.OpcodeQuery:
@@ -114,8 +113,8 @@ func checkQuery(q *dns.Msg) int {
 	return dns.RcodeSuccess
 }
 
-// emptyReply returns a reply to q that has only the question, and our EDNS0 record
-// if q has one.
+// emptyReply returns a reply to q that contains only the question section, plus an
+// EDNS0 record if q has one.
 func (h *Handler) emptyReply(q *dns.Msg, rcode int) *dns.Msg {
 	r := new(dns.Msg).SetRcode(q, rcode)
 	r.Compress = true
@@ -126,8 +125,8 @@ func (h *Handler) emptyReply(q *dns.Msg, rcode int) *dns.Msg {
 	return r
 }
 
-// route finds the part that can answer the question: our zones, or the
-// addresses of our nodes. If there is none, it returns errNotAuthoritative.
+// route dispatches the query to the local zones or to reverse lookup. It returns
+// errNotAuthoritative if neither applies.
 func (l *lookup) route(ctx context.Context) ([]record, error) {
 	if l.zone != "" {
 		return l.find(ctx)

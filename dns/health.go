@@ -7,9 +7,9 @@ import (
 	"praetor/catalog"
 )
 
-// healthyInstances returns the instances that an answer may have. It leaves out
-// instances with a critical check, those with a warning if the configuration
-// says so, and those without the tag, if a tag is given.
+// healthyInstances returns the instances that an answer may include. It excludes
+// instances with a critical check, instances with a warning if so configured, and
+// instances that lack tag if tag is not empty.
 func (l *lookup) healthyInstances(all []catalog.Instance, tag string) []*catalog.Instance {
 	healthy := make([]*catalog.Instance, 0, len(all))
 	for i := range all {
@@ -35,9 +35,9 @@ func hasTag(inst *catalog.Instance, tag string) bool {
 	return slices.ContainsFunc(inst.Service.Tags, func(t string) bool { return strings.EqualFold(t, tag) })
 }
 
-// worstStatus returns the worst status of an instance's checks. An unknown status
-// counts as critical, because it is better to leave out a healthy instance than
-// to send clients to a broken one.
+// worstStatus returns the worst status among an instance's checks. An unknown status
+// counts as critical, because omitting a healthy instance is better than sending
+// clients to a broken one.
 func worstStatus(inst *catalog.Instance) string {
 	worst := catalog.Passing
 	for _, c := range inst.Checks {

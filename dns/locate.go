@@ -10,32 +10,31 @@ import (
 	"github.com/miekg/dns"
 )
 
-// A Place says where an instance listens: the target and port of an SRV record.
-// Node is the first part of the target, without ".node" and the zone.
+// A Place is the location of an instance: the target and port of an SRV record. Node is
+// the first part of the target, without ".node" and the zone.
 type Place struct {
 	Node string
 	Port uint16
 }
 
-// ErrServerFailure is Locate's error for a SERVFAIL reply: it is not known now
-// whether there are instances.
+// ErrServerFailure is returned by Locate for a SERVFAIL reply, which means that the
+// service's instances cannot currently be determined.
 var ErrServerFailure = errors.New("dns: server failure")
 
-// Locate is a DNS client for callers in the same program. It asks for a service
-// of the Handler's own datacenter, like an SRV question over TCP, and returns
-// the places in the order of the answer. There are none if the service does not
-// exist. The error is ErrServerFailure, or says that the reply could not be
-// encoded or decoded.
+// Locate is an in-process DNS client. It looks up a service in the Handler's own
+// datacenter, as an SRV query over TCP would, and returns the locations in answer
+// order. It returns no locations if the service does not exist. The error is either
+// ErrServerFailure or a failure to encode or decode the reply.
 func (h *Handler) Locate(ctx context.Context, rng *rand.Rand, service string) ([]Place, error) {
 	q := new(dns.Msg).SetQuestion(service+".service."+h.cfg.Domain, dns.TypeSRV)
-	q.Id = 1 // instead of the random one from the library
+	q.Id = 1 // replace the library's random ID
 	b, err := h.Reply(ctx, rng, q, TCP).Pack()
 	if err != nil {
-		return nil, fmt.Errorf("dns: pack the reply on %s: %w", service, err)
+		return nil, fmt.Errorf("dns: pack reply for %s: %w", service, err)
 	}
 	var m dns.Msg
 	if err := m.Unpack(b); err != nil {
-		return nil, fmt.Errorf("dns: unpack the reply on %s: %w", service, err)
+		return nil, fmt.Errorf("dns: unpack reply for %s: %w", service, err)
 	}
 	if m.Rcode == dns.RcodeServerFailure {
 		return nil, ErrServerFailure

@@ -11,8 +11,7 @@ import (
 	"praetor/catalog"
 )
 
-// oneService is a Source that knows web on n1, and that fails when asked for
-// sick.
+// oneService is a Source with the service web on n1. Lookups of the service sick fail.
 type oneService struct{}
 
 func (oneService) Node(context.Context, string, string) (*catalog.Node, error) { return nil, nil }
@@ -27,7 +26,7 @@ func (oneService) Datacenters(context.Context) ([]string, error) { return []stri
 func (oneService) Service(_ context.Context, _, name string) ([]catalog.Instance, error) {
 	switch name {
 	case "sick":
-		return nil, errors.New("not known now")
+		return nil, errors.New("temporarily unavailable")
 	case "web":
 		return []catalog.Instance{{
 			Node:    &catalog.Node{Node: "n1", Address: "10.0.0.1"},
@@ -52,7 +51,7 @@ func TestLocateDistinguishesMissingServiceFromFailure(t *testing.T) {
 	} {
 		got, err := h.Locate(t.Context(), rand.New(rand.NewPCG(1, 1)), service)
 		if !slices.Equal(got, want.places) || err != want.err {
-			t.Errorf("%s: %v, %v; want %v, %v", service, got, err, want.places, want.err)
+			t.Errorf("Locate(%s) = %v, %v; want %v, %v", service, got, err, want.places, want.err)
 		}
 	}
 }

@@ -14,26 +14,26 @@ import (
 	"praetor/catalog"
 )
 
-// maxNameServers limits the NS records of the zone.
+// maxNameServers limits the number of NS records for the zone.
 const maxNameServers = 3
 
-// A lookup is the work on one question.
+// A lookup holds the state for answering one query.
 type lookup struct {
 	h               *Handler
 	rng             *rand.Rand
 	transport       Transport
 	limits          replyLimits
-	owner           string // the name in the question, as the client wrote it
+	owner           string // the queried name, as the client spelled it
 	qtype           uint16
-	zone            string   // the zone of owner, which is also the zone of the names in the answer
+	zone            string   // zone of owner and of the names in the answer
 	apexName        string   // owner of the SOA record; "" means zone
-	aliasChain      []string // canonical names of the aliases that led here
-	recursorQueries *int     // number of questions to recursors so far
+	aliasChain      []string // canonical names of the aliases followed so far
+	recursorQueries *int     // number of queries sent to recursors so far
 
-	client         netip.Addr // the zero Addr if it is not known
+	client         netip.Addr // the zero Addr if unknown
 	clientSpecific bool       // whether the answer may depend on client
-	sorted         bool       // whether the instances are already in the right order
-	useWAN         bool       // whether addresses for other datacenters are wanted
+	sorted         bool       // whether the instances are already in their final order
+	useWAN         bool       // whether to return WAN addresses
 }
 
 func (h *Handler) newLookup(rng *rand.Rand, q *dns.Msg, transport Transport) *lookup {
@@ -49,11 +49,11 @@ func (h *Handler) newLookup(rng *rand.Rand, q *dns.Msg, transport Transport) *lo
 	}
 }
 
-// recordsNeeded returns how many records to look for: one more than can be sent, which
-// shows that there are more.
+// recordsNeeded returns how many records to collect: one more than can be sent, so that
+// truncation can be detected.
 func (l *lookup) recordsNeeded() int { return l.limits.answers + 1 }
 
-// find answers a question about our own zone.
+// find returns the records for a name in a local zone.
 func (l *lookup) find(ctx context.Context) ([]record, error) {
 	labels := dns.SplitDomainName(dns.CanonicalName(l.owner))
 	t := parseName(labels[:len(labels)-dns.CountLabel(l.zone)])
@@ -82,12 +82,12 @@ func (l *lookup) find(ctx context.Context) ([]record, error) {
 	return nil, errNoName
 }
 
-// setDatacenter notes which datacenter the records are from.
+// setDatacenter selects LAN or WAN addresses for records from datacenter dc.
 func (l *lookup) setDatacenter(dc string) {
 	l.useWAN = l.h.cfg.Instances.TranslateWAN && !strings.EqualFold(dc, l.h.cfg.Datacenter)
 }
 
-// checkDatacenter returns errNoName if there is no such datacenter.
+// checkDatacenter returns errNoName if datacenter dc does not exist.
 func (l *lookup) checkDatacenter(ctx context.Context, dc string) error {
 	if dc == l.h.cfg.Datacenter {
 		return nil
@@ -99,7 +99,7 @@ func (l *lookup) checkDatacenter(ctx context.Context, dc string) error {
 	return err
 }
 
-// apexRecords answers for the zone itself.
+// apexRecords returns the records for the zone apex.
 func (l *lookup) apexRecords(ctx context.Context) ([]record, error) {
 	var found []record
 	if l.qtype == dns.TypeSOA || l.qtype == dns.TypeANY {
@@ -112,8 +112,8 @@ func (l *lookup) apexRecords(ctx context.Context) ([]record, error) {
 	return append(found, ns...), err
 }
 
-// nameServers returns NS records for some servers, or for this agent while no
-// server is known.
+// nameServers returns NS records for up to maxNameServers servers, or for this agent if
+// no server is known.
 func (l *lookup) nameServers(ctx context.Context) ([]record, error) {
 	dc, ttl := l.h.cfg.Datacenter, seconds(l.h.cfg.TTL.Node)
 	instances, err := l.h.src.Service(ctx, dc, catalog.ServersService)
@@ -141,8 +141,8 @@ func (l *lookup) nameServers(ctx context.Context) ([]record, error) {
 	return found, nil
 }
 
-// nodeRecords answers for a node. Its health does not matter: a client that asks for a
-// machine by name wants that machine.
+// nodeRecords returns the records for a node. It ignores the node's health, because a
+// client that looks up a machine by name wants that specific machine.
 func (l *lookup) nodeRecords(ctx context.Context, dc, name string) ([]record, error) {
 	n, err := l.h.src.Node(ctx, dc, name)
 	if err != nil {
@@ -173,8 +173,8 @@ func (l *lookup) nodeRecords(ctx context.Context, dc, name string) ([]record, er
 	return found, nil
 }
 
-// metaFunc returns the function that makes the additional records with a node's
-// metadata, or nil if there is none.
+// metaFunc returns a function that builds the additional records for a node's metadata,
+// or nil if there are none to add.
 func (l *lookup) metaFunc(owner string, n *catalog.Node, ttl uint32) func() []dns.RR {
 	if !l.h.cfg.Instances.NodeMetaTXT || len(n.Meta) == 0 {
 		return nil
@@ -182,9 +182,9 @@ func (l *lookup) metaFunc(owner string, n *catalog.Node, ttl uint32) func() []dn
 	return func() []dns.RR { return metaRRs(owner, n, ttl) }
 }
 
-// reverseRecords answers with the names of the nodes that have the address (RFC 1035,
-// 3.5), or of the services if no node has it. The Source has an index for
-// addresses; Consul searched all nodes (issue 10577).
+// reverseRecords returns PTR records for the nodes that have the address (RFC 1035,
+// section 3.5), or for the services if no node has it. The Source indexes addresses,
+// whereas Consul scanned all nodes (Consul issue 10577).
 func (l *lookup) reverseRecords(ctx context.Context, ip netip.Addr) ([]record, error) {
 	l.zone = l.h.cfg.Domain
 	parent, _ := dns.NextLabel(l.owner, 0)
@@ -212,11 +212,11 @@ func (l *lookup) reverseRecords(ctx context.Context, ip netip.Addr) ([]record, e
 	return found, nil
 }
 
-// partialReverseRecords answers for a name that has only the first part of an address,
-// such as 10.in-addr.arpa. Our addresses may be below it, so it exists (RFC
-// 8020). A resolver that sends us such questions treats one of these names as
-// our zone, but does not say which. So we answer for each of them as a zone of
-// its own, which makes every negative answer valid (RFC 2308, 3).
+// partialReverseRecords returns the records for a reverse name that contains only part
+// of an address, such as 10.in-addr.arpa. Registered addresses may lie below it, so the
+// name exists (RFC 8020). A resolver that sends such queries treats one of these names
+// as this server's zone, but does not say which. Treating each name as a zone of its
+// own makes every negative answer valid (RFC 2308, section 3).
 func (l *lookup) partialReverseRecords() []record {
 	l.zone, l.apexName = l.h.cfg.Domain, l.owner
 	if l.qtype == dns.TypeSOA || l.qtype == dns.TypeANY {
@@ -225,9 +225,8 @@ func (l *lookup) partialReverseRecords() []record {
 	return nil
 }
 
-// ptrTargets returns the DNS names of the nodes with an address, or of the
-// services if there are no nodes. It leaves out a service whose name DNS cannot
-// express.
+// ptrTargets returns the DNS names of the nodes in h or, if there are none, of its
+// services. It omits services whose names are not valid host names.
 func ptrTargets(h Holders, dc, zone string, ip netip.Addr) (names []string) {
 	for _, n := range h.Nodes {
 		names = append(names, nodeFQDN(n.Node, dc, zone, ip))
@@ -243,10 +242,9 @@ func ptrTargets(h Holders, dc, zone string, ip netip.Addr) (names []string) {
 	return names
 }
 
-// shuffled yields the instances in random order, unless they are already in
-// order. It shuffles only as far as the caller reads (Fisher and Yates from the
-// front), because an answer over UDP may need only four of a thousand
-// instances.
+// shuffled yields the instances in random order, unless they are already sorted. It
+// shuffles only as far as the caller iterates (a forward Fisher-Yates shuffle), because
+// an answer over UDP may need only four of a thousand instances.
 func (l *lookup) shuffled(instances []*catalog.Instance) iter.Seq[*catalog.Instance] {
 	return func(yield func(*catalog.Instance) bool) {
 		for i := range instances {

@@ -10,12 +10,12 @@ import (
 	"github.com/miekg/dns"
 )
 
-// A kind says what a name in our zone means.
+// A kind classifies a name in the local zone.
 type kind uint8
 
 const (
 	kindInvalid     kind = iota // no such name can exist
-	kindParent                  // has no records itself, but names below it have
+	kindParent                  // empty non-terminal: only names below it have records
 	kindApex                    // the zone itself
 	kindNameServers             // ns: the zone's name servers
 	kindNode                    // NAME.node
@@ -24,28 +24,29 @@ const (
 	kindHexAddr                 // HEX.addr
 )
 
-// keywords are the labels between the name of a thing and its datacenter.
+// keywords maps each label that can appear between a name and its datacenter to its
+// kind.
 var keywords = map[string]kind{"node": kindNode, "service": kindService, "query": kindQuery, "addr": kindHexAddr}
 
-// A target is the meaning of a name in our zone.
+// A target is a parsed name in the local zone.
 type target struct {
 	kind kind
-	dc   string     // "" for our own
-	name string     // of the node, the service or the query
+	dc   string     // "" for the local datacenter
+	name string     // node, service or query name
 	tag  string     // "" for any
-	udp  bool       // only the instances with the tag udp, if there are any
-	ip   netip.Addr // of a kindHexAddr
+	udp  bool       // prefer instances tagged udp, if there are any
+	ip   netip.Addr // set for kindHexAddr
 }
 
-// parseName reads the labels of a name, in lower case and without the zone:
+// parseName parses the labels of a name, which must be lower case and exclude the zone:
 //
 //	web.service               web in this datacenter
 //	v1.web.service.dc2        the instances with the tag v1 in dc2
-//	_web._v1.service.dc2.dc   the same by RFC 2782, and with an explicit datacenter
+//	_web._v1.service.dc2.dc   the same in RFC 2782 form, with the dc label
 //	n1.node  0a000001.addr    a node, an address
 //	geo-db.query              a prepared query
-//	_geo-db._tcp.query        the same by RFC 2782
-//	_web._tcp.dc2             by RFC 2782 a service needs no keyword
+//	_geo-db._tcp.query        the same in RFC 2782 form
+//	_web._tcp.dc2             in RFC 2782 form, a service needs no keyword
 func parseName(labels []string) target {
 	prefix, k, dc := splitKeyword(labels)
 	if k == kindInvalid {
@@ -87,9 +88,9 @@ func splitKeyword(labels []string) (prefix []string, k kind, dc string) {
 	return nil, kindInvalid, ""
 }
 
-// parseService parses the part before the keyword "service". A tag may have
-// dots. In the form of RFC 2782, "_tcp" means any tag, and so does "_udp" unless
-// an instance has the tag udp.
+// parseService parses the labels before the keyword "service". A tag may contain dots.
+// In RFC 2782 form, "_tcp" matches any tag, and so does "_udp" unless an instance has
+// the tag udp.
 func parseService(t target, labels []string) target {
 	last := len(labels) - 1
 	if last == 1 && strings.HasPrefix(labels[0], "_") && strings.HasPrefix(labels[1], "_") {
@@ -107,8 +108,8 @@ func parseService(t target, labels []string) target {
 	return t
 }
 
-// parseQuery parses the part before the keyword "query": a name, which may have
-// dots, or _NAME._tcp in the form of RFC 2782.
+// parseQuery parses the labels before the keyword "query": either a name, which may
+// contain dots, or the RFC 2782 form _NAME._tcp.
 func parseQuery(t target, labels []string) target {
 	last := len(labels) - 1
 	if protocol := labels[last]; protocol != "_tcp" && protocol != "_udp" {
@@ -122,10 +123,10 @@ func parseQuery(t target, labels []string) target {
 	return t
 }
 
-// parseWithoutKeyword parses names without a keyword: the zone, its name servers, and
-// the parents of other names. NXDOMAIN for a parent would mean that nothing
-// exists below it (RFC 8020), and resolvers that ask label by label (RFC 9156)
-// would stop there.
+// parseWithoutKeyword parses names that have no keyword: the zone, its name servers,
+// and the parents of other names. NXDOMAIN for a parent would mean that nothing exists
+// below it (RFC 8020), and resolvers that query label by label (RFC 9156) would stop
+// there.
 func parseWithoutKeyword(labels []string) target {
 	switch {
 	case len(labels) == 0:
@@ -142,8 +143,8 @@ func parseWithoutKeyword(labels []string) target {
 	return target{}
 }
 
-// parseBareService parses the name of a service in the form of RFC 2782 without the
-// keyword: _web._tcp, _web._tcp.dc2 or _web._tcp.dc2.dc.
+// parseBareService parses a service name in RFC 2782 form without the keyword:
+// _web._tcp, _web._tcp.dc2 or _web._tcp.dc2.dc.
 func parseBareService(labels []string) target {
 	n := 1
 	if len(labels) > 1 && strings.HasPrefix(labels[1], "_") {
@@ -159,8 +160,8 @@ func parseBareService(labels []string) target {
 	return target{}
 }
 
-// parseReverse returns the address in a canonical name below in-addr.arpa or
-// ip6.arpa. The name must have all labels of an address.
+// parseReverse returns the address encoded in a canonical name under in-addr.arpa or
+// ip6.arpa. The name must contain a complete address.
 func parseReverse(name string) (netip.Addr, bool) {
 	labels := dns.SplitDomainName(name)
 	n := len(labels)
@@ -181,8 +182,8 @@ func parseReverse(name string) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// isPartialReverseName reports whether the canonical name is a parent of names for
-// addresses, such as in-addr.arpa or 10.in-addr.arpa.
+// isPartialReverseName reports whether the canonical name is an ancestor of reverse
+// lookup names, such as in-addr.arpa or 10.in-addr.arpa.
 func isPartialReverseName(name string) bool {
 	labels := dns.SplitDomainName(name)
 	n := len(labels) - 2
@@ -202,8 +203,8 @@ func isPartialReverseName(name string) bool {
 	})
 }
 
-// zoneOf returns which of our zones has the canonical name, or "" if none has.
-// If one zone is inside the other, the longer one counts.
+// zoneOf returns the local zone that contains the canonical name, or "" if none does.
+// If one zone is nested in the other, the longer one wins.
 func (h *Handler) zoneOf(name string) string {
 	found := ""
 	for _, zone := range []string{h.cfg.Domain, h.cfg.AltDomain} {
@@ -214,14 +215,14 @@ func (h *Handler) zoneOf(name string) string {
 	return found
 }
 
-// isLocal reports whether the question is about a name in our zones.
+// isLocal reports whether q is for a name in a local zone.
 func (h *Handler) isLocal(q *dns.Msg) bool {
 	return len(q.Question) == 1 && h.zoneOf(dns.CanonicalName(q.Question[0].Name)) != ""
 }
 
-// nodeFQDN returns a DNS name for the node. If the node's own name is not a
-// valid host name (because of a space, 70 letters or two dots in a row), it
-// returns the name of the address.
+// nodeFQDN returns a DNS name for the node. If the node's name is not a valid host name
+// (for example, because it contains a space, a 70-letter label or consecutive dots), it
+// returns the addrFQDN of ip instead.
 func nodeFQDN(name, dc, zone string, ip netip.Addr) string {
 	if fqdn, ok := hostFQDN(name, "node", dc, zone); ok {
 		return fqdn
@@ -254,7 +255,7 @@ func isInvalidHostNameRune(r rune) bool {
 	return true
 }
 
-// addrFQDN returns the name that stands for the address itself, such as
+// addrFQDN returns the name that encodes the address itself, such as
 // 0a000001.addr.dc1.consul for 10.0.0.1.
 func addrFQDN(ip netip.Addr, dc, zone string) string {
 	return hex.EncodeToString(ip.AsSlice()) + ".addr." + dc + "." + zone

@@ -8,30 +8,30 @@ import (
 	"github.com/miekg/dns"
 )
 
-// The TC bit offers TCP to a client. Most resolvers throw the answer away then,
-// and if TCP does not work they ask again over UDP (Go, unbound, HAProxy). The
-// second time, they get the part that fits, without the TC bit:
+// Setting the TC bit offers the client a retry over TCP. Most resolvers then discard
+// the answer, and if TCP does not work they retry over UDP (Go, unbound, HAProxy). The
+// retry gets the records that fit, without the TC bit:
 //
 //	client                       server
 //	  │ web? over UDP ────────────▶ │
-//	  │ ◀── 74 of 130 addresses, TC │  an offer, which the server remembers
-//	  │ TCP ──────────────▶ refused │  such as a container with a port for UDP only
+//	  │ ◀── 74 of 130 addresses, TC │  the server records this offer
+//	  │ TCP ──────────────▶ refused │  e.g., a container that publishes only UDP
 //	  │ web? over UDP ────────────▶ │  so this client cannot use TCP
 //	  │ ◀────── 74 of 130 addresses │
 
-// offerTTL is how long a client is not offered TCP again, at least. It is at
-// most twice as long.
+// offerTTL is the minimum time before a client is offered TCP again for the same query.
+// The maximum is twice as long.
 const offerTTL = 30 * time.Second
 
-// maxOffers bounds the memory for offers. Beyond it, old ones are forgotten
+// maxOffers limits the memory used for offers. Beyond this number, old offers expire
 // early.
 const maxOffers = 4096
 
-// An offer is what a client was asking when it was offered TCP.
+// An offer identifies a client and the query for which it was offered TCP.
 type offer struct {
 	client   netip.Addr
 	question dns.Question
-	size     uint16 // the client's UDP size tells programs on one machine apart
+	size     uint16 // advertised UDP size; distinguishes programs on one machine
 }
 
 func offerFor(q *dns.Msg, client netip.Addr) offer {
@@ -43,15 +43,16 @@ func offerFor(q *dns.Msg, client netip.Addr) offer {
 	return o
 }
 
-// offerSet are those that clients have not taken. The zero value is ready.
+// An offerSet holds the offers that clients have not yet accepted, in two generations.
+// The zero value is ready to use.
 type offerSet struct {
 	mu        sync.Mutex
-	current   map[offer]bool // made since
-	previous  map[offer]bool // made before, but not more than offerTTL
-	rotatedAt time.Time      // when young was empty
+	current   map[offer]bool // offers made since rotatedAt
+	previous  map[offer]bool // offers from the previous generation
+	rotatedAt time.Time      // when the current generation started
 }
 
-// add reports whether the client has no such offer yet, and remembers this one.
+// add records an offer and reports whether it is new.
 func (o *offerSet) add(now time.Time, key offer) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -68,7 +69,8 @@ func (o *offerSet) add(now time.Time, key offer) bool {
 	return true
 }
 
-// remove notes that the client came over TCP, so it can be offered that again.
+// remove deletes an offer after the client has retried over TCP, so that it can be
+// offered TCP again.
 func (o *offerSet) remove(key offer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -76,8 +78,8 @@ func (o *offerSet) remove(key offer) {
 	delete(o.previous, key)
 }
 
-// offersTCP reports whether the TC bit of the reply is only an offer: the client
-// can use the reply as it is.
+// offersTCP reports whether the reply's TC bit is only an offer, meaning that the
+// client can use the reply as is.
 func (h *Handler) offersTCP(r *dns.Msg) bool {
 	return r.Truncated && r.Authoritative && len(r.Answer) > 0 && !h.cfg.UDP.Truncate
 }

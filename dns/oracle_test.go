@@ -13,8 +13,8 @@ import (
 	"praetor/catalog"
 )
 
-// TestAnswersMatchHealthyInstances compares answers about random services with
-// a simple list of the healthy instances.
+// TestAnswersMatchHealthyInstances compares the answers for random services with an
+// independently computed list of healthy instances.
 func TestAnswersMatchHealthyInstances(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 300 {
@@ -31,8 +31,8 @@ func TestAnswersMatchHealthyInstances(t *testing.T) {
 	}
 }
 
-// randomService fills src with nodes and instances of web and returns the
-// sorted data of the A and of the SRV records that are right for it.
+// randomService fills src with nodes and instances of web, and returns the sorted data
+// of the expected A and SRV records.
 func randomService(rng *rand.Rand, src *memorySource, onlyPassing bool) (a, srv []string) {
 	states := []string{"", catalog.Passing, catalog.Passing, catalog.Warning, catalog.Critical}
 	for i := range rng.IntN(100) {
@@ -60,8 +60,9 @@ func randomService(rng *rand.Rand, src *memorySource, onlyPassing bool) (a, srv 
 	return slices.Compact(a), srv
 }
 
-// compareWithOracle asks over TCP, where the answer must have all of want, and
-// over UDP, where some may be missing. A client with EDNS0 is told of that by TC.
+// compareWithOracle queries over TCP, where the answer must contain all of want, and
+// over UDP, where it may be partial. For a client with EDNS0, a partial answer must
+// have the TC bit.
 func compareWithOracle(t *testing.T, rng *rand.Rand, h *Handler, qtype uint16, want []string) {
 	t.Helper()
 	q := new(dns.Msg).SetQuestion("web.service.consul.", qtype)
@@ -72,7 +73,7 @@ func compareWithOracle(t *testing.T, rng *rand.Rand, h *Handler, qtype uint16, w
 		t.Fatalf("TCP answer differs (-want +got), tc=%v:\n%s", r.Truncated, diff)
 	}
 	if (r.Rcode == dns.RcodeNameError) != (len(want) == 0) {
-		t.Fatalf("rcode is %d with %d answers to give", r.Rcode, len(want))
+		t.Fatalf("rcode = %d with %d expected answers, want NXDOMAIN only if there are none", r.Rcode, len(want))
 	}
 	if rng.IntN(2) == 0 {
 		q.SetEdns0(uint16(rng.IntN(2000)), false)
@@ -82,17 +83,17 @@ func compareWithOracle(t *testing.T, rng *rand.Rand, h *Handler, qtype uint16, w
 	got = answerData(r)
 	for _, d := range got {
 		if _, ok := slices.BinarySearch(want, d); !ok {
-			t.Fatalf("UDP answer holds %s, which is not usable", d)
+			t.Fatalf("UDP answer contains unexpected record %s", d)
 		}
 	}
 	if len(slices.Compact(slices.Clone(got))) != len(got) {
-		t.Fatalf("UDP answer holds a record twice:\n%s", r)
+		t.Fatalf("UDP answer contains a duplicate record:\n%s", r)
 	}
 	if len(want) > 0 && len(got) == 0 {
-		t.Fatalf("UDP answer is empty, %d would be right", len(want))
+		t.Fatalf("UDP answer is empty, want some of %d records", len(want))
 	}
 	if r.Truncated != (len(got) < len(want) && q.IsEdns0() != nil) {
-		t.Fatalf("UDP answer holds %d of %d, tc=%v", len(got), len(want), r.Truncated)
+		t.Fatalf("UDP answer has %d of %d records, but tc=%v", len(got), len(want), r.Truncated)
 	}
 }
 
@@ -106,8 +107,8 @@ func answerData(r *dns.Msg) []string {
 	return data
 }
 
-// Many clients use the first answer. They spread over all instances only if the
-// order is fair.
+// Many clients use only the first record, so load spreads across all instances only if
+// the order is uniformly random.
 func TestFirstAnswerIsEvenlyDistributed(t *testing.T) {
 	const instances, rounds = 10, 5000
 	src := newMemorySource()
@@ -130,12 +131,13 @@ func TestFirstAnswerIsEvenlyDistributed(t *testing.T) {
 		first[r.Answer[0].(*dns.A).A.String()]++
 	}
 	for addr, n := range first {
-		// 500 on average with a deviation of 21: 7 deviations do not happen.
+		// The mean is 500 and the standard deviation 21, so these bounds allow 7
+		// standard deviations.
 		if n < 350 || n > 650 {
-			t.Errorf("%s came first %d times of %d, fair is %d", addr, n, rounds, rounds/instances)
+			t.Errorf("%s came first in %d of %d rounds, want about %d", addr, n, rounds, rounds/instances)
 		}
 	}
 	if len(first) != instances {
-		t.Errorf("%d of %d instances ever came first", len(first), instances)
+		t.Errorf("only %d of %d instances ever came first", len(first), instances)
 	}
 }

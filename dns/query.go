@@ -17,8 +17,9 @@ type QueryAnswer struct {
 	Execution catalog.Execution
 }
 
-// preparedQueryRecords answers for a prepared query, as for a service. The query selects the
-// instances, and may also decide their order and the TTL of the answer.
+// preparedQueryRecords returns the records for a prepared query, in the same form as
+// for a service. The query selects the instances and may also determine their order and
+// the TTL.
 func (l *lookup) preparedQueryRecords(ctx context.Context, dc, name string) ([]record, error) {
 	client := catalog.Asker{Node: l.h.cfg.NodeName, Addr: l.client}
 	result, err := l.h.src.Query(ctx, l.rng, dc, name, client)
@@ -50,8 +51,8 @@ func (l *lookup) preparedQueryRecords(ctx context.Context, dc, name string) ([]r
 	return l.instanceRecords(ctx, dc, healthy, seconds(ttl)), nil
 }
 
-// subnetOf returns the client's subnet from the question (RFC 7871), or nil if
-// the question has none.
+// subnetOf returns the query's EDNS client subnet option (RFC 7871), or nil if it has
+// none.
 func subnetOf(q *dns.Msg) *dns.EDNS0_SUBNET {
 	if opt := q.IsEdns0(); opt != nil {
 		for _, o := range opt.Option {
@@ -63,9 +64,9 @@ func subnetOf(q *dns.Msg) *dns.EDNS0_SUBNET {
 	return nil
 }
 
-// clientOf returns the address of the client: the subnet in the question, or
-// else the address of the sender. A subnet of 0 bits does not count, because
-// that client does not want to be identified.
+// clientOf returns the client's address: the query's client subnet if present, and
+// otherwise the sender's address. A subnet with a prefix length of 0 is ignored,
+// because it means that the client does not want to be identified.
 func clientOf(q *dns.Msg, from netip.Addr) netip.Addr {
 	if s := subnetOf(q); s != nil && s.SourceNetmask > 0 {
 		if addr, ok := netip.AddrFromSlice(s.Address); ok {
@@ -75,9 +76,9 @@ func clientOf(q *dns.Msg, from netip.Addr) netip.Addr {
 	return from
 }
 
-// echoSubnet tells the resolver for which clients it may cache the answer: if
-// the answer is personal, only for the subnet in the question, and else for all
-// (RFC 7871, 7.2.1).
+// echoSubnet tells the resolver for which clients it may cache the answer: only the
+// query's subnet if clientSpecific is true, and all clients otherwise (RFC 7871,
+// section 7.2.1).
 func echoSubnet(r, q *dns.Msg, clientSpecific bool) {
 	s, opt := subnetOf(q), r.IsEdns0()
 	if s == nil || opt == nil {

@@ -16,7 +16,7 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// addQuery makes a prepared query as a script describes it.
+// addQuery creates the prepared query that a script command describes.
 func (m *memorySource) addQuery(t *testing.T, c script.Command) {
 	q := &catalog.Query{ID: fmt.Sprint("id-", c.Arg(0)), Name: c.Arg(0), DNS: catalog.QueryDNS{TTL: c.Named["ttl"]}}
 	q.Service.Service, q.Service.OnlyPassing = c.Named["service"], c.Has("passing")
@@ -37,8 +37,7 @@ func (m *memorySource) addQuery(t *testing.T, c script.Command) {
 	m.queries = txn.Commit()
 }
 
-// Query goes through all instances for those that the query selects, in one
-// datacenter after the other.
+// Query scans one datacenter after another for the instances that the query selects.
 func (m *memorySource) Query(_ context.Context, _ *rand.Rand, dc, name string, _ catalog.Asker) (*QueryAnswer, error) {
 	if _, err := m.datacenter(dc); err != nil {
 		return nil, err
@@ -67,9 +66,8 @@ func (m *memorySource) Query(_ context.Context, _ *rand.Rand, dc, name string, _
 	return result, nil
 }
 
-// A query can sort its instances by their distance from this agent or from the
-// client. The client's address is that of the sender, or the one that a
-// resolver adds with EDNS0.
+// A query can sort its instances by distance from this agent or from the client. The
+// client's address is the sender's, or the one that a resolver supplies through EDNS0.
 func TestPreparedQuerySortsByDistance(t *testing.T) {
 	txn := catalog.New().Txn()
 	apply := func(c catalog.Command) {
@@ -119,7 +117,7 @@ func TestPreparedQuerySortsByDistance(t *testing.T) {
 			node, _, _ := strings.Cut(rr.(*dns.SRV).Target, ".")
 			order = append(order, node)
 			if rr.Header().Ttl != 7 {
-				t.Errorf("%s: the TTL is %d", test.name, rr.Header().Ttl)
+				t.Errorf("%s: TTL = %d, want 7", test.name, rr.Header().Ttl)
 			}
 		}
 		if got := strings.Join(order, " "); got != test.want {
@@ -127,26 +125,26 @@ func TestPreparedQuerySortsByDistance(t *testing.T) {
 		}
 		echo := subnetOf(r)
 		if (echo != nil) != (test.subnet != "") || echo != nil && echo.SourceScope != 32 {
-			t.Errorf("%s: the reply is for the clients in %v", test.name, echo)
+			t.Errorf("%s: echoed subnet = %v, want scope 32 if the query has a subnet and none otherwise", test.name, echo)
 		}
 	}
 	for name, rcode := range map[string]int{"catch-web.query.consul.": dns.RcodeSuccess, "catch-db.query.consul.": dns.RcodeNameError,
 		"t.query.consul.": dns.RcodeNameError, "n2.query.dc2.consul.": dns.RcodeNameError} {
 		if r := h.Reply(context.Background(), rand.New(rand.NewPCG(1, 1)), newQuery(name, dns.TypeA), UDP); r.Rcode != rcode {
-			t.Errorf("%s: %s", name, dns.RcodeToString[r.Rcode])
+			t.Errorf("%s: unexpected rcode %s", name, dns.RcodeToString[r.Rcode])
 		}
 	}
 }
 
-// A resolver that sends its clients' subnets must learn for which clients it
-// may cache the answer. An answer about a service is the same for all clients.
+// A resolver that sends client subnets must be told for which clients it may cache the
+// answer. An answer that does not depend on the client has scope 0.
 func TestReplyEchoesClientSubnetWithScope(t *testing.T) {
 	q := newQuery("n1.node.consul.", dns.TypeA).SetEdns0(1232, false)
 	opt := q.IsEdns0()
 	opt.Option = append(opt.Option, &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: net.IPv4(192, 0, 2, 0)})
 	echo := subnetOf(mustReply(t, DefaultConfig(), sampleSource(), q))
 	if echo == nil || echo.SourceNetmask != 24 || echo.SourceScope != 0 {
-		t.Errorf("the reply is for the clients in %v, want all", echo)
+		t.Errorf("echoed subnet = %v, want a /24 with scope 0", echo)
 	}
 }
 
@@ -155,6 +153,6 @@ func TestZeroLengthClientSubnetIsIgnored(t *testing.T) {
 	opt := q.IsEdns0()
 	opt.Option = append(opt.Option, &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, Address: net.IPv4zero})
 	if from := netip.MustParseAddr("192.0.2.9"); clientOf(q, from) != from {
-		t.Errorf("the client is taken for %v", clientOf(q, from))
+		t.Errorf("clientOf() = %v, want the sender's address", clientOf(q, from))
 	}
 }

@@ -11,14 +11,13 @@ import (
 	"praetor/catalog"
 )
 
-// header returns the header of a record of the class IN. ttl is in seconds.
+// header returns a record header of class IN. ttl is in seconds.
 func header(owner string, rrtype uint16, ttl uint32) dns.RR_Header {
 	return dns.RR_Header{Name: owner, Rrtype: rrtype, Class: dns.ClassINET, Ttl: ttl}
 }
 
-// soa returns the zone's start of authority. Its serial never changes: it tells
-// secondary servers when to transfer the zone again, but this zone cannot be
-// transferred.
+// soa returns the zone's SOA record. The serial number is constant: it tells secondary
+// servers when to transfer the zone again, and this zone cannot be transferred.
 func (h *Handler) soa(owner, zone string) dns.RR {
 	t := h.cfg.SOA
 	return &dns.SOA{
@@ -41,7 +40,7 @@ func ipRRs(owner string, ip netip.Addr, ttl uint32) []dns.RR {
 	return []dns.RR{&dns.AAAA{Hdr: header(owner, dns.TypeAAAA, ttl), AAAA: ip.AsSlice()}}
 }
 
-// ip answers with the address, if the question asks for its family.
+// ipRecords returns the record for ip if the query type matches its address family.
 func (l *lookup) ip(ipRecords netip.Addr, ttl uint32) []record {
 	rrs := ipRRs(l.owner, ipRecords, ttl)
 	if l.qtype != dns.TypeANY && l.qtype != rrs[0].Header().Rrtype {
@@ -50,11 +49,11 @@ func (l *lookup) ip(ipRecords netip.Addr, ttl uint32) []record {
 	return []record{{answer: rrs}}
 }
 
-// The limits for metadata in one answer. The rest is left out.
+// Limits on the metadata in one answer. Pairs that exceed them are omitted.
 const (
-	maxMeta     = 64   // pairs of a node
-	maxMetaText = 1024 // bytes of a pair
-	maxString   = 255  // bytes of a string in a TXT record (RFC 1035, 3.3)
+	maxMeta     = 64   // pairs per node
+	maxMetaText = 1024 // bytes per pair
+	maxString   = 255  // bytes per string in a TXT record (RFC 1035, section 3.3)
 )
 
 // metaRRs returns a TXT record k=v for each pair of the node's metadata (RFC
@@ -78,9 +77,9 @@ func metaRRs(owner string, n *catalog.Node, ttl uint32) []dns.RR {
 	return rrs
 }
 
-// quoteAttribute quotes the characters that RFC 1464 reserves in the name of an
-// attribute: "=", which ends it, "`", which quotes, and blanks at both ends,
-// which would be removed.
+// quoteAttribute quotes the characters that RFC 1464 reserves in an attribute name:
+// "=", which ends the name; "`", the quote character; and leading or trailing blanks,
+// which would be stripped.
 func quoteAttribute(name string) string {
 	name = quoteReserved.Replace(name)
 	inner := strings.Trim(name, " \t")
@@ -97,8 +96,7 @@ var (
 	escapeText    = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 )
 
-// splitTXT splits text into strings for a TXT record, escaped as miekg/dns
-// expects them.
+// splitTXT splits text into the strings of a TXT record, escaped as miekg/dns expects.
 func splitTXT(text string) []string {
 	var parts []string
 	for len(text) > maxString {

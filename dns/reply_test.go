@@ -16,7 +16,8 @@ import (
 	"praetor/catalog"
 )
 
-// mustReply asks a handler of cfg and src, over UDP, and checks the reply's form.
+// mustReply sends q over UDP to a Handler built from cfg and src, and checks that the
+// reply is well formed.
 func mustReply(t *testing.T, cfg Config, src Source, q *dns.Msg) *dns.Msg {
 	t.Helper()
 	h, err := NewHandler(cfg, src)
@@ -35,7 +36,7 @@ func newQuery(name string, qtype uint16) *dns.Msg { return new(dns.Msg).SetQuest
 func TestResponsesGetNoReply(t *testing.T) {
 	q := new(dns.Msg).SetReply(newQuery("n1.node.consul.", dns.TypeA))
 	if r := mustReply(t, DefaultConfig(), sampleSource(), q); r != nil {
-		t.Errorf("a reply was answered with %v", r)
+		t.Errorf("Reply(response message) = %v, want nil", r)
 	}
 }
 
@@ -47,13 +48,13 @@ func TestWrongQuestionOrOPTCountIsFormatError(t *testing.T) {
 	twoOPT := newQuery("n1.node.consul.", dns.TypeA).SetEdns0(1232, false).SetEdns0(1232, false)
 	for name, q := range map[string]*dns.Msg{"none": none, "two": two, "two OPT": twoOPT} {
 		if r := mustReply(t, DefaultConfig(), sampleSource(), q); r.Rcode != dns.RcodeFormatError {
-			t.Errorf("%s: %s", name, dns.RcodeToString[r.Rcode])
+			t.Errorf("%s: rcode = %s, want FORMERR", name, dns.RcodeToString[r.Rcode])
 		}
 	}
 }
 
-// manyInstances returns a source with so many instances of web, each on a node
-// with metadata.
+// manyInstances returns a Source with count instances of web, each on its own node with
+// metadata.
 func manyInstances(t *testing.T, count int) Source {
 	src := newMemorySource()
 	for i := range count {
@@ -66,35 +67,35 @@ func manyInstances(t *testing.T, count int) Source {
 	return src
 }
 
-// The client names the largest reply that it accepts, and gets as much as that.
+// A reply fills the maximum size that the client advertises.
 func TestReplyFillsAdvertisedSize(t *testing.T) {
 	src := manyInstances(t, 5000)
 	for advertised, want := range map[uint16]int{0: 512, 512: 512, 1232: 1232, 4096: 4096, 8192: 8192, 65535: maxUDP} {
 		r := mustReply(t, DefaultConfig(), src, newQuery("web.service.consul.", dns.TypeA).SetEdns0(advertised, false))
 		if size := r.Len(); advertised > 512 && size <= want-minRecordSize || size > want || !r.Truncated {
-			t.Errorf("%d: %d bytes, tc=%v; want close to %d, and TC", advertised, size, r.Truncated, want)
+			t.Errorf("advertised size %d: got %d bytes, tc=%v; want close to %d, and TC", advertised, size, r.Truncated, want)
 		}
 	}
 }
 
-// HAProxy uses only the servers of one answer over UDP, and asks once more for
-// each that comes without its address.
+// HAProxy uses only the SRV records of a single UDP answer, and sends an extra query
+// for each one that comes without its address.
 func TestAllSRVRecordsAndAddressesFitInLargePacket(t *testing.T) {
 	q := newQuery("_web._tcp.service.consul.", dns.TypeSRV).SetEdns0(8192, false)
 	r := mustReply(t, DefaultConfig(), manyInstances(t, 130), q)
 	if addrs := targetsWithAddress(r); len(r.Answer) != 130 || addrs != 130 || r.Truncated {
-		t.Errorf("%d servers, %d with an address, tc=%v; want 130", len(r.Answer), addrs, r.Truncated)
+		t.Errorf("%d SRV records, %d with an address, tc=%v; want 130", len(r.Answer), addrs, r.Truncated)
 	}
 }
 
-// A client that takes the part of an answer for the whole can connect to all
-// servers in it.
+// A client that treats a truncated answer as complete must be able to connect to every
+// target in it.
 func TestTruncatedSRVAnswerIncludesAllTargetAddresses(t *testing.T) {
 	src := manyInstances(t, 130)
 	for size := uint16(512); size < 8000; size += 97 {
 		r := mustReply(t, DefaultConfig(), src, newQuery("web.service.consul.", dns.TypeSRV).SetEdns0(size, false))
 		if addrs := targetsWithAddress(r); len(r.Answer) == 0 || r.Truncated && addrs != len(r.Answer) {
-			t.Errorf("%d bytes: %d servers, %d with an address, tc=%v", size, len(r.Answer), addrs, r.Truncated)
+			t.Errorf("%d bytes: %d SRV records, %d with an address, tc=%v", size, len(r.Answer), addrs, r.Truncated)
 		}
 	}
 }
@@ -111,7 +112,7 @@ func targetsWithAddress(r *dns.Msg) (count int) {
 	return count
 }
 
-// Metadata costs more than the rest of an answer, and is dropped first.
+// Metadata costs more to build than the rest of an answer, and is dropped first.
 func TestMetadataIsBuiltOnlyIfItMayFit(t *testing.T) {
 	built := 0
 	var found []record
@@ -130,12 +131,12 @@ func TestMetadataIsBuiltOnlyIfItMayFit(t *testing.T) {
 		r := &dns.Msg{Compress: true}
 		fillReply(r, found, replyLimits{size: c.size, answers: 100})
 		if sent := len(r.Extra); built < c.wantMin || built > c.wantMax || sent < c.wantMin || sent > built {
-			t.Errorf("%d bytes: metadata of %d nodes was made, of %d sent; want %d to %d", c.size, built, sent, c.wantMin, c.wantMax)
+			t.Errorf("%d bytes: metadata built for %d nodes and sent for %d; want %d to %d", c.size, built, sent, c.wantMin, c.wantMax)
 		}
 	}
 }
 
-// sourceWithMeta returns a source with one node with metadata.
+// sourceWithMeta returns a Source with one node that has the given metadata.
 func sourceWithMeta(meta map[string]string) Source {
 	src := newMemorySource()
 	src.addNode("dc1", &catalog.Node{Node: "n1", Address: "10.0.0.1", Meta: meta}, "")
@@ -146,7 +147,7 @@ func TestOversizedRecordIsSkippedForOneThatFits(t *testing.T) {
 	src := sourceWithMeta(map[string]string{"a-long": strings.Repeat("x", 800), "b-short": "y"})
 	r := mustReply(t, DefaultConfig(), src, newQuery("n1.node.consul.", dns.TypeTXT).SetEdns0(512, false))
 	if len(r.Answer) != 1 || r.Answer[0].(*dns.TXT).Txt[0] != "b-short=y" || !r.Truncated {
-		t.Errorf("got\n%s", r)
+		t.Errorf("got\n%s\nwant only b-short=y, with TC", r)
 	}
 }
 
@@ -156,7 +157,7 @@ func TestFullyTruncatedAnswerAlwaysSetsTC(t *testing.T) {
 	src := sourceWithMeta(map[string]string{"a-long": strings.Repeat("x", 800)})
 	r := mustReply(t, cfg, src, newQuery("n1.node.consul.", dns.TypeTXT))
 	if len(r.Answer) != 0 || !r.Truncated || r.Rcode != dns.RcodeSuccess {
-		t.Errorf("got\n%s", r)
+		t.Errorf("got\n%s\nwant NOERROR with TC and no answers", r)
 	}
 }
 
@@ -174,7 +175,7 @@ func TestMetadataIsBounded(t *testing.T) {
 	}
 }
 
-// A string in a TXT record has at most 255 bytes; the client joins them.
+// A string in a TXT record is limited to 255 bytes; the client joins the strings.
 func TestLongMetadataRoundTrips(t *testing.T) {
 	value := strings.Repeat(`0123456789 "\`, 50)
 	q := newQuery("n1.node.consul.", dns.TypeTXT).SetEdns0(4096, false)
@@ -198,7 +199,7 @@ func TestIPv4MappedAddressYieldsARecord(t *testing.T) {
 	src.addNode("dc1", &catalog.Node{Node: "n1", Address: "::ffff:10.0.0.1"}, "")
 	r := mustReply(t, DefaultConfig(), src, newQuery("n1.node.consul.", dns.TypeA))
 	if len(r.Answer) != 1 || r.Answer[0].(*dns.A).A.String() != "10.0.0.1" {
-		t.Errorf("got\n%s", r)
+		t.Errorf("got\n%s\nwant one A record for 10.0.0.1", r)
 	}
 }
 
@@ -215,7 +216,7 @@ func TestZoneHasAtMostThreeNSRecords(t *testing.T) {
 	}
 }
 
-// configWithRecursors returns a Config with n recursors that answer by exchange.
+// configWithRecursors returns a Config with n recursors, all simulated by exchange.
 func configWithRecursors(n int, exchange Exchange) Config {
 	cfg := DefaultConfig()
 	for i := range n {
@@ -227,10 +228,10 @@ func configWithRecursors(n int, exchange Exchange) Config {
 
 func TestMismatchedRecursorRepliesAreIgnored(t *testing.T) {
 	for name, forge := range map[string]func(*dns.Msg){
-		"id":       func(r *dns.Msg) { r.Id++ },
-		"name":     func(r *dns.Msg) { r.Question[0].Name = "bank.example." },
-		"type":     func(r *dns.Msg) { r.Question[0].Qtype = dns.TypeAAAA },
-		"question": func(r *dns.Msg) { r.Response = false },
+		"id":      func(r *dns.Msg) { r.Id++ },
+		"name":    func(r *dns.Msg) { r.Question[0].Name = "bank.example." },
+		"type":    func(r *dns.Msg) { r.Question[0].Qtype = dns.TypeAAAA },
+		"QR flag": func(r *dns.Msg) { r.Response = false },
 	} {
 		cfg := configWithRecursors(1, func(_ context.Context, q *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
 			r := new(dns.Msg).SetReply(q)
@@ -238,7 +239,7 @@ func TestMismatchedRecursorRepliesAreIgnored(t *testing.T) {
 			return r, nil
 		})
 		if r := mustReply(t, cfg, sampleSource(), newQuery("www.example.", dns.TypeA)); r.Rcode != dns.RcodeServerFailure {
-			t.Errorf("another %s: %s, want SERVFAIL", name, dns.RcodeToString[r.Rcode])
+			t.Errorf("mismatched %s: rcode = %s, want SERVFAIL", name, dns.RcodeToString[r.Rcode])
 		}
 	}
 }
@@ -246,7 +247,7 @@ func TestMismatchedRecursorRepliesAreIgnored(t *testing.T) {
 func TestRecursorRepliesAreTruncatedToClientSize(t *testing.T) {
 	cfg := configWithRecursors(1, func(_ context.Context, q *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
 		if !q.RecursionDesired || q.IsEdns0() == nil || q.IsEdns0().UDPSize() != 600 {
-			t.Errorf("recursor was asked %s", q)
+			t.Errorf("recursor received %s, want RD and an EDNS0 size of 600", q)
 		}
 		r := new(dns.Msg).SetReply(q)
 		for i := range 200 {
@@ -256,7 +257,7 @@ func TestRecursorRepliesAreTruncatedToClientSize(t *testing.T) {
 	})
 	r := mustReply(t, cfg, sampleSource(), newQuery("www.example.", dns.TypeA).SetEdns0(600, false))
 	if !r.Truncated || len(r.Answer) == 0 || countOPT(r) != 1 {
-		t.Errorf("got\n%s", r)
+		t.Errorf("got\n%s\nwant a nonempty truncated answer with one OPT record", r)
 	}
 }
 
@@ -268,12 +269,12 @@ func TestRecursorAdditionalRecordsAreForwardedExceptOPT(t *testing.T) {
 	})
 	r := mustReply(t, cfg, sampleSource(), newQuery("www.example.", dns.TypeA).SetEdns0(1232, true))
 	if len(withoutHopByHop(r.Extra)) != 1 {
-		t.Errorf("got\n%s", r)
+		t.Errorf("got\n%s\nwant one additional record besides OPT", r)
 	}
 }
 
-// The answer has the aliases and the addresses. The question did not ask for
-// signatures or anything else.
+// The answer contains only the aliases and the addresses, because the client did not
+// request signatures or other records.
 func TestOnlyAliasesAndAddressesAreTakenFromRecursor(t *testing.T) {
 	src := newMemorySource()
 	src.addNode("dc1", &catalog.Node{Node: "n1", Address: "db.example"}, "")
@@ -290,7 +291,7 @@ func TestOnlyAliasesAndAddressesAreTakenFromRecursor(t *testing.T) {
 	})
 	r := mustReply(t, cfg, src, newQuery("n1.node.consul.", dns.TypeA))
 	if len(r.Answer) != 3 || r.Answer[2].Header().Rrtype != dns.TypeA {
-		t.Errorf("got\n%s", r)
+		t.Errorf("got\n%s\nwant two CNAME records and an A record", r)
 	}
 }
 
@@ -304,29 +305,29 @@ func TestClientFlagsAreForwardedToRecursor(t *testing.T) {
 		cfg := configWithRecursors(1, func(_ context.Context, got *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
 			calls++
 			if got.RecursionDesired != q.RecursionDesired || got.CheckingDisabled != q.CheckingDisabled {
-				t.Errorf("recursor was asked\n%s\nfor\n%s", got, q)
+				t.Errorf("recursor received\n%s\nwant the RD and CD flags of\n%s", got, q)
 			}
 			return new(dns.Msg).SetReply(got), nil
 		})
 		mustReply(t, cfg, sampleSource(), q)
 		if calls != 1 {
-			t.Errorf("recursor was asked %d times", calls)
+			t.Errorf("recursor received %d queries, want 1", calls)
 		}
 	}
 }
 
-// Text is split into strings of at most 255 bytes, whose concatenation is the
-// text (RFC 1035, 3.3).
+// Text is split into strings of at most 255 bytes that concatenate to the original (RFC
+// 1035, section 3.3).
 func TestLongTextIsSplitIntoStrings(t *testing.T) {
 	for n := range 2*maxString + 2 {
 		parts := splitTXT(strings.Repeat("x", n))
 		for i, p := range parts {
 			if len(p) > maxString || i < len(parts)-1 && len(p) < maxString {
-				t.Errorf("text of %d bytes: string %d of %d has %d", n, i, len(parts), len(p))
+				t.Errorf("text of %d bytes: string %d of %d has %d bytes", n, i, len(parts), len(p))
 			}
 		}
 		if got := len(strings.Join(parts, "")); got != n {
-			t.Errorf("text of %d bytes became one of %d", n, got)
+			t.Errorf("text of %d bytes has %d bytes after splitting and joining", n, got)
 		}
 	}
 }
@@ -345,12 +346,12 @@ func TestRecursionStopsWhenContextIsCanceled(t *testing.T) {
 	}
 	h.Reply(ctx, rand.New(rand.NewPCG(1, 1)), newQuery("www.example.", dns.TypeA), UDP)
 	if calls != 1 {
-		t.Errorf("%d recursors were asked, want 1", calls)
+		t.Errorf("%d recursors were queried, want 1", calls)
 	}
 }
 
-// Each alias costs a lookup, and an alias outside of our zones costs a question
-// to a recursor.
+// Each alias costs a lookup, and an alias outside the local zones costs a query to a
+// recursor.
 func TestAliasFollowingIsLimited(t *testing.T) {
 	src := newMemorySource()
 	src.addNode("dc1", &catalog.Node{Node: "n1", Address: "10.0.0.1"}, "")
@@ -375,7 +376,7 @@ func TestAliasFollowingIsLimited(t *testing.T) {
 	}
 	r = mustReply(t, cfg, src, newQuery("out.service.consul.", dns.TypeSRV).SetEdns0(4096, false))
 	if len(r.Answer) != 10 || calls != maxRecursorQueries {
-		t.Errorf("%d answers for %d questions to recursors, want 10 for %d", len(r.Answer), calls, maxRecursorQueries)
+		t.Errorf("got %d answers and %d recursor queries, want 10 and %d", len(r.Answer), calls, maxRecursorQueries)
 	}
 }
 
@@ -387,8 +388,8 @@ func TestSecondsClampsToTTLRange(t *testing.T) {
 	}
 }
 
-// A TSIG signature is only between a recursor and its client, and miekg/dns
-// does not truncate a message with one.
+// A TSIG signature is hop-by-hop, and miekg/dns does not truncate a message that has
+// one.
 func TestSignedRecursorReplyIsTruncated(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.Recursion.Servers = []string{"192.0.2.53"}
@@ -408,6 +409,6 @@ func TestSignedRecursorReplyIsTruncated(t *testing.T) {
 	r := h.Reply(t.Context(), rand.New(rand.NewPCG(1, 1)), q, UDP)
 	checkReply(t, q, r, UDP)
 	if !r.Truncated || len(r.Answer) == 0 || len(r.Extra) > 0 {
-		t.Errorf("got %v", r)
+		t.Errorf("got %v, want a nonempty truncated answer without TSIG", r)
 	}
 }

@@ -18,19 +18,19 @@ import (
 	"praetor/internal/dev/script"
 )
 
-// TestScripts runs the scripts of testdata. Their commands are:
+// TestScripts runs the scripts in testdata, which use these commands:
 //
 //	config domain=D alt=D only-passing=true limit=N truncate=always|offer|never meta=false
 //	       addresses=N translate=true node-ttl=D service-ttl=NAME:D,... min-ttl=D recursors=A,... strategy=S
 //	node NAME ADDRESS dc=DC meta=K:V,... ipv4=A ipv6=A wan=A wan6=A health=STATUS
 //	service NODE NAME id=ID port=N tags=T,... address=A ipv4=A ipv6=A wan=A:PORT wan6=A weights=P/W health=STATUS
-//	    count=N makes as many nodes and instances, with %d for the number
+//	    count=N creates N nodes or instances, replacing %d with the number
 //	query NAME service=S tags=T,... ttl=D template=RE passing=true dcs=DC,...
-//	fail MESSAGE [dc=DC]   the source fails from now on, or only that datacenter
+//	fail MESSAGE [dc=DC]   makes the source, or only that datacenter, fail from now on
 //	upstream SERVER [down|rcode=R|tc|noedns]   with records as its input
 //	dig [@tcp] NAME [TYPE] edns=SIZE seed=N class=C opcode=N
 //
-// dig prints the reply. It also checks what must hold for every reply.
+// dig prints the reply and checks the invariants that apply to every reply.
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
 		s := &scriptRunner{t: t, cfg: DefaultConfig(), src: newMemorySource(), upstream: map[string]upstream{}}
@@ -45,10 +45,10 @@ type scriptRunner struct {
 	cfg      Config
 	src      *memorySource
 	upstream map[string]upstream
-	log      []string // questions that were sent to recursors
+	log      []string // queries sent to recursors
 }
 
-// An upstream is a recursor: how it answers, and its records.
+// An upstream is a simulated recursor, with its behavior and its records.
 type upstream struct {
 	down, tc, noedns bool
 	rcode            int
@@ -143,8 +143,8 @@ func numbered(c script.Command, i int) script.Command {
 	return out
 }
 
-// addressTags has the tags of the addresses that a node or a service may have besides
-// its own.
+// addressTags maps script arguments to the tagged addresses that they set on a node or
+// service.
 var addressTags = map[string]string{"ipv4": "lan_ipv4", "ipv6": "lan_ipv6", "wan": "wan", "wan6": "wan_ipv6"}
 
 func (s *scriptRunner) register(c script.Command) {
@@ -182,7 +182,7 @@ func (s *scriptRunner) register(c script.Command) {
 	}
 }
 
-// parsePairs splits "a:1,b:2".
+// parsePairs parses a list such as "a:1,b:2".
 func parsePairs(list string) map[string]string {
 	m := map[string]string{}
 	for _, p := range strings.Split(list, ",") {
@@ -221,8 +221,8 @@ func (s *scriptRunner) dig(c script.Command) string {
 	return strings.Join(lines, "\n")
 }
 
-// checkReply fails the test if r is not a proper reply to q, and returns its
-// size in bytes.
+// checkReply fails the test if r is not a valid reply to q, and returns its size in
+// bytes.
 func checkReply(t testing.TB, q, r *dns.Msg, transport Transport) int {
 	t.Helper()
 	packed, err := r.Pack()
@@ -237,21 +237,21 @@ func checkReply(t testing.TB, q, r *dns.Msg, transport Transport) int {
 		}
 	}
 	if len(packed) > limit {
-		t.Fatalf("reply has %d bytes, %d are allowed:\n%s", len(packed), limit, r)
+		t.Fatalf("reply has %d bytes, want at most %d:\n%s", len(packed), limit, r)
 	}
 	if !r.Response || r.Id != q.Id || r.Opcode != q.Opcode {
-		t.Fatalf("not a reply to the question:\n%s\n%s", q, r)
+		t.Fatalf("reply header does not match the query:\n%s\n%s", q, r)
 	}
 	if len(q.Question) > 0 && (len(r.Question) != 1 || r.Question[0] != q.Question[0]) {
-		t.Fatalf("reply repeats the question as %v, asked was %v", r.Question, q.Question)
+		t.Fatalf("question section = %v, want %v", r.Question, q.Question)
 	}
 	if opt := q.IsEdns0(); countOPT(r) > 1 || (opt == nil) != (countOPT(r) == 0) || opt != nil && opt.Do() != r.IsEdns0().Do() {
-		t.Fatalf("reply does not speak EDNS0 as the question does:\n%s\n%s", q, r)
+		t.Fatalf("reply's EDNS0 record does not match the query's:\n%s\n%s", q, r)
 	}
 	return len(packed)
 }
 
-// format prints a reply in a few lines.
+// format renders a reply compactly.
 func format(r *dns.Msg, size int) string {
 	var b strings.Builder
 	rcode := dns.RcodeToString[r.Rcode]
@@ -282,10 +282,10 @@ func format(r *dns.Msg, size int) string {
 	return b.String()
 }
 
-// exchange plays the recursors.
+// exchange simulates the recursors.
 func (s *scriptRunner) exchange(_ context.Context, q *dns.Msg, transport Transport, server string) (*dns.Msg, error) {
 	u, ok := s.upstream[server]
-	s.log = append(s.log, fmt.Sprintf("asks %s for %s %s over %s", server, q.Question[0].Name,
+	s.log = append(s.log, fmt.Sprintf("queries %s for %s %s over %s", server, q.Question[0].Name,
 		dns.TypeToString[q.Question[0].Qtype], map[Transport]string{UDP: "UDP", TCP: "TCP"}[transport]))
 	if !ok || u.down {
 		return nil, errors.New("i/o timeout")
@@ -305,10 +305,10 @@ func (s *scriptRunner) exchange(_ context.Context, q *dns.Msg, transport Transpo
 	return r, nil
 }
 
-// memorySource is a Source that searches simple lists.
+// memorySource is a Source that scans in-memory lists.
 type memorySource struct {
 	dcs     map[string]*memoryDC
-	queries *catalog.State // without nodes and services
+	queries *catalog.State // prepared queries only
 	err     error
 }
 
@@ -316,7 +316,7 @@ type memoryDC struct {
 	nodes     []*catalog.Node
 	health    map[string][]*catalog.Check // by node
 	instances []catalog.Instance
-	err       error // it cannot be reached
+	err       error // set if the datacenter is unreachable
 }
 
 func newMemorySource() *memorySource {

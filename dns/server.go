@@ -18,24 +18,24 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// Limits bounds the work of a Server. It refuses questions beyond the limits at
-// once and does not queue them: under overload, a queue only delays every
-// answer until the client has given up (issues 534, 1535).
+// Limits caps the work that a Server takes on. Queries over the limits are rejected
+// immediately rather than queued, because under overload a queue only delays every
+// reply until the client has given up (Consul issues 534, 1535).
 type Limits struct {
-	Queries     int           // questions at a time; SERVFAIL for more
-	Recursions  int           // questions at a time that wait for a recursor; SERVFAIL for more
-	Connections int           // over TCP; more are closed
-	Time        time.Duration // for one question; and over TCP, for the client to read the reply
+	Queries     int           // concurrent queries; excess ones get SERVFAIL
+	Recursions  int           // concurrent queries waiting for a recursor; excess ones get SERVFAIL
+	Connections int           // TCP connections; excess ones are closed
+	Time        time.Duration // timeout for one query, and for a TCP client to read the reply
 }
 
-// DefaultLimits returns limits for one agent on one machine. Time is less than
-// the 5 s after which common resolvers ask again.
+// DefaultLimits returns limits suitable for one agent on one machine. Time is shorter
+// than the 5 seconds after which common resolvers retry.
 func DefaultLimits() Limits {
 	return Limits{Queries: 1024, Recursions: 256, Connections: 512, Time: 4 * time.Second}
 }
 
-// A Server answers the questions that arrive at one address, over UDP and TCP,
-// with a Handler.
+// A Server uses a Handler to serve the queries that arrive at one address over UDP and
+// TCP.
 type Server struct {
 	handler atomic.Pointer[Handler]
 	source  Source
@@ -44,11 +44,11 @@ type Server struct {
 
 	rngs rngSource
 
-	querySlots     semaphore // questions
+	querySlots     semaphore // queries in progress
 	recursionSlots semaphore // exchanges with recursors
-	connSlots      semaphore // clients over TCP
-	asyncSlots     semaphore // their questions about other zones
-	offers         offerSet  // of TCP, to clients over UDP
+	connSlots      semaphore // TCP connections
+	asyncSlots     semaphore // TCP queries for other zones, served concurrently
+	offers         offerSet  // TCP retries offered to UDP clients
 	shed           atomic.Uint64
 	times          metric.Distribution
 
@@ -57,12 +57,12 @@ type Server struct {
 	serving sync.WaitGroup
 
 	drain, stop context.CancelFunc
-	draining    context.Context // ended by drain: accept no more questions
-	stopped     context.Context // ended by stop: give up the current questions
+	draining    context.Context // canceled by drain: accept no more queries
+	stopped     context.Context // canceled by stop: abort queries in progress
 }
 
-// rngSource gives each question its own random source, because goroutines cannot
-// share one.
+// An rngSource gives each query its own random number generator, because goroutines
+// cannot share one.
 type rngSource struct {
 	mu  sync.Mutex
 	rng *rand.Rand // guarded by mu
@@ -74,10 +74,10 @@ func (s *rngSource) next() *rand.Rand {
 	return rand.New(rand.NewPCG(s.rng.Uint64(), s.rng.Uint64()))
 }
 
-// A semaphore limits how many goroutines do something at a time.
+// A semaphore limits the number of concurrent operations.
 type semaphore chan struct{}
 
-// tryAcquire reports whether there is room, and takes it. It never waits.
+// tryAcquire acquires a slot without blocking and reports whether it succeeded.
 func (s semaphore) tryAcquire() bool {
 	select {
 	case s <- struct{}{}:
@@ -89,9 +89,9 @@ func (s semaphore) tryAcquire() bool {
 
 func (s semaphore) release() { <-s }
 
-// NewServer returns a server that does not listen yet. It asks recursors over
-// the network, unless cfg has its own Exchange. Nobody else may use rng
-// afterwards. The error says what is wrong in cfg.
+// NewServer returns a server that is not yet listening. It contacts recursors over the
+// network unless cfg has its own Exchange. The server takes ownership of rng. NewServer
+// returns an error if cfg is invalid.
 func NewServer(cfg Config, src Source, limits Limits, rng *rand.Rand, log *slog.Logger) (*Server, error) {
 	s := &Server{
 		source:         src,
@@ -111,12 +111,13 @@ func NewServer(cfg Config, src Source, limits Limits, rng *rand.Rand, log *slog.
 	return s, nil
 }
 
-// Configure replaces the configuration. It is safe to call while the server runs:
-// queries in progress finish with the old one. After an error nothing has changed.
+// Configure replaces the configuration. It is safe to call while the server is running;
+// queries in progress finish with the old configuration. On error, the configuration is
+// unchanged.
 func (s *Server) Configure(cfg Config) error {
 	if cfg.Recursion.Exchange == nil {
-		// The recursors share the time for a question, so that there is time
-		// for the last one.
+		// Divide the query timeout among the recursors, so that there is time to try
+		// the last one.
 		share := s.limits.Time / time.Duration(max(1, len(cfg.Recursion.Servers)))
 		cfg.Recursion.Exchange = networkExchange(cfg.Recursion, min(cfg.Recursion.Timeout, share))
 	}
@@ -128,21 +129,22 @@ func (s *Server) Configure(cfg Config) error {
 	return err
 }
 
-// limitRecursions returns an Exchange that fails at once when too many others wait. So a
-// recursor that is down does not block the questions about our own zone.
+// limitRecursions wraps exchange so that it fails immediately when too many exchanges
+// are in progress. This keeps an unresponsive recursor from blocking queries for the
+// local zone.
 func (s *Server) limitRecursions(exchange Exchange) Exchange {
 	return func(ctx context.Context, q *dns.Msg, transport Transport, server string) (*dns.Msg, error) {
 		if !s.recursionSlots.tryAcquire() {
 			s.shed.Add(1)
-			return nil, errors.New("dns: too many questions wait for recursors")
+			return nil, errors.New("dns: too many queries are waiting for recursors")
 		}
 		defer s.recursionSlots.release()
 		return exchange(ctx, q, transport, server)
 	}
 }
 
-// Times returns how long the questions took, except for those that were refused
-// because of the Limits.
+// Times returns the distribution of query latencies, excluding queries rejected because
+// of the Limits.
 func (s *Server) Times() *metric.Distribution { return &s.times }
 
 // Start listens on addr ("host:port") over UDP and TCP, and serves until
@@ -155,10 +157,10 @@ func (s *Server) Start(addr string) error {
 	return s.Serve(packets, listener)
 }
 
-// Serve is Start on open sockets, which then belong to the server. It returns
-// when both are being served.
+// Serve is like Start but uses already open sockets, of which the server takes
+// ownership. It returns once both are being served.
 func (s *Server) Serve(packets net.PacketConn, listener net.Listener) error {
-	started := make(chan error, 2) // it starts or stops
+	started := make(chan error, 2) // receives when the UDP server starts or stops
 	s.tcp = listener
 	s.udp = &dns.Server{PacketConn: packets, Handler: dns.HandlerFunc(s.serveUDP), UDPSize: udpReceiveSize,
 		NotifyStartedFunc: func() { started <- nil }}
@@ -178,11 +180,11 @@ func (s *Server) Addr() netip.AddrPort {
 	return s.udp.PacketConn.LocalAddr().(*net.UDPAddr).AddrPort()
 }
 
-// Shed returns the number of questions that were refused because of the Limits.
+// Shed returns the number of queries rejected because of the Limits.
 func (s *Server) Shed() uint64 { return s.shed.Load() }
 
-// Shutdown stops listening and waits for the current questions, but not longer
-// than ctx. On a server that was never started it does nothing.
+// Shutdown stops listening and waits until the queries in progress finish or ctx is
+// done. It does nothing if the server was never started.
 func (s *Server) Shutdown(ctx context.Context) error {
 	if s.udp == nil {
 		return nil
@@ -205,7 +207,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return errors.Join(err, ctx.Err())
 }
 
-// serveUDP answers one packet, in its own goroutine.
+// serveUDP handles one packet. Each call runs in its own goroutine.
 func (s *Server) serveUDP(w dns.ResponseWriter, q *dns.Msg) {
 	from := addrOf(w.RemoteAddr())
 	reply := s.handleQuery(q, UDP, from)
@@ -222,7 +224,7 @@ func (s *Server) serveUDP(w dns.ResponseWriter, q *dns.Msg) {
 
 // addrOf returns the IP address of a client.
 func addrOf(client net.Addr) netip.Addr {
-	from, _ := netip.ParseAddrPort(client.String()) // the zero Addr: not known
+	from, _ := netip.ParseAddrPort(client.String()) // yields the zero Addr on error
 	return from.Addr().Unmap()
 }
 
@@ -238,9 +240,8 @@ func (s *Server) handleQuery(q *dns.Msg, t Transport, from netip.Addr) *dns.Msg 
 	return s.handler.Load().ReplyTo(ctx, s.rngs.next(), q, t, from)
 }
 
-// listen opens the same port over both transports. With port 0, the port that
-// the system chooses for UDP may be taken over TCP, so listen tries a few
-// times.
+// listen opens the same port for UDP and TCP. With port 0, the port that the system
+// picks for UDP may already be in use for TCP, so listen tries several times.
 func listen(addr string) (net.PacketConn, net.Listener, error) {
 	var lastErr error
 	for range 10 {

@@ -72,8 +72,8 @@ func TestMaximumSizeUDPReplyIsSent(t *testing.T) {
 	}
 }
 
-// A resolver over TCP sends questions without waiting for the answers, and
-// keeps the connection (RFC 7766, 6.2.1).
+// A resolver may pipeline queries over TCP and keep the connection open (RFC 7766,
+// section 6.2.1).
 func TestPipelinedQueriesOnOneConnection(t *testing.T) {
 	s := startServer(t, sampleSource(), nil)
 	conn, err := dns.Dial("tcp", s.Addr().String())
@@ -94,16 +94,16 @@ func TestPipelinedQueriesOnOneConnection(t *testing.T) {
 	for range queries {
 		r, err := conn.ReadMsg()
 		if err != nil {
-			t.Fatalf("%v, with %d questions unanswered", err, len(waiting))
+			t.Fatalf("%v, with %d queries unanswered", err, len(waiting))
 		}
 		if !waiting[r.Id] || len(r.Answer) != 1 {
-			t.Fatalf("got %v", r)
+			t.Fatalf("got %v, want one answer for a pending query", r)
 		}
 		delete(waiting, r.Id)
 	}
 }
 
-// A slowSource blocks every question until the test releases it.
+// A slowSource blocks every node lookup until the test releases it.
 type slowSource struct {
 	Source
 	arrived chan struct{}
@@ -116,9 +116,9 @@ func (s *slowSource) Node(ctx context.Context, dc, name string) (*catalog.Node, 
 	return s.Source.Node(ctx, dc, name)
 }
 
-// Issues 534 and 1535: under overload, every answer came too late. Here,
-// questions beyond the limit are refused at once, and the others get their
-// answers.
+// Under overload, every reply from Consul arrived too late (Consul issues 534 and
+// 1535). Here, queries over the limit are rejected immediately and the others are
+// served.
 func TestQueriesOverLimitAreRejectedImmediately(t *testing.T) {
 	slow := &slowSource{Source: sampleSource(), arrived: make(chan struct{}, 16), release: make(chan struct{})}
 	s := startServer(t, slow, func(_ *Config, l *Limits) { l.Queries = 2 })
@@ -126,22 +126,22 @@ func TestQueriesOverLimitAreRejectedImmediately(t *testing.T) {
 	for range 2 {
 		waiting.Go(func() {
 			if r := queryServer(t, s, "tcp", "n1.node.consul."); r.Rcode != dns.RcodeSuccess {
-				t.Errorf("question within the limit got %s", dns.RcodeToString[r.Rcode])
+				t.Errorf("query within the limit got %s, want NOERROR", dns.RcodeToString[r.Rcode])
 			}
 		})
 		<-slow.arrived
 	}
 	if r := queryServer(t, s, "udp", "n1.node.consul."); r.Rcode != dns.RcodeServerFailure {
-		t.Errorf("question beyond the limit got %s, want SERVFAIL", dns.RcodeToString[r.Rcode])
+		t.Errorf("query over the limit got %s, want SERVFAIL", dns.RcodeToString[r.Rcode])
 	}
 	if got := s.Shed(); got != 1 {
-		t.Errorf("%d questions were counted as turned away, want 1", got)
+		t.Errorf("Shed() = %d, want 1", got)
 	}
 	close(slow.release)
 	waiting.Wait()
 	for range 3 {
 		if r := queryServer(t, s, "udp", "n1.node.consul."); r.Rcode != dns.RcodeSuccess {
-			t.Errorf("question after the rush got %s", dns.RcodeToString[r.Rcode])
+			t.Errorf("query after the overload got %s, want NOERROR", dns.RcodeToString[r.Rcode])
 		}
 	}
 }
@@ -160,7 +160,7 @@ func TestSlowRecursorsDoNotBlockLocalZone(t *testing.T) {
 	var waiting sync.WaitGroup
 	waiting.Go(func() {
 		if r := queryServer(t, s, "udp", "www.example.com."); r.Rcode != dns.RcodeSuccess {
-			t.Errorf("first recursion got %s", dns.RcodeToString[r.Rcode])
+			t.Errorf("first recursion got %s, want NOERROR", dns.RcodeToString[r.Rcode])
 		}
 	})
 	<-arrived
@@ -168,13 +168,13 @@ func TestSlowRecursorsDoNotBlockLocalZone(t *testing.T) {
 		t.Errorf("second recursion got %s, want SERVFAIL", dns.RcodeToString[r.Rcode])
 	}
 	if r := queryServer(t, s, "udp", "n1.node.consul."); len(r.Answer) != 1 {
-		t.Errorf("our own zone is not answered: %v", r)
+		t.Errorf("query for the local zone got %v, want one answer", r)
 	}
 	close(release)
 	waiting.Wait()
 	for range 2 {
 		if r := queryServer(t, s, "udp", "www.example.com."); r.Rcode != dns.RcodeSuccess {
-			t.Errorf("recursion after the rush got %s", dns.RcodeToString[r.Rcode])
+			t.Errorf("recursion after the overload got %s, want NOERROR", dns.RcodeToString[r.Rcode])
 		}
 	}
 }
@@ -204,10 +204,10 @@ func TestConnectionsOverLimitAreClosed(t *testing.T) {
 		t.Errorf("read %d bytes on a connection beyond the limit, want it closed", n)
 	}
 	if err := ping(first); err != nil {
-		t.Errorf("the first connection suffered: %v", err)
+		t.Errorf("query on the first connection failed: %v", err)
 	}
 	first.Close()
-	s.connSlots <- struct{}{} // there is room again
+	s.connSlots <- struct{}{} // blocks until the slot is released
 	s.connSlots.release()
 	third, err := dns.Dial("tcp", s.Addr().String())
 	if err != nil {
@@ -215,12 +215,11 @@ func TestConnectionsOverLimitAreClosed(t *testing.T) {
 	}
 	defer third.Close()
 	if err := ping(third); err != nil {
-		t.Errorf("no connection is served after one was closed: %v", err)
+		t.Errorf("query on a new connection failed after the first was closed: %v", err)
 	}
 }
 
-// A question that waits for a recursor does not delay others on the same
-// connection.
+// A query that waits for a recursor does not delay others on the same connection.
 func TestTCPRepliesAreSentOutOfOrder(t *testing.T) {
 	release := make(chan struct{})
 	s := startServer(t, sampleSource(), func(c *Config, _ *Limits) {
@@ -241,14 +240,14 @@ func TestTCPRepliesAreSentOutOfOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// The client closes its side. It must still get the answer to its question.
+	// The client half-closes the connection and must still get its replies.
 	if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"n1.node.consul.", "www.example.com."} {
 		r, err := dnsConn.ReadMsg()
 		if err != nil || r.Question[0].Name != want {
-			t.Fatalf("got %v, %v; want the answer on %s", r, err, want)
+			t.Fatalf("got %v, %v; want the reply for %s", r, err, want)
 		}
 		if want == "n1.node.consul." {
 			close(release)
@@ -256,7 +255,7 @@ func TestTCPRepliesAreSentOutOfOrder(t *testing.T) {
 	}
 }
 
-// A crowded source counts the concurrent questions.
+// A concurrencySource records the peak number of concurrent lookups.
 type concurrencySource struct {
 	Source
 	active, peak atomic.Int64
@@ -268,13 +267,13 @@ func (s *concurrencySource) Node(ctx context.Context, dc, name string) (*catalog
 	}
 	defer s.active.Add(-1)
 	for range 10 {
-		runtime.Gosched() // let the others come
+		runtime.Gosched() // give other lookups a chance to start
 	}
 	return s.Source.Node(ctx, dc, name)
 }
 
-// An answer can have 64 KB, so a client that sends many questions and reads
-// nothing must not make the server keep many answers.
+// A reply can be 64 KB, so a client that sends many queries without reading must not
+// make the server hold many replies.
 func TestLocalQueriesOnOneConnectionRunSerially(t *testing.T) {
 	src := &concurrencySource{Source: sampleSource()}
 	s := startServer(t, src, nil)
@@ -295,7 +294,7 @@ func TestLocalQueriesOnOneConnectionRunSerially(t *testing.T) {
 		}
 	}
 	if peak := src.peak.Load(); peak != 1 {
-		t.Errorf("%d questions of one client were at work together", peak)
+		t.Errorf("%d queries from one client ran concurrently, want 1", peak)
 	}
 }
 
@@ -308,23 +307,23 @@ func TestMalformedTCPMessageIsFormatError(t *testing.T) {
 	defer conn.Close()
 	for _, packet := range []string{
 		"\x00\x07\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00\xc0\x0c", // a name that points to itself
-		"\x00\x07\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00\x03www",  // cut
+		"\x00\x07\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00\x03www",  // truncated
 		"\x00\x07\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00",         // no question
 	} {
 		if _, err := conn.Write([]byte(packet)); err != nil {
 			t.Fatal(err)
 		}
 		if r, err := conn.ReadMsg(); err != nil || r.Id != 7 || r.Rcode != dns.RcodeFormatError {
-			t.Errorf("%q: got %v, %v", packet, r, err)
+			t.Errorf("%q: got %v, %v; want FORMERR with ID 7", packet, r, err)
 		}
 	}
 }
 
-// A client that does not read its answers loses its connection after a while.
-// Otherwise a few such clients could lock out all others.
+// A client that does not read its replies is disconnected after a timeout. Otherwise a
+// few such clients could lock out all others.
 func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 	testdepth.SkipIfShort(t, "it fills the buffers of a real socket")
-	src := &fixedSource{Source: newMemorySource()} // so that answers are long
+	src := &fixedSource{Source: newMemorySource()} // many instances, to make replies large
 	for i := range 4000 {
 		node := &catalog.Node{Node: fmt.Sprint("n", i), Address: fmt.Sprintf("10.0.%d.%d", i/256, i%256)}
 		src.instances = append(src.instances, catalog.Instance{Node: node, Service: &catalog.Service{Service: "web"}})
@@ -346,11 +345,11 @@ func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 		_, err = conn.Write(frame)
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Error("the connection is open after two minutes")
+		t.Error("the connection is still open after two minutes")
 	}
 }
 
-// TestRecursionOverNetwork asks a server that asks a second one.
+// TestRecursionOverNetwork queries a server that forwards to a second server.
 func TestRecursionOverNetwork(t *testing.T) {
 	upstream := startServer(t, sampleSource(), func(c *Config, _ *Limits) {
 		c.Domain, c.UDP.Truncate = "example.", true
@@ -361,16 +360,16 @@ func TestRecursionOverNetwork(t *testing.T) {
 	for _, network := range []string{"udp", "tcp"} {
 		r := queryServer(t, s, network, "n1.node.example.")
 		if len(r.Answer) != 1 || r.Authoritative || !r.RecursionAvailable {
-			t.Errorf("over %s: %v", network, r)
+			t.Errorf("over %s: got %v, want one non-authoritative answer with RA", network, r)
 		}
 	}
 	if r := queryServer(t, s, "udp", "web.service.example."); !r.Truncated || len(r.Answer) != 3 {
-		t.Errorf("TC of the upstream is lost: %v", r)
+		t.Errorf("got %v, want 3 answers and the upstream's TC bit", r)
 	}
 }
 
-// A service whose address is a host name has all addresses of that name, even
-// if they do not fit into the recursor's first answer.
+// A catalog address that is a host name resolves to all addresses of that name, even if
+// they do not fit in the recursor's first reply.
 func TestAliasResolvesToAllAddresses(t *testing.T) {
 	upstream := startServer(t, manyInstances(t, 200), func(c *Config, _ *Limits) { c.Domain = "example." })
 	src := newMemorySource()
@@ -383,7 +382,7 @@ func TestAliasResolvesToAllAddresses(t *testing.T) {
 	}
 }
 
-// Even if all other recursors are down, there must be time to ask the last one.
+// Even if all other recursors are down, there must be time left to try the last one.
 func TestLastRecursorIsTriedBeforeTimeout(t *testing.T) {
 	upstream := startServer(t, sampleSource(), func(c *Config, _ *Limits) { c.Domain = "example." })
 	s := startServer(t, sampleSource(), func(c *Config, l *Limits) {
@@ -399,7 +398,7 @@ func TestLastRecursorIsTriedBeforeTimeout(t *testing.T) {
 		c.Recursion.Timeout, l.Time = 600*time.Millisecond, 1200*time.Millisecond
 	})
 	if r := queryServer(t, s, "udp", "n1.node.example."); len(r.Answer) != 1 {
-		t.Errorf("got %v", r)
+		t.Errorf("got %v, want one answer", r)
 	}
 }
 

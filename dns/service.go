@@ -11,17 +11,17 @@ import (
 	"praetor/internal/address"
 )
 
-// serviceRecords answers for a service: with its addresses, its addresses and ports,
-// or the metadata of its nodes. A service without a healthy instance does not
-// exist, as in Consul.
+// serviceRecords returns the records for a service: its addresses, its addresses and
+// ports, or its nodes' metadata. As in Consul, a service with no healthy instance is
+// reported as nonexistent.
 func (l *lookup) serviceRecords(ctx context.Context, dc string, t target) ([]record, error) {
 	name, tag := t.name, t.tag
 	all, err := l.h.src.Service(ctx, dc, name)
 	if err != nil {
 		return nil, err
 	}
-	// Unhealthy instances count here: when the last one for UDP fails, its
-	// clients must not get the ports for TCP.
+	// Unhealthy instances count here, so that clients do not get the TCP ports when the
+	// last UDP instance fails.
 	if t.udp && slices.ContainsFunc(all, func(inst catalog.Instance) bool { return hasTag(&inst, "udp") }) {
 		tag = "udp"
 	}
@@ -32,7 +32,7 @@ func (l *lookup) serviceRecords(ctx context.Context, dc string, t target) ([]rec
 	return l.instanceRecords(ctx, dc, healthy, seconds(l.h.cfg.TTL.lookupTTL(name))), nil
 }
 
-// instanceRecords answers with the given instances. ttl is in seconds.
+// instanceRecords returns the records for the given instances. ttl is in seconds.
 func (l *lookup) instanceRecords(ctx context.Context, dc string, healthy []*catalog.Instance, ttl uint32) []record {
 	l.limits.answers = l.limits.instances
 	switch l.qtype {
@@ -47,10 +47,9 @@ func (l *lookup) instanceRecords(ctx context.Context, dc string, healthy []*cata
 	return l.addressRecords(ctx, healthy, ttl)
 }
 
-// addressRecords returns each address of the instances once. If none has an IP
-// address, but one has a host name, the answer is an alias for that name. A
-// name can have only one CNAME, and no other records beside it (RFC 1034,
-// 3.6.2).
+// addressRecords returns a record for each distinct address of the instances. If none
+// has an IP address but one has a host name, it returns an alias for that name. A name
+// can have only one CNAME and no other records alongside it (RFC 1034, section 3.6.2).
 func (l *lookup) addressRecords(ctx context.Context, healthy []*catalog.Instance, ttl uint32) []record {
 	maxRecords := l.recordsNeeded()
 	if limit := l.h.cfg.Instances.MostAddresses; limit > 0 {
@@ -80,8 +79,9 @@ func (l *lookup) addressRecords(ctx context.Context, healthy []*catalog.Instance
 	return found
 }
 
-// addressesOf returns the addresses of the instance. If its own address is the
-// name in the question, it would be an alias of itself, so the node's count.
+// addressesOf returns the addresses of an instance. If the instance's own address is
+// the queried name, which would make it an alias of itself, the node's addresses are
+// used instead.
 func (l *lookup) addressesOf(inst *catalog.Instance) address.Set {
 	s := inst.Service
 	addrs := address.OfService(s.Address, s.Port, s.TaggedAddresses, l.useWAN)
@@ -95,15 +95,15 @@ func (l *lookup) nodeAddresses(n *catalog.Node) address.Set {
 	return address.OfNode(n.Address, n.TaggedAddresses, l.useWAN)
 }
 
-// A endpoint is where an instance listens.
+// An endpoint is a target and port on which an instance listens.
 type endpoint struct {
 	target string
 	port   uint16
-	ips    [2]netip.Addr // of the target; both are invalid for a host name
+	ips    [2]netip.Addr // addresses of target; both invalid for a host name
 }
 
-// srvRecords returns an SRV record (RFC 2782) for each place where an instance
-// listens, with the addresses of its target.
+// srvRecords returns an SRV record (RFC 2782) for each distinct endpoint of the
+// instances, along with the addresses of its target.
 func (l *lookup) srvRecords(ctx context.Context, dc string, healthy []*catalog.Instance, ttl uint32) []record {
 	found := make([]record, 0, min(len(healthy), l.recordsNeeded()))
 	seenEndpoints := make(map[endpoint]bool)
@@ -129,10 +129,10 @@ func (l *lookup) srvRecords(ctx context.Context, dc string, healthy []*catalog.I
 	return found
 }
 
-// endpointsOf returns the places of an instance; an unused one has no target. The
-// targets resolve to exactly the instance's addresses. So the node's name is the
-// target only if the node has the same addresses. Otherwise each address is a
-// place of its own, because a name below "addr" stands for one address.
+// endpointsOf returns the endpoints of an instance; unused elements have no target. The
+// targets must resolve to exactly the instance's addresses, so the node's name is used
+// only if the node has the same addresses. Otherwise each address gets its own
+// endpoint, because a name under "addr" encodes a single address.
 func (l *lookup) endpointsOf(dc string, inst *catalog.Instance) (endpoints [2]endpoint) {
 	addrs := l.addressesOf(inst)
 	if !addrs.HasIP() {
@@ -160,8 +160,8 @@ func ipsOf(addrs address.Set) [2]netip.Addr {
 	return [2]netip.Addr{addrs.IPs[0].Addr(), addrs.IPs[1].Addr()}
 }
 
-// targetAddrs returns the addresses of a place's target. For a host name this
-// costs a question, so the caller asks only once for each target.
+// targetAddrs returns the address records for an endpoint's target. For a host name
+// this requires a lookup, so callers should call it only once per target.
 func (l *lookup) targetAddrs(ctx context.Context, ep endpoint, ttl uint32) (addrs []dns.RR) {
 	for _, ip := range ep.ips {
 		if ip.IsValid() {

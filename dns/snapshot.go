@@ -11,15 +11,14 @@ import (
 	"praetor/catalog"
 )
 
-// A Snapshot is the Source of a server. It answers from the catalog that State
-// returns at the moment of the question, and knows only its own datacenter. It does
-// not ask the leader, so DNS works without one; an answer may be as old as the
-// server's own state.
+// A Snapshot is the Source used on a server. It reads the catalog that State returns at
+// query time and knows only its own datacenter. It does not contact the leader, so DNS
+// works without one, but results may be as stale as the server's own state.
 type Snapshot struct {
 	State      func() *catalog.State
 	Datacenter string
-	// Elsewhere returns how a prepared query reaches other datacenters. nil: it
-	// does not.
+	// Elsewhere provides access to other datacenters for prepared query failover. If it
+	// is nil, queries do not fail over.
 	Elsewhere func(context.Context) catalog.Elsewhere
 }
 
@@ -53,7 +52,7 @@ func (s *Snapshot) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holde
 	}
 	state := s.State()
 	h := Holders{state.NodesByLANAddress(ip), state.ServicesByAddress(ip)}
-	if len(h.Nodes)+len(h.Services) == 0 { // nodes behind a gateway share its address, but it names the gateway
+	if len(h.Nodes)+len(h.Services) == 0 { // WAN last: nodes behind a gateway share its address, but it should name the gateway
 		h.Nodes, h.Services = state.ByWANAddress(ip)
 	}
 	return h, nil

@@ -11,8 +11,8 @@ import (
 	"praetor/catalog"
 )
 
-// TestSnapshotSourceUsesLatestState asks a real catalog before and
-// after an instance fails.
+// TestSnapshotSourceUsesLatestState queries a real catalog before and after an instance
+// fails.
 func TestSnapshotSourceUsesLatestState(t *testing.T) {
 	state := catalog.New()
 	index := uint64(0)
@@ -55,7 +55,7 @@ func TestSnapshotSourceUsesLatestState(t *testing.T) {
 		{Node: "N1", CheckID: catalog.SerfHealth, Status: catalog.Critical},
 	}})
 	if r := mustReply(t, DefaultConfig(), src, newQuery("web.service.consul.", dns.TypeA)); len(r.Answer) != 0 {
-		t.Errorf("an instance on a failed node is answered:\n%s", r)
+		t.Errorf("answer includes an instance on a failed node:\n%s", r)
 	}
 }
 
@@ -63,11 +63,11 @@ func TestDatacenterNamesAreCaseInsensitive(t *testing.T) {
 	src := SnapshotSource(catalog.New, "DC1")
 	for _, dc := range []string{"dc1", "DC1"} {
 		if _, err := src.Service(t.Context(), dc, "web"); err != nil {
-			t.Errorf("a source of DC1 is asked about %s: %v", dc, err)
+			t.Errorf("Service(%s) on a source for DC1: %v", dc, err)
 		}
 	}
 	if _, err := src.Service(t.Context(), "dc2", "web"); !errors.Is(err, ErrUnknownDatacenter) {
-		t.Errorf("of another datacenter: %v", err)
+		t.Errorf("Service(dc2) = %v, want ErrUnknownDatacenter", err)
 	}
 	cfg := DefaultConfig()
 	cfg.Datacenter = "dc9"
@@ -90,7 +90,7 @@ func TestSnapshotQueryFailsOver(t *testing.T) {
 	state := txn.Commit()
 	src := &Snapshot{State: func() *catalog.State { return state }, Datacenter: "dc1"}
 	if r := mustReply(t, DefaultConfig(), src, newQuery("db.query.consul.", dns.TypeSRV)); r.Rcode != dns.RcodeNameError {
-		t.Errorf("alone: %s, want NXDOMAIN", dns.RcodeToString[r.Rcode])
+		t.Errorf("without other datacenters: %s, want NXDOMAIN", dns.RcodeToString[r.Rcode])
 	}
 	reachable := true
 	src.Elsewhere = func(context.Context) catalog.Elsewhere {
@@ -103,10 +103,10 @@ func TestSnapshotQueryFailsOver(t *testing.T) {
 	}
 	r := mustReply(t, DefaultConfig(), src, newQuery("db.query.consul.", dns.TypeSRV))
 	if got := answerData(r); !slices.Equal(got, []string{"1 1 5432 n9.node.dc2.consul."}) {
-		t.Errorf("with dc2: %v", got)
+		t.Errorf("with dc2 reachable: got %v, want the instance on n9", got)
 	}
 	reachable = false
 	if r := mustReply(t, DefaultConfig(), src, newQuery("db.query.consul.", dns.TypeSRV)); r.Rcode != dns.RcodeServerFailure {
-		t.Errorf("when nobody answers: %s, want SERVFAIL", dns.RcodeToString[r.Rcode])
+		t.Errorf("with no datacenter reachable: %s, want SERVFAIL", dns.RcodeToString[r.Rcode])
 	}
 }

@@ -9,14 +9,14 @@ import (
 	"praetor/catalog"
 )
 
-// A Source knows the catalogs of the datacenters. The datacenter in a call is
-// never "". Names are in lower case, because case does not matter in DNS, so a
-// Source must find "Web" by "web". The package does not change what a Source
-// returns.
+// A Source provides the catalog data of each datacenter. The dc argument is never
+// empty. Names are passed in lower case, because DNS is case-insensitive, so a Source
+// must match "Web" when given "web". This package does not modify the values that a
+// Source returns.
 //
-// The error [ErrUnknownDatacenter] says that the datacenter does not exist. It
-// becomes NXDOMAIN. Any other error says that the answer is not known now. It
-// becomes SERVFAIL, which makes resolvers ask another server.
+// [ErrUnknownDatacenter] means that the datacenter does not exist, and results in
+// NXDOMAIN. Any other error means that the answer is temporarily unavailable, and
+// results in SERVFAIL, which makes resolvers try another server.
 type Source interface {
 	// Node returns the node with that name, or nil if there is none.
 	Node(ctx context.Context, dc, name string) (*catalog.Node, error)
@@ -31,12 +31,11 @@ type Source interface {
 	Datacenters(ctx context.Context) ([]string, error)
 }
 
-// Holders are the nodes and services with an address.
+// Holders lists the nodes and services that have a given address.
 type Holders struct {
 	Nodes    []*catalog.Node
-	Services []string // services with an instance that has the address itself, not only its node
+	Services []string // services with an instance that has the address itself, not through its node
 }
 
-// ErrUnknownDatacenter is the error of a Source for a datacenter that it does
-// not know.
+// ErrUnknownDatacenter is returned by a Source for a datacenter that it does not know.
 var ErrUnknownDatacenter = errors.New("dns: no path to datacenter")

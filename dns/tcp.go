@@ -10,22 +10,22 @@ import (
 	"github.com/miekg/dns"
 )
 
-// The timeouts of a connection over TCP.
+// Timeouts for TCP connections.
 const (
 	firstQueryTimeout = 2 * time.Second // from the start of the connection
 	idleTimeout       = 8 * time.Second
-	acceptBackoff     = 100 * time.Millisecond // after a connection that could not be accepted
+	acceptBackoff     = 100 * time.Millisecond // after Accept fails
 )
 
-// serveTCP accepts connections until the listener is closed. It closes
-// connections beyond the limit at once, so that it can serve the others.
+// serveTCP accepts connections until the listener is closed. It immediately closes
+// connections over the limit, so that it can keep serving the others.
 func (s *Server) serveTCP(l net.Listener) {
 	for {
 		conn, err := l.Accept()
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
-		case err != nil: // usually there are too many open files, and that does not change at once
+		case err != nil: // usually too many open files, which takes time to clear
 			s.log.Warn("DNS: cannot accept a connection", "error", err)
 			select {
 			case <-time.After(acceptBackoff):
@@ -43,18 +43,17 @@ func (s *Server) serveTCP(l net.Listener) {
 	}
 }
 
-// serveConn answers the questions of one connection, until the client closes it
-// or sends nothing for a while, or the server shuts down. A question about
-// another zone may wait for a recursor. It does not delay the next questions:
-// its answer is sent when it is known (RFC 7766, 6.2.1.1). All other questions
-// are answered one at a time, so that a client that does not read has only one
-// answer in our memory.
+// serveConn serves the queries on one connection until the client closes it, it times
+// out, or the server shuts down. A query for another zone may have to wait for a
+// recursor, so it is handled concurrently and its reply may be sent out of order (RFC
+// 7766, section 6.2.1.1). All other queries are handled one at a time, so that a client
+// that stops reading holds only one reply in memory.
 func (s *Server) serveConn(conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(s.stopped, func() { conn.Close() })()
 	defer context.AfterFunc(s.draining, func() { conn.SetReadDeadline(time.Unix(1, 0)) })()
 	var pending sync.WaitGroup
-	defer pending.Wait() // a client that sends no more questions still gets its answers
+	defer pending.Wait() // finish pending replies even if the client stops sending
 	dnsConn := &dns.Conn{Conn: conn}
 	for timeout := firstQueryTimeout; ; timeout = idleTimeout {
 		conn.SetReadDeadline(time.Now().Add(timeout))
@@ -67,7 +66,7 @@ func (s *Server) serveConn(conn net.Conn) {
 		}
 		q := new(dns.Msg)
 		if q.Unpack(packet) != nil {
-			q = &dns.Msg{MsgHdr: q.MsgHdr} // no question: that is a format error
+			q = &dns.Msg{MsgHdr: q.MsgHdr} // an empty question section results in FORMERR
 		}
 		if s.handler.Load().isLocal(q) || !s.asyncSlots.tryAcquire() {
 			s.replyTo(q, dnsConn)
@@ -80,9 +79,9 @@ func (s *Server) serveConn(conn net.Conn) {
 	}
 }
 
-// replyTo answers one question over TCP. It closes the connection of a client
-// that does not read the reply in time. Otherwise a few such clients could
-// occupy all connections.
+// replyTo handles one query over TCP. It closes the connection if the client does not
+// read the reply in time, because a few such clients could otherwise occupy all
+// connections.
 func (s *Server) replyTo(q *dns.Msg, client *dns.Conn) {
 	from := addrOf(client.RemoteAddr())
 	reply := s.handleQuery(q, TCP, from)

@@ -8,39 +8,40 @@ import (
 )
 
 const (
-	// udpReceiveSize is the largest message that we accept over UDP, in bytes. Common
-	// networks do not fragment it (RFC 9715, 3.1 and appendix A). What we send may
-	// be larger: the client knows its network, and says how much it accepts.
+	// udpReceiveSize is the largest message that the server accepts over UDP, in bytes.
+	// Common networks do not fragment messages of this size (RFC 9715, section 3.1 and
+	// appendix A). Replies may be larger, because the client knows its network and
+	// advertises the size that it accepts.
 	udpReceiveSize = 1400
 	// maxUDP is the largest UDP payload: 65,535 bytes minus the headers of IPv4
 	// and UDP.
 	maxUDP = dns.MaxMsgSize - 28
-	// minRecordSize is the size of the smallest answer: a compressed name (2),
+	// minRecordSize is the size of the smallest answer record: a compressed name (2),
 	// type, class, TTL and length (10), and an IPv4 address (4).
 	minRecordSize = 16
-	// minSRVSize is the same for an SRV record: priority, weight and port (6), and
-	// a name that is not compressed (3).
+	// minSRVSize is the size of the smallest SRV record, whose data is priority, weight
+	// and port (6), and an uncompressed name (3).
 	minSRVSize = 21
 )
 
-// A record is one answer, with the additional records that the client would ask
-// for next.
+// A record is one answer together with the additional records that the client would
+// otherwise query next.
 type record struct {
-	answer []dns.RR        // one, with the aliases that lead to it, or the metadata of a node
-	addrs  []dns.RR        // the addresses of a SRV record's target
-	meta   func() []dns.RR // optional metadata of the node; nil if there is none
+	answer []dns.RR        // one RR, preceded by any aliases that lead to it; may be node metadata
+	addrs  []dns.RR        // addresses of an SRV record's target
+	meta   func() []dns.RR // builds the optional node metadata; nil if there is none
 }
 
-// A replyLimits says how much of an answer can be sent.
+// replyLimits specifies how much of an answer can be sent.
 type replyLimits struct {
-	size      int  // bytes of the whole message
-	answers   int  // records; more cannot fit
-	instances int  // records that each stand for an instance of a service
-	truncate  bool // whether to say by the TC bit that records are missing
+	size      int  // maximum message size in bytes
+	answers   int  // upper bound on the records that can fit
+	instances int  // maximum number of records for service instances
+	truncate  bool // whether to set the TC bit when records are omitted
 }
 
-// maxReplySize returns the maximum size of a reply to q, in bytes. Over UDP, the
-// client decides.
+// maxReplySize returns the maximum size of a reply to q, in bytes. Over UDP, the client
+// chooses the size.
 func maxReplySize(q *dns.Msg, transport Transport) int {
 	if transport == TCP {
 		return dns.MaxMsgSize
@@ -51,14 +52,14 @@ func maxReplySize(q *dns.Msg, transport Transport) int {
 	return dns.MinMsgSize
 }
 
-// limitsFor returns how much of an answer fits into a reply to q.
+// limitsFor returns the limits for a reply to q.
 func (h *Handler) limitsFor(q *dns.Msg, transport Transport) replyLimits {
 	size := maxReplySize(q, transport)
 	maxRecords := size / minRecordSize
 	limits := replyLimits{size: size, answers: maxRecords, instances: maxRecords}
 	if transport == TCP {
-		// TC means "ask again over TCP" (RFC 2181, 9). Over TCP it would only
-		// make the client discard the best answer that it can get.
+		// TC means "retry over TCP" (RFC 2181, section 9). Over TCP, it would only make
+		// the client discard the best answer available.
 		return limits
 	}
 	limits.truncate = h.cfg.UDP.Truncate || h.cfg.UDP.OfferTCP && q.IsEdns0() != nil
@@ -68,16 +69,16 @@ func (h *Handler) limitsFor(q *dns.Msg, transport Transport) replyLimits {
 	return limits
 }
 
-// fillReply puts the found records into r and cuts r to its size. It treats all
-// types of questions alike (issue 17228). First it drops metadata and
-// addresses, from the end, which the client can ask for. If there is no room for
-// all answers, it keeps as many as fit together with their addresses: such a
-// client may have nothing else to connect to. If any answer fits, the reply has
-// one (issues 1931, 2335).
+// fillReply adds the records in found to r and truncates r to its size limit. It treats
+// all query types alike (Consul issue 17228). It first drops metadata and address
+// records from the end, since the client can query for those separately. If the answers
+// still do not all fit, it keeps as many as fit together with their addresses, because
+// the client may have no other way to connect. If any answer fits, the reply contains
+// at least one (Consul issues 1931, 2335).
 func fillReply(r *dns.Msg, found []record, limits replyLimits) {
 	total := len(found)
 	found = found[:min(len(found), limits.answers)]
-	opt := r.Extra // our OPT record, if any
+	opt := r.Extra // the OPT record, if any
 	setRecords(r, found, opt)
 	addMeta(r, found, limits.size)
 	before := len(r.Answer)
@@ -92,15 +93,15 @@ func fillReply(r *dns.Msg, found []record, limits replyLimits) {
 	}
 	if len(found) > 0 && len(r.Answer) == 0 {
 		r.Answer = firstThatFits(r, found, limits.size)
-		// Set TC even if the configuration turns it off: the client would
-		// believe that an empty answer means "there are none".
+		// Set TC even if the configuration disables it. Otherwise the client would take
+		// the empty answer to mean that no records exist.
 		limits.truncate = limits.truncate || len(r.Answer) == 0
 	}
 	r.Truncated = missing && limits.truncate
 }
 
-// setRecords makes the found records the answer of r, with their addresses and opt as
-// additional records.
+// setRecords sets the answer section of r to the answers in found, and its additional
+// section to opt and their addresses.
 func setRecords(r *dns.Msg, found []record, opt []dns.RR) {
 	r.Answer = slices.Grow(r.Answer[:0], len(found))
 	r.Extra = slices.Clone(opt)
@@ -110,9 +111,9 @@ func setRecords(r *dns.Msg, found []record, opt []dns.RR) {
 	}
 }
 
-// addMeta adds metadata while it may fit into size bytes. Making metadata costs
-// more than the rest of a reply, and an answer about a large service has no
-// room for it.
+// addMeta adds node metadata for as long as it may still fit in size bytes. Building
+// metadata costs more than the rest of a reply, and an answer for a large service has
+// no room for it anyway.
 func addMeta(r *dns.Msg, found []record, size int) {
 	found = slices.DeleteFunc(slices.Clone(found), func(f record) bool { return f.meta == nil })
 	if len(found) == 0 {
@@ -121,7 +122,7 @@ func addMeta(r *dns.Msg, found []record, size int) {
 	remaining := size - r.Len()
 	for i := 0; i < len(found) && remaining > 0; i++ {
 		for _, rr := range found[i].meta() {
-			remaining -= dns.Len(rr) - len(rr.Header().Name) // the name may have been there before
+			remaining -= dns.Len(rr) - len(rr.Header().Name) // the name may be compressed
 			r.Extra = append(r.Extra, rr)
 		}
 	}
@@ -130,11 +131,11 @@ func addMeta(r *dns.Msg, found []record, size int) {
 // shrink drops records from the end of r until it fits into size bytes.
 func shrink(r *dns.Msg, size int) {
 	r.Truncate(size)
-	r.Compress = true // Truncate turns it off for messages that fit without
+	r.Compress = true // Truncate disables compression if the message fits without it
 }
 
-// firstThatFits returns the answer of the first record that fits into r alone,
-// or nil if there is none.
+// firstThatFits returns the first answer that fits in r on its own, or nil if none
+// does.
 func firstThatFits(r *dns.Msg, found []record, size int) []dns.RR {
 	trial := *r
 	for _, f := range found {

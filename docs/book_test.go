@@ -19,12 +19,12 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// root is the folder of the repository, seen from this one.
+// root is the repository root, relative to this directory.
 const root = ".."
 
-var binDir string // the folder of the programs, "" while there are none
+var binDir string // holds the built programs; "" until they are built
 
-// programs builds the programs when the first page needs them.
+// programs builds the programs on first use and returns their paths by name.
 var programs = sync.OnceValues(func() (map[string]string, error) {
 	var err error
 	if binDir, err = os.MkdirTemp("", "praetor-docs-"); err != nil {
@@ -33,8 +33,8 @@ var programs = sync.OnceValues(func() (map[string]string, error) {
 	return buildPrograms(root, binDir)
 })
 
-// tools are what pages use besides our programs. The test plays them, so that
-// their output does not depend on the machine.
+// tools lists the third-party commands that pages use. The test binary emulates them so
+// that their output does not depend on the machine.
 var tools = map[string]func(ctx context.Context, args []string) (string, error){"curl": curl, "dig": dig}
 
 func TestMain(m *testing.M) {
@@ -57,15 +57,15 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// listPages returns the files of the book, of the manual and of the reference, and the
-// README of the repository.
+// listPages returns the files of the book, the manual and the reference, plus the
+// repository's README.
 func listPages(t *testing.T) []string {
 	t.Helper()
 	var files []string
 	for _, pattern := range []string{"*.md", "manual/*.md", "reference/*.md"} {
 		matches, err := filepath.Glob(pattern)
 		if err != nil || len(matches) == 0 {
-			t.Fatalf("no pages %s: %v", pattern, err)
+			t.Fatalf("no pages match %s: %v", pattern, err)
 		}
 		files = append(files, matches...)
 	}
@@ -87,8 +87,8 @@ var slowPages = []string{
 	"manual/datacenters.md", "manual/recover.md",
 }
 
-// TestBook checks that what the pages show is so: excerpts are the source,
-// consoles print what they show, scenarios play as shown, links lead somewhere.
+// TestBook checks that the pages are accurate: excerpts match the source, commands and
+// scenarios produce the output shown, and links resolve.
 func TestBook(t *testing.T) {
 	var mu sync.Mutex // guards tally
 	tally := map[string][]string{}
@@ -96,11 +96,11 @@ func TestBook(t *testing.T) {
 	parent := t
 	for _, file := range listPages(t) {
 		t.Run(strings.TrimSuffix(file, ".md"), func(t *testing.T) {
-			if !script.Rewriting() { // a rewrite records whatever it sees, so keep the machine quiet
+			if !script.Rewriting() { // -rewrite records any output, so avoid loading the machine
 				t.Parallel()
 			}
 			pollTimeout := commandTimeout
-			if parent.Failed() { // the outcome is known, and the rest of the list is wanted soon
+			if parent.Failed() { // the test has already failed, so report the remaining problems quickly
 				pollTimeout = 5 * time.Second
 			}
 			p, err := readPage(file)
@@ -131,17 +131,17 @@ func checkTally(t *testing.T, tally map[string][]string) {
 	for _, category := range slices.Sorted(maps.Keys(tally)) {
 		t.Logf("%d blocks: %s", len(tally[category]), category)
 	}
-	// What is not run may be wrong, so there is little of it, and it is known.
+	// Blocks that never run may be wrong, so list them and keep their number small.
 	for _, pos := range tally[tallyNotRun] {
 		t.Logf("%s: %s", pos, tallyNotRun)
 	}
 	if n, limit := len(tally[tallyNotRun]), 5+len(tally[tallyCompared])/10; n > limit {
-		t.Errorf("%d blocks are shown but never run, at most %d may be", n, limit)
+		t.Errorf("%d blocks are shown but never run, want at most %d", n, limit)
 	}
 }
 
-// TestNoUnusedFigures finds pictures that no page shows any more: nothing
-// would notice that they are stale.
+// TestNoUnusedFigures reports figures that no page references, because no other test
+// would notice when they become stale.
 func TestNoUnusedFigures(t *testing.T) {
 	files, err := filepath.Glob("figures/*")
 	if err != nil {
@@ -158,17 +158,17 @@ func TestNoUnusedFigures(t *testing.T) {
 		})
 	}
 	for _, name := range files {
-		t.Errorf("%s: no page shows this figure", name)
+		t.Errorf("%s: figure is not used by any page", name)
 	}
 }
 
-// chapterLine is a line of the contents, with or without a link.
+// chapterLine matches an entry in the table of contents, with or without a link.
 var chapterLine = regexp.MustCompile(`^(\d+)\. (?:\[([^\]]+)\]\(([^)]+)\)|([^—(]+?)) — (.+)$`)
 
 const unwrittenSuffix = "*(not written yet)*"
 
-// TestContentsMatchChapterFiles compares the contents with the files: chapter N
-// is the file NN-name.md, and one that has no file says so.
+// TestContentsMatchChapterFiles compares the table of contents with the files. Chapter
+// N must be in NN-name.md or be marked as not written yet.
 func TestContentsMatchChapterFiles(t *testing.T) {
 	p, err := readPage("README.md")
 	if err != nil {
@@ -183,8 +183,8 @@ func TestContentsMatchChapterFiles(t *testing.T) {
 	}
 }
 
-// checkContents returns what is wrong with the contents, given the files of
-// the chapters.
+// checkContents compares the table of contents on p with the chapter files and returns
+// the problems it finds.
 func checkContents(p *page, chapters []string) (problems []string) {
 	unlisted := slices.Clone(chapters)
 	next := 1
@@ -197,15 +197,15 @@ func checkContents(p *page, chapters []string) (problems []string) {
 			problems = append(problems, fmt.Sprintf("%s:%d: ", p.file, i+1)+fmt.Sprintf(format, args...))
 		}
 		if m[1] != fmt.Sprint(next) {
-			fail("chapter %s, expected %d", m[1], next)
+			fail("got chapter %s, want %d", m[1], next)
 		}
 		idx := slices.IndexFunc(unlisted, func(f string) bool { return strings.HasPrefix(f, fmt.Sprintf("%02d-", next)) })
 		markedUnwritten := strings.HasSuffix(line, unwrittenSuffix)
 		switch {
 		case idx < 0 && !markedUnwritten:
-			fail("chapter %d has no file, so its line shall end in %s", next, unwrittenSuffix)
+			fail("chapter %d has no file, so its entry must end in %s", next, unwrittenSuffix)
 		case idx >= 0 && (markedUnwritten || m[3] != unlisted[idx]):
-			fail("chapter %d is %s, but is not linked to as written", next, unlisted[idx])
+			fail("chapter %d exists, so its entry must link to %s and not be marked unwritten", next, unlisted[idx])
 		}
 		if idx >= 0 {
 			unlisted = slices.Delete(unlisted, idx, idx+1)
@@ -216,7 +216,7 @@ func checkContents(p *page, chapters []string) (problems []string) {
 		problems = append(problems, p.file+": no chapter is listed")
 	}
 	for _, f := range unlisted {
-		problems = append(problems, f+": the contents do not list this chapter")
+		problems = append(problems, f+": chapter is missing from the table of contents")
 	}
 	return problems
 }

@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// captionLine is a line that a caption may be.
+// captionLine matches any caption.
 var captionLine = regexp.MustCompile("^\\*(\\[`[^`]+`\\]\\([^)]+\\)(: `[^`]+`)?|Save as `[^`]+`)\\*$")
 
-// caption returns the line that tells a reader what a block is, since viewers
-// hide the words behind a fence. A console shows its commands and has none.
+// caption returns the line that identifies a block to the reader, since Markdown
+// viewers hide the info string. Console blocks show their commands and need no caption.
 //
 //	*[`raft/log.go`](../raft/log.go): `(*log).append`*
 //	*[`sim/scenarios/first-light.txt`](../sim/scenarios/first-light.txt)*
@@ -37,7 +37,8 @@ func (c *checker) caption(p *page, b *block) string {
 	return "*" + text + "*"
 }
 
-// checkCaptions compares the line above each block with its caption, or writes it.
+// checkCaptions checks that the line above each block is its caption. With -rewrite, it
+// inserts or updates the caption instead.
 func (c *checker) checkCaptions(p *page) (problems []string) {
 	for _, b := range p.blocks {
 		want, idx := c.caption(p, b), b.first-2
@@ -46,7 +47,7 @@ func (c *checker) checkCaptions(p *page) (problems []string) {
 		}
 		switch {
 		case !c.rewrite:
-			problems = append(problems, fmt.Sprintf("%s: above the block must stand %s; -rewrite writes it", b.pos, want))
+			problems = append(problems, fmt.Sprintf("%s: block must be preceded by %s; run with -rewrite to add it", b.pos, want))
 		case idx >= 0 && captionLine.MatchString(p.lines[idx]):
 			p.lines[idx] = want
 		case idx >= 0 && p.lines[idx] != "":

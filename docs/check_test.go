@@ -13,33 +13,33 @@ import (
 	"time"
 )
 
-// A checker checks the pages below one root folder.
+// A checker checks pages against one source tree.
 type checker struct {
 	t           testing.TB
-	root        string                            // of the source that excerpts name
-	rewrite     bool                              // refresh the pages instead of complaining
+	root        string                            // directory that excerpt paths are relative to
+	rewrite     bool                              // update pages instead of reporting differences
 	static      bool                              // check only what needs no program: excerpts, captions and links
-	pollTimeout time.Duration                     // for an answer to become what the page shows
+	pollTimeout time.Duration                     // how long to wait for output to match the page
 	bin         func() (map[string]string, error) // builds the programs that pages run
-	tally       map[string][]string               // the blocks by what was done with them
+	tally       map[string][]string               // block positions by category
 }
 
-// What is done with a block; the keys of a tally.
+// Tally categories, which record how a block was checked.
 const (
-	tallyCompared = "compared with what it shows"
+	tallyCompared = "compared with the source or actual output"
 	tallySaved    = "saved as a file for the commands"
-	tallyFigure   = "figures, drawn again"
-	tallyExists   = "commands that are not run, but exist"
+	tallyFigure   = "regenerated figures"
+	tallyExists   = "commands checked for existence only"
 	tallyNotRun   = "shown but never run"
 	tallyPlain    = "plain text"
 )
 
-// plainKinds are the words that may stand alone behind a fence; they only tell
-// a viewer how to colour the block.
+// plainKinds lists the block kinds that are valid without arguments. They only select
+// syntax highlighting.
 var plainKinds = []string{"", "text", "json", "hcl", "yaml", "markdown", "go"}
 
-// checkPage checks every block, figure and link of a page, refreshes the page's
-// blocks and figures if asked to, and returns what is wrong.
+// checkPage checks every block, figure and link on a page and returns the problems it
+// finds. If c.rewrite is set, it also updates the blocks and figures.
 func (c *checker) checkPage(p *page) (problems []string) {
 	c.t.Helper()
 	figs, problems := findFigures(p)
@@ -68,7 +68,7 @@ func (c *checker) checkPage(p *page) (problems []string) {
 	}
 	if sh != nil && slices.ContainsFunc(p.blocks, startsAgent) {
 		if running, err := sh.runningJobs(); err != nil || len(running) > 0 {
-			problems = append(problems, fmt.Sprintf("%s: agents that still run at the end keep those of the next page from starting: %q %v", p.file, running, err))
+			problems = append(problems, fmt.Sprintf("%s: agents are still running at the end of the page and would block the next page's agents: %q %v", p.file, running, err))
 		}
 	}
 	problems = append(problems, c.checkCaptions(p)...)
@@ -86,8 +86,8 @@ func (c *checker) checkPage(p *page) (problems []string) {
 	return append(problems, checkLinks(p)...)
 }
 
-// chapterFile is the file of a chapter. Its reader starts what it needs, and the pages
-// of the manual and of the reference have an agent that runs.
+// chapterFile matches the file name of a chapter. Chapters start their own agents,
+// whereas manual and reference pages may assume that one is running.
 var chapterFile = regexp.MustCompile(`^[0-9][0-9]-`)
 
 // startsAgent reports whether a block has a command that runs in the background.
@@ -99,7 +99,7 @@ func needsShell(b *block) bool {
 	return b.kind == "console" || b.option("file") != ""
 }
 
-// checkBlock checks one block by its kind.
+// checkBlock checks one block according to its kind and returns its tally category.
 func (c *checker) checkBlock(b *block, sh *shell) (category string, err error) {
 	switch {
 	case b.kind == "console" && b.hasArg("show"):
@@ -123,18 +123,18 @@ func (c *checker) checkBlock(b *block, sh *shell) (category string, err error) {
 	case b.kind == "go":
 		return tallyPlain, checkSnippet(b)
 	case !slices.Contains(plainKinds, b.kind):
-		return tallyPlain, fmt.Errorf("%q is no kind of block", b.kind)
+		return tallyPlain, fmt.Errorf("unknown block kind %q", b.kind)
 	}
 	return tallyPlain, nil
 }
 
-// simRunCommand finds a run of the simulator. Its output is the same every time, and
-// its exit code tells whether a rule was broken.
+// simRunCommand matches a command that runs the simulator. Its output is deterministic,
+// and its exit code reports whether an invariant was violated.
 var simRunCommand = regexp.MustCompile(`^(PRAETOR_PLANTED=\S+ )?(sim|planted) run `)
 
-// checkConsole plays the commands of a block in order. A page that shows how a
-// rule breaks says so by the word "fails", since the line that tells may be left
-// out.
+// checkConsole runs a block's commands in order. A block that demonstrates an invariant
+// violation must have the argument "fails", because the output line that reports the
+// violation may be omitted.
 func (c *checker) checkConsole(b *block, sh *shell) error {
 	cmds, err := parseConsole(b.body)
 	if err != nil {
@@ -156,7 +156,7 @@ func (c *checker) checkConsole(b *block, sh *shell) error {
 		out, code, err := sh.runCommand(*cmd, c.rewrite)
 		if err == nil && simRunCommand.MatchString(cmd.line) {
 			if style = simStyle; b.hasArg("fails") != (code != 0) {
-				err = fmt.Errorf("the run must fail: %v; it ended with %d:\n%s", b.hasArg("fails"), code, strings.Join(out, "\n"))
+				err = fmt.Errorf("want simulation to fail: %v; got exit code %d:\n%s", b.hasArg("fails"), code, strings.Join(out, "\n"))
 			}
 		}
 		if err == nil {
@@ -170,8 +170,8 @@ func (c *checker) checkConsole(b *block, sh *shell) error {
 	return errors.Join(errs...)
 }
 
-// buildPrograms builds the programs that pages run, into dir. The test itself is curl and
-// dig there, see TestMain.
+// buildPrograms builds the programs that pages run and puts them in dir. It also links
+// curl and dig to the test binary; see TestMain.
 func buildPrograms(root, dir string) (map[string]string, error) {
 	bin := map[string]string{}
 	for _, name := range []string{"praetor", "sim"} {

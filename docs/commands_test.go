@@ -12,21 +12,22 @@ import (
 )
 
 var (
-	// praetorCommand finds the program in a line of shell, and up to two words
-	// behind it: a command has one or two, and the rest are its arguments.
+	// praetorCommand matches "praetor" in a shell line and captures up to two following
+	// words. A subcommand has one or two words; any others are arguments.
 	praetorCommand = regexp.MustCompile(`(?:^|[\s/(])praetor((?: [a-z][a-z-]*){1,2})`)
-	// goCommand finds what go is told to run, build or test.
+	// goCommand matches a go command and captures its arguments.
 	goCommand = regexp.MustCompile(`(?:^|\s)go (?:run|build|test|vet|install) ([^|;&#]*)`)
 	codeSpan  = regexp.MustCompile("`([^`]+)`")
 )
 
-// mentionsCommands reports whether lines name a command of ours.
+// mentionsCommands reports whether lines contain a praetor or go command.
 func mentionsCommands(lines []string) bool {
 	text := strings.Join(lines, "\n")
 	return praetorCommand.MatchString(text) || goCommand.MatchString(text)
 }
 
-// codeSpansByLine returns, for each line of the page, the inline code in its prose.
+// codeSpansByLine returns the inline code on each line of the page, ignoring fenced
+// blocks.
 func codeSpansByLine(p *page) []string {
 	out := p.prose()
 	for i, line := range out {
@@ -39,8 +40,8 @@ func codeSpansByLine(p *page) []string {
 	return out
 }
 
-// checkCommandsExist checks that the commands which lines name exist: those of
-// praetor, and the packages that go is told to use. It does not run them.
+// checkCommandsExist checks that the praetor subcommands and Go packages mentioned in
+// lines exist. It does not run the commands.
 func (c *checker) checkCommandsExist(pos string, lines []string) (problems []error) {
 	for _, line := range lines {
 		for _, m := range praetorCommand.FindAllStringSubmatch(line, -1) {
@@ -52,7 +53,7 @@ func (c *checker) checkCommandsExist(pos string, lines []string) (problems []err
 			for _, arg := range strings.Fields(m[1]) {
 				dir, ok := strings.CutPrefix(arg, "./")
 				if _, err := os.Stat(filepath.Join(c.root, strings.TrimSuffix(dir, "..."))); ok && err != nil {
-					problems = append(problems, fmt.Errorf("%s: there is no package %s", pos, arg))
+					problems = append(problems, fmt.Errorf("%s: no such package %s", pos, arg))
 				}
 			}
 		}
@@ -60,14 +61,15 @@ func (c *checker) checkCommandsExist(pos string, lines []string) (problems []err
 	return problems
 }
 
-// exitUnknownCommand is the program's exit code for a command that it does not have.
+// exitUnknownCommand is praetor's exit code for an unknown subcommand.
 const exitUnknownCommand = 127
 
 // knownCommands caches the commands that checkCommand has found.
 var knownCommands sync.Map
 
-// checkCommand asks the program whether it has the command. Nobody listens at
-// the address that it gets, in case a word is not taken for an argument.
+// checkCommand runs praetor with -h to check that a subcommand exists. It points
+// praetor at an address with no listener, in case the command runs instead of printing
+// its help.
 func (c *checker) checkCommand(words []string) error {
 	name := strings.Join(words, " ")
 	if _, ok := knownCommands.Load(name); ok || c.static {
@@ -82,7 +84,7 @@ func (c *checker) checkCommand(words []string) error {
 	cmd := exec.CommandContext(ctx, bin["praetor"], append(words, "-h")...)
 	cmd.Env = append(os.Environ(), "CONSUL_HTTP_ADDR=127.0.0.1:1")
 	if err := cmd.Run(); err != nil && cmd.ProcessState.ExitCode() == exitUnknownCommand {
-		return fmt.Errorf("there is no such command")
+		return fmt.Errorf("no such command")
 	}
 	knownCommands.Store(name, true)
 	return nil

@@ -6,17 +6,17 @@ import (
 	"strings"
 )
 
-// A command is one command line of a console block, and what the page shows
-// for it.
+// A command is one command in a console block, with the output that the page shows for
+// it.
 type command struct {
 	line     string   // without the prompt, continuation lines joined
-	rawLines []string // as it stands on the page
+	rawLines []string // the command as written on the page
 	output   []string
 	gap      []string // empty lines before the next command
 }
 
-// parseConsole takes a console block apart: a line that starts with "$ " is a
-// command, "> " goes on with it, and what follows is its output.
+// parseConsole parses a console block. A line that starts with "$ " begins a command, a
+// line that starts with "> " continues it, and the following lines are its output.
 func parseConsole(body []string) ([]command, error) {
 	var cmds []command
 	for i := 0; i < len(body); i++ {
@@ -38,7 +38,7 @@ func parseConsole(body []string) ([]command, error) {
 			continue
 		}
 		if len(cmds) == 0 {
-			return nil, fmt.Errorf("the block starts with output: %q; a command starts with \"$ \"", body[i])
+			return nil, fmt.Errorf("the block starts with output: %q; a command must start with \"$ \"", body[i])
 		}
 		last := &cmds[len(cmds)-1]
 		last.output = append(last.output, body[i])
@@ -63,8 +63,8 @@ func formatConsole(cmds []command) []string {
 	return body
 }
 
-// splitWords splits a command line as a shell does, with single and double quotes and
-// backslashes. It is for looking at a command; bash runs it.
+// splitWords splits a command line into words as a shell does, handling single quotes,
+// double quotes and backslashes. It is used only to inspect commands; bash runs them.
 func splitWords(line string) (args []string) {
 	var w strings.Builder
 	var quote rune

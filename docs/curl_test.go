@@ -11,20 +11,19 @@ import (
 	"strings"
 )
 
-// maxBody is the most of an answer that curl reads: pages show little.
+// maxBody limits how much of a response curl reads. Pages show only small responses.
 const maxBody = 1 << 20
 
-// A curlRequest is what the arguments of curl ask for.
+// A curlRequest holds the parsed arguments of a curl command.
 type curlRequest struct {
 	method, url, data    string
 	hasData, showHeaders bool
 	header               []string // "Name: value"
-	output               string   // the file that the answer goes to, or ""
+	output               string   // file to write the response body to, if any
 }
 
-// curl does what curl does with these arguments: -s, -i, -I, -X METHOD, -d DATA,
-// -H HEADER, -o FILE, --data-binary @FILE and a URL. It prints the headers in
-// the order of their names.
+// curl emulates the curl command. It supports -s, -i, -I, -X METHOD, -d DATA, -H
+// HEADER, -o FILE, --data-binary @FILE and one URL. Headers are printed sorted by name.
 func curl(ctx context.Context, args []string) (out string, err error) {
 	r, err := parseCurl(args)
 	if err != nil {
@@ -99,7 +98,7 @@ func parseCurl(args []string) (curlRequest, error) {
 		case a == "-d", a == "--data-binary":
 			r.data, r.hasData, r.method = value, true, http.MethodPost
 		case strings.HasPrefix(a, "-"):
-			return r, fmt.Errorf("curl: the flag %s is not known here; known are -s, -i, -I, -X, -H, -d, -o and --data-binary", a)
+			return r, fmt.Errorf("curl: unsupported flag %s; the emulation supports -s, -i, -I, -X, -H, -d, -o and --data-binary", a)
 		case r.url != "":
 			return r, fmt.Errorf("curl: more than one URL")
 		default:

@@ -10,23 +10,23 @@ import (
 	"github.com/miekg/dns"
 )
 
-// A digQuery is what the arguments of dig ask for.
+// A digQuery holds the parsed arguments of a dig command.
 type digQuery struct {
 	server, port string
 	name         string
 	qtype        uint16
-	short        bool // +short: the data of the answers only
-	tcp          bool // +tcp: not UDP
-	ignoreTC     bool // +ignore: do not ask again over TCP if TC is set
-	noEDNS       bool // +noedns: as the resolvers of old ask
+	short        bool // +short: print only the data of the answer records
+	tcp          bool // +tcp: use TCP instead of UDP
+	ignoreTC     bool // +ignore: do not retry over TCP if TC is set
+	noEDNS       bool // +noedns: omit EDNS0, as old resolvers do
 }
 
-// digUDPSize is the size that dig says it can take over UDP.
+// digUDPSize is the UDP payload size that dig advertises.
 const digUDPSize = 1232
 
-// dig does what dig does with these arguments: @SERVER, -p PORT, NAME, TYPE,
-// +short, +tcp, +ignore and +noedns. It leaves out the banner and the
-// statistics, and sorts the records of a section, since their order is random.
+// dig emulates the dig command. It supports @SERVER, -p PORT, NAME, TYPE, +short, +tcp,
+// +ignore and +noedns. It omits the banner and the statistics, and sorts the records in
+// each section because their order is random.
 func dig(ctx context.Context, args []string) (string, error) {
 	q, err := parseDig(args)
 	if err != nil {
@@ -82,7 +82,7 @@ func parseDig(args []string) (digQuery, error) {
 		case a == "+noedns":
 			q.noEDNS = true
 		case strings.HasPrefix(a, "+") || strings.HasPrefix(a, "-"):
-			return q, fmt.Errorf("dig: %s is not known here; known are -p, +short, +tcp, +ignore and +noedns", a)
+			return q, fmt.Errorf("dig: unsupported option %s; the emulation supports -p, +short, +tcp, +ignore and +noedns", a)
 		case q.name == "":
 			q.name = a
 		case isType:
@@ -92,7 +92,7 @@ func parseDig(args []string) (digQuery, error) {
 		}
 	}
 	if q.server == "" || q.name == "" {
-		return q, fmt.Errorf("dig: a page's dig names a server (@127.0.0.1) and a name")
+		return q, fmt.Errorf("dig: a server (@127.0.0.1) and a name are required")
 	}
 	return q, nil
 }

@@ -1,23 +1,24 @@
-// Package docs is the book about Praetor. Its text is in the Markdown files,
-// which are read on their own; README.md holds the contents.
+// Package docs holds the Praetor book and the tests that keep it accurate; it has no
+// API and should not be imported. The text is in the Markdown files, and README.md is
+// the table of contents.
 //
-// The reference, a page for each group of endpoints and one for the commands, is in
-// reference/; reference_test.go compares it with the API's routes.
+// The reference/ directory has one page for each group of endpoints and one for the
+// commands. reference_test.go compares those pages with the API's routes.
 //
-// The package's tests are what keeps the text true. They take each page apart
-// into fenced blocks and check each by the words after its fence:
+// The tests split each page into fenced blocks and check each block according to its
+// info string, the words after the opening fence:
 //
-//	page ─┬─ parsePage ── block ──┬── go, text    checkExcerpt   the source
-//	      │                       ├── console     checkConsole   bash, with our programs
-//	      │                       └── sh          checkNames     the commands exist
-//	      └─ figures ──── figure ──── .svg        checkFigure    the simulator draws it
+//	page ─┬─ parsePage ─── block ──┬─ go, text  checkExcerpt        matches the source
+//	      │                        ├─ console   checkConsole        runs in bash
+//	      │                        └─ sh        checkCommandsExist  commands exist
+//	      └─ findFigures ─ figure ─── .svg      checkFigure         matches the simulator
 //
-// Both ways: without -rewrite, a page that differs from what it shows fails
-// with the difference; with -rewrite, the page is refreshed. A block that leaves
-// lines out is refreshed too, as long as each line that it shows is found again
-// with other numbers; else it stays, and a person has to fix it.
+// Without -rewrite, an outdated page fails the test with a diff. With -rewrite, the
+// page is updated. A block that omits lines is updated only if every line it shows
+// still exists, apart from changed numbers. Otherwise it is left unchanged and must be
+// fixed by hand.
 //
-// An example, from a page:
+// For example, a page might contain:
 //
 //	```go raft/log.go (*log).lastIndex
 //	func (l *log) lastIndex() Index {
@@ -25,18 +26,18 @@
 //	}
 //	```
 //
-// writing.md lists the kinds of blocks. The invariants of the machinery:
+// writing.md lists the kinds of blocks. The checker guarantees the following:
 //
-//   - A block with words behind its kind is checked, or it is an error; a typing
-//     mistake in a fence cannot turn a check off.
-//   - A fence that is never closed is an error.
-//   - An excerpt or a file without a caption is an error: viewers hide what stands
-//     after a fence.
-//   - A picture without the command that draws it is an error.
-//   - What a page leaves out is visible on the page.
-//   - A page's commands see nothing of other pages, nor of agents that run on
+//   - A block with arguments after its kind is either checked or reported as an error,
+//     so a typo in a fence cannot disable a check.
+//   - An unclosed fence is an error.
+//   - An excerpt or file without a caption is an error, because Markdown viewers hide
+//     the info string.
+//   - A figure without the command that generates it is an error.
+//   - Omitted lines are visibly marked on the page.
+//   - A page's commands are isolated from other pages and from any agents running on
 //     the machine.
 //
-// The idea is that of CoreDNS, which runs the examples in its READMEs, and of
-// Crafting Interpreters, which shows no line that is not in its source.
+// The approach comes from CoreDNS, which runs the examples in its READMEs, and from
+// Crafting Interpreters, which takes every line of code it shows from its source.
 package docs

@@ -12,24 +12,25 @@ import (
 	"strings"
 )
 
-// maxExcerpt is the most lines of an excerpt: what a reader takes in at once.
+// maxExcerpt is the maximum number of lines in an excerpt, chosen so that it can be
+// read at a glance.
 const maxExcerpt = 25
 
-// The marks for lines that are left out.
+// Ellipsis lines, which mark omitted lines in a block.
 const (
 	goEllipsis   = "// ..."
 	textEllipsis = "..."
 )
 
-// checkExcerpt compares a block that shows a part of the source with the
-// source, and returns what the block shall hold. The error says what to do by
-// hand; with rewrite, the block is refreshed instead if it can be.
+// checkExcerpt compares an excerpt with its source and returns the lines that the block
+// should contain. If rewrite is set, it returns updated lines where possible. Otherwise
+// the error describes what to fix by hand.
 func checkExcerpt(root string, b *block, rewrite bool) ([]string, error) {
 	s := goStyle
 	want, err := []string(nil), error(nil)
 	if b.kind == "go" {
 		if len(b.args) < 2 {
-			return nil, fmt.Errorf("an excerpt names a file and a definition: go %s NAME", b.args[0])
+			return nil, fmt.Errorf("an excerpt must name a file and a definition: go %s NAME", b.args[0])
 		}
 		want, err = findDefinition(root, b.args[0], b.args[1], b.hasArg("+doc"))
 	} else {
@@ -44,7 +45,7 @@ func checkExcerpt(root string, b *block, rewrite bool) ([]string, error) {
 		return nil, err
 	}
 	if len(body) > maxExcerpt {
-		return nil, fmt.Errorf("the excerpt has %d lines, at most %d; leave some out with a line %q", len(body), maxExcerpt, s.ellipsis)
+		return nil, fmt.Errorf("excerpt has %d lines, want at most %d; replace some with the line %q", len(body), maxExcerpt, s.ellipsis)
 	}
 	return body, nil
 }
@@ -57,9 +58,10 @@ func fileLines(root, file string) ([]string, error) {
 	return strings.Split(strings.TrimRight(string(text), "\n"), "\n"), nil
 }
 
-// findDefinition returns the lines of a definition in a Go file: of a function
-// (Append), a method ((*Log).Append or Log.Append), a type, or the group of
-// constants or variables that holds the name. doc includes its comment.
+// findDefinition returns the lines of a definition in a Go file. The name may refer to
+// a function (Append), a method ((*Log).Append or Log.Append), a type, or a constant or
+// variable, in which case the whole group is returned. If withDoc is set, the doc
+// comment is included.
 func findDefinition(root, file, name string, withDoc bool) ([]string, error) {
 	src, err := os.ReadFile(filepath.Join(root, file))
 	if err != nil {
@@ -85,10 +87,10 @@ func findDefinition(root, file, name string, withDoc bool) ([]string, error) {
 			return dedent(lines[fset.Position(from).Line-1 : fset.Position(def.node.End()).Line]), nil
 		}
 	}
-	return nil, fmt.Errorf("%s has no %s; it has %s", file, name, strings.Join(names, ", "))
+	return nil, fmt.Errorf("%s does not define %s; it defines %s", file, name, strings.Join(names, ", "))
 }
 
-// A def is a definition and the names that it can be shown by.
+// A def is a definition together with the names that an excerpt can use to refer to it.
 type def struct {
 	names []string
 	node  ast.Node
@@ -113,14 +115,14 @@ func definitionsIn(d ast.Decl) []def {
 			}
 		}
 		if d.Tok == token.TYPE && !d.Lparen.IsValid() {
-			types[0].node, types[0].doc = d, d.Doc // with the word "type"
+			types[0].node, types[0].doc = d, d.Doc // include the "type" keyword
 		}
 		return append(types, group)
 	}
 	return nil
 }
 
-// funcNames returns the names of a function or of a method.
+// funcNames returns the names that an excerpt can use for a function or method.
 func funcNames(d *ast.FuncDecl) []string {
 	if d.Recv == nil || len(d.Recv.List) == 0 {
 		return []string{d.Name.Name}
@@ -146,7 +148,7 @@ func funcNames(d *ast.FuncDecl) []string {
 	return names
 }
 
-// dedent removes the tabs that the first line starts with from all lines.
+// dedent removes the first line's indentation from every line.
 func dedent(lines []string) []string {
 	indent := len(lines[0]) - len(strings.TrimLeft(lines[0], "\t"))
 	out := make([]string, len(lines))
@@ -156,10 +158,10 @@ func dedent(lines []string) []string {
 	return out
 }
 
-// checkSnippet checks Go code that is no excerpt: it must at least be Go.
+// checkSnippet checks that a Go block that is not an excerpt is syntactically valid.
 func checkSnippet(b *block) error {
 	if _, err := format.Source([]byte(strings.Join(b.body, "\n"))); err != nil {
-		return fmt.Errorf("code that is no excerpt must still be Go: %w", err)
+		return fmt.Errorf("snippet is not valid Go: %w", err)
 	}
 	return nil
 }

@@ -20,8 +20,8 @@ const (
 	figureFile = "figures/first-light.svg"
 )
 
-// TestStaleFigureIsDetectedAndRegenerated follows a figure from when it is missing
-// to when the scenario behind it changes.
+// TestStaleFigureIsDetectedAndRegenerated checks a figure that is first missing, then
+// generated, and then made stale by changes to its command or file.
 func TestStaleFigureIsDetectedAndRegenerated(t *testing.T) {
 	testdepth.SkipIfShort(t, "builds and runs the simulator")
 	dir := t.TempDir()
@@ -37,29 +37,29 @@ func TestStaleFigureIsDetectedAndRegenerated(t *testing.T) {
 		}
 		figs, problems := findFigures(p)
 		if len(figs) != 1 || len(problems) > 0 {
-			t.Fatalf("figures %v, problems %q", figs, problems)
+			t.Fatalf("findFigures() = %v, %q, want one figure and no problems", figs, problems)
 		}
 		c := &checker{t: t, root: root, rewrite: rewrite, pollTimeout: time.Second, bin: programs, tally: map[string][]string{}}
 		return strings.Join(c.checkPage(p), "\n")
 	}
-	if got := check(figureOnPage, false); !strings.Contains(got, "-rewrite draws it") {
-		t.Errorf("a figure that is missing: %q", got)
+	if got := check(figureOnPage, false); !strings.Contains(got, "-rewrite to generate it") {
+		t.Errorf("missing figure: got problems %q, want a hint to use -rewrite", got)
 	}
 	if got := check(figureOnPage, true); got != "" {
-		t.Errorf("a figure that is to be drawn: %q", got)
+		t.Errorf("missing figure with -rewrite: got problems %q, want none", got)
 	}
 	svg, err := os.ReadFile(file)
 	if err != nil || !strings.Contains(string(svg), "<svg") {
-		t.Fatalf("%q, %v", svg, err)
+		t.Fatalf("generated figure = %q, %v, want an SVG", svg, err)
 	}
 	if got := check(figureOnPage, false); got != "" {
-		t.Errorf("a figure that was just drawn: %q", got)
+		t.Errorf("up-to-date figure: got problems %q, want none", got)
 	}
 	for want, text := range map[string]string{
 		"p.md:4: figure " + figureFile + " is stale": strings.Replace(figureOnPage, "-to 100ms", "-to 5ms", 1),
-		"pixels wide":            strings.Replace(figureOnPage, "-to 100ms", "-to 2s", 1),
-		"no scenario":            strings.Replace(figureOnPage, "run first-light", "run no-such-scenario", 1),
-		`no bug "no-such-thing"`: strings.Replace(figureOnPage, "go run ./cmd/sim", "PRAETOR_PLANTED=no-such-thing ./planted", 1),
+		"pixels wide":                         strings.Replace(figureOnPage, "-to 100ms", "-to 2s", 1),
+		"no scenario":                         strings.Replace(figureOnPage, "run first-light", "run no-such-scenario", 1),
+		`unknown planted bug "no-such-thing"`: strings.Replace(figureOnPage, "go run ./cmd/sim", "PRAETOR_PLANTED=no-such-thing ./planted", 1),
 	} {
 		if got := check(text, false); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
@@ -69,19 +69,19 @@ func TestStaleFigureIsDetectedAndRegenerated(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := check(figureOnPage, false); !strings.Contains(got, "is stale") {
-		t.Errorf("a figure that was edited: %q", got)
+		t.Errorf("edited figure: got problems %q, want it reported as stale", got)
 	}
 }
 
-// TestFigureMustFollowItsCommand: neither goes without the other, nor in
-// another form, since it would not be checked.
+// TestFigureMustFollowItsCommand checks that a figure and its command must appear
+// together and in the expected format. Otherwise the figure would go unchecked.
 func TestFigureMustFollowItsCommand(t *testing.T) {
 	for _, test := range []struct{ old, new, want string }{
-		{"first-light.svg -->", "other.svg -->", "p.md:4: above figures/first-light.svg shall stand"},
-		{"-->\n!", "-->\n\n!", "p.md:4: the picture figures/first-light.svg does not stand below the command"},
-		{"![A write](", "", "p.md:4: the picture figures/first-light.svg does not stand below the command"},
-		{"\n![A write]", "\n\n![A](figures/a.svg) ![A write]", "p.md:5: a figure is a line"},
-		{"<!-- go run ./cmd/sim run", "<!-- sim", "p.md:4: above figures/first-light.svg shall stand"},
+		{"first-light.svg -->", "other.svg -->", "p.md:4: figure figures/first-light.svg must be preceded by"},
+		{"-->\n!", "-->\n\n!", "p.md:4: figure figures/first-light.svg must directly follow the command"},
+		{"![A write](", "", "p.md:4: figure figures/first-light.svg must directly follow the command"},
+		{"\n![A write]", "\n\n![A](figures/a.svg) ![A write]", "p.md:5: a figure must be on its own line"},
+		{"<!-- go run ./cmd/sim run", "<!-- sim", "p.md:4: figure figures/first-light.svg must be preceded by"},
 	} {
 		p, err := parsePage("p.md", strings.Replace(figureOnPage, test.old, test.new, 1))
 		if err != nil {
@@ -89,7 +89,7 @@ func TestFigureMustFollowItsCommand(t *testing.T) {
 		}
 		_, problems := findFigures(p)
 		if !slices.ContainsFunc(problems, func(s string) bool { return strings.HasPrefix(s, test.want) }) {
-			t.Errorf("%q for %q: got %q, want %q", test.new, test.old, problems, test.want)
+			t.Errorf("with %q instead of %q: got %q, want %q", test.new, test.old, problems, test.want)
 		}
 	}
 }

@@ -20,23 +20,23 @@ var (
 	figureCommand = regexp.MustCompile(`^<!-- (?:go run \./cmd/sim|PRAETOR_PLANTED=([a-z0-9-]+) ./planted) run (.+) -svg docs/(figures/[a-z0-9-]+\.svg) -->$`)
 )
 
-// A figure is a picture on a page, and what draws it:
+// A figure is an image on a page together with the command that generates it:
 //
 //	<!-- go run ./cmd/sim run first-light -seed 1 -svg docs/figures/first-light.svg -->
 //	![What the picture shows.](figures/first-light.svg)
 type figure struct {
-	pos        string   // "file:line" of the picture
-	name       string   // its file, seen from the page
-	bug        string   // that the simulator has; "" for none
-	args       []string // of sim run, without -svg
-	logsScript string   // the script whose logs are drawn in place of a run; args are the columns
+	pos        string   // "file:line" of the image
+	name       string   // image path, relative to the page
+	bug        string   // planted bug to enable, if any
+	args       []string // arguments to "sim run", excluding -svg
+	logsScript string   // if set, draw this script's logs instead; args selects the columns
 }
 
-// findFigures returns the figures of a page. A picture whose command is missing, or
-// draws something else, and a command whose picture is missing, are errors.
+// findFigures returns the figures on a page. It reports a problem for each image
+// without a matching command and each command without an image.
 func findFigures(p *page) (figs []figure, problems []string) {
 	prose := p.prose()
-	wantImage, bug, logsScript := "", "", "" // of the command on the line before
+	wantImage, bug, logsScript := "", "", "" // from the command on the previous line
 	var args []string
 	for i, line := range prose {
 		fail := func(format string, args ...any) {
@@ -45,11 +45,11 @@ func findFigures(p *page) (figs []figure, problems []string) {
 		m := figureLine.FindStringSubmatch(line)
 		switch {
 		case m == nil && wantImage != "":
-			fail("the picture %s does not stand below the command that draws it", wantImage)
+			fail("figure %s must directly follow the command that generates it", wantImage)
 		case m == nil && strings.Contains(inlineCode.ReplaceAllString(line, ""), "](figures/"):
-			fail("a figure is a line ![what it shows](figures/NAME.svg) below the command that draws it")
+			fail("a figure must be on its own line, as ![description](figures/NAME.svg), below the command that generates it")
 		case m != nil && m[1] != wantImage:
-			fail("above %s shall stand <!-- go run ./cmd/sim run ... -svg docs/%s -->", m[1], m[1])
+			fail("figure %s must be preceded by <!-- go run ./cmd/sim run ... -svg docs/%s -->", m[1], m[1])
 		case m != nil:
 			figs = append(figs, figure{fmt.Sprintf("%s:%d", p.file, i+1), m[1], bug, args, logsScript})
 		}
@@ -63,8 +63,8 @@ func findFigures(p *page) (figs []figure, problems []string) {
 	return figs, problems
 }
 
-// TestFigures draws the figures without the commands of their pages. With -rewrite it
-// is the short way to refresh them all.
+// TestFigures regenerates all figures without running the pages' console blocks. It
+// requires -rewrite and is the fastest way to update the figures.
 func TestFigures(t *testing.T) {
 	if !script.Rewriting() {
 		t.Skip("without -rewrite, TestBook checks the figures")
@@ -99,8 +99,8 @@ func TestFigures(t *testing.T) {
 	}
 }
 
-// checkFigure draws a figure and compares it with the file, or refreshes that.
-// A run that fails is drawn as well, up to where it failed.
+// checkFigure generates a figure and compares it with its file, or updates the file if
+// c.rewrite is set. A failing simulation is drawn up to the point of failure.
 func (c *checker) checkFigure(p *page, f figure, sh *shell) error {
 	generated, err := f.draw(sh)
 	if err != nil {
@@ -117,13 +117,13 @@ func (c *checker) checkFigure(p *page, f figure, sh *shell) error {
 	case c.rewrite:
 		return os.WriteFile(file, generated, 0o644)
 	case err != nil:
-		return fmt.Errorf("figure: %w; -rewrite draws it", err)
+		return fmt.Errorf("figure: %w; run with -rewrite to generate it", err)
 	}
-	return fmt.Errorf("figure %s is stale: %d bytes, and drawn now %d, which differ from line %d on; -rewrite draws it again",
+	return fmt.Errorf("figure %s is stale: file has %d bytes, regenerated figure has %d, first difference on line %d; run with -rewrite to update it",
 		f.name, len(stored), len(generated), firstDifference(splitLines(string(stored)), splitLines(string(generated))))
 }
 
-// draw returns the picture.
+// draw generates the figure and returns it as SVG.
 func (f figure) draw(sh *shell) ([]byte, error) {
 	if f.logsScript != "" {
 		return drawLogs(f.logsScript, f.args)

@@ -27,7 +27,7 @@ func TestMatch(t *testing.T) {
 		{"", "", true},
 		{"", "a", false},
 		{"a ... d", "a b c d", true},
-		{"a ... d", "a d", false}, // a mark stands for at least one line
+		{"a ... d", "a d", false}, // an ellipsis matches at least one line
 		{"... d", "a b c d", true},
 		{"a ...", "a b c d", true},
 		{"a ...", "a", false},
@@ -47,7 +47,7 @@ func TestMatch(t *testing.T) {
 		}
 	}
 	if match([]string{"..."}, []string{"a"}, "", identical) == nil {
-		t.Error("a mark is taken for one where there is none")
+		t.Error("match treated ... as an ellipsis although ellipses are disabled")
 	}
 }
 
@@ -73,7 +73,7 @@ func TestEquivalentIgnoresVolatileValues(t *testing.T) {
 		{"status: NOERROR, id: 1", "status: NXDOMAIN, id: 1", false},
 	} {
 		if got := equivalent(test.a, test.b); got != test.ok {
-			t.Errorf("alike(%q, %q) = %v", test.a, test.b, got)
+			t.Errorf("equivalent(%q, %q) = %v, want the opposite", test.a, test.b, got)
 		}
 	}
 }
@@ -96,11 +96,11 @@ func TestFindDefinition(t *testing.T) {
 			continue
 		}
 		if last := got[len(got)-1]; got[0] != test.first || test.last != "" && last != test.last || test.last == "" && len(got) != 1 {
-			t.Errorf("%s: %q", test.name, got)
+			t.Errorf("findDefinition(%s) returned the wrong lines: %q", test.name, got)
 		}
 	}
 	if _, err := findDefinition("testdata/src", "sample.go", "(*Log).last", false); err == nil {
-		t.Error("a method with a value receiver is found by the name of one with a pointer")
+		t.Error("findDefinition matched (*Log).last to a method with a value receiver, want an error")
 	}
 }
 
@@ -112,11 +112,11 @@ func TestExcerptLengthIsLimited(t *testing.T) {
 	}
 	b.body = append(slices.Clone(source[:maxExcerpt]), textEllipsis)
 	if _, err := checkExcerpt(".", b, false); err == nil || !strings.Contains(err.Error(), "at most 25") {
-		t.Errorf("an excerpt of %d lines: %v", len(b.body), err)
+		t.Errorf("checkExcerpt(%d lines) = %v, want a length error", len(b.body), err)
 	}
 	b.body = append(slices.Clone(source[:maxExcerpt-1]), textEllipsis)
 	if _, err := checkExcerpt(".", b, false); err != nil {
-		t.Errorf("an excerpt of %d lines: %v", len(b.body), err)
+		t.Errorf("checkExcerpt(%d lines) = %v, want nil", len(b.body), err)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestSplitWords(t *testing.T) {
 		`curl -d '{"a": "\n"}' 'x?a=1&b=2'`:       {"curl", "-d", `{"a": "\n"}`, "x?a=1&b=2"},
 	} {
 		if got := splitWords(line); !slices.Equal(got, want) {
-			t.Errorf("%s: got %q", line, got)
+			t.Errorf("splitWords(%q) = %q, want %q", line, got, want)
 		}
 	}
 }
@@ -139,13 +139,13 @@ func TestConsoleBlockRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(cmds) != 3 || cmds[1].line != "two three" || len(cmds[0].output) != 3 || len(cmds[1].output) != 0 {
-		t.Errorf("got %+v", cmds)
+		t.Errorf("parseConsole() = %+v, want three commands with output only for the first", cmds)
 	}
 	if diff := cmp.Diff(body, formatConsole(cmds)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if _, err := parseConsole([]string{"output", "$ one"}); err == nil {
-		t.Error("output before the first command is accepted")
+		t.Error("parseConsole accepted output before the first command, want an error")
 	}
 }
 
@@ -172,7 +172,7 @@ func TestCurl(t *testing.T) {
 	} {
 		got, err := curl(context.Background(), strings.Fields(test.args))
 		if err != nil || got != test.want {
-			t.Errorf("curl %s: got %q, %v", test.args, got, err)
+			t.Errorf("curl %s: got %q, %v, want %q", test.args, got, err, test.want)
 		}
 	}
 	got, err := curl(context.Background(), []string{"-i", addr})
@@ -181,13 +181,13 @@ func TestCurl(t *testing.T) {
 	}
 	for _, args := range []string{"", "-k x", "-X", "a b", "-d", "a -o"} {
 		if _, err := parseCurl(strings.Fields(args)); err == nil {
-			t.Errorf("curl %s is accepted", args)
+			t.Errorf("parseCurl(%s) succeeded, want an error", args)
 		}
 	}
 }
 
-// startDNSServer answers every question with three addresses; over UDP with TC and
-// none, if the question comes without EDNS0.
+// startDNSServer starts a server that answers every query with three addresses. A UDP
+// query without EDNS0 gets an empty response with TC set instead.
 func startDNSServer(t *testing.T) (port string) {
 	t.Helper()
 	packetConn, err := net.ListenPacket("udp", "127.0.0.1:0")
@@ -196,7 +196,7 @@ func startDNSServer(t *testing.T) (port string) {
 	}
 	listener, err := net.Listen("tcp", packetConn.LocalAddr().String())
 	if err != nil {
-		t.Skipf("the port is taken over TCP: %v", err)
+		t.Skipf("cannot listen on the same port over TCP: %v", err)
 	}
 	handler := dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
 		r := new(dns.Msg).SetReply(q)
@@ -250,7 +250,7 @@ func TestDig(t *testing.T) {
 	}
 	for _, args := range []string{"", "a.consul", "@h", "@h a.consul BOGUS", "@h a.consul +trace", "@h -p"} {
 		if _, err := parseDig(strings.Fields(args)); err == nil {
-			t.Errorf("dig %s is accepted", args)
+			t.Errorf("parseDig(%s) succeeded, want an error", args)
 		}
 	}
 }
@@ -260,40 +260,40 @@ func TestAddressesAreMappedBothWays(t *testing.T) {
 	page := "curl localhost:8500 127.0.0.1:8500 127.0.0.12 127.0.0.2:8600 10.127.0.0"
 	actual := s.toActual(page)
 	if want := "curl 127.3.9.1:8500 127.3.9.1:8500 127.3.9.12 127.3.9.2:8600 10.127.0.0"; actual != want {
-		t.Errorf("there: %s, want %s", actual, want)
+		t.Errorf("toActual() = %s, want %s", actual, want)
 	}
 	if got, want := s.toDocumented(actual+" 7f030901.addr"), strings.Replace(page, "localhost", "127.0.0.1", 1)+" 7f000001.addr"; got != want {
-		t.Errorf("here: %s, want %s", got, want)
+		t.Errorf("toDocumented() = %s, want %s", got, want)
 	}
 }
 
 func TestRealign(t *testing.T) {
 	for _, test := range []struct{ name, documented, actual, want string }{
-		{"marks stay", "1 a|...|3 c|...", "2 a|x|4 c|x|x", "2 a|...|4 c|..."},
-		{"indented marks stay", "1 a|  ...|3 c", "2 a|x|4 c", "2 a|  ...|4 c"},
+		{"ellipses are preserved", "1 a|...|3 c|...", "2 a|x|4 c|x|x", "2 a|...|4 c|..."},
+		{"indented ellipses are preserved", "1 a|  ...|3 c", "2 a|x|4 c", "2 a|  ...|4 c"},
 		{"spaces, times, hashes and ids", "...|1.5  a took 3ms: 2c3584d28eda1bda id: 4",
 			"x|1.25 a took 1m2s:  00ff84d28eda1bda id: 5", "...|1.25 a took 1m2s:  00ff84d28eda1bda id: 5"},
-		{"a run stays together", "...|1 a|1 b|...", "1 a|1 c|7 a|7 b|x", "...|7 a|7 b|..."},
-		{"a run starts the page", "1 a|...|1 b|2 c", "2 a|8 b|8 b|8 c", "2 a|...|8 b|8 c"},
-		{"the nearest numbers", "...|5.36 n3 leads|...", "0.02 n3 leads|0.02 n3 leads|5.41 n3 leads|9 n3 leads|x", "...|5.41 n3 leads|..."},
-		{"the nearest together", "...|2 a|...|2 b|...", "x|2 a|9 a|x|9 b|x", "...|2 a|...|9 b|..."},
-		{"the spaces of before", "f {|...|\t}|...", "f {|x|\t\t}|\t}|}", "f {|...|\t}|..."},
-		{"the first of equals", "...|1 1 a|...", "x|1 2 a|2 1 a|x", "...|1 2 a|..."},
+		{"adjacent lines stay adjacent", "...|1 a|1 b|...", "1 a|1 c|7 a|7 b|x", "...|7 a|7 b|..."},
+		{"first line is anchored at the start", "1 a|...|1 b|2 c", "2 a|8 b|8 b|8 c", "2 a|...|8 b|8 c"},
+		{"closest numbers win", "...|5.36 n3 leads|...", "0.02 n3 leads|0.02 n3 leads|5.41 n3 leads|9 n3 leads|x", "...|5.41 n3 leads|..."},
+		{"total distance is minimized", "...|2 a|...|2 b|...", "x|2 a|9 a|x|9 b|x", "...|2 a|...|9 b|..."},
+		{"same whitespace is preferred", "f {|...|\t}|...", "f {|x|\t\t}|\t}|}", "f {|...|\t}|..."},
+		{"first match wins a tie", "...|1 1 a|...", "x|1 2 a|2 1 a|x", "...|1 2 a|..."},
 		{"zeros", "...|0 a|...", "x|0.1 a|0.0 a|x", "...|0.0 a|..."},
-		{"names are no numbers", "...|1 n1 leads|...", "x|1 n2 leads|x", `"1 n1 leads" is not there any more`},
-		{"addresses are no numbers", "...|1 10.0.0.1 leads|...", "x|1 10.0.0.2 leads|x", `"1 10.0.0.1 leads" is not there any more`},
-		{"a line between", "...|1 a|1 b|...", "x|2 a|x|2 b|x", `"1 b" is there, but not in its place`},
-		{"another order", "...|1 a|...|1 b|...", "x|2 b|x|2 a|x", `"1 b" is there, but not in its place`},
-		{"nothing for a mark", "1 a|...|1 b", "2 a|2 b", `"1 b" is there, but not in its place`},
-		{"nothing for the last mark", "...|1 a|...", "x|2 a", `does not end as the page does, behind "1 a"`},
-		{"more at the end", "...|1 a", "x|2 a|x", `does not end as the page does, behind "1 a"`},
-		{"marks alone", "...|...", "x", "too few"},
+		{"node names must match", "...|1 n1 leads|...", "x|1 n2 leads|x", `"1 n1 leads" no longer appears`},
+		{"addresses must match", "...|1 10.0.0.1 leads|...", "x|1 10.0.0.2 leads|x", `"1 10.0.0.1 leads" no longer appears`},
+		{"inserted line", "...|1 a|1 b|...", "x|2 a|x|2 b|x", `"1 b" appears, but out of place`},
+		{"reordered lines", "...|1 a|...|1 b|...", "x|2 b|x|2 a|x", `"1 b" appears, but out of place`},
+		{"no lines for an ellipsis", "1 a|...|1 b", "2 a|2 b", `"1 b" appears, but out of place`},
+		{"no lines for the last ellipsis", "...|1 a|...", "x|2 a", `ends differently from the page after "1 a"`},
+		{"extra line at the end", "...|1 a", "x|2 a|x", `ends differently from the page after "1 a"`},
+		{"only ellipses", "...|...", "x", "too few"},
 	} {
 		split := func(s string) []string { return strings.Split(s, "|") }
 		got, err := simStyle.realign(split(test.documented), split(test.actual))
 		if err != nil {
 			if !strings.Contains(err.Error(), test.want) || !slices.Equal(got, split(test.documented)) {
-				t.Errorf("%s: %q, %v; want %s", test.name, got, err, test.want)
+				t.Errorf("%s: realign() = %q, %v, want %s", test.name, got, err, test.want)
 			}
 			continue
 		}
@@ -302,11 +302,11 @@ func TestRealign(t *testing.T) {
 		}
 	}
 	if _, err := goStyle.realign([]string{"x = 1", goEllipsis}, []string{"x = 2", "y"}); err == nil {
-		t.Error("a number of Go code is taken for one that may change")
+		t.Error("realign accepted a changed number in Go code, want an error")
 	}
 }
 
-// TestRealignMinimizesDistance compares realign with trying all places.
+// TestRealignMinimizesDistance compares realign with a brute-force search.
 func TestRealignMinimizesDistance(t *testing.T) {
 	random, found := rand.New(rand.NewPCG(1, 2)), 0
 	randomLines := func(n int, words ...string) (out []string) {
@@ -320,7 +320,7 @@ func TestRealignMinimizesDistance(t *testing.T) {
 		minDist, ok := bruteForceDistance(documented, actual, 0)
 		got, err := simStyle.realign(documented, actual)
 		if ok != (err == nil) {
-			t.Fatalf("%q, %q: got %v, want ok: %v", documented, actual, err, ok)
+			t.Fatalf("realign(%q, %q) error = %v, want ok: %v", documented, actual, err, ok)
 		}
 		if !ok {
 			continue
@@ -331,16 +331,16 @@ func TestRealignMinimizesDistance(t *testing.T) {
 			sum += distance(documented[i], got[i])
 		}
 		if err := match(got, actual, textEllipsis, identical); err != nil || math.Abs(sum-minDist) > tieBreakDistance/2 {
-			t.Fatalf("%q, %q: got %q at distance %v, want %v: %v", documented, actual, got, sum, minDist, err)
+			t.Fatalf("realign(%q, %q) = %q at distance %v, want %v: %v", documented, actual, got, sum, minDist, err)
 		}
 	}
 	if found < 300 {
-		t.Errorf("only %d samples can be realigned", found)
+		t.Errorf("only %d samples could be realigned, want at least 300", found)
 	}
 }
 
-// bruteForceDistance returns the least distance of have and now, by trying, for each
-// mark, every number of lines; ok is false if nothing fits.
+// bruteForceDistance returns the minimum distance between documented and actual by
+// trying every number of lines for each ellipsis. ok is false if there is no alignment.
 func bruteForceDistance(documented, actual []string, sum float64) (minDist float64, ok bool) {
 	if len(documented) == 0 || len(actual) == 0 {
 		return sum, len(documented) == len(actual)

@@ -12,9 +12,9 @@ import (
 )
 
 // TestManualListsEveryConfigKey compares the tables of configuration keys with the
-// code. A person writes the last cell of a row, and -rewrite the others. It also
-// adds a row for each new key, which fails until somebody has written what the
-// key does.
+// code. The last cell of each row is written by hand, and -rewrite generates the
+// others. -rewrite also adds a row for each new key, and the test fails until that row
+// has a description.
 func TestManualListsEveryConfigKey(t *testing.T) {
 	var agent, definitions []config.Key
 	for _, k := range config.Keys() {
@@ -33,20 +33,20 @@ func TestManualListsEveryConfigKey(t *testing.T) {
 		script.Golden(t, file, updated)
 		for line := range strings.SplitSeq(updated, "\n") {
 			if strings.HasPrefix(line, "| `") && strings.HasSuffix(line, "|  |") {
-				t.Errorf("%s: the last cell must tell what the key does: %s", file, line)
+				t.Errorf("%s: the last cell must describe the key: %s", file, line)
 			}
 		}
 	}
 }
 
-// updateKeyTables returns a page with its tables of keys as they must be. There are two
-// kinds, told apart by the first cell of the head:
+// updateKeyTables returns the page text with its key tables brought up to date. There
+// are two kinds of table, distinguished by the first header cell:
 //
 //	| key | form | default | reload | what it does |
 //	| no effect | why |
 func updateKeyTables(text string, keys []config.Key) string {
 	unlisted := map[string]config.Key{}
-	ignored := map[string][]string{} // the keys without effect, by reason
+	ignored := map[string][]string{} // keys that have no effect, grouped by reason
 	for _, k := range keys {
 		if k.IgnoredBecause == "" {
 			unlisted[k.Name] = k
@@ -55,7 +55,7 @@ func updateKeyTables(text string, keys []config.Key) string {
 		}
 	}
 	var out, header []string
-	insertAt := 0 // the place after the last row of a key
+	insertAt := 0 // index in out just after the last key row
 	for line := range strings.SplitSeq(text, "\n") {
 		cells := splitRow(line)
 		switch {
@@ -77,7 +77,7 @@ func updateKeyTables(text string, keys []config.Key) string {
 			name := strings.Trim(cells[0], "`")
 			k, ok := unlisted[name]
 			if !ok {
-				continue // the key is gone, or stands here a second time
+				continue // removed or duplicate key
 			}
 			delete(unlisted, name)
 			out = append(out, keyRow(header, k, cells[len(cells)-1]))
@@ -93,7 +93,7 @@ func updateKeyTables(text string, keys []config.Key) string {
 	return strings.Join(slices.Insert(out, insertAt, newRows...), "\n")
 }
 
-// keyRow returns the row of a key in a table with that head.
+// keyRow formats the row for k in a table with the given header.
 func keyRow(header []string, k config.Key, description string) string {
 	cells := make([]string, len(header))
 	for i, column := range header {
@@ -117,7 +117,7 @@ func keyRow(header []string, k config.Key, description string) string {
 
 func formatRow(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |" }
 
-// splitRow returns the cells of a row, or nil if the line is of no table.
+// splitRow returns the cells of a table row, or nil if line is not a table row.
 func splitRow(line string) []string {
 	inner, ok := strings.CutPrefix(line, "|")
 	if !ok {

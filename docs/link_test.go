@@ -17,8 +17,8 @@ var (
 	linkMarkup     = regexp.MustCompile(`!?\[([^\]]*)\]\([^)]*\)`)
 )
 
-// checkLinks returns one message for each link of the page to a file or a
-// heading that does not exist. Links to other sites are not followed.
+// checkLinks returns one message for each link on the page that points to a missing
+// file or heading. External links are not checked.
 func checkLinks(p *page) []string {
 	var broken []string
 	for i, line := range p.prose() {
@@ -45,14 +45,14 @@ func checkLink(p *page, link string) error {
 	if path != "" {
 		file = filepath.Join(filepath.Dir(p.file), path)
 		if _, err := os.Stat(file); err != nil {
-			return fmt.Errorf("there is no such file")
+			return fmt.Errorf("no such file")
 		}
 	}
 	if !hasAnchor {
 		return nil
 	}
 	if !strings.HasSuffix(file, ".md") {
-		return fmt.Errorf("only headings of Markdown pages can be linked to; line numbers go stale")
+		return fmt.Errorf("anchors must refer to Markdown headings, because line numbers go stale")
 	}
 	if path != "" {
 		var err error
@@ -61,14 +61,14 @@ func checkLink(p *page, link string) error {
 		}
 	}
 	if !target.anchors()[anchor] {
-		return fmt.Errorf("there is no such heading")
+		return fmt.Errorf("no such heading")
 	}
 	return nil
 }
 
-// anchors returns the anchors of the page's headings, as GitHub makes them:
-// lower case, blanks to dashes, punctuation gone, and a number behind one that
-// was there before.
+// anchors returns the anchors of the page's headings, following GitHub's rules: letters
+// are lowercased, spaces become hyphens, punctuation is removed, and duplicates get a
+// numeric suffix.
 func (p *page) anchors() map[string]bool {
 	all := map[string]bool{}
 	for _, line := range p.prose() {

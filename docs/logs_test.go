@@ -11,13 +11,13 @@ import (
 	"strings"
 )
 
-// logsCommand names a script of raft/testdata and the columns of its table to
-// draw:
+// logsCommand matches a figure command that names a script in raft/testdata and the
+// table columns to draw:
 //
 //	<!-- logs in raft/testdata/log_figure8_d.txt: (a) (b) -svg docs/figures/figure-8.svg -->
 var logsCommand = regexp.MustCompile(`^<!-- logs in (raft/testdata/\S+\.txt): (.+) -svg docs/(figures/[a-z0-9-]+\.svg) -->$`)
 
-// logsStyle has the colors that a term has in the pictures of the simulator.
+// logsStyle gives each term the same color as in the simulator's figures.
 const logsStyle = `<style>
 .logs{--bg:#fff;--ink:#1b1f24;--soft:#6a737d;font:15px "Inter","Helvetica Neue",Arial,sans-serif;text-anchor:middle}
 .logs text{fill:var(--ink)}.logs .soft{fill:var(--soft)}.logs .name{font-weight:600}
@@ -28,9 +28,9 @@ const logsStyle = `<style>
 </style>
 `
 
-// drawLogs draws the table at the top of a script: a row for each server, a
-// column for each moment, and in it the terms of the server's log. A star marks
-// the leader. A column with the head "1" gets the indexes as its heading.
+// drawLogs draws the table at the top of a script. Each row is a server and each column
+// a point in time; a cell shows the terms of that server's log entries. A star marks
+// the leader. A column whose header is "1" is labeled with log indexes instead.
 func drawLogs(script string, columns []string) ([]byte, error) {
 	const box, left, top, gap = 28, 44, 46, 44
 	text, err := os.ReadFile(filepath.Join("..", script))
@@ -66,7 +66,7 @@ func drawLogs(script string, columns []string) ([]byte, error) {
 			for j, term := range terms {
 				n, isLeader := strings.CutSuffix(term, "*")
 				if _, err := strconv.Atoi(n); err != nil {
-					return nil, fmt.Errorf("%s: %q is no term", script, term)
+					return nil, fmt.Errorf("%s: invalid term %q", script, term)
 				}
 				fmt.Fprintf(&b, "<g class=\"t%s\"><rect class=\"entry\" x=\"%d\" y=\"%d\" width=\"%d\" height=\"%d\"/><text x=\"%d\" y=\"%d\">%s</text>",
 					n, x+j*box, y, box, box, x+j*box+box/2, y+19, n)

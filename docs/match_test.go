@@ -8,10 +8,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// match compares lines of a page with what they shall show. A line of the page
-// that is the mark alone (indented or not) stands for one or more lines that
-// are left out; mark is "" if nothing may be. same compares two lines. The
-// error shows the difference.
+// match compares the lines on a page with the actual lines, using same to compare each
+// pair, and returns an error with a diff if they differ. A page line that consists only
+// of the ellipsis, optionally indented, matches one or more lines. If ellipsis is "",
+// no lines may be omitted.
 func match(documented, actual []string, ellipsis string, same func(a, b string) bool) error {
 	parts := splitAtEllipses(documented, ellipsis)
 	first, last := parts[0], parts[len(parts)-1]
@@ -30,10 +30,10 @@ func match(documented, actual []string, ellipsis string, same func(a, b string) 
 	if ok {
 		return nil
 	}
-	return fmt.Errorf("the page differs from what it shows (- page, + now):\n%s", cmp.Diff(documented, actual))
+	return fmt.Errorf("the page differs from the actual text (-page +actual):\n%s", cmp.Diff(documented, actual))
 }
 
-// splitAtEllipses splits lines at those that are the mark.
+// splitAtEllipses splits lines into the runs between ellipsis lines.
 func splitAtEllipses(lines []string, ellipsis string) [][]string {
 	parts := [][]string{nil}
 	for _, line := range lines {
@@ -46,13 +46,13 @@ func splitAtEllipses(lines []string, ellipsis string) [][]string {
 	return parts
 }
 
-// hasEllipsis reports whether lines leave something out.
+// hasEllipsis reports whether lines contains an ellipsis line.
 func hasEllipsis(lines []string, ellipsis string) bool {
 	return len(splitAtEllipses(lines, ellipsis)) > 1
 }
 
-// findRun returns the index behind the first place at or after from where part
-// stands in lines.
+// findRun searches lines for part, starting at index from, and returns the index just
+// past the first match.
 func findRun(lines []string, from int, part []string, same func(a, b string) bool) (after int, ok bool) {
 	for i := from; i+len(part) <= len(lines); i++ {
 		if equalLines(part, lines[i:i+len(part)], same) {
@@ -76,9 +76,9 @@ func equalLines(a, b []string, same func(a, b string) bool) bool {
 
 func identical(a, b string) bool { return a == b }
 
-// volatile lists what differs from run to run. Two lines are alike if they are
-// equal with these replaced; the page keeps the values of the run that it was
-// written in.
+// volatile lists the values that vary between runs. Two lines are equivalent if they
+// are equal after these values are replaced. The page keeps the values from the run
+// that generated it.
 var volatile = []struct {
 	description string
 	pattern     *regexp.Regexp
@@ -94,10 +94,11 @@ var volatile = []struct {
 	{"indexes, ages and lengths in headers", regexp.MustCompile(`^((?i:X-Consul-(Index|LastContact|Query-Backend-[a-z]+)|Content-Length|Age)): \d+`), "$1: N"},
 	{"DNS message ids", regexp.MustCompile(`\bid: \d+`), "id: N"},
 	{"process ids", regexp.MustCompile(`\bpid[ =:]+\d+`), "pid N"},
-	{"the width of columns", regexp.MustCompile(`[ \t]{2,}|\t`), "  "},
+	{"column padding", regexp.MustCompile(`[ \t]{2,}|\t`), "  "},
 }
 
-// equivalent compares two lines of output without what differs from run to run.
+// equivalent reports whether two output lines are equal, ignoring values that vary
+// between runs.
 func equivalent(a, b string) bool { return maskVolatile(a) == maskVolatile(b) }
 
 func maskVolatile(line string) string {

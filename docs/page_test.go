@@ -8,15 +8,16 @@ import (
 	"strings"
 )
 
-// A page is a Markdown file, taken apart into its fenced blocks and the rest.
+// A page is a parsed Markdown file: its lines and its fenced blocks.
 type page struct {
-	file     string // for messages, and where the page is written back
-	original string // its text when it was read
+	file     string // path, used in messages and by save
+	original string // text as originally read
 	lines    []string
 	blocks   []*block
 }
 
-// A block is a fenced block. The words behind the opening fence say what it is.
+// A block is a fenced code block. Its kind and arguments come from the info string
+// after the opening fence.
 type block struct {
 	pos   string // "file:line" of the opening fence, for messages
 	kind  string // the first word: "go", "console", "sim", "text", or ""
@@ -24,17 +25,17 @@ type block struct {
 	body  []string // the lines between the fences
 	first int      // index of the first body line in the page
 	last  int      // index of the closing fence
-	above []string // to insert above the opening fence
+	above []string // lines to insert above the opening fence
 }
 
 var fence = regexp.MustCompile("^( *)(`{3,}|~{3,})(.*)$")
 
-// parsePage takes the text of a page apart. A fence that is never closed is an
-// error: everything behind it would silently stop being checked.
+// parsePage parses the text of a page. An unclosed fence is an error, because the rest
+// of the page would silently go unchecked.
 func parsePage(file, text string) (*page, error) {
 	p := &page{file: file, original: text, lines: strings.Split(text, "\n")}
 	var open *block
-	var openFence string // the fence that is open
+	var openFence string // delimiter of the open block
 	for i, line := range p.lines {
 		m := fence.FindStringSubmatch(line)
 		switch {
@@ -54,12 +55,12 @@ func parsePage(file, text string) (*page, error) {
 		}
 	}
 	if open != nil {
-		return nil, fmt.Errorf("%s: the fence is never closed", open.pos)
+		return nil, fmt.Errorf("%s: unclosed code fence", open.pos)
 	}
 	return p, nil
 }
 
-// readPage is parsePage of a file.
+// readPage reads and parses a file.
 func readPage(file string) (*page, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -68,7 +69,7 @@ func readPage(file string) (*page, error) {
 	return parsePage(file, string(text))
 }
 
-// text returns the page with the bodies that its blocks have now.
+// text returns the page's text, including any changes to its blocks.
 func (p *page) text() string {
 	var out []string
 	next := 0
@@ -87,8 +88,8 @@ func (p *page) save() error {
 	return nil
 }
 
-// prose returns the lines outside of blocks; lines of blocks are empty in it,
-// so that line numbers stay right.
+// prose returns the page's lines with fenced blocks blanked out, which preserves line
+// numbers.
 func (p *page) prose() []string {
 	out := slices.Clone(p.lines)
 	for _, b := range p.blocks {

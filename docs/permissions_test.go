@@ -9,7 +9,8 @@ import (
 	"praetor/internal/dev/script"
 )
 
-// TestManualListsRoutePermissions makes the table at the end of a page from the router.
+// TestManualListsRoutePermissions checks the permission table at the end of
+// manual/access.md against the API's routes.
 func TestManualListsRoutePermissions(t *testing.T) {
 	const file, header = "manual/access.md", "| needs | requests, below `/v1/` |\n|---|---|\n"
 	text, err := os.ReadFile(file)

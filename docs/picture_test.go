@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	maxImageWidth = 900 // pixels; a page shrinks a wider one, and its words
+	maxImageWidth = 900 // pixels; wider images are scaled down, along with their text
 	minFontSize   = 12  // pixels
 )
 
@@ -23,7 +23,8 @@ var (
 	scaling  = regexp.MustCompile(`\b(scale|matrix)\(`)
 )
 
-// checkLegible returns why the labels of an SVG picture would be too small on a page.
+// checkLegible returns an error if the labels of an SVG image might be too small to
+// read on a page.
 func checkLegible(svg []byte) error {
 	var picture struct {
 		Width   int    `xml:"width,attr"`
@@ -34,10 +35,10 @@ func checkLegible(svg []byte) error {
 		return err
 	}
 	if picture.Width > maxImageWidth {
-		return fmt.Errorf("it is %d pixels wide, at most %d fit a page: draw a shorter time, or less", picture.Width, maxImageWidth)
+		return fmt.Errorf("image is %d pixels wide, but the limit is %d; draw a shorter interval or less detail", picture.Width, maxImageWidth)
 	}
 	if picture.ViewBox != fmt.Sprintf("0 0 %d %d", picture.Width, picture.Height) || scaling.Match(svg) {
-		return errors.New("it is scaled, so the size of its labels is unknown")
+		return errors.New("image is scaled, so the size of its labels is unknown")
 	}
 	for _, font := range fontSize.FindAllSubmatch(svg, -1) {
 		size := pixels.FindSubmatch(font[1])
@@ -45,7 +46,7 @@ func checkLegible(svg []byte) error {
 			return fmt.Errorf("%q has no size in px", font[0])
 		}
 		if n, _ := strconv.ParseFloat(string(size[1]), 64); n < minFontSize {
-			return fmt.Errorf("it has labels of %s, and they need %dpx", size[0], minFontSize)
+			return fmt.Errorf("image has labels of %s, want at least %dpx", size[0], minFontSize)
 		}
 	}
 	return nil

@@ -14,13 +14,13 @@ import (
 	"praetor/sim/bugs"
 )
 
-// unavailableBugs are the bugs that the simulator which planted builds does not have.
+// unavailableBugs lists the bugs that buildPlantedSim could not include.
 var unavailableBugs []string
 
-// buildPlantedSim builds the simulator with the bugs in it when the first page needs
-// it, and returns its file. It takes its time, and few pages do.
+// buildPlantedSim builds the simulator with planted bugs on first use and returns its
+// path. The build is slow, and few pages need it.
 var buildPlantedSim = sync.OnceValues(func() (string, error) {
-	if _, err := programs(); err != nil { // they make the folder
+	if _, err := programs(); err != nil { // creates binDir
 		return "", err
 	}
 	out := filepath.Join(binDir, "planted")
@@ -29,15 +29,16 @@ var buildPlantedSim = sync.OnceValues(func() (string, error) {
 	return out, err
 })
 
-// plantedBugEnv finds the bug that a command line names.
+// plantedBugEnv captures the name of the planted bug in a command line.
 var plantedBugEnv = regexp.MustCompile(`\bPRAETOR_PLANTED=(\S+)`)
 
 // errNotPlanted means that a command or figure goes unchecked at this test depth,
 // because it needs a second build of the simulator.
 var errNotPlanted = errors.New("planted bugs need PRAETOR_TEST=full or -rewrite")
 
-// preparePlantedBug makes the simulator with the bug ready, if there is to be one. It comes
-// before the clock of a run starts, since it may take longer than a run.
+// preparePlantedBug builds the simulator that contains bug, unless bug is "". Call it
+// before starting a command's timeout, because the build may take longer than the
+// command is allowed to run.
 func preparePlantedBug(bug string) error {
 	if bug == "" {
 		return nil
@@ -47,14 +48,14 @@ func preparePlantedBug(bug string) error {
 		return err
 	}
 	if !slices.ContainsFunc(all, func(b bugs.Bug) bool { return b.Name == bug }) {
-		return fmt.Errorf("there is no bug %q to plant", bug)
+		return fmt.Errorf("unknown planted bug %q", bug)
 	}
 	if !testdepth.Full() && !script.Rewriting() {
 		return errNotPlanted
 	}
 	_, err = buildPlantedSim()
 	if err == nil && slices.Contains(unavailableBugs, bug) {
-		err = fmt.Errorf("the bug %q no longer applies, or cannot be switched on", bug)
+		err = fmt.Errorf("planted bug %q no longer applies or cannot be enabled", bug)
 	}
 	return err
 }

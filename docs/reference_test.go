@@ -18,7 +18,7 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// A section of the reference tells of one method of one path:
+// A section is the part of the reference that documents one method of one path:
 //
 //	## GET /v1/kv/KEY
 //
@@ -32,13 +32,13 @@ import (
 //	|---|---|---|
 //	| 400 | `Missing key name` | ... |
 //
-// and shows at least one request.
+// Each section also shows at least one example request.
 type section struct {
 	pos          string
-	method, path string // path has capitals where a request has its own words
+	method, path string // placeholders in path are uppercase
 	lines        []string
 	parameters   []api.Parameter
-	errorTexts   []string // of the answers that are errors
+	errorTexts   []string // error messages quoted in the status table
 	examples     []curlRequest
 }
 
@@ -47,7 +47,7 @@ var (
 	tableRow        = regexp.MustCompile(`^\| (.*) \|$`)
 )
 
-// parseSections returns the sections of a page.
+// parseSections returns the endpoint sections of a page.
 func parseSections(p *page) (list []*section, err error) {
 	var current *section
 	table := ""
@@ -67,8 +67,9 @@ func parseSections(p *page) (list []*section, err error) {
 	return list, collectExamples(p, list)
 }
 
-// parseRow takes a line in that may be the row of a table, which is named by the first
-// cell of its head. It returns the name of the table that the line is of, or "".
+// parseRow records line in s if it is a table row. Tables are identified by their first
+// header cell, and table identifies the table of the previous line. parseRow returns
+// the table that line belongs to, or "" if there is none.
 func (s *section) parseRow(table, line string) string {
 	m := tableRow.FindStringSubmatch(line)
 	switch {
@@ -91,7 +92,7 @@ func (s *section) parseRow(table, line string) string {
 	return table
 }
 
-// collectExamples gives each section the requests that it shows.
+// collectExamples adds each curl request on the page to the section that contains it.
 func collectExamples(p *page, list []*section) error {
 	var problems []error
 	for _, b := range p.blocks {
@@ -117,14 +118,14 @@ func collectExamples(p *page, list []*section) error {
 	return errors.Join(problems...)
 }
 
-// lineNumber returns the number behind the last colon.
+// lineNumber returns the line number of a "file:line" position.
 func lineNumber(pos string) (n int) {
 	_, _ = fmt.Sscan(pos[strings.LastIndex(pos, ":")+1:], &n)
 	return n
 }
 
-// matchRoute returns the route that a path of the reference, or of a request, is
-// of: the longest.
+// matchRoute returns the longest route that matches path, which may come from a section
+// heading or a request.
 func matchRoute(routes []api.Route, path string) (found api.Route) {
 	for _, r := range routes {
 		if path == r.Path || path+"/" == r.Path || strings.HasSuffix(r.Path, "/") && strings.HasPrefix(path, r.Path) && len(r.Path) > len(found.Path) {
@@ -137,15 +138,15 @@ func matchRoute(routes []api.Route, path string) (found api.Route) {
 	return found
 }
 
-// TestReferenceMatchesRoutes compares the sections with the routes: each
-// method of each path has one, with exactly the parameters that it accepts.
+// TestReferenceMatchesRoutes checks that every method of every route has a section that
+// lists exactly the parameters it accepts.
 func TestReferenceMatchesRoutes(t *testing.T) {
 	routes := api.New(api.Config{}).Routes()
-	documented := map[string][]*section{} // by method and path of the route
+	documented := map[string][]*section{} // keyed by method and route path
 	for _, s := range loadEndpointSections(t) {
 		r := matchRoute(routes, s.path)
 		if r.Path == "" {
-			t.Errorf("%s: there is no %s", s.pos, s.path)
+			t.Errorf("%s: no route matches %s", s.pos, s.path)
 			continue
 		}
 		documented[s.method+" "+r.Path] = append(documented[s.method+" "+r.Path], s)
@@ -157,14 +158,14 @@ func TestReferenceMatchesRoutes(t *testing.T) {
 			t.Errorf("%s: no line begins with %q", s.pos, wantPrefix)
 		}
 		if !s.hasExample(routes, r) {
-			t.Errorf("%s: no block shows such a request", s.pos)
+			t.Errorf("%s: section has no example request for its endpoint", s.pos)
 		}
 	}
 	for _, r := range routes {
 		for _, m := range r.Methods {
 			key := m.Name + " " + r.Path
 			if documented[key] == nil {
-				t.Errorf("no section tells of %s", key)
+				t.Errorf("no section documents %s", key)
 				continue
 			}
 			compareParameters(t, key, documented[key], m.Parameters)
@@ -172,12 +173,12 @@ func TestReferenceMatchesRoutes(t *testing.T) {
 		}
 	}
 	for key, list := range documented {
-		t.Errorf("%s: there is no %s", list[0].pos, key)
+		t.Errorf("%s: documented endpoint %s does not exist", list[0].pos, key)
 	}
 }
 
-// hasExample reports whether one of the section's requests is of its route and
-// method.
+// hasExample reports whether the section has an example request with its method and the
+// given route.
 func (s *section) hasExample(routes []api.Route, route api.Route) bool {
 	return slices.ContainsFunc(s.examples, func(r curlRequest) bool {
 		_, path, _ := strings.Cut(r.url, "/v1/")
@@ -190,8 +191,8 @@ func (s *section) hasExample(routes []api.Route, route api.Route) bool {
 	})
 }
 
-// compareParameters compares what the tables of a route's sections have with
-// what it accepts.
+// compareParameters compares the parameters documented in a route's sections with those
+// that the route accepts.
 func compareParameters(t *testing.T, key string, list []*section, want []api.Parameter) {
 	t.Helper()
 	var documented []api.Parameter
@@ -199,18 +200,18 @@ func compareParameters(t *testing.T, key string, list []*section, want []api.Par
 		for _, p := range s.parameters {
 			documented = append(documented, p)
 			if !slices.Contains(want, p) {
-				t.Errorf("%s: %s does not take %q, a %s", s.pos, key, p.Name, p.Form)
+				t.Errorf("%s: %s does not accept the documented parameter %q (%s)", s.pos, key, p.Name, p.Form)
 			}
 		}
 	}
 	for _, p := range want {
 		if !slices.Contains(documented, p) {
-			t.Errorf("%s: %s takes %q, a %s, and its table does not have it", list[0].pos, key, p.Name, p.Form)
+			t.Errorf("%s: %s accepts parameter %q (%s), which is missing from its table", list[0].pos, key, p.Name, p.Form)
 		}
 	}
 }
 
-// loadEndpointSections returns the sections of all pages.
+// loadEndpointSections returns the sections of all reference pages.
 func loadEndpointSections(t *testing.T) (all []*section) {
 	t.Helper()
 	files, err := filepath.Glob("reference/*.md")
@@ -231,8 +232,8 @@ func loadEndpointSections(t *testing.T) (all []*section) {
 	return all
 }
 
-// TestReferenceListsCommonParameters compares the table of the parameters
-// that are accepted everywhere.
+// TestReferenceListsCommonParameters checks the table of parameters that every endpoint
+// accepts.
 func TestReferenceListsCommonParameters(t *testing.T) {
 	p, err := readPage("reference/README.md")
 	if err != nil {
@@ -245,8 +246,9 @@ func TestReferenceListsCommonParameters(t *testing.T) {
 	compareParameters(t, "every endpoint", []*section{&s}, api.Everywhere())
 }
 
-// TestQuotedErrorsExistInSource looks for the texts that the reference
-// quotes: each part of them between marks is in a literal of the source.
+// TestQuotedErrorsExistInSource checks that the error messages quoted in the reference
+// appear in the source. Messages are split at ellipses, and each part is searched for
+// separately.
 func TestQuotedErrorsExistInSource(t *testing.T) {
 	var source strings.Builder
 	for _, dir := range []string{"api", "kv", "catalog", "swim", "internal"} {
@@ -266,15 +268,16 @@ func TestQuotedErrorsExistInSource(t *testing.T) {
 		for _, text := range s.errorTexts {
 			for part := range strings.SplitSeq(text, textEllipsis) {
 				if part = strings.TrimSpace(part); !strings.Contains(source.String(), part) {
-					t.Errorf("%s: no text of the source has %q", s.pos, part)
+					t.Errorf("%s: quoted error %q does not appear in the source", s.pos, part)
 				}
 			}
 		}
 	}
 }
 
-// TestReferenceDescribesResponseFields takes the names of fields out of the
-// answers that the pages show. Names in lower case are of somebody's own making.
+// TestReferenceDescribesResponseFields checks that every JSON field in the example
+// responses is described in the reference. Lowercase names are user-defined keys and
+// are ignored.
 func TestReferenceDescribesResponseFields(t *testing.T) {
 	files, err := filepath.Glob("reference/*.md")
 	if err != nil {
@@ -299,12 +302,13 @@ func TestReferenceDescribesResponseFields(t *testing.T) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(examplePos)) {
 		if !described[name] {
-			t.Errorf("%s: no page tells of the field %s", examplePos[name], name)
+			t.Errorf("%s: no page describes the field %s", examplePos[name], name)
 		}
 	}
 }
 
-// TestEveryCommandIsInTheReference asks the program for its commands.
+// TestEveryCommandIsInTheReference compares the reference with the commands in
+// praetor's help output.
 func TestEveryCommandIsInTheReference(t *testing.T) {
 	testdepth.SkipIfShort(t, "builds and runs the praetor binary")
 	bin, err := programs()
@@ -321,7 +325,7 @@ func TestEveryCommandIsInTheReference(t *testing.T) {
 			name := strings.TrimSuffix(line, " -h")
 			documented = append(documented, name)
 			if p.lines[b.first-3] != "## praetor "+name {
-				t.Errorf("%s: does not stand below \"## praetor %s\"", b.pos, name)
+				t.Errorf("%s: block must directly follow the heading \"## praetor %s\"", b.pos, name)
 			}
 		}
 	}
@@ -329,7 +333,7 @@ func TestEveryCommandIsInTheReference(t *testing.T) {
 	slices.Sort(documented)
 	slices.Sort(want)
 	if !slices.Equal(documented, want) {
-		t.Errorf("the commands are\n%q, and the page has\n%q", want, documented)
+		t.Errorf("praetor has the commands\n%q\nbut the page documents\n%q", want, documented)
 	}
 }
 

@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// A style is how the lines of a kind of block are compared.
+// A style defines how the lines of one kind of block are compared.
 type style struct {
-	ellipsis  string                   // stands for lines that are left out
-	same      func(a, b string) bool   // whether a line of the page may stand for b
-	normalize func(line string) string // what stays of a line when it is refreshed
+	ellipsis  string                   // marks omitted lines
+	same      func(a, b string) bool   // reports whether page line a matches actual line b
+	normalize func(line string) string // strips the parts of a line that -rewrite may change
 }
 
 var (
@@ -24,9 +24,10 @@ var (
 	goStyle      = style{goEllipsis, identical, collapseSpaces}
 )
 
-// refresh returns what a block shall show: what it does if that matches,
-// else, with rewrite, what there is now. A block that leaves lines out goes on
-// leaving them out where it did; see realign.
+// refresh returns the lines that a block should contain. If documented matches actual,
+// it is returned unchanged. Otherwise refresh returns an error or, if rewrite is set,
+// the actual lines. A block with ellipses keeps them in the same positions; see
+// realign.
 func (s style) refresh(documented, actual []string, rewrite bool) ([]string, error) {
 	err := match(documented, actual, s.ellipsis, s.same)
 	if err == nil || !rewrite {
@@ -38,22 +39,23 @@ func (s style) refresh(documented, actual []string, rewrite bool) ([]string, err
 	return s.realign(documented, actual)
 }
 
-// realign finds the lines of a block again in what there is now, in order, by
-// their shapes. Marks stay where they are, so lines with no mark between them
-// have to be found next to each other:
+// realign locates the documented lines in the actual output, in order, by comparing
+// their normalized forms. Ellipses stay where they are, so lines with no ellipsis
+// between them must be adjacent in the output:
 //
-//	page             now              refreshed
+//	page             actual           refreshed
 //	1.10 n1 votes    1.20 n1 votes    1.20 n1 votes
 //	...              1.31 n2 votes    ...
 //	1.50 n1 leads    1.61 n1 leads    1.61 n1 leads
 //	1.51 n2 follows  1.62 n2 follows  1.62 n2 follows
 //
-// Of several ways it takes the one that changes the numbers least, and of those
-// the first. If there is none, it returns the block as it is and an error that names the first line
-// with no place: what the page tells there may no longer be so.
+// If several alignments exist, realign picks the one that changes the numbers least,
+// preferring the earliest in a tie. If none exists, it returns the block unchanged,
+// with an error that names the first line it could not place. The page's explanation of
+// that line may be out of date.
 func (s style) realign(documented, actual []string) ([]string, error) {
 	var visible []string
-	ellipses := []int{0} // before each line shown, and behind the last
+	ellipses := []int{0} // count before each visible line and after the last
 	for _, line := range documented {
 		if strings.TrimSpace(line) == s.ellipsis {
 			ellipses[len(ellipses)-1]++
@@ -74,13 +76,14 @@ func (s style) realign(documented, actual []string) ([]string, error) {
 	return out, nil
 }
 
-// align returns the index in now of each line shown, or nil and the number of
-// lines that could be placed. It counts the places in now from 1; the start
-// and the end of the page are lines too, which stand at 0 and behind now.
+// align returns the index in actual of each visible line. On failure it returns nil and
+// the number of lines it could place. Internally, positions in actual count from 1, and
+// the start and end of the block are sentinel lines at positions 0 and len(actual)+1.
 //
-// cost[j] is the least distance with the line before at j, +Inf if it cannot
-// be there. A line without a mark stands right behind the line before; one
-// with n marks at least n lines further, behind the cheapest place so far.
+// cost[j] is the minimum total distance with the previous line at position j, or +Inf
+// if that is impossible. A line with no ellipsis before it must directly follow the
+// previous line. A line after n ellipses must skip at least n lines, and extends the
+// cheapest alignment that allows this.
 func (s style) align(visible []string, ellipses []int, actual []string) (positions []int, placed int) {
 	normalized := make([]string, len(actual))
 	for j := range actual {
@@ -89,7 +92,7 @@ func (s style) align(visible []string, ellipses []int, actual []string) (positio
 	end := len(actual) + 1
 	cost := infiniteCosts(end + 1)
 	cost[0] = 0
-	from := make([][]int, len(visible)+1) // the place of the line before
+	from := make([][]int, len(visible)+1) // position of the previous line, for backtracking
 	for i := range from {
 		next, best := infiniteCosts(end+1), 0
 		from[i] = make([]int, end+1)
@@ -122,30 +125,31 @@ func (s style) align(visible []string, ellipses []int, actual []string) (positio
 	return positions, 0
 }
 
-// infiniteCosts returns the costs of n places that no line can have.
+// infiniteCosts returns a slice of n costs, all +Inf.
 func infiniteCosts(n int) []float64 { return slices.Repeat([]float64{math.Inf(1)}, n) }
 
-// alignError says which line could not be placed, and why.
+// alignError returns an error that explains which line could not be placed and why.
 func (s style) alignError(visible []string, placed int, actual []string) error {
-	const prefix = "a person must look: "
+	const prefix = "fix the block by hand: "
 	switch {
 	case len(visible) == 0:
-		return errors.New(prefix + "the marks stand for lines, but there are too few")
+		return errors.New(prefix + "the output has too few lines for the ellipses")
 	case placed == len(visible):
-		return fmt.Errorf(prefix+"the output does not end as the page does, behind %q", visible[placed-1])
+		return fmt.Errorf(prefix+"the output ends differently from the page after %q", visible[placed-1])
 	}
 	line := visible[placed]
 	if slices.ContainsFunc(actual, func(n string) bool { return s.normalize(n) == s.normalize(line) }) {
-		return fmt.Errorf(prefix+"%q is there, but not in its place between the lines and marks around it", line)
+		return fmt.Errorf(prefix+"%q appears, but out of place relative to the surrounding lines and ellipses", line)
 	}
-	return fmt.Errorf(prefix+"%q is not there any more, not even with other numbers", line)
+	return fmt.Errorf(prefix+"%q no longer appears, even with different numbers", line)
 }
 
-// numberPattern is a number, a version, or an address, which is told by its dots.
+// numberPattern matches a number, a version or an IP address. Addresses are recognized
+// by their three dots.
 var numberPattern = regexp.MustCompile(`\b\d+(\.\d+)*\b`)
 
-// maskNumbers returns a line without what differs from run to run, numbers, and
-// the width of spaces. Names such as n1, and addresses, say who; they stay.
+// maskNumbers masks the numbers and volatile values in a line and collapses its
+// whitespace. Names such as n1 and IP addresses identify nodes, so they are preserved.
 func maskNumbers(line string) string {
 	return collapseSpaces(numberPattern.ReplaceAllStringFunc(maskVolatile(line), func(n string) string {
 		if strings.Count(n, ".") == 3 {
@@ -155,15 +159,15 @@ func maskNumbers(line string) string {
 	}))
 }
 
-// collapseSpaces returns a line without the width of spaces.
+// collapseSpaces trims a line and replaces each run of whitespace with one space.
 func collapseSpaces(line string) string { return strings.Join(strings.Fields(line), " ") }
 
-// tieBreakDistance is the distance of lines that differ in something else than
-// numbers: little, so that it only decides between lines that are else as near.
+// tieBreakDistance is the distance between lines that differ in something other than
+// numbers. It is small enough that it only breaks ties.
 const tieBreakDistance = 1e-6
 
-// distance tells how far apart two lines of the same shape are: the sum of how
-// much their numbers differ, each from 0 (equal) to 1.
+// distance measures how different two lines with the same normalized form are. It sums
+// the relative differences between their numbers, each from 0 (equal) to 1.
 func distance(a, b string) float64 {
 	if a == b {
 		return 0

@@ -21,44 +21,44 @@ import (
 )
 
 const (
-	commandTimeout  = 2 * time.Minute       // for a command, or for an agent to come up: it hangs
-	pollInterval    = 50 * time.Millisecond // how often a question is asked again
-	stablePollCount = 40                    // so many answers alike are taken for the last word
+	commandTimeout  = 2 * time.Minute       // limit for a command to finish or an agent to start
+	pollInterval    = 50 * time.Millisecond // delay between retries of a read-only command
+	stablePollCount = 40                    // output unchanged for this many polls is considered final
 )
 
-// A shell plays the reader of one page, who types into a real bash: what bash
-// does not do for people, it does not do for the test. The reader has a folder
-// of their own, and loopback addresses on which nobody else listens. The page
-// says 127.0.0.N; the shell uses 127.A.B.N, and puts 127.0.0.N back into what
-// bash prints. So it does with the UUIDs that the page's run made up.
+// A shell runs the commands of one page in a real bash process, so they behave as they
+// would for a reader. Each shell has its own directory and its own range of loopback
+// addresses. Where the page says 127.0.0.N, the shell uses 127.A.B.N and translates the
+// address back in the output. It translates generated UUIDs in the same way.
 type shell struct {
 	t            testing.TB
 	dir          string
 	net          string // "127.A.B."
 	bin          map[string]string
-	in           io.WriteCloser // of bash
-	out          chan string    // the lines that bash prints; closed when it ends
-	ids          uuidMap        // the UUIDs that commands have printed
-	agentStarted bool           // an agent was started
+	in           io.WriteCloser // bash's standard input
+	out          chan string    // bash's output lines; closed when it exits
+	ids          uuidMap        // UUIDs printed by earlier commands
+	agentStarted bool
 
-	pollTimeout time.Duration // for an answer to become what the page shows; 0 once one never did
+	pollTimeout time.Duration // how long to wait for output to match the page; 0 after the first timeout
 }
 
-// defaultAgent is what the pages of the reference and of the manual run on if
-// they start no agent themselves. A chapter starts its own.
+// defaultAgent starts the agent for reference and manual pages that do not start one
+// themselves. Chapters always start their own.
 const defaultAgent = "praetor agent -dev -node n1 >n1.log 2>&1 &"
 
-// preamble makes a bash that reads from a pipe behave as one in a terminal, and
-// takes its agents along when it ends, however the test ends.
+// preamble enables job control, as in an interactive shell, and makes bash kill its
+// agents when it exits, regardless of how the test ends.
 const preamble = `set -m; trap 'kill -9 $(jobs -p)' EXIT` + "\n"
 
-// endMarker is the last line that bash prints for a command, with its exit code.
+// endMarker starts the line that bash prints after each command. The exit code follows
+// it.
 const endMarker = "-- the command has ended: "
 
 func newShell(t testing.TB, bin map[string]string, pollTimeout time.Duration) *shell {
 	t.Helper()
 	s := &shell{t: t, dir: t.TempDir(), net: reserveLoopbackNet(t), bin: bin, pollTimeout: pollTimeout, out: make(chan string)}
-	// What a reader's agent does without -bind, this one does on the test's network.
+	// Wrap praetor so that agents bind to this shell's loopback range by default.
 	wrapper := fmt.Sprintf("#!/bin/sh\nif [ \"$1\" = agent ]; then shift; set -- agent -bind=%[1]s1 -client=%[1]s1 \"$@\"; fi\nexec '%[2]s' \"$@\"\n", s.net, bin["praetor"])
 	wrapperDir := t.TempDir()
 	// If a parallel test forked while the script is open for writing, running
@@ -97,7 +97,7 @@ func newShell(t testing.TB, bin map[string]string, pollTimeout time.Duration) *s
 	}()
 	t.Cleanup(func() {
 		s.in.Close()
-		for range s.out { // until bash and its agents have ended
+		for range s.out { // drain until bash and its agents have exited
 		}
 		cmd.Wait()
 		r.Close()
@@ -108,9 +108,10 @@ func newShell(t testing.TB, bin map[string]string, pollTimeout time.Duration) *s
 	return s
 }
 
-// reserveLoopbackNet returns a "127.A.B." that no other test uses until this one ends, of
-// this process or of another: whoever listens on its last address has it. A
-// and B are single digits, so that no text changes its length.
+// reserveLoopbackNet reserves a prefix "127.A.B." until the test ends. It holds the
+// reservation by listening on the range's last address, which excludes tests in other
+// processes too. A and B are single digits so that translating an address does not
+// change its length.
 func reserveLoopbackNet(t testing.TB) string {
 	if l, err := net.Listen("tcp", "127.1.0.254:0"); err != nil {
 		t.Skipf("pages need the loopback network 127.0.0.0/8, not only 127.0.0.1: %v", err)
@@ -125,14 +126,15 @@ func reserveLoopbackNet(t testing.TB) string {
 			return n
 		}
 	}
-	t.Fatal("all of 90 loopback networks are in use by other tests")
+	t.Fatal("all 90 loopback networks are in use by other tests")
 	return ""
 }
 
 var pageAddr = regexp.MustCompile(`\b127\.0\.0\.(\d+)`)
 
-// toActual replaces the addresses of the page by those of the test, here the
-// other way around, in hex too, as DNS names hold them.
+// toActual replaces the page's addresses and UUIDs with those of the test. toDocumented
+// does the reverse, and also translates the hexadecimal addresses that appear in DNS
+// names.
 func (s *shell) toActual(text string) string {
 	text = s.ids.toActual(text)
 	return pageAddr.ReplaceAllString(strings.ReplaceAll(text, "localhost", "127.0.0.1"), s.net+"$1")
@@ -147,8 +149,8 @@ func (s *shell) toDocumented(text string) string {
 	return strings.ReplaceAll(text, fmt.Sprintf("7f%02x%02x", a, b), "7f0000")
 }
 
-// runCommand runs a command and returns the lines that it prints, with the UUIDs of
-// the page, and its exit code.
+// runCommand runs c and returns its output lines, with UUIDs translated to those on the
+// page, and its exit code.
 func (s *shell) runCommand(c command, rewrite bool) ([]string, int, error) {
 	out, code, err := s.runWithRetry(c, rewrite)
 	s.ids.learn(c.output, out)
@@ -158,15 +160,17 @@ func (s *shell) runCommand(c command, rewrite bool) ([]string, int, error) {
 	return out, code, err
 }
 
-// readOnlyCommand is a command that changes nothing.
+// readOnlyCommand matches commands that are safe to repeat, unless they also match
+// writeOrBlockingCurl.
 var readOnlyCommand = regexp.MustCompile(`^(curl|dig|praetor (members|catalog|info|version|validate|kv get)) `)
 
-// writeOrBlockingCurl is a curl that changes something, or waits for a change.
+// writeOrBlockingCurl matches a curl command that writes data or makes a blocking
+// query.
 var writeOrBlockingCurl = regexp.MustCompile(` (-X|-d|-o|--data-binary) |[?&]index=`)
 
-// runWithRetry runs a command. One that only asks is asked again while its answer is
-// not what the page shows: changes take a moment, and a reader types slower than a
-// test.
+// runWithRetry runs a command. A read-only command is repeated until its output matches
+// the page, because changes take time to propagate and the test runs commands faster
+// than a reader types them.
 func (s *shell) runWithRetry(c command, rewrite bool) ([]string, int, error) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
@@ -196,13 +200,13 @@ func (s *shell) runWithRetry(c command, rewrite bool) ([]string, int, error) {
 	}
 }
 
-// run types a line into bash. After a line that starts an agent it waits until
-// that answers, and after a kill until the process has ended.
+// run executes a line in bash. If the line starts an agent, run waits until the agent
+// responds. If it kills a process, run waits until the process exits.
 func (s *shell) run(line string) (out []string, code int, err error) {
 	translated := s.toActual(line)
 	background := strings.HasSuffix(line, "&")
 	if background && !strings.Contains(line, ">") {
-		return nil, 0, errors.New("what runs in the background would write into the reader's terminal: add >FILE 2>&1")
+		return nil, 0, errors.New("background command would write into the reader's terminal; add >FILE 2>&1")
 	}
 	out, code, err = s.eval(translated)
 	for len(out) > 0 && out[len(out)-1] == "" {
@@ -221,11 +225,11 @@ func (s *shell) run(line string) (out []string, code int, err error) {
 	return out, code, err
 }
 
-// jobKilledNotice is what bash says about a process that was killed: a terminal has it,
-// too, at some later prompt.
+// jobKilledNotice matches bash's message about a killed job. It is filtered out because
+// a terminal would show it at some later prompt.
 var jobKilledNotice = regexp.MustCompile(`^bash: line \d+: +\d+ (Killed|Terminated) `)
 
-// eval lets bash run a line, and returns what it prints and its exit code.
+// eval sends a line to bash and returns its output and exit code.
 func (s *shell) eval(line string) (out []string, code int, err error) {
 	quoted := "'" + strings.ReplaceAll(line, "'", `'\''`) + "'"
 	if _, err := fmt.Fprintf(s.in, "eval %s </dev/null; printf '\\n%s%%d\\n' $?\n", quoted, endMarker); err != nil {
@@ -236,10 +240,10 @@ func (s *shell) eval(line string) (out []string, code int, err error) {
 		select {
 		case text, ok := <-s.out:
 			if !ok {
-				return out, 0, errors.New("bash has ended")
+				return out, 0, errors.New("bash exited unexpectedly")
 			}
 			if status, ok := strings.CutPrefix(text, endMarker); ok {
-				if n := len(out) - 1; out[n] == "" { // the output ended with its line
+				if n := len(out) - 1; out[n] == "" { // the output ended with a newline
 					out = out[:n]
 				}
 				code, err = strconv.Atoi(status)
@@ -249,7 +253,7 @@ func (s *shell) eval(line string) (out []string, code int, err error) {
 				out = append(out, text)
 			}
 		case <-deadline:
-			return out, 0, fmt.Errorf("does not end within %v", commandTimeout)
+			return out, 0, fmt.Errorf("command did not finish within %v", commandTimeout)
 		}
 	}
 }
@@ -260,8 +264,8 @@ var (
 	logFile          = regexp.MustCompile(`>(\S+)`)
 )
 
-// waitForAgent waits until the agent that a line has started answers over HTTP, and,
-// if it is alone, until it leads.
+// waitForAgent waits until the agent started by line responds over HTTP. For a
+// single-server cluster, it also waits until the agent is the leader.
 func (s *shell) waitForAgent(line string) error {
 	ip := s.net + "1"
 	if m := clientFlag.FindStringSubmatch(line); m != nil {
@@ -282,24 +286,24 @@ func (s *shell) waitForAgent(line string) error {
 		}
 		if _, code, err := s.eval("kill -0 $!"); err != nil || code != 0 {
 			log, _ := os.ReadFile(filepath.Join(s.dir, logFile.FindStringSubmatch(line)[1]))
-			return fmt.Errorf("the agent ended: %v\n%s", err, log)
+			return fmt.Errorf("agent exited during startup: %v\n%s", err, log)
 		}
 		select {
 		case <-tick.C:
 		case <-deadline:
-			return fmt.Errorf("the agent at %s does not come up within %v: %v", ip, commandTimeout, err)
+			return fmt.Errorf("agent at %s was not ready within %v: %v", ip, commandTimeout, err)
 		}
 	}
 }
 
-// runningJobs returns the agents that still run at the end of a page. They would keep
-// the addresses that those of the next page need.
+// runningJobs returns the background jobs that are still running. Agents left running
+// at the end of a page would hold the addresses that the next page needs.
 func (s *shell) runningJobs() (out []string, err error) {
 	out, _, err = s.eval("jobs -r")
 	return out, err
 }
 
-// splitLines splits output into lines, without the end of the last.
+// splitLines splits text into lines, ignoring trailing newlines.
 func splitLines(text string) []string {
 	if text = strings.TrimRight(text, "\n"); text == "" {
 		return nil
@@ -307,8 +311,8 @@ func splitLines(text string) []string {
 	return strings.Split(text, "\n")
 }
 
-// simCommand returns a "sim run" with these arguments, of the code with the bug,
-// which was planted, or of that without if bug is "".
+// simCommand returns a "sim run" command with the given arguments. If bug is not "",
+// the command runs the simulator with that planted bug enabled.
 func (s *shell) simCommand(ctx context.Context, bug string, args []string) (*exec.Cmd, error) {
 	path := s.bin["sim"]
 	if bug != "" {
@@ -323,10 +327,11 @@ func (s *shell) simCommand(ctx context.Context, bug string, args []string) (*exe
 	return cmd, nil
 }
 
-// saveFile writes a block that the reader saves under a name.
+// saveFile writes a block to the named file in the shell's directory, as the reader
+// would.
 func (s *shell) saveFile(name string, body []string) error {
 	if name != filepath.Base(name) || name == "." || name == ".." {
-		return fmt.Errorf("%q: files of a page have no folders", name)
+		return fmt.Errorf("file name %q must not include a directory", name)
 	}
 	return os.WriteFile(filepath.Join(s.dir, name), []byte(s.toActual(strings.Join(body, "\n"))+"\n"), 0o644)
 }

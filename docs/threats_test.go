@@ -31,11 +31,11 @@ func TestThreatModelCitesExistingTests(t *testing.T) {
 	for _, row := range strings.Split(table, "\n") {
 		names := regexp.MustCompile(`Test\w+`).FindAllString(row, -1)
 		if len(names) == 0 {
-			t.Errorf("no test backs the row %q", row)
+			t.Errorf("threat model row %q cites no test", row)
 		}
 		for _, name := range names {
 			if !tests[name] {
-				t.Errorf("there is no test %s", name)
+				t.Errorf("threat model cites %s, which does not exist", name)
 			}
 		}
 	}

@@ -2,11 +2,11 @@ package docs
 
 import "regexp"
 
-// uuidMap are the UUIDs that a page shows and those of the run of its
-// commands that they stand for: the ID that a page creates a session with is
-// another one in each run, and later commands name it.
+// A uuidMap translates between the UUIDs shown on a page and the UUIDs generated when
+// its commands run. For example, a new session has a different ID in every run, and
+// later commands refer to that ID.
 //
-//	page                                  the run
+//	page                                  actual run
 //	$ curl -X PUT .../session/create
 //	{"ID":"aaaa..."}                      {"ID":"7f31..."}
 //	$ curl -X PUT .../session/renew/aaaa  PUT /v1/session/renew/7f31...
@@ -14,8 +14,8 @@ type uuidMap struct{ pageToRun, runToPage map[string]string }
 
 var uuidPattern = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 
-// toActual replaces the UUIDs of the page by those of the run, here the other way
-// around. One that was never printed stays.
+// toActual replaces the page's UUIDs with those of the current run, and toDocumented
+// does the reverse. Unknown UUIDs are left unchanged.
 func (ids *uuidMap) toActual(text string) string     { return replaceUUIDs(text, ids.pageToRun) }
 func (ids *uuidMap) toDocumented(text string) string { return replaceUUIDs(text, ids.runToPage) }
 
@@ -28,8 +28,8 @@ func replaceUUIDs(text string, mapping map[string]string) string {
 	})
 }
 
-// learn pairs the UUIDs of an output on the page with those of the run, line by
-// line. Where the page leaves lines out, it learns nothing.
+// learn pairs the UUIDs in the documented output with those in the actual output, line
+// by line. It does nothing if the page omits lines.
 func (ids *uuidMap) learn(page, run []string) {
 	if ids.pageToRun == nil {
 		ids.pageToRun, ids.runToPage = map[string]string{}, map[string]string{}

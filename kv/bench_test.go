@@ -29,8 +29,8 @@ func BenchmarkSet(b *testing.B) {
 	}
 }
 
-// BenchmarkChanges asks what ten writes have changed among a million keys, and
-// compares that with reading all keys.
+// BenchmarkChanges measures finding ten changes among a million keys, compared with
+// reading all keys.
 func BenchmarkChanges(b *testing.B) {
 	s, index := New(), uint64(0)
 	write := func(keys int, key func(i int) string) {
@@ -60,16 +60,16 @@ func BenchmarkChanges(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				if c, _ := query(); len(c.Updated) != 10 {
-					b.Fatalf("%d keys are updated", len(c.Updated))
+					b.Fatalf("got %d updated keys, want 10", len(c.Updated))
 				}
 			}
 		})
 	}
 }
 
-// newQueueStore returns a store with a queue in which so many jobs are done, each
-// deleted by itself, and three wait; a third of the jobs were in another one,
-// long ago.
+// newQueueStore returns a store that models a job queue with three pending jobs and
+// done finished jobs, each deleted individually. The oldest third of the finished jobs
+// were in a different queue.
 func newQueueStore(b *testing.B, done int) *State {
 	s, index := New(), uint64(0)
 	apply := func(op Op, key string) {
@@ -94,8 +94,8 @@ func newQueueStore(b *testing.B, done int) *State {
 	return s
 }
 
-// BenchmarkListBesideTombstones lists a few keys beside very many deleted ones,
-// and compares that with visiting every tombstone.
+// BenchmarkListBesideTombstones measures listing a few keys among many tombstones,
+// compared with visiting every tombstone.
 func BenchmarkListBesideTombstones(b *testing.B) {
 	s := newQueueStore(b, 200_000)
 	pruned := func(prefix string) uint64 {
@@ -129,8 +129,8 @@ func BenchmarkListBesideTombstones(b *testing.B) {
 	}
 }
 
-// BenchmarkReap forgets the oldest fifteenth of very many tombstones, as every
-// server does each minute.
+// BenchmarkReap reaps the oldest fifteenth of a large set of tombstones, as every
+// server does once a minute.
 func BenchmarkReap(b *testing.B) {
 	s := newQueueStore(b, 200_000)
 	b.ReportAllocs()
@@ -140,12 +140,12 @@ func BenchmarkReap(b *testing.B) {
 			b.Fatal(err)
 		}
 		if txn.Commit().Tombstones() == s.Tombstones() {
-			b.Fatal("none is forgotten")
+			b.Fatal("no tombstone was reaped")
 		}
 	}
 }
 
-// BenchmarkDestroy ends a session that holds very many locks.
+// BenchmarkDestroy destroys a session that holds many locks.
 func BenchmarkDestroy(b *testing.B) {
 	const locks = 100_000
 	txn := New().Txn()

@@ -15,13 +15,13 @@ func TestSessionsPerNodeAreLimited(t *testing.T) {
 		return err
 	}
 	if err := create("last", "N1"); err != nil {
-		t.Errorf("the last that there may be: %v", err)
+		t.Errorf("creating the last session within the limit: %v", err)
 	}
 	if err := create("more", "n1"); !errors.Is(err, ErrSession) {
-		t.Errorf("one more: got %v", err)
+		t.Errorf("creating a session over the limit: got %v, want ErrSession", err)
 	}
 	if err := create("other", "n2"); err != nil {
-		t.Errorf("one of another node: %v", err)
+		t.Errorf("creating a session on another node: %v", err)
 	}
 }
 
@@ -42,17 +42,17 @@ func TestAbandonWakesAllWaiters(t *testing.T) {
 	s.Session("s", newWaiter("a session"))
 	s.Sessions(newWaiter("all sessions"))
 	s.NodeSessions("n1", newWaiter("the sessions of a node"))
-	s.NodeSessions("n2", newWaiter("the sessions of another"))
+	s.NodeSessions("n2", newWaiter("the sessions of another node"))
 	s.Abandon()
 	for name, w := range waiters {
 		if !w.Fired() {
-			t.Errorf("who waits for %s is not woken", name)
+			t.Errorf("waiter on %s did not fire", name)
 		}
 	}
 }
 
-// A new session may have the ID of one that has ended. The timer of the old
-// session must not end the new one.
+// A new session may reuse the ID of one that has ended. The old session's timer must
+// not end the new session.
 func TestTimerEndsOnlyItsOwnSession(t *testing.T) {
 	s, index := New(), uint64(0)
 	apply := func(c Command) {
@@ -73,7 +73,7 @@ func TestTimerEndsOnlyItsOwnSession(t *testing.T) {
 	apply(Command{Op: OpAcquire, Key: "a", Session: "s"})
 	firstDelay := applyAndGetTimers(Command{Op: OpSessionDestroy, Session: "s"})
 	if s.Running(firstTTL[0]) || !s.Running(firstDelay[0]) {
-		t.Errorf("of a session that ended: its TTL runs %v, its delay %v", s.Running(firstTTL[0]), s.Running(firstDelay[0]))
+		t.Errorf("after the session ended: Running(TTL) = %v, Running(lock-delay) = %v, want false, true", s.Running(firstTTL[0]), s.Running(firstDelay[0]))
 	}
 	apply(firstDelay[0].End())
 	secondTTL := applyAndGetTimers(create)
@@ -85,11 +85,11 @@ func TestTimerEndsOnlyItsOwnSession(t *testing.T) {
 		timer Timer
 		want  bool
 	}{
-		{"the TTL of the first", firstTTL[0], false}, {"the TTL of the second", secondTTL[0], false}, {"the TTL of the third", s.Timers()[0], true},
-		{"the first delay", firstDelay[0], false}, {"the second delay", secondDelay[0], true},
+		{"first TTL", firstTTL[0], false}, {"second TTL", secondTTL[0], false}, {"third TTL", s.Timers()[0], true},
+		{"first delay", firstDelay[0], false}, {"second delay", secondDelay[0], true},
 	} {
 		if got := s.Running(tc.timer); got != tc.want {
-			t.Errorf("%s runs: %v, want %v", tc.name, got, tc.want)
+			t.Errorf("Running(%s) = %v, want %v", tc.name, got, tc.want)
 		}
 	}
 }

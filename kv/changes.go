@@ -2,32 +2,30 @@ package kv
 
 import "praetor/internal/lib/radix"
 
-// Changes lists what has changed under a prefix since an index. A client that
-// has a copy of the keys as of that index brings it up to date: it removes the
-// Deleted keys, and then stores the Added and Updated ones.
+// Changes lists the changes under a prefix since an index. To update a copy of the keys
+// as of that index, a client removes the Deleted keys and then stores the Added and
+// Updated entries.
 //
-// If the index is 0, or if deletions since then have been forgotten, Complete
-// is false and Added has all existing keys. The client must replace its copy
-// with them.
+// If the index is 0, or if later tombstones have been reaped, Complete is false and
+// Added contains all existing keys. The client must then replace its copy with Added.
 type Changes struct {
 	Complete bool
-	Added    []*Entry // created since, some of them after a deletion of the same key
-	Updated  []*Entry // created before, and changed since
+	Added    []*Entry // created after the index; includes re-created keys
+	Updated  []*Entry // created earlier, modified after the index
 	Deleted  []Deletion
 }
 
-// Deletion is a deleted key. The JSON is that of ?changes.
+// Deletion describes a deleted key. Its JSON form appears in ?changes responses.
 type Deletion struct {
 	Key         string
-	ModifyIndex uint64 // of the deletion
+	ModifyIndex uint64 // index of the deletion
 }
 
-// Changes returns what has changed under prefix since an index, and the index
-// of the answer: the index of the newest change, or since if there is none. It
-// takes time in proportion to the number of changes, not of keys; only an
-// answer that is not Complete costs as much as List. A key that was created and
-// deleted since is among the Deleted. w, which may be nil, fires at the next
-// change.
+// Changes returns the changes under prefix after index since, and the index of the
+// result: that of the newest change, or since if nothing changed. It takes time
+// proportional to the number of changes rather than keys, except that a result that is
+// not Complete costs as much as List. A key that was both created and deleted in the
+// interval appears in Deleted. If w is not nil, it fires on the next change.
 func (s *State) Changes(prefix string, since uint64, w *radix.Waiter) (Changes, uint64) {
 	c := Changes{Complete: since > 0 && since >= s.deleted.floor}
 	if !c.Complete {

@@ -11,19 +11,19 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// mirror keeps a copy of the keys under a prefix by applying changes.
+// A mirror maintains a copy of the keys under a prefix by applying changes.
 type mirror struct {
 	prefix  string
 	since   uint64
 	entries map[string]Entry
 }
 
-// update asks a state, which has the log up to index, for changes and applies
-// them. It reports whether it had to replace its whole copy.
+// update fetches and applies the changes from s, which has applied the log up to index.
+// It reports whether it had to replace the whole copy.
 func (m *mirror) update(s *State, index uint64) (replaced bool) {
 	since := m.since
 	if since > index {
-		since = 0 // the state is an older one
+		since = 0 // s is older than the copy
 	}
 	c, _ := s.Changes(m.prefix, since, nil)
 	if !c.Complete {
@@ -39,9 +39,9 @@ func (m *mirror) update(s *State, index uint64) (replaced bool) {
 	return !c.Complete
 }
 
-// A client that applies the changes has the same keys as the store: after any
-// commands, after reaps that forget deletions, after the restore of a saved
-// state, and when some answers come from a server that lags.
+// A client that applies the changes ends up with the same keys as the store. This holds
+// after arbitrary commands, after reaps, after restoring a saved state, and when some
+// responses come from a lagging server.
 func TestApplyingChangesReproducesStore(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 5))
 	s := New()
@@ -67,7 +67,7 @@ func TestApplyingChangesReproducesStore(t *testing.T) {
 			default:
 				continue
 			case 0:
-				at -= min(at, rng.Uint64N(10)) // a server that lags
+				at -= min(at, rng.Uint64N(10)) // a lagging server
 			case 1, 2:
 			}
 			updates++
@@ -80,16 +80,16 @@ func TestApplyingChangesReproducesStore(t *testing.T) {
 				want[e.Key] = *e
 			}
 			if !maps.EqualFunc(m.entries, want, equalEntries) {
-				t.Fatalf("%d: under %q the follower has %v, the store %v", at, m.prefix, m.entries, want)
+				t.Fatalf("index %d, prefix %q: mirror has %v, want %v", at, m.prefix, m.entries, want)
 			}
 		}
 	}
 	if fullUpdates < updates/20 || fullUpdates > updates/2 {
-		t.Errorf("%d of %d answers were whole: one kind is hardly tested", fullUpdates, updates)
+		t.Errorf("%d of %d updates were full listings: either full or incremental updates lack coverage", fullUpdates, updates)
 	}
 }
 
-// changesByFullScan returns the same as Changes, but reads everything.
+// changesByFullScan returns the same result as Changes by reading every key.
 func changesByFullScan(s *State, prefix string, since uint64) (c Changes, index uint64) {
 	list, index := s.List(prefix, nil)
 	if c.Complete = since > 0 && since >= s.deleted.floor; !c.Complete {
@@ -111,10 +111,9 @@ func changesByFullScan(s *State, prefix string, since uint64) (c Changes, index 
 	return c, max(index, since)
 }
 
-// Changes must agree with a search through everything, however the log is
-// batched, and after reaps and both kinds of restore. A client that is up to
-// date must cost nothing. The answer's index is higher than the client's if and
-// only if something has changed.
+// Changes must agree with a full scan regardless of how the log is batched, and after
+// reaps and both kinds of restore. For an up-to-date client it must visit no keys. The
+// result's index exceeds the client's if and only if something has changed.
 func TestChangesMatchFullScan(t *testing.T) {
 	rng := rand.New(rand.NewPCG(6, 6))
 	s := New()
@@ -137,10 +136,10 @@ func TestChangesMatchFullScan(t *testing.T) {
 			s = reload(t, s)
 		}
 		for key := range s.entries.Since(index, "", nil) {
-			t.Fatalf("%d: the entry of %q is taken for newer", index, key)
+			t.Fatalf("index %d: Since yields entry %q, want nothing", index, key)
 		}
 		for key := range s.deleted.tombs.Since(index, "", nil) {
-			t.Fatalf("%d: the tombstone of %q is taken for newer", index, key)
+			t.Fatalf("index %d: Since yields tombstone %q, want nothing", index, key)
 		}
 		since := index - rng.Uint64N(min(index, []uint64{4, 60}[rng.IntN(2)]))
 		prefix := randomKey(rng)
@@ -152,13 +151,13 @@ func TestChangesMatchFullScan(t *testing.T) {
 		}
 		changed := !got.Complete || len(got.Added)+len(got.Updated)+len(got.Deleted) > 0
 		if changed != (gotIndex > since) {
-			t.Fatalf("%d: changes of %q since %d: %+v, with index %d", index, prefix, since, got, gotIndex)
+			t.Fatalf("%d: changes of %q since %d: result %+v is inconsistent with its index %d", index, prefix, since, got, gotIndex)
 		}
 	}
 }
 
-// A waiter wakes if and only if the index of its answer moves, however the
-// commands are batched. The one exception is a reap, which wakes nobody.
+// A waiter wakes if and only if the index of its result advances, regardless of how
+// commands are batched. The only exception is a reap, which wakes no waiters.
 func TestBatchWakesWaitersWhoseIndexAdvanced(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 7))
 	s := New()
@@ -204,6 +203,6 @@ func TestBatchWakesWaitersWhoseIndexAdvanced(t *testing.T) {
 		}
 	}
 	if woken < 1000 {
-		t.Errorf("only %d woke: the test says little", woken)
+		t.Errorf("only %d waiters woke, want at least 1000 for adequate coverage", woken)
 	}
 }

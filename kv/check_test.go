@@ -8,7 +8,7 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// check fails the test if s breaks an invariant of the package comment.
+// check fails the test if s violates an invariant listed in the package comment.
 func (s *State) check(t *testing.T) {
 	t.Helper()
 	sess := s.sessions
@@ -23,7 +23,7 @@ func (s *State) check(t *testing.T) {
 	} {
 		for key, tomb := range set.tombstones.since(0, "") {
 			if set.exists(key) || tomb <= set.tombstones.floor {
-				t.Fatalf("tombstone of %s %q at %d, floor %d, and it is there: %v", set.kind, key, tomb, set.tombstones.floor, set.exists(key))
+				t.Fatalf("invalid tombstone for %s %q: index %d, floor %d, record exists: %v", set.kind, key, tomb, set.tombstones.floor, set.exists(key))
 			}
 		}
 	}
@@ -31,8 +31,8 @@ func (s *State) check(t *testing.T) {
 	s.checkRows(t)
 }
 
-// checkLocks fails the test unless every lock has one holder, which exists, and
-// no key in a lock-delay has a holder.
+// checkLocks fails the test unless every lock is held by exactly one existing session
+// and no key in a lock-delay is locked.
 func (s *State) checkLocks(t *testing.T) {
 	t.Helper()
 	held := 0
@@ -42,22 +42,22 @@ func (s *State) checkLocks(t *testing.T) {
 		}
 		held++
 		if sess, _ := s.Session(e.Session, nil); sess == nil {
-			t.Fatalf("key %q is locked by session %q, which does not live", key, e.Session)
+			t.Fatalf("key %q is locked by session %q, which does not exist", key, e.Session)
 		}
 		if !slices.Contains(s.Held(e.Session), key) {
-			t.Fatalf("session %q does not know that it holds the lock of %q", e.Session, key)
+			t.Fatalf("Held(%q) does not include locked key %q", e.Session, key)
 		}
 		if d, ok := s.Delay(key); ok {
-			t.Fatalf("key %q is locked and held back since %d", key, d.Index)
+			t.Fatalf("key %q is locked despite a lock-delay that started at index %d", key, d.Index)
 		}
 	}
 	if n := s.sessions.held.Len(); n != held {
-		t.Fatalf("%d locks are noted, %d are held", n, held)
+		t.Fatalf("lock index has %d rows, want %d", n, held)
 	}
 }
 
-// checkRows fails the test unless the rows by node and by check agree with the
-// sessions.
+// checkRows fails the test unless the byNode and byCheck indexes are consistent with
+// the sessions.
 func (s *State) checkRows(t *testing.T) {
 	t.Helper()
 	trees, nodes, checks := s.sessions, map[string]int{}, 0
@@ -66,17 +66,17 @@ func (s *State) checkRows(t *testing.T) {
 		checks += len(sess.Checks())
 		for _, check := range sess.Checks() {
 			if got, _ := trees.byCheck.Get(radix.Key(strings.ToLower(sess.Node), check, id), nil); got != sess {
-				t.Fatalf("session %q is not found by its check %q", id, check)
+				t.Fatalf("session %q is not indexed under its check %q", id, check)
 			}
 		}
 	}
 	if trees.byCheck.Len() != checks || trees.byNode.Len() != trees.byID.Len() || trees.counts.Len() != len(nodes) {
-		t.Fatalf("%d sessions, %d by node, on %d nodes for %d; %d by check for %d",
+		t.Fatalf("byID has %d rows, byNode %d; counts has %d, want %d; byCheck has %d, want %d",
 			trees.byID.Len(), trees.byNode.Len(), trees.counts.Len(), len(nodes), trees.byCheck.Len(), checks)
 	}
 	for node, n := range nodes {
 		if got, _ := trees.counts.Get(node, nil); got != n {
-			t.Fatalf("node %q has %d sessions, counted are %d", node, n, got)
+			t.Fatalf("node %q has %d sessions, but its stored count is %d", node, n, got)
 		}
 	}
 }

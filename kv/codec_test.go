@@ -23,11 +23,11 @@ func TestCommandEncodingMatchesDocumentedFormat(t *testing.T) {
 	}
 	got, err := DecodeCommand([]byte(want))
 	if err != nil || !cmp.Equal(got, sample) {
-		t.Errorf("decoded %+v, %v", got, err)
+		t.Errorf("DecodeCommand() = %+v, %v, want the sample command", got, err)
 	}
 }
 
-// sampleSession has all that a session can have.
+// sampleSession is a session with every optional field set.
 var sampleSession = &Session{
 	ID: "5b2f6a8e-0c49-4c64-9a55-6a8d2f1f0c11", Name: "deploy", Node: "n1", Behavior: BehaviorDelete,
 	LockDelay: 15 * time.Second, TTL: 10 * time.Second, NodeChecks: []string{"serfHealth", "disk"},
@@ -61,16 +61,16 @@ func TestDecodeCommandRejectsInvalidInput(t *testing.T) {
 		in   []byte
 		want error
 	}{
-		{"nothing", nil, wire.ErrShort},
+		{"empty input", nil, wire.ErrShort},
 		{"an unknown version", append([]byte{2}, good[1:]...), wire.ErrNewer},
 		{"an unknown operation", append([]byte{1, 99}, good[2:]...), wire.ErrNewer},
-		{"a cut command", good[:len(good)-1], wire.ErrShort},
-		{"bytes left over", append(good[:len(good):len(good)], 0), wire.ErrTrailing},
+		{"a truncated command", good[:len(good)-1], wire.ErrShort},
+		{"trailing bytes", append(good[:len(good):len(good)], 0), wire.ErrTrailing},
 		{"a long key", longKey, wire.ErrTooLong},
 		{"a large value", largeValue, wire.ErrTooLong},
-		{"a long session", longID, wire.ErrTooLong},
+		{"a long session ID", longID, wire.ErrTooLong},
 		{"a TTL of more than a day", longTTL, wire.ErrValue},
-		{"many checks", manyChecks, wire.ErrTooLong},
+		{"too many checks", manyChecks, wire.ErrTooLong},
 	} {
 		if _, err := DecodeCommand(tc.in); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
@@ -89,32 +89,32 @@ func TestValidate(t *testing.T) {
 		{"the largest value", Command{Key: "k", Value: make([]byte, MaxValue)}, nil},
 		{"a larger value", Command{Key: "k", Value: make([]byte, MaxValue+1)}, ErrTooLarge},
 		{"no key", Command{}, ErrInvalid},
-		{"no UTF-8", Command{Key: "\xff"}, ErrInvalid},
+		{"invalid UTF-8", Command{Key: "\xff"}, ErrInvalid},
 		{"a control character", Command{Key: "a\nb"}, ErrInvalid},
 		{"a parent segment", Command{Key: "a/../b"}, ErrInvalid},
 		{"a parent segment at the end", Command{Key: "a/.."}, ErrInvalid},
-		{"a segment for the same", Command{Key: "./a"}, ErrInvalid},
+		{"a dot segment", Command{Key: "./a"}, ErrInvalid},
 		{"dots in a segment", Command{Key: "a/...b/.c"}, nil},
 		{"a unicode key", Command{Key: "größe/値"}, nil},
-		{"the tree of all", Command{Op: OpDeleteTree}, nil},
-		{"a prefix that is no key", Command{Op: OpDeleteTree, Key: "a/."}, nil},
+		{"an empty prefix", Command{Op: OpDeleteTree}, nil},
+		{"a prefix that is not a valid key", Command{Op: OpDeleteTree, Key: "a/."}, nil},
 		{"a long prefix", Command{Op: OpDeleteTree, Key: strings.Repeat("k", MaxKey+1)}, ErrTooLarge},
 		{"a reap", Command{Op: OpReap}, nil},
 		{"an unknown operation", Command{Op: 99, Key: "k"}, ErrInvalid},
-		{"a session", Command{Op: OpSessionCreate, Create: sampleSession}, nil},
-		{"no session", Command{Op: OpSessionCreate}, ErrInvalid},
-		{"an end of no session", Command{Op: OpSessionDestroy}, ErrInvalid},
-		{"an end", Command{Op: OpSessionDestroy, Session: "s"}, nil},
-		{"a release of no session", Command{Op: OpRelease, Key: "k"}, ErrInvalid},
-		{"a release of no key", Command{Op: OpRelease, Session: "s"}, ErrInvalid},
-		{"a delay of no key", Command{Op: OpDelayOver}, ErrInvalid},
+		{"create with a session", Command{Op: OpSessionCreate, Create: sampleSession}, nil},
+		{"create without a session", Command{Op: OpSessionCreate}, ErrInvalid},
+		{"destroy without a session", Command{Op: OpSessionDestroy}, ErrInvalid},
+		{"destroy with a session", Command{Op: OpSessionDestroy, Session: "s"}, nil},
+		{"release without a session", Command{Op: OpRelease, Key: "k"}, ErrInvalid},
+		{"release without a key", Command{Op: OpRelease, Session: "s"}, ErrInvalid},
+		{"end of a lock-delay without a key", Command{Op: OpDelayOver}, ErrInvalid},
 	} {
 		err := tc.c.Validate()
 		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
 		if _, applyErr := New().Txn().Apply(1, tc.c); (applyErr == nil) != (err == nil) {
-			t.Errorf("%s: Validate says %v, Apply %v", tc.name, err, applyErr)
+			t.Errorf("%s: Validate returned %v, but Apply returned %v", tc.name, err, applyErr)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func TestApplyCopiesValue(t *testing.T) {
 	txn.Apply(1, c)
 	copy(b, bytes.Repeat([]byte("x"), len(b)))
 	if e, _ := txn.Commit().Get("k", nil); string(e.Value) != "old" {
-		t.Errorf("the value became %q with the message's buffer", e.Value)
+		t.Errorf("stored value changed to %q when the message buffer was overwritten", e.Value)
 	}
 }
 
@@ -141,7 +141,7 @@ func TestLoadRejectsCorruptSnapshot(t *testing.T) {
 	}
 	for n := range b.Len() {
 		if _, err := Load(bytes.NewReader(b.Bytes()[:n])); !errors.Is(err, io.ErrUnexpectedEOF) {
-			t.Fatalf("cut after %d bytes: got %v", n, err)
+			t.Fatalf("truncated to %d bytes: got %v, want io.ErrUnexpectedEOF", n, err)
 		}
 	}
 	frames := func(payloads ...string) io.Reader {
@@ -155,28 +155,29 @@ func TestLoadRejectsCorruptSnapshot(t *testing.T) {
 	for name, src := range map[string]io.Reader{
 		"another kind of snapshot": frames("cat\x01\x00\x00\x00"),
 		"an older version":         frames("kv\x01\x00\x00\x00"),
-		"a key twice":              frames("kv\x02\x00\x02\x00\x00\x00\x00\x00\x00\x00", entry, entry),
-		"an entry with tombstone":  frames("kv\x02\x00\x01\x01\x00\x00\x00\x00\x00\x00", entry, "\x01a\x02"),
-		"a tombstone of the floor": frames("kv\x02\x05\x00\x01\x00\x00\x00\x00\x00\x00", "\x01a\x05"),
-		"a lock of nobody":         frames("kv\x02\x00\x01\x00\x00\x00\x00\x00\x00\x00", "\x01a\x00\x00\x01\x01s\x01\x01"),
-		"a delay without an end":   frames("kv\x02\x00\x00\x00\x00\x01\x00\x00\x00\x00", "\x01a\x00\x05"),
-		"a delay of too long":      frames("kv\x02\x00\x00\x00\x00\x01\x00\x00\x00\x00", string(appendDelay(nil, Delay{"a", MaxLockDelay + 1, 5}))),
-		"a session of no node":     frames("kv\x02\x00\x00\x00\x01\x00\x00\x00\x00\x00", string(AppendSession(nil, &Session{ID: "s"}))),
-		"an endless frame":         strings.NewReader("\xff\xff\xff\xff"),
+		"a duplicate key":          frames("kv\x02\x00\x02\x00\x00\x00\x00\x00\x00\x00", entry, entry),
+		"a live key's tombstone":   frames("kv\x02\x00\x01\x01\x00\x00\x00\x00\x00\x00", entry, "\x01a\x02"),
+		"a tombstone at the floor": frames("kv\x02\x05\x00\x01\x00\x00\x00\x00\x00\x00", "\x01a\x05"),
+		"an unknown lock holder":   frames("kv\x02\x00\x01\x00\x00\x00\x00\x00\x00\x00", "\x01a\x00\x00\x01\x01s\x01\x01"),
+		"a zero lock-delay":        frames("kv\x02\x00\x00\x00\x00\x01\x00\x00\x00\x00", "\x01a\x00\x05"),
+		"an excessive lock-delay":  frames("kv\x02\x00\x00\x00\x00\x01\x00\x00\x00\x00", string(appendDelay(nil, Delay{"a", MaxLockDelay + 1, 5}))),
+		"a session without a node": frames("kv\x02\x00\x00\x00\x01\x00\x00\x00\x00\x00", string(AppendSession(nil, &Session{ID: "s"}))),
+		"an oversized frame":       strings.NewReader("\xff\xff\xff\xff"),
 	} {
 		if _, err := Load(src); !errors.Is(err, wire.ErrValue) && !errors.Is(err, wire.ErrTooLong) {
-			t.Errorf("%s: got %v", name, err)
+			t.Errorf("%s: got %v, want ErrValue or ErrTooLong", name, err)
 		}
 	}
 	if _, err := Load(frames("kv\x03\x00\x00\x00")); !errors.Is(err, wire.ErrNewer) {
-		t.Errorf("a later version: got %v", err)
+		t.Errorf("a newer version: got %v, want ErrNewer", err)
 	}
 	if _, err := Load(frames("kv\x02\x00\x01\x00\x00\x00\x00\x00\x00\x00", entry)); err != nil {
-		t.Errorf("the frames of this test do not load: %v", err)
+		t.Errorf("loading a valid snapshot: %v", err)
 	}
 }
 
-// commandsForAllFrameKinds returns commands that make a state with a frame of every kind.
+// commandsForAllFrameKinds returns commands that build a state whose snapshot has a
+// frame of every kind.
 func commandsForAllFrameKinds() []Command {
 	s1, s2 := *sampleSession, Session{ID: "s2", Node: "n2", Behavior: BehaviorRelease, LockDelay: time.Second}
 	return []Command{
@@ -196,7 +197,7 @@ func FuzzDecodeSession(f *testing.F) {
 		}
 		decoded, err := DecodeSession(AppendSession(nil, s))
 		if d := cmp.Diff(s, decoded, cmpopts.EquateEmpty()); err != nil || d != "" {
-			t.Fatalf("decoding twice: %v\n%s", err, d)
+			t.Fatalf("round trip: %v\n%s", err, d)
 		}
 	})
 }
@@ -213,7 +214,7 @@ func FuzzDecodeCommand(f *testing.F) {
 		}
 		decoded, err := DecodeCommand(AppendCommand(nil, c))
 		if d := cmp.Diff(c, decoded, cmpopts.EquateEmpty()); err != nil || d != "" {
-			t.Fatalf("decoding twice: %v\n%s", err, d)
+			t.Fatalf("round trip: %v\n%s", err, d)
 		}
 		New().Txn().Apply(1, c)
 	})
@@ -234,7 +235,7 @@ func FuzzLoad(f *testing.F) {
 		}
 		s.check(t)
 		if loaded := reload(t, s); loaded.Hash() != s.Hash() {
-			t.Fatal("a state differs from its own snapshot")
+			t.Fatal("hash changed after Save and Load")
 		}
 	})
 }

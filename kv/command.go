@@ -10,11 +10,11 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// Entry is a key with its value and metadata. The JSON form is that of Consul's
-// KV API (Value in base64). All readers of a State share its entries, so nobody
-// may write to one.
+// Entry is a key with its value and metadata. Its JSON form matches Consul's KV API
+// (Value in base64). Entries are shared by all readers of a State and must not be
+// modified.
 type Entry struct {
-	LockIndex   uint64 // how many times a session has taken the free lock of the key
+	LockIndex   uint64 // number of times the lock went from free to held
 	Key         string
 	Flags       uint64 // opaque to the store
 	Value       []byte
@@ -23,7 +23,7 @@ type Entry struct {
 	ModifyIndex uint64
 }
 
-// Op is what a Command does.
+// Op is the operation that a Command performs.
 type Op uint8
 
 const (
@@ -32,19 +32,19 @@ const (
 	OpDelete               // remove Key
 	OpDeleteCAS            // remove Key if its ModifyIndex is CAS
 	OpDeleteTree           // remove every key that begins with Key
-	OpReap                 // forget tombstones of deletions up to index CAS
+	OpReap                 // discard tombstones up to index CAS
 
-	OpAcquire        // write Key and take its lock for Session, unless another has it
+	OpAcquire        // write Key and lock it for Session, unless another session holds it
 	OpRelease        // write Key and release its lock, if Session holds it
 	OpSessionCreate  // create the session Create
 	OpSessionDestroy // end Session, if it exists
-	OpDelayOver      // end the lock-delay of Key that began at index CAS, if it still runs
+	OpDelayOver      // end Key's lock-delay if it started at index CAS and is still active
 
 	opMax = OpDelayOver
 )
 
-// Command is one change of the store, as the replicated log has it. Fields that
-// its Op does not use are ignored.
+// Command is a single change to the store, as recorded in the replicated log. Fields
+// that its Op does not use are ignored.
 type Command struct {
 	Op    Op
 	Key   string
@@ -52,11 +52,11 @@ type Command struct {
 	Flags uint64
 	CAS   uint64
 
-	Session string   // an ID
+	Session string   // session ID
 	Create  *Session // its indexes are ignored
 }
 
-// The limits of a Command. The decoder and the HTTP API enforce both.
+// Size limits for a Command, enforced by the decoder and the HTTP API.
 const (
 	MaxKey   = 2048    // bytes
 	MaxValue = 1 << 20 // bytes; a value and its key fit into one log entry
@@ -66,15 +66,15 @@ const (
 // default. It is Consul's limit.
 const DefaultMaxValue = 512 * 1024
 
-// The errors of Validate and DecodeCommand wrap one of these, or an error of
-// package wire.
+// Errors returned by Validate and DecodeCommand wrap one of these errors or an error
+// from package wire.
 var (
 	ErrInvalid  = errors.New("invalid command")
 	ErrTooLarge = errors.New("too large")
 )
 
-// commandVersion is the first byte of an encoded command. A server refuses a
-// version that it does not know: if it guessed, the replicas could differ.
+// commandVersion is the first byte of an encoded command. A server rejects unknown
+// versions, because guessing could make the replicas diverge.
 const commandVersion = 1
 
 // Validate returns an error that wraps ErrInvalid or ErrTooLarge if the command
@@ -91,11 +91,11 @@ func (c Command) Validate() error {
 		return validateID(c.Session)
 	case c.Op == OpDeleteTree: // the prefix may be empty
 		if len(c.Key) > MaxKey {
-			return fmt.Errorf("kv: prefix %q: %w: %d bytes, at most %d", abbreviate(c.Key), ErrTooLarge, len(c.Key), MaxKey)
+			return fmt.Errorf("kv: prefix %q: %w: %d bytes, limit is %d", abbreviate(c.Key), ErrTooLarge, len(c.Key), MaxKey)
 		}
 		return nil
 	case len(c.Value) > MaxValue:
-		return fmt.Errorf("kv: value of key %q: %w: %d bytes, at most %d", abbreviate(c.Key), ErrTooLarge, len(c.Value), MaxValue)
+		return fmt.Errorf("kv: value of key %q: %w: %d bytes, limit is %d", abbreviate(c.Key), ErrTooLarge, len(c.Value), MaxValue)
 	}
 	if c.Op == OpAcquire || c.Op == OpRelease {
 		if err := validateID(c.Session); err != nil {
@@ -105,30 +105,30 @@ func (c Command) Validate() error {
 	return ValidateKey(c.Key)
 }
 
-// ValidateKey returns an error that wraps ErrInvalid or ErrTooLarge unless key
-// can name an entry: 1 to MaxKey bytes of UTF-8, without control characters,
-// and without the path segments "." and "..", which clients and proxies would
-// resolve to another key.
+// ValidateKey returns an error that wraps ErrInvalid or ErrTooLarge if key is not
+// valid. A valid key is 1 to MaxKey bytes of UTF-8 with no control characters and no
+// "." or ".." path segments, which clients and proxies would resolve to a different
+// key.
 func ValidateKey(key string) error {
 	switch {
 	case key == "":
-		return fmt.Errorf("kv: key: %w: it is empty", ErrInvalid)
+		return fmt.Errorf("kv: key: %w: must not be empty", ErrInvalid)
 	case len(key) > MaxKey:
-		return fmt.Errorf("kv: key %q: %w: %d bytes, at most %d", abbreviate(key), ErrTooLarge, len(key), MaxKey)
+		return fmt.Errorf("kv: key %q: %w: %d bytes, limit is %d", abbreviate(key), ErrTooLarge, len(key), MaxKey)
 	case !utf8.ValidString(key):
-		return fmt.Errorf("kv: key %q: %w: it is not UTF-8", abbreviate(key), ErrInvalid)
+		return fmt.Errorf("kv: key %q: %w: not valid UTF-8", abbreviate(key), ErrInvalid)
 	case strings.ContainsFunc(key, unicode.IsControl):
-		return fmt.Errorf("kv: key %q: %w: it has a control character", abbreviate(key), ErrInvalid)
+		return fmt.Errorf("kv: key %q: %w: contains a control character", abbreviate(key), ErrInvalid)
 	}
 	for segment := range strings.SplitSeq(key, "/") {
 		if segment == "." || segment == ".." {
-			return fmt.Errorf("kv: key %q: %w: %q is no path segment", abbreviate(key), ErrInvalid, segment)
+			return fmt.Errorf("kv: key %q: %w: %q is not allowed as a path segment", abbreviate(key), ErrInvalid, segment)
 		}
 	}
 	return nil
 }
 
-// abbreviate shortens a key for a message.
+// abbreviate shortens a key for use in an error message.
 func abbreviate(key string) string {
 	const maxLen = 64
 	if len(key) <= maxLen {

@@ -1,5 +1,6 @@
-// Package kv is the key/value store: a deterministic state machine that turns
-// the commands of the replicated log into versions of a sorted map.
+// Package kv implements the key/value store: a deterministic state machine that applies
+// commands from the replicated log to a versioned sorted map. It is a public package
+// that other programs may import.
 //
 //	s := kv.New()
 //	txn := s.Txn()
@@ -8,21 +9,20 @@
 //	txn.Notify()
 //	entry, index := next.Get("app/port", nil) // entry.ModifyIndex and index are 7
 //
-// A State is immutable: readers need no locks, and applying a command never
-// disturbs them. Applying uses no clock and no random numbers, so every server
-// that applies the same commands at the same indexes has the same State. Hash
-// compares them.
+// A State is immutable, so readers need no locks and are unaffected by later commands.
+// Applying a command uses no clock and no random numbers, so all servers that apply the
+// same commands at the same indexes reach the same State. Use Hash to compare states.
 //
 // # Indexes
 //
-// Every read returns an index. A blocking query sleeps until the index of its
-// answer is higher than the one that the client knows. The index of an existing
-// key is its ModifyIndex. A deletion leaves a tombstone with the index of the
-// deletion. The index of an absent key or of a prefix is the highest of its
-// entries and tombstones. So the index moves with every change of the answer,
-// deletions too, and with no other change. OpReap forgets old tombstones; the
-// leader proposes it. The floor then takes their place: the highest index of
-// all forgotten tombstones.
+// Every read returns an index. A blocking query waits until the index of its result
+// exceeds the index that the client last saw. The index of an existing key is its
+// ModifyIndex. Deleting a key leaves a tombstone that records the index of the
+// deletion. The index of an absent key or of a prefix is the highest index among its
+// entries and tombstones. The index therefore advances whenever the result changes,
+// including by deletion, and is unaffected by other writes. The leader proposes OpReap
+// to discard old tombstones. They are replaced by the floor, which is the highest index
+// of any reaped tombstone.
 //
 //	index  command          Get("a/x")  List("a/")  List("b/")
 //	  3    set a/x               3           3           0
@@ -32,34 +32,34 @@
 //	  7    reap up to 5          5           5           6
 //	  8    delete b/z            5           5           8
 //
-// Servers publish a State after different numbers of commands. If an absent key
-// is created and deleted between two published States, its index still moves
-// and its waiters wake, as if each State had been published. A reap raises the
-// indexes of absent keys and of prefixes to the floor, but wakes nobody: the
-// answers have not changed, and otherwise all clients would wake at once.
+// Servers may batch different numbers of commands into each published State. If an
+// absent key is created and deleted between two published States, its index still
+// advances and its waiters still wake, as if every intermediate State had been
+// published. A reap raises the indexes of absent keys and of prefixes to the floor but
+// wakes no waiters: no result has changed, and waking them would wake every client at
+// the same time.
 //
-// A client that knows a prefix as of some index can ask for the Changes since.
-// They are found without visiting what has not changed, because the trees note
-// when each branch was last written.
+// A client that has a copy of a prefix as of some index can request the Changes since
+// that index. Unchanged keys are not visited, because the trees record when each branch
+// was last written.
 //
-// A deletion of very many keys takes no time: the store keeps the deleted
-// subtree instead of a tombstone for each key (prefix_tombstone.go). No answer shows the
-// difference.
+// Deleting a large number of keys is cheap: the store retains the deleted subtree
+// instead of creating a tombstone for each key (see prefix_tombstone.go). Reads cannot
+// tell the difference.
 //
-// The invariants:
+// The store maintains these invariants:
 //
-//   - the index of an answer never moves backwards;
-//   - a key has an entry or a tombstone, but not both, and so has a session;
+//   - the index of a result never decreases;
+//   - a key or session never has both a live record and a tombstone;
 //   - every tombstone is newer than the floor.
 //
-// Setting a key to the value and flags that it already has succeeds and changes
-// nothing, as in Consul: its ModifyIndex stays and nobody wakes up.
+// As in Consul, setting a key to its current value and flags succeeds but changes
+// nothing: its ModifyIndex stays the same and no waiter wakes.
 //
 // # Sessions and locks
 //
-// Only sessions can hold locks. OpSessionCreate creates a session. It belongs
-// to a node, and never changes until it ends. The entry of a key names the
-// session that holds its lock:
+// Only sessions can hold locks. OpSessionCreate creates a session, which belongs to a
+// node and is immutable. A key's entry records which session holds its lock:
 //
 //	index  command               lock of a    LockIndex
 //	  3    session s1, s2         nobody         0
@@ -72,24 +72,24 @@
 //	 10    the lock-delay ends    nobody         2
 //	 11    acquire a for s1       s1             3
 //
-// Locks are advisory: a write needs no lock and does not change it. Deleting a
-// key deletes its lock. When a session ends, its keys are released or deleted,
-// as its Behavior says. Nobody can lock them during its LockDelay, because the
-// old holder may not know yet that it has lost them.
+// Locks are advisory: a write does not require the lock and does not affect it.
+// Deleting a key deletes its lock. When a session ends, its keys are released or
+// deleted according to its Behavior. No session can lock those keys during the
+// LockDelay, because the previous holder may not yet know that it has lost them.
 //
-// OpSessionDestroy ends a session. So does the end of its node, or a check of
-// the session that becomes critical or is removed: the code that applies the
-// catalog's commands then calls Txn.Invalidate, in the same log entry. The log
-// has no clock. TTLs and lock-delays are Timers, which the leader measures;
-// when one is over, the leader proposes a command.
+// OpSessionDestroy ends a session. A session also ends when its node is removed, or
+// when one of its checks becomes critical or is removed; in those cases the code that
+// applies catalog commands calls Txn.Invalidate as part of the same log entry. The log
+// has no clock, so TTLs and lock-delays are Timers that the leader tracks. When a timer
+// expires, the leader proposes a command.
 //
-// The invariants: the session that holds a lock exists; a key in a lock-delay
-// has no holder.
+// Two invariants hold for locks: the session that holds a lock exists, and a key in a
+// lock-delay has no holder.
 //
 // # Formats
 //
-// This is a command in the log. Integers are varints; strings and bytes follow
-// their length:
+// A command is encoded in the log as follows. Integers are varints; strings and byte
+// slices are length-prefixed:
 //
 //	+---------+----+-----+-------+-------+-----+-----------------------------+
 //	| version | op | key | value | flags | CAS | session's ID, or a session  |
@@ -100,9 +100,9 @@
 //	         count, check ID ... | count, check ID, namespace ... |
 //	         CreateIndex | ModifyIndex
 //
-// A snapshot is a sequence of frames (see internal/lib/wire). The header has the
-// floor of each kind of tombstone, and the number of records of each kind. The
-// records follow, each kind in key order.
+// A snapshot is a sequence of frames (see internal/lib/wire). The header contains the
+// floor for each kind of tombstone and the number of records of each kind. The records
+// follow, grouped by kind and sorted by key.
 //
 //	header     "kv" | version | floor | entries | tombstones | sessions | delays |
 //	           floor | ended sessions | floor | nodes
@@ -111,5 +111,5 @@
 //	session    as above
 //	delay      key | ns | index
 //	ended      ID | index
-//	node       name | index of the newest end of a session on it
+//	node       name | index at which a session on it last ended
 package kv

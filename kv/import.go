@@ -2,8 +2,8 @@ package kv
 
 import "fmt"
 
-// Import returns a state with these entries, as another program kept them. None is
-// locked: sessions do not move from one cluster to another.
+// Import returns a state that contains entries taken from another program. The entries
+// must not be locked, because sessions do not carry over between clusters.
 func Import(entries []*Entry) (*State, error) {
 	t := New().Txn()
 	for _, e := range entries {

@@ -8,8 +8,8 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// ErrSession says that a session does not exist, or cannot be created. The text
-// is Consul's.
+// ErrSession indicates that a session does not exist or cannot be created. The text
+// matches Consul's.
 var ErrSession = errors.New("invalid session")
 
 // sessionsTxn builds the next version of sessions.
@@ -24,7 +24,7 @@ type sessionsTxn struct {
 	endedOn tombstonesTxn
 
 	startedTimers []Timer
-	endedIDs      []string // the sessions that ended since the last TakeEnded
+	endedIDs      []string // sessions that ended since the last TakeEnded
 }
 
 func (s *sessions) txn() *sessionsTxn {
@@ -86,10 +86,10 @@ func (t *Txn) release(index uint64, c Command) bool {
 // checks exist and are not critical, because only the catalog knows that.
 func (t *Txn) createSession(index uint64, sess Session) error {
 	if _, ok := t.sessions().byID.Get(sess.ID); ok {
-		return fmt.Errorf("kv: create session: %w: one with the ID %s lives", ErrSession, sess.ID)
+		return fmt.Errorf("kv: create session: %w: ID %s is already in use", ErrSession, sess.ID)
 	}
 	if n, _ := t.sessions().counts.Get(foldName(sess.Node)); n >= MaxNodeSessions {
-		return fmt.Errorf("kv: create session %s: %w: node %q has %d sessions, at most so many are possible", sess.ID, ErrSession, sess.Node, n)
+		return fmt.Errorf("kv: create session %s: %w: node %q already has %d sessions, which is the limit", sess.ID, ErrSession, sess.Node, n)
 	}
 	sess.CreateIndex, sess.ModifyIndex = index, index
 	t.sessions().add(&sess)
@@ -130,7 +130,7 @@ func (t *sessionsTxn) remove(index uint64, sess *Session) {
 	t.endedOn.tombs.Insert(node, index)
 }
 
-// moveLock notes that the lock of a key moves from one session to another. ""
+// moveLock records that a key's lock passes from one session to another. An empty ID
 // means no session.
 func (t *Txn) moveLock(key, from, to string) {
 	if from == to {
@@ -144,18 +144,17 @@ func (t *Txn) moveLock(key, from, to string) {
 	}
 }
 
-// Destroy ends a session, if it exists. Its keys are released or deleted, as
-// its Behavior says, and nobody can lock them during its LockDelay. As in
-// Consul, the delay does not depend on why the session ended. Only a holder
-// that releases the lock, or deletes the key, before the session ends spares
-// others the delay.
+// Destroy ends a session if it exists. Its keys are released or deleted according to
+// its Behavior, and cannot be locked during its LockDelay. As in Consul, the delay
+// applies regardless of why the session ended. To avoid the delay, the holder must
+// release the lock or delete the key before the session ends.
 func (t *Txn) Destroy(index uint64, id string) {
 	sess, ok := t.sessions().byID.Get(id)
 	if !ok {
 		return
 	}
 	prefix := radix.Under(id)
-	for row := range t.sessions().held.DeletePrefix(prefix).All("", nil) { // in one step, as there may be very many
+	for row := range t.sessions().held.DeletePrefix(prefix).All("", nil) { // one bulk delete, as there may be many
 		key := row[len(prefix):]
 		if sess.Behavior == BehaviorDelete {
 			deletesWithSession.Hit()
@@ -174,8 +173,8 @@ func (t *Txn) Destroy(index uint64, id string) {
 	t.sessions().endedIDs = append(t.sessions().endedIDs, id)
 }
 
-// TakeEnded returns the IDs of the sessions that ended since the last call, in
-// the order of their ends.
+// TakeEnded returns the IDs of the sessions that ended since the last call, in the
+// order in which they ended.
 func (t *Txn) TakeEnded() []string {
 	if t.sessionChanges == nil {
 		return nil
@@ -185,7 +184,7 @@ func (t *Txn) TakeEnded() []string {
 	return ids
 }
 
-// HasSession reports whether a session exists, including the changes so far.
+// HasSession reports whether a session exists, taking uncommitted changes into account.
 func (t *Txn) HasSession(id string) bool {
 	_, ok := t.sessions().byID.Get(id)
 	return ok
@@ -209,21 +208,21 @@ func (t *Txn) Invalidate(index uint64, node, check string) {
 	}
 }
 
-// Delayed reports whether the key is in a lock-delay, including the changes so
-// far.
+// Delayed reports whether the key is in a lock-delay, taking uncommitted changes into
+// account.
 func (t *Txn) Delayed(key string) bool {
 	_, ok := t.sessions().delays.Get(key)
 	return ok
 }
 
-// startLockDelay starts a lock-delay.
+// startLockDelay stores d and records its timer.
 func (t *sessionsTxn) startLockDelay(d Delay) {
 	t.delays.Insert(d.Key, d)
 	t.startedTimers = append(t.startedTimers, d.timer())
 }
 
-// endLockDelay ends the key's lock-delay if it began at the given index. A later
-// lock-delay goes on.
+// endLockDelay ends the key's lock-delay if it started at index c.CAS. A later
+// lock-delay is unaffected.
 func (t *Txn) endLockDelay(c Command) bool {
 	if d, ok := t.sessions().delays.Get(c.Key); !ok || d.Index != c.CAS {
 		return false
@@ -232,8 +231,8 @@ func (t *Txn) endLockDelay(c Command) bool {
 	return true
 }
 
-// Begun returns the timers that began in this transaction, in order. Some of
-// them may already have ended in the same transaction: see State.Running.
+// Begun returns the timers started in this transaction, in order. Some may already have
+// ended within the same transaction; see State.Running.
 func (t *Txn) Begun() []Timer {
 	if t.sessionChanges == nil {
 		return nil
@@ -241,6 +240,5 @@ func (t *Txn) Begun() []Timer {
 	return t.sessionChanges.startedTimers
 }
 
-// foldName returns a node's name in lower case. Names that differ only in case mean
-// the same node.
+// foldName converts a node name to lower case. Node names are case-insensitive.
 func foldName(name string) string { return strings.ToLower(name) }

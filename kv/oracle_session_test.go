@@ -15,14 +15,14 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// naiveLocks is a simple implementation of sessions and locks: maps, and a scan
-// for every question.
+// naiveLocks is a reference implementation of sessions and locks that uses maps and
+// scans them for every query.
 type naiveLocks struct {
 	keys     map[string]Entry
 	sessions map[string]Session
 	delays   map[string]Delay
-	ended    map[string]uint64 // "session/ID" and "node/NAME": index of the last end
-	floors   map[string]uint64 // "session/" and "node/": highest forgotten index
+	ended    map[string]uint64 // "session/ID" or "node/NAME" -> index at which a session last ended
+	floors   map[string]uint64 // "session/" or "node/" -> highest reaped index
 }
 
 func (n *naiveLocks) apply(index uint64, c Command) (ok, rejected bool) {
@@ -117,7 +117,7 @@ func (n *naiveLocks) invalidate(index uint64, node, check string) {
 	}
 }
 
-// list returns the sessions that keep accepts, and the index of the answer.
+// list returns the sessions that satisfy keep, and the index of the result.
 func (n *naiveLocks) list(keep func(Session) bool, kind, name string) (all []Session, index uint64) {
 	index = n.floors[kind]
 	for key, endIndex := range n.ended {
@@ -133,10 +133,10 @@ func (n *naiveLocks) list(keep func(Session) bool, kind, name string) (all []Ses
 	return all, index
 }
 
-// sessionQuery is a question about sessions, with its last answer and a waiter for
-// the next.
+// A sessionQuery is a read of sessions, with its last result and a waiter for the next
+// change.
 type sessionQuery struct {
-	kind, name string // "session/" and an ID, "node/" and a name, or "node/" and "": all
+	kind, name string // "session/" and an ID, "node/" and a name, or "node/" and "" for all sessions
 	result     []Session
 	index      uint64
 	w          *radix.Waiter
@@ -161,9 +161,9 @@ func (q *sessionQuery) run(s *State, w *radix.Waiter) (result []Session, index u
 	return result, index
 }
 
-// check asks again. The answer must be that of the naive sessions, its index
-// must not have moved backwards, and the waiter must have fired if and only if
-// the answer has changed.
+// check reruns the query. The result must match the reference implementation, its index
+// must not have decreased, and the waiter must have fired if and only if the result
+// changed.
 func (q *sessionQuery) check(t *testing.T, s *State, n *naiveLocks) {
 	t.Helper()
 	got, index := q.run(s, nil)
@@ -178,10 +178,10 @@ func (q *sessionQuery) check(t *testing.T, s *State, n *naiveLocks) {
 	}
 	changed := !cmp.Equal(q.result, got)
 	if index < q.index || changed && index == q.index {
-		t.Fatalf("%s%s: index %d after %d, answer changed: %v", q.kind, q.name, index, q.index, changed)
+		t.Fatalf("%s%s: index %d after %d, result changed: %v", q.kind, q.name, index, q.index, changed)
 	}
 	if q.w.Fired() != changed {
-		t.Fatalf("%s%s: fired %v, answer changed: %v", q.kind, q.name, q.w.Fired(), changed)
+		t.Fatalf("%s%s: fired %v, result changed: %v", q.kind, q.name, q.w.Fired(), changed)
 	}
 	q.result, q.index = got, index
 }
@@ -241,7 +241,7 @@ func TestSessionsMatchReferenceImplementation(t *testing.T) {
 			c := randomLockCommand(rng, index, s)
 			ok, err := txn.Apply(index, c)
 			if want, rejected := n.apply(index, c); ok != want || (err != nil) != rejected {
-				t.Fatalf("%d: %+v: %v, %v; want %v, refused %v", index, c, ok, err, want, rejected)
+				t.Fatalf("Apply(%d, %+v) = %v, %v; want %v, rejected %v", index, c, ok, err, want, rejected)
 			}
 		}
 		s = txn.Commit()
@@ -265,7 +265,7 @@ func TestSessionsMatchReferenceImplementation(t *testing.T) {
 	}
 }
 
-// compareLocks compares the keys, with their locks, and the delays.
+// compareLocks compares the keys, locks and lock-delays of s with those of n.
 func compareLocks(t *testing.T, index uint64, s *State, n *naiveLocks) {
 	t.Helper()
 	got := map[string]Entry{}
@@ -281,8 +281,8 @@ func compareLocks(t *testing.T, index uint64, s *State, n *naiveLocks) {
 	}
 }
 
-// BenchmarkSessions creates a session, takes a lock for it and ends it, among
-// 10,000 others.
+// BenchmarkSessions creates a session, acquires a lock with it and destroys it, in a
+// store with 10,000 other sessions.
 func BenchmarkSessions(b *testing.B) {
 	index := uint64(0)
 	apply := func(txn *Txn, c Command) {

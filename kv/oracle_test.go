@@ -14,8 +14,8 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// naive is a simple implementation of the store: maps, and a scan for every
-// question.
+// naive is a reference implementation of the store that uses maps and scans them for
+// every query.
 type naive struct {
 	entries map[string]Entry
 	tombs   map[string]uint64
@@ -69,7 +69,7 @@ func (n *naive) apply(index uint64, c Command) bool {
 	return true
 }
 
-// list returns the entries that keep accepts, and the index of the answer.
+// list returns the entries whose keys satisfy keep, and the index of the result.
 func (n *naive) list(keep func(string) bool) (entries []Entry, index uint64) {
 	index = n.floor
 	for key, e := range n.entries {
@@ -123,7 +123,8 @@ func randomCommand(rng *rand.Rand, index uint64, s *State) Command {
 	return c
 }
 
-// keyQuery is a read, with its last answer and a waiter for the next.
+// A keyQuery is a read of a key or prefix, with its last result and a waiter for the
+// next change.
 type keyQuery struct {
 	key    string
 	prefix bool
@@ -147,9 +148,9 @@ func (q *keyQuery) run(s *State, w *radix.Waiter) (result []Entry, index uint64)
 	return result, index
 }
 
-// check asks again. The answer must be that of the naive store, its index must
-// not have moved backwards, and the waiter must have fired if and only if the
-// answer has changed.
+// check reruns the query. The result must match the reference implementation, its index
+// must not have decreased, and the waiter must have fired if and only if the result
+// changed.
 func (q *keyQuery) check(t *testing.T, s *State, n *naive, reaped bool) {
 	t.Helper()
 	result, index := q.run(s, nil)
@@ -158,14 +159,14 @@ func (q *keyQuery) check(t *testing.T, s *State, n *naive, reaped bool) {
 		wantIndex = want[0].ModifyIndex
 	}
 	if !slices.EqualFunc(want, result, equalEntries) || index != wantIndex {
-		t.Fatalf("question %q: index %d, want %d; -want +got:\n%s", q.key, index, wantIndex, cmp.Diff(want, result))
+		t.Fatalf("query %q: index %d, want %d; -want +got:\n%s", q.key, index, wantIndex, cmp.Diff(want, result))
 	}
 	changed := !slices.EqualFunc(q.result, result, equalEntries)
 	if index < q.index || changed && index == q.index || !changed && !reaped && index != q.index {
-		t.Fatalf("question %q: index %d after %d, answer changed: %v", q.key, index, q.index, changed)
+		t.Fatalf("query %q: index %d after %d, result changed: %v", q.key, index, q.index, changed)
 	}
 	if q.w.Fired() != changed {
-		t.Fatalf("question %q: fired %v, answer changed: %v", q.key, q.w.Fired(), changed)
+		t.Fatalf("query %q: fired %v, result changed: %v", q.key, q.w.Fired(), changed)
 	}
 	q.result, q.index = result, index
 }
@@ -189,7 +190,7 @@ func TestStateMatchesReferenceImplementation(t *testing.T) {
 		txn := s.Txn()
 		ok, err := txn.Apply(index, c)
 		if want := n.apply(index, c); ok != want || err != nil {
-			t.Fatalf("%d: %+v: %v, %v, want %v", index, c, ok, err, want)
+			t.Fatalf("Apply(%d, %+v) = %v, %v, want %v", index, c, ok, err, want)
 		}
 		s = txn.Commit()
 		txn.Notify()
@@ -215,7 +216,7 @@ func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 		single.Apply(index, c)
 		unbatched = single.Commit()
 		txn.Apply(index, c)
-		if index%50 == 0 { // batches of entries, and a restart from a snapshot
+		if index%50 == 0 { // commit the batch and restart from a snapshot
 			batched = reload(t, txn.Commit())
 			if unbatched.Hash() != batched.Hash() {
 				t.Fatalf("hashes differ at index %d", index)

@@ -8,29 +8,29 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// A prefixTombstone is one tombstone for a deleted subtree with very many keys. It keeps
-// the subtree as it was cut out of the store, and the index of the deletion. A
-// cut means the same as a tombstone for each of its keys, but it takes no time
-// to make or to forget, however many keys it has. No answer shows which of the
-// two a server keeps, so servers may differ.
+// A prefixTombstone is a single tombstone for a large deleted subtree. It holds the
+// subtree that was detached from the store and the index of the deletion. It is
+// equivalent to one tombstone per key, but takes constant time to create and to reap.
+// Reads cannot tell the two representations apart, so servers need not use the same
+// one.
 type prefixTombstone struct {
 	index uint64
 	keys  radix.Tree[*Entry]
 
-	// Only the keys are still needed. Tidy drops their entries, in key order.
+	// Only the keys are still needed. Tidy drops their entries in key order.
 	next     string // the first key that still has its entry
-	stripped bool   // no key has its entry any more
+	stripped bool   // all entries have been dropped
 }
 
-// minPrefixTombstoneKeys is how many keys a deletion must have to become a cut. The tombstones
-// of fewer keys take only some milliseconds.
+// minPrefixTombstoneKeys is the smallest deletion that becomes a prefixTombstone. Below
+// this size, individual tombstones take only a few milliseconds to create.
 var minPrefixTombstoneKeys = 4096
 
-// maxPrefixTombstones bounds the number of cuts, because every lookup of a deletion visits
-// all of them.
+// maxPrefixTombstones limits the number of prefix tombstones, because every tombstone
+// lookup visits all of them.
 const maxPrefixTombstones = 32
 
-// expand returns the tombstones that c stands for, of the keys that begin with
+// expand returns the per-key tombstones that p represents, for the keys that begin with
 // prefix.
 func (p prefixTombstone) expand(prefix string) iter.Seq2[string, uint64] {
 	return func(yield func(string, uint64) bool) {
@@ -42,7 +42,7 @@ func (p prefixTombstone) expand(prefix string) iter.Seq2[string, uint64] {
 	}
 }
 
-// merge merges two sequences that are in key order into one.
+// merge merges two sequences sorted by key into one.
 func merge(a, b iter.Seq2[string, uint64]) iter.Seq2[string, uint64] {
 	return func(yield func(string, uint64) bool) {
 		next, stop := iter.Pull2(b)
@@ -63,10 +63,11 @@ func merge(a, b iter.Seq2[string, uint64]) iter.Seq2[string, uint64] {
 	}
 }
 
-// prefixTombstoneTxn is a cut in a transaction, in which deleted keys may be created again.
+// prefixTombstoneTxn is a prefixTombstone within a transaction, which may re-create
+// some of the deleted keys.
 type prefixTombstoneTxn struct {
 	prefixTombstone
-	txn radix.Txn[*Entry] // on its keys
+	txn radix.Txn[*Entry] // modifies keys
 }
 
 func openPrefixTombstones(prefixes []prefixTombstone) (txns []*prefixTombstoneTxn) {
@@ -85,8 +86,9 @@ func commitPrefixTombstones(txns []*prefixTombstoneTxn) (prefixes []prefixTombst
 	return prefixes
 }
 
-// addPrefixTombstone makes a cut for keys that were deleted at index. It returns false if
-// they need single tombstones, because they are few or there are too many cuts.
+// addPrefixTombstone adds a prefixTombstone for keys that were deleted at index. It
+// returns false if the caller must create individual tombstones instead, because there
+// are too few keys or too many prefix tombstones.
 func (t *tombstonesTxn) addPrefixTombstone(index uint64, keys radix.Tree[*Entry]) bool {
 	if keys.Len() < minPrefixTombstoneKeys || len(t.prefixes) >= maxPrefixTombstones {
 		return false
@@ -95,16 +97,15 @@ func (t *tombstonesTxn) addPrefixTombstone(index uint64, keys radix.Tree[*Entry]
 	return true
 }
 
-// A tombstoneRun collects consecutive tombstones of a snapshot that have the same index.
-// If there are very many, one deletion has left them, and they become a cut
-// again.
+// A tombstoneRun collects consecutive tombstones with the same index while a snapshot
+// is loaded. A long run comes from a single deletion and is converted back into a
+// prefixTombstone.
 type tombstoneRun struct {
 	index uint64
 	keys  []string
 }
 
-// add adds a tombstone to the run. If its index is another one, the old run ends
-// first.
+// add adds a tombstone to the run, first flushing the run if its index differs.
 func (r *tombstoneRun) add(t *tombstonesTxn, key string, index uint64) {
 	if index != r.index {
 		r.flush(t)
@@ -112,7 +113,7 @@ func (r *tombstoneRun) add(t *tombstonesTxn, key string, index uint64) {
 	r.index, r.keys = index, append(r.keys, key)
 }
 
-// flush stores the run in t and starts an empty one.
+// flush stores the run in t and resets it.
 func (r *tombstoneRun) flush(t *tombstonesTxn) {
 	if len(r.keys) >= minPrefixTombstoneKeys {
 		txn := radix.New[*Entry]().Txn()
@@ -130,8 +131,8 @@ func (r *tombstoneRun) flush(t *tombstonesTxn) {
 	r.keys = r.keys[:0]
 }
 
-// releaseUnder notes that no session holds a lock under prefix any more. It
-// takes time in proportion to the sessions that hold locks, not to the locks.
+// releaseUnder removes all locks under prefix from the index of held locks. It takes
+// time proportional to the number of sessions that hold locks, not the number of locks.
 func (t *Txn) releaseUnder(prefix string) {
 	held := &t.sessions().held
 	for next := ""; ; {
@@ -148,17 +149,18 @@ func (t *Txn) releaseUnder(prefix string) {
 	}
 }
 
-// Untidy reports whether s still has entries of deleted keys in memory.
+// Untidy reports whether s still retains entries of deleted keys in memory.
 func (s *State) Untidy() bool { return s.firstUnstripped() >= 0 }
 
-// firstUnstripped returns the first cut that has entries, or -1.
+// firstUnstripped returns the position of the first prefix tombstone that still has
+// entries, or -1 if there is none.
 func (s *State) firstUnstripped() int {
 	return slices.IndexFunc(s.deleted.prefixes, func(p prefixTombstone) bool { return !p.stripped })
 }
 
-// Tidy returns s, which must be untidy, without the next entries of deleted
-// keys, at most that many. No answer changes, so nobody needs to be notified.
-// Make the next State from the returned one, as after a Txn.
+// Tidy returns a copy of s with up to limit entries of deleted keys dropped from
+// memory. s must be Untidy. No read result changes, so no waiters need to be notified.
+// As after a Txn, derive the next State from the returned one.
 func (s *State) Tidy(limit int) *State {
 	next, i := *s, s.firstUnstripped()
 	next.deleted.prefixes = slices.Clone(s.deleted.prefixes)
@@ -166,7 +168,7 @@ func (s *State) Tidy(limit int) *State {
 	return &next
 }
 
-// dropEntries drops the next entries, at most that many.
+// dropEntries drops up to limit entries, starting at p.next.
 func (p prefixTombstone) dropEntries(limit int) prefixTombstone {
 	txn := p.keys.Txn()
 	for key := range p.keys.Range(p.next, "") {

@@ -13,11 +13,11 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// replicaPair are two replicas of one log. One makes a cut of every possible
-// deletion, the other makes none.
+// A replicaPair is two replicas of the same log. The first uses prefix tombstones
+// wherever possible; the second never does.
 type replicaPair [2]*State
 
-// each runs f for both replicas.
+// each calls f for each replica, with that replica's threshold for prefix tombstones.
 func (p *replicaPair) each(t *testing.T, f func(i int)) {
 	t.Helper()
 	defer func(n int) { minPrefixTombstoneKeys = n }(minPrefixTombstoneKeys)
@@ -27,8 +27,8 @@ func (p *replicaPair) each(t *testing.T, f func(i int)) {
 	}
 }
 
-// A cut and a tombstone for each of its keys must have the same effect on
-// snapshots, on every answer and index, and on waiters.
+// A prefix tombstone must be indistinguishable from per-key tombstones in snapshots,
+// read results, indexes and waiter notifications.
 func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 	rng := rand.New(rand.NewPCG(12, 12))
 	p := replicaPair{New(), New()}
@@ -79,14 +79,14 @@ func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 			p[i].check(t)
 		})
 		if d := cmp.Diff(fired[1], fired[0]); d != "" {
-			t.Fatalf("%d: %+v wakes others\n%s", index, batch, d)
+			t.Fatalf("%d: batch %+v wakes different waiters on the two replicas\n%s", index, batch, d)
 		}
 		index += uint64(len(batch))
 		compareReplicas(t, index, p, prefix, index-rng.Uint64N(min(index, 60)))
 
 		total += len(p[0].deleted.prefixes)
 		if len(p[1].deleted.prefixes) > 0 {
-			t.Fatal("the second replica makes cuts, too")
+			t.Fatal("the second replica has prefix tombstones, want none")
 		}
 		peak = max(peak, len(p[0].deleted.prefixes))
 		if p[0].Untidy() && rng.IntN(3) == 0 {
@@ -95,11 +95,11 @@ func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 		}
 	}
 	if peak < 5 || total < commands/12 || tidied < commands/24 {
-		t.Errorf("at most %d cuts at once, %d in all States, tidied %d times: the test says little", peak, total, tidied)
+		t.Errorf("insufficient coverage: peak of %d prefix tombstones, %d across all States, %d calls to Tidy", peak, total, tidied)
 	}
 }
 
-// compareReplicas fails the test if the replicas give different answers.
+// compareReplicas fails the test if the replicas return different results.
 func compareReplicas(t *testing.T, index uint64, p replicaPair, prefix string, since uint64) {
 	t.Helper()
 	var saved [2]bytes.Buffer
@@ -115,12 +115,12 @@ func compareReplicas(t *testing.T, index uint64, p replicaPair, prefix string, s
 			changes.Deleted, changesIndex, prefixIndex, keyIndex, s.Tombstones(), s.Held("s1"), s.Held("s2"))
 	}
 	if d := cmp.Diff(results[1], results[0]); d != "" || !bytes.Equal(saved[0].Bytes(), saved[1].Bytes()) {
-		t.Fatalf("%d: %q since %d; what is saved is the same: %v\n%s", index, prefix, since, bytes.Equal(saved[0].Bytes(), saved[1].Bytes()), d)
+		t.Fatalf("%d: replicas differ for %q since %d; snapshots equal: %v\n%s", index, prefix, since, bytes.Equal(saved[0].Bytes(), saved[1].Bytes()), d)
 	}
 }
 
-// After maxPrefixTombstones large deletions, the next ones leave tombstones, because every
-// lookup visits each cut.
+// After maxPrefixTombstones large deletions, further ones leave per-key tombstones,
+// because every lookup visits each prefix tombstone.
 func TestPrefixTombstonesAreLimited(t *testing.T) {
 	p := replicaPair{New(), New()}
 	p.each(t, func(i int) {
@@ -134,11 +134,11 @@ func TestPrefixTombstonesAreLimited(t *testing.T) {
 		p[i] = txn.Commit()
 	})
 	if n := len(p[0].deleted.prefixes); n != maxPrefixTombstones || p[0].Hash() != p[1].Hash() {
-		t.Errorf("%d cuts, at most %d are allowed; the same state: %v", n, maxPrefixTombstones, p[0].Hash() == p[1].Hash())
+		t.Errorf("got %d prefix tombstones, want %d; hashes equal: %v", n, maxPrefixTombstones, p[0].Hash() == p[1].Hash())
 	}
 }
 
-// If all keys of a cut exist again, there is nothing to forget.
+// If every key of a prefix tombstone has been re-created, there is nothing to reap.
 func TestReapingEmptyPrefixTombstoneKeepsFloor(t *testing.T) {
 	p := replicaPair{New(), New()}
 	p.each(t, func(i int) {
@@ -148,7 +148,7 @@ func TestReapingEmptyPrefixTombstoneKeepsFloor(t *testing.T) {
 		}
 		p[i] = txn.Commit()
 		if _, index := p[i].Get("b", nil); index != 0 {
-			t.Errorf("replica %d: the index of a key that never was is %d", i, index)
+			t.Errorf("replica %d: index of a key that never existed = %d, want 0", i, index)
 		}
 	})
 }
@@ -170,10 +170,10 @@ func TestTidyFreesDeletedEntries(t *testing.T) {
 	}
 	for key, e := range s.deleted.prefixes[0].keys.All("", nil) {
 		if e != nil {
-			t.Errorf("the entry of %q is still there", key)
+			t.Errorf("entry for %q was not dropped", key)
 		}
 	}
 	if n := s.Tombstones(); n != 9 || calls != 3 {
-		t.Errorf("%d tombstones are left after %d turns, want 9 after 3", n, calls)
+		t.Errorf("got %d tombstones after %d calls to Tidy, want 9 after 3", n, calls)
 	}
 }

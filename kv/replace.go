@@ -1,9 +1,9 @@
 package kv
 
-// Replace makes the keys, sessions and lock-delays equal to those of a saved
-// state, as the log entry with that index. What is the same in both keeps its
-// indexes. What is only in the old state leaves a tombstone, without a
-// lock-delay. Every timer starts again.
+// Replace replaces the keys, sessions and lock-delays with those of saved, as part of
+// the log entry at index. Records that are identical in both states keep their indexes.
+// Records that exist only in the old state leave a tombstone but no lock-delay. All
+// timers restart.
 func (t *Txn) Replace(index uint64, saved *State) {
 	var removed []string
 	for key := range t.entries.All("") {
@@ -25,7 +25,7 @@ func (t *Txn) Replace(index uint64, saved *State) {
 	}
 }
 
-// replaceSessions makes the sessions and the delays those of saved.
+// replaceSessions replaces the sessions and lock-delays with those of saved.
 func (t *Txn) replaceSessions(index uint64, saved *State) {
 	txn := t.sessions()
 	txn.startedTimers = nil

@@ -7,14 +7,14 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// Merge returns s with the keys of saved instead of its own, except for the keys
-// that live sessions use. LoadKeys must have read saved with the same index, which
-// is newer than everything in s. Merge takes time in proportion to the locks, not
-// to the keys.
+// Merge returns a copy of s whose keys are replaced by those of saved, except for keys
+// in use by live sessions. saved must have been read by LoadKeys with the same index,
+// which must be higher than every index in s. Merge takes time proportional to the
+// number of locks, not keys.
 //
-// A lock's value usually names its holder, so a locked key stays as it is, with its
-// value, flags and indexes. So does the holder list of a semaphore that is in use.
-// A saved lock does not come back:
+// A lock's value usually identifies its holder, so a locked key keeps its current
+// value, flags and indexes. The same goes for the holder list of a semaphore that is in
+// use. Saved locks are not restored:
 //
 //	key        now       saved                         merged
 //	a          -         1                             1
@@ -25,9 +25,10 @@ import (
 //	old        -         5, by t                       5
 //	member     -         6, by t, with BehaviorDelete  -
 //
-// Merge calls note for each key that does not end up as it was saved. The new State
-// does not know which keys were deleted, so Changes starts again with all existing
-// keys. Merge wakes nobody: publish the new State, and then call AbandonKeys on s.
+// Merge calls report for each key whose merged state differs from its saved state. The
+// new State has no record of which keys were deleted, so Changes starts over with all
+// existing keys. Merge wakes no waiters: publish the new State, then call AbandonKeys
+// on s.
 func (s *State) Merge(index uint64, saved *State, report func(key, reason string)) *State {
 	t := s.beginRestore(index, saved, report)
 	keep := func(e *Entry, reason string) {
@@ -57,8 +58,8 @@ func (s *State) Merge(index uint64, saved *State, report func(key, reason string
 // contender locks PREFIX/SESSION, and the list is the unlocked key PREFIX/.lock.
 const semaphoreKey = ".lock"
 
-// beginRestore returns a transaction on the sessions of s and the keys of saved, in
-// which no key is locked.
+// beginRestore returns a transaction that combines the sessions of s with the keys of
+// saved, all unlocked.
 func (s *State) beginRestore(index uint64, saved *State, report func(key, reason string)) *Txn {
 	next := &State{entries: saved.entries, deleted: tombstones{tombs: radix.New[uint64](), floor: index}, sessions: s.sessions}
 	t := next.Txn()
@@ -80,14 +81,14 @@ func (s *State) beginRestore(index uint64, saved *State, report func(key, reason
 	return t
 }
 
-// Restore is the predecessor of [State.Merge], and applies the log entries of older
-// releases. A locked key gets the saved value, or is deleted:
+// Restore is the predecessor of [State.Merge]; it applies log entries written by older
+// releases. A locked key either gets the saved value or is deleted:
 //
 //	key     now       saved   restored
 //	lock    3, by s   0       0, by s
 //	other   4, by s   -       -, in the lock-delay of s
 //
-// Restore returns the timers that begin.
+// Restore also returns the timers that it starts.
 func (s *State) Restore(index uint64, saved *State) (*State, []Timer) {
 	t := s.beginRestore(index, saved, func(string, string) {})
 	for row := range s.sessions.held.All("", nil) {
@@ -115,5 +116,5 @@ func (s *State) holder(key string) string {
 	return ""
 }
 
-// AbandonKeys wakes all waiters for keys of s. Any goroutine may call it.
+// AbandonKeys wakes all waiters on keys of s. It is safe to call from any goroutine.
 func (s *State) AbandonKeys() { s.entries.WakeAll() }

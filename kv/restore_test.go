@@ -12,7 +12,8 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// randomLockedState returns a state with keys, sessions and locks, up to an index.
+// randomLockedState returns a state with random keys, sessions and locks, and the next
+// unused index.
 func randomLockedState(t *testing.T, rng *rand.Rand) (s *State, index uint64) {
 	s = New()
 	for index = 1; index < 80; index++ {
@@ -24,7 +25,7 @@ func randomLockedState(t *testing.T, rng *rand.Rand) (s *State, index uint64) {
 	return s, index
 }
 
-// wantRestored returns the keys that Restore must make of two states.
+// wantRestored returns the entries expected after restoring backup onto current.
 func wantRestored(index uint64, current, backup *State) (want []Entry) {
 	savedEntries, _ := backup.List("", nil)
 	for _, e := range savedEntries {
@@ -79,19 +80,19 @@ func TestRestoreReplacesKeysAndKeepsLocks(t *testing.T) {
 				if e, _ := s.Get(key, nil); e == nil && sess.LockDelay > 0 {
 					lost++
 					if d, ok := s.Delay(key); !ok || d.For != sess.LockDelay {
-						t.Fatalf("key %s is gone and not held back", key)
+						t.Fatalf("locked key %s was deleted without its session's lock-delay", key)
 					}
 				}
 			}
 		}
 		if len(timers) != lost {
-			t.Fatalf("%d locks are lost, %d timers began", lost, len(timers))
+			t.Fatalf("%d locks were lost, but %d timers started", lost, len(timers))
 		}
 		if _, index := s.Get("never was", nil); index != restoreIndex {
-			t.Fatalf("a key that may have been deleted has index %d", index)
+			t.Fatalf("index of an absent key = %d, want the index of the restore", index)
 		}
 		if c, _ := s.Changes("", restoreIndex-1, nil); c.Complete {
-			t.Fatal("who follows is not told to begin anew")
+			t.Fatal("Changes since before the restore is Complete, want a full listing")
 		}
 	}
 }
@@ -120,11 +121,11 @@ func TestMergeLeavesLockedKeysUnchanged(t *testing.T) {
 			old, _ := savedState.Get(e.Key, nil)
 			got, _ := s.Get(e.Key, nil)
 			if current.holder(e.Key) != "" && !cmp.Equal(got, live) {
-				t.Fatalf("the locked key %+v became %+v", live, got)
+				t.Fatalf("Merge changed locked key %+v to %+v", live, got)
 			}
 			same := got == old || got != nil && old != nil && bytes.Equal(got.Value, old.Value) && got.Flags == old.Flags && got.Session == old.Session
 			if same == reported[e.Key] {
-				t.Fatalf("%+v was restored as %+v, noted: %v", old, got, reported[e.Key])
+				t.Fatalf("%+v was restored as %+v, reported: %v", old, got, reported[e.Key])
 			}
 		}
 	}
@@ -138,11 +139,11 @@ func TestRestoreWakesOnlyKeyWaiters(t *testing.T) {
 	s.Sessions(radix.NewWaiter(func() { woken = append(woken, "sessions") }))
 	next, _ := s.Restore(10, New())
 	if len(woken) > 0 {
-		t.Fatalf("%v are woken before the new state is published", woken)
+		t.Fatalf("waiters %v woke before the new state was published", woken)
 	}
 	s.AbandonKeys()
 	if slices.Sort(woken); !slices.Equal(woken, []string{"key", "list"}) {
-		t.Errorf("woken are %v", woken)
+		t.Errorf("woken waiters = %v, want [key list]", woken)
 	}
 	txn := next.Txn()
 	if _, err := txn.Apply(11, Command{Op: OpSessionCreate, Create: &Session{ID: "s", Node: "n", Behavior: BehaviorRelease}}); err != nil {
@@ -151,6 +152,6 @@ func TestRestoreWakesOnlyKeyWaiters(t *testing.T) {
 	txn.Commit()
 	txn.Notify()
 	if len(woken) != 3 {
-		t.Error("who waits for sessions is forgotten")
+		t.Error("waiter on sessions did not fire for a session created after the restore")
 	}
 }

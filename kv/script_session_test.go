@@ -7,7 +7,7 @@ import (
 	"praetor/internal/dev/script"
 )
 
-// runSessionVerb runs the verbs about sessions; ok is false for any other.
+// runSessionVerb runs a session-related verb. ok is false for any other verb.
 func (r *scriptRunner) runSessionVerb(c script.Command) (out string, ok bool) {
 	switch c.Verb {
 	case "session":
@@ -46,8 +46,9 @@ func (r *scriptRunner) runSessionVerb(c script.Command) (out string, ok bool) {
 	return "", false
 }
 
-// createSession begins a session: session ID on=NODE ttl=10s delay=15s behavior=delete
-// checks=a,b services=c
+// createSession runs the session verb:
+//
+//	session ID on=NODE ttl=10s delay=15s behavior=delete checks=a,b services=c
 func (r *scriptRunner) createSession(c script.Command) string {
 	list := func(key string) []string {
 		return strings.FieldsFunc(stringArg(c, key, ""), func(r rune) bool { return r == ',' })
@@ -81,7 +82,7 @@ func renderTimer(t Timer) string {
 	return fmt.Sprintf("delay of %s since %d: %v", t.Key, t.Index, t.After)
 }
 
-// stringArg returns the named argument, or def if it was not given.
+// stringArg returns the named argument, or def if it is absent.
 func stringArg(c script.Command, key, def string) string {
 	if c.Has(key) {
 		return c.Named[key]

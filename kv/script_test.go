@@ -17,16 +17,16 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// scriptRunner runs the commands of a script on a store. Every write is one log
-// entry; indexes count up from 1.
+// A scriptRunner runs script commands against a store. Each write is one log entry,
+// with indexes counting up from 1.
 type scriptRunner struct {
 	state   *State
 	index   uint64
 	waiters []namedWaiter
-	saved   *State // by keep, for replace
+	saved   *State // set by keep, used by replace
 }
 
-// namedWaiter is a waiter of the script that has not fired yet.
+// A namedWaiter is a waiter registered by the script that has not fired yet.
 type namedWaiter struct {
 	name string
 	w    *radix.Waiter
@@ -81,8 +81,8 @@ func (r *scriptRunner) write(c Command) string {
 	})
 }
 
-// applyEntry makes a change as the next log entry. It reports the result, the
-// timers that began and the waiters that fired.
+// applyEntry runs fn as the next log entry. It reports the result, the timers that
+// started and the waiters that fired.
 func (r *scriptRunner) applyEntry(fn func(*Txn) string) string {
 	r.index++
 	txn := r.state.Txn()
@@ -122,7 +122,8 @@ func (r *scriptRunner) restore() string {
 	return fmt.Sprintf("same hash: %v", same)
 }
 
-// waiter returns a waiter if the command says wait.
+// waiter returns a new waiter if the command's last argument is "wait", and nil
+// otherwise.
 func (r *scriptRunner) waiter(c script.Command) *radix.Waiter {
 	if last := len(c.Args) - 1; last < 0 || c.Args[last] != "wait" {
 		return nil

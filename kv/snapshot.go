@@ -10,18 +10,18 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// The first frame of a snapshot begins with its magic and its version.
+// The first frame of a snapshot begins with a magic string and a version.
 const (
 	snapshotMagic   = "kv"
 	snapshotVersion = 2
 )
 
-// maxFrame bounds a frame of a snapshot. The largest frame is an entry: a key,
-// a value, the ID of a session and some integers.
+// maxFrame is the size limit for a snapshot frame. The largest frame is an entry: a
+// key, a value, a session ID and a few integers.
 const maxFrame = MaxKey + MaxValue + MaxSessionID + 128
 
-// Save writes the state to w. Equal states give equal bytes. Save has its own
-// buffer, so w need not have one.
+// Save writes the state to w. Equal states produce identical bytes. Save buffers its
+// output, so w need not be buffered.
 func (s *State) Save(w io.Writer) error {
 	buf := bufio.NewWriter(w)
 	s.write(buf)
@@ -31,7 +31,7 @@ func (s *State) Save(w io.Writer) error {
 	return nil
 }
 
-// write writes the whole state. It ignores errors, so w must remember them.
+// write writes the whole state to w. It ignores write errors, so w must record them.
 func (s *State) write(w io.Writer) {
 	var frame, payload []byte
 	writeFrame := func() {
@@ -78,12 +78,12 @@ func (s *State) counts() [9]uint64 {
 	}
 }
 
-// Load reads what Save wrote, and not a byte more. It makes many small reads,
-// so r should be buffered.
+// Load reads a state written by Save and does not read past its end. It makes many
+// small reads, so r should be buffered.
 func Load(r io.Reader) (*State, error) { return LoadKeys(r, 0) }
 
-// LoadKeys is Load for State.Merge. Unless index is 0, every key gets this
-// index.
+// LoadKeys is like Load, but prepares the state for State.Merge: if index is nonzero,
+// it becomes the CreateIndex and ModifyIndex of every key.
 func LoadKeys(r io.Reader, index uint64) (*State, error) {
 	l := &loader{src: r, txn: New().Txn(), keyIndex: index}
 	counts := l.readHeader()
@@ -108,16 +108,16 @@ func LoadKeys(r io.Reader, index uint64) (*State, error) {
 	return s, nil
 }
 
-// loader reads a snapshot frame by frame. The first error sticks.
+// loader reads a snapshot frame by frame. It retains the first error.
 type loader struct {
 	src  io.Reader
 	buf  []byte
 	last string       // the previous key of the same kind
-	run  tombstoneRun // of tombstones
+	run  tombstoneRun // key tombstones not yet stored
 	err  error
 	txn  *Txn
 
-	keyIndex uint64 // the index that every key gets; 0 if each keeps its own
+	keyIndex uint64 // index to assign to every key; 0 keeps the saved indexes
 }
 
 // nextFrame reads one frame.
@@ -134,7 +134,7 @@ func (l *loader) nextFrame() *wire.Reader {
 	return wire.NewReader(l.buf)
 }
 
-// closeFrame ends a frame, and reports whether all was right so far.
+// closeFrame finishes reading a frame and reports whether loading has succeeded so far.
 func (l *loader) closeFrame(r *wire.Reader) bool {
 	if err := r.Close(); l.err == nil {
 		l.err = err
@@ -188,7 +188,7 @@ func (l *loader) loadEntry(r *wire.Reader) {
 	}
 }
 
-// containsFunc reports whether a tree has a key.
+// containsFunc returns a function that reports whether t contains a key.
 func containsFunc[V any](t *radix.Txn[V]) func(string) bool {
 	return func(key string) bool {
 		_, ok := t.Get(key)
@@ -196,15 +196,15 @@ func containsFunc[V any](t *radix.Txn[V]) func(string) bool {
 	}
 }
 
-// loadTombstone reads a tombstone of g. Its key must have at most limit bytes, and
-// must not exist.
+// loadTombstone reads a tombstone into set. Its key must be at most limit bytes long
+// and must not belong to a live record.
 func (l *loader) loadTombstone(r *wire.Reader, set *tombstonesTxn, limit int, exists func(string) bool) {
 	key, index := r.String(limit), r.Uvarint()
 	if exists(key) || index <= set.floor {
 		r.Fail(fmt.Errorf("%w: tombstone of %q at index %d", wire.ErrValue, abbreviate(key), index))
 	}
 	if l.closeFrame(r) && l.checkOrder(key) {
-		if set == &l.txn.deleted { // one deletion may have left very many tombstones
+		if set == &l.txn.deleted { // one deletion may have left many tombstones
 			l.run.add(set, key, index)
 			return
 		}
@@ -225,14 +225,14 @@ func (l *loader) loadSession(r *wire.Reader) {
 func (l *loader) loadDelay(r *wire.Reader) {
 	d := readDelay(r)
 	if e, ok := l.txn.entries.Get(d.Key); ok && e.Session != "" || d.For <= 0 || d.For > MaxLockDelay {
-		r.Fail(fmt.Errorf("%w: a delay of %v on key %q", wire.ErrValue, d.For, abbreviate(d.Key)))
+		r.Fail(fmt.Errorf("%w: lock-delay of %v on key %q", wire.ErrValue, d.For, abbreviate(d.Key)))
 	}
 	if l.closeFrame(r) && l.checkOrder(d.Key) {
 		l.txn.sessions().delays.Insert(d.Key, d)
 	}
 }
 
-// checkHolders fails if a session that holds a lock does not exist.
+// checkHolders records an error if a lock is held by a session that does not exist.
 func (l *loader) checkHolders() {
 	for held := range l.txn.sessions().held.All("") {
 		id, key, _ := strings.Cut(held, radix.Separator)
@@ -242,7 +242,8 @@ func (l *loader) checkHolders() {
 	}
 }
 
-// checkOrder fails if key does not come after the previous key.
+// checkOrder reports whether key sorts after the previous key, and records an error if
+// it does not.
 func (l *loader) checkOrder(key string) bool {
 	if key <= l.last {
 		l.err = fmt.Errorf("%w: key %q after %q", wire.ErrValue, abbreviate(key), abbreviate(l.last))
@@ -263,8 +264,8 @@ func AppendEntry(dst []byte, e *Entry) []byte {
 	return wire.AppendUvarint(dst, e.ModifyIndex)
 }
 
-// DecodeEntry reads what AppendEntry wrote. The entry shares no memory with the
-// input. If r has an error afterwards, the entry is not valid.
+// DecodeEntry reads an entry written by AppendEntry. The entry shares no memory with
+// the input. It is invalid if r reports an error afterward.
 func DecodeEntry(r *wire.Reader) *Entry {
 	return &Entry{
 		Key:         r.String(MaxKey),

@@ -7,27 +7,27 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// State is the whole key/value store after some log entry. It is immutable: any
-// number of goroutines can read it without locks while a Txn builds the next
-// State. Make the first one with New or Load. All readers share the entries, so
-// nobody may write to them.
+// State is the entire key/value store as of some log entry. It is immutable: any number
+// of goroutines can read it without locks while a Txn builds the next State. Create the
+// initial State with New or Load. Entries are shared by all readers and must not be
+// modified.
 type State struct {
 	entries  radix.Tree[*Entry]
-	deleted  tombstones // keys
+	deleted  tombstones // deleted keys
 	sessions *sessions
 }
 
-// sessions has the sessions, their locks, and what ended sessions have left.
-// Node names in keys are in lower case.
+// sessions holds the live sessions and their locks, and the lock-delays and tombstones
+// left by ended sessions. Node names in keys are lower case.
 type sessions struct {
 	byID    radix.Tree[*Session]
 	byNode  radix.Tree[*Session] // node, ID
 	byCheck radix.Tree[*Session] // node, check ID, ID
-	counts  radix.Tree[int]      // node -> how many
-	held    radix.Tree[struct{}] // ID, key: the same locks as in the entries
+	counts  radix.Tree[int]      // node -> number of sessions
+	held    radix.Tree[struct{}] // ID, key; mirrors Entry.Session
 	delays  radix.Tree[Delay]    // key
 	ended   tombstones           // IDs
-	endedOn tombstones           // nodes: when the last session of each ended
+	endedOn tombstones           // node -> index at which its last session ended
 }
 
 // New returns an empty store.
@@ -51,15 +51,15 @@ func New() *State {
 // Len returns the number of keys.
 func (s *State) Len() int { return s.entries.Len() }
 
-// Tombstones returns the number of tombstones: the deletions of keys and the
-// ends of sessions that were not reaped yet.
+// Tombstones returns the number of tombstones for deleted keys and ended sessions that
+// have not yet been reaped.
 func (s *State) Tombstones() int {
 	return s.deleted.count() + s.sessions.ended.count() + s.sessions.endedOn.count()
 }
 
-// Get returns the entry of key, or nil if it is absent, and the index of the
-// answer, which is 0 if the key never existed. w, which may be nil, fires when
-// the key is changed, deleted or created.
+// Get returns the entry for key, or nil if it is absent, and the index of the result,
+// which is 0 if the key never existed. If w is not nil, it fires when the key is
+// changed, deleted or created.
 func (s *State) Get(key string, w *radix.Waiter) (*Entry, uint64) {
 	if e, ok := s.entries.Get(key, w); ok {
 		return e, e.ModifyIndex
@@ -67,9 +67,8 @@ func (s *State) Get(key string, w *radix.Waiter) (*Entry, uint64) {
 	return nil, s.deleted.index(key)
 }
 
-// List returns the entries whose keys begin with prefix, in key order, and the
-// index of the answer. w, which may be nil, fires when one of them is changed,
-// deleted or created.
+// List returns the entries whose keys begin with prefix, in key order, and the index of
+// the result. If w is not nil, it fires when such a key is changed, deleted or created.
 func (s *State) List(prefix string, w *radix.Waiter) ([]*Entry, uint64) {
 	var entries []*Entry
 	var index uint64
@@ -80,10 +79,10 @@ func (s *State) List(prefix string, w *radix.Waiter) ([]*Entry, uint64) {
 	return entries, s.deleted.newest(prefix, index)
 }
 
-// Keys returns the keys that begin with prefix, in order. If separator is not
-// empty, each key is cut after the first separator that follows the prefix, and
-// duplicates are left out: this lists one directory. The index and w work as in
-// List.
+// Keys returns the keys that begin with prefix, in order. If separator is not empty,
+// each key is truncated after the first separator that follows the prefix and
+// duplicates are omitted, which lists a single directory level. The index and w behave
+// as in List.
 func (s *State) Keys(prefix, separator string, w *radix.Waiter) ([]string, uint64) {
 	var keys []string
 	var index uint64
@@ -94,7 +93,7 @@ func (s *State) Keys(prefix, separator string, w *radix.Waiter) ([]string, uint6
 				key = key[:len(prefix)+i+len(separator)]
 			}
 			if n := len(keys); n > 0 && keys[n-1] == key {
-				continue // keys of one directory are neighbours
+				continue // keys in the same directory are adjacent
 			}
 		}
 		keys = append(keys, key)
@@ -102,9 +101,8 @@ func (s *State) Keys(prefix, separator string, w *radix.Waiter) ([]string, uint6
 	return keys, s.deleted.newest(prefix, index)
 }
 
-// Hash returns a digest of the whole state. Replicas that have applied the same
-// log have the same digest. It takes time in proportion to the size of the
-// state.
+// Hash returns a digest of the whole state. Replicas that have applied the same log
+// have the same digest. It takes time proportional to the size of the state.
 func (s *State) Hash() uint64 {
 	h := fnv.New64a()
 	s.write(h)

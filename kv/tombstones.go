@@ -7,13 +7,13 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// tombstones remember deletions: a tombstone has a key and the index of its
-// deletion. The floor is the highest index of all tombstones that were ever
-// forgotten. Every tombstone is newer than the floor. A cut stands for very
-// many tombstones. No key is in two cuts, or in a cut and in tombs.
+// tombstones records deletions. Each tombstone maps a key to the index at which it was
+// deleted. The floor is the highest index of any reaped tombstone, and every remaining
+// tombstone is newer than the floor. A prefixTombstone represents many tombstones at
+// once. A key appears at most once across tombs and prefixes.
 type tombstones struct {
 	tombs    radix.Tree[uint64]
-	prefixes []prefixTombstone // replaced, never changed in place
+	prefixes []prefixTombstone // copy on write
 	floor    uint64
 }
 
@@ -47,17 +47,18 @@ func (ts tombstones) newest(prefix string, index uint64) uint64 {
 	for _, p := range ts.prefixes {
 		for _, tomb := range p.expand(prefix) {
 			index = max(index, tomb)
-			break // all have the same
+			break // they all have the same index
 		}
 	}
 	return ts.tombs.Newest(prefix, index, tombstoneDate)
 }
 
-// tombstoneDate is the date of a tombstone.
+// tombstoneDate returns a tombstone's date in the radix tree, which is the index of the
+// deletion.
 func tombstoneDate(tomb uint64) uint64 { return tomb }
 
-// since returns the tombstones under prefix that are newer than index, in key
-// order. Some older ones may be among them.
+// since returns the tombstones under prefix that are newer than index, in key order. It
+// may also return some older ones.
 func (ts tombstones) since(index uint64, prefix string) iter.Seq2[string, uint64] {
 	all := ts.tombs.Since(index, prefix, nil)
 	for _, p := range ts.prefixes {
@@ -83,7 +84,7 @@ func (t *tombstonesTxn) commit() tombstones {
 	return tombstones{tombs: t.tombs.Commit(), prefixes: commitPrefixTombstones(t.prefixes), floor: t.floor}
 }
 
-// remove removes the tombstone of a key that exists again.
+// remove removes the tombstone of a key that has been re-created.
 func (t *tombstonesTxn) remove(key string) {
 	t.tombs.Delete(key)
 	for _, p := range t.prefixes {
@@ -91,8 +92,8 @@ func (t *tombstonesTxn) remove(key string) {
 	}
 }
 
-// reap forgets the tombstones up to that index, and raises the floor to the
-// newest of them. So the index of an answer never moves backwards.
+// reap discards the tombstones up to index upTo and raises the floor to the newest of
+// them, so that the index of a result never decreases.
 func (t *tombstonesTxn) reap(upTo uint64) {
 	t.tombs = t.tombs.Commit().Without(func(_ string, tomb uint64) bool {
 		if tomb > upTo {

@@ -8,23 +8,23 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// A Txn builds the next State from any number of commands. Use it in one
-// goroutine. After Commit, publish the new State and then call Notify. To abort
-// a transaction, drop the Txn before Commit.
+// A Txn builds the next State from any number of commands. It is not safe for
+// concurrent use. After Commit, publish the new State and then call Notify. To abort a
+// transaction, discard the Txn without calling Commit.
 type Txn struct {
 	base           *State
 	entries        radix.Txn[*Entry]
 	deleted        tombstonesTxn
-	sessionChanges *sessionsTxn // nil: no command so far was about sessions
+	sessionChanges *sessionsTxn // nil until a command touches sessions
 }
 
-// Txn starts a transaction on s. Transactions must follow each other: if two
-// start from the same State, only one of them may be committed and notified.
+// Txn starts a transaction on s. Transactions must be sequential: if two start from the
+// same State, only one of them may be committed and notified.
 func (s *State) Txn() *Txn {
 	return &Txn{base: s, entries: s.entries.Txn(), deleted: s.deleted.txn()}
 }
 
-// sessions returns the transaction on the sessions, and starts it if necessary.
+// sessions returns the transaction on the sessions, starting it if necessary.
 func (t *Txn) sessions() *sessionsTxn {
 	if t.sessionChanges == nil {
 		t.sessionChanges = t.base.sessions.txn()
@@ -41,16 +41,15 @@ func (t *Txn) Commit() *State {
 	return s
 }
 
-// Notify fires the waiters of what the transaction changed. Publish the new
-// State first, and call Notify once.
+// Notify wakes the waiters affected by the transaction. Call it once, after publishing
+// the new State.
 func (t *Txn) Notify() {
 	t.NotifySome(math.MaxInt)
 }
 
-// NotifySome does the work of Notify in slices: each call visits at most that
-// many keys that were deleted together. Call it until it returns true. Other
-// transactions may happen between two calls. Waiters for the deleted keys may
-// sleep until the last call.
+// NotifySome is an incremental version of Notify: each call visits at most limit keys
+// from bulk deletions. Call it until it returns true. Other transactions may run
+// between calls. Waiters on the deleted keys may not wake until the last call.
 func (t *Txn) NotifySome(limit int) (done bool) {
 	if t.sessionChanges != nil {
 		t.sessionChanges.byID.Notify()
@@ -59,10 +58,10 @@ func (t *Txn) NotifySome(limit int) (done bool) {
 	return t.entries.NotifySome(limit)
 }
 
-// Apply executes one command as the log entry with that index, which must not
-// be lower than any index before. ok is false if the command's condition did
-// not hold. The error is that of Validate, or wraps ErrSession. In both cases
-// nothing has changed.
+// Apply executes c as the log entry at index, which must not be lower than any
+// previously applied index. ok is false if the command's condition did not hold. An
+// error either comes from Validate or wraps ErrSession. If ok is false or err is not
+// nil, the state is unchanged.
 func (t *Txn) Apply(index uint64, c Command) (ok bool, err error) {
 	if err := c.Validate(); err != nil {
 		return false, err
@@ -98,15 +97,14 @@ func (t *Txn) Apply(index uint64, c Command) (ok bool, err error) {
 	return true, nil
 }
 
-// Get returns the entry of key, including the changes so far, or nil.
+// Get returns the entry for key, or nil if it is absent. It sees uncommitted changes.
 func (t *Txn) Get(key string) *Entry {
 	e, _ := t.entries.Get(key)
 	return e
 }
 
-// All iterates over the entries whose keys begin with prefix, in key order,
-// including the changes so far. Do not change the transaction during the
-// iteration.
+// All iterates over the entries whose keys begin with prefix, in key order. It sees
+// uncommitted changes. The transaction must not be modified during the iteration.
 func (t *Txn) All(prefix string) iter.Seq2[string, *Entry] { return t.entries.All(prefix) }
 
 // set writes the key. The key's lock does not change: locks are advisory.
@@ -118,8 +116,8 @@ func (t *Txn) set(index uint64, c Command) {
 	t.put(index, e)
 }
 
-// put stores e, unless the store already has the same content. Every entry
-// comes into the store by put.
+// put stores e unless the existing entry has the same content. All entry writes go
+// through put.
 func (t *Txn) put(index uint64, e *Entry) {
 	holder := ""
 	if old, ok := t.entries.Get(e.Key); ok {
@@ -137,7 +135,8 @@ func (t *Txn) put(index uint64, e *Entry) {
 	t.moveLock(e.Key, holder, e.Session)
 }
 
-// setDate sets the date of the changed keys to index, so that Changes finds them.
+// setDate stamps subsequent changes to the trees with index, so that Changes can find
+// them.
 func (t *Txn) setDate(index uint64) {
 	t.entries.SetTimestamp(index)
 	t.deleted.tombs.SetTimestamp(index)
@@ -147,7 +146,7 @@ func (t *Txn) setDate(index uint64) {
 // in Consul.
 func cloneValue(v []byte) []byte { return append([]byte(nil), v...) }
 
-// sameContent reports whether a and b are equal in all that a client sets.
+// sameContent reports whether a and b are equal in all client-controlled fields.
 func sameContent(a, b *Entry) bool {
 	return a.Flags == b.Flags && a.LockIndex == b.LockIndex && a.Session == b.Session &&
 		bytes.Equal(a.Value, b.Value)
@@ -189,8 +188,8 @@ func (t *Txn) removeCAS(index uint64, c Command) bool {
 }
 
 // removeTree deletes every key that begins with prefix. Each key leaves its own
-// tombstone, so that the index of a deeper prefix moves only if a key under it
-// was deleted. Very many keys leave a cut instead.
+// tombstone, so that the index of a longer prefix advances only if a key under it was
+// deleted. A large deletion leaves a prefixTombstone instead.
 func (t *Txn) removeTree(index uint64, prefix string) {
 	t.setDate(index)
 	removed := t.entries.DeletePrefix(prefix)
@@ -205,8 +204,8 @@ func (t *Txn) removeTree(index uint64, prefix string) {
 	}
 }
 
-// Abandon wakes all waiters of s. Call it when another State has replaced s as
-// a whole, for example from a snapshot.
+// Abandon wakes all waiters on s. Call it after s has been replaced wholesale by
+// another State, such as one loaded from a snapshot.
 func (s *State) Abandon() {
 	s.entries.WakeAll()
 	s.sessions.byID.WakeAll()

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// benchCluster is a cluster of three servers whose disks and network take no time, so
-// that a benchmark measures only this package.
+// benchCluster is a three-server cluster with instantaneous disks and network, so that
+// benchmarks measure only this package.
 type benchCluster struct {
 	members []*member
 	now     time.Duration
@@ -32,7 +32,7 @@ func newBenchCluster(tb testing.TB) *benchCluster {
 	return c
 }
 
-// run carries out the effects of all servers until there are none.
+// run processes the effects of all servers until none remain.
 func (c *benchCluster) run() {
 	for busy := true; busy; {
 		busy = false
@@ -87,14 +87,14 @@ func BenchmarkPropose(b *testing.B) {
 			}
 			b.StopTimer()
 			if leader.Committed() != leader.LastIndex() {
-				b.Fatal("not all is committed")
+				b.Fatal("some entries are not committed")
 			}
 			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "entries/s")
 		})
 	}
 }
 
-// BenchmarkRead answers linearizable reads. Sixteen share a round of heartbeats.
+// BenchmarkRead measures linearizable reads, with 16 reads per heartbeat round.
 func BenchmarkRead(b *testing.B) {
 	c := newBenchCluster(b)
 	leader := c.members[0].raft
@@ -129,8 +129,7 @@ func BenchmarkCodec(b *testing.B) {
 	b.SetBytes(int64(len(buf)))
 }
 
-// An entry in a batch costs at most two allocations, on all three servers
-// together.
+// A batched entry costs at most two allocations in total across all three servers.
 func TestProposeAllocations(t *testing.T) {
 	cluster := newBenchCluster(t)
 	leader := cluster.members[0].raft
@@ -142,6 +141,6 @@ func TestProposeAllocations(t *testing.T) {
 		cluster.run()
 	})
 	if perEntry := perBatch / float64(len(cmds)); perEntry > 2 {
-		t.Errorf("%.1f allocations for an entry", perEntry)
+		t.Errorf("got %.1f allocations per entry, want at most 2", perEntry)
 	}
 }

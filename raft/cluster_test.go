@@ -10,30 +10,30 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// member is a server under test, with its disk and its state machine. The state
-// machine is the list of all entries that were applied.
+// member is a server under test, together with its disk and state machine. The state
+// machine is simply the list of applied entries.
 type member struct {
 	id           NodeID
-	raft         *Raft // nil while it is down
+	raft         *Raft // nil while the server is down
 	cfg          Config
 	disk         Stored
 	writes       []*Write // not durable yet
 	slowDisk     bool     // a write becomes durable only when the test calls persist
 	applied      []Entry
-	incomingData []byte // the snapshot that is being received
-	snapshotData []byte // the bytes of the newest snapshot on disk
+	incomingData []byte // snapshot data received so far
+	snapshotData []byte // data of the latest snapshot on disk
 
 	backup             Stored // an older copy of the disk
 	backupSnapshotData []byte
 }
 
-// newMember returns a server that is down, with an empty disk.
+// newMember returns a stopped server with an empty disk.
 func newMember(id NodeID, cfg Config) *member {
 	cfg.ID = id
 	return &member{id: id, cfg: cfg}
 }
 
-// start starts the server with what is on its disk. Everything else is lost.
+// start starts the server from its disk, discarding all volatile state.
 func (m *member) start(now time.Duration, seed uint64) error {
 	m.cfg.Rand = rand.New(rand.NewPCG(seed, 1))
 	disk := m.disk
@@ -47,8 +47,8 @@ func (m *member) start(now time.Duration, seed uint64) error {
 // crash stops the server. Writes that are not durable yet are lost.
 func (m *member) crash() { m.raft, m.writes = nil, nil }
 
-// drain takes the effects and carries them out as a driver does, but for two
-// parts: it sends no messages, and the writes wait for persist.
+// drain processes one batch of effects like a driver, except that it does not send
+// messages and it queues writes until persist is called.
 func (m *member) drain(now time.Duration) Effects {
 	e := m.raft.Effects()
 	for _, p := range e.SnapshotParts {
@@ -56,7 +56,7 @@ func (m *member) drain(now time.Duration) Effects {
 			m.incomingData = nil
 		}
 		if p.Offset != uint64(len(m.incomingData)) {
-			panic(fmt.Sprintf("%s: part at %d, have %d", m.id, p.Offset, len(m.incomingData)))
+			panic(fmt.Sprintf("%s: chunk offset = %d, want %d", m.id, p.Offset, len(m.incomingData)))
 		}
 		m.incomingData = append(m.incomingData, p.Data...)
 	}
@@ -68,7 +68,7 @@ func (m *member) drain(now time.Duration) Effects {
 	}
 	for _, c := range e.Committed {
 		if want := m.lastApplied() + 1; c.Index != want {
-			panic(fmt.Sprintf("%s: handed out %d, want %d", m.id, c.Index, want))
+			panic(fmt.Sprintf("%s: delivered index %d, want %d", m.id, c.Index, want))
 		}
 		m.applied = append(m.applied, c)
 	}
@@ -86,7 +86,7 @@ func (m *member) lastApplied() Index {
 	return m.applied[len(m.applied)-1].Index
 }
 
-// persist makes the oldest waiting write durable.
+// persist makes the oldest pending write durable.
 func (m *member) persist(now time.Duration) {
 	w := m.writes[0]
 	m.writes = m.writes[1:]
@@ -103,7 +103,7 @@ func (m *member) persist(now time.Duration) {
 		m.disk.Entries = append(kept, w.Entries...)
 		for i, e := range m.disk.Entries {
 			if i > 0 && e.Index != m.disk.Entries[i-1].Index+1 {
-				panic(fmt.Sprintf("%s: a gap on disk before %d", m.id, e.Index))
+				panic(fmt.Sprintf("%s: on-disk log has a gap before index %d", m.id, e.Index))
 			}
 		}
 	}
@@ -126,7 +126,7 @@ func (m *member) compact(now time.Duration) error {
 
 func (m *member) readSnapshot(s SnapshotRead) (data []byte, last bool, err error) {
 	if s.Meta.Index != m.disk.Snapshot.Index {
-		return nil, false, fmt.Errorf("snapshot %d is gone", s.Meta.Index)
+		return nil, false, fmt.Errorf("snapshot %d no longer exists", s.Meta.Index)
 	}
 	if s.Offset > uint64(len(m.snapshotData)) {
 		return nil, false, fmt.Errorf("snapshot %d ends before %d", s.Meta.Index, s.Offset)
@@ -165,7 +165,7 @@ func peersOf(ids ...NodeID) []Peer {
 	return peers
 }
 
-// check fails the test if an invariant of the server is broken.
+// check fails the test if the server violates an invariant.
 func (m *member) check(t testing.TB) {
 	t.Helper()
 	if m.raft == nil {

@@ -8,18 +8,18 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// codecVersion is the first byte of a message and of a configuration.
+// codecVersion is the first byte of an encoded message or configuration.
 const codecVersion = 1
 
-// The limits of what a decoder accepts. No server sends a message that is longer
-// than MaxMessageBytes.
+// Size limits enforced by the decoder. No server sends a message longer than
+// MaxMessageBytes.
 const (
 	MaxEntryBytes   = 8 << 20 // the data of one entry
 	MaxSnapshotPart = 4 << 20 // the data of one SnapshotPart
 	MaxMessageBytes = MaxEntryBytes + 1<<20
 )
 
-// The second byte of a message is the kind of its body.
+// Body kinds, stored in the second byte of a message.
 const (
 	kindVoteRequest = iota + 1
 	kindVoteResponse
@@ -37,9 +37,8 @@ const (
 	kindFork
 )
 
-// AppendMessage appends the encoding of m to dst. The package comment describes
-// the format. AppendMessage panics if the Body is not one of this package's
-// types.
+// AppendMessage appends the encoding of m to dst. See the package comment for the
+// format. It panics if m.Body is not one of this package's types.
 func AppendMessage(dst []byte, m Message) []byte {
 	dst = append(dst, codecVersion, 0)
 	kindOffset := len(dst) - 1
@@ -104,9 +103,9 @@ func appendUvarints(dst []byte, vs ...uint64) []byte {
 	return dst
 }
 
-// DecodeMessage decodes what AppendMessage has encoded. It returns an error for a
-// message that no correct server sends. The data of entries and snapshot parts
-// shares memory with b, so the caller must not change b afterwards.
+// DecodeMessage decodes a message encoded by AppendMessage. It returns an error for a
+// message that no correct server would send. The data of entries and snapshot chunks
+// aliases b, so the caller must not modify b afterward.
 func DecodeMessage(b []byte) (Message, error) {
 	r := wire.NewReader(b)
 	readVersion(r)
@@ -159,13 +158,13 @@ func readBody(r *wire.Reader, kind byte, term Term) Body {
 	case kindFork:
 		return Fork{Position{readIndex(r), readTerm(r)}}
 	}
-	r.Fail(fmt.Errorf("%w: unknown kind of message", wire.ErrNewer))
+	r.Fail(fmt.Errorf("%w: unknown message kind", wire.ErrNewer))
 	return nil
 }
 
-// appendAppendRequest leaves out what the receiver can work out: the indexes of
-// the entries follow from PrevIndex, and of each term only the difference to the
-// term before is written.
+// appendAppendRequest encodes b without the fields that the receiver can derive: entry
+// indexes follow from PrevIndex, and each term is written as the difference from the
+// previous term.
 func appendAppendRequest(dst []byte, b AppendRequest) []byte {
 	dst = appendUvarints(dst, uint64(b.PrevIndex), uint64(b.PrevTerm), uint64(b.Commit), uint64(len(b.Entries)))
 	term := b.PrevTerm
@@ -202,7 +201,7 @@ func readAppendRequest(r *wire.Reader, messageTerm Term) AppendRequest {
 	return b
 }
 
-// checkEntry makes r fail if no log can contain e.
+// checkEntry records an error in r if e is not a valid log entry.
 func checkEntry(r *wire.Reader, e Entry) {
 	switch {
 	case r.Err() != nil:
@@ -225,8 +224,8 @@ func AppendSnapshotMeta(dst []byte, m SnapshotMeta) []byte {
 	return wire.AppendBytes(dst, AppendConfiguration(nil, m.Config))
 }
 
-// ReadSnapshotMeta reads what AppendSnapshotMeta has appended. If the values are
-// invalid, r fails.
+// ReadSnapshotMeta decodes metadata encoded by AppendSnapshotMeta. It records an error
+// in r if the values are invalid.
 func ReadSnapshotMeta(r *wire.Reader) SnapshotMeta {
 	m := SnapshotMeta{Index: readIndex(r), Term: readTerm(r)}
 	config := r.Bytes(maxPeers * (maxIDBytes + maxAddrBytes + 4))
@@ -249,7 +248,7 @@ func readVersion(r *wire.Reader) {
 	}
 }
 
-// Indexes, terms and times are below 2^63, so that adding a length to one cannot
+// Indexes, terms and times are limited to 63 bits so that adding a length cannot
 // overflow.
 func readIndex(r *wire.Reader) Index        { return Index(readUint63(r)) }
 func readTerm(r *wire.Reader) Term          { return Term(readUint63(r)) }

@@ -57,11 +57,11 @@ func TestDecodeMessageRejectsWrongLength(t *testing.T) {
 		b := AppendMessage(nil, m)
 		for n := range b {
 			if got, err := DecodeMessage(b[:n]); err == nil {
-				t.Errorf("%v cut to %d of %d bytes decodes as %v", m, n, len(b), got)
+				t.Errorf("DecodeMessage(%v truncated to %d of %d bytes) = %v, want error", m, n, len(b), got)
 			}
 		}
 		if _, err := DecodeMessage(append(b, 0)); !errors.Is(err, wire.ErrTrailing) {
-			t.Errorf("%v with a byte too many: %v", m, err)
+			t.Errorf("DecodeMessage(%v plus one byte) error = %v, want ErrTrailing", m, err)
 		}
 	}
 }
@@ -75,18 +75,18 @@ func TestDecodeMessageRejectsInvalidMessages(t *testing.T) {
 	badKind := AppendMessage(nil, sampleMessages()[0])
 	badKind[1] = 99
 	for name, b := range map[string][]byte{
-		"version":                    badVersion,
-		"kind":                       badKind,
-		"entry of a future term":     AppendMessage(nil, entry(Entry{Index: 1, Term: 8})),
-		"entry of term 0":            AppendMessage(nil, entry(Entry{Index: 1})),
-		"entry of an unknown kind":   AppendMessage(nil, entry(Entry{Index: 1, Term: 1, Kind: 3})),
-		"noop with data":             AppendMessage(nil, entry(Entry{Index: 1, Term: 1, Kind: EntryNoop, Data: []byte("x")})),
-		"configuration of no voters": AppendMessage(nil, entry(Entry{Index: 1, Term: 1, Kind: EntryConfig, Data: []byte{1, 0, 0, 0}})),
-		"a voter twice":              AppendMessage(nil, entry(Entry{Index: 1, Term: 1, Kind: EntryConfig, Data: AppendConfiguration(nil, configOf("n1", "n1"))})),
-		"index beyond half":          AppendMessage(nil, Message{From: "n1", To: "n2", Term: 7, Body: AppendAccept{Match: 1 << 63}}),
+		"version":                      badVersion,
+		"kind":                         badKind,
+		"entry of a future term":       AppendMessage(nil, entry(Entry{Index: 1, Term: 8})),
+		"entry of term 0":              AppendMessage(nil, entry(Entry{Index: 1})),
+		"entry of an unknown kind":     AppendMessage(nil, entry(Entry{Index: 1, Term: 1, Kind: 3})),
+		"noop with data":               AppendMessage(nil, entry(Entry{Index: 1, Term: 1, Kind: EntryNoop, Data: []byte("x")})),
+		"configuration without voters": AppendMessage(nil, entry(Entry{Index: 1, Term: 1, Kind: EntryConfig, Data: []byte{1, 0, 0, 0}})),
+		"duplicate voter":              AppendMessage(nil, entry(Entry{Index: 1, Term: 1, Kind: EntryConfig, Data: AppendConfiguration(nil, configOf("n1", "n1"))})),
+		"index exceeds 63 bits":        AppendMessage(nil, Message{From: "n1", To: "n2", Term: 7, Body: AppendAccept{Match: 1 << 63}}),
 	} {
 		if m, err := DecodeMessage(b); err == nil {
-			t.Errorf("%s: decodes as %v", name, m)
+			t.Errorf("%s: DecodeMessage() = %v, want error", name, m)
 		}
 	}
 }
@@ -103,8 +103,8 @@ func TestEntryRoundTrip(t *testing.T) {
 	}
 }
 
-// FuzzDecodeMessage checks that no input makes the decoder panic. If a message is
-// decoded, then encoding and decoding it again must not change it.
+// FuzzDecodeMessage checks that the decoder never panics and that any message it
+// accepts survives a round trip.
 func FuzzDecodeMessage(f *testing.F) {
 	for _, m := range sampleMessages() {
 		f.Add(AppendMessage(nil, m))
@@ -117,16 +117,17 @@ func FuzzDecodeMessage(f *testing.F) {
 		encoded := AppendMessage(nil, m)
 		m2, err := DecodeMessage(encoded)
 		if err != nil {
-			t.Fatalf("%v does not decode again: %v", m, err)
+			t.Fatalf("decoding re-encoded %v: %v", m, err)
 		}
 		if diff := cmp.Diff(m, m2); diff != "" {
-			t.Fatalf("changed:\n%s", diff)
+			t.Fatalf("round trip changed the message (-want +got):\n%s", diff)
 		}
 		_ = m.String()
 	})
 }
 
-// FuzzReadEntry checks the same for ReadEntry.
+// FuzzReadEntry checks that ReadEntry never panics and that any entries it accepts
+// survive a round trip.
 func FuzzReadEntry(f *testing.F) {
 	f.Add(AppendEntry(nil, Entry{Index: 5, Term: 2, Data: []byte("x")}))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -143,7 +144,7 @@ func FuzzReadEntry(f *testing.F) {
 			t.Fatalf("%v (-want +got):\n%s", err, diff)
 		}
 		if len(encoded) > len(b) {
-			t.Fatalf("%d bytes became %d: %x", len(b), len(encoded), bytes.TrimSpace(encoded))
+			t.Fatalf("re-encoding grew %d bytes to %d: %x", len(b), len(encoded), bytes.TrimSpace(encoded))
 		}
 	})
 }
@@ -185,8 +186,8 @@ func FuzzReceive(f *testing.F) {
 	})
 }
 
-// FuzzDecodeConfiguration checks the same for DecodeConfiguration, and that the
-// result is always valid.
+// FuzzDecodeConfiguration checks that DecodeConfiguration never panics and that any
+// configuration it accepts is valid and survives a round trip.
 func FuzzDecodeConfiguration(f *testing.F) {
 	c := configOf("n1", "n2")
 	c.Learners, c.Outgoing = peersOf("n4"), peersOf("n1", "n3")
@@ -197,11 +198,11 @@ func FuzzDecodeConfiguration(f *testing.F) {
 			return
 		}
 		if err := c.Validate(); err != nil {
-			t.Fatalf("takes %v: %v", c, err)
+			t.Fatalf("DecodeConfiguration accepted invalid configuration %v: %v", c, err)
 		}
 		decoded, err := DecodeConfiguration(AppendConfiguration(nil, c))
 		if err != nil || !decoded.Equal(c) {
-			t.Fatalf("%v became %v, %v", c, decoded, err)
+			t.Fatalf("round trip of %v = %v, %v", c, decoded, err)
 		}
 	})
 }

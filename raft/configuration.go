@@ -8,17 +8,16 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// The limits of a configuration. Validate and the decoder refuse what exceeds
-// them.
+// Size limits for a configuration, enforced by Validate and the decoder.
 const (
 	maxIDBytes   = 255
 	maxAddrBytes = 512
 	maxPeers     = 1024
 )
 
-// AppendConfiguration appends the encoding of c, which is the data of an
-// EntryConfig. It has three lists of members. Each list is a count, followed by
-// that many pairs of ID and address.
+// AppendConfiguration appends the encoding of c, as stored in an EntryConfig, to dst.
+// The encoding has three member lists, each a count followed by that many (ID, address)
+// pairs.
 //
 //	+---------+----------------------+-----------+------------+
 //	| version | count, (id, addr)... | learners  | outgoing   |
@@ -36,8 +35,8 @@ func AppendConfiguration(dst []byte, c Configuration) []byte {
 	return dst
 }
 
-// DecodeConfiguration decodes what AppendConfiguration has encoded. It returns an
-// error for a configuration that Validate refuses.
+// DecodeConfiguration decodes a configuration encoded by AppendConfiguration. It
+// returns an error if the configuration fails Validate.
 func DecodeConfiguration(b []byte) (Configuration, error) {
 	r := wire.NewReader(b)
 	c := readConfiguration(r)
@@ -70,13 +69,12 @@ func readPeers(r *wire.Reader) []Peer {
 	return peers
 }
 
-// Validate returns an ErrConfiguration if c can never be in force: it has no
-// voter, an ID is empty, too long or twice in a list, or a learner is also a
-// voter. An outgoing voter may be a learner, because that is what it becomes when
-// the change is complete.
+// Validate returns an error wrapping ErrConfiguration if c has no voters, if an ID is
+// empty, too long or listed twice, or if a learner is also a voter. An outgoing voter
+// may also be a learner, which is its role once the change completes.
 func (c Configuration) Validate() error {
 	if len(c.Voters) == 0 {
-		return fmt.Errorf("%w: it has no voter", ErrConfiguration)
+		return fmt.Errorf("%w: no voters", ErrConfiguration)
 	}
 	if len(c.Voters)+len(c.Learners)+len(c.Outgoing) > maxPeers {
 		return fmt.Errorf("%w: more than %d members", ErrConfiguration, maxPeers)
@@ -85,24 +83,24 @@ func (c Configuration) Validate() error {
 		ids := idsOf(peers)
 		slices.Sort(ids)
 		if len(slices.Compact(ids)) != len(peers) {
-			return fmt.Errorf("%w: a member stands in it twice", ErrConfiguration)
+			return fmt.Errorf("%w: a member is listed twice", ErrConfiguration)
 		}
 		for _, p := range peers {
 			if p.ID == "" || len(p.ID) > maxIDBytes || len(p.Addr) > maxAddrBytes {
-				return fmt.Errorf("%w: member %q has a bad ID or address", ErrConfiguration, p.ID)
+				return fmt.Errorf("%w: member %q has an invalid ID or address", ErrConfiguration, p.ID)
 			}
 		}
 	}
 	return nil
 }
 
-// IsZero reports whether c has no voters, as the zero Configuration.
+// IsZero reports whether c has no voters, like the zero Configuration.
 func (c Configuration) IsZero() bool { return len(c.Voters) == 0 }
 
 // Joint reports whether c is a joint configuration (raft 6).
 func (c Configuration) Joint() bool { return len(c.Outgoing) > 0 }
 
-// IsVoter reports whether id has a vote. Outgoing voters have one too.
+// IsVoter reports whether id is a voter, including an outgoing voter.
 func (c Configuration) IsVoter(id NodeID) bool {
 	return contains(c.Voters, id) || contains(c.Outgoing, id)
 }
@@ -113,7 +111,7 @@ func (c Configuration) IsLearner(id NodeID) bool { return contains(c.Learners, i
 // Contains reports whether id is a voter or a learner.
 func (c Configuration) Contains(id NodeID) bool { return c.IsVoter(id) || c.IsLearner(id) }
 
-// Peer returns the member with the given ID, and whether there is one.
+// Peer returns the member with the given ID and reports whether it was found.
 func (c Configuration) Peer(id NodeID) (Peer, bool) {
 	for _, peers := range [...][]Peer{c.Voters, c.Learners, c.Outgoing} {
 		for _, p := range peers {
@@ -135,8 +133,8 @@ func (c Configuration) Clone() Configuration {
 	return Configuration{Voters: slices.Clone(c.Voters), Learners: slices.Clone(c.Learners), Outgoing: slices.Clone(c.Outgoing)}
 }
 
-// String returns "voters n1 n2 n3", with "learners n4" and "outgoing n5" if
-// there are any; "no members" for the zero configuration.
+// String formats c as "voters n1 n2 n3", followed by "learners n4" and "outgoing n5" if
+// those lists are not empty. The zero configuration is "no members".
 func (c Configuration) String() string {
 	var parts []string
 	for _, list := range [...]struct {
@@ -157,12 +155,12 @@ func (c Configuration) String() string {
 	return strings.Join(parts, " ")
 }
 
-// quorum returns the servers whose majority decides while c is in force.
+// quorum returns the quorum that makes decisions while c is in effect.
 func (c Configuration) quorum() quorum {
 	return quorum{voters: idsOf(c.Voters), outgoing: idsOf(c.Outgoing)}
 }
 
-// memberIDs returns the ID of every member once, sorted.
+// memberIDs returns the sorted IDs of all members, without duplicates.
 func (c Configuration) memberIDs() []NodeID {
 	ids := idsOf(slices.Concat(c.Voters, c.Learners, c.Outgoing))
 	slices.Sort(ids)

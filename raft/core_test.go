@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// core is a single server. The test plays the rest of the cluster.
+// core is a single server under test. The test acts as the rest of the cluster.
 type core struct {
 	*Raft
 	t   *testing.T
 	now time.Duration
 }
 
-// newCore returns the server n1 of a cluster of three. Its log has an entry for
-// each of the given terms, and the first entry is the configuration. It is in
-// the last of these terms.
+// newCore returns server n1 of a three-server cluster. Its log has one entry for each
+// of the given terms, the first of which holds the configuration. Its current term is
+// the last of the terms.
 func newCore(t *testing.T, configure func(*Config, *Stored), terms ...Term) *core {
 	t.Helper()
 	cfg := Config{
@@ -41,12 +41,12 @@ func newCore(t *testing.T, configure func(*Config, *Stored), terms ...Term) *cor
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Long after the start, it may vote again; see inLeaderLease.
+	// Advance the clock far enough that the server may vote; see inLeaderLease.
 	return &core{Raft: r, t: t, now: time.Second}
 }
 
-// deliver gives the server a message. It returns the messages that the server
-// sends once its writes are durable.
+// deliver passes a message to the server and returns the messages that the server sends
+// once its writes are durable.
 func (c *core) deliver(from NodeID, term Term, b Body) []Message {
 	c.t.Helper()
 	c.Receive(c.now, Message{From: from, To: "n1", Cluster: 1, Term: term, Body: b})
@@ -70,8 +70,8 @@ func (c *core) flush() []Message {
 	return sent
 }
 
-// makeLeader makes the server the leader of the next term. The others have its
-// whole log.
+// makeLeader makes the server the leader of the next term, with its entire log
+// acknowledged by both followers.
 func (c *core) makeLeader() *core {
 	c.t.Helper()
 	c.timeOut()
@@ -80,12 +80,12 @@ func (c *core) makeLeader() *core {
 		c.deliver(id, c.Term(), AppendAccept{Match: c.LastIndex()})
 	}
 	if c.Role() != Leader || c.Committed() != c.LastIndex() {
-		c.t.Fatalf("not leading:\n%v", c.Status())
+		c.t.Fatalf("want a leader with a fully committed log, got:\n%v", c.Status())
 	}
 	return c
 }
 
-// timeOut moves the time to the server's deadline, so that a follower campaigns.
+// timeOut advances the clock to the server's deadline, which makes a follower campaign.
 func (c *core) timeOut() []Message {
 	c.t.Helper()
 	c.now = max(c.now, c.Deadline())
@@ -102,7 +102,7 @@ func (c *core) terms() []Term {
 	return out
 }
 
-// entries returns an entry for each of the terms. The first has the index from.
+// entries returns one entry for each of the terms, starting at index from.
 func entries(from Index, terms ...Term) []Entry {
 	var out []Entry
 	for i, term := range terms {

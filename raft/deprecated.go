@@ -12,17 +12,17 @@ import (
 //	| kind u8 | index uv  | term uv   | data: length, .. |
 //	+---------+-----------+-----------+------------------+
 //
-// Deprecated: Messages and the log on disk have encodings of their own.
+// Deprecated: Messages and the on-disk log use their own encodings.
 func AppendEntry(dst []byte, e Entry) []byte {
 	dst = append(dst, byte(e.Kind))
 	dst = appendUvarints(dst, uint64(e.Index), uint64(e.Term))
 	return wire.AppendBytes(dst, e.Data)
 }
 
-// ReadEntry reads what AppendEntry has appended. The data of the entry shares
-// memory with the input of r. If the entry is invalid, r fails.
+// ReadEntry decodes an entry encoded by AppendEntry. The entry's data aliases the input
+// of r. It records an error in r if the entry is invalid.
 //
-// Deprecated: Nothing but [AppendEntry] writes this encoding.
+// Deprecated: Only [AppendEntry] produces this encoding.
 func ReadEntry(r *wire.Reader) Entry {
 	kind := EntryKind(r.Byte())
 	e := Entry{Index: readIndex(r), Term: readTerm(r), Kind: kind, Data: r.Bytes(MaxEntryBytes)}
@@ -30,33 +30,33 @@ func ReadEntry(r *wire.Reader) Entry {
 	return e
 }
 
-// termLeap is by how much Recover raises the terms. Elections without a majority
-// never raise them so far.
+// termLeap is the amount by which Recover raises terms. Failed elections never raise a
+// term that far.
 const termLeap = 1 << 20
 
-// Recover gives a stopped server a new configuration. An operator needs it when a
-// majority of the voters is lost for good. It returns what to append to the log
-// on disk, which is nothing if the log already ends with that configuration.
+// Recover forces a new configuration on a stopped server. Operators use it when a
+// majority of the voters is permanently lost. It returns the Write to apply to the
+// on-disk log, which is empty if the log already ends with that configuration.
 //
-// Recover breaks the rule that a majority decides. Entries that only the lost
-// servers had are gone, and every entry of this log will be committed. But it
-// preserves which of two logs is more up-to-date. So several servers of the new
-// configuration can be recovered, each on its own:
+// Recover bypasses the majority requirement. Entries that only the lost servers had are
+// gone, and every entry in this log will be committed. It does preserve which of two
+// logs is more up-to-date, so several servers of the new configuration can be recovered
+// independently:
 //
 //	log on disk      (10, term 5)              s1
-//	                 (12, term 5)              s2, has all that s1 has
+//	                 (12, term 5)              s2, has all of s1's entries
 //	after Recover    (11, term 5+leap)         s1
 //	                 (13, term 5+leap)         s2, wins the election
 //	next leader      term 2*leap+1
 //
-// The term of the new entry depends only on the term of the last one. So it
-// orders the logs as before, and two different logs never get an entry of the
-// same index and term. The new term is also higher than any that the servers
-// left behind can reach: if one of them comes back, it becomes a follower. The
-// next elections use terms above all of these.
+// The term of the new entry depends only on the term of the last entry. Logs therefore
+// keep their order, and two different logs never get an entry with the same index and
+// term. The new term is also higher than any term the excluded servers can reach, so an
+// excluded server that returns becomes a follower. Later elections use still higher
+// terms.
 //
-// Deprecated: Use [Raft.Recover]. This function begins no new [Epoch], so two
-// recoveries of one cluster cannot be told apart.
+// Deprecated: Use [Raft.Recover]. This function does not start a new [Epoch], so two
+// recoveries of the same cluster are indistinguishable.
 func Recover(s Stored, c Configuration) (Write, error) {
 	if err := c.Validate(); err != nil {
 		return Write{}, err

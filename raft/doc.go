@@ -1,16 +1,17 @@
-// Package raft keeps the same log on several servers.
+// Package raft implements the Raft consensus algorithm, which replicates a log across
+// several servers. It is intended for use by other programs.
 //
-// Clients give commands to one server, the leader. It appends them to its log
-// and sends them to the others, its followers. A command is committed once the
-// leader knows that a majority has it on disk. From then on it cannot be lost,
-// and every server applies it, in the same order. So all servers hold the same
-// state, and the cluster survives the failure of any minority.
+// Clients submit commands to one server, the leader, which appends them to its log and
+// replicates them to the other servers, its followers. A command is committed once the
+// leader knows that a majority has stored it on disk. A committed command cannot be
+// lost, and every server applies committed commands in the same order. All servers
+// therefore reach the same state, and the cluster survives the failure of any minority.
 //
-// # First use: one server
+// # Getting started: one server
 //
-// A [Raft] is one server. It only computes: it has no clock, goroutine, socket
-// or file. The caller, called the driver here, tells it the time and what has
-// happened. [Raft.Effects] then says what the driver must do.
+// A [Raft] is a single server. It is a pure state machine with no clock, goroutines,
+// sockets or files. The caller, known as the driver, passes in the current time and
+// each event, then calls [Raft.Effects] to find out what to do.
 //
 //	r, err := raft.New(now, raft.Config{ID: "n1", Rand: rnd}, raft.Stored{})
 //	err = r.Bootstrap(now, 42, raft.Configuration{
@@ -21,19 +22,19 @@
 //		e := r.Effects()
 //		if e.Write != nil {
 //			save(e.Write)                // write it to disk, and sync
-//			r.Persisted(now, e.Write.ID) // a majority of one has it: committed
+//			r.Persisted(now, e.Write.ID) // one server is a majority: committed
 //		}
 //		for _, entry := range e.Committed {
-//			apply(entry) // the next Effects hands out the command here, at index
+//			apply(entry) // the next Effects returns the command, at index
 //		}
 //	}
 //
-// The package's example is this program in full.
+// The package example contains the complete program.
 //
-// # Several servers: the driver's loop
+// # Several servers: the driver loop
 //
-// A cluster needs a network and a timer as well. The driver waits for the next
-// event, passes it on, and carries out the effects:
+// A cluster also needs a network and a timer. The driver waits for the next event,
+// passes it to the server, and executes the resulting effects:
 //
 //	for {
 //		select { // in outline
@@ -44,22 +45,22 @@
 //		}
 //		e := r.Effects()
 //		send(e.Messages)   // they may be lost
-//		save(e.Write)      // in the background; Persisted reports the end
+//		save(e.Write)      // in the background; call Persisted when done
 //		apply(e.Committed) // each entry once, in order
-//		answer(e.Reads)    // each once its index is applied
+//		respond(e.Reads)   // each after its index is applied
 //	}
 //
-// [Effects] lists the remaining parts, which carry snapshots. All commands that
-// are proposed between two calls of Effects share one write, one sync and one
-// message to each follower.
+// [Effects] documents the remaining fields, which deal with snapshots. All commands
+// proposed between two calls to Effects share one write, one sync and one message per
+// follower.
 //
-// The same calls with the same Config.Rand always give the same effects. A
-// simulator can therefore run this code and replay every failure that it finds.
+// Given the same calls and the same Config.Rand, a server always produces the same
+// effects. A simulator can therefore run this code and replay any failure it finds.
 //
 // # How a command is committed
 //
-// n1 leads n2 and n3. All logs end with entry 4/2, which means index 4, term 2.
-// A client gives n1 the command x:
+// n1 is the leader of n2 and n3. All logs end with entry 4/2 (index 4, term 2). A
+// client submits the command x to n1:
 //
 //	n1, the leader                 n2                    n3
 //	Propose(x): entry 5/2
@@ -70,83 +71,83 @@
 //	  <------------------- match 5
 //	Persisted(7)
 //	  n1 and n2 have 5: committed
-//	  apply 5/2 x, answer the client
+//	  apply 5/2 x, reply to the client
 //	  append after 5/2 commit 5 -> apply 5/2 x
 //	                                                     Persisted(9)
 //
-// n2 confirms the entry only after its write is durable. The driver need not
-// know such rules: Effects holds back each message until the disk has what the
-// message promises.
+// n2 acknowledges the entry only after its write is durable. The driver does not have
+// to enforce this ordering: Effects holds back each message until the writes it depends
+// on are durable.
 //
-// The scripts in testdata play some sixty more cases, among them the figures of
-// the paper. Each script begins with a picture.
+// The scripts in testdata cover about sixty more cases, including the figures from the
+// paper. Each script starts with a diagram.
 //
 // # Invariants
 //
-// The paper promises the first five (raft figure 3). The tests check all six
-// after every step of random schedules, and the first five in every state that
-// three servers can reach within small bounds (exhaustive_test.go).
+// The first five invariants are the paper's guarantees (raft figure 3). The tests check
+// all six after every step of random schedules, and the first five in every state that
+// three servers can reach within small limits (exhaustive_test.go).
 //
 //   - Election safety: a term has at most one leader.
-//   - Leader append-only: a leader never overwrites or removes entries of its
-//     log.
-//   - Log matching: if two logs have an entry with the same index and term, they
-//     are the same up to that entry.
+//   - Leader append-only: a leader never overwrites or removes entries in its log.
+//   - Log matching: if two logs have an entry with the same index and term, they are
+//     identical up to that entry.
 //   - Leader completeness: a committed entry is in the log of every later leader.
-//   - State machine safety: no two servers apply different entries at one index.
-//   - Linearizable reads: a read sees every write that was acknowledged before
-//     the read began.
+//   - State machine safety: no two servers apply different entries at the same index.
+//   - Linearizable reads: a read sees every write that was acknowledged before the read
+//     started.
 //
-// [Raft.Check] lists the invariants within one server. They all rely on the
-// driver, which must keep these rules:
+// [Raft.Check] lists the invariants of a single server. All invariants depend on the
+// driver meeting these requirements:
 //
-//   - It carries out the writes in order, each as a whole or not at all.
-//   - It calls Persisted only for writes that survive a crash.
-//   - It never runs two servers on one disk, and never starts a server on the
-//     disk of another.
-//   - Its time is not negative and starts anywhere. The clocks of two servers may
-//     show different times. But while one of them measures Config.LeaseTimeout,
-//     the other must not gain or lose more than Config.LeaseMargin.
+//   - It performs writes in order, and each write is atomic.
+//   - It calls Persisted only for writes that will survive a crash.
+//   - It never runs two servers on one disk, and never starts a server on another
+//     server's disk.
+//   - The time it passes in is non-negative and may have any origin. The clocks of two
+//     servers need not agree, but they must not drift apart by more than
+//     Config.LeaseMargin during one Config.LeaseTimeout.
 //
-// # Where to find what
+// # Guide to the source
 //
 //	Elections
-//	  a server campaigns                  election.go     campaign, startElection
-//	  a vote is granted or refused        election.go     handleVoteRequest
-//	  votes are counted                   quorum.go       tally
-//	  a candidate becomes leader          election.go     becomeLeader
-//	  a leader without majority resigns   leader.go       hasMajority
-//	  the leadership is handed over       transfer.go     Transfer
+//	  starting a campaign                 election.go     campaign, startElection
+//	  granting or rejecting a vote        election.go     handleVoteRequest
+//	  counting votes                      quorum.go       tally
+//	  becoming leader                     election.go     becomeLeader
+//	  stepping down without a majority    leader.go       hasMajority
+//	  transferring leadership             transfer.go     Transfer
 //	The log
-//	  a command is appended               leader.go       Propose
-//	  entries are sent                    replication.go  replicate, sendAppend
-//	  a follower takes or rejects them    replication.go  handleAppendRequest
-//	  the leader finds where logs differ  log.go          reject, nextAfter
-//	  an entry is committed               leader.go       advanceCommit
-//	  a message waits for the disk        effects.go      send, sendDurable
-//	  committed entries are handed out    effects.go      Effects
+//	  appending a command                 leader.go       Propose
+//	  sending entries                     replication.go  replicate, sendAppend
+//	  accepting or rejecting entries      replication.go  handleAppendRequest
+//	  finding where logs diverge          log.go          reject, nextAfter
+//	  committing an entry                 leader.go       advanceCommit
+//	  delaying a message for the disk     effects.go      send, sendDurable
+//	  delivering committed entries        effects.go      Effects
 //	Reads
-//	  a read is confirmed                 read.go         Read, finishConfirmedReads
-//	  a lease replaces the confirmation   read.go         LeaseUntil
+//	  confirming a read                   read.go         Read, finishConfirmedReads
+//	  reading under a lease               read.go         LeaseUntil
 //	Snapshots
-//	  the log is shortened                snapshot.go     Compact
-//	  a snapshot is sent                  snapshot.go     sendSnapshot
-//	  a snapshot is received              snapshot.go     handleSnapshotPart
-//	Members
-//	  a cluster is founded                raft.go         Bootstrap
-//	  members are added or removed        membership.go   ChangeMembers
-//	  a server has lost its disk          recovering.go
-//	  a majority is lost for good         recover.go      Raft.Recover, Epoch
+//	  compacting the log                  snapshot.go     Compact
+//	  sending a snapshot                  snapshot.go     sendSnapshot
+//	  receiving a snapshot                snapshot.go     handleSnapshotPart
+//	Membership
+//	  bootstrapping a cluster             raft.go         Bootstrap
+//	  adding and removing members         membership.go   ChangeMembers
+//	  rejoining after a disk is lost      recovering.go
+//	  recovering from a lost majority     recover.go      Raft.Recover, Epoch
 //
-// raft.go is the place to start reading: each event enters there. types.go,
-// message.go and configuration.go define the data, codec.go turns it into bytes,
-// and options.go holds the settings and the errors. status.go reports on a
-// server, steps.go lists what it logs, and invariants.go tests its invariants.
+// Start reading at raft.go, the entry point for every event. types.go, message.go and
+// configuration.go define the data types, codec.go encodes them, and options.go holds
+// the settings and errors. status.go reports a server's state, tracepoints.go lists the
+// events it logs, and invariants.go checks its invariants.
 //
 // # Formats
 //
-// Numbers are unsigned varints (uv) below 2^63 unless stated otherwise. Strings
-// and bytes follow their length (package praetor/internal/lib/wire). A message:
+// Numbers are unsigned varints (uv) below 2^63 unless stated otherwise. Strings and
+// byte slices are length-prefixed (see package praetor/internal/lib/wire). A message is
+// encoded as:
 //
 //	0         1        2
 //	+---------+--------+----------+----------+------------+---------+------+
@@ -154,7 +155,7 @@
 //	| u8 = 1  | u8     | <= 255 B | <= 255 B | 64 bits    |         |      |
 //	+---------+--------+----------+----------+------------+---------+------+
 //
-// The bodies by kind, where b is a byte 0 or 1:
+// The body depends on the kind (b is a single byte, 0 or 1):
 //
 //	 1 VoteRequest    last index, last term, b pre, b transfer
 //	 2 VoteResponse   b pre, b granted
@@ -171,20 +172,19 @@
 //	13 StaleTerm
 //	14 Fork           last index, last term
 //
-// An entry in a message has no index, because its place tells it. Instead of its
-// term it has the difference to the term of the entry before. The first entry
-// counts from prev term.
+// An entry in a message omits its index, which follows from its position. Its term is
+// encoded as the difference from the previous entry's term, or from prev term for the
+// first entry.
 //
 //	+---------+---------------+------------------------+
 //	| kind u8 | term delta uv | data: bytes <= 8 MiB   |
 //	+---------+---------------+------------------------+
 //
-// [AppendSnapshotMeta] and [AppendConfiguration] draw the remaining formats.
+// [AppendSnapshotMeta] and [AppendConfiguration] document the remaining formats.
 //
 // # Sources
 //
-// The comments refer to sections of these works, as in "raft 5.3" or "thesis
-// 6.4".
+// Comments cite sections of the following works, as in "raft 5.3" or "thesis 6.4".
 //
 // raft: D. Ongaro, J. Ousterhout, "In Search of an Understandable Consensus
 // Algorithm (Extended Version)", 2014.

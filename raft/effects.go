@@ -1,6 +1,6 @@
 package raft
 
-// outbox collects the effects until the driver takes them.
+// outbox accumulates effects until the driver calls Effects.
 type outbox struct {
 	messages      []Message
 	reads         []ReadResult
@@ -8,15 +8,15 @@ type outbox struct {
 	snapshotReads []SnapshotRead
 	restore       *SnapshotMeta
 
-	// What the last call of Effects returned. The next call reuses the memory.
+	// The slices returned by the previous call to Effects, kept for reuse.
 	prevMessages []Message
 	prevReads    []ReadResult
 }
 
-// Effects returns what the driver must do since the last call. All commands
-// that were proposed since then share one Write, and one AppendRequest to each
-// follower if they fit. The caller may use the slices until the next call. It
-// must never change the entries.
+// Effects returns the work that has accumulated for the driver since the last call. All
+// commands proposed since then share one Write and, if they fit, one AppendRequest per
+// follower. The returned slices are valid until the next call. The caller must not
+// modify the entries.
 func (r *Raft) Effects() Effects {
 	if r.role == Leader {
 		r.replicate()
@@ -39,7 +39,7 @@ func (r *Raft) Effects() Effects {
 	return e
 }
 
-// HasEffects reports whether Effects may have something to do.
+// HasEffects reports whether Effects may return any work.
 func (r *Raft) HasEffects() bool {
 	o := &r.out
 	return len(o.messages)+len(o.reads)+len(o.chunks)+len(o.snapshotReads) > 0 ||
@@ -47,16 +47,16 @@ func (r *Raft) HasEffects() bool {
 		r.role == Leader && r.lead.dirty || r.forwarded.hasUnsent()
 }
 
-// send sends a message of this term as soon as the term and the vote are durable.
-// Nearly always they are already.
+// send sends a message in the current term once the term and vote are durable, which is
+// almost always immediately.
 func (r *Raft) send(to NodeID, body Body) { r.sendAfter(r.disk.lastHardWrite, to, r.hard.Term, body) }
 
-// sendDurable sends a message of this term once all writes so far are durable.
+// sendDurable sends a message in the current term once all earlier writes are durable.
 func (r *Raft) sendDurable(to NodeID, body Body) {
 	r.sendAfter(r.disk.lastWrite, to, r.hard.Term, body)
 }
 
-// sendAfter sends a message after a write.
+// sendAfter sends a message once the write with the given ID is durable.
 func (r *Raft) sendAfter(after WriteID, to NodeID, term Term, body Body) {
 	m := Message{From: r.cfg.ID, To: to, Cluster: r.hard.Cluster, Term: term, Body: body}
 	if after > r.disk.durable {
@@ -66,49 +66,49 @@ func (r *Raft) sendAfter(after WriteID, to NodeID, term Term, body Body) {
 	r.out.messages = append(r.out.messages, m)
 }
 
-// disk knows which writes were requested and which are durable. It holds back the
-// messages that depend on a write.
+// disk tracks which writes have been issued and which are durable, and holds back
+// messages that depend on a pending write.
 //
-// Every message of a term waits until the term and the vote are durable.
-// Otherwise a server could forget them in a crash, and vote twice or lead one
-// term twice. An acknowledgement of entries waits for the entries as well.
+// Every message waits until the sender's term and vote are durable. Otherwise a server
+// could lose them in a crash and then vote twice or lead the same term twice. An
+// acknowledgment of entries also waits for those entries.
 //
-// Nothing else waits. A server answers heartbeats at once, so a slow disk costs
-// the cluster neither its leader nor the lease. And a leader sends entries to
-// its followers before they are on its own disk (thesis 10.2.1).
+// No other message waits. Heartbeats are acknowledged immediately, so a slow disk
+// neither triggers an election nor ends the lease, and a leader sends entries to its
+// followers before they reach its own disk (thesis 10.2.1).
 type disk struct {
-	issued        WriteID // the last Write that the driver was given
-	durable       WriteID // the last one that is durable
-	lastHardWrite WriteID // the last one with a term and vote; it may still be next
-	lastWrite     WriteID // the last one of any kind; it may still be next
+	issued        WriteID // last Write passed to the driver
+	durable       WriteID // last durable Write
+	lastHardWrite WriteID // last Write with a HardState; may not be issued yet
+	lastWrite     WriteID // last Write of any kind; may not be issued yet
 
 	next     nextWrite
 	inFlight []issuedWrite // issued but not durable yet, in order
 	held     []heldMessage
 }
 
-// nextWrite is what the next Write will contain.
+// nextWrite describes the contents of the next Write.
 type nextWrite struct {
 	hard     bool
 	snapshot *SnapshotMeta
-	from     Index // the first entry, or 0 if there are none
+	from     Index // first entry to write, or 0 if none
 }
 
-// issuedWrite is a Write that is not durable yet. When it is, the log is
-// durable up to last.
+// issuedWrite is a Write that is not yet durable. Once it completes, the log is durable
+// up to last.
 type issuedWrite struct {
 	id   WriteID
 	last Index
 }
 
-// heldMessage is a message that is sent once the write after is durable.
+// heldMessage is a message waiting for a write to become durable.
 type heldMessage struct {
 	after WriteID
 	msg   Message
 }
 
-// maxHeld limits the held messages of a server whose disk hangs. Beyond it the
-// oldest is dropped, which is the same to the protocol as a lost message.
+// maxHeld limits the number of held messages while the disk is stalled. Beyond the
+// limit the oldest message is dropped, which the protocol treats as message loss.
 const maxHeld = 1024
 
 func (d *disk) hasPending() bool {
@@ -121,7 +121,7 @@ func (d *disk) hardChanged() {
 	d.lastHardWrite, d.lastWrite = d.issued+1, d.issued+1
 }
 
-// appended records that the entries from from on must be written.
+// appended records that the entries starting at from must be written.
 func (d *disk) appended(from Index) {
 	if d.next.from == 0 || from < d.next.from {
 		d.next.from = from
@@ -129,8 +129,8 @@ func (d *disk) appended(from Index) {
 	d.lastWrite = d.issued + 1
 }
 
-// truncated records that the log no longer has the old entries from from on. A
-// write in flight that holds some of them does not make the new ones durable.
+// truncated records that the entries starting at from were removed from the log. An
+// in-flight write of those entries must not mark their replacements as durable.
 func (d *disk) truncated(from Index) {
 	for i := range d.inFlight {
 		d.inFlight[i].last = min(d.inFlight[i].last, from-1)
@@ -152,10 +152,10 @@ func (d *disk) issueWrite(hard HardState, l *log) *Write {
 	d.issued++
 	w := &Write{ID: d.issued, Snapshot: d.next.snapshot}
 	if d.next.hard {
-		copied := hard // a copy, so that the parameter itself need not be allocated
+		copied := hard // keeps the parameter from escaping to the heap
 		w.Hard = &copied
 	}
-	lastIndex := Index(0) // this write makes the log durable up to here
+	lastIndex := Index(0) // last index that this write makes durable
 	if d.next.from > 0 {
 		w.Entries = l.slice(d.next.from, l.last())
 		lastIndex = l.last()
@@ -167,8 +167,8 @@ func (d *disk) issueWrite(hard HardState, l *log) *Write {
 	return w
 }
 
-// markDurable records that all writes up to id are durable. It returns the index up
-// to which the log is durable now.
+// markDurable records that all writes up to id are durable and returns the last durable
+// log index.
 func (d *disk) markDurable(id WriteID, stable Index) Index {
 	d.durable = max(d.durable, min(id, d.issued))
 	n := 0
@@ -180,8 +180,8 @@ func (d *disk) markDurable(id WriteID, stable Index) Index {
 	return stable
 }
 
-// hold keeps m until the write is durable. Two acknowledgements that wait for the
-// same write become one, with the higher index.
+// hold queues m until the given write is durable. Acknowledgments that wait for the
+// same write are merged, keeping the higher index.
 func (d *disk) hold(after WriteID, m Message) {
 	if accept, ok := m.Body.(AppendAccept); ok {
 		for i, h := range d.held {
@@ -198,7 +198,8 @@ func (d *disk) hold(after WriteID, m Message) {
 	d.held = append(d.held, heldMessage{after: after, msg: m})
 }
 
-// release appends the held messages whose writes are durable to dst.
+// release removes the held messages whose writes are now durable and appends them to
+// dst.
 func (d *disk) release(dst []Message) []Message {
 	kept := d.held[:0]
 	for _, h := range d.held {

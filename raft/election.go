@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// election is what a follower or a candidate knows of leaders and votes.
+// election holds the election state of a follower or candidate.
 type election struct {
 	deadline  time.Duration   // when to campaign
-	lastHeard time.Duration   // when the leader was last heard, or longAgo
-	votes     map[NodeID]bool // answers to this server's campaign: granted or not
-	lateVotes map[NodeID]bool // votes of this term, kept while it asks for pre-votes again; see countLateVote
+	lastHeard time.Duration   // last contact with the leader, or longAgo
+	votes     map[NodeID]bool // responses to the current campaign; true if granted
+	lateVotes map[NodeID]bool // this term's votes, kept during a new pre-vote; see countLateVote
 
 	abstaining bool // see Abstain
 }
 
-// Abstain keeps this server from campaigning, as long as it could not do a
-// leader's work. It still votes for others.
+// Abstain sets whether this server refrains from campaigning. Use it while the server
+// would be unable to act as leader. An abstaining server still votes for others.
 func (r *Raft) Abstain(abstain bool) { r.election.abstaining = abstain }
 
 // StepDown ends this server's leadership or candidacy.
@@ -28,14 +28,15 @@ func (r *Raft) StepDown(now time.Duration) {
 	}
 }
 
-// resetElectionTimer restarts the election timer. "Raft uses randomized
-// election timeouts to ensure that split votes are rare and that they are
+// resetElectionTimer restarts the election timer with a random timeout. "Raft uses
+// randomized election timeouts to ensure that split votes are rare and that they are
 // resolved quickly" (raft 5.2).
 func (r *Raft) resetElectionTimer() {
 	r.election.deadline = r.now + randomDuration(r.cfg.Rand, r.cfg.ElectionTimeoutMin, r.cfg.ElectionTimeoutMax)
 }
 
-// randomDuration returns a duration in [low, high), or low if there is none.
+// randomDuration returns a random duration in [low, high), or low if the range is
+// empty.
 func randomDuration(rnd *rand.Rand, low, high time.Duration) time.Duration {
 	if high <= low {
 		return low
@@ -43,12 +44,12 @@ func randomDuration(rnd *rand.Rand, low, high time.Duration) time.Duration {
 	return low + time.Duration(rnd.Int64N(int64(high-low)))
 }
 
-// mayCampaign reports whether this server may stand for election. It needs a vote
-// in the configuration in force, or in an older one while the change is not
-// committed: "a server that is not part of its own latest configuration should
-// still start new elections, as it might still be needed until the C_new entry is
-// committed" (thesis 4.2.2). A server without any configuration waits for one
-// (thesis 4.1), and a newcomer or a fenced server waits for its log.
+// mayCampaign reports whether this server may become a candidate. It must be a voter in
+// the current configuration or, while a change is uncommitted, in the previous one: "a
+// server that is not part of its own latest configuration should still start new
+// elections, as it might still be needed until the C_new entry is committed" (thesis
+// 4.2.2). A server with no configuration waits to receive one (thesis 4.1), and a
+// recovering or fenced server waits to receive the log.
 func (r *Raft) mayCampaign() bool {
 	if r.election.abstaining || r.hard.Newcomer() || r.Fenced() || r.stopReason != "" {
 		return false
@@ -67,10 +68,10 @@ func (r *Raft) mayCampaign() bool {
 	return false
 }
 
-// inLeaderLease reports whether this server ignores vote requests because it
-// has a leader: "if a server receives a RequestVote request within the minimum
-// election timeout of hearing from a current leader, it does not update its
-// term or grant its vote" (thesis 4.2.3). Leases rely on it.
+// inLeaderLease reports whether this server has a current leader and must therefore
+// ignore vote requests: "if a server receives a RequestVote request within the minimum
+// election timeout of hearing from a current leader, it does not update its term or
+// grant its vote" (thesis 4.2.3). Lease reads depend on this.
 func (r *Raft) inLeaderLease() bool {
 	if r.cfg.DisableCheckQuorum {
 		return false
@@ -78,8 +79,8 @@ func (r *Raft) inLeaderLease() bool {
 	return r.role == Leader || r.election.lastHeard > longAgo && r.now < r.election.lastHeard+r.cfg.ElectionTimeoutMin
 }
 
-// campaign tries to become leader. With pre-votes it first asks whether it could
-// win, and raises its term only if it could (thesis 9.6).
+// campaign tries to make this server the leader. With pre-vote enabled, it increments
+// its term only after a pre-vote shows that it could win (thesis 9.6).
 func (r *Raft) campaign() {
 	if r.cfg.DisablePreVote {
 		r.startElection(false)
@@ -94,8 +95,8 @@ func (r *Raft) campaign() {
 	r.requestVotes(r.hard.Term+1, VoteRequest{Pre: true})
 }
 
-// startElection raises the term and asks for votes. With transfer, the voters
-// learn that their leader wants this election (thesis 3.10).
+// startElection increments the term and requests votes. If transfer is set, the
+// requests tell the voters that the leader initiated this election (thesis 3.10).
 func (r *Raft) startElection(transfer bool) {
 	r.setTerm(r.hard.Term+1, r.cfg.ID)
 	r.role = Candidate
@@ -104,7 +105,7 @@ func (r *Raft) startElection(transfer bool) {
 	r.requestVotes(r.hard.Term, VoteRequest{Transfer: transfer})
 }
 
-// requestVotes votes for this server and asks the other voters for their votes.
+// requestVotes records this server's own vote and sends request to the other voters.
 func (r *Raft) requestVotes(term Term, request VoteRequest) {
 	r.members.endBootstrapIfCommitted(r.log.commit)
 	r.resetElectionTimer()
@@ -118,10 +119,10 @@ func (r *Raft) requestVotes(term Term, request VoteRequest) {
 	r.countVotes()
 }
 
-// handleVoteRequest grants the vote if this server has not voted for another
-// candidate in this term (raft 5.2), and if the candidate's log is at least as
-// up-to-date as its own (raft 5.4.1). A server that lost its log grants no vote;
-// see recovering.go. A pre-vote depends on the logs alone, and promises nothing.
+// handleVoteRequest grants the vote if this server has not voted for another candidate
+// in this term (raft 5.2) and the candidate's log is at least as up-to-date as its own
+// (raft 5.4.1). A server that has lost its log grants no votes; see recovering.go. A
+// pre-vote depends only on the logs and is not binding.
 func (r *Raft) handleVoteRequest(m Message, b VoteRequest) {
 	upToDate := b.LastTerm > r.log.lastTerm() || b.LastTerm == r.log.lastTerm() && b.LastIndex >= r.log.last()
 	upToDate = upToDate && r.mayVoteFor(m.From, b)
@@ -141,7 +142,7 @@ func (r *Raft) handleVoteRequest(m Message, b VoteRequest) {
 	r.send(m.From, VoteResponse{Granted: granted})
 }
 
-// handleVoteResponse counts an answer to this server's campaign.
+// handleVoteResponse counts a response to this server's campaign.
 func (r *Raft) handleVoteResponse(from NodeID, b VoteResponse) {
 	expected := Candidate
 	if b.Pre {
@@ -157,11 +158,12 @@ func (r *Raft) handleVoteResponse(from NodeID, b VoteResponse) {
 	r.countVotes()
 }
 
-// countLateVote counts a vote that arrives after the candidate has given up and
-// asks for pre-votes again. It is still a vote for this term. If the voters'
-// disks take longer than an election timeout, no vote comes sooner, and without
-// late votes there would never be a leader. Late votes end when this server
-// follows a leader, because the set of voters may have changed since.
+// countLateVote counts a vote that arrives after the candidate has timed out and
+// started another pre-vote. The vote is still valid for the current term. If the
+// voters' disk writes take longer than an election timeout, every vote is late, and
+// ignoring late votes would prevent any leader from being elected. Late votes are
+// discarded once this server follows a leader, because the set of voters may then
+// change.
 func (r *Raft) countLateVote(from NodeID, b VoteResponse) {
 	getsLateVote.Hit()
 	if b.Pre || !b.Granted || r.role != PreCandidate || r.election.lateVotes == nil {
@@ -173,7 +175,7 @@ func (r *Raft) countLateVote(from NodeID, b VoteResponse) {
 	}
 }
 
-// countVotes takes the next step once the votes decide the campaign.
+// countVotes tallies the votes and advances the campaign if it is won or lost.
 func (r *Raft) countVotes() {
 	switch r.members.quorum.tally(r.election.votes) {
 	case voteWon:
@@ -189,10 +191,9 @@ func (r *Raft) countVotes() {
 	}
 }
 
-// becomeLeader starts to lead the term that this server has won. The first
-// entry of a leader is a no-op, so that it can commit the entries of earlier
-// terms (raft 5.4.2, 8). The founder of a cluster appends the configuration
-// instead.
+// becomeLeader makes this server the leader of the term it has won. A new leader first
+// appends a no-op so that it can commit entries from earlier terms (raft 5.4.2, 8). A
+// bootstrapping server appends the initial configuration instead.
 func (r *Raft) becomeLeader() {
 	r.role = Leader
 	r.election.votes, r.election.lateVotes = nil, nil
@@ -202,15 +203,15 @@ func (r *Raft) becomeLeader() {
 	r.trace(becomesLeader)
 	if c := r.members.provisional; !c.IsZero() {
 		r.appendAsLeader(EntryConfig, AppendConfiguration(nil, c))
-		r.members.quorum.unanimous = true // until it is committed; see propose
+		r.members.quorum.unanimous = true // until it commits; see setProvisional
 	} else {
 		r.appendAsLeader(EntryNoop, nil)
 	}
 }
 
-// becomeFollower ends this server's leadership or candidacy, and enters the given
-// term, which is not below its own. It does not restart the election timer of a
-// candidate: a candidate that cannot win must not delay one that can.
+// becomeFollower ends this server's leadership or candidacy and moves to the given
+// term, which must be at least the current term. It does not reset a candidate's
+// election timer, so that a candidate that cannot win does not delay one that can.
 func (r *Raft) becomeFollower(term Term) {
 	if term > r.hard.Term {
 		vote := NodeID("")
@@ -230,12 +231,12 @@ func (r *Raft) becomeFollower(term Term) {
 	r.setLeader("")
 }
 
-// follow makes this server a follower of the leader of its term. It returns
-// false, and stops the server, if the term already has another leader. That cannot
-// happen in a correct cluster (raft 5.2).
+// follow makes this server a follower of leader in the current term. If the term
+// already has a different leader, which cannot happen in a correct cluster (raft 5.2),
+// it stops the server and returns false.
 func (r *Raft) follow(leader NodeID) bool {
 	if r.role == Leader || r.leader != "" && r.leader != leader {
-		if r.log.last() > 0 { // an empty server hears the leaders of all clusters
+		if r.log.last() > 0 { // an empty server accepts messages from any cluster
 			r.diverge("term %d has two leaders, %s and %s", r.hard.Term, r.leader, leader)
 		}
 		return false
@@ -251,18 +252,17 @@ func (r *Raft) follow(leader NodeID) bool {
 	return true
 }
 
-// setTerm changes the term and the vote. No message of the term leaves before
-// they are durable.
+// setTerm updates the term and vote. Outgoing messages are held until both are durable.
 func (r *Raft) setTerm(term Term, vote NodeID) {
 	if term > r.hard.Term {
-		r.catchUpIndex = 0 // a newcomer asks each new leader again
+		r.catchUpIndex = 0 // a recovering server must confirm each new leader
 	}
 	r.hard.Term, r.hard.Vote = term, vote
 	r.disk.hardChanged()
 }
 
-// setLeader records the leader of this term. Reads that wait for another one
-// fail.
+// setLeader records the leader of the current term and fails any reads forwarded to the
+// previous leader.
 func (r *Raft) setLeader(id NodeID) {
 	if r.leader == id {
 		return

@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// An Epoch identifies one history of a cluster. A new cluster is in epoch 0, and
-// each recovery (see [Raft.Recover]) begins a new one. A later recovery has a
-// higher epoch.
+// An Epoch identifies one history of a cluster. A new cluster is in epoch 0, and each
+// recovery (see [Raft.Recover]) starts a new, higher epoch.
 //
-// The epoch is the upper part of a term, as in ZooKeeper's transaction IDs:
+// The epoch is stored in the high bits of the term, as in ZooKeeper's transaction IDs:
 //
 //	 62                        31 30      25 24              0
 //	+----------------------------+----------+-----------------+
@@ -17,19 +16,19 @@ import (
 //	+----------------------------+----------+-----------------+
 //	 \------------------ Epoch ------------/
 //
-// So every message, entry and snapshot carries it, and entries of two histories
-// never have the same term. The middle field separates recoveries that two servers
-// begin in the same second. Terms below 2^40 are in epoch 0.
+// Every message, entry and snapshot therefore carries its epoch, and entries from
+// different histories never share a term. The server field distinguishes recoveries
+// that two servers start in the same second. Terms below 2^40 are in epoch 0.
 type Epoch uint64
 
 const (
 	electionBits = 25
 	serverBits   = 6
 	firstEpoch   = Epoch(1) << (40 - electionBits)
-	maxUnixTime  = 1<<32 - 1<<16 // in 2106; leaves room for recoveries after one with a wrong clock
+	maxUnixTime  = 1<<32 - 1<<16 // in 2106; leaves room for later recoveries if a clock is wrong
 )
 
-// Epoch returns the history that the term belongs to.
+// Epoch returns the epoch that t belongs to.
 func (t Term) Epoch() Epoch {
 	if e := Epoch(t >> electionBits); e >= firstEpoch {
 		return e

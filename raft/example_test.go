@@ -8,8 +8,8 @@ import (
 	"praetor/raft"
 )
 
-// A cluster of one: it elects itself, and a command is committed when the write
-// that holds it is durable.
+// A single-server cluster elects itself, and a command is committed as soon as the
+// write that contains it is durable.
 func Example() {
 	now := time.Duration(0)
 	r, err := raft.New(now, raft.Config{ID: "n1", Rand: rand.New(rand.NewPCG(1, 2))}, raft.Stored{})
@@ -21,7 +21,7 @@ func Example() {
 		panic(err)
 	}
 	index, term, err := r.Propose(now, [][]byte{[]byte("set x 1"), []byte("set y 2")})
-	fmt.Printf("proposed from %d on in term %d, %v\n", index, term, err)
+	fmt.Printf("proposed at index %d in term %d, %v\n", index, term, err)
 
 	for r.HasEffects() {
 		e := r.Effects()
@@ -35,7 +35,7 @@ func Example() {
 	}
 	fmt.Println(r.Status())
 	// Output:
-	// proposed from 2 on in term 1, <nil>
+	// proposed at index 2 in term 1, <nil>
 	// write #1: term 1, vote n1, 3 entries
 	// apply 1/1 voters n1
 	// apply 2/1 set x 1
@@ -47,7 +47,7 @@ func Example() {
 	// reached 3
 }
 
-// A Message travels as bytes.
+// Messages are encoded as bytes for transmission.
 func ExampleDecodeMessage() {
 	b := raft.AppendMessage(nil, raft.Message{
 		From: "n1", To: "n2", Cluster: 42, Term: 3,
@@ -60,5 +60,5 @@ func ExampleDecodeMessage() {
 	fmt.Println(err)
 	// Output:
 	// n1->n2 term 3 append after 4/2 commit 4: 5/3 x <nil>
-	// raft: decode message of kind 3: wire: message is cut short
+	// raft: decode message of kind 3: wire: message is truncated
 }

@@ -10,40 +10,39 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-var exhaustive = flag.Bool("exhaustive", false, "search all states of the scopes, which takes two minutes")
+var exhaustive = flag.Bool("exhaustive", false, "search every state of each scope (takes about two minutes)")
 
-// scopes are the searches. Every leader begins with an entry of its own, so two
-// terms have at least two entries.
+// scopes lists the state spaces to search. Every leader starts its term by appending an
+// entry, so two terms produce at least two entries.
 var scopes = []scope{
 	{name: "one term, slow disks", disks: freshDisks, lastTerm: 2, slowDisks: true, limit: counts{Commands: 1, Crashes: 1}},
 	{name: "two terms", disks: freshDisks, lastTerm: 3, limit: counts{Crashes: 1}},
-	{name: "a lost append is sent again", disks: freshDisks, lastTerm: 2, limit: counts{Heartbeats: 1, Commands: 1}},
+	{name: "a lost append is resent", disks: freshDisks, lastTerm: 2, limit: counts{Heartbeats: 1, Commands: 1}},
 	{name: "figure 8", disks: figure8, lastTerm: 5},
 }
 
-// freshDisks holds the disks of three servers in term 1. They have only a
+// freshDisks holds the disks of three servers in term 1 that store only a
 // configuration.
 var freshDisks = [3]Stored{diskOf(1), diskOf(1), diskOf(1)}
 
-// figure8 holds the disks of figure 8 (c) in the paper, reduced to three
-// servers. n1 led term 2 and n3 led term 3, and no other server has their
-// entries.
+// figure8 holds the disks from figure 8 (c) of the paper, reduced to three servers. n1
+// was leader in term 2 and n3 in term 3, and neither replicated its entry.
 //
 //	n1  1 2
 //	n2  1
 //	n3  1 3
 var figure8 = [3]Stored{diskOf(3, 2), diskOf(3), diskOf(3, 3)}
 
-// diskOf returns the disk of a server in the term hard. It has a snapshot at
-// index 1 with the configuration, and after it an entry for each of the terms.
+// diskOf returns the disk of a server in currentTerm. It has a snapshot at index 1 that
+// holds the configuration, followed by one entry for each of the terms.
 func diskOf(currentTerm Term, terms ...Term) Stored {
 	meta := SnapshotMeta{Index: 1, Term: 1, Config: configOf(serverIDs[:]...)}
 	return Stored{Hard: HardState{Cluster: 1, Term: currentTerm}, Snapshot: meta, Entries: entries(2, terms...)}
 }
 
-// TestAllInterleavings searches for a state that breaks one of the five
-// properties of figure 3, or an invariant of Check. With -exhaustive it
-// searches every state of the scopes, otherwise only the first ones.
+// TestAllInterleavings searches for a state that violates one of the five properties in
+// figure 3 or an invariant in Check. With -exhaustive it visits every state in each
+// scope; otherwise it stops at a limit.
 func TestAllInterleavings(t *testing.T) {
 	limit := testdepth.Pick(1000, 10_000, 50_000)
 	if *exhaustive {
@@ -60,10 +59,10 @@ func TestAllInterleavings(t *testing.T) {
 			if len(x.visits) >= limit {
 				coverage = "the first"
 			}
-			t.Logf("%s %d states, up to %d events away, %d states of a server, %.0f states/s",
+			t.Logf("%s %d states, depth %d, %d single-server states, %.0f states/s",
 				coverage, len(x.visits), x.depth, len(x.servers.table), float64(len(x.visits))/time.Since(start).Seconds())
 			if *exhaustive && coverage != "all" {
-				t.Error("the search did not end")
+				t.Error("search reached the state limit before finishing")
 			}
 		})
 	}
@@ -72,9 +71,9 @@ func TestAllInterleavings(t *testing.T) {
 // bug is a planted bug for the search to find. The zero value changes nothing.
 type bug struct {
 	persistsEarly bool                         // the driver calls Persisted before a write is durable
-	onRestart     func(*Stored)                // changes the disk
-	onReceive     func(*Raft, Message) Message // changes a message
-	onEvent       func(*Raft)                  // changes the server after an event
+	onRestart     func(*Stored)                // modifies the disk
+	onReceive     func(*Raft, Message) Message // modifies an incoming message
+	onEvent       func(*Raft)                  // modifies the server after an event
 }
 
 func (p bug) changeDisk(d *Stored) {
@@ -122,8 +121,7 @@ func votesForAnyLog(_ *Raft, m Message) Message {
 	return m
 }
 
-// skipsLogCheck accepts entries without comparing the term of the entry before
-// them.
+// skipsLogCheck accepts entries without checking the term of the preceding entry.
 func skipsLogCheck(r *Raft, m Message) Message {
 	if b, ok := m.Body.(AppendRequest); ok {
 		if term, ok := r.log.term(b.PrevIndex); ok {
@@ -146,7 +144,7 @@ func truncatesAlways(r *Raft, m Message) Message {
 	return m
 }
 
-// TestSearchFindsPlantedBugs shows that the search finds bugs if there are any.
+// TestSearchFindsPlantedBugs checks that the search detects known bugs.
 func TestSearchFindsPlantedBugs(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it tests the search itself, on many states")
 	for _, c := range []struct {
@@ -155,26 +153,26 @@ func TestSearchFindsPlantedBugs(t *testing.T) {
 		scope     scope
 		invariant string
 	}{
-		{"a vote is forgotten in a crash", bug{onRestart: func(d *Stored) { d.Hard.Vote = "" }}, scopes[1], "election safety"},
-		{"a vote leaves before it is durable", bug{persistsEarly: true}, scopes[0], "election safety"},
-		{"a vote for a log that lacks entries", bug{onReceive: votesForAnyLog}, scopes[1], "leader completeness"},
-		{"entries are taken with no look at the one before", bug{onReceive: skipsLogCheck}, scopes[3], "log matching"},
-		{"an append that comes late cuts off what follows it", bug{onReceive: truncatesAlways}, scopes[3], "leader completeness"},
-		{"an entry of an older term is committed by counting", bug{onEvent: commitsOldTerms}, scopes[3], "leader completeness"},
+		{"vote is lost in a crash", bug{onRestart: func(d *Stored) { d.Hard.Vote = "" }}, scopes[1], "election safety"},
+		{"vote is sent before it is durable", bug{persistsEarly: true}, scopes[0], "election safety"},
+		{"vote is granted to an outdated log", bug{onReceive: votesForAnyLog}, scopes[1], "leader completeness"},
+		{"append skips the consistency check", bug{onReceive: skipsLogCheck}, scopes[3], "log matching"},
+		{"delayed append truncates later entries", bug{onReceive: truncatesAlways}, scopes[3], "leader completeness"},
+		{"entry from an earlier term is committed by counting replicas", bug{onEvent: commitsOldTerms}, scopes[3], "leader completeness"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			x := explore(c.scope, c.planted, 1_000_000)
 			if x.failure == nil || !strings.HasPrefix(x.failure.Error(), c.invariant) {
-				t.Fatalf("%d states, found %v, not that %s is broken", len(x.visits), x.failure, c.invariant)
+				t.Fatalf("after %d states: failure = %v, want a violation of %s", len(x.visits), x.failure, c.invariant)
 			}
 			t.Logf("%d states: %v, after\n%s", len(x.visits), x.failure, x.path())
 		})
 	}
 }
 
-// The table keeps one state for all the histories that lead to it. This test
-// takes random paths with servers that have their full history. After each
-// event it compares them with the states in the table.
+// The table merges all histories that lead to the same state. This test follows random
+// paths with servers that keep their full history, and compares them with the states in
+// the table after each event.
 func TestMergedStatesAreEquivalent(t *testing.T) {
 	for _, s := range scopes {
 		x := &explorer{scope: s, servers: newStateTable(s, bug{}), seen: map[state]struct{}{}}
@@ -196,7 +194,7 @@ func TestMergedStatesAreEquivalent(t *testing.T) {
 				current = v.state
 				for i, n := range current {
 					if got, want := live[i].fingerprint(), x.servers.replay(n).fingerprint(); got != want {
-						t.Fatalf("%s, seed %d: after %v the server is\n%s\nin the table\n%s", s.name, seed, v, got, want)
+						t.Fatalf("%s, seed %d: after %v the server is\n%s\nbut the table has\n%s", s.name, seed, v, got, want)
 					}
 				}
 			}
@@ -213,7 +211,7 @@ func TestIgnoredFieldsExist(t *testing.T) {
 	skipped := a.runFingerprinter().skipped
 	for name := range ignoredFields {
 		if !skipped[name] {
-			t.Errorf("%s is left out of the form of a state, and there is no such field", name)
+			t.Errorf("ignoredFields lists %s, which does not exist", name)
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// fingerprint returns the same text for two states of a server exactly if they
-// differ in nothing but ignoredFields.
+// fingerprint returns a string that is equal for two server states if and only if they
+// differ only in ignoredFields.
 func (a *actor) fingerprint() string { return a.runFingerprinter().text.String() }
 
 func (a *actor) runFingerprinter() *fingerprinter {
@@ -19,36 +19,36 @@ func (a *actor) runFingerprinter() *fingerprinter {
 	return f
 }
 
-// ignoredFields are the fields that make no difference to the behaviour of a
-// server in the search, each with the reason. All other fields count, even
-// future ones.
+// ignoredFields maps each field that cannot affect a server's behavior in the search to
+// the reason why. All other fields, including any added later, are part of the
+// fingerprint.
 var ignoredFields = map[string]string{
-	"Raft.cfg":               "never changes",
-	"Raft.now":               "follows from counts.Beats",
-	"election.due":           "the search fires the timer",
-	"election.heard":         "CheckQuorum is off",
-	"leadership.heartbeat":   "the search fires the timer",
-	"progress.heard":         "CheckQuorum is off",
-	"progress.ackedSince":    "there are no leases without CheckQuorum",
-	"outbox.givenMessages":   "memory to be used again",
-	"outbox.givenReads":      "memory to be used again",
-	"askedReads.next":        "no reads are asked for",
-	"membership.provisional": "all have a configuration",
-	"log.base":               "nothing is compacted",
-	"log.baseTerm":           "nothing is compacted",
-	"SnapshotMeta.Config":    "never changes",
-	"placedConfig.config":    "never changes",
-	"quorum.voters":          "never changes",
-	"leadership.unsettled":   "follows from the log, as Check makes sure",
+	"Raft.cfg":                  "never changes",
+	"Raft.now":                  "derived from counts.Beats",
+	"election.deadline":         "the search fires the timer",
+	"election.lastHeard":        "CheckQuorum is off",
+	"leadership.nextHeartbeat":  "the search fires the timer",
+	"progress.lastHeard":        "CheckQuorum is off",
+	"progress.ackedSentAt":      "there are no leases without CheckQuorum",
+	"outbox.prevMessages":       "buffer kept for reuse",
+	"outbox.prevReads":          "buffer kept for reuse",
+	"forwardedReads.nextSeq":    "the search issues no reads",
+	"membership.provisional":    "every server has a configuration",
+	"log.base":                  "nothing is compacted",
+	"log.baseTerm":              "nothing is compacted",
+	"SnapshotMeta.Config":       "never changes",
+	"indexedConfig.config":      "never changes",
+	"quorum.voters":             "never changes",
+	"leadership.unsettledBytes": "derived from the log, as Check verifies",
 }
 
-// fingerprinter writes values as text, with everything that they refer to. It
-// skips ignoredFields. It numbers writes from the newest durable one, because
-// only the distance to that matters.
+// fingerprinter serializes values recursively as text, skipping ignoredFields. It
+// writes each WriteID relative to the last durable write, because only that difference
+// matters.
 type fingerprinter struct {
 	text    strings.Builder
 	durable WriteID
-	skipped map[string]bool // the fields that it has ignored
+	skipped map[string]bool // ignored fields encountered so far
 }
 
 func (f *fingerprinter) write(v reflect.Value) {
@@ -82,7 +82,7 @@ func (f *fingerprinter) write(v reflect.Value) {
 	case reflect.Map:
 		f.writeMap(v)
 	case reflect.Func:
-		panic("a state holds a func")
+		panic("cannot fingerprint a func")
 	default:
 		if v.Type() == reflect.TypeFor[WriteID]() {
 			fmt.Fprintf(&f.text, "%d ", max(v.Uint(), uint64(f.durable))-uint64(f.durable))
@@ -92,7 +92,7 @@ func (f *fingerprinter) write(v reflect.Value) {
 	}
 }
 
-// writeMap writes a map whose keys are strings. It sorts them.
+// writeMap writes a map with string keys in sorted order.
 func (f *fingerprinter) writeMap(v reflect.Value) {
 	keys := v.MapKeys()
 	slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) })

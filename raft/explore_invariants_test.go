@@ -5,26 +5,26 @@ import (
 	"slices"
 )
 
-// This file holds the rules that the exhaustive search checks in every state:
-// the five properties of the paper's figure 3. Check has the rules for a single
-// server. The search calls it when a server reaches a new state.
+// This file defines the invariants that the exhaustive search checks in every state:
+// the five properties in figure 3 of the paper. The search also calls Check, which
+// covers single-server invariants, whenever a server reaches a new state.
 
-// view is what the rules need to know about one server.
+// view is the part of a server's state that the invariants examine.
 type view struct {
 	id         NodeID
-	leaderTerm Term   // the term that it leads, or 0
-	ledTerms   []Term // every term that it ever led
+	leaderTerm Term   // current term if the server is leader, or 0
+	ledTerms   []Term // every term in which it was leader
 	entries    []Entry
 	history    []appliedEntry
 }
 
-// view returns what the rules need to know about the server.
+// view returns the part of the server's state that the invariants examine.
 func (a *actor) view() view {
 	return view{id: a.id, leaderTerm: a.leaderTerm(), ledTerms: a.ledTerms, entries: a.raft.log.entries, history: a.history}
 }
 
-// checkInvariants returns an error that names the rule which two servers break, or
-// nil.
+// checkInvariants returns an error naming the first invariant that the two servers
+// violate, or nil.
 func checkInvariants(a, b *view) error {
 	for _, check := range [...]func(a, b *view) error{electionSafety, logMatching, stateMachineSafety, leaderCompleteness} {
 		if err := check(a, b); err != nil {
@@ -34,7 +34,7 @@ func checkInvariants(a, b *view) error {
 	return leaderCompleteness(b, a)
 }
 
-// electionSafety: "at most one leader can be elected in a given term".
+// electionSafety checks that "at most one leader can be elected in a given term".
 func electionSafety(a, b *view) error {
 	for _, t := range a.ledTerms {
 		if slices.Contains(b.ledTerms, t) {
@@ -44,33 +44,32 @@ func electionSafety(a, b *view) error {
 	return nil
 }
 
-// appendOnly: "a leader never overwrites or deletes entries in its log; it only
-// appends new entries".
+// appendOnly checks that "a leader never overwrites or deletes entries in its log; it
+// only appends new entries".
 func appendOnly(id NodeID, before, after []Entry) error {
 	for i, e := range before {
 		if i >= len(after) || !equalEntries(e, after[i]) {
-			return fmt.Errorf("leader append-only: %s, a leader, had %v in its log", id, e)
+			return fmt.Errorf("leader append-only: leader %s removed or overwrote %v", id, e)
 		}
 	}
 	return nil
 }
 
-// logMatching: "if two logs contain an entry with the same index and term, then
-// the logs are identical in all entries up through the given index".
+// logMatching checks that "if two logs contain an entry with the same index and term,
+// then the logs are identical in all entries up through the given index".
 func logMatching(a, b *view) error {
 	agree := false
 	for i := min(len(a.entries), len(b.entries)) - 1; i >= 0; i-- {
 		agree = agree || a.entries[i].Term == b.entries[i].Term
 		if agree && !equalEntries(a.entries[i], b.entries[i]) {
-			return fmt.Errorf("log matching: %s has %v, %s has %v, and they agree there or later", a.id, a.entries[i], b.id, b.entries[i])
+			return fmt.Errorf("log matching: %s has %v, %s has %v, although their terms match at that index or a later one", a.id, a.entries[i], b.id, b.entries[i])
 		}
 	}
 	return nil
 }
 
-// leaderCompleteness: "if a log entry is committed in a given term, then that
-// entry will be present in the logs of the leaders for all higher-numbered
-// terms".
+// leaderCompleteness checks that "if a log entry is committed in a given term, then
+// that entry will be present in the logs of the leaders for all higher-numbered terms".
 func leaderCompleteness(leader, other *view) error {
 	for i, c := range other.history {
 		if leader.leaderTerm > c.term && (i >= len(leader.entries) || !equalEntries(leader.entries[i], c.entry)) {
@@ -81,9 +80,9 @@ func leaderCompleteness(leader, other *view) error {
 	return nil
 }
 
-// stateMachineSafety: "if a server has applied a log entry at a given index to
-// its state machine, no other server will ever apply a different log entry for
-// the same index".
+// stateMachineSafety checks that "if a server has applied a log entry at a given index
+// to its state machine, no other server will ever apply a different log entry for the
+// same index".
 func stateMachineSafety(a, b *view) error {
 	for i := range min(len(a.history), len(b.history)) {
 		if err := checkSameEntry(a.id, a.history[i].entry, b.id, b.history[i].entry); err != nil {

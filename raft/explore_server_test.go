@@ -6,54 +6,53 @@ import (
 	"time"
 )
 
-// This file is about a single server in the exhaustive search: the events that
-// it can get, and how it handles them.
+// This file models a single server in the exhaustive search: the events it can receive
+// and how it handles them.
 
-// event is an event of one server. From 0 on it is the delivery of the message
-// with that number. Below 0 it is one of these:
+// event is an input to one server. A non-negative value delivers the message with that
+// number. A negative value is one of the local events below.
 type event int32
 
 const (
 	writeDone     event = -1 - iota // the server's oldest write becomes durable
 	timeout                         // its election timer fires
 	heartbeat                       // its heartbeat timer fires
-	proposal                        // a client gives it a command
-	restart                         // it crashes and starts again
-	pruneMessages                   // nothing happens; see explorer.settle
+	proposal                        // a client submits a command
+	restart                         // it crashes and restarts
+	pruneMessages                   // no effect on the server; see explorer.normalize
 )
 
-// label describes an event below 0.
+// label describes a local event.
 func (ev event) label() string {
-	return [...]string{"its write is durable", "times out", "beats", "is given a command", "crashes and restarts", "settles"}[-1-ev]
+	return [...]string{"completes a write", "times out", "sends heartbeats", "receives a command", "crashes and restarts", "prunes old messages"}[-1-ev]
 }
 
-// actor is a server in the search, with the part of its history that the rules
-// need. A crash does not change that part.
+// actor is a server in the search, together with the history that the invariants need.
+// The history survives crashes.
 type actor struct {
 	*member
 	bug       bug
-	sent      []Message      // after the last event
-	history   []appliedEntry // every entry that it ever applied
-	ledTerms  []Term         // every term that it ever led
+	sent      []Message      // messages sent in response to the last event
+	history   []appliedEntry // every entry it has ever applied
+	ledTerms  []Term         // every term in which it was leader
 	counts    counts
-	violation error // the first rule that this server alone broke, or nil
+	violation error // first single-server invariant violated, or nil
 }
 
-// counts are the numbers of events that a scope limits.
+// counts holds the number of events of each kind that a scope limits.
 type counts struct{ Heartbeats, Commands, Crashes int }
 
-// appliedEntry is an entry and the server's term when it applied the entry. A leader
-// applies an entry as soon as it is committed, so its term is that of the
-// commitment.
+// appliedEntry is an entry and the term in which the server applied it. A leader
+// applies an entry as soon as it commits, so on a leader this is the term in which the
+// entry was committed.
 type appliedEntry struct {
 	entry Entry
 	term  Term
 }
 
-// newActor returns a server that has started with the disk. Its clock moves
-// only by one tick for each heartbeat, because the search itself fires the
-// timers. Each message has at most one entry, so that a single entry can be
-// lost.
+// newActor returns a server started from disk. Because the search fires timers
+// directly, the clock advances only by one tick per heartbeat. Each message carries at
+// most one entry, so that entries can be lost individually.
 func newActor(id NodeID, disk Stored, slow bool, p bug) *actor {
 	cfg := Config{DisablePreVote: true, DisableCheckQuorum: true, MaxAppendBytes: 1}
 	a := &actor{member: newMember(id, cfg), bug: p}
@@ -71,7 +70,7 @@ func (a *actor) restart() {
 	}
 }
 
-// handle gives the server an event and carries out the effects.
+// handle delivers an event to the server and applies the resulting effects.
 func (a *actor) handle(ev event, m Message) {
 	a.sent = nil
 	entries, termBefore := a.raft.log.entries, a.leaderTerm()
@@ -118,8 +117,8 @@ func (a *actor) deliver(ev event, m Message) {
 	}
 }
 
-// enabledEvents returns the events below 0 that can come next. No server campaigns
-// for a term after last.
+// enabledEvents returns the local events that can occur next. No server campaigns for a
+// term after lastTerm.
 func (a *actor) enabledEvents(lastTerm Term) []event {
 	events := []event{restart}
 	if len(a.writes) > 0 {
@@ -135,11 +134,12 @@ func (a *actor) enabledEvents(lastTerm Term) []event {
 	return events
 }
 
-// busy reports whether the server waits for its disk. A leader never does,
-// because it writes at the same time as its followers (thesis 10.2.1).
+// busy reports whether the server is waiting for its disk. A leader never waits,
+// because it writes in parallel with its followers (thesis 10.2.1).
 func (a *actor) busy() bool { return len(a.writes) > 0 && a.leaderTerm() == 0 }
 
-// applyEffects carries out the effects as a driver does. The writes wait for persist.
+// applyEffects processes effects like a driver. Writes stay queued until persist is
+// called.
 func (a *actor) applyEffects() {
 	for a.raft.HasEffects() {
 		e := a.drain(a.now())
@@ -160,7 +160,7 @@ func (a *actor) applyEffects() {
 
 func (a *actor) recordViolation(err error) { a.violation = cmp.Or(a.violation, err) }
 
-// leaderTerm returns the term that the server leads, or 0.
+// leaderTerm returns the current term if the server is leader, or 0.
 func (a *actor) leaderTerm() Term {
 	if a.raft.Role() != Leader {
 		return 0

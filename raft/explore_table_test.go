@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// stateTable holds every state that a single server has reached, and every message
-// that was sent.
+// stateTable assigns a number to every state that a single server has reached and to
+// every message that has been sent.
 type stateTable struct {
 	scope         scope
 	bug           bug
@@ -18,17 +18,17 @@ type stateTable struct {
 
 // serverState is a state of one server.
 type serverState struct {
-	parent int32           // the state that first led to it, or -1
-	via    event           // the event that led to it; in a first state, the server's number
+	parent int32           // predecessor through which it was first reached, or -1
+	via    event           // event that led to it; the server's number in an initial state
 	next   map[event]int32 // the next state after each event that was tried
 
-	enabled   []event // the events below 0 that can come next
-	busy      bool    // it waits for its disk, and gets no messages
-	sent      []event // every message that it ever sent, sorted
-	term      Term    // durable
+	enabled   []event // local events that can occur next
+	busy      bool    // waiting for its disk; receives no messages
+	sent      []event // every message it has ever sent, sorted
+	term      Term    // durable term
 	counts    counts
 	view      view
-	violation error // the rule that this server alone broke, or nil
+	violation error // single-server invariant violated, or nil
 }
 
 func newStateTable(s scope, p bug) *stateTable {
@@ -37,7 +37,7 @@ func newStateTable(s scope, p bug) *stateTable {
 
 func (t *stateTable) at(n int32) *serverState { return &t.table[n] }
 
-// initialState returns the state in which the search begins.
+// initialState returns the state in which the search starts.
 func (t *stateTable) initialState() state {
 	var s state
 	for i := range serverIDs {
@@ -50,7 +50,7 @@ func (t *stateTable) startActor(i int) *actor {
 	return newActor(serverIDs[i], t.scope.disks[i], t.scope.slowDisks, t.bug)
 }
 
-// successor returns the state that the event h leads to from state n.
+// successor returns the state that results from event ev in state n.
 func (t *stateTable) successor(n int32, ev event) int32 {
 	next, ok := t.table[n].next[ev]
 	if ok {
@@ -70,7 +70,8 @@ func (t *stateTable) successor(n int32, ev event) int32 {
 	return next
 }
 
-// replay returns a server in state n. It replays the events that first led there.
+// replay returns a server in state n by replaying the events that first led to that
+// state.
 func (t *stateTable) replay(n int32) *actor {
 	s := t.table[n]
 	if s.parent < 0 {
@@ -89,8 +90,8 @@ func (t *stateTable) handle(a *actor, ev event) {
 	a.handle(ev, m)
 }
 
-// internState returns the number of the server's state. A state that was not reached
-// before gets a new number.
+// internState returns the number of the server's state, assigning a new number if the
+// state has not been seen before.
 func (t *stateTable) internState(a *actor, s serverState) int32 {
 	key := fmt.Sprint(a.id, a.fingerprint(), s.sent)
 	if n, ok := t.byFingerprint[key]; ok {
@@ -105,7 +106,7 @@ func (t *stateTable) internState(a *actor, s serverState) int32 {
 	return n
 }
 
-// internMessage returns the number of a message.
+// internMessage returns the number of m, assigning a new number if necessary.
 func (t *stateTable) internMessage(m Message) event {
 	key := string(AppendMessage(nil, m))
 	ev, ok := t.byBytes[key]
@@ -117,8 +118,8 @@ func (t *stateTable) internMessage(m Message) event {
 	return ev
 }
 
-// stillRelevant returns the messages that can have an effect on a server in the
-// last term.
+// stillRelevant returns the messages that can still affect a server in the scope's last
+// term.
 func (t *stateTable) stillRelevant(sent []event) []event {
 	return slices.DeleteFunc(slices.Clone(sent), func(ev event) bool {
 		m := t.messages[ev]
@@ -127,7 +128,7 @@ func (t *stateTable) stillRelevant(sent []event) []event {
 	})
 }
 
-// insert returns a copy of the sorted set that contains h.
+// insert returns the sorted set with ev added. It does not modify set.
 func insert(set []event, ev event) []event {
 	i, found := slices.BinarySearch(set, ev)
 	if found {

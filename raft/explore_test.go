@@ -6,64 +6,63 @@ import (
 	"strings"
 )
 
-// This file searches every state that three servers can reach, whatever the
-// network, the disks, the timers and crashes do. Only the number of some events
-// is limited. It is model checking, but it checks the code itself and not a
-// model of it.
+// This file searches every state that three servers can reach under any behavior of the
+// network, disks, timers and crashes, limiting only the number of certain events. It is
+// model checking applied to the real code instead of a model.
 //
-// Two facts make that cheap. First, the network is the set of all messages that
-// were ever sent. A lost message is one that is never delivered, a repeated one
-// is delivered again, and no message has to be removed. Second, what a server
-// does depends only on its own state and the event. So each pair of state and
-// event is computed once, and a state of the cluster is just three numbers:
+// Two observations make the search cheap. First, the network is modeled as the set of
+// all messages ever sent: a lost message is never delivered, a duplicate is delivered
+// again, and no message has to be removed. Second, a server's behavior depends only on
+// its own state and the event. Each (state, event) pair is therefore computed once, and
+// a cluster state is just three numbers:
 //
 //	states of one server                     states of the cluster
 //
 //	#0 n1 follower in term 1                 (0, 1, 2)
 //	#3 n1 times out in #0: campaigns         (3, 1, 2)
-//	#4 n2 is asked in #1: votes for n1       (3, 4, 2)
+//	#4 n2 gets the request in #1: votes      (3, 4, 2)
 //	#5 n1 gets the vote in #3: leads         (5, 4, 2)
-//	#6 n3 is asked in #2: votes for n1       (3, 1, 6) (3, 4, 6) (5, 4, 6)
+//	#6 n3 gets the request in #2: votes      (3, 1, 6) (3, 4, 6) (5, 4, 6)
 //
-// The search does not keep the servers themselves. It keeps only the event that
-// first led to each state. To try another event in a state, it replays the
-// events up to there.
+// The search does not store the servers themselves, only the event that first led to
+// each state. To try another event in a state, it replays the events leading to that
+// state.
 
-// serverIDs are the servers of a search, in the order of their numbers in a state.
+// serverIDs lists the servers in the order in which they appear in a state.
 var serverIDs = [3]NodeID{"n1", "n2", "n3"}
 
-// scope says where a search begins, and its limits.
+// scope defines the initial state and the limits of a search.
 type scope struct {
 	name      string
 	disks     [3]Stored
 	lastTerm  Term   // no server campaigns for a later term
-	slowDisks bool   // writes take time: a crash may come before they are durable
-	limit     counts // of all three servers together
+	slowDisks bool   // writes take time, so a crash can lose them
+	limit     counts // totals across all three servers
 }
 
-// state is a state of the cluster: the numbers of its servers' states.
+// state is a cluster state: the state number of each server.
 type state [3]int32
 
-// visit is a state of the cluster and the event that first led to it.
+// visit is a cluster state and the event that first led to it.
 type visit struct {
 	state  state
-	parent int32 // the visit before
+	parent int32 // index of the previous visit
 	server int8
 	via    event
 }
 
-// explorer searches breadth first, so it finds a shortest path to a failure.
+// explorer performs a breadth-first search, so it finds a shortest path to any failure.
 type explorer struct {
 	scope   scope
 	servers *stateTable
 	visits  []visit
 	seen    map[state]struct{}
-	depth   int   // the number of events up to the furthest state
-	failure error // the rule that the last visit broke, or nil
+	depth   int   // number of events leading to the deepest state
+	failure error // invariant violated by the last visit, or nil
 }
 
-// explore searches until a state breaks a rule, there are no more states, or it
-// has found as many as limit.
+// explore searches until a state violates an invariant, no states remain, or limit
+// states have been found.
 func explore(s scope, p bug, limit int) *explorer {
 	x := &explorer{scope: s, servers: newStateTable(s, p), seen: map[state]struct{}{}}
 	x.visit(x.servers.initialState(), -1, 0, 0)
@@ -76,7 +75,7 @@ func explore(s scope, p bug, limit int) *explorer {
 	return x
 }
 
-// expand visits every state that is one event away from a visited one.
+// expand visits every state that is one event away from the given visit.
 func (x *explorer) expand(from int32) {
 	s := x.visits[from].state
 	for i, n := range s {
@@ -98,7 +97,7 @@ func (x *explorer) expand(from int32) {
 	}
 }
 
-// withinLimits reports whether the limits of the search allow the event.
+// withinLimits reports whether the scope's limits allow the event.
 func (x *explorer) withinLimits(s state, ev event) bool {
 	var n counts
 	for _, i := range s {
@@ -116,7 +115,7 @@ func (x *explorer) withinLimits(s state, ev event) bool {
 	return true
 }
 
-// step gives server i an event in a visited state.
+// step delivers an event to server i in a visited state.
 func (x *explorer) step(from int32, i int, ev event) {
 	s := x.visits[from].state
 	next := x.servers.successor(s[i], ev)
@@ -127,8 +126,8 @@ func (x *explorer) step(from int32, i int, ev event) {
 	x.visit(x.normalize(s), from, i, ev)
 }
 
-// normalize removes the messages that can no longer have an effect. Once the last
-// term is durable on all servers, they ignore messages of earlier terms.
+// normalize removes messages that can no longer have an effect. Once the last term is
+// durable on all servers, they ignore messages from earlier terms.
 func (x *explorer) normalize(s state) state {
 	for _, n := range s {
 		if x.servers.at(n).term < x.scope.lastTerm {
@@ -141,7 +140,8 @@ func (x *explorer) normalize(s state) state {
 	return s
 }
 
-// visit records a state, unless it was visited before, and checks the rules.
+// visit records a state and checks the invariants, unless the state was already
+// visited.
 func (x *explorer) visit(s state, from int32, server int, via event) {
 	if _, ok := x.seen[s]; ok {
 		return

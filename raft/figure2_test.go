@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// The tests in this file are the rules of raft figure 2, in the order and the
-// words of the paper.
+// The tests in this file check the rules in figure 2 of the Raft paper, following the
+// paper's order and wording.
 
 func expectMessages(t *testing.T, got []Message, want ...Body) {
 	t.Helper()
@@ -29,7 +29,7 @@ func TestRequestVoteReplyFalseIfTermIsLessThanCurrentTerm(t *testing.T) {
 	got := c.deliver("n2", 1, VoteRequest{LastIndex: 9, LastTerm: 1})
 	expectMessages(t, got, StaleTerm{})
 	if got[0].Term != 2 || c.hard.Vote != "" {
-		t.Errorf("answered in term %d, voted for %q", got[0].Term, c.hard.Vote)
+		t.Errorf("response term = %d, vote = %q; want term 2 and no vote", got[0].Term, c.hard.Vote)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestAppendEntriesReplyFalseIfTermIsLessThanCurrentTerm(t *testing.T) {
 		expectMessages(t, c.deliver("n2", 1, b), StaleTerm{})
 	}
 	if c.Leader() != "" || c.LastIndex() != 2 || c.Committed() != 0 {
-		t.Errorf("it follows a leader of the past:\n%v", c.Status())
+		t.Errorf("server accepted a leader with a stale term:\n%v", c.Status())
 	}
 }
 
@@ -85,7 +85,7 @@ func TestAppendEntriesReplyFalseIfLogDoesNotContainAnEntryAtPrevLogIndexWhoseTer
 		t.Logf("%+v", tc)
 		expectMessages(t, c.deliver("n2", 4, AppendRequest{PrevIndex: tc.prev, PrevTerm: tc.prevTerm}), tc.want)
 		if want := []Term{1, 1, 2, 2}; !slices.Equal(c.terms(), want) {
-			t.Errorf("log %v, want %v", c.terms(), want)
+			t.Errorf("log terms = %v, want %v", c.terms(), want)
 		}
 	}
 }
@@ -100,8 +100,8 @@ func TestAppendEntriesDeleteAConflictingEntryAndAllThatFollowItAndAppendNewOnes(
 	}{
 		{4, 2, []Term{3}, []Term{1, 1, 2, 2, 3}},
 		{3, 2, []Term{3}, []Term{1, 1, 2, 3}},          // replaces 4
-		{1, 1, []Term{3, 3}, []Term{1, 3, 3}},          // replaces all behind 1
-		{2, 1, []Term{2, 2, 3}, []Term{1, 1, 2, 2, 3}}, // 3 and 4 are there already
+		{1, 1, []Term{3, 3}, []Term{1, 3, 3}},          // replaces everything after 1
+		{2, 1, []Term{2, 2, 3}, []Term{1, 1, 2, 2, 3}}, // 3 and 4 are already present
 		{2, 1, []Term{2}, []Term{1, 1, 2, 2}},          // a prefix: nothing is deleted
 	} {
 		c := newCore(t, nil, 1, 1, 2, 2)
@@ -109,7 +109,7 @@ func TestAppendEntriesDeleteAConflictingEntryAndAllThatFollowItAndAppendNewOnes(
 		got := c.deliver("n2", 4, AppendRequest{PrevIndex: tc.prev, PrevTerm: tc.prevTerm, Entries: entries(tc.prev+1, tc.new...)})
 		expectMessages(t, got, AppendAccept{Match: tc.prev + Index(len(tc.new))})
 		if !slices.Equal(c.terms(), tc.want) {
-			t.Errorf("log %v, want %v", c.terms(), tc.want)
+			t.Errorf("log terms = %v, want %v", c.terms(), tc.want)
 		}
 	}
 }
@@ -125,19 +125,19 @@ func TestAppendEntriesSetCommitIndexToTheLesserOfLeaderCommitAndIndexOfLastNewEn
 		c := newCore(t, nil, 1, 1, 2, 2)
 		c.deliver("n2", 4, AppendRequest{PrevIndex: 2, PrevTerm: 1, Commit: tc.commit, Entries: entries(3, tc.new...)})
 		if c.Committed() != tc.want {
-			t.Errorf("leader's commit %d, entries %v: committed %d, want %d", tc.commit, tc.new, c.Committed(), tc.want)
+			t.Errorf("leader commit %d, entries %v: Committed() = %d, want %d", tc.commit, tc.new, c.Committed(), tc.want)
 		}
 	}
 	c := newCore(t, nil, 1, 1, 2, 2)
 	c.deliver("n2", 4, AppendRequest{PrevIndex: 4, PrevTerm: 2, Commit: 4})
 	c.deliver("n2", 4, AppendRequest{PrevIndex: 2, PrevTerm: 1, Commit: 2})
 	if c.Committed() != 4 {
-		t.Errorf("an old message took the commit index back to %d", c.Committed())
+		t.Errorf("Committed() = %d after a delayed message, want 4", c.Committed())
 	}
 }
 
-// Rules for all servers 2. A pre-vote and its answer do not count, because no
-// server is in their term yet (thesis 9.6).
+// Rules for all servers 2. Pre-vote requests and responses are exempt, because no
+// server has entered their term yet (thesis 9.6).
 func TestAllServersIfRPCContainsANewerTermConvertToFollower(t *testing.T) {
 	for _, m := range sampleMessages() {
 		for _, role := range []Role{Follower, Candidate, Leader} {
@@ -162,7 +162,7 @@ func TestAllServersIfRPCContainsANewerTermConvertToFollower(t *testing.T) {
 			case AppendRequest:
 				m.Body = AppendRequest{}
 			case TimeoutNow:
-				want, wantRole = 10, Candidate // it enters term 9, and campaigns for the next
+				want, wantRole = 10, Candidate // enters term 9, then campaigns for term 10
 			}
 			c.deliver("n2", 9, m.Body)
 			if c.Term() != want || c.Role() != wantRole {
@@ -177,15 +177,15 @@ func TestFollowersIfElectionTimeoutElapsesConvertToCandidate(t *testing.T) {
 	c := newCore(t, nil, 1)
 	c.Tick(c.Deadline() - 1)
 	if c.Role() != Follower {
-		t.Fatal("it campaigns before its deadline")
+		t.Fatal("follower campaigned before its deadline")
 	}
 	c.Tick(c.Deadline())
 	if c.Role() != Candidate {
-		t.Fatal("it does not campaign at its deadline")
+		t.Fatal("follower did not campaign at its deadline")
 	}
 }
 
-// The other half of that rule: "without receiving AppendEntries RPC from
+// The second half of rule 2 for followers: "without receiving AppendEntries RPC from
 // current leader or granting vote to candidate".
 func TestFollowersResetTimerOnLeaderContactOrGrantedVote(t *testing.T) {
 	for _, b := range []Body{AppendRequest{}, Heartbeat{}, SnapshotPart{Meta: SnapshotMeta{Index: 9, Term: 1}}, VoteRequest{LastIndex: 1, LastTerm: 1}} {
@@ -194,14 +194,14 @@ func TestFollowersResetTimerOnLeaderContactOrGrantedVote(t *testing.T) {
 		c.now = before - 1
 		c.deliver("n2", 2, b)
 		if c.Deadline() < before-1+c.cfg.ElectionTimeoutMin {
-			t.Errorf("%T: the deadline moves from %v to %v only", b, before, c.Deadline())
+			t.Errorf("%T: deadline moved from %v to %v, want a full election timeout", b, before, c.Deadline())
 		}
 	}
 	c := newCore(t, nil, 1)
 	before := c.Deadline()
 	c.now = before - 1
 	if c.deliver("n2", 2, VoteRequest{}); c.Deadline() != before {
-		t.Error("a candidate that gets no vote puts off the election")
+		t.Error("rejected vote request reset the election timer")
 	}
 }
 
@@ -212,10 +212,10 @@ func TestCandidatesIncrementTermVoteForSelfResetTimerAndSendRequestVoteToAll(t *
 	want := VoteRequest{LastIndex: 2, LastTerm: 2}
 	expectMessages(t, got, want, want)
 	if c.hard.Vote != "n1" || c.Term() != 3 {
-		t.Errorf("voted for %q in term %d", c.hard.Vote, c.Term())
+		t.Errorf("voted for %q in term %d, want n1 in term 3", c.hard.Vote, c.Term())
 	}
 	if wait := c.Deadline() - c.now; wait < c.cfg.ElectionTimeoutMin || wait >= c.cfg.ElectionTimeoutMax {
-		t.Errorf("the next election is due in %v", wait)
+		t.Errorf("next election in %v, want within the election timeout range", wait)
 	}
 }
 
@@ -227,12 +227,12 @@ func TestCandidatesIfVotesFromMajorityBecomeLeader(t *testing.T) {
 		rejected []NodeID
 		want     Role
 	}{
-		{"its own vote", nil, nil, Candidate},
-		{"one more", []NodeID{"n2"}, nil, Leader},
-		{"of a stranger", []NodeID{"n9"}, nil, Candidate},
-		{"one more, one refused", []NodeID{"n2"}, []NodeID{"n3"}, Leader},
-		{"refused twice", nil, []NodeID{"n2", "n3"}, Follower},
-		{"refused twice by one", nil, []NodeID{"n2", "n2"}, Candidate},
+		{"own vote only", nil, nil, Candidate},
+		{"one vote granted", []NodeID{"n2"}, nil, Leader},
+		{"vote from a non-member", []NodeID{"n9"}, nil, Candidate},
+		{"one granted, one rejected", []NodeID{"n2"}, []NodeID{"n3"}, Leader},
+		{"two rejections", nil, []NodeID{"n2", "n3"}, Follower},
+		{"duplicate rejection", nil, []NodeID{"n2", "n2"}, Candidate},
 	} {
 		c := newCore(t, nil, 1)
 		c.timeOut()
@@ -243,7 +243,7 @@ func TestCandidatesIfVotesFromMajorityBecomeLeader(t *testing.T) {
 			c.deliver(id, 2, VoteResponse{Granted: true})
 		}
 		if c.Role() != tc.want {
-			t.Errorf("%s: %s, want %s", tc.name, c.Role(), tc.want)
+			t.Errorf("%s: Role() = %s, want %s", tc.name, c.Role(), tc.want)
 		}
 	}
 }
@@ -254,11 +254,11 @@ func TestCandidatesFollowANewLeaderOrTimeOutAgain(t *testing.T) {
 	c.timeOut()
 	c.timeOut()
 	if c.Role() != Candidate || c.Term() != 3 {
-		t.Fatalf("%s in term %d", c.Role(), c.Term())
+		t.Fatalf("got %s in term %d, want candidate in term 3", c.Role(), c.Term())
 	}
 	c.deliver("n3", 3, Heartbeat{})
 	if c.Role() != Follower || c.Leader() != "n3" || c.hard.Vote != "n1" {
-		t.Errorf("%s of %q, voted for %q", c.Role(), c.Leader(), c.hard.Vote)
+		t.Errorf("role = %s, leader = %q, vote = %q; want follower, n3, n1", c.Role(), c.Leader(), c.hard.Vote)
 	}
 }
 
@@ -278,9 +278,9 @@ func TestLeadersSendUponElectionAndDuringIdlePeriods(t *testing.T) {
 	}
 }
 
-// Rules for leaders 2: "respond after entry applied to state machine". The
-// caller does that when Effects hands out the entry. This test checks that it
-// does so once a majority has the entry, and only once.
+// Rules for leaders 2: "respond after entry applied to state machine". The driver
+// responds when Effects returns the entry. This test checks that Effects returns it
+// exactly once, after a majority has stored it.
 func TestLeadersDeliverEntryOnceMajorityHasIt(t *testing.T) {
 	c := newCore(t, nil, 1).makeLeader()
 	first, term, err := c.Propose(c.now, [][]byte{[]byte("a"), []byte("b")})
@@ -289,15 +289,15 @@ func TestLeadersDeliverEntryOnceMajorityHasIt(t *testing.T) {
 	}
 	c.flush()
 	if c.Committed() != 2 {
-		t.Fatalf("committed %d with no answer", c.Committed())
+		t.Fatalf("Committed() = %d before any acknowledgment, want 2", c.Committed())
 	}
 	c.Receive(c.now, Message{From: "n3", To: "n1", Cluster: 1, Term: 2, Body: AppendAccept{Match: 3}})
 	if got := c.Effects().Committed; len(got) != 1 || got[0].Index != 3 {
-		t.Fatalf("handed out %v", got)
+		t.Fatalf("Effects().Committed = %v, want only entry 3", got)
 	}
 	c.deliver("n2", 2, AppendAccept{Match: 3})
 	if c.Committed() != 3 {
-		t.Errorf("committed %d", c.Committed())
+		t.Errorf("Committed() = %d, want 3", c.Committed())
 	}
 }
 
@@ -309,11 +309,11 @@ func TestLeadersCommitOnlyEntriesOfTheirTermByCounting(t *testing.T) {
 	c.deliver("n2", 3, AppendAccept{Match: 3})
 	c.deliver("n3", 3, AppendAccept{Match: 3})
 	if c.Committed() != 0 {
-		t.Fatalf("committed %d, all of older terms", c.Committed())
+		t.Fatalf("Committed() = %d with only earlier terms replicated, want 0", c.Committed())
 	}
 	c.deliver("n3", 3, AppendAccept{Match: 4})
 	if c.Committed() != 4 {
-		t.Errorf("committed %d, want 4", c.Committed())
+		t.Errorf("Committed() = %d, want 4", c.Committed())
 	}
 }
 
@@ -328,13 +328,13 @@ func TestElectionTimeoutsAreSpreadOverTheInterval(t *testing.T) {
 	}
 	for i, n := range buckets {
 		if n < 850 || n > 1150 {
-			t.Errorf("%d of 10000 in tenth %d of the interval: %v", n, i, buckets)
+			t.Errorf("%d of 10000 timeouts fell in bucket %d, want about 1000: %v", n, i, buckets)
 		}
 	}
 }
 
-// Section 5.5: "Raft RPCs are idempotent". If a follower gets a message twice,
-// the second one changes nothing.
+// Section 5.5: "Raft RPCs are idempotent". Delivering a message to a follower a second
+// time changes nothing.
 func TestMessagesAreIdempotent(t *testing.T) {
 	for _, b := range []Body{
 		AppendRequest{PrevIndex: 2, PrevTerm: 2, Commit: 2, Entries: entries(3, 2, 3)},
@@ -347,7 +347,7 @@ func TestMessagesAreIdempotent(t *testing.T) {
 		before := fmt.Sprint(c.Status())
 		second := fmt.Sprint(c.deliver("n2", 3, b))
 		if first != second || before != fmt.Sprint(c.Status()) {
-			t.Errorf("%T:\n%s\n%s\n%s\n%v", b, first, second, before, c.Status())
+			t.Errorf("duplicate %T changed the response or status:\n%s\n%s\n%s\n%v", b, first, second, before, c.Status())
 		}
 	}
 }

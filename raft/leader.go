@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// leadership is what a server knows only while it leads: "volatile state on
-// leaders, reinitialized after election" (raft figure 2).
+// leadership holds the state that exists only while a server is the leader: "volatile
+// state on leaders, reinitialized after election" (raft figure 2).
 type leadership struct {
-	peers           []*progress   // every other member, in the order of the IDs
-	firstIndex      Index         // the first entry of this term
-	settledIndex    Index         // entries up to here are committed, and durable here
-	unsettledBytes  int           // bytes of the log after settled
-	disk            diskProgress  // whether this leader's disk makes progress
-	round           uint64        // the newest round of heartbeats
+	peers           []*progress   // all other members, sorted by ID
+	firstIndex      Index         // first entry of this term
+	settledIndex    Index         // last entry that is both committed and locally durable
+	unsettledBytes  int           // size of the entries after settledIndex
+	disk            diskProgress  // detects a stalled local disk
+	round           uint64        // latest heartbeat round
 	nextHeartbeat   time.Duration // when the next round is due
 	reads           []pendingRead // in order; see read.go
-	transfer        *transfer     // under way, or nil
+	transfer        *transfer     // nil unless a transfer is in progress
 	noLease         bool          // a TimeoutNow was sent in this term; see LeaseUntil
-	leaseDroppedAt  time.Duration // heartbeats sent up to then make no lease; see DropLease
-	dirty           bool          // there may be something to send
+	leaseDroppedAt  time.Duration // heartbeats sent up to this time grant no lease; see DropLease
+	dirty           bool          // there may be messages to send
 	hasRemovedPeers bool          // peers may include removed members
 }
 
@@ -34,9 +34,9 @@ func newLeadership(r *Raft) *leadership {
 	return l
 }
 
-// reconfigure adds the members of the configuration in force to the peers. A
-// removed member stays a peer until the change is committed, so that it learns of
-// its removal.
+// reconfigure starts tracking any new members of the current configuration. A removed
+// member remains a peer until the change is committed, so that it learns of its
+// removal.
 func (l *leadership) reconfigure(r *Raft) {
 	for _, id := range r.members.current().memberIDs() {
 		if id == r.cfg.ID || l.peer(id) != nil {
@@ -50,7 +50,7 @@ func (l *leadership) reconfigure(r *Raft) {
 	l.dirty, l.hasRemovedPeers = true, true
 }
 
-// dropRemovedPeers drops removed members once the change is committed.
+// dropRemovedPeers stops tracking removed members once the change is committed.
 func (l *leadership) dropRemovedPeers(m *membership, commit Index) {
 	if l.hasRemovedPeers && m.index() <= commit {
 		c := m.current()
@@ -59,7 +59,7 @@ func (l *leadership) dropRemovedPeers(m *membership, commit Index) {
 	}
 }
 
-// peer returns what is known of a member, or nil if id is no member.
+// peer returns the progress of the given peer, or nil if id is not a peer.
 func (l *leadership) peer(id NodeID) *progress {
 	for _, p := range l.peers {
 		if p.id == id {
@@ -69,8 +69,8 @@ func (l *leadership) peer(id NodeID) *progress {
 	return nil
 }
 
-// mostUpToDateVoter returns the voter of c that has the longest log, of those that
-// were heard within an election timeout. It returns nil if there is none.
+// mostUpToDateVoter returns the voter in c with the highest match index among those
+// that responded within the last election timeout, or nil if there is none.
 func (r *Raft) mostUpToDateVoter(c Configuration) *progress {
 	var best *progress
 	for _, p := range r.lead.peers {
@@ -82,8 +82,8 @@ func (r *Raft) mostUpToDateVoter(c Configuration) *progress {
 	return best
 }
 
-// committedInTerm reports whether an entry of this term is committed. Before that, the
-// leader does not know which entries of its log are committed (raft 8).
+// committedInTerm reports whether an entry of the current term is committed. Until
+// then, the leader does not know which of its entries are committed (raft 8).
 func (l *leadership) committedInTerm(log *log) bool { return log.commit >= l.firstIndex }
 
 func (l *leadership) deadline() time.Duration {
@@ -93,7 +93,8 @@ func (l *leadership) deadline() time.Duration {
 	return l.nextHeartbeat
 }
 
-// tickLeader does what is due on a leader.
+// tickLeader runs the leader's timers: the quorum check, the transfer timeout and
+// heartbeats.
 func (r *Raft) tickLeader() {
 	if !r.hasMajority() {
 		r.trace(lacksMajority)
@@ -113,9 +114,9 @@ func (r *Raft) tickLeader() {
 	}
 }
 
-// hasMajority reports whether a majority was heard within an election timeout: "a
-// leader in Raft steps down if an election timeout elapses without a successful
-// round of heartbeats to a majority" (thesis 6.2).
+// hasMajority reports whether a majority has responded within the last election
+// timeout: "a leader in Raft steps down if an election timeout elapses without a
+// successful round of heartbeats to a majority" (thesis 6.2).
 func (r *Raft) hasMajority() bool {
 	if r.cfg.DisableCheckQuorum {
 		return true
@@ -129,22 +130,23 @@ func (r *Raft) hasMajority() bool {
 	return lastContact > longAgo && r.now-lastContact < r.cfg.ElectionTimeoutMax
 }
 
-// broadcastHeartbeat sends a round of heartbeats. Reads that wait for no round yet will
-// wait for this one.
+// broadcastHeartbeat starts a new heartbeat round and assigns it to the reads that do
+// not have a round yet.
 func (r *Raft) broadcastHeartbeat() {
 	l := r.lead
 	l.round++
 	for _, p := range l.peers {
 		commit := r.log.commit
 		if p.match < commit {
-			commit = 0 // it may lack entries up to there; appends bring them
+			commit = 0 // the peer may lack committed entries; appends will send them
 		}
 		r.send(p.id, Heartbeat{Round: l.round, SentAt: r.now, Commit: commit})
 	}
 	r.assignReads()
 }
 
-// handleHeartbeatAck records that the follower still knew of no newer leader.
+// handleHeartbeatAck records that the follower knew of no newer leader when it received
+// the heartbeat.
 func (r *Raft) handleHeartbeatAck(from NodeID, b HeartbeatAck) {
 	p := r.recordContact(from)
 	if p == nil {
@@ -159,8 +161,8 @@ func (r *Raft) handleHeartbeatAck(from NodeID, b HeartbeatAck) {
 	}
 }
 
-// recordContact returns the progress of a member that answered, or nil if this
-// server does not lead it.
+// recordContact records a response from a peer and returns its progress. It returns nil
+// if this server is not the leader or id is not a peer.
 func (r *Raft) recordContact(id NodeID) *progress {
 	if r.role != Leader {
 		return nil
@@ -173,14 +175,13 @@ func (r *Raft) recordContact(id NodeID) *progress {
 	return p
 }
 
-// Propose appends all commands to the log, or none of them. It returns the
-// index of the first command and their common term. They are committed when
-// Effects hands out entries of that term at these indexes. If it hands out
-// entries of another term there, they are lost. The caller must not change the
-// bytes afterwards.
+// Propose atomically appends cmds to the log and returns the index of the first command
+// and the term of all of them. The commands are committed when Effects returns entries
+// with that term at those indexes. If it returns entries with a different term, the
+// commands were lost. The caller must not modify cmds afterward.
 //
-// The error is ErrNotLeader, ErrTransferring, ErrBusy, or ErrTooLarge for a
-// command above MaxEntryBytes.
+// The error is ErrNotLeader, ErrTransferring, ErrBusy, or ErrTooLarge if a command
+// exceeds MaxEntryBytes.
 func (r *Raft) Propose(now time.Duration, cmds [][]byte) (Index, Term, error) {
 	r.advanceClock(now)
 	if r.role != Leader {
@@ -189,7 +190,7 @@ func (r *Raft) Propose(now time.Duration, cmds [][]byte) (Index, Term, error) {
 	size := 0
 	for _, data := range cmds {
 		if len(data) > MaxEntryBytes {
-			return 0, 0, fmt.Errorf("propose %d bytes, at most %d: %w", len(data), MaxEntryBytes, ErrTooLarge)
+			return 0, 0, fmt.Errorf("propose %d bytes (limit %d): %w", len(data), MaxEntryBytes, ErrTooLarge)
 		}
 		size += Entry{Data: data}.size()
 	}
@@ -207,7 +208,7 @@ func (r *Raft) Propose(now time.Duration, cmds [][]byte) (Index, Term, error) {
 	return first, r.hard.Term, nil
 }
 
-// appendAsLeader appends one entry of this leader's term and returns its index.
+// appendAsLeader appends an entry in the current term and returns its index.
 func (r *Raft) appendAsLeader(kind EntryKind, data []byte) Index {
 	e := Entry{Index: r.log.last() + 1, Term: r.hard.Term, Kind: kind, Data: data}
 	r.lead.unsettledBytes += e.size()
@@ -242,8 +243,8 @@ func (r *Raft) advanceCommit() {
 	}
 }
 
-// advanceSettled subtracts what is committed and durable from the bytes that Propose
-// limits.
+// advanceSettled moves settledIndex past the entries that are committed and locally
+// durable, so that they no longer count toward Config.MaxUncommittedBytes.
 func (r *Raft) advanceSettled() {
 	l := r.lead
 	to := min(r.log.commit, r.log.stable)

@@ -6,36 +6,36 @@ import (
 	"sort"
 )
 
-// log is the part of the replicated log that is in memory. Entries never change
-// once they are in the log, so messages, writes and committed entries share them
-// without a copy. After a truncation the next append allocates new memory.
+// log is the in-memory part of the replicated log. Entries are immutable, so messages,
+// writes and Effects.Committed share them without copying. After a truncation, the next
+// append allocates a new array.
 //
-//	 snapshot          stable      handed    commit              last
+//	 snapshot          stable     delivered  commit              last
 //	    |                 |          |         |                  |
 //	....[ entries .............................................. ]
 //	   ^
 //	  base: the entry before the first one in memory; only its term is known
 //
-// base <= handed <= commit <= last, and stable <= last. A committed entry is
-// handed out even if this server's own disk does not have it yet, because a
-// majority has it on disk (thesis 10.2.1). Only a snapshot waits for the disk:
-// otherwise the log on disk would have a gap after it.
+// base <= delivered <= commit <= last, and stable <= last. A committed entry is
+// delivered to the driver even if it is not yet on the local disk, because a majority
+// has stored it (thesis 10.2.1). Only snapshots wait for the local disk; otherwise the
+// on-disk log could have a gap after the snapshot.
 type log struct {
 	base      Index
 	baseTerm  Term
 	entries   []Entry // entries[i].Index == base+1+i; terms never decrease
-	commit    Index   // entries up to here are committed
-	delivered Index   // entries up to here were handed out, to be applied
-	stable    Index   // entries up to here are durable on this server
+	commit    Index   // last committed entry
+	delivered Index   // last entry returned in Effects.Committed
+	stable    Index   // last entry that is durable on this server
 }
 
-// newLog returns the log of a server that finds s on its disk.
+// newLog builds the log from the stored state s.
 func newLog(s Stored) (log, error) {
 	l := log{base: s.Snapshot.Index, baseTerm: s.Snapshot.Term}
 	entries := s.Entries
 	if len(entries) > 0 && entries[0].Index <= l.base {
-		// The log begins before the snapshot ends. Keep those entries for followers
-		// that are a little behind.
+		// The log overlaps the snapshot. Keep the overlapping entries for followers
+		// that are slightly behind.
 		l.base, l.baseTerm = entries[0].Index-1, 0
 		if n := entries[len(entries)-1].Index; n < s.Snapshot.Index {
 			entries, l.base, l.baseTerm = nil, s.Snapshot.Index, s.Snapshot.Term
@@ -51,7 +51,7 @@ func newLog(s Stored) (log, error) {
 	}
 	l.entries = slices.Clip(entries)
 	if t, ok := l.term(s.Snapshot.Index); s.Snapshot.Index > l.base && (!ok || t != s.Snapshot.Term) {
-		return log{}, fmt.Errorf("raft: start from stored log: entry %d has term %d, the snapshot says %d", s.Snapshot.Index, t, s.Snapshot.Term)
+		return log{}, fmt.Errorf("raft: start from stored log: entry %d has term %d, but the snapshot has term %d", s.Snapshot.Index, t, s.Snapshot.Term)
 	}
 	l.commit, l.delivered, l.stable = s.Snapshot.Index, s.Snapshot.Index, l.last()
 	return l, nil
@@ -66,12 +66,12 @@ func (l *log) lastTerm() Term {
 	return l.entries[len(l.entries)-1].Term
 }
 
-// term returns the term of the entry at i. It returns false if the term is not
-// known, because i is after the end of the log or was compacted away.
+// term returns the term of the entry at index i. It returns false if i is past the end
+// of the log or has been compacted.
 func (l *log) term(i Index) (Term, bool) {
 	switch {
 	case i == l.base:
-		// A stored log does not tell the term of its base, unless that is index 0.
+		// A stored log does not record the term of its base, so it may be unknown.
 		return l.baseTerm, l.base == 0 || l.baseTerm > 0
 	case i < l.base || i > l.last():
 		return 0, false
@@ -85,8 +85,8 @@ func (l *log) matches(i Index, t Term) bool {
 	return ok && term == t
 }
 
-// slice returns the entries of the given indexes, both included. They must be in
-// the log.
+// slice returns the entries in the inclusive range [from, to], which must be within the
+// log.
 func (l *log) slice(from, to Index) []Entry {
 	if from > to {
 		return nil
@@ -94,8 +94,8 @@ func (l *log) slice(from, to Index) []Entry {
 	return l.entries[from-l.base-1 : to-l.base : to-l.base]
 }
 
-// batch returns the entries from from on, as many as fit into maxBytes, and their
-// size. It returns one entry even if that is larger.
+// batch returns as many entries starting at from as fit in maxBytes, along with their
+// total size. The first entry is included even if it exceeds maxBytes.
 func (l *log) batch(from Index, maxBytes int) (entries []Entry, size int) {
 	to := from - 1
 	for _, e := range l.slice(from, l.last()) {
@@ -107,8 +107,8 @@ func (l *log) batch(from Index, maxBytes int) (entries []Entry, size int) {
 	return l.slice(from, to), size
 }
 
-// size returns how many bytes an entry counts for in every limit: its data and an
-// allowance for the other fields.
+// size returns the size of e for the purpose of byte limits: its data plus a fixed
+// overhead for the other fields.
 func (e Entry) size() int { return len(e.Data) + 16 }
 
 // sizeAfter returns the size of all entries after i.
@@ -120,8 +120,8 @@ func (l *log) sizeAfter(i Index) int {
 	return size
 }
 
-// compactionBase returns the new base for a log that keeps some entries up to index: at
-// most the given number of entries and of bytes.
+// compactionBase returns the base index that retains as many entries ending at index as
+// fit within maxEntries and maxBytes.
 func (l *log) compactionBase(index Index, maxEntries, maxBytes int) Index {
 	for index > l.base && maxEntries > 0 {
 		maxBytes -= l.slice(index, index)[0].size()
@@ -134,7 +134,7 @@ func (l *log) compactionBase(index Index, maxEntries, maxBytes int) Index {
 	return index
 }
 
-// append adds entries. The first of them must follow the last entry of the log.
+// append adds entries, which must directly follow the last entry in the log.
 func (l *log) append(entries ...Entry) {
 	if len(entries) > 0 && entries[0].Index != l.last()+1 {
 		panic(fmt.Sprintf("raft: append entry %d to a log that ends at %d", entries[0].Index, l.last()))
@@ -142,13 +142,13 @@ func (l *log) append(entries ...Entry) {
 	l.entries = append(l.entries, entries...)
 }
 
-// truncate removes the entries from from on. None of them may be committed.
+// truncate removes the entries starting at from, none of which may be committed.
 func (l *log) truncate(from Index) {
 	if from <= l.commit {
-		panic(fmt.Sprintf("raft: truncate from %d a log committed up to %d", from, l.commit))
+		panic(fmt.Sprintf("raft: cannot truncate from index %d: log is committed up to %d", from, l.commit))
 	}
 	n := from - l.base - 1
-	l.entries = l.entries[:n:n] // so that append cannot overwrite entries that others share
+	l.entries = l.entries[:n:n] // keep append from overwriting shared entries
 	l.stable = min(l.stable, from-1)
 }
 
@@ -158,12 +158,12 @@ func (l *log) compact(to Index) {
 	if to <= l.base || !ok {
 		return
 	}
-	l.entries = slices.Clone(l.entries[to-l.base:]) // without Clone the old entries stay in memory
+	l.entries = slices.Clone(l.entries[to-l.base:]) // Clone lets the old entries be garbage collected
 	l.base, l.baseTerm = to, t
 }
 
-// reset makes the log empty. It goes on after a received snapshot, which is not
-// durable yet.
+// reset empties the log so that it continues after a received snapshot, which is not
+// yet durable.
 func (l *log) reset(index Index, term Term) {
 	*l = log{base: index, baseTerm: term, commit: index, delivered: index}
 }
@@ -175,16 +175,17 @@ func (l *log) firstOfTerm(t Term) Index {
 	return l.base + 1 + Index(i)
 }
 
-// lastOfTerm returns the last index below before whose entry has term t, and
-// whether there is such an entry.
+// lastOfTerm returns the highest index less than before whose entry has term t, and
+// reports whether such an entry exists.
 func (l *log) lastOfTerm(t Term, before Index) (Index, bool) {
 	i := sort.Search(len(l.entries), func(i int) bool { return l.entries[i].Term > t })
 	last := min(l.base+Index(i), before-1)
 	return last, l.matches(last, t)
 }
 
-// findConflict returns the position of the first of the entries that the log does not
-// have, or len(entries) if it has them all. The logs must agree before them.
+// findConflict returns the position in entries of the first entry that is missing from
+// the log or has a different term, or len(entries) if the log has them all. The logs
+// must match up to the entry before entries[0].
 func (l *log) findConflict(entries []Entry) int {
 	for i, e := range entries {
 		if !l.matches(e.Index, e.Term) {
@@ -194,12 +195,12 @@ func (l *log) findConflict(entries []Entry) int {
 	return len(entries)
 }
 
-// undelivered returns the entries that are committed but not handed out yet.
+// undelivered returns the committed entries that Effects has not returned yet.
 func (l *log) undelivered() []Entry { return l.slice(l.delivered+1, l.commit) }
 
-// reject returns the answer to a leader whose log differs at prev. Its hint lets
-// the leader skip a whole term of this log: "the follower can include the term of
-// the conflicting entry and the first index it stores for that term" (raft 5.3).
+// reject builds the response to a leader whose log differs at prev. Its hint lets the
+// leader skip an entire term of this log: "the follower can include the term of the
+// conflicting entry and the first index it stores for that term" (raft 5.3).
 func (l *log) reject(prev Index) AppendReject {
 	if prev > l.last() {
 		return AppendReject{PrevIndex: prev, HintIndex: l.last() + 1}
@@ -208,14 +209,13 @@ func (l *log) reject(prev Index) AppendReject {
 	return AppendReject{PrevIndex: prev, HintTerm: term, HintIndex: max(l.firstOfTerm(term), l.commit+1)}
 }
 
-// nextAfter is called on the leader's log. It returns the index to send from
-// after a rejection. If the leader has entries of the follower's term, that is
-// the index after the last of them. If not, it is where the follower's term
-// begins.
+// nextAfter returns the index from which the leader should resend after the rejection
+// b. If the leader has entries in the follower's conflicting term, that is the index
+// after the last of them. Otherwise it is the follower's first index in that term.
 //
-// Each rejection leads to an older term of the follower, so there are at most as
-// many rejections as terms: "one AppendEntries RPC will be required for each term
-// with conflicting entries, rather than one RPC per entry" (raft 5.3).
+// Each rejection moves to an earlier term in the follower's log, so there is at most
+// one rejection per term: "one AppendEntries RPC will be required for each term with
+// conflicting entries, rather than one RPC per entry" (raft 5.3).
 func (l *log) nextAfter(b AppendReject) Index {
 	if last, ok := l.lastOfTerm(b.HintTerm, b.PrevIndex); ok && b.HintTerm > 0 {
 		return last + 1

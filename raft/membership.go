@@ -6,18 +6,17 @@ import (
 	"time"
 )
 
-// membership holds the configuration in force, and the earlier ones that a
-// truncation of the log could bring back: "a server always uses the latest
-// configuration in its log, regardless of whether the entry is committed" (raft
-// 6).
+// membership holds the current configuration and the earlier ones that a log truncation
+// could restore: "a server always uses the latest configuration in its log, regardless
+// of whether the entry is committed" (raft 6).
 type membership struct {
-	history     []indexedConfig // in the order of the log; the last one is in force
-	provisional Configuration   // in force while history is empty; see Bootstrap
-	quorum      quorum          // of the configuration in force
+	history     []indexedConfig // in log order; the last is current
+	provisional Configuration   // used while history is empty; see Bootstrap
+	quorum      quorum          // derived from the current configuration
 }
 
-// indexedConfig is a configuration and the index of its entry, or of the
-// snapshot that holds it.
+// indexedConfig is a configuration and the index of the entry or snapshot that contains
+// it.
 type indexedConfig struct {
 	index  Index
 	config Configuration
@@ -44,7 +43,7 @@ func newMembership(s SnapshotMeta, entries []Entry) (membership, error) {
 	return m, nil
 }
 
-// current returns the configuration in force; it is zero on an empty server.
+// current returns the configuration in effect, which is zero on an empty server.
 func (m *membership) current() Configuration {
 	if len(m.history) == 0 {
 		return m.provisional
@@ -52,7 +51,7 @@ func (m *membership) current() Configuration {
 	return m.history[len(m.history)-1].config
 }
 
-// index returns where the configuration in force stands in the log, or 0.
+// index returns the log index of the current configuration, or 0 if there is none.
 func (m *membership) index() Index {
 	if len(m.history) == 0 {
 		return 0
@@ -60,7 +59,7 @@ func (m *membership) index() Index {
 	return m.history[len(m.history)-1].index
 }
 
-// at returns the configuration in force as of the entry at i.
+// at returns the configuration that was in effect at index i.
 func (m *membership) at(i Index) Configuration {
 	for _, p := range slices.Backward(m.history) {
 		if p.index <= i {
@@ -70,53 +69,53 @@ func (m *membership) at(i Index) Configuration {
 	return Configuration{}
 }
 
-// setProvisional puts c in force until the log holds a configuration. The zero
-// configuration takes a proposed one back.
+// setProvisional makes c the current configuration until the log contains one. Passing
+// the zero configuration clears it.
 //
-// A founder needs the votes of all. Two servers that see different parts of a
-// new group may both try to found a cluster, and majorities of two different
-// configurations need not overlap. But if the configurations have a common
-// member, only one founder can get all votes: that member votes once in a term,
-// and its first entry ties it to one cluster for good. The founder also needs
-// all of them to commit its configuration. It forgets that it founded the
-// cluster when it restarts or follows a leader. Majorities then suffice.
+// A bootstrapping server needs a unanimous vote. Two servers that see different subsets
+// of a new cluster may both try to bootstrap it, and majorities of two different
+// configurations need not overlap. If the configurations share a member, however, only
+// one server can win unanimously: the shared member votes once per term, and its first
+// entry binds it permanently to one cluster. Committing the initial configuration also
+// requires every voter. The requirement is dropped, and a majority suffices, once the
+// bootstrapping server restarts or follows another leader.
 func (m *membership) setProvisional(c Configuration) {
 	m.provisional = c
 	m.quorum = c.quorum()
 	m.quorum.unanimous = true
 }
 
-// endBootstrapIfCommitted ends the founding once the configuration is committed. From then on
-// majorities decide.
+// endBootstrapIfCommitted switches from unanimous to majority decisions once the
+// configuration is committed.
 func (m *membership) endBootstrapIfCommitted(commit Index) {
 	if i := m.index(); i > 0 && i <= commit {
 		m.quorum.unanimous = false
 	}
 }
 
-// endBootstrap ends the founding because this server follows another leader, whom a
-// majority has elected.
+// endBootstrap switches to majority decisions when this server follows another leader,
+// which a majority has elected.
 func (m *membership) endBootstrap() {
 	if m.index() > 0 {
 		m.quorum.unanimous = false
 	}
 }
 
-// add puts c in force as of index.
+// add makes c the current configuration as of index.
 func (m *membership) add(index Index, c Configuration) {
 	m.history = append(m.history, indexedConfig{index: index, config: c})
 	m.provisional = Configuration{}
 	m.quorum = c.quorum()
 }
 
-// truncate forgets the configurations from from on.
+// truncate removes the configurations at or after index from.
 func (m *membership) truncate(from Index) {
 	m.history = slices.DeleteFunc(m.history, func(p indexedConfig) bool { return p.index >= from })
 	m.quorum = m.current().quorum()
 }
 
-// compact forgets the configurations that no truncation can bring back, given
-// that everything up to index is in a snapshot.
+// compact removes the configurations that no truncation can restore now that a snapshot
+// covers the log up to index.
 func (m *membership) compact(index Index) {
 	n := 0
 	for n+1 < len(m.history) && m.history[n+1].index <= index {
@@ -125,37 +124,38 @@ func (m *membership) compact(index Index) {
 	m.history = slices.Delete(m.history, 0, n)
 }
 
-// Config returns the configuration in force: the latest in the log, committed
-// or not; a provisional one before the first; zero if there is none.
+// Config returns the current configuration, which is the latest one in the log whether
+// or not it is committed. If the log has none, Config returns the configuration passed
+// to Bootstrap, or the zero value.
 func (r *Raft) Config() Configuration { return r.members.current().Clone() }
 
-// ConfigIndex returns the index of the entry of the configuration in force, or
-// 0. It is committed once Committed has reached that index.
+// ConfigIndex returns the log index of the current configuration, or 0 if there is
+// none. The configuration is committed once Committed reaches that index.
 func (r *Raft) ConfigIndex() Index { return r.members.index() }
 
-// ConfigTerm returns the term of that entry, or 0 if the log no longer has the
-// entry. Until the entry is committed, another one may replace it at the same
-// index.
+// ConfigTerm returns the term of the entry at ConfigIndex, or 0 if the log no longer
+// has that entry. Until the entry is committed, it may be replaced by another at the
+// same index.
 func (r *Raft) ConfigTerm() Term {
 	t, _ := r.log.term(r.members.index())
 	return t
 }
 
-// ChangeMembers makes target the configuration. It appends the change and
-// returns its index and term, so that the caller can wait until it is
-// committed. Target must not be joint.
+// ChangeMembers starts a change to the configuration target, which must not be joint.
+// It returns the index and term of the appended entry so that the caller can wait for
+// it to commit.
 //
-// If at most one voter comes or goes, the target is in force at once (thesis
-// 4.1). Otherwise a joint configuration comes first. Once that is committed,
-// the leader appends the target by itself (raft 6).
+// If at most one voter is added or removed, target takes effect immediately (thesis
+// 4.1). Otherwise the leader appends a joint configuration and, once that commits,
+// automatically appends target (raft 6).
 //
-// Make a new server a learner first, and a voter only when Status shows that its
-// match is near the leader's last index (thesis 4.2.1).
+// Add a new server as a learner first, and promote it only when Status shows that its
+// match index is close to the leader's last index (thesis 4.2.1).
 //
-// The error is ErrNotLeader, ErrTransferring, ErrConfiguration, ErrChanging
-// while a change is not committed, or ErrNotReady while the leader has
-// committed nothing in its term: without that, two leaders' changes could
-// decide with majorities that do not overlap (Ongaro, raft-dev, 10 July 2015).
+// The error is ErrNotLeader, ErrTransferring, ErrConfiguration, ErrChanging if an
+// earlier change is uncommitted, or ErrNotReady if the leader has not committed an
+// entry in its term. Without the last check, changes made by two leaders could produce
+// majorities that do not overlap (Ongaro, raft-dev, 10 July 2015).
 func (r *Raft) ChangeMembers(now time.Duration, target Configuration) (Index, Term, error) {
 	r.advanceClock(now)
 	err := target.Validate()
@@ -166,7 +166,7 @@ func (r *Raft) ChangeMembers(now time.Duration, target Configuration) (Index, Te
 		err = ErrTransferring
 	case err != nil:
 	case target.Joint():
-		err = fmt.Errorf("%w: it is joint", ErrConfiguration)
+		err = fmt.Errorf("%w: the target must not be a joint configuration", ErrConfiguration)
 	case !r.lead.committedInTerm(&r.log):
 		err = ErrNotReady
 	case r.members.index() > r.log.commit || r.members.current().Joint():
@@ -183,9 +183,9 @@ func (r *Raft) ChangeMembers(now time.Duration, target Configuration) (Index, Te
 	return r.appendAsLeader(EntryConfig, AppendConfiguration(nil, next)), r.hard.Term, nil
 }
 
-// advanceConfigChange takes the next step of a change once the configuration in force
-// is committed. After a joint configuration comes the target. A leader that is no
-// voter of the target steps down.
+// advanceConfigChange continues a membership change once the current configuration is
+// committed. A joint configuration is followed by the target configuration, and a
+// leader that is not a voter in the target steps down.
 func (r *Raft) advanceConfigChange() {
 	c := r.members.current()
 	if r.members.index() > r.log.commit || !r.lead.committedInTerm(&r.log) {
@@ -198,9 +198,9 @@ func (r *Raft) advanceConfigChange() {
 		return
 	}
 	if !contains(c.Voters, r.cfg.ID) {
-		// "The leader steps down (returns to follower state) once it has committed
-		// the C_new log entry" (raft 6). It tells a successor to campaign, so that
-		// nobody waits for an election timeout.
+		// "The leader steps down (returns to follower state) once it has committed the
+		// C_new log entry" (raft 6). It first tells a successor to campaign so that the
+		// cluster does not have to wait for an election timeout.
 		r.trace(leavesConfiguration)
 		r.replicate()
 		if p := r.mostUpToDateVoter(c); p != nil {
@@ -210,7 +210,7 @@ func (r *Raft) advanceConfigChange() {
 	}
 }
 
-// votersChanged returns how many voters come or go between old and target.
+// votersChanged returns the number of voters added or removed between old and target.
 func votersChanged(old, target Configuration) int {
 	n := 0
 	for _, p := range old.Voters {

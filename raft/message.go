@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// Message is a message from one server to another. Term is the sender's term.
-// In a pre-vote and its answer it is the term that the candidate would campaign
-// in.
+// Message is a message from one server to another. Term is the sender's term, except in
+// a pre-vote request or response, where it is the term the candidate would campaign in.
 type Message struct {
 	From, To NodeID
 	Cluster  ClusterID
@@ -19,10 +18,10 @@ type Message struct {
 // Body is one of the message types of this package.
 type Body interface{ body() }
 
-// VoteRequest asks for a vote (raft 5.2). With Pre it only asks whether the
-// receiver would grant the vote (thesis 9.6). With Transfer the leader itself
-// wants this election, so a server grants the vote although it has a leader
-// (thesis 3.10, 4.2.3).
+// VoteRequest requests a vote (raft 5.2). If Pre is set, it only asks whether the
+// receiver would grant the vote (thesis 9.6). If Transfer is set, the leader initiated
+// the election, so the receiver may vote even though it has a current leader (thesis
+// 3.10, 4.2.3).
 type VoteRequest struct {
 	LastIndex Index
 	LastTerm  Term
@@ -30,14 +29,14 @@ type VoteRequest struct {
 	Transfer  bool
 }
 
-// VoteResponse answers a VoteRequest.
+// VoteResponse is the response to a VoteRequest.
 type VoteResponse struct {
 	Pre     bool
 	Granted bool
 }
 
-// AppendRequest sends a follower the entries after PrevIndex, and the leader's
-// commit index (raft 5.3). Without entries it asks whether the logs agree up to
+// AppendRequest sends a follower the entries after PrevIndex and the leader's commit
+// index (raft 5.3). A request without entries checks whether the logs match up to
 // PrevIndex.
 type AppendRequest struct {
 	PrevIndex Index
@@ -46,41 +45,40 @@ type AppendRequest struct {
 	Entries   []Entry
 }
 
-// AppendAccept says that the sender's log is durable up to Match, and the same as
-// the leader's up to there.
+// AppendAccept reports that the sender's log is durable and matches the leader's up to
+// Match.
 type AppendAccept struct{ Match Index }
 
-// AppendReject says that the sender's log differs from the leader's at PrevIndex.
-// HintTerm is the term of the entry that the sender has there, and HintIndex the
-// first index of that term in its log (raft 5.3). If its log ends before
-// PrevIndex, HintTerm is 0 and HintIndex is the index after its last entry.
+// AppendReject reports that the sender's log differs from the leader's at PrevIndex.
+// HintTerm is the term of the sender's entry at that index, and HintIndex is the first
+// index of that term in its log (raft 5.3). If the sender's log ends before PrevIndex,
+// HintTerm is 0 and HintIndex is the index after its last entry.
 type AppendReject struct {
 	PrevIndex Index
 	HintTerm  Term
 	HintIndex Index
 }
 
-// Heartbeat tells the followers that their leader is alive. Round counts the
-// leader's rounds of heartbeats in its term, and SentAt is the time on the
-// leader's clock. Both come back in the HeartbeatAck. Commit is the leader's
-// commit index, or 0 if the follower has not acknowledged the log up to there.
-// It is never a value in between: a lagging follower would think that it had
-// caught up.
+// Heartbeat tells a follower that its leader is alive. Round numbers the heartbeat
+// rounds within the term, and SentAt is the time on the leader's clock; the
+// HeartbeatAck echoes both. Commit is the leader's commit index, or 0 if the follower
+// has not acknowledged the log that far. It is never an intermediate value, which would
+// make a lagging follower believe that it had caught up.
 type Heartbeat struct {
 	Round  uint64
 	SentAt time.Duration
 	Commit Index
 }
 
-// HeartbeatAck answers a Heartbeat. It means that the sender knew of no newer
-// leader when it received the heartbeat.
+// HeartbeatAck is the response to a Heartbeat. It confirms that the sender knew of no
+// newer leader when it received the heartbeat.
 type HeartbeatAck struct {
 	Round  uint64
 	SentAt time.Duration
 }
 
-// SnapshotPart carries the bytes of a snapshot from Offset on (raft 7). Last
-// marks the final part.
+// SnapshotPart carries the chunk of a snapshot that starts at Offset (raft 7). Last
+// marks the final chunk.
 type SnapshotPart struct {
 	Meta   SnapshotMeta
 	Offset uint64
@@ -88,38 +86,38 @@ type SnapshotPart struct {
 	Last   bool
 }
 
-// SnapshotAck says how many bytes of the snapshot at Index the sender has
-// received without a gap. The answer to the last part is an AppendAccept
-// instead.
+// SnapshotAck reports how many contiguous bytes of the snapshot at Index the sender has
+// received. The final chunk is acknowledged with an AppendAccept instead.
 type SnapshotAck struct {
 	Index    Index
 	Received uint64
 }
 
-// TimeoutNow tells the receiver to campaign at once (thesis 3.10).
+// TimeoutNow tells the receiver to start an election immediately (thesis 3.10).
 type TimeoutNow struct{}
 
-// ReadRequest asks the leader for the index that a read must wait for (thesis
-// 6.4). Seq is the follower's number for the batch of reads; the answer repeats
-// it.
+// ReadRequest asks the leader for the index that a read must wait for (thesis 6.4). Seq
+// identifies the follower's batch of reads and is echoed in the response.
 type ReadRequest struct {
 	Seq  uint64
 	Mode ReadMode
 }
 
-// ReadResponse answers a ReadRequest. OK is false if the sender does not lead.
+// ReadResponse is the response to a ReadRequest. OK is false if the sender is not the
+// leader.
 type ReadResponse struct {
 	Seq   uint64
 	Index Index
 	OK    bool
 }
 
-// StaleTerm answers a request of an old term. Its sender learns the new term from
-// Message.Term (raft 5.1).
+// StaleTerm rejects a request from an earlier term. The requester learns the current
+// term from Message.Term (raft 5.1).
 type StaleTerm struct{}
 
-// Fork tells a follower the last entry before the leader's epoch began. It has no
-// response. Release c8ec05a7 skips it, and 5b49a2a must not be sent it.
+// Fork tells a follower the position of the last entry before the leader's epoch. It
+// has no response. Release c8ec05a7 ignores this message, and it must not be sent to
+// release 5b49a2a.
 type Fork struct{ Last Position }
 
 func (Fork) body()          {}
@@ -137,7 +135,7 @@ func (ReadRequest) body()   {}
 func (ReadResponse) body()  {}
 func (StaleTerm) body()     {}
 
-// String returns the message on one line, as the test scripts show it.
+// String formats the message on one line, as it appears in the test scripts.
 func (m Message) String() string {
 	return fmt.Sprintf("%s->%s term %d %v", m.From, m.To, m.Term, m.Body)
 }
@@ -194,7 +192,7 @@ func (b Heartbeat) String() string { return fmt.Sprintf("heartbeat %d commit %d"
 // String returns "heartbeat-ack 3".
 func (b HeartbeatAck) String() string { return fmt.Sprintf("heartbeat-ack %d", b.Round) }
 
-// String returns "snapshot 9/3 bytes 0..100" and " end" for the last part.
+// String returns "snapshot 9/3 bytes 0..100", followed by " end" for the final chunk.
 func (b SnapshotPart) String() string {
 	s := fmt.Sprintf("snapshot %d/%d bytes %d..%d", b.Meta.Index, b.Meta.Term, b.Offset, b.Offset+uint64(len(b.Data)))
 	if b.Last {
@@ -233,8 +231,8 @@ func (StaleTerm) String() string { return "stale term" }
 // String returns "fork after 4/2".
 func (b Fork) String() string { return fmt.Sprint("fork after ", b.Last) }
 
-// String returns "5/2 x": index, term and data. For the other kinds of entry it
-// shows "noop" or the configuration instead of the data.
+// String returns the index, term and data, as in "5/2 x". For entries other than
+// commands, "noop" or the configuration replaces the data.
 func (e Entry) String() string {
 	content := string(e.Data)
 	switch e.Kind {

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Config holds the settings of one server. ID and Rand are required. Every other
-// field that is zero takes the default in its comment. The servers of a cluster
-// may have different settings, with one exception: see LeaseTimeout.
+// Config holds the settings of one server. ID and Rand are required; other fields use
+// their documented default when zero. Servers in a cluster may use different settings,
+// subject to the constraint on LeaseTimeout.
 type Config struct {
 	ID NodeID
 
@@ -17,59 +17,60 @@ type Config struct {
 	// between Min and Max. Defaults: 250 ms, and twice Min.
 	ElectionTimeoutMin time.Duration
 	ElectionTimeoutMax time.Duration
-	// LeaseTimeout is how long every voter votes for nobody else after it has
-	// heard from a leader. So no server of the cluster may have an
-	// ElectionTimeoutMin below LeaseTimeout, now or before its last restart.
-	// Default: 250 ms, or ElectionTimeoutMin if that is less.
+	// LeaseTimeout is how long every voter is guaranteed to withhold its vote after
+	// hearing from a leader. No server in the cluster may have an ElectionTimeoutMin
+	// below LeaseTimeout, either now or before its last restart. Default: 250 ms, or
+	// ElectionTimeoutMin if that is less.
 	LeaseTimeout time.Duration
-	// HeartbeatInterval is the time between two rounds of heartbeats. It must be
-	// below LeaseTimeout, or the lease would end between two rounds. Default: a
-	// fifth of LeaseTimeout.
+	// HeartbeatInterval is the time between heartbeat rounds. It must be less than
+	// LeaseTimeout, or the lease would expire between rounds. Default: one fifth of
+	// LeaseTimeout.
 	HeartbeatInterval time.Duration
-	// LeaseMargin is how much the clock of one server may gain on that of another
-	// during one LeaseTimeout. A lease ends earlier by this margin. Default: a
-	// tenth of LeaseTimeout.
+	// LeaseMargin is the maximum clock drift between two servers during one
+	// LeaseTimeout. Leases are shortened by this amount. Default: one tenth of
+	// LeaseTimeout.
 	LeaseMargin time.Duration
 
-	// MaxAppendBytes limits the entries in one AppendRequest. A larger entry is
-	// sent alone. Default: 256 KiB.
+	// MaxAppendBytes limits the total size of the entries in one AppendRequest. A
+	// larger entry is sent by itself. Default: 256 KiB.
 	MaxAppendBytes int
-	// MaxInflight and MaxInflightBytes limit the AppendRequests that one follower
-	// was sent and has not answered yet. Defaults: 64 and 4 MiB.
+	// MaxInflight and MaxInflightBytes limit the number and total size of
+	// unacknowledged AppendRequests per follower. Defaults: 64 and 4 MiB.
 	MaxInflight      int
 	MaxInflightBytes int
-	// MaxUncommittedBytes limits the entries that are not committed yet, or not on
-	// the leader's own disk. Beyond it Propose returns ErrBusy. Default: 64 MiB.
+	// MaxUncommittedBytes limits the total size of entries that are uncommitted or not
+	// yet on the leader's disk. Beyond this limit, Propose returns ErrBusy. Default: 64
+	// MiB.
 	MaxUncommittedBytes int
-	// SnapshotPartBytes is how much of a snapshot one message carries. It may be
-	// at most MaxSnapshotPart. Default: 256 KiB.
+	// SnapshotPartBytes is the size of a snapshot chunk. It must not exceed
+	// MaxSnapshotPart. Default: 256 KiB.
 	SnapshotPartBytes int
-	// KeepEntries is how many entries that a snapshot covers stay in the log, so
-	// that a follower slightly behind needs no snapshot. Default: 4096; -1 means
-	// none.
+	// KeepEntries is the number of entries retained in the log after a snapshot covers
+	// them, so that a slightly lagging follower does not need the snapshot. Default:
+	// 4096; -1 means none.
 	KeepEntries int
-	// KeepBytes limits the size of those entries. Default: 32 MiB.
+	// KeepBytes limits the total size of the entries retained by KeepEntries. Default:
+	// 32 MiB.
 	KeepBytes int
-	// CatchUpBytes limits the older entries that a leader keeps as well, for
-	// followers that lag. A follower that is loading a snapshot needs every entry
-	// after it, however many are written in the meantime. Default: 128 MiB; -1
-	// means none.
+	// CatchUpBytes limits the size of the additional entries that a leader retains for
+	// lagging followers. A follower that is loading a snapshot needs every later entry,
+	// no matter how many are written while it loads. Default: 128 MiB; -1 means none.
 	CatchUpBytes int
 
-	// These two switch off pre-votes (thesis 9.6), and the rule that a leader
-	// without a majority steps down (thesis 6.2). The paper's measurements were
-	// made without them. With DisableCheckQuorum there are no leases.
+	// DisablePreVote turns off pre-votes (thesis 9.6). DisableCheckQuorum keeps a
+	// leader from stepping down when it loses contact with a majority (thesis 6.2), and
+	// also disables leases. The paper's measurements used neither feature.
 	DisablePreVote     bool
 	DisableCheckQuorum bool
 
-	// Rand is the source of all randomness. Nothing else may use it.
+	// Rand is the source of all randomness. It must not be shared.
 	Rand *rand.Rand
-	// Trace, if not nil, is called for each step that belongs in the log.
+	// Trace, if not nil, is called for each event worth logging.
 	Trace func(TraceEvent)
 }
 
-// withDefaults returns the settings with their zero fields filled in, or an error
-// that names the first invalid field.
+// withDefaults returns c with defaults applied to its zero fields, or an error naming
+// the first invalid field.
 func (c Config) withDefaults() (Config, error) {
 	setDefault(&c.ElectionTimeoutMin, 250*time.Millisecond)
 	setDefault(&c.ElectionTimeoutMax, 2*c.ElectionTimeoutMin)
@@ -94,9 +95,9 @@ func (c Config) validate() error {
 	case c.ID == "" || len(c.ID) > maxIDBytes:
 		reason = fmt.Sprintf("ID must have 1 to %d bytes", maxIDBytes)
 	case c.ID == unknownVote:
-		reason = fmt.Sprintf("ID must not be %q, which stands for nobody", unknownVote)
+		reason = fmt.Sprintf("ID must not be %q, which is reserved", unknownVote)
 	case c.Rand == nil:
-		reason = "Rand must be given"
+		reason = "Rand must not be nil"
 	case c.ElectionTimeoutMin < 0 || c.ElectionTimeoutMax < c.ElectionTimeoutMin:
 		reason = "ElectionTimeoutMax must be at least ElectionTimeoutMin, which must be positive"
 	case c.LeaseTimeout < 0 || c.LeaseTimeout > c.ElectionTimeoutMin:
@@ -106,9 +107,9 @@ func (c Config) validate() error {
 	case c.LeaseMargin < 0 || c.LeaseMargin >= c.LeaseTimeout:
 		reason = "LeaseMargin must be positive and below LeaseTimeout"
 	case min(c.MaxAppendBytes, c.MaxInflight, c.MaxInflightBytes, c.MaxUncommittedBytes, c.SnapshotPartBytes) < 0:
-		reason = "bounds must be positive"
+		reason = "limits must be positive"
 	case c.MaxAppendBytes > MaxEntryBytes || c.SnapshotPartBytes > MaxSnapshotPart:
-		reason = "MaxAppendBytes or SnapshotPartBytes is more than a message may hold"
+		reason = "MaxAppendBytes or SnapshotPartBytes exceeds the message size limit"
 	default:
 		return nil
 	}
@@ -123,24 +124,25 @@ func setDefault[T comparable](field *T, def T) {
 	}
 }
 
-// The errors that a caller may want to handle differently.
+// Errors that callers may want to test for with errors.Is.
 var (
-	ErrNotLeader      = errors.New("raft: this server does not lead")
-	ErrLeadershipLost = errors.New("raft: the leader was lost before it could answer")
-	ErrBusy           = errors.New("raft: too much is waiting already")
-	ErrTransferring   = errors.New("raft: the leadership is being transferred")
+	ErrNotLeader      = errors.New("raft: this server is not the leader")
+	ErrLeadershipLost = errors.New("raft: leadership was lost before the request completed")
+	ErrBusy           = errors.New("raft: too many pending requests")
+	ErrTransferring   = errors.New("raft: leadership transfer in progress")
 	ErrTooLarge       = errors.New("raft: command is too large")
 	ErrNotEmpty       = errors.New("raft: this server already belongs to a cluster")
-	ErrChanging       = errors.New("raft: another membership change is under way")
-	ErrNotReady       = errors.New("raft: the leader has committed nothing in its term yet")
-	ErrConfiguration  = errors.New("raft: configuration makes no sense")
+	ErrChanging       = errors.New("raft: another membership change is in progress")
+	ErrNotReady       = errors.New("raft: the leader has not committed an entry in its term yet")
+	ErrConfiguration  = errors.New("raft: invalid configuration")
 	ErrNotVoter       = errors.New("raft: not a voter")
-	ErrSnapshotIndex  = errors.New("raft: no snapshot can be taken at this index")
+	ErrSnapshotIndex  = errors.New("raft: cannot take a snapshot at this index")
 )
 
-// Tune changes ElectionTimeoutMin, ElectionTimeoutMax and KeepEntries of a running
-// server to those of c. Timers that are running keep their deadlines. LeaseTimeout
-// stays, so a lower ElectionTimeoutMin is an error. After an error nothing has changed.
+// Tune sets a running server's ElectionTimeoutMin, ElectionTimeoutMax and KeepEntries
+// to the values in c. Running timers keep their deadlines. LeaseTimeout does not
+// change, so an ElectionTimeoutMin below it is an error. On error, no setting is
+// changed.
 func (r *Raft) Tune(c Config) error {
 	next := r.cfg
 	next.ElectionTimeoutMin, next.ElectionTimeoutMax, next.KeepEntries = c.ElectionTimeoutMin, c.ElectionTimeoutMax, c.KeepEntries

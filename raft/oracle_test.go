@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// The tests in this file compare the fast code with code that is slow but
-// obviously right.
+// The tests in this file compare the production code with slow but obviously correct
+// implementations.
 
 const oracleCases = 50_000
 
@@ -32,8 +32,8 @@ func randomQuorum(rnd *rand.Rand) quorum {
 	return q
 }
 
-// hasMajority reports whether more than half of the voters say yes, and more than
-// half of the outgoing voters.
+// hasMajority reports whether pred is true for a majority of the voters and a majority
+// of the outgoing voters.
 func (q quorum) hasMajority(pred func(NodeID) bool) bool {
 	isMajority := func(ids []NodeID) bool {
 		n := 0
@@ -62,7 +62,7 @@ func TestQuorumValueMatchesBruteForce(t *testing.T) {
 			}
 		}
 		if got := quorumValue(q, 0, func(id NodeID) Index { return match[id] }); got != want {
-			t.Fatalf("%v with %v: reached %d, want %d", q, match, got, want)
+			t.Fatalf("%v with %v: quorumValue() = %d, want %d", q, match, got, want)
 		}
 	}
 }
@@ -87,13 +87,13 @@ func TestTallyAgreesWithCounting(t *testing.T) {
 			want = voteLost
 		}
 		if got := q.tally(votes); got != want {
-			t.Fatalf("%v with %v: %d, want %d", q, votes, got, want)
+			t.Fatalf("%v with %v: tally() = %d, want %d", q, votes, got, want)
 		}
 	}
 }
 
-// randomLogs returns two logs that servers of one cluster can have: where they
-// have the same index and term, they are the same up to there.
+// randomLogs returns two logs that satisfy log matching: if they have an entry with the
+// same index and term, they are identical up to it.
 func randomLogs(rnd *rand.Rand) (a, b log) {
 	common := rnd.IntN(8)
 	grow := func(l *log, from Term, step Term) {
@@ -140,21 +140,21 @@ func TestConflictHintsNeedOneRejectionPerTerm(t *testing.T) {
 			rejections++
 			after := leader.nextAfter(follower.reject(next - 1))
 			if after >= next {
-				t.Fatalf("leader %v, follower %v: after %d comes %d", leader.entries, follower.entries, next, after)
+				t.Fatalf("leader %v, follower %v: next index went from %d to %d, want a decrease", leader.entries, follower.entries, next, after)
 			}
 			next = after
 		}
 		if next-1 > lastMatch {
-			t.Fatalf("leader %v, follower %v: agree up to %d, not %d", leader.entries, follower.entries, lastMatch, next-1)
+			t.Fatalf("leader %v, follower %v: logs match up to %d, but the search stopped at %d", leader.entries, follower.entries, lastMatch, next-1)
 		}
 		if rejections > len(terms)+1 {
-			t.Fatalf("leader %v, follower %v: %d questions for %d terms", leader.entries, follower.entries, rejections, len(terms))
+			t.Fatalf("leader %v, follower %v: %d rejections for %d terms", leader.entries, follower.entries, rejections, len(terms))
 		}
 	}
 }
 
-// TestLogAgreesWithAMap applies random appends, truncations and compactions to
-// a log and to a map, and compares them after each.
+// TestLogAgreesWithAMap applies random appends, truncations and compactions to both a
+// log and a map, and compares them after each operation.
 func TestLogAgreesWithAMap(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(4, 4))
 	for range 60 {
@@ -188,7 +188,7 @@ func TestLogAgreesWithAMap(t *testing.T) {
 		}
 		for i := 0; i < len(shared); i += 2 {
 			if fmt.Sprint(shared[i]) != fmt.Sprint(shared[i+1]) {
-				t.Fatalf("entries that were given out changed from %v to %v", shared[i+1], shared[i])
+				t.Fatalf("shared entries changed from %v to %v", shared[i+1], shared[i])
 			}
 		}
 	}
@@ -202,7 +202,7 @@ func compareLog(t *testing.T, l *log, terms map[Index]Term, base, last Index) {
 	for i := Index(0); i <= last+2; i++ {
 		got, ok := l.term(i)
 		if want, known := terms[i]; ok != known || got != want {
-			t.Fatalf("term of %d: %d %v, want %d %v", i, got, ok, want, known)
+			t.Fatalf("term(%d) = %d, %v, want %d, %v", i, got, ok, want, known)
 		}
 	}
 	for term := Term(1); term <= terms[last]+1; term++ {
@@ -214,7 +214,7 @@ func compareLog(t *testing.T, l *log, terms map[Index]Term, base, last Index) {
 				}
 			}
 			if got, ok := l.lastOfTerm(term, before); ok && got != want || !ok && want > base {
-				t.Fatalf("last of term %d before %d: %d %v, want %d in %v", term, before, got, ok, want, terms)
+				t.Fatalf("lastOfTerm(%d, %d) = %d, %v, want %d in %v", term, before, got, ok, want, terms)
 			}
 		}
 	}

@@ -7,27 +7,27 @@ import (
 	"strings"
 )
 
-// quorum says which servers must agree on a decision: a majority of voters and,
+// quorum defines which servers must agree on a decision: a majority of voters and,
 // during joint consensus, also a majority of outgoing (raft 6).
 //
-// All of Raft's decisions ask the same question: each voter has a value, so what
-// is the largest value that a quorum has reached?
+// Every Raft decision is the same computation: given one value per voter, find the
+// largest value that a quorum has reached.
 //
-//	value of a voter               what the largest value reached means
-//	last index known durable       entries up to it may be committed (raft 5.3)
-//	last heartbeat round answered  this server led when it began (thesis 6.4)
-//	send time of that heartbeat    a lease may run from then (thesis 6.4.1)
-//	time it was last heard from    a majority was heard since then (thesis 6.2)
+//	value per voter             meaning of the result
+//	last durable index          entries up to it may be committed (raft 5.3)
+//	last heartbeat round acked  this server was leader when the round began (thesis 6.4)
+//	send time of that round     a lease may start at that time (thesis 6.4.1)
+//	time of last contact        a majority has responded since then (thesis 6.2)
 //
-// While a cluster is being founded, all voters must agree; see
-// membership.propose.
+// While a cluster is bootstrapping, all voters must agree; see
+// membership.setProvisional.
 type quorum struct {
 	voters, outgoing []NodeID
 	unanimous        bool // a decision needs every voter
 }
 
-// quorumValue returns the largest v for which a quorum has values of at least v.
-// Without voters there is no quorum, and it returns none.
+// quorumValue returns the largest v such that a quorum has values of at least v. If
+// there are no voters, it returns fallback.
 func quorumValue[T cmp.Ordered](q quorum, fallback T, value func(NodeID) T) T {
 	if len(q.voters) == 0 {
 		return fallback
@@ -42,7 +42,8 @@ func quorumValue[T cmp.Ordered](q quorum, fallback T, value func(NodeID) T) T {
 	return v
 }
 
-// minValue returns the smallest of the values, which all voters have reached.
+// minValue returns the smallest value, which is the largest that all voters have
+// reached.
 func minValue[T cmp.Ordered](ids []NodeID, value func(NodeID) T) T {
 	v := value(ids[0])
 	for _, id := range ids[1:] {
@@ -51,10 +52,10 @@ func minValue[T cmp.Ordered](ids []NodeID, value func(NodeID) T) T {
 	return v
 }
 
-// majorityValue returns the largest value that a majority has reached. Of n
-// values, sorted, that is the (n/2+1)th from the top: 4 of the values 2 4 7.
+// majorityValue returns the largest value that a majority has reached. Among n values,
+// that is the (n/2+1)th largest; for example, 4 among 2, 4 and 7.
 func majorityValue[T cmp.Ordered](ids []NodeID, value func(NodeID) T) T {
-	var buf [7]T // enough for most clusters, so that nothing is allocated
+	var buf [7]T // avoids an allocation for most clusters
 	vs := buf[:0]
 	for _, id := range ids {
 		vs = append(vs, value(id))
@@ -63,18 +64,18 @@ func majorityValue[T cmp.Ordered](ids []NodeID, value func(NodeID) T) T {
 	return vs[(len(vs)-1)/2]
 }
 
-// voteResult is the result of an election so far, and of a single vote.
+// voteResult is the state of a single vote or of an entire election.
 type voteResult int8
 
 const (
-	voteLost    voteResult = iota - 1 // a vote was refused; a majority is out of reach
-	votePending                       // a vote is not answered yet; the election is open
-	voteWon                           // a vote was granted; a majority has granted theirs
+	voteLost    voteResult = iota - 1 // vote rejected, or a majority is out of reach
+	votePending                       // no response yet, or the election is undecided
+	voteWon                           // vote granted, or granted by a majority
 )
 
-// tally counts votes. A voter that has not answered is absent from the map. The
-// order lost < pending < won makes the result of an election the largest outcome
-// that a quorum has reached.
+// tally returns the result of an election. Voters that have not responded are absent
+// from votes. Because lost < pending < won, the result is the largest voteResult that a
+// quorum has reached.
 func (q quorum) tally(votes map[NodeID]bool) voteResult {
 	return quorumValue(q, voteLost, func(id NodeID) voteResult {
 		granted, responded := votes[id]
@@ -88,18 +89,18 @@ func (q quorum) tally(votes map[NodeID]bool) voteResult {
 	})
 }
 
-// contains reports whether id has a vote.
+// contains reports whether id is a voter.
 func (q quorum) contains(id NodeID) bool {
 	return slices.Contains(q.voters, id) || slices.Contains(q.outgoing, id)
 }
 
-// isSoleVoter reports whether id alone is a quorum.
+// isSoleVoter reports whether id forms a quorum by itself.
 func (q quorum) isSoleVoter(id NodeID) bool {
 	return len(q.voters) == 1 && q.voters[0] == id && (len(q.outgoing) == 0 || len(q.outgoing) == 1 && q.outgoing[0] == id)
 }
 
-// describe draws a bar chart of the voters' values, and the value that a quorum
-// has reached:
+// describe returns a bar chart of the voters' values, followed by the value that a
+// quorum has reached:
 //
 //	       idx
 //	xx>    2   n1

@@ -8,42 +8,42 @@ import (
 	"praetor/internal/lib/tracepoint"
 )
 
-// Never is the Deadline of a server that waits for nothing but messages.
+// Never is the Deadline of a server that has no timer running.
 const Never = time.Duration(math.MaxInt64)
 
-// longAgo is a time before every time.
+// longAgo is earlier than any valid time.
 const longAgo = time.Duration(math.MinInt64)
 
-// Raft is one server of a cluster. Events change its state, and Effects says what
-// the driver must do about them. It is not safe for concurrent use.
+// Raft is one server in a cluster. Events update its state, and Effects returns the
+// work that the driver must do as a result. It is not safe for concurrent use.
 type Raft struct {
 	cfg      Config
-	now      time.Duration // the time of the last event; it never falls
-	hard     HardState     // the term and the vote, perhaps not durable yet
+	now      time.Duration // time of the last event; never decreases
+	hard     HardState     // term and vote; may not be durable yet
 	log      log
 	members  membership
-	snapshot SnapshotMeta // the newest; a received one may not be durable yet
+	snapshot SnapshotMeta // latest snapshot; may not be durable yet if received
 	disk     disk
 	out      outbox
 
 	role         Role
-	leader       NodeID // the leader of this term, or "" if it is unknown
+	leader       NodeID // leader of the current term, or "" if unknown
 	election     election
-	lead         *leadership       // not nil exactly while role is Leader
-	forwarded    forwardedReads    // reads that wait for the leader's answer
-	catchUpIndex Index             // a newcomer needs the log up to here; 0 if that is unknown; see recovering.go
-	incoming     *incomingSnapshot // a snapshot being received, or nil
+	lead         *leadership       // non-nil if and only if role is Leader
+	forwarded    forwardedReads    // reads waiting for the leader's response
+	catchUpIndex Index             // index a recovering server must reach, or 0 if unknown
+	incoming     *incomingSnapshot // snapshot being received, or nil
 
 	// See recover.go.
-	fork          fork   // of the newest epoch for which it is known
-	forkWaits     int    // messages that were ignored for lack of it
-	rejoinedEpoch Epoch  // the whole log was found in, or received from, a leader of this epoch
-	stopReason    string // why the server has stopped, or ""
+	fork          fork   // latest known fork point
+	forkWaits     int    // messages ignored while waiting for a Fork
+	rejoinedEpoch Epoch  // epoch of the leader that the entire log is known to match
+	stopReason    string // why the server has stopped, or "" if it is running
 }
 
-// New returns a server that starts at the time now and found st on its disk. It
-// is a follower, unless it is the only voter: then it leads at once. The error
-// says what is wrong with cfg or st.
+// New returns a server that starts at time now from the stored state st. The server
+// starts as a follower unless it is the only voter, in which case it becomes leader
+// immediately. New returns an error if cfg or st is invalid.
 func New(now time.Duration, cfg Config, st Stored) (*Raft, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -64,9 +64,9 @@ func New(now time.Duration, cfg Config, st Stored) (*Raft, error) {
 	r.election.lastHeard = longAgo
 	if st.Hard.Term > 0 {
 		restarts.Hit()
-		// Before the crash this server may have answered a heartbeat, and the
-		// leader's lease may rely on that. So give no vote for a while, as if the
-		// leader had been heard just now (thesis 6.4.1).
+		// Before the crash, this server may have acknowledged a heartbeat that the
+		// leader's lease depends on. Withhold votes as if the leader had just been
+		// heard from (thesis 6.4.1).
 		r.election.lastHeard = now
 	}
 	r.forwarded.nextSeq = cfg.Rand.Uint64()
@@ -77,14 +77,14 @@ func New(now time.Duration, cfg Config, st Stored) (*Raft, error) {
 	return r, nil
 }
 
-// Bootstrap lets an empty server found a cluster with the given configuration.
-// The server campaigns at once. If all voters of the configuration elect it, the
-// configuration becomes the first entry of the log. It does no harm to bootstrap
-// several of these servers: one is elected, and the others follow.
+// Bootstrap makes an empty server start a new cluster with the given configuration. The
+// server campaigns immediately. If every voter in the configuration votes for it, the
+// configuration becomes the first log entry. It is safe to bootstrap several of the
+// servers: one is elected and the others follow it.
 //
-// Before that first entry the configuration is only in memory, so the caller
-// must bootstrap again after a crash, perhaps with another ClusterID. A server
-// that has an entry of the first attempt then gives no vote to the second.
+// Until the first entry is written, the configuration exists only in memory, so the
+// caller must call Bootstrap again after a crash, possibly with a different ClusterID.
+// A server that has an entry from the first attempt will not vote in the second.
 //
 // The error is ErrNotEmpty, ErrConfiguration or ErrNotVoter.
 func (r *Raft) Bootstrap(now time.Duration, cluster ClusterID, c Configuration) error {
@@ -100,7 +100,7 @@ func (r *Raft) Bootstrap(now time.Duration, cluster ClusterID, c Configuration) 
 	}
 	r.hard.Cluster = cluster
 	if r.hard.Newcomer() {
-		r.hard.Vote = "" // a founder has every entry from the first one on
+		r.hard.Vote = "" // a bootstrapping server has no earlier entries to recover
 	}
 	r.disk.hardChanged()
 	r.members.setProvisional(c.Clone())
@@ -111,10 +111,9 @@ func (r *Raft) Bootstrap(now time.Duration, cluster ClusterID, c Configuration) 
 	return nil
 }
 
-// RestoreCommit tells a server that has just started that the entry at p is
-// committed, so that it can apply entries before it has a leader. The caller must
-// have seen it committed in p's own term. RestoreCommit reports whether the log
-// has the entry.
+// RestoreCommit tells a newly started server that the entry at p is committed, so that
+// it can apply entries before it has a leader. The caller must have seen the entry
+// committed during p.Term. RestoreCommit reports whether the log contains the entry.
 func (r *Raft) RestoreCommit(p Position) bool {
 	if !r.log.matches(p.Index, p.Term) {
 		return false
@@ -123,7 +122,7 @@ func (r *Raft) RestoreCommit(p Position) bool {
 	return true
 }
 
-// Deadline returns when Tick is due next.
+// Deadline returns the time at which Tick should next be called.
 func (r *Raft) Deadline() time.Duration {
 	switch {
 	case r.role == Leader:
@@ -134,7 +133,7 @@ func (r *Raft) Deadline() time.Duration {
 	return r.forwarded.deadline()
 }
 
-// Tick does what is due at now. It does no harm to call it early or late.
+// Tick runs the timers that have expired by now. It is safe to call early or late.
 func (r *Raft) Tick(now time.Duration) {
 	r.advanceClock(now)
 	if r.role == Leader {
@@ -153,8 +152,8 @@ func (r *Raft) Tick(now time.Duration) {
 	}
 }
 
-// Receive handles a message. Messages may be lost, late, repeated or reordered,
-// or come from another cluster or a removed server: none of that does harm.
+// Receive handles a message. It tolerates messages that are lost, delayed, duplicated
+// or reordered, and messages from another cluster or a removed server.
 func (r *Raft) Receive(now time.Duration, m Message) {
 	r.advanceClock(now)
 	if r.shouldAccept(m) && r.checkTerm(m) {
@@ -166,8 +165,9 @@ func (r *Raft) Receive(now time.Duration, m Message) {
 	}
 }
 
-// shouldAccept reports whether the message is for this server and from its cluster.
-// A server belongs to a cluster for good once its log has an entry.
+// shouldAccept reports whether m should be processed. It filters out messages for other
+// servers or clusters, and disruptive vote requests. A server is permanently bound to a
+// cluster once its log has an entry.
 func (r *Raft) shouldAccept(m Message) bool {
 	if m.To != r.cfg.ID || m.From == r.cfg.ID || r.stopReason != "" {
 		return false
@@ -177,17 +177,17 @@ func (r *Raft) shouldAccept(m Message) bool {
 		return false
 	}
 	b, ok := m.Body.(VoteRequest)
-	if !ok || m.Term.Epoch() < r.hard.Term.Epoch() { // the response fences such a candidate
+	if !ok || m.Term.Epoch() < r.hard.Term.Epoch() { // the response will fence a candidate from an old epoch
 		return true
 	}
 	if !b.Transfer && r.inLeaderLease() {
 		ignoresVoteRequest.Hit()
 		return false
 	}
-	return b.LastTerm.Epoch() == m.Term.Epoch() // older releases campaign although they are fenced
+	return b.LastTerm.Epoch() == m.Term.Epoch() // older releases campaign even when fenced
 }
 
-// isFromLeader reports whether only leaders send such a message.
+// isFromLeader reports whether b is a type of message that only leaders send.
 func isFromLeader(b Body) bool {
 	switch b.(type) {
 	case AppendRequest, Heartbeat, SnapshotPart:
@@ -196,9 +196,9 @@ func isFromLeader(b Body) bool {
 	return false
 }
 
-// adoptCluster joins the leader's cluster, if this server has no cluster or an
-// empty log. A server that wanted to found a cluster itself gives that up: it was
-// not elected, or its log would have an entry.
+// adoptCluster joins the leader's cluster if this server has no cluster or an empty
+// log. It cancels any bootstrap in progress: the empty log shows that this server was
+// not elected.
 func (r *Raft) adoptCluster(c ClusterID) {
 	if c == 0 || c == r.hard.Cluster || r.hard.Cluster != 0 && r.log.last() > 0 {
 		return
@@ -211,8 +211,8 @@ func (r *Raft) adoptCluster(c ClusterID) {
 	r.trace(joinsCluster, c)
 }
 
-// Withdraw takes a Bootstrap back, so that another server can found the cluster.
-// It does nothing once the log has an entry.
+// Withdraw cancels a Bootstrap so that another server can bootstrap the cluster. It
+// does nothing once the log has an entry.
 func (r *Raft) Withdraw(now time.Duration) {
 	r.advanceClock(now)
 	if r.members.provisional.IsZero() {
@@ -223,16 +223,15 @@ func (r *Raft) Withdraw(now time.Duration) {
 	r.becomeFollower(r.hard.Term)
 }
 
-// checkTerm moves the server to the term of the message if that is newer, and
-// reports whether the message must be handled. "If one server's current term is
-// smaller than the other's, then it updates its current term to the larger
-// value. [...] If a server receives a request with a stale term number, it
-// rejects the request" (raft 5.1).
+// checkTerm advances to the term of m if it is newer, and reports whether m should be
+// dispatched. "If one server's current term is smaller than the other's, then it
+// updates its current term to the larger value. [...] If a server receives a request
+// with a stale term number, it rejects the request" (raft 5.1).
 func (r *Raft) checkTerm(m Message) bool {
 	switch b := m.Body.(type) {
 	case VoteRequest:
 		if b.Pre && m.Term > r.hard.Term {
-			return true // nobody is in that term yet (thesis 9.6)
+			return true // a pre-vote does not start the term (thesis 9.6)
 		}
 		if m.Term < r.hard.Term || b.Pre {
 			rejectsStaleCandidate.Hit()
@@ -256,7 +255,7 @@ func (r *Raft) checkTerm(m Message) bool {
 	return m.Term == r.hard.Term
 }
 
-// dispatch hands a message of this term to its handler.
+// dispatch passes a message from the current term to its handler.
 func (r *Raft) dispatch(m Message) {
 	switch b := m.Body.(type) {
 	case VoteRequest:
@@ -298,10 +297,10 @@ func (r *Raft) Persisted(now time.Duration, id WriteID) {
 	}
 }
 
-// advanceClock moves the clock. Time never runs backwards here.
+// advanceClock moves r.now forward to now. It ignores earlier times.
 func (r *Raft) advanceClock(now time.Duration) { r.now = max(r.now, now) }
 
-// trace tells the caller's Trace of a step.
+// trace marks a tracepoint as hit and reports it to Config.Trace.
 func (r *Raft) trace(point *tracepoint.Kind, args ...any) {
 	point.Hit()
 	if r.cfg.Trace != nil {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// checkAll checks the invariants of each server, and those of the whole cluster.
+// checkAll checks the per-server and cluster-wide invariants.
 func (w *world) checkAll() {
 	for _, m := range w.members {
 		if m.raft == nil {
@@ -42,7 +42,7 @@ func (w *world) checkLeader(m *worldMember) {
 		}
 	}
 	if w.clock(m) < m.raft.LeaseUntil() && m.raft.Committed() < Index(len(w.committed)) {
-		w.fatal("lease: %s has one in term %d, committed to %d, and %d entries are committed", m.id, term, m.raft.Committed(), len(w.committed))
+		w.fatal("lease: %s holds a lease in term %d with commit index %d, but %d entries are committed", m.id, term, m.raft.Committed(), len(w.committed))
 	}
 }
 
@@ -72,11 +72,11 @@ func (w *world) checkMatching() {
 	}
 }
 
-// heal ends all faults. It checks that the cluster then works again, and that
-// every committed entry is still there.
+// heal removes all faults, then checks that the cluster recovers and that no committed
+// entry was lost.
 func (w *world) heal() {
 	clear(w.partitioned)
-	w.now += time.Second // by then no server is frozen
+	w.now += time.Second // long enough for every pause to end
 	for i := range 20000 {
 		w.step++
 		w.now += time.Millisecond
@@ -105,11 +105,11 @@ func (w *world) heal() {
 			}
 		}
 	}
-	w.fatal("the cluster does not get to work again")
+	w.fatal("cluster did not recover after the faults were removed")
 }
 
-// converged reports whether there is one leader, and its members have applied
-// nearly everything that is committed.
+// converged reports whether there is exactly one leader and all members of its
+// configuration have applied nearly every committed entry.
 func (w *world) converged() bool {
 	leaders := 0
 	for _, m := range w.members {
@@ -126,8 +126,9 @@ func (w *world) converged() bool {
 	return leaders == 1
 }
 
-// A server depends only on its calls and on Config.Rand. The most likely
-// mistake is to depend on the order of a map. The test runs one schedule twice.
+// A server's behavior must depend only on its inputs and Config.Rand. The most likely
+// mistake is a dependency on map iteration order. This test runs the same schedule
+// twice.
 func TestEffectsAreDeterministic(t *testing.T) {
 	run := func() []string {
 		w := newWorld(t, 5, 5)
@@ -135,12 +136,12 @@ func TestEffectsAreDeterministic(t *testing.T) {
 			w.randomStep()
 		}
 		for _, m := range w.network {
-			w.log("on its way: %v", m)
+			w.log("in flight: %v", m)
 		}
 		return w.trace
 	}
 	if first, second := run(), run(); !slices.Equal(first, second) {
-		t.Errorf("%d and %d events, the first difference:\n%s", len(first), len(second), firstDifference(first, second))
+		t.Errorf("traces of %d and %d events differ, first at:\n%s", len(first), len(second), firstDifference(first, second))
 	}
 }
 
@@ -150,5 +151,5 @@ func firstDifference(a, b []string) string {
 			return a[i] + "\n" + b[i]
 		}
 	}
-	return "one is longer"
+	return "one trace is a prefix of the other"
 }

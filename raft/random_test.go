@@ -10,11 +10,10 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// TestRandomSchedules runs clusters of three and five servers. Messages are
-// lost, repeated and reordered. Disks are slow, servers crash, the network is
-// partitioned, and clocks run at different speeds. There are snapshots,
-// transfers and membership changes. After every step the test checks what the
-// paper promises (raft figure 3), and that reads are linearizable.
+// TestRandomSchedules runs clusters of three and five servers with lost, duplicated and
+// reordered messages, slow disks, crashes, partitions and clock drift, as well as
+// snapshots, leadership transfers and membership changes. After every step it checks
+// the paper's guarantees (raft figure 3) and that reads are linearizable.
 func TestRandomSchedules(t *testing.T) {
 	seeds, steps := testdepth.Pick(10, 60, 60), 3000
 	for seed := range seeds {
@@ -29,12 +28,12 @@ func TestRandomSchedules(t *testing.T) {
 	}
 }
 
-// world is a cluster under a random schedule, with what the checks need to
-// remember.
+// world is a cluster driven by a random schedule, plus the history that the checks
+// need.
 type world struct {
 	t           *testing.T
 	rnd         *rand.Rand
-	now         time.Duration // true time; every server has a clock of its own
+	now         time.Duration // real time; each server has its own clock
 	step        int
 	ids         []NodeID
 	members     []*worldMember
@@ -43,8 +42,8 @@ type world struct {
 	wiped       bool            // a server lost its disk
 
 	leaders        map[Term]NodeID  // the leader of each term
-	committed      []Entry          // entry i+1, as the first server handed it out
-	reads          map[ReadID]Index // what had been committed when the read began
+	committed      []Entry          // entries in log order, as first delivered by any server
+	reads          map[ReadID]Index // commit index when each pending read started
 	nextRead       ReadID
 	proposed       int
 	trace          []string
@@ -54,15 +53,15 @@ type world struct {
 type worldMember struct {
 	*member
 	offset          time.Duration
-	rate            float64       // of its clock
-	pausedUntil     time.Duration // it does nothing until this true time
-	leaderTerm      Term          // the last term that it led
-	leaderLastIndex Index         // the end of its log when it was last seen leading
+	rate            float64       // clock speed relative to real time
+	pausedUntil     time.Duration // real time until which the server is paused
+	leaderTerm      Term          // last term in which it was leader
+	leaderLastIndex Index         // its last index when last seen as leader
 }
 
 func (m *worldMember) isLeader() bool { return m.raft != nil && m.raft.Role() == Leader }
 
-// clock returns the server's own time.
+// clock returns the server's local time.
 func (w *world) clock(m *worldMember) time.Duration {
 	return m.offset + time.Duration(float64(w.now)*m.rate)
 }
@@ -85,7 +84,7 @@ func newWorld(t *testing.T, seed uint64, n int) *world {
 			CatchUpBytes:       []int{-1, 300}[seed%2],
 			DisablePreVote:     seed%3 == 2,
 			Trace: func(e TraceEvent) {
-				w.log("%s in %d %s", e.Node, e.Term, e.What)
+				w.log("%s in term %d %s", e.Node, e.Term, e.What)
 			},
 		})
 		m.slowDisk = true
@@ -125,7 +124,7 @@ func (w *world) start(m *worldMember) {
 	}
 }
 
-// randomStep does one random thing.
+// randomStep performs one random action.
 func (w *world) randomStep() {
 	w.now += time.Duration(w.rnd.Int64N(int64(time.Millisecond)))
 	m := w.members[w.rnd.IntN(len(w.members))]
@@ -169,8 +168,8 @@ func (w *world) randomStep() {
 	}
 }
 
-// ifRunning calls f and carries out the effects if the server is running. It
-// may start the server first.
+// ifRunning calls f and applies the resulting effects if the server is running. It
+// sometimes restarts a stopped server first.
 func (w *world) ifRunning(m *worldMember, f func()) {
 	if m.raft == nil && w.rnd.IntN(4) == 0 {
 		w.start(m)
@@ -203,21 +202,21 @@ func (w *world) checkApplied(m *worldMember, e Entry) {
 		w.committed = append(w.committed, e)
 	}
 	if want := w.committed[e.Index-1]; want.Term != e.Term || string(want.Data) != string(e.Data) {
-		w.fatal("%s applies %v, another applied %v", m.id, e, want)
+		w.fatal("%s applies %v, but another server applied %v", m.id, e, want)
 	}
 }
 
-// checkRead checks that a read sees everything that was committed when it began.
+// checkRead checks that a read sees every entry that was committed when it started.
 func (w *world) checkRead(m *worldMember, r ReadResult) {
 	before, ok := w.reads[r.ID]
 	if !ok {
-		w.fatal("%s answers read %d, which nobody waits for", m.id, r.ID)
+		w.fatal("%s completed read %d, which is not pending", m.id, r.ID)
 	}
 	delete(w.reads, r.ID)
 	if r.Err == nil {
 		w.completedReads++
 		if r.Index < before {
-			w.fatal("%s answers read %d at %d, %d was committed when it began", m.id, r.ID, r.Index, before)
+			w.fatal("%s completed read %d at index %d, but %d was committed when it started", m.id, r.ID, r.Index, before)
 		}
 	}
 }
@@ -229,7 +228,7 @@ func (w *world) deliver() {
 	i := w.rnd.IntN(min(len(w.network), 12))
 	m := w.network[i]
 	if w.rnd.IntN(20) > 0 {
-		w.network = slices.Delete(w.network, i, i+1) // otherwise it stays, and is delivered again
+		w.network = slices.Delete(w.network, i, i+1) // otherwise it is delivered again later
 	}
 	to := w.member(m.To)
 	if w.rnd.IntN(30) == 0 || w.partitioned[m.From] != w.partitioned[m.To] || to.raft == nil || w.now < to.pausedUntil {
@@ -272,20 +271,20 @@ func (w *world) read(m *worldMember) {
 
 func (w *world) compact(m *worldMember) {
 	if len(m.writes) == 0 {
-		_ = m.compact(w.clock(m)) // there may be nothing new
+		_ = m.compact(w.clock(m)) // fails if there is nothing new to snapshot
 	}
 }
 
 func (w *world) crash(m *worldMember) {
 	if m.raft != nil {
-		w.log("%s crashes with %d writes under way", m.id, len(m.writes))
+		w.log("%s crashes with %d writes in flight", m.id, len(m.writes))
 		m.crash()
 	}
 }
 
-// wipe replaces a server's disk by an empty one. As long as a majority of the
-// voters remember their promises, nothing is lost. The messages that the server
-// has sent are dropped, as recovering.go requires.
+// wipe replaces a server's disk with an empty one. No data is lost as long as a
+// majority of the voters keep their state. The server's in-flight messages are dropped,
+// as recovering.go requires.
 func (w *world) wipe(m *worldMember) {
 	if len(w.committed) == 0 || !w.canWipe(m) {
 		return
@@ -295,13 +294,13 @@ func (w *world) wipe(m *worldMember) {
 	m.disk, m.snapshotData = Stored{}, nil
 	w.wiped = true
 	if bootstrapper := w.members[0]; bootstrapper.raft != nil {
-		bootstrapper.raft.Withdraw(w.clock(bootstrapper)) // by now it would know from gossip that the cluster exists
+		bootstrapper.raft.Withdraw(w.clock(bootstrapper)) // gossip would have told it that the cluster exists
 	}
 	w.network = slices.DeleteFunc(w.network, func(msg Message) bool { return msg.From == m.id })
 }
 
-// canWipe reports whether a majority would still remember its promises
-// if m forgot them. It checks this for every configuration that any server has.
+// canWipe reports whether a majority of every configuration known to any server would
+// keep its state if m lost its disk.
 func (w *world) canWipe(m *worldMember) bool {
 	for _, msg := range w.network {
 		if b, ok := msg.Body.(AppendRequest); ok && slices.ContainsFunc(b.Entries, func(e Entry) bool { return e.Kind == EntryConfig }) {
@@ -321,12 +320,13 @@ func (w *world) canWipe(m *worldMember) bool {
 	return true
 }
 
-// isRecovering reports whether the server is a newcomer, or would start as one.
+// isRecovering reports whether the server is recovering, or would be after a restart.
 func (m *worldMember) isRecovering() bool {
 	return m.disk.Hard.Newcomer() || m.disk.Snapshot.Index == 0 && len(m.disk.Entries) == 0
 }
 
-// configs returns the configuration on the server's disk, and the one in force.
+// configs returns the configuration on the server's disk and the one currently in
+// effect.
 func (m *worldMember) configs() (stored, current Configuration) {
 	members, err := newMembership(m.disk.Snapshot, m.disk.Entries)
 	if err != nil {
@@ -345,14 +345,14 @@ func (w *world) partition() {
 	for _, m := range w.members {
 		w.partitioned[m.id] = !heal && w.rnd.IntN(2) == 0
 	}
-	w.log("cut off: %v", w.partitioned)
+	w.log("partitioned: %v", w.partitioned)
 }
 
 // changeMembers proposes a random configuration.
 func (w *world) changeMembers(m *worldMember) {
 	var c Configuration
 	if slices.ContainsFunc(w.members, (*worldMember).isRecovering) {
-		return // the new majority might need the server that forgot
+		return // the new majority might depend on the recovering server
 	}
 	for _, m := range w.members {
 		p := peersOf(m.id)[0]

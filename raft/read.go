@@ -5,29 +5,28 @@ import (
 	"time"
 )
 
-// maxReads bounds the reads that wait on one server.
+// maxReads limits the number of pending reads on one server.
 const maxReads = 1 << 16
 
-// pendingRead is a read that waits on the leader.
+// pendingRead is a read on the leader that is waiting for confirmation.
 type pendingRead struct {
-	from  NodeID // the follower that asked, or "" for this server's own caller
-	id    ReadID // what the own caller calls the read
-	seq   uint64 // what the follower calls it
-	round uint64 // the round of heartbeats that will confirm it; 0 while it has none
+	from  NodeID // requesting follower, or "" for a local read
+	id    ReadID // identifies a local read
+	seq   uint64 // identifies a follower's request
+	round uint64 // heartbeat round that will confirm it, or 0 if unassigned
 	index Index
 }
 
-// Read begins a linearizable read. Its result comes in Effects.Reads. Once the
-// state machine has applied the result's index, it holds every write that was
-// acknowledged before Read was called. A follower asks the leader. If the leader
-// is replaced, or does not answer within an election timeout, the result is
+// Read starts a linearizable read, whose result arrives in Effects.Reads. Once the
+// state machine has applied the result's index, it reflects every write that was
+// acknowledged before Read was called. A follower forwards the read to the leader. If
+// the leader is replaced or does not respond within an election timeout, the result is
 // ErrLeadershipLost. Read itself returns ErrNotLeader if no leader is known, and
-// ErrBusy if too many reads wait.
+// ErrBusy if too many reads are pending.
 //
-// The leader answers as of its commit index at the time, but only after it has
-// committed an entry of its own term, and after one round of heartbeats that
-// began later than the read has confirmed that it still leads (thesis 6.4).
-// With ReadLease the lease takes the place of the round while it holds.
+// The leader responds with its commit index, but only after it has committed an entry
+// in its own term and a heartbeat round started after the read has confirmed its
+// leadership (thesis 6.4). With ReadLease, a valid lease replaces the heartbeat round.
 func (r *Raft) Read(now time.Duration, id ReadID, mode ReadMode) error {
 	r.advanceClock(now)
 	switch {
@@ -39,7 +38,7 @@ func (r *Raft) Read(now time.Duration, id ReadID, mode ReadMode) error {
 	return r.forwarded.add(id, mode, r.now+r.cfg.ElectionTimeoutMax)
 }
 
-// startLeaderRead begins a read on the leader.
+// startLeaderRead starts a read on the leader.
 func (r *Raft) startLeaderRead(read pendingRead, mode ReadMode) error {
 	l := r.lead
 	if mode == ReadLease && r.now < r.LeaseUntil() {
@@ -56,8 +55,8 @@ func (r *Raft) startLeaderRead(read pendingRead, mode ReadMode) error {
 	return nil
 }
 
-// maybeStartReadRound begins a round for the reads that have none, unless one is
-// under way: all that come in the meantime share the next one.
+// maybeStartReadRound starts a heartbeat round for pending reads unless one is already
+// in progress. Reads that arrive during a round share the next one.
 func (r *Raft) maybeStartReadRound() {
 	reads := r.lead.reads
 	if len(reads) > 0 && reads[0].round == 0 && r.lead.committedInTerm(&r.log) {
@@ -65,7 +64,8 @@ func (r *Raft) maybeStartReadRound() {
 	}
 }
 
-// assignReads makes the newest round the one that waiting reads need.
+// assignReads assigns the latest heartbeat round and the commit index to every pending
+// read that has no round.
 func (r *Raft) assignReads() {
 	l := r.lead
 	if !l.committedInTerm(&r.log) {
@@ -79,7 +79,7 @@ func (r *Raft) assignReads() {
 	r.finishConfirmedReads()
 }
 
-// finishConfirmedReads answers the reads whose round a majority has answered.
+// finishConfirmedReads completes the reads whose round a majority has acknowledged.
 func (r *Raft) finishConfirmedReads() {
 	l := r.lead
 	if len(l.reads) == 0 {
@@ -99,7 +99,8 @@ func (r *Raft) finishConfirmedReads() {
 	l.reads = append(l.reads[:0], l.reads[n:]...)
 }
 
-// finishRead ends a read, here or where it was asked.
+// finishRead delivers the result of a read to the local driver or the requesting
+// follower.
 func (r *Raft) finishRead(read pendingRead, err error) {
 	if read.from != "" {
 		r.send(read.from, ReadResponse{Seq: read.seq, Index: read.index, OK: err == nil})
@@ -108,7 +109,7 @@ func (r *Raft) finishRead(read pendingRead, err error) {
 	r.out.reads = append(r.out.reads, ReadResult{ID: read.id, Index: read.index, Err: err})
 }
 
-// failReads ends all reads that wait on a leader that steps down.
+// failReads fails all pending reads when the leader steps down.
 func (r *Raft) failReads() {
 	for _, read := range r.lead.reads {
 		failsReads.Hit()
@@ -118,8 +119,9 @@ func (r *Raft) failReads() {
 	r.lead.reads = nil
 }
 
-// handleReadRequest begins a read for a follower. It does not show that the
-// follower accepts this leader, because a newcomer asks before it does.
+// handleReadRequest starts a read on behalf of a follower. The request does not count
+// as contact with the follower, because a recovering server sends one before it accepts
+// the leader.
 func (r *Raft) handleReadRequest(from NodeID, b ReadRequest) {
 	read := pendingRead{from: from, seq: b.Seq}
 	if r.role != Leader || r.lead.peer(from) == nil {
@@ -131,10 +133,10 @@ func (r *Raft) handleReadRequest(from NodeID, b ReadRequest) {
 	}
 }
 
-// forwardedReads are the reads that a follower asked its leader for. All that come
-// between two calls of Effects travel in one request.
+// forwardedReads tracks the reads that a follower has forwarded to its leader. Reads
+// that arrive between two calls to Effects are batched into one request.
 type forwardedReads struct {
-	nextSeq uint64 // the next batch's number; it starts at random, so that no answer from before a restart fits
+	nextSeq uint64 // starts at a random value so that responses from before a restart do not match
 	batches []readBatch
 	count   int
 }
@@ -161,7 +163,8 @@ func (f *forwardedReads) add(id ReadID, mode ReadMode, deadline time.Duration) e
 	return nil
 }
 
-// requestConfirmation asks the leader to confirm its leadership, though no read waits for that.
+// requestConfirmation asks the leader to confirm its leadership even though no read is
+// waiting.
 func (f *forwardedReads) requestConfirmation(deadline time.Duration) {
 	if !slices.ContainsFunc(f.batches, func(b readBatch) bool { return b.mode == ReadQuorum }) {
 		f.batches = append(f.batches, readBatch{seq: f.nextSeq, mode: ReadQuorum, deadline: deadline})
@@ -169,13 +172,13 @@ func (f *forwardedReads) requestConfirmation(deadline time.Duration) {
 	}
 }
 
-// hasUnsent reports whether a batch is to be sent.
+// hasUnsent reports whether any batch is waiting to be sent.
 func (f *forwardedReads) hasUnsent() bool {
 	n := len(f.batches)
 	return n > 0 && !f.batches[n-1].sent
 }
 
-// send asks the leader for the batches that are not sent.
+// send sends the unsent batches to the leader.
 func (f *forwardedReads) send(r *Raft) {
 	for i := range f.batches {
 		if b := &f.batches[i]; !b.sent {
@@ -192,7 +195,7 @@ func (f *forwardedReads) deadline() time.Duration {
 	return f.batches[0].deadline
 }
 
-// expire ends the reads that have waited for too long.
+// expire fails the reads whose deadline has passed.
 func (f *forwardedReads) expire(r *Raft) {
 	for len(f.batches) > 0 && r.now >= f.batches[0].deadline {
 		readExpires.Hit()
@@ -200,14 +203,14 @@ func (f *forwardedReads) expire(r *Raft) {
 	}
 }
 
-// failAll ends all reads: the leader that they were asked of is gone.
+// failAll fails all forwarded reads after the leader has changed.
 func (f *forwardedReads) failAll(r *Raft) {
 	for len(f.batches) > 0 {
 		f.finish(r, 0, ReadResult{Err: ErrLeadershipLost})
 	}
 }
 
-// finish ends the reads of batch i with the result.
+// finish completes every read in batch i with result and removes the batch.
 func (f *forwardedReads) finish(r *Raft, i int, result ReadResult) {
 	for _, id := range f.batches[i].ids {
 		result.ID = id
@@ -217,7 +220,7 @@ func (f *forwardedReads) finish(r *Raft, i int, result ReadResult) {
 	f.batches = append(f.batches[:i], f.batches[i+1:]...)
 }
 
-// handleReadResponse ends the batch of reads that it answers.
+// handleReadResponse completes the batch of reads that b refers to.
 func (r *Raft) handleReadResponse(from NodeID, b ReadResponse) {
 	if from != r.leader {
 		ignoresOldRead.Hit()
@@ -239,33 +242,32 @@ func (r *Raft) handleReadResponse(from NodeID, b ReadResponse) {
 	}
 }
 
-// LeaseUntil returns the time up to which this leader cannot have been
-// replaced: while now < LeaseUntil(), a read of the state that has applied
-// everything up to Committed is linearizable without asking anybody. It is 0
-// if there is no lease.
+// LeaseUntil returns the time before which this leader cannot be replaced, or 0 if it
+// has no lease. While now < LeaseUntil(), reading a state machine that has applied
+// every entry up to Committed is linearizable without contacting other servers.
 //
 //	leader    --heartbeat sent---------------------------- lease ends
 //	                  \               LeaseTimeout           ^
 //	follower  ---------heard----------------------------->|  |margin
 //	                     no vote for another until here --+
 //
-// A follower that hears a heartbeat votes for nobody else during its own
-// ElectionTimeoutMin (thesis 4.2.3, 6.4.1). LeaseTimeout is the least that this
-// may be on any server. The leader does not know when a heartbeat was heard,
-// but it was not before it was sent. So take the newest heartbeat that a
-// majority has answered: the lease begins when it was sent, and lasts for
-// LeaseTimeout. It ends earlier by LeaseMargin, because clocks may run at
-// different speeds.
+// A follower that receives a heartbeat withholds its vote for its own
+// ElectionTimeoutMin (thesis 4.2.3, 6.4.1), which is at least LeaseTimeout on every
+// server. The leader does not know when a heartbeat arrived, only that it arrived after
+// it was sent. The lease therefore starts at the send time of the latest heartbeat that
+// a majority has acknowledged. It lasts for LeaseTimeout minus LeaseMargin, which
+// allows for clock drift.
 //
-// The followers cannot report their own timeouts instead: one that restarts
-// with a shorter timeout forgets how long it had promised to wait.
+// Having followers report their own timeouts would not be safe: a follower that
+// restarts with a shorter timeout would not honor the one it reported.
 //
 // There is no lease in these cases:
-//   - No entry of this leader's term is committed yet.
-//   - A transfer has begun, because the new leader's voters do not wait. Once a
-//     TimeoutNow was sent, it may arrive late, so the whole term has no lease.
-//   - This leader has no vote itself, because a sole voter that restarts does not
-//     wait either.
+//   - No entry from the leader's term is committed yet.
+//   - A transfer has started, because voters do not wait before voting for its target.
+//     A TimeoutNow may arrive late, so once one is sent there is no lease for the rest
+//     of the term.
+//   - The leader is not a voter, because a sole voter that restarts does not wait
+//     either.
 func (r *Raft) LeaseUntil() time.Duration {
 	switch {
 	case r.role != Leader, r.cfg.DisableCheckQuorum, !r.lead.committedInTerm(&r.log):
@@ -285,9 +287,9 @@ func (r *Raft) LeaseUntil() time.Duration {
 	return since + r.cfg.LeaseTimeout - r.cfg.LeaseMargin
 }
 
-// DropLease ends a leader's lease until a later heartbeat is answered. A driver
-// calls it when its clock may have stood still, as on a suspended machine:
-// another leader may have been elected meanwhile.
+// DropLease invalidates the leader's lease until a later heartbeat is acknowledged. A
+// driver calls it when its clock may have been paused, as on a suspended machine,
+// because another leader may have been elected during the pause.
 func (r *Raft) DropLease(now time.Duration) {
 	r.advanceClock(now)
 	if r.role == Leader {

@@ -1,11 +1,11 @@
 package raft
 
-// A newcomer is a server that may have forgotten its promises. It started with
-// an empty disk, or with an older copy of its disk. Perhaps it is new to the
-// cluster. But perhaps it is a voter whose log was deleted. Then an entry may
-// be committed only because this server acknowledged it, and a leader may have
-// been elected by its vote. So a newcomer grants no votes until the leader has
-// sent it the log:
+// A recovering server (a "newcomer" in the exported API) is one that may have lost its
+// votes and acknowledged entries, because it started with an empty disk or with an old
+// copy of its disk. It may simply be new to the cluster, but it may also be a voter
+// whose log was deleted. In that case its acknowledgment may have committed an entry,
+// and its vote may have elected a leader. A recovering server therefore grants no votes
+// until the leader has sent it the log:
 //
 //	n1 leads n2 and n3; 5 is committed on n1 and n2; n2 loses its disk
 //
@@ -21,68 +21,66 @@ package raft
 //	append after 0/0: 1 .. 5 ->
 //	<------------------ match 5  votes
 //
-// # Why that is safe
+// # Why this is safe
 //
-// Raft is safe because any two majorities have a common member, which remembers
-// what it promised to the first one. So a server that forgot must not make up a
-// majority by what it has forgotten:
+// Raft is safe because any two majorities share a member, and that member remembers its
+// votes and entries. A server that has lost this state must not act as the shared
+// member:
 //
-//   - It votes for nobody. So only servers that remember elect the next leader.
-//     One of them has every entry that was committed with the help of the lost
-//     log.
-//   - It does not follow a leader that may have been replaced with the help of
-//     its forgotten vote. It first asks that leader for a linearizable read,
-//     which a majority must confirm. It does not belong to that majority,
-//     because it acknowledges nothing until the read is answered. If a newer
-//     leader had been elected before this server started, one of its voters
-//     would refuse.
-//   - It votes again once its log is the same as the leader's up to two places:
-//     the index of that read, and the last entry that the leader thought it
-//     had. No forgotten acknowledgement can have committed an entry after both.
+//   - It grants no votes, so the next leader is elected only by servers with intact
+//     state. At least one of them has each entry that was committed with the help of
+//     the lost log.
+//   - It does not follow a leader that its lost vote may have helped replace. It first
+//     sends the leader a linearizable read, which a majority must confirm. The
+//     recovering server is not part of that majority, because it acknowledges nothing
+//     until the read completes. If a newer leader was elected before this server
+//     started, one of that leader's voters would reject the confirmation.
+//   - It votes again once its log matches the leader's up to both the index of that
+//     read and the last entry that the leader believed it had. No lost acknowledgment
+//     can have committed an entry beyond both.
 //
-// In the meantime a newcomer acknowledges entries like any follower, and that
-// counts, because it does have them. It asks for a read again in each new term
-// and after each restart: its disk says that it is a newcomer. A snapshot fills
-// its log as well as entries do.
+// While catching up, a recovering server acknowledges entries like any follower. These
+// acknowledgments count, because it does have the entries. The recovering flag is
+// stored on disk, and the server repeats the read in each new term and after each
+// restart. It can catch up from a snapshot as well as from entries.
 //
-// A newcomer does not know whether it is a voter or a learner. That does no harm,
-// because nobody asks a learner for its vote. But do not make a learner a voter
-// while PeerStatus.Missing says that it lacks a part of the log: the cluster may
+// A recovering server does not know whether it is a voter or a learner. This is
+// harmless, because learners receive no vote requests. However, do not promote a
+// learner while PeerStatus.Missing shows that it lacks part of the log: the cluster may
 // need its vote and not get it.
 //
-// The founder of a cluster is no newcomer, and neither is a server that votes for
-// the founder. Both have every entry from the first one on.
+// Neither the server that bootstraps a cluster nor the servers that vote for it are
+// recovering, because they have the log from its first entry.
 //
-// # What it costs
+// # Cost
 //
-// Until it has the log again, a server that forgot helps an election no more
-// than one that is down. If too few of the others run, there is no leader. The
-// missing servers may hold committed entries, and no program should decide to
-// give them up. An operator can; see Recover.
+// Until it has caught up, a recovering server is equivalent to a failed server in
+// elections. If too few other servers are running, no leader can be elected. The
+// missing servers may hold committed entries, so giving up on them is left to an
+// operator; see Recover.
 //
-// # What it does not cover
+// # Limitations
 //
-// A server with an older copy of its disk does not notice that at first. It
-// notices when a leader to which it had acknowledged more sends a heartbeat, or
-// finds that the logs differ. Until then it votes by what it remembers. So
-// whoever restores the image of a machine must delete the log in it.
+// A server that starts from an old copy of its disk cannot detect this by itself. It
+// finds out when a leader to which it had acknowledged more entries sends a heartbeat
+// or finds that the logs differ. Until then it votes based on its stale state. An
+// operator who restores a machine image must therefore delete the log in that image.
 //
-// Messages that the server sent before it forgot must have arrived or be lost
-// before it votes again. And an empty server takes every candidate with an
-// empty log for the founder of the cluster.
+// Messages that the server sent before losing its state must have been delivered or
+// dropped before it votes again. Also, an empty server assumes that any candidate with
+// an empty log is bootstrapping the cluster.
 //
-// The idea is from B. Liskov, J. Cowling, "Viewstamped Replication Revisited",
-// 2012, section 4.3: a replica that recovers takes no part until a majority has
-// answered it.
+// The approach comes from B. Liskov, J. Cowling, "Viewstamped Replication Revisited",
+// 2012, section 4.3: a recovering replica does not participate until a majority has
+// responded to it.
 
-// unknownVote is the HardState.Vote of a newcomer. No server has this ID. A
-// release that does not know newcomers thinks that the server voted for
-// somebody else. It then grants no vote in that term, but votes in the next as
-// if it had forgotten nothing.
+// unknownVote is the HardState.Vote of a recovering server. No server has this ID. A
+// release that predates this mechanism reads it as a vote for another server: it grants
+// no vote in that term, but votes in the next term as if no state had been lost.
 const unknownVote NodeID = "?"
 
-// Newcomer reports whether the server may have forgotten its promises. It
-// grants no votes then.
+// Newcomer reports whether the server is recovering, meaning that it may have lost
+// votes or acknowledged entries. A recovering server grants no votes.
 func (h HardState) Newcomer() bool { return h.Vote == unknownVote }
 
 // isEmpty reports whether the disk is empty.
@@ -90,7 +88,7 @@ func (s Stored) isEmpty() bool {
 	return s.Hard == (HardState{}) && s.Snapshot.Index == 0 && len(s.Entries) == 0
 }
 
-// startRecovering records that this server has lost a part of its log.
+// startRecovering records that this server has lost part of its log.
 func (r *Raft) startRecovering() {
 	if r.hard.Newcomer() {
 		return
@@ -100,9 +98,9 @@ func (r *Raft) startRecovering() {
 	r.disk.hardChanged()
 }
 
-// mayVoteFor reports whether this server remembers enough of its past to
-// vote for the candidate. For the founder of a cluster it need not remember
-// anything.
+// mayVoteFor reports whether this server's state is intact enough to vote for the
+// candidate. A recovering server may vote only for a candidate that is bootstrapping a
+// cluster.
 func (r *Raft) mayVoteFor(candidate NodeID, b VoteRequest) bool {
 	bootstrapping := b.LastIndex == 0 && r.hard.Cluster == 0
 	if !r.hard.Newcomer() || bootstrapping {
@@ -112,8 +110,9 @@ func (r *Raft) mayVoteFor(candidate NodeID, b VoteRequest) bool {
 	return false
 }
 
-// mustConfirmLeader reports whether this server is a newcomer whose leader may have been
-// replaced. If so, it asks the leader for a read.
+// mustConfirmLeader reports whether this server is recovering and has not yet confirmed
+// that its leader is current. If so, it requests a read from the leader as
+// confirmation.
 func (r *Raft) mustConfirmLeader() bool {
 	if !r.hard.Newcomer() || r.catchUpIndex > 0 {
 		return false
@@ -122,19 +121,18 @@ func (r *Raft) mustConfirmLeader() bool {
 	return true
 }
 
-// leaderConfirmed records the answer: the leader of this term still led, and its log
-// was committed up to index.
+// leaderConfirmed records a successful read: the leader of this term was still current,
+// and its log was committed up to index.
 func (r *Raft) leaderConfirmed(index Index) { r.catchUpIndex = max(r.catchUpIndex, index) }
 
-// maybeFinishRecovering lets a newcomer vote again once its log is the same as the
-// leader's up to r.fill. That is so if the log is committed up to there, or has
-// an entry of the leader's own term there. The change goes to disk in one write
-// with the entries. So when the leader hears that they are durable, it can
-// count on the vote.
+// maybeFinishRecovering lets a recovering server vote again once its log matches the
+// leader's up to r.catchUpIndex. That is the case if the entry at that index is
+// committed or has the leader's term. The change is persisted in the same write as the
+// entries, so once the leader learns that they are durable, it can rely on this
+// server's vote.
 //
-// This server still does not know how it voted in this term. It can do no harm
-// to vote again, because the term has a leader already and cannot get a second
-// one.
+// The server still does not know how it voted in the current term. Voting again is
+// harmless, because the term already has a leader and cannot elect a second one.
 func (r *Raft) maybeFinishRecovering() {
 	if !r.hard.Newcomer() || r.catchUpIndex == 0 || r.log.commit < r.catchUpIndex && !r.log.matches(r.catchUpIndex, r.hard.Term) {
 		return

@@ -2,7 +2,7 @@ package raft
 
 import "time"
 
-// replicate sends each peer what it lacks, as far as it may be sent.
+// replicate sends each peer the data it is missing, subject to flow control.
 func (r *Raft) replicate() {
 	l := r.lead
 	if !l.dirty {
@@ -17,7 +17,7 @@ func (r *Raft) replicate() {
 	r.advanceTransfer()
 }
 
-// replicateTo sends one peer what it lacks.
+// replicateTo sends one peer the data it is missing.
 func (r *Raft) replicateTo(p *progress) {
 	switch p.state {
 	case probing:
@@ -39,9 +39,9 @@ func (r *Raft) replicateTo(p *progress) {
 	}
 }
 
-// sendAppend sends the peer up to maxBytes of entries from next on, or with
-// maxBytes 0 only the commit index. If the entries are gone it reports false,
-// and a snapshot is sent instead.
+// sendAppend sends the peer up to maxBytes of entries starting at p.next, or only the
+// commit index if maxBytes is 0. If the entries have been compacted, it starts sending
+// a snapshot instead and returns false.
 func (r *Raft) sendAppend(p *progress, maxBytes int) bool {
 	prev := p.next - 1
 	prevTerm, ok := r.log.term(prev)
@@ -67,9 +67,9 @@ func (r *Raft) sendAppend(p *progress, maxBytes int) bool {
 	return true
 }
 
-// retry is called when the peer has answered a heartbeat that was sent after
-// the last append. If that append is still unanswered, it was lost, or the
-// peer's disk is slow. Asking again tells which.
+// retry is called when the peer acknowledges a heartbeat that was sent after the last
+// append. If that append is still unacknowledged, either it was lost or the peer's disk
+// is slow. Another request distinguishes the two cases.
 func (r *Raft) retry(p *progress) {
 	switch p.state {
 	case probing:
@@ -83,11 +83,11 @@ func (r *Raft) retry(p *progress) {
 	}
 }
 
-// handleHeartbeat answers the leader and commits the entries that it names.
-// This server acknowledged all of them, so if one is missing, it has lost a
-// part of its log. If the log does not end with an entry of the leader's own
-// term, it may differ from the leader's (raft 5.3, log matching), and the
-// leader must compare.
+// handleHeartbeat acknowledges the heartbeat and advances the commit index to b.Commit.
+// This server has acknowledged every entry up to b.Commit, so a shorter log means that
+// it has lost entries. If the log does not end with an entry from the leader's term, it
+// may differ from the leader's (raft 5.3, log matching), so a rejection prompts the
+// leader to compare the logs.
 func (r *Raft) handleHeartbeat(from NodeID, b Heartbeat) {
 	if !r.follow(from) {
 		return
@@ -106,7 +106,7 @@ func (r *Raft) handleHeartbeat(from NodeID, b Heartbeat) {
 	r.send(from, HeartbeatAck{Round: b.Round, SentAt: b.SentAt})
 }
 
-// handleAppendRequest makes the log agree with the leader's (raft 5.3).
+// handleAppendRequest brings the log in line with the leader's (raft 5.3).
 func (r *Raft) handleAppendRequest(from NodeID, b AppendRequest) {
 	if !r.follow(from) || r.mustConfirmLeader() {
 		return
@@ -138,14 +138,14 @@ func (r *Raft) handleAppendRequest(from NodeID, b AppendRequest) {
 	r.sendDurable(from, AppendAccept{Match: last})
 }
 
-// sendReject tells the leader that the logs do not agree at prev.
+// sendReject tells the leader that the logs do not match at prev.
 func (r *Raft) sendReject(leader NodeID, prev Index) {
 	rejectsAppend.Hit()
-	r.catchUpIndex = max(r.catchUpIndex, prev) // the leader may have counted on a newcomer up to there
+	r.catchUpIndex = max(r.catchUpIndex, prev) // the leader may have counted a recovering server up to prev
 	r.send(leader, r.log.reject(prev))
 }
 
-// trimThrough returns the request without the entries up to index.
+// trimThrough returns the request without the entries up to and including index.
 func (b AppendRequest) trimThrough(index Index) AppendRequest {
 	if index <= b.PrevIndex || len(b.Entries) == 0 {
 		return b
@@ -156,9 +156,9 @@ func (b AppendRequest) trimThrough(index Index) AppendRequest {
 	return b
 }
 
-// overwrite replaces the log from the first of the entries on. "If an existing
-// entry conflicts with a new one (same index but different terms), delete the
-// existing entry and all that follow it" (raft figure 2).
+// overwrite replaces the log starting at the index of entries[0]. "If an existing entry
+// conflicts with a new one (same index but different terms), delete the existing entry
+// and all that follow it" (raft figure 2).
 func (r *Raft) overwrite(entries []Entry) {
 	from := entries[0].Index
 	if from <= r.log.last() {
@@ -176,11 +176,11 @@ func (r *Raft) overwrite(entries []Entry) {
 	}
 }
 
-// applyConfig puts the configuration of an appended entry in force.
+// applyConfig switches to the configuration in the newly appended entry e.
 func (r *Raft) applyConfig(e Entry) {
 	c, err := DecodeConfiguration(e.Data)
 	if err != nil {
-		panic(err) // DecodeMessage lets no such entry in
+		panic(err) // DecodeMessage rejects such entries
 	}
 	r.members.add(e.Index, c)
 	r.trace(usesConfiguration, e.Index, c)
@@ -189,7 +189,7 @@ func (r *Raft) applyConfig(e Entry) {
 	}
 }
 
-// handleAppendAccept moves the follower's match forward.
+// handleAppendAccept advances the follower's match index.
 func (r *Raft) handleAppendAccept(from NodeID, b AppendAccept) {
 	p := r.recordContact(from)
 	if p == nil || b.Match > r.log.last() {
@@ -199,16 +199,16 @@ func (r *Raft) handleAppendAccept(from NodeID, b AppendAccept) {
 	r.advanceCommit()
 }
 
-// handleAppendReject goes back to where the logs may agree. A follower may reject
-// entries that it has acknowledged. The rejection may simply be older than the
-// acknowledgement, so the leader asks once more. After a second rejection it is
-// sure that the follower has lost its log: it says so, and sends all of it again.
+// handleAppendReject backs up to an index where the logs may match. If a follower
+// rejects entries that it has acknowledged, the rejection may simply predate the
+// acknowledgment, so the leader probes once more. A second rejection proves that the
+// follower has lost its log; the leader reports this and resends the log.
 func (r *Raft) handleAppendReject(from NodeID, b AppendReject) {
 	p := r.recordContact(from)
 	switch {
 	case p == nil || p.state == sendingSnapshot || p.state == probing && b.PrevIndex != p.next-1:
 		ignoresOldReject.Hit()
-		return // it answers an earlier request
+		return // response to an earlier request
 	case b.PrevIndex <= p.match && p.state == replicating:
 		probesAfterReject.Hit()
 		p.probe(p.match + 1)
@@ -222,59 +222,60 @@ func (r *Raft) handleAppendReject(from NodeID, b AppendReject) {
 	p.probe(r.log.nextAfter(b))
 }
 
-// progressState is how a leader sends to one follower.
+// progressState is the mode in which a leader replicates to one follower.
 //
 //	         an append is rejected
 //	   +--------------------------------+
 //	   v                                |
-//	probe --- agreement found ---> replicate
+//	probe --- matching index  ---> replicate
 //	   |                                ^
 //	   +-- entries are compacted --> snapshot -- installed
 type progressState uint8
 
 const (
-	// probing: the leader does not know yet where the logs agree. It sends one
-	// AppendRequest at a time, and repeats it after each answered heartbeat.
+	// probing means that the leader does not yet know where the logs match. It sends
+	// one AppendRequest at a time and resends it after each acknowledged heartbeat.
 	probing progressState = iota
-	// replicating: the logs agree below next. The leader sends entries without
-	// waiting for answers, up to the limits of the window.
+	// replicating means that the logs match below next. The leader pipelines entries
+	// without waiting for responses, up to the limits of the window.
 	replicating
-	// sendingSnapshot: the log no longer has the entries that the follower needs.
-	// The leader sends one part of a snapshot at a time.
+	// sendingSnapshot means that the entries the follower needs have been compacted.
+	// The leader sends a snapshot, one chunk at a time.
 	sendingSnapshot
 )
 
-// String returns the state in one word.
+// String returns the name of the state.
 func (s progressState) String() string {
 	return [...]string{"probe", "replicate", "snapshot"}[s]
 }
 
-// progress is what a leader knows about one other member.
+// progress is the leader's view of one peer.
 type progress struct {
 	id    NodeID
 	state progressState
-	match Index // its log is durable and the same as here up to match (raft figure 2, matchIndex)
-	next  Index // the next entry to send (nextIndex); above match
+	match Index // last entry known to be durable on the peer (raft figure 2, matchIndex)
+	next  Index // next entry to send (nextIndex); greater than match
 
-	missing    Index // where the log ended at the peer's last rejection; 0 once it has all up to there
-	sentCommit Index // it was told that its entries up to here are committed
-	waiting    bool  // probing: a request is not answered yet
+	missing    Index // leader's last index at the latest rejection; 0 once match reaches it
+	sentCommit Index // commit index last sent to the peer
+	waiting    bool  // a probe is awaiting its response
 	window     window
-	sending    *outgoingSnapshot // sendingSnapshot: the snapshot
+	sending    *outgoingSnapshot // set in state sendingSnapshot
 
 	sentAt      time.Duration // when the last AppendRequest or SnapshotPart was sent
-	lastHeard   time.Duration // when it was last heard from
-	ackedRound  uint64        // the newest heartbeat round that it answered
-	ackedSentAt time.Duration // when the newest heartbeat that it answered was sent, or longAgo
+	lastHeard   time.Duration // when the peer last responded
+	ackedRound  uint64        // latest heartbeat round acknowledged
+	ackedSentAt time.Duration // send time of the latest acknowledged heartbeat, or longAgo
 }
 
-// probe starts to look for the place where the logs agree. It begins at next.
+// probe enters the probing state and searches for a matching index, starting at next.
 func (p *progress) probe(next Index) {
 	p.state, p.next, p.waiting = probing, max(next, p.match+1), false
 	p.window, p.sending = window{}, nil
 }
 
-// updateMatch records that the follower's log is durable and the same up to match.
+// updateMatch records that the follower's log is durable and matches the leader's up to
+// match.
 func (p *progress) updateMatch(match Index) {
 	p.match = max(p.match, match)
 	if p.match >= p.missing {
@@ -289,13 +290,13 @@ func (p *progress) updateMatch(match Index) {
 	p.next = max(p.next, p.match+1)
 }
 
-// window limits the requests with entries that one follower has not answered yet.
+// window tracks and limits the unacknowledged appends to one follower.
 type window struct {
-	requests []inFlight // in the order of the log
+	requests []inFlight // in log order
 	bytes    int
 }
 
-// inFlight is such a request.
+// inFlight is an unacknowledged AppendRequest that carries entries.
 type inFlight struct {
 	last  Index // the index of its last entry
 	bytes int

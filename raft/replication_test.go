@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// An append may begin before the end of the follower's snapshot. The follower
-// then takes the entries that are new.
+// An append may overlap the follower's snapshot. The follower accepts the entries that
+// are new.
 func TestAppendMayOverlapSnapshot(t *testing.T) {
 	for _, tc := range []struct {
 		prev Index
@@ -27,8 +27,7 @@ func TestAppendMayOverlapSnapshot(t *testing.T) {
 	}
 }
 
-// A late answer describes the past. It must not change what the leader has
-// learned since.
+// A delayed response must not override what the leader has learned since it was sent.
 func TestDelayedResponsesAreIgnored(t *testing.T) {
 	for _, b := range []Body{
 		AppendAccept{Match: 1},
@@ -42,30 +41,30 @@ func TestDelayedResponsesAreIgnored(t *testing.T) {
 		before := c.Status().String()
 		c.deliver("n2", c.Term(), b)
 		if after := c.Status().String(); after != before {
-			t.Errorf("%T %v:\n%s\n%s", b, b, before, after)
+			t.Errorf("%T %v changed the status:\n%s\n%s", b, b, before, after)
 		}
 	}
 }
 
-// A follower rejects entries that it has acknowledged. Either the rejection is
-// late, or the follower has lost its log. The leader asks again, and believes a
+// If a follower rejects entries that it has acknowledged, either the rejection was
+// delayed or the follower has lost its log. The leader probes again and acts on a
 // second rejection.
 func TestLeaderProbesAgainAfterDelayedRejection(t *testing.T) {
 	c := newCore(t, nil, 1).makeLeader()
 	match, term := c.LastIndex(), c.Term()
 	probe := AppendRequest{PrevIndex: match, PrevTerm: term, Commit: match}
 	expectMessages(t, c.deliver("n2", term, AppendReject{PrevIndex: 1, HintIndex: 1}), probe)
-	expectMessages(t, c.deliver("n2", term, AppendReject{PrevIndex: 1, HintIndex: 1})) // late again
+	expectMessages(t, c.deliver("n2", term, AppendReject{PrevIndex: 1, HintIndex: 1})) // another delayed rejection
 	if p := c.lead.peer("n2"); p.match != match {
-		t.Errorf("a late rejection takes back the match of %d: it is %d", match, p.match)
+		t.Errorf("delayed rejection changed match from %d to %d", match, p.match)
 	}
 	c.deliver("n2", term, AppendReject{PrevIndex: match, HintIndex: 1})
 	if p := c.lead.peer("n2"); p.match != 0 || p.missing != match {
-		t.Errorf("after it has said so again: match %d, missing %d", p.match, p.missing)
+		t.Errorf("after the second rejection: match = %d, missing = %d; want 0 and the last index", p.match, p.missing)
 	}
 }
 
-// Answers from servers that are not members commit nothing and give no lease.
+// Responses from non-members count toward neither commits nor leases.
 func TestServersOutsideTheConfigurationAreNotCounted(t *testing.T) {
 	c := newCore(t, nil, 1).makeLeader()
 	if _, _, err := c.Propose(c.now, [][]byte{[]byte("a")}); err != nil {
@@ -77,11 +76,11 @@ func TestServersOutsideTheConfigurationAreNotCounted(t *testing.T) {
 		c.deliver(id, c.Term(), HeartbeatAck{Round: 9, SentAt: c.now})
 	}
 	if c.Committed() == c.LastIndex() || c.LeaseUntil() != 0 {
-		t.Errorf("committed %d, lease until %v", c.Committed(), c.LeaseUntil())
+		t.Errorf("Committed() = %d, LeaseUntil() = %v; want no new commit and no lease", c.Committed(), c.LeaseUntil())
 	}
 }
 
-// Answers from learners commit nothing and give no lease (thesis 4.2.1).
+// Responses from learners count toward neither commits nor leases (thesis 4.2.1).
 func TestLearnersAreNotCounted(t *testing.T) {
 	c := newCore(t, func(_ *Config, st *Stored) {
 		config := configOf("n1", "n2", "n3")
@@ -100,11 +99,11 @@ func TestLearnersAreNotCounted(t *testing.T) {
 		c.deliver(id, c.Term(), HeartbeatAck{Round: 1, SentAt: c.now})
 	}
 	if c.Committed() == c.LastIndex() || c.LeaseUntil() != 0 {
-		t.Errorf("committed %d, lease until %v", c.Committed(), c.LeaseUntil())
+		t.Errorf("Committed() = %d, LeaseUntil() = %v; want no new commit and no lease", c.Committed(), c.LeaseUntil())
 	}
 }
 
-// The entries in one message are limited in bytes. A larger entry is sent alone.
+// MaxAppendBytes limits the entries in one message. A larger entry is sent by itself.
 func TestAppendsAreLimitedInBytes(t *testing.T) {
 	c := newCore(t, func(cfg *Config, _ *Stored) { cfg.MaxAppendBytes = 100 }, 1).makeLeader()
 	var cmds [][]byte
@@ -121,16 +120,16 @@ func TestAppendsAreLimitedInBytes(t *testing.T) {
 		}
 	}
 	if want := []int{2, 1, 1, 1, 1, 1}; len(got) != len(want) || got[0] != 2 || got[1] != 1 {
-		t.Errorf("batches of %v, want %v", got, want)
+		t.Errorf("batch sizes = %v, want %v", got, want)
 	}
 }
 
-// The requests that a follower has not answered are limited in bytes, too.
+// MaxInflightBytes limits the unacknowledged requests to a follower.
 func TestInflightAppendsAreLimitedInBytes(t *testing.T) {
 	c := newCore(t, func(cfg *Config, _ *Stored) { cfg.MaxAppendBytes, cfg.MaxInflightBytes = 1, 200 }, 1).makeLeader()
 	var cmds [][]byte
 	for range 10 {
-		cmds = append(cmds, make([]byte, 84)) // they count as 100, see Entry.size
+		cmds = append(cmds, make([]byte, 84)) // counts as 100 bytes; see Entry.size
 	}
 	if _, _, err := c.Propose(c.now, cmds); err != nil {
 		t.Fatal(err)
@@ -142,11 +141,11 @@ func TestInflightAppendsAreLimitedInBytes(t *testing.T) {
 		}
 	}
 	if sent != 2 {
-		t.Errorf("%d requests of 100 bytes are out, the window holds 200", sent)
+		t.Errorf("sent %d 100-byte requests into a 200-byte window, want 2", sent)
 	}
 }
 
-// A late snapshot, whose entries are all committed here already, changes nothing.
+// A delayed snapshot that covers only committed entries is ignored.
 func TestLateSnapshotChangesNothing(t *testing.T) {
 	c := newCore(t, nil, 1, 1, 1, 1, 1)
 	c.deliver("n2", 1, AppendRequest{PrevIndex: 5, PrevTerm: 1, Commit: 5})
@@ -158,28 +157,27 @@ func TestLateSnapshotChangesNothing(t *testing.T) {
 	}
 }
 
-// Acknowledgements that wait for the same write become one, with the highest
+// Acknowledgments that wait for the same write are merged into one with the highest
 // index.
 func TestOneWriteIsAcknowledgedOnce(t *testing.T) {
 	c := newCore(t, nil, 1)
 	for _, b := range []AppendRequest{
 		{PrevIndex: 1, PrevTerm: 1, Entries: entries(2, 1)},
 		{PrevIndex: 2, PrevTerm: 1, Entries: entries(3, 1, 1)},
-		{PrevIndex: 1, PrevTerm: 1, Entries: entries(2, 1)}, // once more
+		{PrevIndex: 1, PrevTerm: 1, Entries: entries(2, 1)}, // duplicate
 	} {
 		c.Receive(c.now, Message{From: "n2", To: "n1", Cluster: 1, Term: 1, Body: b})
 	}
 	e := c.Effects()
 	if len(e.Messages) > 0 || len(e.Write.Entries) != 3 {
-		t.Fatalf("said %v, wrote %v", e.Messages, e.Write.Entries)
+		t.Fatalf("sent %v and wrote %v, want no messages and 3 entries", e.Messages, e.Write.Entries)
 	}
 	c.Persisted(c.now, e.Write.ID)
 	expectMessages(t, c.flush(), AppendAccept{Match: 4})
 }
 
-// After the answer to a heartbeat, the leader asks again about an unanswered
-// append, but only if it was sent before the heartbeat. A later one may still
-// be on its way.
+// When a heartbeat is acknowledged, the leader retries an unacknowledged append only if
+// the append was sent before the heartbeat. A later append may still be in flight.
 func TestHeartbeatAckRepeatsOnlyOlderAppends(t *testing.T) {
 	c := newCore(t, nil, 1).makeLeader()
 	c.now = c.Deadline()
@@ -198,8 +196,8 @@ func TestHeartbeatAckRepeatsOnlyOlderAppends(t *testing.T) {
 	expectMessages(t, c.deliver("n2", 2, HeartbeatAck{Round: 2, SentAt: c.now}), AppendRequest{PrevIndex: 3, PrevTerm: 2, Commit: 2})
 }
 
-// Another leader's entries replace those of a write that is not durable yet.
-// When that write becomes durable, the new entries are not.
+// If a new leader replaces entries whose write is still in flight, completing that
+// write must not mark the replacements as durable.
 func TestWriteOfReplacedEntriesMakesNothingDurable(t *testing.T) {
 	st := Stored{Hard: HardState{Cluster: 1, Term: 1}, Entries: entries(1, 1)}
 	st.Entries[0].Kind, st.Entries[0].Data = EntryConfig, AppendConfiguration(nil, configOf("n1", "n2", "n3"))
@@ -218,10 +216,10 @@ func TestWriteOfReplacedEntriesMakesNothingDurable(t *testing.T) {
 	}
 	r.Persisted(0, ids[0])
 	if got := r.Status().Log.Stable; got != 1 {
-		t.Errorf("durable up to %d after the first write alone, want 1", got)
+		t.Errorf("Stable = %d after the first write, want 1", got)
 	}
 	r.Persisted(0, ids[1])
 	if got := r.Status().Log.Stable; got != 3 {
-		t.Errorf("durable up to %d after both writes, want 3", got)
+		t.Errorf("Stable = %d after both writes, want 3", got)
 	}
 }

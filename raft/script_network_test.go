@@ -8,11 +8,11 @@ import (
 	"praetor/internal/dev/script"
 )
 
-// This file has the script commands that deliver or lose messages.
+// This file contains the script commands that deliver or drop messages.
 
-// win n1 from=n2,n3: n1 times out and asks for votes. Only the named servers,
-// or all, get the request. The messages that n1 sends as leader stay in the
-// network.
+// win implements "win n1 from=n2,n3". n1 times out and requests votes, and only the
+// listed servers (by default, all) receive the request. The messages that n1 then sends
+// as leader remain undelivered.
 func (c *scriptCluster) win(cmd script.Command) {
 	c.quiet = true
 	m := c.member(cmd)
@@ -33,13 +33,12 @@ func (c *scriptCluster) win(cmd script.Command) {
 	}
 	c.quiet = false
 	c.printf("%s %s in term %d", m.id, m.raft.Role(), m.raft.Term())
-	c.quiet = true // what the leader sends
+	c.quiet = true // do not print the leader's messages
 	c.drain(m)
 	c.quiet = false
 }
 
-// takeVotes removes the messages about elections from the network and returns
-// them.
+// takeVotes removes the election messages from the network and returns them.
 func (c *scriptCluster) takeVotes() (votes []Message) {
 	c.network = slices.DeleteFunc(c.network, func(m Message) bool {
 		switch m.Body.(type) {
@@ -52,10 +51,10 @@ func (c *scriptCluster) takeVotes() (votes []Message) {
 	return votes
 }
 
-// matching splits the network into the messages that the command names, and the
-// others. "n1->n2" names the messages from n1 to n2, "n1->*" all from n1,
-// "*->n1" all to n1, and "n1" both. Several arguments name the messages of
-// each. type=vote keeps only those whose text begins with "vote".
+// matching splits the network into the messages that the command selects and all
+// others. "n1->n2" selects messages from n1 to n2, "n1->*" all messages from n1,
+// "*->n1" all messages to n1, and "n1" both. Multiple arguments select the union.
+// type=vote restricts the selection to messages whose text starts with "vote".
 func (c *scriptCluster) matching(cmd script.Command) (selected, others []Message) {
 	for _, m := range c.network {
 		ok := len(cmd.Args) == 0
@@ -76,8 +75,8 @@ func (c *scriptCluster) matching(cmd script.Command) (selected, others []Message
 	return selected, others
 }
 
-// deliver: delivers the named messages, in order. With times=2 it then delivers
-// the messages that followed from them, and so on.
+// deliver delivers the selected messages in order. With times=2 it also delivers the
+// messages sent in response, and so on for higher counts.
 func (c *scriptCluster) deliver(cmd script.Command) {
 	for range cmd.Int("times", 1) {
 		var selected []Message
@@ -97,7 +96,7 @@ func (c *scriptCluster) receive(m Message) {
 	c.drain(to)
 }
 
-// drop: the named messages are lost.
+// drop discards the selected messages.
 func (c *scriptCluster) drop(cmd script.Command) {
 	var selected []Message
 	selected, c.network = c.matching(cmd)
@@ -106,15 +105,15 @@ func (c *scriptCluster) drop(cmd script.Command) {
 	}
 }
 
-// duplicate: adds a copy of each named message to the network.
+// duplicate adds a copy of each selected message to the network.
 func (c *scriptCluster) duplicate(cmd script.Command) {
 	selected, _ := c.matching(cmd)
 	c.network = append(c.network, selected...)
 }
 
-// settle: delivers all messages, and those that follow from them, until none is
-// left. With without=n3 (or n1->n3) such messages are lost instead. With
-// hold=timeout-now the messages whose text begins so stay in the network.
+// settle delivers messages until the network is empty. Messages selected by without=n3
+// (or without=n1->n3) are dropped instead. With hold=timeout-now, messages whose text
+// starts with that prefix remain in the network.
 func (c *scriptCluster) settle(cmd script.Command) {
 	without := script.Command{Args: strings.Split(cmd.Named["without"], ",")}
 	hold := script.Command{Named: map[string]string{"type": cmd.Named["hold"]}}

@@ -16,13 +16,13 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// scriptCluster is a cluster that a script controls. After each command the servers'
-// effects are carried out, with two exceptions. Messages wait until a command
-// delivers them, and writes to a slow disk wait for the command persist.
+// scriptCluster is a cluster controlled by a script. Effects are applied after each
+// command, with two exceptions: messages wait until a command delivers them, and writes
+// to a slow disk wait for the persist command.
 type scriptCluster struct {
 	t           *testing.T
 	now         time.Duration
-	clockOffset map[NodeID]time.Duration // how much a server's clock is fast
+	clockOffset map[NodeID]time.Duration // how far ahead each server's clock is
 	order       []NodeID
 	members     map[NodeID]*member
 	network     []Message
@@ -31,7 +31,7 @@ type scriptCluster struct {
 	quiet       bool
 }
 
-// run carries out one command and returns what happened.
+// run executes one command and returns its output.
 func (c *scriptCluster) run(cmd script.Command) string {
 	c.out.Reset()
 	c.quiet = cmd.Named["quiet"] == "yes"
@@ -101,10 +101,10 @@ func (c *scriptCluster) member(cmd script.Command) *member {
 	return m
 }
 
-// clock returns the server's own time.
+// clock returns the server's local time.
 func (c *scriptCluster) clock(m *member) time.Duration { return c.now + c.clockOffset[m.id] }
 
-// drain carries out a server's effects and prints them.
+// drain applies a server's effects and prints them.
 func (c *scriptCluster) drain(m *member) {
 	for m.raft != nil && m.raft.HasEffects() {
 		e := m.drain(c.clock(m))

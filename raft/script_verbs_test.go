@@ -10,12 +10,12 @@ import (
 	"praetor/internal/dev/script"
 )
 
-// This file has the other script commands. Each comment begins with an example.
+// This file contains the remaining script commands.
 
-// nodes n1 n2 ...: adds servers. With log=1,1,2 their disks have entries of
-// these terms. The first entry is a configuration with all the servers, or with
-// voters=... . term=3 and vote=n2 set the hard state. Without any of these a
-// server is a newcomer.
+// nodes implements "nodes n1 n2 ...", which adds servers. With log=1,1,2, their disks
+// hold entries with those terms; the first entry is a configuration of all the servers,
+// or of those in voters=. term=3 and vote=n2 set the hard state. Without any of these
+// options, a server starts out recovering.
 func (c *scriptCluster) nodes(cmd script.Command) {
 	voters := nodeIDs(cmd.Args)
 	if cmd.Has("voters") {
@@ -73,7 +73,8 @@ func nodeIDs(words []string) []NodeID {
 	return out
 }
 
-// bootstrap n1 n2 n3: n1 founds a cluster of the three, or of voters=... .
+// bootstrap implements "bootstrap n1 n2 n3", which makes n1 bootstrap a cluster of the
+// listed servers, or of those in voters=.
 func (c *scriptCluster) bootstrap(cmd script.Command) {
 	m := c.member(cmd)
 	cluster := ClusterID(cmd.Int("cluster", 1))
@@ -86,35 +87,36 @@ func (c *scriptCluster) bootstrap(cmd script.Command) {
 	}
 }
 
-// withdraw n1: n1 lets another server found the cluster.
+// withdraw implements "withdraw n1", which cancels n1's bootstrap.
 func (c *scriptCluster) withdraw(cmd script.Command) {
 	m := c.member(cmd)
 	m.raft.Withdraw(c.clock(m))
 }
 
-// timeout n1: moves the clock past n1's deadline, and so far that the others
-// may vote again. Only n1 gets a Tick.
+// timeout implements "timeout n1", which advances the clock past n1's deadline and far
+// enough that the other servers may vote again. Only n1 gets a Tick.
 func (c *scriptCluster) timeout(cmd script.Command) {
 	m := c.member(cmd)
 	c.now = max(c.now+m.cfg.ElectionTimeoutMax, m.raft.Deadline()-c.clockOffset[m.id])
 	m.raft.Tick(c.clock(m))
 }
 
-// heartbeat n1: moves the clock to n1's next deadline.
+// heartbeat implements "heartbeat n1", which advances the clock to n1's next deadline.
 func (c *scriptCluster) heartbeat(cmd script.Command) {
 	m := c.member(cmd)
 	c.now = max(c.now, m.raft.Deadline()-c.clockOffset[m.id])
 	m.raft.Tick(c.clock(m))
 }
 
-// impatient n1: moves only n1's clock to its next deadline.
+// impatient implements "impatient n1", which advances only n1's clock to its next
+// deadline.
 func (c *scriptCluster) impatient(cmd script.Command) {
 	m := c.member(cmd)
 	c.clockOffset[m.id] += max(0, m.raft.Deadline()-c.clock(m))
 	m.raft.Tick(c.clock(m))
 }
 
-// advance 10ms: moves the clock. No server gets a Tick.
+// advance implements "advance 10ms", which advances the clock without calling Tick.
 func (c *scriptCluster) advance(cmd script.Command) {
 	d, err := time.ParseDuration(cmd.Arg(0))
 	if err != nil {
@@ -123,8 +125,9 @@ func (c *scriptCluster) advance(cmd script.Command) {
 	c.now += d
 }
 
-// pass 300ms: lets time pass. Each server does what is due, and messages are
-// delivered at once. It prints nothing. without= and hold= work as in settle.
+// pass implements "pass 300ms", which runs the cluster for the duration, firing timers
+// and delivering messages immediately. It prints nothing. without= and hold= work as in
+// settle.
 func (c *scriptCluster) pass(cmd script.Command) {
 	d, err := time.ParseDuration(cmd.Arg(0))
 	if err != nil {
@@ -148,8 +151,8 @@ func (c *scriptCluster) pass(cmd script.Command) {
 	c.quiet = false
 }
 
-// elect n1: n1 times out, and all messages that follow are delivered. It prints
-// only the result.
+// elect implements "elect n1", which makes n1 time out and delivers all resulting
+// messages. It prints only the outcome.
 func (c *scriptCluster) elect(cmd script.Command) {
 	c.quiet = true
 	c.timeout(cmd)
@@ -159,11 +162,12 @@ func (c *scriptCluster) elect(cmd script.Command) {
 	c.printf("%s %s in term %d", m.id, m.raft.Role(), m.raft.Term())
 }
 
-// slow n1: n1's writes wait for persist. slow n1 off: they are durable at once
-// again.
+// slow implements "slow n1", which makes n1's writes wait for persist, and "slow n1
+// off", which makes them durable immediately again.
 func (c *scriptCluster) slow(cmd script.Command) { c.member(cmd).slowDisk = cmd.Arg(1) != "off" }
 
-// persist n1: makes all of n1's writes durable, or with n=1 only the first.
+// persist implements "persist n1", which makes all of n1's pending writes durable, or
+// only the first with n=1.
 func (c *scriptCluster) persist(cmd script.Command) {
 	m := c.member(cmd)
 	for range cmd.Int("n", len(m.writes)) {
@@ -171,7 +175,7 @@ func (c *scriptCluster) persist(cmd script.Command) {
 	}
 }
 
-// propose n1 a b: proposes commands.
+// propose implements "propose n1 a b", which proposes the commands a and b to n1.
 func (c *scriptCluster) propose(cmd script.Command) {
 	var cmds [][]byte
 	for _, a := range cmd.Args[1:] {
@@ -183,7 +187,8 @@ func (c *scriptCluster) propose(cmd script.Command) {
 	}
 }
 
-// read n1 7: begins read 7, with mode=lease by the lease.
+// read implements "read n1 7", which starts a read with ID 7. With mode=lease, it is a
+// lease read.
 func (c *scriptCluster) read(cmd script.Command) {
 	m := c.member(cmd)
 	for _, a := range cmd.Args[1:] {
@@ -198,7 +203,7 @@ func (c *scriptCluster) read(cmd script.Command) {
 	}
 }
 
-// change n1 voters=n1,n2 learners=n3: changes the members.
+// change implements "change n1 voters=n1,n2 learners=n3", which changes the membership.
 func (c *scriptCluster) change(cmd script.Command) {
 	m := c.member(cmd)
 	target := configOf(nodeIDs(strings.Split(cmd.Named["voters"], ","))...)
@@ -208,7 +213,7 @@ func (c *scriptCluster) change(cmd script.Command) {
 	}
 }
 
-// transfer n1 n2: n1 hands the leadership over to n2.
+// transfer implements "transfer n1 n2", which transfers leadership from n1 to n2.
 func (c *scriptCluster) transfer(cmd script.Command) {
 	m := c.member(cmd)
 	if err := m.raft.Transfer(c.clock(m), NodeID(cmd.Arg(1))); err != nil {
@@ -216,24 +221,25 @@ func (c *scriptCluster) transfer(cmd script.Command) {
 	}
 }
 
-// compact n1: n1 takes a snapshot of its state machine.
+// compact implements "compact n1", which snapshots n1's state machine and compacts its
+// log.
 func (c *scriptCluster) compact(cmd script.Command) {
 	if err := c.member(cmd).compact(c.clock(c.member(cmd))); err != nil {
 		c.printf("%v", err)
 	}
 }
 
-// crash n1: stops n1. Everything that was not durable is lost.
+// crash implements "crash n1", which stops n1 and discards its non-durable state.
 func (c *scriptCluster) crash(cmd script.Command) { c.member(cmd).crash() }
 
-// restart n1: n1 starts again with what is on its disk.
+// restart implements "restart n1", which restarts n1 from its disk.
 func (c *scriptCluster) restart(cmd script.Command) {
 	m := c.member(cmd)
 	m.crash()
 	c.start(m)
 }
 
-// wipe n1: n1 starts again with an empty disk and its old ID.
+// wipe implements "wipe n1", which restarts n1 with the same ID and an empty disk.
 func (c *scriptCluster) wipe(cmd script.Command) {
 	m := c.member(cmd)
 	m.crash()
@@ -241,13 +247,13 @@ func (c *scriptCluster) wipe(cmd script.Command) {
 	c.start(m)
 }
 
-// backup n1: copies n1's disk.
+// backup implements "backup n1", which saves a copy of n1's disk.
 func (c *scriptCluster) backup(cmd script.Command) {
 	m := c.member(cmd)
 	m.backup, m.backupSnapshotData = m.disk, m.snapshotData
 }
 
-// rewind n1: n1 starts again with the copy that backup made.
+// rewind implements "rewind n1", which restarts n1 from the copy saved by backup.
 func (c *scriptCluster) rewind(cmd script.Command) {
 	m := c.member(cmd)
 	m.crash()
@@ -255,8 +261,8 @@ func (c *scriptCluster) rewind(cmd script.Command) {
 	c.start(m)
 }
 
-// recover n1 n1,n2: gives n1, which is down, a configuration of the remaining
-// n1 and n2.
+// recover implements "recover n1 n1,n2", which forces a configuration of n1 and n2 on
+// the stopped server n1.
 func (c *scriptCluster) recover(cmd script.Command) {
 	m := c.member(cmd)
 	w, err := Recover(m.disk, configOf(nodeIDs(strings.Split(cmd.Arg(1), ","))...))
@@ -268,10 +274,11 @@ func (c *scriptCluster) recover(cmd script.Command) {
 		m.disk.Hard = *w.Hard
 	}
 	m.disk.Entries = append(m.disk.Entries, w.Entries...)
-	c.printf("%d entries are appended, the term is %d", len(w.Entries), m.disk.Hard.Term)
+	c.printf("appended %d entries, term is %d", len(w.Entries), m.disk.Hard.Term)
 }
 
-// force n1 n1,n2 at=5000: the running n1 begins a new epoch at that Unix time.
+// force implements "force n1 n1,n2 at=5000", which makes the running server n1 start a
+// new epoch at the given Unix time.
 func (c *scriptCluster) force(cmd script.Command) {
 	m := c.member(cmd)
 	unix, _ := strconv.ParseInt(cmd.Named["at"], 10, 64)
@@ -280,8 +287,8 @@ func (c *scriptCluster) force(cmd script.Command) {
 	}
 }
 
-// running returns the running servers among those that the command names, or
-// among all.
+// running returns the running servers that the command names, or all running servers if
+// it names none.
 func (c *scriptCluster) running(cmd script.Command) []*member {
 	var out []*member
 	for _, id := range c.order {
@@ -292,8 +299,8 @@ func (c *scriptCluster) running(cmd script.Command) []*member {
 	return out
 }
 
-// logs: shows the terms of all logs, as the paper draws them. A bar follows the
-// last committed entry.
+// logs prints the terms in each log, as in the paper's figures. A bar follows the last
+// committed entry.
 func (c *scriptCluster) logs(cmd script.Command) {
 	for _, m := range c.running(cmd) {
 		var b strings.Builder
@@ -312,7 +319,7 @@ func (c *scriptCluster) logs(cmd script.Command) {
 	}
 }
 
-// roles: shows each server's role, term, vote, leader and log on one line.
+// roles prints one line per server with its role, term, vote, leader and log position.
 func (c *scriptCluster) roles(cmd script.Command) {
 	for _, m := range c.running(cmd) {
 		r := m.raft
@@ -325,10 +332,10 @@ func (c *scriptCluster) roles(cmd script.Command) {
 	}
 }
 
-// status n1: shows n1's Status.
+// status implements "status n1", which prints n1's Status.
 func (c *scriptCluster) status(cmd script.Command) { c.printf("%v", c.member(cmd).raft.Status()) }
 
-// lease n1: shows how much longer n1's lease lasts.
+// lease implements "lease n1", which prints the time remaining on n1's lease.
 func (c *scriptCluster) lease(cmd script.Command) {
 	m := c.member(cmd)
 	if remaining := m.raft.LeaseUntil() - c.clock(m); remaining > 0 {
@@ -338,7 +345,7 @@ func (c *scriptCluster) lease(cmd script.Command) {
 	}
 }
 
-// applied: shows the commands that each server has applied.
+// applied prints the commands that each server has applied.
 func (c *scriptCluster) applied(cmd script.Command) {
 	for _, m := range c.running(cmd) {
 		var words []string
@@ -351,7 +358,7 @@ func (c *scriptCluster) applied(cmd script.Command) {
 	}
 }
 
-// network: shows the messages that are not delivered yet.
+// showNetwork implements "network", which prints the undelivered messages.
 func (c *scriptCluster) showNetwork(script.Command) {
 	for _, m := range c.network {
 		c.printf("%v", m)

@@ -5,39 +5,39 @@ import (
 	"time"
 )
 
-// outgoingSnapshot is a snapshot that a leader sends to one follower, part by part.
+// outgoingSnapshot is a snapshot that the leader is sending to one follower in chunks.
 type outgoingSnapshot struct {
 	meta    SnapshotMeta
-	offset  uint64 // what the follower has
-	reading bool   // the driver was asked for the part at offset
-	sent    bool   // the part at offset was sent
+	offset  uint64 // bytes the follower has received
+	reading bool   // the chunk at offset was requested from the driver
+	sent    bool   // the chunk at offset was sent
 }
 
-// incomingSnapshot is a snapshot that a follower receives.
+// incomingSnapshot is a snapshot that a follower is receiving.
 type incomingSnapshot struct {
 	from     NodeID
-	term     Term // of the leader
+	term     Term // the sender's term
 	meta     SnapshotMeta
 	received uint64
 }
 
-// SnapshotMeta returns the label of a snapshot of the state machine as of index.
-// The error is ErrSnapshotIndex if the entry at index was not handed out yet, is
-// not durable here yet, or is covered by the newest snapshot.
+// SnapshotMeta returns the metadata for a snapshot of the state machine at index. It
+// returns ErrSnapshotIndex if Effects has not yet returned the entry at index, if the
+// entry is not yet durable on this server, or if the latest snapshot already covers it.
 func (r *Raft) SnapshotMeta(index Index) (SnapshotMeta, error) {
 	term, ok := r.log.term(index)
 	if !ok || index <= r.snapshot.Index || index > min(r.log.delivered, r.log.stable) {
-		return SnapshotMeta{}, fmt.Errorf("snapshot at %d, applied up to %d, durable up to %d, newest at %d: %w",
+		return SnapshotMeta{}, fmt.Errorf("snapshot at %d, applied up to %d, durable up to %d, latest snapshot at %d: %w",
 			index, r.log.delivered, r.log.stable, r.snapshot.Index, ErrSnapshotIndex)
 	}
 	return SnapshotMeta{Index: index, Term: term, Config: r.members.at(index).Clone()}, nil
 }
 
-// Compact tells the server that a snapshot is durable. The server drops the log
-// up to it, but keeps the last entries (Config.KeepEntries and KeepBytes) and
-// those that its followers still need. The driver may then drop everything
-// before FirstIndex from its disk. Compact ignores a snapshot that is older
-// than the newest: a received one has overtaken it.
+// Compact tells the server that a snapshot is durable. The server discards the entries
+// that the snapshot covers, except for the most recent ones (see Config.KeepEntries and
+// KeepBytes) and those that its followers still need. The driver may then delete
+// everything before FirstIndex from disk. Compact ignores a snapshot that has been
+// superseded by one received from the leader.
 func (r *Raft) Compact(now time.Duration, meta SnapshotMeta) {
 	r.advanceClock(now)
 	if meta.Index <= r.snapshot.Index || !r.log.matches(meta.Index, meta.Term) {
@@ -55,16 +55,16 @@ func (r *Raft) Compact(now time.Duration, meta SnapshotMeta) {
 	r.trace(compacts, r.log.base)
 }
 
-// neededAfter returns an index. Some follower that answers still needs the
-// entries after it.
+// neededAfter returns the index after which at least one responsive follower still
+// needs the log.
 //
 //	n3 is sent the snapshot up to 900            loads it, needs 901 ...
 //	leader     900 ....... 1900, snapshot ....... 2900, snapshot
-//	keeps from 900         900                    900, until n3 has come further
+//	keeps from 900         900                    900, until n3 advances
 //
-// Otherwise a follower that loads snapshots more slowly than the leader makes
-// them would get one snapshot after another for ever. A follower that does not
-// answer keeps nothing in the log.
+// Without this retention, a follower that loads snapshots more slowly than the leader
+// creates them would receive snapshots forever. No entries are retained for an
+// unresponsive follower.
 func (r *Raft) neededAfter() Index {
 	needed := r.log.last()
 	if r.role != Leader {
@@ -82,14 +82,13 @@ func (r *Raft) neededAfter() Index {
 	return needed
 }
 
-// snapshotTimeoutFactor is how many election timeouts a follower may be silent while
-// it receives a snapshot. After that the leader no longer keeps the log for it.
-// The time is long because the follower would have to load a whole snapshot
-// again.
+// snapshotTimeoutFactor is the number of election timeouts for which a follower may be
+// silent while receiving a snapshot before the leader stops retaining the log for it.
+// It is generous because the follower would then have to load another full snapshot.
 const snapshotTimeoutFactor = 10
 
-// sendSnapshot begins to send the newest snapshot to a peer that needs entries
-// which are gone.
+// sendSnapshot starts sending the latest snapshot to a peer that needs compacted
+// entries.
 func (r *Raft) sendSnapshot(p *progress) {
 	r.trace(sendsSnapshot, r.snapshot.Index, r.snapshot.Term, p.id)
 	p.state, p.waiting, p.window = sendingSnapshot, false, window{}
@@ -97,7 +96,8 @@ func (r *Raft) sendSnapshot(p *progress) {
 	r.requestChunk(p)
 }
 
-// requestChunk asks the driver for the next part, unless one is on its way.
+// requestChunk asks the driver for the next snapshot chunk, unless a chunk is already
+// being read or sent.
 func (r *Raft) requestChunk(p *progress) {
 	s := p.sending
 	if s.reading || s.sent {
@@ -108,10 +108,10 @@ func (r *Raft) requestChunk(p *progress) {
 		SnapshotRead{To: p.id, Meta: s.meta, Offset: s.offset, Max: r.cfg.SnapshotPartBytes})
 }
 
-// SnapshotData answers a SnapshotRead with the bytes at its offset, and says
-// whether they are the last. It takes an error instead if a newer snapshot has
-// replaced this one, or if this one ends before the offset. The leader then
-// starts again with the newest snapshot.
+// SnapshotData completes a SnapshotRead. data holds the bytes at the requested offset,
+// and last reports whether they end the snapshot. The driver passes a non-nil err if
+// the snapshot has been replaced by a newer one or ends before the offset; the leader
+// then starts over with the latest snapshot.
 func (r *Raft) SnapshotData(now time.Duration, read SnapshotRead, data []byte, last bool, err error) {
 	r.advanceClock(now)
 	if r.role != Leader {
@@ -124,7 +124,7 @@ func (r *Raft) SnapshotData(now time.Duration, read SnapshotRead, data []byte, l
 	if err != nil || len(data) > MaxSnapshotPart {
 		r.trace(cannotReadSnapshot, read.Meta.Index, p.id, err)
 		p.probe(p.match + 1)
-		p.waiting = true // until it answers a heartbeat
+		p.waiting = true // until the peer acknowledges a heartbeat
 		p.sentAt = r.now
 		return
 	}
@@ -136,7 +136,8 @@ func (r *Raft) SnapshotData(now time.Duration, read SnapshotRead, data []byte, l
 	r.send(p.id, SnapshotPart{Meta: p.sending.meta, Offset: read.Offset, Data: data, Last: last})
 }
 
-// handleSnapshotAck goes on to the next part, or back to where the follower is.
+// handleSnapshotAck moves the transfer, forward or backward, to the offset that the
+// follower reports.
 func (r *Raft) handleSnapshotAck(from NodeID, b SnapshotAck) {
 	p := r.recordContact(from)
 	if p == nil || p.state != sendingSnapshot || p.sending.meta.Index != b.Index || p.sending.offset == b.Received {
@@ -145,9 +146,8 @@ func (r *Raft) handleSnapshotAck(from NodeID, b SnapshotAck) {
 	p.sending.offset, p.sending.reading, p.sending.sent = b.Received, false, false
 }
 
-// retrySnapshot sends the part again that has not been answered for an
-// election timeout. The driver is asked for it once more, so that the core
-// keeps no copy.
+// retrySnapshot resends a chunk that has gone unacknowledged for an election timeout.
+// The chunk is requested from the driver again so that the core need not keep a copy.
 func (r *Raft) retrySnapshot(p *progress) {
 	if p.sending.sent && r.now-p.sentAt >= r.cfg.ElectionTimeoutMax {
 		resendsChunk.Hit()
@@ -156,9 +156,9 @@ func (r *Raft) retrySnapshot(p *progress) {
 	}
 }
 
-// handleSnapshotPart stores the part if it is the next one. With the last part
-// the snapshot takes the place of the log and the state machine, all at once;
-// until that write is durable, the old state is on disk, whole.
+// handleSnapshotPart stores the chunk if it is the next one expected. After the final
+// chunk, the snapshot atomically replaces the log and the state machine. Until that
+// write is durable, the old state remains intact on disk.
 func (r *Raft) handleSnapshotPart(from NodeID, b SnapshotPart) {
 	if !r.follow(from) || r.mustConfirmLeader() || !r.agreesOnCommitted(from, Position{b.Meta.Index, b.Meta.Term}) {
 		return
@@ -171,7 +171,8 @@ func (r *Raft) handleSnapshotPart(from NodeID, b SnapshotPart) {
 	}
 	if r.log.matches(b.Meta.Index, b.Meta.Term) {
 		hasSnapshotInLog.Hit()
-		// The log reaches as far already; what follows stays (raft figure 13).
+		// The log already contains the snapshot's last entry, so keep the entries after
+		// it (raft figure 13).
 		r.incoming = nil
 		r.log.commit = b.Meta.Index
 		r.sendDurable(from, AppendAccept{Match: b.Meta.Index})
@@ -198,7 +199,7 @@ func (r *Raft) handleSnapshotPart(from NodeID, b SnapshotPart) {
 	r.send(from, SnapshotAck{Index: b.Meta.Index, Received: in.received})
 }
 
-// restore replaces the log, the members and the state machine by a snapshot.
+// restore replaces the log, the membership and the state machine with a snapshot.
 func (r *Raft) restore(meta SnapshotMeta) {
 	r.trace(restoresSnapshot, meta.Index, meta.Term)
 	r.incoming = nil

@@ -10,8 +10,8 @@ func chunk(offset uint64, data string, last bool) SnapshotPart {
 	return SnapshotPart{Meta: meta, Offset: offset, Data: []byte(data), Last: last}
 }
 
-// Two leaders may encode the same snapshot in different bytes, and so may one
-// leader in two terms. A follower must not mix their parts.
+// Two leaders, or one leader in two terms, may encode the same snapshot differently. A
+// follower must not mix their chunks.
 func TestChunksFromDifferentSendersAreNotMixed(t *testing.T) {
 	c := newCore(t, nil, 1)
 	expectMessages(t, c.deliver("n2", 2, chunk(0, "abcd", false)), SnapshotAck{Index: 7, Received: 4})
@@ -19,11 +19,11 @@ func TestChunksFromDifferentSendersAreNotMixed(t *testing.T) {
 	expectMessages(t, c.deliver("n2", 3, chunk(0, "abcd", false)), SnapshotAck{Index: 7, Received: 4})
 	expectMessages(t, c.deliver("n3", 4, chunk(4, "efgh", true)), SnapshotAck{Index: 7, Received: 0})
 	if c.LastIndex() != 1 {
-		t.Errorf("the log ends at %d", c.LastIndex())
+		t.Errorf("LastIndex() = %d, want 1", c.LastIndex())
 	}
 }
 
-// Each part is stored once and in order, even if parts arrive twice or too early.
+// Each chunk is stored once and in order, even if chunks are duplicated or reordered.
 func TestChunksAreStoredInOrder(t *testing.T) {
 	c := newCore(t, nil, 1)
 	var stored string
@@ -34,17 +34,17 @@ func TestChunksAreStoredInOrder(t *testing.T) {
 			stored += string(s.Data)
 		}
 		if (e.Restore != nil) != (len(stored) == 6) {
-			t.Fatalf("restores with %q stored", stored)
+			t.Fatalf("with %q stored: want Restore set only after the final chunk", stored)
 		}
 	}
 	if stored != "abcdef" {
-		t.Errorf("stored %q", stored)
+		t.Errorf("stored %q, want abcdef", stored)
 	}
 }
 
-// A leader whose disk hangs still commits entries, because a majority has them.
-// But it takes no snapshot of entries that are not on its own disk: the log
-// there would have a gap.
+// A leader with a stalled disk still commits entries, because a majority has them. It
+// must not snapshot entries that are not on its own disk, because that would leave a
+// gap in the on-disk log.
 func TestSnapshotRequiresLocallyDurableEntries(t *testing.T) {
 	c := newCore(t, nil, 1).makeLeader()
 	if _, _, err := c.Propose(c.now, [][]byte{[]byte("a")}); err != nil {
@@ -55,26 +55,26 @@ func TestSnapshotRequiresLocallyDurableEntries(t *testing.T) {
 		c.Receive(c.now, Message{From: id, To: "n1", Cluster: 1, Term: 2, Body: AppendAccept{Match: 3}})
 	}
 	if n := len(c.Effects().Committed); n != 1 {
-		t.Fatalf("handed out %d entries", n)
+		t.Fatalf("Effects() returned %d committed entries, want 1", n)
 	}
 	if _, err := c.SnapshotMeta(3); !errors.Is(err, ErrSnapshotIndex) {
-		t.Errorf("before it is durable: %v", err)
+		t.Errorf("SnapshotMeta(3) before the write is durable: error = %v, want ErrSnapshotIndex", err)
 	}
 	c.Persisted(c.now, write.ID)
 	meta, err := c.SnapshotMeta(3)
 	if err != nil || meta.Index != 3 || meta.Term != 2 || !meta.Config.Equal(configOf("n1", "n2", "n3")) {
-		t.Errorf("%v, %v", meta, err)
+		t.Errorf("SnapshotMeta(3) = %v, %v; want 3/2 with three voters", meta, err)
 	}
 	c.Compact(c.now, meta)
 	for _, index := range []Index{2, 3, 4} {
 		if _, err := c.SnapshotMeta(index); !errors.Is(err, ErrSnapshotIndex) {
-			t.Errorf("at %d, with one at 3: %v", index, err)
+			t.Errorf("SnapshotMeta(%d) after a snapshot at 3: error = %v, want ErrSnapshotIndex", index, err)
 		}
 	}
 }
 
-// If the driver cannot read a snapshot, the leader asks for it again later. It
-// goes on from where the follower is.
+// If the driver cannot read a snapshot, the leader requests it again later and resumes
+// at the follower's offset.
 func TestLeaderReadsASnapshotAgainAfterAnError(t *testing.T) {
 	c := newCore(t, func(cfg *Config, _ *Stored) { cfg.KeepEntries = -1 }, 1, 1, 1).makeLeader()
 	meta, err := c.SnapshotMeta(4)
@@ -89,29 +89,28 @@ func TestLeaderReadsASnapshotAgainAfterAnError(t *testing.T) {
 
 	reads := c.Effects().SnapshotReads
 	if len(reads) != 1 || reads[0].To != "n3" || reads[0].Offset != 0 || reads[0].Meta.Index != 4 {
-		t.Fatalf("reads %+v", reads)
+		t.Fatalf("SnapshotReads = %+v, want one for n3 at offset 0 of snapshot 4", reads)
 	}
 	c.SnapshotData(c.now, reads[0], nil, false, errors.New("try later"))
 	if e := c.Effects(); len(e.SnapshotReads) != 0 {
-		t.Fatal("asked again at once")
+		t.Fatal("leader retried the snapshot read immediately")
 	}
 	c.now = c.Deadline()
 	c.Tick(c.now)
 	c.Receive(c.now, Message{From: "n3", To: "n1", Cluster: 1, Term: 2, Body: HeartbeatAck{Round: 1, SentAt: c.now}})
 	reads = c.Effects().SnapshotReads
 	if len(reads) != 1 {
-		t.Fatal("not asked again")
+		t.Fatal("leader did not retry the snapshot read after a heartbeat")
 	}
 	c.SnapshotData(c.now, reads[0], []byte("abc"), false, nil)
 	expectMessages(t, c.Effects().Messages, SnapshotPart{Meta: meta, Data: []byte("abc")})
 	c.Receive(c.now, Message{From: "n3", To: "n1", Cluster: 1, Term: 2, Body: SnapshotAck{Index: 4, Received: 9}})
 	if reads = c.Effects().SnapshotReads; len(reads) != 1 || reads[0].Offset != 9 {
-		t.Errorf("it does not go on where the follower is: %+v", reads)
+		t.Errorf("SnapshotReads = %+v, want one at the follower's offset 9", reads)
 	}
 }
 
-// The entries that stay in the log after a snapshot are limited in number and
-// in bytes.
+// The entries retained after a snapshot are limited by both count and size.
 func TestKeptEntriesAreLimited(t *testing.T) {
 	var l log
 	for i := range 100 {
@@ -125,7 +124,7 @@ func TestKeptEntriesAreLimited(t *testing.T) {
 		{10, 1 << 20, 80}, {10, 3 * size, 87}, {10, 3*size - 1, 88}, {0, 1 << 20, 90}, {10, 0, 90}, {1000, 1 << 20, 0},
 	} {
 		if got := l.compactionBase(90, tc.entries, tc.bytes); got != tc.want {
-			t.Errorf("keep %d entries, %d bytes before 90: forgotten up to %d, want %d", tc.entries, tc.bytes, got, tc.want)
+			t.Errorf("compactionBase(90, %d, %d) = %d, want %d", tc.entries, tc.bytes, got, tc.want)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestNewRejectsInvalidConfig(t *testing.T) {
 		{func(c *Config) { c.LeaseTimeout = time.Second }, "LeaseTimeout"},
 		{func(c *Config) { c.HeartbeatInterval = time.Second }, "HeartbeatInterval"},
 		{func(c *Config) { c.LeaseMargin = time.Second }, "LeaseMargin"},
-		{func(c *Config) { c.MaxInflight = -1 }, "bounds"},
+		{func(c *Config) { c.MaxInflight = -1 }, "limits"},
 		{func(c *Config) { c.SnapshotPartBytes = MaxSnapshotPart + 1 }, "SnapshotPartBytes"},
 	} {
 		cfg := validConfig()
@@ -40,28 +40,28 @@ func TestNewRejectsInvalidStoredLog(t *testing.T) {
 	snapshot := SnapshotMeta{Index: 5, Term: 2, Config: configOf("n2")}
 	for name, st := range map[string]Stored{
 		"a gap":                               {Hard: HardState{Term: 9}, Entries: append([]Entry{config}, entries(3, 1)...)},
-		"a gap behind the snapshot":           {Hard: HardState{Term: 9}, Snapshot: snapshot, Entries: entries(7, 3)},
-		"a term that falls":                   {Hard: HardState{Term: 9}, Entries: append([]Entry{config}, entries(2, 3, 2)...)},
+		"a gap after the snapshot":            {Hard: HardState{Term: 9}, Snapshot: snapshot, Entries: entries(7, 3)},
+		"a decreasing term":                   {Hard: HardState{Term: 9}, Entries: append([]Entry{config}, entries(2, 3, 2)...)},
 		"a term below the snapshot's":         {Hard: HardState{Term: 9}, Snapshot: snapshot, Entries: entries(6, 1)},
-		"an entry of a term not entered yet":  {Hard: HardState{Term: 2}, Entries: append([]Entry{config}, entries(2, 3)...)},
+		"an entry from a future term":         {Hard: HardState{Term: 2}, Entries: append([]Entry{config}, entries(2, 3)...)},
 		"a snapshot that the log contradicts": {Hard: HardState{Term: 9}, Snapshot: snapshot, Entries: entries(3, 1, 1, 3, 3)},
 		"a snapshot with no configuration":    {Hard: HardState{Term: 9}, Snapshot: SnapshotMeta{Index: 5, Term: 2}},
 		"a configuration that does not parse": {Hard: HardState{Term: 9}, Entries: []Entry{{Index: 1, Term: 1, Kind: EntryConfig}}},
 	} {
 		if _, err := New(0, Config{ID: "n1", Rand: rand.New(rand.NewPCG(1, 1))}, st); err == nil {
-			t.Errorf("%s: it starts", name)
+			t.Errorf("%s: New succeeded, want error", name)
 		}
 	}
 }
 
-// After a restart, the committed entries after the snapshot are handed out
-// again, each once.
+// After a restart, the committed entries after the snapshot are delivered again,
+// exactly once each.
 func TestRestartRedeliversEntriesAfterSnapshot(t *testing.T) {
 	c := newCore(t, func(_ *Config, st *Stored) {
 		st.Snapshot = SnapshotMeta{Index: 3, Term: 2, Config: configOf("n1", "n2", "n3")}
 	}, 1, 1, 2, 2, 2)
 	if c.Committed() != 3 {
-		t.Fatalf("committed %d before anything was heard", c.Committed())
+		t.Fatalf("Committed() = %d before any message, want 3", c.Committed())
 	}
 	var got []Index
 	for range 3 {
@@ -71,12 +71,12 @@ func TestRestartRedeliversEntriesAfterSnapshot(t *testing.T) {
 		}
 	}
 	if len(got) != 2 || got[0] != 4 || got[1] != 5 {
-		t.Errorf("handed out %v, want [4 5]", got)
+		t.Errorf("delivered %v, want [4 5]", got)
 	}
 }
 
-// The answer to a read from before a restart must not answer one after it. So a
-// follower numbers its requests from a random number on.
+// A response to a read from before a restart must not complete a later read, so a
+// follower's sequence numbers start at a random value.
 func TestReadSequenceIsRandomizedOnRestart(t *testing.T) {
 	seqs := map[uint64]bool{}
 	for seed := range uint64(10) {
@@ -88,7 +88,7 @@ func TestReadSequenceIsRandomizedOnRestart(t *testing.T) {
 		seqs[c.flush()[0].Body.(ReadRequest).Seq] = true
 	}
 	if len(seqs) != 10 {
-		t.Errorf("10 lives share %d names", len(seqs))
+		t.Errorf("10 restarts used %d distinct sequence numbers, want 10", len(seqs))
 	}
 }
 
@@ -101,7 +101,7 @@ func TestQueuesAreBounded(t *testing.T) {
 		}
 	}
 	if err := c.Read(c.now, 1, ReadQuorum); !errors.Is(err, ErrBusy) {
-		t.Errorf("one read more on a follower: %v", err)
+		t.Errorf("Read on a follower beyond maxReads = %v, want ErrBusy", err)
 	}
 	c.deliver("n2", 1, Heartbeat{})
 	c.timeOut()
@@ -112,14 +112,14 @@ func TestQueuesAreBounded(t *testing.T) {
 		}
 	}
 	if err := c.Read(c.now, 1, ReadQuorum); !errors.Is(err, ErrBusy) {
-		t.Errorf("one read more on a leader: %v", err)
+		t.Errorf("Read on a leader beyond maxReads = %v, want ErrBusy", err)
 	}
 	if _, _, err := c.Propose(c.now, [][]byte{make([]byte, MaxEntryBytes+1)}); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("a command that is too large: %v", err)
+		t.Errorf("Propose(oversized command) error = %v, want ErrTooLarge", err)
 	}
 }
 
-// While the disk hangs, the messages that wait for it must not fill the memory.
+// Messages waiting for a stalled disk must not consume unbounded memory.
 func TestHeldMessagesAreBounded(t *testing.T) {
 	c := newCore(t, nil, 1)
 	for i := range 3 * maxHeld {
@@ -127,7 +127,7 @@ func TestHeldMessagesAreBounded(t *testing.T) {
 		c.Effects()
 	}
 	if n := len(c.disk.held); n > maxHeld {
-		t.Errorf("%d messages are held, at most %d", n, maxHeld)
+		t.Errorf("%d messages are held, want at most %d", n, maxHeld)
 	}
 }
 
@@ -140,25 +140,25 @@ func TestBootstrapErrors(t *testing.T) {
 		config  Configuration
 		want    error
 	}{
-		"a server with a log":       {[]Term{1}, 1, configOf("n1"), ErrNotEmpty},
-		"cluster 0":                 {nil, 0, configOf("n1"), ErrNotEmpty},
-		"one that is not a voter":   {nil, 1, configOf("n2"), ErrNotVoter},
-		"a joint configuration":     {nil, 1, joint, ErrNotVoter},
-		"a configuration of nobody": {nil, 1, Configuration{}, ErrConfiguration},
+		"a server with a log":          {[]Term{1}, 1, configOf("n1"), ErrNotEmpty},
+		"cluster 0":                    {nil, 0, configOf("n1"), ErrNotEmpty},
+		"a server that is not a voter": {nil, 1, configOf("n2"), ErrNotVoter},
+		"a joint configuration":        {nil, 1, joint, ErrNotVoter},
+		"an empty configuration":       {nil, 1, Configuration{}, ErrConfiguration},
 	} {
 		c := newCore(t, nil, tc.terms...)
 		if err := c.Bootstrap(c.now, tc.cluster, tc.config); !errors.Is(err, tc.want) {
-			t.Errorf("%s: %v, want %v", name, err, tc.want)
+			t.Errorf("%s: Bootstrap() = %v, want %v", name, err, tc.want)
 		}
 	}
 }
 
-// If the driver's clock is set back, the server must not act twice, or panic.
+// If the driver's clock moves backward, the server must not repeat an action or panic.
 func TestTimeNeverRunsBackwards(t *testing.T) {
 	c := newCore(t, nil, 1).makeLeader()
 	lease := c.LeaseUntil()
 	c.Tick(0)
 	if c.Raft.now != c.now || c.LeaseUntil() != lease {
-		t.Errorf("it is %v, the lease holds until %v, before %v", c.Raft.now, c.LeaseUntil(), lease)
+		t.Errorf("after Tick(0): now = %v, LeaseUntil() = %v; want now unchanged and lease %v", c.Raft.now, c.LeaseUntil(), lease)
 	}
 }

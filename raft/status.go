@@ -6,49 +6,48 @@ import (
 	"time"
 )
 
-// Status is a server's report on itself, for people and for the tests of other
-// packages. It shares no memory with the server.
+// Status describes a server's state, for display and for tests in other packages. It
+// shares no memory with the server.
 type Status struct {
 	ID     NodeID
 	Role   Role
-	Leader NodeID // "" if it is unknown
+	Leader NodeID // "" if unknown
 	Hard   HardState
 	Log    LogStatus
 	Config Configuration
 
-	// Only a leader reports these. A follower reports Reads as well.
+	// The remaining fields are set only on a leader, except for Reads.
 	Lease     time.Duration // the result of LeaseUntil
-	Transfer  NodeID        // the server that is to take over the leadership, or ""
-	Unsettled int           // bytes of entries that are not committed, or not durable here
-	Reads     int           // linearizable reads that wait
-	Peers     []PeerStatus  // every other member, by ID
-	Quorum    string        // a bar chart of how much of the log each voter has
+	Transfer  NodeID        // target of the leadership transfer in progress, or ""
+	Unsettled int           // bytes of entries that are uncommitted or not locally durable
+	Reads     int           // pending linearizable reads
+	Peers     []PeerStatus  // all other members, sorted by ID
+	Quorum    string        // bar chart of the voters' match indexes
 }
 
-// LogStatus describes a server's log. Each index is that of the last entry which
-// the comment is true for.
+// LogStatus describes a server's log.
 type LogStatus struct {
-	First, Last Index // of the entries in memory; First is Last+1 if there are none
+	First, Last Index // range of entries in memory; First is Last+1 if there are none
 	LastTerm    Term
-	Stable      Index // durable on this server
+	Stable      Index // last entry that is durable on this server
 	Committed   Index
-	HandedOut   Index // handed out, to be applied
-	Snapshot    Index // covered by the newest snapshot
+	HandedOut   Index // last entry returned in Effects.Committed
+	Snapshot    Index // last entry covered by the latest snapshot
 }
 
-// PeerStatus is what a leader knows about another member.
+// PeerStatus is the leader's view of another member.
 type PeerStatus struct {
 	ID       NodeID
 	State    string        // "probe", "replicate" or "snapshot"
-	Match    Index         // its log is durable and the same as the leader's up to here
-	Missing  Index         // where the log ended at its last rejection; 0 once it has all up to there
+	Match    Index         // last entry known to be durable on the peer
+	Missing  Index         // leader's last index at the latest rejection; 0 once Match reaches it
 	Next     Index         // the next entry to send
-	InFlight int           // AppendRequests that it has not answered
-	Silent   time.Duration // since it was last heard from
-	Sending  uint64        // in state "snapshot": how many bytes it has received
+	InFlight int           // unacknowledged AppendRequests
+	Silent   time.Duration // time since the peer last responded
+	Sending  uint64        // bytes received so far in state "snapshot"
 }
 
-// Status returns the server's report on itself.
+// Status returns the server's current status.
 func (r *Raft) Status() Status {
 	s := Status{
 		ID: r.cfg.ID, Role: r.role, Leader: r.leader, Hard: r.hard, Config: r.Config(),
@@ -75,8 +74,8 @@ func (r *Raft) Status() Status {
 	return s
 }
 
-// Peers returns what a leader knows about every other member, sorted by ID. It
-// returns nil if this server does not lead.
+// Peers returns the leader's view of every other member, sorted by ID. It returns nil
+// if this server is not the leader.
 func (r *Raft) Peers() []PeerStatus {
 	if r.lead == nil {
 		return nil
@@ -92,7 +91,7 @@ func (r *Raft) Peers() []PeerStatus {
 	return list
 }
 
-// String returns the report as text:
+// String formats the status like this:
 //
 //	n1 leader in term 2, log 1..7/2, durable 7, committed 7, handed out 7
 //	voters n1 n2 n3
@@ -133,10 +132,10 @@ func (s Status) String() string {
 // Leader returns the leader of this server's term, or "" if it is unknown.
 func (r *Raft) Leader() NodeID { return r.leader }
 
-// Role returns whether this server is a follower, a candidate or the leader.
+// Role returns the server's current role.
 func (r *Raft) Role() Role { return r.role }
 
-// Term returns the term that this server is in.
+// Term returns the server's current term.
 func (r *Raft) Term() Term { return r.hard.Term }
 
 // Cluster returns the cluster that this server belongs to, or 0.
@@ -151,9 +150,10 @@ func (r *Raft) LastIndex() Index { return r.log.last() }
 // Last returns the position of the last entry of the log.
 func (r *Raft) Last() Position { return Position{r.log.last(), r.log.lastTerm()} }
 
-// Newcomer reports whether this server may have lost entries or votes; see recovering.go.
+// Newcomer reports whether this server is recovering, meaning that it may have lost
+// entries or votes; see recovering.go.
 func (r *Raft) Newcomer() bool { return r.hard.Newcomer() }
 
-// FirstIndex returns the index of the first entry that is kept, which is
-// LastIndex+1 if there is none.
+// FirstIndex returns the index of the first retained entry, or LastIndex+1 if there is
+// none.
 func (r *Raft) FirstIndex() Index { return r.log.base + 1 }

@@ -5,23 +5,23 @@ import (
 	"time"
 )
 
-// transfer is a leadership transfer under way.
+// transfer is a leadership transfer in progress.
 type transfer struct {
 	to       NodeID
-	deadline time.Duration // when to give up
-	nextSend time.Duration // when to tell the target to campaign, or to repeat it
+	deadline time.Duration // when to abort
+	nextSend time.Duration // earliest time to send or resend TimeoutNow
 }
 
-// Transfer hands the leadership over to a voter. The leader accepts no more
-// proposals, brings the other's log up to date, and tells it to campaign at once
-// (thesis 3.10). If there is no new leader within an election timeout, this one
-// continues.
+// Transfer transfers leadership to the voter to. The leader stops accepting proposals,
+// brings the target's log up to date, and tells it to campaign immediately (thesis
+// 3.10). If no new leader is elected within an election timeout, this server remains
+// leader.
 //
-// If to is empty, the leader chooses the voter with the longest log among those
-// that answer. A transfer to the leader itself does nothing.
+// If to is empty, the leader picks the responsive voter with the longest log. A
+// transfer to the leader itself does nothing.
 //
-// The error is ErrNotLeader, ErrNotVoter, or ErrTransferring while another
-// transfer is under way.
+// The error is ErrNotLeader, ErrNotVoter, or ErrTransferring if another transfer is in
+// progress.
 func (r *Raft) Transfer(now time.Duration, to NodeID) error {
 	r.advanceClock(now)
 	if r.role != Leader {
@@ -44,9 +44,8 @@ func (r *Raft) Transfer(now time.Duration, to NodeID) error {
 	return nil
 }
 
-// advanceTransfer tells the target to campaign once its log is complete. It
-// repeats that after each heartbeat interval, because the TimeoutNow may be
-// lost.
+// advanceTransfer sends TimeoutNow to the target once its log is up to date. It resends
+// the message every heartbeat interval in case it is lost.
 func (r *Raft) advanceTransfer() {
 	t := r.lead.transfer
 	if t == nil || r.now < t.nextSend {
@@ -60,11 +59,10 @@ func (r *Raft) advanceTransfer() {
 	}
 }
 
-// abortTransfer ends a transfer that has failed within an election timeout
-// (thesis 3.10). If the target was told to campaign, the message may still
-// arrive, so this term can have no lease any more, and reads become expensive.
-// The leader therefore begins a new term, in which the old message has no
-// effect.
+// abortTransfer ends a transfer that did not complete within an election timeout
+// (thesis 3.10). A TimeoutNow that was already sent may still arrive, which rules out
+// leases for the rest of the term and makes reads expensive. In that case the leader
+// starts a new term, in which the old message has no effect.
 func (r *Raft) abortTransfer() {
 	to := r.lead.transfer.to
 	r.trace(abortsTransfer, to)
@@ -76,8 +74,8 @@ func (r *Raft) abortTransfer() {
 	}
 }
 
-// handleTimeoutNow campaigns at once, without pre-votes. The vote requests say
-// that the leader wants this election.
+// handleTimeoutNow starts an election immediately, skipping the pre-vote. The vote
+// requests are marked as part of a leadership transfer.
 func (r *Raft) handleTimeoutNow(from NodeID) {
 	if r.role == Leader || !r.mayCampaign() {
 		return
@@ -86,22 +84,22 @@ func (r *Raft) handleTimeoutNow(from NodeID) {
 	r.startElection(true)
 }
 
-// diskProgress records when a leader last saw its own disk make progress.
+// diskProgress records when the leader's own disk last made progress.
 type diskProgress struct {
-	stable Index // the log was durable up to here at that time
+	stable Index // last durable index at that time
 	at     time.Duration
 }
 
-// diskStallFactor is the number of election timeouts after which an idle disk counts
-// as hanging.
+// diskStallFactor is the number of election timeouts without progress after which a
+// disk is considered stalled.
 const diskStallFactor = 4
 
-// checkDiskStall hands the leadership over if this leader's disk hangs while a
-// quorum writes. Commits do not wait for the leader's disk (thesis 10.2.1), so
-// the cluster goes on for a while. But entries that are not on the disk stay in
-// memory, and at Config.MaxUncommittedBytes the leader refuses every proposal.
-// If all disks hang, nothing is committed, and another leader would be no
-// better.
+// checkDiskStall transfers leadership if the leader's disk is stalled while a quorum
+// keeps writing. Commits do not wait for the leader's disk (thesis 10.2.1), so the
+// cluster makes progress at first. But unwritten entries accumulate in memory, and at
+// Config.MaxUncommittedBytes the leader rejects all proposals. If every disk is
+// stalled, nothing commits and no transfer is attempted, because another leader would
+// do no better.
 func (r *Raft) checkDiskStall() {
 	d := &r.lead.disk
 	if r.log.stable >= r.log.commit || r.log.stable > d.stable || r.lead.transfer != nil {
@@ -110,7 +108,7 @@ func (r *Raft) checkDiskStall() {
 	}
 	if r.now-d.at >= diskStallFactor*r.cfg.ElectionTimeoutMax {
 		r.trace(diskStalls, r.now-d.at)
-		d.at = r.now // if nobody takes over, it asks again after as long
+		d.at = r.now // if the transfer fails, retry after the same delay
 		r.Transfer(r.now, "")
 	}
 }

@@ -8,35 +8,34 @@ import (
 	"praetor/internal/lib/tracepoint"
 )
 
-// Each kind of number has a type of its own, so that the compiler notices when
-// two are mixed up.
+// Each kind of identifier has its own type so that the compiler catches mix-ups.
 type (
-	// NodeID names a server. It stays the same when the server's address changes.
+	// NodeID identifies a server. It stays the same when the server's address changes.
 	NodeID string
 	// Term numbers an election period (raft 5.1).
 	Term uint64
-	// Index numbers a place in the log; the first entry has index 1.
+	// Index is a position in the log. The first entry has index 1.
 	Index uint64
-	// ClusterID names a cluster. A server with 0 belongs to none yet. It joins the
-	// cluster of the first leader that it hears from. Once its log has an entry, it
-	// ignores every other cluster.
+	// ClusterID identifies a cluster. A server whose ClusterID is 0 has no cluster yet
+	// and joins the cluster of the first leader that contacts it. Once its log has an
+	// entry, it ignores all other clusters.
 	ClusterID uint64
-	// WriteID numbers a server's writes from 1 on, in order.
+	// WriteID numbers a server's writes sequentially, starting at 1.
 	WriteID uint64
-	// ReadID names a linearizable read. The caller chooses it.
+	// ReadID identifies a linearizable read. It is chosen by the caller.
 	ReadID uint64
 )
 
-// EntryKind says what the data of an entry means.
+// EntryKind determines how an entry's data is interpreted.
 type EntryKind uint8
 
 const (
 	EntryCommand EntryKind = iota // opaque bytes for the state machine
 	EntryNoop                     // the first entry of a leader's term (raft 8)
-	EntryConfig                   // an encoded Configuration, in force as soon as it is in the log (raft 6)
+	EntryConfig                   // an encoded Configuration, effective as soon as it is appended (raft 6)
 )
 
-// Entry is one place of the replicated log.
+// Entry is an entry in the replicated log.
 type Entry struct {
 	Index Index
 	Term  Term
@@ -44,8 +43,8 @@ type Entry struct {
 	Data  []byte
 }
 
-// Position identifies an entry: two logs of a cluster that both have it are equal
-// up to there (raft 5.3).
+// Position identifies an entry. If two logs in a cluster contain the same position,
+// they are identical up to it (raft 5.3).
 type Position struct {
 	Index Index
 	Term  Term
@@ -60,16 +59,16 @@ func (p Position) Compare(q Position) int {
 // String returns "5/2": the index and the term.
 func (p Position) String() string { return fmt.Sprintf("%d/%d", p.Index, p.Term) }
 
-// HardState is what a server must remember after a crash, apart from its log
-// (raft figure 2, persistent state).
+// HardState is the state, other than the log, that must survive a crash (raft figure 2,
+// persistent state).
 type HardState struct {
 	Cluster ClusterID
 	Term    Term
-	Vote    NodeID // whom the server voted for in Term, or ""; see Newcomer
+	Vote    NodeID // candidate voted for in Term, or ""; see Newcomer
 }
 
-// Peer is a member of a configuration: its ID and its last known address. The
-// address is "host:port" by convention; this package never looks at it.
+// Peer is a member of a configuration: its ID and last known address. The address is
+// "host:port" by convention; this package does not interpret it.
 type Peer struct {
 	ID   NodeID
 	Addr string
@@ -85,30 +84,31 @@ type Configuration struct {
 	Outgoing []Peer
 }
 
-// SnapshotMeta describes a snapshot: the index and term of the last entry that it
-// covers, and the configuration in force at that entry.
+// SnapshotMeta describes a snapshot: the index and term of the last entry it covers,
+// and the configuration in effect at that entry.
 type SnapshotMeta struct {
 	Index  Index
 	Term   Term
 	Config Configuration
 }
 
-// Stored is what a server finds on its disk when it starts. If the disk is empty,
-// the server starts as a newcomer; see recovering.go.
+// Stored is the state that a server loads from disk at startup. If it is empty, the
+// server starts out recovering; see recovering.go.
 type Stored struct {
 	Hard     HardState
 	Snapshot SnapshotMeta // zero if there is none
-	Entries  []Entry      // without a gap; the first index is at most Snapshot.Index+1
+	Entries  []Entry      // contiguous; the first index is at most Snapshot.Index+1
 }
 
-// A Write is what the driver must write to disk. It carries out the writes in the
-// order of their IDs. After a crash, the disk must hold all of a Write or nothing
-// of it. Once a Write is durable, the driver calls Persisted.
+// A Write is a set of changes that the driver must persist. The driver performs writes
+// in ID order, and each must be atomic with respect to crashes. Once a Write is
+// durable, the driver calls Persisted.
 //
 //   - Hard replaces the stored HardState. It is nil if nothing changed.
-//   - Snapshot is a received snapshot; its data came in Effects.SnapshotParts. It
-//     replaces the snapshot on disk and the whole log, which goes on after it.
-//   - Entries are written last. They replace the log from their first index on.
+//   - Snapshot is a received snapshot whose data was delivered in
+//     Effects.SnapshotParts. It replaces the stored snapshot and the entire log, which
+//     resumes after the snapshot's index.
+//   - Entries are written last. They replace the log starting at their first index.
 type Write struct {
 	ID       WriteID
 	Hard     *HardState
@@ -116,7 +116,7 @@ type Write struct {
 	Entries  []Entry
 }
 
-// Role is a server's part in its term (raft 5.1).
+// Role is a server's role in the current term (raft 5.1).
 type Role uint8
 
 const (
@@ -126,50 +126,49 @@ const (
 	Leader
 )
 
-// String returns the name that the paper gives to the role.
+// String returns the name of the role as used in the paper.
 func (r Role) String() string {
 	return [...]string{"follower", "pre-candidate", "candidate", "leader"}[r]
 }
 
-// ReadMode says how a leader makes sure that a read is not stale.
+// ReadMode selects how a leader ensures that a read is not stale.
 type ReadMode uint8
 
 const (
-	// ReadQuorum asks a majority, by a round of heartbeats, whether this server
-	// still leads (thesis 6.4).
+	// ReadQuorum confirms leadership with a heartbeat round acknowledged by a majority
+	// (thesis 6.4).
 	ReadQuorum ReadMode = iota
-	// ReadLease relies on the leader's lease and asks nobody (thesis 6.4.1). If
-	// there is no lease, it does the same as ReadQuorum.
+	// ReadLease relies on the leader's lease and sends no heartbeats (thesis 6.4.1).
+	// Without a lease, it falls back to ReadQuorum.
 	ReadLease
 )
 
-// ReadResult is the result of a read. Once the state machine has applied Index,
-// its state holds every write that was acknowledged before the read began. Err is
-// nil, ErrNotLeader or ErrLeadershipLost.
+// ReadResult is the result of a read. Once the state machine has applied Index, it
+// reflects every write that was acknowledged before the read started. Err is nil,
+// ErrNotLeader or ErrLeadershipLost.
 type ReadResult struct {
 	ID    ReadID
 	Index Index
 	Err   error
 }
 
-// Effects is what the driver must do after an event. Any part may be empty.
+// Effects is the work that the driver must do after an event. Any field may be empty.
 //
-// The driver may send Messages at once, because those that depend on a write come
-// only after Persisted. Messages may be lost, reordered or delivered twice. The
-// driver carries out the other parts in the order of the fields.
+// The driver may send Messages immediately, because a message that depends on a write
+// is returned only after Persisted. Messages may be lost, reordered or duplicated. The
+// driver must process the other fields in the order in which they are declared.
 type Effects struct {
 	Messages      []Message
-	SnapshotParts []SnapshotPart // to store, in order, until a Write.Snapshot completes them
+	SnapshotParts []SnapshotPart // chunks to store in order until a Write.Snapshot completes them
 	Write         *Write
 	Restore       *SnapshotMeta  // the received snapshot to load into the state machine
-	Committed     []Entry        // to apply, in order, each once
+	Committed     []Entry        // entries to apply in order, exactly once
 	Reads         []ReadResult   // the results of Read
-	SnapshotReads []SnapshotRead // to answer with SnapshotData
+	SnapshotReads []SnapshotRead // requests to complete with SnapshotData
 }
 
-// SnapshotRead asks the driver for at most Max bytes of a snapshot, from Offset
-// on. This server will send them to the follower To. The driver answers with
-// SnapshotData.
+// SnapshotRead asks the driver for at most Max bytes of a snapshot, starting at Offset,
+// to be sent to the follower To. The driver responds by calling SnapshotData.
 type SnapshotRead struct {
 	To     NodeID
 	Meta   SnapshotMeta
@@ -177,12 +176,12 @@ type SnapshotRead struct {
 	Max    int
 }
 
-// TraceEvent reports one step for the server's log: "becomes leader", "votes for
-// n2", "truncates from 7".
+// TraceEvent is an event for the server's diagnostic log, such as "becomes leader",
+// "votes for n2" or "truncates from 7".
 type TraceEvent struct {
 	At   time.Duration
 	Node NodeID
 	Term Term
-	Step *tracepoint.Kind // the kind of step, for programs
-	What string           // the step in one line, for people
+	Step *tracepoint.Kind // the kind of event, for programmatic use
+	What string           // a one-line, human-readable description
 }

@@ -10,14 +10,14 @@ import (
 	"praetor/sim/shrink"
 )
 
-// Focus is what random faults aim at.
+// Focus selects the subsystem that random faults target.
 //
-// Deprecated: it is random.Focus.
+// Deprecated: Use random.Focus.
 type Focus = random.Focus
 
-// The focuses of random faults.
+// Values of Focus.
 //
-// Deprecated: they are in package random.
+// Deprecated: Use the constants in package random.
 const (
 	All     = random.All
 	Raft    = random.Raft
@@ -27,25 +27,25 @@ const (
 	Locks   = random.Locks
 )
 
-// RandomOf makes up a scenario whose faults have one aim.
+// RandomOf generates a scenario whose faults target one subsystem.
 //
-// Deprecated: it is random.Scenario.
+// Deprecated: Use random.Scenario.
 func RandomOf(focus Focus, seed uint64) *Scenario { return (*Scenario)(random.Scenario(focus, seed)) }
 
-// Shrunk is what came of shrinking a failure.
+// Shrunk is the result of shrinking a failing scenario.
 //
-// Deprecated: it is shrink.Shrunk.
+// Deprecated: Use shrink.Shrunk.
 type Shrunk = shrink.Shrunk
 
-// Size is what is left of a scenario that was shrunk.
+// Size is the size of a scenario after shrinking.
 //
-// Deprecated: it is shrink.Size.
+// Deprecated: Use shrink.Size.
 type Size = shrink.Size
 
-// Command is the command line of the simulator.
+// Command is the simulator's command line.
 //
-// Deprecated: use package command. The system's clock, files and processors are
-// used directly, so the functions are called no more.
+// Deprecated: Use package command. The function fields are no longer called; the
+// command uses the system's clock, files and CPUs directly.
 type Command struct {
 	Out, Progress io.Writer
 
@@ -55,29 +55,29 @@ type Command struct {
 	Spread    func(workers int, play func(i int) func() bool)
 }
 
-// Run does what the arguments say.
+// Run executes the command given by args.
 //
-// Deprecated: use package command.
+// Deprecated: Use package command.
 func (c Command) Run(args []string) error {
 	return command.Command{Out: c.Out, Progress: c.Progress}.Run(args)
 }
 
-// Run does what the command sim does with these arguments, and writes to w.
+// Run executes the sim command with args and writes its output to w.
 //
-// Deprecated: use package command.
+// Deprecated: Use package command.
 func Run(args []string, w io.Writer) error { return command.Command{Out: w}.Run(args) }
 
-// ErrFailed is the error of a run that broke a rule.
+// ErrFailed is returned when a run violates an invariant.
 //
-// Deprecated: it is command.ErrFailed.
+// Deprecated: Use command.ErrFailed.
 var ErrFailed = command.ErrFailed
 
-// AsksForHelp reports whether the arguments of a command ask what it does.
+// AsksForHelp reports whether args request a command's help text.
 //
-// Deprecated: it is command.AsksForHelp.
+// Deprecated: Use command.AsksForHelp.
 func AsksForHelp(args []string) bool { return command.AsksForHelp(args) }
 
-// ParseOptions reads the arguments of a command that takes options only.
+// ParseOptions parses the arguments of a command that accepts only flags.
 //
-// Deprecated: it is command.ParseOptions.
+// Deprecated: Use command.ParseOptions.
 func ParseOptions(fs *flag.FlagSet, args []string) error { return command.ParseOptions(fs, args) }

@@ -12,74 +12,75 @@ import (
 )
 
 type (
-	// Result is what came of a run.
+	// Result is the outcome of a run.
 	Result = world.Result
-	// Counts says how much a run did.
+	// Counts holds the statistics of a run.
 	Counts = world.Counts
-	// Failure is a rule that was broken.
+	// Failure describes an invariant violation.
 	Failure = world.Failure
-	// Rule is something that must hold in every run, whatever fails in it.
+	// Rule is an invariant that must hold in every run, under any faults.
 	Rule = check.Rule
-	// Ledger counts, for each kind of fault, how often it struck.
+	// Ledger counts how often each kind of fault fired.
 	Ledger = fault.Ledger
 	// FaultCount is one row of a ledger.
 	FaultCount = fault.Count
 )
 
-// Options say how to play a scenario.
+// Options configures a run.
 type Options struct {
-	Seed    uint64    // which of the possible runs
-	Out     io.Writer // takes the trace; nil: none
-	Verbose bool      // the trace shows each message between servers
-	Record  bool      // keep every event, with its cause
+	Seed    uint64    // determines all random choices
+	Out     io.Writer // receives the trace; may be nil
+	Verbose bool      // trace every message between servers
+	Record  bool      // record every event and its cause
 }
 
 func (o Options) worldOptions() world.Options {
 	return world.Options{Seed: o.Seed, Out: o.Out, Verbose: o.Verbose, Record: o.Record}
 }
 
-// Scenario is a text of steps, one a line: servers, faults, what clients do, and
-// what must come of it.
+// Scenario is a script with one step per line. The steps start servers, inject faults,
+// send client requests and state expectations.
 //
-//	# Whoever becomes leader first crashes in the act.
+//	# The first leader crashes the moment it is elected.
 //	when any says "becomes leader" crash it
 //	servers 3 expect=3
 //	expect leader within 5s
 //	at 10s restart all
 type Scenario scenario.Scenario
 
-// Scenarios returns the names of the scenarios that come with the program.
+// Scenarios returns the names of the built-in scenarios.
 func Scenarios() []string { return scenario.Names() }
 
-// Load returns a scenario that comes with the program.
+// Load returns the built-in scenario with the given name.
 func Load(name string) (*Scenario, error) {
 	s, err := scenario.Load(name)
 	return (*Scenario)(s), err
 }
 
-// Parse reads a scenario. The error names the line.
+// Parse parses a scenario. Errors include the line number.
 func Parse(name, text string) (*Scenario, error) {
 	s, err := scenario.Parse(name, text)
 	return (*Scenario)(s), err
 }
 
-// Random makes up a scenario from a seed.
+// Random generates a scenario from a seed.
 func Random(seed uint64) *Scenario { return (*Scenario)(random.Scenario(random.All, seed)) }
 
-// Title returns the sentence that the scenario opens with, on one line.
+// Title returns the scenario's opening sentence as a single line.
 func (s *Scenario) Title() string { return (*scenario.Scenario)(s).Title() }
 
-// Play plays the scenario. The error says what is wrong with the scenario
-// itself; whether it went well is in Result.Failure.
+// Play runs the scenario. It returns an error only if the scenario itself is invalid;
+// invariant violations are reported in Result.Failure.
 func (s *Scenario) Play(o Options) (Result, error) {
 	return world.Play((*scenario.Scenario)(s), o.worldOptions())
 }
 
-// Explain plays a scenario again, which with these options breaks a rule, and
-// finds out how that came about. The result is of that run, with its record.
+// Explain replays a scenario that violates an invariant under the given options, and
+// determines what led to the violation. The Result describes the replay and includes
+// its recorded events.
 func (s *Scenario) Explain(o Options) (*story.Explanation, Result, error) {
 	return world.Explain((*scenario.Scenario)(s), o.worldOptions())
 }
 
-// Rules returns all rules.
+// Rules returns all invariants.
 func Rules() []Rule { return check.Rules() }

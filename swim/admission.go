@@ -1,8 +1,8 @@
 package swim
 
-// checkAdmission returns why this group must not get the newcomers in the records that
-// another node has sent, or nil. The first record is the sender's. If it is a member
-// already, hear judges the records one by one instead.
+// checkAdmission returns an error if Config.Refuse rejects the new members in the
+// records that another node sent. The first record describes the sender. If the sender
+// is already a member, applyUpdate checks the records individually instead.
 func (p *Pool) checkAdmission(records []record) error {
 	if p.cfg.Refuse == nil || len(records) == 0 || !p.isNew(records[0].claim) {
 		return nil
@@ -16,19 +16,21 @@ func (p *Pool) checkAdmission(records []record) error {
 	return p.runRefuseHook(candidates)
 }
 
-// rejectsMember reports whether an Alive would bring a member that this group must
-// not get. It may come from a member that did not know better.
+// rejectsMember reports whether c is an Alive claim for a new member that Config.Refuse
+// rejects. Such a claim can come from a peer that had no reason to reject the member.
 func (p *Pool) rejectsMember(c claim) bool {
 	return p.cfg.Refuse != nil && c.state == Alive && p.isNew(c) && p.runRefuseHook([]Member{c.toMember()}) != nil
 }
 
-// isNew reports whether a claim describes another node that is not a live member in
-// that form. A stranger may have the name and the address of a live member.
+// isNew reports whether c describes a node, other than this one, that is not a live
+// member with the same description. A foreign node can have the same name and address
+// as a live member.
 func (p *Pool) isNew(c claim) bool {
 	m := p.members.byName[string(c.Name)]
 	return m == nil || m != p.self && (!m.State.Live() || !m.equals(c))
 }
 
+// runRefuseHook calls Config.Refuse and counts the candidates that it rejects.
 func (p *Pool) runRefuseHook(candidates []Member) error {
 	if len(candidates) == 0 {
 		return nil
@@ -41,7 +43,7 @@ func (p *Pool) runRefuseHook(candidates []Member) error {
 	return err
 }
 
-// toMember returns the member that an Alive describes.
+// toMember returns the member that an Alive claim describes.
 func (c claim) toMember() Member {
 	m := member{description: newDescription(c), Incarnation: c.incarnation}
 	return m.toMember()

@@ -14,38 +14,37 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// A claim is what one member says about another or about itself: an update as
-// it travels. Its byte slices share memory with the message that it came in.
+// A claim is a decoded membership update: one member's statement about a peer or about
+// itself. Its byte slices alias the message that it was decoded from.
 type claim struct {
 	versionedState
 	Name    []byte
-	accuser []byte // not in Alive: the name of the member that says so
-	idHash  uint32 // not in Alive, which has the ID itself: hashID of the member's ID
+	accuser []byte // name of the member making the claim; unset for Alive
+	idHash  uint32 // hashID of the member's ID; unset for Alive, which has the full ID
 
-	// Only in an Alive and in a record: the description of the member.
+	// The member's description, set only in Alive claims and in records.
 	ID   []byte
 	Addr netip.AddrPort
 	Tags []byte
 	Protocols
 }
 
-// A record is the entry of a member in a push-pull: its description and its
-// state.
+// A record is a member's entry in a push-pull: its description and its state.
 type record struct {
 	claim
 	age time.Duration // how long ago the member failed or left, in whole seconds
-	// In a Suspect, claim.accuser is the first member that suspected it.
+	// For a Suspect record, claim.accuser is the member that raised the suspicion.
 }
 
-// maxAge bounds the age in a record: ten years.
+// maxAge is the largest age that a record can hold: ten years.
 const maxAge = 10 * 365 * 24 * time.Hour
 
-// minRecordSize is the size of the shortest record. It shows whether a message can
-// hold as many records as it says.
+// minRecordSize is the size of the shortest record. It is used to check that a message
+// is long enough for the record count that it declares.
 const minRecordSize = 15
 
-// appendClaim appends what this Pool believes about m. accuser is the member
-// that says so.
+// appendClaim appends a claim with the current state of m. accuser is the member making
+// the claim.
 func appendClaim(dst []byte, m *member, accuser string) []byte {
 	if m.State == Alive {
 		return appendSection(dst, kindAlive, appendDescription(nil, m))
@@ -65,14 +64,14 @@ func appendDescription(dst []byte, m *member) []byte {
 	return wire.AppendString(dst, m.tags)
 }
 
-// appendNode appends the body of a join or a refusal.
+// appendNode appends the body of a join or rejection section.
 func appendNode(dst []byte, name, id string, addr netip.AddrPort) []byte {
 	dst = wire.AppendString(dst, name)
 	dst = wire.AppendString(dst, id)
 	return appendAddr(dst, addr)
 }
 
-// appendRecord appends the entry of a member in a push-pull.
+// appendRecord appends the push-pull record for m.
 func appendRecord(dst []byte, m *member, now time.Duration) []byte {
 	dst = append(dst, byte(m.State))
 	age := time.Duration(0)
@@ -87,7 +86,7 @@ func appendRecord(dst []byte, m *member, now time.Duration) []byte {
 	return dst
 }
 
-// decodeAlive reads a description.
+// decodeAlive decodes a description and returns it as an Alive claim.
 func decodeAlive(r *wire.Reader) claim {
 	incarnation := decodeIncarnation(r)
 	c := decodeNode(r)
@@ -103,8 +102,8 @@ func decodeAlive(r *wire.Reader) claim {
 	return c
 }
 
-// hashID shortens a node's ID for accusations. Two nodes may have one name,
-// and a claim about one must not be taken for a claim about the other.
+// hashID returns the short form of a node ID that accusations carry. Two nodes can have
+// the same name, and the hash keeps a claim about one from being applied to the other.
 func hashID(id string) uint32 { return crc32.Checksum([]byte(id), castagnoli) }
 
 // decodeAccusation reads the body of a suspect, dead, left or pruned section.
@@ -142,14 +141,14 @@ func decodeIncarnation(r *wire.Reader) Incarnation {
 func decodeRecords(r *wire.Reader) []record {
 	n := r.Count(minRecordSize)
 	if n > MaxMembers {
-		r.Fail(fmt.Errorf("%w: %d members, at most %d", wire.ErrTooLong, n, MaxMembers))
+		r.Fail(fmt.Errorf("%w: %d members, limit is %d", wire.ErrTooLong, n, MaxMembers))
 		return nil
 	}
 	records := make([]record, 0, n)
 	for range n {
 		state, age := State(r.Byte()), r.Uvarint()
 		if state > Pruned || age > uint64(maxAge/time.Second) {
-			r.Fail(fmt.Errorf("%w: state %d for %d s", wire.ErrValue, state, age))
+			r.Fail(fmt.Errorf("%w: record with state %d and age %d s", wire.ErrValue, state, age))
 		}
 		c := decodeAlive(r)
 		if c.state = state; state == Suspect {
@@ -163,9 +162,9 @@ func decodeRecords(r *wire.Reader) []record {
 	return records
 }
 
-var errTagsTooLarge = errors.New("swim: set tags: more than 512 bytes as they travel")
+var errTagsTooLarge = errors.New("swim: set tags: encoded tags exceed 512 bytes")
 
-// encodeTags returns the tags as they travel: keys and values, sorted by key.
+// encodeTags returns the wire encoding of tags: keys and values, sorted by key.
 func encodeTags(tags map[string]string) (string, error) {
 	var b []byte
 	for _, k := range slices.Sorted(maps.Keys(tags)) {
@@ -177,14 +176,14 @@ func encodeTags(tags map[string]string) (string, error) {
 	return string(b), nil
 }
 
-// checkTags returns an error if encodeTags could not have made b.
+// checkTags returns an error unless b is valid output of encodeTags.
 func checkTags(b []byte) error {
 	r := wire.NewReader(b)
 	var last []byte
 	for first := true; r.Len() > 0; first = false {
 		key := r.Bytes(MaxTags)
 		if !first && bytes.Compare(key, last) <= 0 {
-			return fmt.Errorf("%w: tag keys are not in order", wire.ErrValue)
+			return fmt.Errorf("%w: tag keys are not sorted", wire.ErrValue)
 		}
 		last = key
 		r.Bytes(MaxTags)
@@ -192,8 +191,7 @@ func checkTags(b []byte) error {
 	return r.Close()
 }
 
-// decodeTags returns the map of tags that were encoded. checkTags has checked
-// b.
+// decodeTags decodes tags that have passed checkTags.
 func decodeTags(b string) map[string]string {
 	if b == "" {
 		return nil
@@ -206,40 +204,39 @@ func decodeTags(b string) map[string]string {
 	return tags
 }
 
-// maxIncarnation is the largest incarnation that is accepted. A member raises
-// its own by one for each refutation, so a larger one must be corrupt. A
-// member also has to be able to exceed each incarnation, or it could not
-// refute.
+// maxIncarnation is the largest accepted incarnation. A member adds only one per
+// refutation, so a larger value must be corrupt. The limit also ensures that a member
+// can exceed any accepted incarnation, which it must do to refute.
 const maxIncarnation = 1 << 48
 
-// A versionedState is a state of a member at one of its incarnations.
+// A versionedState is a member's state at a given incarnation.
 type versionedState struct {
 	state       State
 	incarnation Incarnation
 }
 
-// supersedes reports whether news of a member replaces what was known of it.
+// supersedes reports whether the incoming state of a member replaces the known one.
 //
-// The higher incarnation wins, whatever the states are. Only the member itself
-// raises it, so that news is newer. At the same incarnation the later state
-// wins, in the order of the constants (swim 4.2):
+// The higher incarnation wins regardless of state: only the member itself raises
+// its incarnation, so a higher one is always newer. If the incarnations are equal,
+// the state that comes later in the list of constants wins (swim 4.2):
 //
-//	          known:  Alive(j)  Suspect(j)  Dead(j)  Left(j)  Pruned(j)
-//	news: Alive(i)     i > j      i > j      i > j    i > j     i > j
-//	      Suspect(i)   i >= j     i > j      never    never     never
-//	      Dead(i)      i >= j     i >= j     i > j    i > j     i > j
-//	      Left(i)      i >= j     i >= j     i >= j   i > j     i > j
-//	      Pruned(i)    i >= j     i >= j     i >= j   i >= j    i > j
+//	              known:  Alive(j)  Suspect(j)  Dead(j)  Left(j)  Pruned(j)
+//	incoming: Alive(i)     i > j      i > j      i > j    i > j     i > j
+//	          Suspect(i)   i >= j     i > j      never    never     never
+//	          Dead(i)      i >= j     i >= j     i > j    i > j     i > j
+//	          Left(i)      i >= j     i >= j     i >= j   i > j     i > j
+//	          Pruned(i)    i >= j     i >= j     i >= j   i >= j    i > j
 //
-// There are reasons for the less obvious entries:
+// Notes on the less obvious entries:
 //
-//   - If others say that a live member is dead, the table applies, but the
-//     member is only suspected here: see applyDeadClaim.
-//   - A suspicion never brings a member back, because it does not contain the
-//     member's address. The Alive(i) that came before the suspicion does.
-//   - Left outranks Dead so that a failed member can be made to leave.
-//   - Pruned outranks both. So a member that has not heard of the pruning
-//     cannot bring the pruned one back into the lists.
+//   - A Dead claim about a live member follows the table, but only makes the
+//     member a suspect locally; see applyDeadClaim.
+//   - A Suspect claim never revives a member, because it lacks the member's
+//     address. The Alive(i) that preceded the suspicion revives it instead.
+//   - Left outranks Dead so that a failed member can be forced to leave.
+//   - Pruned outranks both, so that a peer that missed the pruning cannot put
+//     the pruned member back into the member lists.
 func supersedes(incoming, known versionedState) bool {
 	if incoming.state == Suspect && !known.state.Live() {
 		return false
@@ -250,6 +247,6 @@ func supersedes(incoming, known versionedState) bool {
 	return incoming.state > known.state
 }
 
-// Live reports whether a member in this state is part of the group. A suspect
-// is part of it until it is declared dead.
+// Live reports whether a member in this state is part of the pool. A suspect counts as
+// live until it is declared dead.
 func (s State) Live() bool { return s == Alive || s == Suspect }

@@ -2,9 +2,9 @@ package swim
 
 import "testing"
 
-// naiveSupersedes is the list of rules in swim 4.2, one by one. It has Dead
-// for the paper's "Confirm", which counts only at its incarnation, so that a
-// node can come back. Left and Pruned are added.
+// naiveSupersedes spells out the rules of swim 4.2 case by case. Dead corresponds to
+// the paper's "Confirm", but applies only up to its own incarnation so that a node can
+// rejoin. Left and Pruned are additions.
 func naiveSupersedes(incoming, known versionedState) bool {
 	i, j := incoming.incarnation, known.incarnation
 	switch incoming.state {
@@ -15,7 +15,7 @@ func naiveSupersedes(incoming, known versionedState) bool {
 		case Alive:
 			return i > j // {Alive Ml, inc = j}, any j < i
 		case Dead, Left, Pruned:
-			return i > j // it came back
+			return i > j // the member rejoined
 		}
 	case Suspect:
 		switch known.state {
@@ -24,12 +24,12 @@ func naiveSupersedes(incoming, known versionedState) bool {
 		case Alive:
 			return i >= j // {Alive Ml, inc = j}, any j <= i
 		case Dead, Left, Pruned:
-			return false // only an Alive brings it back
+			return false // only an Alive claim revives a member
 		}
 	case Dead:
 		switch known.state {
 		case Alive, Suspect:
-			return i >= j // all of its incarnation
+			return i >= j // overrides both at the same incarnation
 		case Dead, Left, Pruned:
 			return i > j
 		}
@@ -40,14 +40,14 @@ func naiveSupersedes(incoming, known versionedState) bool {
 		case Left, Pruned:
 			return i > j
 		}
-	case Pruned: // all of its incarnation
+	case Pruned: // overrides every other state at the same incarnation
 		return i > j || i == j && known.state != Pruned
 	}
-	panic("no such state")
+	panic("unknown state")
 }
 
-// swim 4.2: which message overrides which, for all pairs of states and all
-// orders of their incarnations.
+// swim 4.2: check which claim overrides which, for every pair of states and every
+// ordering of their incarnations.
 func TestPrecedenceTable(t *testing.T) {
 	var all []versionedState
 	for s := Alive; s <= Pruned; s++ {
@@ -58,7 +58,7 @@ func TestPrecedenceTable(t *testing.T) {
 	for _, incoming := range all {
 		for _, known := range all {
 			if got, want := supersedes(incoming, known), naiveSupersedes(incoming, known); got != want {
-				t.Errorf("%v/%d supersedes %v/%d: %v, want %v", incoming.state, incoming.incarnation, known.state, known.incarnation, got, want)
+				t.Errorf("supersedes(%v/%d, %v/%d) = %v, want %v", incoming.state, incoming.incarnation, known.state, known.incarnation, got, want)
 			}
 			if supersedes(incoming, known) && supersedes(known, incoming) {
 				t.Errorf("%v/%d and %v/%d supersede each other", incoming.state, incoming.incarnation, known.state, known.incarnation)
@@ -67,9 +67,9 @@ func TestPrecedenceTable(t *testing.T) {
 	}
 }
 
-// What members believe must not depend on the order in which claims arrive.
-// The test takes any three claims and adds the Alive of each incarnation in
-// them. Every order must lead to the same result.
+// A member's view must not depend on the order in which claims arrive. The test takes
+// claims in every combination of states, adds the Alive claim for each incarnation, and
+// checks that all permutations give the same result.
 func TestClaimOrderDoesNotMatter(t *testing.T) {
 	fold := func(order ...versionedState) versionedState {
 		known := order[0]
@@ -82,20 +82,20 @@ func TestClaimOrderDoesNotMatter(t *testing.T) {
 	}
 	for a := Alive; a <= Pruned; a++ {
 		for b := Alive; b <= Pruned; b++ {
-			// Suspect(1) or what a is of incarnation 1, b of 2, with their Alives.
+			// State a at incarnation 1 and state b at 2, each with its Alive claim.
 			claims := []versionedState{{Alive, 1}, {a, 1}, {Alive, 2}, {b, 2}}
 			want := fold(claims...)
 			permute(claims, func(order []versionedState) {
 				// Repeat the claims until nothing changes, as gossip does.
 				if got := fold(append(append([]versionedState{}, order...), order...)...); got != want {
-					t.Fatalf("%v ends at %v, in order at %v", order, got, want)
+					t.Fatalf("claims in order %v give %v, want %v", order, got, want)
 				}
 			})
 		}
 	}
 }
 
-// permute calls do with each order of s.
+// permute calls visit with each permutation of s.
 func permute(s []versionedState, visit func([]versionedState)) {
 	var rec func(k int)
 	rec = func(k int) {

@@ -11,9 +11,9 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// runChaos runs a group of twelve for three minutes with crashes, restarts at
-// other addresses, leaves, partitions, loss and slow members. Then it ends all
-// faults and returns the group.
+// runChaos runs a 12-member cluster for three minutes with crashes, restarts at new
+// addresses, leaves, partitions, packet loss and slow members. It then clears the
+// network faults and slowness and returns the cluster.
 func runChaos(t testing.TB, seed uint64) *cluster {
 	g := newCluster(t, seed)
 	g.jitter = 20 * time.Millisecond
@@ -49,8 +49,8 @@ func runChaos(t testing.TB, seed uint64) *cluster {
 	return g
 }
 
-// restartDownNodes starts each node that is down again, sometimes at a new address.
-// Each joins through some nodes that are up.
+// restartDownNodes restarts each node that is down, sometimes at a new address, and
+// joins it through a few random nodes.
 func (g *cluster) restartDownNodes() {
 	for i, n := range slices.Clone(g.nodes) {
 		if n.up {
@@ -67,14 +67,13 @@ func (g *cluster) restartDownNodes() {
 	}
 }
 
-// When the network works again and all nodes are up, all of them see all
-// others within a few minutes, whatever happened before. After that nothing
-// changes.
+// Once the network has recovered and all nodes are up, their views converge within a
+// few minutes and then stay stable, regardless of earlier faults.
 func TestAllViewsAgreeAfterChaos(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](1, 4, 12) {
 		g := runChaos(t, seed)
-		// A join fails if the node was cut off or all nodes that it asked are down.
-		// A real driver tries again, and so does this test.
+		// A join fails if the node was partitioned or every node it contacted is down.
+		// A real driver retries, and so does this test.
 		agreed := false
 		for range 10 {
 			for _, n := range g.nodes {
@@ -100,12 +99,12 @@ func TestAllViewsAgreeAfterChaos(t *testing.T) {
 			}
 			return
 		}
-		// An old suspicion may still come to its end. After that nothing happens.
+		// Let any remaining suspicions expire. No events should follow.
 		g.run(3 * time.Minute)
 		g.events = nil
 		g.run(2 * time.Minute)
 		if !g.converged() || len(g.events) > 0 {
-			t.Errorf("seed %d: the group does not stay settled: %q", seed, g.events)
+			t.Errorf("seed %d: the cluster did not stay converged: %q", seed, g.events)
 		}
 	}
 }
@@ -127,13 +126,13 @@ func TestSameSeedGivesTheSameRun(t *testing.T) {
 	first := digest()
 	for range 3 {
 		if again := digest(); again != first {
-			t.Fatalf("digests %x and %x of the same run", first, again)
+			t.Fatalf("same seed produced digests %x and %x", first, again)
 		}
 	}
 }
 
-// All members declare a dead one dead, at the latest after one round of probes
-// and the longest suspicion. They declare no other member dead.
+// Every member detects a crashed peer within one probing pass plus the maximum
+// suspicion timeout, and declares no other member dead.
 func TestDeadMembersAreDeclaredDeadInTime(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](2, 10, 10) {
 		g := newCluster(t, seed)
@@ -145,12 +144,12 @@ func TestDeadMembersAreDeclaredDeadInTime(t *testing.T) {
 		}
 		for _, n := range g.nodes {
 			if n.up && n.pool.Alive() != 20 {
-				t.Fatal("somebody was missing before")
+				t.Fatal("cluster was incomplete before the crashes")
 			}
 		}
 		g.run(60 * time.Second)
 		if !g.converged() {
-			t.Errorf("seed %d: not all see the three dead: %q", seed, g.events)
+			t.Errorf("seed %d: not all members detected the three failures: %q", seed, g.events)
 		}
 		if want := 17 * 3; len(g.events) != want {
 			t.Errorf("seed %d: %d events, want %d failures: %q", seed, len(g.events), want, g.events)
@@ -158,19 +157,19 @@ func TestDeadMembersAreDeclaredDeadInTime(t *testing.T) {
 	}
 }
 
-// The network drops a third of all datagrams for ten minutes. Streams and
-// refutations keep all members in the group.
+// With a third of all datagrams dropped for ten minutes, stream probes and refutations
+// keep every member in the pool.
 func TestLossyNetworkLosesNoMember(t *testing.T) {
 	g := newCluster(t, 8)
 	g.startConverged(16)
 	g.loss, g.jitter, g.events = 0.33, 30*time.Millisecond, nil
 	g.run(10 * time.Minute)
 	if len(g.events) > 0 {
-		t.Errorf("changes in a group where nothing failed: %q", g.events)
+		t.Errorf("membership changed although no node failed: %q", g.events)
 	}
 }
 
-// A member of a large group takes at most 2 KiB of memory, with its tags.
+// Each member of a large pool uses at most 2 KiB of memory, including its tags.
 func TestMemoryPerMember(t *testing.T) {
 	p := newTestPool(t)
 	const n = 5000
@@ -189,14 +188,14 @@ func TestMemoryPerMember(t *testing.T) {
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	perMember := (after.HeapAlloc - before.HeapAlloc) / n
-	t.Logf("%d bytes a member", perMember)
+	t.Logf("%d bytes per member", perMember)
 	if p.Alive() != n+3 || perMember > 2048 {
-		t.Errorf("%d members, %d bytes each", p.Alive(), perMember)
+		t.Errorf("got %d members at %d bytes each, want 5003 at no more than 2048", p.Alive(), perMember)
 	}
 	runtime.KeepAlive(p)
 }
 
-// startThousandMembers returns a group of 1000 members that all joined at once.
+// startThousandMembers returns a cluster of 1000 members that joined concurrently.
 func startThousandMembers(b *testing.B) *cluster {
 	g := newCluster(b, 1)
 	g.loss = 0.01
@@ -205,18 +204,17 @@ func startThousandMembers(b *testing.B) *cluster {
 	return g
 }
 
-// BenchmarkThousandMembersJoin lets 1000 members join through one at the same
-// time.
+// BenchmarkThousandMembersJoin joins 1000 members concurrently through one host.
 func BenchmarkThousandMembersJoin(b *testing.B) {
 	for b.Loop() {
 		if g := startThousandMembers(b); !g.converged() {
-			b.Error("not all see all")
+			b.Error("cluster did not converge")
 		}
 	}
 }
 
-// BenchmarkThousandMembersMinute runs a group of 1000 for a minute of virtual
-// time with 1 % loss.
+// BenchmarkThousandMembersMinute runs 1000 members for one minute of virtual time with
+// 1% packet loss.
 func BenchmarkThousandMembersMinute(b *testing.B) {
 	g := startThousandMembers(b)
 	for b.Loop() {

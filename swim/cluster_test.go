@@ -11,26 +11,26 @@ import (
 	"time"
 )
 
-// A cluster is a set of Pools on a simulated network in virtual time. It has one
-// heap of events, one source of randomness and no clock. The same seed and the
-// same calls give the same run.
+// A cluster is a set of Pools on a simulated network in virtual time. It has a single
+// event heap and random source and never reads the real clock, so the same seed and
+// calls reproduce the same run.
 type cluster struct {
 	t     testing.TB
 	now   time.Duration
-	epoch time.Duration // scripts count from here
+	epoch time.Duration // origin of the times that scripts print
 	heap  eventHeap
 	seq   int
 	rng   *rand.Rand
-	nodes []*node // in the order of their start, without those replaced
+	nodes []*node // in start order, excluding replaced nodes
 	hosts map[int]*node
 	conf  func(*Config)
 
 	latency, jitter time.Duration
-	loss            float64                 // of datagrams, on the way
-	linkDown        func(from, to int) bool // by host number; nil: none
-	datagramsOnly   bool                    // the cut spares streams
+	loss            float64                 // probability that a datagram is dropped
+	linkDown        func(from, to int) bool // reports whether a link between hosts is down; may be nil
+	datagramsOnly   bool                    // whether linkDown applies only to datagrams
 
-	sent        int // datagrams
+	sent        int // number of datagrams sent
 	events      []string
 	traces      bool
 	onSent      func(from, to netip.AddrPort, b []byte)
@@ -39,27 +39,27 @@ type cluster struct {
 	onUserEvent func(n *node, e UserEvent)
 }
 
-// A node is a process of the group.
+// A node is one process in the cluster.
 type node struct {
 	name, id   string
-	host       int // number of its address
+	host       int // host number; see hostAddr
 	pool       *Pool
 	up         bool
 	left       bool
-	nextTick   time.Duration // when the next Tick is on the heap
-	slow       time.Duration // added to whatever it receives
+	nextTick   time.Duration // time of the next scheduled Tick
+	slow       time.Duration // extra delay for incoming messages
 	stall      stall
 	joins      []JoinResult
 	userEvents []UserEvent
 }
 
-// A stall describes a process that again and again gets no processor for
-// blocked and then runs for awake, beginning at since. It is the anomaly that
-// Lifeguard was tested with.
+// A stall describes a process that, starting at since, alternates between being paused
+// for blocked and running for awake. This is the anomaly that Lifeguard was evaluated
+// with.
 type stall struct{ blocked, awake, since time.Duration }
 
-// resumeAt returns when the process can run: now, or at the end of the current
-// block.
+// resumeAt returns when the process can next run: now, or at the end of the current
+// pause.
 func (s stall) resumeAt(now time.Duration) time.Duration {
 	if s.blocked == 0 {
 		return now
@@ -105,8 +105,8 @@ func hostOf(a netip.AddrPort) int {
 	return int(b[2])<<8 | int(b[3])
 }
 
-// start starts a process. A process of the same name is replaced if it is
-// down, and keeps running beside the new one if it is up.
+// start starts a process. An existing process with the same name is replaced if it is
+// down, and keeps running alongside the new one if it is up.
 func (g *cluster) start(name, id string, host int, conf ...func(*Config)) *node {
 	c := DefaultLAN()
 	c.Name, c.ID, c.Addr = name, id, hostAddr(host)
@@ -165,7 +165,7 @@ func (g *cluster) node(name string) *node {
 	return nil
 }
 
-// nodeAt returns the process at a host, or nil if none is up there.
+// nodeAt returns the running process at host, or nil if there is none.
 func (g *cluster) nodeAt(host int) *node {
 	if n := g.hosts[host]; n != nil && n.up {
 		return n
@@ -182,12 +182,12 @@ func (g *cluster) schedule(after time.Duration, do func()) {
 	heap.Push(&g.heap, scheduledEvent{g.now + after, g.seq, do})
 }
 
-// run lets time pass.
+// run advances virtual time by d.
 func (g *cluster) run(d time.Duration) {
 	g.runUntil(d, func() bool { return false })
 }
 
-// startConverged starts n members and runs until all know all.
+// startConverged starts n members and runs until their views converge.
 func (g *cluster) startConverged(n int) {
 	g.t.Helper()
 	g.startAll(n)
@@ -196,11 +196,11 @@ func (g *cluster) startConverged(n int) {
 			return
 		}
 	}
-	g.t.Fatalf("a group of %d does not settle in a minute", n)
+	g.t.Fatalf("cluster of %d did not converge within a minute", n)
 }
 
-// runUntil lets time pass until the condition holds, for at most d. It reports
-// whether the condition holds.
+// runUntil advances virtual time until done returns true, for at most d. It returns the
+// final result of done.
 func (g *cluster) runUntil(d time.Duration, done func() bool) bool {
 	end := g.now + d
 	for !done() {
@@ -215,7 +215,7 @@ func (g *cluster) runUntil(d time.Duration, done func() bool) bool {
 	return true
 }
 
-// applyEffects carries out the effects of n and puts its next Tick on the heap.
+// applyEffects applies the effects of n and schedules its next Tick.
 func (g *cluster) applyEffects(n *node) {
 	for n.pool.HasEffects() {
 		e := n.pool.Effects()
@@ -257,10 +257,10 @@ func (g *cluster) tick(n *node, due time.Duration) {
 	n.nextTick = Never
 	n.pool.Tick(g.now)
 	if d := n.pool.Deadline(); d <= g.now && !n.pool.HasEffects() {
-		// Several tasks may be due at once, but each Tick must do at least one.
+		// Several tasks may be due together, but each Tick must run at least one.
 		n.pool.Tick(g.now)
 		if n.pool.Deadline() == d {
-			g.t.Fatalf("%s: deadline %v stays due at %v", n.name, d, g.now)
+			g.t.Fatalf("%s: Tick did not advance the deadline %v at time %v", n.name, d, g.now)
 		}
 	}
 	g.applyEffects(n)
@@ -282,8 +282,7 @@ func describe(ev Event) string {
 	return fmt.Sprintf("%s %v", ev.Member.Name, ev.Kind)
 }
 
-// converged reports whether each node that is up sees exactly those nodes as live
-// that are up.
+// converged reports whether every running node sees exactly the running nodes as live.
 func (g *cluster) converged() bool {
 	up := 0
 	for _, n := range g.nodes {
@@ -308,19 +307,19 @@ func (g *cluster) converged() bool {
 	return true
 }
 
-// checkPool checks what must hold of a Pool between calls.
+// checkPool checks the invariants that hold for a Pool between calls.
 func checkPool(t testing.TB, p *Pool) {
 	t.Helper()
 	if s := &p.members; s.encoded != nil && !bytes.Equal(s.encoded, encodeRecords(s.ring, s.encodedAt)) {
-		t.Fatalf("%s: what is encoded is not what is known", p.self.Name)
+		t.Fatalf("%s: cached encoding does not match the member list", p.self.Name)
 	}
-	if int(p.now)%(7+len(p.members.ring)) != 0 { // now and then: it takes a walk
+	if int(p.now)%(7+len(p.members.ring)) != 0 { // the full scan is slow, so run it only occasionally
 		return
 	}
 	live, suspected := 1, 0
 	for _, m := range p.members.ring {
 		if p.members.byName[m.Name] != m || m == p.self {
-			t.Fatalf("%s: ring and names differ at %s", p.self.Name, m.Name)
+			t.Fatalf("%s: ring and byName disagree about %s", p.self.Name, m.Name)
 		}
 		if m.State.Live() {
 			live++
@@ -333,10 +332,10 @@ func checkPool(t testing.TB, p *Pool) {
 		}
 	}
 	if live != p.members.live || suspected != len(p.suspects.list) || len(p.members.byName) != len(p.members.ring)+1 {
-		t.Fatalf("%s: counts %d live, %d suspected, %d names; walked %d, %d, %d", p.self.Name,
+		t.Fatalf("%s: counters show %d live, %d suspected, %d names; want %d, %d, %d", p.self.Name,
 			p.members.live, len(p.suspects.list), len(p.members.byName), live, suspected, len(p.members.ring)+1)
 	}
 	if p.members.next > len(p.members.ring) {
-		t.Fatalf("%s: next %d of %d", p.self.Name, p.members.next, len(p.members.ring))
+		t.Fatalf("%s: next = %d, want at most %d", p.self.Name, p.members.next, len(p.members.ring))
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// sectionKind says what a section of a message contains. Receivers skip
-// sections of an unknown kind, so a newer version can add kinds.
+// sectionKind identifies the contents of a message section. Receivers skip unknown
+// kinds, so newer versions can add kinds.
 type sectionKind uint8
 
 const (
@@ -35,35 +35,34 @@ const (
 	kindClock     sectionKind = 35
 )
 
-// The reasons to drop a message before its sections are decoded.
+// Errors that cause a message to be dropped before its sections are decoded.
 var (
-	errVersion  = errors.New("message of another version")
-	errLabel    = errors.New("message of another group")
-	errChecksum = errors.New("message is damaged")
+	errVersion  = errors.New("unsupported message version")
+	errLabel    = errors.New("message has another pool's label")
+	errChecksum = errors.New("message checksum mismatch")
 )
 
-// fixedHeaderSize is the size of a message's header without the label.
+// fixedHeaderSize is the size of a message header, excluding the label.
 const fixedHeaderSize = 1 + 4
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// appendHeader begins a message to the group with this label. The message has
-// the oldest version that this member understands. It may reach many members,
-// and all of them understand that version.
+// appendHeader appends a message header with the given pool label. It uses the oldest
+// version that this member supports, because a message may reach many members and all
+// of them support that version.
 func appendHeader(dst []byte, label string) []byte {
 	dst = append(dst, MinProtocol, 0, 0, 0, 0)
 	return wire.AppendString(dst, label)
 }
 
-// setChecksum fills in the checksum of a message, which must begin at b[0].
+// setChecksum fills in the checksum of the message that starts at b[0].
 func setChecksum(b []byte) []byte {
 	binary.BigEndian.PutUint32(b[1:], checksum(b))
 	return b
 }
 
-// checksum returns the checksum of a message. It covers all bytes but its own.
-// The version counts too, because damage can turn it into another valid
-// version.
+// checksum computes a message's checksum over all bytes except the checksum field. It
+// includes the version, because corruption can turn one valid version into another.
 func checksum(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b[:1], castagnoli), castagnoli, b[fixedHeaderSize:])
 }
@@ -73,7 +72,7 @@ func checksum(b []byte) uint32 {
 func openMessage(b []byte, label string) (*wire.Reader, error) {
 	r := wire.NewReader(b)
 	if version := r.Byte(); r.Err() == nil && (version < MinProtocol || version > ProtocolVersion) {
-		return nil, fmt.Errorf("%w: %d, this member speaks %d to %d", errVersion, version, MinProtocol, ProtocolVersion)
+		return nil, fmt.Errorf("%w: %d, this member supports %d to %d", errVersion, version, MinProtocol, ProtocolVersion)
 	}
 	sum := r.Take(4)
 	if r.Err() != nil {
@@ -93,21 +92,20 @@ func appendSection(dst []byte, kind sectionKind, body []byte) []byte {
 	return wire.AppendBytes(append(dst, byte(kind)), body)
 }
 
-// A section is one decoded part of a message. Its byte slices share memory
-// with the message.
+// A section is one decoded part of a message. Its byte slices alias the message.
 type section struct {
 	kind    sectionKind
 	probe   probeBody // ping, ack, nack, ping-req
 	claim   claim     // alive, suspect, dead, left, pruned
-	node    claim     // join, refusal: only Name, ID and Addr
+	node    claim     // join, rejection: only Name, ID and Addr
 	records []record  // members
 	event   *UserEvent
 	clock   LamportTime
 }
 
-// decodeSections decodes the sections in r and appends them to dst. It leaves
-// out sections of unknown kinds and returns how many there were. After an
-// error the whole message is invalid, and none of its sections may be used.
+// decodeSections decodes the sections in r and appends them to dst. It skips sections
+// of unknown kinds and returns their count. If it returns an error, the whole message
+// is invalid and none of its sections may be used.
 func decodeSections(dst []section, r *wire.Reader) (sections []section, unknown int, err error) {
 	for r.Len() > 0 && r.Err() == nil {
 		kind := sectionKind(r.Byte())
@@ -144,18 +142,17 @@ func decodeSections(dst []section, r *wire.Reader) (sections []section, unknown 
 	return dst, unknown, r.Err()
 }
 
-// A sequence number connects an ack with its ping. The first one is random, so
-// that an ack for another process that had this address before matches no
-// ping.
+// A sequence number matches an ack to its ping. The first number is random, so that an
+// ack meant for an earlier process at this address matches no ping.
 type sequence uint32
 
 // probeBody is the body of a ping, an ack, a nack or a ping-req.
 type probeBody struct {
 	seq        sequence
-	target     []byte         // ping, ping-req: the name that the ping is meant for
-	addr       netip.AddrPort // ping-req: where the target is
-	nack       bool           // ping-req: answer with a nack if the target does not
-	coordinate []byte         // ack: the sender's coordinate, encoded, or nothing
+	target     []byte         // ping, ping-req: the target's name
+	addr       netip.AddrPort // ping-req: the target's address
+	nack       bool           // ping-req: send a nack if the target does not ack
+	coordinate []byte         // ack: the sender's encoded coordinate, if any
 }
 
 func appendPing(dst []byte, seq sequence, target string) []byte {
@@ -163,8 +160,8 @@ func appendPing(dst []byte, seq sequence, target string) []byte {
 	return appendSection(dst, kindPing, body)
 }
 
-// appendAck appends an ack or a nack. place is the sender's coordinate, or
-// nil.
+// appendAck appends an ack or a nack. coord is the sender's encoded coordinate and may
+// be nil.
 func appendAck(dst []byte, kind sectionKind, seq sequence, coord []byte) []byte {
 	return appendSection(dst, kind, append(wire.AppendUvarint(nil, uint64(seq)), coord...))
 }
@@ -213,7 +210,7 @@ func appendAddr(dst []byte, a netip.AddrPort) []byte {
 func decodeAddr(r *wire.Reader) netip.AddrPort {
 	n := int(r.Byte())
 	if n != 4 && n != 16 {
-		r.Fail(fmt.Errorf("%w: IP address of %d bytes", wire.ErrValue, n))
+		r.Fail(fmt.Errorf("%w: %d-byte IP address", wire.ErrValue, n))
 	}
 	ip, ok := netip.AddrFromSlice(r.Take(n))
 	port := r.Take(2)
@@ -221,7 +218,7 @@ func decodeAddr(r *wire.Reader) netip.AddrPort {
 		return netip.AddrPort{}
 	}
 	if !ok || ip.Is4In6() || ip.IsUnspecified() || port[0]|port[1] == 0 {
-		r.Fail(fmt.Errorf("%w: address nobody can reach", wire.ErrValue))
+		r.Fail(fmt.Errorf("%w: unreachable address", wire.ErrValue))
 	}
 	return netip.AddrPortFrom(ip, binary.BigEndian.Uint16(port))
 }

@@ -12,7 +12,7 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// exampleMember is a member with every field set.
+// exampleMember returns a member with every field set.
 func exampleMember(state State) *member {
 	m := &member{
 		description: &description{
@@ -33,18 +33,18 @@ var exampleEvent = UserEvent{
 	Filter: EventFilter{Node: "n", Service: "web", Tag: "t"},
 }
 
-// One wrong bit can turn the version of a message into another valid one.
+// A single flipped bit can turn one valid message version into another.
 func TestChecksumCoversVersion(t *testing.T) {
 	b := appendHeader(nil, "lab")
 	sum := checksum(b)
 	b[0] ^= 1
 	if checksum(b) == sum {
-		t.Error("a damaged version has the same checksum")
+		t.Error("checksum did not change when the version was corrupted")
 	}
 }
 
-// The bytes of each section are part of the protocol. They may change only
-// with the version.
+// The encoding of each section is part of the protocol and may change only with the
+// protocol version.
 func TestSectionBytes(t *testing.T) {
 	m := exampleMember(Alive)
 	for _, c := range []struct {
@@ -65,12 +65,12 @@ func TestSectionBytes(t *testing.T) {
 		{"message", "\x01\x3fcL[\x03lab\x03\x01\x05", setChecksum(appendAck(appendHeader(nil, "lab"), kindNack, 5, nil))},
 	} {
 		if string(c.got) != c.want {
-			t.Errorf("%s: %q, want %q", c.name, c.got, c.want)
+			t.Errorf("%s: encoded as %q, want %q", c.name, c.got, c.want)
 		}
 	}
 }
 
-// decode decodes a message of the group "lab".
+// decode decodes a message with the label "lab".
 func decode(b []byte) ([]section, int, error) {
 	r, err := openMessage(b, "lab")
 	if err != nil {
@@ -89,23 +89,23 @@ func TestSectionRoundTrip(t *testing.T) {
 		list := append(wire.AppendUvarint(nil, 1), appendRecord(nil, m, 0)...)
 		got, unknown, err := decode(buildMessage(appendClaim(nil, m, "db-1"), appendSection(nil, 200, []byte("new")), appendSection(nil, kindMembers, list)))
 		if err != nil || unknown != 1 || len(got) != 2 {
-			t.Fatalf("%v: %d sections, %d unknown, %v", state, len(got), unknown, err)
+			t.Fatalf("%v: decode = %d sections, %d unknown, error %v; want 2, 1, nil", state, len(got), unknown, err)
 		}
 		if c := got[0].claim; c.versionedState != m.versionedState() || string(c.Name) != m.Name || state != Alive && string(c.accuser) != "db-1" {
-			t.Errorf("%v: claim %+v", state, c)
+			t.Errorf("%v: decoded claim %+v does not match the member", state, c)
 		}
 		r := got[1].records[0]
 		decoded := newDescription(r.claim)
 		if r.versionedState != m.versionedState() || decoded.ID != m.ID || decoded.Addr != m.Addr || decoded.Tags["dc"] != "one" || decoded.Protocols != supported {
-			t.Errorf("%v: record %+v", state, r)
+			t.Errorf("%v: decoded record %+v does not match the member", state, r)
 		}
 		if want := 90 * time.Second; !state.Live() && r.age != want || state.Live() && r.age != 0 {
-			t.Errorf("%v: age %v", state, r.age)
+			t.Errorf("%v: age = %v, want 0 if live and 90s otherwise", state, r.age)
 		}
 	}
 }
 
-// A message that breaks any one bound of the format is refused.
+// A message that violates any limit of the format is rejected.
 func TestInvalidMessageIsRejected(t *testing.T) {
 	long := strings.Repeat("x", 600)
 	alive := func(change func(*member)) []byte {
@@ -126,17 +126,17 @@ func TestInvalidMessageIsRejected(t *testing.T) {
 		{"long section of an unknown kind", []byte{200, 9, 1}, wire.ErrShort},
 		{"empty ID", alive(func(m *member) { m.ID = "" }), wire.ErrValue},
 		{"long ID", alive(func(m *member) { m.ID = long[:MaxID+1] }), wire.ErrTooLong},
-		{"incarnation that cannot be exceeded", alive(func(m *member) { m.Incarnation = maxIncarnation + 1 }), wire.ErrValue},
+		{"incarnation over the limit", alive(func(m *member) { m.Incarnation = maxIncarnation + 1 }), wire.ErrValue},
 		{"long tags", alive(func(m *member) { m.tags = long[:MaxTags+1] }), wire.ErrTooLong},
-		{"tags that are none", alive(func(m *member) { m.tags = "\x09a" }), wire.ErrShort},
-		{"tags not in order", alive(func(m *member) { m.tags = "\x01b\x00\x01a\x00" }), wire.ErrValue},
-		{"protocols that are no range", alive(func(m *member) { m.Protocols = Protocols{2, 1} }), wire.ErrValue},
+		{"truncated tags", alive(func(m *member) { m.tags = "\x09a" }), wire.ErrShort},
+		{"unsorted tags", alive(func(m *member) { m.tags = "\x01b\x00\x01a\x00" }), wire.ErrValue},
+		{"inverted protocol range", alive(func(m *member) { m.Protocols = Protocols{2, 1} }), wire.ErrValue},
 		{"event without a name", appendEvent(nil, UserEvent{Time: 1}), wire.ErrValue},
-		{"event before the first", appendEvent(nil, UserEvent{Name: "e"}), wire.ErrValue},
-		{"event of a time that cannot be exceeded", appendEvent(nil, UserEvent{Name: "e", Time: maxLamport + 1}), wire.ErrValue},
+		{"event with time 0", appendEvent(nil, UserEvent{Name: "e"}), wire.ErrValue},
+		{"event time over the limit", appendEvent(nil, UserEvent{Name: "e", Time: maxLamport + 1}), wire.ErrValue},
 		{"event with a long payload", appendEvent(nil, UserEvent{Name: "e", Time: 1, Payload: make([]byte, MaxEventPayload+1)}), wire.ErrTooLong},
 		{"event with a long filter", appendEvent(nil, UserEvent{Name: "e", Time: 1, Filter: EventFilter{Tag: long[:MaxEventFilter+1]}}), wire.ErrTooLong},
-		{"clock that cannot be exceeded", appendSection(nil, kindClock, wire.AppendUvarint(nil, maxLamport+1)), wire.ErrValue},
+		{"clock over the limit", appendSection(nil, kindClock, wire.AppendUvarint(nil, maxLamport+1)), wire.ErrValue},
 		{"protocol 0", alive(func(m *member) { m.Protocols = Protocols{0, 1} }), wire.ErrValue},
 		{"port 0", alive(func(m *member) { m.Addr = netip.MustParseAddrPort("10.0.0.1:0") }), wire.ErrValue},
 		{"unspecified address", alive(func(m *member) { m.Addr = netip.MustParseAddrPort("0.0.0.0:1") }), wire.ErrValue},
@@ -144,7 +144,7 @@ func TestInvalidMessageIsRejected(t *testing.T) {
 		{"unknown state", appendSection(nil, kindMembers, append([]byte{1, 5}, appendRecord(nil, exampleMember(Alive), 0)[1:]...)), wire.ErrValue},
 	} {
 		if _, _, err := decode(buildMessage(c.body)); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v, want %v", c.name, err, c.want)
+			t.Errorf("%s: decode error = %v, want %v", c.name, err, c.want)
 		}
 	}
 	good := buildMessage(appendPing(nil, 1, "web-1"))
@@ -152,15 +152,15 @@ func TestInvalidMessageIsRejected(t *testing.T) {
 		bad := slices.Clone(good)
 		bad[i] ^= 0x10
 		if _, _, err := decode(bad); err == nil {
-			t.Errorf("a flipped bit in byte %d was not noticed", i)
+			t.Errorf("a flipped bit in byte %d was not detected", i)
 		}
 		if _, _, err := decode(good[:i]); err == nil {
-			t.Errorf("a message cut to %d bytes was taken", i)
+			t.Errorf("message truncated to %d bytes was accepted", i)
 		}
 	}
 }
 
-// Encoded tags do not depend on the order of the map, and respect their bound.
+// The tag encoding does not depend on map order and enforces the size limit.
 func TestTagEncodingIsSortedAndLimited(t *testing.T) {
 	tags := map[string]string{}
 	for _, k := range []string{"role", "dc", "a", "", "z"} {
@@ -168,22 +168,23 @@ func TestTagEncodingIsSortedAndLimited(t *testing.T) {
 	}
 	first, err := encodeTags(tags)
 	if err != nil || checkTags([]byte(first)) != nil {
-		t.Fatalf("%v, %v", err, checkTags([]byte(first)))
+		t.Fatalf("encodeTags error = %v, checkTags error = %v; want nil, nil", err, checkTags([]byte(first)))
 	}
 	for range 20 {
 		if again, _ := encodeTags(tags); again != first {
-			t.Fatalf("encoded as %q and %q", first, again)
+			t.Fatalf("encodeTags returned %q, then %q; want identical results", first, again)
 		}
 	}
 	if got := decodeTags(first); len(got) != 5 || got[""] != "v" || got["role"] != "vrole" {
-		t.Errorf("decoded %v", got)
+		t.Errorf("decodeTags = %v, want the original 5 tags", got)
 	}
 	if _, err := encodeTags(map[string]string{"k": strings.Repeat("v", MaxTags)}); err == nil {
-		t.Error("tags over the bound were taken")
+		t.Error("encodeTags accepted tags larger than MaxTags")
 	}
 }
 
-// newTestPool is a member of a settled group of three, whose packets are dropped.
+// newTestPool returns one member of a converged three-member pool. Its packets are
+// never delivered.
 func newTestPool(t testing.TB) *Pool {
 	c := DefaultLAN()
 	c.Name, c.ID, c.Addr, c.Label = "web-1", "2f1c", hostAddr(1), "lab"
@@ -198,7 +199,7 @@ func newTestPool(t testing.TB) *Pool {
 	return p
 }
 
-// addSeeds adds messages of every kind.
+// addSeeds adds a message of every kind to the seed corpus.
 func addSeeds(f *testing.F) {
 	m := exampleMember(Alive)
 	f.Add(buildMessage(appendPing(nil, 1, "web-1")))
@@ -216,8 +217,8 @@ func addSeeds(f *testing.F) {
 	f.Add(buildMessage(appendSection(nil, kindRejection, appendNode(nil, "x", "y", hostAddr(4)))))
 }
 
-// FuzzMessage decodes any bytes without a panic. A message that decodes is
-// within the bounds.
+// FuzzMessage checks that decoding never panics and that a decoded message is within
+// the protocol limits.
 func FuzzMessage(f *testing.F) {
 	addSeeds(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -228,16 +229,16 @@ func FuzzMessage(f *testing.F) {
 		for _, s := range sections {
 			for _, r := range append(s.records, record{claim: s.claim}) {
 				if len(r.Name) > MaxName || len(r.ID) > MaxID || len(r.Tags) > MaxTags || r.incarnation > maxIncarnation || r.state > Pruned {
-					t.Fatalf("out of bounds: %+v", r)
+					t.Fatalf("decoded record exceeds a limit: %+v", r)
 				}
 			}
 		}
 	})
 }
 
-// FuzzPacket and FuzzStream pass any bytes to a Pool. It must not panic, must
-// keep its invariants, and must go on working. Bytes that do not decode must
-// leave the members as they were.
+// FuzzPacket and FuzzStream pass arbitrary bytes to a Pool, which must not panic, must
+// preserve its invariants, and must keep working. Input that fails to decode must not
+// change the member list.
 func FuzzPacket(f *testing.F) {
 	addSeeds(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -264,8 +265,8 @@ func FuzzStream(f *testing.F) {
 	})
 }
 
-// withValidChecksum returns b with a correct checksum. Without it every input would be
-// dropped at once.
+// withValidChecksum returns a copy of b with a correct checksum, without which every
+// fuzz input would be dropped immediately.
 func withValidChecksum(b []byte) []byte {
 	if len(b) < fixedHeaderSize {
 		return b
@@ -287,17 +288,17 @@ func checkFuzzInput(t *testing.T, b []byte, deliver func(*Pool)) {
 		}
 	}
 	if got := p.Self(); got.Name != self.Name || got.ID != self.ID || got.Addr != self.Addr || got.State != Alive {
-		t.Fatalf("this member became %+v", got)
+		t.Fatalf("Self() = %+v, want it unchanged and alive", got)
 	}
 	for i := range 100 {
 		due := p.Deadline()
 		p.Tick(due)
 		if i > 0 && p.Deadline() == due {
-			t.Fatalf("deadline %v stays due", due)
+			t.Fatalf("Tick did not advance the deadline %v", due)
 		}
 		for _, pk := range p.Effects().Packets {
 			if _, _, err := decode(pk.Data); err != nil || len(pk.Data) > p.cfg.PacketSize {
-				t.Fatalf("a packet of %d bytes was sent: %v", len(pk.Data), err)
+				t.Fatalf("sent an oversized or invalid packet of %d bytes: %v", len(pk.Data), err)
 			}
 		}
 	}

@@ -8,55 +8,57 @@ import (
 	"time"
 )
 
-// The bounds of the protocol. A message that breaks one is dropped and counted.
+// Protocol limits. A message that exceeds a limit is dropped and counted.
 const (
-	// ProtocolVersion is the newest version of the message format that this
-	// code understands, and MinProtocol the oldest. Each member announces its
-	// range in [Member]. A member without a version in common is refused.
+	// ProtocolVersion and MinProtocol are the newest and oldest message format versions
+	// that this package supports. Each member announces its range in [Member]. A member
+	// whose range does not overlap is rejected.
 	ProtocolVersion, MinProtocol = 1, 1
-	// MaxName bounds a member's name, MaxID its ID and MaxLabel the group's
-	// label, all in bytes.
+	// MaxName, MaxID and MaxLabel are the maximum lengths in bytes of a member's name,
+	// a member's ID and the pool's label.
 	MaxName, MaxID, MaxLabel = 128, 64, 64
-	// MaxTags bounds the encoded tags of a member, in bytes.
+	// MaxTags is the maximum size of a member's encoded tags, in bytes.
 	MaxTags = 512
-	// MaxPacket bounds a datagram. MinPacket is the smallest PacketSize in
-	// which a ping and the largest update fit together.
+	// MaxPacket is the maximum size of a datagram. MinPacket is the smallest PacketSize
+	// that holds a ping together with the largest update.
 	MaxPacket, MinPacket = 16 << 10, 1200
-	// MaxStream bounds a message on a stream. The driver must not read more.
+	// MaxStream is the maximum size of a message on a stream. The driver must not read
+	// more.
 	MaxStream = 64 << 20
-	// MaxMembers bounds the members that a Pool knows, in all states together.
+	// MaxMembers is the maximum number of members that a Pool tracks, in any state.
 	MaxMembers = 1 << 16
-	// Never is the deadline of a Pool that waits for nothing.
+	// Never is the deadline of a Pool that has no pending timers.
 	Never = time.Duration(1<<63 - 1)
 )
 
 // Config configures a [Pool]. Start from [DefaultLAN] or [DefaultWAN] and fill
 // in Name, ID, Addr and Rand.
 type Config struct {
-	Name  string            // the name of this member, unique in the group
-	ID    string            // a UUID that this node keeps for ever
-	Addr  netip.AddrPort    // where the others reach this member, by datagram and by stream
-	Tags  map[string]string // what this member tells the others about itself
-	Label string            // the name of the group: messages with another label are dropped
+	Name  string            // this member's name, unique in the pool
+	ID    string            // a UUID that permanently identifies this node
+	Addr  netip.AddrPort    // the advertised address for datagrams and streams
+	Tags  map[string]string // metadata that this member advertises
+	Label string            // the pool's name; messages with another label are dropped
 
-	// Incarnation is the first incarnation of this member. It can be 0 even
-	// after a restart: a join learns which incarnation the group remembers,
-	// and continues above it.
+	// Incarnation is this member's initial incarnation. It can be 0 even after a
+	// restart, because a join learns the incarnation that the pool has on record and
+	// continues above it.
 	Incarnation Incarnation
 
-	// Refuse says why the group must not get new members, or returns nil. It is
-	// given the newcomers, all of them live, and the members that are known. A member
-	// whose description changes is a newcomer again. In a join, the other end comes
-	// first, and a refusal fails the join at both ends. It may be nil.
+	// Refuse, if not nil, controls admission to the pool. It receives the candidates,
+	// which are all live, and the known members, and returns an error to reject the
+	// candidates. A member whose description changes becomes a candidate again. During
+	// a join, the remote node is the first candidate, and a rejection fails the join at
+	// both ends.
 	Refuse func(candidates, members []Member) error
 
 	Timing
 	Scale
 	Disable Disable
 
-	// FirstProbe is the time from the start to the first protocol period. If
-	// it is 0, the first period begins at a random time within ProbeInterval,
-	// so that members that start together do not probe together.
+	// FirstProbe is the delay before the first protocol period. If it is 0, the delay
+	// is random within ProbeInterval, so that members that start together do not probe
+	// in lockstep.
 	FirstProbe time.Duration
 
 	// Deprecated: Shared has no effect.
@@ -66,40 +68,40 @@ type Config struct {
 	Trace func(TraceEvent) // may be nil
 }
 
-// Timing is how long things take. An interval of zero switches its task off.
+// Timing holds the protocol's intervals and timeouts. A zero interval disables the
+// corresponding task.
 type Timing struct {
-	ProbeInterval     time.Duration // the protocol period T' (swim 3.1): each has one probe
-	ProbeTimeout      time.Duration // how long to wait for an ack before others are asked to ping
-	GossipInterval    time.Duration // how often to send news that no probe has carried
-	GossipToDead      time.Duration // how long a dead member still gets news, so that it can refute
-	PushPullInterval  time.Duration // how often to exchange all state, in a group of up to 32
+	ProbeInterval     time.Duration // the protocol period T' (swim 3.1), with one probe per period
+	ProbeTimeout      time.Duration // how long to wait for an ack before probing indirectly
+	GossipInterval    time.Duration // how often to send updates that were not piggybacked on probes
+	GossipToDead      time.Duration // how long a dead member still receives gossip, so that it can refute
+	PushPullInterval  time.Duration // how often to exchange full state, in a pool of up to 32 members
 	ReconnectInterval time.Duration // how often to try to reach a failed member
-	ReclaimAfter      time.Duration // when another node may take the name of a failed member
-	ReapAfter         time.Duration // when a member that failed or left is forgotten
-	LeaveTimeout      time.Duration // when a Leave ends even if few members know of it
+	ReclaimAfter      time.Duration // how long a failed member's name stays reserved
+	ReapAfter         time.Duration // how long a failed or departed member is retained
+	LeaveTimeout      time.Duration // how long Leave waits for the departure to be gossiped
 	TCPTimeout        time.Duration // how long an exchange over a stream may take
 }
 
-// Scale is how many members or messages each task takes, and how its limits
-// grow with the group.
+// Scale sets how many members or messages each task uses, and how those numbers grow
+// with the size of the pool.
 type Scale struct {
 	IndirectChecks   int // k of swim 3.1: how many members are asked to ping the target
 	SuspicionMult    int // alpha of lifeguard IV-B: shortest suspicion = alpha * log10(n) * ProbeInterval
 	SuspicionMaxMult int // beta of lifeguard IV-B: longest suspicion = beta * shortest
 	RetransmitMult   int // lambda of swim 4.1: an update is sent lambda * log10(n+1) times
-	GossipFanout     int // how many members get the news in one gossip interval
+	GossipFanout     int // how many members to gossip to per interval
 	AwarenessMax     int // the local health multiplier stays in 0..AwarenessMax
 	PacketSize       int // the largest datagram to send, in bytes
 }
 
-// Disable switches parts of the protocol off, to measure what each is worth.
-// Without the three parts of Lifeguard the protocol is SWIM as in the paper of
-// 2002.
+// Disable turns off parts of the protocol, so that their effect can be measured.
+// Disabling the three Lifeguard components leaves SWIM as described in the 2002 paper.
 type Disable struct {
-	Health      bool // lifeguard IV-A: a slow member waits longer for acks; nacks
+	Health      bool // lifeguard IV-A: nacks, and longer ack timeouts on a slow member
 	Suspicion   bool // lifeguard IV-B: a suspicion starts long, and confirmations shorten it
-	Buddy       bool // lifeguard IV-C: a ping tells a suspect of the suspicion; the warning before its end
-	StreamProbe bool // memberlist's probe by stream after a ping without an ack
+	Buddy       bool // lifeguard IV-C: notifying a suspect in pings and before its suspicion expires
+	StreamProbe bool // memberlist's fallback probe over a stream after an unacked ping
 	Coordinates bool // network coordinates, which acks carry
 }
 
@@ -144,30 +146,30 @@ func DefaultWAN() Config {
 	return c
 }
 
-// validate returns what is wrong with the configuration, or nil.
+// validate returns an error if the configuration is invalid.
 func (c *Config) validate() error {
 	var reason string
 	switch {
 	case c.Name == "" || len(c.Name) > MaxName:
-		reason = fmt.Sprintf("a name of %d bytes, must have 1 to %d", len(c.Name), MaxName)
+		reason = fmt.Sprintf("name of %d bytes is invalid; must be 1 to %d bytes", len(c.Name), MaxName)
 	case c.ID == "" || len(c.ID) > MaxID:
-		reason = fmt.Sprintf("an ID of %d bytes, must have 1 to %d", len(c.ID), MaxID)
+		reason = fmt.Sprintf("ID of %d bytes is invalid; must be 1 to %d bytes", len(c.ID), MaxID)
 	case len(c.Label) > MaxLabel:
-		reason = fmt.Sprintf("a label of %d bytes, may have %d", len(c.Label), MaxLabel)
+		reason = fmt.Sprintf("label of %d bytes exceeds the limit of %d", len(c.Label), MaxLabel)
 	case !c.Addr.IsValid() || c.Addr.Port() == 0 || c.Addr.Addr().IsUnspecified():
-		reason = fmt.Sprintf("address %v, which nobody can reach", c.Addr)
+		reason = fmt.Sprintf("address %v is not reachable by other members", c.Addr)
 	case c.Incarnation > maxIncarnation:
-		reason = fmt.Sprintf("incarnation %d, may be %d", c.Incarnation, uint64(maxIncarnation))
+		reason = fmt.Sprintf("incarnation %d exceeds the limit of %d", c.Incarnation, uint64(maxIncarnation))
 	case c.Rand == nil:
 		reason = "no source of randomness"
 	case c.ProbeTimeout <= 0 || c.ProbeInterval <= c.ProbeTimeout:
-		reason = fmt.Sprintf("a probe timeout of %v in a probe interval of %v", c.ProbeTimeout, c.ProbeInterval)
+		reason = fmt.Sprintf("probe timeout %v must be positive and less than the probe interval %v", c.ProbeTimeout, c.ProbeInterval)
 	case c.TCPTimeout <= 0 || c.ReapAfter <= 0 || c.LeaveTimeout <= 0:
-		reason = "a timeout that is not positive"
+		reason = "TCPTimeout, ReapAfter and LeaveTimeout must be positive"
 	case c.SuspicionMult < 1 || c.SuspicionMaxMult < 1 || c.RetransmitMult < 1:
-		reason = "a multiplier below 1"
+		reason = "multipliers must be at least 1"
 	case c.PacketSize < MinPacket || c.PacketSize > MaxPacket:
-		reason = fmt.Sprintf("packets of %d bytes, must have %d to %d", c.PacketSize, MinPacket, MaxPacket)
+		reason = fmt.Sprintf("packet size %d must be between %d and %d bytes", c.PacketSize, MinPacket, MaxPacket)
 	default:
 		return nil
 	}

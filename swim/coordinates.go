@@ -9,24 +9,23 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// newCoordinates returns the client that computes this member's coordinate. It
-// has its own random numbers, with a seed that is drawn in any case. So the
-// time that a ping took cannot change which members get the next probes and
-// gossip.
+// newCoordinates returns the client that computes this member's coordinate. The client
+// has its own random source, whose seed the Pool generates whether or not coordinates
+// are enabled. Ping latency therefore cannot affect the choice of probe and gossip
+// targets.
 func newCoordinates(seed sequence) *coordinate.Client {
 	return coordinate.NewClient(rand.New(rand.NewPCG(uint64(seed), 0)))
 }
 
-// Coordinate returns this member's position in the network. enabled is false
-// if Disable.Coordinates switches positions off. Each ack carries the
-// coordinate of its sender, and the round trip to the sender moves this
-// member's own.
+// Coordinate returns this member's network coordinate. enabled is false if
+// Disable.Coordinates is set. Each ack carries its sender's coordinate, which is
+// combined with the round-trip time to update this member's coordinate.
 func (p *Pool) Coordinate() (c coordinate.Coordinate, enabled bool) {
 	return p.coordinates.Coordinate(), !p.cfg.Disable.Coordinates
 }
 
-// CoordinateOf returns the position of a member: its own for this one, and for
-// another the last that came with an ack. If ok is false, none is known yet.
+// CoordinateOf returns the coordinate of the named member. For a peer, this is the
+// coordinate in its most recent ack. ok is false if none is known yet.
 func (p *Pool) CoordinateOf(member string) (c coordinate.Coordinate, ok bool) {
 	if member == p.self.Name {
 		return p.Coordinate()
@@ -34,11 +33,11 @@ func (p *Pool) CoordinateOf(member string) (c coordinate.Coordinate, ok bool) {
 	return p.coordinates.Of(member)
 }
 
-// RTT returns how long a round trip to a member takes: the median of the last
-// pings. It is 0 if no ping was answered yet.
+// RTT returns the median round-trip time of the most recent pings to a member, or 0 if
+// no ping has been acked yet.
 func (p *Pool) RTT(member string) time.Duration { return p.coordinates.RTT(member) }
 
-// encodedCoordinate returns this member's coordinate as an ack carries it.
+// encodedCoordinate returns this member's coordinate, encoded for an ack.
 func (p *Pool) encodedCoordinate() []byte {
 	if p.cfg.Disable.Coordinates {
 		return nil
@@ -46,9 +45,9 @@ func (p *Pool) encodedCoordinate() []byte {
 	return coordinate.Append(make([]byte, 0, coordinate.Size), p.coordinates.Coordinate())
 }
 
-// updateCoordinate moves this member's coordinate after an ack. Only an ack
-// that comes directly from the target counts. If another member passed it on,
-// or it came over a stream, then the time is not that of a direct round trip.
+// updateCoordinate updates this member's coordinate from an ack. It uses only acks that
+// come directly from the probe's target, because a relayed ack or an ack over a stream
+// does not measure a direct round trip.
 func (p *Pool) updateCoordinate(from netip.AddrPort, b *probeBody) {
 	probe := p.probe
 	if p.cfg.Disable.Coordinates || len(b.coordinate) == 0 || probe == nil || probe.seq != b.seq || from != probe.target.Addr {

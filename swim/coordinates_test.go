@@ -10,7 +10,7 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// rtt prints the round trip that the coordinates of two members predict.
+// rtt prints the round-trip time predicted by two members' coordinates.
 func (s *scriptRunner) rtt(c script.Command) string {
 	a, _ := s.g.node(c.Arg(0)).pool.Coordinate()
 	b, _ := s.g.node(c.Arg(1)).pool.Coordinate()
@@ -33,9 +33,8 @@ func encodeTestCoordinate(change func(*coordinate.Coordinate)) []byte {
 	return coordinate.Append(nil, c)
 }
 
-// An ack that came through another member or over a stream does not move the
-// coordinate, nor does one without a valid coordinate. All of them still count
-// as acks.
+// An ack does not update the coordinate if it was relayed, arrived over a stream, or
+// lacks a valid coordinate. It still completes the probe.
 func TestOnlyDirectAckUpdatesCoordinate(t *testing.T) {
 	valid := encodeTestCoordinate(func(*coordinate.Coordinate) {})
 	nan := encodeTestCoordinate(func(c *coordinate.Coordinate) { c.Vec[2] = math.NaN() })
@@ -50,9 +49,9 @@ func TestOnlyDirectAckUpdatesCoordinate(t *testing.T) {
 		{name: "direct", coord: valid, wantUpdates: 1},
 		{name: "after 400 ms", coord: valid, after: 400 * time.Millisecond, wantUpdates: 1},
 		{name: "relayed", coord: valid, relayed: true},
-		{name: "without a place", coord: nil},
-		{name: "with half a place", coord: valid[:40], wantRejected: 1},
-		{name: "with a place of NaN", coord: nan, wantRejected: 1},
+		{name: "no coordinate", coord: nil},
+		{name: "truncated coordinate", coord: valid[:40], wantRejected: 1},
+		{name: "NaN coordinate", coord: nan, wantRejected: 1},
 		{name: "disabled", coord: valid, disabled: true},
 	} {
 		p := newProbingPool(t, c.disabled)
@@ -64,10 +63,10 @@ func TestOnlyDirectAckUpdatesCoordinate(t *testing.T) {
 		p.Packet(p.now+c.after, from, buildMessage(appendAck(nil, kindAck, p.probe.seq, c.coord)))
 		after, enabled := p.Coordinate()
 		if p.probe != nil {
-			t.Errorf("%s: the ack did not count", c.name)
+			t.Errorf("%s: ack did not complete the probe", c.name)
 		}
 		if s := p.Stats().Places; s.Updates != c.wantUpdates || s.Refused != c.wantRejected || (before != after) != (c.wantUpdates > 0) || enabled == c.disabled {
-			t.Errorf("%s: %+v, moved %v, enabled %v", c.name, s, before != after, enabled)
+			t.Errorf("%s: unexpected result: stats %+v, moved %v, enabled %v", c.name, s, before != after, enabled)
 		}
 	}
 }
@@ -81,16 +80,15 @@ func TestAckCarriesTheCoordinate(t *testing.T) {
 		p.Packet(0, hostAddr(2), buildMessage(appendPing(nil, 7, "web-1")))
 		sections, err := p.decodeMessage(nil, p.Effects().Packets[0].Data)
 		if err != nil || sections[0].kind != kindAck {
-			t.Fatalf("%v, %+v", err, sections)
+			t.Fatalf("decodeMessage: error %v, sections %+v; want an ack", err, sections)
 		}
 		if got := len(sections[0].probe.coordinate); (got == coordinate.Size) == disabled {
-			t.Errorf("disabled %v: an ack with a place of %d bytes", disabled, got)
+			t.Errorf("disabled %v: ack has a coordinate of %d bytes", disabled, got)
 		}
 	}
 }
 
-// A Pool keeps samples only for members that it knows, so their memory is
-// bounded.
+// A Pool retains samples only for known members, which bounds their memory use.
 func TestReapingDropsCoordinateSamples(t *testing.T) {
 	g := newCluster(t, 1)
 	g.conf = func(c *Config) { c.ReapAfter = time.Minute }
@@ -99,19 +97,19 @@ func TestReapingDropsCoordinateSamples(t *testing.T) {
 	g.applyEffects(b)
 	g.run(20 * time.Second)
 	if a.pool.Stats().Places.Updates == 0 || a.pool.coordinates.Peers() != 1 {
-		t.Fatalf("%+v", a.pool.Stats().Places)
+		t.Fatalf("coordinate stats = %+v, want updates from exactly one peer", a.pool.Stats().Places)
 	}
-	// What a knows of b's position is at most one of b's own steps old.
+	// Node a's copy of b's coordinate is at most one update behind.
 	own, _ := b.pool.Coordinate()
 	if c, ok := a.pool.CoordinateOf("b"); !ok || c.DistanceTo(own) > time.Millisecond {
-		t.Errorf("a has %v for b's position, which is %v", c, own)
+		t.Errorf("CoordinateOf(b) = %v, want about %v", c, own)
 	}
 	b.up = false
 	g.run(3 * time.Minute)
 	if _, known := a.pool.CoordinateOf("b"); known {
-		t.Error("the position of b is still known")
+		t.Error("coordinate of b is still known after reaping")
 	}
 	if _, known := a.pool.Member("b"); known || a.pool.coordinates.Peers() != 0 {
-		t.Errorf("b known: %v; samples of %d peers", known, a.pool.coordinates.Peers())
+		t.Errorf("after reaping: b known = %v, sampled peers = %d; want false, 0", known, a.pool.coordinates.Peers())
 	}
 }

@@ -1,7 +1,7 @@
 package swim
 
-// Descriptions let the Pools of one process share what they knew of their
-// members: see Config.Shared.
+// Descriptions formerly let the Pools in one process share member descriptions; see
+// Config.Shared.
 //
 // Deprecated: It has no effect.
 type Descriptions struct{}

@@ -2,7 +2,7 @@ package swim
 
 import "testing"
 
-// An ack ends one ping, once. A replayed ack is only counted.
+// An ack completes its ping only once. A replayed ack is counted and ignored.
 func TestReplayedAckIsCounted(t *testing.T) {
 	p := newTestPool(t)
 	p.Tick(p.Deadline())
@@ -17,16 +17,16 @@ func TestReplayedAckIsCounted(t *testing.T) {
 		}
 	}
 	if p.probe != nil {
-		t.Error("the probe still waits for its ack")
+		t.Error("probe is still pending after its ack")
 	}
 }
 
-// A ping for the member that had this address before is not answered.
+// A ping meant for a previous owner of this address is not acked.
 func TestMisdirectedPingIsCounted(t *testing.T) {
 	p := newTestPool(t)
 	p.Effects()
 	p.Packet(1, hostAddr(2), buildMessage(appendPing(nil, 7, "somebody else")))
 	if got := p.Stats().Dropped.Misdirected; got != 1 || len(p.Effects().Packets) > 0 {
-		t.Errorf("%d misdirected", got)
+		t.Errorf("Misdirected = %d, want 1 and no packets sent", got)
 	}
 }

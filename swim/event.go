@@ -12,42 +12,41 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// The bounds of a user event, in bytes. In Consul the whole event has at most 512
-// bytes; here only the payload counts.
+// Size limits for a user event, in bytes. Consul limits the whole event to 512 bytes;
+// here that limit applies only to the payload.
 const (
 	MaxEventPayload = 512
 	MaxEventName    = 128
 	MaxEventFilter  = 128 // for each of the three fields
 )
 
-// maxEvents is how many user events a Pool remembers. A push-pull carries the
+// maxEvents is the number of user events that a Pool retains. A push-pull carries the
 // newest maxEventsPushed of them.
 const (
 	maxEvents       = 512
 	maxEventsPushed = 32
 )
 
-// maxLamport is the largest Lamport time that is accepted, so that no message
-// can push the clock to its end.
+// maxLamport is the largest accepted Lamport time. It prevents a message from
+// overflowing the clock.
 const maxLamport = 1 << 48
 
-// LamportTime orders user events. An event has a later time than all events
-// that its sender had seen (Lamport, "Time, Clocks, and the Ordering of Events
-// in a Distributed System", CACM 1978). Two events whose senders did not know
-// of each other may have the same time.
+// LamportTime orders user events. An event's time is greater than that of every event
+// its sender had seen (Lamport, "Time, Clocks, and the Ordering of Events in a
+// Distributed System", CACM 1978). Concurrent events may have the same time.
 type LamportTime uint64
 
 // EventID identifies a user event. It is random.
 type EventID [16]byte
 
-// String writes the ID as a UUID.
+// String formats the ID as a UUID.
 func (id EventID) String() string {
 	s := hex.EncodeToString(id[:])
 	return s[:8] + "-" + s[8:12] + "-" + s[12:16] + "-" + s[16:20] + "-" + s[20:]
 }
 
-// A UserEvent is a short message from one member to all. Each member receives
-// it at most once. Neither its arrival nor the order of events is guaranteed.
+// A UserEvent is a short message that one member broadcasts to the pool. Each member
+// receives it at most once. Neither delivery nor ordering is guaranteed.
 type UserEvent struct {
 	Time    LamportTime // set by Fire
 	ID      EventID     // set by Fire
@@ -56,17 +55,17 @@ type UserEvent struct {
 	Filter  EventFilter
 }
 
-// EventFilter says which nodes a user event is meant for. It travels with the
-// event to all members. The Pool does not look at it: the program that gets
-// the event must ignore it if it is not meant for that node.
+// EventFilter selects the nodes that a user event is meant for. It is delivered to all
+// members along with the event. The Pool does not evaluate it; the receiving program
+// must ignore events that do not match its node.
 type EventFilter struct{ Node, Service, Tag string }
 
-// ErrEventTooLarge says that a part of an event is larger than its bound.
-var ErrEventTooLarge = errors.New("over the bound")
+// ErrEventTooLarge indicates that a field of an event exceeds its size limit.
+var ErrEventTooLarge = errors.New("event too large")
 
-// Fire sends a user event to all members, including this one, and returns it
-// with its ID and time. The error wraps ErrEventTooLarge or says that this
-// member is leaving.
+// Fire broadcasts a user event to all members, including this one, and returns the
+// event with its ID and time set. It returns an error if this member is leaving, or an
+// error that wraps ErrEventTooLarge if the event exceeds a limit.
 func (p *Pool) Fire(now time.Duration, e UserEvent) (UserEvent, error) {
 	p.setNow(now)
 	if err := e.validate(); err != nil {
@@ -84,10 +83,10 @@ func (p *Pool) Fire(now time.Duration, e UserEvent) (UserEvent, error) {
 	return e, nil
 }
 
-// validate returns what is wrong with an event that is to be sent.
+// validate returns an error if e cannot be sent.
 func (e *UserEvent) validate() error {
 	if e.Name == "" {
-		return errors.New("swim: fire event: it has no name")
+		return errors.New("swim: fire event: name is empty")
 	}
 	f := &e.Filter
 	for _, field := range []struct {
@@ -98,36 +97,34 @@ func (e *UserEvent) validate() error {
 		{"node filter", len(f.Node), MaxEventFilter}, {"service filter", len(f.Service), MaxEventFilter}, {"tag filter", len(f.Tag), MaxEventFilter},
 	} {
 		if field.n > field.limit {
-			return fmt.Errorf("swim: fire event %.40q: its %s has %d bytes, at most %d: %w", e.Name, field.name, field.n, field.limit, ErrEventTooLarge)
+			return fmt.Errorf("swim: fire event %.40q: %s is %d bytes, limit is %d: %w", e.Name, field.name, field.n, field.limit, ErrEventTooLarge)
 		}
 	}
 	return nil
 }
 
-// events is what a Pool knows about user events. The clock and the recent
-// events make sure, in bounded memory, that each event is accepted at most
-// once:
+// events holds a Pool's user event state. The clock and the list of recent events
+// ensure, in bounded memory, that each event is accepted at most once:
 //
 //	        floor                         clock
 //	----------|------------------------------|-------> Lamport time
-//	too old   |  recent: is it among these?  |  new
+//	too old   |  new unless found in recent  |  new
 //
-// When there are too many recent events, the oldest is removed and the floor
-// rises to it.
+// When recent is full, its oldest event is removed and becomes the new floor.
 type events struct {
 	clock  LamportTime // the latest time that this member has seen
-	floor  UserEvent   // only its time and ID: events up to this one are ignored
+	floor  UserEvent   // events up to this one are ignored; only Time and ID are set
 	recent []UserEvent // sorted by time and ID
-	synced bool        // this member has received the state of another
+	synced bool        // whether this member has merged a peer's state
 	queue  queue
 }
 
-// compare orders events by time, and events of the same time by ID.
+// compare orders events by time, then by ID.
 func (e UserEvent) compare(other UserEvent) int {
 	return cmp.Or(cmp.Compare(e.Time, other.Time), bytes.Compare(e.ID[:], other.ID[:]))
 }
 
-// receiveEvent accepts an event of another member, unless it is known or too old.
+// receiveEvent accepts an event from a peer, unless it is a duplicate or too old.
 func (p *Pool) receiveEvent(e UserEvent) {
 	if p.departure.started {
 		return
@@ -142,15 +139,14 @@ func (p *Pool) receiveEvent(e UserEvent) {
 	}
 }
 
-// witnessClock advances the clock to that of a message (Lamport's rule IR2).
+// witnessClock advances the clock to the time in a message (Lamport's rule IR2).
 //
-// All news of members carries the clock. So a member that has just heard of a
-// new one also knows the clock that the new member started from. If it fires
-// an event now, the event is later than the new member's floor, and the new
-// member accepts it.
+// Every message with membership updates carries the clock, so a member that learns of a
+// new peer also learns the time at which that peer started. Any event that the member
+// fires afterward is above the new peer's floor, and the peer accepts it.
 func (p *Pool) witnessClock(t LamportTime) { p.events.clock = max(p.events.clock, t) }
 
-// acceptEvent accepts a new event and passes it on.
+// acceptEvent delivers a new event locally and queues it for gossip.
 func (p *Pool) acceptEvent(e UserEvent) {
 	p.events.add(e)
 	p.out.UserEvents = append(p.out.UserEvents, e)
@@ -161,7 +157,7 @@ func (p *Pool) acceptEvent(e UserEvent) {
 	p.scheduleGossip()
 }
 
-// add adds an event to those that are known.
+// add records e as a recent event.
 func (v *events) add(e UserEvent) {
 	v.clock = max(v.clock, e.Time)
 	pos, _ := slices.BinarySearchFunc(v.recent, e, UserEvent.compare)
@@ -172,8 +168,8 @@ func (v *events) add(e UserEvent) {
 	}
 }
 
-// raiseFloor raises the floor to the clock in a host's answer. A member that is new
-// to the group then ignores all earlier events.
+// raiseFloor raises the floor to the clock in a join response, so that a new member
+// ignores all earlier events.
 func (v *events) raiseFloor(sections []section) {
 	for i := range sections {
 		if s := &sections[i]; s.kind == kindClock {
@@ -183,8 +179,8 @@ func (v *events) raiseFloor(sections []section) {
 	}
 }
 
-// appendState appends the clock and the newest events for a push-pull. So a
-// member that was cut off gets the events that it missed.
+// appendState appends the clock and the newest events for a push-pull, so that a member
+// that was partitioned receives the events it missed.
 func (v *events) appendState(dst []byte) []byte {
 	dst = v.appendClock(dst)
 	for _, e := range v.recent[max(0, len(v.recent)-maxEventsPushed):] {
@@ -201,7 +197,7 @@ func (v *events) appendClock(dst []byte) []byte {
 	return appendSection(dst, kindClock, wire.AppendUvarint(nil, uint64(v.clock)))
 }
 
-// appendEvent appends the section of an event.
+// appendEvent appends an event section.
 func appendEvent(dst []byte, e UserEvent) []byte {
 	body := append(wire.AppendUvarint(nil, uint64(e.Time)), e.ID[:]...)
 	body = wire.AppendBytes(wire.AppendString(body, e.Name), e.Payload)
@@ -211,7 +207,7 @@ func appendEvent(dst []byte, e UserEvent) []byte {
 	return appendSection(dst, kindEvent, body)
 }
 
-// decodeEvent reads the body of an event. The result shares no memory with the
+// decodeEvent decodes the body of an event section. The result does not alias the
 // message.
 func decodeEvent(r *wire.Reader) UserEvent {
 	e := UserEvent{Time: decodeLamport(r)}

@@ -14,8 +14,8 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// An event is accepted at most once, even if it is repeated, delayed or
-// reordered. Until the memory is full, every event is accepted.
+// An event is accepted at most once, even if it is repeated, delayed or reordered.
+// Every event is accepted until the list of recent events is full.
 func TestEventIsAcceptedAtMostOnce(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](3, 10, 20) {
 		rng := rand.New(rand.NewPCG(seed, 2))
@@ -39,23 +39,22 @@ func TestEventIsAcceptedAtMostOnce(t *testing.T) {
 				received[u.ID]++
 			}
 			if len(p.events.recent) > maxEvents || !slices.IsSortedFunc(p.events.recent, UserEvent.compare) {
-				t.Fatalf("seed %d: %d events in memory, sorted %v", seed, len(p.events.recent), slices.IsSortedFunc(p.events.recent, UserEvent.compare))
+				t.Fatalf("seed %d: %d recent events, sorted = %v; want at most maxEvents, sorted", seed, len(p.events.recent), slices.IsSortedFunc(p.events.recent, UserEvent.compare))
 			}
 		}
 		for id, n := range received {
 			if n > 1 {
-				t.Fatalf("seed %d: event %v was taken in %d times", seed, id, n)
+				t.Fatalf("seed %d: event %v was accepted %d times, want once", seed, id, n)
 			}
 		}
 		if total <= maxEvents && len(received) != total {
-			t.Errorf("seed %d: %d of %d events were taken in", seed, len(received), total)
+			t.Errorf("seed %d: accepted %d events, want %d", seed, len(received), total)
 		}
 	}
 }
 
-// Consul issues 14200, 9927: the queue of intents and events overflowed. Here
-// ten thousand events and ten thousand leaves at one member stay within the
-// bounds.
+// In Consul issues 14200 and 9927, the queue of intents and events overflowed. A member
+// that handles 10,000 events and 10,000 leaves must stay within its limits.
 func TestFloodOfEventsAndLeavesStaysWithinLimits(t *testing.T) {
 	p := newTestPool(t)
 	for i := range 10_000 {
@@ -74,15 +73,15 @@ func TestFloodOfEventsAndLeavesStaysWithinLimits(t *testing.T) {
 	}
 	st := p.Stats()
 	if st.Queued > maxQueue || p.queue.bytes > maxQueueBytes || st.Events.Queued > maxEventQueue || p.events.queue.bytes > maxEventQueueBytes {
-		t.Errorf("%d updates of %d bytes and %d events of %d bytes wait", st.Queued, p.queue.bytes, st.Events.Queued, p.events.queue.bytes)
+		t.Errorf("queues exceed their limits: %d updates (%d bytes), %d events (%d bytes)", st.Queued, p.queue.bytes, st.Events.Queued, p.events.queue.bytes)
 	}
 	if len(p.events.recent) != maxEvents || st.Dropped.Full == 0 {
-		t.Errorf("%d events in memory, %d drops counted", len(p.events.recent), st.Dropped.Full)
+		t.Errorf("%d recent events and %d drops, want maxEvents and at least one drop", len(p.events.recent), st.Dropped.Full)
 	}
 }
 
-// The largest update about a member fits into the smallest packet, together
-// with a ping of the longest name and the clock.
+// The smallest packet holds the largest membership update together with the clock and a
+// ping for the longest name.
 func TestLargestUpdateFitsInPacket(t *testing.T) {
 	m := &member{description: &description{
 		Name: strings.Repeat("n", MaxName), ID: strings.Repeat("i", MaxID), Addr: netip.MustParseAddrPort("[2001:db8::1]:65535"),
@@ -92,7 +91,7 @@ func TestLargestUpdateFitsInPacket(t *testing.T) {
 	b := appendHeader(nil, strings.Repeat("l", MaxLabel))
 	b = appendClaim(appendPing(b, math.MaxUint32, m.Name), m, "")
 	if b = clock.appendClock(b); len(b) > MinPacket {
-		t.Errorf("a datagram of %d bytes, at most %d", len(b), MinPacket)
+		t.Errorf("datagram size = %d, want at most %d", len(b), MinPacket)
 	}
 }
 
@@ -102,7 +101,7 @@ func TestLargestEventFitsIntoAPacket(t *testing.T) {
 	e := UserEvent{Time: maxLamport, Name: long, Payload: make([]byte, MaxEventPayload), Filter: EventFilter{long, long, long}}
 	header := len(appendHeader(nil, strings.Repeat("l", MaxLabel)))
 	if n := header + len(appendEvent(nil, e)); n > MinPacket {
-		t.Errorf("a datagram of %d bytes, at most %d", n, MinPacket)
+		t.Errorf("datagram size = %d, want at most %d", n, MinPacket)
 	}
 }
 
@@ -115,24 +114,23 @@ func TestFireRejectsOversizedEvent(t *testing.T) {
 		{Name: "e", Filter: EventFilter{Node: long}}, {Name: "e", Filter: EventFilter{Service: long}}, {Name: "e", Filter: EventFilter{Tag: long}},
 	} {
 		if _, err := p.Fire(1, e); !errors.Is(err, ErrEventTooLarge) {
-			t.Errorf("name of %d bytes, payload of %d: %v", len(e.Name), len(e.Payload), err)
+			t.Errorf("Fire(%d-byte name, %d-byte payload) = %v, want ErrEventTooLarge", len(e.Name), len(e.Payload), err)
 		}
 	}
 	if _, err := p.Fire(1, UserEvent{}); err == nil {
-		t.Error("an event without a name was fired")
+		t.Error("Fire accepted an event without a name")
 	}
 	if p.HasEffects() {
-		t.Error("what was refused has effects")
+		t.Error("rejected events produced effects")
 	}
 	p.Leave(2)
 	if _, err := p.Fire(3, UserEvent{Name: "e"}); !errors.Is(err, errLeaving) {
-		t.Errorf("fired while leaving: %v", err)
+		t.Errorf("Fire while leaving = %v, want errLeaving", err)
 	}
 }
 
-// News of members does not wait for user events. While one member fires events
-// without end, the failure of another becomes known as soon as it does without
-// them.
+// User events do not delay membership updates. A tag change spreads about as fast
+// during a storm of events as it does without one.
 func TestEventsDoNotDelayMembershipUpdates(t *testing.T) {
 	propagationTime := func(storm int) time.Duration {
 		g := newCluster(t, 3)
@@ -154,12 +152,12 @@ func TestEventsDoNotDelayMembershipUpdates(t *testing.T) {
 			return true
 		}
 		if !g.runUntil(time.Minute, allUpdated) {
-			t.Fatal("the news does not reach everybody")
+			t.Fatal("update did not reach all members")
 		}
 		return g.now - start
 	}
 	quiet, storm := propagationTime(0), propagationTime(2000)
 	if storm > 2*quiet+time.Second {
-		t.Errorf("news takes %v in a storm, %v without", storm, quiet)
+		t.Errorf("update took %v during an event storm, %v without one", storm, quiet)
 	}
 }

@@ -9,7 +9,8 @@ import (
 	"praetor/swim"
 )
 
-// Two members in one loop, on a network of one slice: b joins through a.
+// This example runs two members in one loop and delivers their messages directly.
+// Member b joins through a.
 func ExamplePool() {
 	start := func(name, addr string) *swim.Pool {
 		cfg := swim.DefaultLAN()

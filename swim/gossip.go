@@ -5,22 +5,22 @@ import (
 	"slices"
 )
 
-// retransmitLimit returns how often each update is sent: lambda * log(n) (swim
+// retransmitLimit returns how many times each update is sent: lambda * log(n) (swim
 // 4.1).
 func (p *Pool) retransmitLimit() int {
 	return p.cfg.RetransmitMult * int(math.Ceil(math.Log10(float64(p.members.live+1))))
 }
 
-// scheduleGossip makes sure that gossip is sent within one interval. The timer is
-// off while there is no news.
+// scheduleGossip ensures that gossip is sent within one interval. The timer is stopped
+// while no updates are queued.
 func (p *Pool) scheduleGossip() {
 	if p.timers.gossip == Never {
 		p.timers.gossip = p.randomDeadline(p.cfg.GossipInterval)
 	}
 }
 
-// tickGossip sends the news to a few random members. Pings and acks carry the
-// same news.
+// tickGossip sends queued updates to a few random members. The same updates are also
+// piggybacked on pings and acks.
 func (p *Pool) tickGossip() {
 	if p.now < p.timers.gossip {
 		return
@@ -30,7 +30,7 @@ func (p *Pool) tickGossip() {
 		p.send(m.Addr, nil)
 	}
 	if len(targets) == 0 {
-		p.queue.clear() // a member that joins later gets all state at once
+		p.queue.clear() // a member that joins later receives the full state
 		p.events.queue.clear()
 	}
 	p.timers.gossip = Never
@@ -39,63 +39,62 @@ func (p *Pool) tickGossip() {
 	}
 }
 
-// isGossipTarget reports whether m gets gossip. Live members do. So do those that
-// died recently, because they can refute if they are alive after all.
+// isGossipTarget reports whether m should receive gossip. Targets are live members and
+// recently dead ones, which can refute if they are in fact alive.
 func (p *Pool) isGossipTarget(m *member) bool {
 	return m.State.Live() || m.State == Dead && p.now-m.changed < p.cfg.GossipToDead
 }
 
-// The bounds of the queues for news of members and for user events: the number of
-// updates that wait, and their bytes. A queue that is full drops the update that
-// was sent most often, because most members have it.
+// Limits on the number and total size of queued membership updates and user events. A
+// full queue drops its most-transmitted update, which most members already have.
 const (
 	maxQueue, maxQueueBytes           = 4096, 2 << 20
 	maxEventQueue, maxEventQueueBytes = 1024, 512 << 10
 )
 
-// skipLimit bounds how many updates that do not fit are skipped while a packet
-// is filled.
+// skipLimit is the maximum number of updates that fill skips because they do not fit in
+// the packet.
 const skipLimit = 16
 
-// A queue holds the updates that wait to be sent (swim 4.1). Each update is
-// sent a bounded number of times. Those that were sent least go first. A new
-// update about a member replaces the old one. The updates stand in tiers, by
-// how often they were sent:
+// A queue holds updates that are waiting to be gossiped (swim 4.1). Each update is sent
+// a limited number of times, and the least-transmitted updates go first. A new update
+// about a member replaces the previous one. Updates are grouped into tiers by
+// transmission count:
 //
 //	tiers[0]   carol is alive      never sent, goes first
 //	tiers[1]
 //	tiers[2]   bob is suspected    alice is alive
 //
-// An update that goes into a packet moves to the next tier. After its last
-// time it is removed.
+// An update moves to the next tier each time it is added to a packet, and is removed
+// after its last transmission.
 type queue struct {
 	maxLen, maxBytes int
 
 	tiers      [][]*update
 	current    map[string]*update // the update about each member, by name
-	bytes      int                // the size of the data of all updates in current
-	superseded int                // replaced updates that still lie in the tiers
+	bytes      int                // total size of the updates in current
+	superseded int                // number of replaced updates still in the tiers
 }
 
-// maxSuperseded is how many more superseded updates than current ones may lie
-// in the tiers. When there are more, all superseded ones are removed.
-// Otherwise the upper tiers would grow for ever in a flood of news, because
-// filling a packet would never reach them.
+// maxSuperseded is how far the number of superseded updates in the tiers may exceed the
+// number of current ones before all superseded updates are swept. Without the sweep, a
+// flood of updates would grow the upper tiers without bound, because fill would never
+// reach them.
 const maxSuperseded = 64
 
 func newQueue(maxLen, maxBytes int) queue {
 	return queue{maxLen: maxLen, maxBytes: maxBytes, current: make(map[string]*update)}
 }
 
-// An update is one encoded section that waits to be sent.
+// An update is an encoded section that is waiting to be sent.
 type update struct {
 	key  string
 	data []byte // nil once superseded; fill removes it from its tier
 	sent int
 }
 
-// put adds an update about a member and replaces the old one. It returns false
-// if another update had to be dropped to make room.
+// put queues an update under key, replacing any previous update for that key. It
+// returns false if another update was dropped to make room.
 func (q *queue) put(key string, data []byte) bool {
 	if u := q.current[key]; u != nil && u.sent == 0 {
 		q.bytes += len(data) - len(u.data)
@@ -112,7 +111,7 @@ func (q *queue) put(key string, data []byte) bool {
 	return hadRoom
 }
 
-// drop removes the update about a member.
+// drop removes the update queued under key.
 func (q *queue) drop(key string) {
 	if u := q.current[key]; u != nil {
 		q.untrack(u)
@@ -123,13 +122,13 @@ func (q *queue) drop(key string) {
 	}
 }
 
-// untrack takes an update out of current.
+// untrack removes u from current.
 func (q *queue) untrack(u *update) {
 	delete(q.current, u.key)
 	q.bytes -= len(u.data)
 }
 
-// sweep takes the superseded updates out of the tiers.
+// sweep removes superseded updates from the tiers.
 func (q *queue) sweep() {
 	for s, tier := range q.tiers {
 		q.tiers[s] = slices.DeleteFunc(tier, func(u *update) bool { return u.data == nil })
@@ -137,8 +136,8 @@ func (q *queue) sweep() {
 	q.superseded = 0
 }
 
-// makeRoom makes room for n more updates with so many bytes in total. It
-// returns false if other updates had to be dropped.
+// makeRoom makes room for n more updates with the given total size. It returns false if
+// it had to drop other updates.
 func (q *queue) makeRoom(n, bytes int) bool {
 	hadRoom := true
 	for len(q.current) > 0 && (len(q.current)+n > q.maxLen || q.bytes+bytes > q.maxBytes) {
@@ -148,7 +147,7 @@ func (q *queue) makeRoom(n, bytes int) bool {
 	return hadRoom
 }
 
-// evict drops one of the updates that were sent most often.
+// evict drops one of the most-transmitted updates.
 func (q *queue) evict() {
 	for s := len(q.tiers) - 1; s >= 0; s-- {
 		for len(q.tiers[s]) > 0 {
@@ -169,15 +168,15 @@ func (q *queue) len() int            { return len(q.current) }
 // clear removes all updates.
 func (q *queue) clear() { *q = newQueue(q.maxLen, q.maxBytes) }
 
-// fill appends updates to dst until it has size bytes. Updates that were sent
-// least go first, and the newest of those before the others. Each update is
-// sent limit times in all. The update about the member except is left out.
+// fill appends updates to dst, up to a total of size bytes. It prefers the
+// least-transmitted updates and, among those, the newest. Each update is sent limit
+// times in total. The update whose key is except is skipped.
 func (q *queue) fill(dst []byte, size, limit int, except string) []byte {
 	var taken []*update
 	skipped := 0
 	for s := range q.tiers {
 		tier := q.tiers[s]
-		kept := len(tier) // the updates from kept on stay in the tier
+		kept := len(tier) // tier[kept:] holds the updates that stay in the tier
 		for i := len(tier) - 1; i >= 0; i-- {
 			u := tier[i]
 			switch {
@@ -191,7 +190,7 @@ func (q *queue) fill(dst []byte, size, limit int, except string) []byte {
 				kept--
 				tier[kept] = u
 			}
-			if skipped >= skipLimit { // the other updates of the tier stay, too
+			if skipped >= skipLimit { // keep the unvisited updates too
 				kept -= i
 				copy(tier[kept:], tier[:i])
 				break
@@ -206,8 +205,8 @@ func (q *queue) fill(dst []byte, size, limit int, except string) []byte {
 	return dst
 }
 
-// markSent moves the updates that were just sent to the next tier, or removes
-// them after their last time.
+// markSent moves the updates that were just sent to their next tier, or removes them
+// once they have been sent limit times.
 func (q *queue) markSent(taken []*update, limit int) {
 	// Oldest first, so that each tier stays sorted by age.
 	for _, u := range slices.Backward(taken) {
@@ -220,7 +219,7 @@ func (q *queue) markSent(taken []*update, limit int) {
 	}
 }
 
-// ensureTier makes sure that tier s exists.
+// ensureTier creates tier s if it does not exist.
 func (q *queue) ensureTier(s int) {
 	for len(q.tiers) <= s {
 		q.tiers = append(q.tiers, nil)

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// naiveQueue is the simplest correct queue: a list that is sorted anew each
-// time.
+// naiveQueue is a reference implementation of queue: a list that is sorted on every
+// fill.
 type naiveQueue struct {
 	list []naiveUpdate
 	age  int
@@ -33,7 +33,7 @@ func (q *naiveQueue) put(key, data string) {
 }
 
 func (q *naiveQueue) fill(size, limit int, except string) string {
-	// Least sent first, and of those the one that was queued or sent last.
+	// Sort by transmission count, then by most recently queued or sent.
 	slices.SortStableFunc(q.list, func(a, b naiveUpdate) int {
 		if a.sent != b.sent {
 			return a.sent - b.sent
@@ -57,7 +57,7 @@ func (q *naiveQueue) fill(size, limit int, except string) string {
 	return out.String()
 }
 
-// The tiers give the same results as a sorted list, for any puts, drops and
+// The tiered queue behaves like a sorted list for any sequence of puts, drops and
 // fills.
 func TestQueueMatchesASortedList(t *testing.T) {
 	for seed := range uint64(300) {
@@ -79,7 +79,7 @@ func TestQueueMatchesASortedList(t *testing.T) {
 				size := rng.IntN(40)
 				got, want := string(q.fill(nil, size, limit, key)), naive.fill(size, limit, key)
 				if got != want {
-					t.Fatalf("seed %d step %d: filled %q, want %q", seed, step, got, want)
+					t.Fatalf("seed %d step %d: fill = %q, want %q", seed, step, got, want)
 				}
 			}
 			checkQueue(t, &q)
@@ -100,10 +100,10 @@ func TestFullQueueDropsTheUpdateSentMostOften(t *testing.T) {
 		}
 	}
 	if q.put("last", []byte("z")) {
-		t.Error("put over the bound reports no drop")
+		t.Error("put on a full queue = true, want false")
 	}
 	if q.has("first") || !q.has("last") || q.len() != maxQueue {
-		t.Errorf("has first: %v, has last: %v, %d updates", q.has("first"), q.has("last"), q.len())
+		t.Errorf("has(first) = %v, has(last) = %v, len = %d; want false, true, maxQueue", q.has("first"), q.has("last"), q.len())
 	}
 }
 
@@ -115,7 +115,7 @@ func TestFillSkipsABoundedNumberOfUpdates(t *testing.T) {
 		q.put(fmt.Sprint(i), []byte(strings.Repeat("x", 50)))
 	}
 	if got := q.fill(nil, 10, 3, ""); len(got) != 0 {
-		t.Errorf("filled %q", got)
+		t.Errorf("fill = %q, want nothing", got)
 	}
 	if got := q.fill(nil, 60, 3, ""); len(got) != 50 {
 		t.Errorf("filled %d bytes, want 50", len(got))
@@ -125,7 +125,7 @@ func TestFillSkipsABoundedNumberOfUpdates(t *testing.T) {
 	}
 }
 
-// checkQueue recounts what the queue keeps count of.
+// checkQueue verifies the queue's counters and limits against its contents.
 func checkQueue(t *testing.T, q *queue) {
 	t.Helper()
 	bytes, superseded, kept := 0, 0, 0
@@ -140,24 +140,24 @@ func checkQueue(t *testing.T, q *queue) {
 		}
 	}
 	if bytes != q.bytes || superseded != q.superseded || kept != q.len() {
-		t.Fatalf("walked %d updates of %d bytes and %d superseded, counted %d, %d and %d", kept, bytes, superseded, q.len(), q.bytes, q.superseded)
+		t.Fatalf("tiers hold %d updates (%d bytes) and %d superseded, but the counters are %d, %d and %d", kept, bytes, superseded, q.len(), q.bytes, q.superseded)
 	}
 	if q.len() > q.maxLen || bytes > q.maxBytes || superseded > maxSuperseded+q.len()+1 {
-		t.Fatalf("%d updates of %d bytes and %d superseded: over the bound", kept, bytes, superseded)
+		t.Fatalf("queue exceeds its limits: %d updates (%d bytes), %d superseded", kept, bytes, superseded)
 	}
 }
 
-// Consul issues 14200, 9927: the queue grew without end in a flood of news.
-// Here the updates, their bytes and the superseded updates stay within their
-// bounds. It does not matter whether the news is about many members or few,
-// nor that most of it is never sent.
+// In Consul issues 14200 and 9927, the queue grew without bound under a flood of
+// updates. The number of updates, their size and the number of superseded updates must
+// stay within their limits, whether the flood concerns many members or few, and even if
+// most updates are never sent.
 func TestQueueStaysWithinLimitsUnderFlood(t *testing.T) {
 	for _, members := range []int{1, 100, 3000, 100_000} {
 		rng := rand.New(rand.NewPCG(1, uint64(members)))
 		q := newQueue(1000, 64<<10)
 		for i := range 20_000 {
 			q.put(fmt.Sprint(rng.IntN(members)), make([]byte, 1+rng.IntN(500)))
-			if i%30 == 0 { // so seldom that the upper tiers are never come to
+			if i%30 == 0 { // so rarely that fill never reaches the upper tiers
 				q.fill(nil, 1400, 8, "")
 			}
 			if i%50 == 0 {

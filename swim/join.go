@@ -9,42 +9,42 @@ import (
 	"time"
 )
 
-// maxJoins bounds the joins under way.
+// maxJoins limits the number of concurrent joins.
 const maxJoins = 16
 
-// A join has two exchanges, so that no member hears of a node that is refused:
+// A join tracks one call to Join. It uses two exchanges so that no member learns of a
+// node that is rejected:
 //
 //	joiner                          host
 //	  | join: my name, ID, address   |
 //	  |----------------------------->| is the name free for this node?
-//	  |   members, or a refusal      |
+//	  |   members, or a rejection    |
 //	  |<-----------------------------|
-//	  | ping my name or my ID, if it is at another address
-//	  | go above my old incarnation
-//	  | members: all that I know     |
+//	  | if my name or ID is at another address, ping that address
+//	  | exceed my previous incarnation
+//	  | members: my full state       |
 //	  |----------------------------->|
 //	  |   members                    |
 //	  |<-----------------------------|
 //
-// Because of the first answer a node can restart from incarnation 0. It learns
-// what the group remembers of its earlier life, and continues above that
-// incarnation. In a large group the first answer leaves out the other members.
-// So when thousands of members start at once, the host sends each of them the
-// list of all members once and not twice.
+// The first response lets a node restart at incarnation 0: the node learns the
+// incarnation that the pool has on record for it and continues above that. In a large
+// pool the first response omits the other members, so that when thousands of members
+// start concurrently, the host sends each of them the full list only once.
 type join struct {
 	addr      netip.AddrPort
-	due       time.Duration // when to stop waiting for an ack of the duplicate; else Never
-	seq       sequence      // the number of the ping to the duplicate
-	duplicate ConflictError // the error if the duplicate answers
-	members   []section     // the host's first answer, until it can be merged
-	pushed    bool          // the second exchange is under way
+	due       time.Duration // deadline for the duplicate's ack, or Never if none is pending
+	seq       sequence      // sequence number of the ping to the duplicate
+	duplicate ConflictError // the error to report if the duplicate acks
+	members   []section     // the host's first response, held until it can be merged
+	pushed    bool          // whether the second exchange has started
 }
 
 var errLeaving = errors.New("this member is leaving")
 
-// Join begins to join the group of the member at addr. Effects.Joins reports
-// how it ended. The first node of a group need not join. A member of a group
-// may join another group, which makes one group of both.
+// Join starts joining the pool of the member at addr. The result is reported in
+// Effects.Joins. The first node of a pool does not need to join. If a member of one
+// pool joins another, the two pools merge.
 func (p *Pool) Join(now time.Duration, addr netip.AddrPort) {
 	p.setNow(now)
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
@@ -60,7 +60,7 @@ func (p *Pool) Join(now time.Duration, addr netip.AddrPort) {
 	}
 }
 
-// startJoinExchange begins one of the two exchanges of a join.
+// startJoinExchange starts one of the two exchanges of a join.
 func (p *Pool) startJoinExchange(j *join, body []byte) {
 	x := exchange{purpose: forJoin, join: j, due: p.now + p.cfg.TCPTimeout}
 	if !p.startExchange(x, j.addr, body) {
@@ -68,7 +68,7 @@ func (p *Pool) startJoinExchange(j *join, body []byte) {
 	}
 }
 
-// finishJoin ends a join and reports the result.
+// finishJoin removes j and reports its result.
 func (p *Pool) finishJoin(j *join, err error) {
 	p.joins = slices.DeleteFunc(p.joins, func(k *join) bool { return k == j })
 	var conflictErr *ConflictError
@@ -84,7 +84,7 @@ func (p *Pool) finishJoin(j *join, err error) {
 	p.out.Joins = append(p.out.Joins, JoinResult{Addr: j.addr, Err: err})
 }
 
-// handleJoinReply handles the reply to either exchange.
+// handleJoinReply handles the reply to either exchange of a join.
 func (p *Pool) handleJoinReply(j *join, sections []section, err error) {
 	switch {
 	case err != nil:
@@ -107,10 +107,10 @@ func (p *Pool) handleJoinReply(j *join, sections []section, err error) {
 	}
 }
 
-// checkDuplicate looks for this node in the host's answer. The answer may say
-// that a node with its name or ID is alive at another address. Then either
-// this node has moved, or there are two of it, on copies of one disk. A ping
-// to the other address tells which.
+// checkDuplicate looks for this node in the host's response. If a node with the same
+// name or ID is alive at another address, then either this node has moved or a
+// duplicate is running on a cloned disk. A ping to the other address distinguishes the
+// two cases.
 func (p *Pool) checkDuplicate(j *join) {
 	r := j.findDuplicate(p.self)
 	if r == nil {
@@ -125,8 +125,8 @@ func (p *Pool) checkDuplicate(j *join) {
 	p.send(r.Addr, appendPing(nil, j.seq, j.duplicate.Holder))
 }
 
-// findDuplicate returns the record that says that this node is alive at another
-// address, or nil. A record with the node's name comes before one with its ID.
+// findDuplicate returns the record that lists this node as alive at another address, or
+// nil if there is none. A match by name takes precedence over a match by ID.
 func (j *join) findDuplicate(self *member) *record {
 	if r := j.find(func(r *record) bool { return string(r.Name) == self.Name }); r != nil && r.isLiveElsewhere(self) {
 		return r
@@ -136,8 +136,8 @@ func (j *join) findDuplicate(self *member) *record {
 
 func (r *record) isLiveElsewhere(self *member) bool { return r.state.Live() && r.Addr != self.Addr }
 
-// find returns the first record of the host's answer for which match holds, or
-// nil.
+// find returns the first record in the host's response that satisfies match, or nil if
+// there is none.
 func (j *join) find(match func(*record) bool) *record {
 	for i := range j.members {
 		for k := range j.members[i].records {
@@ -149,8 +149,9 @@ func (j *join) find(match func(*record) bool) *record {
 	return nil
 }
 
-// handleDuplicateAck ends a join because another process has this node's name or ID.
-// It returns false if the ack belongs to no join.
+// handleDuplicateAck fails the join that is waiting for this ack, which shows that
+// another process has this node's name or ID. It returns false if no join is waiting
+// for the ack.
 func (p *Pool) handleDuplicateAck(seq sequence) bool {
 	j := p.joinAwaitingAck(seq)
 	if j == nil {
@@ -160,8 +161,8 @@ func (p *Pool) handleDuplicateAck(seq sequence) bool {
 	return true
 }
 
-// joinAwaitingAck returns the join that has sent a ping with this sequence number to a
-// duplicate and still waits for the ack, or nil.
+// joinAwaitingAck returns the join that is waiting for a possible duplicate to ack the
+// ping seq, or nil if there is none.
 func (p *Pool) joinAwaitingAck(seq sequence) *join {
 	for _, j := range p.joins {
 		if j.due != Never && j.seq == seq {
@@ -171,20 +172,20 @@ func (p *Pool) joinAwaitingAck(seq sequence) *join {
 	return nil
 }
 
-// tickJoins continues the joins whose duplicate did not answer in time.
+// tickJoins resumes a join whose ping to a possible duplicate has timed out.
 func (p *Pool) tickJoins() {
 	for _, j := range p.joins {
 		if p.now >= j.due {
 			j.due = Never
 			p.pushJoinState(j)
-			return // the list may have changed; the others are still due
+			return // p.joins may have changed; other expired joins remain due
 		}
 	}
 }
 
-// pushJoinState merges the state of the group and begins the second exchange, which
-// tells the host of this member. Before that, this member goes above the
-// incarnation that the group remembers of it.
+// pushJoinState merges the pool's state and starts the second exchange, which announces
+// this member to the host. It first raises this member's incarnation above the one that
+// the pool has on record.
 func (p *Pool) pushJoinState(j *join) {
 	r := j.find(func(r *record) bool { return string(r.Name) == p.self.Name })
 	if r != nil && r.incarnation >= p.self.Incarnation && !(r.state == Alive && p.self.matchesClaim(r.claim)) {
@@ -200,13 +201,13 @@ func (p *Pool) pushJoinState(j *join) {
 	p.startJoinExchange(j, p.encodeState())
 }
 
-// largePoolSize is the size from which on a group sends a joining node all
-// members only once.
+// largePoolSize is the size above which a pool sends the full member list to a joining
+// node only once.
 const largePoolSize = 100
 
-// handleJoinRequest answers a node that asks to join. If its name is free, the answer
-// contains the members; in a large group only those with the node's name or
-// ID. Otherwise the answer is a refusal that names the member with that name.
+// handleJoinRequest returns the response to a join request from node n. If the name is
+// free, the response lists the members; in a large pool, only those with n's name or
+// ID. Otherwise the response is a rejection that identifies the holder of the name.
 func (p *Pool) handleJoinRequest(n claim) []byte {
 	m := p.findByName(string(n.Name))
 	if m == nil || p.nameIsFree(m, n) {
@@ -225,9 +226,9 @@ func (p *Pool) handleJoinRequest(n claim) []byte {
 	return appendSection(nil, kindRejection, appendNode(nil, m.Name, m.ID, m.Addr))
 }
 
-// findByName returns the member with a name. If there is none, it returns a live
-// member whose name differs only in upper and lower case, because people, DNS
-// and the catalog do not tell such names apart.
+// findByName returns the member with the given name. If there is no exact match, it
+// falls back to a case-insensitive match among live members, because users, DNS and the
+// catalog treat such names as equal.
 func (p *Pool) findByName(name string) *member {
 	if m := p.members.byName[name]; m != nil {
 		return m
@@ -244,9 +245,9 @@ func (p *Pool) findByName(name string) *member {
 func (p *Pool) nameIsFree(m *member, n claim) bool {
 	switch {
 	case m == p.self:
-		return m.Addr == n.Addr // true if this member joins through itself
+		return m.Addr == n.Addr // true if this member is joining itself
 	case !m.conflictsWith(n):
-		return true // m is the same node, which checks itself for a duplicate
+		return true // same node; the joiner runs its own duplicate check
 	case m.State == Dead:
 		return p.now-m.changed >= p.cfg.ReclaimAfter
 	}

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// A departure is the state of this member's own Leave.
+// A departure tracks this member's own Leave.
 type departure struct {
 	started bool
-	until   time.Duration // when it ends even if few members know of it
-	done    bool          // Effects.Left was returned; the Pool does nothing more
+	until   time.Duration // when to stop waiting for the departure to be gossiped
+	done    bool          // Effects.Left has been set; the Pool is inactive
 }
 
 func (d *departure) deadline() time.Duration {
@@ -21,10 +21,10 @@ func (d *departure) deadline() time.Duration {
 	return Never
 }
 
-// Leave begins to leave the group. It tells the others, so that they do not
-// take it for a failure. Effects.Left is set when the news was sent as often
-// as any update, or after Config.LeaveTimeout. Until then the driver goes on
-// as before. Afterwards the Pool cannot be used any more.
+// Leave starts leaving the pool. It gossips the departure so that peers do not mistake
+// it for a failure. Effects.Left is set once that update has reached the retransmit
+// limit, or after Config.LeaveTimeout. The driver must keep running the Pool until
+// then, and cannot use it afterward.
 func (p *Pool) Leave(now time.Duration) {
 	p.setNow(now)
 	if p.departure.started {
@@ -42,7 +42,8 @@ func (p *Pool) Leave(now time.Duration) {
 	p.tickLeave()
 }
 
-// tickLeave ends the departure once the news is out of the queue.
+// tickLeave completes the departure once its update has left the queue or the timeout
+// has expired.
 func (p *Pool) tickLeave() {
 	d := &p.departure
 	if !d.started || d.done || p.queue.has(p.self.Name) && p.now < d.until {
@@ -55,20 +56,19 @@ func (p *Pool) tickLeave() {
 	}
 }
 
-// The reasons for which ForceLeave refuses.
+// Errors returned by ForceLeave.
 var (
 	ErrNoMember = errors.New("no such member")
-	ErrLive     = errors.New("it is alive as far as is known here; it would refute")
+	ErrLive     = errors.New("member appears to be alive and would refute the leave")
 )
 
-// ForceLeave turns a failed member into one that has left, at all members.
-// With prune it turns a failed or left member into a Pruned one, which is not
-// listed any more. If the member is alive after all, it refutes. The error
-// wraps ErrNoMember or ErrLive.
+// ForceLeave marks a failed member as Left throughout the pool. If prune is true, it
+// marks a failed or departed member as Pruned, which hides it from member lists. A
+// member that is in fact alive refutes the change. The error wraps ErrNoMember or
+// ErrLive.
 //
-// A pruned member is remembered for Config.ReapAfter, like any other that has
-// failed or left. Until then some members may not have heard that it was
-// pruned, and their old state must not bring it back.
+// A pruned member is retained for Config.ReapAfter, like any other failed or departed
+// member, so that stale state from peers that missed the pruning cannot bring it back.
 func (p *Pool) ForceLeave(now time.Duration, name string, prune bool) error {
 	p.setNow(now)
 	m := p.members.byName[name]

@@ -8,12 +8,12 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// The tests in this file are named after what lifeguard says: Dadgar,
-// Phillips, Currey, "Lifeguard: Local Health Awareness for More Accurate
-// Failure Detection", arXiv 1707.00788.
+// The tests in this file check statements from the Lifeguard paper: Dadgar, Phillips,
+// Currey, "Lifeguard: Local Health Awareness for More Accurate Failure Detection",
+// arXiv 1707.00788.
 
-// lifeguard IV-B: the timeout is Max without a confirmation and Min with K of
-// them, and falls with the logarithm between.
+// lifeguard IV-B: the timeout is Max with no confirmations and Min with K, and
+// decreases logarithmically in between.
 func TestSuspicionTimeoutShrinksWithIndependentConfirmations(t *testing.T) {
 	const shortest, longest = 4 * time.Second, 24 * time.Second
 	for _, c := range []struct {
@@ -46,32 +46,32 @@ func TestConfirmationCountsOncePerAccuser(t *testing.T) {
 		counts  bool
 	}{{"a", false}, {"b", true}, {"b", false}, {"c", true}, {"a", false}, {"d", true}, {"e", false}} {
 		if got := s.confirm(c.accuser); got != c.counts {
-			t.Errorf("%d: %s counts: %v, want %v", i, c.accuser, got, c.counts)
+			t.Errorf("step %d: confirm(%s) = %v, want %v", i, c.accuser, got, c.counts)
 		}
 	}
 	if s.due() != time.Second {
-		t.Errorf("due after %v, want Min", s.due())
+		t.Errorf("due() = %v, want the minimum timeout", s.due())
 	}
 }
 
-// lifeguard IV-A: the local health multiplier stays in 0..8. The interval and
-// the timeout are multiplied by it plus one.
+// lifeguard IV-A: the local health multiplier stays in 0..8, and the probe interval and
+// timeout are scaled by the multiplier plus one.
 func TestLocalHealthMultiplierStaysInItsBounds(t *testing.T) {
 	a := awareness{max: 8}
 	a.add(-1)
 	if a.score != 0 || a.scale(time.Second) != time.Second {
-		t.Errorf("healthy: score %d, 1 s stretched to %v", a.score, a.scale(time.Second))
+		t.Errorf("healthy: score = %d, scale(1s) = %v; want 0, 1s", a.score, a.scale(time.Second))
 	}
 	for range 6 {
 		a.add(2)
 	}
 	if a.score != 8 || a.scale(time.Second) != 9*time.Second {
-		t.Errorf("ill: score %d, 1 s stretched to %v", a.score, a.scale(time.Second))
+		t.Errorf("unhealthy: score = %d, scale(1s) = %v; want 8, 9s", a.score, a.scale(time.Second))
 	}
 }
 
-// lifeguard IV-A: a failed probe counts 1, a failed probe with a missed nack
-// 2, a refutation 1 and a successful probe -1.
+// lifeguard IV-A: a failed probe adds 1 to the multiplier, or 2 if a nack is missing. A
+// refutation adds 1, and a successful probe subtracts 1.
 func TestEventsThatMoveTheLocalHealthMultiplier(t *testing.T) {
 	g := newCluster(t, 1)
 	g.startConverged(3)
@@ -86,7 +86,7 @@ func TestEventsThatMoveTheLocalHealthMultiplier(t *testing.T) {
 		{"failed probe, a nack missing", func() { p.probeFailed(&probe{target: m, pingReqs: 2, nacks: 1}) }, 3},
 		{"acked probe", func() { p.probe = &probe{target: m, seq: 7}; p.handleAck(7) }, 2},
 		{"ack of another probe", func() { p.probe = &probe{target: m, seq: 7}; p.handleAck(8) }, 2},
-		{"had to refute", func() {
+		{"refutation", func() {
 			p.applyUpdate(claim{versionedState: versionedState{Suspect, 9}, Name: []byte("n1"), ID: []byte("id1"), accuser: []byte("n2")})
 		}, 3},
 	} {
@@ -96,10 +96,10 @@ func TestEventsThatMoveTheLocalHealthMultiplier(t *testing.T) {
 	}
 }
 
-// lifeguard V: in SWIM, members that get no processor for seconds declare
-// others dead, because no refutation reaches them in time. The three parts of
-// Lifeguard prevent nearly all of these false positives. The test counts
-// failures of members that were healthy all the time.
+// lifeguard V: in plain SWIM, members that are starved of CPU for seconds declare
+// others dead because refutations do not reach them in time. The three Lifeguard
+// components prevent nearly all of these false positives. The test counts reported
+// failures of members that were healthy throughout.
 func TestStalledMembersCauseFewFalsePositives(t *testing.T) {
 	testdepth.SkipIfShort(t, "it compares many runs of 32 members")
 	falsePositives := func(disable Disable) (count int) {
@@ -125,7 +125,7 @@ func TestStalledMembersCauseFewFalsePositives(t *testing.T) {
 	}
 	plainSWIM := falsePositives(Disable{Health: true, Suspicion: true, Buddy: true})
 	lifeguard := falsePositives(Disable{})
-	t.Logf("failures reported of healthy members: SWIM %d, Lifeguard %d", plainSWIM, lifeguard)
+	t.Logf("false positives: SWIM %d, Lifeguard %d", plainSWIM, lifeguard)
 	if plainSWIM < 50 || lifeguard*5 > plainSWIM {
 		t.Errorf("false positives: SWIM %d, Lifeguard %d; want less than a fifth", plainSWIM, lifeguard)
 	}
@@ -151,7 +151,7 @@ func TestLifeguardDetectsFailureNearlyAsFastAsSWIM(t *testing.T) {
 			g.nodes[9].up = false
 			crashed := g.now
 			if !g.runUntil(2*time.Minute, func() bool { return failed == 31 }) {
-				t.Fatalf("seed %d: only %d noticed", seed, failed)
+				t.Fatalf("seed %d: %d members detected the failure, want 31", seed, failed)
 			}
 			total += g.now - crashed
 		}
@@ -159,7 +159,7 @@ func TestLifeguardDetectsFailureNearlyAsFastAsSWIM(t *testing.T) {
 	}
 	plainSWIM, lifeguard := latency(Disable{Health: true, Suspicion: true, Buddy: true}), latency(Disable{})
 	if lifeguard > plainSWIM*14/10 {
-		t.Errorf("all know of a failure after %v with Lifeguard, %v with SWIM", lifeguard, plainSWIM)
+		t.Errorf("all members detected the failure after %v with Lifeguard, %v with SWIM", lifeguard, plainSWIM)
 	}
-	t.Logf("all know of a failure after %v with SWIM, %v with Lifeguard", plainSWIM, lifeguard)
+	t.Logf("all members detected the failure after %v with SWIM, %v with Lifeguard", plainSWIM, lifeguard)
 }

@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// A member is what the Pool stores about one Member: its description, its
-// state, and since when it has that state. There may be many thousands, so it
-// is small.
+// A member is the Pool's internal record of a Member: its description, its state, and
+// the time of its last state change. It is kept small because a pool can have many
+// thousands of members.
 type member struct {
 	*description
 	Incarnation Incarnation
 	changed     time.Duration
-	suspicion   *suspicion // not nil exactly while State is Suspect
+	suspicion   *suspicion // non-nil if and only if State is Suspect
 	State       State
 }
 
-// toMember returns m in its exported form.
+// toMember converts m to the exported Member type.
 func (m *member) toMember() Member {
 	return Member{
 		Name: m.Name, ID: m.ID, Addr: m.Addr, Tags: m.Tags,
@@ -28,31 +28,32 @@ func (m *member) toMember() Member {
 
 func (m *member) versionedState() versionedState { return versionedState{m.State, m.Incarnation} }
 
-// members is the group as this member sees it. Lookups by name use the map.
-// Loops use the ring, so that nothing depends on the order of the map.
+// members is this member's view of the pool. Lookups use the map and loops use the
+// ring, so nothing depends on map iteration order.
 //
-// The ring holds all members but this one, in a random order that lasts for
-// one pass of probing (swim 4.3). next is the place of the member to probe
-// next. At the end of a pass the ring is shuffled. A new member gets a random
-// place. So two probes of one member are at most 2n-1 periods apart: it is
-// first in one pass and last in the next.
+// The ring holds all other members in a random order that is fixed for one probing pass
+// (swim 4.3), and next is the index of the next probe target. The ring is shuffled
+// after each pass, and new members are inserted at random positions. Two probes of the
+// same member are therefore at most 2n-1 periods apart, which happens when it is first
+// in one pass and last in the next.
 type members struct {
 	byName map[string]*member // including this member
 	ring   []*member
 	next   int
-	live   int // how many are Alive or Suspect, counting this member
+	live   int // number of Alive or Suspect members, including this one
 
-	// encoded is the ring as a push-pull sends it, nil once anything has changed.
-	// When thousands of agents start at once, all of them ask for it.
+	// encoded caches the push-pull encoding of the ring and is reset to nil on any
+	// change. The cache matters when thousands of agents start concurrently and all
+	// request the member list.
 	encoded   []byte
 	encodedAt time.Duration
 }
 
-// encodedTTL is how long encoded may be used. It contains how many seconds ago
-// a member failed or left, which changes with the time.
+// encodedTTL is how long the encoded cache stays valid. The cache goes stale because it
+// includes the seconds since each member failed or left.
 const encodedTTL = time.Second
 
-// records returns the ring as a push-pull sends it.
+// records returns the push-pull encoding of the ring.
 func (s *members) records(now time.Duration) []byte {
 	s.expire(now)
 	if s.encoded == nil {
@@ -68,14 +69,14 @@ func (s *members) expire(now time.Duration) {
 	}
 }
 
-// insert puts a new member at a random place of the ring.
+// insert adds a new member at a random position in the ring.
 func (s *members) insert(m *member, rng *rand.Rand) {
 	s.encoded = nil
 	s.byName[m.Name] = m
 	pos := rng.IntN(len(s.ring) + 1)
 	s.ring = slices.Insert(s.ring, pos, m)
 	if pos < s.next {
-		s.next++ // the same member is still the next to probe
+		s.next++ // keep next pointing at the same member
 	}
 	if m.State.Live() {
 		s.live++
@@ -98,8 +99,8 @@ func (s *members) advance(rng *rand.Rand) *member {
 	return nil
 }
 
-// pick returns k different random members for which fit holds. If there are
-// fewer, it returns all of them.
+// pick returns k distinct random members that satisfy eligible, or all such members if
+// there are fewer than k.
 func (s *members) pick(rng *rand.Rand, k int, eligible func(*member) bool) []*member {
 	var picked []*member
 	n := len(s.ring)
@@ -111,7 +112,7 @@ func (s *members) pick(rng *rand.Rand, k int, eligible func(*member) bool) []*me
 	for i := 0; i < 4*k && len(picked) < k && n > 0; i++ {
 		consider(s.ring[rng.IntN(n)])
 	}
-	if len(picked) < k && n > 0 { // few members fit: look at all, from a random place
+	if len(picked) < k && n > 0 { // few are eligible: scan the ring from a random position
 		start := rng.IntN(n)
 		for i := range n {
 			consider(s.ring[(start+i)%n])
@@ -120,8 +121,7 @@ func (s *members) pick(rng *rand.Rand, k int, eligible func(*member) bool) []*me
 	return picked
 }
 
-// remove takes the members for which gone holds out of the group and returns
-// them.
+// remove deletes and returns the members that satisfy shouldRemove.
 func (s *members) remove(shouldRemove func(*member) bool) []*member {
 	var removed []*member
 	kept := s.ring[:0]
@@ -142,8 +142,7 @@ func (s *members) remove(shouldRemove func(*member) bool) []*member {
 	return removed
 }
 
-// set changes the standing of a member and keeps the count of live members
-// right.
+// set changes the state and incarnation of m and updates the live count.
 func (s *members) set(m *member, st versionedState, now time.Duration) {
 	s.encoded = nil
 	if m.State.Live() && !st.state.Live() {
@@ -158,12 +157,12 @@ func (s *members) set(m *member, st versionedState, now time.Duration) {
 	m.State, m.Incarnation = st.state, st.incarnation
 }
 
-// scheduleReap makes sure that m is forgotten when ReapAfter has passed.
+// scheduleReap ensures that m is reaped once ReapAfter has elapsed.
 func (p *Pool) scheduleReap(m *member) {
 	p.timers.reap = min(p.timers.reap, m.changed+p.cfg.ReapAfter)
 }
 
-// tickReap forgets the members that failed or left long ago.
+// tickReap removes members that failed or left at least ReapAfter ago.
 func (p *Pool) tickReap() {
 	if p.now < p.timers.reap {
 		return
@@ -183,14 +182,14 @@ func (p *Pool) tickReap() {
 		p.queue.drop(m.Name)
 		p.coordinates.Forget(m.Name)
 		p.trace(traceMemberReaped, m, m.State, m.changed)
-		if m.State != Pruned { // a pruned member left the lists long ago
+		if m.State != Pruned { // pruned members are already unlisted
 			p.emitEvent(Reaped, m)
 		}
 	}
 }
 
-// A description says who a member is and how to reach it. It is never
-// modified: a member that moves or changes its tags gets a new one.
+// A description holds a member's identity and address. It is immutable: a member that
+// moves or changes its tags gets a new description.
 type description struct {
 	Name string
 	ID   string
@@ -208,7 +207,7 @@ func newDescription(c claim) *description {
 	}
 }
 
-// equals reports whether an Alive has the same description.
+// equals reports whether the Alive claim c has the same description as d.
 func (d *description) equals(c claim) bool {
 	return d.ID == string(c.ID) && d.Addr == c.Addr && d.Protocols == c.Protocols && d.tags == string(c.Tags)
 }

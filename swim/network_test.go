@@ -20,7 +20,7 @@ func (g *cluster) delay() time.Duration {
 func (g *cluster) sendPacket(n *node, pk Packet) {
 	g.sent++
 	if max := n.pool.cfg.PacketSize; len(pk.Data) > max {
-		g.t.Fatalf("%s sends a datagram of %d bytes, at most %d", n.name, len(pk.Data), max)
+		g.t.Fatalf("%s sent a datagram of %d bytes, want at most %d", n.name, len(pk.Data), max)
 	}
 	if g.onSent != nil {
 		g.onSent(hostAddr(n.host), pk.To, pk.Data)
@@ -36,7 +36,7 @@ func (g *cluster) sendPacket(n *node, pk Packet) {
 	})
 }
 
-// deliver passes something to a node, later if the node is slow or stalled.
+// deliver runs do on node m, after a delay if m is slow or stalled.
 func (g *cluster) deliver(m *node, do func()) {
 	delay := m.slow
 	if until := m.stall.resumeAt(g.now); until > g.now {
@@ -87,8 +87,8 @@ func (g *cluster) sendStream(n *node, s Stream) {
 	})
 }
 
-// sentCounter counts, for each host, the datagrams that carry an Alive of
-// name.
+// sentCounter returns an onSent hook that counts, per host, the datagrams that carry an
+// Alive claim for name.
 func sentCounter(t testing.TB, name string, counts map[int]int) func(from, to netip.AddrPort, b []byte) {
 	return func(from, _ netip.AddrPort, b []byte) {
 		r, err := openMessage(b, "")

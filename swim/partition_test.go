@@ -7,8 +7,8 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// falselyDeclaredDead runs a group in which trouble happens to one member. It returns the
-// healthy members that others than this one declared dead.
+// falselyDeclaredDead runs a pool in which injectFault disrupts one member. It returns
+// the healthy members that were declared dead by any member other than the faulty one.
 func falselyDeclaredDead(t *testing.T, seed uint64, n int, injectFault func(g *cluster, faulty *node)) []string {
 	g := newCluster(t, seed)
 	g.jitter = time.Millisecond
@@ -24,13 +24,13 @@ func falselyDeclaredDead(t *testing.T, seed uint64, n int, injectFault func(g *c
 	injectFault(g, faulty)
 	g.run(time.Minute)
 	if !g.converged() {
-		t.Errorf("seed %d: a minute later they do not agree", seed)
+		t.Errorf("seed %d: members have not converged a minute after the fault", seed)
 	}
 	return declaredDead
 }
 
-// A member that was cut off believes that the others are dead, and they have
-// not heard of it. When it comes back, none of them is declared dead.
+// A partitioned member considers its peers dead, but they never receive those claims.
+// When the partition heals, none of them is declared dead.
 func TestHealedPartitionCausesNoFalseFailures(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](2, 8, 30) {
 		declaredDead := falselyDeclaredDead(t, seed+1, 20, func(g *cluster, faulty *node) {
@@ -39,13 +39,13 @@ func TestHealedPartitionCausesNoFalseFailures(t *testing.T) {
 			g.linkDown = nil
 		})
 		if len(declaredDead) > 0 {
-			t.Errorf("seed %d: %v are declared dead, which were well", seed+1, declaredDead)
+			t.Errorf("seed %d: healthy members %v were declared dead", seed+1, declaredDead)
 		}
 	}
 }
 
-// Each member decides how long its suspicions last. If one waits for less time
-// than the others, they do not follow it.
+// Each member applies its own suspicion timeout. A member with a shorter timeout does
+// not cause the others to declare a peer dead.
 func TestShortSuspicionTimeoutAppliesOnlyLocally(t *testing.T) {
 	for seed := range uint64(10) {
 		g := newCluster(t, seed+1)
@@ -63,7 +63,7 @@ func TestShortSuspicionTimeoutAppliesOnlyLocally(t *testing.T) {
 			case observer == hasty:
 				hastyFailures++
 			default:
-				t.Errorf("seed %d: %s declares %s dead, which was away for two seconds", seed+1, observer.name, e.Member.Name)
+				t.Errorf("seed %d: %s declared %s dead after a two-second partition", seed+1, observer.name, e.Member.Name)
 			}
 		}
 		g.linkDown = func(a, b int) bool { return a == 3 || b == 3 }
@@ -71,7 +71,7 @@ func TestShortSuspicionTimeoutAppliesOnlyLocally(t *testing.T) {
 		g.linkDown = nil
 		g.run(30 * time.Second)
 		if hastyFailures == 0 {
-			t.Errorf("seed %d: the hasty one was patient: the test proves nothing", seed+1)
+			t.Errorf("seed %d: the member with the short timeout declared no failure, so the test is ineffective", seed+1)
 		}
 	}
 }

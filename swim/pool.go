@@ -9,12 +9,12 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// A Pool is one member of the group. It knows the other members and finds out
-// which of them fail, join and leave. It is not safe for concurrent use.
+// A Pool runs the protocol for one member of a gossip pool. It tracks the other members
+// and detects when they join, fail or leave. It is not safe for concurrent use.
 //
-// The driver calls Tick at or after Deadline and passes in what arrives. After
-// each call it carries out the Effects. Time must not go backwards. If it
-// does, the Pool keeps the latest time that it has seen.
+// The driver calls Tick at or after Deadline, passes in incoming messages, and applies
+// the Effects after each call. Time must not go backward; if it does, the Pool keeps
+// using the latest time that it has seen.
 type Pool struct {
 	cfg  Config
 	now  time.Duration // the time of the current call
@@ -40,40 +40,39 @@ type Pool struct {
 type detector struct {
 	health awareness
 	silence
-	seq         sequence // the number of the last ping
+	seq         sequence // sequence number of the last ping
 	probe       *probe   // the probe of the current protocol period, nil once it is acked
-	relays      []relay  // pings under way on behalf of other members
+	relays      []relay  // pings in flight on behalf of other members
 	coordinates *coordinate.Client
 }
 
-// streams holds the exchanges under way and the joins that use them.
+// streams holds the in-flight exchanges and the joins that use them.
 type streams struct {
 	lastID    StreamID
 	exchanges []exchange
 	joins     []*join
 }
 
-// identity holds what was found about other nodes that use a taken name or ID.
+// identity tracks other nodes that use a name or ID that is already taken.
 type identity struct {
-	duplicates int        // how often another process was found to use this node's identity
-	conflicts  []conflict // the conflicts that were reported recently
+	duplicates int        // times another process was seen using this node's identity
+	conflicts  []conflict // recently reported conflicts
 }
 
 // buffers are reused from call to call.
 type buffers struct {
-	inbox   []section // the sections of the datagram that arrived
-	scratch []byte    // the datagram that is being built
-	accused bool      // the datagram that arrived says that this member is not alive
+	inbox   []section // sections of the incoming datagram
+	scratch []byte    // the outgoing datagram
+	accused bool      // whether the incoming datagram claims that this member is not alive
 }
 
-// timers holds when each periodic task is due next, or Never.
+// timers holds the next deadline of each periodic task, or Never.
 type timers struct {
 	probe, gossip, pushPull, reconnect, reap time.Duration
 }
 
-// New returns a Pool that knows only this member. It learns of others when it
-// joins them or they join it. The error says which part of the configuration
-// is not acceptable.
+// New returns a Pool that contains only this member. It learns of other members by
+// joining them or being joined. New returns an error if the configuration is invalid.
 func New(now time.Duration, cfg Config) (*Pool, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -112,7 +111,7 @@ func New(now time.Duration, cfg Config) (*Pool, error) {
 	return p, nil
 }
 
-// setNow sets the time of the current call.
+// setNow records the time of the current call. Time never moves backward.
 func (p *Pool) setNow(now time.Duration) { p.now = max(p.now, now) }
 
 // Deadline returns when Tick must be called next, or Never.
@@ -137,7 +136,7 @@ func (p *Pool) Deadline() time.Duration {
 	return due
 }
 
-// Tick does what is due at the time now. It may be called at any time.
+// Tick runs the tasks that are due at now. It may be called at any time.
 func (p *Pool) Tick(now time.Duration) {
 	p.setNow(now)
 	if p.departure.done {
@@ -154,9 +153,8 @@ func (p *Pool) Tick(now time.Duration) {
 	p.tickLeave()
 }
 
-// Packet handles a datagram that arrived from an address. A datagram that is
-// malformed or belongs to another group is counted and dropped. The Pool does
-// not keep b.
+// Packet handles an incoming datagram. A datagram that is malformed or belongs to
+// another pool is counted and dropped. The Pool does not retain b.
 func (p *Pool) Packet(now time.Duration, from netip.AddrPort, b []byte) {
 	p.setNow(now)
 	p.stats.Traffic.PacketsIn++
@@ -178,12 +176,12 @@ func (p *Pool) Packet(now time.Duration, from netip.AddrPort, b []byte) {
 		p.handleSection(from, &sections[i])
 	}
 	p.respond(from, sections)
-	clear(sections) // the sections share memory with b
+	clear(sections) // the sections alias b
 	p.inbox = sections[:0]
 	p.tickLeave()
 }
 
-// decodeMessage decodes a message. If the message has to be dropped, open counts it.
+// decodeMessage decodes a message, and counts it as dropped if decoding fails.
 func (p *Pool) decodeMessage(dst []section, b []byte) ([]section, error) {
 	r, err := openMessage(b, p.cfg.Label)
 	if err != nil {
@@ -199,17 +197,17 @@ func (p *Pool) decodeMessage(dst []section, b []byte) ([]section, error) {
 	return sections, nil
 }
 
-// respond replies to the ping in a datagram. It runs after the news in the
-// datagram was handled, so the ack can already refute that news.
+// respond acks the ping in a datagram. It runs after the datagram's updates have been
+// applied, so that the ack can carry a refutation of them.
 //
-// A datagram without a ping gets an answer only if it says that this member is
-// not alive. Perhaps only the sender believes that. Then no gossip would bring
-// it the refutation.
+// A datagram without a ping gets a response only if it claims that this member is not
+// alive. The sender may be the only member that believes this, in which case gossip
+// would not deliver the refutation to it.
 func (p *Pool) respond(from netip.AddrPort, sections []section) {
 	for i := range sections {
 		if s := &sections[i]; s.kind == kindPing {
 			p.handlePing(from, &s.probe)
-			return // one answer per datagram: only an attacker sends more pings, to flood a forged address
+			return // one response per datagram: extra pings could be used to flood a forged address
 		}
 	}
 	if p.accused {
@@ -217,8 +215,8 @@ func (p *Pool) respond(from netip.AddrPort, sections []section) {
 	}
 }
 
-// handleSection handles one section of a datagram, except a ping, which answer
-// handles. It ignores sections that belong on a stream.
+// handleSection handles one section of a datagram. It ignores pings, which respond
+// handles, and sections that are valid only on a stream.
 func (p *Pool) handleSection(from netip.AddrPort, s *section) {
 	switch s.kind {
 	case kindAck:
@@ -237,15 +235,14 @@ func (p *Pool) handleSection(from netip.AddrPort, s *section) {
 	}
 }
 
-// send sends a datagram with the control section, if there is one, and with as
-// many updates as fit. News of members goes in first, so that a flood of user
-// events cannot delay it. User events get the room that is left. Nothing is
-// sent if there is nothing to say. News of members is sent together with the
-// clock of user events: see witnessClock.
+// send sends a datagram with the control section, if any, and as many updates as fit.
+// Membership updates are added first so that a flood of user events cannot delay them;
+// user events fill the remaining space. An empty datagram is not sent. Membership
+// updates are accompanied by the Lamport clock; see witnessClock.
 func (p *Pool) send(to netip.AddrPort, control []byte) { p.sendExcept(to, control, "") }
 
-// sendExcept is send without the queued updates about one member. The caller
-// has put news of that member into the control section.
+// sendExcept is like send but omits the queued update about the member named except,
+// whose state the caller has already put in control.
 func (p *Pool) sendExcept(to netip.AddrPort, control []byte, except string) {
 	b := appendHeader(p.scratch[:0], p.cfg.Label)
 	headerLen := len(b)
@@ -264,7 +261,7 @@ func (p *Pool) sendExcept(to netip.AddrPort, control []byte, except string) {
 	p.out.Packets = append(p.out.Packets, Packet{To: to, Data: slices.Clone(setChecksum(b))})
 }
 
-// Effects returns what the driver must do now. Each effect is returned once.
+// Effects returns the pending actions for the driver. Each effect is returned once.
 func (p *Pool) Effects() Effects {
 	e := p.out
 	p.out = Effects{}
@@ -277,8 +274,7 @@ func (p *Pool) HasEffects() bool {
 	return len(e.Packets)+len(e.Streams)+len(e.Events)+len(e.UserEvents)+len(e.Joins)+len(e.Acks) > 0 || e.Left
 }
 
-// Members returns all members that this one knows, in all states, sorted by
-// name. This member is among them.
+// Members returns all known members in any state, including this one, sorted by name.
 func (p *Pool) Members() []Member {
 	list := make([]Member, 0, len(p.members.ring)+1)
 	list = append(list, p.self.toMember())
@@ -298,9 +294,9 @@ func (p *Pool) Member(name string) (Member, bool) {
 	return m.toMember(), true
 }
 
-// MemberByID returns the member with that ID, if one is known. A node that
-// came back under another name has several entries for a while. Then
-// MemberByID prefers the one that is alive, and otherwise the first by name.
+// MemberByID returns the member with the given ID, if it is known. A node that rejoined
+// under another name temporarily has several entries; in that case MemberByID prefers a
+// live entry, and then the first by name.
 func (p *Pool) MemberByID(id string) (Member, bool) {
 	var found *member
 	if p.self.ID == id {
@@ -329,9 +325,9 @@ func (p *Pool) Self() Member { return p.self.toMember() }
 // Alive returns how many members are alive or suspected, including this one.
 func (p *Pool) Alive() int { return p.members.live }
 
-// SetTags changes what this member tells the others about itself. The caller
-// must not modify the tags afterwards. If they are larger than MaxTags,
-// SetTags returns an error and changes nothing.
+// SetTags changes the tags that this member advertises. The caller must not modify tags
+// afterward. If the encoded tags exceed MaxTags, SetTags returns an error and changes
+// nothing.
 func (p *Pool) SetTags(now time.Duration, tags map[string]string) error {
 	p.setNow(now)
 	encoded, err := encodeTags(tags)
@@ -354,8 +350,9 @@ func (p *Pool) emitEvent(kind EventKind, m *member) {
 	p.out.Events = append(p.out.Events, Event{Kind: kind, Member: m.toMember()})
 }
 
-// randomDeadline returns a random time within the interval that starts now. So members
-// that started together do not act together.
+// randomDeadline returns a random time within interval from now, so that members that
+// started together do not act in lockstep. It returns Never if interval is not
+// positive.
 func (p *Pool) randomDeadline(interval time.Duration) time.Duration {
 	if interval <= 0 {
 		return Never

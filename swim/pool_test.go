@@ -13,7 +13,7 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// A configuration that cannot work is refused with the reason.
+// New rejects an invalid configuration with an error that gives the reason.
 func TestInvalidConfigIsRejected(t *testing.T) {
 	for _, c := range []struct {
 		change func(*Config)
@@ -24,14 +24,14 @@ func TestInvalidConfigIsRejected(t *testing.T) {
 		{func(c *Config) { c.ID = "" }, "ID of 0 bytes"},
 		{func(c *Config) { c.Label = strings.Repeat("x", MaxLabel+1) }, "label of 65 bytes"},
 		{func(c *Config) {}, ""},
-		{func(c *Config) { c.Addr = netip.MustParseAddrPort("10.0.0.1:0") }, "nobody can reach"},
-		{func(c *Config) { c.Addr = netip.MustParseAddrPort("0.0.0.0:8301") }, "nobody can reach"},
+		{func(c *Config) { c.Addr = netip.MustParseAddrPort("10.0.0.1:0") }, "not reachable"},
+		{func(c *Config) { c.Addr = netip.MustParseAddrPort("0.0.0.0:8301") }, "not reachable"},
 		{func(c *Config) { c.Incarnation = maxIncarnation + 1 }, "incarnation"},
 		{func(c *Config) { c.Rand = nil }, "randomness"},
 		{func(c *Config) { c.ProbeTimeout = c.ProbeInterval }, "probe timeout"},
-		{func(c *Config) { c.ReapAfter = 0 }, "not positive"},
+		{func(c *Config) { c.ReapAfter = 0 }, "must be positive"},
 		{func(c *Config) { c.RetransmitMult = 0 }, "multiplier"},
-		{func(c *Config) { c.PacketSize = 500 }, "packets of 500 bytes"},
+		{func(c *Config) { c.PacketSize = 500 }, "packet size 500"},
 		{func(c *Config) { c.Tags = map[string]string{"k": strings.Repeat("v", MaxTags)} }, "tags"},
 	} {
 		cfg := DefaultWAN()
@@ -39,22 +39,22 @@ func TestInvalidConfigIsRejected(t *testing.T) {
 		c.change(&cfg)
 		_, err := New(0, cfg)
 		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("got %v, want an error with %q", err, c.want)
+			t.Errorf("New() error = %v, want it to contain %q", err, c.want)
 		}
 	}
 }
 
-// Beyond 32 members each doubling of the group adds one interval.
+// Beyond 32 members, each doubling of the pool adds one interval.
 func TestPushPullIntervalGrowsWithTheLogarithm(t *testing.T) {
 	for n, want := range map[int]time.Duration{1: 1, 32: 1, 33: 2, 64: 2, 65: 3, 128: 3, 1024: 6, 1025: 7} {
 		if got := scalePushPullInterval(time.Second, n); got != want*time.Second {
-			t.Errorf("n = %d: every %v, want %v s", n, got, int(want))
+			t.Errorf("n = %d: interval = %v, want %v s", n, got, int(want))
 		}
 	}
 }
 
-// Relays, joins, exchanges and remembered conflicts are bounded. What exceeds
-// a bound is counted.
+// Relays, joins, exchanges and tracked conflicts are limited, and anything over a limit
+// is counted.
 func TestRelaysAndExchangesAreBounded(t *testing.T) {
 	p := newTestPool(t)
 	m := p.members.byName["db-1"]
@@ -62,35 +62,35 @@ func TestRelaysAndExchangesAreBounded(t *testing.T) {
 		p.Packet(1, hostAddr(2), buildMessage(appendPingReq(nil, sequence(i), m, true)))
 	}
 	if len(p.relays) != maxRelays || p.Stats().Dropped.Full != 10 {
-		t.Errorf("%d relays, %d dropped", len(p.relays), p.Stats().Dropped.Full)
+		t.Errorf("got %d relays and %d drops, want maxRelays and 10", len(p.relays), p.Stats().Dropped.Full)
 	}
 	for range maxJoins + 5 {
 		p.Join(2, hostAddr(9))
 	}
 	e := p.Effects()
 	if len(p.joins) != maxJoins || len(e.Joins) != 5 || !errors.Is(e.Joins[0].Err, errBusy) {
-		t.Errorf("%d joins, %d refused: %v", len(p.joins), len(e.Joins), e.Joins)
+		t.Errorf("got %d pending joins and %d rejected (%v), want maxJoins and 5 with errBusy", len(p.joins), len(e.Joins), e.Joins)
 	}
 	for range maxExchanges {
 		p.startExchange(exchange{purpose: forPushPull, due: Never}, m.Addr, p.encodeState())
 	}
 	if len(p.exchanges) != maxExchanges {
-		t.Errorf("%d exchanges", len(p.exchanges))
+		t.Errorf("got %d exchanges, want maxExchanges", len(p.exchanges))
 	}
 	for i := range 3 * maxConflicts {
 		rival := &member{description: &description{Name: "db-1", ID: fmt.Sprint(i), Protocols: supported, Addr: hostAddr(50 + i)}, Incarnation: 9}
 		p.Packet(3, hostAddr(2), buildMessage(appendClaim(nil, rival, "")))
 	}
 	if len(p.conflicts) > maxConflicts {
-		t.Errorf("%d conflicts remembered", len(p.conflicts))
+		t.Errorf("tracking %d conflicts, want at most maxConflicts", len(p.conflicts))
 	}
 	p.Packet(4, hostAddr(2), make([]byte, MaxPacket+1))
 	if p.Stats().Dropped.Oversized != 1 {
-		t.Errorf("%d oversized", p.Stats().Dropped.Oversized)
+		t.Errorf("Oversized = %d, want 1", p.Stats().Dropped.Oversized)
 	}
 }
 
-// Each relay and each exchange ends, so they cannot accumulate.
+// Relays and exchanges time out, so they cannot accumulate.
 func TestRelaysAndExchangesTimeOut(t *testing.T) {
 	p := newTestPool(t)
 	p.Packet(1, hostAddr(2), buildMessage(appendPingReq(nil, 5, p.members.byName["db-1"], true)))
@@ -99,14 +99,14 @@ func TestRelaysAndExchangesTimeOut(t *testing.T) {
 		p.Tick(p.Deadline())
 	}
 	if len(p.relays)+len(p.joins) > 0 {
-		t.Errorf("%d relays, %d joins after a minute", len(p.relays), len(p.joins))
+		t.Errorf("%d relays, %d joins pending after a minute, want none", len(p.relays), len(p.joins))
 	}
 	var joinErr error
 	for _, j := range p.Effects().Joins {
 		joinErr = j.Err
 	}
 	if !errors.Is(joinErr, errTimeout) {
-		t.Errorf("the join ended with %v", joinErr)
+		t.Errorf("join error = %v, want errTimeout", joinErr)
 	}
 }
 
@@ -119,40 +119,39 @@ func TestAckCountsOnlyForItsOwnPing(t *testing.T) {
 	for _, other := range []sequence{seq - 1, seq + 1, 0} {
 		p.Packet(p.now, hostAddr(2), buildMessage(appendAck(nil, kindAck, other, nil)))
 		if p.probe == nil {
-			t.Fatalf("an ack of %d ended probe %d", other, seq)
+			t.Fatalf("ack %d completed probe %d", other, seq)
 		}
 	}
-	p.Tick(p.probe.indirectAt) // now by stream too
+	p.Tick(p.probe.indirectAt) // start the stream probe
 	stream := p.lastID
 	p.StreamReply(p.now, stream, buildMessage(appendAck(nil, kindAck, seq+1, nil)), nil)
 	if p.probe == nil {
-		t.Fatal("an ack of another probe by stream ended it")
+		t.Fatal("a stream ack with another sequence number completed the probe")
 	}
 	p.Packet(p.now, hostAddr(2), buildMessage(appendAck(nil, kindAck, seq, nil)))
 	if p.probe != nil {
-		t.Error("its own ack did not end the probe")
+		t.Error("the matching ack did not complete the probe")
 	}
 }
 
-// pushPullMessage returns a members section that contains only m.
+// pushPullMessage returns a push-pull message that contains only m.
 func pushPullMessage(m *member, now time.Duration) []byte {
 	return buildMessage(appendSection(nil, kindMembers, append(wire.AppendUvarint(nil, 1), appendRecord(nil, m, now)...)))
 }
 
-// declareDead tells a pool that a member is dead, and waits until the pool believes
-// it.
+// declareDead sends p a Dead claim and ticks until p marks the member dead.
 func declareDead(t *testing.T, p *Pool, dead *member) {
 	t.Helper()
 	p.Packet(p.now, hostAddr(3), buildMessage(appendClaim(nil, dead, "db-2")))
 	for p.members.byName[dead.Name].State != Dead {
 		if p.Tick(p.Deadline()); p.now > p.cfg.ReapAfter {
-			t.Fatalf("%s is never taken for dead", dead.Name)
+			t.Fatalf("%s was never declared dead", dead.Name)
 		}
 	}
 }
 
-// A push-pull brings no dead member back, whether the other side remembers the
-// member a little longer or has an older state of it.
+// A push-pull never revives a dead member, even if the peer reaps the member slightly
+// later or has stale state for it.
 func TestPushPullNeverResurrects(t *testing.T) {
 	p := newTestPool(t)
 	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Dead, changed: 0}
@@ -162,22 +161,22 @@ func TestPushPullNeverResurrects(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m, _ := p.Member("db-1"); m.State != Dead {
-		t.Errorf("an old Alive made the dead %v", m.State)
+		t.Errorf("state after a stale Alive record = %v, want dead", m.State)
 	}
 	p.Effects()
 	later := p.now + p.cfg.ReapAfter
 	p.Tick(later)
 	if _, known := p.Member("db-1"); known {
-		t.Fatal("not forgotten in time")
+		t.Fatal("member was not reaped after ReapAfter")
 	}
-	dead.changed = later - p.cfg.ReapAfter + time.Second // declared later than here
+	dead.changed = later - p.cfg.ReapAfter + time.Second // the peer declared it dead later
 	if _, err := p.StreamRequest(later, hostAddr(3), pushPullMessage(dead, later)); err != nil {
 		t.Fatal(err)
 	}
 	if m, known := p.Member("db-1"); known {
-		t.Errorf("forgotten, and learned again as %v", m.State)
+		t.Errorf("reaped member was relearned as %v", m.State)
 	}
-	dead.changed = later - time.Hour // this one failed an hour ago: worth knowing
+	dead.changed = later - time.Hour // recent enough to be learned
 	if _, err := p.StreamRequest(later, hostAddr(3), pushPullMessage(dead, later)); err != nil {
 		t.Fatal(err)
 	}
@@ -186,11 +185,11 @@ func TestPushPullNeverResurrects(t *testing.T) {
 	}
 	p.Tick(later + p.cfg.ReapAfter - time.Hour)
 	if _, known := p.Member("db-1"); known {
-		t.Error("a failure that was learned late is remembered for longer than where it was seen")
+		t.Error("a failure learned by push-pull was retained longer than on the sender")
 	}
 }
 
-// If another member believes that one is dead, this member only suspects it.
+// A Dead record in a push-pull only starts a suspicion.
 func TestDeathInAPushPullStartsASuspicion(t *testing.T) {
 	p := newTestPool(t)
 	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Dead}
@@ -198,7 +197,7 @@ func TestDeathInAPushPullStartsASuspicion(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m, _ := p.Member("db-1"); m.State != Suspect {
-		t.Errorf("it is %v, want suspect", m.State)
+		t.Errorf("state = %v, want suspect", m.State)
 	}
 }
 
@@ -213,18 +212,18 @@ func TestPushPullDoesNotConfirmASuspicion(t *testing.T) {
 		}
 	}
 	if a := p.members.byName["db-1"].suspicion.accusers; len(a) != 1 || a[0] != "x" {
-		t.Errorf("accusers %q, want x alone", a)
+		t.Errorf("accusers = %q, want only x", a)
 	}
 }
 
-// A member that is alone leaves at once. If the group does not hear of the
-// Leave, it ends after LeaveTimeout. Afterwards the Pool does nothing more.
+// A member with no peers leaves immediately. If the departure cannot be gossiped, Leave
+// completes after LeaveTimeout. The Pool is inactive afterward.
 func TestLeaveCompletesInTime(t *testing.T) {
 	g := newCluster(t, 1)
 	alone := g.start("alone", "x", 1)
 	alone.pool.Leave(0)
 	if e := alone.pool.Effects(); !e.Left {
-		t.Error("who is alone waits to leave")
+		t.Error("a member with no peers did not leave immediately")
 	}
 	p := newTestPool(t)
 	p.cfg.GossipInterval, p.timers.gossip = 0, Never
@@ -233,39 +232,40 @@ func TestLeaveCompletesInTime(t *testing.T) {
 	for left := false; !left; left = p.Effects().Left {
 		due := p.Deadline()
 		if p.Tick(due); p.now > time.Second+p.cfg.LeaveTimeout || p.Deadline() == due {
-			t.Fatalf("does not leave in time: at %v, due %v", p.now, due)
+			t.Fatalf("Leave did not complete in time: now %v, deadline %v", p.now, due)
 		}
 	}
 	p.Packet(p.now, hostAddr(2), buildMessage(appendPing(nil, 1, "web-1")))
 	p.Tick(p.now + time.Hour)
 	if p.HasEffects() || p.Deadline() != Never {
-		t.Error("does something after it has left")
+		t.Error("Pool is still active after leaving")
 	}
 }
 
-// Two members leave at the same time, and one of them is suspected. They must
-// not answer each other so often that no other member hears of it.
+// Suppose two members leave concurrently and one of them is suspected. If they
+// responded to each other's accusations, they could use up their retransmissions before
+// any other member learned of the departures.
 func TestLeavingMemberIgnoresAccusations(t *testing.T) {
 	p := newTestPool(t)
 	p.Leave(1)
 	p.Effects()
 	p.Packet(1, hostAddr(2), buildMessage(appendClaim(nil, &member{description: p.self.description, State: Suspect}, "db-1")))
 	if e := p.Effects(); len(e.Packets) > 0 {
-		t.Errorf("sends %v", e.Packets)
+		t.Errorf("sent %v, want no packets", e.Packets)
 	}
 }
 
-// A datagram may contain thousands of pings, and the address of its sender may
-// be forged.
+// A datagram can hold thousands of pings and have a forged source address, so it gets
+// only one ack.
 func TestDatagramWithManyPingsGetsOneAck(t *testing.T) {
 	p := newTestPool(t)
 	p.Packet(1, hostAddr(2), buildMessage(bytes.Repeat(appendPing(nil, 7, p.self.Name), 1000)))
 	if e := p.Effects(); len(e.Packets) != 1 {
-		t.Errorf("sends %d datagrams", len(e.Packets))
+		t.Errorf("sent %d datagrams, want 1", len(e.Packets))
 	}
 }
 
-// A call with an earlier time does not turn the time back.
+// A call with an earlier time does not move the Pool's clock backward.
 func TestTimeDoesNotGoBackwards(t *testing.T) {
 	p := newTestPool(t)
 	p.Tick(time.Minute)
@@ -276,26 +276,25 @@ func TestTimeDoesNotGoBackwards(t *testing.T) {
 	}
 }
 
-// A ping for another name was meant for a member that had this address before.
-// It gets no ack, by datagram or by stream. Otherwise that member would seem
-// alive.
+// A ping for another name was meant for a previous owner of this address. It must not
+// be acked, by datagram or by stream, or that member would appear alive.
 func TestPingForAnotherNameIsNotAcked(t *testing.T) {
 	p := newTestPool(t)
 	p.queue.clear()
 	p.Packet(1, hostAddr(2), buildMessage(appendPing(nil, 1, "web-2")))
 	if e := p.Effects(); len(e.Packets) > 0 {
-		t.Error("a datagram ping for web-2 got an answer from web-1")
+		t.Error("a datagram ping for web-2 was acked by web-1")
 	}
 	if _, err := p.StreamRequest(1, hostAddr(2), buildMessage(appendPing(nil, 1, "web-2"))); err == nil {
-		t.Error("a stream ping for web-2 got an answer from web-1")
+		t.Error("a stream ping for web-2 was acked by web-1")
 	}
 	if p.Stats().Dropped.Misdirected != 2 {
 		t.Errorf("%d misdirected, want 2", p.Stats().Dropped.Misdirected)
 	}
 }
 
-// ReapAfter counts from the time at which a member died here, even if later
-// incarnations of it are declared dead too.
+// ReapAfter is measured from when a member was first marked dead locally, even if later
+// incarnations are also declared dead.
 func TestReapAfterCountsFromTheFirstDeath(t *testing.T) {
 	p := newTestPool(t)
 	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Dead}
@@ -307,12 +306,12 @@ func TestReapAfterCountsFromTheFirstDeath(t *testing.T) {
 	}
 	p.Tick(diedAt + p.cfg.ReapAfter)
 	if _, known := p.Member("db-1"); known {
-		t.Error("remembered for longer than ReapAfter")
+		t.Error("member was retained for longer than ReapAfter")
 	}
 }
 
-// A member that is alone keeps no news, because a member that joins gets all
-// state. News of a member that was forgotten is dropped as well.
+// A member with no peers discards its queued updates, because any member that joins
+// receives the full state. Updates about a reaped member are discarded too.
 func TestUnneededUpdatesAreDropped(t *testing.T) {
 	g := newCluster(t, 1)
 	alone := g.start("alone", "x", 1)
@@ -322,7 +321,7 @@ func TestUnneededUpdatesAreDropped(t *testing.T) {
 	g.applyEffects(alone)
 	g.run(time.Second)
 	if p := alone.pool; p.queue.len() > 0 || p.timers.gossip != Never {
-		t.Errorf("%d updates wait, gossip due at %v", p.queue.len(), p.timers.gossip)
+		t.Errorf("%d updates queued, gossip due at %v; want 0, Never", p.queue.len(), p.timers.gossip)
 	}
 	p := newTestPool(t)
 	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Dead}
@@ -330,12 +329,12 @@ func TestUnneededUpdatesAreDropped(t *testing.T) {
 	p.now += p.cfg.ReapAfter
 	p.tickReap()
 	if p.queue.has("db-1") {
-		t.Error("still says that a forgotten member is dead")
+		t.Error("an update about a reaped member is still queued")
 	}
 }
 
-// A damaged message with a correct checksum does no harm: the Pool does not
-// panic, keeps its invariants and goes on working.
+// A corrupt message with a valid checksum is harmless: the Pool does not panic,
+// preserves its invariants and keeps working.
 func TestCorruptMessagesAreHarmless(t *testing.T) {
 	rng := rand.New(rand.NewPCG(9, 9))
 	var valid [][]byte
@@ -381,16 +380,16 @@ func TestCorruptMessagesAreHarmless(t *testing.T) {
 	p.now = 0
 	checkPool(t, p)
 	if p.Self().State != Alive || p.Stats().Dropped.Malformed == 0 {
-		t.Errorf("this member is %v, %d malformed", p.Self().State, p.Stats().Dropped.Malformed)
+		t.Errorf("own state = %v, Malformed = %d; want alive and nonzero", p.Self().State, p.Stats().Dropped.Malformed)
 	}
 }
 
-// corruptionRounds is how many damaged messages are tried.
+// corruptionRounds is the number of corrupt messages to try.
 const corruptionRounds = 20_000
 
-// A machine whose disk was replaced starts again at incarnation 0 with a new
-// ID. The former node died at a higher incarnation, but that does not matter:
-// incarnations of two nodes cannot be compared.
+// A machine whose disk was replaced restarts with a new ID at incarnation 0. It is
+// accepted even though the previous node died at a higher incarnation, because
+// incarnations of different nodes are not comparable.
 func TestNewNodeAtTheAddressOfADeadOneIsAccepted(t *testing.T) {
 	p := newTestPool(t)
 	newMember := func(id string, incarnation Incarnation, state State) *member {
@@ -400,32 +399,32 @@ func TestNewNodeAtTheAddressOfADeadOneIsAccepted(t *testing.T) {
 	declareDead(t, p, newMember("aa", 3, Dead))
 	p.Packet(p.now, hostAddr(3), buildMessage(appendClaim(nil, newMember("aa", 3, Alive), "")))
 	if m, _ := p.Member("db-1"); m.State != Dead {
-		t.Fatalf("db-1 is %v, want it dead", m.State)
+		t.Fatalf("db-1 is %v, want dead", m.State)
 	}
 	p.Packet(p.now, hostAddr(2), buildMessage(appendClaim(nil, newMember("cc", 0, Alive), "")))
 	if m, _ := p.Member("db-1"); m.State != Alive || m.ID != "cc" {
-		t.Errorf("db-1 is %v under the ID %s, want the new node alive", m.State, m.ID)
+		t.Errorf("db-1 is %v with ID %s, want alive with ID cc", m.State, m.ID)
 	}
 }
 
-// When thousands of members start at once, the host must not send each of them
-// all members twice. So the first answer contains only the members with the
-// joiner's name or ID.
+// When thousands of members start concurrently, the host must not send each of them the
+// full member list twice. The first response therefore contains only the members with
+// the joiner's name or ID.
 func TestLargePoolSendsMemberListToJoinerOnce(t *testing.T) {
 	g := newCluster(t, 1)
 	g.startConverged(largePoolSize + 2)
 	host, rejoiner := g.nodes[0].pool, g.nodes[largePoolSize].pool.self
 	fullSize := len(host.encodeState())
 	if n := len(host.handleJoinRequest(claim{Name: []byte("new"), ID: []byte("new"), Addr: hostAddr(200)})); n > fullSize/50 {
-		t.Errorf("the first answer has %d bytes, all members have %d", n, fullSize)
+		t.Errorf("first response is %d bytes, want at most 2%% of the full state (%d bytes)", n, fullSize)
 	}
 	sections, err := host.decodeStream(host.frame(host.handleJoinRequest(claim{Name: []byte(rejoiner.Name), ID: []byte(rejoiner.ID), Addr: rejoiner.Addr})))
 	if err != nil || len(sections[0].records) != 2 || string(sections[0].records[1].Name) != rejoiner.Name {
-		t.Errorf("a member that joins again is not told of itself: %v", err)
+		t.Errorf("response to a rejoining member lacks its own record: %v", err)
 	}
 	late := g.start("late", "late", 200)
 	g.join(late, 1)
 	if !g.runUntil(time.Minute, g.converged) || late.pool.Alive() != largePoolSize+3 {
-		t.Errorf("the newcomer knows %d members", late.pool.Alive())
+		t.Errorf("cluster did not converge; the new member knows %d members", late.pool.Alive())
 	}
 }

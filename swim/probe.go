@@ -7,25 +7,25 @@ import (
 	"time"
 )
 
-// A probe is how the failure detector checks one member in one protocol period
+// A probe is the failure detector's check of one member during one protocol period
 // (swim 3.1):
 //
-//	start            half            end
+//	start          indirectAt         end
 //	  | ping            | ping-req x k |
 //	  |---------------->| stream ping  |
 //	  |  ProbeTimeout   |              | no ack: suspect
 //	  |<-------- ProbeInterval ------->|
 //
-// An ack ends the probe, whichever way it came. A member that seems to be slow
-// itself multiplies both times (lifeguard IV-A): see awareness.
+// An ack over any path completes the probe. A member that appears to be slow scales up
+// both durations (lifeguard IV-A); see awareness.
 type probe struct {
 	target     *member
 	seq        sequence
-	sent       time.Duration // when the direct ping went out
-	indirectAt time.Duration // when to ask other members to ping; Never once they were asked
+	sent       time.Duration // when the direct ping was sent
+	indirectAt time.Duration // when to send ping-reqs; Never once they are sent
 	end        time.Duration
-	pingReqs   int // how many members were asked to ping
-	nacks      int // how many of them answered that they got no ack either
+	pingReqs   int // number of ping-reqs sent
+	nacks      int // number of nacks received
 }
 
 func (b *probe) deadline() time.Duration { return min(b.indirectAt, b.end) }
@@ -43,8 +43,8 @@ func (p *Pool) adjustHealth(delta int) {
 	}
 }
 
-// tickProbe does the next step of the current probe, or begins the next
-// period, when it is time.
+// tickProbe advances the current probe or starts the next protocol period, if either is
+// due.
 func (p *Pool) tickProbe() {
 	if b := p.probe; b != nil && p.now >= b.indirectAt {
 		b.indirectAt = Never
@@ -59,7 +59,7 @@ func (p *Pool) tickProbe() {
 	}
 }
 
-// startProbe begins a protocol period and pings the next member.
+// startProbe starts a protocol period and pings the next member.
 func (p *Pool) startProbe() {
 	period := p.health.scale(p.cfg.ProbeInterval)
 	p.timers.probe = p.now + period
@@ -79,8 +79,8 @@ func (p *Pool) startProbe() {
 	p.sendPing(m, p.probe.seq)
 }
 
-// sendPing pings m. If m is suspected, the ping says so. So m can refute
-// before the news reaches it by gossip (the buddy system, lifeguard IV-C).
+// sendPing pings m. If m is a suspect, the ping carries the suspicion so that m can
+// refute without waiting for gossip (the buddy system, lifeguard IV-C).
 func (p *Pool) sendPing(m *member, seq sequence) {
 	control := appendPing(nil, seq, m.Name)
 	if m.State == Suspect && !p.cfg.Disable.Buddy {
@@ -114,7 +114,7 @@ func (p *Pool) probeFailed(b *probe) {
 	p.isolated = p.isolated || p.lastContact < b.sent
 	delta := 1
 	if b.nacks < b.pingReqs {
-		delta++ // some helpers did not answer either: this member may be the slow one
+		delta++ // some helpers did not respond either, so this member may be the slow one
 		traceMissingNacks.Hit()
 	}
 	p.adjustHealth(delta)
@@ -127,9 +127,9 @@ func (p *Pool) probeFailed(b *probe) {
 	}
 }
 
-// Ping pings a member at once, whatever its state, to find out whether datagrams
-// reach it. If it answers, Effects.Acks has the ID. Its state stays as it is. If the
-// member is unknown, the error wraps ErrNoMember.
+// Ping immediately pings a member, in any state, to test whether datagrams reach it. If
+// the member responds, the returned ID appears in Effects.Acks. Ping does not affect
+// the member's state. If the member is unknown, the error wraps ErrNoMember.
 func (p *Pool) Ping(now time.Duration, name string) (PingID, error) {
 	p.setNow(now)
 	m := p.findByName(name)
@@ -141,26 +141,25 @@ func (p *Pool) Ping(now time.Duration, name string) (PingID, error) {
 	return PingID(seq), nil
 }
 
-// handlePing acks a ping that is meant for this member. A ping for another
-// name was meant for a member that had this address before.
+// handlePing acks a ping that is addressed to this member. A ping for another name was
+// meant for a previous owner of this address.
 func (p *Pool) handlePing(from netip.AddrPort, b *probeBody) {
 	if string(b.target) != p.self.Name {
 		p.stats.Dropped.Misdirected++
 		return
 	}
 	if p.joinAwaitingAck(b.seq) != nil {
-		return // this member's own ping: its former address still leads here, see checkDuplicate
+		return // our own ping, looped back through our former address; see checkDuplicate
 	}
 	p.send(from, p.appendAccusation(appendAck(nil, kindAck, b.seq, p.encodedCoordinate()), from))
 }
 
-// appendAccusation adds news to an ack. If this member believes that the pinger is
-// dead or gone, the ack says so, and the pinger can refute at once. Nobody
-// gossips to members that are gone, so the pinger would otherwise learn of it
-// much later.
+// appendAccusation appends a claim to an ack if this member believes that the pinger
+// has failed or left, so that the pinger can refute immediately. Departed members
+// receive no gossip, so the pinger would otherwise find out much later.
 func (p *Pool) appendAccusation(control []byte, from netip.AddrPort) []byte {
 	if p.members.live > len(p.members.ring) {
-		return control // the usual case: this member and all in the ring are live
+		return control // fast path: all members are live
 	}
 	for _, m := range p.members.ring {
 		if m.Addr == from && !m.State.Live() {
@@ -171,9 +170,8 @@ func (p *Pool) appendAccusation(control []byte, from netip.AddrPort) []byte {
 	return control
 }
 
-// handleAck finds the ping that an ack belongs to, by its sequence number. It is the
-// ping of the current probe, a ping on behalf of another member, or the ping
-// of a join that looks for a duplicate of this node.
+// handleAck matches an ack to its ping by sequence number. The ping may belong to the
+// current probe, a relay for another member, or a join's duplicate check.
 func (p *Pool) handleAck(seq sequence) {
 	if p.probe != nil && p.probe.seq == seq {
 		p.probe = nil
@@ -190,8 +188,8 @@ func (p *Pool) handleAck(seq sequence) {
 	}
 }
 
-// handleNack notes that a member that was asked to ping the target has answered,
-// though the target has not. So the network of this member works.
+// handleNack records that a helper responded although the target did not, which shows
+// that this member's own network is working.
 func (p *Pool) handleNack(seq sequence) {
 	p.stats.Probes.Nacks++
 	if p.probe != nil && p.probe.seq == seq {
@@ -200,19 +198,19 @@ func (p *Pool) handleNack(seq sequence) {
 	}
 }
 
-// maxRelays bounds the pings under way on behalf of other members.
+// maxRelays limits the number of pings in flight on behalf of other members.
 const maxRelays = 256
 
-// A relay is a ping on behalf of another member (the ping-req of swim 3.1). If
-// the target answers, the ack is passed on to the member that asked. If it
-// does not answer soon, that member gets a nack (lifeguard IV-A). An ack may
-// still follow the nack.
+// A relay is a ping sent on behalf of another member (ping-req, swim 3.1). If the
+// target acks, the ack is forwarded to the requester. If the target does not ack
+// promptly, the requester gets a nack (lifeguard IV-A), which may still be followed by
+// an ack.
 type relay struct {
-	seq         sequence // the number of the ping that this member sends
-	originSeq   sequence // the number of the asker's probe
+	seq         sequence // sequence number of this member's ping
+	originSeq   sequence // sequence number of the requester's probe
 	requester   netip.AddrPort
-	nackPending bool          // the asker wants a nack and has not got one yet
-	due         time.Duration // when to send the nack, and after that when to forget the relay
+	nackPending bool          // whether the requester wants a nack and has not been sent one
+	due         time.Duration // when to send the nack or, after that, to drop the relay
 }
 
 // handlePingReq pings the target of a ping-req.
@@ -223,7 +221,7 @@ func (p *Pool) handlePingReq(requester netip.AddrPort, b *probeBody) {
 	}
 	r := relay{seq: p.nextSeq(), originSeq: b.seq, requester: requester, nackPending: b.nack, due: p.now + p.cfg.ProbeInterval}
 	if r.nackPending {
-		// Early enough to reach the asker before its period ends.
+		// Send the nack early enough to reach the requester before its period ends.
 		r.due = p.now + p.cfg.ProbeTimeout*4/5
 	}
 	p.relays = append(p.relays, r)
@@ -231,8 +229,8 @@ func (p *Pool) handlePingReq(requester netip.AddrPort, b *probeBody) {
 	p.send(b.addr, appendPing(nil, r.seq, string(b.target)))
 }
 
-// relayAck passes an ack on to the member that asked for the ping. It returns
-// false if the ack belongs to no relay.
+// relayAck forwards an ack to the member that requested the ping. It returns false if
+// the ack matches no relay.
 func (p *Pool) relayAck(seq sequence) bool {
 	i := slices.IndexFunc(p.relays, func(r relay) bool { return r.seq == seq })
 	if i < 0 {
@@ -245,7 +243,7 @@ func (p *Pool) relayAck(seq sequence) bool {
 	return true
 }
 
-// tickRelays sends the nacks that are due and forgets old relays.
+// tickRelays sends the nacks that are due and drops expired relays.
 func (p *Pool) tickRelays() {
 	kept := p.relays[:0]
 	for _, r := range p.relays {
@@ -263,26 +261,26 @@ func (p *Pool) tickRelays() {
 	p.relays = kept
 }
 
-// An awareness is the local health multiplier (lifeguard IV-A): a member's
-// estimate of how slow it is itself. Zero is healthy. The more often its
-// probes fail, the longer it waits before it suspects others:
+// An awareness is the local health multiplier (lifeguard IV-A), a member's estimate
+// of its own slowness. Zero means healthy. The more often a member's probes fail,
+// the longer it waits before suspecting others:
 //
-//	a probe was acked              -1
-//	a probe failed                 +1
-//	a probe missed a nack          +1
-//	it had to refute a suspicion   +1
+//	probe was acked         -1
+//	probe failed            +1
+//	probe missed a nack     +1
+//	refuted a suspicion     +1
 //
-// Without it, a slow member would accuse healthy ones. Lifeguard was made to
-// prevent these false positives.
+// Without the multiplier, a slow member would accuse healthy ones. Lifeguard was
+// designed to prevent these false positives.
 type awareness struct {
 	score int // 0..max
 	max   int
 }
 
-// add changes the score by delta, within its bounds.
+// add adjusts the score by delta, clamping it to 0..max.
 func (a *awareness) add(delta int) { a.score = min(max(a.score+delta, 0), a.max) }
 
-// scale returns d, multiplied by the score plus one.
+// scale returns d multiplied by score+1.
 func (a *awareness) scale(d time.Duration) time.Duration {
 	return d * time.Duration(a.score+1)
 }

@@ -8,13 +8,12 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// pushPullScaleThreshold is the largest group in which the configured interval holds.
-// Each doubling of the group adds one interval. All state grows with the
-// group, so exchanging it as often as before would take too much of the
-// network.
+// pushPullScaleThreshold is the largest pool that uses the configured push-pull
+// interval unchanged. Each doubling beyond it adds one interval, because the full state
+// grows with the pool and exchanging it at a fixed rate would use too much bandwidth.
 const pushPullScaleThreshold = 32
 
-// scalePushPullInterval returns the interval between push-pulls in a group of n.
+// scalePushPullInterval returns the push-pull interval for a pool of n members.
 func scalePushPullInterval(interval time.Duration, n int) time.Duration {
 	if n <= pushPullScaleThreshold {
 		return interval
@@ -23,8 +22,8 @@ func scalePushPullInterval(interval time.Duration, n int) time.Duration {
 	return interval * time.Duration(doublings+1)
 }
 
-// tickPushPull exchanges all state with a random live member when it is time,
-// and sometimes with a failed one.
+// tickPushPull periodically exchanges full state with a random live member, and
+// occasionally with a failed one.
 func (p *Pool) tickPushPull() {
 	p.members.expire(p.now)
 	if p.now >= p.timers.pushPull {
@@ -40,7 +39,7 @@ func (p *Pool) tickPushPull() {
 	}
 }
 
-// pushPull exchanges all state with one random member for which fit holds.
+// pushPull exchanges full state with one random member that satisfies eligible.
 func (p *Pool) pushPull(eligible func(*member) bool) {
 	if p.departure.started {
 		return
@@ -50,11 +49,10 @@ func (p *Pool) pushPull(eligible func(*member) bool) {
 	}
 }
 
-// shouldReconnect decides at random whether this member tries to reach a failed one
-// in this interval. After a partition the two sides must find each other
-// again, though gossip to dead members has stopped. The whole group makes
-// about as many attempts as there are failed members, however large the group
-// is.
+// shouldReconnect decides at random whether to contact a failed member in this
+// interval. Reconnecting lets the two sides of a partition find each other after gossip
+// to dead members has stopped. The pool as a whole makes about one attempt per failed
+// member, regardless of its size.
 func (p *Pool) shouldReconnect() bool {
 	failed := 0
 	for _, m := range p.members.ring {
@@ -68,14 +66,14 @@ func (p *Pool) shouldReconnect() bool {
 	return p.cfg.Rand.IntN(max(p.members.live, 1)) < failed
 }
 
-// encodeState returns all that this member knows: the members, itself first, and the
-// clock and the newest of the user events.
+// encodeState encodes this member's full state: all members, starting with itself,
+// followed by the Lamport clock and the newest user events.
 func (p *Pool) encodeState() []byte {
 	return p.encodeStateWith(len(p.members.ring), p.members.records(p.now))
 }
 
-// encodeStateWith is state with only n of the other members, whose encoded records are
-// others.
+// encodeStateWith is like encodeState but includes only n peers, whose encoded records
+// are in others.
 func (p *Pool) encodeStateWith(n int, others []byte) []byte {
 	head := appendRecord(wire.AppendUvarint(nil, uint64(n+1)), p.self, p.now)
 	size := len(head) + len(others)
@@ -87,8 +85,8 @@ func (p *Pool) encodeStateWith(n int, others []byte) []byte {
 
 // encodeRecords returns the records of the members ms.
 func encodeRecords(ms []*member, now time.Duration) []byte {
-	// The state of a large group is a megabyte, so measure it first. A buffer
-	// that grows would leave several times that much garbage.
+	// The state of a large pool is about a megabyte, so compute its size first. Growing
+	// the buffer would produce several times that much garbage.
 	var buf [MaxName + MaxID + MaxTags + MaxName + 64]byte
 	size := 0
 	for _, m := range ms {
@@ -104,7 +102,7 @@ func encodeRecords(ms []*member, now time.Duration) []byte {
 // merge applies the sections of a push-pull.
 func (p *Pool) merge(sections []section) {
 	if !p.events.synced && len(p.joins) > 0 {
-		p.events.raiseFloor(sections) // events from before this member joined are not for it
+		p.events.raiseFloor(sections) // ignore events from before this member joined
 	}
 	for i := range sections {
 		switch s := &sections[i]; s.kind {
@@ -122,14 +120,13 @@ func (p *Pool) merge(sections []section) {
 	}
 }
 
-// mergeRecord applies one record from the member called sender. A record says
-// two things: the member was alive at this incarnation, and this is its state
-// now. mergeRecord applies them in this order.
+// mergeRecord applies one record received from sender. A record makes two claims, which
+// are applied in order: that the member was alive at this incarnation, and that it now
+// has the record's state.
 //
-// If the sender believes that a member is dead which is live here, this member
-// only suspects it, so that it has time to refute. So when a partition heals
-// and each side believes that the other is dead, nobody is declared dead by
-// mistake.
+// If the sender considers a member dead that is live locally, the member is only
+// suspected, so that it has time to refute. When a partition heals and each side
+// considers the other dead, no member is wrongly declared dead.
 func (p *Pool) mergeRecord(r record, sender []byte) {
 	m := p.members.byName[string(r.Name)]
 	if !r.state.Live() && m == nil {
@@ -157,11 +154,10 @@ func (p *Pool) mergeRecord(r record, sender []byte) {
 	}
 }
 
-// addDeadOrLeft adds a member that failed or left before this one heard of it.
-// The record says how long ago that was, so all forget the member at the same
-// time. In the second half of that time the record is ignored. Otherwise a
-// member that has just forgotten another could learn of it again from one that
-// will forget it a little later.
+// addDeadOrLeft adds a member that failed or left before this member learned of it. The
+// record's age lets all members reap it at the same time. A record older than half of
+// ReapAfter is ignored; otherwise a member that was just reaped could be relearned from
+// a peer that will reap it slightly later.
 func (p *Pool) addDeadOrLeft(r record) {
 	if r.age >= p.cfg.ReapAfter/2 {
 		return

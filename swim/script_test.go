@@ -14,26 +14,26 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// TestScripts runs the golden scripts. The verbs, one method each below:
+// TestScripts runs the golden scripts. Each verb is a method of scriptRunner:
 //
-//	group N [latency= jitter= seed=]     N members n1..nN at hosts 1..N, settled
-//	config KEY=VALUE...                  for the members started from here on; alike=TAG
-//	                                     refuses newcomers with another value of a tag
+//	group N [latency= jitter= seed=]     start members n1..nN on hosts 1..N and converge
+//	config KEY=VALUE...                  configure members started later; alike=TAG
+//	                                     rejects new members with another value of TAG
 //	start NAME [host= id= label= inc= tag=k:v,...]
-//	join NAME HOST                       through the member at that host
-//	crash | leave NAME                   stop at once | in good order
-//	restart NAME [host= id= also=]       a crashed one, with nothing remembered; it can
-//	                                     be reached at the other host, too
+//	join NAME HOST                       join through the member on HOST
+//	crash | leave NAME                   stop abruptly | gracefully
+//	restart NAME [host= id= also=]       restart a crashed member with no state; also=
+//	                                     makes it reachable on a second host
 //	force-leave NAME BY, tags NAME k:v,...
 //	cut A B, cut-datagrams A B (or hosts), partition A,B|C,D, heal, loss PERCENT
 //	slow NAME DURATION, stall NAME blocked= awake=
-//	show events|trace|wire [but=NAME]    what a run prints, no events about NAME
+//	show events|trace|wire [but=NAME]    select the output; but= hides events about NAME
 //	run DURATION, until agree DURATION
-//	fire NAME EVENT [PAYLOAD] [count=]   a user event
+//	fire NAME EVENT [PAYLOAD] [count=]   fire a user event
 //	members NAME, views, stats NAME
-//	rtt A B                              what their coordinates predict
-//	declared                             which members were taken for dead, and by which, since the group settled
-//	tell NAME, raw NAME                  a datagram of the claims, or bytes, below
+//	rtt A B                              print the RTT predicted by the coordinates
+//	declared                             print who declared whom dead since the group verb
+//	tell NAME, raw NAME                  send NAME the claims or bytes on the next lines
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
 		s := &scriptRunner{g: newCluster(t, 1), show: "events"}
@@ -50,7 +50,7 @@ func TestScripts(t *testing.T) {
 type scriptRunner struct {
 	g            *cluster
 	show         string
-	hidden       string // no events about this member
+	hidden       string // member whose events are not printed
 	lines        []string
 	config       script.Command
 	downLinks    map[[2]int]bool
@@ -86,10 +86,10 @@ func (s *scriptRunner) startCluster(c script.Command) string {
 	s.g.jitter = c.Duration("jitter", 0)
 	s.g.startAll(n)
 	if !s.g.runUntil(time.Minute, s.g.converged) {
-		return "the group does not settle"
+		return "the cluster did not converge"
 	}
 	s.g.run(10 * time.Second)
-	// Scripts count from here.
+	// Script output and times start here.
 	s.lines, s.declarations = nil, nil
 	s.g.epoch = s.g.now
 	return ""
@@ -131,7 +131,7 @@ func (s *scriptRunner) configure(cfg *Config) {
 	}
 }
 
-// start serves start and restart.
+// start implements the start and restart verbs.
 func (s *scriptRunner) start(c script.Command) string {
 	name := c.Arg(0)
 	host, id := len(s.g.nodes)+1, "id-"+name
@@ -158,8 +158,8 @@ func (s *scriptRunner) start(c script.Command) string {
 	return ""
 }
 
-// checkSameTag is a Config.Refuse: it lets no two live members have different values of
-// a tag.
+// checkSameTag implements Config.Refuse. It requires all live members that have the tag
+// to have the same value for it.
 func checkSameTag(tag string, candidates, members []Member) error {
 	for _, n := range candidates {
 		for _, m := range members {
@@ -191,7 +191,7 @@ func formatTags(tags map[string]string) string {
 	return strings.Join(b, ",")
 }
 
-// join starts a join and prints how it ended.
+// join starts a join and prints its result.
 func (s *scriptRunner) join(c script.Command) string {
 	n := s.g.node(c.Arg(0))
 	host, err := strconv.Atoi(c.Arg(1))
@@ -201,7 +201,7 @@ func (s *scriptRunner) join(c script.Command) string {
 	n.joins = nil
 	s.g.join(n, host)
 	if !s.g.runUntil(time.Minute, func() bool { return len(n.joins) > 0 }) {
-		return "the join does not end"
+		return "the join did not complete"
 	}
 	result := "joined"
 	if err := n.joins[0].Err; err != nil {
@@ -241,7 +241,7 @@ func (s *scriptRunner) onUserEvent(n *node, e UserEvent) {
 	}
 }
 
-// onSent prints a datagram in words under "show wire".
+// onSent prints a summary of each datagram when "show wire" is active.
 func (s *scriptRunner) onSent(from, to netip.AddrPort, b []byte) {
 	if s.show != "wire" {
 		return

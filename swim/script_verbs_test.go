@@ -57,7 +57,7 @@ func (s *scriptRunner) cut(c script.Command) string {
 	return ""
 }
 
-// host returns the host of a node, or the number itself.
+// host parses arg as a host number or resolves it as a node name.
 func (s *scriptRunner) host(arg string) int {
 	if n, err := strconv.Atoi(arg); err == nil {
 		return n
@@ -97,7 +97,7 @@ func (s *scriptRunner) slow(c script.Command) string {
 	return ""
 }
 
-// stall lets a node run only for awake after each time blocked.
+// stall makes a node alternate between pausing for blocked and running for awake.
 func (s *scriptRunner) stall(c script.Command) string {
 	s.g.node(c.Arg(0)).stall = stall{c.Duration("blocked", 0), c.Duration("awake", 0), s.g.now}
 	return ""
@@ -126,7 +126,7 @@ func (s *scriptRunner) doRun(c script.Command) string {
 	return s.flush()
 }
 
-// until runs until all nodes that are up see exactly the nodes that are up.
+// until runs until the views of all running nodes have converged.
 func (s *scriptRunner) until(c script.Command) string {
 	d, err := time.ParseDuration(c.Arg(1))
 	if err != nil {
@@ -149,8 +149,7 @@ func (s *scriptRunner) members(c script.Command) string {
 	return strings.Join(b, "\n")
 }
 
-// views prints what each member believes. Members with the same view share a
-// line.
+// views prints each member's view of the pool. Members with the same view share a line.
 func (s *scriptRunner) views(script.Command) string {
 	nodesByView := map[string][]string{}
 	var order []string
@@ -175,7 +174,7 @@ func (s *scriptRunner) views(script.Command) string {
 	return strings.Join(b, "\n")
 }
 
-// stats prints the counters that are not zero, except those of traffic.
+// stats prints the nonzero counters, excluding traffic.
 func (s *scriptRunner) stats(c script.Command) string {
 	st := s.g.node(c.Arg(0)).pool.Stats()
 	st.Traffic = Traffic{}
@@ -188,12 +187,12 @@ func (s *scriptRunner) stats(c script.Command) string {
 	return strings.Join(b, ", ")
 }
 
-// A deathDeclaration is that a suspicion of a member ended at another one, which so
-// declared it dead.
+// A deathDeclaration records that an observer declared a member dead when its suspicion
+// expired.
 type deathDeclaration struct{ subject, observer string }
 
-// declared prints which members were declared dead, how often, and by which
-// others, in the order in which the members started.
+// declared prints, in start order, each member that was declared dead, how many times,
+// and by which peers.
 func (s *scriptRunner) declared(script.Command) string {
 	var b []string
 	for _, n := range s.g.nodes {
@@ -217,9 +216,9 @@ func (s *scriptRunner) declared(script.Command) string {
 	return strings.Join(b, "\n")
 }
 
-// sendClaims sends a datagram of claims to a member. A claim is "STATE NAME
-// INCARNATION ACCUSER [ID]", or "alive NAME INCARNATION HOST ID [MIN-MAX]"
-// with the range of protocols, or "unknown KIND".
+// sendClaims implements the tell verb, which sends a datagram of claims to a member.
+// Each input line is "STATE NAME INCARNATION ACCUSER [ID]", "unknown KIND", or "alive
+// NAME INCARNATION HOST ID [MIN-MAX]", where MIN-MAX is the protocol range.
 func (s *scriptRunner) sendClaims(c script.Command) string {
 	n := s.g.node(c.Arg(0))
 	b := appendHeader(nil, n.pool.cfg.Label)
@@ -256,7 +255,8 @@ func (s *scriptRunner) sendClaims(c script.Command) string {
 	return s.flush()
 }
 
-// sendRaw sends bytes to a member: quoted text with Go escapes.
+// sendRaw implements the raw verb, which sends each input line to a member as a
+// datagram. Lines may use Go string escapes.
 func (s *scriptRunner) sendRaw(c script.Command) string {
 	n := s.g.node(c.Arg(0))
 	for _, line := range strings.Split(c.Input, "\n") {

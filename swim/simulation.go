@@ -8,20 +8,20 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// Said is one statement in a message. It is for programs that watch a group
-// from outside, such as a simulator or a packet analyser.
+// Said is one decoded statement in a message. It is for programs that observe a pool
+// from outside, such as simulators and packet analyzers.
 type Said struct {
 	Kind        string // "ping", "ack", "nack", "ping-req", or the name of a State
-	Seq         uint32 // only in the first four: connects an answer with its ping
-	Name        []byte // the member that it is about or meant for; shares memory with the message
+	Seq         uint32 // first four kinds only: matches a response to its ping
+	Name        []byte // the subject or target member; aliases the message
 	Incarnation Incarnation
-	Addr        netip.AddrPort // with Alive, and in an exchange of state
-	Accuser     []byte         // with a State other than Alive: the member that says so
+	Addr        netip.AddrPort // set for Alive and in push-pull records
+	Accuser     []byte         // the member making the claim; unset for Alive
 }
 
-// Inspect returns the statements in a datagram or in a frame of a stream. It
-// ignores the group's label and the checksum, and stops at the first part that
-// it cannot read. It leaves out user events and exchanges of state.
+// Inspect returns the statements in a datagram or stream frame. It ignores the label
+// and the checksum, and stops at the first section that it cannot read. It omits user
+// events and push-pull state.
 func Inspect(b []byte) iter.Seq[Said] {
 	return func(yield func(Said) bool) {
 		for kind, section := range sectionsOf(b) {
@@ -33,7 +33,7 @@ func Inspect(b []byte) iter.Seq[Said] {
 	}
 }
 
-// InspectState is Inspect for the members in an exchange of state.
+// InspectState is like Inspect but returns the member records of a push-pull.
 func InspectState(b []byte) iter.Seq[Said] {
 	return func(yield func(Said) bool) {
 		for kind, section := range sectionsOf(b) {
@@ -71,7 +71,7 @@ func (c *claim) toSaid() Said {
 	return Said{Kind: c.state.String(), Name: c.Name, Incarnation: c.incarnation, Addr: c.Addr, Accuser: c.accuser}
 }
 
-// inspect reads one section. ok is false if the section is of another kind.
+// inspect decodes one section. ok is false unless it is a probe message or a claim.
 func inspect(kind sectionKind, body *wire.Reader) (s Said, ok bool) {
 	var c claim
 	switch kind {
@@ -90,10 +90,9 @@ func inspect(kind sectionKind, body *wire.Reader) (s Said, ok bool) {
 
 var probeKindNames = [...]string{kindPing: "ping", kindAck: "ack", kindNack: "nack", kindPingReq: "ping-req"}
 
-// Learn makes this Pool know the members of all the others at once, as if the
-// group had existed for a long time. It causes no events and no gossip. It is
-// for simulations of large groups, in which joining would take most of the
-// time.
+// Learn adds the member behind each Pool in pools, as if the gossip pool had converged
+// long ago. It produces no events and no gossip. It is for simulations of large pools,
+// where joining would dominate the running time.
 func (p *Pool) Learn(now time.Duration, pools []*Pool) {
 	p.setNow(now)
 	s := &p.members

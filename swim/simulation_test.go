@@ -20,7 +20,7 @@ func TestInspectReturnsTheStatementsOfAMessage(t *testing.T) {
 		got = append(got, fmt.Sprintf("%s %s %d %d", s.Kind, s.Name, s.Seq, s.Incarnation))
 	}
 	if want := []string{"ping-req b 7 0", "alive b 0 3", "dead b 0 3"}; !slices.Equal(got, want) {
-		t.Errorf("%q, want %q", got, want)
+		t.Errorf("Inspect() = %q, want %q", got, want)
 	}
 }
 
@@ -32,7 +32,7 @@ func FuzzInspect(f *testing.F) {
 			n++
 		}
 		if n > len(b) {
-			t.Errorf("%d things in %d bytes", n, len(b))
+			t.Errorf("Inspect yielded %d statements from only %d bytes", n, len(b))
 		}
 	})
 }

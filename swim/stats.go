@@ -1,7 +1,7 @@
 package swim
 
-// Stats counts events since the Pool was made. Fields marked as gauges hold
-// present values.
+// Stats holds counters accumulated since the Pool was created. Fields marked as gauges
+// hold current values.
 type Stats struct {
 	Traffic Traffic
 	Dropped Dropped
@@ -9,13 +9,13 @@ type Stats struct {
 	Places  Places
 	Events  EventStats
 
-	Suspicions uint64 // suspicions that began here, raised by this member or by another
+	Suspicions uint64 // suspicions started locally, whichever member raised them
 	Refuted    uint64 // accusations that this member has refuted
-	Failed     uint64 // members declared dead, here or by others
+	Failed     uint64 // members declared dead, locally or by peers
 	Conflicts  uint64 // claims to a name that belongs to another node
-	PushPulls  uint64 // exchanges of all state that were completed, on either side
+	PushPulls  uint64 // completed push-pulls, as initiator or responder
 
-	Queued int // gauge: updates that wait to be gossiped
+	Queued int // gauge: updates waiting to be gossiped
 	Health int // gauge: the local health multiplier, 0 is healthy
 }
 
@@ -23,46 +23,46 @@ type Stats struct {
 type Traffic struct {
 	PacketsIn, PacketsOut uint64
 	BytesIn, BytesOut     uint64
-	Streams               uint64 // exchanges that this member began
-	StreamErrors          uint64 // how many of them failed or timed out
+	Streams               uint64 // exchanges started by this member
+	StreamErrors          uint64 // exchanges that failed or timed out
 }
 
-// Dropped counts what was dropped or ignored, by reason.
+// Dropped counts dropped or ignored input, by reason.
 type Dropped struct {
-	Malformed   uint64 // damaged, truncated, or out of bounds
+	Malformed   uint64 // corrupt, truncated, or out of range
 	Oversized   uint64 // messages over MaxPacket or MaxStream
 	Version     uint64 // the message or its sender has no version in common with this member
-	Unmatched   uint64 // acks that no ping waits for: too late, or replayed
-	Label       uint64 // messages of another group
+	Unmatched   uint64 // late or replayed acks that match no ping
+	Label       uint64 // messages for another pool
 	Misdirected uint64 // pings for another name
 	Unknown     uint64 // sections of an unknown kind, skipped
-	Strangers   uint64 // newcomers that Config.Refuse kept out
-	Full        uint64 // there were too many members, updates, relays or exchanges
+	Strangers   uint64 // new members rejected by Config.Refuse
+	Full        uint64 // members, updates, relays or exchanges over their limit
 }
 
-// Probes counts the work of the failure detector.
+// Probes counts failure detector activity.
 type Probes struct {
 	Sent     uint64 // direct pings, one in each protocol period
 	Indirect uint64 // ping-reqs
-	Streams  uint64 // pings by stream
+	Streams  uint64 // pings over streams
 	Relayed  uint64 // pings on behalf of other members
 	Failed   uint64 // protocol periods that ended without an ack
-	Nacks    uint64 // received
+	Nacks    uint64 // nacks received
 }
 
 // EventStats counts user events.
 type EventStats struct {
 	Fired  uint64 // sent by this member
 	Heard  uint64 // accepted from other members
-	Old    uint64 // ignored: from before this member joined, or too old to tell whether they are new
-	Queued int    // gauge: events that wait to be gossiped
+	Old    uint64 // ignored: fired before this member joined, or too old to deduplicate
+	Queued int    // gauge: events waiting to be gossiped
 }
 
-// Places counts the work on network coordinates.
+// Places counts network coordinate updates.
 type Places struct {
-	Updates uint64 // round trips that moved this member's coordinate
-	Refused uint64 // round trips that were ignored: the coordinate or the time was out of bounds
-	Resets  uint64 // how often this member's coordinate went out of bounds and was reset
+	Updates uint64 // measurements that updated this member's coordinate
+	Refused uint64 // measurements ignored because the coordinate or RTT was out of range
+	Resets  uint64 // times this member's coordinate went out of range and was reset
 }
 
 // Stats returns the counters.

@@ -10,35 +10,35 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// maxExchanges bounds the exchanges over streams that are under way.
+// maxExchanges limits the number of concurrent stream exchanges.
 const maxExchanges = 64
 
 var (
-	errTimeout         = errors.New("no answer over the stream in time")
-	errBusy            = errors.New("too many exchanges over streams are under way")
-	errUnexpectedReply = errors.New("an answer that was not asked for")
+	errTimeout         = errors.New("timed out waiting for a stream reply")
+	errBusy            = errors.New("too many concurrent stream exchanges")
+	errUnexpectedReply = errors.New("unexpected stream reply")
 )
 
-// purpose says what an exchange over a stream is for.
+// purpose identifies what a stream exchange is for.
 type purpose uint8
 
 const (
 	forProbe    purpose = iota // fallback ping
-	forPushPull                // periodic exchange of state, or reconnect
+	forPushPull                // periodic push-pull or reconnect
 	forJoin                    // either exchange of a join
 )
 
-// An exchange is a Stream whose reply has not come yet.
+// An exchange is a Stream that is waiting for its reply.
 type exchange struct {
 	id      StreamID
 	purpose purpose
-	due     time.Duration // when it fails without a reply
+	due     time.Duration // deadline for the reply
 	seq     sequence      // forProbe
 	join    *join         // forJoin
 }
 
-// startExchange asks the driver to send body to an address over a stream. It
-// returns false if too many exchanges are under way.
+// startExchange asks the driver to send body over a stream. It returns false if too
+// many exchanges are in flight.
 func (p *Pool) startExchange(x exchange, to netip.AddrPort, body []byte) bool {
 	if len(p.exchanges) >= maxExchanges {
 		p.stats.Dropped.Full++
@@ -52,20 +52,20 @@ func (p *Pool) startExchange(x exchange, to netip.AddrPort, body []byte) bool {
 	return true
 }
 
-// frame makes a complete message out of sections.
+// frame wraps encoded sections in a complete message.
 func (p *Pool) frame(body []byte) []byte {
 	b := make([]byte, 0, fixedHeaderSize+1+len(p.cfg.Label)+len(body))
 	return p.countBytesOut(setChecksum(append(appendHeader(b, p.cfg.Label), body...)))
 }
 
-// countBytesOut counts the bytes of a message that is about to be sent over a
-// stream.
+// countBytesOut adds an outgoing stream message to the traffic statistics and returns
+// it.
 func (p *Pool) countBytesOut(b []byte) []byte {
 	p.stats.Traffic.BytesOut += uint64(len(b))
 	return b
 }
 
-// tickStreams ends the exchanges that took too long.
+// tickStreams fails the exchanges that have timed out.
 func (p *Pool) tickStreams() {
 	for {
 		i := slices.IndexFunc(p.exchanges, func(x exchange) bool { return p.now >= x.due })
@@ -76,9 +76,9 @@ func (p *Pool) tickStreams() {
 	}
 }
 
-// StreamReply ends an exchange that a Stream effect asked for. b is the frame
-// that came back; otherwise err says why none did. A reply to an exchange that
-// has ended or never existed is ignored.
+// StreamReply completes the exchange that a Stream effect requested. b is the reply
+// frame, or err is the reason that none arrived. Replies to completed or unknown
+// exchanges are ignored.
 func (p *Pool) StreamReply(now time.Duration, id StreamID, b []byte, err error) {
 	p.setNow(now)
 	if !p.departure.done {
@@ -120,20 +120,19 @@ func (p *Pool) finishExchange(id StreamID, b []byte, err error) {
 	}
 }
 
-// decodeStream decodes a message from a stream.
+// decodeStream decodes a message received over a stream.
 func (p *Pool) decodeStream(b []byte) ([]section, error) {
 	p.stats.Traffic.BytesIn += uint64(len(b))
 	if len(b) > MaxStream {
 		p.stats.Dropped.Oversized++
-		return nil, fmt.Errorf("message of %d bytes, at most %d", len(b), MaxStream)
+		return nil, fmt.Errorf("message of %d bytes exceeds the limit of %d", len(b), MaxStream)
 	}
 	return p.decodeMessage(nil, b)
 }
 
-// IsState reports whether a request over a stream brings all that another
-// member knows, and so asks for all that this one knows. In a large group such
-// a request takes as long as thousands of others. So a driver should serve
-// only a few at a time.
+// IsState reports whether a stream request is a push-pull, which carries the sender's
+// full state and requests this member's. In a large pool, a push-pull costs as much as
+// thousands of other requests, so a driver should serve only a few at a time.
 func IsState(b []byte) bool {
 	r := wire.NewReader(b)
 	r.Take(fixedHeaderSize)
@@ -141,9 +140,9 @@ func IsState(b []byte) bool {
 	return sectionKind(r.Byte()) == kindMembers
 }
 
-// StreamRequest handles a Stream that another member has opened, and returns
-// the frame to write back. An error says what is wrong with the request. The
-// driver then closes the connection. The Pool does not keep b.
+// StreamRequest handles a request on a stream that another member opened, and returns
+// the reply frame. If it returns an error, the request is invalid and the driver should
+// close the connection. The Pool does not retain b.
 func (p *Pool) StreamRequest(now time.Duration, from netip.AddrPort, b []byte) (reply []byte, err error) {
 	p.setNow(now)
 	sections, err := p.decodeStream(b)
@@ -171,5 +170,5 @@ func (p *Pool) StreamRequest(now time.Duration, from netip.AddrPort, b []byte) (
 			return p.frame(p.encodeState()), nil
 		}
 	}
-	return nil, fmt.Errorf("swim: serve stream from %v: nothing to answer in it", from)
+	return nil, fmt.Errorf("swim: serve stream from %v: message contains no request for this member", from)
 }

@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// maxConfirmations is K of lifeguard IV-B: how many accusers beyond the first
-// bring a suspicion down to its shortest time.
+// maxConfirmations is K in lifeguard IV-B: the number of accusers beyond the first that
+// reduce a suspicion to its minimum timeout.
 const maxConfirmations = 3
 
-// A suspicion runs while a member is Suspect. At its end the member is
-// declared dead, unless it has refuted.
+// A suspicion is the timer that runs while a member is Suspect. When it expires, the
+// member is declared dead unless it has refuted.
 //
-// A suspicion starts long, and each independent accuser shortens it. If one
-// slow member suspects everybody, nobody agrees, and the suspects have time to
-// refute. A dead member is accused by all:
+// The timeout starts long, and each independent accuser shortens it. If one slow member
+// suspects all its peers, no other member confirms, and the suspects have time to
+// refute. A member that is really dead is accused by every peer:
 //
 //	timeout   max |*
 //	              |      *
@@ -27,23 +27,22 @@ type suspicion struct {
 	start    time.Duration
 	min, max time.Duration
 	k        int      // how many confirmations bring the timeout to min
-	accusers accusers // the first accuser and those that confirmed, at most k+1
+	accusers accusers // the first accuser and the confirming ones, at most k+1
 	declared bool     // another member has already declared the suspect dead
 
-	warnBefore time.Duration // how long before the end the suspect is warned; 0: never
+	warnBefore time.Duration // how long before expiry to warn the suspect; 0 means never
 	warnedAt   time.Duration // when the suspect was warned, or Never
 }
 
-// accusers holds the names of the members that suspect another one.
+// accusers holds the names of the members that suspect a given member.
 type accusers []string
 
 // String lists the names.
 func (a accusers) String() string { return strings.Join(a, ", ") }
 
-// due returns when the suspicion ends. If another member has already declared
-// the suspect dead, this member need not wait for confirmations. It also takes
-// a tenth off the shortest time, because the news of the suspicion took a
-// while to arrive.
+// due returns when the suspicion expires. If another member has already declared the
+// suspect dead, there is no need to wait for confirmations, and the minimum timeout is
+// reduced by a tenth to allow for the time that the suspicion took to arrive.
 func (s *suspicion) due() time.Duration {
 	due := s.start + suspicionTimeout(s.min, s.max, len(s.accusers)-1, s.k)
 	switch {
@@ -55,9 +54,9 @@ func (s *suspicion) due() time.Duration {
 	return due
 }
 
-// nextAction returns when to warn the suspect or, if that is not to be done, when
-// the suspicion ends. A suspect that k other members have accused too gets no
-// warning: it would not answer.
+// nextAction returns when to warn the suspect or, if no warning is pending, when the
+// suspicion expires. A suspect with k confirmations is not warned, because it would not
+// respond.
 func (s *suspicion) nextAction() time.Duration {
 	if s.warnBefore == 0 || s.warnedAt != Never || s.k > 0 && len(s.accusers) > s.k {
 		return s.due()
@@ -75,9 +74,9 @@ func (s *suspicion) confirm(accuser string) bool {
 	return true
 }
 
-// suspicionTimeout is the formula of lifeguard IV-B. It falls from most
-// without a confirmation to least with k of them. It falls with the logarithm,
-// so the first confirmations count most.
+// suspicionTimeout implements the formula in lifeguard IV-B. The timeout falls from
+// longest with no confirmations to shortest with k. The decrease is logarithmic, so the
+// first confirmations have the most effect.
 func suspicionTimeout(shortest, longest time.Duration, confirmed, k int) time.Duration {
 	if k < 1 {
 		return shortest
@@ -86,7 +85,7 @@ func suspicionTimeout(shortest, longest time.Duration, confirmed, k int) time.Du
 	return max(shortest, longest-time.Duration(fraction*float64(longest-shortest)))
 }
 
-// minSuspicionTimeout is Min of lifeguard IV-B in a group of n live members.
+// minSuspicionTimeout returns Min from lifeguard IV-B for a pool of n live members.
 func minSuspicionTimeout(mult, n int, interval time.Duration) time.Duration {
 	scale := max(1, math.Log10(float64(max(n, 1))))
 	return time.Duration(float64(mult) * scale * float64(interval))
@@ -100,8 +99,8 @@ func (p *Pool) newSuspicion(accuser string) *suspicion {
 	if !p.cfg.Disable.Buddy {
 		s.warnBefore = p.cfg.ProbeTimeout
 	}
-	// Waiting for confirmations makes sense only if K others can confirm. Three
-	// members cannot: the suspect, its accuser and this member.
+	// Wait for confirmations only if K other members can provide them. The suspect, its
+	// accuser and this member cannot.
 	if !p.cfg.Disable.Suspicion && n-2 >= maxConfirmations {
 		s.max, s.k = shortest*time.Duration(p.cfg.SuspicionMaxMult), maxConfirmations
 	}
@@ -111,7 +110,7 @@ func (p *Pool) newSuspicion(accuser string) *suspicion {
 // suspects holds the members under suspicion, oldest suspicion first.
 type suspects struct {
 	list []*member
-	due  time.Duration // when to warn one of them or declare it dead, or Never
+	due  time.Duration // time of the next warning or expiry, or Never
 }
 
 func (s *suspects) add(m *member) {
@@ -126,7 +125,7 @@ func (s *suspects) remove(m *member) {
 	}
 }
 
-// refresh recomputes due after a suspicion has begun, ended or become shorter.
+// refresh recomputes due after a suspicion is added, removed or shortened.
 func (s *suspects) refresh() {
 	s.due = Never
 	for _, m := range s.list {
@@ -148,8 +147,8 @@ func (s *suspects) expired(now time.Duration) *member {
 	return nil
 }
 
-// tickSuspects warns suspects shortly before the end, and declares those dead
-// that did not refute in time.
+// tickSuspects warns suspects shortly before their suspicion expires, and declares a
+// suspect dead if it has not refuted in time.
 func (p *Pool) tickSuspects() {
 	for {
 		m := p.suspects.expired(p.now)
@@ -165,9 +164,8 @@ func (p *Pool) tickSuspects() {
 	}
 }
 
-// warnSuspect tells a suspect that it is about to be declared dead. If either member
-// was cut off for a moment, the suspicion or its refutation may have been
-// lost.
+// warnSuspect notifies a suspect that it is about to be declared dead. The suspicion or
+// its refutation may have been lost if either member was briefly partitioned.
 func (p *Pool) warnSuspect(m *member) {
 	traceSuspectWarned.Hit()
 	m.suspicion.warnedAt = p.now
@@ -175,22 +173,20 @@ func (p *Pool) warnSuspect(m *member) {
 	p.sendAccusation(m)
 }
 
-// sendAccusation tells m what this member believes about it, so that m can refute.
+// sendAccusation sends m this member's view of its state, so that m can refute.
 func (p *Pool) sendAccusation(m *member) { p.send(m.Addr, appendClaim(nil, m, p.self.Name)) }
 
-// A silence is a time in which this member hears from nobody: neither from the
-// member that it probes nor from any other. Either all others are down, or
-// this member is cut off itself. The first message after the silence shows
-// that it was cut off.
+// silence detects periods in which this member receives no messages, from its probe
+// target or any other peer. Either all peers are down or this member is partitioned. A
+// message that ends such a period shows that it was a partition.
 type silence struct {
-	lastContact time.Duration // when a message of another member last arrived
-	isolated    bool          // a probe has failed since then, and no message arrived during it
+	lastContact time.Duration // when the last message from a peer arrived
+	isolated    bool          // whether a later probe failed with no message received during it
 }
 
-// recordContact notes that a message of another member has arrived. If that ends
-// a silence, this member was the one that was cut off. The members that it
-// accused meanwhile could neither hear of it nor refute it, so it tells them
-// now.
+// recordContact records that a message from a peer has arrived. If this member was
+// isolated, the peers that it accused in that time could neither receive nor refute the
+// accusations, so it resends them now.
 func (p *Pool) recordContact() {
 	since := p.lastContact
 	p.lastContact = p.now

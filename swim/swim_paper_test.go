@@ -10,19 +10,19 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// The tests in this file are named after what the paper says: swim is Das,
-// Gupta, Motivala, "SWIM: Scalable Weakly-consistent Infection-style Process
-// Group Membership Protocol", DSN 2002. All are in virtual time.
+// The tests in this file check statements from the SWIM paper: Das, Gupta, Motivala,
+// "SWIM: Scalable Weakly-consistent Infection-style Process Group Membership Protocol",
+// DSN 2002. They all run in virtual time.
 
-// usePlainSWIM configures a member as in the paper: without Lifeguard and streams.
+// usePlainSWIM configures a member as in the paper, without Lifeguard or streams.
 func usePlainSWIM(c *Config) {
 	c.Disable = Disable{Health: true, Suspicion: true, Buddy: true, StreamProbe: true}
 	c.PushPullInterval, c.ReconnectInterval = 0, 0
 }
 
-// swim 3.1: a failure is first detected in protocol period e/(e-1) = 1.582 on
-// average, whatever n is. The test counts the period in which the probe
-// begins. Its result is known at the end of that period.
+// swim 3.1: on average, a failure is first detected in protocol period e/(e-1) = 1.582,
+// independent of n. The test counts the period in which the probe starts, although the
+// result is known only at the end of that period.
 func TestFirstDetectionTakesOnePoint58Periods(t *testing.T) {
 	for _, n := range []int{8, 16, 32, 64, 128}[:testdepth.Pick(1, 3, 5)] {
 		periods, trials := 0.0, 40+1200/n
@@ -41,25 +41,24 @@ func TestFirstDetectionTakesOnePoint58Periods(t *testing.T) {
 			victim.up, detected = false, 0
 			crashed := g.now
 			g.runUntil(time.Minute, func() bool { return detected != 0 })
-			probeStart := detected - time.Second // the suspicion ends the period of the probe
+			probeStart := detected - time.Second // the suspicion starts at the end of the probe's period
 			periods += math.Ceil((probeStart - crashed).Seconds())
-			// It refutes: it was away only for a moment.
+			// Resume the victim so that it refutes the suspicion.
 			victim.up, victim.nextTick = true, Never
 			g.applyEffects(victim)
 			g.run(3 * time.Second)
 		}
 		mean := periods / float64(trials)
 		want := math.E / (math.E - 1)
-		tolerance := 4 * 0.97 / math.Sqrt(float64(trials)) // four standard errors of the geometric
+		tolerance := 4 * 0.97 / math.Sqrt(float64(trials)) // four standard errors of the geometric distribution
 		if math.Abs(mean-want) > tolerance {
-			t.Errorf("n = %d: detected in period %.3f on average of %d, want %.3f +- %.3f", n, mean, trials, want, tolerance)
+			t.Errorf("n = %d: mean detection period = %.3f over %d trials, want %.3f +- %.3f", n, mean, trials, want, tolerance)
 		}
 	}
 }
 
-// swim 5: the message load of a member does not depend on the size of the
-// group. In a protocol period it sends a ping and an ack, and receives as
-// many.
+// swim 5: the message load per member does not depend on the size of the pool. In each
+// protocol period, a member sends and receives one ping and one ack.
 func TestMessageLoadPerMemberIsConstant(t *testing.T) {
 	for _, n := range []int{8, 16, 55, 128}[:testdepth.Pick(2, 3, 4)] {
 		g := newCluster(t, 3)
@@ -69,19 +68,19 @@ func TestMessageLoadPerMemberIsConstant(t *testing.T) {
 		g.sent = 0
 		g.run(30 * time.Second)
 		if load := float64(g.sent) / float64(n) / 30; math.Abs(load-2) > 0.05 {
-			t.Errorf("n = %d: %.2f messages sent a member and period, want 2", n, load)
+			t.Errorf("n = %d: %.2f messages sent per member per period, want 2", n, load)
 		}
 	}
 }
 
-// swim 4.1: infection-style dissemination reaches all members in O(log n)
-// protocol periods, by pings and acks alone.
+// swim 4.1: infection-style dissemination reaches all members in O(log n) protocol
+// periods, using only pings and acks.
 func TestDisseminationReachesEveryoneInLogPeriods(t *testing.T) {
 	for _, n := range []int{8, 32, 128}[:testdepth.Pick(1, 2, 3)] {
 		worst := time.Duration(0)
 		g := newCluster(t, uint64(n))
-		// With the default multiplier about one update in a hundred misses a member,
-		// which then gets it by push-pull. This test has no push-pull.
+		// With the default multiplier, about 1% of updates miss a member and reach it
+		// only by push-pull, which this test disables.
 		g.conf = func(c *Config) { usePlainSWIM(c); c.RetransmitMult = 10 }
 		updated := 0
 		g.onEvent = func(_ *node, e Event) {
@@ -91,7 +90,7 @@ func TestDisseminationReachesEveryoneInLogPeriods(t *testing.T) {
 		}
 		g.startConverged(n)
 		g.run(10 * time.Second)
-		for _, m := range g.nodes { // from here on pings and acks alone
+		for _, m := range g.nodes { // disable gossip, leaving only pings and acks
 			m.pool.cfg.GossipInterval = time.Hour
 		}
 		for i := range 8 {
@@ -103,7 +102,7 @@ func TestDisseminationReachesEveryoneInLogPeriods(t *testing.T) {
 			}
 			g.applyEffects(origin)
 			if !g.runUntil(2*time.Minute, func() bool { return updated == n-1 }) {
-				t.Fatalf("n = %d: only %d of %d heard", n, updated, n-1)
+				t.Fatalf("n = %d: %d members received the update, want %d", n, updated, n-1)
 			}
 			worst = max(worst, g.now-start)
 			g.run(30 * time.Second)
@@ -137,7 +136,7 @@ func TestTwoProbesOfOneMemberAreAtMost2nMinus1Apart(t *testing.T) {
 	}
 }
 
-// The same holds while members come and go: no member is skipped in a pass.
+// No member is skipped in a pass, even while members are added and removed.
 func TestEveryMemberIsProbedInEachPass(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	s := members{byName: map[string]*member{}}
@@ -211,18 +210,18 @@ func TestUpdateIsSentAtMostLambdaLogNTimes(t *testing.T) {
 		limit := 4 * int(math.Ceil(math.Log10(float64(n+1))))
 		for host, k := range sent {
 			if k != limit {
-				t.Errorf("n = %d: host %d sent it %d times, want %d", n, host, k, limit)
+				t.Errorf("n = %d: host %d sent the update %d times, want %d", n, host, k, limit)
 			}
 		}
 		if len(sent) != n {
-			t.Errorf("n = %d: %d members passed it on", n, len(sent))
+			t.Errorf("n = %d: %d members gossiped the update, want all", n, len(sent))
 		}
 	}
 }
 
-// swim 3.1 and 3.3: a probe of a live member fails if the direct ping or its
-// ack is lost, and each of the k indirect ones too. That is (1-q^2)(1-q^4)^k
-// if q is the probability of timely delivery.
+// swim 3.1 and 3.3: a probe of a live member fails if the direct ping or its ack is
+// lost and all k indirect probes fail too. If q is the probability of timely delivery,
+// this happens with probability (1-q^2)(1-q^4)^k.
 func TestProbabilityThatAProbeFails(t *testing.T) {
 	testdepth.SkipIfShort(t, "it needs thousands of probes")
 	for _, c := range []struct {
@@ -262,12 +261,12 @@ func TestOnlyTheMemberItselfRaisesItsIncarnation(t *testing.T) {
 		raised = raised || own[n.name] > 0
 	}
 	if !raised {
-		t.Fatal("nobody had to refute: the test proves nothing")
+		t.Fatal("no member had to refute, so the test is ineffective")
 	}
 	for _, n := range g.nodes {
 		for _, m := range n.pool.Members() {
 			if m.Incarnation > own[m.Name] {
-				t.Errorf("%s knows %s at incarnation %d, it is itself at %d", n.name, m.Name, m.Incarnation, own[m.Name])
+				t.Errorf("%s has %s at incarnation %d, above its actual incarnation %d", n.name, m.Name, m.Incarnation, own[m.Name])
 			}
 		}
 	}

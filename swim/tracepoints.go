@@ -6,74 +6,74 @@ import (
 	"praetor/internal/lib/tracepoint"
 )
 
-// TraceEvent reports one step that a reader of the log wants to see.
+// TraceEvent describes a protocol step that is worth logging.
 type TraceEvent struct {
 	At       time.Duration
 	Node     string
-	Step     *tracepoint.Kind             // identifies the step, whatever its words are: see StepSuspected
-	Member   string                       // the other member that the step is about, or ""
-	Accusers [maxConfirmations + 1]string // in StepFailed: the members whose suspicions counted
-	What     string                       // the step in one sentence
+	Step     *tracepoint.Kind             // identifies the step independently of its text; see StepSuspected
+	Member   string                       // the peer that the step concerns, or ""
+	Accusers [maxConfirmations + 1]string // for StepFailed: the accusers that were counted
+	What     string                       // a one-sentence description
 }
 
-// The steps that experiments and the simulator's rules look for.
+// Steps that experiments and the simulator's invariants match on.
 var (
-	// StepSuspected begins a suspicion of Member.
+	// StepSuspected marks the start of a suspicion of Member.
 	StepSuspected = tracepoint.New("swim: %s is suspected by %s at incarnation %d")
-	// StepFailed ends a suspicion: this member declares Member dead.
+	// StepFailed marks the expiry of a suspicion: this member declares Member dead.
 	StepFailed = tracepoint.New("swim: %s failed at incarnation %d: suspected for %v, accused by %s")
 )
 
-// The other steps that appear in the log, with their sentences.
+// The remaining logged steps.
 var (
 	// Other members.
 	traceMemberJoined   = tracepoint.New("swim: %s joined at %v")
-	traceMemberRejoined = tracepoint.New("swim: %s came back at %v, was %v")
+	traceMemberRejoined = tracepoint.New("swim: %s rejoined at %v, previously %v")
 	traceMemberRefuted  = tracepoint.New("swim: %s refuted at incarnation %d")
-	traceMemberFailed   = tracepoint.New("swim: %s failed at incarnation %d, says %s")
-	traceMemberLeft     = tracepoint.New("swim: %s %v at incarnation %d, says %s")
-	traceMemberReaped   = tracepoint.New("swim: %s is forgotten, %v since %v")
-	traceConflict       = tracepoint.New("swim: conflict: %s of node %s at %v is also claimed by node %s at %v")
+	traceMemberFailed   = tracepoint.New("swim: %s failed at incarnation %d, reported by %s")
+	traceMemberLeft     = tracepoint.New("swim: %s %v at incarnation %d, reported by %s")
+	traceMemberReaped   = tracepoint.New("swim: reaped %s, %v since %v")
+	traceConflict       = tracepoint.New("swim: conflict: name %s, held by node %s at %v, is also claimed by node %s at %v")
 
 	// This member.
 	traceJoined              = tracepoint.New("swim: joined through %v at incarnation %d")
-	traceJoinRejected        = tracepoint.New("swim: was not let in through %v: %s")
+	traceJoinRejected        = tracepoint.New("swim: join through %v was rejected: %s")
 	traceJoinFailed          = tracepoint.New("swim: could not join through %v: %v")
-	traceRefute              = tracepoint.New("swim: refutes being %v at incarnation %d")
-	traceSupersedeFormerSelf = tracepoint.New("swim: outlives its incarnation %d at %v")
-	traceLeave               = tracepoint.New("swim: leaves at incarnation %d")
+	traceRefute              = tracepoint.New("swim: refuting %v claim at incarnation %d")
+	traceSupersedeFormerSelf = tracepoint.New("swim: superseding own previous incarnation %d at %v")
+	traceLeave               = tracepoint.New("swim: leaving at incarnation %d")
 	traceUserEvent           = tracepoint.New("swim: event %s at Lamport time %d: %d bytes")
 )
 
 // Rare branches that do not appear in the log. Tests must reach each of them.
 var (
 	// The failure detector.
-	traceBuddyPing          = tracepoint.New("swim: pings a suspect and tells it of the suspicion")
+	traceBuddyPing          = tracepoint.New("swim: includes the suspicion in a ping to the suspect")
 	traceMissingNacks       = tracepoint.New("swim: a probe fails and nacks are missing")
 	traceProbeConfirms      = tracepoint.New("swim: a failed probe confirms a suspicion")
-	traceUnmatchedAck       = tracepoint.New("swim: gets an ack that no ping waits for")
+	traceUnmatchedAck       = tracepoint.New("swim: receives an ack that matches no ping")
 	traceNackReceived       = tracepoint.New("swim: counts a nack")
 	traceAckRelayed         = tracepoint.New("swim: relays an ack")
 	traceNackSent           = tracepoint.New("swim: sends a nack")
 	traceSuspicionConfirmed = tracepoint.New("swim: another accuser confirms a suspicion")
-	traceSuspectWarned      = tracepoint.New("swim: warns a suspect before the end")
-	traceIsolationEnded     = tracepoint.New("swim: hears others again after a silence")
+	traceSuspectWarned      = tracepoint.New("swim: warns a suspect before the suspicion expires")
+	traceIsolationEnded     = tracepoint.New("swim: receives a message after being isolated")
 
-	// News of members.
-	traceDeadClaim            = tracepoint.New("swim: hears that a live member is dead")
-	traceDeadRecordDowngraded = tracepoint.New("swim: doubts a death in a push-pull")
-	traceAccusationInAck      = tracepoint.New("swim: tells a member that pings that it is held for dead")
-	traceRefutationResent     = tracepoint.New("swim: answers an old accusation again")
-	traceAddDeadOrLeft        = tracepoint.New("swim: learns of a member that has ended")
+	// Membership updates.
+	traceDeadClaim            = tracepoint.New("swim: receives a dead claim about a live member")
+	traceDeadRecordDowngraded = tracepoint.New("swim: treats a dead record in a push-pull as a suspicion")
+	traceAccusationInAck      = tracepoint.New("swim: notifies a pinging member that it is considered dead")
+	traceRefutationResent     = tracepoint.New("swim: resends the refutation of a stale accusation")
+	traceAddDeadOrLeft        = tracepoint.New("swim: learns of a member that has already failed or left")
 	traceReconnect            = tracepoint.New("swim: tries to reach a dead member")
 
 	// Names.
 	traceNameConflict          = tracepoint.New("swim: two nodes claim one name")
 	traceNameReclaimed         = tracepoint.New("swim: another node takes over a free name")
-	traceDuplicateFound        = tracepoint.New("swim: joins and finds itself at another address")
-	traceJoinRaisesIncarnation = tracepoint.New("swim: joins above its former incarnation")
-	traceAdmissionRejected     = tracepoint.New("swim: keeps newcomers out of the group")
-	traceLeaveAlone            = tracepoint.New("swim: leaves with nobody to tell")
+	traceDuplicateFound        = tracepoint.New("swim: finds its own name or ID at another address while joining")
+	traceJoinRaisesIncarnation = tracepoint.New("swim: raises its incarnation while joining")
+	traceAdmissionRejected     = tracepoint.New("swim: rejects new members")
+	traceLeaveAlone            = tracepoint.New("swim: leaves with no peers to notify")
 )
 
 // trace reports a step to Config.Trace.
@@ -94,5 +94,5 @@ func (p *Pool) trace(step *tracepoint.Kind, args ...any) {
 	p.cfg.Trace(e)
 }
 
-// String returns the member's name, for the sentences above.
+// String returns the member's name, for use in trace messages.
 func (m *member) String() string { return m.Name }

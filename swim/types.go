@@ -10,15 +10,15 @@ import (
 // it (swim 4.2).
 type Incarnation uint64
 
-// State is what the group believes about a member.
+// State is the pool's view of a member's liveness.
 type State uint8
 
 const (
 	Alive State = iota
 	Suspect
-	Dead   // failed: it neither answered nor refuted the suspicion
-	Left   // said that it leaves, or was made to leave: see ForceLeave
-	Pruned // like Left, but an operator wants it off the lists of members
+	Dead   // failed: neither acked nor refuted the suspicion
+	Left   // left gracefully or was forced to; see ForceLeave
+	Pruned // like Left, but hidden from member lists by an operator
 )
 
 // String returns the state in lower case.
@@ -38,25 +38,25 @@ func (s State) String() string {
 	return fmt.Sprintf("state %d", uint8(s))
 }
 
-// Gone reports whether a member in this state has left the group and is not
-// expected back: Left or Pruned.
+// Gone reports whether s is Left or Pruned, meaning that the member has left the pool
+// and is not expected to return.
 func (s State) Gone() bool { return s == Left || s == Pruned }
 
-// Member is one member of the group, as the member that was asked sees it.
+// Member describes one member of the pool, as seen by the local member.
 type Member struct {
-	Name        string // unique in the group
-	ID          string // a UUID; a node keeps it when its address or name changes
+	Name        string // unique in the pool
+	ID          string // a UUID that persists across address and name changes
 	Addr        netip.AddrPort
 	Tags        map[string]string // never modified once published
 	State       State
 	Incarnation Incarnation
-	Protocols   Protocols // the versions of the message format that it understands
+	Protocols   Protocols // supported message format versions
 }
 
-// Protocols is a range of versions of the message format, both ends included.
+// Protocols is an inclusive range of message format versions.
 type Protocols struct{ Min, Max uint8 }
 
-// supported is the range that this code understands.
+// supported is the range that this package implements.
 var supported = Protocols{MinProtocol, ProtocolVersion}
 
 // Common returns the newest version that both ranges contain. ok is false if
@@ -66,7 +66,7 @@ func (r Protocols) Common(other Protocols) (version uint8, ok bool) {
 	return version, version >= max(r.Min, other.Min)
 }
 
-// StreamID identifies an exchange over a stream that the Pool asked for.
+// StreamID identifies a stream exchange that the Pool requested.
 type StreamID uint64
 
 // Packet is a datagram to send. The driver may keep or modify Data.
@@ -84,17 +84,17 @@ type Stream struct {
 	Data []byte
 }
 
-// EventKind says what happened to a member.
+// EventKind identifies a kind of membership change.
 type EventKind uint8
 
 const (
 	Joined   EventKind = iota // became known, or returned after it had failed or left
 	Failed                    // was declared dead
-	Departed                  // left, was made to leave, or was pruned
+	Departed                  // left, was forced to leave, or was pruned
 	Updated                   // changed its address or tags
-	Reaped                    // was forgotten
+	Reaped                    // was removed after ReapAfter
 	Returned                  // this member refuted a report that it had failed or left
-	Conflict                  // Member claims the name of another live member and was refused
+	Conflict                  // Member claimed the name of another live member and was rejected
 )
 
 // String returns the kind in lower case.
@@ -118,32 +118,32 @@ func (k EventKind) String() string {
 	return fmt.Sprintf("event %d", uint8(k))
 }
 
-// Event reports a change in the membership. In a Conflict, Member is the node
-// that claims the name and Other is the member that has it.
+// Event reports a membership change. In a Conflict event, Member is the node that
+// claims the name and Other is the member that holds it.
 type Event struct {
 	Kind   EventKind
 	Member Member
 	Other  Member
 }
 
-// JoinResult is the end of a Join. Err is nil if the member at Addr answered
-// and its state was merged. A *ConflictError says that another node has this
-// node's name or ID.
+// JoinResult is the outcome of a Join. Err is nil if the member at Addr responded and
+// its state was merged. It is a *ConflictError if another node has this node's name or
+// ID.
 type JoinResult struct {
 	Addr netip.AddrPort
 	Err  error
 }
 
-// A ConflictError says why a node was refused. Another member has its name and
-// is alive or failed only recently, or another live member has its ID.
+// A ConflictError reports that a joining node was rejected, either because a live or
+// recently failed member has its name, or because another live member has its ID.
 type ConflictError struct {
-	Name   string // the name that the node wants
-	Holder string // the name of the member that stands in its way
-	ID     string // that member's ID
+	Name   string // the joining node's name
+	Holder string // the conflicting member's name
+	ID     string // the conflicting member's ID
 	Addr   netip.AddrPort
 }
 
-// Error names the member that stands in the way.
+// Error describes the conflicting member.
 func (e *ConflictError) Error() string {
 	return fmt.Sprintf("swim: join as %q: %s", e.Name, e.reason())
 }
@@ -158,16 +158,17 @@ func (e *ConflictError) reason() string {
 	return fmt.Sprintf("the name belongs to node %s at %v", e.ID, e.Addr)
 }
 
-// Effects is what the driver must do after a call. Packets may be lost.
+// Effects lists the actions that the driver must take after a call. Packet delivery
+// need not be reliable.
 type Effects struct {
 	Packets    []Packet
 	Streams    []Stream
 	Events     []Event
 	UserEvents []UserEvent // each event once, in the order of arrival
 	Joins      []JoinResult
-	Acks       []PingID // of pings that Ping has sent; others are late ones, to be ignored
-	Left       bool     // enough members know that this one leaves: the driver may stop
+	Acks       []PingID // acks for calls to Ping; other IDs are late acks and should be ignored
+	Left       bool     // the departure has been gossiped; the driver may stop
 }
 
-// PingID identifies a ping that Ping has sent.
+// PingID identifies a ping sent by Ping.
 type PingID uint32

@@ -6,31 +6,32 @@ import (
 	"time"
 )
 
-// applyUpdate handles a claim about a member. If the claim is news, it is passed on.
+// applyUpdate applies a claim about a member, and gossips the claim if it contains new
+// information.
 func (p *Pool) applyUpdate(c claim) {
 	m := p.members.byName[string(c.Name)]
 	switch {
 	case c.state == Alive && !p.sharesProtocol(c):
 		p.stats.Dropped.Version++
-	case p.rejectsMember(c): // counted there
+	case p.rejectsMember(c): // rejectsMember counts the drop
 	case m == p.self:
 		if c.isAbout(m) {
 			p.applySelfClaim(c)
 		}
 	case m == nil:
-		if c.state == Alive { // of an unknown member, only Alive is news
+		if c.state == Alive { // only an Alive claim can add a member
 			p.addMember(c)
 		}
 	case !c.isAbout(m):
 		// The claim is about another node that has or had the same name.
 	case c.state == Alive && m.State.Live() && m.conflictsWith(c):
-		if c.incarnation >= m.Incarnation { // else it is old news of a node that had the name before
+		if c.incarnation >= m.Incarnation { // a lower incarnation is a stale claim from a previous holder of the name
 			traceNameConflict.Hit()
 			p.reportConflict(c, m)
 		}
 	case c.state == Alive && !m.State.Live() && m.ID != string(c.ID) && p.nameIsFree(m, c):
 		traceNameReclaimed.Hit()
-		p.acceptClaim(m, c) // the name is free; incarnations of two nodes cannot be compared
+		p.acceptClaim(m, c) // the name is free; incarnations of different nodes are not comparable
 	case c.state == Dead && m.State.Live():
 		p.applyDeadClaim(m, c)
 	case supersedes(c.versionedState, m.versionedState()):
@@ -40,15 +41,14 @@ func (p *Pool) applyUpdate(c claim) {
 	}
 }
 
-// applyDeadClaim handles the claim that m is dead while m is live here. The
-// member that says so may be wrong: perhaps it was cut off, or it waits for
-// less time. So this member only suspects m, and m can refute. The suspicion
-// is a short one, because the other member has already waited for
-// confirmations.
+// applyDeadClaim handles a claim that m is dead when m is live locally. The accuser may
+// be wrong, for example because it was partitioned or uses a shorter timeout, so this
+// member only suspects m and gives it a chance to refute. The suspicion is short
+// because the accuser has already waited for confirmations.
 func (p *Pool) applyDeadClaim(m *member, c claim) {
 	switch {
 	case c.incarnation < m.Incarnation:
-		return // m has said since then that it is alive
+		return // m has since announced that it is alive
 	case c.incarnation > m.Incarnation || m.State == Alive:
 		p.markSuspect(m, c.incarnation, string(c.accuser))
 	default:
@@ -59,7 +59,7 @@ func (p *Pool) applyDeadClaim(m *member, c claim) {
 	p.suspects.refresh()
 }
 
-// acceptClaim applies a claim that supersedes what was known of m.
+// acceptClaim applies a claim that supersedes the known state of m.
 func (p *Pool) acceptClaim(m *member, c claim) {
 	switch c.state {
 	case Alive:
@@ -71,15 +71,15 @@ func (p *Pool) acceptClaim(m *member, c claim) {
 	}
 }
 
-// sharesProtocol reports whether this member and the subject of an Alive have a
-// protocol version in common. Without one the other member could not ack a
-// ping, and would seem dead.
+// sharesProtocol reports whether this member and the subject of an Alive claim have a
+// protocol version in common. Without one, the other member could not ack pings and
+// would appear dead.
 func (p *Pool) sharesProtocol(c claim) bool {
 	_, ok := p.self.Protocols.Common(c.Protocols)
 	return ok
 }
 
-// addMember adds a member that was not known.
+// addMember adds a previously unknown member. It returns nil if the pool is full.
 func (p *Pool) addMember(c claim) *member {
 	if len(p.members.byName) >= MaxMembers {
 		p.stats.Dropped.Full++
@@ -95,15 +95,13 @@ func (p *Pool) addMember(c claim) *member {
 	return m
 }
 
-// conflictsWith reports whether an Alive comes from another node that wants
-// the name of m. A node with a new ID at the same address is no conflict. Two
-// processes cannot share an address, so the old node is gone: its disk was
-// wiped.
+// conflictsWith reports whether the Alive claim c comes from a different node that uses
+// m's name. A new ID at the same address is not a conflict: two processes cannot share
+// an address, so the old node is gone and its disk has been wiped.
 func (m *member) conflictsWith(c claim) bool { return m.Addr != c.Addr && m.ID != string(c.ID) }
 
-// isAbout reports whether a claim is about m, and not about another node with
-// the same name. It is true for every Alive: those are for conflictsWith to
-// judge.
+// isAbout reports whether c refers to m rather than to another node with the same name.
+// It returns true for all Alive claims, which conflictsWith checks instead.
 func (c *claim) isAbout(m *member) bool {
 	switch {
 	case c.state == Alive:
@@ -114,8 +112,8 @@ func (c *claim) isAbout(m *member) bool {
 	return c.idHash == hashID(m.ID)
 }
 
-// markAlive applies an Alive. It comes from a member that joins, refutes or
-// changes its tags.
+// markAlive applies an Alive claim from a member that has joined, refuted an accusation
+// or changed its tags.
 func (p *Pool) markAlive(m *member, c claim) {
 	prev := m.State
 	p.setState(m, c.versionedState)
@@ -136,7 +134,7 @@ func (p *Pool) markAlive(m *member, c claim) {
 	p.broadcast(m, "")
 }
 
-// markSuspect begins a suspicion of m.
+// markSuspect starts a suspicion of m.
 func (p *Pool) markSuspect(m *member, incarnation Incarnation, accuser string) {
 	p.stats.Suspicions++
 	p.setState(m, versionedState{Suspect, incarnation})
@@ -146,8 +144,8 @@ func (p *Pool) markSuspect(m *member, incarnation Incarnation, accuser string) {
 	p.broadcast(m, accuser)
 }
 
-// confirmSuspicion adds an accuser to the suspicion of m. If the confirmation counts,
-// it is passed on, so that it counts at other members too (lifeguard IV-B).
+// confirmSuspicion adds an accuser to the suspicion of m. A confirmation that counts is
+// gossiped so that other members count it too (lifeguard IV-B).
 func (p *Pool) confirmSuspicion(m *member, accuser string) {
 	if m.suspicion.confirm(accuser) {
 		traceSuspicionConfirmed.Hit()
@@ -174,8 +172,8 @@ func (p *Pool) markDeadOrLeft(m *member, st versionedState, accuser string) {
 	p.broadcast(m, accuser)
 }
 
-// setState changes the standing of m. It ends the suspicion of m, if there is one,
-// and sets the time at which a member that has ended is forgotten.
+// setState changes the state and incarnation of m and cancels any suspicion of it. If m
+// is no longer live, setState schedules it to be reaped.
 func (p *Pool) setState(m *member, st versionedState) {
 	if m.suspicion != nil {
 		p.suspects.remove(m)
@@ -187,7 +185,7 @@ func (p *Pool) setState(m *member, st versionedState) {
 	}
 }
 
-// broadcast queues news of m for gossip. accuser is the member that says so.
+// broadcast queues the state of m for gossip. accuser is the member making the claim.
 func (p *Pool) broadcast(m *member, accuser string) {
 	if !p.queue.put(m.Name, appendClaim(nil, m, accuser)) {
 		p.stats.Dropped.Full++
@@ -199,17 +197,17 @@ func (p *Pool) broadcast(m *member, accuser string) {
 func (p *Pool) announce() { p.broadcast(p.self, p.self.Name) }
 
 // applySelfClaim handles a claim about this member. Only this member may raise its
-// incarnation, and it does so to refute (swim 4.2).
+// incarnation, which it does to refute the claim (swim 4.2).
 func (p *Pool) applySelfClaim(c claim) {
 	if p.departure.started {
-		return // the Left that is being sent answers all claims
+		return // the Left claim being gossiped already covers this
 	}
 	p.accused = p.accused || c.state != Alive
 	switch {
 	case c.state == Alive && c.incarnation >= p.self.Incarnation && p.self.conflictsWith(c):
 		p.reportConflict(c, p.self)
 	case c.incarnation < p.self.Incarnation:
-		// The sender missed the newer news. Send it again, unless it is still queued.
+		// The sender missed our latest update. Resend it unless it is still queued.
 		if c.state != Alive && !p.queue.has(p.self.Name) {
 			traceRefutationResent.Hit()
 			p.announce()
@@ -227,23 +225,23 @@ func (p *Pool) applySelfClaim(c claim) {
 	}
 }
 
-// matchesClaim reports whether an Alive says exactly what this member says.
+// matchesClaim reports whether an Alive claim has the same incarnation and description
+// as m.
 func (m *member) matchesClaim(c claim) bool {
 	return m.Incarnation == c.incarnation && m.equals(c)
 }
 
-// applyFormerSelfClaim handles an Alive of this node that this process did not
-// send. There are two explanations:
+// applyFormerSelfClaim handles an Alive claim about this node that this process did not
+// send. There are two possible sources:
 //
-//   - It comes from the process that ran here before a restart. That process
-//     cannot answer, so a higher incarnation settles the matter.
-//   - Two processes share one identity, for example on two copies of a disk.
-//     They would raise their incarnations against each other for ever.
+//   - The process that ran here before a restart. It cannot respond, so raising the
+//     incarnation resolves the mismatch.
+//   - A second process with the same identity, for example from a cloned disk. The two
+//     processes would keep outbidding each other's incarnations forever.
 //
-// So a process reports a conflict when it hears of the other one a second
-// time, although it has gone above the first incarnation. A process that joins
-// has already heard of the other once (see checkDuplicate). So the newcomer is
-// the one that gives way.
+// A process therefore reports a conflict when it sees the other process a second time,
+// after having exceeded the first incarnation. A joining process has already seen the
+// other once (see checkDuplicate), so it is the one that yields.
 func (p *Pool) applyFormerSelfClaim(c claim) {
 	if c.Addr != p.self.Addr {
 		p.duplicates++
@@ -256,28 +254,27 @@ func (p *Pool) applyFormerSelfClaim(c claim) {
 	p.raiseIncarnation(c.incarnation)
 }
 
-// raiseIncarnation raises this member's incarnation above one that others
-// know.
+// raiseIncarnation sets this member's incarnation to known+1 and announces it.
 func (p *Pool) raiseIncarnation(known Incarnation) {
 	p.self.Incarnation = known + 1
 	p.announce()
 }
 
-// conflictReportInterval is how long a conflict is not reported again, and
-// maxConflicts is how many conflicts are remembered for that.
+// conflictReportInterval is the minimum time between reports of the same conflict.
+// maxConflicts is the number of conflicts that are tracked for this purpose.
 const (
 	conflictReportInterval = time.Minute
 	maxConflicts           = 64
 )
 
-// A conflict is a claim to a taken name that was reported.
+// A conflict records a name conflict that has been reported.
 type conflict struct {
 	name, id string
 	addr     netip.AddrPort
 	until    time.Duration // when it may be reported again
 }
 
-// reportConflict reports that the node in the claim wants the name that owner has.
+// reportConflict reports that the node in c claims the name that owner holds.
 func (p *Pool) reportConflict(c claim, owner *member) {
 	p.stats.Conflicts++
 	key := conflict{name: string(c.Name), id: string(c.ID), addr: c.Addr}
@@ -302,7 +299,7 @@ func (p *Pool) reportConflict(c claim, owner *member) {
 	p.out.Events = append(p.out.Events, Event{Kind: Conflict, Member: c.toMember(), Other: owner.toMember()})
 }
 
-// count counts a dropped message by its reason.
+// count increments the counter for a message that was dropped because of err.
 func (d *Dropped) count(err error) {
 	switch {
 	case errors.Is(err, errVersion):

@@ -10,13 +10,14 @@ import (
 	"praetor/internal/lib/early"
 )
 
-// PageHeader is a header that the page adds to what it writes. A page of another
-// site cannot: its browser would first ask the agent, which does not allow it.
+// PageHeader is a header that the web UI adds to its write requests. A page on another
+// site cannot add it, because the browser would first send a CORS preflight request,
+// which the agent does not approve.
 const PageHeader = "X-Praetor-Page"
 
-// guard refuses writes that the page of another site sends through the browser of
-// somebody who can reach the agent. Programs are not concerned: only browsers
-// send the header Origin.
+// guard protects against cross-site request forgery: it rejects writes that another
+// site's page sends through the browser of a user who can reach the agent. Other
+// clients are unaffected, because only browsers send the Origin header.
 type guard struct {
 	cfg  Config
 	next http.Handler
@@ -25,16 +26,17 @@ type guard struct {
 // ServeHTTP implements http.Handler.
 func (g guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if g.isCrossSiteWrite(r) {
-		early.Reject(w, r, "Access is restricted: a web page of "+r.Header.Get("Origin")+" may not write to this agent", http.StatusForbidden)
+		early.Reject(w, r, "Access is restricted: a web page from "+r.Header.Get("Origin")+" may not write to this agent", http.StatusForbidden)
 		return
 	}
 	g.next.ServeHTTP(w, r)
 }
 
-// isCrossSiteWrite reports whether a request is a write by a page that is not the agent's.
+// isCrossSiteWrite reports whether r is a write from a page that the agent did not
+// serve.
 //
-// A proxy in front may change Host, so the page is also known by its own header.
-// Who has configured Access-Control-Allow-Origin wants other sites to write.
+// A reverse proxy may change Host, so the UI is also recognized by PageHeader. If
+// Access-Control-Allow-Origin is configured, the operator intends other sites to write.
 func (g guard) isCrossSiteWrite(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	switch r.Method {
@@ -61,9 +63,9 @@ func (g guard) allowsCrossOrigin() bool {
 	return false
 }
 
-// isDNSRebinding reports whether a request came to a loopback address under a name that
-// is not this machine's. A site can have its own name resolve to 127.0.0.1, and its
-// page then counts as the agent's for the browser.
+// isDNSRebinding reports whether r reached a loopback address under a host name that
+// does not belong to this machine. A site can make its own name resolve to 127.0.0.1,
+// and the browser then treats its page as same-origin with the agent.
 func isDNSRebinding(r *http.Request) bool {
 	addr, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	if addr == nil {

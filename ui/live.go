@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// A browser opens at most six connections to an agent, for all its tabs. So the page
-// has one, and the agent itself asks all the questions that the page has:
+// A browser opens at most six connections to an agent across all its tabs. The UI
+// therefore uses a single connection, over which the agent runs all of its queries:
 //
 //	GET /ui/live?ask=/v1/catalog/nodes&ask=/v1/operator/autopilot/state
 //
@@ -23,32 +23,33 @@ import (
 //	{"ask":0,"status":200,"leader":true,"age":0,"index":"7","body":[{"Node":"web1", ...
 //	{"ask":1,"status":200,"leader":true,"age":0,"index":"","body":{"Healthy":true, ...
 //	{"ask":0,"status":200, ...        a node has changed
-//	{}                                nothing has: the connection is alive
+//	{}                                keepalive
 //
-// What can block is asked with the index of the last answer, all else every second. An
-// answer is sent only if it differs from the one before. A page that comes back gives the
-// index that it has, ask=/v1/catalog/nodes?index=7, and is sent what is newer.
+// Queries that support blocking are repeated with the index of the last response, and
+// all others are polled every second. A response is sent only if it differs from the
+// previous one. A page that reconnects passes the index it has, as in
+// ask=/v1/catalog/nodes?index=7, and receives only newer results.
 const (
 	maxQueries        = 32
-	maxBody           = 64 << 20 // bytes of one answer
+	maxBody           = 64 << 20 // bytes per response
 	pollInterval      = time.Second
 	keepaliveInterval = 5 * time.Second
 )
 
-// update is one line of the stream.
+// update is one line of the stream: the latest result of one query.
 type update struct {
 	Ask    int             `json:"ask"`
 	Status int             `json:"status"`
-	Leader bool            `json:"leader"` // the server that answered knows one
-	Age    int             `json:"age"`    // milliseconds since that server heard its leader
-	Index  string          `json:"index"`  // to go on with; "" where one cannot wait
+	Leader bool            `json:"leader"` // the responding server knows a leader
+	Age    int             `json:"age"`    // milliseconds since that server heard from the leader
+	Index  string          `json:"index"`  // index to resume from; "" if the query cannot block
 	Body   json.RawMessage `json:"body,omitempty"`
 	Error  string          `json:"error,omitempty"`
 
-	Filtered bool `json:"filtered,omitempty"` // the token may not see all rows
+	Filtered bool `json:"filtered,omitempty"` // ACLs hid some results
 }
 
-// stream writes lines to the browser, whole ones and one at a time.
+// stream writes complete lines to the browser, one at a time.
 type stream struct {
 	mu  sync.Mutex
 	enc *json.Encoder
@@ -58,20 +59,20 @@ type stream struct {
 func (s *stream) send(line any) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_ = s.out.SetWriteDeadline(time.Now().Add(time.Minute)) // where there is none, so be it
+	_ = s.out.SetWriteDeadline(time.Now().Add(time.Minute)) // best effort: not every writer supports deadlines
 	return errors.Join(s.enc.Encode(line), s.out.Flush())
 }
 
-// serveLive answers until the browser leaves.
+// serveLive streams query results until the browser disconnects.
 func (p *page) serveLive(w http.ResponseWriter, r *http.Request) {
 	queries := r.URL.Query()["ask"]
 	if len(queries) > maxQueries {
-		http.Error(w, "too many questions: at most "+strconv.Itoa(maxQueries), http.StatusBadRequest)
+		http.Error(w, "too many queries: the limit is "+strconv.Itoa(maxQueries), http.StatusBadRequest)
 		return
 	}
 	for _, query := range queries {
 		if !strings.HasPrefix(query, "/v1/") {
-			http.Error(w, "only paths below /v1/ can be asked", http.StatusBadRequest)
+			http.Error(w, "only paths under /v1/ can be queried", http.StatusBadRequest)
 			return
 		}
 	}
@@ -79,7 +80,7 @@ func (p *page) serveLive(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	w.Header().Set("Cache-Control", "no-store")
-	w.Header().Set("X-Accel-Buffering", "no") // nginx would keep lines back
+	w.Header().Set("X-Accel-Buffering", "no") // stops nginx from buffering
 	s := &stream{enc: json.NewEncoder(w), out: http.NewResponseController(w)}
 	s.enc.SetEscapeHTML(false)
 	if s.send(map[string]string{"version": p.version}) != nil {
@@ -103,7 +104,7 @@ func (p *page) serveLive(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// watch asks one question again and again until ctx ends or the browser is gone.
+// watch repeats one query until ctx is canceled or the browser disconnects.
 func (p *page) watch(ctx context.Context, r *http.Request, number int, query string, s *stream) {
 	seed := maphash.MakeSeed()
 	var last uint64
@@ -122,13 +123,14 @@ func (p *page) watch(ctx context.Context, r *http.Request, number int, query str
 				return
 			}
 		}
-		// Where much changes all the time, a long list is sent less often.
+		// Rate-limit by size, so that a large, frequently changing list is sent less
+		// often.
 		pause := 50*time.Millisecond + time.Duration(len(result.Body))*time.Second/(2<<20)
 		if index = next; index == "" {
 			pause = max(pause, pollInterval-time.Since(start))
 		}
 		if result.Status == http.StatusUnauthorized || result.Status == http.StatusForbidden {
-			pause = keepaliveInterval // rights seldom change
+			pause = keepaliveInterval // permissions rarely change
 		}
 		select {
 		case <-ctx.Done():
@@ -137,15 +139,15 @@ func (p *page) watch(ctx context.Context, r *http.Request, number int, query str
 	}
 }
 
-// queryIndex returns the index that a question has.
+// queryIndex returns the index parameter of a query.
 func queryIndex(path string) string {
 	_, query, _ := strings.Cut(path, "?")
 	q, _ := url.ParseQuery(query)
 	return q.Get("index")
 }
 
-// runQuery asks once, in the name of the browser. With an index it waits until there is
-// something newer. It returns the index to go on with, or "" where there is none.
+// runQuery runs a query once on behalf of the browser. If index is set, it blocks until
+// there is a newer result. It returns the index to resume from, or "" if there is none.
 func (p *page) runQuery(ctx context.Context, r *http.Request, path, index string) (result update, next string, ok bool) {
 	u, err := url.Parse(path)
 	if err != nil {
@@ -169,7 +171,7 @@ func (p *page) runQuery(ctx context.Context, r *http.Request, path, index string
 	switch {
 	case rec.status == http.StatusOK && json.Valid(rec.body.Bytes()):
 		result.Body = rec.body.Bytes()
-	case rec.status == http.StatusNotFound: // nothing there, yet one can wait for it
+	case rec.status == http.StatusNotFound: // a missing item can still be watched
 	default:
 		result.Error = strings.TrimSpace(rec.body.String())
 		return result, "", true
@@ -177,7 +179,7 @@ func (p *page) runQuery(ctx context.Context, r *http.Request, path, index string
 	return result, h.Get("X-Consul-Index"), true
 }
 
-// responseBuffer keeps an answer in memory.
+// responseBuffer is an http.ResponseWriter that stores the response in memory.
 type responseBuffer struct {
 	header http.Header
 	status int
@@ -189,7 +191,7 @@ func (r *responseBuffer) WriteHeader(status int) { r.status = status }
 
 func (r *responseBuffer) Write(b []byte) (int, error) {
 	if r.body.Len()+len(b) > maxBody {
-		return 0, errors.New("the answer is too long for the page")
+		return 0, errors.New("response is too large for the web UI")
 	}
 	return r.body.Write(b)
 }

@@ -1,15 +1,16 @@
-// Package ui is the web page that an agent shows people: what is registered and
-// how it fares, keys and values, sessions, and the cluster itself.
+// Package ui serves an agent's web UI, which shows registered services and their
+// health, keys and values, sessions, and the cluster itself. It is exported only for
+// Praetor's own commands; other programs should not import it.
 //
-//	handler := ui.New(ui.Config{}, api)   // api still answers all of /v1/
+//	handler := ui.New(ui.Config{}, api)   // api still serves all of /v1/
 //
-//	GET /             leads to /ui/
-//	GET /ui/          the page; its parts are the files in page/
-//	GET /ui/live      what the page shows, as it changes: see live.go
-//	PUT /v1/...       refused if another site's page sends it: see guard.go
+//	GET /             redirects to /ui/
+//	GET /ui/          the UI, built from the files in page/
+//	GET /ui/live      a stream of updates for the UI; see live.go
+//	PUT /v1/...       rejected if sent by another site's page; see guard.go
 //
-// The page is plain HTML, CSS and JavaScript modules that are embedded as they are.
-// README.md is a tour of them.
+// The UI is plain HTML, CSS and JavaScript modules, embedded without a build step.
+// README.md gives an overview.
 package ui
 
 import (
@@ -25,33 +26,34 @@ import (
 //go:embed page
 var embedded embed.FS
 
-// Policy keeps a browser from running or loading anything that did not come from
-// this agent, and other sites from showing the page inside theirs.
+// Policy is the UI's Content-Security-Policy. It prevents the browser from running or
+// loading anything that does not come from this agent, and other sites from framing the
+// UI.
 const Policy = "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; object-src 'none'"
 
-// DefaultPath is where the page is unless Config.Path says otherwise.
+// DefaultPath is the UI's path unless Config.Path overrides it.
 const DefaultPath = "/ui/"
 
-// Config says where the page is and what it is made of.
+// Config controls where the UI is served and which files it consists of.
 type Config struct {
-	On      bool              // without it there is no page, and GET / says how to have it
-	Path    string            // with a slash at both ends; "" means DefaultPath
-	Dir     string            // a folder to serve instead of the built-in page; "" for none
-	Headers map[string]string // added to every answer
-	Local   bool              // only browsers on this machine may write: see guard
+	On      bool              // if false, GET / explains how to enable the UI
+	Path    string            // starts and ends with a slash; "" means DefaultPath
+	Dir     string            // a directory to serve instead of the built-in UI, or ""
+	Headers map[string]string // added to every response
+	Local   bool              // only browsers on this machine may write; see guard
 }
 
-// page serves the files.
+// page serves the UI's files.
 type page struct {
 	cfg     Config
 	files   fs.FS
 	etags   map[string]string // the ETag of each embedded file, by name
-	version string            // changes whenever a file does
+	version string            // changes whenever any file changes
 	next    http.Handler
 }
 
-// New returns a handler that serves the page and hands every other request to next,
-// except for writes that another site's page sends.
+// New returns a handler that serves the UI and passes all other requests to next,
+// except for cross-site writes, which it rejects.
 func New(cfg Config, next http.Handler) http.Handler {
 	if cfg.Path == "" {
 		cfg.Path = DefaultPath
@@ -64,12 +66,13 @@ func New(cfg Config, next http.Handler) http.Handler {
 		p.files = os.DirFS(cfg.Dir)
 		return p
 	}
-	p.files, _ = fs.Sub(embedded, "page") // fails for a malformed name only
+	p.files, _ = fs.Sub(embedded, "page") // fails only for a malformed name
 	p.etags, p.version = hashFiles(p.files)
 	return p
 }
 
-// hashFiles returns an ETag for each file, and one text for all of them.
+// hashFiles returns an ETag for each file, and a version string that covers all of
+// them.
 func hashFiles(files fs.FS) (etags map[string]string, version string) {
 	etags = map[string]string{}
 	all := sha256.New()
@@ -107,8 +110,8 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveFile serves one file, or leads to the start page: a path such as
-// dc1/services/web, as Consul's pages have it, becomes #/dc1/services/web.
+// serveFile serves a file, or redirects to the index page if there is no such file: a
+// Consul UI path such as dc1/services/web becomes #/dc1/services/web.
 func (p *page) serveFile(w http.ResponseWriter, r *http.Request, name string) {
 	if name == "" {
 		name = "index.html"
@@ -118,7 +121,7 @@ func (p *page) serveFile(w http.ResponseWriter, r *http.Request, name string) {
 		redirect(w, http.StatusFound, "./"+strings.Repeat("../", strings.Count(route, "/"))+"#/"+route)
 		return
 	}
-	w.Header().Set("Cache-Control", "no-cache") // so all files are of one version after an upgrade
+	w.Header().Set("Cache-Control", "no-cache") // avoids mixing versions after an upgrade
 	if tag := p.etags[name]; tag != "" {
 		w.Header().Set("ETag", tag)
 	}
@@ -129,8 +132,8 @@ func (p *page) serveFile(w http.ResponseWriter, r *http.Request, name string) {
 	http.ServeFileFS(w, r, p.files, name)
 }
 
-// serveIndex serves the start page. It says how to come from there to /v1/, which
-// depends on the content path; all else in it is relative already.
+// serveIndex serves index.html. It fills in the relative path to /v1/, which depends on
+// the content path. All other links in the file are already relative.
 func (p *page) serveIndex(w http.ResponseWriter, r *http.Request) {
 	text, err := fs.ReadFile(p.files, "index.html")
 	if err != nil {
@@ -142,7 +145,7 @@ func (p *page) serveIndex(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write([]byte(strings.Replace(string(text), `data-api="../v1/"`, `data-api="`+up+`v1/"`, 1)))
 }
 
-// setHeaders sets what every answer of the page has.
+// setHeaders sets the headers that every UI response has.
 func (p *page) setHeaders(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set("Content-Security-Policy", Policy)
@@ -153,20 +156,20 @@ func (p *page) setHeaders(w http.ResponseWriter) {
 	}
 }
 
-// redirect sends the browser to a relative address. http.Redirect would make it an
-// absolute path, which is wrong behind a proxy that serves the agent below a path.
+// redirect redirects the browser to a relative URL. http.Redirect would turn it into an
+// absolute path, which breaks behind a proxy that serves the agent under a path prefix.
 func redirect(w http.ResponseWriter, status int, to string) {
 	w.Header().Set("Location", to)
 	w.WriteHeader(status)
 }
 
-// disabled stands in for the page where it is off.
+// disabled is the handler that is used when the UI is turned off.
 type disabled struct{ next http.Handler }
 
 // ServeHTTP implements http.Handler.
 func (d disabled) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/" {
-		_, _ = w.Write([]byte("The web page is off on this agent: start it with -ui, or set ui_config.enabled.\n"))
+		_, _ = w.Write([]byte("The web UI is disabled on this agent. Start the agent with -ui, or set ui_config.enabled.\n"))
 		return
 	}
 	d.next.ServeHTTP(w, r)

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// echoAPI stands for the API: it says what it was asked.
+// echoAPI stands in for the API and echoes each request's method and URL.
 var echoAPI = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Consul-Index", "7")
 	_, _ = w.Write([]byte(`"` + r.Method + " " + r.URL.String() + `"`))
@@ -27,7 +27,7 @@ func serve(h http.Handler, method, target string, header ...string) *http.Respon
 	return w.Result()
 }
 
-// All ways to the page are relative, so they are right behind any proxy.
+// All redirects to the UI are relative, so they work behind any proxy.
 func TestRedirectsToIndexPage(t *testing.T) {
 	for _, c := range []struct{ path, target, want string }{
 		{"/ui/", "/", "ui/"},
@@ -39,7 +39,7 @@ func TestRedirectsToIndexPage(t *testing.T) {
 	} {
 		res := serve(New(Config{On: true, Path: c.path}, echoAPI), "GET", c.target)
 		if got := res.Header.Get("Location"); got != c.want || res.StatusCode/100 != 3 {
-			t.Errorf("with the content path %s, %s leads to %q with %s, want %q", c.path, c.target, got, res.Status, c.want)
+			t.Errorf("content path %s: GET %s redirects to %q with status %s, want %q", c.path, c.target, got, res.Status, c.want)
 		}
 	}
 }
@@ -49,10 +49,10 @@ func TestIndexPageHasRelativeAPIPath(t *testing.T) {
 		res := serve(New(Config{On: true, Path: path}, echoAPI), "GET", path)
 		text := readBody(t, res)
 		if !strings.Contains(text, `data-api="`+apiPath+`"`) {
-			t.Errorf("the page at %s does not name %s:\n%s", path, apiPath, text)
+			t.Errorf("the page at %s does not contain the API path %s:\n%s", path, apiPath, text)
 		}
 		if got := res.Header.Get("Content-Security-Policy"); got != Policy {
-			t.Errorf("its policy is %q", got)
+			t.Errorf("Content-Security-Policy = %q, want Policy", got)
 		}
 	}
 }
@@ -60,7 +60,7 @@ func TestIndexPageHasRelativeAPIPath(t *testing.T) {
 func TestOtherPathsReachAPI(t *testing.T) {
 	for _, c := range []struct{ path, target string }{{"/ui/", "/v1/kv/ui/"}, {"/ui/", "/other"}, {"/", "/v1/kv/a//b"}} {
 		if got, want := readBody(t, serve(New(Config{On: true, Path: c.path}, echoAPI), "GET", c.target)), `"GET `+c.target+`"`; got != want {
-			t.Errorf("%s answers %s, want %s", c.target, got, want)
+			t.Errorf("GET %s = %s, want %s", c.target, got, want)
 		}
 	}
 }
@@ -73,25 +73,26 @@ func TestCrossSiteWritesAreRejected(t *testing.T) {
 		headers []string
 		status  int
 	}{
-		{"a program", "PUT", nil, 200},
-		{"the page", "PUT", []string{"Origin", "http://agent:8500"}, 200},
-		{"the page behind a proxy that changes Host", "PUT", []string{"Origin", "https://consul.example", PageHeader, "1"}, 200},
+		{"a non-browser client", "PUT", nil, 200},
+		{"the UI", "PUT", []string{"Origin", "http://agent:8500"}, 200},
+		{"the UI behind a proxy that changes Host", "PUT", []string{"Origin", "https://consul.example", PageHeader, "1"}, 200},
 		{"a bookmarklet", "PUT", []string{"Origin", "http://agent", "Sec-Fetch-Site", "same-origin"}, 200},
-		{"a foreign page that reads", "GET", []string{"Origin", "http://evil.example"}, 200},
-		{"a foreign page", "PUT", []string{"Origin", "http://evil.example"}, 403},
-		{"a foreign page in a sandbox", "POST", []string{"Origin", "null"}, 403},
+		{"a cross-site read", "GET", []string{"Origin", "http://evil.example"}, 200},
+		{"a cross-site write", "PUT", []string{"Origin", "http://evil.example"}, 403},
+		{"a write from a sandboxed page", "POST", []string{"Origin", "null"}, 403},
 	} {
 		if res := serve(New(Config{On: true}, echoAPI), c.method, target, c.headers...); res.StatusCode != c.status {
-			t.Errorf("%s gets %s, want %d", c.name, res.Status, c.status)
+			t.Errorf("%s: status = %s, want %d", c.name, res.Status, c.status)
 		}
 	}
 	cors := Config{On: true, Headers: map[string]string{"access-control-allow-origin": "*"}}
 	if res := serve(New(cors, echoAPI), "PUT", target, "Origin", "http://friend.example"); res.StatusCode != 200 {
-		t.Errorf("a page that the configuration allows gets %s", res.Status)
+		t.Errorf("write from an allowed origin: status = %s, want 200", res.Status)
 	}
 }
 
-// A site can have its own name resolve to 127.0.0.1. For the browser its page is the agent's then.
+// A site can make its own name resolve to 127.0.0.1, and the browser then treats its
+// page as same-origin with the agent.
 func TestDNSRebindingIsRejected(t *testing.T) {
 	srv := httptest.NewServer(New(Config{On: true, Local: true}, echoAPI))
 	defer srv.Close()
@@ -109,12 +110,12 @@ func TestDNSRebindingIsRejected(t *testing.T) {
 		}
 		_ = res.Body.Close()
 		if res.StatusCode != status {
-			t.Errorf("as %s the page gets %s, want %d", host, res.Status, status)
+			t.Errorf("PUT with Host %s = %s, want %d", host, res.Status, status)
 		}
 	}
 }
 
-// Nothing is sent twice: the second question waits for what is newer than the first answer.
+// Nothing is sent twice: the second query blocks on the index of the first response.
 func TestLiveResumesFromLastIndex(t *testing.T) {
 	waits := make(chan string, 1)
 	srv := httptest.NewServer(New(Config{On: true}, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -135,14 +136,15 @@ func TestLiveResumesFromLastIndex(t *testing.T) {
 	lines.Scan()
 	lines.Scan()
 	if want := `{"ask":0,"status":200,"leader":true,"age":0,"index":"7","body":"GET /v1/catalog/nodes"}`; lines.Text() != want {
-		t.Errorf("the first answer is %s, want %s", lines.Text(), want)
+		t.Errorf("first update = %s, want %s", lines.Text(), want)
 	}
 	if index := <-waits; index != "7" {
-		t.Errorf("it goes on from index %q, want 7", index)
+		t.Errorf("second query has index %q, want 7", index)
 	}
 }
 
-// A module that is found late is loaded late: each level of imports is a round trip.
+// index.html must preload every module. Otherwise each level of imports costs a round
+// trip.
 func TestIndexPagePreloadsEveryModule(t *testing.T) {
 	index, err := fs.ReadFile(embedded, "page/index.html")
 	if err != nil {

@@ -1,7 +1,7 @@
-// Package apitest has a Store and an Agent for tests of programs that talk to
-// an agent over HTTP. They need no cluster: the store uses the real state
-// machines without a log, and the agent records what it is asked to do.
-// that writes down what it is asked for.
+// Package apitest provides a fake Store and Agent for testing code that talks to an
+// agent over HTTP. They need no cluster: the store runs the real state machines without
+// a Raft log, and the agent records the calls it receives. The package is exported only
+// for the project's own tests; applications should not import it.
 //
 //	store, agent := apitest.NewStore(), &apitest.Agent{}
 //	a := api.New(api.Config{Datacenter: "dc1", Store: store, Agent: agent})
@@ -29,25 +29,25 @@ import (
 	"praetor/swim/keyring"
 )
 
-// Store is an api.Store of a single server that is its own leader. It has the
-// real state machines, but no log. Each write has its own index; the first is
-// 11.
+// Store is an api.Store that acts as a single-server leader. It runs the real state
+// machines without a Raft log. Each write gets its own index, starting at 11.
 type Store struct {
 	mu    sync.Mutex // held while a command is applied
 	view  atomic.Pointer[state.View]
 	modes []state.ReadMode
 	calls []string
 
-	// The answers of the methods. Set them before a request, not during one.
+	// These fields control what the methods return. Set them only between requests.
 	Known bool          // whether there is a leader
-	Age   time.Duration // how old the state is
-	Old   bool          // whether one of the servers is of the first release
-	Fail  error         // the error of every method that needs a leader; nil means none
-	// Health is the leader's report.
+	Age   time.Duration // how stale the state is
+	Old   bool          // whether any server runs the first release
+	Fail  error         // if not nil, returned by every method that needs a leader
+	// Health is the leader's server health report.
 	Health server.Health
 }
 
-// NewStore returns an empty store with a leader: n1 of three healthy servers.
+// NewStore returns an empty store that reports three healthy servers, with n1 as the
+// leader.
 func NewStore() *Store {
 	s := &Store{Known: true, Health: healthyReport()}
 	s.view.Store(&state.View{Index: 10, KV: kv.New(), Catalog: catalog.New(), ACL: acl.New()})
@@ -65,7 +65,7 @@ func (s *Store) Barrier(_ context.Context, mode state.ReadMode) error {
 	return s.Fail
 }
 
-// Modes returns the modes of the barriers since its last call.
+// Modes returns the read modes passed to Barrier since the last call to Modes.
 func (s *Store) Modes() (modes []state.ReadMode) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,7 +114,7 @@ func (s *Store) Restart() {
 	s.view.Store(view)
 }
 
-// Renew implements api.Store. No session ends by itself here.
+// Renew implements api.Store. Sessions never expire in this store.
 func (s *Store) Renew(_ context.Context, session string) (*kv.Session, error) {
 	x, _ := s.View().KV.Session(session, nil)
 	return x, s.Fail
@@ -139,12 +139,12 @@ func (s *Store) Leader() string {
 	return "10.0.0.1:8300"
 }
 
-// Peers implements api.Store: three servers.
+// Peers implements api.Store. It returns three servers.
 func (s *Store) Peers() []string {
 	return []string{"10.0.0.1:8300", "10.0.0.2:8300", "10.0.0.3:8300"}
 }
 
-// healthyReport returns the report on three healthy servers.
+// healthyReport returns a health report for three healthy servers.
 func healthyReport() server.Health {
 	h := server.Health{Healthy: true, FailureTolerance: 1}
 	for i := 1; i <= 3; i++ {
@@ -168,7 +168,7 @@ func (s *Store) RaftServers() (servers []api.RaftServer, index uint64) {
 // ServerHealth implements api.Operator.
 func (s *Store) ServerHealth(context.Context) (server.Health, error) { return s.Health, s.Fail }
 
-// Transfer implements api.Operator. There is no voter "id-9".
+// Transfer implements api.Operator. It fails for the unknown voter "id-9".
 func (s *Store) Transfer(_ context.Context, id string) error {
 	s.record("transfer to %q", id)
 	if id == "id-9" {
@@ -177,7 +177,7 @@ func (s *Store) Transfer(_ context.Context, id string) error {
 	return s.Fail
 }
 
-// RemovePeer implements api.Operator. There is no server "id-9".
+// RemovePeer implements api.Operator. It fails for the unknown server "id-9".
 func (s *Store) RemovePeer(_ context.Context, id, addr string) error {
 	s.record("remove peer id=%q address=%q", id, addr)
 	if id == "id-9" {
@@ -192,7 +192,7 @@ func (s *Store) record(format string, args ...any) {
 	s.calls = append(s.calls, fmt.Sprintf(format, args...))
 }
 
-// Took returns the operator's requests since its last call, one line each.
+// Took returns the operator calls recorded since the last call to Took, one line each.
 func (s *Store) Took() (calls []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -200,16 +200,16 @@ func (s *Store) Took() (calls []string) {
 	return calls
 }
 
-// Agent is an api.Agent that keeps what it is given and records what it is
-// asked to do. The zero value is ready to use.
+// Agent is an api.Agent that stores registrations in memory and records the calls it
+// receives. The zero value is ready to use.
 type Agent struct {
 	mu              sync.Mutex
 	calls           []string
 	services        []*catalog.Service
 	checks          []*catalog.Check
 	events          []api.UserEvent
-	eventAdded      chan struct{} // closed when an event arrives; nil: nobody is waiting
-	servicesChanged chan struct{} // closed when the services change; nil: nobody is waiting
+	eventAdded      chan struct{} // closed when an event arrives; nil if there are no waiters
+	servicesChanged chan struct{} // closed when the services change; nil if there are no waiters
 }
 
 func (a *Agent) record(format string, args ...any) {
@@ -218,7 +218,7 @@ func (a *Agent) record(format string, args ...any) {
 	a.calls = append(a.calls, fmt.Sprintf(format, args...))
 }
 
-// Took returns the requests since its last call, one line each.
+// Took returns the calls recorded since the last call to Took, one line each.
 func (a *Agent) Took() (calls []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -247,7 +247,7 @@ func (a *Agent) Self() api.Self {
 	}
 }
 
-// Join implements api.Agent. It cannot reach 10.9.9.9.
+// Join implements api.Agent. It fails for the unreachable address 10.9.9.9.
 func (a *Agent) Join(_ context.Context, addr string, wan bool) error {
 	a.record("join %s wan=%v", addr, wan)
 	switch addr {
@@ -265,7 +265,7 @@ func (a *Agent) Leave(context.Context) error { a.record("leave"); return nil }
 // LeaveWAN implements api.WANPool.
 func (a *Agent) LeaveWAN(context.Context) error { a.record("leave-wan"); return nil }
 
-// ForceLeave implements api.Agent. There is no member called nobody.
+// ForceLeave implements api.Agent. It fails for the unknown member "nobody".
 func (a *Agent) ForceLeave(_ context.Context, name string, prune bool) error {
 	a.record("force-leave %s prune=%v", name, prune)
 	if name == "nobody" {
@@ -274,8 +274,8 @@ func (a *Agent) ForceLeave(_ context.Context, name string, prune bool) error {
 	return nil
 }
 
-// Keyring implements api.Agent for two members. Both have the first key, and
-// one has the second. A key of 24 bytes is refused.
+// Keyring implements api.Agent for a pool of two members. Both have the first key, and
+// one has the second. Requests with a 24-byte key fail.
 func (a *Agent) Keyring(_ context.Context, req keyring.Request, localOnly bool) ([]api.Keyring, error) {
 	const one, two = "AAECAwQFBgcICQoLDA0ODw==", "Dw4NDAsKCQgHBgUEAwIBAA=="
 	if req.Op != keyring.List {
@@ -297,7 +297,7 @@ func (a *Agent) Keyring(_ context.Context, req keyring.Request, localOnly bool) 
 // Reload implements api.Agent.
 func (a *Agent) Reload(context.Context) error { a.record("reload"); return nil }
 
-// Fire implements api.Agent. The first event has the ID that ends in 1.
+// Fire implements api.Agent. Event IDs end in a sequence number that starts at 1.
 func (a *Agent) Fire(_ context.Context, e api.UserEvent) (api.UserEvent, error) {
 	a.record("fire %s node=%q service=%q tag=%q %q", e.Name, e.NodeFilter, e.ServiceFilter, e.TagFilter, e.Payload)
 	a.mu.Lock()
@@ -332,7 +332,7 @@ func (a *Agent) Host() api.Host {
 	return api.Host{Host: api.HostInfo{Hostname: "n1", OS: "linux"}, CollectionTime: 1}
 }
 
-// Monitor implements api.Agent. It writes one line with the parameters.
+// Monitor implements api.Agent. It writes one line that echoes its parameters.
 func (a *Agent) Monitor(_ context.Context, level slog.Level, asJSON bool, write func(line []byte) error) {
 	_ = write(nil)
 	_ = write(fmt.Appendf(nil, "level=%v json=%v\n", level, asJSON))
@@ -355,7 +355,7 @@ func (a *Agent) WatchServices() ([]*catalog.Service, <-chan struct{}) {
 	return slices.Clone(a.services), a.servicesChanged
 }
 
-// setServices sets the services and wakes everybody who watches them.
+// setServices replaces the services and wakes all watchers.
 func (a *Agent) setServices(services []*catalog.Service) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -418,9 +418,9 @@ func unknownCheck(id string) error {
 	return api.Missingf("Unknown check ID %q. Ensure that the check ID is passed, not the check name.", id)
 }
 
-// UpdateTTL implements api.Agent. It creates the check if necessary. If the ID
-// begins with "service:", the rest is the service's ID. The check "nothing"
-// does not exist.
+// UpdateTTL implements api.Agent. It creates the check if necessary. An ID of the form
+// "service:ID" attaches the check to that service. It fails for the unknown check
+// "nothing".
 func (a *Agent) UpdateTTL(_ context.Context, id, status, output string) error {
 	a.record("update %s %s %d bytes: %.40q", id, status, len(output), output)
 	if id == "nothing" {

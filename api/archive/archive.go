@@ -14,34 +14,34 @@ import (
 	"strings"
 )
 
-// Meta describes a snapshot. The JSON is Consul's.
+// Meta describes a snapshot. Its JSON encoding matches Consul's.
 type Meta struct {
 	Version            int // SharedVersion or OwnVersion
 	ID                 string
-	Index              uint64 // of the last log entry in the state
-	Term               uint64 // of that entry
+	Index              uint64 // index of the last log entry included in the state
+	Term               uint64 // term of that entry
 	Configuration      Configuration
 	ConfigurationIndex uint64
-	Size               int64 // bytes of state.bin
+	Size               int64 // size of state.bin in bytes
 }
 
-// Configuration is the list of servers when the snapshot was saved. It is only
-// for information: restoring does not change the servers.
+// Configuration lists the servers at the time the snapshot was saved. It is
+// informational only: a restore does not change cluster membership.
 type Configuration struct{ Servers []Server }
 
 // Server is one server of a Configuration.
 type Server struct {
-	Suffrage int // 0: a voter; 1: not a voter
+	Suffrage int // 0 for a voter, 1 for a non-voter
 	ID       string
 	Address  string
 }
 
-// The versions of an archive. They differ only in who accepts them.
+// Archive versions. They differ only in which programs accept them.
 const (
-	// SharedVersion is the only one that Consul and Praetor's first release
-	// accept. A server of Consul crashes on a state that is not its own.
+	// SharedVersion is the only version that Consul and Praetor's first release accept.
+	// A Consul server crashes when it restores state that Consul did not write.
 	SharedVersion = 1
-	// OwnVersion says that the state is Praetor's, so Consul refuses to restore it.
+	// OwnVersion marks the state as Praetor's, so that Consul rejects the archive.
 	OwnVersion = 2
 )
 
@@ -52,15 +52,15 @@ const (
 	sumsName  = "SHA256SUMS"
 )
 
-// The limits of the small files, in bytes.
+// Size limits of the metadata and checksum files, in bytes.
 const (
 	maxMeta = 1 << 20
 	maxSums = 4096
 )
 
-// Write writes an archive of the state that save writes. It calls save twice,
-// and both calls must write the same. It sets the Size of meta, and its Version
-// to SharedVersion unless it is OwnVersion.
+// Write writes an archive of the state produced by save. It calls save twice, and both
+// calls must produce identical output. Write sets meta.Size, and sets meta.Version to
+// SharedVersion unless it is OwnVersion.
 func Write(w io.Writer, meta Meta, save func(io.Writer) error) error {
 	measure := &checksumWriter{hash: sha256.New()}
 	if err := save(measure); err != nil {
@@ -101,7 +101,7 @@ func Write(w io.Writer, meta Meta, save func(io.Writer) error) error {
 	return nil
 }
 
-// checksumWriter computes the length and checksum of what is written to it.
+// checksumWriter computes the length and checksum of the data written to it.
 type checksumWriter struct {
 	hash hash.Hash
 	n    int64
@@ -115,15 +115,15 @@ func (s *checksumWriter) Write(b []byte) (int, error) {
 
 func sumLine(sum []byte, name string) string { return hex.EncodeToString(sum) + "  " + name + "\n" }
 
-// Read reads and verifies an archive: it must contain exactly the three files,
-// with the right checksums. A state of more than maxState bytes is refused.
+// Read reads and verifies an archive, which must contain exactly the three files with
+// matching checksums. It rejects a state larger than maxState bytes.
 func Read(r io.Reader, maxState int64) (meta Meta, state []byte, err error) {
 	var b bytes.Buffer
 	meta, err = Scan(r, func(r io.Reader, size int64) error {
 		if size > maxState {
-			return fmt.Errorf("it has %d bytes, at most %d are taken", size, maxState)
+			return fmt.Errorf("it has %d bytes, but at most %d are allowed", size, maxState)
 		}
-		_, err := io.Copy(&b, r) // do not allocate size bytes at once: the header may be forged
+		_, err := io.Copy(&b, r) // don't preallocate size bytes: the header is untrusted
 		return err
 	})
 	if err != nil {
@@ -132,10 +132,10 @@ func Read(r io.Reader, maxState int64) (meta Meta, state []byte, err error) {
 	return meta, b.Bytes(), nil
 }
 
-// Scan reads an archive of any size in one pass and verifies it as Read does.
-// It passes the state and its size to take before it can verify them. So the
-// caller must not use the result of take until Scan has returned without an
-// error. If take returns an error, Scan stops and returns it.
+// Scan reads an archive of any size in one pass and verifies it like Read. It passes
+// the state and its size to consume before verification is complete, so the caller must
+// not rely on that data until Scan returns without an error. If consume returns an
+// error, Scan stops and returns it.
 func Scan(r io.Reader, consume func(state io.Reader, size int64) error) (Meta, error) {
 	f := contents{sums: map[string]string{}}
 	var consumeErr error
@@ -158,27 +158,27 @@ func Scan(r io.Reader, consume func(state io.Reader, size int64) error) (Meta, e
 	}
 	switch {
 	case meta.Version != SharedVersion && meta.Version != OwnVersion:
-		return Meta{}, fmt.Errorf("archive: it is of version %d, this program knows %d and %d", meta.Version, SharedVersion, OwnVersion)
+		return Meta{}, fmt.Errorf("archive: unsupported version %d; this program supports %d and %d", meta.Version, SharedVersion, OwnVersion)
 	case meta.Size != f.size:
-		return Meta{}, fmt.Errorf("archive: %s has %d bytes, %s says %d", stateName, f.size, metaName, meta.Size)
+		return Meta{}, fmt.Errorf("archive: %s has %d bytes, but %s says %d", stateName, f.size, metaName, meta.Size)
 	}
 	return meta, nil
 }
 
-// contents is the content of an archive: the small files, and the size of the
-// state.
+// contents holds the data collected while reading an archive: the two small files, the
+// size of the state and the computed checksums.
 type contents struct {
-	meta, sumsFile []byte            // of metaName and sumsName
-	size           int64             // of the state
-	sums           map[string]string // the line for each file in sumsName, by name
+	meta, sumsFile []byte            // contents of metaName and sumsName
+	size           int64             // size of the state
+	sums           map[string]string // computed checksum line for each file, by name
 }
 
-// read reads the files. Each of them must be there exactly once, and there must
-// be no others.
+// read reads the archive's files. Each must appear exactly once, and no others are
+// allowed.
 func (f *contents) read(r io.Reader, consume func(io.Reader, int64) error) error {
 	gz, err := gzip.NewReader(r)
 	if err != nil {
-		return fmt.Errorf("it is no snapshot: %w", err)
+		return fmt.Errorf("not a snapshot: %w", err)
 	}
 	src := tar.NewReader(gz)
 	for {
@@ -192,8 +192,8 @@ func (f *contents) read(r io.Reader, consume func(io.Reader, int64) error) error
 			return err
 		}
 	}
-	// The archive continues after the end of the tar: gzip's own checksum
-	// follows, and shows whether the file was cut off.
+	// Read past the end of the tar stream so that gzip verifies its trailing checksum,
+	// which detects truncation.
 	if _, err := io.Copy(io.Discard, io.LimitReader(gz, maxMeta)); err != nil {
 		return err
 	}
@@ -205,13 +205,13 @@ func (f *contents) read(r io.Reader, consume func(io.Reader, int64) error) error
 	return nil
 }
 
-// readFile reads one file of an archive.
+// readFile reads one file from the archive.
 func (f *contents) readFile(h *tar.Header, src io.Reader, consume func(io.Reader, int64) error) error {
 	sum := &checksumWriter{hash: sha256.New()}
 	src = io.TeeReader(src, sum)
 	readSmall := func(dst *[]byte, limit int64) (err error) {
 		if h.Size > limit {
-			return fmt.Errorf("it has %d bytes, at most %d are taken", h.Size, limit)
+			return fmt.Errorf("it has %d bytes, but at most %d are allowed", h.Size, limit)
 		}
 		*dst, err = io.ReadAll(src)
 		return err
@@ -220,20 +220,20 @@ func (f *contents) readFile(h *tar.Header, src io.Reader, consume func(io.Reader
 	var err error
 	switch {
 	case h.Typeflag != tar.TypeReg:
-		return fmt.Errorf("%q does not belong into a snapshot", h.Name)
+		return fmt.Errorf("%q does not belong in a snapshot", h.Name)
 	case duplicate:
-		return fmt.Errorf("%q is in it twice", h.Name)
+		return fmt.Errorf("%q appears twice", h.Name)
 	case h.Name == metaName:
 		err = readSmall(&f.meta, maxMeta)
 	case h.Name == sumsName:
 		err = readSmall(&f.sumsFile, maxSums)
 	case h.Name == stateName:
 		if err = consume(src, h.Size); err == nil {
-			_, err = io.Copy(io.Discard, src) // what take has not read
+			_, err = io.Copy(io.Discard, src) // drain whatever consume did not read
 		}
 		f.size = sum.n
 	default:
-		return fmt.Errorf("%q does not belong into a snapshot", h.Name)
+		return fmt.Errorf("%q does not belong in a snapshot", h.Name)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", h.Name, err)
@@ -242,16 +242,16 @@ func (f *contents) readFile(h *tar.Header, src io.Reader, consume func(io.Reader
 	return nil
 }
 
-// verify compares the checksums.
+// verify compares the computed checksums with those listed in the archive.
 func (f *contents) verify() error {
 	unverified := map[string]bool{metaName: true, stateName: true}
 	for line := range strings.Lines(string(f.sumsFile)) {
 		_, name, ok := strings.Cut(strings.TrimSpace(line), "  ")
 		if !ok || !unverified[name] {
-			return fmt.Errorf("%s has the line %.100q", sumsName, line)
+			return fmt.Errorf("%s has the unexpected line %.100q", sumsName, line)
 		}
 		if f.sums[name] != line {
-			return fmt.Errorf("%s is damaged: its checksum is %.64s, %s says %s", name, f.sums[name], sumsName, strings.TrimSpace(line))
+			return fmt.Errorf("%s is corrupt: its checksum is %.64s, but %s says %s", name, f.sums[name], sumsName, strings.TrimSpace(line))
 		}
 		delete(unverified, name)
 	}

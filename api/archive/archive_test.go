@@ -30,7 +30,7 @@ func TestReadReturnsWhatWasWritten(t *testing.T) {
 	want := sample
 	want.Version, want.Size = 1, 9
 	if d := cmp.Diff(want, meta); d != "" || string(state) != "the state" || err != nil {
-		t.Errorf("%s, %q, %v", d, state, err)
+		t.Errorf("Read(): meta diff (-want +got): %s, state = %q, err = %v", d, state, err)
 	}
 }
 
@@ -38,18 +38,19 @@ func TestReadDetectsCorruption(t *testing.T) {
 	data := sampleArchive(t)
 	for n := range data {
 		if _, _, err := Read(bytes.NewReader(data[:n]), 100); err == nil {
-			t.Errorf("the first %d of %d bytes pass", n, len(data))
+			t.Errorf("Read of the first %d of %d bytes succeeded, want error", n, len(data))
 		}
 	}
-	// Within the gzip, whose checksum would otherwise find it first.
+	// Corrupt the data before compressing it; otherwise gzip's checksum would catch the
+	// change first.
 	gz, _ := gzip.NewReader(bytes.NewReader(data))
 	plain, _ := io.ReadAll(gz)
 	for _, target := range []string{"the state", `"Index":7`, "10.0.0.1"} {
 		b := bytes.Clone(plain)
 		offset := bytes.Index(b, []byte(target))
 		b[offset+len(target)-1] ^= 1
-		if _, _, err := Read(bytes.NewReader(gzipBytes(b)), 100); err == nil || !strings.Contains(err.Error(), "is damaged") {
-			t.Errorf("%s changed: %v", target, err)
+		if _, _, err := Read(bytes.NewReader(gzipBytes(b)), 100); err == nil || !strings.Contains(err.Error(), "is corrupt") {
+			t.Errorf("after corrupting %s: Read() error = %v, want a checksum mismatch", target, err)
 		}
 	}
 }
@@ -62,7 +63,7 @@ func gzipBytes(b []byte) []byte {
 	return out.Bytes()
 }
 
-// buildArchive makes an archive of any files.
+// buildArchive builds an archive from alternating file names and contents.
 func buildArchive(files ...string) []byte {
 	var out bytes.Buffer
 	w := tar.NewWriter(&out)
@@ -79,17 +80,17 @@ func TestReadRejectsInvalidArchives(t *testing.T) {
 		b       []byte
 		wantErr string
 	}{
-		"text":            {[]byte("hello"), "no snapshot"},
-		"nothing":         {nil, "no snapshot"},
-		"an empty tar":    {buildArchive(), "meta.json is missing"},
-		"another tar":     {buildArchive("../etc/passwd", "x"), "does not belong"},
-		"one file twice":  {buildArchive("meta.json", "{}", "meta.json", "{}"), "twice"},
-		"no sums":         {buildArchive("meta.json", "{}", "state.bin", "x", "SHA256SUMS", ""), "no line for meta.json"},
-		"a sum of others": {buildArchive("meta.json", "{}", "state.bin", "x", "SHA256SUMS", "00  passwd\n"), "has the line"},
-		"a large state":   {buildArchive("meta.json", "{}", "state.bin", strings.Repeat("x", 101)), "at most 100"},
+		"text":               {[]byte("hello"), "not a snapshot"},
+		"empty input":        {nil, "not a snapshot"},
+		"an empty tar":       {buildArchive(), "meta.json is missing"},
+		"an unrelated tar":   {buildArchive("../etc/passwd", "x"), "does not belong"},
+		"one file twice":     {buildArchive("meta.json", "{}", "meta.json", "{}"), "twice"},
+		"no checksums":       {buildArchive("meta.json", "{}", "state.bin", "x", "SHA256SUMS", ""), "no line for meta.json"},
+		"a foreign checksum": {buildArchive("meta.json", "{}", "state.bin", "x", "SHA256SUMS", "00  passwd\n"), "has the unexpected line"},
+		"a large state":      {buildArchive("meta.json", "{}", "state.bin", strings.Repeat("x", 101)), "at most 100"},
 	} {
 		if _, _, err := Read(bytes.NewReader(test.b), 100); err == nil || !strings.Contains(err.Error(), test.wantErr) {
-			t.Errorf("%s: %v, want %q", name, err, test.wantErr)
+			t.Errorf("%s: Read() error = %v, want %q", name, err, test.wantErr)
 		}
 	}
 }
@@ -97,11 +98,11 @@ func TestReadRejectsInvalidArchives(t *testing.T) {
 func TestWriteReportsSaveErrors(t *testing.T) {
 	broken := errors.New("broken")
 	if err := Write(io.Discard, sample, func(io.Writer) error { return broken }); !errors.Is(err, broken) {
-		t.Errorf("got %v", err)
+		t.Errorf("Write() = %v, want the error from save", err)
 	}
-	calls := 0 // it writes another state the second time
+	calls := 0 // the second call writes a different state
 	if err := Write(io.Discard, sample, func(w io.Writer) error { calls++; _, err := w.Write(make([]byte, calls)); return err }); err == nil {
-		t.Error("a state that grows passes")
+		t.Error("Write of a state that grows between calls succeeded, want error")
 	}
 }
 

@@ -1,19 +1,20 @@
-// Package archive is the file format of snapshots, which operators save,
-// inspect and restore. The format is Consul's: a gzipped tar with three files.
+// Package archive implements the file format of the snapshots that operators save,
+// inspect and restore. It is exported only for the project's own commands; applications
+// should not import it. The format is Consul's: a gzipped tar archive with three files.
 //
-//	meta.json    what the snapshot is: index, term, servers (Meta)
-//	state.bin    the state, in whatever form the program writes it
-//	SHA256SUMS   a line for each of the two: the checksum in hexadecimal, two
-//	             spaces, the name; as sha256sum(1) writes and checks them
+//	meta.json    snapshot metadata: index, term and servers (Meta)
+//	state.bin    the state, in a program-specific encoding
+//	SHA256SUMS   checksums of the other two files, in the format of
+//	             sha256sum(1): hexadecimal digest, two spaces, file name
 //
 //	err := archive.Write(w, archive.Meta{Index: 7}, view.Save)
 //	meta, state, err := archive.Read(r, 1<<30)
 //
-// The outer format is Consul's, so that tar and sha256sum can read it. The
-// content of state.bin is Praetor's own. Its first bytes show which program
-// wrote it.
+// The container format matches Consul's and can be read with tar and sha256sum. The
+// encoding of state.bin is specific to Praetor; its first bytes identify the program
+// that wrote it.
 //
-// Invariants: the memory that Write needs does not depend on the size of the
-// state, because the state is written twice, first to measure it and then to
-// send it. What Read returns without an error is complete and unchanged.
+// Write's memory use is independent of the size of the state, because it serializes the
+// state twice: once to measure it and once to write it. If Read returns no error, the
+// data is complete and uncorrupted.
 package archive

@@ -14,15 +14,15 @@ import (
 	"praetor/internal/apitypes"
 )
 
-// The objects of access control. Their fields are those of the HTTP API.
+// ACL object types. Their fields match the HTTP API.
 type (
 	Token             = acl.Token
 	Policy            = acl.Policy
 	Role              = acl.Role
 	AuthMethod        = acl.AuthMethod
 	BindingRule       = acl.BindingRule
-	Grants            = acl.Grants // what a token or a role is given
-	Link              = acl.Link   // to a policy or a role; its ID or its name is enough
+	Grants            = acl.Grants // the permissions granted to a token or role
+	Link              = acl.Link   // refers to a policy or role by ID or name
 	ServiceIdentity   = acl.ServiceIdentity
 	NodeIdentity      = acl.NodeIdentity
 	TemplatedPolicy   = acl.TemplatedPolicy
@@ -49,11 +49,11 @@ func newACL(c *Client) ACL {
 	}
 }
 
-// ACLTable reads and writes one kind of object. A write returns the object as
-// it is stored, and the server's warnings, such as that one rule hides another.
+// ACLTable reads and writes one kind of ACL object. Writes return the stored object and
+// any server warnings, for example that one rule shadows another.
 type ACLTable[T any] struct {
 	c                *Client
-	singular, plural string // its paths below aclPath
+	singular, plural string // singular and plural paths under aclPath
 }
 
 const aclPath = "/v1/acl/"
@@ -65,7 +65,7 @@ func (t ACLTable[T]) Create(ctx context.Context, v *T) (stored *T, warnings []st
 
 // Update replaces the object with this ID.
 func (t ACLTable[T]) Update(ctx context.Context, id string, v *T) (stored *T, warnings []string, err error) {
-	if id == "" { // the server would create one
+	if id == "" { // an empty ID would create a new object
 		return nil, nil, errors.New("update " + t.singular + ": the ID is empty")
 	}
 	return t.write(ctx, "/"+id, v)
@@ -81,8 +81,8 @@ func (t ACLTable[T]) Delete(ctx context.Context, id string) error {
 	return err
 }
 
-// Get returns the object with this ID. If there is none, IsMissing is true of
-// the error; for a token, the status is 403 instead.
+// Get returns the object with the given ID. If it does not exist, the error satisfies
+// IsMissing, except for tokens, where the status is 403.
 func (t ACLTable[T]) Get(ctx context.Context, id string, o QueryOptions) (*T, QueryMeta, error) {
 	v := new(T)
 	h, err := t.c.get(ctx, aclPath+t.singular+"/"+id, o.values(), v)
@@ -92,13 +92,13 @@ func (t ACLTable[T]) Get(ctx context.Context, id string, o QueryOptions) (*T, Qu
 	return v, parseQueryMeta(h), err
 }
 
-// Named is Get for the name of a policy or a role.
+// Named is like Get but looks up a policy or role by name.
 func (t ACLTable[T]) Named(ctx context.Context, name string, o QueryOptions) (*T, QueryMeta, error) {
 	return t.Get(ctx, "name/"+name, o)
 }
 
-// List returns the objects. only may have parameters of the endpoint, such as
-// "policy" for tokens. Policies come without Rules, auth methods without Config.
+// List returns the objects. params holds optional endpoint parameters, such as "policy"
+// for tokens. The result omits the Rules of policies and the Config of auth methods.
 func (t ACLTable[T]) List(ctx context.Context, params url.Values, o QueryOptions) (list []T, meta QueryMeta, err error) {
 	query := o.values()
 	maps.Copy(query, params)
@@ -106,7 +106,8 @@ func (t ACLTable[T]) List(ctx context.Context, params url.Values, o QueryOptions
 	return list, parseQueryMeta(h), err
 }
 
-// aclRequest sends body to a path below aclPath, and returns the answer.
+// aclRequest sends body to a path under aclPath and returns the decoded response and
+// its warnings.
 func aclRequest[T any](ctx context.Context, c *Client, method, path string, body any) (*T, []string, error) {
 	result := new(T)
 	h, err := c.send(ctx, method, aclPath+path, nil, body, result)
@@ -116,7 +117,8 @@ func aclRequest[T any](ctx context.Context, c *Client, method, path string, body
 	return result, parseWarnings(h), nil
 }
 
-// parseWarnings returns the texts of headers such as `Warning: 299 praetor "text"`.
+// parseWarnings extracts the messages from headers such as `Warning: 299 praetor
+// "text"`.
 func parseWarnings(h http.Header) (warnings []string) {
 	for _, w := range h.Values("Warning") {
 		if text, err := strconv.Unquote(strings.TrimPrefix(w, "299 praetor ")); err == nil {
@@ -127,8 +129,8 @@ func parseWarnings(h http.Header) (warnings []string) {
 	return warnings
 }
 
-// Bootstrap creates the first management token. It works once. If secret is "",
-// the server chooses one.
+// Bootstrap creates the first management token. It succeeds only once. If secret is
+// empty, the server generates one.
 func (a ACL) Bootstrap(ctx context.Context, secret string) (*Token, error) {
 	t, _, err := aclRequest[Token](ctx, a.c, "PUT", "bootstrap", struct{ BootstrapSecret string }{secret})
 	return t, err
@@ -143,18 +145,19 @@ func (a ACL) CreateToken(ctx context.Context, t *Token, ttl time.Duration) (stor
 	}{t, ttl})
 }
 
-// CloneToken creates a token with the rights of another. If description is "",
-// it has that of the other.
+// CloneToken creates a token with the same permissions as an existing one. If
+// description is empty, the original's description is copied.
 func (a ACL) CloneToken(ctx context.Context, accessor, description string) (stored *Token, warnings []string, err error) {
 	return a.Tokens.write(ctx, "/"+accessor+"/clone", struct{ Description string }{description})
 }
 
-// Self stands for the AccessorID of the client's own token. Reading it needs no right.
+// Self can be passed as an AccessorID to refer to the client's own token. Reading that
+// token requires no permission.
 const Self = "self"
 
-// ExpandedToken is a token with all that it links to.
+// ExpandedToken is a token together with its linked policies and roles.
 type ExpandedToken struct {
-	ExpandedPolicies      []Policy // also those of its roles
+	ExpandedPolicies      []Policy // includes the policies of its roles
 	ExpandedRoles         []Role
 	AgentACLDefaultPolicy string
 	AgentACLDownPolicy    string
@@ -170,19 +173,20 @@ func (a ACL) ExpandToken(ctx context.Context, accessor string, o QueryOptions) (
 	return t, parseQueryMeta(h), err
 }
 
-// Templates returns the templates for policies, by name.
+// Templates returns the policy templates, keyed by name.
 func (a ACL) Templates(ctx context.Context) (all map[string]PolicyTemplate, err error) {
 	_, err = a.c.get(ctx, aclPath+"templated-policies", nil, &all)
 	return all, err
 }
 
-// Preview returns the policy that a template makes of the variables.
+// Preview renders a template with the given variables and returns the resulting policy.
 func (a ACL) Preview(ctx context.Context, template string, v TemplateVariables) (*Policy, error) {
 	p, _, err := aclRequest[Policy](ctx, a.c, "POST", "templated-policy/preview/"+template, v)
 	return p, err
 }
 
-// Login exchanges a bearer token, such as a JWT, for a token. meta goes into its description.
+// Login exchanges a bearer token, such as a JWT, for an ACL token. meta is added to the
+// new token's description.
 func (a ACL) Login(ctx context.Context, method, bearer string, meta map[string]string) (*Token, error) {
 	t, _, err := aclRequest[Token](ctx, a.c, "POST", "login", map[string]any{"AuthMethod": method, "BearerToken": bearer, "Meta": meta})
 	return t, err
@@ -201,13 +205,14 @@ func (a ACL) SetAgentToken(ctx context.Context, purpose, secret string) (warning
 	return parseWarnings(h), err
 }
 
-// Question asks what a token may do. All fields are optional.
+// Question is a query about a token's permissions. All fields are optional.
 type Question struct {
 	Resource, Access, Name string // such as "key", "write", "app/config"
-	As                     string // the purpose of one of the agent's tokens; "" means the client's token
+	As                     string // an agent token's purpose; "" means the client's token
 }
 
-// Explain returns which token counts at the agent, whether it may do a thing, and why.
+// Explain reports which token the agent uses, whether that token has the access
+// described by q, and why.
 func (a ACL) Explain(ctx context.Context, q Question) (e apitypes.Explanation, err error) {
 	query := url.Values{"resource": {q.Resource}, "access": {q.Access}, "name": {q.Name}, "as": {q.As}}
 	maps.DeleteFunc(query, func(_ string, v []string) bool { return v[0] == "" })
@@ -215,7 +220,7 @@ func (a ACL) Explain(ctx context.Context, q Question) (e apitypes.Explanation, e
 	return e, err
 }
 
-// Replication returns how far the datacenter has copied from the primary one.
+// Replication returns the status of ACL replication from the primary datacenter.
 func (a ACL) Replication(ctx context.Context) (s ReplicationStatus, err error) {
 	_, err = a.c.get(ctx, aclPath+"replication", nil, &s)
 	return s, err

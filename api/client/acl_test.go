@@ -28,7 +28,7 @@ func TestTokenFileOverridesTokenVariable(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := c.ACL.Replication(t.Context()); got.SourceDatacenter != "/v1/acl/replication "+want {
-			t.Errorf("got %q, %v, want the token %q", got.SourceDatacenter, err, want)
+			t.Errorf("Replication() = %q, %v, want token %q", got.SourceDatacenter, err, want)
 		}
 	}
 }
@@ -42,7 +42,7 @@ func TestEmptyTokenSourceIsError(t *testing.T) {
 	t.Setenv("CONSUL_HTTP_TOKEN_FILE", file)
 	for _, token := range []string{"", " "} {
 		if _, err := client.New(client.Config{Token: token}); err == nil {
-			t.Errorf("the token %q and an empty file are accepted", token)
+			t.Errorf("New with token %q and an empty token file succeeded, want error", token)
 		}
 	}
 }

@@ -16,21 +16,21 @@ import (
 // checks.
 type Agent struct{ c *Client }
 
-// Self describes the agent.
+// Self returns information about the agent.
 func (k Agent) Self(ctx context.Context) (self apitypes.Self, err error) {
 	_, err = k.c.get(ctx, "/v1/agent/self", nil, &self)
 	return self, err
 }
 
-// Metrics returns the measurements of the agent.
+// Metrics returns the agent's metrics.
 func (k Agent) Metrics(ctx context.Context) (m apitypes.Metrics, err error) {
 	_, err = k.c.get(ctx, "/v1/agent/metrics", nil, &m)
 	return m, err
 }
 
-// Members returns the members of the gossip pool that the agent knows. wan
-// chooses the pool between datacenters. filter is an expression that each
-// returned member must match; "" means no filter.
+// Members returns the gossip pool members known to the agent. If wan is true, it lists
+// the WAN pool. If filter is not empty, only members that match the filter expression
+// are returned.
 func (k Agent) Members(ctx context.Context, wan bool, filter string) (list []apitypes.Member, err error) {
 	query := QueryOptions{Filter: filter}.values()
 	if wan {
@@ -48,15 +48,15 @@ func (k Agent) Join(ctx context.Context, addr string, wan bool) error {
 // Leave makes the agent leave its pool and stop.
 func (k Agent) Leave(ctx context.Context) error { return k.c.put(ctx, "/v1/agent/leave", nil, nil) }
 
-// LeaveWAN takes all servers of the agent's datacenter out of the pool between
-// datacenters. A Join with wan brings them back.
+// LeaveWAN removes all servers in the agent's datacenter from the WAN pool. Call Join
+// with wan set to add them back.
 func (k Agent) LeaveWAN(ctx context.Context) error {
 	return k.c.put(ctx, "/v1/agent/leave-wan", nil, nil)
 }
 
-// ForceLeave marks a failed member as left. With prune, the pool also forgets
-// the member. A server of another datacenter is NODE.DATACENTER. A member that is
-// alive stays, and the error says so.
+// ForceLeave marks a failed member as left. If prune is true, the member is also
+// removed from the member list. Name a server in another datacenter as NODE.DATACENTER.
+// If the member is alive, it stays in the pool and ForceLeave returns an error.
 func (k Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
 	path := "/v1/agent/force-leave/" + node
 	_, header, err := k.c.do(ctx, request{method: "PUT", path: path, query: flagQuery("prune", prune)})
@@ -66,11 +66,11 @@ func (k Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
 	return err
 }
 
-// Reload makes the agent read its configuration files again.
+// Reload makes the agent reload its configuration files.
 func (k Agent) Reload(ctx context.Context) error { return k.c.put(ctx, "/v1/agent/reload", nil, nil) }
 
-// ReloadAndReport is Reload, and returns the agent's warnings, such as the changed keys
-// that need a restart.
+// ReloadAndReport is like Reload but also returns the agent's warnings, such as which
+// changed settings require a restart.
 func (k Agent) ReloadAndReport(ctx context.Context) (warnings []string, err error) {
 	_, header, err := k.c.do(ctx, request{method: "PUT", path: "/v1/agent/reload"})
 	return parseWarnings(header), err
@@ -88,8 +88,8 @@ func (k Agent) Checks(ctx context.Context) (byID map[string]apitypes.Check, err 
 	return byID, err
 }
 
-// Service returns a service of the agent. If it does not exist, IsMissing is
-// true of the error.
+// Service returns a service registered with the agent. If it does not exist, the error
+// satisfies IsMissing.
 func (k Agent) Service(ctx context.Context, id string) (s apitypes.AgentService, err error) {
 	_, err = k.c.get(ctx, "/v1/agent/service/"+id, nil, &s)
 	return s, err
@@ -101,22 +101,23 @@ func (k Agent) Host(ctx context.Context) (h apitypes.Host, err error) {
 	return h, err
 }
 
-// RegisterService adds or replaces a service of the agent, and its checks.
+// RegisterService registers a service and its checks with the agent, replacing any
+// service with the same ID.
 func (k Agent) RegisterService(ctx context.Context, d apitypes.ServiceDefinition) error {
 	return k.c.put(ctx, "/v1/agent/service/register", nil, d)
 }
 
-// DeregisterService removes a service of the agent, and its checks.
+// DeregisterService removes a service and its checks from the agent.
 func (k Agent) DeregisterService(ctx context.Context, id string) error {
 	return k.c.put(ctx, "/v1/agent/service/deregister/"+id, nil, nil)
 }
 
-// RegisterCheck adds or replaces a check of the agent.
+// RegisterCheck registers a check with the agent, replacing any check with the same ID.
 func (k Agent) RegisterCheck(ctx context.Context, d apitypes.CheckDefinition) error {
 	return k.c.put(ctx, "/v1/agent/check/register", nil, d)
 }
 
-// DeregisterCheck removes a check of the agent.
+// DeregisterCheck removes a check from the agent.
 func (k Agent) DeregisterCheck(ctx context.Context, id string) error {
 	return k.c.put(ctx, "/v1/agent/check/deregister/"+id, nil, nil)
 }
@@ -127,8 +128,8 @@ func (k Agent) UpdateTTL(ctx context.Context, id, status, output string) error {
 	return k.c.put(ctx, "/v1/agent/check/update/"+id, nil, apitypes.CheckUpdate{Status: status, Output: output})
 }
 
-// Maintenance switches the maintenance mode of a service on or off. Service ""
-// means the whole node.
+// Maintenance turns maintenance mode on or off for a service, or for the whole node if
+// service is empty.
 func (k Agent) Maintenance(ctx context.Context, service string, on bool, reason string) error {
 	path := "/v1/agent/maintenance"
 	if service != "" {
@@ -137,10 +138,9 @@ func (k Agent) Maintenance(ctx context.Context, service string, on bool, reason 
 	return k.c.put(ctx, path, url.Values{"enable": {strconv.FormatBool(on)}, "reason": {reason}}, nil)
 }
 
-// Monitor copies new lines of the agent's log to w, as text or as JSON. level
-// is the lowest level to copy: "trace", "debug", "info", "warn" or "error".
-// Monitor returns when ctx ends or the agent stops. If the agent stops, there
-// is no error.
+// Monitor streams the agent's log to w as text or JSON. level is the minimum level:
+// "trace", "debug", "info", "warn" or "error". Monitor returns when ctx is done or the
+// agent stops; in the latter case the error is nil.
 func (k Agent) Monitor(ctx context.Context, level string, json bool, w io.Writer) error {
 	const path = "/v1/agent/monitor"
 	query := flagQuery("logjson", json)
@@ -157,12 +157,13 @@ func (k Agent) Monitor(ctx context.Context, level string, json bool, w io.Writer
 	}
 	defer resp.Body.Close()
 	if _, err := io.Copy(w, resp.Body); err != nil {
-		return fmt.Errorf("GET %s: read the answer: %w", path, err)
+		return fmt.Errorf("GET %s: read response: %w", path, err)
 	}
 	return nil
 }
 
-// flagQuery returns the query with a flag if it is on.
+// flagQuery returns a query with the valueless parameter name if on is true, and nil
+// otherwise.
 func flagQuery(name string, on bool) url.Values {
 	if !on {
 		return nil

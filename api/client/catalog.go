@@ -38,8 +38,8 @@ func (k Catalog) Services(ctx context.Context, o QueryOptions) (tags map[string]
 	return tags, parseQueryMeta(h), err
 }
 
-// Service returns the instances of a service that have the tag, healthy or not.
-// "" means any tag.
+// Service returns the instances of a service that have the given tag, regardless of
+// health. An empty tag matches all instances.
 func (k Catalog) Service(ctx context.Context, name, tag string, o QueryOptions) (list []apitypes.CatalogService, meta QueryMeta, err error) {
 	v := o.values()
 	if tag != "" {
@@ -49,7 +49,8 @@ func (k Catalog) Service(ctx context.Context, name, tag string, o QueryOptions) 
 	return list, parseQueryMeta(h), err
 }
 
-// Node returns a node and its services by ID, or nil if there is no such node.
+// Node returns the named node and its services, keyed by ID, or nil if the node does
+// not exist.
 func (k Catalog) Node(ctx context.Context, name string, o QueryOptions) (node *apitypes.NodeServices, meta QueryMeta, err error) {
 	h, err := k.c.get(ctx, "/v1/catalog/node/"+name, o.values(), &node)
 	return node, parseQueryMeta(h), err

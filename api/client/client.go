@@ -24,16 +24,17 @@ import (
 // DefaultAddress is where an agent serves HTTP by default.
 const DefaultAddress = "127.0.0.1:8500"
 
-// maxResponseSize limits the length of one answer, in bytes.
+// maxResponseSize is the maximum size of a response body, in bytes.
 const maxResponseSize = 1 << 30
 
-// Config describes how to reach an agent. The zero value reaches the local one.
+// Config describes how to connect to an agent. The zero value connects to the local
+// agent.
 type Config struct {
-	Address    string       // "host:port", a URL, or "unix:///path"; "" means $CONSUL_HTTP_ADDR, or else DefaultAddress
-	Token      string       // sent with every request; "" means the content of $CONSUL_HTTP_TOKEN_FILE, or else $CONSUL_HTTP_TOKEN
-	Datacenter string       // asked by every request; "" means the agent's
+	Address    string       // "host:port", a URL, or "unix:///path"; defaults to $CONSUL_HTTP_ADDR, then DefaultAddress
+	Token      string       // sent with every request; defaults to the contents of $CONSUL_HTTP_TOKEN_FILE, then $CONSUL_HTTP_TOKEN
+	Datacenter string       // the target of every request; defaults to the agent's datacenter
 	TLS        *tls.Config  // for an https address; nil means the default
-	HTTPClient *http.Client // nil means http.DefaultClient, or one with TLS
+	HTTPClient *http.Client // nil means http.DefaultClient, or a client that uses TLS if that is set
 }
 
 // Client sends requests to one agent.
@@ -58,8 +59,8 @@ type Client struct {
 	http   *http.Client
 }
 
-// New returns a client. It does not connect yet. It returns an error if the
-// address is invalid or the token file is empty or cannot be read.
+// New returns a client without connecting to the agent. It returns an error if the
+// address is invalid or the token file is empty or unreadable.
 func New(cfg Config) (*Client, error) {
 	base, socket, err := parseAddress(cmp.Or(cfg.Address, os.Getenv("CONSUL_HTTP_ADDR"), DefaultAddress))
 	if err != nil {
@@ -92,9 +93,9 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// withSafeRedirects returns a copy of h that does not follow a redirect if it would
-// turn another request into a GET. A proxy that redirects http to https would
-// answer such a GET with 200, although nothing was done.
+// withSafeRedirects returns a copy of h that does not follow redirects that change the
+// request method to GET. Behind a proxy that redirects http to https, such a GET would
+// return 200 even though the write never happened.
 func withSafeRedirects(h *http.Client) *http.Client {
 	clone := *h
 	clone.CheckRedirect = func(r *http.Request, via []*http.Request) error {
@@ -114,17 +115,17 @@ func withSafeRedirects(h *http.Client) *http.Client {
 // Address returns the agent's address, "host:port", or "unix" for a socket.
 func (c *Client) Address() string { return c.base.Host }
 
-// Datacenter returns the datacenter that requests ask for; "" means the
-// agent's.
+// Datacenter returns the datacenter that requests target. An empty string means the
+// agent's datacenter.
 func (c *Client) Datacenter() string { return c.dc }
 
 // parseAddress parses "host:port", "host", "http://host:port/prefix" or
-// "unix:///path/of/socket". A prefix is for an agent behind a gateway; a final /v1
-// is not part of it.
+// "unix:///path/of/socket". The prefix supports agents behind a gateway; a trailing /v1
+// is stripped from it.
 func parseAddress(addr string) (base *url.URL, socket string, err error) {
 	if path, ok := strings.CutPrefix(addr, "unix://"); ok {
 		if path == "" {
-			return nil, "", fmt.Errorf("address %q: it names no socket", addr)
+			return nil, "", fmt.Errorf("address %q: missing socket path", addr)
 		}
 		return &url.URL{Scheme: "http", Host: "unix"}, path, nil
 	}
@@ -138,12 +139,12 @@ func parseAddress(addr string) (base *url.URL, socket string, err error) {
 	case u.Scheme != "http" && u.Scheme != "https":
 		return nil, "", fmt.Errorf("address %q: expected http, https or unix, not %s", addr, u.Scheme)
 	case u.Hostname() == "":
-		return nil, "", fmt.Errorf("address %q: it names no host", addr)
+		return nil, "", fmt.Errorf("address %q: missing host", addr)
 	case u.Port() == "":
 		u.Host += ":8500"
 	}
 	if on, _ := strconv.ParseBool(os.Getenv("CONSUL_HTTP_SSL")); on {
-		u.Scheme = "https" // also for http://, as in Consul
+		u.Scheme = "https" // overrides an explicit http://, as in Consul
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host, Path: strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "/v1")}, "", nil
 }
@@ -153,7 +154,7 @@ func parseAddress(addr string) (base *url.URL, socket string, err error) {
 func credentials(token string) (http.Header, error) {
 	h := http.Header{}
 	if token != "" && strings.TrimSpace(token) == "" { // the agent would use its default token
-		return nil, errors.New("the token is only white space")
+		return nil, errors.New("the token contains only whitespace")
 	}
 	if name := os.Getenv("CONSUL_HTTP_TOKEN_FILE"); token == "" && name != "" {
 		var err error
@@ -170,25 +171,25 @@ func credentials(token string) (http.Header, error) {
 	return h, nil
 }
 
-// Error is an answer whose status is not 200.
+// Error is the error returned for a response whose status is not 200.
 type Error struct {
 	Method  string
 	Path    string
 	Status  int    // the HTTP status
-	Message string // the body
+	Message string // the response body
 }
 
 func (e *Error) Error() string {
 	return fmt.Sprintf("%s %s: %d %s", e.Method, e.Path, e.Status, cmp.Or(e.Message, http.StatusText(e.Status)))
 }
 
-// IsMissing reports whether err says that something does not exist.
+// IsMissing reports whether err is an *Error with status 404 Not Found.
 func IsMissing(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.Status == http.StatusNotFound
 }
 
-// request is one request to make.
+// request describes one HTTP request.
 type request struct {
 	method string
 	path   string // not escaped
@@ -196,7 +197,7 @@ type request struct {
 	body   []byte
 }
 
-// open sends a request. The caller must close the answer's body.
+// open sends a request. The caller must close the response body.
 func (c *Client) open(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Response, error) {
 	if c.dc != "" && !query.Has("dc") {
 		query = maps.Clone(query)
@@ -207,7 +208,7 @@ func (c *Client) open(ctx context.Context, method, path string, query url.Values
 	}
 	u := c.base
 	u.Path, u.RawQuery = u.Path+path, query.Encode()
-	u.RawPath = strings.ReplaceAll(u.EscapedPath(), "//", "/%2F") // an agent would take "//" for a slip
+	u.RawPath = strings.ReplaceAll(u.EscapedPath(), "//", "/%2F") // the agent would treat "//" as a typo
 	r, err := http.NewRequestWithContext(ctx, method, u.String(), body)
 	if err != nil {
 		return nil, err
@@ -216,8 +217,8 @@ func (c *Client) open(ctx context.Context, method, path string, query url.Values
 	return c.http.Do(r)
 }
 
-// do sends a request and returns the whole answer. If the status is not 200,
-// the error is an *Error, and the headers are returned too.
+// do sends a request and returns the full response body. If the status is not 200, it
+// returns an *Error along with the headers.
 func (c *Client) do(ctx context.Context, req request) ([]byte, http.Header, error) {
 	resp, err := c.open(ctx, req.method, req.path, req.query, bytes.NewReader(req.body))
 	if err != nil {
@@ -227,64 +228,62 @@ func (c *Client) do(ctx context.Context, req request) ([]byte, http.Header, erro
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize+1))
 	switch {
 	case err != nil:
-		return nil, nil, fmt.Errorf("%s %s: read the answer: %w", req.method, req.path, err)
+		return nil, nil, fmt.Errorf("%s %s: read response: %w", req.method, req.path, err)
 	case len(b) > maxResponseSize:
-		return nil, nil, fmt.Errorf("%s %s: the answer is longer than %d bytes", req.method, req.path, maxResponseSize)
+		return nil, nil, fmt.Errorf("%s %s: response exceeds %d bytes", req.method, req.path, maxResponseSize)
 	case resp.StatusCode != http.StatusOK:
 		return nil, resp.Header, newError(req.method, req.path, resp, b)
-	case req.method != "GET" && len(b) > 0 && !json.Valid(b): // the answer to a GET is decoded anyway
-		return nil, resp.Header, fmt.Errorf("%s %s: what answers here is no agent, and nothing was done: it says %.200q", req.method, req.path, b)
+	case req.method != "GET" && len(b) > 0 && !json.Valid(b): // GET responses are validated when decoded
+		return nil, resp.Header, fmt.Errorf("%s %s: the request was not applied because the responder is not an agent: got %.200q", req.method, req.path, b)
 	}
 	return b, resp.Header, nil
 }
 
-// newError returns the *Error for an answer whose status is not 200.
+// newError returns the *Error for a response whose status is not 200.
 func newError(method, path string, resp *http.Response, body []byte) *Error {
 	e := &Error{method, path, resp.StatusCode, strings.TrimSpace(string(body))}
 	if location := resp.Header.Get("Location"); location != "" {
-		e.Message = "nothing was done, as what answers here sends requests on to " + location + ": use that address"
+		e.Message = "the request was not applied because it was redirected to " + location + ": use that address"
 	}
 	return e
 }
 
-// readError returns the *Error for an answer whose status is not 200. It reads
-// and closes the answer's body.
+// readError reads and closes the body of a non-200 response and returns the
+// corresponding *Error.
 func readError(method, path string, resp *http.Response) *Error {
 	defer resp.Body.Close()
 	b, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
 	return newError(method, path, resp, b)
 }
 
-// get sends a GET and decodes the JSON of the answer into v.
+// get sends a GET request and decodes the JSON response into v.
 func (c *Client) get(ctx context.Context, path string, query url.Values, v any) (http.Header, error) {
 	b, h, err := c.do(ctx, request{method: "GET", path: path, query: query})
 	if err != nil {
 		return h, err
 	}
 	if err := json.Unmarshal(b, v); err != nil {
-		return h, fmt.Errorf("GET %s: decode the answer: %w", path, err)
+		return h, fmt.Errorf("GET %s: decode response: %w", path, err)
 	}
 	return h, nil
 }
 
-// put sends v as JSON, or no body if v is nil. It ignores the body of the
-// answer.
+// put sends v as JSON, or no body if v is nil. It discards the response body.
 func (c *Client) put(ctx context.Context, path string, query url.Values, v any) error {
 	_, err := c.send(ctx, "PUT", path, query, v, nil)
 	return err
 }
 
-// putConfirmed is put for requests whose answer must have a body. An empty answer is
-// an error there: agents of the first release sent one when they could not
-// finish a request.
+// putConfirmed is like put but treats an empty response body as an error. Agents of the
+// first release sent an empty body when they could not complete a request.
 func (c *Client) putConfirmed(ctx context.Context, path string, v any) error {
 	var resp json.RawMessage
 	_, err := c.send(ctx, "PUT", path, nil, v, &resp)
 	return err
 }
 
-// send sends v as JSON, or no body if v is nil. It decodes the answer into out,
-// unless out is nil.
+// send sends v as JSON, or no body if v is nil. If out is not nil, it decodes the
+// response into out.
 func (c *Client) send(ctx context.Context, method, path string, query url.Values, v, out any) (http.Header, error) {
 	var body []byte
 	var err error
@@ -298,7 +297,7 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 		return h, err
 	}
 	if err := json.Unmarshal(b, out); err != nil {
-		return h, fmt.Errorf("%s %s: decode the answer: %w", method, path, err)
+		return h, fmt.Errorf("%s %s: decode response: %w", method, path, err)
 	}
 	return h, nil
 }

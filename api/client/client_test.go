@@ -18,7 +18,8 @@ import (
 	"praetor/kv"
 )
 
-// newTestClient returns a client of the real handlers over a store and an agent.
+// newTestClient returns a client connected to the real HTTP handlers, which are backed
+// by a fake store and agent.
 func newTestClient(t *testing.T) (*client.Client, *apitest.Store, *apitest.Agent) {
 	t.Helper()
 	store, agent := apitest.NewStore(), &apitest.Agent{}
@@ -31,7 +32,7 @@ func newTestClient(t *testing.T) (*client.Client, *apitest.Store, *apitest.Agent
 	return c, store, agent
 }
 
-// assertEqual fails the test unless got is want and there is no error.
+// assertEqual fails the test if err is not nil or got differs from want.
 func assertEqual(t *testing.T, label string, got, want any, err error) {
 	t.Helper()
 	if err != nil {
@@ -42,7 +43,7 @@ func assertEqual(t *testing.T, label string, got, want any, err error) {
 	}
 }
 
-// A key is text of any kind, also what means something in a URL.
+// Keys may contain any characters, including those that are special in URLs.
 var specialKeys = []string{"a", "a/b", "a//b", "a?b=c&d", "a#b", "a%2Fb", "a b+c", "ünïcödé", "a:b", "/a", "a/", "~!@$&'()*,;=[]"}
 
 func TestKeysAndValuesRoundTrip(t *testing.T) {
@@ -59,7 +60,7 @@ func TestKeysAndValuesRoundTrip(t *testing.T) {
 		assertEqual(t, key, meta, client.QueryMeta{Index: index, KnownLeader: true, Consistency: "consistent"}, nil)
 		list, _, err := c.KV.List(ctx, key, client.QueryOptions{})
 		if err != nil || len(list) == 0 || list[0].Key != key {
-			t.Errorf("list %q: %v, %v", key, list, err)
+			t.Errorf("List(%q) = %v, %v, want that key first", key, list, err)
 		}
 	}
 	for _, key := range specialKeys {
@@ -75,13 +76,13 @@ func TestDeleteTreeRejectsEmptyPrefix(t *testing.T) {
 	c, store, _ := newTestClient(t)
 	store.Put("a", "x")
 	if err := c.KV.DeleteTree(t.Context(), ""); err == nil {
-		t.Error("delete keys with an empty prefix: no error")
+		t.Error("DeleteTree with an empty prefix succeeded, want error")
 	}
 	names, _, err := c.KV.Keys(t.Context(), "", "", client.QueryOptions{})
 	assertEqual(t, "keys", names, []string{"a"}, err)
 	err = c.KV.DeleteAll(t.Context())
 	names, _, _ = c.KV.Keys(t.Context(), "", "", client.QueryOptions{})
-	assertEqual(t, "keys after all are deleted", names, []string{}, err)
+	assertEqual(t, "keys after DeleteAll", names, []string{}, err)
 }
 
 func TestMissingKeyIsNotAnError(t *testing.T) {
@@ -104,7 +105,7 @@ func TestCASReportsWhetherItWrote(t *testing.T) {
 	ok, err = c.KV.CAS(ctx, kv.Entry{Key: "a", Value: []byte("3"), ModifyIndex: 11})
 	assertEqual(t, "update", ok, true, err)
 	ok, err = c.KV.DeleteCAS(ctx, "a", 11)
-	assertEqual(t, "delete the old", ok, false, err)
+	assertEqual(t, "delete with a stale index", ok, false, err)
 	ok, err = c.KV.DeleteCAS(ctx, "a", 13)
 	assertEqual(t, "delete", ok, true, err)
 }
@@ -120,11 +121,11 @@ func TestBlockingQueryReturnsChange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go store.Put("a", "new") // before or after the read: it returns either way
+	go store.Put("a", "new") // the read returns whether this runs before or after it
 	e, meta, err := c.KV.Get(t.Context(), "a", client.QueryOptions{Index: meta.Index, Wait: time.Minute})
 	assertEqual(t, "value", string(e.Value), "new", err)
 	assertEqual(t, "index", meta.Index, uint64(14), nil)
-	// What does not change is answered after the wait.
+	// If nothing changes, the read returns when the wait time expires.
 	_, again, err := c.KV.Get(t.Context(), "a", client.QueryOptions{Index: meta.Index, Wait: time.Millisecond})
 	assertEqual(t, "unchanged", again.Index, meta.Index, err)
 }
@@ -171,10 +172,10 @@ func TestCatalogAndHealth(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes, _, err = c.Catalog.Nodes(ctx, o)
-	assertEqual(t, "nodes after", len(nodes), 0, err)
+	assertEqual(t, "nodes after Deregister", len(nodes), 0, err)
 }
 
-// What a client sends is what the agent is asked for.
+// Each client call reaches the agent with its arguments intact.
 func TestAgentMethodsPassArgumentsThrough(t *testing.T) {
 	c, _, agent := newTestClient(t)
 	ctx := t.Context()
@@ -215,7 +216,7 @@ func TestAgentMethodsPassArgumentsThrough(t *testing.T) {
 	members, err := c.Agent.Members(ctx, false, "")
 	assertEqual(t, "status", members[1].Status.String(), "failed", err)
 	members, err = c.Agent.Members(ctx, false, "Name == web1")
-	assertEqual(t, "members that meet the filter", len(members), 1, err)
+	assertEqual(t, "members that match the filter", len(members), 1, err)
 	services, err := c.Agent.Services(ctx)
 	assertEqual(t, "services", len(services), 0, err)
 	checks, err := c.Agent.Checks(ctx)
@@ -232,19 +233,19 @@ func TestErrorHasStatusAndMessage(t *testing.T) {
 	_, _, err := c.KV.Get(t.Context(), "a", client.QueryOptions{})
 	var e *client.Error
 	if !errors.As(err, &e) || e.Status != http.StatusInternalServerError || e.Message != "No cluster leader" {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Get() error = %v, want 500 No cluster leader", err)
 	}
 	assertEqual(t, "text", err.Error(), "GET /v1/kv/a: 500 No cluster leader", nil)
 	if err := c.Agent.DeregisterService(t.Context(), "nothing"); !client.IsMissing(err) {
-		t.Errorf("got %v, want an answer of 404", err)
+		t.Errorf("DeregisterService() = %v, want status 404", err)
 	}
 	err = c.KV.Put(t.Context(), "a", make([]byte, kv.DefaultMaxValue+1), 0)
 	if err == nil {
-		t.Error("a value over the limit was taken")
+		t.Error("Put of an oversized value succeeded, want error")
 	}
 }
 
-// An answer that is not an agent's is an error, not a value.
+// A response from something other than an agent is reported as an error.
 func TestMalformedResponsesAreErrors(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write([]byte("<html>"))
@@ -255,10 +256,10 @@ func TestMalformedResponsesAreErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := c.KV.Get(t.Context(), "a", client.QueryOptions{}); err == nil || !strings.Contains(err.Error(), "decode") {
-		t.Errorf("get: %v", err)
+		t.Errorf("Get() error = %v, want a decoding error", err)
 	}
-	if err := c.KV.Put(t.Context(), "a", nil, 0); err == nil || !strings.Contains(err.Error(), "is no agent") {
-		t.Errorf("put: %v", err)
+	if err := c.KV.Put(t.Context(), "a", nil, 0); err == nil || !strings.Contains(err.Error(), "is not an agent") {
+		t.Errorf("Put() = %v, want an error saying that the responder is not an agent", err)
 	}
 }
 
@@ -267,6 +268,6 @@ func TestCallHonorsCanceledContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := c.Status.Leader(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v, want the context's error", err)
+		t.Errorf("Leader() error = %v, want context.Canceled", err)
 	}
 }

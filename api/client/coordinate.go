@@ -6,7 +6,7 @@ import (
 	"praetor/internal/apitypes"
 )
 
-// Coordinate reads and writes the positions of nodes in the network.
+// Coordinate reads and writes the network coordinates of nodes.
 type Coordinate struct{ c *Client }
 
 // Nodes returns the coordinates of the datacenter's nodes, sorted by name.

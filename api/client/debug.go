@@ -6,9 +6,10 @@ import (
 	"strconv"
 )
 
-// Profile returns a profile of the agent for 'go tool pprof', such as "heap" or
-// "goroutine". "profile" (of the processors) and "trace" are recorded for so
-// many seconds; give 0 for the others. The agent needs enable_debug.
+// Profile returns the named profile of the agent, such as "heap" or "goroutine", for
+// use with 'go tool pprof'. The "profile" (CPU) and "trace" profiles are recorded for
+// the given number of seconds; pass 0 for all others. The agent must have enable_debug
+// set.
 func (k Agent) Profile(ctx context.Context, name string, seconds int) ([]byte, error) {
 	query := url.Values{}
 	if seconds > 0 {

@@ -1,18 +1,18 @@
-// Package client is the Go client of the HTTP API.
+// Package client is the Go client for the HTTP API. Applications are meant to import
+// it.
 //
 //	c, err := client.New(client.Config{})      // CONSUL_HTTP_ADDR, or 127.0.0.1:8500
 //	err = c.KV.Put(ctx, "greeting", []byte("hello"), 0)
 //	e, meta, err := c.KV.Get(ctx, "greeting", client.QueryOptions{})
 //
-// If the status of an answer is not 200, the error is an *Error with the
-// status. If the agent cannot be reached, the error comes from net/http. All
-// methods may be called from many goroutines at once, and return when their
-// context ends.
+// If a response has a status other than 200, the error is an *Error that carries the
+// status. If the agent is unreachable, the error comes from net/http. All methods are
+// safe for concurrent use and return when their context is done.
 //
 // # Watching
 //
-// A read with the index of the last answer waits until the answer changes.
-// [Watch] turns this into a loop that continues after errors:
+// A read that passes the index of the previous response blocks until the result
+// changes. [Watch] repeats such blocking queries and retries after errors:
 //
 //	for list, err := range client.Watch(ctx, client.QueryOptions{}, c.Catalog.Nodes) {
 //		if err == nil {
@@ -22,10 +22,9 @@
 //
 // # Locks
 //
-// A lock belongs to a session. The servers end a session when it is not renewed
-// within its TTL, or when its node has failed. So nobody can hold a lock
-// forever. The holder learns from the end of a context that the lock may be
-// lost.
+// A lock belongs to a session. The servers invalidate a session when it is not renewed
+// within its TTL or when its node fails, so a dead client cannot hold a lock forever.
+// The lock's context is canceled when the lock may have been lost.
 //
 //	l, err := c.Lock(ctx, "jobs/nightly/.lock", client.LockOptions{})
 //	if err != nil {
@@ -34,26 +33,26 @@
 //	err = work(l.Context(), l.Fence) // stops when the context ends
 //	return errors.Join(err, l.Unlock(ctx))
 //
-// The context ends before another client can hold the lock. There are three
-// ways to lose a lock, and each has its own protection:
+// The context is canceled before another client can acquire the lock. A lock can be
+// lost in three ways, which are handled as follows:
 //
-//	nobody answers           the client counts from when it sent the last renewal that was
-//	                         answered, and gives up at two thirds of the TTL: see [Lease]
-//	the session has ended    its lock-delay, 15 s, keeps the others out meanwhile
-//	it is released by hand   nothing: it is told at once, but another may hold it already
+//	no response           the client gives up two thirds of the TTL after it sent the last
+//	                      successful renewal; see [Lease]
+//	session invalidated   the lock-delay (15 s) blocks other clients while the holder stops
+//	manual release        the holder is notified immediately, but another may already have the lock
 //
-// [LostError] says how long other clients are kept out. A lock can only inform
-// its holder. It cannot stop a machine that was suspended in the middle of a
-// write. For this case, send [Lock].Fence with each write, and let the store
-// refuse a number that is smaller than one it has seen.
+// [LostError] reports how long other clients remain blocked. A lock can only notify its
+// holder; it cannot stop a machine that was suspended in the middle of a write. To
+// guard against that, send the fencing token [Lock].Fence with each write, and have the
+// storage system reject any token lower than one it has already seen.
 //
-// Semaphore is a lock with up to n holders. Campaign is an election: it runs a
-// function while it holds the lock, and again after the lock was lost and
-// regained.
+// Semaphore is a lock with up to n holders. Campaign implements leader election: it
+// calls a function while holding the lock, and calls it again whenever the lock is lost
+// and reacquired.
 //
 //	err := c.Campaign(ctx, "service/mailer/leader", client.LockOptions{Value: []byte(addr)},
 //		func(ctx context.Context, fence uint64) error { return serve(ctx) })
 //
-// The keys have the same layout as those of Consul's own clients, so locks of
-// both kinds of client exclude each other.
+// The keys use the same layout as in Consul's own clients, so both kinds of client can
+// compete for the same lock.
 package client

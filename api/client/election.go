@@ -5,19 +5,19 @@ import (
 	"errors"
 )
 
-// Campaign takes part in an election. It waits until it holds the lock of the
-// key, and then calls lead. The context of lead ends when the lock may be lost
-// or ctx ends; fence is the lock's Fence. If the lock was lost, Campaign starts
-// again.
+// Campaign runs a leader election. It blocks until it acquires the lock on key and then
+// calls lead. The context passed to lead is canceled when the lock may have been lost
+// or ctx is done, and fence is the lock's Fence. If the lock is lost, Campaign tries to
+// acquire it again.
 //
-// It returns the error of lead if lead returns while the lock is held, and the
-// cause of ctx if ctx ends. If no agent answers at the first attempt, it
-// returns that error.
+// If lead returns while the lock is held, Campaign returns its error. If ctx is done,
+// Campaign returns the context's cause. If the agent is unreachable on the first
+// attempt, Campaign returns that error.
 //
-// While there is a leader, the key contains the leader's o.Value:
+// While there is a leader, the key holds the leader's o.Value:
 //
 //	e, _, err := c.KV.Get(ctx, key, client.QueryOptions{})
-//	if e != nil && e.Session != "" { /* e.Value leads */ }
+//	if e != nil && e.Session != "" { /* e.Value identifies the leader */ }
 func (c *Client) Campaign(ctx context.Context, key string, o LockOptions, lead func(ctx context.Context, fence uint64) error) error {
 	for {
 		l, err := c.Lock(ctx, key, o)
@@ -39,6 +39,6 @@ func (c *Client) Campaign(ctx context.Context, key string, o LockOptions, lead f
 		case !errors.As(unlockErr, &lost):
 			return err
 		}
-		o.retryUnreachable = true // the lock is often lost because the agent is unreachable
+		o.retryUnreachable = true // an unreachable agent is a common reason for losing the lock
 	}
 }

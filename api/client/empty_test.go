@@ -9,7 +9,8 @@ import (
 	"praetor/kv"
 )
 
-// A request with an empty name would delete or replace another thing, or all of them.
+// A request with an empty name could delete or replace the wrong object, or all
+// objects.
 func TestEmptyNameIsRejected(t *testing.T) {
 	c, store, agent := newTestClient(t)
 	store.Put("a", "x")
@@ -33,13 +34,13 @@ func TestEmptyNameIsRejected(t *testing.T) {
 		"Operator.RemovePeer":     func(ctx context.Context) error { return c.Operator.RemovePeer(ctx, "") },
 	} {
 		if err := do(t.Context()); err == nil {
-			t.Errorf("%s of an empty name: no error", name)
+			t.Errorf("%s with an empty name succeeded, want error", name)
 		}
 	}
 	if got := store.View().ClientIndex(); got != index {
-		t.Errorf("index %d, before %d", got, index)
+		t.Errorf("index = %d, want %d (unchanged)", got, index)
 	}
 	if calls := append(agent.Took(), store.Took()...); len(calls) > 0 {
-		t.Errorf("the agent was asked for %q", calls)
+		t.Errorf("calls = %q, want none", calls)
 	}
 }

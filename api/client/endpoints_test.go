@@ -37,12 +37,12 @@ func TestSessionsHoldKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := c.Session.Renew(ctx, id); !client.IsMissing(err) {
-		t.Errorf("renew of an ended session: %v", err)
+		t.Errorf("Renew() of a destroyed session = %v, want status 404", err)
 	}
 	all, _, err := c.Session.List(ctx, o)
-	assertEqual(t, "sessions after", len(all), 0, err)
+	assertEqual(t, "sessions after Destroy", len(all), 0, err)
 	s, _, err = c.Session.Info(ctx, id, o)
-	assertEqual(t, "info after", s, (*client.SessionEntry)(nil), err)
+	assertEqual(t, "info after Destroy", s, (*client.SessionEntry)(nil), err)
 }
 
 func TestTransactionIsAllOrNothing(t *testing.T) {
@@ -67,7 +67,7 @@ func TestTransactionIsAllOrNothing(t *testing.T) {
 	assertEqual(t, "failures", len(failed), 1, err)
 	assertEqual(t, "failure", failed[0].OpIndex, 2, nil)
 	e, _, err := c.KV.Get(ctx, "a", client.QueryOptions{})
-	assertEqual(t, "after", string(e.Value), "1", err)
+	assertEqual(t, "value after the failed transaction", string(e.Value), "1", err)
 }
 
 func TestPreparedQueryFindsItsService(t *testing.T) {
@@ -99,9 +99,9 @@ func TestPreparedQueryFindsItsService(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, _, err = c.Query.Get(ctx, q.ID, o)
-	assertEqual(t, "get after", got, (*catalog.Query)(nil), err)
+	assertEqual(t, "get after Delete", got, (*catalog.Query)(nil), err)
 	if _, _, err := c.Query.Execute(ctx, "find", o); !client.IsMissing(err) {
-		t.Errorf("execute after: %v", err)
+		t.Errorf("Execute() after Delete: error = %v, want status 404", err)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestChangesContainOnlyWhatChanged(t *testing.T) {
 	store.Put("d/a", "1")
 	store.Put("d/b", "1")
 	ch, meta, err := c.KV.Changes(ctx, "d/", client.QueryOptions{})
-	assertEqual(t, "the first is no difference", !ch.Complete && len(ch.Added) == 2, true, err)
+	assertEqual(t, "first result lists all keys", !ch.Complete && len(ch.Added) == 2, true, err)
 	store.Put("d/b", "2")
 	if err := c.KV.Delete(ctx, "d/a"); err != nil {
 		t.Fatal(err)

@@ -12,9 +12,8 @@ import (
 // Event fires user events and lists those that the agent has received.
 type Event struct{ c *Client }
 
-// Fire sends an event to all agents. Only those that match its filters accept
-// it. Fire uses the name, the payload and the filters of e, and returns the
-// event's ID.
+// Fire broadcasts an event and returns its ID. It uses the name, payload and filters of
+// e. Only agents that match the filters accept the event.
 func (k Event) Fire(ctx context.Context, e apitypes.UserEvent) (id string, err error) {
 	v := url.Values{}
 	for name, filter := range map[string]string{"node": e.NodeFilter, "service": e.ServiceFilter, "tag": e.TagFilter} {
@@ -28,14 +27,14 @@ func (k Event) Fire(ctx context.Context, e apitypes.UserEvent) (id string, err e
 	}
 	var fired apitypes.UserEvent
 	if err := json.Unmarshal(b, &fired); err != nil {
-		return "", fmt.Errorf("PUT /v1/event/fire/%s: decode the answer: %w", e.Name, err)
+		return "", fmt.Errorf("PUT /v1/event/fire/%s: decode response: %w", e.Name, err)
 	}
 	return fired.ID, nil
 }
 
-// List returns the newest events that the agent has received, oldest first.
-// name limits them to events with this name; "" means all. With o.Index it
-// waits for another event.
+// List returns the most recent events that the agent has received, oldest first. If
+// name is not empty, only events with that name are returned. If o.Index is set, List
+// blocks until another event arrives.
 func (k Event) List(ctx context.Context, name string, o QueryOptions) (list []apitypes.UserEvent, meta QueryMeta, err error) {
 	v := o.values()
 	if name != "" {

@@ -11,7 +11,7 @@ import (
 	"praetor/kv"
 )
 
-// startAgent is a client of an agent with the node n1.
+// startAgent starts a test agent with one node, n1, and returns a client for it.
 func startAgent() (c *client.Client, stop func()) {
 	srv := httptest.NewServer(api.New(api.Config{Datacenter: "dc1", Store: apitest.NewStore(), Agent: &apitest.Agent{}}))
 	c, err := client.New(client.Config{Address: srv.URL})
@@ -24,13 +24,13 @@ func startAgent() (c *client.Client, stop func()) {
 	return c, srv.Close
 }
 
-// A job that must not run twice at once runs under a lock, and stops when the
-// lock may be lost.
+// This example protects a job that must not run concurrently with a lock, and stops the
+// job if the lock may have been lost.
 func ExampleClient_Lock() {
 	c, stop := startAgent()
 	defer stop()
 	ctx := context.Background()
-	// Without a check of the node: the agent of the example has none.
+	// NoLockDelay also disables the node check, which the example's agent lacks.
 	l, err := c.Lock(ctx, "jobs/nightly/.lock", client.LockOptions{Value: []byte("n1"), LockDelay: client.NoLockDelay})
 	if err != nil {
 		panic(err)
@@ -48,7 +48,8 @@ func ExampleClient_Lock() {
 	// unlocked: <nil>
 }
 
-// One of the candidates leads, until it is done or may have lost the lock.
+// The elected candidate is the leader until its function returns or the lock may have
+// been lost.
 func ExampleClient_Campaign() {
 	c, stop := startAgent()
 	defer stop()
@@ -64,7 +65,7 @@ func ExampleClient_Campaign() {
 	// done: <nil>
 }
 
-// A watch gives what there is, and then what there is after every change.
+// Watch yields the current value first, and then the new value after each change.
 func ExampleWatch() {
 	c, stop := startAgent()
 	defer stop()
@@ -84,7 +85,8 @@ func ExampleWatch() {
 	// good morning, <nil>
 }
 
-// A key is written, read, and changed only if nobody else has written since.
+// This example writes a key, reads it, and then updates it with check-and-set, which
+// succeeds only if the key has not changed since the read.
 func Example() {
 	srv := httptest.NewServer(api.New(api.Config{Datacenter: "dc1", Store: apitest.NewStore(), Agent: &apitest.Agent{}}))
 	defer srv.Close()

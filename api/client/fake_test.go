@@ -19,16 +19,16 @@ import (
 	"praetor/kv"
 )
 
-// fakeAgent is keys, locks and sessions as an agent serves them, in a few lines and on
-// the test's virtual clock. It does the worst that is allowed: a session ends as
-// soon as its TTL is over.
+// fakeAgent is a minimal implementation of the agent's KV, lock and session endpoints
+// that runs on the test's virtual clock. It models the worst permitted case: a session
+// expires as soon as its TTL has elapsed.
 type fakeAgent struct {
 	mu         sync.Mutex
 	index      uint64
 	keys       map[string]kv.Entry
 	sessions   map[string]*session
-	delayUntil map[string]time.Time // until when a key's lock-delay runs
-	changed    chan struct{}        // closed and replaced at every change
+	delayUntil map[string]time.Time // when each key's lock-delay expires
+	changed    chan struct{}        // closed and replaced on every change
 }
 
 type session struct {
@@ -42,30 +42,31 @@ func newFakeAgent() *fakeAgent {
 	return &fakeAgent{index: 100, keys: map[string]kv.Entry{}, sessions: map[string]*session{}, delayUntil: map[string]time.Time{}, changed: make(chan struct{})}
 }
 
-// fault is what becomes of a request.
+// fault is a failure to inject into a request.
 type fault int
 
 const (
 	noFault       fault = iota
-	dropRequest         // refused before it reaches the agent
-	dropResponse        // done, but nobody hears the answer
-	serverError         // 500
-	hang                // nothing comes back, ever
-	delayResponse       // done, and the answer takes slowness to come back
+	dropRequest         // fails before reaching the agent
+	dropResponse        // applied, but the response is lost
+	serverError         // status 500
+	hang                // never responds
+	delayResponse       // applied, but the response takes responseDelay
 )
 
 const responseDelay = 3 * time.Second
 
 var errBroken = errors.New("connection broken")
 
-// link is one client's way to the agent. meet decides what becomes of a request.
+// link is one client's connection to the fake agent. It can inject faults.
 type link struct {
 	*fakeAgent
 	faultMu   sync.Mutex
-	pickFault func(*http.Request) fault // guarded by guard
+	pickFault func(*http.Request) fault // guarded by faultMu
 }
 
-// setFaults sets what becomes of the requests from now on; nil: nothing does.
+// setFaults sets the function that picks a fault for each later request. nil disables
+// fault injection.
 func (l *link) setFaults(pick func(*http.Request) fault) {
 	l.faultMu.Lock()
 	defer l.faultMu.Unlock()
@@ -105,7 +106,7 @@ func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// connect returns a client that reaches the fake through a link.
+// connect returns a client that reaches the fake agent through a new link.
 func (f *fakeAgent) connect(t *testing.T) (*client.Client, *link) {
 	t.Helper()
 	l := &link{fakeAgent: f}
@@ -165,7 +166,7 @@ func (f *fakeAgent) serve(r *http.Request) *http.Response {
 	return newResponse(r, 200, strconv.FormatBool(ok), f.index)
 }
 
-// read answers GET of a key or of a prefix, and blocks as it is told to.
+// read serves a GET for a key or prefix, including blocking queries.
 func (f *fakeAgent) read(r *http.Request, key string, recurse bool) *http.Response {
 	q := r.URL.Query()
 	wait, err := time.ParseDuration(q.Get("wait"))
@@ -236,7 +237,7 @@ func (f *fakeAgent) serveSession(r *http.Request, body []byte) *http.Response {
 	return newResponse(r, 404, "session not found", f.index)
 }
 
-// invalidate ends a session as its TTL, or a check, does.
+// invalidate ends a session, as TTL expiry or a failed check would.
 func (f *fakeAgent) invalidate(id string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -278,7 +279,8 @@ func (f *fakeAgent) holder(key string) string {
 	return f.keys[key].Session
 }
 
-// onlySession returns the only session, or fails.
+// onlySession returns the ID of the only session. It fails the test unless there is
+// exactly one.
 func (f *fakeAgent) onlySession(t *testing.T) string {
 	t.Helper()
 	f.mu.Lock()
@@ -288,6 +290,6 @@ func (f *fakeAgent) onlySession(t *testing.T) string {
 			return id
 		}
 	}
-	t.Fatalf("%d sessions, not one", len(f.sessions))
+	t.Fatalf("got %d sessions, want 1", len(f.sessions))
 	return ""
 }

@@ -30,14 +30,15 @@ func (k Health) checks(ctx context.Context, path string, o QueryOptions) (list [
 	return list, parseQueryMeta(h), err
 }
 
-// Service returns the instances of a service that have the tag, with their
-// checks. "" means any tag. passingOnly leaves out instances with a check that
-// does not pass.
+// Service returns the instances of a service that have the given tag, along with their
+// checks. An empty tag matches all instances. If passingOnly is true, instances with a
+// non-passing check are omitted.
 func (k Health) Service(ctx context.Context, name, tag string, passingOnly bool, o QueryOptions) (list []apitypes.ServiceEntry, meta QueryMeta, err error) {
 	return k.ServiceWithTags(ctx, name, []string{tag}, passingOnly, o)
 }
 
-// ServiceWithTags is like Service, and returns the instances that have all the tags.
+// ServiceWithTags is like Service but returns the instances that have all the given
+// tags.
 func (k Health) ServiceWithTags(ctx context.Context, name string, tags []string, passingOnly bool, o QueryOptions) (list []apitypes.ServiceEntry, meta QueryMeta, err error) {
 	v := o.values()
 	for _, tag := range tags {

@@ -38,9 +38,9 @@ func (k KV) read(ctx context.Context, key string, v url.Values) ([]kv.Entry, Que
 	return list, parseQueryMeta(h), err
 }
 
-// Keys returns the keys that begin with prefix, sorted. Each key is cut after
-// the first separator that follows the prefix, and repetitions are left out. ""
-// means no separator.
+// Keys returns the sorted keys that start with prefix. If separator is not empty, each
+// key is truncated after the first separator that follows the prefix, and duplicates
+// are removed.
 func (k KV) Keys(ctx context.Context, prefix, separator string, o QueryOptions) ([]string, QueryMeta, error) {
 	v := o.values()
 	v.Set("keys", "")
@@ -55,9 +55,9 @@ func (k KV) Keys(ctx context.Context, prefix, separator string, o QueryOptions) 
 	return list, parseQueryMeta(h), err
 }
 
-// Changes is what has changed under a prefix since an index.
+// Changes lists the changes under a prefix since a given index.
 type Changes struct {
-	Complete bool // if false, Added contains every key, and replaces all that was known
+	Complete bool // if false, Added holds every key and replaces the caller's copy
 	Added    []kv.Entry
 	Updated  []kv.Entry
 	Deleted  []DeletedKey
@@ -69,10 +69,10 @@ type DeletedKey struct {
 	ModifyIndex uint64
 }
 
-// Changes waits until something has changed under a prefix since o.Index, and
-// returns only the changes. If o.Index is 0, or if the deletions since then are
-// no longer remembered, the answer is not Complete and contains all keys. With
-// Watch, a program can keep a copy of the keys at little cost.
+// Changes blocks until a key under prefix has changed since o.Index, and returns only
+// the changes. If o.Index is 0, or the server no longer has a record of the deletions
+// since then, the result has Complete set to false and contains all keys. Combined with
+// Watch, Changes lets a program maintain a local copy of the keys cheaply.
 func (k KV) Changes(ctx context.Context, prefix string, o QueryOptions) (ch Changes, meta QueryMeta, err error) {
 	v := o.values()
 	v.Set("recurse", "")
@@ -81,15 +81,15 @@ func (k KV) Changes(ctx context.Context, prefix string, o QueryOptions) (ch Chan
 	return ch, parseQueryMeta(h), err
 }
 
-// Put writes a key. The caller may use flags as it likes.
+// Put writes a key. flags is an opaque value for the caller's own use.
 func (k KV) Put(ctx context.Context, key string, value []byte, flags uint64) error {
 	_, err := k.write(ctx, "PUT", key, flagValues(flags), value)
 	return err
 }
 
-// CAS writes the value and flags of e if the key's ModifyIndex is still
-// e.ModifyIndex. If e.ModifyIndex is 0, the key must not exist. CAS reports
-// whether it has written.
+// CAS writes the value and flags of e if the key's ModifyIndex is still e.ModifyIndex.
+// If e.ModifyIndex is 0, the key must not exist. CAS reports whether the write was
+// applied.
 func (k KV) CAS(ctx context.Context, e kv.Entry) (bool, error) {
 	v := flagValues(e.Flags)
 	v.Set("cas", strconv.FormatUint(e.ModifyIndex, 10))
@@ -108,11 +108,11 @@ func (k KV) DeleteCAS(ctx context.Context, key string, index uint64) (bool, erro
 	return k.write(ctx, "DELETE", key, url.Values{"cas": {strconv.FormatUint(index, 10)}}, nil)
 }
 
-// DeleteTree removes every key that begins with prefix. An empty prefix is an
-// error, because it would remove all keys: see DeleteAll.
+// DeleteTree removes every key that starts with prefix. An empty prefix is an error
+// because it would remove all keys; use DeleteAll for that.
 func (k KV) DeleteTree(ctx context.Context, prefix string) error {
 	if prefix == "" {
-		return errors.New("delete keys with a prefix: the prefix is empty, which every key has")
+		return errors.New("delete keys by prefix: the prefix is empty and would match every key")
 	}
 	_, err := k.write(ctx, "DELETE", prefix, url.Values{"recurse": {""}}, nil)
 	return err
@@ -124,10 +124,9 @@ func (k KV) DeleteAll(ctx context.Context) error {
 	return err
 }
 
-// Acquire writes the value and flags of e and gives the key's lock to the
-// session e.Session, if no other session holds it. It reports whether it did.
-// false means that another session holds the lock, or that its lock-delay is
-// not over. The holder may acquire the lock again.
+// Acquire locks the key for the session e.Session, writes the value and flags of e, and
+// reports whether it succeeded. It returns false if another session holds the lock or a
+// lock-delay is still in effect. The current holder may acquire the lock again.
 func (k KV) Acquire(ctx context.Context, e kv.Entry) (bool, error) {
 	v := flagValues(e.Flags)
 	v.Set("acquire", e.Session)

@@ -9,66 +9,66 @@ import (
 	"praetor/kv"
 )
 
-// Lease is a session that is renewed in the background. Its context ends as
-// soon as the client cannot be sure that the session still exists.
+// Lease is a session that is renewed in the background. Its context is canceled as soon
+// as the client can no longer be sure that the session exists.
 //
-//	renewal sent        the last moment    it may end
-//	|   answered        to be sure         at the server
+//	renewal sent        client             earliest expiry
+//	|   acknowledged    gives up           on the server
 //	|---|---------------|------------------|------------> the client's clock
-//	 <------- 2/3 of the span ---> <- 1/3 ->
+//	 <- 2/3 of window -> <----- 1/3 ------>
 //
-// The server counts the TTL from the arrival of a renewal, which is later than
-// the moment when the client sent it. The client counts from that earlier
-// moment. So a slow or lost answer makes the client give up earlier, never
-// later. The last third gives the holder of a lock time to stop its work, and
-// allows for clocks that run at different speeds.
+// The server measures the TTL from when a renewal arrives, but the client measures it
+// from when the renewal was sent, which is earlier. A slow or lost response can
+// therefore only make the client give up sooner. The last third of the window gives a
+// lock holder time to stop its work and allows for clock drift.
 //
-// The span is the TTL. It is the lock-delay if that is shorter and the session
-// has checks: a critical check can end the session at any time, and then only
-// the lock-delay keeps others from taking the lock.
+// The window is normally the TTL. If the session has checks and its lock-delay is
+// shorter than the TTL, the window is the lock-delay: a critical check can invalidate
+// the session at any time, and then only the lock-delay prevents other clients from
+// acquiring the lock.
 type Lease struct {
-	ID string // of the session
+	ID string // session ID
 
 	c         *Client
 	window    time.Duration
-	lockDelay time.Duration // its lock-delay
+	lockDelay time.Duration
 	ttl       time.Duration
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	done   chan struct{} // closed when the lease is no longer renewed
-	expiry *time.Timer   // ends ctx at the last moment to be sure
+	expiry *time.Timer   // cancels ctx at the deadline
 
 	mu        sync.Mutex
-	confirmed time.Time // when the last answered renewal was sent
+	confirmed time.Time // when the last successful renewal was sent
 }
 
-// LostError is why a lease or a lock ended before it was given up. It is the
-// context.Cause of its context.
+// LostError explains why a lease or lock was lost before its holder released it. It is
+// the context.Cause of the lease's or lock's context.
 type LostError struct {
-	What   string // the key of the lock, or "session ID"
+	What   string // the lock's key, or "session ID"
 	Reason string
 
-	// Until is the earliest time at which another client may hold the lock.
-	// Work under the lock must stop before it. The zero time means that another
-	// client may hold the lock already.
+	// Until is the earliest time at which another client can acquire the lock. Work
+	// protected by the lock must stop before then. The zero time means that another
+	// client may already hold the lock.
 	Until time.Time
 }
 
 func (e *LostError) Error() string { return fmt.Sprintf("%s is lost: %s", e.What, e.Reason) }
 
-// renewals is the number of renewals in a span if all of them succeed. retries
-// is the number of attempts if they fail.
+// Number of renewal attempts per window while renewals succeed and while they fail,
+// respectively.
 const (
 	renewalsPerWindow = 4
 	retriesPerWindow  = 15
 )
 
-// minWindow is the shortest span in which a session can be renewed.
+// minWindow is the shortest window that leaves time to renew a session.
 const minWindow = 100 * time.Millisecond
 
-// Keep creates a session and renews it in the background until Close is called
-// or the session is lost. ctx only limits the creation.
+// Keep creates a session and renews it in the background until Close is called or the
+// session is lost. ctx applies only to creating the session.
 func (k Session) Keep(ctx context.Context, s NewSession) (*Lease, error) {
 	if s.TTL == 0 {
 		s.TTL = DefaultTTL
@@ -79,13 +79,13 @@ func (k Session) Keep(ctx context.Context, s NewSession) (*Lease, error) {
 		l.lockDelay = DefaultLockDelay
 	case l.lockDelay < 0:
 		l.lockDelay = 0
-		s.NodeChecks = []string{} // they could end the session, and free its locks, at any time
+		s.NodeChecks = []string{} // a failing check could free the session's locks at any time
 	}
 	if s.NodeChecks == nil || len(s.NodeChecks) > 0 {
 		l.window = min(l.window, l.lockDelay)
 	}
 	if l.window < minWindow {
-		return nil, fmt.Errorf("keep a session: a TTL of %v and a LockDelay of %v leave no time to renew it: at least %v are needed, or NoLockDelay", l.ttl, s.LockDelay, minWindow)
+		return nil, fmt.Errorf("keep a session: a TTL of %v and a LockDelay of %v leave no time to renew it: use at least %v, or NoLockDelay", l.ttl, s.LockDelay, minWindow)
 	}
 	l.confirmed = time.Now()
 	id, err := k.Create(ctx, s)
@@ -99,13 +99,13 @@ func (k Session) Keep(ctx context.Context, s NewSession) (*Lease, error) {
 	return l, nil
 }
 
-// Context returns a context that ends when the client cannot be sure that the
-// session still exists. Its cause is then a *LostError. It also ends at Close.
+// Context returns a context that is canceled when the client can no longer be sure that
+// the session exists, with a *LostError as its cause. Close also cancels it.
 func (l *Lease) Context() context.Context { return l.ctx }
 
-// Close ends the session. If the session still holds locks, nobody can take
-// them during its lock-delay. If the agent cannot be reached, the session ends
-// by itself within twice its TTL.
+// Close destroys the session. Any locks that it still holds cannot be acquired until
+// the lock-delay has passed. If the agent is unreachable, the session expires on its
+// own within twice its TTL.
 func (l *Lease) Close(ctx context.Context) error {
 	l.cancel(context.Canceled)
 	<-l.done
@@ -113,7 +113,7 @@ func (l *Lease) Close(ctx context.Context) error {
 	return l.c.Session.Destroy(ctx, l.ID)
 }
 
-// renew renews the session until the context ends.
+// renew renews the session until the lease's context is canceled.
 func (l *Lease) renew() {
 	defer close(l.done)
 	for next := l.window / renewalsPerWindow; sleep(l.ctx, next); {
@@ -139,7 +139,8 @@ func (l *Lease) renewOnce() error {
 	return l.c.Session.Renew(ctx, l.ID)
 }
 
-// confirm notes that the session still existed after the time sent.
+// confirm records that a renewal sent at the given time succeeded, and extends the
+// deadline.
 func (l *Lease) confirm(sent time.Time) {
 	l.mu.Lock()
 	l.confirmed = sent
@@ -147,22 +148,23 @@ func (l *Lease) confirm(sent time.Time) {
 	l.expiry.Reset(time.Until(l.deadline()))
 }
 
-// deadline returns the last moment at which the client can be sure.
+// deadline returns the time at which the client gives up on the session.
 func (l *Lease) deadline() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.confirmed.Add(l.window - l.window/3)
 }
 
-// timeoutError returns the error for a session whose renewals were not answered.
+// timeoutError returns the error for a session that was not renewed in time.
 func (l *Lease) timeoutError() *LostError {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return &LostError{"session " + l.ID, "no renewal was answered in time", l.confirmed.Add(l.window)}
+	return &LostError{"session " + l.ID, "no renewal succeeded in time", l.confirmed.Add(l.window)}
 }
 
-// invalidatedError returns the error for a session that has ended at the server. It ended
-// after the last answered renewal, and its lock-delay began then.
+// invalidatedError returns the error for a session that no longer exists on the server.
+// The session was invalidated after the last successful renewal, so its lock-delay
+// started no earlier than that.
 func (l *Lease) invalidatedError() *LostError {
 	l.mu.Lock()
 	defer l.mu.Unlock()

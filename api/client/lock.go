@@ -10,38 +10,38 @@ import (
 	"praetor/kv"
 )
 
-// lockFlags mark the keys of locks. Consul's clients use the same flags, so
-// their locks and these exclude each other.
+// lockFlags marks a key as a lock. Consul's clients use the same value, so both kinds
+// of client can compete for the same lock.
 const lockFlags = 0x2ddccbc058a50c18
 
-// lockDelayPollInterval is the time between attempts to take a lock during its lock-delay.
-// There is no way to wait for the end of a lock-delay.
+// lockDelayPollInterval is the time between attempts to acquire a lock during its
+// lock-delay. Polling is necessary because a blocking query cannot wait for a
+// lock-delay to expire.
 const lockDelayPollInterval = time.Second
 
-// abandonTimeout limits the cleanup at the agent after an attempt to lock was
-// given up.
+// abandonTimeout limits the cleanup requests sent after a lock attempt is abandoned.
 const abandonTimeout = 5 * time.Second
 
-// sessionCheckTimeout limits the request that asks whether the session of a lost lock
-// still exists. The agent has just answered, so it should be fast.
+// sessionCheckTimeout limits the request that checks whether a lost lock's session
+// still exists. It is short because the agent has just responded.
 const sessionCheckTimeout = 500 * time.Millisecond
 
-// LockOptions are the options of a lock. The zero value is right for most.
+// LockOptions configures a lock. The zero value is suitable for most uses.
 type LockOptions struct {
-	Name      string        // of the session, for people to read
-	Value     []byte        // the key's value while the lock is held, for others to read
-	TTL       time.Duration // of the session, at least MinTTL; 0 means DefaultTTL
+	Name      string        // human-readable session name
+	Value     []byte        // stored in the key while the lock is held
+	TTL       time.Duration // session TTL, at least MinTTL; 0 means DefaultTTL
 	LockDelay time.Duration // as in NewSession
 
-	// Failed, if it is set, is called for each error that does not end the
-	// attempt to lock, for example because there is no leader.
+	// Failed, if not nil, is called for each error after which the attempt to lock is
+	// retried, such as the cluster having no leader.
 	Failed func(error)
 
-	retryUnreachable bool // keep trying even if no agent answers the first attempt
+	retryUnreachable bool // retry even if the agent is unreachable on the first attempt
 }
 
-// reportAndWait reports an error and waits before the next attempt. It returns false
-// if ctx has ended.
+// reportAndWait reports err and waits before the next attempt. It returns false if ctx
+// is done.
 func (o LockOptions) reportAndWait(ctx context.Context, err error, retry *backoff) bool {
 	if o.Failed != nil && ctx.Err() == nil {
 		o.Failed(err)
@@ -49,35 +49,35 @@ func (o LockOptions) reportAndWait(ctx context.Context, err error, retry *backof
 	return retry.wait(ctx)
 }
 
-// Lock is a held lock, or a held slot of a semaphore.
+// Lock represents a held lock or semaphore slot.
 //
-// It is held until its Context ends, which happens before another client can
-// hold it. This protects against failures of the network, but not of the
-// machine: a process that is suspended in the middle of a write for longer than
-// the TTL completes the write before it looks at its context. If two clients
-// must never write at the same time, the store that they write to must check
-// the fence.
+// The lock is held until its Context is canceled, which happens before another client
+// can acquire it. This protects against network failures but not against process
+// pauses: a process that is suspended in the middle of a write for longer than the TTL
+// completes the write before it checks its context. If two clients must never write
+// concurrently, the storage system that they write to must check the fencing token,
+// Fence.
 type Lock struct {
-	// Fence is greater for each holder than for all earlier ones. It is the
-	// ModifyIndex that the key got when it was locked. Send it with every write
-	// to a store that refuses numbers smaller than the greatest it has seen.
-	// LockIndex, which counts the holders of a key, would not do: it starts
-	// again when the key is deleted.
+	// Fence is a fencing token: each holder's value is greater than that of all earlier
+	// holders. It is the key's ModifyIndex at the time the lock was acquired. Send it
+	// with every write to a storage system that rejects tokens lower than the highest
+	// it has seen. LockIndex, which counts a key's holders, is unsuitable because it
+	// resets when the key is deleted.
 	Fence uint64
 
 	key     string
 	lease   *Lease
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
-	release func(context.Context) (held bool, err error) // while the session still exists
-	remove  func(context.Context) error                  // deletes the key, if nobody holds the lock
+	release func(context.Context) (held bool, err error) // requires that the session still exists
+	remove  func(context.Context) error                  // deletes the key unless the lock is held
 }
 
-// Lock waits until it holds the lock of a key, or until ctx ends. If the key is
-// used for something else, the error is an *Error with status 409. A key that
-// was locked before is always accepted, whatever was written to it since. If
-// the agent or its cluster fails in the meantime, Lock keeps trying. Only if no
-// agent answers the first attempt does it return the error.
+// Lock blocks until it acquires the lock on key or ctx is done. If the key is in use
+// for another purpose, the error is an *Error with status 409. A key that has been
+// locked before is always accepted, regardless of what was written to it since. Lock
+// retries if the agent or its cluster fails while it is waiting, but it returns an
+// error if the agent is unreachable on the first attempt.
 func (c *Client) Lock(ctx context.Context, key string, o LockOptions) (*Lock, error) {
 	s := NewSession{Name: o.Name, TTL: o.TTL, LockDelay: o.LockDelay}
 	return c.acquireWithSession(ctx, key, s, o, func(l *Lock, ctx context.Context) error {
@@ -92,14 +92,14 @@ func (c *Client) Lock(ctx context.Context, key string, o LockOptions) (*Lock, er
 	})
 }
 
-// Context returns a context that ends when the lock may be lost. Its cause is
-// then a *LostError. It also ends at Unlock. All work under the lock should use
-// it.
+// Context returns a context that is canceled when the lock may have been lost, with a
+// *LostError as its cause. Unlock also cancels it. All work protected by the lock
+// should use this context.
 func (l *Lock) Context() context.Context { return l.ctx }
 
-// Unlock releases the lock, without a lock-delay for the next holder. If the
-// lock was lost before, the error is a *LostError: another client may have held
-// the lock during the last work under it.
+// Unlock releases the lock without imposing a lock-delay on the next holder. If the
+// lock was already lost, the error is a *LostError, which means that another client may
+// have held the lock while the caller was still working.
 func (l *Lock) Unlock(ctx context.Context) error {
 	var lost *LostError
 	if errors.As(context.Cause(l.ctx), &lost) {
@@ -109,7 +109,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	l.cancel(context.Canceled)
 	held, err := l.release(ctx)
 	if err == nil && !held {
-		err = &LostError{What: l.key, Reason: "it was not held any more when it was given up"}
+		err = &LostError{What: l.key, Reason: "it was no longer held at the time of release"}
 	}
 	return errors.Join(err, l.lease.Close(ctx))
 }
@@ -127,7 +127,7 @@ func (c *Client) removeLock(ctx context.Context, key string) error {
 	return err
 }
 
-// acquireWithSession creates sessions until try gets the lock with one of them.
+// acquireWithSession calls try with a new session each time until it acquires the lock.
 func (c *Client) acquireWithSession(ctx context.Context, key string, s NewSession, o LockOptions, try func(*Lock, context.Context) error) (*Lock, error) {
 	var retry backoff
 	for first := !o.retryUnreachable; ; first = false {
@@ -140,7 +140,7 @@ func (c *Client) acquireWithSession(ctx context.Context, key string, s NewSessio
 			}
 			l.abandon(ctx)
 		} else if first && !errors.As(err, new(*Error)) {
-			return nil, err // no agent answers
+			return nil, err // the agent is unreachable
 		}
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
@@ -151,30 +151,30 @@ func (c *Client) acquireWithSession(ctx context.Context, key string, s NewSessio
 	}
 }
 
-// attempt calls try with a context that ends with ctx and with the lease.
+// attempt calls try with a context that is canceled when either ctx or the lease ends.
 func (l *Lock) attempt(ctx context.Context, try func(*Lock, context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(l.ctx, cancel)()
 	err := try(l, ctx)
-	if l.ctx.Err() != nil { // lost, even if try has got it
+	if l.ctx.Err() != nil { // the lock is lost even if try acquired it
 		return context.Cause(l.ctx)
 	}
 	return err
 }
 
-// abandon ends the session of a lock that is not held, or perhaps not. An
-// attempt whose answer was lost may have got the lock, so it is released first.
+// abandon destroys the session of a lock that may or may not be held. It releases the
+// lock first, because an attempt whose response was lost may have acquired it.
 func (l *Lock) abandon(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 	defer cancel()
 	l.cancel(context.Canceled)
-	_, _ = l.release(ctx)  // if these two fail,
-	_ = l.lease.Close(ctx) // the session ends by its TTL
+	_, _ = l.release(ctx)  // if both calls fail,
+	_ = l.lease.Close(ctx) // the session expires by its TTL
 }
 
-// acquire waits for the lock of e.Key and takes it for e.Session. It returns
-// the index from which to watch the key.
+// acquire waits for the lock on e.Key and acquires it for e.Session. It returns the
+// index from which to watch the key.
 func (l *Lock) acquire(ctx context.Context, e kv.Entry, lo LockOptions) (index uint64, err error) {
 	o := QueryOptions{Consistency: Consistent}
 	var retry backoff
@@ -182,13 +182,13 @@ func (l *Lock) acquire(ctx context.Context, e kv.Entry, lo LockOptions) (index u
 		cur, meta, err := l.lease.c.KV.Get(ctx, e.Key, o)
 		switch {
 		case err == nil && cur != nil && !isLockKey(cur):
-			return 0, conflictError(e.Key, "is used for something else than a lock")
-		case err == nil && cur != nil && cur.Session == e.Session: // even if the answer to Acquire was lost
+			return 0, conflictError(e.Key, "is used for something other than a lock")
+		case err == nil && cur != nil && cur.Session == e.Session: // held, even if the Acquire response was lost
 			l.Fence = cur.ModifyIndex
 			return meta.Index, nil
 		case err == nil && cur != nil && cur.Session != "":
 			retry.reset()
-			o.Index, o.Wait = meta.Index, 0 // until it changes
+			o.Index, o.Wait = meta.Index, 0 // block until the key changes
 			continue
 		}
 		ok := false
@@ -198,7 +198,7 @@ func (l *Lock) acquire(ctx context.Context, e kv.Entry, lo LockOptions) (index u
 		switch {
 		case err == nil && ok:
 			o.Index = 0
-		case err == nil: // another client was faster, or the lock-delay is not over
+		case err == nil: // another client won the race, or a lock-delay is in effect
 			retry.reset()
 			o.Index, o.Wait = meta.Index, jitter(lockDelayPollInterval)
 		case !isTransient(err):
@@ -211,9 +211,9 @@ func (l *Lock) acquire(ctx context.Context, e kv.Entry, lo LockOptions) (index u
 	}
 }
 
-// isLockKey reports whether a key may be used as a lock. The key loses its flags
-// when a client without flags writes to it, such as 'kv put -release'. But its
-// LockIndex still shows that it was locked before.
+// isLockKey reports whether a key may be used as a lock. A write without flags, such as
+// 'kv put -release', clears the key's flags, but its LockIndex still shows that it has
+// been locked before.
 func isLockKey(e *kv.Entry) bool {
 	return e.Flags == lockFlags || e.Flags == 0 && e.LockIndex > 0
 }
@@ -222,11 +222,11 @@ func isLockKey(e *kv.Entry) bool {
 // semaphore.
 func conflictError(key, reason string) error {
 	return &Error{"PUT", "/v1/kv/" + key, http.StatusConflict,
-		fmt.Sprintf("the key %s %s: take another one, or delete this key if nobody needs it", key, reason)}
+		fmt.Sprintf("the key %s %s: use another key, or delete this one if it is no longer needed", key, reason)}
 }
 
-// watchKey ends the lock when the key no longer belongs to its session. Errors
-// do not end the lock: the lease decides how long they may last.
+// watchKey marks the lock as lost when its session no longer holds the key. It ignores
+// errors, because the lease already limits how long the agent may be unreachable.
 func (l *Lock) watchKey(key string, index uint64) {
 	read := func(ctx context.Context, o QueryOptions) (*kv.Entry, QueryMeta, error) {
 		return l.lease.c.KV.Get(ctx, key, o)
@@ -239,11 +239,11 @@ func (l *Lock) watchKey(key string, index uint64) {
 	}
 }
 
-// markLost ends a lock that its session no longer holds. Either the session has
-// ended, or somebody has released the lock by hand. In the second case there is
-// no lock-delay.
+// markLost cancels the context of a lock that its session no longer holds. Either the
+// session was invalidated or the lock was released manually. In the latter case there
+// is no lock-delay.
 func (l *Lock) markLost() {
-	lost := &LostError{What: l.key, Reason: "somebody has released or deleted it by hand"}
+	lost := &LostError{What: l.key, Reason: "it was released or deleted manually"}
 	ctx, cancel := context.WithTimeout(l.ctx, sessionCheckTimeout)
 	defer cancel()
 	if err := l.lease.c.Session.Renew(ctx, l.lease.ID); IsMissing(err) {
@@ -253,8 +253,8 @@ func (l *Lock) markLost() {
 	l.cancel(lost)
 }
 
-// isTransient reports whether another attempt may succeed: the agent could not be
-// reached, or it has a problem of its own.
+// isTransient reports whether a retry may succeed: the agent was unreachable,
+// overloaded or had an internal error.
 func isTransient(err error) bool {
 	var e *Error
 	return !errors.As(err, &e) || e.Status >= http.StatusInternalServerError || e.Status == http.StatusTooManyRequests

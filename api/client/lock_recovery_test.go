@@ -12,14 +12,15 @@ import (
 	"praetor/kv"
 )
 
-// killHolder lets the session of a holder end as if its process had been killed.
+// killHolder invalidates the holder's session as if its process had been killed, and
+// waits out the lock-delay.
 func killHolder(t *testing.T, f *fakeAgent) {
 	f.invalidate(f.onlySession(t))
 	time.Sleep(time.Hour)
 }
 
-// Another program writes to the keys of locks and semaphores. They must be usable
-// again as soon as nobody holds them.
+// If another program overwrites the key of a lock or semaphore, the key must become
+// usable again as soon as it has no holder.
 func TestLockIsUsableAfterForeignWrite(t *testing.T) {
 	for name, overwrite := range map[string]func(c *client.Client, key, session string) error{
 		"put": func(c *client.Client, key, _ string) error { return c.KV.Put(t.Context(), key, []byte("hello"), 0) },
@@ -53,7 +54,7 @@ func TestLockIsUsableAfterForeignWrite(t *testing.T) {
 					t.Fatalf("%s, n=%d: %v", name, n, err)
 				}
 				if err := errors.Join(next.Unlock(t.Context()), next.Remove(t.Context())); err != nil || len(f.keys) > 0 {
-					t.Errorf("%s, n=%d: %v, and left behind is %v", name, n, err, f.keys)
+					t.Errorf("%s, n=%d: cleanup error = %v, remaining keys = %v, want none", name, n, err, f.keys)
 				}
 			})
 		}
@@ -69,13 +70,13 @@ func TestLockRejectsNonLockKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, err := c.Lock(t.Context(), "k", client.LockOptions{}); err == nil || !strings.Contains(err.Error(), "delete this key") {
-				t.Errorf("%+v: got %v", e, err)
+				t.Errorf("Lock on entry %+v: error = %v, want advice to delete the key", e, err)
 			}
 		}
 	})
 }
 
-// When all holders of a semaphore were killed, the next may say another number.
+// Once all holders of a semaphore have died, the next client may use a different limit.
 func TestUnheldSemaphoreAcceptsNewLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeAgent()
@@ -92,15 +93,15 @@ func TestUnheldSemaphoreAcceptsNewLimit(t *testing.T) {
 			defer l.Unlock(t.Context())
 		}
 		if _, err := c.Semaphore(t.Context(), "k", 2, client.LockOptions{}); err == nil {
-			t.Error("it has 3 slots, and one who says 2 got one")
+			t.Error("Semaphore with limit 2 succeeded while the limit is 3, want error")
 		}
 		if _, err := c.Semaphore(t.Context(), "k", 0, client.LockOptions{}); err == nil || !strings.Contains(err.Error(), "not 0") {
-			t.Errorf("a semaphore without slots: %v", err)
+			t.Errorf("Semaphore with limit 0: error = %v, want an invalid limit error", err)
 		}
 	})
 }
 
-// The server makes at most 60 s of a lock-delay.
+// The server caps the lock-delay at 60 s, so the client must too.
 func TestLockDelayIsSameAtClientAndServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeAgent()
@@ -110,11 +111,11 @@ func TestLockDelayIsSameAtClientAndServer(t *testing.T) {
 		link.setFaults(func(r *http.Request) fault { return hang })
 		<-l.Context().Done()
 		if e := mustBeLost(t, l); time.Since(partitionedAt) > 40*time.Second || e.Until.After(partitionedAt.Add(time.Minute)) {
-			t.Errorf("gave up after %v, and says that others wait %v", time.Since(partitionedAt), e.Until.Sub(partitionedAt))
+			t.Errorf("gave up after %v with Until at %v, want at most 40s and 1m", time.Since(partitionedAt), e.Until.Sub(partitionedAt))
 		}
 		link.setFaults(nil)
 		if _, err := c.Lock(t.Context(), "other", client.LockOptions{LockDelay: 500}); err == nil || !strings.Contains(err.Error(), "500ns") {
-			t.Errorf("a lock-delay of 500 ns: %v", err)
+			t.Errorf("Lock with a 500ns lock-delay: error = %v, want it rejected", err)
 		}
 	})
 }

@@ -26,12 +26,12 @@ func mustLock(t *testing.T, c *client.Client, key string, o client.LockOptions) 
 	return l
 }
 
-// mustBeLost returns why a lock was lost, and fails if it was not.
+// mustBeLost returns the reason that l was lost. It fails the test if l was not lost.
 func mustBeLost(t *testing.T, l *client.Lock) *client.LostError {
 	t.Helper()
 	var e *client.LostError
 	if !errors.As(context.Cause(l.Context()), &e) {
-		t.Fatalf("the lock is not lost: %v", context.Cause(l.Context()))
+		t.Fatalf("context cause = %v, want a *LostError", context.Cause(l.Context()))
 	}
 	return e
 }
@@ -49,37 +49,37 @@ func TestUnlockPassesLockToNextClient(t *testing.T) {
 		go func() { next <- mustLock(t, b, "k", client.LockOptions{Value: []byte("b")}) }()
 		time.Sleep(3 * time.Hour)
 		if !isHeld(first) || string(f.keys["k"].Value) != "a" {
-			t.Fatal("the first holder does not hold it")
+			t.Fatal("the first client no longer holds the lock")
 		}
 		if err := first.Unlock(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		second := <-next
 		if d := time.Since(start); d != 3*time.Hour {
-			t.Errorf("handed over after %v, want at once after 3h", d)
+			t.Errorf("second client acquired the lock after %v, want exactly 3h", d)
 		}
 		if second.Fence <= first.Fence {
-			t.Errorf("fences %d, then %d", first.Fence, second.Fence)
+			t.Errorf("fences = %d, then %d, want increasing", first.Fence, second.Fence)
 		}
 		if err := second.Unlock(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if err := second.Remove(t.Context()); err != nil || len(f.keys) != 0 || len(f.sessions) != 0 {
-			t.Errorf("left behind: %v, %v, %v", f.keys, f.sessions, err)
+			t.Errorf("after Remove: keys = %v, sessions = %v, err = %v, want none", f.keys, f.sessions, err)
 		}
 	})
 }
 
-// What a client cannot know it must not believe: cut off, it gives up two thirds
-// of the TTL after the last renewal that was answered was sent, and says for how
-// long the server will keep the others out.
+// A client that cannot reach the agent must not assume that it still holds the lock. It
+// gives up two thirds of the TTL after sending the last successful renewal, and reports
+// how long the server will keep blocking other clients.
 func TestPartitionedHolderGivesUpBeforeSessionExpires(t *testing.T) {
 	for _, injected := range []fault{hang, dropRequest, serverError, dropResponse} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakeAgent()
 			c, link := f.connect(t)
 			l := mustLock(t, c, "k", client.LockOptions{})
-			time.Sleep(time.Minute) // sixteen renewals, the last 0 s ago
+			time.Sleep(time.Minute) // sixteen renewals, the last one just now
 			partitionedAt := time.Now()
 			link.setFaults(func(r *http.Request) fault {
 				if injected == dropResponse && strings.Contains(r.URL.Path, "renew") || injected != dropResponse {
@@ -93,29 +93,29 @@ func TestPartitionedHolderGivesUpBeforeSessionExpires(t *testing.T) {
 				t.Errorf("fault %d: gave up after %v, want 10s after the last renewal", injected, d)
 			}
 			if left := time.Until(e.Until); left != 5*time.Second {
-				t.Errorf("fault %d: it says %v are left, want 5s", injected, left)
+				t.Errorf("fault %d: Until is %v from now, want 5s", injected, left)
 			}
 			time.Sleep(time.Until(e.Until) - 1)
 			if f.holder("k") == "" {
-				t.Errorf("fault %d: the server has given the lock away before Until", injected)
+				t.Errorf("fault %d: the server released the lock before Until", injected)
 			}
 			time.Sleep(time.Minute)
 			link.setFaults(nil)
 			if err := l.Unlock(t.Context()); !errors.As(err, &e) {
-				t.Errorf("fault %d: Unlock of a lost lock: %v", injected, err)
+				t.Errorf("fault %d: Unlock() = %v, want a *LostError", injected, err)
 			}
 		})
 	}
 }
 
-// The server counts from when a renewal arrives, so the client must not count
-// from when its answer does.
+// The server measures the TTL from when a renewal arrives, so the client must not
+// measure it from when the response arrives.
 func TestSlowResponseDoesNotExtendLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeAgent()
 		c, link := f.connect(t)
 		l := mustLock(t, c, "k", client.LockOptions{})
-		var last time.Time // when the last renewal that is answered is sent
+		var last time.Time // when the last successful renewal was sent
 		link.setFaults(func(r *http.Request) fault {
 			switch {
 			case !strings.Contains(r.URL.Path, "renew"):
@@ -128,10 +128,10 @@ func TestSlowResponseDoesNotExtendLock(t *testing.T) {
 		})
 		<-l.Context().Done()
 		if d := time.Since(last); d != 10*time.Second {
-			t.Errorf("gave up %v after the last answered renewal was sent, want 10s", d)
+			t.Errorf("gave up %v after the last successful renewal was sent, want 10s", d)
 		}
 		if left := time.Until(mustBeLost(t, l).Until); left != 5*time.Second {
-			t.Errorf("it says %v are left, want 5s", left)
+			t.Errorf("Until is %v from now, want 5s", left)
 		}
 	})
 }
@@ -141,7 +141,7 @@ func TestTemporaryErrorsDoNotLoseLock(t *testing.T) {
 		f := newFakeAgent()
 		c, link := f.connect(t)
 		start := time.Now()
-		link.setFaults(func(*http.Request) fault { // no leader, to begin with
+		link.setFaults(func(*http.Request) fault { // no leader at first
 			if time.Since(start) < 5*time.Second {
 				return serverError
 			}
@@ -175,15 +175,15 @@ func TestSessionInvalidationCancelsLockImmediately(t *testing.T) {
 		f.invalidate(id)
 		<-l.Context().Done()
 		if d := time.Since(invalidatedAt); d != 0 {
-			t.Errorf("told after %v", d)
+			t.Errorf("holder was notified after %v, want 0s", d)
 		}
 		until := mustBeLost(t, l).Until
 		other := mustLock(t, b, "k", client.LockOptions{})
 		if d := time.Since(invalidatedAt); d < 15*time.Second || d > 17*time.Second || time.Now().Before(until) {
-			t.Errorf("the other got it after %v, %v after Until", d, time.Since(until))
+			t.Errorf("second client acquired the lock after %v (%v after Until), want 15s to 17s and not before Until", d, time.Since(until))
 		}
 		if err := l.Unlock(t.Context()); err == nil {
-			t.Error("the lost lock was given up without an error")
+			t.Error("Unlock of a lost lock succeeded, want error")
 		}
 		if err := other.Unlock(t.Context()); err != nil {
 			t.Error(err)
@@ -191,7 +191,7 @@ func TestSessionInvalidationCancelsLockImmediately(t *testing.T) {
 	})
 }
 
-// No lock-delay follows when a person releases or deletes the key.
+// Releasing or deleting the key manually does not start a lock-delay.
 func TestManualReleaseHasNoLockDelay(t *testing.T) {
 	for name, breakLock := range map[string]func(*client.Client, string) error{
 		"release": func(c *client.Client, id string) error {
@@ -208,8 +208,8 @@ func TestManualReleaseHasNoLockDelay(t *testing.T) {
 				t.Fatal(err)
 			}
 			<-l.Context().Done()
-			if e := mustBeLost(t, l); !e.Until.IsZero() || !strings.Contains(e.Error(), "by hand") {
-				t.Errorf("%s: %v, until %v", name, e, e.Until)
+			if e := mustBeLost(t, l); !e.Until.IsZero() || !strings.Contains(e.Error(), "manually") {
+				t.Errorf("%s: error = %v, Until = %v, want a manual release and a zero Until", name, e, e.Until)
 			}
 			_ = l.Unlock(t.Context())
 		})
@@ -230,12 +230,12 @@ func TestLostResponseDoesNotLoseLock(t *testing.T) {
 		})
 		l := mustLock(t, c, "k", client.LockOptions{})
 		if dropNext || f.keys["k"].LockIndex != 1 {
-			t.Errorf("LockIndex %d", f.keys["k"].LockIndex)
+			t.Errorf("LockIndex = %d, want 1 after a dropped response", f.keys["k"].LockIndex)
 		}
 		if err := l.Unlock(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		// An attempt that was given up leaves nothing behind, even if it succeeded.
+		// An abandoned attempt leaves nothing behind, even if it acquired the lock.
 		link.setFaults(func(r *http.Request) fault {
 			if r.URL.Query().Has("acquire") {
 				return dropResponse
@@ -248,18 +248,19 @@ func TestLostResponseDoesNotLoseLock(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if _, err := c.Lock(ctx, "k", client.LockOptions{}); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %v", err)
+			t.Errorf("Lock() error = %v, want context.DeadlineExceeded", err)
 		}
 		if f.holder("k") != "" || len(f.sessions) != 0 {
-			t.Errorf("left behind: %v %v", f.keys, f.sessions)
+			t.Errorf("keys = %v, sessions = %v, want no holder and no sessions", f.keys, f.sessions)
 		}
 	})
 }
 
-// A client that waits because there is no leader is told so, with and without a session.
+// While the cluster has no leader, each error is reported to LockOptions.Failed, both
+// before and after the session is created.
 func TestLockReportsNoLeaderErrors(t *testing.T) {
 	for _, slots := range []int{1, 2} {
-		for _, okRequests := range []int{0, 1} { // requests before the trouble: none, the session's
+		for _, okRequests := range []int{0, 1} { // requests that succeed first: none, or session creation
 			synctest.Test(t, func(t *testing.T) {
 				c, link := newFakeAgent().connect(t)
 				requests, reported := 0, 0
@@ -271,7 +272,7 @@ func TestLockReportsNoLeaderErrors(t *testing.T) {
 				})
 				o := client.LockOptions{Failed: func(err error) {
 					if reported++; !strings.Contains(err.Error(), "500") {
-						t.Errorf("told of %v", err)
+						t.Errorf("Failed called with %v, want status 500", err)
 					}
 				}}
 				var l *client.Lock
@@ -282,7 +283,7 @@ func TestLockReportsNoLeaderErrors(t *testing.T) {
 					l, err = c.Semaphore(t.Context(), "k", slots, o)
 				}
 				if err != nil || reported != 2 {
-					t.Fatalf("told %d times, want 2; %v", reported, err)
+					t.Fatalf("Failed called %d times, want 2; err = %v", reported, err)
 				}
 				if err := l.Unlock(t.Context()); err != nil {
 					t.Error(err)
@@ -302,22 +303,22 @@ func TestLockStopsWaitingOnTimeoutOrPermanentError(t *testing.T) {
 		start := time.Now()
 		_, err := c.Lock(ctx, "k", client.LockOptions{})
 		if !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != 500*time.Millisecond {
-			t.Errorf("got %v after %v", err, time.Since(start))
+			t.Errorf("Lock() error = %v after %v, want context.DeadlineExceeded after 500ms", err, time.Since(start))
 		}
 		if err := l.Unlock(t.Context()); err != nil || len(f.sessions) != 0 {
-			t.Errorf("%v, %d sessions left", err, len(f.sessions))
+			t.Errorf("Unlock() = %v with %d sessions left, want nil and 0", err, len(f.sessions))
 		}
-		// What waiting cannot change ends it too.
+		// Lock also returns on errors that waiting cannot fix.
 		if err := c.KV.Put(t.Context(), "config", nil, 0); err != nil {
 			t.Fatal(err)
 		}
 		var e *client.Error
 		if _, err := c.Lock(t.Context(), "config", client.LockOptions{}); !errors.As(err, &e) || e.Status != http.StatusConflict {
-			t.Errorf("a key that is no lock: %v", err)
+			t.Errorf("Lock on a non-lock key: error = %v, want status 409", err)
 		}
 		link.setFaults(func(*http.Request) fault { return dropRequest })
 		if _, err := c.Lock(t.Context(), "k", client.LockOptions{}); !errors.Is(err, errBroken) {
-			t.Errorf("no agent: %v", err)
+			t.Errorf("Lock with an unreachable agent: error = %v, want errBroken", err)
 		}
 	})
 }
@@ -341,30 +342,30 @@ func TestSemaphoreHasNHolders(t *testing.T) {
 		go acquire(c)
 		time.Sleep(time.Hour)
 		if len(got) != 0 || !isHeld(first) || !isHeld(second) {
-			t.Fatalf("%d more got a slot of two", len(got))
+			t.Fatalf("%d extra clients acquired a slot, want the first two to hold both slots", len(got))
 		}
-		// One that is cut off knows it before its slot is given away.
+		// A partitioned holder gives up before its slot is reassigned.
 		link.setFaults(func(*http.Request) fault { return hang })
 		third := <-got
 		if isHeld(second) || time.Now().Before(mustBeLost(t, second).Until) || third.Fence <= second.Fence {
-			t.Errorf("given away while it is held: fences %d and %d", second.Fence, third.Fence)
+			t.Errorf("slot was reassigned while still held: fences %d and %d", second.Fence, third.Fence)
 		}
 		link.setFaults(nil)
 		_ = second.Unlock(t.Context())
 		for _, l := range []*client.Lock{first, third} {
 			if err := l.Remove(t.Context()); err != nil || len(f.keys) == 0 {
-				t.Errorf("removed while it is held: %v", err)
+				t.Errorf("Remove failed or deleted a semaphore that is still held: err = %v", err)
 			}
 			var e *client.Error
 			if _, err := c.Semaphore(t.Context(), "sem", 3, client.LockOptions{}); !errors.As(err, &e) || e.Status != http.StatusConflict || !strings.Contains(e.Message, "sem/.lock") {
-				t.Errorf("another number of slots: %v", err)
+				t.Errorf("Semaphore with a different limit: error = %v, want status 409", err)
 			}
 			if err := l.Unlock(t.Context()); err != nil {
 				t.Error(err)
 			}
 		}
 		if err := third.Remove(t.Context()); err != nil || len(f.keys)+len(f.sessions) != 0 {
-			t.Errorf("left behind: %v %v %v", err, f.keys, f.sessions)
+			t.Errorf("after Remove: err = %v, keys = %v, sessions = %v, want none", err, f.keys, f.sessions)
 		}
 	})
 }
@@ -384,7 +385,7 @@ func TestCampaignRestartsAfterLostLock(t *testing.T) {
 			return ctx.Err()
 		})
 		if err != stop || len(fences) != 3 || fences[0] >= fences[1] || fences[1] >= fences[2] {
-			t.Errorf("%v, fences %v", err, fences)
+			t.Errorf("Campaign() = %v with fences %v, want the error from lead and 3 increasing fences", err, fences)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		err = c.Campaign(ctx, "leader", client.LockOptions{}, func(ctx context.Context, _ uint64) error {
@@ -393,13 +394,13 @@ func TestCampaignRestartsAfterLostLock(t *testing.T) {
 			return nil
 		})
 		if !errors.Is(err, context.Canceled) || f.holder("leader") != "" || len(f.sessions) != 0 {
-			t.Errorf("%v, %v %v", err, f.keys, f.sessions)
+			t.Errorf("Campaign() = %v with keys %v and sessions %v, want context.Canceled, no holder and no sessions", err, f.keys, f.sessions)
 		}
 	})
 }
 
-// An agent that is away for longer than the TTL, as when it is replaced by a newer
-// one, ends a term and not the campaign.
+// If the agent is down for longer than the TTL, as during an upgrade, the leader loses
+// the lock but Campaign continues.
 func TestCampaignSurvivesAgentRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeAgent()
@@ -416,17 +417,17 @@ func TestCampaignSurvivesAgentRestart(t *testing.T) {
 			return ctx.Err()
 		})
 		if err != nil || terms != 2 || reported == 0 {
-			t.Errorf("%v after %d terms, told of %d errors", err, terms, reported)
+			t.Errorf("Campaign() = %v after %d terms and %d reported errors, want nil, 2 terms and at least 1 error", err, terms, reported)
 		}
 		link.setFaults(func(*http.Request) fault { return dropRequest })
 		if err := c.Campaign(t.Context(), "leader", o, nil); !errors.Is(err, errBroken) {
-			t.Errorf("no agent to begin with: %v", err)
+			t.Errorf("Campaign() with an initially unreachable agent = %v, want errBroken", err)
 		}
 	})
 }
 
-// A connection that was cut without a word keeps a renewal waiting for ever; the
-// next one takes another connection.
+// A renewal hangs forever on a silently dropped connection. The next renewal uses a new
+// connection.
 func TestOneHungRenewalDoesNotLoseLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeAgent()
@@ -450,8 +451,8 @@ func TestOneHungRenewalDoesNotLoseLock(t *testing.T) {
 	})
 }
 
-// Under any faults, never do two believe that they hold a lock, and never more
-// than n that they hold a slot.
+// Under random faults, at most one client at a time believes that it holds a lock, and
+// at most n believe that they hold a semaphore slot.
 func TestSemaphoreNeverHasTooManyHolders(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](2, 10, 40) {
 		for _, n := range []int{1, 2} {
@@ -479,7 +480,7 @@ func runContenders(t *testing.T, seed uint64, n int) {
 					continue
 				}
 				if acquisitions.Add(1); holders.Add(1) > int32(n) && isHeld(l) {
-					t.Errorf("seed %d: %d hold it, and %d may", seed, holders.Load(), n)
+					t.Errorf("seed %d: got %d holders, want at most %d", seed, holders.Load(), n)
 				}
 				select {
 				case <-l.Context().Done():
@@ -496,11 +497,12 @@ func runContenders(t *testing.T, seed uint64, n int) {
 		<-done
 	}
 	if acquisitions.Load() < 2 {
-		t.Errorf("seed %d: the lock was held %d times in 20 minutes", seed, acquisitions.Load())
+		t.Errorf("seed %d: the lock was acquired %d times in 20 minutes, want at least 2", seed, acquisitions.Load())
 	}
 }
 
-// randomFaults is a network that changes its mind every some seconds, until ctx ends.
+// randomFaults returns a fault picker that switches to a random fault, or none, every
+// few seconds until ctx is done.
 func randomFaults(ctx context.Context, rng *rand.Rand) func(*http.Request) fault {
 	var mu sync.Mutex
 	current, until := noFault, time.Now()

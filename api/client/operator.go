@@ -13,18 +13,19 @@ import (
 	"praetor/internal/apitypes"
 )
 
-// Operator manages the cluster: the Raft configuration, the leadership, the
-// autopilot and the keys that encrypt gossip.
+// Operator manages the cluster: the Raft configuration, leadership, autopilot and the
+// gossip encryption keys.
 type Operator struct{ c *Client }
 
-// RaftConfiguration returns the list of servers. With stale, the server that is
-// asked answers from its own state, which needs no leader.
+// RaftConfiguration returns the list of servers. If stale is true, any server may
+// respond from its local state, so no leader is required.
 func (o Operator) RaftConfiguration(ctx context.Context, stale bool) (cfg apitypes.RaftConfiguration, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/raft/configuration", flagQuery("stale", stale), &cfg)
 	return cfg, err
 }
 
-// Usage counts the nodes and services of a datacenter. "" means the client's.
+// Usage returns the node and service counts of a datacenter. An empty name means the
+// client's datacenter.
 func (o Operator) Usage(ctx context.Context, datacenter string) (u apitypes.Usage, err error) {
 	query := url.Values{}
 	if datacenter != "" {
@@ -34,21 +35,22 @@ func (o Operator) Usage(ctx context.Context, datacenter string) (u apitypes.Usag
 	return u, err
 }
 
-// WAN has the server that is asked check which servers of all datacenters it reaches.
+// WAN reports which servers, across all datacenters, are reachable from the server that
+// handles the request.
 func (o Operator) WAN(ctx context.Context) (servers []apitypes.ServerReach, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/wan", nil, &servers)
 	return servers, err
 }
 
-// Datacenters returns which cluster has each datacenter's name, and which clusters
-// wait to be accepted.
+// Datacenters returns the cluster that each datacenter name is bound to, and the
+// clusters that are waiting to be accepted.
 func (o Operator) Datacenters(ctx context.Context) (all []apitypes.DatacenterBinding, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/datacenters", nil, &all)
 	return all, err
 }
 
-// AcceptDatacenter gives a name to the cluster that was built in place of the one that
-// had it. cluster selects one of several candidates, and may otherwise be "".
+// AcceptDatacenter binds a datacenter name to a new cluster that replaces the previous
+// one. If there are several candidates, cluster selects one; otherwise it may be empty.
 func (o Operator) AcceptDatacenter(ctx context.Context, name, cluster string) (r apitypes.AcceptResult, err error) {
 	if name == "" {
 		return r, errors.New("accept a datacenter: the name is empty")
@@ -77,9 +79,9 @@ func (o Operator) remove(ctx context.Context, query url.Values) error {
 	return err
 }
 
-// TransferLeader makes the voter with this ID the leader. With "" the leader
-// chooses the voter that can take over soonest. It returns when that server
-// leads.
+// TransferLeader transfers leadership to the voter with the given ID. If id is empty,
+// the leader picks the voter that can take over soonest. TransferLeader returns once
+// that server is the leader.
 func (o Operator) TransferLeader(ctx context.Context, id string) error {
 	query := url.Values{}
 	if id != "" {
@@ -94,8 +96,9 @@ func (o Operator) Autopilot(ctx context.Context) (cfg apitypes.AutopilotConfigur
 	return cfg, err
 }
 
-// CASAutopilot sets the autopilot's configuration if its ModifyIndex is still
-// cfg.ModifyIndex, so that no other change is lost. It reports whether it did.
+// CASAutopilot sets the autopilot configuration if its ModifyIndex is still
+// cfg.ModifyIndex, so that concurrent changes are not overwritten. It reports whether
+// the update was applied.
 func (o Operator) CASAutopilot(ctx context.Context, cfg apitypes.AutopilotConfiguration) (bool, error) {
 	const path = "/v1/operator/autopilot/configuration"
 	body, err := json.Marshal(cfg)
@@ -118,32 +121,32 @@ func (o Operator) Health(ctx context.Context) (h apitypes.OperatorHealth, err er
 	return h, err
 }
 
-// State returns the leader's report on all servers in a newer form: by ID, and
-// with the list of voters.
+// State returns the leader's report on all servers in a newer format than Health: keyed
+// by ID and with a list of voters.
 func (o Operator) State(ctx context.Context) (s apitypes.AutopilotState, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/autopilot/state", nil, &s)
 	return s, err
 }
 
-// Keyrings returns the keys that encrypt gossip, by pool. localOnly leaves out
-// other datacenters.
+// Keyrings returns the gossip encryption keys of each pool. If localOnly is true, other
+// datacenters are omitted.
 func (o Operator) Keyrings(ctx context.Context, localOnly bool) (rings []apitypes.Keyring, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/keyring", flagQuery("local-only", localOnly), &rings)
 	return rings, err
 }
 
-// KeyringInstall adds a key, in base64, to the keyrings of all members.
+// KeyringInstall adds a base64-encoded key to the keyrings of all members.
 func (o Operator) KeyringInstall(ctx context.Context, key string) error {
 	return o.changeKey(ctx, "POST", key)
 }
 
-// KeyringUse makes all members encrypt with a key. The key must be installed.
+// KeyringUse makes an installed key the primary encryption key on all members.
 func (o Operator) KeyringUse(ctx context.Context, key string) error {
 	return o.changeKey(ctx, "PUT", key)
 }
 
-// KeyringRemove removes a key from all keyrings. No member may still encrypt
-// with it.
+// KeyringRemove removes a key from all keyrings. The key must not be any member's
+// primary key.
 func (o Operator) KeyringRemove(ctx context.Context, key string) error {
 	return o.changeKey(ctx, "DELETE", key)
 }

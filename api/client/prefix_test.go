@@ -19,7 +19,7 @@ func TestAddressPathIsUsedAsPrefix(t *testing.T) {
 		}
 		_, _ = c.Status.Leader(t.Context()) // the response is empty
 		if got := <-paths; got != want+"/v1/status/leader" {
-			t.Errorf("%q: requested %s", suffix, got)
+			t.Errorf("address suffix %q: unexpected request path %s", suffix, got)
 		}
 	}
 }

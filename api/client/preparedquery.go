@@ -51,15 +51,14 @@ func (k Query) list(ctx context.Context, path string, o QueryOptions) (list []ca
 	return list, parseQueryMeta(h), err
 }
 
-// Execute executes the query with this ID or name and returns the result. If
-// the query does not exist, IsMissing is true of the error.
+// Execute runs the query with the given ID or name and returns the result. If the query
+// does not exist, the error satisfies IsMissing.
 func (k Query) Execute(ctx context.Context, idOrName string, o QueryOptions) (result apitypes.QueryExecution, meta QueryMeta, err error) {
 	h, err := k.c.get(ctx, "/v1/query/"+idOrName+"/execute", o.values(), &result)
 	return result, parseQueryMeta(h), err
 }
 
-// Explain returns the query that would be executed. If it is a template, it is
-// filled in.
+// Explain returns the query that Execute would run, with any template expanded.
 func (k Query) Explain(ctx context.Context, idOrName string) (*catalog.Query, error) {
 	var x apitypes.QueryExplanation
 	_, err := k.c.get(ctx, "/v1/query/"+idOrName+"/explain", nil, &x)

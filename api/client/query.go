@@ -9,31 +9,32 @@ import (
 	"time"
 )
 
-// Consistency is how new the answer of a read must be.
+// Consistency is the consistency mode of a read, which determines how stale the result
+// may be.
 type Consistency string
 
 // The consistency modes.
 const (
-	Default    Consistency = ""           // linearizable while all clocks run at nearly the same speed
-	Consistent Consistency = "consistent" // linearizable: the leader asks a quorum first
-	Stale      Consistency = "stale"      // the state of any server, however old
+	Default    Consistency = ""           // linearizable as long as clock drift is bounded
+	Consistent Consistency = "consistent" // linearizable: the leader checks with a quorum first
+	Stale      Consistency = "stale"      // served by any server; may be arbitrarily stale
 )
 
-// QueryOptions are the options of a read. The zero value means a read that does
-// not block, in the default consistency mode.
+// QueryOptions configures a read. The zero value is a non-blocking read in the default
+// consistency mode.
 type QueryOptions struct {
-	Index       uint64        // block until the answer's index is past this one
-	Wait        time.Duration // the longest time to block; 0 means the agent's default, 5 minutes
+	Index       uint64        // block until the result's index exceeds this value
+	Wait        time.Duration // maximum time to block; 0 means the agent's default of 5 minutes
 	Consistency Consistency
 	Near        string            // sort by the distance from this node; "_agent" means the agent's node
 	Filter      string            // an expression that each element of the list must match
 	NodeMeta    map[string]string // only nodes with this metadata
 }
 
-// QueryMeta describes how new an answer is.
+// QueryMeta describes the freshness of a result.
 type QueryMeta struct {
-	Index       uint64        // for the next QueryOptions.Index
-	KnownLeader bool          // whether the server knows a leader
+	Index       uint64        // pass as QueryOptions.Index in the next read
+	KnownLeader bool          // whether the server knows of a leader
 	LastContact time.Duration // how long ago the server's state was current
 	Consistency string        // the mode that was used: "leader", "consistent" or "stale"
 }
@@ -62,7 +63,8 @@ func (o QueryOptions) values() url.Values {
 	return v
 }
 
-// parseQueryMeta reads the headers of an answer. Missing or malformed ones become 0.
+// parseQueryMeta extracts a QueryMeta from response headers. Missing or malformed
+// headers yield zero values.
 func parseQueryMeta(h http.Header) QueryMeta {
 	index, _ := strconv.ParseUint(h.Get("X-Consul-Index"), 10, 64)
 	age, _ := strconv.ParseInt(h.Get("X-Consul-LastContact"), 10, 64)

@@ -12,8 +12,9 @@ import (
 	"praetor/api/client"
 )
 
-// A proxy that sends http to https answers any request with a redirect, which most
-// clients follow with a GET. No write may be reported as done on such a way.
+// A proxy that redirects http to https responds to every request with a redirect, which
+// most clients follow with a GET. A write that becomes a GET this way must not be
+// reported as successful.
 func TestWriteRedirectedToGETIsAnError(t *testing.T) {
 	store := apitest.NewStore()
 	store.Put("a", "1")
@@ -28,7 +29,7 @@ func TestWriteRedirectedToGETIsAnError(t *testing.T) {
 			t.Fatal(err)
 		}
 		if e, _, err := c.KV.Get(t.Context(), "a", client.QueryOptions{}); err != nil || e == nil {
-			t.Errorf("%d: a read is not followed: %v", status, err)
+			t.Errorf("status %d: Get did not follow the redirect: %v", status, err)
 		}
 		before := store.View().Index
 		for name, err := range map[string]error{
@@ -39,16 +40,16 @@ func TestWriteRedirectedToGETIsAnError(t *testing.T) {
 			var apiErr *client.Error
 			if !errors.As(err, &apiErr) {
 				if !follows || name == "Snapshot.Restore" {
-					t.Errorf("%d: %s: %v", status, name, err)
+					t.Errorf("status %d: %s error = %v, want a *client.Error", status, name, err)
 				}
 				continue
 			}
 			if !follows && !strings.Contains(apiErr.Message, "use that address") {
-				t.Errorf("%d: %s does not say what to do: %v", status, name, err)
+				t.Errorf("status %d: %s error = %v, want advice to use the new address", status, name, err)
 			}
 		}
 		if wrote := store.View().Index > before; wrote != follows {
-			t.Errorf("%d: something was written: %v", status, wrote)
+			t.Errorf("status %d: write applied = %v, want the opposite", status, wrote)
 		}
 		proxy.Close()
 	}
@@ -62,6 +63,6 @@ func TestRestoreRejectsResponseFromNonAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := c.Snapshot.Restore(t.Context(), strings.NewReader("x")); err == nil || !strings.Contains(err.Error(), "nothing was restored") {
-		t.Errorf("got %v", err)
+		t.Errorf("Restore() = %v, want an error saying that nothing was restored", err)
 	}
 }

@@ -10,36 +10,34 @@ import (
 	"praetor/kv"
 )
 
-// semaphoreFlags mark the keys of semaphores. The flags and the keys are the
+// semaphoreFlags marks a key as part of a semaphore. The flags and key layout are the
 // same as in Consul's clients:
 //
-//	PREFIX/SESSION   locked by the session: who holds a slot, or waits for one
+//	PREFIX/SESSION   locked by each session that holds or is waiting for a slot
 //	PREFIX/.lock     {"Limit": 3, "Holders": {"SESSION": true}}
 //
-// Every change of .lock is a check-and-set, so two clients cannot both take the
-// last slot. If the key of a holder is no longer locked, its session has ended,
-// and the next client that wants the slot takes it.
+// Every update to .lock is a check-and-set, so two clients cannot both take the last
+// slot. If a holder's key is no longer locked, its session has ended and the next
+// contender may take its slot.
 const semaphoreFlags = 0xe0f69a2baa414de0
 
-// semaphoreState is the value of .lock.
+// semaphoreState is the value of the .lock key.
 type semaphoreState struct {
 	Limit   int
-	Holders map[string]bool // by session
+	Holders map[string]bool // keyed by session ID
 }
 
-// Semaphore waits until it holds one of n slots at a prefix, or until ctx ends.
-// All users of the prefix must use the same n. Otherwise the error is an *Error
-// with status 409. When nobody holds a slot, the next client may use another n.
-// The Fence of a slot is greater than the fences of all slots that were
-// released or lost before.
+// Semaphore blocks until it acquires one of n slots under prefix or ctx is done. All
+// users of the prefix must pass the same n; otherwise the error is an *Error with
+// status 409. While no slot is held, the next client may choose a different n. A slot's
+// Fence is greater than that of every slot released or lost earlier.
 //
-// A slot is free as soon as its session ends, without a lock-delay. So the
-// session has no checks and can only end by its TTL, which the holder can
-// measure.
+// A slot becomes free as soon as its session ends, with no lock-delay. The session
+// therefore has no checks and can expire only by its TTL, which the holder can track.
 func (c *Client) Semaphore(ctx context.Context, prefix string, n int, o LockOptions) (*Lock, error) {
 	prefix = strings.TrimSuffix(prefix, "/") + "/"
 	if n < 1 {
-		return nil, fmt.Errorf("semaphore %s: it has at least 1 slot, not %d", prefix, n)
+		return nil, fmt.Errorf("semaphore %s: the number of slots must be at least 1, not %d", prefix, n)
 	}
 	s := NewSession{Name: o.Name, TTL: o.TTL, LockDelay: NoLockDelay, Behavior: "delete"}
 	return c.acquireWithSession(ctx, prefix, s, o, func(l *Lock, ctx context.Context) error {
@@ -55,19 +53,19 @@ func (c *Client) Semaphore(ctx context.Context, prefix string, n int, o LockOpti
 	})
 }
 
-// semaphore is one session's part in a semaphore.
+// semaphore is one session's handle on a semaphore.
 type semaphore struct {
 	c       *Client
-	prefix  string // with a "/" at the end
+	prefix  string // ends in "/"
 	limit   int
 	session string
-	fence   uint64 // the ModifyIndex of .lock when it was seen to contain the session
+	fence   uint64 // ModifyIndex of .lock when the session was first seen in it
 }
 
 func (s *semaphore) lockKey() string { return s.prefix + ".lock" }
 
-// read returns .lock without holders whose sessions have ended, its ModifyIndex
-// (0 if it does not exist), and the live sessions.
+// read returns the contents of .lock with dead holders removed, its ModifyIndex (0 if
+// it does not exist), and the set of live sessions.
 func (s *semaphore) read(ctx context.Context, o QueryOptions) (h semaphoreState, modifyIndex uint64, alive map[string]bool, meta QueryMeta, err error) {
 	h, alive = semaphoreState{Limit: s.limit, Holders: map[string]bool{}}, map[string]bool{}
 	list, meta, err := s.c.KV.List(ctx, s.prefix, o)
@@ -91,9 +89,9 @@ func (s *semaphore) read(ctx context.Context, o QueryOptions) (h semaphoreState,
 	return h, modifyIndex, alive, meta, nil
 }
 
-// decodeState decodes .lock and removes holders whose sessions have ended. If
-// somebody has overwritten .lock, the holders are unknown. Then the semaphore
-// starts again as soon as no other live session may hold a slot.
+// decodeState decodes .lock and removes holders whose sessions have ended. If .lock was
+// overwritten, the holders are unknown, and the semaphore is reset once there is no
+// other live session that could hold a slot.
 func (s *semaphore) decodeState(lock *kv.Entry, alive map[string]bool) (h semaphoreState, err error) {
 	corrupt := json.Unmarshal(lock.Value, &h) != nil || h.Limit < 1
 	others := len(alive)
@@ -102,22 +100,22 @@ func (s *semaphore) decodeState(lock *kv.Entry, alive map[string]bool) (h semaph
 	}
 	switch {
 	case lock.Flags != semaphoreFlags && (lock.Flags != 0 || lock.Session != ""):
-		return h, conflictError(lock.Key, "is used for something else than a semaphore")
+		return h, conflictError(lock.Key, "is used for something other than a semaphore")
 	case corrupt && others > 0:
-		return h, conflictError(lock.Key, "was overwritten, and who holds a slot is not known")
+		return h, conflictError(lock.Key, "was overwritten, so the slot holders are unknown")
 	case corrupt || h.Holders == nil: // null in JSON
 		h.Holders = map[string]bool{}
 	}
 	maps.DeleteFunc(h.Holders, func(id string, _ bool) bool { return !alive[id] })
 	if len(h.Holders) > 0 && h.Limit != s.limit {
-		return h, conflictError(lock.Key, fmt.Sprintf("is of a semaphore with %d slots, not %d", h.Limit, s.limit))
+		return h, conflictError(lock.Key, fmt.Sprintf("belongs to a semaphore with %d slots, not %d", h.Limit, s.limit))
 	}
 	h.Limit = s.limit
 	return h, nil
 }
 
-// compareAndSwap writes .lock if its ModifyIndex is still modified, and reports whether
-// it did.
+// compareAndSwap writes .lock if its ModifyIndex still equals modifyIndex, and reports
+// whether the write was applied.
 func (s *semaphore) compareAndSwap(ctx context.Context, h semaphoreState, modifyIndex uint64) (bool, error) {
 	value, err := json.Marshal(h)
 	if err != nil {
@@ -138,11 +136,11 @@ func (s *semaphore) acquire(ctx context.Context, lo LockOptions) (index uint64, 
 		case err != nil:
 		case !alive[s.session]:
 			_, err = s.c.KV.Acquire(ctx, kv.Entry{Key: s.prefix + s.session, Value: lo.Value, Flags: semaphoreFlags, Session: s.session})
-		case h.Holders[s.session]: // even if the answer to the swap was lost
+		case h.Holders[s.session]: // held, even if the check-and-set response was lost
 			s.fence = modifyIndex
 			return meta.Index, nil
 		case len(h.Holders) >= s.limit:
-			o.Index = meta.Index // until it changes
+			o.Index = meta.Index // block until something changes
 		default:
 			h.Holders[s.session] = true
 			_, err = s.compareAndSwap(ctx, h, modifyIndex)
@@ -158,8 +156,8 @@ func (s *semaphore) acquire(ctx context.Context, lo LockOptions) (index uint64, 
 	}
 }
 
-// watch ends the slot when .lock no longer contains the session, or when the
-// session's own key is no longer locked.
+// watch marks the slot as lost when .lock no longer lists the session or the session's
+// own key is no longer locked.
 func (s *semaphore) watch(l *Lock, index uint64) {
 	read := func(ctx context.Context, o QueryOptions) (held bool, meta QueryMeta, err error) {
 		h, _, _, meta, err := s.read(ctx, o)
@@ -191,7 +189,7 @@ func (s *semaphore) release(ctx context.Context) (held bool, err error) {
 	}
 }
 
-// remove deletes .lock, unless a client holds a slot or waits for one.
+// remove deletes .lock unless a client holds or is waiting for a slot.
 func (s *semaphore) remove(ctx context.Context) error {
 	h, modifyIndex, alive, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})
 	if err != nil || len(h.Holders)+len(alive) > 0 || modifyIndex == 0 {

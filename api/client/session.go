@@ -8,38 +8,38 @@ import (
 	"praetor/internal/apitypes"
 )
 
-// Session creates and ends sessions. A session can hold the locks of keys.
+// Session creates and destroys sessions. A session can hold locks on keys.
 type Session struct{ c *Client }
 
-// NoLockDelay means that other sessions may take the locks at once when the
-// session ends without releasing them.
+// NoLockDelay disables the lock-delay: if the session ends without releasing its locks,
+// other sessions can acquire them immediately.
 const NoLockDelay time.Duration = -1
 
-// The limits and defaults of a session's times. They are Consul's.
+// Default and minimum session durations, the same as in Consul.
 const (
 	DefaultTTL       = 15 * time.Second
 	DefaultLockDelay = 15 * time.Second
 	MinTTL           = 10 * time.Second
 )
 
-// NewSession is a session to create.
+// NewSession describes a session to create.
 type NewSession struct {
-	Name     string        // for people to read
+	Name     string        // human-readable name
 	Node     string        // "" means the agent's node
-	TTL      time.Duration // the session ends one to two TTLs after its last renewal; 0 means never
-	Behavior string        // what happens to its keys at the end: "release" (or ""), or "delete"
+	TTL      time.Duration // the session expires one to two TTLs after its last renewal; 0 means never
+	Behavior string        // applied to locked keys when the session ends: "release" (default) or "delete"
 
-	// LockDelay is how long nobody can take the session's locks after it ended
-	// without releasing them. 0 means DefaultLockDelay. The longest is 60 s.
+	// LockDelay is how long the session's locks cannot be acquired after it ends
+	// without releasing them. 0 means DefaultLockDelay. The maximum is 60 s.
 	LockDelay time.Duration
 
-	// NodeChecks are the IDs of checks of the node. The session ends when one
-	// of them is critical. nil means the check that the node is alive; an empty
-	// list means no checks.
+	// NodeChecks lists the IDs of node checks that invalidate the session when they
+	// become critical. nil means the node's liveness check; an empty slice means no
+	// checks.
 	NodeChecks []string
 }
 
-// SessionEntry is a session as the agent describes it.
+// SessionEntry is a session as reported by the agent.
 type SessionEntry struct {
 	ID            string
 	Name          string
@@ -53,7 +53,8 @@ type SessionEntry struct {
 	ModifyIndex   uint64
 }
 
-// ServiceCheck is a check of a service. The session ends when it is critical.
+// ServiceCheck identifies a service check that invalidates the session when it becomes
+// critical.
 type ServiceCheck struct {
 	ID        string
 	Namespace string
@@ -67,7 +68,7 @@ func (k Session) Create(ctx context.Context, s NewSession) (id string, err error
 	}
 	switch {
 	case s.LockDelay > 0:
-		body["LockDelay"] = apitypes.Duration(max(s.LockDelay, time.Millisecond)) // less than 1000 ns would be taken as seconds
+		body["LockDelay"] = apitypes.Duration(max(s.LockDelay, time.Millisecond)) // values below 1000 ns are interpreted as seconds
 	case s.LockDelay < 0:
 		body["LockDelay"] = "0s"
 	}
@@ -79,14 +80,14 @@ func (k Session) Create(ctx context.Context, s NewSession) (id string, err error
 	return created.ID, err
 }
 
-// Destroy ends a session. Its locks are released, but nobody can take them
-// during its lock-delay. To avoid the delay, release them first.
+// Destroy ends a session. Its locks are released but cannot be acquired until its
+// lock-delay has passed. To avoid the delay, release them first.
 func (k Session) Destroy(ctx context.Context, id string) error {
 	return k.c.putConfirmed(ctx, "/v1/session/destroy/"+id, nil)
 }
 
-// Renew restarts the TTL of a session. If the session has ended, IsMissing is
-// true of the error.
+// Renew resets a session's TTL. If the session has ended, the error satisfies
+// IsMissing.
 func (k Session) Renew(ctx context.Context, id string) error {
 	return k.c.putConfirmed(ctx, "/v1/session/renew/"+id, nil)
 }

@@ -8,13 +8,13 @@ import (
 	"net/url"
 )
 
-// Snapshot saves and restores archives of the whole state (package archive).
+// Snapshot saves and restores archives of the entire cluster state. See package archive
+// for the format.
 type Snapshot struct{ c *Client }
 
-// Save copies an archive of the state to w. With stale, the server that is
-// asked saves its own state, which needs no leader. After an error, w may
-// contain a part of the archive. Verify an archive with archive.Read before you
-// rely on it.
+// Save writes an archive of the cluster state to w. If stale is true, any server may
+// respond with its local state, so no leader is required. After an error, w may contain
+// a partial archive. Verify an archive with archive.Read before relying on it.
 func (s Snapshot) Save(ctx context.Context, stale bool, w io.Writer) error {
 	const path = "/v1/snapshot"
 	resp, err := s.stream(ctx, "GET", path, flagQuery("stale", stale), nil)
@@ -23,21 +23,21 @@ func (s Snapshot) Save(ctx context.Context, stale bool, w io.Writer) error {
 	}
 	defer resp.Body.Close()
 	if _, err := io.Copy(w, resp.Body); err != nil {
-		return fmt.Errorf("GET %s: read the answer: %w", path, err)
+		return fmt.Errorf("GET %s: read response: %w", path, err)
 	}
 	return nil
 }
 
-// Restore replaces the whole state by the one in an archive from Save.
-// Everything that is not in the archive is deleted. If there is an error,
-// nothing has changed, unless the answer was lost on its way.
+// Restore replaces the entire cluster state with an archive created by Save. Anything
+// not in the archive is deleted. If Restore returns an error, the state is unchanged,
+// unless the error is due to a lost response.
 func (s Snapshot) Restore(ctx context.Context, r io.Reader) error {
 	_, err := s.RestoreWithReport(ctx, r)
 	return err
 }
 
-// RestoreWithReport is Restore. It also returns one line for each kind of data that
-// the restore left out, or kept from the present state.
+// RestoreWithReport is like Restore but also returns a note for each kind of data that
+// the restore skipped or retained from the current state.
 func (s Snapshot) RestoreWithReport(ctx context.Context, r io.Reader) (notes []string, err error) {
 	const path = "/v1/snapshot"
 	resp, err := s.stream(ctx, "PUT", path, nil, r)
@@ -46,7 +46,7 @@ func (s Snapshot) RestoreWithReport(ctx context.Context, r io.Reader) (notes []s
 	}
 	defer resp.Body.Close()
 	if b, err := io.ReadAll(io.LimitReader(resp.Body, 200)); err != nil || len(b) > 0 {
-		return nil, fmt.Errorf("PUT %s: what answers here is no agent, and nothing was restored: it says %q", path, b)
+		return nil, fmt.Errorf("PUT %s: nothing was restored because the responder is not an agent: got %q", path, b)
 	}
 	notes = parseWarnings(resp.Header)
 	if resp.Header.Get("X-Praetor-Restore-Notes") == "" {
@@ -56,8 +56,8 @@ func (s Snapshot) RestoreWithReport(ctx context.Context, r io.Reader) (notes []s
 	return notes, nil
 }
 
-// stream sends a request without holding the bodies in memory. The caller
-// must close the answer's body.
+// stream sends a request without buffering either body in memory. The caller must close
+// the response body.
 func (s Snapshot) stream(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Response, error) {
 	resp, err := s.c.open(ctx, method, path, query, body)
 	if err == nil && resp.StatusCode != http.StatusOK {

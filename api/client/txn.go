@@ -51,7 +51,8 @@ type TxnCheck struct {
 	Check apitypes.CatalogCheckBody
 }
 
-// TxnResult is what one operation wrote or read. Exactly one field is set.
+// TxnResult holds the object that one operation read or wrote. Exactly one field is
+// set.
 type TxnResult struct {
 	KV      *kv.Entry
 	Node    *apitypes.Node
@@ -59,14 +60,14 @@ type TxnResult struct {
 	Check   *apitypes.Check
 }
 
-// TxnError says why an operation failed. OpIndex counts from 0.
+// TxnError describes why an operation failed. OpIndex is zero-based.
 type TxnError struct {
 	OpIndex int
 	What    string
 }
 
-// Txn executes all operations, at most 128, or none of them. If one fails,
-// nothing has changed, and failed lists the reasons. In this case err is nil.
+// Txn executes up to 128 operations atomically. If any operation fails, nothing is
+// changed, failed lists the reasons, and err is nil.
 func (c *Client) Txn(ctx context.Context, ops ...TxnOp) (results []TxnResult, failed []TxnError, err error) {
 	var out struct {
 		Results []TxnResult

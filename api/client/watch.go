@@ -9,39 +9,38 @@ import (
 	"time"
 )
 
-// The waits after errors double from the first to the last. Each wait is
-// random, between half of its length and all of it, so that many clients of a
-// failed agent do not all return at once.
+// The retry backoff doubles from minBackoff up to maxBackoff. Each wait is randomized
+// to between half and all of the current backoff, so that the clients of a failed agent
+// do not all retry at the same time.
 const (
 	minBackoff = 200 * time.Millisecond
 	maxBackoff = 30 * time.Second
 )
 
-// minPollInterval is the shortest time between two reads of Watch if the read does
-// not block.
+// minPollInterval is the minimum time between reads in Watch when the read does not
+// block.
 const minPollInterval = time.Second
 
-// Watch reads something now and again whenever it has changed. It stops when
-// ctx ends or the loop is left:
+// Watch calls read repeatedly and yields the current value, followed by each change. It
+// stops when ctx is done or the caller exits the loop:
 //
 //	read := func(ctx context.Context, o client.QueryOptions) (*kv.Entry, client.QueryMeta, error) {
 //		return c.KV.Get(ctx, "greeting", o)
 //	}
 //	for e, err := range client.Watch(ctx, client.QueryOptions{}, read) {
 //		if err != nil {
-//			log.Print(err) // go on: it is tried again, ever more slowly
+//			log.Print(err) // Watch retries with exponential backoff
 //			continue
 //		}
 //		show(e)
 //	}
 //
-// Watch does not yield the same value twice in a row, as compared by
-// reflect.DeepEqual. A higher index alone is not a change, because it may come
-// from something that the answer leaves out. Watch may skip a value between two
-// changes, but it always yields the newest one. It yields one error for each
-// failed attempt. A read that does not block is repeated once a second. If the
-// index decreases, as on a Consul server that was restored from a backup, Watch
-// starts again.
+// Watch never yields the same value twice in a row, as determined by reflect.DeepEqual.
+// A higher index alone does not count as a change, because it may be caused by data
+// that is not part of the result. Watch may skip intermediate values but always yields
+// the latest one. It yields one error per failed attempt. A read that does not block is
+// repeated once per second. If the index decreases, as it does when a Consul server is
+// restored from a backup, Watch starts over.
 func Watch[T any](ctx context.Context, o QueryOptions, read func(context.Context, QueryOptions) (T, QueryMeta, error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var retry backoff
@@ -62,12 +61,12 @@ func Watch[T any](ctx context.Context, o QueryOptions, read func(context.Context
 				}
 				continue
 			case meta.Index < o.Index:
-				o.Index = 0 // the server has started to count again
+				o.Index = 0 // the server's index was reset
 				seen = false
 				continue
 			}
 			retry.reset()
-			if seen && meta.Index == o.Index { // a blocking read has waited in vain
+			if seen && meta.Index == o.Index { // the read returned without a change
 				interval := minPollInterval
 				if o.Wait > 0 {
 					interval = min(interval, o.Wait)
@@ -86,15 +85,15 @@ func Watch[T any](ctx context.Context, o QueryOptions, read func(context.Context
 	}
 }
 
-// errNoIndex is the error for an answer without an index to wait on.
-var errNoIndex = errors.New("the answer has no X-Consul-Index: it does not come from an agent, or cannot be waited for")
+// errNoIndex is returned for a response that has no index to block on.
+var errNoIndex = errors.New("the response has no X-Consul-Index: the responder is not an agent, or the endpoint does not support blocking queries")
 
-// backoff waits longer after each failure.
+// backoff implements exponential backoff with jitter.
 type backoff struct{ next time.Duration }
 
 func (b *backoff) reset() { b.next = 0 }
 
-// wait waits before the next attempt. It returns false if ctx has ended.
+// wait sleeps until the next attempt. It returns false if ctx is done.
 func (b *backoff) wait(ctx context.Context) bool {
 	b.next = min(max(2*b.next, minBackoff), maxBackoff)
 	return sleep(ctx, jitter(b.next))
@@ -103,7 +102,7 @@ func (b *backoff) wait(ctx context.Context) bool {
 // jitter returns a random duration between half of d and d.
 func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 
-// sleep waits for d. It returns false if ctx has ended.
+// sleep waits for d. It returns false if ctx is done first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -12,7 +12,7 @@ import (
 	"praetor/api/client"
 )
 
-// scriptedRead is one answer of a scripted reader.
+// scriptedRead is one result of a scripted read function.
 type scriptedRead struct {
 	index uint64
 	err   error
@@ -50,12 +50,12 @@ func TestWatchTracksIndex(t *testing.T) {
 			t.Errorf("got %q, want %q", seen, want)
 		}
 		if want := []uint64{0, 7, 7, 9, 9, 9, 9, 9, 12, 0, 3, 4, 4, 4}; !slices.Equal(indexes, want) {
-			t.Errorf("asked from %v, want %v", indexes, want)
+			t.Errorf("requested indexes = %v, want %v", indexes, want)
 		}
-		// Waits of 200, 400 and 800 ms, and 200 ms after the answer without an
-		// index, each by up to a half less.
+		// The backoffs are 200, 400 and 800 ms, plus 200 ms after the response without
+		// an index. Jitter shortens each by up to half.
 		if d := time.Since(start) - 15*time.Minute; d < 800*time.Millisecond || d > 1600*time.Millisecond {
-			t.Errorf("waited %v between attempts", d)
+			t.Errorf("total backoff = %v, want 800ms to 1.6s", d)
 		}
 	})
 }
@@ -72,16 +72,16 @@ func TestWatchStopsDuringBackoff(t *testing.T) {
 			attempts++
 		}
 		if d := time.Since(start); d != 10*time.Minute || attempts < 25 || attempts > 60 {
-			t.Errorf("%d attempts in %v: after some they come every 15 to 30 s", attempts, d)
+			t.Errorf("got %d attempts in %v, want 25 to 60 in 10m (eventually one every 15 to 30s)", attempts, d)
 		}
 		for range client.Watch(t.Context(), client.QueryOptions{}, read) {
-			break // the loop may be left
+			break // exiting the loop early is allowed
 		}
 	})
 }
 
-// A failing check may change its output all day: who asks for passing instances
-// gets the same answer each time, at a higher index.
+// A failing check may change its output constantly. A client that watches only passing
+// instances then gets the same result each time, with a higher index.
 func TestWatchIgnoresHigherIndexAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 59*time.Minute)
@@ -105,7 +105,7 @@ func TestWatchIgnoresHigherIndexAlone(t *testing.T) {
 	})
 }
 
-// A prepared query answers at once, whatever index is asked for.
+// A prepared query responds immediately, regardless of the requested index.
 func TestWatchPollsNonBlockingReadOncePerSecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for wait, want := range map[time.Duration]int{0: 61, time.Minute: 61, 100 * time.Millisecond: 601} {
@@ -120,7 +120,7 @@ func TestWatchPollsNonBlockingReadOncePerSecond(t *testing.T) {
 			}
 			cancel()
 			if yields != 1 || reads < want-1 || reads > want+1 {
-				t.Errorf("wait %v: asked %d times in a minute for %d states, want %d and 1", wait, reads, yields, want)
+				t.Errorf("wait %v: got %d reads and %d values in a minute, want %d and 1", wait, reads, yields, want)
 			}
 		}
 	})

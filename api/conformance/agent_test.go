@@ -34,8 +34,8 @@ func TestAgent(t *testing.T) {
 		expect(t, "MembersOpts with a filter", true, err)
 		expect(t, "Join", true, ag.Join(agents[0].ip, false))
 		expect(t, "Reload", true, ag.Reload())
-		expect(t, "ForceLeave of nobody", ag.ForceLeave("nobody") != nil, nil)
-		expect(t, "ForceLeavePrune of nobody", ag.ForceLeavePrune("nobody") != nil, nil)
+		expect(t, "ForceLeave of an unknown node", ag.ForceLeave("nobody") != nil, nil)
+		expect(t, "ForceLeavePrune of an unknown node", ag.ForceLeavePrune("nobody") != nil, nil)
 
 		stop := make(chan struct{})
 		lines, err := ag.Monitor("debug", stop, nil)
@@ -48,9 +48,10 @@ func TestAgent(t *testing.T) {
 	})
 }
 
-// waitForLogLine makes the agent log something until a line of it comes, and returns it.
+// waitForLogLine reloads the agent repeatedly until a log line arrives, and returns
+// that line.
 func waitForLogLine(t *testing.T, ag *api.Agent, lines chan string) (line string) {
-	eventually(t, "a line of the log", func() error {
+	eventually(t, "a log line", func() error {
 		if err := ag.Reload(); err != nil {
 			return err
 		}
@@ -58,7 +59,7 @@ func waitForLogLine(t *testing.T, ag *api.Agent, lines chan string) (line string
 		case line = <-lines:
 			return nil
 		default:
-			return errors.New("there is none")
+			return errors.New("no line received")
 		}
 	})
 	return line
@@ -84,7 +85,7 @@ func TestAgentServicesAndChecks(t *testing.T) {
 		if expect(t, "Service", s != nil && s.Meta["os"] == "linux" && s.ContentHash != "", err) {
 			expect(t, "Service hash", meta.LastContentHash == s.ContentHash, nil)
 			again, _, err := ag.Service(id, &api.QueryOptions{WaitHash: s.ContentHash, WaitTime: 100 * time.Millisecond})
-			expect(t, "Service that waits", again != nil && again.ContentHash == s.ContentHash, err)
+			expect(t, "blocking Service", again != nil && again.ContentHash == s.ContentHash, err)
 		}
 		expect(t, "CheckRegister", true, ag.CheckRegister(&api.AgentCheckRegistration{ID: "mem", Name: "memory", Notes: "n", AgentServiceCheck: api.AgentServiceCheck{TTL: "60s"}}))
 		expect(t, "PassTTL", true, ag.PassTTL("service:"+id+":1", "fine"))
@@ -115,7 +116,7 @@ func TestAgentServicesAndChecks(t *testing.T) {
 		expect(t, "CheckDeregister", true, ag.CheckDeregister("mem"))
 		expect(t, "ServiceDeregister", true, ag.ServiceDeregister(id))
 		expect(t, "ServiceDeregister", true, ag.ServiceDeregister("plain"))
-		expect(t, "ServiceDeregister of nothing", ag.ServiceDeregister("nothing") != nil, nil)
+		expect(t, "ServiceDeregister of an unknown service", ag.ServiceDeregister("nothing") != nil, nil)
 	})
 }
 
@@ -141,11 +142,11 @@ func TestOperatorSnapshotAndStatus(t *testing.T) {
 		peers, err := c.Status().Peers()
 		expect(t, "Peers", len(peers) == 3, err)
 		_, _, err = c.ACL().TokenReadSelf(nil)
-		expect(t, "TokenReadSelf where access control is off", err != nil && strings.Contains(err.Error(), "401 (ACL support disabled)"), nil)
+		expect(t, "TokenReadSelf with ACLs disabled", err != nil && strings.Contains(err.Error(), "401 (ACL support disabled)"), nil)
 		raft, err := op.RaftGetConfiguration(nil)
 		expect(t, "RaftGetConfiguration", raft != nil && len(raft.Servers) == 3 && slices.ContainsFunc(raft.Servers, func(s *api.RaftServer) bool { return s.Leader && s.Voter && s.Node != "" }), err)
-		expect(t, "RaftRemovePeerByAddress of nobody", op.RaftRemovePeerByAddress("10.9.9.9:8300", nil) != nil, nil)
-		expect(t, "RaftRemovePeerByID of nobody", op.RaftRemovePeerByID("nobody", nil) != nil, nil)
+		expect(t, "RaftRemovePeerByAddress of an unknown server", op.RaftRemovePeerByAddress("10.9.9.9:8300", nil) != nil, nil)
+		expect(t, "RaftRemovePeerByID of an unknown server", op.RaftRemovePeerByID("nobody", nil) != nil, nil)
 		auto, err := op.AutopilotGetConfiguration(nil)
 		if expect(t, "AutopilotGetConfiguration", auto != nil && auto.LastContactThreshold != nil, err) {
 			auto.MaxTrailingLogs++

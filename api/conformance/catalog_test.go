@@ -39,7 +39,7 @@ func TestCatalogAndHealth(t *testing.T) {
 		sl, _, err := cat.NodeServiceList(node, nil)
 		expect(t, "NodeServiceList", sl != nil && len(sl.Services) == 1, err)
 		n, _, err = cat.Node("nobody", nil)
-		expect(t, "Node nobody", n == nil, err)
+		expect(t, "Node for an unknown name", n == nil, err)
 
 		checks, _, err := h.Node(node, nil)
 		expect(t, "health Node", len(checks) == 2 && checks.AggregatedStatus() == "warning", err)
@@ -68,7 +68,7 @@ func TestCatalogAndHealth(t *testing.T) {
 	})
 }
 
-// testPreparedQueries are the prepared queries for a service.
+// testPreparedQueries tests the prepared query endpoints against a service.
 func testPreparedQueries(t *testing.T, a *agent, c *api.Client, service string) {
 	q, name := c.PreparedQuery(), "find-"+a.name
 	def := &api.PreparedQueryDefinition{Name: name, Service: api.ServiceQuery{Service: service, Tags: []string{"primary"}, Near: "_agent",
@@ -98,7 +98,7 @@ func testPreparedQueries(t *testing.T, a *agent, c *api.Client, service string) 
 	_, err = q.Delete(id, nil)
 	expect(t, "query Delete", true, err)
 	_, _, err = q.Get(id, nil)
-	expect(t, "query Get of nothing", errContains(err, "404"), nil)
+	expect(t, "query Get after Delete", errContains(err, "404"), nil)
 }
 
 func TestCoordinates(t *testing.T) {
@@ -155,7 +155,7 @@ func TestWatchPlans(t *testing.T) {
 			case v := <-got:
 				expect(t, fmt.Sprint(params), v != nil, nil)
 			case <-time.After(waitTimeout):
-				t.Errorf("%v: nothing in %v", params, waitTimeout)
+				t.Errorf("watch %v: no result within %v", params, waitTimeout)
 			}
 			plan.Stop()
 		}

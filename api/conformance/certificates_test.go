@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// writeCertificates makes the files that the library's tests of TLS read. Its
-// module comes without them.
+// writeCertificates creates the files that the library's TLS tests read, which are not
+// included in its module.
 func writeCertificates(t *testing.T, dir string) {
 	t.Helper()
 	srcDir := t.TempDir()

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/consul/api"
 )
 
-// agents are three servers and a client agent, by name, in the order in which
-// the tests ask them.
+// agents holds three servers and a client agent, in the order in which the tests use
+// them.
 var agents []*agent
 
 type agent struct {
@@ -46,8 +46,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// startCluster builds praetor and starts agents, each on an address of the
-// loopback network of its own.
+// startCluster builds praetor and starts the agents, each on its own loopback address.
 func startCluster(dir string) error {
 	binary := filepath.Join(dir, "praetor")
 	build := exec.Command("go", "build", "-o", binary, "./cmd/praetor")
@@ -55,7 +54,7 @@ func startCluster(dir string) error {
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build: %v\n%s", err, out)
 	}
-	subnet := fmt.Sprintf("127.%d.%d.", 220+os.Getpid()%30, os.Getpid()/30%250) // no other test uses it
+	subnet := fmt.Sprintf("127.%d.%d.", 220+os.Getpid()%30, os.Getpid()/30%250) // a subnet that no other test uses
 	for i, name := range []string{"s1", "s2", "s3", "client"} {
 		a := &agent{name: name, ip: fmt.Sprint(subnet, i+1)}
 		args := []string{"agent", "-node=" + name, "-bind=" + a.ip, "-client=" + a.ip,
@@ -78,20 +77,20 @@ func startCluster(dir string) error {
 	return waitForCluster()
 }
 
-// waitForCluster waits until every agent knows the leader and all others, and all four
-// nodes are in the catalog with their checks.
+// waitForCluster waits until every agent knows the leader and all other members, and
+// all four nodes are in the catalog with their checks.
 func waitForCluster() error {
 	if err := poll(checkClusterReady); err != nil {
-		return fmt.Errorf("the cluster has not settled in %v: %w", waitTimeout, err)
+		return fmt.Errorf("cluster not ready after %v: %w", waitTimeout, err)
 	}
 	return nil
 }
 
-// waitTimeout is how long a test waits for what must happen. It judges no speed: a busy
-// machine may take its time.
+// waitTimeout is how long a test waits for an expected event. It only detects hangs, so
+// it is long enough for a busy machine.
 const waitTimeout = 2 * time.Minute
 
-// poll calls f until it returns nil, or returns what it returned last.
+// poll calls f until it returns nil. After waitTimeout, it returns the last error.
 func poll(f func() error) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -113,7 +112,7 @@ func checkClusterReady() error {
 		if err != nil || len(checks) < len(agents) {
 			return fmt.Errorf("%s sees %d checks, %v", a.name, len(checks), err)
 		}
-		// A member may be in the catalog before gossip has told everybody of it.
+		// A member may appear in the catalog before gossip has reached every agent.
 		members, err := c.Agent().Members(false)
 		if err != nil || len(members) < len(agents) {
 			return fmt.Errorf("%s knows %d members, %v", a.name, len(members), err)
@@ -126,7 +125,7 @@ func (a *agent) client() (*api.Client, error) {
 	return api.NewClient(&api.Config{Address: a.ip + ":8500"})
 }
 
-// forEachAgent runs a test through every agent. key is different for each.
+// forEachAgent runs f as a subtest against each agent.
 func forEachAgent(t *testing.T, f func(t *testing.T, a *agent, c *api.Client)) {
 	for _, a := range agents {
 		t.Run(a.name, func(t *testing.T) {
@@ -139,18 +138,20 @@ func forEachAgent(t *testing.T, f func(t *testing.T, a *agent, c *api.Client)) {
 	}
 }
 
-// expect fails the test, which goes on, if there is an error or ok is not true.
+// expect marks the test as failed, without stopping it, if err is not nil or ok is
+// false. It reports whether the check passed.
 func expect(t *testing.T, label string, ok bool, err error) bool {
 	t.Helper()
 	if err != nil {
 		t.Errorf("%s: %v", label, err)
 	} else if !ok {
-		t.Errorf("%s: the answer is wrong", label)
+		t.Errorf("%s: unexpected result", label)
 	}
 	return ok && err == nil
 }
 
-// eventually waits until f returns nil, and fails with what it returned last.
+// eventually polls until f returns nil. On timeout, it fails the test with the last
+// error.
 func eventually(t *testing.T, label string, f func() error) {
 	t.Helper()
 	if err := poll(f); err != nil {
@@ -158,7 +159,7 @@ func eventually(t *testing.T, label string, f func() error) {
 	}
 }
 
-// errContains reports whether an error has a text in it.
+// errContains reports whether err is not nil and its message contains text.
 func errContains(err error, text string) bool {
 	return err != nil && strings.Contains(err.Error(), text)
 }

@@ -15,8 +15,8 @@ import (
 // object is a JSON object.
 type object map[string]any
 
-// allFields returns an object with every field that a type of the library has in
-// JSON, each with its zero value, and with what is set instead.
+// allFields returns an object with every JSON field of the library type of v. Each
+// field has its zero value unless overrides sets it.
 func allFields(v any, overrides object) object {
 	out := object{}
 	t := reflect.TypeOf(v)
@@ -37,8 +37,8 @@ func allFields(v any, overrides object) object {
 	return out
 }
 
-// TestAllLibraryFieldsAreAccepted sends each body with every field that the library
-// has for it: a field that is not known would be refused.
+// TestAllLibraryFieldsAreAccepted sends each request body with every field that the
+// library defines for it. The agent would reject an unknown field.
 func TestAllLibraryFieldsAreAccepted(t *testing.T) {
 	check := allFields(api.AgentCheck{}, object{"Node": "fields", "CheckID": "c", "Status": "passing"})
 	service := allFields(api.AgentService{}, object{"ID": "fields", "Service": "fields", "Weights": object{"Passing": 1, "Warning": 1}})
@@ -61,7 +61,7 @@ func TestAllLibraryFieldsAreAccepted(t *testing.T) {
 			"Service": allFields(api.ServiceQuery{}, object{"Service": "fields", "Failover": allFields(api.QueryFailoverOptions{}, nil)})})},
 		{"PUT", "/v1/agent/service/register", allFields(api.AgentServiceRegistration{}, object{"Name": "fields",
 			"Check": allFields(api.AgentServiceCheck{}, ttl)})},
-		// A service that is registered again as it was read.
+		// Re-register a service in the form in which it was read.
 		{"PUT", "/v1/agent/service/register", allFields(api.AgentService{}, object{"ID": "fields", "Name": "fields", "Weights": nil})},
 		{"PUT", "/v1/agent/check/register", allFields(api.AgentCheckRegistration{}, object{"ID": "node", "CheckID": nil, "Name": "fields", "TTL": "10m"})},
 		{"PUT", "/v1/agent/check/deregister/node", nil},
@@ -82,7 +82,7 @@ func TestAllLibraryFieldsAreAccepted(t *testing.T) {
 		respBody, _ := io.ReadAll(resp.Body)
 		resp.Body.Close()
 		if resp.StatusCode != http.StatusOK {
-			t.Errorf("%s %s: %d %s\nof %s", test.method, test.path, resp.StatusCode, respBody, b)
+			t.Errorf("%s %s: %d %s\nrequest body: %s", test.method, test.path, resp.StatusCode, respBody, b)
 		}
 	}
 }

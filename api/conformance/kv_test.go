@@ -18,17 +18,17 @@ func TestKV(t *testing.T) {
 		expect(t, "Get", err == nil && pair != nil && slices.Equal(pair.Value, []byte{0, 255}) && pair.Flags == 1<<63, err)
 		expect(t, "QueryMeta", err == nil && meta.LastIndex >= pair.ModifyIndex && meta.KnownLeader, err)
 		missing, meta, err := kv.Get(prefix+"none", nil)
-		expect(t, "Get of nothing", missing == nil && meta.LastIndex > 0, err)
+		expect(t, "Get of a missing key", missing == nil && meta.LastIndex > 0, err)
 		for mode, o := range map[string]*api.QueryOptions{"stale": {AllowStale: true}, "consistent": {RequireConsistent: true}} {
 			_, _, err = kv.Get(prefix+"a", o)
 			expect(t, "Get "+mode, true, err)
 		}
 		ok, _, err := kv.CAS(&api.KVPair{Key: prefix + "a", Value: []byte("2"), ModifyIndex: 1}, nil)
-		expect(t, "CAS of the past", !ok, err)
+		expect(t, "CAS with a stale index", !ok, err)
 		ok, _, err = kv.CAS(&api.KVPair{Key: prefix + "a", Value: []byte("2"), ModifyIndex: pair.ModifyIndex}, nil)
 		expect(t, "CAS", ok, err)
 		ok, _, err = kv.CAS(&api.KVPair{Key: prefix + "b/c", Value: []byte("2")}, nil)
-		expect(t, "CAS of nothing", ok, err)
+		expect(t, "CAS that creates a key", ok, err)
 		keys, _, err := kv.Keys(prefix, "/", nil)
 		expect(t, "Keys", slices.Equal(keys, []string{prefix + "a", prefix + "b/"}), err)
 		list, meta, err := kv.List(prefix, nil)
@@ -45,7 +45,7 @@ func TestKV(t *testing.T) {
 		_, err = kv.DeleteTree(prefix, nil)
 		expect(t, "DeleteTree", true, err)
 		list, _, err = kv.List(prefix, nil)
-		expect(t, "List after", len(list) == 0, err)
+		expect(t, "List after DeleteTree", len(list) == 0, err)
 	})
 }
 
@@ -70,11 +70,11 @@ func TestSessionsHoldKeys(t *testing.T) {
 		ok, _, err := kv.Acquire(&api.KVPair{Key: key, Value: []byte("x"), Session: id}, nil)
 		expect(t, "Acquire", ok, err)
 		ok, _, err = kv.Acquire(&api.KVPair{Key: key, Session: other}, nil)
-		expect(t, "Acquire of what another holds", !ok, err)
+		expect(t, "Acquire of a key held by another session", !ok, err)
 		pair, _, err := kv.Get(key, nil)
 		expect(t, "holder", pair != nil && pair.Session == id && pair.LockIndex == 1, err)
 		ok, _, err = kv.Release(&api.KVPair{Key: key, Session: other}, nil)
-		expect(t, "Release of what another holds", !ok, err)
+		expect(t, "Release of a key held by another session", !ok, err)
 		ok, _, err = kv.Release(&api.KVPair{Key: key, Value: []byte("y"), Session: id}, nil)
 		expect(t, "Release", ok, err)
 		_, _, err = kv.Acquire(&api.KVPair{Key: key, Session: id}, nil)
@@ -84,16 +84,16 @@ func TestSessionsHoldKeys(t *testing.T) {
 			expect(t, "Destroy", true, err)
 		}
 		pair, _, err = kv.Get(key, nil)
-		expect(t, "the key of a session that deletes", pair == nil, err)
+		expect(t, "key deleted along with its session", pair == nil, err)
 		e, _, err = s.Info(id, nil)
-		expect(t, "Info of an ended session", e == nil, err)
+		expect(t, "Info of a destroyed session", e == nil, err)
 		e, _, err = s.Renew(id, nil)
-		expect(t, "Renew of an ended session", e == nil, err)
+		expect(t, "Renew of a destroyed session", e == nil, err)
 		if err := s.RenewPeriodic("10s", id, nil, make(chan struct{})); err != api.ErrSessionExpired {
-			t.Errorf("RenewPeriodic of an ended session: %v", err)
+			t.Errorf("RenewPeriodic() of a destroyed session = %v, want ErrSessionExpired", err)
 		}
 		_, _, err = kv.Acquire(&api.KVPair{Key: key, Session: id}, nil)
-		expect(t, "Acquire with an ended session", errContains(err, "invalid session"), nil)
+		expect(t, "Acquire with a destroyed session", errContains(err, "invalid session"), nil)
 	})
 }
 
@@ -107,12 +107,12 @@ func TestLocks(t *testing.T) {
 		}
 		second, _ := c.LockOpts(&api.LockOptions{Key: "lock/" + a.name, LockTryOnce: true, LockWaitTime: 100 * time.Millisecond})
 		ch, err := second.Lock(nil)
-		expect(t, "Lock of what another holds", ch == nil, err)
-		expect(t, "Destroy in use", second.Destroy() == api.ErrLockInUse, nil)
+		expect(t, "Lock held by another client", ch == nil, err)
+		expect(t, "Destroy while in use", second.Destroy() == api.ErrLockInUse, nil)
 		expect(t, "Unlock", true, l.Unlock())
 		<-lost
 		ch, err = second.Lock(nil)
-		expect(t, "Lock after", ch != nil, err)
+		expect(t, "Lock after Unlock", ch != nil, err)
 		expect(t, "Unlock", true, second.Unlock())
 		expect(t, "Destroy", true, l.Destroy())
 		if key, err := c.LockKey("lock/" + a.name); expect(t, "LockKey", err == nil, err) {
@@ -194,6 +194,6 @@ func TestTxn(t *testing.T) {
 			many = append(many, &api.TxnOp{KV: &api.KVTxnOp{Verb: api.KVGet, Key: fmt.Sprint(i)}})
 		}
 		_, _, _, err = c.Txn().Txn(many, nil)
-		expect(t, "a Txn of 129", err != nil, nil)
+		expect(t, "Txn with 129 operations", err != nil, nil)
 	})
 }

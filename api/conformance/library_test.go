@@ -14,7 +14,7 @@ import (
 
 const (
 	libraryModule = "github.com/hashicorp/consul/api"
-	helperModule  = "github.com/hashicorp/consul/sdk@v0.16.1" // starts the agents for the tests of the library
+	helperModule  = "github.com/hashicorp/consul/sdk@v0.16.1" // starts the agents for the library's tests
 )
 
 // TestLibrary runs the client library's own tests with praetor in the place of
@@ -22,7 +22,7 @@ const (
 // get more than one attempt.
 func TestLibrary(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it starts an agent for each of some hundred tests")
+		t.Skip("starts an agent for each of more than 100 tests")
 	}
 	dir := t.TempDir()
 	copyModule(t, libraryModule, filepath.Join(dir, "api")) // its go.mod looks for the helper in ../sdk
@@ -36,7 +36,7 @@ func TestLibrary(t *testing.T) {
 		c := exec.Command(name, args...)
 		c.Dir = filepath.Join(dir, "api")
 		c.Env = append(os.Environ(), "GOFLAGS=-mod=mod "+os.Getenv("GOFLAGS"), "TMPDIR="+dir, "PATH="+dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
-		// Go's client for HTTP/2 sometimes loses the TLS alert that one test expects.
+		// Go's HTTP/2 client sometimes loses the TLS alert that one test expects.
 		c.Env = append(c.Env, "GODEBUG=http2client=0")
 		c.SysProcAttr, c.WaitDelay = &syscall.SysProcAttr{Setpgid: true}, waitTimeout
 		out, err := c.CombinedOutput()
@@ -51,7 +51,7 @@ func TestLibrary(t *testing.T) {
 	list, err := run("./tests", "-test.list=^Test")
 	pending := slices.DeleteFunc(strings.Fields(list), regexp.MustCompile(skipPattern(t)).MatchString)
 	if err != nil || len(pending) < 100 {
-		t.Fatalf("%d tests, %v\n%s", len(pending), err, list)
+		t.Fatalf("found %d tests, want at least 100; err = %v\n%s", len(pending), err, list)
 	}
 	// failures runs tests in one process and returns those that did not pass.
 	failures := func(names ...string) ([]string, string) {
@@ -76,7 +76,7 @@ func TestLibrary(t *testing.T) {
 	}
 }
 
-// copyModule copies a module to a folder where its files can be changed.
+// copyModule copies a module to a writable directory.
 func copyModule(t *testing.T, module, to string) {
 	t.Helper()
 	out, err := exec.Command("go", "mod", "download", "-json", module).Output()
@@ -92,17 +92,18 @@ func copyModule(t *testing.T, module, to string) {
 	}
 }
 
-// patchHelper changes what the helper waits for. The tests stay as they are.
+// patchHelper changes what the test helper waits for. The tests themselves are not
+// modified.
 func patchHelper(t *testing.T, dir string) {
-	// It does not wait for the certificates of the service mesh.
+	// Don't wait for service mesh certificates.
 	insertAfter(t, dir+"/server.go", "WaitForActiveCARoot(t testing.TB) {", "if t != nil { return }")
-	// On a busy machine, an agent may need more than two seconds to start, and a
-	// condition more than seven to come true.
+	// On a busy machine, an agent may take more than two seconds to start, and a
+	// condition more than seven seconds to become true.
 	insertAfter(t, dir+"/server.go", "for !time.Now().After(deadline)", "|| failed && time.Since(deadline) < 20*time.Second")
 	insertAfter(t, dir+"/retry/retryer.go", "Timeout: 7 * time.Second", "* 4")
 }
 
-// insertAfter adds a text to a file, behind the first occurrence of mark.
+// insertAfter inserts text into a file after the first occurrence of marker.
 func insertAfter(t *testing.T, file, marker, text string) {
 	t.Helper()
 	b, err := os.ReadFile(file)
@@ -111,7 +112,7 @@ func insertAfter(t *testing.T, file, marker, text string) {
 	}
 	before, after, found := strings.Cut(string(b), marker)
 	if !found {
-		t.Fatalf("%s has no %s", file, marker)
+		t.Fatalf("%s does not contain %s", file, marker)
 	}
 	if err := os.Chmod(file, 0o600); err != nil {
 		t.Fatal(err)
@@ -121,7 +122,8 @@ func insertAfter(t *testing.T, file, marker, text string) {
 	}
 }
 
-// skipPattern returns the expression for the tests that leftout.txt names.
+// skipPattern returns a regular expression that matches the tests listed in
+// leftout.txt.
 func skipPattern(t *testing.T) string {
 	return "^(" + strings.Join(listedTests(t, "leftout.txt"), "|") + ")"
 }

@@ -13,19 +13,20 @@ import (
 	"praetor/api/client"
 )
 
-// heldLock is a lock or a slot that is held: whether it certainly is still, and how to
-// give it up. The key is removed then if nobody uses it, which others have to cope with.
+// heldLock is an acquired lock or semaphore slot. held reports whether it is definitely
+// still held. release releases it and deletes the key if it is unused, which the other
+// contenders must tolerate.
 type heldLock struct {
 	held    func() bool
 	release func() error
 }
 
-// TestLocksOfBothLibraries lets four who use HashiCorp's library and four who use
-// praetor's take turns on one key, each through another agent, and as many share a
-// semaphore. It counts who is inside.
+// TestLocksOfBothLibraries has four users of HashiCorp's library and four users of
+// Praetor's compete for one lock, and then for one semaphore, with one of each kind per
+// agent. It checks the number of concurrent holders.
 func TestLocksOfBothLibraries(t *testing.T) {
 	for _, slots := range []int{1, 2} {
-		t.Run(fmt.Sprint(slots, " at once"), func(t *testing.T) {
+		t.Run(fmt.Sprint(slots, " slots"), func(t *testing.T) {
 			var wg sync.WaitGroup
 			var section criticalSection
 			const acquisitionsPerClient = 12
@@ -41,38 +42,39 @@ func TestLocksOfBothLibraries(t *testing.T) {
 					wg.Go(func() {
 						for done := 0; done < acquisitionsPerClient; {
 							h, err := acquire()
-							if !expect(t, "take "+a.name, true, err) {
+							if !expect(t, "acquire "+a.name, true, err) {
 								return
 							}
 							if section.enter(h) {
 								done++
 							}
-							_, err = consulClient.KV().Put(&api.KVPair{Key: "mixed-work/" + a.name}, nil) // takes its time
+							_, err = consulClient.KV().Put(&api.KVPair{Key: "mixed-work/" + a.name}, nil) // simulate some work
 							expect(t, "Put", true, err)
 							section.leave(h)
-							expect(t, "give up "+a.name, true, h.release())
+							expect(t, "release "+a.name, true, h.release())
 						}
 					})
 				}
 			}
 			wg.Wait()
-			t.Logf("%d turns, at most %d at once", section.acquisitions, section.maxHolders)
+			t.Logf("%d acquisitions, at most %d concurrent holders", section.acquisitions, section.maxHolders)
 			if want := 2 * len(agents) * acquisitionsPerClient; section.maxHolders > slots || section.acquisitions != want {
-				t.Errorf("%d were inside at once, and %d may; %d turns, want %d", section.maxHolders, slots, section.acquisitions, want)
+				t.Errorf("got %d concurrent holders, want at most %d; got %d acquisitions, want %d", section.maxHolders, slots, section.acquisitions, want)
 			}
 		})
 	}
 }
 
-// criticalSection is where the holders work.
+// criticalSection tracks the clients that are working under the lock.
 type criticalSection struct {
 	mu                       sync.Mutex
 	inside                   []*heldLock
 	maxHolders, acquisitions int
 }
 
-// enter lets a holder in, and counts those who are inside and hold what they took: on a
-// busy machine one may have lost it and be on the way out. It reports whether h does.
+// enter adds h to the critical section and counts the clients in it that still hold
+// their lock; on a busy machine, a client may have lost its lock and be about to leave.
+// It reports whether h still holds its lock.
 func (r *criticalSection) enter(h *heldLock) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -151,7 +153,7 @@ func acquireWithPraetor(c *client.Client, slots int) (*heldLock, error) {
 	}, nil
 }
 
-// ignoreErr returns an error that is not the expected one.
+// ignoreErr returns nil if err matches expected, and err otherwise.
 func ignoreErr(err, expected error) error {
 	if errors.Is(err, expected) {
 		return nil

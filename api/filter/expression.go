@@ -7,58 +7,58 @@ import (
 	"strings"
 )
 
-// The limits of an expression.
+// Limits on the size of an expression.
 const (
 	MaxLength = 8192 // bytes
-	MaxDepth  = 64   // how deeply not, parentheses and braces may nest
+	MaxDepth  = 64   // maximum nesting of "not", parentheses and braces
 )
 
-// Error describes what is wrong with an expression, and where.
+// Error describes a problem in an expression and its position.
 type Error struct {
-	Position int // in bytes, from 1; the position after the end is len+1
+	Position int // 1-based byte offset; len+1 means the end of the input
 	Reason   string
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("at position %d: %s", e.Position, e.Reason) }
 
-// Expression is a parsed filter whose fields are not checked yet. It is
-// immutable.
+// Expression is a parsed filter whose fields have not yet been checked against a
+// schema. It is immutable.
 type Expression struct{ root node }
 
-// String returns the expression with all parentheses and quotes. Parsing it
-// gives the same expression.
+// String returns the expression fully parenthesized and quoted. Parsing the result
+// yields the same expression.
 func (e *Expression) String() string {
 	var b strings.Builder
 	e.root.format(&b)
 	return b.String()
 }
 
-// node is a part of an expression: anyOf, andExpr, negation, *quantifier or *match.
+// node is a syntax tree node: orExpr, andExpr, negation, *quantifier or *match.
 type node interface{ format(*strings.Builder) }
 
 type (
-	orExpr   []node // joined by or; at least two
-	andExpr  []node // joined by and; at least two
+	orExpr   []node // at least two operands
+	andExpr  []node // at least two operands
 	negation struct{ operand node }
 )
 
 // match compares one field with a value.
 type match struct {
 	op       op
-	negated  bool // the result is negated
+	negated  bool
 	path     []segment
-	value    string // unused by isEmpty and ranges
+	value    string // unused by opIsEmpty and opRange
 	valuePos int
-	body     func(one, key, value Field[*scope]) (test[*scope], error) // for ranges: returns the test of an element
+	body     func(one, key, value Field[*scope]) (test[*scope], error) // for opRange: compiles the per-element test
 }
 
-// segment is a name in a selector.
+// segment is one component of a selector.
 type segment struct {
 	name string
 	pos  int
 }
 
-// op is how a match compares a field with its value.
+// op is the comparison operator of a match.
 type op uint8
 
 const (
@@ -113,8 +113,8 @@ func (m *match) format(b *strings.Builder) {
 	}
 }
 
-// selector returns the selector in dotted form. If this is impossible, or would
-// be read as an operator, it returns a JSON pointer.
+// selector returns the selector in dotted form, or as a JSON pointer if it has no
+// dotted form or would be parsed as an operator.
 func (m *match) selector() string {
 	if !isWord(m.path[0].name) || len(m.path) == 1 && slices.Contains(operatorWords, m.path[0].name) {
 		escape := strings.NewReplacer("~", "~0", "/", "~1")
@@ -127,7 +127,7 @@ func (m *match) selector() string {
 	return joinPath(m.path)
 }
 
-// joinPath formats steps as a selector: a.b["c d"].
+// joinPath formats path as a selector, such as a.b["c d"].
 func joinPath(path []segment) string {
 	var b strings.Builder
 	for i, s := range path {

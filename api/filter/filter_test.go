@@ -8,7 +8,7 @@ import (
 	"praetor/internal/dev/script"
 )
 
-// animal is something with a field of every kind.
+// animal has a field of every supported kind.
 type animal struct {
 	Name  string
 	Legs  int
@@ -52,10 +52,10 @@ var zoo = []animal{
 	{Name: "crow", Legs: 2, Young: []young{{"jo", []string{"worm"}}}, Size: size{40}},
 }
 
-// TestScripts runs testdata/*.txt. The verbs, each with an expression below it:
+// TestScripts runs testdata/*.txt. Each command takes an expression as input:
 //
-//	parse   the expression with all parentheses, or the error
-//	zoo     who is kept of cat, snake and crow, or the error
+//	parse   prints the fully parenthesized expression, or the error
+//	zoo     prints which of cat, snake and crow match, or the error
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
 		return func(c script.Command) string {
@@ -89,25 +89,25 @@ func TestParseEnforcesLimits(t *testing.T) {
 		name, text string
 		ok         bool
 	}{
-		{"parentheses at the bound", nest(filter.MaxDepth, "(", ")"), true},
-		{"parentheses beyond it", nest(filter.MaxDepth+1, "(", ")"), false},
-		{"nots at the bound", nest(filter.MaxDepth, "not ", ""), true},
-		{"nots beyond it", nest(filter.MaxDepth+1, "not ", ""), false},
-		{"quantifiers at the bound", nest(filter.MaxQuantifiers, "any a as a { ", "}"), true},
-		{"quantifiers beyond it", nest(filter.MaxQuantifiers+1, "any a as a { ", "}"), false},
-		{"quantifiers one after the other", strings.Repeat("all a as b { b == 1 } and ", 9) + nest(1, "any a as a { ", "}"), true},
-		{"braces beyond parentheses", strings.Repeat("(", filter.MaxDepth) + nest(1, "any a as a {", "}") + strings.Repeat(")", filter.MaxDepth), false},
-		{"bytes at the bound", "a == `" + strings.Repeat("x", filter.MaxLength-7) + "`", true},
-		{"bytes beyond it", "a == `" + strings.Repeat("x", filter.MaxLength-6) + "`", false},
+		{"parentheses at the limit", nest(filter.MaxDepth, "(", ")"), true},
+		{"parentheses over the limit", nest(filter.MaxDepth+1, "(", ")"), false},
+		{"negations at the limit", nest(filter.MaxDepth, "not ", ""), true},
+		{"negations over the limit", nest(filter.MaxDepth+1, "not ", ""), false},
+		{"quantifiers at the limit", nest(filter.MaxQuantifiers, "any a as a { ", "}"), true},
+		{"quantifiers over the limit", nest(filter.MaxQuantifiers+1, "any a as a { ", "}"), false},
+		{"sequential quantifiers", strings.Repeat("all a as b { b == 1 } and ", 9) + nest(1, "any a as a { ", "}"), true},
+		{"braces and parentheses together over the limit", strings.Repeat("(", filter.MaxDepth) + nest(1, "any a as a {", "}") + strings.Repeat(")", filter.MaxDepth), false},
+		{"length at the limit", "a == `" + strings.Repeat("x", filter.MaxLength-7) + "`", true},
+		{"length over the limit", "a == `" + strings.Repeat("x", filter.MaxLength-6) + "`", false},
 	} {
 		if _, err := filter.Parse(test.text); (err == nil) != test.ok {
-			t.Errorf("%s: got %v, want ok=%v", test.name, err, test.ok)
+			t.Errorf("%s: Parse() error = %v, want ok=%v", test.name, err, test.ok)
 		}
 	}
 }
 
-// No text panics the parser, every error is at a place in the text, and what an
-// expression says of itself is that expression.
+// FuzzParse checks that the parser never panics, that error positions lie within the
+// input, and that String round-trips through Parse.
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
 		`Service.Meta.env == "prod" and not v1 in Tags or (Port != -80.5)`, "a[`b c`][\"d\"].7 is not empty", `"/a~1b/c" matches "x\""`,
@@ -120,7 +120,7 @@ func FuzzParse(f *testing.F) {
 		e, err := filter.Parse(text)
 		if err != nil {
 			if pos := err.(*filter.Error).Position; pos < 1 || pos > len(text)+1 {
-				t.Fatalf("%q: the error is at %d: %v", text, pos, err)
+				t.Fatalf("Parse(%q): error position %d is out of range: %v", text, pos, err)
 			}
 			return
 		}
@@ -131,17 +131,18 @@ func FuzzParse(f *testing.F) {
 		again, err := filter.Parse(once)
 		if err != nil {
 			if strings.Contains(err.Error(), "nest deeper") {
-				return // the parentheses that it leaves to the reader count too
+				return // the parentheses added by String count toward the limit
 			}
-			t.Fatalf("%q says that it is %q: %v", text, once, err)
+			t.Fatalf("%q formats as %q, which does not parse: %v", text, once, err)
 		}
 		if twice := again.String(); twice != once {
-			t.Fatalf("%q is %q and then %q", text, once, twice)
+			t.Fatalf("%q formats as %q, but as %q after reparsing", text, once, twice)
 		}
 	})
 }
 
-// A test that was compiled panics on no value, and its negation is its opposite.
+// FuzzEvaluate checks that a compiled filter never panics and that its negation gives
+// the opposite result.
 func FuzzEvaluate(f *testing.F) {
 	for _, seed := range []string{
 		`Name == cat`, `Legs != 2 and Tame == true`, `mouse in Foods`, `Meta.sound matches "^m"`, `Homes.day.Country is empty`,

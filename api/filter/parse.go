@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Parse parses an expression. The error is an *Error.
+// Parse parses an expression. Any error is an *Error.
 func Parse(text string) (*Expression, error) {
 	if len(text) > MaxLength {
-		return nil, &Error{MaxLength + 1, fmt.Sprintf("expected the end: a filter has at most %d bytes, and this one %d", MaxLength, len(text))}
+		return nil, &Error{MaxLength + 1, fmt.Sprintf("filter is too long: the limit is %d bytes, got %d", MaxLength, len(text))}
 	}
 	p := &parser{text: text}
 	root, err := p.parseOr(0)
@@ -17,34 +17,34 @@ func Parse(text string) (*Expression, error) {
 		return nil, err
 	}
 	if p.skipSpace(); p.offset < len(text) {
-		return nil, p.expected("and, or, or the end")
+		return nil, p.expected(`"and", "or" or end of input`)
 	}
 	return &Expression{root}, nil
 }
 
-// parser has a position in the text. Its methods are the rules of the grammar.
-// Each of them moves the position past the text that it has parsed.
+// parser is a recursive-descent parser with one method per grammar rule. Each method
+// advances the position past the text that it parses.
 type parser struct {
 	text            string
 	offset          int
-	quantifierDepth int // quantifiers
+	quantifierDepth int
 }
 
-// operatorWords are the words that an operator can begin with.
+// operatorWords are the keywords that can start an operator.
 var operatorWords = []string{"in", "not", "is", "contains", "matches"}
 
-// expected returns an error that says what was expected here and what was
-// found.
+// expected returns a syntax error that names what was expected at the current position
+// and what was found instead.
 func (p *parser) expected(what string) error {
 	p.skipSpace()
 	return &Error{p.offset + 1, "expected " + what + ", found " + p.describeNext()}
 }
 
-// describeNext describes the text at the current position.
+// describeNext describes the token at the current position for an error message.
 func (p *parser) describeNext() string {
 	rest := p.text[p.offset:]
 	if rest == "" {
-		return "the end"
+		return "end of input"
 	}
 	n := 1
 	if isLetter(rest[0]) || isDigit(rest[0]) {
@@ -69,7 +69,7 @@ func (p *parser) skipSpace() {
 	}
 }
 
-// acceptSymbol skips a sign such as "==" and reports whether it was there.
+// acceptSymbol consumes the symbol s, such as "==", and reports whether it was present.
 func (p *parser) acceptSymbol(s string) bool {
 	p.skipSpace()
 	if !strings.HasPrefix(p.text[p.offset:], s) {
@@ -79,8 +79,8 @@ func (p *parser) acceptSymbol(s string) bool {
 	return true
 }
 
-// acceptKeyword skips a word and reports whether it was there. The beginning of a
-// longer word or of a selector does not count.
+// acceptKeyword consumes the word w and reports whether it was present. It does not
+// match a prefix of a longer word or of a selector.
 func (p *parser) acceptKeyword(w string) bool {
 	p.skipSpace()
 	rest, ok := strings.CutPrefix(p.text[p.offset:], w)
@@ -117,7 +117,8 @@ func (p *parser) parseAnd(depth int) (node, error) {
 	}
 }
 
-// unwrapSingle returns the list, or its only element.
+// unwrapSingle returns the only element of list if it has exactly one, and list itself
+// otherwise.
 func unwrapSingle[L interface {
 	~[]node
 	node
@@ -130,7 +131,7 @@ func unwrapSingle[L interface {
 
 func (p *parser) parseNot(depth int) (node, error) {
 	if depth > MaxDepth {
-		return nil, &Error{p.offset + 1, fmt.Sprintf("not, parentheses and braces nest deeper than %d", MaxDepth)}
+		return nil, &Error{p.offset + 1, fmt.Sprintf("negations, parentheses and braces nest deeper than %d", MaxDepth)}
 	}
 	switch {
 	case p.acceptKeyword("not"):
@@ -142,7 +143,7 @@ func (p *parser) parseNot(depth int) (node, error) {
 			return nil, err
 		}
 		if !p.acceptSymbol(")") {
-			return nil, p.expected("and, or, or )")
+			return nil, p.expected(`"and", "or" or ")"`)
 		}
 		return n, nil
 	}
@@ -152,8 +153,8 @@ func (p *parser) parseNot(depth int) (node, error) {
 	return p.parseMatch()
 }
 
-// parseMatch parses a match. Only the operator tells whether the selector or the
-// value came first.
+// parseMatch parses a comparison. The operator determines whether the first operand is
+// the selector or the value.
 func (p *parser) parseMatch() (node, error) {
 	first, err := p.parseOperand("a selector or a value")
 	if err != nil {
@@ -192,7 +193,8 @@ func (p *parser) parseMatch() (node, error) {
 	return m, m.setSelector(first)
 }
 
-// parseWordOperator parses contains or matches, which may follow a not.
+// parseWordOperator parses "contains" or "matches". negated reports whether "not"
+// preceded it.
 func (p *parser) parseWordOperator(negated bool) (op, error) {
 	switch {
 	case p.acceptKeyword("contains"):
@@ -205,7 +207,7 @@ func (p *parser) parseWordOperator(negated bool) (op, error) {
 	return 0, p.expected("an operator (==, !=, in, not in, contains, not contains, matches, not matches, is empty, is not empty)")
 }
 
-// setSelector makes o the selector of m.
+// setSelector sets the selector of m to o. It returns an error if o is not a selector.
 func (m *match) setSelector(o operand) error {
 	if m.path = o.path; o.path == nil {
 		return &Error{o.pos, "expected a selector such as Meta.key, found " + strconv.Quote(o.text)}
@@ -215,8 +217,8 @@ func (m *match) setSelector(o operand) error {
 
 // operand is the text on one side of an operator.
 type operand struct {
-	text string    // as a value
-	path []segment // as a selector; nil if it cannot be one
+	text string    // the operand as a value
+	path []segment // the operand as a selector, or nil if it is not one
 	pos  int
 }
 
@@ -248,7 +250,7 @@ func (p *parser) peek() byte {
 	return p.text[p.offset]
 }
 
-// scanWhile skips and returns the bytes for which ok returns true.
+// scanWhile consumes and returns bytes as long as ok returns true.
 func (p *parser) scanWhile(ok func(byte) bool) string {
 	start := p.offset
 	for p.offset < len(p.text) && ok(p.text[p.offset]) {
@@ -257,7 +259,7 @@ func (p *parser) scanWhile(ok func(byte) bool) string {
 	return p.text[start:p.offset]
 }
 
-// parseSelector parses a selector that begins with a letter.
+// parseSelector parses a selector that starts with a letter.
 func (p *parser) parseSelector() ([]segment, error) {
 	path := []segment{{pos: p.offset + 1}}
 	path[0].name = p.scanWhile(isWordChar)
@@ -289,7 +291,7 @@ func (p *parser) parseIndex() (string, error) {
 	p.offset++
 	p.skipSpace()
 	if c := p.peek(); c != '"' && c != '`' {
-		return "", p.expected("a key in quotes")
+		return "", p.expected("a quoted key")
 	}
 	key, err := p.parseString()
 	if err == nil && !p.acceptSymbol("]") {
@@ -298,7 +300,7 @@ func (p *parser) parseIndex() (string, error) {
 	return key, err
 }
 
-// parseString parses a string.
+// parseString parses a quoted string.
 func (p *parser) parseString() (string, error) {
 	start, quote := p.offset, p.text[p.offset]
 	for p.offset++; p.offset < len(p.text) && p.text[p.offset] != quote; p.offset++ {
@@ -317,7 +319,7 @@ func (p *parser) parseString() (string, error) {
 	}
 	s, err := strconv.Unquote(literal)
 	if err != nil {
-		return "", &Error{start + 1, "expected a string, but in this one is a line break or an escape that is not Go's"}
+		return "", &Error{start + 1, "invalid string: it contains a line break or an escape sequence that is not valid in Go"}
 	}
 	return s, nil
 }
@@ -336,17 +338,17 @@ func (p *parser) parseNumber() (string, error) {
 	}
 	if c := p.peek(); !ok || c != 0 && c != ')' && c != '}' && strings.IndexByte(" \t\r\n", c) < 0 {
 		p.offset = start
-		return "", p.expected("a number; anything else that begins with a digit is to be quoted")
+		return "", p.expected("a number (quote any other value that starts with a digit)")
 	}
 	return p.text[start:p.offset], nil
 }
 
-// parsePointer returns the steps of a JSON pointer such as "/a/b", or nil if a step
-// is empty.
+// parsePointer splits a JSON pointer such as "/a/b" into segments. It returns nil if
+// any segment is empty.
 func parsePointer(text string, pos int) []segment {
 	unescape := strings.NewReplacer("~1", "/", "~0", "~")
 	var path []segment
-	pos++ // the quote
+	pos++ // skip the opening quote
 	for name := range strings.SplitSeq(text[1:], "/") {
 		if name == "" {
 			return nil

@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// MaxQuantifiers is how deeply any and all may nest. The inner one visits all
-// its elements for each element of the outer one.
+// MaxQuantifiers is the maximum nesting depth of "any" and "all". An inner quantifier
+// visits all its elements once per element of the outer one.
 const MaxQuantifiers = 2
 
-// quantifier tests the elements of a list or map. The expression in its braces
-// refers to an element by the names that the quantifier gives it.
+// quantifier tests the elements of a list or map. The expression in braces refers to
+// the current element through the quantifier's variables.
 //
 //	any Checks as c { c.Status == critical and c.Name == "disk" }
 //	all Meta as key, value { key matches "^x-" or value is not empty }
 type quantifier struct {
-	over  *match   // ranges over the elements; its not is set for all
-	names []string // one for the element, or two for its index or key and its value; _ names nothing
+	over  *match   // selects the collection; negated is set for "all"
+	names []string // the element, or its index or key and its value; _ is ignored
 	inner node
 }
 
@@ -31,8 +31,8 @@ func (q *quantifier) format(b *strings.Builder) {
 	b.WriteString(" }")
 }
 
-// parseQuantifier parses a quantifier. It returns nil if there is none, because any
-// and all may also be selectors or values.
+// parseQuantifier parses a quantifier. It returns nil if none starts here, since "any"
+// and "all" are also valid selectors and values.
 func (p *parser) parseQuantifier(depth int) (*quantifier, error) {
 	start := p.offset
 	q := &quantifier{over: &match{op: opRange, negated: p.acceptKeyword("all")}}
@@ -65,12 +65,13 @@ func (p *parser) parseQuantifier(depth int) (*quantifier, error) {
 		q.inner, err = p.parseOr(depth + 1)
 	}
 	if err == nil && !p.acceptSymbol("}") {
-		err = p.expected("and, or, or }")
+		err = p.expected(`"and", "or" or "}"`)
 	}
 	return q, err
 }
 
-// parseVariables parses the names of an element: one name, or two with a comma.
+// parseVariables parses a quantifier's variables: one name, or two separated by a
+// comma.
 func (p *parser) parseVariables() ([]string, error) {
 	var names []string
 	for {
@@ -86,22 +87,22 @@ func (p *parser) parseVariables() ([]string, error) {
 	}
 }
 
-// scope is the current element of a quantifier. The outermost scope has no
-// element.
+// scope holds the current element of a quantifier during evaluation. The outermost
+// scope has no element.
 type scope struct {
 	root       any // the value that the filter is applied to
 	outer      *scope
-	key, value any // of the element
+	key, value any // the current element
 }
 
-// binding maps the names in a quantifier to fields.
+// binding maps a quantifier's variables to fields.
 type binding struct {
 	outer  *binding
 	fields map[string]Field[*scope]
 }
 
-// bodyCompiler returns a function that compiles the expression in a quantifier's
-// braces into a test of one element.
+// bodyCompiler returns a function that compiles the expression in a quantifier's braces
+// into a test of one element.
 func bodyCompiler[T any](q *quantifier, fields Schema[T], outer *binding) func(elem, key, value Field[*scope]) (test[*scope], error) {
 	return func(elem, key, value Field[*scope]) (test[*scope], error) {
 		bound := map[string]Field[*scope]{q.names[0]: elem}
@@ -114,8 +115,8 @@ func bodyCompiler[T any](q *quantifier, fields Schema[T], outer *binding) func(e
 	}
 }
 
-// quantify returns the test of a quantifier over the items of a T. If a
-// quantifier over a map has only one name, it names the key.
+// quantify compiles a quantifier over the items of a T. If a quantifier over a map has
+// only one variable, it is bound to the key.
 func quantify[T, K, V any](m *match, items func(T) func(yield func(K, V) bool), key Field[K], value Field[V], isMap bool) (test[T], error) {
 	k := scopeField(key, func(s *scope) any { return s.key })
 	v := scopeField(value, func(s *scope) any { return s.value })
@@ -134,7 +135,8 @@ func quantify[T, K, V any](m *match, items func(T) func(yield func(K, V) bool), 
 	}, err
 }
 
-// scopeField turns a field of a V into a field of a scope. of returns the V.
+// scopeField adapts a field of V to a field of *scope, using get to extract the V from
+// the scope.
 func scopeField[V any](f Field[V], get func(*scope) any) Field[*scope] {
 	return func(m *match, depth int) (test[*scope], error) {
 		ok, err := f(m, depth)
@@ -142,8 +144,8 @@ func scopeField[V any](f Field[V], get func(*scope) any) Field[*scope] {
 	}
 }
 
-// compileBound returns the test of a match whose selector begins with a name
-// from a surrounding quantifier. Without such a name it returns nil.
+// compileBound compiles a match whose selector starts with a variable of an enclosing
+// quantifier. It returns nil for any other match.
 func compileBound[T any](m *match, bound *binding) (test[T], error) {
 	for up := 0; bound != nil; bound, up = bound.outer, up+1 {
 		field := bound.fields[m.path[0].name]

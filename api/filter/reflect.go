@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Of returns the schema of a struct type, or of a pointer to one. It contains
-// every field under its own name, except those in minimize. It panics if no
-// filter can select a field of some type.
+// Of builds the schema for a struct type or a pointer to one. The schema contains every
+// field under its Go name, except those listed in omit. Of panics if a field has a type
+// that filters do not support.
 func Of[T any](omit ...string) Schema[T] {
 	t := reflect.TypeFor[T]()
 	if t.Kind() == reflect.Pointer {
@@ -24,7 +24,7 @@ func Of[T any](omit ...string) Schema[T] {
 	return schema
 }
 
-// structSchema is Of for a struct type that is only known at run time.
+// structSchema is like Of for a struct type that is known only at run time.
 func structSchema(t reflect.Type, omit ...string) Schema[reflect.Value] {
 	schema := Schema[reflect.Value]{}
 	for i := range t.NumField() {
@@ -35,7 +35,7 @@ func structSchema(t reflect.Type, omit ...string) Schema[reflect.Value] {
 	return schema
 }
 
-// fieldOfType returns a field of type t whose value get returns.
+// fieldOfType returns a Field for a value of type t that is read by get.
 func fieldOfType(t reflect.Type, get func(reflect.Value) reflect.Value) Field[reflect.Value] {
 	switch t.Kind() {
 	case reflect.String:
@@ -60,7 +60,7 @@ func fieldOfType(t reflect.Type, get func(reflect.Value) reflect.Value) Field[re
 	panic(fmt.Sprintf("filter: a field of type %v cannot be selected", t))
 }
 
-// mapValues returns the values of a map by key.
+// mapValues returns the entries of m, which must be a map with string keys.
 func mapValues(m reflect.Value) map[string]reflect.Value {
 	values := make(map[string]reflect.Value, m.Len())
 	for i := m.MapRange(); i.Next(); {

@@ -9,19 +9,19 @@ import (
 	"strings"
 )
 
-// Schema contains the fields of a T that can be selected, by their JSON names.
+// Schema maps JSON names to the selectable fields of a T.
 type Schema[T any] map[string]Field[T]
 
-// Field is a field of a T that can be selected. It turns a match into a test.
-// The steps of the match before at have led to this field. Text and the
-// functions below return fields.
+// Field is a selectable field of a T. It compiles a match into a test. The first depth
+// segments of the match's selector identify this field. Create fields with Text and the
+// other constructors in this package.
 type Field[T any] func(m *match, depth int) (test[T], error)
 
-// test is a compiled part of an expression. in is the scope of the surrounding
+// test is a compiled subexpression. The in parameter is the scope of the enclosing
 // quantifiers, or nil.
 type test[T any] = func(in *scope, v T) bool
 
-// New parses an expression and returns its test. The error is an *Error.
+// New parses and compiles an expression into a predicate. Any error is an *Error.
 func New[T any](text string, fields Schema[T]) (func(T) bool, error) {
 	e, err := Parse(text)
 	if err != nil {
@@ -30,8 +30,8 @@ func New[T any](text string, fields Schema[T]) (func(T) bool, error) {
 	return Compile(e, fields)
 }
 
-// Compile turns an expression over the fields into a test. Many goroutines may
-// use the test at once. The error is an *Error.
+// Compile compiles an expression over the given fields into a predicate that is safe
+// for concurrent use. Any error is an *Error.
 func Compile[T any](e *Expression, fields Schema[T]) (func(T) bool, error) {
 	ok, err := compile(e.root, fields, nil)
 	return func(v T) bool { return ok(nil, v) }, err
@@ -81,7 +81,7 @@ func compileAll[T any](list []node, fields Schema[T], bound *binding) ([]test[T]
 	return out, nil
 }
 
-// compile compiles a match with the field that the step at names.
+// compile compiles m using the field named by m.path[depth].
 func (s Schema[T]) compile(m *match, depth int) (test[T], error) {
 	names := strings.Join(slices.Sorted(maps.Keys(s)), ", ")
 	if depth == len(m.path) {
@@ -94,23 +94,23 @@ func (s Schema[T]) compile(m *match, depth int) (test[T], error) {
 	return field(m, depth+1)
 }
 
-// Text returns a field that contains a text.
+// Text returns a string field.
 func Text[T any](get func(T) string) Field[T] {
 	return leaf(get, (*match).compileString)
 }
 
-// Number returns a field that contains a whole number.
+// Number returns an integer field.
 func Number[T any](get func(T) int) Field[T] {
 	return leaf(get, func(m *match) (func(int) bool, error) {
 		want, err := strconv.ParseInt(m.value, 0, 64)
 		if m.op == opEqual && err != nil {
-			return nil, &Error{m.valuePos, fmt.Sprintf("expected a whole number, found %q", m.value)}
+			return nil, &Error{m.valuePos, fmt.Sprintf("expected an integer, found %q", m.value)}
 		}
 		return func(n int) bool { return int64(n) == want }, m.requireOp("a number", opEqual)
 	})
 }
 
-// Truth returns a field that is true or false.
+// Truth returns a boolean field.
 func Truth[T any](get func(T) bool) Field[T] {
 	return leaf(get, func(m *match) (func(bool) bool, error) {
 		want, err := strconv.ParseBool(m.value)
@@ -121,7 +121,7 @@ func Truth[T any](get func(T) bool) Field[T] {
 	})
 }
 
-// Texts returns a field that contains a list of texts.
+// Texts returns a field that holds a list of strings.
 func Texts[T any](get func(T) []string) Field[T] {
 	return func(m *match, depth int) (test[T], error) {
 		if m.op == opRange && depth == len(m.path) {
@@ -139,7 +139,7 @@ func (m *match) compileStringList() (func([]string) bool, error) {
 	return ok, m.requireOp("a list", opContains, opIsEmpty)
 }
 
-// elements returns an iterator over a list.
+// elements adapts a list getter to return an iterator over the list.
 func elements[T, S any](get func(T) []S) func(T) func(yield func(int, S) bool) {
 	return func(v T) func(yield func(int, S) bool) { return slices.All(get(v)) }
 }
@@ -168,8 +168,8 @@ func Struct[T, S any](get func(T) S, fields Schema[S]) Field[T] {
 	}
 }
 
-// Each returns a field that contains a list of structs. A match is true if it
-// is true for at least one of them.
+// Each returns a field that holds a list of structs. A match is true if it holds for at
+// least one element.
 func Each[T, S any](get func(T) []S, fields Schema[S]) Field[T] {
 	return func(m *match, depth int) (test[T], error) {
 		switch {
@@ -204,9 +204,9 @@ func Map[T, V any](get func(T) map[string]V, value Field[V]) Field[T] {
 	}
 }
 
-// Sparse returns a field that contains a map whose possible keys are known.
-// Unlike in a Map, selecting any other key is an error, and a missing key has
-// the zero value. The operator in reports whether a key is present.
+// Sparse returns a field that holds a map with a fixed set of possible keys. Unlike
+// with Map, selecting any other key is an error, and a missing key yields the zero
+// value. The "in" operator reports whether a key is present.
 func Sparse[T, V any](get func(T) map[string]V, keys []string, value Field[V]) Field[T] {
 	fields := Schema[T]{}
 	for _, key := range keys {
@@ -223,7 +223,7 @@ func Sparse[T, V any](get func(T) map[string]V, keys []string, value Field[V]) F
 	}
 }
 
-// compileWholeMap returns the test of a match of the map itself, not of one of its
+// compileWholeMap compiles a match that selects the map itself rather than one of its
 // values.
 func compileWholeMap[T, V any](m *match, get func(T) map[string]V, value Field[V]) (test[T], error) {
 	items := func(v T) func(yield func(string, V) bool) { return maps.All(get(v)) }
@@ -236,10 +236,10 @@ func compileWholeMap[T, V any](m *match, get func(T) map[string]V, value Field[V
 	return func(_ *scope, v T) bool { _, exists := get(v)[m.value]; return exists != m.negated }, m.requireOp("a map", opContains, opIsEmpty)
 }
 
-// Itself returns s. With Text it describes the texts in a Map.
+// Itself returns s. Use Text(Itself) to describe the values of a Map of strings.
 func Itself(s string) string { return s }
 
-// compileString returns the test of a text. The caller applies not.
+// compileString compiles a match against a string. The caller applies any negation.
 func (m *match) compileString() (func(string) bool, error) {
 	switch m.op {
 	case opContains:
@@ -256,14 +256,14 @@ func (m *match) compileString() (func(string) bool, error) {
 	return func(s string) bool { return s == m.value }, nil
 }
 
-// operators are the words of each operator, for the error about another one.
+// operators lists the spellings of each operator, for error messages.
 var operators = [...]string{
 	opEqual: "==, !=", opContains: "in, not in, contains, not contains",
 	opMatches: "matches, not matches", opIsEmpty: "is empty, is not empty",
 }
 
-// requireOp returns an error if the kind of field does not support the operator of
-// m.
+// requireOp returns an error unless the operator of m is one of ops. kind describes the
+// field's type in the message.
 func (m *match) requireOp(kind string, ops ...op) error {
 	if slices.Contains(ops, m.op) {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// bareCommand is the argument with which this program starts itself to serve
-// the bare handlers.
+// bareCommand is the argument that makes a child process of bench serve the bare
+// handlers.
 const bareCommand = "serve-bare"
 
 // startBare starts the bare handlers in their own process.
@@ -38,7 +38,7 @@ func startBare(dir string) (*process, target, error) {
 	return p, t, nil
 }
 
-// serveBare answers HTTP and DNS with constants until one of them fails.
+// serveBare serves constant HTTP and DNS responses until either server fails.
 func serveBare(httpAddr, dnsAddr string) error {
 	failed := make(chan error, 2)
 	go func() { failed <- http.ListenAndServe(httpAddr, http.HandlerFunc(bareHTTP)) }()
@@ -46,10 +46,10 @@ func serveBare(httpAddr, dnsAddr string) error {
 	return <-failed
 }
 
-// bareKV has the size of the answer to kv-get.
+// bareKV has the same size as a kv-get response.
 var bareKV = fmt.Appendf(nil, `[{"LockIndex":0,"Key":"bench/kv/999","Flags":0,"Value":"%088d","CreateIndex":1000,"ModifyIndex":1000}]`, 0)
 
-// bareHealth has the size of the answer to health.
+// bareHealth has the same size as a health response.
 var bareHealth = fmt.Appendf(nil, "[%04500d]", 0)
 
 func bareHTTP(w http.ResponseWriter, r *http.Request) {
@@ -62,8 +62,7 @@ func bareHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Write(bareKV)
 }
 
-// bareDNS answers like an agent, with all five instances, but does not look
-// them up.
+// bareDNS returns the same five instances as an agent would, without looking them up.
 func bareDNS(w dns.ResponseWriter, q *dns.Msg) {
 	r := new(dns.Msg).SetReply(q)
 	r.Compress = true

@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// The types of the questions (RFC 1035, 3.2.2; RFC 2782).
+// DNS query types (RFC 1035, 3.2.2; RFC 2782).
 const (
 	typeA   = 1
 	typeSRV = 33
 )
 
-// dnsTimeout is the time after which a question counts as lost.
+// dnsTimeout is the time after which a query counts as lost.
 const dnsTimeout = 2 * time.Second
 
-// dnsQuery returns the bytes of a question for name (RFC 1035, 4.1), with
-// EDNS0 (RFC 6891) for answers of up to 1232 bytes. The first two are its ID.
+// dnsQuery encodes a query for name (RFC 1035, 4.1), with EDNS0 (RFC 6891) for
+// responses of up to 1232 bytes. The first two bytes are the ID.
 func dnsQuery(name string, qtype uint16) []byte {
 	b := []byte{0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 1} // recursion desired; one question, one OPT
 	for label := range strings.SplitSeq(name, ".") {
@@ -29,7 +29,7 @@ func dnsQuery(name string, qtype uint16) []byte {
 	return append(b, 0, 0, 41, 1232>>8, 1232&0xff, 0, 0, 0, 0, 0, 0)
 }
 
-// dnsLoad repeats a question. Each worker has its own port.
+// dnsLoad repeats one query. Each worker has its own source port.
 func dnsLoad(addr, name string, qtype uint16) opener {
 	return func(int) (exchange, func() error, error) {
 		c, err := net.Dial("udp", addr)
@@ -50,7 +50,7 @@ func dnsLoad(addr, name string, qtype uint16) opener {
 				if err != nil {
 					return err
 				}
-				if n >= 12 && resp[0] == q[0] && resp[1] == q[1] { // else it is a late answer to an earlier question
+				if n >= 12 && resp[0] == q[0] && resp[1] == q[1] { // skip late responses to earlier queries
 					return checkDNSResponse(resp[:n])
 				}
 			}
@@ -58,7 +58,7 @@ func dnsLoad(addr, name string, qtype uint16) opener {
 	}
 }
 
-// checkDNSResponse returns an error for an answer without records.
+// checkDNSResponse returns an error unless the response is successful and has answers.
 func checkDNSResponse(b []byte) error {
 	rcode, answers := b[3]&0xf, binary.BigEndian.Uint16(b[6:])
 	if rcode != 0 || answers == 0 {

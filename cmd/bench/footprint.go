@@ -7,15 +7,16 @@ import (
 	"strings"
 )
 
-// footprint is the memory and the number of goroutines of a server.
+// footprint is a server's memory usage and goroutine count.
 type footprint struct {
-	rss        int64 // 0 if it is not known
+	rss        int64 // 0 if unknown
 	goroutines float64
 	live       float64 // bytes in use after the last garbage collection
 	tombstones float64 // 0 for a client
 }
 
-// readFootprint gets the footprint from the server and from the system.
+// readFootprint reads a target's footprint from its metrics and from the operating
+// system.
 func readFootprint(t target) (footprint, error) {
 	resp, err := requestOnce(t.http, "GET", "/v1/agent/metrics", nil)
 	if err != nil {
@@ -47,7 +48,7 @@ func readFootprint(t target) (footprint, error) {
 	return fp, nil
 }
 
-// totalFootprint returns the sum for all servers.
+// totalFootprint returns the combined footprint of the targets.
 func totalFootprint(ts []target) (sum footprint, err error) {
 	for _, t := range ts {
 		fp, err := readFootprint(t)
@@ -62,7 +63,7 @@ func totalFootprint(ts []target) (sum footprint, err error) {
 
 func printFootprint(out io.Writer, n int, before, after footprint) {
 	perWaiter := func(a, b float64) float64 { return (b - a) / float64(n) }
-	fmt.Fprintf(out, "resident: %.0f MiB, before %.0f MiB: %.1f KiB a waiter\n", float64(after.rss)/(1<<20), float64(before.rss)/(1<<20),
+	fmt.Fprintf(out, "resident: %.0f MiB, up from %.0f MiB: %.1f KiB per waiter\n", float64(after.rss)/(1<<20), float64(before.rss)/(1<<20),
 		perWaiter(float64(before.rss), float64(after.rss))/1024)
-	fmt.Fprintf(out, "goroutines: %.0f, before %.0f: %.2f a waiter\n", after.goroutines, before.goroutines, perWaiter(before.goroutines, after.goroutines))
+	fmt.Fprintf(out, "goroutines: %.0f, up from %.0f: %.2f per waiter\n", after.goroutines, before.goroutines, perWaiter(before.goroutines, after.goroutines))
 }

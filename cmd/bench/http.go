@@ -11,15 +11,15 @@ import (
 	"time"
 )
 
-// conn is an HTTP/1.1 connection for one request at a time. It is as simple as
-// possible, because it uses the same processors as the agents that it measures.
+// conn is an HTTP/1.1 connection that handles one request at a time. It is deliberately
+// minimal, because it competes for CPU with the agents being measured.
 type conn struct {
 	net.Conn
 	r    *bufio.Reader
-	body []byte // of the last answer
+	body []byte // body of the last response
 }
 
-// response is the answer to a request. body is valid until the next request.
+// response is an HTTP response. Its body is valid until the next request.
 type response struct {
 	status int
 	index  uint64 // X-Consul-Index, or 0
@@ -28,8 +28,8 @@ type response struct {
 
 const dialTimeout = 5 * time.Second
 
-// dial connects to an agent. buffer is the size of the read buffer in bytes;
-// the longest header line must fit into it.
+// dial connects to an agent. bufSize is the size of the read buffer in bytes, which
+// must fit the longest header line.
 func dial(addr string, bufSize int) (*conn, error) {
 	c, err := net.DialTimeout("tcp", addr, dialTimeout)
 	if err != nil {
@@ -42,7 +42,7 @@ func newConn(c net.Conn, bufSize int) *conn {
 	return &conn{Conn: c, r: bufio.NewReaderSize(c, bufSize)}
 }
 
-// request returns the bytes of a request.
+// request encodes an HTTP request.
 func request(method, path string, body []byte) []byte {
 	b := fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: bench\r\n", method, path)
 	if method != "GET" {
@@ -51,7 +51,7 @@ func request(method, path string, body []byte) []byte {
 	return append(append(b, "\r\n"...), body...)
 }
 
-// do sends a request and reads the answer.
+// do sends a request and reads the response.
 func (c *conn) do(req []byte) (response, error) {
 	if _, err := c.Write(req); err != nil {
 		return response{}, err
@@ -59,7 +59,7 @@ func (c *conn) do(req []byte) (response, error) {
 	return c.read()
 }
 
-// doOK is do, except that a status of 400 or more is an error.
+// doOK is like do, but treats a status of 400 or above as an error.
 func (c *conn) doOK(req []byte) (response, error) {
 	resp, err := c.do(req)
 	if err == nil && resp.status >= 400 {
@@ -69,7 +69,7 @@ func (c *conn) doOK(req []byte) (response, error) {
 	return resp, err
 }
 
-// requestOnce makes one request on a new connection. A status of 400 or more is an
+// requestOnce sends one request on a new connection. A status of 400 or above is an
 // error.
 func requestOnce(addr, method, path string, body []byte) (response, error) {
 	c, err := dial(addr, 4096)
@@ -84,15 +84,15 @@ func requestOnce(addr, method, path string, body []byte) (response, error) {
 	return resp, nil
 }
 
-// awaitFirstByte waits for the first byte of an answer.
+// awaitFirstByte waits for the first byte of a response.
 func (c *conn) awaitFirstByte() error {
 	_, err := c.r.Peek(1)
 	return err
 }
 
-var errMalformedResponse = errors.New("not an HTTP/1.1 answer")
+var errMalformedResponse = errors.New("malformed HTTP/1.1 response")
 
-// read reads an answer.
+// read reads a response.
 func (c *conn) read() (resp response, err error) {
 	line, err := c.r.ReadSlice('\n')
 	if err != nil {
@@ -135,7 +135,7 @@ func (c *conn) read() (resp response, err error) {
 	return resp, err
 }
 
-// headerValue returns the value of a header line, if the line has that name.
+// headerValue returns the value in a header line if the header has the given name.
 func headerValue(line []byte, name string) ([]byte, bool) {
 	if len(line) <= len(name) || line[len(name)] != ':' || !bytes.EqualFold(line[:len(name)], []byte(name)) {
 		return nil, false
@@ -163,7 +163,7 @@ func (c *conn) readChunks() error {
 		}
 		n, err := strconv.ParseUint(string(bytes.TrimSpace(line)), 16, 31)
 		if err != nil {
-			return fmt.Errorf("%w: chunk of %q bytes", errMalformedResponse, line)
+			return fmt.Errorf("%w: invalid chunk size %q", errMalformedResponse, line)
 		}
 		if err := c.readBody(int(n)); err != nil {
 			return err

@@ -48,7 +48,7 @@ func TestConnReadsNetHTTPResponses(t *testing.T) {
 		}
 	}
 	if _, err := c.doOK(request("GET", "/refused", nil)); err == nil || !strings.Contains(err.Error(), "403 no") {
-		t.Errorf("must: %v", err)
+		t.Errorf("doOK() = %v, want an error with status 403", err)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestConnRejectsMalformedResponses(t *testing.T) {
 			t.Fatal(err)
 		}
 		if resp, err := c.read(); err == nil {
-			t.Errorf("%q was taken for %d %q", text, resp.status, resp.body)
+			t.Errorf("read(%q) = %d %q, want an error", text, resp.status, resp.body)
 		}
 		c.Close()
 		srv.Listener.Close()

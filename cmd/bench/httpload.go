@@ -14,15 +14,14 @@ const (
 	instances = 5
 )
 
-// nthValue returns the nth value of a key. Each write needs another value than
-// the last one, because writing the same value changes nothing.
+// nthValue returns the nth value for a key. Consecutive writes need different values,
+// because writing the same value changes nothing.
 func nthValue(n int) []byte { return fmt.Appendf(nil, "%064d", n) }
 
-// valuesPerKey is the number of different values for each key.
+// valuesPerKey is the number of distinct values that each key cycles through.
 const valuesPerKey = 7
 
-// httpLoad sends the requests in turn. Each worker starts at another place in
-// the list.
+// httpLoad cycles through the requests. Each worker starts at a different offset.
 func httpLoad(addr string, requests [][]byte) opener {
 	return func(worker int) (exchange, func() error, error) {
 		c, err := dial(addr, 4096)
@@ -74,7 +73,7 @@ func registration(i int) []byte {
 		i, i+1, service)
 }
 
-// populate writes the data for the workloads, through one agent of the cluster.
+// populate writes the workloads' data through the agent at addr.
 func populate(addr string) error {
 	c, err := dial(addr, 4096)
 	if err != nil {
@@ -94,7 +93,7 @@ func populate(addr string) error {
 	return nil
 }
 
-// cleanUp deletes the data.
+// cleanUp deletes the workloads' data.
 func cleanUp(addr string) error {
 	_, err := requestOnce(addr, "DELETE", "/v1/kv/bench/?recurse", nil)
 	for i := range instances {

@@ -14,32 +14,32 @@ import (
 	"time"
 )
 
-// The constants of "large".
+// Parameters of the "large" workload.
 const (
-	largePrefix = "bench/large/" // prefix of the keys
+	largePrefix = "bench/large/" // key prefix
 	largeRate   = 5000           // writes per second while a server joins
 )
 
-// runLarge measures operations on very many keys. It writes -keys keys, saves
-// them, deletes them, restores them, and lets a new server join, while other
-// clients write. It reports how long each step took, the longest wait of a
-// writer, and how often the leader changed.
+// runLarge measures operations on a very large number of keys. It writes -keys keys,
+// saves a snapshot, deletes the keys, restores the snapshot and adds a new server, all
+// while other clients write. For each step it reports the duration, the longest write
+// latency and the number of leader changes.
 func runLarge(ctx context.Context, b *bench) error {
 	if b.cluster == nil {
-		return errors.New("large works on a cluster of its own: give -start")
+		return errors.New("the large workload needs its own cluster; use -start")
 	}
 	l := &largeRun{bench: b, backup: filepath.Join(b.cluster.dir, "large.snap")}
 	b.printStepHeader()
 	steps := []struct {
 		name string
-		rate int // writes per second beside the step; 0 means as fast as possible
+		rate int // background writes per second; 0 means unthrottled
 		do   func(context.Context) error
 	}{
 		{fmt.Sprintf("write %d keys of %d bytes", b.keys, b.valueSize), 0, l.writeKeys},
 		{"save them", 0, l.save},
 		{"delete them", 0, l.remove},
 		{"restore them", 0, l.restore},
-		{fmt.Sprintf("a new server votes, %d writes/s", largeRate), largeRate, l.addServer},
+		{fmt.Sprintf("add a voter, %d writes/s", largeRate), largeRate, l.addServer},
 	}
 	for i, s := range steps {
 		if err := l.runStep(ctx, s.name, s.rate, s.do); err != nil {
@@ -54,13 +54,13 @@ func runLarge(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// largeRun has the data that the steps share.
+// largeRun holds the state shared by the steps of runLarge.
 type largeRun struct {
 	*bench
-	backup string // the file of the snapshot
+	backup string // path of the snapshot file
 }
 
-// writeKeys writes the keys in transactions of 64, on -conns connections.
+// writeKeys writes the keys in transactions of 64, over -conns connections.
 func (l *largeRun) writeKeys(ctx context.Context) error {
 	const batch = 64
 	return runWorkers(l.conns, func(worker int) error {
@@ -87,8 +87,8 @@ func (l *largeRun) writeKeys(ctx context.Context) error {
 	})
 }
 
-// randomValue returns size random bytes, which cannot be compressed, in base64
-// for JSON.
+// randomValue returns size incompressible random bytes, encoded as a base64 JSON
+// string.
 func randomValue(rng *rand.Rand, size int) []byte {
 	b := make([]byte, size)
 	for i := range b {
@@ -143,7 +143,7 @@ func (l *largeRun) transfer(ctx context.Context, method string, body io.Reader, 
 	return err
 }
 
-// addServer starts one more server and waits until it has a vote.
+// addServer starts another server and waits until it is a voter.
 func (l *largeRun) addServer(ctx context.Context) error {
 	if err := l.cluster.startAgent("s4", true); err != nil {
 		return err

@@ -13,13 +13,13 @@ import (
 // A sample is the result of one measurement of one target.
 type sample struct {
 	times   metric.Distribution
-	elapsed time.Duration // how long times were counted
-	cpu     time.Duration // that the target's processes used in elapsed; 0 if it is not known
+	elapsed time.Duration // length of the measurement
+	cpu     time.Duration // used by the target's processes during elapsed; 0 if unknown
 	errors  uint64
 	err     error // one of the errors
 }
 
-// rate returns the number of answers per second.
+// rate returns the number of responses per second.
 func (s *sample) rate() float64 {
 	if s.elapsed == 0 {
 		return 0
@@ -27,12 +27,12 @@ func (s *sample) rate() float64 {
 	return float64(s.times.Summary().Count) / s.elapsed.Seconds()
 }
 
-// An exchange sends one request and reads its answer. next is the number of the
-// exchange on its connection.
+// An exchange sends one request and reads its response. next is the exchange's sequence
+// number on its connection.
 type exchange func(next int) error
 
-// An opener opens the connection of a worker. end closes it, and may interrupt
-// an exchange.
+// An opener opens a worker's connection. closeConn closes it, and may interrupt an
+// exchange.
 type opener func(worker int) (do exchange, closeConn func() error, err error)
 
 // The phases of a closed loop.
@@ -42,11 +42,11 @@ const (
 	stopping
 )
 
-// span is the duration of a closed loop.
+// span holds the durations of a closed loop's warm-up and measurement phases.
 type span struct{ warmup, measure time.Duration }
 
-// closedLoop runs workers that each make one exchange after the other. cpu
-// returns the CPU time that the target's processes have used so far.
+// closedLoop runs workers that each perform exchanges back to back. cpu returns the CPU
+// time that the target's processes have used so far.
 func closedLoop(ctx context.Context, workers int, s span, open opener, cpu func() time.Duration) (*sample, error) {
 	var phase atomic.Int32
 	var running sync.WaitGroup
@@ -90,11 +90,11 @@ func closedLoop(ctx context.Context, workers int, s span, open opener, cpu func(
 	return total, err
 }
 
-// runWorker makes exchanges until the loop stops or there are too many errors.
+// runWorker performs exchanges until the loop stops or too many have failed.
 func (s *sample) runWorker(do exchange, phase *atomic.Int32, times *metric.Distribution) {
 	start := time.Now()
 	for next := 0; phase.Load() != stopping; next++ {
-		counted := phase.Load() == measuring // the last exchange counts too, because it may be the slowest
+		counted := phase.Load() == measuring // include the last exchange, which may be the slowest
 		err := do(next)
 		now := time.Now()
 		switch {
@@ -111,13 +111,13 @@ func (s *sample) runWorker(do exchange, phase *atomic.Int32, times *metric.Distr
 	}
 }
 
-// drainTimeout is how long the loop waits for the last answers.
+// drainTimeout is how long closedLoop waits for the final responses.
 const drainTimeout = 30 * time.Second
 
 // maxErrors is the number of errors after which a worker gives up.
 const maxErrors = 1000
 
-// pause waits for d. It returns an error if ctx ends earlier.
+// pause waits for d. It returns an error if ctx is canceled first.
 func pause(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -13,28 +13,28 @@ import (
 	"time"
 )
 
-// bench is one run of the program.
+// bench holds the settings and state of one run.
 type bench struct {
 	conns     int
 	watchers  int
 	waiters   int // for -only waiters
 	keys      int // for -only large
-	valueSize int // bytes of a value, for -only large
+	valueSize int // value size in bytes, for -only large
 	services  int // for -only services
 	agents    int // for -only storm
 	rounds    int
 	span      span
-	rest      time.Duration // after the soak
+	rest      time.Duration // idle time after the soak test
 	targets   []target
 	cluster   *cluster // nil if no cluster was started
 	out       io.Writer
 }
 
-// options are the command line.
+// options holds the command-line options that select what to run.
 type options struct {
 	addr, dns, pids, only, program string
 	start, bare, asJSON            bool
-	stray                          []string // arguments that are not options
+	stray                          []string // unexpected positional arguments
 }
 
 func main() {
@@ -63,24 +63,24 @@ func exit(err error) {
 func parseFlags() (*bench, options) {
 	b, o := &bench{out: os.Stdout}, options{}
 	flag.StringVar(&o.addr, "addr", "", "`HOST:PORT` of the agents to measure, separated by commas")
-	flag.StringVar(&o.dns, "dns", "", "`HOST:PORT` of their DNS, in the same order")
-	flag.StringVar(&o.pids, "pids", "", "`PID` of their processes if they run on this host, in the same order, to tell their CPU time")
+	flag.StringVar(&o.dns, "dns", "", "`HOST:PORT` of their DNS servers, in the same order")
+	flag.StringVar(&o.pids, "pids", "", "`PID` of their processes if they run on this host, in the same order, to report their CPU time")
 	flag.BoolVar(&o.start, "start", false, "start three servers and a client, and measure them and the bare handlers")
-	flag.StringVar(&o.program, "program", "", "the `FILE` of the praetor to start; it is built by default")
+	flag.StringVar(&o.program, "program", "", "praetor binary `FILE` to start; built from source by default")
 	flag.BoolVar(&o.bare, "bare", false, "measure bare net/http and miekg/dns handlers too")
-	flag.StringVar(&o.only, "only", "", "these `WORKLOADS`, separated by commas; default: all but waiters, soak, large, services and storm")
+	flag.StringVar(&o.only, "only", "", "run only these `WORKLOADS`, separated by commas; default: all except waiters, soak, large, services and storm")
 	flag.BoolVar(&o.asJSON, "json", false, "print JSON; times are in microseconds")
-	flag.IntVar(&b.conns, "conns", 64, "connections that ask")
-	flag.IntVar(&b.watchers, "watchers", 5000, "watchers of fanout")
-	flag.IntVar(&b.waiters, "n", 50000, "blocking queries of waiters")
-	flag.IntVar(&b.keys, "keys", 1_000_000, "keys of large")
-	flag.IntVar(&b.valueSize, "value", 100, "bytes of a value of large")
-	flag.IntVar(&b.services, "services", 8000, "services of services")
-	flag.IntVar(&b.agents, "agents", 5000, "agents of storm")
-	flag.IntVar(&b.rounds, "rounds", 1, "how often each target has its turn")
-	flag.DurationVar(&b.span.warmup, "warmup", 2*time.Second, "time before a measurement")
-	flag.DurationVar(&b.span.measure, "for", 5*time.Second, "time of a measurement, or of the soak")
-	flag.DurationVar(&b.rest, "rest", 0, "time without clients after the soak, before the last look; tombstones last for 15 minutes")
+	flag.IntVar(&b.conns, "conns", 64, "number of concurrent connections")
+	flag.IntVar(&b.watchers, "watchers", 5000, "number of watchers in the fanout workload")
+	flag.IntVar(&b.waiters, "n", 50000, "number of blocking queries in the waiters workload")
+	flag.IntVar(&b.keys, "keys", 1_000_000, "number of keys in the large workload")
+	flag.IntVar(&b.valueSize, "value", 100, "value size in bytes in the large workload")
+	flag.IntVar(&b.services, "services", 8000, "number of services in the services workload")
+	flag.IntVar(&b.agents, "agents", 5000, "number of agents in the storm workload")
+	flag.IntVar(&b.rounds, "rounds", 1, "number of times to measure each target")
+	flag.DurationVar(&b.span.warmup, "warmup", 2*time.Second, "warm-up time before each measurement")
+	flag.DurationVar(&b.span.measure, "for", 5*time.Second, "duration of each measurement, or of the soak test")
+	flag.DurationVar(&b.rest, "rest", 0, "idle time between the soak test and the final report; tombstones last for 15 minutes")
 	flag.Usage = usage
 	flag.Parse()
 	o.stray = flag.Args()
@@ -88,16 +88,16 @@ func parseFlags() (*bench, options) {
 }
 
 func usage() {
-	fmt.Fprintln(flag.CommandLine.Output(), "bench measures agents that speak Consul's HTTP API and DNS.\n\nWorkloads:")
+	fmt.Fprintln(flag.CommandLine.Output(), "bench benchmarks agents that serve Consul's HTTP API and DNS.\n\nWorkloads:")
 	for _, w := range workloads {
 		fmt.Fprintf(flag.CommandLine.Output(), "  %-18s %s\n", w.name, w.description)
 	}
-	fmt.Fprint(flag.CommandLine.Output(), "  waiters            memory and goroutines of -n blocking queries, and writes beside them\n"+
-		"  soak               watchers, writes and registrations that come and go for -for\n"+
-		"  large              -keys keys are saved, deleted, restored and brought to a new server, with writers beside\n"+
-		"  services           -services services with a check each are registered at one agent\n"+
-		"  storm              -agents played agents all start again at once, with writers beside\n\n"+
-		"  bench -start                       all of it, on a cluster of its own\n"+
+	fmt.Fprint(flag.CommandLine.Output(), "  waiters            memory and goroutines of -n blocking queries, and their effect on writes\n"+
+		"  soak               short-lived clients that watch, write and register, for the duration set by -for\n"+
+		"  large              save, delete and restore -keys keys and copy them to a new server, under write load\n"+
+		"  services           register -services services, each with a check, on one agent\n"+
+		"  storm              restart -agents simulated agents simultaneously, under write load\n\n"+
+		"  bench -start                       run the default workloads on a new cluster\n"+
 		"  bench -addr 10.0.0.1:8500,10.0.0.2:8500 -only kv-put,kv-get -rounds 3\n\nOptions:\n")
 	flag.PrintDefaults()
 }
@@ -133,19 +133,19 @@ func (b *bench) run(ctx context.Context, o options) error {
 	if o.asJSON {
 		return errors.Join(err, writeJSON(b.out, rows))
 	}
-	writeTable(b.out, rows) // after an error, the rows before it
+	writeTable(b.out, rows) // includes the rows completed before an error
 	return err
 }
 
-// findTargets starts the cluster, or asks the agents at the addresses for their
-// roles.
+// findTargets starts the cluster, or queries the agents at the given addresses for
+// their roles.
 func (b *bench) findTargets(ctx context.Context, o options) (err error) {
 	split := func(s string) []string { return strings.FieldsFunc(s, func(r rune) bool { return r == ',' }) }
 	switch {
 	case len(o.stray) > 0:
-		return fmt.Errorf("unexpected on the command line: %s; -h tells what is taken", strings.Join(o.stray, " "))
+		return fmt.Errorf("unexpected arguments: %s; run with -h for usage", strings.Join(o.stray, " "))
 	case o.start && o.addr != "":
-		return errors.New("-start and -addr exclude each other")
+		return errors.New("-start and -addr are mutually exclusive")
 	case o.start:
 		if b.cluster, err = startCluster(ctx, o.program); err != nil {
 			return err
@@ -159,12 +159,12 @@ func (b *bench) findTargets(ctx context.Context, o options) (err error) {
 			err = addPIDs(b.targets, split(o.pids))
 		}
 	default:
-		err = errors.New("what shall be measured? Give -start, or -addr; -h tells more")
+		err = errors.New("no target to measure: use -start or -addr; run with -h for usage")
 	}
 	return err
 }
 
-// printIdleMemory prints the memory of the idle agents.
+// printIdleMemory prints the memory usage of the idle agents.
 func (b *bench) printIdleMemory() {
 	for i, pid := range b.cluster.pids() {
 		name := fmt.Sprintf("server %d", i+1)
@@ -175,7 +175,7 @@ func (b *bench) printIdleMemory() {
 	}
 }
 
-// measure runs the workloads one after the other, each for all targets in turn.
+// measure runs the workloads in order, each against every target.
 func (b *bench) measure(ctx context.Context, chosen []workload) (rows []row, err error) {
 	for _, t := range b.targets {
 		if t.role == "bare" {

@@ -19,8 +19,7 @@ func cpuTime(pid int) time.Duration {
 	if err != nil {
 		return 0
 	}
-	// The second field is the program's name in parentheses, which may have
-	// spaces.
+	// The second field is the program's name in parentheses, which may contain spaces.
 	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
 	if len(fields) < 13 {
 		return 0
@@ -33,11 +32,11 @@ func cpuTime(pid int) time.Duration {
 	return ticks * time.Second / userHz
 }
 
-// residentBytes returns the resident memory of a process in bytes, or 0 if there is no
+// residentBytes returns a process's resident memory in bytes, or 0 if there is no
 // /proc.
 func residentBytes(pid int) int64 { return readMemoryField(pid, "VmRSS:") }
 
-// peakResidentBytes returns the maximum of residentBytes since the process has started.
+// peakResidentBytes returns a process's peak resident memory in bytes.
 func peakResidentBytes(pid int) int64 { return readMemoryField(pid, "VmHWM:") }
 
 func readMemoryField(pid int, field string) int64 {

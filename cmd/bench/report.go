@@ -15,14 +15,14 @@ import (
 type row struct {
 	Workload, Target string
 	Rounds           int
-	Rate             float64 // answers per second, or 0
+	Rate             float64 // responses per second, or 0
 	P50, P90         float64
 	P99, P999, Max   float64
-	CPU              float64 // for one answer, on all agents together; 0 if it is not known
+	CPU              float64 // per response, summed over all agents; 0 if unknown
 	Ratio            float64 // rate divided by that of the first target
 	OfBare           float64 // rate divided by that of the bare handler, or 0
 	Errors           uint64
-	Error            string `json:",omitempty"` // one of them
+	Error            string `json:",omitempty"` // one of the errors
 	Consul           string `json:",omitempty"` // Consul 1.13 for comparison
 }
 
@@ -97,7 +97,7 @@ func writeJSON(out io.Writer, rows []row) error {
 	return enc.Encode(rows)
 }
 
-// formatRate formats a rate. 0 becomes "-".
+// formatRate formats a rate, or returns "-" for 0.
 func formatRate(v float64) string {
 	if v == 0 {
 		return "-"
@@ -105,7 +105,8 @@ func formatRate(v float64) string {
 	return fmt.Sprintf("%.0f", v)
 }
 
-// formatMicros formats a time with about three digits. 0 becomes "-".
+// formatMicros formats a time in microseconds with about three significant digits, or
+// returns "-" for 0.
 func formatMicros(v float64) string {
 	switch {
 	case v == 0:

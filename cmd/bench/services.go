@@ -8,20 +8,19 @@ import (
 	"time"
 )
 
-// The constants of "services".
+// Parameters of the "services" workload.
 const (
 	servicePrefix  = "bench-many-"
-	serviceBatches = 4                      // lines of the report
-	catalogPoll    = 100 * time.Millisecond // between two looks at the catalog
+	serviceBatches = 4                      // lines in the report
+	catalogPoll    = 100 * time.Millisecond // interval between catalog polls
 )
 
-// runServices registers -services services, each with a check, at the client
-// agent, and waits until the catalog has them. It does so in equal steps. If
-// later steps take longer, the cost of a registration grows with the number of
-// services.
+// runServices registers -services services, each with a check, on the client agent, and
+// waits until they appear in the catalog. It registers them in equal batches. If later
+// batches take longer, the cost of a registration grows with the number of services.
 func runServices(ctx context.Context, b *bench) error {
 	if b.cluster == nil {
-		return errors.New("services works on a cluster of its own: give -start")
+		return errors.New("the services workload needs its own cluster; use -start")
 	}
 	client := b.cluster.http[numServers]
 	c, err := dial(client, 4096)

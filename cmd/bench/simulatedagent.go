@@ -16,9 +16,9 @@ import (
 )
 
 // simulatedAgent simulates a client agent. It joins like a real one, with the same
-// messages in the same order, and answers pings. It sends nothing else, and
-// does not read the list of members that it receives, because in a real
-// datacenter other machines do that work.
+// messages in the same order, and responds to pings. It sends nothing else and does not
+// process the member list that it receives, because in a real datacenter that work
+// happens on other machines.
 type simulatedAgent struct {
 	udp *net.UDPConn
 
@@ -28,7 +28,7 @@ type simulatedAgent struct {
 	start  time.Time
 }
 
-// startSimulatedAgent starts the nth simulated agent at an address.
+// startSimulatedAgent starts the nth simulated agent on addr.
 func startSimulatedAgent(n int, addr netip.Addr) (*simulatedAgent, error) {
 	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(addr, 8301)))
 	if err != nil {
@@ -49,7 +49,7 @@ func startSimulatedAgent(n int, addr netip.Addr) (*simulatedAgent, error) {
 	return a, nil
 }
 
-// restart makes the agent forget everything except its name and ID.
+// restart discards all of the agent's state except its name and ID.
 func (a *simulatedAgent) restart() (err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -84,16 +84,16 @@ func (a *simulatedAgent) servePings() {
 	}
 }
 
-// The timing of a real agent that joins.
+// The join timing of a real agent.
 const (
-	joinMinBackoff = 500 * time.Millisecond // before the second attempt, and then twice as long each time
+	joinMinBackoff = 500 * time.Millisecond // before the second attempt; doubles after each attempt
 	joinMaxBackoff = 30 * time.Second       // -retry-interval
-	joinStagger    = time.Second            // before the next server is asked in parallel
+	joinStagger    = time.Second            // before trying the next server in parallel
 	joinTimeout    = 10 * time.Second
 )
 
-// joinAny joins through one of the servers, and repeats this until it succeeds.
-// It returns the number of failed exchanges.
+// joinAny joins through any of the servers, retrying until it succeeds. It returns the
+// number of failed exchanges.
 func (a *simulatedAgent) joinAny(ctx context.Context, servers []netip.AddrPort) (failed int, err error) {
 	for wait := joinMinBackoff; ; wait = min(2*wait, joinMaxBackoff) {
 		results := make(chan error, len(servers))
@@ -118,16 +118,16 @@ func (a *simulatedAgent) joinAny(ctx context.Context, servers []netip.AddrPort) 
 			failed++
 		}
 		if ctx.Err() != nil {
-			return failed, fmt.Errorf("%s is not let in: %w", a.config.Name, err)
+			return failed, fmt.Errorf("%s cannot join: %w", a.config.Name, err)
 		}
 		pause(ctx, wait/2+rand.N(wait))
 	}
 }
 
-// join joins through one member. ask sends a message to that member and returns
-// its answer.
+// join joins through one member. send sends a message to that member and returns its
+// response.
 func (a *simulatedAgent) join(to netip.AddrPort, send func(to netip.AddrPort, b []byte) ([]byte, error)) error {
-	var first []byte // answer, which is short
+	var first []byte // the first response, which is short
 	e := a.do(func(p *swim.Pool, now time.Duration) { p.Join(now, to) })
 	for len(e.Streams) > 0 {
 		s := e.Streams[0]
@@ -138,18 +138,18 @@ func (a *simulatedAgent) join(to netip.AddrPort, send func(to netip.AddrPort, b 
 		e = a.do(func(p *swim.Pool, now time.Duration) { p.StreamReply(now, s.ID, first, err) })
 	}
 	if len(e.Joins) == 0 {
-		return errors.New("the join does not go on")
+		return errors.New("the join stalled")
 	}
 	return e.Joins[0].Err
 }
 
-// serve answers another agent of this process.
+// serve handles a request from another simulated agent in this process.
 func (a *simulatedAgent) serve(_ netip.AddrPort, b []byte) (resp []byte, err error) {
 	a.do(func(p *swim.Pool, now time.Duration) { resp, err = p.StreamRequest(now, a.config.Addr, b) })
 	return resp, err
 }
 
-// exchange sends a message to a server and returns its answer.
+// exchange sends a message to a server and returns its response.
 func (a *simulatedAgent) exchange(to netip.AddrPort, b []byte) ([]byte, error) {
 	d := net.Dialer{Timeout: joinTimeout, LocalAddr: &net.TCPAddr{IP: a.config.Addr.Addr().AsSlice()}}
 	c, err := d.Dial("tcp", to.String())

@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// The constants of the soak test.
+// Parameters of the soak test.
 const (
-	soakClients = 200 // at a time
+	soakClients = 200 // concurrent clients
 	soakReports = 10  // reports during the test
 )
 
-// runSoak is a soak test, which finds leaks. Many clients connect, do something
-// and disconnect, for the duration -for. soak prints the footprint of the
-// servers before, during and after that. Tombstones of deleted keys take memory
-// for 15 minutes. To see the memory go back, give a longer -rest.
+// runSoak runs a soak test to find leaks. For the duration set by -for, many clients
+// connect, make a few requests and disconnect. It prints the servers' footprint before,
+// during and after the test. Tombstones of deleted keys use memory for 15 minutes, so
+// set -rest longer than that to see memory return to its baseline.
 func runSoak(ctx context.Context, b *bench) error {
 	targets := b.targets
 	if b.cluster != nil {
@@ -48,9 +48,9 @@ func runSoak(ctx context.Context, b *bench) error {
 		if err != nil {
 			return err
 		}
-		return printSoakReport(ctx, b, targets, fmt.Sprintf("%s: %d clients came and went, %d of them failed", label, clients, failed))
+		return printSoakReport(ctx, b, targets, fmt.Sprintf("%s: %d clients ran, %d failed", label, clients, failed))
 	}
-	if err := run(min(b.span.measure, 10*time.Second), "before"); err != nil { // so that pools and caches are full
+	if err := run(min(b.span.measure, 10*time.Second), "before"); err != nil { // warms up pools and caches
 		return err
 	}
 	for i := range soakReports {
@@ -68,8 +68,8 @@ func runSoak(ctx context.Context, b *bench) error {
 	return printSoakReport(ctx, b, targets, "after")
 }
 
-// printSoakReport waits until the servers have closed the clients' connections, and
-// prints the footprint of each server.
+// printSoakReport waits for the servers to close the clients' connections, and then
+// prints each server's footprint.
 func printSoakReport(ctx context.Context, b *bench, targets []target, label string) error {
 	if err := pause(ctx, 2*time.Second); err != nil {
 		return err
@@ -86,8 +86,7 @@ func printSoakReport(ctx context.Context, b *bench, targets []target, label stri
 	return nil
 }
 
-// soakFor runs clients for the duration d. It returns how many there were, and
-// how many of them failed.
+// soakFor runs clients for the duration d. It returns how many ran and how many failed.
 func soakFor(ctx context.Context, targets []target, d time.Duration) (clients, failed int64, err error) {
 	var stop atomic.Bool
 	var total, failures atomic.Int64
@@ -129,8 +128,8 @@ func soakClient(rng *rand.Rand, addr string) error {
 	return soakWatch(rng, c)
 }
 
-// soakSession locks a key. It usually releases the lock, and sometimes leaves
-// that to the session's TTL.
+// soakSession locks a key. It usually releases the lock, but sometimes lets the
+// session's TTL expire instead.
 func soakSession(rng *rand.Rand, c *conn) error {
 	resp, err := c.do(request("PUT", "/v1/session/create", []byte(`{"TTL":"10s","Behavior":"delete","LockDelay":"0s"}`)))
 	if err != nil {
@@ -139,7 +138,7 @@ func soakSession(rng *rand.Rand, c *conn) error {
 	switch resp.status {
 	case 200:
 	case 404:
-		return nil // an agent without sessions
+		return nil // the agent does not support sessions
 	default:
 		return fmt.Errorf("/v1/session/create: %d %.200s", resp.status, resp.body)
 	}
@@ -157,8 +156,7 @@ func soakSession(rng *rand.Rand, c *conn) error {
 	return err
 }
 
-// soakWatch sends a blocking query. It waits for the answer only half of the
-// time.
+// soakWatch sends a blocking query, and waits for the response half of the time.
 func soakWatch(rng *rand.Rand, c *conn) error {
 	path := [...]string{"/v1/kv/bench/soak/0", "/v1/kv/bench/soak/?recurse", "/v1/kv/bench/nothing", "/v1/health/service/" + service, "/v1/catalog/services"}[rng.IntN(5)]
 	resp, err := c.do(request("GET", path, nil))
@@ -180,7 +178,7 @@ func soakWatch(rng *rand.Rand, c *conn) error {
 	return err
 }
 
-// soakRequest returns a random request that changes something.
+// soakRequest returns a random write request.
 func soakRequest(rng *rand.Rand) []byte {
 	n := rng.IntN(100)
 	switch rng.IntN(5) {

@@ -15,7 +15,7 @@ import (
 // process is a program that bench has started.
 type process struct {
 	cmd    *exec.Cmd
-	log    string // the file with its output
+	log    string // path of its output file
 	server bool
 	done   chan struct{}
 }
@@ -51,14 +51,14 @@ type cluster struct {
 	agents    []*process
 	http      []string // by agent
 	dns       []string
-	joinFlags []string // the flags that lead to the servers
+	joinFlags []string // -retry-join flags for the servers
 }
 
 const numServers = 3
 
-// startCluster builds the program, unless it is given, and starts the agents in
-// a temporary folder, on free ports. It tries a few times, because another
-// program may take a port before the agent uses it.
+// startCluster builds the program, unless one is given, and starts the agents on free
+// ports in a temporary directory. It retries a few times, because another process may
+// take a port before the agent binds it.
 func startCluster(ctx context.Context, program string) (c *cluster, err error) {
 	for range 3 {
 		if c, err = tryStart(ctx, program); !errors.Is(err, errExited) {
@@ -68,8 +68,8 @@ func startCluster(ctx context.Context, program string) (c *cluster, err error) {
 	return c, err
 }
 
-// errExited says that an agent could not start.
-var errExited = errors.New("has ended")
+// errExited indicates that an agent exited during startup.
+var errExited = errors.New("exited")
 
 func tryStart(ctx context.Context, program string) (c *cluster, err error) {
 	c = &cluster{program: program}
@@ -87,7 +87,7 @@ func tryStart(ctx context.Context, program string) (c *cluster, err error) {
 			return nil, fmt.Errorf("go build: %w\n%s", err, out)
 		}
 	}
-	// All clients of this benchmark have one address.
+	// All of the benchmark's clients share one address.
 	limits := []byte(`{"limits": {"http_max_conns_per_client": 1048576}}`)
 	if err := os.WriteFile(filepath.Join(c.dir, "limits.json"), limits, 0o600); err != nil {
 		return nil, err
@@ -148,14 +148,13 @@ func freePort() (int, error) {
 			return port, nil
 		}
 	}
-	return 0, errors.New("no port is free over TCP and UDP")
+	return 0, errors.New("found no port that is free for both TCP and UDP")
 }
 
-// readyTimeout bounds the start of the cluster.
+// readyTimeout limits how long the cluster may take to start.
 const readyTimeout = 30 * time.Second
 
-// waitReady waits until the cluster has three voters and every agent knows the
-// leader.
+// waitReady waits until the cluster has three voters and every agent knows the leader.
 func (c *cluster) waitReady(ctx context.Context) error {
 	deadline := time.Now().Add(readyTimeout)
 	for {
@@ -194,12 +193,12 @@ func (c *cluster) checkReady() error {
 		if resp, err := requestOnce(addr, "GET", "/v1/status/leader", nil); err != nil {
 			return err
 		} else if len(resp.body) <= len(`""`) {
-			return fmt.Errorf("no leader is known at %s", addr)
+			return fmt.Errorf("%s does not know a leader", addr)
 		}
 		if resp, err := requestOnce(addr, "GET", "/v1/status/peers", nil); err != nil {
 			return err
 		} else if n := countQuoted(resp.body); n != numServers {
-			return fmt.Errorf("%d voters at %s", n, addr)
+			return fmt.Errorf("%d voters reported by %s, want 3", n, addr)
 		}
 	}
 	return nil

@@ -10,21 +10,20 @@ import (
 )
 
 const (
-	stepTimeout      = 10 * time.Minute // for each step at most
-	memorySettleTime = 3 * time.Second  // before memory is measured
+	stepTimeout      = 10 * time.Minute // per step
+	memorySettleTime = 3 * time.Second  // before measuring memory
 )
 
-// stepLine formats a line of the report: the step, its duration, the longest
-// wait of a writer, the number of successful writes, and the number of new
-// leaders.
+// stepLine is the format of a report line: the step, its duration, the longest write
+// latency, the number of successful writes and the number of leader changes.
 const stepLine = "%-36s %10s %14s %15s %13s\n"
 
-// printStepHeader prints the head of the report.
+// printStepHeader prints the report's column headings.
 func (b *bench) printStepHeader() {
-	fmt.Fprintf(b.out, stepLine, "", "took", "longest wait", "writes beside", "new leaders")
+	fmt.Fprintf(b.out, stepLine, "", "took", "longest wait", "other writes", "new leaders")
 }
 
-// runStep runs a step while other clients write, and prints a line.
+// runStep runs a step while other clients write, and prints a report line.
 func (b *bench) runStep(ctx context.Context, name string, rate int, do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -50,7 +49,7 @@ func (b *bench) runStep(ctx context.Context, name string, rate int, do func(cont
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }
 
-// printMemory prints the current and the maximum memory of each server.
+// printMemory prints each server's current and peak memory usage.
 func (b *bench) printMemory(ctx context.Context) error {
 	if err := pause(ctx, memorySettleTime); err != nil {
 		return err
@@ -61,11 +60,11 @@ func (b *bench) printMemory(ctx context.Context) error {
 			usage = append(usage, fmt.Sprintf("%s %d (%d)", p.name(), residentBytes(pid)>>20, peakResidentBytes(pid)>>20))
 		}
 	}
-	fmt.Fprintf(b.out, "  MiB that each holds, and held at most: %s\n", strings.Join(usage, ", "))
+	fmt.Fprintf(b.out, "  resident MiB (peak): %s\n", strings.Join(usage, ", "))
 	return nil
 }
 
-// highestTerm returns the highest term that one of the agents knows.
+// highestTerm returns the highest Raft term that any of the agents reports.
 func highestTerm(addrs []string) (term int, err error) {
 	for _, addr := range addrs {
 		resp, e := requestOnce(addr, "GET", "/v1/agent/self", nil)
@@ -88,5 +87,5 @@ func highestTerm(addrs []string) (term int, err error) {
 	if term > 0 {
 		return term, nil
 	}
-	return 0, errors.Join(errors.New("no server tells its term"), err)
+	return 0, errors.Join(errors.New("no server reported its term"), err)
 }

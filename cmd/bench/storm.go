@@ -14,19 +14,19 @@ import (
 	"praetor/internal/dev/loopback"
 )
 
-// The constants of "storm".
+// Parameters of the "storm" workload.
 const (
 	stormRate   = 200         // writes per second
-	stormWindow = time.Second // in which all agents start
-	perNetwork  = 250         // agents of a loopback network
+	stormWindow = time.Second // all agents start within this window
+	perNetwork  = 250         // agents per loopback network
 )
 
-// runStorm restarts -agents agents at once, as after a power failure, while other
-// clients write. This process has a lower priority than the servers, so on a
-// busy host the longest wait of a writer is mostly a wait for a processor.
+// runStorm restarts -agents agents simultaneously, as after a power failure, while
+// other clients write. This process runs at a lower priority than the servers, so on a
+// busy host the longest write latency is mostly time spent waiting for a CPU.
 func runStorm(ctx context.Context, b *bench) error {
 	if b.cluster == nil {
-		return errors.New("storm works on a cluster of its own: give -start")
+		return errors.New("the storm workload needs its own cluster; use -start")
 	}
 	yieldCPU() // as if the simulated agents were on other machines
 	s := &stormRun{bench: b}
@@ -40,28 +40,28 @@ func runStorm(ctx context.Context, b *bench) error {
 		return err
 	}
 	b.printStepHeader()
-	if err := b.runStep(ctx, fmt.Sprintf("%d agents get into the catalog", b.agents), stormRate, s.introduce); err != nil {
+	if err := b.runStep(ctx, fmt.Sprintf("add %d agents to the catalog", b.agents), stormRate, s.introduce); err != nil {
 		return err
 	}
 	if err := b.printMemory(ctx); err != nil {
 		return err
 	}
-	if err := b.runStep(ctx, "all start again at once", stormRate, s.restart); err != nil {
+	if err := b.runStep(ctx, "restart all simultaneously", stormRate, s.restart); err != nil {
 		return err
 	}
-	fmt.Fprintf(b.out, "  exchanges that failed, and were tried again: %d\n", s.failed.Load())
+	fmt.Fprintf(b.out, "  failed exchanges that were retried: %d\n", s.failed.Load())
 	return b.printMemory(ctx)
 }
 
 type stormRun struct {
 	*bench
-	servers []netip.AddrPort // their gossip addresses
+	servers []netip.AddrPort // gossip addresses
 	agents  []*simulatedAgent
 	failed  atomic.Int64
 }
 
-// startAgents starts the simulated agents on loopback networks. giveBack stops them
-// and frees the networks.
+// startAgents starts the simulated agents on loopback networks. release stops them and
+// frees the networks.
 func (s *stormRun) startAgents() (release func(), err error) {
 	var cleanups []func()
 	release = func() {
@@ -88,8 +88,8 @@ func (s *stormRun) startAgents() (release func(), err error) {
 	return release, nil
 }
 
-// introduce makes all agents known to the servers: they join the first agent,
-// which then joins each server.
+// introduce makes all agents known to the servers: they join the first agent, which
+// then joins each server.
 func (s *stormRun) introduce(ctx context.Context) error {
 	seed := s.agents[0]
 	for _, a := range s.agents[1:] {

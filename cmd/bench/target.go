@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// errSkip says that a workload does not apply to a target.
+// errSkip indicates that a workload does not apply to a target.
 var errSkip = errors.New("does not apply")
 
 // target is an agent to measure.
 type target struct {
-	name string // its role, and its address if several have the role
+	name string // its role, plus its address if the role is not unique
 	role string // "leader", "follower", "client" or "bare"
 	http string // host:port
-	dns  string // host:port, or "" if it is not known
-	pids []int  // the processes that work on its requests, if they are known
+	dns  string // host:port, or "" if unknown
+	pids []int  // the processes that serve its requests, if known
 }
 
 // cpu returns the CPU time that the target's processes have used so far.
@@ -29,7 +29,7 @@ func (t target) cpu() time.Duration {
 	return sum
 }
 
-// queryRole asks an agent for its role.
+// queryRole returns the role of the agent at addr.
 func queryRole(addr string) (string, error) {
 	resp, err := requestOnce(addr, "GET", "/v1/agent/self", nil)
 	if err != nil {
@@ -51,8 +51,8 @@ func queryRole(addr string) (string, error) {
 	return "follower", nil
 }
 
-// resolveTargets returns the agents at the addresses, and names them after their
-// roles. dns may have fewer addresses.
+// resolveTargets returns a target for each address in http, named after its role. dns
+// may be shorter than http.
 func resolveTargets(http, dns []string) ([]target, error) {
 	count := map[string]int{}
 	var ts []target
@@ -81,7 +81,7 @@ func addPIDs(ts []target, pids []string) error {
 	for i, text := range pids[:min(len(pids), len(ts))] {
 		pid, err := strconv.Atoi(text)
 		if err != nil {
-			return fmt.Errorf("-pids: %q is no process ID", text)
+			return fmt.Errorf("-pids: %q is not a process ID", text)
 		}
 		ts[i].pids = []int{pid}
 	}

@@ -13,20 +13,21 @@ import (
 	"time"
 )
 
-// holdCommand is the argument with which this program starts itself several
-// times to hold waiters, because the number of sockets of a process is limited.
+// holdCommand is the argument that makes a child process of bench hold blocking queries
+// open. Several processes are needed because each can open only a limited number of
+// sockets.
 const holdCommand = "hold"
 
-// waitersPerProcess is the number of waiters in one process.
+// waitersPerProcess is the number of blocking queries that one child process holds.
 const waitersPerProcess = 8000
 
-// hold opens many blocking queries for the key. It prints a line when all have
-// been sent, and a line with the time whenever all have been answered. It ends
-// when its standard input ends. The arguments are the address of the agent, a
-// local address, the number of queries, and the index.
+// hold opens many blocking queries for watchedKey. It prints a line once they have all
+// been sent, and a timestamp each time they have all returned. It exits when its
+// standard input is closed. The arguments are the agent's address, a local address, the
+// number of queries and the index.
 func hold(args []string) error {
 	if len(args) != 4 {
-		return errors.New("hold: ADDR FROM N INDEX")
+		return errors.New("usage: hold ADDR FROM N INDEX")
 	}
 	from, err := netip.ParseAddr(args[1])
 	if err != nil {
@@ -46,7 +47,7 @@ func hold(args []string) error {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() { io.Copy(io.Discard, os.Stdin); cancel() }()
-	fmt.Println("asked")
+	fmt.Println("ready")
 	for {
 		times, err := c.wait(ctx)
 		if ctx.Err() != nil {
@@ -59,7 +60,7 @@ func hold(args []string) error {
 	}
 }
 
-// holder is a process that holds waiters.
+// holder is a child process that holds blocking queries open.
 type holder struct {
 	cmd   *exec.Cmd
 	lines *bufio.Scanner
@@ -94,13 +95,13 @@ func startHolder(addr, from string, n int, index uint64) (*holder, error) {
 
 func (h *holder) readLine() (string, error) {
 	if !h.lines.Scan() {
-		return "", errors.New("a process that holds waiters has ended")
+		return "", errors.New("a child process holding blocking queries has exited")
 	}
 	return h.lines.Text(), nil
 }
 
-// waitWoken waits until all waiters have been woken, and returns the time of the
-// last one.
+// waitWoken waits until all of the process's queries have returned, and returns the
+// time of the last one.
 func (h *holder) waitWoken() (time.Time, error) {
 	line, err := h.readLine()
 	if err != nil {
@@ -115,9 +116,9 @@ func (h *holder) stop() {
 	h.cmd.Wait()
 }
 
-// runWaiters measures the memory of many blocking queries on the servers, and
-// how they affect writes. The queries are spread over the servers, because each
-// takes a file descriptor.
+// runWaiters measures how much memory many blocking queries use on the servers, and how
+// they affect writes. The queries are spread over the servers, because each one uses a
+// file descriptor.
 func runWaiters(ctx context.Context, b *bench) error {
 	var targets []target
 	for _, t := range b.targets {
@@ -136,7 +137,7 @@ func runWaiters(ctx context.Context, b *bench) error {
 		return err
 	}
 	defer cleanUp(targets[0].http)
-	if err := b.printWriteLatency(ctx, targets[0], "nobody waits"); err != nil {
+	if err := b.printWriteLatency(ctx, targets[0], "no waiters"); err != nil {
 		return err
 	}
 	before, err := totalFootprint(targets)
@@ -158,7 +159,7 @@ func runWaiters(ctx context.Context, b *bench) error {
 		}
 		holders = append(holders, h)
 	}
-	fmt.Fprintf(b.out, "%d waiters at %d servers, asked within %v\n", b.waiters, len(targets), time.Since(start).Round(time.Millisecond))
+	fmt.Fprintf(b.out, "%d waiters on %d servers, started in %v\n", b.waiters, len(targets), time.Since(start).Round(time.Millisecond))
 	if err := pause(ctx, 3*time.Second); err != nil {
 		return err
 	}
@@ -167,13 +168,14 @@ func runWaiters(ctx context.Context, b *bench) error {
 		return err
 	}
 	printFootprint(b.out, b.waiters, before, after)
-	if err := b.printWriteLatency(ctx, targets[0], fmt.Sprintf("%d wait for another key", b.waiters)); err != nil {
+	if err := b.printWriteLatency(ctx, targets[0], fmt.Sprintf("%d waiters on another key", b.waiters)); err != nil {
 		return err
 	}
 	return b.wakeAll(ctx, targets[0], holders)
 }
 
-// printWriteLatency prints the latency of one writer, for keys without waiters.
+// printWriteLatency measures and prints the latency of a single writer to keys that
+// have no waiters.
 func (b *bench) printWriteLatency(ctx context.Context, t target, label string) error {
 	s, err := closedLoop(ctx, 1, b.span, httpLoad(t.http, putRequests()), t.cpu)
 	if err != nil {
@@ -189,7 +191,8 @@ func printSample(out io.Writer, s *sample, label string) {
 		times.Quantile(0.5).Round(time.Microsecond), times.Quantile(0.99).Round(time.Microsecond), times.Max.Round(time.Microsecond))
 }
 
-// wakeAll writes the key of all waiters, while another client writes other keys.
+// wakeAll writes the key that all waiters are blocked on, while another client writes
+// other keys.
 func (b *bench) wakeAll(ctx context.Context, t target, holders []*holder) error {
 	type outcome struct {
 		s   *sample
@@ -218,13 +221,13 @@ func (b *bench) wakeAll(ctx context.Context, t target, holders []*holder) error 
 				last = at
 			}
 		}
-		fmt.Fprintf(b.out, "a write to their key: answered after %v, the last of %d woken after %v\n",
+		fmt.Fprintf(b.out, "write to the watched key: returned after %v, last of %d waiters woken after %v\n",
 			writeTime.Round(time.Microsecond), b.waiters, last.Sub(start).Round(time.Millisecond))
 	}
 	o := <-background
 	if o.err != nil {
 		return o.err
 	}
-	printSample(b.out, o.s, "meanwhile")
+	printSample(b.out, o.s, "during the wakeups")
 	return nil
 }

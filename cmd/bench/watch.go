@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// watchedKey is the key for which all watchers wait.
+// watchedKey is the key that all watchers wait on.
 const watchedKey = "bench/watched"
 
-// watchBuffer is the size of a watcher's buffer in bytes. It is just enough for
-// a header line, because there may be many watchers.
+// watchBuffer is the size of a watcher's read buffer in bytes. It is just large enough
+// for a header line, because there may be many watchers.
 const watchBuffer = 512
 
-// A watcherGroup is a group of connections, each with a blocking query for the same
+// A watcherGroup is a set of connections, each running a blocking query on the same
 // key.
 type watcherGroup struct {
 	conns   []*conn
@@ -25,15 +25,14 @@ type watcherGroup struct {
 	running sync.WaitGroup
 }
 
-// wakeup is one answer to a watcher.
+// wakeup is one response received by a watcher.
 type wakeup struct {
-	at  time.Time // of its first byte
+	at  time.Time // arrival of the first byte
 	err error
 }
 
-// startWatchers opens n watchers of the key at the agent addr. They wait for a change
-// after index. from is the local address; if it is not valid, the system
-// chooses one.
+// startWatchers opens n watchers on the agent at addr, each waiting for a change after
+// index. from is the local address; if it is not valid, the system chooses one.
 func startWatchers(addr string, from netip.Addr, n int, index uint64) (*watcherGroup, error) {
 	d := net.Dialer{Timeout: dialTimeout}
 	if from.IsValid() {
@@ -63,8 +62,7 @@ func watchRequest(index uint64) []byte {
 	return request("GET", fmt.Sprintf("/v1/kv/%s?index=%d&wait=10m", watchedKey, index), nil)
 }
 
-// watch reads answers, and sends the query again, until the connection is
-// closed.
+// watch reads responses and reissues the query until the connection is closed.
 func (c *watcherGroup) watch(w *conn) {
 	for {
 		err := w.awaitFirstByte()
@@ -97,7 +95,7 @@ func (c *watcherGroup) wait(ctx context.Context) ([]time.Time, error) {
 			}
 			times = append(times, w.at)
 		case <-time.After(time.Minute):
-			return nil, fmt.Errorf("%d of %d watchers were woken within a minute", len(times), len(c.conns))
+			return nil, fmt.Errorf("only %d of %d watchers were woken within a minute", len(times), len(c.conns))
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
@@ -110,7 +108,7 @@ func (c *watcherGroup) close() {
 	for _, w := range c.conns {
 		w.Close()
 	}
-	go func() { // watchers that fail now still send to woken
+	go func() { // drain woken, which failing watchers still send to
 		for range c.woken {
 		}
 	}()
@@ -118,7 +116,7 @@ func (c *watcherGroup) close() {
 	close(c.woken)
 }
 
-// uniqueValue returns a value that is different from all earlier ones.
+// uniqueValue returns a value that differs from all earlier ones.
 func uniqueValue() []byte { return nthValue(int(time.Now().UnixNano())) }
 
 // touch writes the watched key and returns its index.
@@ -130,14 +128,14 @@ func touch(addr string) (uint64, error) {
 	return resp.index, err
 }
 
-// The fan-out is measured several times, and the median counts.
+// fanOut measures several writes and reports the median.
 const (
 	fanOutWrites = 5
-	settleTime   = 700 * time.Millisecond // for the watchers to send their next query
+	settleTime   = 700 * time.Millisecond // lets the watchers reissue their queries
 )
 
-// fanOut measures the time from the start of a write until each watcher has its
-// answer.
+// fanOut measures the time from the start of a write until each watcher receives its
+// response.
 func fanOut(ctx context.Context, b *bench, t target) (*sample, error) {
 	index, err := touch(t.http)
 	if err != nil {

@@ -7,25 +7,24 @@ import (
 	"strings"
 )
 
-// workload is one line of the table.
+// workload is one of the standard benchmarks in the results table.
 type workload struct {
 	name        string
 	description string
 	conns       int // 0 means -conns
 	bare        bool
-	// consul has the results of Consul 1.13 on two cores, with three server
-	// processes and 64 connections, by role of the target. They are only for
-	// comparison.
+	// consul holds reference results for Consul 1.13, by target role, measured on two
+	// cores with three server processes and 64 connections.
 	consul map[string]string
 	run    func(ctx context.Context, b *bench, t target) (*sample, error)
 }
 
-// workloads are the lines of the table, in order.
+// workloads lists the standard workloads in table order.
 var workloads = []workload{
 	{"kv-put", "PUT of 64 bytes to one of 1000 keys", 0, false,
 		map[string]string{"leader": "7.4k/s, p50 7.8 ms", "follower": "5.2k/s"},
 		overHTTP(putRequests())},
-	{"kv-put-1", "the same by one writer on one connection", 1, false,
+	{"kv-put-1", "the same with one writer on one connection", 1, false,
 		map[string]string{"leader": "p50 1.4 ms"},
 		overHTTP(putRequests())},
 	{"kv-get", "GET of a key, default consistency", 0, true,
@@ -42,18 +41,18 @@ var workloads = []workload{
 		overHTTP([][]byte{request("GET", "/v1/health/service/"+service+"?passing", nil)})},
 	{"txn", "PUT /v1/txn: set a key and get it", 0, false, nil,
 		overHTTP(txnRequests())},
-	{"dns-a", "A of 5 instances over UDP", 0, true,
+	{"dns-a", "A query for 5 instances over UDP", 0, true,
 		map[string]string{"leader": "28k/s", "follower": "28k/s"},
 		overDNS(typeA)},
-	{"dns-srv", "SRV of 5 instances over UDP", 0, true,
+	{"dns-srv", "SRV query for 5 instances over UDP", 0, true,
 		map[string]string{"leader": "19.5k/s", "follower": "19.5k/s"},
 		overDNS(typeSRV)},
-	{"fanout", "-watchers of one key, from the write until each is woken", 0, false,
+	{"fanout", "time from a write until each of -watchers watchers of the key wakes up", 0, false,
 		map[string]string{"leader": "last 340 to 520 ms", "follower": "last 340 to 520 ms"},
 		fanOut},
 }
 
-// longRuns are workloads with their own report.
+// longRuns lists the workloads that print their own report.
 var longRuns = map[string]func(ctx context.Context, b *bench) error{
 	"waiters":  runWaiters,
 	"soak":     runSoak,
@@ -77,8 +76,8 @@ func overDNS(qtype uint16) func(context.Context, *bench, target) (*sample, error
 	}
 }
 
-// selectWorkloads returns the workloads with the given names, which are separated by
-// commas. "" means all workloads of the table.
+// selectWorkloads returns the workloads named in a comma-separated list, or all
+// standard workloads if names is empty.
 func selectWorkloads(names string) ([]workload, error) {
 	if names == "" {
 		return workloads, nil
@@ -87,7 +86,7 @@ func selectWorkloads(names string) ([]workload, error) {
 	for name := range strings.SplitSeq(names, ",") {
 		i := slices.IndexFunc(workloads, func(w workload) bool { return w.name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("-only: there is no workload %q; -h lists them", name)
+			return nil, fmt.Errorf("-only: unknown workload %q; run with -h for a list", name)
 		}
 		chosen = append(chosen, workloads[i])
 	}

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// writers write small keys while something else happens, and measure the
-// longest wait for an answer.
+// writers write small keys in the background and record the longest write latency.
 type writers struct {
 	running sync.WaitGroup
 	done    chan struct{}
@@ -20,9 +19,9 @@ type writers struct {
 // rateWriters is the number of writers for a fixed rate.
 const rateWriters = 64
 
-// startWriters starts one writer for each address, which writes again as soon
-// as it has its answer. If rate is not 0, it starts rateWriters writers, which
-// together make that many writes per second.
+// startWriters starts one writer for each address, each of which writes again as soon
+// as it gets a response. If rate is not 0, it instead starts rateWriters writers that
+// together make rate writes per second.
 func startWriters(addrs []string, rate int) *writers {
 	w := &writers{done: make(chan struct{})}
 	n, interval := len(addrs), time.Duration(0)
@@ -35,9 +34,8 @@ func startWriters(addrs []string, rate int) *writers {
 	return w
 }
 
-// write writes a key again and again until the writers are stopped. It repeats
-// a failed write. The whole time until the write succeeds counts as one wait,
-// as it would for a user.
+// write repeatedly writes a key until the writers are stopped. It retries a failed
+// write, and counts the whole time until success as one latency, as a user would.
 func (w *writers) write(addr, key string, interval time.Duration) {
 	var c *conn
 	next := time.Now()
@@ -99,15 +97,15 @@ func (w *writers) recordWait(d time.Duration) {
 	}
 }
 
-// stop ends the writers. It returns the longest wait and the number of
-// successful writes.
+// stop stops the writers. It returns the longest wait and the number of successful
+// writes.
 func (w *writers) stop() (longest time.Duration, written int64) {
 	close(w.done)
 	w.running.Wait()
 	return time.Duration(w.longest.Load()), w.written.Load()
 }
 
-// runWorkers runs n workers and returns all their errors.
+// runWorkers runs n workers concurrently and returns their joined errors.
 func runWorkers(n int, work func(worker int) error) error {
 	errs := make([]error, n)
 	var running sync.WaitGroup

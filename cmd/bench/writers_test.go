@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A write that is refused is the same user's next attempt, not another write.
+// A rejected write is retried and counted once, not as a separate write.
 func TestWritersRetryRejectedWrites(t *testing.T) {
 	var requests, accepted atomic.Int64
 	enough := make(chan struct{})
@@ -27,6 +27,6 @@ func TestWritersRetryRejectedWrites(t *testing.T) {
 	<-enough
 	longest, written := w.stop()
 	if longest <= 0 || written < 9 || written != accepted.Load() {
-		t.Errorf("%d writes were counted, %d were taken, the longest wait was %v", written, accepted.Load(), longest)
+		t.Errorf("counted %d writes, server accepted %d, longest wait %v; want equal counts of at least 9 and a positive wait", written, accepted.Load(), longest)
 	}
 }

@@ -20,7 +20,8 @@ func withToken(secret, path string) string {
 	return path + "?token=" + secret
 }
 
-// awaitResponse repeats a request until its answer has the status and contains the text.
+// awaitResponse repeats a request until the response has the given status and contains
+// text.
 func (p *process) awaitResponse(status int, text, method, path, body string) (a response) {
 	p.t.Helper()
 	eventually(p.t, func() string {
@@ -33,18 +34,18 @@ func (p *process) awaitResponse(status int, text, method, path, body string) (a 
 	return a
 }
 
-// awaitRcode repeats a DNS question until its answer has the code.
+// awaitRcode repeats a DNS query until the response has the given code.
 func (p *process) awaitRcode(rcode int, name string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		if r := p.dig(name, dns.TypeA); r.Rcode != rcode {
-			return fmt.Sprintf("at %s: %v", p.ip, r)
+			return fmt.Sprintf("unexpected DNS response from %s: %v", p.ip, r)
 		}
 		return ""
 	})
 }
 
-// newToken creates a token.
+// newToken creates a token, authenticating with the secret root.
 func (p *process) newToken(root, body string) (token struct{ AccessorID, SecretID string }) {
 	p.t.Helper()
 	if err := json.Unmarshal([]byte(p.awaitResponse(200, "", "PUT", withToken(root, "/v1/acl/token"), body).body), &token); err != nil {
@@ -81,7 +82,8 @@ func TestBootstrapSecureCluster(t *testing.T) {
 		client.awaitResponse(403, "anonymous token lacks", "GET", path, "")
 	}
 
-	// A service reaches the catalog with its own token, and DNS with that of the agent.
+	// A service is synced to the catalog with its own token. DNS lookups use the
+	// agent's DNS token.
 	web := s.newToken(root, `{"ServiceIdentities": [{"ServiceName": "web"}]}`)
 	node := s.newToken(root, `{"NodeIdentities": [{"NodeName": "web1", "Datacenter": "dc1"}]}`)
 	client.awaitResponse(200, "", "PUT", withToken(root, "/v1/agent/token/agent"), `{"Token": "`+node.SecretID+`"}`)
@@ -95,14 +97,15 @@ func TestBootstrapSecureCluster(t *testing.T) {
 		p.awaitRcode(dns.RcodeSuccess, "web.service.consul")
 	}
 
-	// The default token of a server is not that of its clients. An error names it.
+	// A server's default token does not apply to its client agents, and errors mention
+	// it.
 	for _, p := range servers {
 		p.awaitResponse(200, "", "PUT", withToken(root, "/v1/agent/token/default"), `{"Token": "`+node.SecretID+`"}`)
 	}
 	s.awaitResponse(403, "acl.tokens.default of agent s0", "GET", "/v1/kv/a", "")
 	client.awaitResponse(403, "anonymous token lacks", "GET", "/v1/kv/a", "")
 
-	// The agent keeps all tokens over a restart.
+	// The agent persists all tokens across a restart.
 	log := client.out
 	client.kill()
 	client.run()
@@ -110,7 +113,8 @@ func TestBootstrapSecureCluster(t *testing.T) {
 	s.awaitResponse(200, "restarted", "GET", withToken(root, "/v1/health/service/web"), "")
 	client.awaitRcode(dns.RcodeSuccess, "web.service.consul")
 
-	// A deleted token is refused by every server at once. Its service can still be removed.
+	// Every server rejects a deleted token immediately. The token's service can still
+	// be deregistered.
 	backup := s.mustDo(200, "GET", withToken(root, "/v1/snapshot"), "").body
 	s.awaitResponse(404, "Cannot find token", "DELETE", withToken(root, "/v1/acl/token/"+web.AccessorID), "")
 	for _, p := range append(servers, client) {
@@ -123,7 +127,8 @@ func TestBootstrapSecureCluster(t *testing.T) {
 	s.awaitResponse(200, "", "PUT", withToken(root, "/v1/snapshot"), backup)
 	client.awaitResponse(200, "", "GET", withToken(web.SecretID, "/v1/catalog/services"), "")
 
-	// Without servers, known tokens go on and unknown ones stay out.
+	// With all servers down, cached tokens keep working and unknown tokens are
+	// rejected.
 	for _, p := range servers {
 		p.kill()
 	}
@@ -133,16 +138,17 @@ func TestBootstrapSecureCluster(t *testing.T) {
 	checkNoLeakedSecrets(t, self+log.String(), append(servers, client), root, web.SecretID, node.SecretID)
 }
 
-// checkNoLeakedSecrets looks for secrets in a text, in the agents' logs, and in files that other users can read.
+// checkNoLeakedSecrets checks that no secret appears in text, in the agents' logs, or
+// in files that other users can read.
 func checkNoLeakedSecrets(t *testing.T, text string, agents []*process, secrets ...string) {
 	for _, secret := range secrets {
 		for _, p := range agents {
 			if strings.Contains(text+p.out.String(), secret) {
-				t.Errorf("the secret %s is in a log or in an answer", secret)
+				t.Errorf("secret %s appears in a log or a response", secret)
 			}
 			filepath.Walk(p.flagValue("data-dir"), func(path string, info os.FileInfo, _ error) error {
 				if b, _ := os.ReadFile(path); info != nil && strings.Contains(string(b), secret) && info.Mode()&0o077 != 0 {
-					t.Errorf("%s has a secret and the mode %v", path, info.Mode())
+					t.Errorf("%s contains a secret but has mode %v", path, info.Mode())
 				}
 				return nil
 			})
@@ -174,13 +180,13 @@ func TestEnableACLsWithoutDowntime(t *testing.T) {
 	rollingRestart("deny")
 	s.mustDo(403, "GET", "/v1/kv/1", "")
 	if keys := get[[]string](s, withToken(secret, "/v1/kv/?keys")); len(keys) != written {
-		t.Errorf("%d keys were written, and these are there: %v", written, keys)
+		t.Errorf("wrote %d keys, but got %v", written, keys)
 	}
 
 	// A reset file in the data directory of any server allows another bootstrap.
 	reset := filepath.Join(s.flagValue("data-dir"), "acl-bootstrap-reset")
 	const second = "6f423562-aca1-43c3-a121-cb0eb2ea1cd3"
-	eventually(t, func() string { // an attempt uses the file up, even if it then loses its leader
+	eventually(t, func() string { // an attempt consumes the file, even if the leader is then lost
 		rejection := s.awaitResponse(403, "no longer allowed", "PUT", "/v1/acl/bootstrap", `{"BootstrapSecret": "`+second+`"}`).body
 		if a, _ := s.do("GET", withToken(second, "/v1/kv/1"), ""); a.status == 200 {
 			return ""
@@ -203,7 +209,8 @@ func TestTokensInSeveralDatacenters(t *testing.T) {
 	replica := server(1, `enable_token_replication = true, tokens { replication = "root", dns = "root" }`)
 	noReplica := server(2, `down_policy = "deny"`)
 
-	// Every datacenter lets the primary create a global token, and all accept it.
+	// Every datacenter forwards the creation of a global token to the primary, and all
+	// of them accept the token.
 	global, revoked := noReplica.newToken("root", managementTokenJSON), replica.newToken("root", managementTokenJSON)
 	primary.awaitResponse(500, "already exists", "PUT", "/v1/acl/role?dc=dc2&token=root", `{"Name": "there-and-back"}`)
 	replica.awaitResponse(200, "there-and-back", "GET", "/v1/acl/roles?token=root", "")
@@ -218,7 +225,7 @@ func TestTokensInSeveralDatacenters(t *testing.T) {
 		p.awaitResponse(403, "ACL not found", "GET", withToken(revoked.SecretID, "/v1/kv/a"), "")
 	}
 
-	// A local token counts only where it was made.
+	// A local token is valid only in the datacenter that created it.
 	const localToken = `{"Local": true, "Policies": [{"Name": "global-management"}]}`
 	local := replica.newToken("root", localToken)
 	replica.awaitResponse(200, "", "GET", withToken(local.SecretID, "/v1/kv/a"), "")
@@ -226,7 +233,8 @@ func TestTokensInSeveralDatacenters(t *testing.T) {
 	noReplica.awaitResponse(403, "ACL not found", "GET", withToken(primary.newToken("root", localToken).SecretID, "/v1/kv/a"), "")
 	noReplica.awaitResponse(500, "Local tokens are disabled", "PUT", "/v1/acl/token?token=root", localToken)
 
-	// Without the primary a copy serves, also after a restart. The down policy deny does not.
+	// With the primary down, a datacenter that replicates tokens keeps serving, even
+	// after a restart. One with the down policy "deny" does not.
 	replica.awaitResponse(200, global.AccessorID, "GET", withToken(local.SecretID, "/v1/acl/tokens"), "")
 	primary.kill()
 	replica.kill()

@@ -12,7 +12,7 @@ import (
 	"praetor/internal/lib/textfile"
 )
 
-// aclCommands returns the commands of access control.
+// aclCommands returns the ACL commands, including login and logout.
 func aclCommands() []command {
 	return slices.Concat(
 		[]command{aclBootstrapCommand, aclExplainCommand, aclSetAgentTokenCommand},
@@ -24,10 +24,11 @@ func aclCommands() []command {
 var aclBootstrapCommand = command{
 	name:     "acl bootstrap",
 	usage:    "[options] [SECRET|FILE|-]",
-	synopsis: "create the first token",
+	synopsis: "create the initial management token",
 	about: `
-Creates the first token, which may do everything. This works once. Its secret
-is random, or the UUID in the argument, in a file or on the standard input.
+Creates the initial management token, which has every permission. This works
+only once. The secret is random unless you supply a UUID as the argument, in
+a file, or on standard input.
 
     $ praetor acl bootstrap
     AccessorID:       4d123dff-f460-73c3-02c4-8dd64d136e01
@@ -51,14 +52,15 @@ func bootstrapSecret(c *invocation) (string, error) {
 	case len(c.args) == 0:
 		return "", nil
 	case len(c.args) > 1:
-		return "", usageError("at most one argument is allowed, after the options")
+		return "", usageError("expected at most one argument, after the options")
 	case c.args[0] == "-" || uuidPattern.MatchString(c.args[0]):
 		return readSecret(c, c.args[0])
 	}
 	return readSecret(c, "@"+strings.TrimPrefix(c.args[0], "@"))
 }
 
-// readSecret is readData for a secret. An empty file or input is an error; an empty argument is not.
+// readSecret is like readData, but for a secret. An empty file or empty standard input
+// is an error; an empty argument is not.
 func readSecret(c *invocation, arg string) (string, error) {
 	b, err := readData(arg, c.stdin)
 	if err != nil || arg == "" {
@@ -70,10 +72,11 @@ func readSecret(c *invocation, arg string) (string, error) {
 var aclSetAgentTokenCommand = command{
 	name:     "acl set-agent-token",
 	usage:    "[options] TYPE SECRET|@FILE|-",
-	synopsis: "give the agent one of its own tokens",
+	synopsis: "set one of the agent's own tokens",
 	about: `
-Sets a token that the agent uses itself. TYPE is default, agent, dns,
-recovery, replication or config_file_service_registration. "" clears it.
+Sets a token that the agent itself uses. TYPE is default, agent, dns,
+recovery, replication or config_file_service_registration. Pass "" as the
+secret to clear the token.
 
     $ praetor acl set-agent-token dns @dns.token
     ACL token "dns" set successfully`,
@@ -81,8 +84,8 @@ recovery, replication or config_file_service_registration. "" clears it.
 }
 
 func setAgentToken(ctx context.Context, c *invocation) error {
-	if len(c.args) != 2 || uuidPattern.MatchString(c.args[0]) { // a secret must not get into the URL
-		return usageError("a type and then a secret are needed, after the options")
+	if len(c.args) != 2 || uuidPattern.MatchString(c.args[0]) { // keep a misplaced secret out of the URL
+		return usageError("expected a token type followed by a secret, after the options")
 	}
 	secret, err := readSecret(c, c.args[1])
 	if err != nil {
@@ -97,7 +100,7 @@ func setAgentToken(ctx context.Context, c *invocation) error {
 	return nil
 }
 
-// apiTokenType returns the API's name for a type of the command line.
+// apiTokenType converts a token type from the command line to its name in the API.
 func apiTokenType(name string) string {
 	if name == "recovery" || name == "master" {
 		return "agent_recovery"
@@ -108,16 +111,17 @@ func apiTokenType(name string) string {
 var aclExplainCommand = command{
 	name:     "acl explain",
 	usage:    "[options] [RESOURCE:ACCESS [NAME]]",
-	synopsis: "say which token counts, what it may do, and why",
+	synopsis: "explain a token's permissions",
 	about: `
-Says which token a request would have at this agent, and where it comes from.
-With a question, says which rule decides it. The exit code is 2 if the answer
-is no. Every token may ask about itself.
+Shows which token this agent would use for a request, and where that token
+comes from. Given a resource and an access level, also shows the rule that
+allows or denies the access, and exits with status 2 if it is denied. Any
+token can explain itself.
 
     $ praetor acl explain key:write app/config
     $ praetor acl explain -as=dns service:read web`,
 	options: func(fs *flag.FlagSet) action {
-		as := fs.String("as", "", "ask about the agent's token of this `type`, such as dns or agent")
+		as := fs.String("as", "", "explain the agent's own token of this `type`, such as dns or agent")
 		asJSON := formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error { return aclExplain(ctx, c, apiTokenType(*as), *asJSON) }
 	},
@@ -128,7 +132,7 @@ func aclExplain(ctx context.Context, c *invocation, as string, asJSON bool) erro
 	if len(c.args) > 0 {
 		q.Resource, q.Access, _ = strings.Cut(c.args[0], ":")
 		if q.Name = strings.Join(c.args[1:], ""); q.Access == "" || len(c.args) > 2 {
-			return usageError("expected a question such as 'key:write app/config', after the options")
+			return usageError("expected RESOURCE:ACCESS [NAME] after the options, such as 'key:write app/config'")
 		}
 	}
 	e, err := c.client.ACL.Explain(ctx, q)
@@ -160,7 +164,7 @@ func formatExplanation(e api.Explanation) *textBlock {
 	if e.Allow != nil {
 		s.addField(map[bool]string{true: "Allowed", false: "Denied"}[*e.Allow], e.Question)
 		s.addField("Reason", e.Reason)
-		s.addList("Rules that would allow it, but lose", e.Hidden)
+		s.addList("Overridden rules that would allow it", e.Hidden)
 	}
 	return s
 }

@@ -16,14 +16,15 @@ import (
 	"praetor/internal/dev/script"
 )
 
-// TestACLCommands runs testdata/acl/*.txt, each against a real agent that
-// denies by default. The scripts are like those of TestScripts. Random IDs
-// appear as <1>, <2> and so on, and later commands can use them. More verbs:
+// TestACLCommands runs each script in testdata/acl against a real agent with a default
+// policy of deny. The scripts have the same format as those of TestScripts. Random IDs
+// are shown as <1>, <2> and so on, and later commands can refer to them that way.
+// Additional verbs:
 //
 //	file NAME       writes its input to a file
-//	env NAME VALUE  sets a variable
-//	issuer          writes ci.json for an auth method, and a jwt with its input as claims
-//	mode NAME       shows who may read a file
+//	env NAME VALUE  sets an environment variable
+//	issuer          writes ci.json for an auth method, and a JWT whose claims are its input
+//	mode NAME       prints a file's permissions
 func TestACLCommands(t *testing.T) {
 	binaryPath(t)
 	scripts, _ := filepath.Abs("testdata/acl")
@@ -60,7 +61,7 @@ func TestACLCommands(t *testing.T) {
 	})
 }
 
-// randomIDs has the placeholder of each random ID that a command has printed.
+// randomIDs maps each random ID that a command has printed to its placeholder.
 type randomIDs map[string]string
 
 var (

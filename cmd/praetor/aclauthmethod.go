@@ -17,33 +17,33 @@ var methodKind = aclKind[client.AuthMethod]{
 	reset: func(m *client.AuthMethod) *client.AuthMethod { return &client.AuthMethod{Type: m.Type} },
 	edit:  editMethod, format: formatMethod,
 	aboutCreate: `
-Creates an auth method, which says whose JWTs 'praetor login' accepts. Its
-binding rules say what their owners get. Deleting the method deletes these
-rules and all tokens that it has made.
+Creates an auth method, which defines the JWTs that 'praetor login' accepts.
+Its binding rules determine the permissions that a login grants. Deleting
+the method also deletes its binding rules and every token it has issued.
 
     $ praetor acl auth-method create -name=ci -type=jwt -config=@ci.json`,
 	aboutUpdate: `
-Changes an auth method. What no option names stays as it is.
+Updates an auth method. Fields that you do not specify are left unchanged.
 
     $ praetor acl auth-method update -name=ci -max-token-ttl=1h`,
 }
 
-// kubernetesOptions are options for single fields of a method's Config.
+// kubernetesOptions lists the flags that each set one field of an auth method's Config.
 var kubernetesOptions = []struct{ name, field, usage string }{
-	{"kubernetes-host", "Host", "the `URL` of Kubernetes' API server"},
-	{"kubernetes-ca-cert", "CACert", "the CA of that server, as `PEM` or @FILE"},
-	{"kubernetes-service-account-jwt", "ServiceAccountJWT", "a `JWT` that may review tokens, or @FILE"},
+	{"kubernetes-host", "Host", "`URL` of the Kubernetes API server"},
+	{"kubernetes-ca-cert", "CACert", "CA certificate of the Kubernetes API server, as `PEM` or @FILE"},
+	{"kubernetes-service-account-jwt", "ServiceAccountJWT", "`JWT` with permission to review tokens, or @FILE"},
 }
 
 func editMethod(fs *flag.FlagSet, update bool) edit[client.AuthMethod] {
 	nameFlags(fs)
 	if !update {
-		fs.String("type", "", "its `type`: jwt or kubernetes")
+		fs.String("type", "", "`type` of the auth method: jwt or kubernetes")
 	}
-	fs.String("display-name", "", "a `name` for people")
-	fs.Duration("max-token-ttl", 0, "its tokens expire after this `duration`; 0 means never")
-	fs.String("token-locality", "", "`where` its tokens count: local or global")
-	config := fs.String("config", "", "its settings as `JSON`, or @FILE, or - for the standard input")
+	fs.String("display-name", "", "human-readable `name`")
+	fs.Duration("max-token-ttl", 0, "issued tokens expire after this `duration`; 0 means never")
+	fs.String("token-locality", "", "`scope` of issued tokens: local or global")
+	config := fs.String("config", "", "configuration as `JSON`, @FILE, or - for standard input")
 	for _, o := range kubernetesOptions {
 		fs.String(o.name, "", o.usage)
 	}
@@ -53,14 +53,15 @@ func editMethod(fs *flag.FlagSet, update bool) edit[client.AuthMethod] {
 			"max-token-ttl": &m.MaxTokenTTL, "token-locality": &m.TokenLocality,
 		})
 		if m.Name == "" || m.Type == "" {
-			return usageError("-name and -type are needed")
+			return usageError("-name and -type are required")
 		}
 		m.Config, err = methodConfig(fs, c, cmp.Or(*config, string(m.Config), "{}"))
 		return err
 	}
 }
 
-// methodConfig reads a Config, and puts the options for Kubernetes into it.
+// methodConfig reads an auth method's Config from source and merges the Kubernetes
+// flags into it.
 func methodConfig(fs *flag.FlagSet, c *invocation, source string) (json.RawMessage, error) {
 	text, err := readTextFlag(c, "config", source)
 	if err != nil {
@@ -93,7 +94,7 @@ func formatMethod(m *client.AuthMethod, meta bool) *textBlock {
 	s.addOptional("TokenLocality", m.TokenLocality)
 	s.addStamp(m.Stamp, meta)
 	if m.Config != nil {
-		b, _ := json.MarshalIndent(m.Config, "", "  ") // it was decoded from JSON
+		b, _ := json.MarshalIndent(m.Config, "", "  ") // cannot fail: it was decoded from JSON
 		s.text("Config", string(b))
 	}
 	return s
@@ -107,25 +108,26 @@ var bindingKind = aclKind[client.BindingRule]{
 	reset:   func(b *client.BindingRule) *client.BindingRule { return &client.BindingRule{AuthMethod: b.AuthMethod} },
 	edit:    editBinding, format: formatBinding,
 	aboutCreate: `
-Creates a binding rule, which says what those get who log in with an auth
-method. Without a selector, it applies to all of them.
+Creates a binding rule, which defines the permissions granted by a login with
+an auth method. A rule without a selector applies to every login.
 
     $ praetor acl binding-rule create -method=ci -bind-type=role \
         -bind-name='${value.team}' -selector='value.branch == main'`,
 	aboutUpdate: `
-Changes a binding rule, for future logins. What no option names stays.
+Updates a binding rule. The change affects only future logins. Fields that
+you do not specify are left unchanged.
 
     $ praetor acl binding-rule update -id=0ec1 -bind-name=deploy`,
 }
 
 func editBinding(fs *flag.FlagSet, update bool) edit[client.BindingRule] {
 	if !update {
-		fs.String("method", "", "the `name` of its auth method")
+		fs.String("method", "", "`name` of the auth method")
 	}
-	fs.String("description", "", "a `text` for people")
-	fs.String("selector", "", "an `expression` that the claims must match")
-	fs.String("bind-type", "", "`what` it gives: service (default), node, role, policy or\ntemplated-policy")
-	fs.String("bind-name", "", "the `name` of that; it may have variables such as ${value.team}")
+	fs.String("description", "", "human-readable description `text`")
+	fs.String("selector", "", "`expression` that the JWT's claims must match")
+	fs.String("bind-type", "", "`type` of binding: service (default), node, role, policy or\ntemplated-policy")
+	fs.String("bind-name", "", "`name` to bind to; may contain variables such as ${value.team}")
 	var v client.TemplateVariables
 	variableFlag(fs, "bind-vars", "=", &v)
 	return func(_ context.Context, _ *invocation, b *client.BindingRule) error {
@@ -135,9 +137,9 @@ func editBinding(fs *flag.FlagSet, update bool) edit[client.BindingRule] {
 		b.BindType, b.BindVars = cmp.Or(b.BindType, "service"), cmp.Or(v, b.BindVars)
 		switch {
 		case b.AuthMethod == "":
-			return usageError("-method is needed")
+			return usageError("-method is required")
 		case b.BindName == "":
-			return usageError("-bind-name is needed")
+			return usageError("-bind-name is required")
 		}
 		return nil
 	}

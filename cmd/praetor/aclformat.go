@@ -9,13 +9,13 @@ import (
 	"praetor/internal/acl"
 )
 
-// textBlock is an object as people read it. Scripts cut fields out of it, so labels
-// and columns are Consul's.
+// A textBlock is the human-readable form of an ACL object. Scripts parse it, so the
+// labels and column widths match Consul's.
 type textBlock struct {
-	width int    // of a label with its colon and the spaces after it
-	title string // the label of the field that heads the object in a list; "" for none
+	width int    // label width, including the colon and padding
+	title string // label of the field used as the heading in a list, or ""
 
-	heading string // the value of that field
+	heading string // value of the title field
 	lines   []string
 }
 
@@ -43,7 +43,7 @@ func (s *textBlock) addList(label string, items []string) {
 	}
 }
 
-// text adds a value that has several lines, unless it is empty.
+// addText adds a multiline value, unless it is empty.
 func (s *textBlock) text(label, addText string) {
 	if addText != "" {
 		s.lines = append(append(s.lines, label+":"), strings.Split(strings.TrimRight(addText, "\n"), "\n")...)
@@ -58,7 +58,8 @@ func (s *textBlock) addStamp(st acl.Stamp, meta bool) {
 	}
 }
 
-// print prints the sheet. With an indent, its heading stands above it.
+// print writes the block to w. If indent is not empty, it writes the heading first and
+// indents the other fields below it.
 func (s *textBlock) print(w io.Writer, indent string) {
 	if indent != "" {
 		fmt.Fprintln(w, s.heading+":")
@@ -70,17 +71,17 @@ func (s *textBlock) print(w io.Writer, indent string) {
 	}
 }
 
-// aclPrinter prints objects as -format and -meta say.
+// aclPrinter prints objects according to -format and -meta.
 type aclPrinter[T any] struct {
 	format       func(*T, bool) *textBlock
 	asJSON, meta *bool
 }
 
 func (k aclKind[T]) printer(fs *flag.FlagSet) aclPrinter[T] {
-	return aclPrinter[T]{k.format, formatFlag(fs), fs.Bool("meta", false, "print hash and indexes too")}
+	return aclPrinter[T]{k.format, formatFlag(fs), fs.Bool("meta", false, "also print the hash and Raft indexes")}
 }
 
-// printResult prints what a request has returned, or returns its error.
+// printResult prints the result of a request, or returns err if it is not nil.
 func (p aclPrinter[T]) printResult(c *invocation, v *T, warnings []string, err error) error {
 	if err != nil {
 		return err

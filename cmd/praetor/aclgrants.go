@@ -13,19 +13,19 @@ import (
 	"praetor/api/client"
 )
 
-// listOption collects the options that change one list of a token or a role.
+// listOption collects the flags that modify one list in a token or role.
 type listOption[T any] struct {
 	values, appended []T
-	merge            bool // the plain options add, too
+	merge            bool // append values too, instead of replacing the list
 }
 
-// declare declares an option that can be given several times. With twin, it
-// also declares -append-NAME.
+// declare defines a repeatable flag. If withAppend is true, it also defines
+// -append-NAME.
 func (l *listOption[T]) declare(fs *flag.FlagSet, withAppend bool, name, usage string, parse func(string) (T, error)) {
 	appendTo := func(list *[]T) func(string) error {
 		return func(s string) error {
 			if s == "" {
-				return errors.New("it is empty")
+				return errors.New("the value is empty")
 			}
 			v, err := parse(s)
 			*list = append(*list, v)
@@ -38,10 +38,10 @@ func (l *listOption[T]) declare(fs *flag.FlagSet, withAppend bool, name, usage s
 	}
 }
 
-// apply changes a list. Without options, it stays as it is.
+// apply updates list from the flags. If none were set, list is unchanged.
 func (l *listOption[T]) apply(list *[]T, merge bool) error {
 	if l.values != nil && l.appended != nil {
-		return usageError("one option replaces a list, and its -append- twin adds to it: use one of them")
+		return usageError("cannot combine an option that replaces a list with its -append- form")
 	}
 	if l.values != nil && !merge && !l.merge {
 		*list = nil
@@ -54,13 +54,13 @@ func (l *listOption[T]) apply(list *[]T, merge bool) error {
 	return nil
 }
 
-// linkFlags declares the options that link to policies or to roles.
+// linkFlags defines the flags that attach policies or roles.
 func linkFlags[T any](fs *flag.FlagSet, k aclKind[T], withAppend bool, l *listOption[client.Link]) {
-	l.declare(fs, withAppend, k.word+"-id", "the `ID` of a "+k.word+", or its beginning", func(s string) (client.Link, error) { return client.Link{ID: s}, nil })
-	l.declare(fs, withAppend, k.word+"-name", "the `name` of a "+k.word, func(s string) (client.Link, error) { return client.Link{Name: s}, nil })
+	l.declare(fs, withAppend, k.word+"-id", "`ID` or unique ID prefix of a "+k.word+" to attach", func(s string) (client.Link, error) { return client.Link{ID: s}, nil })
+	l.declare(fs, withAppend, k.word+"-name", "`name` of a "+k.word+" to attach", func(s string) (client.Link, error) { return client.Link{Name: s}, nil })
 }
 
-// resolveLinks replaces the beginnings of IDs by whole ones.
+// resolveLinks expands the ID prefixes in links to full IDs.
 func (k aclKind[T]) resolveLinks(ctx context.Context, c *invocation, links []client.Link) (err error) {
 	for i := 0; i < len(links) && err == nil; i++ {
 		if links[i].ID != "" {
@@ -70,7 +70,7 @@ func (k aclKind[T]) resolveLinks(ctx context.Context, c *invocation, links []cli
 	return err
 }
 
-// grantOptions has the options that tokens and roles share.
+// grantOptions holds the flags that tokens and roles have in common.
 type grantOptions struct {
 	policies  listOption[client.Link]
 	services  listOption[client.ServiceIdentity]
@@ -82,9 +82,9 @@ type grantOptions struct {
 func grantFlags(fs *flag.FlagSet, withAppend bool) *grantOptions {
 	o := new(grantOptions)
 	linkFlags(fs, policyKind, withAppend, &o.policies)
-	o.services.declare(fs, withAppend, "service-identity", "the rights of a service: `NAME[:DC,DC]`", parseServiceIdentity)
-	o.nodes.declare(fs, withAppend, "node-identity", "the rights of an agent: `NODE:DC`", parseNodeIdentity)
-	o.templates.declare(fs, withAppend, "templated-policy", "the `name` of a template, such as builtin/dns", func(s string) (client.TemplatedPolicy, error) {
+	o.services.declare(fs, withAppend, "service-identity", "grant the permissions of a service, as `NAME[:DC,DC]`", parseServiceIdentity)
+	o.nodes.declare(fs, withAppend, "node-identity", "grant the permissions of an agent, as `NODE:DC`", parseNodeIdentity)
+	o.templates.declare(fs, withAppend, "templated-policy", "`name` of a policy template to attach, such as builtin/dns", func(s string) (client.TemplatedPolicy, error) {
 		return client.TemplatedPolicy{TemplateName: s}, nil
 	})
 	variableFlag(fs, "var", ":", &o.variables)
@@ -95,7 +95,7 @@ func (o *grantOptions) apply(ctx context.Context, c *invocation, g *client.Grant
 	if t := &o.templates; o.variables.Name != "" {
 		switch {
 		case len(t.values)+len(t.appended) != 1:
-			return usageError("-var needs exactly one -templated-policy")
+			return usageError("-var requires exactly one -templated-policy")
 		case t.values != nil:
 			t.values[0].TemplateVariables = o.variables
 		default:
@@ -132,19 +132,19 @@ func parseNodeIdentity(s string) (client.NodeIdentity, error) {
 	return client.NodeIdentity{NodeName: name, Datacenter: dc}, nil
 }
 
-// variableFlag declares the option for the only variable that templates have.
+// variableFlag defines the flag that sets "name", the only template variable.
 func variableFlag(fs *flag.FlagSet, option, separator string, v *client.TemplateVariables) {
-	fs.Func(option, "the variable of the template: `name"+separator+"VALUE`", func(s string) error {
+	fs.Func(option, "template variable, as `name"+separator+"VALUE`", func(s string) error {
 		key, value, _ := strings.Cut(s, separator)
 		if !strings.EqualFold(key, "name") || value == "" || v.Name != "" {
-			return fmt.Errorf("expected name%sVALUE, once", separator)
+			return fmt.Errorf("expected name%sVALUE, at most once", separator)
 		}
 		v.Name = value
 		return nil
 	})
 }
 
-// addGrants adds what a token or a role is given.
+// addGrants adds the policies, roles, identities and templates of a token or role.
 func (s *textBlock) addGrants(g client.Grants, roles []client.Link) {
 	link := func(l client.Link) string { return l.ID + " - " + l.Name }
 	scope := func(datacenters []string) string {

@@ -11,29 +11,29 @@ import (
 	"praetor/api/client"
 )
 
-// aclKind describes one kind of object of access control. The commands create,
-// read, update, delete and list are made from it.
+// aclKind describes one kind of ACL object. The create, read, update, delete and list
+// commands are generated from it.
 type aclKind[T any] struct {
-	word    string // of its commands, such as "auth-method"
+	word    string // subcommand name, such as "auth-method"
 	table   func(client.ACL) client.ACLTable[T]
 	id      func(*T) string
-	idFlag  string            // the option for that ID
-	hasName bool              // -name finds one, too
-	aliases map[string]string // words that stand for IDs
-	filters map[string]string // options of list, with their parameters
+	idFlag  string            // name of the flag that takes the ID
+	hasName bool              // objects can also be looked up with -name
+	aliases map[string]string // well-known names, mapped to IDs
+	filters map[string]string // flags of the list command, mapped to query parameters
 
-	// edit declares the options that set fields.
+	// edit defines the flags that set the object's fields.
 	edit func(fs *flag.FlagSet, update bool) edit[T]
-	// reset returns what is left of an object with -no-merge. If it is nil, there
-	// is no such option.
+	// reset returns an object with only the fields that -no-merge preserves. If reset
+	// is nil, there is no -no-merge flag.
 	reset  func(*T) *T
 	format func(v *T, meta bool) *textBlock
 
 	aboutCreate, aboutUpdate string
-	example                  string // options that name one
+	example                  string // example flags that identify an object
 }
 
-// edit changes the fields for which options are given.
+// An edit updates the fields whose flags were set.
 type edit[T any] func(context.Context, *invocation, *T) error
 
 func (k aclKind[T]) commands() []command {
@@ -43,21 +43,24 @@ func (k aclKind[T]) commands() []command {
 func (k aclKind[T]) noun() string { return strings.ReplaceAll(k.word, "-", " ") }
 
 func (k aclKind[T]) command(verb, about string, options func(*flag.FlagSet) action) command {
-	count := " one "
-	if verb == "list" {
-		count = " every "
+	article := " a "
+	switch {
+	case verb == "list":
+		article = " every "
+	case k.word == "auth-method":
+		article = " an "
 	}
-	return command{name: "acl " + k.word + " " + verb, usage: "[options]", synopsis: verb + count + k.noun(), about: about, options: onlyOptions(options)}
+	return command{name: "acl " + k.word + " " + verb, usage: "[options]", synopsis: verb + article + k.noun(), about: about, options: onlyOptions(options)}
 }
 
-// onlyOptions makes a command refuse arguments. The options after one would be
-// ignored, and one of them may limit a right.
+// onlyOptions makes a command reject positional arguments. Flags that follow one would
+// be silently ignored, and an ignored flag might have restricted a permission.
 func onlyOptions(options func(*flag.FlagSet) action) func(*flag.FlagSet) action {
 	return func(fs *flag.FlagSet) action {
 		do := options(fs)
 		return func(ctx context.Context, c *invocation) error {
 			if len(c.args) > 0 {
-				return usageError("it takes only options, and no arguments")
+				return usageError("this command takes options only, not arguments")
 			}
 			return do(ctx, c)
 		}
@@ -93,7 +96,7 @@ func (k aclKind[T]) update() command {
 	return k.command("update", k.aboutUpdate, func(fs *flag.FlagSet) action {
 		find, change, out, replace := k.finder(fs), k.edit(fs, true), k.printer(fs), false
 		if k.reset != nil {
-			fs.BoolVar(&replace, "no-merge", false, "clear what the options do not give")
+			fs.BoolVar(&replace, "no-merge", false, "clear the fields that are not specified")
 		}
 		return func(ctx context.Context, c *invocation) error {
 			v, err := find(ctx, c, client.QueryOptions{})
@@ -136,7 +139,7 @@ func (k aclKind[T]) list() command {
 	return k.command("list", about, func(fs *flag.FlagSet) action {
 		out, filters := k.printer(fs), url.Values{}
 		for option, parameter := range k.filters {
-			fs.Func(option, "only those of this `"+option+"`", func(s string) error { filters.Set(parameter, s); return nil })
+			fs.Func(option, "list only entries for this `"+option+"`", func(s string) error { filters.Set(parameter, s); return nil })
 		}
 		return func(ctx context.Context, c *invocation) error {
 			all, _, err := k.table(c.client.ACL).List(ctx, filters, staleOption(fs))
@@ -148,20 +151,20 @@ func (k aclKind[T]) list() command {
 	})
 }
 
-// finder declares the options that name an object, and returns the function
-// that reads it.
+// finder defines the flags that identify an object, and returns a function that fetches
+// it.
 func (k aclKind[T]) finder(fs *flag.FlagSet) func(context.Context, *invocation, client.QueryOptions) (*T, error) {
 	var id, name string
-	required, usage := "-"+k.idFlag, "its `ID`, or a beginning that no other has"
+	required, usage := "-"+k.idFlag, "`ID` or unique ID prefix of the "+k.noun()
 	if k.idFlag == "name" {
-		usage = "its `name`"
+		usage = "`name` of the " + k.noun()
 	}
 	fs.StringVar(&id, k.idFlag, "", usage)
 	if k.idFlag == "accessor-id" {
-		fs.StringVar(&id, "id", "", "") // the older spelling
+		fs.StringVar(&id, "id", "", "") // legacy spelling
 	}
 	if k.hasName {
-		fs.StringVar(&name, "name", "", "its `name`")
+		fs.StringVar(&name, "name", "", "`name` of the "+k.noun())
 		required += " or -name"
 	}
 	return func(ctx context.Context, c *invocation, o client.QueryOptions) (v *T, err error) {
@@ -173,7 +176,7 @@ func (k aclKind[T]) finder(fs *flag.FlagSet) func(context.Context, *invocation, 
 		case name != "":
 			v, _, err = k.table(c.client.ACL).Named(ctx, name, o)
 		default:
-			err = usageError(required + " is needed")
+			err = usageError(required + " is required")
 		}
 		return v, err
 	}
@@ -181,7 +184,7 @@ func (k aclKind[T]) finder(fs *flag.FlagSet) func(context.Context, *invocation, 
 
 var uuidPattern = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
-// resolveID returns the only ID that begins with prefix.
+// resolveID expands an alias or a unique ID prefix to a full ID.
 func (k aclKind[T]) resolveID(ctx context.Context, c *invocation, prefix string, o client.QueryOptions) (string, error) {
 	switch {
 	case k.aliases[prefix] != "":
@@ -201,18 +204,18 @@ func (k aclKind[T]) resolveID(ctx context.Context, c *invocation, prefix string,
 	}
 	switch len(found) {
 	case 0:
-		return "", fmt.Errorf("no %s has an ID that begins with %q", k.noun(), prefix)
+		return "", fmt.Errorf("no %s matches the ID prefix %q", k.noun(), prefix)
 	case 1:
 		return found[0], nil
 	}
-	return "", fmt.Errorf("more than one %s has an ID that begins with %q: %s, %s", k.noun(), prefix, found[0], found[1])
+	return "", fmt.Errorf("more than one %s matches the ID prefix %q: %s, %s", k.noun(), prefix, found[0], found[1])
 }
 
 func staleOption(fs *flag.FlagSet) client.QueryOptions {
 	return readOptions(fs.Lookup("stale").Value.String() == "true")
 }
 
-// copySetFlags copies the value of each option that is given into its field.
+// copySetFlags copies the value of each flag that was set into its field.
 func copySetFlags(fs *flag.FlagSet, fields map[string]*string) {
 	fs.Visit(func(f *flag.Flag) {
 		if field := fields[f.Name]; field != nil {
@@ -221,10 +224,10 @@ func copySetFlags(fs *flag.FlagSet, fields map[string]*string) {
 	})
 }
 
-// nameFlags declares -description, and -name unless finder has.
+// nameFlags defines -description, and -name unless finder already defined it.
 func nameFlags(fs *flag.FlagSet) {
 	if fs.Lookup("name") == nil {
-		fs.String("name", "", "its `name`")
+		fs.String("name", "", "unique `name`")
 	}
-	fs.String("description", "", "a `text` for people")
+	fs.String("description", "", "human-readable description `text`")
 }

@@ -20,26 +20,26 @@ var policyKind = aclKind[client.Policy]{
 	reset:   func(p *client.Policy) *client.Policy { return &client.Policy{Name: p.Name} },
 	edit:    editPolicy, format: formatPolicy,
 	aboutCreate: `
-Creates a policy: rules with a name, which tokens and roles can be given.
+Creates a policy: a named set of rules to attach to tokens and roles.
 
     $ praetor acl policy create -name=app \
         -rules='key_prefix "app/" { policy = "write" }'`,
 	aboutUpdate: `
-Changes a policy, for all tokens that have it. What no option names stays as
-it is. With -id, -name renames it.
+Updates a policy, which affects every token that uses it. Fields that you do
+not specify are left unchanged. To rename a policy, pass both -id and -name.
 
     $ praetor acl policy update -name=app -rules=@app.hcl`,
 }
 
 func editPolicy(fs *flag.FlagSet, _ bool) edit[client.Policy] {
 	nameFlags(fs)
-	rules := fs.String("rules", "", "the `rules` in HCL or JSON, or @FILE, or - for the standard input")
+	rules := fs.String("rules", "", "`rules` in HCL or JSON, @FILE, or - for standard input")
 	var datacenters listOption[string]
-	datacenters.declare(fs, false, "valid-datacenter", "it counts only in this `datacenter`. Can be given several times", func(s string) (string, error) { return s, nil })
+	datacenters.declare(fs, false, "valid-datacenter", "restrict the policy to this `datacenter`; may be repeated", func(s string) (string, error) { return s, nil })
 	return func(_ context.Context, c *invocation, p *client.Policy) (err error) {
 		copySetFlags(fs, map[string]*string{"name": &p.Name, "description": &p.Description})
 		if p.Name == "" {
-			return usageError("-name is needed")
+			return usageError("-name is required")
 		}
 		if isFlagSet(fs, "rules") {
 			if p.Rules, err = readTextFlag(c, "rules", *rules); err != nil {
@@ -50,12 +50,12 @@ func editPolicy(fs *flag.FlagSet, _ bool) edit[client.Policy] {
 	}
 }
 
-// readTextFlag is readData for an option whose value is a text. It returns the
-// whole text or an error: rules that are cut short may allow more.
+// readTextFlag is like readData, but for a flag whose value is text. It returns an
+// error rather than truncating, because truncated rules might allow more than intended.
 func readTextFlag(c *invocation, option, value string) (string, error) {
 	b, err := readData(value, c.stdin)
 	if len(b) > kv.MaxValue {
-		err = fmt.Errorf("it has more than %d bytes", kv.MaxValue)
+		err = fmt.Errorf("the value is larger than %d bytes", kv.MaxValue)
 	}
 	if err == nil {
 		b, err = textfile.UTF8(b)
@@ -84,12 +84,13 @@ var roleKind = aclKind[client.Role]{
 	reset: func(r *client.Role) *client.Role { return &client.Role{Name: r.Name} },
 	edit:  editRole, format: formatRole,
 	aboutCreate: `
-Creates a role: policies, identities and templates under one name, which
-tokens can be given. These options can be given several times.
+Creates a role: a named set of policies, identities and templates to attach
+to tokens. The options that add these may be repeated.
 
     $ praetor acl role create -name=team -policy-name=app`,
 	aboutUpdate: `
-Adds to a role, for all tokens that have it. With -id, -name renames it.
+Adds policies, identities or templates to a role, which affects every token
+that uses it. To rename a role, pass both -id and -name.
 
     $ praetor acl role update -name=team -service-identity=web`,
 }
@@ -100,7 +101,7 @@ func editRole(fs *flag.FlagSet, update bool) edit[client.Role] {
 	return func(ctx context.Context, c *invocation, r *client.Role) error {
 		copySetFlags(fs, map[string]*string{"name": &r.Name, "description": &r.Description})
 		if r.Name == "" {
-			return usageError("-name is needed")
+			return usageError("-name is required")
 		}
 		return grants.apply(ctx, c, &r.Grants, true)
 	}

@@ -14,9 +14,9 @@ import (
 var templateListCommand = command{
 	name:     "acl templated-policy list",
 	usage:    "[options]",
-	synopsis: "list the templates for policies",
+	synopsis: "list the policy templates",
 	about: `
-Prints the names of the templates, which have the rules for common purposes.
+Lists the built-in policy templates, which provide rules for common uses.
 
     $ praetor acl templated-policy list`,
 	options: onlyOptions(func(fs *flag.FlagSet) action {
@@ -38,14 +38,14 @@ Prints the names of the templates, which have the rules for common purposes.
 var templateReadCommand = command{
 	name:     "acl templated-policy read",
 	usage:    "[options]",
-	synopsis: "read one template",
+	synopsis: "read a policy template",
 	about: `
-Prints what a template is for, and its rules.
+Prints a template's description and rules.
 
     $ praetor acl templated-policy read -name=builtin/dns`,
 	options: onlyOptions(func(fs *flag.FlagSet) action {
-		name := fs.String("name", "", "its `name`")
-		out := aclPrinter[client.PolicyTemplate]{formatTemplate, formatFlag(fs), fs.Bool("meta", false, "print the schema of its variables too")}
+		name := fs.String("name", "", "`name` of the template")
+		out := aclPrinter[client.PolicyTemplate]{formatTemplate, formatFlag(fs), fs.Bool("meta", false, "also print the schema of the template's variables")}
 		return func(ctx context.Context, c *invocation) error {
 			all, err := c.client.ACL.Templates(ctx)
 			t, ok := all[*name]
@@ -74,18 +74,18 @@ func formatTemplate(t *client.PolicyTemplate, meta bool) *textBlock {
 var templatePreviewCommand = command{
 	name:     "acl templated-policy preview",
 	usage:    "[options]",
-	synopsis: "show the policy that a template makes",
+	synopsis: "preview the policy that a template generates",
 	about: `
-Prints the rules that a template gives. It changes nothing.
+Prints the rules that a template generates, without changing anything.
 
     $ praetor acl templated-policy preview -name=builtin/node -var=name:n1`,
 	options: onlyOptions(func(fs *flag.FlagSet) action {
-		name, out := fs.String("name", "", "the `name` of the template"), policyKind.printer(fs)
+		name, out := fs.String("name", "", "`name` of the template"), policyKind.printer(fs)
 		var v client.TemplateVariables
 		variableFlag(fs, "var", ":", &v)
 		return func(ctx context.Context, c *invocation) error {
 			if *name == "" {
-				return usageError("-name is needed")
+				return usageError("-name is required")
 			}
 			p, err := c.client.ACL.Preview(ctx, *name, v)
 			return out.printResult(c, p, nil, err)

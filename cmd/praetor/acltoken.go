@@ -17,15 +17,15 @@ var tokenKind = aclKind[client.Token]{
 	filters: map[string]string{"method": "authmethod", "service": "servicename"},
 	edit:    editToken, format: formatToken,
 	aboutCreate: `
-Creates a token. It needs at least one policy, role, identity or template;
-these options can be given several times. Programs send the SecretID. The
-AccessorID names the token, and is no secret.
+Creates a token with at least one policy, role, identity or template. The
+options that add these may be repeated. Clients authenticate with the
+SecretID. The AccessorID only identifies the token and is not secret.
 
     $ praetor acl token create -description=shop -service-identity=web`,
 	aboutUpdate: `
-Changes a token. An option for policies, roles, identities or templates
-replaces that list; with -append- before its name, it adds to the list.
-What no option names stays as it is.
+Updates a token. An option for policies, roles, identities or templates
+replaces the corresponding list; prefix it with -append- to add to the list
+instead. Fields that you do not specify are left unchanged.
 
     $ praetor acl token update -accessor-id=4d12 -append-policy-name=app`,
 }
@@ -36,16 +36,16 @@ func tokenCommands() []command {
 		k.command("create", k.aboutCreate, createToken),
 		k.command("read", "Prints one token.\n\n    $ praetor acl token read -self -expanded", readToken),
 		k.update(),
-		k.command("clone", "Creates a token with the rights of another.\n\n    $ praetor acl token clone "+k.example, cloneToken),
+		k.command("clone", "Creates a token with the same permissions as an existing one.\n\n    $ praetor acl token clone "+k.example, cloneToken),
 		k.delete(), k.list(),
 	}
 }
 
 func editToken(fs *flag.FlagSet, update bool) edit[client.Token] {
-	fs.String("description", "", "a `text` for people")
+	fs.String("description", "", "human-readable description `text`")
 	grants, roles := grantFlags(fs, update), new(listOption[client.Link])
 	linkFlags(fs, roleKind, update, roles)
-	if update { // the older way to add
+	if update { // legacy alternatives to -append-*
 		fs.BoolVar(&grants.policies.merge, "merge-policies", false, "")
 		fs.BoolVar(&grants.services.merge, "merge-service-identities", false, "")
 		fs.BoolVar(&grants.nodes.merge, "merge-node-identities", false, "")
@@ -62,16 +62,16 @@ func editToken(fs *flag.FlagSet, update bool) edit[client.Token] {
 
 func createToken(fs *flag.FlagSet) action {
 	t, change, out := new(client.Token), editToken(fs, false), tokenKind.printer(fs)
-	fs.StringVar(&t.AccessorID, "accessor", "", "its AccessorID, a `UUID`. Without it: a random one")
-	fs.StringVar(&t.SecretID, "secret", "", "its SecretID, a `UUID`. Without it: a random one")
-	fs.BoolVar(&t.Local, "local", false, "it counts only in this datacenter")
-	ttl := fs.Duration("expires-ttl", 0, "it expires after this `duration`, at least 1m. Without it: never")
+	fs.StringVar(&t.AccessorID, "accessor", "", "`UUID` to use as the AccessorID (default: random)")
+	fs.StringVar(&t.SecretID, "secret", "", "`UUID` to use as the SecretID (default: random)")
+	fs.BoolVar(&t.Local, "local", false, "make the token valid only in this datacenter")
+	ttl := fs.Duration("expires-ttl", 0, "expire the token after this `duration`, at least 1m (default: never)")
 	return func(ctx context.Context, c *invocation) error {
 		if err := change(ctx, c, t); err != nil {
 			return err
 		}
 		if t.Empty() {
-			return usageError("a token needs a policy, a role, an identity or a template")
+			return usageError("a token requires at least one policy, role, identity or template")
 		}
 		stored, warnings, err := c.client.ACL.CreateToken(ctx, t, *ttl)
 		return out.printResult(c, stored, warnings, err)
@@ -80,7 +80,7 @@ func createToken(fs *flag.FlagSet) action {
 
 func cloneToken(fs *flag.FlagSet) action {
 	find, out := tokenKind.finder(fs), tokenKind.printer(fs)
-	description := fs.String("description", "", "a `text` for people. Without it: that of the other token")
+	description := fs.String("description", "", "description `text` (default: the original token's)")
 	return func(ctx context.Context, c *invocation) error {
 		t, err := find(ctx, c, client.QueryOptions{})
 		if err != nil {
@@ -93,8 +93,8 @@ func cloneToken(fs *flag.FlagSet) action {
 
 func readToken(fs *flag.FlagSet) action {
 	find, out := tokenKind.finder(fs), tokenKind.printer(fs)
-	self := fs.Bool("self", false, "the token with which this command asks")
-	expand := fs.Bool("expanded", false, "print its policies and roles too")
+	self := fs.Bool("self", false, "read the token that this command authenticates with")
+	expand := fs.Bool("expanded", false, "also print the token's policies and roles")
 	return func(ctx context.Context, c *invocation) error {
 		accessor, o := client.Self, staleOption(fs)
 		switch {
@@ -105,7 +105,7 @@ func readToken(fs *flag.FlagSet) action {
 			}
 			accessor = t.AccessorID
 		case isFlagSet(fs, "accessor-id") || isFlagSet(fs, "id"):
-			return usageError("-self and -accessor-id exclude each other")
+			return usageError("cannot specify both -self and -accessor-id")
 		case !*expand:
 			t, _, err := c.client.ACL.Tokens.Get(ctx, accessor, o)
 			return out.printResult(c, t, nil, err)

@@ -22,8 +22,8 @@ import (
 	"praetor/internal/server"
 )
 
-// agentCommand runs an agent. It parses its own options, because they are
-// settings of the configuration files too (see runAgent).
+// agentCommand runs an agent. It parses its own flags, because they are also
+// configuration file settings (see runAgent).
 var agentCommand = command{
 	name:     "agent",
 	usage:    "[options]",
@@ -33,10 +33,10 @@ var agentCommand = command{
 	},
 }
 
-// leaveTimeout bounds how long an agent takes to leave the cluster.
+// leaveTimeout limits how long an agent may take to leave the cluster.
 const leaveTimeout = 10 * time.Second
 
-// runAgent runs an agent until it is told to stop.
+// runAgent runs an agent until it is stopped, and returns the exit code.
 func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	files := &configFiles{args: args}
 	cfg, warnings, err := files.load()
@@ -57,14 +57,14 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		log.Warn("agent: " + w)
 	}
 	manager := findSystemd()
-	signals := make(chan os.Signal, 4) // a signal may come before the agent is up
+	signals := make(chan os.Signal, 4) // a signal may arrive before the agent is up
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
-	// When the reader of the log is gone, for example after a restart of
-	// journald, a write to the log must return an error and not end the agent.
-	// signal.Ignore would not do, because script checks would inherit it.
+	// If the log's reader goes away, for example when journald restarts, writing to the
+	// log must return an error instead of killing the agent. signal.Ignore is not an
+	// option, because script checks would inherit the ignored signal.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	adoptsOrphans = false // a watch must not wait for the children of a check
+	adoptsOrphans = false // a watch must not reap a check's child processes
 	apiPipe := newPipe()
 	watches := &watches{log: log, agent: apiPipe.clientConfig()}
 	defer watches.update(nil)
@@ -74,12 +74,12 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		Config: cfg, Version: build, Log: log, Listener: apiPipe,
 		Reload: func() (*config.Config, []string, error) {
 			if err := reopen(); err != nil {
-				log.Warn("agent: the log goes on in the old file", "error", err)
+				log.Warn("agent: cannot reopen the log file; still writing to the old one", "error", err)
 			}
 			return files.load()
 		},
 		Reloaded: func(next *config.Config) {
-			initialWatches.Do(func() {}) // the watches of the start must not replace these
+			initialWatches.Do(func() {}) // keep the startup watches from replacing the reloaded ones
 			level.Set(next.Log.Level)
 			files.setActiveTLS(next.TLS)
 			watches.update(next.Watches)
@@ -91,9 +91,9 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	}
 	defer writePID(cfg.Storage.PIDFile, log)()
 	printBanner(stdout, cfg, a)
-	// The agent answers requests now. Do not wait until it has joined: when a
-	// whole cluster starts, each server would wait for the others until systemd
-	// ends it.
+	// The agent is now serving requests. Report readiness without waiting for it to
+	// join: when a whole cluster starts, each server would otherwise wait for the
+	// others until systemd kills it.
 	manager.notify(log, systemdReady)
 	initialWatches.Do(func() { watches.update(cfg.Watches) })
 	if cfg.Statsd.Address != "" {
@@ -108,8 +108,8 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	return supervise(ctx, cfg, files, a, manager, log, signals, stderr)
 }
 
-// supervise waits for a signal, or until the agent ends by itself. Meanwhile it polls
-// the files, if auto_reload_config is on.
+// supervise waits for a signal or for the agent to exit on its own, and returns the
+// exit code. If auto_reload_config is set, it also polls the files for changes.
 func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *agent.Agent, manager systemd, log *slog.Logger, signals <-chan os.Signal, stderr io.Writer) int {
 	var poll <-chan time.Time
 	if cfg.AutoReload {
@@ -119,13 +119,13 @@ func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *a
 		select {
 		case <-poll:
 			if files.hasStableChange() {
-				log.Info("agent: reloading, because configuration or TLS files have changed")
-				a.AutoReload(ctx) // reports its own failure
+				log.Info("agent: configuration or TLS files changed; reloading")
+				a.AutoReload(ctx) // logs any error itself
 			}
 		case s := <-signals:
 			if s == syscall.SIGHUP {
 				manager.notify(log, systemdReloading, reloadTime())
-				a.Reload(ctx) // reports its own failure
+				a.Reload(ctx) // logs any error itself
 				manager.notify(log, systemdReady)
 				continue
 			}
@@ -141,12 +141,12 @@ func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *a
 			return stopAgent(a, false, log, signals)
 		case <-a.Leaving():
 			manager.notify(log, systemdStopping)
-			log.Info("agent: has left, as it was asked to, and stops")
+			log.Info("agent: left the cluster as requested; stopping")
 			a.Stop()
 			return exitOK
 		case err := <-a.Failed():
 			manager.notify(log, systemdStopping)
-			log.Error("agent: cannot go on", "error", err)
+			log.Error("agent: fatal error", "error", err)
 			fmt.Fprintf(stderr, "praetor agent: %v\n", err)
 			a.Stop()
 			return exitFailed
@@ -154,10 +154,10 @@ func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *a
 	}
 }
 
-// stopAgent stops the agent. If leave is true, the agent first leaves the cluster;
-// another signal interrupts that. It stops in any case. A server that the
-// others need does not leave: it stays a member, like a failed one, and can
-// come back.
+// stopAgent stops the agent. If leave is true, the agent first tries to leave the
+// cluster, which a second signal interrupts. It stops even if leaving fails. A server
+// that is needed for quorum does not leave: it remains a member, like a failed server,
+// and can rejoin later.
 func stopAgent(a *agent.Agent, leave bool, log *slog.Logger, signals <-chan os.Signal) int {
 	if leave {
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
@@ -169,11 +169,11 @@ func stopAgent(a *agent.Agent, leave bool, log *slog.Logger, signals <-chan os.S
 			}
 		}()
 		if err := a.LeaveRaft(ctx, server.SignalLeaveTimeout); err != nil {
-			log.Warn("agent: stops without leaving, and is still a member of the cluster: start it again, or take it out with 'praetor operator raft remove-peer'", "reason", err)
+			log.Warn("agent: stopping without leaving; this server is still a member of the cluster: restart it, or remove it with 'praetor operator raft remove-peer'", "reason", err)
 		} else if err := a.Leave(ctx); err != nil {
-			log.Warn("agent: stops without having left", "error", err)
+			log.Warn("agent: failed to leave the cluster; stopping anyway", "error", err)
 		} else {
-			log.Info("agent: has left the cluster")
+			log.Info("agent: left the cluster")
 		}
 		cancel()
 	}
@@ -182,8 +182,8 @@ func stopAgent(a *agent.Agent, leave bool, log *slog.Logger, signals <-chan os.S
 	return exitOK
 }
 
-// newLog returns the agent's log, its level, which a reload may change, and a
-// function that opens the log file again after another program has moved it.
+// newLog returns the agent's logger, its level (which a reload may change), and a
+// function that reopens the log file after another program has rotated it.
 func newLog(c config.Log, stderr io.Writer) (log *slog.Logger, level *slog.LevelVar, reopen func() error, err error) {
 	w, reopen := stderr, func() error { return nil }
 	if c.File != "" {
@@ -200,14 +200,14 @@ func newLog(c config.Log, stderr io.Writer) (log *slog.Logger, level *slog.Level
 		return slog.New(h), level, reopen, nil
 	}
 	syslogOutput, err := newSyslog("", "", c.Syslog, c.JSON, level)
-	if err != nil { // the agent is worth more than this copy of its log
-		slog.New(h).Warn("agent: nothing goes to syslog", "error", err)
+	if err != nil { // not worth failing startup over
+		slog.New(h).Warn("agent: cannot log to syslog", "error", err)
 		return slog.New(h), level, reopen, nil
 	}
 	return slog.New(slog.NewMultiHandler(h, syslogOutput)), level, reopen, nil
 }
 
-// logHandler writes the lines of the log, one with each call of w.Write.
+// logHandler returns a handler that writes each log line with a single call to w.Write.
 func logHandler(w io.Writer, json bool, level slog.Leveler) slog.Handler {
 	if json {
 		return redact.Handler(telemetry.NewLogJSON(w, level))
@@ -228,8 +228,8 @@ func writePID(path string, log *slog.Logger) (remove func()) {
 	return func() { os.Remove(path) }
 }
 
-// printBanner prints the most important settings. It uses a single write, so that no
-// log line comes between.
+// printBanner prints the most important settings. It uses a single write so that log
+// lines cannot be interleaved with it.
 func printBanner(out io.Writer, cfg *config.Config, a *agent.Agent) {
 	w := new(bytes.Buffer)
 	defer func() { out.Write(w.Bytes()) }()
@@ -238,7 +238,7 @@ func printBanner(out io.Writer, cfg *config.Config, a *agent.Agent) {
 		mode = "server"
 	}
 	if cfg.Storage.Memory {
-		mode += " (all in memory: for development only)"
+		mode += " (in-memory, for development only)"
 	}
 	fmt.Fprintf(w, "==> Praetor agent running!\n")
 	row := func(k string, v any) { fmt.Fprintf(w, "%14s: %v\n", k, v) }
@@ -257,7 +257,7 @@ func printBanner(out io.Writer, cfg *config.Config, a *agent.Agent) {
 	fmt.Fprintln(w)
 }
 
-// httpAddresses returns the addresses and unix sockets of the HTTP API.
+// httpAddresses returns the addresses and Unix sockets on which the HTTP API listens.
 func httpAddresses(cfg *config.Config) []string {
 	var addrs []string
 	for _, a := range cfg.HTTPListen() {

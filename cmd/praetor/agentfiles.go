@@ -14,23 +14,23 @@ import (
 	"praetor/internal/agent/config"
 )
 
-// filePollInterval is the polling interval of auto_reload_config. A change must also be
-// this old, so that a certificate and its key are read together.
+// filePollInterval is the polling interval for auto_reload_config. A change must also
+// be stable for this long, so that a certificate and its key are reloaded together.
 const filePollInterval = time.Second
 
-// configFiles loads an agent's configuration, and detects when a load would read
-// something else than the last one did. It compares contents, because a swapped
-// symbolic link or a copy can keep the modification time.
+// configFiles loads an agent's configuration and detects when the files have changed
+// since the last load. It compares contents, because swapping a symbolic link or
+// copying a file can preserve the modification time.
 type configFiles struct {
-	args []string // of the agent command
+	args []string // arguments of the agent command
 
 	mu     sync.Mutex
-	loaded fileDigests // what the last load read, whether or not it succeeded
-	polled fileDigests // what the last poll found
-	tls    config.TLS  // in force; a reload may have rejected that of the last load
+	loaded fileDigests // inputs of the last load, even if it failed
+	polled fileDigests // inputs at the last poll
+	tls    config.TLS  // settings in use; the last loaded ones may have been rejected
 }
 
-// A fileInput is something that a load or a TLS reload reads.
+// A fileInput is a file or directory that a load or a TLS reload reads.
 type fileInput struct {
 	path string
 	kind inputKind
@@ -49,7 +49,8 @@ type (
 	fileDigests map[fileInput]fileDigest
 )
 
-// digestOf includes whether the read failed, so that a repaired permission is a change.
+// digestOf hashes content. A failed read yields the zero digest, so fixing a file's
+// permissions counts as a change.
 func digestOf(content []byte, err error) fileDigest {
 	if err != nil {
 		return fileDigest{}
@@ -57,7 +58,7 @@ func digestOf(content []byte, err error) fileDigest {
 	return sha256.Sum256(content)
 }
 
-// load loads the configuration and records what it has read.
+// load loads the configuration and records the digests of the files it read.
 func (f *configFiles) load() (*config.Config, []string, error) {
 	read, env := fileDigests{}, config.OS()
 	env.ReadFile = func(name string) ([]byte, error) {
@@ -79,7 +80,8 @@ func (f *configFiles) load() (*config.Config, []string, error) {
 	if err == nil {
 		ports = append(ports, cfg.TLS.RPC, cfg.TLS.HTTPS)
 	}
-	// The agent reads these files later. A change in between causes one more reload.
+	// The agent reads these files later. If one changes before then, the only cost is
+	// an extra reload.
 	for _, p := range ports {
 		for _, in := range []fileInput{{p.CAFile, fileContent}, {p.CertFile, fileContent}, {p.KeyFile, fileContent}, {p.CAPath, treeContent}} {
 			if in.path != "" {
@@ -93,16 +95,16 @@ func (f *configFiles) load() (*config.Config, []string, error) {
 	return cfg, warnings, err
 }
 
-// setActiveTLS records the TLS settings that the agent uses.
+// setActiveTLS records the TLS settings that the agent is using.
 func (f *configFiles) setActiveTLS(t config.TLS) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.tls = t
 }
 
-// hasStableChange polls the files. It reports whether they differ from the last load and
-// are the same as at the previous poll. A failed load is therefore repeated only after
-// another change.
+// hasStableChange polls the files and reports whether they differ from the last load
+// but are unchanged since the previous poll. A failed load is therefore retried only
+// after another change.
 func (f *configFiles) hasStableChange() bool {
 	f.mu.Lock()
 	loaded := f.loaded
@@ -114,7 +116,7 @@ func (f *configFiles) hasStableChange() bool {
 			continue
 		}
 		changed = true
-		if in.kind == dirListing { // a new file must settle too
+		if in.kind == dirListing { // new files must be stable too
 			names, _ := config.OS().ReadDir(in.path)
 			for _, name := range configNames(names) {
 				added := fileInput{filepath.Join(in.path, name), fileContent}
@@ -129,7 +131,7 @@ func (f *configFiles) hasStableChange() bool {
 	return changed && stable
 }
 
-// digest reads the input.
+// digest reads the input and returns its digest.
 func (in fileInput) digest() fileDigest {
 	switch {
 	case in.kind == dirListing:
@@ -158,7 +160,7 @@ func listingDigest(names []string, err error) fileDigest {
 	return digestOf(fmt.Appendf(nil, "%q", configNames(names)), err)
 }
 
-// configNames leaves out the names that a load ignores, such as an editor's backups.
+// configNames filters out the file names that a load ignores, such as editor backups.
 func configNames(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return filepath.Ext(name) != ".json" && filepath.Ext(name) != ".hcl"

@@ -8,8 +8,8 @@ import (
 	"praetor/api/client"
 )
 
-// pipe is a listener inside of the process. Watches and the reports to statsd
-// ask their agent through it, so they need neither a port nor a certificate.
+// pipe is an in-process listener. Watches and the statsd reporter use it to reach the
+// agent's API without a port or a certificate.
 type pipe struct {
 	conns chan net.Conn
 	open  context.Context
@@ -52,7 +52,7 @@ func (p *pipe) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	}
 }
 
-// clientConfig returns the settings of a client that asks through the pipe.
+// clientConfig returns the configuration for a client that connects through the pipe.
 func (p *pipe) clientConfig() client.Config {
 	return client.Config{
 		Address:    "unix://pipe",

@@ -11,23 +11,24 @@ import (
 	"praetor/internal/agent/telemetry"
 )
 
-// statsdInterval is the time between two reports to statsd, as in Consul.
+// statsdInterval is the interval between reports to statsd, as in Consul.
 const statsdInterval = 10 * time.Second
 
-// maxDatagram is how much statsd gets in one packet. It fits everywhere.
+// maxDatagram is the maximum size of a statsd packet, in bytes. It fits within common
+// MTUs.
 const maxDatagram = 1400
 
-// reportToStatsd sends the agent's metrics to statsd at each tick, until ctx
-// ends. It reads them from the agent's own API.
+// reportToStatsd reads the agent's metrics from its API and sends them to statsd on
+// each tick, until ctx is done.
 func reportToStatsd(ctx context.Context, cfg config.Statsd, node string, agent client.Config, ticks <-chan time.Time, log *slog.Logger) {
 	c, err := client.New(agent)
 	if err != nil {
-		log.Error("agent: nothing goes to statsd", "error", err)
+		log.Error("agent: cannot report to statsd", "error", err)
 		return
 	}
 	conn, err := net.Dial("udp", cfg.Address)
 	if err != nil {
-		log.Error("agent: nothing goes to statsd", "address", cfg.Address, "error", err)
+		log.Error("agent: cannot report to statsd", "address", cfg.Address, "error", err)
 		return
 	}
 	defer conn.Close()
@@ -43,13 +44,13 @@ func reportToStatsd(ctx context.Context, cfg config.Statsd, node string, agent c
 		}
 		m, err := c.Agent.Metrics(ctx)
 		if err != nil {
-			log.Debug("agent: no report to statsd", "error", err)
+			log.Debug("agent: cannot read metrics; skipping a statsd report", "error", err)
 			continue
 		}
 		var packet []byte
 		for _, line := range s.Lines(m) {
 			if len(packet)+len(line) > maxDatagram {
-				_, _ = conn.Write(packet) // nobody may listen, and later somebody
+				_, _ = conn.Write(packet) // statsd may not be listening yet
 				packet = packet[:0]
 			}
 			packet = append(append(packet, line...), '\n')

@@ -19,11 +19,11 @@ import (
 	"praetor/internal/lib/redact"
 )
 
-// watches runs the watches in an agent's configuration. They ask the agent over
-// HTTP, as the watch command does.
+// watches runs the watches in an agent's configuration. Like the watch command, they
+// query the agent over HTTP.
 type watches struct {
 	log   *slog.Logger
-	agent client.Config // leads to the agent's API
+	agent client.Config // for connecting to the agent's API
 
 	mu      sync.Mutex
 	running []runningWatch
@@ -32,11 +32,12 @@ type watches struct {
 type runningWatch struct {
 	def    config.Watch
 	cancel context.CancelFunc
-	done   chan struct{} // closed when the watch and its handler have ended
+	done   chan struct{} // closed when the watch and its handler have exited
 }
 
-// update makes list the set of running watches. A watch that is unchanged keeps
-// running, because a new one would call its handler again and replay old events.
+// update starts and stops watches so that exactly those in list are running. Unchanged
+// watches keep running, because restarting one would call its handler again and replay
+// old events.
 func (w *watches) update(list []config.Watch) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -68,7 +69,7 @@ func (w *watches) update(list []config.Watch) {
 	}
 }
 
-// watch runs one watch until ctx ends. A handler that fails is run again after
+// watch runs one watch until ctx is done. If the handler fails, it still runs again on
 // the next change.
 func (w *watches) watch(ctx context.Context, def config.Watch) {
 	log := w.log.With("type", def.Type)
@@ -76,7 +77,7 @@ func (w *watches) watch(ctx context.Context, def config.Watch) {
 	agent.Token, agent.Datacenter = def.Token, def.Datacenter
 	c, err := client.New(agent)
 	if err != nil {
-		log.Error("agent: a watch does not run", "error", err)
+		log.Error("agent: cannot start a watch", "error", err)
 		return
 	}
 	o := watchOptions{
@@ -86,23 +87,23 @@ func (w *watches) watch(ctx context.Context, def config.Watch) {
 	o.read.Filter = def.Filter
 	read, err := o.reader(c)
 	if err != nil {
-		log.Error("agent: a watch does not run", "error", err)
+		log.Error("agent: cannot start a watch", "error", err)
 		return
 	}
-	denied := "" // the last rejection that was logged
+	denied := "" // last permission error logged
 	for s, err := range o.states(ctx, read) {
 		var output prefixBuffer
 		if err == nil && denied != "" {
 			denied = ""
-			log.Info("agent: a watch that was denied can read again")
+			log.Info("agent: a previously denied watch has access again")
 		}
 		switch e, _ := errors.AsType[*client.Error](err); {
 		case e != nil && e.Status == http.StatusForbidden && e.Message != denied:
 			denied = e.Message
-			log.Warn("agent: a watch is denied, and does not fire until its token may read", "error", err)
+			log.Warn("agent: a watch is denied access and will not fire until its token has read permission", "error", err)
 			continue
 		case err != nil:
-			log.Debug("agent: a watch cannot read, and tries again", "error", err)
+			log.Debug("agent: watch query failed; retrying", "error", err)
 			continue
 		case def.HTTP.URL != "":
 			err = withHostOnly(def.HTTP.URL, sendWebhook(ctx, def.HTTP, s))
@@ -113,14 +114,14 @@ func (w *watches) watch(ctx context.Context, def config.Watch) {
 		}
 		redacted := watchSecrets(def).HideTruncated(string(output))
 		if err != nil && ctx.Err() == nil {
-			log.Error("agent: the handler of a watch failed", "error", err, "output", redacted)
+			log.Error("agent: watch handler failed", "error", err, "output", redacted)
 		} else {
-			log.Debug("agent: the handler of a watch has run", "output", redacted)
+			log.Debug("agent: watch handler finished", "output", redacted)
 		}
 	}
 }
 
-// watchSecrets returns the secrets that the command of a watch may print.
+// watchSecrets returns the secrets that a watch's command might print.
 func watchSecrets(def config.Watch) *redact.Secrets {
 	s := new(redact.Secrets)
 	s.Add(def.Token)
@@ -129,8 +130,8 @@ func watchSecrets(def config.Watch) *redact.Secrets {
 	return s
 }
 
-// withHostOnly names the host in the error of a watch's request, and removes the
-// URL: the path of a webhook is often its credential.
+// withHostOnly replaces the URL in a webhook error with just its host, because a
+// webhook's path is often its credential.
 func withHostOnly(address string, err error) error {
 	if err == nil {
 		return nil
@@ -145,7 +146,7 @@ func withHostOnly(address string, err error) error {
 	return fmt.Errorf("request to %s: %w", u.Host, err)
 }
 
-// prefixBuffer keeps the first 4096 bytes that are written to it.
+// prefixBuffer retains the first 4096 bytes written to it and discards the rest.
 type prefixBuffer []byte
 
 func (b *prefixBuffer) Write(p []byte) (int, error) {
@@ -153,7 +154,7 @@ func (b *prefixBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// sendWebhook sends a view to the address of a watch.
+// sendWebhook sends a watch's state to its HTTP handler.
 func sendWebhook(ctx context.Context, hook config.WatchRequest, s watchState) error {
 	b, err := s.json()
 	if err != nil {

@@ -44,10 +44,10 @@ func TestConfiguredWatchesRun(t *testing.T) {
 	p := startSingleServer(t, "-config-file="+filepath.Join(dir, "w.json"))
 	awaitFile("first", "null")
 	p.mustDo(200, "PUT", "/v1/kv/a", "1")
-	awaitFile("first", `"Value":"MQ=="`) // although the command failed the first time
+	awaitFile("first", `"Value":"MQ=="`) // runs again even though it failed the first time
 	for body := ""; !strings.Contains(body, "MQ=="); {
 		if body = <-got; !strings.HasPrefix(body, "watch") {
-			t.Errorf("the request has not the configured header: %q", body)
+			t.Errorf("request is missing the configured header: %q", body)
 		}
 	}
 	write("second")

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// backgroundCmd is a command that runs in the background.
+// backgroundCmd is a praetor command that runs in the background.
 type backgroundCmd struct {
 	cmd  *exec.Cmd
 	out  output
@@ -22,7 +22,7 @@ func startBackground(t testing.TB, args ...string) *backgroundCmd {
 	return r
 }
 
-// newBackgroundCmd is background before the start.
+// newBackgroundCmd is like startBackground but does not start the command.
 func newBackgroundCmd(t testing.TB, args ...string) *backgroundCmd {
 	t.Helper()
 	r := &backgroundCmd{cmd: exec.Command(binaryPath(t), args...), done: make(chan struct{})}
@@ -39,14 +39,14 @@ func (r *backgroundCmd) start(t testing.TB) {
 	t.Cleanup(func() { _ = r.cmd.Process.Signal(syscall.SIGTERM); <-r.done })
 }
 
-// wait waits for the command to end and returns its exit code.
+// wait waits for the command to exit and returns its exit code.
 func (r *backgroundCmd) wait(t testing.TB) int {
 	t.Helper()
 	select {
 	case <-r.done:
 		return r.cmd.ProcessState.ExitCode()
 	case <-time.After(hangTimeout):
-		t.Fatalf("%v runs on after %v: %s", r.cmd.Args, hangTimeout, &r.out)
+		t.Fatalf("%v is still running after %v: %s", r.cmd.Args, hangTimeout, &r.out)
 		return -1
 	}
 }

@@ -17,7 +17,8 @@ import (
 	"praetor/api"
 )
 
-// Bad input gets a clear error that says what to do, and changes nothing.
+// These tests check that bad input produces a clear, actionable error and changes
+// nothing.
 
 func startDevAgent(t *testing.T, extraArgs ...string) *process {
 	t.Helper()
@@ -57,7 +58,7 @@ func TestBadRequests(t *testing.T) {
 	} {
 		a := p.mustDo(tc.status, tc.method, tc.path, tc.body)
 		if !strings.Contains(strings.ToLower(a.body), strings.ToLower(tc.want)) {
-			t.Errorf("%s %s: %q does not say %q", tc.method, tc.path, a.body, tc.want)
+			t.Errorf("%s %s: body = %q, want it to contain %q", tc.method, tc.path, a.body, tc.want)
 		}
 		switch {
 		case tc.status == 405 && a.header.Get("Allow") == "":
@@ -68,11 +69,11 @@ func TestBadRequests(t *testing.T) {
 	}
 	after := p.mustDo(200, "GET", "/v1/kv/there", "")
 	if after.header.Get("X-Consul-Index") != before {
-		t.Errorf("a refused request changed something: index %s, before %s", after.header.Get("X-Consul-Index"), before)
+		t.Errorf("a rejected request changed the state: index = %s, want %s", after.header.Get("X-Consul-Index"), before)
 	}
 }
 
-// TestAgentStartupErrors collects what keeps an agent from starting.
+// TestAgentStartupErrors covers the conditions that prevent an agent from starting.
 func TestAgentStartupErrors(t *testing.T) {
 	t.Parallel()
 	p := startDevAgent(t)
@@ -99,7 +100,7 @@ func TestAgentStartupErrors(t *testing.T) {
 		{"port in use", []string{"-dev", "-bind=" + p.ip, "-client=" + p.ip}, []string{p.ip, "in use", "-serf-lan-port"}},
 		{"HTTP port in use", []string{"-dev", "-bind=" + ips[1], "-client=" + p.ip}, []string{p.ip + ":8500", "in use", "-http-port"}},
 		{"data directory in use", append(second, "-data-dir="+usedDir), []string{usedDir, "in use by another process"}},
-		{"copy of a data directory", append(second, "-data-dir="+copied, "-join="+holder.ip), []string{"holder", holder.ip, "copies of one data directory"}},
+		{"copy of a data directory", append(second, "-data-dir="+copied, "-join="+holder.ip), []string{"holder", holder.ip, "copies of the same data directory"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			q := start(t, ips[1], tc.args...)
@@ -108,7 +109,7 @@ func TestAgentStartupErrors(t *testing.T) {
 			}
 			for _, s := range tc.want {
 				if !strings.Contains(q.out.String(), s) {
-					t.Errorf("the refusal does not say %q:\n%s", s, q.out)
+					t.Errorf("output does not contain %q:\n%s", s, q.out)
 				}
 			}
 		})
@@ -132,8 +133,8 @@ func TestCommandWithUnreachableAgent(t *testing.T) {
 	}
 }
 
-// TestGarbageOnEveryPort sends random bytes to all ports of its own agent,
-// which must then still work.
+// TestGarbageOnEveryPort sends random bytes to every port of an agent that it starts,
+// and checks that the agent still works.
 func TestGarbageOnEveryPort(t *testing.T) {
 	t.Parallel()
 	p := startDevAgent(t)
@@ -172,7 +173,7 @@ func TestGarbageOnEveryPort(t *testing.T) {
 		t.Errorf("members: %v", ms)
 	}
 	if strings.Contains(p.out.String(), "panic") {
-		t.Error("something panicked")
+		t.Error("the agent logged a panic")
 	}
 }
 
@@ -197,7 +198,7 @@ func TestHelpAndSuggestions(t *testing.T) {
 	for _, c := range []string{"agent", "members", "join", "leave", "kv get", "kv put", "kv delete", "catalog nodes", "catalog services", "info", "version", "validate"} {
 		first, _, _ := strings.Cut(c, " ")
 		if !strings.Contains(out, first) {
-			t.Errorf("praetor -h does not name %s", first)
+			t.Errorf("praetor -h does not mention %s", first)
 		}
 		help, stderr, code := cli(t, append(strings.Fields(c), "-h")...)
 		if code != 0 || !strings.Contains(help, "Usage: praetor "+c) || len(help) < 80 {
@@ -209,8 +210,8 @@ func TestHelpAndSuggestions(t *testing.T) {
 	}
 }
 
-// TestFullDisk fills a small file system with the log, if this process is
-// allowed to make one.
+// TestFullDisk fills a small file system with the Raft log. It is skipped if the
+// process cannot mount one.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	dir := mountSmallDisk(t, "40m")
@@ -229,35 +230,35 @@ func TestFullDisk(t *testing.T) {
 		t.Fatalf("%d writes of 400 KiB were acknowledged on 40 MiB", acked)
 	}
 	if code := p.wait(); code != 1 || !strings.Contains(p.out.String(), "no space left") {
-		t.Errorf("exit %d; the log does not say that the disk is full:\n%s", code, p.out)
+		t.Errorf("exit %d; want exit 1 and a full disk error in the log:\n%s", code, p.out)
 	}
 	growDisk(t, dir, "400m")
 	p.run()
 	p.ready()
 	if keys := get[[]string](p, "/v1/kv/full/?keys"); len(keys) < acked {
-		t.Errorf("%d of %d acknowledged writes are there", len(keys), acked)
+		t.Errorf("only %d of %d acknowledged writes survived", len(keys), acked)
 	}
 	if got := p.mustDo(200, "GET", fmt.Sprintf("/v1/kv/full/%03d?raw", acked-1), ""); !bytes.Equal([]byte(got.body), []byte(value)) {
-		t.Error("the last acknowledged value is not what was written")
+		t.Error("the last acknowledged value differs from what was written")
 	}
 }
 
-// An agent may replace a dead machine with the same name, which counts as
-// failed only later. So it must say that the name is taken, and try again.
+// An agent may be replacing a dead machine with the same name that has not been marked
+// as failed yet. It must therefore log the name conflict and keep retrying.
 func TestAgentRetriesJoinAfterNameConflict(t *testing.T) {
 	t.Parallel()
 	holder := startSingleServer(t, "-node=holder")
 	ip := reserveAddrs(t, 1)[0]
 	p := start(t, ip, "-node=holder", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+holder.ip, "-retry-interval=1s")
 	p.awaitOutput("the name belongs to node")
-	p.awaitOutput("give this agent another one with -node")
+	p.awaitOutput("choose a different name with -node")
 	holder.awaitMemberCount(1)
 	holder.kill()
 	holder.args = append(holder.args, "-node=server")
 	holder.run()
 	eventually(t, func() string {
 		if got := memberNames(p, "", api.MemberAlive); !slices.Equal(got, []string{"holder", "server"}) {
-			return fmt.Sprint("it sees ", got)
+			return fmt.Sprint("live members: ", got)
 		}
 		return ""
 	})

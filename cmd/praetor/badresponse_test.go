@@ -11,16 +11,16 @@ import (
 	"testing"
 )
 
-// badResponses are answers that end too early. No command may treat one of them as a
-// success.
+// badResponses produce failed, truncated or unrelated responses. No command may treat
+// any of them as success.
 var badResponses = map[string]http.HandlerFunc{
-	"an error":  func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "No cluster leader", 500) },
-	"no answer": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
-	"half an answer": func(w http.ResponseWriter, _ *http.Request) {
+	"an error":    func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "No cluster leader", 500) },
+	"no response": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+	"a truncated response": func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "100")
 		_, _ = w.Write([]byte("true"))
 	},
-	"half an answer of unknown length": func(w http.ResponseWriter, _ *http.Request) {
+	"a truncated response of unknown length": func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte("true"))
 		_ = http.NewResponseController(w).Flush()
 		panic(http.ErrAbortHandler)
@@ -32,8 +32,8 @@ var badResponses = map[string]http.HandlerFunc{
 		}
 		http.Redirect(w, r, "/login", http.StatusMovedPermanently)
 	},
-	"an empty answer": func(http.ResponseWriter, *http.Request) {}, // as from agents of the first release
-	"somebody's page": func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<html>log in")) },
+	"an empty response":     func(http.ResponseWriter, *http.Request) {}, // as sent by agents of the first release
+	"an unrelated web page": func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<html>log in")) },
 }
 
 func TestNoCommandTreatsBadResponseAsSuccess(t *testing.T) {
@@ -62,8 +62,8 @@ func TestNoCommandTreatsBadResponseAsSuccess(t *testing.T) {
 		{"snapshot", "save", filepath.Join(dir, "x.snap")}, {"snapshot", "restore", keys}, {"info"}, {"reload"},
 	} {
 		for name, handler := range badResponses {
-			if name == "an empty answer" && !slices.Contains([]string{"kv", "session", "event"}, args[0]) {
-				continue // agents have nothing to say to many
+			if name == "an empty response" && !slices.Contains([]string{"kv", "session", "event"}, args[0]) {
+				continue // an empty response is valid for many other commands
 			}
 			s := httptest.NewServer(handler)
 			var out, stderr bytes.Buffer

@@ -17,7 +17,7 @@ var catalogDatacentersCommand = command{
 	usage:    "[options]",
 	synopsis: "list the known datacenters",
 	about: `
-Lists the names of all datacenters that the agent knows of.
+Lists all datacenters known to the agent.
 
     $ praetor catalog datacenters
     dc1`,
@@ -40,8 +40,8 @@ var catalogNodesCommand = command{
 	usage:    "[options]",
 	synopsis: "list the nodes in the catalog",
 	about: `
-Lists the nodes that are registered in the catalog: the members of the
-cluster, and what was registered from outside.
+Lists the nodes in the catalog: the members of the cluster, and any external
+nodes that were registered through the API.
 
     $ praetor catalog nodes
     Node  ID        Address    DC
@@ -51,10 +51,10 @@ cluster, and what was registered from outside.
     $ praetor catalog nodes -service=web -near=_agent
     $ praetor catalog nodes -node-meta=rack=7 -filter='Meta.os != "linux"'`,
 	options: func(fs *flag.FlagSet) action {
-		detailed := fs.Bool("detailed", false, "show whole IDs, tagged addresses and metadata")
-		service := fs.String("service", "", "only nodes with an instance of the service of that `name`")
+		detailed := fs.Bool("detailed", false, "show full IDs, tagged addresses and metadata")
+		service := fs.String("service", "", "list only nodes that run the service with this `name`")
 		o := listFlags(fs)
-		fs.StringVar(&o.Near, "near", "", "sort by the round trip from this `node`; _agent is the agent's")
+		fs.StringVar(&o.Near, "near", "", "sort by round-trip time from this `node`; _agent means the agent's\nown node")
 		stale := staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			if err := o.finish(c, *stale); err != nil {
@@ -71,7 +71,7 @@ func catalogNodes(ctx context.Context, c *invocation, service string, detailed b
 		return err
 	}
 	if service != "" {
-		o.Filter = "" // the filter is for nodes, not for instances
+		o.Filter = "" // the filter applies to nodes, not instances
 		instances, _, err := c.client.Catalog.Service(ctx, service, "", o)
 		if err != nil {
 			return err
@@ -106,14 +106,14 @@ var catalogServicesCommand = command{
 	usage:    "[options]",
 	synopsis: "list the services in the catalog",
 	about: `
-Lists the names of all services that have an instance, whatever its health.
+Lists every service that has at least one instance, healthy or not.
 
     $ praetor catalog services -tags
     consul
     web     primary,v1`,
 	options: func(fs *flag.FlagSet) action {
 		tags := fs.Bool("tags", false, "show the tags of each service")
-		node := fs.String("node", "", "only services on the node of that `name`")
+		node := fs.String("node", "", "list only services on the node with this `name`")
 		o := listFlags(fs)
 		stale := staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
@@ -147,14 +147,15 @@ func catalogServices(ctx context.Context, c *invocation, node string, tags bool,
 	return nil
 }
 
-// listServices returns the names and tags of all services, or of those on a node.
+// listServices returns the names and tags of the services on node, or of all services
+// if node is "".
 func listServices(ctx context.Context, c *invocation, node string, o client.QueryOptions) (map[string][]string, error) {
 	if node == "" {
 		services, _, err := c.client.Catalog.Services(ctx, o)
 		return services, err
 	}
 	if len(o.NodeMeta) > 0 {
-		return nil, usageError("-node and -node-meta are given, and one of them may be")
+		return nil, usageError("cannot specify both -node and -node-meta")
 	}
 	nodeServices, _, err := c.client.Catalog.Node(ctx, node, o)
 	if err != nil || nodeServices == nil {
@@ -171,9 +172,9 @@ func listServices(ctx context.Context, c *invocation, node string, o client.Quer
 	return services, nil
 }
 
-// staleFlag declares -stale.
+// staleFlag defines -stale.
 func staleFlag(fs *flag.FlagSet) *bool {
-	return fs.Bool("stale", false, "take the answer of any server, however old;\nworks without a leader too")
+	return fs.Bool("stale", false, "allow any server to respond, possibly with stale data; works even\nwithout a leader")
 }
 
 func readOptions(stale bool) client.QueryOptions {
@@ -183,19 +184,19 @@ func readOptions(stale bool) client.QueryOptions {
 	return client.QueryOptions{}
 }
 
-// listOptions has the options of a command that lists things.
+// listOptions holds the flags of the catalog's list commands.
 type listOptions struct{ client.QueryOptions }
 
-// listFlags declares -filter and -node-meta.
+// listFlags defines -filter and -node-meta.
 func listFlags(fs *flag.FlagSet) *listOptions {
 	o := new(listOptions)
 	filterFlag(fs, &o.Filter)
-	fs.Var((*repeatedPairs)(&o.NodeMeta), "node-meta", "only nodes with this metadata, `KEY=VALUE`; may be repeated")
+	fs.Var((*repeatedPairs)(&o.NodeMeta), "node-meta", "include only nodes with this `KEY=VALUE` metadata; may be repeated")
 	return o
 }
 
-// finish completes the options after they were parsed. These commands have no
-// arguments.
+// finish completes the options after flag parsing. It rejects positional arguments,
+// which the list commands do not take.
 func (o *listOptions) finish(c *invocation, stale bool) error {
 	if err := noArguments(c); err != nil {
 		return err
@@ -204,12 +205,12 @@ func (o *listOptions) finish(c *invocation, stale bool) error {
 	return readFilter(c, &o.Filter)
 }
 
-// filterFlag declares -filter.
+// filterFlag defines -filter.
 func filterFlag(fs *flag.FlagSet, filter *string) {
-	fs.StringVar(filter, "filter", "", "only what meets the `expression`; @FILE reads it from a file, and\n- from the standard input")
+	fs.StringVar(filter, "filter", "", "include only results that match this `expression`; use @FILE to read\nit from a file, or - for standard input")
 }
 
-// readFilter reads the expression if the filter is @FILE or -.
+// readFilter replaces a filter of @FILE or - with the expression read from that source.
 func readFilter(c *invocation, filter *string) error {
 	if *filter != "-" && !strings.HasPrefix(*filter, "@") {
 		return nil

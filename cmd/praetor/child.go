@@ -15,30 +15,30 @@ import (
 	"praetor/api/client"
 )
 
-// childGrace is the time between SIGTERM and SIGKILL for a command.
+// childGrace is the time between sending SIGTERM and SIGKILL to a child process.
 const childGrace = 5 * time.Second
 
-// child is a command that runs while a lock is held. It has its own process
-// group, so that all processes that it starts end with it.
+// child is a command that runs while a lock is held. It gets its own process group, so
+// that the processes it starts can be killed along with it.
 type child struct {
 	argv         []string
 	shell, stdin bool
-	ignored      []os.Signal // signals that this process ignores, and the command must not
+	ignored      []os.Signal // ignored by this process, but not to be ignored by the command
 	streams      streams
 }
 
-// childError is the error of a command that has ended with a failure.
+// childError reports that a child process exited unsuccessfully.
 type childError struct{ err error }
 
 func (f *childError) Error() string { return "the command failed: " + f.err.Error() }
 
-// run runs the command until it ends. It ends the command when ctx ends,
-// because this process was interrupted, or when held ends, because the lock is
-// lost. It returns when no process of the command's group runs any more.
+// run runs the command to completion. It terminates the command early if ctx is done
+// (this process was interrupted) or held is done (the lock was lost), and then returns
+// only after killing the command's whole process group.
 func (ch *child) run(ctx, held context.Context) error {
-	// The kernel kills the command when the thread that started it ends. So
-	// this thread must live as long as the process. If the process dies, the
-	// lock is lost, and the command must not go on.
+	// The kernel kills the command when the thread that started it exits, so that
+	// thread must stay alive. If this process dies, the lock is lost and the command
+	// must not keep running.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	argv := ch.argv
@@ -50,11 +50,11 @@ func (ch *child) run(ctx, held context.Context) error {
 	cmd.Stdout, cmd.Stderr = ch.streams.stdout, ch.streams.stderr
 	if ch.stdin {
 		if err := passInput(cmd, ch.streams.stdin); err != nil {
-			return fmt.Errorf("pass the input to the command: %w", err)
+			return fmt.Errorf("pass standard input to the command: %w", err)
 		}
 	}
 	cmd.SysProcAttr = processGroupAttr()
-	cmd.WaitDelay = childGrace // do not wait longer for processes that have inherited the output
+	cmd.WaitDelay = childGrace // limit the wait for descendants that inherited the output
 	if err := ch.start(cmd); err != nil {
 		return fmt.Errorf("start the command: %w", err)
 	}
@@ -78,9 +78,8 @@ func (ch *child) run(ctx, held context.Context) error {
 	return nil
 }
 
-// start starts the command. The command would inherit ignored signals. So start
-// handles them for a moment instead, which has no effect either, but is not
-// inherited.
+// start starts the command. A child process inherits ignored signals, so start
+// temporarily catches and discards them instead, which is not inherited.
 func (ch *child) start(cmd *exec.Cmd) error {
 	if len(ch.ignored) > 0 {
 		signal.Notify(make(chan os.Signal, 1), ch.ignored...)
@@ -89,9 +88,9 @@ func (ch *child) start(cmd *exec.Cmd) error {
 	return cmd.Start()
 }
 
-// passInput passes the standard input to a command. Only the foreground process
-// group can read from a terminal, and that is ours, not the command's. So
-// passInput copies what is typed.
+// passInput connects in to the command's standard input. Only the foreground process
+// group can read from a terminal, and the command is not in it, so terminal input is
+// copied through a pipe.
 func passInput(cmd *exec.Cmd, in io.Reader) error {
 	if !isTerminal(in) {
 		cmd.Stdin = in
@@ -101,7 +100,7 @@ func passInput(cmd *exec.Cmd, in io.Reader) error {
 	if err != nil {
 		return err
 	}
-	go func() { // nobody waits for this goroutine, because it may block until something is typed
+	go func() { // never waited for, because it may block until the user types
 		_, _ = io.Copy(w, in)
 		w.Close()
 	}()
@@ -118,8 +117,8 @@ func isTerminal(in io.Reader) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// remainingGrace returns how long a command may still run after its lock is lost: until
-// another client can get the lock.
+// remainingGrace returns how long a command may keep running after its lock is lost,
+// which is until another client can acquire the lock.
 func remainingGrace(held context.Context) time.Duration {
 	var lost *client.LostError
 	if !errors.As(context.Cause(held), &lost) {
@@ -128,9 +127,8 @@ func remainingGrace(held context.Context) time.Duration {
 	return min(childGrace, time.Until(lost.Until))
 }
 
-// terminateGroup ends a process group. It sends SIGTERM first. It sends SIGKILL after
-// the grace period, or when the leader of the group has ended, for the case
-// that other processes are left.
+// terminateGroup sends SIGTERM to a process group, followed by SIGKILL when the grace
+// period expires or the group's leader exits, in case other processes remain.
 func terminateGroup(leader int, grace time.Duration, exited <-chan struct{}) {
 	if grace > 0 {
 		signalGroup(leader, syscall.SIGTERM)

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// These tests show what a client agent does when its servers or other agents
-// are missing.
+// These tests cover a client agent's behavior when its servers or other agents are
+// unavailable.
 
 func startClient(t *testing.T, join string, extraArgs ...string) *process {
 	t.Helper()
@@ -19,8 +19,8 @@ func startClient(t *testing.T, join string, extraArgs ...string) *process {
 	return start(t, ip, append([]string{"-node=client", "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + join}, extraArgs...)...)
 }
 
-// TestClientSwitchesToAnotherServer kills each server in turn, so that it also
-// kills the one to which the client is connected.
+// TestClientSwitchesToAnotherServer kills each server in turn, which includes the one
+// that the client is connected to.
 func TestClientSwitchesToAnotherServer(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills each server in turn")
@@ -31,7 +31,7 @@ func TestClientSwitchesToAnotherServer(t *testing.T) {
 		eventually(t, func() string {
 			a, err := client.do("PUT", fmt.Sprintf("/v1/kv/after/%d", i), "x")
 			if err != nil || a.status != 200 {
-				return fmt.Sprint("a write through the client: ", err, a)
+				return fmt.Sprint("write through the client failed: ", err, a)
 			}
 			if strings.Contains(a.body, "closed Body") {
 				t.Fatal(a.body)
@@ -50,13 +50,12 @@ func TestClientSwitchesToAnotherServer(t *testing.T) {
 		t.Errorf("with all servers dead: %v %+v", err, a)
 	}
 	if d := time.Since(started); d < 5*time.Second {
-		t.Errorf("given up after %v; a restart of the servers takes longer", d)
+		t.Errorf("the client gave up after %v, sooner than servers can restart", d)
 	}
 }
 
-// Two clusters are joined by mistake while the client's own server restarts.
-// The client must not use the other cluster, because it would read and write
-// the wrong keys.
+// Two clusters are joined by mistake, and the client's own server restarts. The client
+// must not use the other cluster, or it would read and write the wrong data.
 func TestClientStaysWithItsCluster(t *testing.T) {
 	t.Parallel()
 	ips := reserveAddrs(t, 2)
@@ -76,14 +75,14 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 	}
 	own.kill()
 	client.kill()
-	client.run() // and it remembers
+	client.run() // it remembers its cluster across restarts
 	eventually(t, func() string {
 		a, err := client.do("PUT", "/v1/kv/colour", "stray")
 		if err == nil && a.status == 200 {
 			t.Fatal("a write went to another cluster")
 		}
-		if err != nil || !strings.Contains(a.body, other.ip+" at ") || !strings.Contains(a.body, "is of another cluster") {
-			return fmt.Sprint("that the only server is a stranger: ", err, a)
+		if err != nil || !strings.Contains(a.body, other.ip+" at ") || !strings.Contains(a.body, "belongs to another cluster") {
+			return fmt.Sprint("want an error about a server of another cluster, got ", err, a)
 		}
 		return ""
 	})
@@ -91,7 +90,7 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 	own.ready()
 	eventually(t, func() string {
 		if a, err := client.do("GET", "/v1/kv/colour?raw", ""); err != nil || a.body != "own" {
-			return fmt.Sprint("the key of its own cluster: ", err, a)
+			return fmt.Sprint("want the value from the client's own cluster, got ", err, a)
 		}
 		return ""
 	})
@@ -108,7 +107,7 @@ func TestClientWithoutServersLeavesImmediately(t *testing.T) {
 		return ""
 	})
 	p.signal(syscall.SIGINT)
-	if code := p.wait(); code != 0 || !strings.Contains(p.out.String(), "has left") {
+	if code := p.wait(); code != 0 || !strings.Contains(p.out.String(), "agent: left the cluster") {
 		t.Errorf("exit %d:\n%s", code, p.out)
 	}
 }
@@ -118,8 +117,8 @@ func TestAgentFromAnotherDatacenterCannotJoin(t *testing.T) {
 	server := startDevAgent(t)
 	foreign := startClient(t, server.ip, "-dc=mars")
 	eventually(t, func() string {
-		if !strings.Contains(foreign.out.String(), "another -datacenter") {
-			return "the alien is not told why"
+		if !strings.Contains(foreign.out.String(), "different -datacenter") {
+			return "the rejected agent has not logged the reason"
 		}
 		return ""
 	})

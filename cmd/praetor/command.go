@@ -14,42 +14,43 @@ import (
 	"praetor/internal/lib/redact"
 )
 
-// command is an entry in the table of commands.
+// command is an entry in the command table.
 type command struct {
-	name     string // one word, or two
+	name     string // one or more words, such as "kv get"
 	usage    string // the arguments, such as "[options] KEY"
-	synopsis string // one line, for the list
-	about    string // what it does, with an example
+	synopsis string // one-line summary for command lists
+	about    string // help text, with an example
 
-	// options declares the command's own options, and returns the function that
-	// runs the command after the options were parsed.
+	// options defines the command's flags and returns the function to run once they are
+	// parsed.
 	options func(*flag.FlagSet) action
 
-	// runRaw, if it is set, runs the command with all its arguments. Then
-	// options is not used.
+	// runRaw, if set, runs the command with its unparsed arguments, and options is
+	// ignored.
 	runRaw func(ctx context.Context, args []string, s streams) int
-	// local commands do not talk to an agent, and have no -http-addr.
+	// local is true for commands that do not contact an agent and so have no -http-addr
+	// flag.
 	local bool
 }
 
-// action runs a command after its options were parsed.
+// An action runs a command after its flags have been parsed.
 type action func(ctx context.Context, c *invocation) error
 
-// invocation is a run of a command.
+// invocation holds the context of one run of a command.
 type invocation struct {
 	streams
-	args   []string       // after the options
+	args   []string       // positional arguments
 	client *client.Client // nil for a local command
 
-	tokenOrigin string // the option or variable that gave the token; "" if there is none
+	tokenOrigin string // flag or environment variable that supplied the token, or ""
 }
 
-// usageError says what is wrong with the command line.
+// usageError reports an invalid command line.
 type usageError string
 
 func (e usageError) Error() string { return string(e) }
 
-// errNegativeResult ends a command with exitNegativeResult.
+// errNegativeResult makes a command exit with exitNegativeResult and print no error.
 var errNegativeResult = errors.New("nothing matched")
 
 // run parses the arguments, runs the command and returns the exit code.
@@ -88,25 +89,25 @@ func (cmd command) run(ctx context.Context, args []string, s streams) int {
 	return cmd.report(act(ctx, in), conn, s)
 }
 
-// isFlagSet reports whether the command line has an option.
+// isFlagSet reports whether the named flag appears on the command line.
 func isFlagSet(fs *flag.FlagSet, name string) (found bool) {
 	fs.Visit(func(f *flag.Flag) { found = found || f.Name == name })
 	return found
 }
 
-// rejectEmptyFlags returns an error if one of the options is given with an empty value.
-// Without the option the command is about all things, and an empty value
-// usually comes from an unset variable.
+// rejectEmptyFlags returns an error if any of the named flags is set to an empty value.
+// Omitting such a flag selects everything, and an empty value usually comes from an
+// unset shell variable.
 func rejectEmptyFlags(fs *flag.FlagSet, names ...string) (err error) {
 	fs.Visit(func(f *flag.Flag) {
 		if f.Value.String() == "" && slices.Contains(names, f.Name) {
-			err = usageError(fmt.Sprintf("-%s is empty: leave it out if you mean all", f.Name))
+			err = usageError(fmt.Sprintf("-%s is empty: give it a value or omit it", f.Name))
 		}
 	})
 	return err
 }
 
-// report prints an error, if there is one, and returns the exit code.
+// report prints err, if it is not nil, and returns the corresponding exit code.
 func (cmd command) report(err error, conn connection, s streams) int {
 	var usage usageError
 	switch {
@@ -123,7 +124,7 @@ func (cmd command) report(err error, conn connection, s streams) int {
 	return exitFailed
 }
 
-// help returns the text of -h.
+// help returns the text that -h prints.
 func (cmd command) help(fs *flag.FlagSet) string {
 	var options bytes.Buffer
 	listed := flag.NewFlagSet(cmd.name, flag.ContinueOnError)
@@ -136,12 +137,12 @@ func (cmd command) help(fs *flag.FlagSet) string {
 	listed.PrintDefaults()
 	text := fmt.Sprintf("Usage: praetor %s %s\n\n%s\n", cmd.name, cmd.usage, indent(cmd.about))
 	if options.Len() > 0 {
-		text += "\nOptions (one dash or two):\n" + options.String()
+		text += "\nOptions (with one or two dashes):\n" + options.String()
 	}
 	return text
 }
 
-// indent indents every line that is not empty by two spaces.
+// indent indents every non-empty line by two spaces.
 func indent(s string) string {
 	lines := strings.Split(strings.TrimSpace(s), "\n")
 	for i, l := range lines {

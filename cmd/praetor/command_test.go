@@ -22,19 +22,19 @@ import (
 	"praetor/internal/state"
 )
 
-// TestScripts runs testdata/*.txt: command lines with their output and exit
-// code. $AGENT is the address of an agent, $NOBODY an address where no agent
-// answers, and $DIR a folder for the script. Beside praetor there are these
-// verbs:
+// TestScripts runs testdata/*.txt, which contain command lines with their expected
+// output and exit codes. $AGENT is an agent's address, $NOBODY is an address where
+// nothing listens, and $DIR is a temporary directory. In addition to praetor, the verbs
+// are:
 //
 //	file NAME        writes its input to a file in $DIR
-//	consul NAME      writes a snapshot as Consul makes them to a file in $DIR
-//	register         registers its input, JSON, in the catalog
-//	calls            shows the requests to the agent since the last calls
-//	unwell           makes n3 a failed server
-//	store error=...  makes reads and writes of the state fail: noleader or none
+//	consul NAME      writes a Consul-format snapshot to a file in $DIR
+//	register         registers its JSON input in the catalog
+//	calls            prints the agent's requests since the previous "calls"
+//	unwell           marks server n3 as failed
+//	store error=...  makes state reads and writes fail: noleader or none
 //
-// The line under praetor is what the command reads from its standard input.
+// The lines below a praetor command are its standard input.
 func TestScripts(t *testing.T) {
 	t.Setenv("CONSUL_HTTP_ADDR", "")
 	t.Setenv("CONSUL_HTTP_TOKEN", "")
@@ -76,7 +76,7 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// writeConsulSnapshot returns an archive whose state begins like that of Consul.
+// writeConsulSnapshot writes an archive whose state starts like a Consul snapshot's.
 func writeConsulSnapshot(t *testing.T, name string) {
 	var b bytes.Buffer
 	err := archive.Write(&b, archive.Meta{ID: "2-12-1603221729747", Index: 12, Term: 2}, func(w io.Writer) error {
@@ -104,7 +104,8 @@ func register(t *testing.T, url, body string) string {
 	return ""
 }
 
-// runScriptCommand runs a command line and returns its output and exit code.
+// runScriptCommand runs a praetor command line from a script and returns its output and
+// exit code.
 func runScriptCommand(t *testing.T, c script.Command, in, out *strings.Replacer) string {
 	var args []string
 	for _, a := range scriptArgs(t, c) {
@@ -123,8 +124,8 @@ func runScriptCommand(t *testing.T, c script.Command, in, out *strings.Replacer)
 	return trimTrailingSpaces(out.Replace(b.String()))
 }
 
-// scriptArgs returns the command's arguments in order. Package script separates
-// arguments with a "=", so words splits the line again.
+// scriptArgs returns the command's arguments in their original order. Package script
+// separates out arguments that contain "=", so scriptArgs splits the source line again.
 func scriptArgs(t *testing.T, c script.Command) []string {
 	t.Helper()
 	file, line, _ := strings.Cut(c.Pos, ":")
@@ -147,7 +148,7 @@ func scriptArgs(t *testing.T, c script.Command) []string {
 	return list
 }
 
-// trimTrailingSpaces matches spaces at the ends of lines, which many editors remove.
+// trimTrailingSpaces removes spaces at the ends of lines, as many editors do.
 func trimTrailingSpaces(s string) string {
 	lines := strings.Split(s, "\n")
 	for i := range lines {
@@ -164,7 +165,7 @@ func swapPairs(pairs []string) []string {
 	return list
 }
 
-// unusedAddr returns an address where nobody listens.
+// unusedAddr returns an address on which nothing is listening.
 func unusedAddr(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -174,8 +175,8 @@ func unusedAddr(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// Every command must have a line for the list, and a help text with an example
-// and every option.
+// Every command must have a synopsis and a help text that includes an example and fits
+// in 80 columns.
 func TestEveryCommandHasHelp(t *testing.T) {
 	for _, c := range commands() {
 		if c.runRaw != nil {
@@ -192,7 +193,7 @@ func TestEveryCommandHasHelp(t *testing.T) {
 		case c.name != "version" && !strings.Contains(help, "\n      $ praetor "+c.name):
 			t.Errorf("%s -h shows no example:\n%s", c.name, help)
 		case !c.local && !strings.Contains(help, "-http-addr"):
-			t.Errorf("%s -h does not tell of -http-addr", c.name)
+			t.Errorf("%s -h does not mention -http-addr", c.name)
 		}
 		for i, line := range strings.Split(help, "\n") {
 			if len(line) > 80 {
@@ -227,7 +228,7 @@ func TestLegacyRPCAddrMapsToHTTPAddr(t *testing.T) {
 	}
 }
 
-// The environment names the agent when no option does.
+// Without flags, the agent's address and the token come from the environment.
 func TestConnectionSettingsFromEnvironment(t *testing.T) {
 	var tokens []string
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

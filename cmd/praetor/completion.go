@@ -10,27 +10,29 @@ import (
 	"strings"
 )
 
-// completionScripts make a shell ask the program for its commands and options,
-// so they fit every release. Where it has none, the shell offers files.
+// completionScripts holds the shell completion scripts. They query the program for its
+// commands and flags, so they work with every release. When the program has no
+// suggestions, the shell completes file names.
 //
 //go:embed packaging/completion.*
 var completionScripts embed.FS
 
-// completionCommand is a function because it refers to the table that has it.
+// completionCommand is a function, not a variable, because it refers to the command
+// table that contains it.
 func completionCommand() command {
 	return command{
 		name:     "completion",
 		usage:    "bash|zsh|fish",
-		synopsis: "let a shell complete commands and options",
+		synopsis: "print a shell completion script",
 		about: `
-Prints a script with which the Tab key completes commands and options.
+Prints a script that enables tab completion of commands and options.
 
     $ praetor completion bash >> ~/.bashrc
     $ praetor completion zsh >> ~/.zshrc
     $ praetor completion fish > ~/.config/fish/completions/praetor.fish`,
 		local: true,
 		options: func(fs *flag.FlagSet) action {
-			line := fs.String("line", "", "print what the last word of this `text` may become")
+			line := fs.String("line", "", "print the completions for the last word of this `text`")
 			return func(ctx context.Context, c *invocation) error {
 				if *line != "" {
 					for _, word := range completions(ctx, *line) {
@@ -40,7 +42,7 @@ Prints a script with which the Tab key completes commands and options.
 				}
 				script, err := completionScripts.ReadFile("packaging/completion." + strings.Join(c.args, " "))
 				if err != nil {
-					return usageError("one of bash, zsh and fish is needed")
+					return usageError("expected bash, zsh or fish")
 				}
 				_, err = c.stdout.Write(script)
 				return err
@@ -49,10 +51,10 @@ Prints a script with which the Tab key completes commands and options.
 	}
 }
 
-// optionInHelp matches the name of an option in the text of -h.
+// optionInHelp matches a flag name in a command's help text.
 var optionInHelp = regexp.MustCompile(`(?m)^  -[\w-]+`)
 
-// completions returns what the last word of a command line may become.
+// completions returns the possible completions of the last word in line.
 func completions(ctx context.Context, line string) []string {
 	last := line[strings.LastIndexByte(line, ' ')+1:]
 	before := strings.Fields(strings.TrimSuffix(line, last))

@@ -17,11 +17,11 @@ import (
 	"praetor/internal/lib/textfile"
 )
 
-// rpcPortOffset is the difference between the HTTP port, 8500, and the RPC port
-// that agents had in 2014, 8400.
+// rpcPortOffset is the difference between the HTTP port (8500) and the RPC port that
+// Consul agents had in 2014 (8400).
 const rpcPortOffset = 100
 
-// connection has the options of every command that talks to an agent.
+// connection holds the flags shared by all commands that contact an agent.
 type connection struct {
 	address    string // -http-addr
 	rpcAddress string // -rpc-addr
@@ -34,17 +34,18 @@ type connection struct {
 
 func (c *connection) register(fs *flag.FlagSet) {
 	fs.StringVar(&c.address, "http-addr", "",
-		"`address` of the agent's HTTP API, HOST:PORT, a URL or unix://PATH.\nWithout it: $CONSUL_HTTP_ADDR, or 127.0.0.1:8500. For https://, -ca-file,\n-ca-path, -client-cert, -client-key and -tls-server-name are as in Consul")
+		"`address` of the agent's HTTP API: HOST:PORT, a URL or unix://PATH\n(default: $CONSUL_HTTP_ADDR, or 127.0.0.1:8500). For HTTPS, -ca-file,\n-ca-path, -client-cert, -client-key and -tls-server-name work as in\nConsul")
 	fs.StringVar(&c.rpcAddress, "rpc-addr", "",
-		"the `address` in the spelling of 2014, HOST:PORT of the RPC listener that\nagents had then. Port 8400 stands for 8500, and any port p for p+100")
+		"legacy form of -http-addr: the agent's RPC `address` as used by Consul\nin 2014. 100 is added to the port, so HOST:8400 means HOST:8500")
 	fs.StringVar(&c.token, "token", "",
-		"access `token` to send. Without it: $CONSUL_HTTP_TOKEN, or none")
+		"ACL `token` to authenticate with (default: $CONSUL_HTTP_TOKEN)")
 	fs.StringVar(&c.tokenFile, "token-file", "",
-		"a `file` that has the token. Without it: $CONSUL_HTTP_TOKEN_FILE, or none")
+		"`file` containing the ACL token (default: $CONSUL_HTTP_TOKEN_FILE)")
 	fs.StringVar(&c.datacenter, "datacenter", "",
-		"the `name` of the datacenter to ask. Without it: the agent's")
+		"`name` of the datacenter to query (default: the agent's datacenter)")
 	c.tls.register(fs)
-	// Scripts for Consul pass these to any command. Help does not list them.
+	// Scripts written for Consul pass these flags to any command. They are hidden from
+	// help.
 	fs.StringVar(&c.namespace, "namespace", os.Getenv("CONSUL_NAMESPACE"), "")
 	if fs.Lookup("ns") == nil {
 		fs.StringVar(&c.namespace, "ns", c.namespace, "")
@@ -55,27 +56,29 @@ func (c *connection) register(fs *flag.FlagSet) {
 	}
 }
 
-// checkNamespace returns an error if a command is to act in a namespace of its
-// own. Its keys and services would get among those of everybody.
+// checkNamespace returns an error if the command would operate on a non-default
+// namespace. Ignoring the namespace would mix its keys and services with everyone
+// else's.
 func (c *connection) checkNamespace(command string) error {
 	group, _, _ := strings.Cut(command, " ")
 	if c.namespace == "" || c.namespace == "default" || !slices.Contains([]string{"acl", "kv", "lock", "session", "services", "catalog", "watch"}, group) {
 		return nil
 	}
-	return fmt.Errorf("there are no namespaces here, so nothing is in %q: leave -namespace and $CONSUL_NAMESPACE out", c.namespace)
+	return fmt.Errorf("cannot use namespace %q: namespaces are not supported; omit -namespace and unset $CONSUL_NAMESPACE", c.namespace)
 }
 
-// anonymousSecret selects the anonymous token. A request without any token would get
-// the agent's default token.
+// anonymousSecret selects the anonymous token. A request with no token at all would use
+// the agent's default token instead.
 const anonymousSecret = "anonymous"
 
-// findToken sets the token, and returns where it comes from. As in Consul, an
-// option beats a variable, then a file beats a value, and an empty variable is unset.
+// findToken sets c.token and returns the flag or environment variable it came from. As
+// in Consul, flags take precedence over variables, a file takes precedence over a
+// literal value, and an empty variable counts as unset.
 //
-// A source that is named but empty never falls back to another token, which may be
-// more powerful: an empty file is an error, and so is an empty option if a variable
-// has a token. An empty option alone means the anonymous token, because scripts pass
-// -token="$TOKEN" to clusters without ACLs too.
+// A source that is specified but empty never falls back to another token, which might
+// be more privileged. An empty file is an error, and so is an empty flag when a
+// variable supplies a token. An empty flag on its own selects the anonymous token,
+// because scripts pass -token="$TOKEN" to clusters without ACLs too.
 func (c *connection) findToken(fs *flag.FlagSet) (origin string, err error) {
 	emptyOption := ""
 	for _, source := range []struct{ origin, file, token string }{
@@ -90,17 +93,17 @@ func (c *connection) findToken(fs *flag.FlagSet) (origin string, err error) {
 			}
 			continue
 		case emptyOption != "" && !isOption:
-			return "", fmt.Errorf("%s is empty: leave it out to use %s", emptyOption, source.origin)
+			return "", fmt.Errorf("%s is empty: omit it to use %s", emptyOption, source.origin)
 		case source.file != "":
 			c.token, err = textfile.ReadSecret(source.file)
 		}
 		switch {
 		case errors.Is(err, textfile.ErrEmpty) && (fs.Name() == "login" || fs.Name() == "acl bootstrap"):
-			c.token = anonymousSecret // they need no token, and may be about to fill that file
+			c.token = anonymousSecret // these need no token, and may be about to write that file
 		case err != nil:
 			return "", fmt.Errorf("%s: %w", source.origin, err)
 		case strings.ContainsFunc(c.token, unicode.IsControl):
-			return "", fmt.Errorf("%s: expected only the SecretID, on one line", source.origin)
+			return "", fmt.Errorf("%s: expected a SecretID on a single line", source.origin)
 		}
 		return source.origin, nil
 	}
@@ -110,7 +113,7 @@ func (c *connection) findToken(fs *flag.FlagSet) (origin string, err error) {
 	return emptyOption, nil
 }
 
-// dial returns a client of the agent. It does not connect yet.
+// dial returns a client for the agent. It does not open a connection.
 func (c *connection) dial(fs *flag.FlagSet) (*client.Client, error) {
 	if c.address == "" && c.rpcAddress != "" {
 		host, port, err := net.SplitHostPort(c.rpcAddress)
@@ -130,23 +133,23 @@ func (c *connection) dial(fs *flag.FlagSet) (*client.Client, error) {
 	return client.New(client.Config{Address: c.address, Token: c.token, Datacenter: c.datacenter, TLS: tls})
 }
 
-// explain turns an error of the client into a sentence that says what to do.
-// For an error from the agent, it uses only the agent's message. It keeps what
-// a command has added to the error, for example how much is done already.
+// explain turns a client error into a message that tells the user what to do. An error
+// response from the agent is reduced to the agent's message. Context added by the
+// command, such as how much work was completed, is preserved.
 func (c *connection) explain(err error) string {
 	var apiErr *client.Error
 	var urlErr *url.Error
 	switch {
 	case errors.As(err, &apiErr) && strings.Contains(apiErr.Message, "HTTP request to an HTTPS server"):
-		return fmt.Sprintf("%s speaks HTTPS: use -http-addr=https://%[1]s", c.address)
+		return fmt.Sprintf("%s expects HTTPS: use -http-addr=https://%[1]s", c.address)
 	case errors.As(err, &apiErr) && apiErr.Message != "":
 		return strings.Replace(err.Error(), apiErr.Error(), apiErr.Message, 1)
 	case errors.As(err, &urlErr) && !errors.Is(err, context.Canceled):
 		if advice := c.tls.advice(err); advice != "" {
-			return strings.Replace(err.Error(), urlErr.Error(), fmt.Sprintf("HTTPS to %s failed: %v. %s", c.address, rootCause(urlErr.Err), advice), 1)
+			return strings.Replace(err.Error(), urlErr.Error(), fmt.Sprintf("HTTPS request to %s failed: %v. %s", c.address, rootCause(urlErr.Err), advice), 1)
 		}
 		return strings.Replace(err.Error(), urlErr.Error(), fmt.Sprintf(
-			"no agent answers at %s: %v. Start one with 'praetor agent -dev', or name another with -http-addr",
+			"cannot reach an agent at %s: %v. Start one with 'praetor agent -dev', or specify another address with -http-addr",
 			c.address, rootCause(urlErr.Err)), 1)
 	}
 	return err.Error()

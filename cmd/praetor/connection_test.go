@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// Scripts that were written for Consul pass these options to any command.
+// Scripts written for Consul pass these flags to any command.
 func TestEveryCommandAcceptsCommonFlags(t *testing.T) {
 	for _, c := range commands() {
 		if c.local || c.runRaw != nil {
@@ -37,7 +37,7 @@ func TestCommandVerifiesAgentCertificate(t *testing.T) {
 	agent := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, `["x/a"]`)
 	}))
-	agent.Config.ErrorLog = log.New(io.Discard, "", 0) // it reports each client that refuses its certificate
+	agent.Config.ErrorLog = log.New(io.Discard, "", 0) // silence the expected handshake errors
 	agent.StartTLS()
 	defer agent.Close()
 	ca := filepath.Join(t.TempDir(), "ca.pem")
@@ -64,12 +64,12 @@ func TestCommandVerifiesAgentCertificate(t *testing.T) {
 
 func TestWriteToNamespaceIsRejected(t *testing.T) {
 	agent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		t.Errorf("%s %s was sent", r.Method, r.URL)
+		t.Errorf("unexpected request %s %s", r.Method, r.URL)
 	}))
 	defer agent.Close()
 	t.Setenv("CONSUL_NAMESPACE", "team")
 	_, stderr, code := cli(t, "kv", "put", "-http-addr="+agent.URL, "a", "b")
-	if code != 1 || !strings.Contains(stderr, `nothing is in "team"`) {
+	if code != 1 || !strings.Contains(stderr, `cannot use namespace "team"`) {
 		t.Errorf("exit %d, %s", code, stderr)
 	}
 }

@@ -16,17 +16,17 @@ import (
 	"praetor/internal/agent/pki"
 )
 
-// tlsFiles has the options for an agent behind HTTPS. Each has an environment
-// variable, too.
+// tlsFiles holds the flags for connecting to an agent over HTTPS. Each flag also has an
+// environment variable.
 type tlsFiles struct {
-	caFile, caPath string // who signs the certificate of the agent
-	cert, key      string // of this program
-	name           string // in the certificate of the agent
+	caFile, caPath string // CAs that sign the agent's certificate
+	cert, key      string // client certificate and key
+	name           string // server name expected in the agent's certificate
 
-	certRequested *atomic.Bool // the agent has asked for a certificate
+	certRequested *atomic.Bool // the agent requested a client certificate
 }
 
-// register declares the options. Help does not list them with each command.
+// register defines the flags. They are hidden to keep each command's help short.
 func (f *tlsFiles) register(fs *flag.FlagSet) {
 	f.certRequested = new(atomic.Bool)
 	fs.StringVar(&f.caFile, "ca-file", "", "")
@@ -36,8 +36,8 @@ func (f *tlsFiles) register(fs *flag.FlagSet) {
 	fs.StringVar(&f.name, "tls-server-name", "", "")
 }
 
-// config returns what the options say, or nil if nothing is given. A variable never
-// replaces an option that is given, even an empty one.
+// config returns the TLS configuration, or nil if nothing is configured. An environment
+// variable never overrides a CA, certificate or key flag, even an empty one.
 func (f *tlsFiles) config(fs *flag.FlagSet) (*tls.Config, error) {
 	caFile, caPath, cert, key := f.caFile, f.caPath, f.cert, f.key
 	caFlagSet := isFlagSet(fs, "ca-file") || isFlagSet(fs, "ca-path")
@@ -58,12 +58,12 @@ func (f *tlsFiles) config(fs *flag.FlagSet) (*tls.Config, error) {
 	case caFile+caPath+cert+key+c.ServerName == "" && !caFlagSet && !c.InsecureSkipVerify:
 		return nil, nil
 	case (cert == "") != (key == ""):
-		return nil, errors.New("-client-cert and -client-key: give both or neither")
+		return nil, errors.New("-client-cert and -client-key must be used together")
 	}
-	if caFlagSet || caFile+caPath != "" { // an empty option trusts no CA, rather than all of the system
+	if caFlagSet || caFile+caPath != "" { // an empty flag trusts no CA, rather than the system roots
 		cas, err := pki.ReadCAs(caFile, caPath)
 		if err != nil {
-			return nil, fmt.Errorf("certificates to trust: %w", err)
+			return nil, fmt.Errorf("read CA certificates: %w", err)
 		}
 		c.RootCAs = pki.Pool(cas...)
 	}
@@ -84,21 +84,21 @@ func (f *tlsFiles) config(fs *flag.FlagSet) (*tls.Config, error) {
 	return c, nil
 }
 
-// advice says what to do about a connection that has failed because of TLS. It
-// returns "" for other errors.
+// advice suggests a fix for a TLS connection error. It returns "" for other errors.
 func (f *tlsFiles) advice(err error) string {
 	switch {
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return "That port speaks plain HTTP: use the agent's ports.https, usually 8501"
+		return "That port serves plain HTTP: use the agent's ports.https, usually 8501"
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return "Name the agent's CA with -ca-file or $CONSUL_CACERT"
+		return "Specify the agent's CA with -ca-file or $CONSUL_CACERT"
 	case errors.As(err, new(x509.HostnameError)):
-		return "Give one of the certificate's names with -tls-server-name, or add this one to it"
+		return "Pass one of the certificate's names with -tls-server-name, or add this host to the certificate"
 	case errors.As(err, new(x509.CertificateInvalidError)):
 		return "The agent needs a new certificate"
 	case f.certRequested != nil && f.certRequested.Load(), strings.Contains(err.Error(), "tls: certificate required"):
-		// With TLS 1.3 the refusal comes after the handshake, often as a broken connection.
-		return "The agent demands a certificate from its CA: check -client-cert and -client-key"
+		// In TLS 1.3, the rejection arrives after the handshake, often as a broken
+		// connection.
+		return "The agent requires a client certificate signed by its CA: check -client-cert and -client-key"
 	}
 	return ""
 }

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestRestoreConsulSnapshot moves the state of a real Consul here, as its
-// users do.
+// TestRestoreConsulSnapshot restores a snapshot from a real Consul cluster, as a
+// migrating user would.
 func TestRestoreConsulSnapshot(t *testing.T) {
 	t.Parallel()
 	const name = "../../internal/consulsnap/testdata/small.snap"
@@ -18,15 +18,15 @@ func TestRestoreConsulSnapshot(t *testing.T) {
 	p := startDevAgent(t)
 	a := p.mustDo(200, "PUT", "/v1/snapshot", string(archive))
 	if w := a.header.Get("Warning"); !strings.Contains(w, " x ") {
-		t.Errorf("the warning is %q: nobody learns that something is missing", w)
+		t.Errorf("Warning header = %q, want it to list the skipped data", w)
 	}
 	if got := p.mustDo(200, "GET", "/v1/kv/app/31-bytes?raw", "").body; got != strings.Repeat("a", 31) {
-		t.Errorf("the key has %q", got)
+		t.Errorf("value = %q, want 31 a's", got)
 	}
 	if got := p.mustDo(200, "GET", "/v1/health/service/postgres", "").body; !strings.Contains(got, "postgres-1") {
-		t.Errorf("the service postgres is not found: %s", got)
+		t.Errorf("service postgres is missing: %s", got)
 	}
 	if got := p.mustDo(200, "GET", "/v1/catalog/node/dev", "").body; !strings.Contains(got, `"ID":"consul"`) {
-		t.Errorf("the server that took it over is not there: %s", got)
+		t.Errorf("the restoring server is missing from the catalog: %s", got)
 	}
 }

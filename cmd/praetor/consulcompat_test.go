@@ -12,7 +12,7 @@ import (
 	"praetor/internal/lib/hcl"
 )
 
-// Scripts and the consul command read these from a server that is alone.
+// Scripts and the consul CLI expect these responses from a single server.
 func TestSingleServerRespondsLikeConsul(t *testing.T) {
 	t.Parallel()
 	ip := reserveAddrs(t, 1)[0]
@@ -26,20 +26,20 @@ func TestSingleServerRespondsLikeConsul(t *testing.T) {
 	} {
 		eventually(t, func() string {
 			if got := p.mustDo(200, "GET", path, "").body; !strings.Contains(got, want) {
-				return want + " in " + got
+				return "want " + want + " in " + got
 			}
 			return ""
 		})
 	}
 	eventually(t, func() string {
 		if c := get[map[string]api.Check](p, "/v1/agent/checks")["twin"]; c.Status != "passing" || c.Type != "alias" {
-			return "a passing alias: " + c.Output
+			return "the alias check is not passing: " + c.Output
 		}
 		return ""
 	})
 	meta, _, err := archive.Read(strings.NewReader(p.mustDo(200, "GET", "/v1/snapshot", "").body), 1<<20)
 	if err != nil || meta.Version != archive.OwnVersion {
-		t.Errorf("a snapshot has version %d, %v", meta.Version, err)
+		t.Errorf("unexpected snapshot version %d, error %v", meta.Version, err)
 	}
 }
 
@@ -60,9 +60,9 @@ func TestDebugRecordsEveryPart(t *testing.T) {
 	}
 }
 
-// The files ask for TLS, ACLs, encrypted gossip and the service mesh.
+// The configuration enables TLS, ACLs, gossip encryption and the service mesh.
 func TestConsulProductionConfigStartsUnchanged(t *testing.T) {
-	binaryPath(t) // it is built from this folder
+	binaryPath(t) // build before changing directory
 	configDir, _ := filepath.Abs("testdata/production")
 	t.Chdir(t.TempDir())
 	cli(t, "tls", "ca", "create")
@@ -91,7 +91,7 @@ func TestConsulProductionConfigStartsUnchanged(t *testing.T) {
 		eventually(t, func() string {
 			a, _ := p.do("GET", "/v1/health/service/web?passing&token=00000000-0000-4000-8000-000000000001", "")
 			if !strings.Contains(a.body, `"rack":"r1"`) {
-				return format + ": a passing service in " + a.body
+				return format + ": no passing service in " + a.body
 			}
 			return ""
 		})

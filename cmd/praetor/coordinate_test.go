@@ -11,8 +11,8 @@ import (
 	"praetor/api"
 )
 
-// All agents report their coordinates, which rtt and ?near use. When a node
-// leaves, its coordinate is deleted.
+// Every agent reports its coordinate, which rtt and ?near use. A node's coordinate is
+// deleted when it leaves.
 func TestRoundTripsAreEstimated(t *testing.T) {
 	t.Parallel()
 	servers := startCluster(t, 3)
@@ -26,16 +26,16 @@ func TestRoundTripsAreEstimated(t *testing.T) {
 	eventually(t, func() string {
 		list = get[[]api.Coordinate](client, "/v1/coordinate/nodes")
 		if len(list) != 4 {
-			return fmt.Sprintf("%d nodes have told where they are", len(list))
+			return fmt.Sprintf("got %d coordinates, want 4", len(list))
 		}
 		return ""
 	})
 	for _, c := range list {
-		// A coordinate leaves the origin with its first round trip. Do not test
-		// its error, because on a busy machine round trips can differ by a
-		// factor of a hundred.
+		// A coordinate moves away from the origin after the first round trip. Its error
+		// estimate is not checked, because round-trip times on a busy machine can vary
+		// by a factor of 100.
 		if c.Coord.Vec == (api.Coordinate{}).Coord.Vec || c.Node == "blind" {
-			t.Errorf("%s has measured nothing: %+v", c.Node, c.Coord)
+			t.Errorf("unexpected coordinate for %s: %+v", c.Node, c.Coord)
 		}
 	}
 	wantOutput := regexp.MustCompile(`^Estimated s1 <-> client rtt: \d+\.\d{3} ms \(using LAN coordinates\)\n$`)
@@ -45,19 +45,19 @@ func TestRoundTripsAreEstimated(t *testing.T) {
 		}
 	}
 	if out, errs, code := cli(t, "rtt", "-http-addr="+client.ip+":8500", "s1", "blind"); code != 1 || !strings.Contains(errs, `Could not find a coordinate for node "blind"`) {
-		t.Errorf("rtt of a node that keeps no coordinates: exit %d: %s%s", code, out, errs)
+		t.Errorf("rtt for a node with coordinates disabled: exit %d: %s%s", code, out, errs)
 	}
-	eventually(t, func() string { // the servers meet in the WAN pool by themselves
+	eventually(t, func() string { // servers join the WAN pool automatically
 		if out, errs, code := cli(t, "rtt", "-wan", "-http-addr="+client.ip+":8500", "s1.dc1", "s2.dc1"); code != 0 || !strings.Contains(out, "WAN coordinates") {
 			return fmt.Sprintf("rtt -wan: exit %d: %s%s", code, out, errs)
 		}
 		return ""
 	})
-	// The agent that gets the request is nearest to itself, even if a server
-	// answers.
+	// The agent that receives the request sorts first, even though a server handles the
+	// query.
 	eventually(t, func() string {
 		if near := get[[]api.Node](client, "/v1/catalog/nodes?near=_agent"); len(near) != 5 || near[0].Node != "client" || near[4].Node != "blind" {
-			return fmt.Sprintf("by distance from the client: %v", near)
+			return fmt.Sprintf("nodes sorted by distance from the client: %v", near)
 		}
 		return ""
 	})
@@ -66,7 +66,7 @@ func TestRoundTripsAreEstimated(t *testing.T) {
 	client.wait()
 	eventually(t, func() string {
 		if a := servers[1].mustDo(200, "GET", "/v1/coordinate/nodes", ""); strings.Contains(a.body, `"client"`) {
-			return "the client has left, and is still at its place"
+			return "the client has left but still has a coordinate"
 		}
 		return ""
 	})

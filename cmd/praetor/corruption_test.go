@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// stoppedServerWithData writes 50 keys to a server, kills it, and returns it with its data
-// directory.
+// stoppedServerWithData starts a server, writes 50 keys, kills it, and returns it with
+// its data directory.
 func stoppedServerWithData(t *testing.T) (p *process, dir string) {
 	t.Helper()
 	ip := reserveAddrs(t, 1)[0]
@@ -26,9 +26,9 @@ func stoppedServerWithData(t *testing.T) (p *process, dir string) {
 	return p, dir
 }
 
-// startOnCopy changes the newest segment of the log in a copy of the server's
-// data directory, starts the server on that copy, and returns the segment's
-// path.
+// startOnCopy copies the server's data directory, applies change to the newest log
+// segment in the copy, and starts the server on it. It returns the new process and the
+// segment's path.
 func startOnCopy(t *testing.T, p *process, dir string, change func([]byte) []byte) (*process, string) {
 	t.Helper()
 	file, b := newestSegment(t, dir)
@@ -45,7 +45,7 @@ func startOnCopy(t *testing.T, p *process, dir string, change func([]byte) []byt
 	return start(t, p.ip, args...), file
 }
 
-// newestSegment returns the path and the bytes of the newest segment of a log.
+// newestSegment returns the path and contents of the newest log segment.
 func newestSegment(t *testing.T, dir string) (string, []byte) {
 	t.Helper()
 	files, _ := filepath.Glob(filepath.Join(dir, "raft", "*.wal"))
@@ -60,8 +60,8 @@ func newestSegment(t *testing.T, dir string) (string, []byte) {
 	return file, b
 }
 
-// lastRecord returns where the last record of a segment begins, and where its
-// payload ends. The documentation of praetor/raft/wal has the format.
+// lastRecord returns the offsets at which a segment's last record starts and its
+// payload ends. See package praetor/raft/wal for the format.
 func lastRecord(b []byte) (from, to int) {
 	for offset := 32; offset+32 <= len(b); offset = (to + 31) &^ 31 {
 		n := int(bin.BigEndian.Uint32(b[offset:]))
@@ -75,8 +75,8 @@ func lastRecord(b []byte) (from, to int) {
 
 var keyName = regexp.MustCompile(`k\d\d`)
 
-// TestServerWithATornTailStarts changes the end of the newest segment as a
-// crash, or a curious user, could.
+// TestServerWithATornTailStarts modifies the end of the newest segment as a crash or a
+// curious user might.
 func TestServerWithATornTailStarts(t *testing.T) {
 	t.Parallel()
 	p, dir := stoppedServerWithData(t)
@@ -88,16 +88,16 @@ func TestServerWithATornTailStarts(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		bytes []byte
-		lost  []byte // records
+		lost  []byte // records that are lost
 	}{
-		{"1 byte is cut off", intact[:len(intact)-1], nil},
-		{"7 bytes are cut off", intact[:len(intact)-7], nil},
-		{"100 bytes are cut off", intact[:len(intact)-100], nil},
-		{"all zeros are cut off", intact[:end], nil},
-		{"the last record is cut in two", intact[:middle], intact[from:end]},
+		{"truncated by 1 byte", intact[:len(intact)-1], nil},
+		{"truncated by 7 bytes", intact[:len(intact)-7], nil},
+		{"truncated by 100 bytes", intact[:len(intact)-100], nil},
+		{"trailing zeros removed", intact[:end], nil},
+		{"truncated within the last record", intact[:middle], intact[from:end]},
 		{"37 bytes of garbage at the end of the file", slices.Concat(intact, garbage[:37]), nil},
 		{"5000 bytes of garbage at the end of the file", slices.Concat(intact, garbage), nil},
-		{"37 bytes of garbage behind the last byte", slices.Concat(intact[:end], garbage[:37]), nil},
+		{"37 bytes of garbage after the last record", slices.Concat(intact[:end], garbage[:37]), nil},
 		{"5000 bytes of garbage where the next record goes", slices.Concat(intact[:next], garbage), nil},
 		{"100 bytes of garbage in the zeros", slices.Concat(intact[:next], garbage[:100], intact[next+100:]), nil},
 	} {
@@ -106,10 +106,10 @@ func TestServerWithATornTailStarts(t *testing.T) {
 			p.ready()
 			keys := get[[]string](p, "/v1/kv/?keys")
 			if want := 50 - len(keyName.FindAll(c.lost, -1)); len(keys) != want {
-				t.Errorf("%d keys are there, want %d", len(keys), want)
+				t.Errorf("got %d keys, want %d", len(keys), want)
 			}
 			if !strings.Contains(p.out.String(), "repaired") {
-				t.Error("the repair is not in the log")
+				t.Error("the repair was not logged")
 			}
 			p.mustDo(200, "PUT", "/v1/kv/later", "it goes on")
 			p.kill()
@@ -117,7 +117,7 @@ func TestServerWithATornTailStarts(t *testing.T) {
 			p.ready()
 			p.mustDo(200, "GET", "/v1/kv/later", "")
 			if strings.Contains(p.out.String(), "repaired") {
-				t.Error("the next start repairs something again")
+				t.Error("the next start repaired the log again")
 			}
 		})
 	}
@@ -132,8 +132,8 @@ func TestServerWithCorruptLogFailsWithAdvice(t *testing.T) {
 		t.Fatalf("only %d of %d bytes are used", end, len(intact))
 	}
 	for name, offset := range map[string]int{
-		"at 1/4 of what is used":    end / 4,
-		"at 3/4 of what is used":    end * 3 / 4,
+		"at 1/4 of the used bytes":  end / 4,
+		"at 3/4 of the used bytes":  end * 3 / 4,
 		"in the middle of the file": len(intact) / 2,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -144,7 +144,7 @@ func TestServerWithCorruptLogFailsWithAdvice(t *testing.T) {
 			out := p.out.String()
 			for _, want := range []string{filepath.Base(file), "offset", "data directory"} {
 				if !strings.Contains(out, want) {
-					t.Errorf("the refusal does not say %q:\n%s", want, out)
+					t.Errorf("output does not contain %q:\n%s", want, out)
 				}
 			}
 			checkLogUnchanged(t, dir, filepath.Dir(filepath.Dir(file)), file, offset)
@@ -152,14 +152,14 @@ func TestServerWithCorruptLogFailsWithAdvice(t *testing.T) {
 	}
 }
 
-// checkLogUnchanged checks that the logs in two data directories are equal except for the
-// flipped bit.
+// checkLogUnchanged checks that the logs in two data directories are identical except
+// for the flipped bit.
 func checkLogUnchanged(t *testing.T, dir, other, file string, offset int) {
 	t.Helper()
 	want, _ := filepath.Glob(filepath.Join(dir, "raft", "*"))
 	got, _ := filepath.Glob(filepath.Join(other, "raft", "*"))
 	if len(want) != len(got) {
-		t.Errorf("the refusal left %v of %v", got, want)
+		t.Errorf("files after the failed start = %v, want %v", got, want)
 		return
 	}
 	for i := range want {
@@ -169,7 +169,7 @@ func checkLogUnchanged(t *testing.T, dir, other, file string, offset int) {
 			b[offset] ^= 0x40
 		}
 		if filepath.Base(got[i]) != filepath.Base(want[i]) || !bytes.Equal(a, b) {
-			t.Errorf("the refusal changed %s", got[i])
+			t.Errorf("the failed start changed %s", got[i])
 		}
 	}
 }

@@ -13,13 +13,13 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// startCluster starts n servers that find each other through gossip.
+// startCluster starts n servers that discover each other through gossip.
 func startCluster(t testing.TB, n int, extraArgs ...string) []*process {
 	t.Helper()
 	return startClusterWithBinary(t, "", n, extraArgs...)
 }
 
-// startClusterWithBinary is cluster with another version of the program.
+// startClusterWithBinary is like startCluster but runs the given binary.
 func startClusterWithBinary(t testing.TB, program string, n int, extraArgs ...string) []*process {
 	t.Helper()
 	ips := reserveAddrs(t, n)
@@ -38,7 +38,7 @@ func startClusterWithBinary(t testing.TB, program string, n int, extraArgs ...st
 	return ps
 }
 
-// awaitLeader returns the process of the leader.
+// awaitLeader waits for a leader and returns its process.
 func awaitLeader(t testing.TB, ps []*process) *process {
 	t.Helper()
 	var leader *process
@@ -60,13 +60,13 @@ func awaitLeader(t testing.TB, ps []*process) *process {
 	return leader
 }
 
-// except returns the processes without one of them.
+// except returns a copy of ps without the excluded process.
 func except(ps []*process, excluded *process) []*process {
 	return slices.DeleteFunc(slices.Clone(ps), func(p *process) bool { return p == excluded })
 }
 
-// writer writes keys one after the other, to any server that accepts them, and
-// remembers which writes were acknowledged, and when.
+// writer writes keys sequentially to any server that accepts them, and records which
+// writes were acknowledged and when.
 type writer struct {
 	ps    []*process
 	stop  chan struct{}
@@ -99,7 +99,7 @@ func (w *writer) run() {
 		a, err := w.ps[target].do("PUT", fmt.Sprintf("/v1/kv/w/%06d", w.next), fmt.Sprint(w.next))
 		if err != nil || a.status != 200 {
 			target = (target + 1) % len(w.ps)
-			continue // the write may have succeeded or not: repeat it
+			continue // the outcome is unknown, so retry the same write
 		}
 		w.mu.Lock()
 		w.acked = append(w.acked, w.next)
@@ -110,7 +110,7 @@ func (w *writer) run() {
 	}
 }
 
-// gap returns the time from at to the next acknowledged write.
+// gap returns the time from since until the next acknowledged write.
 func (w *writer) gap(t testing.TB, since time.Time) (gap time.Duration) {
 	t.Helper()
 	eventually(t, func() string {
@@ -118,7 +118,7 @@ func (w *writer) gap(t testing.TB, since time.Time) (gap time.Duration) {
 		defer w.mu.Unlock()
 		i, _ := slices.BinarySearchFunc(w.times, since, time.Time.Compare)
 		if i == len(w.times) {
-			return "no write is accepted"
+			return "no write has been accepted"
 		}
 		gap = w.times[i].Sub(since)
 		return ""
@@ -140,11 +140,11 @@ func (w *writer) verify(t testing.TB) {
 		}
 		for _, n := range w.acked {
 			if !found[fmt.Sprintf("w/%06d", n)] {
-				t.Errorf("write %d was acknowledged and is not on %s", n, p.ip)
+				t.Errorf("write %d was acknowledged but is missing on %s", n, p.ip)
 			}
 		}
 	}
-	t.Logf("%d writes were acknowledged, none is missing on any server", len(w.acked))
+	t.Logf("checked %d acknowledged writes on every server", len(w.acked))
 }
 
 func median(ds []time.Duration) time.Duration {
@@ -152,11 +152,11 @@ func median(ds []time.Duration) time.Duration {
 	return ds[len(ds)/2].Round(time.Millisecond)
 }
 
-// rounds returns how often to repeat a fault, by test depth.
+// rounds returns how many times to repeat a fault at the current test depth.
 func rounds(normal, full int) int { return testdepth.Pick(normal, normal, full) }
 
-// TestLeaderKilledRepeatedly kills the leader with -9 and restarts it, again
-// and again, while a client writes. No acknowledged write may be lost.
+// TestLeaderKilledRepeatedly repeatedly kills the leader with SIGKILL and restarts it
+// while a client writes. No acknowledged write may be lost.
 func TestLeaderKilledRepeatedly(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills the leader")
@@ -176,7 +176,8 @@ func TestLeaderKilledRepeatedly(t *testing.T) {
 	t.Logf("gap to the next accepted write, %d kills: median %v, longest %v", len(gaps), median(gaps), gaps[len(gaps)-1].Round(time.Millisecond))
 }
 
-// TestAllServersKilledAtOnce is the same, but no server is left to take over.
+// TestAllServersKilledAtOnce is like TestLeaderKilledRepeatedly, but leaves no server
+// to take over.
 func TestAllServersKilledAtOnce(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills every server")
@@ -201,8 +202,8 @@ func TestAllServersKilledAtOnce(t *testing.T) {
 	t.Logf("gap from restart to the next accepted write, %d times: median %v", len(gaps), median(gaps))
 }
 
-// TestFollowerCatchesUpFromSnapshot keeps a follower down for so many
-// writes that it needs a snapshot.
+// TestFollowerCatchesUpFromSnapshot keeps a follower down for so many writes that it
+// needs a snapshot.
 func TestFollowerCatchesUpFromSnapshot(t *testing.T) {
 	t.Parallel()
 	writes, limits := 300, "-hcl=raft_snapshot_threshold = 200, raft_trailing_logs = 10"
@@ -213,7 +214,7 @@ func TestFollowerCatchesUpFromSnapshot(t *testing.T) {
 	leader := awaitLeader(t, ps)
 	follower := except(ps, leader)[0]
 	follower.kill()
-	// The leader keeps its log for a follower that it has heard from recently.
+	// The leader retains its log for a follower that has responded recently.
 	leader.awaitMembers("", api.MemberFailed, follower.flagValue("node"))
 	writeKeys(t, leader, writes)
 	leader.awaitOutput("compacts up to")
@@ -230,7 +231,7 @@ func TestFollowerCatchesUpFromSnapshot(t *testing.T) {
 	t.Logf("caught up with %d writes %v after its start", writes, time.Since(restarted).Round(time.Millisecond))
 }
 
-// writeKeys writes n keys over many connections.
+// writeKeys writes n keys concurrently.
 func writeKeys(t *testing.T, p *process, n int) {
 	t.Helper()
 	client := pooledClient(64)
@@ -257,9 +258,9 @@ func writeKeys(t *testing.T, p *process, n int) {
 	}
 }
 
-// The first server has the option to form a cluster alone, as in many
-// tutorials. After a power failure it has a new disk, and starts before the
-// other servers, which have the data. It must not form a new cluster.
+// The first server is configured to bootstrap on its own, as in many tutorials. After a
+// power failure it has a new disk and starts before the other servers, which still have
+// the data. It must not bootstrap a new cluster.
 func TestBootstrapServerRejoinsWithEmptyDisk(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills every server")
@@ -278,14 +279,14 @@ func TestBootstrapServerRejoinsWithEmptyDisk(t *testing.T) {
 	}
 	ps[0] = start(t, ips[0], args(0, t.TempDir(), "-bootstrap-expect=1")...)
 	eventually(t, func() string {
-		if strings.Count(ps[0].out.String(), "nobody to join answers") < 2 {
-			return "that it has asked twice: " + ps[0].out.String()
+		if strings.Count(ps[0].out.String(), "no join target responded") < 2 {
+			return "want two failed join attempts in the log: " + ps[0].out.String()
 		}
 		return ""
 	})
 	ps[1].run()
 	ps[2].run()
 	if got := ps[0].ready().mustDo(200, "GET", "/v1/kv/colour?raw", "").body; got != "red" {
-		t.Errorf("the key is %q", got)
+		t.Errorf("value = %q, want red", got)
 	}
 }

@@ -15,7 +15,7 @@ func TestEmptyCredentialNeverFallsBack(t *testing.T) {
 	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, `["sent <%s>"]`, r.Header.Get("X-Consul-Token"))
 		if r.Method != http.MethodGet {
-			t.Errorf("%s %s was sent", r.Method, r.URL)
+			t.Errorf("unexpected request %s %s", r.Method, r.URL)
 		}
 	}))
 	defer agent.Close()

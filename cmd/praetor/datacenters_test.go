@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// fastWANGossip shortens the timing of gossip between datacenters.
+// fastWANGossip speeds up WAN gossip.
 const fastWANGossip = `-hcl=gossip_wan { probe_interval = "200ms" probe_timeout = "100ms" gossip_interval = "50ms" suspicion_mult = 2 }`
 
-// Two datacenters meet, part and meet again. Then one of them is gone for good.
+// Two datacenters join, separate and rejoin. Then one of them is lost permanently.
 func TestDatacenterJoinLeaveAndForceLeave(t *testing.T) {
 	t.Parallel()
 	ips := reserveAddrs(t, 3)
@@ -38,17 +38,17 @@ func TestDatacenterJoinLeaveAndForceLeave(t *testing.T) {
 	expect("dc1\ndc2\n", "catalog", "datacenters")
 	eventually(t, func() string {
 		if got := remote.mustDo(200, "GET", "/v1/operator/usage?global", "").body; strings.Count(got, `"Nodes"`) != 2 {
-			return "the usage of both datacenters: " + got
+			return "want usage for both datacenters, got " + got
 		}
 		return ""
 	})
 	expect("s1.dc1", "members", "-wan", "-status=alive")
 	expect("using WAN coordinates", "rtt", "-wan", "s2.dc1", "s4.dc2")
 	if got := run("force-leave", "-datacenter=dc2"); !strings.Contains(got, "s4.dc2 is alive, so nothing was done") {
-		t.Errorf("a live datacenter is forgotten: %s", got)
+		t.Errorf("force-leave of a live datacenter was not rejected: %s", got)
 	}
 
-	if got := run("leave", "-wan"); !strings.Contains(got, "has left the others") {
+	if got := run("leave", "-wan"); !strings.Contains(got, "left the WAN pool") {
 		t.Errorf("leave -wan: %s", got)
 	}
 	expect("dc1\n", "catalog", "datacenters")
@@ -63,7 +63,7 @@ func TestDatacenterJoinLeaveAndForceLeave(t *testing.T) {
 	if got := run("members", "-wan"); strings.Contains(got, "dc2") {
 		t.Errorf("still listed:\n%s", got)
 	}
-	if got := run("force-leave", "-datacenter=dc2"); !strings.Contains(got, `no failed server of "dc2"`) {
-		t.Errorf("force-leave of nobody: %s", got)
+	if got := run("force-leave", "-datacenter=dc2"); !strings.Contains(got, `no failed server in datacenter "dc2"`) {
+		t.Errorf("force-leave with no failed servers: %s", got)
 	}
 }

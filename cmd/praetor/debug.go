@@ -25,27 +25,28 @@ import (
 var debugCommand = command{
 	name:     "debug",
 	usage:    "[options]",
-	synopsis: "record what an agent does, for a bug report",
+	synopsis: "capture agent diagnostics for a bug report",
 	about: `
-Watches the agent for a while and saves what it saw: its settings, machine and
-members, its log at the level debug, its metrics at each interval and, if it
-has enable_debug, Go's profiles. Ctrl-C ends early and saves what is there.
+Monitors the agent for a period of time and saves an archive with its
+configuration, host information, members, debug log and periodic metrics. If
+the agent has enable_debug set, Go profiles are included too. Press Ctrl-C to
+stop early and save what has been captured so far.
 
     $ praetor debug -duration=1m -output=slow
     Recording n1 for 1m0s: agent, host, members, metrics, logs, pprof
     Saved debug archive: slow.tar.gz
 
-Secrets are redacted, but names, addresses and node metadata are not: read
-the archive before you pass it on.
-index.json lists what could not be recorded.`,
+Secrets are redacted, but names, addresses and node metadata are not, so
+review the archive before sharing it. index.json lists anything that could
+not be captured.`,
 	options: func(fs *flag.FlagSet) action {
 		var o debugOptions
 		fs.DurationVar(&o.duration, "duration", 2*time.Minute, "how long to record")
-		fs.DurationVar(&o.interval, "interval", 30*time.Second, "the time between two records of metrics and memory")
-		fs.StringVar(&o.output, "output", "", "the `name` of the archive. Without it: praetor-debug-TIME")
-		fs.BoolVar(&o.archive, "archive", true, "save a .tar.gz; false leaves a folder")
+		fs.DurationVar(&o.interval, "interval", 30*time.Second, "time between captures of metrics and memory")
+		fs.StringVar(&o.output, "output", "", "`name` of the archive (default: praetor-debug-TIME)")
+		fs.BoolVar(&o.archive, "archive", true, "save a .tar.gz file; if false, save a directory")
 		fs.Func("capture", "record only this `part`; may be repeated:\n"+strings.Join(debugParts, ", "), func(s string) error {
-			if s == "cluster" { // as older versions of Consul call it
+			if s == "cluster" { // the name used by older Consul versions
 				s = "members"
 			}
 			if !slices.Contains(debugParts, s) {
@@ -68,8 +69,8 @@ type debugOptions struct {
 }
 
 const (
-	debugTimeFormat   = "2006-01-02T15-04-05Z" // in names of files, which have no colons on Windows
-	debugExtraTimeout = time.Minute            // for answers that are due at the end of the recording
+	debugTimeFormat   = "2006-01-02T15-04-05Z" // for file names; Windows does not allow colons
+	debugExtraTimeout = time.Minute            // for responses due at the end of the recording
 )
 
 func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
@@ -92,15 +93,15 @@ func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
 	}
 	dir := filepath.Clean(cmp.Or(strings.TrimSuffix(o.output, ".tar.gz"), "praetor-debug-"+time.Now().UTC().Format(debugTimeFormat)))
 	if _, err := os.Lstat(dir + ".tar.gz"); err == nil && o.archive {
-		return fmt.Errorf("%s.tar.gz exists: give another -output", dir)
+		return fmt.Errorf("%s.tar.gz already exists: choose a different -output", dir)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		return fmt.Errorf("%w: give another -output", err)
+		return fmt.Errorf("%w: choose a different -output", err)
 	}
 	r := &recording{debugOptions: o, agent: c.client.Agent, dir: dir}
 	if r.includes("pprof") && self.DebugConfig["EnableDebug"] != true {
 		r.parts = slices.DeleteFunc(r.parts, func(p string) bool { return p == "pprof" })
-		r.recordError("pprof", errors.New("the agent does not have enable_debug"))
+		r.recordError("pprof", errors.New("enable_debug is not set on the agent"))
 	}
 	fmt.Fprintf(c.stdout, "Recording %s for %v: %s\n", self.Config.NodeName, o.duration, strings.Join(r.parts, ", "))
 	r.run(ctx)
@@ -121,15 +122,15 @@ func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
 	return nil
 }
 
-// recording writes an agent's answers into a folder. It goes on after an error,
-// because it is made when the agent is unwell.
+// recording saves an agent's responses in a directory. It continues after errors,
+// because it is typically used on an unhealthy agent.
 type recording struct {
 	debugOptions
 	agent client.Agent
 	dir   string
 
 	mu      sync.Mutex
-	missing []string // files, each with its error
+	missing []string // files that could not be captured, with their errors
 }
 
 func (r *recording) includes(part string) bool { return slices.Contains(r.parts, part) }
@@ -158,7 +159,7 @@ func (r *recording) run(ctx context.Context) {
 	}
 	if r.includes("pprof") {
 		wg.Go(func() { r.profile(ctx, "profile.prof", "profile", r.duration) })
-		wg.Go(func() { r.profile(ctx, "trace.out", "trace", min(r.duration, r.interval)) }) // a trace grows fast
+		wg.Go(func() { r.profile(ctx, "trace.out", "trace", min(r.duration, r.interval)) }) // traces grow quickly
 	}
 	for r.includes("metrics") || r.includes("pprof") {
 		r.sample(ctx, time.Now().UTC().Format(debugTimeFormat))
@@ -170,7 +171,7 @@ func (r *recording) run(ctx context.Context) {
 	}
 }
 
-// sample records the present moment in a folder of its own.
+// sample captures the current metrics and profiles in subdir.
 func (r *recording) sample(ctx context.Context, subdir string) {
 	if r.includes("metrics") {
 		m, err := r.agent.Metrics(ctx)
@@ -189,7 +190,7 @@ func (r *recording) followLog(ctx context.Context) error {
 	}
 	defer f.Close()
 	if err := r.agent.Monitor(ctx, "debug", false, f); ctx.Err() == nil {
-		return cmp.Or(err, errors.New("the agent has ended the stream"))
+		return cmp.Or(err, errors.New("the agent closed the log stream"))
 	}
 	return nil
 }
@@ -204,7 +205,7 @@ func (r *recording) saveJSON(file string, v any, err error) {
 	r.save(file, b, cmp.Or(err, marshalErr))
 }
 
-// save writes an answer to a file, or notes the error that came in its place.
+// save writes b to a file. If err is not nil, it records the error instead.
 func (r *recording) save(file string, b []byte, err error) {
 	if path := filepath.Join(r.dir, file); err == nil {
 		err = cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, b, 0o600))
@@ -220,7 +221,7 @@ func (r *recording) recordError(file string, err error) {
 	}
 }
 
-// archiveDir replaces a folder by an archive of its files, DIR.tar.gz.
+// archiveDir replaces dir with the archive DIR.tar.gz.
 func archiveDir(dir string) error {
 	f, err := os.OpenFile(dir+".tar.gz", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {

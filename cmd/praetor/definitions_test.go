@@ -17,8 +17,8 @@ import (
 	"praetor/internal/local"
 )
 
-// serviceSamples and checkSamples have every field, in each accepted form. A key
-// that begins with @ is tried in several spellings.
+// serviceSamples and checkSamples cover every field in every accepted form. Keys marked
+// with @ are tested in several spellings.
 var (
 	serviceSamples = []string{
 		`"@id": "a", "@kind": "k", "@address": "10.0.0.1", "@port": 80, "@tags": ["a", null], "@enable_tag_override": true`,
@@ -127,7 +127,7 @@ func TestEveryDefinitionFieldHasSampleAndConfigKey(t *testing.T) {
 				name = f.Name
 			}
 			if !f.Anonymous && !listed[kind+"."+fold(name)] {
-				t.Errorf("the field %s of a %s is not among the keys of files", name, kind)
+				t.Errorf("field %s of a %s has no configuration key", name, kind)
 			}
 		}
 	}
@@ -217,7 +217,7 @@ func TestServiceWeightsAndBlocksInFile(t *testing.T) {
 	}
 }
 
-// The expected statuses are those of Consul 1.7.3.
+// The expected status codes match Consul 1.7.3.
 func TestZeroAndNegativeValuesOverHTTP(t *testing.T) {
 	t.Parallel()
 	p := startSingleServer(t)

@@ -10,7 +10,7 @@ import (
 	"praetor/api"
 )
 
-// newKey makes a key with the command.
+// newKey generates a gossip key with the keygen command.
 func newKey(t *testing.T) string {
 	t.Helper()
 	out, stderr, code := cli(t, "keygen")
@@ -20,8 +20,8 @@ func newKey(t *testing.T) string {
 	return strings.TrimSpace(out)
 }
 
-// startThreeServers starts three servers with the arguments and waits until all of them
-// see three.
+// startThreeServers starts three servers with args and waits until each sees three live
+// members.
 func startThreeServers(t *testing.T, args ...string) []*process {
 	t.Helper()
 	ps := startCluster(t, 3, args...)
@@ -31,7 +31,7 @@ func startThreeServers(t *testing.T, args ...string) []*process {
 	return ps
 }
 
-// awaitMemberCount waits until the agent sees exactly that many members, all of them alive.
+// awaitMemberCount waits until the agent sees exactly n members, all of them alive.
 func (p *process) awaitMemberCount(n int) {
 	p.t.Helper()
 	eventually(p.t, func() string {
@@ -48,14 +48,13 @@ func (p *process) awaitMemberCount(n int) {
 	})
 }
 
-// An agent with another key, or without a key, cannot join, and its log says
-// why.
+// An agent with the wrong key or no key cannot join, and logs the reason.
 func TestAgentWithWrongKeyCannotJoin(t *testing.T) {
 	t.Parallel()
 	key := newKey(t)
 	server := startThreeServers(t, "-encrypt="+key)[0]
 	if !strings.Contains(server.out.String(), "Encrypted: true") {
-		t.Errorf("the banner does not say so:\n%s", server.out)
+		t.Errorf("the banner does not report encryption:\n%s", server.out)
 	}
 	for name, args := range map[string][]string{"another-key": {"-encrypt=" + newKey(t)}, "no-key": nil} {
 		ip := reserveAddrs(t, 1)[0]
@@ -64,13 +63,13 @@ func TestAgentWithWrongKeyCannotJoin(t *testing.T) {
 		if code := p.wait(); code != exitFailed {
 			t.Errorf("%s: exit code %d", name, code)
 		}
-		if !strings.Contains(p.out.String(), "another -encrypt key or another version") {
-			t.Errorf("%s is not told why:\n%s", name, p.out)
+		if !strings.Contains(p.out.String(), "-encrypt key or version") {
+			t.Errorf("%s did not log the reason:\n%s", name, p.out)
 		}
 	}
-	for _, want := range []string{"another -encrypt key", "takes only what is"} {
+	for _, want := range []string{"different -encrypt key", "requires encryption"} {
 		if !strings.Contains(server.out.String(), want) {
-			t.Errorf("the server's log has no %q:\n%s", want, server.out)
+			t.Errorf("the server's log does not contain %q:\n%s", want, server.out)
 		}
 	}
 	server.awaitMemberCount(3)
@@ -79,8 +78,8 @@ func TestAgentWithWrongKeyCannotJoin(t *testing.T) {
 	}
 }
 
-// The key is stored in Consul's file, which only its owner can read, and is
-// used after a restart without the flag.
+// The key is stored in the same file that Consul uses, readable only by its owner, and
+// is used after a restart without the flag.
 func TestOnlyTheOwnerCanReadTheStoredKey(t *testing.T) {
 	t.Parallel()
 	key := newKey(t)
@@ -104,8 +103,8 @@ func TestOnlyTheOwnerCanReadTheStoredKey(t *testing.T) {
 	}
 }
 
-// Encryption can be turned on in a running cluster, by the three steps of
-// Consul's guide, one agent at a time. All agents always see each other.
+// Encryption can be enabled in a running cluster, one agent at a time, by following the
+// three steps in Consul's guide. The agents see each other throughout.
 func TestEncryptionCanBeTurnedOnInARunningCluster(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "restarts each server in turn")
@@ -141,16 +140,16 @@ func TestEncryptionCanBeTurnedOnInARunningCluster(t *testing.T) {
 	}
 }
 
-// keyring runs the keyring command at an agent and returns its output.
+// keyring runs the keyring command against the agent and returns its output and exit
+// code.
 func (p *process) keyring(args ...string) (out string, code int) {
 	p.t.Helper()
 	stdout, stderr, code := cli(p.t, append([]string{"keyring", "-http-addr=" + p.ip + ":8500"}, args...)...)
 	return stdout + stderr, code
 }
 
-// The test installs, uses and removes keys twice, through servers and a client.
-// No message may be dropped because of its key, and a restart must change
-// nothing.
+// The test rotates keys twice, once through a client and once through a server. No
+// message may be dropped because of its key, and a restart must change nothing.
 func TestKeysAreRotatedWhileTheClusterRuns(t *testing.T) {
 	t.Parallel()
 	old := newKey(t)
@@ -170,15 +169,15 @@ func TestKeysAreRotatedWhileTheClusterRuns(t *testing.T) {
 			}
 		}
 		out, code := p.keyring("-list")
-		if want := fmt.Sprintf("\ndc1 (LAN):\n  %s [4/4], encrypts on 4\n\nWAN:\n  %s [3/3], encrypts on 3\n", key, key); code != 0 || !strings.HasSuffix(out, want) {
-			t.Errorf("got %q, want %q at its end", out, want)
+		if want := fmt.Sprintf("\ndc1 (LAN):\n  %s [4/4], primary on 4\n\nWAN:\n  %s [3/3], primary on 3\n", key, key); code != 0 || !strings.HasSuffix(out, want) {
+			t.Errorf("got %q, want suffix %q", out, want)
 		}
 		old = key
 	}
 	checkKeyFile := func(p *process, file string) {
 		t.Helper()
 		if b, err := os.ReadFile(filepath.Join(p.flagValue("data-dir"), "serf", file)); string(b) != `["`+old+`"]` {
-			t.Errorf("%s keeps %q in %s, %v", p.ip, b, file, err)
+			t.Errorf("%s stores %q in %s (error %v), want only the newest key", p.ip, b, file, err)
 		}
 	}
 	for i, p := range ps {
@@ -198,8 +197,8 @@ func TestKeysAreRotatedWhileTheClusterRuns(t *testing.T) {
 	}
 }
 
-// Nobody can remove the primary key, or use a key that some members do not
-// have. After a refusal nothing has changed.
+// Removing the primary key and using a key that some members lack are both rejected,
+// and change nothing.
 func TestUnsafeKeyChangeIsRejected(t *testing.T) {
 	t.Parallel()
 	old, key := newKey(t), newKey(t)
@@ -213,13 +212,13 @@ func TestUnsafeKeyChangeIsRejected(t *testing.T) {
 			}
 		}
 		if strings.Contains(out, step[strings.Index(step, "=")+1:]) {
-			t.Errorf("the key is in the error: %s", out)
+			t.Errorf("the error reveals the key: %s", out)
 		}
 	}
-	checkRejected(ps[0], "-remove="+old, "3/3 nodes", "s2: it is the primary key")
+	checkRejected(ps[0], "-remove="+old, "3/3 nodes", "s2: the key is the primary key")
 	checkRejected(ps[0], "-use="+key, "3/3 nodes", "s3: the key is not installed")
 
-	// A member that has the old keyring, because it was away.
+	// Simulate a member that was down and still has the old keyring.
 	if out, code := ps[0].keyring("-install=" + key); code != 0 {
 		t.Fatal(out)
 	}
@@ -239,8 +238,8 @@ func TestUnsafeKeyChangeIsRejected(t *testing.T) {
 	}
 }
 
-// A server that missed a change of keys can come back with the new key in its
-// configuration, although its keyring file has only the old one.
+// A server that missed a key rotation can rejoin with the new key in its configuration,
+// even though its keyring file has only the old key.
 func TestServerRejoinsAfterMissingKeyRotation(t *testing.T) {
 	t.Parallel()
 	old, key := newKey(t), newKey(t)
@@ -261,7 +260,7 @@ func TestServerRejoinsAfterMissingKeyRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, step := range []string{"-install=@" + file, "-use=" + key} {
-		if out, code := ps[0].keyring(step); code != 0 || !strings.Contains(out, "away: s3") {
+		if out, code := ps[0].keyring(step); code != 0 || !strings.Contains(out, "unreachable: s3") {
 			t.Fatalf("%.10s: %s", step, out)
 		}
 	}
@@ -279,7 +278,7 @@ func TestServerRejoinsAfterMissingKeyRotation(t *testing.T) {
 	}
 }
 
-// Without encryption there is no keyring, and no command turns encryption on by
+// Without encryption there is no keyring, and no command enables encryption by
 // accident.
 func TestNoKeyringWithoutEncryption(t *testing.T) {
 	t.Parallel()

@@ -13,22 +13,21 @@ var eventCommand = command{
 	usage:    "[options] -name=NAME [PAYLOAD]",
 	synopsis: "fire a user event",
 	about: `
-Sends a short message to all agents of the cluster through gossip, or to those
-that the filters match: each a regular expression, on the node's name, on the
-name of a service that is registered there, and on a tag of that service. The
-payload has at most 512 bytes. There is no promise that an event arrives
-everywhere, nor of an order.
+Broadcasts a short message to the agents in the cluster using gossip. The
+-node, -service and -tag options are regular expressions that restrict which
+agents receive it. The payload is limited to 512 bytes. Neither delivery nor
+ordering is guaranteed.
 
     $ praetor event -name=deploy -service=web 1609030
     Event ID: b54fe110-7af5-cafc-d1fb-afc8ba432b1c
 
-What an agent has received: curl localhost:8500/v1/event/list?name=deploy`,
+To list received events: curl localhost:8500/v1/event/list?name=deploy`,
 	options: func(fs *flag.FlagSet) action {
 		var e api.UserEvent
-		fs.StringVar(&e.Name, "name", "", "the `name` of the event")
-		fs.StringVar(&e.NodeFilter, "node", "", "only for nodes whose name matches the `regexp`")
-		fs.StringVar(&e.ServiceFilter, "service", "", "only where a service's name matches the `regexp`")
-		fs.StringVar(&e.TagFilter, "tag", "", "only where one of its tags matches the `regexp`;\nneeds -service")
+		fs.StringVar(&e.Name, "name", "", "`name` of the event (required)")
+		fs.StringVar(&e.NodeFilter, "node", "", "deliver only to nodes whose name matches this `regexp`")
+		fs.StringVar(&e.ServiceFilter, "service", "", "deliver only to nodes with a service whose name matches this `regexp`")
+		fs.StringVar(&e.TagFilter, "tag", "", "deliver only if one of the service's tags matches this `regexp`;\nrequires -service")
 		return func(ctx context.Context, c *invocation) error {
 			if err := rejectEmptyFlags(fs, "node", "service", "tag"); err != nil {
 				return err
@@ -41,9 +40,9 @@ What an agent has received: curl localhost:8500/v1/event/list?name=deploy`,
 func fireEvent(ctx context.Context, c *invocation, e api.UserEvent) error {
 	switch {
 	case e.Name == "":
-		return usageError("-name is needed")
+		return usageError("-name is required")
 	case len(c.args) > 1:
-		return usageError(fmt.Sprintf("one payload is expected, got %d arguments: quote it if it has spaces", len(c.args)))
+		return usageError(fmt.Sprintf("expected one payload, got %d arguments: quote the payload if it contains spaces", len(c.args)))
 	case len(c.args) == 1:
 		e.Payload = []byte(c.args[0])
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// testBasicCommands runs the commands that need no lock at an agent.
+// testBasicCommands runs the commands that do not involve locks against an agent.
 func testBasicCommands(t *testing.T, p *process) {
 	addrFlag, dir := "-http-addr="+p.ip+":8500", t.TempDir()
 	must := func(want string, args ...string) string {
@@ -47,7 +47,7 @@ func testBasicCommands(t *testing.T, p *process) {
 	must(`"web"`, "watch", addrFlag, "-type=services")
 	must(`"client"`, "watch", addrFlag, "-type=nodes")
 
-	// A handler is run for what there is and for every change.
+	// The handler runs for the initial state and for every change.
 	outFile := filepath.Join(dir, "seen")
 	w := startBackground(t, "watch", addrFlag, "-type=keyprefix", "-prefix=x/", "cat >> "+outFile)
 	for _, value := range []string{"a", "b/c", "new"} {
@@ -64,7 +64,7 @@ func testBasicCommands(t *testing.T, p *process) {
 	eventually(t, func() string {
 		must("triggered", "reload", addrFlag)
 		if m.out.String() == "" {
-			return "no line of the log"
+			return "monitor has printed nothing"
 		}
 		return ""
 	})

@@ -29,11 +29,11 @@ import (
 	"praetor/internal/state"
 )
 
-// The black-box tests use the real program like its users: over HTTP, DNS and
-// signals. Each agent is a process with its own loopback address and Consul's
-// usual ports.
+// The black-box tests drive the real binary as users do: through HTTP, DNS and signals.
+// Each agent is a separate process with its own loopback address and Consul's default
+// ports.
 
-// buildBinary is the program under test, built once.
+// buildBinary builds the binary under test once and returns its path.
 var buildBinary = sync.OnceValues(func() (string, error) {
 	dir, err := os.MkdirTemp("", "praetor-test-")
 	if err != nil {
@@ -62,7 +62,7 @@ func TestMain(m *testing.M) {
 
 var built atomic.Bool
 
-// binaryPath returns the path of the binary. It skips the test under -short.
+// binaryPath returns the path of the binary under test. It skips the test under -short.
 func binaryPath(t testing.TB) string {
 	t.Helper()
 	testdepth.SkipIfShort(t, "builds and runs the praetor binary")
@@ -74,7 +74,7 @@ func binaryPath(t testing.TB) string {
 	return path
 }
 
-// reserveAddrs returns n addresses that nobody else uses until the test ends.
+// reserveAddrs reserves n loopback addresses for the duration of the test.
 func reserveAddrs(t testing.TB, n int) []string {
 	t.Helper()
 	net := loopback.Net(t)
@@ -91,11 +91,11 @@ type process struct {
 	ip   string
 	args []string
 
-	program string   // "" for the current version
-	prefix  []string // a command that runs the program, such as ip netns exec
+	program string   // path of the binary; "" means the current version
+	prefix  []string // wrapper command, such as ip netns exec
 	cmd     *exec.Cmd
 	out     *output
-	done    chan struct{} // closed when it has ended
+	done    chan struct{} // closed when the process exits
 }
 
 // output collects what a process prints.
@@ -116,8 +116,8 @@ func (o *output) String() string {
 	return o.b.String()
 }
 
-// start starts `praetor agent` with the arguments and kills it at the end of
-// the test. ip is where its HTTP and DNS listen.
+// start runs `praetor agent` with args and kills it when the test ends. ip is the
+// address of its HTTP and DNS listeners.
 func start(t testing.TB, ip string, args ...string) *process {
 	t.Helper()
 	return startProcess(t, &process{t: t, ip: ip, args: args})
@@ -135,7 +135,7 @@ func startProcess(t testing.TB, p *process) *process {
 	return p
 }
 
-// run starts the process, or starts it again.
+// run starts or restarts the process.
 func (p *process) run() {
 	p.t.Helper()
 	p.out = &output{}
@@ -150,7 +150,7 @@ func (p *process) run() {
 	go func(cmd *exec.Cmd, done chan struct{}) { cmd.Wait(); close(done) }(p.cmd, p.done)
 }
 
-// flagValue returns the value of an option that the agent was started with, or "".
+// flagValue returns the value of a flag that the agent was started with, or "".
 func (p *process) flagValue(name string) string {
 	for _, a := range p.args {
 		if value, ok := strings.CutPrefix(a, "-"+name+"="); ok {
@@ -162,40 +162,40 @@ func (p *process) flagValue(name string) string {
 
 func (p *process) signal(s syscall.Signal) { p.cmd.Process.Signal(s) }
 
-// kill is kill -9.
+// kill sends SIGKILL and waits for the process to exit.
 func (p *process) kill() {
 	p.signal(syscall.SIGKILL)
 	<-p.done
 }
 
 // hangTimeout is how long a test waits for something that must happen. It is not a
-// test of speed: it only ends a test in which that never happens.
+// performance requirement; it only ends tests that would otherwise hang.
 const hangTimeout = 2 * time.Minute
 
-// wait waits for the process to end and returns its exit code.
+// wait waits for the process to exit and returns its exit code.
 func (p *process) wait() int {
 	p.t.Helper()
 	select {
 	case <-p.done:
 		return p.cmd.ProcessState.ExitCode()
 	case <-time.After(hangTimeout):
-		p.t.Fatalf("agent %v has not ended after %v:\n%s", p.args, hangTimeout, p.out)
+		p.t.Fatalf("agent %v has not exited after %v:\n%s", p.args, hangTimeout, p.out)
 		return -1
 	}
 }
 
-// httpClient sends requests to the agents. It does not reuse connections,
-// because an agent may have been killed meanwhile.
+// httpClient sends requests to the agents. It does not reuse connections, because an
+// agent may be killed between requests.
 var httpClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: hangTimeout}
 
-// response is an HTTP answer.
+// response is an HTTP response with its body read.
 type response struct {
 	status int
 	header http.Header
 	body   string
 }
 
-// do makes a request to the agent, such as do("PUT", "/v1/kv/a", "x").
+// do sends a request to the agent, as in do("PUT", "/v1/kv/a", "x").
 func (p *process) do(method, path, body string) (response, error) {
 	return p.doWithTimeout(hangTimeout, method, path, body)
 }
@@ -219,9 +219,9 @@ func (p *process) doWithTimeout(timeout time.Duration, method, path, body string
 // electionTests holds the names of the top-level tests that expect elections.
 var electionTests sync.Map
 
-// expectElections declares that t deliberately causes elections from now until
-// it ends, which lets must retry a request that fails for lack of a leader. In
-// every other test, such a failure reveals a needless election.
+// expectElections declares that t deliberately causes elections from now until it ends,
+// which allows mustDo to retry a request that fails for lack of a leader. In any other
+// test, such a failure reveals an unnecessary election.
 func expectElections(t testing.TB, reason string) {
 	t.Helper()
 	t.Log("elections are expected:", reason)
@@ -241,7 +241,7 @@ func leaderless(status int, body string) bool {
 	return status == 500 && (strings.Contains(body, state.ErrNoLeader.Error()) || strings.Contains(body, state.ErrLeadershipLost.Error()))
 }
 
-// mustDo is do, but the request must succeed with the given status.
+// mustDo is like do but fails the test unless the response has the given status.
 func (p *process) mustDo(status int, method, path, body string) (a response) {
 	p.t.Helper()
 	eventually(p.t, func() string {
@@ -260,7 +260,7 @@ func (p *process) mustDo(status int, method, path, body string) (a response) {
 	return a
 }
 
-// get decodes the JSON answer of a GET.
+// get sends a GET request and decodes the JSON response.
 func get[T any](p *process, path string) (v T) {
 	p.t.Helper()
 	a := p.mustDo(200, "GET", path, "")
@@ -270,8 +270,8 @@ func get[T any](p *process, path string) (v T) {
 	return v
 }
 
-// eventually waits until ok returns "". If that never happens, it fails the
-// test with the last result of ok.
+// eventually polls check until it returns "". On timeout, it fails the test with the
+// last problem that check reported.
 func eventually(t testing.TB, check func() (problem string)) {
 	t.Helper()
 	started, deadline := time.Now(), time.After(hangTimeout)
@@ -283,18 +283,18 @@ func eventually(t testing.TB, check func() (problem string)) {
 		select {
 		case <-time.After(10*time.Millisecond + min(time.Since(started)/10, 250*time.Millisecond)): // back off to save CPU
 		case <-deadline:
-			t.Fatalf("after %v still: %s", hangTimeout, problem)
+			t.Fatalf("timed out after %v: %s", hangTimeout, problem)
 		}
 	}
 }
 
-// ready waits until the agent answers and knows a leader.
+// ready waits until the agent responds and knows of a leader.
 func (p *process) ready() *process {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		select {
 		case <-p.done:
-			p.t.Fatalf("agent %v ended:\n%s", p.args, p.out)
+			p.t.Fatalf("agent %v exited:\n%s", p.args, p.out)
 		default:
 		}
 		a, err := p.do("GET", "/v1/status/leader", "")
@@ -309,7 +309,7 @@ func (p *process) ready() *process {
 	return p
 }
 
-// dig sends a DNS question to the agent, and repeats it if a datagram is lost.
+// dig sends a DNS query to the agent, retrying if a datagram is lost.
 func (p *process) dig(name string, qtype uint16) (r *dns.Msg) {
 	p.t.Helper()
 	m := new(dns.Msg)
@@ -346,7 +346,7 @@ func cliWithEnv(t testing.TB, env []string, args ...string) (stdout, stderr stri
 	return o.String(), e.String(), cmd.ProcessState.ExitCode()
 }
 
-// pooledClient returns a client that keeps up to n connections to each agent.
+// pooledClient returns a client that keeps up to conns connections to each agent.
 func pooledClient(conns int) *http.Client {
 	return &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: conns, MaxConnsPerHost: conns}, Timeout: hangTimeout}
 }
@@ -375,10 +375,10 @@ func putValue(c *http.Client, ip, key, value string) error {
 // so that a busy test machine does not trigger an election.
 const slowElections = "-hcl=performance { raft_multiplier = 5 }"
 
-// fastGossip is a fifth of the usual timing of gossip.
+// fastGossip makes LAN gossip five times as fast as the default.
 const fastGossip = `{"gossip_lan": {"probe_interval": "200ms", "probe_timeout": "100ms", "gossip_interval": "40ms"}}`
 
-// gauge returns a metric of an agent's pool of its datacenter.
+// gauge returns the value of a gauge for the agent's LAN pool.
 func (p *process) gauge(name string) float64 {
 	p.t.Helper()
 	for _, g := range get[api.Metrics](p, "/v1/agent/metrics").Gauges {

@@ -11,10 +11,10 @@ import (
 var infoCommand = command{
 	name:     "info",
 	usage:    "[options]",
-	synopsis: "show the agent's counters, by subsystem",
+	synopsis: "show the agent's statistics by subsystem",
 	about: `
-Shows what the local agent counts: its checks and services, and on a server
-the state of Raft.
+Shows the local agent's statistics, such as the number of checks and services
+and, on a server, the state of Raft.
 
     $ praetor info
     agent:

@@ -17,18 +17,18 @@ import (
 var keygenCommand = command{
 	name:     "keygen",
 	usage:    "",
-	synopsis: "make a key that encrypts gossip",
+	synopsis: "generate a gossip encryption key",
 	local:    true,
 	about: `
-Prints a new random key of 32 bytes, for AES-256, in base64. All agents of a
-cluster get the same one, with -encrypt or better with "encrypt" in a
-configuration file, which does not show in the list of processes.
+Prints a new random 32-byte AES-256 key in base64. Give every agent in the
+cluster the same key, preferably with "encrypt" in a configuration file. The
+-encrypt option also works, but exposes the key in the process list.
 
     $ praetor keygen
     pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=
 
-Each agent keeps its keys in DATA-DIR/serf/local.keyring. To change them while
-the cluster runs, see 'praetor keyring -h'.`,
+Each agent stores its keys in DATA-DIR/serf/local.keyring. To rotate keys in
+a running cluster, see 'praetor keyring -h'.`,
 	options: func(*flag.FlagSet) action {
 		return func(_ context.Context, c *invocation) error {
 			if err := noArguments(c); err != nil {
@@ -48,40 +48,41 @@ the cluster runs, see 'praetor keyring -h'.`,
 var keyringCommand = command{
 	name:     "keyring",
 	usage:    "[options] -list | -install=KEY | -use=KEY | -remove=KEY",
-	synopsis: "see and change the keys that encrypt gossip",
+	synopsis: "list and rotate gossip encryption keys",
 	about: `
-Looks at or changes the keyrings of all live members of all datacenters at
-once. One key of a ring is the primary: it encrypts. All of them decrypt. To
-change keys while the cluster runs:
+Lists or changes the gossip keys on all live members in all datacenters.
+Members encrypt with the primary key and can decrypt with any installed key.
+To rotate keys in a running cluster:
 
-    $ praetor keyring -install=$NEW      all members can decrypt it
-    $ praetor keyring -use=$NEW          all members encrypt with it
-    $ praetor keyring -remove=$OLD       nobody takes the old one any more
+    $ praetor keyring -install=$NEW      members can decrypt with the new key
+    $ praetor keyring -use=$NEW          members encrypt with the new key
+    $ praetor keyring -remove=$OLD       members reject the old key
 
-KEY may be @FILE, or - for the standard input, which keeps it out of the list
-of processes and the shell's history.
+KEY may be @FILE, or - for standard input, which keeps the key out of the
+process list and your shell history.
 
-A key that some live member lacks is not used, and the primary is not removed:
-nothing changes then, and the exit code is 1. If members have failed, -remove
-removes the key from all others, names the failed ones, and exits with 1.
+You cannot use a key that a live member is missing, or remove the primary
+key. In both cases nothing changes and the exit status is 1. If some members
+have failed, -remove removes the key from the others, lists the failed
+members, and exits with status 1.
 
-Afterwards, set "encrypt" to the new key in every configuration. A member that
-missed -install needs it there to rejoin.`,
+Afterward, set "encrypt" to the new key in every agent's configuration. A
+member that missed -install needs it there to rejoin.`,
 	options: func(fs *flag.FlagSet) action {
 		k := &keyringOptions{}
-		fs.BoolVar(&k.list, "list", false, "list the keys, and on how many members each is installed")
-		fs.BoolVar(&k.primary, "list-primary", false, "list only the keys that encrypt, and on how many members each does")
-		fs.BoolVar(&k.local, "local-only", false, "with a list: leave other datacenters out")
-		fs.StringVar(&k.install, "install", "", "add a `KEY`")
-		fs.StringVar(&k.use, "use", "", "make an installed `KEY` the one that encrypts")
-		fs.StringVar(&k.remove, "remove", "", "take a `KEY` out, never the one that encrypts")
-		fs.Int("relay-factor", 0, "accepted for Consul's sake: answers need no relays here")
+		fs.BoolVar(&k.list, "list", false, "list the keys and how many members have each one")
+		fs.BoolVar(&k.primary, "list-primary", false, "list only the primary keys and how many members use each one")
+		fs.BoolVar(&k.local, "local-only", false, "with -list or -list-primary, omit other datacenters")
+		fs.StringVar(&k.install, "install", "", "install a new `KEY`")
+		fs.StringVar(&k.use, "use", "", "make an installed `KEY` the primary key")
+		fs.StringVar(&k.remove, "remove", "", "remove a `KEY` other than the primary key")
+		fs.Int("relay-factor", 0, "ignored; accepted for compatibility with Consul")
 		return k.run
 	},
 }
 
-// keyringOptions are the options of keyring. All but local are actions, and
-// exactly one action must be given.
+// keyringOptions holds the flags of the keyring command. Every field except local is an
+// action, and exactly one action must be set.
 type keyringOptions struct {
 	list, primary, local bool
 	install, use, remove string
@@ -99,9 +100,9 @@ func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
 	}
 	switch {
 	case actions != 1:
-		return usageError("exactly one of -list, -list-primary, -install, -use and -remove is needed")
+		return usageError("exactly one of -list, -list-primary, -install, -use and -remove is required")
 	case k.local && !k.list && !k.primary:
-		return usageError("-local-only needs -list or -list-primary: keys are changed everywhere")
+		return usageError("-local-only requires -list or -list-primary: key changes always apply to all datacenters")
 	}
 	o := c.client.Operator
 	switch {
@@ -139,24 +140,25 @@ func printKeyring(c *invocation, r api.Keyring) {
 	for _, k := range keys {
 		note := ""
 		if n := r.PrimaryKeys[k]; n > 0 {
-			note = fmt.Sprintf(", encrypts on %d", n)
+			note = fmt.Sprintf(", primary on %d", n)
 		}
 		if missing := r.Lacking[k]; len(missing) > 0 {
-			note += ", not on " + strings.Join(missing, ", ")
+			note += ", missing on " + strings.Join(missing, ", ")
 		}
 		fmt.Fprintf(c.stdout, "  %s [%d/%d]%s\n", k, r.Keys[k], r.NumNodes, note)
 	}
 	printFailedMembers(c, r)
 }
 
-// printFailedMembers prints the members that did not answer.
+// printFailedMembers prints the members that did not respond.
 func printFailedMembers(c *invocation, r api.Keyring) {
 	if len(r.Failed) > 0 {
-		fmt.Fprintf(c.stdout, "  away: %s; if a key was changed meanwhile, give the new one with -encrypt at the next start\n", strings.Join(r.Failed, ", "))
+		fmt.Fprintf(c.stdout, "  unreachable: %s; if the keys changed while a member was down, restart it with the new key in -encrypt\n", strings.Join(r.Failed, ", "))
 	}
 }
 
-// changeKeyring makes a change, and prints the members that missed it. arg is a key, @FILE or -.
+// changeKeyring applies a keyring operation and prints the members that missed it. arg
+// is a key, @FILE or -.
 func changeKeyring(ctx context.Context, c *invocation, verb string, apply func(context.Context, string) error, arg string) error {
 	key, err := readSecret(c, arg)
 	if err != nil {

@@ -18,13 +18,14 @@ var kvGetCommand = command{
 	usage:    "[options] [KEY_OR_PREFIX]",
 	synopsis: "read a key, or all keys with a prefix",
 	about: `
-Prints the value of a key as it is.
+Prints the value of a key.
 
     $ praetor kv get redis/config/connections
     5
 
-With -recurse, all keys that begin with the prefix, and with -keys only
-their names, by default down to the next slash. Both options list all names.
+With -recurse, prints every key under the prefix with its value. With -keys,
+prints only key names, by default up to the next slash. Combine the two to
+list every key name in full.
 
     $ praetor kv get -recurse redis/
     redis/config/connections:5
@@ -34,9 +35,9 @@ their names, by default down to the next slash. Both options list all names.
     redis/`,
 	options: func(fs *flag.FlagSet) action {
 		var o kvGetOptions
-		fs.BoolVar(&o.recurse, "recurse", false, "all keys that begin with the prefix")
-		fs.BoolVar(&o.keys, "keys", false, "only the names of the keys that begin with the prefix")
-		fs.StringVar(&o.separator, "separator", "/", "with -keys: cut names after the next separator;\n\"\" lists whole names")
+		fs.BoolVar(&o.recurse, "recurse", false, "print all keys under the prefix, with their values")
+		fs.BoolVar(&o.keys, "keys", false, "print only the names of the keys under the prefix")
+		fs.StringVar(&o.separator, "separator", "/", "with -keys, truncate names after the next separator;\n\"\" lists full names")
 		fs.BoolVar(&o.detailed, "detailed", false, "show indexes, flags and the session that holds the lock")
 		fs.BoolVar(&o.base64, "base64", false, "show values in base64")
 		stale := staleFlag(fs)
@@ -96,16 +97,16 @@ func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
 	return nil
 }
 
-// keyArgument returns the key in a command's arguments. It removes a leading
-// slash, as Consul does.
+// keyArgument returns the key from a command's positional arguments. Like Consul, it
+// strips a leading slash.
 func keyArgument(args []string, optional bool) (string, error) {
 	switch {
 	case len(args) == 0 && optional:
 		return "", nil
 	case len(args) == 0 || args[0] == "" && !optional:
-		return "", usageError("a key is needed")
+		return "", usageError("a key is required")
 	case len(args) > 1:
-		return "", usageError(fmt.Sprintf("one key is expected, got %d: options stand before it", len(args)))
+		return "", usageError(fmt.Sprintf("expected one key, got %d arguments: options must come before the key", len(args)))
 	}
 	return strings.TrimPrefix(args[0], "/"), nil
 }
@@ -138,8 +139,9 @@ var kvPutCommand = command{
 	usage:    "[options] KEY [DATA]",
 	synopsis: "write a key",
 	about: `
-Writes a key. The data is the argument, or the content of a file (@FILE), or
-what comes in (-), or empty. A value has at most 512 KiB.
+Writes a key. DATA is the value itself, @FILE to read it from a file, or - to
+read it from standard input. Without DATA, the value is empty. Values are
+limited to 512 KiB.
 
     $ praetor kv put redis/config/connections 5
     Success! Data written to: redis/config/connections
@@ -147,43 +149,44 @@ what comes in (-), or empty. A value has at most 512 KiB.
     $ praetor kv put redis/config/password @password.txt
     $ echo 5 | praetor kv put redis/config/connections -
 
-Check-and-set: write only if nobody else has written since. The index is
-what 'kv get -detailed' shows as ModifyIndex; 0 means that the key must not
-exist.
+Check-and-set: with -cas, the write succeeds only if the key has not changed
+since -modify-index, which 'kv get -detailed' shows as ModifyIndex. An index
+of 0 means that the key must not exist.
 
     $ praetor kv put -cas -modify-index=456 redis/config/connections 10
 
-Locking: -acquire makes a session the holder of the key's lock, -release ends
-that; see 'session create', and 'lock', which does it all. Both keep the
-key's flags, by which 'lock' knows its own, unless -flags is given.
+Locking: -acquire locks the key with a session (see 'session create'), and
+-release unlocks it; 'praetor lock' automates these steps. Unless you pass
+-flags, both preserve the key's flags, which 'lock' uses to mark its keys.
 
     $ praetor kv put -acquire -session=adf4238a-... redis/leader host1`,
 	options: func(fs *flag.FlagSet) action {
-		flags := fs.Uint64("flags", 0, "a `number` of your own to keep with the value")
-		cas := fs.Bool("cas", false, "write only if the key's ModifyIndex is that of -modify-index")
-		index := fs.Uint64("modify-index", 0, "the `index` for -cas; 0: the key must not exist")
-		decode := fs.Bool("base64", false, "the data is base64: decode it before writing")
-		acquire := fs.Bool("acquire", false, "take the key's lock for the -session, and write if it is got")
-		release := fs.Bool("release", false, "give the key's lock up, which the -session holds, and write")
-		session := fs.String("session", "", "the `ID` of the session for -acquire and -release")
+		flags := fs.Uint64("flags", 0, "application-defined `number` to store with the value")
+		cas := fs.Bool("cas", false, "write only if the key's ModifyIndex equals -modify-index")
+		index := fs.Uint64("modify-index", 0, "expected `index` for -cas; 0 means the key must not exist")
+		decode := fs.Bool("base64", false, "decode the data from base64 before writing")
+		acquire := fs.Bool("acquire", false, "acquire the key's lock with -session, and write only on success")
+		release := fs.Bool("release", false, "release the key's lock held by -session, and write")
+		session := fs.String("session", "", "`ID` of the session for -acquire and -release")
 		return func(ctx context.Context, c *invocation) error {
 			mode, err := putMode(*cas, *acquire, *release, *session)
 			if err != nil {
 				return err
 			}
 			if isFlagSet(fs, "modify-index") && !*cas {
-				return usageError("-modify-index goes with -cas: without it, the key is written whatever its index")
+				return usageError("-modify-index requires -cas; otherwise the key would be written regardless of its index")
 			}
 			e := kv.Entry{Flags: *flags, ModifyIndex: *index, Session: *session}
-			// The flags mark the key as a lock, so taking or releasing it by
-			// hand must keep them.
+			// The key's flags mark it as a lock, so acquiring or releasing it manually
+			// must preserve them.
 			keepFlags := (*acquire || *release) && !isFlagSet(fs, "flags")
 			return kvPut(ctx, c, e, mode, *decode, keepFlags)
 		}
 	},
 }
 
-// putMode returns which of -cas, -acquire and -release is given, or "".
+// putMode returns "cas", "acquire" or "release" according to which flag is set, or ""
+// if none is.
 func putMode(cas, acquire, release bool, session string) (mode string, err error) {
 	for _, m := range []struct {
 		on   bool
@@ -197,14 +200,14 @@ func putMode(cas, acquire, release bool, session string) (mode string, err error
 		}
 	}
 	if (acquire || release) != (session != "") {
-		return "", usageError("-session goes with -acquire or -release, and they with it")
+		return "", usageError("-session must be used together with -acquire or -release")
 	}
 	return mode, nil
 }
 
 func kvPut(ctx context.Context, c *invocation, e kv.Entry, mode string, decode, keepFlags bool) error {
 	if len(c.args) > 2 {
-		return usageError(fmt.Sprintf("a key and its data are expected, got %d arguments: quote data with spaces", len(c.args)))
+		return usageError(fmt.Sprintf("expected a key and a value, got %d arguments: quote the value if it contains spaces", len(c.args)))
 	}
 	var err error
 	if e.Key, err = keyArgument(c.args[:min(len(c.args), 1)], false); err != nil {
@@ -236,7 +239,7 @@ func kvPut(ctx context.Context, c *invocation, e kv.Entry, mode string, decode, 
 			return true, c.client.KV.Put(ctx, e.Key, e.Value, e.Flags)
 		}
 	case "acquire":
-		write, successMsg, failureMsg = c.client.KV.Acquire, "Lock acquired on", "another session holds the lock, or its lock-delay is not over"
+		write, successMsg, failureMsg = c.client.KV.Acquire, "Lock acquired on", "another session holds the lock, or its lock-delay has not expired"
 	case "release":
 		write, successMsg, failureMsg = c.client.KV.Release, "Lock released on", "the session does not hold the lock"
 	}
@@ -251,9 +254,9 @@ func kvPut(ctx context.Context, c *invocation, e kv.Entry, mode string, decode, 
 	return nil
 }
 
-// readData returns the data for an argument: the content of a file for @FILE,
-// the standard input for -, and otherwise the argument itself. It reads at most
-// one byte more than a value may have; the agent then refuses the value.
+// readData returns the contents of a file for @FILE, standard input for -, and
+// otherwise arg itself. It reads at most one byte more than the maximum value size,
+// which is enough for the agent to reject an oversized value.
 func readData(arg string, stdin io.Reader) ([]byte, error) {
 	name, isFile := strings.CutPrefix(arg, "@")
 	switch {
@@ -273,29 +276,29 @@ func readData(arg string, stdin io.Reader) ([]byte, error) {
 var kvDeleteCommand = command{
 	name:     "kv delete",
 	usage:    "[options] KEY_OR_PREFIX",
-	synopsis: "remove a key, or all keys with a prefix",
+	synopsis: "delete a key, or all keys with a prefix",
 	about: `
-Removes a key. It is no error if there is none.
+Deletes a key. Deleting a key that does not exist is not an error.
 
     $ praetor kv delete redis/config/connections
     Success! Deleted key: redis/config/connections
 
-With -recurse, removes every key that begins with the prefix. Mind the
-slash at the end: "foo" begins "food" too.
+With -recurse, deletes every key that starts with the prefix. Note the
+trailing slash: the prefix "foo" also matches "food".
 
     $ praetor kv delete -recurse redis/
     Success! Deleted keys with prefix: redis/
 
-An empty prefix is refused, as it is mostly a variable that is not set. To
-remove every key there is, say -all.`,
+An empty prefix is rejected, because it usually comes from an unset shell
+variable. To delete every key, use -all.`,
 	options: func(fs *flag.FlagSet) action {
-		recurse := fs.Bool("recurse", false, "remove all keys that begin with the prefix")
-		cas := fs.Bool("cas", false, "remove only if the key's ModifyIndex is that of -modify-index")
-		index := fs.Uint64("modify-index", 0, "the `index` for -cas, above 0")
-		all := fs.Bool("all", false, "remove every key there is")
+		recurse := fs.Bool("recurse", false, "delete all keys that start with the prefix")
+		cas := fs.Bool("cas", false, "delete only if the key's ModifyIndex equals -modify-index")
+		index := fs.Uint64("modify-index", 0, "expected `index` for -cas; must be greater than 0")
+		all := fs.Bool("all", false, "delete every key")
 		return func(ctx context.Context, c *invocation) error {
 			if isFlagSet(fs, "modify-index") && !*cas {
-				return usageError("-modify-index goes with -cas: without it, the key is removed whatever its index")
+				return usageError("-modify-index requires -cas; otherwise the key would be deleted regardless of its index")
 			}
 			if *all {
 				return kvDeleteAll(ctx, c, *cas)
@@ -311,11 +314,11 @@ func kvDelete(ctx context.Context, c *invocation, recurse, cas bool, index uint6
 	case err != nil:
 		return err
 	case recurse && cas:
-		return usageError("cannot specify both -cas and -recurse: a condition is on one key")
+		return usageError("cannot specify both -cas and -recurse: check-and-set applies to a single key")
 	case recurse && key == "":
-		return usageError("the prefix is empty, which every key has: say -all if all keys are meant")
+		return usageError("an empty prefix matches every key: use -all to delete all keys")
 	case cas && index == 0:
-		return usageError("-cas needs -modify-index, above 0")
+		return usageError("-cas requires a -modify-index greater than 0")
 	case recurse:
 		if err := c.client.KV.DeleteTree(ctx, key); err != nil {
 			return err
@@ -341,7 +344,7 @@ func kvDelete(ctx context.Context, c *invocation, recurse, cas bool, index uint6
 
 func kvDeleteAll(ctx context.Context, c *invocation, cas bool) error {
 	if len(c.args) > 0 || cas {
-		return usageError("-all is every key: neither a key nor -cas goes with it")
+		return usageError("cannot combine -all with a key or with -cas")
 	}
 	if err := c.client.KV.DeleteAll(ctx); err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 	"praetor/kv"
 )
 
-// exportEntry is a key in the JSON of kv export, which has Consul's format.
+// exportEntry is one key in the output of kv export, which uses Consul's format.
 type exportEntry struct {
 	Key   string `json:"key"`
 	Flags uint64 `json:"flags"`
@@ -26,10 +26,10 @@ type exportEntry struct {
 var kvExportCommand = command{
 	name:     "kv export",
 	usage:    "[options] [PREFIX]",
-	synopsis: "print keys with their values as JSON",
+	synopsis: "export keys and values as JSON",
 	about: `
-Prints all keys that begin with the prefix, with values and flags, in the
-JSON that 'kv import' reads. Indexes and locks are not part of it.
+Prints all keys under the prefix, with their values and flags, in the JSON
+format that 'kv import' reads. Indexes and locks are not exported.
 
     $ praetor kv export redis/ > redis.json`,
 	options: func(fs *flag.FlagSet) action {
@@ -57,24 +57,24 @@ JSON that 'kv import' reads. Indexes and locks are not part of it.
 var kvImportCommand = command{
 	name:     "kv import",
 	usage:    "[options] DATA",
-	synopsis: "write the keys of an export",
+	synopsis: "import keys from a JSON export",
 	about: `
-Writes keys as 'kv export' prints them: from a file (@FILE), from what comes
-in (-), or from the argument itself. Keys that are not in it stay. Several
-exports may follow one another.
+Writes the keys in the output of 'kv export'. DATA is the JSON itself, @FILE
+to read it from a file, or - to read it from standard input. Other keys are
+left unchanged. The input may contain several concatenated exports.
 
     $ praetor kv import @redis.json
     Imported: redis/config/connections
     Imported: redis/config/memory`,
 	options: func(fs *flag.FlagSet) action {
-		prefix := fs.String("prefix", "", "put this `text` before each key")
+		prefix := fs.String("prefix", "", "prepend this `text` to each key")
 		return func(ctx context.Context, c *invocation) error { return kvImport(ctx, c, *prefix) }
 	},
 }
 
 func kvImport(ctx context.Context, c *invocation, prefix string) error {
 	if len(c.args) != 1 {
-		return usageError(fmt.Sprintf("one argument is expected, got %d: @FILE, - or the JSON", len(c.args)))
+		return usageError(fmt.Sprintf("expected one argument (JSON, @FILE or -), got %d", len(c.args)))
 	}
 	var in io.Reader = strings.NewReader(c.args[0])
 	if name, ok := strings.CutPrefix(c.args[0], "@"); ok {
@@ -87,11 +87,11 @@ func kvImport(ctx context.Context, c *invocation, prefix string) error {
 	} else if c.args[0] == "-" {
 		in = c.stdin
 	} else if _, err := os.Stat(c.args[0]); err == nil {
-		return usageError(fmt.Sprintf("the argument is the JSON itself; to read the file, write @%s", c.args[0]))
+		return usageError(fmt.Sprintf("the argument is parsed as JSON; to read the file, use @%s", c.args[0]))
 	}
-	keys, err := readExports(in, prefix) // nothing is written if one key is wrong
+	keys, err := readExports(in, prefix) // validate every key before writing any
 	if err != nil {
-		return fmt.Errorf("nothing is imported: %w", err)
+		return fmt.Errorf("nothing was imported: %w", err)
 	}
 	for i, k := range keys {
 		if err := c.client.KV.Put(ctx, k.Key, *k.Value, k.Flags); err != nil {
@@ -102,26 +102,26 @@ func kvImport(ctx context.Context, c *invocation, prefix string) error {
 	return nil
 }
 
-// withProgress adds to an error how much was done before.
+// withProgress adds the number of completed items to err.
 func withProgress(done, total int, err error) error {
 	if total == 1 {
 		return err
 	}
-	return fmt.Errorf("%w; %d of %d are done", err, done, total)
+	return fmt.Errorf("%w; %d of %d completed", err, done, total)
 }
 
-// importEntry is a key to import. It comes from an export, or from an answer of
-// /v1/kv/, of which the other fields are ignored.
+// importEntry is one key to import. It comes from an export or from a /v1/kv/ response,
+// whose additional fields are ignored.
 type importEntry struct {
 	Key   string
 	Flags uint64
-	Value *[]byte // nil if the JSON has none or null
+	Value *[]byte // nil if missing or null
 
 	LockIndex, CreateIndex, ModifyIndex uint64
 	Session, Namespace, Partition       string
 }
 
-// readExports reads lists of keys, and adds the prefix to each key.
+// readExports reads one or more JSON lists of keys and prepends prefix to each key.
 func readExports(in io.Reader, prefix string) (keys []importEntry, err error) {
 	text, err := io.ReadAll(in)
 	if err == nil {
@@ -155,8 +155,8 @@ func readExports(in io.Reader, prefix string) (keys []importEntry, err error) {
 	}
 }
 
-// floatFlags matches flags such as 3.0, as spreadsheets write them. Larger numbers
-// have lost digits there, and are refused.
+// floatFlags matches flags written like 3.0, as spreadsheets do. Numbers with more than
+// 15 digits have lost precision by then, so they do not match and are rejected.
 var floatFlags = regexp.MustCompile(`(?i)([{,]\s*"flags"\s*:\s*\d{1,15})\.0+(\s*[,}])`)
 
 func readKey(entry []byte, prefix string) (k importEntry, err error) {
@@ -166,24 +166,24 @@ func readKey(entry []byte, prefix string) (k importEntry, err error) {
 	case err != nil:
 		return k, errors.New(describeJSONError(err))
 	case k.Key == "":
-		return k, errors.New("it has no key")
+		return k, errors.New("the entry has no key")
 	case k.Value == nil && k.ModifyIndex > 0: // the API returns null for an empty value
 		k.Value = new([]byte)
 	case k.Value == nil:
-		return k, fmt.Errorf(`%q has no value; that of an empty key is ""`, k.Key)
+		return k, fmt.Errorf(`%q has no value; use "" for an empty value`, k.Key)
 	case len(*k.Value) > kv.MaxValue:
-		return k, fmt.Errorf("%q has %d bytes, at most %d are taken", k.Key, len(*k.Value), kv.MaxValue)
+		return k, fmt.Errorf("the value of %q is %d bytes; the limit is %d", k.Key, len(*k.Value), kv.MaxValue)
 	}
 	k.Key = prefix + k.Key
 	return k, kv.ValidateKey(k.Key)
 }
 
-// describeJSONError describes an error of the JSON decoder.
+// describeJSONError returns a readable description of a JSON decoding error.
 func describeJSONError(err error) string {
 	var typeErr *json.UnmarshalTypeError
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return "the text ends"
+		return "unexpected end of input"
 	case errors.As(err, &typeErr) && typeErr.Field != "":
 		return fmt.Sprintf("%s: found %s", strings.ToLower(typeErr.Field), typeErr.Value)
 	case errors.As(err, &typeErr):

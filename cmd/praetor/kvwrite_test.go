@@ -13,8 +13,8 @@ import (
 	"praetor/kv"
 )
 
-// The flags of a key mark it as a lock, so `kv put` must keep them when it
-// takes or releases the lock.
+// A key's flags mark it as a lock, so `kv put` must preserve them when it acquires or
+// releases the lock.
 func TestManualLockPreservesFlags(t *testing.T) {
 	srv := httptest.NewServer(api.New(api.Config{Datacenter: "dc1", Store: apitest.NewStore(), Agent: &apitest.Agent{}}))
 	defer srv.Close()
@@ -37,8 +37,8 @@ func TestManualLockPreservesFlags(t *testing.T) {
 	}
 }
 
-// If the agent stops an import half-way, the error says where, and how much is
-// done.
+// If the agent rejects a key partway through an import, the error names the key and
+// reports how many were imported.
 func TestFailedImportReportsProgress(t *testing.T) {
 	srv := httptest.NewServer(api.New(api.Config{Datacenter: "dc1", Store: apitest.NewStore(), Agent: &apitest.Agent{}}))
 	defer srv.Close()
@@ -46,7 +46,7 @@ func TestFailedImportReportsProgress(t *testing.T) {
 	in := fmt.Sprintf(`[{"key": "i1", "value": ""}, {"key": "i2", "value": %q}, {"key": "i3", "value": ""}]`, large)
 	var stdout, stderr bytes.Buffer
 	code := run(t.Context(), []string{"kv", "import", "-http-addr=" + srv.URL, "-"}, streams{strings.NewReader(in), &stdout, &stderr})
-	want := "Error! key i2: Request body is too large: at most 524288 bytes are taken; 1 of 3 are done\n"
+	want := "Error! key i2: Request body is too large: the limit is 524288 bytes; 1 of 3 completed\n"
 	if code != 1 || stdout.String() != "Imported: i1\n" || stderr.String() != want {
 		t.Errorf("exit %d, %q\n%s\nwant\n%s", code, stdout.String(), stderr.String(), want)
 	}

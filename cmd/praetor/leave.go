@@ -12,29 +12,30 @@ import (
 var leaveCommand = command{
 	name:     "leave",
 	usage:    "[options]",
-	synopsis: "make the agent leave the cluster and stop",
+	synopsis: "gracefully leave the cluster and stop",
 	about: `
-Makes the local agent say good-bye to the cluster and stop. The others then
-know that it left: they forget it and its services at once, and raise no
-alarm. An agent that merely stops is found dead instead, and kept for 72
-hours in case that it comes back.
+Makes the local agent leave the cluster gracefully and stop. The other agents
+remove it and its services immediately, without reporting a failure. An agent
+that stops without leaving is marked as failed instead, and is kept for 72
+hours in case it returns.
 
-A server first has the leader take it out of the Raft configuration, with
-others that have failed if that is what makes it safe. If the rest could not
-go on without it, this waits for some seconds, then says why, and the server
-goes on. The last server of a cluster may always leave.
+A server first asks the leader to remove it from the Raft configuration,
+along with any failed servers if that is necessary for safety. If the
+remaining servers would lose quorum, the command waits a few seconds and then
+explains why the server cannot leave, and the server keeps running. The last
+server in a cluster can always leave.
 
     $ praetor leave
     Graceful leave complete
 
-With -wan no agent stops. All servers of this datacenter leave the pool of all
-datacenters, and the others cannot get them back, nor does a restart. To bring
-them back, run 'praetor join -wan' on one of them.
+With -wan, no agent stops. Instead, all servers in this datacenter leave the
+WAN pool. Neither a restart nor another datacenter can bring them back; to
+rejoin, run 'praetor join -wan' on one of them.
 
     $ praetor leave -wan
-    This datacenter has left the others. Back: praetor join -wan ADDRESS`,
+    This datacenter left the WAN pool. To rejoin: praetor join -wan ADDRESS`,
 	options: func(fs *flag.FlagSet) action {
-		wan := fs.Bool("wan", false, "part this datacenter from the others, and let the agent run (asks a\nserver)")
+		wan := fs.Bool("wan", false, "remove this datacenter from the WAN pool and keep the agent running\n(the request goes to a server)")
 		return func(ctx context.Context, c *invocation) error {
 			if err := noArguments(c); err != nil {
 				return err
@@ -43,7 +44,7 @@ them back, run 'praetor join -wan' on one of them.
 				if err := c.client.Agent.LeaveWAN(ctx); err != nil {
 					return err
 				}
-				fmt.Fprintln(c.stdout, "This datacenter has left the others. Back: praetor join -wan ADDRESS")
+				fmt.Fprintln(c.stdout, "This datacenter left the WAN pool. To rejoin: praetor join -wan ADDRESS")
 				return nil
 			}
 			if err := c.client.Agent.Leave(ctx); err != nil {
@@ -58,28 +59,28 @@ them back, run 'praetor join -wan' on one of them.
 var forceLeaveCommand = command{
 	name:     "force-leave",
 	usage:    "[options] [NODE]",
-	synopsis: "turn a failed member into one that left",
+	synopsis: "mark a failed member as left",
 	about: `
-Says good-bye for a member that failed and will not come back, so that its
-services are removed now and not after 72 hours. A member that is alive
-refutes it and stays. With -prune no agent lists it any more, not even as
-one that left.
+Marks a failed member that will not return as "left", so that its services
+are removed now instead of after 72 hours. A member that is still alive
+refutes this and stays in the cluster. With -prune, the member is removed
+from every agent's member list altogether.
 
     $ praetor force-leave web1
     Forced web1 to leave
 
-A server of another datacenter is NODE.DATACENTER. With -datacenter and no
-node, all servers of a datacenter that is gone for good are forgotten. Ask a
-server for that.
+Specify a server in another datacenter as NODE.DATACENTER. To remove all the
+servers of a datacenter that is permanently gone, pass -datacenter without a
+node, and run the command against a server.
 
     $ praetor force-leave -datacenter=dc2
     Forced s4.dc2 to leave
     Forced s5.dc2 to leave`,
 	options: func(fs *flag.FlagSet) action {
 		var o forceLeaveOptions
-		fs.BoolVar(&o.prune, "prune", false, "forget the member, and do not list it as left either")
-		fs.BoolVar(&o.wan, "wan", false, "the node is NODE.DATACENTER, in the pool of all datacenters")
-		fs.BoolVar(&o.force, "force", false, "with -datacenter: go on if some of its servers are alive. They stay")
+		fs.BoolVar(&o.prune, "prune", false, "remove the member from the member list instead of marking it as left")
+		fs.BoolVar(&o.wan, "wan", false, "remove the node, given as NODE.DATACENTER, from the WAN pool")
+		fs.BoolVar(&o.force, "force", false, "with -datacenter, proceed even if some of its servers are alive;\nlive servers are not removed")
 		return func(ctx context.Context, c *invocation) error {
 			o.datacenter = fs.Lookup("datacenter").Value.String()
 			return forceLeave(ctx, c, o)
@@ -101,9 +102,9 @@ func forceLeave(ctx context.Context, c *invocation, o forceLeaveOptions) error {
 			return err
 		}
 	case len(nodes) != 1:
-		return usageError("the name of one member is needed, or -datacenter for all servers of one")
+		return usageError("specify one member name, or -datacenter for all servers in a datacenter")
 	case o.wan && !strings.Contains(nodes[0], "."):
-		return usageError(fmt.Sprintf("with -wan a node is NODE.DATACENTER, got %q", nodes[0]))
+		return usageError(fmt.Sprintf("with -wan, expected NODE.DATACENTER, got %q", nodes[0]))
 	}
 	for _, n := range nodes {
 		err := c.client.Agent.ForceLeave(ctx, n, o.prune)
@@ -118,8 +119,8 @@ func forceLeave(ctx context.Context, c *invocation, o forceLeaveOptions) error {
 	return nil
 }
 
-// lostServers returns the servers of a datacenter that have failed; with -prune also
-// those that left. If some are alive, that is an error without -force.
+// lostServers returns a datacenter's failed servers and, with -prune, those that have
+// left. Without -force, it returns an error if any server is alive.
 func lostServers(ctx context.Context, c *invocation, o forceLeaveOptions) (lost []string, err error) {
 	members, err := c.client.Agent.Members(ctx, true, "")
 	if err != nil {
@@ -137,10 +138,10 @@ func lostServers(ctx context.Context, c *invocation, o forceLeaveOptions) (lost 
 	}
 	switch {
 	case len(alive) > 0 && !o.force:
-		return nil, fmt.Errorf("%s alive, so nothing was done. To forget only the others, add -force. To part from a datacenter that runs, use 'praetor leave -wan' on a server of either",
+		return nil, fmt.Errorf("%s alive, so nothing was done. To remove only the failed servers, add -force. To disconnect a running datacenter, run 'praetor leave -wan' on a server in either datacenter",
 			isOrAre(alive))
 	case len(lost) == 0:
-		return nil, fmt.Errorf("the agent knows no failed server of %q. Does 'praetor members -wan' list one?", o.datacenter)
+		return nil, fmt.Errorf("found no failed server in datacenter %q; check 'praetor members -wan'", o.datacenter)
 	}
 	return lost, nil
 }

@@ -8,8 +8,8 @@ import (
 	"praetor/api"
 )
 
-// A server leaves right after another one has died. The last server must accept
-// writes, and the others must be members again as soon as they are back.
+// A server leaves right after another has died. The remaining server must accept
+// writes, and the other two must rejoin as soon as they restart.
 func TestServerLeavesRightAfterAnotherDied(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "removes two of three servers")
@@ -27,7 +27,7 @@ func TestServerLeavesRightAfterAnotherDied(t *testing.T) {
 		t.Fatalf("leave: exit %d: %s%s", code, out, errs)
 	}
 	if code := leaver.wait(); code != 0 {
-		t.Errorf("the server that left ends with %d", code)
+		t.Errorf("the server that left exited with %d, want 0", code)
 	}
 	survivor.ready().mustDo(200, "PUT", "/v1/kv/a", "1")
 	awaitVoters(t, survivor, "s1")
@@ -36,8 +36,8 @@ func TestServerLeavesRightAfterAnotherDied(t *testing.T) {
 	awaitVoters(t, survivor, serverNames...)
 }
 
-// All servers leave, as before an upgrade. When they start again, they know
-// none of the clients, so the clients must find them.
+// All servers leave, as they might before an upgrade. After restarting they know none
+// of the clients, so the clients must find them.
 func TestClientsFindServersThatLeftAndCameBack(t *testing.T) {
 	t.Parallel()
 	ips := reserveAddrs(t, 2)

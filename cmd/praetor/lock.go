@@ -19,33 +19,34 @@ var lockCommand = command{
 	usage:    "[options] PREFIX COMMAND [ARGUMENT ...]",
 	synopsis: "run a command while holding a lock",
 	about: `
-Waits for a lock, runs the command, and gives the lock up when it ends. The
-lock is the key PREFIX/.lock. With -n=N up to N may hold it at once, and all
-who use the PREFIX must say the same N.
+Acquires a lock, runs the command, and releases the lock when the command
+exits. The lock is the key PREFIX/.lock. With -n=N, the lock is a semaphore
+with up to N holders, and every client of PREFIX must use the same N.
 
     $ praetor lock service/mailer ./mailer -queue=out
 
-When the lock is lost the command dies, and all processes of its group with
-it, before anybody else can hold the lock: it gets SIGTERM, and SIGKILL when
-the others may come, which is at most 5 seconds later. If the agent cannot
-be reached, that is 10 seconds after it was reached last. If somebody
-releases or deletes the key by hand, it is SIGKILL at once. Ctrl-Z has no
-effect, since who is stopped cannot keep a lock.
+If the lock is lost, the command and its process group are killed before
+another client can acquire it. They receive SIGTERM, followed at most 5
+seconds later by SIGKILL. If the agent is unreachable, SIGKILL is sent 10
+seconds after the last contact. If someone releases or deletes the key
+manually, SIGKILL is sent immediately. Ctrl-Z is ignored, because a suspended
+process cannot renew its lock.
 
-The command runs in $SHELL, or /bin/sh, with CONSUL_LOCK_HELD=true. Exits
-with 1 if the lock was not got or was lost. If the command itself fails, that
-is said, and the exit code is 0, or 2 with -child-exit-code.`,
+The command runs in $SHELL, or /bin/sh, with CONSUL_LOCK_HELD=true. The exit
+status is 1 if the lock could not be acquired or was lost. If the command
+itself fails, the failure is reported and the exit status is 0, or 2 with
+-child-exit-code.`,
 	options: func(fs *flag.FlagSet) action {
 		var o lockOptions
-		fs.IntVar(&o.slots, "n", 1, "how many may hold it at once")
-		fs.StringVar(&o.name, "name", "", "`name` of the session; without it, one made of the command")
-		fs.BoolVar(&o.exitCode, "child-exit-code", false, "exit with 2 if the command fails")
-		fs.BoolVar(&o.stdin, "pass-stdin", false, "pass the standard input to the command")
+		fs.IntVar(&o.slots, "n", 1, "maximum number of concurrent holders")
+		fs.StringVar(&o.name, "name", "", "`name` of the session (default: derived from the command)")
+		fs.BoolVar(&o.exitCode, "child-exit-code", false, "exit with status 2 if the command fails")
+		fs.BoolVar(&o.stdin, "pass-stdin", false, "pass standard input to the command")
 		fs.BoolVar(&o.shell, "shell", true, "run the command in a shell")
-		fs.DurationVar(&o.timeout, "timeout", 0, "wait for the lock no longer than this; 0 is for ever")
-		fs.DurationVar(&o.timeout, "try", 0, "the same as -timeout")
-		fs.BoolVar(&o.verbose, "verbose", false, "say what is going on")
-		fs.Int("monitor-retry", 3, "taken, and without effect: errors do not lose the lock, only\nthe 10 seconds in which nothing says that it is held")
+		fs.DurationVar(&o.timeout, "timeout", 0, "maximum time to wait for the lock; 0 means forever")
+		fs.DurationVar(&o.timeout, "try", 0, "alias for -timeout")
+		fs.BoolVar(&o.verbose, "verbose", false, "print progress messages")
+		fs.Int("monitor-retry", 3, "ignored; errors cause the lock to be lost only if it cannot be\nconfirmed for 10 seconds")
 		return func(ctx context.Context, c *invocation) error { return lock(ctx, c, o) }
 	},
 }
@@ -57,26 +58,24 @@ type lockOptions struct {
 	exitCode, stdin, shell, verbose bool
 }
 
-// releaseTimeout bounds how long releasing the lock may take after the command
-// has ended.
+// releaseTimeout limits how long releasing the lock may take after the command exits.
 const releaseTimeout = 5 * time.Second
 
 func lock(ctx context.Context, c *invocation, o lockOptions) error {
 	switch {
 	case len(c.args) < 2:
-		return usageError("a prefix and a command are needed")
+		return usageError("a prefix and a command are required")
 	case o.slots < 1:
-		return usageError("-n: at least one must be able to hold it")
+		return usageError("-n must be at least 1")
 	case o.timeout < 0:
 		return usageError("-timeout: expected a positive duration")
 	}
 	ctx, stop := signal.NotifyContext(ctx, interruptSignals()...)
 	defer stop()
-	// Ctrl-Z would stop this process but not the command, which is in another
-	// process group. The command would go on after the lock has moved to
-	// another client.
+	// Ctrl-Z would suspend this process but not the command, which is in another
+	// process group and would keep running after another client acquired the lock.
 	stopSignals := withoutIgnored(terminalStopSignals...)
-	if len(stopSignals) > 0 { // without arguments, these functions would handle all signals
+	if len(stopSignals) > 0 { // with no arguments, these functions affect all signals
 		signal.Ignore(stopSignals...)
 		defer func() { // signal.Reset would leave them ignored
 			ch := make(chan os.Signal, 1)
@@ -102,7 +101,7 @@ func lock(ctx context.Context, c *invocation, o lockOptions) error {
 	if unlockErr := l.Unlock(releaseCtx); errors.As(unlockErr, &lost) {
 		return fmt.Errorf("Lock lost, the command was killed: %s", lost.Reason)
 	} else if unlockErr != nil {
-		return fmt.Errorf("Lock release failed, it is free within 30 s: %w", unlockErr)
+		return fmt.Errorf("Lock release failed; the lock will be freed within 30s: %w", unlockErr)
 	}
 	if err := l.Remove(releaseCtx); err != nil {
 		return fmt.Errorf("Lock cleanup failed: %w", err)
@@ -117,14 +116,14 @@ func lock(ctx context.Context, c *invocation, o lockOptions) error {
 	return err
 }
 
-// interruptSignals returns the signals that end the command early. Signals that were
-// ignored when this process started stay ignored: nohup does that, and a shell
-// does it for background jobs of a script.
+// interruptSignals returns the signals that terminate the command early. SIGINT and
+// SIGHUP stay ignored if they were ignored when this process started, as they are under
+// nohup or in a script's background job.
 func interruptSignals() []os.Signal {
 	return append(withoutIgnored(syscall.SIGINT, syscall.SIGHUP), syscall.SIGTERM, syscall.SIGQUIT)
 }
 
-// withoutIgnored returns the signals that are not ignored.
+// withoutIgnored returns the signals that this process does not ignore.
 func withoutIgnored(signals ...syscall.Signal) (list []os.Signal) {
 	for _, s := range signals {
 		if !signal.Ignored(s) {
@@ -142,9 +141,9 @@ func acquireLock(ctx context.Context, c *invocation, prefix string, o lockOption
 	}
 	last := ""
 	options := client.LockOptions{Name: o.name, Failed: func(err error) {
-		if text := err.Error(); text != last { // print the same error only once
+		if text := err.Error(); text != last { // do not repeat the same error
 			last = text
-			fmt.Fprintf(c.stderr, "Lock not acquired yet, trying on: %v\n", err)
+			fmt.Fprintf(c.stderr, "Lock not acquired yet, retrying: %v\n", err)
 		}
 	}}
 	var l *client.Lock
@@ -156,7 +155,7 @@ func acquireLock(ctx context.Context, c *invocation, prefix string, o lockOption
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return nil, fmt.Errorf("Lock acquisition failed: %s/.lock is held by others, and is so after %v", prefix, o.timeout)
+		return nil, fmt.Errorf("Lock acquisition failed: %s/.lock is still held by another client after %v", prefix, o.timeout)
 	case errors.Is(err, context.Canceled):
 		return nil, errors.New("Lock acquisition was interrupted")
 	}
@@ -169,7 +168,7 @@ func (o lockOptions) logf(c *invocation, format string, args ...any) {
 	}
 }
 
-// shellCommand returns the command that runs line in the user's shell.
+// shellCommand returns the arguments that run line in the user's shell.
 func shellCommand(line []string) []string {
 	shell := os.Getenv("SHELL")
 	if shell == "" {

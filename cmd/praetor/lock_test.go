@@ -16,14 +16,14 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// startLock starts `praetor lock` and waits until it holds the lock. Its command
-// writes its process ID and that of a child to a file.
+// startLock starts `praetor lock` and waits until it holds the lock. The locked command
+// writes its own process ID and that of a child to a file; pids returns them.
 func startLock(t testing.TB, p *process, key string, extraArgs ...string) (r *backgroundCmd, pids func() []int) {
 	t.Helper()
 	return startLockUnder(t, nil, p, key, extraArgs...)
 }
 
-// startLockUnder is like locked but runs praetor under a wrapper such as nohup.
+// startLockUnder is like startLock but runs praetor under a wrapper such as nohup.
 func startLockUnder(t testing.TB, wrapper []string, p *process, key string, extraArgs ...string) (r *backgroundCmd, pids func() []int) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "pids")
@@ -43,14 +43,14 @@ func startLockUnder(t testing.TB, wrapper []string, p *process, key string, extr
 	}
 	eventually(t, func() string {
 		if len(pids()) != 2 {
-			return "the command does not run: " + r.out.String()
+			return "the command has not started: " + r.out.String()
 		}
 		return ""
 	})
 	return r, pids
 }
 
-// livePIDs returns the processes that still run.
+// livePIDs returns the processes in pids that are still running.
 func livePIDs(pids []int) (list []int) {
 	for _, pid := range pids {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
@@ -89,38 +89,39 @@ func TestCommandsThroughEveryAgent(t *testing.T) {
 			testLocksAndSessions(t, p)
 		}
 	})
-	t.Run("its command dies when the session is destroyed", func(t *testing.T) { testLockSessionDestroyed(t, client) })
-	t.Run("its command dies when it is interrupted", func(t *testing.T) { testLockInterrupted(t, client) })
-	t.Run("its command outlives the terminal with nohup", func(t *testing.T) { testLockUnderNohup(t, client) })
-	t.Run("Ctrl-Z does not part it from its command", func(t *testing.T) { testLockIgnoresSuspend(t, client) })
-	t.Run("its command reads what is typed", func(t *testing.T) { testLockTerminalInput(t, client) })
-	t.Run("its command dies with it", func(t *testing.T) {
+	t.Run("lock kills its command when the session is destroyed", func(t *testing.T) { testLockSessionDestroyed(t, client) })
+	t.Run("lock kills its command when interrupted", func(t *testing.T) { testLockInterrupted(t, client) })
+	t.Run("lock ignores SIGHUP under nohup", func(t *testing.T) { testLockUnderNohup(t, client) })
+	t.Run("lock ignores Ctrl-Z", func(t *testing.T) { testLockIgnoresSuspend(t, client) })
+	t.Run("lock passes terminal input to its command", func(t *testing.T) { testLockTerminalInput(t, client) })
+	t.Run("killing lock kills its command", func(t *testing.T) {
 		r, pids := startLock(t, client, "killed")
 		_ = r.cmd.Process.Kill()
 		eventually(t, func() string { return checkExited(pids()[:1]) })
 		_ = syscall.Kill(pids()[1], syscall.SIGKILL) // the grandchild would keep the output open
 		<-r.done
 	})
-	t.Run("holders do not overlap while the leader dies", func(t *testing.T) { testLockLeaderFailover(t, all) })
+	t.Run("holders do not overlap during leader failover", func(t *testing.T) { testLockLeaderFailover(t, all) })
 }
 
 func TestLockCommandDiesBeforeTheNextHolderStarts(t *testing.T) {
 	t.Parallel()
 	server := startSingleServer(t)
 	client := startClient(t, server.ip).ready()
-	server.awaitText("/v1/health/node/client", "passing") // a session needs its node
+	server.awaitText("/v1/health/node/client", "passing") // a session requires a registered node
 	testLockAgentDies(t, server, client)
 }
 
-// checkExited returns "" if none of the processes runs.
+// checkExited returns "" if all the processes have exited, and otherwise describes
+// those that have not.
 func checkExited(pids []int) string {
 	if remaining := livePIDs(pids); len(remaining) > 0 {
-		return fmt.Sprintf("processes %v run on", remaining)
+		return fmt.Sprintf("processes %v are still running", remaining)
 	}
 	return ""
 }
 
-// testLocksAndSessions takes and releases locks and semaphores, and uses sessions.
+// testLocksAndSessions exercises locks, semaphores and sessions against an agent.
 func testLocksAndSessions(t *testing.T, p *process) {
 	addrFlag := "-http-addr=" + p.ip + ":8500"
 	must := func(code int, want string, args ...string) string {
@@ -135,7 +136,7 @@ func testLocksAndSessions(t *testing.T, p *process) {
 	must(0, ignoredSignals(), "lock", addrFlag, "-shell=false", "one", "cat", "/proc/self/status")
 	must(0, "slot", "lock", addrFlag, "-n=2", "many", "echo slot")
 	must(0, "", "kv", "put", addrFlag, "config/.lock", "not a lock")
-	must(1, "something else than a lock", "lock", addrFlag, "config", "echo never")
+	must(1, "something other than a lock", "lock", addrFlag, "config", "echo never")
 	must(0, "", "kv", "delete", addrFlag, "config/.lock")
 	must(0, "", "lock", addrFlag, "one", "exit 7")
 	must(2, "exit status 7", "lock", addrFlag, "-child-exit-code", "one", "exit 7")
@@ -146,14 +147,14 @@ func testLocksAndSessions(t *testing.T, p *process) {
 	must(0, "serfHealth", "session", "info", addrFlag, id)
 	must(0, "renewed", "session", "renew", addrFlag, id)
 	must(0, "Lock acquired", "kv", "put", addrFlag, "-acquire", "-flags=3304740253564472344", "-session="+id, "byhand/.lock", "x")
-	must(1, "is held by others", "lock", addrFlag, "-try=200ms", "byhand", "echo never")
+	must(1, "is still held by another client", "lock", addrFlag, "-try=200ms", "byhand", "echo never")
 	must(0, "Lock released", "kv", "put", addrFlag, "-release", "-session="+id, "byhand/.lock")
 	must(0, "destroyed", "session", "destroy", addrFlag, id)
 	must(2, "no session", "session", "info", addrFlag, id)
 	must(1, "", "session", "renew", addrFlag, id)
 	must(0, "Success", "kv", "delete", addrFlag, "-recurse", "byhand")
 	if out, _, _ := cli(t, "kv", "get", addrFlag, "-keys", "-separator="); out != "" {
-		t.Errorf("%s: keys are left behind:\n%s", p.ip, out)
+		t.Errorf("%s: keys were left behind:\n%s", p.ip, out)
 	}
 }
 
@@ -195,31 +196,32 @@ func testLockInterrupted(t *testing.T, p *process) {
 		}
 		eventually(t, func() string { return checkExited(pids()) })
 		if h := lockHolder(t, p, name); h != "" {
-			t.Errorf("%v: session %s holds the lock still", sig, h)
+			t.Errorf("%v: session %s still holds the lock", sig, h)
 		}
 	}
 }
 
-// testLockUnderNohup sends SIGHUP to a lock that was started with this signal ignored.
+// testLockUnderNohup sends SIGHUP to a lock command that was started with SIGHUP
+// ignored.
 func testLockUnderNohup(t *testing.T, p *process) {
 	nohup := []string{"/bin/sh", "-c", `trap "" HUP; exec "$@"`, "sh"}
 	r, pids := startLockUnder(t, nohup, p, "hungup")
 	_ = r.cmd.Process.Signal(syscall.SIGHUP)
 	select {
 	case <-r.done:
-		t.Errorf("it has ended: %s", &r.out)
+		t.Errorf("lock exited after SIGHUP: %s", &r.out)
 	case <-time.After(time.Second):
 	}
 	if len(livePIDs(pids())) != 2 {
-		t.Errorf("of the command, %v are left", livePIDs(pids()))
+		t.Errorf("running processes = %v, want both", livePIDs(pids()))
 	}
 }
 
-// testLockIgnoresSuspend types Ctrl-Z. It must have no effect, because a stopped process
-// cannot renew its lock.
+// testLockIgnoresSuspend simulates Ctrl-Z, which must have no effect because a
+// suspended process cannot renew its lock.
 func testLockIgnoresSuspend(t *testing.T, p *process) {
 	r, pids := startLock(t, p, "suspended")
-	t.Cleanup(func() { _ = r.cmd.Process.Signal(syscall.SIGCONT) }) // so that it can end
+	t.Cleanup(func() { _ = r.cmd.Process.Signal(syscall.SIGCONT) }) // let it exit if it was suspended
 	_ = r.cmd.Process.Signal(syscall.SIGTSTP)
 	_ = r.cmd.Process.Signal(syscall.SIGINT)
 	if code := r.wait(t); code != 0 {
@@ -228,8 +230,8 @@ func testLockIgnoresSuspend(t *testing.T, p *process) {
 	eventually(t, func() string { return checkExited(pids()) })
 }
 
-// testLockLeaderFailover kills the leader while one client holds a lock, and four others
-// take another lock in turn.
+// testLockLeaderFailover kills the leader while one client holds a lock and several
+// others take turns acquiring a second lock.
 func testLockLeaderFailover(t *testing.T, all []*process) {
 	expectElections(t, "kills the leader")
 	file := filepath.Join(t.TempDir(), "turns")
@@ -246,7 +248,7 @@ func testLockLeaderFailover(t *testing.T, all []*process) {
 	client := all[3]
 	longHolder, pids := startLock(t, client, "long")
 	first := lockHolder(t, client, "long")
-	pastLockTimeout := time.After(12 * time.Second) // a lock is given up after 10 s of it
+	pastLockTimeout := time.After(12 * time.Second) // a lock is lost after 10s without contact
 	leader.kill()
 	for _, r := range lockers {
 		if code := r.wait(t); code != 0 {
@@ -260,17 +262,17 @@ func testLockLeaderFailover(t *testing.T, all []*process) {
 	case <-longHolder.done:
 	}
 	if h := lockHolder(t, client, "long"); len(livePIDs(pids())) != 2 || h != first {
-		t.Errorf("the lock of %s is held by %q, and %v run: %s", first, h, livePIDs(pids()), &longHolder.out)
+		t.Errorf("want the lock still held by %s, got holder %q and running processes %v: %s", first, h, livePIDs(pids()), &longHolder.out)
 	}
 	b, _ := os.ReadFile(file)
 	if turns := strings.Count(string(b), "begin\nend\n"); turns != 18 || len(b) != turns*len("begin\nend\n") {
-		t.Errorf("they overlapped, or some had no turn:\n%s", b)
+		t.Errorf("holders overlapped or missed a turn:\n%s", b)
 	}
 }
 
-// testLockAgentDies kills the agent of the holders, and then removes its node, as after
-// the loss of a machine. Clients at another agent must get the lock and the
-// slots, but only when the commands of the first holders are dead.
+// testLockAgentDies kills the holders' agent and then removes its node, as after the
+// loss of a machine. Clients of another agent must acquire the lock and the semaphore,
+// but only after the first holders' commands have exited.
 func testLockAgentDies(t *testing.T, server, client *process) {
 	addrFlag := "-http-addr=" + server.ip + ":8500"
 	file := filepath.Join(t.TempDir(), "next")
@@ -295,19 +297,19 @@ func testLockAgentDies(t *testing.T, server, client *process) {
 		}
 		return ""
 	})
-	t.Logf("the node is told to go after %v", time.Since(killed))
+	t.Logf("force-leave succeeded after %v", time.Since(killed))
 	for _, first := range []*backgroundCmd{r, a, b} {
 		if code := first.wait(t); code != 1 {
 			t.Errorf("exit %d: %s", code, &first.out)
 		}
 	}
-	t.Logf("the commands of the cut off holders are dead after %v", time.Since(killed))
+	t.Logf("the disconnected holders' commands exited after %v", time.Since(killed))
 	for _, next := range []*backgroundCmd{second, third} {
 		if code := next.wait(t); code != 0 {
-			t.Errorf("the next: exit %d: %s", code, &next.out)
+			t.Errorf("next holder: exit %d: %s", code, &next.out)
 		}
 	}
-	t.Logf("the next have had the lock and a slot after %v", time.Since(killed))
+	t.Logf("the next holders finished after %v", time.Since(killed))
 	if b, _ := os.ReadFile(file); string(b) != "orphan\nslots\n" && string(b) != "slots\norphan\n" {
 		t.Errorf("got %q", b)
 	}

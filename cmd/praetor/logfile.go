@@ -15,20 +15,21 @@ import (
 	"praetor/internal/agent/config"
 )
 
-// logName is the name of the log in a folder, for which scripts look.
+// logName is the file name used when log_file is a directory. Existing scripts depend
+// on it.
 const logName = "consul.log"
 
-// logFile is the file for the log. When it is too large or too old, it gets the
-// time into its name, and a new one begins:
+// logFile is a rotating log file. When the file gets too large or too old, it is
+// renamed to include a timestamp and a new file is started:
 //
 //	consul.log  consul-1765432100000000000.log  consul-1765345700000000000.log
 //
-// Other programs may move it too, and then tell the agent to open a new one.
+// Another program may also move the file and then signal the agent to reopen it.
 type logFile struct {
 	path     string
 	maxBytes int64         // 0 means no limit
 	maxAge   time.Duration // 0 means no limit
-	keep     int           // old files; 0 means all, -1 none
+	keep     int           // rotated files to retain; 0 means all, -1 none
 	now      func() time.Time
 
 	mu      sync.Mutex
@@ -37,7 +38,8 @@ type logFile struct {
 	started time.Time
 }
 
-// logPath returns the file that log_file names, or an error if there can be no such file.
+// logPath resolves the log_file setting to a file path. It returns an error if no file
+// can exist at that path.
 func logPath(path string) (string, error) {
 	if info, err := os.Stat(path); strings.HasSuffix(path, "/") || err == nil && info.IsDir() {
 		path = filepath.Join(path, logName)
@@ -48,7 +50,7 @@ func logPath(path string) (string, error) {
 	return path, nil
 }
 
-// openLogFile opens the log file that is configured.
+// openLogFile opens the configured log file.
 func openLogFile(c config.Log) (*logFile, error) {
 	path, err := logPath(c.File)
 	if err != nil {
@@ -59,14 +61,14 @@ func openLogFile(c config.Log) (*logFile, error) {
 		return nil, fmt.Errorf("log file: %w", err)
 	}
 	l.started = l.now()
-	if old := l.rotatedFiles(); len(old) > 0 { // the agent may have been restarted since
+	if old := l.rotatedFiles(); len(old) > 0 { // the current file dates from the last rotation
 		l.started = old[len(old)-1].at
 	}
 	return l, l.reopen()
 }
 
-// reopen opens the file with the log's name, which may be a new one. If that
-// fails, the log continues in the old file.
+// reopen opens the file at l.path, which may be a new file. If that fails, logging
+// continues to the old file.
 func (l *logFile) reopen() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,7 +91,7 @@ func (l *logFile) open() error {
 	return nil
 }
 
-// Write implements io.Writer. It gets one whole line at a time.
+// Write implements io.Writer. Each call must contain one complete line.
 func (l *logFile) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,8 +105,8 @@ func (l *logFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// rotate begins a new file. If it cannot, the log continues in the old one, and
-// the next line tries again.
+// rotate starts a new file. If that fails, logging continues to the old file and the
+// next write tries again.
 func (l *logFile) rotate() {
 	now := l.now()
 	if os.Rename(l.path, l.rotatedName(strconv.FormatInt(now.UnixNano(), 10))) != nil || l.open() != nil {
@@ -120,19 +122,19 @@ func (l *logFile) rotate() {
 	}
 }
 
-// rotatedName returns the name of an old file.
+// rotatedName returns the path of the rotated file with the given timestamp.
 func (l *logFile) rotatedName(timestamp string) string {
 	ext := filepath.Ext(l.path)
 	return strings.TrimSuffix(l.path, ext) + "-" + timestamp + ext
 }
 
-// rotatedLog is a file that was begun anew at a time.
+// rotatedLog is a rotated log file and the time it was rotated.
 type rotatedLog struct {
 	path string
 	at   time.Time
 }
 
-// rotatedFiles returns the old files, the oldest first.
+// rotatedFiles returns the rotated files, oldest first.
 func (l *logFile) rotatedFiles() []rotatedLog {
 	entries, _ := os.ReadDir(filepath.Dir(l.path))
 	var out []rotatedLog

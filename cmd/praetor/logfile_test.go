@@ -13,8 +13,8 @@ import (
 	"praetor/internal/agent/config"
 )
 
-// joinedContents returns the contents of the files in a folder, in the order of their
-// names: the old ones come first.
+// joinedContents returns the contents of the files in dir, joined by "|". They are
+// sorted by name, so rotated files come first.
 func joinedContents(t *testing.T, dir string) string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, "*"))
@@ -60,17 +60,17 @@ func TestLogFileLimitsSizeAgeAndCount(t *testing.T) {
 		if _, err := l.Write([]byte(step.line)); err != nil {
 			t.Fatal(err)
 		}
-		// consul.log sorts behind consul-TIME.log.
+		// consul.log sorts after consul-TIME.log.
 		if got := joinedContents(t, dir); got != step.want {
 			t.Errorf("after %q: %s, want %s", step.line, got, step.want)
 		}
 	}
 	if l := open(); l.size != 1 {
-		t.Errorf("a file that is opened again has %d bytes, want 1", l.size)
+		t.Errorf("reopened file has %d bytes, want 1", l.size)
 	}
 }
 
-// The age of a file goes on while the agent is restarted.
+// A log file's age carries over when the agent restarts.
 func TestLogFileAgeSurvivesRestart(t *testing.T) {
 	dir := t.TempDir()
 	started := time.Now().Add(-time.Hour).Round(0)
@@ -81,7 +81,7 @@ func TestLogFileAgeSurvivesRestart(t *testing.T) {
 	}
 	l, err := openLogFile(config.Log{File: dir})
 	if err != nil || !l.started.Equal(started) {
-		t.Errorf("begun at %v, want %v (%v)", l.started, started, err)
+		t.Errorf("started = %v, want %v (%v)", l.started, started, err)
 	}
 }
 
@@ -100,7 +100,7 @@ func TestSyslogGetsEachLineWithItsSeverity(t *testing.T) {
 	log.Debug("not sent")
 	log.Info("joined")
 	log.Error("lost")
-	for _, want := range []string{"<158>", "<155>"} { // 19*8, the facility, and the severity
+	for _, want := range []string{"<158>", "<155>"} { // facility 19 times 8, plus the severity
 		b := make([]byte, 1000)
 		if err := daemon.SetReadDeadline(time.Now().Add(hangTimeout)); err != nil {
 			t.Fatal(err)

@@ -15,18 +15,18 @@ var loginCommand = command{
 	usage:    "[options]",
 	synopsis: "exchange a JWT for a token",
 	about: `
-Shows a bearer token, such as a JWT, to an auth method. Writes the secret of
-the new token to a file that only its owner can read.
+Presents a bearer token, such as a JWT, to an auth method, and writes the
+secret of the resulting ACL token to a file that only its owner can read.
 
     $ praetor login -method=ci -bearer-token-file=jwt -token-sink-file=token
     $ praetor kv get -token-file=token app/config`,
 	options: onlyOptions(func(fs *flag.FlagSet) action {
 		var o loginOptions
-		fs.StringVar(&o.method, "method", "", "the `name` of the auth method")
-		fs.StringVar(&o.bearerFile, "bearer-token-file", "", "the `file` that has the bearer token")
-		fs.StringVar(&o.sink, "token-sink-file", "", "the `file` to write")
-		fs.Var(&o.meta, "meta", "`KEY=VALUE` for the token's description. Can be given several times")
-		fs.String("type", "", "") // the method knows its type
+		fs.StringVar(&o.method, "method", "", "`name` of the auth method")
+		fs.StringVar(&o.bearerFile, "bearer-token-file", "", "`file` containing the bearer token")
+		fs.StringVar(&o.sink, "token-sink-file", "", "`file` to write the new token's secret to")
+		fs.Var(&o.meta, "meta", "`KEY=VALUE` to add to the token's description; may be repeated")
+		fs.String("type", "", "") // ignored; the auth method determines the type
 		return o.login
 	}),
 }
@@ -38,16 +38,16 @@ type loginOptions struct {
 
 func (o *loginOptions) login(ctx context.Context, c *invocation) error {
 	if o.method == "" || o.bearerFile == "" || o.sink == "" {
-		return usageError("-method, -bearer-token-file and -token-sink-file are needed")
+		return usageError("-method, -bearer-token-file and -token-sink-file are required")
 	}
 	bearer, err := readSecret(c, "@"+o.bearerFile)
 	if err != nil {
 		return fmt.Errorf("-bearer-token-file: %w", err)
 	}
 	if info, err := os.Lstat(o.sink); err == nil && !info.Mode().IsRegular() {
-		return errors.New("-token-sink-file: it would replace something that is no regular file")
+		return errors.New("-token-sink-file: the path exists and is not a regular file")
 	}
-	// The file comes first, so that no token is made that cannot be kept.
+	// Create the file first, to avoid issuing a token that cannot be saved.
 	f, err := os.CreateTemp(filepath.Dir(o.sink), ".token-")
 	if err != nil {
 		return fmt.Errorf("-token-sink-file: %w", err)
@@ -68,15 +68,16 @@ func (o *loginOptions) login(ctx context.Context, c *invocation) error {
 var logoutCommand = command{
 	name:     "logout",
 	usage:    "[options]",
-	synopsis: "delete a token that login has made",
+	synopsis: "delete a token created by login",
 	about: `
-Deletes the token with which the command asks. It must come from a login.
+Deletes the token that this command authenticates with. The token must have
+been created by 'praetor login'.
 
     $ praetor logout -token-file=token`,
 	options: onlyOptions(func(*flag.FlagSet) action {
 		return func(ctx context.Context, c *invocation) error {
-			if c.tokenOrigin == "" { // the agent would use its default token
-				return usageError("-token or -token-file is needed")
+			if c.tokenOrigin == "" { // otherwise the agent would use its default token
+				return usageError("-token or -token-file is required")
 			}
 			return c.client.ACL.Logout(ctx)
 		}

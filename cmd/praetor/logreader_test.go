@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// The reader of the log may end before the agent, as journald does when it
-// restarts. Clients of the agent must not notice.
+// The log's reader may exit before the agent, as journald does when it restarts. The
+// agent's clients must not be affected.
 func TestAgentSurvivesLogReaderExit(t *testing.T) {
 	t.Parallel()
 	ip := reserveAddrs(t, 1)[0]
@@ -29,7 +29,7 @@ func TestAgentSurvivesLogReaderExit(t *testing.T) {
 	reader.Close()
 	for range 3 { // each reload writes to the log
 		if a, err := p.do("PUT", "/v1/agent/reload", ""); err != nil || a.status != 200 {
-			t.Fatalf("after the reader of its log has ended: %d, %v", a.status, err)
+			t.Fatalf("reload after the log's reader exited: %d, %v", a.status, err)
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// deleteLog stops the agent and deletes its log, as users do with a damaged
-// log. The server keeps its ID.
+// deleteLog kills the agent and deletes its Raft log, as users do when the log is
+// corrupt. The server keeps its ID.
 func (p *process) deleteLog() {
 	p.t.Helper()
 	p.kill()
@@ -18,18 +18,18 @@ func (p *process) deleteLog() {
 	}
 }
 
-// awaitOutput waits until the agent has logged the text.
+// awaitOutput waits until the agent's output contains text.
 func (p *process) awaitOutput(text string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		if strings.Contains(p.out.String(), text) {
 			return ""
 		}
-		return fmt.Sprintf("%s does not say %q", p.ip, text)
+		return fmt.Sprintf("%s has not logged %q", p.ip, text)
 	})
 }
 
-// awaitValue waits until the server's own copy of the state has the key.
+// awaitValue waits until key has the given value in the server's local state.
 func (p *process) awaitValue(key, value string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
@@ -41,9 +41,9 @@ func (p *process) awaitValue(key, value string) {
 	})
 }
 
-// Two of three servers have an acknowledged write. One loses its log, and the
-// other is down. The third server, which does not have the write, must not
-// become leader. When the server with the write is back, the write is too.
+// Two of three servers have an acknowledged write. One of them loses its log and the
+// other is down. The third server, which lacks the write, must not become the leader.
+// The write reappears when the server that has it returns.
 func TestAcknowledgedWriteSurvivesDeletedLog(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills every server")
@@ -56,9 +56,9 @@ func TestAcknowledgedWriteSurvivesDeletedLog(t *testing.T) {
 	first.kill()
 	second.run()
 	third.run()
-	second.awaitOutput("start the servers that still have theirs")
+	second.awaitOutput("start the servers that still have their logs")
 	if a, err := third.do("GET", "/v1/status/leader", ""); err != nil || len(a.body) > 3 {
-		t.Errorf("there is a leader without the only server that has everything: %s %v", a.body, err)
+		t.Errorf("a leader was elected while the only server with the complete log was down: %s %v", a.body, err)
 	}
 	first.run()
 	for _, p := range ps {
@@ -66,8 +66,8 @@ func TestAcknowledgedWriteSurvivesDeletedLog(t *testing.T) {
 	}
 }
 
-// A server that has lost its log gets it again from the leader, and may vote
-// then, so that the cluster survives the loss of another server.
+// A server that has lost its log gets it back from the leader and may then vote, so the
+// cluster survives the loss of another server.
 func TestServerWithDeletedLogCatchesUp(t *testing.T) {
 	t.Parallel()
 	ps := startCluster(t, 3)
@@ -77,7 +77,7 @@ func TestServerWithDeletedLogCatchesUp(t *testing.T) {
 	third.awaitValue("precious", "x")
 	wiped.deleteLog()
 	wiped.run()
-	leader.awaitOutput("it has lost entries that it had acknowledged")
+	leader.awaitOutput("which has lost entries that it had acknowledged")
 	wiped.awaitOutput("and may vote")
 	wiped.awaitValue("precious", "x")
 	eventually(t, func() string {
@@ -92,7 +92,7 @@ func TestServerWithDeletedLogCatchesUp(t *testing.T) {
 	eventually(t, func() string {
 		a, err := third.do("PUT", "/v1/kv/after", "y")
 		if err != nil || a.status != 200 {
-			return fmt.Sprintf("no write is accepted: %d %s %v", a.status, a.body, err)
+			return fmt.Sprintf("write failed: %d %s %v", a.status, a.body, err)
 		}
 		return ""
 	})

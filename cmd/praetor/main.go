@@ -1,13 +1,13 @@
-// Command praetor runs an agent, and talks to a running one.
+// Command praetor runs an agent or interacts with a running one.
 //
-//	praetor agent -dev           run an agent alone, in memory
+//	praetor agent -dev           run a single in-memory agent
 //	praetor members              list the members of the cluster
 //	praetor kv put greeting hi   write a key
 //	praetor kv get greeting      read it
-//	praetor help kv get          explain a command, with an example
+//	praetor help kv get          show a command's help and examples
 //
-// Each command is an entry of the table below. The file for its first word has
-// the rest.
+// The commands function lists every command. Each is implemented in the file named
+// after its first word.
 package main
 
 import (
@@ -42,7 +42,8 @@ func commands() []command {
 	}, aclCommands()...)
 }
 
-// groups describes the groups of commands that begin with the same words.
+// groups holds the synopsis of each command group, keyed by the words that its commands
+// share.
 var groups = map[string]string{
 	"kv":       "read and write the key/value store",
 	"catalog":  "list datacenters, nodes and services",
@@ -61,10 +62,10 @@ var groups = map[string]string{
 
 	"tls":      "create and check certificates",
 	"tls ca":   "create a certificate authority",
-	"tls cert": "create and check certificates for agents and users",
+	"tls cert": "create and check agent and user certificates",
 
-	"operator raft":       "inspect and change the Raft voters and the leader",
-	"operator datacenter": "inspect and change which cluster owns a datacenter name",
+	"operator raft":       "manage the Raft voters and leader",
+	"operator datacenter": "manage which cluster owns a datacenter name",
 	"operator usage":      "count registered nodes and services",
 	"operator autopilot":  "show server health and configure autopilot",
 }
@@ -75,11 +76,11 @@ type streams struct {
 	stdout, stderr io.Writer
 }
 
-// The exit codes are those of Consul.
+// Exit codes, which match Consul's.
 const (
 	exitOK             = 0
 	exitFailed         = 1   // the command failed, or the command line is wrong
-	exitNegativeResult = 2   // the command worked, but nothing matched
+	exitNegativeResult = 2   // the command ran, but the result is negative, such as no match
 	exitUnknown        = 127 // the command does not exist
 )
 
@@ -87,7 +88,7 @@ func main() {
 	os.Exit(run(context.Background(), os.Args[1:], streams{os.Stdin, os.Stdout, os.Stderr}))
 }
 
-// run runs the command in the arguments and returns the exit code.
+// run runs the command named by args and returns the exit code.
 func run(ctx context.Context, args []string, s streams) int {
 	switch {
 	case len(args) == 0:
@@ -114,12 +115,12 @@ func run(ctx context.Context, args []string, s streams) int {
 			return runGroup(group, args[words:], about, s)
 		}
 	}
-	fmt.Fprintf(s.stderr, "praetor has no command %q.%s\nRun 'praetor help' for the list.\n",
+	fmt.Fprintf(s.stderr, "praetor has no command %q.%s\nRun 'praetor help' for a list of commands.\n",
 		args[0], didYouMean(args[0], topLevelNames()))
 	return exitUnknown
 }
 
-// findCommand returns the command that the first arguments name, and the other
+// findCommand returns the command named by the leading arguments, and the remaining
 // arguments.
 func findCommand(args []string) (cmd command, rest []string, ok bool) {
 	for _, cmd := range commands() {
@@ -131,10 +132,10 @@ func findCommand(args []string) (cmd command, rest []string, ok bool) {
 	return command{}, nil, false
 }
 
-// runGroup handles a group without a valid command. It prints the help of the
-// group, or an error.
+// runGroup handles a group name that is not followed by a valid subcommand. It prints
+// the group's help or an error, and returns the exit code.
 func runGroup(group string, args []string, about string, s streams) int {
-	list := fmt.Sprintf("Usage: praetor %s COMMAND [options]\n\n  %s\n\nCommands:\n%s\nRun 'praetor %s COMMAND -h' for what it does, with an example.\n",
+	list := fmt.Sprintf("Usage: praetor %s COMMAND [options]\n\n  %s\n\nCommands:\n%s\nRun 'praetor %s COMMAND -h' for details and an example.\n",
 		group, about, listCommands(group), group)
 	switch {
 	case len(args) == 0:
@@ -188,7 +189,7 @@ func overview() string {
 			}
 		}
 	}
-	b.WriteString("\nRun 'praetor COMMAND -h' for its subcommands, or its options and an example.\n")
+	b.WriteString("\nRun 'praetor COMMAND -h' for subcommands, options and examples.\n")
 	return b.String()
 }
 
@@ -203,7 +204,7 @@ func listCommands(group string) string {
 	return b.String()
 }
 
-// topLevelNames returns the possible first words of a command.
+// topLevelNames returns the distinct first words of all commands.
 func topLevelNames() []string {
 	var names []string
 	for _, c := range commands() {

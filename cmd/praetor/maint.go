@@ -13,26 +13,26 @@ import (
 var maintCommand = command{
 	name:     "maint",
 	usage:    "[options]",
-	synopsis: "take a node or a service out of service, and back",
+	synopsis: "control node or service maintenance mode",
 	about: `
-Puts the agent's node, or with -service one of its services, under
-maintenance, or ends that. What is under maintenance is critical: DNS and
-health queries do not return it. It outlives a restart of the agent.
+Enables or disables maintenance mode for the agent's node or, with -service,
+for one of its services. A node or service in maintenance is critical, so DNS
+and health queries exclude it. The mode persists across agent restarts.
 
     $ praetor maint -enable -reason="new disks"
     Node maintenance is now enabled
 
-Without -enable and -disable it lists what is under maintenance.
+Without -enable or -disable, lists everything that is in maintenance.
 
     $ praetor maint
     Node:
       Name:   web1
       Reason: new disks`,
 	options: func(fs *flag.FlagSet) action {
-		enable := fs.Bool("enable", false, "put it under maintenance")
-		disable := fs.Bool("disable", false, "end the maintenance")
-		reason := fs.String("reason", "", "a `text` for people; needs -enable")
-		service := fs.String("service", "", "the `ID` of a service; without it, the whole node")
+		enable := fs.Bool("enable", false, "enable maintenance mode")
+		disable := fs.Bool("disable", false, "disable maintenance mode")
+		reason := fs.String("reason", "", "`text` describing the reason; requires -enable")
+		service := fs.String("service", "", "`ID` of a service (default: the whole node)")
 		return func(ctx context.Context, c *invocation) error {
 			if err := cmp.Or(noArguments(c), rejectEmptyFlags(fs, "service")); err != nil {
 				return err
@@ -41,9 +41,9 @@ Without -enable and -disable it lists what is under maintenance.
 			case *enable && *disable:
 				return usageError("only one of -enable and -disable may be provided")
 			case !*enable && *reason != "":
-				return usageError("-reason needs -enable")
+				return usageError("-reason requires -enable")
 			case !*enable && !*disable && *service != "":
-				return usageError("-service needs -enable or -disable")
+				return usageError("-service requires -enable or -disable")
 			case !*enable && !*disable:
 				return listMaintenance(ctx, c)
 			}
@@ -61,10 +61,10 @@ Without -enable and -disable it lists what is under maintenance.
 	},
 }
 
-// The IDs of the checks that mean maintenance.
+// IDs of the checks that represent maintenance mode.
 const (
 	nodeMaintenance    = "_node_maintenance"
-	serviceMaintenance = "_service_maintenance:" // followed by the ID of the service
+	serviceMaintenance = "_service_maintenance:" // followed by the service ID
 )
 
 func listMaintenance(ctx context.Context, c *invocation) error {

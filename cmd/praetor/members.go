@@ -21,9 +21,9 @@ var membersCommand = command{
 	usage:    "[options]",
 	synopsis: "list the members of the cluster",
 	about: `
-Lists the agents that the local agent knows of through gossip, and what it
-believes of each: alive, left (it said good-bye) or failed (it was found
-dead). Gossip takes a moment, so two agents may differ for a second or two.
+Lists the agents that the local agent knows about through gossip, with their
+status: alive, left (departed gracefully) or failed (stopped responding).
+Gossip takes time to spread, so agents may disagree for a second or two.
 
     $ praetor members
     Node  Address         Status  Type    Build  Protocol  DC
@@ -32,15 +32,15 @@ dead). Gossip takes a moment, so two agents may differ for a second or two.
 
     $ praetor members -filter='Tags.role == consul'
 
-Exits with 2 when no member matches.`,
+Exits with status 2 if no member matches.`,
 	options: func(fs *flag.FlagSet) action {
 		var o membersOptions
 		fs.BoolVar(&o.detailed, "detailed", false, "show every tag of each member")
 		filterFlag(fs, &o.filter)
-		fs.StringVar(&o.status, "status", ".*", "only members whose status matches the `regexp`,\nsuch as 'failed|left'")
-		fs.BoolVar(&o.wan, "wan", false, "list the servers of all datacenters instead (asks a server)")
-		fs.String("segment", "", "") // there is only one
-		check := fs.Bool("check", false, "with -wan: have the agent's server try which of them it reaches,\nby gossip and by requests")
+		fs.StringVar(&o.status, "status", ".*", "list only members whose status matches this `regexp`,\nsuch as 'failed|left'")
+		fs.BoolVar(&o.wan, "wan", false, "list the servers in the WAN pool (the request goes to a server)")
+		fs.String("segment", "", "") // ignored; there is only one segment
+		check := fs.Bool("check", false, "with -wan, test gossip and RPC connectivity from the agent's server\nto every server in the WAN pool")
 		return func(ctx context.Context, c *invocation) error {
 			if *check {
 				return checkServers(ctx, c)
@@ -110,26 +110,26 @@ var joinCommand = command{
 	usage:    "[options] ADDRESS ...",
 	synopsis: "make the agent join a cluster",
 	about: `
-Tells the local agent to join the cluster that the agents at the addresses
-are in. One of them suffices: gossip does the rest. Joining two clusters
-makes one of them. The port is 8301 if none is given.
+Tells the local agent to join a cluster by contacting existing members. One
+address is enough; the agent discovers the other members through gossip.
+Joining two clusters merges them. The default port is 8301.
 
     $ praetor join 10.0.0.1 10.0.0.2
     Successfully joined cluster by contacting 2 nodes.
 
-Fails only if no address could be joined. To join at every start, give the
-agent -retry-join.
+The command fails only if none of the addresses can be joined. To join
+automatically at startup, run the agent with -retry-join.
 
-With -wan two datacenters learn of each other. One server of one of them joins
-one server of the other, at port 8302; all other servers follow.`,
+With -wan, connects two datacenters. Join any server in one datacenter to any
+server in the other (default port 8302); the remaining servers follow.`,
 	options: func(fs *flag.FlagSet) action {
-		wan := fs.Bool("wan", false, "join the pool of servers between datacenters instead")
+		wan := fs.Bool("wan", false, "join the WAN pool, which connects the servers of all datacenters")
 		return func(ctx context.Context, c *invocation) error { return join(ctx, c, *wan) }
 	},
 }
 
-// portHint returns a hint for users who have given another port than that of
-// gossip, for example the HTTP port 8500.
+// portHint returns a hint if addr has a port other than the default gossip port, such
+// as the HTTP port 8500.
 func portHint(addr string, wan bool) string {
 	defaultPort := "8301"
 	if wan {
@@ -138,12 +138,12 @@ func portHint(addr string, wan bool) string {
 	if _, port, err := net.SplitHostPort(addr); err != nil || port == defaultPort {
 		return ""
 	}
-	return ". The port to join is that of gossip: " + defaultPort + ", unless the agent there has another"
+	return ". Join the agent's gossip port, which is " + defaultPort + " by default"
 }
 
 func join(ctx context.Context, c *invocation, wan bool) error {
 	if len(c.args) == 0 {
-		return usageError("an address to join is needed")
+		return usageError("at least one address is required")
 	}
 	joined := 0
 	var failures []string
@@ -156,7 +156,7 @@ func join(ctx context.Context, c *invocation, wan bool) error {
 		case errors.As(err, &apiErr):
 			failures = append(failures, fmt.Sprintf("joining %s: %s%s", addr, apiErr.Message, portHint(addr, wan)))
 		default:
-			return err // the local agent does not answer, so the other addresses would fail too
+			return err // the local agent is unreachable, so the other addresses would fail too
 		}
 	}
 	if joined == 0 {

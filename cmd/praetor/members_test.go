@@ -11,13 +11,13 @@ import (
 	"praetor/api"
 )
 
-// These tests show what users see of gossip: members, force-leave and events,
+// These tests cover the user-visible side of gossip (members, force-leave and events)
 // on three servers and a client.
 
-// serverNames are the servers of a cluster of three.
+// serverNames are the node names in a three-server cluster.
 var serverNames = []string{"s1", "s2", "s3"}
 
-// memberNames returns the members with a status, by name.
+// memberNames returns the names of the members with the given status.
 func memberNames(p *process, query string, status api.MemberStatus) (list []string) {
 	p.t.Helper()
 	for _, m := range get[[]api.Member](p, "/v1/agent/members"+query) {
@@ -28,7 +28,7 @@ func memberNames(p *process, query string, status api.MemberStatus) (list []stri
 	return list
 }
 
-// awaitMembers waits until the agent lists exactly these members with a status.
+// awaitMembers waits until the members with the given status are exactly want.
 func (p *process) awaitMembers(query string, status api.MemberStatus, want ...string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
@@ -64,7 +64,7 @@ func TestMembersListsAllAgents(t *testing.T) {
 		t.Errorf("members -status=^alive$: exit %d\n%s", code, out)
 	}
 	if _, _, code := cli(t, "members", "-http-addr="+client.ip+":8500", "-status=failed"); code != 2 {
-		t.Errorf("members -status=failed: exit %d, want 2: nothing matches", code)
+		t.Errorf("members -status=failed: exit %d, want 2 for no match", code)
 	}
 	var raw []map[string]any
 	if err := json.Unmarshal([]byte(client.mustDo(200, "GET", "/v1/agent/members", "").body), &raw); err != nil {
@@ -75,17 +75,17 @@ func TestMembersListsAllAgents(t *testing.T) {
 			t.Errorf("no %s in %v", field, raw[0])
 		}
 	}
-	// Programs that require a version of Consul read it in these two places.
-	// People see the release of Praetor.
+	// Programs that require a minimum Consul version read it from these two places. The
+	// members command shows the Praetor release instead.
 	self := get[api.Self](client, "/v1/agent/self")
 	servers := get[[]struct{ ServiceMeta map[string]string }](client, "/v1/catalog/service/consul")
 	if !strings.HasPrefix(self.Config.Version, "1.13.0+") || len(servers) != 3 || servers[0].ServiceMeta["version"] != self.Config.Version {
-		t.Errorf("the agent says that its version is %q, the servers' are %v", self.Config.Version, servers)
+		t.Errorf("agent version = %q, server versions = %v", self.Config.Version, servers)
 	}
 	if !strings.Contains(out, " "+version+" ") {
-		t.Errorf("members do not tell release %s:\n%s", version, out)
+		t.Errorf("members does not show release %s:\n%s", version, out)
 	}
-	// A client is in no pool between datacenters, and says so as Consul does.
+	// A client is not in the WAN pool and, like Consul, returns an empty list.
 	if a := client.mustDo(200, "GET", "/v1/agent/members?wan=1", ""); strings.TrimSpace(a.body) != "[]" {
 		t.Errorf("WAN members of a client: %s", a.body)
 	}
@@ -122,7 +122,7 @@ func TestForceLeaveAndPrune(t *testing.T) {
 	}
 	eventually(t, func() string {
 		if a, _ := ps[1].do("GET", "/v1/catalog/node/client", ""); strings.TrimSpace(a.body) != "null" {
-			return "the client is in the catalog still: " + a.body
+			return "the client is still in the catalog: " + a.body
 		}
 		return ""
 	})
@@ -133,9 +133,9 @@ func TestForceLeaveAndPrune(t *testing.T) {
 		p.awaitMembers("", api.MemberLeft)
 	}
 	if text, code := forceLeave("client"); code != 1 || !strings.Contains(text, "no member") {
-		t.Errorf("force-leave of one that was pruned: exit %d, %s", code, text)
+		t.Errorf("force-leave of a pruned member: exit %d, %s", code, text)
 	}
-	client.run() // a pruned member may come back
+	client.run() // a pruned member can rejoin
 	ps[2].awaitMembers("", api.MemberAlive, append([]string{"client"}, serverNames...)...)
 }
 
@@ -178,7 +178,7 @@ func TestEventsReachOnlyMatchingAgents(t *testing.T) {
 			t.Errorf("the client received %v", e)
 		}
 	}
-	// A watch: the list at its index, and the next one.
+	// A blocking query on the event list returns when the next event arrives.
 	index := client.mustDo(200, "GET", "/v1/event/list", "").header.Get("X-Consul-Index")
 	next := make(chan response)
 	go func() {
@@ -187,7 +187,7 @@ func TestEventsReachOnlyMatchingAgents(t *testing.T) {
 	}()
 	last := fire("-name=last", "-node=^client$")
 	if a := <-next; a.status != http.StatusOK || !strings.Contains(a.body, last) {
-		t.Errorf("the watch ended with %d %s, without event %s", a.status, a.body, last)
+		t.Errorf("blocking query returned %d %s, want event %s", a.status, a.body, last)
 	}
 	if _, stderr, code := cli(t, "event", "-http-addr="+client.ip+":8500", "-name=big", strings.Repeat("x", 513)); code != 1 || !strings.Contains(stderr, "512") {
 		t.Errorf("a payload of 513 bytes: exit %d, %s", code, stderr)
@@ -197,8 +197,8 @@ func TestEventsReachOnlyMatchingAgents(t *testing.T) {
 	}
 }
 
-// Servers of two datacenters see each other only in the WAN pool. The LAN pool
-// of a cluster never accepts an agent of another datacenter.
+// Servers in two datacenters see each other only in the WAN pool. A LAN pool never
+// accepts an agent from another datacenter.
 func TestServersOfTwoDatacentersShareTheWANPool(t *testing.T) {
 	t.Parallel()
 	ips := reserveAddrs(t, 2)
@@ -220,12 +220,12 @@ func TestServersOfTwoDatacentersShareTheWANPool(t *testing.T) {
 	}
 	west.mustDo(200, "PUT", "/v1/agent/join/"+east.ip+"?wan=1", "")
 
-	// A server that is killed and pruned disappears there too.
+	// A server that is killed and pruned disappears from the WAN pool too.
 	west.kill()
 	east.awaitMembers("?wan=1", api.MemberFailed, "s.west")
 	east.mustDo(200, "PUT", "/v1/agent/force-leave/s.west?prune", "")
 	east.awaitMembers("?wan=1", api.MemberFailed)
-	// Its data directory has the servers to join.
+	// It rejoins using the addresses saved in its data directory.
 	west.args = slices.DeleteFunc(west.args, func(a string) bool { return strings.HasPrefix(a, "-retry-join-wan") })
 	west.run()
 	east.awaitMembers("?wan=1", api.MemberAlive, "s.east", "s.west")

@@ -9,8 +9,8 @@ import (
 	"praetor/api"
 )
 
-// checkServers prints which servers of all datacenters the asked server reaches, and
-// what to open if it does not reach one.
+// checkServers prints which WAN servers are reachable from the server that handles the
+// request, and which ports to open for those that are not.
 func checkServers(ctx context.Context, c *invocation) error {
 	servers, err := c.client.Operator.WAN(ctx)
 	if err != nil {
@@ -30,7 +30,7 @@ func checkServers(ctx context.Context, c *invocation) error {
 				continue
 			}
 			row = append(row, "failed")
-			advice = append(advice, fmt.Sprintf("%s: no %s at %s (%s): %s", s.Node, p.For, p.Address, strings.ToUpper(p.Network), p.Error))
+			advice = append(advice, fmt.Sprintf("%s: %s failed at %s (%s): %s", s.Node, p.For, p.Address, strings.ToUpper(p.Network), p.Error))
 		}
 		rows = append(rows, row)
 	}
@@ -41,8 +41,8 @@ func checkServers(ctx context.Context, c *invocation) error {
 	return fmt.Errorf(unreachableFormat, strings.Join(advice, "\n  "))
 }
 
-const unreachableFormat = `not every server is reached:
+const unreachableFormat = `some servers are unreachable:
   %s
-If these servers run, open the ports in the firewalls on the way. If the ports
-are open, a server listens on another address than it advertises (-bind,
--advertise-wan), or its key for gossip is another one`
+If these servers are running, open the ports in any firewalls in between. If
+the ports are open, check that each server listens on the address it
+advertises (-bind, -advertise-wan) and uses the same gossip key`

@@ -11,14 +11,14 @@ import (
 var monitorCommand = command{
 	name:     "monitor",
 	usage:    "[options]",
-	synopsis: "follow the agent's log",
+	synopsis: "stream the agent's log",
 	about: `
-Shows the agent's log as it is written, until it is interrupted or the agent
-ends. The level may be finer than that of the agent's own log.
+Streams the agent's log until interrupted or until the agent exits. The level
+may be more verbose than the agent's own log level.
 
     $ praetor monitor -log-level=debug`,
 	options: func(fs *flag.FlagSet) action {
-		level := fs.String("log-level", "info", "the lowest `level` to show:\ntrace, debug, info, warn or error")
+		level := fs.String("log-level", "info", "minimum `level` to show:\ntrace, debug, info, warn or error")
 		json := fs.Bool("log-json", false, "show each line as JSON")
 		return func(ctx context.Context, c *invocation) error {
 			if err := noArguments(c); err != nil {
@@ -29,9 +29,9 @@ ends. The level may be finer than that of the agent's own log.
 			err := c.client.Agent.Monitor(ctx, *level, *json, c.stdout)
 			switch {
 			case ctx.Err() != nil:
-				return nil // as it was asked to
+				return nil // interrupted by the user
 			case err == nil:
-				return errors.New("the agent has ended the stream: has it stopped?")
+				return errors.New("the agent closed the log stream; it may have stopped")
 			}
 			return err
 		}

@@ -15,7 +15,7 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// addServer starts one more server of a cluster.
+// addServer starts an additional server that joins the cluster through seed.
 func addServer(t testing.TB, ip, name string, seed *process) *process {
 	t.Helper()
 	return start(t, ip, "-server", "-node="+name, "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+seed.ip)
@@ -32,7 +32,7 @@ func voters(p *process) (names []string) {
 	return names
 }
 
-// awaitVoters waits until the voters are those.
+// awaitVoters waits until the voters are exactly names.
 func awaitVoters(t testing.TB, p *process, names ...string) {
 	t.Helper()
 	eventually(t, func() string {
@@ -46,8 +46,8 @@ func awaitVoters(t testing.TB, p *process, names ...string) {
 // idOf returns a server's ID.
 func idOf(p *process) string { return get[api.Self](p, "/v1/agent/self").Config.NodeID }
 
-// longestWaits returns the times between two acknowledgements of the writer,
-// the longest first.
+// longestWaits returns the intervals between the writer's acknowledged writes, longest
+// first.
 func (w *writer) longestWaits() (waits []time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -58,26 +58,26 @@ func (w *writer) longestWaits() (waits []time.Duration) {
 	return waits
 }
 
-// awaitWrites waits until the writer has done n more writes.
+// awaitWrites waits until n more writes have been acknowledged.
 func (w *writer) awaitWrites(t testing.TB, n int64) {
 	t.Helper()
 	before := w.count.Load()
 	eventually(t, func() string {
 		if w.count.Load() < before+n {
-			return "the writer does not get on"
+			return "the writer is not making progress"
 		}
 		return ""
 	})
 }
 
-// transferredLeadership reports whether a stopped server has told another one to start an
-// election. A leader must at least have tried.
+// transferredLeadership reports whether a stopped server told another to start an
+// election. It fails the test if the server was the leader and did not even try.
 func transferredLeadership(t *testing.T, stopped *process, others []*process) bool {
 	t.Helper()
 	out := stopped.out.String()
 	if !strings.Contains(out, "transfers the leadership to ") {
 		if strings.LastIndex(out, "becomes leader") > strings.LastIndex(out, "steps down") {
-			t.Errorf("%s led and hands over to nobody:\n%s", stopped.ip, out)
+			t.Errorf("%s was the leader but did not transfer leadership:\n%s", stopped.ip, out)
 		}
 		return false
 	}
@@ -86,12 +86,11 @@ func transferredLeadership(t *testing.T, stopped *process, others []*process) bo
 	})
 }
 
-// TestRollingRestart stops and starts three servers one after the other,
-// including the leader, while eight clients write. A leader that is stopped
-// must first transfer its leadership. Election timeouts are five times as long
-// as usual, so that the leadership moves only because a server stops, and not
-// because the machine is busy. The simulator's scenario rolling-restart shows
-// how long the writes wait.
+// TestRollingRestart restarts three servers in turn, including the leader, while up to
+// eight clients write. A leader must transfer leadership before it stops. Election
+// timeouts are five times the default, so that leadership moves only because a server
+// stops and not because the machine is busy. The simulator's rolling-restart scenario
+// measures how long writes are delayed.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "restarts the leader")
@@ -104,7 +103,7 @@ func TestRollingRestart(t *testing.T) {
 	var gaps []time.Duration
 	transfers := 0
 	for range rounds(1, 4) {
-		for i := range 3 { // the leader is the last one
+		for i := range 3 { // restart the leader last
 			leader := awaitLeader(t, ps)
 			p := leader
 			if i < 2 {
@@ -115,7 +114,7 @@ func TestRollingRestart(t *testing.T) {
 			p.signal(syscall.SIGTERM)
 			gaps = append(gaps, w.gap(t, stopped))
 			if code := p.wait(); code != 0 {
-				t.Errorf("%s ended with %d", p.ip, code)
+				t.Errorf("%s exited with %d, want 0", p.ip, code)
 			}
 			if transferredLeadership(t, p, except(ps, p)) {
 				transfers++
@@ -125,7 +124,7 @@ func TestRollingRestart(t *testing.T) {
 		}
 	}
 	if transfers == 0 {
-		t.Error("of the leaders that were stopped, none told another server to campaign")
+		t.Error("no stopped leader told another server to campaign")
 	}
 	var waits []time.Duration
 	for _, w := range writers {
@@ -134,12 +133,12 @@ func TestRollingRestart(t *testing.T) {
 	}
 	slices.Sort(waits)
 	slices.Reverse(waits)
-	t.Logf("%d restarts, %d handovers: to the next accepted write: median %v, longest %v; longest waits of any write: %v",
+	t.Logf("%d restarts, %d leadership transfers; time to the next accepted write: median %v, longest %v; longest waits of any write: %v",
 		len(gaps), transfers, median(gaps), gaps[len(gaps)-1].Round(time.Millisecond), waits[:3])
 }
 
-// TestLeadershipIsTransferredUnderWrites transfers the leadership again and
-// again while clients write.
+// TestLeadershipIsTransferredUnderWrites repeatedly transfers leadership while a client
+// writes.
 func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "transfers leadership")
@@ -152,15 +151,15 @@ func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
 			t.Fatalf("exit %d: %s%s", code, out, errs)
 		}
 		if l := awaitLeader(t, []*process{target}); l != target {
-			t.Errorf("%s leads", l.ip)
+			t.Errorf("leader = %s, want the transfer target", l.ip)
 		}
 	}
 	w.verify(t)
 	t.Logf("longest waits of any write: %v", w.longestWaits()[:3])
 }
 
-// TestMembershipChangesUnderWrites adds a fourth and a fifth server, removes
-// one, replaces the leader, and replaces a dead server, while clients write.
+// TestMembershipChangesUnderWrites adds a fourth and a fifth server, removes one, has
+// the leader leave, and re-adds the removed server, all while a client writes.
 func TestMembershipChangesUnderWrites(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "the leader leaves")
@@ -192,7 +191,7 @@ func TestMembershipChangesUnderWrites(t *testing.T) {
 		return ""
 	})
 
-	four.run() // it comes back and is added again
+	four.run() // it rejoins and is added again
 	eventually(t, func() string {
 		if got := voters(alive[0]); len(got) != 4 || !slices.Contains(got, "s4") {
 			return fmt.Sprintf("the voters are %v", got)
@@ -200,13 +199,13 @@ func TestMembershipChangesUnderWrites(t *testing.T) {
 		return ""
 	})
 	if slices.Contains(ps, old) {
-		old.run() // for verify
+		old.run() // verify reads from every original server
 	}
 	w.awaitWrites(t, 20)
 	w.verify(t)
 }
 
-// When a new server has joined, the autopilot removes a dead one.
+// Autopilot removes a dead server once a new one has joined.
 func TestNewServerReplacesDeadServer(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills a server that may be the leader")
@@ -222,7 +221,7 @@ func TestNewServerReplacesDeadServer(t *testing.T) {
 	eventually(t, func() string {
 		a, err := ps[0].do("GET", "/v1/operator/autopilot/health", "")
 		if err != nil || a.status != 429 || !strings.Contains(a.body, `"failed"`) {
-			return fmt.Sprint("its death is not seen: ", err, a.status, a.body)
+			return fmt.Sprint("the failure has not been detected: ", err, a.status, a.body)
 		}
 		return ""
 	})
@@ -234,15 +233,15 @@ func TestNewServerReplacesDeadServer(t *testing.T) {
 	}
 }
 
-// TestRestartFromASnapshot writes enough for a snapshot, kills the server, and
-// checks that all data is there and the old log was deleted.
+// TestRestartFromASnapshot writes enough to trigger a snapshot, kills the server, and
+// checks that no data was lost and that the old log was deleted.
 func TestRestartFromASnapshot(t *testing.T) {
 	t.Parallel()
 	testdepth.SkipUnlessFull(t, "writes 120 MB to fill a log segment")
 	ip, dir := reserveAddrs(t, 1)[0], t.TempDir()
 	p := start(t, ip, "-server", "-bootstrap", "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+dir).ready()
 	const writes = 20_000 // server.DefaultSnapshotEntries is 16,384
-	const bytes = 6_000   // so that a segment of 64 MiB is full long before that
+	const bytes = 6_000   // fills a 64 MiB segment well before then
 	files := func(pattern string) []string {
 		list, _ := filepath.Glob(filepath.Join(dir, "raft", pattern))
 		slices.Sort(list)
@@ -264,7 +263,7 @@ func TestRestartFromASnapshot(t *testing.T) {
 	clients.Wait()
 	eventually(t, func() string {
 		if len(files("*.snap")) == 0 || files("*.wal")[0] == first {
-			return fmt.Sprint("there is no snapshot, or all of the log still: ", files("*"))
+			return fmt.Sprint("no snapshot yet, or the log has not been compacted: ", files("*"))
 		}
 		return ""
 	})
@@ -273,7 +272,7 @@ func TestRestartFromASnapshot(t *testing.T) {
 	restarted := time.Now()
 	p.ready()
 	if keys := get[[]string](p, "/v1/kv/fill/?keys"); len(keys) != writes {
-		t.Errorf("%d of %d keys are there", len(keys), writes)
+		t.Errorf("got %d keys, want %d", len(keys), writes)
 	}
 	t.Logf("ready %v after the start", time.Since(restarted).Round(time.Millisecond))
 	if got := p.mustDo(200, "GET", fmt.Sprintf("/v1/kv/fill/%06d?raw", writes-1), "").body; len(got) < bytes || !strings.HasPrefix(got, fmt.Sprintf("%d.", writes-1)) {
@@ -281,20 +280,20 @@ func TestRestartFromASnapshot(t *testing.T) {
 	}
 }
 
-// lastIndex is that of the server's log.
+// lastIndex returns the last index in the server's log.
 func lastIndex(p *process) int {
 	n, _ := strconv.Atoi(get[api.Self](p, "/v1/agent/self").Stats["raft"]["last_log_index"])
 	return n
 }
 
-// TestRestoreIsAllOrNothing kills the leader with -9 during a restore, each
-// time at another moment. Afterwards either all keys or none are those of the
-// saved state, on every server.
+// TestRestoreIsAllOrNothing kills the leader with SIGKILL at various points during a
+// restore. Afterward, on every server, either all keys or none must have their values
+// from the snapshot.
 func TestRestoreIsAllOrNothing(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills the leader")
 	ps := startCluster(t, 3)
-	const keys = 40 // of 500 kB each, so that the state is sent in about 20 parts
+	const keys = 40 // 500 kB each, so the state is sent in about 20 chunks
 	write := func(value string) {
 		leader := awaitLeader(t, ps)
 		for i := range keys {
@@ -319,7 +318,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 		}()
 		eventually(t, func() string {
 			if len(code) == 0 && lastIndex(leader) < before+4*round {
-				return "the restore does not get on"
+				return "the restore is not making progress"
 			}
 			return ""
 		})
@@ -335,7 +334,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 			}
 			switch {
 			case state != strings.Repeat("the", keys) && state != strings.Repeat("now", keys):
-				t.Fatalf("round %d: %s has half a restore: %s", round, p.ip, state)
+				t.Fatalf("round %d: %s is partially restored: %s", round, p.ip, state)
 			case i == 0:
 				first = state
 			case state != first:
@@ -343,7 +342,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 			}
 		}
 		if exit == 0 && !strings.HasPrefix(first, "the") {
-			t.Errorf("round %d: the restore was acknowledged and is not there", round)
+			t.Errorf("round %d: the restore was acknowledged but not applied", round)
 		}
 		outcomes[fmt.Sprintf("exit %d, %s", exit, first[:3])]++
 	}

@@ -17,11 +17,11 @@ import (
 var autopilotGetCommand = command{
 	name:     "operator autopilot get-config",
 	usage:    "[options]",
-	synopsis: "show how the cluster looks after its servers",
+	synopsis: "show the autopilot configuration",
 	about: `
-Shows the autopilot's configuration: by which rules the leader gives new
-servers a vote, and takes out servers that failed. 'operator autopilot
-set-config -h' says what each of them means.
+Shows the autopilot configuration, which controls when the leader promotes
+new servers to voters and removes failed ones. For the meaning of each
+setting, see 'praetor operator autopilot set-config -h'.
 
     $ praetor operator autopilot get-config
     CleanupDeadServers = true
@@ -48,32 +48,33 @@ set-config -h' says what each of them means.
 var autopilotSetCommand = command{
 	name:     "operator autopilot set-config",
 	usage:    "[options]",
-	synopsis: "change how the cluster looks after its servers",
+	synopsis: "change the autopilot configuration",
 	about: `
-Changes the autopilot's configuration, for the whole cluster. What is not
-given stays. If somebody else changes it at the same time, this one fails.
+Changes the cluster's autopilot configuration. Settings that you do not
+specify are left unchanged. The command fails if someone else changes the
+configuration at the same time.
 
     $ praetor operator autopilot set-config -min-quorum=3
     Configuration updated!`,
 	options: func(fs *flag.FlagSet) action {
-		// Each option adds a function that changes one setting. They run after
-		// the current configuration was read, so all other settings stay.
+		// Each flag adds a function that changes one setting. The functions are applied
+		// to the current configuration, so the other settings are preserved.
 		var changes []func(*api.AutopilotConfiguration)
-		autopilotFlag(fs, &changes, "cleanup-dead-servers", "take servers out that failed: when another has taken their\nplace, or after 10 minutes. `true or false`",
+		autopilotFlag(fs, &changes, "cleanup-dead-servers", "remove a failed server once it has been replaced, or after 10 minutes\n(`true or false`)",
 			strconv.ParseBool, func(c *api.AutopilotConfiguration, v bool) { c.CleanupDeadServers = v })
-		autopilotFlag(fs, &changes, "last-contact-threshold", "how long ago the leader may have heard a healthy server,\na `duration`",
+		autopilotFlag(fs, &changes, "last-contact-threshold", "maximum `duration` that a healthy server may go without contact with\nthe leader",
 			time.ParseDuration, func(c *api.AutopilotConfiguration, v time.Duration) { c.LastContactThreshold = api.Duration(v) })
-		autopilotFlag(fs, &changes, "max-trailing-logs", "how `many` log entries a healthy server may be behind",
+		autopilotFlag(fs, &changes, "max-trailing-logs", "maximum `number` of log entries that a healthy server may lag behind",
 			parsePositive, func(c *api.AutopilotConfiguration, v uint64) { c.MaxTrailingLogs = v })
-		autopilotFlag(fs, &changes, "min-quorum", "take no server out unless so `many` healthy ones are left",
+		autopilotFlag(fs, &changes, "min-quorum", "remove a server only if at least this `number` of healthy ones remain",
 			parseNumber, func(c *api.AutopilotConfiguration, v uint64) { c.MinQuorum = v })
-		autopilotFlag(fs, &changes, "server-stabilization-time", "how long a new server must be healthy before it gets a\nvote, a `duration`",
+		autopilotFlag(fs, &changes, "server-stabilization-time", "`duration` that a new server must be healthy before it becomes a voter",
 			time.ParseDuration, func(c *api.AutopilotConfiguration, v time.Duration) { c.ServerStabilizationTime = api.Duration(v) })
 		return func(ctx context.Context, c *invocation) error { return autopilotSet(ctx, c, changes) }
 	},
 }
 
-// autopilotFlag declares an option that changes a configuration.
+// autopilotFlag defines a flag that changes one autopilot setting.
 func autopilotFlag[T any](fs *flag.FlagSet, changes *[]func(*api.AutopilotConfiguration), name, usage string,
 	parse func(string) (T, error), assign func(*api.AutopilotConfiguration, T)) {
 	fs.Func(name, usage, func(s string) error {
@@ -85,11 +86,12 @@ func autopilotFlag[T any](fs *flag.FlagSet, changes *[]func(*api.AutopilotConfig
 
 func parseNumber(s string) (uint64, error) { return strconv.ParseUint(s, 10, 64) }
 
-// parsePositive also refuses 0, for which the servers would keep the default.
+// parsePositive is like parseNumber but rejects 0, which the servers would treat as the
+// default.
 func parsePositive(s string) (uint64, error) {
 	n, err := parseNumber(s)
 	if err == nil && n == 0 {
-		err = errors.New("a server is always a little behind the leader, so none would be healthy")
+		err = errors.New("must be at least 1: followers always lag slightly, so none would be healthy")
 	}
 	return n, err
 }
@@ -99,7 +101,7 @@ func autopilotSet(ctx context.Context, c *invocation, changes []func(*api.Autopi
 		return err
 	}
 	if len(changes) == 0 {
-		return usageError("nothing to change is given")
+		return usageError("specify at least one setting to change")
 	}
 	cfg, err := c.client.Operator.Autopilot(ctx)
 	if err != nil {
@@ -113,7 +115,7 @@ func autopilotSet(ctx context.Context, c *invocation, changes []func(*api.Autopi
 	case err != nil:
 		return err
 	case !ok:
-		return fmt.Errorf("the configuration was changed by somebody else meanwhile: look at it with 'praetor operator autopilot get-config' and try again")
+		return fmt.Errorf("the configuration was changed concurrently: review it with 'praetor operator autopilot get-config' and try again")
 	}
 	fmt.Fprintln(c.stdout, "Configuration updated!")
 	return nil
@@ -122,11 +124,12 @@ func autopilotSet(ctx context.Context, c *invocation, changes []func(*api.Autopi
 var autopilotHealthCommand = command{
 	name:     "operator autopilot health",
 	usage:    "[options]",
-	synopsis: "show how the servers are",
+	synopsis: "show the health of the servers",
 	about: `
-Shows the leader's report on all servers: who is healthy and since when, how
-long ago the leader heard each, and how far its log has come. Failure
-tolerance is how many servers may fail before nothing can be written.
+Shows the leader's view of every server: whether it is healthy and since
+when, the time since its last contact with the leader, and its last log
+index. Failure tolerance is the number of servers that can fail without
+losing quorum.
 
     $ praetor operator autopilot health
     Healthy: true
@@ -136,7 +139,7 @@ tolerance is how many servers may fail before nothing can be written.
     n1    1b6  10.0.0.1:8300  alive   leader  true     0s       4711   ...
     n2    7e2  10.0.0.2:8300  alive   voter   true     12ms     4711   ...
 
-Exits with 2 when a server is not healthy.`,
+Exits with status 2 if any server is unhealthy.`,
 	options: func(fs *flag.FlagSet) action {
 		asJSON := formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error { return autopilotHealth(ctx, c, *asJSON) }
@@ -185,10 +188,10 @@ func printHealth(c *invocation, h api.OperatorHealth) {
 var autopilotStateCommand = command{
 	name:     "operator autopilot state",
 	usage:    "[options]",
-	synopsis: "show how the servers are, as Consul does",
+	synopsis: "show server health in Consul's format",
 	about: `
-Shows what 'operator autopilot health' does in the form that Consul's command
-of this name has, for programs that read it.
+Shows the same information as 'operator autopilot health' in the format of
+Consul's command of this name, for scripts that parse it.
 
     $ praetor operator autopilot state
     Healthy:                      true
@@ -205,7 +208,7 @@ of this name has, for programs that read it.
           Address:         10.0.0.1:8300
           ...
 
-The exit code does not tell the health.`,
+The exit status does not reflect the servers' health.`,
 	options: func(fs *flag.FlagSet) action {
 		asJSON := formatFlag(fs)
 		return func(ctx context.Context, c *invocation) error {

@@ -13,10 +13,10 @@ import (
 var datacenterListCommand = command{
 	name:     "operator datacenter list",
 	usage:    "[options]",
-	synopsis: "list which cluster has each datacenter's name",
+	synopsis: "list which cluster owns each datacenter name",
 	about: `
-Lists the cluster that each datacenter's name belongs to, and the running
-clusters that claim the name and wait to be accepted.
+Lists the cluster that owns each datacenter name, and any running clusters
+that claim the name and are waiting to be accepted.
 
     $ praetor operator datacenter list
     Datacenter  Cluster           Epoch  Status    Servers
@@ -60,23 +60,23 @@ The status is "removed" if all servers have left. The name stays reserved.`,
 var datacenterAcceptCommand = command{
 	name:     "operator datacenter accept",
 	usage:    "[options] NAME",
-	synopsis: "give a datacenter's name to its rebuilt cluster",
+	synopsis: "assign a datacenter name to a rebuilt cluster",
 	about: `
-Gives the name of a datacenter to the cluster that was built in place of the
-old one. Run it once, in any other datacenter. It is refused while a server
-of the old cluster responds.
+Assigns a datacenter name to the cluster that was built to replace the old
+one. Run this once, in any other datacenter. The request is rejected if any
+server of the old cluster still responds.
 
     $ praetor operator datacenter accept dc2
     Datacenter "dc2" is now cluster c59e2ab0146f7d38 (n5.dc2)
 
-Requests for the datacenter then go to the new cluster, and the old one is
-refused if it returns. If it is the primary datacenter, restore its backup
-first: the others replace their ACL data with what it has.`,
+Requests for the datacenter then go to the new cluster, and the old cluster
+is rejected if it returns. For the primary datacenter, restore its backup
+first, because the other datacenters overwrite their ACL data with its data.`,
 	options: func(fs *flag.FlagSet) action {
-		cluster := fs.String("cluster", "", "the `ID` of the cluster to accept, if several are waiting")
+		cluster := fs.String("cluster", "", "`ID` of the cluster to accept, if several are waiting")
 		return func(ctx context.Context, c *invocation) error {
 			if len(c.args) != 1 || c.args[0] == "" {
-				return usageError("the name of one datacenter is needed")
+				return usageError("expected exactly one datacenter name")
 			}
 			r, err := c.client.Operator.AcceptDatacenter(ctx, c.args[0], *cluster)
 			if err != nil {
@@ -84,7 +84,7 @@ first: the others replace their ACL data with what it has.`,
 			}
 			fmt.Fprintf(c.stdout, "Datacenter %q is now cluster %s (%s)\n", c.args[0], r.Cluster, strings.Join(r.Servers, ", "))
 			if len(r.Unreached) > 0 {
-				fmt.Fprintf(c.stderr, "Not reached: %s. These servers catch up once they are reachable and run this release.\n", strings.Join(r.Unreached, ", "))
+				fmt.Fprintf(c.stderr, "Not reached: %s. These servers will catch up once they are reachable and run this release.\n", strings.Join(r.Unreached, ", "))
 			}
 			return nil
 		}

@@ -11,10 +11,10 @@ import (
 var raftListPeersCommand = command{
 	name:     "operator raft list-peers",
 	usage:    "[options]",
-	synopsis: "list the servers that replicate the log",
+	synopsis: "list the servers in the Raft configuration",
 	about: `
-Lists the Raft configuration: the servers that hold the log, which of them
-leads, and which have a vote. A server without a vote is catching up.
+Lists the servers in the Raft configuration, showing which one is the leader
+and which are voters. A non-voter is still catching up.
 
     $ praetor operator raft list-peers
     Node  ID      Address        State     Voter  RaftProtocol
@@ -22,10 +22,10 @@ leads, and which have a vote. A server without a vote is catching up.
     n2    7e2c11  10.0.0.2:8300  follower  true   3
     n3    a90f4e  10.0.0.3:8300  follower  true   3
 
-Without a leader this fails; -stale takes the word of the server that is
-asked.`,
+This fails if there is no leader. With -stale, the server that receives the
+request reports its own view instead.`,
 	options: func(fs *flag.FlagSet) action {
-		stale := fs.Bool("stale", false, "let any server answer, even if there is no leader")
+		stale := fs.Bool("stale", false, "allow any server to respond, even if there is no leader")
 		return func(ctx context.Context, c *invocation) error { return raftListPeers(ctx, c, *stale) }
 	},
 }
@@ -53,21 +53,22 @@ func raftListPeers(ctx context.Context, c *invocation, stale bool) error {
 var raftRemovePeerCommand = command{
 	name:     "operator raft remove-peer",
 	usage:    "[options] -id=ID | -address=IP:PORT",
-	synopsis: "take a server out of the Raft configuration",
+	synopsis: "remove a server from the Raft configuration",
 	about: `
-Takes a server that is gone for good out of the Raft configuration, so that
-it no longer counts for the quorum. Returns when that is committed. It is
-refused if the servers that are left could not form a quorum.
+Removes a permanently lost server from the Raft configuration, so that it no
+longer counts toward the quorum. Returns once the change is committed. The
+request is rejected if the remaining servers could not form a quorum.
 
     $ praetor operator raft remove-peer -id=a90f4e
     Removed peer with id "a90f4e"
 
-A server that still runs goes better with 'praetor leave'. If it is removed
-while it runs, stop it: it is taken in again after a minute, or when it
-comes back from a failure. A leader hands over before it goes.`,
+For a server that is still running, use 'praetor leave' instead. If you do
+remove a running server, stop it, or it will be added again after a minute or
+when it recovers from a failure. A leader transfers leadership before it is
+removed.`,
 	options: func(fs *flag.FlagSet) action {
-		id := fs.String("id", "", "the server's `ID`, as 'operator raft list-peers' shows it")
-		address := fs.String("address", "", "the server's `address`, IP:PORT, instead of its ID")
+		id := fs.String("id", "", "`ID` of the server, as shown by 'operator raft list-peers'")
+		address := fs.String("address", "", "`address` of the server as IP:PORT, instead of its ID")
 		return func(ctx context.Context, c *invocation) error { return raftRemovePeer(ctx, c, *id, *address) }
 	},
 }
@@ -78,9 +79,9 @@ func raftRemovePeer(ctx context.Context, c *invocation, id, address string) erro
 	}
 	switch {
 	case id == "" && address == "":
-		return usageError("an -id or -address is needed")
+		return usageError("-id or -address is required")
 	case id != "" && address != "":
-		return usageError("-id and -address are given, and one of them is needed")
+		return usageError("cannot specify both -id and -address")
 	case id != "":
 		if err := c.client.Operator.RemovePeer(ctx, id); err != nil {
 			return err
@@ -98,18 +99,18 @@ func raftRemovePeer(ctx context.Context, c *invocation, id, address string) erro
 var raftTransferLeaderCommand = command{
 	name:     "operator raft transfer-leader",
 	usage:    "[options] [-id=ID]",
-	synopsis: "make another server the leader",
+	synopsis: "transfer leadership to another server",
 	about: `
-Hands the leadership to another server: to the one with the -id, or to the
-one that can lead soonest. Returns when it leads. Writes wait meanwhile,
-which takes some milliseconds.
+Transfers leadership to the server given by -id or, by default, to the server
+that can take over soonest. Returns once that server is the leader. Writes
+pause for a few milliseconds during the transfer.
 
     $ praetor operator raft transfer-leader
     Success
 
-A server that is stopped in good order does this by itself.`,
+A leader that shuts down gracefully does this automatically.`,
 	options: func(fs *flag.FlagSet) action {
-		id := fs.String("id", "", "the `ID` of the server that shall lead")
+		id := fs.String("id", "", "`ID` of the server that should become the leader")
 		return func(ctx context.Context, c *invocation) error {
 			if err := cmp.Or(noArguments(c), rejectEmptyFlags(fs, "id")); err != nil {
 				return err
@@ -123,10 +124,10 @@ A server that is stopped in good order does this by itself.`,
 	},
 }
 
-// noArguments returns an error if a command without arguments was given one.
+// noArguments returns a usage error if there are any positional arguments.
 func noArguments(c *invocation) error {
 	if len(c.args) > 0 {
-		return usageError(fmt.Sprintf("no arguments are expected, got %q", c.args[0]))
+		return usageError(fmt.Sprintf("expected no arguments, got %q", c.args[0]))
 	}
 	return nil
 }

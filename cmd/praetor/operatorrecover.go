@@ -15,46 +15,46 @@ import (
 var raftRecoverCommand = command{
 	name:     "operator raft recover",
 	usage:    "[options] -data-dir=DIR",
-	synopsis: "go on with one server when most are gone for good",
+	synopsis: "recover from a permanent loss of quorum",
 	about: `
-Makes a stopped server the only voter of its cluster at its next start, with
-all the data that it has. Use it when more than half of the servers are lost
-for good, so that the rest can elect no leader. Writes that only the lost
-servers had are lost with them.
+Makes a stopped server the only voter in its cluster the next time it starts,
+keeping all of its data. Use this when a majority of the servers are
+permanently lost and the rest cannot elect a leader. Writes that existed only
+on the lost servers cannot be recovered.
 
-If several servers are left, choose the one with the newest log; -show tells.
-At its start the server checks with all others that it can reach, and does
-not recover if one of them has a leader or a newer log.
+If several servers remain, use -show to find the one with the newest log. At
+startup, the server contacts every other server it can reach, and does not
+recover if any of them has a leader or a newer log.
 
     $ praetor operator raft recover -data-dir=/var/lib/praetor
     The log ends at index 8419 in term 2. Its servers are:
     1b662d  10.0.0.1:8300  this server
-    7e2c11  10.0.0.2:8300  is taken out
-    a90f4e  10.0.0.3:8300  is taken out
-    Make this server a cluster of its own? Type yes: yes
-    This server is the only one of its cluster. Start it now.
+    7e2c11  10.0.0.2:8300  will be removed
+    a90f4e  10.0.0.3:8300  will be removed
+    Make this server a single-server cluster? Type yes: yes
+    This server is now the only one in its cluster. Start it now.
 
-To cancel before the start, remove raft/peers.json from the data directory.
--show and -save change nothing, and work on a read-only disk.`,
+To cancel, delete raft/peers.json from the data directory before starting the
+server. -show and -save change nothing and work on a read-only disk.`,
 	local: true,
 	options: func(fs *flag.FlagSet) action {
-		dir := fs.String("data-dir", "", "the stopped server's data `directory`")
-		show := fs.Bool("show", false, "only show what the log has")
+		dir := fs.String("data-dir", "", "data `directory` of the stopped server")
+		show := fs.Bool("show", false, "only show the log's last index, term and servers")
 		save := fs.String("save", "", "only save the server's data to this `file`, for 'snapshot restore'")
-		yes := fs.Bool("yes", false, "do not ask")
+		yes := fs.Bool("yes", false, "do not ask for confirmation")
 		return func(_ context.Context, c *invocation) error {
 			switch err := noArguments(c); {
 			case err != nil:
 				return err
 			case *dir == "":
-				return usageError("-data-dir is needed")
+				return usageError("-data-dir is required")
 			case *show && *yes:
 				return usageError("-show and -yes cannot be combined")
 			case *save != "" && *yes:
 				return usageError("-save changes nothing, so it cannot be combined with -yes")
 			}
 			if _, err := os.Stat(*save); err == nil {
-				return fmt.Errorf("%s exists; choose another file", *save)
+				return fmt.Errorf("%s already exists; choose another file", *save)
 			}
 			r, err := agent.OpenRecovery(*dir, agent.LogDisk{})
 			if err != nil {
@@ -79,7 +79,7 @@ func showLog(c *invocation, r *agent.Recovery) {
 	fmt.Fprintf(c.stdout, "The log ends at index %d in term %d. Its servers are:\n", r.Last.Index, r.Last.Term)
 	var rows [][]string
 	for _, p := range slices.Concat(r.Members.Voters, r.Members.Learners) {
-		note := "is taken out"
+		note := "will be removed"
 		if p.ID == r.ID {
 			note = "this server"
 		}
@@ -90,7 +90,7 @@ func showLog(c *invocation, r *agent.Recovery) {
 
 func recoverAsSoleVoter(c *invocation, r *agent.Recovery, confirmed bool) error {
 	if !confirmed {
-		fmt.Fprint(c.stdout, "Make this server a cluster of its own? Type yes: ")
+		fmt.Fprint(c.stdout, "Make this server a single-server cluster? Type yes: ")
 		line, _ := bufio.NewReader(c.stdin).ReadString('\n')
 		if strings.TrimSpace(line) != "yes" {
 			return fmt.Errorf("not confirmed: nothing was changed")
@@ -99,6 +99,6 @@ func recoverAsSoleVoter(c *invocation, r *agent.Recovery, confirmed bool) error 
 	if err := r.MakeSoleVoter(); err != nil {
 		return err
 	}
-	fmt.Fprintln(c.stdout, "This server is the only one of its cluster. Start it now.")
+	fmt.Fprintln(c.stdout, "This server is now the only one in its cluster. Start it now.")
 	return nil
 }

@@ -11,14 +11,14 @@ var usageCommand = command{
 	usage:    "[options]",
 	synopsis: "count nodes, services and their instances",
 	about: `
-Counts what the catalog holds.
+Counts the nodes, services and service instances in the catalog.
 
     $ praetor operator usage instances -all-datacenters
     Datacenter  Nodes  Services  Instances
     dc1         12     4         31
     dc2         5      3         9`,
 	options: func(fs *flag.FlagSet) action {
-		all := fs.Bool("all-datacenters", false, "ask every datacenter")
+		all := fs.Bool("all-datacenters", false, "query every datacenter")
 		fs.Bool("billable", false, "")
 		fs.Bool("connect", false, "")
 		return func(ctx context.Context, c *invocation) error {
@@ -35,7 +35,7 @@ Counts what the catalog holds.
 				if err != nil {
 					return err
 				}
-				for dc, u := range resp.Usage { // there is one
+				for dc, u := range resp.Usage { // exactly one entry
 					rows = append(rows, []string{dc, fmt.Sprint(u.Nodes), fmt.Sprint(u.Services), fmt.Sprint(u.ServiceInstances)})
 				}
 			}

@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// TestWatchLeavesNoZombies runs in its own process, so that the agents of other
-// tests are not its children. The system makes this process the parent of
-// orphans, like process 1.
+// TestWatchLeavesNoZombies runs in its own process, so that other tests' agents are not
+// its children. It makes that process a subreaper, which adopts orphans as process 1
+// does.
 func TestWatchLeavesNoZombies(t *testing.T) {
 	const subprocessEnv = "PRAETOR_TEST_ALONE"
 	if os.Getenv(subprocessEnv) == "" {
@@ -42,9 +42,9 @@ func TestWatchLeavesNoZombies(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, func() string {
-		run("true") // the next change
+		run("true") // simulate the next change
 		if syscall.Kill(orphan, 0) != syscall.ESRCH {
-			return fmt.Sprintf("process %d is still there", orphan)
+			return fmt.Sprintf("process %d has not been reaped", orphan)
 		}
 		return ""
 	})

@@ -11,19 +11,19 @@ import (
 	"text/tabwriter"
 )
 
-// printTable prints rows in columns, two spaces apart.
+// printTable prints rows in aligned columns separated by two spaces.
 func printTable(w io.Writer, rows [][]string) {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		fmt.Fprintln(tw, strings.Join(row, "\t"))
 	}
-	_ = tw.Flush() // if printing fails, printing an error fails too
+	_ = tw.Flush() // if this write fails, so would reporting the error
 }
 
-// formatFlag declares -format. The result says whether it is json.
+// formatFlag defines -format. After parsing, the result is true if the format is json.
 func formatFlag(fs *flag.FlagSet) *bool {
 	asJSON := new(bool)
-	fs.Func("format", "the `form` to print: pretty or json. Without it: pretty", func(s string) error {
+	fs.Func("format", "output `format`: pretty or json (default: pretty)", func(s string) error {
 		if s != "pretty" && s != "json" {
 			return fmt.Errorf("expected pretty or json")
 		}
@@ -43,7 +43,7 @@ func printJSON(w io.Writer, v any) error {
 	return err
 }
 
-// formatPairs formats a map as "a=1,b=2", sorted by key.
+// formatPairs formats m as key=value pairs, sorted by key and joined by separator.
 func formatPairs(m map[string]string, separator string) string {
 	var list []string
 	for _, k := range slices.Sorted(maps.Keys(m)) {

@@ -14,27 +14,28 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// lan is a network of hosts. Each host is a network namespace with a cable to a
-// switch. The test can unplug a cable, and is itself connected to the switch.
+// lan is a network of hosts. Each host is a network namespace connected to a bridge by
+// a virtual cable that the test can unplug. The test itself is also connected to the
+// bridge.
 type lan struct {
 	t      *testing.T
-	prefix string // of the interfaces and namespaces
+	prefix string // prefix of interface and namespace names
 }
 
-// newLAN makes a network of n hosts, 10.213.B.1 and so on. It skips the test if
-// that is not allowed.
+// newLAN creates a network of n hosts with addresses 10.213.B.1 and up. It skips the
+// test if the process lacks permission.
 func newLAN(t *testing.T, n int) (*lan, []string) {
 	t.Helper()
 	testdepth.SkipIfShort(t, "creates network namespaces")
 	l := &lan{t: t}
 	var net string
-	for i := 1; net == ""; i++ { // the process that has created the bridge owns the network
+	for i := 1; net == ""; i++ { // whichever process creates the bridge owns the subnet
 		l.prefix = fmt.Sprintf("praetor%d", i)
 		out, err := runIP("link", "add", l.prefix, "type", "bridge")
 		if err == nil {
 			net = fmt.Sprintf("10.213.%d", i)
 		} else if i == 250 || !strings.Contains(out, "File exists") {
-			t.Skipf("cannot make a network: %v: %s", err, out)
+			t.Skipf("cannot create a network: %v: %s", err, out)
 		}
 	}
 	t.Cleanup(func() { runIP("link", "del", l.prefix) })
@@ -46,7 +47,7 @@ func newLAN(t *testing.T, n int) (*lan, []string) {
 		ips[i] = fmt.Sprintf("%s.%d", net, i+1)
 		l.mustRunIP("netns", "add", host)
 		t.Cleanup(func() {
-			runIP("link", "del", cable) // goes at once, while the namespace takes its time
+			runIP("link", "del", cable) // immediate, whereas deleting the namespace is slow
 			runIP("netns", "del", host)
 		})
 		l.mustRunIP("link", "add", cable, "type", "veth", "peer", "name", "eth0", "netns", host)
@@ -91,9 +92,9 @@ func startClusterOnLAN(t *testing.T, l *lan, ips []string) []*process {
 	return ps
 }
 
-// awaitAcceptedWrite waits until one of the servers accepts a write, and returns how long
-// that took. A server may receive the write and never answer, so accepted asks
-// all servers again, each time with twice the timeout.
+// awaitAcceptedWrite waits until one of the servers accepts a write, and returns how
+// long that took. A server may receive the write and never respond, so each round tries
+// all servers again with twice the timeout.
 func awaitAcceptedWrite(t *testing.T, ps []*process, key string) time.Duration {
 	t.Helper()
 	started := time.Now()
@@ -105,13 +106,13 @@ func awaitAcceptedWrite(t *testing.T, ps []*process, key string) time.Duration {
 				return ""
 			}
 		}
-		return "no write is accepted"
+		return "no write has been accepted"
 	})
 	return time.Since(started)
 }
 
-// TestPartitionedLeader unplugs the leader's cable. The others must continue,
-// and the old leader must follow them when it is back.
+// TestPartitionedLeader unplugs the leader. The other servers must keep working, and
+// the old leader must become a follower when it is reconnected.
 func TestPartitionedLeader(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "partitions the leader")
@@ -121,20 +122,20 @@ func TestPartitionedLeader(t *testing.T) {
 	leaderIndex := slices.Index(ps, leader)
 	others := except(ps, leader)
 	l.unplug(leaderIndex)
-	t.Logf("a write is accepted %v after the leader was cut off", awaitAcceptedWrite(t, others, "without-leader").Round(time.Millisecond))
+	t.Logf("a write was accepted %v after the leader was partitioned", awaitAcceptedWrite(t, others, "without-leader").Round(time.Millisecond))
 	l.plug(leaderIndex)
 	started := time.Now()
 	eventually(t, func() string {
 		if a, err := leader.doWithTimeout(10*time.Second, "GET", "/v1/kv/without-leader?consistent", ""); err != nil || a.status != 200 {
-			return fmt.Sprint("the old leader does not follow: ", err, a.status)
+			return fmt.Sprint("the old leader has not caught up: ", err, a.status)
 		}
 		return ""
 	})
-	t.Logf("the old leader answers %v after it was plugged in again", time.Since(started).Round(time.Millisecond))
+	t.Logf("the old leader responded %v after it was reconnected", time.Since(started).Round(time.Millisecond))
 }
 
-// TestAllServersPartitioned unplugs all cables until no server believes that it is
-// the leader.
+// TestAllServersPartitioned unplugs every server until none believes that it is the
+// leader, and then reconnects them.
 func TestAllServersPartitioned(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "partitions every server")
@@ -147,7 +148,7 @@ func TestAllServersPartitioned(t *testing.T) {
 	for _, p := range ps {
 		eventually(t, func() string {
 			if out := p.out.String(); !strings.Contains(out[strings.LastIndex(out, "follows")+1:], "asks for pre-votes") && !strings.Contains(out, "steps down") {
-				return p.ip + " does not notice that it is alone"
+				return p.ip + " has not detected the partition"
 			}
 			return ""
 		})
@@ -155,7 +156,7 @@ func TestAllServersPartitioned(t *testing.T) {
 	for i := range ips {
 		l.plug(i)
 	}
-	t.Logf("a write is accepted %v after the network has healed", awaitAcceptedWrite(t, ps, "after").Round(time.Millisecond))
+	t.Logf("a write was accepted %v after the partition healed", awaitAcceptedWrite(t, ps, "after").Round(time.Millisecond))
 	for _, p := range ps {
 		if keys := get[[]string](p, "/v1/kv/?keys&consistent"); !slices.Contains(keys, "before") || !slices.Contains(keys, "after") {
 			t.Errorf("%s has %v", p.ip, keys)
@@ -163,9 +164,9 @@ func TestAllServersPartitioned(t *testing.T) {
 	}
 }
 
-// TestPausedLeaderServesNoStaleRead pauses the leader's process for longer
-// than its lease, writes at another server, and asks the old leader as soon as
-// it continues.
+// TestPausedLeaderServesNoStaleRead pauses the leader's process for longer than its
+// lease, writes through another server, and reads from the old leader as soon as it
+// resumes.
 func TestPausedLeaderServesNoStaleRead(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "pauses the leader")
@@ -192,5 +193,5 @@ func TestPausedLeaderServesNoStaleRead(t *testing.T) {
 			}
 		}
 	}
-	t.Logf("a write is accepted elsewhere after a median of %v", median(gaps))
+	t.Logf("median time until another server accepted a write: %v", median(gaps))
 }

@@ -16,15 +16,14 @@ import (
 
 var long = flag.Bool("long", false, "run the tests that wait for real timeouts at their full length")
 
-// An agent may be paused for a while, because a laptop is closed, or a virtual
-// machine moves to another host. The others see it as failed. When it
-// continues, it is a member as before. In this test, gossip is five times as
-// fast as usual.
+// An agent can be paused, for example when a laptop sleeps or a virtual machine
+// migrates. The others mark it as failed, and it rejoins when it resumes. By default,
+// this test runs gossip at five times the usual speed.
 //
-// With -long, gossip has its usual timing and the pause is 30 s. Then no other
-// agent may be seen as failed, not even by the paused agent. This needs a
-// machine that is not busy. The simulator's scenario paused-agent shows the
-// same on any machine.
+// With -long, gossip uses its default timing and the pause lasts 30s. In that mode no
+// other agent may be marked as failed, not even by the paused agent, which requires an
+// idle machine. The simulator's paused-agent scenario checks the same property on any
+// machine.
 func TestPausedAgentFailsAndComesBack(t *testing.T) {
 	t.Parallel()
 	var extraArgs []string
@@ -46,7 +45,7 @@ func TestPausedAgentFailsAndComesBack(t *testing.T) {
 	for _, p := range ps {
 		p.awaitMembers("", api.MemberFailed, "client")
 	}
-	t.Logf("all see it failed after %v", time.Since(stopped).Round(100*time.Millisecond))
+	t.Logf("all servers marked it as failed after %v", time.Since(stopped).Round(100*time.Millisecond))
 	if *long {
 		<-time.After(time.Until(stopped.Add(30 * time.Second)))
 	}
@@ -55,7 +54,7 @@ func TestPausedAgentFailsAndComesBack(t *testing.T) {
 	for _, p := range all {
 		p.awaitMembers("", api.MemberAlive, "client", "s1", "s2", "s3")
 	}
-	t.Logf("all see it alive again after %v", time.Since(resumed).Round(100*time.Millisecond))
+	t.Logf("all agents marked it as alive after %v", time.Since(resumed).Round(100*time.Millisecond))
 	if !*long {
 		return
 	}
@@ -65,6 +64,6 @@ func TestPausedAgentFailsAndComesBack(t *testing.T) {
 		}
 	}
 	if n := paused.gauge("consul.gossip.failed"); n != 0 {
-		t.Errorf("the paused agent took %v members for failed", n)
+		t.Errorf("the paused agent marked %v members as failed, want 0", n)
 	}
 }

@@ -6,15 +6,15 @@ import (
 	"unsafe"
 )
 
-// processGroupAttr puts a command into its own process group. If this process dies, the
-// kernel kills the command.
+// processGroupAttr returns attributes that start a command in its own process group. If
+// this process dies, the kernel kills the command.
 func processGroupAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// reloadTime returns the line by which systemd tells this reload from an
-// earlier one. It has the microseconds of the monotonic clock, which package
-// time does not provide.
+// reloadTime returns the MONOTONIC_USEC line that systemd uses to distinguish this
+// reload from earlier ones. It makes a system call because package time does not expose
+// the monotonic clock's value.
 func reloadTime() string {
 	const monotonic = 1 // CLOCK_MONOTONIC
 	var t syscall.Timespec

@@ -4,8 +4,9 @@ package main
 
 import "syscall"
 
-// ownGroup puts a command into its own process group. If this process is killed
-// with SIGKILL, the command lives on; only Linux can prevent that.
+// processGroupAttr returns attributes that start a command in its own process group. If
+// this process is killed with SIGKILL, the command keeps running; only Linux can
+// prevent that.
 func processGroupAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
 // reloadTime returns "", because there is no systemd on this system.

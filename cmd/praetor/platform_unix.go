@@ -4,14 +4,14 @@ package main
 
 import "syscall"
 
-// terminalStopSignals are the signals by which a terminal stops a process.
+// terminalStopSignals are the signals that a terminal uses to suspend a process.
 var terminalStopSignals = []syscall.Signal{syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU}
 
-// signalGroup sends a signal to a process group that ownGroup has made.
+// signalGroup sends a signal to a process group created with processGroupAttr.
 func signalGroup(leader int, s syscall.Signal) { _ = syscall.Kill(-leader, s) }
 
-// reapOrphans waits for orphans that have ended. Without that they would stay
-// zombies (wait(2)). Process 1 has no other children at this point.
+// reapOrphans reaps adopted orphans that have exited, which would otherwise remain
+// zombies (see wait(2)). Process 1 has no other children when this is called.
 func reapOrphans() {
 	for adoptsOrphans {
 		pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil)

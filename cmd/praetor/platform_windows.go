@@ -5,17 +5,17 @@ import (
 	"syscall"
 )
 
-// ownGroup puts a command into its own process group, so that Ctrl-C reaches
-// only this process.
+// processGroupAttr returns attributes that start a command in its own process group, so
+// that Ctrl-C reaches only this process.
 func processGroupAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
 }
 
-// keyboardStops is empty, because a terminal of Windows stops no process.
+// terminalStopSignals is empty, because Windows terminals do not suspend processes.
 var terminalStopSignals []syscall.Signal
 
-// signalGroup kills the leader of a process group. Windows has no other signals,
-// so it does nothing for them.
+// signalGroup kills the leader of a process group if s is SIGKILL. It ignores other
+// signals, which Windows does not support.
 func signalGroup(leader int, s syscall.Signal) {
 	if p, err := os.FindProcess(leader); err == nil && s == syscall.SIGKILL {
 		_ = p.Kill()

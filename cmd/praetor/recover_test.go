@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// Two of three servers are lost for good. The tests of docs run the steps of
-// docs/manual/recover.md. This test does what operators of Consul are used to,
-// and makes likely mistakes.
+// Two of three servers are permanently lost. The docs tests run the steps in
+// docs/manual/recover.md; this test follows the procedure that Consul operators know,
+// including likely mistakes.
 func TestRecoverFromOneSurvivingServer(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills every server")
@@ -25,9 +25,9 @@ func TestRecoverFromOneSurvivingServer(t *testing.T) {
 		p.kill()
 	}
 	if _, stderr, code := cli(t, "operator", "raft", "recover", "-data-dir="+dir); code != 1 || !strings.Contains(stderr, "nothing was changed") {
-		t.Errorf("without an answer: exit %d: %s", code, stderr)
+		t.Errorf("without confirmation: exit %d: %s", code, stderr)
 	}
-	if _, stderr, code := cli(t, "operator", "raft", "recover", "-yes", "-data-dir="+t.TempDir()); code != 1 || !strings.Contains(stderr, "there is no log in it") {
+	if _, stderr, code := cli(t, "operator", "raft", "recover", "-yes", "-data-dir="+t.TempDir()); code != 1 || !strings.Contains(stderr, "it contains no log") {
 		t.Errorf("in an empty directory: exit %d: %s", code, stderr)
 	}
 
@@ -46,23 +46,23 @@ func TestRecoverFromOneSurvivingServer(t *testing.T) {
 	unknown := reserveAddrs(t, 1)[0] + ":8300"
 	writePeers(fmt.Sprintf("[%q]", unknown))
 	survivor.run()
-	if code := survivor.wait(); code == 0 || !strings.Contains(survivor.out.String(), "the log knows no server at "+unknown) {
+	if code := survivor.wait(); code == 0 || !strings.Contains(survivor.out.String(), "the log lists no server at "+unknown) {
 		t.Errorf("with a wrong address: exit %d:\n%s", code, survivor.out)
 	}
 	writePeers(fmt.Sprintf(`["%s:8300"]`, survivor.ip))
 	survivor.run()
 	if got := survivor.ready().mustDo(200, "GET", "/v1/kv/precious?raw", "").body; got != "data" {
-		t.Errorf("the key is %q", got)
+		t.Errorf("value = %q, want data", got)
 	}
 
 	addServer(t, reserveAddrs(t, 1)[0], "s4", survivor)
 	awaitVoters(t, survivor, "s1", "s4")
 	if _, err := os.Stat(file); err == nil {
-		t.Error("the file is still there, for the next start")
+		t.Error("peers.json still exists and would be applied at the next start")
 	}
 	survivor.mustDo(200, "DELETE", "/v1/kv/precious", "")
 	if _, stderr, code := cli(t, "snapshot", "restore", "-http-addr="+survivor.ip+":8500", backup); code != 0 {
-		t.Fatalf("restore what -save wrote: exit %d: %s", code, stderr)
+		t.Fatalf("restoring the -save output: exit %d: %s", code, stderr)
 	}
 	survivor.mustDo(200, "GET", "/v1/kv/precious", "")
 }

@@ -17,23 +17,24 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// The releases are the commits whose data the current program can open, and whose agents
-// can run in the same cluster.
+// Commits of earlier releases. The current binary must be able to read their data and
+// run in the same cluster as their agents.
 const (
 	firstRelease  = "5b49a2a8e18e2fe425e42dd0658a0468110b954d"
 	secondRelease = "c8ec05a723e55bdd7a4104f78e66143075811bdf"
 )
 
-var errNoHistory = errors.New("this clone lacks the commit of a release, which is built here to run beside today's program: get it with 'git fetch --unshallow'")
+var errNoHistory = errors.New("this clone lacks the commit of a release needed for compatibility tests: fetch it with 'git fetch --unshallow'")
 
-// oldBinaries returns the program of each release, built once.
+// oldBinaries maps each release to a function that builds it once and returns the
+// binary's path.
 var oldBinaries = map[string]func() (string, error){
 	firstRelease:  sync.OnceValues(func() (string, error) { return buildRelease(firstRelease) }),
 	secondRelease: sync.OnceValues(func() (string, error) { return buildRelease(secondRelease) }),
 }
 
-// buildRelease builds a commit from the history of this repository. With -trimpath, the
-// next build can use the cache.
+// buildRelease builds a commit from this repository's history. -trimpath lets later
+// builds use the build cache.
 func buildRelease(commit string) (string, error) {
 	current, err := buildBinary()
 	if err != nil {
@@ -57,8 +58,8 @@ func buildRelease(commit string) (string, error) {
 	return path, nil
 }
 
-// releaseBinary returns the program of a release. Without the repository's history it skips
-// the test, except in CI.
+// releaseBinary returns the path of a release's binary. If the repository's history is
+// missing, it skips the test, except in CI.
 func releaseBinary(t *testing.T, release string) string {
 	t.Helper()
 	testdepth.SkipUnlessFull(t, "building a release takes half a minute of CPU time")
@@ -83,22 +84,23 @@ func forEachRelease(t *testing.T, test func(t *testing.T, release string)) {
 	}
 }
 
-// restartWithBinary stops an agent cleanly, and starts it again with another program.
+// restartWithBinary stops an agent gracefully and restarts it with the given binary.
 func (p *process) restartWithBinary(program string) {
 	p.t.Helper()
 	p.signal(syscall.SIGTERM)
 	if code := p.wait(); code != 0 {
-		p.t.Errorf("%s ended with %d", p.ip, code)
+		p.t.Errorf("%s exited with %d, want 0", p.ip, code)
 	}
 	p.program = program
 	p.run()
 	p.ready()
 }
 
-// sampleDataPaths are requests that read everything that furnish has written.
+// sampleDataPaths are the endpoints that return everything writeSampleData writes.
 var sampleDataPaths = []string{"/v1/kv/app/?recurse", "/v1/catalog/node/ext", "/v1/health/node/ext", "/v1/session/list", "/v1/query", "/v1/operator/autopilot/configuration"}
 
-// writeSampleData writes data of every kind, and returns the answers to belongings.
+// writeSampleData writes data of every kind and returns the response body for each of
+// sampleDataPaths.
 func writeSampleData(p *process) map[string]string {
 	p.t.Helper()
 	p.mustDo(200, "PUT", "/v1/catalog/register", `{"Node": "ext", "Address": "10.9.9.9", "NodeMeta": {"rack": "a1"},
@@ -121,7 +123,7 @@ func writeSampleData(p *process) map[string]string {
 	return responses
 }
 
-// awaitData checks that the server's own state still has all the data.
+// awaitData waits until the server's local state contains all the data in responses.
 func (p *process) awaitData(responses map[string]string) {
 	p.t.Helper()
 	for path, want := range responses {
@@ -129,7 +131,7 @@ func (p *process) awaitData(responses map[string]string) {
 		if strings.Contains(path, "?") {
 			separator = "&"
 		}
-		eventually(p.t, func() string { // a follower must first catch up after its start
+		eventually(p.t, func() string { // a restarted follower must catch up first
 			got := p.mustDo(200, "GET", path+separator+"stale", "").body
 			var old, current any
 			if err := errors.Join(json.Unmarshal([]byte(want), &old), json.Unmarshal([]byte(got), &current)); err != nil {
@@ -143,8 +145,8 @@ func (p *process) awaitData(responses map[string]string) {
 	}
 }
 
-// isJSONSubset reports whether a JSON value has everything that an older value had.
-// It may have more fields.
+// isJSONSubset reports whether current contains everything in old. It may have
+// additional fields.
 func isJSONSubset(old, current any) bool {
 	switch old := old.(type) {
 	case map[string]any:
@@ -164,8 +166,8 @@ func isJSONSubset(old, current any) bool {
 	return old == current
 }
 
-// A release writes a log and a snapshot, which the current program must
-// open, and then the other way round.
+// An earlier release writes a log and a snapshot that the current binary must be able
+// to read, and vice versa.
 func TestDataOfEachReleaseCanBeRead(t *testing.T) {
 	t.Parallel()
 	forEachRelease(t, testDataCompatibility)
@@ -197,14 +199,14 @@ func testDataCompatibility(t *testing.T, release string) {
 		p.run()
 		p.ready().awaitData(responses)
 		if got := p.mustDo(200, "GET", "/v1/kv/last?raw", "").body; got != next {
-			t.Errorf("the last write was %q, and it is %q", next, got)
+			t.Errorf("last wrote %q, but read %q", next, got)
 		}
 	}
 }
 
-// The test uses a new feature: it restores a backup in a way that the first
-// release does not know. The first release must refuse that log without
-// damaging it, and must accept the backup in a new cluster.
+// This test uses a new feature: it restores a backup in a way that the first release
+// does not support. The first release must reject the resulting log without corrupting
+// it, and must accept the backup in a new cluster.
 func TestDowngradeToFirstReleaseFromBackup(t *testing.T) {
 	t.Parallel()
 	old, dir, ip := releaseBinary(t, firstRelease), t.TempDir(), reserveAddrs(t, 1)[0]
@@ -213,15 +215,15 @@ func TestDowngradeToFirstReleaseFromBackup(t *testing.T) {
 	p.mustDo(200, "PUT", "/v1/kv/app/a", "kept")
 	saved := p.mustDo(200, "GET", "/v1/snapshot", "").body
 	p.mustDo(200, "PUT", "/v1/snapshot", saved)
-	if out := p.out.String(); !strings.Contains(out, "there is no way back to older ones") {
-		t.Errorf("the log does not say that there is no way back:\n%s", out)
+	if out := p.out.String(); !strings.Contains(out, "downgrading to an older level is no longer possible") {
+		t.Errorf("the log does not warn that downgrading is impossible:\n%s", out)
 	}
 	saved = p.mustDo(200, "GET", "/v1/snapshot?format=1", "").body
 	p.kill()
 	p.program = old
 	p.run()
 	if code := p.wait(); code == 0 || !strings.Contains(p.out.String(), "upgrade this server") {
-		t.Errorf("the first release ended with %d:\n%s", code, p.out)
+		t.Errorf("the first release exited with %d:\n%s", code, p.out)
 	}
 	p.program = ""
 	p.run()
@@ -235,10 +237,10 @@ func TestDowngradeToFirstReleaseFromBackup(t *testing.T) {
 	}
 }
 
-// TestRollingUpgradeAndRollback upgrades the servers of a cluster one by one, and
-// then a client agent, while clients write. Then it goes back to the old
-// release. In between, servers of each release lead servers of the other. They have
-// a gossip key, so those of today speak TLS with each other.
+// TestRollingUpgradeAndRollback upgrades a cluster's servers one at a time and then a
+// client agent, while a client writes. It then rolls back to the old release. Along the
+// way, servers of each release lead servers of the other. The cluster has a gossip key,
+// so current servers use TLS with each other.
 func TestRollingUpgradeAndRollback(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "restarts every server and transfers leadership")
@@ -257,7 +259,7 @@ func testUpgradeAndRollback(t *testing.T, release string) {
 	ps[0].restartWithBinary("")
 	if release == firstRelease { // later releases change all indexes in a restore
 		saved := ps[0].mustDo(200, "GET", "/v1/snapshot", "").body
-		ps[0].mustDo(200, "PUT", "/v1/snapshot", saved) // in the form that the first release knows
+		ps[0].mustDo(200, "PUT", "/v1/snapshot", saved) // uses the format that the first release supports
 	}
 	for _, p := range ps {
 		p.awaitData(responses)
@@ -268,14 +270,14 @@ func testUpgradeAndRollback(t *testing.T, release string) {
 		eventually(t, func() string {
 			p.do("PUT", "/v1/operator/raft/transfer-leader?id="+idOf(p), "")
 			if awaitLeader(t, ps) != p {
-				return p.ip + " does not lead"
+				return p.ip + " is not the leader"
 			}
 			return ""
 		})
 		w.awaitWrites(t, 10)
 		client.mustDo(200, "PUT", "/v1/kv/led-by", p.ip)
 		if got := client.mustDo(200, "GET", "/v1/kv/led-by?raw&consistent", "").body; got != p.ip {
-			t.Errorf("the client agent wrote %q and reads %q", p.ip, got)
+			t.Errorf("the client agent wrote %q but read %q", p.ip, got)
 		}
 	}
 	for _, next := range []string{"", old} {
@@ -284,7 +286,7 @@ func testUpgradeAndRollback(t *testing.T, release string) {
 			eventually(t, func() string {
 				h, err := p.do("GET", "/v1/operator/autopilot/health", "")
 				if err != nil || h.status != 200 { // 429 means that a server is not healthy
-					return fmt.Sprintf("not all servers are well: %v %s", err, h.body)
+					return fmt.Sprintf("not all servers are healthy: %v %s", err, h.body)
 				}
 				return ""
 			})

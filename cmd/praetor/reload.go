@@ -9,12 +9,12 @@ import (
 var reloadCommand = command{
 	name:     "reload",
 	usage:    "[options]",
-	synopsis: "make the agent read its configuration again",
+	synopsis: "reload the agent's configuration",
 	about: `
-Makes the local agent read its configuration files again, as SIGHUP does.
-Services and checks are added, changed and removed as the files say now;
-what was registered over HTTP stays. Unchanged watches and checks keep
-running. A warning names the changed keys that need a restart.
+Makes the local agent reload its configuration files, as SIGHUP does.
+Services and checks are added, updated and removed to match the files; those
+registered over HTTP are kept. Unchanged watches and checks keep running. A
+warning lists any changed settings that require a restart.
 
     $ praetor reload
     Configuration reload triggered`,

@@ -99,7 +99,7 @@ func TestReloadChangesTheConnectionLimit(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	p := startSingleServer(t, "-config-dir="+dir)
-	// Each client has one connection, and keeps it open.
+	// Each client opens one connection and keeps it open.
 	connect := func() *http.Client {
 		transport := &http.Transport{MaxConnsPerHost: 1}
 		t.Cleanup(transport.CloseIdleConnections)
@@ -122,7 +122,7 @@ func TestReloadChangesTheConnectionLimit(t *testing.T) {
 			t.Fatalf("limit %d: the reload failed on an open connection", limit)
 		}
 		if got := served(connect(), "GET", "/v1/status/leader"); got != (limit != 1) {
-			t.Errorf("limit %d: another connection is served: %v", limit, got)
+			t.Errorf("limit %d: second connection served = %v", limit, got)
 		}
 	}
 }
@@ -239,7 +239,7 @@ func TestAutoReloadRenewsCertificatesAndKeepsVerification(t *testing.T) {
 		return ""
 	})
 	if gauge("consul.server.port_open") != 0 {
-		t.Error("an automatic reload has turned verify_incoming off")
+		t.Error("an automatic reload disabled verify_incoming")
 	}
 }
 
@@ -259,14 +259,14 @@ func TestConfigFilesReportStableChanges(t *testing.T) {
 		{file: "cert", text: "1"}, {file: "key", text: "1"}, {want: true}, {}, {},
 		{file: "cas/one.pem", text: "1"}, {want: true},
 		{file: "b.hcl", text: "serv"}, {file: "b.hcl", text: "service {"}, {want: true},
-		{}, {}, // the failed load is not repeated
+		{}, {}, // the failed load is not retried
 		{file: "b.hcl", text: `service { name = "web" }`}, {want: true}, {}, {},
 	} {
 		if step.file != "" {
 			putFile(t, dir, step.file, step.text)
 		}
 		if got := f.hasStableChange(); got != step.want {
-			t.Fatalf("step %d: a settled change is %v, want %v", i, got, step.want)
+			t.Fatalf("step %d: hasStableChange() = %v, want %v", i, got, step.want)
 		}
 		if step.want {
 			f.load()
@@ -293,7 +293,7 @@ func TestValidateMatchesStartupChecks(t *testing.T) {
 		{text: "server = true\nacl { enabled = false }\n" + key},
 		{text: `ports { https = 8501 }, cert_file = "no.pem", key_file = "no.key"`, code: 1, want: "no.pem"},
 		{text: `log_file = "consul-agent-ca.pem/log"`, code: 1, want: "log file"},
-		{text: `addresses { http = "unix://` + ca + `/consul-agent-ca.pem" }`, code: 1, want: "no socket"},
+		{text: `addresses { http = "unix://` + ca + `/consul-agent-ca.pem" }`, code: 1, want: "not a socket"},
 		{stored: "node-id", code: 1, want: "not a UUID"},
 		{stored: "serf/local.keyring", code: 1, want: "keyring"},
 		{text: "server = true", stored: "raft/raft.db", code: 1, want: "Consul server"},

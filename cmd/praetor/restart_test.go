@@ -12,14 +12,14 @@ import (
 	"praetor/api"
 )
 
-// startSingleServer starts a cluster of one server.
+// startSingleServer starts a single-server cluster.
 func startSingleServer(t *testing.T, args ...string) *process {
 	t.Helper()
 	ip := reserveAddrs(t, 1)[0]
 	return start(t, ip, append(args, "-server", "-bootstrap", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())...).ready()
 }
 
-// stopAndRestart stops the agent cleanly, calls meanwhile, and starts the agent again.
+// stopAndRestart stops the agent gracefully, calls whileStopped, and restarts it.
 func (p *process) stopAndRestart(whileStopped func()) {
 	p.t.Helper()
 	p.signal(syscall.SIGTERM)
@@ -34,12 +34,13 @@ func (p *process) hasService(service string) bool {
 	return len(get[[]api.CatalogService](p, "/v1/catalog/service/"+service)) > 0
 }
 
-// awaitService waits until the catalog has the service, or no longer has it.
+// awaitService waits until the service is in the catalog or, if present is false, until
+// it is gone.
 func (p *process) awaitService(service string, present bool) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		if p.hasService(service) != present {
-			return service + " is not as it should be in the catalog"
+			return service + " has not been added to or removed from the catalog"
 		}
 		return ""
 	})
@@ -72,19 +73,19 @@ func TestServicesSurviveDefinitionsFromNewerRelease(t *testing.T) {
 		}
 	})
 	if _, ok := get[map[string]any](p, "/v1/agent/services")["api"]; !ok {
-		t.Error("a field that is not known makes a definition unusable")
+		t.Error("a definition with an unknown field was not loaded")
 	}
 	p.mustDo(200, "PUT", "/v1/agent/service/register", `{"Name":"later"}`)
-	p.awaitService("later", true) // now anti-entropy has run
+	p.awaitService("later", true) // anti-entropy has now run
 	if !p.hasService("web") {
-		t.Error("a service is gone because its definition cannot be read")
+		t.Error("a service was removed because its definition is unreadable")
 	}
 	p.mustDo(200, "PUT", "/v1/agent/service/deregister/web", "")
 	p.awaitService("web", false)
 }
 
-// When a service is removed, its maintenance ends, even if the file that
-// defines the service comes back.
+// Removing a service ends its maintenance mode, even if its definition file is later
+// restored.
 func TestMaintenanceEndsWithItsService(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -103,11 +104,11 @@ func TestMaintenanceEndsWithItsService(t *testing.T) {
 	p.stopAndRestart(func() {})
 	p.awaitService("web", true)
 	if checks := get[map[string]api.Check](p, "/v1/agent/checks"); len(checks) > 0 {
-		t.Errorf("it is in maintenance again: %v", checks)
+		t.Errorf("the service is in maintenance again: %v", checks)
 	}
 }
 
-// After a restart, a TTL check has its last report and the time that was left.
+// A TTL check keeps its last status and remaining time across a restart.
 func TestTTLCheckSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	p := startSingleServer(t)
@@ -125,7 +126,7 @@ func TestTTLCheckSurvivesRestart(t *testing.T) {
 		if err := json.Unmarshal(b, &saved); err != nil {
 			t.Fatal(err)
 		}
-		saved["Checks"].([]any)[1].(map[string]any)["Left"] = 0 // its hour has passed
+		saved["Checks"].([]any)[1].(map[string]any)["Left"] = 0 // its TTL has expired
 		if b, err = json.Marshal(saved); err == nil {
 			err = os.WriteFile(path, b, 0o600)
 		}
@@ -136,17 +137,17 @@ func TestTTLCheckSurvivesRestart(t *testing.T) {
 	eventually(t, func() string {
 		checks := get[map[string]api.Check](p, "/v1/agent/checks")
 		if c := checks["reports"]; c.Status != "warning" || c.Output != "so far" {
-			t.Fatalf("the last report is lost: %+v", c)
+			t.Fatalf("the last update was lost: %+v", c)
 		}
 		if c := checks["silent"]; c.Status != "critical" {
-			return "the check that nobody reports to is " + c.Status
+			return "want the expired check to be critical, got " + c.Status
 		}
 		return ""
 	})
 }
 
-// When the file of a service is removed, the service must not come back, even
-// if it was registered over HTTP before.
+// When a service's definition file is removed, the service must not return, even if it
+// was previously registered over HTTP.
 func TestServiceStaysRemovedWithItsFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -161,12 +162,11 @@ func TestServiceStaysRemovedWithItsFile(t *testing.T) {
 	p.mustDo(200, "PUT", "/v1/agent/reload", "")
 	p.stopAndRestart(func() {})
 	if services := get[map[string]any](p, "/v1/agent/services"); services["web"] != nil {
-		t.Error("it is back after a restart, as it was before the file defined it")
+		t.Error("the earlier HTTP registration returned after a restart")
 	}
 }
 
-// Programs that rotate logs move the file, and then tell the agent to open a
-// new one.
+// Log rotation tools move the file and then signal the agent to open a new one.
 func TestLogFileIsReopenedOnSIGHUP(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "agent.log")
@@ -177,14 +177,14 @@ func TestLogFileIsReopenedOnSIGHUP(t *testing.T) {
 	p.signal(syscall.SIGHUP)
 	eventually(t, func() string {
 		if b, err := os.ReadFile(path); !bytes.Contains(b, []byte("configuration reloaded")) {
-			return "there is no new log file with the reload in it: " + string(b) + fmt.Sprint(err)
+			return "the reload was not logged to a new file: " + string(b) + fmt.Sprint(err)
 		}
 		return ""
 	})
 }
 
-// A node died, and then all other agents were restarted. Only the catalog still
-// has the node.
+// A node died and all other agents then restarted, so the node exists only in the
+// catalog.
 func TestForceLeaveNodeUnknownToGossip(t *testing.T) {
 	t.Parallel()
 	p := startSingleServer(t)

@@ -12,26 +12,26 @@ import (
 var rttCommand = command{
 	name:     "rtt",
 	usage:    "[options] NODE [NODE]",
-	synopsis: "estimate the round trip between two nodes",
+	synopsis: "estimate the round-trip time between two nodes",
 	about: `
-Estimates how long a packet takes from one node to another and back, from
-their network coordinates: nothing is sent between them. Without a second
-node, it is the one whose agent is asked.
+Estimates the round-trip time between two nodes from their network
+coordinates, without sending any packets between them. The second node
+defaults to the agent's own node.
 
     $ praetor rtt n1 web1
     Estimated n1 <-> web1 rtt: 0.610 ms (using LAN coordinates)
 
-With -wan the nodes are servers of any datacenters, such as n1.dc1. A node
-that was just started has no coordinate for some seconds.`,
+With -wan, the nodes are servers in any datacenter, such as n1.dc1. A node
+has no coordinate for the first few seconds after it starts.`,
 	options: func(fs *flag.FlagSet) action {
-		wan := fs.Bool("wan", false, "use the coordinates between datacenters; nodes are NODE.DATACENTER")
+		wan := fs.Bool("wan", false, "use WAN coordinates; specify nodes as NODE.DATACENTER")
 		return func(ctx context.Context, c *invocation) error { return rtt(ctx, c, *wan) }
 	},
 }
 
 func rtt(ctx context.Context, c *invocation, wan bool) error {
 	if len(c.args) < 1 || len(c.args) > 2 {
-		return usageError(fmt.Sprintf("one or two node names are expected, got %d", len(c.args)))
+		return usageError(fmt.Sprintf("expected one or two node names, got %d", len(c.args)))
 	}
 	nodes := c.args
 	if len(nodes) == 1 {
@@ -50,7 +50,7 @@ func rtt(ctx context.Context, c *invocation, wan bool) error {
 		source, fetch = "WAN", wanCoordinates
 		for _, n := range nodes {
 			if !strings.Contains(n, ".") {
-				return usageError(fmt.Sprintf("with -wan a node is NODE.DATACENTER, got %q", n))
+				return usageError(fmt.Sprintf("with -wan, expected NODE.DATACENTER, got %q", n))
 			}
 		}
 	}
@@ -71,8 +71,8 @@ func rtt(ctx context.Context, c *invocation, wan bool) error {
 	return nil
 }
 
-// lanCoordinates returns the coordinates of the nodes in the datacenter, by name in
-// lower case.
+// lanCoordinates returns the coordinates of the datacenter's nodes, keyed by lowercase
+// node name.
 func lanCoordinates(ctx context.Context, c *invocation) (map[string]coordinate.Coordinate, error) {
 	list, err := c.client.Coordinate.Nodes(ctx)
 	known := map[string]coordinate.Coordinate{}
@@ -82,8 +82,8 @@ func lanCoordinates(ctx context.Context, c *invocation) (map[string]coordinate.C
 	return known, err
 }
 
-// wanCoordinates returns the coordinates of the servers in all datacenters, by
-// node.datacenter in lower case.
+// wanCoordinates returns the coordinates of the servers in all datacenters, keyed by
+// lowercase "node.datacenter".
 func wanCoordinates(ctx context.Context, c *invocation) (map[string]coordinate.Coordinate, error) {
 	list, err := c.client.Coordinate.Datacenters(ctx)
 	known := map[string]coordinate.Coordinate{}

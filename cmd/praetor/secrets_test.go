@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// Every secret here contains "sesame". The target of the checks demands them,
-// and repeats all that it receives.
+// Every secret in this configuration contains "sesame". The checks' target requires the
+// secrets and echoes everything it receives.
 const secretsConfig = `
 enable_debug = true
 enable_local_script_checks = true
@@ -63,7 +63,7 @@ func TestAgentOutputContainsNoSecrets(t *testing.T) {
 	checkNoSecret := func(where, text string) {
 		t.Helper()
 		if strings.Contains(text, "sesame") || strings.Contains(text, login) {
-			t.Errorf("%s has a secret:\n%s", where, text)
+			t.Errorf("%s contains a secret:\n%s", where, text)
 		}
 	}
 	write(secretsConfig)
@@ -71,15 +71,15 @@ func TestAgentOutputContainsNoSecrets(t *testing.T) {
 		"-log-level=trace", "-config-file="+file, "-hcl", `acl { tokens { default = "sesame-flag" } }`).ready()
 	p.mustDo(200, "PUT", "/v1/agent/check/register?token=sesame-request", `{"Name": "api", "Interval": "1s",
 		"HTTP": "http://me:sesame-url@`+host+`/echo?token=sesame-query", "Header": {"X-Gate": ["sesame-header"]}}`)
-	p.kill() // the check from the API must get its secrets from the data directory
+	p.kill() // the API-registered check must reload its secrets from the data directory
 	checkNoSecret("the first log", p.out.String())
 	p.run()
 	p.ready()
 	eventually(t, func() string {
 		checks := p.mustDo(200, "GET", "/v1/health/node/n1", "").body + p.out.String()
-		for _, want := range []string{"full=1", "/echo?token=***: 200 OK", "unsupported protocol", "302 Found", "db://", "a watch failed", "a watch has run"} {
+		for _, want := range []string{"full=1", "/echo?token=***: 200 OK", "unsupported protocol", "302 Found", "db://", "watch handler failed", "watch handler finished"} {
 			if !strings.Contains(checks, want) {
-				return want + " is missing in " + checks
+				return want + " is missing from " + checks
 			}
 		}
 		return ""
@@ -92,15 +92,15 @@ func TestAgentOutputContainsNoSecrets(t *testing.T) {
 	}
 	write(`acl { tokens { agnet = "sesame-reload" } }`)
 	_, stderr, _ := cli(t, "reload", "-http-addr="+ip+":8500")
-	if checkNoSecret("the error of a reload", stderr); !strings.Contains(stderr, "agnet") {
-		t.Errorf("the reload does not name the wrong key: %s", stderr)
+	if checkNoSecret("the reload error", stderr); !strings.Contains(stderr, "agnet") {
+		t.Errorf("the reload error does not mention the invalid key: %s", stderr)
 	}
 	archive := filepath.Join(dir, "debug")
 	if _, stderr, code := cli(t, "debug", "-http-addr="+ip+":8500", "-duration=1s", "-archive=false", "-output="+archive); code != 0 {
 		t.Fatal(stderr)
 	}
 	fs.WalkDir(os.DirFS(archive), ".", func(name string, _ fs.DirEntry, _ error) error {
-		b, _ := os.ReadFile(filepath.Join(archive, name)) // a directory has no text
+		b, _ := os.ReadFile(filepath.Join(archive, name)) // fails harmlessly for directories
 		checkNoSecret(name, string(b))
 		return nil
 	})

@@ -19,8 +19,9 @@ var servicesRegisterCommand = command{
 	usage:    "[options] [FILE ...]",
 	synopsis: "register services with the agent",
 	about: `
-Registers a service with the agent, as the options say, or all services of
-definition files in JSON or HCL, which may have checks too.
+Registers services with the agent: either one service described by the
+options, or every service in the given JSON or HCL definition files. Services
+defined in files may include checks.
 
     $ praetor services register -name=web -port=80 -tag=v1
     Registered service: web
@@ -29,22 +30,22 @@ definition files in JSON or HCL, which may have checks too.
     {"service": {"name": "web", "port": 80}}
     $ praetor services register web.json
 
-The agent keeps it over restarts, until 'services deregister'.`,
+Services persist across agent restarts until you run 'services deregister'.`,
 	options: func(fs *flag.FlagSet) action {
 		var d api.ServiceDefinition
-		fs.StringVar(&d.ID, "id", "", "the `ID`; without it, the name")
-		fs.StringVar(&d.Name, "name", "", "the `name`")
-		fs.StringVar(&d.Address, "address", "", "the `address`; without it, the node's")
-		fs.IntVar(&d.Port, "port", 0, "the port")
-		fs.Var((*repeated)(&d.Tags), "tag", "a `tag`; may be repeated")
-		fs.Func("tagged-address", "one more address, `NAME=ADDRESS:PORT`, such as\nwan=198.51.100.7:80; may be repeated",
+		fs.StringVar(&d.ID, "id", "", "`ID` of the service (default: its name)")
+		fs.StringVar(&d.Name, "name", "", "`name` of the service")
+		fs.StringVar(&d.Address, "address", "", "`address` of the service (default: the node's address)")
+		fs.IntVar(&d.Port, "port", 0, "port of the service")
+		fs.Var((*repeated)(&d.Tags), "tag", "`tag` to add to the service; may be repeated")
+		fs.Func("tagged-address", "additional address as `NAME=ADDRESS:PORT`, such as\nwan=198.51.100.7:80; may be repeated",
 			func(s string) error { return addAddress(&d, s) })
-		fs.Var((*repeatedPairs)(&d.Meta), "meta", "metadata, `KEY=VALUE`; may be repeated")
-		fs.StringVar(&d.Kind, "kind", "", "the `kind` of a proxy of a service mesh; only kept")
+		fs.Var((*repeatedPairs)(&d.Meta), "meta", "metadata as `KEY=VALUE`; may be repeated")
+		fs.StringVar(&d.Kind, "kind", "", "`kind` of service mesh proxy; stored but otherwise unused")
 		socket := fs.String("socket", "", "")
 		return func(ctx context.Context, c *invocation) error {
 			if *socket != "" {
-				fmt.Fprintln(c.stderr, "Warning: -socket has no effect: a service has an address and a port here")
+				fmt.Fprintln(c.stderr, "Warning: -socket has no effect: only an address and a port are supported")
 			}
 			services, err := readDefinitions(c, d, "name", d.Name)
 			for i, s := range services {
@@ -58,7 +59,7 @@ The agent keeps it over restarts, until 'services deregister'.`,
 	},
 }
 
-// addAddress adds a tagged address, NAME=ADDRESS:PORT.
+// addAddress parses s as NAME=ADDRESS:PORT and adds it to d's tagged addresses.
 func addAddress(d *api.ServiceDefinition, s string) error {
 	name, address, _ := strings.Cut(s, "=")
 	host, port, _ := net.SplitHostPort(address)
@@ -76,18 +77,18 @@ func addAddress(d *api.ServiceDefinition, s string) error {
 var servicesDeregisterCommand = command{
 	name:     "services deregister",
 	usage:    "[options] [FILE ...]",
-	synopsis: "remove services from the agent",
+	synopsis: "deregister services from the agent",
 	about: `
-Removes a service that was registered with the agent, and its checks, or all
-services of definition files. What the agent's own configuration files define
-goes when it is taken out of them: see 'praetor reload'.
+Deregisters a service and its checks from the agent, or every service in the
+given definition files. To remove a service defined in the agent's own
+configuration files, delete it there and run 'praetor reload'.
 
     $ praetor services deregister -id=web
     Deregistered service: web
 
     $ praetor services deregister web.json`,
 	options: func(fs *flag.FlagSet) action {
-		id := fs.String("id", "", "the `ID` of the service")
+		id := fs.String("id", "", "`ID` of the service")
 		return func(ctx context.Context, c *invocation) error {
 			services, err := readDefinitions(c, api.ServiceDefinition{ID: *id}, "id", *id)
 			for i, s := range services {
@@ -105,15 +106,15 @@ goes when it is taken out of them: see 'praetor reload'.
 	},
 }
 
-// readDefinitions returns the services in the files that the arguments name.
-// Without files it returns d, the service from the options. needed is the
-// option that is required then, and value is its value.
+// readDefinitions returns the services in the files named by the arguments. If there
+// are no files, it returns d, the service described by the flags. In that case the flag
+// flagName is required; flagValue is its value.
 func readDefinitions(c *invocation, d api.ServiceDefinition, flagName, flagValue string) ([]api.ServiceDefinition, error) {
 	switch {
 	case len(c.args) > 0 && flagValue != "":
-		return nil, usageError(fmt.Sprintf("-%s and a file are given, and one of them is needed", flagName))
+		return nil, usageError(fmt.Sprintf("cannot specify both -%s and a file", flagName))
 	case len(c.args) == 0 && flagValue == "":
-		return nil, usageError(fmt.Sprintf("-%s or a file is needed", flagName))
+		return nil, usageError(fmt.Sprintf("-%s or a file is required", flagName))
 	case len(c.args) == 0:
 		return []api.ServiceDefinition{d}, nil
 	}
@@ -127,16 +128,16 @@ func readDefinitions(c *invocation, d api.ServiceDefinition, flagName, flagValue
 		case err != nil:
 			return nil, err
 		case len(services) == 0:
-			return nil, fmt.Errorf(`%s: it has no service: expected {"service": {...}} or {"services": [...]}`, name)
-		case checks && flagName == "name": // a service without its check would always pass
-			return nil, fmt.Errorf("%s: it has a check beside the service, which would not be registered: put it into the service", name)
+			return nil, fmt.Errorf(`%s: no service found: expected {"service": {...}} or {"services": [...]}`, name)
+		case checks && flagName == "name": // without its check, the service would always be healthy
+			return nil, fmt.Errorf("%s: a top-level check would not be registered: move it into the service definition", name)
 		}
 		all = append(all, services...)
 	}
 	return all, nil
 }
 
-// repeated is an option that can be given several times.
+// repeated is a flag.Value that collects the values of a repeatable flag.
 type repeated []string
 
 func (l *repeated) String() string { return strings.Join(*l, ",") }
@@ -146,7 +147,8 @@ func (l *repeated) Set(s string) error {
 	return nil
 }
 
-// repeatedPairs is an option KEY=VALUE that can be given several times.
+// repeatedPairs is a flag.Value that collects the values of a repeatable KEY=VALUE
+// flag.
 type repeatedPairs map[string]string
 
 func (p *repeatedPairs) String() string { return formatPairs(*p, ",") }

@@ -13,15 +13,15 @@ import (
 var sessionListCommand = command{
 	name:     "session list",
 	usage:    "[options]",
-	synopsis: "list the sessions",
+	synopsis: "list sessions",
 	about: `
-Lists the sessions, which hold the locks of keys, or those of one node.
+Lists all sessions, or the sessions on one node. Sessions hold locks on keys.
 
     $ praetor session list
     ID                                    Node  Name    TTL  Delay  Behavior
     adf4238a-882b-9ddc-4a9d-5b6758e4159e  web1  mailer  15s  15s    release`,
 	options: func(fs *flag.FlagSet) action {
-		node := fs.String("node", "", "only the sessions of the node of that `name`")
+		node := fs.String("node", "", "list only sessions on the node with this `name`")
 		stale := staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			if err := noArguments(c); err != nil {
@@ -52,7 +52,7 @@ var sessionInfoCommand = command{
 	usage:    "[options] ID",
 	synopsis: "show a session",
 	about: `
-Shows a session and with which checks it ends.
+Shows a session, including the checks whose failure invalidates it.
 
     $ praetor session info adf4238a-882b-9ddc-4a9d-5b6758e4159e
     ID         adf4238a-882b-9ddc-4a9d-5b6758e4159e
@@ -63,7 +63,7 @@ Shows a session and with which checks it ends.
     LockDelay  15s
     Behavior   release
 
-Exits with 2 if there is no such session.`,
+Exits with status 2 if the session does not exist.`,
 	options: func(fs *flag.FlagSet) action {
 		stale := staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
@@ -97,23 +97,23 @@ var sessionCreateCommand = command{
 	usage:    "[options]",
 	synopsis: "create a session",
 	about: `
-Creates a session on the agent's node and prints its ID. It ends when the
-node fails, when its -ttl passes without a 'session renew', or when it is
-destroyed; its locks are released then.
+Creates a session on the agent's node and prints its ID. The session is
+invalidated, and its locks are released, when the node fails, when its -ttl
+expires without a 'session renew', or when it is destroyed.
 
     $ praetor session create -name=migration -ttl=10m
     adf4238a-882b-9ddc-4a9d-5b6758e4159e
     $ praetor kv put -acquire -session=adf4238a-... db/migration
 
-To hold a lock while a command runs, 'praetor lock' does it all.`,
+To hold a lock while a command runs, use 'praetor lock' instead.`,
 	options: func(fs *flag.FlagSet) action {
 		var s client.NewSession
-		fs.StringVar(&s.Name, "name", "", "a `name`, for people")
-		fs.StringVar(&s.Node, "node", "", "the `node` it is of; without it, the agent's")
-		fs.StringVar(&s.Behavior, "behavior", "release", "what becomes of its keys: release or delete")
-		fs.DurationVar(&s.TTL, "ttl", 0, "ends unless it is renewed so often, 10s to 24h; 0 is never")
-		fs.DurationVar(&s.LockDelay, "lock-delay", client.DefaultLockDelay, "how long its locks stay shut when it is lost, 0 to 1m")
-		checks := fs.Bool("checks", true, "let it end when its node fails; -checks=false: only the TTL")
+		fs.StringVar(&s.Name, "name", "", "human-readable `name`")
+		fs.StringVar(&s.Node, "node", "", "`node` that the session belongs to (default: the agent's node)")
+		fs.StringVar(&s.Behavior, "behavior", "release", "what happens to locked keys when the session is invalidated:\nrelease or delete")
+		fs.DurationVar(&s.TTL, "ttl", 0, "expire unless renewed within this time, 10s to 24h; 0 means never")
+		fs.DurationVar(&s.LockDelay, "lock-delay", client.DefaultLockDelay, "how long the session's locks cannot be reacquired after it is\ninvalidated, 0 to 1m")
+		checks := fs.Bool("checks", true, "invalidate the session when its node fails; if false, only the TTL\napplies")
 		return func(ctx context.Context, c *invocation) error {
 			if err := noArguments(c); err != nil {
 				return err
@@ -137,16 +137,16 @@ To hold a lock while a command runs, 'praetor lock' does it all.`,
 var sessionRenewCommand = command{
 	name:     "session renew",
 	usage:    "[options] ID",
-	synopsis: "start the TTL of a session anew",
+	synopsis: "renew a session",
 	about: `
-Starts the TTL of a session anew.
+Renews a session, which resets its TTL.
 
     $ praetor session renew adf4238a-882b-9ddc-4a9d-5b6758e4159e
     Session renewed: adf4238a-882b-9ddc-4a9d-5b6758e4159e
 
-With -every it goes on to do so until it is interrupted or the session ends.`,
+With -every, keeps renewing until interrupted or the session is invalidated.`,
 	options: func(fs *flag.FlagSet) action {
-		every := fs.Duration("every", 0, "go on, so often; 0 is once")
+		every := fs.Duration("every", 0, "keep renewing at this interval; 0 means renew once")
 		return func(ctx context.Context, c *invocation) error {
 			id, err := sessionArgument(c)
 			if err != nil {
@@ -173,10 +173,10 @@ With -every it goes on to do so until it is interrupted or the session ends.`,
 var sessionDestroyCommand = command{
 	name:     "session destroy",
 	usage:    "[options] ID",
-	synopsis: "end a session, and release its locks",
+	synopsis: "destroy a session and release its locks",
 	about: `
-Ends a session. Its locks are released, or its keys deleted, as its behavior
-says; nobody gets the locks before its lock-delay is over.
+Destroys a session. Depending on its behavior, its locks are released or its
+keys are deleted. The locks cannot be reacquired until its lock-delay expires.
 
     $ praetor session destroy adf4238a-882b-9ddc-4a9d-5b6758e4159e
     Session destroyed: adf4238a-882b-9ddc-4a9d-5b6758e4159e`,
@@ -197,7 +197,7 @@ says; nobody gets the locks before its lock-delay is over.
 
 func sessionArgument(c *invocation) (string, error) {
 	if len(c.args) != 1 || c.args[0] == "" {
-		return "", usageError(fmt.Sprintf("the ID of one session is expected, got %d arguments", len(c.args)))
+		return "", usageError(fmt.Sprintf("expected one session ID, got %d arguments", len(c.args)))
 	}
 	return c.args[0], nil
 }

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// mountSmallDisk mounts a file system of the given size and returns its folder. It
-// skips the test if that is not allowed.
+// mountSmallDisk mounts a file system of the given size and returns its directory. It
+// skips the test if the process lacks permission.
 func mountSmallDisk(t *testing.T, size string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -17,7 +17,7 @@ func mountSmallDisk(t *testing.T, size string) string {
 	return dir
 }
 
-// growDisk makes a small disk larger.
+// growDisk enlarges a file system mounted by mountSmallDisk.
 func growDisk(t *testing.T, dir, size string) {
 	t.Helper()
 	if out, err := exec.Command("mount", "-o", "remount,size="+size, dir).CombinedOutput(); err != nil {

@@ -18,29 +18,29 @@ import (
 var snapshotSaveCommand = command{
 	name:     "snapshot save",
 	usage:    "[options] FILE",
-	synopsis: "save the state of the cluster to a file",
+	synopsis: "save a snapshot of the cluster's state",
 	about: `
-Saves all that the servers replicate, as of one moment, to a file: keys, the
-catalog, the autopilot's configuration. The cluster works on meanwhile. The
-file is verified before it gets its name, so a FILE that is there is whole.
+Saves a point-in-time snapshot of the replicated state, including keys, the
+catalog and the autopilot configuration. The cluster keeps serving requests.
+FILE appears only after the snapshot is complete and verified.
 
     $ praetor snapshot save backup.snap
     Saved and verified snapshot to index 8419
 
-It is a gzipped tar with checksums; 'praetor snapshot inspect' shows what it
-is. With -stale any server does, even if there is no leader, and the state
-may be a little old.
+The file is a gzipped tar archive with checksums; examine it with 'praetor
+snapshot inspect'. With -stale, any server can take the snapshot, even if
+there is no leader, but the state may be slightly out of date.
 
-With -append-filename the file's name tells where it is from: this one is
-backup-0.1.0-dc1.snap.
+-append-filename adds the snapshot's origin to the file name. This example
+writes backup-0.1.0-dc1.snap:
 
     $ praetor snapshot save -append-filename=version,dc backup.snap`,
 	options: func(fs *flag.FlagSet) action {
-		parts := fs.String("append-filename", "", "add these `parts` to the file's name, separated by commas:\nversion, dc, node, and status, which is leader or follower")
-		stale := fs.Bool("stale", false, "let any server save its own state, even if there is no leader")
+		parts := fs.String("append-filename", "", "comma-separated `parts` to add to the file name:\nversion, dc, node or status (leader or follower)")
+		stale := fs.Bool("stale", false, "allow any server to save its own state, even if there is no leader")
 		return func(ctx context.Context, c *invocation) error {
 			if len(c.args) != 1 {
-				return usageError("the name of one file is needed")
+				return usageError("expected exactly one file name")
 			}
 			name, err := appendParts(ctx, c, c.args[0], *parts)
 			if err != nil {
@@ -51,8 +51,8 @@ backup-0.1.0-dc1.snap.
 	},
 }
 
-// appendParts adds the parts of -append-filename to a file's name, before its
-// extension. The node, its version and its status are those of the agent.
+// appendParts inserts the -append-filename parts into name, before its extension. The
+// node, version and status describe the local agent.
 func appendParts(ctx context.Context, c *invocation, name, parts string) (string, error) {
 	if parts == "" {
 		return name, nil
@@ -84,14 +84,14 @@ func appendParts(ctx context.Context, c *invocation, name, parts string) (string
 func snapshotSave(ctx context.Context, c *invocation, name string, stale bool) error {
 	if stale {
 		if leader, err := c.client.Status.Leader(ctx); err == nil && leader == "" {
-			c.warn([]string{"the server has no leader, so the snapshot may lack writes that other servers have"})
+			c.warn([]string{"the server has no leader, so the snapshot may be missing writes that other servers have"})
 		}
 	}
 	return saveVerified(c, name, func(w io.Writer) error { return c.client.Snapshot.Save(ctx, stale, w) })
 }
 
-// saveVerified stores the snapshot that save writes. The file appears only once it
-// is complete and has been read back.
+// saveVerified writes the snapshot produced by save to the named file. The file appears
+// only after it is complete and has been read back and verified.
 func saveVerified(c *invocation, name string, save func(io.Writer) error) (err error) {
 	f, err := os.OpenFile(name+".part", os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -126,23 +126,23 @@ func saveVerified(c *invocation, name string, save func(io.Writer) error) (err e
 var snapshotRestoreCommand = command{
 	name:     "snapshot restore",
 	usage:    "[options] FILE",
-	synopsis: "make the state of the cluster that of a file",
+	synopsis: "restore the cluster's state from a snapshot",
 	about: `
-Makes the state of the cluster that of a file that 'snapshot save' wrote, or
-'consul snapshot save', all at once and while the cluster works: what was
-written since is gone, and what was deleted is back. Watchers wake, no index
-moves backwards, and an error means that nothing has changed.
+Atomically replaces the state of a running cluster with a snapshot written by
+'praetor snapshot save' or 'consul snapshot save'. Data written since the
+snapshot is lost, and deleted data returns. Blocking queries wake up, and
+indexes never decrease. If the restore fails, nothing changes.
 
     $ praetor snapshot restore backup.snap
     Restored snapshot
 
-What has a live owner stays as it is: the servers, the nodes of agents with
-their services, and sessions with their locked keys, semaphores and prepared
-queries. The output lists everything that was kept or left out.`,
+State that has a live owner is preserved: the servers, the agents' nodes and
+services, and sessions along with their locked keys, semaphores and prepared
+queries. The output lists everything that was preserved or skipped.`,
 	options: func(*flag.FlagSet) action {
 		return func(ctx context.Context, c *invocation) error {
 			if len(c.args) != 1 {
-				return usageError("the name of one file is needed")
+				return usageError("expected exactly one file name")
 			}
 			f, err := os.Open(c.args[0])
 			if err != nil {

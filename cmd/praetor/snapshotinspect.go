@@ -21,10 +21,10 @@ import (
 var snapshotInspectCommand = command{
 	name:     "snapshot inspect",
 	usage:    "[options] FILE",
-	synopsis: "show what is in a snapshot file",
+	synopsis: "verify and describe a snapshot file",
 	about: `
-Verifies a snapshot file and shows what it is: as of which log entry, how
-large, and who the servers were.
+Verifies a snapshot file and shows its size, its Raft index and term, and the
+servers in the cluster at the time.
 
     $ praetor snapshot inspect backup.snap
     ID       2-8419
@@ -34,7 +34,7 @@ large, and who the servers were.
     Version  2
     Server   1b662d  10.0.0.1:8300  voter
 
-With -kvdetails, also which keys take how much, in bytes of keys and values.
+With -kvdetails, also shows the bytes used by keys and values, by prefix.
 
     $ praetor snapshot inspect -kvdetails -kvdepth=1 backup.snap
     ...
@@ -46,18 +46,18 @@ With -kvdetails, also which keys take how much, in bytes of keys and values.
 	local: true,
 	options: func(fs *flag.FlagSet) action {
 		var o inspectOptions
-		fs.BoolVar(&o.keys, "kvdetails", false, "show what the keys take, in groups")
-		fs.IntVar(&o.depth, "kvdepth", defaultDepth, "with -kvdetails: group keys by so many `parts` of their paths")
-		fs.StringVar(&o.prefix, "kvfilter", "", "with -kvdetails: only keys that begin with the `prefix`")
+		fs.BoolVar(&o.keys, "kvdetails", false, "show the space used by keys, grouped by prefix")
+		fs.IntVar(&o.depth, "kvdepth", defaultDepth, "with -kvdetails, `number` of path segments to group by")
+		fs.StringVar(&o.prefix, "kvfilter", "", "with -kvdetails, include only keys with this `prefix`")
 		asJSON := formatFlag(fs)
 		return func(_ context.Context, c *invocation) error {
 			switch {
 			case len(c.args) != 1:
-				return usageError("the name of one file is needed")
+				return usageError("expected exactly one file name")
 			case !o.keys && (o.depth != defaultDepth || o.prefix != ""):
-				return usageError("-kvdepth and -kvfilter need -kvdetails")
+				return usageError("-kvdepth and -kvfilter require -kvdetails")
 			case o.depth < 1:
-				return usageError("-kvdepth must be 1 or more")
+				return usageError("-kvdepth must be at least 1")
 			}
 			result, err := inspect(c.args[0], o)
 			switch {
@@ -72,26 +72,26 @@ With -kvdetails, also which keys take how much, in bytes of keys and values.
 	},
 }
 
-// inspectOptions say what to show about the keys.
+// inspectOptions controls the breakdown of keys.
 type inspectOptions struct {
 	keys   bool
 	depth  int
 	prefix string
 }
 
-// defaultDepth is Consul's -kvdepth.
+// defaultDepth is Consul's default for -kvdepth.
 const defaultDepth = 2
 
-// inspection is the result of the command. The JSON has Consul's names.
+// inspection is the result of snapshot inspect. Its JSON field names match Consul's.
 type inspection struct {
 	Meta        archive.Meta
-	Program     string       `json:",omitempty"` // that saved it, if it is another one
-	Notes       []state.Note `json:",omitempty"` // what of it cannot be taken over as it is
+	Program     string       `json:",omitempty"` // program that wrote the snapshot, if not Praetor
+	Notes       []state.Note `json:",omitempty"` // data that cannot be restored unchanged
 	StatsKV     []keyGroup   `json:",omitempty"`
 	TotalSizeKV int          `json:",omitempty"`
 }
 
-// keyGroup is a group of keys whose paths begin with the same parts.
+// keyGroup summarizes the keys that share a path prefix.
 type keyGroup struct {
 	Name  string
 	Sum   int // bytes of keys and values
@@ -130,8 +130,8 @@ func inspect(name string, o inspectOptions) (result inspection, err error) {
 	return result, nil
 }
 
-// groupKeys groups the keys by the first parts of their paths. The largest
-// group comes first.
+// groupKeys groups entries by the first depth segments of their keys, largest group
+// first.
 func groupKeys(entries []*kv.Entry, depth int) []keyGroup {
 	byName := map[string]keyGroup{}
 	for _, e := range entries {
@@ -145,10 +145,10 @@ func groupKeys(entries []*kv.Entry, depth int) []keyGroup {
 	})
 }
 
-// printNotes lists what a restore does not take over as the snapshot has it.
+// printNotes lists the data that a restore changes or skips.
 func printNotes[Note any](c *invocation, notes []Note) {
 	if len(notes) > 0 {
-		fmt.Fprintln(c.stdout, "\nNot all of it is taken over as it is:")
+		fmt.Fprintln(c.stdout, "\nSome data is not restored as it appears in the snapshot:")
 	}
 	for _, n := range notes {
 		fmt.Fprintln(c.stdout, " ", n)

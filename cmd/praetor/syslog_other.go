@@ -9,5 +9,5 @@ import (
 
 // newSyslog fails, because this system has no syslog.
 func newSyslog(_, _, _ string, _ bool, _ slog.Leveler) (slog.Handler, error) {
-	return nil, errors.New("this system has none")
+	return nil, errors.New("syslog is not available on this system")
 }

@@ -10,7 +10,7 @@ import (
 	"sync"
 )
 
-// facilities are the codes of syslog's facilities.
+// facilities maps syslog facility names to their codes.
 var facilities = map[string]syslog.Priority{
 	"AUTH": syslog.LOG_AUTH, "AUTHPRIV": syslog.LOG_AUTHPRIV, "CRON": syslog.LOG_CRON, "FTP": syslog.LOG_FTP,
 	"KERN": syslog.LOG_KERN, "LPR": syslog.LOG_LPR, "MAIL": syslog.LOG_MAIL, "NEWS": syslog.LOG_NEWS, "UUCP": syslog.LOG_UUCP,
@@ -19,8 +19,8 @@ var facilities = map[string]syslog.Priority{
 	"LOCAL4": syslog.LOG_LOCAL4, "LOCAL5": syslog.LOG_LOCAL5, "LOCAL6": syslog.LOG_LOCAL6, "LOCAL7": syslog.LOG_LOCAL7,
 }
 
-// newSyslog returns a handler that sends the log to syslog. An empty network
-// stands for the one on this machine.
+// newSyslog returns a handler that logs to syslog. If network is empty, it connects to
+// the local syslog daemon.
 func newSyslog(network, address, facility string, json bool, level slog.Leveler) (slog.Handler, error) {
 	w, err := syslog.Dial(network, address, facilities[facility]|syslog.LOG_INFO, "praetor")
 	if err != nil {
@@ -30,7 +30,7 @@ func newSyslog(network, address, facility string, json bool, level slog.Leveler)
 	return &syslogHandler{logHandler(out, json, level), out}, nil
 }
 
-// syslogHandler tells the writer below it the level of each line.
+// syslogHandler passes each record's level to its severityWriter.
 type syslogHandler struct {
 	slog.Handler
 	out *severityWriter
@@ -51,11 +51,11 @@ func (h *syslogHandler) WithGroup(name string) slog.Handler {
 	return &syslogHandler{h.Handler.WithGroup(name), h.out}
 }
 
-// severityWriter sends each line with the severity of its level.
+// severityWriter sends each line to syslog with the severity that matches its level.
 type severityWriter struct {
 	w     *syslog.Writer
-	mu    sync.Mutex // held while a line is made and sent
-	level slog.Level // of that line
+	mu    sync.Mutex // held while a line is formatted and sent
+	level slog.Level // level of the current line
 }
 
 func (s *severityWriter) Write(line []byte) (int, error) {

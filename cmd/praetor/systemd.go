@@ -8,29 +8,29 @@ import (
 	"time"
 )
 
-// The messages to systemd, for a unit with Type=notify (sd_notify(3)).
+// Notification messages for a systemd unit with Type=notify; see sd_notify(3).
 const (
 	systemdReady     = "READY=1"
 	systemdReloading = "RELOADING=1"
 	systemdStopping  = "STOPPING=1"
 )
 
-// systemdTimeout bounds how long a message waits for room in the socket.
+// systemdTimeout limits how long a notification may block on a full socket.
 const systemdTimeout = time.Second
 
-// systemd is the name of the socket for messages to systemd, or "" if systemd
-// does not expect any. A name that begins with @ is an abstract socket, not a
-// file (unix(7)).
+// systemd is the name of systemd's notification socket, or "" if systemd expects no
+// notifications. A name that starts with @ is an abstract socket rather than a file;
+// see unix(7).
 type systemd string
 
-// findSystemd returns the socket from the environment, and removes it there,
-// because the scripts that the agent runs must not use it.
+// findSystemd returns the socket named by $NOTIFY_SOCKET and unsets the variable, so
+// that scripts run by the agent do not use it.
 func findSystemd() systemd {
 	defer os.Unsetenv("NOTIFY_SOCKET")
 	return systemd(os.Getenv("NOTIFY_SOCKET"))
 }
 
-// notify sends one message.
+// notify sends lines to systemd as one message.
 func (s systemd) notify(log *slog.Logger, lines ...string) {
 	if s == "" {
 		return
@@ -42,6 +42,6 @@ func (s systemd) notify(log *slog.Logger, lines ...string) {
 		_, err = conn.Write([]byte(strings.Join(lines, "\n")))
 	}
 	if err != nil {
-		log.Warn("agent: cannot tell systemd", "what", lines[0], "error", err)
+		log.Warn("agent: cannot notify systemd", "state", lines[0], "error", err)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// fakeSystemd listens like systemd. It returns a function that waits for the
-// next message.
+// fakeSystemd listens on a notification socket as systemd does. It returns a function
+// that waits for the next message.
 func fakeSystemd(t *testing.T, name string) func() string {
 	t.Helper()
 	conn, err := net.ListenPacket("unixgram", name)
@@ -27,7 +27,7 @@ func fakeSystemd(t *testing.T, name string) func() string {
 		_ = conn.SetReadDeadline(time.Now().Add(hangTimeout))
 		n, _, err := conn.ReadFrom(b)
 		if err != nil {
-			t.Fatal("systemd hears nothing: ", err)
+			t.Fatal("systemd received no message: ", err)
 		}
 		return string(b[:n])
 	}
@@ -38,14 +38,14 @@ func TestSystemdNotifyOnFileAndAbstractSockets(t *testing.T) {
 		receive := fakeSystemd(t, name)
 		systemd(name).notify(slog.New(slog.DiscardHandler), "A=1", "B=2")
 		if got := receive(); got != "A=1\nB=2" {
-			t.Errorf("%s: heard %q", name, got)
+			t.Errorf("%s: received %q", name, got)
 		}
 	}
 }
 
-// systemd ends a unit with Type=notify that does not report that it is ready. A
-// server that waits for others must report it, because they may be waiting for
-// this server.
+// systemd kills a Type=notify unit that does not report readiness. A server that is
+// waiting for other servers must still report it, because they may be waiting for this
+// one.
 func TestAgentReportsStateToSystemd(t *testing.T) {
 	t.Parallel()
 	name := fmt.Sprint("@praetor-agent-", os.Getpid())
@@ -54,20 +54,20 @@ func TestAgentReportsStateToSystemd(t *testing.T) {
 	p := startProcess(t, &process{t: t, ip: ip, prefix: []string{"env", "NOTIFY_SOCKET=" + name},
 		args: []string{"-server", "-bootstrap-expect=3", "-data-dir=" + t.TempDir(), "-bind=" + ip, "-client=" + ip}})
 	if got := receive(); got != "READY=1" {
-		t.Fatalf("heard %q", got)
+		t.Fatalf("received %q, want READY=1", got)
 	}
 	if a, err := p.do("GET", "/v1/agent/self", ""); err != nil || a.status != 200 {
-		t.Errorf("is ready and does not answer: %v, %v", a, err)
+		t.Errorf("the agent reported readiness but does not respond: %v, %v", a, err)
 	}
 	p.signal(syscall.SIGHUP)
 	if got := receive(); !strings.HasPrefix(got, "RELOADING=1\nMONOTONIC_USEC=") {
-		t.Errorf("heard %q", got)
+		t.Errorf("received %q, want RELOADING=1", got)
 	}
 	if got := receive(); got != "READY=1" {
-		t.Errorf("heard %q after the reload", got)
+		t.Errorf("received %q after the reload, want READY=1", got)
 	}
 	p.signal(syscall.SIGTERM)
 	if got := receive(); got != "STOPPING=1" {
-		t.Errorf("heard %q", got)
+		t.Errorf("received %q, want STOPPING=1", got)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"unsafe"
 )
 
-// openTerminal opens a terminal. Text that is written to user arrives at program,
-// as if somebody had typed it.
+// openTerminal opens a pseudoterminal. Text written to user arrives at program as if it
+// had been typed.
 func openTerminal(t testing.TB) (user, program *os.File) {
 	t.Helper()
 	user, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
@@ -31,7 +31,7 @@ func openTerminal(t testing.TB) (user, program *os.File) {
 	return user, program
 }
 
-// testLockTerminalInput types the input of a command that runs in a terminal.
+// testLockTerminalInput checks that lock passes terminal input to its command.
 func testLockTerminalInput(t *testing.T, p *process) {
 	user, in := openTerminal(t)
 	r := newBackgroundCmd(t, "lock", "-http-addr="+p.ip+":8500", "-pass-stdin", "typed", "read word; echo got $word")

@@ -4,4 +4,4 @@ package main
 
 import "testing"
 
-func testLockTerminalInput(t *testing.T, _ *process) { t.Skip("it needs a terminal of Linux") }
+func testLockTerminalInput(t *testing.T, _ *process) { t.Skip("requires a Linux pseudoterminal") }

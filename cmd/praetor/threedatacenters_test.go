@@ -13,8 +13,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// startDatacenter starts three servers. Only the first one is told of another
-// datacenter.
+// startDatacenter starts three servers. Only the first is configured to join the WAN
+// address wan.
 func startDatacenter(t *testing.T, name, wan string) []*process {
 	t.Helper()
 	ips := reserveAddrs(t, 3)
@@ -33,14 +33,14 @@ func startDatacenter(t *testing.T, name, wan string) []*process {
 	return ps
 }
 
-// federation is three datacenters with three servers each, and a client of the first.
+// federation is three datacenters of three servers each, plus a client in the first.
 type federation struct {
 	dc1, dc2, dc3 []*process
 	client        *process
 }
 
-// TestThreeDatacenters runs nine servers and a client. Nothing is configured but
-// one address of the first datacenter in each of the two others.
+// TestThreeDatacenters runs nine servers and a client. The only WAN configuration is
+// one address of the first datacenter in each of the other two.
 func TestThreeDatacenters(t *testing.T) {
 	t.Parallel()
 	w := federation{dc1: startDatacenter(t, "dc1", "")}
@@ -60,7 +60,7 @@ func TestThreeDatacenters(t *testing.T) {
 				}
 			}
 			if alive != len(all) {
-				return fmt.Sprintf("%s knows %d live servers in the WAN pool, not %d", p.ip, alive, len(all))
+				return fmt.Sprintf("%s knows %d live servers in the WAN pool, want %d", p.ip, alive, len(all))
 			}
 			return ""
 		})
@@ -72,16 +72,16 @@ func TestThreeDatacenters(t *testing.T) {
 	t.Run("sessions and events", w.testSessionsAndEvents)
 	t.Run("commands", w.testCommands)
 	t.Run("services and failover", w.testFailover)
-	t.Run("a server there dies", w.testServerFailure)
-	t.Run("a datacenter is gone", w.testDatacenterFailure)
+	t.Run("a remote server fails", w.testServerFailure)
+	t.Run("a datacenter fails", w.testDatacenterFailure)
 }
 
-// webRegistration registers an instance of the service web.
+// webRegistration returns a catalog registration for an instance of the service web.
 func webRegistration(ip string) string {
 	return fmt.Sprintf(`{"Node": "web", "Address": %q, "Service": {"Service": "web", "Port": 80}}`, ip)
 }
 
-// testNames checks the names of the datacenters.
+// testNames checks the list of datacenters.
 func (w federation) testNames(t *testing.T) {
 	for _, p := range []*process{w.client, w.dc2[0], w.dc3[2]} {
 		localDC := get[struct{ Config struct{ Datacenter string } }](p, "/v1/agent/self").Config.Datacenter
@@ -99,7 +99,7 @@ func (w federation) testNames(t *testing.T) {
 	}
 }
 
-// testKeys reads and writes keys of other datacenters.
+// testKeys reads and writes keys in other datacenters.
 func (w federation) testKeys(t *testing.T) {
 	w.client.mustDo(200, "PUT", "/v1/kv/where?dc=dc2", "here")
 	if a := w.dc2[1].mustDo(200, "GET", "/v1/kv/where?raw", ""); a.body != "here" {
@@ -114,7 +114,7 @@ func (w federation) testKeys(t *testing.T) {
 	big := strings.Repeat("x", 300<<10)
 	w.client.mustDo(200, "PUT", "/v1/kv/big?dc=dc3", big)
 	if a := w.client.mustDo(200, "GET", "/v1/kv/big?raw&dc=dc3", ""); a.body != big {
-		t.Errorf("a value of %d bytes comes back with %d", len(big), len(a.body))
+		t.Errorf("wrote %d bytes, but read %d", len(big), len(a.body))
 	}
 }
 
@@ -128,11 +128,11 @@ func (w federation) testBlockingQuery(t *testing.T) {
 	}()
 	w.dc2[0].mustDo(200, "PUT", "/v1/kv/where", "there")
 	if a := <-result; a.body != "there" {
-		t.Errorf("the query from dc1 answers %d %q", a.status, a.body)
+		t.Errorf("the query from dc1 returned %d %q", a.status, a.body)
 	}
 }
 
-// testSessionsAndEvents takes a lock and fires an event in another datacenter.
+// testSessionsAndEvents acquires a lock and fires an event in another datacenter.
 func (w federation) testSessionsAndEvents(t *testing.T) {
 	session := createObject(t, w.client, "/v1/session/create?dc=dc2", `{"TTL": "1h"}`)
 	if a := w.client.mustDo(200, "PUT", "/v1/kv/lock?dc=dc2&acquire="+session, "me"); a.body != "true" {
@@ -147,11 +147,11 @@ func (w federation) testSessionsAndEvents(t *testing.T) {
 		return ""
 	})
 	if a := w.dc1[0].mustDo(200, "GET", "/v1/event/list", ""); strings.Contains(a.body, `"deploy"`) {
-		t.Error("an event for dc2 is in dc1")
+		t.Error("an event for dc2 was delivered in dc1")
 	}
 }
 
-// testCommands runs commands for other datacenters.
+// testCommands runs commands against other datacenters.
 func (w federation) testCommands(t *testing.T) {
 	addrFlag := "-http-addr=" + w.client.ip + ":8500"
 	file := filepath.Join(t.TempDir(), "dc2.snap")
@@ -176,7 +176,8 @@ func (w federation) testCommands(t *testing.T) {
 	}
 }
 
-// testFailover looks services up elsewhere, also when there is none at home.
+// testFailover looks up services in other datacenters, including by failover when there
+// is no local instance.
 func (w federation) testFailover(t *testing.T) {
 	w.client.mustDo(200, "PUT", "/v1/catalog/register", webRegistration("10.0.0.1"))
 	w.client.mustDo(200, "PUT", "/v1/catalog/register?dc=dc2", webRegistration("10.0.0.2"))
@@ -205,15 +206,15 @@ func (w federation) testFailover(t *testing.T) {
 	}
 	got := get[queryResult](w.client, "/v1/query/web-anywhere/execute")
 	if got.Datacenter != "dc2" || got.Failovers != 2 || len(got.Nodes) != 1 || got.Nodes[0].Node.Address != "10.0.0.2" {
-		t.Errorf("the failover answers %+v", got)
+		t.Errorf("unexpected failover result %+v", got)
 	}
 }
 
-// testServerFailure kills the servers that the client needs, one after the other.
+// testServerFailure kills each remote server that the client depends on, in turn.
 func (w federation) testServerFailure(t *testing.T) {
 	expectElections(t, "kills the leader of dc2")
-	// One of the two is the server that the client's requests go to, or the
-	// leader that they end at, or both.
+	// These include the server that receives the client's requests and the leader that
+	// handles them, which may be the same server.
 	for _, p := range []*process{awaitLeader(t, w.dc2), w.dc2[0], w.dc2[1]} {
 		p.kill()
 		eventually(t, func() string {
@@ -227,7 +228,7 @@ func (w federation) testServerFailure(t *testing.T) {
 	}
 }
 
-// testDatacenterFailure kills a datacenter and brings it back.
+// testDatacenterFailure kills every server in a datacenter and restarts them.
 func (w federation) testDatacenterFailure(t *testing.T) {
 	expectElections(t, "restarts every server of dc2")
 	for _, p := range w.dc2 {
@@ -235,9 +236,9 @@ func (w federation) testDatacenterFailure(t *testing.T) {
 	}
 	a, err := w.client.do("GET", "/v1/kv/where?dc=dc2", "")
 	if err != nil || a.status != 500 {
-		t.Errorf("its keys: %v %d %s", err, a.status, a.body)
+		t.Errorf("read from the failed datacenter: %v %d %s", err, a.status, a.body)
 	}
-	t.Logf("the error says: %s", a.body)
+	t.Logf("error message: %s", a.body)
 	w.client.mustDo(200, "PUT", "/v1/kv/local", "goes on")
 	w.client.mustDo(200, "PUT", "/v1/kv/next?dc=dc3", "goes on")
 	w.client.mustDo(200, "PUT", "/v1/catalog/register?dc=dc3", webRegistration("10.0.0.3"))
@@ -247,13 +248,13 @@ func (w federation) testDatacenterFailure(t *testing.T) {
 	}
 	eventually(t, func() string {
 		if a, err := w.client.do("GET", "/v1/kv/where?raw&dc=dc2", ""); err != nil || a.body != "there" {
-			return fmt.Sprintf("dc2 is back: %v %d %s", err, a.status, a.body)
+			return fmt.Sprintf("read after dc2 restarted: %v %d %s", err, a.status, a.body)
 		}
 		return ""
 	})
 }
 
-// createObject makes a session or a prepared query and returns its ID.
+// createObject creates a session or a prepared query and returns its ID.
 func createObject(t *testing.T, p *process, path, body string) string {
 	t.Helper()
 	method := "PUT"
@@ -267,7 +268,7 @@ func createObject(t *testing.T, p *process, path, body string) string {
 	return created.ID
 }
 
-// awaitDNS waits until DNS answers a name with one address.
+// awaitDNS waits until name resolves to exactly the address want.
 func awaitDNS(t *testing.T, p *process, name, want string) {
 	t.Helper()
 	eventually(t, func() string {
@@ -277,6 +278,6 @@ func awaitDNS(t *testing.T, p *process, name, want string) {
 				return ""
 			}
 		}
-		return fmt.Sprintf("%s is not %s but %v", name, want, r)
+		return fmt.Sprintf("%s: want %s, got %v", name, want, r)
 	})
 }

@@ -22,11 +22,11 @@ import (
 var tlsCACreateCommand = command{
 	name:     "tls ca create",
 	usage:    "[options]",
-	synopsis: "make a certificate authority",
+	synopsis: "create a certificate authority",
 	about: `
-Writes a new certificate authority (CA) into the current folder. Every agent
-gets the certificate, as ca_file. No agent needs the key: whoever has it can
-make a server's certificate.
+Creates a certificate authority (CA) in the current directory. Give every
+agent the certificate as ca_file. Keep the key private: no agent needs it,
+and anyone who has it can issue server certificates.
 
     $ praetor tls ca create
     ==> Saved consul-agent-ca.pem
@@ -35,10 +35,10 @@ make a server's certificate.
 	options: func(fs *flag.FlagSet) action {
 		var o certOptions
 		o.register(fs, 1825)
-		fs.StringVar(&o.Name, "common-name", "", "the `name` of the CA. Without it: one with a random part")
-		constrained := fs.Bool("name-constraint", false, "let the CA sign only for the domain and localhost")
-		fs.Func("additional-name-constraint", "one more `domain` for -name-constraint. Can be given several times", o.addName)
-		fs.String("cluster-id", "", "") // for Consul's service mesh
+		fs.StringVar(&o.Name, "common-name", "", "common `name` of the CA (default: a name with a random suffix)")
+		constrained := fs.Bool("name-constraint", false, "restrict the CA to signing names in the domain and localhost")
+		fs.Func("additional-name-constraint", "additional `domain` for -name-constraint; may be repeated", o.addName)
+		fs.String("cluster-id", "", "") // ignored; used by Consul's service mesh
 		return func(_ context.Context, c *invocation) error { return o.createCA(c, *constrained) }
 	},
 }
@@ -46,10 +46,11 @@ make a server's certificate.
 var tlsCertCreateCommand = command{
 	name:     "tls cert create",
 	usage:    "-server|-client|-cli [options]",
-	synopsis: "make a certificate for an agent or a person",
+	synopsis: "create a certificate for an agent or a user",
 	about: `
-Writes a new certificate and its key into the current folder. It is valid for
-localhost too. Add the names and addresses at which other machines use HTTPS.
+Creates a certificate and its key in the current directory. The certificate
+is also valid for localhost. Add any names and addresses that other machines
+use to reach the agent over HTTPS.
 
     $ praetor tls cert create -client -additional-ipaddress=10.0.0.7
     ==> Using consul-agent-ca.pem and consul-agent-ca-key.pem
@@ -60,16 +61,16 @@ localhost too. Add the names and addresses at which other machines use HTTPS.
 		var o certOptions
 		o.register(fs, 365)
 		roles := map[string]*bool{
-			"server": fs.Bool("server", false, "for a server: server.DC.DOMAIN"),
-			"client": fs.Bool("client", false, "for a client agent: client.DC.DOMAIN"),
-			"cli":    fs.Bool("cli", false, "for commands and other users of HTTPS: cli.DC.DOMAIN"),
+			"server": fs.Bool("server", false, "create a certificate for a server (server.DC.DOMAIN)"),
+			"client": fs.Bool("client", false, "create a certificate for a client agent (client.DC.DOMAIN)"),
+			"cli":    fs.Bool("cli", false, "create a certificate for the CLI or other API clients (cli.DC.DOMAIN)"),
 		}
 		fs.StringVar(&o.dc, "dc", "dc1", "the agents' `datacenter`")
-		fs.StringVar(&o.node, "node", "", "with -server: add `NODE`.server.DC.DOMAIN")
-		fs.StringVar(&o.ca, "ca", "", "the `file` of the CA. Without it: DOMAIN-agent-ca.pem")
-		fs.StringVar(&o.key, "key", "", "the `file` of its key. Without it: DOMAIN-agent-ca-key.pem")
-		fs.Func("additional-dnsname", "one more `name`. Can be given several times", o.addName)
-		fs.Func("additional-ipaddress", "one more `address`. Can be given several times", o.addIP)
+		fs.StringVar(&o.node, "node", "", "with -server, add the name `NODE`.server.DC.DOMAIN")
+		fs.StringVar(&o.ca, "ca", "", "CA certificate `file` (default: DOMAIN-agent-ca.pem)")
+		fs.StringVar(&o.key, "key", "", "CA key `file` (default: DOMAIN-agent-ca-key.pem)")
+		fs.Func("additional-dnsname", "additional DNS `name`; may be repeated", o.addName)
+		fs.Func("additional-ipaddress", "additional IP `address`; may be repeated", o.addIP)
 		return func(_ context.Context, c *invocation) error {
 			var chosen []string
 			for role, isSet := range roles {
@@ -78,14 +79,14 @@ localhost too. Add the names and addresses at which other machines use HTTPS.
 				}
 			}
 			if len(chosen) != 1 {
-				return usageError("exactly one of -server, -client and -cli is needed")
+				return usageError("exactly one of -server, -client and -cli is required")
 			}
 			return o.createCert(c, chosen[0])
 		}
 	},
 }
 
-// certOptions has the options of the commands that make certificates.
+// certOptions holds the flags of the commands that create certificates.
 type certOptions struct {
 	pki.Request
 	days             int
@@ -98,13 +99,13 @@ const maxCertDays = 36500
 var hostName = regexp.MustCompile(`^[\w-]{1,63}(\.[\w-]{1,63})*$`)
 
 func (o *certOptions) register(fs *flag.FlagSet, days int) {
-	fs.IntVar(&o.days, "days", days, "for how many `days` it is valid")
+	fs.IntVar(&o.days, "days", days, "number of `days` the certificate is valid")
 	fs.StringVar(&o.domain, "domain", "consul", "the agents' `domain`")
 }
 
 func (o *certOptions) addName(s string) error {
 	switch s = strings.TrimSpace(s); {
-	case s == "": // scripts pass unset variables
+	case s == "": // scripts may pass unset variables
 	case !hostName.MatchString(strings.TrimPrefix(s, "*.")):
 		return errors.New("expected one DNS name")
 	default:
@@ -122,7 +123,7 @@ func (o *certOptions) addIP(s string) error {
 	return nil
 }
 
-// finish checks the options that both commands have.
+// finish normalizes and validates the flags common to both commands.
 func (o *certOptions) finish(c *invocation) error {
 	o.domain, o.dc = strings.ToLower(strings.TrimSuffix(o.domain, ".")), strings.ToLower(o.dc)
 	o.Lifetime = time.Duration(o.days) * 24 * time.Hour
@@ -132,7 +133,7 @@ func (o *certOptions) finish(c *invocation) error {
 	case o.days < 1 || o.days > maxCertDays:
 		return usageError(fmt.Sprintf("-days must be from 1 to %d", maxCertDays))
 	case !hostName.MatchString(o.domain):
-		return usageError(fmt.Sprintf("-domain %q is no DNS name", o.domain))
+		return usageError(fmt.Sprintf("-domain %q is not a valid DNS name", o.domain))
 	}
 	return nil
 }
@@ -144,7 +145,7 @@ func (o *certOptions) createCA(c *invocation, constrained bool) error {
 	if constrained {
 		o.DNS = append(o.DNS, o.domain, "localhost")
 	} else if o.DNS != nil {
-		return usageError("-additional-name-constraint needs -name-constraint")
+		return usageError("-additional-name-constraint requires -name-constraint")
 	}
 	o.Name = cmp.Or(o.Name, "Praetor Agent CA "+rand.Text())
 	ca, err := pki.NewCA(o.Request)
@@ -161,16 +162,16 @@ func (o *certOptions) createCert(c *invocation, role string) error {
 	caFile, keyFile := cmp.Or(o.ca, o.domain+"-agent-ca.pem"), cmp.Or(o.key, o.domain+"-agent-ca-key.pem")
 	ca, _, err := pki.ReadPair(caFile, keyFile)
 	if err != nil {
-		return fmt.Errorf("read the CA: %w. Make one with 'praetor tls ca create', or name it with -ca and -key", err)
+		return fmt.Errorf("read the CA: %w. Create one with 'praetor tls ca create', or specify it with -ca and -key", err)
 	}
 	cert, err := pki.Issue(ca, o.Request)
 	if err != nil {
 		return fmt.Errorf("sign with %s: %w", caFile, err)
 	}
 	if role == "server" {
-		fmt.Fprintln(c.stdout, "==> WARNING: whoever has this key can act as a server and read all data, tokens too.")
+		fmt.Fprintln(c.stdout, "==> WARNING: anyone with this key can act as a server and read all data, including ACL tokens.")
 	} else if i := slices.IndexFunc(o.DNS, o.coversServer); i >= 0 {
-		fmt.Fprintf(c.stderr, "Warning: the name %s makes this a server's certificate: whoever has its key can act as a server and read all data, tokens too\n", o.DNS[i])
+		fmt.Fprintf(c.stderr, "Warning: the name %s makes this a server certificate: anyone with its key can act as a server and read all data, including ACL tokens\n", o.DNS[i])
 	}
 	if ca.Leaf.NotAfter.Before(cert.Leaf.NotAfter) {
 		fmt.Fprintf(c.stderr, "Warning: the CA expires before the certificate, on %s\n", ca.Leaf.NotAfter.Format(time.DateOnly))
@@ -183,23 +184,23 @@ func (o *certOptions) createCert(c *invocation, role string) error {
 	}
 }
 
-// coversServer reports whether a name is valid for the servers of any datacenter.
+// coversServer reports whether name matches the server name of any datacenter.
 func (o *certOptions) coversServer(name string) bool {
 	first, rest, _ := strings.Cut(strings.ToLower(name), ".")
 	return (first == "server" || first == "*") && strings.HasSuffix(rest, "."+o.domain)
 }
 
-// addDefaultNames adds the names that every certificate of a role has.
+// addDefaultNames adds the names that every certificate for role includes.
 func (o *certOptions) addDefaultNames(role string) error {
 	o.Name = role + "." + o.dc + "." + o.domain
 	switch {
 	case !hostName.MatchString(o.dc):
-		return usageError(fmt.Sprintf("-dc %q is no name of a datacenter", o.dc))
+		return usageError(fmt.Sprintf("-dc %q is not a valid datacenter name", o.dc))
 	case o.node == "":
 	case role != "server":
-		return usageError("-node needs -server")
+		return usageError("-node requires -server")
 	case o.addName(o.node+"."+o.Name) != nil:
-		return usageError(fmt.Sprintf("-node %q is no DNS name", o.node))
+		return usageError(fmt.Sprintf("-node %q is not a valid DNS name", o.node))
 	}
 	o.DNS = append(o.DNS, "localhost")
 	if role != "cli" {
@@ -208,7 +209,8 @@ func (o *certOptions) addDefaultNames(role string) error {
 	return nil
 }
 
-// savePair writes STEM.pem and STEM-key.pem, or neither. It replaces no file.
+// savePair writes both STEM.pem and STEM-key.pem, or neither. It never overwrites a
+// file.
 func savePair(out io.Writer, stem string, pair *tls.Certificate) error {
 	cert, key, err := pki.Encode(pair)
 	if err != nil {

@@ -16,14 +16,14 @@ import (
 	"praetor/internal/agent/pki"
 )
 
-// workDir is a folder in which a test runs commands.
+// workDir is a directory in which a test runs commands.
 type workDir struct {
 	t   *testing.T
 	dir string
 	env []string
 }
 
-// newCA returns a folder with a CA and a certificate of each kind.
+// newCA returns a workDir that contains a CA and one certificate of each kind.
 func newCA(t *testing.T) *workDir {
 	d := &workDir{t: t, dir: t.TempDir()}
 	for _, line := range []string{"ca create", "cert create -server", "cert create -client", "cert create -cli"} {
@@ -39,7 +39,7 @@ func (d *workDir) run(line string) (out string, code int) {
 	return string(b), c.ProcessState.ExitCode()
 }
 
-// expect runs a command once, and returns its output.
+// expect runs a command once, checks its exit code and output, and returns the output.
 func (d *workDir) expect(code int, want, line string) string {
 	d.t.Helper()
 	out, got := d.run(line)
@@ -49,7 +49,7 @@ func (d *workDir) expect(code int, want, line string) string {
 	return out
 }
 
-// await repeats a command until it prints what is wanted.
+// await repeats a command until its output contains want.
 func (d *workDir) await(want, line string) {
 	d.t.Helper()
 	eventually(d.t, func() string {
@@ -62,7 +62,7 @@ func (d *workDir) await(want, line string) {
 
 func (d *workDir) path(name string) string { return filepath.Join(d.dir, name) }
 
-// write writes a file, and returns the option that gives it to an agent.
+// write writes a file and returns the -config-file flag for it.
 func (d *workDir) write(name string, lines ...string) string {
 	if err := os.WriteFile(d.path(name), []byte(strings.Join(lines, "\n")), 0o600); err != nil {
 		d.t.Fatal(err)
@@ -74,12 +74,12 @@ func (d *workDir) caConfig() string {
 	return fmt.Sprintf("ca_file = %q\n", d.path("consul-agent-ca.pem"))
 }
 
-// certConfig returns the settings for the CA and for a certificate.
+// certConfig returns the agent configuration for the CA and the certificate named stem.
 func (d *workDir) certConfig(stem string) string {
 	return d.caConfig() + fmt.Sprintf("cert_file = %q\nkey_file = %q\n", d.path(stem+".pem"), d.path(stem+"-key.pem"))
 }
 
-// awaitLog waits for a text in the agent's log.
+// awaitLog waits until the agent's log contains text.
 func (p *process) awaitLog(text string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
@@ -101,8 +101,8 @@ func (p *process) awaitWrite(path string) {
 	})
 }
 
-// awaitPlaintext waits until the server port answers plain text, or closes such
-// a connection without a byte.
+// awaitPlaintext waits until the server port responds to a plaintext connection or, if
+// want is false, closes it without sending anything.
 func (p *process) awaitPlaintext(want bool) {
 	p.t.Helper()
 	eventually(p.t, func() string {
@@ -114,7 +114,7 @@ func (p *process) awaitPlaintext(want bool) {
 		c.SetDeadline(time.Now().Add(hangTimeout))
 		c.Write([]byte("F"))
 		if n, _ := c.Read(make([]byte, 1)); (n == 1) != want {
-			return fmt.Sprintf("%s answers plain text with %d bytes", p.ip, n)
+			return fmt.Sprintf("%s responded to plaintext with %d bytes", p.ip, n)
 		}
 		return ""
 	})
@@ -129,31 +129,31 @@ func TestTLSCommandsCreateAndCheckCertificates(t *testing.T) {
 	before, _ := os.ReadDir(d.dir)
 	for line, want := range map[string]string{
 		"ca create":              "consul-agent-ca.pem: file already exists",
-		"ca create -domain=../x": "no DNS name",
-		"ca create -additional-name-constraint=x":                         "needs -name-constraint",
+		"ca create -domain=../x": "not a valid DNS name",
+		"ca create -additional-name-constraint=x":                         "requires -name-constraint",
 		"cert create -server -cli":                                        "exactly one",
 		"cert create -cli -days=0":                                        "-days must",
-		"cert create -cli -node=n":                                        "needs -server",
+		"cert create -cli -node=n":                                        "requires -server",
 		"cert create -cli -additional-ipaddress=x":                        "one IP address",
 		"cert create -cli -domain=none":                                   "tls ca create",
 		"cert create -cli -domain=corp -additional-dnsname=a.org":         "not authorized",
 		"cert check -server dc1-client-consul-0.pem":                      "not server.dc1.consul",
 		"cert check -domain=corp dc1-cli-consul-0.pem":                    "unknown authority",
-		"cert check -key-file=corp-agent-ca-key.pem dc1-cli-consul-0.pem": "is not the key",
-		"cert check corp-agent-ca-key.pem":                                "no certificate",
+		"cert check -key-file=corp-agent-ca-key.pem dc1-cli-consul-0.pem": "is not the private key",
+		"cert check corp-agent-ca-key.pem":                                "no PEM certificate",
 	} {
 		d.expect(1, want, "tls "+line)
 	}
 	if after, _ := os.ReadDir(d.dir); len(after) != len(before) {
-		t.Errorf("a command that failed has changed the files: %v", after)
+		t.Errorf("a failed command changed the files: %v", after)
 	}
 	if info, err := os.Stat(d.path("consul-agent-ca-key.pem")); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the key: %v, %v", info, err)
+		t.Errorf("CA key file: got %v, %v; want mode 0600", info, err)
 	}
 }
 
-// The agent has no plain HTTP and demands certificates. Its watch runs, and its
-// check shows its certificate.
+// The agent serves only HTTPS and requires client certificates. Its watch still runs,
+// and its check presents the agent's certificate.
 func TestTLSOnlyAgentServesAndReloads(t *testing.T) {
 	t.Parallel()
 	d, ip := newCA(t), reserveAddrs(t, 1)[0]
@@ -167,7 +167,7 @@ func TestTLSOnlyAgentServesAndReloads(t *testing.T) {
 	d.await("-ca-file", "members")
 	d.env = append(d.env, "CONSUL_CACERT=consul-agent-ca.pem")
 	d.await("-client-cert", "members")
-	d.await("speaks HTTPS", "members -http-addr="+ip+":8501")
+	d.await("expects HTTPS", "members -http-addr="+ip+":8501")
 	p.awaitLog("a handshake on the HTTPS port failed")
 	d.env = append(d.env, "CONSUL_CLIENT_CERT=dc1-cli-consul-0.pem", "CONSUL_CLIENT_KEY=dc1-cli-consul-0-key.pem")
 	d.await("Success", "kv put a 1")
@@ -195,7 +195,7 @@ func TestTLSOnlyAgentServesAndReloads(t *testing.T) {
 	d.expect(0, "alive", "members -tls-server-name=renewed")
 }
 
-// The three steps of the manual, without a restart.
+// This test follows the three steps in the manual, without restarting any agent.
 func TestTLSIsTurnedOnInARunningCluster(t *testing.T) {
 	t.Parallel()
 	d := newCA(t)
@@ -211,7 +211,7 @@ func TestTLSIsTurnedOnInARunningCluster(t *testing.T) {
 			p.awaitWrite("/v1/kv/a")
 		}
 	}
-	d.await("set verify_outgoing", "kv get -http-addr="+plainClient.ip+" a") // its open connection is closed, too
+	d.await("set verify_outgoing", "kv get -http-addr="+plainClient.ip+" a") // its existing connection is closed too
 	for _, p := range servers {
 		p.awaitPlaintext(false)
 		p.awaitLog("the caller needs verify_outgoing")
@@ -219,12 +219,12 @@ func TestTLSIsTurnedOnInARunningCluster(t *testing.T) {
 	for _, p := range all {
 		p.awaitWrite("/v1/kv/a")
 	}
-	d.await("speaks plain HTTP", "members -http-addr=https://"+plainClient.ip)
-	plainClient.awaitLog("a client speaks HTTPS")
+	d.await("serves plain HTTP", "members -http-addr=https://"+plainClient.ip)
+	plainClient.awaitLog("a client attempted HTTPS")
 }
 
-// A client without a certificate writes and reads in another datacenter, by
-// frames and by HTTP/2.
+// A client without a certificate writes and reads in another datacenter, over both the
+// framed protocol and HTTP/2.
 func TestTLSBetweenClientsAndDatacenters(t *testing.T) {
 	t.Parallel()
 	d := newCA(t)

@@ -18,28 +18,29 @@ var tlsCertCheckCommand = command{
 	usage:    "[options] FILE",
 	synopsis: "check that agents will accept a certificate",
 	about: `
-Prints for which names a certificate is valid and until when. Fails if the CA
-has not signed it, if it cannot serve both ends of a connection, or if it or
-its CA expires soon: in 30 days, or in the last quarter of a shorter life.
+Prints a certificate's names, issuer and expiration time. Fails if the CA did
+not sign the certificate, if it is not valid for both client and server
+authentication, or if it or its CA expires soon: within 30 days or, for a
+short-lived certificate, within the last quarter of its lifetime.
 
     $ praetor tls cert check -server -dc=dc1 dc1-server-consul-0.pem
     ...
     The certificate is valid.`,
 	local: true,
 	options: func(fs *flag.FlagSet) action {
-		ca := fs.String("ca", "", "the `file` of the CA. Without it: DOMAIN-agent-ca.pem")
-		key := fs.String("key-file", "", "a `file` that must have the certificate's key")
-		server := fs.Bool("server", false, "it must be valid for server.DC.DOMAIN")
+		ca := fs.String("ca", "", "CA certificate `file` (default: DOMAIN-agent-ca.pem)")
+		key := fs.String("key-file", "", "check that this `file` contains the certificate's key")
+		server := fs.Bool("server", false, "check that the certificate is valid for server.DC.DOMAIN")
 		dc := fs.String("dc", "dc1", "the agents' `datacenter`")
 		domain := fs.String("domain", "consul", "the agents' `domain`")
 		var names []string
-		fs.Func("name", "a `name` or address for which it must be valid. Can be given several times", func(s string) error {
+		fs.Func("name", "check that the certificate is valid for this `name` or address;\nmay be repeated", func(s string) error {
 			names = append(names, s)
 			return nil
 		})
 		return func(_ context.Context, c *invocation) error {
 			if len(c.args) != 1 {
-				return usageError("one file is needed")
+				return usageError("expected exactly one file name")
 			}
 			if *server {
 				names = append(names, pki.ServerName(*dc, *domain))

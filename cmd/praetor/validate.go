@@ -21,10 +21,10 @@ var validateCommand = command{
 	synopsis: "check configuration files",
 	about: `
 Reads configuration files in the order given and runs the agent's startup
-checks on the settings, certificates, gossip key and data directory. It opens
-no port and writes nothing, so it is safe while the agent is running. Pass all
-the files that the agent will get; only data_dir may be missing, since it is
-often set on the command line.
+checks on the settings, certificates, gossip key and data directory. It does
+not open ports or write files, so it is safe while the agent is running. Pass
+all the files that the agent will use; only data_dir may be missing, since it
+is often set on the command line.
 
     $ praetor validate /etc/praetor.d
     Configuration is valid!
@@ -33,15 +33,15 @@ often set on the command line.
     Error! broken.json:3:13: ports.http: expected a number, found "8500"`,
 	local: true,
 	options: func(fs *flag.FlagSet) action {
-		quiet := fs.Bool("quiet", false, "print nothing when all is well, warnings neither")
-		format := fs.String("config-format", "", "the `format` of files whose names do not say it: json or hcl")
+		quiet := fs.Bool("quiet", false, "print nothing, not even warnings, if the configuration is valid")
+		format := fs.String("config-format", "", "`format` of files without a known extension: json or hcl")
 		return func(_ context.Context, c *invocation) error { return validate(c, *format, *quiet) }
 	},
 }
 
 func validate(c *invocation, format string, quiet bool) error {
 	if len(c.args) == 0 {
-		return usageError("a file or a directory is needed")
+		return usageError("a file or directory is required")
 	}
 	var args []string
 	if format != "" {
@@ -58,13 +58,12 @@ func validate(c *invocation, format string, quiet bool) error {
 			args = append(args, "-config-file="+path)
 		}
 	}
-	// The files may be for another machine, so the addresses of this machine do
-	// not matter.
+	// The files may be meant for another machine, so ignore this machine's addresses.
 	env := config.OS()
 	env.OtherMachine = true
 	env.ReadFile = func(name string) ([]byte, error) {
 		if info, err := os.Lstat(name); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
-			return nil, fmt.Errorf("%s is a named pipe, into which nobody may ever write: give a file", name)
+			return nil, fmt.Errorf("%s is a named pipe, and reading it could block forever: use a regular file", name)
 		}
 		return config.OS().ReadFile(name)
 	}
@@ -83,7 +82,8 @@ func validate(c *invocation, format string, quiet bool) error {
 	if err != nil {
 		return err
 	}
-	// An agent would start, but leave out definitions that are not valid.
+	// An agent would start despite invalid definitions, but would not be able to use
+	// them.
 	if invalid := local.New(0, local.Config{}).Replace(0, cfg.Definitions.Services, cfg.Definitions.Checks); len(invalid) > 0 {
 		return fmt.Errorf("%w; definitions that the agent cannot use: %d", invalid[0], len(invalid))
 	}

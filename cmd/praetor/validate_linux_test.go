@@ -13,8 +13,8 @@ import (
 	"praetor/internal/local"
 )
 
-// runValidate runs 'praetor validate' on a file, and returns the exit code and
-// the error.
+// runValidate runs 'praetor validate' on a file and returns the exit code and standard
+// error.
 func runValidate(t *testing.T, name string) (int, string) {
 	var stdout, stderr bytes.Buffer
 	code := run(t.Context(), []string{"validate", name}, streams{strings.NewReader(""), &stdout, &stderr})
@@ -30,7 +30,7 @@ func TestValidateAgreesWithTheAgent(t *testing.T) {
 	}
 	for n, want := range map[int]string{
 		local.MaxServices: "",
-		len(services): `Error! service "s8192": this agent has 8192 services, which is the most; ` +
+		len(services): `Error! service "s8192": this agent has reached its limit of 8192 services; ` +
 			"definitions that the agent cannot use: 2\n",
 	} {
 		name := filepath.Join(t.TempDir(), "many.json")
@@ -43,7 +43,7 @@ func TestValidateAgreesWithTheAgent(t *testing.T) {
 	}
 }
 
-// Nobody writes to the pipe, so reading it would never end.
+// Nothing writes to the pipe, so reading it would block forever.
 func TestValidateDoesNotWaitForAPipe(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "pipe.json")
 	if err := syscall.Mkfifo(name, 0o600); err != nil {

@@ -8,18 +8,19 @@ import (
 	"strings"
 )
 
-// version is the release.
+// version is Praetor's release number.
 const version = "0.2.0"
 
-// build is the version that an agent reports to other agents and programs. It
-// begins with the version of Consul whose HTTP API this is, because some
+// build is the version that an agent reports to other agents and programs. It starts
+// with the version of the Consul HTTP API that Praetor implements, because some
 // programs require a minimum: Nomad requires 1.8.0 for jobs with services, and
 // consul-esm requires 1.4.1.
 const build = "1.13.0+praetor." + version
 
-// releaseOf returns the release of Praetor, or else of Consul, from a build tag.
+// releaseOf returns the Praetor release in a member's build tag, or the Consul version
+// if the tag has none.
 func releaseOf(build string) string {
-	build, _, _ = strings.Cut(build, ":") // the revision follows
+	build, _, _ = strings.Cut(build, ":") // drop the revision
 	if _, release, ok := strings.Cut(build, "+praetor."); ok {
 		return release
 	}
@@ -33,7 +34,7 @@ var versionCommand = command{
 	name:     "version",
 	usage:    "[options]",
 	synopsis: "print the version",
-	about:    `Prints the version, the revision it was built from, and the protocol.`,
+	about:    `Prints the version, the source revision and the protocol version.`,
 	local:    true,
 	options: func(fs *flag.FlagSet) action {
 		asJSON := formatFlag(fs)
@@ -56,16 +57,17 @@ var versionCommand = command{
 	},
 }
 
-// versionInfo is the version in JSON, with Consul's names.
+// versionInfo is the JSON output of the version command. Its field names match
+// Consul's.
 type versionInfo struct {
-	Version    string // as the agent reports it, beginning with the version of Consul's API
+	Version    string // as reported by the agent, starting with the Consul API version
 	Release    string // Praetor's own version
 	Revision   string
 	Prerelease string // always ""
 	RPC        protocolRange
 }
 
-// protocolRange has the supported versions of the protocol. There is only one.
+// protocolRange is the range of supported protocol versions. Only one version exists.
 type protocolRange struct{ Default, Min, Max int }
 
 // revision returns the commit from which the program was built, or "".

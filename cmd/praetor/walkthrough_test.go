@@ -14,7 +14,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// configDirWith is a configuration folder from 2014.
+// configDirWith creates a configuration directory that contains files.
 func configDirWith(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -26,8 +26,9 @@ func configDirWith(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-// In walkthroughConfig, failing scripts stand in for the original ping and curl, so that
-// the tests do not depend on the network or on what listens on port 80.
+// walkthroughConfig is the configuration from a 2014 Consul walkthrough. Failing
+// scripts replace the original ping and curl, so that the tests do not depend on the
+// network or on what listens on port 80.
 var walkthroughConfig = map[string]string{
 	"mysql.json": `{"service": {"name": "mysql",  "tags": ["mysql", "db"],  "port": 3306}}`,
 	"ping.json":  `{"check": {"name": "ping",  "script": "exit 2 # ping",  "interval": "30s"}}`,
@@ -52,7 +53,7 @@ func TestWalkthroughMembersAndNodes(t *testing.T) {
 		eventually(t, func() string {
 			nodes := get[[]struct{ Node, Address string }](p, "/v1/catalog/nodes")
 			if len(nodes) != 2 || nodes[0].Node != "con" || nodes[0].Address != server.ip || nodes[1].Node != "consul2" || nodes[1].Address != client.ip {
-				return fmt.Sprintf("both nodes with their addresses in %v", nodes)
+				return fmt.Sprintf("want both nodes with their addresses, got %v", nodes)
 			}
 			return ""
 		})
@@ -81,11 +82,11 @@ func TestWalkthroughDNSOfNodes(t *testing.T) {
 	}
 	r := server.dig("nowhere.node.consul", dns.TypeA)
 	if r.Rcode != dns.RcodeNameError || len(r.Ns) != 1 || r.Ns[0].Header().Rrtype != dns.TypeSOA {
-		t.Errorf("a name that is not known: want NXDOMAIN with SOA, got %v", r)
+		t.Errorf("unknown name: want NXDOMAIN with SOA, got %v", r)
 	}
 }
 
-// kvEntry is what the KV answers.
+// kvEntry is an entry in a KV response.
 type kvEntry struct {
 	Key         string
 	Value       []byte
@@ -116,7 +117,7 @@ func TestWalkthroughKeyValue(t *testing.T) {
 		}
 	}
 	modify := get[[]kvEntry](server, path)[0].ModifyIndex
-	for _, p := range []*process{server, client} { // a write ends the blocking queries for its key
+	for _, p := range []*process{server, client} { // a write wakes the blocking queries on its key
 		type result struct {
 			a   response
 			err error
@@ -135,7 +136,7 @@ func TestWalkthroughKeyValue(t *testing.T) {
 		}
 		modify = got[0].ModifyIndex
 	}
-	started := time.Now() // nothing happens: the answer comes when the wait is over
+	started := time.Now() // without a change, the query returns when the wait expires
 	a := client.mustDo(200, "GET", fmt.Sprintf("%s?index=%d&wait=1s", path, modify), "")
 	if d := time.Since(started); d < time.Second || a.header.Get("X-Consul-Index") != fmt.Sprint(modify) {
 		t.Errorf("query without a change: after %v, index %s; want 1 s and %d", d, a.header.Get("X-Consul-Index"), modify)
@@ -144,9 +145,9 @@ func TestWalkthroughKeyValue(t *testing.T) {
 	client.mustDo(404, "GET", path, "")
 }
 
-// awaitBlockingQuery waits until the agent has a blocking query. A client agent does
-// not count the queries that it forwards; there the write may come first, and
-// the query must work all the same.
+// awaitBlockingQuery waits until the agent has a blocking query in progress. A client
+// agent does not count the queries that it forwards, so on a client the write may come
+// first, and the query must still succeed.
 func awaitBlockingQuery(t *testing.T, p *process) {
 	t.Helper()
 	if a := p.mustDo(200, "GET", "/v1/agent/self", ""); !strings.Contains(a.body, `"Server":true`) {
@@ -155,7 +156,7 @@ func awaitBlockingQuery(t *testing.T, p *process) {
 	eventually(t, func() string {
 		a := p.mustDo(200, "GET", "/v1/agent/metrics?format=prometheus", "")
 		if !strings.Contains(a.body, "consul_http_blocking_queries 1") {
-			return "no query waits:\n" + a.body
+			return "no blocking query is in progress:\n" + a.body
 		}
 		return ""
 	})
@@ -167,13 +168,13 @@ func TestWalkthroughServicesAndChecks(t *testing.T) {
 	eventually(t, func() string { // both scripts fail
 		critical := get[[]struct{ CheckID, ServiceName, Node string }](server, "/v1/health/state/critical")
 		if len(critical) != 2 {
-			return fmt.Sprintf("two critical checks in %v", critical)
+			return fmt.Sprintf("want two critical checks, got %v", critical)
 		}
 		return ""
 	})
-	for _, name := range []string{"web", "mysql"} { // ping is a check of the node: it counts for all on it
+	for _, name := range []string{"web", "mysql"} { // ping is a node check, so it affects every service on the node
 		if r := server.dig(name+".service.consul", dns.TypeA); len(r.Answer) != 0 {
-			t.Errorf("%s is critical and yet answered: %v", name, r)
+			t.Errorf("%s is critical but was returned: %v", name, r)
 		}
 	}
 	os.WriteFile(filepath.Join(dir, "ping.json"), []byte(`{"check": {"name": "ping", "script": "true", "interval": "1s"}}`), 0o644)
@@ -189,7 +190,7 @@ func TestWalkthroughServicesAndChecks(t *testing.T) {
 		t.Errorf("SRV of mysql by its tag: %v", r)
 	}
 	if r := client.dig("slave.mysql.service.consul", dns.TypeSRV); len(r.Answer) != 0 {
-		t.Errorf("SRV of mysql by a tag that it has not: %v", r)
+		t.Errorf("SRV of mysql by a tag that it does not have: %v", r)
 	}
 	for _, p := range []*process{server, client} {
 		got := get[[]struct {
@@ -202,10 +203,10 @@ func TestWalkthroughServicesAndChecks(t *testing.T) {
 		}
 	}
 	if r := server.dig("web.service.consul", dns.TypeA); len(r.Answer) != 0 {
-		t.Errorf("web is critical and yet answered: %v", r)
+		t.Errorf("web is critical but was returned: %v", r)
 	}
 
-	// A definition that is added appears on SIGHUP, one that changes follows.
+	// SIGHUP applies added and changed definitions.
 	os.WriteFile(filepath.Join(dir, "redis.json"), []byte(`{"service": {"name": "redis", "port": 6379}}`), 0o644)
 	os.WriteFile(filepath.Join(dir, "web.json"), []byte(`{"service": {"name": "web", "port": 80, "check": {"script": "true", "interval": "1s"}}}`), 0o644)
 	client.signal(syscall.SIGHUP)
@@ -214,7 +215,7 @@ func TestWalkthroughServicesAndChecks(t *testing.T) {
 			return fmt.Sprintf("SRV of redis: %v", r)
 		}
 		if r := server.dig("web.service.consul", dns.TypeA); len(r.Answer) != 1 {
-			return fmt.Sprintf("web passes and is not answered: %v", r)
+			return fmt.Sprintf("web is passing but was not returned: %v", r)
 		}
 		return ""
 	})
@@ -222,7 +223,7 @@ func TestWalkthroughServicesAndChecks(t *testing.T) {
 	client.signal(syscall.SIGHUP)
 	eventually(t, func() string {
 		if r := server.dig("redis.service.consul", dns.TypeSRV); r.Rcode != dns.RcodeNameError {
-			return fmt.Sprintf("redis was removed and is still answered: %v", r)
+			return fmt.Sprintf("redis was removed but is still returned: %v", r)
 		}
 		return ""
 	})
@@ -237,16 +238,16 @@ func TestScriptChecksAreDisabledByDefault(t *testing.T) {
 				return ""
 			}
 		}
-		return "no check says how to enable scripts"
+		return "no check explains how to enable scripts"
 	})
-	eventually(t, func() string { // the node's ping does not run either, and takes nothing out
+	eventually(t, func() string { // the node's ping check does not run either, and excludes no service
 		if r := server.dig("mysql.service.consul", dns.TypeSRV); len(r.Answer) != 1 {
 			return fmt.Sprintf("SRV of mysql: %v", r)
 		}
 		return ""
 	})
 	if r := server.dig("web.service.consul", dns.TypeA); len(r.Answer) != 0 {
-		t.Errorf("web's check does not run and yet it is answered: %v", r)
+		t.Errorf("web was returned although its check is not running: %v", r)
 	}
 }
 
@@ -255,7 +256,7 @@ func TestInterruptedClientLeaves(t *testing.T) {
 	server, client, _ := startWalkthrough(t)
 	eventually(t, func() string {
 		if n := get[[]struct{ Node string }](server, "/v1/catalog/nodes"); len(n) != 2 {
-			return fmt.Sprintf("two nodes in %v", n)
+			return fmt.Sprintf("want two nodes, got %v", n)
 		}
 		return ""
 	})

@@ -9,9 +9,9 @@ import (
 	"praetor/api"
 )
 
-// An agent of one datacenter must be able to do everything in another one: it asks a
-// server of its own, and that a server over there. If that is gone, the errors and the
-// check of all servers must name its address.
+// An agent can perform any operation in another datacenter: it sends the request to a
+// local server, which forwards it to a remote one. If the remote server is down, the
+// errors and 'members -wan -check' must report its address.
 func TestCommandReachesAnotherDatacenter(t *testing.T) {
 	t.Parallel()
 	ips := reserveAddrs(t, 3)
@@ -47,11 +47,11 @@ func TestCommandReachesAnotherDatacenter(t *testing.T) {
 
 	west.kill()
 	must(1, "Remote DC has no server currently reachable", "kv", "get", westFlag, "a")
-	must(1, "no requests at "+west.ip+":8300", "members", "-wan", "-check")
-	must(1, "Known here: east, west.", "kv", "get", "-datacenter=north", "a")
+	must(1, "requests failed at "+west.ip+":8300", "members", "-wan", "-check")
+	must(1, "Known datacenters: east, west.", "kv", "get", "-datacenter=north", "a")
 	out, _, _ := cli(t, "info", "-http-addr="+east.ip+":8500")
 	if !strings.Contains(out, "west_failed = 1") {
-		t.Errorf("info does not tell that a request failed:\n%s", out)
+		t.Errorf("info does not report the failed request:\n%s", out)
 	}
 	if _, err := os.Stat(saved); err != nil {
 		t.Error(err)

@@ -13,15 +13,15 @@ import (
 	"unsafe"
 )
 
-// wanLink is the link between two datacenters, each of which is a host of a lan. Every
-// packet between them passes through the test, which can delay it or lose it.
+// wanLink connects two datacenters, each of which is a host on a lan. Every packet
+// between them passes through the test, which can delay or drop it.
 type wanLink struct {
-	delay       atomic.Int64 // of each packet, in nanoseconds
+	delay       atomic.Int64 // per packet, in nanoseconds
 	partitioned atomic.Bool
 }
 
-// newWANLink connects the first two hosts of l, and returns their addresses on the
-// link. It skips the test if that is not allowed.
+// newWANLink connects the first two hosts of l and returns their addresses on the link.
+// It skips the test if the process lacks permission.
 func newWANLink(t *testing.T, l *lan) (*wanLink, [2]string) {
 	t.Helper()
 	link := &wanLink{}
@@ -31,7 +31,7 @@ func newWANLink(t *testing.T, l *lan) (*wanLink, [2]string) {
 		name := strings.Replace(l.cable(i), "praetor", "wan", 1)
 		end, err := openTUN(name)
 		if err != nil {
-			t.Skipf("cannot make a link: %v", err)
+			t.Skipf("cannot create a link: %v", err)
 		}
 		ends[i] = end
 		host := l.host(i)
@@ -51,7 +51,7 @@ func newWANLink(t *testing.T, l *lan) (*wanLink, [2]string) {
 	return link, ips
 }
 
-// forward takes packets from one end to the other until one is closed.
+// forward copies packets from one end to the other until from is closed.
 func (l *wanLink) forward(from, to *os.File) {
 	for b := make([]byte, 64<<10); ; {
 		n, err := from.Read(b)
@@ -67,7 +67,7 @@ func (l *wanLink) forward(from, to *os.File) {
 	}
 }
 
-// openTUN makes a network interface whose packets the test reads and writes.
+// openTUN creates a network interface whose packets the test reads and writes.
 func openTUN(name string) (*os.File, error) {
 	fd, err := syscall.Open("/dev/net/tun", syscall.O_RDWR|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
 	if err != nil {
@@ -82,13 +82,13 @@ func openTUN(name string) (*os.File, error) {
 	request.flags = syscall.IFF_TUN | syscall.IFF_NO_PI
 	if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, uintptr(fd), syscall.TUNSETIFF, uintptr(unsafe.Pointer(&request))); errno != 0 {
 		syscall.Close(fd)
-		return nil, fmt.Errorf("make the interface %s: %w", name, errno)
+		return nil, fmt.Errorf("create interface %s: %w", name, errno)
 	}
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// TestLinkBetweenDatacenters makes the link between two datacenters slow, cuts it and
-// heals it. What happens inside a datacenter must not notice.
+// TestLinkBetweenDatacenters slows, partitions and heals the link between two
+// datacenters. Requests within a datacenter must be unaffected.
 func TestLinkBetweenDatacenters(t *testing.T) {
 	t.Parallel()
 	l, ips := newLAN(t, 2)
@@ -108,7 +108,7 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 			if err != nil || a.body != want {
 				return fmt.Sprintf("a in dc2 is not %q: %v %d %s", want, err, a.status, a.body)
 			}
-			t.Logf("reads a in dc2 within %v", time.Since(started).Round(time.Millisecond))
+			t.Logf("read a from dc2 in %v", time.Since(started).Round(time.Millisecond))
 			return ""
 		}
 	}
@@ -119,7 +119,7 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 	dc1.mustDo(200, "PUT", "/v1/kv/a?dc=dc2", "slow")
 	eventually(t, checkRemoteValue("slow"))
 
-	// A query waits over there while the link is cut.
+	// A blocking query is waiting in dc2 when the link is partitioned.
 	index := dc1.mustDo(200, "GET", "/v1/kv/a?dc=dc2", "").header.Get("X-Consul-Index")
 	waiting := make(chan response, 1)
 	go func() {
@@ -138,18 +138,18 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 					return ""
 				}
 			}
-			return p.ip + " does not notice that the other datacenter is out of reach"
+			return p.ip + " has not detected that the other datacenter is unreachable"
 		})
 	}
 	if a := <-waiting; a.status == 200 {
-		t.Errorf("a query over the cut link answers %s", a.body)
+		t.Errorf("a query across the partition returned %s", a.body)
 	}
 	started := time.Now()
 	a, err := dc1.do("GET", "/v1/kv/a?dc=dc2", "")
 	if err != nil || a.status != 500 {
-		t.Errorf("a read over the cut link: %v %d %s", err, a.status, a.body)
+		t.Errorf("read across the partition: %v %d %s", err, a.status, a.body)
 	}
-	t.Logf("after %v a read over the cut link says: %s", time.Since(started).Round(time.Millisecond), a.body)
+	t.Logf("after %v a read across the partition returned: %s", time.Since(started).Round(time.Millisecond), a.body)
 
 	link.partitioned.Store(false)
 	link.delay.Store(int64(5 * time.Millisecond))

@@ -22,31 +22,31 @@ import (
 var watchCommand = command{
 	name:     "watch",
 	usage:    "[options] -type=TYPE [COMMAND [ARGUMENT ...]]",
-	synopsis: "run a command whenever something has changed",
+	synopsis: "run a command whenever data changes",
 	about: `
-Watches keys, services, nodes, checks or events. Runs the command now and
-after every change, with the state as JSON on its standard input, until the
-command fails or the watch is interrupted. Without a command, prints the state
-as it is now.
+Watches keys, services, nodes, checks or events. Runs the command immediately
+and after every change, with the current state as JSON on its standard input,
+until the command fails or the watch is interrupted. Without a command,
+prints the current state and exits.
 
     $ praetor watch -type=key -key=redis/config/connections ./apply.sh
     $ praetor watch -type=service -service=web -passingonly
     $ praetor watch -type=event -name=deploy ./deploy.sh
 
-The command runs in $SHELL, or /bin/sh, with the index in CONSUL_INDEX. For
-events it gets only those that are new since it ran last. When the agent
-cannot be reached, the watch goes on trying.`,
+The command runs in $SHELL, or /bin/sh, with the index in CONSUL_INDEX. An
+event watch passes only the events that are new since the last run. If the
+agent is unreachable, the watch keeps retrying.`,
 	options: func(fs *flag.FlagSet) action {
 		var o watchOptions
 		fs.StringVar(&o.kind, "type", "", "what to watch: key, keyprefix, services, nodes, service, checks\nor event")
-		fs.StringVar(&o.key, "key", "", "for key: the `key`")
-		fs.StringVar(&o.prefix, "prefix", "", "for keyprefix: the `prefix`")
-		fs.StringVar(&o.service, "service", "", "for service, and for checks if you like: the `name`")
-		fs.Var(&o.tags, "tag", "for service: only instances with the `tag`;\nif it is given several times, with all of them")
-		fs.BoolVar(&o.passing, "passingonly", false, "for service: only instances whose checks all pass")
-		fs.StringVar(&o.state, "state", "", "for checks: only those in the `state`:\npassing, warning, critical or any")
-		fs.StringVar(&o.event, "name", "", "for event: the `name`; without it, all events")
-		fs.StringVar(&o.filter, "filter", "", "for lists: an `expression` that each element must meet")
+		fs.StringVar(&o.key, "key", "", "`key` to watch, for -type=key")
+		fs.StringVar(&o.prefix, "prefix", "", "key `prefix` to watch, for -type=keyprefix")
+		fs.StringVar(&o.service, "service", "", "service `name`; required for -type=service, optional for -type=checks")
+		fs.Var(&o.tags, "tag", "for -type=service, include only instances with this `tag`;\nrepeat to require several tags")
+		fs.BoolVar(&o.passing, "passingonly", false, "for -type=service, include only instances whose checks all pass")
+		fs.StringVar(&o.state, "state", "", "for -type=checks, include only checks in this `state`:\npassing, warning, critical or any")
+		fs.StringVar(&o.event, "name", "", "event `name`, for -type=event (default: all events)")
+		fs.StringVar(&o.filter, "filter", "", "for lists, include only elements that match this `expression`")
 		fs.BoolVar(&o.shell, "shell", true, "run the command in a shell")
 		stale := staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
@@ -67,7 +67,7 @@ type watchOptions struct {
 	read           client.QueryOptions
 }
 
-// stateReader reads the current state of what is watched.
+// A stateReader reads the current state of the watched data.
 type stateReader = func(context.Context, client.QueryOptions) (any, client.QueryMeta, error)
 
 func watch(ctx context.Context, c *invocation, o watchOptions) error {
@@ -81,9 +81,9 @@ func watch(ctx context.Context, c *invocation, o watchOptions) error {
 		var apiErr *client.Error
 		switch {
 		case err != nil && (len(c.args) == 0 || errors.As(err, &apiErr) && apiErr.Status < 500 && apiErr.Status != 429):
-			return err // waiting does not help, or is not wanted
+			return err // retrying would not help, or there is no command to run
 		case err != nil:
-			fmt.Fprintf(c.stderr, "Watch: %v: it is tried again\n", err)
+			fmt.Fprintf(c.stderr, "Watch: %v; retrying\n", err)
 			continue
 		case len(c.args) == 0:
 			return printJSON(c.stdout, v.content)
@@ -95,13 +95,13 @@ func watch(ctx context.Context, c *invocation, o watchOptions) error {
 	return nil
 }
 
-// watchState is what a watch sees at one time.
+// watchState is the watched data at one index.
 type watchState struct {
-	content any // of events, only those that are new
+	content any // for an event watch, only the new events
 	index   uint64
 }
 
-// json returns the content as the handlers get it.
+// json encodes the content as input for a handler.
 func (s watchState) json() ([]byte, error) {
 	b, err := json.Marshal(s.content)
 	return append(b, '\n'), err
@@ -109,14 +109,14 @@ func (s watchState) json() ([]byte, error) {
 
 // states yields the current state, and then the state after each change.
 func (o watchOptions) states(ctx context.Context, read stateReader) iter.Seq2[watchState, error] {
-	var index uint64 // of the newest answer
+	var index uint64 // index of the latest response
 	query := func(ctx context.Context, q client.QueryOptions) (any, client.QueryMeta, error) {
 		v, meta, err := read(ctx, q)
 		index = meta.Index
 		return v, meta, err
 	}
 	return func(yield func(watchState, error) bool) {
-		last := "" // the newest event that was yielded
+		last := "" // ID of the last event yielded
 		for v, err := range client.Watch(ctx, o.read, query) {
 			if events, ok := v.([]api.UserEvent); ok && err == nil {
 				i := slices.IndexFunc(events, func(e api.UserEvent) bool { return e.ID == last })
@@ -132,7 +132,7 @@ func (o watchOptions) states(ctx context.Context, read stateReader) iter.Seq2[wa
 	}
 }
 
-// handle runs the command with one state as its input.
+// handle runs the watch's command with s as its input.
 func (o watchOptions) handle(ctx context.Context, c *invocation, s watchState) error {
 	b, err := s.json()
 	if err != nil {
@@ -152,15 +152,15 @@ func (o watchOptions) handle(ctx context.Context, c *invocation, s watchState) e
 	return cmd.Run()
 }
 
-// adoptsOrphans says whether the system makes this process the parent of all
-// orphans, as it does with process 1 of a container.
+// adoptsOrphans is true if this process becomes the parent of all orphaned processes,
+// as process 1 in a container does.
 var adoptsOrphans = os.Getpid() == 1
 
-// reader returns the function that reads what -type names.
+// reader returns the stateReader for -type.
 func (o watchOptions) reader(c *client.Client) (stateReader, error) {
 	require := func(option, value string) error {
 		if value == "" {
-			return usageError(fmt.Sprintf("-type=%s needs -%s", o.kind, option))
+			return usageError(fmt.Sprintf("-type=%s requires -%s", o.kind, option))
 		}
 		return nil
 	}
@@ -190,15 +190,15 @@ func (o watchOptions) reader(c *client.Client) (stateReader, error) {
 			return c.Event.List(ctx, o.event, q)
 		}), nil
 	case "":
-		return nil, usageError("-type is needed")
+		return nil, usageError("-type is required")
 	}
-	return nil, usageError(fmt.Sprintf("-type=%s is none of key, keyprefix, services, nodes, service, checks, event", o.kind))
+	return nil, usageError(fmt.Sprintf("invalid -type=%s: expected key, keyprefix, services, nodes, service, checks or event", o.kind))
 }
 
 func (o watchOptions) checksReader(c *client.Client) (stateReader, error) {
 	switch {
 	case o.service != "" && o.state != "":
-		return nil, usageError("-service and -state are given, and one of them may be")
+		return nil, usageError("cannot specify both -service and -state")
 	case o.service != "":
 		return asStateReader(func(ctx context.Context, q client.QueryOptions) ([]api.Check, client.QueryMeta, error) {
 			return c.Health.Checks(ctx, o.service, q)
@@ -213,7 +213,7 @@ func (o watchOptions) checksReader(c *client.Client) (stateReader, error) {
 	}), nil
 }
 
-// asStateReader makes a stateReader from a method of the client.
+// asStateReader adapts a client method to a stateReader.
 func asStateReader[T any](read func(context.Context, client.QueryOptions) (T, client.QueryMeta, error)) stateReader {
 	return func(ctx context.Context, o client.QueryOptions) (any, client.QueryMeta, error) { return read(ctx, o) }
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// A check fails with a different output each time. A watch of the passing
-// instances gets the same answer each time, so its command must not run.
+// A check fails with different output each time. A watch on the passing instances gets
+// the same result each time, so its command must not run.
 func TestWatchRunsOnlyForRealChanges(t *testing.T) {
 	t.Parallel()
 	ip := reserveAddrs(t, 1)[0]
@@ -27,7 +27,7 @@ func TestWatchRunsOnlyForRealChanges(t *testing.T) {
 		t.Helper()
 		eventually(t, func() string {
 			if all := states(); !strings.Contains(all[len(all)-1], fmt.Sprintf("%q", node)) {
-				return "the command was not told of " + node
+				return "the command has not seen " + node
 			}
 			return ""
 		})

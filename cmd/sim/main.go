@@ -1,5 +1,5 @@
-// Command sim plays whole clusters in one thread under a virtual clock: the
-// scenarios of package sim, and random ones. Run it with -h for its use.
+// Command sim simulates whole clusters on a single thread under a virtual clock. It
+// runs the scenarios in package sim as well as random ones. Run it with -h for usage.
 package main
 
 import (
@@ -19,7 +19,7 @@ import (
 )
 
 func main() {
-	debug.SetGCPercent(800) // a world is small, and soon gone
+	debug.SetGCPercent(800) // simulated worlds are small and short-lived
 	if err := run(os.Args[1:]); err != nil {
 		if !errors.Is(err, command.ErrFailed) {
 			fmt.Fprintln(os.Stderr, err)
@@ -44,8 +44,8 @@ func run(args []string) error {
 	return command.Command{Program: invocation(), Out: os.Stdout, Progress: progress}.Run(args)
 }
 
-// invocation returns how the user has started this program, with the bug that is planted.
-// It returns "" after go run, which gives it an absolute path that does not last.
+// invocation returns the command that the user ran to start this program, including any
+// planted bug. It returns "" under go run, which uses a temporary absolute path.
 func invocation() string {
 	name := os.Args[0]
 	if filepath.IsAbs(name) {
@@ -57,7 +57,7 @@ func invocation() string {
 	return name
 }
 
-// ifTerminal returns f if somebody looks at it, else nil.
+// ifTerminal returns f if it is a terminal, and nil otherwise.
 func ifTerminal(f *os.File) io.Writer {
 	if st, err := f.Stat(); err == nil && st.Mode()&os.ModeCharDevice != 0 {
 		return f

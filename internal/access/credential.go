@@ -10,10 +10,10 @@ import (
 	"praetor/catalog"
 )
 
-// A Credential is the token of a request. The zero value is the anonymous token.
+// A Credential is the token sent with a request. The zero value is the anonymous token.
 type Credential struct {
 	Secret string
-	Origin string // the setting that it comes from, for errors; "" if the request brought it
+	Origin string // the setting that supplied it, for errors; "" if it came with the request
 }
 
 const (
@@ -21,8 +21,8 @@ const (
 	headerOrigin = "X-Praetor-Token-Origin"
 )
 
-// CredentialOf returns the token of a request: from ?token, X-Consul-Token or
-// Authorization, in this order.
+// CredentialOf returns a request's token from the ?token parameter, the X-Consul-Token
+// header or the Authorization header, in that order of precedence.
 func CredentialOf(r *http.Request) Credential {
 	secret := ""
 	if strings.Contains(r.URL.RawQuery, "token=") {
@@ -39,15 +39,16 @@ func CredentialOf(r *http.Request) Credential {
 	return Credential{strings.TrimSpace(secret), r.Header.Get(headerOrigin)}
 }
 
-// ForQuery returns the token with which a prepared query runs: its own, or else c.
+// ForQuery returns the token that a prepared query runs with: the query's own token if
+// it has one, and c otherwise.
 func (c Credential) ForQuery(q *catalog.Query) Credential {
 	if q == nil || q.Token == "" {
 		return c
 	}
-	return Credential{q.Token, "that of the prepared query"}
+	return Credential{q.Token, "the prepared query's token"}
 }
 
-// ApplyTo returns a copy of the request that has this token and no other.
+// ApplyTo returns a copy of r that carries this token and no other.
 func (c Credential) ApplyTo(r *http.Request) *http.Request {
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = strings.Join(slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
@@ -62,7 +63,7 @@ func (c Credential) ApplyTo(r *http.Request) *http.Request {
 	return r
 }
 
-// AddTo puts the token into the headers of a new request.
+// AddTo adds the token to the headers of a new request.
 func (c Credential) AddTo(h http.Header) {
 	if c.Secret != "" {
 		h.Set(headerToken, c.Secret)
@@ -74,7 +75,8 @@ func (c Credential) AddTo(h http.Header) {
 
 type credentialKey struct{}
 
-// NewContext returns a context whose requests to other agents have this token.
+// NewContext returns a context that carries this token, for use in requests to other
+// agents.
 func (c Credential) NewContext(ctx context.Context) context.Context {
 	if c == FromContext(ctx) {
 		return ctx
@@ -82,7 +84,7 @@ func (c Credential) NewContext(ctx context.Context) context.Context {
 	return context.WithValue(ctx, credentialKey{}, c)
 }
 
-// FromContext returns the token that In has put into a context.
+// FromContext returns the token stored in ctx by NewContext.
 func FromContext(ctx context.Context) Credential {
 	c, _ := ctx.Value(credentialKey{}).(Credential)
 	return c

@@ -1,22 +1,25 @@
-// Package access finds out who makes a request. It gives package acl, which
-// decides, a clock, files and the other agents.
+// Package access authenticates requests. It connects package acl, which makes the
+// authorization decisions, to the clock, files and other agents.
 //
-//	who, err := guard.Caller(ctx, access.CredentialOf(r), nil)
+//	caller, err := guard.Caller(ctx, access.CredentialOf(r), nil)
 //	if err == nil {
-//		err = who.Require(acl.Key.Read("app/color"))
+//		err = caller.Require(acl.Key.Read("app/color"))
 //	}
 //
-// Where the answer comes from depends on the agent:
+// How a token is resolved depends on the kind of agent:
 //
-//	client agent ---asks, and caches---> server
-//	server                               its own state
-//	server of a secondary datacenter     its copy of the tokens; or it asks the primary, and caches
+//	client agent             queries a server and caches the result
+//	server                   reads its own state
+//	server in a secondary    reads its replicated tokens, or queries the primary and caches the result
 //
 // The files:
 //
-//   - credential.go: how a secret travels; tokens.go: the secrets of the agent itself
-//   - guard.go: from a secret to a caller; remote.go: asking another agent
-//   - duties.go: the first token, and expired ones; replication.go: the copy
+//   - credential.go: passing secrets in requests and contexts
+//   - tokens.go: the agent's own tokens
+//   - guard.go: resolving a secret to a caller
+//   - remote.go: resolving tokens through another agent
+//   - duties.go: creating the initial token and deleting expired tokens
+//   - replication.go: replicating from the primary datacenter
 //
-// Package login checks the JWTs of programs that log in.
+// Package login verifies the JWTs of programs that log in.
 package access

@@ -17,8 +17,8 @@ import (
 	"praetor/internal/state"
 )
 
-// Run does a server's work beside requests, until ctx ends: it makes the first
-// token, deletes expired ones, and copies from the primary datacenter.
+// Run performs a server's background work until ctx is canceled. It creates the initial
+// management token, deletes expired tokens, and replicates from the primary datacenter.
 func (g *Guard) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -32,7 +32,7 @@ func (g *Guard) Run(ctx context.Context) {
 		if known, _ := g.Store.Contact(); !known {
 			continue
 		}
-		if g.stateAge() > g.Trust.TTL/4 { // so that stale reads and DNS never wait for it
+		if g.stateAge() > g.Trust.TTL/4 { // refresh early, so that stale reads and DNS never have to wait
 			g.tryConfirm(ctx)
 		}
 		err := g.SetUp(ctx)
@@ -41,14 +41,14 @@ func (g *Guard) Run(ctx context.Context) {
 		}
 		if err != nil && ctx.Err() == nil && err.Error() != lastErr {
 			lastErr = err.Error()
-			g.Log.Warn("acl: tries again", "error", err)
+			g.Log.Warn("acl: background task failed; retrying", "error", err)
 		}
 	}
 }
 
 const dutyInterval = 250 * time.Millisecond
 
-// sleep waits, and reports whether ctx goes on.
+// sleep waits for d or until ctx is done, and reports whether ctx is still active.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -57,8 +57,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// Write puts a command through the log. It returns the row as it was stored, if
-// the command writes one.
+// Write commits a command through the Raft log. If the command writes a row, Write
+// returns the row as stored.
 func (g *Guard) Write(ctx context.Context, c acl.Command) (acl.Row, error) {
 	cmd, err := state.ACLCommand(c)
 	if err != nil {
@@ -80,8 +80,9 @@ func (g *Guard) Write(ctx context.Context, c acl.Command) (acl.Row, error) {
 	return stored.Row, err
 }
 
-// SetUp makes the first token that the configuration asks for, once after each
-// start. It keeps the first token again when a restore or a reset has brought another.
+// SetUp creates the initial management token, if the configuration calls for one, once
+// per startup. It calls SaveFirstToken again whenever a restore or a bootstrap reset
+// has changed the bootstrap token.
 func (g *Guard) SetUp(ctx context.Context) error {
 	secret := g.Tokens.For(Initial).Secret
 	if g.setUpToken.Load() == g.Store.View().ACL.First || g.Secondary() || secret == "" && g.SaveFirstToken == nil {
@@ -91,7 +92,7 @@ func (g *Guard) SetUp(ctx context.Context) error {
 		if secret == "" {
 			return s.Bootstrap == 0
 		}
-		return s.ResetIndex() == 0 || s.BySecret(secret, nil) == nil // a former secondary may have copied it
+		return s.ResetIndex() == 0 || s.BySecret(secret, nil) == nil // a former secondary may have replicated it
 	}
 	if err := g.Confirm(ctx); err != nil {
 		return err
@@ -102,8 +103,8 @@ func (g *Guard) SetUp(ctx context.Context) error {
 			t.SecretID = g.Rand.UUID()
 		}
 		_, err := g.bootstrap(ctx, t, s.Bootstrap)
-		if err = errors.Join(err, g.Confirm(ctx)); missing(g.Store.View().ACL) { // if not, another server was faster
-			return fmt.Errorf("make the first token: %w", err)
+		if err = errors.Join(err, g.Confirm(ctx)); missing(g.Store.View().ACL) { // otherwise another server created it first
+			return fmt.Errorf("create the initial management token: %w", err)
 		}
 	}
 	g.saveMu.Lock()
@@ -121,13 +122,14 @@ func (g *Guard) SetUp(ctx context.Context) error {
 	return nil
 }
 
-// resetFile, in the data directory, allows another bootstrap if it has the index of the last one.
+// resetFile is a file in the data directory that allows another bootstrap if it
+// contains the index of the last one.
 const resetFile = "acl-bootstrap-reset"
 
-// Bootstrap stores the first token. The reset file counts on the server that is
-// asked, whether it leads or not.
+// Bootstrap stores the initial management token. The reset file is read on the server
+// that receives the request, whether or not it is the leader.
 func (g *Guard) Bootstrap(ctx context.Context, t *acl.Token) (acl.Row, error) {
-	if err := g.SetUp(ctx); err != nil { // nobody gets ahead of the configuration
+	if err := g.SetUp(ctx); err != nil { // a configured token takes precedence
 		return nil, err
 	}
 	if err := g.Confirm(ctx); err != nil {
@@ -135,14 +137,14 @@ func (g *Guard) Bootstrap(ctx context.Context, t *acl.Token) (acl.Row, error) {
 	}
 	s := g.Store.View().ACL
 	if index := g.resetIndex(s); index > 0 && !g.consumeResetFile(resetFile, index) {
-		return nil, acl.NoBootstrap(index) // anybody may ask, so a refusal stays out of the log
+		return nil, acl.NoBootstrap(index) // anyone can call this, so reject it without a log entry
 	}
 	return g.bootstrap(ctx, t, s.Bootstrap)
 }
 
-// resetIndex returns the number that the reset file must have, or 0 if anybody may bootstrap.
-// A promoted secondary that never replicated has no index of its own, but it was protected
-// by the primary's tokens, and may have local ones.
+// resetIndex returns the index that the reset file must contain, or 0 if anyone may
+// bootstrap. A promoted secondary that never replicated has no index of its own, but it
+// was protected by the primary's tokens and may have local tokens.
 func (g *Guard) resetIndex(s *acl.State) uint64 {
 	if s.ResetIndex() == 0 && (g.wasSecondary() || len(acl.All[*acl.Token](s, nil)) > 1) { // one is the anonymous token
 		return 1
@@ -151,7 +153,8 @@ func (g *Guard) resetIndex(s *acl.State) uint64 {
 }
 
 // secondaryFile is an empty file in the data directory of a server that has run in a
-// secondary datacenter. The log cannot tell: without replication nothing is written to it.
+// secondary datacenter. The Raft log does not show this, because nothing is written to
+// it unless replication runs.
 const secondaryFile = "acl-secondary"
 
 func (g *Guard) markSecondary() error {
@@ -174,8 +177,9 @@ func (g *Guard) wasSecondary() bool {
 	return g.Dir != "" && !errors.Is(err, os.ErrNotExist)
 }
 
-// consumeResetFile removes a file from the data directory, and reports whether it held the
-// index. With such a file, an operator who has access to the server overrides a safeguard once.
+// consumeResetFile removes a file from the data directory and reports whether it
+// contained index. Such a file lets an operator with access to the server override a
+// safeguard once.
 func (g *Guard) consumeResetFile(name string, index uint64) bool {
 	if g.Dir == "" {
 		return false
@@ -195,7 +199,7 @@ func (g *Guard) bootstrap(ctx context.Context, t *acl.Token, after uint64) (acl.
 	c.After = after
 	row, err := g.Write(ctx, c)
 	if err == nil {
-		g.Log.Info("acl: made a management token", "accessor", t.AccessorID)
+		g.Log.Info("acl: created a management token", "accessor", t.AccessorID)
 	}
 	return row, err
 }

@@ -32,11 +32,11 @@ func TestPromotedSecondaryRequiresResetFile(t *testing.T) {
 			return err
 		}
 		if err := bootstrap("a"); !errors.Is(err, acl.ErrDenied) || !strings.Contains(err.Error(), "reset index: ") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Bootstrap() = %v, want ErrDenied with a reset index", name, err)
 		}
 		writeResetFile(t, g, resetFile, g.resetIndex(g.Store.View().ACL))
 		if first, second := bootstrap("b"), bootstrap("c"); first != nil || second == nil {
-			t.Errorf("%s: with the reset file: %v, then %v", name, first, second)
+			t.Errorf("%s: Bootstrap() with the reset file = %v, then %v; want nil, then an error", name, first, second)
 		}
 	}
 }
@@ -44,7 +44,7 @@ func TestPromotedSecondaryRequiresResetFile(t *testing.T) {
 func TestCorruptTokenFileIsAnError(t *testing.T) {
 	for _, data := range []string{"", "\n", "null", "[]", `{"agent": null}`, `{"agent": " "}`, `{"agent": "a\u0000"}`, `{"agent": "a"`} {
 		if new(Tokens).Restore([]byte(data)) == nil {
-			t.Errorf("%q is accepted", data)
+			t.Errorf("Restore(%q) = nil, want an error", data)
 		}
 	}
 	if err := new(Tokens).Restore([]byte(`{"agent": "a", "dns": ""}`)); err != nil {

@@ -18,29 +18,29 @@ import (
 	"praetor/internal/state"
 )
 
-// Config has what a Guard needs.
+// Config configures a Guard.
 type Config struct {
 	Node, Datacenter string
 	Primary          string // the datacenter that owns policies, roles and global tokens
 	AllowByDefault   bool
 	Deny             func() bool // if not nil, overrides AllowByDefault while it returns true
 	Trust            acl.Trust
-	KeyList          bool // listing keys needs the right list
-	CopyTokens       bool // a secondary datacenter copies the tokens too
+	KeyList          bool // listing keys requires the list permission
+	CopyTokens       bool // a secondary datacenter also replicates tokens
 	Tokens           *Tokens
 
 	Store Store // nil on a client agent
-	// Send sends a request to a server: on a client agent to one of its own
-	// datacenter, on a server to one of the primary.
+	// Send sends a request to a server. On a client agent, that is a server in the
+	// local datacenter. On a server, it is a server in the primary datacenter.
 	Send func(*http.Request) (*http.Response, error)
 	// Leading reports whether this server is the leader.
 	Leading func() bool
-	// SaveFirstToken, if not nil, makes this server bootstrap a new cluster by
-	// itself. It is given the secret of the first token.
+	// SaveFirstToken, if not nil, makes this server bootstrap ACLs in a new cluster
+	// automatically. It is called with the secret of the bootstrap token.
 	SaveFirstToken func(secret string) error
 	Dir            string // the data directory, or ""
 	Now            func() time.Time
-	Network        network.Network // reaches the issuers of bearer tokens
+	Network        network.Network // used to reach the issuers of bearer tokens
 	Rand           entropy.Source
 	Log            *slog.Logger
 }
@@ -53,29 +53,30 @@ type Store interface {
 	Contact() (knownLeader bool, lastContact time.Duration)
 }
 
-// A Guard tells who makes a request. It may be used from many goroutines.
+// A Guard authenticates requests. It is safe for concurrent use.
 type Guard struct {
 	Config
-	// InternalSecret is a secret for the agent's requests to itself. It counts as the recovery token.
+	// InternalSecret is the secret for the agent's requests to itself. It has the
+	// permissions of the recovery token.
 	InternalSecret string
 
 	started    time.Time
-	confirmed  atomic.Int64 // when the last barrier began that succeeded, by clock; 0: none has
+	confirmed  atomic.Int64 // clock value at the start of the last successful barrier; 0 if none
 	remote     remoteTokens
-	setUpToken atomic.Value // the accessor of the first token when SetUp last ended
+	setUpToken atomic.Value // accessor ID of the bootstrap token when SetUp last finished
 	saveMu     sync.Mutex   // held during SaveFirstToken
 	replicator replicator
 }
 
-// New returns a guard. On a server, call Run too.
+// New returns a Guard. On a server, the caller must also call Run.
 func New(c Config) *Guard {
 	return &Guard{Config: c, InternalSecret: c.Rand.UUID(), started: c.Now(), remote: remoteTokens{inFlight: map[acl.Digest]*lookup{}}}
 }
 
-// clock returns the time since the start. It is never 0.
+// clock returns the time since the Guard was created. It never returns 0.
 func (g *Guard) clock() time.Duration { return g.Now().Sub(g.started) + 1 }
 
-// Secondary reports whether another datacenter is the primary one.
+// Secondary reports whether this is a secondary datacenter.
 func (g *Guard) Secondary() bool { return !strings.EqualFold(g.Primary, g.Datacenter) }
 
 func (g *Guard) allowsByDefault() bool { return g.AllowByDefault && (g.Deny == nil || !g.Deny()) }
@@ -88,16 +89,17 @@ func (g *Guard) DefaultPolicy() string {
 	return "deny"
 }
 
-// ErrUnresolved refuses a request because nobody can tell what its token may do.
-// Unlike acl.ErrDenied, it may pass soon.
-var ErrUnresolved = errors.New("Permission denied: the token cannot be checked now, and acl.down_policy does not let it pass")
+// ErrUnresolved rejects a request because its token cannot be resolved right now.
+// Unlike acl.ErrDenied, the condition may be temporary.
+var ErrUnresolved = errors.New("Permission denied: the token cannot be checked now, and acl.down_policy does not allow the request")
 
 var (
-	errBehind  = fmt.Errorf("%w: this server has not caught up since its start, and cannot check tokens", state.ErrNoLeader)
+	errBehind  = fmt.Errorf("%w: this server has not caught up since it started and cannot check tokens", state.ErrNoLeader)
 	errRootACL = errors.New("Cannot resolve root ACL") // for the secrets that Consul reserves
 )
 
-// Confirm waits until this server has all changes of tokens that were made before the call.
+// Confirm waits until this server has applied all ACL changes committed before the
+// call.
 func (g *Guard) Confirm(ctx context.Context) error {
 	start := g.clock()
 	err := g.Store.Barrier(ctx, state.Default)
@@ -107,10 +109,11 @@ func (g *Guard) Confirm(ctx context.Context) error {
 	return err
 }
 
-// confirmTimeout is how long a request that needs no leader waits for one.
+// confirmTimeout is how long tryConfirm waits for the leader.
 const confirmTimeout = time.Second
 
-// tryConfirm is Confirm for requests that need no leader.
+// tryConfirm is a best-effort Confirm for requests that can proceed without a leader.
+// It reports whether it succeeded.
 func (g *Guard) tryConfirm(ctx context.Context) bool {
 	if known, _ := g.Store.Contact(); !known {
 		return false
@@ -120,15 +123,15 @@ func (g *Guard) tryConfirm(ctx context.Context) bool {
 	return g.Confirm(ctx) == nil
 }
 
-// Caller returns who has a token. w, which may be nil, fires when this server's
-// state changes the answer.
+// Caller resolves a credential. If w is not nil, it fires when a change to this
+// server's state affects the result.
 func (g *Guard) Caller(ctx context.Context, c Credential, w *radix.Waiter) (*acl.Caller, error) {
 	id, _, err := g.identify(ctx, c.Secret, g.Datacenter, w)
 	return g.newCaller(c, id, err)
 }
 
-// LocalCaller is Caller for the endpoints of the agent itself. They take the
-// recovery token too, and must work before there is a leader.
+// LocalCaller is like Caller, but for the agent's own endpoints. These also accept the
+// recovery token and must work before a leader is elected.
 func (g *Guard) LocalCaller(ctx context.Context, c Credential) (*acl.Caller, error) {
 	if d := acl.DigestOf(c.Secret); d != acl.DigestOf("") && (d == acl.DigestOf(g.Tokens.For(Recovery).Secret) || d == acl.DigestOf(g.InternalSecret)) {
 		return &acl.Caller{Identity: acl.Recovery(g.Node), Origin: "acl.tokens." + string(Recovery)}, nil
@@ -157,7 +160,8 @@ func (g *Guard) newCaller(c Credential, id acl.Identity, err error) (*acl.Caller
 	return &acl.Caller{Identity: id, AllowByDefault: g.allowsByDefault(), Origin: c.Origin}, nil
 }
 
-// identify returns the identity of a secret in a datacenter, and how old that knowledge is.
+// identify resolves a secret in a datacenter and returns its identity and the age of
+// that data.
 func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radix.Waiter) (acl.Identity, time.Duration, error) {
 	switch {
 	case secret == "allow" || secret == "deny" || secret == "manage":
@@ -168,7 +172,7 @@ func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radi
 		return g.resolveRemote(ctx, secret)
 	}
 	age := g.stateAge()
-	unknown := g.Store.View().ACL.BySecret(secret, nil) == nil // it may have been made a moment ago
+	unknown := g.Store.View().ACL.BySecret(secret, nil) == nil // the token may have just been created
 	if (age > g.Trust.TTL || unknown && (g.CopyTokens || !g.Secondary())) && g.tryConfirm(ctx) {
 		age = 0
 		_ = g.SetUp(ctx) // Run reports its errors
@@ -183,20 +187,21 @@ func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radi
 		case !copied && (err != nil || !id.Token.Local):
 			return g.resolveRemote(ctx, secret)
 		case !copied:
-			return acl.Identity{}, 0, fmt.Errorf("%w: the policies of datacenter %s are not copied yet", ErrUnresolved, g.Primary)
+			return acl.Identity{}, 0, fmt.Errorf("%w: the policies of datacenter %s have not been replicated yet", ErrUnresolved, g.Primary)
 		case err != nil:
 			return g.resolveUnreplicated(ctx, secret)
 		}
 		age = max(age, g.copyAge())
 	}
 	if err == nil && !g.Trust.Accepts(age) {
-		err = fmt.Errorf("%w: what this server knows is older than acl.token_ttl", ErrUnresolved)
+		err = fmt.Errorf("%w: this server's ACL data is older than acl.token_ttl", ErrUnresolved)
 	}
 	return id, age, err
 }
 
-// stateAge returns how long ago this server's state was certainly current. The
-// last message of the leader does not tell: it may have waited out a partition.
+// stateAge returns how long ago this server's state was last confirmed to be current.
+// The arrival time of the leader's last message does not prove that, because the
+// message may have been delayed by a partition.
 func (g *Guard) stateAge() time.Duration {
 	if at := g.confirmed.Load(); at != 0 {
 		return g.clock() - time.Duration(at)

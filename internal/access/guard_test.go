@@ -14,7 +14,7 @@ import (
 	"praetor/internal/acl"
 )
 
-// fakeServer knows the token "known", which may read keys and nothing else.
+// fakeServer resolves only the token "known", which can only read keys.
 type fakeServer struct{ down, deleted atomic.Bool }
 
 func (s *fakeServer) send(r *http.Request) (*http.Response, error) {
@@ -33,8 +33,8 @@ func (s *fakeServer) send(r *http.Request) (*http.Response, error) {
 
 const ttl = 30 * time.Second
 
-// withClientGuard runs f with the guard of a client agent, under a virtual clock. may
-// says what a secret can do with a key.
+// withClientGuard runs f against a client agent's Guard under a virtual clock. The
+// function passed to f describes the access that a secret has to a key.
 func withClientGuard(t *testing.T, down acl.DownPolicy, allow bool, f func(s *fakeServer, accessOf func(secret string) string)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := new(fakeServer)
@@ -43,7 +43,7 @@ func withClientGuard(t *testing.T, down acl.DownPolicy, allow bool, f func(s *fa
 		f(s, func(secret string) string {
 			switch caller, err := g.LocalCaller(t.Context(), Credential{Secret: secret}); {
 			case errors.Is(err, ErrUnresolved):
-				return "unsure"
+				return "unresolved"
 			case err != nil:
 				return err.Error()
 			case caller.May(acl.Key.Write("a")):
@@ -61,20 +61,20 @@ func TestDownPolicyAppliesAfterTTL(t *testing.T) {
 	for _, c := range []struct {
 		down  acl.DownPolicy
 		allow bool
-		want  string // of a known token, an unknown one, and the recovery token
+		want  string // access of a known token, an unknown token and the recovery token
 	}{
-		{acl.DownExtend, false, "[read unsure nothing]"}, {acl.DownExtend, true, "[read write nothing]"}, {acl.DownAsync, false, "[read unsure nothing]"},
-		{acl.DownDeny, true, "[unsure unsure nothing]"}, {acl.DownAllow, false, "[read write nothing]"},
+		{acl.DownExtend, false, "[read unresolved nothing]"}, {acl.DownExtend, true, "[read write nothing]"}, {acl.DownAsync, false, "[read unresolved nothing]"},
+		{acl.DownDeny, true, "[unresolved unresolved nothing]"}, {acl.DownAllow, false, "[read write nothing]"},
 	} {
 		withClientGuard(t, c.down, c.allow, func(s *fakeServer, accessOf func(string) string) {
 			accessOf("known")
 			s.down.Store(true)
 			if <-time.After(ttl); accessOf("known") != "read" {
-				t.Errorf("%+v: the token has ended within its TTL", c)
+				t.Errorf("%+v: cached token stopped working within its TTL", c)
 			}
 			<-time.After(time.Millisecond)
 			if got := fmt.Sprint([]string{accessOf("known"), accessOf("other"), accessOf("rescue")}); got != c.want {
-				t.Errorf("%+v: %s", c, got)
+				t.Errorf("%+v: got %s", c, got)
 			}
 		})
 	}
@@ -86,7 +86,7 @@ func TestActiveTokenNeverWaitsForUnavailableServer(t *testing.T) {
 		s.down.Store(true)
 		for range 100 {
 			if start := <-time.After(time.Second); accessOf("known") != "read" || time.Since(start) > 0 {
-				t.Errorf("it has waited for %v", time.Since(start))
+				t.Errorf("request took %v, want read access without waiting", time.Since(start))
 			}
 		}
 	})
@@ -99,7 +99,7 @@ func TestDeletedTokenStaysInvalidDuringOutage(t *testing.T) {
 		<-time.After(ttl + 1)
 		for range 2 {
 			if got := accessOf("known"); got != "ACL not found" {
-				t.Errorf("down=%v: %s", s.down.Load(), got)
+				t.Errorf("down=%v: got %s, want ACL not found", s.down.Load(), got)
 			}
 			s.down.Store(true)
 		}
@@ -112,7 +112,7 @@ func TestTokenSetOverHTTPSurvivesReload(t *testing.T) {
 	tokens.Set(Default, "set")
 	for _, c := range [][2]string{{"file", "set"}, {"changed", "changed"}} {
 		if tokens.Configure(Secrets{Default: c[0]}); tokens.For(DNS).Secret != c[1] || tokens.For(Recovery).Secret != "" {
-			t.Errorf("with %q in the file, DNS has %+v", c[0], tokens.For(DNS))
+			t.Errorf("with %q in the config: For(DNS) = %+v", c[0], tokens.For(DNS))
 		}
 	}
 }
@@ -126,7 +126,7 @@ func TestCredentialSourcePrecedence(t *testing.T) {
 	got += " " + CredentialOf(r).Secret
 	r.Header.Del("X-Consul-Token")
 	if got += " " + CredentialOf(r).Secret; got != "query header bearer" || len(stripped.Header) > 0 || stripped.URL.RawQuery != "stale" {
-		t.Errorf("%s; without a token: %v %v", got, stripped.URL, stripped.Header)
+		t.Errorf("secrets = %s, want query header bearer; stripped request = %v %v, want no token", got, stripped.URL, stripped.Header)
 	}
 }
 
@@ -134,7 +134,7 @@ func TestUserCannotSetTokenOrigin(t *testing.T) {
 	var got Credential
 	h := new(Tokens).ForUsers(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = CredentialOf(r) }))
 	if h.ServeHTTP(nil, Credential{"own", "acl.tokens.default"}.ApplyTo(httptest.NewRequest("GET", "/", nil))); got != (Credential{Secret: "own"}) {
-		t.Errorf("the request has %v", got)
+		t.Errorf("credential = %v, want no origin", got)
 	}
 }
 

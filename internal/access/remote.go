@@ -18,43 +18,44 @@ import (
 
 // Agents request these paths on the server port.
 const (
-	pathResolve = "/internal/acl/resolve" // ?for=DATACENTER: answers a resolved
-	pathExport  = "/internal/acl/export"  // answers an acl.Export; see (*Guard).export
+	pathResolve = "/internal/acl/resolve" // ?for=DATACENTER; returns a resolveResponse
+	pathExport  = "/internal/acl/export"  // returns an acl.Export; see (*Guard).export
 )
 
-// resolveResponse is a server's answer about a token.
+// A resolveResponse is a server's response to a request to resolve a token.
 type resolveResponse struct {
 	acl.Identity
-	Age time.Duration // of what the server knows
+	Age time.Duration // age of the server's data
 }
 
-// The bounds of questions about tokens. Anybody can cause them.
+// Limits on token lookups, which any unauthenticated client can trigger.
 const (
-	maxLookups      = 512             // different tokens at the same time
+	maxLookups      = 512             // concurrent lookups of different tokens
 	lookupTimeout   = 8 * time.Second // longer than a server waits for a leader
-	cachedTokenWait = time.Second     // the wait of a request that an older answer can serve
-	maxResponseSize = 1 << 30         // bytes; an export has all tokens
+	cachedTokenWait = time.Second     // how long a request waits if it can fall back to the cache
+	maxResponseSize = 1 << 30         // bytes; an export contains all tokens
 )
 
-// remoteTokens is what an agent knows of tokens that are kept elsewhere.
+// remoteTokens is an agent's state for tokens that are stored on other servers.
 type remoteTokens struct {
 	mu       sync.Mutex
 	cache    acl.Cache
 	inFlight map[acl.Digest]*lookup
-	failing  bool          // the last question got no answer
-	lastSent time.Duration // when that question was sent, by Guard.clock
+	failing  bool          // the last lookup failed
+	lastSent time.Duration // when that lookup was sent, by Guard.clock
 }
 
-// lookup is under way for all requests with the same token. Two at once
-// could overtake each other, and bring back a token that is gone.
+// A lookup is an in-flight request to resolve a token, shared by all callers with that
+// token. Concurrent lookups of one token could complete out of order and resurrect a
+// deleted token.
 type lookup struct {
 	done   chan struct{}
 	result resolveResponse
 	err    error
 }
 
-// resolveRemote identifies a secret from the cache, or asks. A token in use is asked
-// for again at half of its time, so that its requests never wait.
+// resolveRemote resolves a secret from the cache or from a server. A token in use is
+// refreshed in the background after half of its TTL, so that its requests never wait.
 func (g *Guard) resolveRemote(ctx context.Context, secret string) (acl.Identity, time.Duration, error) {
 	g.remote.mu.Lock()
 	id, age := g.remote.cache.Get(acl.DigestOf(secret), g.clock())
@@ -70,11 +71,11 @@ func (g *Guard) resolveRemote(ctx context.Context, secret string) (acl.Identity,
 		if !usable || age > g.Trust.TTL && !skipWait {
 			switch result, err := l.wait(ctx, usable); {
 			case err == nil && !g.Trust.Accepts(result.Age):
-				return acl.Identity{}, 0, fmt.Errorf("%w: the server's answer is older than acl.token_ttl", ErrUnresolved)
+				return acl.Identity{}, 0, fmt.Errorf("%w: the server's ACL data is older than acl.token_ttl", ErrUnresolved)
 			case err == nil:
 				id, age = result.Identity, result.Age
 			case errors.Is(err, acl.ErrNotFound), errors.Is(err, state.ErrBusy) && !usable, ctx.Err() != nil:
-				return acl.Identity{}, 0, err // never the down policy: a client can cause the last two
+				return acl.Identity{}, 0, err // bypass the down policy, because a client can provoke the last two
 			case !g.Trust.Accepts(age):
 				return acl.Identity{}, 0, fmt.Errorf("%w: %v", ErrUnresolved, err)
 			}
@@ -86,8 +87,9 @@ func (g *Guard) resolveRemote(ctx context.Context, secret string) (acl.Identity,
 	return id, age, nil
 }
 
-// resolveUnreplicated asks the primary for a token that the copy lacks. The answer is
-// not kept: it could outlive the token's deletion from the copy.
+// resolveUnreplicated queries the primary for a token that has not been replicated yet.
+// The result is not cached, because it could outlive the token's deletion from the
+// local copy.
 func (g *Guard) resolveUnreplicated(ctx context.Context, secret string) (acl.Identity, time.Duration, error) {
 	result, err := g.startLookup(secret, false).wait(ctx, g.copyAge() > g.Trust.TTL)
 	if err != nil {
@@ -96,7 +98,8 @@ func (g *Guard) resolveUnreplicated(ctx context.Context, secret string) (acl.Ide
 	return result.Identity, result.Age, err
 }
 
-// Refresh renews what the cache has about a secret, if it has anything and a server answers soon.
+// Refresh updates the cache entry for a secret, if there is one and a server responds
+// quickly.
 func (g *Guard) Refresh(ctx context.Context, secret string) {
 	g.remote.mu.Lock()
 	id, _ := g.remote.cache.Get(acl.DigestOf(secret), g.clock())
@@ -106,7 +109,7 @@ func (g *Guard) Refresh(ctx context.Context, secret string) {
 	}
 }
 
-// startLookup begins a question, unless it is under way.
+// startLookup starts a lookup of secret, or returns the one already in flight.
 func (g *Guard) startLookup(secret string, cacheResult bool) *lookup {
 	r, digest := &g.remote, acl.DigestOf(secret)
 	r.mu.Lock()
@@ -133,7 +136,7 @@ func (g *Guard) startLookup(secret string, cacheResult bool) *lookup {
 		if r.failing = l.err != nil && !errors.Is(l.err, acl.ErrNotFound); cacheResult && !r.failing {
 			r.cache.Put(digest, l.result.Identity, sent-l.result.Age)
 		}
-		l.result.Age += g.clock() - sent // a request may have joined a question that hung
+		l.result.Age += g.clock() - sent // a caller may have joined a lookup that was stalled
 	}()
 	return l
 }
@@ -153,7 +156,7 @@ func (l *lookup) wait(ctx context.Context, hasFallback bool) (resolveResponse, e
 	}
 }
 
-// get asks a server and decodes its answer.
+// get sends a GET request to a server and decodes the response into result.
 func (g *Guard) get(ctx context.Context, target string, c Credential, result any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://server"+target, nil)
 	if err != nil {
@@ -170,15 +173,15 @@ func (g *Guard) get(ctx context.Context, target string, c Credential, result any
 	case err != nil:
 		return err
 	case resp.StatusCode == http.StatusNotFound:
-		return errors.New("the server that was asked has no acl.enabled")
+		return errors.New("the server that received the request does not have acl.enabled set")
 	case resp.StatusCode != http.StatusOK:
 		return ErrorOf(resp.StatusCode, string(body))
 	}
 	return json.Unmarshal(body, result)
 }
 
-// ErrorOf returns the error that another agent has answered. A refusal is one
-// of package acl again.
+// ErrorOf converts another agent's error response to an error. A permission error wraps
+// the corresponding error of package acl.
 func ErrorOf(status int, text string) error {
 	text = strings.TrimSpace(text)
 	for _, sentinel := range []error{acl.ErrDenied, acl.ErrNotFound} {
@@ -189,7 +192,8 @@ func ErrorOf(status int, text string) error {
 	return errors.New(text)
 }
 
-// ForAgents answers the questions of other guards, and passes all else to h.
+// ForAgents returns a handler that serves the internal ACL requests of other agents and
+// passes all other requests to h.
 func (g *Guard) ForAgents(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var result any
@@ -209,13 +213,14 @@ func (g *Guard) ForAgents(h http.Handler) http.Handler {
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 		default:
-			_ = json.NewEncoder(w).Encode(result) // an error means that the agent has gone
+			_ = json.NewEncoder(w).Encode(result) // an error means that the agent has disconnected
 		}
 	})
 }
 
-// resolve answers only from a current state. Otherwise a server that lags could
-// give back to a cache what another one has taken from it.
+// resolve serves pathResolve, using only confirmed current state. Otherwise a lagging
+// server could put a token back into a cache after another server had reported it
+// deleted.
 func (g *Guard) resolve(r *http.Request) (resolveResponse, error) {
 	datacenter := r.URL.Query().Get("for")
 	foreign := !strings.EqualFold(datacenter, g.Datacenter)
@@ -237,7 +242,8 @@ func (g *Guard) resolve(r *http.Request) (resolveResponse, error) {
 	return resolveResponse{id, age}, nil
 }
 
-// NotPrimary is the error for a datacenter that takes this one for the primary.
+// NotPrimary returns the error for a request that wrongly treats this datacenter as the
+// primary.
 func (g *Guard) NotPrimary() error {
-	return fmt.Errorf("datacenter %s takes %s for the primary one: give all agents the same primary_datacenter", g.Datacenter, g.Primary)
+	return fmt.Errorf("datacenter %s is configured with %s as the primary: set the same primary_datacenter on all agents", g.Datacenter, g.Primary)
 }

@@ -18,10 +18,10 @@ import (
 // ReplicationStatus is the response of /v1/acl/replication.
 type ReplicationStatus = apitypes.ReplicationStatus
 
-// replicator is how copying from the primary datacenter goes on this server.
+// replicator is this server's state for replicating from the primary datacenter.
 type replicator struct {
 	mu                       sync.Mutex
-	lastSuccess, lastFailure time.Time // when the copy was last the same as the original; the last error
+	lastSuccess, lastFailure time.Time // when the copy last matched the primary, and when it last failed
 	lastErr                  string
 
 	// compared means that the rows were compared since the last error. Until then an
@@ -30,14 +30,14 @@ type replicator struct {
 	compared bool
 }
 
-// The pace of replication.
+// Replication timing.
 const (
-	replicationInterval   = 500 * time.Millisecond // between two rounds; doubled after each error
+	replicationInterval   = 500 * time.Millisecond // between rounds; doubled after each error
 	maxReplicationBackoff = 8 * time.Second
-	maxExportWait         = time.Minute // for a change
+	maxExportWait         = time.Minute // longest blocking wait for a change
 )
 
-// Replication returns how copying goes.
+// Replication returns the current replication status.
 func (g *Guard) Replication() ReplicationStatus {
 	if !g.Secondary() {
 		return ReplicationStatus{}
@@ -56,8 +56,9 @@ func (g *Guard) Replication() ReplicationStatus {
 	return s
 }
 
-// copyAge returns how long ago the copy was current. After a start it counts as
-// too old, but not as unknown: it is in the log, and has lost nothing.
+// copyAge returns how long ago the replicated copy was last current. After a restart it
+// counts as older than the TTL, but not as unknown, because the copy is in the log and
+// nothing has been lost.
 func (g *Guard) copyAge() time.Duration {
 	g.replicator.mu.Lock()
 	defer g.replicator.mu.Unlock()
@@ -67,8 +68,9 @@ func (g *Guard) copyAge() time.Duration {
 	return g.Now().Sub(g.replicator.lastSuccess)
 }
 
-// replicate follows the primary datacenter until ctx ends. Only the leader
-// copies. The other servers ask too, to know how old their copy is.
+// replicate replicates from the primary datacenter until ctx is canceled. Only the
+// leader writes the copy. Followers poll the primary too, to learn the age of their
+// copy.
 func (g *Guard) replicate(ctx context.Context) {
 	for wait := replicationInterval; sleep(ctx, wait); {
 		start := g.Now()
@@ -88,7 +90,7 @@ func (g *Guard) replicate(ctx context.Context) {
 				if errors.Is(err, errUnrelated) {
 					level = slog.LevelError
 				}
-				g.Log.Log(ctx, level, "acl: cannot copy from the primary datacenter", "datacenter", g.Primary, "error", err)
+				g.Log.Log(ctx, level, "acl: cannot replicate from the primary datacenter", "datacenter", g.Primary, "error", err)
 			}
 			c.lastFailure, c.lastErr = g.Now(), err.Error()
 		}
@@ -101,8 +103,8 @@ var (
 	errUnrelated          = errors.New("replication is paused, because the primary datacenter appears to have been rebuilt")
 )
 
-// copyResetFile, in the leader's data directory, lets replication discard the copy
-// if it has the copy's index.
+// copyResetFile is a file in the leader's data directory that allows replication to
+// discard the copy, if it contains the copy's index.
 const copyResetFile = "acl-replication-reset"
 
 // checkLoss returns an error if copying e would destroy what may be the last copy of
@@ -110,20 +112,20 @@ const copyResetFile = "acl-replication-reset"
 func (g *Guard) checkLoss(s *acl.State, e acl.Export) error {
 	loss := s.LossBy(e)
 	if loss.Unrelated && !g.consumeResetFile(copyResetFile, s.Copy.Index) {
-		return fmt.Errorf("%w: it lacks %d of the %d tokens, policies and roles that were copied from it. "+
+		return fmt.Errorf("%w: it lacks %d of the %d tokens, policies and roles that were replicated from it. "+
 			"To keep them, run 'praetor snapshot save' in %s and 'praetor snapshot restore' in %s. "+
 			"To delete them, write %d into the file %s in the data directory of %s",
 			errUnrelated, loss.Deleted, loss.Deleted+loss.Remaining, g.Datacenter, g.Primary, s.Copy.Index, copyResetFile, g.Node)
 	}
 	if loss.Deleted > loss.Remaining {
-		g.Log.Warn("acl: replication deletes most tokens, policies and roles, because the primary datacenter does not have them",
+		g.Log.Warn("acl: replication is deleting most tokens, policies and roles, because the primary datacenter does not have them",
 			"datacenter", g.Primary, "deleted", loss.Deleted, "remaining", loss.Remaining)
 	}
 	return nil
 }
 
-// replicateOnce waits for a change in the primary, and copies it. It reports whether
-// the copy is then at least as new as the primary was at the call.
+// replicateOnce waits for a change in the primary and replicates it. It reports whether
+// the copy is then at least as new as the primary was when the call started.
 func (g *Guard) replicateOnce(ctx context.Context) (upToDate bool, err error) {
 	token, leading := g.Tokens.For(Replication), g.Leading()
 	if token.Secret == "" {
@@ -145,15 +147,15 @@ func (g *Guard) replicateOnce(ctx context.Context) (upToDate bool, err error) {
 		return true, nil
 	}
 	if !leading {
-		sleep(ctx, 2*replicationInterval) // for the leader to copy it
+		sleep(ctx, 2*replicationInterval) // give the leader time to replicate it
 		return g.Store.View().ACL.Copy.Index >= e.Index && e.Index >= have.Index, nil
 	}
 	if err := g.checkLoss(s, e); err != nil {
 		return false, err
 	}
 	g.replicator.compared = true
-	// s is from before the question. If another leader has copied since, its
-	// export may be the newer one, and the first command fails.
+	// s was read before the request. If another leader has replicated since then, its
+	// export may be newer than e, so the first command fails.
 	for {
 		c, last := s.NextCopy(e)
 		if len(c.Put)+len(c.Delete) == 0 && c.Copy == s.Copy {
@@ -171,8 +173,9 @@ func (g *Guard) replicateOnce(ctx context.Context) (upToDate bool, err error) {
 	}
 }
 
-// export answers a secondary datacenter. It waits while the state has the
-// ?index that the other has. The rows come with ?rows, if there is news.
+// export serves pathExport for a secondary datacenter. It blocks while the state's
+// index equals ?index. The response includes the rows only if ?rows is true and the
+// index has changed.
 func (g *Guard) export(r *http.Request) (e acl.Export, err error) {
 	if g.Secondary() {
 		return e, g.NotPrimary()
@@ -182,7 +185,7 @@ func (g *Guard) export(r *http.Request) (e acl.Export, err error) {
 	wait, _ := time.ParseDuration(q.Get("wait"))
 	tokens, need := q.Get("tokens") == "true", acl.ACL.Read("")
 	if tokens {
-		need = acl.ACL.Write("") // they come with their secrets
+		need = acl.ACL.Write("") // the export includes token secrets
 	}
 	readExport := func(w *radix.Waiter) error {
 		if err := g.Confirm(r.Context()); err != nil {

@@ -17,7 +17,7 @@ import (
 	"praetor/internal/state"
 )
 
-// singleServer is the Store of a cluster with one server.
+// singleServer is the Store of a single-server cluster.
 type singleServer struct{ view *state.View }
 
 func (s *singleServer) View() *state.View                           { return s.view }
@@ -29,8 +29,8 @@ func (s *singleServer) Write(_ context.Context, cmd []byte) (res state.Result, e
 	return res, err
 }
 
-// newSecondary returns a guard that has copied a primary with the token "old", and a
-// function that replaces that primary by a new one with another token.
+// newSecondary returns a Guard that has replicated a primary with the token "old", and
+// a function that replaces that primary with a new one that has a different token.
 func newSecondary(t *testing.T) (g *Guard, rebuild func(secret string)) {
 	var primary *acl.State
 	rebuild = func(secret string) {
@@ -62,17 +62,17 @@ func writeResetFile(t *testing.T, g *Guard, name string, index uint64) {
 func TestReplicationFromRebuiltPrimaryRequiresReset(t *testing.T) {
 	g, rebuild := newSecondary(t)
 	rebuild("new")                // at the same index
-	g.replicator.compared = false // as after the errors of the outage
+	g.replicator.compared = false // as it would be after the outage's errors
 	s := g.Store.View().ACL
 	writeResetFile(t, g, copyResetFile, s.Copy.Index+1)
-	for range 2 { // with a wrong index, and without a file
+	for range 2 { // first with a wrong index, then without a file
 		if _, err := g.replicateOnce(t.Context()); !errors.Is(err, errUnrelated) || g.Store.View().ACL != s {
-			t.Fatalf("the copy is not protected: %v", err)
+			t.Fatalf("replicateOnce() = %v, want errUnrelated and an unchanged copy", err)
 		}
 	}
 	writeResetFile(t, g, copyResetFile, s.Copy.Index)
 	if _, err := g.replicateOnce(t.Context()); err != nil || g.Store.View().ACL.BySecret("old", nil) != nil {
-		t.Errorf("after the reset: %v", err)
+		t.Errorf("replicateOnce() after the reset = %v, want nil and the old token deleted", err)
 	}
 }
 
@@ -82,10 +82,10 @@ func TestPromotedSecondaryBootstrapsOnlyAfterReset(t *testing.T) {
 	g.Tokens.Set(Initial, "old")
 	token := acl.Management("id-new", "new", "", time.Time{})
 	if _, err := g.Bootstrap(t.Context(), token); !errors.Is(err, acl.ErrDenied) {
-		t.Fatalf("bootstrap: %v", err)
+		t.Fatalf("Bootstrap() = %v, want ErrDenied", err)
 	}
 	writeResetFile(t, g, resetFile, g.Store.View().ACL.ResetIndex())
 	if _, err := g.Bootstrap(t.Context(), token); err != nil {
-		t.Errorf("after the reset: %v", err)
+		t.Errorf("Bootstrap() after the reset = %v, want nil", err)
 	}
 }

@@ -11,70 +11,71 @@ import (
 	"unicode"
 )
 
-// Purpose says what an agent uses one of its own tokens for. It is the key
-// under acl.tokens.
+// A Purpose identifies one of the agent's own tokens. It is the token's key under
+// acl.tokens.
 type Purpose string
 
 // The purposes.
 const (
-	Default     Purpose = "default"                          // requests without a token, and in the place of the next three
-	Agent       Purpose = "agent"                            // its node in the catalog
-	DNS         Purpose = "dns"                              // DNS questions
-	Files       Purpose = "config_file_service_registration" // services and checks from files
-	Recovery    Purpose = "agent_recovery"                   // opens the agent's own endpoints without a server
-	Replication Purpose = "replication"                      // copies from the primary datacenter
-	Initial     Purpose = "initial_management"               // is created with all rights
+	Default     Purpose = "default"                          // requests without a token; fallback for the next three
+	Agent       Purpose = "agent"                            // registering the agent's node in the catalog
+	DNS         Purpose = "dns"                              // DNS queries
+	Files       Purpose = "config_file_service_registration" // registering services and checks from config files
+	Recovery    Purpose = "agent_recovery"                   // using the agent's own endpoints without a server
+	Replication Purpose = "replication"                      // replicating from the primary datacenter
+	Initial     Purpose = "initial_management"               // created at bootstrap with all permissions
 )
 
-// Settable are the tokens that can be set over HTTP, by all their names.
+// Settable maps each token name accepted by the HTTP API, including aliases, to its
+// purpose.
 var Settable = map[string]Purpose{
 	"default": Default, "acl_token": Default, "agent": Agent, "acl_agent_token": Agent, "dns": DNS, string(Files): Files,
 	"agent_recovery": Recovery, "agent_master": Recovery, "acl_agent_master_token": Recovery,
 	"replication": Replication, "acl_replication_token": Replication,
 }
 
-// Secrets are an agent's tokens. They print without their values.
+// Secrets holds an agent's tokens. Its String method hides the values.
 type Secrets map[Purpose]string
 
 func (Secrets) String() string { return "(hidden)" }
 
-// CheckSecret returns an error for text that no token can have.
+// CheckSecret returns an error if secret cannot be a valid token secret.
 func CheckSecret(secret string) error {
 	if len(secret) > maxSecret || strings.ContainsFunc(secret, unicode.IsControl) {
-		return errors.New("a token is one line of at most 512 bytes")
+		return errors.New("a token must be a single line of at most 512 bytes")
 	}
 	return nil
 }
 
 const maxSecret = 512
 
-// Tokens are the agent's own tokens: those of its configuration, and above them
-// those that were set over HTTP.
+// Tokens holds the agent's own tokens. Tokens set over HTTP override those in the
+// configuration.
 type Tokens struct {
 	Node    string
-	Persist func([]byte) error // makes the tokens that were set durable; nil: they end with the agent
+	Persist func([]byte) error // saves the tokens set over HTTP; if nil, they are lost on exit
 	Changed func()             // may be nil
 
 	mu                    sync.RWMutex
 	configured, overrides Secrets
 }
 
-// Restore takes what Keep was last given. Anything else is an error: a token that is
-// lost would be replaced by the configured or the default one.
+// Restore loads the data last passed to Persist. Malformed data is an error, because a
+// lost token would silently be replaced by the configured or default token.
 func (t *Tokens) Restore(data []byte) error {
 	var found map[Purpose]*string
 	intact := json.Unmarshal(data, &found) == nil && found != nil
 	for _, secret := range found { // unordered: all must pass
 		intact = intact && secret != nil && CheckSecret(*secret) == nil && *secret == strings.TrimSpace(*secret)
 	}
-	if !intact || json.Unmarshal(data, &t.overrides) != nil { // its error may quote a secret
-		return errors.New("it is not a JSON object of tokens")
+	if !intact || json.Unmarshal(data, &t.overrides) != nil { // the JSON error could quote a secret
+		return errors.New("the contents are not a JSON object of tokens")
 	}
 	return nil
 }
 
-// Configure takes the tokens of the configuration. A token that was set over
-// HTTP stays, unless a reload has changed the same one in the configuration.
+// Configure sets the tokens from the configuration. A token that was set over HTTP
+// remains in effect unless a reload changes the same token in the configuration.
 func (t *Tokens) Configure(configured Secrets) error {
 	return t.update(func(overrides Secrets) {
 		for p := range overrides {
@@ -87,7 +88,7 @@ func (t *Tokens) Configure(configured Secrets) error {
 	})
 }
 
-// Set sets a token. "" clears it.
+// Set overrides a token. An empty secret clears it.
 func (t *Tokens) Set(p Purpose, secret string) error {
 	return t.update(func(overrides Secrets) { overrides[p] = secret })
 }
@@ -100,10 +101,10 @@ func (t *Tokens) update(edit func(overrides Secrets)) error {
 	edit(overrides)
 	same := maps.Equal(overrides, t.overrides)
 	if t.Persist != nil && !same {
-		data, _ := json.Marshal(overrides) // strings always can
+		data, _ := json.Marshal(overrides) // cannot fail for a map of strings
 		if err := t.Persist(data); err != nil {
 			t.configured = configured // so that the next reload sees the change again
-			return fmt.Errorf("keep the agent's tokens: %w", err)
+			return fmt.Errorf("persist the agent's tokens: %w", err)
 		}
 	}
 	t.overrides = overrides
@@ -130,13 +131,14 @@ func (t *Tokens) For(p Purpose) Credential {
 	return Credential{}
 }
 
-// ForUsers gives the default token to requests that have none. It is for the
-// agent's HTTP ports only: a request that another agent forwards has passed there.
+// ForUsers returns a handler that adds the default token to requests without a token.
+// Use it only on the agent's HTTP ports. A request forwarded by another agent has
+// already passed through it there.
 func (t *Tokens) ForUsers(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c := t.For(Default); c.Secret != "" && CredentialOf(r).Secret == "" {
 			r = c.ApplyTo(r)
-		} else if r.Header.Get(headerOrigin) != "" { // only an agent may call a token its own
+		} else if r.Header.Get(headerOrigin) != "" { // only agents may set the origin header
 			r = Credential{Secret: CredentialOf(r).Secret}.ApplyTo(r)
 		}
 		h.ServeHTTP(w, r)

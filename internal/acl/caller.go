@@ -5,24 +5,24 @@ import (
 	"fmt"
 )
 
-// Clients search for the words of these errors. Both are answered with 403.
+// Clients match the text of these errors. Both map to HTTP status 403.
 var (
 	ErrDenied   = errors.New("Permission denied")
 	ErrNotFound = errors.New("ACL not found") // the token is unknown, deleted or expired
 )
 
-// IsForbidden reports whether an error is one of ErrDenied and ErrNotFound.
+// IsForbidden reports whether err wraps ErrDenied or ErrNotFound.
 func IsForbidden(err error) bool { return errors.Is(err, ErrDenied) || errors.Is(err, ErrNotFound) }
 
-// A Caller is who makes a request. Without access control the Caller is nil,
-// and may do everything.
+// A Caller is the authenticated sender of a request. If access control is disabled, the
+// Caller is nil and is allowed everything.
 type Caller struct {
 	Identity
 	AllowByDefault bool
-	Origin         string // the setting that the token comes from; "" if the request brought it
+	Origin         string // the setting that supplied the token; "" if it came with the request
 }
 
-// Decide answers a question, with the reason.
+// Decide returns the decision for q under the caller's rules.
 func (c *Caller) Decide(q Request) Decision {
 	if c == nil {
 		return Decision{Allow: true}
@@ -30,11 +30,11 @@ func (c *Caller) Decide(q Request) Decision {
 	return Decide(c.Rules, c.AllowByDefault, q)
 }
 
-// May reports whether the caller has the access.
+// May reports whether the caller is allowed the access in q.
 func (c *Caller) May(q Request) bool { return c.Decide(q).Allow }
 
-// Require returns an ErrDenied for the first access that the caller lacks. It
-// says which token lacks what, and why.
+// Require returns an error wrapping ErrDenied for the first request that is not
+// allowed. The error names the token, the missing permission and the reason.
 func (c *Caller) Require(requests ...Request) error {
 	for _, q := range requests {
 		if d := c.Decide(q); !d.Allow {
@@ -47,7 +47,7 @@ func (c *Caller) Require(requests ...Request) error {
 func (c *Caller) deniedError(q Request, d Decision) error {
 	switch {
 	case c.Token == nil:
-		return fmt.Errorf("%w: no server can tell what this token may do, and acl.down_policy does not grant %v", ErrDenied, q)
+		return fmt.Errorf("%w: no server is available to resolve this token, and acl.down_policy does not grant %v", ErrDenied, q)
 	case c.Anonymous(): // programs compare this text with Consul's
 		return fmt.Errorf("%w: anonymous token lacks permission %v. %s", ErrDenied, q,
 			"The anonymous token is used implicitly when a request does not specify a token.")
@@ -55,7 +55,7 @@ func (c *Caller) deniedError(q Request, d Decision) error {
 	return WithOrigin(fmt.Errorf("%w: token with AccessorID '%s' lacks permission %v: %s", ErrDenied, c.Token.AccessorID, q, d.Reason()), c.Origin)
 }
 
-// WithOrigin adds to a refusal which of the configured tokens was used.
+// WithOrigin annotates err with the setting that supplied the token, if any.
 func WithOrigin(err error, origin string) error {
 	if origin == "" {
 		return err

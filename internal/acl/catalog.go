@@ -6,23 +6,24 @@ import (
 	"praetor/catalog"
 )
 
-// SeesNode reports whether the caller may know of a node.
+// SeesNode reports whether the caller may read a node.
 func (c *Caller) SeesNode(n *catalog.Node) bool { return c.May(Node.Read(n.Node)) }
 
-// SeesService reports whether the caller may know of a service.
+// SeesService reports whether the caller may read a service.
 func (c *Caller) SeesService(s *catalog.Service) bool { return c.May(Service.Read(s.Service)) }
 
-// SeesInstance reports whether the caller may know where a service runs.
+// SeesInstance reports whether the caller may read both a service instance and its
+// node.
 func (c *Caller) SeesInstance(i catalog.Instance) bool {
 	return c.SeesNode(i.Node) && c.SeesService(i.Service)
 }
 
-// SeesCheck reports whether the caller may know of a check in the catalog.
+// SeesCheck reports whether the caller may read a check in the catalog.
 func (c *Caller) SeesCheck(check *catalog.Check) bool {
 	return c.May(Node.Read(check.Node)) && (check.ServiceID == "" || c.May(Service.Read(check.ServiceName)))
 }
 
-// OwnerOf returns the question for access to what a check belongs to.
+// OwnerOf returns a request for access a to the service or node that owns a check.
 func OwnerOf(check *catalog.Check, a Access) Request {
 	if check.ServiceID == "" {
 		return Request{Resource: Node, Access: a, Name: check.Node}
@@ -30,8 +31,8 @@ func OwnerOf(check *catalog.Check, a Access) Request {
 	return Request{Resource: Service, Access: a, Name: check.ServiceName}
 }
 
-// RequireRegister returns an error unless the caller may write all that a
-// registration adds to the catalog, and all that it replaces there.
+// RequireRegister returns an error unless the caller may write everything that a
+// registration adds to or replaces in the catalog.
 func (c *Caller) RequireRegister(cat *catalog.State, r catalog.Registration) error {
 	if c == nil {
 		return nil
@@ -56,7 +57,7 @@ func (c *Caller) RequireRegister(cat *catalog.State, r catalog.Registration) err
 			required = append(required, OwnerOf(old, Write))
 		}
 		switch s := rows.Service(node, check.ServiceID); {
-		case check.CheckID == catalog.SerfHealth: // the health of the whole node, whatever service it names
+		case check.CheckID == catalog.SerfHealth: // affects the whole node, whichever service it names
 			required = append(required, Node.Write(node))
 		case s != nil:
 			required = append(required, Service.Write(s.Service))
@@ -64,7 +65,7 @@ func (c *Caller) RequireRegister(cat *catalog.State, r catalog.Registration) err
 			required = append(required, Node.Write(node))
 		}
 	}
-	if len(required) == 0 { // it changes nothing, but would still fill the log
+	if len(required) == 0 { // a no-op registration would still grow the log
 		required = append(required, Node.Write(node))
 	}
 	return c.Require(required...)
@@ -80,8 +81,8 @@ func changesNode(old *catalog.Node, r catalog.Registration) bool {
 		!maps.Equal(n.TaggedAddresses, old.TaggedAddresses) || !maps.Equal(n.Meta, old.Meta)
 }
 
-// RequireDeregister returns an error unless the caller may write the node, or
-// the service that is removed or whose check is.
+// RequireDeregister returns an error unless the caller may write the node, the service
+// being removed, or the service that owns the check being removed.
 func (c *Caller) RequireDeregister(cat *catalog.State, d catalog.Deregistration) error {
 	required := Node.Write(d.Node)
 	if c.May(required) {

@@ -11,20 +11,21 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// Op says what a Command does.
+// Op is the operation of a Command.
 type Op byte
 
 // The operations.
 const (
-	OpCreate    Op = iota + 1 // add the one row of Put
-	OpUpdate                  // replace the one row of Put
-	OpDelete                  // remove the rows of Delete
-	OpBootstrap               // OpCreate for a first token
-	OpCopy                    // put and delete rows that were checked elsewhere, and set Copy
+	OpCreate    Op = iota + 1 // add the single row in Put
+	OpUpdate                  // replace the single row in Put
+	OpDelete                  // remove the rows in Delete
+	OpBootstrap               // OpCreate for the initial management token
+	OpCopy                    // put and delete rows validated by the primary, and set Copy
 )
 
-// A Command changes a State. In the log it is the version 1 and then JSON: such
-// commands are rare, and their rows are what the HTTP API shows.
+// A Command changes a State. It is encoded in the log as a version byte (1) followed by
+// JSON, because these commands are rare and their rows have the same form as in the
+// HTTP API.
 type Command struct {
 	Op     Op
 	Put    []Object `json:",omitempty"`
@@ -35,13 +36,13 @@ type Command struct {
 
 const commandVersion = 1
 
-// MaxRow is the size of the largest row as JSON, in bytes.
+// MaxRow is the maximum size of a row's JSON encoding, in bytes.
 const MaxRow = 768 << 10
 
 // Put returns a command that writes one row.
 func Put(op Op, r Row) Command { return Command{Op: op, Put: []Object{{r}}} }
 
-// An Object is a Row whose JSON says what kind it is: {"policy": {...}}.
+// An Object wraps a Row so that its JSON encoding includes its kind: {"policy": {...}}.
 type Object struct{ Row Row }
 
 // MarshalJSON implements json.Marshaler.
@@ -59,10 +60,11 @@ func (o *Object) UnmarshalJSON(b []byte) error {
 			return json.Unmarshal(data, r)
 		}
 	}
-	return errors.New("a row of an unknown kind")
+	return errors.New("unknown row kind")
 }
 
-// AppendCommand encodes a command. It fails for a time that JSON cannot hold.
+// AppendCommand appends the encoding of c to b. It fails if c contains a time that JSON
+// cannot represent.
 func AppendCommand(b []byte, c Command) ([]byte, error) {
 	data, err := json.Marshal(c)
 	return append(append(b, commandVersion), data...), err
@@ -91,11 +93,11 @@ func DecodeCommand(b []byte) (c Command, err error) {
 	return c, nil
 }
 
-// A Notifier wakes those who wait for a change, once the change is published.
+// A Notifier wakes the watchers of a change. Call Notify after publishing the change.
 type Notifier interface{ Notify() }
 
-// Apply returns the state after a command, which is the log entry of that index.
-// It completes the command's rows and keeps them. After an error nothing has changed.
+// Apply applies c as the log entry at index and returns the resulting state. It fills
+// in the command's rows and retains them. If it returns an error, nothing has changed.
 func (s *State) Apply(index uint64, c Command) (next *State, n Notifier, err error) {
 	t := s.begin()
 	t.Index = index
@@ -119,17 +121,18 @@ func (s *State) Apply(index uint64, c Command) (next *State, n Notifier, err err
 	return t.commit(), &t.rows, nil
 }
 
-// NoBootstrap is the error of a second bootstrap. Tools read its number.
+// NoBootstrap returns the error for a repeated bootstrap. Tools parse the reset index
+// from its text.
 func NoBootstrap(resetIndex uint64) error {
 	return fmt.Errorf("%w: ACL bootstrap no longer allowed (reset index: %d)", ErrDenied, resetIndex)
 }
 
-// ResetIndex returns the number that allows another bootstrap, or 0 if anybody may
-// bootstrap. A secondary datacenter that becomes the primary has never been
-// bootstrapped, but it already has data to protect.
+// ResetIndex returns the index that an operator must supply to allow another bootstrap,
+// or 0 if anyone may bootstrap. A secondary datacenter that is promoted to primary has
+// never been bootstrapped, but it already has data to protect.
 func (s *State) ResetIndex() uint64 { return cmp.Or(s.Bootstrap, s.Copied) }
 
-// write checks and stores a row that a user has written.
+// write validates and stores a row submitted by a user.
 func (t *txn) write(s *State, r Row, update bool) error {
 	switch _, exists := s.rows.Get(RefOf(r).key(), nil); {
 	case update && !exists:
@@ -152,7 +155,8 @@ func (t *txn) store(r Row) error {
 	return nil
 }
 
-// seal stamps and compiles a row. old is the row that it replaces, or nil.
+// seal sets a row's Stamp and compiles its rules. old is the row being replaced, or
+// nil.
 func seal(r Row, index uint64, old Row) error {
 	*r.stamp() = Stamp{}
 	data, err := json.Marshal(r)
@@ -160,7 +164,7 @@ func seal(r Row, index uint64, old Row) error {
 		return err
 	}
 	if len(data) > MaxRow {
-		return fmt.Errorf("Invalid %s: it has %d bytes, at most %d are taken", r.Kind(), len(data), MaxRow)
+		return fmt.Errorf("Invalid %s: size is %d bytes, the limit is %d", r.Kind(), len(data), MaxRow)
 	}
 	sum := sha256.Sum256(data)
 	*r.stamp() = Stamp{sum[:], index, index}
@@ -170,7 +174,8 @@ func seal(r Row, index uint64, old Row) error {
 	return r.compile()
 }
 
-// delete removes rows. An auth method takes its binding rules and its tokens along.
+// delete removes rows. Deleting an auth method also deletes its binding rules and
+// tokens.
 func (t *txn) delete(s *State, refs []Ref) error {
 	for _, ref := range refs {
 		method := find[*AuthMethod](s, ref.key(), nil)

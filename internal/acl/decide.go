@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// A Request asks for access to one thing.
+// A Request asks for one kind of access to one resource.
 type Request struct {
 	Resource Resource
 	Access   Access
 	Name     string
-	Tree     bool // it asks for all names that begin with Name
+	Tree     bool // the request covers all names with the prefix Name
 }
 
-// DeleteTree returns the question whether all keys with a prefix may be deleted.
+// DeleteTree returns a request to delete all keys with a prefix.
 func DeleteTree(prefix string) Request { return Request{Key, Write, prefix, true} }
 
 func (q Request) String() string {
@@ -25,13 +25,13 @@ func (q Request) String() string {
 	return s
 }
 
-// A Decision is the answer to a Question.
+// A Decision is the result of authorizing a Request.
 type Decision struct {
 	Allow bool
-	Rule  *Rule // that decided; nil if no rule covers the question
+	Rule  *Rule // the deciding rule; nil if no rule matches
 }
 
-// Reason says why the decision is as it is.
+// Reason explains the decision.
 func (d Decision) Reason() string {
 	switch {
 	case d.Rule != nil:
@@ -42,8 +42,9 @@ func (d Decision) Reason() string {
 	return "no rule grants it"
 }
 
-// Decide answers a question. One rule decides alone, whichever set it is in.
-// Without a rule, the default policy does; but it never opens access control itself.
+// Decide authorizes a request. A single rule decides, regardless of which set it is in.
+// If no rule matches, the default policy applies, except that it never grants access to
+// the ACL resource.
 func Decide(sets []*Ruleset, allowByDefault bool, q Request) Decision {
 	l := Label{q.Resource, q.Tree, q.Resource.fold(q.Name)}
 	d := Decision{Allow: allowByDefault && q.Resource != ACL}
@@ -58,7 +59,7 @@ func Decide(sets []*Ruleset, allowByDefault bool, q Request) Decision {
 	return d
 }
 
-// decidingRule returns the rule that decides about a label, or nil.
+// decidingRule returns the rule with the highest precedence that matches l, or nil.
 func decidingRule(sets []*Ruleset, l Label) (best *Rule) {
 	for _, s := range sets {
 		if r := s.bestMatch(l); r != nil && (best == nil || r.precedes(best)) {
@@ -68,7 +69,8 @@ func decidingRule(sets []*Ruleset, l Label) (best *Rule) {
 	return best
 }
 
-// precedes reports whether r wins over another rule that covers the same name.
+// precedes reports whether r takes precedence over another rule that matches the same
+// name.
 func (r *Rule) precedes(other *Rule) bool {
 	switch {
 	case r.Prefix != other.Prefix:
@@ -79,7 +81,8 @@ func (r *Rule) precedes(other *Rule) bool {
 	return r.Access.overrides(other.Access) // deny, then write, list and read
 }
 
-// stricterRuleBelow returns a rule below a prefix that grants less than need, or nil.
+// stricterRuleBelow returns a rule under the prefix l that grants less than need, or
+// nil.
 func stricterRuleBelow(sets []*Ruleset, l Label, need Access) *Rule {
 	for _, s := range sets {
 		for _, r := range s.rules {
@@ -94,8 +97,8 @@ func stricterRuleBelow(sets []*Ruleset, l Label, need Access) *Rule {
 	return nil
 }
 
-// ShadowedRules returns the rules that would allow what was asked, if no other rule
-// preceded them.
+// ShadowedRules returns the rules that would allow q if no other rule took precedence
+// over them.
 func ShadowedRules(sets []*Ruleset, q Request) (shadowed []*Rule) {
 	name := q.Resource.fold(q.Name)
 	for _, s := range sets {
@@ -109,8 +112,8 @@ func ShadowedRules(sets []*Ruleset, q Request) (shadowed []*Rule) {
 	return shadowed
 }
 
-// ShadowWarnings has a sentence for each rule that takes away what another set grants.
-// People expect that one more policy can only add rights.
+// ShadowWarnings returns a warning for each rule that overrides access granted by
+// another set. Users tend to assume that adding a policy can only add permissions.
 func ShadowWarnings(sets []*Ruleset) (warnings []string) {
 	for i, s := range sets {
 		others := slices.Concat(sets[:i], sets[i+1:])

@@ -11,10 +11,10 @@ import (
 
 // TestScripts runs testdata/*.txt. The verbs:
 //
-//	policy NAME                  the token gets the rules below too
-//	default allow|deny           begin anew, without policies
-//	may RESOURCE ACCESS [NAME]   a question
-//	delete PREFIX                may all these keys be deleted?
+//	policy NAME                  add the rules that follow to the token
+//	default allow|deny           start over with no policies
+//	may RESOURCE ACCESS [NAME]   authorize a request
+//	delete PREFIX                authorize deleting all keys with the prefix
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(*testing.T) func(script.Command) string {
 		var caller Caller
@@ -43,7 +43,8 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// oracleDecide decides as the manual says, step by step.
+// oracleDecide is a naive implementation of Decide that follows the documentation step
+// by step.
 func oracleDecide(rules []Rule, allow bool, name string, need Access) bool {
 	labels := []Label{{Key, false, name}}
 	for n := len(name); n >= 0; n-- {
@@ -83,15 +84,15 @@ func TestDecideMatchesOracle(t *testing.T) {
 		for _, name := range names {
 			for need := Read; need <= Write; need++ {
 				if got := Decide(sets, allow, Request{Key, need, name, false}); got.Allow != oracleDecide(all, allow, name, need) {
-					t.Fatalf("%v on %q with %v: %v", need, name, all, got.Reason())
+					t.Fatalf("Decide(%v on %q) with %v disagrees with the oracle: %v", need, name, all, got.Reason())
 				}
 			}
-			wantTree := true // every key below it may be written
+			wantTree := true // every key under the prefix is writable
 			for _, key := range names {
 				wantTree = wantTree && (!strings.HasPrefix(key, name) || oracleDecide(all, allow, key, Write) && oracleDecide(all, allow, key+"z", Write))
 			}
 			if got := Decide(sets, allow, DeleteTree(name)); got.Allow != wantTree {
-				t.Fatalf("delete %q with %v: %v", name, all, got.Reason())
+				t.Fatalf("Decide(DeleteTree(%q)) with %v disagrees with the oracle: %v", name, all, got.Reason())
 			}
 		}
 	}
@@ -105,13 +106,13 @@ func FuzzParse(f *testing.F) {
 		s, err := Parse("p", text)
 		if err != nil {
 			if !strings.Contains(err.Error(), ", column ") {
-				t.Fatalf("an error without a position: %v", err)
+				t.Fatalf("error has no position: %v", err)
 			}
 			return
 		}
 		for _, r := range s.rules {
 			if got := s.bestMatch(r.Label); got != r {
-				t.Fatalf("%v decides instead of %v", got, r)
+				t.Fatalf("bestMatch() = %v, want %v", got, r)
 			}
 		}
 	})

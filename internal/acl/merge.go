@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// A RestoreTarget says where a backup is restored.
+// A RestoreTarget describes the datacenter in which a backup is restored.
 type RestoreTarget struct {
-	Secondary bool // in a secondary datacenter
-	Moved     bool // in a datacenter with another name than the one that saved it
+	Secondary bool // it is a secondary datacenter
+	Moved     bool // its name differs from that of the datacenter that saved the backup
 }
 
 // A scope is a group of rows that a restore takes from the same state.
@@ -36,22 +36,22 @@ func scopeOf(r Row) scope {
 // isCopy reports whether the global rows of s were replicated from another datacenter.
 func (s *State) isCopy() bool { return s.Copied > s.Bootstrap }
 
-// keepReasons returns, for each scope, why a restore keeps the present rows, or "" if it
-// takes those of the backup.
+// keepReasons returns, for each scope, the reason why a restore keeps the current rows,
+// or "" if it uses the rows from the backup.
 func (s *State) keepReasons(saved *State, target RestoreTarget) (reasons [numScopes]string) {
 	if !saved.Used() || saved.ResetIndex() == 0 && s.ResetIndex() > 0 {
-		const tooOld = "the backup is from before the first token"
+		const tooOld = "the backup predates the first token"
 		return [numScopes]string{tooOld, tooOld, tooOld}
 	}
 	if target.Moved && target.Secondary != saved.isCopy() {
 		reasons[localScope] = "it is local to a datacenter, and the backup is from another one"
 	}
 	switch {
-	case target.Secondary && s.isCopy(): // an older copy would bring revoked tokens back
+	case target.Secondary && s.isCopy(): // an older copy would resurrect revoked tokens
 		reasons[policyScope] = "the primary datacenter owns it"
 		reasons[globalScope] = reasons[policyScope]
 	case target.Secondary || !saved.isCopy():
-	case saved.Copy.Index == 0: // half of a change may grant too much
+	case saved.Copy.Index == 0: // a partially replicated change may grant too much
 		reasons[policyScope] = "the backup is from a secondary datacenter in the middle of replication"
 		reasons[globalScope] = reasons[policyScope]
 	case !saved.Copy.Tokens:
@@ -60,9 +60,9 @@ func (s *State) keepReasons(saved *State, target RestoreTarget) (reasons [numSco
 	return reasons
 }
 
-// Merge returns the state that replaces s when a backup is restored at that index.
-// It calls note for each row that does not end up as the backup has it. It never
-// reopens the bootstrap.
+// Merge returns the state that replaces s when the backup saved is restored at index.
+// It calls note for each row that ends up different from the backup. It never allows
+// another bootstrap.
 func (s *State) Merge(index uint64, saved *State, target RestoreTarget, note func(name, what string)) (*State, Notifier) {
 	if s == nil {
 		s = New()
@@ -105,7 +105,7 @@ func (s *State) has(r Row) bool {
 	return own != nil && bytes.Equal(own.stamp().Hash, r.stamp().Hash)
 }
 
-// labelOf returns the name by which an operator finds a row. It is never a secret.
+// labelOf returns the name that identifies a row to an operator. It is never a secret.
 func labelOf(r Row) string {
 	switch r := r.(type) {
 	case *Policy:
@@ -116,19 +116,20 @@ func labelOf(r Row) string {
 	return r.id()
 }
 
-// displace stores a row, and removes the rows that have its ID or its secret.
+// displace stores a row and removes any rows with the same ID or secret.
 func (t *txn) displace(r Row, note func(name, what string)) {
 	for _, key := range append(r.indexKeys(), RefOf(r).key()) {
 		if other, ok := t.rows.Get(key); ok {
 			t.remove(RefOf(other))
-			note(labelOf(other), "ACL "+string(other.Kind())+" left out: one that is kept has its ID or secret")
+			note(labelOf(other), "ACL "+string(other.Kind())+" left out: a retained row has the same ID or secret")
 		}
 	}
 	t.put(r)
 }
 
-// keepBootstrap turns a secondary's state into a primary's. A secondary does not know
-// which token was the first, so the bootstrap of now stays, with its token.
+// keepBootstrap converts a secondary's state into a primary's. A secondary does not
+// know which token was the bootstrap token, so the current bootstrap and its token are
+// retained.
 func (t *txn) keepBootstrap(index uint64, current *State, note func(name, what string)) {
 	t.Header = Header{Bootstrap: current.Bootstrap, First: current.First}
 	if t.Bootstrap == 0 {
@@ -146,8 +147,9 @@ func (t *txn) keepBootstrap(index uint64, current *State, note func(name, what s
 	note(first.AccessorID, "ACL token kept: it is this datacenter's bootstrap token, and the backup is from a secondary datacenter")
 }
 
-// reportBrokenLinks notes the tokens of s, a merge of now and saved, that have lost a
-// policy or role because they come from one state and the policies from the other.
+// reportBrokenLinks calls note for each token in s, the merge of current and saved,
+// that lost a policy or role because the token came from one state and the policies
+// from the other.
 func (s *State) reportBrokenLinks(current, saved *State, note func(name, what string)) {
 	lost := func(kind Kind, links []Link) bool {
 		return slices.ContainsFunc(links, func(l Link) bool {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// newSecondaryState returns a secondary datacenter that has copied primary and has a local token.
+// newSecondaryState returns the state of a secondary datacenter that has replicated
+// primary and has one local token.
 func newSecondaryState(t *testing.T, primary *State, tokens bool, local string) *State {
 	c, _ := New().NextCopy(primary.Export(tokens, nil))
 	return mustApply(t, New(), c, Put(OpCreate, &Token{AccessorID: "id-" + local, SecretID: local, Local: true}))
@@ -21,20 +22,20 @@ func TestMergeChoosesSourceOfEachRow(t *testing.T) {
 	for name, c := range map[string]struct {
 		current, saved *State
 		target         RestoreTarget
-		secrets        string // that are valid afterwards
+		secrets        string // the secrets that are valid afterward
 		note           string
 	}{
-		"own backup":                 {revoked, old, RestoreTarget{}, "local root s", ""},
-		"another primary's":          {rebuilt, old, moved, "local root s", ""},
-		"before the first token":     {old, New(), RestoreTarget{}, "local root s", "t: ACL token kept"},
-		"secondary's in the primary": {rebuilt, dc2, moved, "new-root root s", "id-dc2: ACL token left out"},
-		"the same first secret":      {sameRoot, dc2, moved, "root s", "id-dc2: ACL token left out"},
-		"without access control":     {New(), dc2, moved, "root s", "id-dc2: ACL token left out"},
-		"without token replication":  {rebuilt, newSecondaryState(t, old, false, "dc2"), moved, "new-root", "has no global tokens"},
-		"promoted":                   {dc2, dc2, RestoreTarget{}, "dc2 root s", ""},
-		"secondary's own":            {newSecondaryState(t, revoked, true, "later"), dc2, RestoreTarget{Secondary: true}, "dc2 root", "t: ACL token left out"},
-		"rebuilt secondary":          {New(), dc2, RestoreTarget{Secondary: true}, "dc2 root s", ""},
-		"primary's in a secondary":   {newSecondaryState(t, revoked, true, "dc2"), old, RestoreTarget{Secondary: true, Moved: true}, "dc2 root", "ci: ACL auth method left out"},
+		"own backup":                    {revoked, old, RestoreTarget{}, "local root s", ""},
+		"backup of another primary":     {rebuilt, old, moved, "local root s", ""},
+		"before the first token":        {old, New(), RestoreTarget{}, "local root s", "t: ACL token kept"},
+		"secondary backup in a primary": {rebuilt, dc2, moved, "new-root root s", "id-dc2: ACL token left out"},
+		"the same first secret":         {sameRoot, dc2, moved, "root s", "id-dc2: ACL token left out"},
+		"without access control":        {New(), dc2, moved, "root s", "id-dc2: ACL token left out"},
+		"without token replication":     {rebuilt, newSecondaryState(t, old, false, "dc2"), moved, "new-root", "has no global tokens"},
+		"promoted":                      {dc2, dc2, RestoreTarget{}, "dc2 root s", ""},
+		"own backup in a secondary":     {newSecondaryState(t, revoked, true, "later"), dc2, RestoreTarget{Secondary: true}, "dc2 root", "t: ACL token left out"},
+		"rebuilt secondary":             {New(), dc2, RestoreTarget{Secondary: true}, "dc2 root s", ""},
+		"primary backup in a secondary": {newSecondaryState(t, revoked, true, "dc2"), old, RestoreTarget{Secondary: true, Moved: true}, "dc2 root", "ci: ACL auth method left out"},
 	} {
 		var report string
 		s, _ := c.current.Merge(1000, c.saved, c.target, func(name, what string) { report += name + ": " + what + "\n" })
@@ -45,13 +46,13 @@ func TestMergeChoosesSourceOfEachRow(t *testing.T) {
 			}
 		}
 		if slices.Sort(secrets); strings.Join(secrets, " ") != c.secrets {
-			t.Errorf("%s: the secrets are %v, want %s", name, secrets, c.secrets)
+			t.Errorf("%s: valid secrets = %v, want %s", name, secrets, c.secrets)
 		}
 		if !strings.Contains(report, c.note) || c.note == "" && report != "" {
 			t.Errorf("%s: want %q in the report:\n%s", name, c.note, report)
 		}
 		if s.ResetIndex() == 0 || s.isCopy() != c.target.Secondary || Named[*Role](s, "app", nil) == nil || s.First != "" && Get[*Token](s, s.First, nil) == nil {
-			t.Errorf("%s: %s", name, encodeState(t, s))
+			t.Errorf("%s: merged state is inconsistent: %s", name, encodeState(t, s))
 		}
 	}
 }
@@ -66,11 +67,11 @@ func TestOnlyRebuiltPrimaryIsUnrelated(t *testing.T) {
 		s := newSecondaryState(t, old, tokens, "dc2")
 		for primary, want := range map[*State]bool{old: false, emptied: false, rebuilt: true, &busy: tokens} {
 			if loss := s.LossBy(primary.Export(tokens, nil)); loss.Unrelated != want {
-				t.Errorf("tokens=%v, primary at %d: %+v", tokens, primary.Index, loss)
+				t.Errorf("tokens=%v, primary at index %d: wrong Unrelated in LossBy() = %+v", tokens, primary.Index, loss)
 			}
 		}
 	}
 	if old.LossBy(rebuilt.Export(true, nil)).Unrelated {
-		t.Error("a datacenter with its own tokens cannot become a secondary")
+		t.Error("Unrelated = true for a primary that is becoming a secondary, want false")
 	}
 }

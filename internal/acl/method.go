@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// An AuthMethod says whose word is taken for who somebody is. With it, a program
-// exchanges what it has, such as a JWT, for a token.
+// An AuthMethod describes a trusted external identity provider. It lets a program
+// exchange a credential that it already has, such as a JWT, for a token.
 type AuthMethod struct {
 	Name          string
 	Type          string
 	DisplayName   string          `json:",omitempty"`
 	Description   string          `json:",omitempty"`
-	MaxTokenTTL   string          `json:",omitempty"` // a duration; "": its tokens do not expire
-	TokenLocality string          `json:",omitempty"` // "local", which is the default, or "global"
+	MaxTokenTTL   string          `json:",omitempty"` // a duration; "" if tokens do not expire
+	TokenLocality string          `json:",omitempty"` // "local" (the default) or "global"
 	Config        json.RawMessage `json:",omitempty"` // see package login
 	Stamp
 }
@@ -38,15 +38,15 @@ func (m *AuthMethod) validate(s *State) error {
 	return nil
 }
 
-// A BindingRule says what those get who log in and match its Selector.
+// A BindingRule grants permissions to logins whose claims match its Selector.
 type BindingRule struct {
 	ID          string
 	Description string
 	AuthMethod  string
-	Selector    string    // in the language of ?filter; "": everybody
+	Selector    string    // in the ?filter language; "" matches all logins
 	BindType    string    // service, node, role, policy or templated-policy
-	BindName    string    // may have variables, such as ${value.name}
-	BindVars    Variables `json:",omitzero"` // of a templated policy
+	BindName    string    // may contain variables, such as ${value.name}
+	BindVars    Variables `json:",omitzero"` // variables for a templated policy
 	Stamp
 }
 
@@ -68,14 +68,14 @@ func (b *BindingRule) validate(s *State) error {
 
 var bindVariable = regexp.MustCompile(`\$\{[^}]*\}`)
 
-// Bind adds what the rule grants to a new token. values has the variables. A
-// role or policy that does not exist adds nothing.
+// Bind adds the rule's grants to a new token, substituting variables from values. A
+// role or policy that does not exist is skipped.
 func (b *BindingRule) Bind(t *Token, s *State, datacenter string, values map[string]string) (err error) {
 	expand := func(text string) string {
 		return bindVariable.ReplaceAllStringFunc(text, func(v string) string {
 			value := values[strings.TrimSpace(v[2:len(v)-1])]
 			if value == "" { // "admin${value.team}" must not become "admin"
-				err = fmt.Errorf("the auth method gives no value for %.100s", v)
+				err = fmt.Errorf("the auth method provides no value for %.100s", v)
 			}
 			return strings.ToLower(value)
 		})
@@ -105,5 +105,6 @@ func (b *BindingRule) Bind(t *Token, s *State, datacenter string, values map[str
 	return t.compile()
 }
 
-// Empty reports whether the token has nothing that could give it a rule.
+// Empty reports whether the token has no policies, roles, identities or templated
+// policies.
 func (t *Token) Empty() bool { return len(t.Policies)+len(t.Roles)+len(t.templated()) == 0 }

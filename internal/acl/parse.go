@@ -11,13 +11,13 @@ import (
 	"praetor/internal/lib/spelling"
 )
 
-// Parse reads rules in HCL or JSON. from says where they stand, for the reasons
-// of decisions. An error has the line and the column.
+// Parse parses rules in HCL or JSON. from names their source, which appears in the
+// reasons for decisions. Errors include the line and column.
 //
 //	key_prefix "app/" { policy = "write" }    {"key_prefix": {"app/": {"policy": "write"}}}
 //	operator = "read"                         {"operator": "read"}
 //
-// An unknown word is an error: a misspelt rule that denies would protect nothing.
+// Unknown keywords are errors, because a misspelled deny rule would protect nothing.
 func Parse(from, text string) (*Ruleset, error) {
 	s := &Ruleset{From: from, Text: text, byLabel: map[Label]*Rule{}}
 	text = strings.TrimPrefix(text, "\ufeff")
@@ -41,8 +41,8 @@ func parseError(offset int, format string, args ...any) error {
 	return &hcl.Error{Offset: offset, Problem: fmt.Sprintf(format, args...)}
 }
 
-// eachMember calls f for the members of an object, or of a list of objects:
-// repeated blocks are such a list.
+// eachMember calls f for each member of an object or of a list of objects. Repeated
+// blocks are parsed as such a list.
 func eachMember(v *hcl.Value, f func(hcl.Member) error) error {
 	if v.Kind != hcl.Object && v.Kind != hcl.List {
 		return parseError(v.Offset, `expected a rule such as key "name" { policy = "read" }, found %v`, v)
@@ -60,12 +60,12 @@ func eachMember(v *hcl.Value, f func(hcl.Member) error) error {
 	return nil
 }
 
-// parseRules adds the rules that begin with one word.
+// parseRules adds the rules under one top-level keyword.
 func (s *Ruleset) parseRules(m hcl.Member) error {
 	word, prefix := strings.CutSuffix(strings.ToLower(m.Key), "_prefix")
 	r := Resource(word)
 	switch {
-	case word == "namespace" || word == "partition": // as Consul's community edition does
+	case word == "namespace" || word == "partition": // ignored, as in Consul's community edition
 		s.Ignored = append(s.Ignored, fmt.Sprintf("the rules in %s blocks have no effect, not even those that deny", word))
 		return nil
 	case slices.Contains(resources, r) && !r.named() && !prefix && m.Value.Kind == hcl.String && m.Value.Text == "":
@@ -87,7 +87,7 @@ func (s *Ruleset) parseBlock(l Label, block hcl.Member) error {
 		case "policy":
 			found = true
 			return s.parseLevel(l, m.Value)
-		case "intentions": // of the service mesh
+		case "intentions": // applies only to the service mesh
 			return nil
 		}
 		return parseError(m.Offset, "unknown key %.40q: expected policy", m.Key)
@@ -107,7 +107,7 @@ func (s *Ruleset) parseLevel(l Label, v *hcl.Value) error {
 	return nil
 }
 
-// suggest returns the end of an error about an unknown resource.
+// suggest returns a hint to append to an error about an unknown resource.
 func suggest(word string) string {
 	var words []string
 	for _, r := range resources {
@@ -121,7 +121,7 @@ func suggest(word string) string {
 	return ": expected acl, agent, event, key, keyring, node, operator, query, service or session"
 }
 
-// ParseRequest reads a question that a person asks, such as "key", "write", "app/x".
+// ParseRequest builds a Request from user input, such as "key", "write", "app/x".
 func ParseRequest(resource, access, name string) (Request, error) {
 	r, level := Resource(strings.ToLower(resource)), slices.Index(accessNames, strings.ToLower(access))
 	switch {

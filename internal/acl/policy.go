@@ -15,13 +15,13 @@ const (
 	ReadOnlyID   = reservedPrefix + "02"
 )
 
-// A Policy is rules with a name.
+// A Policy is a named set of rules.
 type Policy struct {
 	ID          string
 	Name        string
 	Description string
 	Rules       string
-	Datacenters []string `json:",omitempty"` // where it counts; none: everywhere
+	Datacenters []string `json:",omitempty"` // where it applies; empty means everywhere
 	Stamp
 
 	parsed *Ruleset
@@ -56,7 +56,7 @@ func (p *Policy) validate(s *State) error {
 	return nil
 }
 
-// A Role is grants with a name, which many tokens can share.
+// A Role is a named set of grants that many tokens can share.
 type Role struct {
 	ID          string
 	Name        string
@@ -81,42 +81,44 @@ func (r *Role) validate(s *State) (err error) {
 	return err
 }
 
-// Grants are what gives a token or a role its rules.
+// Grants lists the sources of a token's or a role's rules.
 type Grants struct {
 	Policies          []Link            `json:",omitempty"`
 	ServiceIdentities []ServiceIdentity `json:",omitempty"`
 	NodeIdentities    []NodeIdentity    `json:",omitempty"`
 	TemplatedPolicies []TemplatedPolicy `json:",omitempty"`
 
-	generated []scopedRules // from all but the policies
+	generated []scopedRules // rules from the identities and templated policies
 }
 
-// scopedRules are rules that count in some datacenters, or in all if it names none.
+// scopedRules is a ruleset that applies in the listed datacenters, or in all
+// datacenters if the list is empty.
 type scopedRules struct {
 	rules       *Ruleset
 	datacenters []string
 }
 
-// A ServiceIdentity is short for the template builtin/service.
+// A ServiceIdentity is shorthand for the template builtin/service.
 type ServiceIdentity struct {
 	ServiceName string
 	Datacenters []string `json:",omitempty"`
 }
 
-// A NodeIdentity is short for the template builtin/node.
+// A NodeIdentity is shorthand for the template builtin/node.
 type NodeIdentity struct{ NodeName, Datacenter string }
 
-// A TemplatedPolicy is the use of a Template.
+// A TemplatedPolicy is an instance of a Template.
 type TemplatedPolicy struct {
 	TemplateName      string
 	TemplateVariables Variables `json:",omitzero"`
 	Datacenters       []string  `json:",omitempty"`
 }
 
-// Variables fill a Template.
+// Variables holds the values to substitute into a Template.
 type Variables struct{ Name string }
 
-// templated returns the identities and the templated policies in one form.
+// templated returns the templated policies, including those that the identities stand
+// for.
 func (g *Grants) templated() []TemplatedPolicy {
 	all := slices.Clone(g.TemplatedPolicies)
 	for _, i := range g.ServiceIdentities {
@@ -128,7 +130,7 @@ func (g *Grants) templated() []TemplatedPolicy {
 	return all
 }
 
-// HasService reports whether the grants have the identity of that service.
+// HasService reports whether the grants include the identity of the named service.
 func (g *Grants) HasService(name string) bool {
 	return slices.ContainsFunc(g.templated(), func(p TemplatedPolicy) bool {
 		return p.TemplateName == serviceTemplate && strings.EqualFold(p.TemplateVariables.Name, name)
@@ -158,11 +160,11 @@ func (g *Grants) compile() error {
 	return nil
 }
 
-// A Link points to a policy or a role. A write may give either field. Once it is
-// stored, only the ID counts.
+// A Link refers to a policy or a role. A write may set either field. In a stored link,
+// only the ID is authoritative.
 type Link struct{ ID, Name string }
 
-// linkTarget is a row that a Link can point to.
+// linkTarget is a row that a Link can refer to.
 type linkTarget interface {
 	*Policy | *Role
 	Row
@@ -172,7 +174,7 @@ type linkTarget interface {
 func (p *Policy) link() Link { return Link{p.ID, p.Name} }
 func (r *Role) link() Link   { return Link{r.ID, r.Name} }
 
-// completeLinks returns the links with both fields, each once.
+// completeLinks returns the links with both fields set and duplicates removed.
 func completeLinks[R linkTarget](s *State, links []Link) (complete []Link, _ error) {
 	for _, l := range links {
 		row := Get[R](s, l.ID, nil)
@@ -189,8 +191,8 @@ func completeLinks[R linkTarget](s *State, links []Link) (complete []Link, _ err
 	return complete, nil
 }
 
-// CurrentLinks returns stored links with today's names, and without those to
-// what was deleted.
+// CurrentLinks returns stored links with their current names, omitting links to deleted
+// rows.
 func CurrentLinks[R linkTarget](s *State, links []Link) (current []Link) {
 	for _, l := range links {
 		if row := Get[R](s, l.ID, nil); row != nil {

@@ -8,19 +8,19 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// Copy says what a secondary datacenter has copied from the primary one.
+// Copy describes what a secondary datacenter has replicated from the primary.
 type Copy struct {
-	Index  uint64 // of the primary's state; 0: the copy is not complete, and must not decide
-	Tokens bool   // it has the global tokens too
+	Index  uint64 // the primary's index; 0 if the copy is incomplete and must not be used
+	Tokens bool   // global tokens are replicated too
 }
 
-// An Export is the rows that the primary datacenter shares.
+// An Export holds the rows that the primary datacenter replicates.
 type Export struct {
 	Copy
 	Rows []Object
 }
 
-// Export returns the policies and roles, and the global tokens if asked for.
+// Export returns the policies and roles, plus the global tokens if tokens is true.
 func (s *State) Export(tokens bool, w *radix.Waiter) Export {
 	e := Export{Copy: Copy{max(s.Index, 1), tokens}}
 	for _, r := range s.rows.All(rowPrefix, w) {
@@ -36,21 +36,21 @@ func (s *State) Export(tokens bool, w *radix.Waiter) Export {
 	return e
 }
 
-// NextCopy returns a command that brings s nearer to an export, and whether it
-// is the last one. It compares contents, so it does not matter if the primary
-// has been restored.
+// NextCopy returns the next command for bringing s up to date with an export, and
+// whether it is the last one. It compares row contents rather than indexes, so it also
+// works after the primary has been restored.
 //
-// Half of a change may grant more than the old and the new state both do. So
-// all commands but the last mark the copy as not complete.
+// A partially applied change may grant more than either the old or the new state. All
+// commands but the last therefore mark the copy as incomplete.
 func (s *State) NextCopy(e Export) (c Command, last bool) {
 	c = Command{Op: OpCopy, After: s.Copied}
-	size, exported := 0, map[string]bool{} // by key: an update may spell the ID in another case
+	size, exported := 0, map[string]bool{} // by key, because an update may change the ID's case
 	for _, o := range e.Rows {
 		exported[RefOf(o.Row).key()] = true
 		if old := find[Row](s, RefOf(o.Row).key(), nil); old != nil && bytes.Equal(old.stamp().Hash, o.Row.stamp().Hash) {
 			continue
 		}
-		data, _ := json.Marshal(o) // it came as JSON
+		data, _ := json.Marshal(o) // cannot fail, because o was decoded from JSON
 		if c.Put, size = append(c.Put, o), size+len(data); size > MaxRow {
 			return c, false
 		}
@@ -66,16 +66,18 @@ func (s *State) NextCopy(e Export) (c Command, last bool) {
 	return c, true
 }
 
-// A Loss is what copying an export would do to the rows that are not built in.
+// A Loss counts the rows, other than built-in ones, that replicating an export would
+// delete and retain.
 type Loss struct {
 	Deleted, Remaining int
-	// Unrelated means that the export does not continue the history that was copied so
-	// far: the primary was rebuilt, and the copy may be the only one left.
+	// Unrelated means that the export does not continue the history replicated so far.
+	// The primary was rebuilt, so this may be the only remaining copy of the rows.
 	Unrelated bool
 }
 
-// LossBy compares s with an export. Within one history the index never decreases, not
-// even by a restore, and at least the replication token is in both sets of tokens.
+// LossBy returns the Loss that replicating e would cause. Within one history, the index
+// never decreases, even after a restore, and both sets of tokens contain at least the
+// replication token.
 func (s *State) LossBy(e Export) (l Loss) {
 	exported := map[string]bool{}
 	for _, o := range e.Rows {
@@ -95,11 +97,11 @@ func (s *State) LossBy(e Export) (l Loss) {
 	return l
 }
 
-// copy applies an OpCopy, unless another one came in between: a late
-// command of a former leader would bring deleted tokens back.
+// copy applies an OpCopy, unless another one was applied after c was computed. A
+// delayed command from a former leader would resurrect deleted tokens.
 func (t *txn) copy(c Command) error {
 	if c.After != t.Copied {
-		return errors.New("tokens or policies have changed while they were compared")
+		return errors.New("tokens or policies changed while they were being compared")
 	}
 	for _, o := range c.Put {
 		primaryHash := o.Row.stamp().Hash

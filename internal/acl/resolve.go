@@ -9,14 +9,14 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// An Identity is a token with all rules that it has in one datacenter.
+// An Identity is a token together with all rules that apply to it in one datacenter.
 type Identity struct {
-	Token *Token // nil if it is not known
+	Token *Token // nil if the token is unknown
 	Rules []*Ruleset
 }
 
-// Resolve returns the identity that a secret has in a datacenter, or ErrNotFound.
-// w, which may be nil, fires when the identity changes.
+// Resolve returns the identity of a secret in a datacenter, or ErrNotFound. If w is not
+// nil, it fires when the identity changes.
 func (s *State) Resolve(secret, datacenter string, now time.Time, w *radix.Waiter) (Identity, error) {
 	t := s.BySecret(secret, w)
 	switch {
@@ -28,7 +28,7 @@ func (s *State) Resolve(secret, datacenter string, now time.Time, w *radix.Waite
 	return Identity{t, s.RulesOf(t, datacenter, w)}, nil
 }
 
-// RulesOf returns the rules that a token has in a datacenter.
+// RulesOf returns the rules that apply to a token in a datacenter.
 func (s *State) RulesOf(t *Token, datacenter string, w *radix.Waiter) (sets []*Ruleset) {
 	add := func(scoped scopedRules) {
 		isTarget := func(dc string) bool { return strings.EqualFold(dc, datacenter) }
@@ -55,11 +55,11 @@ func (s *State) RulesOf(t *Token, datacenter string, w *radix.Waiter) (sets []*R
 	return sets
 }
 
-// maxExamined is how many tokens ShadowWarningsFor examines.
+// maxExamined limits how many tokens ShadowWarningsFor examines.
 const maxExamined = 256
 
-// ShadowWarningsFor returns the [Surprises] of a row that was written: of a token, of
-// a role, and of the tokens that have a role or a policy.
+// ShadowWarningsFor returns the [ShadowWarnings] for a row that was just written. It
+// examines the token or role itself, and the tokens that use the role or policy.
 func (s *State) ShadowWarningsFor(ref Ref, datacenter string) (warnings []string) {
 	var tokens []*Token
 	switch r := find[Row](s, ref.key(), nil).(type) {
@@ -77,7 +77,7 @@ func (s *State) ShadowWarningsFor(ref Ref, datacenter string) (warnings []string
 	return slices.Compact(warnings)
 }
 
-// HasLink reports whether one of the links has that ID.
+// HasLink reports whether any of the links has the given ID.
 func HasLink(links []Link, id string) bool {
 	return slices.ContainsFunc(links, func(l Link) bool { return strings.EqualFold(l.ID, id) })
 }

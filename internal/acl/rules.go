@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// A Resource is a kind of thing that rules protect.
+// A Resource is a category of objects that rules protect.
 type Resource string
 
-// The resources. Rules for Agent and Session name a node. Rules for ACL, Keyring
-// and Operator name nothing.
+// The resources. Rules for Agent and Session match a node name. Rules for ACL, Keyring
+// and Operator take no name.
 const (
 	ACL      Resource = "acl"
 	Agent    Resource = "agent"
@@ -25,18 +25,17 @@ const (
 	Session  Resource = "session"
 )
 
-// resources are all that a rule may name. The last three belong to Consul's
-// service mesh. Policies from there have them, and nothing here asks for them.
+// resources lists every resource that a rule may name. The last three belong to
+// Consul's service mesh. They are accepted in policies from Consul, but never checked.
 var resources = []Resource{ACL, Agent, Event, Key, Keyring, Node, Operator, Query, Service, Session, "identity", "mesh", "peering"}
 
-// named reports whether there are many things of this kind, each with a name.
+// named reports whether rules for r take a name.
 func (r Resource) named() bool {
 	return r != ACL && r != Keyring && r != Operator && r != "mesh" && r != "peering"
 }
 
-// fold returns a name in the form in which it is compared. The catalog ignores
-// letter case, so its rules must too: a rule that denies the service "db" would
-// otherwise let "DB" in.
+// fold normalizes a name for comparison. The catalog is case-insensitive, so its rules
+// must be too. Otherwise a rule that denies the service "db" would allow "DB".
 func (r Resource) fold(name string) string {
 	if r == Key || r == Event {
 		return name
@@ -44,18 +43,18 @@ func (r Resource) fold(name string) string {
 	return strings.ToLower(name)
 }
 
-// Read returns the question whether the thing with this name may be read.
+// Read returns a request to read the named resource.
 func (r Resource) Read(name string) Request { return Request{Resource: r, Access: Read, Name: name} }
 
-// Write returns the question whether the thing with this name may be changed.
+// Write returns a request to write the named resource.
 func (r Resource) Write(name string) Request {
 	return Request{Resource: r, Access: Write, Name: name}
 }
 
-// Access is what a rule grants. Each level includes those before it.
+// Access is the level of access that a rule grants. Each level includes the lower ones.
 type Access uint8
 
-// The levels. Only keys have List.
+// The access levels. List applies only to keys.
 const (
 	Deny Access = iota
 	Read
@@ -67,21 +66,22 @@ var accessNames = []string{"deny", "read", "list", "write"}
 
 func (a Access) String() string { return accessNames[a] }
 
-// overrides reports whether a wins over b when both are given for the same label.
+// overrides reports whether a takes precedence over b when both are given for the same
+// label.
 func (a Access) overrides(b Access) bool { return b != Deny && (a == Deny || a > b) }
 
-// A Label says what a rule is about.
+// A Label specifies which resources a rule matches.
 type Label struct {
 	Resource Resource
-	Prefix   bool // it is about all names that begin with Name
+	Prefix   bool // match all names with the prefix Name
 	Name     string
 }
 
-// A Rule grants access to what its label covers.
+// A Rule grants access to the resources that its label matches.
 type Rule struct {
 	Label
 	Access Access
-	From   string // where it stands, such as `policy "app"`
+	From   string // the rule's source, such as `policy "app"`
 }
 
 func (r *Rule) String() string {
@@ -95,19 +95,19 @@ func (r *Rule) String() string {
 	return fmt.Sprintf("%s = %v of %s", label, r.Access, r.From)
 }
 
-// A Ruleset is the parsed text of one policy. It never changes.
+// A Ruleset is the parsed text of one policy. It is immutable.
 type Ruleset struct {
 	From, Text string
 	// Ignored describes the parts that Consul accepts and that have no effect. Agents
 	// below level 4 cannot parse them.
 	Ignored []string `json:"-"`
 
-	rules         []*Rule // in the order of the text
+	rules         []*Rule // in source order
 	byLabel       map[Label]*Rule
-	prefixLengths []int // of the prefixes, sorted, each once
+	prefixLengths []int // sorted, without duplicates
 }
 
-// add adds a rule while the text is parsed.
+// add adds a rule during parsing.
 func (s *Ruleset) add(l Label, a Access) {
 	l.Name = l.Resource.fold(l.Name)
 	if old := s.byLabel[l]; old != nil {
@@ -139,7 +139,7 @@ func (s *Ruleset) bestMatch(l Label) *Rule {
 	return nil
 }
 
-// UnmarshalJSON parses the text that another agent has sent.
+// UnmarshalJSON decodes a Ruleset sent by another agent and parses its text.
 func (s *Ruleset) UnmarshalJSON(b []byte) error {
 	var sent struct{ From, Text string }
 	if err := json.Unmarshal(b, &sent); err != nil {

@@ -8,7 +8,8 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// Save writes the state as frames of JSON. Package state gives the format its version.
+// Save writes the state as a sequence of JSON frames. Package state versions the
+// format.
 //
 //	| Header | Object | Object | ... | null |
 func (s *State) Save(w io.Writer) (err error) {
@@ -29,7 +30,7 @@ func (s *State) Save(w io.Writer) (err error) {
 	return err
 }
 
-// Load reads what Save wrote.
+// Load reads a state written by Save.
 func Load(src io.Reader) (*State, error) {
 	readFrame := func(v any) error {
 		data, err := wire.ReadFrame(src, nil, 2*MaxRow)
@@ -65,7 +66,8 @@ func (s *State) Restore(index uint64, saved *State) (*State, Notifier) {
 	return &next, replacedState{s}
 }
 
-// replacedState wakes all who wait on a state.
+// replacedState is a Notifier that wakes all watchers of a state that has been
+// replaced. The zero value does nothing.
 type replacedState struct{ *State }
 
 func (a replacedState) Notify() { a.WakeAll() }

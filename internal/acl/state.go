@@ -12,30 +12,30 @@ type Row interface {
 	Kind() Kind // works on a nil pointer too
 	id() string
 	stamp() *Stamp
-	indexKeys() []string   // the other keys under which it is found
-	validate(*State) error // checks a row that a user writes, and completes it
-	compile() error        // parses its rules
+	indexKeys() []string   // the row's secondary index keys
+	validate(*State) error // checks a user-supplied row and fills in derived fields
+	compile() error        // parses the row's rules
 }
 
 // Kind names the type of a Row.
 type Kind string
 
-// A Stamp is what the store adds to each row.
+// A Stamp is the metadata that the store adds to each row.
 type Stamp struct {
-	Hash        []byte // of everything else in the row
+	Hash        []byte // hash of the row's other fields
 	CreateIndex uint64
 	ModifyIndex uint64
 }
 
 func (s *Stamp) stamp() *Stamp { return s }
 
-// A Ref names a row.
+// A Ref identifies a row.
 type Ref struct {
 	Kind Kind
 	ID   string
 }
 
-// RefOf returns the name of a row.
+// RefOf returns the Ref that identifies r.
 func RefOf(r Row) Ref { return Ref{r.Kind(), r.id()} }
 
 func (r Ref) key() string { return rowPrefix + string(r.Kind) + "/" + strings.ToLower(r.ID) }
@@ -44,8 +44,8 @@ const rowPrefix = "row/"
 
 func nameKey(k Kind, name string) string { return "name/" + string(k) + "/" + strings.ToLower(name) }
 
-// State is all rows at one moment. It never changes. One tree has each row under
-// its ID and under its aliases:
+// State is an immutable snapshot of all rows. A single tree stores each row under its
+// ID and under its secondary index keys:
 //
 //	row/policy/ID      name/policy/NAME
 //	row/token/ID       secret/DIGEST       expires/TIME/ID
@@ -54,16 +54,16 @@ type State struct {
 	rows radix.Tree[Row]
 }
 
-// Header is what a State has beside its rows.
+// Header is the metadata of a State.
 type Header struct {
-	Index     uint64 // of the last change; 0: there was none
-	Bootstrap uint64 // the index of the last bootstrap; 0: there was none
-	First     string // the accessor of the token that it made
-	Copy      Copy   // what a secondary datacenter has of the primary one
-	Copied    uint64 // the index of the last OpCopy
+	Index     uint64 // index of the last change; 0 if none
+	Bootstrap uint64 // index of the last bootstrap; 0 if none
+	First     string // accessor ID of the token created by that bootstrap
+	Copy      Copy   // replication progress, in a secondary datacenter
+	Copied    uint64 // index of the last OpCopy
 }
 
-// builtIns are in every new State.
+// builtIns are the rows in every new State.
 var builtIns = func() []Row {
 	rows := []Row{
 		&Policy{ID: ManagementID, Name: "global-management", Description: "May read and write everything", Rules: Everything(Write)},
@@ -78,7 +78,7 @@ var builtIns = func() []Row {
 	return rows
 }()
 
-// New returns a state that has only what is built in.
+// New returns a state that contains only the built-in rows.
 func New() *State {
 	t := (&State{rows: radix.New[Row]()}).begin()
 	for _, r := range builtIns {
@@ -87,10 +87,10 @@ func New() *State {
 	return t.commit()
 }
 
-// Used reports whether the state was ever changed. s may be nil.
+// Used reports whether the state has ever been modified. s may be nil.
 func (s *State) Used() bool { return s != nil && s.Index > 0 }
 
-// WakeAll wakes all who wait for a change of s, when another state has replaced it.
+// WakeAll wakes all watchers of s. Call it when another state has replaced s.
 func (s *State) WakeAll() {
 	if s != nil {
 		s.rows.WakeAll()
@@ -103,13 +103,13 @@ func find[R Row](s *State, key string, w *radix.Waiter) R {
 	return r
 }
 
-// Get returns the row with that ID, or nil. Here and below, w may be nil; it
-// fires when the answer changes.
+// Get returns the row with the given ID, or nil. In this and the following functions, w
+// may be nil. If it is not, it fires when the result changes.
 func Get[R Row](s *State, id string, w *radix.Waiter) (r R) {
 	return find[R](s, Ref{r.Kind(), id}.key(), w)
 }
 
-// Named returns the policy or role with that name, or nil.
+// Named returns the policy or role with the given name, or nil.
 func Named[R Row](s *State, name string, w *radix.Waiter) (r R) {
 	return find[R](s, nameKey(r.Kind(), name), w)
 }
@@ -123,15 +123,15 @@ func All[R Row](s *State, w *radix.Waiter) (all []R) {
 	return all
 }
 
-// BySecret returns the token with that secret, even if it has expired, or nil.
+// BySecret returns the token with the given secret, or nil. The token may have expired.
 func (s *State) BySecret(secret string, w *radix.Waiter) *Token {
 	return find[*Token](s, secretKey(secret), w)
 }
 
-// maxExpired is how many expired tokens one command deletes.
+// maxExpired limits how many expired tokens one command deletes.
 const maxExpired = 1024
 
-// Expired returns some of the tokens whose time is over.
+// Expired returns up to maxExpired tokens that have expired.
 func (s *State) Expired(now time.Time) (refs []Ref) {
 	for _, r := range s.rows.All(expiryPrefix, nil) {
 		if !r.(*Token).Expired(now) || len(refs) == maxExpired {
@@ -142,7 +142,7 @@ func (s *State) Expired(now time.Time) (refs []Ref) {
 	return refs
 }
 
-// txn makes the next State.
+// A txn builds the next State.
 type txn struct {
 	Header
 	rows radix.Txn[Row]
@@ -165,7 +165,7 @@ func (t *txn) remove(ref Ref) {
 		return
 	}
 	for _, key := range old.indexKeys() {
-		if holder, _ := t.rows.Get(key); holder == old { // in a copy, another row may have taken the name first
+		if holder, _ := t.rows.Get(key); holder == old { // during replication, another row may already have the name
 			t.rows.Delete(key)
 		}
 	}

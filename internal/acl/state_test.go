@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// apply sends a command through its encoding, as the log does.
+// apply encodes and decodes a command, as the log does, and applies it.
 func apply(s *State, c Command) (*State, error) {
 	b, err := AppendCommand(nil, c)
 	if err == nil {
@@ -57,18 +57,18 @@ func TestSaveLoadRoundTrip(t *testing.T) {
 	before := encodeState(t, exampleState(t))
 	s, err := Load(bytes.NewReader(before))
 	if err != nil || !bytes.Equal(encodeState(t, s), before) {
-		t.Fatalf("another state was loaded: %v", err)
+		t.Fatalf("loaded state differs from the saved state; error: %v", err)
 	}
 	for dc, want := range map[string][2]bool{"dc1": {true, false}, "dc2": {false, true}} {
 		id, err := s.Resolve("s", dc, noon, nil)
 		caller := Caller{Identity: id}
 		if got := [2]bool{caller.May(Key.Write("a")), caller.May(Node.Write("n1"))}; err != nil || got != want {
-			t.Errorf("in %s it may write keys and its node: %v, %v", dc, got, err)
+			t.Errorf("%s: wrong write permissions for [key node]: got %v, %v", dc, got, err)
 		}
 	}
 	for n := 0; n < len(before); n += 97 {
 		if _, err := Load(bytes.NewReader(before[:n])); err == nil {
-			t.Fatalf("the first %d bytes are taken for a state", n)
+			t.Fatalf("Load of a state truncated to %d bytes succeeded, want an error", n)
 		}
 	}
 }
@@ -76,30 +76,30 @@ func TestSaveLoadRoundTrip(t *testing.T) {
 func TestTokenExpiresAtExpirationTime(t *testing.T) {
 	s, expiry := exampleState(t), noon.Add(time.Hour)
 	if _, err := s.Resolve("s", "dc1", expiry.Add(-1), nil); err != nil || s.Expired(expiry.Add(-1)) != nil {
-		t.Errorf("it has ended early: %v", err)
+		t.Errorf("token expired early: %v", err)
 	}
 	if _, err := s.Resolve("s", "dc1", expiry, nil); !errors.Is(err, ErrNotFound) {
-		t.Errorf("at its end: %v", err)
+		t.Errorf("Resolve at the expiration time = %v, want ErrNotFound", err)
 	}
 	if s = mustApply(t, s, Command{Op: OpDelete, Delete: s.Expired(expiry)}); s.BySecret("s", nil) != nil || s.Expired(expiry) != nil {
-		t.Error("it is not deleted")
+		t.Error("expired token was not deleted")
 	}
 }
 
 func TestDeletingAuthMethodDeletesItsRulesAndTokens(t *testing.T) {
 	s := mustApply(t, exampleState(t), Command{Op: OpDelete, Delete: []Ref{RefOf(&AuthMethod{Name: "ci"})}})
 	if s.BySecret("local", nil) != nil || All[*BindingRule](s, nil) != nil || s.BySecret("s", nil) == nil {
-		t.Errorf("left: %s", encodeState(t, s))
+		t.Errorf("want only the method's rules and tokens deleted; state: %s", encodeState(t, s))
 	}
 }
 
 func TestRestoreNeverReopensBootstrap(t *testing.T) {
 	current := exampleState(t)
 	if s, _ := current.Restore(1000, New()); s != current {
-		t.Error("a backup without tokens has replaced them")
+		t.Error("backup without tokens replaced the existing tokens")
 	}
 	if s, _ := New().Restore(1000, current); s.BySecret("s", nil) == nil || s.Bootstrap == 0 || s.Index != 1000 {
-		t.Errorf("restored: %+v", s.Header)
+		t.Errorf("restored header = %+v, want the backup's tokens and bootstrap at index 1000", s.Header)
 	}
 }
 
@@ -111,28 +111,28 @@ func TestCopyIsUsableOnlyWhenComplete(t *testing.T) {
 			var c Command
 			c, last = secondary.NextCopy(primary.Export(true, nil))
 			if secondary = mustApply(t, secondary, c); (secondary.Copy.Index == primary.Index) != last || secondary.Copy.Tokens != last {
-				t.Fatalf("step %d: %+v", steps, secondary.Copy)
+				t.Fatalf("step %d: Copy = %+v, want it set only by the last command", steps, secondary.Copy)
 			}
 		}
 		return steps
 	}
 	staleCmd, _ := secondary.NextCopy(primary.Export(true, nil))
 	if replicate(); secondary.BySecret("s", nil) == nil || secondary.BySecret("local", nil) != nil {
-		t.Error("a global token is not copied, or a local one is")
+		t.Error("want the global token replicated and the local token not replicated")
 	}
 	primary = mustApply(t, primary, Command{Op: OpDelete, Delete: []Ref{{"token", "t"}, {"policy", "p"}}}, Put(OpCreate, &Policy{ID: "q", Name: "keys"}))
 	for i := range 3 {
 		primary = mustApply(t, primary, Put(OpCreate, &Policy{ID: fmt.Sprint(i), Name: fmt.Sprint(i), Description: strings.Repeat("x", MaxRow/2)}))
 	}
 	if steps := replicate(); steps != 2 || secondary.BySecret("s", nil) != nil || secondary.BySecret("here", nil) == nil || Named[*Policy](secondary, "keys", nil).ID != "q" {
-		t.Errorf("after %d steps the copy differs", steps)
+		t.Errorf("replication took %d steps, want 2 and a matching copy", steps)
 	}
 	primary = mustApply(t, primary, Put(OpUpdate, &Policy{ID: "Q", Name: "keys"}), Put(OpUpdate, &Role{ID: "R", Name: "app"}))
 	if replicate(); Get[*Policy](secondary, "q", nil) == nil {
-		t.Error("an update by an ID in capitals deletes the copy")
+		t.Error("update with an uppercase ID deleted the replicated policy")
 	}
 	if _, err := apply(secondary, staleCmd); err == nil {
-		t.Error("the late command of a former leader brings a deleted token back")
+		t.Error("stale command from a former leader was applied, want an error")
 	}
 }
 
@@ -146,13 +146,13 @@ func TestCacheKeepsNewestResultAndIgnoresUnknownSecrets(t *testing.T) {
 		c.Put(DigestOf(fmt.Sprint(i)), Identity{}, 6)
 	}
 	if id, age := c.Get(known, 7); id.Token != nil || age != 2 {
-		t.Errorf("the deleted token is %v, %v old", id.Token, age)
+		t.Errorf("Get(deleted token) = %v with age %v, want nil with age 2ns", id.Token, age)
 	}
 	for i := range MaxCached {
 		c.Put(DigestOf(fmt.Sprint(i)), token, 8)
 	}
 	if _, age := c.Get(known, 9); age != UnknownAge || len(c.entries) != MaxCached {
-		t.Errorf("%d entries, and the oldest is %v old", len(c.entries), age)
+		t.Errorf("cache has %d entries and the oldest has age %v, want MaxCached entries and the oldest evicted", len(c.entries), age)
 	}
 }
 
@@ -170,7 +170,7 @@ func FuzzCommand(f *testing.F) {
 		}
 		if next, _, err := s.Apply(1000, c); err == nil {
 			if _, err := Load(bytes.NewReader(encodeState(t, next))); err != nil {
-				t.Fatalf("a state that cannot be loaded: %v", err)
+				t.Fatalf("command produced a state that cannot be loaded: %v", err)
 			}
 		}
 	})
@@ -180,7 +180,7 @@ func FuzzLoad(f *testing.F) {
 	f.Add(encodeState(f, exampleState(f)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if s, err := Load(bytes.NewReader(b)); err == nil && Get[*Policy](s, ManagementID, nil) == nil {
-			t.Fatal("a state without the built-in policy")
+			t.Fatal("loaded state lacks the built-in management policy")
 		}
 	})
 }

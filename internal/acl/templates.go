@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// A Template makes the rules for a common purpose.
+// A Template generates the rules for a common use case.
 type Template struct {
 	TemplateName string
-	Schema       string // of its variables, as a JSON schema; "" if it has none
+	Schema       string // JSON schema of the variables; "" if there are none
 	Template     string
 	Description  string
 }
@@ -29,35 +29,35 @@ func formatRule(keyword, name string, a Access) string {
 
 func ruleForAll(r Resource, a Access) string { return formatRule(string(r)+"_prefix", "", a) }
 
-// Templates are all templates, sorted by name.
+// Templates lists all templates, sorted by name.
 var Templates = []Template{
 	{"builtin/api-gateway", nameSchema, "mesh = \"read\"\n" + ruleForAll(Node, Read) + ruleForAll(Service, Read) + formatRule("service", nameVariable, Write),
-		"Registers a gateway and finds all services."},
+		"Allows registering a gateway and discovering all services."},
 	{"builtin/dns", "", ruleForAll(Node, Read) + ruleForAll(Service, Read) + ruleForAll(Query, Read),
-		"Answers DNS questions about all nodes, services and prepared queries."},
+		"Allows DNS queries for all nodes, services and prepared queries."},
 	{nodeTemplate, nameSchema, formatRule("node", nameVariable, Write) + ruleForAll(Service, Read),
-		"Keeps the node of an agent in the catalog."},
+		"Allows an agent to register its node in the catalog."},
 	{"builtin/nomad-client", "", ruleForAll(Agent, Read) + ruleForAll(Node, Read) + ruleForAll(Service, Write) + ruleForAll(Key, Read),
-		"Serves a client of Nomad."},
+		"Grants the permissions that a Nomad client needs."},
 	{"builtin/nomad-server", "", "acl = \"write\"\n" + ruleForAll(Agent, Read) + ruleForAll(Node, Read) + ruleForAll(Service, Write),
-		"Serves a server of Nomad."},
+		"Grants the permissions that a Nomad server needs."},
 	{serviceTemplate, nameSchema, formatRule("service", nameVariable, Write) + formatRule("service", nameVariable+"-sidecar-proxy", Write) + ruleForAll(Service, Read) + ruleForAll(Node, Read),
-		"Registers one service and finds all others."},
+		"Allows registering one service and discovering all others."},
 	{"builtin/workload-identity", nameSchema, formatRule("identity", nameVariable, Write),
-		"Belongs to Consul's service mesh, and grants nothing here."},
+		"Used by Consul's service mesh. Grants nothing in Praetor."},
 }
 
-// FindTemplate returns the template with that name.
+// FindTemplate returns the template with the given name.
 func FindTemplate(name string) (Template, error) {
 	i := slices.IndexFunc(Templates, func(t Template) bool { return t.TemplateName == name })
 	if i < 0 {
-		return Template{}, fmt.Errorf("Invalid templated policy Name: %.100q; 'praetor acl templated-policy list' shows them", name)
+		return Template{}, fmt.Errorf("Invalid templated policy Name: %.100q; run 'praetor acl templated-policy list' to see the valid names", name)
 	}
 	return Templates[i], nil
 }
 
-// identityName has no character that means something in a rule. A name may come
-// from the claims of somebody who logs in.
+// identityName matches names without any character that is special in a rule. This
+// prevents injection, because a name may come from the claims of a login.
 var identityName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_.-]{0,254}[A-Za-z0-9])?$`)
 
 // Render returns the template's rules for a name.
@@ -68,7 +68,7 @@ func (t Template) Render(name string) (string, error) {
 	return strings.ReplaceAll(t.Template, nameVariable, name), nil
 }
 
-// Everything returns rules that grant one level on all resources.
+// Everything returns rules that grant access a to all resources.
 func Everything(a Access) string {
 	var b strings.Builder
 	for _, r := range resources {
@@ -81,7 +81,8 @@ func Everything(a Access) string {
 	return b.String()
 }
 
-// Recovery returns the identity of acl.tokens.agent_recovery, which needs no server.
+// Recovery returns the identity of acl.tokens.agent_recovery, which works without a
+// server.
 func Recovery(node string) Identity {
 	s := &Ruleset{From: "acl.tokens.agent_recovery", byLabel: map[Label]*Rule{}}
 	s.add(Label{Agent, false, node}, Write)

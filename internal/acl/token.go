@@ -10,38 +10,38 @@ import (
 	"time"
 )
 
-// reservedPrefix is how the IDs of built-in things begin.
+// reservedPrefix is the prefix of the IDs of built-in rows.
 const reservedPrefix = "00000000-0000-0000-0000-0000000000"
 
 func isBuiltIn(id string) bool { return strings.HasPrefix(id, reservedPrefix) }
 
-// The anonymous token is that of requests without a token.
+// The anonymous token is used for requests that have no token.
 const (
 	AnonymousID     = reservedPrefix + "02"
 	anonymousSecret = "anonymous"
 )
 
-// A Token gives rights to whoever knows its secret.
+// A Token grants permissions to anyone who knows its secret.
 type Token struct {
-	AccessorID  string // its public name
+	AccessorID  string // the token's public identifier
 	SecretID    string
 	Description string
 	Grants
 	Roles          []Link    `json:",omitempty"`
-	Local          bool      // it counts only in the datacenter that made it
-	AuthMethod     string    `json:",omitempty"` // of the login that made it
+	Local          bool      // valid only in the datacenter that created it
+	AuthMethod     string    `json:",omitempty"` // the auth method that created it, if any
 	ExpirationTime time.Time `json:",omitzero"`
 	CreateTime     time.Time
 	Stamp
 }
 
-// Management returns a token that may do everything.
+// Management returns a token with all permissions.
 func Management(accessor, secret, description string, now time.Time) *Token {
 	return &Token{AccessorID: accessor, SecretID: secret, Description: description, CreateTime: now,
 		Grants: Grants{Policies: []Link{{ID: ManagementID}}}}
 }
 
-// Expired reports whether the token's time is over.
+// Expired reports whether the token has expired.
 func (t *Token) Expired(now time.Time) bool {
 	return !t.ExpirationTime.IsZero() && !now.Before(t.ExpirationTime)
 }
@@ -58,13 +58,14 @@ func (t *Token) indexKeys() []string {
 	return keys
 }
 
-// expiryPrefix is the prefix under which tokens are sorted by their end.
+// expiryPrefix is the key prefix of the index that sorts tokens by expiration time.
 const expiryPrefix = "expires/"
 
-// A Digest stands for a secret in tables.
+// A Digest is the hash of a secret, used as a lookup key in place of the secret.
 type Digest [sha256.Size]byte
 
-// DigestOf returns the digest of a secret. "" is the anonymous token's.
+// DigestOf returns the digest of a secret. An empty secret stands for the anonymous
+// token.
 func DigestOf(secret string) Digest { return sha256.Sum256([]byte(cmp.Or(secret, anonymousSecret))) }
 
 func secretKey(secret string) string {
@@ -105,7 +106,8 @@ func (t *Token) validateNew(s *State) error {
 	return nil
 }
 
-// inherit takes over what an update cannot change. The update may leave it out.
+// inherit copies the immutable fields from old. An update may omit them but must not
+// change them.
 func (t *Token) inherit(old *Token) error {
 	switch {
 	case t.SecretID != "" && DigestOf(t.SecretID) != DigestOf(old.SecretID):

@@ -6,29 +6,31 @@ import (
 	"time"
 )
 
-// DownPolicy says what an agent does when it cannot find out what a token may do now.
+// DownPolicy determines what an agent does when it cannot resolve a token's current
+// permissions.
 type DownPolicy string
 
 // The down policies.
 const (
-	DownExtend DownPolicy = "extend-cache" // go on with what was known last
-	DownAsync  DownPolicy = "async-cache"  // the same, and never wait for a known token
-	DownDeny   DownPolicy = "deny"         // refuse
-	DownAllow  DownPolicy = "allow"        // go on, and let unknown tokens do all but change access control
+	DownExtend DownPolicy = "extend-cache" // keep using the cached permissions
+	DownAsync  DownPolicy = "async-cache"  // like DownExtend, and never block on a cached token
+	DownDeny   DownPolicy = "deny"         // reject the request
+	DownAllow  DownPolicy = "allow"        // like DownExtend, and allow unknown tokens everything except ACL changes
 )
 
-// Trust says for how long an agent acts on what it knows of a token.
+// Trust determines how long an agent relies on cached token permissions.
 type Trust struct {
 	TTL  time.Duration
 	Down DownPolicy
 }
 
-// UnknownAge is the age of a server's state from its start until it has caught up.
+// UnknownAge is the age of a server's state between startup and catching up with the
+// leader.
 const UnknownAge time.Duration = math.MaxInt64
 
-// Accepts reports whether knowledge of that age may decide when nothing newer
-// can be had. A server that has restarted never may: it begins at its last
-// snapshot, which can have tokens that the same server has already refused.
+// Accepts reports whether token data of the given age may be used when nothing newer is
+// available. It is always false for UnknownAge: a restarted server starts from its last
+// snapshot, which may contain tokens that the same server has already rejected.
 func (t Trust) Accepts(age time.Duration) bool {
 	if age == UnknownAge {
 		return false
@@ -36,18 +38,19 @@ func (t Trust) Accepts(age time.Duration) bool {
 	return age <= t.TTL || t.Down != DownDeny
 }
 
-// AllowsUnknown returns the default policy for a token of which nothing is known.
+// AllowsUnknown returns the default policy for a token that cannot be resolved and is
+// not cached.
 func (t Trust) AllowsUnknown(allowByDefault bool) bool {
 	return t.Down == DownAllow || t.Down != DownDeny && allowByDefault
 }
 
-// MaxCached is how many tokens a Cache keeps. The least recently used one goes first.
+// MaxCached is the capacity of a Cache. The least recently used token is evicted first.
 const MaxCached = 8192
 
-// A Cache keeps what servers have said about tokens. The zero value is empty.
+// A Cache stores tokens that servers have resolved. The zero value is an empty cache.
 type Cache struct {
 	entries map[Digest]*list.Element
-	order   list.List // of *cached, the most recently used first
+	order   list.List // of *cacheEntry, most recently used first
 }
 
 type cacheEntry struct {
@@ -56,11 +59,12 @@ type cacheEntry struct {
 	validAt time.Duration
 }
 
-// Put keeps an answer. at is when it was certainly true: when the question was
-// sent, not when the answer came.
+// Put stores the result of resolving a secret. at is a time when the result was known
+// to be valid: when the request was sent, not when the response arrived.
 //
-// An identity without a token says that there is none. It is kept only in the
-// place of a token that was known, so that guessing pushes nothing out.
+// An identity without a token means that the token does not exist. Such a result is
+// stored only if it replaces a cached token, so that guessing secrets cannot evict
+// entries.
 func (c *Cache) Put(secret Digest, id Identity, at time.Duration) {
 	if e := c.entries[secret]; e != nil {
 		if old := e.Value.(*cacheEntry); at >= old.validAt || id.Token == nil {
@@ -80,7 +84,7 @@ func (c *Cache) Put(secret Digest, id Identity, at time.Duration) {
 	c.entries[secret] = c.order.PushFront(&cacheEntry{secret, id, at})
 }
 
-// Get returns the last answer about a secret and its age. Without one, the age
+// Get returns the cached identity for a secret and its age. If there is none, the age
 // is UnknownAge.
 func (c *Cache) Get(secret Digest, now time.Duration) (Identity, time.Duration) {
 	e := c.entries[secret]

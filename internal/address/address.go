@@ -1,15 +1,16 @@
-// Package address selects the addresses at which a client reaches a node or a
-// service instance. DNS and the HTTP API both use it, so that they agree.
+// Package address selects the addresses at which a client reaches a node or a service
+// instance. DNS and the HTTP API share it so that their results agree.
 //
 // The selection has two steps:
 //
-//  1. The main address is the registered one. For a client that uses WAN
-//     addresses, the tag "wan" replaces it.
-//  2. The tags lan_ipv4 and lan_ipv6, or wan_ipv4 and wan_ipv6, replace the main
-//     address in its own family, and add an address in the other.
+//  1. The main address is the registered one. For a client that uses WAN addresses, the
+//     address tagged "wan" replaces it.
+//  2. The tags lan_ipv4 and lan_ipv6, or wan_ipv4 and wan_ipv6, override the main
+//     address if they are in the same IP family, and otherwise add an address in the
+//     other family.
 //
-// A tag without a port keeps the port of the step before. As in Consul, the tag
-// "lan" is only informational.
+// A tagged address without a port inherits the port from the previous step. As in
+// Consul, the "lan" tag is informational only.
 package address
 
 import (
@@ -19,12 +20,12 @@ import (
 	"praetor/catalog"
 )
 
-// A Set is where a node or an instance is reached. A node's ports are 0.
+// A Set holds the addresses of a node or service instance. For a node, the ports are 0.
 type Set struct {
-	// Main is for an answer with room for one address. It may be a host name,
-	// or "" for a service that uses its node's address.
+	// Main is the address to use when a response has room for only one. It may be a
+	// host name, or "" for a service that uses its node's address.
 	Main catalog.ServiceAddress
-	// IPs are the IPv4 and the IPv6 address. Either may be invalid.
+	// IPs holds the IPv4 and IPv6 addresses, in that order. Either may be invalid.
 	IPs [2]netip.AddrPort
 }
 
@@ -37,19 +38,20 @@ var (
 	wanTags = [2]string{"wan_ipv4", "wan_ipv6"}
 )
 
-// OfNode returns the addresses of a node with this registered address and these
-// tagged ones. wan says whether the client uses WAN addresses.
+// OfNode returns the addresses of a node, given its registered and tagged addresses.
+// wan is true if the client uses WAN addresses.
 func OfNode(registered string, tagged map[string]string, wan bool) Set {
 	return choose(catalog.ServiceAddress{Address: registered}, wan, func(tag string) catalog.ServiceAddress {
 		return catalog.ServiceAddress{Address: tagged[tag]}
 	})
 }
 
-// OfService is OfNode for a service, without regard to its node.
+// OfService is like OfNode but for a service. It ignores the service's node.
 func OfService(registered string, port int, tagged map[string]catalog.ServiceAddress, wan bool) Set {
 	return choose(catalog.ServiceAddress{Address: registered, Port: port}, wan, func(tag string) catalog.ServiceAddress {
-		// Agents copy the registered address into the family tags, some even if
-		// the service has a "wan" address. Such a copy must not override it.
+		// Agents copy the registered address into the family tags, and some do so even
+		// if the service has a "wan" address. Such a copy must not override the "wan"
+		// address.
 		if a := tagged[tag]; tag == "wan" || a.Address != registered {
 			return a
 		}
@@ -72,7 +74,7 @@ func (s Set) OnNode(node Set) Set {
 	return s
 }
 
-// choose is the selection that the package comment describes.
+// choose implements the selection described in the package comment.
 func choose(registered catalog.ServiceAddress, wan bool, tagged func(string) catalog.ServiceAddress) Set {
 	base := registered
 	if wan {
@@ -89,7 +91,8 @@ func choose(registered catalog.ServiceAddress, wan bool, tagged func(string) cat
 		if wan {
 			a = tagged(wanTags[family])
 		}
-		// Without a separate WAN address, the LAN is reachable from everywhere.
+		// Without a separate WAN address, assume that the LAN address is reachable from
+		// everywhere.
 		if a.Address == "" && base.Address == registered.Address {
 			a = tagged(lanTags[family])
 		}
@@ -106,9 +109,10 @@ func choose(registered catalog.ServiceAddress, wan bool, tagged func(string) cat
 	return s
 }
 
-// parseIP returns an IP address and its index in Set.IPs, or -1 for other text.
+// parseIP parses an IP address and returns it with its index in Set.IPs. The index is
+// -1 if text is not an IP address.
 func parseIP(text string) (ip netip.Addr, family int) {
-	if text == "" { // the usual case; an error would allocate
+	if text == "" { // common case; avoid allocating an error
 		return ip, -1
 	}
 	ip, err := netip.ParseAddr(text)

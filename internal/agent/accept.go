@@ -16,17 +16,19 @@ import (
 
 var _ api.DatacenterBindings = (*datacenters)(nil)
 
-// namesTimeout is how long the list of datacenters waits for a server that is joining.
+// namesTimeout is how long a request for the datacenter list waits for this server to
+// join the WAN pool.
 const namesTimeout = 2 * time.Second
 
-// AwaitNames implements api.DatacenterBindings. It fails only if there is a sign of
-// other servers that know more: a new datacenter must work before it meets any.
+// AwaitNames implements api.DatacenterBindings. It fails only if there is evidence that
+// other servers know of more datacenters, because a new datacenter must work before it
+// has contacted any other.
 func (d *datacenters) AwaitNames(ctx context.Context) error {
 	if d.Await(ctx, namesTimeout, func(dir *wan.Directory) bool { return !dir.Joining }) {
 		return nil
 	}
 	if d.binder.needsFirstSync() || d.binder.hadPeers && len(d.pool.Members()) == 1 {
-		return errors.New("list the datacenters: this server has not joined the WAN pool yet; try again, or ask another server")
+		return errors.New("list datacenters: this server has not joined the WAN pool yet; retry, or use another server")
 	}
 	return nil
 }
@@ -62,8 +64,8 @@ func apiCluster(id roster.Identity, servers []wan.Server) api.DatacenterCluster 
 	return c
 }
 
-// collect collects the bindings and candidates of all servers. Candidates that only
-// other servers knew take a second round.
+// collect gathers the bindings and candidates of all servers. It runs a second round if
+// the first one revealed peers that only other servers knew about.
 func (b *binder) collect(ctx context.Context) {
 	var before, after []wan.Peer
 	b.datacenters.View(func(d *wan.Directory) { before = d.Peers(true) })
@@ -81,9 +83,9 @@ func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.A
 	case b == nil:
 		return r, errNoWAN
 	case strings.EqualFold(name, b.cfg.Node.Datacenter):
-		return r, api.Invalidf("A datacenter cannot accept itself: ask a server of another datacenter than %q", name)
+		return r, api.Invalidf("A datacenter cannot accept itself: send this request to a server outside %q", name)
 	case b.federation.left.Load():
-		return r, api.Invalidf("This datacenter has left the WAN pool: ask a server of another one, or run 'praetor join -wan ADDRESS' first")
+		return r, api.Invalidf("This datacenter has left the WAN pool: use a server in another datacenter, or run 'praetor join -wan ADDRESS' first")
 	}
 	b.collect(ctx)
 	l := wan.Listing{Binding: wan.Binding{Name: name}}
@@ -95,7 +97,7 @@ func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.A
 	})
 	running := d.runningServers(ctx, l.Binding)
 	chosen := wan.Candidate{Identity: l.Identity, Servers: l.Servers}
-	// An operator who repeats the command learns which servers still lack the change.
+	// Repeating the command only reports which servers still lack the change.
 	if repeated := l.Version > 0 && len(running) > 0 && (cluster == formatClusterID(l.Cluster) || cluster == "" && len(l.Candidates) == 0); !repeated {
 		if chosen, err = chooseCandidate(l, cluster, running); err != nil {
 			return r, err
@@ -118,9 +120,10 @@ func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.A
 	return r, nil
 }
 
-// runningServers returns the servers of a bound cluster that respond. Gossip cannot tell: it
-// takes a minute to notice a failure, and never does if a successor with the same name
-// and address acknowledges its probes.
+// runningServers returns the servers of a bound cluster that respond to a direct probe.
+// Gossip is not reliable enough for this: it takes a minute to detect a failure, and
+// never detects one if a replacement with the same name and address acknowledges the
+// probes.
 func (d *datacenters) runningServers(ctx context.Context, b wan.Binding) []string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), exchangeTimeout)
 	defer cancel()
@@ -137,7 +140,8 @@ func (d *datacenters) runningServers(ctx context.Context, b wan.Binding) []strin
 	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
-// chooseCandidate returns the candidate to accept, or an error that says what to do first.
+// chooseCandidate returns the candidate to accept, or an error that tells the operator
+// what to do first.
 func chooseCandidate(l wan.Listing, cluster string, running []string) (none wan.Candidate, err error) {
 	var descriptions []string
 	for _, k := range l.Candidates {
@@ -151,9 +155,9 @@ func chooseCandidate(l wan.Listing, cluster string, running []string) (none wan.
 		return none, api.Invalidf("Datacenter %q belongs to cluster %s, which is still running: %s. To replace it, stop these servers first",
 			l.Name, formatClusterID(l.Cluster), strings.Join(running, ", "))
 	case len(l.Candidates) == 0:
-		return none, api.Invalidf("No cluster waits to be accepted as %q. Wait until the new one has a leader, run 'praetor join -wan ADDRESS' here with the address of one of its servers, and then repeat this command", l.Name)
+		return none, api.Invalidf("No cluster is waiting to be accepted as %q. Wait until the new cluster has a leader, run 'praetor join -wan ADDRESS' here with the address of one of its servers, and then repeat this command", l.Name)
 	case i < 0, cluster == "" && len(l.Candidates) > 1:
-		return none, api.Invalidf("These clusters wait to be accepted as %q: %s. Select one with -cluster (?cluster= in HTTP)", l.Name, strings.Join(descriptions, "; "))
+		return none, api.Invalidf("These clusters are waiting to be accepted as %q: %s. Select one with -cluster (?cluster= in the HTTP API)", l.Name, strings.Join(descriptions, "; "))
 	case l.Candidates[i].Cluster == l.Cluster:
 		return none, api.Invalidf("Datacenter %q was not rebuilt: %v", l.Name, wan.ErrMissedRecovery)
 	}

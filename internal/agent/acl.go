@@ -16,12 +16,12 @@ import (
 
 // Files in the data directory that only the agent's user may read.
 const (
-	fileTokens         = "acl-tokens.json"  // the agent's tokens that were set over HTTP
-	fileBootstrapToken = "management.token" // with -secure, the secret of the first token
+	fileTokens         = "acl-tokens.json"  // agent tokens that were set over HTTP
+	fileBootstrapToken = "management.token" // the bootstrap token's secret, with -secure
 )
 
-// buildAccess creates the agent's tokens and, if it may check tokens, its guard.
-// An agent without access control still sends its tokens to the servers.
+// buildAccess creates the ACL guard if the agent may need to check tokens. An agent
+// without access control still sends its own tokens to the servers.
 func (a *Agent) buildAccess() error {
 	c := a.cfg.ACL
 	if !c.Enabled && !a.adoptsACLs() {
@@ -51,9 +51,10 @@ func (a *Agent) buildAccess() error {
 	return nil
 }
 
-// checkGossipKey looks at the ports between agents. Who can speak Raft needs no token.
+// checkGossipKey complains if ACLs are enabled without a gossip key. Raft traffic needs
+// no token, so unprotected ports would bypass the ACLs.
 func (a *Agent) checkGossipKey() error {
-	const problem = "without a gossip key, whoever reaches the ports between agents can become a server and read all tokens: give each agent the same -encrypt=$(praetor keygen)"
+	const problem = "without a gossip key, anyone who can reach the gossip and server ports can become a server and read all tokens; start every agent with the same -encrypt=$(praetor keygen)"
 	switch {
 	case a.guard.Encrypts() || !a.cfg.ACL.Enabled:
 	case a.cfg.ACL.Secure && !a.cfg.Addresses.Bind.IsLoopback():
@@ -73,13 +74,13 @@ func (a *Agent) loadTokens() error {
 			err = a.tokens.Restore(saved)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("read %s: %w; remove it, and set the agent's tokens again", path, err)
+			return fmt.Errorf("read %s: %w; remove the file and set the agent's tokens again", path, err)
 		}
 	}
 	err := a.tokens.Configure(a.cfg.ACL.Tokens)
 	for purpose, secret := range a.cfg.ACL.Tokens {
 		if secret != "" && a.tokens.For(purpose).Secret != secret {
-			a.log.Warn("acl: a token that was set over HTTP counts instead of the configured one", "token", purpose, "file", a.data.file(fileTokens))
+			a.log.Warn("acl: a token set through the HTTP API overrides the configured token", "token", purpose, "file", a.data.file(fileTokens))
 		}
 	}
 	a.tokens.Changed = func() { a.services.SyncNow() }
@@ -96,14 +97,14 @@ func (a *Agent) saveBootstrapToken(secret string) error {
 		path = filepath.Join(dir, fileBootstrapToken)
 	}
 	if err := durable.Replace(path, []byte(secret+"\n")); err != nil {
-		return fmt.Errorf("keep the first token: %w", err)
+		return fmt.Errorf("save bootstrap token: %w", err)
 	}
-	a.log.Info("acl: the first token may do everything; use it with CONSUL_HTTP_TOKEN_FILE", "file", path)
+	a.log.Info("acl: saved the bootstrap token, which has all permissions; use it with CONSUL_HTTP_TOKEN_FILE", "file", path)
 	return nil
 }
 
-// agentToken returns the token with which this agent keeps its node in the
-// catalog. A server has the whole catalog in its hands, so it needs none.
+// agentToken returns the token that this agent uses to sync its node to the catalog. A
+// server already holds the whole catalog, so it needs no configured token.
 func (a *Agent) agentToken() access.Credential {
 	if a.server != nil && a.access != nil {
 		return access.Credential{Secret: a.access.InternalSecret}
@@ -111,7 +112,7 @@ func (a *Agent) agentToken() access.Credential {
 	return a.tokens.For(access.Agent)
 }
 
-// InternalToken returns a secret with which this process may read the agent's metrics.
+// InternalToken returns a secret that allows this process to read the agent's metrics.
 func (a *Agent) InternalToken() string {
 	if a.access == nil {
 		return ""
@@ -119,7 +120,7 @@ func (a *Agent) InternalToken() string {
 	return a.access.InternalSecret
 }
 
-// withUserTokens is what the HTTP ports do about tokens before h.
+// withUserTokens wraps h with the token handling for the user-facing HTTP ports.
 func (a *Agent) withUserTokens(h http.Handler) http.Handler {
 	return a.tokens.ForUsers(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if a.checksTokens() {
@@ -129,7 +130,7 @@ func (a *Agent) withUserTokens(h http.Handler) http.Handler {
 	}))
 }
 
-// authorizeProfile returns an error unless a request may see the profiles of Go.
+// authorizeProfile returns an error unless r may read the pprof profiles.
 func (a *Agent) authorizeProfile(r *http.Request) error {
 	if !a.checksTokens() {
 		return nil

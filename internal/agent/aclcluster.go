@@ -17,15 +17,17 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// guardedCluster holds what agents ask for themselves, for their services and
-// for DNS, to the same rules as the HTTP API. The token is in the context. It
-// does not embed the open cluster, so that a new method cannot be forgotten.
+// guardedCluster applies the same ACL rules as the HTTP API to the requests that agents
+// make on their own behalf, for service sync and DNS. The token is carried in the
+// context. The inner cluster is not embedded, so that a new method cannot bypass the
+// checks by accident.
 type guardedCluster struct {
 	inner transport.Cluster
 	guard *access.Guard
 }
 
-// writeCaller returns who writes, by the newest tokens. It is nil for this server itself.
+// writeCaller resolves the caller of a write against up-to-date tokens. It returns nil
+// if the caller is this server itself.
 func (g guardedCluster) writeCaller(ctx context.Context) (*acl.Caller, error) {
 	if acl.DigestOf(access.FromContext(ctx).Secret) == acl.DigestOf(g.guard.InternalSecret) {
 		return nil, nil
@@ -40,7 +42,7 @@ func (g guardedCluster) readCaller(ctx context.Context) (*acl.Caller, error) {
 	return g.guard.Caller(ctx, access.FromContext(ctx), nil)
 }
 
-// filterVisible returns a new list of the elements for which sees is true.
+// filterVisible returns a new slice of the elements for which visible returns true.
 func filterVisible[T any](list []T, visible func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return !visible(x) })
 }
@@ -62,7 +64,8 @@ func (g guardedCluster) Write(ctx context.Context, cmd []byte) (state.Result, er
 	return g.inner.Write(ctx, cmd)
 }
 
-// authorizeCommand checks a command of an agent. Agents only register and deregister.
+// authorizeCommand checks a command sent by an agent. Agents may only register and
+// deregister.
 func authorizeCommand(caller *acl.Caller, cat *catalog.State, cmd []byte) error {
 	if kind, payload, err := state.SplitCommand(cmd, state.FirstLevel); err == nil && kind == state.KindCatalog {
 		switch c, err := catalog.DecodeCommand(payload); {
@@ -76,10 +79,11 @@ func authorizeCommand(caller *acl.Caller, cat *catalog.State, cmd []byte) error 
 			return caller.RequireDeregister(cat, c.Deregistration)
 		}
 	}
-	return fmt.Errorf("%w: agents do not send this command", acl.ErrDenied)
+	return fmt.Errorf("%w: agents may not send this command", acl.ErrDenied)
 }
 
-// mayForceLeave reports whether the node has failed and the caller may force it to leave.
+// mayForceLeave reports whether the node has failed and the caller may force it to
+// leave.
 func mayForceLeave(caller *acl.Caller, cat *catalog.State, node string) bool {
 	h := cat.Check(node, catalog.SerfHealth)
 	return h != nil && h.Status == catalog.Critical && caller.May(acl.Operator.Write(""))
@@ -146,20 +150,20 @@ func (g guardedCluster) ByAddress(ctx context.Context, dc string, ip netip.Addr)
 }
 
 func (g guardedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.Asker) (*dns.QueryAnswer, error) {
-	q, _, _ := g.guard.Store.View().Catalog.Resolve(name, nil) // its errors come again below
+	q, _, _ := g.guard.Store.View().Catalog.Resolve(name, nil) // Query below reports the same errors
 	ctx = access.FromContext(ctx).ForQuery(q).NewContext(ctx)
 	caller, err := g.readCaller(ctx)
 	if err != nil {
 		return nil, err
 	}
 	a, err := g.inner.Query(ctx, rng, dc, name, source)
-	if a != nil && a.Execution.Datacenter == "" { // another datacenter has applied its own rules
+	if a != nil && a.Execution.Datacenter == "" { // a remote datacenter applies its own rules
 		a.Execution.Instances = filterVisible(a.Execution.Instances, caller.SeesInstance)
 	}
 	return a, err
 }
 
-// dnsWithToken gives each DNS question the agent's token for DNS.
+// dnsWithToken attaches the agent's DNS token to every lookup.
 type dnsWithToken struct {
 	dns.Source
 	tokens *access.Tokens

@@ -11,7 +11,8 @@ import (
 	"praetor/kv"
 )
 
-// The server port takes commands for the log from agents. It is no way around the rules.
+// Agents can submit Raft commands through the server port, which must not let them
+// bypass ACLs.
 func TestAgentCommandsAreAuthorized(t *testing.T) {
 	rules, _ := acl.Parse("p", `node "own" { policy = "write" }`)
 	caller := &acl.Caller{Identity: acl.Identity{Token: &acl.Token{}, Rules: []*acl.Ruleset{rules}}}
@@ -28,7 +29,7 @@ func TestAgentCommandsAreAuthorized(t *testing.T) {
 		state.CatalogCommand(catalog.Command{Op: catalog.OpDeleteQuery, QueryID: "q"}),
 	} {
 		if err := authorizeCommand(caller, catalog.New(), cmd); !errors.Is(err, acl.ErrDenied) {
-			t.Errorf("command %d: %v", i, err)
+			t.Errorf("command %d: error = %v, want ErrDenied", i, err)
 		}
 	}
 }

@@ -15,28 +15,30 @@ import (
 	"praetor/internal/state"
 )
 
-// An agent that is started with weaker ACL settings than its cluster must not open
-// the cluster. So servers gossip their mode, and the strictest one counts:
+// An agent started with weaker ACL settings than its cluster must not expose the
+// cluster. Servers therefore gossip their ACL mode, and the strictest mode wins:
 //
 //	this agent              a server has deny        otherwise
 //	default_policy allow    denies by default        as configured
 //	client, no ACL setting  checks tokens, denies    checks nothing
-//	server, ACLs off        serves nothing           see aclMode.unguarded
+//	server, ACLs off        serves nothing           see Agent.checkACLMode
 //
-// A failed server counts until it is removed, or a crash would open the cluster.
+// A failed server still counts until it is removed. Otherwise a crash could expose the
+// cluster.
 const tagACL = "acl"
 
-// aclUnset is the tagACL of a server that has lost its ACL settings. It says nothing
-// about the cluster.
+// aclUnset is the tagACL value of a server that has lost its ACL settings. It implies
+// nothing about the cluster's mode.
 const aclUnset = "unset"
 
-// fileACLInUse, in a server's data directory, records that its cluster checks tokens.
+// fileACLInUse is the file in a server's data directory that records that the cluster
+// checks tokens.
 const fileACLInUse = "acl-in-use"
 
 // aclMode is what an agent knows about its cluster's access control.
 type aclMode struct {
-	startedEmpty bool        // the server had no log at its start
-	inUse        atomic.Bool // fileACLInUse exists
+	startedEmpty bool        // the server started without a log
+	inUse        atomic.Bool // the value stored in fileACLInUse
 }
 
 // aclTag returns this agent's value of tagACL.
@@ -53,23 +55,24 @@ func (a *Agent) aclTag() string {
 // serversDeny reports whether another server has default_policy deny.
 func (a *Agent) serversDeny() bool { return a.peers.get().ACL == aclDeny }
 
-// adoptsACLs reports whether this is a client agent that follows its servers, because
-// its configuration does not say whether to check tokens.
+// adoptsACLs reports whether this is a client agent that takes its ACL mode from the
+// servers, because its configuration neither enables nor disables ACLs.
 func (a *Agent) adoptsACLs() bool {
 	return !a.cfg.Server.Enabled && !a.cfg.ACL.Enabled && !a.cfg.ACL.Off
 }
 
-// checksTokens reports whether the agent's own endpoints need tokens now.
+// checksTokens reports whether the agent's own endpoints currently require tokens.
 func (a *Agent) checksTokens() bool { return a.cfg.ACL.Enabled || a.adoptsACLs() && a.serversDeny() }
 
 var (
-	errWeakerServer = errors.New("this server checks no tokens, but other servers have default_policy deny, so it serves nothing: start it with -secure or the acl settings of the others")
-	errACLsUnset    = errors.New("this cluster checks tokens, but this server was started without access control, so it serves nothing: start it with -secure or acl.enabled = true, or with acl.enabled = false if that is meant")
+	errWeakerServer = errors.New("this server rejects all requests because it has ACLs disabled while other servers have default_policy deny; start it with -secure or with the same acl settings as the other servers")
+	errACLsUnset    = errors.New("this server rejects all requests because it was started without access control in a cluster that checks tokens; start it with -secure or acl.enabled = true, or set acl.enabled = false if you intend to disable ACLs")
 )
 
-// checkACLMode returns an error if this server must serve nothing, because it checks no
-// tokens and its cluster does. Tokens alone do not show that: a cluster without
-// access control gets them by restoring the backup of another.
+// checkACLMode returns an error if this server must reject all requests because its
+// cluster checks tokens and it does not. Stored tokens alone do not prove that the
+// cluster checks them: a cluster without access control acquires tokens by restoring
+// another cluster's backup.
 func (a *Agent) checkACLMode() error {
 	switch {
 	case a.server == nil || a.cfg.ACL.Enabled:
@@ -82,15 +85,17 @@ func (a *Agent) checkACLMode() error {
 	return nil
 }
 
-// peersMayCheckTokens reports whether other servers check tokens. Those of older releases
-// do not say. A server that is new among them assumes it; one that was upgraded in
-// place has the settings that it had.
+// peersMayCheckTokens reports whether other servers may be checking tokens. Servers
+// running older releases do not advertise their mode. A new server that joins them
+// assumes that they check tokens, while a server that was upgraded in place relies on
+// its existing settings.
 func (a *Agent) peersMayCheckTokens() bool {
 	mode := a.peers.get().ACL
 	return mode >= aclAllow || mode == aclUnknown && a.aclMode.startedEmpty
 }
 
-// loadACLInUse reads fileACLInUse. Older releases left only the first token.
+// loadACLInUse reads fileACLInUse. Older releases did not write that file, so it falls
+// back to checking for the bootstrap token's file.
 func (a *Agent) loadACLInUse() error {
 	if a.data == nil || !a.cfg.Server.Enabled {
 		return nil
@@ -114,8 +119,9 @@ func (a *Agent) storeACLInUse(inUse bool) error {
 	return durable.Replace(a.data.file(fileACLInUse), []byte(strconv.FormatBool(inUse)+"\n"))
 }
 
-// watchACLs records that the cluster checks tokens, and logs while this server serves
-// nothing for that reason. It ends with ctx.
+// watchACLs records on disk that the cluster checks tokens, and logs an error
+// periodically while checkACLMode fails. It returns when ctx is canceled, if not
+// before.
 func (a *serverAgent) watchACLs(ctx context.Context) {
 	var lastLogged time.Time
 	for recorded := a.cfg.ACL.Off; ; {
@@ -136,8 +142,8 @@ func (a *serverAgent) watchACLs(ctx context.Context) {
 	}
 }
 
-// withACLModeCheck rejects users' requests while unguarded returns an error. The
-// status routes need no token in any case.
+// withACLModeCheck rejects user requests while checkACLMode returns an error. The
+// status routes are exempt because they never require a token.
 func (a *Agent) withACLModeCheck(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := a.checkACLMode(); err != nil && !strings.HasPrefix(a.routes.Resolve(r), "/v1/status/") {
@@ -148,7 +154,7 @@ func (a *Agent) withACLModeCheck(h http.Handler) http.Handler {
 	})
 }
 
-// aclModeStore fails all reads while unguarded returns an error.
+// aclModeStore fails all reads while checkACLMode returns an error.
 type aclModeStore struct {
 	*driver
 	checkACLMode func() error
@@ -156,5 +162,5 @@ type aclModeStore struct {
 
 // Barrier implements state.Replica.
 func (u aclModeStore) Barrier(ctx context.Context, mode state.ReadMode) error {
-	return cmp.Or(u.driver.Barrier(ctx, mode), u.checkACLMode()) // in this order: catching up may bring tokens
+	return cmp.Or(u.driver.Barrier(ctx, mode), u.checkACLMode()) // order matters: catching up may add tokens
 }

@@ -32,19 +32,20 @@ import (
 // Options are the settings of an agent.
 type Options struct {
 	Config  *config.Config
-	Version string // shown to other agents and in the API
+	Version string // reported to other agents and in the API
 	Log     *slog.Logger
-	// Reload reads the configuration again, for SIGHUP and /v1/agent/reload. It
-	// is nil if the agent has no configuration files.
+	// Reload rereads the configuration, for SIGHUP and /v1/agent/reload. It is nil if
+	// the agent has no configuration files.
 	Reload func() (*config.Config, []string, error)
-	// Reloaded, if it is not nil, gets the configuration in force after each reload that
-	// was not rejected. It applies what the agent does not own, such as the log level.
+	// Reloaded, if not nil, is called with the effective configuration after each
+	// accepted reload. It applies settings that the agent does not own, such as the log
+	// level.
 	Reloaded func(*config.Config)
-	// Listener, if it is not nil, is one more listener for the HTTP API.
+	// Listener, if not nil, is an additional listener for the HTTP API.
 	Listener net.Listener
 
-	// The remaining fields replace the outside world, so that tests can run an
-	// unmodified agent under injected faults. The zero values select the system's.
+	// The remaining fields replace the environment, so that tests can run an unmodified
+	// agent under injected faults. Zero values select the real system.
 
 	Network network.Network // opens every socket and resolves every name
 	Rand    entropy.Source  // provides every random number, except inside crypto/tls
@@ -57,18 +58,18 @@ func (opts *Options) setDefaults() {
 	}
 }
 
-// Agent is one running agent. Start starts it, and Stop stops it.
+// Agent is a running agent. Create one with Start and shut it down with Stop.
 type Agent struct {
-	// Exactly one of these is set. It holds the parts that only that role has.
+	// Exactly one of these is set. It holds the role-specific components.
 	server *serverAgent
 	client *clientAgent
 
-	cfg       *config.Config // as of the start; see current
+	cfg       *config.Config // the startup configuration; see currentConfig
 	opts      Options
 	log       *slog.Logger
-	logStream *telemetry.LogStream // lets clients listen to log
+	logStream *telemetry.LogStream // streams the log to HTTP clients
 	id        string
-	data      *dataDir      // nil if nothing is kept on disk
+	data      *dataDir      // nil if nothing is stored on disk
 	guard     *gossip.Guard // encrypts gossip
 	trust     *trust.Policy // encrypts everything else
 	lan       *gossip.Pool
@@ -78,10 +79,10 @@ type Agent struct {
 
 	events  *telemetry.EventLog
 	cluster transport.Cluster
-	lookups *lookup.Source // in all datacenters
-	api     http.Handler   // for users
-	routes  *api.API       // behind api
-	fatal   chan error     // receives the error that ends the agent
+	lookups *lookup.Source // DNS lookups in any datacenter
+	api     http.Handler   // serves user requests
+	routes  *api.API       // wrapped by api
+	fatal   chan error     // receives the error that stops the agent
 
 	tokens  *access.Tokens
 	access  *access.Guard // nil if the agent never checks tokens
@@ -91,7 +92,7 @@ type Agent struct {
 	reloading slowlock.Mutex                // held while the configuration changes
 	reloaded  atomic.Pointer[config.Config] // nil until the first reload
 
-	leaving   chan struct{} // closed when the agent has left on a request over HTTP
+	leaving   chan struct{} // closed after a leave requested over HTTP
 	leaveOnce sync.Once
 
 	cancel context.CancelCauseFunc
@@ -100,7 +101,7 @@ type Agent struct {
 
 // role is the part of an agent that differs between servers and clients.
 type role interface {
-	// buildRole creates the LAN gossip pool and the path to the replicated state.
+	// buildRole creates the LAN gossip pool and sets up access to the replicated state.
 	buildRole(ctx context.Context, c loop.Clock, ls *listeners) error
 	// serveRole starts the role's goroutines, which run until ctx is canceled.
 	serveRole(ctx context.Context, ls *listeners)
@@ -116,8 +117,8 @@ func (a *Agent) role() role {
 // inWAN reports whether the agent is a server with a WAN gossip pool.
 func (a *Agent) inWAN() bool { return a.server != nil && a.server.wan != nil }
 
-// Start starts an agent, which runs until Stop. If it fails, it undoes
-// everything, and the error says what is wrong and what to do.
+// Start starts an agent, which runs until Stop is called. On failure, Start releases
+// everything it acquired and returns an error that says how to fix the problem.
 func Start(opts Options) (_ *Agent, err error) {
 	tuneGC()
 	opts.setDefaults()
@@ -164,14 +165,14 @@ func Start(opts Options) (_ *Agent, err error) {
 	return a, nil
 }
 
-// build creates the core, its driver, and everything that uses them. Nothing
-// runs yet.
+// build creates the core, its driver and the components that use them, without starting
+// any of them.
 func (a *Agent) build(ctx context.Context, ls *listeners) error {
 	c := loop.NewClock()
 	if err := a.role().buildRole(ctx, c, ls); err != nil {
 		return err
 	}
-	a.updatePeerSettings(nil) // the only server of a cluster has no peers to wait for
+	a.updatePeerSettings(nil) // a single-server cluster has no peers to wait for
 	if err := a.buildAccess(); err != nil {
 		return err
 	}
@@ -199,7 +200,7 @@ func (a *Agent) buildServices(ctx context.Context, c loop.Clock) (err error) {
 	return err
 }
 
-// serve starts everything that build has created.
+// serve starts the components that build created.
 func (a *Agent) serve(ctx context.Context, ls *listeners) {
 	a.spawn(func() { a.lan.Loop.Run(ctx) })
 	a.spawn(func() { a.lan.Run(ctx) })
@@ -225,8 +226,8 @@ func (a *Agent) spawn(f func()) {
 	go func() { defer a.tasks.Done(); f() }()
 }
 
-// buildAPI creates the HTTP API. A client agent that follows its servers' ACL mode
-// needs one with a guard and one without.
+// buildAPI creates the HTTP API. A client agent that adopts its servers' ACL mode needs
+// two instances, one with an ACL guard and one without.
 func (a *Agent) buildAPI(ctx context.Context) {
 	a.routes = a.newAPI(ctx, a.access)
 	a.api = a.routes
@@ -270,16 +271,17 @@ func (a *Agent) fail(err error) {
 	}
 }
 
-// Failed returns a channel that receives an error if the agent cannot go on.
+// Failed returns a channel that receives an error if the agent cannot continue.
 func (a *Agent) Failed() <-chan error { return a.fatal }
 
-// Leaving returns a channel that is closed once the agent has left because a
-// client asked it to.
+// Leaving returns a channel that is closed once the agent has left the cluster in
+// response to an HTTP request.
 func (a *Agent) Leaving() <-chan struct{} { return a.leaving }
 
-// LeaveRaft removes a server from the cluster, so that it may Leave. If the
-// other servers need it, Withdraw changes nothing and returns an error that
-// says why. It takes at most as long as patience. A client may always leave.
+// LeaveRaft removes a server from the Raft configuration so that it can Leave. If the
+// other servers still need this one, LeaveRaft changes nothing and returns an error
+// that explains why. It blocks for at most timeout. On a client it does nothing,
+// because a client may always leave.
 func (a *Agent) LeaveRaft(ctx context.Context, timeout time.Duration) error {
 	if a.server == nil {
 		return nil
@@ -287,16 +289,16 @@ func (a *Agent) LeaveRaft(ctx context.Context, timeout time.Duration) error {
 	return a.server.driver.leaveCluster(ctx, timeout)
 }
 
-// Leave tells the other members that this agent leaves. Call Withdraw before it
-// and Stop after it. Leave ends anti-entropy first: the leader removes this
-// node from the catalog, and the agent must not register it again.
+// Leave announces to the other members that this agent is leaving. Call LeaveRaft
+// before it and Stop after it. Leave stops anti-entropy first, because the leader
+// removes this node from the catalog and the agent must not register it again.
 func (a *Agent) Leave(ctx context.Context) error {
 	a.services.StopSync(ctx)
 	if a.inWAN() {
 		var wanLeave sync.WaitGroup
 		wanLeave.Go(func() {
 			if err := a.server.wan.Leave(ctx); err != nil {
-				a.log.Warn("agent: the other datacenters will take it for failed", "pool", "wan", "error", err)
+				a.log.Warn("agent: cannot announce the leave; other datacenters will consider this server failed", "pool", "wan", "error", err)
 			}
 		})
 		defer wanLeave.Wait()
@@ -304,13 +306,14 @@ func (a *Agent) Leave(ctx context.Context) error {
 	return a.lan.Leave(ctx)
 }
 
-// stopTimeout is how long Stop waits for requests to end.
+// stopTimeout is how long Stop waits for requests to finish.
 const stopTimeout = 3 * time.Second
 
-// Stop stops the agent. Everything that it has promised is on disk already.
-// Stop goes step by step. First, the agent accepts no new connections, so that
-// clients turn to another agent. Then a leader hands over to another server, so
-// that the writes under way can succeed. Then everything else ends.
+// Stop shuts the agent down. Every acknowledged write is already on disk.
+//
+// The agent first stops accepting connections, so that clients switch to another agent.
+// If it is the leader, it then transfers leadership, so that in-flight writes can
+// succeed. Finally it stops everything else.
 func (a *Agent) Stop() { a.stop(stopTimeout) }
 
 // Abort stops the agent without waiting for requests or for a new leader. To
@@ -343,7 +346,7 @@ func (a *Agent) stop(timeout time.Duration) {
 func (a *Agent) closeFiles() {
 	if a.server != nil && a.server.wal != nil {
 		if err := a.server.wal.Close(); err != nil && !errors.Is(err, wal.ErrClosed) {
-			a.log.Warn("log: close", "error", err)
+			a.log.Warn("log: cannot close the Raft log", "error", err)
 		}
 	}
 	a.data.close()

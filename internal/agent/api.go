@@ -49,7 +49,7 @@ func apiMember(m swim.Member) api.Member {
 		tags[k] = v
 	}
 	// Clients such as Nomad expect VERSION:REVISION. The gossiped tag has no colon,
-	// because agents of earlier releases use all of it as the version.
+	// because older releases treat the whole tag as the version.
 	if build, ok := tags[roster.TagBuild]; ok && !strings.Contains(build, ":") {
 		tags[roster.TagBuild] = build + ":"
 	}
@@ -67,10 +67,10 @@ func statusOf(s swim.State) api.MemberStatus {
 	case swim.Dead:
 		return api.MemberFailed
 	}
-	return api.MemberAlive // a suspect has not failed yet
+	return api.MemberAlive // a suspected member still counts as alive
 }
 
-// errNoWAN begins with the words by which clients recognize this error.
+// errNoWAN must keep its prefix, which clients match on.
 var errNoWAN = errors.New("WAN Federation is disabled: ports.serf_wan is -1 on this server")
 
 // checkWAN returns an error if this agent is not in the WAN pool.
@@ -81,7 +81,7 @@ func (h agentAPI) checkWAN() error {
 	case h.cfg.Server.Enabled:
 		return errNoWAN
 	}
-	return errors.New("only servers are in the WAN pool, and this agent is a client: ask a server, with -http-addr")
+	return errors.New("only servers are in the WAN pool, and this agent is a client; use -http-addr to select a server")
 }
 
 // Join implements api.Pool.
@@ -103,13 +103,12 @@ func (h agentAPI) LeaveWAN(ctx context.Context) error {
 	return h.server.federation.leave(context.WithoutCancel(ctx))
 }
 
-// Leave implements api.Pool. It goes on even if the client does not wait for
-// the answer. An agent that has left only half would be worse than one that has
-// left or stayed.
+// Leave implements api.Pool. It runs to completion even if the client disconnects,
+// because an interrupted leave is worse than either leaving or staying.
 func (h agentAPI) Leave(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
 	if err := h.LeaveRaft(ctx, server.LeaveTimeout); err != nil {
-		h.log.Warn("agent: does not leave", "error", err)
+		h.log.Warn("agent: cannot leave the cluster", "error", err)
 		return err
 	}
 	err := h.Agent.Leave(ctx)
@@ -129,8 +128,8 @@ func (h agentAPI) ForceLeave(ctx context.Context, name string, prune bool) error
 	}
 }
 
-// deregisterUnknownNode removes a node from the catalog that gossip does not know. Such a
-// node was gone before any of the present agents was started.
+// deregisterUnknownNode removes a failed node that gossip does not know from the
+// catalog. Such a node disappeared before any of the current agents started.
 func (h agentAPI) deregisterUnknownNode(ctx context.Context, name string) error {
 	v, err := h.cluster.Registered(ctx, name)
 	if err != nil {
@@ -139,11 +138,11 @@ func (h agentAPI) deregisterUnknownNode(ctx context.Context, name string) error 
 	failed := slices.ContainsFunc(v.Checks, func(c *catalog.Check) bool { return c.CheckID == catalog.SerfHealth && c.Status == catalog.Critical })
 	if v.Node == nil || !failed {
 		if !h.inWAN() && strings.Contains(name, ".") {
-			return api.Missingf("no member of the name %q is known here; for a server of another datacenter ask a server, with -http-addr", name)
+			return api.Missingf("no member named %q is known to this agent; to remove a server in another datacenter, use -http-addr to select a server", name)
 		}
-		return api.Missingf("no member of the name %q is known", name)
+		return api.Missingf("no member named %q is known", name)
 	}
-	h.log.Info("agent: takes a node out of the catalog, as it was asked to", "node", v.Node.Node)
+	h.log.Info("agent: removing node from the catalog after force-leave", "node", v.Node.Node)
 	return services.ResultError(h.cluster.Write(ctx, state.DeregisterCommand(catalog.Deregistration{Node: v.Node.Node})))
 }
 
@@ -176,10 +175,10 @@ func (h agentAPI) Fire(ctx context.Context, e api.UserEvent) (fired api.UserEven
 // Events implements api.Events.
 func (h agentAPI) Events() ([]api.UserEvent, <-chan struct{}) { return h.events.Newest() }
 
-// onUserEvent is called on the pool's loop for each user event of the group.
-// Whether an event is meant for this agent depends on its services, so it is
-// decided on their loop. If too much is waiting for that loop, the event is
-// lost. Events may also be lost in the network.
+// onUserEvent is called on the pool's loop for each user event in the pool. Whether an
+// event targets this agent depends on its services, so the filter runs on the services
+// loop. If that loop's queue is full, the event is dropped. Delivery is best effort
+// anyway, since the network may also lose events.
 func (a *Agent) onUserEvent(u swim.UserEvent) {
 	e := telemetry.UserEvent(u)
 	queued := a.services.TryServices(func(services []*catalog.Service) {
@@ -189,6 +188,6 @@ func (a *Agent) onUserEvent(u swim.UserEvent) {
 		}
 	})
 	if !queued {
-		a.log.Warn("event: lost, too much else is waiting", "event", e.Name, "id", e.ID)
+		a.log.Warn("event: dropped because the queue is full", "event", e.Name, "id", e.ID)
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"praetor/internal/state"
 )
 
-// initAutopilot stores the autopilot block when this server leads a cluster that has
-// no autopilot configuration, and returns once the cluster has one. Check-and-set
-// with index 0 keeps it from overwriting what an operator sets at the same time.
+// initAutopilot stores the autopilot block if this server leads a cluster that has no
+// autopilot configuration, and returns once the cluster has one. It uses check-and-set
+// with index 0 so that it cannot overwrite an operator's concurrent change.
 func (a *serverAgent) initAutopilot(ctx context.Context) {
 	initial := a.cfg.Autopilot.Stored()
 	for {

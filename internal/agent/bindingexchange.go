@@ -14,7 +14,7 @@ import (
 	"praetor/raft"
 )
 
-// run exchanges bindings until ctx ends.
+// run exchanges bindings in rounds until ctx is canceled.
 func (b *binder) run(ctx context.Context) {
 	for b.datacenters.Self().Cluster == 0 {
 		if !sleep(ctx, clusterPoll) {
@@ -22,9 +22,9 @@ func (b *binder) run(ctx context.Context) {
 		}
 	}
 	start, lastJoin := time.Now(), time.Time{}
-	unboundSince := map[string]time.Time{} // since when each name has been unbound
+	unboundSince := map[string]time.Time{}
 	for {
-		var unbound []string // seen before the round, so the round has asked about them
+		var unbound []string // read first, so that the round covers these names
 		b.datacenters.View(func(d *wan.Directory) { unbound = d.Unbound() })
 		r := b.runRound(ctx, false)
 		next := roundInterval
@@ -47,7 +47,7 @@ func (b *binder) run(ctx context.Context) {
 			}
 		})
 		b.ready.Store(true)
-		if time.Since(lastJoin) >= compareDelay && b.joinAbsent(ctx) { // a refused join asks for another round
+		if time.Since(lastJoin) >= compareDelay && b.joinAbsent(ctx) { // a rejected join triggers another round
 			lastJoin = time.Now()
 		}
 		select {
@@ -61,14 +61,14 @@ func (b *binder) run(ctx context.Context) {
 	}
 }
 
-// joinAbsent starts to join the servers that are known only from bindings. It reports
+// joinAbsent starts joining the servers that are known only from bindings. It reports
 // whether there are any.
 func (b *binder) joinAbsent(ctx context.Context) bool {
 	absent := b.datacenters.members((*wan.Directory).Absent)
 	for _, m := range absent {
 		b.spawn(func() {
 			if err := b.wan.JoinOne(ctx, m.Addr.String()); err != nil {
-				b.log.Debug("agent: a server of another datacenter is missing in the WAN pool", "pool", "wan", "member", m.Name, "error", err)
+				b.log.Debug("agent: cannot join a remote server that is missing from the WAN pool", "pool", "wan", "member", m.Name, "error", err)
 			}
 		})
 	}
@@ -77,14 +77,15 @@ func (b *binder) joinAbsent(ctx context.Context) bool {
 
 // roundResult is the outcome of one exchange with each server.
 type roundResult struct {
-	hasQuorum   bool            // at least half of the cluster's other voters have responded
-	peerJoined  bool            // one of the cluster's servers knows all datacenters
-	responded   map[string]bool // by name of each datacenter asked: whether a server has responded
-	unreachable []wan.Peer      // the servers that have not responded
-	legacy      []wan.Peer      // the servers that keep no bindings
+	hasQuorum   bool            // at least half of the cluster's other voters responded
+	peerJoined  bool            // a server in this cluster knows all datacenters
+	responded   map[string]bool // whether any server responded, by datacenter name
+	unreachable []wan.Peer      // servers that did not respond
+	legacy      []wan.Peer      // servers that do not support bindings
 }
 
-// otherUnreachable reports whether a datacenter other than the named one has not responded.
+// otherUnreachable reports whether any datacenter other than the named one failed to
+// respond.
 func (r roundResult) otherUnreachable(name string) bool {
 	for dc, responded := range r.responded {
 		if !responded && !strings.EqualFold(dc, name) {
@@ -94,7 +95,8 @@ func (r roundResult) otherUnreachable(name string) bool {
 	return false
 }
 
-// runRound exchanges bindings with all servers at once. For failed, see wan.Directory.Peers.
+// runRound exchanges bindings with all servers concurrently. If includeFailed is set,
+// it also contacts failed servers; see wan.Directory.Peers.
 func (b *binder) runRound(ctx context.Context, includeFailed bool) roundResult {
 	r := roundResult{responded: map[string]bool{}}
 	if b.federation.left.Load() {
@@ -138,7 +140,8 @@ func (b *binder) runRound(ctx context.Context, includeFailed bool) roundResult {
 	return r
 }
 
-// recordOutcome records how an exchange ended, and reports whether the server is running.
+// recordOutcome records the outcome of an exchange and reports whether the server is
+// running.
 func (r *roundResult) recordOutcome(p wan.Peer, err error) bool {
 	if errors.Is(err, transport.ErrNoBindings) {
 		r.legacy = append(r.legacy, p)
@@ -149,7 +152,8 @@ func (r *roundResult) recordOutcome(p wan.Peer, err error) bool {
 	return true
 }
 
-// applyRemote applies the outcome of an exchange with a server of another datacenter.
+// applyRemote applies the outcome of an exchange with a server in another datacenter to
+// d.
 func (r *roundResult) applyRemote(d *wan.Directory, p wan.Peer, m wan.Message, err error) {
 	running := r.recordOutcome(p, err)
 	r.responded[p.Datacenter] = r.responded[p.Datacenter] || running

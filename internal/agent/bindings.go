@@ -23,23 +23,23 @@ import (
 	"praetor/swim"
 )
 
-// binder stores a server's bindings of datacenter names to clusters, and exchanges
-// them with all other servers in rounds. Package wan has the rules.
+// binder stores a server's bindings of datacenter names to clusters and exchanges them
+// with all other servers in rounds. Package wan defines the rules.
 type binder struct {
 	*serverAgent
-	changed          chan struct{} // receives a value when a round is due
-	targetsResponded atomic.Bool   // all WAN join targets have answered
-	ready            atomic.Bool   // the bindings come from the file, or from a first round
-	hadPeers         bool          // the server had WAN peers before this start
+	changed          chan struct{} // signals that a round is due
+	targetsResponded atomic.Bool   // all WAN join targets have responded
+	ready            atomic.Bool   // the bindings were loaded, or the first round has finished
+	hadPeers         bool          // the server had WAN peers before it restarted
 
 	mu       slowlock.Mutex // held while the directory is changed and stored
 	stored   []wan.Binding  // the contents of the file
 	hasFile  bool
-	storeErr error           // of the last attempt to write the file
-	logged   map[string]bool // the conflicts that were reported and still exist
+	storeErr error           // result of the last attempt to write the file
+	logged   map[string]bool // conflicts that were logged and are still unresolved
 }
 
-// fileBindings is the file in the data directory that keeps a bindingsFile.
+// fileBindings is the file in the data directory that stores a bindingsFile.
 const fileBindings = "datacenters.json"
 
 type bindingsFile struct {
@@ -52,11 +52,12 @@ const bindingsFormat = 1
 const (
 	exchangeTimeout = 3 * time.Second
 	roundInterval   = time.Minute
-	roundRetry      = 5 * time.Second        // after a round that left something undone
-	roundGap        = 100 * time.Millisecond // at least, between two rounds
+	roundRetry      = 5 * time.Second        // delay after a round that left work unfinished
+	roundGap        = 100 * time.Millisecond // minimum time between rounds
 
-	// bindTimeout is how long a new name waits for a third datacenter that does not
-	// respond. joinTimeout is how long a server without a file waits to meet the others.
+	// bindTimeout is how long binding a new name waits for an unresponsive third
+	// datacenter. joinTimeout is how long a server without a bindings file waits to
+	// make contact with the other servers.
 	bindTimeout = 15 * time.Second
 	joinTimeout = 30 * time.Second
 )
@@ -68,11 +69,11 @@ func (a *serverAgent) newBinder(left bool) (*binder, error) {
 		text, err := os.ReadFile(a.data.file(fileBindings))
 		if err == nil {
 			if err = json.Unmarshal(text, &f); err == nil && f.Format != bindingsFormat {
-				err = fmt.Errorf("format %d is unknown", f.Format)
+				err = fmt.Errorf("unknown format %d", f.Format)
 			}
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("read which cluster has each datacenter's name from %s: %w; restore the file, or remove it and the server asks the other servers", a.data.file(fileBindings), err)
+			return nil, fmt.Errorf("read datacenter bindings from %s: %w; restore the file, or remove it to fetch the bindings from the other servers", a.data.file(fileBindings), err)
 		}
 		b.stored, b.hasFile = f.Bindings, err == nil
 		b.ready.Store(b.hasFile)
@@ -85,7 +86,8 @@ func (a *serverAgent) newBinder(left bool) (*binder, error) {
 	return b, nil
 }
 
-// serve makes the server port respond to exchanges. b is nil without a WAN pool.
+// serve registers the handler for binding exchanges on the server port. b is nil if
+// there is no WAN pool.
 func (b *binder) serve(port *transport.Port) {
 	if b == nil {
 		return
@@ -99,7 +101,7 @@ func (b *binder) serve(port *transport.Port) {
 	})
 }
 
-// requestRound asks for a round.
+// requestRound schedules a round without blocking.
 func (b *binder) requestRound() {
 	select {
 	case b.changed <- struct{}{}:
@@ -112,15 +114,16 @@ func (b *binder) onTargetsResponded() {
 	b.requestRound()
 }
 
-// needsFirstSync reports whether this server has yet to ask an existing cluster for its bindings.
+// needsFirstSync reports whether this server has yet to fetch the bindings from an
+// existing cluster.
 func (b *binder) needsFirstSync() bool {
 	return !b.ready.Load() && slices.ContainsFunc(b.lan.Members(), func(m swim.Member) bool { return m.ID != b.id && roster.AgentOf(m).Cluster != 0 })
 }
 
-// checkAdmission is the WAN pool's swim.Config Refuse.
+// checkAdmission is the WAN pool's swim.Config.Refuse callback.
 func (b *binder) checkAdmission(joining, members []swim.Member) (err error) {
 	if b.needsFirstSync() && !strings.EqualFold(roster.AgentOf(joining[0]).Datacenter, b.cfg.Node.Datacenter) {
-		return errors.New("this server has not learned yet which cluster has each datacenter's name")
+		return errors.New("this server has not yet learned which cluster owns each datacenter name")
 	}
 	b.datacenters.View(func(d *wan.Directory) {
 		if err = d.CheckAdmission(joining, members); d.TakeNewCandidate() {
@@ -130,7 +133,7 @@ func (b *binder) checkAdmission(joining, members []swim.Member) (err error) {
 	return err
 }
 
-// onConflict is the WAN pool's gossip.Events Conflict.
+// onConflict is the WAN pool's gossip.Events.Conflict callback.
 func (b *binder) onConflict(joining, holder swim.Member) {
 	b.datacenters.View(func(d *wan.Directory) {
 		if d.RecordConflict(joining.Addr, holder); d.TakeNewCandidate() {
@@ -139,8 +142,9 @@ func (b *binder) onConflict(joining, holder swim.Member) {
 	})
 }
 
-// explainJoinError adds to the error of a failed join why the other end refuses this cluster,
-// if it says so. It does that in its next round.
+// explainJoinError extends the error of a failed join with the reason why the remote
+// side rejects this cluster, if it gives one. That reason arrives with the remote
+// side's next round.
 func (b *binder) explainJoinError(ctx context.Context, joinErr error) (reason error) {
 	b.datacenters.Await(ctx, 5*roundGap, func(d *wan.Directory) bool {
 		reason = d.Rejection()
@@ -157,7 +161,7 @@ func (b *binder) forget(server string) (found bool) {
 	return found
 }
 
-// update calls f, and then stores and logs what has changed in the directory.
+// update calls f on the directory, then persists and logs any changes.
 func (b *binder) update(f func(*wan.Directory)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -175,44 +179,46 @@ func (b *binder) update(f func(*wan.Directory)) {
 			err = durable.Replace(b.data.file(fileBindings), text)
 		}
 		if err != nil && b.storeErr == nil {
-			b.log.Warn("agent: cannot store which cluster has each datacenter's name", "error", err)
+			b.log.Warn("agent: cannot store the datacenter bindings", "error", err)
 		}
 		b.hasFile, b.storeErr = b.hasFile || err == nil, err
 	}
 	b.stored = bindings
 	b.reportRemoteEpoch()
-	b.datacenters.Change(func(d *wan.Directory) { d.MarkStored(bindings) }) // also after a failure: the other servers have them
+	b.datacenters.Change(func(d *wan.Directory) { d.MarkStored(bindings) }) // even on failure: the other servers have copies
 	if rebound || newCandidate {
 		b.requestRound()
 	}
 }
 
-// reportRemoteEpoch tells the server if other datacenters know of a recovery that it has missed.
+// reportRemoteEpoch notifies the core if other datacenters know of a recovery that this
+// server missed.
 func (b *binder) reportRemoteEpoch() {
 	self := b.driver.core.Status().Identity
 	for _, own := range b.stored {
 		if strings.EqualFold(own.Name, b.cfg.Node.Datacenter) && own.Cluster == self.Cluster && own.Epoch > self.Epoch {
-			b.driver.TryPost(func(time.Duration) { b.driver.core.SetRemoteEpoch(own.Epoch) }) // the next round repeats it
+			b.driver.TryPost(func(time.Duration) { b.driver.core.SetRemoteEpoch(own.Epoch) }) // retried in the next round
 		}
 	}
 }
 
-// describeConflicts describes the names that two clusters claim.
+// describeConflicts returns a message for each datacenter name that two clusters claim.
 func describeConflicts(d *wan.Directory) (messages []string) {
 	if err := d.Rejection(); err != nil {
-		messages = append(messages, "the other datacenters refuse this cluster: "+err.Error())
+		messages = append(messages, "the other datacenters reject this cluster: "+err.Error())
 	}
 	for _, l := range d.List() {
 		for _, k := range l.Candidates {
 			if err := d.CheckCaller(l.Name, k.Cluster); err != nil {
-				messages = append(messages, "a cluster is refused in the WAN pool: "+err.Error())
+				messages = append(messages, "rejected a cluster from the WAN pool: "+err.Error())
 			}
 		}
 	}
 	return messages
 }
 
-// logChanges logs new conflicts and bindings. It reports whether a name has a new cluster.
+// logChanges logs new conflicts and changed bindings. It reports whether any name is
+// now bound to a new cluster.
 func (b *binder) logChanges(bindings []wan.Binding, conflicts []string) (rebound bool) {
 	logged := map[string]bool{}
 	for _, text := range conflicts {
@@ -224,7 +230,7 @@ func (b *binder) logChanges(bindings []wan.Binding, conflicts []string) (rebound
 	for _, n := range bindings {
 		i := slices.IndexFunc(b.stored, func(old wan.Binding) bool { return strings.EqualFold(old.Name, n.Name) })
 		if i >= 0 && b.stored[i].Cluster != n.Cluster {
-			b.log.Warn("agent: a datacenter's name now belongs to another cluster", "datacenter", n.Name, "was", formatClusterID(b.stored[i].Cluster), "now", formatClusterID(n.Cluster))
+			b.log.Warn("agent: datacenter name now belongs to another cluster", "datacenter", n.Name, "was", formatClusterID(b.stored[i].Cluster), "now", formatClusterID(n.Cluster))
 		}
 		rebound = rebound || i < 0 || b.stored[i].Cluster != n.Cluster
 	}

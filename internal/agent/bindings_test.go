@@ -20,13 +20,14 @@ import (
 	"praetor/internal/lib/network/memnet"
 )
 
-// multiDC is servers of several datacenters that keep their data across restarts.
+// multiDC runs servers in several datacenters. The servers keep their data across
+// restarts.
 type multiDC struct {
 	*memCluster
 	dirs   map[int]string
 	args   map[int][]string
 	starts int
-	logs   sync.Map // of *syncLog, by agent
+	logs   sync.Map // server number to *syncLog
 }
 
 type syncLog struct {
@@ -40,7 +41,8 @@ func (l *syncLog) Write(b []byte) (int, error) {
 	return l.Builder.Write(b)
 }
 
-// runMultiDC runs f with server 1 as dc1 and server 2, named b, as dc2.
+// runMultiDC runs f as a subtest with two datacenters: server 1 (node a) in dc1, and
+// server 2 (node b) in dc2.
 func runMultiDC(t *testing.T, name string, f func(s *multiDC), flags ...string) {
 	testdepth.SkipIfShort(t, "runs several datacenters of whole agents")
 	t.Run(name, func(t *testing.T) {
@@ -89,7 +91,8 @@ func (s *multiDC) kill(n int) {
 	delete(s.agents, n)
 }
 
-// expectResponse checks that the status and body of a response contain a text.
+// expectResponse sends a request to server n and checks that the response, formatted as
+// "STATUS BODY", contains want.
 func (s *multiDC) expectResponse(n int, method, target, want string) {
 	s.t.Helper()
 	req, _ := http.NewRequest(method, "http://"+memAddr(n).String()+":8500"+target, nil)
@@ -98,7 +101,7 @@ func (s *multiDC) expectResponse(n int, method, target, want string) {
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(resp.Body)
 	if got := fmt.Sprint(resp.StatusCode, " ", string(body)); !strings.Contains(got, want) {
-		s.t.Errorf("%s %s at %d: %s, want %s", method, target, n, got, want)
+		s.t.Errorf("%s %s on server %d = %s, want %s", method, target, n, got, want)
 	}
 }
 
@@ -109,7 +112,7 @@ func (s *multiDC) expectLog(n int, want string) {
 	log.mu.Lock()
 	defer log.mu.Unlock()
 	if !strings.Contains(log.String(), want) {
-		s.t.Errorf("the log of %d lacks %q:\n%s", n, want, log.String())
+		s.t.Errorf("log of server %d does not contain %q:\n%s", n, want, log.String())
 	}
 }
 
@@ -154,11 +157,11 @@ func TestDuplicateClusterNeverReceivesRequests(t *testing.T) {
 }
 
 func TestBothSidesLogRejectedCluster(t *testing.T) {
-	runMultiDC(t, "copy", func(s *multiDC) {
+	runMultiDC(t, "duplicate", func(s *multiDC) {
 		s.startFresh(3, "c", "dc2", "-bootstrap", joinDC1)
 		time.Sleep(5 * time.Second)
-		s.expectLog(1, "a cluster is refused in the WAN pool")
-		s.expectLog(3, "the other datacenters refuse this cluster")
+		s.expectLog(1, "rejected a cluster from the WAN pool")
+		s.expectLog(3, "the other datacenters reject this cluster")
 		s.expectResponse(3, "PUT", "/v1/agent/join/127.0.0.1?wan=1", "operator datacenter accept dc2")
 		s.expectResponse(1, "PUT", acceptDC2, "still running: b.dc2")
 		s.expectResponse(1, "GET", "/v1/operator/datacenters", `"Servers":["c.dc2"]}]`)
@@ -166,7 +169,7 @@ func TestBothSidesLogRejectedCluster(t *testing.T) {
 }
 
 func TestBindingToDuplicateClusterIsCorrected(t *testing.T) {
-	runMultiDC(t, "copy", func(s *multiDC) {
+	runMultiDC(t, "duplicate", func(s *multiDC) {
 		s.kill(2)
 		time.Sleep(2 * time.Minute)
 		s.startFresh(3, "c", "dc2", "-bootstrap")
@@ -191,7 +194,7 @@ func TestRebuiltDatacenterWorksAfterAccept(t *testing.T) {
 			oldDir, oldArgs := s.dirs[2], s.args[2]
 			s.kill(2)
 			s.kill(6)
-			s.expectResponse(5, "PUT", acceptDC2, "No cluster waits")
+			s.expectResponse(5, "PUT", acceptDC2, "No cluster is waiting")
 			s.startFresh(n, map[int]string{2: "b", 3: "c", 4: "b"}[n], "dc2", "-bootstrap", joinDC1)
 			time.Sleep(5 * time.Second)
 			s.expectResponse(1, "PUT", "/v1/kv/new?dc=dc2", "praetor operator datacenter accept dc2")
@@ -216,7 +219,7 @@ func TestRebuiltDatacenterWorksAfterAccept(t *testing.T) {
 }
 
 func TestAcceptRequiresChoiceAmongCandidates(t *testing.T) {
-	runMultiDC(t, "two", func(s *multiDC) {
+	runMultiDC(t, "two candidates", func(s *multiDC) {
 		s.kill(2)
 		s.startFresh(3, "c", "dc2", "-bootstrap", joinDC1)
 		s.startFresh(4, "d", "dc2", "-bootstrap", joinDC1)
@@ -248,10 +251,10 @@ func TestRestartedServerRemembersDatacenters(t *testing.T) {
 	expectServfail := func(s *multiDC) {
 		s.t.Helper()
 		if err := s.do(1, "DNS", "consul.service.dc2.consul.", ""); err == nil || !strings.Contains(err.Error(), "SERVFAIL") {
-			s.t.Errorf("DNS: %v, want SERVFAIL", err)
+			s.t.Errorf("DNS lookup error = %v, want SERVFAIL", err)
 		}
 	}
-	runMultiDC(t, "with its file", func(s *multiDC) {
+	runMultiDC(t, "with bindings file", func(s *multiDC) {
 		s.kill(1)
 		s.kill(2)
 		s.boot(1)
@@ -272,7 +275,7 @@ func TestRestartedServerRemembersDatacenters(t *testing.T) {
 		s.expectResponse(1, "GET", "/v1/catalog/datacenters", "500 ")
 		expectServfail(s)
 		if err := s.do(1, "DNS", "q.query.consul.", ""); err == nil || !strings.Contains(err.Error(), "SERVFAIL") {
-			s.t.Errorf("a query that fails over: %v, want SERVFAIL", err)
+			s.t.Errorf("failover query error = %v, want SERVFAIL", err)
 		}
 		s.boot(2)
 		s.retry(1, "GET", "/v1/kv/a?dc=dc2", "")

@@ -13,24 +13,25 @@ import (
 	"praetor/swim"
 )
 
-// When a server that is in no cluster logs what it waits for.
+// When a server that is not in a cluster logs what it is waiting for.
 const (
-	waitLogDelay    = 5 * time.Second // after the start
-	waitLogInterval = time.Minute     // from then on
+	waitLogDelay    = 5 * time.Second // after startup
+	waitLogInterval = time.Minute     // thereafter
 )
 
-// bootstrapAfter is how long a server with -bootstrap-expect=1 waits for the
-// servers that it was told to join. If none has answered by then, it makes a
-// new cluster. Machines that lost their power together are up again by that
-// time.
+// bootstrapAfter is how long a server with -bootstrap-expect=1 waits for its join
+// targets. If none has responded by then, it bootstraps a new cluster. The delay is
+// long enough for machines that lost power together to come back up.
 const bootstrapAfter = 10 * time.Minute
 
-// recoveryDocs is what an operator must read if waiting does not help.
-const recoveryDocs = "docs/manual/recover.md, and 'praetor operator raft recover -h'"
+// recoveryDocs points operators to the recovery instructions, for when waiting will not
+// help.
+const recoveryDocs = "docs/manual/recover.md and 'praetor operator raft recover -h'"
 
-// reportWaiting logs what this server waits for while it is in no cluster, or
-// in one without a leader. It ends with ctx. Without it, a server that is alone
-// would be silent, and nobody would learn what was forgotten or lost.
+// reportWaiting periodically logs what this server is waiting for while it has no
+// cluster or its cluster has no leader. It runs until ctx is canceled. Without it, an
+// isolated server would log nothing, and the operator would not learn which setting or
+// server is missing.
 func (a *serverAgent) reportWaiting(ctx context.Context) {
 	start, leaderless := time.Now(), false
 	for wait := waitLogDelay; ; wait = waitLogInterval {
@@ -48,15 +49,15 @@ func (a *serverAgent) reportWaiting(ctx context.Context) {
 			continue
 		}
 		if expect == 1 && time.Since(start) > bootstrapAfter && isAlone(a.id, members) {
-			a.log.Error("agent: nobody that this server is to join has answered, so it makes a new cluster, which is empty; if others have the data, stop this server, wipe its data directory and start it without -bootstrap-expect")
+			a.log.Error("agent: no join target has responded, so this server is bootstrapping a new, empty cluster; if other servers have the data, stop this server, wipe its data directory and start it without -bootstrap-expect")
 			a.releaseBootstrap()
 			continue
 		}
-		a.log.Warn("agent: this server is in no cluster yet: " + waitingReason(expect, a.id, members))
+		a.log.Warn("agent: this server is not in a cluster yet: " + waitingReason(expect, a.id, members))
 	}
 }
 
-// leaderlessReason says why a cluster has had no leader for a while.
+// leaderlessReason explains why a cluster has been without a leader for some time.
 func leaderlessReason(c raft.Configuration, members []swim.Member) string {
 	reachable, needed := 0, len(c.Voters)/2+1
 	var wiped []string
@@ -75,12 +76,12 @@ func leaderlessReason(c raft.Configuration, members []swim.Member) string {
 	case reachable >= needed:
 		return text + "; check that they can reach each other's server port, and read their logs"
 	case len(wiped) > 0:
-		text += "; these have lost their logs and cannot vote: " + strings.Join(wiped, ", ")
+		text += "; these servers have lost their logs and cannot vote: " + strings.Join(wiped, ", ")
 	}
 	if len(c.Voters)-len(wiped) < needed {
-		return text + ". Put their raft directories back, or read " + recoveryDocs
+		return text + ". Restore their raft directories, or read " + recoveryDocs
 	}
-	return text + "; start the others again. If they are gone for good, read " + recoveryDocs
+	return text + "; restart the other servers. If they are permanently lost, read " + recoveryDocs
 }
 
 // isAlone reports whether no other server is alive.
@@ -90,8 +91,8 @@ func isAlone(self string, members []swim.Member) bool {
 	})
 }
 
-// waitingReason says what a server waits for that knows these members. expect is
-// the value of -bootstrap-expect, or 0 without that flag.
+// waitingReason explains what a server that knows the given members is waiting for.
+// expect is the value of -bootstrap-expect, or 0 if that flag is not set.
 func waitingReason(expect int, self string, members []swim.Member) string {
 	servers, mismatched := 0, 0
 	for _, m := range members {
@@ -100,7 +101,7 @@ func waitingReason(expect int, self string, members []swim.Member) string {
 			continue
 		}
 		if tags.Cluster != 0 && m.ID != self {
-			return fmt.Sprintf("the leader of %s's cluster is to take it in; if that lost most of its servers for good, read %s", m.Name, recoveryDocs)
+			return fmt.Sprintf("waiting for the leader of %s's cluster to add it; if that cluster has permanently lost its quorum, read %s", m.Name, recoveryDocs)
 		}
 		servers++
 		if tags.Expect != expect && tags.Expect != 0 {
@@ -109,11 +110,11 @@ func waitingReason(expect int, self string, members []swim.Member) string {
 	}
 	switch {
 	case expect == 0:
-		return "join one with -retry-join=ADDRESS, or make one with -bootstrap-expect=N"
+		return "join one with -retry-join=ADDRESS, or bootstrap one with -bootstrap-expect=N"
 	case expect == 1:
-		return fmt.Sprintf("nobody that it is to join answers, and they may have the data of its cluster; start one of them, or this server with nobody to join if it is the first of all; %v after its start it makes a new cluster, which is empty", bootstrapAfter)
+		return fmt.Sprintf("none of its join targets responds, and they may hold the cluster's data; start one of them, or if this is the first server, restart it without join targets; otherwise it will bootstrap a new, empty cluster %v after startup", bootstrapAfter)
 	case mismatched > 0:
-		return fmt.Sprintf("%d of the %d servers that it knows have another -bootstrap-expect than %d", mismatched, servers, expect)
+		return fmt.Sprintf("%d of the %d known servers have a -bootstrap-expect value other than %d", mismatched, servers, expect)
 	}
-	return fmt.Sprintf("it knows %d of the %d servers of -bootstrap-expect; start the others, and let them -retry-join each other", servers, expect)
+	return fmt.Sprintf("found %d of the %d servers that -bootstrap-expect requires; start the others with -retry-join pointing at each other", servers, expect)
 }

@@ -9,7 +9,7 @@ import (
 	"praetor/swim"
 )
 
-// A server that is in no cluster says what was forgotten.
+// A server that is not in a cluster explains which setting or server is missing.
 func TestWaitingReason(t *testing.T) {
 	server := func(name, tag, value string) swim.Member {
 		return swim.Member{Name: name, ID: name, Tags: map[string]string{"role": "consul", tag: value}}
@@ -22,20 +22,20 @@ func TestWaitingReason(t *testing.T) {
 		others []swim.Member
 		want   string
 	}{
-		{0, nil, "-retry-join=ADDRESS, or make one with -bootstrap-expect=N"},
-		{3, nil, "knows 1 of the 3 servers"},
-		{3, []swim.Member{client, dead, server("s2", "expect", "3")}, "knows 2 of the 3 servers"},
-		{3, []swim.Member{server("s2", "expect", "3"), server("s3", "expect", "2")}, "1 of the 3 servers that it knows have another -bootstrap-expect than 3"},
-		{3, []swim.Member{server("s2", "cluster", "0")}, "knows 2 of the 3 servers"},
-		{1, []swim.Member{client}, "nobody that it is to join answers"},
-		{0, []swim.Member{server("s2", "cluster", "7")}, "the leader of s2's cluster is to take it in"},
+		{0, nil, "-retry-join=ADDRESS, or bootstrap one with -bootstrap-expect=N"},
+		{3, nil, "found 1 of the 3 servers"},
+		{3, []swim.Member{client, dead, server("s2", "expect", "3")}, "found 2 of the 3 servers"},
+		{3, []swim.Member{server("s2", "expect", "3"), server("s3", "expect", "2")}, "1 of the 3 known servers have a -bootstrap-expect value other than 3"},
+		{3, []swim.Member{server("s2", "cluster", "0")}, "found 2 of the 3 servers"},
+		{1, []swim.Member{client}, "none of its join targets responds"},
+		{0, []swim.Member{server("s2", "cluster", "7")}, "waiting for the leader of s2's cluster to add it"},
 	} {
 		self := server("s1", "expect", "3")
 		if c.expect == 0 {
 			self = server("s1", "dc", "dc1")
 		}
 		if got := waitingReason(c.expect, "s1", append(c.others, self)); !strings.Contains(got, c.want) {
-			t.Errorf("-bootstrap-expect=%d with %d others: %s; want %s", c.expect, len(c.others), got, c.want)
+			t.Errorf("waitingReason(expect=%d, %d other members) = %q, want it to contain %q", c.expect, len(c.others), got, c.want)
 		}
 	}
 }
@@ -46,13 +46,13 @@ func TestLeaderlessReason(t *testing.T) {
 		return swim.Member{ID: id, Name: id, Tags: map[string]string{roster.TagCluster: "0"}}
 	}
 	for want, others := range map[string][]swim.Member{
-		"1 of 3 voters are reachable with their logs, and 2 are needed; start the others": {{ID: "s2", State: swim.Dead}, {ID: "s9"}},
-		"cannot vote: s2, s3. Put their raft directories back, or read " + recoveryDocs:   {wiped("s2"), wiped("s3")},
-		"cannot vote: s2; start the others":                                               {wiped("s2")},
-		"check that they can reach each other's server port":                              {{ID: "s2"}},
+		"1 of 3 voters are reachable with their logs, and 2 are needed; restart the other": {{ID: "s2", State: swim.Dead}, {ID: "s9"}},
+		"cannot vote: s2, s3. Restore their raft directories, or read " + recoveryDocs:     {wiped("s2"), wiped("s3")},
+		"cannot vote: s2; restart the other":                                               {wiped("s2")},
+		"check that they can reach each other's server port":                               {{ID: "s2"}},
 	} {
 		if got := leaderlessReason(c, append(others, swim.Member{ID: "s1"})); !strings.Contains(got, want) {
-			t.Errorf("%q does not say %q", got, want)
+			t.Errorf("leaderlessReason() = %q, want it to contain %q", got, want)
 		}
 	}
 }

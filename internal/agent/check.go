@@ -14,9 +14,9 @@ import (
 	"praetor/internal/agent/gossip"
 )
 
-// prepare is the part of the start that precedes the ports: it reads the agent's
-// identity, keys, certificates and tokens. Start and Check share it, so every reason
-// to reject a configuration belongs here or in package config.
+// prepare performs the startup steps that come before opening the ports: it loads the
+// agent's identity, keys, certificates and tokens. Start and Check both call it, so all
+// configuration validation belongs here or in package config.
 func (a *Agent) prepare() (err error) {
 	if a.id, err = a.data.nodeID(a.cfg.Node.ID, a.cfg.Server.Enabled, a.opts.Rand); err != nil {
 		return err
@@ -35,7 +35,8 @@ func (a *Agent) prepare() (err error) {
 	return cmp.Or(a.loadACLInUse(), a.readPeerSettings(), a.loadTokens(), a.checkGossipKey(), a.checkDNS(a.cfg.DNS), a.checkSockets())
 }
 
-// checkSockets returns the errors of the unix sockets that show without listening.
+// checkSockets reports problems with the Unix sockets that can be detected without
+// listening.
 func (a *Agent) checkSockets() error {
 	for _, path := range a.cfg.Sockets.HTTP {
 		_, _, err := socketOwner(a.cfg.Sockets)
@@ -49,23 +50,23 @@ func (a *Agent) checkSockets() error {
 	return nil
 }
 
-// Check returns the error with which Start would reject cfg, and logs the same
-// warnings. It opens no port, takes no lock and writes nothing, so an agent may be
-// running with the same data directory. It does not open the Raft log.
+// Check returns the error that Start would return for cfg, and logs the same warnings.
+// It opens no ports, takes no locks and writes nothing, so it is safe to call while an
+// agent is using the same data directory. It does not open the Raft log.
 func Check(cfg *config.Config, log *slog.Logger) (err error) {
 	a := &Agent{cfg: cfg, log: log}
 	a.opts.setDefaults()
 	if dir := cfg.Storage.Dir; !cfg.Storage.Memory && dir != config.UnknownDir {
 		switch a.data, err = inspectDataDir(dir); {
 		case errors.Is(err, fs.ErrPermission): // the agent may run as another user
-			log.Warn("agent: the data directory was not checked, and an agent would not start as this user", "error", err)
+			log.Warn("agent: skipped checking the data directory because this user cannot access it; the agent must run as a user who can", "error", err)
 		case err != nil:
 			return fmt.Errorf("data directory: %w", err)
 		}
 	}
 	for _, path := range cfg.Sockets.HTTP {
 		if _, err := os.Stat(filepath.Dir(path)); err != nil { // a service manager may create it
-			log.Warn("agent: the directory of a unix socket must exist when the agent starts", "error", err)
+			log.Warn("agent: the directory for a Unix socket must exist when the agent starts", "error", err)
 		}
 	}
 	if err = a.prepare(); err == nil && cfg.Server.Enabled && cfg.Ports.SerfWAN > 0 {

@@ -30,7 +30,7 @@ func (a *clientAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 	g.Name, g.ID, g.Rand = a.cfg.Node.Name, a.id, a.opts.Rand.NewRand()
 	cluster, _ := a.remote.Servers()
 	g.Tags = a.clientTags(cluster)
-	a.remote.Recovered = func(cluster roster.Identity) { _ = a.lan.SetTags(ctx, a.clientTags(cluster)) } // fails if the agent stops
+	a.remote.Recovered = func(cluster roster.Identity) { _ = a.lan.SetTags(ctx, a.clientTags(cluster)) } // fails only during shutdown
 	core, err := swim.New(c.Now(), g)
 	if err != nil {
 		return err
@@ -40,8 +40,9 @@ func (a *clientAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 	return nil
 }
 
-// clientTags returns the gossip tags of a client agent. After a recovery they include
-// its epoch, which keeps servers that return with the older history from serving.
+// clientTags returns a client agent's gossip tags. After a recovery they include the
+// cluster's epoch, which prevents servers that come back with the old history from
+// serving requests.
 func (a *clientAgent) clientTags(cluster roster.Identity) map[string]string {
 	tags := a.withTLSTag(roster.ClientTags(a.cfg.Node.Datacenter, a.opts.Version))
 	if cluster.Epoch != 0 {

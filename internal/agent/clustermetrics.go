@@ -9,12 +9,12 @@ import (
 	"praetor/swim"
 )
 
-// healthTimeout bounds how long a report of metrics waits for the leader's loop.
+// healthTimeout limits how long metrics collection waits for the leader's loop.
 const healthTimeout = time.Second
 
-// clusterMetrics adds the measurements of the whole cluster on which dashboards
-// and alarms for Consul are built. They have Consul's names. Each server
-// reports them; only the leader knows the health of the servers.
+// clusterMetrics adds the cluster-wide metrics that Consul dashboards and alerts rely
+// on, under Consul's names. Every server reports them, except for server health, which
+// only the leader knows.
 func (h agentAPI) clusterMetrics(m *api.Metrics) {
 	labels := map[string]string{"datacenter": h.cfg.Node.Datacenter}
 	gauge := func(name string, v int) {
@@ -49,15 +49,15 @@ func (h agentAPI) clusterMetrics(m *api.Metrics) {
 	defer cancel()
 	health, err := h.server.driver.ServerHealth(ctx)
 	if err != nil {
-		return // it leads no more
+		return // no longer the leader
 	}
 	m.Gauges = append(m.Gauges,
 		api.Gauge{Name: "consul.autopilot.healthy", Value: map[bool]float64{true: 1}[health.Healthy]},
 		api.Gauge{Name: "consul.autopilot.failure_tolerance", Value: float64(health.FailureTolerance)})
 }
 
-// forwardMetrics adds how many requests the agent has sent to servers. A server
-// sends none.
+// forwardMetrics adds the number of requests that the agent has forwarded to servers.
+// It is always zero on a server.
 func (h agentAPI) forwardMetrics(m *api.Metrics) {
 	var sent, failed uint64
 	if h.client != nil {

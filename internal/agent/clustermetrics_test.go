@@ -10,7 +10,7 @@ import (
 	"praetor/internal/agent/config"
 )
 
-// Dashboards and alarms for Consul look for these names.
+// Consul dashboards and alerts depend on these metric names.
 func TestClusterMetrics(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
@@ -41,13 +41,13 @@ func TestProfilesServedOnlyWhenEnabled(t *testing.T) {
 			w := httptest.NewRecorder()
 			withProfiles(func() bool { return enabled }, (&Agent{cfg: new(config.Config)}).authorizeProfile, api).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 			if w.Code != want {
-				t.Errorf("%s, on %v: %d, want %d", path, enabled, w.Code, want)
+				t.Errorf("GET %s with enabled=%v = %d, want %d", path, enabled, w.Code, want)
 			}
 		}
 	}
 	w := httptest.NewRecorder()
 	withProfiles(func() bool { return true }, (&Agent{cfg: new(config.Config)}).authorizeProfile, api).ServeHTTP(w, httptest.NewRequest("GET", "/v1/agent/self", nil))
 	if w.Code != 404 {
-		t.Errorf("another path does not reach the API: %d", w.Code)
+		t.Errorf("GET /v1/agent/self = %d, want 404 from the wrapped handler", w.Code)
 	}
 }

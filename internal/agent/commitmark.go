@@ -13,9 +13,10 @@ import (
 	"praetor/raft/wal"
 )
 
-// fileMark, beside the log, holds a server.Mark. It is only a hint: if it is missing,
-// torn or from another log, the server waits for a leader before it serves reads.
-// The numbers are big-endian, and the time is when the state was current.
+// fileMark is stored next to the log and holds a server.Mark, the last known commit
+// position. It is only a hint: if it is missing, torn or from another log, the server
+// waits for a leader before it serves reads. The integers are big-endian, and the
+// timestamp is when the state was last known to be current.
 //
 //	| format u8 = 1 | cluster u64 | index u64 | term u64 | Unix nanoseconds u64 | CRC-32 |
 const (
@@ -73,7 +74,8 @@ func writeMark(d wal.Disk, m server.Mark) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// storeMarks stores the server's mark whenever it has advanced, and once more when ctx ends.
+// storeMarks stores the server's mark whenever it has advanced, and one last time when
+// ctx is canceled.
 func (a *serverAgent) storeMarks(ctx context.Context) {
 	var stored raft.Position
 	ticker := time.NewTicker(markInterval)

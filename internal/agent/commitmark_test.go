@@ -22,7 +22,7 @@ func TestMarkAgesOnDiskAndIsIgnoredIfCorrupt(t *testing.T) {
 		corrupt := bytes.Clone(b)
 		corrupt[i] ^= 1
 		if decodeMark(corrupt, now) != (server.Mark{}) || decodeMark(b[:i], now) != (server.Mark{}) {
-			t.Errorf("a fault at byte %d goes unnoticed", i)
+			t.Errorf("decodeMark accepted a mark corrupted or truncated at byte %d", i)
 		}
 	}
 }
@@ -32,7 +32,7 @@ func FuzzDecodeMark(f *testing.F) {
 	f.Add(encodeMark(sampleMark, now))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if m := decodeMark(b, now); m != (server.Mark{}) && decodeMark(encodeMark(m, now), now) != m {
-			t.Errorf("%+v does not survive encoding", m)
+			t.Errorf("%+v does not round-trip", m)
 		}
 	})
 }

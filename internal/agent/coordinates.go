@@ -8,25 +8,25 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// How often an agent sends its network coordinate to the servers. The interval
-// grows with the cluster, so that the servers get at most coordinateRate
-// coordinates per second. Each agent adds a random time, so that they do not
-// all send at once. The figures are Consul's.
+// How often an agent sends its network coordinate to the servers. The interval grows
+// with the cluster, so that the servers receive at most coordinateRate coordinates per
+// second. Each agent adds jitter so that they do not all send at the same time. The
+// values match Consul's.
 const (
-	coordinateInterval   = 15 * time.Second // the shortest interval
-	coordinateRate       = 64               // coordinates per second from all agents together
-	coordinateFirstDelay = time.Second      // the interval until the agent has sent its first coordinate
+	coordinateInterval   = 15 * time.Second // minimum interval
+	coordinateRate       = 64               // coordinates per second, across all agents
+	coordinateFirstDelay = time.Second      // interval until the first coordinate has been sent
 )
 
-// scaledCoordinateInterval returns the interval in a cluster of n agents.
+// scaledCoordinateInterval returns the send interval for a cluster of n agents.
 func scaledCoordinateInterval(n int) time.Duration {
 	return max(coordinateInterval, time.Duration(n)*time.Second/coordinateRate)
 }
 
-// sendCoordinates sends this agent's network coordinate to the servers at
-// intervals until ctx ends. If one is lost, the next replaces it.
+// sendCoordinates periodically sends this agent's network coordinate to the servers
+// until ctx is canceled. A lost update is superseded by the next one.
 func (a *Agent) sendCoordinates(ctx context.Context) {
-	lastSent := coordinate.Origin() // the coordinate of an agent that has measured nothing yet
+	lastSent := coordinate.Origin() // the coordinate before any measurement
 	wait := coordinateFirstDelay
 	for {
 		select {
@@ -42,7 +42,7 @@ func (a *Agent) sendCoordinates(ctx context.Context) {
 			continue
 		}
 		if err := a.sendCoordinate(ctx, coord); err != nil {
-			a.log.Debug("agent: cannot tell the servers this node's coordinate", "error", err)
+			a.log.Debug("agent: cannot send this node's coordinate to the servers", "error", err)
 			continue
 		}
 		lastSent, wait = coord, scaledCoordinateInterval(len(a.lan.Members()))

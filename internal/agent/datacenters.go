@@ -16,13 +16,13 @@ import (
 	"praetor/swim"
 )
 
-// datacenters is what a server knows about all datacenters: it takes their servers
-// from the WAN pool. Do makes a request in another one.
+// datacenters is a server's view of all datacenters, built from the members of the WAN
+// pool. Its Do method sends a request to another datacenter.
 type datacenters struct {
 	*transport.Datacenters
 	self   string       // this server's name in the WAN pool
 	pool   *gossip.Pool // nil if the server is not in the WAN pool
-	binder *binder      // nil if pool is
+	binder *binder      // nil if pool is nil
 
 	network network.Network
 }
@@ -33,13 +33,13 @@ func (a *serverAgent) newDatacenters(ctx context.Context) *datacenters {
 	return &datacenters{Datacenters: d, network: a.opts.Network, self: a.cfg.Node.Name + "." + a.cfg.Node.Datacenter}
 }
 
-// members returns a list of servers from the directory.
+// members calls list on the directory and returns the servers it selects.
 func (d *datacenters) members(list func(*wan.Directory) []swim.Member) (ms []swim.Member) {
 	d.View(func(dir *wan.Directory) { ms = list(dir) })
 	return ms
 }
 
-// withAbsent adds to the members of the WAN pool the servers that are known only from
+// withAbsent extends the WAN pool's members with the servers that are known only from
 // bindings, so that an operator can see and remove them.
 func (d *datacenters) withAbsent(ms []swim.Member) []swim.Member {
 	return slices.Concat(ms, slices.DeleteFunc(d.members((*wan.Directory).Absent), func(absent swim.Member) bool {
@@ -47,7 +47,8 @@ func (d *datacenters) withAbsent(ms []swim.Member) []swim.Member {
 	}))
 }
 
-// nearest returns the other datacenters by distance, and whether there may be more.
+// nearest returns the other datacenters sorted by distance, and whether the list may be
+// incomplete.
 func (d *datacenters) nearest() (names []string, incomplete bool) {
 	d.View(func(dir *wan.Directory) { names, incomplete = dir.Names()[1:], dir.Joining })
 	return names, incomplete
@@ -55,13 +56,13 @@ func (d *datacenters) nearest() (names []string, incomplete bool) {
 
 var _ api.Datacenters = (*datacenters)(nil)
 
-// onMembersChanged is called on the pool's loop when its members have changed.
+// onMembersChanged is called on the pool's loop when its membership changes.
 func (d *datacenters) onMembersChanged(ms []swim.Member) { d.Update(ms, d.pool.RTT) }
 
-// Names implements api.Datacenters. It sorts them by the distances as they are now.
+// Names implements api.Datacenters. It sorts the datacenters by their current distance.
 func (d *datacenters) Names() []string {
 	if d.pool != nil {
-		_ = d.pool.Loop.Call(context.Background(), func(time.Duration) { d.onMembersChanged(d.pool.Members()) }) // fails if the agent stops
+		_ = d.pool.Loop.Call(context.Background(), func(time.Duration) { d.onMembersChanged(d.pool.Members()) }) // fails only during shutdown
 	}
 	return d.Datacenters.Names()
 }
@@ -90,7 +91,8 @@ func (d *datacenters) Coordinates() []api.DatacenterCoordinates {
 	return all
 }
 
-// addMetrics adds how the requests to other datacenters went. The first name is Consul's.
+// addMetrics adds the metrics for requests to other datacenters. The first metric has
+// the same name as in Consul.
 func (d *datacenters) addMetrics(m *api.Metrics) {
 	for _, t := range d.Traffic() {
 		labels := map[string]string{"datacenter": t.Datacenter}
@@ -101,7 +103,7 @@ func (d *datacenters) addMetrics(m *api.Metrics) {
 	}
 }
 
-// requestStats returns the same figures for people to read.
+// requestStats returns the same figures as addMetrics in human-readable form.
 func (d *datacenters) requestStats() map[string]string {
 	all := map[string]string{}
 	for _, t := range d.Traffic() {

@@ -16,7 +16,7 @@ import (
 	"praetor/raft/wal"
 )
 
-// errLocked says that another process has locked a file.
+// errLocked indicates that another process holds the lock on a file.
 var errLocked = errors.New("locked by another process")
 
 // dataDir is the agent's data directory. Only one process can use it at a time.
@@ -24,30 +24,31 @@ var errLocked = errors.New("locked by another process")
 //
 //	lock              locked by the agent that uses the directory
 //	node-id           the node's ID
-//	gossip.json       the members that were known before a restart
-//	raft/             the log of a server
+//	gossip.json       known members, for rejoining after a restart
+//	raft/             a server's Raft log
 //	cluster.json      the cluster that a client belongs to
-//	serf/             the keys that encrypt gossip, and digests of removed ones
-//	services/ checks/ what was registered over HTTP
+//	serf/             gossip encryption keys, and digests of removed keys
+//	services/ checks/ definitions registered over HTTP
 type dataDir struct {
 	path string
 	lock *os.File
 	log  LogDisk
-	raft *wal.Directory // the directory raft/ while the log is open in it
+	raft *wal.Directory // the raft/ directory, while the log is open
 
 	readOnly bool // opened by Check: not locked, and never written
 }
 
-// writable reports whether the agent keeps files here.
+// writable reports whether the agent may write files to the directory.
 func (d *dataDir) writable() bool { return d != nil && !d.readOnly }
 
-// LogDisk replaces the directory raft/ as the place of a server's log, if Disk is not nil.
+// LogDisk, if its Disk is not nil, stores a server's Raft log instead of the raft/
+// directory.
 type LogDisk struct {
 	Disk    wal.Disk
 	Options wal.Options
 }
 
-// openDataDir locks the directory. It creates it if necessary.
+// openDataDir creates the directory if necessary and locks it.
 func openDataDir(path string, log LogDisk) (*dataDir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
@@ -55,7 +56,7 @@ func openDataDir(path string, log LogDisk) (*dataDir, error) {
 	return lockDataDir(path, log, os.O_CREATE|os.O_RDWR)
 }
 
-// lockDataDir locks an existing directory. flag says how to open the lock file.
+// lockDataDir locks an existing directory. The lock file is opened with flag.
 func lockDataDir(path string, log LogDisk, flag int) (*dataDir, error) {
 	f, err := lockFile(filepath.Join(path, "lock"), flag)
 	if errors.Is(err, errLocked) {
@@ -66,8 +67,7 @@ func lockDataDir(path string, log LogDisk, flag int) (*dataDir, error) {
 	return &dataDir{path: path, lock: f, log: log}, nil
 }
 
-// file returns the path of a file in the directory. If nothing is kept on disk,
-// it returns "".
+// file returns the path of a file in the directory, or "" if nothing is stored on disk.
 func (d *dataDir) file(elem ...string) string {
 	if d == nil {
 		return ""
@@ -115,16 +115,16 @@ func (d *dataDir) hasLog() bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".wal") })
 }
 
-// rejectConsulLog returns an error if the directory belongs to a Consul server.
-// This program cannot read Consul's log. It would start an empty log beside it,
-// as if all keys were lost.
+// rejectConsulLog returns an error if the directory belongs to a Consul server. Praetor
+// cannot read Consul's log and would otherwise create an empty one next to it, making
+// it look as if all keys were lost.
 func (d *dataDir) rejectConsulLog() error {
 	if d.hasLog() {
 		return nil
 	}
-	for _, name := range []string{"raft.db", "wal"} { // the two kinds of log that Consul writes
+	for _, name := range []string{"raft.db", "wal"} { // Consul's two log backends
 		if _, err := os.Stat(d.file("raft", name)); err == nil {
-			return fmt.Errorf("data directory: %s is the log of a Consul server, which is not read here: choose another directory with -data-dir, and bring the keys over with 'consul kv export' and 'praetor kv import'", d.file("raft", name))
+			return fmt.Errorf("data directory: %s is the log of a Consul server, which Praetor cannot read; choose another directory with -data-dir, and migrate the keys with 'consul kv export' and 'praetor kv import'", d.file("raft", name))
 		}
 	}
 	return nil
@@ -132,10 +132,10 @@ func (d *dataDir) rejectConsulLog() error {
 
 var uuidPattern = regexp.MustCompile(`^[0-9a-f]{8}-([0-9a-f]{4}-){3}[0-9a-f]{12}$`)
 
-// nodeID returns this node's ID. It is the configured one, or else the one in
-// the data directory, or else a new one. The directory keeps it from then on. A
-// server with a log must keep the ID under which the log was written: its votes
-// and its place among the voters belong to that ID.
+// nodeID returns this node's ID: the configured ID if there is one, otherwise the ID
+// stored in the data directory, otherwise a new one. It stores the result in the
+// directory. A server that has a log must keep the ID under which the log was written,
+// because its votes and its membership are tied to that ID.
 func (d *dataDir) nodeID(configured string, server bool, random entropy.Source) (string, error) {
 	id := strings.ToLower(configured)
 	if d == nil {
@@ -148,13 +148,13 @@ func (d *dataDir) nodeID(configured string, server bool, random entropy.Source) 
 	switch {
 	case err == nil && id == "":
 		if id = strings.TrimSpace(string(stored)); !uuidPattern.MatchString(id) {
-			return "", fmt.Errorf("node ID: %s holds %q, which is not a UUID; restore the file (the other agents know the ID: praetor members -detailed), or wipe the data directory to become a new node", d.file("node-id"), id)
+			return "", fmt.Errorf("node ID: %s contains %q, which is not a UUID; restore the file (run 'praetor members -detailed' on another agent to find the ID), or wipe the data directory to start as a new node", d.file("node-id"), id)
 		}
 		return id, nil
 	case err == nil && id == strings.TrimSpace(string(stored)):
 		return id, nil
 	case server && d.hasLog():
-		return "", fmt.Errorf("node ID: the log in %s was written under another ID than %s says; restore that file (the other agents know the ID: praetor members -detailed), or wipe the data directory to become a new node", d.file("raft"), d.file("node-id"))
+		return "", fmt.Errorf("node ID: the log in %s was written under an ID that does not match %s; restore that file (run 'praetor members -detailed' on another agent to find the ID), or wipe the data directory to start as a new node", d.file("raft"), d.file("node-id"))
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return "", fmt.Errorf("node ID: %w", err)
 	case id == "":

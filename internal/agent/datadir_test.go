@@ -19,9 +19,9 @@ func TestUnchangedNodeIDIsNotRewritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := d.nodeID(id, false, entropy.Source{}); got != id || err != nil {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("nodeID() = %q, %v, want the stored ID", got, err)
 	}
 	if _, err := d.nodeID("9"+id[1:], false, entropy.Source{}); err == nil {
-		t.Error("a new ID was accepted, although it cannot be stored")
+		t.Error("nodeID accepted a new ID that it could not store")
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"praetor/api"
 )
 
-// Several clients define the same service at once. The file must then hold the
-// same definition as the agent.
+// Several clients register the same service concurrently. The file on disk must end up
+// with the same definition as the agent.
 func TestConcurrentServiceRegistrationsMatchFile(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
@@ -29,7 +29,7 @@ func TestConcurrentServiceRegistrationsMatchFile(t *testing.T) {
 					return
 				}
 				err = a.services.DeregisterService(context.Background(), "web")
-				var missing *api.Error // another client was faster
+				var missing *api.Error // another client deregistered it first
 				if err != nil && !errors.As(err, &missing) {
 					t.Errorf("deregister: %v", err)
 					return
@@ -40,7 +40,7 @@ func TestConcurrentServiceRegistrationsMatchFile(t *testing.T) {
 	clients.Wait()
 }
 
-// The agent must warn of a service that cannot be found through DNS.
+// The agent must warn about a service whose name cannot be resolved through DNS.
 func TestRegisteringInvalidDNSNameLogsWarning(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
@@ -49,7 +49,7 @@ func TestRegisteringInvalidDNSNameLogsWarning(t *testing.T) {
 	defer a.Stop()
 	lines := make(chan string, 100)
 	go a.logStream.Listen(t.Context(), slog.LevelWarn, false, func(line []byte) error { lines <- string(line); return nil })
-	<-lines // the first is empty: it listens
+	<-lines // an empty first line signals that the listener is ready
 	for name, want := range map[string]int{"web": 0, "web_api": 1} {
 		if err := a.services.RegisterService(t.Context(), api.ServiceDefinition{Name: name}, false); err != nil {
 			t.Fatal(err)
@@ -57,12 +57,12 @@ func TestRegisteringInvalidDNSNameLogsWarning(t *testing.T) {
 		warnings := 0
 		a.log.Warn("end of " + name)
 		for line := ""; !strings.Contains(line, "end of "+name); line = <-lines {
-			if strings.Contains(line, "cannot be found through DNS") || strings.Contains(line, "is no DNS label") {
+			if strings.Contains(line, "cannot be found through DNS") || strings.Contains(line, "is not a valid DNS label") {
 				warnings++
 			}
 		}
 		if warnings != want {
-			t.Errorf("%d warnings of %q, want %d", warnings, name, want)
+			t.Errorf("got %d warnings about %q, want %d", warnings, name, want)
 		}
 	}
 }

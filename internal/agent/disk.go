@@ -14,14 +14,14 @@ import (
 	"praetor/raft/wal"
 )
 
-// disk runs a diskqueue.Queue on its own goroutine. While one fsync is under way,
-// further writes gather, and the next fsync makes them all durable.
-// raft.Config.MaxUncommittedBytes limits how much can gather.
+// disk runs a diskqueue.Queue on its own goroutine. Writes accumulate while an fsync is
+// in progress, and the next fsync makes them all durable (group commit).
+// raft.Config.MaxUncommittedBytes limits how much can accumulate.
 type disk struct {
 	diskCallbacks
 	queue     *diskqueue.Queue
 	log       *wal.WAL
-	onFailure func(error) // called once, after which nothing more is written
+	onFailure func(error) // called once; nothing is written afterward
 	metrics   *telemetry.ServerMetrics
 	space     diskSpace
 
@@ -30,7 +30,7 @@ type disk struct {
 	wake chan struct{}
 }
 
-// diskCallbacks receives the results of the disk. The driver implements it.
+// diskCallbacks receives the results of disk operations. The driver implements it.
 type diskCallbacks interface {
 	persisted(raft.WriteID) // called after every fsync
 	snapshotSaved(raft.SnapshotMeta, error) (first raft.Index)
@@ -82,7 +82,7 @@ func (d *disk) takeJobs() []diskqueue.Job {
 	return jobs
 }
 
-// run does the jobs until stop is closed or the disk fails.
+// run executes jobs until stop is closed or the disk fails.
 func (d *disk) run(stop <-chan struct{}) {
 	for {
 		select {
@@ -97,7 +97,7 @@ func (d *disk) run(stop <-chan struct{}) {
 	}
 }
 
-// runBatch does the jobs, with a single fsync for all their writes.
+// runBatch executes jobs, with a single fsync for all their writes.
 func (d *disk) runBatch(jobs []diskqueue.Job) error {
 	start := time.Now()
 	batch, err := d.queue.Run(jobs) // appends each write to the log
@@ -113,11 +113,10 @@ func (d *disk) runBatch(jobs []diskqueue.Job) error {
 	return nil
 }
 
-// memoryDisk replaces the disk on a server that keeps everything in memory
-// (-dev). It cannot send a snapshot to another server. A cluster with -dev has
-// only one server.
+// memoryDisk replaces the disk on an in-memory server (-dev). It cannot send a snapshot
+// to another server, but a -dev cluster has only one server.
 type memoryDisk struct {
-	incoming *bytes.Buffer // a snapshot while it arrives
+	incoming *bytes.Buffer // the snapshot being received
 	snapshot *bytes.Buffer // the last complete snapshot, until it is loaded
 }
 

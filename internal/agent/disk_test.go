@@ -16,8 +16,7 @@ import (
 	"praetor/raft/wal"
 )
 
-// testDisk is a disk whose log has one entry. The test carries out its jobs one
-// by one.
+// testDisk is a disk whose jobs the test runs one step at a time.
 type testDisk struct {
 	*disk
 	t    *testing.T
@@ -43,7 +42,7 @@ func newTestDisk(t *testing.T) testDisk {
 	return d
 }
 
-// fakeCallbacks is a server that needs its log from an index on.
+// fakeCallbacks stands in for a server that needs its log from index first onward.
 type fakeCallbacks struct {
 	diskCallbacks
 	first raft.Index
@@ -52,7 +51,7 @@ type fakeCallbacks struct {
 func (fakeCallbacks) persisted(raft.WriteID)                              {}
 func (k fakeCallbacks) snapshotSaved(raft.SnapshotMeta, error) raft.Index { return k.first }
 
-// step waits for jobs and carries them out.
+// step waits for jobs and runs them.
 func (d testDisk) step() {
 	d.t.Helper()
 	<-d.wake
@@ -68,8 +67,8 @@ func (d testDisk) append(i raft.Index) {
 	d.step()
 }
 
-// save takes a snapshot at an index. The log must then keep the entries from
-// first on.
+// save takes a snapshot at the given index, while the server still needs the entries
+// from first onward.
 func (d testDisk) save(index, first raft.Index) raft.SnapshotMeta {
 	d.t.Helper()
 	meta := raft.SnapshotMeta{Index: index, Term: 1, Config: raft.Configuration{Voters: []raft.Peer{{ID: "n1"}}}}
@@ -77,23 +76,23 @@ func (d testDisk) save(index, first raft.Index) raft.SnapshotMeta {
 	d.queue.Submit(&server.Effects{Snapshot: &server.SnapshotTask{
 		Meta: meta, View: &state.View{Index: uint64(index), Term: 1, KV: kv.New(), Catalog: catalog.New()},
 	}})
-	d.step() // there is room for it
-	d.step() // it is the log's
-	d.step() // and the log is compacted
+	d.step() // check for space
+	d.step() // commit the snapshot to the log
+	d.step() // compact the log
 	return meta
 }
 
-// While the server writes its own snapshot, the core may take over a newer one
-// from the leader. The core then forgets its log up to there, before that
-// snapshot is on disk.
+// While the server is writing its own snapshot, the core may install a newer one from
+// the leader. The core then discards its log up to that index before the newer snapshot
+// is on disk.
 func TestLogIsCompactedOnlyUpToSavedSnapshot(t *testing.T) {
 	d := newTestDisk(t)
 	d.append(1)
 	d.save(1, 201)
 }
 
-// When there is little room, the older snapshot must be removed before the next
-// is written, not after it. A snapshot that cannot fit must not be begun.
+// When space is low, the older snapshot must be removed before the next one is written,
+// not after. A snapshot that cannot fit must not be started.
 func TestSnapshotIsWrittenOnlyIfItFits(t *testing.T) {
 	d := newTestDisk(t)
 	snapshots := func() int {
@@ -105,14 +104,14 @@ func TestSnapshotIsWrittenOnlyIfItFits(t *testing.T) {
 		d.save(i+1, 1)
 	}
 	if snapshots() != 2 {
-		t.Fatalf("%d snapshots, want the newest and the one before", snapshots())
+		t.Fatalf("got %d snapshots, want 2", snapshots())
 	}
 	*d.free = logReserve
 	if err := d.space.makeRoom(d.log); err != nil || snapshots() != 1 {
-		t.Errorf("%d snapshots are left, and %v", snapshots(), err)
+		t.Errorf("makeRoom left %d snapshots and returned %v, want 1 and nil", snapshots(), err)
 	}
 	*d.free = 10
 	if err := d.space.makeRoom(d.log); !errors.Is(err, diskqueue.ErrNoRoom) {
-		t.Errorf("with 10 bytes free: %v", err)
+		t.Errorf("makeRoom with 10 bytes free = %v, want ErrNoRoom", err)
 	}
 }

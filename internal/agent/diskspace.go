@@ -9,14 +9,14 @@ import (
 	"praetor/raft/wal"
 )
 
-// diskSpace checks that the next snapshot fits on the disk before it is
-// written. A full disk would stop the log, and with it the server. What happens
-// depends on the free space, in sizes of the last snapshot:
+// diskSpace checks that the next snapshot fits on the disk before it is written,
+// because a full disk would stop the log and therefore the server. The action depends
+// on the free space, in multiples of the last snapshot's size:
 //
-//	more than 3                      nothing
-//	less than 3                      a warning
-//	less than 1.25, and logReserve   the older of the two snapshots is removed first
-//	still less than 1.25             no snapshot is written, and the log keeps all entries
+//	more than 3                      none
+//	less than 3                      log a warning
+//	less than 1.25 plus logReserve   remove the older of the two snapshots first
+//	still less than 1.25             skip the snapshot and keep all log entries
 type diskSpace struct {
 	log  *slog.Logger
 	free func() (bytes uint64, known bool)
@@ -25,9 +25,8 @@ type diskSpace struct {
 // logReserve is how many bytes the log may need while a snapshot is written.
 const logReserve = 128 << 20
 
-// makeRoom makes room for another snapshot of the size of the last one. It
-// returns diskqueue.ErrNoRoom if that is not possible. Only the goroutine that
-// writes the log may call it.
+// makeRoom frees space for another snapshot as large as the last one. It returns
+// diskqueue.ErrNoRoom if it cannot. Only the goroutine that writes the log may call it.
 func (s diskSpace) makeRoom(w *wal.WAL) error {
 	_, last, err := w.OpenSnapshot()
 	if errors.Is(err, wal.ErrNoSnapshot) {
@@ -52,7 +51,7 @@ func (s diskSpace) makeRoom(w *wal.WAL) error {
 		return fmt.Errorf("%w: %d MB are free, and a snapshot needs about %d MB", diskqueue.ErrNoRoom, free>>20, need>>20+1)
 	}
 	if free < 3*size+logReserve {
-		s.log.Warn("log: the disk becomes full; give it more room before the log finds none and the server stops", "free_mb", free>>20, "snapshot_mb", size>>20)
+		s.log.Warn("log: disk is almost full; free up space, or the server will stop when it cannot write the log", "free_mb", free>>20, "snapshot_mb", size>>20)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 	"praetor/internal/agent/lookup"
 )
 
-// dnsConfig converts the agent's configuration into that of package dns.
+// dnsConfig converts the agent's DNS settings to a dns.Config.
 func (a *Agent) dnsConfig(from config.DNS) dns.Config {
 	c := dns.DefaultConfig()
 	c.Domain, c.AltDomain = from.Domain, from.AltDomain
@@ -53,7 +53,8 @@ func (a *Agent) newDNS(count int) error {
 	return nil
 }
 
-// checkDNS returns the error that a DNS server would have with these settings.
+// checkDNS returns the error that creating a DNS server with these settings would
+// return.
 func (a *Agent) checkDNS(c config.DNS) error {
 	if len(a.cfg.DNSListen()) == 0 {
 		return nil
@@ -70,7 +71,7 @@ func (a *Agent) serveDNS(ls *listeners) {
 	}
 }
 
-// lookupConfig says how DNS reads the catalogs.
+// lookupConfig returns the settings that control how DNS lookups read the catalog.
 func (a *Agent) lookupConfig() lookup.Config {
 	from := a.currentConfig().DNS
 	c := lookup.Config{Datacenter: a.cfg.Node.Datacenter, Cache: from.UseCache, MaxAge: from.CacheMaxAge}
@@ -80,7 +81,8 @@ func (a *Agent) lookupConfig() lookup.Config {
 	return c
 }
 
-// failoverTargets returns how a prepared query on this server reaches other datacenters.
+// failoverTargets returns the other datacenters that a prepared query on this server
+// can fail over to, and the means to query them.
 func (a *serverAgent) failoverTargets(ctx context.Context) catalog.Elsewhere {
 	names, incomplete := a.datacenters.nearest()
 	e := a.lookups.Elsewhere(ctx, names)
@@ -88,8 +90,8 @@ func (a *serverAgent) failoverTargets(ctx context.Context) catalog.Elsewhere {
 	return e
 }
 
-// distanceInterval is how often a server sorts the other datacenters by distance for the
-// queries that fail over. Distances change while nobody joins or leaves.
+// distanceInterval is how often a server re-sorts the other datacenters by distance for
+// prepared query failover. Distances can change even when membership does not.
 const distanceInterval = time.Minute
 
 func (a *serverAgent) refreshDistances(ctx context.Context) {
@@ -102,6 +104,5 @@ func (a *serverAgent) refreshDistances(ctx context.Context) {
 	}
 }
 
-// seconds converts a field of the SOA record, which the configuration gives in
-// seconds.
+// seconds converts an SOA field, which is configured in seconds, to a duration.
 func seconds(n uint32) time.Duration { return time.Duration(n) * time.Second }

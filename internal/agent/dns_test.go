@@ -17,7 +17,7 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// Package dns must get the settings in the agent's configuration.
+// The agent must pass its DNS settings on to package dns.
 func TestDNSConfig(t *testing.T) {
 	a := &Agent{opts: Options{Network: network.System}, cfg: &config.Config{DNS: config.DNS{
 		OnlyPassing: true, UDPLimit: 5, Truncate: true, OfferTCP: true, MaxAddresses: 2, NodeMetaTXT: true,
@@ -31,13 +31,13 @@ func TestDNSConfig(t *testing.T) {
 	}
 	a.cfg.DNS.UDPLimit = 0
 	if got := a.dnsConfig(a.cfg.DNS).UDP.AnswerLimit; got != math.MaxInt {
-		t.Errorf("no limit became %d", got)
+		t.Errorf("AnswerLimit with UDPLimit 0 = %d, want math.MaxInt", got)
 	}
 }
 
-// Programs in Go find the instances of a service with the resolver of the
-// standard library. If it can use TCP, it must find all of them. If not, as with
-// a container that publishes its port for UDP only, it must find some.
+// Go programs look up service instances with the standard library's resolver. If the
+// resolver can use TCP, it must find every instance. If it cannot, as when a container
+// publishes only the UDP port, it must still find some.
 func TestGoResolverFindsInstancesWithAndWithoutTCP(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
@@ -57,26 +57,26 @@ func TestGoResolverFindsInstancesWithAndWithoutTCP(t *testing.T) {
 			found, _ := withTCP.LookupHost(t.Context(), name+".service.consul.")
 			return len(found) == count
 		})
-		want := min(count, 70) // as many fit into the 1,232 bytes that the resolver accepts
+		want := min(count, 70) // about 70 fit in the resolver's 1,232-byte limit
 		for range 3 {
 			found, err := udpOnly.LookupHost(t.Context(), name+".service.consul.")
 			if err != nil || len(found) < want {
-				t.Errorf("%s over UDP only: %d addresses, %v; want at least %d", name, len(found), err, want)
+				t.Errorf("LookupHost(%s) over UDP = %d addresses, %v; want at least %d", name, len(found), err, want)
 			}
 		}
 		_, servers, err := udpOnly.LookupSRV(t.Context(), "", "", name+".service.consul.")
 		if err != nil || len(servers) < min(count, 10) {
-			t.Errorf("%s over UDP only: %d servers, %v", name, len(servers), err)
+			t.Errorf("LookupSRV(%s) over UDP = %d records, %v; want more records and no error", name, len(servers), err)
 		}
-		eventually(t, fmt.Sprint("all servers of ", name), func() bool {
+		eventually(t, fmt.Sprint("all SRV records of ", name), func() bool {
 			_, found, _ := withTCP.LookupSRV(t.Context(), "", "", name+".service.consul.")
 			return len(found) == count
 		})
 	}
 }
 
-// newResolver returns a resolver that asks the agent. One without TCP has another
-// address, as if it were on another machine.
+// newResolver returns a resolver that queries the agent. The UDP-only resolver uses a
+// different source address, as if it ran on another machine.
 func newResolver(a *Agent, tcp bool) *net.Resolver {
 	server := a.dns[0].Addr()
 	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {

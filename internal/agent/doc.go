@@ -1,19 +1,19 @@
-// Package agent puts an agent together. It gives the pure cores what they do
-// not have themselves: sockets, files, a clock and goroutines.
+// Package agent assembles a running agent. It supplies the deterministic cores with the
+// sockets, files, clock and goroutines that they lack.
 //
 //	a, err := agent.Start(agent.Options{Config: cfg, Version: "1.0", Log: log})
 //	...
-//	err = a.Leave(ctx) // only if the agent goes for good
-//	a.Stop()           // a leader hands over first
+//	err = a.Leave(ctx) // only when leaving permanently
+//	a.Stop()           // a leader transfers leadership first
 //
-// # The parts
+// # Components
 //
 //	users                     other agents
 //	HTTP, DNS                 gossip port (8301)       server port (8300)
 //	   |                           |                        |
 //	+--v---------+  +--------------v-------+  +-------------v-----------+
 //	| api, dns   |  | gossip               |  | transport               |
-//	| httpaccess |  | sockets, encryption, |  | messages of servers,    |
+//	| httpaccess |  | sockets, encryption, |  | server messages,        |
 //	|            |  | joining              |  | forwarded requests      |
 //	+--+---+-----+  +--------------+-------+  +-------------+-----------+
 //	   |   |                       |                        |
@@ -25,36 +25,39 @@
 //	| services: definitions, checks       |
 //	+-------------------------------------+
 //
-// A client agent has no driver. Its gossip pool runs alone and tells it the
-// servers; package transport forwards the requests of its users to one of them.
+// A client agent has no driver. Its gossip pool runs standalone and discovers the
+// servers, and package transport forwards user requests to one of them.
 //
-// Package loop runs each core on one goroutine. Package telemetry has the log
-// stream and the metrics, package limit keeps others from using up the agent.
+// Package loop runs each core on a single goroutine. Package telemetry provides the log
+// stream and metrics, and package limit protects the agent from resource exhaustion.
 //
 // # Where to look
 //
-//   - Start and stop: agent.go. The two roles: server.go and client.go.
-//   - The way of a write: store.go, driver.go, disk.go.
-//   - The way of a read: (*driver).Barrier in store.go. It usually asks nobody, because
-//     the core publishes each new state atomically and a leader has a lease.
-//   - Tokens: acl.go; for what agents ask for themselves, aclcluster.go. The agent that
-//     answers checks the token. The one that the user asks checks the address: httpaccess.go.
-//   - TLS, and who may use the server port: package trust. Certificates: package pki.
-//   - The pool that connects datacenters: gossippools.go. How all servers of a
-//     datacenter get into it, or out of it: federation.go. Names in other datacenters,
-//     and queries that fail over: package lookup.
+//   - Startup and shutdown: agent.go. The two roles: server.go and client.go.
+//   - The write path: store.go, driver.go, disk.go.
+//   - The read path: (*driver).Barrier in store.go. It usually needs no round trip,
+//     because the core publishes each new state atomically and the leader holds a
+//     lease.
+//   - Tokens: acl.go, and aclcluster.go for requests that agents make on their own
+//     behalf. The agent that serves a request checks its token. The agent that receives
+//     it from the user checks the source address: httpaccess.go.
+//   - TLS and access to the server port: package trust. Certificates: package pki.
+//   - The WAN pool, which connects datacenters: gossippools.go. How a datacenter's
+//     servers join or leave it together: federation.go. DNS lookups in other
+//     datacenters and prepared query failover: package lookup.
 //
-// Sockets, name lookups, random numbers and the disk of the log come from [Options], so
-// that package faulttest can run whole clusters of agents under injected faults.
+// Sockets, name resolution, random numbers and the Raft log's disk come from [Options],
+// so that package faulttest can run whole clusters of agents under injected faults.
 //
 // # Invariants
 //
-//   - With a key, gossip is authenticated before it is parsed, and no key gets into a
-//     log or an error.
-//   - A loop never waits. What it sends goes into a bounded queue; beyond the bound it
-//     is dropped, or reported as undelivered. So two loops cannot wait for each other.
-//   - All ports are open before the agent tells anybody of itself, and the data
-//     directory is locked before it is read.
-//   - Persisted is called only after an fsync that covers the write. After one fsync
+//   - If a gossip key is set, gossip is authenticated before it is parsed. Keys never
+//     appear in logs or errors.
+//   - A loop never blocks. It sends through bounded queues, and a message that does not
+//     fit is dropped or reported as undelivered, so two loops cannot deadlock.
+//   - All ports are open before the agent announces itself, and the data directory is
+//     locked before it is read.
+//   - Persisted is called only after an fsync that covers the write. Once an fsync has
+//     failed, Persisted is never called again and the agent stops.
 //     has failed it is never called again, and the agent stops.
 package agent

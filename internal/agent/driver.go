@@ -17,8 +17,8 @@ import (
 	"praetor/raft"
 )
 
-// driver runs a server's core on a loop and carries out its effects. The
-// simulator does the same in a simulated world.
+// driver runs a server's core on a loop and applies its effects. The simulator does the
+// same in a simulated world.
 type driver struct {
 	*loop.Loop
 	core    *server.Server
@@ -26,18 +26,18 @@ type driver struct {
 	links   *transport.Links
 	disk    *disk // nil if everything is kept in memory
 	memory  memoryDisk
-	loading chan struct{} // a semaphore, held while a saved state is read
+	loading chan struct{} // semaphore, held while a snapshot is loaded
 	log     *slog.Logger
 	metrics *telemetry.ServerMetrics
 	suspend suspendDetector
 
-	fail      func(error)                  // called with the reason if the server cannot go on
-	recovered func(server.RecoveryOutcome) // called once if the server was asked to recover
+	fail      func(error)                  // called if the server cannot continue
+	recovered func(server.RecoveryOutcome) // called once, if a recovery was requested
 
-	// Requests that wait for an answer. Only the loop uses these fields.
+	// Pending requests. Only the loop accesses these fields.
 	nextID          server.RequestID
 	pending         map[server.RequestID]chan server.Response
-	shutdownWaiters []chan struct{} // calls of resign that wait
+	shutdownWaiters []chan struct{} // blocked calls to prepareShutdown
 }
 
 func newDriver(s *server.Server, lan *gossip.Pool, fail func(error), log *slog.Logger) *driver {
@@ -52,7 +52,7 @@ func newDriver(s *server.Server, lan *gossip.Pool, fail func(error), log *slog.L
 	return d
 }
 
-// applyEffects does what the core asks for. It never waits.
+// applyEffects applies the core's pending effects. It never blocks.
 func (d *driver) applyEffects(now time.Duration) {
 	for {
 		e := d.takeEffects(now)
@@ -86,12 +86,12 @@ func (d *driver) applyEffects(now time.Duration) {
 	}
 }
 
-// deliverResponses passes each answer to the request that waits for it.
+// deliverResponses passes each response to the request that is waiting for it.
 func (d *driver) deliverResponses(e server.Effects) {
 	for _, resp := range e.Responses {
 		if c, ok := d.pending[resp.ID]; ok {
 			delete(d.pending, resp.ID)
-			c <- resp // does not block: the channel has room for one answer
+			c <- resp // never blocks: c has a buffer of one
 		}
 	}
 	if e.ReadyToStop {
@@ -102,8 +102,8 @@ func (d *driver) deliverResponses(e server.Effects) {
 	}
 }
 
-// receive passes a message from another server to the core. It waits while the
-// loop is busy, which slows down the sender.
+// receive passes a message from another server to the core. It blocks while the loop is
+// busy, which applies backpressure to the sender.
 func (d *driver) receive(ctx context.Context, from raft.NodeID, b server.PeerBody) error {
 	return d.Post(ctx, func(now time.Duration) { d.core.ReceivePeer(now, from, b) })
 }
@@ -117,9 +117,9 @@ func (d *driver) snapshotSaved(meta raft.SnapshotMeta, err error) (first raft.In
 	return first
 }
 
-// load reads a saved state and gives it to the server. It reads one at a time,
-// so that there are never more than two states in memory. Queries that wait for
-// a change of the replaced state are woken outside the loop.
+// load reads a snapshot and passes the state to the core. Loads are serialized, so that
+// at most two states are in memory at once. Blocking queries on the replaced state are
+// woken outside the loop.
 func (d *driver) load(t *server.LoadTask, src io.ReadCloser) {
 	defer src.Close()
 	d.loading <- struct{}{}
@@ -136,7 +136,8 @@ func (d *driver) snapshotData(r raft.SnapshotRead, b []byte, last bool, err erro
 	d.Post(context.Background(), func(now time.Duration) { d.core.SnapshotData(now, r, b, last, err) })
 }
 
-// request makes a request to the core and waits for its Answer.
+// request calls submit on the loop with a new request ID and waits for the core's
+// response.
 func (d *driver) request(ctx context.Context, submit func(now time.Duration, id server.RequestID)) (server.Response, error) {
 	if transport.Leaderless(ctx) {
 		return server.Response{}, state.ErrNoLeader
@@ -154,21 +155,21 @@ func (d *driver) request(ctx context.Context, submit func(now time.Duration, id 
 	case resp := <-c:
 		return resp, resp.Err
 	case <-ctx.Done():
-		return server.Response{}, context.Cause(ctx) // the answer still arrives in c, and nobody reads it
+		return server.Response{}, context.Cause(ctx) // the response is later buffered in c and discarded
 	case <-d.Done:
 		return server.Response{}, loop.ErrStopped
 	}
 }
 
-// leaveCluster asks the leader to remove this server from the cluster. The error
-// says why that is not possible.
+// leaveCluster asks the leader to remove this server from the cluster. If that is not
+// possible, the error explains why.
 func (d *driver) leaveCluster(ctx context.Context, timeout time.Duration) error {
 	resp, err := d.request(ctx, func(now time.Duration, id server.RequestID) { d.core.LeaveCluster(now, id, timeout) })
 	return services.ResultError(resp.Result, err)
 }
 
-// prepareShutdown lets another server become leader. It waits until that has happened,
-// until the core gives up, or until ctx ends.
+// prepareShutdown transfers leadership to another server. It blocks until the transfer
+// completes, the core gives up or ctx is canceled.
 func (d *driver) prepareShutdown(ctx context.Context) {
 	c := make(chan struct{})
 	err := d.Post(ctx, func(now time.Duration) {
@@ -185,5 +186,5 @@ func (d *driver) prepareShutdown(ctx context.Context) {
 	}
 }
 
-// catalog returns the newest catalog that this server has applied.
+// catalog returns the latest catalog that this server has applied.
 func (d *driver) catalog() *catalog.State { return d.core.View().Catalog }

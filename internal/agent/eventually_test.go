@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// waitTimeout is how long a test waits for something that must happen. It is long
-// because a busy machine may be slow. It only ends a test that would otherwise
-// wait for ever.
+// waitTimeout is how long a test waits for something that must happen. It is generous
+// because a busy machine may be slow; its only purpose is to fail a test that would
+// otherwise hang.
 const waitTimeout = 2 * time.Minute
 
-// eventually waits until ok holds.
+// eventually polls until cond returns true.
 func eventually(t *testing.T, desc string, cond func() bool) {
 	t.Helper()
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -19,7 +19,7 @@ func eventually(t *testing.T, desc string, cond func() bool) {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatalf("%s: not within %v", desc, waitTimeout)
+			t.Fatalf("%s: timed out after %v", desc, waitTimeout)
 		}
 	}
 }

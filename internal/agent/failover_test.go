@@ -27,10 +27,10 @@ import (
 	"praetor/internal/lib/network/memnet"
 )
 
-// failoverLimit is the time from a fault to the first request that succeeds.
+// failoverLimit is the maximum time from a fault to the first successful request.
 const failoverLimit = 2 * time.Second
 
-// memCluster is whole agents on an in-memory network, in virtual time. Agent n has
+// memCluster runs complete agents on an in-memory network, in virtual time. Agent n has
 // the address 127.0.0.n. Agents 1 to 3 are the servers of dc1.
 type memCluster struct {
 	t      *testing.T
@@ -49,7 +49,7 @@ const (
 
 func memAddr(n int) netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, byte(n)}) }
 
-// runMemCluster runs f once for each of a few seeds. Even seeds use TLS.
+// runMemCluster runs f as a subtest once for each of a few seeds. Even seeds use TLS.
 func runMemCluster(t *testing.T, name string, f func(c *memCluster)) {
 	testdepth.SkipIfShort(t, "runs a cluster of whole agents")
 	for seed := 1; seed <= 2; seed++ {
@@ -69,7 +69,7 @@ func runMemCluster(t *testing.T, name string, f func(c *memCluster)) {
 					c.start(n, "-server", "-bootstrap-expect=3", "-retry-join=127.0.0.1")
 				}
 				c.retry(1, "PUT", "/v1/kv/a", "0")
-				time.Sleep(20 * time.Second) // the first election is no longer recent
+				time.Sleep(20 * time.Second) // let the cluster settle after the first election
 				f(c)
 			})
 		})
@@ -121,8 +121,8 @@ func (c *memCluster) stop() {
 	time.Sleep(time.Minute) // lets dials and retransmissions time out
 }
 
-// startVia starts the client agent or the server of dc2, and makes it forward to one
-// server of dc1: at first, it can reach no other.
+// startVia starts agent n, which is the client agent or the dc2 server, and makes it
+// forward to the given dc1 server by temporarily blocking the other two.
 func (c *memCluster) startVia(n, server int) {
 	for other := 1; other <= 3; other++ {
 		if other != server {
@@ -142,7 +142,7 @@ func (c *memCluster) startVia(n, server int) {
 
 const memTxn = `[{"KV":{"Verb":"set","Key":"a","Value":"MQ=="}}]`
 
-// leaderAndFollower returns the leader and a follower.
+// leaderAndFollower returns the numbers of the leader and of one follower.
 func (c *memCluster) leaderAndFollower() (leader, follower int) {
 	for n := 1; n <= 3; n++ {
 		if c.agents[n].server.driver.core.Status().Leading {
@@ -168,7 +168,7 @@ func (c *memCluster) partition(n int, others ...int) {
 	}
 }
 
-// do makes one request. The method "DNS" looks up a name.
+// do sends one request to agent n. The pseudo-method "DNS" looks up target as a name.
 func (c *memCluster) do(n int, method, target, body string) error {
 	if method == "DNS" {
 		conn, err := c.user.DialContext(context.Background(), "tcp", memAddr(n).String()+":8600")
@@ -196,7 +196,8 @@ func (c *memCluster) do(n int, method, target, body string) error {
 	return err
 }
 
-// retry repeats a request until it succeeds. It returns how long that took.
+// retry repeats a request until it succeeds. It returns the elapsed time and the errors
+// of the failed attempts.
 func (c *memCluster) retry(n int, method, target, body string) (elapsed time.Duration, errs []error) {
 	for start := time.Now(); time.Since(start) < time.Minute; time.Sleep(10 * time.Millisecond) {
 		err := c.do(n, method, target, body)
@@ -205,11 +206,12 @@ func (c *memCluster) retry(n int, method, target, body string) (elapsed time.Dur
 		}
 		errs = append(errs, err)
 	}
-	c.t.Fatalf("%s %s fails for a minute: %v", method, target, errs[len(errs)-1])
+	c.t.Fatalf("%s %s still fails after a minute: %v", method, target, errs[len(errs)-1])
 	return 0, nil
 }
 
-// expectSuccessWithin checks that a request succeeds in time, after at most maxErrors errors.
+// expectSuccessWithin checks that a request succeeds within limit, after at most
+// maxErrors failed attempts.
 func (c *memCluster) expectSuccessWithin(limit time.Duration, maxErrors, n int, method, target, body string) {
 	c.t.Helper()
 	elapsed, errs := c.retry(n, method, target, body)
@@ -220,9 +222,9 @@ func (c *memCluster) expectSuccessWithin(limit time.Duration, maxErrors, n int, 
 }
 
 var leaderFaults = map[string]func(c *memCluster, leader int){
-	"isolated":         func(c *memCluster, l int) { c.partition(l, 1, 2, 3, memClient, memRemote) },
-	"cut from servers": func(c *memCluster, l int) { c.partition(l, 1, 2, 3) },
-	"cannot send":      func(c *memCluster, l int) { c.drop(l, 1, 2, 3, memClient, memRemote) },
+	"isolated":                 func(c *memCluster, l int) { c.partition(l, 1, 2, 3, memClient, memRemote) },
+	"partitioned from servers": func(c *memCluster, l int) { c.partition(l, 1, 2, 3) },
+	"cannot send":              func(c *memCluster, l int) { c.drop(l, 1, 2, 3, memClient, memRemote) },
 	"cannot receive": func(c *memCluster, l int) {
 		for n := 1; n <= memRemote; n++ {
 			c.drop(n, l)
@@ -286,7 +288,8 @@ func TestFailoverMovesBlockingQuery(t *testing.T) {
 	}
 }
 
-// A server that has lost its leader does nothing with a write, so another one gets it.
+// A server that has lost its leader rejects a write without applying it, so the write
+// is retried on another server.
 func TestFailoverSkipsServerWithoutLeader(t *testing.T) {
 	for name, via := range map[string]int{"client": memClient, "dc2": memRemote} {
 		for target, body := range map[string]string{"kv/a": "1", "txn": memTxn} {
@@ -301,7 +304,8 @@ func TestFailoverSkipsServerWithoutLeader(t *testing.T) {
 	}
 }
 
-// A prepared query gives up on another datacenter before a dial times out.
+// A prepared query's time limit for another datacenter is shorter than the dial
+// timeout, so failover must not wait for the dial.
 func TestFailoverQuerySkipsFirewalledServer(t *testing.T) {
 	runMemCluster(t, "dc2", func(c *memCluster) {
 		_, follower := c.leaderAndFollower()
@@ -339,7 +343,8 @@ func TestFailoverToleratesSlowServer(t *testing.T) {
 	}
 }
 
-// A silent follower may only be paused, so a write waits longer for it.
+// An unresponsive follower may only be paused, so a write waits longer before it fails
+// over.
 func TestFailoverAfterFollowerFault(t *testing.T) {
 	runMemCluster(t, "power failure", func(c *memCluster) {
 		_, follower := c.leaderAndFollower()
@@ -360,14 +365,14 @@ func TestFailoverHoldsRequestsWithoutLeader(t *testing.T) {
 			start := time.Now()
 			err := c.do(memClient, method, "/v1/kv/a", "")
 			if took := time.Since(start); err == nil || !strings.Contains(err.Error(), ": No cluster leader") || took.Round(time.Second) != 7*time.Second {
-				c.t.Errorf("%s after %v: %v", method, took, err)
+				c.t.Errorf("%s returned after %v with error %v, want No cluster leader after 7s", method, took, err)
 			}
 		}
 		c.expectSuccessWithin(100*time.Millisecond, 0, memClient, "GET", "/v1/kv/a?stale", "")
 	})
 }
 
-// Gossip takes a while to notice that a partition has healed. Requests do not wait for it.
+// Gossip is slow to notice that a partition has healed. Requests must not wait for it.
 func TestFailoverUsesServersMarkedFailed(t *testing.T) {
 	runMemCluster(t, "client", func(c *memCluster) {
 		c.startVia(memClient, 1)

@@ -20,54 +20,58 @@ import (
 	"praetor/swim"
 )
 
-// federation keeps the servers of this datacenter together: all of them are in the
-// pool of all datacenters, or none. Each server has one.
+// federation ensures that either all servers of this datacenter are in the WAN pool or
+// none is. Every server runs one.
 //
-// One join of one server is enough. That server finds in the datacenter's own pool
-// which servers are missing in the other one, and joins them, and so do they.
+// Joining a single server is enough. That server uses the LAN pool to find the local
+// servers that are missing from the WAN pool and joins them, and they do the same.
 //
-// When an operator takes the datacenter out, one server leaves and tells the others so
-// in the datacenter's own pool, by roster.TagTurn. They follow, also those that were
-// down. Until somebody joins again, the servers have a pool of their own instead. Its
-// messages have another label, so the rest of the world cannot get them back.
+// When an operator removes the datacenter from the WAN pool, one server leaves and
+// announces this in the LAN pool through roster.TagTurn. The other servers follow,
+// including any that were down at the time. Until an operator joins again, the servers
+// form a private pool instead. Its messages carry a different label, so other
+// datacenters cannot pull the servers back in.
 type federation struct {
 	*serverAgent
-	changed chan struct{} // receives a value when the members of either pool have changed
+	changed chan struct{} // signals a membership change in either pool
 
-	mu         slowlock.Mutex // held while this server leaves or comes back
+	mu         slowlock.Mutex // held while this server leaves or rejoins
 	generation uint64         // see roster.TagTurn
-	left       atomic.Bool    // this server is out of the pool of all datacenters
+	left       atomic.Bool    // this server has left the WAN pool
 }
 
-// fileGeneration is the file in the data directory that keeps federation.turn.
+// fileGeneration is the file in the data directory that stores federation.generation.
 const fileGeneration = "wan.json"
 
-// How often the two pools are compared. Changes are looked at soon, but not each alone:
-// in a large datacenter there are many.
+// How often the LAN and WAN pools are compared. A membership change triggers a
+// comparison after a short delay, which batches the frequent changes in a large
+// datacenter.
 const (
 	compareInterval = time.Minute
 	compareDelay    = time.Second
-	clusterPoll     = 100 * time.Millisecond // while the server belongs to no cluster
+	clusterPoll     = 100 * time.Millisecond // while the server is not in a cluster
 )
 
+// hasLeftWAN reports whether the datacenter is outside the WAN pool in the given
+// generation. Each leave and each rejoin increments the generation.
 func hasLeftWAN(generation uint64) bool { return generation%2 == 1 }
 
-// readGeneration returns the number that was kept by keep, or 0.
+// readGeneration returns the generation that setGeneration stored, or 0.
 func (a *serverAgent) readGeneration() (generation uint64) {
 	if b, err := os.ReadFile(a.data.file(fileGeneration)); err == nil {
 		if err = json.Unmarshal(b, &generation); err != nil {
-			a.log.Warn("agent: cannot read whether the datacenter has left the WAN pool; it is taken to be there", "file", a.data.file(fileGeneration), "error", err)
+			a.log.Warn("agent: cannot read the WAN membership file; assuming that this datacenter has not left the WAN pool", "file", a.data.file(fileGeneration), "error", err)
 		}
 	}
 	return generation
 }
 
-// setGeneration makes turn known to the other servers and to the next start.
+// setGeneration persists generation and gossips it to the other servers.
 func (f *federation) setGeneration(ctx context.Context, generation uint64) {
 	f.generation = generation
 	if f.data != nil {
 		if err := durable.Replace(f.data.file(fileGeneration), strconv.AppendUint(nil, generation, 10)); err != nil {
-			f.log.Warn("agent: cannot keep whether the datacenter has left the WAN pool", "error", err)
+			f.log.Warn("agent: cannot record whether this datacenter has left the WAN pool", "error", err)
 		}
 	}
 	f.driver.Post(ctx, func(now time.Duration) { f.driver.core.SetTags(now, f.neighborTags(generation)) })
@@ -111,7 +115,7 @@ func (a *serverAgent) wanTags() map[string]string {
 	return a.withTLSTag(tags)
 }
 
-// notifyChanged is called when the members of a pool have changed.
+// notifyChanged is called when the membership of either pool changes.
 func (f *federation) notifyChanged() {
 	select {
 	case f.changed <- struct{}{}:
@@ -119,14 +123,14 @@ func (f *federation) notifyChanged() {
 	}
 }
 
-// run serves the federation until ctx ends.
+// run maintains this server's WAN membership until ctx is canceled.
 func (f *federation) run(ctx context.Context) {
-	stop := func() {} // ends the search for other datacenters
+	stop := func() {} // cancels joinRemote
 	defer func() { stop() }()
 	joining := false
 	for ctx.Err() == nil {
-		// Until the server belongs to a cluster, others could not tell whether it is
-		// entitled to its datacenter's name. Until it has bindings, it cannot tell of them.
+		// Until this server belongs to a cluster, others cannot verify that it owns its
+		// datacenter's name. Until it has the bindings, it cannot verify theirs.
 		formed := f.datacenters.Self().Cluster != 0 && f.datacenters.binder.ready.Load()
 		stayOut := f.followNeighbors(ctx) || !formed
 		if joining && stayOut {
@@ -146,7 +150,7 @@ func (f *federation) run(ctx context.Context) {
 	}
 }
 
-// sleep waits for d. It returns false if ctx ends first.
+// sleep waits for d. It returns false if ctx is canceled first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -166,16 +170,16 @@ func (f *federation) wait(ctx context.Context) {
 	}
 }
 
-// joinRemote joins the other datacenters that are configured, or that were known before the
-// restart.
+// joinRemote joins the other datacenters that are configured or that were known before
+// the restart.
 func (f *federation) joinRemote(ctx context.Context) {
 	if err := f.wan.JoinCluster(ctx, f.datacenters.binder.onTargetsResponded); err != nil {
-		f.log.Error("agent: stays out of the pool of all datacenters", "pool", "wan", "error", err)
+		f.log.Error("agent: cannot join the WAN pool", "pool", "wan", "error", err)
 	}
 }
 
-// followNeighbors leaves the pool of all datacenters, or comes back, if another server of this
-// datacenter has. It reports whether this server is out of it.
+// followNeighbors leaves or rejoins the WAN pool if another server in this datacenter
+// has done so. It reports whether this server is now outside the pool.
 func (f *federation) followNeighbors(ctx context.Context) (left bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -192,12 +196,12 @@ func (f *federation) followNeighbors(ctx context.Context) (left bool) {
 		}
 		f.setGeneration(ctx, generation)
 	}
-	_ = f.wan.SetTags(ctx, f.wanTags()) // fails if the agent stops
+	_ = f.wan.SetTags(ctx, f.wanTags()) // fails only during shutdown
 	return f.left.Load()
 }
 
-// switchPool takes this server out of the pool of all datacenters, into one for its own
-// datacenter alone, or back.
+// switchPool moves this server to its datacenter's private pool if leave is true, and
+// back to the WAN pool otherwise.
 func (f *federation) switchPool(ctx context.Context, leave bool) error {
 	if leave == f.left.Load() {
 		return nil
@@ -211,18 +215,18 @@ func (f *federation) switchPool(ctx context.Context, leave bool) error {
 	}
 	f.left.Store(leave)
 	f.datacenters.binder.update(func(d *wan.Directory) { d.SetLeftPool(leave) })
-	f.log.Info("agent: an operator has changed whether this datacenter is in the WAN pool", "pool", "wan", "in", !leave)
+	f.log.Info("agent: an operator changed this datacenter's WAN pool membership", "pool", "wan", "in", !leave)
 	return nil
 }
 
-// joinNeighbors joins the servers of this datacenter that are missing in the other
+// joinNeighbors joins the servers in this datacenter that are missing from the WAN
 // pool.
 func (f *federation) joinNeighbors(ctx context.Context) {
 	var joins sync.WaitGroup
 	for name, addr := range f.missingNeighbors() {
 		joins.Go(func() {
 			if err := f.wan.JoinOne(ctx, addr.String()); err != nil {
-				f.log.Debug("agent: a server of this datacenter is missing in the WAN pool", "pool", "wan", "member", name, "error", err)
+				f.log.Debug("agent: cannot join a local server that is missing from the WAN pool", "pool", "wan", "member", name, "error", err)
 			}
 		})
 	}
@@ -243,8 +247,8 @@ func (a *serverAgent) neighbors() []swim.Member {
 	})
 }
 
-// join joins the servers of another datacenter through one of them. It ends what leave
-// has begun.
+// join joins another datacenter through its server at addr. It reverses an earlier
+// leave.
 func (f *federation) join(ctx context.Context, addr string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -252,7 +256,7 @@ func (f *federation) join(ctx context.Context, addr string) error {
 	if err := f.switchPool(ctx, false); err != nil {
 		return err
 	}
-	_ = f.wan.SetTags(ctx, f.wanTags()) // the cluster may have just formed; fails if the agent stops
+	_ = f.wan.SetTags(ctx, f.wanTags()) // the cluster may have just formed; fails only during shutdown
 	err := f.wan.JoinOne(ctx, addr)
 	if err != nil {
 		err = f.datacenters.binder.explainJoinError(ctx, err)
@@ -268,8 +272,8 @@ func (f *federation) join(ctx context.Context, addr string) error {
 	return nil
 }
 
-// leave takes all servers of this datacenter out of the pool of all datacenters. It
-// returns when this one has left.
+// leave removes all servers of this datacenter from the WAN pool. It returns once this
+// server has left.
 func (f *federation) leave(ctx context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

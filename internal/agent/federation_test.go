@@ -13,14 +13,16 @@ import (
 	"praetor/swim"
 )
 
-// wanFixture is a network with servers of several datacenters, all in this process.
+// wanFixture runs servers of several datacenters in this process, on loopback
+// addresses.
 type wanFixture struct {
 	t    *testing.T
 	net  string
 	dirs map[int]string
 }
 
-// start starts the server sN, at the address N. It keeps its data for the next start.
+// start starts server sN at the address that ends in N. The server keeps its data
+// across restarts.
 func (w *wanFixture) start(n int, flags ...string) agentAPI {
 	w.t.Helper()
 	if w.dirs[n] == "" {
@@ -39,7 +41,7 @@ func (w *wanFixture) start(n int, flags ...string) agentAPI {
 	return agentAPI{a, a.services}
 }
 
-// waitForMembers waits until an agent has exactly these live members in the WAN pool.
+// waitForMembers waits until the agent's live WAN members are exactly those in want.
 func (w *wanFixture) waitForMembers(a agentAPI, want string) {
 	w.t.Helper()
 	var got []string
@@ -84,14 +86,14 @@ func TestServersJoinAndLeaveWANTogether(t *testing.T) {
 	w.waitForMembers(s2, "s1.dc1 s2.dc1")
 	w.waitForMembers(s4, "s4.dc2")
 	if err := s4.Join(t.Context(), w.net+"1", true); err == nil {
-		t.Error("another datacenter gets dc1 back, which has left")
+		t.Error("dc2 joined dc1 after dc1 left the WAN pool, want an error")
 	}
 	s1.Stop()
 	s1 = w.start(1, "-retry-join="+w.net+"2", "-retry-join-wan="+w.net+"4")
 	w.waitForMembers(s1, "s1.dc1 s2.dc1")
 
 	if err := s1.Join(t.Context(), w.net+"9", true); err == nil {
-		t.Error("joined nobody")
+		t.Error("Join to an unused address succeeded, want an error")
 	}
 	w.waitForMembers(s1, "s1.dc1 s2.dc1")
 	w.must(s1.Join(t.Context(), w.net+"4", true))
@@ -105,14 +107,14 @@ func TestClustersWithSameNameCannotJoin(t *testing.T) {
 	s1, s9 := w.start(1, "-bootstrap"), w.start(9, "-bootstrap")
 	defer func() { s1.Stop(); s9.Stop() }()
 	for _, a := range []agentAPI{s1, s9} {
-		eventually(t, "the tags tell the cluster", func() bool {
+		eventually(t, "the tags include the cluster ID", func() bool {
 			m := a.server.wan.Members()[0]
 			return m.Tags["cluster"] != "0"
 		})
 	}
 	err := s1.Join(t.Context(), w.net+"9", true)
 	if err == nil || !strings.Contains(err.Error(), "-datacenter") {
-		t.Errorf("joined: %v", err)
+		t.Errorf("Join() = %v, want an error that mentions -datacenter", err)
 	}
 	w.waitForMembers(s9, "s9.dc1")
 }

@@ -11,15 +11,15 @@ import (
 	"praetor/internal/state"
 )
 
-// gatedCluster passes the DNS lookups of this server and of client agents through
-// state.Gate, with the bound of the agent that received the query.
+// gatedCluster passes DNS lookups from this server and from client agents through
+// state.AdmitRead, using the staleness limit of the agent that received the query.
 type gatedCluster struct {
 	transport.Cluster
 	replica state.Replica
 }
 
 func (g gatedCluster) admit(ctx context.Context) error {
-	mode := state.Stale // older agents send no bound
+	mode := state.Stale // older agents send no limit
 	maxStale, hasLimit := state.MaxStale(ctx)
 	if hasLimit && maxStale == 0 {
 		mode = state.Default
@@ -28,7 +28,8 @@ func (g gatedCluster) admit(ctx context.Context) error {
 	return err
 }
 
-// confirmAbsence returns the error of a lookup, which may have found nothing.
+// confirmAbsence returns the error to report for a lookup. If the lookup succeeded but
+// found nothing, it checks that the empty result can be trusted.
 func (g gatedCluster) confirmAbsence(found bool, err error) error {
 	if found || err != nil {
 		return err

@@ -6,23 +6,21 @@ import (
 	"runtime/debug"
 )
 
-// heapBallast makes the garbage collector run less often while an agent's state
-// is small. The collector runs when the heap has grown by a certain part of its
-// size. A heap of 3 MiB has done so after some hundred requests. These bytes
-// count as heap. But nobody ever writes to them, so the system never provides
-// memory for them. Once the state is larger than they are, they make no
-// difference.
+// heapBallast makes the garbage collector run less often while an agent's state is
+// small. The collector runs whenever the heap has grown by a fixed percentage, which
+// takes only a few hundred requests for a 3 MiB heap. The ballast counts toward the
+// heap size, but it is never written, so the operating system never backs it with
+// memory. It stops mattering once the state outgrows it.
 //
-// Without them, a fifth of the CPU time for DNS queries under load was spent on
-// garbage collection.
+// Without it, garbage collection took a fifth of the CPU time under DNS load.
 var heapBallast = make([]byte, 16<<20)
 
-// gcPercent is how much garbage there may be for each 100 bytes in use.
-// With Go's default of 100, a server with a million keys wasted some 400 MB.
+// gcPercent is the agent's default for GOGC. With Go's default of 100, a server with a
+// million keys wasted about 400 MB.
 const gcPercent = 50
 
-// tuneGC sets up the garbage collector when an agent starts. The
-// environment variable GOGC takes precedence.
+// tuneGC configures the garbage collector at startup. The GOGC environment variable
+// takes precedence.
 func tuneGC() {
 	runtime.KeepAlive(heapBallast)
 	if os.Getenv("GOGC") == "" {

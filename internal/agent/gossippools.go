@@ -14,13 +14,13 @@ import (
 	"praetor/swim"
 )
 
-// The files in the data directory that keep the members of each pool.
+// The files in the data directory that store the members of each pool.
 const (
 	fileLAN = "gossip.json"
 	fileWAN = "gossip-wan.json"
 )
 
-// joinConfig says how the agent finds the members of a pool.
+// joinConfig returns the settings for discovering and joining a pool's members.
 func (a *Agent) joinConfig(file string, port int, targets []string) gossip.Join {
 	return gossip.Join{
 		Targets: targets, Port: port, File: a.data.file(file), Enough: join.RequiredJoins(a.cfg.Server.Enabled),
@@ -28,14 +28,13 @@ func (a *Agent) joinConfig(file string, port int, targets []string) gossip.Join 
 	}
 }
 
-// newLAN makes the agent a member of its datacenter's pool.
+// newLAN creates the agent's LAN gossip pool.
 func (a *Agent) newLAN(c loop.Clock, core *swim.Pool, port *gossip.Port) *gossip.Pool {
 	events := gossip.Events{Changed: a.onMembersChanged, Returned: a.onRejoined, UserEvent: a.onUserEvent}
 	return gossip.NewPool(c, core, port, a.joinConfig(fileLAN, a.cfg.Ports.SerfLAN, a.cfg.Join.LAN), events, a.log)
 }
 
-// buildWAN makes the agent a member of the pool of all datacenters, if it has a
-// port for that.
+// buildWAN creates the server's WAN gossip pool, unless the WAN port is disabled.
 func (a *serverAgent) buildWAN(c loop.Clock, port *gossip.Port) error {
 	if port == nil {
 		return nil
@@ -46,7 +45,7 @@ func (a *serverAgent) buildWAN(c loop.Clock, port *gossip.Port) error {
 		return err
 	}
 	if hasLeftWAN(generation) {
-		a.log.Info("agent: this datacenter has left the WAN pool; 'praetor join -wan ADDRESS' brings it back", "pool", "wan")
+		a.log.Info("agent: this datacenter has left the WAN pool; run 'praetor join -wan ADDRESS' to rejoin", "pool", "wan")
 	}
 	j := a.joinConfig(fileWAN, a.cfg.Ports.SerfWAN, a.cfg.Join.WAN)
 	j.Every = a.cfg.Join.IntervalWAN
@@ -69,16 +68,16 @@ func (a *serverAgent) buildWAN(c loop.Clock, port *gossip.Port) error {
 	return nil
 }
 
-// The gossip labels of the pools between servers: that of all datacenters, and the
-// prefix of that of a datacenter which has left it. The label of a datacenter's own pool
-// is the datacenter's name.
+// Gossip labels for the server-only pools. labelWAN identifies the WAN pool, and
+// labelLeft prefixes the label of the private pool of a datacenter that has left it. A
+// LAN pool's label is the datacenter's name.
 const (
 	labelWAN  = "*wan*"
 	labelLeft = "*"
 )
 
-// newWANCore returns this server's membership in the pool of all datacenters. If out is
-// true, that pool is for the servers of this datacenter alone.
+// newWANCore creates the SWIM core for the WAN pool or, if left is true, for this
+// datacenter's private pool.
 func (a *serverAgent) newWANCore(now time.Duration, left bool, guard *gossip.Guard) (*swim.Pool, error) {
 	g := swim.DefaultWAN()
 	a.cfg.GossipWAN.Apply(&g)
@@ -105,8 +104,7 @@ func (a *serverAgent) newWANCore(now time.Duration, left bool, guard *gossip.Gua
 	return swim.New(now, g)
 }
 
-// serveWAN runs the agent's membership in the pool of all datacenters until ctx
-// ends.
+// serveWAN starts the WAN pool's goroutines, which run until ctx is canceled.
 func (a *serverAgent) serveWAN(ctx context.Context) {
 	a.spawn(func() { a.wan.Loop.Run(ctx) })
 	a.spawn(func() { a.wan.Run(ctx) })
@@ -117,7 +115,7 @@ func (a *serverAgent) serveWAN(ctx context.Context) {
 func (a *Agent) gossipConfig() swim.Config {
 	g := swim.DefaultLAN()
 	a.cfg.GossipLAN.Apply(&g)
-	g.Label = a.cfg.Node.Datacenter // keeps out agents of other datacenters
+	g.Label = a.cfg.Node.Datacenter // excludes agents from other datacenters
 	g.Addr = netip.AddrPortFrom(a.cfg.Addresses.Advertise, uint16(a.cfg.Ports.SerfLAN))
 	g.PacketSize = a.guard.MaxPlaintext(g.PacketSize)
 	g.Disable.Coordinates = a.cfg.Node.NoCoordinates
@@ -126,8 +124,9 @@ func (a *Agent) gossipConfig() swim.Config {
 	return g
 }
 
-// cidrFilter returns a swim.Config Refuse that keeps out members at addresses outside of
-// the networks. key is the setting. Without networks, it returns nil.
+// cidrFilter returns a swim.Config.Refuse callback that rejects members whose addresses
+// are outside networks, or nil if networks is empty. key names the setting in the
+// error.
 func cidrFilter(key string, networks []netip.Prefix) func(joining, members []swim.Member) error {
 	if len(networks) == 0 {
 		return nil
@@ -142,8 +141,8 @@ func cidrFilter(key string, networks []netip.Prefix) func(joining, members []swi
 	}
 }
 
-// encryption says how the pool with this label is protected. The data directory
-// keeps its keys in the given file.
+// encryption returns the encryption settings for the pool with the given label. Its
+// keys are stored in the given file in the data directory.
 func (a *Agent) encryption(label, file string) gossip.Encryption {
 	e := gossip.Encryption{
 		Label: label, Key: a.cfg.Encrypt.Key, File: a.data.file(file), HistoryFile: a.data.file(file + gossip.HistorySuffix), Rand: a.opts.Rand,
@@ -158,9 +157,8 @@ func (a *Agent) encryption(label, file string) gossip.Encryption {
 // Encrypted reports whether the agent's gossip is encrypted.
 func (a *Agent) Encrypted() bool { return a.guard.Encrypts() }
 
-// nameOf returns the name of the member with this ID, or the ID if it is
-// unknown. The core calls it on the driver's loop, and also before there is a
-// driver.
+// nameOf returns the name of the member with this ID, or the ID itself if the member is
+// unknown. The core calls it on the driver's loop, and also before the driver exists.
 func (a *serverAgent) nameOf(id string) string {
 	if id == a.id {
 		return a.cfg.Node.Name
@@ -173,7 +171,7 @@ func (a *serverAgent) nameOf(id string) string {
 	return id
 }
 
-// onMembersChanged is called on the pool's loop when the members have changed.
+// onMembersChanged is called on the LAN pool's loop when its membership changes.
 func (a *Agent) onMembersChanged(ms []swim.Member) {
 	a.updatePeerSettings(ms)
 	if a.client != nil {
@@ -187,8 +185,8 @@ func (a *Agent) onMembersChanged(ms []swim.Member) {
 	}
 }
 
-// onRejoined is called on the pool's loop when the others had believed that this
-// agent was gone. Its services may have been removed from the catalog together
+// onRejoined is called on the pool's loop when this agent learns that the other members
+// had considered it gone. Its services may have been removed from the catalog along
 // with its node.
 func (a *Agent) onRejoined() {
 	if a.services != nil {
@@ -196,21 +194,22 @@ func (a *Agent) onRejoined() {
 	}
 }
 
-// hasJoinTargets reports whether there is any member that JoinCluster can ask.
+// hasJoinTargets reports whether the agent has any configured or remembered LAN members
+// to join.
 func (a *Agent) hasJoinTargets() bool {
 	return len(a.cfg.Join.LAN) > 0 || gossip.HasKnownMembers(a.data.file(fileLAN))
 }
 
-// releaseBootstrap allows a server to make a new cluster, if it is configured
-// to.
+// releaseBootstrap allows a server to bootstrap a new cluster, if it is configured to
+// do so.
 func (a *Agent) releaseBootstrap() {
 	if a.server != nil {
 		a.server.driver.Post(context.Background(), a.server.driver.core.ReleaseBootstrap)
 	}
 }
 
-// forceLeave changes the state of a failed member to left, in every pool that
-// has it. A server is in both, as NODE and as NODE.DATACENTER.
+// forceLeave marks a failed member as left in every pool that contains it. A server is
+// in both pools, as NODE and as NODE.DATACENTER.
 func (a *Agent) forceLeave(ctx context.Context, name string, prune bool) error {
 	err := a.lan.ForceLeave(ctx, name, prune)
 	switch {

@@ -12,10 +12,10 @@ import (
 	"praetor/internal/lib/early"
 )
 
-// httpAccess decides whether a listener passes a request on to the API. It applies
-// only to requests that arrive from users. A server does not check a request
-// again that a client agent forwards: it sees the address of the agent, not
-// that of the user.
+// httpAccess decides whether a listener passes a request on to the API. It applies only
+// to requests that come directly from users. A server does not recheck a request
+// forwarded by a client agent, because it sees the agent's address rather than the
+// user's.
 type httpAccess struct {
 	cfg     config.HTTP
 	resolve func(*http.Request) string // see api.API.Resolve
@@ -34,7 +34,7 @@ func (f httpAccess) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if !f.allowsWrite(r) {
-		early.Reject(w, r, fmt.Sprintf("Access is restricted: this agent takes no %s from %s (http_config.allow_write_http_from)",
+		early.Reject(w, r, fmt.Sprintf("Access is restricted: this agent does not accept %s requests from %s (http_config.allow_write_http_from)",
 			r.Method, r.RemoteAddr), http.StatusForbidden)
 		return
 	}
@@ -48,8 +48,8 @@ func (f httpAccess) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.next.ServeHTTP(w, r)
 }
 
-// hasBlockedPrefix reports whether a path begins with a blocked prefix. Repeated slashes do not
-// matter, and neither does case, except in keys: the catalog ignores it in names.
+// hasBlockedPrefix reports whether path starts with prefix. It ignores repeated
+// slashes. It also ignores case, as the catalog does for names, except in KV paths.
 func hasBlockedPrefix(prefix, path string) bool {
 	prefix, path = slashes.ReplaceAllString(prefix, "/"), slashes.ReplaceAllString(path, "/")
 	if !strings.HasPrefix(path, "/v1/kv/") {
@@ -60,8 +60,8 @@ func hasBlockedPrefix(prefix, path string) bool {
 
 var slashes = regexp.MustCompile(`//+`)
 
-// allowsWrite reports whether a request only reads, or comes from a network
-// that may write.
+// allowsWrite reports whether r is a read or comes from a network that is allowed to
+// write.
 func (f httpAccess) allowsWrite(r *http.Request) bool {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions:
@@ -80,9 +80,9 @@ func (f httpAccess) allowsWrite(r *http.Request) bool {
 	return false
 }
 
-// sourceAddrs returns the addresses that a request counts as coming from. For TCP,
-// that is the address of the client. For a unix socket, it is the loopback
-// addresses, because only this host can use the socket.
+// sourceAddrs returns the addresses that a request is treated as coming from: the
+// client's address for TCP, and the loopback addresses for a Unix socket, which only
+// this host can reach.
 func sourceAddrs(remote string) []netip.Addr {
 	if addr, err := netip.ParseAddrPort(remote); err == nil {
 		return []netip.Addr{addr.Addr().Unmap().WithZone("")}

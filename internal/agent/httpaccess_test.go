@@ -16,7 +16,8 @@ import (
 	"praetor/kv"
 )
 
-// The test sends requests from several addresses to an access handler.
+// httpAccess must allow or reject a request based on its method, path and source
+// address.
 func TestHTTPAccess(t *testing.T) {
 	local := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}
 	nobody := []netip.Prefix{netip.MustParsePrefix("255.255.255.255/32")}
@@ -60,16 +61,16 @@ func TestHTTPAccess(t *testing.T) {
 		w := httptest.NewRecorder()
 		f.ServeHTTP(w, r)
 		if w.Code != test.status || reached != (test.status == 200) {
-			t.Errorf("%s %s from %q: %d, reached=%v, want %d", test.method, test.path, test.from, w.Code, reached, test.status)
+			t.Errorf("%s %s from %q = %d, reached API = %v, want %d", test.method, test.path, test.from, w.Code, reached, test.status)
 		}
 		if w.Header().Get("Access-Control-Allow-Origin") != "*" {
-			t.Errorf("%s %s: an answer of %d without the configured headers", test.method, test.path, w.Code)
+			t.Errorf("%s %s: the %d response lacks the configured headers", test.method, test.path, w.Code)
 		}
 	}
 }
 
-// Client agent and server both accept writes only from this host. The client
-// agent checks the user's request, and the server does not check it again.
+// allow_write_http_from is enforced by the agent that receives the user's request. The
+// server does not check a forwarded request again.
 func TestForwardedWriteSkipsAddressCheck(t *testing.T) {
 	a, err := startServer(t, t.TempDir(), func(c *config.Config) {
 		c.HTTP.WriteFrom = []netip.Prefix{netip.MustParsePrefix("255.255.255.255/32")}
@@ -82,13 +83,13 @@ func TestForwardedWriteSkipsAddressCheck(t *testing.T) {
 	w := httptest.NewRecorder()
 	httpAccess{a.cfg.HTTP, a.routes.Resolve, a.api}.ServeHTTP(w, r)
 	if w.Code != http.StatusForbidden {
-		t.Errorf("at the listener: %d, want 403", w.Code)
+		t.Errorf("direct request status = %d, want 403", w.Code)
 	}
 	w = httptest.NewRecorder()
 	r.Body = http.NoBody
 	transport.Handler(a.api, a.cluster, "dc1", entropy.Source{}).ServeHTTP(w, r)
 	if w.Code == http.StatusForbidden {
-		t.Error("a forwarded request was judged by the address of its agent")
+		t.Error("a forwarded request was rejected because of the forwarding agent's address")
 	}
 }
 
@@ -105,13 +106,13 @@ func TestAPIEnforcesConfiguredLimits(t *testing.T) {
 	put := httptest.NewRecorder()
 	h.ServeHTTP(put, httptest.NewRequest("PUT", "/v1/kv/large", bytes.NewReader(make([]byte, kv.MaxValue))))
 	if put.Body.String() != "true" {
-		t.Errorf("a value of %d bytes: %d %s", kv.MaxValue, put.Code, put.Body)
+		t.Errorf("PUT of a %d-byte value = %d %s, want true", kv.MaxValue, put.Code, put.Body)
 	}
 	txn := httptest.NewRecorder() // the higher of the two limits applies
 	h.ServeHTTP(txn, httptest.NewRequest("PUT", "/v1/txn", bytes.NewBufferString(
 		`[{"KV": {"Verb": "set", "Key": "a", "Value": "`+string(bytes.Repeat([]byte("AAAA"), 200000))+`"}}]`)))
 	if txn.Code != http.StatusOK {
-		t.Errorf("a transaction of 800 kB: %d %.100s", txn.Code, txn.Body)
+		t.Errorf("800 kB transaction = %d %.100s, want 200", txn.Code, txn.Body)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	statuses := make(chan int)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Over HTTP a line arrives when it is written, and the stream ends with the
-// agent.
+// The monitor endpoint delivers each log line as it is written, and the stream ends
+// when the agent stops.
 func TestLogStreamsOverHTTP(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
@@ -24,7 +24,7 @@ func TestLogStreamsOverHTTP(t *testing.T) {
 	for range 3 {
 		a.log.Error("disk on fire", "host", "n1")
 		if !lines.Scan() || !strings.Contains(lines.Text(), `"@message":"disk on fire","host":"n1"}`) {
-			t.Errorf("got %q, %v", lines.Text(), lines.Err())
+			t.Errorf("read %q, %v; want the logged message", lines.Text(), lines.Err())
 		}
 	}
 	a.Stop()

@@ -13,10 +13,10 @@ import (
 	"praetor/swim/keyring"
 )
 
-// The limits of an operation on all keyrings of a pool.
+// Limits for an operation on all keyrings in a pool.
 const (
-	keyringConcurrency = 16              // members that are asked at the same time
-	keyringTimeout     = 5 * time.Second // for one member
+	keyringConcurrency = 16              // members queried concurrently
+	keyringTimeout     = 5 * time.Second // per member
 )
 
 // keyPool is a gossip pool whose keys an operator lists or changes.
@@ -27,7 +27,7 @@ type keyPool struct {
 	failed  []string      // names of failed members
 }
 
-// keyResponse is the answer of one member.
+// keyResponse is one member's response to a keyring request.
 type keyResponse struct {
 	name string
 	keyring.Reply
@@ -54,14 +54,13 @@ func (h agentAPI) keyPools(localOnly bool) []keyPool {
 	return pools
 }
 
-// Keyring implements api.Pool for the pools that this agent is in; package api
-// relays the operation to other datacenters. A first round asks which keys all
-// members have. A change needs a second round.
+// Keyring implements api.Pool for the pools that this agent is in; package api relays
+// the operation to other datacenters. The first round lists every member's keys, and a
+// second round applies the change, if any.
 //
-// Nothing is used or removed in any pool unless all live members have answered
-// the first round and can make the change. Otherwise some members could be cut
-// off: those that lack the new primary key, or that would lose the one they
-// use.
+// No key is made primary or removed in any pool unless all live members responded in
+// the first round and can apply the change. Otherwise the change could isolate members
+// that lack the new primary key or that would lose the key they are using.
 func (h agentAPI) Keyring(ctx context.Context, req keyring.Request, localOnly bool) ([]api.Keyring, error) {
 	if !h.guard.HasKeys() {
 		return nil, api.Invalidf("%v", gossip.ErrNoRing)
@@ -80,16 +79,16 @@ func (h agentAPI) Keyring(ctx context.Context, req keyring.Request, localOnly bo
 		return out, nil
 	}
 	for i, p := range pools {
-		h.log.Info("agent: asks all members to change their keyrings", "operation", req.Op.String(), "wan", p.wan, "members", len(p.members))
+		h.log.Info("agent: sending keyring change to all members", "operation", req.Op.String(), "wan", p.wan, "members", len(p.members))
 		out[i] = p.tally(h.cfg.Node.Datacenter, h.queryAll(ctx, p, req))
 	}
 	return out, nil
 }
 
-// validateKeyChange writes an error into out if the change must not even be tried.
+// validateKeyChange sets out.Error if the change must not be attempted.
 func validateKeyChange(out *api.Keyring, req keyring.Request, responses []keyResponse) {
 	if req.Op == keyring.Install {
-		out.Error, out.Messages = "", nil // a member that does not answer now may answer the second round
+		out.Error, out.Messages = "", nil // an unresponsive member may still respond in the second round
 		return
 	}
 	if out.Error != "" {
@@ -101,7 +100,7 @@ func validateKeyChange(out *api.Keyring, req keyring.Request, responses []keyRes
 		case req.Op == keyring.Use && !slices.Contains(resp.Keys, req.Key):
 			out.Note(resp.name, "the key is not installed")
 		case req.Op == keyring.Remove && resp.Keys[0] == req.Key: // a ring is never empty
-			out.Note(resp.name, "it is the primary key, which encrypts")
+			out.Note(resp.name, "the key is the primary key, which is used for encryption")
 		}
 	}
 	if len(out.Messages) > 0 {
@@ -109,8 +108,8 @@ func validateKeyChange(out *api.Keyring, req keyring.Request, responses []keyRes
 	}
 }
 
-// queryAll asks all members at the same time, including this one. It returns
-// their answers in the order of the members.
+// queryAll sends req concurrently to all members, including this one. It returns their
+// responses in member order.
 func (h agentAPI) queryAll(ctx context.Context, p keyPool, req keyring.Request) []keyResponse {
 	responses := make([]keyResponse, len(p.members))
 	slots := make(chan struct{}, keyringConcurrency)
@@ -134,12 +133,12 @@ func (h agentAPI) queryMember(ctx context.Context, p keyPool, m swim.Member, req
 	defer cancel()
 	reply, err := p.guard.SendRequest(ctx, h.opts.Network, m.Addr, req)
 	if err != nil {
-		reply = keyring.Reply{Err: "no answer: " + err.Error()}
+		reply = keyring.Reply{Err: "no response: " + err.Error()}
 	}
 	return reply
 }
 
-// tally counts the answers.
+// tally aggregates the members' responses.
 func (p keyPool) tally(datacenter string, responses []keyResponse) api.Keyring {
 	out := api.Keyring{
 		WAN: p.wan, Datacenter: datacenter, NumNodes: len(responses),

@@ -15,7 +15,7 @@ import (
 	"praetor/kv"
 )
 
-// The listener of a real agent must apply the limits in the configuration.
+// A real agent's listener must enforce the configured limits.
 func TestListenerEnforcesLimits(t *testing.T) {
 	const maxConns, maxHeader, maxValue = 3, 8 << 10, 1000
 	a, err := startServer(t, t.TempDir(), func(c *config.Config) {
@@ -49,20 +49,20 @@ func TestListenerEnforcesLimits(t *testing.T) {
 		return fmt.Sprintf("%d %s %.60s", resp.StatusCode, resp.Header.Get("X-Ours"), b)
 	}
 	first, r := dial()
-	for range 3 { // the connection is kept
+	for range 3 { // reuses the connection
 		if got := roundTrip(first, r, "GET /v1/agent/version HTTP/1.1\r\nHost: x\r\n\r\n"); !strings.HasPrefix(got, `200 yes {"SHA"`) {
-			t.Errorf("got %s", got)
+			t.Errorf("GET /v1/agent/version = %s, want 200", got)
 		}
 	}
 	if got := roundTrip(first, r, "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 1001\r\n\r\n"+strings.Repeat("x", 1001)); !strings.HasPrefix(got, "413 yes") {
-		t.Errorf("a value of 1001 bytes: %s", got)
+		t.Errorf("PUT of a 1001-byte value = %s, want 413", got)
 	}
 	second, r := dial()
 	if got := roundTrip(second, r, "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nx"); !strings.HasPrefix(got, "429 yes rate limit exceeded") {
-		t.Errorf("a second write: %s", got) // the burst of so low a rate is one
+		t.Errorf("second write = %s, want 429", got) // at this rate the burst size is one
 	}
 	if got := roundTrip(second, r, "GET /v1/kv/a?stale HTTP/1.1\r\nHost: x\r\n\r\n"); !strings.HasPrefix(got, "404 yes") {
-		t.Errorf("a read beside it: %s", got)
+		t.Errorf("read while writes are rate limited = %s, want 404", got)
 	}
 	for name, request := range map[string]string{
 		"a header": "GET /v1/agent/version HTTP/1.1\r\nHost: x\r\nX: " + strings.Repeat("x", 2*maxHeader) + "\r\n\r\n",
@@ -70,36 +70,37 @@ func TestListenerEnforcesLimits(t *testing.T) {
 	} {
 		c, r := dial()
 		if got := roundTrip(c, r, request); !strings.HasPrefix(got, "431") {
-			t.Errorf("%s of %d bytes: %s", name, 2*maxHeader, got)
+			t.Errorf("request with %s of %d bytes = %s, want 431", name, 2*maxHeader, got)
 		}
-		io.Copy(io.Discard, r) // until it is closed, which makes room for another
+		io.Copy(io.Discard, r) // wait for the close, which frees a connection slot
 		c.Close()
 	}
 	if got := roundTrip(second, r, "GET /v1/kv/"+strings.Repeat("k", kv.MaxKey+1)+" HTTP/1.1\r\nHost: x\r\n\r\n"); !strings.HasPrefix(got, "400 yes") {
-		t.Errorf("a long key: %s", got)
+		t.Errorf("GET of an oversized key = %s, want 400", got)
 	}
 }
 
-// A client that has used up its connections gets another only after it has
-// closed one.
+// A client that has reached its connection limit can open another connection only after
+// closing one.
 func TestPerClientConnectionLimit(t *testing.T) {
 	a, err := startServer(t, t.TempDir(), func(c *config.Config) { c.Limits.HTTPConns = 3 })
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer a.Stop()
-	// works reports whether a connection is served, or turned away: with 429,
-	// which is lost if the request arrives after the end of the connection.
+	// isServed reports whether the agent serves a request on c. A rejected connection
+	// gets a 429, but that response is lost if the request arrives after the agent has
+	// closed the connection.
 	isServed := func(c net.Conn) bool {
 		c.SetDeadline(time.Now().Add(waitTimeout))
 		io.WriteString(c, "GET /v1/agent/version HTTP/1.1\r\nHost: x\r\n\r\n")
 		resp, err := http.ReadResponse(bufio.NewReader(c), nil)
 		var timeout net.Error
 		if errors.As(err, &timeout) && timeout.Timeout() {
-			t.Fatal("neither answered nor closed")
+			t.Fatal("the agent neither responded nor closed the connection")
 		}
 		if err == nil && resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusTooManyRequests {
-			t.Fatalf("answered with %s", resp.Status)
+			t.Fatalf("status = %s, want 200 or 429", resp.Status)
 		}
 		return err == nil && resp.StatusCode == http.StatusOK
 	}
@@ -111,12 +112,12 @@ func TestPerClientConnectionLimit(t *testing.T) {
 		}
 		defer c.Close()
 		if got := isServed(c); got != (i < 3) {
-			t.Errorf("connection %d: answered=%v", i+1, got)
+			t.Errorf("connection %d: served = %v, want only the first 3 served", i+1, got)
 		}
 		open = append(open, c)
 	}
 	open[0].Close()
-	eventually(t, "a closed connection makes room", func() bool { // the agent sees its end when it reads it
+	eventually(t, "closing a connection frees a slot", func() bool { // the agent notices on its next read
 		c, err := net.Dial("tcp", a.cfg.HTTPListen()[0].String())
 		if err != nil {
 			t.Fatal(err)

@@ -23,11 +23,11 @@ import (
 	"praetor/ui"
 )
 
-// listeners are the agent's open ports. All are opened before anything runs. If
-// a port is in use, the agent stops before any other agent has heard of it.
+// listeners holds the agent's open ports. They are all opened before anything runs, so
+// if a port is in use, the agent exits before any other agent learns of it.
 type listeners struct {
 	gossip *gossip.Port
-	wan    *gossip.Port // nil on a client, or if it is switched off
+	wan    *gossip.Port // nil on a client, or if disabled
 	server net.Listener // nil on a client
 	http   []net.Listener
 	dns    []dnsSockets
@@ -64,7 +64,7 @@ func (ls *listeners) open(a *Agent) (err error) {
 		}
 		addr := serf(a.cfg.Addresses.SerfWAN, a.cfg.Ports.SerfWAN)
 		if ls.wan, err = gossip.Listen(a.opts.Network, addr, guard, a.log.With("pool", "wan")); err != nil {
-			return listenError("gossip between datacenters", addr, "-serf-wan-port", err)
+			return listenError("WAN gossip", addr, "-serf-wan-port", err)
 		}
 	}
 	if a.cfg.Server.Enabled {
@@ -83,7 +83,7 @@ func (ls *listeners) openHTTP(a *Agent) error {
 	files := limit.SystemFiles()
 	slots := make(chan struct{}, files.HTTP(a.cfg.Server.Enabled))
 	if files < limit.FewFiles {
-		a.log.Warn("agent: the system allows few open files, so few connections are taken; raise it with ulimit -n or LimitNOFILE=",
+		a.log.Warn("agent: the open file limit is low, which restricts the number of connections; raise it with ulimit -n or LimitNOFILE=",
 			"files", int(files), "http_connections", cap(slots))
 	}
 	for _, addr := range a.cfg.HTTPListen() {
@@ -129,14 +129,14 @@ func (ls *listeners) openDNS(a *Agent) error {
 	return nil
 }
 
-// listenError returns an error that says which port cannot be opened and what to do
-// about it.
+// listenError returns an error that says which port could not be opened and how to fix
+// it.
 func listenError(purpose string, addr netip.AddrPort, flag string, err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf("listen for %s on %v: the port is in use by another process; stop it, or choose another port with %s", purpose, addr, flag)
 	}
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
-		return fmt.Errorf("listen for %s on %v: this machine does not have that address; choose one that it has with -bind or -client", purpose, addr)
+		return fmt.Errorf("listen for %s on %v: this machine does not have that address; choose a local address with -bind or -client", purpose, addr)
 	}
 	return fmt.Errorf("listen for %s on %v: %w", purpose, addr, err)
 }
@@ -177,7 +177,7 @@ func (a *Agent) serveHTTP(ctx context.Context, ls *listeners, h http.Handler) {
 	}
 }
 
-// rateLimits returns the request limits that the configuration asks for.
+// rateLimits converts the configured request rate limits to api.Rates.
 func rateLimits(r config.Rate) api.Rates {
 	if r.Mode == "disabled" {
 		return api.Rates{}
@@ -185,9 +185,9 @@ func rateLimits(r config.Rate) api.Rates {
 	return api.Rates{Read: max(0, r.Read), Write: max(0, r.Write), Count: r.Mode == "permissive"}
 }
 
-// listenUnix listens on a unix socket. If nobody answers on an existing socket,
-// it was left by an agent that crashed, and is replaced. Any other file at the
-// path stays, and is an error.
+// listenUnix listens on a Unix socket. An existing socket that accepts no connections
+// is left over from a crashed agent and is replaced. Any other file at path is left
+// alone and causes an error.
 func listenUnix(n network.Network, path string, s config.Sockets) (net.Listener, error) {
 	l, err := bindSocket(n, path)
 	if err == nil {
@@ -199,7 +199,7 @@ func listenUnix(n network.Network, path string, s config.Sockets) (net.Listener,
 	return nil, fmt.Errorf("listen for HTTP on unix://%s: %w", path, err)
 }
 
-var errNotSocket = errors.New("there is a file that is no socket; remove it, or choose another path")
+var errNotSocket = errors.New("the path exists and is not a socket; remove the file, or choose another path")
 
 func bindSocket(n network.Network, path string) (net.Listener, error) {
 	info, err := os.Lstat(path)
@@ -214,7 +214,7 @@ func bindSocket(n network.Network, path string) (net.Listener, error) {
 		defer cancel()
 		if c, err := n.DialContext(ctx, "unix", path); err == nil {
 			c.Close()
-			return nil, errors.New("another process listens there; stop it, or choose another path")
+			return nil, errors.New("another process is listening on this socket; stop it, or choose another path")
 		}
 		if err := os.Remove(path); err != nil {
 			return nil, err
@@ -223,7 +223,7 @@ func bindSocket(n network.Network, path string) (net.Listener, error) {
 	return n.Listen("unix", path)
 }
 
-// socketOwner returns the IDs of the user and the group of the sockets.
+// socketOwner returns the user and group IDs that should own the sockets.
 func socketOwner(s config.Sockets) (uid, gid int, err error) {
 	uid, err = ownerID(s.User, func(name string) (string, error) {
 		u, err := user.Lookup(name)
@@ -245,7 +245,7 @@ func socketOwner(s config.Sockets) (uid, gid int, err error) {
 	return uid, gid, err
 }
 
-// setSocketPermissions sets the owner and the mode of a socket.
+// setSocketPermissions sets a socket's owner and mode.
 func setSocketPermissions(path string, s config.Sockets) error {
 	uid, gid, err := socketOwner(s)
 	if err != nil {
@@ -260,8 +260,8 @@ func setSocketPermissions(path string, s config.Sockets) error {
 	return os.Chmod(path, s.Mode)
 }
 
-// ownerID returns the ID of a user or group that is given by its number or by
-// its name. For "", it returns -1, which leaves the owner as it is.
+// ownerID resolves a user or group, given by number or by name, to its ID. For "" it
+// returns -1, which tells os.Chown to leave the owner unchanged.
 func ownerID(nameOrID string, lookup func(name string) (string, error)) (int, error) {
 	if nameOrID == "" {
 		return -1, nil

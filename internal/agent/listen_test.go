@@ -11,7 +11,7 @@ import (
 	"praetor/internal/agent/limit"
 )
 
-// fullListener has no free file descriptor until some time has passed.
+// fullListener fails with EMFILE until the given time.
 type fullListener struct {
 	net.Listener
 	until    time.Time
@@ -28,13 +28,13 @@ func (l *fullListener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// An agent with too many open files must not keep a processor busy until some
-// are closed.
+// An agent that has run out of file descriptors must not spin while it waits for some
+// to be closed.
 func TestAcceptBacksOffOnEMFILE(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &fullListener{until: time.Now().Add(time.Minute)}
 		if c := limit.Accept(t.Context(), l, slog.New(slog.DiscardHandler)); c == nil || l.attempts > 1000 {
-			t.Errorf("accepted %v after %d attempts in a minute", c, l.attempts)
+			t.Errorf("Accept() = %v after %d attempts, want a connection after at most 1000", c, l.attempts)
 		}
 	})
 }

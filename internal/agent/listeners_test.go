@@ -30,19 +30,20 @@ import (
 
 const (
 	rootToken         = "11111111-1111-4111-8111-111111111111"
-	unprivilegedToken = "22222222-2222-4222-8222-222222222222" // it exists, and has no policy
+	unprivilegedToken = "22222222-2222-4222-8222-222222222222" // valid, but has no policies
 	unknownToken      = "33333333-3333-4333-8333-333333333333"
 	gossipKey         = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
 )
 
-// publicRoutes work without a token. The lists among the others do too, but are empty.
+// publicRoutes work without a token. Other routes that return lists also succeed
+// without one, but the lists are empty.
 var publicRoutes = []string{"/v1/status/leader", "/v1/status/peers", "/v1/agent/version", "/v1/catalog/datacenters",
 	"/v1/coordinate/datacenters", "/v1/acl/replication", "/v1/acl/login", "/v1/acl/bootstrap",
-	"/v1/acl/explain",      // of the caller's own token
-	"/v1/session/destroy/", // of a session that does not exist
+	"/v1/acl/explain",      // for the caller's own token
+	"/v1/session/destroy/", // for a nonexistent session
 }
 
-// secureServer is a server with every listener and every protection.
+// secureServer is a server with every listener and every security feature enabled.
 type secureServer struct {
 	*testing.T
 	agent   *Agent
@@ -64,7 +65,8 @@ func (f *secureServer) writeCert(name string, pair *tls.Certificate) (cert, key 
 	return cert, key
 }
 
-// tlsConfig returns the TLS settings of a machine with a certificate for name, or with none.
+// tlsConfig returns the HCL TLS settings for a machine with a certificate for name, or
+// with no certificate if name is empty.
 func (f *secureServer) tlsConfig(name string) string {
 	ca, _ := f.writeCert("ca", f.ca)
 	text := fmt.Sprintf("ca_file = %q, verify_outgoing = true", ca)
@@ -78,7 +80,7 @@ func (f *secureServer) tlsConfig(name string) string {
 }
 
 func newSecureServer(t *testing.T) *secureServer {
-	dir, err := os.MkdirTemp("", "") // short enough for the path of a socket
+	dir, err := os.MkdirTemp("", "") // short enough for a socket path
 	f := &secureServer{T: t, ip: loopback.Net(t) + "1", dir: dir}
 	f.must(err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
@@ -103,7 +105,7 @@ func newSecureServer(t *testing.T) *secureServer {
 	return f
 }
 
-// send returns the status 0 if there is no response.
+// send sends a request through via. It returns status 0 if there is no response.
 func (f *secureServer) send(via http.RoundTripper, method, path, token, body string) (status int, text string) {
 	r, err := http.NewRequestWithContext(f.Context(), method, "http://"+f.ip+":8300"+path, strings.NewReader(body))
 	f.must(err)
@@ -135,20 +137,20 @@ func (f *secureServer) userListeners() map[string]http.RoundTripper {
 // A machine connects to the server port with some credentials.
 type machine struct {
 	name      string
-	settings  string // of TLS
+	settings  string // TLS settings, in HCL
 	hasKey    bool
-	protocols string // that admit it
+	protocols string // protocols that it may use
 	foreign   bool
 }
 
 func (f *secureServer) machines() []machine {
 	return []machine{
-		{name: "a stranger"},
-		{name: "a stranger with TLS", settings: f.tlsConfig("")},
+		{name: "no credentials"},
+		{name: "no credentials, with TLS", settings: f.tlsConfig("")},
 		{"the gossip key", f.tlsConfig(""), true, "FH", false},
 		{"a client's certificate", f.tlsConfig("client.dc1.consul"), true, "FH", false},
 		{"a server's certificate", f.tlsConfig("server.dc1.consul"), true, "FHBP", false},
-		{"a server of another datacenter", f.tlsConfig("server.dc2.consul"), true, "FHB", true},
+		{"a server in another datacenter", f.tlsConfig("server.dc2.consul"), true, "FHB", true},
 	}
 }
 
@@ -165,7 +167,7 @@ func (f *secureServer) dial(m machine, protocol byte) (net.Conn, error) {
 	f.must(err)
 	f.Cleanup(func() { c.Close() })
 	secure, err := policy.HandshakeLAN(c, f.agent.serverAddr(), protocol)
-	if err == nil && m.settings == "" { // in plain text, a rejection only closes the connection
+	if err == nil && m.settings == "" { // without TLS, a rejection just closes the connection
 		_, err = c.Read(make([]byte, 1))
 	}
 	return secure, err
@@ -180,8 +182,8 @@ func (f *secureServer) serverPortTransports(m machine) map[string]http.RoundTrip
 	}
 }
 
-// TestEveryRouteOnEveryListener backs the threat model in docs/manual/security.md. What
-// it expects is written down here, apart from the route table.
+// TestEveryRouteOnEveryListener verifies the threat model in docs/manual/security.md.
+// Its expectations are written out here rather than derived from the route table.
 func TestEveryRouteOnEveryListener(t *testing.T) {
 	testdepth.SkipIfShort(t, "sends thousands of requests")
 	f := newSecureServer(t)
@@ -192,7 +194,7 @@ func TestEveryRouteOnEveryListener(t *testing.T) {
 	for _, m := range f.machines() {
 		for _, protocol := range []byte("FHBP") {
 			if _, err := f.dial(m, protocol); (err == nil) != strings.Contains(m.protocols, string(protocol)) {
-				t.Errorf("%s, protocol %c: %v; it may use %q", m.name, protocol, err, m.protocols)
+				t.Errorf("%s: dial with protocol %c = %v, want success only for %q", m.name, protocol, err, m.protocols)
 			}
 		}
 		if m.protocols == "" {
@@ -207,13 +209,13 @@ func TestEveryRouteOnEveryListener(t *testing.T) {
 		}
 	}
 	if status, text := f.send(f.userListeners()["HTTP"], "GET", "/v1/kv/?keys", rootToken, ""); strings.TrimSpace(text) != `["private-key"]` {
-		t.Errorf("afterward the keys are %d %s", status, text)
+		t.Errorf("keys after all requests = %d %s, want only private-key", status, text)
 	}
 }
 
-// checkRoutes sends every method of every route with each token. The routes below the hidden
-// prefixes must not exist, even for the management token. The others must exist, and
-// show and change nothing for a token without permissions.
+// checkRoutes requests every route with every method and token. Routes under the hidden
+// prefixes must not exist, even for the management token. All other routes must exist,
+// and must neither reveal nor change anything for a token without permissions.
 func (f *secureServer) checkRoutes(listener string, via http.RoundTripper, hidden []string) {
 	routes := f.agent.routes.Routes()
 	for _, path := range []string{"/internal/registered/", "/internal/node/", "/internal/service/", "/ui/", "/debug/pprof/"} {
@@ -246,7 +248,7 @@ func (f *secureServer) checkRoutes(listener string, via http.RoundTripper, hidde
 				default:
 					continue
 				}
-				f.Errorf("%s: %s %s with the token %q: %d %.100s", listener, method.Name, path, token, status, text)
+				f.Errorf("%s: %s %s with token %q: unexpected response %d %.100s", listener, method.Name, path, token, status, text)
 			}
 		}
 	}
@@ -259,6 +261,6 @@ func TestUsersCannotSetInternalHeaders(t *testing.T) {
 	next := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r.Header })
 	httpAccess{config.HTTP{}, nil, next}.ServeHTTP(httptest.NewRecorder(), r)
 	if len(got) != 1 || got.Get("X-Consul-Token") != "t" {
-		t.Errorf("the API gets the headers %v", got)
+		t.Errorf("the API received headers %v, want only X-Consul-Token", got)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// lockFile opens a file with the given flag, and locks it until it is closed: nobody
-// else can open a file that is not shared.
+// lockFile opens a file with the given flag and locks it until it is closed. The file
+// is opened without sharing, which prevents any other process from opening it.
 func lockFile(path string, flag int) (*os.File, error) {
 	name, err := syscall.UTF16PtrFromString(path)
 	if err != nil {

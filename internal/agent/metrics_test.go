@@ -12,7 +12,7 @@ import (
 	"praetor/swim"
 )
 
-// Invalid messages are dropped and counted by reason, and the agent goes on.
+// Invalid messages are dropped and counted by reason, and the agent keeps running.
 func TestDroppedGossipIsCountedByReason(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
@@ -26,7 +26,7 @@ func TestDroppedGossipIsCountedByReason(t *testing.T) {
 				return g.Value
 			}
 		}
-		t.Fatalf("no count of %s", reason)
+		t.Fatalf("no gauge for drop reason %s", reason)
 		return 0
 	}
 	sendUDP := func(b []byte) {
@@ -45,7 +45,7 @@ func TestDroppedGossipIsCountedByReason(t *testing.T) {
 		defer c.Close()
 		c.Write(b)
 		c.SetReadDeadline(time.Now().Add(waitTimeout))
-		c.Read(make([]byte, 1)) // until it is refused
+		c.Read(make([]byte, 1)) // wait for the rejection
 	}
 	for _, c := range []struct {
 		reason string
@@ -64,8 +64,8 @@ func TestDroppedGossipIsCountedByReason(t *testing.T) {
 	}
 }
 
-// foreignPacket returns a datagram to the given address from a member of
-// another group.
+// foreignPacket returns a datagram addressed to to from a member of a pool with a
+// different label.
 func foreignPacket(t *testing.T, to netip.AddrPort) []byte {
 	cfg := swim.DefaultLAN()
 	cfg.Name, cfg.ID, cfg.Label, cfg.Rand = "stranger", "id", "another", entropy.Source{}.NewRand()
@@ -95,6 +95,6 @@ func foreignPacket(t *testing.T, to netip.AddrPort) []byte {
 			return ps[0].Data
 		}
 	}
-	t.Fatal("the stranger sends nothing")
+	t.Fatal("the foreign member sent no packets")
 	return nil
 }

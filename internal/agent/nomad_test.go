@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Nomad logs a warning at every start for each of these that is missing.
+// Nomad logs a warning at startup for each of these fields that is missing.
 func TestSelfIncludesFieldsForNomad(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
@@ -17,7 +17,7 @@ func TestSelfIncludesFieldsForNomad(t *testing.T) {
 	a.api.ServeHTTP(w, httptest.NewRequest("GET", "/v1/agent/self", nil))
 	for _, want := range []string{`"build":"test:"`, `"ConnectEnabled":false`, `"GRPCPort":-1`} {
 		if !strings.Contains(w.Body.String(), want) {
-			t.Errorf("no %s in %s", want, w.Body)
+			t.Errorf("response does not contain %s: %s", want, w.Body)
 		}
 	}
 	if got := a.lan.Members()[0].Tags["build"]; got != "test" {

@@ -9,8 +9,8 @@ import (
 	"praetor/swim/keyring"
 )
 
-// Encryption adds some bytes to a message, so the message itself must be
-// shorter.
+// Encryption adds overhead, so the payload must shrink to keep the datagram the same
+// size.
 func TestPacketSizeAllowsForEncryptionOverhead(t *testing.T) {
 	key, err := keyring.NewKey(make([]byte, 16))
 	if err != nil {
@@ -24,6 +24,6 @@ func TestPacketSizeAllowsForEncryptionOverhead(t *testing.T) {
 		return (&Agent{cfg: new(config.Config), guard: guard}).gossipConfig().PacketSize
 	}
 	if plain, encrypted := size(keyring.Key{}), size(key); plain-encrypted != keyring.Overhead {
-		t.Errorf("a message has %d bytes in the clear and %d encrypted, which takes %d more", plain, encrypted, keyring.Overhead)
+		t.Errorf("PacketSize = %d without encryption and %d with it, want a difference of %d", plain, encrypted, keyring.Overhead)
 	}
 }

@@ -18,14 +18,15 @@ import (
 	"praetor/swim"
 )
 
-// securitySettings is the strictest security settings among the other servers. An agent
-// stores them, because after a restart it may not hear of any server for a while.
+// securitySettings holds the strictest security settings among the other servers. An
+// agent persists them, because it may not hear from any server for some time after a
+// restart.
 type securitySettings struct {
 	ACL     strictness
 	Demands string // see trust.TagDemands
 }
 
-// strictness orders the values of tagACL. The numbers are stored.
+// strictness orders the values of tagACL. The numeric values are stored on disk.
 type strictness int
 
 const (
@@ -37,10 +38,10 @@ const (
 
 var strictnessOf = map[string]strictness{"off": aclOff, "": aclUnknown, "allow": aclAllow, "deny": aclDeny}
 
-// filePeerSettings keeps a strictest in the data directory.
+// filePeerSettings is the file in the data directory that stores the securitySettings.
 const filePeerSettings = "server-settings.json"
 
-// peerSettings holds the current strictest.
+// peerSettings holds the current securitySettings and the copy on disk.
 type peerSettings struct {
 	current atomic.Value
 	stored  securitySettings
@@ -59,14 +60,15 @@ func (a *Agent) readPeerSettings() error {
 		err = json.Unmarshal(text, &a.peers.stored)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the servers' security settings from %s: %w; remove the file, and the agent learns them again", a.data.file(filePeerSettings), err)
+		return fmt.Errorf("read the servers' security settings from %s: %w; remove the file to let the agent learn them again", a.data.file(filePeerSettings), err)
 	}
 	a.applyPeerSettings(a.peers.stored)
 	return nil
 }
 
-// updatePeerSettings is called on the pool's loop when the members have changed. While no other
-// server is known, the last settings stay in force, unless there is no other server.
+// updatePeerSettings is called on the pool's loop when its membership changes. If no
+// other server is among the members, the previous settings remain in effect, unless
+// this is the cluster's only server.
 func (a *Agent) updatePeerSettings(members []swim.Member) {
 	var s securitySettings
 	var requirements []byte
@@ -93,10 +95,10 @@ func (a *Agent) isOnlyServer() bool {
 
 func (a *Agent) applyPeerSettings(s securitySettings) {
 	if s.ACL == aclDeny && !a.serversDeny() && a.aclTag() != "deny" && (a.cfg.ACL.Enabled || a.adoptsACLs()) {
-		a.log.Warn("acl: a server has default_policy deny, so this agent denies by default too; give it the same acl settings, or -secure")
+		a.log.Warn("acl: a server has default_policy deny, so this agent also denies by default; start it with the same acl settings or with -secure")
 	}
 	if old := a.peers.get(); old.ACL == aclDeny && s.ACL != aclDeny || strings.Trim(old.Demands, s.Demands) != "" {
-		a.log.Warn("agent: the other servers' security settings have become weaker; if that is a mistake, check their acl, tls and encrypt settings")
+		a.log.Warn("agent: the other servers' security settings have become weaker; if this is unintended, check their acl, tls and encrypt settings")
 	}
 	a.peers.current.Store(s)
 	a.trust.SetPeerDemands(s.Demands)
@@ -107,7 +109,8 @@ func (a *Agent) applyPeerSettings(s securitySettings) {
 	}
 }
 
-// storePeerSettings writes the settings whenever they have changed, until ctx ends.
+// storePeerSettings writes the settings to disk whenever they change, until ctx is
+// canceled.
 func (a *Agent) storePeerSettings(ctx context.Context) {
 	for a.data != nil {
 		select {
@@ -116,7 +119,7 @@ func (a *Agent) storePeerSettings(ctx context.Context) {
 			return
 		}
 		if s := a.peers.get(); s != a.peers.stored {
-			text, _ := json.Marshal(s) // a number and a string always encode
+			text, _ := json.Marshal(s) // cannot fail for a number and a string
 			if err := durable.Replace(a.data.file(filePeerSettings), text); err != nil {
 				a.log.Warn("agent: cannot store the servers' security settings", "error", err)
 				continue

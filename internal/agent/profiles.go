@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// withProfiles adds the profiles of Go to the API. They tell much about the
-// agent and cost it time, so they must be turned on with enable_debug.
+// withProfiles adds the pprof endpoints to the API. Profiles reveal a lot about the
+// agent and cost CPU time, so they must be enabled with enable_debug.
 func withProfiles(enabled func() bool, authorize func(*http.Request) error, api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, ok := strings.CutPrefix(r.URL.Path, "/debug/pprof/")
@@ -23,7 +23,7 @@ func withProfiles(enabled func() bool, authorize func(*http.Request) error, api 
 		}
 		switch name {
 		case "cmdline":
-			io.WriteString(w, os.Args[0]) // the arguments may have keys and tokens
+			io.WriteString(w, os.Args[0]) // the arguments may contain keys and tokens
 		case "profile":
 			pprof.Profile(w, r)
 		case "symbol":
@@ -31,7 +31,7 @@ func withProfiles(enabled func() bool, authorize func(*http.Request) error, api 
 		case "trace":
 			pprof.Trace(w, r)
 		default:
-			pprof.Index(w, r) // the others too, by their names
+			pprof.Index(w, r) // also serves the named profiles
 		}
 	})
 }

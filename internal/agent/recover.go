@@ -29,7 +29,7 @@ import (
 type Recovery struct {
 	ID      raft.NodeID
 	Members raft.Configuration // the servers of the cluster, according to the log
-	Last    raft.Position      // of the log's last entry
+	Last    raft.Position      // position of the last log entry
 
 	data     *dataDir
 	stored   raft.Stored
@@ -40,7 +40,7 @@ type Recovery struct {
 func OpenRecovery(path string, log LogDisk) (_ *Recovery, err error) {
 	d := &dataDir{path: path, log: log}
 	if !d.hasLog() {
-		return nil, cmp.Or(d.rejectConsulLog(), fmt.Errorf("%s is not the data directory of a server: there is no log in it", path))
+		return nil, cmp.Or(d.rejectConsulLog(), fmt.Errorf("%s is not a server's data directory: it contains no log", path))
 	}
 	r := &Recovery{data: d}
 	if locked, err := lockDataDir(path, log, os.O_RDONLY); err == nil {
@@ -71,8 +71,9 @@ func OpenRecovery(path string, log LogDisk) (_ *Recovery, err error) {
 	return r, err
 }
 
-// MakeSoleVoter asks this server to become the only voter of its cluster at its next
-// start. The request is a peers.json, which is durable when Alone returns.
+// MakeSoleVoter arranges for this server to become its cluster's only voter the next
+// time it starts. It does so by writing a peers.json file, which is durable when
+// MakeSoleVoter returns.
 func (r *Recovery) MakeSoleVoter() error {
 	self, _ := r.Members.Peer(r.ID) // the log may not list this server; its address is not needed
 	b, err := json.Marshal([]peersFileEntry{{ID: string(r.ID), Address: self.Addr}})
@@ -100,7 +101,7 @@ func (r *Recovery) Save(w io.Writer) (err error) {
 	return archive.Write(w, meta, func(w io.Writer) error { return state.SaveState(w, v) })
 }
 
-// Close lets an agent use the directory again.
+// Close releases the directory so that an agent can use it again.
 func (r *Recovery) Close() {
 	if r.snapshot != nil {
 		r.snapshot.Close()
@@ -108,11 +109,11 @@ func (r *Recovery) Close() {
 	r.data.close()
 }
 
-// filePeers, in the log's directory, lists the servers that are left after the loss
-// of a majority. The name and the format are Consul's.
+// filePeers is the file in the log's directory that lists the surviving servers after a
+// loss of quorum. Its name and format match Consul's.
 const filePeers = "peers.json"
 
-// readPeersFile returns the recovery that the operator has asked for, or nil.
+// readPeersFile returns the recovery that the operator has requested, or nil.
 func (a *serverAgent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 	path := a.data.file("raft", filePeers)
 	b, err := textfile.Read(path)
@@ -124,7 +125,7 @@ func (a *serverAgent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 	}
 	old, configErr := raft.StoredConfiguration(s)
 	if err == nil && errors.Is(configErr, raft.ErrNoConfiguration) { // a new server to which the file was copied
-		a.log.Warn("agent: this server has no log to recover, so it ignores " + path)
+		a.log.Warn("agent: this server has no log to recover; ignoring " + path)
 		a.retirePeersFile(server.RecoveryIgnored)
 		return nil, nil
 	}
@@ -133,9 +134,9 @@ func (a *serverAgent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 		members, err = parsePeers(b, raft.Peer{ID: raft.NodeID(a.id), Addr: a.serverAddr().String()}, old)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("recover the cluster with %s: %w; correct the file, or remove it to start as before", path, err)
+		return nil, fmt.Errorf("recover the cluster with %s: %w; correct the file, or remove it to start normally", path, err)
 	}
-	a.log.Warn("agent: found " + path + "; checks with the other servers before it recovers the cluster")
+	a.log.Warn("agent: found " + path + "; checking with the other servers before recovering the cluster")
 	return &server.Recovery{Members: members, Unix: time.Now().Unix()}, nil
 }
 
@@ -146,32 +147,33 @@ func (a *serverAgent) retirePeersFile(outcome server.RecoveryOutcome) {
 		suffix = ".ignored"
 	}
 	if err := errors.Join(os.Rename(path, path+suffix), durable.SyncDir(filepath.Dir(path))); err != nil {
-		a.log.Error("agent: remove "+path+", or the next start will try another recovery", "error", err)
+		a.log.Error("agent: remove "+path+", or the next start will attempt another recovery", "error", err)
 	}
 	if a.datacenters != nil && a.datacenters.binder != nil {
-		a.datacenters.binder.requestRound() // tells the other datacenters of the new epoch
+		a.datacenters.binder.requestRound() // announces the new epoch to other datacenters
 	}
 }
 
-// fileDiverged, in the log's directory, says why the server has stopped with
-// raft.ErrDiverged. While it exists, the server starts only to recover.
+// fileDiverged is the file in the log's directory that records why the server stopped
+// with raft.ErrDiverged. While it exists, the server starts only to perform a recovery.
 const fileDiverged = "diverged.txt"
 
-// recordDivergence keeps a server that stops with raft.ErrDiverged from starting again,
-// and adds to the error what the operator must do. It is called on the driver's loop.
+// recordDivergence prevents a server that stops with raft.ErrDiverged from restarting,
+// and adds instructions for the operator to the error. It is called on the driver's
+// loop.
 func (a *serverAgent) recordDivergence(err error) error {
 	if !errors.Is(err, raft.ErrDiverged) || a.data == nil {
 		return err
 	}
 	reason := telemetry.WithNames(err.Error(), a.nameOf)
 	if err := errors.Join(os.MkdirAll(a.data.file("raft"), 0o700), durable.Replace(a.data.file("raft", fileDiverged), []byte(reason+"\n"))); err != nil {
-		a.log.Error("agent: cannot record that this server must not start again", "error", err)
+		a.log.Error("agent: cannot record that this server has diverged and must not restart", "error", err)
 	}
 	return a.divergenceError(reason)
 }
 
-// checkDivergence returns the error with which the server has stopped before, unless
-// the operator has chosen to recover it.
+// checkDivergence returns the divergence error that previously stopped the server,
+// unless the operator has requested a recovery.
 func (a *serverAgent) checkDivergence(recovering bool) error {
 	path := a.data.file("raft", fileDiverged)
 	reason, err := os.ReadFile(path)
@@ -188,10 +190,10 @@ func (a *serverAgent) checkDivergence(recovering bool) error {
 
 func (a *Agent) divergenceError(reason string) error {
 	return fmt.Errorf(`%s.
-This server has stopped and has kept its log. To save its data, run
+This server has stopped, and its log is preserved. To save its data, run
     praetor operator raft recover -data-dir=%s -save=%s-diverged.snap
 Then, to rejoin the cluster, remove the directory %s and start the server again.
-If this server's history is the one to keep, read %s`, reason, a.data.file(), a.cfg.Node.Name, a.data.file("raft"), recoveryDocs)
+To keep this server's history instead, read %s`, reason, a.data.file(), a.cfg.Node.Name, a.data.file("raft"), recoveryDocs)
 }
 
 // peersFileEntry is an element of peers.json.
@@ -201,12 +203,12 @@ type peersFileEntry struct {
 	NonVoter bool   `json:"non_voter"`
 }
 
-// parsePeers reads the two forms that Consul accepts: a list of addresses, and
+// parsePeers parses the two formats that Consul accepts: a list of addresses, and
 //
 //	[{"id": "adf4238a-...", "address": "10.0.0.1:8300", "non_voter": false}, ...]
 //
-// A server that is not in the old configuration has no data yet. It gets its
-// vote once it has caught up.
+// A server that is not in the old configuration has no data yet, so it is added as a
+// learner and promoted once it has caught up.
 func parsePeers(b []byte, self raft.Peer, old raft.Configuration) (c raft.Configuration, err error) {
 	var list []peersFileEntry
 	var addrs []string
@@ -217,7 +219,7 @@ func parsePeers(b []byte, self raft.Peer, old raft.Configuration) (c raft.Config
 				known := slices.Concat(old.Voters, old.Learners, old.Outgoing)
 				i := slices.IndexFunc(known, func(p raft.Peer) bool { return p.Addr == addr })
 				if i < 0 {
-					return c, fmt.Errorf("the log knows no server at %s: give the IDs too, as [{\"id\": ..., \"address\": ...}]", addr)
+					return c, fmt.Errorf("the log lists no server at %s: include the server IDs, as [{\"id\": ..., \"address\": ...}]", addr)
 				}
 				id = known[i].ID
 			}
@@ -238,7 +240,7 @@ func parsePeers(b []byte, self raft.Peer, old raft.Configuration) (c raft.Config
 		}
 	}
 	if !c.Contains(self.ID) {
-		return c, fmt.Errorf("this server (%s at %s) is not listed in it", self.ID, self.Addr)
+		return c, fmt.Errorf("this server (%s at %s) is not listed in the file", self.ID, self.Addr)
 	}
 	return c, c.Validate()
 }

@@ -13,7 +13,7 @@ import (
 	"praetor/internal/lib/redact"
 )
 
-// catalogNode returns this node in the form that the catalog must hold.
+// catalogNode returns the catalog entry that this node should have.
 func (a *Agent) catalogNode() catalog.Node {
 	return catalog.Node{
 		ID: a.id, Node: a.cfg.Node.Name, Address: a.cfg.Addresses.Advertise.String(), Datacenter: a.cfg.Node.Datacenter,
@@ -22,8 +22,8 @@ func (a *Agent) catalogNode() catalog.Node {
 	}
 }
 
-// nodeMeta returns the node's metadata with what every agent of Consul adds to
-// it. If there is no room for that, it is left out.
+// nodeMeta returns the node's metadata plus the keys that every Consul agent adds.
+// Those keys are omitted if they would exceed the limit.
 func (a *Agent) nodeMeta() map[string]string {
 	meta := map[string]string{"consul-network-segment": "", "consul-version": a.opts.Version}
 	configured := a.currentConfig().Node.Meta
@@ -34,27 +34,28 @@ func (a *Agent) nodeMeta() map[string]string {
 	return meta
 }
 
-// currentConfig returns the configuration in force. Read reloadable settings from it;
-// a.cfg stays as it was at the start.
+// currentConfig returns the configuration in effect. Read reloadable settings from it,
+// because a.cfg never changes after startup.
 func (a *Agent) currentConfig() *config.Config { return cmp.Or(a.reloaded.Load(), a.cfg) }
 
 func (a *Agent) connsPerClient() int { return a.currentConfig().Limits.HTTPConns }
 
-// Reload reads the configuration again and applies the reloadable settings. It logs
-// its errors, and the changes that need a restart.
+// Reload rereads the configuration and applies the reloadable settings. It logs any
+// errors, and any changes that require a restart.
 func (a *Agent) Reload(ctx context.Context) error {
 	_, err := a.reload(ctx, false)
 	return err
 }
 
-// AutoReload is Reload for a change of files that no operator has confirmed. As in
-// Consul, it does not change whom the agent trusts.
+// AutoReload is like Reload, but for file changes that no operator has confirmed. As in
+// Consul, it does not change the TLS trust settings.
 func (a *Agent) AutoReload(ctx context.Context) error {
 	_, err := a.reload(ctx, true)
 	return err
 }
 
-// reload returns warnings for the operator who asked for it.
+// reload implements Reload and AutoReload. It returns warnings for the operator who
+// requested the reload.
 func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, err error) {
 	if a.opts.Reload == nil {
 		return nil, errors.New("this agent was started without configuration files, so there is nothing to reload")
@@ -68,12 +69,12 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 	if err == nil {
 		if running := a.currentConfig().TLS; automatic && !running.SameTrust(next.TLS) {
 			next.TLS = running
-			warnings = append(warnings, "the TLS settings stay as they were: auto_reload_config does not change verify_*, ca_file, ca_path or auto_encrypt; run 'praetor reload'")
+			warnings = append(warnings, "TLS settings were not reloaded: auto_reload_config does not change verify_*, ca_file, ca_path or auto_encrypt; run 'praetor reload'")
 		}
 		err = a.trust.Reload(next.TLS)
 	}
 	if err != nil {
-		a.log.Error("agent: reload failed, all stays as it was", "error", err)
+		a.log.Error("agent: reload failed; keeping the previous configuration", "error", err)
 		return nil, err
 	}
 	merged, mergeWarnings := config.Reload(a.currentConfig(), next)
@@ -83,7 +84,7 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 	a.reloaded.Store(merged)
 	unusable, err := a.applyConfig(ctx, merged)
 	if err != nil {
-		a.log.Error("agent: reload was applied only in part", "error", err)
+		a.log.Error("agent: reload was only partially applied", "error", err)
 		return nil, err
 	}
 	a.log.Info("agent: configuration reloaded", "services", len(next.Definitions.Services), "checks", len(next.Definitions.Checks))
@@ -91,7 +92,7 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 		report = append(report, "these changed keys need a restart: "+strings.Join(keys, ", "))
 	}
 	if next.Autopilot != merged.Autopilot {
-		report = append(report, "autopilot is only the initial configuration: use 'praetor operator autopilot set-config'")
+		report = append(report, "the autopilot block sets only the initial configuration; to change it, use 'praetor operator autopilot set-config'")
 	}
 	for _, err := range unusable {
 		report = append(report, "a definition cannot be used: "+redact.Text(err.Error()))
@@ -99,15 +100,15 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 	return report, nil
 }
 
-// applyConfig passes the reloadable settings to the parts that keep a copy of them. One
-// part's error does not keep the others from getting theirs.
+// applyConfig passes the reloadable settings to the components that hold a copy of
+// them. An error in one component does not prevent the others from being updated.
 func (a *Agent) applyConfig(ctx context.Context, next *config.Config) (unusable []error, err error) {
 	errs := []error{a.tokens.Configure(next.ACL.Tokens)}
 	if a.server != nil {
 		a.server.refreshTags(ctx)
 		errs = append(errs, a.server.driver.Call(ctx, func(time.Duration) {
 			if err := a.server.driver.core.Tune(reloadableConfig(next.Raft)); err != nil {
-				a.log.Error("agent: the Raft settings stay as they were", "error", err)
+				a.log.Error("agent: cannot apply the new Raft settings; keeping the previous ones", "error", err)
 			}
 		}))
 	}

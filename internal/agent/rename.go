@@ -9,9 +9,9 @@ import (
 	"praetor/internal/state"
 )
 
-// adoptExternalNodes gives external nodes this datacenter's name if they have another
-// one, as after a rename. Agents update their own nodes, but nobody else would update
-// these. A rename needs a restart, so it returns after one successful pass.
+// adoptExternalNodes updates external nodes that carry a different datacenter name, as
+// they do after the datacenter is renamed. Agents update their own nodes, but external
+// nodes have no agent. A rename requires a restart, so one successful pass is enough.
 func (a *serverAgent) adoptExternalNodes(ctx context.Context) {
 	for {
 		select {
@@ -25,8 +25,8 @@ func (a *serverAgent) adoptExternalNodes(ctx context.Context) {
 	}
 }
 
-// relabelNodes is one pass of adoptExternalNodes, and reports whether it succeeded.
-// Check-and-set keeps it from undoing a concurrent registration.
+// relabelNodes makes one pass for adoptExternalNodes and reports whether it succeeded.
+// It uses check-and-set so that it cannot undo a concurrent registration.
 func (a *serverAgent) relabelNodes(ctx context.Context) bool {
 	s, dc := a.driver.View().Catalog, a.cfg.Node.Datacenter
 	nodes, _ := s.Nodes(nil)
@@ -38,7 +38,7 @@ func (a *serverAgent) relabelNodes(ctx context.Context) bool {
 			ops = append(ops, state.Operation{Verb: state.VerbCAS, Index: n.ModifyIndex, Row: row})
 		}
 	}
-	const batchSize = 16 // nodes with the most metadata still fit into one command
+	const batchSize = 16 // fits in one command even with maximum metadata
 	for batch := range slices.Chunk(ops, batchSize) {
 		if res, err := a.driver.Write(ctx, state.TxnCommand(batch)); err != nil || !res.OK {
 			return false

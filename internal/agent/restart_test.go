@@ -22,8 +22,8 @@ import (
 	"praetor/internal/local"
 )
 
-// testNetwork is the network of the servers that this process starts. It is always the
-// same, so a test notices if a stopped server has left a port open.
+// testNetwork returns the address prefix for the servers that this process starts. It
+// never changes, so a test fails if a stopped server has left a port open.
 var testNetwork = sync.OnceValues(func() (string, error) {
 	prefix, _, err := loopback.Acquire()
 	return prefix, err
@@ -47,8 +47,8 @@ func startServer(t *testing.T, dir string, options ...func(*config.Config)) (*Ag
 	return Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.DiscardHandler)})
 }
 
-// Stop must release everything that Start took, so that the same process can
-// start the agent again. A start that fails must leave nothing behind.
+// Stop must release everything that Start acquired, so that the same process can start
+// the agent again. A failed Start must leave nothing behind.
 func TestServerRestartsInSameProcess(t *testing.T) {
 	dir := t.TempDir()
 	for range 2 {
@@ -60,20 +60,20 @@ func TestServerRestartsInSameProcess(t *testing.T) {
 	}
 	segments, _ := filepath.Glob(filepath.Join(dir, "raft", "*.wal"))
 	if len(segments) == 0 {
-		t.Fatal("there is no log")
+		t.Fatal("found no log segments")
 	}
 	if err := os.Truncate(segments[0], 10); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if _, err := startServer(t, dir); err == nil || !strings.Contains(err.Error(), "is damaged") {
-			t.Errorf("with a damaged log: %v", err)
+		if _, err := startServer(t, dir); err == nil || !strings.Contains(err.Error(), "is corrupt") {
+			t.Errorf("Start with a corrupt log = %v, want a corruption error", err)
 		}
 	}
 }
 
-// A server that starts in a directory of Consul would lead a cluster without
-// keys, while all keys are still in the file beside its log.
+// A server started in a Consul data directory would lead an empty cluster, while all
+// the keys sat unread in Consul's log next to its own.
 func TestConsulDataDirIsRejected(t *testing.T) {
 	for _, name := range []string{"raft.db", "wal"} {
 		dir := t.TempDir()
@@ -85,15 +85,15 @@ func TestConsulDataDirIsRejected(t *testing.T) {
 			a.Stop()
 		}
 		if err == nil || !strings.Contains(err.Error(), "consul kv export") {
-			t.Errorf("with %s: %v", name, err)
+			t.Errorf("Start with raft/%s = %v, want an error that suggests consul kv export", name, err)
 		}
 	}
 }
 
-// "Maintenance mode is persistent and will be automatically restored on agent
-// restart" (Consul's API, agent/maintenance). This holds for the node and for
-// all services, wherever they were defined. Maintenance ends when a client ends
-// it, or with the service.
+// "Maintenance mode is persistent and will be automatically restored on agent restart"
+// (Consul's API, agent/maintenance). This holds for the node and for all services,
+// regardless of where they were defined. Maintenance ends when a client disables it or
+// the service is deregistered.
 func TestMaintenanceSurvivesRestart(t *testing.T) {
 	dir, ctx := t.TempDir(), context.Background()
 	fromFile := func(c *config.Config) {
@@ -129,20 +129,19 @@ func TestMaintenanceSurvivesRestart(t *testing.T) {
 		must(a.services.Maintenance(ctx, service, true, "a new disk"))
 	}
 	if got, want := restart(), []string{"_node_maintenance", "_service_maintenance:db", "_service_maintenance:web"}; !slices.Equal(got, want) {
-		t.Errorf("after a restart %q, want %q", got, want)
+		t.Errorf("maintenance checks after restart = %q, want %q", got, want)
 	}
 	must(a.services.Maintenance(ctx, "", false, ""))
 	must(a.services.DeregisterService(ctx, "web"))
 	must(a.services.RegisterService(ctx, api.ServiceDefinition{Name: "web"}, false))
 	if got, want := restart(), []string{"_service_maintenance:db"}; !slices.Equal(got, want) {
-		t.Errorf("after its end %q, want %q", got, want)
+		t.Errorf("checks after ending maintenance and restarting = %q, want %q", got, want)
 	}
 	a.Stop()
 }
 
-// A service is registered as passing and then reports that it is not. A restart
-// of its agent must not turn it passing again. This also holds for a TTL check
-// from a file.
+// A check is registered as passing and later reports a warning. Restarting the agent
+// must not reset it to passing. This also holds for a TTL check defined in a file.
 func TestReportedStatusSurvivesRestart(t *testing.T) {
 	dir, ctx := t.TempDir(), context.Background()
 	ttl := local.Probe{Kind: local.KindTTL, TTL: time.Hour}
@@ -156,8 +155,7 @@ func TestReportedStatusSurvivesRestart(t *testing.T) {
 		}
 		return agentAPI{a, a.services}
 	}
-	// until waits until the catalog has these checks, in the order of their
-	// IDs.
+	// waitForChecks waits until the catalog has exactly these checks, ordered by ID.
 	waitForChecks := func(h agentAPI, want ...string) {
 		t.Helper()
 		var got []string
@@ -165,7 +163,7 @@ func TestReportedStatusSurvivesRestart(t *testing.T) {
 			w := httptest.NewRecorder()
 			h.api.ServeHTTP(w, httptest.NewRequest("GET", "/v1/health/node/"+h.cfg.Node.Name+"?wait=10s&index="+index, nil))
 			if index == w.Header().Get("X-Consul-Index") || w.Code != http.StatusOK {
-				t.Fatalf("%d: the catalog has %q, want %q", w.Code, got, want)
+				t.Fatalf("status %d: catalog checks = %q, want %q", w.Code, got, want)
 			}
 			index, got = w.Header().Get("X-Consul-Index"), nil
 			var checks []api.Check
@@ -197,14 +195,13 @@ func TestReportedStatusSurvivesRestart(t *testing.T) {
 	h.Stop()
 	h = start()
 	defer h.Stop()
-	register(h, "new") // it is written together with what else differs
+	register(h, "new") // triggers a sync, which also writes any other differences
 	waitForChecks(h, "file warning", "http warning", "new passing")
 }
 
-// After a restart, everything that was registered over HTTP must be there
-// again, and nothing that was removed. A check that came back would take its
-// service out of discovery. Without a check, a sick service would count as
-// healthy.
+// After a restart, every check registered over HTTP must be restored, and no
+// deregistered check may reappear. A resurrected check would remove its service from
+// discovery, and a lost check would make an unhealthy service look healthy.
 func TestChecksSurviveRestart(t *testing.T) {
 	dir, ctx := t.TempDir(), context.Background()
 	start := func() agentAPI {
@@ -228,14 +225,14 @@ func TestChecksSurviveRestart(t *testing.T) {
 		want []string
 	}{
 		{"registered with its service", func() error { return h.RegisterService(ctx, withCheck, false) }, []string{"own"}},
-		{"its service is registered again without it", func() error { return h.RegisterService(ctx, bare, false) }, []string{"own"}},
-		{"registered alone", func() error { return h.RegisterCheck(ctx, check("queue", "web")) }, []string{"own", "queue"}},
-		{"deregistered alone", func() error { return h.DeregisterCheck(ctx, "own") }, []string{"queue"}},
+		{"service re-registered without the check", func() error { return h.RegisterService(ctx, bare, false) }, []string{"own"}},
+		{"registered separately", func() error { return h.RegisterCheck(ctx, check("queue", "web")) }, []string{"own", "queue"}},
+		{"deregistered separately", func() error { return h.DeregisterCheck(ctx, "own") }, []string{"queue"}},
 		{"replaced", func() error { return h.RegisterService(ctx, withCheck, true) }, []string{"own"}},
 		{"deregistered with its service", func() error {
 			return errors.Join(h.DeregisterService(ctx, "web"), h.RegisterService(ctx, bare, false))
 		}, nil},
-		{"of a service from a file", func() error { return h.RegisterCheck(ctx, check("lag", "db")) }, []string{"lag"}},
+		{"attached to a service from a file", func() error { return h.RegisterCheck(ctx, check("lag", "db")) }, []string{"lag"}},
 	} {
 		if err := test.do(); err != nil {
 			t.Fatalf("%s: %v", test.name, err)
@@ -246,7 +243,7 @@ func TestChecksSurviveRestart(t *testing.T) {
 				got = append(got, c.CheckID)
 			}
 			if !slices.Equal(got, test.want) {
-				t.Errorf("%s, %s a restart: %q, want %q", test.name, when, got, test.want)
+				t.Errorf("%s, %s restart: checks = %q, want %q", test.name, when, got, test.want)
 			}
 			if when == "before" {
 				h.Stop()

@@ -12,17 +12,17 @@ import (
 	"praetor/internal/agent/config"
 )
 
-// A client that reaches the HTTP port must not be able to run programs on the
-// host, unless the agent's configuration allows it. It is not enough that
-// scripts in files are allowed. The client may also try a service's check,
-// another spelling, or the catalog.
+// A client with access to the HTTP port must not be able to run programs on the host
+// unless the agent's configuration allows it. Allowing scripts in configuration files
+// is not enough. The test also tries a service's check, alternate field names and the
+// catalog API.
 func TestScriptsOverHTTPMustBeEnabled(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		checks  config.Checks
 		allowed bool
 	}{
-		{"nothing said", config.Checks{}, false},
+		{"default", config.Checks{}, false},
 		{"enable_local_script_checks", config.Checks{LocalScripts: true}, false},
 		{"enable_script_checks", config.Checks{Scripts: true}, true},
 	} {
@@ -49,7 +49,7 @@ func TestScriptsOverHTTPMustBeEnabled(t *testing.T) {
 				"/v1/agent/service/register?": `{"Name": "u", "Checks": [{"TTL": "1h"}, {"Args": ` + script + `, "Interval": "1h"}]}`,
 			} {
 				if status := put(path, body); (status == http.StatusOK) != c.allowed || !c.allowed && status != http.StatusBadRequest {
-					t.Errorf("%s %s: %d, want it taken: %v", path, body, status, c.allowed)
+					t.Errorf("PUT %s %s = %d, want accepted = %v", path, body, status, c.allowed)
 				}
 			}
 			if c.allowed {
@@ -57,10 +57,10 @@ func TestScriptsOverHTTPMustBeEnabled(t *testing.T) {
 			}
 			put("/v1/catalog/register", `{"Node": "again", "Address": "127.0.0.1", "Check": {"Name": "e", "Definition": {"Args": `+script+`, "IntervalDuration": "1s"}}}`)
 			if n := len(a.services.Checks()) + len(a.services.Services()); n != 0 {
-				t.Errorf("%d things were registered nevertheless", n)
+				t.Errorf("%d checks and services were registered, want 0", n)
 			}
 			if _, err := os.Stat(marker); !os.IsNotExist(err) {
-				t.Errorf("the script has run: %v", err)
+				t.Errorf("the script ran: Stat(marker) = %v, want a not-exist error", err)
 			}
 		})
 	}

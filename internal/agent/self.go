@@ -93,7 +93,7 @@ func (h agentAPI) Self() api.Self {
 	return self
 }
 
-// debugConfig returns the configuration for people to read, under Consul's
+// debugConfig returns the configuration in human-readable form, under Consul's field
 // names. It contains no keys or other secrets.
 func debugConfig(c *config.Config) map[string]any {
 	return map[string]any{
@@ -139,7 +139,7 @@ func redactedHeaders(headers map[string]string) map[string]string {
 	return redacted
 }
 
-// stats returns the groups that `praetor info` prints.
+// stats returns the sections that `praetor info` prints.
 func (h agentAPI) stats() map[string]map[string]string {
 	sections := map[string]map[string]string{
 		"build":    {"version": h.opts.Version, "revision": ""},
@@ -162,7 +162,7 @@ func (h agentAPI) stats() map[string]map[string]string {
 	sections["consul"]["bootstrap"] = strconv.FormatBool(h.cfg.Server.Expect == 1)
 	if h.inWAN() {
 		sections["serf_wan"] = poolStats(h.server.wan)
-		sections["serf_wan"]["datacenter_left"] = strconv.FormatBool(h.server.federation.left.Load()) // by 'praetor leave -wan'
+		sections["serf_wan"]["datacenter_left"] = strconv.FormatBool(h.server.federation.left.Load()) // set by 'praetor leave -wan'
 	}
 	st := h.server.driver.core.Status()
 	sections["consul"]["leader"] = strconv.FormatBool(st.Leading)
@@ -178,7 +178,7 @@ func (h agentAPI) stats() map[string]map[string]string {
 	return sections
 }
 
-// poolStats returns the group about a gossip pool.
+// poolStats returns the stats section for a gossip pool.
 func poolStats(p *gossip.Pool) map[string]string {
 	members := p.Members()
 	alive, all := countMembers(members)
@@ -193,7 +193,7 @@ func poolStats(p *gossip.Pool) map[string]string {
 	}
 }
 
-// countMembers counts the live members, and all.
+// countMembers returns the number of live members and the total.
 func countMembers(ms []swim.Member) (alive, all int) {
 	for _, m := range ms {
 		if m.State.Live() {
@@ -203,7 +203,7 @@ func countMembers(ms []swim.Member) (alive, all int) {
 	return alive, len(ms)
 }
 
-// raftState returns Consul's name of a role, which scripts look for.
+// raftState returns Consul's name for a role, which scripts match on.
 func raftState(r raft.Role) string {
 	switch r {
 	case raft.Leader:

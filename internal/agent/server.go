@@ -71,14 +71,14 @@ func (a *serverAgent) buildServer(ctx context.Context, c loop.Clock, ls *listene
 	if a.wal != nil {
 		d.disk = newDisk(a.wal, diskSpace{a.log, func() (uint64, bool) { return telemetry.FreeSpace(a.data.file("raft")) }}, d.metrics,
 			d, func(err error) {
-				a.fail(fmt.Errorf("the log cannot be written, so nothing can be promised any more: %w", err))
+				a.fail(fmt.Errorf("cannot write the Raft log, so this server can no longer guarantee durability: %w", err))
 			})
 	}
 	return nil
 }
 
-// serveServerPort answers other servers, and agents that forward requests, until
-// ctx ends.
+// serveServerPort serves other servers, and agents that forward requests, until ctx is
+// canceled.
 func (a *serverAgent) serveServerPort(ctx context.Context, l net.Listener) {
 	handler := transport.Handler(http.HandlerFunc(a.routes.ServeForwarded), a.cluster, a.cfg.Node.Datacenter, a.opts.Rand)
 	if a.access != nil {
@@ -120,7 +120,7 @@ func (a *serverAgent) newServer(now time.Duration) (*server.Server, error) {
 			return nil, err
 		}
 		for _, r := range a.wal.Repairs() {
-			a.log.Warn("log: repaired", "what", r.String())
+			a.log.Warn("log: repaired the Raft log", "what", r.String())
 		}
 		if snapshot, err = loadSnapshot(a.wal); err != nil {
 			return nil, err
@@ -149,7 +149,8 @@ func loadSnapshot(w *wal.WAL) (*state.View, error) {
 	return state.LoadView(src)
 }
 
-// reloadableConfig returns the part of a server's configuration that a reload can change.
+// reloadableConfig returns the part of a server's configuration that a reload can
+// change.
 func reloadableConfig(c config.Raft) server.Config {
 	return server.Config{
 		Raft:            raft.Config{ElectionTimeoutMin: c.ElectionMin, ElectionTimeoutMax: c.ElectionMax, KeepEntries: c.TrailingLogs},
@@ -167,7 +168,7 @@ func (a *serverAgent) serverConfig() server.Config {
 		Build: a.opts.Version, Tags: a.neighborTags(a.readGeneration()),
 		Bootstrap: a.cfg.Server.Expect == 1, Expect: a.expect(), HoldBootstrap: a.hasJoinTargets(),
 		Raft: r, Gossip: a.gossipConfig(),
-		DiscoveryTimeout: 3 * join.Stagger, // gossip gets past two silent members
+		DiscoveryTimeout: 3 * join.Stagger, // long enough to skip two unresponsive join targets
 		HoldTimeout:      a.cfg.Raft.LeaderWait,
 		SnapshotEntries:  t.SnapshotEntries, SnapshotInterval: t.SnapshotInterval,
 		Rand:  a.opts.Rand.NewRand(),

@@ -18,9 +18,9 @@ import (
 	"praetor/internal/apitypes"
 )
 
-// TestServiceFieldsRoundTrip finds the fields of a service by reflection. It sets
-// each one through every way of registering a service, and reads it back from every
-// endpoint that returns services, so it fails when a new field is missing from a path.
+// TestServiceFieldsRoundTrip finds the fields of a service by reflection. It sets each
+// field through every registration method and reads it back from every endpoint that
+// returns services, so it fails if any code path drops a new field.
 func TestServiceFieldsRoundTrip(t *testing.T) {
 	fields := serviceFields()
 	fromFile := loadServiceFile(t, fields)

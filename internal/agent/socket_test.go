@@ -15,8 +15,8 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// A socket that was left by a crash is replaced. Any other file at the path
-// must stay as it is.
+// A socket left behind by a crash is replaced. Any other file at the path must be left
+// alone.
 func TestOnlyStaleSocketIsReplaced(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "http.sock")
@@ -26,20 +26,20 @@ func TestOnlyStaleSocketIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o660 {
-		t.Errorf("%v, %v; want mode 0660", info.Mode(), err)
+		t.Errorf("socket mode = %v, %v; want 0660", info.Mode(), err)
 	}
-	if _, err := listenUnix(network.System, path, cfg); err == nil || !strings.Contains(err.Error(), "another process listens there") {
-		t.Errorf("of two that listen: %v", err)
+	if _, err := listenUnix(network.System, path, cfg); err == nil || !strings.Contains(err.Error(), "another process is listening") {
+		t.Errorf("listenUnix on a socket in use = %v, want an error about another process", err)
 	}
 	first.(*net.UnixListener).SetUnlinkOnClose(false) // as in a crash
 	first.Close()
 	second, err := listenUnix(network.System, path, cfg)
 	if err != nil {
-		t.Fatalf("a stale socket is in the way: %v", err)
+		t.Fatalf("listenUnix on a stale socket: %v", err)
 	}
 	second.Close()
 	if _, err := os.Lstat(path); !os.IsNotExist(err) {
-		t.Errorf("the socket is still there after its end: %v", err)
+		t.Errorf("the socket file still exists after Close: %v", err)
 	}
 
 	file := filepath.Join(dir, "file")
@@ -47,22 +47,22 @@ func TestOnlyStaleSocketIsReplaced(t *testing.T) {
 	link := filepath.Join(dir, "link")
 	os.Symlink(file, link)
 	for _, path := range []string{file, link, dir} {
-		if _, err := listenUnix(network.System, path, cfg); err == nil || !strings.Contains(err.Error(), "no socket") {
-			t.Errorf("%s: %v", path, err)
+		if _, err := listenUnix(network.System, path, cfg); err == nil || !strings.Contains(err.Error(), "not a socket") {
+			t.Errorf("listenUnix(%s) = %v, want errNotSocket", path, err)
 		}
 	}
 	if b, _ := os.ReadFile(file); string(b) != "precious" {
-		t.Error("the file is gone")
+		t.Error("listenUnix removed or changed a regular file")
 	}
 	if _, err := listenUnix(network.System, path, config.Sockets{User: "no such user here"}); err == nil || !strings.Contains(err.Error(), "unix_sockets.user") {
-		t.Errorf("an unknown user: %v", err)
+		t.Errorf("listenUnix with an unknown user = %v, want an error about unix_sockets.user", err)
 	}
 	if _, err := os.Lstat(path); !os.IsNotExist(err) {
-		t.Errorf("a socket that could not get its owner is left behind: %v", err)
+		t.Errorf("the socket file still exists after setting its owner failed: %v", err)
 	}
 }
 
-// An agent must answer on its unix socket even if it has no HTTP port.
+// An agent must serve its Unix socket even if it has no HTTP port.
 func TestAgentServesUnixSocket(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "http.sock")
 	a, err := startServer(t, t.TempDir(), func(c *config.Config) {
@@ -83,6 +83,6 @@ func TestAgentServesUnixSocket(t *testing.T) {
 	}
 	defer resp.Body.Close()
 	if b, _ := io.ReadAll(resp.Body); resp.StatusCode != 200 || !strings.Contains(string(b), a.ID()) {
-		t.Errorf("%s %s", resp.Status, b)
+		t.Errorf("GET /v1/agent/self = %s %s, want 200 with the node ID", resp.Status, b)
 	}
 }

@@ -21,9 +21,9 @@ var _ api.Store = (*driver)(nil)
 // View implements api.Store.
 func (d *driver) View() *state.View { return d.core.View() }
 
-// Barrier implements api.Store. On a leader that holds a lease, it only looks
-// at the clock. The caller must load its View after Barrier returns. That View
-// contains everything that was committed before the lease was checked.
+// Barrier implements api.Store. On a leader that holds a lease, it only reads the
+// clock. The caller must load its View after Barrier returns. That View contains
+// everything that was committed before the lease was checked.
 func (d *driver) Barrier(ctx context.Context, mode state.ReadMode) error {
 	if mode == state.Stale && d.caughtUp() || mode == state.Default && d.hasLease() {
 		return nil
@@ -35,7 +35,7 @@ func (d *driver) Barrier(ctx context.Context, mode state.ReadMode) error {
 // caughtUp reports whether the View has a known age, which stale reads require.
 func (d *driver) caughtUp() bool { return d.core.LastContact(d.Now()) != server.UnknownAge }
 
-// Resumed is for state.ConfirmAbsence.
+// Resumed exposes the core's Resumed method to state.ConfirmAbsence.
 func (d *driver) Resumed() bool { return d.core.Resumed() }
 
 // Write implements api.Store.
@@ -115,7 +115,8 @@ func (d *driver) RemovePeer(ctx context.Context, id, addr string) error {
 	return err
 }
 
-// adminCommand sends a command to the leader, which carries it out.
+// adminCommand sends a command for the leader to execute, and converts a rejection to
+// an error.
 func (d *driver) adminCommand(ctx context.Context, cmd []byte) (state.Result, error) {
 	res, err := d.Write(ctx, cmd)
 	if err == nil && res.Err != "" {
@@ -124,14 +125,14 @@ func (d *driver) adminCommand(ctx context.Context, cmd []byte) (state.Result, er
 	return res, err
 }
 
-// localCluster is the cluster as a server sees it.
+// localCluster implements transport.Cluster on a server, using the server's own state.
 type localCluster struct {
 	dns.Source
 	*driver
 }
 
-// Await implements transport.Cluster. It returns at once, because this server
-// can be asked.
+// Await implements transport.Cluster. It returns immediately, because the local server
+// is always available.
 func (d *driver) Await(context.Context) {}
 
 // Registered implements transport.Cluster.

@@ -14,8 +14,8 @@ import (
 	"praetor/swim"
 )
 
-// After a standstill of the machine, a leader must not answer reads from its
-// old lease. It soon gets a new one.
+// After the machine is suspended, a leader must not serve reads from its old lease. It
+// acquires a new one shortly afterward.
 func TestSuspendInvalidatesLease(t *testing.T) {
 	pool := swim.DefaultLAN()
 	pool.Addr = netip.MustParseAddrPort("127.0.0.1:8301")
@@ -35,13 +35,13 @@ func TestSuspendInvalidatesLease(t *testing.T) {
 		}
 	}
 	acquireLease()
-	d.suspend.offset.Add(-int64(30 * time.Second)) // as if the wall clock had gone on alone
+	d.suspend.offset.Add(-int64(30 * time.Second)) // as if only the wall clock had advanced
 	if d.hasLease() {
-		t.Error("it reads from a lease of before")
+		t.Error("hasLease() = true after a suspend, want false")
 	}
 	d.takeEffects(d.Now())
 	if d.core.Current(d.Now()) {
-		t.Error("it has its lease again without having asked anybody")
+		t.Error("the core still holds its lease after a suspend, want it dropped")
 	}
 	acquireLease()
 }

@@ -12,8 +12,8 @@ import (
 	"praetor/swim/keyring"
 )
 
-// newTrust reads the agent's certificates. The pools do not exist yet, but they
-// do before the first connection.
+// newTrust loads the agent's certificates. The gossip pools do not exist yet, but they
+// will before the first connection.
 func (a *Agent) newTrust() (*trust.Policy, error) {
 	lan := trust.Pool{Keys: a.guard.Keys, Members: func() []swim.Member { return a.lan.Members() }}
 	wanPool := trust.Pool{
@@ -33,13 +33,13 @@ func (a *Agent) newTrust() (*trust.Policy, error) {
 	return trust.New(a.cfg, lan, wanPool, a.log)
 }
 
-// dialer returns how this agent connects to the server port of others.
+// dialer returns a Dialer for connecting to other agents' server ports.
 func (a *Agent) dialer(handshake transport.Handshaker) transport.Dialer {
 	return transport.Dialer{Network: a.opts.Network, Handshake: handshake, Credentials: a.trust.Credentials}
 }
 
-// withTLSTag adds to the agent's gossip tags that it can prove the gossip key,
-// if it has one.
+// withTLSTag adds the gossip tag that advertises that the agent can prove possession of
+// the gossip key, if it has one.
 func (a *Agent) withTLSTag(tags map[string]string) map[string]string {
 	if a.guard.HasKeys() {
 		tags[trust.Tag] = "1"
@@ -47,8 +47,8 @@ func (a *Agent) withTLSTag(tags map[string]string) map[string]string {
 	return tags
 }
 
-// tlsMetrics adds the seconds until the certificates expire, and whether a
-// server admits strangers. The first name is Consul's.
+// tlsMetrics adds the seconds until the certificates expire, and whether the server
+// port accepts unauthenticated peers. The first metric has the same name as in Consul.
 func (a *Agent) tlsMetrics(m *api.Metrics) {
 	gauge := func(name string, v float64) { m.Gauges = append(m.Gauges, api.Gauge{Name: name, Value: v}) }
 	cert, ca := a.trust.Expiry()

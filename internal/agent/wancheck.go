@@ -13,14 +13,14 @@ import (
 	"praetor/swim"
 )
 
-// wanCheckTimeout is how long the check of all servers may take.
+// wanCheckTimeout limits how long checking all servers may take.
 const wanCheckTimeout = 5 * time.Second
 
-var errNoResponse = errors.New("no answer")
+var errNoResponse = errors.New("no response")
 
-// Check implements api.Datacenters. The members of the WAN pool alone do not tell: this
-// server may hear of another one only through a third, and gossip says nothing about
-// the port for requests.
+// Check implements api.Datacenters. WAN pool membership alone does not prove
+// connectivity: this server may know of another only through a third server, and gossip
+// does not exercise the server port.
 func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
 	if d.pool == nil {
 		return nil, errNoWAN
@@ -55,7 +55,7 @@ func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
 	return servers, nil
 }
 
-// checkPath fills in whether a path works.
+// checkPath runs probe and records its latency or error in p.
 func checkPath(ctx context.Context, p *api.Path, probe func() error) {
 	start := time.Now()
 	err := probe()
@@ -69,7 +69,7 @@ func checkPath(ctx context.Context, p *api.Path, probe func() error) {
 	}
 }
 
-// probeTCP opens a TCP connection and closes it again.
+// probeTCP opens a TCP connection to addr and closes it.
 func (d *datacenters) probeTCP(ctx context.Context, addr string) error {
 	c, err := d.network.DialContext(ctx, "tcp", addr)
 	if err != nil {

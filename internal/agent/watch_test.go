@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// A query with ?hash waits until the agent's own services change, whoever
-// changes them.
+// A query with ?hash blocks until the agent's local service changes, no matter which
+// client changes it.
 func TestHashQueryBlocksUntilServiceChanges(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
@@ -32,7 +32,7 @@ func TestHashQueryBlocksUntilServiceChanges(t *testing.T) {
 	for range cap(responses) {
 		w := <-responses
 		if newHash := w.Header().Get("X-Consul-ContentHash"); w.Code != http.StatusOK || newHash == hash || !strings.Contains(w.Body.String(), `"Port":81`) {
-			t.Errorf("hash %s after %s: %d %s", newHash, hash, w.Code, w.Body)
+			t.Errorf("got hash %s (previously %s) and response %d %s, want a new hash and port 81", newHash, hash, w.Code, w.Body)
 		}
 	}
 }

@@ -8,14 +8,14 @@ import (
 	"praetor/ui"
 )
 
-// uiConfig returns the configuration of the web page.
+// uiConfig returns the configuration of the web UI.
 func (a *Agent) uiConfig() ui.Config {
 	p := a.cfg.HTTP.UI
 	return ui.Config{On: p.Enabled, Path: p.Path, Dir: p.Dir, Headers: a.cfg.HTTP.Headers, Local: a.cfg.Storage.Memory}
 }
 
-// gossipMembers returns the members for the web page, and which of them are suspected.
-// When the agent is stopping, there are none.
+// gossipMembers returns the LAN members for the web UI, including whether each is
+// suspected. It returns nil while the agent is stopping.
 func (a *Agent) gossipMembers(ctx context.Context) (list []api.GossipMember) {
 	members, _ := a.lan.Suspicions(ctx)
 	for _, m := range members {

@@ -2,24 +2,24 @@ package apitypes
 
 import "time"
 
-// Explanation is the answer of /v1/acl/explain: which token counts at this
-// agent, and what it may do.
+// Explanation is the response to /v1/acl/explain. It describes which token applies at
+// this agent and what the token may do.
 type Explanation struct {
-	AccessorID    string // "" if no server can tell
+	AccessorID    string // empty if no server could resolve the token
 	Description   string
-	Origin        string   // where the token comes from
-	Sources       []string // the policies and templates whose rules it has in this datacenter
-	Warnings      []string // rules that hide those of another source
+	Origin        string   // where the token came from
+	Sources       []string // policies and templates that apply in this datacenter
+	Warnings      []string // rules that shadow rules from another source
 	DefaultPolicy string
 
-	// The answer to ?resource, ?access and ?name, if they are given.
+	// The result of checking ?resource, ?access and ?name, if they were given.
 	Question string   `json:",omitempty"`
 	Allow    *bool    `json:",omitempty"`
 	Reason   string   `json:",omitempty"`
-	Hidden   []string `json:",omitempty"` // rules that would allow it, but lose
+	Hidden   []string `json:",omitempty"` // rules that would allow the request but are shadowed
 }
 
-// ReplicationStatus is the answer of /v1/acl/replication.
+// ReplicationStatus is the response of /v1/acl/replication.
 type ReplicationStatus struct {
 	Enabled, Running                                           bool
 	SourceDatacenter, ReplicationType                          string

@@ -6,8 +6,7 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// Member is a member of the gossip pool, in the JSON of Consul's
-// /v1/agent/members.
+// Member is a member of the gossip pool, in the format of Consul's /v1/agent/members.
 type Member struct {
 	Name   string
 	Addr   string // an IP address
@@ -15,13 +14,13 @@ type Member struct {
 	Tags   map[string]string // "role" is "consul" on a server and "node" on a client; "dc", "id", "build", "port", ...
 	Status MemberStatus
 
-	// The versions of the gossip protocol that the member speaks. Praetor has
-	// no delegate versions, but Consul's clients expect the fields.
+	// The gossip protocol versions that the member supports. Praetor has no delegate
+	// versions, but Consul clients expect the fields.
 	ProtocolMin, ProtocolMax, ProtocolCur uint8
 	DelegateMin, DelegateMax, DelegateCur uint8
 }
 
-// MemberStatus is Consul's number for the state of a member.
+// MemberStatus is a member's state, using Consul's numeric values.
 type MemberStatus int
 
 // The states of a member.
@@ -46,18 +45,18 @@ func (s MemberStatus) String() string {
 	return "none"
 }
 
-// ErrAlive is the error of Pool.ForceLeave for a member that is alive. The
-// member would contradict, so nothing is done.
+// ErrAlive is returned by Pool.ForceLeave for a member that is alive. Nothing is done,
+// because the member would refute the change.
 var ErrAlive = errors.New("the member is alive, so nothing was done: stop its agent first")
 
-// Self is the answer of /v1/agent/self.
+// Self is the response to /v1/agent/self.
 type Self struct {
 	Config      SelfConfig
-	DebugConfig map[string]any         // the whole configuration; its fields may change
-	Coord       *coordinate.Coordinate `json:",omitempty"` // in the datacenter; nil if the agent has none
+	DebugConfig map[string]any         // the full configuration; its fields are not stable
+	Coord       *coordinate.Coordinate `json:",omitempty"` // LAN coordinate; nil if the agent has none
 	Member      Member
 	Stats       map[string]map[string]string // by group: "agent", "consul", "raft", "serf_lan", ...
-	Meta        map[string]string            // of the node
+	Meta        map[string]string            // node metadata
 }
 
 // SelfConfig is the part of an agent's configuration that clients use.
@@ -71,18 +70,18 @@ type SelfConfig struct {
 	Version           string
 }
 
-// Host is the answer of /v1/agent/host. The fields have Consul's names. A field
-// is zero if the system does not provide the value.
+// Host is the response to /v1/agent/host. It uses Consul's field names. A field is zero
+// if the system does not provide its value.
 type Host struct {
 	Memory         HostMemory
 	CPU            []HostCPU
 	Host           HostInfo
 	Disk           HostDisk
-	CollectionTime int64    // nanoseconds since 1970
-	Errors         []string // why some values are missing
+	CollectionTime int64    // Unix time in nanoseconds
+	Errors         []string // errors from collecting the values
 }
 
-// HostMemory is the machine's memory, in bytes.
+// HostMemory describes the machine's memory. Sizes are in bytes.
 type HostMemory struct {
 	Total       uint64  `json:"total"`
 	Available   uint64  `json:"available"`
@@ -102,7 +101,7 @@ type HostMemory struct {
 	Mapped      uint64  `json:"mapped"`
 }
 
-// HostCPU is one processor.
+// HostCPU describes one processor.
 type HostCPU struct {
 	CPU        int      `json:"cpu"`
 	VendorID   string   `json:"vendorId"`
@@ -123,7 +122,7 @@ type HostCPU struct {
 type HostInfo struct {
 	Hostname        string `json:"hostname"`
 	Uptime          uint64 `json:"uptime"`   // seconds
-	BootTime        uint64 `json:"bootTime"` // seconds since 1970
+	BootTime        uint64 `json:"bootTime"` // Unix time in seconds
 	Procs           uint64 `json:"procs"`
 	OS              string `json:"os"`
 	Platform        string `json:"platform"`
@@ -134,7 +133,7 @@ type HostInfo struct {
 	HostID          string `json:"hostId"`
 }
 
-// HostDisk is the file system that contains the agent's data, in bytes.
+// HostDisk describes the file system that holds the agent's data. Sizes are in bytes.
 type HostDisk struct {
 	Path              string  `json:"path"`
 	FSType            string  `json:"fstype"`
@@ -148,25 +147,25 @@ type HostDisk struct {
 	InodesUsedPercent float64 `json:"inodesUsedPercent"`
 }
 
-// Metrics is the answer of /v1/agent/metrics. Counters and samples are
-// totals since the agent started. Subtract two answers to get an interval.
+// Metrics is the response to /v1/agent/metrics. Counters and samples are cumulative
+// since the agent started. Subtract two responses to get the values for an interval.
 type Metrics struct {
 	Timestamp string
 	Gauges    []Gauge
-	Points    []struct{} // always empty; Consul's clients expect the field
+	Points    []struct{} // always empty; Consul clients expect the field
 	Counters  []Sample
 	Samples   []Sample
 }
 
-// Gauge is a value at one moment.
+// Gauge is the current value of a metric.
 type Gauge struct {
 	Name   string // such as "consul.raft.applied_index"
 	Value  float64
 	Labels map[string]string
 }
 
-// Sample summarizes many values. For a counter, they count how often something
-// happened. Otherwise they are durations in milliseconds.
+// Sample summarizes a series of values: event counts for a counter, and durations in
+// milliseconds otherwise.
 type Sample struct {
 	Name   string
 	Count  uint64
@@ -177,7 +176,7 @@ type Sample struct {
 	Stddev float64
 	Labels map[string]string
 
-	quantiles []float64 // the values for the variable quantiles, for Prometheus
+	quantiles []float64 // values at the quantiles that package api reports to Prometheus
 }
 
 // WithQuantiles returns s with the given quantile values. It and Quantiles are
@@ -190,15 +189,15 @@ func WithQuantiles(s Sample, values []float64) Sample {
 // Quantiles returns the values that WithQuantiles stored in s.
 func Quantiles(s Sample) []float64 { return s.quantiles }
 
-// UserEvent is a user event, in the JSON of Consul's /v1/event/fire and
+// UserEvent is a user event, in the format of Consul's /v1/event/fire and
 // /v1/event/list.
 type UserEvent struct {
 	ID            string // a UUID
 	Name          string
 	Payload       []byte // base64 in JSON; at most swim.MaxEventPayload bytes
-	NodeFilter    string // a regular expression: only for agents whose node name matches
-	ServiceFilter string // only for agents with a service whose name matches
-	TagFilter     string // and that has a matching tag
-	Version       int    // of this format: 1
-	LTime         uint64 // Lamport time; 0 in the answer of fire, as in Consul
+	NodeFilter    string // regular expression that the agent's node name must match
+	ServiceFilter string // regular expression that one of the agent's service names must match
+	TagFilter     string // regular expression that one of that service's tags must match
+	Version       int    // format version; always 1
+	LTime         uint64 // Lamport time; 0 in the response to /v1/event/fire, as in Consul
 }

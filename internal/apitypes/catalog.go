@@ -7,16 +7,16 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// The JSON forms of nodes, services and checks. They differ from the types of
-// the catalog where Consul leaves a field out, gives it another name, or never
-// answers null for a map or list. TestServiceFieldsRoundTrip in internal/agent
+// The types below are the JSON representations of nodes, services and checks. They
+// differ from the catalog's types where Consul omits a field, names it differently, or
+// never returns null for a map or list. TestServiceFieldsRoundTrip in internal/agent
 // fails if one of them lacks a service field.
 
-// Node is a node in an answer.
+// Node is a node as it appears in responses.
 type Node catalog.Node
 
-// Service is a service instance in an answer that names the node elsewhere. It
-// is a catalog.Service without its fields that are empty.
+// Service is a service instance in a response that identifies the node separately. It
+// is like catalog.Service, but omits some fields when they are empty.
 type Service struct {
 	Kind              string `json:",omitempty"`
 	ID                string
@@ -33,8 +33,8 @@ type Service struct {
 	ModifyIndex uint64
 }
 
-// CatalogService is a service instance and its node in one flat object, as in
-// the answer of /v1/catalog/service.
+// CatalogService combines a service instance and its node in one flat object, as
+// returned by /v1/catalog/service.
 type CatalogService struct {
 	ID                       string
 	Node                     string
@@ -60,7 +60,7 @@ type CatalogService struct {
 	ModifyIndex              uint64
 }
 
-// Check is a health check in an answer.
+// Check is a health check as it appears in responses.
 type Check struct {
 	Node        string
 	CheckID     string
@@ -79,27 +79,28 @@ type Check struct {
 	ModifyIndex uint64
 }
 
-// ServiceEntry is an instance in the answer of /v1/health/service, with its
-// node and with the checks of both.
+// ServiceEntry is an element of the response to /v1/health/service: a service instance,
+// its node, and the checks of both.
 type ServiceEntry struct {
 	Node    Node
 	Service Service
 	Checks  []Check
 }
 
-// NodeServices is the answer of /v1/catalog/node. The services are by ID.
+// NodeServices is the response to /v1/catalog/node. Services is keyed by service ID.
 type NodeServices struct {
 	Node     *Node
 	Services map[string]Service
 }
 
-// NodeServiceList is the answer of /v1/catalog/node-services.
+// NodeServiceList is the response to /v1/catalog/node-services.
 type NodeServiceList struct {
 	Node     *Node
 	Services []Service
 }
 
-// AgentService is a service as its agent knows it. The catalog may differ.
+// AgentService is a service as registered with its agent. The catalog's copy may
+// differ.
 type AgentService struct {
 	Kind              string `json:",omitempty"`
 	ID                string
@@ -113,30 +114,30 @@ type AgentService struct {
 	EnableTagOverride bool
 	KeptFields
 	Datacenter  string
-	ContentHash string `json:",omitempty"` // in answers about one service
+	ContentHash string `json:",omitempty"` // set only in responses for a single service
 }
 
-// QueryExecution is the answer of /v1/query/:query/execute.
+// QueryExecution is the response to /v1/query/:query/execute.
 type QueryExecution struct {
 	Service    string
 	Nodes      []ServiceEntry
 	DNS        catalog.QueryDNS
-	Datacenter string // of the nodes
-	Failovers  int    // how many other datacenters were asked
+	Datacenter string // the datacenter that Nodes are in
+	Failovers  int    // number of other datacenters that were queried
 }
 
-// QueryExplanation is the answer of /v1/query/:query/explain. If the query is a
+// QueryExplanation is the response to /v1/query/:query/explain. If the query is a
 // template, its variables are filled in.
 type QueryExplanation struct{ Query *catalog.Query }
 
-// Coordinate is the position of a node in the network, in Consul's JSON.
+// Coordinate is a node's network coordinate, in Consul's format.
 type Coordinate struct {
 	Node    string
-	Segment string // always "": there are no segments
+	Segment string // always empty; Praetor has no segments
 	Coord   coordinate.Coordinate
 }
 
-// DatacenterCoordinates are the positions of a datacenter's servers.
+// DatacenterCoordinates holds the network coordinates of a datacenter's servers.
 type DatacenterCoordinates struct {
 	Datacenter  string
 	AreaID      string // "wan"; only coordinates of the same area can be compared

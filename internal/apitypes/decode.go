@@ -18,16 +18,16 @@ import (
 	"praetor/internal/lib/spelling"
 )
 
-// DecodeFields decodes a JSON object into v, a pointer to a struct. The object
-// may have the struct's fields, by their JSON names, and those in others. Every
-// spelling that Consul has ever accepted is accepted: ServiceID, serviceId and
-// service_id.
+// DecodeFields decodes a JSON object into v, which must point to a struct. The object
+// may contain the struct's fields, under their JSON names, and the fields in extra.
+// Every spelling that Consul has ever accepted is recognized, such as ServiceID,
+// serviceId and service_id.
 //
-// An unknown field is an error: without the field that was meant, a request may
-// delete or replace more than it should. If a field appears twice, the last one
-// counts. null is an object without fields.
+// An unknown field is an error, because ignoring a misspelled field could make a
+// request delete or replace more than intended. If a field appears twice, the last
+// value wins. null is treated as an empty object.
 func DecodeFields(b []byte, v any, extra ...Fields) error {
-	if string(b) == "null" { // Go and other languages encode a nil map or pointer so
+	if string(b) == "null" { // Go and other languages encode a nil map or pointer as null
 		return nil
 	}
 	dec := json.NewDecoder(bytes.NewReader(b))
@@ -55,7 +55,7 @@ func DecodeFields(b []byte, v any, extra ...Fields) error {
 		case target == Absent && ignored != nil && Absent.UnmarshalJSON(value) != nil:
 			*ignored = append(*ignored, fmt.Sprintf("unsupported field %.40q", name))
 			continue
-		case target == nil || string(value) == "null": // null means the same as no value
+		case target == nil || string(value) == "null": // null is the same as omitting the field
 			continue
 		}
 		if err := decodeValue(value, target); err != nil {
@@ -65,14 +65,14 @@ func DecodeFields(b []byte, v any, extra ...Fields) error {
 	return nil
 }
 
-// Fields are fields of a JSON object that its struct does not have, or that
-// must not be read by their Go type. The value is a pointer to where the field
-// goes. It is nil if the field is ignored: clients send back an index, for
-// example, with the object that they have read.
+// Fields describes JSON fields that the target struct lacks or that need custom
+// decoding. Each value is a pointer to decode the field into, or nil to ignore the
+// field. For example, indexes are ignored because clients send them back with objects
+// that they have read.
 type Fields map[string]any
 
-// IgnoredFields, as the target of "*", makes an object accept unknown and unsupported
-// fields. It receives a description of each.
+// IgnoredFields, when used as the target of "*", makes an object accept unknown and
+// unsupported fields. It collects a description of each.
 type IgnoredFields []string
 
 func (o object) ignoredFields() *IgnoredFields {
@@ -84,19 +84,19 @@ func (o object) ignoredFields() *IgnoredFields {
 	return nil
 }
 
-// commonFields are the fields that every object may have.
+// commonFields lists the fields that every object may have.
 var commonFields = Fields{
 	"Namespace": Absent, "Partition": Absent, "PeerName": Absent,
 	"Token": nil, "WriteRequest": nil, // accepted like ?token
 }
 
-// object is a struct that a JSON object is decoded into.
+// object is the destination of a decoded JSON object.
 type object struct {
 	v     reflect.Value
-	extra []Fields // they take precedence over the struct's own fields
+	extra []Fields // take precedence over the struct's own fields
 }
 
-// find returns where the value of a field goes. It accepts every spelling.
+// find returns the decoding target for a field name in any accepted spelling.
 func (o object) find(name string) (target any, known bool) {
 	for _, f := range o.extra {
 		if n, ok := matchKey(f, name); ok && n != "*" {
@@ -111,7 +111,7 @@ func (o object) find(name string) (target any, known bool) {
 	return commonFields[n], ok
 }
 
-// matchKey returns the key of m that a name stands for.
+// matchKey returns the key of m that name is a spelling of.
 func matchKey[V any](m map[string]V, name string) (key string, ok bool) {
 	if _, ok := m[name]; ok {
 		return name, true
@@ -128,8 +128,8 @@ func matchKey[V any](m map[string]V, name string) (key string, ok bool) {
 // structFields caches the results of fieldsOf, by type.
 var structFields sync.Map
 
-// fieldsOf returns the fields of a struct type, embedded structs included, by
-// their JSON names. A value is the field's index for package reflect.
+// fieldsOf maps the JSON names of a struct's fields, including those of embedded
+// structs, to their reflect index sequences.
 func fieldsOf(t reflect.Type) map[string][]int {
 	if m, ok := structFields.Load(t); ok {
 		return m.(map[string][]int)
@@ -144,9 +144,8 @@ func fieldsOf(t reflect.Type) map[string][]int {
 	return m
 }
 
-// unknownFieldError returns the error for an unknown field. It suggests the field with
-// the most similar name. If there is none, it lists all fields that have a
-// meaning here.
+// unknownFieldError returns the error for an unknown field. It suggests the most
+// similar field name or, if none is close, lists all supported fields.
 func (o object) unknownFieldError(name string) error {
 	known := map[string]bool{}
 	for n := range fieldsOf(o.v.Type()) {
@@ -166,7 +165,7 @@ func (o object) unknownFieldError(name string) error {
 	return fmt.Errorf("unknown field %.40q%s", name, hint)
 }
 
-// decodeValue is json.Unmarshal, but it refuses unknown fields.
+// decodeValue is like json.Unmarshal, but rejects unknown fields.
 func decodeValue(b []byte, target any) error {
 	if _, isUnmarshaler := target.(json.Unmarshaler); isUnmarshaler || b[0] != '{' {
 		return json.Unmarshal(b, target)
@@ -182,12 +181,13 @@ func decodeValue(b []byte, target any) error {
 	return err
 }
 
-// Fold maps all spellings of a field's name to one.
+// Fold returns the canonical form of a field name, which is the same for all of its
+// spellings.
 func Fold(name string) string {
 	return strings.ToLower(strings.ReplaceAll(name, "_", ""))
 }
 
-// fieldError says which field of a JSON object is wrong.
+// fieldError identifies an invalid field of a JSON object.
 type fieldError struct {
 	path   string // such as "Check.Interval"
 	reason string
@@ -195,7 +195,7 @@ type fieldError struct {
 
 func (e *fieldError) Error() string { return e.path + ": " + e.reason }
 
-// wrapFieldError adds a field's name to the front of an error.
+// wrapFieldError prepends a field name to err's path.
 func wrapFieldError(name string, err error) error {
 	var inner *fieldError
 	var typeErr *json.UnmarshalTypeError
@@ -211,7 +211,7 @@ func wrapFieldError(name string, err error) error {
 	return &fieldError{name, err.Error()}
 }
 
-// jsonTypeName describes a type in the words of JSON.
+// jsonTypeName describes t in JSON terms, for error messages.
 func jsonTypeName(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.String:
@@ -226,16 +226,16 @@ func jsonTypeName(t reflect.Type) string {
 	return "an object"
 }
 
-// Duration is a time.Duration that is a string such as "10s" in JSON. A number
-// of nanoseconds is accepted too.
+// Duration is a time.Duration that is encoded in JSON as a string such as "10s". When
+// decoding, a number of nanoseconds is also accepted.
 type Duration time.Duration
 
 func (d Duration) String() string { return time.Duration(d).String() }
 
-// MarshalJSON writes the duration as a string.
+// MarshalJSON encodes the duration as a string.
 func (d Duration) MarshalJSON() ([]byte, error) { return json.Marshal(d.String()) }
 
-// UnmarshalJSON reads a duration from a string or from a number.
+// UnmarshalJSON decodes a duration from a string or a number.
 func (d *Duration) UnmarshalJSON(b []byte) error {
 	var s string
 	var n int64
@@ -244,7 +244,7 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 	case json.Unmarshal(b, &n) == nil:
 		*d = Duration(n)
 		return nil
-	case json.Unmarshal(b, &f) == nil && math.Abs(f) < math.MaxInt64: // as in 1e9
+	case json.Unmarshal(b, &f) == nil && math.Abs(f) < math.MaxInt64: // for example, 1e9
 		*d = Duration(f)
 		return nil
 	case json.Unmarshal(b, &s) == nil && s == "":
@@ -252,21 +252,21 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 	}
 	parsed, err := time.ParseDuration(s)
 	if err != nil {
-		return fmt.Errorf(`invalid duration %.40s, expected one such as "10s"`, redact.Strict(string(b)))
+		return fmt.Errorf(`invalid duration %.40s, expected a value such as "10s"`, redact.Strict(string(b)))
 	}
 	*d = Duration(parsed)
 	return nil
 }
 
-// unsupported is a field of a feature that Praetor does not have. An empty
-// value loses nothing and is accepted. Any other is an error, so that the
-// client knows.
+// unsupported is the decoding target for a field of a feature that Praetor does not
+// implement. An empty value is accepted, since ignoring it loses nothing. Any other
+// value is an error, so that the client finds out.
 type unsupported struct{ _ byte }
 
-// Absent is the target of every unsupported field.
+// Absent is the decoding target for all unsupported fields.
 var Absent = new(unsupported)
 
-// UnmarshalJSON accepts only values without a meaning.
+// UnmarshalJSON accepts only empty values, as defined by isEmpty.
 func (*unsupported) UnmarshalJSON(b []byte) error {
 	var v any
 	if err := json.Unmarshal(b, &v); err != nil {
@@ -278,11 +278,11 @@ func (*unsupported) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// isEmpty reports whether a JSON value has no meaning. An object has none if none
-// of its values has one. Clients send back services as they have read them, and
-// in Consul's answers a service outside the mesh has {"Proxy": {"Mode": ""}}
-// and {"Connect": {"Native": false}}. There is one exception: an empty sidecar
-// object does have a meaning, because it asks for a sidecar.
+// isEmpty reports whether a JSON value is equivalent to an omitted field. An object is
+// empty if all of its values are. This matters because clients send back services that
+// they have read, and Consul returns {"Proxy": {"Mode": ""}} and {"Connect": {"Native":
+// false}} for a service outside the mesh. The one exception is an empty sidecar object,
+// which requests a sidecar.
 func isEmpty(v any) bool {
 	switch v := v.(type) {
 	case map[string]any:

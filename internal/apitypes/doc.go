@@ -5,6 +5,6 @@
 // Users do not import this package: package api has an alias for each type. The
 // exported fields and methods of those types are therefore public API.
 //
-// [DecodeFields] decodes request bodies. It accepts every spelling of a field name
-// that Consul accepts, and rejects unknown fields.
+// [DecodeFields] decodes request bodies. It accepts the same field spellings as Consul
+// and rejects unknown fields.
 package apitypes

@@ -21,9 +21,9 @@ type KeptFields struct {
 	meshFields
 }
 
-// meshFields are the fields of a service that belong to features which are not
-// here, above all the service mesh. They have no effect, but they are data:
-// whoever registers them gets them back. A field is "" or compact JSON.
+// meshFields holds the service fields of features that Praetor does not implement,
+// mainly the service mesh. They have no effect, but are stored and returned as
+// registered. Each field is either empty or compact JSON.
 type meshFields struct {
 	Proxy      json.RawMessage `json:",omitempty"`
 	Connect    json.RawMessage `json:",omitempty"`
@@ -38,8 +38,7 @@ func IsMeshField(name string) bool {
 	return ok
 }
 
-// keptFieldTargets returns the fields that a body may have. Their values go into the
-// metadata.
+// keptFieldTargets returns decoding targets that store a request's kept fields in meta.
 func keptFieldTargets(meta *map[string]string) Fields {
 	f := metaFields[KeptFields](meta)
 	f["AI"] = Absent
@@ -55,7 +54,7 @@ func metaFields[T any](meta *map[string]string) Fields {
 	return f
 }
 
-// metaField is where the value of one field goes.
+// metaField decodes one field into the service's metadata.
 type metaField struct {
 	meta *map[string]string
 	name string

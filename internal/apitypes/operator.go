@@ -5,40 +5,42 @@ import "time"
 // RaftServer is a member of the Raft configuration.
 type RaftServer struct {
 	ID      string
-	Node    string // "(unknown)" if gossip does not know it
-	Address string // of its server port
+	Node    string // "(unknown)" if the server is not a gossip member
+	Address string // address of the server port
 	Leader  bool
 	Voter   bool
-	// ProtocolVersion is a field that Consul's clients expect: the version of
-	// Raft in which servers have IDs.
+	// ProtocolVersion is present because Consul clients expect it. It is always the
+	// Raft protocol version that introduced server IDs.
 	ProtocolVersion string
-	// LastIndex is the end of its log as the leader knows it. Without a leader, it is 0.
+	// LastIndex is the server's last log index as known to the leader, or 0 if there is
+	// no leader.
 	LastIndex uint64 `json:",omitempty"`
 }
 
-// RaftConfiguration is the answer of /v1/operator/raft/configuration. A
-// configuration takes effect at its Index, even before it is committed (raft
-// 6).
+// RaftConfiguration is the response to /v1/operator/raft/configuration. A configuration
+// takes effect as soon as it is appended at Index, even before it is committed (Raft
+// paper, section 6).
 type RaftConfiguration struct {
 	Servers []RaftServer
 	Index   uint64
 }
 
-// ServiceUsage counts what is registered in a datacenter.
+// ServiceUsage counts the services and nodes registered in a datacenter.
 type ServiceUsage struct {
 	Services                 int            // distinct names
-	ServiceInstances         int            // of all services
+	ServiceInstances         int            // total across all services
 	ConnectServiceInstances  map[string]int // instances that belong to the service mesh, by kind
 	BillableServiceInstances int            // instances that are neither part of the mesh nor servers
 	Nodes                    int
 }
 
-// Usage is the answer of /v1/operator/usage, by datacenter.
+// Usage is the response to /v1/operator/usage, keyed by datacenter.
 type Usage struct{ Usage map[string]ServiceUsage }
 
-// AutopilotConfiguration is the JSON of /v1/operator/autopilot/configuration.
-// The last three fields before the indexes belong to Consul's paid edition.
-// Clients expect them, but they cannot be set.
+// AutopilotConfiguration is the request and response body of
+// /v1/operator/autopilot/configuration. RedundancyZoneTag, DisableUpgradeMigration and
+// UpgradeVersionTag belong to Consul Enterprise. Clients expect them, but they cannot
+// be set.
 type AutopilotConfiguration struct {
 	CleanupDeadServers      bool
 	LastContactThreshold    Duration
@@ -52,13 +54,12 @@ type AutopilotConfiguration struct {
 	ModifyIndex             uint64
 }
 
-// UnmarshalJSON keeps the present value of each field that the object does not
-// have.
+// UnmarshalJSON leaves fields that are missing from b unchanged.
 func (c *AutopilotConfiguration) UnmarshalJSON(b []byte) error {
 	return DecodeFields(b, c, Fields{"RedundancyZoneTag": Absent, "DisableUpgradeMigration": Absent, "UpgradeVersionTag": Absent})
 }
 
-// ServerHealth is one server in the answer of /v1/operator/autopilot/health.
+// ServerHealth describes one server in the response to /v1/operator/autopilot/health.
 type ServerHealth struct {
 	ID, Name, Address string
 	SerfStatus        string // "alive", "failed", "left" or "none"
@@ -72,14 +73,14 @@ type ServerHealth struct {
 	StableSince       time.Time
 }
 
-// OperatorHealth is the answer of /v1/operator/autopilot/health.
+// OperatorHealth is the response to /v1/operator/autopilot/health.
 type OperatorHealth struct {
 	Healthy          bool
 	FailureTolerance int
 	Servers          []ServerHealth
 }
 
-// AutopilotServer is one server in the answer of /v1/operator/autopilot/state.
+// AutopilotServer describes one server in the response to /v1/operator/autopilot/state.
 type AutopilotServer struct {
 	ID, Name, Address string
 	NodeStatus        string
@@ -95,7 +96,7 @@ type AutopilotServer struct {
 	NodeType          string // "voter"
 }
 
-// AutopilotState is the answer of /v1/operator/autopilot/state.
+// AutopilotState is the response to /v1/operator/autopilot/state.
 type AutopilotState struct {
 	Healthy                    bool
 	FailureTolerance           int
@@ -105,25 +106,24 @@ type AutopilotState struct {
 	Voters                     []string
 }
 
-// Keyring is what the members of one gossip pool answered about its encryption
-// keys, in the JSON of Consul's /v1/operator/keyring.
+// Keyring summarizes the encryption keys that the members of one gossip pool reported,
+// in the format of Consul's /v1/operator/keyring.
 type Keyring struct {
-	WAN         bool              // the pool between datacenters, not the one of a datacenter
-	Datacenter  string            // the datacenter of the pool
-	Segment     string            // always "": there are no segments
-	Messages    map[string]string `json:",omitempty"` // by member: why it refused or did not answer
-	Keys        map[string]int    // by key, in base64: how many members have it installed
-	PrimaryKeys map[string]int    // by key: how many members encrypt with it
-	NumNodes    int               // how many members were asked
-	// Consul does not have these two. Lacking lists, by key, the members that
-	// do not have a key that others have. Failed lists the failed members,
-	// which could not be asked.
+	WAN         bool              // whether this is the WAN pool rather than a LAN pool
+	Datacenter  string            // the pool's datacenter
+	Segment     string            // always empty; Praetor has no segments
+	Messages    map[string]string `json:",omitempty"` // error messages by member name
+	Keys        map[string]int    // number of members that have each key (in base64) installed
+	PrimaryKeys map[string]int    // number of members that encrypt with each key
+	NumNodes    int               // number of members queried
+	// Lacking maps each key to the members that are missing it. Failed lists the failed
+	// members, which could not be queried. Consul does not have these two fields.
 	Lacking map[string][]string `json:",omitempty"`
 	Failed  []string            `json:",omitempty"`
-	Error   string              `json:",omitempty"` // what went wrong, as one line
+	Error   string              `json:",omitempty"` // a one-line summary of the failure
 }
 
-// Note adds the message of one member.
+// Note records a message for a member.
 func (r *Keyring) Note(member, text string) {
 	if r.Messages == nil {
 		r.Messages = map[string]string{}
@@ -131,39 +131,39 @@ func (r *Keyring) Note(member, text string) {
 	r.Messages[member] = text
 }
 
-// DatacenterCluster is a cluster that has or claims a datacenter's name.
+// DatacenterCluster is a cluster that holds or claims a datacenter name.
 type DatacenterCluster struct {
-	Cluster string   // its ID in hexadecimal; "" if the name has no cluster yet
-	Epoch   string   // the time of its latest recovery and a number; "0" if it had none
-	Servers []string // as the WAN pool calls them, such as "n4.dc2"
+	Cluster string   // cluster ID in hexadecimal; empty if the name is not bound yet
+	Epoch   string   // time of the latest recovery and a number; "0" if never recovered
+	Servers []string // names in the WAN pool, such as "n4.dc2"
 }
 
 // DatacenterBinding is an entry of /v1/operator/datacenters.
 type DatacenterBinding struct {
 	Name string
 	DatacenterCluster
-	Candidates []DatacenterCluster // running clusters that wait to be accepted
+	Candidates []DatacenterCluster // running clusters that are waiting to be accepted
 }
 
-// AcceptResult is the response of /v1/operator/datacenter/accept/.
+// AcceptResult is the response to /v1/operator/datacenter/accept/.
 type AcceptResult struct {
 	DatacenterCluster
-	Unreached []string // the servers that did not get the change; they catch up later
+	Unreached []string // servers that did not receive the change; they catch up later
 }
 
-// ServerReach says how the server that answers reaches another server.
+// ServerReach describes the connectivity from the responding server to another server.
 type ServerReach struct {
-	Node       string // as the WAN pool calls it, such as "n4.dc2"
+	Node       string // name in the WAN pool, such as "n4.dc2"
 	Datacenter string
-	Status     string // what gossip believes: "alive", "failed" or "left"
+	Status     string // gossip status: "alive", "failed" or "left"
 	Paths      []Path
 }
 
-// Path is an address at which a server must be reached, and whether it was.
+// Path is the result of probing one address at which a server must be reachable.
 type Path struct {
 	For          string  // "gossip" or "requests"
 	Network      string  // "udp" or "tcp"
-	Address      string  // with the port
-	Milliseconds float64 // how long the answer took
-	Error        string  // why there was none; "" if there was one
+	Address      string  // includes the port
+	Milliseconds float64 // round-trip time
+	Error        string  // why the probe failed; empty on success
 }

@@ -14,22 +14,22 @@ import (
 
 // CatalogRegistration is the body of PUT /v1/catalog/register.
 type CatalogRegistration struct {
-	ID              string `json:",omitempty"` // of the node, a UUID
+	ID              string `json:",omitempty"` // node ID, a UUID
 	Node            string
 	Address         string
-	Datacenter      string            `json:",omitempty"` // "" means the agent's
+	Datacenter      string            `json:",omitempty"` // defaults to the agent's datacenter
 	TaggedAddresses map[string]string `json:",omitempty"`
 	NodeMeta        map[string]string `json:",omitempty"`
 	SkipNodeUpdate  bool              `json:",omitempty"`
 	Service         *CatalogServiceBody
-	Checks          []CatalogCheckBody `json:",omitempty"` // Check and Checks of the body
+	Checks          []CatalogCheckBody `json:",omitempty"` // combines the body's Check and Checks
 }
 
 // CatalogServiceBody is the Service of a CatalogRegistration.
 type CatalogServiceBody catalog.Service
 
-// CatalogCheckBody is a check of a CatalogRegistration. It is the result of a
-// check, not a definition: no agent runs it.
+// CatalogCheckBody is a check in a CatalogRegistration. It records a check's result
+// rather than defining one, so no agent runs it.
 type CatalogCheckBody catalog.Check
 
 // CatalogDeregistration is the body of PUT /v1/catalog/deregister. If neither
@@ -41,7 +41,7 @@ type CatalogDeregistration struct {
 	CheckID    string `json:",omitempty"`
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (r *CatalogRegistration) UnmarshalJSON(b []byte) error {
 	var check *CatalogCheckBody
 	err := DecodeFields(b, r, Fields{
@@ -54,24 +54,24 @@ func (r *CatalogRegistration) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (s *CatalogServiceBody) UnmarshalJSON(b []byte) error {
 	return DecodeFields(b, s, keptFieldTargets(&s.Meta), Fields{
 		"CreateIndex": nil, "ContentHash": nil, "Datacenter": nil,
 	})
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (c *CatalogCheckBody) UnmarshalJSON(b []byte) error {
 	return DecodeFields(b, c, Fields{
 		"Definition":  (*externalDefinition)(&c.Definition),
 		"CreateIndex": nil, "ServiceName": nil, "ServiceTags": nil, "ExposedPort": nil,
-		// A Java client also sends the fields of a definition for an agent.
+		// One Java client also sends the fields of an agent check definition.
 		"ID": nil, "Script": nil, "HTTP": nil, "TCP": nil, "TTL": nil, "DeregisterCriticalServiceAfter": nil,
 	})
 }
 
-// MarshalJSON writes Definition as the JSON object that it contains.
+// MarshalJSON encodes Definition as a JSON object rather than as a string.
 func (c CatalogCheckBody) MarshalJSON() ([]byte, error) {
 	return json.Marshal(struct {
 		catalog.Check
@@ -79,54 +79,54 @@ func (c CatalogCheckBody) MarshalJSON() ([]byte, error) {
 	}{catalog.Check(c), json.RawMessage(c.Definition)})
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (d *CatalogDeregistration) UnmarshalJSON(b []byte) error {
 	return DecodeFields(b, d, Fields{"Address": nil})
 }
 
-// ServiceDefinition is a service as it is registered with an agent: the body of
+// ServiceDefinition describes a service to register with an agent. It is the body of
 // PUT /v1/agent/service/register.
 type ServiceDefinition struct {
 	Kind              string `json:",omitempty"`
-	ID                string `json:",omitempty"` // "" means Name
+	ID                string `json:",omitempty"` // defaults to Name
 	Name              string
 	Tags              []string                          `json:",omitempty"`
-	Address           string                            `json:",omitempty"` // "" means the node's
+	Address           string                            `json:",omitempty"` // defaults to the node's address
 	TaggedAddresses   map[string]catalog.ServiceAddress `json:",omitempty"`
 	Meta              map[string]string                 `json:",omitempty"`
 	Port              int                               `json:",omitempty"`
-	Weights           *catalog.Weights                  `json:",omitempty"` // nil means 1 and 1
+	Weights           *catalog.Weights                  `json:",omitempty"` // nil means both weights are 1
 	EnableTagOverride bool                              `json:",omitempty"`
-	Checks            []CheckDefinition                 `json:",omitempty"` // Check and Checks of the body
+	Checks            []CheckDefinition                 `json:",omitempty"` // combines the body's Check and Checks
 }
 
-// CheckDefinition is a health check as it is registered with an agent: the body
-// of PUT /v1/agent/check/register.
+// CheckDefinition describes a health check to register with an agent. It is the body of
+// PUT /v1/agent/check/register.
 type CheckDefinition struct {
-	ID        string `json:",omitempty"` // "" means Name, or an ID made from the service's
+	ID        string `json:",omitempty"` // defaults to Name, or is derived from the service ID
 	Name      string `json:",omitempty"`
 	Notes     string `json:",omitempty"`
-	ServiceID string `json:",omitempty"` // "" for a check of the node
-	Status    string `json:",omitempty"` // until the first result; "" means critical
+	ServiceID string `json:",omitempty"` // empty for a node check
+	Status    string `json:",omitempty"` // initial status; defaults to critical
 	Probe
 	Schedule
 	Thresholds
-	OutputMaxSize int `json:",omitempty"` // how many bytes of the output are kept; 0 means the default
+	OutputMaxSize int `json:",omitempty"` // bytes of output to store; 0 means the default
 }
 
-// Probe is how a check finds out the status. Exactly one of TTL (in Schedule),
-// Script, Args, HTTP, TCP, UDP, GRPC, H2PING and AliasService is set. AliasNode
-// may stand beside AliasService, or in its place.
+// Probe specifies how a check determines its status. Exactly one of TTL (in Schedule),
+// Script, Args, HTTP, TCP, UDP, GRPC, H2PING and AliasService must be set. AliasNode
+// may be used with or instead of AliasService.
 type Probe struct {
-	Script        string              `json:",omitempty"`                  // a command line for the shell, as in Consul's first versions
+	Script        string              `json:",omitempty"`                  // a shell command line, as in early Consul versions
 	Args          []string            `json:",omitempty"`                  // a command, run without a shell
 	Container     string              `json:"DockerContainerID,omitempty"` // the container in which Args or Script run
-	Shell         string              `json:",omitempty"`                  // for a Script in a container; "" means /bin/sh
+	Shell         string              `json:",omitempty"`                  // shell for a Script in a container; defaults to /bin/sh
 	HTTP          string              `json:",omitempty"`                  // a URL
 	Method        string              `json:",omitempty"`
 	Header        map[string][]string `json:",omitempty"`
 	Body          string              `json:",omitempty"`
-	NoRedirect    bool                `json:"DisableRedirects,omitempty"` // the redirect itself is the result; it is not followed
+	NoRedirect    bool                `json:"DisableRedirects,omitempty"` // treat a redirect as the result instead of following it
 	TCP           string              `json:",omitempty"`                 // host:port
 	TCPUseTLS     bool                `json:",omitempty"`
 	UDP           string              `json:",omitempty"` // host:port
@@ -140,7 +140,7 @@ type Probe struct {
 	AliasService  string              `json:",omitempty"`
 }
 
-// Schedule is when a check runs or, for a TTL check, when a report is due.
+// Schedule specifies when a check runs or, for a TTL check, when an update is due.
 type Schedule struct {
 	Interval                       Duration `json:",omitzero"`
 	Timeout                        Duration `json:",omitzero"`
@@ -148,33 +148,34 @@ type Schedule struct {
 	DeregisterCriticalServiceAfter Duration `json:",omitzero"`
 }
 
-// Thresholds are how many equal results in a row change the status.
+// Thresholds specifies how many consecutive identical results are needed to change a
+// check's status.
 type Thresholds struct {
 	SuccessBeforePassing   int `json:",omitempty"`
 	FailuresBeforeWarning  int `json:",omitempty"`
 	FailuresBeforeCritical int `json:",omitempty"`
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts. It also reads the
-// services of configuration files, one field at a time, so it keeps the fields
-// that b does not have.
+// UnmarshalJSON accepts the same field spellings as Consul. It leaves fields that are
+// missing from b unchanged, because services in configuration files are decoded one
+// field at a time.
 func (d *ServiceDefinition) UnmarshalJSON(b []byte) error {
 	var first []CheckDefinition
 	err := DecodeFields(b, d, keptFieldTargets(&d.Meta), Fields{
 		"Check": (*checkList)(&first), "Checks": (*checkList)(&d.Checks),
 		"Port": &lenientValue{&d.Port}, "Meta": &lenientValue{&d.Meta}, "TaggedAddresses": &lenientValue{&d.TaggedAddresses},
 		"Weights":        &lenientValue{&d.Weights},
-		"ServiceWeights": &lenientValue{&d.Weights}, // the spelling of Java clients
+		"ServiceWeights": &lenientValue{&d.Weights}, // the spelling that Java clients use
 		// Clients send these back with a service that they have read.
 		"Service": nil, "Datacenter": nil, "ContentHash": nil, "CreateIndex": nil, "ModifyIndex": nil,
-		"ProxyDestination": nil, "Native": nil, // from the first versions of the service mesh
+		"ProxyDestination": nil, "Native": nil, // from early versions of the service mesh
 	})
-	// Some clients send an empty check with a service that has none.
+	// Some clients send an empty check for a service without checks.
 	d.Checks = slices.DeleteFunc(append(first, d.Checks...), func(c CheckDefinition) bool { return reflect.ValueOf(c).IsZero() })
 	return err
 }
 
-// UnmarshalJSON is like that of ServiceDefinition.
+// UnmarshalJSON behaves like [ServiceDefinition.UnmarshalJSON].
 func (d *CheckDefinition) UnmarshalJSON(b []byte) error {
 	return DecodeFields(b, d, Fields{
 		"CheckID": &d.ID, "ScriptArgs": &d.Args,
@@ -189,7 +190,7 @@ func (d *CheckDefinition) UnmarshalJSON(b []byte) error {
 	})
 }
 
-// checkList is a list of checks, or a single one.
+// checkList decodes either a list of checks or a single check.
 type checkList []CheckDefinition
 
 func (l *checkList) UnmarshalJSON(b []byte) error {
@@ -200,8 +201,9 @@ func (l *checkList) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*[]CheckDefinition)(l))
 }
 
-// lenientValue reads a value into target, also in the forms that templates and
-// converters from HCL write: 80.0 for 80, and a list of one object for the object.
+// lenientValue decodes a value into target. It also accepts the forms that templates
+// and HCL converters produce: 80.0 for 80, and a one-element list in place of an
+// object.
 type lenientValue struct{ target any }
 
 func (l *lenientValue) UnmarshalJSON(b []byte) error {
@@ -216,7 +218,8 @@ func (l *lenientValue) UnmarshalJSON(b []byte) error {
 	return decodeValue(b, l.target)
 }
 
-// unwrapSingletons replaces each list of one object by that object.
+// unwrapSingletons recursively replaces each list that contains a single object with
+// that object.
 func unwrapSingletons(v any) any {
 	switch v := v.(type) {
 	case []any:
@@ -231,8 +234,8 @@ func unwrapSingletons(v any) any {
 	return v
 }
 
-// Spec returns the service for the catalog. If the definition has no weights,
-// they are zero.
+// Spec converts the definition to a catalog service. The weights are zero if the
+// definition has none.
 func (d *ServiceDefinition) Spec() catalog.Service {
 	s := catalog.Service{
 		Kind: d.Kind, ID: d.ID, Service: d.Name, Tags: d.Tags, Address: d.Address,
@@ -247,19 +250,19 @@ func (d *ServiceDefinition) Spec() catalog.Service {
 // CheckUpdate is the body of PUT /v1/agent/check/update.
 type CheckUpdate struct{ Status, Output string }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts the same field spellings as Consul.
 func (u *CheckUpdate) UnmarshalJSON(b []byte) error {
 	return DecodeFields(b, u)
 }
 
-// externalDefinition is the definition of a check that a monitor outside of the cluster
-// runs, as a JSON object. An empty object is "". It is stored for the monitor,
-// but one that Consul's Go client could not read would hide every answer that
-// it is in. So the fields that Consul has must have Consul's types, and are
-// written as Consul writes them. Others are kept as they are.
+// externalDefinition is the JSON definition of a check that an external monitor runs.
+// An empty object is represented as "". The definition is stored only for the monitor,
+// but if Consul's Go client could not decode it, every response that contained it would
+// be unreadable. Fields that Consul knows must therefore have Consul's types, and are
+// rewritten in Consul's format. Other fields are stored unchanged.
 type externalDefinition string
 
-// externalFields are the fields that Consul has.
+// externalFields holds the fields of an externalDefinition that Consul knows.
 type externalFields struct {
 	Probe
 	Schedule
@@ -267,7 +270,7 @@ type externalFields struct {
 	SessionName string `json:",omitempty"`
 }
 
-// UnmarshalJSON reads an object or null.
+// UnmarshalJSON decodes an object or null.
 func (d *externalDefinition) UnmarshalJSON(b []byte) error {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(b, &fields); err != nil {
@@ -300,7 +303,8 @@ func (d *externalDefinition) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// CheckType returns the Type of a check with this definition, or "".
+// CheckType returns the Type of a check with the given definition, or "" if it cannot
+// be determined.
 func CheckType(definition string) string {
 	var f externalFields
 	switch {

@@ -10,8 +10,8 @@ import (
 	"praetor/internal/acl"
 )
 
-// readACL takes over tokens with their secrets, and what belongs to them. Each
-// kind comes after those that it links to.
+// readACL imports the tokens, including their secrets, and the related ACL objects.
+// Each kind is imported after the kinds that it links to.
 func (r *reader) readACL() {
 	r.state.ACL = acl.New()
 	for _, k := range []struct {
@@ -24,15 +24,15 @@ func (r *reader) readACL() {
 			}
 		}
 	}
-	if len(acl.All[*acl.Token](r.state.ACL, nil)) > 1 { // the bootstrap is used up
+	if len(acl.All[*acl.Token](r.state.ACL, nil)) > 1 { // the cluster has already been bootstrapped
 		r.state.ACL.Bootstrap = r.index
 		r.chooseBootstrapToken()
 	}
 }
 
-// chooseBootstrapToken names the token that servers with -secure write to management.token. Consul
-// does not record its first token, so this is the oldest management token that does not
-// expire, a global one if possible.
+// chooseBootstrapToken selects the token that servers running with -secure write to
+// management.token. Consul does not record its bootstrap token, so this picks the
+// oldest management token that does not expire, preferring a global one.
 func (r *reader) chooseBootstrapToken() {
 	s := r.state.ACL
 	isManagement := func(l acl.Link) bool { return l.ID == acl.ManagementID }
@@ -45,7 +45,7 @@ func (r *reader) chooseBootstrapToken() {
 			!slices.ContainsFunc(t.Policies, isManagement) && !slices.ContainsFunc(t.Roles, isManagementRole)
 	})
 	if len(tokens) == 0 {
-		r.note("", "ACL tokens include no management token that does not expire: a new one needs the bootstrap reset file")
+		r.note("", "ACL tokens include no management token that does not expire: creating one requires the bootstrap reset file")
 		return
 	}
 	slices.SortStableFunc(tokens, func(a, b *acl.Token) int { return a.CreateTime.Compare(b.CreateTime) })
@@ -53,7 +53,7 @@ func (r *reader) chooseBootstrapToken() {
 	s.First = tokens[max(global, 0)].AccessorID
 }
 
-// storeRow stores a row. It reports whether the row is valid here.
+// storeRow stores a row and reports whether it was valid.
 func (r *reader) storeRow(op acl.Op, row acl.Row) bool {
 	next, _, err := r.state.ACL.Apply(r.index, acl.Put(op, row))
 	if err != nil {
@@ -64,13 +64,14 @@ func (r *reader) storeRow(op acl.Op, row acl.Row) bool {
 	return true
 }
 
-// decodeInto fills a struct whose fields have Consul's names. It leaves out what has another form.
+// decodeInto fills a struct whose fields have the same names as Consul's. It deletes
+// the fields that Consul encodes differently from f first.
 func (f fields) decodeInto(v any) {
 	for _, name := range []string{"Hash", "CreateTime", "ExpirationTime", "MaxTokenTTL"} {
 		delete(f, name)
 	}
 	data, _ := json.Marshal(f)
-	_ = json.Unmarshal(data, v) // what is missing then, the store refuses
+	_ = json.Unmarshal(data, v) // the store rejects rows that end up incomplete
 }
 
 func (r *reader) readPolicy(f fields) {
@@ -79,8 +80,8 @@ func (r *reader) readPolicy(f fields) {
 	if builtIn := acl.Get[*acl.Policy](r.state.ACL, p.ID, nil); builtIn != nil {
 		p.Rules, op = builtIn.Rules, acl.OpUpdate
 	}
-	if _, err := acl.Parse("", p.Rules); err != nil { // without it, its tokens might do more
-		r.note(p.Name, "ACL policy denies everything until its rules are mended: %v", err)
+	if _, err := acl.Parse("", p.Rules); err != nil { // dropping the policy could give its tokens more access
+		r.note(p.Name, "ACL policy denies everything until its rules are fixed: %v", err)
 		p.Rules = acl.Everything(acl.Deny) + "# " + strings.ReplaceAll(p.Rules, "\n", "\n# ")
 	}
 	r.storeRow(op, p)
@@ -100,10 +101,11 @@ func (r *reader) readMethod(f fields) {
 	}
 	login.FromConsul(f.nested("Config"))
 	if f.decodeInto(m); m.Type != "jwt" && m.Type != "kubernetes" {
-		r.note(m.Name, "ACL auth method left out: only the types jwt and kubernetes are here")
+		r.note(m.Name, "ACL auth method left out: only the types jwt and kubernetes are supported")
 		return
 	}
-	// It stays even if it cannot work, for the sake of its binding rules and tokens.
+	// Import the method even if it cannot work, to preserve its binding rules and
+	// tokens.
 	if err := login.Check(m.Type, m.Config); r.storeRow(acl.OpCreate, m) && err != nil {
 		r.note(m.Name, "ACL auth method does not work as in Consul until it is updated: %v", err)
 	}
@@ -138,13 +140,13 @@ func (r *reader) readToken(f fields) {
 		op = acl.OpUpdate
 	}
 	if t.AccessorID == "" || f.str("Rules") != "" || f.str("Type") == "client" {
-		r.note(t.AccessorID, "ACL token left out: it has the form from before Consul 1.4")
+		r.note(t.AccessorID, "ACL token left out: it uses the legacy format from before Consul 1.4")
 	} else if r.storeRow(op, t) {
-		r.note("", "ACL token taken over: it protects nothing unless the agents have acl.enabled")
+		r.note("", "ACL token imported: it has no effect unless the agents set acl.enabled")
 	}
 }
 
-// time returns a time, or the zero time.
+// time returns the named field as a time, or the zero time if it is missing or invalid.
 func (f fields) time(name string) (t time.Time) {
 	_ = t.UnmarshalBinary([]byte(f.str(name)))
 	return t.UTC()

@@ -32,6 +32,6 @@ func TestImportedTokensMatchConsulAPI(t *testing.T) {
 		t.Error(d)
 	}
 	if s.ACL.Bootstrap == 0 || s.ACL.First == "" || len(acl.All[*acl.BindingRule](s.ACL, nil)) != 1 {
-		t.Errorf("anybody can bootstrap, there is no first token, or the binding rule is lost: %v", s.Notes)
+		t.Errorf("want a bootstrapped state with a bootstrap token and one binding rule; notes: %v", s.Notes)
 	}
 }

@@ -10,13 +10,13 @@ import (
 	"praetor/catalog"
 )
 
-// node is what is known of a node beside the catalog.
+// node holds import state for a node that is not stored in the catalog.
 type node struct {
-	name     string // as it was registered first
-	wasAgent bool   // it was a member of the old cluster
+	name     string // spelled as in its first registration
+	wasAgent bool   // it was a gossip member of the old cluster
 }
 
-// readCatalog takes the nodes over, then their services, then the checks of both.
+// readCatalog imports the nodes, then their services, then the checks of both.
 func (r *reader) readCatalog() {
 	var all []fields
 	for _, record := range r.records[registerKind] {
@@ -40,7 +40,7 @@ func (r *reader) readCatalog() {
 	}
 }
 
-// register writes into the catalog, and notes what that refuses.
+// register applies a registration to the catalog, and records a note if it is rejected.
 func (r *reader) register(what, name string, reg catalog.Registration) {
 	err := r.catalog.Apply(r.index, catalog.Command{Op: catalog.OpRegister, Registration: reg})
 	if err != nil {
@@ -50,7 +50,7 @@ func (r *reader) register(what, name string, reg catalog.Registration) {
 
 func (r *reader) readNode(n *node, f fields) {
 	if f.nested("Service") != nil || f.nested("Check") != nil {
-		return // the node is there: it has a record of its own
+		return // a service or check record; the node has a record of its own
 	}
 	meta := f.stringMap("NodeMeta")
 	if n.wasAgent {
@@ -59,7 +59,7 @@ func (r *reader) readNode(n *node, f fields) {
 			meta = map[string]string{}
 		}
 		meta[Imported] = "consul"
-		r.note(n.name, "node of an agent that has yet to move: until then its services keep their last state")
+		r.note(n.name, "node of an agent that has not migrated yet: its services keep their last state until it does")
 	}
 	r.register("node", n.name, catalog.Registration{Node: catalog.Node{
 		ID: f.str("ID"), Node: n.name, Address: f.str("Address"), Datacenter: f.str("Datacenter"),
@@ -69,12 +69,12 @@ func (r *reader) readNode(n *node, f fields) {
 
 func (r *reader) readService(n *node, f fields) {
 	s := f.nested("Service")
-	if s == nil || n.wasAgent && s.str("ID") == "consul" { // an old server
+	if s == nil || n.wasAgent && s.str("ID") == "consul" { // the consul service of an old server
 		return
 	}
 	id := s.str("ID")
 	if s.str("Kind") != "" || s.nested("Connect").boolean("Native") {
-		r.note(id, "service of a mesh taken over as a plain one")
+		r.note(id, "service of a mesh imported as a plain service")
 	}
 	service := catalog.Service{
 		Kind: s.str("Kind"), ID: id, Service: s.str("Service"), Tags: s.strs("Tags"), Address: s.str("Address"),
@@ -85,7 +85,7 @@ func (r *reader) readService(n *node, f fields) {
 		service.Weights = catalog.Weights{Passing: w.int("Passing"), Warning: w.int("Warning")}
 	}
 	for name := range s.nested("TaggedAddresses") { // unordered: fills a map
-		if name == "consul-virtual" { // leads into the mesh
+		if name == "consul-virtual" { // a service mesh address
 			continue
 		}
 		if service.TaggedAddresses == nil {
@@ -114,7 +114,7 @@ func (r *reader) readCheck(n *node, f fields) {
 	}}})
 }
 
-// truncate shortens a text to so many bytes, at the end of a character.
+// truncate shortens s to at most limit bytes without splitting a character.
 func truncate(s string, limit int) string {
 	if len(s) <= limit {
 		return s
@@ -125,8 +125,9 @@ func truncate(s string, limit int) string {
 	return s[:limit]
 }
 
-// checkDefinitionJSON returns what a monitor outside of the cluster is to do, as the HTTP API
-// shows it: what is zero is left out, and times are texts, but for the TTL.
+// checkDefinitionJSON returns the check definition used by external monitors, in the
+// form that the HTTP API returns. Zero fields are omitted, and durations other than the
+// TTL are formatted as strings.
 func checkDefinitionJSON(f fields) string {
 	out := map[string]any{}
 	for name, v := range f { // unordered: fills a map
@@ -141,6 +142,6 @@ func checkDefinitionJSON(f fields) string {
 	if len(out) == 0 {
 		return ""
 	}
-	b, _ := json.Marshal(out) // of texts, numbers, booleans, lists and maps
+	b, _ := json.Marshal(out) // cannot fail for strings, numbers, booleans, lists and maps
 	return string(b)
 }

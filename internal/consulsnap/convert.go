@@ -9,19 +9,20 @@ import (
 	"praetor/internal/state"
 )
 
-// maxState bounds a state in bytes, for it is held in memory whole.
+// maxState limits the size of a state in bytes, because the whole state is held in
+// memory.
 const maxState = 1 << 30
 
-// Convert returns a saved state in the form that servers here load. One that Consul
-// has saved is read whole and comes with what it is; any other one is passed on as it
-// comes, with its size.
+// Convert returns a saved state in the format that Praetor servers load, and its size.
+// A Consul state is read in full and converted, and is also returned as a State. Any
+// other input is passed through unchanged, with a nil State.
 func Convert(saved io.Reader, size int64) (io.Reader, int64, *State, error) {
 	buf := bufio.NewReader(saved)
 	if head, _ := buf.Peek(len(magic)); !IsConsulState(head) {
 		return buf, size, nil, nil
 	}
 	if size > maxState {
-		return nil, 0, nil, fmt.Errorf("consul: the state has %d bytes, at most %d are taken over", size, maxState)
+		return nil, 0, nil, fmt.Errorf("consul: the state is %d bytes, but the import limit is %d", size, maxState)
 	}
 	b, err := io.ReadAll(buf)
 	if err != nil {
@@ -36,7 +37,7 @@ func Convert(saved io.Reader, size int64) (io.Reader, int64, *State, error) {
 	return &out, int64(out.Len()), s, err
 }
 
-// View returns the state as a server has it.
+// View returns the state as a server's View.
 func (s *State) View() *state.View {
 	v := &state.View{Index: s.Index, Term: 1, KV: s.KV, Catalog: s.Catalog, ACL: s.ACL}
 	if a := s.Autopilot; a != nil {

@@ -1,34 +1,35 @@
-// Package consulsnap reads the state in a snapshot that Consul has saved, and makes
-// the stores of Praetor of it.
+// Package consulsnap reads the state in a Consul snapshot and converts it to Praetor's
+// stores.
 //
-//	s, err := consulsnap.Read(state)      // the file state.bin of the archive
-//	s.KV, s.Catalog                   // what a cluster can go on with
-//	for _, n := range s.Notes {       // what could not be taken over as it was
-//		fmt.Println(n)                // "3 config entries are left out"
+//	s, err := consulsnap.Read(state) // state.bin from the snapshot archive
+//	s.KV, s.Catalog                  // the imported data
+//	for _, n := range s.Notes {      // anything that was changed or skipped
+//		fmt.Println(n)
 //	}
 //
 // # The format
 //
-// A state is a header and records up to its end, with no length and no checksum;
-// those are in the archive around it:
+// A state is a header followed by records. It has no length or checksum of its own; the
+// enclosing archive provides those:
 //
 //	{"LastIndex": 79}  | kind | value |  | kind | value |  ...
 //
-// A value is MessagePack as it was when text and bytes were one kind. Structs are
-// maps with the names of their Go fields, so unknown fields, and whole records of an
-// unknown kind, can be passed over. Versions 1.8 to 1.18 of Consul are read.
+// Each value uses the old MessagePack format, which does not distinguish strings from
+// binary data. Structs are maps keyed by Go field name, so unknown fields and records
+// of unknown kinds can be skipped. Consul versions 1.8 to 1.18 are supported.
 //
-// # What changes on the way
+// # Changes during import
 //
-//   - The agents of the old cluster are gone, and come one by one. Until then what
-//     they registered stays findable with its last state: their nodes lose the check
-//     serfHealth, which only gossip can keep, and get the metadata [Imported].
-//     A node that had failed gets the critical check [FailedCheck].
-//   - Sessions end, as they do at every restore, and the keys that they have locked
-//     are free: a holder takes its lock again, from this cluster.
-//   - Tokens come over with their secrets, policies, roles and auth methods.
-//   - What has no counterpart here is left out: the service mesh, peers.
-//     Nothing of it is shown, for some of it is secret.
+//   - The old cluster's agents are not members of the new one until they migrate. Until
+//     then, their registrations remain discoverable with their last known state. Their
+//     nodes lose the serfHealth check, which only gossip can maintain, and gain the
+//     metadata key [Imported]. A node that had failed gets the critical check
+//     [FailedCheck].
+//   - Sessions are invalidated, as in every restore, and their locks are released.
+//     Holders must acquire their locks again from the new cluster.
+//   - Tokens are imported with their secrets, policies, roles and auth methods.
+//   - Data that has no counterpart in Praetor, such as the service mesh and peerings,
+//     is skipped. Its contents are never shown, because some of it is secret.
 //
-// Every difference is counted in a [state.Note], unless nobody can miss it.
+// Every difference that a user could notice is counted in a [state.Note].
 package consulsnap

@@ -17,7 +17,7 @@ func aclReader() *reader {
 func TestBootstrapTokenIsOldestNonExpiringManagementToken(t *testing.T) {
 	r := aclReader()
 	if r.chooseBootstrapToken(); !strings.Contains(fmt.Sprint(r.notes), "no management token") {
-		t.Errorf("notes: %v", r.notes)
+		t.Errorf("notes = %v, want one about the missing management token", r.notes)
 	}
 	for i, edit := range []func(*acl.Token){
 		func(token *acl.Token) { token.Policies[0].ID = acl.ReadOnlyID },
@@ -31,7 +31,7 @@ func TestBootstrapTokenIsOldestNonExpiringManagementToken(t *testing.T) {
 		}
 	}
 	if r.chooseBootstrapToken(); r.state.ACL.First != "id6" {
-		t.Errorf("the first token is %q", r.state.ACL.First)
+		t.Errorf("bootstrap token = %q, want id6", r.state.ACL.First)
 	}
 }
 

@@ -7,24 +7,24 @@ import (
 	"time"
 )
 
-// maxDepth is how many lists and maps may stand inside each other.
+// maxDepth is the maximum nesting depth of lists and maps.
 const maxDepth = 32
 
 var (
-	errShort   = errors.New("it ends too early")
-	errTooDeep = errors.New("its values are nested too deeply")
-	errBadType = errors.New("it has a byte that begins no value")
+	errShort   = errors.New("unexpected end of data")
+	errTooDeep = errors.New("values are nested too deeply")
+	errBadType = errors.New("invalid MessagePack type byte")
 )
 
-// msgpack reads values of the encoding that Consul's servers use: MessagePack as
-// it was when text and bytes were one kind. The first error sticks, and all that
-// is read after it is nil.
+// msgpack decodes the encoding that Consul's servers use: the old MessagePack format,
+// which does not distinguish strings from binary data. The first error is sticky, and
+// all later reads return nil.
 type msgpack struct {
-	b   []byte // what is left
+	b   []byte // unread input
 	err error
 }
 
-// next returns the next n bytes, which are part of the input.
+// next consumes and returns the next n bytes. The result aliases the input.
 func (m *msgpack) next(n int) []byte {
 	if m.err == nil && (n < 0 || n > len(m.b)) {
 		m.err = errShort
@@ -37,15 +37,15 @@ func (m *msgpack) next(n int) []byte {
 	return b
 }
 
-// readUint returns the next n bytes as a whole number.
+// readUint consumes the next n bytes as a big-endian unsigned integer.
 func (m *msgpack) readUint(n int) uint64 {
 	var b [8]byte
 	copy(b[8-n:], m.next(n))
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// value returns the next value: nil, a bool, int64, uint64, float64, string, []any
-// or map[string]any. A map's keys that are no text are left out with their values.
+// value decodes the next value as nil, bool, int64, uint64, float64, string, []any or
+// map[string]any. Map entries whose key is not a string are skipped.
 func (m *msgpack) value(depth int) any {
 	if depth > maxDepth && m.err == nil {
 		m.err = errTooDeep
@@ -67,9 +67,9 @@ func (m *msgpack) value(depth int) any {
 		return nil
 	case c == 0xc2, c == 0xc3:
 		return c == 0xc3
-	case c >= 0xc4 && c <= 0xc6: // bytes, of newer encoders
+	case c >= 0xc4 && c <= 0xc6: // binary data, from newer encoders
 		return string(m.next(int(m.readUint(1 << (c - 0xc4)))))
-	case c >= 0xc7 && c <= 0xc9: // extensions: a length, a type, and what nobody here knows
+	case c >= 0xc7 && c <= 0xc9: // extensions: a length, a type and a payload, all skipped
 		m.next(int(m.readUint(1<<(c-0xc7))) + 1)
 	case c == 0xca:
 		return float64(math.Float32frombits(uint32(m.readUint(4))))
@@ -114,8 +114,8 @@ func (m *msgpack) fields(n, depth int) map[string]any {
 	return f
 }
 
-// fields are those of a record, by the name of the Go field. What is missing, nil
-// or of another kind is zero.
+// fields holds a record's fields, keyed by Go field name. Its accessors return the zero
+// value for a field that is missing, nil or of another type.
 type fields map[string]any
 
 func get[T any](f fields, name string) T {
@@ -128,7 +128,7 @@ func (f fields) boolean(name string) bool  { return get[bool](f, name) }
 func (f fields) list(name string) []any    { return get[[]any](f, name) }
 func (f fields) nested(name string) fields { return get[map[string]any](f, name) }
 
-// uint returns a whole number.
+// uint returns an integer field.
 func (f fields) uint(name string) uint64 {
 	if n, ok := f[name].(int64); ok {
 		return uint64(n)
@@ -139,7 +139,7 @@ func (f fields) uint(name string) uint64 {
 func (f fields) int(name string) int                { return int(f.uint(name)) }
 func (f fields) duration(name string) time.Duration { return time.Duration(f.uint(name)) }
 
-// strs returns a list of texts.
+// strs returns a field that is a list of strings.
 func (f fields) strs(name string) (all []string) {
 	for _, v := range f.list(name) {
 		s, _ := v.(string)
@@ -148,7 +148,7 @@ func (f fields) strs(name string) (all []string) {
 	return all
 }
 
-// stringMap returns a map from text to text.
+// stringMap returns a field that maps strings to strings.
 func (f fields) stringMap(name string) map[string]string {
 	inner := f.nested(name)
 	if len(inner) == 0 {
@@ -161,7 +161,7 @@ func (f fields) stringMap(name string) map[string]string {
 	return all
 }
 
-// anySet reports whether one of the fields is set.
+// anySet reports whether any of the named fields has a nonzero value.
 func (f fields) anySet(names ...string) bool {
 	for _, name := range names {
 		switch v := f[name].(type) {

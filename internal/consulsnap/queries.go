@@ -6,7 +6,7 @@ import (
 	"praetor/catalog"
 )
 
-// readQueries takes the prepared queries over.
+// readQueries imports the prepared queries.
 func (r *reader) readQueries() {
 	for _, record := range r.records[queryKind] {
 		f := decode(record)
@@ -29,9 +29,9 @@ func (r *reader) readQueries() {
 		name := cmp.Or(q.Name, q.ID)
 		switch {
 		case s.anySet("Connect", "Peer", "SamenessGroup"):
-			r.note(name, "prepared query left out: it asks for a service of a mesh or of another cluster")
+			r.note(name, "prepared query left out: it targets a service in a mesh or in another cluster")
 		case q.Session != "":
-			r.note(name, "prepared query left out: it ends with a session, and those end here")
+			r.note(name, "prepared query left out: it is tied to a session, and sessions are not imported")
 		default:
 			if err := r.catalog.Apply(r.index, catalog.Command{Op: catalog.OpCreateQuery, Query: q}); err != nil {
 				r.note(name, "prepared query left out: %v", err)

@@ -12,8 +12,8 @@ import (
 	"praetor/kv"
 )
 
-// Imported is the key of the metadata that a node has whose agent has not moved
-// yet. An agent that joins under the node's name takes the node over, without it.
+// Imported is the node metadata key that marks a node whose agent has not migrated yet.
+// An agent that joins under the node's name takes over the node and clears the key.
 const Imported = "imported-from"
 
 // FailedCheck is the ID of a critical check on a node that had failed in the old
@@ -21,28 +21,28 @@ const Imported = "imported-from"
 // agent removes it when it returns, like every check that it does not define.
 const FailedCheck = "imported-serfHealth"
 
-// State is what a cluster can go on with.
+// State is the data imported from a Consul snapshot.
 type State struct {
-	Index     uint64 // of Consul's log; all that is here is as new as that
+	Index     uint64 // the Consul log index at which the snapshot was taken
 	KV        *kv.State
 	Catalog   *catalog.State
 	ACL       *acl.State
-	Autopilot *state.AutopilotConfig // nil: it was never set
-	Notes     []state.Note           // what was not taken over as it was
+	Autopilot *state.AutopilotConfig // nil if it was never set
+	Notes     []state.Note           // anything that was changed or skipped
 }
 
-// reader makes the stores of the records.
+// A reader builds the stores from a snapshot's records.
 type reader struct {
 	index   uint64
 	records map[kind][][]byte
 	catalog *catalog.Txn
-	nodes   map[string]*node // by name in lower case
+	nodes   map[string]*node // by lowercase name
 	notes   state.Report
 	state   State
 }
 
-// Read makes a State of one that Consul has saved. It fails only if the state is
-// damaged, or of another program.
+// Read converts a state saved by Consul. It fails only if the state is corrupt or was
+// not written by Consul.
 func Read(saved []byte) (*State, error) {
 	index, records, err := split(saved)
 	if err != nil {
@@ -78,20 +78,21 @@ func Read(saved []byte) (*State, error) {
 	return &r.state, nil
 }
 
-// note counts something that was not taken over as it was.
+// note records an item that was changed or skipped during the import.
 func (r *reader) note(name, format string, args ...any) {
 	r.notes.Add(name, fmt.Sprintf(format, args...))
 }
 
-// skipForeign reports whether a record belongs to a tenant of Consul Enterprise or to
-// another cluster, whose names may be those of something here.
+// skipForeign reports whether a record belongs to a Consul Enterprise tenant or to
+// another cluster, and records a note if so. Such records are skipped because their
+// names could collide with local ones.
 func (r *reader) skipForeign(f fields, name string) bool {
 	tenant := cmp.Or(f.str("Partition"), f.str("Namespace"))
 	switch {
 	case f.str("PeerName") != "":
 		r.note(name, "record of another cluster left out")
 	case tenant != "" && tenant != "default":
-		r.note(name, "record of a namespace or partition left out: only the default one is taken over")
+		r.note(name, "record of a namespace or partition left out: only the default one is imported")
 	default:
 		return false
 	}
@@ -118,7 +119,7 @@ func (r *reader) readKeys() (entries []*kv.Entry) {
 			continue
 		}
 		if f.str("Session") != "" {
-			r.note(e.Key, "key unlocked: its holder has to take the lock again, with a session of this cluster")
+			r.note(e.Key, "key unlocked: its holder must acquire the lock again with a new session")
 		}
 		seen[e.Key] = true
 		entries = append(entries, e)
@@ -126,10 +127,10 @@ func (r *reader) readKeys() (entries []*kv.Entry) {
 	return entries
 }
 
-// keyErrorReason returns what is wrong with a key, without the key.
+// keyErrorReason returns why a key is invalid, without including the key.
 func keyErrorReason(err error) string {
 	if errors.Is(err, kv.ErrTooLarge) {
-		return fmt.Sprintf("a key has at most %d bytes, a value %d", kv.MaxKey, kv.MaxValue)
+		return fmt.Sprintf("keys are limited to %d bytes and values to %d", kv.MaxKey, kv.MaxValue)
 	}
 	s := err.Error()
 	return s[strings.LastIndex(s, ": ")+2:]

@@ -23,7 +23,7 @@ import (
 // state. testdata/README.md describes how they were made.
 const samples = "testdata"
 
-// apiResponses are what Consul's HTTP API said.
+// apiResponses holds the responses of Consul's HTTP API.
 type apiResponses struct {
 	KV       []*kv.Entry
 	Nodes    []*catalog.Node
@@ -37,7 +37,7 @@ type check struct {
 	Definition                    map[string]any
 }
 
-// loadSample returns the state in a snapshot, and what the API said of it.
+// loadSample returns the state in a sample snapshot and the API responses for it.
 func loadSample(t testing.TB, name string) ([]byte, apiResponses) {
 	t.Helper()
 	file, err := os.Open(filepath.Join(samples, name+".snap"))
@@ -96,19 +96,19 @@ var ignoreEntryIndexes = cmpopts.IgnoreFields(kv.Entry{}, "CreateIndex", "Modify
 func compareKeys(t *testing.T, s *State, want apiResponses) {
 	for _, e := range want.KV {
 		if strings.Contains(e.Key, "\ufffd") {
-			continue // a key that is not UTF-8, which is left out
+			continue // keys that are not valid UTF-8 are skipped
 		}
 		got, _ := s.KV.Get(e.Key, nil)
 		if d := cmp.Diff(e, got, ignoreEntryIndexes, cmpopts.EquateEmpty()); d != "" {
 			t.Errorf("%.40s: %s", e.Key, d)
 		}
 		if got != nil && got.Session != "" && got.Session != e.Session {
-			t.Errorf("%s is locked by %q, not by %q", e.Key, got.Session, e.Session)
+			t.Errorf("%s is locked by %q, want %q", e.Key, got.Session, e.Session)
 		}
 	}
 }
 
-// ignoreCatalogIndexes compares rows of the catalog.
+// ignoreCatalogIndexes holds the options for comparing catalog rows.
 var ignoreCatalogIndexes = cmp.Options{
 	cmpopts.EquateEmpty(),
 	cmpopts.IgnoreFields(catalog.Service{}, "CreateIndex", "ModifyIndex"),
@@ -131,17 +131,17 @@ func compareCatalog(t *testing.T, s *State, want apiResponses) {
 			}
 		}
 		if got.Status != c.Status || !strings.HasPrefix(c.Output, got.Output) || !cmp.Equal(definition, c.Definition, cmpopts.EquateEmpty()) {
-			t.Errorf("check %s on %s is %+v, expected %+v", c.CheckID, c.Node, got, c)
+			t.Errorf("check %s on %s = %+v, want %+v", c.CheckID, c.Node, got, c)
 		}
 	}
 	for _, n := range want.Nodes {
 		got, services, _ := s.Catalog.NodeServices(n.Node, nil)
 		if got == nil || got.Address != n.Address || got.ID != n.ID || agents[n.Node] != (got.Meta[Imported] != "") {
-			t.Errorf("node %s is %+v, and was an agent: %v", n.Node, got, agents[n.Node])
+			t.Errorf("node %s = %+v, want Consul's ID and address and imported = %v", n.Node, got, agents[n.Node])
 		}
 		expected := slices.DeleteFunc(want.Services[n.Node], func(s *catalog.Service) bool { return s.ID == "consul" })
 		for _, s := range expected {
-			delete(s.TaggedAddresses, "consul-virtual") // leads into the mesh
+			delete(s.TaggedAddresses, "consul-virtual") // a service mesh address
 		}
 		if d := cmp.Diff(expected, services, ignoreCatalogIndexes); d != "" {
 			t.Errorf("services of %s: %s", n.Node, d)
@@ -158,11 +158,11 @@ func compareCatalog(t *testing.T, s *State, want apiResponses) {
 func TestInvalidStateIsRejected(t *testing.T) {
 	state := append([]byte(magic), 7, 29, 0xc0)
 	if _, err := Read(state); err != nil {
-		t.Errorf("the smallest state: %v", err)
+		t.Errorf("Read(minimal state) = %v, want nil", err)
 	}
 	for _, bad := range [][]byte{nil, []byte("praetor"), state[:len(state)-1], append(bytes.Clone(state), 2, 0xc0), append(bytes.Clone(state), 2, 0xc1), append(bytes.Clone(state), 2, 0xdb, 0xff)} {
 		if _, err := Read(bad); err == nil {
-			t.Errorf("%q was read", bad)
+			t.Errorf("Read(%q) succeeded, want an error", bad)
 		}
 	}
 }
@@ -172,7 +172,7 @@ func FuzzRead(f *testing.F) {
 	f.Add([]byte(magic + "\x07\x00\x83\xa4Node\xa1n\xa7Address\xa1a\xa5Check\x81\xa7CheckID\xaaserfHealth\x1d\xc0"))
 	f.Fuzz(func(t *testing.T, state []byte) {
 		if s, err := Read(state); err == nil && (s.KV == nil || s.Catalog == nil) {
-			t.Error("there is no error, and no state")
+			t.Error("Read returned neither an error nor a complete state")
 		}
 	})
 }

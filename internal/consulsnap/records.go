@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// kind is the byte before a record.
+// kind is the type byte that precedes a record.
 type kind byte
 
-// The kinds that are taken over.
+// The record kinds that are imported.
 const (
 	registerKind  kind = 0
 	keyKind       kind = 2
@@ -21,23 +21,23 @@ const (
 	bindingKind   kind = 25
 	methodKind    kind = 27
 
-	lastKind kind = 29 // writes that were under way: of none of them anybody was told
+	lastKind kind = 29 // in-progress writes, none of which were acknowledged
 )
 
-// importedKinds are the same as text.
+// importedKinds lists the imported kinds as a string of bytes.
 const importedKinds = "\x00\x02\x07\x09\x11\x13\x17\x19\x1b"
 
-// ignoredKinds are the kinds that nobody misses: what was deleted, where nodes are, the
-// indexes of tables, and what Consul keeps for itself.
+// ignoredKinds lists the kinds that are skipped without a note: tombstones,
+// coordinates, table indexes and Consul's internal bookkeeping.
 const ignoredKinds = "\x05\x06\x10\x1d\x1e\x1f\x20\x21"
 
-// unsupportedKinds are the kinds that have no counterpart here.
+// unsupportedKinds names the kinds that have no counterpart in Praetor.
 var unsupportedKinds = map[kind]string{
 	12: "intention", 13: "CA", 14: "CA provider", 15: "CA configuration",
 	3: "session", 22: "config entry", 35: "peering", 38: "peering trust bundle", 40: "peering secret", 42: "resource",
 }
 
-// String names a kind for people.
+// String returns a human-readable name for k.
 func (k kind) String() string {
 	switch name, ok := unsupportedKinds[k]; {
 	case ok:
@@ -48,26 +48,26 @@ func (k kind) String() string {
 	return fmt.Sprintf("record of kind %d", byte(k))
 }
 
-// skipReason says why a record of a foreign kind is left out.
+// skipReason explains why records of an unsupported kind are skipped.
 func (k kind) skipReason() string {
 	if k == 3 {
-		return "its holder has to begin a new one"
+		return "its holder must create a new one"
 	}
-	return "there is nothing like it here"
+	return "Praetor has no equivalent"
 }
 
-// magic begins every state that Consul has saved: a map with one member.
+// magic is the start of every state saved by Consul: a map with one member.
 const magic = "\x81\xa9LastIndex"
 
-// IsConsulState reports whether a state begins as Consul's do.
+// IsConsulState reports whether state starts like a state saved by Consul.
 func IsConsulState(state []byte) bool {
 	return strings.HasPrefix(string(state[:min(len(state), len(magic))]), magic)
 }
 
-// ErrForeign is for a state that Consul has not written.
-var ErrForeign = errors.New("consul: this is no state that Consul has saved")
+// ErrForeign is returned for a state that was not written by Consul.
+var ErrForeign = errors.New("consul: the state was not saved by Consul")
 
-// split cuts a state into its records, by kind and in their order.
+// split splits a state into its records, grouped by kind and in their original order.
 func split(state []byte) (index uint64, records map[kind][][]byte, err error) {
 	if !IsConsulState(state) {
 		return 0, nil, ErrForeign
@@ -86,12 +86,12 @@ func split(state []byte) (index uint64, records map[kind][][]byte, err error) {
 		m.err = errShort
 	}
 	if m.err != nil {
-		return 0, nil, fmt.Errorf("consul: the state is damaged at byte %d of %d: %w", len(state)-len(m.b), len(state), m.err)
+		return 0, nil, fmt.Errorf("consul: the state is corrupt at byte %d of %d: %w", len(state)-len(m.b), len(state), m.err)
 	}
 	return fields(header).uint("LastIndex"), records, nil
 }
 
-// decode reads a record that split has found.
+// decode decodes a record returned by split.
 func decode(record []byte) fields {
 	m := msgpack{b: record}
 	f, _ := m.value(0).(map[string]any)

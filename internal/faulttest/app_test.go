@@ -15,12 +15,12 @@ import (
 	"praetor/internal/lib/network/memnet"
 )
 
-// app is a machine with what agents connect to, apart from each other: a web server for
-// health checks and for an identity provider's keys, and a recursive DNS server.
+// app is a machine that hosts the external services that agents connect to: a web
+// server for health checks and an identity provider's keys, and a recursive DNS server.
 type app struct {
 	addr  netip.Addr
 	host  *memnet.Host
-	pages sync.Map // of page, by path
+	pages sync.Map // URL path -> page
 	web   *http.Server
 }
 
@@ -29,7 +29,7 @@ type page struct {
 	body   string
 }
 
-// recursedAddress is what the recursive DNS server returns for every name.
+// recursedAddress is the address that the recursive DNS server returns for every name.
 const recursedAddress = "192.0.2.53"
 
 func startApp(n *memnet.Net, addr netip.Addr) *app {

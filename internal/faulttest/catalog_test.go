@@ -8,7 +8,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// propagationTimeout bounds how long a change takes to reach stale reads and caches.
+// propagationTimeout is the longest a change may take to reach stale reads and caches.
 const propagationTimeout = 5 * time.Second
 
 // registerInstances registers three instances of a service on nodes without agents:
@@ -104,7 +104,8 @@ func preparedQuery(u *user) {
 	u.get("query/" + name + "-" + s + "/explain").wantStatus(404)
 }
 
-// cachedReads checks that an agent's cache follows changes, and keeps queries apart.
+// cachedReads checks that an agent's cache tracks changes and does not mix up the
+// results of different queries.
 func cachedReads(u *user) {
 	s := u.uniqueName("cached")
 	u.registerInstances(s)
@@ -127,13 +128,13 @@ func cachedReads(u *user) {
 	u.eventually(time.Minute, func() { v.get(path+"&passing").has("*.Service.Port", 2).hasHeader("X-Cache", "HIT") })
 }
 
-// cacheAge changes a service again and again, and checks that a cached response is not
-// much older than its Age header says, and that max-age is respected.
+// cacheAge updates a service repeatedly. It checks that a cached response is not much
+// older than its Age header claims, and that max-age is honored.
 func cacheAge(u *user) {
-	const detectionDelay = 20 * time.Second // an agent may take this long to notice a dead connection
+	const detectionDelay = 20 * time.Second // time for an agent to detect a dead connection
 	s := u.uniqueName("aging")
 	v := u.at(u.pickRunning(u.dc.nodes)).withoutDelay().asserting(boundedStale)
-	var ackTimes []time.Time // when each port was acknowledged
+	var ackTimes []time.Time // when each registration was acknowledged
 	for port := 1; port <= 8; port++ {
 		u.withoutDelay().eventually(0, func() {
 			u.put("catalog/register", object{"Node": s, "Address": "192.0.2.4", "Service": object{"ID": fmt.Sprint(port), "Service": s}})
@@ -147,15 +148,16 @@ func cacheAge(u *user) {
 		}
 		age, _ := strconv.Atoi(r.header.Get("Age"))
 		if r.header.Get("X-Cache") == "HIT" && directive != "" && age > 2 {
-			v.failf("%v with Age %d; want what %q allows", r, age, directive)
+			v.failf("%v with Age %d; want an age that %q allows", r, age, directive)
 		}
 		if n := int(r.number("#")); n < port && r.sent.Sub(ackTimes[n]) > time.Duration(age)*time.Second+detectionDelay {
-			v.failf("%v with Age %d; it lacks a write from %v ago", r, age, r.sent.Sub(ackTimes[n]))
+			v.failf("%v with Age %d; missing a write acknowledged %v earlier", r, age, r.sent.Sub(ackTimes[n]))
 		}
 	}
 }
 
-// remoteDiscovery finds a service in the other datacenter, at its WAN address.
+// remoteDiscovery checks that a service in the other datacenter resolves to its WAN
+// address.
 func remoteDiscovery(u *user) {
 	s, remote := u.uniqueName("remote"), u.in(u.otherDC()).locally()
 	local := u.locally()
@@ -167,7 +169,7 @@ func remoteDiscovery(u *user) {
 	local.get("catalog/service/"+s+"?dc="+remote.dc.name).has("*.Address", "198.51.100.5").has("*.ServicePort", 81)
 	local.get("health/service/"+s+"?dc="+remote.dc.name).has("*.Node.Address", "198.51.100.5").has("*.Service.Port", 81)
 	if r := local.send("PUT", "kv/"+s+"?dc=nowhere", ""); r.status == 200 {
-		u.failf("%v; there is no such datacenter", r)
+		u.failf("%v; want an error for an unknown datacenter", r)
 	}
 	failover := pick(u.rng, object{"NearestN": 1}, object{"Datacenters": []string{"nowhere", remote.dc.name}})
 	local.do("POST", "query", object{"Name": s, "Token": u.secret, "Service": object{"Service": s, "Tags": []string{"x"}, "Failover": failover}}).ok()
@@ -194,8 +196,8 @@ func remoteDiscovery(u *user) {
 	local.get("query/"+s+"/execute").has("Nodes.*.Node.Address", "192.0.2.6").has("Failovers", 0)
 }
 
-// userEvent fires an event for one node. Gossip may lose it in a fault, but no other
-// agent lists it, and none lists it twice.
+// userEvent fires an event that targets one node. The event may be lost during a fault,
+// but no other agent may list it, and no agent may list it twice.
 func userEvent(u *user) {
 	name, start := u.uniqueName("deploy"), time.Now()
 	nodes := shuffled(u.rng, u.dc.nodes)

@@ -17,9 +17,9 @@ import (
 	"praetor/internal/lib/network/memnet"
 )
 
-// A layout says what kind of cluster a run has.
+// A layout describes the cluster that a run uses.
 type layout struct {
-	Servers        []int  // of each datacenter
+	Servers        []int  // number of servers in each datacenter
 	Encryption     string // "none", "key" (a gossip key) or "certificates" (with a key, and HTTPS)
 	DownPolicy     string // acl.down_policy; "" turns ACLs off
 	CopyTokens     bool   // acl.enable_token_replication
@@ -45,17 +45,18 @@ func randomLayout(rng *rand.Rand) layout {
 
 func (l layout) acl() bool { return l.DownPolicy != "" }
 
-// tokenTTL is acl.token_ttl, the documented bound on the revocation of a token.
+// tokenTTL is the value of acl.token_ttl, the documented limit on how long a revoked
+// token remains usable.
 const tokenTTL = 6 * time.Second
 
-// A cluster is all the datacenters of a run, and the machines around them.
+// A cluster holds all datacenters of a run, plus the machines outside them.
 type cluster struct {
 	*run
 	net   *memnet.Net
 	dcs   []*datacenter // the first is the primary
 	nodes []*node
 
-	users *memnet.Host // where requests come from; no fault affects its links
+	users *memnet.Host // source of all user requests; unaffected by faults
 	app   *app         // the target of health checks
 
 	random entropy.Source
@@ -64,7 +65,7 @@ type cluster struct {
 	key    string            // the current gossip key
 
 	pkiMu    sync.Mutex
-	cas      []*tls.Certificate // the trusted CAs; the last one issues
+	cas      []*tls.Certificate // trusted CAs; the last one issues certificates
 	userCert *tls.Certificate
 }
 
@@ -73,8 +74,8 @@ type datacenter struct {
 	nodes, servers []*node
 }
 
-// address returns the address of a machine. The addresses are loopback addresses, so
-// that a socket which bypassed the in-memory network would still reach nobody else.
+// address returns the IP address of a machine. It is a loopback address, so a socket
+// that accidentally bypasses the in-memory network cannot reach another host.
 func address(subnet, host int) netip.Addr {
 	return netip.AddrFrom4([4]byte{127, 77, byte(subnet), byte(host)})
 }
@@ -127,7 +128,8 @@ func (c *cluster) newKey() string {
 	return base64.StdEncoding.EncodeToString(key[:])
 }
 
-// token returns the secret that agents are currently given for a purpose.
+// token returns the current secret of the agent token for purpose, generating one if
+// needed.
 func (c *cluster) token(purpose string) string {
 	if c.tokens[purpose] == "" {
 		c.tokens[purpose] = c.random.UUID()
@@ -135,7 +137,7 @@ func (c *cluster) token(purpose string) string {
 	return c.tokens[purpose]
 }
 
-// configure replaces the node's configuration with the one that a new machine would get.
+// configure resets the node's configuration to that of a newly provisioned machine.
 func (n *node) configure() {
 	n.config = object{
 		"node_name": n.name, "datacenter": n.dc.name, "data_dir": n.path("data"),
@@ -149,7 +151,7 @@ func (n *node) configure() {
 	}
 	if n.server {
 		n.config["server"], n.config["bootstrap_expect"] = true, len(n.dc.servers)
-		// Frequent snapshots make lagging servers install one.
+		// Frequent snapshots force lagging servers to catch up by installing one.
 		n.config["raft_snapshot_threshold"], n.config["raft_snapshot_interval"], n.config["raft_trailing_logs"] = 100, "10s", 20
 		if n.dc != n.dcs[0] {
 			n.config["retry_join_wan"], n.config["retry_interval_wan"] = []string{"dc1.test"}, "3s"
@@ -174,7 +176,7 @@ func (n *node) configureACL() {
 	if n.DefaultToken {
 		tokens["default"] = n.token("default")
 		if n.seed%2 == 0 {
-			delete(tokens, "dns") // then the default token serves DNS
+			delete(tokens, "dns") // DNS falls back to the default token
 		}
 	}
 	switch {
@@ -196,7 +198,7 @@ func (n *node) hasRecoveryToken() bool { return n.addr.As4()[3]%2 == 0 }
 
 const certificateLifetime = 365 * 24 * time.Hour
 
-// addCA creates a CA, which issues all certificates from now on.
+// addCA creates a CA that issues all subsequent certificates.
 func (c *cluster) addCA() {
 	c.pkiMu.Lock()
 	defer c.pkiMu.Unlock()
@@ -219,7 +221,7 @@ func (n *node) installCertificates() {
 	}
 	cert, key, err := pki.Encode(issueCert(n.cas[len(n.cas)-1], name, n.addr.AsSlice()))
 	check(err)
-	file := fmt.Sprint("cert", len(n.cas)*int(n.seed%2)) // a renewal replaces the files, or has new ones
+	file := fmt.Sprint("cert", len(n.cas)*int(n.seed%2)) // a renewal overwrites the files or uses new names
 	n.config["ports"] = object{"http": -1, "https": 8501}
 	n.config["tls"] = object{
 		"defaults": object{
@@ -248,13 +250,13 @@ func (n *node) url() string {
 	return "http://" + n.addr.String() + ":8500"
 }
 
-// userTransport returns how users connect to an agent.
+// userTransport returns the HTTP transport with which users connect to an agent.
 func (c *cluster) userTransport() *http.Transport {
 	return &http.Transport{
 		DialContext: c.users.DialContext, MaxIdleConnsPerHost: 16, DisableCompression: true, ForceAttemptHTTP2: true,
-		IdleConnTimeout: 90 * time.Second, // as in http.DefaultTransport; the agent closes idle connections later
+		IdleConnTimeout: 90 * time.Second, // as in http.DefaultTransport; shorter than the agent's idle timeout
 		TLSClientConfig: &tls.Config{
-			InsecureSkipVerify: true, // the CA changes; rotateCertificates checks what agents present
+			InsecureSkipVerify: true, // the CA changes; rotateCertificates verifies agent certificates
 			CurvePreferences:   []tls.CurveID{tls.X25519},
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 				c.pkiMu.Lock()
@@ -265,7 +267,7 @@ func (c *cluster) userTransport() *http.Transport {
 	}
 }
 
-// without returns the nodes that are not among the excluded ones.
+// without returns a copy of nodes with the excluded nodes removed.
 func without(nodes []*node, excluded ...*node) []*node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return slices.Contains(excluded, n) })
 }

@@ -12,10 +12,12 @@ import (
 	"praetor/sim/linear"
 )
 
-// The stories in this file keep going when requests fail, and judge what happens around
-// a fault. They begin without a pause, so that requests are in flight when it strikes.
+// The workloads in this file continue after failed requests, in order to check behavior
+// during a fault. They start without a delay so that requests are in flight when the
+// fault is injected.
 
-// pauseBefore waits between the requests of such a story.
+// pauseBefore sleeps for a random think time before each request except the first
+// three.
 func (u *user) pauseBefore(request int) {
 	if request >= 3 {
 		u.sleep(between(u.rng, 0, 1500*time.Millisecond))
@@ -29,7 +31,8 @@ func decode(value string) string {
 	return string(b)
 }
 
-// kvOp returns an operation of a transaction. more has pairs of field and value.
+// kvOp returns a KV operation for a transaction. extra holds alternating field names
+// and values.
 func kvOp(verb, key, value string, extra ...any) object {
 	op := object{"Verb": verb, "Key": key, "Value": encode(value)}
 	for i := 0; i < len(extra); i += 2 {
@@ -38,13 +41,14 @@ func kvOp(verb, key, value string, extra ...any) object {
 	return object{"KV": op}
 }
 
-// linearizableRegister has several clients read and write one key, and checks their history.
+// linearizableRegister has several clients read and write one key, and checks that the
+// history is linearizable.
 func linearizableRegister(u *user) {
 	u = u.withoutDelay().asserting(linearizable)
 	var mu sync.Mutex
 	var history []linear.Op
 	u.concurrently(4, func(u *user, client int) {
-		var lastIndex uint64 // the last index that this client has read
+		var lastIndex uint64 // last index read by this client
 		for i := range 10 {
 			u.pauseBefore(i)
 			op := linear.Op{
@@ -62,7 +66,7 @@ func linearizableRegister(u *user) {
 			mu.Unlock()
 		}
 	})
-	u.sleep(0) // the history is incomplete if the run has ended
+	u.sleep(0) // abandons the workload if the run has ended, leaving the history incomplete
 	if v := linear.Check(history); v != nil {
 		u.failf("%v", v)
 	}
@@ -101,7 +105,8 @@ func (u *user) perform(op *linear.Op) {
 	}
 }
 
-// outcomeUnknown reports whether a fault has kept the request from getting a definite response.
+// outcomeUnknown reports whether a fault prevented the request from getting a definite
+// response.
 func (r *response) outcomeUnknown() bool {
 	if r.stableFrom(r.sent) {
 		r.definite()
@@ -110,8 +115,9 @@ func (r *response) outcomeUnknown() bool {
 	return r.failed() || r.status == 403
 }
 
-// insertOnce creates keys that must not exist yet. If an agent sends a write twice, the
-// second attempt finds the key. Afterwards, each acknowledged key must be there for good.
+// insertOnce creates keys on the condition that they do not exist yet. If an agent
+// sends a write twice, the second attempt fails because the key exists. Every
+// acknowledged key must persist for the rest of the run.
 func insertOnce(u *user) {
 	u = u.withoutDelay().asserting(appliedOnce)
 	u.concurrently(3, func(u *user, client int) {
@@ -129,7 +135,7 @@ func insertOnce(u *user) {
 			r := u.get("kv/" + prefix + "?keys")
 			for _, key := range acknowledged {
 				if r.status == 404 || !strings.Contains(r.ok().body, `"`+key+`"`) {
-					u.failf("%v; want %s, which was acknowledged", r, key)
+					u.failf("%v; want acknowledged key %s", r, key)
 				}
 			}
 		})
@@ -143,12 +149,12 @@ func (u *user) insert(key, value string) (r *response) {
 		r = u.send("PUT", "kv/"+key+"?cas=0", value)
 	}
 	if !r.outcomeUnknown() && (r.status == 409 || strings.TrimSpace(r.ok().body) == "false") {
-		u.failf("%v; nothing but this request can have created the key", r)
+		u.failf("%v; the key already exists, but only this request could have created it", r)
 	}
 	return r
 }
 
-// deleteOnce checks that a key is gone if its deletion was acknowledged.
+// deleteOnce checks that a key stays deleted once its deletion has been acknowledged.
 func deleteOnce(u *user) {
 	u = u.withoutDelay().asserting(durable)
 	u.concurrently(3, func(u *user, client int) {
@@ -163,8 +169,9 @@ func deleteOnce(u *user) {
 // sessionTTL is the shortest TTL that a session may have.
 const sessionTTL = 10 * time.Second
 
-// lockContention has several clients compete for a lock. Their sessions end only by their TTL,
-// so each client knows a time until which it certainly holds the lock.
+// lockContention has several clients compete for a lock. Their sessions can end only
+// through TTL expiry, so each client knows a time until which it is guaranteed to hold
+// the lock.
 func lockContention(u *user) {
 	u = u.withoutDelay().asserting(oneHolder)
 	key := "kv/" + u.uniqueName("lock")
@@ -179,7 +186,7 @@ func lockContention(u *user) {
 			if r := u.send("PUT", "session/renew/"+session, nil); r.status == 200 {
 				expires = r.sent.Add(sessionTTL)
 			} else if r.status == 404 && r.received.Before(expires) {
-				u.failf("%v; the session ended before its TTL", r)
+				u.failf("%v; the session expired before its TTL elapsed", r)
 			}
 			r := u.send("PUT", key+"?acquire="+session, session)
 			if r.status != 200 || strings.TrimSpace(r.body) != "true" || r.received.After(expires) {
@@ -191,7 +198,7 @@ func lockContention(u *user) {
 			holder, heldUntil = session, expires
 			mu.Unlock()
 			if held {
-				u.failf("%v; session %s holds the lock", r, prevHolder)
+				u.failf("%v; session %s still holds the lock", r, prevHolder)
 			}
 			u.sleep(between(u.rng, 0, 5*time.Second))
 			mu.Lock()
@@ -199,12 +206,13 @@ func lockContention(u *user) {
 				heldUntil = time.Time{}
 			}
 			mu.Unlock()
-			u.put(key+"?release="+session, "") // if this fails, it may still release a later acquisition
+			u.put(key+"?release="+session, "") // a failed release may still apply to a later acquisition
 		}
 	})
 }
 
-// writeMarkers acknowledges one write to each table, and returns reads that show them.
+// writeMarkers writes one entry to each table, and returns paths whose responses must
+// include those entries.
 func (u *user) writeMarkers(name string) (paths []string) {
 	u.put("txn", []object{
 		kvOp("set", name, ""), {"Node": object{"Verb": "set", "Node": object{"Node": name, "Address": "192.0.2.4"}}},
@@ -218,7 +226,8 @@ func (u *user) writeMarkers(name string) (paths []string) {
 	}
 }
 
-// checkMarkers writes three times, and reads each write at several agents after a delay.
+// checkMarkers runs three rounds. Each writes markers, waits for delay, and then reads
+// them through several agents.
 func (u *user) checkMarkers(delay time.Duration, modes ...string) {
 	for i := range 3 {
 		round := func(u *user, _ int) {
@@ -228,7 +237,7 @@ func (u *user) checkMarkers(delay time.Duration, modes ...string) {
 			u.concurrently(4, func(u *user, _ int) {
 				r := u.send("GET", withQuery(pick(u.rng, paths...), pick(u.rng, modes...)), nil)
 				if !r.outcomeUnknown() && !strings.Contains(r.ok().body, name) {
-					u.failf("%v; want the write that was acknowledged earlier", r)
+					u.failf("%v; missing a previously acknowledged write", r)
 				}
 			})
 		}
@@ -237,18 +246,18 @@ func (u *user) checkMarkers(delay time.Duration, modes ...string) {
 	}
 }
 
-// freshReads checks that every kind of read sees the writes before it.
+// freshReads checks that every kind of read observes all preceding writes.
 func freshReads(u *user) {
 	u = u.withoutDelay().asserting(linearizable)
 	u.checkMarkers(0, "leader", "leader", "consistent")
 	index := u.put("txn", []object{kvOp("set", u.uniqueName("saved"), "")}).number("Results.0.KV.ModifyIndex")
 	if r := u.get("snapshot"); r.ok().index() < index {
-		u.failf("the snapshot from %s has index %d, and lacks the write at index %d", r.node, r.index(), index)
+		u.failf("snapshot from %s has index %d, want at least %d", r.node, r.index(), index)
 	}
 }
 
-// maxStaleReads checks ?max_stale. A server measures its age from the arrival of the
-// leader's messages, so the time that they spend in the network comes on top.
+// maxStaleReads checks ?max_stale. A server measures staleness from the arrival of the
+// leader's messages, so the network delay must be added to the limit.
 func maxStaleReads(u *user) {
 	const maxStale, networkDelay = time.Second, 2 * time.Second
 	u.preconditions = append(u.preconditions, func() bool { return !u.hasInjected("degrade the network") })
@@ -269,7 +278,7 @@ func writeBaseline(u *user) {
 	u.do("POST", "query", object{"Name": "failover", "Service": object{"Service": "only-" + u.otherDC().name, "Failover": object{"NearestN": 1}}}).ok()
 }
 
-// otherDC returns the datacenter that is not the user's, if there is one.
+// otherDC returns the other datacenter, or the user's own if there is only one.
 func (u *user) otherDC() *datacenter {
 	if u.dc == u.dcs[0] {
 		return u.dcs[len(u.dcs)-1]
@@ -277,11 +286,11 @@ func (u *user) otherDC() *datacenter {
 	return u.dcs[0]
 }
 
-// readBaseline reads the baseline in every way that may be stale. A read may fail, but
-// none may claim that the data does not exist.
+// readBaseline reads the baseline data through requests that allow stale results. A
+// read may fail, but it must not report that the data does not exist.
 func readBaseline(u *user) {
 	u = u.withoutDelay().asserting(neverAbsent)
-	u.direct = u.hasInjected("leave and rejoin the WAN") // then other datacenters rightly do not exist
+	u.direct = u.hasInjected("leave and rejoin the WAN") // other datacenters may then legitimately be unknown
 	reads := []func(*user){
 		func(u *user) { u.do("GET", "kv/"+baselineKey+"?raw&stale", nil).wantBody(u.dc.name) },
 		func(u *user) { u.do("GET", "kv/baseline/?keys&max_stale=1h", nil).has("*", baselineKey) },

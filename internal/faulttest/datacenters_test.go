@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// expectNoWrites checks that no server of the first datacenter gets a write acknowledged
-// for dc, whose accepted cluster is down.
+// expectNoWrites checks that writes to dc fail when sent through any server of the
+// first datacenter. The accepted cluster of dc must be down.
 func (in *incident) expectNoWrites(dc *datacenter) {
 	callers := running(in.dcs[0].servers)
 	in.concurrently(len(callers), func(u *user, i int) {
 		u = u.at(callers[i]).copyWith(func(v *user) { v.dc = dc })
 		if r := u.send("PUT", "kv/misdirected", ""); r.status == 200 {
-			u.failf("%v; the cluster of %s is down, so another one has acknowledged this write", r, dc.name)
+			u.failf("%v; the accepted cluster of %s is down, so a different cluster acknowledged this write", r, dc.name)
 		}
 	})
 }
@@ -22,9 +22,9 @@ func (in *incident) expectNoWrites(dc *datacenter) {
 func rebuildDatacenter(in *incident) {
 	in.user = in.in(in.dcs[1])
 	operator, accept := in.at(in.pickRunning(in.dcs[0].nodes)), "operator/datacenter/accept/"+in.dc.name
-	operator.do("PUT", accept+"?cluster=1", nil).wantStatus(400) // the old cluster is running
+	operator.do("PUT", accept+"?cluster=1", nil).wantStatus(400) // the old cluster is still running
 	in.allowRollback(func() {
-		in.sleep(time.Second) // for writes in flight
+		in.sleep(time.Second) // let in-flight writes finish
 		backup := in.get("snapshot").ok().body
 		in.powerOff(in.dc.nodes...)
 		in.note("  wipe %v", in.dc.nodes)
@@ -37,7 +37,7 @@ func rebuildDatacenter(in *incident) {
 		in.sleep(10 * time.Second)
 		in.expectNoWrites(in.dc)
 		if r := operator.copyWith(func(v *user) { v.dc = in.dc }).send("GET", "kv/ready", nil); !strings.Contains(r.body, "operator datacenter accept") {
-			in.failf("%v; want an error that names the command", r)
+			in.failf("%v; want an error that suggests the accept command", r)
 		}
 		in.note("  accept at %s", operator.via)
 		in.retry(func() { operator.do("PUT", accept, nil).ok().has("Unreached.#", 0) })
@@ -46,6 +46,6 @@ func rebuildDatacenter(in *incident) {
 			u.within(15*time.Second, func() { u.put("kv/ready", "") })
 		}
 		in.retry(func() { in.at(in.dc.servers[0]).put("snapshot", backup) })
-		in.sleep(2 * time.Second) // for the tokens to be copied again
+		in.sleep(2 * time.Second) // wait for tokens to be replicated again
 	})
 }

@@ -10,8 +10,8 @@ import (
 	"praetor/sim/disk"
 )
 
-// drive holds a server's Raft log. It adds to the simulator's disk what concurrent
-// agents need: a lock, and syncs that take time.
+// drive holds a server's Raft log. It wraps the simulator's disk with a lock, for
+// concurrent use, and with a delay for each sync.
 type drive struct {
 	mu        sync.Mutex
 	disk      *disk.Disk
@@ -31,8 +31,8 @@ func (d *drive) mount() wal.Disk {
 	return d.mounted
 }
 
-// unmount cuts off the current process. If rng is not nil, the power fails too, and
-// rng decides how much of the unsynced data survives.
+// unmount revokes the current process's access. If rng is not nil, it also simulates a
+// power failure, and rng determines how much unsynced data survives.
 func (d *drive) unmount(rng *rand.Rand) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -71,7 +71,8 @@ func (m *mount) do(op func() error) error {
 	return err
 }
 
-// sync waits first, so that a crash can strike between a write and its sync.
+// sync sleeps before calling op, so that a crash can occur between a write and its
+// sync.
 func (m *mount) sync(op func() error) error {
 	delay, _ := withMount(m, func() (time.Duration, error) { return m.syncDelay, nil })
 	sleep(delay)

@@ -8,37 +8,39 @@ import (
 	"praetor/internal/lib/network/memnet"
 )
 
-// A fault is something that happens to a cluster, or that an operator does to it.
+// A fault is an outage or an operator action that is injected into a cluster.
 type fault struct {
 	name     string
 	inject   func(*incident)
-	requires func(layout) bool // nil: it suits every cluster
+	requires func(layout) bool // nil if the fault applies to every layout
 }
 
-// outages may overlap each other. Agents that they stop are restarted afterwards.
+// outages are faults that may overlap. Any agents that they stop are restarted
+// afterward.
 var outages = []fault{
 	{"isolate a node", isolateNode, nil},
-	{"cut a server off from its peers", isolateServer, nil},
+	{"partition a server from its peers", isolateServer, nil},
 	{"partition the nodes in two", splitNetwork, nil},
 	{"block one port", blockPort, nil},
 	{"degrade the network", degradeNetwork, nil},
-	{"cut the link between datacenters", partitionWAN, hasTwoDatacenters},
+	{"partition the datacenters", partitionWAN, hasTwoDatacenters},
 	{"crash a node", crashNode, nil},
 	{"restart a node", restartNode, nil},
-	{"power failure everywhere", powerOffDatacenter, nil},
+	{"cause a datacenter-wide power failure", powerOffDatacenter, nil},
 	{"degrade a disk", degradeDisk, nil},
 }
 
-// procedures are what the manual tells operators to do. Each begins in a healthy cluster.
+// procedures are operator actions that the manual describes. Each starts with a healthy
+// cluster.
 var procedures = []fault{
 	{"replace a disk", replaceDisk, nil},
-	{"leave and return", leaveAndRejoin, nil},
-	{"transfer the leadership", transferLeadership, nil},
+	{"leave and rejoin the cluster", leaveAndRejoin, nil},
+	{"transfer leadership", transferLeadership, nil},
 	{"put a node into maintenance", nodeMaintenance, nil},
 	{"reload", reloadConfiguration, nil},
 	{"restart an agent before a TTL check reports", restartBeforeReport, nil},
 	{"restore a backup", restoreBackup, nil},
-	{"recover from the loss of a quorum", recoverQuorum, nil},
+	{"recover from quorum loss", recoverQuorum, nil},
 	{"restart one server after a power failure", restartAlone, nil},
 	{"rotate the gossip key", rotateKey, usesEncryption},
 	{"rotate the agents' tokens", rotateTokens, layout.acl},
@@ -51,7 +53,7 @@ var procedures = []fault{
 	{"rebuild a datacenter and accept it", rebuildDatacenter, hasTwoDatacenters},
 }
 
-// mistakes are what operators do although the manual says otherwise.
+// mistakes are operator actions that the manual advises against.
 var mistakes = []fault{
 	{"recover on two servers", recoverTwice, nil},
 	{"start the old servers after a recovery", reviveOldServers, nil},
@@ -59,7 +61,7 @@ var mistakes = []fault{
 	{"recover the survivor with the older log", recoverLaggard, nil},
 	{"give peers.json to one server", peersFileOnOne, nil},
 	{"start a second cluster with a copied configuration", copyDatacenter, hasTwoDatacenters},
-	{"take away a server that is needed", removeNeededServer, nil},
+	{"remove a server that the quorum needs", removeNeededServer, nil},
 	{"start an agent with weaker ACL settings", startWeakerAgent, layout.acl},
 	{"start an agent without credentials", startUnauthorizedAgent, usesEncryption},
 }
@@ -68,10 +70,10 @@ func hasTwoDatacenters(l layout) bool { return len(l.Servers) > 1 }
 func usesEncryption(l layout) bool    { return l.Encryption != "none" }
 func usesTLS(l layout) bool           { return l.Encryption == "certificates" }
 
-// An episode is one fault, or several accidents at the same time.
+// An episode is a single fault, or several overlapping outages.
 type episode struct {
 	faults   []fault
-	duration time.Duration // until they are healed
+	duration time.Duration // time until the faults are healed
 }
 
 func randomPlan(rng *rand.Rand, l layout) (plan []episode) {
@@ -92,12 +94,13 @@ func randomPlan(rng *rand.Rand, l layout) (plan []episode) {
 		}
 		plan = append(plan, e)
 	}
-	// Procedures are quick, and each covers code that nothing else does.
+	// Add an extra procedure: procedures are quick, and each covers code that no other
+	// fault reaches.
 	return slices.Insert(plan, rng.IntN(len(plan)), episode{faults: []fault{pickFault(procedures)}})
 }
 
-// impair applies a rule to the packets from each of some nodes to each of the others,
-// until the returned function is called or the episode ends.
+// impair applies rule to all packets sent by a node in from to a node in to, until heal
+// is called or the episode ends.
 func (in *incident) impair(from, to []*node, rule memnet.Rule) (heal func()) {
 	var removers []func()
 	for _, a := range from {
@@ -115,14 +118,16 @@ func (in *incident) impair(from, to []*node, rule memnet.Rule) (heal func()) {
 	return heal
 }
 
-// partition drops the packets between two groups, to one port or (with 0) to all.
+// partition drops packets between a and b in both directions. It affects only the given
+// port, or all ports if port is 0.
 func (in *incident) partition(a, b []*node, port uint16) (heal func()) {
 	in.note("  drop packets between %v and %v%s", a, b, portSuffix(port))
 	healForward, healReverse := in.impair(a, b, memnet.Rule{Port: port, Loss: 1}), in.impair(b, a, memnet.Rule{Port: port, Loss: 1})
 	return func() { healForward(); healReverse() }
 }
 
-// partitionRandomly is partition, sometimes in one direction only.
+// partitionRandomly is like partition, but sometimes drops packets in only one
+// direction.
 func (in *incident) partitionRandomly(a, b []*node, port uint16) {
 	switch in.rng.IntN(4) {
 	case 0:
@@ -147,7 +152,8 @@ func isolateNode(in *incident) {
 	in.expectStaleReads(n)
 }
 
-// isolateServer leaves a server that agents can reach, but that has no leader.
+// isolateServer partitions a server from the other servers. Client agents can still
+// reach it, but it has no leader.
 func isolateServer(in *incident) {
 	n := in.pickVictim(in.dc.servers)
 	in.partition([]*node{n}, without(in.dc.servers, n), pick[uint16](in.rng, 0, 8300))
@@ -175,7 +181,7 @@ func degradeNetwork(in *incident) {
 
 func partitionWAN(in *incident) { in.partitionRandomly(in.dcs[0].nodes, in.dcs[1].nodes, 0) }
 
-// crash ends an agent in one of the two ways that give it no time to prepare.
+// crash stops an agent abruptly, by either killing it or powering off its machine.
 func (in *incident) crash(n *node) {
 	if in.rng.IntN(2) == 0 {
 		in.note("  kill %s", n)
@@ -213,7 +219,7 @@ func powerOffDatacenter(in *incident) { in.powerOff(pick(in.rng, in.dc.servers, 
 func degradeDisk(in *incident) {
 	n := in.pickVictim(in.dc.servers)
 	delay, failing := pick(in.rng, 30*time.Millisecond, 2*time.Second), in.rng.IntN(3) == 0
-	in.note("  syncs on %s take %v; they fail: %t", n, delay, failing)
+	in.note("  syncs on %s take %v; failing: %t", n, delay, failing)
 	if failing {
 		n.mayExit.Store(true)
 	}
@@ -221,7 +227,7 @@ func degradeDisk(in *incident) {
 	in.heals = append(in.heals, func() {
 		n.drive.degrade(normalSyncDelay, false)
 		if failing {
-			n.powerOff(in.rng) // what the failed sync has lost is still in the page cache
+			n.powerOff(in.rng) // data lost by the failed sync is still in the page cache
 		}
 	})
 }

@@ -6,20 +6,21 @@ import (
 	"strings"
 )
 
-// A knownFailure is a bug of the product that the random tests find and that is not
-// fixed yet. A seed that hits one is reported as skipped, not as passed.
+// A knownFailure is an unfixed bug in Praetor that the random tests can trigger. A seed
+// that hits one is reported as skipped rather than passed.
 type knownFailure struct {
 	name       string
-	after      string            // the fault that must have been injected; "" for any
-	invariants []invariant       // that it violates; nil for any
-	detail     string            // a regular expression for the violation's text
-	affects    func(layout) bool // nil: every cluster
-	transient  bool              // it corrupts no state, so the run can go on
+	after      string            // fault that must have been injected; "" for any
+	invariants []invariant       // invariants that the bug violates; nil for any
+	detail     string            // regular expression that matches the violation's detail
+	affects    func(layout) bool // nil if all layouts are affected
+	transient  bool              // the bug corrupts no state, so the run can continue
 }
 
 var knownFailures = []knownFailure{}
 
-// matchKnownFailure returns the known failure that explains a violation, or nil. The caller holds r.mu.
+// matchKnownFailure returns the known failure that explains v, or nil if there is none.
+// The caller must hold r.mu.
 func (r *run) matchKnownFailure(v violation) *knownFailure {
 	for i, k := range knownFailures {
 		injected := slices.ContainsFunc(r.injected, func(name string) bool { return strings.Contains(name, k.after) })

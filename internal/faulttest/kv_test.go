@@ -53,7 +53,8 @@ func keyTree(u *user) {
 	u.asserting(durable).addPostcondition(nil, func(u *user) { u.get("kv/"+p+"?keys").has("*", p+"a", p+"bb", p+"c") })
 }
 
-// longWait blocks for longer than any timeout between agents, at several agents.
+// longWait sends blocking queries through several agents. They wait longer than any
+// timeout between agents.
 func longWait(u *user) {
 	const wait = 35 * time.Second
 	key := "kv/" + u.uniqueName("idle")
@@ -62,13 +63,13 @@ func longWait(u *user) {
 	u.withoutDelay().concurrently(4, func(u *user, _ int) {
 		r := u.send("GET", fmt.Sprint(key, "?index=", index, "&wait=", wait), nil)
 		if r.status == 200 && r.received.Sub(r.sent) < wait && r.index() == index {
-			u.failf("%v; want it to wait for %v", r, wait)
+			u.failf("%v; want it to block for %v", r, wait)
 		}
 		r.definite().ok()
 	})
 }
 
-// largeValues needs both protocols between agents: short frames and HTTP/2.
+// largeValues exercises both protocols between agents: short frames and HTTP/2.
 func largeValues(u *user) {
 	key := "kv/" + u.uniqueName("large")
 	value := strings.Repeat("0123456789abcdef", pick(u.rng, 100, 4200, 4200, 30_000))
@@ -78,7 +79,7 @@ func largeValues(u *user) {
 	}
 	u.get(key + "?raw").wantBody(value)
 	u.get(key+"?recurse").has("0.Value", encode(value))
-	if len(value) > 400_000 { // together more than one frame
+	if len(value) > 400_000 { // the two values together exceed one frame
 		u.put(key+"2", value)
 		u.at(u.dc.nodes[len(u.dc.nodes)-1]).get(key+"?recurse").has("1.Value", encode(value))
 	}
@@ -139,7 +140,7 @@ func sessionLocks(u *user) {
 	u.put("catalog/register", object{"Node": key, "Address": "192.0.2.2", "Checks": []object{{"CheckID": "serfHealth", "Status": "passing"}, {"CheckID": "up", "Status": "passing"}}})
 	if r := u.send("PUT", "session/create", object{"Node": key, "Checks": []string{"up"}}); r.status == 200 {
 		if r = u.get("session/info/" + r.field("ID")); r.field("#") == "1" && !strings.Contains(r.field("0.NodeChecks.*"), "serfHealth") {
-			u.failf("%v; the legacy field Checks adds to serfHealth", r)
+			u.failf("%v; want the legacy Checks field to add to serfHealth, not replace it", r)
 		}
 	}
 	u.put("catalog/deregister", object{"Node": key})
@@ -160,7 +161,8 @@ func sessionLocks(u *user) {
 	u.do("PUT", "session/renew/"+second, nil).wantStatus(404)
 }
 
-// sessionChecks ends a session through a check, which starts the lock delay.
+// sessionChecks invalidates a session by failing its check, which starts the lock
+// delay.
 func sessionChecks(u *user) {
 	key, node := "kv/"+u.uniqueName("delayed"), u.uniqueName("holder")
 	delay := pick[any](u.rng, "15s", 15, 15e9, "")

@@ -8,7 +8,8 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// The random tests choose the layout. These cases need particular ones.
+// TestProceduresInChosenLayouts runs procedures that need a specific layout, which the
+// random tests may not select.
 func TestProceduresInChosenLayouts(t *testing.T) {
 	testdepth.SkipIfShort(t, "each case runs a cluster of whole agents")
 	twoDCs := layout{Servers: []int{3, 1}, Encryption: "key", WAN: 5 * time.Millisecond}
@@ -31,26 +32,26 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 		{"copied datacenter", twoDCs, 1, copyDatacenter},
 		{"rebuilt datacenter", twoDCs, 1, rebuildDatacenter},
 		{"rebuilt datacenter with ACLs and TLS", secure, 1, rebuildDatacenter},
-		{"promoted without a copy", secure, 1, promoteUnreplicated},
+		{"secondary promoted before replication", secure, 1, promoteUnreplicated},
 		{"one server restarts", threeServers, 3, restartAlone},
 		{"one server restarts with ACLs", fiveServers, 1, restartAlone},
 		{"no read before catching up", threeServers, 1, readBeforeCatchUp},
-		{"DNS bounds", twoDCs, 1, dnsStalenessLimits},
+		{"DNS staleness limits", twoDCs, 1, dnsStalenessLimits},
 		{"recover twice", fiveServers, 2, recoverTwice},
 		{"recover twice in a partition", threeServers, 2, recoverTwicePartitioned},
-		{"recover needlessly", threeServers, 2, recoverNeedlessly},
-		{"recover a laggard", threeServers, 2, recoverLaggard},
-		{"peers.json on one", threeServers, 2, peersFileOnOne},
-		{"peers.json with a laggard", fiveServers, 2, peersFileWithLaggard},
+		{"recover a healthy cluster", threeServers, 2, recoverNeedlessly},
+		{"recover a lagging server", threeServers, 2, recoverLaggard},
+		{"peers.json on one server", threeServers, 2, peersFileOnOne},
+		{"peers.json with a lagging server", fiveServers, 2, peersFileWithLaggard},
 		{"peers.json with wiped servers", threeServers, 1, peersFileWithWiped},
 		{"old servers return", threeServers, 3, reviveOldServers},
-		{"old servers have written", threeServers, 2, divergeOldServers},
-		{"old servers meet a restarted client", threeServers, 1, func(in *incident) { reviveWithWitness(in, in.dc.nodes[3:]) }},
-		{"old servers meet another datacenter", twoDCs, 1, func(in *incident) { reviveWithWitness(in, in.dcs[1].nodes) }},
-		{"a laggard restarts alone", threeServers, 1, restartLaggard},
-		{"weaker agents", secure, 6, startWeakerAgent},
-		{"all servers forget ACLs", layout{Servers: []int{3}, Encryption: "key", DownPolicy: "deny"}, 1, dropACLSettings},
-		{"weaker gossip and TLS", secure, 1, disableVerification},
+		{"old servers have diverged", threeServers, 2, divergeOldServers},
+		{"old servers contact a restarted client", threeServers, 1, func(in *incident) { reviveWithWitness(in, in.dc.nodes[3:]) }},
+		{"old servers contact another datacenter", twoDCs, 1, func(in *incident) { reviveWithWitness(in, in.dcs[1].nodes) }},
+		{"a lagging server restarts alone", threeServers, 1, restartLaggard},
+		{"agents with weaker ACL settings", secure, 6, startWeakerAgent},
+		{"all servers lose their ACL settings", layout{Servers: []int{3}, Encryption: "key", DownPolicy: "deny"}, 1, dropACLSettings},
+		{"gossip and TLS verification disabled", secure, 1, disableVerification},
 		{"initial TTL status", layout{Servers: []int{1}, Encryption: "none"}, 8, restartBeforeReport},
 	} {
 		for seed := range testdepth.Pick(1, 1, c.seeds) {

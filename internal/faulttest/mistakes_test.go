@@ -4,8 +4,9 @@ import (
 	"time"
 )
 
-// After a mistake, an agent may stop and tell the operator what to do. The invariants
-// hold all the same: a mistake may cost availability, but never correctness.
+// After an operator's mistake, an agent may exit with an error that explains what to
+// do. The invariants must still hold: a mistake may cost availability, but never
+// correctness.
 
 func (in *incident) allowExits() {
 	for _, n := range in.dc.servers {
@@ -13,7 +14,8 @@ func (in *incident) allowExits() {
 	}
 }
 
-// runWorkloads lets users work for a while before the operator notices the mistake.
+// runWorkloads runs user traffic for some time, as would happen before the operator
+// notices a mistake.
 func (in *incident) runWorkloads() {
 	for range 3 {
 		for _, fn := range []func(*user){linearizableRegister, insertOnce, lockContention} {
@@ -23,9 +25,10 @@ func (in *incident) runWorkloads() {
 	}
 }
 
-// copyDatacenter starts new servers with the configuration of the second datacenter. They
-// form a cluster of their own with the same name. Later the real servers restart, and
-// meanwhile a server of the first datacenter may restart or lose its disk.
+// copyDatacenter starts new servers with the configuration of the second datacenter,
+// which bootstrap a separate cluster with the same name. It then restarts the real
+// servers. While they are down, a server of the first datacenter restarts and may lose
+// its disk.
 func copyDatacenter(in *incident) {
 	in.user = in.in(in.dcs[1])
 	var copies []*node
@@ -50,7 +53,7 @@ func copyDatacenter(in *incident) {
 	}
 }
 
-// removeNeededServer tries to take a server away while the quorum depends on it.
+// removeNeededServer tries to remove a server that the quorum depends on.
 func removeNeededServer(in *incident) {
 	if len(in.dc.servers) != 3 {
 		return

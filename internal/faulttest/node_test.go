@@ -19,7 +19,7 @@ import (
 	"praetor/raft/wal"
 )
 
-// A node is a machine that runs an agent. Only the operator's goroutine changes it.
+// A node is a machine that runs an agent. Only the operator's goroutine modifies it.
 type node struct {
 	*cluster
 	name   string
@@ -33,18 +33,18 @@ type node struct {
 	process   atomic.Pointer[process] // nil while the agent is down
 	starts    atomic.Int64
 	wipes     atomic.Int64
-	mayExit   atomic.Bool  // a fault entitles the agent to stop by itself
-	exitError atomic.Value // the error text with which it last did so
+	mayExit   atomic.Bool  // whether a fault permits the agent to exit on its own
+	exitError atomic.Value // error text of the last such exit
 }
 
 // A process is one run of an agent.
 type process struct {
 	agent *agent.Agent
 	host  *memnet.Host
-	http  *http.Transport // the users' connections to it
+	http  *http.Transport // user connections to the agent
 
 	stopping atomic.Bool
-	ctx      context.Context // ends with the process
+	ctx      context.Context // canceled when the process exits
 	cancel   context.CancelFunc
 	done     chan struct{} // closed when the agent has released its data directory
 }
@@ -104,11 +104,12 @@ func (n *node) start() {
 	go n.supervise(p)
 }
 
-// supervise ends the process when the agent fails or has left, as the command does.
+// supervise terminates the process when the agent fails or leaves the cluster, as the
+// praetor command does.
 func (n *node) supervise(p *process) {
 	select {
 	case err := <-p.agent.Failed():
-		if !p.stopping.Load() { // a crash makes the disk fail, too
+		if !p.stopping.Load() { // ignore disk errors caused by a simulated crash
 			n.recordExit(err)
 			n.terminate(p, p.agent.Stop)
 		}
@@ -119,14 +120,14 @@ func (n *node) supervise(p *process) {
 }
 
 func (n *node) recordExit(err error) {
-	n.note("%s exits: %v", n, err)
+	n.note("%s exited: %v", n, err)
 	n.exitError.Store(err.Error())
 	if !n.mayExit.Load() {
-		n.report(violation{staysUp, fmt.Sprintf("%s exits: %v", n, err)}, nil)
+		n.report(violation{staysUp, fmt.Sprintf("%s exited: %v", n, err)}, nil)
 	}
 }
 
-// terminate ends a process by calling how, and returns when it is gone.
+// terminate stops p by calling stop, and waits until p has exited.
 func (n *node) terminate(p *process, stop func()) {
 	if p == nil {
 		return
@@ -134,7 +135,7 @@ func (n *node) terminate(p *process, stop func()) {
 	if p.stopping.CompareAndSwap(false, true) {
 		stop()
 		p.host.Kill()
-		time.AfterFunc(time.Millisecond, func() { // once its last responses have arrived
+		time.AfterFunc(time.Millisecond, func() { // let its last responses arrive first
 			p.cancel()
 			p.http.CloseIdleConnections()
 		})
@@ -150,7 +151,8 @@ func (n *node) stop() {
 	n.terminate(p, func() { p.agent.Stop() })
 }
 
-// kill ends the agent like SIGKILL: peers notice, and the page cache survives.
+// kill stops the agent like SIGKILL: peers see their connections close, and the page
+// cache survives.
 func (n *node) kill() {
 	p := n.process.Load()
 	n.terminate(p, func() {
@@ -160,7 +162,8 @@ func (n *node) kill() {
 	})
 }
 
-// powerOff ends the agent silently. rng decides which unsynced writes are lost.
+// powerOff stops the agent without notifying its peers. rng determines which unsynced
+// writes are lost.
 func (n *node) powerOff(rng *rand.Rand) {
 	p := n.process.Load()
 	n.terminate(p, func() {
@@ -170,7 +173,7 @@ func (n *node) powerOff(rng *rand.Rand) {
 	})
 }
 
-// wipe empties the disks of a stopped node, and gives it the current configuration.
+// wipe erases the disks of a stopped node and resets its configuration.
 func (n *node) wipe() {
 	n.wipes.Add(1)
 	check(os.RemoveAll(n.path("data")))

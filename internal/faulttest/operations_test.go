@@ -20,7 +20,8 @@ func sortedNames(nodes []*node) (result []any) {
 	return result
 }
 
-// inspectCluster reads what operators and dashboards read. It holds only in a calm cluster.
+// inspectCluster checks the endpoints that operators and dashboards use. Its assertions
+// apply only while the cluster is stable.
 func inspectCluster(u *user) {
 	u = u.withoutDelay()
 	start, n := time.Now(), u.pickRunning(u.dc.nodes)
@@ -41,7 +42,7 @@ func inspectCluster(u *user) {
 	u.at(n).get("agent/self").has("Config.NodeName", n.name).has("Config.Datacenter", n.dc.name).has("Config.Server", n.server)
 	u.at(n).get("agent/members").has("*.Name", sortedNames(u.dc.nodes)...)
 	if r := u.at(n).send("PUT", fmt.Sprint("agent/join/", u.app.addr), nil); r.status == 200 {
-		u.failf("%v; there is no agent at that address", r)
+		u.failf("%v; want an error because no agent runs at that address", r)
 	}
 	u.get("catalog/node/"+n.name).has("Node.Address", n.addr).has("Node.Datacenter", n.dc.name)
 	u.locally().dig(must(dns.ReverseAddr(n.addr.String())), dns.TypePTR).wantBody(fmt.Sprintf("%s.node.%s.consul.", n.name, n.dc.name))
@@ -50,7 +51,7 @@ func inspectCluster(u *user) {
 	}
 }
 
-// coordinates sorts instances by their distance from a node.
+// coordinates checks that ?near sorts instances by their distance from a node.
 func coordinates(u *user) {
 	s := u.uniqueName("near")
 	u.registerInstances(s)
@@ -97,11 +98,12 @@ func httpDetails(u *user) {
 	}
 	r.wantBody(value)
 	if n := u.pickRunning(u.nodes); usesTLS(u.layout) && u.tryHTTPS(n, &tls.Config{InsecureSkipVerify: true}) == nil {
-		u.asserting(authorized).failf("%s serves a user without a certificate", n)
+		u.asserting(authorized).failf("%s accepted a client without a certificate", n)
 	}
 }
 
-// watchMetadata waits for changes that are not in the rows that the query returns.
+// watchMetadata checks that a blocking query wakes up when node metadata changes, even
+// if the query's rows do not include that metadata.
 func watchMetadata(u *user) {
 	s := u.uniqueName("meta")
 	u.registerInstances(s)
@@ -111,7 +113,9 @@ func watchMetadata(u *user) {
 	}).has("#", 1)
 }
 
-// watchEvents waits for a second event. With ACLs, the watcher may lose its token first.
+// watchEvents checks that a blocking query returns when a second event fires. With
+// ACLs, the watcher's token may be revoked first, in which case it must not see the
+// event.
 func watchEvents(u *user) {
 	u = u.withoutDelay().at(u.pickRunning(u.dc.nodes))
 	u.abandonOnRestart(u.via)
@@ -143,7 +147,7 @@ func watchEvents(u *user) {
 	})
 }
 
-// aclObjects reads back roles, templates and links.
+// aclObjects creates roles, templated policies and links, and reads them back.
 func aclObjects(u *user) {
 	u = u.in(u.dcs[0]).locally().withoutDelay().asserting(authorized)
 	name := u.uniqueName("objects")
@@ -172,7 +176,7 @@ func aclObjects(u *user) {
 		}
 	}
 
-	// A policy change reveals a key, which ?changes must then report.
+	// If a policy change makes a key visible, ?changes must report the key.
 	u.put("kv/"+name+"/key", "")
 	u.put(fmt.Sprint("acl/policy/", policy[0]["ID"]), object{"Name": name, "Rules": rule("key_prefix:"+name+":list") + rule("key:"+name+"/key:deny")})
 	index := u.as(secret).get("kv/"+name+"?recurse&changes").has("Added.#", 0).index()
@@ -180,7 +184,8 @@ func aclObjects(u *user) {
 	u.as(secret).get(fmt.Sprint("kv/", name, "?recurse&changes&wait=1s&index=", index)).has("Added.*.Key", name+"/key")
 }
 
-// unreplicatedToken uses and deletes a token in the secondary before it can have been copied.
+// unreplicatedToken uses and deletes a token in the secondary datacenter before the
+// token can have been replicated there.
 func unreplicatedToken(u *user) {
 	primary, secondary := u.in(u.dcs[0]).locally().withoutDelay(), u.in(u.dcs[1]).locally().withoutDelay().asserting(authorized)
 	for range 2 {

@@ -10,19 +10,19 @@ import (
 	"github.com/miekg/dns"
 )
 
-// The operator is the user who sets the cluster up, injects the faults and starts the
-// other users.
+// An operator is the user who sets up the cluster, injects faults and starts the other
+// users.
 type operator struct {
 	*user
-	activeUsers sync.WaitGroup // the other users
+	activeUsers sync.WaitGroup // tracks running workloads
 	lastID      int
 	guests      []*node // agents that are not part of the cluster
 }
 
-// episodes is how many random episodes a run has, apart from one procedure.
+// episodes is the number of random episodes in a run, excluding the extra procedure.
 const episodes = 3
 
-// runPlan plays a whole run.
+// runPlan executes a complete run: setup, the episodes in plan, and the final audit.
 func (o *operator) runPlan(plan []episode) {
 	o.setUp()
 	done := make(chan struct{})
@@ -35,13 +35,13 @@ func (o *operator) runPlan(plan []episode) {
 	o.sleep(5 * time.Second)
 	close(done)
 	o.activeUsers.Wait()
-	o.note("all stories have ended; verify the %d facts that they left", len(o.postconditions))
+	o.note("all workloads have finished; verifying %d postconditions", len(o.postconditions))
 	for _, f := range o.postconditions {
 		o.audit(f)
 	}
 }
 
-// launch starts a user who plays a story.
+// launch starts a new user that runs the workload fn.
 func (o *operator) launch(fn func(*user)) {
 	var id int
 	o.locked(func() { o.lastID++; id = o.lastID })
@@ -50,8 +50,8 @@ func (o *operator) launch(fn func(*user)) {
 	o.activeUsers.Go(func() { u.runWorkload(fn) })
 }
 
-// launchWorkloads launches stories in random order until done is closed. Slow stories start
-// only at the beginning, so that they do not prolong the run.
+// launchWorkloads launches workloads in random order until done is closed. Slow
+// workloads start only in the first round, so that they do not prolong the run.
 func (o *operator) launchWorkloads(u *user, done chan struct{}) {
 	for round := 0; ; round++ {
 		for _, s := range shuffled(u.rng, workloads) {
@@ -101,14 +101,15 @@ func (o *operator) setUp() {
 	o.markStable()
 }
 
-// The rules of the agents' tokens for DNS, and for requests without a token.
+// ACL rules for the agents' DNS token and default token.
 const (
 	dnsRules = `node_prefix "" { policy = "read" } node_prefix "private-" { policy = "deny" } query_prefix "" { policy = "read" }
 		service_prefix "" { policy = "read" } service_prefix "private-" { policy = "deny" } `
 	defaultRules = `key_prefix "public-" { policy = "write" } service_prefix "public-" { policy = "write" } `
 )
 
-// createAgentToken creates the token for a purpose, or for the agent of that name.
+// createAgentToken creates an agent token with the given secret. purpose is either a
+// kind of token or a node name.
 func (o *operator) createAgentToken(purpose, secret string) {
 	u := o.in(o.dcs[0])
 	token := object{"AccessorID": accessorOf(secret), "SecretID": secret}
@@ -132,7 +133,7 @@ func (o *operator) createAgentToken(purpose, secret string) {
 // accessorOf derives a token's accessor ID from its secret.
 func accessorOf(secret string) string { return "acce5505" + secret[8:] }
 
-// runEpisode injects the faults of an episode, ends them, and waits for the cluster to recover.
+// runEpisode injects the faults of e, heals them, and waits for the cluster to recover.
 func (o *operator) runEpisode(e episode) {
 	o.markUnstable()
 	var heals []func()
@@ -176,11 +177,11 @@ func (o *operator) runEpisode(e episode) {
 	o.markStable()
 }
 
-// staleConnWindow is how long after a fault an agent may still try a connection that
-// the fault has broken.
+// staleConnWindow is how long after a fault an agent may still try to use a connection
+// that the fault broke.
 const staleConnWindow = 11 * time.Second
 
-// restartAll starts the agents that are down, with random gaps.
+// restartAll starts all stopped agents, with random delays between them.
 func (o *operator) restartAll() {
 	for _, n := range shuffled(o.rng, o.nodes) {
 		if !n.isRunning() {
@@ -190,7 +191,8 @@ func (o *operator) restartAll() {
 	}
 }
 
-// restart starts an agent. Its users are back at once.
+// restart starts an agent and immediately launches workloads that read from the
+// cluster.
 func (o *operator) restart(n *node) {
 	o.note("start %s", n)
 	n.start()
@@ -206,12 +208,12 @@ func (o *operator) markStable() {
 	}
 }
 
-// recoveryTimeout bounds how long a cluster takes to become healthy. The slowest part is
-// gossip, which tries to reconnect to a failed member about every 30 s.
+// recoveryTimeout is the longest a cluster may take to become healthy. The slowest step
+// is gossip, which tries to reconnect to a failed member about every 30 s.
 const recoveryTimeout = 3 * time.Minute
 
-// awaitHealth waits until every server votes, every agent sees all others alive, and
-// every agent can reach every datacenter and check tokens.
+// awaitHealth waits until every server is a voter, every agent sees all others as
+// alive, and every agent can reach every datacenter and resolve tokens.
 func (o *operator) awaitHealth() {
 	u := o.asserting(recovers)
 	deadline := time.Now().Add(recoveryTimeout)
@@ -252,8 +254,8 @@ func repeat(word string, n int) string { return strings.TrimSpace(strings.Repeat
 type incident struct {
 	*user
 	operator  *operator
-	leader    *node // when the fault began; a random server if there was none
-	onlyFault bool  // the cluster was healthy, and no other fault will overlap this one
+	leader    *node // leader when the fault began, or a random server if there was none
+	onlyFault bool  // the cluster was healthy, and no other fault overlaps this one
 	heals     []func()
 }
 
@@ -266,20 +268,21 @@ func (in *incident) findLeader() *node {
 	return pick(in.rng, in.dc.servers...)
 }
 
-// pickVictim returns the leader half of the time, and otherwise one of the candidates.
+// pickVictim returns the leader half of the time, and a random candidate otherwise.
 func (in *incident) pickVictim(candidates []*node) *node {
 	return pick(in.rng, in.leader, pick(in.rng, candidates...))
 }
 
-// The time within which requests succeed again when one server fails. Agents give a
-// silent follower more time than a replaced leader, because it may only be paused.
+// Time limits for requests to succeed again after one server fails. Agents wait longer
+// for an unresponsive follower than for a replaced leader, because the follower may
+// only be paused.
 const (
 	leaderFailover = 2 * time.Second
 	otherFailover  = 6 * time.Second
 )
 
-// expectAvailable checks that a fault which affects only the given node does not keep the
-// other agents from using the datacenter.
+// expectAvailable checks that the other agents can still use the datacenter during a
+// fault that affects only the given node.
 func (in *incident) expectAvailable(affected *node) {
 	if !in.onlyFault || affected.server && len(in.dc.servers) < 3 {
 		return

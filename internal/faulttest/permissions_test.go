@@ -7,12 +7,13 @@ import (
 	"time"
 )
 
-// createPolicy creates a policy, and returns the list of links to it.
+// createPolicy creates a policy and returns a list of links that contains only that
+// policy.
 func (u *user) createPolicy(name, rules string) []object {
 	return []object{{"ID": u.put("acl/policy", object{"Name": name, "Rules": rules}).field("ID")}}
 }
 
-// createToken creates a token with the given rules, and returns its secret.
+// createToken creates a token with the given rules and returns its secret.
 func (u *user) createToken(rules string) string {
 	secret := u.random.UUID()
 	u.put("acl/token", object{"SecretID": secret, "AccessorID": accessorOf(secret), "Policies": u.createPolicy(secret, rules)})
@@ -20,22 +21,24 @@ func (u *user) createToken(rules string) string {
 	return secret
 }
 
-// awaitReplication gives a secondary datacenter the time to copy a new token and its policies.
+// awaitReplication gives a secondary datacenter time to replicate a new token and its
+// policies.
 func (u *user) awaitReplication() {
 	if u.dc != u.dcs[0] {
 		u.sleep(2 * time.Second)
 	}
 }
 
-// An operation is a request with the permissions that it needs, from manual/access.md.
-// In its texts, NAME stands for the story's key, service, external node, query and
-// event; AGENT for the node of the agent that is asked; SESSION, QUERY and TOKEN for IDs;
-// and SECRET for that token's secret. The external node has TOKEN as its ID, too.
+// An operation is a request and the permissions that it requires, according to
+// manual/access.md. Its strings contain placeholders: NAME for the workload's key,
+// service, external node, query and event; AGENT for the node that receives the
+// request; SESSION, QUERY and TOKEN for IDs; and SECRET for that token's secret. TOKEN
+// is also the ID of the external node.
 type operation struct {
 	needs       string // such as "key:NAME:read operator::write"
-	alternative string // a permission that would do instead
+	alternative string // another permission that also suffices
 	request     string // method, path and body
-	wantText    string // a read succeeds without its permissions too, but then lacks this text
+	wantText    string // for filtered reads: text that appears only with the permissions
 }
 
 var operations = []operation{
@@ -126,7 +129,8 @@ var operations = []operation{
 	{needs: "acl::write", request: "GET snapshot"},
 }
 
-// disruptiveOperations are operations that would disturb the run, so only their rejection is tried.
+// disruptiveOperations would disturb the run if they succeeded, so only their rejection
+// is tested.
 var disruptiveOperations = []operation{
 	{needs: "agent:AGENT:write", request: "PUT agent/leave"},
 	{needs: "agent:AGENT:write", request: "PUT agent/reload"},
@@ -142,8 +146,8 @@ var disruptiveOperations = []operation{
 	{needs: "acl::write", request: "DELETE acl/token/TOKEN"},
 }
 
-// permissions tries an operation with a token that has everything except one permission
-// that it needs, and then with a token that has only those that it needs.
+// permissions tries operations first with a token that has everything except one
+// required permission, and then with a token that has only the required permissions.
 func permissions(u *user) {
 	u = u.withoutDelay().pinToAgent().asserting(authorized)
 	name, secret := u.uniqueName("guarded"), u.random.UUID()
@@ -167,10 +171,10 @@ func permissions(u *user) {
 			rules += rule(need)
 		}
 		if r := u.as(u.createToken(rules)).sendOperation(op, expand).ok(); !strings.Contains(r.body, expand(op.wantText)) {
-			u.failf("%v; with %s, want %q in it", r, rules, expand(op.wantText))
+			u.failf("%v; with rules %s, want the body to contain %q", r, rules, expand(op.wantText))
 		}
 		if !strings.HasPrefix(op.request, "GET") {
-			break // it may have changed what the others need
+			break // a write may have changed state that the other operations need
 		}
 	}
 }
@@ -180,7 +184,7 @@ func (u *user) sendOperation(op operation, expand func(string) string) *response
 	return u.do(parts[0], parts[1], parts[2])
 }
 
-// expectDenied checks that an operation is denied if one of its permissions is missing.
+// expectDenied checks that op is denied if one of its required permissions is missing.
 func (u *user) expectDenied(op operation, expand func(string) string) {
 	var rules string
 	missing := strings.Fields(expand(pick(u.rng, strings.Fields(op.needs)...) + " " + op.alternative))
@@ -200,7 +204,7 @@ func (u *user) expectDenied(op operation, expand func(string) string) {
 	}
 }
 
-// rule returns the rule for a permission such as "key:a:read".
+// rule returns the ACL rule for a permission such as "key:a:read".
 func rule(permission string) string {
 	parts := strings.Split(permission, ":")
 	if slices.Contains([]string{"operator", "keyring", "acl"}, parts[0]) {

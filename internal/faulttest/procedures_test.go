@@ -12,17 +12,18 @@ import (
 	"praetor/internal/agent"
 )
 
-// syncTimeout bounds how long a change on an agent takes to reach the catalog.
+// syncTimeout is the longest a change on an agent may take to reach the catalog.
 const syncTimeout = 20 * time.Second
 
-// retry repeats f until its assertions hold. A procedure disturbs the cluster, but it
-// must make progress.
+// retry calls f until its assertions hold, for at most syncTimeout. A procedure may
+// disrupt the cluster briefly, but it must make progress.
 func (in *incident) retry(f func()) { in.within(syncTimeout, f) }
 
-// toleratesFailure reports whether the datacenter survives the loss of a server.
+// toleratesFailure reports whether the datacenter can survive the loss of a server.
 func (in *incident) toleratesFailure() bool { return len(in.dc.servers) >= 3 }
 
-// pickExpendable returns a node whose data the datacenter can do without.
+// pickExpendable returns a node that can lose its data without data loss for the
+// datacenter.
 func (in *incident) pickExpendable() *node {
 	if !in.toleratesFailure() {
 		return pick(in.rng, without(in.dc.nodes, in.dc.servers...)...)
@@ -41,7 +42,7 @@ func replaceDisk(in *incident) {
 	in.expectAvailable(n)
 	n.wipe()
 	keepID := in.rng.IntN(2) == 0
-	in.note("  wipe %s; it keeps its node ID: %t", n, keepID)
+	in.note("  wipe %s; keep its node ID: %t", n, keepID)
 	if keepID {
 		n.config["node_id"] = id
 	}
@@ -51,7 +52,7 @@ func replaceDisk(in *incident) {
 func leaveAndRejoin(in *incident) {
 	n := in.pickExpendable()
 	in.note("  %s leaves", n)
-	n.wipes.Add(1) // its services leave the catalog, which stories do not expect
+	n.wipes.Add(1) // leaving deregisters its services, which workloads do not expect
 	in.at(n).put("agent/leave", nil)
 	n.stop()
 	remaining := in.at(in.pickRunning(in.dc.nodes))
@@ -72,7 +73,8 @@ func transferLeadership(in *incident) {
 	in.retry(func() { in.get("status/leader").wantBody(fmt.Sprintf(`"%v:8300"`, target.addr)) })
 }
 
-// nodeMaintenance checks that maintenance mode hides a node's services, and survives a restart.
+// nodeMaintenance checks that maintenance mode hides a node's services and persists
+// across a restart.
 func nodeMaintenance(in *incident) {
 	n, service := in.pickRunning(in.dc.nodes), "maintained-"+in.random.UUID()
 	u := in.at(n)
@@ -99,7 +101,8 @@ func (in *incident) reload(n *node) {
 	in.retry(func() { in.at(n).put("agent/reload", nil) })
 }
 
-// reloadConfiguration adds, changes and removes a service in an agent's file.
+// reloadConfiguration adds, changes and removes a service in an agent's configuration
+// file.
 func reloadConfiguration(in *incident) {
 	n, service := in.pickRunning(in.dc.nodes), "file-"+in.random.UUID()
 	in.note("  %s", n)
@@ -114,7 +117,7 @@ func reloadConfiguration(in *incident) {
 	}
 	n.writeFile([]byte("{broken"), "agent.json")
 	if r := in.at(n).send("PUT", "agent/reload", nil); r.status == 200 {
-		in.failf("%v; want an error for a broken file", r)
+		in.failf("%v; want an error for an invalid configuration file", r)
 	}
 	in.at(n).get("agent/service/"+service).has("Port", 2)
 	delete(n.config, "service")
@@ -129,7 +132,7 @@ func restoreBackup(in *incident) {
 	in.put(key, "old")
 	in.put(key+"-leader", "former holder")
 	in.allowRollback(func() {
-		in.sleep(time.Second) // for writes in flight
+		in.sleep(time.Second) // let in-flight writes finish
 		backup := in.get("snapshot" + pick(in.rng, "", "?stale")).ok().body
 		in.put(key, "new")
 		in.put(key+"/added", "")
@@ -167,12 +170,12 @@ func restoreBackup(in *incident) {
 		if r := <-watchResult; r != nil && (r.definite().wantBody("old").index() <= index || r.received.After(restored.Add(5*time.Second))) {
 			in.failf("%v; want a prompt response with an index above %d", r, index)
 		}
-		in.sleep(2 * time.Second) // for the other datacenter to copy the tokens
+		in.sleep(2 * time.Second) // wait for the other datacenter to replicate the tokens
 	})
 }
 
-// loseQuorum cuts the power of all servers, and returns them in random order. All of them
-// have the writes that count, so the choice of a survivor does not matter.
+// loseQuorum powers off all servers and returns them in random order. Each has all
+// writes that the test verifies, so any of them can be the survivor.
 func (in *incident) loseQuorum() []*node {
 	in.allowRollback(func() {
 		in.sleep(time.Second)
@@ -181,7 +184,7 @@ func (in *incident) loseQuorum() []*node {
 	return shuffled(in.rng, in.dc.servers)
 }
 
-// recoverAlone does what 'praetor operator raft recover' does.
+// recoverAlone runs the equivalent of 'praetor operator raft recover' on n.
 func (in *incident) recoverAlone(n *node) {
 	in.note("  run 'operator raft recover' on %s", n)
 	r, err := agent.OpenRecovery(n.path("data"), n.logDisk())
@@ -209,7 +212,8 @@ func (in *incident) awaitLeader(n *node) {
 	u.within(recoveryTimeout, func() { u.put("kv/ready", in.now().String()) })
 }
 
-// replace wipes stopped servers, which then join as new ones.
+// replace stops and wipes servers, so that they join as new servers when they next
+// start.
 func (in *incident) replace(servers ...*node) {
 	in.note("  wipe %v", servers)
 	for _, n := range servers {
@@ -219,7 +223,8 @@ func (in *incident) replace(servers ...*node) {
 	}
 }
 
-// recoverQuorum follows the manual: the survivors form the cluster, and new servers join.
+// recoverQuorum follows the manual's procedure: the surviving servers form the cluster,
+// and new servers join it.
 func recoverQuorum(in *incident) {
 	if !in.toleratesFailure() {
 		return

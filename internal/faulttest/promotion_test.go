@@ -2,7 +2,8 @@ package faulttest
 
 import "time"
 
-// promoteUnreplicated makes a secondary that has never replicated its own primary.
+// promoteUnreplicated promotes a secondary datacenter to primary before it has
+// replicated any ACL data.
 func promoteUnreplicated(in *incident) {
 	in.user = in.in(in.dcs[1])
 	n := in.dc.servers[0]

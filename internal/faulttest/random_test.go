@@ -20,16 +20,16 @@ import (
 )
 
 var (
-	fromFlag  = flag.Uint64("from", 1, "the first seed")
-	seedsFlag = flag.Uint64("seeds", 0, "how many seeds to run; 0 lets the test depth decide")
+	fromFlag  = flag.Uint64("from", 1, "first seed to run")
+	seedsFlag = flag.Uint64("seeds", 0, "number of seeds to run; 0 lets the test depth decide")
 	logsFlag  = flag.Bool("logs", false, "print the agents' logs")
-	faultFlag = flag.String("fault", "", "inject only the faults whose names contain this text")
+	faultFlag = flag.String("fault", "", "inject only the faults whose names contain this string")
 )
 
 func TestMain(m *testing.M) {
-	// With one thread, a seed usually repeats its run. The flag -cpu overrides this.
+	// With one thread, a seed usually reproduces its run. The -cpu flag overrides this.
 	runtime.GOMAXPROCS(1)
-	os.Setenv("GOGC", "400") // keeps agents from tuning the collector for one agent
+	os.Setenv("GOGC", "400") // stops each agent from tuning the garbage collector for itself
 	debug.SetGCPercent(400)
 	os.Setenv("GODEBUG", os.Getenv("GODEBUG")+",tracebacklabels=1")
 	os.Exit(m.Run())
@@ -58,15 +58,15 @@ func TestRandomFaults(t *testing.T) {
 	}
 }
 
-// planMatching returns a plan with one of the faults whose names contain the text.
+// planMatching returns a plan with a single fault whose name contains substr.
 func planMatching(t *testing.T, rng *rand.Rand, l layout, substr string) []episode {
 	matches := slices.DeleteFunc(slices.Concat(outages, procedures, mistakes), func(f fault) bool { return !strings.Contains(f.name, substr) })
 	if len(matches) == 0 {
-		t.Fatalf("no fault has %q in its name; see faults_test.go", substr)
+		t.Fatalf("no fault name contains %q; see faults_test.go", substr)
 	}
 	f := pick(rng, matches...)
 	if f.requires != nil && !f.requires(l) {
-		t.Skipf("this seed's cluster is not suitable for %q", f.name)
+		t.Skipf("fault %q does not apply to this seed's layout", f.name)
 	}
 	return []episode{{[]fault{f}, between(rng, 0, 20*time.Second)}}
 }
@@ -74,7 +74,7 @@ func planMatching(t *testing.T, rng *rand.Rand, l layout, substr string) []episo
 // sleep waits in virtual time.
 func sleep(d time.Duration) { time.Sleep(d) }
 
-// simulate creates a cluster in a synctest bubble, and lets an operator act on it.
+// simulate creates a cluster in a synctest bubble and calls act with its operator.
 func simulate(t *testing.T, seed uint64, l layout, act func(*operator)) *run {
 	r := &run{layout: l, seed: seed, dir: scratchDir()}
 	defer os.RemoveAll(r.dir)
@@ -84,10 +84,10 @@ func simulate(t *testing.T, seed uint64, l layout, act func(*operator)) *run {
 	// Virtual time does not advance while a goroutine spins or waits for a sync.Mutex.
 	watchdog := time.AfterFunc(3*time.Minute, func() {
 		debug.SetTraceback("all")
-		panic(fmt.Sprintf("seed %d hangs; look for a goroutine that waits for a sync.Mutex", seed))
+		panic(fmt.Sprintf("seed %d hangs; look for a goroutine blocked on a sync.Mutex", seed))
 	})
 	defer watchdog.Stop()
-	// The label makes the traceback of a panic in an agent name the seed.
+	// The label adds the seed to the traceback if an agent panics.
 	pprof.Do(t.Context(), pprof.Labels("seed", fmt.Sprint(seed)), func(context.Context) {
 		synctest.Test(t, func(*testing.T) {
 			r.startTime = time.Now()
@@ -99,7 +99,7 @@ func simulate(t *testing.T, seed uint64, l layout, act func(*operator)) *run {
 				if v, finished := attempt(func() { act(o) }); v != nil {
 					panic(*v)
 				} else if !finished {
-					o.asserting(available).failf("a request of the operator failed, although no fault explains that")
+					o.asserting(available).failf("an operator request failed, and no fault explains the failure")
 				}
 			})
 		})
@@ -107,7 +107,8 @@ func simulate(t *testing.T, seed uint64, l layout, act func(*operator)) *run {
 	return r
 }
 
-// tearDown stops everything. If an agent leaks a goroutine, synctest panics afterwards.
+// tearDown stops all agents and users. If an agent leaks a goroutine, synctest panics
+// afterward.
 func (o *operator) tearDown() {
 	o.abort()
 	for _, n := range slices.Concat(o.nodes, o.guests) {
@@ -116,5 +117,5 @@ func (o *operator) tearDown() {
 	o.activeUsers.Wait()
 	o.app.stop()
 	o.users.Kill()
-	sleep(time.Minute) // for timeouts
+	sleep(time.Minute) // let pending timeouts expire
 }

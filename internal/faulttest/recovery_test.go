@@ -11,10 +11,11 @@ import (
 	"praetor/internal/agent"
 )
 
-// These are the usual mistakes in a recovery. Where the servers can reach each other,
-// none may cost a write or stop a server.
+// This file covers common mistakes during a quorum recovery. As long as the servers can
+// reach each other, no mistake may lose a write or stop a server.
 
-// recoverTwice runs the recovery on each survivor, as one would with peers.json.
+// recoverTwice runs the recovery command on each survivor, as an operator used to
+// peers.json might.
 func recoverTwice(in *incident) {
 	if !in.toleratesFailure() {
 		return
@@ -32,7 +33,7 @@ func recoverTwice(in *incident) {
 	in.replace(servers[2:]...)
 }
 
-// expectOneHistory checks that each server sees what was written through the others.
+// expectOneHistory checks that each server sees the writes made through the others.
 func (in *incident) expectOneHistory(servers ...*node) {
 	for _, writer := range servers {
 		in.awaitLeader(writer)
@@ -45,12 +46,14 @@ func (in *incident) expectOneHistory(servers ...*node) {
 	}
 }
 
-// peersFileOnOne tries to help a server that was down by listing all servers for it.
+// peersFileOnOne gives a crashed server an unnecessary peers.json that lists all
+// servers.
 func peersFileOnOne(in *incident) {
 	in.applyNeedlessRepair(func(n *node) { in.writePeersFile(n, in.dc.servers) })
 }
 
-// recoverNeedlessly runs the recovery on a server whose peers still have a leader.
+// recoverNeedlessly runs the recovery command on a server whose peers still have a
+// leader.
 func recoverNeedlessly(in *incident) { in.applyNeedlessRepair(in.recoverAlone) }
 
 func (in *incident) applyNeedlessRepair(repair func(*node)) {
@@ -76,8 +79,8 @@ func (in *incident) expectFile(n *node, name string) {
 	})
 }
 
-// loseQuorumWithLaggard cuts the power of all servers. The first of the result has
-// missed the given number of writes to the returned key.
+// loseQuorumWithLaggard powers off all servers. The first server that it returns has
+// missed the given number of writes to key.
 func (in *incident) loseQuorumWithLaggard(writes int) (servers []*node, key string) {
 	laggard, key := in.pickVictim(in.dc.servers), "kv/late-"+in.random.UUID()
 	in.crash(laggard)
@@ -87,7 +90,8 @@ func (in *incident) loseQuorumWithLaggard(writes int) (servers []*node, key stri
 	return append([]*node{laggard}, without(in.loseQuorum(), laggard)...), key
 }
 
-// recoverLaggard chooses the wrong one of two survivors, and then the right one.
+// recoverLaggard first recovers the survivor with the older log, and then the one with
+// the newer log.
 func recoverLaggard(in *incident) {
 	if !in.toleratesFailure() {
 		return
@@ -97,9 +101,9 @@ func recoverLaggard(in *incident) {
 	servers[1].start()
 	servers[0].start()
 	in.sleep(20 * time.Second)
-	if len(servers) > 3 { // of three servers, these two are a majority
+	if len(servers) > 3 { // in a three-server cluster, these two would be a majority
 		if r := in.at(servers[0]).send("GET", "status/leader", nil); r.body != `""`+"\n" && r.body != `""` {
-			in.asserting(durable).failf("%v; want no leader, since %s has a newer log", r, servers[1])
+			in.asserting(durable).failf("%v; want no leader because %s has a newer log", r, servers[1])
 		}
 		servers[1].stop()
 		in.sleep(30 * time.Second)
@@ -111,7 +115,8 @@ func recoverLaggard(in *incident) {
 	in.replace(servers[2:]...)
 }
 
-// peersFileWithLaggard follows Consul's procedure. One survivor needs a snapshot.
+// peersFileWithLaggard follows Consul's peers.json procedure. One survivor lags so far
+// behind that it needs a snapshot.
 func peersFileWithLaggard(in *incident) {
 	servers, key := in.loseQuorumWithLaggard(2000)
 	for _, n := range servers[:2] {
@@ -125,7 +130,8 @@ func peersFileWithLaggard(in *incident) {
 	in.expectFile(servers[1], "peers.json.applied")
 }
 
-// peersFileWithWiped lists all servers although two of them have lost their logs.
+// peersFileWithWiped writes a peers.json that lists all servers, although two of them
+// have lost their logs.
 func peersFileWithWiped(in *incident) {
 	servers := in.loseQuorum()
 	in.writePeersFile(servers[0], servers)
@@ -137,8 +143,8 @@ func peersFileWithWiped(in *incident) {
 	in.operator.awaitHealth()
 }
 
-// reviveOldServers gives the servers that were thought lost their power back. For a
-// while they reach the client agents, but not the recovered server.
+// reviveOldServers restarts the servers that were presumed lost in a recovery. At first
+// they can reach the client agents, but not the recovered server.
 func reviveOldServers(in *incident) {
 	if !in.toleratesFailure() {
 		return
@@ -156,12 +162,12 @@ func reviveOldServers(in *incident) {
 	in.sleep(pick(in.rng, 0, 3*time.Second, 10*time.Second))
 	heal()
 	in.runWorkloads()
-	in.sleep(45 * time.Second) // for gossip to reconnect; then each has rejoined or stopped
+	in.sleep(45 * time.Second) // let gossip reconnect, so that each old server rejoins or exits
 	in.replace(without(servers, running(servers)...)...)
 }
 
-// divergeOldServers lets the old servers accept writes before they meet anybody
-// else. Nothing can prevent that, but the writes must not be lost silently.
+// divergeOldServers lets the old servers accept writes while they are partitioned from
+// all other nodes. That cannot be prevented, but the writes must not be lost silently.
 func divergeOldServers(in *incident) {
 	servers := in.loseQuorum()
 	in.recoverAlone(servers[0])
@@ -174,7 +180,8 @@ func divergeOldServers(in *incident) {
 	in.expectDivergence(servers[0], servers[1:], heal)
 }
 
-// recoverTwicePartitioned recovers two servers that cannot reach each other. The later one wins.
+// recoverTwicePartitioned recovers two servers that cannot reach each other. The later
+// recovery wins.
 func recoverTwicePartitioned(in *incident) {
 	servers := in.loseQuorum()
 	heal := in.partition(servers[1:2], without(in.nodes, servers[1]), 0)
@@ -186,8 +193,9 @@ func recoverTwicePartitioned(in *incident) {
 	in.expectDivergence(servers[0], servers[1:2], heal)
 }
 
-// expectDivergence writes to both sides of a partition and heals it. The losers must
-// stop, also after a restart in isolation, and keep their write.
+// expectDivergence writes to both sides of a partition and then heals it. The losing
+// servers must exit, retain their writes on disk, and reject requests even if they
+// restart in isolation.
 func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) {
 	in.allowExits()
 	in.awaitLeader(losers[0])
@@ -200,7 +208,7 @@ func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) 
 	for _, n := range losers {
 		u.within(recoveryTimeout, func() {
 			if text, _ := n.exitError.Load().(string); n.isRunning() || !strings.Contains(text, "remove the directory "+n.path("data", "raft")) {
-				u.failf("%s runs, or has stopped without advice: %q", n, text)
+				u.failf("%s is still running, or exited without recovery instructions: %q", n, text)
 			}
 		})
 		r := must(agent.OpenRecovery(n.path("data"), n.logDisk()))
@@ -218,7 +226,7 @@ func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) 
 	in.sleep(5 * time.Second)
 	for _, mode := range []string{"stale", "consistent"} {
 		if r := u.at(losers[0]).send("GET", "kv/side?raw&"+mode, nil); !r.failed() {
-			u.failf("%v; want an error from a server that has missed a recovery", r)
+			u.failf("%v; want an error from a server that missed a recovery", r)
 		}
 	}
 	heal()
@@ -230,8 +238,9 @@ func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) 
 	}
 }
 
-// reviveWithWitness starts the old servers while the recovered one is down. Only the
-// witnesses know of the recovery, from their disks. A second recovery then prevails.
+// reviveWithWitness starts the old servers while the recovered server is down. Only the
+// witnesses know about the recovery, which they have recorded on disk. A second
+// recovery then supersedes the first.
 func reviveWithWitness(in *incident, witnesses []*node) {
 	in.allowExits()
 	servers := in.loseQuorum()
@@ -246,7 +255,7 @@ func reviveWithWitness(in *incident, witnesses []*node) {
 	u := in.asserting(oneHolder)
 	for _, n := range []*node{servers[1], witnesses[0], servers[2]} {
 		if r := u.at(n).copyWith(func(v *user) { v.dc = in.dc }).send("PUT", "kv/lock", "old"); !r.failed() {
-			u.failf("%v; want an error from servers that have missed a recovery", r)
+			u.failf("%v; want an error from servers that missed a recovery", r)
 		}
 	}
 	servers[1].stop()
@@ -258,7 +267,7 @@ func reviveWithWitness(in *incident, witnesses []*node) {
 	u = u.asserting(durable)
 	u.within(recoveryTimeout, func() {
 		if servers[0].isRunning() {
-			u.failf("%s still runs with the history of the first recovery", servers[0])
+			u.failf("%s is still running with the history of the first recovery", servers[0])
 		}
 	})
 	for _, n := range slices.Concat(witnesses, servers[1:]) {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// remoteSession checks that a session in another datacenter is not bound to the server
-// that responds there.
+// remoteSession checks that a session created in another datacenter is not bound to the
+// server that handles the request there.
 func remoteSession(u *user, remote *datacenter) {
 	dc := "?dc=" + remote.name
 	u.do("PUT", "session/create"+dc, nil).wantStatus(400)
@@ -14,15 +14,15 @@ func remoteSession(u *user, remote *datacenter) {
 	start := time.Now()
 	id := u.put("session/create"+dc, object{"TTL": "10m", "LockDelay": "3s"}).field("ID")
 	r := u.get("session/info/"+id+dc).has("0.NodeChecks.#", 0).has("0.LockDelay", "3000000000")
-	if u.stableFrom(start) { // a leader that has just started may not know the others' versions yet
+	if u.stableFrom(start) { // a newly started leader may not know its peers' versions yet
 		r.has("0.Node", "")
 	}
 	u.put("session/renew/"+id+dc, nil)
 	u.put("session/destroy/"+id+dc, nil)
 }
 
-// expectKeyUseRejected checks that an installed key is not used anywhere while the
-// other datacenter cannot follow.
+// expectKeyUseRejected checks that no agent switches to the installed key next while
+// the other datacenter is unable to switch.
 func (in *incident) expectKeyUseRejected(old, next string) {
 	other := in.otherDC()
 	expectRejected := func(u *user, heal func()) {
@@ -44,6 +44,7 @@ func (in *incident) expectKeyUseRejected(old, next string) {
 		in.retry(func() { in.as(secret).get("operator/keyring").ok() })
 		expectRejected(in.as(secret), func() {})
 	}
-	// The WAN pool does not notice a client agent of the other datacenter.
+	// An unreachable client agent in the other datacenter is not visible in the WAN
+	// pool.
 	expectRejected(in.user, in.partition(without(other.nodes, other.servers...), other.servers, 8301))
 }

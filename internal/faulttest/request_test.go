@@ -17,7 +17,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// requestTimeout is how long a user waits for a response. Servers give up earlier.
+// requestTimeout is how long a user waits for a response. It exceeds the servers' own
+// timeouts.
 const requestTimeout = 40 * time.Second
 
 // A response is the outcome of an HTTP request or a DNS query.
@@ -27,7 +28,7 @@ type response struct {
 	node           *node
 	sent, received time.Time
 
-	status int // 0 if no response arrived; then body is the error
+	status int // 0 if no response arrived, in which case body holds the error
 	header http.Header
 	body   string
 }
@@ -36,8 +37,8 @@ func (r *response) String() string {
 	return fmt.Sprintf("%s at %s -> %d %.200q after %v", r.request, r.node, r.status, r.body, r.received.Sub(r.sent).Round(time.Millisecond))
 }
 
-// agentFor returns the agent for the next request. Some requests for the servers go
-// through another datacenter.
+// agentFor returns the agent for the next request. Unless local is set, it sometimes
+// picks an agent in another datacenter.
 func (u *user) agentFor(local bool) *node {
 	switch {
 	case u.via != nil:
@@ -48,7 +49,7 @@ func (u *user) agentFor(local bool) *node {
 	return u.pickRunning(u.dc.nodes)
 }
 
-// exchange lets do talk to the agent of n, and records the outcome.
+// exchange calls do to send a request to the agent on n, and records the outcome.
 func (u *user) exchange(n *node, request string, do func(context.Context, *process, *response) error) *response {
 	r := &response{user: u, request: request, node: n, sent: time.Now(), body: "the agent is down"}
 	if p := n.process.Load(); p != nil {
@@ -68,7 +69,8 @@ var (
 	consistencyMode = regexp.MustCompile(`[?&](stale|max_stale|consistent|leader)`)
 )
 
-// send makes one HTTP request below /v1/. A body that is not a string is sent as JSON.
+// send sends one HTTP request to a path under /v1/. A body that is not a string is
+// encoded as JSON.
 func (u *user) send(method, path string, body any) *response {
 	u.sleep(between(u.rng, 0, u.maxDelay))
 	n := u.agentFor(strings.HasPrefix(path, "agent/") || strings.HasPrefix(path, "event/"))
@@ -116,8 +118,9 @@ func withQuery(path, param string) string {
 	return path + "?" + param
 }
 
-// sendDNS makes one DNS query. A name without a final dot is in the user's datacenter.
-// The status is 200, 404 for NXDOMAIN, or 500; the body has the records' data, sorted.
+// sendDNS sends one DNS query. A name without a trailing dot is resolved in the user's
+// datacenter. The response's status is 200, 404 for NXDOMAIN, or 500, and its body
+// holds the sorted record data.
 func (u *user) sendDNS(name string, qtype uint16) *response {
 	u.sleep(between(u.rng, 0, u.maxDelay))
 	n, transport := u.agentFor(dns.IsFqdn(name)), pick(u.rng, "udp", "udp", "tcp")
@@ -157,7 +160,8 @@ func (r *response) failed() bool {
 	return r.status == 0 || r.status == 500 || tokenUnverifiable
 }
 
-// definite returns r unless it failed. A failure is a violation in a calm cluster.
+// definite returns r if the request did not fail. A failure is a violation if the
+// cluster is stable, and abandons the workload otherwise.
 func (r *response) definite() *response {
 	if !r.failed() {
 		return r
@@ -168,7 +172,8 @@ func (r *response) definite() *response {
 	panic(abandoned{})
 }
 
-// retryRead repeats a read that a fault has made fail, until it has a definite response.
+// retryRead repeats a read that fails during a fault, up to five attempts, and returns
+// a definite response.
 func (u *user) retryRead(read func() *response) *response {
 	for try := 1; ; try++ {
 		if r := read(); !r.failed() || r.stableFrom(r.sent) || try == 5 {
@@ -193,13 +198,13 @@ func (u *user) do(method, path string, body any) *response {
 func (u *user) put(path string, body any) *response { return u.do("PUT", path, body).ok() }
 func (u *user) delete(path string) *response        { return u.do("DELETE", path, nil).ok() }
 
-// wantStatus asserts the status.
+// wantStatus asserts that the response has the given status code.
 func (r *response) wantStatus(want int) *response {
 	if r.status == want {
 		return r
 	}
 	if r.status == 403 && !r.stableFrom(r.sent) && (r.secret != r.root || r.node.dc != r.dcs[0] || r.dc != r.dcs[0]) {
-		panic(abandoned{}) // an agent that is cut off may not know the token or its policy yet
+		panic(abandoned{}) // a partitioned agent may not have the token or its policy yet
 	}
 	r.failf("%v; want status %d", r, want)
 	return nil
@@ -207,7 +212,7 @@ func (r *response) wantStatus(want int) *response {
 
 func (r *response) ok() *response { return r.wantStatus(200) }
 
-// wantBody asserts the body of a successful response.
+// wantBody asserts that the request succeeded with the given body.
 func (r *response) wantBody(want string) *response {
 	if strings.TrimSpace(r.ok().body) != want {
 		r.failf("%v; want %.300q", r, want)
@@ -223,9 +228,9 @@ func (r *response) has(path string, want ...any) *response {
 	return r
 }
 
-// field returns the values at a path of the JSON body, separated by spaces. A path is a
-// dot-separated list of keys and array indexes; "*" stands for all elements, "#" for
-// their number and "@" for the keys of an object.
+// field returns the values at a path in the JSON body, separated by spaces. A path is a
+// dot-separated list of keys and array indexes, where "*" selects all elements, "#" the
+// number of elements, and "@" the keys of an object.
 func (r *response) field(path string) string {
 	if r.status != 409 { // a transaction that was rolled back has a body, too
 		r.ok()
@@ -293,8 +298,9 @@ func (r *response) hasHeader(name, want string) *response {
 	return r
 }
 
-// watch makes a change while a blocking query waits for it, and returns the new state.
-// In a calm cluster, the query must return promptly after the change, and not before.
+// watch calls change while a blocking query on path is waiting, and returns the new
+// state. In a stable cluster, the query must return promptly after the change, and not
+// before.
 func (u *user) watch(path string, change func()) *response {
 	modes := []string{"leader", "stale", "consistent"}
 	if strings.HasPrefix(path, "health/") || strings.HasPrefix(path, "catalog/") {
@@ -318,7 +324,7 @@ func (u *user) watch(path string, change func()) *response {
 	case !u.stableFrom(before.sent):
 		return u.get(path)
 	case r.definite().received.Before(changeStart):
-		u.failf("%v; it returned before anything had changed", r)
+		u.failf("%v; the blocking query returned before the change", r)
 	case r.index() <= before.index() || r.received.After(changeEnd.Add(2*time.Second)):
 		u.failf("%v with index %d; want a prompt response with an index above %d", r, r.index(), before.index())
 	}

@@ -14,12 +14,12 @@ import (
 	"praetor/api/apitest"
 )
 
-// restartAlone starts one server after a power failure. It may reject stale reads,
-// but it must not deny a write that it has acknowledged.
+// restartAlone starts a single server after a power failure. The server may reject
+// stale reads, but it must not report an acknowledged write as absent.
 func restartAlone(in *incident) {
 	key, n := "kv/last-"+in.random.UUID(), in.leader
 	in.retry(func() { in.at(n).put(key, "last-write") })
-	in.at(n).get(key) // n has applied it
+	in.at(n).get(key) // ensures that n has applied the write
 	in.sleep(pick(in.rng, time.Millisecond, 2*time.Second))
 	in.powerOff(in.dc.servers...)
 	in.sleep(time.Minute)
@@ -33,15 +33,16 @@ func restartAlone(in *incident) {
 			u.failf("the backup from %s lacks the last write", via)
 		}
 		if r := u.send("GET", key+"?max_stale=50s", nil); !r.failed() && in.toleratesFailure() {
-			u.asserting(boundedStale).failf("%v; want an error, since the data is a minute old", r)
+			u.asserting(boundedStale).failf("%v; want an error because the data is a minute old", r)
 		}
 	}
 }
 
 func gunzip(b []byte) []byte { return must(io.ReadAll(must(gzip.NewReader(bytes.NewReader(b))))) }
 
-// readBeforeCatchUp restarts one server twice. First its disk proves that its whole
-// log is committed, so it serves. Then it does not, and every read of the state must fail.
+// readBeforeCatchUp restarts a single server twice. The first time, its disk shows that
+// its entire log is committed, so it serves stale reads. The second time that record is
+// missing, so every read of the replicated state must fail.
 func readBeforeCatchUp(in *incident) {
 	n, u := in.leader, in.at(in.leader).asserting(neverAbsent)
 	in.sleep(time.Second)
@@ -50,7 +51,7 @@ func readBeforeCatchUp(in *incident) {
 	n.start()
 	r := u.send("GET", "kv/"+baselineKey+"?raw&stale", nil).wantBody(in.dc.name).hasHeader("X-Consul-KnownLeader", "false")
 	if age, _ := time.ParseDuration(r.header.Get("X-Consul-LastContact") + "ms"); age < time.Minute || age > 2*time.Minute {
-		u.failf("the age is %v, want a little over a minute", age)
+		u.failf("X-Consul-LastContact = %v, want a little over a minute", age)
 	}
 	u.sendDNS("baseline.service", dns.TypeA).wantBody(baselineAddress)
 
@@ -58,7 +59,8 @@ func readBeforeCatchUp(in *incident) {
 	check(n.drive.mount().Remove("committed"))
 	n.start()
 	in.sleep(10 * time.Second)
-	// These describe the agent or the Raft configuration, not the replicated state.
+	// These routes describe the agent or the Raft configuration, not the replicated
+	// state.
 	exempt := []string{"agent/", "status/", "event/", "acl/", "catalog/datacenters", "coordinate/datacenters", "operator/raft/configuration", "operator/wan", "operator/datacenter", "internal/ui/gossip"}
 	for _, route := range api.New(api.Config{Store: apitest.NewStore()}).Routes() {
 		path, ok := strings.CutPrefix(route.Path, "/v1/")
@@ -83,8 +85,8 @@ func readBeforeCatchUp(in *incident) {
 	u.send("GET", "operator/raft/configuration?stale", nil).has("Servers.#", len(in.dc.servers))
 }
 
-// dnsStalenessLimits checks dns_config.allow_stale and max_stale at a server, at a client agent
-// and in the other datacenter, while only one server of dc1 runs.
+// dnsStalenessLimits checks dns_config.allow_stale and max_stale on a server, on a
+// client agent and in the other datacenter, while only one server of dc1 is running.
 func dnsStalenessLimits(in *incident) {
 	server, other := in.dc.servers[0], in.dcs[1]
 	agents := []*node{server, in.dc.nodes[len(in.dc.nodes)-1], other.nodes[len(other.nodes)-1]}
@@ -114,8 +116,8 @@ func dnsStalenessLimits(in *incident) {
 	}
 }
 
-// restartLaggard starts only a server that has missed writes. It serves what it has,
-// and denies nothing.
+// restartLaggard starts only a server that has missed writes. The server must serve the
+// data that it has, and return errors instead of reporting the missed data as absent.
 func restartLaggard(in *incident) {
 	n := without(in.dc.servers, in.leader)[0]
 	in.sleep(time.Second)

@@ -19,8 +19,8 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// closeTimeout is the documented time within which an agent closes a connection
-// whose key or certificate is no longer valid.
+// closeTimeout is the documented time within which an agent closes a connection whose
+// key or certificate is no longer valid.
 const closeTimeout = 2 * time.Second
 
 func TestRevocation(t *testing.T) {
@@ -68,7 +68,7 @@ func (in *incident) changeKey(method, key string) {
 	in.retry(func() { in.send(method, "operator/keyring", object{"Key": key}).ok() })
 }
 
-// replaceKey makes a whole rotation.
+// replaceKey performs a complete gossip key rotation.
 func (in *incident) replaceKey(next string) {
 	in.changeKey("POST", next)
 	in.changeKey("PUT", next)
@@ -90,17 +90,18 @@ func (in *incident) awaitFailure(n *node) {
 	}
 }
 
-// expectKeyRemoved checks that a key is in none of the node's keyring files.
+// expectKeyRemoved checks that none of the node's keyring files contains key.
 func (in *incident) expectKeyRemoved(n *node, key string) {
 	for _, file := range []string{"local.keyring", "remote.keyring"} {
 		if b, _ := os.ReadFile(n.path("data", "serf", file)); strings.Contains(string(b), key) {
-			in.asserting(revoked).failf("%s has the removed key in %s", n, file)
+			in.asserting(revoked).failf("%s still has the removed key in %s", n, file)
 		}
 	}
 }
 
-// rotateKeyWithAgentDown replaces the gossip key while an agent misses the last one, two or
-// three steps. Then the datacenter restarts, with the old key in every configuration.
+// rotateKeyWithAgentDown rotates the gossip key while an agent misses the last one, two
+// or three steps. It then restarts the datacenter with the old key in every
+// configuration file.
 func rotateKeyWithAgentDown(in *incident) {
 	old, next, offline, firstMissed := in.key, in.newKey(), in.pickExpendable(), int(in.seed%3)
 	for step, method := range []string{"POST", "PUT", "DELETE"} {
@@ -134,7 +135,7 @@ func rotateKeyWithAgentDown(in *incident) {
 	for _, n := range without(in.nodes, offline) {
 		in.expectKeyRemoved(n, old)
 	}
-	if firstMissed == 0 { // it has never had the new key
+	if firstMissed == 0 { // the agent never received the new key
 		offline.kill()
 		offline.config["encrypt"] = next
 		offline.start()
@@ -148,8 +149,8 @@ func rotateKeyWithAgentDown(in *incident) {
 	in.changeKey("DELETE", old)
 }
 
-// removeKeyInUse rotates the key without a client agent that is cut off from gossip, but
-// keeps its connections to the servers.
+// removeKeyInUse rotates the key while a client agent is partitioned from gossip but
+// still has open connections to the servers.
 func removeKeyInUse(in *incident) {
 	n := in.dc.nodes[len(in.dc.nodes)-1]
 	in.at(n).put("kv/a", "")
@@ -162,7 +163,8 @@ func removeKeyInUse(in *incident) {
 	in.expectLockedOut(n)
 }
 
-// rotateKeyUnderLoad checks that closing the connections of the old key fails no write.
+// rotateKeyUnderLoad checks that no write fails when connections that use the old key
+// are closed.
 func rotateKeyUnderLoad(in *incident) {
 	end := time.Now().Add(2 * closeTimeout)
 	in.withoutDelay().concurrently(len(in.nodes)+1, func(u *user, i int) {
@@ -177,8 +179,8 @@ func rotateKeyUnderLoad(in *incident) {
 	})
 }
 
-// reinstallKey returns to a removed key. An agent that has seen only the removal must
-// not undo that.
+// reinstallKey reinstalls a removed key. An agent that saw only the removal must not
+// remove the key again.
 func reinstallKey(in *incident) {
 	first, second, offline := in.key, in.newKey(), in.pickExpendable()
 	in.replaceKey(second)
@@ -207,14 +209,14 @@ func removeKeyWithoutFile(in *incident) {
 	n.kill()
 	n.mayExit.Store(true)
 	if n.start(); n.isRunning() {
-		in.asserting(revoked).failf("%s starts with the removed key", n)
+		in.asserting(revoked).failf("%s started with the removed key", n)
 	}
 	n.config["encrypt"] = in.key
 	n.start()
 	in.operator.awaitHealth()
 }
 
-// expectLockedOut checks that the servers serve no request of a client agent.
+// expectLockedOut checks that the servers reject requests from the client agent n.
 func (in *incident) expectLockedOut(n *node) {
 	for _, r := range []*response{in.at(n).send("PUT", "kv/shut-out", ""), in.at(n).send("GET", "kv/ready?stale&index=1", nil)} {
 		if r.status == 200 {
@@ -223,7 +225,8 @@ func (in *incident) expectLockedOut(n *node) {
 	}
 }
 
-// connectedClient returns a client agent that has both kinds of connection to a server.
+// connectedClient returns a client agent after making it open both kinds of server
+// connection.
 func (in *incident) connectedClient() *node {
 	n := in.dc.nodes[len(in.dc.nodes)-1]
 	in.retry(func() { in.at(n).put("kv/ready", "") })
@@ -231,8 +234,8 @@ func (in *incident) connectedClient() *node {
 	return n
 }
 
-// keepAlive opens an HTTPS connection with a client certificate, and makes a request.
-// The returned function checks that the agent has closed the connection.
+// keepAlive opens an HTTPS connection with a client certificate and sends one request.
+// The returned function checks that the agent has since closed the connection.
 func (in *incident) keepAlive(n *node, cert *tls.Certificate) (expectClosed func()) {
 	ctx, cancel := context.WithTimeout(in.ctx, time.Second)
 	defer cancel()
@@ -246,7 +249,7 @@ func (in *incident) keepAlive(n *node, cert *tls.Certificate) (expectClosed func
 	return func() {
 		defer conn.Close()
 		if requestOn(conn) == nil {
-			in.asserting(revoked).failf("%s serves an open HTTPS connection whose certificate is no longer valid", n)
+			in.asserting(revoked).failf("%s still serves an open HTTPS connection whose certificate is no longer valid", n)
 		}
 	}
 }
@@ -261,8 +264,8 @@ func requestOn(conn net.Conn) error {
 	return err
 }
 
-// removeCAInUse moves all agents but one client to a new CA. That client trusts both, so
-// only the servers can end its connections.
+// removeCAInUse moves all agents except one client to a new CA. That client trusts both
+// CAs, so it is up to the servers to close its connections.
 func removeCAInUse(in *incident) {
 	in.addCA()
 	for _, n := range in.nodes {
@@ -306,15 +309,15 @@ func expireCertificateInUse(in *incident) {
 	in.sleep(time.Until(shortLived.Leaf.NotAfter) + closeTimeout)
 	expectClosed()
 	in.expectLockedOut(n)
-	n.kill() // without a server, it could not check the token of a reload
+	n.kill() // a reload would need a server to resolve the token
 	n.installCertificates()
 	n.start()
 }
 
 // deleteTokenAfterOutage deletes a token that a client agent has cached, after that
-// agent's last lookup of any token has failed.
+// agent's most recent token lookup has failed.
 func deleteTokenAfterOutage(in *incident) {
-	const agentProbe = 2 // the use that the agent itself checks
+	const agentProbe = 2 // index of the probe that the agent itself authorizes
 	n, primary := in.dc.nodes[len(in.dc.nodes)-1], in.in(in.dcs[0]).locally()
 	secret := primary.createToken(readAllRules)
 	holder := in.at(n).as(secret)
@@ -329,14 +332,15 @@ func deleteTokenAfterOutage(in *incident) {
 	}
 }
 
-// rotateKeyWithoutWAN lets a server that missed a rotation return while it can reach no
-// other member of the WAN pool. The server port accepts the keys of that pool too.
+// rotateKeyWithoutWAN restarts a server that missed a key rotation while it cannot
+// reach any other member of the WAN pool. This matters because the server port also
+// accepts the WAN pool's keys.
 func rotateKeyWithoutWAN(in *incident) {
 	old, next, offline := in.key, in.newKey(), without(in.dc.servers, in.leader)[0]
 	in.changeKey("POST", next)
 	in.changeKey("PUT", next)
 	in.crash(offline)
-	in.sleep(2 * time.Minute) // until both pools know
+	in.sleep(2 * time.Minute) // wait for both pools to detect the failure
 	in.send("DELETE", "operator/keyring", object{"Key": old}).wantStatus(500)
 	in.partition([]*node{offline}, in.dc.servers, 8302)
 	offline.start()

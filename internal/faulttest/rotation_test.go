@@ -13,7 +13,7 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// rotateKey replaces the gossip key. Afterwards, only the new one admits an agent.
+// rotateKey rotates the gossip key. Afterward, an agent can join only with the new key.
 func rotateKey(in *incident) {
 	old, next := in.key, in.newKey()
 	keyring := func(method, key string) *response {
@@ -21,15 +21,15 @@ func rotateKey(in *incident) {
 	}
 	expectRejected := func(r *response) {
 		if r.status == 200 {
-			in.failf("%v; want a rejection, because it would cut agents off", r)
+			in.failf("%v; want a rejection because the change would disconnect agents", r)
 		}
 	}
 	expectRejected(keyring("PUT", next))
-	if in.rng.IntN(2) == 0 { // an agent that gossip still lists as alive cannot be reached
+	if in.rng.IntN(2) == 0 { // partition an agent that gossip still lists as alive
 		n := in.dc.nodes[len(in.dc.nodes)-1]
 		heal := in.partition([]*node{n}, in.dc.servers, 8301)
 		if r := in.at(in.leader).send("POST", "operator/keyring", object{"Key": next}); r.status == 200 {
-			in.failf("%v; want an error, because %s does not have the key", r, n)
+			in.failf("%v; want an error because %s does not have the key", r, n)
 		}
 		heal()
 		in.operator.awaitHealth()
@@ -58,7 +58,8 @@ func rotateKey(in *incident) {
 	}
 }
 
-// startGuest starts an agent that is not part of the cluster, with a changed configuration.
+// startGuest starts an agent that is not part of the cluster. change modifies its
+// configuration first.
 func (in *incident) startGuest(dc *datacenter, server bool, change func(*node)) *node {
 	o := in.operator
 	n := in.newNode(dc, fmt.Sprint("guest", len(o.guests)+1), address(8, len(o.guests)+1), server)
@@ -71,7 +72,8 @@ func (in *incident) startGuest(dc *datacenter, server bool, change func(*node)) 
 	return n
 }
 
-// expectExcluded checks that a guest can read nothing and, if it lacks the key, cannot join.
+// expectExcluded checks that guest cannot read any data and, if it lacks the gossip
+// key, cannot join.
 func (u *user) expectExcluded(guest *node, lacksKey bool) {
 	u.sleep(3 * time.Second)
 	if r := u.at(guest).send("GET", "kv/"+baselineKey+"?stale", nil); r.status == 200 {
@@ -90,7 +92,8 @@ func (u *user) expectExcluded(guest *node, lacksKey bool) {
 	}
 }
 
-// startUnauthorizedAgent starts an agent that lacks the gossip key or a valid certificate.
+// startUnauthorizedAgent starts an agent that lacks the gossip key or a valid
+// certificate.
 func startUnauthorizedAgent(in *incident) {
 	u := in.asserting(authorized)
 	if !usesTLS(in.layout) || in.rng.IntN(3) == 0 {
@@ -114,8 +117,9 @@ func startUnauthorizedAgent(in *incident) {
 	}), false)
 }
 
-// rotateTokens gives the agents new tokens, and deletes the old ones. Where that is done
-// over HTTP, the file keeps the old one, which must not come back with a reload or a restart.
+// rotateTokens gives the agents new tokens and deletes the old ones. If a token is set
+// over HTTP, the configuration file still has the old token, which a reload or restart
+// must not restore.
 func rotateTokens(in *incident) {
 	purpose, kind, nodes := "dns", "dns", in.nodes
 	if n := in.pickRunning(in.nodes); in.DefaultToken && (in.rng.IntN(2) == 0 || in.seed%2 == 0) {
@@ -133,7 +137,7 @@ func rotateTokens(in *incident) {
 	}
 	in.operator.createAgentToken(purpose, next)
 	in.tokens[purpose] = next
-	in.sleep(3 * time.Second) // for the other datacenter to copy it
+	in.sleep(3 * time.Second) // wait for the other datacenter to replicate the token
 	for _, n := range nodes {
 		if tokens := n.config["acl"].(object)["tokens"].(object); in.rng.IntN(3) == 0 {
 			tokens[kind] = next
@@ -142,14 +146,14 @@ func rotateTokens(in *incident) {
 			in.at(n).put("agent/token/"+kind, object{"Token": next})
 		}
 	}
-	in.sleep(time.Second) // for requests in flight
+	in.sleep(time.Second) // let in-flight requests finish
 	in.in(in.dcs[0]).delete("acl/token/" + accessorOf(old))
 	if in.reload(n); in.rng.IntN(2) == 0 {
 		in.crash(n)
 		in.operator.restart(n)
 	}
 	in.within(time.Minute, func() { in.at(n).get("acl/explain?as="+kind).has("AccessorID", accessorOf(next)) })
-	if kind == "default" { // the service has no token of its own, so it follows the agent's
+	if kind == "default" { // the service has no token of its own, so it uses the default token
 		in.at(n).put("agent/check/warn/service:"+service, nil)
 		in.within(fullSyncTimeout, func() { in.at(n).get("health/checks/"+service).has("*.Status", "warning") })
 	}
@@ -186,12 +190,12 @@ func rotateCertificates(in *incident) {
 	}
 	for _, cert := range []*tls.Certificate{oldCert, {}} {
 		if in.tryHTTPS(n, tlsConfigFor(cert)) == nil {
-			in.asserting(revoked).failf("%s serves a user without a certificate from the new CA", n)
+			in.asserting(revoked).failf("%s accepted a client without a certificate from the new CA", n)
 		}
 	}
 }
 
-// tryHTTPS makes a request on a new connection.
+// tryHTTPS sends one request over a new HTTPS connection.
 func (u *user) tryHTTPS(n *node, config *tls.Config) error {
 	ctx, cancel := context.WithTimeout(u.ctx, time.Second)
 	defer cancel()

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// An invariant is something that users may rely on.
+// An invariant is a guarantee that users can rely on.
 type invariant string
 
 const (
@@ -22,12 +22,12 @@ const (
 	appliedOnce  invariant = "no write is applied twice"
 	oneHolder    invariant = "a lock never has two holders"
 	neverAbsent  invariant = "no read reports long-committed data as absent"
-	boundedStale invariant = "a stale read is no older than its bound"
-	revoked      invariant = "a revoked credential stops working within its bound"
+	boundedStale invariant = "a stale read is no older than its staleness limit"
+	revoked      invariant = "a revoked credential stops working within the documented time"
 	authorized   invariant = "a credential grants exactly its permissions"
 	available    invariant = "a request succeeds if a healthy server is reachable"
 	recovers     invariant = "the cluster becomes healthy after the faults end"
-	staysUp      invariant = "an agent does not stop without a reason"
+	staysUp      invariant = "an agent does not exit unexpectedly"
 	documented   invariant = "the API behaves as documented"
 )
 
@@ -37,20 +37,20 @@ type violation struct {
 	detail    string
 }
 
-// A run is one seed's execution: its timeline, and the first violation.
+// A run is the execution of one seed. It records the timeline and the first violation.
 type run struct {
 	layout
 	seed      uint64
-	dir       string // for the agents' files
+	dir       string // directory for the agents' files
 	startTime time.Time
 	logs      io.Writer // receives the agents' logs; may be nil
 
-	ctx   context.Context // ends with the run, or at the first violation
+	ctx   context.Context // canceled at the end of the run or at the first violation
 	abort context.CancelFunc
 
 	mu             sync.Mutex
-	schedule       []string  // what the operator has done
-	injected       []string  // the names of the faults so far
+	schedule       []string  // log of the operator's actions
+	injected       []string  // names of the faults injected so far
 	stableSince    time.Time // when the cluster last became healthy; zero during a fault
 	rollbacks      int       // odd while a restore or a recovery may discard writes
 	postconditions []*postcondition
@@ -103,30 +103,31 @@ func (r *run) report(v violation, trace []string) {
 	})
 }
 
-// stableFrom reports whether the cluster has been healthy and free of faults ever since t.
+// stableFrom reports whether the cluster has been healthy and free of faults from time
+// t until now.
 func (r *run) stableFrom(t time.Time) (stable bool) {
 	r.locked(func() { stable = !r.stableSince.IsZero() && !r.stableSince.After(t) })
 	return stable
 }
 
-// hasInjected reports whether the run has had the fault with this name so far.
+// hasInjected reports whether the named fault has been injected in this run.
 func (r *run) hasInjected(fault string) (found bool) {
 	r.locked(func() { found = slices.Contains(r.injected, fault) })
 	return found
 }
 
-// markUnstable marks the beginning of a fault.
+// markUnstable records the start of a fault.
 func (r *run) markUnstable() { r.locked(func() { r.stableSince = time.Time{} }) }
 
-// allowRollback runs f, which may legitimately discard recent writes. The stories that overlap
-// it are not judged, but the facts from before it must survive.
+// allowRollback runs f, which may legitimately discard recent writes. Workloads that
+// overlap f are not checked, but earlier postconditions must still hold.
 func (r *run) allowRollback(f func()) {
 	r.locked(func() { r.rollbacks++ })
 	defer r.locked(func() { r.rollbacks++ })
 	f()
 }
 
-// logger returns an agent's log, with the run's time.
+// logger returns a logger for the named agent that uses the run's virtual time.
 func (r *run) logger(name string) *slog.Logger {
 	if r.logs == nil {
 		return slog.New(slog.DiscardHandler)
@@ -151,17 +152,17 @@ func (w logWriter) Write(b []byte) (int, error) {
 	return io.WriteString(w.logs, w.formatLine("    %s %s", w.name, b))
 }
 
-// failureReport describes the run's failure for a person who has to repeat it.
+// failureReport describes the run's failure and how to reproduce it.
 func (r *run) failureReport() string {
 	f := r.failure
 	return fmt.Sprintf("seed %d violates %q at %.3fs:\n%s\n\ncluster: %+v\n\nfault schedule:\n%s\n\nthe user's last requests:\n%s\n\n"+
-		"to repeat it, with the agents' logs (goroutine order may differ, so use -count if it passes):\n"+
+		"to reproduce with the agents' logs (goroutine scheduling varies, so add -count if it passes):\n"+
 		"  go test ./internal/faulttest -run TestRandomFaults -from %d -seeds 1 -logs",
 		r.seed, f.invariant, f.at.Seconds(), f.detail, r.layout, strings.Join(r.schedule, "\n"), strings.Join(f.trace, "\n"), r.seed)
 }
 
-// scratchDir returns a directory for the agents' small files. They are synced often,
-// so it is in memory if the system has such a file system.
+// scratchDir creates a directory for the agents' small files. Because they are synced
+// often, it uses an in-memory file system if one is available.
 func scratchDir() string {
 	if dir, err := os.MkdirTemp("/dev/shm", "praetor-"); err == nil {
 		return dir

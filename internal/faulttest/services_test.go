@@ -9,17 +9,20 @@ import (
 	"github.com/miekg/dns"
 )
 
-// fullSyncTimeout bounds the time until an agent has compared its state with the catalog.
+// fullSyncTimeout is the longest an agent may take to run a full anti-entropy sync with
+// the catalog.
 const fullSyncTimeout = 150 * time.Second
 
-// pinToAgent returns the user at one agent, which will own the story's services.
+// pinToAgent returns a copy of u that sends all requests to one random agent, which
+// will own the workload's services.
 func (u *user) pinToAgent() *user {
 	v := u.at(u.pickRunning(u.dc.nodes))
 	u.abandonOnWipe(v.via)
 	return v
 }
 
-// agentService registers, changes and removes services. All of that survives restarts.
+// agentService registers, updates and deregisters services, and checks that the result
+// survives restarts.
 func agentService(u *user) {
 	agent, s := u.pinToAgent(), u.uniqueName("web")
 	agent.put("agent/service/register", object{"ID": s + "1", "Name": s, "Port": 1, "Tags": []string{"old"}})
@@ -37,7 +40,7 @@ func agentService(u *user) {
 			"Meta": object{"k": "v"}, "Weights": object{"Passing": 4, "Warning": 1}})
 	})
 	if agent.get("agent/service/"+s+"1").field("ContentHash") == hash {
-		return // the second registration has failed
+		return // the second registration failed
 	}
 	agent.put("agent/service/deregister/"+s+"2", nil)
 	agent.do("PUT", "agent/service/deregister/"+s+"2", nil).wantStatus(404)
@@ -84,7 +87,7 @@ func serviceChecks(u *user) {
 	})
 }
 
-// expiringCheck reports to a TTL check, and then stops doing so.
+// expiringCheck updates a TTL check several times and then lets it expire.
 func expiringCheck(u *user) {
 	const ttl = 20 * time.Second
 	agent, s, start := u.pinToAgent(), u.uniqueName("job"), time.Now().Add(-syncTimeout/4)
@@ -101,7 +104,7 @@ func expiringCheck(u *user) {
 		})
 	}
 	starts := agent.via.starts.Load()
-	agent.withoutDelay().put("agent/check/fail/service:"+s, nil) // its write is in flight during the next change
+	agent.withoutDelay().put("agent/check/fail/service:"+s, nil) // still being synced during the next update
 	reported = agent.withoutDelay().put("agent/check/pass/service:"+s+"?note=fine", nil)
 	u.eventually(propagationTimeout, func() {
 		if r := u.get("health/checks/" + s); r.received.Before(reported.sent.Add(ttl)) && u.stableFrom(start) {
@@ -154,11 +157,12 @@ func probedService(u *user) {
 	})
 }
 
-// antiEntropy changes an agent's entries in the catalog behind its back.
+// antiEntropy modifies an agent's entries directly in the catalog, and checks that the
+// agent restores them.
 func antiEntropy(u *user) {
 	agent, s := u.pinToAgent(), u.uniqueName("owned")
 	node := agent.via.name
-	u.abandonOnRestart(agent.via) // it would adopt the statuses in the catalog
+	u.abandonOnRestart(agent.via) // a restarted agent would adopt the catalog's statuses
 	for _, id := range []string{"changed", "removed", "tagged"} {
 		agent.put("agent/service/register", object{"ID": s + id, "Name": s, "Port": 1, "Tags": []string{"own"},
 			"EnableTagOverride": id == "tagged", "Check": object{"TTL": "1h"}})
@@ -185,7 +189,8 @@ func antiEntropy(u *user) {
 	}
 }
 
-// criticalService checks that an agent removes a service that stays critical, and only that.
+// criticalService checks that an agent deregisters a service that stays critical, but
+// not one that recovers.
 func criticalService(u *user) {
 	agent, s := u.pinToAgent(), u.uniqueName("dying")
 	start := time.Now()
@@ -205,7 +210,8 @@ func criticalService(u *user) {
 	u.asserting(durable).addPostcondition(agent.via, func(u *user) { u.at(agent.via).get("agent/service/" + s + "dead").wantStatus(404) })
 }
 
-// aggregateHealth asks an agent for the worst status of a service's instances.
+// aggregateHealth checks that an agent reports the worst status among a service's
+// instances.
 func aggregateHealth(u *user) {
 	agent, s := u.pinToAgent().withoutDelay(), u.uniqueName("balanced")
 	u.abandonOnRestart(agent.via)
@@ -218,8 +224,9 @@ func aggregateHealth(u *user) {
 	agent.get("agent/health/service/id/"+s+"0").has("AggregatedStatus", "passing").has("Service.ID", s+"0")
 }
 
-// flappingCheck changes a check's status while its writes may fail, and lets a probe fail
-// every other time, which must never add up to its threshold.
+// flappingCheck changes a check's status repeatedly while catalog writes may fail. It
+// also fails every second probe of another check, which must never reach that check's
+// failure threshold.
 func flappingCheck(u *user) {
 	agent, s := u.pinToAgent().withoutDelay(), u.uniqueName("flapping")
 	u.abandonOnRestart(agent.via)
@@ -238,7 +245,8 @@ func flappingCheck(u *user) {
 	u.eventually(fullSyncTimeout, func() { u.get("health/checks/"+s).has("*.Status", "passing") })
 }
 
-// remoteAlias follows a service on another node, including that node's own checks.
+// remoteAlias checks that an alias check tracks a service on another node, including
+// that node's own checks.
 func remoteAlias(u *user) {
 	agent, s := u.pinToAgent(), u.uniqueName("followed")
 	register := func(status string) {

@@ -12,15 +12,16 @@ import (
 	"github.com/miekg/dns"
 )
 
-// revocationSlack is the time for requests in flight, on top of acl.token_ttl.
+// revocationSlack is the allowance for in-flight requests, added to acl.token_ttl.
 const revocationSlack = 2 * time.Second
 
-// readAllRules is the rules of a token that the checks below try.
+// readAllRules are ACL rules that permit all requests in tokenProbes.
 const readAllRules = `key_prefix "" { policy = "read" } node_prefix "" { policy = "read" }
 	service_prefix "" { policy = "read" } agent_prefix "" { policy = "read" }`
 
-// tokenProbes are the ways in which agents check a token: at the leader, at any server, in the
-// agent itself, and in its cache. Each response has the text only if the token counts.
+// tokenProbes has one request for each place where a token is checked: the leader, any
+// server, the agent itself, and the agent's cache. A response contains wantText only if
+// the token was accepted.
 var tokenProbes = []struct{ path, wantText string }{
 	{"kv/" + baselineKey, "Value"},
 	{"kv/" + baselineKey + "?stale", "Value"},
@@ -28,14 +29,15 @@ var tokenProbes = []struct{ path, wantText string }{
 	{"catalog/service/baseline?cached", "Node"},
 }
 
-// probeToken reports whether a token grants one of the uses at the user's agent.
+// probeToken sends tokenProbes[probe] to the user's agent and reports whether the token
+// was accepted.
 func (u *user) probeToken(probe int) (*response, bool) {
 	r := u.send("GET", tokenProbes[probe].path, nil)
 	return r, r.status == 200 && strings.Contains(r.body, tokenProbes[probe].wantText)
 }
 
-// expectRevoked checks that a token, which lost its permissions at the given time, is
-// rejected by the user's agent as documented in manual/access.md.
+// expectRevoked checks that the user's agent rejects a token that lost its permissions
+// at revokedAt, within the limits documented in manual/access.md.
 func (u *user) expectRevoked(revokedAt time.Time) {
 	for probe := range tokenProbes {
 		r, accepted := u.probeToken(probe)
@@ -53,7 +55,7 @@ func (u *user) expectRevoked(revokedAt time.Time) {
 	}
 }
 
-// revocation takes a token's permissions away after agents have cached it.
+// revocation revokes a token's permissions after agents have cached the token.
 func revocation(u *user) {
 	u = u.in(u.dcs[0]).locally().withoutDelay()
 	name := u.uniqueName("revoked")
@@ -69,7 +71,7 @@ func revocation(u *user) {
 	atEach(u, func(u *user) {
 		for probe := range tokenProbes {
 			if r, accepted := u.probeToken(probe); !accepted && u.stableFrom(token.sent) {
-				u.asserting(authorized).failf("%v; the token allows it", r)
+				u.asserting(authorized).failf("%v; the token should permit this request", r)
 			}
 		}
 	})
@@ -94,8 +96,8 @@ func revocation(u *user) {
 	u.addPostcondition(nil, func(u *user) { u.at(u.pickRunning(u.nodes)).as(secret).expectRevoked(revokedAt) })
 }
 
-// revokeWatcher deletes a token while a blocking query waits with it. The query must not
-// see what is written once the bound has passed.
+// revokeWatcher deletes a token that a blocking query is using. The query must not see
+// writes made after the revocation time limit.
 func revokeWatcher(u *user) {
 	u = u.in(u.dcs[0]).locally().withoutDelay().asserting(revoked)
 	s, secret := u.uniqueName("watched"), u.createToken(readAllRules)
@@ -116,7 +118,7 @@ func revokeWatcher(u *user) {
 		}
 		r := v.as(secret).send("GET", fmt.Sprint(path, "&wait=20s&index=", before.index()), nil)
 		if strings.Contains(r.body, "secret") && r.status == 200 && (u.DownPolicy == "deny" || u.stableFrom(before.sent) && u.DownPolicy != "async-cache") {
-			v.failf("%v; the token was deleted before that was written", r)
+			v.failf("%v; the token was deleted before this value was written", r)
 		}
 	})
 }
@@ -160,13 +162,14 @@ func tokenExpiry(u *user) {
 	})
 }
 
-// agentTokens checks that the recovery token works without servers, but only at its agent.
+// agentTokens checks that the recovery token works without servers, but only on its own
+// agent.
 func agentTokens(u *user) {
 	nodes := shuffled(u.rng, u.dc.nodes)
 	u = u.at(nodes[0]).asserting(authorized)
 	recovery := u.as("recover-" + nodes[0].name)
 	if r := recovery.send("GET", "agent/members", nil); nodes[0].hasRecoveryToken() && r.status != 0 && r.status != 200 {
-		u.failf("%v; the recovery token needs no server", r)
+		u.failf("%v; the recovery token should work without a server", r)
 	}
 	for _, r := range []*response{
 		recovery.send("GET", "kv/"+baselineKey, nil), recovery.at(nodes[1]).send("GET", "agent/self", nil),
@@ -175,13 +178,14 @@ func agentTokens(u *user) {
 		u.as("").send("PUT", "kv/"+u.uniqueName("anonymous"), ""), u.as(u.random.UUID()).send("GET", "kv/"+baselineKey+"?stale", nil),
 	} {
 		if r.status == 200 {
-			u.failf("%v; the token does not allow that", r)
+			u.failf("%v; the token should not permit this request", r)
 		}
 	}
 }
 
 // privateService registers a service with its own token. The agent must use that token
-// for the catalog, also after a restart, and DNS must use a token that cannot see it.
+// to update the catalog, even after a restart, and DNS must use a token that cannot
+// read the service.
 func privateService(u *user) {
 	agent, s := u.pinToAgent().asserting(authorized), u.uniqueName("private")
 	secret := agent.createToken(rule("service:" + s + ":write"))
@@ -199,7 +203,7 @@ func privateService(u *user) {
 	}
 	u.eventually(propagationTimeout, func() { u.locally().dig(s+"-open.query", dns.TypeA).ok() })
 	if r := agent.as(agent.createToken(`query_prefix "" { policy = "write" }`)).get("query"); strings.Contains(r.body, u.root) {
-		agent.failf("%v; it shows a query's token", r)
+		agent.failf("%v; the response reveals a query's token", r)
 	}
 	u.eventually(syncTimeout, func() { agent.as("").get("query/"+s+"-open/execute").has("Nodes.#", 1) })
 	u.addPostcondition(agent.via, func(u *user) {
@@ -209,7 +213,8 @@ func privateService(u *user) {
 	})
 }
 
-// defaultToken makes requests without a token, for which the agent uses its default one.
+// defaultToken checks that an agent uses its default token for requests without a
+// token.
 func defaultToken(u *user) {
 	agent, s := u.pinToAgent().asserting(authorized), u.uniqueName("public")
 	agent.as("").put("kv/"+s, "")
@@ -233,7 +238,7 @@ func hiddenDeletions(u *user) {
 func tokenScope(u *user) {
 	primary, secondary := u.in(u.dcs[0]).locally().asserting(authorized), u.in(u.dcs[1]).locally().asserting(authorized)
 	name, key := u.uniqueName("scoped"), "kv/"+baselineKey
-	everywhere := secondary.createPolicy(name, readAllRules) // the primary stores it
+	everywhere := secondary.createPolicy(name, readAllRules) // stored in the primary
 	primary.get("acl/policy/name/" + name).ok()
 	limited := primary.put("acl/policy", object{"Name": name + "2", "Rules": readAllRules, "Datacenters": []string{"dc2"}}).field("ID")
 	global := primary.put("acl/token", object{"Policies": []object{{"ID": limited}}}).field("SecretID")

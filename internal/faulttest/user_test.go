@@ -8,43 +8,44 @@ import (
 	"time"
 )
 
-// A workload is what one user does: a short sequence of requests on names that nobody else
-// uses, with the responses that the documentation guarantees.
+// A workload is a short sequence of requests by one user, with assertions on the
+// responses that the documentation guarantees. Each workload uses its own keys and
+// names.
 //
-// A story ends early, without a verdict, when a fault makes the outcome of one of its
-// writes unknown. A definite response that is wrong is a violation at any time. An error
-// is a violation only while the cluster is calm.
+// A workload is abandoned when a fault makes the outcome of one of its writes unknown.
+// An incorrect definite response is always a violation. An error is a violation only
+// while the cluster is stable.
 type workload struct {
 	fn       func(*user)
-	requires func(layout) bool // nil: it suits every cluster
-	slow     bool              // it takes more than a minute
+	requires func(layout) bool // nil if the workload applies to every layout
+	slow     bool              // takes more than a minute
 }
 
-// A user plays a story. Its assertions panic with a violation or with abandoned.
+// A user runs a workload. Its assertions panic with either a violation or abandoned.
 type user struct {
 	*cluster
 	*thread
 	rng       *rand.Rand
-	invariant invariant // that a failed assertion violates
+	invariant invariant // reported as violated when an assertion fails
 
-	dc       *datacenter // that requests are about
-	via      *node       // the agent to send them to; nil: a random one each time
+	dc       *datacenter // target datacenter of requests
+	via      *node       // agent that receives requests; nil picks a random one each time
 	direct   bool        // never go through an agent of another datacenter
-	secret   string      // the token
-	header   []string    // more request headers, as pairs of name and value
+	secret   string      // ACL token
+	header   []string    // extra request headers, as name-value pairs
 	maxDelay time.Duration
 }
 
-// thread is what the users of one story share.
+// A thread holds the state shared by all users of one workload.
 type thread struct {
 	id            int
-	preconditions []func() bool // the story is judged only while all of these hold
+	preconditions []func() bool // violations count only while all of these hold
 
 	traceMu sync.Mutex
 	trace   []string
 }
 
-// abandoned is the panic of a story that cannot continue.
+// abandoned is the panic value of a workload that cannot continue.
 type abandoned struct{}
 
 func (c *cluster) newUser(id int) *user {
@@ -59,7 +60,7 @@ func (c *cluster) newUser(id int) *user {
 	return u
 }
 
-// runWorkload runs a story, and reports its violation if it has one.
+// runWorkload runs fn and reports any violation that it finds.
 func (u *user) runWorkload(fn func(*user)) {
 	v, _ := attempt(func() { fn(u) })
 	if v != nil && u.preconditionsHold() {
@@ -69,7 +70,8 @@ func (u *user) runWorkload(fn func(*user)) {
 	}
 }
 
-// attempt calls f, and returns how it ended.
+// attempt calls f. It returns the violation that f panicked with, if any, and whether f
+// ran to completion.
 func attempt(f func()) (v *violation, finished bool) {
 	defer func() {
 		switch p := recover().(type) {
@@ -88,7 +90,7 @@ func (t *thread) preconditionsHold() bool {
 	return !slices.ContainsFunc(t.preconditions, func(holds func() bool) bool { return !holds() })
 }
 
-// abandonOnRollback voids the story if a restore or a recovery overlaps it.
+// abandonOnRollback abandons the workload if it overlaps a restore or a recovery.
 func (u *user) abandonOnRollback() {
 	count := func() (n int) {
 		u.locked(func() { n = u.rollbacks })
@@ -98,19 +100,19 @@ func (u *user) abandonOnRollback() {
 	u.preconditions = append(u.preconditions, func() bool { return before%2 == 0 && count() == before })
 }
 
-// abandonOnRestart voids the story if the node's agent stops.
+// abandonOnRestart abandons the workload if the agent on n stops.
 func (u *user) abandonOnRestart(n *node) {
 	p := n.process.Load()
 	u.preconditions = append(u.preconditions, func() bool { return p != nil && !p.stopping.Load() })
 }
 
-// abandonOnWipe voids the story if the node loses its data directory.
+// abandonOnWipe abandons the workload if n loses its data directory.
 func (u *user) abandonOnWipe(n *node) {
 	before := n.wipes.Load()
 	u.preconditions = append(u.preconditions, func() bool { return n.wipes.Load() == before })
 }
 
-// uniqueName returns a name that no other story uses.
+// uniqueName returns a name that no other workload uses.
 func (u *user) uniqueName(kind string) string { return fmt.Sprintf("%s-%d-x", kind, u.id) }
 
 func (u *user) copyWith(f func(*user)) *user {
@@ -119,7 +121,7 @@ func (u *user) copyWith(f func(*user)) *user {
 	return &v
 }
 
-// These return the same user with one setting changed.
+// Each of these methods returns a copy of the user with one setting changed.
 
 func (u *user) as(secret string) *user  { return u.copyWith(func(v *user) { v.secret = secret }) }
 func (u *user) at(n *node) *user        { return u.copyWith(func(v *user) { v.via, v.dc = n, n.dc }) }
@@ -131,12 +133,12 @@ func (u *user) asserting(i invariant) *user { return u.copyWith(func(v *user) { 
 func (u *user) locally() *user              { return u.copyWith(func(v *user) { v.direct = true }) }
 func (u *user) withoutDelay() *user         { return u.copyWith(func(v *user) { v.maxDelay = 0 }) }
 
-// fork returns a user for another goroutine.
+// fork returns a copy of u that is safe to use in another goroutine.
 func (u *user) fork() *user {
 	return u.copyWith(func(v *user) { v.rng = rand.New(rand.NewPCG(u.rng.Uint64(), 0)) })
 }
 
-// concurrently runs n users at the same time, and waits for them.
+// concurrently runs fn for n users in parallel and waits for all of them.
 func (u *user) concurrently(n int, fn func(v *user, i int)) {
 	var wg sync.WaitGroup
 	for i := range n {
@@ -146,7 +148,8 @@ func (u *user) concurrently(n int, fn func(v *user, i int)) {
 	wg.Wait()
 }
 
-// pickRunning returns a random node whose agent is running.
+// pickRunning returns a random node whose agent is running, waiting for one if
+// necessary.
 func (u *user) pickRunning(nodes []*node) *node {
 	for len(running(nodes)) == 0 {
 		u.sleep(500 * time.Millisecond)
@@ -164,7 +167,8 @@ func (u *user) tracef(format string, args ...any) {
 	u.trace = append(u.trace[max(0, len(u.trace)-15):], u.formatLine(format, args...))
 }
 
-// sleep waits in virtual time. It ends the story if that has become pointless.
+// sleep waits in virtual time. It abandons the workload if the run has ended or a
+// precondition no longer holds.
 func (u *user) sleep(d time.Duration) {
 	if d > 0 {
 		timer := time.NewTimer(d)
@@ -179,8 +183,8 @@ func (u *user) sleep(d time.Duration) {
 	}
 }
 
-// eventually repeats f until its assertions hold. They must do so once the cluster has
-// been calm for the given time.
+// eventually calls f until its assertions hold. They must hold once the cluster has
+// been stable for timeout.
 func (u *user) eventually(timeout time.Duration, f func()) {
 	start := time.Now()
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 3*time.Second) {
@@ -197,7 +201,8 @@ func (u *user) eventually(timeout time.Duration, f func()) {
 	}
 }
 
-// within repeats f until its assertions hold, which must happen in time despite any fault.
+// within calls f until its assertions hold. They must hold within timeout, even during
+// a fault.
 func (u *user) within(timeout time.Duration, f func()) {
 	deadline := time.Now().Add(timeout)
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, timeout/20, time.Second) {
@@ -214,14 +219,16 @@ func (u *user) within(timeout time.Duration, f func()) {
 	}
 }
 
-// A postcondition is something that a finished story has made true for the rest of the run.
+// A postcondition is a condition that a finished workload has established and that must
+// hold for the rest of the run.
 type postcondition struct {
 	user   *user
 	verify func(*user)
 }
 
-// addPostcondition has verify called again at random times, and at the end of the run. If the
-// fact is about one agent's local state, owner is that agent's node.
+// addPostcondition arranges for verify to be called at random times and at the end of
+// the run. If the postcondition concerns one agent's local state, owner is that agent's
+// node.
 func (u *user) addPostcondition(owner *node, verify func(*user)) {
 	if !u.preconditionsHold() {
 		return
@@ -234,14 +241,14 @@ func (u *user) addPostcondition(owner *node, verify func(*user)) {
 	u.locked(func() { u.postconditions = append(u.postconditions, &postcondition{v, verify}) })
 }
 
-// audit verifies a fact.
+// audit verifies a postcondition.
 func (u *user) audit(f *postcondition) {
 	v := f.user.copyWith(func(v *user) { v.rng, v.preconditions = u.rng, slices.Clone(v.preconditions) })
 	v.abandonOnRollback() // a datacenter that is being rebuilt is empty
 	v.runWorkload(f.verify)
 }
 
-// auditSome verifies a few random facts.
+// auditSome verifies a few random postconditions.
 func auditSome(u *user) {
 	var candidates []*postcondition
 	u.locked(func() { candidates = shuffled(u.rng, u.postconditions) })

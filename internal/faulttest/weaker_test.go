@@ -7,10 +7,10 @@ import (
 	"github.com/miekg/dns"
 )
 
-// startWeakerAgent adds a server or a client agent whose ACL settings were forgotten or
-// are weaker than the cluster's. No agent may serve a request without a token.
+// startWeakerAgent adds a server or client agent whose ACL settings are missing or
+// weaker than the cluster's. No agent may serve a request without a token.
 func startWeakerAgent(in *incident) {
-	server := in.seed%2 == 0 && in.toleratesFailure() // the death of a second voter would stop the cluster
+	server := in.seed%2 == 0 && in.toleratesFailure() // losing one of two voters would stop the cluster
 	guest := in.startGuest(in.dc, server, func(n *node) {
 		delete(n.config, "bootstrap_expect")
 		switch variant := in.seed / 2 % 3; {
@@ -34,7 +34,7 @@ func startWeakerAgent(in *incident) {
 	}
 	in.runWorkloads()
 	guest.kill()
-	heal := in.partition([]*node{guest}, in.nodes, 0) // it must remember what it has heard
+	heal := in.partition([]*node{guest}, in.nodes, 0) // the guest must have persisted the cluster's ACL settings
 	guest.start()
 	u.at(guest).expectTokenRequired()
 	guest.kill()
@@ -45,19 +45,20 @@ func startWeakerAgent(in *incident) {
 	})
 }
 
-// expectTokenRequired checks that the user's agent gives nothing to a caller without a token.
+// expectTokenRequired checks that the user's agent rejects requests without a token.
 func (u *user) expectTokenRequired() {
 	for _, request := range []string{"GET kv/" + baselineKey + "?stale", "PUT kv/open", "GET snapshot?stale", "GET operator/keyring",
 		"GET agent/self", "PUT event/fire/open", "PUT agent/maintenance?enable=false"} {
 		method, path, _ := strings.Cut(request, " ")
 		if r := u.as("").send(method, path, nil); r.status == 200 {
-			u.failf("%v; that needs a token", r)
+			u.failf("%v; this request should require a token", r)
 		}
 	}
 }
 
-// dropACLSettings restarts all servers without their ACL settings. The cluster opens only
-// when the operator turns ACLs off explicitly, and never through an agent that has them.
+// dropACLSettings restarts all servers without their ACL settings. The cluster must
+// accept anonymous requests only after the operator disables ACLs explicitly, and never
+// through an agent that still has ACLs enabled.
 func dropACLSettings(in *incident) {
 	u, client := in.asserting(authorized), in.dc.nodes[len(in.dc.nodes)-1]
 	restart := func(change func(object)) {
@@ -80,8 +81,8 @@ func dropACLSettings(in *incident) {
 		u.at(n).expectTokenRequired()
 		u.at(n).sendDNS("baseline.service", dns.TypeA).wantStatus(500)
 	}
-	if r := u.at(in.leader).send("GET", "kv/"+baselineKey, nil); !strings.Contains(r.body, "acl.enabled = false if that is meant") {
-		u.failf("%v; want advice", r)
+	if r := u.at(in.leader).send("GET", "kv/"+baselineKey, nil); !strings.Contains(r.body, "acl.enabled = false if you intend to disable ACLs") {
+		u.failf("%v; want an error that explains how to disable ACLs", r)
 	}
 
 	restart(func(config object) { config["acl"] = object{"enabled": false} })
@@ -92,7 +93,8 @@ func dropACLSettings(in *incident) {
 	u.at(in.leader).as("").send("GET", "kv/"+baselineKey, nil).ok()
 }
 
-// disableVerification restarts agents without the settings that keep strangers out.
+// disableVerification restarts agents with verification of incoming gossip and RPC
+// turned off, and checks that an agent without the gossip key still cannot join.
 func disableVerification(in *incident) {
 	for _, n := range []*node{in.dc.servers[0], in.dc.nodes[len(in.dc.nodes)-1]} {
 		n.stop()

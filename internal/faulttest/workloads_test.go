@@ -1,6 +1,6 @@
 package faulttest
 
-// workloads are what users do during a run.
+// workloads lists everything that users do during a run.
 var workloads = []workload{
 	{fn: linearizableRegister}, {fn: freshReads}, {fn: lockContention}, {fn: maxStaleReads}, {fn: readBaseline}, {fn: auditSome},
 

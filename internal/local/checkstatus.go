@@ -10,18 +10,17 @@ import (
 	"praetor/catalog"
 )
 
-// SetCheck takes the result of one run of a check or, for a TTL check, a
-// report. The thresholds of the check's policy decide whether its status
-// changes. An output longer than the policy allows loses its beginning, because
-// errors come last. SetCheck returns an *UnknownError if the check was removed
-// while it ran.
+// SetCheck records the result of one run of a check, or a report for a TTL check. The
+// thresholds in the check's policy determine whether its status changes. Output over
+// the policy's limit is truncated from the front, because errors usually come last.
+// SetCheck returns an *UnknownError if the check was removed while it was running.
 func (s *State) SetCheck(now time.Duration, id, status, output string) error {
 	c := s.liveCheck(id)
 	switch {
 	case c == nil:
 		return &UnknownError{What: "check", ID: id}
 	case !validStatus(status):
-		return fmt.Errorf("check %q: status %q is none of passing, warning and critical", id, status)
+		return fmt.Errorf("check %q: invalid status %q; must be passing, warning or critical", id, status)
 	}
 	if c.def.Probe.Kind == KindTTL {
 		s.setInitial(c, false)
@@ -38,7 +37,7 @@ func (s *State) SetCheck(now time.Duration, id, status, output string) error {
 	return nil
 }
 
-// Report is SetCheck for a report over HTTP, which only a TTL check accepts.
+// Report is like SetCheck but for a report over HTTP, which only TTL checks accept.
 func (s *State) Report(now time.Duration, id, status, output string) error {
 	if c := s.liveCheck(id); c != nil && c.def.Probe.Kind != KindTTL {
 		return fmt.Errorf("CheckID %q does not have associated TTL", id)
@@ -46,8 +45,8 @@ func (s *State) Report(now time.Duration, id, status, output string) error {
 	return s.SetCheck(now, id, status, output)
 }
 
-// applyThresholds counts a result and returns the status that follows from it. It returns
-// false if the check keeps its status.
+// applyThresholds counts a result and returns the new status. It returns false if no
+// threshold has been reached and the check keeps its status.
 func (c *check) applyThresholds(result string) (string, bool) {
 	p, r := &c.def.Policy, &c.run
 	if result != catalog.Critical {
@@ -62,11 +61,10 @@ func (c *check) applyThresholds(result string) (string, bool) {
 	return catalog.Warning, warn > 0 && r.failures >= warn
 }
 
-// setStatus gives a check its status and output. A new status is written to the
-// catalog at once. If only the output has changed, the write waits a while and
-// then carries all changes until then. Otherwise a check that prints the time
-// would cause a write on every run. The first output is written at once, too:
-// it says why a new check is critical.
+// setStatus sets a check's status and output. A status change is written to the catalog
+// immediately. A change to only the output is delayed and coalesced; otherwise a check
+// that prints the time would cause a write on every run. The first output is also
+// written immediately, because it explains why a new check is critical.
 func (s *State) setStatus(now time.Duration, c *check, status, output string) {
 	output = tail(output, min(c.def.Policy.OutputMax, s.cfg.OutputMax))
 	changed, first := status != c.status, !c.run.hasResult
@@ -92,8 +90,8 @@ func (s *State) setStatus(now time.Duration, c *check, status, output string) {
 	s.indexCheck(c)
 }
 
-// SetDiscardOutput changes Config.DiscardOutput. The checks that have an output are
-// sent to the catalog again.
+// SetDiscardOutput changes Config.DiscardOutput and resyncs all checks that have
+// output.
 func (s *State) SetDiscardOutput(discard bool) {
 	if s.cfg.DiscardOutput == discard {
 		return
@@ -107,18 +105,18 @@ func (s *State) SetDiscardOutput(discard bool) {
 	}
 }
 
-// emitStatusChange reports a change of a check's status to the driver.
+// emitStatusChange reports a change in a check's status to the driver.
 func (s *State) emitStatusChange(c *check, status string) {
 	kind := Failing
 	if status == catalog.Passing {
 		kind = Recovered
 	}
-	s.emitEvent(kind, c.def.ID, "check %s is %s, it was %s", c.def.ID, status, c.status)
+	s.emitEvent(kind, c.def.ID, "check %s is now %s (was %s)", c.def.ID, status, c.status)
 }
 
 // updateReapTimer starts or stops the timer that deregisters a service whose check
-// stays critical. The time counts from the moment when the check turned
-// critical, even if its definition changes later.
+// stays critical. The timer runs from when the check became critical, even if the
+// definition changes later.
 func (s *State) updateReapTimer(now time.Duration, c *check) {
 	switch {
 	case c.status != catalog.Critical:
@@ -132,10 +130,10 @@ func (s *State) updateReapTimer(now time.Duration, c *check) {
 	}
 }
 
-// MaintenanceCheck returns a check that is always critical. It keeps a service,
-// or the node if serviceID is "", out of discovery. The reason is a text for
-// people; "" means a default text. To keep maintenance over a restart of the
-// agent, as Consul does, the caller stores the check and adds it again.
+// MaintenanceCheck returns an always-critical check that excludes a service from
+// discovery, or the whole node if serviceID is "". reason is a human-readable note; if
+// it is "", a default is used. To preserve maintenance mode across agent restarts, as
+// Consul does, the caller stores the check and adds it again.
 func MaintenanceCheck(serviceID, reason string) Check {
 	def, subject := Check{ID: maintenanceNode, Name: "Node Maintenance Mode"}, "node"
 	if serviceID != "" {
@@ -151,15 +149,14 @@ func MaintenanceCheck(serviceID, reason string) Check {
 	return def
 }
 
-// MaintenanceServiceID returns the service that the check with this ID keeps in
-// maintenance.
+// MaintenanceServiceID returns the ID of the service that a maintenance check applies
+// to. ok is false if checkID is not a service maintenance check.
 func MaintenanceServiceID(checkID string) (serviceID string, ok bool) {
 	return strings.CutPrefix(checkID, maintenancePrefix)
 }
 
-// SetMaintenance puts a service into maintenance or ends it. If serviceID is "",
-// it does so with the node. Maintenance lasts as long as the MaintenanceCheck
-// exists.
+// SetMaintenance enables or disables maintenance mode for a service, or for the node if
+// serviceID is "". Maintenance mode lasts as long as the MaintenanceCheck exists.
 func (s *State) SetMaintenance(now time.Duration, serviceID string, enable bool, reason string) error {
 	def := MaintenanceCheck(serviceID, reason)
 	if serviceID != "" && s.liveService(serviceID) == nil {
@@ -175,9 +172,9 @@ func (s *State) SetMaintenance(now time.Duration, serviceID string, enable bool,
 	return s.AddCheck(now, def)
 }
 
-// updateAliases updates the alias checks that may be affected by recent
-// changes. An alias takes the worst status of the checks that it follows. It
-// ignores other aliases, so there can be no cycles.
+// updateAliases updates the alias checks that recent changes may affect. An alias takes
+// the worst status of its target's checks. It ignores other aliases, so cycles are
+// impossible.
 func (s *State) updateAliases(now time.Duration) {
 	for _, c := range s.indexes.staleAliases() {
 		status, output := s.aliasStatus(c.def.Probe.Target)
@@ -185,8 +182,8 @@ func (s *State) updateAliases(now time.Duration) {
 	}
 }
 
-// aliasStatus returns the status that an alias of this service has, and the
-// reason for it. If serviceID is "", it is that of an alias of the node.
+// aliasStatus returns the status and output for an alias of the given service, or of
+// the node if serviceID is "".
 func (s *State) aliasStatus(serviceID string) (status, output string) {
 	if serviceID != "" && s.liveService(serviceID) == nil {
 		return catalog.Critical, fmt.Sprintf("Service %s could not be found on this node", serviceID)
@@ -218,8 +215,7 @@ func Worse(a, b string) string {
 	return order[max(slices.Index(order, a), slices.Index(order, b))]
 }
 
-// tail returns at most the last n bytes of s. It does not cut a character in
-// two.
+// tail returns at most the last n bytes of s, without splitting a UTF-8 character.
 func tail(s string, n int) string {
 	if len(s) <= n {
 		return s

@@ -8,15 +8,14 @@ import (
 	"praetor/catalog"
 )
 
-// Fetched takes the answer to a Fetch call. It compares what the catalog holds
-// with what it must hold, and marks every difference to be written. It ignores
-// an answer to a call that is not under way.
+// Fetched handles the result of a Fetch call. It compares the catalog's entries with
+// the desired state and marks every difference for writing. It ignores the result of a
+// call that is not in flight.
 //
-// A Fetch is never under way together with a write, so the view contains every
-// write that this agent has made since it started. The view is compared with
-// the present state, not with that at the start of the call. Services that were
-// registered in between are known here, so none of them is taken for one to
-// remove.
+// A Fetch never overlaps a write, so the view reflects every write that this agent has
+// made since it started. The view is compared with the current state rather than the
+// state when the call began, so services registered during the call are not mistaken
+// for foreign ones and removed.
 func (s *State) Fetched(now time.Duration, id CallID, v View, err error) {
 	w := s.sync.finish(id, true)
 	if w == nil {
@@ -38,7 +37,7 @@ func (s *State) Fetched(now time.Duration, id CallID, v View, err error) {
 		v = s.withRemoved(v)
 	}
 	if s.sync.nameTaken = v.Node != nil && v.Node.ID != "" && v.Node.ID != s.cfg.Node.ID; s.sync.nameTaken {
-		v.Services, v.Checks = nil, nil // they belong to the other node, which may be alive
+		v.Services, v.Checks = nil, nil // these belong to the other node, which may be alive
 	}
 	s.compareServices(v.Services)
 	s.compareChecks(v.Checks)
@@ -67,7 +66,7 @@ func (s *State) compareServices(remote []*catalog.Service) {
 			svc = &service{record: foreignRecord, spec: *entry}
 			s.services[entry.ID] = svc
 			s.indexService(svc)
-			s.emitEvent(Foreign, entry.ID, "service %s is in the catalog, but not of this agent: removing it; register it with the agent that it runs on", entry.ID)
+			s.emitEvent(Foreign, entry.ID, "service %s is in the catalog but not registered with this agent; removing it (register it with the agent on its node instead)", entry.ID)
 		case svc.gone:
 			traceRepeatedRemoval.Hit()
 			svc.synced = false
@@ -105,7 +104,7 @@ func (s *State) compareChecks(remote []*catalog.Check) {
 			c = &check{record: foreignRecord, def: Check{ID: entry.CheckID, ServiceID: entry.ServiceID}, timers: timers{never, never, never}}
 			s.checks[entry.CheckID] = c
 			s.indexCheck(c)
-			s.emitEvent(Foreign, entry.CheckID, "check %s is in the catalog, but not of this agent: removing it; register it with the agent that it runs on", entry.CheckID)
+			s.emitEvent(Foreign, entry.CheckID, "check %s is in the catalog but not registered with this agent; removing it (register it with the agent on its node instead)", entry.CheckID)
 		case c.gone:
 			c.synced, c.moved = false, entry.ServiceID != c.def.ServiceID
 			s.indexCheck(c)
@@ -124,13 +123,12 @@ func (s *State) compareChecks(remote []*catalog.Check) {
 	}
 }
 
-// foreignRecord is the record of an item that exists in the catalog only.
+// foreignRecord is the initial record of an item that exists only in the catalog.
 var foreignRecord = record{gen: 1, gone: true}
 
-// adoptStatuses gives checks that have no result yet the status that the catalog
-// holds. It does so in the first sync after the agent started. Otherwise each
-// restart of an agent would take all its services out of discovery until their
-// checks have run.
+// adoptStatuses copies the catalog's status to checks that have no result yet. It runs
+// in the first sync after startup. Without it, every agent restart would remove the
+// agent's services from discovery until their checks had run.
 func (s *State) adoptStatuses(now time.Duration, remote []*catalog.Check) {
 	for _, entry := range remote {
 		c := s.liveCheck(entry.CheckID)
@@ -150,8 +148,8 @@ func (s *State) adoptStatuses(now time.Duration, remote []*catalog.Check) {
 	s.updateAliases(now)
 }
 
-// matchesCatalog reports whether the catalog holds the check as it is here. The output
-// does not count while a change of it waits to be sent.
+// matchesCatalog reports whether the catalog's entry matches c. The output is ignored
+// while a delayed output change is pending.
 func (s *State) matchesCatalog(c *check, entry *catalog.Check) bool {
 	want := s.catalogCheck(c)
 	return want.Name == entry.Name && want.Status == entry.Status && want.Notes == entry.Notes &&
@@ -160,7 +158,7 @@ func (s *State) matchesCatalog(c *check, entry *catalog.Check) bool {
 		(want.Output == entry.Output || c.timers.flush != never)
 }
 
-// catalogCheck returns the check in the form that the catalog must hold.
+// catalogCheck returns the desired catalog entry for c.
 func (s *State) catalogCheck(c *check) catalog.Check {
 	out := catalog.Check{
 		Node:      s.cfg.Node.Node,
@@ -193,29 +191,29 @@ func formatDuration(d time.Duration) string {
 	return d.String()
 }
 
-// sameRegistration reports whether two definitions of a check look the same in
-// the catalog.
+// sameRegistration reports whether two check definitions produce the same catalog
+// entry.
 func sameRegistration(a, b *Check) bool {
 	return a.Name == b.Name && a.Notes == b.Notes && a.ServiceID == b.ServiceID && a.Probe.Kind == b.Probe.Kind &&
 		a.Probe.Interval == b.Probe.Interval && a.Probe.Timeout == b.Probe.Timeout
 }
 
-// sameService compares everything except the indexes. Absent and empty are the
-// same.
+// sameService reports whether a and b are equal, ignoring indexes and treating nil and
+// empty collections as equal.
 func sameService(a, b *catalog.Service) bool {
 	return a.Kind == b.Kind && a.ID == b.ID && a.Service == b.Service && slices.Equal(a.Tags, b.Tags) &&
 		a.Address == b.Address && maps.Equal(a.TaggedAddresses, b.TaggedAddresses) && maps.Equal(a.Meta, b.Meta) &&
 		a.Port == b.Port && a.Weights == b.Weights && a.EnableTagOverride == b.EnableTagOverride
 }
 
-// sameNode compares everything except the indexes. Absent and empty are the
-// same.
+// sameNode reports whether a and b are equal, ignoring indexes and treating nil and
+// empty collections as equal.
 func sameNode(a, b *catalog.Node) bool {
 	return a.ID == b.ID && a.Node == b.Node && a.Address == b.Address && a.Datacenter == b.Datacenter &&
 		maps.Equal(a.TaggedAddresses, b.TaggedAddresses) && maps.Equal(a.Meta, b.Meta)
 }
 
-// cloneService returns a copy that shares no memory that can be changed.
+// cloneService returns a copy of s that shares no mutable memory with it.
 func cloneService(s catalog.Service) catalog.Service {
 	s.Tags = slices.Clone(s.Tags)
 	s.TaggedAddresses = maps.Clone(s.TaggedAddresses)

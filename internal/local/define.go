@@ -6,12 +6,12 @@ import (
 	"praetor/catalog"
 )
 
-// Source says where a definition came from. A reload of the configuration
-// replaces the definitions from files and leaves the others alone.
+// Source identifies where a definition came from. A configuration reload replaces only
+// the definitions that came from files.
 type Source uint8
 
 const (
-	FromAPI  Source = iota // registered over HTTP, kept in the data directory
+	FromAPI  Source = iota // registered over HTTP and stored in the data directory
 	FromFile               // read from a configuration file
 )
 
@@ -25,33 +25,33 @@ func (s Source) String() string {
 
 // Service is the definition of one service instance on this node.
 type Service struct {
-	Spec   catalog.Service // what the catalog must hold; its indexes are ignored
+	Spec   catalog.Service // the desired catalog entry; its indexes are ignored
 	Checks []Check         // the instance's own checks
 	Source Source
-	Token  string `json:",omitempty"` // with which it is written to the catalog
+	Token  string `json:",omitempty"` // ACL token for catalog writes
 }
 
-// Kind says how the status of a check is determined. The catalog has it as the
+// Kind identifies how a check's status is determined. The catalog stores it as the
 // check's Type.
 type Kind string
 
 const (
 	KindScript      Kind = "script"      // run a command
 	KindDocker      Kind = "docker"      // run a command in a container
-	KindHTTP        Kind = "http"        // make a request
-	KindTCP         Kind = "tcp"         // connect
-	KindUDP         Kind = "udp"         // send a datagram and wait for an answer
-	KindGRPC        Kind = "grpc"        // ask the gRPC health service
-	KindH2Ping      Kind = "h2ping"      // send an HTTP/2 PING and wait for its echo
+	KindHTTP        Kind = "http"        // send an HTTP request
+	KindTCP         Kind = "tcp"         // open a TCP connection
+	KindUDP         Kind = "udp"         // send a datagram and wait for a response
+	KindGRPC        Kind = "grpc"        // query the gRPC health service
+	KindH2Ping      Kind = "h2ping"      // send an HTTP/2 PING and wait for the ack
 	KindTTL         Kind = "ttl"         // the service must report regularly
 	KindAlias       Kind = "alias"       // take the worst status of another service's checks
-	KindNodeAlias   Kind = "node-alias"  // the same for a service of any node, read from the catalog; its Type is alias
+	KindNodeAlias   Kind = "node-alias"  // like KindAlias, for a service on any node, read from the catalog; its Type is alias
 	KindMaintenance Kind = "maintenance" // critical for as long as it exists
-	KindUnusable    Kind = "unusable"    // critical; the placeholder for a definition that cannot be used
+	KindUnusable    Kind = "unusable"    // always critical; a placeholder for an invalid definition
 )
 
-// Active reports whether package probe runs checks of this kind at an interval.
-// The status of all other checks is determined in this package.
+// Active reports whether package probe runs checks of this kind periodically. This
+// package determines the status of all other checks.
 func (k Kind) Active() bool {
 	switch k {
 	case KindScript, KindDocker, KindHTTP, KindTCP, KindUDP, KindGRPC, KindH2Ping, KindNodeAlias:
@@ -60,8 +60,8 @@ func (k Kind) Active() bool {
 	return false
 }
 
-// RunsCommand reports whether a check of this kind runs a command from its definition.
-// Such a check needs permission.
+// RunsCommand reports whether a check of this kind executes a command from its
+// definition. Such checks must be explicitly permitted.
 func (k Kind) RunsCommand() bool { return k == KindScript || k == KindDocker }
 
 // Check is the definition of one health check. It belongs to a service instance
@@ -69,20 +69,20 @@ func (k Kind) RunsCommand() bool { return k == KindScript || k == KindDocker }
 type Check struct {
 	ID        string // unique on the node
 	Name      string
-	Notes     string // for people
+	Notes     string // human-readable
 	ServiceID string
-	Status    string // before the first result; "" means critical
+	Status    string // initial status; "" means critical
 	Probe     Probe
 	Policy    Policy
 	Source    Source
-	Token     string `json:",omitempty"` // with which it is written to the catalog
+	Token     string `json:",omitempty"` // ACL token for catalog writes
 }
 
-// Probe says how the status of a check is determined.
+// Probe describes how a check's status is determined.
 type Probe struct {
 	Kind Kind
 	Args []string // KindScript, KindDocker: the command and its arguments
-	// Target is what is checked:
+	// Target identifies what to check. Its meaning depends on Kind:
 	//
 	//	docker            a container
 	//	http              a URL
@@ -94,37 +94,37 @@ type Probe struct {
 	Node     string        `json:",omitempty"` // KindNodeAlias
 	Request  Request       // KindHTTP
 	TLS      TLS           // HTTP, TCP, gRPC and H2Ping
-	Interval time.Duration // between the starts of two runs
-	Timeout  time.Duration // of one run
+	Interval time.Duration // time between the starts of consecutive runs
+	Timeout  time.Duration // time limit for one run
 	TTL      time.Duration // KindTTL: how long a report is valid
 }
 
-// Request is what an HTTP check sends.
+// Request describes the request that an HTTP check sends.
 type Request struct {
 	Method     string // "" means GET
 	Header     map[string][]string
 	Body       string
-	NoRedirect bool // judge the redirect itself instead of following it
+	NoRedirect bool // evaluate a redirect response instead of following it
 }
 
-// TLS says how a check verifies the server that it connects to.
+// TLS configures how a check verifies the server that it connects to.
 type TLS struct {
-	Use        bool   // TCP, gRPC and H2Ping: speak TLS; HTTP decides by its URL
+	Use        bool   // TCP, gRPC and H2Ping: use TLS; HTTP checks use the URL scheme
 	SkipVerify bool   // accept any certificate
 	ServerName string // expected in the certificate; "" means the target's host
 }
 
-// Policy says what the results of a check lead to.
+// Policy controls how a check's results affect its status and its service.
 type Policy struct {
-	SuccessBeforePassing   int           // good results in a row that turn the check passing; 0 means 1
-	FailuresBeforeWarning  int           // bad results in a row that turn it warning; 0 means FailuresBeforeCritical
-	FailuresBeforeCritical int           // bad results in a row that turn it critical; 0 means 1
-	DeregisterAfter        time.Duration // remove the service once the check was critical for so long; 0 means never
-	OutputMax              int           // bytes of output that are kept; 0 means catalog.MaxOutput
+	SuccessBeforePassing   int           // consecutive successes needed to become passing; 0 means 1
+	FailuresBeforeWarning  int           // consecutive failures needed to become warning; 0 means FailuresBeforeCritical
+	FailuresBeforeCritical int           // consecutive failures needed to become critical; 0 means 1
+	DeregisterAfter        time.Duration // remove the service after the check is critical for this long; 0 means never
+	OutputMax              int           // bytes of output to retain; 0 means catalog.MaxOutput
 }
 
-// The limits of one agent. Those for the size of a service's meta pairs are
-// Consul's. The number of pairs is limited by catalog.MaxMeta.
+// Per-agent limits. The limits on the size of service metadata match Consul's.
+// catalog.MaxMeta limits the number of metadata pairs.
 const (
 	MaxServices  = 8 << 10
 	MaxChecks    = 16 << 10
@@ -140,6 +140,6 @@ const (
 	NetworkTimeout     = 10 * time.Second
 )
 
-// NodeAliasInterval is how often an alias of a node reads the catalog, unless
-// its definition has an interval.
+// NodeAliasInterval is the default interval at which a node alias check reads the
+// catalog.
 const NodeAliasInterval = 3 * time.Second

@@ -1,19 +1,19 @@
-// Package local keeps what one agent wants the catalog to hold of its node: its
-// services, their checks, and the state of those. It makes the catalog agree by
-// anti-entropy. It is a pure core: time and results come in with every call,
-// what to do goes out as [Effects].
+// Package local holds an agent's desired state for its node: the services, their
+// checks, and the checks' statuses. It keeps the catalog consistent with that state
+// through anti-entropy. The package is a pure core: callers pass in the time and
+// results, and actions are returned as [Effects].
 //
-// The agent is the truth and the catalog the copy. Whatever happens to the
-// servers' data, an agent that still runs puts its own part back.
+// The agent is the source of truth and the catalog is a copy. If the servers lose data,
+// each running agent restores its own entries.
 //
 //	check results, TTL reports       definitions (files, HTTP)
 //	            |                               |
 //	            v                               v
 //	+-----------------------------------------------------+
 //	| State: services, checks; each with a generation and |
-//	| whether the catalog holds just this (synced)        |
+//	| a flag for whether the catalog matches (synced)     |
 //	+-----------------------------------------------------+
-//	     |   items that are not in sync  ^  answers: Fetched, Done
+//	     |   items that are not in sync  ^  results: Fetched, Done
 //	     v                               |
 //	  Register, Deregister, Fetch  ->  a server
 //
@@ -22,43 +22,41 @@
 //	s := local.New(now, local.Config{Node: node, Rand: rng})
 //	s.AddService(now, web, false)
 //	for _, call := range s.Effects(now).Calls {
-//		go ask(call) // a Fetch at first; its answer goes to s.Fetched
+//		go send(call) // initially a Fetch; pass its result to s.Fetched
 //	}
 //	s.SetCheck(now, "service:web", catalog.Passing, "HTTP GET ...: 200 OK")
 //	// ... Effects now has a Register that carries web and its check.
-//	// Call Tick when Deadline has come.
+//	// Call Tick when Deadline is reached.
 //
 // # Anti-entropy
 //
-// A change is written at once; besides, a full sync compares all that the
-// catalog has of this node with all that it should have, first when the agent
-// starts and then about every minute, more rarely in a large cluster. Up to 16
-// services are registered at the same time, with a call each. A failed call is
-// tried again after 1 s, 2 s and so on up to 15 s, with jitter, and after a
-// fresh comparison. A write that failed may still be under way and take effect
-// late, on top of what was written since; so the catalog is compared once more
-// when 20 s have passed.
+// Changes are written immediately. In addition, a full sync compares the catalog's
+// entries for this node with the desired state, at startup and then about once a
+// minute, or less often in a large cluster. Up to 16 services are registered
+// concurrently, one per call. A failed call is retried after a new full sync, with a
+// jittered backoff of 1 s, 2 s and so on up to 15 s. A failed write may still be in
+// flight and overwrite later writes, so another full sync runs 20 s after the failure.
 //
-// Nothing is written before the first comparison. So a restarted agent adopts
-// what it finds instead of writing it all again: checks without a result go on
-// with the status that they had, and tags that others may change (with
-// EnableTagOverride) are not reset.
+// Nothing is written before the first full sync, so a restarted agent adopts the
+// existing entries instead of rewriting them. Checks that have no result yet keep their
+// previous status, and tags that others may change (with EnableTagOverride) are not
+// reset.
 //
-// What the catalog has on this node that the agent does not know is removed,
-// with an [Event] which says so: to register something there for good, register
-// it with the agent. The service "consul" and the check serfHealth are the
-// leader's, and are never touched.
+// Catalog entries for this node that the agent does not know about are removed and
+// reported in an [Event]. To register something permanently, register it with the
+// agent. The "consul" service and the serfHealth check belong to the leader and are
+// never modified.
 //
 // # Invariants
 //
-//   - Each call has one answer. Those that are under way at the same time register
-//     one service each; any other is alone.
-//   - An item is synced only if the catalog was seen to hold, or acknowledged,
-//     its present generation.
-//   - A removed item stays, as gone, until the catalog no longer has it.
-//   - A check of a service exists only together with the service.
-//   - With no changes and no failures, after two calls for each dirty group
-//     everything is synced.
+//   - Each call gets exactly one result. Calls run concurrently only if each registers
+//     a single service; all other calls run alone.
+//   - An item is synced only if the catalog has returned or acknowledged its current
+//     generation.
+//   - A removed item is retained, marked as gone, until it is removed from the catalog.
+//   - A service check exists only while its service does.
+//   - If there are no further changes or failures, everything is synced after two calls
+//     per dirty group.
 //
 // Source: Consul's documentation of anti-entropy and of check definitions.
 package local

@@ -5,8 +5,7 @@ import (
 	"fmt"
 )
 
-// fileVersion is the version of the format in which definitions are kept on
-// disk.
+// fileVersion is the version of the on-disk format for definitions.
 const fileVersion = 1
 
 // definitionFile is the content of a file in the data directory. Exactly one of Service
@@ -21,36 +20,36 @@ type definitionFile struct {
 // DecodeCheck accept.
 const MaxStored = 1 << 20
 
-// EncodeService returns a service's definition as JSON, to be kept on disk.
+// EncodeService encodes a service definition as JSON for storage on disk.
 func EncodeService(d Service) ([]byte, error) { return encode(definitionFile{Service: &d}) }
 
-// EncodeCheck returns a check's definition as JSON, to be kept on disk.
+// EncodeCheck encodes a check definition as JSON for storage on disk.
 func EncodeCheck(d Check) ([]byte, error) { return encode(definitionFile{Check: &d}) }
 
 func encode(v definitionFile) ([]byte, error) {
 	v.Version = fileVersion
 	b, err := json.MarshalIndent(v, "", "\t")
 	if err == nil && len(b) > MaxStored {
-		err = fmt.Errorf("definition takes %d bytes, at most %d", len(b), MaxStored)
+		err = fmt.Errorf("encoded definition is %d bytes, limit is %d", len(b), MaxStored)
 	}
 	return b, err
 }
 
-// DecodeService reads what EncodeService wrote. The error says what is wrong
-// with the bytes or with the definition; the caller adds the file's name.
+// DecodeService decodes the output of EncodeService. It returns an error if the
+// encoding or the definition is invalid; the caller adds the file name.
 func DecodeService(b []byte) (Service, error) {
 	v, err := decode(b)
 	if err != nil {
 		return Service{}, err
 	}
 	if v.Service == nil {
-		return Service{}, fmt.Errorf("file holds no service")
+		return Service{}, fmt.Errorf("file contains no service definition")
 	}
 	d, _, err := v.Service.Normalized()
 	return d, err
 }
 
-// DecodeCheck reads what EncodeCheck wrote. Its errors are like those of
+// DecodeCheck decodes the output of EncodeCheck. It returns the same kinds of errors as
 // DecodeService.
 func DecodeCheck(b []byte) (Check, error) {
 	v, err := decode(b)
@@ -58,7 +57,7 @@ func DecodeCheck(b []byte) (Check, error) {
 		return Check{}, err
 	}
 	if v.Check == nil {
-		return Check{}, fmt.Errorf("file holds no check")
+		return Check{}, fmt.Errorf("file contains no check definition")
 	}
 	d, _, err := v.Check.Normalized()
 	return d, err
@@ -67,14 +66,14 @@ func DecodeCheck(b []byte) (Check, error) {
 func decode(b []byte) (definitionFile, error) {
 	var v definitionFile
 	if len(b) > MaxStored {
-		return v, fmt.Errorf("file has %d bytes, at most %d", len(b), MaxStored)
+		return v, fmt.Errorf("file is %d bytes, limit is %d", len(b), MaxStored)
 	}
 	// Unknown fields are fine: a newer release may have written them.
 	if err := json.Unmarshal(b, &v); err != nil {
-		return v, fmt.Errorf("file is damaged: %w", err)
+		return v, fmt.Errorf("file is corrupt: %w", err)
 	}
 	if v.Version != fileVersion {
-		return v, fmt.Errorf("file has format version %d, this program reads %d", v.Version, fileVersion)
+		return v, fmt.Errorf("file has format version %d, but this release supports only version %d", v.Version, fileVersion)
 	}
 	return v, nil
 }

@@ -52,7 +52,7 @@ func Example() {
 	now = 10 * time.Second
 	s.Report(now, "service:web", catalog.Passing, "alive")
 	applyEffects()
-	now = s.Deadline() // nobody reports again
+	now = s.Deadline() // no further report arrives
 	s.Tick(now)
 	applyEffects()
 	// Output:

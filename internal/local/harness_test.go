@@ -38,7 +38,7 @@ func (f *fakeCatalog) register(r catalog.Registration) error {
 		return errors.New("unknown node")
 	}
 	if !r.SkipNodeUpdate && f.node != nil && f.node.ID != "" && f.node.ID != r.Node.ID && f.checks[catalog.SerfHealth].Status == catalog.Passing {
-		return errors.New("the name is taken by the living node " + f.node.ID)
+		return errors.New("the name is taken by live node " + f.node.ID)
 	}
 	for _, c := range r.Checks {
 		if _, ok := f.services[c.ServiceID]; c.ServiceID != "" && !ok && (r.Service == nil || r.Service.ID != c.ServiceID) {
@@ -73,18 +73,17 @@ func (f *fakeCatalog) deregister(d catalog.Deregistration) {
 	}
 }
 
-// harness runs a State against a fakeCatalog in virtual time and logs what
-// happens.
+// harness runs a State against a fakeCatalog in virtual time and logs its activity.
 type harness struct {
 	now     time.Duration
 	state   *State
 	catalog fakeCatalog
-	pending []Call        // calls without an answer yet
-	hold    bool          // hold answers back
+	pending []Call        // calls awaiting a response
+	hold    bool          // whether to withhold responses
 	fail    func() bool   // whether the next call fails
-	lost    func() bool   // whether only the answer of a failing call is lost, and the call takes effect
-	latency time.Duration // how long a call takes
-	due     time.Duration // when the held calls are answered, unless hold is set
+	lost    func() bool   // whether a failing call takes effect and only its response is lost
+	latency time.Duration // duration of each call
+	due     time.Duration // when the pending calls complete, unless hold is set
 	running map[string]bool
 	log     strings.Builder
 }
@@ -110,14 +109,14 @@ func (h *harness) logf(format string, args ...any) {
 	fmt.Fprintf(&h.log, "%-7v %s\n", h.now.Round(time.Millisecond), fmt.Sprintf(format, args...))
 }
 
-// output returns the log since its last call.
+// output returns and clears the log.
 func (h *harness) output() string {
 	out := h.log.String()
 	h.log.Reset()
 	return out
 }
 
-// applyEffects carries out effects until there are none left.
+// applyEffects applies effects until none remain.
 func (h *harness) applyEffects() {
 	for {
 		e := h.state.Effects(h.now)
@@ -134,7 +133,7 @@ func (h *harness) applyEffects() {
 		}
 		if len(e.Calls) > 0 {
 			if h.pending != nil {
-				panic("calls while others are under way")
+				panic("new calls issued while others are in flight")
 			}
 			h.pending, h.due = e.Calls, h.now+h.latency
 			for _, c := range e.Calls {
@@ -148,7 +147,7 @@ func (h *harness) applyEffects() {
 	}
 }
 
-// completeCall answers the first of the held calls.
+// completeCall completes the first pending call.
 func (h *harness) completeCall() {
 	c := h.pending[0]
 	if h.pending = h.pending[1:]; len(h.pending) == 0 {
@@ -174,7 +173,7 @@ func (h *harness) completeCall() {
 	}
 }
 
-// run lets virtual time pass until the given moment.
+// run advances virtual time to until.
 func (h *harness) run(until time.Duration) {
 	for h.applyEffects(); ; h.applyEffects() {
 		next := h.state.Deadline()
@@ -229,8 +228,8 @@ func describeCheck(k catalog.Check) string {
 	return out
 }
 
-// diff is the oracle. It compares everything that the agent wants with
-// everything that the catalog holds, and returns the first difference, or "".
+// diff is the test oracle. It compares the agent's desired state with the catalog and
+// describes the first difference, or returns "" if they match.
 func (h *harness) diff() string {
 	if h.catalog.node == nil || !sameNode(h.catalog.node, &h.state.cfg.Node) {
 		return "the node differs"

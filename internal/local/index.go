@@ -10,19 +10,18 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// indexes find the services and checks that an event concerns. An agent may
-// have thousands of them, and an event for each, so no event may look at them
-// all. The indexes are derived from the items: a function that changes an item
-// calls indexCheck, indexService or indexNode at its end.
+// indexes locates the services and checks that an event affects. An agent may have
+// thousands of items and an event for each, so handling an event must not scan them
+// all. The indexes are derived from the items: any function that changes an item
+// finishes by calling indexCheck, indexService or indexNode.
 //
-// An item's key, here called its row, has two parts: the ID of a service, or ""
-// for the node; and the ID of a check, or "" for the service or the node
-// itself.
+// An item's key, called its row, has two parts. The first is the service ID, or "" for
+// the node. The second is the check ID, or "" for the service or node itself.
 type indexes struct {
 	byOwner  radix.Tree[*check]   // all checks
 	unsynced radix.Tree[struct{}] // the items that are not synced
-	aliases  radix.Tree[*check]   // alias checks, under the service that they follow, or ""
-	touched  map[string]bool      // services, or "", whose aliases must be updated
+	aliases  radix.Tree[*check]   // alias checks, keyed by target service, or "" for the node
+	touched  map[string]bool      // services ("" for the node) whose aliases need updating
 	timers   timerHeap
 }
 
@@ -33,12 +32,12 @@ func newIndexes() indexes {
 	}
 }
 
-// position says where a check is in the indexes.
+// position records a check's location in the indexes.
 type position struct {
-	row       string        // its key in owned
-	alias     string        // its key in aliases, or "" if it is not there
-	due       time.Duration // its first timer, or never if it is not in the heap
-	heapIndex int           // its position in the heap
+	row       string        // key in byOwner
+	alias     string        // key in aliases, or "" if absent
+	due       time.Duration // earliest timer, or never if the check is not in the heap
+	heapIndex int           // index in the timer heap
 }
 
 // indexCheck updates the indexes for a check that is new or has changed.
@@ -105,8 +104,8 @@ func (x *indexes) indexSync(row string, synced bool) {
 	}
 }
 
-// invalidateAliases notes that a check has changed. The next updateAliases then updates the
-// aliases that depend on it or, if the check is an alias itself, this one.
+// invalidateAliases records that c has changed, so that the next updateAliases updates
+// the aliases that depend on c, or c itself if it is an alias.
 func (s *State) invalidateAliases(c *check) {
 	if c.def.Probe.Kind == KindAlias {
 		s.indexes.touched[c.def.Probe.Target] = true
@@ -123,7 +122,7 @@ func (x *indexes) staleAliases() (all []*check) {
 		}
 	}
 	if x.touched[""] {
-		collect("") // the node's checks count for every service
+		collect("") // node checks affect every service
 	} else {
 		for id := range x.touched { // unordered: the result is sorted below
 			collect(radix.Key(id, ""))
@@ -134,8 +133,8 @@ func (x *indexes) staleAliases() (all []*check) {
 	return all
 }
 
-// nextGroup returns the first group at or after a row that has an item which is
-// not synced. If there is none, it searches from the beginning.
+// nextGroup returns the first group at or after the row from that has an unsynced item,
+// wrapping around to the beginning if necessary.
 func (x *indexes) nextGroup(from string) (group string, ok bool) {
 	for _, from := range []string{from, ""} {
 		for row := range x.unsynced.Range(from, "") {
@@ -146,8 +145,8 @@ func (x *indexes) nextGroup(from string) (group string, ok bool) {
 	return "", false
 }
 
-// unsyncedChecks yields the IDs of the checks in a group that are not synced,
-// in order. It does not see later changes.
+// unsyncedChecks yields the IDs of a group's unsynced checks in order. It does not
+// reflect changes made after the call.
 func (x *indexes) unsyncedChecks(group string) iter.Seq[string] {
 	prefix := radix.Key(group, "")
 	rows := x.unsynced.All(prefix, nil)
@@ -169,9 +168,8 @@ func (s *State) checksOf(serviceID string) (all []*check) {
 	return all
 }
 
-// healthChecks returns the checks that decide the health of a service: its own
-// and the node's. If serviceID is "", it returns the node's alone. They are
-// ordered by ID.
+// healthChecks returns the checks that determine a service's health, ordered by ID: the
+// service's own and the node's. If serviceID is "", it returns only the node's.
 func (s *State) healthChecks(serviceID string) []*check {
 	all := s.checksOf("")
 	if serviceID != "" {
@@ -195,11 +193,11 @@ func remove[V any](t *radix.Tree[V], key string) {
 	*t = txn.Commit()
 }
 
-// timerHeap is a heap of the checks with a running timer. The one that is due
-// first is at its root. It implements heap.Interface.
+// timerHeap is a min-heap of the checks that have a running timer, ordered by deadline.
+// It implements heap.Interface.
 type timerHeap []*check
 
-// set sets the time at which a check's first timer is due.
+// set updates the earliest deadline of c.
 func (h *timerHeap) set(c *check, due time.Duration) {
 	prev := c.position.due
 	if c.position.due = due; prev == due {

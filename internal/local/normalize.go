@@ -16,15 +16,15 @@ import (
 
 // IDs with a special meaning.
 const (
-	reservedService   = "consul"                // the leader registers the servers under it; an agent never writes it
+	reservedService   = "consul"                // used by the leader to register servers; never written by an agent
 	maintenanceNode   = "_node_maintenance"     // the node's maintenance check
 	maintenancePrefix = "_service_maintenance:" // the prefix of a service's maintenance check
 )
 
-// Normalized returns the definition with its defaults filled in. The ID
-// defaults to the name, and the weights to 1. Each check gets an ID, a name and
-// the service's ID. The warnings say what was changed and what will not work as
-// expected. An error says why the definition cannot be used.
+// Normalized returns the definition with defaults filled in. The ID defaults to the
+// name, and the weights to 1. Each check gets an ID, a name and the service's ID. The
+// warnings describe values that were adjusted or will not work as expected. The error
+// is non-nil if the definition is invalid.
 func (d Service) Normalized() (Service, []string, error) {
 	if d.Spec.ID == "" {
 		d.Spec.ID = d.Spec.Service
@@ -39,10 +39,10 @@ func (d Service) Normalized() (Service, []string, error) {
 	}
 	var warnings []string
 	if !IsDNSLabel(d.Spec.Service) {
-		warnings = append(warnings, fmt.Sprintf("service %q: its name is no DNS label (letters, digits and '-'), so some resolvers cannot find it", d.Spec.Service))
+		warnings = append(warnings, fmt.Sprintf("service %q: name is not a valid DNS label (letters, digits and '-'), so some resolvers cannot find it", d.Spec.Service))
 	}
 	if strings.Contains(d.Spec.Address, "/") { // some users keep a URL here for their own clients
-		warnings = append(warnings, fmt.Sprintf("service %q: its address %q is no host, so it cannot be found through DNS", d.Spec.ID, d.Spec.Address))
+		warnings = append(warnings, fmt.Sprintf("service %q: address %q is not a host name or IP address, so the service cannot be found through DNS", d.Spec.ID, d.Spec.Address))
 	}
 	checks := slices.Clone(d.Checks) // do not change the caller's slice
 	for i, c := range d.Checks {
@@ -52,7 +52,7 @@ func (d Service) Normalized() (Service, []string, error) {
 			return d, warnings, fmt.Errorf("service %q: %w", d.Spec.ID, err)
 		}
 		if slices.ContainsFunc(checks[:i], func(o Check) bool { return o.ID == c.ID }) {
-			return d, warnings, fmt.Errorf("service %q: check %q is defined twice; give one of them another id", d.Spec.ID, c.ID)
+			return d, warnings, fmt.Errorf("service %q: check %q is defined twice; give each check a unique id", d.Spec.ID, c.ID)
 		}
 		warnings = append(warnings, w...)
 		checks[i] = c
@@ -69,10 +69,10 @@ func Family(ip netip.Addr) string {
 	return "ipv6"
 }
 
-// withFamilyTags returns the tagged addresses of a service. If its address is an
-// IP address, it is there under the names that programs look for, such as
-// lan_ipv4, unless the definition has others. wan_ipv4 or wan_ipv6 repeats the
-// address tagged "wan", if there is one.
+// withFamilyTags returns a service's tagged addresses. If the service address is an IP
+// address, it is added under the tags that clients look for, such as lan_ipv4, unless
+// the definition already sets them. wan_ipv4 or wan_ipv6 repeats the address tagged
+// "wan", if there is one.
 func withFamilyTags(s *catalog.Service) map[string]catalog.ServiceAddress {
 	ip, err := netip.ParseAddr(s.Address)
 	if err != nil || len(s.TaggedAddresses)+2 > catalog.MaxMeta {
@@ -91,9 +91,9 @@ func withFamilyTags(s *catalog.Service) map[string]catalog.ServiceAddress {
 	return all
 }
 
-// forService returns the check as the i-th of n checks of a service. Its
-// default ID is Consul's: "service:web" for the only check of a service,
-// "service:web:1", "service:web:2" and so on for several.
+// forService returns c with the defaults for the i-th of a service's n checks. The
+// default ID matches Consul's: "service:web" for a service's only check, or
+// "service:web:1", "service:web:2" and so on if there are several.
 func (c Check) forService(svc *catalog.Service, i, n int) Check {
 	c.ServiceID = svc.ID
 	if c.ID == "" {
@@ -114,36 +114,35 @@ func validateService(s *catalog.Service) error {
 	}
 	switch {
 	case s.Service == "":
-		return fmt.Errorf("service %q: it needs a name", s.ID)
+		return fmt.Errorf("service %q: name is required", s.ID)
 	case s.ID == reservedService:
-		return fail("the ID is kept for the servers themselves")
+		return fail("this ID is reserved for the servers")
 	case len(s.ID) > catalog.MaxName || len(s.Service) > catalog.MaxName:
-		return fail("its name and ID have at most %d bytes", catalog.MaxName)
+		return fail("name and ID must be at most %d bytes", catalog.MaxName)
 	case s.Port < 0 || s.Port > 65535:
 		return fail("port %d is not between 0 and 65535", s.Port)
 	case s.Weights.Passing < 1 || s.Weights.Passing > 65535 || s.Weights.Warning < 0 || s.Weights.Warning > 65535:
-		return fail("weights are 1 to 65535 for passing and 0 to 65535 for warning")
+		return fail("weights must be 1 to 65535 for passing and 0 to 65535 for warning")
 	case len(s.Tags) > catalog.MaxTags:
-		return fail("%d tags, at most %d", len(s.Tags), catalog.MaxTags)
+		return fail("has %d tags, limit is %d", len(s.Tags), catalog.MaxTags)
 	case len(s.Meta) > catalog.MaxMeta:
-		return fail("%d meta pairs, at most %d", len(s.Meta), catalog.MaxMeta)
+		return fail("has %d meta pairs, limit is %d", len(s.Meta), catalog.MaxMeta)
 	case strings.ContainsAny(s.Address, " \t\n") || s.Address == "0.0.0.0" || s.Address == "::":
-		return fail("address %q is no address that others can reach; leave it out to use the node's", s.Address)
+		return fail("address %q is not reachable by clients; omit it to use the node's address", s.Address)
 	}
 	for _, key := range sortedKeys(s.Meta) {
 		if n := len(key); n == 0 || n > MaxMetaKey {
-			return fail("meta key %.20q has %d bytes, not 1 to %d", key, n, MaxMetaKey)
+			return fail("meta key %.20q is %d bytes, must be 1 to %d", key, n, MaxMetaKey)
 		}
 		if n := len(s.Meta[key]); n > MaxMetaValue && !strings.HasPrefix(key, catalog.KeptField) {
-			return fail("the value of meta key %q has %d bytes, at most %d", key, n, MaxMetaValue)
+			return fail("the value of meta key %q is %d bytes, limit is %d", key, n, MaxMetaValue)
 		}
 	}
 	return validateForCatalog(catalog.Registration{Service: s})
 }
 
-// validateForCatalog returns the error with which the catalog would always refuse the
-// registration. Finding it out here saves the servers a write that would fail
-// again and again.
+// validateForCatalog returns an error if the catalog would always reject r. Detecting
+// this locally avoids retrying a write that can never succeed.
 func validateForCatalog(r catalog.Registration) error {
 	r.Node.Node = "any"
 	for i := range r.Checks {
@@ -152,10 +151,10 @@ func validateForCatalog(r catalog.Registration) error {
 	return r.Validate()
 }
 
-// Normalized returns the definition with its defaults filled in. The ID
-// defaults to the name, or the name to the ID, and the timeout to that of the
-// kind. Intervals that are too short are raised. The warnings say what was
-// changed. An error says why the definition cannot be used.
+// Normalized returns the definition with defaults filled in. The ID and name default to
+// each other, and the default timeout depends on the kind. Intervals below the minimum
+// are raised. The warnings describe adjusted values. The error is non-nil if the
+// definition is invalid.
 func (c Check) Normalized() (Check, []string, error) {
 	if c.ID == "" {
 		c.ID = c.Name
@@ -166,7 +165,7 @@ func (c Check) Normalized() (Check, []string, error) {
 	var warnings []string
 	raise := func(field string, d *time.Duration, minimum time.Duration) {
 		if *d > 0 && *d < minimum {
-			warnings = append(warnings, fmt.Sprintf("check %q: %s of %v is raised to the least, %v", c.ID, field, *d, minimum))
+			warnings = append(warnings, fmt.Sprintf("check %q: %s of %v is raised to the minimum, %v", c.ID, field, *d, minimum))
 			*d = minimum
 		}
 	}
@@ -184,7 +183,7 @@ func (c Check) Normalized() (Check, []string, error) {
 		}
 	}
 	if c.Policy.OutputMax > catalog.MaxOutput {
-		warnings = append(warnings, fmt.Sprintf("check %q: output_max_size of %d is lowered to the most, %d", c.ID, c.Policy.OutputMax, catalog.MaxOutput))
+		warnings = append(warnings, fmt.Sprintf("check %q: output_max_size of %d is lowered to the maximum, %d", c.ID, c.Policy.OutputMax, catalog.MaxOutput))
 	}
 	if c.Policy.OutputMax == 0 || c.Policy.OutputMax > catalog.MaxOutput {
 		c.Policy.OutputMax = catalog.MaxOutput
@@ -199,23 +198,23 @@ func (c *Check) validate() error {
 	p := &c.Policy
 	switch {
 	case c.ID == "":
-		return fail("it needs a name")
+		return fail("name is required")
 	case c.ID == catalog.SerfHealth:
-		return fail("the ID is kept for the check that the leader writes")
+		return fail("this ID is reserved for the check that the leader maintains")
 	case len(c.ID) > catalog.MaxName || len(c.Name) > catalog.MaxName || len(c.ServiceID) > catalog.MaxName:
-		return fail("its name, ID and service_id have at most %d bytes", catalog.MaxName)
+		return fail("name, ID and service_id must be at most %d bytes", catalog.MaxName)
 	case len(c.Notes) > catalog.MaxText:
-		return fail("its notes have at most %d bytes", catalog.MaxText)
+		return fail("notes must be at most %d bytes", catalog.MaxText)
 	case c.Status != "" && !validStatus(c.Status):
-		return fail("status %q is none of passing, warning and critical", c.Status)
+		return fail("invalid status %q; must be passing, warning or critical", c.Status)
 	case p.SuccessBeforePassing < 0 || p.FailuresBeforeWarning < 0 || p.FailuresBeforeCritical < 0:
 		return fail("success_before_passing and failures_before_* cannot be negative")
 	case p.FailuresBeforeWarning > max(p.FailuresBeforeCritical, 1):
-		return fail("failures_before_warning %d is more than failures_before_critical %d, so it could never warn", p.FailuresBeforeWarning, p.FailuresBeforeCritical)
+		return fail("failures_before_warning %d exceeds failures_before_critical %d, so the check could never be warning", p.FailuresBeforeWarning, p.FailuresBeforeCritical)
 	case p.DeregisterAfter < 0:
 		return fail("deregister_critical_service_after cannot be negative")
 	case p.OutputMax < 1:
-		return fail("output_max_size %d is not positive", p.OutputMax)
+		return fail("output_max_size %d must be positive", p.OutputMax)
 	}
 	if err := c.Probe.validate(); err != nil {
 		return fmt.Errorf("check %q: %w", c.ID, err)
@@ -233,9 +232,9 @@ func (p *Probe) validate() error {
 	case p.Kind == KindTTL && p.TTL <= 0:
 		return fmt.Errorf("ttl must be positive, such as \"30s\"")
 	case p.Kind == KindTTL && p.Interval > 0:
-		return fmt.Errorf("interval and ttl exclude each other: a ttl check is reported to, not run")
+		return fmt.Errorf("interval and ttl are mutually exclusive: a ttl check receives reports instead of being run")
 	case p.TTL != 0 && p.Kind != KindTTL:
-		return fmt.Errorf("ttl is for ttl checks; one of kind %s has none", p.Kind)
+		return fmt.Errorf("ttl is valid only for ttl checks, not for kind %s", p.Kind)
 	}
 	switch p.Kind {
 	case KindScript, KindDocker:
@@ -245,7 +244,7 @@ func (p *Probe) validate() error {
 	case KindHTTP:
 		u, err := url.Parse(p.Target)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-			return fmt.Errorf("http is no URL that begins with http:// or https:// and names a host") // not repeated: a password in it cannot be found
+			return fmt.Errorf("http must be a URL that starts with http:// or https:// and includes a host") // omit the URL: a password in it cannot be redacted
 		}
 	case KindTCP, KindUDP, KindGRPC, KindH2Ping:
 		addr := p.Target
@@ -257,13 +256,13 @@ func (p *Probe) validate() error {
 		}
 	case KindTTL, KindAlias, KindNodeAlias, KindMaintenance, KindUnusable:
 	default:
-		return fmt.Errorf("kind %q is unknown", p.Kind)
+		return fmt.Errorf("unknown kind %q", p.Kind)
 	}
 	return nil
 }
 
-// isHostPort reports whether s is a host and a port number. An IPv6 address must
-// stand in brackets.
+// isHostPort reports whether s has the form host:port with a numeric port. An IPv6
+// address must be enclosed in brackets.
 func isHostPort(s string) bool {
 	i := strings.LastIndexByte(s, ':')
 	if i < 0 || strings.ContainsAny(s, " \t\n/") {
@@ -281,8 +280,8 @@ func validStatus(s string) bool {
 	return s == catalog.Passing || s == catalog.Warning || s == catalog.Critical
 }
 
-// IsDNSLabel reports whether name can be one label of a DNS name: 1 to 63
-// letters, digits and hyphens, without a hyphen at either end (RFC 1123 2.1).
+// IsDNSLabel reports whether name is a valid DNS label: 1 to 63 letters, digits and
+// hyphens, with no hyphen at either end (RFC 1123 2.1).
 func IsDNSLabel(name string) bool {
 	if len(name) == 0 || len(name) > 63 || name[0] == '-' || name[len(name)-1] == '-' {
 		return false

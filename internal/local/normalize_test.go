@@ -9,8 +9,8 @@ import (
 	"praetor/catalog"
 )
 
-// The test compares isHostPort with the standard library's function, which a core
-// may not import.
+// The test compares isHostPort with net.SplitHostPort, which a core package may not
+// import.
 func TestHostPortAgreesWithTheStandardLibrary(t *testing.T) {
 	for _, s := range []string{
 		"localhost:80", "10.0.0.1:80", "[::1]:80", "[fe80::1%eth0]:80", ":80", "a.b:65535",
@@ -21,12 +21,12 @@ func TestHostPortAgreesWithTheStandardLibrary(t *testing.T) {
 		n, portErr := strconv.Atoi(port)
 		want := err == nil && portErr == nil && n > 0 && n < 65536
 		if got := isHostPort(s); got != want {
-			t.Errorf("hostPort(%q) = %v, want %v", s, got, want)
+			t.Errorf("isHostPort(%q) = %v, want %v", s, got, want)
 		}
 	}
 	for _, s := range []string{"a:0", "a:65536", "a:http", "a:-1", "a b:80", "http://a:80"} {
 		if isHostPort(s) {
-			t.Errorf("hostPort(%q) = true", s)
+			t.Errorf("isHostPort(%q) = true, want false", s)
 		}
 	}
 }
@@ -41,12 +41,12 @@ func TestMetaKeysHaveUpTo128BytesAndValuesUpTo512(t *testing.T) {
 		def := Service{Spec: catalog.Service{Service: "web", Meta: map[string]string{
 			"fine": "", strings.Repeat("k", c.key): strings.Repeat("v", c.value)}}}
 		if _, _, err := def.Normalized(); (err == nil) != c.valid {
-			t.Errorf("a key of %d bytes with a value of %d: %v", c.key, c.value, err)
+			t.Errorf("Normalized with a %d-byte key and a %d-byte value: unexpected result %v", c.key, c.value, err)
 		}
 	}
 }
 
-// A write that the catalog always refuses would be tried again for ever.
+// A write that the catalog always rejects would be retried forever.
 func TestDefinitionsRejectedByCatalogAreInvalid(t *testing.T) {
 	ttl := Probe{Kind: KindTTL, TTL: 1}
 	for name, def := range map[string]Service{
@@ -58,7 +58,7 @@ func TestDefinitionsRejectedByCatalogAreInvalid(t *testing.T) {
 		"check":          {Spec: catalog.Service{Service: "web"}, Checks: []Check{{ID: "c\xff", Probe: ttl}}},
 	} {
 		if _, _, err := def.Normalized(); err == nil {
-			t.Errorf("%s: it is taken", name)
+			t.Errorf("%s: Normalized succeeded, want an error", name)
 		}
 	}
 	valid := Service{Spec: catalog.Service{Service: "web", Tags: []string{"ä b"}}, Checks: []Check{{Probe: ttl}}}
@@ -74,7 +74,7 @@ func TestIsDNSLabel(t *testing.T) {
 		"": false, long + "4": false, "-a": false, "a-": false, "a.b": false, "a_b": false, "a b": false, "\u00e9": false,
 	} {
 		if got := IsDNSLabel(s); got != want {
-			t.Errorf("DNSLabel(%q) = %v, want %v", s, got, want)
+			t.Errorf("IsDNSLabel(%q) = %v, want %v", s, got, want)
 		}
 	}
 }
@@ -83,10 +83,10 @@ func TestExcessiveOutputLimitIsLoweredWithWarning(t *testing.T) {
 	def := Check{ID: "c", Probe: Probe{Kind: KindTTL, TTL: 1}, Policy: Policy{OutputMax: catalog.MaxOutput + 1}}
 	got, warnings, err := def.Normalized()
 	if err != nil || len(warnings) != 1 || got.Policy.OutputMax != catalog.MaxOutput {
-		t.Errorf("got %d, %v, %v", got.Policy.OutputMax, warnings, err)
+		t.Errorf("OutputMax = %d, warnings = %v, error = %v; want MaxOutput, one warning, nil", got.Policy.OutputMax, warnings, err)
 	}
 	def.Policy.OutputMax = -1
 	if _, _, err := def.Normalized(); err == nil {
-		t.Error("less than nothing is taken")
+		t.Error("Normalized accepted a negative OutputMax")
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// The test adds, removes and reports at random. Calls fail, take long, or take
-// effect although they seem to fail. Agents restart, and servers lose all their
-// data. Once the trouble is over, the catalog must hold exactly what the agent
-// wants.
+// The test makes random additions, removals and reports while calls fail, are slow, or
+// take effect despite appearing to fail. The agent restarts, and the servers lose all
+// their data. Once the faults stop, the catalog must match the agent's desired state
+// exactly.
 func TestCatalogConvergesAfterFaults(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](5, 30, 120) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { runRandom(t, seed) })
@@ -45,7 +45,7 @@ func runRandom(t *testing.T, seed uint64) {
 	if d := h.diff(); d != "" {
 		t.Fatalf("%s\n%s", d, h.output())
 	}
-	// Without trouble, the agent's own changes need no full sync to arrive.
+	// Without faults, the agent's own changes reach the catalog without a full sync.
 	h.state.cfg.OutputDelay = 0
 	h.state.cfg.SyncInterval = time.Hour
 	h.state.SyncSoon(h.now, 0)
@@ -62,20 +62,20 @@ func runRandom(t *testing.T, seed uint64) {
 	}
 	for _, s := range h.state.Services() {
 		if !s.Synced {
-			t.Errorf("service %s is in sync, and the agent does not know", s.Service.ID)
+			t.Errorf("service %s matches the catalog but is not marked as synced", s.Service.ID)
 		}
 	}
 	if len(h.catalog.checks)+len(h.catalog.services) < len(h.state.checks)+len(h.state.services) {
-		t.Errorf("the agent still keeps what is gone: %d services, %d checks", len(h.state.services), len(h.state.checks))
+		t.Errorf("agent still tracks removed items: %d services, %d checks", len(h.state.services), len(h.state.checks))
 	}
 }
 
-// randomStep does one thing that can happen to an agent. It uses no TTL checks,
-// because they would expire and change the state again.
+// randomStep performs one random action. It uses no TTL checks, because they would
+// expire and change the state again.
 func randomStep(h *harness, rng *rand.Rand) { randomStepOf(h, rng, rng.IntN(16)) }
 
-// randomStepOf does a thing of the given kind. Kinds up to 11 are done by the
-// agent itself.
+// randomStepOf performs a random action of the given kind. Kinds 0 to 11 are the
+// agent's own operations.
 func randomStepOf(h *harness, rng *rand.Rand, kind int) {
 	svc := fmt.Sprint("s", rng.IntN(4))
 	chk := fmt.Sprint("c", rng.IntN(6))
@@ -106,7 +106,7 @@ func randomStepOf(h *harness, rng *rand.Rand, kind int) {
 	case 11:
 		h.state.Replace(h.now, []Service{{Spec: catalog.Service{ID: svc, Service: svc}}}, []Check{randomCheck(chk, rng)})
 	case 12:
-		h.catalog.services[svc] = catalog.Service{ID: svc, Service: svc, Tags: []string{"theirs"}}
+		h.catalog.services[svc] = catalog.Service{ID: svc, Service: svc, Tags: []string{"foreign"}}
 	case 13:
 		h.catalog.checks[chk] = catalog.Check{CheckID: chk, Status: status}
 	case 14:
@@ -135,12 +135,12 @@ func randomCheck(id string, rng *rand.Rand) Check {
 	return Check{ID: id, Probe: kinds[rng.IntN(len(kinds))], Policy: Policy{DeregisterAfter: time.Duration(rng.IntN(2)) * time.Minute}}
 }
 
-// checkRunning checks that exactly the active checks run.
+// checkRunning verifies that the running checks are exactly the active ones.
 func checkRunning(t *testing.T, h *harness) {
 	t.Helper()
 	want := matchingKeys(h.state.checks, func(c *check) bool { return !c.gone && c.def.Probe.Kind.Active() })
 	if got := sortedKeys(h.running); !slices.Equal(got, want) {
-		t.Fatalf("checks %v run, want %v", got, want)
+		t.Fatalf("running checks = %v, want %v", got, want)
 	}
 }
 
@@ -162,7 +162,7 @@ func TestIdleAgentMakesNoWrites(t *testing.T) {
 		}
 	}
 	if id := h.state.sync.lastID; writes > 0 || id > 3+2*60 {
-		t.Errorf("%d writes and %d calls in an hour", writes, id)
+		t.Errorf("%d writes and %d calls in an hour, want no writes and at most 123 calls", writes, id)
 	}
 }
 
@@ -202,13 +202,13 @@ func FuzzDecode(f *testing.F) {
 		if d, err := DecodeService(b); err == nil {
 			s := newHarness(Config{}).state
 			if err := s.AddService(0, d, true); err != nil {
-				t.Errorf("a decoded definition is refused: %v", err)
+				t.Errorf("AddService rejected a decoded definition: %v", err)
 			}
 		}
 		if d, err := DecodeCheck(b); err == nil {
 			d.ServiceID = ""
 			if err := newHarness(Config{}).state.AddCheck(0, d); err != nil {
-				t.Errorf("a decoded definition is refused: %v", err)
+				t.Errorf("AddCheck rejected a decoded definition: %v", err)
 			}
 		}
 	})

@@ -7,8 +7,8 @@ import (
 	"praetor/catalog"
 )
 
-// Some clients register their service again at every deployment. If its check
-// stays critical, the service must be deregistered all the same.
+// Some clients re-register their service on every deployment. The service must still be
+// deregistered if its check stays critical.
 func TestRegisteringAgainDoesNotDelayDeregistration(t *testing.T) {
 	s := newHarness(Config{}).state
 	def := func(notes string) Service {
@@ -21,15 +21,15 @@ func TestRegisteringAgainDoesNotDelayDeregistration(t *testing.T) {
 		}
 	}
 	if s.Tick(10*time.Minute - 1); len(s.Services()) != 1 {
-		t.Error("the service is gone too soon")
+		t.Error("service was deregistered before its deadline")
 	}
 	if s.Tick(10 * time.Minute); len(s.Services()) != 0 {
-		t.Error("the service is still there")
+		t.Error("service was not deregistered at its deadline")
 	}
 }
 
-// newCriticalAgent returns an agent with one service, whose only check is critical
-// from the start. The service is deregistered after the given time.
+// newCriticalAgent returns an agent with one service whose only check starts out
+// critical. The service is deregistered after the given duration.
 func newCriticalAgent(t *testing.T, probe Probe, after time.Duration) *State {
 	t.Helper()
 	s := newHarness(Config{}).state
@@ -51,21 +51,20 @@ func TestChangingDeregisterAfterKeepsStartTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s.Tick(5*time.Minute - 1); len(s.Services()) != 1 {
-		t.Error("the service is gone too soon")
+		t.Error("service was deregistered before its deadline")
 	}
 	if s.Tick(5 * time.Minute); len(s.Services()) != 0 {
-		t.Error("the service is still there")
+		t.Error("service was not deregistered at its deadline")
 	}
 }
 
-// An agent whose process was stopped does not know the present state of its
-// services.
+// An agent that was paused does not know the current state of its services.
 func TestPausedAgentRerunsChecksBeforeDeregistering(t *testing.T) {
 	tcp := Probe{Kind: KindTCP, Target: "127.0.0.1:1", Interval: 10 * time.Second, Timeout: time.Second}
 	for _, healthy := range []bool{true, false} {
 		s := newCriticalAgent(t, tcp, 2*time.Minute)
 		if s.Tick(time.Hour); len(s.Services()) != 1 {
-			t.Fatal("the service is gone before its check has run again")
+			t.Fatal("service was deregistered before its check ran again")
 		}
 		status := catalog.Critical
 		if healthy {
@@ -76,7 +75,7 @@ func TestPausedAgentRerunsChecksBeforeDeregistering(t *testing.T) {
 		}
 		s.Tick(time.Hour + time.Minute)
 		if registered := len(s.Services()) == 1; registered != healthy {
-			t.Errorf("its check passes: %v; it is there: %v", healthy, registered)
+			t.Errorf("check passing = %v, service registered = %v; want them equal", healthy, registered)
 		}
 	}
 }

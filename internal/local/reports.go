@@ -2,16 +2,15 @@ package local
 
 import "time"
 
-// Report is the state of a TTL check, to be kept over a restart of the agent.
-// Without it the check would have to wait for the service's next report, which
-// may come late or never.
+// Report is the state of a TTL check, persisted across agent restarts. Without it, the
+// check would have to wait for the service's next report, which may come late or never.
 type Report struct {
 	CheckID string
 	Status  string
 	Output  string
-	Expired bool          // the check is critical because no report came in time
-	Left    time.Duration // until the check expires, unless it has
-	Initial bool          `json:",omitempty"` // Status is the one that the check was registered with
+	Expired bool          // the check is critical because its TTL expired
+	Left    time.Duration // time remaining until expiry, unless Expired is set
+	Initial bool          `json:",omitempty"` // Status is the initial status from the definition
 }
 
 // Reports returns the state of each TTL check that has received a report or
@@ -25,9 +24,9 @@ func (s *State) Reports(now time.Duration) (list []Report) {
 	return list
 }
 
-// TakeReportsDue reports whether a TTL check has begun or ended a period with
-// its initial status since the last call. The caller should then save Reports
-// at once: nothing else says when that status expires.
+// TakeReportsDue reports whether any TTL check has entered or left its initial status
+// since the last call. If so, the caller should persist Reports immediately, because
+// nothing else records when that status expires.
 func (s *State) TakeReportsDue() bool {
 	due := s.reportsDue
 	s.reportsDue = false
@@ -40,8 +39,8 @@ func (s *State) setInitial(c *check, initial bool) {
 	c.initial = initial
 }
 
-// RestoreReports lets TTL checks continue from their state before a restart. A
-// check whose time has run out meanwhile turns critical with the next Tick.
+// RestoreReports restores the state that TTL checks had before a restart. A check whose
+// TTL has expired since then becomes critical on the next Tick.
 func (s *State) RestoreReports(now time.Duration, list []Report) {
 	for _, r := range list {
 		c := s.liveCheck(r.CheckID)
@@ -49,11 +48,11 @@ func (s *State) RestoreReports(now time.Duration, list []Report) {
 			continue
 		}
 		s.setStatus(now, c, r.Status, r.Output)
-		c.initial, c.run.hasResult = r.Initial, !r.Initial // the catalog may hold a report that a crash has lost here
+		c.initial, c.run.hasResult = r.Initial, !r.Initial // the catalog may have a report that was lost locally in a crash
 		c.timers.expire = never
 		if !r.Expired {
-			// Tick would take a deadline in the past for a pause of the agent, and
-			// grant another TTL.
+			// Tick would treat a past deadline as a sign that the agent was paused, and
+			// would grant another TTL.
 			c.timers.expire = now + min(max(r.Left, 0), c.def.Probe.TTL)
 		}
 		s.indexCheck(c)

@@ -10,23 +10,23 @@ import (
 	"praetor/internal/dev/script"
 )
 
-// TestScripts runs an agent against a catalog in virtual time. Every command
-// prints what the agent did meanwhile, with the time. The verbs:
+// TestScripts runs an agent against a catalog in virtual time. Each command prints the
+// agent's resulting actions with timestamps. The verbs are:
 //
-//	start [delay=D most=N discard=yes]   the agent starts (again), with nothing defined
+//	start [delay=D most=N discard=yes]   start or restart the agent with no definitions
 //	service ID [port= tags= override= from=]   add a service; the input is its checks, as in "check"
 //	check ID KIND [service= every= ttl= of= warn= crit= pass= reap= status= from=]
-//	replace-checks ID               as "service", but its other checks are removed
+//	replace-checks ID               like "service", but remove its other checks
 //	files                           a reload; the input is services and checks, "ID port" or "check ..."
 //	remove-service ID, remove-check ID
 //	result ID STATUS [OUTPUT]       the result of a run
 //	report ID STATUS [OUTPUT]       a report over HTTP
 //	maintenance on|off [SERVICE] [reason=]
-//	run D                           time passes
+//	run D                           advance time
 //	fail N                          the next N calls fail
-//	hold, answer, release           hold answers back; give one; give all again
-//	plant ...                       another client writes into the catalog
-//	catalog, agent                  print what the catalog or the agent holds
+//	hold, answer, release           withhold responses; deliver one; resume delivery
+//	plant ...                       write to the catalog as another client
+//	catalog, agent                  print the catalog's or the agent's state
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
 		h := newHarness(Config{})
@@ -116,7 +116,7 @@ var verbs = map[string]func(*harness, script.Command) error{
 			fmt.Fprintf(&h.log, "check %s\n", describeCheck(h.catalog.checks[id]))
 		}
 		if d := h.diff(); d != "" {
-			fmt.Fprintln(&h.log, "the agent does not agree")
+			fmt.Fprintln(&h.log, "the catalog differs from the agent's state")
 		}
 		return nil
 	},
@@ -159,7 +159,7 @@ func addService(h *harness, c script.Command, replace bool) error {
 	return h.state.AddService(h.now, parseService(c), replace)
 }
 
-// parseCommand reads a line of input as if it were the command "check".
+// parseCommand parses an input line as the arguments of a "check" command.
 func parseCommand(line string) script.Command {
 	c := script.Command{Named: map[string]string{}}
 	for _, word := range strings.Fields(line) {
@@ -210,8 +210,9 @@ func reload(h *harness, c script.Command) error {
 	return nil
 }
 
-// writeCatalog writes into the catalog behind the agent's back: "service ID port=
-// tags=" or "check ID status= service=" or "node id=".
+// writeCatalog implements the plant verb, which writes to the catalog directly,
+// bypassing the agent. It accepts "service ID port= tags=", "check ID status= service="
+// and "node id=".
 func writeCatalog(h *harness, c script.Command) error {
 	if h.catalog.node == nil {
 		h.catalog.node = &h.state.cfg.Node

@@ -7,11 +7,11 @@ import (
 	"praetor/catalog"
 )
 
-// ServiceState is the present state of one service of this agent.
+// ServiceState is the current state of one of the agent's services.
 type ServiceState struct {
 	Service catalog.Service
 	Source  Source
-	Synced  bool // the catalog holds the same, as far as this agent knows
+	Synced  bool // whether the catalog is known to match
 }
 
 // Services returns copies of the services, ordered by ID.
@@ -24,11 +24,11 @@ func (s *State) Services() []ServiceState {
 	return out
 }
 
-// CheckState is the present state of one check of this agent.
+// CheckState is the current state of one of the agent's checks.
 type CheckState struct {
 	Check      catalog.Check
 	Definition Check
-	Synced     bool // the catalog holds the same, as far as this agent knows
+	Synced     bool // whether the catalog is known to match
 }
 
 // Checks returns copies of the checks, ordered by ID.
@@ -42,12 +42,11 @@ func (s *State) Checks() []CheckState {
 }
 
 // ServicesVersion returns a number that changes whenever the result of Services
-// changes. Whether a service is synced does not count.
+// changes, ignoring the Synced field.
 func (s *State) ServicesVersion() uint64 { return s.servicesVersion }
 
-// RemovedChecks returns the IDs of the checks that were removed since its last
-// call and have not been added again. The caller deletes the definitions that
-// it keeps of them.
+// RemovedChecks returns the IDs of checks that were removed since the last call and
+// have not been added again. The caller should delete their stored definitions.
 func (s *State) RemovedChecks() []string {
 	var ids []string
 	for id := range s.removed {
@@ -77,16 +76,16 @@ func (s *State) Health(serviceID string) string {
 	return worst
 }
 
-// clone returns a copy that shares no memory that can be changed.
+// clone returns a copy of c that shares no mutable memory with it.
 func (c Check) clone() Check {
 	c.Probe.Args = slices.Clone(c.Probe.Args)
 	c.Probe.Request.Header = maps.Clone(c.Probe.Request.Header)
 	return c
 }
 
-// matchingKeys returns the keys of the entries that match, sorted. Code in this
-// package that depends on an order must use it, because Go walks a map in
-// random order.
+// matchingKeys returns the sorted keys of the entries that satisfy match.
+// Order-sensitive code in this package must use it, because map iteration order is
+// random.
 func matchingKeys[V any](m map[string]V, match func(V) bool) []string {
 	var keys []string
 	for k, v := range m {

@@ -12,32 +12,32 @@ import (
 	"praetor/catalog"
 )
 
-// never is the time of a deadline that is not set.
+// never is the value of an unset deadline.
 const never time.Duration = math.MaxInt64
 
 // Config is the configuration of a State.
 type Config struct {
-	Node          catalog.Node  // this node, as the catalog must hold it; indexes are ignored
-	SyncInterval  time.Duration // between full syncs in a small cluster; 0 means 1 minute
-	OutputDelay   time.Duration // how long a change of output alone may wait; 0 means not at all
-	OutputMax     int           // bytes of output that are kept of any check; 0 means catalog.MaxOutput
+	Node          catalog.Node  // the desired catalog entry for this node; indexes are ignored
+	SyncInterval  time.Duration // time between full syncs in a small cluster; 0 means 1 minute
+	OutputDelay   time.Duration // how long an output-only change may be delayed; 0 means no delay
+	OutputMax     int           // bytes of output to retain per check; 0 means catalog.MaxOutput
 	DiscardOutput bool          // never send outputs to the catalog
-	Rand          *rand.Rand    // spreads syncs and retries
-	// Unreadable reports whether the agent keeps a definition of the service or
-	// check with this ID that it cannot read. The catalog's entry then stays as
-	// it is. nil means that there are none.
+	Rand          *rand.Rand    // source of jitter for syncs and retries
+	// Unreadable reports whether the agent has a stored definition for this service or
+	// check ID that it cannot read. If so, the catalog entry is left unchanged. A nil
+	// function means that all definitions are readable.
 	Unreadable func(id string) bool
 }
 
-// State holds what the catalog must hold of this node, and what the agent knows
-// about how far the catalog agrees. A State is not safe for concurrent use.
+// State holds the desired catalog entries for this node and tracks which of them are in
+// sync. A State is not safe for concurrent use.
 type State struct {
 	cfg             Config
 	services        map[string]*service
 	checks          map[string]*check
 	node            record
 	indexes         indexes
-	servicesVersion uint64          // see Edition
+	servicesVersion uint64          // see ServicesVersion
 	removed         map[string]bool // IDs of checks; see RemovedChecks
 	sync            syncState
 	out             Effects
@@ -45,12 +45,12 @@ type State struct {
 	reportsDue bool // see TakeReportsDue
 }
 
-// record says how far the catalog agrees about one item: the node, a service or
-// a check. An item that is not synced is called dirty.
+// record tracks the sync status of one item: the node, a service or a check. An item
+// that is not synced is called dirty.
 type record struct {
-	gen    uint64 // counts the changes, so that an answer to an older write is recognised
-	synced bool   // the catalog holds exactly this, by its last answer
-	gone   bool   // removed here; the record stays until the catalog has removed the item too
+	gen    uint64 // incremented on each change, to detect results of outdated writes
+	synced bool   // the catalog matched this item in its last response
+	gone   bool   // removed locally; retained until the catalog has removed it too
 }
 
 func (r *record) markDirty() { r.gen++; r.synced = false }
@@ -65,36 +65,35 @@ type service struct {
 type check struct {
 	record
 	position
-	moved         bool // the catalog may hold it under another service
-	keepStatus    bool // keep the status from the definition, whatever the catalog holds
-	initial       bool // a TTL check is passing or warning only because its definition says so
+	moved         bool // the catalog may list the check under another service
+	keepStatus    bool // keep the definition's status instead of adopting the catalog's
+	initial       bool // a TTL check is passing or warning only because of its initial status
 	def           Check
-	status        string // after the thresholds of the policy were applied
+	status        string // status after applying the policy's thresholds
 	output        string
 	run           resultCounts
 	timers        timers
-	criticalSince time.Duration // when the check turned critical, or never
-	startPending  bool          // the driver has not yet been told to start it
+	criticalSince time.Duration // when the check became critical, or never
+	startPending  bool          // the Start effect has not been returned yet
 }
 
 // resultCounts summarizes the results so far.
 type resultCounts struct {
 	hasResult bool // the status comes from a result, not from the definition
-	successes int  // in a row
-	failures  int  // in a row
+	successes int  // consecutive successes
+	failures  int  // consecutive failures
 }
 
-// timers are the deadlines of a check. A timer that does not run is never.
+// timers holds a check's deadlines. A stopped timer has the value never.
 type timers struct {
-	expire time.Duration // when a TTL check turns critical
+	expire time.Duration // when a TTL check becomes critical
 	reap   time.Duration // when its service is deregistered
-	flush  time.Duration // when a change of output alone is sent
+	flush  time.Duration // when an output-only change is synced
 }
 
-// New returns the state of an agent that has no services and checks yet. The
-// first full sync is due at once, and nothing is written before it has
-// succeeded. Definitions that are added before the first call of Effects take
-// part in that sync.
+// New returns a State with no services or checks. The first full sync is due
+// immediately, and nothing is written until it succeeds. Definitions added before the
+// first call to Effects are included in that sync.
 func New(now time.Duration, c Config) *State {
 	if c.SyncInterval == 0 {
 		c.SyncInterval = time.Minute
@@ -118,35 +117,35 @@ func New(now time.Duration, c Config) *State {
 	return s
 }
 
-// Effects is what the driver must do. Each field may be empty.
+// Effects lists the actions that the driver must take. Any field may be empty.
 type Effects struct {
-	Calls  []Call   // to make on a server, all at the same time; the next follow once all are answered
-	Stop   []string // IDs of checks that must not run any more
-	Start  []Check  // checks to run from now on, after Stop is done
+	Calls  []Call   // server calls to make concurrently; no more are issued until all complete
+	Stop   []string // IDs of checks to stop running
+	Start  []Check  // checks to start, after those in Stop have been stopped
 	Events []Event
 }
 
-// EventKind says what an Event is about.
+// EventKind identifies the type of an Event.
 type EventKind uint8
 
 const (
-	Reaped    EventKind = iota // service ID was critical for too long and is deregistered: delete its file
-	Foreign                    // the catalog has an item ID that this agent does not know; it will be removed
-	SyncError                  // a call failed and will be tried again
+	Reaped    EventKind = iota // service ID was deregistered after staying critical too long; delete its file
+	Foreign                    // item ID is in the catalog but unknown to this agent, and will be removed
+	SyncError                  // a call failed and will be retried
 	SyncOK                     // a call has succeeded after a SyncError
-	Failing                    // check ID turned warning or critical
-	Recovered                  // check ID turned passing
+	Failing                    // check ID became warning or critical
+	Recovered                  // check ID became passing
 )
 
-// Event is something that the driver must log.
+// Event is a change or error that the driver must log.
 type Event struct {
 	Kind EventKind
-	ID   string // of the service or check, or ""
+	ID   string // the service or check ID, or ""
 	Text string // one line
 }
 
-// Effects returns what has become due since its last call. The driver calls it
-// after every event.
+// Effects returns the actions that have become due since the last call. The driver
+// calls it after every event.
 func (s *State) Effects(now time.Duration) Effects {
 	s.out.Calls = s.nextCalls(now)
 	e := s.out
@@ -161,7 +160,7 @@ func (s *State) emitEvent(k EventKind, id, format string, args ...any) {
 	s.out.Events = append(s.out.Events, Event{Kind: k, ID: id, Text: fmt.Sprintf(format, args...)})
 }
 
-// SetNode changes what the catalog must hold of the node itself.
+// SetNode changes the desired catalog entry for the node itself.
 func (s *State) SetNode(node catalog.Node) {
 	if !sameNode(&s.cfg.Node, &node) {
 		s.cfg.Node = node
@@ -170,16 +169,15 @@ func (s *State) SetNode(node catalog.Node) {
 	}
 }
 
-// AddService adds a service instance with its checks, or changes an existing
-// one. An existing check keeps its status, and a TTL check gets a full TTL
-// again, unless it comes from a file and is unchanged. Otherwise, registering
-// the same definition twice changes nothing.
+// AddService adds a service instance and its checks, or updates an existing one.
+// Existing checks keep their status. A TTL check restarts its TTL, unless it comes from
+// a file and is unchanged. Apart from that, registering the same definition twice has
+// no effect.
 //
-// If replaceChecks is set, the service loses the checks that the definition
-// does not name.
+// If replaceChecks is true, the service's checks that are not in def are removed.
 //
-// AddService fails if the definition is invalid, a limit is reached, or another
-// owner has a check with the same ID. It changes nothing then.
+// AddService returns an error and changes nothing if the definition is invalid, a limit
+// is reached, or a check ID already belongs to another service or to the node.
 func (s *State) AddService(now time.Duration, def Service, replaceChecks bool) error {
 	def, _, err := def.Normalized()
 	if err != nil {
@@ -198,9 +196,9 @@ func (s *State) AddService(now time.Duration, def Service, replaceChecks bool) e
 	svc := s.services[id]
 	switch {
 	case svc == nil && len(s.services) >= MaxServices:
-		return fmt.Errorf("service %q: this agent has %d services, which is the most", id, MaxServices)
+		return fmt.Errorf("service %q: this agent has reached its limit of %d services", id, MaxServices)
 	case len(s.checks)+newChecks > MaxChecks:
-		return fmt.Errorf("service %q: its checks are more than the %d that an agent takes", id, MaxChecks)
+		return fmt.Errorf("service %q: its checks would exceed this agent's limit of %d checks", id, MaxChecks)
 	}
 	if svc == nil {
 		svc = &service{}
@@ -211,7 +209,7 @@ func (s *State) AddService(now time.Duration, def Service, replaceChecks bool) e
 		s.servicesVersion++
 		s.indexes.touched[id] = true
 	}
-	if svc.token != def.Token { // the old one may have been refused
+	if svc.token != def.Token { // the old token may have been rejected
 		svc.token = def.Token
 		svc.markDirty()
 	}
@@ -227,8 +225,8 @@ func (s *State) AddService(now time.Duration, def Service, replaceChecks bool) e
 	return nil
 }
 
-// removeOtherChecks removes all checks of the service except those in keep.
-// Maintenance checks stay as well.
+// removeOtherChecks removes a service's checks, except maintenance checks and those in
+// keep.
 func (s *State) removeOtherChecks(serviceID string, keep []Check) {
 	for _, c := range s.checksOf(serviceID) {
 		listed := slices.ContainsFunc(keep, func(k Check) bool { return k.ID == c.def.ID })
@@ -238,10 +236,10 @@ func (s *State) removeOtherChecks(serviceID string, keep []Check) {
 	}
 }
 
-// RemoveService removes a service instance and its checks. It returns an
-// *UnknownError if there is no such service. If the service's definition is
-// Unreadable, a full sync follows soon, and removes the service from the
-// catalog if the caller has deleted the definition by then.
+// RemoveService removes a service instance and its checks. It returns an *UnknownError
+// if there is no such service. If the service's definition is Unreadable, RemoveService
+// schedules a full sync, which removes the service from the catalog provided that the
+// caller has deleted the definition by then.
 func (s *State) RemoveService(now time.Duration, id string) error {
 	svc := s.liveService(id)
 	switch {
@@ -263,10 +261,10 @@ func (s *State) RemoveService(now time.Duration, id string) error {
 	return nil
 }
 
-// checkIDAvailable returns an error if a check of another owner has the same ID.
-// Replacing that check would leave its service without one. If both definitions
-// come from files, the check may change its owner, because the files define
-// each ID only once.
+// checkIDAvailable returns an error if def's ID belongs to a check with a different
+// owner, because replacing that check would take it away from its service. A check may
+// change owners if both definitions come from files, since the files define each ID
+// only once.
 func (s *State) checkIDAvailable(def *Check) error {
 	c := s.liveCheck(def.ID)
 	if c == nil || c.def.ServiceID == def.ServiceID || c.def.Source == FromFile && def.Source == FromFile {
@@ -276,7 +274,7 @@ func (s *State) checkIDAvailable(def *Check) error {
 	if c.def.ServiceID != "" {
 		owner = fmt.Sprintf("service %q", c.def.ServiceID)
 	}
-	return fmt.Errorf("check %q: %s has a check with this ID; give one of them another", def.ID, owner)
+	return fmt.Errorf("check %q: %s already has a check with this ID; use a different ID", def.ID, owner)
 }
 
 // AddCheck adds a check, or changes an existing one, which keeps its status. It
@@ -293,7 +291,7 @@ func (s *State) AddCheck(now time.Duration, def Check) error {
 	case def.ServiceID != "" && s.liveService(def.ServiceID) == nil:
 		return fmt.Errorf("check %q: %w", def.ID, &UnknownError{What: "service", ID: def.ServiceID})
 	case s.checks[def.ID] == nil && len(s.checks) >= MaxChecks:
-		return fmt.Errorf("check %q: this agent has %d checks, which is the most", def.ID, MaxChecks)
+		return fmt.Errorf("check %q: this agent has reached its limit of %d checks", def.ID, MaxChecks)
 	}
 	s.putCheck(now, def)
 	s.updateAliases(now)
@@ -312,10 +310,10 @@ func (s *State) RemoveCheck(now time.Duration, id string) error {
 	return nil
 }
 
-// putCheck adds or changes a check whose definition is valid.
+// putCheck adds or updates a check. def must be valid.
 func (s *State) putCheck(now time.Duration, def Check) {
 	c := s.checks[def.ID]
-	exists := c != nil && !c.gone && (c.def.Probe.Kind != KindUnusable || def.Probe.Kind == KindUnusable) // a repaired check starts anew
+	exists := c != nil && !c.gone && (c.def.Probe.Kind != KindUnusable || def.Probe.Kind == KindUnusable) // a repaired check is treated as new
 	if !exists {
 		old := c
 		c = &check{status: catalog.Critical, criticalSince: never, timers: timers{never, never, never}}
@@ -325,19 +323,19 @@ func (s *State) putCheck(now time.Duration, def Check) {
 		}
 		if def.Status != "" {
 			c.status = def.Status
-			// A file is read at every start. Its TTL checks continue with the
-			// status that the catalog holds.
+			// Files are read at every start, so their TTL checks adopt the catalog's
+			// status instead.
 			c.keepStatus = def.Source != FromFile || def.Probe.Kind != KindTTL
 		}
 		s.checks[def.ID] = c
 	}
 	unchanged := exists && reflect.DeepEqual(c.def, def)
-	// Registering a TTL check again restarts its TTL: some clients send no
-	// other heartbeat.
+	// Re-registering a TTL check restarts its TTL, because some clients send no other
+	// heartbeat.
 	switch {
 	case def.Probe.Kind != KindTTL:
 		c.timers.expire = never
-	case unchanged && def.Source == FromFile: // a reload says nothing about the service's health
+	case unchanged && def.Source == FromFile: // a reload is not evidence of health
 	default:
 		c.timers.expire = now + def.Probe.TTL
 	}
@@ -351,7 +349,7 @@ func (s *State) putCheck(now time.Duration, def Check) {
 	s.indexCheck(c)
 }
 
-// setDefinition gives a check its definition. known is false for a new check.
+// setDefinition sets the definition of c. exists is false if c is new.
 func (s *State) setDefinition(now time.Duration, c *check, def Check, exists bool) {
 	sameProbe := exists && reflect.DeepEqual(c.def.Probe, def.Probe)
 	if !exists || !sameRegistration(&c.def, &def) || c.def.Token != def.Token {
@@ -384,8 +382,8 @@ func (s *State) dropCheck(c *check) {
 	s.indexCheck(c)
 }
 
-// stopProbe stops the runs of a check. If the driver has not yet been told to
-// start them, it will not be.
+// stopProbe tells the driver to stop running a check, and cancels its Start effect if
+// that is still pending.
 func (s *State) stopProbe(c *check) {
 	if c.def.Probe.Kind.Active() {
 		if c.startPending {
@@ -396,11 +394,11 @@ func (s *State) stopProbe(c *check) {
 	}
 }
 
-// Replace replaces all definitions that came from files. Definitions from the
-// API stay, unless a file defines the same ID: the file then wins. Checks that
-// exist before and after keep their status. Replace leaves out the definitions
-// that are invalid, and returns an error for each. It also returns one for each
-// placeholder (see [Service.Unusable]), which never replaces a working definition.
+// Replace replaces all definitions that came from files. Definitions from the API are
+// kept unless a file defines the same ID. Checks that exist both before and after keep
+// their status. Replace skips invalid definitions and returns an error for each. It
+// also returns an error for each placeholder (see [Service.Unusable]); a placeholder
+// never replaces a working definition.
 func (s *State) Replace(now time.Duration, services []Service, checks []Check) []error {
 	inFiles := map[string]bool{}
 	var errs []error
@@ -453,13 +451,13 @@ func (s *State) Replace(now time.Duration, services []Service, checks []Check) [
 	return errs
 }
 
-// UnknownError says that this agent has no such service or check.
+// UnknownError reports that this agent has no such service or check.
 type UnknownError struct {
 	What string // "service" or "check"
 	ID   string
 }
 
-// Error returns the text that Consul's API has for this error.
+// Error returns the same text as Consul's API.
 func (e *UnknownError) Error() string {
 	return fmt.Sprintf("Unknown %s ID %q. Ensure that the %s ID is passed, not the %s name.", e.What, e.ID, e.What, e.What)
 }

@@ -10,21 +10,20 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// CallID identifies a call to a server. The answer carries the same CallID.
+// CallID identifies a server call and matches it to its result.
 type CallID uint64
 
-// CallKind says what a Call asks for.
+// CallKind identifies the operation of a Call.
 type CallKind uint8
 
 const (
-	Fetch      CallKind = iota // read what the catalog holds of this node; answered by Fetched
-	Register                   // write Registration; answered by Done
-	Deregister                 // write Deregistration; answered by Done
+	Fetch      CallKind = iota // read this node's catalog entries; pass the result to Fetched
+	Register                   // write Registration; pass the result to Done
+	Deregister                 // write Deregistration; pass the result to Done
 )
 
-// Call is a request that the driver must make on a server. The driver answers
-// each call exactly once, with an error if no answer came within its time
-// limit.
+// Call is a request that the driver must send to a server. The driver reports the
+// result of each call exactly once, with an error if the call timed out.
 type Call struct {
 	ID             CallID
 	Kind           CallKind
@@ -32,51 +31,50 @@ type Call struct {
 	Deregistration catalog.Deregistration
 }
 
-// View is what the catalog holds of this node. Node is nil if the catalog does
-// not know the node. The view must not come from a stale read.
+// View holds the catalog's entries for this node. Node is nil if the node is not
+// registered. The view must not come from a stale read.
 type View struct {
 	Node     *catalog.Node
 	Services []*catalog.Service
 	Checks   []*catalog.Check
-	Partial  bool `json:",omitempty"` // the catalog may hold more, which the token may not read
+	Partial  bool `json:",omitempty"` // the catalog may have more entries that the token cannot read
 }
 
 const (
 	retryFirst = time.Second      // the delay after the first failure
 	retryMax   = 15 * time.Second // the longest delay after a failure
-	maxBatch   = 64               // checks in one call
-	maxCalls   = 16               // calls at the same time
+	maxBatch   = 64               // maximum checks per call
+	maxCalls   = 16               // maximum concurrent calls
 )
 
-// lateWriteWindow is how long a failed write may still take effect. Its connection
-// may only be slow, or the server that has the write may be looking for a
-// leader. A late write would undo what was written after it. The same holds for
-// the last write before a restart of the agent.
+// lateWriteWindow is how long a failed write may still take effect, because its
+// connection is merely slow or its server is waiting for a leader. Such a write would
+// undo later ones. The same applies to the last write before an agent restart.
 const lateWriteWindow = 20 * time.Second
 
-// syncState is the state of the synchronization with the catalog.
+// syncState tracks synchronization with the catalog.
 type syncState struct {
 	lastID         CallID
-	pending        []*pendingCall // the calls that are under way
+	pending        []*pendingCall // calls in flight
 	fetched        bool           // a full sync has succeeded
-	nameTaken      bool           // another node has this node's name in the catalog; the entries there are its own
+	nameTaken      bool           // the catalog has another node under this name, which owns the entries
 	nextFull       time.Duration  // when the next full sync is due
-	requestedAt    time.Duration  // when SyncSoon wants a full sync, or never; an earlier one does not count
+	requestedAt    time.Duration  // time requested by SyncSoon, or never; an earlier sync does not satisfy it
 	retryAt        time.Duration  // make no call before this time
-	failures       int            // in a row
-	lateWriteUntil time.Duration  // until then, a failed write may still take effect
-	cursor         string         // the row at which writing continues after a failure
-	scale          int            // factor for the interval between full syncs
+	failures       int            // consecutive failures
+	lateWriteUntil time.Duration  // a failed write may still take effect until this time
+	cursor         string         // the row at which writing resumes after a failure
+	scale          int            // multiplier for the full sync interval
 }
 
-// pendingCall records which items a call carries, each with its generation at that
-// time.
+// pendingCall records the items that a call carries and their generations when it was
+// made.
 type pendingCall struct {
 	id      CallID
 	kind    CallKind
 	group   string
-	node    uint64 // 0 if the call does not carry it
-	service uint64 // 0 if the call does not carry it
+	node    uint64 // the node's generation, or 0 if not included
+	service uint64 // the service's generation, or 0 if not included
 	checks  map[string]uint64
 }
 
@@ -87,17 +85,17 @@ func (s *State) SetClusterSize(nodes int) {
 	s.sync.scale = 1 + bits.Len(uint(max(nodes-1, 0)/128))
 }
 
-// SyncSoon asks for a full sync at a random time within the given duration. It
-// is for a node that the others believed to be gone: the catalog may have lost
-// its entries. See [RejoinSyncWindow].
+// SyncSoon schedules a full sync at a random time within the given duration. Call it
+// after the other members have considered this node gone, because the catalog may have
+// dropped its entries. See [RejoinSyncWindow].
 func (s *State) SyncSoon(now, within time.Duration) {
 	p := &s.sync
 	p.requestedAt = min(p.requestedAt, now+s.randomUpTo(within))
 	p.nextFull = min(p.nextFull, p.requestedAt)
 }
 
-// Syncing reports whether a change of a service or its checks is on its way to
-// the catalog, and no call has failed lately. serviceID "" means the node.
+// Syncing reports whether a service or its checks have unsynced changes and no call has
+// failed recently. A serviceID of "" means the node.
 func (s *State) Syncing(serviceID string) bool {
 	for range s.indexes.unsynced.All(radix.Key(serviceID, ""), nil) {
 		return s.sync.failures == 0
@@ -105,18 +103,17 @@ func (s *State) Syncing(serviceID string) bool {
 	return false
 }
 
-// RejoinSyncWindow is the time within which a node checks its entries in the catalog
-// after it has refuted a report that it was gone. The nodes that a partition
-// had cut off thus do not all ask at once.
+// RejoinSyncWindow is the period within which a node runs a full sync after refuting a
+// report that it was gone. It keeps the nodes from all syncing simultaneously when a
+// partition heals.
 const RejoinSyncWindow = 10 * time.Second
 
-// nextCalls returns the calls to make now. There are none while others are under
-// way.
+// nextCalls returns the calls to make now. It returns none while other calls are in
+// flight.
 //
-// Items are grouped by service. The group "" is the node with its own checks.
-// One call carries what one group needs. After a failure, the groups behind the
-// failed one come first, so that a registration that the servers refuse does
-// not hold up the others.
+// Items are grouped by service, and the group "" holds the node and its checks. Each
+// call covers one group. After a failure, syncing resumes with the group after the
+// failed one, so that a registration that the servers reject does not block the others.
 func (s *State) nextCalls(now time.Duration) []Call {
 	p := &s.sync
 	if len(p.pending) > 0 || now < p.retryAt {
@@ -134,11 +131,10 @@ func (s *State) nextCalls(now time.Duration) []Call {
 	return s.nextWrites()
 }
 
-// nextWrites returns the calls for the next groups that are not synced. Only
-// registrations of services are made at the same time, because they do not
-// depend on each other. The node must be written before its services. A
-// deregistration is made alone, because the catalog may hold the removed check
-// under another service.
+// nextWrites returns the calls for the next unsynced groups. Only service registrations
+// run concurrently, because they are independent of each other. The node must be
+// written before its services. A deregistration runs alone, because the catalog may
+// list the removed check under another service.
 func (s *State) nextWrites() (calls []Call) {
 	p := &s.sync
 	for from := p.cursor; len(calls) < maxCalls; {
@@ -163,13 +159,13 @@ func (s *State) nextWrites() (calls []Call) {
 // afterGroup returns a row that sorts after all rows of the group.
 func afterGroup(group string) string { return group + "\x01" }
 
-// hasPending reports whether a call for the group is under way.
+// hasPending reports whether a call for the group is in flight.
 func (p *syncState) hasPending(group string) bool {
 	return slices.ContainsFunc(p.pending, func(w *pendingCall) bool { return w.group == group })
 }
 
-// finish removes a call from those under way and returns its write. It returns
-// nil if there is no such call.
+// finish removes and returns the pending call with the given ID, or returns nil if
+// there is none.
 func (p *syncState) finish(id CallID, fetch bool) *pendingCall {
 	i := slices.IndexFunc(p.pending, func(w *pendingCall) bool { return w.id == id && (w.kind == Fetch) == fetch })
 	if i < 0 {
@@ -187,10 +183,10 @@ func (s *State) startCall(c Call, w pendingCall) Call {
 	return c
 }
 
-// purgeRemoved deletes the records of removed items without a write. The
-// catalog has nothing of this node.
+// purgeRemoved deletes the records of removed items without a write. It is used when
+// the catalog has no entries for this node.
 func (s *State) purgeRemoved() {
-	for row := range s.indexes.unsynced.All("", nil) { // removed items are among them
+	for row := range s.indexes.unsynced.All("", nil) { // removed items are always unsynced
 		service, id, _ := strings.Cut(row, radix.Separator)
 		if c := s.checks[id]; c != nil && c.gone {
 			s.deleteCheck(c)
@@ -200,8 +196,8 @@ func (s *State) purgeRemoved() {
 	}
 }
 
-// buildCall returns the next call for a group that is not synced. Removals come
-// first, then one registration with everything else.
+// buildCall returns the next call for an unsynced group. Removals come first, followed
+// by one registration with everything else.
 func (s *State) buildCall(group string) (Call, pendingCall) {
 	svc := s.services[group]
 	w := pendingCall{kind: Deregister, group: group, checks: map[string]uint64{}}
@@ -244,8 +240,8 @@ func (s *State) buildCall(group string) (Call, pendingCall) {
 	return Call{Kind: Register, Registration: reg}, w
 }
 
-// Done takes the answer to a Register or Deregister call. It ignores an answer
-// to a call that is not under way.
+// Done handles the result of a Register or Deregister call. It ignores the result of a
+// call that is not in flight.
 func (s *State) Done(now time.Duration, id CallID, err error) {
 	w := s.sync.finish(id, false)
 	if w == nil {
@@ -255,7 +251,7 @@ func (s *State) Done(now time.Duration, id CallID, err error) {
 		s.handleFailure(now, w, err)
 		return
 	}
-	if now >= s.sync.retryAt { // no call made at the same time has failed
+	if now >= s.sync.retryAt { // no concurrent call has failed
 		s.resetFailures()
 		s.sync.cursor = ""
 	}
@@ -284,10 +280,10 @@ func (s *State) Done(now time.Duration, id CallID, err error) {
 	}
 }
 
-// handleFailure schedules another attempt after a full sync. The sync is needed
-// because the catalog may hold less than this agent believes, and because a
-// failed write may have happened all the same. If several calls made at the
-// same time fail, only the first failure counts.
+// handleFailure schedules a full sync followed by a retry. The sync is needed because
+// the catalog may have fewer entries than this agent believes, and because a failed
+// write may have been applied anyway. If several concurrent calls fail, only the first
+// failure counts.
 func (s *State) handleFailure(now time.Duration, w *pendingCall, err error) {
 	p := &s.sync
 	if w.kind != Fetch {
@@ -313,11 +309,11 @@ func (s *State) handleFailure(now time.Duration, w *pendingCall, err error) {
 	s.emitEvent(SyncError, w.group, "could not %s: %v; next attempt in %v", action, err, (p.retryAt - now).Round(time.Millisecond))
 }
 
-// resetFailures ends a series of failures.
+// resetFailures clears the failure count and reports that syncing has recovered.
 func (s *State) resetFailures() {
 	if s.sync.failures > 0 {
 		s.sync.failures = 0
-		s.emitEvent(SyncOK, "", "the catalog answers again")
+		s.emitEvent(SyncOK, "", "catalog sync has recovered")
 	}
 }
 

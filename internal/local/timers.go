@@ -7,7 +7,7 @@ import (
 	"praetor/catalog"
 )
 
-// Deadline returns when Tick must be called next. The time may lie in the past.
+// Deadline returns when Tick must be called next. The time may be in the past.
 func (s *State) Deadline() time.Duration {
 	due := never
 	if p := &s.sync; len(p.pending) == 0 {
@@ -19,18 +19,18 @@ func (s *State) Deadline() time.Duration {
 	return min(due, s.indexes.timers.next())
 }
 
-// pauseThreshold is the delay of a timer from which the agent concludes that it
-// stood still: its process was stopped, or its container paused.
+// pauseThreshold is how late a timer must be for the agent to conclude that its process
+// or container was paused.
 const pauseThreshold = 5 * time.Second
 
-// Tick does what is due now:
+// Tick handles expired timers:
 //
-//   - A TTL check without a report turns critical.
-//   - A service whose check was critical for too long is deregistered.
-//   - A change of output that has waited long enough is sent.
+//   - A TTL check that has not received a report becomes critical.
+//   - A service whose check has been critical for too long is deregistered.
+//   - A delayed output change is marked for syncing.
 //
-// If the agent stood still, no result could arrive. Each check then first gets
-// the time for another one.
+// If the agent was paused, no results could arrive, so each check first gets time to
+// produce another result.
 func (s *State) Tick(now time.Duration) {
 	wasPaused := now-s.indexes.timers.next() > pauseThreshold
 	due := s.indexes.timers.dueBy(now)
@@ -52,17 +52,17 @@ func (s *State) Tick(now time.Duration) {
 	}
 	for _, c := range due {
 		if c.gone || c.timers.reap > now {
-			continue // an earlier check of the same service has removed it
+			continue // not due, or already removed by an earlier check of the same service
 		}
 		traceCriticalDeregistered.Hit()
 		svc := c.def.ServiceID
-		s.emitEvent(Reaped, svc, "service %s is deregistered: its check %s was critical for %v", svc, c.def.ID, c.def.Policy.DeregisterAfter)
+		s.emitEvent(Reaped, svc, "deregistered service %s because its check %s was critical for %v", svc, c.def.ID, c.def.Policy.DeregisterAfter)
 		s.RemoveService(now, svc)
 	}
 	s.updateAliases(now)
 }
 
-// restart restarts the timers that are due, except the one for the output.
+// restart restarts the expire and reap timers if they are due.
 func (t *timers) restart(now, after time.Duration) {
 	for _, deadline := range []*time.Duration{&t.expire, &t.reap} {
 		if *deadline <= now {
@@ -71,7 +71,7 @@ func (t *timers) restart(now, after time.Duration) {
 	}
 }
 
-// resultTimeout returns how long the next result of a healthy check may take.
+// resultTimeout returns how long a healthy check may take to produce its next result.
 func (c *check) resultTimeout() time.Duration {
 	p := &c.def.Probe
 	if p.Kind == KindTTL {
@@ -80,7 +80,7 @@ func (c *check) resultTimeout() time.Duration {
 	return max(p.Interval+p.Timeout, time.Minute) // an alias check may follow checks with a longer interval
 }
 
-// expiredOutput returns the output of a TTL check that received no report in time.
+// expiredOutput returns the output for a TTL check that has expired.
 func expiredOutput(last string) string {
 	const text = "TTL expired"
 	switch {

@@ -6,8 +6,8 @@ import (
 	"praetor/catalog"
 )
 
-// Token returns the token of a check, or with checkID "" of a service, and where
-// the definition came from. A check without a token has that of its service.
+// Token returns the token and source of a check, or of a service if checkID is "". A
+// check without a token uses its service's token.
 func (s *State) Token(serviceID, checkID string) (secret string, source Source) {
 	c := s.checks[checkID]
 	if c != nil {
@@ -19,20 +19,21 @@ func (s *State) Token(serviceID, checkID string) (secret string, source Source) 
 	return secret, source
 }
 
-// Denied takes the answer to a write whose token lacks a right. That does not
-// pass in a second, and a pause would hold up the other services. So the write
-// counts as done, until the next full sync finds the difference.
+// Denied handles the result of a write whose token lacks permission. An immediate retry
+// would fail too, and backing off would delay the other services, so the write is
+// treated as done until the next full sync finds the difference.
 func (s *State) Denied(now time.Duration, id CallID, err error) {
-	if s.sync.nameTaken { // a success would mean that the name is ours
+	if s.sync.nameTaken { // treating it as a success would imply that this node owns the name
 		s.Done(now, id, err)
 		return
 	}
-	s.emitEvent(SyncError, "", "the catalog refuses a change, until the token has the right: %v", err)
+	s.emitEvent(SyncError, "", "the catalog rejected a change because the token lacks permission: %v", err)
 	s.Done(now, id, nil)
 }
 
-// withRemoved adds to a partial view what was removed here. The view does not
-// prove that the catalog has removed it too, so the removal must still be written.
+// withRemoved adds the locally removed items to a partial view. Their absence from the
+// view does not prove that the catalog has removed them, so the removals must still be
+// written.
 func (s *State) withRemoved(v View) View {
 	all := View{Node: v.Node}
 	for _, id := range matchingKeys(s.services, func(svc *service) bool { return svc.gone }) {

@@ -10,11 +10,11 @@ import (
 	"praetor/catalog"
 )
 
-// Unusable returns the placeholder for a service whose definition cannot be
-// used: a service with the same ID and one critical check, whose output is the
-// reason. Leaving the service out would hide the problem from the catalog, and
-// lose its maintenance mode and its checks from the API. If the service has no
-// valid ID, the placeholder's is "", and it is not registered.
+// Unusable returns a placeholder for a service whose definition is invalid. The
+// placeholder has the same ID and one critical check whose output is reason. Omitting
+// the service instead would hide the problem from the catalog, and would lose its
+// maintenance mode and any checks added through the API. If the service has no valid
+// ID, the placeholder's ID is "" and it is not registered.
 func (d Service) Unusable(reason string) Service {
 	id := cmp.Or(d.Spec.ID, d.Spec.Service)
 	d.Checks = []Check{Check{ID: "service:" + id + ":unusable", Source: d.Source}.Unusable(reason)}
@@ -27,8 +27,8 @@ func (d Service) Unusable(reason string) Service {
 	return d
 }
 
-// Unusable returns the placeholder for a check whose definition cannot be used.
-// It is critical, and the reason is its output.
+// Unusable returns a placeholder for a check whose definition is invalid. The
+// placeholder is critical and has reason as its output.
 func (c Check) Unusable(reason string) Check {
 	p := Check{
 		ID: c.ID, Name: c.Name, ServiceID: c.ServiceID, Source: c.Source, Token: c.Token,
@@ -42,9 +42,9 @@ func (c Check) Unusable(reason string) Check {
 	return p
 }
 
-// keepService reports whether a working service with this ID is registered, and
-// then adds it and its checks to keep. A definition without an ID may be meant
-// for any service, so "" keeps all of them.
+// keepService reports whether a working service with this ID is registered and, if so,
+// adds the service and its checks to keep. A definition without an ID could refer to
+// any service, so an id of "" keeps all of them.
 func (s *State) keepService(id string, keep map[string]bool) (kept bool) {
 	ids := []string{id}
 	if id == "" {

@@ -11,50 +11,50 @@ import (
 	"praetor/swim"
 )
 
-// ClusterIdentity is the cluster that a client agent belongs to: the first one whose
-// servers it has used. The driver keeps it on disk, so that it survives a
-// restart. The zero value belongs to none yet.
+// ClusterIdentity records the cluster that a client agent belongs to: the first one
+// whose servers it used. The driver persists it across restarts. The zero value means
+// no cluster yet.
 //
-// Servers of several clusters may meet in gossip: somebody joined the wrong
-// agent, or a server lost its disk and formed a new cluster. An agent that
-// asked any live server could then read and write the keys of the wrong
-// cluster. So it asks only the servers of its own, and no server at all if none
-// of them lives.
+// Servers of several clusters can end up in one gossip pool, for example because an
+// operator joined the wrong agent, or because a server lost its disk and bootstrapped a
+// new cluster. A client that used any live server could then read and write the wrong
+// cluster's keys. A client therefore uses only its own cluster's servers, even if none
+// of them is alive.
 //
-// It moves to another cluster only when its own is gone for good. Time does not
-// decide that. Each server that the cluster had last must have left the group
-// in good order, or by 'praetor force-leave', or another server must have its
-// name, its ID or its address, as when a machine is set up anew.
+// A client switches clusters only when its own is permanently gone, and never because
+// of a timeout. Each of the cluster's last known servers must have left the pool,
+// gracefully or through 'praetor force-leave', or must have been replaced by a server
+// with the same name, ID or address, as happens when a machine is reinstalled.
 //
-// Within its cluster the agent follows the latest recovery that it has seen, so
-// servers that return with the history from before it get no requests.
+// Within its cluster, a client follows the latest recovery that it has seen, so servers
+// that return with a pre-recovery history receive no requests.
 type ClusterIdentity struct {
 	Identity
-	Servers []KnownServer // its last servers, as far as the agent has seen
+	Servers []KnownServer // the cluster's last known servers
 }
 
-// KnownServer is a server of an agent's cluster.
+// KnownServer identifies a server in the agent's cluster.
 type KnownServer struct {
 	ID, Name string
-	Addr     netip.AddrPort // in gossip
+	Addr     netip.AddrPort // gossip address
 }
 
-// Equal reports whether both are the same.
+// Equal reports whether h and other have the same identity and servers.
 func (h ClusterIdentity) Equal(other ClusterIdentity) bool {
 	return h.Identity == other.Identity && slices.Equal(h.Servers, other.Servers)
 }
 
-// gossipServer is a server as gossip shows it.
+// gossipServer is a server's gossip entry together with its parsed tags.
 type gossipServer struct {
 	swim.Member
 	Agent
 }
 
-// isLive reports whether the server is alive and has a port.
+// isLive reports whether the server is alive and advertises a port.
 func (s gossipServer) isLive() bool { return s.State.Live() && s.Agent.Addr.IsValid() }
 
-// update chooses the agent's cluster from the servers in gossip, if it needs a
-// new one.
+// update selects a cluster from the servers in gossip if the agent needs a new one,
+// follows any newer recovery, and records the cluster's servers.
 func (h *ClusterIdentity) update(servers []gossipServer) {
 	if !slices.ContainsFunc(servers, h.isLiveMember) && (h.Cluster == 0 || h.allServersGone(servers)) {
 		if c := largestCluster(servers); c != 0 {
@@ -69,13 +69,12 @@ func (h *ClusterIdentity) update(servers []gossipServer) {
 	h.recordServers(servers)
 }
 
-// isLiveMember reports whether a server is live and belongs to the agent's cluster.
+// isLiveMember reports whether s is live and belongs to the agent's cluster.
 func (h *ClusterIdentity) isLiveMember(s gossipServer) bool {
 	return s.isLive() && h.Cluster != 0 && h.Accepts(s.Identity)
 }
 
-// largestCluster returns the cluster with the most live servers, or 0 if there is
-// none.
+// largestCluster returns the cluster with the most live servers, or 0 if there is none.
 func largestCluster(servers []gossipServer) raft.ClusterID {
 	counts := map[raft.ClusterID]int{}
 	var best raft.ClusterID
@@ -92,14 +91,14 @@ func largestCluster(servers []gossipServer) raft.ClusterID {
 	return best
 }
 
-// allServersGone reports whether none of the cluster's servers can come back.
+// allServersGone reports whether all of the cluster's servers are permanently gone.
 func (h *ClusterIdentity) allServersGone(servers []gossipServer) bool {
 	return len(h.Servers) > 0 && !slices.ContainsFunc(h.Servers, func(old KnownServer) bool {
 		return !slices.ContainsFunc(servers, func(s gossipServer) bool { return h.provesGone(old, s) })
 	})
 }
 
-// provesGone reports whether server s in gossip proves that old is gone for good.
+// provesGone reports whether the gossip entry s shows that old is permanently gone.
 func (h *ClusterIdentity) provesGone(old KnownServer, s gossipServer) bool {
 	if s.ID == old.ID {
 		return s.State.Gone() || s.isLive() && s.HasClusterTag && !h.Accepts(s.Identity)
@@ -107,8 +106,9 @@ func (h *ClusterIdentity) provesGone(old KnownServer, s gossipServer) bool {
 	return s.isLive() && (s.Name == old.Name || s.Member.Addr == old.Addr)
 }
 
-// recordServers records the cluster's servers. While less than half of the old ones
-// are live, as when everything has just started, it forgets none.
+// recordServers updates the list of the cluster's servers. While at most half as many
+// servers are live as were recorded, for example just after a full restart, it removes
+// none.
 func (h *ClusterIdentity) recordServers(servers []gossipServer) {
 	var current []KnownServer
 	live := 0
@@ -133,16 +133,16 @@ func (h *ClusterIdentity) recordServers(servers []gossipServer) {
 	h.Servers = current[:min(len(current), maxKnownServers)]
 }
 
-// maxKnownServers bounds the servers that an agent remembers.
+// maxKnownServers limits the number of servers that an agent records.
 const maxKnownServers = 64
 
-// foreignWarning returns the message of ServerList.Strangers.
+// foreignWarning returns the message for ServerList.ForeignWarning.
 func (h *ClusterIdentity) foreignWarning(servers []gossipServer) string {
 	i := slices.IndexFunc(servers, func(s gossipServer) bool { return s.isLive() && s.Cluster != 0 && s.Cluster != h.Cluster })
 	if h.Cluster == 0 || i < 0 {
 		return ""
 	}
-	msg := fmt.Sprintf("%s at %v is of another cluster (%x) than this agent (%x) and is not asked",
+	msg := fmt.Sprintf("%s at %v belongs to another cluster (%x, not this agent's %x) and will not be used",
 		servers[i].Name, servers[i].Member.Addr, uint64(servers[i].Cluster), uint64(h.Cluster))
 	if slices.ContainsFunc(servers, h.isLiveMember) {
 		return msg
@@ -153,6 +153,6 @@ func (h *ClusterIdentity) foreignWarning(servers []gossipServer) string {
 			names = append(names, old.Name)
 		}
 	}
-	return fmt.Sprintf("%s; none of the agent's own servers lives: start %s again, or, if they are gone for good and the other cluster takes their place, say so for all agents with 'praetor force-leave' and their names",
+	return fmt.Sprintf("%s; none of this agent's own servers is alive: restart %s or, if they are permanently gone and the other cluster replaces them, run 'praetor force-leave' for each of them to switch all agents over",
 		msg, strings.Join(names, ", "))
 }

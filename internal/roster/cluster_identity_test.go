@@ -8,9 +8,9 @@ import (
 	"praetor/swim"
 )
 
-// parseServers reads servers as a test writes them: "s1=7" lives and is of cluster
-// 7, "s1=7/dead" has failed, "s1#b=9" has that name and another ID, "s4@1=9" has
-// the address of s1, and "s1=?" does not say of which cluster it is.
+// parseServers parses the test notation for servers. "s1=7" is alive and in cluster 7,
+// "s1=7/dead" has failed, "s1#b=9" is named s1 but has another ID, "s4@1=9" has the
+// address of s1, and "s1=?" does not advertise its cluster.
 func parseServers(t *testing.T, text string) (members []swim.Member) {
 	t.Helper()
 	for _, word := range strings.Fields(text) {
@@ -32,11 +32,11 @@ func parseServers(t *testing.T, text string) (members []swim.Member) {
 	return members
 }
 
-// Each story is what an agent sees, line by line: the servers in gossip, the
-// cluster that it belongs to then, and whom it asks.
+// Each line of a test case gives the servers in gossip, followed by the cluster that
+// the client then belongs to and the servers that it uses.
 func TestClientStaysWithItsCluster(t *testing.T) {
 	for name, steps := range map[string]string{
-		"two clusters meet by mistake, and the agent's own servers restart": `
+		"two clusters are joined by mistake, and the agent's own servers restart": `
 			s1=7 s2=7                                -> 7: 1 2
 			s1=7 s2=7 s3=5 s4=5 s5=5                 -> 7: 1 2
 			s1=7/dead s2=7/dead s3=5 s4=5 s5=5       -> 7:
@@ -49,35 +49,35 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 			s1#b=9 s2=7                              -> 7: 2
 			s1#b=9 s2=7/dead                         -> 7:
 			s1#b=9 s2=7 s3=7                         -> 7: 2 3`,
-		"the only server is set up anew": `
+		"the only server is reinstalled": `
 			s1=7                                     -> 7: 1
 			s1=7/dead                                -> 7:
 			s1#b=0                                   -> 7: forming
 			s1#b=9                                   -> 9: 1`,
-		"all servers are set up anew, under other names, where they were": `
+		"all servers are reinstalled with new names at the same addresses": `
 			s1=7 s2=7                                -> 7: 1 2
 			s1=7/dead s2=7/dead s3@1=9               -> 7:
 			s1=7/dead s2=7/dead s3@1=9 s4@2=9        -> 9: 1 2`,
-		"other machines take over, and an operator says so": `
+		"other machines take over, and an operator force-leaves the old ones": `
 			s1=7 s2=7                                -> 7: 1 2
 			s1=7/dead s2=7/dead s3=9 s4=9            -> 7:
 			s1=7/left s2=7/dead s3=9 s4=9            -> 7:
 			s1=7/left s2=7/pruned s3=9 s4=9          -> 9: 3 4
 			s1=7 s2=7 s3=9 s4=9                      -> 9: 3 4`,
-		"a cluster that replaced its servers one by one is not held for one that has them all": `
+		"servers that were replaced one by one are dropped from the record": `
 			s1=7 s2=7 s3=7                           -> 7: 1 2 3
 			s2=7 s3=7 s4=7                           -> 7: 2 3 4
 			s3=7 s4=7 s5=7                           -> 7: 3 4 5
 			s3=7/left s4=7/left s5=7/left s9=8       -> 8: 9`,
-		"a cluster is made": `
+		"a cluster is bootstrapped": `
 			s1=0 s2=0                                -> 0: forming
 			s1=7 s2=0                                -> 7: 1
 			s1=7 s2=7                                -> 7: 1 2`,
-		"servers of the first release do not say that they were taken in": `
+		"servers of the first release do not advertise their cluster": `
 			s1=? s2=?                                -> 0: 1 2
 			s1=? s2=7                                -> 7: 2 1
 			s1=? s2=7/dead                           -> 7: 1`,
-		"servers that missed a recovery come last, also while the recovered one is down": `
+		"servers that missed a recovery come last, even while the recovered one is down": `
 			s1=7 s2=7 s3=7                           -> 7: 1 2 3
 			s1=7/dead s2=7.a s3=7/dead               -> 7.a: 2
 			s1=7 s2=7.a s3=7                         -> 7.a: 2 1 3
@@ -86,7 +86,7 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 		"a server that was recovered by mistake is wiped and joins the others again": `
 			s1=7 s2=7 s3=7.a                         -> 7.a: 3 1 2
 			s1=7 s2=7 s3=0                           -> 7: 1 2`,
-		"who meets two clusters at once takes the larger one": `
+		"a new client that sees two clusters picks the larger one": `
 			s1=9 s2=8 s3=8                           -> 8: 2 3`,
 	} {
 		var l ServerList
@@ -100,8 +100,8 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 	}
 }
 
-// summarize says to which cluster an agent belongs and whom it asks, by the last number
-// of the address.
+// summarize returns the client's cluster and the last octet of each server address that
+// it uses.
 func summarize(l *ServerList) string {
 	text := strings.TrimSuffix(fmt.Sprintf("%x.%x", uint64(l.OwnCluster.Cluster), uint64(l.OwnCluster.Epoch)), ".0") + ":"
 	if l.Forming() {
@@ -117,15 +117,15 @@ func TestClientWarnsAboutForeignServers(t *testing.T) {
 	var l ServerList
 	for _, c := range []struct{ gossip, want string }{
 		{"s1=7 s2=7", ""},
-		{"s1=7 s2=7 s3=9", "s3 at 10.0.0.3:8301 is of another cluster (9) than this agent (7) and is not asked"},
-		{"s1=7/dead s2=7/left s3=9", "start s1 again, or, if they are gone for good"},
+		{"s1=7 s2=7 s3=9", "s3 at 10.0.0.3:8301 belongs to another cluster (9, not this agent's 7) and will not be used"},
+		{"s1=7/dead s2=7/left s3=9", "restart s1 or, if they are permanently gone"},
 	} {
 		l.Update(parseServers(t, c.gossip), "dc1", "")
 		if got := l.ForeignWarning(); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
-			t.Errorf("%s: %q, want %q", c.gossip, got, c.want)
+			t.Errorf("%s: ForeignWarning() = %q, want it to contain %q", c.gossip, got, c.want)
 		}
 	}
 	if addrs := l.Addrs(); len(addrs) > 0 {
-		t.Errorf("asks %v", addrs)
+		t.Errorf("Addrs() = %v, want none", addrs)
 	}
 }

@@ -2,15 +2,16 @@ package roster
 
 import "praetor/raft"
 
-// Identity names a cluster and one of its histories. An agent sends the identity
-// that it expects with each request to a server. The zero value expects nothing.
+// Identity identifies a cluster and one of its histories. An agent sends the identity
+// that it expects with each request to a server. The zero value matches any server.
 type Identity struct {
 	Cluster raft.ClusterID
 	Epoch   raft.Epoch // the latest recovery that the agent has seen
 }
 
 // Accepts reports whether an agent that expects id may use a server with the given
-// identity: it is of the same cluster, and has not missed a recovery.
+// identity. The server must belong to the same cluster and must not have missed a
+// recovery.
 func (id Identity) Accepts(server Identity) bool {
 	return id.Cluster == 0 || id.Cluster == server.Cluster && id.Epoch <= server.Epoch
 }

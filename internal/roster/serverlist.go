@@ -9,10 +9,10 @@ import (
 	"praetor/swim"
 )
 
-// ServerList lists the servers that a client may ask. They belong to the client's
-// own cluster, its Home. The zero value knows no server.
+// ServerList lists the servers in a client's own cluster that the client may use. The
+// zero value is an empty list.
 type ServerList struct {
-	OwnCluster ClusterIdentity // keep it on disk, and set it before the first Update
+	OwnCluster ClusterIdentity // persist this, and restore it before the first Update
 
 	addrs          []netip.AddrPort
 	servers        []forward.Server
@@ -20,13 +20,14 @@ type ServerList struct {
 	foreignWarning string
 }
 
-// Update takes the servers of the client's cluster from the members of the gossip
-// pool. Their order depends on the client's ID, so that clients spread over them.
-// Those that gossip believes failed come last: a partition may just have healed.
+// Update rebuilds the list from the members of the gossip pool. The order depends on
+// the client's ID, which spreads clients across the servers. Servers that gossip
+// considers failed are listed last rather than omitted, because a partition may just
+// have healed.
 //
-// A server of the first release may belong to a cluster without saying so until
-// it restarts. It is asked after the others. So is a server with an older epoch: it
-// may be catching up, and rejects requests until it has.
+// Two kinds of live server are listed after the others: a server running the first
+// release, which does not advertise its cluster until it restarts, and a server with an
+// older epoch, which may be catching up and rejects requests until it has.
 func (l *ServerList) Update(members []swim.Member, datacenter, clientID string) {
 	var servers []gossipServer
 	for _, m := range members {
@@ -52,13 +53,13 @@ func (l *ServerList) Update(members []swim.Member, datacenter, clientID string) 
 	l.foreignWarning = l.OwnCluster.foreignWarning(servers)
 	l.addrs, l.servers = slices.Concat(rotate(own, clientID), rotate(fallback, clientID)), nil
 	for i, addr := range slices.Concat(l.addrs, rotate(failed, clientID)) {
-		if !slices.Contains(l.addrs[:min(i, len(l.addrs))], addr) { // a live server may have a failed one's address
+		if !slices.Contains(l.addrs[:min(i, len(l.addrs))], addr) { // a live server may be reusing a failed one's address
 			l.servers = append(l.servers, forward.Server{Addr: addr, Avoid: i >= cmp.Or(len(own), len(fallback))})
 		}
 	}
 }
 
-// rotate rotates the addresses by an amount that depends on the client's ID.
+// rotate rotates addrs by an offset derived from the client's ID.
 func rotate(addrs []netip.AddrPort, clientID string) []netip.AddrPort {
 	n := hashID(clientID) % max(len(addrs), 1)
 	return slices.Concat(addrs[n:], addrs[:n])
@@ -70,16 +71,15 @@ func (l *ServerList) Addrs() []netip.AddrPort { return l.addrs }
 // Servers returns all servers, for [forward.Pool.Update].
 func (l *ServerList) Servers() []forward.Server { return l.servers }
 
-// Forming reports whether there is no server to ask yet, but there are servers
-// that will form or join a cluster.
+// Forming reports whether no server is usable yet but some servers are about to
+// bootstrap or join a cluster.
 func (l *ServerList) Forming() bool { return len(l.addrs) == 0 && l.forming }
 
-// ForeignWarning returns a message for people about servers that are not asked
-// because they belong to another cluster, and what to do about it. It returns
-// "" if there are none.
+// ForeignWarning returns a message for operators about servers that are ignored because
+// they belong to another cluster, or "" if there are none.
 func (l *ServerList) ForeignWarning() string { return l.foreignWarning }
 
-// hashID turns an ID into a number, always the same.
+// hashID returns a stable hash of id.
 func hashID(id string) int {
 	var n uint16
 	for _, b := range []byte(id) {

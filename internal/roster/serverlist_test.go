@@ -22,16 +22,16 @@ func TestClientListsFailedServersLast(t *testing.T) {
 	var l ServerList
 	l.Update(members, "dc1", "some client")
 	if n := len(l.Addrs()); n != 3 {
-		t.Fatalf("knows %d servers, want the 3 that live: %v", n, l.Addrs())
+		t.Fatalf("got %d servers, want the 3 live ones: %v", n, l.Addrs())
 	}
 	for i, s := range l.Servers() {
 		if failed := s.Addr.Addr() == members[3].Addr.Addr(); s.Avoid != failed || failed != (i == 3) || len(l.Servers()) != 4 {
-			t.Errorf("the servers are %v", l.Servers())
+			t.Errorf("Servers() = %v, want 4 with only the last, n4, avoided", l.Servers())
 		}
 	}
 	l.Update(members, "dc2", "some client")
 	if len(l.Addrs()) != 0 {
-		t.Errorf("there is no server in dc2, but the list is %v", l.Addrs())
+		t.Errorf("Addrs() for dc2 = %v, want none", l.Addrs())
 	}
 }
 
@@ -46,6 +46,6 @@ func TestClientsSpreadOverTheServers(t *testing.T) {
 		firsts[l.Addrs()[0]] = true
 	}
 	if len(firsts) != 3 {
-		t.Errorf("three clients ask %d servers first", len(firsts))
+		t.Errorf("three clients start with %d distinct servers, want 3", len(firsts))
 	}
 }

@@ -9,47 +9,48 @@ import (
 	"praetor/swim"
 )
 
-// The tags that an agent gossips about itself. By them agents find the servers,
-// and servers find each other.
+// Tags that an agent gossips about itself. Clients use them to find servers, and
+// servers to find each other.
 const (
 	TagRole       = "role"      // RoleServer or RoleClient
 	TagDatacenter = "dc"        // the datacenter's name
-	TagPort       = "port"      // of a server: its port for other servers and for clients
+	TagPort       = "port"      // servers: the port for other servers and for clients
 	TagBuild      = "build"     // the version of the program
-	TagExpect     = "expect"    // of a server that forms a cluster with this many others
+	TagExpect     = "expect"    // servers: how many servers to wait for before bootstrapping
 	TagBootstrap  = "bootstrap" // "1" on a server that was started as the only voter
-	TagLevel      = "level"     // of a server: its Level; without the tag it has FirstLevel
-	TagCluster    = "cluster"   // of a server: the ID of its cluster in hexadecimal; 0 if it belongs to none
-	TagEpoch      = "epoch"     // in a recovered cluster: a raft.Epoch in hexadecimal; a client then has TagCluster too
-	// TagPortWAN is the port of a server in the pool of all datacenters.
+	TagLevel      = "level"     // servers: the Level; FirstLevel if absent
+	TagCluster    = "cluster"   // servers: the cluster ID in hexadecimal; 0 if none
+	TagEpoch      = "epoch"     // after a recovery: the raft.Epoch in hexadecimal; clients then set TagCluster too
+	// TagPortWAN is a server's gossip port in the WAN pool.
 	TagPortWAN = "wan_join_port"
-	// TagTurn counts how often the servers of a datacenter have left the pool of all
-	// datacenters and come back. They are out of it while the number is odd. Each
-	// server follows the highest number that it sees.
+	// TagTurn counts the times that a datacenter's servers have left or rejoined the
+	// WAN pool. An odd value means that they are out of the pool. Each server adopts
+	// the highest value that it sees.
 	TagTurn = "wan_turn"
 
 	RoleServer = "consul"
 	RoleClient = "node"
 )
 
-// Agent is what the tags of a member say.
+// Agent holds the parsed tags of a member.
 type Agent struct {
 	Server     bool
 	Datacenter string
-	Addr       netip.AddrPort // of the server port; zero for a client
+	Addr       netip.AddrPort // address of the server port; zero for a client
 	Build      string
-	PortWAN    uint16 // of a server: its port in the pool of all datacenters
-	Turn       uint64 // of a server: see TagTurn
+	PortWAN    uint16 // servers: gossip port in the WAN pool
+	Turn       uint64 // servers: see TagTurn
 	Level      state.Level
 	Expect     int
 	Bootstrap  bool
-	Identity   // of a server; Cluster is 0 if it belongs to none yet
-	// HasClusterTag is false on a server of the first release that has not restarted
-	// since it joined its cluster: it belongs to one, but does not say so.
+	Identity   // servers: Cluster is 0 until the server belongs to one
+	// HasClusterTag is false for a server running the first release that has not
+	// restarted since it joined its cluster. Such a server belongs to a cluster but
+	// does not advertise it.
 	HasClusterTag bool
 }
 
-// AgentOf reads a member's tags. A missing or malformed tag gives a zero value.
+// AgentOf parses a member's tags. A missing or malformed tag yields a zero value.
 func AgentOf(m swim.Member) Agent {
 	a := Agent{
 		Server:     m.Tags[TagRole] == RoleServer,
@@ -88,13 +89,13 @@ func ClientTags(datacenter, build string) map[string]string {
 	return map[string]string{TagRole: RoleClient, TagDatacenter: datacenter, TagBuild: build}
 }
 
-// ServerTags returns the tags of a server with that server port, without those
-// that only its own datacenter needs.
+// ServerTags returns the tags of a server with the given server port, omitting the tags
+// that are used only within its own datacenter.
 func ServerTags(datacenter, build string, port int) map[string]string {
 	return map[string]string{TagRole: RoleServer, TagDatacenter: datacenter, TagBuild: build, TagPort: strconv.Itoa(port)}
 }
 
-// parseLevel reads a TagLevel.
+// parseLevel parses the value of TagLevel.
 func parseLevel(tag string) state.Level {
 	n, err := strconv.ParseUint(tag, 10, 8)
 	if err != nil {

@@ -11,17 +11,17 @@ import (
 	"praetor/swim"
 )
 
-// autopilotState is what a leader remembers to manage the set of servers. A new
-// leader starts with nothing: it waits again for what it has not seen itself.
+// autopilotState is the leader's state for managing the set of servers. It is not
+// replicated, so a new leader restarts all waiting periods.
 type autopilotState struct {
 	healthRecords   map[raft.NodeID]*healthRecord
 	nextHealthCheck time.Duration
-	// removed are servers that were removed although they are alive, and until when
-	// they are not added again.
+	// removed holds the servers that were removed while alive, each with the time
+	// before which it must not be added again.
 	removed map[raft.NodeID]time.Duration
 
-	pendingStep  string        // the change of the configuration that is due, in words; "": none is
-	pendingSince time.Duration // since when it is due
+	pendingStep  string        // description of the pending configuration change; "" if none
+	pendingSince time.Duration // when that change first became necessary
 }
 
 func (c *autopilotState) reset(now time.Duration) {
@@ -30,24 +30,24 @@ func (c *autopilotState) reset(now time.Duration) {
 	c.nextHealthCheck, c.pendingStep = now, ""
 }
 
-// leaveGracePeriod is how long a server that asked to be removed may take to leave
-// gossip. A server that is alive after that has started again, so soon that
-// nobody saw it leave.
+// leaveGracePeriod is how long a server that requested its own removal has to leave the
+// gossip pool. If it is still alive after that, it restarted too quickly for other
+// members to see it leave.
 const leaveGracePeriod = 15 * time.Second
 
-// healthCheckInterval is how often the leader checks the health of its servers.
+// healthCheckInterval is how often the leader checks the health of the servers.
 const healthCheckInterval = 100 * time.Millisecond
 
-// deadServerTimeout is how long a server must have failed before it is removed
-// without a replacement. A machine that reboots is back by then. A server that
-// comes back later is added again.
+// deadServerTimeout is how long a server must be dead before it is removed without a
+// replacement. It is long enough for a machine to reboot. A server that returns later
+// is added again.
 const deadServerTimeout = 10 * time.Minute
 
-// reconcileVoters makes one step towards the right set of voters. Gossip says
-// which servers exist: a new server becomes a learner, and a server that has
-// left is removed. The autopilot checks their health: a healthy learner becomes
-// a voter, and a failed server is removed when that is safe. There is one step
-// at a time, because Raft changes one server at a time.
+// reconcileVoters moves the Raft configuration one step toward the desired set of
+// voters. Gossip determines which servers exist: a new server is added as a learner,
+// and a server that has left is removed. The autopilot checks their health: a healthy
+// learner is promoted to voter, and a failed server is removed once that is safe. Each
+// call makes at most one change, because Raft changes one server at a time.
 func (s *Server) reconcileVoters(now time.Duration) {
 	d := &s.duties
 	switch {
@@ -76,15 +76,15 @@ func (s *Server) reconcileVoters(now time.Duration) {
 	}
 	d.serversChanged = true
 	if _, _, err := s.changeConfig(now, next, d.pendingSince); err != nil {
-		return // too few servers answer, or another change is under way
+		return // too few servers are responsive, or another change is in progress
 	}
 	d.pendingStep = ""
 	s.trace(now, "cluster: %s", description)
 }
 
-// nextConfigFromHealth returns the next configuration that the servers' health asks
-// for, and the step to it in words, or "" if there is none. A step that is not
-// safe now, because too few servers answer, does not hold up others.
+// nextConfigFromHealth returns the next configuration based on server health, and a
+// description of the change, which is "" if no change is needed. A change that is
+// currently unsafe because too few servers are responsive does not block other changes.
 func (s *Server) nextConfigFromHealth(now time.Duration) (raft.Configuration, string) {
 	h := s.health(now)
 	for _, sh := range h.Servers {
@@ -94,7 +94,7 @@ func (s *Server) nextConfigFromHealth(now time.Duration) (raft.Configuration, st
 			deletePeer(&c.Learners, p.ID)
 			c.Voters = append(c.Voters, p)
 			if s.checkQuorum(now, c, 0) == nil {
-				return c, s.nameOf(p.ID) + " has caught up and votes"
+				return c, s.nameOf(p.ID) + " has caught up; promoting it to voter"
 			}
 		}
 	}
@@ -104,18 +104,18 @@ func (s *Server) nextConfigFromHealth(now time.Duration) (raft.Configuration, st
 			deletePeer(&c.Voters, sh.ID)
 			deletePeer(&c.Learners, sh.ID)
 			if s.checkQuorum(now, c, 0) == nil {
-				return c, s.nameOf(sh.ID) + " " + reason + " and is taken out"
+				return c, s.nameOf(sh.ID) + " " + reason + "; removing it from the configuration"
 			}
 		}
 	}
 	return raft.Configuration{}, ""
 }
 
-// promotable reports whether a server is a learner that may become a voter. It
-// must have been healthy for the stabilization time, so that an unstable
-// machine never becomes part of a quorum. With fewer than three voters it need
-// only be healthy: such a cluster survives no failure, and waiting would
-// prolong that.
+// promotable reports whether a server is a learner that can be promoted to voter. It
+// must have been healthy for the stabilization time, so that an unstable machine never
+// becomes part of a quorum. With fewer than three voters it only has to be healthy:
+// such a cluster tolerates no failure, and waiting would leave it vulnerable for
+// longer.
 func (s *Server) promotable(h Health, sh ServerHealth) bool {
 	wait := s.machine.View.AutopilotConfig().ServerStabilizationTime
 	if h.voters() < 3 {
@@ -124,23 +124,21 @@ func (s *Server) promotable(h Health, sh ServerHealth) bool {
 	return !sh.Voter && sh.Healthy && sh.StableFor >= wait
 }
 
-// removalReason returns why a server is to be removed from the configuration, or "" if
-// it is to stay. It has left, or is a client now. Or it has failed, and all of
-// this is true:
+// removalReason returns the reason to remove a server from the configuration, or "" if
+// it should stay. A server is removed if it has left or has become a client. A failed
+// server is removed if all of the following hold:
 //
-//   - CleanupDeadServers is on.
-//   - Another server has replaced it: the voters have a surplus, or another
-//     voter has its address. Or this leader has seen it dead for
-//     deadServerTimeout.
-//   - At least MinQuorum voters are healthy. This does not matter for a
-//     learner.
+//   - CleanupDeadServers is enabled.
+//   - This leader has seen it dead for deadServerTimeout, or it has been replaced:
+//     there are surplus voters, or another voter has its address.
+//   - It is a learner, or at least MinQuorum voters are healthy.
 func (s *Server) removalReason(now time.Duration, h Health, sh ServerHealth) string {
 	m, known := s.memberOf(sh.ID)
 	switch {
 	case known && m.State.Gone():
 		return "has left"
 	case known && m.State.Live() && !roster.AgentOf(m).Server:
-		return "is no server any more"
+		return "is no longer a server"
 	}
 	c, w := s.machine.View.AutopilotConfig(), s.duties.healthRecords[sh.ID]
 	replaced := sh.Voter && s.hasSurplus(h) || h.isReplaced(sh)
@@ -163,9 +161,9 @@ func (s *Server) removalReason(now time.Duration, h Health, sh ServerHealth) str
 //	   5      2     3     2: remove
 //	   6      1     4     3: remove
 //
-// An odd number of voters that equals Expect is the size that the operator
-// chose, so none of them is a replacement. Five servers stay five while a zone
-// with two of them reboots.
+// If the number of voters is odd and equals Expect, the cluster has the size that the
+// operator chose, so no voter counts as a replacement. A cluster of five keeps all its
+// servers while a zone with two of them reboots.
 func (s *Server) hasSurplus(h Health) bool {
 	voters, live := h.voters(), 0
 	if voters%2 == 1 && voters == s.cfg.Expect {
@@ -179,10 +177,10 @@ func (s *Server) hasSurplus(h Health) bool {
 	return live >= 3 && live/2 < voters/2
 }
 
-// nextConfigFromGossip returns the next configuration that gossip asks for, and
-// the step to it in words, or "" if there is none. A server is known by its ID.
-// One that came back under another name is several members for a while, and
-// only the live one counts.
+// nextConfigFromGossip returns the next configuration based on gossip membership, and a
+// description of the change, which is "" if no change is needed. Servers are identified
+// by ID. A server that restarts under a new name temporarily appears as several
+// members, and only the live member counts.
 func (s *Server) nextConfigFromGossip(now time.Duration) (raft.Configuration, string) {
 	c := s.raft.Config()
 	for _, m := range s.Pool.Members() {
@@ -196,29 +194,28 @@ func (s *Server) nextConfigFromGossip(now time.Duration) (raft.Configuration, st
 		}
 		foreign := a.Cluster != 0 && a.Cluster != s.raft.Cluster()
 		switch {
-		case foreign && containsPeer(c.Learners, id): // its tags arrived later than the member
+		case foreign && containsPeer(c.Learners, id): // it was added before its tags arrived
 			deletePeer(&c.Learners, id)
-			return c, m.Name + " belongs to another cluster and is taken out again"
+			return c, m.Name + " belongs to another cluster; removing it from the configuration"
 		case updateAddress(&c, id, a.Addr):
 			addressUpdated.Hit()
 			return c, m.Name + " has moved to " + a.Addr.String()
 		case c.Contains(id) || !a.Addr.IsValid() || now < s.duties.removed[id]:
 		case foreign:
-			s.warnRejected(now, m, "belongs to another cluster (%x, ours is %x) and is not taken in; to move it here, stop it and wipe its data directory", uint64(a.Cluster), uint64(s.raft.Cluster()))
+			s.warnRejected(now, m, "cannot be added because it belongs to another cluster (%x, not %x); to move it to this cluster, stop it and wipe its data directory", uint64(a.Cluster), uint64(s.raft.Cluster()))
 		case s.tooOldToJoin(a):
-			s.warnRejected(now, m, "runs version %s, which is too old for what is in the log, and is not taken in; upgrade it", a.Build)
+			s.warnRejected(now, m, "cannot be added because it runs version %s, which does not support all commands in the log; upgrade it", a.Build)
 		case a.Bootstrap && a.Cluster == 0:
-			s.warnRejected(now, m, "wants to make a cluster of its own and is not taken in; start it without -bootstrap")
+			s.warnRejected(now, m, "cannot be added because it is configured to bootstrap its own cluster; restart it without -bootstrap")
 		default:
 			c.Learners = append(c.Learners, raft.Peer{ID: id, Addr: a.Addr.String()})
-			return c, m.Name + " is taken in as a learner"
+			return c, m.Name + " has joined; adding it as a learner"
 		}
 	}
 	return c, ""
 }
 
-// updateAddress gives a server of c its address in gossip, and reports whether that is
-// a new one.
+// updateAddress sets the address of server id in c and reports whether it changed.
 func updateAddress(c *raft.Configuration, id raft.NodeID, addr netip.AddrPort) bool {
 	for _, list := range [][]raft.Peer{c.Voters, c.Learners} {
 		for i := range list {
@@ -231,7 +228,8 @@ func updateAddress(c *raft.Configuration, id raft.NodeID, addr netip.AddrPort) b
 	return false
 }
 
-// warnRejected traces why a server is not added, once for each reason.
+// warnRejected logs why a server is rejected. It does not repeat the previous warning
+// for that server.
 func (s *Server) warnRejected(now time.Duration, m swim.Member, format string, args ...any) {
 	if reason := fmt.Sprintf(format, args...); s.duties.rejected[m.ID] != reason {
 		s.duties.rejected[m.ID] = reason
@@ -239,7 +237,7 @@ func (s *Server) warnRejected(now time.Duration, m swim.Member, format string, a
 	}
 }
 
-// heartbeatInterval returns the longest time between two messages of a healthy server
-// to its leader. It grows with the election timeout: on slow networks answers
-// take longer, too.
+// heartbeatInterval returns the longest expected time between two messages from a
+// healthy server to the leader. It scales with the election timeout, because responses
+// also take longer on slow networks.
 func (s *Server) heartbeatInterval() time.Duration { return s.electionTimeout() / 10 }

@@ -12,7 +12,8 @@ import (
 	"praetor/internal/state"
 )
 
-// setAutopilot gives the group another autopilot configuration.
+// setAutopilot applies change to the default autopilot configuration and stores the
+// result.
 func (g *testGroup) setAutopilot(change func(*state.AutopilotConfig)) {
 	g.t.Helper()
 	c := state.DefaultAutopilot
@@ -20,7 +21,7 @@ func (g *testGroup) setAutopilot(change func(*state.AutopilotConfig)) {
 	g.mustApply(g.leader(), state.SetAutopilotCommand(c))
 }
 
-// health asks n for the leader's report.
+// health requests the leader's health report through n.
 func (g *testGroup) health(n *node) Health {
 	g.t.Helper()
 	h, err := DecodeHealth(g.mustApply(n, HealthCommand()).Data)
@@ -30,7 +31,7 @@ func (g *testGroup) health(n *node) Health {
 	return h
 }
 
-// of returns what the report says of n.
+// of returns the report's entry for n.
 func (h Health) of(n *node) ServerHealth {
 	for _, s := range h.Servers {
 		if s.ID == n.cfg.ID {
@@ -52,17 +53,17 @@ func TestFourthServerIsPromotedAfterStabilizationTime(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
 	n := g.join(3)
-	g.waitUntil("it is healthy", 2*time.Second, func() bool { return g.health(l).of(n).Healthy })
+	g.waitUntil("the new server is healthy", 2*time.Second, func() bool { return g.health(l).of(n).Healthy })
 	g.advance(9 * time.Second)
 	if l.raft.Config().IsVoter(n.cfg.ID) {
-		t.Fatal("it votes already")
+		t.Fatal("server was promoted before the stabilization time elapsed")
 	}
-	n.partitioned = true // a moment of silence, and the time begins anew
+	n.partitioned = true // a brief outage restarts the stabilization time
 	g.advance(time.Second)
 	n.partitioned = false
 	g.advance(8 * time.Second)
 	if l.raft.Config().IsVoter(n.cfg.ID) {
-		t.Fatal("it votes though it was silent in between")
+		t.Fatal("outage did not restart the stabilization time")
 	}
 	g.waitVoter(n, true, 4*time.Second)
 }
@@ -74,14 +75,14 @@ func TestDeadServerIsRemovedOnceReplaced(t *testing.T) {
 	dead.up = false
 	g.advance(time.Minute)
 	if l := g.leader(); !l.raft.Config().IsVoter(dead.cfg.ID) {
-		t.Fatal("it was taken out, and nobody is there instead")
+		t.Fatal("dead server was removed without a replacement")
 	}
 	g.waitVoter(g.join(3), true, 15*time.Second)
 	g.waitVoter(dead, false, time.Second)
 	if c := g.leader().raft.Config(); len(c.Voters) != 3 {
-		t.Errorf("the configuration is %v", c)
+		t.Errorf("configuration = %v, want 3 voters", c)
 	}
-	// And when it comes back, it is taken in again.
+	// If the dead server returns, it is added again.
 	i := int(dead.cfg.ID[3] - '1')
 	restarted := g.start(i, nil, dead.log)
 	restarted.Join(g.now, g.nodes[3].cfg.Gossip.Addr)
@@ -89,7 +90,8 @@ func TestDeadServerIsRemovedOnceReplaced(t *testing.T) {
 	g.waitVoter(restarted, true, 30*time.Second)
 }
 
-// The configuration is what a cluster starts from when there is no gossip yet.
+// The configuration must have current addresses, because a restarted cluster uses it
+// until gossip is available.
 func TestConfigurationTracksAddressChange(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	f := g.follower()
@@ -102,18 +104,18 @@ func TestConfigurationTracksAddressChange(t *testing.T) {
 	}, f.log)
 	restarted.Join(g.now, g.leader().cfg.Gossip.Addr)
 	g.drain()
-	g.waitUntil("the configuration has its new address", 20*time.Second, func() bool {
+	g.waitUntil("the configuration has the new address", 20*time.Second, func() bool {
 		p, _ := g.leader().raft.Config().Peer(f.cfg.ID)
 		return p.Addr == newAddr.String()
 	})
 	index := g.leader().raft.LastIndex()
 	g.advance(2 * time.Minute)
-	if last := g.leader().raft.LastIndex(); last > index+2 { // the catalog's entry of the move
-		t.Errorf("the log goes on growing, from %d to %d", index, last)
+	if last := g.leader().raft.LastIndex(); last > index+2 { // allow for the catalog update
+		t.Errorf("log grew from %d to %d, want at most 2 new entries", index, last)
 	}
 }
 
-// One that has come takes the place of one that has gone, not of two.
+// One new server replaces one dead server, not two.
 func TestNewServerReplacesOnlyOneDeadServer(t *testing.T) {
 	g := newGroup(t, 5, expecting(5))
 	l := g.leader()
@@ -131,7 +133,7 @@ func TestNewServerReplacesOnlyOneDeadServer(t *testing.T) {
 	g.waitVoter(n, true, 15*time.Second)
 	g.advance(5 * time.Second)
 	if c := l.raft.Config(); len(c.Voters) != 5 {
-		t.Errorf("the configuration is %v", c)
+		t.Errorf("configuration = %v, want 5 voters", c)
 	}
 }
 
@@ -139,8 +141,8 @@ func TestDeadVotersAreRemovedWhenThatShrinksTheQuorum(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates many minutes")
 	for name, c := range map[string]struct {
 		initial, added, dead int
-		leaderDies           bool // it is one of the dead
-		newLeader            bool // a live server takes over before the deaths are known
+		leaderDies           bool // the leader is among the dead servers
+		newLeader            bool // a live server takes over before the failures are detected
 		settings             func(*state.AutopilotConfig)
 		want                 int
 	}{
@@ -180,7 +182,7 @@ func TestDeadVotersAreRemovedWhenThatShrinksTheQuorum(t *testing.T) {
 			}
 			g.advance(time.Minute)
 			if got := g.leader().raft.Config(); len(got.Voters) != c.want {
-				t.Errorf("the configuration is %v, want %d voters", got, c.want)
+				t.Errorf("configuration = %v, want %d voters", got, c.want)
 			}
 		})
 	}
@@ -193,7 +195,7 @@ func TestDeadServerIsRemovedAfterTimeout(t *testing.T) {
 	dead.up = false
 	g.advance(deadServerTimeout)
 	if l := g.leader(); !l.raft.Config().IsVoter(dead.cfg.ID) {
-		t.Fatal("it was taken out early")
+		t.Fatal("dead server was removed before deadServerTimeout")
 	}
 	g.waitVoter(dead, false, time.Minute)
 }
@@ -210,12 +212,13 @@ func TestAutopilotSettingsPreventDeadServerRemoval(t *testing.T) {
 		dead.up = false
 		g.advance(deadServerTimeout + 10*time.Minute)
 		if l := g.leader(); !l.raft.Config().IsVoter(dead.cfg.ID) {
-			t.Errorf("%s: it was taken out", name)
+			t.Errorf("%s: dead server was removed, want it retained", name)
 		}
 	}
 }
 
-// Four voters of which two answer could not commit the change, nor anything.
+// With only two of four voters responsive, the cluster could not commit the change or
+// any other entry.
 func TestDeadServersAreRemovedOneAtATimeWithoutLosingQuorum(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates many minutes")
 	g := newGroup(t, 5, expecting(5))
@@ -234,7 +237,7 @@ func TestDeadServersAreRemovedOneAtATimeWithoutLosingQuorum(t *testing.T) {
 			sizes = append(sizes, n)
 		}
 		if l.raft.Config().Joint() {
-			t.Fatal("two went at once")
+			t.Fatal("two servers were removed in one change")
 		}
 	}
 	if d := cmp.Diff([]int{5, 4, 3}, sizes); d != "" {
@@ -247,9 +250,9 @@ func TestHealthReportsEveryServer(t *testing.T) {
 	l := g.leader()
 	g.advance(time.Second)
 	f := g.follower()
-	h := g.health(f) // any server may be asked
+	h := g.health(f) // any server accepts the request
 	if !h.Healthy || h.FailureTolerance != 1 || len(h.Servers) != 3 {
-		t.Fatalf("got %+v", h)
+		t.Fatalf("health = %+v, want 3 healthy servers and a failure tolerance of 1", h)
 	}
 	want := ServerHealth{
 		ID: f.cfg.ID, Name: f.cfg.Name, Address: f.cfg.Addr.String(), Gossip: "alive", Version: "test",
@@ -261,19 +264,19 @@ func TestHealthReportsEveryServer(t *testing.T) {
 		t.Error(d)
 	}
 	if lh := h.of(l); !lh.Leader || lh.LastContact != 0 {
-		t.Errorf("of the leader: %+v", lh)
+		t.Errorf("leader's health = %+v, want Leader set and LastContact 0", lh)
 	}
 	f.partitioned = true
 	g.advance(300 * time.Millisecond)
 	if h := g.health(l); h.Healthy || h.of(f).Healthy || h.FailureTolerance != 0 || h.of(f).LastContact < 200*time.Millisecond {
-		t.Errorf("with a silent server: %+v", h)
+		t.Errorf("health with a partitioned server = %+v, want unhealthy with a failure tolerance of 0", h)
 	}
 	f.partitioned = false
 	f.up = false
-	g.waitUntil("gossip finds it dead", time.Minute, func() bool { return g.health(l).of(f).Gossip == "failed" })
+	g.waitUntil("gossip reports the follower as failed", time.Minute, func() bool { return g.health(l).of(f).Gossip == "failed" })
 	g.advance(5 * time.Second)
 	if sh := g.health(l).of(f); sh.StableFor < 5*time.Second {
-		t.Errorf("it is unhealthy for %v", sh.StableFor)
+		t.Errorf("StableFor = %v, want at least 5s", sh.StableFor)
 	}
 }
 
@@ -283,10 +286,10 @@ func TestLaggingServerIsUnhealthy(t *testing.T) {
 	g.setAutopilot(func(c *state.AutopilotConfig) { c.MaxTrailingLogs = 5 })
 	c := l.machine.View.AutopilotConfig()
 	if sh := (ServerHealth{Gossip: "alive", LastIndex: 94}); l.isHealthy(sh, 100) {
-		t.Errorf("6 behind, with %+v", c)
+		t.Errorf("isHealthy(6 entries behind) = true with %+v, want false", c)
 	}
 	if sh := (ServerHealth{Gossip: "alive", LastIndex: 95}); !l.isHealthy(sh, 100) {
-		t.Errorf("5 behind is not healthy, with %+v", c)
+		t.Errorf("isHealthy(5 entries behind) = false with %+v, want true", c)
 	}
 }
 
@@ -299,7 +302,7 @@ func TestAutopilotConfigIsReplicatedAndSupportsCAS(t *testing.T) {
 	first, second := state.DefaultAutopilot, state.DefaultAutopilot
 	first.MinQuorum, second.MaxTrailingLogs = 3, 9
 	if resp := g.request(l, state.CASAutopilotCommand(first, 99)); resp.Err != nil || resp.Result.OK {
-		t.Errorf("it was set though the condition does not hold: %+v", resp)
+		t.Errorf("CAS with the wrong index = %+v, want not OK", resp)
 	}
 	created := g.mustApply(l, state.CASAutopilotCommand(first, 0)).Index
 	modified := g.mustApply(g.follower(), state.CASAutopilotCommand(second, created)).Index
@@ -321,13 +324,13 @@ func FuzzDecodeHealth(f *testing.F) {
 			return
 		}
 		if decoded, err := DecodeHealth(appendHealth(nil, h)); err != nil || !cmp.Equal(h, decoded) {
-			t.Fatalf("%+v became %+v, %v", h, decoded, err)
+			t.Fatalf("round trip of %+v = %+v, %v", h, decoded, err)
 		}
 	})
 }
 
-// Its leader remembers what such a server had acknowledged, and must not take it for
-// what it has.
+// The leader remembers which entries the server acknowledged before it lost its log,
+// and must not assume that it still has them.
 func TestServerThatLostItsLogIsUnhealthyUntilCaughtUp(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l, f := g.leader(), g.follower()
@@ -341,17 +344,17 @@ func TestServerThatLostItsLogIsUnhealthyUntilCaughtUp(t *testing.T) {
 		g.drain()
 		return n
 	}
-	n := restartEmpty(true) // its disk takes no entries
+	n := restartEmpty(true) // its disk never persists an entry
 	g.advance(time.Second)
 	for range 20 {
 		if h := g.health(l); h.of(n).Healthy || h.Healthy || h.FailureTolerance > 0 {
-			t.Fatalf("without a log: %+v", h)
+			t.Fatalf("health while the server has no log = %+v, want unhealthy", h)
 		}
 		g.advance(100 * time.Millisecond)
 	}
 	n = restartEmpty(false)
-	g.waitUntil("it is healthy again", 2*time.Second, func() bool { return g.health(l).of(n).Healthy })
+	g.waitUntil("the server is healthy again", 2*time.Second, func() bool { return g.health(l).of(n).Healthy })
 	if l != g.leader() || n.raft.LastIndex() < l.raft.LastIndex() {
-		t.Errorf("its log goes up to %d, that of the leader to %d", n.raft.LastIndex(), l.raft.LastIndex())
+		t.Errorf("LastIndex() = %d, want %d and an unchanged leader", n.raft.LastIndex(), l.raft.LastIndex())
 	}
 }

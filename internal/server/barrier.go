@@ -8,52 +8,52 @@ import (
 	"praetor/raft"
 )
 
-// barriers lets reads wait until this server's View is fresh enough. Reads of
-// one mode share rounds. While a round is on its way to the leader and back,
-// all new reads gather for the next one. So the cost of reading at a follower
-// depends on round trips, not on the number of readers. A read only joins a
-// round that begins after it, which makes the read linearizable (thesis 6.4).
+// barriers delays reads until this server's View is fresh enough. Reads of the same
+// mode are batched into rounds. While one round is waiting for the leader's response,
+// new reads queue for the next. The cost of reading on a follower therefore depends on
+// the number of round trips, not on the number of readers. A read only joins a round
+// that starts after the read arrived, which makes it linearizable (thesis 6.4).
 type barriers struct {
-	modes  [3]readQueue // by ReadMode: Default, Consistent, renewing
+	modes  [3]readQueue // indexed by ReadMode: Default, Consistent, renewalMode
 	rounds map[raft.ReadID]*round
-	ready  []*round // the leader has answered, and its index is not applied yet
+	ready  []*round // confirmed by the leader, but the read index is not applied yet
 	nextID raft.ReadID
 }
 
-// renewing is the mode of session renewals. It takes the place of Stale, which
-// needs no rounds. A renewal needs what a consistent read needs, but can wait.
-// A new round begins at least renewalRoundInterval after the last one, so that many
-// renewals cost no more than heartbeats do.
+// renewalMode is the read mode of session renewals. It uses the slot of Stale, which
+// needs no rounds. A renewal needs the same guarantee as a consistent read, but is less
+// urgent. Renewal rounds start at least renewalRoundInterval apart, so that any number
+// of renewals costs no more than heartbeats do.
 const (
 	renewalMode          = state.Stale
 	renewalRoundInterval = 50 * time.Millisecond
 )
 
-// readQueue holds the reads of one mode.
+// readQueue holds the pending reads of one mode.
 type readQueue struct {
-	next      []pendingRead // reads that wait for the next round
-	current   *round        // the round under way, or nil
-	notBefore time.Duration // no round begins before that
+	next      []pendingRead // reads waiting for the next round
+	current   *round        // the round in progress, or nil
+	notBefore time.Duration // earliest start of the next round
 }
 
 type pendingRead struct {
 	id       RequestID
 	deadline time.Duration
-	stale    bool     // it needs only a View of known age
-	renewal  *renewal // not nil: this is a session renewal
+	stale    bool     // the read only needs a View of known age
+	renewal  *renewal // non-nil for a session renewal
 }
 
-// round is one question to the leader on behalf of many reads.
+// A round is a single read index request to the leader on behalf of many reads.
 type round struct {
 	mode    state.ReadMode
 	readers []pendingRead
 	started time.Duration
-	index   uint64 // the leader's answer
+	index   uint64 // the read index returned by the leader
 }
 
-// Barrier asks for an Answer as soon as View is fresh enough for the mode.
-// A stale read accepts any View whose age is known. Until there is one, it waits
-// like a default read.
+// Barrier requests a Response as soon as the View is fresh enough for mode. A stale
+// read accepts any View whose age is known. While the age is unknown, it waits like a
+// default read.
 func (s *Server) Barrier(now time.Duration, id RequestID, mode state.ReadMode) {
 	stale := mode == state.Stale
 	if stale && s.LastContact(now) != UnknownAge {
@@ -71,8 +71,8 @@ func (s *Server) Barrier(now time.Duration, id RequestID, mode state.ReadMode) {
 	q.next = append(q.next, pendingRead{id: id, deadline: now + s.cfg.HoldTimeout, stale: stale})
 }
 
-// releaseStale ends the stale reads that wait for a leader. The View's age has
-// just become known.
+// releaseStale completes the stale reads that are waiting for a leader. It is called
+// when the age of the View becomes known.
 func (s *Server) releaseStale() {
 	q := &s.barriers.modes[state.Default]
 	q.next = slices.DeleteFunc(q.next, func(p pendingRead) bool {
@@ -83,8 +83,8 @@ func (s *Server) releaseStale() {
 	})
 }
 
-// startRounds begins a round in each mode that has waiting reads and no round
-// under way.
+// startRounds starts a round for each mode that has queued reads and no round in
+// progress.
 func (s *Server) startRounds(now time.Duration) {
 	if s.usableLeader() == "" {
 		return
@@ -101,7 +101,7 @@ func (s *Server) startRounds(now time.Duration) {
 		b.nextID++
 		rd := &round{mode: state.ReadMode(mode), readers: q.next, started: now}
 		if err := s.raft.Read(now, b.nextID, raftMode(rd.mode)); err != nil {
-			continue // there is no leader after all, or it is busy: the reads go on waiting
+			continue // the leader is unknown or busy, so the reads stay queued
 		}
 		q.next, q.current = nil, rd
 		b.rounds[b.nextID] = rd
@@ -115,8 +115,8 @@ func raftMode(m state.ReadMode) raft.ReadMode {
 	return raft.ReadQuorum
 }
 
-// roundDone takes in the leader's answer to a round. A failed round begins
-// again: reads change nothing, so nobody needs to know.
+// roundDone handles the leader's response to a round. A failed round is retried without
+// notifying the callers, which is safe because reads have no side effects.
 func (s *Server) roundDone(r raft.ReadResult) {
 	b := &s.barriers
 	rd, ok := b.rounds[r.ID]
@@ -135,7 +135,7 @@ func (s *Server) roundDone(r raft.ReadResult) {
 	b.ready = append(b.ready, rd)
 }
 
-// releaseReads answers the rounds whose index has been applied.
+// releaseReads completes the rounds whose read index has been applied.
 func (s *Server) releaseReads(now time.Duration) {
 	applied := s.machine.View.Index
 	s.barriers.ready = slices.DeleteFunc(s.barriers.ready, func(rd *round) bool {
@@ -155,8 +155,8 @@ func (s *Server) releaseReads(now time.Duration) {
 	})
 }
 
-// expireReads answers the reads whose deadline has passed. There was no leader,
-// or it did not answer, or this server did not catch up in time.
+// expireReads fails the reads whose deadline has passed because there was no leader,
+// the leader did not respond, or this server did not catch up in time.
 func (s *Server) expireReads(now time.Duration) {
 	expire := func(list []pendingRead) []pendingRead {
 		return slices.DeleteFunc(list, func(p pendingRead) bool {
@@ -164,7 +164,7 @@ func (s *Server) expireReads(now time.Duration) {
 				return false
 			}
 			if p.renewal != nil {
-				return true // a renewal is a write, too: expireWrites answers it
+				return true // a renewal is also a write, so expireWrites responds to it
 			}
 			readTimedOut.Hit()
 			s.respond(Response{ID: p.id, Err: state.ErrNoLeader})
@@ -183,9 +183,9 @@ func (s *Server) expireReads(now time.Duration) {
 	}
 }
 
-// nextExpiry returns the earliest deadline of a read. Reads in a round under
-// way have one, too: a leader that can commit nothing in its term, because the
-// disks of the others hang, answers none and goes on leading.
+// nextExpiry returns the earliest read deadline. It includes reads whose round is in
+// progress: if the followers' disks hang, a new leader cannot commit an entry in its
+// term, so it confirms no reads but remains the leader.
 func (b *barriers) nextExpiry() (at time.Duration, ok bool) {
 	consider := func(list []pendingRead) {
 		if len(list) > 0 && (!ok || list[0].deadline < at) {
@@ -204,7 +204,7 @@ func (b *barriers) nextExpiry() (at time.Duration, ok bool) {
 	return at, ok
 }
 
-// nextRound returns when the waiting renewals may begin a round.
+// nextRound returns when the queued renewals can start a round.
 func (b *barriers) nextRound() (at time.Duration, ok bool) {
 	q := &b.modes[renewalMode]
 	return q.notBefore, len(q.next) > 0 && q.current == nil

@@ -10,30 +10,29 @@ import (
 	"praetor/swim"
 )
 
-// bootstrap forms a new cluster, once, from servers that belong to none.
+// bootstrap is the state for forming a new cluster, once, from servers that do not
+// belong to one yet.
 //
-// With Config.Expect the servers wait until that many have met in gossip. Then
-// only the one with the lowest ID acts. It stands for election with all of them
-// as its configuration, and the others vote for it without having a
-// configuration of their own (thesis 4.1). It is enough to configure the number
-// on one of them.
+// With Config.Expect, the servers wait until that many have found each other through
+// gossip. The server with the lowest ID then becomes a candidate, with all of them as
+// its configuration. The others vote for it although they have no configuration yet
+// (thesis 4.1). Expect only has to be set on one of the servers.
 //
-// With Config.Bootstrap this server forms a cluster alone, unless it meets a
-// server that belongs to one. Then it may have lost its disk, and joins like
-// any new server.
+// With Config.Bootstrap, this server forms a single-server cluster, unless it finds a
+// server that already belongs to a cluster. In that case it may have lost its disk, so
+// it joins like any new server.
 //
-// Two servers may act at once while gossip has not told everybody of everybody.
-// All servers of a first configuration must vote for it, so at most one of two
-// overlapping ones succeeds (raft.Bootstrap), and the other server withdraws
-// when gossip has reached it. The cluster's random ID keeps servers of other
-// clusters out for good.
+// Until gossip converges, two servers may try to bootstrap concurrently. Every server
+// in an initial configuration must vote for it, so at most one of two overlapping
+// configurations succeeds (see raft.Bootstrap). The other server withdraws once gossip
+// reaches it. The cluster's random ID permanently keeps out servers of other clusters.
 type bootstrap struct {
-	enabled    bool            // this server may still form a cluster
-	held       bool            // it may not form one alone before ReleaseBootstrap
-	dirty      bool            // members have changed since the last look
-	advertised roster.Identity // what gossip says about this server
+	enabled    bool            // this server may still bootstrap a cluster
+	held       bool            // it must not bootstrap alone until ReleaseBootstrap
+	dirty      bool            // membership has changed since the last check
+	advertised roster.Identity // the identity in this server's gossip tags
 	cluster    raft.ClusterID
-	peers      []raft.Peer // the first configuration, while this server stands for election
+	peers      []raft.Peer // the initial configuration, while this server is a candidate
 }
 
 func (s *Server) newBootstrap() bootstrap {
@@ -47,11 +46,11 @@ func (s *Server) newBootstrap() bootstrap {
 	}
 }
 
-// ReleaseBootstrap allows this server to form a cluster alone, because no other
-// server can have one.
+// ReleaseBootstrap allows this server to bootstrap alone. The driver calls it once no
+// other server can already have a cluster.
 func (s *Server) ReleaseBootstrap(time.Duration) { s.boot.held, s.boot.dirty = false, true }
 
-// runBootstrap forms the cluster when it is time.
+// runBootstrap bootstraps the cluster once the conditions for that are met.
 func (s *Server) runBootstrap(now time.Duration) {
 	b := &s.boot
 	if id := s.identity(); id != b.advertised {
@@ -64,8 +63,8 @@ func (s *Server) runBootstrap(now time.Duration) {
 	b.dirty = false
 	peers, existingMember := s.initialVoters()
 	if existingMember != "" && s.cfg.Bootstrap {
-		s.trace(now, "bootstrap: %s is part of a cluster, so this server makes none and waits to be taken in", existingMember)
-		s.cfg.Bootstrap, b.enabled = false, false // gossip must say so, or the leader would not add this server
+		s.trace(now, "bootstrap: %s already belongs to a cluster; waiting to be added to it instead of bootstrapping", existingMember)
+		s.cfg.Bootstrap, b.enabled = false, false // the leader does not add a server with the bootstrap tag
 		s.Pool.SetTags(now, s.tags())
 	}
 	if slices.Equal(peers, b.peers) {
@@ -74,25 +73,25 @@ func (s *Server) runBootstrap(now time.Duration) {
 	b.peers = peers
 	if peers == nil {
 		bootstrapAbandoned.Hit()
-		s.raft.Withdraw(now) // gossip shows now that another server is to act
+		s.raft.Withdraw(now) // gossip now shows that another server should bootstrap
 		return
 	}
 	if err := s.raft.Bootstrap(now, b.cluster, raft.Configuration{Voters: peers}); err != nil {
 		s.trace(now, "bootstrap: %v", err)
 		return
 	}
-	s.trace(now, "bootstrap: stands for election as the first of %d servers", len(peers))
+	s.trace(now, "bootstrap: starting the first election with %d servers", len(peers))
 }
 
-// initialVoters returns the voters of the cluster that this server is to form now,
-// or nil if it is not to act. member is the name of a server that belongs to a
-// cluster; its leader will add this server.
+// initialVoters returns the voters of the cluster that this server should bootstrap
+// now, or nil if it should not. If another server already belongs to a cluster, member
+// is its name, and that cluster's leader will add this server.
 func (s *Server) initialVoters() (_ []raft.Peer, member string) {
 	expect := s.cfg.Expect
 	if s.cfg.Bootstrap {
 		expect = 1
 	}
-	var expecting, others []raft.Peer // servers that expect the same number, and servers without a number
+	var expecting, others []raft.Peer // servers with the same Expect, and servers without one
 	for _, m := range s.Pool.Members() {
 		a := roster.AgentOf(m)
 		if m.State.Gone() || !a.Server || a.Datacenter != s.cfg.Datacenter {
@@ -106,7 +105,7 @@ func (s *Server) initialVoters() (_ []raft.Peer, member string) {
 			bootstrapFoundCluster.Hit()
 			return nil, m.Name
 		case a.Bootstrap && !s.cfg.Bootstrap:
-			return nil, "" // that server is about to form a cluster
+			return nil, "" // that server is about to bootstrap
 		case m.State != swim.Alive:
 		case a.Bootstrap == s.cfg.Bootstrap && a.Expect == s.cfg.Expect:
 			expecting = append(expecting, p)

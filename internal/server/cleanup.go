@@ -7,20 +7,20 @@ import (
 	"time"
 )
 
-// A large deletion leaves work behind: to wake everybody who waited for one of
-// the keys, and to release their memory. Nothing depends on when that is done.
-// So the loop does it in slices of one to three milliseconds, with other work
-// in between.
+// A large deletion leaves deferred work: waking the watchers of the deleted keys and
+// releasing the keys' memory. Correctness does not depend on when that happens, so the
+// event loop does it in steps of one to three milliseconds, interleaved with other
+// work.
 const (
 	cleanupInterval = 5 * time.Millisecond
 )
 
-// needsCleanup reports whether such work is left.
+// needsCleanup reports whether a deletion has left deferred work.
 func (s *Server) needsCleanup() bool {
 	return len(s.machine.PendingWakeups) > 0 || s.machine.View.KV.Untidy()
 }
 
-// cleanUp does one slice of it, if a slice is due.
+// cleanUp performs one step of the deferred work, if a step is due.
 func (s *Server) cleanUp(now time.Duration) {
 	if now < s.nextCleanup || !s.needsCleanup() {
 		return
@@ -34,19 +34,19 @@ func (s *Server) cleanUp(now time.Duration) {
 	s.published.Store(s.machine.View)
 }
 
-// uploadTimeout is how long the leader waits for the next part of a restore
-// before it gives the restore up.
+// uploadTimeout is how long the leader waits for the next chunk of a restore before
+// aborting the restore.
 const uploadTimeout = time.Minute
 
-// idleUpload is the restore that was under way when the leader last looked.
+// idleUpload records the restore that was in progress at the leader's last check.
 type idleUpload struct {
 	upload *state.Upload
 	backup *state.Backup
 	since  time.Duration
 }
 
-// abortIdleRestore gives up a restore whose sender has stopped. The order to do so
-// goes through the log, so that all replicas forget it alike.
+// abortIdleRestore aborts a restore whose client has stopped sending. The abort goes
+// through the log, so that all replicas discard the restore at the same index.
 func (s *Server) abortIdleRestore(now time.Duration) {
 	idle, u, b := &s.duties.idle, s.machine.View.Upload, s.machine.View.Backup
 	isLoading := b != nil && b.Checksum != nil && s.machine.Loaded.Backup != b
@@ -58,7 +58,7 @@ func (s *Server) abortIdleRestore(now time.Duration) {
 		return
 	}
 	idle.since = now
-	s.trace(now, "restore: given up, because nothing of it has arrived for %v", uploadTimeout)
+	s.trace(now, "restore: aborted because no data has arrived for %v", uploadTimeout)
 	if u != nil {
 		s.proposeCommands(now, state.AbortRestoreCommand(u.ID))
 	}
@@ -67,18 +67,18 @@ func (s *Server) abortIdleRestore(now time.Duration) {
 	}
 }
 
-// indexSample says that the log was at index at that time.
+// An indexSample records the index that the log had reached at a given time.
 type indexSample struct {
 	at    time.Duration
 	index uint64
 }
 
-// indexSampleInterval is the time between two ages.
+// indexSampleInterval is the time between two index samples.
 const indexSampleInterval = time.Minute
 
-// sampleIndex records each minute how far the log is. Followers do so too, so that
-// a new leader knows how old a deletion is. Of the ages beyond TombstoneTTL
-// only the newest is kept.
+// sampleIndex records the current index once a minute. Followers do this too, so that a
+// new leader knows the age of each deletion. Of the samples older than TombstoneTTL,
+// only the newest is retained.
 func (s *Server) sampleIndex(now time.Duration) {
 	d := &s.duties
 	if d.nextSample > now {
@@ -91,9 +91,8 @@ func (s *Server) sampleIndex(now time.Duration) {
 	}
 }
 
-// reapTombstones removes the tombstones of deletions that are older than
-// TombstoneTTL. The order to do so goes through the log, so that all replicas
-// forget alike.
+// reapTombstones removes tombstones older than TombstoneTTL. The removal goes through
+// the log, so that all replicas remove the same tombstones.
 func (s *Server) reapTombstones(now time.Duration) {
 	d := &s.duties
 	if len(d.indexSamples) == 0 || d.indexSamples[0].at+s.cfg.TombstoneTTL > now {
@@ -101,7 +100,7 @@ func (s *Server) reapTombstones(now time.Duration) {
 	}
 	upTo, v := d.indexSamples[0].index, s.machine.View
 	d.indexSamples = d.indexSamples[1:]
-	if upTo > 0 && v.KV.Tombstones()+v.Catalog.Tombstones() > 0 { // a quiet cluster writes nothing
+	if upTo > 0 && v.KV.Tombstones()+v.Catalog.Tombstones() > 0 { // an idle cluster writes nothing
 		s.proposeCommands(now,
 			state.KVCommand(kv.Command{Op: kv.OpReap, CAS: upTo}),
 			state.CatalogCommand(catalog.Command{Op: catalog.OpReap, UpTo: upTo}))

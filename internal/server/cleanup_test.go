@@ -11,8 +11,8 @@ import (
 	"praetor/kv"
 )
 
-// A deletion of very many keys is done at once. Who waited for one of them is
-// woken soon, and the memory is given back, without another write.
+// A large deletion takes effect immediately. Soon afterward, and without another write,
+// the watchers of the keys are woken and the memory is released.
 func TestLargeDeletionIsCleanedUpInBackground(t *testing.T) {
 	testdepth.SkipIfShort(t, "it writes thousands of keys")
 	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap = true })
@@ -41,11 +41,11 @@ func TestLargeDeletionIsCleanedUpInBackground(t *testing.T) {
 	l.Submit(g.now, g.nextID, state.KVCommand(kv.Command{Op: kv.OpDeleteTree, Key: "many/"}))
 	g.drain()
 	if n := l.View().KV.Len(); n != 0 || countBlocked() == 0 || !l.View().KV.Untidy() {
-		t.Errorf("at once: %d keys are left, %d still wait, entries are kept: %v", n, countBlocked(), l.View().KV.Untidy())
+		t.Errorf("right after the deletion: %d keys, %d blocked watchers, cleanup pending = %v; want 0, some, true", n, countBlocked(), l.View().KV.Untidy())
 	}
-	g.waitUntil("all are awake", time.Second, func() bool { return countBlocked() == 0 })
-	g.waitUntil("no entry is kept", time.Second, func() bool { return !l.View().KV.Untidy() })
+	g.waitUntil("all watchers are woken", time.Second, func() bool { return countBlocked() == 0 })
+	g.waitUntil("the deleted entries are released", time.Second, func() bool { return !l.View().KV.Untidy() })
 	if l.needsCleanup() || l.View().KV.Tombstones() != keys {
-		t.Errorf("in the end: chores: %v, %d tombstones, want %d", l.needsCleanup(), l.View().KV.Tombstones(), keys)
+		t.Errorf("needsCleanup() = %v with %d tombstones, want false with %d", l.needsCleanup(), l.View().KV.Tombstones(), keys)
 	}
 }

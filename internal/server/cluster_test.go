@@ -15,32 +15,32 @@ import (
 	"praetor/swim"
 )
 
-// testGroup is a cluster in one thread: messages arrive at once, fsync takes no
-// time, and only step moves the clock. Package sim has the harder world; this
-// one is for what a single promise of this package needs.
+// A testGroup is a single-threaded cluster in which messages arrive instantly, fsync
+// takes no time, and only advance moves the clock. It is meant for testing individual
+// guarantees of this package. Package sim provides a more hostile environment.
 type testGroup struct {
 	t            *testing.T
 	now          time.Duration
 	nodes        []*node
 	responses    map[RequestID][]Response
 	nextID       RequestID
-	holdMessages bool // messages between servers stay in held
+	holdMessages bool // queue messages between servers in held instead of delivering them
 	held         []heldMessage
 }
 
 type node struct {
 	*Server
 	up          bool
-	partitioned bool // hears and says nothing
+	partitioned bool // drop all messages to and from this node
 
-	noServerPort bool // says and hears nothing on the server port
-	noGossip     bool // says and hears nothing in gossip
+	noServerPort bool // drop all traffic on the server port
+	noGossip     bool // drop all gossip traffic
 
-	diskHangs bool // its disk does, from the next entry on
+	diskHangs bool // the disk hangs on the next write of a log entry
 	diskHung  bool
 
-	manualLoads bool          // loads only what it is told to
-	loads       []pendingLoad // that wait
+	manualLoads bool          // loads complete only when the test calls finishLoad
+	loads       []pendingLoad // pending loads
 
 	readyToStop bool
 	log         diskLog
@@ -50,21 +50,21 @@ type node struct {
 	events      []swim.Event
 }
 
-// diskLog is what a node has made durable.
+// diskLog is a node's durable state.
 type diskLog struct {
 	stored   raft.Stored
 	snapshot *state.View
 	incoming bytes.Buffer
 }
 
-// pendingLoad is a LoadTask with what was on the disk for it.
+// A pendingLoad is a LoadTask together with the result of reading its data.
 type pendingLoad struct {
 	task *LoadTask
 	view *state.View
 	err  error
 }
 
-// finishLoad ends the LoadTask that has waited longest.
+// finishLoad completes the oldest pending LoadTask of n.
 func (g *testGroup) finishLoad(n *node) {
 	l := n.loads[0]
 	n.loads = n.loads[1:]
@@ -110,7 +110,7 @@ func newGroup(t *testing.T, n int, configure func(i int, c *Config)) *testGroup 
 	return g
 }
 
-// start starts node i on what d holds; a new one, or again.
+// start starts or restarts node i with the disk contents d.
 func (g *testGroup) start(i int, configure func(i int, c *Config), d diskLog) *node {
 	ip := netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)})
 	gossip := swim.DefaultLAN()
@@ -147,7 +147,7 @@ func (g *testGroup) find(match func(*node) bool) *node {
 	return nil
 }
 
-// drain carries effects out until nobody has any.
+// drain applies effects until no node has any left.
 func (g *testGroup) drain() {
 	for progress := true; progress; {
 		progress = false
@@ -226,7 +226,7 @@ func (g *testGroup) applyEffects(n *node) (progress bool) {
 	return progress
 }
 
-// deliver takes a message through its encoded form to whom it is for.
+// deliver encodes and decodes a message, then passes it to its recipient.
 func (g *testGroup) deliver(from *node, m PeerMessage) {
 	to := g.find(func(n *node) bool { return n.cfg.ID == m.To })
 	if to == nil || to.partitioned || from.partitioned || to.noServerPort || from.noServerPort {
@@ -235,7 +235,7 @@ func (g *testGroup) deliver(from *node, m PeerMessage) {
 	}
 	body, err := DecodePeer(AppendPeer(nil, m.Body))
 	if err != nil {
-		g.t.Fatalf("decode what was encoded: %v", err)
+		g.t.Fatalf("DecodePeer of an encoded message: %v", err)
 	}
 	to.ReceivePeer(g.now, from.cfg.ID, body)
 }
@@ -247,7 +247,7 @@ func (g *testGroup) nodeAt(addr netip.AddrPort) *node {
 func (g *testGroup) exchange(n *node, s swim.Stream) {
 	to := g.nodeAt(s.To)
 	if to == nil || n.partitioned || n.noGossip {
-		n.StreamReply(g.now, s.ID, nil, fmt.Errorf("nobody at %v", s.To))
+		n.StreamReply(g.now, s.ID, nil, fmt.Errorf("no node at %v", s.To))
 		return
 	}
 	b, err := to.StreamRequest(g.now, n.cfg.Gossip.Addr, s.Data)
@@ -264,7 +264,7 @@ func (g *testGroup) readSnapshot(n *node, r raft.SnapshotRead) {
 	n.SnapshotData(g.now, r, b, int(r.Offset)+len(b) == buf.Len(), nil)
 }
 
-// advance lets time pass, from deadline to deadline.
+// advance moves the clock forward by d, stopping at each deadline on the way.
 func (g *testGroup) advance(d time.Duration) {
 	end := g.now + d
 	for {
@@ -287,17 +287,18 @@ func (g *testGroup) advance(d time.Duration) {
 	}
 }
 
-// waitUntil lets time pass until ok, at most so long.
+// waitUntil advances the clock until cond returns true, and fails the test after
+// timeout.
 func (g *testGroup) waitUntil(description string, timeout time.Duration, cond func() bool) {
 	g.t.Helper()
 	for end := g.now + timeout; !cond(); g.advance(10 * time.Millisecond) {
 		if g.now > end {
-			g.t.Fatalf("after %v still not: %s", timeout, description)
+			g.t.Fatalf("timed out after %v waiting until %s", timeout, description)
 		}
 	}
 }
 
-// leader waits for one.
+// leader waits for a leader with a valid lease and returns it.
 func (g *testGroup) leader() *node {
 	g.t.Helper()
 	var l *node
@@ -313,7 +314,7 @@ func (g *testGroup) follower() *node {
 	return g.find(func(n *node) bool { return !n.isLeader() && n.raft.Leader() != "" })
 }
 
-// submit asks n for a write, without waiting.
+// submit submits a write to n without waiting for the response.
 func (g *testGroup) submit(n *node, key, value string) RequestID {
 	g.nextID++
 	n.Submit(g.now, g.nextID, state.KVCommand(kv.Command{Op: kv.OpSet, Key: key, Value: []byte(value)}))
@@ -321,23 +322,23 @@ func (g *testGroup) submit(n *node, key, value string) RequestID {
 	return g.nextID
 }
 
-// put writes and waits for the answer.
+// put writes a key through n and waits for the response.
 func (g *testGroup) put(n *node, key, value string) Response {
 	g.t.Helper()
 	return g.wait(g.submit(n, key, value))
 }
 
-// wait waits for the one answer of a request.
+// wait waits for the response to a request and checks that there is exactly one.
 func (g *testGroup) wait(id RequestID) Response {
 	g.t.Helper()
-	g.waitUntil("an answer", 20*time.Second, func() bool { return len(g.responses[id]) > 0 })
+	g.waitUntil("a response arrives", 20*time.Second, func() bool { return len(g.responses[id]) > 0 })
 	if n := len(g.responses[id]); n != 1 {
-		g.t.Fatalf("request %d has %d answers: %v", id, n, g.responses[id])
+		g.t.Fatalf("request %d has %d responses, want 1: %v", id, n, g.responses[id])
 	}
 	return g.responses[id][0]
 }
 
-// read waits for a barrier on n and then looks.
+// read waits for a barrier on n and then reads key from n's View.
 func (g *testGroup) read(n *node, key string, mode state.ReadMode) (string, error) {
 	g.t.Helper()
 	g.nextID++

@@ -13,44 +13,45 @@ import (
 
 // Config configures a server.
 type Config struct {
-	ID         raft.NodeID // a UUID, kept in the data directory
+	ID         raft.NodeID // a UUID, stored in the data directory
 	Name       string
 	Datacenter string
-	Addr       netip.AddrPort    // of the server port, as other servers reach it
-	Build      string            // the program's version, which gossip shows
-	Tags       map[string]string // more gossip tags; see SetTags
-	Level      state.Level       // the highest level of commands that it understands; 0: NewestLevel
+	Addr       netip.AddrPort    // advertised address of the server port
+	Build      string            // program version, advertised in gossip
+	Tags       map[string]string // additional gossip tags; see SetTags
+	Level      state.Level       // highest supported command level; 0 means NewestLevel
 
-	Bootstrap bool // form a new cluster alone
-	Expect    int  // form a new cluster as soon as this many servers have met; 0: never
-	// HoldBootstrap keeps the server from forming a cluster alone before
-	// ReleaseBootstrap is called. It may have lost its disk, and the other servers
-	// of its cluster may not have started yet.
+	Bootstrap bool // bootstrap a single-server cluster
+	Expect    int  // bootstrap once this many servers are known; 0 means never
+	// HoldBootstrap prevents the server from bootstrapping alone until ReleaseBootstrap
+	// is called. The server may have lost its disk, and the other servers of its
+	// cluster may not have started yet.
 	HoldBootstrap bool
 
-	// DiscoveryTimeout is how long a restarted server waits to hear of all voters in gossip
-	// before it campaigns. One of them may have recovered the cluster meanwhile.
+	// DiscoveryTimeout is how long a restarted server waits to find all voters in
+	// gossip before it campaigns. One of them may have recovered the cluster while this
+	// server was down.
 	DiscoveryTimeout time.Duration
 
-	Recovery *Recovery // not nil: an operator has asked for a recovery
+	Recovery *Recovery // non-nil if an operator has requested a recovery
 	Mark     Mark      // the last result of Server.Mark before the restart, if any
 
 	Raft   raft.Config // ID, Rand and Trace are filled in
 	Gossip swim.Config // Name, ID, Tags, Rand and Trace are filled in
 
 	HoldTimeout       time.Duration // how long a request waits for a leader and a quorum
-	ReconcileInterval time.Duration // how often the leader compares all members with the catalog
-	TombstoneTTL      time.Duration // how long deletions keep their index
-	MaxRequests       int           // how many reads may wait, and how many writes
+	ReconcileInterval time.Duration // how often the leader reconciles all members with the catalog
+	TombstoneTTL      time.Duration // how long tombstones are retained
+	MaxRequests       int           // limit on pending reads, and separately on pending writes
 	SnapshotEntries   uint64        // take a snapshot after this many log entries
-	SnapshotInterval  time.Duration // and after about this time more; negative: at once
-	SnapshotBytes     int           // or as soon as the commands since the last one have this many bytes
+	SnapshotInterval  time.Duration // plus a delay of about this long; negative means no delay
+	SnapshotBytes     int           // or once this many bytes of commands have been applied
 
 	Rand  *rand.Rand
 	Trace func(TraceEvent) // may be nil
 }
 
-// The defaults of a Config.
+// Default values for Config.
 const (
 	DefaultHoldTimeout       = 7 * time.Second
 	DefaultReconcileInterval = 60 * time.Second
@@ -65,11 +66,11 @@ const (
 type TraceEvent struct {
 	At   time.Duration
 	Node string
-	Term raft.Term // Raft's term at that time; 0: the line is not about Raft
+	Term raft.Term // the current Raft term; 0 if the event is not from Raft
 	What string
-	Warn bool // an operator should know
+	Warn bool // the event needs an operator's attention
 
-	Gossip *swim.TraceEvent // the step of gossip that this tells of, or nil
+	Gossip *swim.TraceEvent // the underlying gossip event, or nil
 }
 
 func (c *Config) setDefaults() {
@@ -83,8 +84,8 @@ func (c *Config) setDefaults() {
 	setDefault(&c.SnapshotBytes, DefaultSnapshotBytes)
 }
 
-// Tune applies the snapshot settings of c, and those of c.Raft that [raft.Raft.Tune]
-// takes, to a running server.
+// Tune reconfigures a running server with the snapshot settings of c and with the
+// settings in c.Raft that [raft.Raft.Tune] accepts.
 func (s *Server) Tune(c Config) error {
 	if err := s.raft.Tune(c.Raft); err != nil {
 		return err
@@ -94,7 +95,7 @@ func (s *Server) Tune(c Config) error {
 	r.ElectionTimeoutMin, r.ElectionTimeoutMax, r.KeepEntries = c.Raft.ElectionTimeoutMin, c.Raft.ElectionTimeoutMax, c.Raft.KeepEntries
 	if c.SnapshotEntries != s.cfg.SnapshotEntries || c.SnapshotInterval != s.cfg.SnapshotInterval {
 		s.cfg.SnapshotEntries, s.cfg.SnapshotInterval = c.SnapshotEntries, c.SnapshotInterval
-		s.snapshots.nextAt = 0 // schedule the next snapshot again
+		s.snapshots.nextAt = 0 // reschedule the next snapshot
 	}
 	return nil
 }
@@ -117,14 +118,14 @@ func (s *Server) raftConfig() raft.Config {
 	return c
 }
 
-// newRand returns a source of random numbers for one core. Raft and gossip have
-// separate ones, so that one more gossip packet does not change an election
+// newRand returns a new random number generator for one core. Raft and gossip use
+// separate generators, so that an extra gossip packet does not change an election
 // timeout.
 func (s *Server) newRand() *rand.Rand {
 	return rand.New(rand.NewPCG(s.cfg.Rand.Uint64(), s.cfg.Rand.Uint64()))
 }
 
-// warn is trace for events that an operator should know about.
+// warn is like trace, but for events that need an operator's attention.
 func (s *Server) warn(at time.Duration, format string, args ...any) {
 	if s.cfg.Trace != nil {
 		s.cfg.Trace(TraceEvent{At: at, Node: s.cfg.Name, What: fmt.Sprintf(format, args...), Warn: true})

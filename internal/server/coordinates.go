@@ -10,23 +10,23 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// The rate at which a server writes the coordinates of nodes. There are many,
-// and none is worth a log entry of its own, so they are written in batches.
+// These constants limit the rate at which a server writes node coordinates. Updates are
+// frequent and not worth a log entry each, so they are written in batches.
 const (
 	coordinateWriteInterval = 5 * time.Second
-	coordinateBatchSize     = 128                     // coordinates in one command
-	maxPendingCoordinates   = 5 * coordinateBatchSize // that may wait; further nodes are ignored until the next batch is written
+	coordinateBatchSize     = 128                     // coordinates per command
+	maxPendingCoordinates   = 5 * coordinateBatchSize // further nodes are ignored until the next write
 )
 
-// coordinates are the coordinates that wait to be written.
+// coordinates buffers the coordinates that have not been written yet.
 type coordinates struct {
-	waiting map[string]coordinate.Coordinate // by the name of the node
-	due     time.Duration                    // when the next batch may be written
+	waiting map[string]coordinate.Coordinate // by node name
+	due     time.Duration                    // earliest time of the next write
 }
 
-// Locate takes in the coordinate of a node, which must be Valid. The catalog
-// has it some seconds later, or never: the node's agent soon reports the next
-// one.
+// Locate queues an update of a node's coordinate, which must be Valid. The update
+// reaches the catalog within a few seconds or is dropped. Dropping it is harmless,
+// because the node's agent soon sends another.
 func (s *Server) Locate(now time.Duration, node string, c coordinate.Coordinate) {
 	p := &s.coordinates
 	if _, known := p.waiting[node]; known || len(p.waiting) < maxPendingCoordinates {
@@ -35,7 +35,7 @@ func (s *Server) Locate(now time.Duration, node string, c coordinate.Coordinate)
 	s.writeCoordinates(now)
 }
 
-// writeCoordinates writes the coordinates that have gathered, if it is time.
+// writeCoordinates writes the buffered coordinates if a write is due.
 func (s *Server) writeCoordinates(now time.Duration) {
 	p := &s.coordinates
 	if len(p.waiting) == 0 || p.due > now {
@@ -58,5 +58,6 @@ func (s *Server) writeCoordinates(now time.Duration) {
 	}
 }
 
-// deadline returns when writeCoordinates has something to do.
+// deadline returns when writeCoordinates is next due, and whether any coordinates are
+// buffered.
 func (p *coordinates) deadline() (time.Duration, bool) { return p.due, len(p.waiting) > 0 }

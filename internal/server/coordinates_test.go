@@ -16,8 +16,8 @@ func coordinateAt(x float64) coordinate.Coordinate {
 	return c
 }
 
-// coordinateStats returns how many nodes have a coordinate in n's catalog, and that of
-// one of them.
+// coordinateStats returns how many nodes have a coordinate in n's catalog, and the
+// first component of the named node's coordinate.
 func (n *node) coordinateStats(name string) (count int, x float64) {
 	list, _ := n.View().Catalog.Coordinates(nil)
 	if c, _ := n.View().Catalog.Coordinate(name, nil); c != nil {
@@ -26,8 +26,8 @@ func (n *node) coordinateStats(name string) (count int, x float64) {
 	return len(list), x
 }
 
-// TestCoordinatesAreWrittenInBatches: the first at once, those after it
-// together, 128 in an entry; told to a follower they get to all servers.
+// The first coordinate is written immediately, and later ones in batches of 128 per
+// entry. Coordinates sent to a follower reach all servers.
 func TestCoordinatesAreWrittenInBatches(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	follower := g.follower()
@@ -45,21 +45,21 @@ func TestCoordinatesAreWrittenInBatches(t *testing.T) {
 		}
 	}
 	if count, _ := follower.coordinateStats(""); count != 1 {
-		t.Errorf("%d nodes are located at once, want the first one", count)
+		t.Errorf("%d coordinates were written immediately, want 1", count)
 	}
 	g.advance(coordinateWriteInterval)
 	for _, n := range g.nodes {
 		if count, x := n.coordinateStats("WEB-7"); count != nodes || x != 2 {
-			t.Errorf("%s: %d nodes are located, web-7 at %v; want %d, and the last that was told", n.cfg.Name, count, x, nodes)
+			t.Errorf("%s: got %d coordinates with web-7 at %v, want %d with web-7 at 2", n.cfg.Name, count, x, nodes)
 		}
 	}
-	if entries := follower.View().Index - before; entries < 4 || entries > 8 { // 1 + 3, and what else happens
-		t.Errorf("%d log entries for %d coordinates", entries, 2*nodes)
+	if entries := follower.View().Index - before; entries < 4 || entries > 8 { // 1 + 3 batches, plus unrelated entries
+		t.Errorf("got %d log entries for %d coordinates, want 4 to 8", entries, 2*nodes)
 	}
 }
 
-// TestPendingCoordinatesAreLimited: a server that cannot write, or is told of
-// more nodes than it may write, keeps so many and no more.
+// A server buffers a limited number of coordinates, even if it cannot write or receives
+// more than it may write.
 func TestPendingCoordinatesAreLimited(t *testing.T) {
 	g := newGroup(t, 1, nil) // no cluster, no leader
 	n := g.nodes[0]
@@ -68,12 +68,12 @@ func TestPendingCoordinatesAreLimited(t *testing.T) {
 		n.Locate(g.now, fmt.Sprint(i), coordinateAt(1))
 	}
 	if len(n.coordinates.waiting) != maxPendingCoordinates {
-		t.Errorf("%d wait", len(n.coordinates.waiting))
+		t.Errorf("%d coordinates are pending, want the buffer to be exactly full", len(n.coordinates.waiting))
 	}
 	for range 10 {
 		g.advance(coordinateWriteInterval + time.Second)
 	}
 	if n.writes.pending != 0 || len(g.responses) != 0 {
-		t.Errorf("%d writes are under way after a minute, %d were answered", n.writes.pending, len(g.responses))
+		t.Errorf("after a minute: %d pending writes and %d responses, want none", n.writes.pending, len(g.responses))
 	}
 }

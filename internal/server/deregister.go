@@ -13,29 +13,29 @@ import (
 	"praetor/raft"
 )
 
-// Deregistering a node ends its sessions, and frees their locks at once. But a
-// session with a TTL and without checks promises its holder that only time ends
-// it. So a holder that is cut off from the cluster knows how long it may go on
-// working. The leader therefore keeps such a node until those sessions have
-// ended:
+// Deregistering a node invalidates its sessions and releases their locks immediately.
+// However, a session with a TTL and no checks (a timed session) is guaranteed to end
+// only by expiring, so that a holder that is partitioned from the cluster knows how
+// long it can safely keep working. The leader therefore defers deregistering a node
+// until its timed sessions have ended:
 //
 //	a1 fails          its serfHealth is critical
-//	force-leave a1    its serfHealth says outputDeferred
-//	22 s later        nobody has renewed the last of those sessions, so it ends, and a1 is deregistered
+//	force-leave a1    its serfHealth output becomes outputDeferred
+//	22 s later        the last timed session expires, and a1 is deregistered
 //
-// This needs no command that the first release does not know. The catalog
-// itself says which nodes are to go, so the next leader knows, too.
+// This uses only commands that the first release supports. The pending deregistration
+// is recorded in the catalog, so it survives a leader change.
 
-// outputDeferred is the output of serfHealth on a node that will be deregistered
-// later.
+// outputDeferred is the serfHealth output of a node whose deregistration is deferred.
+// Servers of all releases compare against this text, so it must not change.
 const outputDeferred = "Agent has left; the node stays until the sessions end that only time can end"
 
-// removalCommand returns the command that deregisters a node now, or the one that marks
-// it to be deregistered later, or nil if it is marked already.
+// removalCommand returns a command that either deregisters a node or marks it for
+// deferred deregistration. It returns nil if the node must stay and is already marked.
 func (s *Server) removalCommand(now time.Duration, node *catalog.Node) []byte {
 	if !hasTimedSession(s.machine.View.KV, node.Node) {
 		if s.isDeferred(node) {
-			s.trace(now, "catalog: lets %s go, whose last session has ended", node.Node)
+			s.trace(now, "catalog: deregistering %s because its last session has ended", node.Node)
 		}
 		return state.DeregisterCommand(catalog.Deregistration{Node: node.Node})
 	}
@@ -44,34 +44,35 @@ func (s *Server) removalCommand(now time.Duration, node *catalog.Node) []byte {
 	return s.reconcileHealth(now, node, catalog.Critical, outputDeferred)
 }
 
-// hasTimedSession reports whether a node has a session that only time may end.
+// hasTimedSession reports whether a node has a session with a TTL and no checks.
 func hasTimedSession(keys *kv.State, node string) bool {
 	list, _ := keys.NodeSessions(node, nil)
 	return slices.ContainsFunc(list, (*kv.Session).Timed)
 }
 
-// isDeferred reports whether a node is marked to be deregistered later.
+// isDeferred reports whether a node is marked for deferred deregistration.
 func (s *Server) isDeferred(node *catalog.Node) bool {
 	c := s.serfHealth(node.Node)
 	return c != nil && c.Output == outputDeferred
 }
 
-// requeueDeferred marks those nodes to be compared with gossip again.
+// requeueDeferred queues the deferred nodes to be reconciled again.
 func (d *duties) requeueDeferred() {
 	maps.Copy(d.dirty, d.deferred)
 	clear(d.deferred)
 }
 
-// proposeRewritten puts a client's command into the log, and returns its index.
+// proposeRewritten proposes a client's command, as rewritten by rewriteCommand, and
+// returns the index and term of the last entry.
 func (s *Server) proposeRewritten(now time.Duration, kind state.CommandKind, cmd []byte) (raft.Index, raft.Term, error) {
 	cmds := s.rewriteCommand(kind, cmd)
 	first, term, err := s.proposeCommands(now, cmds...)
 	return first + raft.Index(len(cmds)-1), term, err
 }
 
-// rewriteCommand returns the commands to write in place of a client's command. If a
-// client deregisters a node that has to stay for a while, the node is marked.
-// If a client registers a marked node again, the mark is removed.
+// rewriteCommand returns the commands to propose in place of a client's command.
+// Deregistering a node that has a timed session only marks the node for deferred
+// deregistration. Registering a marked node again clears the mark.
 func (s *Server) rewriteCommand(kind state.CommandKind, cmd []byte) [][]byte {
 	keys := s.machine.View.KV
 	if kind != state.KindCatalog || !keys.HasSessions() {
@@ -92,9 +93,9 @@ func (s *Server) rewriteCommand(kind state.CommandKind, cmd []byte) [][]byte {
 	return [][]byte{cmd}
 }
 
-// checkTxnDeletions returns errors for a transaction that deletes or renames a node which has
-// to stay for a while. A transaction takes effect as a whole and at once, so it
-// must fail.
+// checkTxnDeletions returns an error for each operation of a transaction that would
+// delete or rename a node with a timed session. A transaction is atomic and cannot be
+// deferred, so it has to fail.
 func (s *Server) checkTxnDeletions(kind state.CommandKind, payload []byte) (errs []state.OpError) {
 	v := s.machine.View
 	if kind != state.KindTxn || !v.KV.HasSessions() {
@@ -115,14 +116,14 @@ func (s *Server) checkTxnDeletions(kind state.CommandKind, payload []byte) (errs
 			name = n.Node
 		}
 		if hasTimedSession(v.KV, name) {
-			errs = append(errs, state.OpError{Op: i, What: fmt.Sprintf("failed to delete node %q, it has a session that only time can end: destroy that first, or deregister the node, which then goes by itself", name)})
+			errs = append(errs, state.OpError{Op: i, What: fmt.Sprintf("failed to delete node %q, it has a session with a TTL and no checks: destroy the session first, or deregister the node so that it is removed when the session expires", name)})
 		}
 	}
 	return errs
 }
 
-// checkRename returns an error if registering n would rename a node that has to stay for
-// a while. A rename removes everything under the old name, including its sessions.
+// checkRename returns an error if registering n would rename a node that has a timed
+// session. A rename removes everything under the old name, including sessions.
 func (s *Server) checkRename(n catalog.Node) error {
 	v := s.machine.View
 	if n.ID == "" || !v.KV.HasSessions() {
@@ -132,10 +133,10 @@ func (s *Server) checkRename(n catalog.Node) error {
 	if old == nil || strings.EqualFold(old.Node, n.Node) || !hasTimedSession(v.KV, old.Node) {
 		return nil
 	}
-	return fmt.Errorf("rename node %q to %q: it has a session that only its TTL can end; destroy that session, or wait until it expires", old.Node, n.Node)
+	return fmt.Errorf("rename node %q to %q: the node has a session with a TTL and no checks; destroy the session, or wait until it expires", old.Node, n.Node)
 }
 
-// checkRegistration is checkRename for a command of any kind.
+// checkRegistration calls checkRename if the command is a registration.
 func (s *Server) checkRegistration(kind state.CommandKind, payload []byte) error {
 	if kind != state.KindCatalog || !s.machine.View.KV.HasSessions() {
 		return nil

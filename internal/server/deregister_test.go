@@ -9,13 +9,14 @@ import (
 	"praetor/kv"
 )
 
-// timedSession is a session that only time ends, which its holder counts on.
+// timedSession returns a session with a TTL and no checks, which is guaranteed to end
+// only by expiring.
 func timedSession(node string) kv.Session {
 	return kv.Session{ID: "timed", Node: node, TTL: sessionTTL}
 }
 
-// Whatever takes the node of a failed agent out of the catalog, the next gets the lock
-// only when the holder knows that it has ended, also from the next leader.
+// However a failed node is removed from the catalog, its lock is not released until the
+// holder knows that its session has expired. This also holds across a leader change.
 func TestNodeRemovalWaitsForTimedSessions(t *testing.T) {
 	for name, removeNode := range map[string]func(g *testGroup, node string){
 		"force-leave": func(g *testGroup, node string) {
@@ -28,7 +29,7 @@ func TestNodeRemovalWaitsForTimedSessions(t *testing.T) {
 				g.t.Error(err)
 			}
 		},
-		"by hand": func(g *testGroup, node string) {
+		"deregister": func(g *testGroup, node string) {
 			g.mustApply(g.leader(), state.DeregisterCommand(catalog.Deregistration{Node: node}))
 		},
 	} {
@@ -38,10 +39,10 @@ func TestNodeRemovalWaitsForTimedSessions(t *testing.T) {
 				f := g.follower()
 				g.createSession(g.leader(), timedSession(f.cfg.Name))
 				if !g.acquire(g.leader(), "job", "timed") {
-					t.Fatal("the lock is not free")
+					t.Fatal("acquire = false, want true")
 				}
 				f.up = false
-				g.waitUntil("it is critical", time.Minute, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == catalog.Critical })
+				g.waitUntil("the node is critical", time.Minute, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == catalog.Critical })
 				g.renew(g.leader(), "timed")
 				renewed := g.now
 				removeNode(g, f.cfg.Name)
@@ -51,9 +52,9 @@ func TestNodeRemovalWaitsForTimedSessions(t *testing.T) {
 				}
 				g.waitUntil("the session ends", 2*sessionTTL+10*time.Second, func() bool { return !g.sessionExists("timed") })
 				if lived := g.now - renewed; lived < sessionTTL {
-					t.Errorf("the session ends %v after it was renewed, with a TTL of %v", lived, sessionTTL)
+					t.Errorf("session expired %v after its renewal, want at least %v", lived, sessionTTL)
 				}
-				g.waitUntil("the node goes", time.Second, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == "absent" })
+				g.waitUntil("the node is deregistered", time.Second, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == "absent" })
 			})
 		}
 	}
@@ -69,7 +70,7 @@ func TestNodeWithTimedSessionCannotBeRenamed(t *testing.T) {
 	g.createSession(g.leader(), timedSession("old"))
 	for _, rename := range [][]byte{register("new"), state.TxnCommand([]state.Operation{{Verb: state.VerbSet, Row: row}})} {
 		if resp := g.request(g.leader(), rename); resp.Result.OK || !g.sessionExists("timed") {
-			t.Fatal("a rename has ended the session before its TTL")
+			t.Fatal("rename succeeded or invalidated the session before its TTL")
 		}
 	}
 	g.waitUntil("the session ends", 2*sessionTTL+time.Second, func() bool { return !g.sessionExists("timed") })
@@ -87,7 +88,7 @@ func TestSessionWithoutTTLEndsWithItsNode(t *testing.T) {
 	g.createSession(l, kv.Session{ID: "s", Node: "ext"})
 	g.mustApply(l, state.DeregisterCommand(catalog.Deregistration{Node: "ext"}))
 	if g.sessionExists("s") || nodeStatus(l, "ext") != "absent" {
-		t.Errorf("the session lives: %v, and ext is %s", g.sessionExists("s"), nodeStatus(l, "ext"))
+		t.Errorf("session exists = %v, ext is %s; want false, absent", g.sessionExists("s"), nodeStatus(l, "ext"))
 	}
 }
 
@@ -101,12 +102,12 @@ func TestRegistrationCancelsDeferredDeregistration(t *testing.T) {
 		g.mustApply(l, state.DeregisterCommand(catalog.Deregistration{Node: "EXT"}))
 	}
 	if got := nodeStatus(l, "ext"); got != catalog.Critical || !g.sessionExists("timed") {
-		t.Errorf("ext is %s, and its session lives: %v", got, g.sessionExists("timed"))
+		t.Errorf("ext is %s, session exists = %v; want critical, true", got, g.sessionExists("timed"))
 	}
 	g.mustApply(l, ext)
 	g.advance(time.Minute)
 	if got := nodeStatus(l, "ext"); got != "unchecked" || g.sessionExists("timed") {
-		t.Errorf("ext is %s, and its session lives: %v", got, g.sessionExists("timed"))
+		t.Errorf("ext is %s, session exists = %v; want unchecked, false", got, g.sessionExists("timed"))
 	}
 }
 
@@ -119,11 +120,11 @@ func TestTransactionCannotDeleteNodeWithTimedSession(t *testing.T) {
 	resp := g.request(l, remove)
 	out, err := state.DecodeOutcome(resp.Result.Data)
 	if err != nil || resp.Err != nil || resp.Result.OK || len(out.Errors) != 1 || out.Errors[0].Op != 1 || g.allHaveKey("a") || !g.sessionExists("timed") {
-		t.Errorf("got %+v, %+v, %v", resp, out, err)
+		t.Errorf("transaction = %+v, %+v, %v; want operation 1 to fail and nothing to change", resp, out, err)
 	}
 	g.requestKV(l, kv.Command{Op: kv.OpSessionDestroy, Session: "timed"})
 	g.mustApply(l, remove)
 	if got := nodeStatus(l, "ext"); got != "absent" {
-		t.Errorf("ext is %s", got)
+		t.Errorf("ext is %s, want absent", got)
 	}
 }

@@ -1,17 +1,17 @@
-// Package server is the core of one server: Raft, gossip and the replicated state
-// in one step function.
+// Package server implements the server core, which combines Raft, gossip and the
+// replicated state machine in one step function.
 //
-// It knows no sockets, files, clocks or goroutines. A driver owns a [Server],
-// tells it what happens, and does what its [Effects] say. Here the driver writes
-// a key:
+// The core uses no sockets, files, clocks or goroutines. A driver owns a [Server],
+// passes events to it, and executes the resulting [Effects]. In this example, the
+// driver writes a key:
 //
 //	s.Submit(now, 1, state.KVCommand(kv.Command{Op: kv.OpSet, Key: "a"}))
 //	e := s.Effects(now)      // e.Writes go to the log, e.Peers to the other servers
 //	s.Persisted(now, e.Writes[0].ID)
-//	s.ReceivePeer(now, "n2", acknowledgement)
-//	e = s.Effects(now)       // e.Answers: {ID: 1, Result: {Index: 7, OK: true}}
+//	s.ReceivePeer(now, "n2", ack)
+//	e = s.Effects(now)       // e.Responses: {ID: 1, Result: {Index: 7, OK: true}}
 //
-// The parts, and what goes in and out:
+// The components, with their inputs and outputs:
 //
 //	       gossip packets      peer messages       requests      fsyncs, time
 //	             |                   |                 |               |
@@ -19,60 +19,64 @@
 //	|  swim.Pool         raft.Raft <------ writes, barriers                 |
 //	|     | members          | committed entries                            |
 //	|     v                  v                                              |
-//	|  duties of a leader   state.Machine                                   |
+//	|  leader duties        state.Machine                                   |
 //	|  (catalog = gossip)    |                                              |
 //	+------------+-----------|-------+-----------------+---------------+----+
 //	             |           |       |                 |               |
-//	          Packets      View    Peers            Answers         Writes
+//	          Packets      View    Peers            Responses       Writes
 //
-// The real driver is in internal/agent, the simulated one in sim. Both run this
-// code, so whatever matters for correctness belongs here.
+// The production driver is in internal/agent and the simulated driver is in sim. Both
+// run this code, so all logic that matters for correctness belongs here.
 //
-// Requests:
+// Request handling:
 //
-//   - writes.go, forward.go: a write gets into the log, at this server or the leader
-//   - barrier.go, status.go, staleness.go: a read waits until the View is fresh enough
-//   - operator.go: commands that the leader carries out instead of logging them
+//   - writes.go, forward.go: proposing writes and forwarding them to the leader
+//   - barrier.go, status.go, staleness.go: delaying reads until the View is fresh
+//     enough
+//   - operator.go: admin commands, which the leader executes instead of appending them
+//     to the log
 //
-// Duties of a leader, which begin in leader.go:
+// Leader duties, starting in leader.go:
 //
-//   - reconcile.go, deregister.go, isolation.go: the catalog follows gossip
-//   - autopilot.go, serverhealth.go, membership.go: the right servers are voters
-//   - timers.go: sessions and lock-delays end in time
-//   - cleanup.go: tombstones and abandoned restores are removed
+//   - reconcile.go, deregister.go, isolation.go: reconciling the catalog with gossip
+//   - autopilot.go, serverhealth.go, membership.go: adding, promoting and removing
+//     servers
+//   - timers.go: expiring sessions and lock-delays
+//   - cleanup.go: removing tombstones and abandoned restores
 //
-// A server's life:
+// Server lifecycle:
 //
-//   - bootstrap.go: the first servers form a cluster
-//   - recovery.go: the survivors form it again after a majority is lost
-//   - snapshot.go, loadsnapshot.go: the state is saved, and read again
-//   - upgrade.go: servers of several releases work together
-//   - transfer.go, shutdown.go, leave.go: a server hands over, stops, or leaves
+//   - bootstrap.go: forming a new cluster
+//   - recovery.go: recovering a cluster that has lost its quorum
+//   - snapshot.go, loadsnapshot.go: saving and loading snapshots
+//   - upgrade.go: running servers of different releases together
+//   - transfer.go, shutdown.go, leave.go: transferring leadership, shutting down, and
+//     leaving the cluster
 //
-// Package roster, beneath this one, is how agents find the servers in gossip.
+// Agents use package roster to find the servers in the gossip pool.
 //
-// A new message to a server, or a new field in one, is sent only if levelOfServer
-// says that the receiver knows it. Servers after the first release skip messages of
-// an unknown kind.
-// [state.Level] says how commands and formats change.
+// A new message kind, or a new field in a message, is sent only if levelOfServer shows
+// that the receiver supports it. All releases but the first skip messages of an unknown
+// kind. [state.Level] describes how commands and formats evolve.
 //
 // Invariants:
 //
-//   - A write has exactly one answer. Success means that a quorum holds the write
-//     durably, and that the View of this server or of the leader has it. Any error
-//     but ErrLeadershipLost and ErrTimeout means that it never changes anything.
-//   - View changes only in log order, whole batches at a time, and is published
-//     before anybody hears of the change.
-//   - A Barrier that succeeds began its question to the leader after it was asked
-//     for (thesis 6.4).
-//   - No Barrier succeeds, not even a stale one, while the age of the View is unknown.
-//   - Only the leader writes the serfHealth checks of the catalog, through the log,
-//     and only when its View is current.
-//   - No voter is removed, by the autopilot or by an operator, unless those of the
-//     others that answer are a quorum.
-//   - A session with a TTL lives at least that long after its last renewal.
-//   - Every command in the log is understood by all servers that were in the
-//     configuration when it was proposed, as far as gossip knew them.
-//   - A server speaks only to servers of its own cluster, and only one server ever
-//     writes the first configuration of a cluster.
+//   - Every write gets exactly one response. Success means that a quorum has stored the
+//     write durably and that this server or the leader has applied it to its View. Any
+//     error other than ErrLeadershipLost and ErrTimeout means that the write will never
+//     take effect.
+//   - The View changes only in log order, a whole batch at a time, and is published
+//     before any watcher or writer is notified of the change.
+//   - A Barrier succeeds only through a request to the leader that was sent after
+//     Barrier was called (thesis 6.4).
+//   - No Barrier succeeds, even for a stale read, while the age of the View is unknown.
+//   - Only the leader writes the catalog's serfHealth checks. It writes them through
+//     the log, and only while its View is current.
+//   - Neither the autopilot nor an operator can remove a voter unless a quorum of the
+//     remaining voters is responsive.
+//   - A session with a TTL lasts at least that long after its last renewal.
+//   - Every command in the log is supported by all servers that were in the
+//     configuration when it was proposed, according to what gossip reported about them.
+//   - A server communicates only with servers of its own cluster, and only one server
+//     ever writes a cluster's initial configuration.
 package server

@@ -8,25 +8,25 @@ import (
 	"praetor/raft"
 )
 
-// forwardID names a forwarded write between two servers. Each server starts to
-// count at a random number, so that a reply to a write from before its restart
-// matches none.
+// A forwardID identifies a write forwarded between two servers. Each server starts
+// counting at a random number, so that a reply to a write from before a restart does
+// not match a new write.
 type forwardID uint64
 
-// Forward asks the leader to write a command.
+// A Forward asks the leader to propose a command.
 type Forward struct {
 	ID  forwardID
 	Cmd []byte
 }
 
-// Reply answers a Forward. Result counts only if Code is codeOK.
+// A Reply is the response to a Forward. Result is valid only if Code is codeOK.
 type Reply struct {
 	ID     forwardID
 	Code   replyCode
 	Result state.Result
 }
 
-// replyCode stands for an error in a Reply.
+// A replyCode encodes the error in a Reply.
 type replyCode uint8
 
 const (
@@ -37,7 +37,7 @@ const (
 	codeTimeout
 	codeNoLeader
 	codeTooLarge
-	codeEnd // one past the last
+	codeEnd // number of codes
 )
 
 // errNotLeader tells the forwarding server to look for the leader again. Users
@@ -54,8 +54,8 @@ var codeErrors = [codeEnd]error{
 	codeTooLarge:  state.ErrTooLarge,
 }
 
-// codeOf is the inverse of codeErrors. An error that is not in the table has an
-// unknown outcome.
+// codeOf is the inverse of codeErrors. An error that is not in the table maps to
+// codeLost, which means that the outcome is unknown.
 func codeOf(err error) replyCode {
 	for c, e := range codeErrors {
 		if e == err {
@@ -65,7 +65,7 @@ func codeOf(err error) replyCode {
 	return codeLost
 }
 
-// receiveForward takes in a write that another server sent to this one as the
+// receiveForward handles a write forwarded by a server that believes this one is the
 // leader.
 func (s *Server) receiveForward(now time.Duration, from raft.NodeID, f *Forward) {
 	w := &write{id: RequestID(f.ID), from: from, cmd: f.Cmd, deadline: now + s.cfg.HoldTimeout}
@@ -79,33 +79,34 @@ func (s *Server) receiveForward(now time.Duration, from raft.NodeID, f *Forward)
 	}
 }
 
-// receiveReply ends a forwarded write. If the other server did not lead, it did
-// nothing with the write, which is then sent again.
+// receiveReply completes a forwarded write. If the other server was not the leader, it
+// did not propose the write, so the write is retried.
 func (s *Server) receiveReply(now time.Duration, from raft.NodeID, r *Reply) {
 	w, ok := s.writes.forwarded[r.ID]
 	if !ok || w.to != from {
 		return
 	}
 	if s.writes.orphansAt > 0 && from != s.raft.Leader() {
-		s.awaitOldLeader(now) // it is still replying
+		s.awaitOldLeader(now) // the former leader is still replying
 	}
 	if r.Code == codeNotLeader || r.Code == codeNoLeader {
 		forwardHitNonLeader.Hit()
 		s.retryLater(w)
 		if l := s.raft.Leader(); l != "" && l != from {
-			s.redispatch(now) // another server leads, and this one knows which
+			s.redispatch(now) // the new leader is already known
 		}
 		return
 	}
 	s.finish(w, r.Result, codeErrors[r.Code])
 }
 
-// orphanHeartbeats is how many heartbeat intervals a former leader has to reply to
-// the writes that were forwarded to it. One that is still connected replies as soon
-// as it hears from its successor.
+// orphanHeartbeats is how many heartbeat intervals a former leader has to reply to the
+// writes that were forwarded to it. If it is still connected, it replies as soon as it
+// receives a message from the new leader.
 const orphanHeartbeats = 10
 
-// awaitOldLeader starts that period. It is called when a new leader is known.
+// awaitOldLeader starts the timeout for replies from a former leader. It is called when
+// a new leader becomes known.
 func (s *Server) awaitOldLeader(now time.Duration) {
 	if len(s.writes.forwarded) > 0 {
 		s.writes.orphansAt = now + orphanHeartbeats*s.heartbeatInterval()
@@ -127,17 +128,17 @@ func (s *Server) expireForwards(now time.Duration) {
 	}
 }
 
-// retryLater lets a forwarded write wait again. The other server has done
-// nothing with it.
+// retryLater requeues a forwarded write that the other server is known not to have
+// proposed.
 func (s *Server) retryLater(w *write) {
 	delete(s.writes.forwarded, w.forward)
 	w.stage = waiting
 	s.writes.waiting = append(s.writes.waiting, w)
-	s.retryAt = 0 // settle sets it
+	s.retryAt = 0 // set by runUntilIdle
 }
 
-// Undelivered tells the server that a message was certainly not delivered,
-// because there was no connection. A write in it waits again.
+// Undelivered reports that a message was definitely not delivered because there was no
+// connection. If the message was a forwarded write, the write is retried.
 func (s *Server) Undelivered(now time.Duration, m PeerMessage) {
 	if m.Body.Forward == nil {
 		return
@@ -148,8 +149,8 @@ func (s *Server) Undelivered(now time.Duration, m PeerMessage) {
 	}
 }
 
-// PeerLost tells the server that the connection to another server broke. Writes
-// that were forwarded over it may or may not take effect.
+// PeerLost reports that the connection to another server was lost. Writes that were
+// forwarded over it may or may not take effect.
 func (s *Server) PeerLost(now time.Duration, id raft.NodeID) {
 	for _, w := range s.writes.all { // in order of arrival
 		if w.stage == forwarded && w.to == id {

@@ -25,7 +25,7 @@ func nodeOperation(v state.Verb, name string) state.Operation {
 
 func deleteKey(key string) []byte { return state.KVCommand(kv.Command{Op: kv.OpDelete, Key: key}) }
 
-// savedState returns what SaveState writes of a node's state.
+// savedState returns the SaveState encoding of v.
 func savedState(t *testing.T, v *state.View) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -35,8 +35,8 @@ func savedState(t *testing.T, v *state.View) []byte {
 	return b.Bytes()
 }
 
-// legacyRestoreCommands are the commands of a whole restore, in parts of 50 bytes, as
-// servers of the first release know it.
+// legacyRestoreCommands returns the commands for a complete restore in 50-byte chunks,
+// using the protocol of the first release.
 func legacyRestoreCommands(saved []byte) (cmds [][]byte) {
 	cmds = append(cmds, state.BeginRestoreCommand(7, uint64(len(saved))))
 	for offset := 0; offset < len(saved); offset += 50 {
@@ -45,7 +45,7 @@ func legacyRestoreCommands(saved []byte) (cmds [][]byte) {
 	return append(cmds, state.CommitRestoreCommand(7, sha256.Sum256(saved)))
 }
 
-// restoreCommands are the commands of a whole restore, in parts of 50 bytes.
+// restoreCommands returns the commands for a complete restore in 50-byte chunks.
 func restoreCommands(saved []byte) (cmds [][]byte) {
 	for offset := 0; offset < len(saved); offset += 50 {
 		cmds = append(cmds, state.BackupChunkCommand(7, uint64(offset), saved[offset:min(offset+50, len(saved))]))
@@ -53,7 +53,7 @@ func restoreCommands(saved []byte) (cmds [][]byte) {
 	return append(cmds, state.CompleteBackupCommand(7, uint64(len(saved)), sha256.Sum256(saved)), state.RestoreBackupCommand(7))
 }
 
-// keysAndNodes lists what a state holds, without the indexes.
+// keysAndNodes lists the keys and nodes in v, without their indexes.
 func keysAndNodes(v *state.View) (lines []string) {
 	keys, _ := v.KV.List("", nil)
 	for _, e := range keys {

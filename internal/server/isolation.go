@@ -6,38 +6,39 @@ import (
 	"praetor/swim"
 )
 
-// isolation is what a leader knows about being cut off from gossip. Its keyring
-// may lack the new key, or a firewall may drop gossip packets. A leader is
-// isolated if voters answer it over Raft, but gossip has been silent, or shows
-// most of those voters as not alive:
+// isolation tracks whether the leader is cut off from gossip, for example because its
+// keyring lacks a new key or a firewall drops gossip packets. The leader is isolated if
+// voters respond to it over Raft, but no gossip arrives or gossip reports most of those
+// voters as not alive:
 //
 //	            Raft      gossip
-//	s1, s2      answer    suspected, failed, or not known
-//	c1 ... c9   -         suspected, failed, or not known
+//	s1, s2      respond   suspected, failed, or unknown
+//	c1 ... c9   -         suspected, failed, or unknown
 //
-// What gossip then says of other nodes is as wrong. So an isolated leader
-// declares no node failed, and hands the leadership to a server that may see
-// more.
+// The leader's gossip view of all other nodes is then equally unreliable. An isolated
+// leader therefore marks no node as failed, and transfers leadership to a server that
+// may have better connectivity.
 type isolation struct {
-	since        time.Duration // when the isolation began; 0: this leader is not isolated
-	graceUntil   time.Duration // after a long isolation, gossip needs until then to find all members again
-	traced       bool          // the trace says that a node was not declared failed
-	lastPacket   time.Duration // when a gossip packet was last known to have arrived
-	packets      uint64        // the number of packets at that time
-	lastTransfer time.Duration // when this server last handed over because of isolation; 0: never
+	since        time.Duration // when the isolation started; 0 if not isolated
+	graceUntil   time.Duration // end of the time allowed to rediscover members after a long isolation
+	traced       bool          // a suppressed node failure has been logged
+	lastPacket   time.Duration // when a gossip packet was last seen to have arrived
+	packets      uint64        // packet count at lastPacket
+	lastTransfer time.Duration // last leadership transfer due to isolation; 0 if none
 }
 
 const (
-	// silentPeriods is how many protocol periods of gossip may pass without a
-	// packet. A suspicion lasts longer, so the leader notices its isolation before
-	// it declares a healthy node failed. A member that is not isolated may wait this
-	// long by chance, which does no harm.
+	// silentPeriods is how many gossip protocol periods may pass without a packet
+	// before the leader counts as isolated. The suspicion timeout is longer, so the
+	// leader detects its isolation before it marks a healthy node as failed. A
+	// connected member may occasionally go this long without a packet, which is
+	// harmless.
 	silentPeriods = 3
-	// isolationTimeout is how long a leader may be isolated before it hands over. A
-	// leader that has just started is isolated until it has joined.
+	// isolationTimeout is how long a leader may be isolated before it transfers
+	// leadership. A leader that has just started is isolated until it joins the pool.
 	isolationTimeout = 10 * time.Second
-	// isolationTransferBackoff is how long a server keeps the leadership if it gets it back
-	// after it handed over: if gossip works nowhere, somebody must lead all the same.
+	// isolationTransferBackoff is the minimum time between two such transfers by the
+	// same server. If gossip is broken on all servers, one of them still has to lead.
 	isolationTransferBackoff = 10 * time.Minute
 )
 
@@ -46,12 +47,12 @@ func (i *isolation) reset(now time.Duration) {
 	*i = isolation{lastPacket: now, lastTransfer: i.lastTransfer}
 }
 
-// suppressesFailures reports whether no node may be declared failed now.
+// suppressesFailures reports whether the leader must not mark any node as failed.
 func (i *isolation) suppressesFailures(now time.Duration) bool {
 	return i.since > 0 || now < i.graceUntil
 }
 
-// checkIsolation finds out whether this leader is isolated.
+// checkIsolation updates the leader's isolation state.
 func (s *Server) checkIsolation(now time.Duration) {
 	i := &s.duties.isolation
 	if n := s.Pool.Stats().Traffic.PacketsIn; n != i.packets {
@@ -67,12 +68,12 @@ func (s *Server) checkIsolation(now time.Duration) {
 			i.graceUntil = now + StartupGrace
 		}
 		i.since, i.traced = 0, false
-		s.duties.nextFullReconcile = max(now, i.graceUntil) // compare the nodes that were not declared failed
+		s.duties.nextFullReconcile = max(now, i.graceUntil) // reconcile the nodes whose failures were suppressed
 	}
 }
 
-// countUnseen returns how many other voters answer this leader over Raft, and how
-// many of those gossip does not show as alive.
+// countUnseen returns how many other voters respond to this leader over Raft, and how
+// many of them are not alive according to gossip.
 func (s *Server) countUnseen() (responsive, unseen int) {
 	c := s.raft.Config()
 	for _, p := range s.raft.Peers() {
@@ -87,18 +88,18 @@ func (s *Server) countUnseen() (responsive, unseen int) {
 	return responsive, unseen
 }
 
-// traceIsolation traces, once, that a node is not declared failed because the
-// leader is isolated.
+// traceIsolation logs, once per isolation, that a node was not marked as failed because
+// the leader is isolated.
 func (s *Server) traceIsolation(now time.Duration, name string) {
 	if i := &s.duties.isolation; !i.traced {
 		i.traced = true
 		failureSuppressed.Hit()
-		s.trace(now, "catalog: does not believe that %s has failed, because gossip does not reach the servers that answer over Raft", name)
+		s.trace(now, "catalog: not marking %s as failed because this server is isolated from gossip: other servers respond over Raft but not over gossip", name)
 	}
 }
 
-// transferIfIsolated hands the leadership over once this leader has been isolated
-// for long.
+// transferIfIsolated transfers leadership once this leader has been isolated for
+// isolationTimeout.
 func (s *Server) transferIfIsolated(now time.Duration) {
 	i := &s.duties.isolation
 	if i.since == 0 || now < i.since+isolationTimeout || i.lastTransfer > 0 && now < i.lastTransfer+isolationTransferBackoff {
@@ -106,8 +107,8 @@ func (s *Server) transferIfIsolated(now time.Duration) {
 	}
 	to, ok := s.successor()
 	if !ok || s.raft.Transfer(now, to) != nil {
-		return // the next look tries again
+		return // retried at the next health check
 	}
 	i.lastTransfer = now
-	s.trace(now, "cluster: hands the leadership to %s, because gossip does not reach this server; does its keyring lack a key, or is the gossip port closed?", s.nameOf(to))
+	s.trace(now, "cluster: transferring leadership to %s because this server is isolated from gossip; check that its keyring has all keys and that the gossip port is open", s.nameOf(to))
 }

@@ -7,7 +7,7 @@ import (
 	"praetor/catalog"
 )
 
-// waitAllPassing waits until l's catalog says of all nodes that they are well.
+// waitAllPassing waits until every node is passing in l's catalog.
 func (g *testGroup) waitAllPassing(l *node) {
 	g.t.Helper()
 	for _, n := range g.nodes {
@@ -15,12 +15,12 @@ func (g *testGroup) waitAllPassing(l *node) {
 	}
 }
 
-// A leader that gossip does not reach sees everybody fail, but its followers answer
-// it: it is the one that is cut off.
+// A leader that receives no gossip sees every node fail. Its followers still respond
+// over Raft, so it can tell that it is the isolated one.
 func TestIsolatedLeaderMarksNoNodeFailed(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	client := g.start(3, func(_ int, c *Config) { c.Expect = 3 }, diskLog{})
-	client.noServerPort = true // to gossip it is a node like any other
+	client.noServerPort = true // it still takes part in gossip
 	client.Join(g.now, g.nodes[0].cfg.Gossip.Addr)
 	l := g.leader()
 	g.waitAllPassing(l)
@@ -29,19 +29,19 @@ func TestIsolatedLeaderMarksNoNodeFailed(t *testing.T) {
 		g.advance(100 * time.Millisecond)
 		for _, n := range g.nodes {
 			if current := g.leader(); n != l && nodeStatus(current, n.cfg.Name) != catalog.Passing {
-				t.Fatalf("%v: %s is %s, says %s", g.now, n.cfg.Name, nodeStatus(current, n.cfg.Name), current.cfg.Name)
+				t.Fatalf("at %v: %s is %s according to %s, want passing", g.now, n.cfg.Name, nodeStatus(current, n.cfg.Name), current.cfg.Name)
 			}
 		}
 	}
 	if g.leader() == l {
-		t.Error("it still leads after a minute without gossip")
+		t.Error("isolated server is still the leader after a minute")
 	}
 	if got := nodeStatus(g.leader(), l.cfg.Name); got != catalog.Critical {
-		t.Errorf("the old leader is %s, which gossip does not reach", got)
+		t.Errorf("isolated former leader is %s, want critical", got)
 	}
 }
 
-// Where gossip reaches no server, one of them leads all the same.
+// If gossip is broken on all servers, one of them still remains the leader.
 func TestServersWithoutGossipKeepALeader(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	g.waitAllPassing(g.leader())
@@ -53,11 +53,11 @@ func TestServersWithoutGossipKeepALeader(t *testing.T) {
 	term := l.raft.Term()
 	g.advance(5 * time.Minute)
 	if l.raft.Term() != term || g.leader() != l {
-		t.Errorf("the leadership still changes hands: term %d is now %d", term, l.raft.Term())
+		t.Errorf("leadership is unstable: term changed from %d to %d", term, l.raft.Term())
 	}
 	for _, n := range g.nodes {
 		if got := nodeStatus(l, n.cfg.Name); got != catalog.Passing {
-			t.Errorf("%s is %s", n.cfg.Name, got)
+			t.Errorf("%s is %s, want passing", n.cfg.Name, got)
 		}
 	}
 }

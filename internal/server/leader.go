@@ -9,36 +9,36 @@ import (
 	"praetor/raft"
 )
 
-// duties are what a leader does besides replicating. It keeps the catalog in
-// step with gossip (reconcile.go), adds and removes servers (autopilot.go),
-// ends sessions and lock-delays (timers.go), and removes what nobody needs any
-// more (cleanup.go). Every server keeps this state, so that a new leader can
-// begin at once, but only the leader acts.
+// duties is the state for the work that a leader does besides replication: reconciling
+// the catalog with gossip (reconcile.go), adding and removing servers (autopilot.go),
+// expiring sessions and lock-delays (timers.go), and collecting garbage (cleanup.go).
+// Every server maintains this state, so that a new leader can start immediately, but
+// only the leader acts on it.
 type duties struct {
-	addrs             map[raft.NodeID]netip.AddrPort // of the servers' ports, as gossip knows them
-	dirty             map[string]bool                // names of members and nodes to compare with the catalog
-	reaped            map[string]string              // name -> ID of nodes that are still in the catalog, but no longer in gossip
-	deferred          map[string]bool                // names of nodes that stay until their sessions have ended
-	unknownSince      map[string]time.Duration       // name -> since when the leader has known a node that gossip does not know
-	pending           map[string]pendingChange       // name -> the last change of the node that was put into the log
-	nextFullReconcile time.Duration                  // when all members are compared with the catalog again
-	serversChanged    bool                           // servers joined, left or moved: compare them with Raft's configuration
+	addrs             map[raft.NodeID]netip.AddrPort // server port addresses, according to gossip
+	dirty             map[string]bool                // names of members and nodes to reconcile
+	reaped            map[string]string              // name -> ID of catalog nodes that gossip has reaped
+	deferred          map[string]bool                // names of nodes that stay until their sessions end
+	unknownSince      map[string]time.Duration       // name -> when the leader first found the node missing from gossip
+	pending           map[string]pendingChange       // name -> the last change proposed for the node
+	nextFullReconcile time.Duration                  // when all members are next reconciled
+	serversChanged    bool                           // servers joined, left or moved; check the Raft configuration
 
 	rejected      map[string]string // ID -> why the server was not added
-	indexSamples  []indexSample     // of log entries, to find old tombstones
+	indexSamples  []indexSample     // used to find old tombstones
 	nextSample    time.Duration
 	idle          idleUpload
 	ready         bool        // an entry of this leader's term has been applied, so the View is current
-	proposedLevel state.Level // the highest level of a command that this leader has put into the log
+	proposedLevel state.Level // the highest command level that this leader has proposed
 
-	timers    timers    // of sessions and delays
-	isolation isolation // of this leader from gossip
+	timers    timers    // session TTLs and lock-delays
+	isolation isolation // whether this leader is cut off from gossip
 
 	autopilotState
 }
 
-// pendingChange is a change of a node that is in the log and may not be applied
-// yet.
+// A pendingChange is a change to a node that has been proposed but may not have been
+// applied yet.
 type pendingChange struct {
 	index   raft.Index
 	command []byte
@@ -68,7 +68,7 @@ func (d *duties) reset(now time.Duration) {
 	d.autopilotState.reset(now)
 }
 
-// deadline returns when the leader has something to do even if nothing happens.
+// deadline returns when the next periodic leader duty is due.
 func (d *duties) deadline(leading bool) time.Duration {
 	if !leading || !d.ready {
 		return math.MaxInt64
@@ -76,9 +76,9 @@ func (d *duties) deadline(leading bool) time.Duration {
 	return min(d.nextFullReconcile, d.nextSample, d.nextHealthCheck, d.timers.deadline())
 }
 
-// runDuties does what is due, if this server leads and its View is current. The
-// View is current once an entry of the leader's own term has been applied,
-// because nothing older can follow.
+// runDuties runs the duties that are due, if this server is the leader and its View is
+// current. The View is current once an entry of the leader's own term has been applied,
+// because no entry of an earlier term can follow it.
 func (s *Server) runDuties(now time.Duration) {
 	d := &s.duties
 	s.sampleIndex(now)
@@ -87,9 +87,9 @@ func (s *Server) runDuties(now time.Duration) {
 		return
 	}
 	if !d.ready {
-		// A lease proves that an entry of this term is committed. It must also be
-		// applied: an older View might agree with gossip by chance, and nobody would
-		// compare them again.
+		// A lease proves that an entry of this term is committed. The entry must also
+		// be applied: an outdated View might happen to match gossip, and the difference
+		// that appears later would not be reconciled.
 		if s.raft.LeaseUntil() == 0 || raft.Index(s.machine.View.Index) < s.raft.Committed() {
 			return
 		}

@@ -12,46 +12,46 @@ import (
 	"praetor/raft"
 )
 
-// A leaveState is how a server leaves the cluster, before it leaves gossip. The
-// leader removes it from the configuration while it still answers, or says why
-// that is not possible. No command is needed that the first release does not
-// know:
+// leaveState tracks a server's attempt to leave the Raft configuration, which it does
+// before leaving the gossip pool. The leader either removes the server while it is
+// still responsive or explains why it cannot. The procedure uses only commands that the
+// first release supports:
 //
-//	Withdraw -> HealthCommand: who is a member, and who has failed?
-//	              this server is not, or is the only one       -> it may go
-//	              it is needed because another has failed      -> RemovePeerCommand for that one if it is not back, and ask again
-//	              else                                         -> RemovePeerCommand for this server: it may go
+//	LeaveCluster -> HealthCommand, to learn the members and which have failed
+//	  this server is not a member, or the only one  -> done
+//	  it is needed because another voter has failed -> remove that voter if still failed, and start over
+//	  otherwise                                     -> RemovePeerCommand for this server, then done
 //
-// A refused command is tried again until the time is up: gossip needs some
-// seconds to find a failed server, and a server that restarts is back soon.
+// A rejected command is retried until the deadline, because gossip takes a few seconds
+// to detect a failed server and a restarting server returns quickly.
 type leaveState struct {
-	ids         []RequestID   // the requests to answer
-	giveUpAt    time.Duration // when it ends at the latest
-	retryAt     time.Duration // when the next command may be sent
-	target      raft.NodeID   // the server that it removes; "": it asks for the Health
-	command     *write        // the command under way, or nil
-	configIndex raft.Index    // of this server's configuration when command was sent
-	response    Response      // the answer to command
+	ids         []RequestID // the requests to respond to
+	giveUpAt    time.Duration
+	retryAt     time.Duration // earliest time to send the next command
+	target      raft.NodeID   // the server to remove next; "" means request the Health
+	command     *write        // the command in flight, or nil
+	configIndex raft.Index    // this server's ConfigIndex when command was sent
+	response    Response      // the response to command
 	lastErr     error         // why the last command failed
 }
 
-// How long a server that was asked to leave tries to do so.
+// Timeouts for LeaveCluster.
 const (
-	// LeaveTimeout is for an operator's command. It is long enough for gossip to
-	// find a failed server.
+	// LeaveTimeout applies when an operator asks the server to leave. It is long enough
+	// for gossip to detect a failed server.
 	LeaveTimeout = 15 * time.Second
-	// SignalLeaveTimeout is for a signal. Its sender often kills the process after ten
-	// seconds.
+	// SignalLeaveTimeout applies when the server leaves on a signal. The sender often
+	// kills the process after ten seconds.
 	SignalLeaveTimeout = 4 * time.Second
 )
 
-// errNoMajority is the error if nobody can remove this server.
-var errNoMajority = fmt.Errorf("%w: too few servers answer; start those that have failed first", state.ErrNoLeader)
+// errNoMajority is reported if there is no leader to remove this server.
+var errNoMajority = fmt.Errorf("%w: too few servers are reachable; restart the failed servers first", state.ErrNoLeader)
 
-// LeaveCluster asks the leader to remove this server from the cluster, so that it
-// can Leave for good. The answer comes in Effects.Answers, after patience at
-// the latest. It is OK, or says why the other servers need this one; then the
-// server goes on as before.
+// LeaveCluster asks the leader to remove this server from the Raft configuration, so
+// that it can then Leave the gossip pool permanently. The response appears in
+// Effects.Responses within timeout. It is either OK or explains why the cluster still
+// needs this server, in which case the server keeps running as before.
 func (s *Server) LeaveCluster(now time.Duration, id RequestID, timeout time.Duration) {
 	if s.leaving == nil {
 		s.leaving = &leaveState{giveUpAt: now + timeout, lastErr: errNoMajority}
@@ -60,7 +60,7 @@ func (s *Server) LeaveCluster(now time.Duration, id RequestID, timeout time.Dura
 	s.leaving.giveUpAt = min(s.leaving.giveUpAt, now+timeout)
 }
 
-// deadline returns when a withdrawal continues even if nothing happens.
+// deadline returns when the attempt to leave next retries or times out.
 func (l *leaveState) deadline() time.Duration {
 	if l.command == nil {
 		return min(l.retryAt, l.giveUpAt)
@@ -68,7 +68,7 @@ func (l *leaveState) deadline() time.Duration {
 	return l.giveUpAt
 }
 
-// advanceLeave continues a withdrawal.
+// advanceLeave takes the next steps of an attempt to leave the cluster.
 func (s *Server) advanceLeave(now time.Duration) {
 	for s.leaving != nil {
 		l := s.leaving
@@ -77,7 +77,7 @@ func (s *Server) advanceLeave(now time.Duration) {
 		case s.isAlone() || responded && s.handleLeaveResponse(now, l) && !s.readmitted(l):
 			s.finishLeave(state.Result{OK: true})
 		case now >= l.giveUpAt:
-			s.finishLeave(state.Result{Err: fmt.Sprintf("%s cannot leave now, and goes on: %v", s.cfg.Name, l.lastErr)})
+			s.finishLeave(state.Result{Err: fmt.Sprintf("%s cannot leave now and will keep running: %v", s.cfg.Name, l.lastErr)})
 		case l.command != nil || now < l.retryAt:
 			return
 		default:
@@ -102,15 +102,15 @@ func (s *Server) finishLeave(r state.Result) {
 	s.leaving = nil
 }
 
-// isAlone reports whether no other server can miss this one: it is in no cluster,
-// or the only server of its cluster.
+// isAlone reports whether no other server depends on this one, because it belongs to no
+// cluster or is the only server in its cluster.
 func (s *Server) isAlone() bool {
 	c := s.raft.Config()
 	return !s.inCluster() || len(c.Voters) == 1 && len(c.Learners) == 0 && c.IsVoter(s.cfg.ID) && s.raft.Committed() >= s.raft.ConfigIndex()
 }
 
-// handleLeaveResponse takes in the answer to a command, and reports whether this server
-// has been removed. If not, w.target says what to do next.
+// handleLeaveResponse processes the response to l.command and reports whether this
+// server has been removed. If it has not, l.target determines the next command.
 func (s *Server) handleLeaveResponse(now time.Duration, l *leaveState) bool {
 	target, resp := l.target, l.response
 	l.command, l.target = nil, ""
@@ -142,10 +142,10 @@ func (s *Server) readmitted(l *leaveState) bool {
 	return s.raft.ConfigIndex() > l.configIndex && slices.ContainsFunc(s.raft.Config().Voters, func(p raft.Peer) bool { return p.ID == s.cfg.ID })
 }
 
-// nextToRemove returns the next server to remove, so that this server can leave in
-// the end. That is a failed voter, if the others are no quorum without this
-// server, and otherwise this server. It returns "" if this server is already
-// removed, or is the only one.
+// nextToRemove returns the server that must be removed next for this server to leave.
+// That is a failed voter if the remaining voters would lack a quorum without this
+// server, and otherwise this server itself. It returns "" if this server has already
+// been removed or is the only server.
 func (s *Server) nextToRemove(h Health) raft.NodeID {
 	self := slices.IndexFunc(h.Servers, func(sh ServerHealth) bool { return sh.ID == s.cfg.ID })
 	if self < 0 || len(h.Servers) == 1 {
@@ -164,9 +164,9 @@ func (s *Server) nextToRemove(h Health) raft.NodeID {
 	return s.cfg.ID
 }
 
-// anyServer returns a live server of this cluster, each time another one. A
-// server that was removed hears from no leader any more, but the leader is
-// among these.
+// anyServer returns another live server of this cluster, cycling through them on
+// successive calls. A removed server no longer receives messages from the leader, but
+// can find it this way.
 func (s *Server) anyServer() raft.NodeID {
 	var ids []raft.NodeID
 	for _, m := range s.Pool.Members() {

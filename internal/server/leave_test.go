@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// requestLeave asks n to leave the cluster and waits for its answer.
+// requestLeave calls LeaveCluster on n and waits for the response.
 func (g *testGroup) requestLeave(n *node) state.Result {
 	g.t.Helper()
 	g.nextID++
@@ -20,19 +20,19 @@ func (g *testGroup) requestLeave(n *node) state.Result {
 	return resp.Result
 }
 
-// leave lets n leave for good, as a driver does.
+// leave makes n leave the cluster permanently, as a driver would.
 func (g *testGroup) leave(n *node) {
 	g.t.Helper()
 	if r := g.requestLeave(n); !r.OK {
-		g.t.Fatalf("%s may not leave: %s", n.cfg.Name, r.Err)
+		g.t.Fatalf("LeaveCluster on %s: %s", n.cfg.Name, r.Err)
 	}
 	n.Leave(g.now)
 	g.advance(time.Second)
 	n.up = false
 }
 
-// Whoever is left can write, whichever of the two that are well goes: the one that
-// has failed goes first.
+// Whichever of the two healthy servers leaves, the remaining one can still write,
+// because the failed server is removed first.
 func TestServerLeavesWhileAnotherIsDead(t *testing.T) {
 	for _, leaderLeaves := range []bool{false, true} {
 		g := newGroup(t, 3, expecting(3))
@@ -45,7 +45,7 @@ func TestServerLeavesWhileAnotherIsDead(t *testing.T) {
 		g.leave(other)
 		g.leader()
 		if resp := g.put(l, "a", "1"); resp.Err != nil {
-			t.Errorf("the leader leaves: %v; the one that stays says %v", leaderLeaves, resp.Err)
+			t.Errorf("leaderLeaves=%v: write on the remaining server: %v", leaderLeaves, resp.Err)
 		}
 		g.waitVoter(g.restart(down), true, 20*time.Second)
 	}
@@ -53,22 +53,22 @@ func TestServerLeavesWhileAnotherIsDead(t *testing.T) {
 
 func TestLeaveIsRejectedWithReasonIfQuorumNeedsServer(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
-	g.setAutopilot(func(c *state.AutopilotConfig) { c.CleanupDeadServers = false }) // so only the operator takes out who has failed
+	g.setAutopilot(func(c *state.AutopilotConfig) { c.CleanupDeadServers = false }) // only an operator may remove the failed server
 	l, down := g.leader(), g.follower()
 	other := g.find(func(n *node) bool { return n != l && n != down })
 	down.up = false
 	start := g.now
 	r := g.requestLeave(other)
-	for _, want := range []string{other.cfg.Name + " cannot leave", "only 1 of the 2", "no quorum", down.cfg.Name + " must be started again, or be removed first"} {
+	for _, want := range []string{other.cfg.Name + " cannot leave", "only 1 of the 2", "no quorum", "restart or remove " + down.cfg.Name + " first"} {
 		if !strings.Contains(r.Err, want) {
-			t.Errorf("the refusal does not say %q: %s", want, r.Err)
+			t.Errorf("error does not contain %q: %s", want, r.Err)
 		}
 	}
 	if took := g.now - start; r.OK || took > LeaveTimeout+20*time.Millisecond {
-		t.Errorf("it may leave: %v, after %v", r.OK, took)
+		t.Errorf("OK = %v after %v, want false within LeaveTimeout", r.OK, took)
 	}
 	if resp := g.put(other, "a", "1"); resp.Err != nil {
-		t.Errorf("it does not go on: %v", resp.Err)
+		t.Errorf("write after the rejected leave: %v", resp.Err)
 	}
 }
 
@@ -80,7 +80,7 @@ func TestServerInAMinorityCannotLeave(t *testing.T) {
 	}
 	g.advance(2 * time.Second)
 	if r := g.requestLeave(n); r.OK || !strings.Contains(r.Err, state.ErrNoLeader.Error()) {
-		t.Errorf("got %+v", r)
+		t.Errorf("got %+v, want ErrNoLeader", r)
 	}
 }
 
@@ -105,11 +105,12 @@ func TestAllServersLeaveAndRejoin(t *testing.T) {
 		g.waitVoter(n, true, 10*time.Second)
 	}
 	if v, err := g.read(g.nodes[0], "a", state.Consistent); v != "1" || err != nil {
-		t.Errorf("after %v it reads %q, %v", g.now-start, v, err)
+		t.Errorf("after %v: read(a) = %q, %v, want 1", g.now-start, v, err)
 	}
 }
 
-// It hears from no leader any more, and its own log does not say why.
+// A removed server no longer receives messages from the leader, and its own log does
+// not contain the removal.
 func TestRemovedServerCanLeave(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	f := g.follower()
@@ -118,11 +119,12 @@ func TestRemovedServerCanLeave(t *testing.T) {
 	start := g.now
 	g.leave(f)
 	if took := g.now - start; took > 3*time.Second {
-		t.Errorf("it took %v", took)
+		t.Errorf("leaving took %v, want at most 3s", took)
 	}
 }
 
-// A removal that is not committed may be undone, and then the others need the server.
+// An uncommitted removal may be rolled back, in which case the cluster needs the server
+// again.
 func TestServerStaysWhileItsRemovalIsNotCommitted(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l, leaver := g.leader(), g.follower()
@@ -131,15 +133,15 @@ func TestServerStaysWhileItsRemovalIsNotCommitted(t *testing.T) {
 	g.send(l, RemovePeerCommand(leaver.cfg.ID, ""))
 	g.advance(200 * time.Millisecond)
 	if st := l.Status(); st.Config.Contains(leaver.cfg.ID) || st.Commit >= st.ConfigIndex {
-		t.Fatalf("the members are the %v as of %d, and %d is committed", st.Config, st.ConfigIndex, st.Commit)
+		t.Fatalf("configuration = %v at index %d with commit index %d, want an uncommitted removal", st.Config, st.ConfigIndex, st.Commit)
 	}
 	if r := g.requestLeave(leaver); r.OK {
-		t.Error("it may leave")
+		t.Error("LeaveCluster succeeded before the removal was committed")
 	}
 }
 
-// The leader reported that this server is out, but the response was delayed, and the
-// server has become a voter again meanwhile.
+// The leader reported that this server is not a member, but the response was delayed,
+// and the server has since become a voter again.
 func TestLeaveIgnoresResponseOlderThanReadmission(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	g.leader()
@@ -150,6 +152,6 @@ func TestLeaveIgnoresResponseOlderThanReadmission(t *testing.T) {
 		response: Response{Result: state.Result{OK: true, Data: appendHealth(nil, Health{})}},
 	}
 	if f.advanceLeave(g.now); f.leaving == nil || f.leaving.command == nil {
-		t.Error("a voter ends its withdrawal instead of asking again")
+		t.Error("voter finished leaving, want it to send another request")
 	}
 }

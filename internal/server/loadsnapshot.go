@@ -9,29 +9,28 @@ import (
 	"praetor/raft"
 )
 
-// LoadTask asks the driver to read a saved state with Load and to return it
-// with Loaded. Reading takes about a second per million keys, so the driver
-// does it on another goroutine. Meanwhile the server answers the leader, votes
-// and gossips. It keeps the entries that are committed, and shows the View that
-// it had.
+// A LoadTask asks the driver to read a saved state with Load and pass the result to
+// Loaded. Loading takes about a second per million keys, so the driver does it on
+// another goroutine. During that time the server keeps responding to the leader, voting
+// and gossiping. It buffers committed entries and serves its old View.
 //
-//	leader's snapshot up to 900:   parts ... last part
+//	leader's snapshot up to 900:   chunks ... last chunk
 //	LoadTask                                 |------- 1 s --------|
 //	committed                                901  902  903 ... 950
 //	View                           120 ........................... 900, 950
 type LoadTask struct {
-	// Source is what SaveView wrote. If it is nil, read the snapshot that the last
-	// of Effects.Writes installs: it is on disk by then.
+	// Source is the output of SaveView. If it is nil, the driver reads the snapshot
+	// installed by the last of Effects.Writes, which is on disk by then.
 	Source io.Reader
-	Size   int64 // of Source, in bytes
+	Size   int64 // length of Source in bytes
 
-	// onLoaded takes in the outcome, and returns the View that it replaced, or nil.
+	// onLoaded handles the result. It returns the View that was replaced, or nil.
 	onLoaded func(now time.Duration, v *state.View, err error) (replaced *state.View)
 
-	backup *state.Backup // the backup that Source reads; nil: it is a snapshot
+	backup *state.Backup // the backup that Source reads; nil for a snapshot
 }
 
-// Load reads the state.
+// Load decodes the saved state from src.
 func (t *LoadTask) Load(src io.Reader) (*state.View, error) {
 	if t.backup != nil {
 		return t.backup.Load(src)
@@ -39,27 +38,27 @@ func (t *LoadTask) Load(src io.Reader) (*state.View, error) {
 	return state.LoadView(src)
 }
 
-// Loaded reports the outcome of a LoadTask. If it returns a View, that was
-// replaced: the driver calls Abandon on it, on another goroutine.
+// Loaded reports the result of a LoadTask. If it returns a non-nil View, that View has
+// been replaced, and the driver must call its WakeAll method on another goroutine.
 func (s *Server) Loaded(now time.Duration, t *LoadTask, v *state.View, err error) (replaced *state.View) {
 	return t.onLoaded(now, v, err)
 }
 
-// loading is a state that will replace the View.
+// loading tracks the load of a state that will replace the View.
 type loading struct {
-	task    *LoadTask    // nil: no state is being loaded
-	waiting []raft.Entry // committed entries to apply once it is loaded or, without a task, in the next turns
+	task    *LoadTask    // nil if no load is in progress
+	waiting []raft.Entry // committed entries to apply after the load, or in later loop iterations
 }
 
-// maxApplyBatch is how many entries are applied in one turn of the loop. After a
-// restart there may be hundreds of thousands, and the server must not be silent
-// for that long.
+// maxApplyBatch is the most entries applied in one iteration of the event loop. After a
+// restart there may be hundreds of thousands, and applying them in one batch would
+// leave the server unresponsive for too long.
 const maxApplyBatch = 2048
 
-// hasBacklog reports whether entries wait that can be applied now.
+// hasBacklog reports whether any buffered entries are ready to be applied.
 func (s *Server) hasBacklog() bool { return s.loading.task == nil && len(s.loading.waiting) > 0 }
 
-// applyBacklog applies some of the waiting entries.
+// applyBacklog applies one batch of buffered entries.
 func (s *Server) applyBacklog(now time.Duration) {
 	if s.hasBacklog() {
 		waiting := s.loading.waiting
@@ -70,18 +69,18 @@ func (s *Server) applyBacklog(now time.Duration) {
 }
 
 // installSnapshot asks the driver to load the leader's snapshot, which will replace the
-// state. An older snapshot that is still being loaded is forgotten.
+// state. An older snapshot that is still loading is discarded.
 func (s *Server) installSnapshot(now time.Duration, meta *raft.SnapshotMeta) {
 	t := new(LoadTask)
 	t.onLoaded = func(now time.Duration, v *state.View, err error) (replaced *state.View) {
 		if t != s.loading.task {
-			return nil // a newer snapshot has replaced it
+			return nil // superseded by a newer snapshot
 		}
 		if err == nil && v.Index != uint64(meta.Index) {
-			err = fmt.Errorf("it is of index %d", v.Index)
+			err = fmt.Errorf("snapshot data is at index %d", v.Index)
 		}
 		if err != nil {
-			s.out.Fatal = fmt.Errorf("server: load the leader's snapshot at %d: %w", meta.Index, err)
+			s.out.Fatal = fmt.Errorf("server: load the leader's snapshot at index %d: %w", meta.Index, err)
 			return nil
 		}
 		return s.replaceView(now, v)
@@ -90,23 +89,23 @@ func (s *Server) installSnapshot(now time.Duration, meta *raft.SnapshotMeta) {
 	s.updateAbstention(now)
 	s.out.Loads = append(s.out.Loads, t)
 	s.failWritesThrough(meta.Index)
-	s.trace(now, "snapshot: loads the leader's at %d", meta.Index)
+	s.trace(now, "snapshot: loads the leader's snapshot at index %d", meta.Index)
 }
 
-// replaceView makes v the View. The entries that have waited for it are applied
-// next.
+// replaceView makes v the current View. The entries buffered during the load are
+// applied next.
 func (s *Server) replaceView(now time.Duration, v *state.View) (replaced *state.View) {
 	replaced, waiting := s.machine.View, s.loading.waiting
 	s.machine.View, s.loading = v, loading{waiting: waiting}
 	s.updateAbstention(now)
 	s.snapshots = snapshots{last: v.Index, writing: s.snapshots.writing}
 	s.published.Store(v)
-	s.trace(now, "snapshot: state replaced by the leader's at %d, with %d entries to follow", v.Index, len(waiting))
+	s.trace(now, "snapshot: installed the leader's snapshot at index %d; %d entries left to apply", v.Index, len(waiting))
 	s.releaseReads(now)
 	return replaced
 }
 
-// loadBackup asks the driver to read a backup that has just become complete.
+// loadBackup asks the driver to load a backup whose upload has just completed.
 func (s *Server) loadBackup(now time.Duration) {
 	b := s.machine.View.Backup
 	if b == nil || b.Checksum == nil || s.backupLoad.backup == b {
@@ -116,9 +115,9 @@ func (s *Server) loadBackup(now time.Duration) {
 	t.onLoaded = func(now time.Duration, v *state.View, err error) *state.View {
 		if s.machine.View.Backup == b {
 			s.machine.Loaded = state.LoadedBackup{Backup: b, View: v, Err: err}
-			s.trace(now, "restore: has read the backup")
+			s.trace(now, "restore: finished reading the backup")
 		}
-		if s.loading.task == t { // the restore waits for it already
+		if s.loading.task == t { // the restore is already waiting for this load
 			s.loading.task = nil
 		}
 		return nil

@@ -37,14 +37,14 @@ func (s *Server) identity() roster.Identity {
 	return roster.Identity{Cluster: s.raft.Cluster(), Epoch: s.raft.Epoch()}
 }
 
-// SetTags replaces Config.Tags. The caller must not modify them afterwards.
+// SetTags replaces Config.Tags. The caller must not modify tags afterward.
 func (s *Server) SetTags(now time.Duration, tags map[string]string) {
 	s.cfg.Tags = tags
 	s.Pool.SetTags(now, s.tags())
 }
 
-// inCluster reports whether this server's log holds a configuration. From then
-// on it belongs to a cluster for good.
+// inCluster reports whether this server's log contains a configuration. Once it does,
+// the server belongs to that cluster permanently.
 func (s *Server) inCluster() bool { return s.raft.ConfigIndex() > 0 }
 
 func (s *Server) gossipConfig() swim.Config {
@@ -58,7 +58,8 @@ func (s *Server) gossipConfig() swim.Config {
 	return c
 }
 
-// drainGossip carries out the effects of the gossip pool.
+// drainGossip applies the effects of the gossip pool and reports whether there were
+// any.
 func (s *Server) drainGossip() bool {
 	if !s.Pool.HasEffects() {
 		return false
@@ -77,14 +78,14 @@ func (s *Server) drainGossip() bool {
 	return true
 }
 
-// addrOf returns a server's address. Gossip knows it even after the server has
-// moved; Raft's configuration knows it before any gossip has arrived. The zero
-// address means that neither does.
+// addrOf returns a server's address, or the zero address if it is unknown. It prefers
+// the address from gossip, which stays current when a server moves, and falls back to
+// the Raft configuration, which is available before any gossip arrives.
 func (s *Server) addrOf(id raft.NodeID) netip.AddrPort {
 	if a, ok := s.duties.addrs[id]; ok {
 		return a
 	}
-	c := s.raft.Config() // rare: only until gossip knows the server
+	c := s.raft.Config() // rare: only until the server appears in gossip
 	for _, list := range [][]raft.Peer{s.cfg.Recovery.peers(), c.Voters, c.Learners, c.Outgoing, s.boot.peers} {
 		for _, p := range list {
 			if p.ID == id {
@@ -96,7 +97,7 @@ func (s *Server) addrOf(id raft.NodeID) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// nameOf returns a server's name if gossip knows it, and otherwise its ID.
+// nameOf returns a server's name, or its ID if it is not in the gossip pool.
 func (s *Server) nameOf(id raft.NodeID) string {
 	if m, ok := s.memberOf(id); ok {
 		return m.Name
@@ -104,12 +105,12 @@ func (s *Server) nameOf(id raft.NodeID) string {
 	return string(id)
 }
 
-// memberOf returns what gossip knows of a server.
+// memberOf returns the gossip member with a server's ID.
 func (s *Server) memberOf(id raft.NodeID) (swim.Member, bool) {
 	return s.Pool.MemberByID(string(id))
 }
 
-// memberChanged marks a member to be compared with the catalog.
+// memberChanged handles a membership event and queues the member for reconciliation.
 func (s *Server) memberChanged(e swim.Event) {
 	if e.Kind == swim.Conflict {
 		return
@@ -124,19 +125,19 @@ func (s *Server) memberChanged(e swim.Event) {
 	if a := roster.AgentOf(e.Member); a.Server && a.Addr.IsValid() {
 		id := raft.NodeID(e.Member.ID)
 		d.serversChanged = true
-		if m, ok := s.memberOf(id); ok { // the server may be back under another name, and e about the old name
+		if m, ok := s.memberOf(id); ok { // e may refer to the old name of a renamed server
 			a = roster.AgentOf(m)
 		}
 		d.addrs[id] = a.Addr
 		if e.Kind == swim.Failed || e.Kind == swim.Departed {
-			delete(d.removed, id) // if it comes back now, it is to be added again
+			delete(d.removed, id) // add it again if it returns
 		}
 	}
 }
 
-// recordReaped remembers a member that gossip has forgotten, so that the leader
-// removes it from the catalog. A node that gossip has not met yet is not
-// removed.
+// recordReaped records a member that gossip has reaped, so that the leader removes it
+// from the catalog. This distinguishes it from a node that gossip has not discovered
+// yet, which must not be removed.
 func (s *Server) recordReaped(e swim.Event) {
 	d := &s.duties
 	delete(d.reaped, e.Member.Name)
@@ -144,7 +145,7 @@ func (s *Server) recordReaped(e swim.Event) {
 		return
 	}
 	d.reaped[e.Member.Name] = e.Member.ID
-	maps.DeleteFunc(d.reaped, func(name, _ string) bool { // so that the map does not grow on servers that do not lead
+	maps.DeleteFunc(d.reaped, func(name, _ string) bool { // keep the map from growing on followers
 		node, _ := s.machine.View.Catalog.Node(name, nil)
 		return node == nil
 	})

@@ -10,23 +10,21 @@ import (
 	"praetor/raft"
 )
 
-// changeConfig makes next the configuration, if checkQuorum allows it. This is the only
-// way to change the members of a cluster, and it is used when
+// changeConfig proposes next as the Raft configuration, if checkQuorum allows it. All
+// membership changes go through this method. It is called when:
 //
-//   - a new server becomes a learner, or a learner that has caught up becomes a
-//     voter;
-//   - a server has moved to another address;
-//   - a server leaves, by `praetor leave` or on a signal, and asks for it
-//     itself;
-//   - gossip says that a server has left which did not ask: because of `praetor
-//     force-leave`, or because it was killed in between, or is of the first
-//     release;
-//   - a server has become a client, or belongs to another cluster;
-//   - a server has failed, and the autopilot removes it;
-//   - an operator says `praetor operator raft remove-peer`.
+//   - a new server is added as a learner, or a learner that has caught up is promoted;
+//   - a server's address has changed;
+//   - a server requests its own removal, because of `praetor leave` or a signal;
+//   - gossip reports that a server has left without requesting removal, because of
+//     `praetor force-leave`, because it was killed while leaving, or because it runs
+//     the first release;
+//   - a server has become a client or belongs to another cluster;
+//   - the autopilot removes a failed server;
+//   - an operator runs `praetor operator raft remove-peer`.
 //
-// The error is that of checkQuorum or of [raft.Raft.ChangeMembers]. The caller
-// tries again later; since is the time of its first attempt.
+// Errors come from checkQuorum or [raft.Raft.ChangeMembers]. The caller retries later,
+// passing the time of its first attempt as since.
 func (s *Server) changeConfig(now time.Duration, next raft.Configuration, since time.Duration) (raft.Index, raft.Term, error) {
 	if err := s.checkQuorum(now, next, since); err != nil {
 		return 0, 0, err
@@ -34,21 +32,21 @@ func (s *Server) changeConfig(now time.Duration, next raft.Configuration, since 
 	return s.raft.ChangeMembers(now, next)
 }
 
-// errNoQuorum is wrapped by every error of checkQuorum.
+// errNoQuorum is wrapped by every error that checkQuorum returns.
 var errNoQuorum = errors.New("no quorum")
 
-// checkQuorum returns nil if the cluster can still act with next as its
-// configuration. Those of its voters that have answered this leader after the
-// change was first wanted, at since, must be a quorum. A leader uses a
-// configuration as soon as it is in its log (thesis 4.1), so a wrong one cannot
-// be taken back:
+// checkQuorum returns nil if the cluster would still have a quorum under the
+// configuration next. A quorum of the voters in next must have responded to this leader
+// after since, the time when the change was first requested. A leader uses a
+// configuration as soon as it appends it to its log (thesis 4.1), so a bad change
+// cannot be undone:
 //
 //	voters A B C, C has failed, B leaves
 //	A appends {A C}, needs C from then on, and steps down
-//	B comes back: its log is shorter than A's, and A needs C's vote. For ever.
+//	B returns, but its log is shorter than A's and A needs C's vote: no leader can be elected
 //
-// A server that fails within a round trip after it answered is not noticed, as
-// in any cluster that has just become smaller.
+// The check misses a server that fails within a round trip of responding. Any cluster
+// that has just shrunk runs that risk.
 func (s *Server) checkQuorum(now time.Duration, next raft.Configuration, since time.Duration) error {
 	var silent []string
 	for _, p := range next.Voters {
@@ -60,17 +58,17 @@ func (s *Server) checkQuorum(now time.Duration, next raft.Configuration, since t
 	responsive := n - len(silent)
 	switch {
 	case n == 0:
-		return fmt.Errorf("%w: nobody would have a vote", errNoQuorum)
+		return fmt.Errorf("%w: no voters would remain", errNoQuorum)
 	case responsive > n/2 || sameVoters(next, s.raft.Config()):
 		return nil
 	}
-	return fmt.Errorf("only %d of the %d voters left would answer, which is %w; %s must be started again, or be removed first", responsive, n, errNoQuorum, strings.Join(silent, " and "))
+	return fmt.Errorf("only %d of the %d remaining voters would be reachable (%w); restart or remove %s first", responsive, n, errNoQuorum, strings.Join(silent, " and "))
 }
 
-// isResponsive reports whether a server takes part now: it is this leader itself, or
-// it has answered recently and accepts new entries. An answer that arrived
-// within a heartbeat after since does not count, because the server may have
-// failed after it sent the answer.
+// isResponsive reports whether a server is this leader itself, or has responded
+// recently and is accepting new entries. A response that arrived less than a heartbeat
+// interval after since does not count, because the server may have failed after sending
+// it.
 func (s *Server) isResponsive(now time.Duration, id raft.NodeID, since time.Duration) bool {
 	if id == s.cfg.ID {
 		return true
@@ -80,35 +78,35 @@ func (s *Server) isResponsive(now time.Duration, id raft.NodeID, since time.Dura
 	return i >= 0 && peers[i].State == "replicate" && peers[i].Silent < min(now-since-s.heartbeatInterval(), responsiveHeartbeats*s.heartbeatInterval())
 }
 
-// responsiveHeartbeats is how many heartbeats after its last answer a server still
-// counts as one that answers.
+// responsiveHeartbeats is how many heartbeat intervals a server counts as responsive
+// after its last response.
 const responsiveHeartbeats = 4
 
 func sameVoters(a, b raft.Configuration) bool {
 	return len(a.Voters) == len(b.Voters) && !slices.ContainsFunc(a.Voters, func(p raft.Peer) bool { return !b.IsVoter(p.ID) })
 }
 
-// removePeer removes a server from the configuration, as an operator asked. The
-// answer comes when the change has been applied. A leader that is to be removed
-// hands over first, and the next leader removes it. A server that the others
-// need now may be free to go in a moment, because a heartbeat was late. So the
-// removal is refused only after an election timeout.
+// removePeer executes an operator's command to remove a server from the configuration,
+// and responds once the change has been applied. If the server is the leader, it
+// transfers leadership first, and the next leader removes it. The quorum check can fail
+// briefly because of a late heartbeat, so the command is rejected only after an
+// election timeout.
 func (s *Server) removePeer(now time.Duration, w *write, a adminCommand) {
 	c := s.raft.Config()
 	p, ok := s.findPeer(c, a)
 	if !ok {
-		s.reject(w, "remove peer: no server in the Raft configuration has the %s; 'praetor operator raft list-peers' lists them", a.subject())
+		s.reject(w, "remove peer: no server in the Raft configuration has the %s; run 'praetor operator raft list-peers' to list the servers", a.subject())
 		return
 	}
 	name := s.nameOf(p.ID)
 	if a.addr == ifFailed && !s.hasFailed(now, p.ID) {
-		s.reject(w, "remove peer %s: it has not failed", name)
+		s.reject(w, "remove peer %s: the server has not failed", name)
 		return
 	}
 	deletePeer(&c.Voters, p.ID)
 	deletePeer(&c.Learners, p.ID)
 	if len(c.Voters) == 0 {
-		s.reject(w, "remove peer %s: it is the only voter; let another server join first", name)
+		s.reject(w, "remove peer %s: it is the only voter; add another server first", name)
 		return
 	}
 	since := w.deadline - s.cfg.HoldTimeout // when the command arrived
@@ -132,30 +130,30 @@ func (s *Server) removePeer(now time.Duration, w *write, a adminCommand) {
 	case err == nil:
 		requester, readdDelay := "the operator", s.cfg.ReconcileInterval
 		if w.from == p.ID {
-			requester, readdDelay = "it", leaveGracePeriod
+			requester, readdDelay = "the server itself", leaveGracePeriod
 		}
-		s.trace(now, "cluster: %s is taken out, as %s asked", name, requester)
-		if m, ok := s.memberOf(p.ID); ok && m.State.Live() { // a failed server that comes back is to be added again
+		s.trace(now, "cluster: removing %s at the request of %s", name, requester)
+		if m, ok := s.memberOf(p.ID); ok && m.State.Live() { // a failed server is added again as soon as it returns
 			s.duties.removed[p.ID] = now + readdDelay
 		}
 		s.markProposed(w, index, term)
 	case errors.Is(err, raft.ErrConfiguration):
 		s.reject(w, "remove peer %s: %v", name, err)
 	default:
-		s.hold(w) // another change or a transfer is under way, or another server leads
+		s.hold(w) // a change or transfer is in progress, or leadership was lost
 	}
 }
 
-// hasFailed reports whether a server of the configuration has left, or has been
-// lost by both gossip and this leader.
+// hasFailed reports whether a server in the configuration has left, or is unreachable
+// over both gossip and Raft.
 func (s *Server) hasFailed(now time.Duration, id raft.NodeID) bool {
-	s.health(now) // updates duties.watched
+	s.health(now) // updates duties.healthRecords
 	m, _ := s.memberOf(id)
 	return m.State.Gone() || s.duties.healthRecords[id].deadSince > 0
 }
 
-// findPeer finds the server that an operator means: by its ID, or by the
-// address that the configuration or gossip knows.
+// findPeer returns the server that an admin command refers to, either by ID or by its
+// address in the configuration or in gossip.
 func (s *Server) findPeer(c raft.Configuration, a adminCommand) (raft.Peer, bool) {
 	if a.id != "" {
 		return c.Peer(a.id)
@@ -168,7 +166,7 @@ func (s *Server) findPeer(c raft.Configuration, a adminCommand) (raft.Peer, bool
 	return raft.Peer{}, false
 }
 
-// subject names the server that an operator's command is about.
+// subject describes the command's target server for use in error messages.
 func (a adminCommand) subject() string {
 	if a.id != "" {
 		return fmt.Sprintf("ID %q", a.id)

@@ -11,8 +11,8 @@ import (
 	"praetor/swim"
 )
 
-// Every voter but the leader, in every mixture with which there still is one: it
-// may go if those that are left and that answer are a majority.
+// For every combination of responsive and unresponsive voters that still has a leader,
+// a voter can be removed only if a majority of the remaining voters is responsive.
 func TestVoterRemovalRequiresResponsiveQuorum(t *testing.T) {
 	for voters := 2; voters <= 6; voters++ {
 		for silent := 0; 2*(voters-silent) > voters; silent++ {
@@ -34,14 +34,15 @@ func TestVoterRemovalRequiresResponsiveQuorum(t *testing.T) {
 				}
 				err := l.checkQuorum(g.now, c, 0)
 				if want := 2*responsive > voters-1; (err == nil) != want {
-					t.Errorf("%d of %d voters are silent, and %s, which may be one of them (%v), goes: %v", silent, voters, n.cfg.Name, n.partitioned, err)
+					t.Errorf("%d of %d voters unresponsive: wrong result for removing %s (unresponsive = %v): checkQuorum() = %v", silent, voters, n.cfg.Name, n.partitioned, err)
 				}
 			}
 		}
 	}
 }
 
-// What goes round the guard strands a cluster on the day on which it matters.
+// A membership change that bypasses checkQuorum could leave the cluster permanently
+// without a quorum.
 func TestChangeMembersHasOneCaller(t *testing.T) {
 	files, err := filepath.Glob("*.go")
 	if err != nil {
@@ -58,12 +59,13 @@ func TestChangeMembersHasOneCaller(t *testing.T) {
 		}
 	}
 	if calls != 1 {
-		t.Errorf("ChangeMembers is called in %d places, and should be in (*Server).change alone", calls)
+		t.Errorf("ChangeMembers is called in %d places, want only (*Server).changeConfig", calls)
 	}
 }
 
-// A server of the first release says good-bye without asking anybody, and so does
-// an operator with force-leave. While another one is down, it is still needed.
+// A server of the first release leaves gossip without requesting its removal, and
+// force-leave has the same effect. While another voter is down, the quorum still needs
+// that server.
 func TestDepartedVoterStaysWhileQuorumNeedsIt(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
@@ -73,16 +75,16 @@ func TestDepartedVoterStaysWhileQuorumNeedsIt(t *testing.T) {
 	down.up = false
 	g.advance(time.Second)
 	gone.Pool.Leave(g.now)
-	g.waitUntil("the leader has heard it", 5*time.Second, func() bool {
+	g.waitUntil("the leader sees that the server has left", 5*time.Second, func() bool {
 		m, _ := l.memberOf(gone.cfg.ID)
 		return m.State == swim.Left
 	})
 	g.advance(2 * time.Second)
 	if c := l.raft.Config(); !l.isLeader() || !c.IsVoter(gone.cfg.ID) {
-		t.Fatalf("the leader stranded itself with %v", c)
+		t.Fatalf("leader stepped down or removed a needed voter; configuration = %v", c)
 	}
 	if h := g.health(l); h.of(gone).Healthy || h.of(gone).Gossip != "left" || h.FailureTolerance != 0 {
-		t.Errorf("its health is %+v", h)
+		t.Errorf("health = %+v, want the departed voter unhealthy and a failure tolerance of 0", h)
 	}
 	g.restart(down)
 	g.waitVoter(gone, false, 20*time.Second)
@@ -91,7 +93,7 @@ func TestDepartedVoterStaysWhileQuorumNeedsIt(t *testing.T) {
 	}
 }
 
-// restart starts a node again on what it had on disk, and lets it join.
+// restart restarts a node from its disk contents and rejoins it to the group.
 func (g *testGroup) restart(n *node, configure ...func(*Config)) *node {
 	g.t.Helper()
 	i := int(n.cfg.ID[3] - '1')
@@ -107,8 +109,8 @@ func (g *testGroup) restart(n *node, configure ...func(*Config)) *node {
 	return restarted
 }
 
-// The machine keeps its disk, and so its ID; the name that it had is listed as
-// one that left for three days.
+// The server keeps its disk and therefore its ID. Gossip lists its old name as having
+// left for three days.
 func TestRenamedServerIsAddedOnlyOnce(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l, f := g.leader(), g.follower()
@@ -118,15 +120,15 @@ func TestRenamedServerIsAddedOnlyOnce(t *testing.T) {
 	g.advance(2 * time.Second)
 	restarted := g.restart(f, func(c *Config) { c.Name = "another" })
 	g.waitVoter(restarted, true, 20*time.Second)
-	g.advance(5 * time.Second) // its address is in the catalog
+	g.advance(5 * time.Second) // let its address reach the catalog
 	last := l.raft.LastIndex()
 	g.advance(time.Minute)
 	if n := l.raft.LastIndex() - last; n > 2 {
-		t.Errorf("%d entries a minute in a cluster in which nothing happens", n)
+		t.Errorf("idle cluster wrote %d entries in a minute, want at most 2", n)
 	}
 }
 
-// Gossip shows its ID alive, but no server answers there any more.
+// The ID is still alive in gossip, but it no longer belongs to a server.
 func TestServerTurnedClientIsRemovedAndCanRejoin(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
@@ -139,7 +141,7 @@ func TestServerTurnedClientIsRemovedAndCanRejoin(t *testing.T) {
 	}
 	g.waitVoter(f, false, 5*time.Second)
 	if h := g.health(l); len(h.Servers) != 2 || !h.Healthy || h.FailureTolerance != 0 {
-		t.Errorf("without it the health is %+v", h)
+		t.Errorf("health after the removal = %+v, want 2 healthy servers", h)
 	}
 	g.waitVoter(g.restart(client), true, 20*time.Second)
 }

@@ -12,7 +12,7 @@ import (
 	"praetor/raft"
 )
 
-// PeerBody is what one server says to another over the server port. Exactly one
+// PeerBody is the payload of a message between servers on the server port. Exactly one
 // of its fields is set.
 type PeerBody struct {
 	Raft    *raft.Message
@@ -36,20 +36,20 @@ const (
 	peerReport  = 4
 )
 
-// MaxPeerMessage bounds an encoded PeerBody, in bytes.
+// MaxPeerMessage is the maximum size of an encoded PeerBody, in bytes.
 const MaxPeerMessage = 8 << 20
 
-// Each message begins with a checksum, because TCP's is weak: it has sixteen
-// bits, and does not change when words are swapped (Stone and Partridge, "When
-// the CRC and TCP Checksum Disagree", SIGCOMM 2000). A damaged message could
-// become part of the log.
+// Each message starts with a checksum, because TCP's checksum is weak: it has only 16
+// bits and does not detect swapped words (Stone and Partridge, "When the CRC and TCP
+// Checksum Disagree", SIGCOMM 2000). Without it, a corrupt message could end up in the
+// log.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// errChecksum is the error for a message whose checksum is wrong.
-var errChecksum = errors.New("server: message was damaged on its way")
+// errChecksum is returned for a message with an incorrect checksum.
+var errChecksum = errors.New("server: message corrupted in transit: checksum mismatch")
 
-// AppendPeer appends the encoded form of b. The sum is the CRC-32C of what
-// follows it:
+// AppendPeer appends the encoding of b to dst. The sum field is the CRC-32C of the
+// remaining bytes:
 //
 //	raft:    | sum u32 | 1 | raft message, as package raft writes it                    |
 //	forward: | sum u32 | 2 | id uvarint | command                                       |
@@ -78,12 +78,12 @@ func appendBody(dst []byte, b PeerBody) []byte {
 	case b.Report != nil:
 		return b.Report.append(append(dst, peerReport))
 	}
-	panic("server: encode a peer message without a body")
+	panic("server: cannot encode a peer message without a body")
 }
 
-// DecodePeer is the inverse of AppendPeer. The result shares memory with b. The
-// error wraps wire.ErrNewer if b is complete but has a kind that this server
-// does not know. The caller skips such a message.
+// DecodePeer is the inverse of AppendPeer. The result shares memory with b. The error
+// wraps wire.ErrNewer if b is intact but of a kind that this server does not support.
+// The caller should skip such a message.
 func DecodePeer(b []byte) (PeerBody, error) {
 	if len(b) < 4 {
 		return PeerBody{}, wire.ErrShort
@@ -111,7 +111,7 @@ func DecodePeer(b []byte) (PeerBody, error) {
 			p.Result.Data = data
 		}
 		if p.Code >= codeEnd {
-			r.Fail(fmt.Errorf("%w: code %d of a reply", wire.ErrNewer, p.Code))
+			r.Fail(fmt.Errorf("%w: reply code %d", wire.ErrNewer, p.Code))
 		}
 		return PeerBody{Reply: p}, r.Close()
 	case peerReport:
@@ -122,7 +122,7 @@ func DecodePeer(b []byte) (PeerBody, error) {
 	}
 }
 
-// isOptional reports whether the receiver may be one that does not know the message.
+// isOptional reports whether b is a kind of message that some releases do not support.
 func (b PeerBody) isOptional() bool {
 	if b.Raft == nil {
 		return b.Report != nil
@@ -131,7 +131,7 @@ func (b PeerBody) isOptional() bool {
 	return isFork
 }
 
-// send addresses a message to another server.
+// send queues a message for another server.
 func (s *Server) send(to raft.NodeID, b PeerBody) {
 	if b.isOptional() && s.isOlder(to, state.FirstLevel+1) {
 		return // the first release closes the connection on an unknown message

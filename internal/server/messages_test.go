@@ -37,11 +37,11 @@ func TestPeerBodyRoundTrip(t *testing.T) {
 func TestReplyCodeRoundTrip(t *testing.T) {
 	for c := range codeEnd {
 		if got := codeOf(codeErrors[c]); got != c {
-			t.Errorf("code %d comes back as %d", c, got)
+			t.Errorf("round trip of code %d = %d", c, got)
 		}
 	}
 	if got := codeOf(errors.New("another")); got != codeLost {
-		t.Errorf("an unknown error must be one of unknown outcome, not %d", got)
+		t.Errorf("codeOf(unknown error) = %d, want codeLost", got)
 	}
 }
 
@@ -56,7 +56,7 @@ func FuzzDecodePeer(f *testing.F) {
 		}
 		decoded, err := DecodePeer(AppendPeer(nil, body))
 		if err != nil {
-			t.Fatalf("decode what was encoded: %v", err)
+			t.Fatalf("DecodePeer of an encoded message: %v", err)
 		}
 		if d := cmp.Diff(body, decoded); d != "" {
 			t.Fatal(d)
@@ -70,7 +70,7 @@ func TestLeaderRejectsUnsupportedCommands(t *testing.T) {
 		before := g.leader().View().Index
 		resp := g.request(g.leader(), cmd)
 		if resp.Err != nil || !strings.Contains(resp.Result.Err, "upgrade") || g.leader().View().Index != before {
-			t.Errorf("% x: got %+v", cmd, resp)
+			t.Errorf("% x: got %+v, want a rejection that suggests an upgrade", cmd, resp)
 		}
 	}
 }

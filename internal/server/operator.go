@@ -9,21 +9,21 @@ import (
 	"praetor/raft"
 )
 
-// adminCommand is an operator's command: a write that never enters the log. The leader
-// carries it out where it would put another write into the log. So the command
-// travels like a write, waits for a leader like a write, and gets exactly one
-// answer: when the leadership has moved, when the change of members is
-// committed, or when it is certain that nothing happened.
+// An adminCommand is an operator's command. It is handled like a write, but the leader
+// executes it instead of appending it to the log. Like any write, it waits for a
+// leader, is forwarded, and gets exactly one response: when leadership has moved, when
+// the membership change is committed, or when it is certain that the command had no
+// effect.
 //
-//	praetor operator raft remove-peer -id=c, asked at a follower:
+//	praetor operator raft remove-peer -id=c, sent to a follower:
 //
 //	follower                        leader
-//	Submit --- forward ---------->  administer: ChangeMembers without c, at 17
+//	Submit --- forward ---------->  executeAdmin: ChangeMembers without c, at 17
 //	                                17 is committed and applied
-//	Answer <-- reply: OK at 17 ---
+//	Response <-- reply: OK at 17 -
 //
-// The renewal of a session is such a command, too: only the leader knows the
-// session's timer. Its ID travels in the place of a server's.
+// A session renewal is also an admin command, because only the leader has the session's
+// timer. In that case id is the session ID.
 type adminCommand struct {
 	op   adminOp
 	id   raft.NodeID
@@ -33,53 +33,51 @@ type adminCommand struct {
 type adminOp byte
 
 const (
-	adminTransfer adminOp = 1 // hand the leadership to id; "": the leader chooses
-	adminRemove   adminOp = 2 // remove the server with the id or the address
-	adminHealth   adminOp = 3 // ask the leader for its Health report
-	adminRenew    adminOp = 4 // restart the TTL of the session with the id
+	adminTransfer adminOp = 1 // transfer leadership to id; if id is "", the leader chooses
+	adminRemove   adminOp = 2 // remove the server with the given ID or address
+	adminHealth   adminOp = 3 // return the leader's Health report
+	adminRenew    adminOp = 4 // restart the TTL of session id
 )
 
-// The bounds of a server's ID and address in an admin command, in bytes.
+// Maximum lengths of the ID and address in an admin command, in bytes.
 const (
 	maxAdminID   = 255
 	maxAdminAddr = 512
 )
 
-// TransferCommand encodes the order to hand the leadership to a voter. For ""
-// the leader chooses the voter with the longest log among those that answer.
+// TransferCommand encodes a command that transfers leadership to a voter. If to is "",
+// the leader chooses the responsive voter with the longest log.
 func TransferCommand(to raft.NodeID) []byte {
 	return appendAdmin(adminCommand{op: adminTransfer, id: to})
 }
 
-// RemovePeerCommand encodes the order to remove a server from the Raft
-// configuration: the one with the ID, or if that is "" the one with the
-// address.
+// RemovePeerCommand encodes a command that removes a server from the Raft
+// configuration. The server is identified by id, or by addr if id is "".
 func RemovePeerCommand(id raft.NodeID, addr string) []byte {
 	return appendAdmin(adminCommand{op: adminRemove, id: id, addr: addr})
 }
 
-// removeFailedCommand encodes the order to remove a failed server, unless it is
-// back.
+// removeFailedCommand encodes a command that removes a server only if it is still
+// failed.
 func removeFailedCommand(id raft.NodeID) []byte {
 	return appendAdmin(adminCommand{op: adminRemove, id: id, addr: ifFailed})
 }
 
-// ifFailed takes the place of the address when a server is named by its ID. The
-// first release ignores it, and removes a server that is back, too.
+// ifFailed is sent in the address field to make a removal by ID conditional. The first
+// release ignores it and removes the server even if it has recovered.
 const ifFailed = "if failed"
 
-// HealthCommand encodes the question for the leader's Health. DecodeHealth
-// reads the Result's Data.
+// HealthCommand encodes a request for the leader's Health report. Use DecodeHealth to
+// decode the Data of the Result.
 func HealthCommand() []byte { return appendAdmin(adminCommand{op: adminHealth}) }
 
-// RenewCommand encodes the order to restart the TTL of a session. The Result is
-// not OK if the session does not exist. Otherwise kv.DecodeSession reads its
-// Data.
+// RenewCommand encodes a command that restarts the TTL of a session. The Result is not
+// OK if the session does not exist. Otherwise, use kv.DecodeSession to decode its Data.
 func RenewCommand(session string) []byte {
 	return appendAdmin(adminCommand{op: adminRenew, id: raft.NodeID(session)})
 }
 
-// appendAdmin encodes a whole command:
+// appendAdmin encodes an admin command, including the command header:
 //
 //	| level | KindAdmin | op byte | id str | address str |
 func appendAdmin(a adminCommand) []byte {
@@ -96,18 +94,18 @@ func decodeAdmin(b []byte) (adminCommand, error) {
 	return a, r.Close()
 }
 
-// executeAdmin carries an operator's command out. This server leads.
+// executeAdmin executes an admin command. This server must be the leader.
 func (s *Server) executeAdmin(now time.Duration, w *write, payload []byte) {
 	a, err := decodeAdmin(payload)
 	switch {
 	case err != nil:
-		s.reject(w, "operator's command: %v", err)
+		s.reject(w, "decode admin command: %v", err)
 	case a.op == adminTransfer:
 		s.startTransfer(now, w, a.id)
 	case a.op == adminRemove:
 		s.removePeer(now, w, a)
 	case a.op == adminHealth && s.raft.Committed() < s.raft.ConfigIndex():
-		s.hold(w) // a server that the report lacks takes that for its permission to leave
+		s.hold(w) // a server missing from the report would assume that it may leave
 	case a.op == adminHealth:
 		s.finish(w, state.Result{OK: true, Data: appendHealth(nil, s.health(now))}, nil)
 	case a.op == adminRenew:
@@ -115,10 +113,10 @@ func (s *Server) executeAdmin(now time.Duration, w *write, payload []byte) {
 	}
 }
 
-// reject answers a write that certainly changes nothing.
+// reject fails a write that is guaranteed to have had no effect.
 func (s *Server) reject(w *write, format string, args ...any) {
 	s.finish(w, state.Result{Err: fmt.Sprintf(format, args...)}, nil)
 }
 
-// hold lets a write wait until it is tried again.
+// hold queues a write to be retried later.
 func (s *Server) hold(w *write) { s.writes.waiting = append(s.writes.waiting, w) }

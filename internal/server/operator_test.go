@@ -10,7 +10,7 @@ import (
 	"praetor/swim"
 )
 
-// request submits any command at n and waits for its answer.
+// request submits a command to n and waits for the response.
 func (g *testGroup) request(n *node, cmd []byte) Response {
 	g.t.Helper()
 	g.nextID++
@@ -19,32 +19,33 @@ func (g *testGroup) request(n *node, cmd []byte) Response {
 	return g.wait(g.nextID)
 }
 
-// mustApply is ask for what must succeed.
+// mustApply is like request, but fails the test unless the command succeeds.
 func (g *testGroup) mustApply(n *node, cmd []byte) state.Result {
 	g.t.Helper()
 	resp := g.request(n, cmd)
 	if resp.Err != nil || !resp.Result.OK {
-		g.t.Fatalf("at %s: %+v", n.cfg.Name, resp)
+		g.t.Fatalf("command on %s = %+v, want OK", n.cfg.Name, resp)
 	}
 	return resp.Result
 }
 
-// wantRejected is ask for what must be refused, with words that the text must hold.
+// wantRejected checks that a command is rejected with an error that contains all the
+// given substrings.
 func (g *testGroup) wantRejected(n *node, cmd []byte, substrings ...string) {
 	g.t.Helper()
 	resp := g.request(n, cmd)
 	if resp.Err != nil || resp.Result.OK || resp.Result.Err == "" {
-		g.t.Errorf("got %+v, want a refusal", resp)
+		g.t.Errorf("got %+v, want a rejection", resp)
 		return
 	}
 	for _, want := range substrings {
 		if !strings.Contains(resp.Result.Err, want) {
-			g.t.Errorf("the refusal does not say %q: %s", want, resp.Result.Err)
+			g.t.Errorf("error does not contain %q: %s", want, resp.Result.Err)
 		}
 	}
 }
 
-// join starts server i and lets it join the group.
+// join starts server i and joins it to the group.
 func (g *testGroup) join(i int) *node {
 	n := g.start(i, nil, diskLog{})
 	n.Join(g.now, g.nodes[0].cfg.Gossip.Addr)
@@ -52,12 +53,13 @@ func (g *testGroup) join(i int) *node {
 	return n
 }
 
-// waitVoter waits until the leader's configuration has n as a voter, or not.
+// waitVoter waits until n is a voter in the leader's configuration or, if want is
+// false, until n is not in the configuration at all.
 func (g *testGroup) waitVoter(n *node, want bool, timeout time.Duration) {
 	g.t.Helper()
-	description := n.cfg.Name + " votes"
+	description := n.cfg.Name + " is a voter"
 	if !want {
-		description = n.cfg.Name + " is no member"
+		description = n.cfg.Name + " is removed"
 	}
 	g.waitUntil(description, timeout, func() bool {
 		l := g.find(func(n *node) bool { return n.isLeader() })
@@ -78,7 +80,7 @@ func TestTransferToNamedServer(t *testing.T) {
 		f, via := g.follower(), g.nodes[g.nextID%3]
 		g.mustApply(via, TransferCommand(f.cfg.ID))
 		if !f.isLeader() {
-			t.Fatalf("%s was answered, and %s does not lead", via.cfg.Name, f.cfg.Name)
+			t.Fatalf("transfer through %s succeeded, but %s is not the leader", via.cfg.Name, f.cfg.Name)
 		}
 		g.leader()
 	}
@@ -92,7 +94,7 @@ func TestTransferWithoutTargetChoosesResponsiveVoter(t *testing.T) {
 	g.advance(2 * time.Second)
 	g.mustApply(old, TransferCommand(""))
 	if l := g.leader(); l == old || l == down {
-		t.Errorf("%s leads", l.cfg.Name)
+		t.Errorf("leader = %s, want the other live server", l.cfg.Name)
 	}
 }
 
@@ -103,9 +105,9 @@ func TestImpossibleTransferIsRejectedWithAdvice(t *testing.T) {
 	f := g.follower()
 	f.partitioned = true
 	start := g.now
-	g.wantRejected(l, TransferCommand(f.cfg.ID), f.cfg.Name, l.cfg.Name+" goes on", "autopilot health")
+	g.wantRejected(l, TransferCommand(f.cfg.ID), f.cfg.Name, l.cfg.Name+" remains the leader", "autopilot health")
 	if took := g.now - start; took > l.electionTimeout()+20*time.Millisecond {
-		t.Errorf("the refusal took %v", took)
+		t.Errorf("rejection took %v, want at most an election timeout", took)
 	}
 	g = newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap = true })
 	g.wantRejected(g.leader(), TransferCommand(""), "no other voter")
@@ -115,7 +117,7 @@ func TestWritesDuringATransferWaitAndGoToTheNewLeader(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	old, f := g.leader(), g.follower()
 	other := g.find(func(n *node) bool { return n != old && n != f })
-	g.holdMessages = true // the transfer is under way for as long as messages stay
+	g.holdMessages = true // the transfer stays in progress while messages are held
 	g.nextID++
 	transferID := g.nextID
 	old.Submit(g.now, transferID, TransferCommand(f.cfg.ID))
@@ -128,7 +130,7 @@ func TestWritesDuringATransferWaitAndGoToTheNewLeader(t *testing.T) {
 	g.drain()
 	start := g.now
 	if resp := g.wait(transferID); !resp.Result.OK || !f.isLeader() {
-		t.Fatalf("the transfer came to %+v", resp)
+		t.Fatalf("transfer = %+v, want OK", resp)
 	}
 	for i, id := range ids {
 		if resp := g.wait(id); resp.Err != nil || !resp.Result.OK {
@@ -136,7 +138,7 @@ func TestWritesDuringATransferWaitAndGoToTheNewLeader(t *testing.T) {
 		}
 	}
 	if g.now != start {
-		t.Errorf("the writes took %v more than the messages", g.now-start)
+		t.Errorf("writes completed %v after the messages were delivered, want no delay", g.now-start)
 	}
 }
 
@@ -152,25 +154,25 @@ func TestRemovePeerRespondsAfterCommit(t *testing.T) {
 		via := g.find(func(n *node) bool { return !n.isLeader() })
 		res := g.mustApply(via, cmd)
 		if l := g.leader(); l.raft.Config().Contains(f.cfg.ID) || uint64(l.raft.ConfigIndex()) != res.Index || l.raft.Committed() < l.raft.ConfigIndex() {
-			t.Errorf("by %s: answered with index %d, and the configuration is %v", by, res.Index, l.raft.Config())
+			t.Errorf("by %s: got index %d and configuration %v, want the index of the committed removal", by, res.Index, l.raft.Config())
 		}
 	}
 }
 
-// A suspect has not failed. Nothing is heard when it clears itself, so whoever
-// is passed over as a suspect stays out until all members are looked at.
+// A suspect has not failed. Refuting a suspicion produces no event, so a server that
+// was skipped as a suspect would not be added until the next full reconciliation.
 func TestSuspectIsAddedAsLearner(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l, f := g.leader(), g.follower()
 	g.mustApply(l, RemovePeerCommand(f.cfg.ID, ""))
 	f.partitioned = true
-	g.waitUntil("it is suspected", time.Minute, func() bool {
+	g.waitUntil("the follower is suspected", time.Minute, func() bool {
 		m, _ := l.memberOf(f.cfg.ID)
 		return m.State == swim.Suspect
 	})
-	delete(l.duties.removed, f.cfg.ID) // its time is up
+	delete(l.duties.removed, f.cfg.ID) // skip the delay before it can be added again
 	if c, description := l.nextConfigFromGossip(g.now); !containsPeer(c.Learners, f.cfg.ID) {
-		t.Errorf("%q", description)
+		t.Errorf("next change = %q, want the suspect added as a learner", description)
 	}
 }
 
@@ -180,7 +182,7 @@ func TestRemovingLeaderTransfersLeadershipFirst(t *testing.T) {
 	g.mustApply(old, RemovePeerCommand(old.cfg.ID, ""))
 	l := g.leader()
 	if l == old || l.raft.Config().Contains(old.cfg.ID) {
-		t.Errorf("%s leads with %v", l.cfg.Name, l.raft.Config())
+		t.Errorf("leader = %s with %v, want a new leader and the old one removed", l.cfg.Name, l.raft.Config())
 	}
 }
 
@@ -204,7 +206,7 @@ func TestRemovedServerRejoinsAfterRestart(t *testing.T) {
 	g.mustApply(f, RemovePeerCommand(f.cfg.ID, ""))
 	g.advance(10 * time.Second)
 	if l := g.leader(); l.raft.Config().Contains(f.cfg.ID) {
-		t.Fatal("a server that lives was taken in again at once")
+		t.Fatal("live server was added again right after its removal")
 	}
 	f.up = false
 	g.advance(20 * time.Second)
@@ -212,7 +214,7 @@ func TestRemovedServerRejoinsAfterRestart(t *testing.T) {
 	restarted := g.start(i, nil, f.log)
 	restarted.Join(g.now, g.nodes[(i+1)%3].cfg.Gossip.Addr)
 	g.drain()
-	g.waitVoter(restarted, true, 20*time.Second) // that is before the minute is over for which it would be kept out
+	g.waitVoter(restarted, true, 20*time.Second) // sooner than the one-minute delay for a server that stays alive
 }
 
 func TestUnknownCommandsStayOutOfTheLog(t *testing.T) {
@@ -222,11 +224,11 @@ func TestUnknownCommandsStayOutOfTheLog(t *testing.T) {
 		before := l.raft.LastIndex()
 		for _, n := range g.nodes {
 			if resp := g.request(n, cmd); resp.Err != nil || resp.Result.Err == "" {
-				t.Errorf("% x at %s: %+v", cmd, n.cfg.Name, resp)
+				t.Errorf("% x on %s: got %+v, want a rejection", cmd, n.cfg.Name, resp)
 			}
 		}
 		if l.raft.LastIndex() != before {
-			t.Errorf("% x is in the log", cmd)
+			t.Errorf("% x was appended to the log", cmd)
 		}
 	}
 }
@@ -238,7 +240,7 @@ func TestAdminCommandRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := decodeAdmin(payload); err != nil || got != want {
-			t.Errorf("%+v became %+v, %v", want, got, err)
+			t.Errorf("round trip of %+v = %+v, %v", want, got, err)
 		}
 	}
 }
@@ -251,21 +253,21 @@ func FuzzDecodeAdmin(f *testing.F) {
 			return
 		}
 		if decoded, err := decodeAdmin(appendAdmin(a)[state.CommandHeader:]); err != nil || decoded != a {
-			t.Fatalf("%+v became %+v, %v", a, decoded, err)
+			t.Fatalf("round trip of %+v = %+v, %v", a, decoded, err)
 		}
 	})
 }
 
-// A server that stops in good order costs no election timeout.
+// A graceful shutdown does not cost an election timeout.
 func TestLeaderTransfersLeadershipBeforeShutdown(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	old := g.leader()
 	g.holdMessages = true
-	id := g.submit(old, "a", "1") // under way when it resigns
+	id := g.submit(old, "a", "1") // still pending when the shutdown starts
 	old.PrepareShutdown(g.now)
 	g.drain()
 	if old.readyToStop {
-		t.Fatal("it has resigned with a write under way and nobody in its place")
+		t.Fatal("leader is ready to stop with a pending write and no successor")
 	}
 	g.holdMessages = false
 	for _, h := range g.held {
@@ -274,15 +276,15 @@ func TestLeaderTransfersLeadershipBeforeShutdown(t *testing.T) {
 	start := g.now
 	g.drain()
 	if resp := g.wait(id); resp.Err != nil || !resp.Result.OK || g.now != start {
-		t.Errorf("the write came to %+v after %v", resp, g.now-start)
+		t.Errorf("write = %+v after %v, want OK with no delay", resp, g.now-start)
 	}
-	g.waitUntil("it has resigned", 2*old.heartbeatInterval(), func() bool { return old.readyToStop })
+	g.waitUntil("the old leader is ready to stop", 2*old.heartbeatInterval(), func() bool { return old.readyToStop })
 	if l := g.leader(); l == old {
-		t.Error("it leads")
+		t.Error("old leader is still the leader")
 	}
 }
 
-// A write that was sent to the old leader late is not of unknown outcome.
+// A write that reaches the old leader after the transfer gets a definite reply.
 func TestFormerLeaderLingersAfterTransfer(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	old, f := g.leader(), g.follower()
@@ -290,13 +292,13 @@ func TestFormerLeaderLingersAfterTransfer(t *testing.T) {
 	old.PrepareShutdown(g.now)
 	g.drain()
 	if old.isLeader() || old.readyToStop {
-		t.Fatal("it leads, or is gone already")
+		t.Fatal("old leader is still the leader or already ready to stop")
 	}
 	old.ReceivePeer(g.now, f.cfg.ID, PeerBody{Forward: late})
 	g.holdMessages = true
 	g.drain()
 	if n := len(g.held); n == 0 || g.held[n-1].m.Body.Reply == nil || g.held[n-1].m.Body.Reply.Code != codeNotLeader {
-		t.Errorf("it says %+v", g.held)
+		t.Errorf("messages = %+v, want a reply with codeNotLeader", g.held)
 	}
 }
 
@@ -307,16 +309,16 @@ func TestPrepareShutdownAlwaysFinishes(t *testing.T) {
 	g.submit(old, "a", "1")
 	start := g.now
 	old.PrepareShutdown(g.now)
-	g.waitUntil("it has resigned", 5*time.Second, func() bool { return old.readyToStop })
+	g.waitUntil("the old leader is ready to stop", 5*time.Second, func() bool { return old.readyToStop })
 	if took := g.now - start; took > 2*old.electionTimeout()+20*time.Millisecond {
-		t.Errorf("it took %v", took)
+		t.Errorf("PrepareShutdown took %v, want at most two election timeouts", took)
 	}
 	g = newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap = true })
 	l := g.leader()
 	l.PrepareShutdown(g.now)
 	g.drain()
 	if !l.readyToStop {
-		t.Error("a lone server waits for somebody to take over")
+		t.Error("single server is waiting for a successor, want ready to stop")
 	}
 }
 
@@ -328,7 +330,7 @@ func TestFollowerShutdownWaitsForPendingWrites(t *testing.T) {
 	f.PrepareShutdown(g.now)
 	g.drain()
 	if f.readyToStop {
-		t.Error("a write is under way")
+		t.Error("follower is ready to stop with a pending write")
 	}
 	g.holdMessages = false
 	for _, h := range g.held {
@@ -336,6 +338,6 @@ func TestFollowerShutdownWaitsForPendingWrites(t *testing.T) {
 	}
 	g.drain()
 	if !f.readyToStop {
-		t.Error("nothing is under way any more")
+		t.Error("follower is not ready to stop after its write completed")
 	}
 }

@@ -21,13 +21,13 @@ const (
 	outputUnknown = "Agent is not a member of the gossip pool"
 )
 
-// StartupGrace is how long after its start a leader waits before it declares a
-// node failed because gossip does not know it: the leader may not have joined
-// the gossip pool yet.
+// StartupGrace is how long after startup a leader waits before it marks a node as
+// failed for being absent from gossip. The leader may not have joined the gossip pool
+// yet.
 const StartupGrace = 30 * time.Second
 
-// markAllDirty marks every member to be compared with the catalog, and every node
-// with a serfHealth check.
+// markAllDirty queues every member, and every node with a serfHealth check, for
+// reconciliation.
 func (s *Server) markAllDirty() {
 	for _, m := range s.Pool.Members() {
 		s.duties.dirty[m.Name] = true
@@ -40,15 +40,15 @@ func (s *Server) markAllDirty() {
 	}
 }
 
-// reconcileMembers makes the catalog agree with gossip on the marked members. A
-// member stays marked while its last change is not applied yet. If the same
-// change would be needed again, the catalog has refused it, because another
-// living node has the ID. Then the member waits until all are compared again:
-// to repeat the change at once would fill the log.
+// reconcileMembers updates the catalog to match gossip for all dirty members. A member
+// stays dirty until its last change has been applied. If the same change is then needed
+// again, the catalog rejected it because another live node has the same ID. The member
+// then waits for the next full reconciliation, because retrying immediately would flood
+// the log.
 func (s *Server) reconcileMembers(now time.Duration) {
 	d := &s.duties
 	if len(d.dirty) == 0 {
-		return // true after almost all events
+		return // the common case
 	}
 	s.checkIsolation(now)
 	applied := raft.Index(s.machine.View.Index)
@@ -65,20 +65,20 @@ func (s *Server) reconcileMembers(now time.Duration) {
 			continue
 		}
 		if bytes.Equal(cmd, last.command) {
-			s.trace(now, "catalog: refuses what gossip says of %s", name)
+			s.trace(now, "catalog: the update for member %s was rejected", name)
 			delete(d.dirty, name)
 			continue
 		}
 		index, _, err := s.proposeCommands(now, cmd)
 		if err != nil {
-			return // this server no longer leads, or is too busy: the marks stay
+			return // no longer the leader, or too busy; the members stay dirty
 		}
 		d.pending[name] = pendingChange{index, cmd}
 	}
 }
 
-// reconcileCommand returns the command that makes the catalog agree with gossip on
-// one member, or nil if they agree.
+// reconcileCommand returns the command that updates the catalog to match gossip for one
+// member, or nil if no update is needed.
 func (s *Server) reconcileCommand(now time.Duration, name string) []byte {
 	m, known := s.Pool.Member(name)
 	if known {
@@ -98,7 +98,7 @@ func (s *Server) reconcileCommand(now time.Duration, name string) []byte {
 			return nil
 		}
 		leftNodeRemoved.Hit()
-		s.trace(now, "catalog: removes %s, which has left", name)
+		s.trace(now, "catalog: deregistering %s because it has left", name)
 		return s.removalCommand(now, node)
 	case m.State == swim.Dead:
 		if node == nil {
@@ -109,19 +109,19 @@ func (s *Server) reconcileCommand(now time.Duration, name string) []byte {
 	return s.reconcileAlive(now, m, node)
 }
 
-// reconcileUnknown handles a node that gossip does not know. A node without a
-// serfHealth check was registered by hand, and is left alone.
+// reconcileUnknown handles a node that is not in the gossip pool. A node without a
+// serfHealth check was registered manually and is left unchanged.
 func (s *Server) reconcileUnknown(now time.Duration, node *catalog.Node) []byte {
 	if node == nil || s.serfHealth(node.Node) == nil {
 		return nil
 	}
 	if id, ok := s.duties.reaped[node.Node]; ok && id == node.ID {
-		s.trace(now, "catalog: removes %s, which was gone for too long", node.Node)
+		s.trace(now, "catalog: deregistering %s because gossip has reaped it", node.Node)
 		return s.removalCommand(now, node)
 	}
 	if now < StartupGrace {
 		unknownNodeSkipped.Hit()
-		s.duties.nextFullReconcile = min(s.duties.nextFullReconcile, StartupGrace) // compare again as soon as the grace time is over
+		s.duties.nextFullReconcile = min(s.duties.nextFullReconcile, StartupGrace) // check again when the grace period ends
 		return nil
 	}
 	since, ok := s.duties.unknownSince[node.Node]
@@ -130,19 +130,20 @@ func (s *Server) reconcileUnknown(now time.Duration, node *catalog.Node) []byte 
 		s.duties.unknownSince[node.Node] = now
 	case now-since >= s.cfg.Gossip.ReapAfter:
 		delete(s.duties.unknownSince, node.Node)
-		s.trace(now, "catalog: removes %s, which gossip has not known for %v", node.Node, now-since)
+		s.trace(now, "catalog: deregistering %s because it has been absent from gossip for %v", node.Node, now-since)
 		return state.DeregisterCommand(catalog.Deregistration{Node: node.Node})
 	}
 	return s.reconcileHealth(now, node, catalog.Critical, outputUnknown)
 }
 
-// reconcileHealth sets a node's serfHealth, and nothing else.
+// reconcileHealth returns a command that sets only a node's serfHealth check, or nil if
+// the check already has that status and output.
 func (s *Server) reconcileHealth(now time.Duration, node *catalog.Node, status, output string) []byte {
 	if c := s.serfHealth(node.Node); c != nil && c.Status == status && c.Output == output {
 		return nil
 	}
 	nodeMarkedCritical.Hit()
-	s.trace(now, "catalog: %s becomes %s: %s", node.Node, status, output)
+	s.trace(now, "catalog: marking %s as %s: %s", node.Node, status, output)
 	return state.CatalogCommand(healthCommand(node, status, output))
 }
 
@@ -154,12 +155,14 @@ func healthCommand(node *catalog.Node, status, output string) catalog.Command {
 	}}
 }
 
-// reconcileAlive registers a live member: its node, its serfHealth, and the
-// consul service if it is a server.
+// reconcileAlive returns a command that registers a live member, or nil if none is
+// needed. The registration covers the node, its serfHealth check and, for a server, the
+// consul service.
 func (s *Server) reconcileAlive(now time.Duration, m swim.Member, node *catalog.Node) []byte {
 	if node != nil && node.ID != "" && node.ID != m.ID && s.serfHealth(node.Node) != nil {
-		// Gossip gave the name to another node, so the old one is gone. The catalog
-		// does not take a name from a healthy node, so mark the old one failed first.
+		// In gossip the name now belongs to another node, so the old node is gone. The
+		// catalog does not reassign the name of a healthy node, so mark the old node as
+		// failed first.
 		if cmd := s.reconcileHealth(now, node, catalog.Critical, outputFailed); cmd != nil {
 			nodeNameReassigned.Hit()
 			return cmd
@@ -186,14 +189,14 @@ func (s *Server) reconcileAlive(now time.Duration, m swim.Member, node *catalog.
 		return nil
 	}
 	if s.checkRename(want.Node) != nil {
-		s.duties.deferred[m.Name] = true // compare again until its sessions have ended
+		s.duties.deferred[m.Name] = true // retry until its sessions have ended
 		return nil
 	}
-	s.trace(now, "catalog: %s at %v is a member and alive", m.Name, m.Addr.Addr())
+	s.trace(now, "catalog: registering live member %s at %v", m.Name, m.Addr.Addr())
 	return state.RegisterCommand(want)
 }
 
-// isRegistered reports whether the catalog already has the registration want.
+// isRegistered reports whether the catalog already contains the registration want.
 func (s *Server) isRegistered(want catalog.Registration, node *catalog.Node) bool {
 	if node == nil || node.ID != want.Node.ID || node.Address != want.Node.Address {
 		return false
@@ -203,7 +206,7 @@ func (s *Server) isRegistered(want catalog.Registration, node *catalog.Node) boo
 		return false
 	}
 	if want.Service == nil {
-		return true // a client may have a service named consul of its own
+		return true // a client may register its own service named consul
 	}
 	_, services, _ := s.machine.View.Catalog.NodeServices(want.Node.Node, nil)
 	i := slices.IndexFunc(services, func(v *catalog.Service) bool { return v.ID == catalog.ServersService })

@@ -11,8 +11,8 @@ import (
 	"praetor/internal/state"
 )
 
-// nodeStatus is what the catalog says of a node: its serfHealth, "absent" if the
-// node is not there, "unchecked" if it has no such check.
+// nodeStatus returns the status of a node's serfHealth check in n's catalog. It returns
+// "absent" if the node is not registered and "unchecked" if it has no such check.
 func nodeStatus(n *node, name string) string {
 	if node, _ := n.View().Catalog.Node(name, nil); node == nil {
 		return "absent"
@@ -30,24 +30,24 @@ func TestCatalogFollowsGossip(t *testing.T) {
 		g.waitUntil(n.cfg.Name+" is passing", 5*time.Second, func() bool { return nodeStatus(l, n.cfg.Name) == catalog.Passing })
 	}
 	if instances, _ := l.View().Catalog.Instances("consul", nil); len(instances) != 3 || instances[0].Service.Port != 8300 {
-		t.Errorf("instances of consul: %v", instances)
+		t.Errorf("Instances(consul) = %v, want 3 on port 8300", instances)
 	}
 	f := g.follower()
 	f.up = false
-	g.waitUntil("it is critical", time.Minute, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == catalog.Critical })
+	g.waitUntil("the node is critical", time.Minute, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == catalog.Critical })
 	if n, _ := g.leader().View().Catalog.Node(f.cfg.Name, nil); n == nil {
-		t.Error("a node that failed must stay in the catalog")
+		t.Error("failed node was removed from the catalog")
 	}
 }
 
-// A member that failed is taken out of the catalog when gossip forgets it.
+// A failed member is removed from the catalog when gossip reaps it.
 func TestReapedMemberLeavesTheCatalog(t *testing.T) {
 	g := newGroup(t, 3, func(_ int, c *Config) { c.Expect, c.Gossip.ReapAfter = 3, time.Minute })
 	f := g.follower()
-	g.waitUntil("it is passing", 5*time.Second, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == catalog.Passing })
+	g.waitUntil("the node is passing", 5*time.Second, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == catalog.Passing })
 	f.up = false
-	g.waitUntil("it is critical", time.Minute, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == catalog.Critical })
-	g.waitUntil("it is gone", 2*time.Minute, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == "absent" })
+	g.waitUntil("the node is critical", time.Minute, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == catalog.Critical })
+	g.waitUntil("the node is deregistered", 2*time.Minute, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == "absent" })
 }
 
 func TestCatalogFollowsGossipAcrossLeaderChange(t *testing.T) {
@@ -70,7 +70,7 @@ func TestManuallyRegisteredNodeIsNotReconciled(t *testing.T) {
 	g.wait(g.nextID)
 	g.advance(3 * DefaultReconcileInterval)
 	if got := nodeStatus(l, "ext"); got != "unchecked" {
-		t.Errorf("ext is %s", got)
+		t.Errorf("ext is %s, want unchecked", got)
 	}
 }
 
@@ -104,11 +104,11 @@ func TestTombstonesAreReapedAfterTTL(t *testing.T) {
 		t.Errorf("%d tombstones after 8 minutes, want 0", n)
 	}
 	if _, after := l.View().KV.Get("a", nil); after < before {
-		t.Errorf("the index of the deleted key went from %d to %d", before, after)
+		t.Errorf("the index of the deleted key decreased from %d to %d", before, after)
 	}
 }
 
-// Each server knows how old a deletion is, however often another one leads.
+// Every server tracks the age of deletions, so leader changes do not delay reaping.
 func TestTombstonesAreReapedAcrossLeaderChanges(t *testing.T) {
 	g := newGroup(t, 3, func(_ int, c *Config) { c.Expect, c.TombstoneTTL = 3, 5*time.Minute })
 	g.put(g.leader(), "a", "1")
@@ -125,7 +125,7 @@ func TestTombstonesAreReapedAcrossLeaderChanges(t *testing.T) {
 			t.Errorf("%s: %d tombstones after 8 minutes, want 0", n.cfg.Name, tombstones)
 		}
 		if len(n.duties.indexSamples) > 7 {
-			t.Errorf("%s remembers %d ages of 5 minutes", n.cfg.Name, len(n.duties.indexSamples))
+			t.Errorf("%s has %d index samples for a 5-minute TTL, want at most 7", n.cfg.Name, len(n.duties.indexSamples))
 		}
 	}
 }
@@ -145,27 +145,27 @@ func TestSnapshotLimitsLogSize(t *testing.T) {
 		g.saveSnapshots(l)
 	}
 	if kept := l.raft.LastIndex() - l.raft.FirstIndex(); kept > 80 {
-		t.Errorf("%d entries are kept, want at most a snapshot's distance and 10 more", kept)
+		t.Errorf("log retains %d entries, want at most 80", kept)
 	}
 	i := int(offline.cfg.ID[3] - '1')
 	restarted := g.start(i, snapshotOften, offline.log)
 	woken := 0
 	restarted.View().KV.Get("never written", radix.NewWaiter(func() { woken++ }))
 	restarted.Join(g.now, l.cfg.Gossip.Addr)
-	g.waitUntil("it has caught up", 20*time.Second, func() bool { return restarted.View().Index == l.View().Index })
+	g.waitUntil("the follower has caught up", 20*time.Second, func() bool { return restarted.View().Index == l.View().Index })
 	if restarted.View().KV.Hash() != l.View().KV.Hash() || restarted.View().Catalog.Hash() != l.View().Catalog.Hash() {
-		t.Error("the snapshot made another state")
+		t.Error("state loaded from the snapshot differs from the leader's")
 	}
 	if woken != 1 {
-		t.Errorf("who waited on the state that was replaced woke %d times, want once", woken)
+		t.Errorf("watcher of the replaced state woke %d times, want 1", woken)
 	}
-	restartedAgain := g.start(i, snapshotOften, restarted.log) // and from its own disk
+	restartedAgain := g.start(i, snapshotOften, restarted.log) // this time from its own snapshot
 	if restartedAgain.View().Index < uint64(restartedAgain.log.stored.Snapshot.Index) || restartedAgain.View().Index == 0 {
-		t.Errorf("restarted at %d with a snapshot at %d", restartedAgain.View().Index, restartedAgain.log.stored.Snapshot.Index)
+		t.Errorf("index after restart = %d, want at least the snapshot index %d", restartedAgain.View().Index, restartedAgain.log.stored.Snapshot.Index)
 	}
 }
 
-// A snapshot does not tell what became of the entries that it covers.
+// A snapshot does not record the outcome of the entries that it covers.
 func TestWriteCoveredBySnapshotHasUnknownOutcome(t *testing.T) {
 	g := newGroup(t, 3, func(_ int, c *Config) {
 		c.Expect, c.SnapshotEntries, c.SnapshotInterval, c.Raft.KeepEntries, c.Raft.CatchUpBytes = 3, 50, -1, -1, -1
@@ -173,7 +173,7 @@ func TestWriteCoveredBySnapshotHasUnknownOutcome(t *testing.T) {
 	old := g.leader()
 	old.partitioned = true
 	id := g.submit(old, "a", "minority")
-	g.waitUntil("another leads", 5*time.Second, func() bool {
+	g.waitUntil("a new leader is elected", 5*time.Second, func() bool {
 		return g.find(func(n *node) bool { return n != old && n.isLeader() }) != nil
 	})
 	for l := g.leader(); l.snapshots.last == 0; g.saveSnapshots(l) {
@@ -184,11 +184,11 @@ func TestWriteCoveredBySnapshotHasUnknownOutcome(t *testing.T) {
 		t.Errorf("got %+v, want ErrLeadershipLost", resp)
 	}
 	if n := len(old.writes.proposed); n > 0 {
-		t.Errorf("%d writes are remembered for entries that never come", n)
+		t.Errorf("%d writes still wait for entries that the snapshot replaced, want 0", n)
 	}
 }
 
-// saveSnapshots does a node's snapshot tasks.
+// saveSnapshots completes a node's pending snapshot tasks.
 func (g *testGroup) saveSnapshots(n *node) {
 	for _, task := range n.tasks {
 		n.log.snapshot, n.log.stored.Snapshot = task.View, task.Meta
@@ -198,12 +198,12 @@ func (g *testGroup) saveSnapshots(n *node) {
 	g.drain()
 }
 
-// A correction that the catalog refuses, for an ID that a living node has,
-// is not written again and again.
+// If the catalog rejects an update because another live node has the same ID, the
+// leader does not propose it over and over.
 func TestRejectedReconciliationDoesNotFloodLog(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l, f := g.leader(), g.follower()
-	g.waitUntil("it is passing", 5*time.Second, func() bool { return nodeStatus(l, f.cfg.Name) == catalog.Passing })
+	g.waitUntil("the node is passing", 5*time.Second, func() bool { return nodeStatus(l, f.cfg.Name) == catalog.Passing })
 	apply := func(cmd []byte) {
 		g.nextID++
 		l.Submit(g.now, g.nextID, cmd)
@@ -211,18 +211,19 @@ func TestRejectedReconciliationDoesNotFloodLog(t *testing.T) {
 		g.wait(g.nextID)
 	}
 	apply(state.DeregisterCommand(catalog.Deregistration{Node: f.cfg.Name}))
-	apply(state.RegisterCommand(catalog.Registration{ // behind it in the order of names
+	apply(state.RegisterCommand(catalog.Registration{ // its name sorts after the follower's
 		Node:   catalog.Node{ID: string(f.cfg.ID), Node: "zz-claims-its-id", Address: "10.9.9.9"},
 		Checks: []catalog.Check{serfHealthCheck("zz-claims-its-id", catalog.Passing, "")},
 	}))
 	before := l.raft.LastIndex()
-	g.waitUntil("it has its ID back", 3*DefaultReconcileInterval, func() bool { return nodeStatus(l, f.cfg.Name) == catalog.Passing })
+	g.waitUntil("the follower is registered again", 3*DefaultReconcileInterval, func() bool { return nodeStatus(l, f.cfg.Name) == catalog.Passing })
 	if n := l.raft.LastIndex() - before; n > 20 {
-		t.Errorf("%d entries", n)
+		t.Errorf("log grew by %d entries, want at most 20", n)
 	}
 }
 
-// A node that died before any of the servers was started leaves the catalog in the end.
+// A node that died before any of the servers started is eventually removed from the
+// catalog.
 func TestNodeUnknownToGossipIsEventuallyDeregistered(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates many minutes")
 	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap, c.Gossip.ReapAfter = true, time.Hour })
@@ -230,10 +231,10 @@ func TestNodeUnknownToGossipIsEventuallyDeregistered(t *testing.T) {
 		Node:   catalog.Node{ID: "id-9", Node: "lost", Address: "10.9.9.9"},
 		Checks: []catalog.Check{serfHealthCheck("lost", catalog.Passing, "")},
 	}))
-	g.waitUntil("it is critical", 2*time.Minute, func() bool { return nodeStatus(g.leader(), "lost") == catalog.Critical })
+	g.waitUntil("the node is critical", 2*time.Minute, func() bool { return nodeStatus(g.leader(), "lost") == catalog.Critical })
 	g.advance(50 * time.Minute)
 	if got := nodeStatus(g.leader(), "lost"); got != catalog.Critical {
-		t.Errorf("after less than an hour it is %s", got)
+		t.Errorf("node is %s before ReapAfter, want critical", got)
 	}
-	g.waitUntil("it is gone", 15*time.Minute, func() bool { return nodeStatus(g.leader(), "lost") == "absent" })
+	g.waitUntil("the node is deregistered", 15*time.Minute, func() bool { return nodeStatus(g.leader(), "lost") == "absent" })
 }

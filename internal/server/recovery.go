@@ -13,23 +13,23 @@ import (
 	"praetor/swim"
 )
 
-// Recovery is an operator's request to continue with the given servers, because a
-// majority of the cluster is lost. Operators make it under stress, often on several
-// servers or on the wrong one. So the server first surveys all others that it knows
-// from its log, from the request and from gossip:
+// Recovery is an operator's request to continue with the given servers after the
+// cluster has lost its quorum. Operators make this request under stress, often on
+// several servers or on the wrong one. The server therefore first surveys all other
+// servers that it knows of from its log, from the request and from gossip:
 //
-//	a report shows          the server
-//	a leader                drops the request and follows that leader
-//	a newer log             waits, and says where to recover instead
-//	an equal log, and the   waits if the other server has the lower ID
+//	if a report shows        this server
+//	a leader                 drops the request and follows that leader
+//	a newer log              waits, and logs where to recover instead
+//	an equal log and the     waits if the other server has the lower ID
 //	  same request
-//	nothing of these        calls raft.Recover
+//	none of these            calls raft.Recover
 //
-// So of all servers that can reach each other at most one recovers, and it has the
-// newest log. Package raft keeps apart the histories of those that cannot.
+// Among servers that can reach each other, at most one recovers, and it has the newest
+// log. If servers cannot reach each other, package raft keeps their histories separate.
 type Recovery struct {
 	Members raft.Configuration
-	Unix    int64 // the wall clock, which orders recoveries
+	Unix    int64 // wall-clock time, used to order recoveries
 }
 
 func (r *Recovery) peers() []raft.Peer {
@@ -39,23 +39,24 @@ func (r *Recovery) peers() []raft.Peer {
 	return slices.Concat(r.Members.Voters, r.Members.Learners)
 }
 
-// RecoveryOutcome says how a Recovery has ended.
+// RecoveryOutcome is the result of a Recovery.
 type RecoveryOutcome uint8
 
 const (
-	RecoveryApplied RecoveryOutcome = iota + 1 // this server or another one has begun a new epoch
-	RecoveryIgnored                            // the cluster did not need it
+	RecoveryApplied RecoveryOutcome = iota + 1 // this or another server has started a new epoch
+	RecoveryIgnored                            // the cluster did not need recovery
 )
 
-// A Report describes a server's log. A server that wants to recover sends its own
-// to all others, and each responds with theirs. Older releases skip it.
+// A Report describes a server's log. A server that wants to recover the cluster sends
+// its report to all other servers, and each responds with its own. Older releases
+// ignore this message.
 type Report struct {
 	Cluster    raft.ClusterID
 	Term       raft.Term
 	Last       raft.Position
-	Recovering bool // the sender wants to recover, and asks for the receiver's report
+	Recovering bool // the sender wants to recover and requests the receiver's report
 	HasLeader  bool
-	LostLog    bool // it has lost its log, and cannot vote
+	LostLog    bool // the sender has lost its log and cannot vote
 }
 
 func (p *Report) append(dst []byte) []byte {
@@ -73,12 +74,12 @@ func readReport(r *wire.Reader) *Report {
 	}
 }
 
-// recovery is the state of a survey.
+// recovery is the state of a Recovery in progress.
 type recovery struct {
-	epoch      raft.Epoch // of the log at the start
+	epoch      raft.Epoch // the log's epoch at startup
 	reports    map[raft.NodeID]receivedReport
 	nextSurvey time.Duration
-	since      time.Duration // when there was last an obstacle
+	since      time.Duration // when recovery was last blocked
 	blockedBy  string
 	applied    bool // raft.Recover was called, and its entry is not committed yet
 }
@@ -90,16 +91,17 @@ type receivedReport struct {
 
 const (
 	surveyInterval = 200 * time.Millisecond
-	// aloneWait is how long a recovery waits while gossip knows nobody. All servers in
-	// this log may have been replaced, and joining gets past one of them per second.
+	// aloneWait is how long a recovery waits while the gossip pool has no other
+	// members. All servers in this log may have been replaced, and the join procedure
+	// tries only one of them per second.
 	aloneWait = 6 * time.Second
-	// stragglerWait is how long a recovery waits for a silent server that the
+	// stragglerWait is how long a recovery waits for an unresponsive server that the
 	// operator has listed or that is alive in gossip.
 	stragglerWait = 10 * time.Second
 )
 
-// leaderWait is how long a server that has just started gives the others to
-// respond and to elect a leader.
+// leaderWait returns how long a newly started server waits for the others to respond
+// and elect a leader.
 func (s *Server) leaderWait() time.Duration { return 4 * s.electionTimeout() }
 
 func (s *Server) startRecovery(now time.Duration) {
@@ -111,7 +113,7 @@ func (s *Server) startRecovery(now time.Duration) {
 	}
 }
 
-// surveying reports whether this server may yet call raft.Recover.
+// surveying reports whether this server may still call raft.Recover.
 func (s *Server) surveying() bool {
 	return s.recovery != nil && !s.recovery.applied && s.cfg.Recovery.Members.IsVoter(s.cfg.ID)
 }
@@ -125,7 +127,7 @@ func (s *Server) reportMessage() PeerBody {
 
 func (s *Server) receiveReport(now time.Duration, from raft.NodeID, p *Report) {
 	if s.surveying() {
-		if p.Cluster != s.raft.Cluster() { // it has nothing of this cluster
+		if p.Cluster != s.raft.Cluster() { // the sender has no data from this cluster
 			p = &Report{LostLog: true}
 		}
 		s.recovery.reports[from] = receivedReport{*p, now}
@@ -138,7 +140,7 @@ func (s *Server) receiveReport(now time.Duration, from raft.NodeID, p *Report) {
 func (s *Server) runRecovery(now time.Duration) {
 	r := s.recovery
 	if r != nil && r.applied && raft.Term(s.machine.View.Term).Epoch() == s.raft.Epoch() {
-		s.endRecovery(RecoveryApplied) // the request must outlive a crash until now
+		s.endRecovery(RecoveryApplied) // until this point, the request had to survive a crash
 	}
 	if s.recovery == nil || now < r.nextSurvey {
 		return
@@ -164,7 +166,8 @@ func (s *Server) runRecovery(now time.Duration) {
 	}
 }
 
-// serversToSurvey returns the other servers that may have a log of this cluster, sorted.
+// serversToSurvey returns the sorted IDs of the other servers that may have a log of
+// this cluster.
 func (s *Server) serversToSurvey() (ids []raft.NodeID) {
 	c := s.raft.Config()
 	for _, p := range slices.Concat(c.Voters, c.Learners, c.Outgoing, s.cfg.Recovery.peers()) {
@@ -182,7 +185,8 @@ func (s *Server) serversToSurvey() (ids []raft.NodeID) {
 	})
 }
 
-// decideRecovery calls raft.Recover once there has been no obstacle for a while.
+// decideRecovery calls raft.Recover once nothing has blocked the recovery for the
+// required waiting time.
 func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
 	r, members := s.recovery, s.survivors()
 	blocker := s.recoveryBlocker(now, others, members)
@@ -209,18 +213,18 @@ func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
 		return
 	}
 	if old := s.raft.Config(); sameVoters(members, old) && !old.Joint() && !s.raft.Newcomer() && maxEpoch <= s.raft.Epoch() {
-		s.warn(now, "recovery: not needed, because these servers are the voters already")
+		s.warn(now, "recovery: not needed because the listed servers are already the voters")
 		s.endRecovery(RecoveryIgnored)
 	} else if err := s.raft.Recover(now, members, s.raft.NextEpoch(maxEpoch, s.cfg.Recovery.Unix)); err != nil {
 		s.out.Fatal = err
 	} else {
 		r.applied = true
-		s.warn(now, "recovery: continues after index %d in epoch %v with %v; before: %v", s.raft.LastIndex()-1, s.raft.Epoch(), members, old)
+		s.warn(now, "recovery: continuing after index %d in epoch %v with %v; previous configuration: %v", s.raft.LastIndex()-1, s.raft.Epoch(), members, old)
 	}
 }
 
 // survivors returns the requested configuration. Servers that have lost their log
-// cannot vote, so they begin as learners.
+// cannot vote, so they start as learners.
 func (s *Server) survivors() raft.Configuration {
 	c := s.cfg.Recovery.Members.Clone()
 	for _, p := range s.cfg.Recovery.Members.Voters {
@@ -232,9 +236,9 @@ func (s *Server) survivors() raft.Configuration {
 	return c
 }
 
-// recoveryBlocker says why this server must not recover now, or returns "". A
-// newer log remains an obstacle when its server stops, since the operator may
-// have stopped it to recover there.
+// recoveryBlocker returns the reason why this server must not recover now, or "" if
+// there is none. A newer log keeps blocking the recovery after its server stops,
+// because the operator may have stopped that server to run the recovery there.
 func (s *Server) recoveryBlocker(now time.Duration, others []raft.NodeID, members raft.Configuration) string {
 	present := 1
 	for _, id := range others {
@@ -243,9 +247,9 @@ func (s *Server) recoveryBlocker(now time.Duration, others []raft.NodeID, member
 		recovering := p.Recovering && now-p.at < s.leaderWait()
 		switch {
 		case recovering && (order > 0 || order == 0 && id < s.cfg.ID):
-			return fmt.Sprintf("waits for %s, which was asked to recover too and whose log is at least as new", name)
+			return fmt.Sprintf("waiting for %s, which was also asked to recover and whose log is at least as new", name)
 		case order > 0:
-			return fmt.Sprintf("refused, because %s has a newer log (%v; this server has %v) and acknowledged writes could be lost. Recover on %[1]s instead, and this server will follow it. To give up those writes, stop %[1]s and restart this server",
+			return fmt.Sprintf("refused, because %s has a newer log (%v; this server has %v) and acknowledged writes could be lost. Recover on %[1]s instead, and this server will follow it. To discard those writes, stop %[1]s and restart this server",
 				name, p.Last, s.raft.Last())
 		case members.IsVoter(id) && (responded || s.isLive(id)):
 			present++
@@ -256,7 +260,7 @@ func (s *Server) recoveryBlocker(now time.Duration, others []raft.NodeID, member
 			s.knownEpoch(), strings.Join(names, ", "))
 	}
 	if need := len(members.Voters)/2 + 1; present < need {
-		return fmt.Sprintf("waits for %d of the %d listed voters to be running", need, len(members.Voters))
+		return fmt.Sprintf("waiting for %d of the %d listed voters to be running", need, len(members.Voters))
 	}
 	return ""
 }
@@ -266,16 +270,17 @@ func (s *Server) isLive(id raft.NodeID) bool {
 	return known && m.State.Live()
 }
 
-// dropRecovery ends a recovery that this server does not perform. term is the leader's.
+// dropRecovery ends a recovery that this server will not perform. term is the current
+// leader's term.
 func (s *Server) dropRecovery(now time.Duration, term raft.Term) {
 	if term.Epoch() > s.recovery.epoch {
-		s.warn(now, "recovery: another server has recovered the cluster (epoch %v); this server joins it", term.Epoch())
+		s.warn(now, "recovery: another server has recovered the cluster (epoch %v); joining the recovered cluster", term.Epoch())
 		s.endRecovery(RecoveryApplied)
 		return
 	}
 	reason := "the cluster has a leader"
 	if !s.surveying() {
-		reason = "the request gives this server no vote"
+		reason = "the request does not list it as a voter"
 	}
 	s.warn(now, "recovery: not needed on this server, because %s; nothing was changed", reason)
 	s.endRecovery(RecoveryIgnored)
@@ -283,9 +288,9 @@ func (s *Server) dropRecovery(now time.Duration, term raft.Term) {
 
 func (s *Server) endRecovery(outcome RecoveryOutcome) { s.recovery, s.out.Recovery = nil, outcome }
 
-// updateGossipEpoch updates gossipEpoch. A server counts even if it has failed or was forced
-// to leave: it could return, and only a later recovery takes precedence over its
-// history. A client agent counts while it runs.
+// updateGossipEpoch recomputes gossipEpoch. A server counts even if it has failed or
+// was forced to leave, because it could return and only a later recovery takes
+// precedence over its history. A client agent counts only while it is alive.
 func (s *Server) updateGossipEpoch() {
 	s.gossipEpoch = 0
 	for _, m := range s.Pool.Members() {
@@ -295,16 +300,17 @@ func (s *Server) updateGossipEpoch() {
 	}
 }
 
-// SetRemoteEpoch tells the server the latest epoch in which another datacenter has seen
-// its cluster.
+// SetRemoteEpoch records the latest epoch in which another datacenter has seen this
+// server's cluster.
 func (s *Server) SetRemoteEpoch(e raft.Epoch) { s.remoteEpoch = e }
 
-// knownEpoch returns the latest epoch that the server has heard of in any way.
+// knownEpoch returns the latest epoch known from Raft, gossip or another datacenter.
 func (s *Server) knownEpoch() raft.Epoch {
 	return max(s.raft.Term().Epoch(), s.gossipEpoch, s.remoteEpoch)
 }
 
-// recoveredServers returns the names of the servers with a later epoch that may return.
+// recoveredServers returns the names of the servers that have a later epoch and may
+// return.
 func (s *Server) recoveredServers() (names []string) {
 	for _, m := range s.Pool.Members() {
 		if a := roster.AgentOf(m); a.Server && a.Cluster == s.raft.Cluster() && a.Epoch > s.raft.Epoch() && !m.State.Gone() {
@@ -314,12 +320,14 @@ func (s *Server) recoveredServers() (names []string) {
 	return names
 }
 
-// missedRecovery reports whether this server knows of a later epoch than its log has.
-// Other agents tell of it even if the recovered servers are unreachable. Unlike Raft's
-// fence, that is not durable, because any member of the gossip pool could claim it.
+// missedRecovery reports whether this server knows of an epoch later than its log's.
+// Other agents advertise that epoch even if the recovered servers are unreachable.
+// Unlike Raft's fence, this knowledge is not persisted, because any member of the
+// gossip pool could claim a later epoch.
 func (s *Server) missedRecovery() bool { return s.inCluster() && s.knownEpoch() > s.raft.Epoch() }
 
-// usableLeader returns the leader, unless that may lead a history that has ended.
+// usableLeader returns the current leader, or "" if a recovery may have superseded that
+// leader's history.
 func (s *Server) usableLeader() raft.NodeID {
 	if s.missedRecovery() {
 		return ""
@@ -338,7 +346,8 @@ func (s *Server) isUnfenced(m *raft.Message) bool {
 		s.levelOfServer(m.From) < epochLevel && !s.raft.Config().IsVoter(m.From)
 }
 
-// updateAbstention keeps this server from leading while another one should.
+// updateAbstention prevents this server from leading while another server should lead
+// instead.
 func (s *Server) updateAbstention(now time.Duration) {
 	unknown := func(p raft.Peer) bool { _, known := s.memberOf(p.ID); return !known }
 	if s.discoveryDeadline > 0 && (now >= s.discoveryDeadline || s.raft.Leader() != "" || !slices.ContainsFunc(s.raft.Config().Voters, unknown)) {
@@ -351,7 +360,7 @@ func (s *Server) updateAbstention(now time.Duration) {
 	}
 }
 
-// blockedReason returns Status.Obstacle.
+// blockedReason returns the value for Status.BlockedReason.
 func (s *Server) blockedReason() string {
 	switch {
 	case s.surveying() && s.recovery.blockedBy != "":

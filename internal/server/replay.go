@@ -5,8 +5,8 @@ import (
 	"praetor/raft"
 )
 
-// Replay returns the state after all entries of a stopped server's log, whether or
-// not they are committed. snapshot is the log's snapshot, or nil.
+// Replay returns the state that results from applying all entries in a stopped server's
+// log, whether or not they are committed. snapshot is the log's snapshot, or nil.
 func Replay(stored raft.Stored, snapshot *state.View) (*state.View, error) {
 	m := state.NewMachine()
 	m.Level = state.NewestLevel
@@ -24,7 +24,7 @@ func Replay(stored raft.Stored, snapshot *state.View) (*state.View, error) {
 		if entries = entries[len(results):]; err != nil || len(entries) == 0 {
 			return m.View, err
 		}
-		b := m.View.Backup // the next entry restores it
+		b := m.View.Backup // the next entry restores this backup
 		v, err := b.Load(b.NewReader())
 		m.Loaded = state.LoadedBackup{Backup: b, View: v, Err: err}
 	}

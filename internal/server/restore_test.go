@@ -36,7 +36,7 @@ func TestLegacyRestoreIsAtomicOnEveryServer(t *testing.T) {
 		g.mustApply(g.follower(), cmd)
 	}
 	if d := gocmp.Diff(old, keysAndNodes(l.View())); d != "" || len(woken) > 0 {
-		t.Fatalf("before the last entry: woken %v, %s", woken, d)
+		t.Fatalf("before the last entry: woke watchers of %v, want none; state diff: %s", woken, d)
 	}
 	res := g.mustApply(g.follower(), cmds[len(cmds)-1])
 	g.advance(time.Second)
@@ -50,14 +50,14 @@ func TestLegacyRestoreIsAtomicOnEveryServer(t *testing.T) {
 		t.Errorf("woken: %s", d)
 	}
 	if e, index := l.View().KV.Get("same", nil); index != sameIndex || e.ModifyIndex != same.ModifyIndex {
-		t.Errorf("what did not change has another index, %d and not %d", index, sameIndex)
+		t.Errorf("index of an unchanged key = %d, want %d", index, sameIndex)
 	}
 	if _, index := l.View().Catalog.Node(l.cfg.Name, nil); index != nodeIndex {
-		t.Errorf("a node that did not change has another index, %d and not %d", index, nodeIndex)
+		t.Errorf("index of an unchanged node = %d, want %d", index, nodeIndex)
 	}
 	for _, key := range []string{"gone", "changed", "new"} {
 		if _, index := l.View().KV.Get(key, nil); index != res.Index {
-			t.Errorf("%s has index %d, want that of the restore, %d", key, index, res.Index)
+			t.Errorf("%s has index %d, want the restore's index %d", key, index, res.Index)
 		}
 	}
 }
@@ -70,12 +70,12 @@ func TestIdleLegacyRestoreIsAborted(t *testing.T) {
 	g.mustApply(l, state.RestoreChunkCommand(7, 0, []byte("x")))
 	g.advance(uploadTimeout / 2)
 	if l.View().Upload == nil {
-		t.Fatal("it was given up while parts arrived")
+		t.Fatal("restore was aborted while chunks were still arriving")
 	}
 	g.advance(uploadTimeout)
 	for _, n := range g.nodes {
 		if n.View().Upload != nil {
-			t.Errorf("%s still has it", n.cfg.Name)
+			t.Errorf("%s still has the idle upload", n.cfg.Name)
 		}
 	}
 }
@@ -83,14 +83,14 @@ func TestIdleLegacyRestoreIsAborted(t *testing.T) {
 func TestMembersAreReconciledAfterRestore(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
-	state := savedState(t, state.NewMachine().View) // nobody was there
+	state := savedState(t, state.NewMachine().View) // a backup with an empty catalog
 	for _, cmd := range legacyRestoreCommands(state) {
 		g.mustApply(l, cmd)
 	}
 	g.advance(100 * time.Millisecond)
 	for _, n := range g.nodes {
 		if got := nodeStatus(l, n.cfg.Name); got != catalog.Passing {
-			t.Errorf("%s is %s", n.cfg.Name, got)
+			t.Errorf("%s is %s, want passing", n.cfg.Name, got)
 		}
 	}
 }
@@ -112,7 +112,7 @@ func TestRestoreIsAtomicOnEveryServer(t *testing.T) {
 		g.mustApply(g.follower(), cmd)
 	}
 	if e, _ := l.View().KV.Get("new", nil); e == nil || len(woken) > 0 {
-		t.Fatalf("before the last entry: woken %v, new is %+v", woken, e)
+		t.Fatalf("before the last entry: woke watchers of %v and new = %+v, want no change", woken, e)
 	}
 	res := g.mustApply(g.follower(), cmds[len(cmds)-1])
 	g.advance(time.Second)
@@ -121,16 +121,17 @@ func TestRestoreIsAtomicOnEveryServer(t *testing.T) {
 			t.Errorf("%s has %+v at %d, want none at %d", n.cfg.Name, e, index, res.Index)
 		}
 		if n.View().Hash() != l.View().Hash() {
-			t.Errorf("%s has another state than %s", n.cfg.Name, l.cfg.Name)
+			t.Errorf("state of %s differs from that of %s", n.cfg.Name, l.cfg.Name)
 		}
 	}
 	if len(woken) != 2 {
-		t.Errorf("woken are %v", woken)
+		t.Errorf("woke watchers of %v, want both keys", woken)
 	}
 }
 
-// A restore is written when the leader has read the backup, and others write
-// meanwhile. Who is slower than the leader applies nothing more until it has, too.
+// The restore is proposed once the leader has loaded the backup, and other writes
+// continue until then. A follower that loads more slowly stops applying entries until
+// it has loaded the backup too.
 func TestWritesContinueWhileBackupLoads(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
@@ -147,25 +148,25 @@ func TestWritesContinueWhileBackupLoads(t *testing.T) {
 	g.put(l, "a", "now")
 	g.advance(time.Second)
 	if e, _ := l.View().KV.Get("a", nil); string(e.Value) != "now" || tryRestore() {
-		t.Fatalf("it is restored before the leader has read it: %+v", e)
+		t.Fatalf("restore took effect before the leader loaded the backup: a = %+v", e)
 	}
 	g.finishLoad(l)
 	if !tryRestore() {
-		t.Fatal("the leader has read it, and it is not restored")
+		t.Fatal("restore failed after the leader loaded the backup")
 	}
 	g.put(l, "b", "after")
 	if e, _ := l.View().KV.Get("a", nil); string(e.Value) != "then" {
-		t.Fatalf("after the restore: %+v", e)
+		t.Fatalf("after the restore: a = %+v, want the value from the backup", e)
 	}
 	f := g.follower()
 	g.advance(time.Second)
 	if e, _ := f.View().KV.Get("a", nil); string(e.Value) != "now" {
-		t.Fatalf("a follower that still reads has %+v", e)
+		t.Fatalf("follower that is still loading has a = %+v, want the value from before the restore", e)
 	}
 	g.finishLoad(f)
 	g.advance(time.Second)
 	if f.View().Hash() != l.View().Hash() {
-		t.Error("when it has read the backup it is not as the leader is")
+		t.Error("follower's state differs from the leader's after loading the backup")
 	}
 }
 
@@ -177,12 +178,12 @@ func TestIdleRestoreIsAborted(t *testing.T) {
 	g.mustApply(l, state.BackupChunkCommand(7, 1, []byte("x")))
 	g.advance(uploadTimeout / 2)
 	if l.View().Backup == nil {
-		t.Fatal("it was given up while parts arrived")
+		t.Fatal("restore was aborted while chunks were still arriving")
 	}
 	g.advance(uploadTimeout)
 	for _, n := range g.nodes {
 		if n.View().Backup != nil {
-			t.Errorf("%s still has it", n.cfg.Name)
+			t.Errorf("%s still has the idle backup", n.cfg.Name)
 		}
 	}
 }

@@ -13,66 +13,66 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// Effects is what the driver must do after an event. Any part may be empty.
-// SnapshotParts go to disk before Writes, which may refer to them, and Loads may
-// refer to Writes.
+// Effects describes the work that the driver must do after an event. Any field may be
+// empty. The driver must store SnapshotParts before Writes, which may refer to them.
+// Loads in turn may refer to Writes.
 type Effects struct {
-	SnapshotParts []raft.SnapshotPart // of a snapshot that the leader sends, to store beside the log
+	SnapshotParts []raft.SnapshotPart // store these chunks of the leader's snapshot next to the log
 	SnapshotReads []raft.SnapshotRead // read these from the newest snapshot, then call SnapshotData
 	Snapshot      *SnapshotTask       // write a snapshot, then call SnapshotSaved
 
-	Writes       []raft.Write  // make durable in this order, then call Persisted
-	Loads        []*LoadTask   // read these saved states, then call Loaded
-	Wake         []func()      // call these on another goroutine: they wake readers of a replaced state
+	Writes       []raft.Write  // persist these in order, then call Persisted
+	Loads        []*LoadTask   // load these saved states, then call Loaded
+	Wake         []func()      // call these on another goroutine to wake watchers of a replaced state
 	Peers        []PeerMessage // send these over the server port; they may be lost
-	Responses    []Response    // the requests that have ended
-	swim.Effects               // of gossip
+	Responses    []Response    // responses to completed requests
+	swim.Effects               // effects of the gossip pool
 
-	Recovery    RecoveryOutcome // not 0: Config.Recovery has ended, and must not be passed again
-	ReadyToStop bool            // a Resign is complete: the driver may stop
-	Fatal       error           // the server cannot continue: stop it and show the error
+	Recovery    RecoveryOutcome // nonzero once Config.Recovery has ended; do not pass it again
+	ReadyToStop bool            // PrepareShutdown has finished, and the driver may stop
+	Fatal       error           // the server cannot continue; stop it and report the error
 }
 
-// Server is the core of one server: Raft, gossip, the replicated state, and the
-// duties of a leader. One goroutine drives it: after each event it calls the
-// method for that event, then Effects, and does what Effects returns. The
-// methods of the gossip pool are among those for events. Only View, Current,
-// LastContact and Status may be called from any goroutine.
+// Server is the core of one server: Raft, gossip, the replicated state, and the leader
+// duties. A single goroutine drives it. For each event, the driver calls the
+// corresponding method, then calls Effects and executes the result. The methods of the
+// embedded gossip pool are event methods too. Only View, Current, LastContact,
+// Status, Mark and Resumed may be called from any goroutine.
 type Server struct {
 	cfg Config
 	*swim.Pool
 	raft     *raft.Raft
 	machine  state.Machine
-	entryBuf []state.Entry // by the last call of commands
+	entryBuf []state.Entry // reused by stateEntries
 	writes   writes
 	barriers barriers
 	duties   duties
 	boot     bootstrap
-	recovery *recovery // nil unless Config.Recovery is under way
+	recovery *recovery // nil unless Config.Recovery is in progress
 
 	snapshots   snapshots
 	loading     loading
-	backupLoad  *LoadTask // the last task that read a complete backup
+	backupLoad  *LoadTask // the most recent task that loads a backup
 	coordinates coordinates
 	contact     contact
-	shutdown    *shutdownState // nil unless Resign was called
-	leaving     *leaveState    // nil unless Withdraw was called
+	shutdown    *shutdownState // nil unless PrepareShutdown was called
+	leaving     *leaveState    // nil unless LeaveCluster was called
 
 	out       Effects
-	lastPeers []PeerMessage // returned by the last call of Effects; kept to reuse its memory
-	fatal     error         // returned by Effects; the server does nothing any more
-	lastSeen  leadership    // as of the last settle
-	retryAt   time.Duration // when waiting writes are tried again; 0: none wait
+	lastPeers []PeerMessage // returned by the last call to Effects; retained for reuse
+	fatal     error         // once set, Effects returns only this error
+	lastSeen  leadership    // as of the last runUntilIdle
+	retryAt   time.Duration // when waiting writes are retried; 0 if there are none
 
-	nextCleanup time.Duration // when the next slice of a cleanup is due
+	nextCleanup time.Duration // when the next cleanup step is due
 
-	membersChanged    bool          // since the last Status
+	membersChanged    bool          // since Status was last published
 	discoveryDeadline time.Duration // see Config.DiscoveryTimeout; 0 once the wait is over
-	gossipEpoch       raft.Epoch    // the highest that gossip shows for this cluster
+	gossipEpoch       raft.Epoch    // this cluster's highest epoch in gossip
 	remoteEpoch       raft.Epoch    // see SetRemoteEpoch
 
 	published atomic.Pointer[state.View]
-	lease     atomic.Int64 // nanoseconds: View is current until then
+	lease     atomic.Int64 // lease expiry in nanoseconds; the View is current until then
 	status    atomic.Pointer[Status]
 }
 
@@ -83,13 +83,13 @@ type leadership struct {
 	term   raft.Term
 }
 
-// retryInterval is the time between two attempts to send a write whose server
-// did nothing with it.
+// retryInterval is the time between retries of a write that is known not to have been
+// proposed.
 const retryInterval = 50 * time.Millisecond
 
-// New makes a server from its configuration and from what its disk holds: the
-// log, and the View that LoadView read from the snapshot, or nil if there is
-// none.
+// New creates a server from its configuration and its persisted state. stored is the
+// Raft log, and snapshot is the View that LoadView read from the snapshot file, or nil
+// if there is none.
 func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View) (*Server, error) {
 	cfg.setDefaults()
 	var got uint64
@@ -97,7 +97,7 @@ func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View
 		got = snapshot.Index
 	}
 	if want := uint64(stored.Snapshot.Index); got != want {
-		return nil, fmt.Errorf("server: the snapshot is of index %d, but the log goes on from %d", got, want)
+		return nil, fmt.Errorf("server: the snapshot is at index %d, but the log expects a snapshot at index %d", got, want)
 	}
 	s := &Server{
 		cfg:         cfg,
@@ -138,7 +138,8 @@ func (s *Server) restore(now time.Duration, stored raft.Stored) (err error) {
 	return nil
 }
 
-// Tick tells the server that time has passed. Call it when Deadline has come.
+// Tick runs the timers that are due. Call it when the time returned by Deadline is
+// reached.
 func (s *Server) Tick(now time.Duration) {
 	if s.raft.Deadline() <= now {
 		s.raft.Tick(now)
@@ -153,7 +154,7 @@ func (s *Server) Tick(now time.Duration) {
 	s.cleanUp(now)
 }
 
-// Deadline returns when Tick is due next; 0 means at once.
+// Deadline returns when Tick is next due. Zero means immediately.
 func (s *Server) Deadline() time.Duration {
 	if s.fatal != nil {
 		return raft.Never
@@ -198,11 +199,11 @@ func (s *Server) Deadline() time.Duration {
 	return d
 }
 
-// ReceivePeer takes in a message from another server.
+// ReceivePeer handles a message from another server.
 func (s *Server) ReceivePeer(now time.Duration, from raft.NodeID, b PeerBody) {
 	switch {
 	case b.Raft != nil && s.isUnfenced(b.Raft):
-		s.warnRejected(now, swim.Member{ID: string(from), Name: s.nameOf(from), Addr: s.addrOf(from)}, "runs an older release with the history from before the recovery; stop it and remove its raft directory")
+		s.warnRejected(now, swim.Member{ID: string(from), Name: s.nameOf(from), Addr: s.addrOf(from)}, "runs an older release and has a log from before the recovery; stop it and remove its raft directory")
 	case b.Raft != nil:
 		s.raft.Receive(now, *b.Raft)
 		if s.raft.Leader() == from {
@@ -217,16 +218,15 @@ func (s *Server) ReceivePeer(now time.Duration, from raft.NodeID, b PeerBody) {
 	}
 }
 
-// Persisted tells the server that a Write, and every one before it, is durable.
+// Persisted reports that a Write and all earlier Writes are durable.
 func (s *Server) Persisted(now time.Duration, id raft.WriteID) { s.raft.Persisted(now, id) }
 
-// DropLease tells the server that its clock may have stood still; see
-// raft.DropLease.
+// DropLease reports that the server's clock may have been paused. See raft.DropLease.
 func (s *Server) DropLease(now time.Duration) { s.raft.DropLease(now) }
 
-// Effects returns what the driver must do, and forgets it. The slice Peers is
-// valid until the next call; the driver may keep what it points to. After a
-// Fatal error Effects returns nothing but that error.
+// Effects returns and clears the pending effects. The Peers slice is valid only until
+// the next call, but the driver may retain the messages that it points to. After a
+// fatal error, Effects returns only that error.
 func (s *Server) Effects(now time.Duration) Effects {
 	if s.fatal != nil {
 		return Effects{Fatal: s.fatal}
@@ -239,9 +239,9 @@ func (s *Server) Effects(now time.Duration) Effects {
 	return out
 }
 
-// runUntilIdle lets the parts of the server react to each other until nothing changes
-// any more. After a Fatal error it does nothing: the entry that could not be
-// applied is missing from the state.
+// runUntilIdle runs the server's components repeatedly until none of them makes
+// progress. It does nothing after a fatal error, because the state is missing the entry
+// that could not be applied.
 func (s *Server) runUntilIdle(now time.Duration) {
 	s.applyBacklog(now)
 	for s.out.Fatal == nil {
@@ -264,7 +264,7 @@ func (s *Server) runUntilIdle(now time.Duration) {
 	s.publishFreshness(now)
 }
 
-// drainRaft carries out the effects of Raft.
+// drainRaft applies Raft's effects and reports whether there were any.
 func (s *Server) drainRaft(now time.Duration) bool {
 	if !s.raft.HasEffects() {
 		return false
@@ -278,7 +278,7 @@ func (s *Server) drainRaft(now time.Duration) bool {
 	if e.Write != nil {
 		s.out.Writes = append(s.out.Writes, *e.Write)
 	}
-	messages := slices.Clone(e.Messages) // Raft reuses the slice, and the driver keeps messages longer
+	messages := slices.Clone(e.Messages) // Raft reuses the slice, but the driver retains the messages
 	for i := range messages {
 		m := &messages[i]
 		s.send(m.To, PeerBody{Raft: m})
@@ -294,10 +294,10 @@ func (s *Server) drainRaft(now time.Duration) bool {
 	return true
 }
 
-// apply runs committed entries. It publishes the new View first, and then wakes
-// watchers and answers writes, so that a watcher which wakes sees the change.
-// While another state is being loaded, the entries wait for it. If there are
-// many, some wait for the next turns of the loop.
+// apply applies committed entries. It publishes the new View before it wakes watchers
+// and responds to writes, so that a woken watcher sees the change. While a snapshot or
+// backup is loading, the entries are buffered. Entries beyond maxApplyBatch are left
+// for later iterations of the event loop.
 func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 	if s.loading.task != nil || len(s.loading.waiting) > 0 {
 		s.loading.waiting = append(s.loading.waiting, entries...)
@@ -311,7 +311,7 @@ func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 		return
 	}
 	if l := s.machine.View.Level; l > before {
-		s.trace(now, "cluster: what the log holds now only servers of level %d understand; there is no way back to older ones", l)
+		s.trace(now, "cluster: the log now contains commands of level %d; downgrading to an older level is no longer possible", l)
 	}
 	s.published.Store(s.machine.View)
 	notify()
@@ -330,16 +330,16 @@ func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 	s.loadBackup(now)
 	s.loading.waiting = entries[len(results):]
 	if len(results) < len(batch) {
-		s.trace(now, "restore: %d entries wait until it has read the backup", len(s.loading.waiting))
+		s.trace(now, "restore: %d entries are waiting for the backup to load", len(s.loading.waiting))
 		s.loading.task = s.backupLoad
 	}
-	if s.machine.Restored { // the restored catalog may be wrong about the members of today
+	if s.machine.Restored { // the restored catalog may not match the current members
 		s.machine.Restored, s.duties.nextFullReconcile = false, now
 	}
 }
 
-// stateEntries converts entries for the state. The result is valid until the next
-// call.
+// stateEntries converts log entries for the state machine. The result is valid until
+// the next call.
 func (s *Server) stateEntries(entries []raft.Entry) []state.Entry {
 	s.entryBuf = s.entryBuf[:0]
 	for _, e := range entries {
@@ -348,7 +348,7 @@ func (s *Server) stateEntries(entries []raft.Entry) []state.Entry {
 	return s.entryBuf
 }
 
-// checkLeadership reacts to a change of role or leader.
+// checkLeadership handles a change of role or leader, and retries waiting writes.
 func (s *Server) checkLeadership(now time.Duration) {
 	l := leadership{s.raft.Role(), s.raft.Leader(), s.raft.Term()}
 	if l != s.lastSeen {
@@ -378,13 +378,12 @@ func (s *Server) isLeader() bool { return s.raft.Role() == raft.Leader }
 
 func (s *Server) respond(resp Response) { s.out.Responses = append(s.out.Responses, resp) }
 
-// publishFreshness publishes how current the View is, for readers on other
-// goroutines.
+// publishFreshness publishes how current the View is, for readers on other goroutines.
 func (s *Server) publishFreshness(now time.Duration) {
 	s.contact.advance(s.machine.View)
 	lease := s.raft.LeaseUntil()
 	if s.machine.View.Term < uint64(s.raft.Term()) {
-		lease = 0 // entries that earlier leaders have acknowledged are not applied yet
+		lease = 0 // entries acknowledged by earlier leaders may not be applied yet
 	}
 	s.lease.Store(int64(lease))
 	if s.Current(now) {

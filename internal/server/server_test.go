@@ -24,7 +24,7 @@ func TestExpectedServersBootstrapOneCluster(t *testing.T) {
 			g.waitUntil(n.cfg.Name+" knows the voters", time.Second, func() bool { return len(n.raft.Config().Voters) == 3 })
 		}
 		if n.raft.Cluster() != l.raft.Cluster() {
-			t.Errorf("%s is in cluster %x, the leader in %x", n.cfg.Name, n.raft.Cluster(), l.raft.Cluster())
+			t.Errorf("%s is in cluster %x, want the leader's cluster %x", n.cfg.Name, n.raft.Cluster(), l.raft.Cluster())
 		}
 	}
 }
@@ -34,14 +34,14 @@ func TestFewerServersThanExpectedWait(t *testing.T) {
 	g.advance(time.Minute)
 	for _, n := range g.nodes {
 		if n.inCluster() {
-			t.Errorf("%s made a cluster of two", n.cfg.Name)
+			t.Errorf("%s bootstrapped with only two servers", n.cfg.Name)
 		}
 	}
 }
 
-// The founder writes the cluster's ID down before it is elected. If it starts again
-// without an entry in its log, it has drawn another one, and must found all the same:
-// nobody else does.
+// The bootstrapping server persists the cluster ID before it is elected. If it restarts
+// with an empty log, it generates a different ID, but it must still bootstrap the
+// cluster because no other server will.
 func TestBootstrapSurvivesRestartBeforeElection(t *testing.T) {
 	g := &testGroup{t: t, responses: map[RequestID][]Response{}, holdMessages: true}
 	for i := range 3 {
@@ -51,7 +51,7 @@ func TestBootstrapSurvivesRestartBeforeElection(t *testing.T) {
 	}
 	candidate := g.nodes[0]
 	if h := candidate.log.stored.Hard; h.Cluster == 0 || len(candidate.log.stored.Entries) > 0 {
-		t.Fatalf("it stands for election, with %+v on its disk", candidate.log.stored)
+		t.Fatalf("candidate's disk = %+v, want a cluster ID and no entries", candidate.log.stored)
 	}
 	candidate.up, g.holdMessages, g.held = false, false, nil
 	g.start(0, func(_ int, c *Config) {
@@ -62,20 +62,21 @@ func TestBootstrapSurvivesRestartBeforeElection(t *testing.T) {
 	g.leader()
 }
 
-// The first server comes back with an empty disk, before those that have the data.
+// The bootstrap server restarts with an empty disk before the servers that have the
+// data.
 func TestHeldBootstrapJoinsExistingCluster(t *testing.T) {
 	holdBootstrap := func(_ int, c *Config) { c.Bootstrap, c.HoldBootstrap = true, true }
 	g := &testGroup{t: t, responses: map[RequestID][]Response{}}
 	second := g.start(0, holdBootstrap, diskLog{})
 	g.advance(time.Minute)
 	if second.raft.LastIndex() > 0 {
-		t.Fatal("it made a cluster before anybody answered")
+		t.Fatal("server bootstrapped before any other server responded")
 	}
 	first := g.start(1, func(_ int, c *Config) { c.Bootstrap = true }, diskLog{})
-	g.waitUntil("the first one leads", 5*time.Second, first.isLeader)
+	g.waitUntil("the first server is the leader", 5*time.Second, first.isLeader)
 	second.Join(g.now, first.cfg.Gossip.Addr)
 	g.drain()
-	g.waitUntil("the second one votes in the first one's cluster", 20*time.Second, func() bool {
+	g.waitUntil("the second server is a voter in the first server's cluster", 20*time.Second, func() bool {
 		return first.raft.Config().IsVoter(second.cfg.ID)
 	})
 }
@@ -86,12 +87,12 @@ func TestTwoHeldBootstrapServersFormOneCluster(t *testing.T) {
 	a, b := g.start(0, holdBootstrap, diskLog{}), g.start(1, holdBootstrap, diskLog{})
 	a.Join(g.now, b.cfg.Gossip.Addr)
 	g.drain()
-	g.waitUntil("both vote in one cluster", 20*time.Second, func() bool {
+	g.waitUntil("both servers are voters in one cluster", 20*time.Second, func() bool {
 		return len(a.raft.Config().Voters) == 2 && len(b.raft.Config().Voters) == 2
 	})
 }
 
-// It is enough to tell one server how many there will be.
+// Expect only has to be set on one server.
 func TestExpectOnOneServerIsEnough(t *testing.T) {
 	g := &testGroup{t: t, responses: map[RequestID][]Response{}}
 	for i := range 3 {
@@ -104,20 +105,20 @@ func TestExpectOnOneServerIsEnough(t *testing.T) {
 		g.drain()
 	}
 	if c := g.leader().raft.Config(); len(c.Voters) != 3 {
-		t.Errorf("the cluster has %v", c)
+		t.Errorf("configuration = %v, want 3 voters", c)
 	}
 }
 
 func TestServerOfAnotherClusterIsNotAdded(t *testing.T) {
-	g := newGroup(t, 2, func(_ int, c *Config) { c.Bootstrap = true }) // both alone, and only then joined
+	g := newGroup(t, 2, func(_ int, c *Config) { c.Bootstrap = true }) // each bootstraps alone before they join
 	g.advance(5 * time.Second)
 	for _, n := range g.nodes {
 		if c := n.raft.Config(); len(c.Voters)+len(c.Learners) != 1 {
-			t.Errorf("%s has %v", n.cfg.Name, c)
+			t.Errorf("configuration of %s = %v, want only itself", n.cfg.Name, c)
 		}
 	}
 	if a, b := g.nodes[0].raft.Cluster(), g.nodes[1].raft.Cluster(); a == b {
-		t.Errorf("both have cluster %x", a)
+		t.Errorf("both servers have cluster ID %x, want different IDs", a)
 	}
 }
 
@@ -129,10 +130,10 @@ func TestNewServerBecomesALearnerAndThenAVoter(t *testing.T) {
 		n := g.start(i, nil, diskLog{})
 		n.Join(g.now, first.cfg.Gossip.Addr)
 		g.drain()
-		g.waitUntil("it votes", 20*time.Second, func() bool { return first.raft.Config().IsVoter(n.cfg.ID) })
+		g.waitUntil("the new server is a voter", 20*time.Second, func() bool { return first.raft.Config().IsVoter(n.cfg.ID) })
 	}
 	if got, err := g.read(g.nodes[2], "a", state.Default); got != "1" || err != nil {
-		t.Errorf("the newcomer reads %q, %v", got, err)
+		t.Errorf("read on the new server = %q, %v, want 1", got, err)
 	}
 }
 
@@ -143,7 +144,7 @@ func TestServerThatLeftIsRemoved(t *testing.T) {
 	g.advance(2 * time.Second)
 	gone.up = false
 	l := g.leader()
-	g.waitUntil("it is no member", 20*time.Second, func() bool { return !l.raft.Config().Contains(gone.cfg.ID) })
+	g.waitUntil("the server is removed", 20*time.Second, func() bool { return !l.raft.Config().Contains(gone.cfg.ID) })
 	if n, _ := l.View().Catalog.Node(gone.cfg.Name, nil); n != nil {
 		t.Errorf("the catalog still has %v", n)
 	}
@@ -160,7 +161,7 @@ func TestWriteAtAnyServerIsAppliedOnAll(t *testing.T) {
 	for i := range g.nodes {
 		for _, n := range g.nodes {
 			if got, err := g.read(n, fmt.Sprint("k", i), state.Default); got != g.nodes[i].cfg.Name || err != nil {
-				t.Errorf("k%d at %s: %q, %v", i, n.cfg.Name, got, err)
+				t.Errorf("read(k%d) on %s = %q, %v, want the written value", i, n.cfg.Name, got, err)
 			}
 		}
 	}
@@ -171,7 +172,7 @@ func TestWriteWithoutLeaderTimesOut(t *testing.T) {
 	id := g.submit(g.nodes[0], "a", "1")
 	g.advance(DefaultHoldTimeout - time.Second)
 	if len(g.responses[id]) > 0 {
-		t.Fatalf("answered early: %v", g.responses[id])
+		t.Fatalf("got %v before the hold timeout, want no response", g.responses[id])
 	}
 	if resp := g.wait(id); resp.Err != state.ErrNoLeader {
 		t.Errorf("got %v, want ErrNoLeader", resp.Err)
@@ -184,7 +185,7 @@ func TestWaitingWriteSucceedsOnceLeaderIsElected(t *testing.T) {
 	n := g.start(2, expecting(3), diskLog{})
 	n.Join(g.now, g.nodes[0].cfg.Gossip.Addr)
 	if resp := g.wait(id); resp.Err != nil || !resp.Result.OK {
-		t.Errorf("got %+v", resp)
+		t.Errorf("got %+v, want OK", resp)
 	}
 }
 
@@ -193,23 +194,23 @@ func TestWriteInAMinorityIsNotAcknowledged(t *testing.T) {
 	old := g.leader()
 	old.partitioned = true
 	id := g.submit(old, "a", "minority")
-	g.waitUntil("another leads", 5*time.Second, func() bool {
+	g.waitUntil("a new leader is elected", 5*time.Second, func() bool {
 		return g.find(func(n *node) bool { return n != old && n.isLeader() }) != nil
 	})
 	if resp := g.put(g.leader(), "a", "majority"); resp.Err != nil {
 		t.Fatal(resp)
 	}
 	if len(g.responses[id]) > 0 {
-		t.Fatalf("the minority answered %v", g.responses[id])
+		t.Fatalf("partitioned leader responded with %v, want no response", g.responses[id])
 	}
 	old.partitioned = false
-	// Another leader's entry took the place of the old one's. The write is
-	// certainly not in the log, so it is sent again and succeeds.
+	// The new leader's entry has replaced the old leader's. The write is definitely not
+	// in the log, so it is retried and succeeds.
 	if resp := g.wait(id); resp.Err != nil || !resp.Result.OK {
-		t.Errorf("got %+v", resp)
+		t.Errorf("got %+v, want OK", resp)
 	}
 	if got, err := g.read(g.leader(), "a", state.Default); got != "minority" || err != nil {
-		t.Errorf("the write was acknowledged last, and a is %q, %v", got, err)
+		t.Errorf("read(a) = %q, %v, want the last acknowledged value, minority", got, err)
 	}
 }
 
@@ -233,11 +234,11 @@ func TestUndeliveredWriteIsRetried(t *testing.T) {
 	id := g.submit(f, "a", "1")
 	g.advance(100 * time.Millisecond)
 	if len(g.responses[id]) > 0 {
-		t.Fatalf("answered %v", g.responses[id])
+		t.Fatalf("got %v while the leader is unreachable, want no response", g.responses[id])
 	}
 	l.partitioned = false
 	if resp := g.wait(id); resp.Err != nil || !resp.Result.OK {
-		t.Errorf("got %+v", resp)
+		t.Errorf("got %+v, want OK", resp)
 	}
 }
 
@@ -258,13 +259,13 @@ func TestStrayRepliesAreIgnored(t *testing.T) {
 	id := g.submit(f, "a", "1")
 	sent := g.held[len(g.held)-1].m.Body.Forward
 	stray := state.Result{Index: 9, OK: true}
-	for oldID := range forwardID(100) { // an earlier life counted from somewhere else
+	for oldID := range forwardID(100) { // IDs from before a restart
 		f.ReceivePeer(g.now, l.cfg.ID, PeerBody{Reply: &Reply{ID: oldID, Result: stray}})
 	}
-	f.ReceivePeer(g.now, other.cfg.ID, PeerBody{Reply: &Reply{ID: sent.ID, Result: stray}}) // nobody asked it
+	f.ReceivePeer(g.now, other.cfg.ID, PeerBody{Reply: &Reply{ID: sent.ID, Result: stray}}) // from the wrong server
 	g.drain()
 	if len(g.responses[id]) > 0 {
-		t.Errorf("a stray reply was taken: %v", g.responses[id])
+		t.Errorf("a stray reply was accepted: %v", g.responses[id])
 	}
 }
 
@@ -290,17 +291,17 @@ func TestFailedCASChangesNothing(t *testing.T) {
 	l.Submit(g.now, g.nextID, state.KVCommand(kv.Command{Op: kv.OpCAS, Key: "a", CAS: 97}))
 	g.drain()
 	if resp := g.wait(g.nextID); resp.Err != nil || resp.Result.OK || resp.Result.Err != "" {
-		t.Errorf("got %+v", resp)
+		t.Errorf("got %+v, want not OK and no error", resp)
 	}
 	if e, _ := l.View().KV.Get("a", nil); e != nil {
-		t.Errorf("the key is there: %+v", e)
+		t.Errorf("Get(a) = %+v, want nil", e)
 	}
 }
 
-// What does not fit a reply would cost the connection between the two servers.
+// An error too long for a reply would break the connection between the two servers.
 func TestLongErrorIsTruncatedInReply(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
-	name := strings.Repeat("\u00ad", catalog.MaxName/2) // not printable, so that %q makes three bytes of one
+	name := strings.Repeat("\u00ad", catalog.MaxName/2) // unprintable, so %q triples its size
 	g.nextID++
 	g.follower().Submit(g.now, g.nextID, state.RegisterCommand(catalog.Registration{
 		Node:   catalog.Node{Node: name, Address: "10.0.0.9"},
@@ -308,7 +309,7 @@ func TestLongErrorIsTruncatedInReply(t *testing.T) {
 	}))
 	g.drain()
 	if resp := g.wait(g.nextID); resp.Err != nil || len(resp.Result.Err) != state.MaxErrText {
-		t.Errorf("got an error of %d bytes, %v", len(resp.Result.Err), resp.Err)
+		t.Errorf("got an error text of %d bytes and error %v, want MaxErrText bytes and nil", len(resp.Result.Err), resp.Err)
 	}
 }
 
@@ -340,18 +341,19 @@ func TestOnlyStaleReadsSucceedInAMinority(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	old := g.leader()
 	old.partitioned = true
-	g.waitUntil("its lease is over", 5*time.Second, func() bool { return !old.Current(g.now) })
+	g.waitUntil("the lease expires", 5*time.Second, func() bool { return !old.Current(g.now) })
 	for _, mode := range []state.ReadMode{state.Default, state.Consistent} {
 		if v, err := g.read(old, "a", mode); err != state.ErrNoLeader {
 			t.Errorf("mode %d: got %q, %v, want ErrNoLeader", mode, v, err)
 		}
 	}
 	if _, err := g.read(old, "a", state.Stale); err != nil {
-		t.Errorf("a stale read needs nobody: %v", err)
+		t.Errorf("stale read = %v, want success without a quorum", err)
 	}
 }
 
-// Disks that hang do not cost a leader its office, but a new one can commit nothing.
+// Hanging disks do not make a leader step down, but they keep a new leader from
+// committing anything.
 func TestReadTimesOutOnLeaderThatCannotCommit(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	old := g.leader()
@@ -359,13 +361,13 @@ func TestReadTimesOutOnLeaderThatCannotCommit(t *testing.T) {
 		n.partitioned, n.diskHangs = n == old, n != old
 	}
 	var l *node
-	g.waitUntil("another leads", 5*time.Second, func() bool {
+	g.waitUntil("a new leader is elected", 5*time.Second, func() bool {
 		l = g.find(func(n *node) bool { return n != old && n.isLeader() })
 		return l != nil
 	})
 	for _, mode := range []state.ReadMode{state.Default, state.Consistent} {
 		if _, err := g.read(l, "a", mode); err != state.ErrNoLeader || !l.isLeader() {
-			t.Errorf("mode %d: got %v, want ErrNoLeader, from the leader", mode, err)
+			t.Errorf("mode %d: got %v, want ErrNoLeader from a server that is still the leader", mode, err)
 		}
 	}
 }
@@ -380,10 +382,10 @@ func TestReadSeesAcknowledgedWrites(t *testing.T) {
 		}
 		for _, mode := range []state.ReadMode{state.Default, state.Consistent} {
 			if got, err := g.read(reader, "a", mode); got != fmt.Sprint(i) || err != nil {
-				t.Errorf("after write %d, mode %d: %q, %v", i, mode, got, err)
+				t.Errorf("after write %d, mode %d: read = %q, %v, want the written value", i, mode, got, err)
 			}
 		}
-		if i%10 == 9 { // and over a change of leader
+		if i%10 == 9 { // also across a leader change
 			l := g.leader()
 			l.partitioned = true
 			g.advance(2 * time.Second)
@@ -401,14 +403,14 @@ func TestDataSurvivesClusterRestart(t *testing.T) {
 		n.up = false
 		g.start(i, expecting(3), n.log)
 	}
-	l := g.leader() // without gossip: the configuration has the addresses
+	l := g.leader() // works without gossip, because the configuration has the addresses
 	if got := l.View().KV.Len(); got != 20 {
-		t.Errorf("%d of 20 keys are there", got)
+		t.Errorf("got %d keys, want 20", got)
 	}
 }
 
-// A container that is made anew has another name and another address, and the same
-// disk. Some seconds later gossip finds that the old name has failed.
+// A recreated container has a new name and address but the same disk. A few seconds
+// later, gossip reports the old name as failed.
 func TestServerWithANewNameAndAddressIsStillFound(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	g.leader()
@@ -426,33 +428,33 @@ func TestServerWithANewNameAndAddressIsStillFound(t *testing.T) {
 		return slices.ContainsFunc(l.events, func(e swim.Event) bool { return e.Kind == swim.Failed && e.Member.Name == old.cfg.Name })
 	})
 	if a := l.addrOf(n.cfg.ID); a.Addr() != newAddr {
-		t.Errorf("the leader sends to it at %v", a)
+		t.Errorf("addrOf() = %v, want the new address", a)
 	}
 	if got := l.nameOf(n.cfg.ID); got != "moved" {
-		t.Errorf("the leader calls it %s", got)
+		t.Errorf("nameOf() = %s, want moved", got)
 	}
 }
 
-// A transaction takes the way of a write at any server, and what it came to
-// finds its way back.
+// A transaction is forwarded like any other write, and its results are returned to the
+// server that forwarded it.
 func TestTransactionOnFollowerIsAppliedOnAll(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	g.leader()
 	resp := g.request(g.follower(), state.TxnCommand([]state.Operation{setKey("a", "1"), nodeOperation(state.VerbSet, "x"), keyOperation(state.VerbGet, "a")}))
 	out, err := state.DecodeOutcome(resp.Result.Data)
 	if resp.Err != nil || err != nil || len(out.Results) != 3 || string(out.Results[2].Entry.Value) != "1" {
-		t.Fatalf("%+v: %+v, %v", resp, out, err)
+		t.Fatalf("transaction = %+v: %+v, %v; want 3 results", resp, out, err)
 	}
 	resp = g.request(g.follower(), state.TxnCommand([]state.Operation{setKey("b", "1"), keyOperation(state.VerbCheckNotExists, "a")}))
 	if out, _ = state.DecodeOutcome(resp.Result.Data); resp.Result.OK || len(out.Errors) != 1 {
-		t.Fatalf("%+v: %+v", resp, out)
+		t.Fatalf("transaction = %+v: %+v; want 1 error", resp, out)
 	}
 	for _, n := range g.nodes {
 		if got, err := g.read(n, "a", state.Default); got != "1" || err != nil {
-			t.Errorf("%s has a = %q, %v", n.cfg.Name, got, err)
+			t.Errorf("%s has a = %q, %v, want 1", n.cfg.Name, got, err)
 		}
 		if got, err := g.read(n, "b", state.Default); got != "" || err != nil {
-			t.Errorf("%s has b = %q, %v", n.cfg.Name, got, err)
+			t.Errorf("%s has b = %q, %v, want no value", n.cfg.Name, got, err)
 		}
 	}
 }

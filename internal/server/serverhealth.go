@@ -13,24 +13,24 @@ import (
 	"praetor/swim"
 )
 
-// ServerHealth is what the leader knows about one server of its configuration.
+// ServerHealth is the leader's view of one server in its configuration.
 type ServerHealth struct {
 	ID      raft.NodeID
-	Name    string // "" if gossip does not know it
-	Address string // of its server port
-	Gossip  string // "alive", "failed", "left", or "none": gossip does not know it
+	Name    string // "" if the server is not in the gossip pool
+	Address string // address of the server port
+	Gossip  string // "alive", "failed", "left", or "none" if not in the gossip pool
 	Version string
 
 	Leader  bool
 	Voter   bool
 	Healthy bool
-	// StableFor is how long Healthy has not changed, as far as this leader has
-	// seen.
+	// StableFor is how long Healthy has had its current value, as observed by this
+	// leader.
 	StableFor time.Duration
 
-	LastContact time.Duration // time since the leader last heard from it
-	LastTerm    raft.Term     // the last term in which the leader heard from it
-	LastIndex   raft.Index    // its log is durable and the same as the leader's up to here
+	LastContact time.Duration // time since the server last responded to the leader
+	LastTerm    raft.Term     // the last term in which it responded
+	LastIndex   raft.Index    // the last durable index at which its log matches the leader's
 }
 
 // Health is the leader's report on all servers.
@@ -58,29 +58,28 @@ func (h Health) healthyVoters() (n int) {
 	return n
 }
 
-// isReplaced reports whether another voter has the address of a dead server. Then
-// its machine was set up anew, under another ID, and the dead server will never
-// come back.
+// isReplaced reports whether another voter has the address of a dead server. If so, the
+// machine was reinstalled with a new ID, and the dead server will never return.
 func (h Health) isReplaced(dead ServerHealth) bool {
 	return slices.ContainsFunc(h.Servers, func(o ServerHealth) bool {
 		return o.Voter && o.ID != dead.ID && o.Address == dead.Address
 	})
 }
 
-// healthRecord is what the leader remembers of a server between two looks.
+// A healthRecord is the leader's state for one server between health checks.
 type healthRecord struct {
 	healthy   bool
-	since     time.Duration // of the last change of healthy
-	deadSince time.Duration // since when it has been dead at every look; 0: it is not dead
+	since     time.Duration // when healthy last changed
+	deadSince time.Duration // start of the current run of checks that found it dead; 0 if not dead
 }
 
-// health reports on every server of the configuration, and records since when
-// each has been healthy or not. This server must lead.
+// health returns a report on every server in the configuration and updates their health
+// records. This server must be the leader.
 //
-// A server is healthy if gossip shows it alive, if the leader heard from it
-// within the threshold or two heartbeats, and if its log is not too far behind.
-// A server that had lost a part of its log must have received all of it again:
-// before that it may be unable to vote.
+// A server is healthy if it is alive in gossip, it has responded to the leader within
+// LastContactThreshold or two heartbeat intervals, and its log is not too far behind. A
+// server that has lost part of its log must first receive all of it again, because it
+// may be unable to vote until then.
 func (s *Server) health(now time.Duration) Health {
 	c, peers, last := s.raft.Config(), s.raft.Peers(), s.raft.LastIndex()
 	h := Health{Healthy: true, Servers: make([]ServerHealth, 0, len(c.Voters)+len(c.Learners))}
@@ -95,7 +94,7 @@ func (s *Server) health(now time.Duration) Health {
 			ps := peers[i]
 			sh.LastContact, sh.LastIndex, caughtUp = ps.Silent, ps.Match, ps.Missing == 0
 			if ps.Match > 0 {
-				sh.LastTerm = s.raft.Term() // it accepts entries of this leader only in this term
+				sh.LastTerm = s.raft.Term() // it accepts this leader's entries only in this term
 			}
 		}
 		sh.Healthy = sh.Leader || caughtUp && s.isHealthy(sh, s.raft.Committed())
@@ -109,8 +108,9 @@ func (s *Server) health(now time.Duration) Health {
 	return h
 }
 
-// isHealthy compares the server's log with what is committed, not with the end
-// of the leader's log: under many writes every server is behind that.
+// isHealthy reports whether a server meets the autopilot's health criteria. It measures
+// lag against the commit index rather than the end of the leader's log, which every
+// server trails under heavy write load.
 func (s *Server) isHealthy(h ServerHealth, committed raft.Index) bool {
 	c := s.machine.View.AutopilotConfig()
 	return h.Gossip == "alive" && h.LastIndex > 0 &&
@@ -118,9 +118,9 @@ func (s *Server) isHealthy(h ServerHealth, committed raft.Index) bool {
 		uint64(committed-min(committed, h.LastIndex)) <= c.MaxTrailingLogs
 }
 
-// recordHealth records the health of a server. A server counts as dead only if both
-// gossip and Raft have lost it: one that gossip has lost, but that answers its
-// leader, still counts for the quorum.
+// recordHealth updates and returns a server's health record. A server counts as dead
+// only if it is unreachable over both gossip and Raft. A server that has failed in
+// gossip but still responds to the leader counts toward the quorum.
 func (s *Server) recordHealth(now time.Duration, h ServerHealth) *healthRecord {
 	rec := s.duties.healthRecords[h.ID]
 	if rec == nil {
@@ -130,8 +130,8 @@ func (s *Server) recordHealth(now time.Duration, h ServerHealth) *healthRecord {
 	if rec.healthy != h.Healthy {
 		rec.healthy, rec.since = h.Healthy, now
 	}
-	// Gossip forgets a member whose name passes to another. But a member that is
-	// unknown because this server has just started is not dead.
+	// Gossip drops a member when another node takes over its name. However, a member
+	// that is unknown only because this server has just started is not dead.
 	lost := h.Gossip == "failed" || h.Gossip == "none" && (rec.deadSince > 0 || now >= StartupGrace)
 	switch dead := lost && h.LastContact > s.electionTimeout(); {
 	case !dead:
@@ -142,7 +142,7 @@ func (s *Server) recordHealth(now time.Duration, h ServerHealth) *healthRecord {
 	return rec
 }
 
-// gossipHealth returns what gossip knows of a server.
+// gossipHealth returns a ServerHealth with the fields that come from gossip filled in.
 func (s *Server) gossipHealth(p raft.Peer) ServerHealth {
 	h := ServerHealth{ID: p.ID, Address: p.Addr, Gossip: "none"}
 	m, ok := s.memberOf(p.ID)
@@ -154,7 +154,7 @@ func (s *Server) gossipHealth(p raft.Peer) ServerHealth {
 		h.Address = a.String()
 	}
 	switch {
-	case m.State.Gone(), m.State.Live() && !roster.AgentOf(m).Server: // a server that is a client now has left the servers
+	case m.State.Gone(), m.State.Live() && !roster.AgentOf(m).Server: // a server that became a client counts as having left
 		h.Gossip = "left"
 	case m.State == swim.Dead:
 		h.Gossip = "failed"
@@ -164,17 +164,17 @@ func (s *Server) gossipHealth(p raft.Peer) ServerHealth {
 	return h
 }
 
-// The bounds of an encoded Health.
+// Limits on an encoded Health.
 const (
 	maxHealthServers = 1024
 	maxHealthText    = 512
 )
 
-// appendHealth appends a report:
+// appendHealth appends the encoding of h to dst:
 //
 //	| healthy bool | tolerance uv | count uv | servers |
 //
-// and each server, times in nanoseconds:
+// Each server is encoded as follows, with durations in nanoseconds:
 //
 //	| id str | name str | address str | gossip str | version str |
 //	| leader bool | voter bool | healthy bool | stable uv |
@@ -196,11 +196,11 @@ func appendHealth(dst []byte, h Health) []byte {
 	return dst
 }
 
-// DecodeHealth reads the Data of the Result of a HealthCommand.
+// DecodeHealth decodes the Data in the Result of a HealthCommand.
 func DecodeHealth(b []byte) (Health, error) {
 	r := wire.NewReader(b)
 	h := Health{Healthy: r.Bool(), FailureTolerance: int(r.Uvarint())}
-	n := r.Count(12) // bytes of the smallest server
+	n := r.Count(12) // minimum encoded size of a server
 	if n > maxHealthServers {
 		r.Fail(wire.ErrTooLong)
 	}

@@ -12,13 +12,13 @@ import (
 	"praetor/raft"
 )
 
-// requestKV asks n for a change of the keys and waits for what it came to.
+// requestKV submits a KV command to n and waits for the response.
 func (g *testGroup) requestKV(n *node, c kv.Command) Response {
 	g.t.Helper()
 	return g.request(n, state.KVCommand(c))
 }
 
-// send asks n to carry out a command, without waiting.
+// send submits a command to n without waiting for the response.
 func (g *testGroup) send(n *node, cmd []byte) RequestID {
 	g.nextID++
 	n.Submit(g.now, g.nextID, cmd)
@@ -26,7 +26,7 @@ func (g *testGroup) send(n *node, cmd []byte) RequestID {
 	return g.nextID
 }
 
-// createSession creates one, on the first server unless x says otherwise.
+// createSession creates a session through n. Its node defaults to the first server.
 func (g *testGroup) createSession(n *node, sess kv.Session) {
 	g.t.Helper()
 	if sess.Node == "" {
@@ -44,13 +44,13 @@ func (g *testGroup) createSession(n *node, sess kv.Session) {
 	}
 }
 
-// sessionExists reports whether the leader has a session.
+// sessionExists reports whether the session exists on the leader.
 func (g *testGroup) sessionExists(id string) bool {
 	sess, _ := g.leader().View().KV.Session(id, nil)
 	return sess != nil
 }
 
-// renew renews a session at n.
+// renew renews a session through n and reports whether the session exists.
 func (g *testGroup) renew(n *node, id string) bool {
 	g.t.Helper()
 	resp := g.request(n, RenewCommand(id))
@@ -59,13 +59,13 @@ func (g *testGroup) renew(n *node, id string) bool {
 	}
 	if resp.Result.OK {
 		if sess, err := kv.DecodeSession(resp.Result.Data); err != nil || sess.ID != id {
-			g.t.Fatalf("renew %s answers with %+v, %v", id, sess, err)
+			g.t.Fatalf("renew(%s) returned session %+v, %v", id, sess, err)
 		}
 	}
 	return resp.Result.OK
 }
 
-// acquire tries to take a lock.
+// acquire tries to acquire a lock and reports whether it succeeded.
 func (g *testGroup) acquire(n *node, key, session string) bool {
 	g.t.Helper()
 	resp := g.requestKV(n, kv.Command{Op: kv.OpAcquire, Key: key, Value: []byte(session), Session: session})
@@ -80,19 +80,19 @@ const sessionTTL = 10 * time.Second
 func TestSessionExpiresBetweenOneAndTwoTTLs(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	g.createSession(g.leader(), kv.Session{ID: "s", TTL: sessionTTL})
-	for range 5 { // by a follower: it is the leader who renews
+	for range 5 { // the follower forwards each renewal to the leader
 		g.advance(9 * time.Second)
 		if !g.renew(g.follower(), "s") {
-			t.Fatal("it has ended though it was renewed")
+			t.Fatal("session expired although it was renewed")
 		}
 	}
 	renewed := g.now
-	g.waitUntil("it has ended", 2*sessionTTL, func() bool { return !g.sessionExists("s") })
+	g.waitUntil("the session expires", 2*sessionTTL, func() bool { return !g.sessionExists("s") })
 	if lived := g.now - renewed; lived < sessionTTL || lived > 2*sessionTTL {
-		t.Errorf("it lived for %v after it was renewed", lived)
+		t.Errorf("session expired %v after its renewal, want between one and two TTLs", lived)
 	}
 	if g.renew(g.follower(), "s") {
-		t.Error("it was renewed after its end")
+		t.Error("renew of an expired session = true, want false")
 	}
 }
 
@@ -101,7 +101,7 @@ func TestSessionWithoutTTLCanBeRenewed(t *testing.T) {
 	g.createSession(g.leader(), kv.Session{ID: "s"})
 	g.advance(time.Minute)
 	if !g.renew(g.leader(), "s") {
-		t.Error("it has ended")
+		t.Error("renew = false, want true")
 	}
 }
 
@@ -112,9 +112,9 @@ func TestNewLeaderRestartsTTLs(t *testing.T) {
 	g.leader().up = false
 	l := g.leader()
 	elected := g.now
-	g.waitUntil("it has ended", 2*sessionTTL, func() bool { return !g.sessionExists("s") })
+	g.waitUntil("the session expires", 2*sessionTTL, func() bool { return !g.sessionExists("s") })
 	if lived := g.now - elected; lived < sessionTTL {
-		t.Errorf("%s ended it %v after it was elected", l.cfg.Name, lived)
+		t.Errorf("%s expired the session %v after its election, want at least one TTL", l.cfg.Name, lived)
 	}
 }
 
@@ -123,31 +123,31 @@ func TestDeposedLeaderRenewsNothing(t *testing.T) {
 	old := g.leader()
 	g.createSession(old, kv.Session{ID: "s", Node: "n2", TTL: sessionTTL})
 	if !g.renew(old, "s") {
-		t.Fatal("the leader does not renew it")
+		t.Fatal("renew on the leader = false, want true")
 	}
 	old.partitioned = true
 	id := g.send(old, RenewCommand("s"))
 	if old.raft.LeaseUntil() <= g.now {
-		t.Fatal("it knows that it may be no leader any more")
+		t.Fatal("test setup: the lease has already expired")
 	}
 	g.leader()
 	if resp := g.wait(id); resp.Err == nil {
-		t.Errorf("with nothing but a lease it answers %+v", resp)
+		t.Errorf("renew on a partitioned leader with a lease = %+v, want an error", resp)
 	}
 }
 
-// To be renewed is to live for a TTL. Once the end is in the log, nobody can
-// promise that.
+// A renewal guarantees one more TTL. That is impossible once the session's expiry has
+// been proposed.
 func TestSessionIsNotRenewedOnceExpiryIsProposed(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
 	g.createSession(l, kv.Session{ID: "s", TTL: sessionTTL})
 	for !l.duties.timers.ttls["s"].expiring {
-		g.holdMessages = l.duties.timers.deadline()-g.now <= 20*time.Millisecond // the end is proposed while no message passes
+		g.holdMessages = l.duties.timers.deadline()-g.now <= 20*time.Millisecond // hold messages while the expiry is proposed
 		g.advance(10 * time.Millisecond)
 	}
 	id := g.send(l, RenewCommand("s"))
-	for range 2 { // its round of heartbeats passes, and the answers
+	for range 2 { // deliver only the renewal's heartbeats and their acks
 		held := g.held
 		g.held = nil
 		for _, h := range held {
@@ -160,17 +160,17 @@ func TestSessionIsNotRenewedOnceExpiryIsProposed(t *testing.T) {
 		g.drain()
 	}
 	if l.barriers.modes[renewalMode].current != nil || !g.sessionExists("s") {
-		t.Fatal("the test has missed its moment")
+		t.Fatal("test setup: want a completed renewal round and an uncommitted expiry")
 	}
 	if len(g.responses[id]) > 0 {
-		t.Fatalf("the renewal is answered: %+v", g.responses[id])
+		t.Fatalf("renewal = %+v before the expiry committed, want no response", g.responses[id])
 	}
 	g.holdMessages = false
 	for _, h := range g.held {
 		g.deliver(h.from, h.m)
 	}
 	if resp := g.wait(id); resp.Err != nil || resp.Result.OK {
-		t.Errorf("the renewal is answered: %+v", resp)
+		t.Errorf("renewal = %+v, want not OK", resp)
 	}
 }
 
@@ -192,10 +192,10 @@ func TestSessionEndsInTheSameEntryThatFailsItsCheck(t *testing.T) {
 	g.createSession(l, kv.Session{ID: "s", Node: failed.cfg.Name, NodeChecks: []string{catalog.SerfHealth}, LockDelay: 15 * time.Second})
 	g.createSession(l, kv.Session{ID: "other", Node: l.cfg.Name, NodeChecks: []string{catalog.SerfHealth}})
 	if !g.acquire(l, "a", "s") {
-		t.Fatal("the lock is not free")
+		t.Fatal("acquire = false, want true")
 	}
 	failed.up = false
-	g.waitUntil("it has ended", 30*time.Second, func() bool { return !g.sessionExists("s") })
+	g.waitUntil("the session is invalidated", 30*time.Second, func() bool { return !g.sessionExists("s") })
 	v := l.View()
 	_, endedIndex := v.KV.Session("s", nil)
 	var criticalIndex uint64
@@ -204,10 +204,10 @@ func TestSessionEndsInTheSameEntryThatFailsItsCheck(t *testing.T) {
 		criticalIndex = c.ModifyIndex
 	}
 	if e, _ := v.KV.Get("a", nil); endedIndex != criticalIndex || e.ModifyIndex != criticalIndex || e.Session != "" {
-		t.Errorf("the node is critical since %d, its session ended at %d, its lock is %+v", criticalIndex, endedIndex, e)
+		t.Errorf("node became critical at index %d, session ended at %d, lock is %+v; want all changed at the same index", criticalIndex, endedIndex, e)
 	}
 	if g.acquire(l, "a", "other") || !g.sessionExists("other") {
-		t.Error("the key is not held back, or another's session has ended")
+		t.Error("lock-delay was not enforced, or an unrelated session was invalidated")
 	}
 }
 
@@ -228,30 +228,30 @@ func TestSessionDependsOnItsNodeAndChecks(t *testing.T) {
 		invalidate func()
 	}{
 		{"a check is critical", func() { register(disk(catalog.Critical)) }},
-		{"a check is gone", func() { g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1", CheckID: "disk"})) }},
-		{"a service is gone with its check", func() { g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1", ServiceID: "web"})) }},
-		{"a transaction takes a check", func() {
+		{"a check is deregistered", func() { g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1", CheckID: "disk"})) }},
+		{"a service is deregistered with its check", func() { g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1", ServiceID: "web"})) }},
+		{"a transaction deletes a check", func() {
 			row := catalog.Registration{Node: catalog.Node{Node: "web1"}, Checks: []catalog.Check{{CheckID: "disk"}}}
 			missing := state.Operation{Verb: state.VerbGet, Entry: &kv.Entry{Key: "missing"}}
 			g.request(l, state.TxnCommand([]state.Operation{{Verb: state.VerbDelete, Row: &row}, missing}))
 			if !g.sessionExists("s") {
-				t.Error("a transaction that failed has ended it")
+				t.Error("failed transaction invalidated the session")
 			}
 			g.request(l, state.TxnCommand([]state.Operation{{Verb: state.VerbDelete, Row: &row}}))
 		}},
-		{"the node is gone", func() { g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1"})) }},
+		{"the node is deregistered", func() { g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1"})) }},
 	} {
 		register(disk(catalog.Passing), http)
 		g.createSession(l, kv.Session{ID: "s", Node: "WEB1", NodeChecks: []string{"disk"}, ServiceChecks: []kv.ServiceCheck{{ID: "http"}}})
 		if sess, _ := l.View().KV.Session("s", nil); sess.Node != "web1" {
-			t.Errorf("its node is %q, registered was web1", sess.Node)
+			t.Errorf("session's node = %q, want web1", sess.Node)
 		}
 		register(disk(catalog.Warning), http)
 		if !g.sessionExists("s") {
-			t.Errorf("%s: a warning has ended it", tc.name)
+			t.Errorf("%s: a warning status invalidated the session", tc.name)
 		}
 		if tc.invalidate(); g.sessionExists("s") {
-			t.Errorf("%s: it lives", tc.name)
+			t.Errorf("%s: session still exists", tc.name)
 		}
 	}
 	register()
@@ -282,7 +282,7 @@ func TestSessionWithMissingOrCriticalDependencyIsRejected(t *testing.T) {
 	}
 }
 
-// A delay holds for at least as long as it says, whoever leads.
+// A lock-delay lasts at least its configured time, even across a leader change.
 func TestLockDelayIsNotShorterUnderANewLeader(t *testing.T) {
 	const delay = 10 * time.Second
 	g := newGroup(t, 3, expecting(3))
@@ -294,11 +294,11 @@ func TestLockDelayIsNotShorterUnderANewLeader(t *testing.T) {
 	start := g.now
 	g.advance(8 * time.Second)
 	l.up = false
-	g.leader() // waits until there is one
+	g.leader() // wait for a new leader
 	elected := g.now
-	g.waitUntil("the key is held back no longer", 2*delay, func() bool { return g.acquire(g.follower(), "a", "s2") })
+	g.waitUntil("the lock-delay ends", 2*delay, func() bool { return g.acquire(g.follower(), "a", "s2") })
 	if g.now-start < delay || g.now-elected > delay+time.Second {
-		t.Errorf("it was held back for %v, and %v under the new leader", g.now-start, g.now-elected)
+		t.Errorf("lock-delay lasted %v in total and %v under the new leader; want at least 10s and at most 11s", g.now-start, g.now-elected)
 	}
 }
 
@@ -320,13 +320,13 @@ func TestTimersResumeAfterRestartFromSnapshot(t *testing.T) {
 	g.leader()
 	start := g.now
 	if g.acquire(n, "a", "s2") {
-		t.Error("the key is not held back")
+		t.Error("lock-delay was not enforced after the restart")
 	}
-	g.waitUntil("the key is held back no longer", sessionTTL, func() bool { return g.acquire(n, "a", "s2") })
+	g.waitUntil("the lock-delay ends", sessionTTL, func() bool { return g.acquire(n, "a", "s2") })
 	if g.now-start < 5*time.Second {
-		t.Errorf("it was held back for %v more", g.now-start)
+		t.Errorf("lock-delay lasted %v after the restart, want at least 5s", g.now-start)
 	}
-	g.waitUntil("s2 has ended", 2*sessionTTL, func() bool { return !g.sessionExists("s2") })
+	g.waitUntil("s2 expires", 2*sessionTTL, func() bool { return !g.sessionExists("s2") })
 }
 
 func TestManySessionsExpireTogether(t *testing.T) {
@@ -336,11 +336,11 @@ func TestManySessionsExpireTogether(t *testing.T) {
 	for i := range numSessions {
 		g.createSession(l, kv.Session{ID: fmt.Sprint("s", i), Node: "n2", TTL: sessionTTL})
 	}
-	l.up = false // all begin anew at the same time
+	l.up = false // the new leader restarts all TTLs at the same time
 	l = g.leader()
-	g.waitUntil("all have ended", 2*sessionTTL, func() bool { return !l.View().KV.HasSessions() })
+	g.waitUntil("all sessions expire", 2*sessionTTL, func() bool { return !l.View().KV.HasSessions() })
 	if ts := &l.duties.timers; len(ts.heap)+len(ts.ttls)+len(ts.expiring) > 0 {
-		t.Errorf("the leader still has %d timers, %d TTLs, %d ends", len(ts.heap), len(ts.ttls), len(ts.expiring))
+		t.Errorf("the leader still has %d timers, %d TTLs and %d pending expirations, want none", len(ts.heap), len(ts.ttls), len(ts.expiring))
 	}
 }
 
@@ -364,17 +364,17 @@ func TestQueriesEndWithTheirSession(t *testing.T) {
 		}
 	}
 	if r := query(catalog.OpCreateQuery, "late", "none"); r.OK || !strings.Contains(r.Err, `invalid session "none"`) {
-		t.Errorf("a query of a session that does not live: %+v", r)
+		t.Errorf("create with an unknown session = %+v, want an invalid session error", r)
 	}
 	if r := query(catalog.OpUpdateQuery, "moved", "other"); !r.OK {
 		t.Fatalf("update: %+v", r)
 	}
 	destroyed := g.requestKV(l, kv.Command{Op: kv.OpSessionDestroy, Session: "s"})
 	if exists("bound") || !exists("kept") || !exists("free") || !exists("moved") {
-		t.Errorf("%+v: bound %v, kept %v, free %v, moved %v", destroyed, exists("bound"), exists("kept"), exists("free"), exists("moved"))
+		t.Errorf("after destroy (%+v): bound %v, kept %v, free %v, moved %v; want only bound deleted", destroyed, exists("bound"), exists("kept"), exists("free"), exists("moved"))
 	}
 	g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "outside"}))
 	if exists("kept") || exists("moved") || !exists("free") {
-		t.Errorf("the node of the session is gone: kept %v, moved %v, free %v", exists("kept"), exists("moved"), exists("free"))
+		t.Errorf("after deregistering the session's node: kept %v, moved %v, free %v; want only free to exist", exists("kept"), exists("moved"), exists("free"))
 	}
 }

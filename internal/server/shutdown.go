@@ -2,37 +2,39 @@ package server
 
 import "time"
 
-// shutdownState is the state of a server that is about to stop. It hands over the
-// leadership, if it has it, and answers the open writes:
+// shutdownState is the state of a server that is preparing to stop. The server
+// transfers leadership, if it is the leader, and completes its pending writes:
 //
-//	Resign -> transfer to the successor -> another leads, no write is left -> linger -> Effects.Resigned
-//	             |                                                                          ^
-//	             +-- nobody can take over; or the time is up -------------------------------+
+//	PrepareShutdown -> transfer -> new leader, no pending writes -> linger -> Effects.ReadyToStop
+//	                      |                                                          ^
+//	                      +-- no successor, or timeout ------------------------------+
 //
-// A leader that has handed over lingers for a heartbeat. Other servers may have
-// sent it writes before they heard of the new leader, and it tells them so.
-// Without that answer they could not know the outcome of those writes.
+// After the transfer, the former leader lingers for one heartbeat interval. Other
+// servers may have forwarded writes to it before they learned of the new leader, and it
+// replies that it is no longer the leader. Without that reply, the outcome of those
+// writes would be unknown.
 //
-// So an orderly restart costs only the time of a transfer, which is a round
-// trip and an fsync, and not an election timeout. Writes that arrive during the
-// transfer wait (writes.go), and then go to the new leader.
+// A graceful restart therefore costs only a transfer (one round trip and an fsync)
+// rather than an election timeout. Writes that arrive during the transfer wait (see
+// writes.go) and then go to the new leader.
 type shutdownState struct {
-	deadline      time.Duration // when it ends at the latest
-	transferTried bool          // a transfer has been tried
-	lingering     bool          // everything is done, and the server lingers until due
+	deadline      time.Duration // when to stop waiting
+	transferTried bool
+	lingering     bool // all work is done, and the server lingers until deadline
 }
 
-// PrepareShutdown prepares for a stop: the server hands over the leadership and answers
-// its open writes. Effects.Resigned reports the end, whether that succeeded or
-// not. It comes within two election timeouts: one for the transfer, and one for
-// the writes. The server goes on working as long as it is driven.
+// PrepareShutdown prepares the server to stop: it transfers leadership and completes
+// its pending writes. Effects.ReadyToStop is set when it has finished, successfully or
+// not. That takes at most two election timeouts, one for the transfer and one for the
+// writes. The server keeps working as long as the driver runs it.
 func (s *Server) PrepareShutdown(now time.Duration) {
 	if s.shutdown == nil {
 		s.shutdown = &shutdownState{deadline: now + 2*s.electionTimeout()}
 	}
 }
 
-// advanceShutdown continues a resignation.
+// advanceShutdown sets Effects.ReadyToStop once a shutdown has nothing left to wait
+// for.
 func (s *Server) advanceShutdown(now time.Duration) {
 	if s.shutdown == nil || now < s.shutdown.deadline && s.awaitHandover(now) {
 		return
@@ -41,8 +43,8 @@ func (s *Server) advanceShutdown(now time.Duration) {
 	s.out.ReadyToStop = true
 }
 
-// awaitHandover reports whether there is still something to wait for: a transfer,
-// its outcome, or open writes.
+// awaitHandover starts the leadership transfer if necessary, and reports whether the
+// shutdown must keep waiting for the transfer, its outcome, or pending writes.
 func (s *Server) awaitHandover(now time.Duration) bool {
 	r := s.shutdown
 	if !s.isLeader() {
@@ -64,7 +66,7 @@ func (s *Server) awaitHandover(now time.Duration) bool {
 		return false
 	}
 	if err := s.raft.Transfer(now, to); err != nil {
-		s.trace(now, "cluster: cannot hand the leadership over: %v", err)
+		s.trace(now, "cluster: cannot transfer leadership: %v", err)
 		return s.raft.Status().Transfer != ""
 	}
 	return true

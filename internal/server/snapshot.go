@@ -7,31 +7,29 @@ import (
 	"praetor/raft"
 )
 
-// SnapshotTask asks the driver to write a snapshot: the View as SaveView
-// encodes it, labelled with Meta. The View never changes, so another goroutine
-// can write it while the server goes on. The driver calls SnapshotSaved when
-// the snapshot is durable.
+// A SnapshotTask asks the driver to write a snapshot: the View, encoded by SaveView and
+// labeled with Meta. The View is immutable, so another goroutine can write it while the
+// server keeps running. The driver calls SnapshotSaved once the snapshot is durable.
 type SnapshotTask struct {
 	Meta raft.SnapshotMeta
 	View *state.View
 }
 
-// snapshots decides when to take a snapshot: after a number of entries, which
-// bounds the time of a restart, or after a number of bytes, which bounds memory
-// and disk. All servers apply the same entries, so each waits a random time
-// longer: they do not all write at once.
+// snapshots is the state that decides when to take a snapshot. An entry threshold
+// limits restart time, and a byte threshold limits memory and disk use. All servers
+// apply the same entries, so each adds random jitter to keep them from writing
+// snapshots at the same time.
 type snapshots struct {
 	last    uint64        // the index of the newest snapshot
-	bytes   int           // of commands that were applied since
-	writing bool          // a SnapshotTask is under way
-	retryAt time.Duration // after one has failed
+	bytes   int           // size of the commands applied since then
+	writing bool          // a SnapshotTask is in progress
+	retryAt time.Duration // earliest retry after a failure
 
-	nextAt        time.Duration // when to take the next, drawn once there are enough entries; 0: not yet
-	byteThreshold int           // bytes to wait for, drawn once there are nearly enough; 0: not yet
+	nextAt        time.Duration // randomized time of the next snapshot; 0 until there are enough entries
+	byteThreshold int           // randomized; 0 until bytes approaches SnapshotBytes
 }
 
-// snapshotRetryInterval is the time until the next attempt after a snapshot could
-// not be written.
+// snapshotRetryInterval is the delay before retrying a failed snapshot.
 const snapshotRetryInterval = 10 * time.Second
 
 // snapshotDue reports whether enough has been applied since the last snapshot.
@@ -49,7 +47,7 @@ func (s *Server) snapshotDue(now time.Duration) bool {
 	return sn.nextAt > 0 && now >= sn.nextAt || sn.byteThreshold > 0 && sn.bytes >= sn.byteThreshold
 }
 
-// maybeSnapshot asks for a snapshot if one is due and can be taken.
+// maybeSnapshot requests a snapshot if one is due and can be taken.
 func (s *Server) maybeSnapshot(now time.Duration) {
 	sn := &s.snapshots
 	index := s.machine.View.Index
@@ -58,20 +56,20 @@ func (s *Server) maybeSnapshot(now time.Duration) {
 	}
 	meta, err := s.raft.SnapshotMeta(raft.Index(index))
 	if err != nil {
-		return // the entry is not durable here yet: try again after the next fsync
+		return // the entry is not durable here yet; retry after the next fsync
 	}
 	sn.writing, sn.bytes, sn.nextAt, sn.byteThreshold = true, 0, 0, 0
 	s.out.Snapshot = &SnapshotTask{Meta: meta, View: s.machine.View}
 }
 
-// SnapshotSaved reports the end of a SnapshotTask. If it succeeded, the log
-// before the snapshot is dropped. It returns the first index that this server
-// still needs.
+// SnapshotSaved reports the result of a SnapshotTask. On success, the log is compacted
+// up to the snapshot. SnapshotSaved returns the first log index that this server still
+// needs.
 func (s *Server) SnapshotSaved(now time.Duration, meta raft.SnapshotMeta, err error) (first raft.Index) {
 	sn := &s.snapshots
 	sn.writing = false
 	if err != nil {
-		s.trace(now, "snapshot: at %d failed, another attempt in %v: %v", meta.Index, snapshotRetryInterval, err)
+		s.trace(now, "snapshot: saving at index %d failed, retrying in %v: %v", meta.Index, snapshotRetryInterval, err)
 		sn.retryAt = now + snapshotRetryInterval
 		return s.raft.FirstIndex()
 	}
@@ -80,7 +78,7 @@ func (s *Server) SnapshotSaved(now time.Duration, meta raft.SnapshotMeta, err er
 	return s.raft.FirstIndex()
 }
 
-// SnapshotData answers one of Effects.SnapshotReads.
+// SnapshotData delivers the result of one of Effects.SnapshotReads.
 func (s *Server) SnapshotData(now time.Duration, read raft.SnapshotRead, data []byte, last bool, err error) {
 	s.raft.SnapshotData(now, read, data, last, err)
 }

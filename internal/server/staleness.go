@@ -10,45 +10,47 @@ import (
 	"praetor/raft"
 )
 
-// UnknownAge is the result of LastContact on a server that does not know how
-// old its View is, because it has not caught up since its start or has missed a
-// recovery. Such a server serves no reads.
+// UnknownAge is returned by LastContact if the server does not know how old its View
+// is, because it has not caught up since it started or has missed a recovery. Such a
+// server does not serve reads.
 const UnknownAge time.Duration = math.MaxInt64
 
-// contact is the time when this server's View was last as new as the leader's.
+// contact tracks when this server's View was last as current as the leader's.
 //
-// A follower learns that time from a message that says how far the leader's log
-// is committed. The time counts once the follower has applied that much, and an
-// entry of the leader's own term: before that, the leader itself may not know
-// all that is committed (raft 5.4.2). Until then a message proves only that the
-// leader lives, and the View is as old as before.
+// A follower derives that time from a message that carries the leader's commit index.
+// The message's arrival time takes effect once the follower has applied up to that
+// index and has also applied an entry of the leader's own term. Before such an entry
+// commits, even the leader may not know which entries are committed (raft 5.4.2). Until
+// both conditions hold, the message proves only that the leader is alive, and the View
+// is no fresher than before.
 //
 //	time   message                   applied   current at
-//	 0 s   (started again)             900     never
+//	 0 s   (restart)                   900     never
 //	 1 s   append, commit 1000         900     never
-//	 2 s   heartbeat, commit 950       950     never: it still waits for 1000
+//	 2 s   heartbeat, commit 950       950     never: still waiting for 1000
 //	 3 s                              1000     1 s
 //	 4 s   heartbeat, commit 1000     1000     4 s
 type contact struct {
 	currentAt atomic.Int64 // nanoseconds, or never
-	resumed   atomic.Bool  // at is diskCurrentAt
-	ageKnown  bool         // at was not never at the last openGate
+	resumed   atomic.Bool  // currentAt is diskCurrentAt
+	ageKnown  bool         // currentAt was known at the last updateViewAge
 
-	// The message whose commit index is awaited. It is not replaced by newer ones:
-	// under constant writes the newest is always ahead of what is applied.
+	// The message whose commit index has not been applied yet. Newer messages do not
+	// replace it, because under constant writes the newest commit index is always ahead
+	// of the applied index.
 	receivedAt time.Duration
-	commit     raft.Index // 0: none
+	commit     raft.Index // 0 if there is no such message
 	term       raft.Term
 
-	// The state on disk; see resume.
-	resumeAt      time.Duration // it is not served before this time; 0 once that has passed
-	diskIndex     raft.Index    // its last entry; 0 if it cannot be served
-	diskCurrentAt time.Duration // when it was current, which is before the start
+	// The state restored from disk; see resume.
+	resumeAt      time.Duration // earliest time to serve it; 0 once that has passed
+	diskIndex     raft.Index    // its last index; 0 if it cannot be served
+	diskCurrentAt time.Duration // when it was last current, which was before startup
 }
 
 const never = math.MinInt64
 
-// observe takes in a message of the leader of that term.
+// observe records a message from the leader of the given term.
 func (c *contact) observe(now time.Duration, term raft.Term, m raft.Body) {
 	var commit raft.Index
 	switch m := m.(type) {
@@ -62,7 +64,7 @@ func (c *contact) observe(now time.Duration, term raft.Term, m raft.Body) {
 	}
 }
 
-// advance records how far the View is.
+// advance updates currentAt if v has reached the awaited commit index.
 func (c *contact) advance(v *state.View) {
 	if c.commit > 0 && v.Index >= uint64(c.commit) && v.Term >= uint64(c.term) {
 		c.currentAt.Store(int64(c.receivedAt))
@@ -79,16 +81,16 @@ func (c *contact) age(now time.Duration) time.Duration {
 	return max(0, now-time.Duration(at))
 }
 
-// A Mark records that an entry is committed. Raft keeps no commit index on disk,
-// so without a mark a restarted server could apply nothing until it has a leader.
+// A Mark records that an entry is committed. Raft does not persist its commit index, so
+// without a mark a restarted server could not apply any entries until it had a leader.
 type Mark struct {
 	Cluster raft.ClusterID
 	raft.Position
 	Age time.Duration // how long ago the state at this entry was current; negative if unknown
 }
 
-// Mark returns the newest mark, which the driver may store from time to time. It is
-// zero if there is none. Mark may be called from any goroutine.
+// Mark returns the latest mark, or the zero Mark if there is none. The driver may
+// persist it periodically. Mark may be called from any goroutine.
 func (s *Server) Mark(now time.Duration) Mark {
 	age, v, st := s.LastContact(now), s.View(), s.Status() // in this order, the View is no older than age
 	if age == UnknownAge || v.Term != uint64(st.Term) {
@@ -97,11 +99,12 @@ func (s *Server) Mark(now time.Duration) Mark {
 	return Mark{st.Cluster, raft.Position{Index: raft.Index(v.Index), Term: st.Term}, age}
 }
 
-// resume applies the log up to Config.Mark. If no command follows the mark, that
-// state has every write that this server ever acknowledged, and it may serve stale
-// reads. Otherwise it could deny an acknowledged write that is on its disk.
+// resume applies the log up to Config.Mark. If no command follows the mark, the
+// resulting state contains every write that this server ever acknowledged, so the
+// server may serve stale reads from it. Otherwise a read could miss an acknowledged
+// write that is on this server's disk.
 //
-// The server first gives a leader time to appear, since that has newer data.
+// The server first waits for a leader to appear, because a leader has newer data.
 func (s *Server) resume(now time.Duration, stored raft.Stored) {
 	m := s.cfg.Mark
 	if m.Cluster != stored.Hard.Cluster || m.Index == 0 || !s.raft.RestoreCommit(m.Position) {
@@ -113,11 +116,12 @@ func (s *Server) resume(now time.Duration, stored raft.Stored) {
 	}
 }
 
-// Resumed reports whether the View is the one from disk; see state.ConfirmAbsence.
-// It may be called from any goroutine.
+// Resumed reports whether the server is serving the View restored from disk; see
+// state.ConfirmAbsence. It may be called from any goroutine.
 func (s *Server) Resumed() bool { return s.contact.resumed.Load() }
 
-// updateViewAge decides whether the View's age is known, which every read requires.
+// updateViewAge determines whether the age of the View is known, which every read
+// requires.
 func (s *Server) updateViewAge(now time.Duration) {
 	c := &s.contact
 	if now >= c.resumeAt {
@@ -132,7 +136,7 @@ func (s *Server) updateViewAge(now time.Duration) {
 	case c.diskIndex > 0 && c.resumeAt == 0 && s.raft.Leader() == "" && s.machine.View.Index >= uint64(c.diskIndex):
 		c.resumed.Store(true)
 		c.currentAt.Store(int64(c.diskCurrentAt))
-		s.trace(now, "start: has no leader, and serves stale reads from its disk, up to index %d", c.diskIndex)
+		s.trace(now, "start: no leader found; serving stale reads from disk up to index %d", c.diskIndex)
 	}
 	known := c.currentAt.Load() != never
 	if known && !c.ageKnown {

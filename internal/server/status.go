@@ -13,15 +13,14 @@ import (
 // from any goroutine.
 func (s *Server) View() *state.View { return s.published.Load() }
 
-// Current reports whether this server leads at now under a valid lease. If it
-// does, a View that is loaded after the call has every write that was
-// acknowledged before now, so a read of it is linearizable. Current may be
-// called from any goroutine.
+// Current reports whether this server is the leader and holds a valid lease at time
+// now. If so, a View loaded after the call contains every write acknowledged before
+// now, so reading from it is linearizable. Current may be called from any goroutine.
 func (s *Server) Current(now time.Duration) bool { return int64(now) < s.lease.Load() }
 
-// LastContact returns how long ago this server's View was as new as its
-// leader's. It is 0 on a leader with a lease, and UnknownAge if the View was
-// never that new since the start. It may be called from any goroutine.
+// LastContact returns how long ago this server's View was last as current as the
+// leader's. It returns 0 on a leader with a lease, and UnknownAge if the View has not
+// been current since startup. It may be called from any goroutine.
 func (s *Server) LastContact(now time.Duration) time.Duration {
 	if s.Current(now) {
 		return 0
@@ -38,24 +37,26 @@ type Status struct {
 	LeaderSince     time.Duration
 	Term            raft.Term
 	Role            raft.Role
-	roster.Identity // Cluster is 0 if this server belongs to none yet
+	roster.Identity // Cluster is 0 until this server joins a cluster
 	Config          raft.Configuration
 	// ConfigIndex is the log index of Config, which is committed once Commit has
 	// reached it.
 	ConfigIndex raft.Index
-	configTerm  raft.Term // of that entry
+	configTerm  raft.Term // term of the entry at ConfigIndex
 	Applied     uint64
 	Commit      raft.Index
-	// Level is the highest level that all servers of Config understand. The leader
-	// refuses commands above it, so use an older way to do the same.
+	// Level is the highest command level that all servers in Config support. The leader
+	// rejects commands above this level, so callers should fall back to an older
+	// equivalent.
 	Level   state.Level
 	Last    raft.Index
 	Members []swim.Member
-	// BlockedReason says what a recovery waits for, or that this server has missed one.
+	// BlockedReason explains what is blocking a recovery, or that this server has
+	// missed one. Otherwise it is empty.
 	BlockedReason string
 }
 
-// Status returns what was true after the last event. It may be called from any
+// Status returns the server's status as of the last event. It may be called from any
 // goroutine.
 func (s *Server) Status() *Status { return s.status.Load() }
 
@@ -75,7 +76,7 @@ func (s *Server) publishStatus(now time.Duration) {
 		Commit:  s.raft.Committed(),
 		Last:    s.raft.LastIndex(),
 
-		ConfigIndex: s.raft.ConfigIndex(), // a truncation may change it alone
+		ConfigIndex: s.raft.ConfigIndex(), // log truncation can change this without changing the other fields
 		configTerm:  s.raft.ConfigTerm(),
 	}
 	if st.LeaderSince = now; old != nil && old.Leader == leader && old.Term == st.Term {
@@ -108,7 +109,7 @@ func (s *Server) publishStatus(now time.Duration) {
 	s.status.Store(st)
 }
 
-// matchesStatus reports whether a Status is still true.
+// matchesStatus reports whether st is still up to date.
 func (s *Server) matchesStatus(st *Status) bool {
 	return st.Applied == s.machine.View.Index && st.Commit == s.raft.Committed() && st.Last == s.raft.LastIndex() &&
 		st.Term == s.raft.Term() && st.Role == s.raft.Role() && st.Leader == s.raft.Leader() &&
@@ -116,6 +117,6 @@ func (s *Server) matchesStatus(st *Status) bool {
 		st.BlockedReason == s.blockedReason()
 }
 
-// Check returns an error that names a broken invariant of Raft, or nil. It reads the
-// whole log, so it is for tests and the simulator.
+// Check returns an error describing a violated Raft invariant, or nil. It reads the
+// whole log, so it is intended for tests and the simulator.
 func (s *Server) Check() error { return s.raft.Check() }

@@ -9,13 +9,14 @@ import (
 	"praetor/swim"
 )
 
-// A server that has entered a term before it hears that term's leader may have a
-// configuration of an older leader replaced, at the same index.
+// If a server enters a term before it receives entries from that term's leader, a
+// configuration from an earlier leader can be replaced at the same index without any
+// other status field changing.
 func TestStatusReportsConfigurationReplacedAtSameIndex(t *testing.T) {
 	gossip := swim.DefaultLAN()
 	gossip.Addr = netip.MustParseAddrPort("10.0.0.1:8301")
 	s, err := New(0, Config{ID: "a", Name: "a", Datacenter: "dc1", Gossip: gossip, Rand: rand.New(rand.NewPCG(1, 1))},
-		raft.Stored{Hard: raft.HardState{Cluster: 1, Term: 1}}, nil) // an empty disk would make it ask first
+		raft.Stored{Hard: raft.HardState{Cluster: 1, Term: 1}}, nil) // with an empty disk it would query its peers first
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,6 +32,6 @@ func TestStatusReportsConfigurationReplacedAtSameIndex(t *testing.T) {
 	receive("c", 2, raft.Heartbeat{})
 	receive("c", 2, appendConfig(2, "e"))
 	if c := s.Status().Config; !c.IsLearner("e") || c.IsLearner("d") {
-		t.Errorf("the log has learner e, the status tells %s", c)
+		t.Errorf("Status().Config = %s, want learner e instead of d", c)
 	}
 }

@@ -9,55 +9,55 @@ import (
 	"praetor/kv"
 )
 
-// timers measures how long sessions go without a renewal, and how long
-// lock-delays last. The log has no clock, so the leader measures, and proposes
-// the ends (kv.Timer). None of this is in the log. A new leader restarts every
-// timer, so a time may be longer than it should be, but never shorter.
+// timers tracks session TTLs and lock-delays. The log has no clock, so the leader
+// measures the time and proposes an entry when a timer expires (see kv.Timer). The
+// timers themselves are not replicated. A new leader restarts all of them, so a timer
+// may expire late but never early.
 //
 //	client            leader a                        leader b
 //	renew  --------->  TTL restarts
 //	       <---------  renewed
 //	                   x                               is elected: TTL restarts
-//	                                                   1.5 TTL later: destroys it
+//	                                                   1.5 TTL later: destroys the session
 //
-// A renewal promises that the session lives for one more TTL. Only a leader
-// that had not been replaced when it was asked may promise that: any later
-// leader starts to count later. A lease would prove that, too, but a lease
-// depends on a clock, and the clock of a suspended machine may have stood
-// still. One outdated read does little harm, but a lock with two holders does.
-// So a renewal waits for a round of heartbeats, as a consistent read does, and
-// many renewals share one round (renewalRoundInterval). A leader that has proposed the
-// end of a session no longer renews it, because the entry may still be applied.
+// A renewal guarantees that the session lasts for one more TTL. A leader can give that
+// guarantee only if it was still the leader when the request arrived, because any later
+// leader then starts its timer later. A lease would also prove this, but leases depend
+// on the clock, which may stop while a machine is suspended. That risk is acceptable
+// for a single stale read, but not for a lock with two holders. A renewal therefore
+// waits for a round of heartbeats, like a consistent read, and many renewals share one
+// round (see renewalRoundInterval). Once the leader has proposed a session's expiry, it
+// no longer renews the session, because the entry may still be applied.
 //
-// A session ends one and a half TTLs after its last renewal. Consul promises a
-// time between one and two TTLs. The middle leaves equal room on both sides:
-// for the client's clock and a renewal that an election delays, and for the
-// entry that ends the session.
+// A session expires 1.5 TTLs after its last renewal. Consul guarantees a time between
+// one and two TTLs. The midpoint leaves an equal margin on both sides: one for client
+// clock drift and for renewals delayed by an election, the other for committing the
+// expiry.
 type timers struct {
 	heap     timerHeap
 	ttls     map[string]*timer // session ID -> its timer
-	expiring []*timer          // their ends are in the log, in this order, and not applied yet
-	sweepAt  int               // the length of the heap at which ended timers are removed
+	expiring []*timer          // expiry proposed but not yet applied, in log order
+	sweepAt  int               // heap size that triggers the next sweep
 }
 
-// timer is a kv.Timer that this leader measures.
+// A timer is a kv.Timer that is running on this leader.
 type timer struct {
 	kv.Timer
 	due       time.Duration
-	heapIndex int  // in the heap; -1: not in it
-	expiring  bool // its end is in the log
+	heapIndex int  // -1 if not in the heap
+	expiring  bool // its expiry has been proposed
 }
 
-// maxExpiryBatch bounds how many ends are proposed at once. A new leader's timers may
-// all be due at the same time; the rest follow later.
+// maxExpiryBatch limits how many expirations are proposed in one batch. A new leader's
+// timers may all be due at the same time; the remainder go in later batches.
 const maxExpiryBatch = 256
 
-// minSweep is the least length of the heap at which ended timers are removed.
+// minSweep is the smallest heap size that triggers a sweep.
 const minSweep = 1024
 
 func newTimers() timers { return timers{ttls: map[string]*timer{}, sweepAt: minSweep} }
 
-// start starts timers, or restarts them.
+// start starts or restarts the given timers.
 func (ts *timers) start(now time.Duration, started []kv.Timer) {
 	for _, k := range started {
 		if t := ts.ttls[k.Session]; t != nil && t.Timer == k {
@@ -72,8 +72,8 @@ func (ts *timers) start(now time.Duration, started []kv.Timer) {
 	}
 }
 
-// duration returns how long a timer runs: a lock-delay as long as it says, and a
-// session half its TTL longer.
+// duration returns how long a timer runs: the configured time for a lock-delay, and 1.5
+// times the TTL for a session.
 func duration(k kv.Timer) time.Duration {
 	if k.Session != "" {
 		return k.After + k.After/2
@@ -81,7 +81,7 @@ func duration(k kv.Timer) time.Duration {
 	return k.After
 }
 
-// restart restarts a timer whose end is not in the log.
+// restart restarts a timer unless its expiry has already been proposed.
 func (ts *timers) restart(now time.Duration, t *timer) {
 	if !t.expiring {
 		t.due = now + duration(t.Timer)
@@ -97,8 +97,8 @@ func (ts *timers) deadline() time.Duration {
 	return ts.heap[0].due
 }
 
-// popExpired removes due timers from the heap, at most maxExpiryBatch, and returns those
-// that have not ended in another way.
+// popExpired removes due timers from the heap and returns up to maxExpiryBatch of them,
+// skipping any that have already ended for another reason.
 func (ts *timers) popExpired(now time.Duration, state *kv.State) (due []*timer) {
 	for len(due) < maxExpiryBatch && ts.deadline() <= now {
 		if t := heap.Pop(&ts.heap).(*timer); state.Running(t.Timer) {
@@ -110,16 +110,16 @@ func (ts *timers) popExpired(now time.Duration, state *kv.State) (due []*timer) 
 	return due
 }
 
-// forget forgets a timer that has ended and is not in the heap.
+// forget drops a timer that has ended and is no longer in the heap.
 func (ts *timers) forget(t *timer) {
 	if ts.ttls[t.Session] == t {
 		delete(ts.ttls, t.Session)
 	}
 }
 
-// sweep forgets timers that have ended: those whose end was applied, and,
-// whenever the heap has doubled, those that ended in another way. Otherwise a
-// session that a client destroys would use memory until its TTL is over.
+// sweep drops the timers whose expiry has been applied. Whenever the heap has doubled
+// in size, it also drops timers that ended for another reason. Otherwise a session that
+// a client has destroyed would use memory until its TTL ran out.
 func (ts *timers) sweep(state *kv.State) {
 	for len(ts.expiring) > 0 && !state.Running(ts.expiring[0].Timer) {
 		ts.forget(ts.expiring[0])
@@ -141,8 +141,8 @@ func (ts *timers) sweep(state *kv.State) {
 	ts.heap, ts.sweepAt = kept, max(minSweep, 2*len(kept))
 }
 
-// expireTimers proposes the ends of due timers. This server leads, and its View is
-// current.
+// expireTimers proposes the expiry of all due timers. This server must be the leader,
+// and its View must be current.
 func (s *Server) expireTimers(now time.Duration) {
 	ts := &s.duties.timers
 	ts.sweep(s.machine.View.KV)
@@ -154,7 +154,7 @@ func (s *Server) expireTimers(now time.Duration) {
 	for i, t := range due {
 		cmds[i] = state.KVCommand(t.End())
 	}
-	if _, _, err := s.proposeCommands(now, cmds...); err != nil { // busy, or handing over
+	if _, _, err := s.proposeCommands(now, cmds...); err != nil { // busy, or transferring leadership
 		for _, t := range due {
 			t.due = now + retryInterval
 			heap.Push(&ts.heap, t)
@@ -164,31 +164,31 @@ func (s *Server) expireTimers(now time.Duration) {
 	for _, t := range due {
 		t.expiring = true
 		if t.Session != "" {
-			s.trace(now, "session: %s ends, not renewed for %v", t.Session, duration(t.Timer))
+			s.trace(now, "session: %s expired after %v without a renewal", t.Session, duration(t.Timer))
 		}
 	}
 	ts.expiring = append(ts.expiring, due...)
 }
 
-// renewal is a session renewal that waits for a round of heartbeats.
+// A renewal is a session renewal that is waiting for a round of heartbeats.
 type renewal struct {
 	write   *write
 	session string
 }
 
-// renew restarts the TTL of a session after the next round of heartbeats has
-// shown that no other leader has replaced this one.
+// renew queues a renewal. The session's TTL restarts once the next round of heartbeats
+// has confirmed that this server is still the leader.
 func (s *Server) renew(w *write, id string) {
 	q := &s.barriers.modes[renewalMode]
 	q.next = append(q.next, pendingRead{renewal: &renewal{w, id}, deadline: w.deadline})
 }
 
-// finishRenewal ends a renewal after its round. By now the View has everything that
-// was committed when the round began.
+// finishRenewal completes a renewal after its round. At this point the View contains
+// everything that was committed when the round started.
 func (s *Server) finishRenewal(now time.Duration, r *renewal) {
 	if !s.isLeader() || !s.duties.ready {
 		renewalDeferred.Hit()
-		s.hold(r.write) // the new leader measures the TTL
+		s.hold(r.write) // the new leader owns the timer
 		return
 	}
 	session, _ := s.machine.View.KV.Session(r.session, nil)
@@ -197,10 +197,10 @@ func (s *Server) finishRenewal(now time.Duration, r *renewal) {
 	case session == nil:
 		s.finish(r.write, state.Result{}, nil)
 		return
-	case t == nil: // it has no TTL
+	case t == nil: // the session has no TTL
 	case t.expiring:
 		renewalWhileExpiring.Hit()
-		s.hold(r.write) // until the session has ended
+		s.hold(r.write) // retry once the session has expired
 		return
 	default:
 		s.duties.timers.restart(now, t)

@@ -12,8 +12,8 @@ import (
 	"praetor/kv"
 )
 
-// TestTimersAgreeWithAMap keeps the deadlines in a map, and looks through all of
-// them at every moment.
+// TestTimersAgreeWithAMap compares timers with a simple model that stores the deadlines
+// in a map and scans all of them at every step.
 func TestTimersAgreeWithAMap(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
 	ts, due := newTimers(), map[string]time.Duration{}
@@ -53,15 +53,15 @@ func TestTimersAgreeWithAMap(t *testing.T) {
 		}
 		ts.sweep(state)
 		if slices.Sort(got); !slices.Equal(got, want) {
-			t.Fatalf("at %v end %v, want %v", now, got, want)
+			t.Fatalf("at %v: expired sessions = %v, want %v", now, got, want)
 		}
 		if len(ts.heap) > minSweep || len(ts.ttls) > len(ts.heap) {
-			t.Fatalf("%d timers and %d TTLs for %d sessions", len(ts.heap), len(ts.ttls), len(due))
+			t.Fatalf("timers are leaking: %d timers and %d TTLs for %d sessions", len(ts.heap), len(ts.ttls), len(due))
 		}
 	}
 }
 
-// applyTo applies one command to a state.
+// applyTo applies one command to s and passes the timers that it starts to onStart.
 func applyTo(t *testing.T, s *kv.State, index uint64, c kv.Command, onStart func([]kv.Timer)) *kv.State {
 	t.Helper()
 	txn := s.Txn()
@@ -72,7 +72,7 @@ func applyTo(t *testing.T, s *kv.State, index uint64, c kv.Command, onStart func
 	return txn.Commit()
 }
 
-// BenchmarkRenewal renews one of 50,000 sessions, as their leader does.
+// BenchmarkRenewal measures the leader's cost of renewing one of 50,000 sessions.
 func BenchmarkRenewal(b *testing.B) {
 	const sessions = 50_000
 	ts, started := newTimers(), make([]kv.Timer, sessions)

@@ -10,41 +10,41 @@ import (
 	"praetor/raft"
 )
 
-// startTransfer begins to hand the leadership over. finishTransfers ends it.
+// startTransfer starts a leadership transfer. finishTransfers responds when it ends.
 func (s *Server) startTransfer(now time.Duration, w *write, to raft.NodeID) {
 	if to == "" {
 		var ok bool
 		if to, ok = s.successor(); !ok {
-			s.reject(w, "transfer leadership: no other voter answers %s, so nobody could take over; 'praetor operator autopilot health' shows who is down", s.nameOf(s.cfg.ID))
+			s.reject(w, "transfer leadership: no other voter is responding to %s; run 'praetor operator autopilot health' to see which servers are down", s.nameOf(s.cfg.ID))
 			return
 		}
 	}
 	err := s.raft.Transfer(now, to)
 	switch {
 	case err == nil && to == s.cfg.ID:
-		s.finish(w, state.Result{OK: true}, nil) // this server leads already
+		s.finish(w, state.Result{OK: true}, nil) // this server is already the leader
 	case err == nil:
 		w.stage, w.to = transferring, to
 		s.writes.transfers = append(s.writes.transfers, w)
 	case errors.Is(err, raft.ErrNotVoter):
-		s.reject(w, "transfer leadership: no voter has the ID %q; 'praetor operator raft list-peers' lists them", to)
+		s.reject(w, "transfer leadership: no voter has the ID %q; run 'praetor operator raft list-peers' to list the voters", to)
 	case errors.Is(err, raft.ErrTransferring):
-		s.reject(w, "transfer leadership to %s: a transfer to %s is under way; try again in a second", s.nameOf(to), s.nameOf(s.raft.Status().Transfer))
+		s.reject(w, "transfer leadership to %s: a transfer to %s is in progress; try again in a second", s.nameOf(to), s.nameOf(s.raft.Status().Transfer))
 	default:
-		s.hold(w) // this server no longer leads: ask the next leader
+		s.hold(w) // no longer the leader; retry on the next one
 	}
 }
 
-// finishTransfers answers the transfers that have ended.
+// finishTransfers responds to the transfer commands that have succeeded or failed.
 func (s *Server) finishTransfers() {
 	leader := s.raft.Leader()
 	s.writes.transfers = slices.DeleteFunc(s.writes.transfers, func(w *write) bool {
 		switch {
-		case w.stage == done: // expireWrites has answered it
+		case w.stage == done: // expireWrites has already responded
 		case leader == w.to:
 			s.finish(w, state.Result{OK: true}, nil)
 		case s.isLeader() && s.raft.Status().Transfer == "":
-			s.reject(w, "transfer leadership to %s: it did not take over within an election timeout, and %s goes on leading; 'praetor operator autopilot health' shows how it is", s.nameOf(w.to), s.nameOf(leader))
+			s.reject(w, "transfer leadership to %s: it did not take over within an election timeout, so %s remains the leader; run 'praetor operator autopilot health' to check the target server", s.nameOf(w.to), s.nameOf(leader))
 		case leader != "" && !s.isLeader():
 			s.reject(w, "transfer leadership to %s: %s was elected instead", s.nameOf(w.to), s.nameOf(leader))
 		default:
@@ -54,9 +54,9 @@ func (s *Server) finishTransfers() {
 	})
 }
 
-// successor returns the voter that can take over soonest: the one with the
-// longest log among those that answer. A server that does not answer could not
-// take over, however long its log is.
+// successor returns the voter that can take over soonest, which is the responsive voter
+// with the longest log. An unresponsive server cannot take over, however long its log
+// is.
 func (s *Server) successor() (raft.NodeID, bool) {
 	var best raft.PeerStatus
 	voters := s.raft.Config().Voters
@@ -68,7 +68,8 @@ func (s *Server) successor() (raft.NodeID, bool) {
 	return best.ID, best.ID != ""
 }
 
-// electionTimeout is how long a healthy server may be silent.
+// electionTimeout returns the maximum election timeout, which is the longest that a
+// healthy server may be silent.
 func (s *Server) electionTimeout() time.Duration {
 	c := s.cfg.Raft
 	return cmp.Or(c.ElectionTimeoutMax, 2*c.ElectionTimeoutMin, 500*time.Millisecond)

@@ -10,8 +10,8 @@ import (
 	"praetor/raft"
 )
 
-// levelOfServer returns the highest level that a server understands. A server
-// that gossip does not know counts as old.
+// levelOfServer returns the highest command level that a server supports. A server that
+// is not in the gossip pool is assumed to run the first release.
 func (s *Server) levelOfServer(id raft.NodeID) state.Level {
 	if id == s.cfg.ID {
 		return s.cfg.Level
@@ -22,13 +22,13 @@ func (s *Server) levelOfServer(id raft.NodeID) state.Level {
 	return state.FirstLevel
 }
 
-// isOlder reports whether gossip shows a server with a level below the given one.
+// isOlder reports whether a server advertises a level below the given one in gossip.
 func (s *Server) isOlder(id raft.NodeID, level state.Level) bool {
 	m, known := s.memberOf(id)
 	return known && roster.AgentOf(m).Level < level
 }
 
-// oldest returns the server of the configuration with the lowest level.
+// oldest returns the server in the configuration with the lowest level.
 func (s *Server) oldest() (oldest raft.NodeID, level state.Level) {
 	oldest, level = s.cfg.ID, s.cfg.Level
 	c := s.raft.Config()
@@ -40,16 +40,16 @@ func (s *Server) oldest() (oldest raft.NodeID, level state.Level) {
 	return oldest, level
 }
 
-// level returns the highest level of commands that may be written: that of the
-// oldest server, or that of the commands in the log. All servers understood
-// those, and gossip may not know all servers yet.
+// level returns the highest command level that may be proposed: the oldest server's
+// level, or the level of the commands already in the log if that is higher. All servers
+// supported those commands, and gossip may not have discovered every server yet.
 func (s *Server) level() state.Level {
 	_, level := s.oldest()
 	return max(level, s.machine.View.Level)
 }
 
-// checkLevel returns nil if all servers understand the commands. Otherwise the
-// error names a server that would have to stop.
+// checkLevel returns nil if all servers support the commands. Otherwise the error names
+// a server that would have to stop if they were committed.
 func (s *Server) checkLevel(cmds ...[]byte) error {
 	need := state.LevelOf(cmds)
 	if need <= max(state.FirstLevel, s.machine.View.Level) || need <= s.level() {
@@ -58,13 +58,14 @@ func (s *Server) checkLevel(cmds ...[]byte) error {
 	id, level := s.oldest()
 	m, known := s.memberOf(id)
 	if !known {
-		return fmt.Errorf("this needs servers of level %d, and gossip does not know server %s of the Raft configuration: start it, or take it out with 'praetor operator raft remove-peer -id=%s'", need, id, id)
+		return fmt.Errorf("this command requires all servers to support level %d, but server %s is in the Raft configuration and not in the gossip pool: start it, or remove it with 'praetor operator raft remove-peer -id=%s'", need, id, id)
 	}
-	return fmt.Errorf("this needs servers of level %d, and %s runs version %s, which is of level %d: upgrade it and try again", need, m.Name, roster.AgentOf(m).Build, level)
+	return fmt.Errorf("this command requires all servers to support level %d, but %s runs version %s, which supports only level %d: upgrade it and try again", need, m.Name, roster.AgentOf(m).Build, level)
 }
 
-// proposeCommands puts commands into the log: all or none. Every command of this server
-// passes here, so that none reaches a server that does not understand it.
+// proposeCommands proposes either all of the commands or none. Every command that this
+// server proposes goes through this method, so that no command reaches a server that
+// does not support it.
 func (s *Server) proposeCommands(now time.Duration, cmds ...[]byte) (raft.Index, raft.Term, error) {
 	if err := s.checkLevel(cmds...); err != nil {
 		return 0, 0, err
@@ -76,8 +77,8 @@ func (s *Server) proposeCommands(now time.Duration, cmds ...[]byte) (raft.Index,
 	return index, term, err
 }
 
-// tooOldToJoin reports whether the log holds, or may hold, commands that a
-// server does not understand.
+// tooOldToJoin reports whether the log contains, or may contain, commands that a server
+// does not support.
 func (s *Server) tooOldToJoin(a roster.Agent) bool {
 	return a.Level < max(s.machine.View.Level, s.duties.proposedLevel)
 }

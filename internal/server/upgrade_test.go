@@ -12,15 +12,15 @@ import (
 	"praetor/raft"
 )
 
-// setCommandAtLevel is a command that servers below a level do not understand: the one
-// that sets a key, with a higher level in its header.
+// setCommandAtLevel returns a command that sets a key, with the given level in its
+// header. Servers below that level do not support it.
 func setCommandAtLevel(level state.Level, key string) []byte {
 	cmd := state.KVCommand(kv.Command{Op: kv.OpSet, Key: key})
 	cmd[0] = byte(level)
 	return cmd
 }
 
-// withLevels lets server i of three be of the i-th level.
+// withLevels configures a three-server cluster in which server i has levels[i].
 func withLevels(levels ...state.Level) func(int, *Config) {
 	return func(i int, c *Config) { c.Expect, c.Level = 3, levels[i] }
 }
@@ -33,7 +33,7 @@ func (g *testGroup) allHaveKey(key string) bool {
 func TestNewCommandsAreRejectedUntilAllServersAreUpgraded(t *testing.T) {
 	g := newGroup(t, 3, withLevels(2, 2, 1))
 	old := g.nodes[2]
-	g.advance(5 * time.Second) // until gossip has told everybody of everybody
+	g.advance(5 * time.Second) // let gossip converge
 	for _, leader := range g.nodes {
 		g.mustApply(leader, TransferCommand(leader.cfg.ID))
 		for _, via := range g.nodes {
@@ -43,21 +43,21 @@ func TestNewCommandsAreRejectedUntilAllServersAreUpgraded(t *testing.T) {
 				g.wantRejected(via, setCommandAtLevel(2, "new"), "n3 runs version test", "upgrade it")
 			}
 			if via.Status().Level != 1 || leader.raft.LastIndex() != before {
-				t.Fatalf("%s says level %d, and the log of %s went from %d to %d", via.cfg.Name, via.Status().Level, leader.cfg.Name, before, leader.raft.LastIndex())
+				t.Fatalf("%s reports level %d, and the log of %s went from %d to %d; want level 1 and no new entries", via.cfg.Name, via.Status().Level, leader.cfg.Name, before, leader.raft.LastIndex())
 			}
 		}
 	}
 	g.mustApply(g.nodes[0], setCommandAtLevel(1, "old"))
 	g.advance(time.Second)
 	if !g.allHaveKey("old") {
-		t.Error("what all servers understand is not everywhere")
+		t.Error("level 1 command was not applied on all servers")
 	}
 
 	g.mustApply(g.nodes[0], TransferCommand("id-1"))
 	old.up = false
-	g.wantRejected(g.nodes[0], setCommandAtLevel(2, "new"), "n3", "upgrade it") // what it was counts while it is down
+	g.wantRejected(g.nodes[0], setCommandAtLevel(2, "new"), "n3", "upgrade it") // its last known level still counts while it is down
 	g.start(2, withLevels(2, 2, 2), old.log).Join(g.now, g.nodes[0].cfg.Gossip.Addr)
-	g.waitUntil("all know that all are upgraded", 20*time.Second, func() bool {
+	g.waitUntil("all servers report level 2", 20*time.Second, func() bool {
 		return g.find(func(n *node) bool { return n.Status().Level != 2 }) == nil
 	})
 	for range 2 {
@@ -65,11 +65,11 @@ func TestNewCommandsAreRejectedUntilAllServersAreUpgraded(t *testing.T) {
 	}
 	g.advance(time.Second)
 	if !g.allHaveKey("new") {
-		t.Error("what all servers understand now is not everywhere")
+		t.Error("level 2 command was not applied on all servers after the upgrade")
 	}
 	for _, n := range g.nodes {
-		if count := strings.Count(strings.Join(n.trace, "\n"), "there is no way back"); count != 1 {
-			t.Errorf("%s says %d times that there is no way back", n.cfg.Name, count)
+		if count := strings.Count(strings.Join(n.trace, "\n"), "is no longer possible"); count != 1 {
+			t.Errorf("%s logged the downgrade warning %d times, want 1", n.cfg.Name, count)
 		}
 	}
 }
@@ -82,7 +82,7 @@ func TestServerUnknownToGossipCountsAsOld(t *testing.T) {
 	if _, _, err := l.raft.ChangeMembers(g.now, c); err != nil {
 		t.Fatal(err)
 	}
-	g.wantRejected(l, setCommandAtLevel(2, "new"), "gossip does not know server id-9", "remove-peer -id=id-9")
+	g.wantRejected(l, setCommandAtLevel(2, "new"), "server id-9 is in the Raft configuration and not in the gossip pool", "remove-peer -id=id-9")
 }
 
 func TestLeaderProposalsRespectClusterLevel(t *testing.T) {
@@ -92,7 +92,7 @@ func TestLeaderProposalsRespectClusterLevel(t *testing.T) {
 	before := l.raft.LastIndex()
 	_, _, err := l.proposeCommands(g.now, setCommandAtLevel(1, "a"), setCommandAtLevel(2, "b"))
 	if err == nil || l.raft.LastIndex() != before {
-		t.Errorf("got %v, and the log went from %d to %d", err, before, l.raft.LastIndex())
+		t.Errorf("got %v, and the log went from %d to %d; want an error and no new entries", err, before, l.raft.LastIndex())
 	}
 }
 
@@ -109,16 +109,16 @@ func TestOldServerIsNotAddedOnceLogHasNewerCommands(t *testing.T) {
 		}
 		g.advance(2 * time.Minute)
 		if g.leader().raft.Config().Contains("id-4") || n.raft.LastIndex() > 0 || n.fatal != nil {
-			t.Errorf("the old server has %d entries: %v", n.raft.LastIndex(), n.fatal)
+			t.Errorf("old server has %d entries and fatal error %v, want it never added", n.raft.LastIndex(), n.fatal)
 		}
 		suggestsUpgrade := func(line string) bool { return strings.Contains(line, "n4") && strings.Contains(line, "upgrade it") }
 		if !slices.ContainsFunc(g.leader().trace, suggestsUpgrade) {
-			t.Errorf("the leader does not say why: %q", g.leader().trace)
+			t.Errorf("leader did not log why the server was rejected: %q", g.leader().trace)
 		}
 	}
 }
 
-// An entry that waits for its quorum counts: it may yet be applied.
+// An uncommitted entry counts too, because it may still be applied.
 func TestOldServerIsNotAddedWhileNewerCommandIsUncommitted(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
@@ -126,7 +126,7 @@ func TestOldServerIsNotAddedWhileNewerCommandIsUncommitted(t *testing.T) {
 		t.Fatal(err)
 	}
 	if old := (roster.Agent{Level: 1}); l.View().Level != 0 || !l.tooOldToJoin(old) {
-		t.Errorf("it may join: applied is level %d", l.View().Level)
+		t.Errorf("want tooOldToJoin to be true at applied level 0; applied level = %d", l.View().Level)
 	}
 }
 
@@ -134,16 +134,16 @@ func TestServerAppliesNothingAfterUnsupportedCommand(t *testing.T) {
 	g := newGroup(t, 3, withLevels(2, 2, 1))
 	g.mustApply(g.nodes[0], TransferCommand("id-1"))
 	l, old := g.leader(), g.nodes[2]
-	if _, _, err := l.raft.Propose(g.now, [][]byte{setCommandAtLevel(2, "new")}); err != nil { // past the guard
+	if _, _, err := l.raft.Propose(g.now, [][]byte{setCommandAtLevel(2, "new")}); err != nil { // bypass checkLevel
 		t.Fatal(err)
 	}
 	g.waitUntil("the old server stops", time.Minute, func() bool { return old.fatal != nil })
 	stoppedAt := old.View().Index
-	for range 3 { // a driver takes a moment to end it
+	for range 3 { // a driver does not stop the server instantly
 		old.up = true
 		g.mustApply(l, setCommandAtLevel(1, "more"))
 	}
 	if old.View().Index != stoppedAt || !strings.Contains(old.fatal.Error(), "upgrade this server") {
-		t.Errorf("it is at %d after it stopped at %d: %v", old.View().Index, stoppedAt, old.fatal)
+		t.Errorf("index = %d, want %d and an error that suggests an upgrade; error: %v", old.View().Index, stoppedAt, old.fatal)
 	}
 }

@@ -8,57 +8,57 @@ import (
 	"praetor/raft"
 )
 
-// RequestID is the driver's name for a request that it waits for. It is unique
-// among the open requests.
+// A RequestID identifies a request. The driver chooses it, and it must be unique among
+// pending requests.
 type RequestID uint64
 
-// Response ends a request. An answer to a read has only an Err.
+// A Response is the outcome of a request. The response to a read has no Result.
 type Response struct {
 	ID     RequestID
 	Result state.Result
 	Err    error
 }
 
-// stage says how far a write has come.
+// A stage describes the progress of a write.
 type stage uint8
 
 const (
-	waiting      stage = iota // for a leader: the write is certainly in no log
+	waiting      stage = iota // waiting for a leader; the write is not in any log
 	forwarded                 // sent to the leader, no reply yet
 	proposed                  // in this server's log at (index, term), not known to be committed
-	transferring              // an operator's transfer of the leadership that has not ended yet
+	transferring              // a leadership transfer that is still in progress
 	done
 )
 
-// A write is a command on its way into the log.
+// A write is a submitted command that has not necessarily completed yet.
 type write struct {
-	id           RequestID   // the driver's, or the forwardID of another server
-	from         raft.NodeID // the server that forwarded it; "": the driver
+	id           RequestID   // the driver's request ID, or another server's forwardID
+	from         raft.NodeID // the server that forwarded it; "" if submitted locally
 	cmd          []byte
 	deadline     time.Duration
 	stage        stage
-	to           raft.NodeID // when forwarded, or transferring
-	forward      forwardID   // when forwarded
-	index        raft.Index  // when proposed
-	term         raft.Term   // when proposed
-	older        *write      // another proposed write at the same index, of another term
-	internal     *Response   // not nil: this server's own write, whose answer goes there
-	tryAnyServer bool        // while no leader is known, ask any other server, which may lead
+	to           raft.NodeID // set when forwarded or transferring
+	forward      forwardID   // set when forwarded
+	index        raft.Index  // set when proposed
+	term         raft.Term   // set when proposed
+	older        *write      // a write proposed at the same index in another term
+	internal     *Response   // if non-nil, the server issued the write itself and the response is stored here
+	tryAnyServer bool        // if no leader is known, forward to any server, which may be the leader
 }
 
-// writes is the table of open writes. Each write gets exactly one answer, and
-// the answer is true: an error other than ErrLeadershipLost and ErrTimeout
-// means that the write changed nothing and never will.
+// writes is the table of pending writes. Each write gets exactly one response. An error
+// other than ErrLeadershipLost and ErrTimeout guarantees that the write has not taken
+// effect and never will.
 type writes struct {
-	all       []*write // in order of arrival, and so of deadline; finished ones are removed later
-	pending   int      // the number of unfinished ones in all
+	all       []*write // in arrival order, which is deadline order; finished writes are removed lazily
+	pending   int      // the number of unfinished writes in all
 	waiting   []*write
 	transfers []*write
 	forwarded map[forwardID]*write
 	proposed  map[raft.Index]*write
-	byRequest map[RequestID]*write // the driver's
+	byRequest map[RequestID]*write // writes submitted by the driver
 	nextID    forwardID
-	orphansAt time.Duration // when writes that were forwarded to a former leader fail; 0: never
+	orphansAt time.Duration // when writes forwarded to a former leader fail; 0 means never
 }
 
 func newWrites(firstID forwardID) writes {
@@ -70,8 +70,8 @@ func newWrites(firstID forwardID) writes {
 	}
 }
 
-// Submit asks for cmd to be written. The answer comes in Effects.Answers, after
-// Config.HoldTimeout at the latest.
+// Submit submits cmd as a write. The response appears in Effects.Responses within
+// Config.HoldTimeout.
 func (s *Server) Submit(now time.Duration, id RequestID, cmd []byte) {
 	w := &write{id: id, cmd: cmd, deadline: now + s.cfg.HoldTimeout}
 	switch {
@@ -92,10 +92,10 @@ func (s *Server) addWrite(now time.Duration, w *write) {
 	s.dispatch(now, w)
 }
 
-// dispatch moves a waiting write one stage on. A leader puts it into the log,
-// and another server forwards it to the leader; without a leader it goes on
-// waiting. A write that was forwarded to this server is never forwarded again:
-// the first server finds the leader itself.
+// dispatch advances a waiting write to its next stage. The leader proposes it, and any
+// other server forwards it to the leader. If there is no leader, the write keeps
+// waiting. A write that was forwarded to this server is never forwarded again; the
+// originating server finds the leader itself.
 func (s *Server) dispatch(now time.Duration, w *write) {
 	w.stage = waiting
 	if s.raft.Role() == raft.Leader {
@@ -119,9 +119,8 @@ func (s *Server) dispatch(now time.Duration, w *write) {
 	}
 }
 
-// propose puts a write into the log, or carries it out if it is an operator's
-// command. It decodes the command first, because a command that cannot be
-// applied would stop every server.
+// propose proposes a write, or executes it if it is an admin command. It validates the
+// command first, because a command that cannot be applied would stop every server.
 func (s *Server) propose(now time.Duration, w *write) {
 	kind, payload, err := state.SplitCommand(w.cmd, s.cfg.Level)
 	if err == nil && kind == state.KindAdmin {
@@ -139,7 +138,7 @@ func (s *Server) propose(now time.Duration, w *write) {
 	}
 	switch {
 	case state.IsNewer(err):
-		s.reject(w, "the leader does not know this command, upgrade it: %v", err)
+		s.reject(w, "the leader does not support this command; upgrade it: %v", err)
 		return
 	case err != nil:
 		s.reject(w, "%v", err)
@@ -159,19 +158,19 @@ func (s *Server) propose(now time.Duration, w *write) {
 		s.markProposed(w, index, term)
 	case raft.ErrBusy:
 		s.finish(w, state.Result{}, state.ErrBusy)
-	default: // this server no longer leads, or is handing over: wait for the next leader
+	default: // leadership is lost or being transferred; wait for the next leader
 		s.hold(w)
 	}
 }
 
-// markProposed records that a write is in the log.
+// markProposed records the index and term at which a write was appended to the log.
 func (s *Server) markProposed(w *write, index raft.Index, term raft.Term) {
 	w.stage, w.index, w.term = proposed, index, term
 	w.older = s.writes.proposed[index]
 	s.writes.proposed[index] = w
 }
 
-// finish answers a write.
+// finish completes a write and delivers its response.
 func (s *Server) finish(w *write, res state.Result, err error) {
 	if w.stage == done {
 		return
@@ -195,10 +194,10 @@ func (s *Server) finish(w *write, res state.Result, err error) {
 	s.respond(Response{ID: w.id, Result: res, Err: err})
 }
 
-// resolveWrite is called for each applied entry. The write that was proposed at
-// its index has succeeded if the terms are equal. If they differ, another
-// leader's entry has replaced the write. Then the write is certainly not in the
-// log (State Machine Safety, raft 5.4.3) and may be sent again.
+// resolveWrite is called for each applied entry. A write proposed at the entry's index
+// has succeeded if the terms match. If they differ, another leader's entry has replaced
+// it, so the write is definitely not in the log (State Machine Safety, raft 5.4.3) and
+// can be retried.
 func (s *Server) resolveWrite(now time.Duration, e raft.Entry, result state.Result) {
 	w, ok := s.writes.proposed[e.Index]
 	if !ok {
@@ -207,7 +206,7 @@ func (s *Server) resolveWrite(now time.Duration, e raft.Entry, result state.Resu
 	delete(s.writes.proposed, e.Index)
 	for next := w; next != nil; {
 		w, next = next, next.older
-		w.older = nil // dispatch may put it into the list of another index
+		w.older = nil // dispatch may link it into the list for another index
 		switch {
 		case w.stage != proposed:
 		case w.term == e.Term:
@@ -218,8 +217,8 @@ func (s *Server) resolveWrite(now time.Duration, e raft.Entry, result state.Resu
 	}
 }
 
-// failWritesThrough ends the writes that were proposed at an index up to to. A
-// snapshot has replaced those entries, and does not say whose they were.
+// failWritesThrough fails the writes proposed at or below the index last. A snapshot
+// has replaced those entries, so the outcome of the writes is unknown.
 func (s *Server) failWritesThrough(last raft.Index) {
 	for _, w := range s.writes.all { // in order of arrival
 		if w.stage == proposed && w.index <= last {
@@ -229,7 +228,7 @@ func (s *Server) failWritesThrough(last raft.Index) {
 	maps.DeleteFunc(s.writes.proposed, func(index raft.Index, _ *write) bool { return index <= last })
 }
 
-// redispatch dispatches the writes that wait for a leader.
+// redispatch dispatches the writes that are waiting for a leader.
 func (s *Server) redispatch(now time.Duration) {
 	list := s.writes.waiting
 	s.writes.waiting = nil
@@ -240,8 +239,8 @@ func (s *Server) redispatch(now time.Duration) {
 	}
 }
 
-// expireWrites answers the writes whose deadline has passed. Only those that
-// never left this server have certainly changed nothing.
+// expireWrites fails the writes whose deadline has passed. Only writes that are still
+// waiting are guaranteed to have had no effect.
 func (s *Server) expireWrites(now time.Duration) {
 	for len(s.writes.all) > 0 {
 		w := s.writes.all[0]
@@ -259,7 +258,7 @@ func (s *Server) expireWrites(now time.Duration) {
 	}
 }
 
-// nextExpiry returns the deadline of the oldest open write.
+// nextExpiry returns the deadline of the oldest pending write.
 func (w *writes) nextExpiry() (time.Duration, bool) {
 	for len(w.all) > 0 && w.all[0].stage == done {
 		w.all[0] = nil

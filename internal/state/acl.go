@@ -6,11 +6,11 @@ import (
 	"praetor/internal/acl"
 )
 
-// ACLLevel is the level of servers that keep tokens and policies.
+// ACLLevel is the level at which servers support tokens and policies.
 const ACLLevel Level = 3
 
-// ACLCommand encodes a change of tokens, policies and what belongs to them. If
-// it writes one row, the Data of its Result is that row as an acl.Object.
+// ACLCommand encodes a change to tokens, policies or related ACL objects. If the
+// command writes a single row, the Data of its Result is that row as an acl.Object.
 func ACLCommand(c acl.Command) ([]byte, error) {
 	cmd := NewCommandHeader(kindACL, 512)
 	for _, o := range c.Put {
@@ -21,7 +21,7 @@ func ACLCommand(c acl.Command) ([]byte, error) {
 	return acl.AppendCommand(cmd, c)
 }
 
-// PolicyLevel returns the level of the servers that can parse a policy's rules.
+// PolicyLevel returns the lowest level at which servers can parse the policy's rules.
 func PolicyLevel(p *acl.Policy) Level {
 	if rules, err := acl.Parse("", p.Rules); err == nil && len(rules.Ignored) > 0 {
 		return 4
@@ -29,7 +29,7 @@ func PolicyLevel(p *acl.Policy) Level {
 	return ACLLevel
 }
 
-// applyACL runs an ACLCommand.
+// applyACL applies an ACLCommand.
 func (b *batch) applyACL(index uint64, payload []byte) (data []byte, err error) {
 	c, err := acl.DecodeCommand(payload)
 	if err != nil {
@@ -49,7 +49,7 @@ func (b *batch) applyACL(index uint64, payload []byte) (data []byte, err error) 
 	return json.Marshal(c.Put[0])
 }
 
-// replaceACL puts restored tokens and policies in place.
+// replaceACL installs restored tokens and policies.
 func (b *batch) replaceACL(next *acl.State, notifier acl.Notifier) {
 	b.acl, b.committed = next, append(b.committed, notifier)
 	if next.Used() {

@@ -8,26 +8,26 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// AutopilotConfig says how the leader manages the set of servers.
+// AutopilotConfig controls how the leader manages the set of servers.
 type AutopilotConfig struct {
 	// CleanupDeadServers lets the leader remove failed servers from the cluster.
 	CleanupDeadServers bool
-	// LastContactThreshold is how long ago the leader may have heard a healthy
-	// server.
+	// LastContactThreshold is the longest a server can go without contact with the
+	// leader and still count as healthy.
 	LastContactThreshold time.Duration
-	// MaxTrailingLogs is how many entries a healthy server's log may be behind
-	// the leader's.
+	// MaxTrailingLogs is the number of entries by which a healthy server's log may
+	// trail the leader's.
 	MaxTrailingLogs uint64
-	// ServerStabilizationTime is how long a new server must have been healthy
-	// before it gets a vote.
+	// ServerStabilizationTime is how long a new server must be healthy before it is
+	// promoted to voter.
 	ServerStabilizationTime time.Duration
-	// MinQuorum is how many voters the cluster never falls below by
-	// CleanupDeadServers. 0: the bound is the quorum alone.
+	// MinQuorum is the number of voters below which CleanupDeadServers never shrinks
+	// the cluster. If it is 0, only the quorum size limits the cleanup.
 	MinQuorum uint64
 }
 
-// DefaultAutopilot applies until somebody sets another configuration. The
-// values are Consul's.
+// DefaultAutopilot is the configuration in effect until another is set. The values
+// match Consul's.
 var DefaultAutopilot = AutopilotConfig{
 	CleanupDeadServers:      true,
 	LastContactThreshold:    200 * time.Millisecond,
@@ -35,8 +35,8 @@ var DefaultAutopilot = AutopilotConfig{
 	ServerStabilizationTime: 10 * time.Second,
 }
 
-// Autopilot is an AutopilotConfig in the replicated state, with the indexes at
-// which it was set first and last. Both are 0 if it was never set.
+// Autopilot is an AutopilotConfig in the replicated state, with the indexes at which it
+// was first and last set. Both are 0 if it has never been set.
 type Autopilot struct {
 	Config                   AutopilotConfig
 	CreateIndex, ModifyIndex uint64
@@ -50,38 +50,38 @@ func (v *View) AutopilotConfig() AutopilotConfig {
 	return v.Autopilot.Config
 }
 
-// maxAutopilotTime bounds the durations of an AutopilotConfig.
+// maxAutopilotTime is the upper limit for the durations in an AutopilotConfig.
 const maxAutopilotTime = 30 * 24 * time.Hour
 
-// Validate returns an error if c cannot be set.
+// Validate returns an error if c is not a valid configuration.
 func (c AutopilotConfig) Validate() error {
 	switch {
 	case c.LastContactThreshold <= 0 || c.LastContactThreshold > maxAutopilotTime:
-		return fmt.Errorf("autopilot: LastContactThreshold %v: it must be above 0 and at most %v", c.LastContactThreshold, maxAutopilotTime)
+		return fmt.Errorf("autopilot: LastContactThreshold %v: must be greater than 0 and at most %v", c.LastContactThreshold, maxAutopilotTime)
 	case c.ServerStabilizationTime < 0 || c.ServerStabilizationTime > maxAutopilotTime:
-		return fmt.Errorf("autopilot: ServerStabilizationTime %v: it must be between 0 and %v", c.ServerStabilizationTime, maxAutopilotTime)
+		return fmt.Errorf("autopilot: ServerStabilizationTime %v: must be between 0 and %v", c.ServerStabilizationTime, maxAutopilotTime)
 	case c.MaxTrailingLogs == 0:
-		return errors.New("autopilot: MaxTrailingLogs 0: a server is always a little behind the leader, so none would be healthy")
+		return errors.New("autopilot: MaxTrailingLogs 0: must be at least 1, or no follower would count as healthy")
 	}
 	return nil
 }
 
-// autopilotCommand sets the configuration. With cas it does so only if the
-// ModifyIndex is still index.
+// An autopilotCommand sets the configuration. If cas is true, it does so only if the
+// current ModifyIndex equals index.
 type autopilotCommand struct {
 	config AutopilotConfig
 	cas    bool
 	index  uint64
 }
 
-// SetAutopilotCommand encodes a change of the autopilot's configuration.
+// SetAutopilotCommand encodes a change to the autopilot configuration.
 func SetAutopilotCommand(c AutopilotConfig) []byte {
 	return appendAutopilot(NewCommandHeader(kindAutopilot, 40), autopilotCommand{config: c})
 }
 
-// CASAutopilotCommand is like SetAutopilotCommand, but its Result is not OK,
-// and nothing changes, unless the ModifyIndex is still index. An index of 0
-// means that the configuration was never set.
+// CASAutopilotCommand is like SetAutopilotCommand, but takes effect only if the current
+// ModifyIndex equals index; otherwise its Result is not OK. An index of 0 matches a
+// configuration that has never been set.
 func CASAutopilotCommand(c AutopilotConfig, index uint64) []byte {
 	return appendAutopilot(NewCommandHeader(kindAutopilot, 40), autopilotCommand{config: c, cas: true, index: index})
 }
@@ -124,8 +124,7 @@ func readAutopilotConfig(r *wire.Reader) AutopilotConfig {
 	}
 }
 
-// apply runs a command as the log entry of that index, and reports whether its
-// condition held.
+// apply applies c as the log entry at index and reports whether its condition held.
 func (a *Autopilot) apply(index uint64, c autopilotCommand) (ok bool) {
 	if c.cas && c.index != a.ModifyIndex {
 		return false

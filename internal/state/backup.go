@@ -12,47 +12,46 @@ import (
 	"praetor/kv"
 )
 
-// A Backup is a saved state on its way back into the cluster. Its parts travel
-// through the log, so it is as durable as any write, and the same on every
-// server. When it is complete, each server reads it on another goroutine. So
-// the last entry only has to put the loaded state in place:
+// A Backup is a saved state that is being restored into the cluster. Its chunks are
+// replicated through the log, so it is as durable as any write and identical on every
+// server. Once it is complete, each server loads it on a separate goroutine, so the
+// final entry only has to install the loaded state:
 //
-//	index  command                          keys     beside them
-//	  40   part 7 at 0                      old      1 MiB
-//	  41   part 7 at 1 MiB                  old      2 MiB
-//	  42   set a = 1                        old, a
-//	  43   whole 7, with the checksum       old, a   is being read, for seconds
-//	  44   set b = 1                        old, ab
-//	  45   restore 7                        new      -
+//	index  command                           keys     pending backup
+//	  40   chunk of 7 at 0                   old      1 MiB
+//	  41   chunk of 7 at 1 MiB               old      2 MiB
+//	  42   set a = 1                         old, a
+//	  43   complete 7, with the checksum     old, a   loading, for seconds
+//	  44   set b = 1                         old, ab
+//	  45   restore 7                         new      -
 //
-// The leader puts the last entry into the log only after it has read the backup
-// itself. A server that reaches the entry earlier waits with it, and with all
-// later ones, until it has read the backup too.
+// The leader appends the final entry only after it has loaded the backup itself. A
+// server that reaches the entry before it has finished loading defers that entry and
+// all later ones until it has.
 //
-// A restore brings back the keys, the external nodes, the prepared queries, the
-// tokens with their policies, and the autopilot's configuration.
-// [MergeBackupCommand] lists the exceptions.
+// A restore covers the keys, external nodes, prepared queries, tokens and policies, and
+// the autopilot configuration. [MergeBackupCommand] lists the exceptions.
 //
-// No index moves backwards, even if the backup comes from another cluster with
-// a longer log. After a restore, the indexes that users see are ahead of the
-// log's by View.Ahead. The keys are read before anybody knows at which index
-// they will be restored. So that index is chosen when the backup is complete,
-// with room for the writes that come in between:
+// Indexes never decrease, even if the backup comes from another cluster with a longer
+// log. After a restore, the indexes that clients see exceed the log's by
+// View.IndexOffset. The keys are loaded before the log index of the restore is known,
+// so their index is chosen when the backup is complete, with headroom for intervening
+// writes:
 //
 //	log index     43         44    45          46
-//	users see     43         44    10,000,043  10,000,044
+//	clients see   43         44    10,000,043  10,000,044
 //
-// There is only one backup at a time: a new one replaces the old one. No
-// snapshot is taken while there is one, so snapshots need not contain it.
+// Only one backup can be pending at a time; a new one replaces the old one. No snapshot
+// is taken while a backup is pending, so snapshots need not include it.
 type Backup struct {
 	ID           uint64
-	Size         uint64 // of the parts that have arrived
+	Size         uint64 // bytes received so far
 	last         *backupChunk
-	Checksum     []byte // the SHA-256 of the whole; nil: more parts will come
-	restoreIndex uint64 // the index at which users will see its keys
+	Checksum     []byte // SHA-256 of the whole backup; nil until it is complete
+	restoreIndex uint64 // client-visible index that its keys will get
 }
 
-// backupChunk is a part of a backup, linked to the part before it.
+// A backupChunk is one chunk of a backup, linked to the previous chunk.
 type backupChunk struct {
 	prev *backupChunk
 	data []byte
@@ -61,47 +60,47 @@ type backupChunk struct {
 // BackupLevel is the level of servers that understand backups.
 const BackupLevel Level = 2
 
-// restoreHeadroom is how many entries can follow between the complete backup and
-// its restore: more than ten minutes of writes at full speed.
+// restoreHeadroom is the number of entries allowed between the completion of a backup
+// and its restore: more than ten minutes of writes at full speed.
 const restoreHeadroom = 10_000_000
 
 const (
-	backupAddChunk restoreOp = 1 // add the next part; the part at offset 0 begins a backup
-	backupComplete restoreOp = 2 // the backup is complete, and has that checksum
+	backupAddChunk restoreOp = 1 // append a chunk; offset 0 starts a new backup
+	backupComplete restoreOp = 2 // mark the backup complete and set its checksum
 	backupRestore  restoreOp = 3 // the predecessor of backupMerge
-	backupAbort    restoreOp = 4 // forget it
-	backupMerge    restoreOp = 5 // replace the state by it, except for what has a live owner
+	backupAbort    restoreOp = 4 // discard the backup
+	backupMerge    restoreOp = 5 // restore the backup, except for data with a live owner
 )
 
-// BackupChunkCommand encodes the next part of a backup, which has at most
-// MaxRestoreChunk bytes. The part at offset 0 begins the backup.
+// BackupChunkCommand encodes the next chunk of a backup, of at most MaxRestoreChunk
+// bytes. The chunk at offset 0 starts a new backup.
 func BackupChunkCommand(id, offset uint64, data []byte) []byte {
 	return encodeRestore(kindBackup, restoreCommand{op: backupAddChunk, id: id, number: offset, data: data})
 }
 
-// CompleteBackupCommand encodes that a backup is complete, with its size and
-// checksum.
+// CompleteBackupCommand encodes a command that marks a backup as complete and records
+// its size and checksum.
 func CompleteBackupCommand(id, size uint64, checksum [sha256.Size]byte) []byte {
 	return encodeRestore(kindBackup, restoreCommand{op: backupComplete, id: id, number: size, data: checksum[:]})
 }
 
-// RestoreBackupCommand is MergeBackupCommand for servers below MergeLevel. It keeps
-// the nodes of agents and most sessions, but not the values of locked keys (see
-// [kv.State.Restore]), and it reports nothing.
+// RestoreBackupCommand is the equivalent of MergeBackupCommand for servers below
+// MergeLevel. It preserves agents' nodes and most sessions, but not the values of
+// locked keys (see [kv.State.Restore]), and it returns no notes.
 func RestoreBackupCommand(id uint64) []byte {
 	return encodeRestore(kindBackup, restoreCommand{op: backupRestore, id: id})
 }
 
-// AbortBackupCommand encodes the order to forget a backup.
+// AbortBackupCommand encodes a command that discards a backup.
 func AbortBackupCommand(id uint64) []byte {
 	return encodeRestore(kindBackup, restoreCommand{op: backupAbort, id: id})
 }
 
-var errRestoreSuperseded = errors.New("restore: another restore has begun since, or this one was given up; begin again")
+var errRestoreSuperseded = errors.New("restore: this restore was aborted or superseded by another; start it again")
 
-// apply returns the backup after a command, at an index that users see. A backup
-// never changes: each command makes a new one. Orders to restore are handled by
-// batch.applyBackup.
+// apply returns the backup that results from applying c at the client-visible index. A
+// Backup is immutable, so each command creates a new one. Commands that perform the
+// restore are handled by batch.applyBackup.
 func (b *Backup) apply(index uint64, c restoreCommand) (*Backup, error) {
 	if c.op == backupAddChunk && c.number == 0 {
 		b = &Backup{ID: c.id}
@@ -113,7 +112,7 @@ func (b *Backup) apply(index uint64, c restoreCommand) (*Backup, error) {
 		return nil, nil
 	}
 	if c.number != b.Size || b.Checksum != nil {
-		return b, fmt.Errorf("restore: what follows %d bytes has arrived, and %d are there; begin again", c.number, b.Size)
+		return b, fmt.Errorf("restore: received data for offset %d, but have %d bytes; start the restore again", c.number, b.Size)
 	}
 	next := *b
 	if c.op == backupAddChunk {
@@ -128,7 +127,7 @@ func (b *Backup) apply(index uint64, c restoreCommand) (*Backup, error) {
 	return &next, nil
 }
 
-// NewReader returns a reader of the parts that have arrived.
+// NewReader returns a reader for the chunks received so far.
 func (b *Backup) NewReader() io.Reader {
 	var chunks []io.Reader
 	for p := b.last; p != nil; p = p.prev {
@@ -138,20 +137,20 @@ func (b *Backup) NewReader() io.Reader {
 	return io.MultiReader(chunks...)
 }
 
-// LoadedBackup is the outcome of reading a complete backup. It is the same on
-// every server, but not at the same time.
+// LoadedBackup is the result of loading a complete backup. Every server gets the same
+// result, though not at the same time.
 type LoadedBackup struct {
-	Backup *Backup // nil: none has been read
+	Backup *Backup // nil if no backup has been loaded
 	View   *View
 	Err    error
 }
 
-// Load reads the state from src, which must be what Read returns.
+// Load reads the state from src, which must yield the same bytes as NewReader.
 func (b *Backup) Load(src io.Reader) (*View, error) {
 	hash := sha256.New()
 	v, err := loadView(io.TeeReader(src, hash), b.restoreIndex)
 	if err == nil && !bytes.Equal(hash.Sum(nil), b.Checksum) {
-		err = errors.New("what has arrived has another checksum; begin again")
+		err = errors.New("checksum mismatch in the received data; start the restore again")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
@@ -168,7 +167,7 @@ func (b *batch) needsLoadedBackup(e Entry) bool {
 	return err == nil && b.backup.IsRestoredBy(kind, payload)
 }
 
-// IsRestoredBy reports whether a command is the order to restore b.
+// IsRestoredBy reports whether the given command restores b.
 func (b *Backup) IsRestoredBy(kind CommandKind, payload []byte) bool {
 	if kind != kindBackup {
 		return false
@@ -177,10 +176,10 @@ func (b *Backup) IsRestoredBy(kind CommandKind, payload []byte) bool {
 	return err == nil && c.restores() && c.id == b.ID
 }
 
-// restores reports whether a command for a backup puts it into effect.
+// restores reports whether c is a backup command that performs the restore.
 func (c restoreCommand) restores() bool { return c.op == backupRestore || c.op == backupMerge }
 
-// applyBackup runs a command for a backup.
+// applyBackup applies a backup command.
 func (b *batch) applyBackup(index uint64, payload []byte) (notes []byte, err error) {
 	c, err := decodeRestore(kindBackup, payload)
 	if err != nil {
@@ -195,27 +194,27 @@ func (b *batch) applyBackup(index uint64, payload []byte) (notes []byte, err err
 	case backup == nil || backup.ID != c.id:
 		return nil, errRestoreSuperseded
 	case backup.Checksum == nil:
-		return nil, fmt.Errorf("restore: %d bytes have arrived, and more are to come", backup.Size)
+		return nil, fmt.Errorf("restore: backup is incomplete: only %d bytes received", backup.Size)
 	}
-	b.backup = nil // also if the restore fails
+	b.backup = nil // discarded even if the restore fails
 	switch {
 	case b.loaded.Err != nil:
 		return nil, b.loaded.Err
 	case index > backup.restoreIndex:
-		return nil, fmt.Errorf("restore: more than %d writes came in between; begin again", restoreHeadroom)
+		return nil, fmt.Errorf("restore: more than %d writes were applied while the backup was loading; start the restore again", restoreHeadroom)
 	case c.op == backupRestore:
 		return nil, b.restoreBackup(index, backup.restoreIndex, b.loaded.View)
 	}
 	return b.mergeBackup(index, backup.restoreIndex, b.loaded.View, Target{Datacenter: string(c.data), Secondary: c.number == 1})
 }
 
-// replaceKeys puts restored keys in place.
+// replaceKeys installs restored keys.
 func (b *batch) replaceKeys(keys *kv.State) {
 	b.replaced, b.keys = append(b.replaced, b.keys), keys
 }
 
-// finishRestore restores the autopilot's configuration, and moves the indexes that
-// users see ahead to at.
+// finishRestore restores the autopilot configuration and advances the client-visible
+// index to restoreIndex.
 func (b *batch) finishRestore(index, restoreIndex uint64, saved *View) {
 	if a := saved.Autopilot; a.ModifyIndex > 0 && a.Config != b.autopilot.Config {
 		b.autopilot.apply(restoreIndex, autopilotCommand{config: a.Config})
@@ -227,7 +226,7 @@ func (b *batch) finishRestore(index, restoreIndex uint64, saved *View) {
 // restoreBackup applies a RestoreBackupCommand. Existing logs contain that command,
 // so its effect must not change.
 func (b *batch) restoreBackup(index, restoreIndex uint64, saved *View) error {
-	b.commit() // the earlier commands of this batch, so that an error leaves no trace
+	b.commit() // so that a rollback spares the earlier commands of this batch
 	if err := errors.Join(b.restoreQueries(restoreIndex, saved.Catalog), b.restoreNodes(restoreIndex, saved.Catalog)); err != nil {
 		b.rollback()
 		return fmt.Errorf("restore: %w", err)
@@ -241,8 +240,8 @@ func (b *batch) restoreBackup(index, restoreIndex uint64, saved *View) error {
 	return nil
 }
 
-// restoreNodes replaces the external nodes by those of a saved catalog. The
-// sessions of a removed node end, as if it had been deregistered.
+// restoreNodes replaces the external nodes with those of a saved catalog. The sessions
+// of a removed node end as if the node had been deregistered.
 func (b *batch) restoreNodes(index uint64, saved *catalog.State) error {
 	current := b.nodes
 	agents := nodeSet{}
@@ -262,14 +261,14 @@ func (b *batch) restoreNodes(index uint64, saved *catalog.State) error {
 	return nil
 }
 
-// isExternal reports whether a node has no agent. The leader keeps the health of
-// all others.
+// isExternal reports whether a node has no agent. The leader maintains a serfHealth
+// check for every node that has one.
 func isExternal(s *catalog.State, n *catalog.Node) bool {
 	return s.Check(n.Node, catalog.SerfHealth) == nil
 }
 
-// restoreQueries replaces the prepared queries by those of a saved catalog,
-// except for queries whose session has ended.
+// restoreQueries replaces the prepared queries with those of a saved catalog, except
+// for queries whose session has ended.
 func (b *batch) restoreQueries(index uint64, saved *catalog.State) error {
 	isLive := func(q *catalog.Query) bool { return q.Session == "" || b.kvTxn().HasSession(q.Session) }
 	for _, c := range queryChanges(b.nodes, saved, func(*catalog.Query) bool { return true }, isLive) {

@@ -16,7 +16,8 @@ import (
 	"praetor/kv"
 )
 
-// backupCommands are the commands of a whole restore, in parts of some bytes.
+// backupCommands returns the commands for a complete restore of state, in chunks of
+// chunkSize bytes.
 func backupCommands(id uint64, state []byte, chunkSize int) (cmds [][]byte) {
 	for offset := 0; offset < len(state); offset += chunkSize {
 		cmds = append(cmds, BackupChunkCommand(id, uint64(offset), state[offset:min(offset+chunkSize, len(state))]))
@@ -24,13 +25,13 @@ func backupCommands(id uint64, state []byte, chunkSize int) (cmds [][]byte) {
 	return append(cmds, CompleteBackupCommand(id, uint64(len(state)), sha256.Sum256(state)), RestoreBackupCommand(id))
 }
 
-// runAll applies commands to a View, none of which may be refused.
+// runAll applies commands to a View and fails the test if any is rejected.
 func runAll(t *testing.T, v *View, cmds ...[]byte) *View {
 	t.Helper()
 	for _, cmd := range cmds {
 		next, res, notify, err := v.Apply(cmd)
 		if err != nil || !res.OK {
-			t.Fatalf("%+v, %v", res, err)
+			t.Fatalf("Apply() = %+v, %v, want OK", res, err)
 		}
 		notify()
 		v = next
@@ -38,7 +39,7 @@ func runAll(t *testing.T, v *View, cmds ...[]byte) *View {
 	return v
 }
 
-// withoutPrefixes returns the lines that begin with none of the words.
+// withoutPrefixes returns the lines that begin with none of the prefixes.
 func withoutPrefixes(lines []string, prefixes ...string) []string {
 	return slices.DeleteFunc(lines, func(l string) bool {
 		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(l, prefix) })
@@ -50,11 +51,11 @@ func TestRestoreBackupRestoresCatalogAndAutopilot(t *testing.T) {
 	for i := range testdepth.Pick(20, 100, 300) {
 		current, backup := randomView(t, r), randomView(t, r)
 		if backup.Autopilot.ModifyIndex == 0 {
-			current.Autopilot = Autopilot{} // what was never set leaves what is
+			current.Autopilot = Autopilot{} // a backup without a configuration keeps the current one
 		}
 		v := runAll(t, current, backupCommands(7, saveState(t, backup), 100)...)
 		checkSessions(t, v)
-		skipped := []string{"k", "session", "timer", "query"} // keys and their locks are kv's to test
+		skipped := []string{"k", "session", "timer", "query"} // package kv tests keys and locks
 		if d := gocmp.Diff(withoutPrefixes(describeView(backup), skipped...), withoutPrefixes(describeView(v), skipped...)); d != "" {
 			t.Fatalf("%d: %s", i, d)
 		}
@@ -62,17 +63,17 @@ func TestRestoreBackupRestoresCatalogAndAutopilot(t *testing.T) {
 		for _, q := range queries {
 			old, _ := backup.Catalog.Query(q.ID, nil)
 			if old == nil || old.Name != q.Name || q.Session != old.Session {
-				t.Fatalf("%d: query %+v was %+v", i, q, old)
+				t.Fatalf("round %d: restored query = %+v, want %+v", i, q, old)
 			}
 		}
 		if v.Backup != nil {
-			t.Fatal("the backup is still there")
+			t.Fatal("View.Backup is not nil after the restore")
 		}
 	}
 }
 
-// Whoever knows an index of the old cluster must not take a newer value for the one
-// that it has read, nor an older fence for a newer one.
+// A client that holds an index from the old cluster must not mistake a newer value for
+// the one it read, or an older fencing token for a newer one.
 func TestRestoreNeverDecreasesIndexes(t *testing.T) {
 	old := NewMachine().View
 	for i := range 500 {
@@ -83,18 +84,18 @@ func TestRestoreNeverDecreasesIndexes(t *testing.T) {
 	v := runAll(t, fresh, backupCommands(7, saveState(t, old), 1000)...)
 	e, _ := v.KV.Get("a", nil)
 	if string(e.Value) != "499" || e.ModifyIndex <= original.ModifyIndex || e.ModifyIndex != v.ClientIndex() {
-		t.Fatalf("%+v was %+v before; the state is at %d", e, original, v.ClientIndex())
+		t.Fatalf("restored entry = %+v, original = %+v; want the same value at the higher index %d", e, original, v.ClientIndex())
 	}
 	next, res, _, err := v.Apply(KVCommand(kv.Command{Op: kv.OpCAS, Key: "a", CAS: original.ModifyIndex}))
 	if err != nil || res.OK || res.Index != v.ClientIndex()+1 || next.Index != v.Index+1 {
-		t.Errorf("a write on the ground of the old index: %+v, %v", res, err)
+		t.Errorf("check-and-set with the old index = %+v, %v, want a rejection at the next index", res, err)
 	}
 	loaded, err := LoadView(strings.NewReader(string(saveState(t, next))))
 	if err != nil || loaded.ClientIndex() != next.ClientIndex() {
-		t.Errorf("a backup of it is at %d, %v; want %d", loaded.ClientIndex(), err, next.ClientIndex())
+		t.Errorf("ClientIndex() of a reloaded backup = %d, %v; want %d", loaded.ClientIndex(), err, next.ClientIndex())
 	}
 	if v := runAll(t, next, backupCommands(8, saveState(t, next), 1000)...); v.ClientIndex() <= next.ClientIndex() || v.ClientIndex() != v.Index+v.IndexOffset {
-		t.Errorf("a second restore: %d, ahead %d", v.ClientIndex(), v.IndexOffset)
+		t.Errorf("after a second restore: ClientIndex() = %d, IndexOffset = %d; want a higher index", v.ClientIndex(), v.IndexOffset)
 	}
 }
 
@@ -122,7 +123,7 @@ func TestRestorePreservesAgentNodes(t *testing.T) {
 		t.Error(d)
 	}
 	if _, services, _ := v.Catalog.NodeServices("n1", nil); len(services) != 1 || services[0].Port != 2 {
-		t.Errorf("n1 has %+v", services)
+		t.Errorf("services of n1 = %+v, want one on port 2", services)
 	}
 }
 
@@ -133,19 +134,19 @@ func TestInvalidBackupChangesNothing(t *testing.T) {
 	with := func(list [][]byte, more ...[]byte) [][]byte { return append(slices.Clone(list), more...) }
 	for name, test := range map[string]struct {
 		cmds    [][]byte
-		wantErr string // the first refusal
+		wantErr string // substring of the first rejection
 	}{
-		"without its beginning":  {good[1:], "begin again"},
-		"a part is missing":      {with(good[:1], good[2:]...), "what follows 40 bytes has arrived, and 20 are there"},
-		"without the last part":  {with(good[:last-2], good[last-1:]...), "are there"},
-		"before it is whole":     {with(good[:last-1], good[last]), "more are to come"},
-		"another has begun":      {with(good[:last], BackupChunkCommand(8, 0, []byte("x")), good[last]), "another restore has begun"},
-		"it was aborted":         {with(good[:last], AbortBackupCommand(7), good[last]), "given up"},
-		"more after its end":     {with(good[:last], BackupChunkCommand(7, uint64(len(state)), []byte("x"))), "begin again"},
-		"another checksum":       {with(good[:last-1], CompleteBackupCommand(7, uint64(len(state)), sha256.Sum256(nil)), good[last]), "another checksum"},
-		"it is no state":         {backupCommands(7, []byte("this is no state"), 20), "restore: "},
-		"it ends in the middle":  {backupCommands(7, state[:len(state)-5], 20), "load"},
-		"restored a second time": {with(nil, RestoreBackupCommand(7)), "begin again"},
+		"first chunk missing":    {good[1:], "aborted or superseded"},
+		"middle chunk missing":   {with(good[:1], good[2:]...), "received data for offset 40, but have 20 bytes"},
+		"last chunk missing":     {with(good[:last-2], good[last-1:]...), "but have"},
+		"not marked complete":    {with(good[:last-1], good[last]), "backup is incomplete"},
+		"superseded":             {with(good[:last], BackupChunkCommand(8, 0, []byte("x")), good[last]), "superseded by another"},
+		"aborted":                {with(good[:last], AbortBackupCommand(7), good[last]), "was aborted"},
+		"chunk after the end":    {with(good[:last], BackupChunkCommand(7, uint64(len(state)), []byte("x"))), "start the restore again"},
+		"wrong checksum":         {with(good[:last-1], CompleteBackupCommand(7, uint64(len(state)), sha256.Sum256(nil)), good[last]), "checksum mismatch"},
+		"not a saved state":      {backupCommands(7, []byte("this is no state"), 20), "restore: "},
+		"truncated state":        {backupCommands(7, state[:len(state)-5], 20), "load"},
+		"restored a second time": {with(nil, RestoreBackupCommand(7)), "aborted or superseded"},
 	} {
 		before := runAll(t, NewMachine().View, KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("now")}))
 		v, firstErr := before, ""
@@ -158,7 +159,7 @@ func TestInvalidBackupChangesNothing(t *testing.T) {
 			v = next
 		}
 		if d := gocmp.Diff(describeView(before), describeView(v)); d != "" || !strings.Contains(firstErr, test.wantErr) {
-			t.Errorf("%s: refused with %q, want %q; %s", name, firstErr, test.wantErr, d)
+			t.Errorf("%s: rejected with %q, want %q; state diff: %s", name, firstErr, test.wantErr, d)
 		}
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"praetor/kv"
 )
 
-// BenchmarkSnapshot saves and loads a state of a million keys with values of
-// 128 bytes. Saving delays nobody: the View does not change, and another
-// goroutine writes it.
+// BenchmarkSnapshot saves and loads a state of a million keys with 128-byte values.
+// Saving does not block a server, because the View is immutable and is written by a
+// separate goroutine.
 func BenchmarkSnapshot(b *testing.B) {
 	const million = 1_000_000
 	txn := kv.New().Txn()
@@ -48,8 +48,8 @@ func BenchmarkSnapshot(b *testing.B) {
 	})
 }
 
-// BenchmarkTransaction applies 128 writes to a store of a hundred thousand
-// keys: as one transaction, as one that is rolled back, and as commands.
+// BenchmarkTransaction applies 128 writes to a store of 100,000 keys: as one
+// transaction, as a transaction that is rolled back, and as separate commands.
 func BenchmarkTransaction(b *testing.B) {
 	txn := kv.New().Txn()
 	for i := range uint64(100_000) {

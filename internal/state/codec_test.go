@@ -25,25 +25,25 @@ func FuzzApply(f *testing.F) {
 		results, notify, err := m.Apply([]Entry{entry})
 		if err != nil {
 			if !IsNewer(err) || m.View.Index != 0 {
-				t.Fatalf("%v, view at %d", err, m.View.Index)
+				t.Fatalf("Apply() = %v with the view at index %d, want a newer-version error at index 0", err, m.View.Index)
 			}
 			return
 		}
 		notify()
 		if len(results) != 1 || m.View.Index != 1 || results[0].OK && results[0].Err != "" {
-			t.Fatalf("%+v", results)
+			t.Fatalf("Apply() = %+v, want one consistent result", results)
 		}
 	})
 }
 
-// What an older server would call refused, a newer one applies: the replicas
-// would differ.
+// commandsFromNewerRelease are commands that a newer server might apply. If an older
+// server merely rejected them, the replicas would diverge.
 var commandsFromNewerRelease = [][]byte{
-	{byte(NewestLevel) + 1, byte(kindKV), 0}, // another level
-	{1, 99, 0},                               // another kind
-	{1, byte(kindKV), 1, 99},                 // another operation on keys
-	{1, byte(kindKV), 2, 0},                  // another form of one
-	{1, byte(KindCatalog), 1, 99},            // and so on
+	{byte(NewestLevel) + 1, byte(kindKV), 0}, // unknown level
+	{1, 99, 0},                               // unknown kind
+	{1, byte(kindKV), 1, 99},                 // unknown KV operation
+	{1, byte(kindKV), 2, 0},                  // unknown KV command version
+	{1, byte(KindCatalog), 1, 99},            // likewise for the catalog and transactions
 	{1, byte(KindCatalog), 9, 0},
 	{1, byte(KindTxn), 1, 1, 99, 0, 0},
 	{1, byte(KindTxn), 1, 9, 1, 0, 0},
@@ -58,7 +58,7 @@ func TestCommandFromNewerReleaseStopsServer(t *testing.T) {
 	}
 }
 
-// versionAt finds the version behind a magic in a saved state.
+// versionAt returns a pointer to the version byte that follows magic in a saved state.
 func versionAt(t *testing.T, state []byte, magic string) *byte {
 	i := bytes.Index(state, []byte(magic))
 	if i < 0 {
@@ -67,7 +67,8 @@ func versionAt(t *testing.T, state []byte, magic string) *byte {
 	return &state[i+len(magic)]
 }
 
-// Servers that know the state restore it: this one must not go on with its own.
+// Servers that understand the saved state restore it, so this one must stop rather than
+// continue with its old state.
 func TestRestoringNewerStateStopsServer(t *testing.T) {
 	for _, magic := range []string{viewMagic, "kv", "catalog"} {
 		state := saveState(t, NewMachine().View)
@@ -83,13 +84,14 @@ func TestRestoringNewerStateStopsServer(t *testing.T) {
 	}
 }
 
-// CheckState sees the first version only, and what it lets pass stops servers that
-// do not know the others. So with a new one of those, viewVersion grows too.
+// CheckState examines only the outer version, and a state that passes it would stop any
+// server that does not support the inner versions. So viewVersion must increase
+// whenever the KV or catalog snapshot version does.
 func TestViewVersionCoversStoreVersions(t *testing.T) {
 	state := saveState(t, NewMachine().View)
 	got := [3]byte{*versionAt(t, state, viewMagic), *versionAt(t, state, "kv"), *versionAt(t, state, "catalog")}
 	if want := [3]byte{2, 2, 4}; got != want {
-		t.Errorf("got versions %v of the whole, the keys and the catalog, want %v: a new line here has another first number", got, want)
+		t.Errorf("view, KV and catalog versions = %v, want %v; when a store's version changes, increase the view version too", got, want)
 	}
 }
 
@@ -119,22 +121,22 @@ func TestViewSnapshotRoundTrips(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got.Index != 2 || got.KV.Hash() != m.View.KV.Hash() || got.Catalog.Hash() != m.View.Catalog.Hash() {
-		t.Errorf("got %+v", got)
+		t.Errorf("LoadView() = %+v, want the saved view", got)
 	}
 	for n := range saved {
 		if _, err := LoadView(bytes.NewReader(saved[:n])); err == nil {
-			t.Errorf("the first %d of %d bytes pass for a whole snapshot", n, len(saved))
+			t.Errorf("LoadView accepted a snapshot truncated to %d of %d bytes", n, len(saved))
 		}
 	}
 	if _, err := LoadView(bytes.NewReader(append(bytes.Clone(saved), 0))); err == nil {
-		t.Error("a byte too many passes")
+		t.Error("LoadView accepted a trailing byte")
 	}
 	if err := CheckState(bytes.NewReader(saved)); err != nil {
 		t.Error(err)
 	}
 	for _, foreign := range []string{"\x81\xa9LastIndex\x0c", "\x00\x00\x00\x02no"} {
 		if err := CheckState(strings.NewReader(foreign)); err != errUnknownFormat {
-			t.Errorf("what begins with %q: %v", foreign, err)
+			t.Errorf("CheckState(%q) = %v, want errUnknownFormat", foreign, err)
 		}
 	}
 }

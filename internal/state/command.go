@@ -10,7 +10,7 @@ import (
 	"praetor/kv"
 )
 
-// CommandKind says what a command changes.
+// CommandKind identifies which part of the state a command changes.
 type CommandKind byte
 
 const (
@@ -21,12 +21,12 @@ const (
 	KindTxn       CommandKind = 5
 	kindBackup    CommandKind = 6
 	kindACL       CommandKind = 7
-	// KindAdmin is never logged. The leader carries it out at once.
+	// KindAdmin is never written to the log. The leader executes it immediately.
 	KindAdmin CommandKind = 128
 )
 
-// CommandName sorts commands for metrics: "kvs", "catalog", "txn" or
-// "operator", and "other" for bytes that are no command.
+// CommandName classifies a command for metrics as "kvs", "catalog", "txn" or
+// "operator". It returns "other" if cmd is not a valid command.
 func CommandName(cmd []byte) string {
 	kind, _, err := SplitCommand(cmd, NewestLevel)
 	if err != nil {
@@ -52,15 +52,15 @@ func CommandName(cmd []byte) string {
 //	| level   | kind    | payload         |
 //	+---------+---------+--------- ... ---+
 //
-// A server stops when it meets a level above its own. To skip the command would
-// make the replicas differ.
+// A server stops when it encounters a level above its own, because skipping the command
+// would make the replicas diverge.
 const CommandHeader = 2
 
-// MaxCommand bounds a command in the log, in bytes. The largest value with its
-// key fits, and so does the largest registration.
+// MaxCommand is the size limit for a command in the log, in bytes. It accommodates the
+// largest value with its key, and the largest registration.
 const MaxCommand = 2 << 20
 
-// KVCommand encodes a change of keys, locks or sessions.
+// KVCommand encodes a change to keys, locks or sessions.
 func KVCommand(c kv.Command) []byte {
 	cmd := kv.AppendCommand(NewCommandHeader(kindKV, len(c.Key)+len(c.Value)+32, c.Op), c)
 	if c.Create != nil && c.Create.Node == "" {
@@ -69,11 +69,11 @@ func KVCommand(c kv.Command) []byte {
 	return cmd
 }
 
-// CatalogCommand encodes a change of the catalog.
+// CatalogCommand encodes a change to the catalog.
 func CatalogCommand(c catalog.Command) []byte {
 	cmd := catalog.AppendCommand(NewCommandHeader(KindCatalog, 256, c.Op), c)
 	if q := c.Query; q != nil && q.Template.Type == "" && q.Template.RemoveEmptyTags {
-		raiseLevel(cmd, FirstLevel+1) // the first release would refuse what the others store
+		raiseLevel(cmd, FirstLevel+1) // the first release would reject a query that later ones store
 	}
 	return cmd
 }
@@ -88,9 +88,9 @@ func DeregisterCommand(d catalog.Deregistration) []byte {
 	return CatalogCommand(catalog.Command{Op: catalog.OpDeregister, Deregistration: d})
 }
 
-// NewCommandHeader returns the header of a command, with room for a payload of
-// about size bytes. parts are what may need a higher level than the kind does,
-// such as the operation.
+// NewCommandHeader returns the header of a command, with spare capacity for a payload
+// of about size bytes. features lists anything in the command that may require a higher
+// level than its kind does, such as the operation.
 func NewCommandHeader(k CommandKind, size int, features ...any) []byte {
 	level := max(levelOf(k), levelOf(features...))
 	return append(make([]byte, 0, CommandHeader+size), byte(level), byte(k))
@@ -99,15 +99,13 @@ func NewCommandHeader(k CommandKind, size int, features ...any) []byte {
 // errVersion is fatal: this server is older than the log.
 var errVersion = errors.New("command was written by a newer version of Praetor; upgrade this server")
 
-// IsNewer reports whether decoding a command failed because a newer server
-// wrote it. Newer replicas apply such a command, so this one must stop instead
-// of refusing it.
+// IsNewer reports whether decoding a command failed because a newer server wrote it.
+// Newer replicas apply such a command, so this one must stop rather than reject it.
 func IsNewer(err error) bool { return errors.Is(err, errVersion) || errors.Is(err, wire.ErrNewer) }
 
-// CheckCommand returns an error if this server cannot decode a command. The
-// leader asks before it puts the command into the log: an undecodable entry
-// would stop every server. Whether the stores will accept the command is
-// another question.
+// CheckCommand returns an error if this server cannot decode a command. The leader
+// calls it before appending the command to the log, because an undecodable entry would
+// stop every server. It does not check whether the stores will accept the command.
 func CheckCommand(kind CommandKind, payload []byte) (err error) {
 	switch kind {
 	case kindKV:
@@ -128,8 +126,8 @@ func CheckCommand(kind CommandKind, payload []byte) (err error) {
 	return err
 }
 
-// SplitCommand separates a command's kind and payload, for a server of that
-// level.
+// SplitCommand splits a command into its kind and payload. It returns an error if a
+// server at the given level cannot understand the command.
 func SplitCommand(b []byte, level Level) (CommandKind, []byte, error) {
 	if len(b) < CommandHeader {
 		return 0, nil, fmt.Errorf("command of %d bytes has no header", len(b))

@@ -1,34 +1,33 @@
 package state
 
-// Level says which commands and formats a server understands. It grows by one
-// with each release that adds one. Servers gossip their level; a server that
-// gossips none has FirstLevel.
+// Level identifies the commands and formats that a server understands. It increases by
+// one with each release that adds any. Servers gossip their level; a server that does
+// not is at FirstLevel.
 //
-// While a cluster is being upgraded, its servers have different levels. A
-// command that needs more than the lowest of them must stay out of the log,
-// because the old servers would have to stop. The leader refuses such a
-// command. Code that can do the same in an older way asks for Status.Level
-// first:
+// During an upgrade, the servers of a cluster are at different levels. A command that
+// requires more than the lowest of those levels must be kept out of the log, because it
+// would stop the old servers, so the leader rejects it. Code that can fall back to an
+// older command checks Status.Level first:
 //
-//	n1 level 2   n2 level 2   n3 level 1    Status.Level 1: the old way
-//	n1 level 2   n2 level 2   n3 level 2    Status.Level 2: the new way
+//	n1 level 2   n2 level 2   n3 level 1    Status.Level 1: old command
+//	n1 level 2   n2 level 2   n3 level 2    Status.Level 2: new command
 //
-// Once a command of a higher level has been applied (View.Level), there is no
-// way back: the cluster takes in no older server any more.
+// Applying a command of a higher level (see View.Level) is irreversible: the cluster no
+// longer admits older servers.
 type Level uint8
 
 // The levels.
 const (
 	FirstLevel  Level = 1 // the first release
-	NewestLevel Level = 4 // this program
+	NewestLevel Level = 4 // this release
 )
 
-// introducedAt lists the parts of commands that the first release does not know, with
-// the level that introduced them. A key is a CommandKind, a kv.Op, a
-// catalog.Op, a Verb, or another operation's typed constant.
+// introducedAt maps each command feature that the first release lacks to the level that
+// introduced it. A key is a CommandKind, a kv.Op, a catalog.Op, a Verb, or another
+// typed operation constant.
 var introducedAt = map[any]Level{kindBackup: BackupLevel, kindACL: ACLLevel, backupMerge: MergeLevel}
 
-// levelOf returns the lowest level that knows all these parts of a command.
+// levelOf returns the lowest level that supports all the given command features.
 func levelOf(features ...any) Level {
 	required := FirstLevel
 	for _, f := range features {
@@ -41,7 +40,7 @@ func levelOf(features ...any) Level {
 // header.
 func commandLevel(cmd []byte) Level { return Level(cmd[0]) }
 
-// LevelOf returns the level that all of these commands together need.
+// LevelOf returns the lowest level that supports all the given commands.
 func LevelOf(cmds [][]byte) Level {
 	required := FirstLevel
 	for _, cmd := range cmds {
@@ -50,5 +49,5 @@ func LevelOf(cmds [][]byte) Level {
 	return required
 }
 
-// raiseLevel makes a command need at least that level.
+// raiseLevel raises the level in the command's header to at least level.
 func raiseLevel(cmd []byte, level Level) { cmd[0] = max(cmd[0], byte(level)) }

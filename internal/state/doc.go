@@ -1,12 +1,12 @@
-// Package state is the replicated state of a cluster: a pure function of the
-// commands in its log.
+// Package state implements the replicated state of a cluster, which is a pure function
+// of the commands in its log.
 //
-// A [View] is the state after one log entry. It never changes; a command makes
-// the next one:
+// A [View] is the state as of one log entry. It is immutable; applying a command
+// produces the next View:
 //
 //	v := state.NewMachine().View
 //	v, result, notify, err := v.Apply(state.KVCommand(kv.Command{Op: kv.OpSet, Key: "a"}))
-//	notify() // wake the readers who wait for "a"
+//	notify() // wake the readers waiting on "a"
 //	entry, _ := v.KV.Get("a", nil)
 //
 // A server applies committed entries in batches with a [Machine]:
@@ -16,30 +16,29 @@
 //	            v               v                  v
 //	View 39 --> keys         catalog         keys and catalog --> View 42
 //
-// The package knows nothing of Raft, gossip or requests. It is in these files:
+// The package does not depend on Raft, gossip or request handling. Its files are:
 //
-//   - view.go, machine.go: the state, and how it changes
-//   - command.go: what all commands have in common
+//   - view.go, machine.go: the state and how it changes
+//   - command.go: the encoding shared by all commands
 //   - compatibility.go: which servers understand a command
-//   - txn.go, txncodec.go: transactions over keys and catalog
-//   - sessions.go: sessions end with the nodes and checks that they depend on
+//   - txn.go, txncodec.go: transactions over the KV store and the catalog
+//   - sessions.go: invalidating sessions when their nodes or checks fail
 //   - acl.go: tokens and policies
-//   - autopilot.go: the configuration of the autopilot
-//   - snapshot.go: the state in a file
-//   - backup.go: a saved state comes back; restore.go is the first release's way
+//   - autopilot.go: the autopilot configuration
+//   - snapshot.go: saving and loading the state
+//   - backup.go: restoring a backup; restore.go has the first release's protocol
 //
-// A new command, or a new operation, verb or form of one, gets a number of its
-// own and a row in the list since (compatibility.go). An old number never changes its
-// meaning. Decoders refuse unknown numbers with wire.ErrNewer, so that an old
-// server stops instead of going on with another state than its peers.
+// Each new command, and each new operation, verb or form of a command, gets its own
+// number and an entry in introducedAt (compatibility.go). An existing number never
+// changes its meaning. Decoders reject unknown numbers with wire.ErrNewer, so that an
+// old server stops rather than diverging from its peers.
 //
 // Invariants:
 //
-//   - The same commands in the same order give the same state on every server.
-//   - A command takes effect as a whole or not at all. Restores and transactions
-//     are single commands. A transaction that fails changes nothing and wakes
-//     nobody.
+//   - The same commands in the same order produce the same state on every server.
+//   - Commands are atomic. Restores and transactions are single commands. A failed
+//     transaction changes nothing and wakes no waiters.
 //   - A session exists only while its node is registered and none of its checks is
 //     missing or critical.
-//   - The indexes that users see never move backwards.
+//   - The indexes that clients see never decrease.
 package state

@@ -7,9 +7,9 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// Hash returns a digest of the replicated state. Two servers that applied the
-// same log have the same hash, even if one of them began from a snapshot. It
-// takes time in proportion to the state.
+// Hash returns a digest of the replicated state. Two servers that applied the same log
+// have the same hash, even if one of them started from a snapshot. It takes time
+// proportional to the size of the state.
 func (v *View) Hash() uint64 {
 	h := fnv.New64a()
 	head := wire.AppendUvarint(wire.AppendUvarint(nil, v.Index), v.IndexOffset)
@@ -20,7 +20,7 @@ func (v *View) Hash() uint64 {
 	head = binary.BigEndian.AppendUint64(head, v.KV.Hash())
 	head = binary.BigEndian.AppendUint64(head, v.Catalog.Hash())
 	h.Write(head)
-	v.Upload.save(h) // a hash takes all that is written
+	v.Upload.save(h) // writes to a hash never fail
 	if v.ACL.Used() {
 		v.ACL.Save(h)
 	}

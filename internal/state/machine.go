@@ -9,20 +9,21 @@ import (
 	"praetor/kv"
 )
 
-// Machine is the replicated state machine. Apply moves it from one View to the
-// next, in log order.
+// Machine is the replicated state machine. Apply advances it from one View to the next,
+// in log order.
 type Machine struct {
 	View   *View
-	Level  Level // the highest level of commands that it understands
+	Level  Level // highest command level that the machine understands
 	Loaded LoadedBackup
 
-	// These gather what Apply did, until the caller takes and resets them.
-	Restored      bool        // a saved state has replaced the state
-	StartedTimers []kv.Timer  // session TTLs and lock-delays that began
+	// These fields accumulate the effects of Apply until the caller consumes and resets
+	// them.
+	Restored      bool        // a saved state was restored
+	StartedTimers []kv.Timer  // session TTLs and lock-delays that started
 	Replaced      []*kv.State // call AbandonKeys on each, on another goroutine
 
-	PendingWakeups []*kv.Txn // transactions that deleted very many keys, and have waiters left to wake
-	batch          batch     // the last one, kept to reuse its memory
+	PendingWakeups []*kv.Txn // large deletions whose waiters have not all been woken
+	batch          batch     // the last batch, retained to reuse its memory
 }
 
 // NewMachine returns a machine with an empty state.
@@ -33,15 +34,15 @@ func NewMachine() Machine {
 // Entry is an entry of the log.
 type Entry struct {
 	Index, Term uint64
-	Command     []byte // nil: the entry is Raft's own and changes nothing here
+	Command     []byte // nil for Raft-internal entries, which change nothing here
 }
 
-// batch applies committed entries to one new View. Readers see the whole batch
-// or nothing of it.
+// A batch applies committed entries to produce one new View. Readers see either the
+// whole batch or none of it.
 type batch struct {
 	stores
-	maxLevel    Level // the highest level that this server understands
-	level       Level // the highest level of a command so far
+	maxLevel    Level // highest level that this server understands
+	level       Level // highest level of any command applied so far
 	autopilot   Autopilot
 	acl         *acl.State
 	upload      *Upload
@@ -53,10 +54,11 @@ type batch struct {
 	results     []Result
 }
 
-// stores are the two stores while they change. A store's transaction begins
-// with the first command for it, so that a store without changes costs nothing.
+// stores holds the KV store and the catalog while a batch modifies them. Each store's
+// transaction starts with the first command for that store, so an unmodified store
+// costs nothing.
 type stores struct {
-	keys          *kv.State // before the open transaction
+	keys          *kv.State // state before the open transaction
 	nodes         *catalog.State
 	kv            *kv.Txn // the open transaction, or nil
 	catalog       *catalog.Txn
@@ -64,10 +66,10 @@ type stores struct {
 	startedTimers []kv.Timer
 }
 
-// notifiers are committed transactions, in order.
+// notifiers lists committed transactions, in order.
 type notifiers []interface{ Notify() }
 
-// kvTxn returns the open transaction on the keys, or begins one.
+// kvTxn returns the open KV transaction, starting one if necessary.
 func (s *stores) kvTxn() *kv.Txn {
 	if s.kv == nil {
 		s.kv = s.keys.Txn()
@@ -75,7 +77,7 @@ func (s *stores) kvTxn() *kv.Txn {
 	return s.kv
 }
 
-// catalogTxn returns the open transaction on the catalog, or begins one.
+// catalogTxn returns the open catalog transaction, starting one if necessary.
 func (s *stores) catalogTxn() *catalog.Txn {
 	if s.catalog == nil {
 		s.catalog = s.nodes.Txn()
@@ -83,7 +85,7 @@ func (s *stores) catalogTxn() *catalog.Txn {
 	return s.catalog
 }
 
-// commit commits the open transactions. A later drop does not undo them.
+// commit commits the open transactions. A later rollback does not undo them.
 func (s *stores) commit() {
 	if s.kv != nil {
 		s.keys, s.committed = s.kv.Commit(), append(s.committed, s.kv)
@@ -95,19 +97,19 @@ func (s *stores) commit() {
 	s.rollback()
 }
 
-// rollback undoes everything since the last settle.
+// rollback discards all changes since the last commit.
 func (s *stores) rollback() { s.kv, s.catalog = nil, nil }
 
-// Apply runs the commands of entries in order, and returns their results and a
-// function that wakes the watchers. The caller publishes the new View before it
-// calls that function. The results are valid until the next call.
+// Apply applies the commands of entries in order. It returns their results and a
+// function that wakes the watchers, which the caller must call after publishing the new
+// View. The results are valid until the next call.
 //
-// A command that the stores refuse changes nothing, and its Result says why:
-// every replica refuses it alike. An error means that this server is too old
-// for the log; the View stays as it was.
+// A command that the stores reject changes nothing, and its Result gives the reason;
+// every replica rejects it in the same way. An error means that this server is too old
+// for the log, and leaves the View unchanged.
 //
-// Apply stops early at an entry that restores a backup which is not loaded yet.
-// There are fewer results than entries then.
+// Apply stops early at an entry that restores a backup that has not been loaded yet. In
+// that case it returns fewer results than entries.
 func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err error) {
 	b := &m.batch
 	*b = batch{
@@ -153,7 +155,7 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 	return b.results, m.notify, nil
 }
 
-// apply runs one command. ok is false if its condition did not hold; data is the
+// apply applies one command. ok is false if its condition did not hold; data is the
 // Data of its Result.
 func (b *batch) apply(index uint64, cmd []byte) (ok bool, data []byte, err error) {
 	kind, payload, err := SplitCommand(cmd, b.maxLevel)
@@ -183,7 +185,7 @@ func (b *batch) apply(index uint64, cmd []byte) (ok bool, data []byte, err error
 	return ok, nil, err
 }
 
-// applyWithoutData runs a command whose Result has no Data.
+// applyWithoutData applies a command whose Result has no Data.
 func (b *batch) applyWithoutData(index uint64, kind CommandKind, payload []byte) (ok bool, err error) {
 	switch kind {
 	case kindKV:
@@ -218,11 +220,10 @@ func (b *batch) applyWithoutData(index uint64, kind CommandKind, payload []byte)
 	return false, fmt.Errorf("command kind %d: %w", kind, errVersion)
 }
 
-// Apply returns the View after one command, as if the command were the next log
-// entry. It also returns the command's result, and a function that wakes the
-// watchers once the new View is published. Callers that keep a View without a
-// log use it, such as tests of the API. The error means that this version does
-// not know the command.
+// Apply returns the View that results from applying cmd as the next log entry. It also
+// returns the command's result and a function that wakes the watchers, to be called
+// once the new View is published. It is for callers that maintain a View without a log,
+// such as API tests. An error means that this release does not understand the command.
 func (v *View) Apply(cmd []byte) (next *View, res Result, notify func(), err error) {
 	m := Machine{View: v, Level: NewestLevel}
 	entry := []Entry{{Index: v.Index + 1, Term: v.Term, Command: cmd}}
@@ -245,15 +246,14 @@ func (v *View) Apply(cmd []byte) (next *View, res Result, notify func(), err err
 	}, nil
 }
 
-// The amount of work that one call of WakeSome or Tidy does after a large
-// deletion.
+// Limits on the work done by one call to WakeSome or Tidy after a large deletion.
 const (
 	WakeBatchSize = 16384 // deleted keys whose watchers are woken
 	tidyBatchSize = 512   // deleted entries whose memory is released
 )
 
-// notify wakes everybody who waited for a change of the last batch. After a
-// very large deletion it leaves some of them to WakeSome.
+// notify wakes the waiters affected by the last batch. After a very large deletion, it
+// leaves some of them for WakeSome.
 func (m *Machine) notify() {
 	for _, txn := range m.batch.committed {
 		if keys, ok := txn.(*kv.Txn); !ok {
@@ -264,7 +264,7 @@ func (m *Machine) notify() {
 	}
 }
 
-// WakeSome wakes some of the waiters that notify has left.
+// WakeSome wakes some of the waiters that notify deferred.
 func (m *Machine) WakeSome() {
 	if m.PendingWakeups[0].NotifySome(WakeBatchSize) {
 		m.PendingWakeups = m.PendingWakeups[1:]

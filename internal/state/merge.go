@@ -23,20 +23,20 @@ type Target struct {
 	Secondary  bool // another datacenter owns policies, roles and global tokens
 }
 
-// MergeBackupCommand encodes the order to restore a complete backup. While the
-// leader is still reading the backup, the Result is not OK: try again. The Data of
-// a successful Result is a JSON array of [Note].
+// MergeBackupCommand encodes a command that restores a complete backup. While the
+// leader is still loading the backup, the Result is not OK and the caller should retry.
+// The Data of a successful Result is a JSON array of [Note].
 //
-// Everything is replaced by the backup's version, except for what has a live owner:
+// The backup replaces everything except data that has a live owner:
 //
-//	owner                    what stays as it is
+//	owner                    data that is preserved
 //	an agent                 its node, with services and checks
 //	a session                its locked keys and semaphores, its prepared queries,
 //	                         and its node, if the backup's version would end it
 //	the primary datacenter   a secondary's copy of policies, roles and global tokens
 //
-// What belonged to an owner that is gone, or to another datacenter, is left out.
-// The notes list both kinds.
+// Data in the backup that belonged to an owner that no longer exists, or to another
+// datacenter, is skipped. The notes list both preserved and skipped data.
 func MergeBackupCommand(id uint64, target Target) []byte {
 	c := restoreCommand{op: backupMerge, id: id, data: []byte(target.Datacenter)}
 	if target.Secondary {
@@ -45,19 +45,20 @@ func MergeBackupCommand(id uint64, target Target) []byte {
 	return encodeRestore(kindBackup, c)
 }
 
-// merge is a MergeBackupCommand while it is applied.
+// A merge holds the state of a MergeBackupCommand that is being applied.
 type merge struct {
 	*batch
-	restoreIndex uint64 // the index of the restored state
+	restoreIndex uint64 // index of the restored state
 	saved        *View
 	target       Target
 	report       Report
 }
 
-// mergeBackup applies a MergeBackupCommand at index. The new state gets the index at.
+// mergeBackup applies a MergeBackupCommand at index. The restored state gets the index
+// restoreIndex.
 func (b *batch) mergeBackup(index, restoreIndex uint64, saved *View, target Target) (notes []byte, err error) {
 	m := merge{b, restoreIndex, saved, target, Report{}}
-	b.commit() // the earlier commands of this batch, so that an error leaves no trace
+	b.commit() // so that a rollback spares the earlier commands of this batch
 	if err := errors.Join(m.mergeQueries(), m.mergeNodes()); err != nil {
 		b.rollback()
 		return nil, fmt.Errorf("restore: %w", err)
@@ -75,8 +76,9 @@ func (b *batch) mergeBackup(index, restoreIndex uint64, saved *View, target Targ
 	return json.Marshal(m.report.Notes())
 }
 
-// datacenterOf returns the datacenter in which a catalog was saved, or "". Live
-// agents have the current name; other nodes may have one from before a rename.
+// datacenterOf returns the datacenter in which a catalog was saved, or "" if it is
+// unknown. It prefers the nodes of live agents, which have the current name; other
+// nodes may predate a rename.
 func datacenterOf(s *catalog.State) (name string) {
 	nodes, _ := s.Nodes(nil)
 	for _, n := range nodes {
@@ -90,7 +92,7 @@ func datacenterOf(s *catalog.State) (name string) {
 	return name
 }
 
-// reportSessions notes the sessions that only one of the two states has.
+// reportSessions reports the sessions that exist in only one of the two states.
 func (m *merge) reportSessions() {
 	reportMissing := func(from, to *kv.State, reason string) {
 		all, _ := from.Sessions(nil)
@@ -104,7 +106,7 @@ func (m *merge) reportSessions() {
 	reportMissing(m.keys, m.saved.KV, "session kept: it is live, and not in the backup")
 }
 
-// mergeQueries restores the prepared queries, except for those of sessions.
+// mergeQueries restores the prepared queries, except for those owned by sessions.
 func (m *merge) mergeQueries() error {
 	current, backup := m.nodes, m.saved.Catalog
 	name := func(q *catalog.Query) string {
@@ -141,7 +143,7 @@ func (m *merge) mergeQueries() error {
 	return nil
 }
 
-// mergeNodes restores the external nodes, without ending a session.
+// mergeNodes restores the external nodes without ending any session.
 func (m *merge) mergeNodes() error {
 	current, backup := m.nodes, m.saved.Catalog
 	kept := nodeSet{}
@@ -205,7 +207,8 @@ func (s nodeSet) has(n *catalog.Node) bool {
 	return s[strings.ToLower(n.Node)] || n.ID != "" && s[strings.ToLower(n.ID)]
 }
 
-// sameServices reports whether both catalogs have a node, with the same services.
+// sameServices reports whether the node exists in both catalogs and has the same
+// services in each.
 func sameServices(a, b *catalog.State, node string) bool {
 	encode := func(s catalog.Service) []byte {
 		s.CreateIndex, s.ModifyIndex = 0, 0
@@ -218,7 +221,7 @@ func sameServices(a, b *catalog.State, node string) bool {
 	})
 }
 
-// sameQuery reports whether two queries differ in their indexes at most.
+// sameQuery reports whether two queries are equal apart from their indexes.
 func sameQuery(a, b catalog.Query) bool {
 	b.CreateIndex, b.ModifyIndex = a.CreateIndex, a.ModifyIndex
 	return bytes.Equal(CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: &a}), CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: &b}))

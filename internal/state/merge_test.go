@@ -10,14 +10,15 @@ import (
 	"praetor/kv"
 )
 
-// restoreWithMerge restores then into now, and returns the result with its report.
+// restoreWithMerge restores backup into current, and returns the resulting View and its
+// report.
 func restoreWithMerge(t *testing.T, current, backup *View) (v *View, report []string) {
 	t.Helper()
 	cmds := backupCommands(7, saveState(t, backup), 100)
 	v, res, _, err := runAll(t, current, cmds[:len(cmds)-1]...).Apply(MergeBackupCommand(7, Target{Datacenter: "here"}))
 	var notes []Note
 	if err != nil || !res.OK || json.Unmarshal(res.Data, &notes) != nil || v.Level != MergeLevel {
-		t.Fatalf("%+v, %v", res, err)
+		t.Fatalf("Apply() = %+v, %v, want OK with notes at MergeLevel", res, err)
 	}
 	for _, n := range notes {
 		report = append(report, n.String())
@@ -62,10 +63,10 @@ func TestMergeKeepsAndReportsDataUsedBySessions(t *testing.T) {
 		}
 	}
 	if q, _ := v.Catalog.Query("00000000-0000-0000-0000-000000000003", nil); q == nil || q.Session != "new" {
-		t.Errorf("the query of the live session is %+v", q)
+		t.Errorf("live session's query = %+v, want it preserved", q)
 	}
 	if n, _ := v.Catalog.Node("ext", nil); n == nil || n.Datacenter != "here" {
-		t.Errorf("the restored node is %+v", n)
+		t.Errorf("restored node = %+v, want it in the target datacenter", n)
 	}
 	if d := gocmp.Diff([]string{
 		`1 x external node kept with its services and checks: a live session depends on it: "db"`,
@@ -84,6 +85,6 @@ func TestMergeKeepsAndReportsDataUsedBySessions(t *testing.T) {
 		t.Error(d)
 	}
 	if _, report := restoreWithMerge(t, v, v); report != nil {
-		t.Errorf("a restore of the present state reports %q", report)
+		t.Errorf("restoring the current state reported %q, want no notes", report)
 	}
 }

@@ -8,16 +8,17 @@ import (
 
 // A Replica is a server's copy of the state.
 type Replica interface {
-	// Barrier waits until the copy is fresh enough for the mode. Even a stale read
-	// waits, or fails with ErrNoLeader, while the age of the copy is unknown.
+	// Barrier waits until the replica is fresh enough for the read mode. While the
+	// replica's age is unknown, even a stale read waits or fails with ErrNoLeader.
 	Barrier(ctx context.Context, mode ReadMode) error
-	// Contact returns whether a leader is known, and the age of the copy.
+	// Contact reports whether a leader is known, and the age of the replica.
 	Contact() (knownLeader bool, age time.Duration)
 }
 
-// AdmitRead admits a read. Every read of the state on behalf of a user or another agent
-// passes it first. If maxStale is not 0, a stale read of an older copy becomes a
-// default read. Gate returns the mode in which the read is served.
+// AdmitRead waits until r may serve a read, and returns the mode in which the read is
+// served. Every read on behalf of a client or another agent must call it first. If
+// maxStale is nonzero and the replica is older than that, a stale read is upgraded to a
+// default read.
 func AdmitRead(ctx context.Context, r Replica, mode ReadMode, maxStale time.Duration) (ReadMode, error) {
 	if err := r.Barrier(ctx, mode); err != nil || mode != Stale || maxStale == 0 {
 		return mode, err
@@ -28,12 +29,12 @@ func AdmitRead(ctx context.Context, r Replica, mode ReadMode, maxStale time.Dura
 	return Default, r.Barrier(ctx, Default)
 }
 
-// errNotCaughtUp is the error of ConfirmAbsence.
+// errNotCaughtUp is returned by ConfirmAbsence.
 var errNotCaughtUp = fmt.Errorf("%w: this server has not caught up since its start, and its disk has no such data", ErrNoLeader)
 
-// ConfirmAbsence returns an error if a read that has found nothing must not say so.
-// A replica that serves from its disk after a restart can vouch for what it has, but
-// the data may have been written while it was down.
+// ConfirmAbsence returns an error if a read that found nothing must not report the data
+// as absent. A replica that is serving from disk after a restart can return the data
+// that it has, but missing data may have been written while it was down.
 func ConfirmAbsence(r Replica) error {
 	if disk, ok := r.(interface{ Resumed() bool }); ok && disk.Resumed() {
 		return errNotCaughtUp
@@ -43,13 +44,13 @@ func ConfirmAbsence(r Replica) error {
 
 type maxStaleKey struct{}
 
-// WithMaxStale returns a context for the reads of a DNS query, which accept a copy
-// of at most the given age. With 0 they are default reads.
+// WithMaxStale returns a context for the reads of a DNS query, which accept a replica
+// up to the given age. An age of 0 selects default reads.
 func WithMaxStale(ctx context.Context, age time.Duration) context.Context {
 	return context.WithValue(ctx, maxStaleKey{}, age)
 }
 
-// MaxStale returns the age that WithMaxStale has set, if any.
+// MaxStale returns the age set by WithMaxStale, if any.
 func MaxStale(ctx context.Context) (age time.Duration, ok bool) {
 	age, ok = ctx.Value(maxStaleKey{}).(time.Duration)
 	return age, ok

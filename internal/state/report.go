@@ -7,18 +7,18 @@ import (
 	"strings"
 )
 
-// A Note counts the items of one kind that a restore skipped, changed, or kept
-// from the present state.
+// A Note counts the items of one kind that a restore skipped, changed, or kept from the
+// current state.
 type Note struct {
-	What  string // in the singular: "key left out: it is too long"
+	What  string // description in the singular, such as "key left out: it is too long"
 	Count int
 	Names []string // the first few, quoted, if the items have names
 }
 
-// maxNames is how many names a Note lists.
+// maxNames is the maximum number of names in a Note.
 const maxNames = 10
 
-// String returns the note as one line for an operator.
+// String formats the note as a single line for operators.
 func (n Note) String() string {
 	s := n.What
 	if n.Count > 0 {
@@ -33,8 +33,8 @@ func (n Note) String() string {
 	return s
 }
 
-// A Report collects every way in which the result of a restore differs from the
-// backup. Its keys are the What of its notes.
+// A Report collects all differences between the result of a restore and the backup. It
+// is keyed by Note.What.
 type Report map[string]Note
 
 // Add counts one item. name is "" for an item without a name.

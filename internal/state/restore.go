@@ -12,33 +12,33 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// A restoreCommand is one step of a restore in the first release's form. The
-// saved state travels through the log in parts. Every server gathers them
-// beside its state, and one last entry puts them into effect:
+// A restoreCommand is one step of the first release's restore protocol. The saved state
+// is replicated through the log in chunks. Every server collects them alongside its
+// state, and a final entry applies them:
 //
-//	index  command                            state    beside it
-//	  40   begin 7, 2.5 MiB                   old      upload 7: nothing yet
-//	  41   part 7 at 0                        old      1 MiB
+//	index  command                            state    pending upload
+//	  40   begin 7, 2.5 MiB                   old      upload 7: empty
+//	  41   chunk of 7 at 0                    old      1 MiB
 //	  42   set a = 1                          old, a   1 MiB
-//	  43   part 7 at 1 MiB, and so on         old, a   2.5 MiB
+//	  43   chunk of 7 at 1 MiB, and so on     old, a   2.5 MiB
 //	  45   commit 7, with the checksum        new      -
 //
-// So a restore is as atomic and as durable as any write, and nobody sees
-// anything of it before the last entry. A snapshot that is taken in between
-// includes the upload. There is only one upload at a time: a new one replaces
-// the old one, whose further parts are refused.
+// A restore is therefore as atomic and as durable as any write, and is invisible until
+// the final entry. A snapshot taken in the meantime includes the upload. Only one
+// upload can be pending at a time: a new one replaces the old one, whose remaining
+// chunks are rejected.
 //
-// The last entry does not simply exchange the trees. It deletes what the saved
-// state does not have, and writes what differs, as commands in that entry
-// would. So whatever stays the same keeps its indexes, no index moves
-// backwards, and exactly those watchers wake whose answer has changed. Sessions
-// and their locks are restored too, and their timers begin anew. Coordinates
-// stay as they are, because every agent soon reports its own again.
+// The final entry does not simply swap the trees. It deletes the records that the saved
+// state lacks and writes those that differ, as ordinary commands in that entry would.
+// Unchanged records therefore keep their indexes, no index decreases, and only watchers
+// whose result changed are woken. Sessions and their locks are also restored, and their
+// timers restart. Coordinates are left unchanged, because every agent soon reports its
+// own again.
 type restoreCommand struct {
 	op     restoreOp
-	id     uint64 // of the upload; random, and not 0
-	number uint64 // begin: the size; part: the offset; merge: 1 in a secondary datacenter
-	data   []byte // part: the bytes; commit: the SHA-256 of all of them; merge: the datacenter
+	id     uint64 // upload ID; random and nonzero
+	number uint64 // begin: total size; chunk: offset; merge: 1 in a secondary datacenter
+	data   []byte // chunk: its bytes; commit: SHA-256 of the upload; merge: the datacenter
 }
 
 type restoreOp byte
@@ -50,12 +50,12 @@ const (
 	restoreAbort  restoreOp = 4
 )
 
-// The bounds of a restore, in bytes. Every server holds the upload in memory.
-// The last entry blocks a server for about a second per 100 MB, so a large
-// restore may cost the leader its leadership, but no more.
+// Size limits for a restore, in bytes. Every server holds the upload in memory. The
+// final entry blocks a server for about a second per 100 MB, so a large restore may
+// trigger an election, but nothing worse.
 const (
 	MaxRestore      = 256 << 20 // the whole saved state
-	MaxRestoreChunk = 1 << 20   // one part
+	MaxRestoreChunk = 1 << 20   // one chunk
 )
 
 // BeginRestoreCommand encodes the start of an upload of size bytes.
@@ -63,24 +63,24 @@ func BeginRestoreCommand(id, size uint64) []byte {
 	return encodeRestore(kindRestore, restoreCommand{op: restoreBegin, id: id, number: size})
 }
 
-// RestoreChunkCommand encodes the next part, which has at most MaxRestoreChunk
+// RestoreChunkCommand encodes the next chunk of an upload, of at most MaxRestoreChunk
 // bytes.
 func RestoreChunkCommand(id, offset uint64, data []byte) []byte {
 	return encodeRestore(kindRestore, restoreCommand{op: restoreChunk, id: id, number: offset, data: data})
 }
 
-// CommitRestoreCommand encodes the order to restore the upload if it has that
+// CommitRestoreCommand encodes a command that restores the upload if it has the given
 // checksum.
 func CommitRestoreCommand(id uint64, checksum [sha256.Size]byte) []byte {
 	return encodeRestore(kindRestore, restoreCommand{op: restoreCommit, id: id, data: checksum[:]})
 }
 
-// AbortRestoreCommand encodes the order to forget an upload.
+// AbortRestoreCommand encodes a command that discards an upload.
 func AbortRestoreCommand(id uint64) []byte {
 	return encodeRestore(kindRestore, restoreCommand{op: restoreAbort, id: id})
 }
 
-// encodeRestore encodes a whole command:
+// encodeRestore encodes a complete command, including its header:
 //
 //	| level | kind | op byte | id uv | number uv | data, with its length |
 func encodeRestore(kind CommandKind, c restoreCommand) []byte {
@@ -102,8 +102,8 @@ func decodeRestore(kind CommandKind, b []byte) (restoreCommand, error) {
 	return c, nil
 }
 
-// Upload is a saved state of which some parts have arrived. It never changes:
-// each part makes a new Upload.
+// Upload is a partially received saved state. It is immutable: each chunk produces a
+// new Upload.
 type Upload struct {
 	ID       uint64
 	size     uint64
@@ -111,31 +111,32 @@ type Upload struct {
 	chunks   [][]byte
 }
 
-// apply returns the upload after a command. Commits are handled by batch.restore.
+// apply returns the upload that results from applying c. Commits are handled by
+// batch.restore.
 func (u *Upload) apply(c restoreCommand) (*Upload, error) {
 	if c.op == restoreBegin {
 		if c.number > MaxRestore {
-			return u, fmt.Errorf("restore: the state has %d bytes, at most %d are taken", c.number, MaxRestore)
+			return u, fmt.Errorf("restore: the state has %d bytes, limit is %d", c.number, MaxRestore)
 		}
 		return &Upload{ID: c.id, size: c.number}, nil
 	}
 	switch {
 	case u == nil || u.ID != c.id:
-		return u, errors.New("restore: another restore has begun since, or this one was given up; begin again")
+		return u, errors.New("restore: this restore was aborted or superseded by another; start it again")
 	case c.op == restoreAbort:
 		return nil, nil
 	case c.number != u.received || len(c.data) == 0 || uint64(len(c.data)) > u.size-u.received:
-		return u, fmt.Errorf("restore: a part of %d bytes at %d, where %d of %d are there; begin again", len(c.data), c.number, u.received, u.size)
+		return u, fmt.Errorf("restore: received a chunk of %d bytes at offset %d, but have %d of %d bytes; start the restore again", len(c.data), c.number, u.received, u.size)
 	}
 	next := &Upload{ID: u.ID, size: u.size, received: u.received + uint64(len(c.data))}
 	next.chunks = append(slices.Clip(u.chunks), c.data)
 	return next, nil
 }
 
-// load returns the uploaded state if it is complete and has the checksum.
+// load returns the uploaded state if it is complete and matches checksum.
 func (u *Upload) load(checksum []byte) (*View, error) {
 	if u.received != u.size {
-		return nil, fmt.Errorf("restore: %d of %d bytes have arrived; begin again", u.received, u.size)
+		return nil, fmt.Errorf("restore: only %d of %d bytes received; start the restore again", u.received, u.size)
 	}
 	hash, src := sha256.New(), make([]io.Reader, len(u.chunks))
 	for i, chunk := range u.chunks {
@@ -143,13 +144,13 @@ func (u *Upload) load(checksum []byte) (*View, error) {
 		src[i] = bytes.NewReader(chunk)
 	}
 	if !bytes.Equal(hash.Sum(nil), checksum) {
-		return nil, errors.New("restore: what has arrived has another checksum; begin again")
+		return nil, errors.New("restore: checksum mismatch in the received data; start the restore again")
 	}
 	return LoadView(io.MultiReader(src...))
 }
 
-// restore runs a restoreCommand as the log entry of that index. After a commit
-// the upload is gone, whether the commit succeeded or not.
+// restore applies c as the log entry at index. A commit discards the upload whether or
+// not it succeeds.
 func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 	u := b.upload
 	if c.op != restoreCommit {
@@ -157,15 +158,15 @@ func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 		return err
 	}
 	if u == nil || u.ID != c.id {
-		return errors.New("restore: another restore has begun since, or this one was given up; begin again")
+		return errors.New("restore: this restore was aborted or superseded by another; start it again")
 	}
 	b.upload = nil
 	saved, err := u.load(c.data)
 	if err != nil {
 		return err
 	}
-	// Settle the earlier commands of this batch, so that a restore that fails
-	// half way leaves no trace.
+	// Commit the earlier commands of this batch, so that a restore that fails partway
+	// can be rolled back on its own.
 	b.commit()
 	allNodes, allQueries := func(*catalog.Node) bool { return true }, func(*catalog.Query) bool { return true }
 	for _, c := range append(catalogChanges(b.nodes, saved.Catalog, allNodes, allNodes), queryChanges(b.nodes, saved.Catalog, allQueries, allQueries)...) {
@@ -174,8 +175,8 @@ func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 			return fmt.Errorf("restore: %w", err)
 		}
 	}
-	// A node that is only replaced here must not end its sessions: the restored
-	// sessions depend on the restored catalog.
+	// Discard the losses. Replacing a node here must not end its sessions, because the
+	// restored sessions depend on the restored catalog.
 	b.catalogTxn().TakeLosses()
 	b.kvTxn().Replace(index, saved.KV)
 	if a := saved.Autopilot; a.ModifyIndex > 0 && a.Config != b.autopilot.Config {
@@ -185,10 +186,10 @@ func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 	return nil
 }
 
-// catalogChanges returns the commands that turn the nodes of now into those of
-// then. Only nodes for which goes is true are removed or changed, and only
-// nodes for which comes is true are added. Removals come first, so that no old
-// name or ID is in the way of a new one.
+// catalogChanges returns the commands that turn the nodes of current into those of
+// backup. It removes or changes only nodes that satisfy shouldRemove, and adds only
+// nodes that satisfy shouldRestore. Removals come first, so that an old name or ID
+// never conflicts with a new one.
 func catalogChanges(current, backup *catalog.State, shouldRemove, shouldRestore func(*catalog.Node) bool) (cmds []catalog.Command) {
 	remove := func(d catalog.Deregistration) {
 		cmds = append(cmds, catalog.Command{Op: catalog.OpDeregister, Deregistration: d})
@@ -226,10 +227,10 @@ func catalogChanges(current, backup *catalog.State, shouldRemove, shouldRestore 
 	return cmds
 }
 
-// queryChanges returns the commands that turn the prepared queries of now into
-// those of then; goes and comes are as in catalogChanges. Queries that get another
-// name, or become or stop being templates, are removed first, so that no old name
-// is in the way.
+// queryChanges returns the commands that turn the prepared queries of current into
+// those of backup; shouldRemove and shouldRestore are as in catalogChanges. Queries
+// that change their name or template type are removed first, so that an old name never
+// conflicts with a new one.
 func queryChanges(current, backup *catalog.State, shouldRemove, shouldRestore func(*catalog.Query) bool) (cmds []catalog.Command) {
 	kept := map[string]bool{} // by ID; never iterated
 	present, _ := current.Queries(nil)

@@ -18,7 +18,7 @@ import (
 	"praetor/kv"
 )
 
-// saveState returns what SaveState writes of a node's state.
+// saveState returns the output of SaveState for v.
 func saveState(t *testing.T, v *View) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -28,7 +28,8 @@ func saveState(t *testing.T, v *View) []byte {
 	return b.Bytes()
 }
 
-// restoreCommands are the commands of a whole restore, in parts of some bytes.
+// restoreCommands returns the commands for a complete restore of state, in chunks of
+// chunkSize bytes.
 func restoreCommands(id uint64, state []byte, chunkSize int) (cmds [][]byte) {
 	cmds = append(cmds, BeginRestoreCommand(id, uint64(len(state))))
 	for offset := 0; offset < len(state); offset += chunkSize {
@@ -37,7 +38,8 @@ func restoreCommands(id uint64, state []byte, chunkSize int) (cmds [][]byte) {
 	return append(cmds, CommitRestoreCommand(id, sha256.Sum256(state)))
 }
 
-// describeView is all that a state says, without the indexes.
+// describeView renders the contents of a View, one record per line, without the
+// indexes.
 func describeView(v *View) (lines []string) {
 	keys, _ := v.KV.List("", nil)
 	for _, e := range keys {
@@ -69,13 +71,13 @@ func describeView(v *View) (lines []string) {
 	return append(lines, fmt.Sprintf("autopilot %+v", v.AutopilotConfig()))
 }
 
-// randomQuery creates, changes or deletes a prepared query; names change hands,
-// and some are refused.
+// randomQuery returns a command that creates, updates or deletes a prepared query.
+// Names move between queries, and some of the commands are rejected.
 func randomQuery(r *rand.Rand) catalog.Command {
 	q := &catalog.Query{ID: fmt.Sprint("Q", r.IntN(3)), Name: []string{"", "a", "ab"}[r.IntN(3)]}
 	q.Service.Service = fmt.Sprint("web", r.IntN(2))
 	if r.IntN(2) == 0 {
-		q.Session = fmt.Sprint("s", r.IntN(4)) // refused unless it lives
+		q.Session = fmt.Sprint("s", r.IntN(4)) // rejected unless the session exists
 	}
 	if r.IntN(4) == 0 {
 		q.Template.Type = catalog.NamePrefixMatch
@@ -84,13 +86,13 @@ func randomQuery(r *rand.Rand) catalog.Command {
 	return catalog.Command{Op: op, Query: q, QueryID: q.ID}
 }
 
-// randomView makes a state of random commands.
+// randomView returns a state built from random commands.
 func randomView(t *testing.T, r *rand.Rand) *View {
 	t.Helper()
 	v := NewMachine().View
 	for range 60 {
 		node := catalog.Node{Node: fmt.Sprint("n", r.IntN(4)), Address: fmt.Sprint("10.0.0.", r.IntN(3)+1)}
-		if r.IntN(2) == 0 { // so that names and IDs change hands
+		if r.IntN(2) == 0 { // so that names and IDs move between nodes
 			node.ID = fmt.Sprintf("00000000-0000-0000-0000-00000000000%d", r.IntN(4))
 		}
 		service := catalog.Service{ID: fmt.Sprint("s", r.IntN(3)), Service: fmt.Sprint("web", r.IntN(2)), Port: r.IntN(3)}
@@ -136,13 +138,13 @@ func TestRestoreReproducesSavedState(t *testing.T) {
 	for i := range testdepth.Pick(20, 100, 500) {
 		current, backup := randomView(t, r), randomView(t, r)
 		if backup.Autopilot.ModifyIndex == 0 {
-			current.Autopilot = Autopilot{} // what was never set leaves what is
+			current.Autopilot = Autopilot{} // a backup without a configuration keeps the current one
 		}
 		v := current
 		for _, cmd := range restoreCommands(7, saveState(t, backup), 100) {
 			next, res, notify, err := v.Apply(cmd)
 			if err != nil || !res.OK {
-				t.Fatalf("%d: %+v, %v", i, res, err)
+				t.Fatalf("round %d: Apply() = %+v, %v, want OK", i, res, err)
 			}
 			notify()
 			v = next
@@ -151,7 +153,7 @@ func TestRestoreReproducesSavedState(t *testing.T) {
 			t.Fatalf("%d: %s", i, d)
 		}
 		if v.Upload != nil {
-			t.Fatal("the upload is still there")
+			t.Fatal("View.Upload is not nil after the restore")
 		}
 	}
 }
@@ -168,19 +170,19 @@ func TestInvalidRestoreChangesNothing(t *testing.T) {
 	with := func(list [][]byte, more ...[]byte) [][]byte { return append(slices.Clone(list), more...) }
 	for name, test := range map[string]struct {
 		cmds    [][]byte
-		wantErr string // the first refusal
+		wantErr string // substring of the first rejection
 	}{
-		"without a begin":         {good[1:], "begin again"},
-		"a part is missing":       {with(good[:2], good[3:]...), "a part of 20 bytes at 40, where 20 of"},
-		"without the last part":   {with(good[:last-1], good[last]), "bytes have arrived"},
-		"another has begun":       {with(good[:last], BeginRestoreCommand(8, 5), good[last]), "another restore has begun"},
-		"a part of another":       {[][]byte{BeginRestoreCommand(8, 50), RestoreChunkCommand(7, 0, []byte("x"))}, "another restore has begun"},
-		"it was aborted":          {with(good[:last], AbortRestoreCommand(7), good[last]), "given up"},
-		"another checksum":        {with(good[:last], CommitRestoreCommand(7, sha256.Sum256(corrupted))), "another checksum"},
-		"it is no state":          {restoreCommands(7, garbage, 20), "load snapshot"},
-		"it is too large":         {[][]byte{BeginRestoreCommand(7, MaxRestore+1)}, "at most"},
-		"more than was announced": {[][]byte{BeginRestoreCommand(7, 5), RestoreChunkCommand(7, 0, []byte("123456"))}, "0 of 5 are there"},
-		"an empty part":           {[][]byte{BeginRestoreCommand(7, 5), RestoreChunkCommand(7, 0, nil)}, "a part of 0 bytes"},
+		"begin missing":           {good[1:], "aborted or superseded"},
+		"middle chunk missing":    {with(good[:2], good[3:]...), "a chunk of 20 bytes at offset 40, but have 20 of"},
+		"last chunk missing":      {with(good[:last-1], good[last]), "bytes received"},
+		"superseded":              {with(good[:last], BeginRestoreCommand(8, 5), good[last]), "superseded by another"},
+		"chunk of another upload": {[][]byte{BeginRestoreCommand(8, 50), RestoreChunkCommand(7, 0, []byte("x"))}, "superseded by another"},
+		"aborted":                 {with(good[:last], AbortRestoreCommand(7), good[last]), "was aborted"},
+		"wrong checksum":          {with(good[:last], CommitRestoreCommand(7, sha256.Sum256(corrupted))), "checksum mismatch"},
+		"not a saved state":       {restoreCommands(7, garbage, 20), "load snapshot"},
+		"too large":               {[][]byte{BeginRestoreCommand(7, MaxRestore+1)}, "limit is"},
+		"more than announced":     {[][]byte{BeginRestoreCommand(7, 5), RestoreChunkCommand(7, 0, []byte("123456"))}, "have 0 of 5 bytes"},
+		"empty chunk":             {[][]byte{BeginRestoreCommand(7, 5), RestoreChunkCommand(7, 0, nil)}, "a chunk of 0 bytes"},
 	} {
 		v := NewMachine().View
 		v, _, _, _ = v.Apply(KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("now")}))
@@ -194,7 +196,7 @@ func TestInvalidRestoreChangesNothing(t *testing.T) {
 			v = next
 		}
 		if d := gocmp.Diff(before, describeView(v)); d != "" || !strings.Contains(firstErr, test.wantErr) {
-			t.Errorf("%s: refused with %q, want %q; %s", name, firstErr, test.wantErr, d)
+			t.Errorf("%s: rejected with %q, want %q; state diff: %s", name, firstErr, test.wantErr, d)
 		}
 	}
 }
@@ -205,7 +207,7 @@ func TestUploadSurvivesSnapshot(t *testing.T) {
 	cmds := restoreCommands(7, saveState(t, backup), 20)
 	v := NewMachine().View
 	for _, cmd := range cmds {
-		var b bytes.Buffer // a snapshot and a restart before every command
+		var b bytes.Buffer // snapshot and restart before every command
 		if err := SaveView(&b, v); err != nil {
 			t.Fatal(err)
 		}
@@ -214,16 +216,16 @@ func TestUploadSurvivesSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		if plain, err := LoadView(bytes.NewReader(saveState(t, loaded))); err != nil || plain.Upload != nil {
-			t.Fatalf("a saved state has an upload: %v", err)
+			t.Fatalf("SaveState output includes the upload or fails to load: %v", err)
 		}
 		next, res, _, err := loaded.Apply(cmd)
 		if err != nil || !res.OK {
-			t.Fatalf("%+v, %v", res, err)
+			t.Fatalf("Apply() = %+v, %v, want OK", res, err)
 		}
 		v = next
 	}
 	if e, _ := v.KV.Get("a", nil); e == nil || string(e.Value) != "then" {
-		t.Errorf("got %+v", e)
+		t.Errorf("Get(a) = %+v, want the restored value", e)
 	}
 }
 
@@ -237,7 +239,7 @@ func FuzzDecodeRestore(f *testing.F) {
 		}
 		decoded, err := decodeRestore(kindRestore, encodeRestore(kindRestore, c)[CommandHeader:])
 		if err != nil || !gocmp.Equal(c, decoded, gocmp.AllowUnexported(restoreCommand{})) {
-			t.Fatalf("%+v became %+v, %v", c, decoded, err)
+			t.Fatalf("round trip of %+v = %+v, %v", c, decoded, err)
 		}
 		m := NewMachine()
 		if _, notify, err := m.Apply([]Entry{{Index: 1, Term: 1, Command: encodeRestore(kindRestore, c)}}); err != nil {
@@ -248,7 +250,7 @@ func FuzzDecodeRestore(f *testing.F) {
 	})
 }
 
-// randomLockCommand is a command about sessions and locks.
+// randomLockCommand returns a random session or lock command.
 func randomLockCommand(r *rand.Rand) kv.Command {
 	id, key := fmt.Sprint("s", r.IntN(4)), fmt.Sprint("k", r.IntN(9))
 	switch r.IntN(6) {
@@ -264,25 +266,25 @@ func randomLockCommand(r *rand.Rand) kv.Command {
 	return kv.Command{Op: kv.OpSessionDestroy, Session: id}
 }
 
-// checkSessions fails the test if a session, or a query that is bound to one,
-// has outlived what it depends on.
+// checkSessions fails the test if a session has outlived its node or checks, or a query
+// has outlived its session.
 func checkSessions(t *testing.T, v *View) {
 	t.Helper()
 	queries, _ := v.Catalog.Queries(nil)
 	for _, q := range queries {
 		if sess, _ := v.KV.Session(q.Session, nil); sess == nil && q.Session != "" {
-			t.Fatalf("%d: query %s lives, its session %s does not", v.Index, q.ID, q.Session)
+			t.Fatalf("%d: query %s exists, but its session %s does not", v.Index, q.ID, q.Session)
 		}
 	}
 	sessions, _ := v.KV.Sessions(nil)
 	for _, sess := range sessions {
 		if n, _ := v.Catalog.Node(sess.Node, nil); n == nil {
-			t.Fatalf("%d: session %s lives on %s, which is gone", v.Index, sess.ID, sess.Node)
+			t.Fatalf("%d: session %s exists, but its node %s does not", v.Index, sess.ID, sess.Node)
 		}
 		checks, _ := v.Catalog.NodeChecks(sess.Node, nil)
 		for _, id := range sess.Checks() {
 			if !slices.ContainsFunc(checks, func(c *catalog.Check) bool { return c.CheckID == id && c.Status != catalog.Critical }) {
-				t.Fatalf("%d: session %s lives on %s, whose check %s is gone or critical", v.Index, sess.ID, sess.Node, id)
+				t.Fatalf("%d: session %s exists on %s, but its check %s is missing or critical", v.Index, sess.ID, sess.Node, id)
 			}
 		}
 	}

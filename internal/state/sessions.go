@@ -7,18 +7,17 @@ import (
 	"praetor/kv"
 )
 
-// A session depends on the catalog: it lives only while its node is registered
-// and its checks exist and are not critical. Both stores change by entries of
-// one log, so this holds in every View. An entry that breaks the rule for a
-// session ends the session, and an entry that would begin such a session is
-// refused.
+// A session depends on the catalog: it exists only while its node is registered and its
+// checks exist and are not critical. Both stores are updated by the same log, so this
+// invariant holds in every View. An entry that violates it for an existing session ends
+// that session, and an entry that would create a session that violates it is rejected.
 //
 //	index  command                          sessions of n1
 //	  7    register n1, serfHealth passing
 //	  8    create s1 on n1                  s1
 //	  9    acquire the lock of a for s1     s1, holds a
 //	 10    serfHealth of n1 is critical     none; a is free after its lock-delay
-//	 11    create s2 on n1                  refused
+//	 11    create s2 on n1                  rejected
 //
 // The exception is a session without a node, which has only a TTL.
 //
@@ -28,7 +27,7 @@ import (
 // NodelessLevel is the level of servers that accept a session without a node.
 const NodelessLevel Level = 4
 
-// applyKV applies a command to the keys.
+// applyKV applies a command to the KV store.
 func (s *stores) applyKV(index uint64, c kv.Command) (ok bool, err error) {
 	if c.Op == kv.OpSessionCreate && c.Create != nil {
 		created := *c.Create
@@ -42,8 +41,8 @@ func (s *stores) applyKV(index uint64, c kv.Command) (ok bool, err error) {
 	return ok, err
 }
 
-// applyCatalog applies a command to the catalog, and ends the sessions that
-// depended on what the command removed or made critical.
+// applyCatalog applies a command to the catalog and ends the sessions that depend on
+// any node or check that the command removed or made critical.
 func (s *stores) applyCatalog(index uint64, c catalog.Command) error {
 	if err := s.admitQuery(c); err != nil {
 		return err
@@ -62,7 +61,8 @@ func (s *stores) applyCatalog(index uint64, c catalog.Command) error {
 	return nil
 }
 
-// removeQueriesOfEndedSessions removes the prepared queries of sessions that have ended.
+// removeQueriesOfEndedSessions removes the prepared queries bound to sessions that have
+// just ended.
 func (s *stores) removeQueriesOfEndedSessions(index uint64) {
 	for _, id := range s.kvTxn().TakeEnded() {
 		if s.catalog != nil || s.nodes.HasBoundQueries() {
@@ -71,7 +71,7 @@ func (s *stores) removeQueriesOfEndedSessions(index uint64) {
 	}
 }
 
-// admitQuery refuses a prepared query whose session does not exist.
+// admitQuery rejects a prepared query whose session does not exist.
 func (s *stores) admitQuery(c catalog.Command) error {
 	if c.Query == nil || c.Query.Session == "" || s.kvTxn().HasSession(c.Query.Session) {
 		return nil
@@ -79,13 +79,13 @@ func (s *stores) admitQuery(c catalog.Command) error {
 	return fmt.Errorf("register query %q: %w %q", c.Query.Name, kv.ErrSession, c.Query.Session)
 }
 
-// mayHaveSessions reports whether there may be a session. If there is none, a
-// change of the catalog need not open a transaction on the keys.
+// mayHaveSessions reports whether any session might exist. If none does, a catalog
+// change need not open a KV transaction.
 func (s *stores) mayHaveSessions() bool { return s.kv != nil || s.keys.HasSessions() }
 
-// admitSession refuses a session if its node is not registered, or if one of
-// its checks is missing or critical. The errors are Consul's. It also spells
-// the node's name as the catalog does.
+// admitSession rejects a session if its node is not registered, or if one of its checks
+// is missing or critical. The error texts match Consul's. It also normalizes the node
+// name to the catalog's spelling.
 func (s *stores) admitSession(sess *kv.Session) error {
 	if sess.Node == "" && sess.Timed() {
 		sess.Node = kv.NoNode

@@ -18,16 +18,15 @@ import (
 //	| "praetor" | version | index uv | term uv |
 //	| autopilot: created uv | modified uv | configuration |
 //
-// followed by the key/value store and the catalog in the formats of their
-// packages. The last frames hold the Upload that is under way (restore.go), or
-// an empty one:
+// followed by the key/value store and the catalog in their packages' formats. The last
+// frames hold the Upload in progress (see restore.go), or an empty one:
 //
-//	| id uv | size uv | number of parts uv |   and then the parts, a frame each
+//	| id uv | size uv | number of chunks uv |   then one frame per chunk
 //
-// Version 3 adds the View's Level and Ahead after the configuration. It is
-// written only if one of them is set, so that servers of the first release can
-// load every state that they understand. Version 4 adds tokens and policies at
-// the end, and is written only if there are any.
+// Version 3 adds the View's Level and IndexOffset after the configuration. It is
+// written only if one of them is set, so that servers of the first release can load
+// every state that they understand. Version 4 adds tokens and policies at the end, and
+// is written only if there are any.
 const (
 	viewMagic     = "praetor"
 	viewVersion   = 2
@@ -64,17 +63,17 @@ func SaveView(w io.Writer, v *View) error {
 	return err
 }
 
-// SaveState saves v for people. Unlike SaveView it leaves out restores that are
-// under way, and the Level, which describes the log and not the state. So
-// clusters of an older release can restore the state, too.
+// SaveState saves v as a backup for operators. Unlike SaveView, it omits restores in
+// progress and the Level, which describes the log rather than the state. This lets
+// clusters on an older release restore the backup too.
 func SaveState(w io.Writer, v *View) error {
 	exported := *v
 	exported.Upload, exported.Backup, exported.Level = nil, nil, 0
-	exported.Index, exported.IndexOffset = v.ClientIndex(), 0 // a restore needs only the indexes that users see
+	exported.Index, exported.IndexOffset = v.ClientIndex(), 0 // a restore needs only client-visible indexes
 	return SaveView(w, &exported)
 }
 
-// save writes an upload, or an empty one for nil.
+// save writes u, or an empty upload if u is nil.
 func (u *Upload) save(w io.Writer) error {
 	if u == nil {
 		u = &Upload{}
@@ -92,7 +91,7 @@ func (u *Upload) save(w io.Writer) error {
 	return nil
 }
 
-// loadUpload reads what save wrote. It returns nil for an empty upload.
+// loadUpload reads an upload written by save. It returns nil for an empty upload.
 func loadUpload(src io.Reader) (*Upload, error) {
 	head, err := wire.ReadFrame(src, nil, maxViewHead)
 	if err != nil {
@@ -117,11 +116,11 @@ func loadUpload(src io.Reader) (*Upload, error) {
 	return u, nil
 }
 
-// LoadView reads what SaveView wrote.
+// LoadView reads a View written by SaveView.
 func LoadView(r io.Reader) (*View, error) { return loadView(r, 0) }
 
-// loadView is LoadView. If keyIndex is not 0, the keys get that index; see
-// kv.LoadKeys.
+// loadView is like LoadView, but if keyIndex is nonzero it assigns that index to every
+// key; see kv.LoadKeys.
 func loadView(r io.Reader, keyIndex uint64) (*View, error) {
 	src := bufio.NewReader(r)
 	v, version, err := readViewHead(src)
@@ -145,27 +144,28 @@ func loadView(r io.Reader, keyIndex uint64) (*View, error) {
 		return nil, err
 	}
 	if _, err := src.ReadByte(); err != io.EOF {
-		return nil, errors.New("server: load snapshot: there is more behind its end")
+		return nil, errors.New("server: load snapshot: unexpected data after the end")
 	}
 	return v, nil
 }
 
-// CheckState reads the first frame of a saved state. It returns an error if
-// this server cannot load the state, because another program such as Consul or
-// a newer version wrote it.
+// CheckState reads the first frame of a saved state. It returns an error if this server
+// cannot load the state because it was written by a newer release or by another
+// program, such as Consul.
 func CheckState(state io.Reader) error { return CheckStateFor(state, NewestLevel) }
 
-// CheckStateFor is CheckState for a cluster whose oldest server has that level.
+// CheckStateFor is like CheckState for a cluster whose oldest server is at the given
+// level.
 func CheckStateFor(state io.Reader, level Level) error {
 	_, version, err := readViewHead(state)
 	if err == nil && version >= viewWithACL && level < ACLLevel {
-		return errors.New("it has tokens and policies, and one of the servers is too old for them: upgrade it first")
+		return errors.New("the snapshot contains tokens and policies, which one of the servers is too old to support; upgrade that server first")
 	}
 	return err
 }
 
-// errUnknownFormat is the error for data that SaveView did not write.
-var errUnknownFormat = errors.New("this is no snapshot, neither of Praetor nor of Consul")
+// errUnknownFormat is returned for data that was not written by SaveView.
+var errUnknownFormat = errors.New("not a Praetor or Consul snapshot")
 
 // readViewHead reads the first frame, and returns a View without the stores.
 func readViewHead(src io.Reader) (v *View, version byte, err error) {
@@ -179,7 +179,7 @@ func readViewHead(src io.Reader) (v *View, version byte, err error) {
 	r := wire.NewReader(head[len(viewMagic):])
 	version = r.Byte()
 	if version < 1 || version > viewWithACL {
-		return nil, 0, fmt.Errorf("%w: its version is %d, this server knows 1 to %d; upgrade it", wire.ErrNewer, version, viewWithACL)
+		return nil, 0, fmt.Errorf("%w: snapshot version is %d, but this server supports 1 to %d; upgrade the server", wire.ErrNewer, version, viewWithACL)
 	}
 	v = &View{Index: r.Uvarint()}
 	if version >= 2 {
@@ -190,7 +190,7 @@ func readViewHead(src io.Reader) (v *View, version byte, err error) {
 		v.Level, v.IndexOffset = Level(r.Byte()), r.Uvarint()
 	}
 	if v.Level > NewestLevel {
-		r.Fail(fmt.Errorf("%w: it is of level %d, this server knows up to %d; upgrade it", wire.ErrNewer, v.Level, NewestLevel))
+		r.Fail(fmt.Errorf("%w: snapshot level is %d, but this server supports up to %d; upgrade the server", wire.ErrNewer, v.Level, NewestLevel))
 	}
 	return v, version, r.Close()
 }

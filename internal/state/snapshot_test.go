@@ -18,17 +18,17 @@ func TestAutopilotAcrossSnapshotVersions(t *testing.T) {
 	}
 	got, err := LoadView(&buf)
 	if err != nil || got.Autopilot != v.Autopilot || got.Term != 2 {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("LoadView() = %+v, %v, want the saved autopilot and term", got, err)
 	}
 	buf.Reset()
 	buf.WriteString("\x00\x00\x00\x09praetor\x01\x07") // version 1
 	_, _ = v.KV.Save(&buf), v.Catalog.Save(&buf)
 	got, err = LoadView(&buf)
 	if err != nil || got.Index != 7 || got.Autopilot != (Autopilot{}) || got.AutopilotConfig() != DefaultAutopilot {
-		t.Errorf("of version 1: %+v, %v", got, err)
+		t.Errorf("LoadView(version 1) = %+v, %v, want the default autopilot", got, err)
 	}
 	if _, err := LoadView(strings.NewReader("\x00\x00\x00\x09praetor\x05\x07")); err == nil || !strings.Contains(err.Error(), "upgrade") {
-		t.Errorf("of version 5: %v", err)
+		t.Errorf("LoadView(version 5) = %v, want an error that suggests upgrading", err)
 	}
 }
 
@@ -40,7 +40,7 @@ func FuzzDecodeAutopilot(f *testing.F) {
 			return
 		}
 		if decoded, err := decodeAutopilot(appendAutopilot(nil, c)); err != nil || decoded != c {
-			t.Fatalf("%+v became %+v, %v", c, decoded, err)
+			t.Fatalf("round trip of %+v = %+v, %v", c, decoded, err)
 		}
 	})
 }
@@ -74,14 +74,14 @@ func TestRaisedLevelIsSavedInNewerSnapshotVersion(t *testing.T) {
 		}
 		version := buf.Bytes()[4+len(viewMagic)]
 		if old := version <= viewVersion; old != (level == 0) {
-			t.Errorf("of level %d: saved as version %d", level, version)
+			t.Errorf("level %d: saved as unexpected version %d", level, version)
 		}
 		if got, err := LoadView(&buf); err != nil || got.Level != level {
-			t.Errorf("of level %d: got %+v, %v", level, got, err)
+			t.Errorf("level %d: LoadView() = %+v, %v, want the same level", level, got, err)
 		}
 		buf.Reset()
 		if err := SaveState(&buf, v); err != nil || buf.Bytes()[4+len(viewMagic)] != viewVersion {
-			t.Errorf("of level %d: the saved state is not for servers of every release: %v", level, err)
+			t.Errorf("level %d: SaveState did not write the version that every release can load: %v", level, err)
 		}
 	}
 }

@@ -9,36 +9,35 @@ import (
 	"praetor/kv"
 )
 
-// A transaction is a list of operations on keys, nodes, services and checks. It
-// is one entry of the log, and takes effect as a whole or not at all. If an
-// operation fails, the stores drop what the others did (stores.drop): no reader
-// has seen it, and no watcher wakes.
+// A transaction is a list of operations on keys, nodes, services and checks. It is a
+// single log entry and is applied atomically. If an operation fails, the stores roll
+// back the others (stores.rollback): no reader sees their effects, and no watcher
+// wakes.
 //
-//	index  transaction                        a        the answer
+//	index  transaction                        a        outcome
 //	  7    set a=1, get a                     1 at 7   a at 7 without its value; a=1
-//	  8    set a=2, check-not-exists a        1 at 7   error of operation 1: key "a" exists
+//	  8    set a=2, check-not-exists a        1 at 7   error in operation 1: key "a" exists
 //	  9    cas a=3 at index 7, delete b       3 at 9   a at 9 without its value
 //
-// The operations run in order, and each sees the effects of those before it.
-// They all run even after one has failed, so that the answer names every
-// failure. An operation that fails only because an earlier one did is named,
-// too.
+// The operations run in order, and each sees the effects of the earlier ones. All of
+// them run even after one has failed, so that the outcome lists every failure,
+// including those caused only by an earlier failure.
 
-// Verb says what an operation does.
+// Verb identifies what an operation does.
 type Verb byte
 
-// The verbs. Those up to VerbDeleteCAS work on keys, nodes, services and
-// checks, the others only on keys.
+// The verbs up to VerbDeleteCAS apply to keys, nodes, services and checks; the others
+// apply only to keys.
 const (
 	VerbGet Verb = iota + 1 // fails if the key or row does not exist
 	VerbSet
-	VerbCAS    // set, if the ModifyIndex is Index; Index 0: if it does not exist
-	VerbDelete // succeeds also if it does not exist
+	VerbCAS    // set if ModifyIndex equals Index, or if absent and Index is 0
+	VerbDelete // succeeds even if it does not exist
 	VerbDeleteCAS
 
 	VerbLock           // set, and take the lock for Session
 	VerbUnlock         // set, and release the lock that Session holds
-	VerbGetOrEmpty     // get, or an entry with only its key if it does not exist
+	VerbGetOrEmpty     // get, or return an entry with only the key if it is absent
 	VerbGetTree        // get every key that begins with Key
 	VerbDeleteTree     // delete every key that begins with Key
 	VerbCheckIndex     // fails unless the key's ModifyIndex is Index
@@ -55,7 +54,7 @@ var verbNames = [verbEnd]string{
 	VerbCheckNotExists: "check-not-exists",
 }
 
-// String returns the verb as requests write it, such as "delete-cas".
+// String returns the verb as it appears in requests, such as "delete-cas".
 func (v Verb) String() string {
 	if v == 0 || v >= verbEnd {
 		return fmt.Sprintf("verb %d", byte(v))
@@ -63,7 +62,8 @@ func (v Verb) String() string {
 	return verbNames[v]
 }
 
-// ParseVerb is the inverse of String. Set keys for an operation on a key.
+// ParseVerb is the inverse of String. forKey specifies whether the operation is on a
+// key, which allows additional verbs.
 func ParseVerb(name string, forKey bool) (Verb, bool) {
 	for v := VerbGet; v < verbEnd && (forKey || v <= VerbDeleteCAS); v++ {
 		if verbNames[v] == name {
@@ -82,53 +82,52 @@ func (v Verb) Writes() bool {
 	return true
 }
 
-// Operation is one step of a transaction. It works on a key if Entry is set,
-// and otherwise on Row: on the service if Row has one, else on the check if Row
-// has one, else on the node. A node is found by its ID if that is set, and
-// otherwise by its name; a service or a check by the name of its node and its
-// own ID.
+// Operation is one step of a transaction. It applies to a key if Entry is set.
+// Otherwise it applies to Row's service, check or node, whichever is present first in
+// that order. A node is looked up by ID if one is set, and by name otherwise. A service
+// or check is looked up by its node's name and its own ID.
 type Operation struct {
 	Verb  Verb
-	Index uint64 // VerbCAS, VerbDeleteCAS and VerbCheckIndex compare with it
+	Index uint64 // compared by VerbCAS, VerbDeleteCAS and VerbCheckIndex
 	Entry *kv.Entry
 	Row   *catalog.Registration
 }
 
-// The bounds of a transaction.
+// Limits on a transaction.
 const (
 	MaxOperations = 128
-	// maxReadTxn bounds the results of a transaction that only reads, in bytes.
+	// maxReadTxn limits the size of a read-only transaction's results, in bytes.
 	maxReadTxn = 64 << 20
 )
 
-// Outcome is the answer to a transaction. If there are Errors, nothing changed.
+// Outcome is the result of a transaction. If Errors is not empty, nothing changed.
 type Outcome struct {
-	Results []OpResult // in the order of the operations; VerbDelete gives none, VerbGetTree any number
+	Results []OpResult // in operation order; VerbDelete yields none, VerbGetTree any number
 	Errors  []OpError
 }
 
-// OpResult is an entry or a row after its operation. The Value of an entry is
-// nil unless the verb gets it.
+// OpResult is an entry or row as of the end of its operation. An entry's Value is nil
+// unless the verb is one that gets values.
 type OpResult struct {
 	Entry *kv.Entry
 	catalog.Row
 }
 
-// OpError says why an operation failed. Op counts from 0.
+// OpError describes why an operation failed. Op is the operation's zero-based position.
 type OpError struct {
 	Op   int
 	What string
 }
 
-// ReadTxn runs operations that only read, without the log.
+// ReadTxn runs read-only operations without going through the log.
 func (v *View) ReadTxn(ops []Operation) Outcome {
 	s := stores{keys: v.KV, nodes: v.Catalog}
 	return s.runOps(v.ClientIndex(), ops, maxReadTxn)
 }
 
-// applyTxn runs operations as the log entry of that index: all of them or none.
+// applyTxn atomically applies ops as the log entry at index.
 func (s *stores) applyTxn(index uint64, ops []Operation) Outcome {
-	s.commit() // so that drop undoes only this transaction
+	s.commit() // so that a rollback undoes only this transaction
 	out := s.runOps(index, ops, MaxResultData-64)
 	if len(out.Errors) > 0 {
 		s.rollback()
@@ -136,8 +135,7 @@ func (s *stores) applyTxn(index uint64, ops []Operation) Outcome {
 	return out
 }
 
-// runOps runs operations on the open transactions. Its results have at most
-// room bytes.
+// runOps runs ops on the open transactions, limiting the results to maxBytes.
 func (s *stores) runOps(index uint64, ops []Operation, maxBytes int) Outcome {
 	o := opRunner{stores: s, index: index, remaining: maxBytes}
 	for i, op := range ops {
@@ -152,7 +150,7 @@ func (s *stores) runOps(index uint64, ops []Operation, maxBytes int) Outcome {
 	return Outcome{Results: o.results}
 }
 
-// opRunner runs operations and gathers their results.
+// An opRunner runs operations and collects their results.
 type opRunner struct {
 	*stores
 	index     uint64
@@ -178,7 +176,7 @@ func (o *opRunner) run(op Operation) error {
 	return o.readKey(op)
 }
 
-// addEntry adds an entry with its value to the results.
+// addEntry adds an entry, including its value, to the results.
 func (o *opRunner) addEntry(e *kv.Entry) error {
 	return o.addResult(OpResult{Entry: e}, len(e.Key)+len(e.Value)+len(e.Session)+64)
 }
@@ -190,11 +188,10 @@ func (o *opRunner) addEntryMeta(e *kv.Entry) error {
 	return o.addEntry(&meta)
 }
 
-// addResult adds a result of that size. No result is encoded in more bytes than
-// its size.
+// addResult adds r to the results. size must be an upper bound on its encoded size.
 func (o *opRunner) addResult(r OpResult, size int) error {
 	if o.remaining -= size; o.remaining < 0 {
-		return errors.New("the answer is too large: read less in one transaction")
+		return errors.New("the response is too large: read less in one transaction")
 	}
 	o.results = append(o.results, r)
 	return nil
@@ -238,8 +235,8 @@ func (o *opRunner) readKey(op Operation) error {
 	return o.addEntryMeta(e)
 }
 
-// keyWrites are the verbs that write keys: the command for each, and the error
-// if the command's condition does not hold.
+// keyWrites maps each verb that writes keys to its KV operation and to the error format
+// used when the operation's condition does not hold.
 var keyWrites = map[Verb]struct {
 	op        kv.Op
 	errFormat string
@@ -257,7 +254,7 @@ var keyWrites = map[Verb]struct {
 func (o *opRunner) writeKey(op Operation) error {
 	write, ok := keyWrites[op.Verb]
 	if !ok {
-		return fmt.Errorf("no key can be written with %q", op.Verb)
+		return fmt.Errorf("verb %q cannot write a key", op.Verb)
 	}
 	key := op.Entry.Key
 	ok, err := o.applyKV(o.index, kv.Command{
@@ -268,7 +265,7 @@ func (o *opRunner) writeKey(op Operation) error {
 	case err != nil:
 		return err
 	case !ok && op.Verb == VerbLock && o.kvTxn().Delayed(key):
-		return fmt.Errorf("failed to lock key %q, it is held back by a lock-delay", key)
+		return fmt.Errorf("failed to lock key %q, it is in a lock-delay", key)
 	case !ok:
 		return fmt.Errorf(write.errFormat, key)
 	}
@@ -278,7 +275,7 @@ func (o *opRunner) writeKey(op Operation) error {
 	return nil
 }
 
-// runRow runs an operation on a row of the catalog.
+// runRow runs an operation on a catalog row.
 func (o *opRunner) runRow(op Operation) error {
 	reg := op.Row.Normalize()
 	row, exists := o.find(reg)
@@ -308,7 +305,7 @@ func (o *opRunner) runRow(op Operation) error {
 		}
 		return o.deregister(reg, row)
 	}
-	return fmt.Errorf("%q is for keys alone", op.Verb)
+	return fmt.Errorf("verb %q applies only to keys", op.Verb)
 }
 
 // addRow adds a row to the results.
@@ -316,7 +313,7 @@ func (o *opRunner) addRow(row catalog.Row) error {
 	return o.addResult(OpResult{Row: row}, 1+len(catalog.AppendRow(nil, row)))
 }
 
-// find returns the row that an operation is about.
+// find returns the row that an operation refers to.
 func (o *opRunner) find(reg catalog.Registration) (row catalog.Row, exists bool) {
 	t, node := o.catalogTxn(), reg.Node
 	switch {
@@ -330,7 +327,7 @@ func (o *opRunner) find(reg catalog.Registration) (row catalog.Row, exists bool)
 	return row, row != catalog.Row{}
 }
 
-// rowName returns the row's name for errors.
+// rowName describes the row for use in error messages.
 func rowName(reg catalog.Registration) string {
 	switch {
 	case reg.Service != nil:
@@ -341,7 +338,7 @@ func rowName(reg catalog.Registration) string {
 	return fmt.Sprintf("node %q", cmp.Or(reg.Node.Node, reg.Node.ID))
 }
 
-// register sets a row.
+// register creates or updates a row.
 func (o *opRunner) register(reg catalog.Registration) error {
 	if onNode := reg.Service != nil || len(reg.Checks) > 0; onNode {
 		reg.SkipNodeUpdate = true
@@ -356,7 +353,7 @@ func (o *opRunner) register(reg catalog.Registration) error {
 	return o.addRow(row)
 }
 
-// deregister removes a row that exists.
+// deregister removes an existing row.
 func (o *opRunner) deregister(reg catalog.Registration, row catalog.Row) error {
 	d := catalog.Deregistration{Node: reg.Node.Node}
 	switch {

@@ -21,7 +21,7 @@ func FuzzDecodeTxn(f *testing.F) {
 		}
 		decoded, err := DecodeTxn(TxnCommand(ops)[CommandHeader:])
 		if err != nil {
-			t.Fatalf("decode what was encoded: %v", err)
+			t.Fatalf("round trip: %v", err)
 		}
 		if d := cmp.Diff(ops, decoded); d != "" {
 			t.Fatal(d)
@@ -44,7 +44,7 @@ func FuzzDecodeOutcome(f *testing.F) {
 		}
 		decoded, err := DecodeOutcome(AppendOutcome(nil, out))
 		if err != nil {
-			t.Fatalf("decode what was encoded: %v", err)
+			t.Fatalf("round trip: %v", err)
 		}
 		if d := cmp.Diff(out, decoded); d != "" {
 			t.Fatal(d)

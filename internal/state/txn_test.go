@@ -34,17 +34,17 @@ func checkReg(node, id, service, status string) catalog.Registration {
 	return catalog.Registration{Node: catalog.Node{Node: node}, Checks: []catalog.Check{{CheckID: id, ServiceID: service, Status: status}}}
 }
 
-// testLog applies commands to a machine, each as an entry.
+// A testLog applies commands to a Machine, one log entry per command.
 type testLog struct {
 	t *testing.T
 	Machine
-	cmds    [][]byte // all that were applied
-	results []Result // of those
+	cmds    [][]byte // all commands applied so far
+	results []Result // their results
 }
 
 func newTestLog(t *testing.T) *testLog { return &testLog{t: t, Machine: NewMachine()} }
 
-// apply applies the commands as one batch and returns what each came to.
+// apply applies the commands as one batch and returns their results.
 func (l *testLog) apply(cmds ...[]byte) (out []Result) {
 	var entries []Entry
 	for i, cmd := range cmds {
@@ -65,12 +65,12 @@ func (l *testLog) txn(ops ...Operation) Outcome {
 	res := l.apply(TxnCommand(ops))[0]
 	out, err := DecodeOutcome(res.Data)
 	if err != nil || res.Err != "" || res.OK != (len(out.Errors) == 0) {
-		l.t.Fatalf("%+v: %v, %v", res, out, err)
+		l.t.Fatalf("inconsistent result %+v: outcome %v, error %v", res, out, err)
 	}
 	return out
 }
 
-// stateHash is the hash of all but the index of the last entry.
+// stateHash returns the hash of the state, ignoring the index of the last entry.
 func (l *testLog) stateHash() uint64 {
 	v := *l.View
 	v.Index = 0
@@ -98,7 +98,7 @@ func TestFailedTransactionHasNoEffect(t *testing.T) {
 		keyOp(VerbGet, "nothing", "", 0),
 	)
 	if want := []OpError{{6, `key "nothing" doesn't exist`}}; !slices.Equal(out.Errors, want) || out.Results != nil {
-		t.Fatalf("got %+v", out)
+		t.Fatalf("got %+v, want only an error for operation 6", out)
 	}
 	if l.stateHash() != before {
 		t.Error("the state has changed")
@@ -108,11 +108,11 @@ func TestFailedTransactionHasNoEffect(t *testing.T) {
 	}
 	l.txn(keyOp(VerbSet, "b", "2", 0))
 	if woken != 1 {
-		t.Errorf("the watcher was woken %d times by a transaction that took effect", woken)
+		t.Errorf("a successful transaction woke the watcher %d times, want 1", woken)
 	}
 }
 
-// What shares a batch with a transaction is not rolled back with it.
+// Other commands in the same batch are not rolled back with a failed transaction.
 func TestRollbackKeepsOtherCommandsInBatch(t *testing.T) {
 	l := newTestLog(t)
 	set := func(key string) []byte { return KVCommand(kv.Command{Op: kv.OpSet, Key: key}) }
@@ -125,21 +125,22 @@ func TestRollbackKeepsOtherCommandsInBatch(t *testing.T) {
 	results := l.apply(set("before"), RegisterCommand(nodeReg("n")), failing, set("between"), succeeding, failing, set("after"))
 	for i, want := range []bool{true, true, false, true, true, false, true} {
 		if results[i].OK != want || results[i].Err != "" {
-			t.Errorf("entry %d: %+v", i+1, results[i])
+			t.Errorf("entry %d: unexpected result %+v", i+1, results[i])
 		}
 	}
 	if keys, _ := l.View.KV.Keys("", "", nil); !slices.Equal(keys, []string{"after", "before", "between", "txn"}) {
-		t.Errorf("the keys are %q", keys)
+		t.Errorf("keys = %q, want after, before, between and txn", keys)
 	}
 	if nodes, _ := l.View.Catalog.Nodes(nil); len(nodes) != 1 {
-		t.Errorf("the nodes are %v", nodes)
+		t.Errorf("nodes = %v, want only n", nodes)
 	}
 	if woken != 1 {
-		t.Errorf("who waited for a key that came before was woken %d times", woken)
+		t.Errorf("waiter on a key set earlier in the batch woke %d times, want 1", woken)
 	}
 }
 
-// A deletion by a transaction is one like any other: it leaves the same marks.
+// A deletion in a transaction leaves the same marks and tombstones as a standalone
+// command.
 func TestTransactionDeletesLikeStandaloneCommand(t *testing.T) {
 	viaTxn, viaCommand := newTestLog(t), newTestLog(t)
 	for _, l := range []*testLog{viaTxn, viaCommand} {
@@ -160,13 +161,13 @@ func TestTransactionDeletesLikeStandaloneCommand(t *testing.T) {
 		viaTxn.txn(rowOp(VerbDelete, reg, 0))
 		viaCommand.apply(DeregisterCommand(d))
 		if viaTxn.View.Hash() != viaCommand.View.Hash() {
-			t.Errorf("after the deletion of %+v the states differ", d)
+			t.Errorf("states differ after deleting %+v", d)
 		}
 	}
 	viaTxn.txn(keyOp(VerbDeleteTree, "a/", "", 0))
 	viaCommand.apply(KVCommand(kv.Command{Op: kv.OpDeleteTree, Key: "a/"}))
 	if viaTxn.View.Hash() != viaCommand.View.Hash() {
-		t.Error("after the deletion of a tree the states differ")
+		t.Error("states differ after deleting a tree")
 	}
 }
 
@@ -176,27 +177,27 @@ func TestOversizedOutcomeRollsBack(t *testing.T) {
 		l.apply(KVCommand(kv.Command{Op: kv.OpSet, Key: fmt.Sprint("k", i), Value: make([]byte, kv.MaxValue)}))
 	}
 	if out := l.txn(keyOp(VerbSet, "a", "", 0), keyOp(VerbGetTree, "k", "", 0)); len(out.Errors) != 1 || out.Errors[0].Op != 1 {
-		t.Errorf("got %+v", out)
+		t.Errorf("got %+v, want only an error for operation 1", out)
 	}
 	if e, _ := l.View.KV.Get("a", nil); e != nil {
-		t.Error("the key is there")
+		t.Error("key a exists after the rollback")
 	}
 	if out := l.View.ReadTxn([]Operation{keyOp(VerbGetTree, "k", "", 0)}); len(out.Errors) > 0 || len(out.Results) != 3 {
-		t.Errorf("what only reads: %+v", out.Errors)
+		t.Errorf("read-only transaction: want 3 results, got errors %+v", out.Errors)
 	}
 	var many []Operation
 	for range MaxOperations {
 		many = append(many, keyOp(VerbGetTree, "k", "", 0))
 	}
 	if out := l.View.ReadTxn(many); len(out.Errors) == 0 {
-		t.Error("192 MiB were read in one transaction")
+		t.Error("a transaction that reads far more than maxReadTxn succeeded")
 	}
 }
 
-// The largest answers that there can be are within what crosses the wire.
+// Even the largest possible outcomes fit in a message between servers.
 func TestLargestOutcomesFitInResultData(t *testing.T) {
 	l := newTestLog(t)
-	long := strings.Repeat("\u2028", kv.MaxKey/3) // a byte of it becomes two in an error
+	long := strings.Repeat("\u2028", kv.MaxKey/3) // quoting doubles its size in an error
 	var failing, succeeding []Operation
 	for i := range MaxOperations {
 		failing = append(failing, keyOp(VerbGet, long, "", 0))
@@ -205,7 +206,7 @@ func TestLargestOutcomesFitInResultData(t *testing.T) {
 	for _, ops := range [][]Operation{failing, succeeding} {
 		res := l.apply(TxnCommand(ops))[0]
 		if len(res.Data) > MaxResultData {
-			t.Errorf("%d bytes, at most %d reach another server", len(res.Data), MaxResultData)
+			t.Errorf("outcome has %d bytes, want at most %d", len(res.Data), MaxResultData)
 		}
 	}
 }
@@ -215,17 +216,17 @@ func TestTransactionReadsItsOwnWrites(t *testing.T) {
 	out := l.txn(keyOp(VerbSet, "a", "1", 0), keyOp(VerbGet, "a", "", 0), keyOp(VerbCAS, "a", "2", 1), keyOp(VerbGet, "a", "", 0),
 		rowOp(VerbSet, nodeReg("n"), 0), rowOp(VerbGet, nodeReg("N"), 0))
 	if len(out.Errors) > 0 || len(out.Results) != 6 {
-		t.Fatalf("got %+v", out)
+		t.Fatalf("got %+v, want 6 results and no errors", out)
 	}
 	if a, b := out.Results[1].Entry, out.Results[3].Entry; string(a.Value) != "1" || string(b.Value) != "2" {
-		t.Errorf("got %q and then %q", a.Value, b.Value)
+		t.Errorf("got %q and then %q, want 1 and then 2", a.Value, b.Value)
 	}
 	if d := cmp.Diff(out.Results[4].Node, out.Results[5].Node); d != "" {
 		t.Error(d)
 	}
 }
 
-// sessionCommand is the command that begins a session of node n, which depends on
+// sessionCommand returns a command that creates a session on node n that depends on
 // check c.
 func sessionCommand(id string, delay time.Duration) []byte {
 	return KVCommand(kv.Command{Op: kv.OpSessionCreate, Create: &kv.Session{
@@ -253,17 +254,17 @@ func TestTransactionsAcquireAndReleaseLocks(t *testing.T) {
 	expectError(`failed to unlock key "a", lock isn't held, or is held by another session`, lockOp(VerbUnlock, "a", "s1"))
 	out := l.txn(lockOp(VerbLock, "a", "s1"), lockOp(VerbCheckSession, "a", "s1"), lockOp(VerbLock, "b", "s1"))
 	if len(out.Errors) > 0 || out.Results[0].Entry.Session != "s1" || out.Results[0].Entry.LockIndex != 1 {
-		t.Fatalf("got %+v", out)
+		t.Fatalf("got %+v, want a locked by s1 with LockIndex 1", out)
 	}
 	expectError(`failed to lock key "a", lock is already held`, lockOp(VerbLock, "a", "s2"))
 	expectError(`failed to unlock key "a", lock isn't held, or is held by another session`, lockOp(VerbUnlock, "a", "s2"))
 	expectError(`failed session check for key "a", current session "s1" != "s2"`, lockOp(VerbCheckSession, "a", "s2"))
-	out = l.txn(lockOp(VerbUnlock, "a", "s1"), lockOp(VerbLock, "a", "s2")) // passed on, and nobody in between
+	out = l.txn(lockOp(VerbUnlock, "a", "s1"), lockOp(VerbLock, "a", "s2")) // hand over the lock atomically
 	if len(out.Errors) > 0 || out.Results[0].Entry.Session != "" || out.Results[1].Entry.LockIndex != 2 {
-		t.Fatalf("got %+v", out)
+		t.Fatalf("got %+v, want a unlocked and then relocked with LockIndex 2", out)
 	}
 	l.apply(KVCommand(kv.Command{Op: kv.OpSessionDestroy, Session: "s1"}))
-	expectError(`failed to lock key "b", it is held back by a lock-delay`, lockOp(VerbLock, "b", "s2"))
+	expectError(`failed to lock key "b", it is in a lock-delay`, lockOp(VerbLock, "b", "s2"))
 }
 
 func TestTransactionInvalidatesDependentSessions(t *testing.T) {
@@ -278,17 +279,17 @@ func TestTransactionInvalidatesDependentSessions(t *testing.T) {
 		l.txn(lockOp(VerbLock, "a", "s1"))
 		before, timers := l.stateHash(), len(l.StartedTimers)
 		if out := l.txn(op, keyOp(VerbGet, "nothing", "", 0)); len(out.Errors) != 1 {
-			t.Fatalf("%s: %+v", name, out)
+			t.Fatalf("%s: got %+v, want one error", name, out)
 		}
 		if l.stateHash() != before || len(l.StartedTimers) != timers {
-			t.Errorf("%s, and it is rolled back: it left a trace", name)
+			t.Errorf("%s: the rolled-back transaction changed the state or the timers", name)
 		}
 		out := l.txn(op, lockOp(VerbCheckSession, "a", ""))
 		if sess, _ := l.View.KV.Session("s1", nil); sess != nil || len(out.Errors) > 0 {
-			t.Errorf("%s: session %+v, %+v", name, sess, out.Errors)
+			t.Errorf("%s: session = %+v, errors = %+v; want neither", name, sess, out.Errors)
 		}
 		if len(l.StartedTimers) != timers+1 {
-			t.Errorf("%s: %d timers began, want that of the lock-delay", name, len(l.StartedTimers)-timers)
+			t.Errorf("%s: %d timers started, want 1 for the lock-delay", name, len(l.StartedTimers)-timers)
 		}
 	}
 }

@@ -8,23 +8,23 @@ import (
 	"praetor/kv"
 )
 
-// The format of a transaction in the log, and of its outcome on the way back to
-// the server that was asked. Integers are varints; texts, bytes and the payload
-// follow their length.
+// The encoding of a transaction in the log, and of its outcome as returned to the
+// server that received the request. Integers are varints; strings, byte slices and the
+// payload are length-prefixed.
 //
 //	command:    | level | KindTxn | n | operation ... |
-//	operation:  | onKey or onRow | verb | index | payload |
-//	payload:    a kv entry, or a catalog command that registers
+//	operation:  | targetKey or targetRow | verb | index | payload |
+//	payload:    a kv entry, or a catalog register command
 //
 //	outcome:    | n | error ... | n | result ... |
 //	error:      | operation | text |
-//	result:     | onKey | kv entry |  or  | onRow | catalog row |
+//	result:     | targetKey | kv entry |  or  | targetRow | catalog row |
 const (
 	targetKey = 1
 	targetRow = 2
 )
 
-// TxnCommand encodes a transaction of at most MaxOperations.
+// TxnCommand encodes a transaction of at most MaxOperations operations.
 func TxnCommand(ops []Operation) []byte {
 	b := wire.AppendUvarint(NewCommandHeader(KindTxn, 128*len(ops)), uint64(len(ops)))
 	for _, op := range ops {
@@ -42,13 +42,13 @@ func TxnCommand(ops []Operation) []byte {
 	return b
 }
 
-// DecodeTxn is the inverse of TxnCommand. It checks only the bounds; the stores
-// check the operations.
+// DecodeTxn is the inverse of TxnCommand. It checks only size limits; the stores
+// validate the operations.
 func DecodeTxn(b []byte) ([]Operation, error) {
 	r := wire.NewReader(b)
 	n := r.Count(4)
 	if n > MaxOperations {
-		r.Fail(fmt.Errorf("%w: %d operations, at most %d", wire.ErrTooLong, n, MaxOperations))
+		r.Fail(fmt.Errorf("%w: %d operations, limit is %d", wire.ErrTooLong, n, MaxOperations))
 	}
 	var ops []Operation
 	for i := 0; i < n && r.Err() == nil; i++ {
@@ -76,18 +76,19 @@ func decodeOperation(r *wire.Reader) Operation {
 	case target == targetRow:
 		c, err := catalog.DecodeCommand(payload)
 		if err == nil && (c.Op != catalog.OpRegister || len(c.Registration.Checks) > 1) {
-			err = fmt.Errorf("%w: an operation is on one row", wire.ErrValue)
+			err = fmt.Errorf("%w: an operation must apply to exactly one row", wire.ErrValue)
 		}
 		if err != nil {
 			r.Fail(err)
 		}
 		op.Row = &c.Registration
 	default:
-		r.Fail(fmt.Errorf("%w: operation on %d", wire.ErrNewer, target))
+		r.Fail(fmt.Errorf("%w: unknown operation target %d", wire.ErrNewer, target))
 	}
 	return op
 }
 
+// AppendOutcome appends the encoded form of out.
 func AppendOutcome(b []byte, out Outcome) []byte {
 	b = wire.AppendUvarint(b, uint64(len(out.Errors)))
 	for _, e := range out.Errors {
@@ -124,7 +125,7 @@ func DecodeOutcome(b []byte) (Outcome, error) {
 		case targetRow:
 			out.Results = append(out.Results, OpResult{Row: catalog.DecodeRow(r)})
 		default:
-			r.Fail(fmt.Errorf("%w: result on %d", wire.ErrValue, target))
+			r.Fail(fmt.Errorf("%w: unknown result target %d", wire.ErrValue, target))
 		}
 	}
 	if err := r.Close(); err != nil {

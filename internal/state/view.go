@@ -6,28 +6,27 @@ import (
 	"praetor/kv"
 )
 
-// View is the replicated state after one log entry. It never changes, so a
-// reader needs no lock and may keep it as long as it likes.
+// View is the replicated state as of one log entry. It is immutable, so readers need no
+// lock and may retain it indefinitely.
 type View struct {
-	Index       uint64 // of the last applied log entry
-	IndexOffset uint64 // users see indexes that are larger by this much; a restore raises it
-	Term        uint64 // of the last applied log entry
-	Level       Level  // the highest level of an applied command; 0: all were of FirstLevel
+	Index       uint64 // index of the last applied log entry
+	IndexOffset uint64 // added to log indexes to get client-visible ones; raised by a restore
+	Term        uint64 // term of the last applied log entry
+	Level       Level  // highest level of any applied command; 0 if all were at FirstLevel
 	KV          *kv.State
 	Catalog     *catalog.State
-	ACL         *acl.State // nil only in a View that no server has
+	ACL         *acl.State // never nil in a server's View
 	Autopilot   Autopilot  // zero if it was never set; read it with AutopilotConfig
 
-	Upload *Upload // a restore in the first release's form that is under way, or nil
-	Backup *Backup // a restore that is under way, or nil
+	Upload *Upload // restore in progress using the first release's protocol, or nil
+	Backup *Backup // restore in progress, or nil
 }
 
-// ClientIndex returns the index of the last applied entry, as users see it.
+// ClientIndex returns the index of the last applied entry as clients see it.
 func (v *View) ClientIndex() uint64 { return v.Index + v.IndexOffset }
 
-// WakeAll wakes everybody who waits for a change of v. Call it when another
-// View has replaced v as a whole and is published. It may be called from any
-// goroutine.
+// WakeAll wakes all waiters on v. Call it after v has been replaced wholesale by
+// another View and that View is published. It is safe to call from any goroutine.
 func (v *View) WakeAll() {
 	v.KV.Abandon()
 	v.Catalog.Abandon()

@@ -9,12 +9,14 @@ import (
 	"praetor/swim"
 )
 
-// CheckAdmission returns an error if newcomers must not enter the WAN pool because their
-// datacenter's name belongs to another cluster. It is a [swim.Config] Refuse.
+// CheckAdmission returns an error if new members must not enter the WAN pool because
+// their datacenter name belongs to another cluster. It implements the Refuse hook of
+// [swim.Config].
 //
-// The first newcomer is the one that asks. The others make its join fail only if it
-// would unite two running clusters of one name. Otherwise the pool drops them one by
-// one, so a stranger in the pool of a third datacenter cannot lock out the real cluster.
+// The first new member is the joining node. The others fail the join only if it would
+// merge two running clusters with the same name. Otherwise the pool drops them
+// individually, so that a foreign node in a third datacenter's pool cannot lock out the
+// real cluster.
 func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error) {
 	for i, n := range newMembers {
 		a := roster.AgentOf(n)
@@ -30,10 +32,10 @@ func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error
 			if i > 0 && c.Cluster != d.Self.Cluster {
 				d.rejection = &NameTakenError{d.localDC, roster.AgentOf(newMembers[0]).Datacenter, a.Cluster, d.Self.Cluster}
 			}
-		case !a.HasClusterTag: // a server of the first release
+		case !a.HasClusterTag: // a server running the first release
 			continue
 		case c != nil && c.Cluster != 0 && a.Cluster == 0:
-			cause, holder = fmt.Errorf("it may enter once it belongs to the cluster of datacenter %q", c.Name), nil
+			cause, holder = fmt.Errorf("it must first join the cluster of datacenter %q", c.Name), nil
 		case c != nil && c.Cluster != 0:
 			cause = d.CheckCaller(a.Datacenter, a.Cluster)
 		case holder != nil && a.Cluster != 0:
@@ -44,30 +46,32 @@ func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error
 		}
 		d.newCandidate = d.addSighting(peerOf(n), false) || d.newCandidate
 		if err == nil && holder != nil {
-			err = fmt.Errorf("%s at %v is refused while %s at %v is a member: %w", n.Name, n.Addr, holder.Name, holder.Addr, cause)
+			err = fmt.Errorf("%s at %v is rejected while %s at %v is a member: %w", n.Name, n.Addr, holder.Name, holder.Addr, cause)
 		} else if i == 0 {
-			err = fmt.Errorf("%s at %v is refused: %w", n.Name, n.Addr, cause)
+			err = fmt.Errorf("%s at %v is rejected: %w", n.Name, n.Addr, cause)
 		}
 	}
 	return err
 }
 
-// A NameTakenError says that a datacenter's name belongs to another cluster.
+// A NameTakenError reports that a datacenter name belongs to another cluster.
 type NameTakenError struct {
 	Datacenter       string
-	In               string // the datacenter that says so
+	In               string // the datacenter that reports the conflict
 	Holder, Claimant raft.ClusterID
 }
 
-// Error says what to do about a copied configuration and about a rebuilt datacenter.
+// Error includes advice for both likely causes: a copied configuration and a rebuilt
+// datacenter.
 func (e *NameTakenError) Error() string {
 	return fmt.Sprintf("two clusters are called %q: in %s the name belongs to cluster %x, not to cluster %x. "+
-		"Start the second one with another -datacenter; if it replaces the first, stop the old servers and run 'praetor operator datacenter accept %s' in another datacenter",
+		"Start the second cluster with a different -datacenter or, if it replaces the first, stop the old servers and run 'praetor operator datacenter accept %s' in another datacenter",
 		e.Datacenter, e.In, uint64(e.Holder), uint64(e.Claimant), e.Datacenter)
 }
 
-// findRivalMember returns a live member of a's datacenter that belongs to another cluster. It
-// returns nil if there is none, or if also a's own cluster has a live member.
+// findRivalMember returns a live member of a's datacenter that belongs to another
+// cluster. It returns nil if there is none, or if a's own cluster also has a live
+// member.
 func findRivalMember(a roster.Agent, members []swim.Member) (found *swim.Member) {
 	for i, m := range members {
 		b := roster.AgentOf(m)

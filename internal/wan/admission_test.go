@@ -9,8 +9,8 @@ import (
 	"praetor/swim"
 )
 
-// parseMembers returns members as a test writes them: "1.dc1=7" is server 1 of dc1, which
-// belongs to cluster 7; "/dead" after it says that it has failed.
+// parseMembers parses the test notation for members. "1.dc1=7" is server 1 of dc1, in
+// cluster 7. The suffix "/dead" marks a failed server.
 func parseMembers(t *testing.T, text string) (members []swim.Member) {
 	t.Helper()
 	for _, word := range strings.Fields(text) {
@@ -33,7 +33,7 @@ func parseMembers(t *testing.T, text string) (members []swim.Member) {
 func TestSecondClusterWithSameNameIsRejected(t *testing.T) {
 	for _, c := range []struct {
 		members, joining string
-		wantErr          string // who is named in the error
+		wantErr          string // the member named in the error; "" if the join succeeds
 	}{
 		{"1.dc1=7 2.dc1=7", "4.dc2=5 5.dc2=5", ""},
 		{"1.dc1=7", "9.dc1=8", "s1.dc1 at 127.0.0.1:8302"},
@@ -43,7 +43,7 @@ func TestSecondClusterWithSameNameIsRejected(t *testing.T) {
 		{"1.dc1=7 4.dc2=5", "2.dc1=7", ""},
 		{"1.dc1=7", "2.dc1=0", ""},
 		{"1.dc1=0", "9.dc1=8", ""},
-		// Servers of the first release do not say it.
+		// Servers running the first release do not advertise their cluster.
 		{"1.dc1", "9.dc1=8", ""},
 		{"1.dc1=7", "9.dc1", ""},
 		// The name is not bound yet, and its first cluster is gone.
@@ -52,7 +52,7 @@ func TestSecondClusterWithSameNameIsRejected(t *testing.T) {
 	} {
 		err := New("dc0", "a").CheckAdmission(parseMembers(t, c.joining), parseMembers(t, c.members))
 		if (err == nil) != (c.wantErr == "") || err != nil && !strings.Contains(err.Error(), c.wantErr) {
-			t.Errorf("%s comes to %s: %v, want %q", c.joining, c.members, err, c.wantErr)
+			t.Errorf("%s joining %s: error = %v, want %q", c.joining, c.members, err, c.wantErr)
 		}
 	}
 }

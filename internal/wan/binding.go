@@ -12,28 +12,28 @@ import (
 	"praetor/swim"
 )
 
-// A Binding assigns a datacenter's name to one cluster. It outlives the cluster's
-// servers: only [Directory.Accept] gives the name to another cluster.
+// A Binding assigns a datacenter name to one cluster. It outlives the cluster's
+// servers: only [Directory.Accept] reassigns the name.
 type Binding struct {
 	Name string
 	roster.Identity
-	Version uint64 // how often an operator has accepted a cluster under this name
+	Version uint64 // number of times an operator has accepted a cluster for this name
 	Since   int64  // when another datacenter first saw the cluster, in Unix milliseconds
 
-	Servers  []Server // the last known ones; none if the datacenter was removed
-	Revision uint64   // counts the changes of Servers
+	Servers  []Server // the last known servers; empty if the datacenter was removed
+	Revision uint64   // incremented when Servers changes
 }
 
 // Server is a server in the WAN pool.
 type Server struct {
 	Name   string // NODE.DATACENTER
 	Gossip netip.AddrPort
-	Addr   netip.AddrPort // of its server port
+	Addr   netip.AddrPort // address of the server port
 }
 
 func serverOf(m swim.Member) Server { return Server{m.Name, m.Addr, roster.AgentOf(m).Addr} }
 
-// supersedes reports whether b takes precedence over another binding of the same name.
+// supersedes reports whether b takes precedence over another binding for the same name.
 func (b Binding) supersedes(other Binding) bool {
 	return other.Cluster == 0 || cmp.Or(cmp.Compare(other.Version, b.Version), cmp.Compare(b.Since, other.Since), cmp.Compare(b.Cluster, other.Cluster)) < 0
 }
@@ -54,8 +54,9 @@ func (d *Directory) Load(stored []Binding) {
 	d.MarkStored(d.Bindings())
 }
 
-// MarkStored reports that bindings are on disk. A new binding is not used before that,
-// or a crash could free a name whose cluster has already acknowledged a write.
+// MarkStored records that bindings have been persisted. A new binding is not used until
+// then; otherwise a crash could free a name whose cluster has already acknowledged a
+// write.
 func (d *Directory) MarkStored(bindings []Binding) {
 	for _, b := range bindings {
 		d.getOrAdd(b.Name).stored = b.Cluster
@@ -90,7 +91,7 @@ func (c *datacenter) setServers(servers []Server) {
 	}
 }
 
-// Unbound returns the names in the WAN pool that wait for [Directory.Bind].
+// Unbound returns the names in the WAN pool that are waiting for [Directory.Bind].
 func (d *Directory) Unbound() (names []string) {
 	for _, c := range d.sorted() {
 		if c.unbound {
@@ -100,9 +101,9 @@ func (d *Directory) Unbound() (names []string) {
 	return names
 }
 
-// Bind gives a free name to the cluster that has it in the WAN pool. The driver must
-// have asked the other servers for their bindings first. If several clusters claim the
-// name, it stays free until an operator accepts one.
+// Bind assigns a free name to the cluster that uses it in the WAN pool. The driver must
+// first fetch the other servers' bindings. If several clusters claim the name, it stays
+// free until an operator accepts one.
 func (d *Directory) Bind(name string, unixMilli int64) {
 	c := d.getOrAdd(name)
 	var found roster.Identity
@@ -118,19 +119,20 @@ func (d *Directory) Bind(name string, unixMilli int64) {
 	}
 }
 
-// Accept gives a name to a candidate, in place of the cluster that has it.
+// Accept reassigns a name from its current cluster to a candidate.
 func (d *Directory) Accept(name string, candidate Candidate, unixMilli int64) {
 	c := d.getOrAdd(name)
 	c.rebind(Binding{Name: c.Name, Identity: candidate.Identity, Version: c.Version + 1, Since: unixMilli, Servers: candidate.Servers})
 	d.refresh()
 }
 
-// Identity returns the identity that a request for a datacenter must carry. It is zero
-// for servers that do not state their cluster. The value changes with the binding.
+// Identity returns the identity that a request to a datacenter must carry. It is zero
+// if the servers do not advertise their cluster. The pointed-to value changes when the
+// binding does.
 func (d *Directory) Identity(name string) *roster.Identity { return &d.getOrAdd(name).Identity }
 
-// Absent returns the stored servers of the datacenters that gossip does not know, as
-// after a restart. They have the form of failed members.
+// Absent returns the stored servers of datacenters that are missing from gossip, for
+// example after a restart. They are returned as failed members.
 func (d *Directory) Absent() (members []swim.Member) {
 	for _, c := range d.sorted() {
 		if !c.inGossip {
@@ -142,7 +144,7 @@ func (d *Directory) Absent() (members []swim.Member) {
 	return members
 }
 
-// Forget removes an absent server. It reports whether there was one with that name.
+// Forget removes the absent server with the given name and reports whether it existed.
 func (d *Directory) Forget(server string) (found bool) {
 	for _, c := range d.sorted() {
 		if i := slices.IndexFunc(c.Servers, func(s Server) bool { return strings.EqualFold(s.Name, server) }); i >= 0 && !c.inGossip {
@@ -154,8 +156,8 @@ func (d *Directory) Forget(server string) (found bool) {
 	return found
 }
 
-// Expire forgets the servers that have been absent for the given time, as gossip does
-// with failed members. now must be positive.
+// Expire removes servers that have been absent for at least timeout, just as gossip
+// reaps failed members. now must be positive.
 func (d *Directory) Expire(now, timeout time.Duration) {
 	for _, c := range d.sorted() {
 		switch {
@@ -171,7 +173,7 @@ func (d *Directory) Expire(now, timeout time.Duration) {
 }
 
 // CheckCaller returns an error if a request comes from a cluster other than the one
-// that has its datacenter's name. cluster is 0 if the caller does not state it.
+// bound to the caller's datacenter name. cluster is 0 if the caller does not send it.
 func (d *Directory) CheckCaller(datacenter string, cluster raft.ClusterID) error {
 	if c := d.datacenters[strings.ToLower(datacenter)]; c != nil && c.Cluster != 0 && cluster != 0 && cluster != c.Cluster {
 		return &NameTakenError{c.Name, d.localDC, c.Cluster, cluster}

@@ -17,30 +17,30 @@ import (
 	"praetor/swim"
 )
 
-// Directory is what a server knows about all datacenters; see [New].
+// Directory holds a server's view of all datacenters. Create one with [New].
 type Directory struct {
 	// Self is the identity of this server's cluster. The driver keeps it current.
 	Self roster.Identity
 	// Joining is set by the driver while there may be datacenters that this server has
-	// not heard of yet.
+	// not discovered yet.
 	Joining bool
 
 	localDC     string
 	id          string
-	leftPool    bool                   // the own datacenter has left the WAN pool
-	members     []swim.Member          // the servers in the WAN pool, in this server's own order
-	datacenters map[string]*datacenter // by name in lower case
+	leftPool    bool                   // whether the local datacenter has left the WAN pool
+	members     []swim.Member          // servers in the WAN pool, sorted by rank
+	datacenters map[string]*datacenter // keyed by lowercase name
 
 	sightings    []sighting
-	newCandidate bool            // see Sighted
-	rejection    *NameTakenError // see Refused
+	newCandidate bool            // see TakeNewCandidate
+	rejection    *NameTakenError // see Rejection
 }
 
 type datacenter struct {
 	Binding // Cluster is 0 while the name is free
 
-	stored      raft.ClusterID // the cluster in the binding on disk
-	unbound     bool           // the name is free, and its servers state or await a cluster
+	stored      raft.ClusterID // the cluster in the persisted binding
+	unbound     bool           // the name is free, and its servers have or are forming a cluster
 	inGossip    bool           // the WAN pool has a member of the bound cluster, in any state
 	absentSince time.Duration  // see Expire
 
@@ -53,12 +53,13 @@ func (c *datacenter) hasName(name string) bool { return strings.EqualFold(c.Name
 // hasServers reports whether the datacenter has servers.
 func (c *datacenter) hasServers() bool { return c.unbound || len(c.pool.Addrs()) > 0 }
 
-// unknownDistance is a distance that was not measured. It is longer than any that was.
+// unknownDistance stands for an unmeasured distance. It is greater than any measured
+// one.
 const unknownDistance = time.Duration(math.MaxInt64)
 
-// New returns a directory that knows only the server's own datacenter. id is the
-// server's own. It gives each server of a datacenter another order in which to ask
-// the servers of the next, so that they share the load.
+// New returns a directory that contains only the local datacenter. id is the server's
+// ID. It determines the order in which this server tries remote servers, so that the
+// servers of a datacenter spread their load.
 func New(localDC, id string) *Directory {
 	d := &Directory{localDC: localDC, id: id, datacenters: map[string]*datacenter{}}
 	d.getOrAdd(localDC).distance = 0
@@ -67,7 +68,7 @@ func New(localDC, id string) *Directory {
 
 func (d *Directory) isLocal(name string) bool { return strings.EqualFold(name, d.localDC) }
 
-// getOrAdd returns the datacenter with a name, and adds it if it is new.
+// getOrAdd returns the datacenter with the given name, adding it if necessary.
 func (d *Directory) getOrAdd(name string) *datacenter {
 	key := strings.ToLower(name)
 	if d.datacenters[key] == nil {
@@ -83,8 +84,8 @@ func (d *Directory) sorted() (all []*datacenter) {
 	return all
 }
 
-// Update takes the servers from the members of the WAN pool. rtt returns the
-// round-trip time to a member, or 0 if it was not measured.
+// Update rebuilds the server lists from the members of the WAN pool. rtt returns the
+// round-trip time to a member, or 0 if it has not been measured.
 func (d *Directory) Update(members []swim.Member, rtt func(member string) time.Duration) {
 	d.members = slices.DeleteFunc(slices.Clone(members), func(m swim.Member) bool {
 		a := roster.AgentOf(m)
@@ -107,14 +108,14 @@ func (d *Directory) Update(members []swim.Member, rtt func(member string) time.D
 
 func (d *Directory) rank(server string) uint32 { return crc32.ChecksumIEEE([]byte(d.id + server)) }
 
-// SetLeftPool says whether the own datacenter has left the WAN pool. While it is out, the
-// other datacenters have no servers, but their names stay bound.
+// SetLeftPool records whether the local datacenter has left the WAN pool. While it is
+// out of the pool, other datacenters have no servers, but their names stay bound.
 func (d *Directory) SetLeftPool(left bool) {
 	d.leftPool, d.Joining = left, d.Joining && !left
 	d.refresh()
 }
 
-// refresh brings the datacenters' servers in line with the members and the bindings.
+// refresh recomputes each datacenter's servers from the members and the bindings.
 func (d *Directory) refresh() {
 	members := map[*datacenter][]swim.Member{}
 	for _, m := range d.members {
@@ -132,8 +133,8 @@ func (d *Directory) refresh() {
 	d.sightings = slices.DeleteFunc(d.sightings, func(s sighting) bool { return d.leftPool || d.accepts(s.Datacenter, s.Identity) })
 }
 
-// refreshOne selects the servers of another datacenter from the members with its name.
-// The stored servers stand in for them until gossip knows the bound cluster.
+// refreshOne selects a remote datacenter's servers from the members that use its name.
+// It falls back to the stored servers until the bound cluster appears in gossip.
 func (d *Directory) refreshOne(c *datacenter, members []swim.Member) {
 	var servers []Server
 	var usable []forward.Server
@@ -153,7 +154,7 @@ func (d *Directory) refreshOne(c *datacenter, members []swim.Member) {
 		}
 	}
 	renamed := c.Cluster != 0 && c.Cluster == d.Self.Cluster
-	if inGossip || c.inGossip || renamed { // if gossip knew the cluster and no longer does, it has reaped it
+	if inGossip || c.inGossip || renamed { // a cluster that has disappeared from gossip was reaped
 		slices.SortFunc(servers, func(a, b Server) int { return cmp.Compare(a.Name, b.Name) })
 		c.setServers(servers)
 	} else {
@@ -165,7 +166,7 @@ func (d *Directory) refreshOne(c *datacenter, members []swim.Member) {
 	c.pool.Update(usable)
 }
 
-// median returns the median of all, or unknown if there is none.
+// median returns the median of all, or unknownDistance if all is empty.
 func median(all []time.Duration) time.Duration {
 	if len(all) == 0 {
 		return unknownDistance
@@ -174,8 +175,8 @@ func median(all []time.Duration) time.Duration {
 	return all[len(all)/2]
 }
 
-// Names returns the names of all known datacenters: the own one first, then the
-// others by distance. Those at the same distance are sorted by name.
+// Names returns the names of all known datacenters, starting with the local one and
+// ordered by distance and then by name.
 func (d *Directory) Names() []string {
 	all := slices.DeleteFunc(d.sorted(), func(c *datacenter) bool { return !c.hasServers() && !d.isLocal(c.Name) })
 	slices.SortFunc(all, func(a, b *datacenter) int {
@@ -188,21 +189,21 @@ func (d *Directory) Names() []string {
 	return names
 }
 
-// A NoPathError says that no server of a datacenter is in the WAN pool.
+// A NoPathError reports that a datacenter has no server in the WAN pool.
 type NoPathError struct {
 	Datacenter string
 	Known      []string
 }
 
-// Error begins with the words by which clients recognize this error.
+// Error returns a message with the prefix that clients match on.
 func (e *NoPathError) Error() string {
-	return fmt.Sprintf("No path to datacenter %q. Known here: %s. Join another one with 'praetor join -wan ADDRESS', or start its servers with -retry-join-wan",
+	return fmt.Sprintf("No path to datacenter %q. Known datacenters: %s. Join another datacenter with 'praetor join -wan ADDRESS', or start its servers with -retry-join-wan",
 		e.Datacenter, strings.Join(e.Known, ", "))
 }
 
-// Missing returns the servers of a datacenter that are not in the WAN pool yet, by the
-// name that they will have there, and where to join them. One server that has joined
-// brings in the others. port is for servers that do not tell their own.
+// Missing returns the join addresses of a datacenter's servers that are not yet in the
+// WAN pool, keyed by their WAN member names. This lets one server that has joined bring
+// in the others. port is the default for servers that do not advertise a WAN port.
 func Missing(datacenter string, lan, wan []swim.Member, port uint16) map[string]netip.AddrPort {
 	missing := map[string]netip.AddrPort{}
 	for _, m := range lan {

@@ -13,7 +13,7 @@ import (
 	"praetor/swim"
 )
 
-// wanMember returns the server sN of a datacenter, at the address N.
+// wanMember returns server sN of a datacenter, with the address 127.0.0.N.
 func wanMember(n int, dc string, state swim.State) swim.Member {
 	return swim.Member{
 		Name: fmt.Sprintf("s%d.%s", n, dc), State: state,
@@ -22,8 +22,8 @@ func wanMember(n int, dc string, state swim.State) swim.Member {
 	}
 }
 
-// routeOrder returns the numbers of a datacenter's servers, in the order in which they
-// are asked.
+// routeOrder returns the numbers of a datacenter's servers in the order in which they
+// are tried.
 func routeOrder(t *testing.T, d *Directory, dc string) (order []int) {
 	t.Helper()
 	pool, err := d.Route(dc, "")
@@ -32,7 +32,7 @@ func routeOrder(t *testing.T, d *Directory, dc string) (order []int) {
 	}
 	for _, a := range pool.Addrs() {
 		if a.Port() != 8300 {
-			t.Errorf("%v is not the port for requests", a)
+			t.Errorf("routed to %v, want server port 8300", a)
 		}
 		order = append(order, int(a.Addr().As4()[3]))
 	}
@@ -48,7 +48,7 @@ func TestNewServerDoesNotDisplaceCurrentOne(t *testing.T) {
 	first := routeOrder(t, d, "DC2")
 	d.Update(append(members, wanMember(7, "dc2", swim.Alive)), noRTT)
 	if got := routeOrder(t, d, "dc2"); got[0] != first[0] || got[3] != 7 {
-		t.Errorf("with a newcomer %v is asked, not %v", got, first)
+		t.Errorf("order after adding server 7 = %v, want %v followed by 7", got, first)
 	}
 }
 
@@ -56,10 +56,10 @@ func TestFailedServerIsTriedLast(t *testing.T) {
 	d := New("dc1", "a")
 	d.Update([]swim.Member{wanMember(4, "dc2", swim.Dead), wanMember(5, "dc2", swim.Suspect), wanMember(6, "dc2", swim.Left), wanMember(7, "dc3", swim.Left)}, noRTT)
 	if got := routeOrder(t, d, "dc2"); !slices.Equal(got, []int{5, 4}) {
-		t.Errorf("%v is asked", got)
+		t.Errorf("order = %v, want [5 4]", got)
 	}
 	if got := d.Names(); !slices.Equal(got, []string{"dc1", "dc2"}) {
-		t.Errorf("%v are known, though all servers of dc3 have left", got)
+		t.Errorf("Names() = %v, want [dc1 dc2] because all servers of dc3 have left", got)
 	}
 }
 
@@ -69,7 +69,7 @@ func TestNamesAreSortedByDistance(t *testing.T) {
 	d.Update([]swim.Member{wanMember(1, "m", swim.Alive), wanMember(4, "z", swim.Alive), wanMember(5, "z", swim.Alive), wanMember(6, "z", swim.Alive),
 		wanMember(7, "b", swim.Alive), wanMember(8, "c", swim.Alive), wanMember(9, "a", swim.Alive)}, func(name string) time.Duration { return rtts[name] })
 	if got := d.Names(); !slices.Equal(got, []string{"m", "z", "b", "a", "c"}) {
-		t.Errorf("%v", got)
+		t.Errorf("Names() = %v, want [m z b a c]", got)
 	}
 }
 
@@ -79,7 +79,7 @@ func TestNoPathErrorListsKnownDatacenters(t *testing.T) {
 	_, err := d.Route("dc9", "")
 	var noPath *NoPathError
 	if !errors.As(err, &noPath) || !strings.HasPrefix(err.Error(), "No path to datacenter") || !strings.Contains(err.Error(), "dc1, dc2") {
-		t.Errorf("%v", err)
+		t.Errorf("Route(dc9) error = %v, want a NoPathError that lists dc1 and dc2", err)
 	}
 }
 
@@ -92,7 +92,7 @@ func TestServersSpreadLoadAcrossRemoteServers(t *testing.T) {
 	}
 	for n := 4; n <= 6; n++ {
 		if first[n] < 50 {
-			t.Errorf("of 300 servers %d ask server %d first", first[n], n)
+			t.Errorf("%d of 300 servers try server %d first, want at least 50", first[n], n)
 		}
 	}
 }
@@ -107,6 +107,6 @@ func TestMissingReturnsServersNotInWANPool(t *testing.T) {
 	missing := Missing("dc1", lan, []swim.Member{wanMember(1, "dc1", swim.Alive), wanMember(4, "dc2", swim.Alive)}, 8302)
 	ip := netip.AddrFrom4([4]byte{127, 0, 0, 2})
 	if len(missing) != 2 || missing["s2.dc1"] != netip.AddrPortFrom(ip, 8302) || missing["s4.dc1"] != netip.AddrPortFrom(ip, 9302) {
-		t.Errorf("%v are missing", missing)
+		t.Errorf("Missing() = %v, want s2.dc1 on port 8302 and s4.dc1 on port 9302", missing)
 	}
 }

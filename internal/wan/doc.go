@@ -1,32 +1,33 @@
-// Package wan keeps a directory of all datacenters and of their servers, and says
-// which server gets a request for another datacenter.
+// Package wan maintains a directory of all datacenters and their servers, and routes
+// requests to other datacenters.
 //
-// The servers of all datacenters gossip in one pool, the WAN pool. The directory is
-// made from its members:
+// The servers of all datacenters gossip in a single pool, the WAN pool. The directory
+// is built from its members:
 //
 //	d := wan.New("dc1", serverID)
 //	d.Update(pool.Members(), pool.RTT) // whenever the members change
 //	d.Names()                          // [dc1 dc3 dc2]: the nearest first
 //	d.Route("dc2", "")                 // its servers, as a forward.Pool
 //
-// A request goes from any agent to a server of its own datacenter, from there to one
-// server of the other datacenter, and there to the leader if needed. Package forward
-// selects the server for the step between the datacenters.
+// A request travels from any agent to a server in the local datacenter, then to a
+// server in the target datacenter, and then to that datacenter's leader if necessary.
+// Package forward selects the server for the hop between datacenters.
 //
-// One deadline holds for the whole way. A read is tried again on another server, a
-// write that may have arrived never. What was forwarded once is not forwarded again.
+// One deadline covers the whole route. A read is retried on another server, but a write
+// that may have been received is never retried. A request is forwarded between
+// datacenters at most once.
 //
-// If gossip says that a server has failed, that is a hint: maybe only the link
-// between two other datacenters is cut. Such a server is asked last, but it is asked.
+// A failure reported by gossip is only a hint, because the broken link may be between
+// two other datacenters. A failed server is therefore still tried, but last.
 //
-// A name belongs to one cluster. Each server stores a [Binding] for each name, and
-// routes only to servers of the bound cluster. Servers exchange their bindings in a
-// [Message]: the higher version wins, and then the cluster that was seen first. Gossip
-// can only suggest a cluster for a name that no other server has bound.
+// A datacenter name belongs to one cluster. Each server stores a [Binding] for each
+// name and routes only to servers of the bound cluster. Servers exchange their bindings
+// in a [Message]; the higher version wins, and ties go to the cluster that was seen
+// first. Gossip can only propose a cluster for a name that no other server has bound.
 //
-// [Missing] and [Directory.Refuse] keep the pool in order: all servers of a datacenter
-// are in it, and no second cluster of a name. A refused cluster is a [Candidate] until
-// it stops or an operator accepts it.
+// [Missing] ensures that all servers of a datacenter are in the pool, and
+// [Directory.CheckAdmission] keeps out a second cluster with the same name. A rejected
+// cluster is a [Candidate] until it stops or an operator accepts it.
 //
-// No election, write or lookup in the own datacenter needs this package.
+// Elections, writes and lookups in the local datacenter do not depend on this package.
 package wan

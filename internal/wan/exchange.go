@@ -11,7 +11,7 @@ import (
 	"praetor/swim"
 )
 
-// A Message is what two servers send each other to exchange their bindings.
+// A Message carries one server's bindings to another.
 type Message struct {
 	Datacenter string
 	roster.Identity
@@ -21,7 +21,7 @@ type Message struct {
 	Candidates []Peer
 }
 
-// A Peer is a server of another datacenter, whether it is accepted or not.
+// A Peer is a server in another datacenter, whether or not its cluster is accepted.
 type Peer struct {
 	Datacenter string
 	roster.Identity
@@ -33,39 +33,40 @@ func peerOf(m swim.Member) Peer {
 	return Peer{a.Datacenter, a.Identity, serverOf(m)}
 }
 
-// toFailedMember returns the peer as a failed member.
+// toFailedMember returns the peer as a failed gossip member.
 func (p Peer) toFailedMember() swim.Member {
 	tags := roster.ServerTags(p.Datacenter, "", int(p.Addr.Port()))
 	p.SetTags(tags)
 	return swim.Member{Name: p.Name, Addr: p.Gossip, Tags: tags, State: swim.Dead}
 }
 
-// A sighting is a server that may be of a cluster which waits to be accepted.
+// A sighting records a server that may belong to a candidate cluster.
 type sighting struct {
 	Peer
-	responded bool // to the latest exchange
+	responded bool // whether it responded in the latest exchange
 }
 
-// UnknownCluster stands for the cluster of a server that has not told its own. No cluster has it.
+// UnknownCluster is a placeholder ID for a server that has not reported its cluster. No
+// real cluster has this ID.
 const UnknownCluster = ^raft.ClusterID(0)
 
-// maxSightings bounds what strangers can make a server remember.
+// maxSightings limits how much state unknown servers can make this server retain.
 const maxSightings = 256
 
-// A Candidate is a running cluster that claims a name and does not have it.
+// A Candidate is a running cluster that claims a name that is not bound to it.
 type Candidate struct {
 	roster.Identity
 	Servers []Server
 }
 
-// accepts reports whether a name is bound to that identity.
+// accepts reports whether the binding for name accepts id.
 func (d *Directory) accepts(name string, id roster.Identity) bool {
 	c := d.datacenters[strings.ToLower(name)]
 	return c != nil && c.Cluster != 0 && c.Accepts(id)
 }
 
-// addSighting adds a server to the next round of exchanges, unless it is accepted. It reports
-// whether the server is new.
+// addSighting adds a server to the next round of exchanges, unless it is already
+// accepted. It reports whether the server was added.
 func (d *Directory) addSighting(p Peer, responded bool) bool {
 	if p.Cluster == 0 || !p.Addr.IsValid() || d.isLocal(p.Datacenter) || d.accepts(p.Datacenter, p.Identity) ||
 		len(d.sightings) == maxSightings || slices.ContainsFunc(d.sightings, func(s sighting) bool { return s.Addr == p.Addr }) {
@@ -75,9 +76,9 @@ func (d *Directory) addSighting(p Peer, responded bool) bool {
 	return true
 }
 
-// RecordConflict reports that gossip has rejected a node because a member has its name. The
-// node may be that member's successor in a rebuilt cluster. Gossip has not seen its
-// tags, so the next round asks it, at the member's port.
+// RecordConflict records that gossip rejected the node at addr because holder has the
+// same name. The node may be holder's successor in a rebuilt cluster. Its tags are
+// unknown, so the next round of exchanges contacts it on holder's server port.
 func (d *Directory) RecordConflict(addr netip.AddrPort, holder swim.Member) {
 	p := peerOf(holder)
 	p.Identity = roster.Identity{Cluster: UnknownCluster}
@@ -85,20 +86,21 @@ func (d *Directory) RecordConflict(addr netip.AddrPort, holder swim.Member) {
 	d.newCandidate = d.addSighting(p, false) || d.newCandidate
 }
 
-// TakeNewCandidate reports whether there is a new candidate to check or to announce since the
-// last call. Hearsay does not count, or two servers could trigger each other forever.
+// TakeNewCandidate reports whether a new candidate has appeared since the last call and
+// needs to be checked or announced. Candidates learned from other servers do not count,
+// because two servers could otherwise trigger each other forever.
 func (d *Directory) TakeNewCandidate() (found bool) {
 	found, d.newCandidate = d.newCandidate, false
 	return found
 }
 
-// Claimed reports whether a cluster that is not accepted seems to use a name.
+// Claimed reports whether an unaccepted cluster appears to be using name.
 func (d *Directory) Claimed(name string) bool {
 	return slices.ContainsFunc(d.sightings, func(s sighting) bool { return strings.EqualFold(s.Datacenter, name) })
 }
 
-// Candidates returns the clusters that wait to be accepted under a name. A history
-// of the bound cluster that has missed a recovery is one too.
+// Candidates returns the clusters that are waiting to be accepted for name. This
+// includes a history of the bound cluster that has missed a recovery.
 func (d *Directory) Candidates(name string) (all []Candidate) {
 	for _, s := range d.sightings {
 		if !s.responded || !strings.EqualFold(s.Datacenter, name) {
@@ -115,7 +117,8 @@ func (d *Directory) Candidates(name string) (all []Candidate) {
 	return all
 }
 
-// ServersOutsidePool returns the known servers that are not in the WAN pool, as failed members.
+// ServersOutsidePool returns the known servers that are not in the WAN pool, as failed
+// members.
 func (d *Directory) ServersOutsidePool() []swim.Member {
 	members := d.Absent()
 	for _, s := range d.sightings {
@@ -124,8 +127,8 @@ func (d *Directory) ServersOutsidePool() []swim.Member {
 	return members
 }
 
-// Peers returns the servers of other datacenters with which to exchange bindings.
-// Those that gossip believes to have failed are included only on request.
+// Peers returns the remote servers to exchange bindings with. Servers that gossip
+// considers failed are included only if includeFailed is true.
 func (d *Directory) Peers(includeFailed bool) (peers []Peer) {
 	members := slices.DeleteFunc(slices.Clone(d.members), func(m swim.Member) bool { return m.State.Gone() || !includeFailed && !m.State.Live() })
 	for _, m := range append(members, d.ServersOutsidePool()...) {
@@ -137,7 +140,7 @@ func (d *Directory) Peers(includeFailed bool) (peers []Peer) {
 	return peers
 }
 
-// Message returns what this server tells another.
+// Message returns the message that this server sends in an exchange.
 func (d *Directory) Message() Message {
 	m := Message{Datacenter: d.localDC, Identity: d.Self, Joining: d.Joining, Bindings: d.Bindings()}
 	for _, member := range d.members {
@@ -153,20 +156,20 @@ func (d *Directory) Message() Message {
 	return m
 }
 
-// RecordResponse records that the server at p's address has responded with p's identity.
+// RecordResponse records that the server at p's address responded with p's identity.
 func (d *Directory) RecordResponse(p Peer) {
 	known := slices.ContainsFunc(d.sightings, func(s sighting) bool { return s.responded && s.Addr == p.Addr })
 	d.RecordNoResponse(p.Addr)
 	d.newCandidate = d.addSighting(p, true) && !known || d.newCandidate
 }
 
-// RecordNoResponse records that no server has responded at an address.
+// RecordNoResponse records that no server responded at addr.
 func (d *Directory) RecordNoResponse(addr netip.AddrPort) {
 	d.sightings = slices.DeleteFunc(d.sightings, func(s sighting) bool { return s.Addr == addr })
 }
 
-// Receive merges another server's bindings into this server's, if each of the two
-// accepts the other's cluster. It reports whether it did.
+// Receive merges another server's bindings into the directory, provided that each
+// server accepts the other's cluster. It reports whether it merged them.
 func (d *Directory) Receive(m Message) bool {
 	fromLocal := d.isLocal(m.Datacenter)
 	if d.leftPool || d.Self.Cluster == 0 || m.Cluster == 0 || m.Datacenter == "" || fromLocal && m.Cluster != d.Self.Cluster {
@@ -191,7 +194,7 @@ func (d *Directory) Receive(m Message) bool {
 	}
 	d.merge(m.Bindings)
 	if c := d.datacenters[strings.ToLower(m.Datacenter)]; !fromLocal && c != nil && c.Cluster == m.Cluster {
-		c.Epoch = max(c.Epoch, m.Epoch) // a recovery is followed without an operator
+		c.Epoch = max(c.Epoch, m.Epoch) // following a recovery needs no operator approval
 		if !c.inGossip && len(m.Servers) > 0 {
 			c.setServers(m.Servers)
 		}
@@ -203,7 +206,7 @@ func (d *Directory) Receive(m Message) bool {
 	return true
 }
 
-// Rejection returns why the other datacenters refuse this cluster, or nil.
+// Rejection returns the reason that other datacenters reject this cluster, or nil.
 func (d *Directory) Rejection() error {
 	if d.rejection == nil {
 		return nil
@@ -211,7 +214,7 @@ func (d *Directory) Rejection() error {
 	return d.rejection
 }
 
-// Listing is a name, and the clusters that claim it.
+// Listing is a name's binding together with the other clusters that claim the name.
 type Listing struct {
 	Binding
 	Candidates []Candidate

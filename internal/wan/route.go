@@ -9,10 +9,10 @@ import (
 	"praetor/internal/driver/forward"
 )
 
-// Route returns the servers of a datacenter. from is the datacenter that forwarded
-// the request here, if any. Such a request is not forwarded again, so that none can
-// travel in a circle: the error is a [LoopError]. If the datacenter is not known,
-// it is a [NoPathError]. [ErrWait] means that the answer is not known yet.
+// Route returns the servers of a datacenter. from is the datacenter that forwarded the
+// request here, if any. To prevent loops, such a request is not forwarded again, and
+// Route returns a [LoopError]. It returns a [NoPathError] if the datacenter is unknown,
+// and an error that wraps [ErrWait] if the route is not known yet.
 func (d *Directory) Route(datacenter, from string) (*forward.Pool, error) {
 	if from != "" {
 		return nil, &LoopError{from, d.localDC, datacenter}
@@ -27,17 +27,18 @@ func (d *Directory) Route(datacenter, from string) (*forward.Pool, error) {
 	return c.pool, nil
 }
 
-// ErrWait says that this server does not know yet which cluster has a name, if any.
-var ErrWait = errors.New("this server has not learned yet which cluster has that name; try again")
+// ErrWait indicates that this server does not yet know which cluster, if any, owns a
+// name.
+var ErrWait = errors.New("this server does not yet know which cluster owns that name; try again")
 
-// checkDecided returns an error if a datacenter, which may be nil, can neither be used nor
-// be reported as absent.
+// checkDecided returns an error if the datacenter c, which may be nil, can be neither
+// used nor reported as unknown.
 func (d *Directory) checkDecided(c *datacenter, name string) error {
 	hasServers := c != nil && c.hasServers()
 	if hasServers && !c.unbound && c.stored == c.Cluster {
 		return nil
 	}
-	// Clients recognize these errors by their first words.
+	// Clients match on the prefix of these errors.
 	const format = "Remote DC has no server currently reachable: datacenter %q: %w"
 	switch {
 	case len(d.Candidates(name)) > 1 && hasServers && c.unbound, !hasServers && c != nil && c.Cluster != 0 && d.Claimed(name):
@@ -48,10 +49,12 @@ func (d *Directory) checkDecided(c *datacenter, name string) error {
 	return nil
 }
 
-// ErrMissedRecovery says that a datacenter's running servers have an outdated history.
+// ErrMissedRecovery indicates that a datacenter's running servers have an outdated
+// history.
 var ErrMissedRecovery = errors.New("its running servers have missed a recovery; start the recovered servers or, if those are lost too, run 'praetor operator raft recover' there again")
 
-// UnacceptedReason explains why servers that use a datacenter's name get no requests.
+// UnacceptedReason returns an error that explains why the servers that use a
+// datacenter's name receive no requests.
 func (d *Directory) UnacceptedReason(name string) error {
 	c := d.getOrAdd(name)
 	if c.Epoch > 0 && !slices.ContainsFunc(d.sightings, func(s sighting) bool { return c.hasName(s.Datacenter) && s.Cluster != c.Cluster }) {
@@ -60,19 +63,20 @@ func (d *Directory) UnacceptedReason(name string) error {
 	return &RebuiltError{name}
 }
 
-// A RebuiltError says that a cluster waits to be accepted under a datacenter's name.
+// A RebuiltError reports that a cluster is waiting to be accepted for a datacenter
+// name.
 type RebuiltError struct{ Datacenter string }
 
 // Error names the command that accepts the cluster.
 func (e *RebuiltError) Error() string {
-	return fmt.Sprintf("a cluster that is not accepted uses this name; if the datacenter was rebuilt, run 'praetor operator datacenter accept %s'", e.Datacenter)
+	return fmt.Sprintf("this name is used by a cluster that has not been accepted; if the datacenter was rebuilt, run 'praetor operator datacenter accept %s'", e.Datacenter)
 }
 
-// A LoopError says that a request was to be forwarded for the second time.
+// A LoopError reports an attempt to forward a request a second time.
 type LoopError struct{ From, Here, To string }
 
-// Error says how the request travelled, and what to do.
+// Error describes the request's route and how to fix the problem.
 func (e *LoopError) Error() string {
-	return fmt.Sprintf("No path to datacenter %q: the request came to %q from %q and is not forwarded again; ask an agent whose -datacenter is right",
+	return fmt.Sprintf("No path to datacenter %q: the request was already forwarded to %q from %q and cannot be forwarded again; send it to an agent with the correct -datacenter",
 		e.To, e.Here, e.From)
 }

@@ -11,22 +11,22 @@ import (
 	"praetor/raft/wal"
 )
 
-// node drives one core of a cluster in this process. One goroutine owns the
-// core, and another the log. One sync serves all writes that came during the
-// previous sync.
+// node drives one server of an in-process cluster. One goroutine owns the core and
+// another owns the log. Each sync covers all writes that arrived during the previous
+// sync.
 type node struct {
 	core   *raft.Raft
 	start  time.Time
 	peers  map[raft.NodeID]*node
-	events chan func(now time.Duration) // what happens to the core
+	events chan func(now time.Duration) // inputs to the core
 	writes chan raft.Write
 	stop   chan struct{}
 	done   *sync.WaitGroup
-	commit func(entries []raft.Entry) // on the core's goroutine
+	commit func(entries []raft.Entry) // called on the core's goroutine
 }
 
-// run steps the core. All waiting events are one step, so that their entries
-// share a write and a message to each peer.
+// run is the core's event loop. It handles all queued events in one step, so that their
+// entries share one write and one message per peer.
 func (n *node) run() {
 	defer n.done.Done()
 	for {
@@ -69,7 +69,7 @@ func (n *node) enqueue(f func(now time.Duration)) {
 	}
 }
 
-// writeLoop makes writes durable.
+// writeLoop appends queued writes to w and syncs them.
 func (n *node) writeLoop(b *testing.B, w *wal.WAL) {
 	defer n.done.Done()
 	for {
@@ -149,7 +149,7 @@ func BenchmarkCluster(b *testing.B) {
 					}
 				}
 			})
-			<-commits // the configuration: it leads
+			<-commits // the configuration has committed, so there is a leader
 			command := [][]byte{payload}
 			propose := func() {
 				leader.events <- func(now time.Duration) {
@@ -176,8 +176,8 @@ func BenchmarkCluster(b *testing.B) {
 	}
 }
 
-// BenchmarkConcurrentWriters has writers that each append an entry and wait
-// until it is durable. One sync serves all waiting writers.
+// BenchmarkConcurrentWriters runs writers that each append an entry and wait for it to
+// become durable. Each sync covers all waiting writers.
 func BenchmarkConcurrentWriters(b *testing.B) {
 	for _, writers := range []int{1, 16, 64} {
 		b.Run(fmt.Sprintf("%d writers", writers), func(b *testing.B) {
@@ -212,8 +212,8 @@ func BenchmarkConcurrentWriters(b *testing.B) {
 	}
 }
 
-// groupCommit appends an entry for each waiting request, syncs once, and
-// answers them all. It returns the number of syncs.
+// groupCommit repeatedly appends an entry for each waiting request, syncs once, and
+// notifies all the requesters. It returns the number of syncs.
 func groupCommit(b *testing.B, w *wal.WAL, requests <-chan chan struct{}) (syncs int) {
 	var waiting []chan struct{}
 	entry := batch(0, 1)

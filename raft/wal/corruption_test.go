@@ -15,8 +15,8 @@ import (
 )
 
 // populatedLog returns a log with two sealed segments, a last segment that has synced
-// records and was not closed, and two snapshots. The log can also start from
-// the older one.
+// records but was not closed, and two snapshots. The log can be recovered from either
+// snapshot.
 func populatedLog(t testing.TB) *rig {
 	r := newRig(t, 512)
 	r.open()
@@ -34,10 +34,11 @@ func populatedLog(t testing.TB) *rig {
 	return r
 }
 
-// latestSnapshot is the newest snapshot of that log.
+// latestSnapshot is the file name of the newer snapshot in populatedLog.
 const latestSnapshot = "snap-00000000000000000012-0000000004.snap"
 
-// reopen opens a log of the files.
+// reopen opens the log stored in files. It checks that a failed Open leaves the disk
+// unchanged.
 func reopen(t testing.TB, files map[string][]byte) (*wal.WAL, raft.Stored, error) {
 	t.Helper()
 	d := diskOf(t, files)
@@ -45,26 +46,26 @@ func reopen(t testing.TB, files map[string][]byte) (*wal.WAL, raft.Stored, error
 	d.Trace = func(disk.Op) { effects++ }
 	w, stored, err := wal.Open(d, wal.Options{SegmentSize: 512})
 	if err != nil && effects > 0 {
-		t.Errorf("refused, but %d operations changed the disk: %v", effects, err)
+		t.Errorf("Open failed after making %d changes to the disk: %v", effects, err)
 	}
 	return w, stored, err
 }
 
-// checkCorrupt checks that err names the file and an offset up to the given one.
+// checkCorrupt checks that err is a *CorruptError for file, at or before offset.
 func checkCorrupt(t testing.TB, err error, file string, offset int64) {
 	t.Helper()
 	var c *wal.CorruptError
 	if !errors.As(err, &c) || c.File != file || c.Offset > offset {
-		t.Errorf("damage of %s at %d: got %v", file, offset, err)
+		t.Errorf("corruption in %s at offset %d: error = %v, want a matching CorruptError", file, offset, err)
 	}
 }
 
-// usedLen returns how many bytes of a file are before the zeros at its end.
+// usedLen returns the length of b without its trailing zeros.
 func usedLen(b []byte) int { return len(bytes.TrimRight(b, "\x00")) }
 
-// Flip every bit of every file, one at a time. Nothing that was synced may be
-// missing or different afterwards: Open reports the damage, or it has no
-// effect, because the bit is not used or the log can replace it.
+// Flip every bit of every file, one at a time. No synced data may be lost or changed:
+// either Open reports the corruption, or the flip is harmless because the bit is unused
+// or the log can rebuild the data.
 func TestBitFlipIsNeverMistakenForTornWrite(t *testing.T) {
 	testdepth.SkipIfShort(t, "it flips every bit of the log")
 	r := populatedLog(t)
@@ -83,12 +84,12 @@ func TestBitFlipIsNeverMistakenForTornWrite(t *testing.T) {
 				}
 				harmless[name[:4]]++
 				if !sameState(stored, r.model.current) && !sameWithOlderSnapshot(stored, r.model.current) {
-					t.Fatalf("bit %d of byte %d of %s: recovered\n%s\nnot\n%s", bit, i, name, describe(stored), describe(r.model.current))
+					t.Fatalf("bit %d of byte %d of %s: recovered\n%s\nwant\n%s", bit, i, name, describe(stored), describe(r.model.current))
 				}
 			}
 		}
 	}
-	t.Logf("%d flips named, harmless: %v", reported, harmless)
+	t.Logf("%d flips reported, harmless: %v", reported, harmless)
 }
 
 // sameWithOlderSnapshot reports whether got equals want, except that it has the older
@@ -101,7 +102,7 @@ func sameWithOlderSnapshot(got, want raft.Stored) bool {
 	return sameState(got, want) && got.Entries[0].Index <= 3
 }
 
-// Open clears or reports a bit that flips after the end of the log.
+// Open either discards or reports a flipped bit after the end of the log.
 func TestBitFlipAfterEndLosesNothing(t *testing.T) {
 	r := populatedLog(t)
 	files := r.files()
@@ -130,8 +131,8 @@ func segments(files map[string][]byte) []string {
 	return out
 }
 
-// Open reports a snapshot that is cut short, and a sealed segment that is
-// shorter than its successor says. For the last segment, see
+// Open reports a truncated snapshot, and a sealed segment that is shorter than its
+// successor records. For the last segment, see
 // TestTruncatedLastSegmentKeepsCompleteRecords.
 func TestATruncatedFileIsReported(t *testing.T) {
 	r := populatedLog(t)
@@ -150,7 +151,7 @@ func TestATruncatedFileIsReported(t *testing.T) {
 			case err != nil:
 				checkCorrupt(t, err, name, int64(n))
 			case mustFail || !sameState(stored, r.model.current) && !sameWithOlderSnapshot(stored, r.model.current):
-				t.Fatalf("%s cut to %d bytes: recovered %s", name, n, describe(stored))
+				t.Fatalf("%s truncated to %d bytes: recovered %s", name, n, describe(stored))
 			}
 		}
 		files[name] = original
@@ -164,7 +165,7 @@ func TestAMissingFileIsReported(t *testing.T) {
 	r := populatedLog(t)
 	names := segments(r.files())
 	if len(names) < 3 {
-		t.Fatalf("only %d segments", len(names))
+		t.Fatalf("got %d segments, want at least 3", len(names))
 	}
 	newest := len(names) - 1
 	for _, c := range []struct {
@@ -173,7 +174,7 @@ func TestAMissingFileIsReported(t *testing.T) {
 		reason   string
 	}{
 		{names[:newest], names[newest], "log begins at index"},
-		{names[1:2], names[2], "segment 2, which stands before it, is missing"},
+		{names[1:2], names[2], "preceding segment 2 is missing"},
 		{names[newest:], names[newest-1], "which is missing"},
 		{[]string{latestSnapshot}, latestSnapshot, "the log's snapshot is missing"},
 	} {
@@ -198,9 +199,9 @@ func TestSnapshotsWithoutLogAreRejected(t *testing.T) {
 	checkCorrupt(t, err, latestSnapshot, 0)
 }
 
-// If the newest synced batch turns to zeros, this looks like a crash; see the
-// case after rule 5 in the package comment. As soon as anything was written
-// after the batch, Open reports it.
+// Zeroing the latest synced batch is indistinguishable from a crash; see the discussion
+// after rule 5 in the package comment. Once anything has been written after the batch,
+// Open reports corruption.
 func TestZerosAreReportedExceptInTheNewestBatch(t *testing.T) {
 	openZeroed := func(r *rig, offset, n int) (raft.Stored, error) {
 		files := r.files()
@@ -209,11 +210,11 @@ func TestZerosAreReportedExceptInTheNewestBatch(t *testing.T) {
 		copy(b[offset:offset+n], make([]byte, n))
 		w, stored, err := reopen(t, files)
 		if err == nil && len(w.Repairs()) == 0 {
-			t.Error("cut without a word")
+			t.Error("Open discarded data without reporting a repair")
 		}
 		return stored, err
 	}
-	setup := func() (*rig, int) { // and where the newest record begins
+	setup := func() (*rig, int) { // also returns the offset of the latest record
 		r := newRig(t, 4096)
 		r.open()
 		r.must(r.append(raft.Write{Entries: entries(1, 3, 1)}))
@@ -224,25 +225,25 @@ func TestZerosAreReportedExceptInTheNewestBatch(t *testing.T) {
 		return r, offset
 	}
 	r, offset := setup()
-	stored, err := openZeroed(r, offset+64, 64) // the record's end; the rest is there
+	stored, err := openZeroed(r, offset+64, 64) // zero only the end of the record
 	if err != nil || lastIndex(stored) != 3 {
-		t.Errorf("newest batch: got %s, %v; want it cut", describe(stored), err)
+		t.Errorf("newest batch: got %s, %v; want it discarded", describe(stored), err)
 	}
 	r, offset = setup()
 	r.must(r.append(raft.Write{Entries: entries(7, 1, 1)})) // not even synced
 	_, err = openZeroed(r, offset, 96)
 	var c *wal.CorruptError
-	if !errors.As(err, &c) || c.Offset != int64(offset) || !strings.Contains(c.Reason, "was written after it was durable") {
-		t.Errorf("batch before the newest: got %v", err)
+	if !errors.As(err, &c) || c.Offset != int64(offset) || !strings.Contains(c.Reason, "shows that it was durable") {
+		t.Errorf("batch before the newest: error = %v, want a CorruptError for the missing record", err)
 	}
 	r, offset = setup()
 	r.must(r.wal.Close())
 	if _, err = openZeroed(r, offset, 96); !errors.As(err, &c) {
-		t.Errorf("newest batch of a log that was closed: got %v", err)
+		t.Errorf("newest batch of a closed log: error = %v, want a CorruptError", err)
 	}
 }
 
-// endOffset returns where the last segment's records end.
+// endOffset returns the offset at which the last segment's records end.
 func (r *rig) endOffset() int {
 	files := r.files()
 	names := segments(files)
@@ -258,10 +259,11 @@ func TestCorruptSnapshotFallsBackToPrevious(t *testing.T) {
 	if err != nil || !sameWithOlderSnapshot(stored, r.model.current) {
 		t.Fatal(describe(stored), err)
 	}
-	if repairs := w.Repairs(); len(repairs) != 2 || repairs[0].File != latestSnapshot || !strings.Contains(repairs[0].What, "went back to the snapshot up to 2") {
-		t.Errorf("repairs: %v", repairs)
+	if repairs := w.Repairs(); len(repairs) != 2 || repairs[0].File != latestSnapshot || !strings.Contains(repairs[0].What, "fell back to the snapshot up to 2") {
+		t.Errorf("Repairs() = %v, want two, starting with the fallback to snapshot 2", repairs)
 	}
-	// The log stays with it, and the next snapshot may equal the damaged one.
+	// The fallback is permanent, and a new snapshot may reuse the index of the corrupt
+	// one.
 	r.model.current.Snapshot = stored.Snapshot
 	r.model.markDurable()
 	r.loseUnsynced()
@@ -273,15 +275,15 @@ func TestCorruptSnapshotFallsBackToPrevious(t *testing.T) {
 
 func TestCorruptSnapshotWithoutFallbackIsReported(t *testing.T) {
 	r := populatedLog(t)
-	r.must(r.wal.Compact(13)) // the older snapshot ends at 2; entries 3 and on are gone
+	r.must(r.wal.Compact(13)) // removes entries needed by the older snapshot at 2
 	files := r.files()
 	files[latestSnapshot][len(files[latestSnapshot])-20] ^= 1
 	_, _, err := reopen(t, files)
 	checkCorrupt(t, err, latestSnapshot, int64(len(files[latestSnapshot])-20))
 }
 
-// The base of a segment summarizes the previous ones. Open checks that they
-// agree, although damage that passes the checksums is unlikely.
+// A segment's base record summarizes the earlier segments. Open checks that they agree,
+// although corruption is unlikely to pass the checksums.
 func TestInconsistentBaseIsRejected(t *testing.T) {
 	r := newRig(t, 512)
 	r.open()
@@ -291,16 +293,16 @@ func TestInconsistentBaseIsRejected(t *testing.T) {
 	files := r.files()
 	names := segments(files)
 	if len(names) != 2 {
-		t.Fatalf("%d segments", len(names))
+		t.Fatalf("got %d segments, want 2", len(names))
 	}
-	files[names[1]][64] = 5 // the cluster
+	files[names[1]][64] = 5 // the cluster ID
 	wal.FixChecksums(files[names[1]])
 	_, _, err := reopen(t, files)
 	checkCorrupt(t, err, names[1], 32)
 }
 
-// A segment with the same number and size may come from a backup: each of its
-// records is valid, but its successor does not follow it.
+// A segment restored from a backup may have the right sequence number and size, and
+// contain only valid records, yet not match its successor.
 func TestSegmentFromAnotherLogIsRejected(t *testing.T) {
 	buildLog := func(term raft.Term) map[string][]byte {
 		r := newRig(t, 512)
@@ -334,24 +336,25 @@ func TestEmptySegmentIsRejectedAndTempSegmentIsRemoved(t *testing.T) {
 	if err != nil || !sameState(stored, r.model.current) || len(w.Repairs()) != 1 {
 		t.Errorf("unfinished: got %s, %v, repairs %v", describe(stored), err, w.Repairs())
 	}
-	// A segment gets its name only when it is complete.
+	// A segment gets its final name only after its header is written, so an empty one
+	// is corrupt.
 	names := segments(files)
 	files[names[len(names)-1]] = nil
 	_, _, err = reopen(t, files)
 	checkCorrupt(t, err, names[len(names)-1], 0)
 }
 
-// A user who goes back to an older version must not be told that the log is
-// damaged, or to wipe it.
+// An operator who downgrades must not be told that the log is corrupt or should be
+// wiped.
 func TestNewerFormatIsNotReportedAsCorrupt(t *testing.T) {
 	for name, change := range map[string]func(files map[string][]byte){
 		"a segment": func(files map[string][]byte) {
 			name := segments(files)[0]
 			files[name] = withVersion(files[name], 2)
 		},
-		"a kind of record": func(files map[string][]byte) {
+		"a record kind": func(files map[string][]byte) {
 			b := files[segments(files)[0]]
-			b[32+64+7] = 99 // behind the segment's header and the first record
+			b[32+64+7] = 99 // kind of the second record
 			wal.FixChecksums(b)
 		},
 		"a snapshot": func(files map[string][]byte) {
@@ -371,7 +374,7 @@ func TestNewerFormatIsNotReportedAsCorrupt(t *testing.T) {
 		change(files)
 		_, _, err := reopen(t, files)
 		if !errors.Is(err, wal.ErrNewer) || strings.Contains(err.Error(), "wipe") {
-			t.Errorf("%s: got %v", name, err)
+			t.Errorf("%s: error = %v, want ErrNewer without advice to wipe", name, err)
 		}
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"praetor/sim/disk"
 )
 
-// shortHistory is a short sequence of operations that uses everything: appends with
-// and without sync, a conflict, a record of several sectors, a full segment,
-// own snapshots, a leader's snapshot, compaction, a restart.
+// shortHistory returns a sequence of operations that exercises every feature: synced
+// and unsynced appends, a conflict, a multi-sector record, a full segment, local
+// snapshots, a snapshot from a leader, compaction and a restart.
 func shortHistory(r *rig) []func() error {
 	hard := func(term raft.Term, vote raft.NodeID) *raft.HardState {
 		return &raft.HardState{Cluster: 9, Term: term, Vote: vote}
@@ -51,24 +51,23 @@ func shortHistory(r *rig) []func() error {
 
 func (r *rig) syncStep() error { return r.sync() }
 
-// Before each operation on the disk, Open must accept every state that a crash
-// can leave at that moment. Nothing that was synced may be missing, and nothing
-// may appear that was not written.
+// Open must accept every state that a crash can leave before any disk operation. It
+// must return everything that was synced and nothing that was never written.
 func TestEveryCrashStateOfAShortHistoryRecovers(t *testing.T) {
 	testdepth.SkipIfShort(t, "it recovers from every crash state")
 	seen := recoverEveryCrashState(t, 1024, shortHistory)
 	for _, repair := range []string{
-		"cut off an unfinished write",
+		"discarded a torn write",
 		"removed an unfinished file",
-		"removed a snapshot that is not the log's",
+		"removed an unreferenced snapshot",
 	} {
 		if !seen[repair] {
-			t.Errorf("no crash state led to: %s", repair)
+			t.Errorf("no crash state needed the repair: %s", repair)
 		}
 	}
 }
 
-// growthHistory is a sequence of operations in which a segment grows twice.
+// growthHistory returns a sequence of operations in which a segment grows twice.
 func growthHistory(r *rig) []func() error {
 	sized := func(i raft.Index, n int) []raft.Entry {
 		return []raft.Entry{{Index: i, Term: 1, Data: bytes.Repeat([]byte("x"), n)}}
@@ -85,24 +84,24 @@ func growthHistory(r *rig) []func() error {
 	}
 }
 
-// A crash between the growth of a segment and the next sync may keep the new
-// size, or the records, or both.
+// A crash between growing a segment and the next sync may preserve the new size, the
+// records, or both.
 func TestEveryCrashStateOfAGrowingSegmentRecovers(t *testing.T) {
 	testdepth.SkipIfShort(t, "it recovers from every crash state")
 	seen := recoverEveryCrashState(t, 1<<20, growthHistory)
 	for _, repair := range []string{
-		"cut off an unfinished write",
+		"discarded a torn write",
 		"file ends before the 2048 bytes that were preallocated; the log ends at offset 1248",
 	} {
 		if !seen[repair] {
-			t.Errorf("no crash state led to %q, only to %v", repair, slices.Sorted(maps.Keys(seen)))
+			t.Errorf("no crash state needed the repair %q; got %v", repair, slices.Sorted(maps.Keys(seen)))
 		}
 	}
 }
 
-// recoverEveryCrashState runs the history with segments of the given size, recovers
-// from every crash state on the way, and returns the kinds of repairs that
-// happened.
+// recoverEveryCrashState runs history with segments of the given size, recovers from
+// every possible crash state along the way, and returns the kinds of repairs that were
+// made.
 func recoverEveryCrashState(t *testing.T, size int64, history func(*rig) []func() error) map[string]bool {
 	r := newRig(t, size)
 	seen := make(map[string]bool)
@@ -134,7 +133,7 @@ func recoverEveryCrashState(t *testing.T, size int64, history func(*rig) []func(
 	return seen
 }
 
-// checkAppendable checks that the log accepts and keeps another entry after recovery.
+// checkAppendable checks that the recovered log accepts and persists another entry.
 func (r *rig) checkAppendable() {
 	r.t.Helper()
 	r.must(r.append(raft.Write{Entries: entries(lastIndex(r.model.current)+1, 1, 9)}))
@@ -143,7 +142,8 @@ func (r *rig) checkAppendable() {
 	r.open()
 }
 
-// crashWhileOpening opens the log and cuts the power at one of the operations.
+// crashWhileOpening opens the log and simulates a power failure at a random disk
+// operation.
 func (r *rig) crashWhileOpening(rng *rand.Rand) {
 	r.t.Helper()
 	n := rng.IntN(8)
@@ -169,22 +169,22 @@ func faultFor(k disk.OpKind) disk.FaultKind {
 	return disk.EIO
 }
 
-// After a crash of only the program, Open may read writes from memory that are
-// not on the disk. What it returns must be durable even so.
+// After a process crash, Open may read writes from the page cache that are not on disk.
+// The state it returns must still be durable.
 func TestOpenReturnsDurableState(t *testing.T) {
 	r := newRig(t, 4096)
 	r.open()
 	r.must(r.append(raft.Write{Entries: entries(1, 3, 1)}))
-	r.open() // not a crash: the writes are all there
+	r.open() // no power failure, so all writes are visible
 	if lastIndex(r.model.current) != 3 {
-		t.Fatalf("recovered %s", describe(r.model.current))
+		t.Fatalf("recovered %s, want last index 3", describe(r.model.current))
 	}
 	r.loseUnsynced()
 	r.open()
 }
 
-// The same must hold after a failed fsync, when another fsync alone does not
-// help. Reference: Rebello et al., ATC 2020.
+// The state that Open returns must also be durable after a failed fsync, when a second
+// fsync alone does not help. Reference: Rebello et al., ATC 2020.
 func TestOpenReturnsDurableStateAfterFailedSync(t *testing.T) {
 	r := newRig(t, 4096)
 	r.open()
@@ -196,22 +196,21 @@ func TestOpenReturnsDurableStateAfterFailedSync(t *testing.T) {
 	r.disk.Fault = nil
 	r.open()
 	if lastIndex(r.model.current) != 3 {
-		t.Fatalf("recovered %s", describe(r.model.current))
+		t.Fatalf("recovered %s, want last index 3", describe(r.model.current))
 	}
 	r.loseUnsynced()
 	r.open()
 }
 
-// The program stopped after it had created a segment, and before the segment's
-// name was durable. The next start continues in this segment, so it must make
-// the name durable.
+// If the process stops after creating a segment but before syncing the directory, the
+// next Open continues in that segment and must make its name durable.
 func TestOpenMakesTheNameOfTheLastSegmentDurable(t *testing.T) {
 	r := newRig(t, 512)
 	r.open()
 	r.must(r.append(raft.Write{Entries: batch(1, 2)}))
 	r.disk.Fault = func(op disk.Op) disk.Fault { return disk.Fault{Kind: syncDirFault(op.Kind)} }
 	if r.append(raft.Write{Entries: batch(3, 2)}) == nil {
-		t.Fatal("a new segment was not begun, or its directory was synced")
+		t.Fatal("Append succeeded, want it to fail syncing the directory for a new segment")
 	}
 	r.disk.Fault = nil
 	r.open()
@@ -221,7 +220,7 @@ func TestOpenMakesTheNameOfTheLastSegmentDurable(t *testing.T) {
 	r.open()
 }
 
-// syncDirFault returns the fault that makes the sync of the directory fail.
+// syncDirFault returns a fault that fails only directory syncs.
 func syncDirFault(k disk.OpKind) disk.FaultKind {
 	if k == disk.OpSyncDir {
 		return disk.FailedSync
@@ -229,13 +228,12 @@ func syncDirFault(k disk.OpKind) disk.FaultKind {
 	return disk.NoFault
 }
 
-// Random sequences of appends, conflicts, snapshots and compactions, with
-// crashes of the program and of the machine and with faults of the disk, must
-// agree with the model.
+// The log must match the model under random appends, conflicts, snapshots and
+// compactions, combined with process crashes, power failures and disk faults.
 func TestRandomHistoriesAgreeWithTheModel(t *testing.T) {
 	total := disk.Stats{}
 	for seed := range testdepth.Pick[uint64](12, 36, 150) {
-		r := newRig(t, 512<<(seed%6)) // with those above 1024, segments that grow
+		r := newRig(t, 512<<(seed%6)) // segments larger than 1024 bytes grow
 		rng := rand.New(rand.NewPCG(seed, 0))
 		faults := disk.Random(rand.New(rand.NewPCG(seed, 1)), disk.Rates{EIO: .01, Full: .01, FailedSync: .02})
 		for range 30 {
@@ -256,16 +254,16 @@ func TestRandomHistoriesAgreeWithTheModel(t *testing.T) {
 	}
 	t.Logf("%+v", total)
 	if total.Lost*total.Torn*total.Kept*total.Faults[disk.EIO]*total.Faults[disk.Full]*total.Faults[disk.FailedSync] == 0 {
-		t.Error("some fault never came")
+		t.Error("at least one kind of fault was never injected")
 	}
 }
 
-// randomStep does one random thing to the log.
+// randomStep performs one random operation on the log.
 func (r *rig) randomStep(rng *rand.Rand) error {
 	current := r.model.current
 	end, snap := lastIndex(current), current.Snapshot.Index
 	switch n := rng.IntN(20); {
-	case n < 8: // append, perhaps over the last few entries
+	case n < 8: // append, possibly overwriting the last few entries
 		from := max(end+1-raft.Index(rng.IntN(3)), snap+1)
 		es := entries(from, 1+rng.IntN(4), current.Hard.Term)
 		for i := range es {

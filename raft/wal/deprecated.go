@@ -7,9 +7,9 @@ import (
 	"praetor/raft"
 )
 
-// SaveSnapshot writes a snapshot and makes it the snapshot of the log.
+// SaveSnapshot writes a snapshot and makes it the log's current snapshot.
 //
-// Deprecated: Write with [WAL.NewSnapshot], and call [WAL.UseSnapshot].
+// Deprecated: Use [WAL.NewSnapshot] and [WAL.UseSnapshot].
 func (w *WAL) SaveSnapshot(meta raft.SnapshotMeta, body io.WriterTo) error {
 	if err := w.checkSnapshot(meta); err != nil {
 		return err

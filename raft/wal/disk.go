@@ -2,32 +2,31 @@ package wal
 
 import "io"
 
-// A Disk is a flat directory of files. The log needs no more of a disk. File
-// names have no separators. [OSDisk] is the real disk; praetor/sim/disk
-// simulates one that crashes and fails on demand. Both pass
-// praetor/raft/wal/disktest, which tests the promises of this interface.
+// A Disk is a flat directory of files, which is all the storage that the log needs.
+// File names contain no separators. [OSDisk] returns a real disk, and praetor/sim/disk
+// simulates one that crashes and fails on demand. Both pass praetor/raft/wal/disktest,
+// the conformance suite for this interface.
 //
-// The most important promise is when a change is durable:
+// The most important guarantee concerns durability:
 //
-//   - the bytes and the size of a file: when Sync returns nil;
-//   - the creation, the new name or the removal of a file: when SyncDir returns nil.
+//   - A file's contents and size are durable when Sync returns nil.
+//   - A file's creation, renaming or removal is durable when SyncDir returns nil.
 //
-// After a crash before that, any part of the change may be on the disk.
+// After an earlier crash, any part of the change may be on disk.
 //
-// An error of a Disk or File must name the operation and the file, like an
-// *fs.PathError; the log does not repeat them.
+// Errors from a Disk or File must name the operation and the file, as *fs.PathError
+// does; the log does not add them.
 //
-// Only one goroutine at a time uses a File. Several goroutines may call the
-// methods of the Disk and of different Files.
+// A File is used by one goroutine at a time. Methods of the Disk and of different Files
+// may be called concurrently.
 type Disk interface {
-	// Create makes an empty file and opens it. It fails with fs.ErrExist if
-	// the name is taken.
+	// Create creates an empty file and opens it. It fails with fs.ErrExist if the file
+	// already exists.
 	Create(name string) (File, error)
 	// Open opens an existing file for reading and writing. It fails with
 	// fs.ErrNotExist if there is no such file.
 	Open(name string) (File, error)
-	// Rename renames a file in one step. It replaces a file that has the new
-	// name.
+	// Rename atomically renames a file, replacing any existing file with the new name.
 	Rename(from, to string) error
 	// Remove deletes a file. It fails with fs.ErrNotExist if there is no such
 	// file.
@@ -41,16 +40,15 @@ type Disk interface {
 // File is one open file of a [Disk]. Offsets and sizes are in bytes.
 type File interface {
 	io.ReaderAt
-	io.WriterAt // each call is one write to the disk; past the end the file grows
+	io.WriterAt // each call is one disk write; writing past the end extends the file
 	io.Closer   // does not sync
 
 	Size() (int64, error)
-	// Preallocate makes the file at least size bytes long. The new bytes are
-	// zero. It reserves the space on the disk, so that a later write to these
-	// bytes cannot fail because the disk is full.
+	// Preallocate extends the file with zeros to at least size bytes. It reserves the
+	// disk space, so later writes to those bytes cannot fail because the disk is full.
 	Preallocate(size int64) error
-	// Sync makes all writes so far and the size durable (fdatasync). If it
-	// fails, some of these writes may be lost, and even a later Sync that
-	// succeeds does not bring them back.
+	// Sync makes all earlier writes and the file size durable (fdatasync). If it fails,
+	// some of those writes may be lost, and a later successful Sync does not restore
+	// them.
 	Sync() error
 }

@@ -1,6 +1,6 @@
 package wal
 
-// For tests outside of the package.
+// Exported for the external tests.
 var (
 	FixChecksums         = fixChecksums
 	FixSnapshotChecksums = fixSnapshotChecksums

@@ -12,7 +12,8 @@ import (
 	"praetor/raft/wal"
 )
 
-// withVersion returns the file with another format version and right checksums.
+// withVersion returns a copy of a segment with the given format version and valid
+// checksums.
 func withVersion(b []byte, version uint32) []byte {
 	b = slices.Clone(b)
 	binary.BigEndian.PutUint32(b[4:], version)
@@ -20,9 +21,8 @@ func withVersion(b []byte, version uint32) []byte {
 	return b
 }
 
-// FuzzSegment opens a log whose only segment is an arbitrary file, once as it
-// is and once with correct checksums. Open must not panic, and a log that it
-// accepts must work.
+// FuzzSegment opens a log whose only segment is arbitrary data, optionally with
+// corrected checksums. Open must not panic, and any log it accepts must be usable.
 func FuzzSegment(f *testing.F) {
 	const name = "log-0000000001-00000000000000000001.wal"
 	r := newRig(f, 512)
@@ -53,9 +53,9 @@ func FuzzSegment(f *testing.F) {
 	})
 }
 
-// FuzzSnapshot opens a log whose only snapshot is an arbitrary file, once as it
-// is and once with correct checksums of its head and end. Open must not panic,
-// and a snapshot that it accepts must be readable to its end.
+// FuzzSnapshot opens a log whose only snapshot is arbitrary data, optionally with
+// corrected header and trailer checksums. Open must not panic, and any snapshot it
+// accepts must be fully readable.
 func FuzzSnapshot(f *testing.F) {
 	r := newRig(f, 4096)
 	r.open()

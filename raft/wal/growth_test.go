@@ -9,8 +9,8 @@ import (
 	"praetor/sim/disk"
 )
 
-// A segment's file is at most about twice as long as its records, so its middle
-// is never in the zeros.
+// A segment file is at most about twice as long as its records, so its midpoint is
+// never in the preallocated zeros.
 func TestSegmentIsAtLeastHalfFull(t *testing.T) {
 	r := newRig(t, 100_000)
 	r.open()
@@ -26,18 +26,17 @@ func TestSegmentIsAtLeastHalfFull(t *testing.T) {
 		r.must(r.sync())
 		b := r.files()[segments(r.files())[0]]
 		if used := usedLen(b); len(b) > 1024 && used <= len(b)/2 || len(b) > 100_000 {
-			t.Fatalf("%d of %d bytes are used", used, len(b))
+			t.Fatalf("%d of %d bytes are used, want more than half and a file within the segment size", used, len(b))
 		}
 	}
-	// 2 KiB, 4, 8, 16, 32, 64, 100,000 bytes, and the next segment's first 1
-	// KiB.
+	// The file grows to 2, 4, 8, 16, 32 and 64 KiB, then to 100,000 bytes. The next
+	// segment's first 1 KiB is the eighth preallocation.
 	if growths != 8 {
-		t.Errorf("the file was preallocated %d times after its first 1 KiB, want 7 and 1 for the next one", growths)
+		t.Errorf("got %d preallocations, want 7 for growth and 1 for the next segment", growths)
 	}
 }
 
-// A record that is larger than a segment gets its own segment, which is as
-// large as necessary.
+// A record larger than the segment size gets its own oversized segment.
 func TestALargeRecordMakesItsSegmentLarger(t *testing.T) {
 	r := newRig(t, 8192)
 	r.open()
@@ -51,13 +50,14 @@ func TestALargeRecordMakesItsSegmentLarger(t *testing.T) {
 	for _, name := range segments(r.files()) {
 		sizes = append(sizes, len(r.files()[name]))
 	}
-	// The second one is its head of 96 bytes, the record and the seal.
+	// The second segment holds 96 bytes of header and base record, the large record,
+	// and the seal.
 	if want := []int{1024, 96 + 20_064 + 64, 1024}; !slices.Equal(sizes, want) {
-		t.Errorf("segments of %v bytes, want %v", sizes, want)
+		t.Errorf("segment sizes = %v, want %v", sizes, want)
 	}
 	r.loseUnsynced()
 	r.open()
 	if n := len(r.wal.Repairs()); n > 0 {
-		t.Errorf("%d repairs", n)
+		t.Errorf("got %d repairs, want 0", n)
 	}
 }

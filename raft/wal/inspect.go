@@ -2,9 +2,9 @@ package wal
 
 import "praetor/raft"
 
-// Inspect returns what [Open] would, but repairs nothing and never writes, so it
-// works on a read-only disk. The reader is that of the log's snapshot, or nil if
-// there is none; the caller must close it.
+// Inspect returns the same state as [Open] but never repairs or writes, so it works on
+// a read-only disk. It also returns a reader for the log's snapshot, or nil if there is
+// none. The caller must close the reader.
 func Inspect(d Disk) (raft.Stored, *SnapshotReader, error) {
 	l, err := listFiles(d)
 	if err != nil || len(l.segments) == 0 {

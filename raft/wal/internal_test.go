@@ -26,10 +26,10 @@ func TestChangeRoundTrip(t *testing.T) {
 	}
 }
 
-// tornOracle is a slow implementation of isTorn. It asks whether there is a
-// payload of which only some sectors, and of one sector only the first bytes,
-// were written over zeros, with this result. Only the end mark of that payload
-// is known.
+// tornOracle is a slow reference implementation of isTorn. It reports whether payload
+// could result from writing only some sectors of a record over zeros, with one sector
+// possibly written in part. All that is known about the intended payload is its end
+// mark.
 func tornOracle(payload []byte, start int64) bool {
 	missing := func(from, to int) bool { return len(bytes.Trim(payload[from:to], "\x00")) == 0 }
 	if payload[len(payload)-1] == 0 {
@@ -65,11 +65,11 @@ func TestIsTornAgreesWithASlowSearch(t *testing.T) {
 		}
 	}
 	if torn < 500 || torn > 4500 {
-		t.Errorf("%d of 5000 were torn: the test does not test much", torn)
+		t.Errorf("%d of 5000 payloads were torn, want between 500 and 4500 for useful coverage", torn)
 	}
 }
 
-// The first bytes of a record are a torn record, never a damaged or a valid one.
+// A prefix of a record is classified as torn, never as corrupt or valid.
 func TestEveryPrefixOfARecordIsTorn(t *testing.T) {
 	c := change{entries: []raft.Entry{{Index: 1, Term: 1, Data: bytes.Repeat([]byte("data"), 300)}}}
 	b, _ := finishRecord(c.append(append([]byte(nil), blankHeader[:]...)), kindWrite, location{seed: 1, prev: 2, offset: 96})
@@ -88,7 +88,7 @@ func TestEveryPrefixOfARecordIsTorn(t *testing.T) {
 	}
 	copy(segment[96:], b)
 	if res := parseRecord(segment, 1, 2, 96); res.verdict != recordValid || res.record.next != 96+int64(len(b)) {
-		t.Errorf("whole record: verdict %d (%s)", res.verdict, res.reason)
+		t.Errorf("complete record: verdict %d (%s)", res.verdict, res.reason)
 	}
 }
 
@@ -102,12 +102,12 @@ func TestMisplacedRecordIsCorrupt(t *testing.T) {
 		seed, prev checksum
 		offset     int64
 	}{
-		{"another place", 1, 2, 256},
+		{"another offset", 1, 2, 256},
 		{"another segment", 9, 2, 96},
 		{"after another record", 1, 9, 96},
 	} {
 		if res := parseRecord(segment, c.seed, c.prev, c.offset); res.verdict != recordCorrupt {
-			t.Errorf("%s: verdict %d", c.name, res.verdict)
+			t.Errorf("%s: verdict = %d, want recordCorrupt", c.name, res.verdict)
 		}
 	}
 }
@@ -125,10 +125,10 @@ func TestAWriteThatIsTooLargeChangesNothing(t *testing.T) {
 	before := w.state
 	huge := make([]byte, maxPayload/2)
 	if err := w.Append(raft.Write{Entries: []raft.Entry{{Index: 1, Data: huge}, {Index: 2, Data: huge}}}); err == nil || w.err != nil {
-		t.Errorf("append: %v, then %v", err, w.err)
+		t.Errorf("Append() = %v, w.err = %v; want an error that leaves the WAL usable", err, w.err)
 	}
 	if w.state != before {
-		t.Errorf("state is %+v, was %+v", w.state, before)
+		t.Errorf("state = %+v, want %+v", w.state, before)
 	}
 	if err := w.Append(raft.Write{Entries: []raft.Entry{{Index: 1}}}); err != nil {
 		t.Error(err)
@@ -143,7 +143,7 @@ func TestNoChangeExceedsItsMaxSize(t *testing.T) {
 		entries: []raft.Entry{largest, largest},
 	}
 	if n := len(c.append(nil)); n > c.maxSize() {
-		t.Errorf("encoded to %d bytes, more than the bound %d", n, c.maxSize())
+		t.Errorf("encoded size = %d, want at most %d", n, c.maxSize())
 	}
 }
 
@@ -158,7 +158,7 @@ func FuzzRecord(f *testing.F) {
 		if c, err := decodeChange(b); err == nil {
 			decoded, err := decodeChange(c.append(nil))
 			if err != nil || !reflect.DeepEqual(decoded, c) {
-				t.Fatalf("%+v comes back as %+v, %v", c, decoded, err)
+				t.Fatalf("round trip of %+v = %+v, %v", c, decoded, err)
 			}
 		}
 		decodeBase(b)
@@ -173,8 +173,8 @@ func FuzzRecord(f *testing.F) {
 	})
 }
 
-// fixChecksums corrects the checksums of a segment's records and header, so that the
-// fuzzer gets past them.
+// fixChecksums recomputes the checksums of a segment's header and records so that
+// fuzzed input gets past them.
 func fixChecksums(b []byte) {
 	if len(b) < headerSize {
 		return
@@ -196,7 +196,7 @@ func fixChecksums(b []byte) {
 	}
 }
 
-// fixSnapshotChecksums corrects the checksums of a snapshot's head and end.
+// fixSnapshotChecksums recomputes the checksums of a snapshot's header and trailer.
 func fixSnapshotChecksums(b []byte) {
 	if len(b) < snapshotHead+checksumSize+snapshotTrailer {
 		return

@@ -13,7 +13,7 @@ import (
 	"praetor/sim/disk"
 )
 
-// entries returns n entries from the index on, of one term.
+// entries returns n entries in the given term, starting at index from.
 func entries(from raft.Index, n int, term raft.Term) []raft.Entry {
 	es := make([]raft.Entry, n)
 	for i := range es {
@@ -23,18 +23,18 @@ func entries(from raft.Index, n int, term raft.Term) []raft.Entry {
 	return es
 }
 
-// snapshotBody returns the body of a snapshot up to an index.
+// snapshotBody returns the body of a test snapshot at index.
 func snapshotBody(index raft.Index) string { return fmt.Sprintf("state as of %d", index) }
 
-// model is a log in plain values. A WAL must return the same.
+// model is a simple in-memory log that a WAL must match.
 type model struct {
-	current raft.Stored // with all entries since the log last started again
-	// recoverable has the states that Open may find: the durable one, and those after
-	// each write since then.
+	current raft.Stored // includes all entries since the last received snapshot
+	// recoverable lists the states that Open may return: the last durable state and the
+	// state after each later write.
 	recoverable []raft.Stored
 }
 
-// write adds a raft.Write, which is not durable yet.
+// write applies a raft.Write without making it durable.
 func (m *model) write(w raft.Write) {
 	s := m.current
 	if w.Hard != nil {
@@ -66,10 +66,10 @@ func (m *model) set(s raft.Stored) {
 	m.recoverable = append(m.recoverable, s)
 }
 
-// markDurable makes all writes so far durable.
+// markDurable marks all writes so far as durable.
 func (m *model) markDurable() { m.recoverable = []raft.Stored{m.current} }
 
-// lastIndex returns the index of the last entry.
+// lastIndex returns the index of the last entry in s.
 func lastIndex(s raft.Stored) raft.Index {
 	if n := len(s.Entries); n > 0 {
 		return s.Entries[n-1].Index
@@ -77,8 +77,8 @@ func lastIndex(s raft.Stored) raft.Index {
 	return s.Snapshot.Index
 }
 
-// sameState reports whether got equals the state want. Entries that the snapshot
-// covers may be missing.
+// sameState reports whether got equals want, allowing got to omit entries that the
+// snapshot covers.
 func sameState(got, want raft.Stored) bool {
 	if got.Hard != want.Hard || !sameMeta(got.Snapshot, want.Snapshot) || lastIndex(got) != lastIndex(want) {
 		return false
@@ -99,7 +99,8 @@ func sameMeta(a, b raft.SnapshotMeta) bool {
 		slices.Equal(a.Config.Outgoing, b.Config.Outgoing)
 }
 
-// find returns which of the possible states Open has found, or fails.
+// find returns the recoverable state that matches got, and fails the test if there is
+// none.
 func (m *model) find(t testing.TB, got raft.Stored) raft.Stored {
 	t.Helper()
 	for _, s := range m.recoverable {
@@ -107,11 +108,11 @@ func (m *model) find(t testing.TB, got raft.Stored) raft.Stored {
 			return s
 		}
 	}
-	t.Fatalf("recovered\n%s\nwhich is none of\n%s", describe(got), describeAll(m.recoverable))
+	t.Fatalf("recovered\n%s\nwant one of\n%s", describe(got), describeAll(m.recoverable))
 	panic("not reached")
 }
 
-// describe returns a state on one line.
+// describe formats a state on one line.
 func describe(s raft.Stored) string {
 	line := fmt.Sprintf("term %d vote %q cluster %d", s.Hard.Term, s.Hard.Vote, s.Hard.Cluster)
 	if s.Snapshot.Index > 0 {
@@ -135,13 +136,13 @@ func describeAll(states []raft.Stored) string {
 	return strings.Join(lines, "\n")
 }
 
-// rig is a WAL on a simulated disk, and its model.
+// rig pairs a WAL on a simulated disk with its model.
 type rig struct {
 	t     testing.TB
 	disk  *disk.Disk
 	wal   *wal.WAL
 	model model
-	size  int64 // of segments
+	size  int64 // segment size
 }
 
 func newRig(t testing.TB, segmentSize int64) *rig {
@@ -150,7 +151,7 @@ func newRig(t testing.TB, segmentSize int64) *rig {
 	return r
 }
 
-// must fails the test on an error.
+// must fails the test if err is not nil.
 func (r *rig) must(err error) {
 	r.t.Helper()
 	if err != nil {
@@ -162,7 +163,8 @@ func openWAL(d wal.Disk, segmentSize int64) (*wal.WAL, raft.Stored, error) {
 	return wal.Open(d, wal.Options{SegmentSize: segmentSize})
 }
 
-// open opens the log and checks what it finds, and that all of that is durable.
+// open opens the log and checks the result against the model, which then treats that
+// state as durable.
 func (r *rig) open() {
 	r.t.Helper()
 	w, stored, err := openWAL(r.disk, r.size)
@@ -173,7 +175,7 @@ func (r *rig) open() {
 	r.checkSnapshot()
 }
 
-// checkSnapshot reads the snapshot.
+// checkSnapshot checks the log's snapshot against the model.
 func (r *rig) checkSnapshot() {
 	r.t.Helper()
 	want := r.model.current.Snapshot
@@ -193,8 +195,8 @@ func (r *rig) checkSnapshot() {
 	}
 }
 
-// The following methods change the log and its model. They change the model
-// first, because a crash can come before the call to the log returns.
+// The following methods update both the log and its model. They update the model first,
+// because a crash may occur before the call to the log returns.
 
 func (r *rig) append(w raft.Write) error {
 	r.model.write(w)
@@ -220,7 +222,7 @@ func (r *rig) save(index raft.Index) error {
 	return err
 }
 
-// meta returns the meta data of a snapshot of the log's own entries.
+// meta returns the metadata for a snapshot of the log at index.
 func (r *rig) meta(index raft.Index) raft.SnapshotMeta {
 	meta := raft.SnapshotMeta{Index: index, Config: raft.Configuration{Voters: []raft.Peer{{ID: "n1", Addr: "10.0.0.1:8300"}}}}
 	for _, e := range r.model.current.Entries {
@@ -231,13 +233,14 @@ func (r *rig) meta(index raft.Index) raft.SnapshotMeta {
 	return meta
 }
 
-// receive writes and commits a snapshot from a leader. It is not the log's yet.
+// receive writes and commits a snapshot from a leader without making it the log's
+// current snapshot.
 func (r *rig) receive(meta raft.SnapshotMeta) error {
 	s, err := r.wal.NewSnapshot(meta)
 	if err != nil {
 		return err
 	}
-	io.WriteString(s, snapshotBody(meta.Index)) // an error sticks
+	io.WriteString(s, snapshotBody(meta.Index)) // Commit reports any write error
 	return s.Commit()
 }
 
@@ -259,7 +262,7 @@ func (r *rig) files() map[string][]byte {
 	return out
 }
 
-// diskOf returns a disk with the files, all durable.
+// diskOf returns a disk that durably contains files.
 func diskOf(t testing.TB, files map[string][]byte) *disk.Disk {
 	t.Helper()
 	d := disk.New()
@@ -282,7 +285,7 @@ func diskOf(t testing.TB, files map[string][]byte) *disk.Disk {
 	return d
 }
 
-// loseUnsynced cuts the power. Everything that was not synced is lost.
+// loseUnsynced simulates a power failure that loses all unsynced data.
 func (r *rig) loseUnsynced() {
 	for d := range r.disk.CrashStates() {
 		r.disk = d

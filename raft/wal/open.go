@@ -6,16 +6,15 @@ import (
 	"praetor/raft"
 )
 
-// Open opens the log on the disk, or creates one if the disk is empty, and
-// returns its content. The data of all entries of a segment shares memory. Open
-// repairs what a crash can leave behind; see [WAL.Repairs]. The error is a
-// [*CorruptError] if something durable was lost or changed, and ErrNewer if a
-// later version wrote the log. In both cases Open has changed nothing on the
-// disk.
+// Open opens the log on d, creating it if the disk is empty, and returns its contents.
+// Entries from the same segment share one backing array. Open repairs the effects of a
+// crash; see [WAL.Repairs]. It returns a [*CorruptError] if durable data was lost or
+// changed, and ErrNewer if a newer version wrote the log. In both cases the disk is
+// unchanged.
 //
-// Everything that Open returns is durable. If only the program has crashed,
-// Open may read writes from the system's memory that never reached the disk. So
-// it writes and syncs again what it cannot prove to be on the disk.
+// Everything that Open returns is durable. After a process crash, Open may read writes
+// from the page cache that never reached the disk, so it rewrites and syncs any data
+// that it cannot prove to be durable.
 func Open(d Disk, o Options) (*WAL, raft.Stored, error) {
 	if o.SegmentSize <= 0 {
 		o.SegmentSize = defaultSegmentSize
@@ -36,7 +35,7 @@ func Open(d Disk, o Options) (*WAL, raft.Stored, error) {
 func (w *WAL) openEmpty(l listing) (*WAL, raft.Stored, error) {
 	if n := len(l.snapshots); n > 0 {
 		name := snapshotName(l.snapshots[n-1])
-		return nil, raft.Stored{}, corrupt(name, 0, "there is this snapshot, but all segments of the log are missing")
+		return nil, raft.Stored{}, corrupt(name, 0, "snapshot exists, but all log segments are missing")
 	}
 	if err := w.removeTemps(l.temps); err != nil {
 		return nil, raft.Stored{}, err
@@ -50,8 +49,8 @@ func (w *WAL) openEmpty(l listing) (*WAL, raft.Stored, error) {
 	return w, raft.Stored{}, nil
 }
 
-// openExisting first reads and checks everything (replay.go), and only then
-// repairs what is on the disk.
+// openExisting reads and verifies the entire log (see replay.go) before making any
+// repairs.
 func (w *WAL) openExisting(l listing) (*WAL, raft.Stored, error) {
 	r := &replay{disk: w.disk}
 	e, meta, err := r.readAll(l)
@@ -64,8 +63,8 @@ func (w *WAL) openExisting(l listing) (*WAL, raft.Stored, error) {
 	return w, raft.Stored{Hard: r.state.hard, Snapshot: meta, Entries: r.entries}, nil
 }
 
-// repair makes durable what was read, removes what a crash has left, and
-// prepares the log for the next append.
+// repair makes the replayed data durable, removes files left by a crash, and prepares
+// the log for the next append.
 func (w *WAL) repair(r *replay, e logEnd, meta raft.SnapshotMeta, temps []string) error {
 	last := r.segments[len(r.segments)-1]
 	f, err := w.disk.Open(last.name)
@@ -98,38 +97,37 @@ func (w *WAL) repair(r *replay, e logEnd, meta raft.SnapshotMeta, temps []string
 	return err
 }
 
-// syncDir makes the names of all files durable.
+// syncDir makes all file names durable.
 func (w *WAL) syncDir() error {
 	if err := w.disk.SyncDir(); err != nil {
-		return fmt.Errorf("wal: make the directory durable: %w", err)
+		return fmt.Errorf("wal: sync the directory: %w", err)
 	}
 	return nil
 }
 
-// rewriteTail writes the bytes before the end of the log again, and syncs them. A
-// sync alone is not enough: after a failed fsync, the system may believe that
-// the bytes are on the disk when they are not.
+// rewriteTail rewrites and syncs the trailing bytes of the log that are not known to be
+// durable. A sync alone is not enough: after a failed fsync, the kernel may consider
+// pages clean that never reached the disk.
 func (w *WAL) rewriteTail(unproven []byte) error {
 	t := &w.tail
 	if len(unproven) > 0 {
 		rewritesEnd.Hit()
 		if _, err := t.file.WriteAt(unproven, t.loc.durable); err != nil {
-			return fmt.Errorf("wal: make the log's end durable: %w", err)
+			return fmt.Errorf("wal: rewrite the end of the log: %w", err)
 		}
 	}
 	if err := t.file.Sync(); err != nil {
-		return fmt.Errorf("wal: make the log's end durable: %w", err)
+		return fmt.Errorf("wal: sync the end of the log: %w", err)
 	}
 	t.loc.durable = t.loc.offset
 	return nil
 }
 
-// removeTemps removes files that were unfinished when the program crashed. They
-// were never part of the log.
+// removeTemps removes temporary files left by a crash. They were never part of the log.
 func (w *WAL) removeTemps(names []string) error {
 	for _, n := range names {
 		if err := w.disk.Remove(n); err != nil {
-			return fmt.Errorf("wal: clear up: %w", err)
+			return fmt.Errorf("wal: remove a temporary file: %w", err)
 		}
 		removesTemp.Hit()
 		w.noteRepair(n, "removed an unfinished file")

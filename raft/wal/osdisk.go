@@ -8,17 +8,17 @@ import (
 	"slices"
 )
 
-// A Directory is a [Disk] in a directory of the operating system.
+// A Directory is a [Disk] backed by an operating system directory.
 type Directory struct {
-	root *os.Root // names cannot lead out of it
-	dir  *os.File // to sync and to lock
+	root *os.Root // confines file names to the directory
+	dir  *os.File // used for syncing and locking
 	mode int      // os.O_RDWR or os.O_RDONLY
 }
 
 var _ Disk = (*Directory)(nil)
 
-// OSDisk opens a directory as a [Disk], and creates it if necessary. Until
-// Close, neither this process nor another one can open it again.
+// OSDisk opens a directory as a [Disk], creating it if necessary. The directory is
+// locked until Close, so no process, including this one, can open it again.
 func OSDisk(path string) (*Directory, error) {
 	if err := makeDir(path); err != nil {
 		return nil, err
@@ -43,8 +43,7 @@ func OSDisk(path string) (*Directory, error) {
 // ReadOnly makes Open open files only for reading, which is enough for [Inspect].
 func (d *Directory) ReadOnly() { d.mode = os.O_RDONLY }
 
-// makeDir creates the directory, if it does not exist, and makes its name
-// durable.
+// makeDir durably creates the directory if it does not exist.
 func makeDir(path string) error {
 	if _, err := os.Stat(path); err == nil {
 		return nil
@@ -66,7 +65,7 @@ func (d *Directory) Close() error {
 	return d.dir.Close()
 }
 
-// Create makes an empty file and opens it.
+// Create creates an empty file and opens it.
 func (d *Directory) Create(name string) (File, error) {
 	return d.open(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
 }
@@ -85,7 +84,7 @@ func (d *Directory) open(name string, flag int) (File, error) {
 	return osFile{f}, nil
 }
 
-// Rename renames a file in one step.
+// Rename atomically renames a file.
 func (d *Directory) Rename(from, to string) error { return d.root.Rename(from, to) }
 
 // Remove deletes a file.
@@ -107,10 +106,10 @@ func (d *Directory) List() ([]string, error) {
 	return names, nil
 }
 
-// SyncDir makes names durable.
+// SyncDir makes all creations, renames and removals so far durable.
 func (d *Directory) SyncDir() error { return d.dir.Sync() }
 
-// osFile is a file of a Directory.
+// osFile is a file in a Directory.
 type osFile struct{ *os.File }
 
 // Size returns the file's size in bytes.

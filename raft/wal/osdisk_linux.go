@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// datasync calls fdatasync, which writes the file's size but not its times. The
-// times would be a second write to the disk.
+// datasync calls fdatasync, which persists the file's size but not its timestamps,
+// saving a second disk write.
 func datasync(f *os.File) error {
 	return control(f, "fdatasync", syscall.Fdatasync)
 }
@@ -21,13 +21,13 @@ func allocate(f *os.File, offset, n int64) error {
 	return err
 }
 
-// lock keeps other processes out of the directory while it is open.
+// lock takes an exclusive lock on the directory, held until dir is closed.
 func lock(dir *os.File) error {
 	return control(dir, "flock", func(fd int) error { return syscall.Flock(fd, syscall.LOCK_EX|syscall.LOCK_NB) })
 }
 
-// control runs a system call on an open file, and repeats it if a signal
-// interrupts it.
+// control runs a system call on an open file, retrying if it is interrupted by a
+// signal.
 func control(f *os.File, name string, call func(fd int) error) error {
 	conn, err := f.SyscallConn()
 	if err != nil {
@@ -41,7 +41,7 @@ func control(f *os.File, name string, call func(fd int) error) error {
 			}
 		}
 	})
-	if err != nil { // the only reason is that the file is closed
+	if err != nil { // fails only if the file is closed
 		return &os.PathError{Op: name, Path: f.Name(), Err: os.ErrClosed}
 	}
 	if callErr != nil {

@@ -25,7 +25,7 @@ func TestOSDiskConforms(t *testing.T) {
 
 func TestADirectoryCannotBeOpenedTwice(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("only Linux has a lock")
+		t.Skip("directory locking is implemented only on Linux")
 	}
 	path := t.TempDir()
 	d, err := wal.OSDisk(path)
@@ -33,7 +33,7 @@ func TestADirectoryCannotBeOpenedTwice(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := wal.OSDisk(path); err == nil {
-		t.Error("opened a second time")
+		t.Error("second OSDisk succeeded, want error")
 	}
 	d.Close()
 	if d, err = wal.OSDisk(path); err != nil {

@@ -7,10 +7,10 @@ import (
 	"praetor/raft"
 )
 
-// Outgoing reads snapshots for followers, part by part. A follower gets the
-// whole snapshot that was the newest when the transfer began: its file stays
-// open, so that it can be read after a newer snapshot has replaced it. Use
-// Outgoing in the goroutine of the WAL.
+// Outgoing reads snapshots in chunks for sending to followers. A follower receives the
+// entire snapshot that was current when its transfer started: the file stays open, so
+// it remains readable after a newer snapshot replaces it. Outgoing must be used from
+// the same goroutine as the WAL.
 type Outgoing struct {
 	log       *WAL
 	transfers map[raft.NodeID]*transfer
@@ -20,7 +20,7 @@ type Outgoing struct {
 type transfer struct {
 	index raft.Index
 	src   *SnapshotReader
-	idle  bool // the last part was read, or no part since the last call of Rest
+	idle  bool // the last chunk was read, or nothing was read since the last Rest
 }
 
 // NewOutgoing returns an Outgoing for the snapshots of w.
@@ -28,9 +28,9 @@ func NewOutgoing(w *WAL) *Outgoing {
 	return &Outgoing{log: w, transfers: map[raft.NodeID]*transfer{}}
 }
 
-// Read returns a part of a snapshot, and whether it is the last part. It fails
-// if a newer snapshot has replaced this one before the transfer began, or after
-// Rest has ended the transfer.
+// Read returns a chunk of a snapshot and reports whether it is the last. It fails if
+// the snapshot has been replaced by a newer one and its transfer either has not started
+// or was closed by Rest.
 func (o *Outgoing) Read(r raft.SnapshotRead) (b []byte, last bool, err error) {
 	s := o.transfers[r.To]
 	if s == nil || s.index != r.Meta.Index {
@@ -40,7 +40,7 @@ func (o *Outgoing) Read(r raft.SnapshotRead) (b []byte, last bool, err error) {
 	}
 	remaining := uint64(s.src.Size()) - min(r.Offset, uint64(s.src.Size()))
 	if remaining == 0 {
-		return nil, false, fmt.Errorf("wal: read snapshot %d: it ends before %d", r.Meta.Index, r.Offset)
+		return nil, false, fmt.Errorf("wal: read snapshot %d: offset %d is past the end", r.Meta.Index, r.Offset)
 	}
 	b = make([]byte, min(uint64(r.Max), remaining))
 	if _, err := s.src.ReadAt(b, int64(r.Offset)); err != nil && err != io.EOF {
@@ -59,7 +59,7 @@ func (o *Outgoing) startTransfer(r raft.SnapshotRead) (*transfer, error) {
 	}
 	if meta.Index != r.Meta.Index {
 		src.Close()
-		return nil, fmt.Errorf("wal: snapshot %d is not the newest any more, which is %d", r.Meta.Index, meta.Index)
+		return nil, fmt.Errorf("wal: snapshot %d has been replaced by snapshot %d", r.Meta.Index, meta.Index)
 	}
 	s := &transfer{index: meta.Index, src: src}
 	o.transfers[r.To] = s
@@ -73,10 +73,9 @@ func (o *Outgoing) closeTransfer(to raft.NodeID) {
 	}
 }
 
-// Rest ends all transfers that have not moved since the last call: they are
-// complete, the follower is gone, or another server leads. Call it with each
-// new snapshot, because an open file takes space on the disk even after it was
-// removed.
+// Rest closes every transfer that has made no progress since the previous call, whether
+// because it is complete, the follower is gone, or leadership has changed. Call it
+// after each new snapshot, because a removed file occupies disk space while it is open.
 func (o *Outgoing) Rest() {
 	for to, s := range o.transfers {
 		if s.idle {

@@ -7,9 +7,8 @@ import (
 	"praetor/raft/wal"
 )
 
-// A follower gets one snapshot to its end, even if a newer one has replaced it
-// and its file was removed. When the transfer does not move any more, the file is
-// closed.
+// A follower can finish receiving a snapshot even after a newer one replaces it and its
+// file is removed. The file is closed once the transfer goes idle.
 func TestTransferOutlivesReplacedSnapshot(t *testing.T) {
 	r := newRig(t, 1<<20)
 	r.open()
@@ -27,23 +26,23 @@ func TestTransferOutlivesReplacedSnapshot(t *testing.T) {
 	}
 	save(3)
 	if b, last, err := read("n2", 0); b != snapshotBody(3)[:8] || last || err != nil {
-		t.Fatalf("read %q, %v, %v", b, last, err)
+		t.Fatalf("Read() = %q, %v, %v; want the first chunk", b, last, err)
 	}
 	save(5)
-	if _, _, err := read("n2", 0); err != nil { // again: it was lost on its way
+	if _, _, err := read("n2", 0); err != nil { // reread, as if the chunk had been lost
 		t.Fatal(err)
 	}
-	save(6)       // and the file of 3 is removed
-	for range 2 { // the part may be lost on its way
+	save(6)       // removes the file of snapshot 3
+	for range 2 { // the final chunk may also be lost
 		if b, last, err := read("n2", 8); b != snapshotBody(3)[8:] || !last || err != nil {
-			t.Errorf("with newer ones there: read %q, %v, %v", b, last, err)
+			t.Errorf("Read() after newer snapshots = %q, %v, %v; want the final chunk", b, last, err)
 		}
 	}
 	if _, _, err := read("n3", 0); err == nil {
-		t.Error("another follower begins with an old one")
+		t.Error("new transfer of a replaced snapshot succeeded, want error")
 	}
 	save(7)
 	if _, _, err := read("n2", 8); err == nil {
-		t.Error("the one that was sent is still open")
+		t.Error("completed transfer is still open")
 	}
 }

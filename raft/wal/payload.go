@@ -8,7 +8,7 @@ import (
 	"praetor/raft"
 )
 
-// maxName bounds a node's ID and an address, in bytes.
+// maxName is the maximum length of a node ID or address, in bytes.
 const maxName = 255
 
 // minEntry is the size of the smallest encoded entry, in bytes.
@@ -21,8 +21,8 @@ type position struct {
 	Term  raft.Term
 }
 
-// base is the payload of the first record of a segment. It summarizes the
-// previous segments, so that they can be deleted.
+// base is the payload of a segment's first record. It summarizes the earlier segments
+// so that they can be deleted.
 type base struct {
 	hard raft.HardState
 	next raft.Index // index of the next entry
@@ -44,17 +44,17 @@ func decodeBase(p []byte) (base, error) {
 	return b, r.Close()
 }
 
-// change is the payload of a kindWrite record: the parts of a raft.Write. They
-// take effect in this order, and either all of them or none.
+// change is the payload of a kindWrite record and mirrors a raft.Write. Its fields are
+// applied atomically, in order.
 type change struct {
 	hard    *raft.HardState
 	snap    *snapshotChange
-	entries []raft.Entry // replace all entries of the log from the first index on
+	entries []raft.Entry // replace the log starting at their first index
 }
 
-// snapshotChange says that the log now has a snapshot up to snap. If keep is
-// true, the server made it of its own log, and the entries stay. Otherwise it
-// came from a leader, and the log starts again after it (raft figure 13, step
+// snapshotChange records that the log has a snapshot up to snap. If keep is true, the
+// server took the snapshot from its own log, and the entries are retained. Otherwise
+// the snapshot came from a leader, and the log restarts after it (raft figure 13, step
 // 7).
 type snapshotChange struct {
 	snap position
@@ -70,8 +70,8 @@ func (c change) maxSize() int {
 	return n
 }
 
-// append appends the encoded change. Only the first entry needs its index,
-// because the others follow it without gaps.
+// append appends the encoding of c to dst. Entries are contiguous, so only the first
+// index is stored.
 func (c change) append(dst []byte) []byte {
 	dst = wire.AppendBool(dst, c.hard != nil)
 	if c.hard != nil {
@@ -177,7 +177,7 @@ func decodeMeta(p []byte) (raft.SnapshotMeta, error) {
 func checkNames(names ...string) error {
 	for _, n := range names {
 		if len(n) > maxName {
-			return fmt.Errorf("name of %d bytes, at most %d: %.40q…", len(n), maxName, n)
+			return fmt.Errorf("name is %d bytes long, limit is %d: %.40q…", len(n), maxName, n)
 		}
 	}
 	return nil

@@ -6,13 +6,13 @@ import (
 	"hash/crc32"
 )
 
-// The sizes and limits of records, in bytes.
+// Record sizes and limits, in bytes.
 const (
-	sector     = 512       // a disk writes a sector as a whole or not at all
-	headerSize = 32        // of a record and of a segment
-	align      = 32        // records begin at multiples of it, so that no header crosses a sector
+	sector     = 512       // unit of atomic disk writes
+	headerSize = 32        // size of a record or segment header
+	align      = 32        // record alignment; keeps headers from crossing a sector
 	maxPayload = 256 << 20 // including the end mark
-	endMark    = 0xA5      // last byte of a header and of a payload; zero would mean "not written"
+	endMark    = 0xA5      // last byte of a header or payload; zero means unwritten
 )
 
 // checksum is a CRC-32C (Castagnoli).
@@ -20,34 +20,34 @@ type checksum uint32
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// updateChecksum continues the checksum seed over b.
+// updateChecksum returns the result of adding b to the checksum seed.
 func updateChecksum(seed checksum, b []byte) checksum {
 	return checksum(crc32.Update(uint32(seed), castagnoli, b))
 }
 
-// kind says what a record's payload is.
+// kind identifies the type of a record's payload.
 type kind uint8
 
 const (
-	kindBase  kind = 1 + iota // a base; always and only the first record of a segment
+	kindBase  kind = 1 + iota // a base; the first record of every segment, and no other
 	kindWrite                 // a change
 	kindSeal                  // no payload: the log continues in the next segment
 )
 
-// location says where a record is in the log.
+// location identifies where a record belongs in the log.
 type location struct {
-	seed    checksum // of the segment
-	prev    checksum // of the record before it
-	offset  int64    // in the segment
-	durable int64    // the segment had been synced up to here when the record was written
+	seed    checksum // checksum of the segment header
+	prev    checksum // checksum of the previous record
+	offset  int64    // offset within the segment
+	durable int64    // synced length of the segment when the record was written
 }
 
 // blankHeader is the empty header to which a payload is appended.
 var blankHeader [headerSize]byte
 
-// finishRecord makes a record of b, which is a blank header and a payload: it
-// adds the end mark and the padding, and fills in the header. It returns the
-// record and its checksum.
+// finishRecord turns b, a blank header followed by a payload, into a record by adding
+// the end mark and padding and filling in the header. It returns the record and its
+// checksum.
 func finishRecord(b []byte, k kind, loc location) ([]byte, checksum) {
 	b = append(b, endMark)
 	length := len(b) - headerSize
@@ -75,18 +75,18 @@ func recordSize(n int) int64 {
 // padding returns the number of bytes from n to the next multiple of align.
 func padding(n int) int { return -n & (align - 1) }
 
-// verdict says what is at a place where a record may begin.
+// verdict classifies the bytes at an offset where a record may start.
 type verdict uint8
 
 const (
 	recordValid   verdict = iota // a valid record
 	recordEmpty                  // zeros: nothing was written
-	recordTorn                   // an unfinished write, as a crash can leave it
-	recordForeign                // something that this log has never written there
-	recordCorrupt                // a record that was complete and has changed
+	recordTorn                   // an incomplete write left by a crash
+	recordForeign                // data that this log never wrote at this offset
+	recordCorrupt                // a complete record that has since changed
 )
 
-// record is a record that was read.
+// record is a parsed record.
 type record struct {
 	kind    kind
 	loc     location
@@ -96,21 +96,21 @@ type record struct {
 	next    int64  // offset after the padding
 }
 
-// hasDirtyPadding reports whether the record's padding, as far as the file has it, is not
-// zero.
+// hasDirtyPadding reports whether the part of the record's padding that lies within seg
+// contains a nonzero byte.
 func (rec record) hasDirtyPadding(seg []byte) bool {
 	n := int64(len(seg))
 	return !isZero(seg[min(rec.end, n):min(rec.next, n)])
 }
 
-// parseResult is a verdict with its reason, and the record if the verdict is whole.
+// parseResult is a verdict, the reason for it, and the record if it is valid.
 type parseResult struct {
 	verdict
 	reason string
 	record record
 }
 
-// header is a record's header, decoded.
+// header is a decoded record header.
 type header struct {
 	length                int64
 	kind                  uint32
@@ -118,9 +118,9 @@ type header struct {
 	prev, payloadCRC, crc checksum
 }
 
-// parseHeader reads and judges the header at the offset. prev is the checksum
-// of the previous record. Bytes after the end of seg count as zeros, because
-// they were never written.
+// parseHeader decodes and validates the header at offset. prev is the checksum of the
+// previous record. Bytes past the end of seg were never written and are treated as
+// zeros.
 func parseHeader(seg []byte, seed, prev checksum, offset int64) (header, parseResult) {
 	var b [headerSize]byte
 	copy(b[:], seg[min(offset, int64(len(seg))):])
@@ -128,7 +128,7 @@ func parseHeader(seg []byte, seed, prev checksum, offset int64) (header, parseRe
 	case b == blankHeader:
 		return header{}, parseResult{verdict: recordEmpty}
 	case b[31] == 0: // a torn write lacks the end mark
-		return header{}, parseResult{verdict: recordTorn, reason: "header of a record is not finished"}
+		return header{}, parseResult{verdict: recordTorn, reason: "record header is incomplete"}
 	}
 	field := func(i int) uint32 { return binary.BigEndian.Uint32(b[i:]) }
 	h := header{
@@ -139,21 +139,21 @@ func parseHeader(seg []byte, seed, prev checksum, offset int64) (header, parseRe
 	valid := b[31] == endMark && string(b[28:31]) == "rec" && h.crc == updateChecksum(seed, b[:24])
 	switch {
 	case !valid && h.offset != offset && h.prev != prev:
-		return header{}, parseResult{verdict: recordForeign, reason: "it never was a record of this log"}
+		return header{}, parseResult{verdict: recordForeign, reason: "not a record of this log"}
 	case !valid:
-		return header{}, parseResult{verdict: recordCorrupt, reason: "checksum of a record's header is wrong"}
+		return header{}, parseResult{verdict: recordCorrupt, reason: "record header checksum mismatch"}
 	case h.offset != offset:
-		return header{}, parseResult{verdict: recordCorrupt, reason: "record belongs to another place"}
+		return header{}, parseResult{verdict: recordCorrupt, reason: "record belongs at a different offset"}
 	case h.durable > offset:
-		return header{}, parseResult{verdict: recordCorrupt, reason: "record says that more is durable than was written"}
+		return header{}, parseResult{verdict: recordCorrupt, reason: "record's durable offset exceeds its own offset"}
 	case h.length < 1 || h.length > maxPayload:
-		return header{}, parseResult{verdict: recordCorrupt, reason: "length of a record is out of bounds"}
+		return header{}, parseResult{verdict: recordCorrupt, reason: "record length is out of range"}
 	}
 	return h, parseResult{verdict: recordValid}
 }
 
-// parseRecord reads and judges the record at the offset. prev is the checksum
-// of the previous record.
+// parseRecord decodes and validates the record at offset. prev is the checksum of the
+// previous record.
 func parseRecord(seg []byte, seed, prev checksum, offset int64) parseResult {
 	h, res := parseHeader(seg, seed, prev, offset)
 	if res.verdict != recordValid {
@@ -164,15 +164,15 @@ func parseRecord(seg []byte, seed, prev checksum, offset int64) parseResult {
 	payload := seg[min(start, int64(len(seg))):min(end, int64(len(seg)))]
 	switch {
 	case int64(len(payload)) < h.length:
-		return parseResult{verdict: recordTorn, reason: "record is cut short by the end of the file"}
+		return parseResult{verdict: recordTorn, reason: "record extends past the end of the file"}
 	case updateChecksum(0, payload) != h.payloadCRC && isTorn(payload, start):
-		return parseResult{verdict: recordTorn, reason: "payload of a record is not finished"}
+		return parseResult{verdict: recordTorn, reason: "record payload is incomplete"}
 	case updateChecksum(0, payload) != h.payloadCRC:
-		return parseResult{verdict: recordCorrupt, reason: "checksum of a record's payload is wrong"}
+		return parseResult{verdict: recordCorrupt, reason: "record payload checksum mismatch"}
 	case payload[h.length-1] != endMark:
 		return parseResult{verdict: recordCorrupt, reason: "record lacks its end mark"}
 	case h.prev != prev:
-		return parseResult{verdict: recordCorrupt, reason: "record does not follow the one before it"}
+		return parseResult{verdict: recordCorrupt, reason: "record does not follow the previous record"}
 	}
 	return parseResult{verdict: recordValid, record: record{
 		kind:    kind(min(h.kind, 255)),
@@ -184,10 +184,10 @@ func parseRecord(seg []byte, seed, prev checksum, offset int64) parseResult {
 	}}
 }
 
-// isTorn reports whether an interrupted write to zeros can have left this
-// payload, which begins at the offset start: its end or a whole sector of it is
-// still zero. The sector that it shares with its header must be on the disk,
-// because the header is.
+// isTorn reports whether the payload at offset start could be the result of an
+// interrupted write over zeros, meaning that its last byte or an entire sector is still
+// zero. The sector shared with the header is exempt, because the header did reach the
+// disk.
 func isTorn(payload []byte, start int64) bool {
 	if payload[len(payload)-1] == 0 {
 		return true
@@ -213,11 +213,10 @@ func isZero(b []byte) bool {
 	return bytes.Equal(b, zeros[:len(b)])
 }
 
-// findDurabilityProof searches the segment after the offset for a record that was
-// written when the segment was already durable beyond the offset, and returns
-// where that record is. Such a record proves that something was durable at the
-// offset. Its header is enough, because the checksum binds the header to its
-// place.
+// findDurabilityProof searches the segment after offset for a record that was written
+// when the segment was already synced beyond offset, and returns that record's offset.
+// Such a record proves that the data at offset was durable. A valid header is
+// sufficient, because its checksum ties it to its location.
 func findDurabilityProof(seg []byte, seed checksum, offset int64) (int64, bool) {
 	for o := offset + align; o+headerSize <= int64(len(seg)); o += align {
 		if seg[o+headerSize-1] != endMark {

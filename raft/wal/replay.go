@@ -9,8 +9,8 @@ import (
 	"praetor/raft"
 )
 
-// replay reads a log back and judges it. It changes nothing on the disk: it
-// only notes which repairs are necessary, and WAL.repair makes them.
+// replay reads and validates a log without modifying the disk. It records the repairs
+// that are needed, and WAL.repair performs them.
 type replay struct {
 	disk     Disk
 	state    state
@@ -24,23 +24,23 @@ type segment struct {
 	name     string
 	header   segmentHeader
 	seed     checksum
-	maxIndex raft.Index // highest index of its entries
+	maxIndex raft.Index // highest entry index in the segment
 }
 
-// logEnd says where the log ends in the last segment.
+// logEnd describes where the log ends in the last segment.
 type logEnd struct {
-	loc             location // of the next record
+	loc             location // location of the next record
 	needsNewSegment bool     // the rest of the file is not part of the log
-	unproven        []byte   // bytes before the end that may be only in the system's memory
+	unproven        []byte   // trailing bytes that may exist only in the page cache
 }
 
-// corrupt returns the error for damage.
+// corrupt returns a *CorruptError with a formatted reason.
 func corrupt(file string, offset int64, format string, args ...any) error {
 	return &CorruptError{File: file, Offset: offset, Reason: fmt.Sprintf(format, args...)}
 }
 
-// unreadable returns the error for something that could not be read. It is
-// damage, unless the reason is ErrNewer.
+// unreadable returns the error for data that could not be decoded: a *CorruptError,
+// unless reason is ErrNewer.
 func unreadable(file string, offset int64, reason error) error {
 	if errors.Is(reason, ErrNewer) {
 		return fmt.Errorf("%w (in %s at offset %d)", reason, file, offset)
@@ -63,9 +63,9 @@ func (r *replay) readHeaders(names []string) error {
 		seq, _, _ := parseSegmentName(name)
 		switch {
 		case h.seq != seq:
-			return corrupt(name, 0, "it holds segment %d, not the %d of its name", h.seq, seq)
+			return corrupt(name, 0, "header has sequence number %d, but the file name has %d", h.seq, seq)
 		case i > 0 && seq != r.segments[i-1].header.seq+1:
-			return corrupt(name, 0, "segment %d, which stands before it, is missing", seq-1)
+			return corrupt(name, 0, "preceding segment %d is missing", seq-1)
 		}
 		r.segments = append(r.segments, segment{name: name, header: h, seed: seed})
 	}
@@ -94,18 +94,18 @@ func (r *replay) readSegments() (logEnd, error) {
 	return e, nil
 }
 
-// readSealed reads a segment that has a successor. The successor was created
-// after all of this segment was durable, so any fault is damage.
+// readSealed reads a segment that has a successor. The successor was created after this
+// segment was fully durable, so any invalid record is corruption.
 func (r *replay) readSealed(s *segment, data []byte, next segment) error {
 	if int64(len(data)) < next.header.prevEnd {
-		return corrupt(s.name, int64(len(data)), "file is cut short: %s says that it goes on to offset %d", next.name, next.header.prevEnd)
+		return corrupt(s.name, int64(len(data)), "file is truncated: according to %s, it extends to offset %d", next.name, next.header.prevEnd)
 	}
 	loc := location{seed: s.seed, offset: headerSize}
 	for loc.offset < next.header.prevEnd {
 		res := parseRecord(data, loc.seed, loc.prev, loc.offset)
 		switch res.verdict {
 		case recordEmpty:
-			return corrupt(s.name, loc.offset, "records are missing here: %s says that it goes on to offset %d", next.name, next.header.prevEnd)
+			return corrupt(s.name, loc.offset, "records are missing: according to %s, the segment extends to offset %d", next.name, next.header.prevEnd)
 		case recordTorn, recordForeign, recordCorrupt:
 			return corrupt(s.name, loc.offset, "%s", res.reason)
 		}
@@ -118,13 +118,13 @@ func (r *replay) readSealed(s *segment, data []byte, next segment) error {
 		loc = res.record.nextLocation()
 	}
 	if loc.offset != next.header.prevEnd || loc.prev != next.header.prevCRC {
-		return corrupt(next.name, 0, "it does not follow %s, which ends at offset %d", s.name, loc.offset)
+		return corrupt(next.name, 0, "segment does not follow %s, which ends at offset %d", s.name, loc.offset)
 	}
 	return nil
 }
 
-// readLast reads the last segment. After its last record there may be
-// unfinished writes or garbage; judge decides about them.
+// readLast reads the last segment. Its final record may be followed by torn writes or
+// garbage, which checkTail classifies.
 func (r *replay) readLast(s *segment, data []byte) (logEnd, error) {
 	last := record{loc: location{seed: s.seed}, end: headerSize, next: headerSize} // the segment's header
 	for {
@@ -137,7 +137,7 @@ func (r *replay) readLast(s *segment, data []byte) (logEnd, error) {
 			return logEnd{}, corruptPadding(s, last)
 		}
 		if res.record.kind == kindSeal {
-			return logEnd{}, corrupt(s.name, loc.offset, "the log goes on in segment %d, which is missing", s.header.seq+1)
+			return logEnd{}, corrupt(s.name, loc.offset, "the log continues in segment %d, which is missing", s.header.seq+1)
 		}
 		if err := r.apply(s, res.record); err != nil {
 			return logEnd{}, err
@@ -151,14 +151,14 @@ func corruptPadding(s *segment, rec record) error {
 	return corrupt(s.name, rec.loc.offset, "bytes between this record and the next, at offset %d, are not zero", rec.next)
 }
 
-// nextLocation returns the place after the record. What was durable when the
-// record was written still is.
+// nextLocation returns the location after rec. Data that was durable when rec was
+// written is still durable.
 func (rec record) nextLocation() location {
 	return location{seed: rec.loc.seed, prev: rec.crc, offset: rec.next, durable: rec.loc.durable}
 }
 
-// checkTail decides what follows the last record of the last segment: the end of
-// the log, something to cut off, or damage. The package comment has the rules.
+// checkTail classifies the bytes after the final record of the last segment as the end
+// of the log, data to discard, or corruption. See the package comment for the rules.
 func (r *replay) checkTail(s *segment, data []byte, last record, res parseResult) (logEnd, error) {
 	loc := last.nextLocation()
 	if res.verdict == recordCorrupt {
@@ -168,16 +168,15 @@ func (r *replay) checkTail(s *segment, data []byte, last record, res parseResult
 		return logEnd{}, corrupt(s.name, loc.offset, "the first record of the segment is missing")
 	}
 	if proof, ok := findDurabilityProof(data, loc.seed, loc.offset); ok {
-		return logEnd{}, corrupt(s.name, loc.offset, "a record was lost here: the one at offset %d was written after it was durable", proof)
+		return logEnd{}, corrupt(s.name, loc.offset, "record is missing, although the record at offset %d shows that it was durable", proof)
 	}
 	return r.endAfter(s, data, last, res), nil
 }
 
-// endAfter ends the log after the last record. If anything but zeros follows,
-// or if the file is shorter than it was preallocated, the log continues in a
-// new segment. Then this segment must be valid as a sealed one, so the padding
-// of the last record is rewritten with zeros, together with the other unproven
-// bytes.
+// endAfter ends the log after the last record. If nonzero bytes follow, or the file is
+// shorter than its preallocated size, the log continues in a new segment. This segment
+// must then be valid as a sealed segment, so the last record's padding is rewritten
+// with zeros along with the other unproven bytes.
 func (r *replay) endAfter(s *segment, data []byte, last record, res parseResult) logEnd {
 	loc, size, dirty := last.nextLocation(), int64(len(data)), last.hasDirtyPadding(data)
 	if size < loc.offset {
@@ -188,16 +187,16 @@ func (r *replay) endAfter(s *segment, data []byte, last record, res parseResult)
 	switch wantSize := fileSizeFor(max(size, loc.offset), s.header.size); {
 	case dirty:
 		e.needsNewSegment = true
-		r.noteRepair(s.name, last.end, "cut off garbage (it begins where the last record ends)")
+		r.noteRepair(s.name, last.end, "discarded garbage (directly after the last record)")
 	case res.verdict == recordForeign:
 		e.needsNewSegment = true
 		discardsGarbage.Hit()
-		r.noteRepair(s.name, loc.offset, "cut off garbage (%s)", res.reason)
+		r.noteRepair(s.name, loc.offset, "discarded garbage (%s)", res.reason)
 	case !isZero(data[loc.offset:]):
 		discardsTornTail.Hit()
 		e.needsNewSegment = true
-		reason := cmp.Or(res.reason, "writes that follow it reached the disk but it did not")
-		r.noteRepair(s.name, loc.offset, "cut off an unfinished write (%s)", reason)
+		reason := cmp.Or(res.reason, "only later writes reached the disk")
+		r.noteRepair(s.name, loc.offset, "discarded a torn write (%s)", reason)
 	case size < wantSize:
 		e.needsNewSegment = true
 		extendsFile.Hit()
@@ -206,12 +205,12 @@ func (r *replay) endAfter(s *segment, data []byte, last record, res parseResult)
 	return e
 }
 
-// noteRepair notes a repair for Repairs.
+// noteRepair records a repair to be reported by WAL.Repairs.
 func (r *replay) noteRepair(file string, offset int64, format string, args ...any) {
 	r.repairs = append(r.repairs, Repair{File: file, Offset: offset, What: fmt.Sprintf(format, args...)})
 }
 
-// apply adds a record to the state.
+// apply applies a record to the replayed state.
 func (r *replay) apply(s *segment, rec record) error {
 	isFirst := rec.loc.offset == headerSize
 	var err error
@@ -223,9 +222,9 @@ func (r *replay) apply(s *segment, rec record) error {
 	case rec.kind == kindWrite:
 		err = r.applyWrite(s, rec.payload)
 	case rec.kind == kindSeal:
-		err = fmt.Errorf("segment ends here, but its successor says otherwise")
+		err = fmt.Errorf("segment is sealed before the end recorded in its successor")
 	default:
-		err = fmt.Errorf("%w: unknown kind of record, %d", ErrNewer, rec.kind)
+		err = fmt.Errorf("%w: unknown record kind %d", ErrNewer, rec.kind)
 	}
 	if err != nil {
 		return unreadable(s.name, rec.loc.offset, err)
@@ -239,11 +238,11 @@ func (r *replay) applyBase(s *segment, payload []byte) error {
 	case err != nil:
 		return err
 	case s.name != segmentName(s.header.seq, b.next):
-		return fmt.Errorf("segment begins at index %d, not that of its name", b.next)
+		return fmt.Errorf("segment begins at index %d, which does not match its file name", b.next)
 	case s == &r.segments[0]:
 		r.state = stateAfter(b)
 	case b != r.state.base():
-		return fmt.Errorf("segment begins with %+v, but the one before ends with %+v", b, r.state.base())
+		return fmt.Errorf("segment begins with %+v, but the previous segment ends with %+v", b, r.state.base())
 	}
 	return nil
 }
@@ -268,9 +267,8 @@ func (r *replay) applyWrite(s *segment, payload []byte) error {
 	return nil
 }
 
-// chooseSnapshot returns the snapshot of the log. If it is damaged,
-// chooseSnapshot returns the previous one, provided that the log has all
-// entries after it.
+// chooseSnapshot returns the log's current snapshot. If that snapshot is corrupt, it
+// falls back to the previous one, provided that the log has all the entries after it.
 func (r *replay) chooseSnapshot(available []position) (raft.SnapshotMeta, error) {
 	snap, first := r.state.snap, r.state.first
 	if first > snap.Index+1 {
@@ -287,7 +285,7 @@ func (r *replay) chooseSnapshot(available []position) (raft.SnapshotMeta, error)
 		older, olderErr := verifySnapshot(r.disk, available[i])
 		if olderErr == nil {
 			usesOlderSnapshot.Hit()
-			r.noteRepair(snapshotName(snap), 0, "went back to the snapshot up to %d and the entries after it (%v)", available[i].Index, err)
+			r.noteRepair(snapshotName(snap), 0, "fell back to the snapshot up to %d and the entries after it (%v)", available[i].Index, err)
 			return older, nil
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"praetor/sim/disk"
 )
 
-// TestScripts runs the golden scripts. A command shows its effects on the disk,
-// in order, and then its result. The methods below are the verbs.
+// TestScripts runs the golden scripts. Each command prints its disk operations in
+// order, followed by its result. The methods below implement the commands.
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
 		p := &scriptRunner{rig: newRig(t, 512)}
@@ -30,7 +30,7 @@ type scriptRunner struct {
 	out []string
 }
 
-// trace makes the disk tell its effects.
+// trace adds every disk operation to the output.
 func (p *scriptRunner) trace() {
 	p.disk.Trace = func(op disk.Op) { p.printf("%s", op) }
 }
@@ -68,7 +68,7 @@ func (p *scriptRunner) run(c script.Command) string {
 	return strings.Join(p.out, "\n")
 }
 
-// parseIndex reads an index.
+// parseIndex parses a decimal index and panics on error.
 func parseIndex(s string) raft.Index {
 	n, err := strconv.ParseUint(s, 10, 64)
 	if err != nil {
@@ -77,20 +77,20 @@ func parseIndex(s string) raft.Index {
 	return raft.Index(n)
 }
 
-// parsePair reads "a/b", an index or a term and a name.
+// parsePair parses "a/b", where a is an index or term and b is any string.
 func parsePair(s string) (raft.Index, string) {
 	a, b, _ := strings.Cut(s, "/")
 	return parseIndex(a), b
 }
 
-// parsePosition reads "index/term".
+// parsePosition parses "index/term".
 func parsePosition(s string) raft.SnapshotMeta {
 	i, term := parsePair(s)
 	return raft.SnapshotMeta{Index: i, Term: raft.Term(parseIndex(term))}
 }
 
-// open [size=BYTES]: opens the log and shows its content and the repairs.
-// Without a crash before it, this is a restart of the program.
+// cmdOpen implements "open [size=BYTES]", which opens the log and prints its contents
+// and any repairs. Without a preceding crash, it simulates a process restart.
 func (p *scriptRunner) cmdOpen(c script.Command) error {
 	p.size = int64(c.Int("size", int(p.size)))
 	w, stored, err := openWAL(p.disk, p.size)
@@ -107,8 +107,8 @@ func (p *scriptRunner) cmdOpen(c script.Command) error {
 	return nil
 }
 
-// append [hard=TERM/VOTE] [snapshot=INDEX/TERM] [entries=FIRST-LAST term=TERM
-// [bytes=N]]: appends one write.
+// cmdAppend implements "append [hard=TERM/VOTE] [snapshot=INDEX/TERM]
+// [entries=FIRST-LAST term=TERM [bytes=N]]", which appends one write.
 func (p *scriptRunner) cmdAppend(c script.Command) error {
 	var w raft.Write
 	if c.Has("hard") {
@@ -131,17 +131,19 @@ func (p *scriptRunner) cmdAppend(c script.Command) error {
 	return p.append(w)
 }
 
-// receive INDEX/TERM: writes and commits a snapshot from a leader.
+// cmdReceive implements "receive INDEX/TERM", which writes and commits a snapshot from
+// a leader.
 func (p *scriptRunner) cmdReceive(c script.Command) error { return p.receive(parsePosition(c.Arg(0))) }
 
-// crash: cuts the power. Everything that was not synced is lost.
+// cmdCrash implements "crash", a power failure that loses all unsynced data.
 func (p *scriptRunner) cmdCrash(script.Command) error {
 	p.loseUnsynced()
 	p.trace()
 	return nil
 }
 
-// fail OPERATION: makes the next such operation on the disk fail.
+// cmdFail implements "fail OPERATION", which makes the next matching disk operation
+// fail.
 func (p *scriptRunner) cmdFail(c script.Command) error {
 	p.disk.Fault = func(op disk.Op) disk.Fault {
 		if !strings.HasPrefix(op.String(), strings.ReplaceAll(c.Arg(0), "-", " ")) {
@@ -154,15 +156,15 @@ func (p *scriptRunner) cmdFail(c script.Command) error {
 	return nil
 }
 
-// list: shows the files.
+// cmdList implements "list", which prints the file names.
 func (p *scriptRunner) cmdList(script.Command) error {
 	names, err := p.disk.List()
 	p.out = append(p.out, names...)
 	return err
 }
 
-// resolveName returns the full name of a file from a short form such as "log-3", the
-// third segment.
+// resolveName expands a short file name such as "log-3" (the third segment) to the full
+// name.
 func (p *scriptRunner) resolveName(short string) string {
 	names, err := p.disk.List()
 	p.must(err)
@@ -178,14 +180,15 @@ func (p *scriptRunner) resolveName(short string) string {
 	return names[i]
 }
 
-// dump FILE: shows the bytes of a file up to the zeros at its end.
+// cmdDump implements "dump FILE", which prints a file's bytes without its trailing
+// zeros.
 func (p *scriptRunner) cmdDump(c script.Command) error {
 	b := p.files()[p.resolveName(c.Arg(0))]
 	p.printf("%s", strings.TrimSpace(hex.Dump(b[:(usedLen(b)+15)&^15])))
 	return nil
 }
 
-// edit changes the bytes of a file behind the log's back, durably.
+// edit durably modifies a file, bypassing the log.
 func (p *scriptRunner) edit(name string, change func(b []byte) []byte) error {
 	files := p.files()
 	name = p.resolveName(name)
@@ -195,23 +198,23 @@ func (p *scriptRunner) edit(name string, change func(b []byte) []byte) error {
 	return nil
 }
 
-// flip FILE OFFSET: flips a bit.
+// cmdFlip implements "flip FILE OFFSET", which flips one bit.
 func (p *scriptRunner) cmdFlip(c script.Command) error {
 	return p.edit(c.Arg(0), func(b []byte) []byte { b[parseIndex(c.Arg(1))] ^= 1; return b })
 }
 
-// zero FILE FROM TO: makes bytes zero.
+// cmdZero implements "zero FILE FROM TO", which zeroes a range of bytes.
 func (p *scriptRunner) cmdZero(c script.Command) error {
 	return p.edit(c.Arg(0), func(b []byte) []byte { clear(b[parseIndex(c.Arg(1)):parseIndex(c.Arg(2))]); return b })
 }
 
-// cut FILE SIZE: makes the file shorter.
+// cmdCut implements "cut FILE SIZE", which truncates a file.
 func (p *scriptRunner) cmdCut(c script.Command) error {
 	return p.edit(c.Arg(0), func(b []byte) []byte { return b[:parseIndex(c.Arg(1))] })
 }
 
-// garbage FILE OFFSET LENGTH: writes the letter G over the bytes from the offset
-// on; the file grows if it must.
+// cmdGarbage implements "garbage FILE OFFSET LENGTH", which overwrites a range with the
+// letter G, extending the file if necessary.
 func (p *scriptRunner) cmdGarbage(c script.Command) error {
 	return p.edit(c.Arg(0), func(b []byte) []byte {
 		offset, n := int(parseIndex(c.Arg(1))), int(parseIndex(c.Arg(2)))
@@ -221,7 +224,7 @@ func (p *scriptRunner) cmdGarbage(c script.Command) error {
 	})
 }
 
-// remove FILE: removes a file.
+// cmdRemove implements "remove FILE", which removes a file.
 func (p *scriptRunner) cmdRemove(c script.Command) error {
 	files := p.files()
 	delete(files, p.resolveName(c.Arg(0)))

@@ -17,22 +17,22 @@ const (
 	snapshotMagic   = "PRSN"
 	formatVersion   = 1
 	tempSuffix      = ".tmp"
-	maxSegmentSize  = 1 << 30 // so that all offsets fit into 32 bits, even after an oversized record
-	initialFileSize = 1 << 10 // preallocated for a new segment; the first start of a server fills half of it
+	maxSegmentSize  = 1 << 30 // keeps offsets within 32 bits, even after an oversized record
+	initialFileSize = 1 << 10 // a server's first start fills half of this
 )
 
-// segmentHeader is the start of a segment file. It says where the previous
-// segment ends. What follows there, for example a torn record that a repair has
-// cut off, is not part of the log.
+// segmentHeader is the header of a segment file. It records where the previous segment
+// ends. Any bytes after that point, such as a torn record discarded by a repair, are
+// not part of the log.
 type segmentHeader struct {
 	seq     uint64   // 1, 2, 3, …
-	size    int64    // limit for the size of the file; only a single large record may exceed it
-	prevEnd int64    // where the previous segment ends; 0 if there was none
-	prevCRC checksum // of the last record of the previous segment
+	size    int64    // file size limit; only a single oversized record may exceed it
+	prevEnd int64    // end offset of the previous segment, or 0 if none
+	prevCRC checksum // checksum of the previous segment's last record
 }
 
-// append appends the encoded header, and also returns its checksum. This is the
-// seed for the checksums of the records, which binds them to the segment.
+// append appends the encoded header to dst and also returns its checksum, which seeds
+// the record checksums and so ties each record to the segment.
 func (h segmentHeader) append(dst []byte) ([]byte, checksum) {
 	n := len(dst)
 	dst = append(dst, segmentMagic...)
@@ -45,23 +45,23 @@ func (h segmentHeader) append(dst []byte) ([]byte, checksum) {
 	return binary.BigEndian.AppendUint32(dst, uint32(crc)), crc
 }
 
-// decodeSegmentHeader reads a header and returns it with the seed for the
-// segment's records. The caller must add the file's name to the error.
+// decodeSegmentHeader decodes a header and returns it with the seed for the segment's
+// record checksums. The caller must add the file name to any error.
 func decodeSegmentHeader(b []byte) (segmentHeader, checksum, error) {
 	if len(b) < headerSize {
-		return segmentHeader{}, 0, fmt.Errorf("segment of %d bytes has no room for its header", len(b))
+		return segmentHeader{}, 0, fmt.Errorf("segment of %d bytes is too short for a header", len(b))
 	}
 	field := func(i int) uint32 { return binary.BigEndian.Uint32(b[i:]) }
 	crc := updateChecksum(0, b[:headerSize-4])
 	switch {
 	case string(b[:4]) != segmentMagic:
-		return segmentHeader{}, 0, fmt.Errorf("not a segment of a log: it begins with %q, not %q", b[:4], segmentMagic)
+		return segmentHeader{}, 0, fmt.Errorf("not a log segment: magic number is %q, want %q", b[:4], segmentMagic)
 	case checksum(field(28)) != crc:
-		return segmentHeader{}, 0, fmt.Errorf("checksum of the segment's header is wrong")
+		return segmentHeader{}, 0, fmt.Errorf("segment header checksum mismatch")
 	case field(4) != formatVersion:
 		return segmentHeader{}, 0, fmt.Errorf("%w: format version %d, this program reads version %d", ErrNewer, field(4), formatVersion)
 	case field(16) > maxSegmentSize:
-		return segmentHeader{}, 0, fmt.Errorf("size of the segment is out of bounds")
+		return segmentHeader{}, 0, fmt.Errorf("segment size is out of range")
 	}
 	return segmentHeader{
 		seq:     binary.BigEndian.Uint64(b[8:]),
@@ -71,9 +71,8 @@ func decodeSegmentHeader(b []byte) (segmentHeader, checksum, error) {
 	}, crc, nil
 }
 
-// segmentName returns the name of a segment. next is the index of the next
-// entry when the segment was created. It is in the name to help people who look
-// at the directory.
+// segmentName returns a segment's file name. next is the index of the next entry at the
+// time the segment was created; it is included for operators who inspect the directory.
 func segmentName(seq uint64, next raft.Index) string {
 	return fmt.Sprintf("log-%010d-%020d.wal", seq, next)
 }
@@ -83,8 +82,7 @@ func parseSegmentName(name string) (seq uint64, next raft.Index, ok bool) {
 	return a, raft.Index(b), ok && name == segmentName(a, raft.Index(b))
 }
 
-// parseNumberPair parses a name that consists of a prefix, a number, "-", a number
-// and a suffix.
+// parseNumberPair parses a name of the form prefix, number, "-", number, suffix.
 func parseNumberPair(name, prefix, suffix string) (a, b uint64, ok bool) {
 	name, hasPrefix := strings.CutPrefix(name, prefix)
 	name, hasSuffix := strings.CutSuffix(name, suffix)
@@ -103,8 +101,8 @@ func parseSnapshotName(name string) (p position, ok bool) {
 	return p, ok && name == snapshotName(p)
 }
 
-// listing is the content of the directory, sorted. The log ignores files with
-// other names.
+// listing is the sorted contents of the directory. Files with unrecognized names are
+// ignored.
 type listing struct {
 	segments  []string   // oldest first
 	snapshots []position // oldest first
@@ -141,21 +139,20 @@ func listFiles(d Disk) (listing, error) {
 	return l, nil
 }
 
-// tail is the segment to which the log is written, and the place of the next
-// record.
+// tail is the segment being written and the location of its next record.
 type tail struct {
 	file  File
 	name  string
 	seq   uint64
 	size  int64 // see segmentHeader
-	fresh bool  // has only its base record
+	fresh bool  // contains only its base record
 	loc   location
 }
 
-// fileSizeFor returns the length of a segment's file whose last record ends at end:
-// initialFileSize, doubled until the record fits, but not more than the segment's
-// size, unless the record itself needs more. So at most about half of the file
-// is zeros, and the records determine its length.
+// fileSizeFor returns the file length of a segment whose last record ends at end. The
+// length is initialFileSize, doubled until the record fits and capped at size unless
+// the record itself needs more. At most about half of the file is therefore zeros, and
+// its records determine its length.
 func fileSizeFor(end, size int64) int64 {
 	fileSize := int64(initialFileSize)
 	for fileSize < end {
@@ -164,9 +161,8 @@ func fileSizeFor(end, size int64) int64 {
 	return max(end, min(fileSize, size))
 }
 
-// write writes a finished record at the tail's place, and first makes the file
-// longer if necessary. The next Sync makes both the record and the new size
-// durable.
+// write writes a finished record at the tail's location, extending the file first if
+// necessary. The next Sync makes both the record and the new size durable.
 func (t *tail) write(rec []byte) error {
 	fileSize := fileSizeFor(t.loc.offset+int64(len(rec)), t.size)
 	if fileSize > fileSizeFor(t.loc.offset, t.size) {
@@ -178,15 +174,14 @@ func (t *tail) write(rec []byte) error {
 	return err
 }
 
-// createSegment creates a segment with its header and its base record, and
-// returns when it is durable. It first uses a temporary name, so that a segment
-// with its final name always has both.
+// createSegment durably creates a segment containing a header and a base record. It
+// writes under a temporary name, so a segment with its final name always has both.
 func createSegment(d Disk, h segmentHeader, b base) (tail, error) {
 	name := segmentName(h.seq, b.next)
 	temp := name + tempSuffix
 	f, err := d.Create(temp)
 	if err != nil {
-		return tail{}, fmt.Errorf("wal: begin a segment: %w", err)
+		return tail{}, fmt.Errorf("wal: create a segment: %w", err)
 	}
 	buf, seed := h.append(nil)
 	rec, crc := finishRecord(b.append(slices.Clone(blankHeader[:])), kindBase, location{seed: seed, offset: headerSize, durable: headerSize})
@@ -201,13 +196,13 @@ func createSegment(d Disk, h segmentHeader, b base) (tail, error) {
 	)
 	if err != nil {
 		f.Close()
-		return tail{}, fmt.Errorf("wal: begin a segment: %w", err)
+		return tail{}, fmt.Errorf("wal: create a segment: %w", err)
 	}
 	return tail{file: f, name: name, seq: h.seq, size: h.size, fresh: true,
 		loc: location{seed: seed, prev: crc, offset: end, durable: end}}, nil
 }
 
-// runSteps runs the steps in order and returns the first error.
+// runSteps runs the steps in order, stopping at the first error.
 func runSteps(steps ...func() error) error {
 	for _, step := range steps {
 		if err := step(); err != nil {

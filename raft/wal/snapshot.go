@@ -9,7 +9,7 @@ import (
 	"praetor/raft"
 )
 
-// Sizes of the parts of a snapshot's file, in bytes; see the package comment.
+// Sizes within a snapshot file, in bytes; see the package comment.
 const (
 	snapshotHead    = 12 // magic, version, length of the metadata
 	snapshotTrailer = 12 // length of the body, checksum
@@ -18,21 +18,21 @@ const (
 	maxMeta         = 1 << 20 // encoded metadata
 )
 
-// A SnapshotWriter writes one snapshot to the disk. The log does not use the
-// snapshot before [WAL.UseSnapshot], or an Append that names it. One goroutine
-// may write a snapshot while another one appends to the log.
+// A SnapshotWriter writes one snapshot to disk. The log does not use the snapshot until
+// it is passed to [WAL.UseSnapshot] or referenced by an Append. One goroutine may write
+// a snapshot while another appends to the log.
 type SnapshotWriter struct {
 	disk   Disk
 	name   string
 	file   File
-	seed   checksum // of the head; binds the blocks to it
-	block  []byte   // bytes that were not written to the file yet
-	size   uint64   // of the body so far
-	offset int64    // in the file
-	err    error    // the first failure
+	seed   checksum // header checksum; seeds the block checksums
+	block  []byte   // buffered bytes of the current block
+	size   uint64   // body bytes written so far
+	offset int64    // file offset of the next write
+	err    error    // first error encountered
 }
 
-// NewSnapshot begins a snapshot. The caller must end it with Commit or Abort.
+// NewSnapshot starts writing a snapshot. The caller must finish with Commit or Abort.
 func (w *WAL) NewSnapshot(meta raft.SnapshotMeta) (*SnapshotWriter, error) {
 	head, seed, err := appendSnapshotHead(nil, meta)
 	if err != nil {
@@ -41,26 +41,26 @@ func (w *WAL) NewSnapshot(meta raft.SnapshotMeta) (*SnapshotWriter, error) {
 	name := snapshotName(position{meta.Index, meta.Term})
 	f, err := w.disk.Create(name + tempSuffix)
 	if err != nil {
-		return nil, fmt.Errorf("wal: begin a snapshot: %w", err)
+		return nil, fmt.Errorf("wal: create a snapshot: %w", err)
 	}
 	s := &SnapshotWriter{disk: w.disk, name: name, file: f, seed: seed}
 	s.write(head)
 	return s, nil
 }
 
-// appendSnapshotHead appends the head of a snapshot's file, and also returns
-// its checksum.
+// appendSnapshotHead appends the header of a snapshot file to dst and also returns its
+// checksum.
 func appendSnapshotHead(dst []byte, meta raft.SnapshotMeta) ([]byte, checksum, error) {
 	for _, peers := range [][]raft.Peer{meta.Config.Voters, meta.Config.Learners, meta.Config.Outgoing} {
 		for _, p := range peers {
 			if err := checkNames(string(p.ID), p.Addr); err != nil {
-				return nil, 0, fmt.Errorf("wal: begin a snapshot up to %d: %w", meta.Index, err)
+				return nil, 0, fmt.Errorf("wal: create a snapshot up to %d: %w", meta.Index, err)
 			}
 		}
 	}
 	m := appendMeta(nil, meta)
 	if len(m) > maxMeta {
-		return nil, 0, fmt.Errorf("wal: begin a snapshot up to %d: configuration of %d bytes, at most %d", meta.Index, len(m), maxMeta)
+		return nil, 0, fmt.Errorf("wal: create a snapshot up to %d: configuration is %d bytes, limit is %d", meta.Index, len(m), maxMeta)
 	}
 	dst = append(dst, snapshotMagic...)
 	dst = binary.BigEndian.AppendUint32(dst, formatVersion)
@@ -70,8 +70,8 @@ func appendSnapshotHead(dst []byte, meta raft.SnapshotMeta) ([]byte, checksum, e
 	return binary.BigEndian.AppendUint32(dst, uint32(crc)), crc, nil
 }
 
-// blockChecksum returns the checksum of block i of the snapshot whose head has the
-// checksum seed.
+// blockChecksum returns the checksum of block i in the snapshot whose header checksum
+// is seed.
 func blockChecksum(seed checksum, i uint64, block []byte) checksum {
 	var n [8]byte
 	binary.BigEndian.PutUint64(n[:], i)
@@ -113,8 +113,8 @@ func (s *SnapshotWriter) write(b []byte) {
 	}
 }
 
-// Commit makes the snapshot durable. If Commit fails, it has removed the
-// snapshot, or the next Open will.
+// Commit makes the snapshot durable. On failure the snapshot is removed, either by
+// Commit or by the next Open.
 func (s *SnapshotWriter) Commit() error {
 	s.flush()
 	trailer := binary.BigEndian.AppendUint64(nil, s.size)
@@ -145,11 +145,11 @@ func (s *SnapshotWriter) Abort() {
 	s.disk.Remove(s.name + tempSuffix)
 }
 
-// UseSnapshot makes a committed snapshot the snapshot of the log, and returns
-// when that is durable. The snapshot must be of the log's own entries, and
-// newer than the current one. The entries that it covers stay until Compact
-// removes them. UseSnapshot keeps the previous snapshot and removes older ones.
-// (For a snapshot that came from a leader, use Append with its raft.Write.)
+// UseSnapshot durably makes a committed snapshot the log's current snapshot. The
+// snapshot must have been taken from the log's own entries and be newer than the
+// current one. The entries it covers remain until Compact removes them. UseSnapshot
+// retains the previous snapshot and removes older ones. For a snapshot received from a
+// leader, call Append with its raft.Write instead.
 func (w *WAL) UseSnapshot(meta raft.SnapshotMeta) error {
 	if err := w.checkSnapshot(meta); err != nil {
 		return err
@@ -164,14 +164,14 @@ func (w *WAL) checkSnapshot(meta raft.SnapshotMeta) error {
 		return w.err
 	case meta.Index <= w.state.snap.Index:
 		dropsSnapshot.Hit()
-		return fmt.Errorf("%w: snapshot up to %d, but there is one up to %d", ErrOrder, meta.Index, w.state.snap.Index)
+		return fmt.Errorf("%w: snapshot up to %d, but the current snapshot is at %d", ErrOrder, meta.Index, w.state.snap.Index)
 	case meta.Index > w.state.last:
 		return fmt.Errorf("%w: snapshot up to %d, but the log ends at %d", ErrOrder, meta.Index, w.state.last)
 	}
 	return nil
 }
 
-// setSnapshot makes p the snapshot of the log, and makes that durable.
+// setSnapshot durably makes p the log's current snapshot.
 func (w *WAL) setSnapshot(p position) error {
 	if err := w.append(change{snap: &snapshotChange{snap: p, keep: true}}); err != nil {
 		return err
@@ -179,8 +179,8 @@ func (w *WAL) setSnapshot(p position) error {
 	return w.Sync()
 }
 
-// RemoveOlderSnapshot removes the previous snapshot, to free space on the disk.
-// The log would need it only if the newest snapshot were damaged.
+// RemoveOlderSnapshot removes the previous snapshot to free disk space. That snapshot
+// is needed only if the current one turns out to be corrupt.
 func (w *WAL) RemoveOlderSnapshot() error {
 	if w.err != nil {
 		return w.err
@@ -197,9 +197,9 @@ func (w *WAL) RemoveOlderSnapshot() error {
 	return nil
 }
 
-// removeSnapshots removes all snapshots that are older than the previous one.
-// If newer is true, it also removes those that are newer than the log's
-// snapshot: a crash came before the log used them.
+// removeSnapshots removes all snapshots older than the previous one. If removeNewer is
+// true, it also removes snapshots newer than the current one, which a crash prevented
+// the log from using.
 func (w *WAL) removeSnapshots(removeNewer bool) error {
 	l, err := listFiles(w.disk)
 	if err != nil {
@@ -216,7 +216,7 @@ func (w *WAL) removeSnapshots(removeNewer bool) error {
 		}
 		if i > current {
 			removesSnapshot.Hit()
-			w.noteRepair(name, "removed a snapshot that is not the log's")
+			w.noteRepair(name, "removed an unreferenced snapshot")
 		}
 	}
 	return nil

@@ -8,18 +8,18 @@ import (
 	"praetor/raft"
 )
 
-// A SnapshotReader reads the body of a snapshot. It checks everything that it
-// reads: for damaged bytes it returns a [*CorruptError]. Another goroutine than
-// that of the WAL may use it.
+// A SnapshotReader reads the body of a snapshot. It verifies checksums as it reads and
+// returns a [*CorruptError] on a mismatch. It may be used from a different goroutine
+// than the WAL.
 type SnapshotReader struct {
 	file       File
 	name       string
-	seed       checksum // of the head
-	start      int64    // of the body in the file
-	size       int64    // of the body
-	offset     int64    // of the next Read
+	seed       checksum // header checksum
+	start      int64    // file offset of the body
+	size       int64    // body size
+	offset     int64    // body offset of the next Read
 	block      []byte   // the current block, with its checksum
-	blockIndex int64    // of the current block; -1 if there is none
+	blockIndex int64    // index of the current block, or -1 if none
 }
 
 var (
@@ -27,9 +27,8 @@ var (
 	_ io.ReaderAt   = (*SnapshotReader)(nil)
 )
 
-// OpenSnapshot opens the snapshot of the log. The error is ErrNoSnapshot if
-// there is none. An open snapshot can be read to its end, even if a newer one
-// replaces it meanwhile.
+// OpenSnapshot opens the log's current snapshot, or returns ErrNoSnapshot if there is
+// none. An open snapshot remains readable even if a newer one replaces it.
 func (w *WAL) OpenSnapshot() (raft.SnapshotMeta, *SnapshotReader, error) {
 	switch {
 	case w.err != nil:
@@ -53,7 +52,7 @@ func openSnapshot(d Disk, p position) (raft.SnapshotMeta, *SnapshotReader, error
 		err = r.readTrailer()
 	}
 	if err == nil && (position{meta.Index, meta.Term}) != p {
-		err = corrupt(name, 0, "it is the snapshot up to index %d of term %d, not that of its name", meta.Index, meta.Term)
+		err = corrupt(name, 0, "snapshot has index %d and term %d, which do not match its file name", meta.Index, meta.Term)
 	}
 	if err != nil {
 		f.Close()
@@ -62,7 +61,7 @@ func openSnapshot(d Disk, p position) (raft.SnapshotMeta, *SnapshotReader, error
 	return meta, r, nil
 }
 
-// readHead reads and checks the part before the body.
+// readHead reads and verifies the snapshot header.
 func (r *SnapshotReader) readHead() (raft.SnapshotMeta, error) {
 	head := make([]byte, snapshotHead)
 	if err := r.read(head, 0); err != nil {
@@ -71,9 +70,9 @@ func (r *SnapshotReader) readHead() (raft.SnapshotMeta, error) {
 	n := int64(binary.BigEndian.Uint32(head[8:]))
 	switch {
 	case string(head[:4]) != snapshotMagic:
-		return raft.SnapshotMeta{}, corrupt(r.name, 0, "not a snapshot: it begins with %q, not %q", head[:4], snapshotMagic)
+		return raft.SnapshotMeta{}, corrupt(r.name, 0, "not a snapshot: magic number is %q, want %q", head[:4], snapshotMagic)
 	case n > maxMeta:
-		return raft.SnapshotMeta{}, corrupt(r.name, 8, "length of the snapshot's meta data is out of bounds")
+		return raft.SnapshotMeta{}, corrupt(r.name, 8, "snapshot metadata length is out of range")
 	}
 	r.start = snapshotHead + n + checksumSize
 	head = make([]byte, r.start)
@@ -83,7 +82,7 @@ func (r *SnapshotReader) readHead() (raft.SnapshotMeta, error) {
 	head, crc := head[:snapshotHead+n], binary.BigEndian.Uint32(head[snapshotHead+n:])
 	r.seed = updateChecksum(0, head)
 	if checksum(crc) != r.seed {
-		return raft.SnapshotMeta{}, corrupt(r.name, 0, "checksum of the snapshot's meta data is wrong")
+		return raft.SnapshotMeta{}, corrupt(r.name, 0, "snapshot metadata checksum mismatch")
 	}
 	if version := binary.BigEndian.Uint32(head[4:]); version != formatVersion {
 		return raft.SnapshotMeta{}, unreadable(r.name, 4, fmt.Errorf("%w: format version %d, this program reads version %d", ErrNewer, version, formatVersion))
@@ -95,38 +94,38 @@ func (r *SnapshotReader) readHead() (raft.SnapshotMeta, error) {
 	return meta, err
 }
 
-// readTrailer reads and checks the part after the body.
+// readTrailer reads and verifies the snapshot trailer.
 func (r *SnapshotReader) readTrailer() error {
 	end, err := r.file.Size()
 	if err != nil {
 		return fmt.Errorf("wal: read a snapshot: %w", err)
 	}
 	if end < r.start+snapshotTrailer {
-		return corrupt(r.name, end, "snapshot is cut short")
+		return corrupt(r.name, end, "snapshot is truncated")
 	}
 	trailer := make([]byte, snapshotTrailer)
 	if err := r.read(trailer, end-snapshotTrailer); err != nil {
 		return err
 	}
 	if checksum(binary.BigEndian.Uint32(trailer[8:])) != updateChecksum(r.seed, trailer[:8]) {
-		return corrupt(r.name, end-snapshotTrailer, "checksum of the snapshot's end is wrong")
+		return corrupt(r.name, end-snapshotTrailer, "snapshot trailer checksum mismatch")
 	}
 	r.size = int64(binary.BigEndian.Uint64(trailer))
 	blocks := (r.size + blockSize - 1) / blockSize
 	if r.size < 0 || r.size > end || r.start+r.size+blocks*checksumSize+snapshotTrailer != end {
-		return corrupt(r.name, end-snapshotTrailer, "snapshot's body does not have the %d bytes that it had", r.size)
+		return corrupt(r.name, end-snapshotTrailer, "snapshot body does not match its recorded length of %d bytes", r.size)
 	}
 	return nil
 }
 
-// read reads a part of the file. It returns a CorruptError if the file ends
-// before that.
+// read fills b from the file at offset. It returns a *CorruptError if the file is too
+// short.
 func (r *SnapshotReader) read(b []byte, offset int64) error {
 	switch n, err := r.file.ReadAt(b, offset); {
 	case n == len(b):
 		return nil
 	case err == io.EOF:
-		return corrupt(r.name, offset+int64(n), "snapshot is cut short")
+		return corrupt(r.name, offset+int64(n), "snapshot is truncated")
 	default:
 		return fmt.Errorf("wal: read a snapshot: %w", err)
 	}
@@ -142,7 +141,7 @@ func (r *SnapshotReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// ReadAt reads at an offset of the body.
+// ReadAt reads from the body at the given offset.
 func (r *SnapshotReader) ReadAt(b []byte, offset int64) (n int, err error) {
 	for n < len(b) && err == nil {
 		var k int
@@ -152,7 +151,7 @@ func (r *SnapshotReader) ReadAt(b []byte, offset int64) (n int, err error) {
 	return n, err
 }
 
-// readBlock reads at an offset of the body, but not beyond the end of the block.
+// readBlock reads from the body at offset, stopping at the end of the block.
 func (r *SnapshotReader) readBlock(b []byte, offset int64) (int, error) {
 	if offset < 0 || offset >= r.size {
 		return 0, io.EOF
@@ -163,7 +162,7 @@ func (r *SnapshotReader) readBlock(b []byte, offset int64) (int, error) {
 	return copy(b, r.block[offset%blockSize:len(r.block)-checksumSize]), nil
 }
 
-// loadBlock reads and checks a block, unless it is the current one.
+// loadBlock reads and verifies a block, unless it is already loaded.
 func (r *SnapshotReader) loadBlock(index int64) error {
 	if index == r.blockIndex {
 		return nil
@@ -179,7 +178,7 @@ func (r *SnapshotReader) loadBlock(index int64) error {
 		return err
 	}
 	if blockChecksum(r.seed, uint64(index), r.block[:n]) != checksum(binary.BigEndian.Uint32(r.block[n:])) {
-		return corrupt(r.name, offset, "checksum of a block of the snapshot is wrong")
+		return corrupt(r.name, offset, "snapshot block checksum mismatch")
 	}
 	r.blockIndex = index
 	return nil
@@ -188,7 +187,7 @@ func (r *SnapshotReader) loadBlock(index int64) error {
 // Close closes the file.
 func (r *SnapshotReader) Close() error { return r.file.Close() }
 
-// verifySnapshot checks a whole snapshot.
+// verifySnapshot verifies every checksum in a snapshot.
 func verifySnapshot(d Disk, p position) (raft.SnapshotMeta, error) {
 	meta, r, err := openSnapshot(d, p)
 	if err != nil {

@@ -7,13 +7,13 @@ import (
 	"praetor/raft"
 )
 
-// state is the sum of all records of a log, without the entries themselves.
-// Writing and reading use the same method next, so that a log is always read as
-// it was written.
+// state is the cumulative result of a log's records, excluding the entries themselves.
+// Both writing and replay update it through the next method, so a log is always read
+// back the way it was written.
 type state struct {
 	hard        raft.HardState
-	snap        position   // the snapshot of the log; first <= snap.Index+1
-	first, last raft.Index // the entries of the log; last is first-1 if there are none
+	snap        position   // current snapshot; first <= snap.Index+1
+	first, last raft.Index // range of entries; last is first-1 if there are none
 }
 
 // emptyState is the state of an empty log.
@@ -27,7 +27,7 @@ func stateAfter(b base) state {
 	return state{hard: b.hard, snap: b.snap, first: b.next, last: b.next - 1}
 }
 
-// next returns the state after c, or an error if c does not follow the state.
+// next returns the state after applying c, or an error if c is out of order.
 func (s state) next(c change) (state, error) {
 	if c.hard != nil {
 		if err := checkNames(string(c.hard.Vote)); err != nil {
@@ -47,11 +47,11 @@ func (s state) next(c change) (state, error) {
 func (s state) withSnapshot(m snapshotChange) (state, error) {
 	switch {
 	case m.snap.Index == 0:
-		return s, errors.New("snapshot of nothing")
-	case m.keep && m.snap.Index > s.last: // before s.first is fine: see withEntries
+		return s, errors.New("snapshot at index 0")
+	case m.keep && m.snap.Index > s.last: // an index before s.first is fine; see withEntries
 		return s, fmt.Errorf("snapshot up to %d, but the log ends at %d", m.snap.Index, s.last)
 	case !m.keep && m.snap.Index <= s.snap.Index:
-		return s, fmt.Errorf("snapshot up to %d, but there is one up to %d", m.snap.Index, s.snap.Index)
+		return s, fmt.Errorf("snapshot up to %d, but the current snapshot is at %d", m.snap.Index, s.snap.Index)
 	case !m.keep:
 		s.first, s.last = m.snap.Index+1, m.snap.Index
 	}
@@ -59,12 +59,12 @@ func (s state) withSnapshot(m snapshotChange) (state, error) {
 	return s, nil
 }
 
-// withEntries returns the state after the entries have replaced all others from
-// their first index on.
+// withEntries returns the state after entries replace the log starting at their first
+// index.
 //
-// They may begin before s.first. That happens when a log is read whose first
-// segments were removed: the base of the first segment that is left may count
-// entries that a later conflict has replaced.
+// They may start before s.first when replaying a log whose oldest segments were
+// removed: the base of the first remaining segment may count entries that a later
+// conflict replaced.
 func (s state) withEntries(entries []raft.Entry) (state, error) {
 	if len(entries) == 0 {
 		return s, nil
@@ -78,7 +78,7 @@ func (s state) withEntries(entries []raft.Entry) (state, error) {
 	}
 	for i, e := range entries {
 		if e.Index != from+raft.Index(i) {
-			return s, fmt.Errorf("entry %d stands where %d belongs", e.Index, from+raft.Index(i))
+			return s, fmt.Errorf("entry has index %d, want %d", e.Index, from+raft.Index(i))
 		}
 	}
 	s.first = min(s.first, from)

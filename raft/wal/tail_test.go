@@ -14,7 +14,7 @@ import (
 	"praetor/sim/disk"
 )
 
-// segmentFixture is a log of one segment, and its content after each record.
+// segmentFixture is a single-segment log, together with its state after each record.
 type segmentFixture struct {
 	files  map[string][]byte
 	name   string
@@ -22,8 +22,8 @@ type segmentFixture struct {
 	states []raft.Stored
 }
 
-// newSegmentFixture makes a segment that has grown once. All its records but the last
-// one are synced.
+// newSegmentFixture builds a segment that has grown once. All records except the last
+// are synced.
 func newSegmentFixture(t *testing.T) segmentFixture {
 	r := newRig(t, 1<<20)
 	r.open()
@@ -42,15 +42,16 @@ func newSegmentFixture(t *testing.T) segmentFixture {
 		add(raft.Write{Entries: entries(i, 1, 4)})
 	}
 	if n := len(s.files[s.name]); n != 8192 {
-		t.Fatalf("the segment has %d bytes", n)
+		t.Fatalf("segment size = %d, want 8192", n)
 	}
 	return s
 }
 
-// aligned returns where the next record begins after an offset.
+// aligned rounds offset up to the next record boundary.
 func aligned(offset int) int { return (offset + 31) &^ 31 }
 
-// open opens the log with another content of the segment, and appends to it.
+// open opens the log with the segment replaced by content, and checks that it can be
+// appended to.
 func (s segmentFixture) open(t *testing.T, content []byte) (raft.Stored, []wal.Repair, error) {
 	t.Helper()
 	files := map[string][]byte{s.name: content}
@@ -65,9 +66,9 @@ func (s segmentFixture) open(t *testing.T, content []byte) (raft.Stored, []wal.R
 	return stored, w.Repairs(), nil
 }
 
-// The last segment may be cut anywhere: Open returns every record that is still
-// complete, and reports the cut. Only the head must be complete, because a
-// segment gets its name after that.
+// Wherever the last segment is truncated, Open returns every complete record and
+// reports the truncation. Only the header and base record must be intact, because a
+// segment gets its final name after they are written.
 func TestTruncatedLastSegmentKeepsCompleteRecords(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it truncates the file at every byte")
 	s := newSegmentFixture(t)
@@ -82,21 +83,22 @@ func TestTruncatedLastSegmentKeepsCompleteRecords(t *testing.T) {
 			lastComplete++
 		}
 		if err != nil || !sameState(got, s.states[lastComplete]) {
-			t.Fatalf("cut to %d bytes: got %s, %v; want %s", n, describe(got), err, describe(s.states[lastComplete]))
+			t.Fatalf("truncated to %d bytes: got %s, %v; want %s", n, describe(got), err, describe(s.states[lastComplete]))
 		}
-		// A file that ends where a record filled it looks as before its growth.
+		// If a record exactly filled the file's previous size, truncating to that size
+		// looks as if the file never grew.
 		want := 1
 		if n == 4096 && aligned(s.ends[lastComplete]) == n {
 			want = 0
 		}
 		if len(repairs) != want || want == 1 && repairs[0].File != s.name {
-			t.Fatalf("cut to %d bytes: repairs %v", n, repairs)
+			t.Fatalf("truncated to %d bytes: unexpected repairs %v", n, repairs)
 		}
 	}
 }
 
-// Open cuts off and reports garbage after the last record, anywhere in the file
-// and after its end. No record is lost.
+// Open discards and reports garbage after the last record, whether it is inside the
+// file or extends it. No record is lost.
 func TestGarbageAfterLastRecordIsDiscarded(t *testing.T) {
 	s := newSegmentFixture(t)
 	original := s.files[s.name]
@@ -110,12 +112,12 @@ func TestGarbageAfterLastRecordIsDiscarded(t *testing.T) {
 		for _, offset := range []int{end, aligned(end), aligned(end) + 1, aligned(end) + 64, 8191, 8192} {
 			for _, n := range []int{1, 31, 32, 37, 64, 100, len(pattern)} {
 				garbage := pattern[:n]
-				atEnd := slices.Concat(original[:offset], garbage) // the file ends with it
+				atEnd := slices.Concat(original[:offset], garbage) // the file ends with the garbage
 				within := slices.Clone(original)
 				copy(within[offset:], garbage)
 				for placement, content := range map[string][]byte{"at the end of the file": atEnd, "within the file": within} {
 					if bytes.Equal(content, original) {
-						continue // nothing of it fits there
+						continue // none of the garbage fit
 					}
 					got, repairs, err := s.open(t, content)
 					if err != nil || !sameState(got, last) || len(repairs) != 1 {
@@ -127,8 +129,8 @@ func TestGarbageAfterLastRecordIsDiscarded(t *testing.T) {
 	}
 }
 
-// The padding between records must be zero. Anything else is damage, in the
-// last segment and in a sealed one, although no record has changed.
+// Padding between records must be zero. Nonzero padding is corruption in both sealed
+// and unsealed segments, even though no record has changed.
 func TestChangedPaddingBetweenRecordsIsReported(t *testing.T) {
 	s := newSegmentFixture(t)
 	sealed := populatedLog(t)
@@ -138,9 +140,9 @@ func TestChangedPaddingBetweenRecordsIsReported(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		files map[string][]byte
-		end   int // of what counts
+		end   int // check records that end before this offset
 	}{
-		{s.name, s.files, s.ends[len(s.ends)-2]}, // all but the last record's
+		{s.name, s.files, s.ends[len(s.ends)-2]}, // all but the last record
 		{first, files, aligned(usedLen(files[first])) - sealSize},
 	} {
 		data := c.files[c.name]
@@ -161,7 +163,7 @@ func TestChangedPaddingBetweenRecordsIsReported(t *testing.T) {
 		}
 	}
 	if records < 10 {
-		t.Errorf("only %d records", records)
+		t.Errorf("checked %d records, want at least 10", records)
 	}
 }
 
@@ -178,9 +180,8 @@ func recordEnds(segment []byte) (out []int) {
 	return out
 }
 
-// Open notices anything that overwrites a part of the log that was durable when
-// the newest record was written: zeros, garbage, or bytes from elsewhere in the
-// log.
+// Open detects any overwrite of data that was durable when the latest record was
+// written, whether by zeros, garbage, or bytes from elsewhere in the log.
 func TestOverwrittenPartsAreReported(t *testing.T) {
 	s := newSegmentFixture(t)
 	original := s.files[s.name]
@@ -189,7 +190,7 @@ func TestOverwrittenPartsAreReported(t *testing.T) {
 	for range 2000 {
 		n := 1 + rng.IntN(1<<rng.IntN(10))
 		offset := rng.IntN(newest - n)
-		if rng.IntN(2) == 0 { // where records begin
+		if rng.IntN(2) == 0 { // align to a possible record start
 			offset = offset &^ 31
 		}
 		b := slices.Clone(original)
@@ -208,28 +209,28 @@ func TestOverwrittenPartsAreReported(t *testing.T) {
 		}
 		got, _, err := s.open(t, b)
 		if err == nil {
-			t.Fatalf("%d bytes at %d are different: got %s", n, offset, describe(got))
+			t.Fatalf("overwrote %d bytes at %d: Open() = %s, want error", n, offset, describe(got))
 		}
 		checkCorrupt(t, err, s.name, int64(offset+n-1))
 	}
 }
 
-// A header with a wrong checksum is a damaged record, and not garbage, if its
-// offset or its prev crc is still right.
+// A header with a bad checksum is a corrupt record, not garbage, if either its offset
+// or its prev crc is still correct.
 func TestCorruptHeaderIsNotMistakenForGarbage(t *testing.T) {
 	s := newSegmentFixture(t)
 	newest, durable := aligned(s.ends[len(s.ends)-2]), aligned(s.ends[len(s.ends)-3])
 	for _, c := range []struct {
 		name        string
 		offset      int
-		changed     [][2]int // parts of the header
+		changed     [][2]int // byte ranges within the header
 		wantCorrupt bool
 	}{
-		{"only the offset fits", newest, [][2]int{{0, 8}, {12, 32}}, true},
-		{"only the prev crc fits", newest, [][2]int{{0, 16}, {20, 32}}, true},
-		{"neither fits", newest, [][2]int{{8, 12}, {16, 20}}, false},
-		{"none of it fits", newest, [][2]int{{0, 32}}, false},
-		{"none fits, but a later record says that it was durable", durable, [][2]int{{0, 32}}, true},
+		{"only the offset matches", newest, [][2]int{{0, 8}, {12, 32}}, true},
+		{"only the prev crc matches", newest, [][2]int{{0, 16}, {20, 32}}, true},
+		{"neither matches", newest, [][2]int{{8, 12}, {16, 20}}, false},
+		{"nothing matches", newest, [][2]int{{0, 32}}, false},
+		{"nothing matches, but a later record shows that it was durable", durable, [][2]int{{0, 32}}, true},
 	} {
 		b := slices.Clone(s.files[s.name])
 		for _, part := range c.changed {
@@ -246,20 +247,20 @@ func TestCorruptHeaderIsNotMistakenForGarbage(t *testing.T) {
 	}
 }
 
-// A crash may come at any moment of a repair. The next start repeats or
-// continues the repair, and finds the same records.
+// A crash may interrupt a repair at any point. The next Open repeats or resumes the
+// repair and returns the same records.
 func TestAnInterruptedRepairIsRepeated(t *testing.T) {
 	testdepth.SkipIfShort(t, "it recovers from every crash state")
 	s := newSegmentFixture(t)
 	original := s.files[s.name]
 	end, last := s.ends[len(s.ends)-1], s.states[len(s.states)-1]
 	for name, content := range map[string][]byte{
-		"zeros are cut off":          original[:8000],
-		"padding is cut off":         original[:end+1],
-		"all padding is cut off":     original[:end],
-		"garbage in the padding":     slices.Concat(original[:end], []byte("G"), make([]byte, 8192-end-1)),
-		"garbage from there on":      slices.Concat(original[:end], bytes.Repeat([]byte("G"), 600)),
-		"garbage behind the padding": slices.Concat(original[:aligned(end)], bytes.Repeat([]byte("G"), 600)),
+		"zeros are truncated":           original[:8000],
+		"padding is truncated":          original[:end+1],
+		"all padding is truncated":      original[:end],
+		"garbage in the padding":        slices.Concat(original[:end], []byte("G"), make([]byte, 8192-end-1)),
+		"garbage after the last record": slices.Concat(original[:end], bytes.Repeat([]byte("G"), 600)),
+		"garbage after the padding":     slices.Concat(original[:aligned(end)], bytes.Repeat([]byte("G"), 600)),
 	} {
 		d := diskOf(t, map[string][]byte{s.name: content})
 		states := 0

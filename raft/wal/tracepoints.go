@@ -2,17 +2,17 @@ package wal
 
 import "praetor/internal/lib/tracepoint"
 
-// Rare branches. Tests must have taken each; see package steps.
+// Tracepoints on rare branches. The tests must reach each one; see package tracepoint.
 var (
-	discardsTornTail  = tracepoint.New("wal: cuts a torn record off")
-	discardsGarbage   = tracepoint.New("wal: cuts garbage behind the end off")
+	discardsTornTail  = tracepoint.New("wal: discards a torn record")
+	discardsGarbage   = tracepoint.New("wal: discards garbage after the end of the log")
 	extendsFile       = tracepoint.New("wal: finds a segment that has lost its preallocated space")
-	rewritesEnd       = tracepoint.New("wal: writes the end of the log again")
+	rewritesEnd       = tracepoint.New("wal: rewrites the end of the log")
 	removesTemp       = tracepoint.New("wal: removes an unfinished file")
-	usesOlderSnapshot = tracepoint.New("wal: uses an older snapshot, because the newest is damaged")
+	usesOlderSnapshot = tracepoint.New("wal: falls back to an older snapshot because the latest is corrupt")
 	removesSegment    = tracepoint.New("wal: removes a segment")
-	failsPermanently  = tracepoint.New("wal: fails for good")
+	failsPermanently  = tracepoint.New("wal: fails permanently")
 	startsSegment     = tracepoint.New("wal: starts a new segment")
-	removesSnapshot   = tracepoint.New("wal: removes a snapshot that nothing refers to")
-	dropsSnapshot     = tracepoint.New("wal: drops a snapshot that a newer one has overtaken")
+	removesSnapshot   = tracepoint.New("wal: removes an unreferenced snapshot")
+	dropsSnapshot     = tracepoint.New("wal: drops a superseded snapshot")
 )

@@ -7,10 +7,10 @@ import (
 	"praetor/raft"
 )
 
-// Options configure a WAL. The zero value has good defaults.
+// Options configures a WAL. The zero value selects the defaults.
 type Options struct {
-	// SegmentSize is the size at which the next segment begins, in bytes. 0
-	// means 16 MiB; the maximum is 1 GiB. A record that is larger gets a larger
+	// SegmentSize is the size in bytes at which a new segment starts. The default is 16
+	// MiB and the maximum is 1 GiB. A record larger than this gets an oversized
 	// segment.
 	SegmentSize int64
 }
@@ -19,13 +19,13 @@ type Options struct {
 // directory, and Compact can remove only whole segments.
 const defaultSegmentSize = 16 << 20
 
-// A WAL keeps Raft's log, hard state and snapshots on a [Disk]. Its methods
-// block. Use it in one goroutine; only a [SnapshotWriter] and a
-// [SnapshotReader] may be used in another.
+// A WAL stores Raft's log, hard state and snapshots on a [Disk]. Its methods block and
+// must be called from a single goroutine; only a [SnapshotWriter] or [SnapshotReader]
+// may be used from another.
 //
-// After a failed write or sync, the WAL cannot be used any more: every call
-// returns the same error. Nobody knows then which of the last writes are on the
-// disk. To find out, call Open again.
+// After a failed write or sync, the WAL is unusable and every call returns the same
+// error, because it is unknown which recent writes reached the disk. Call Open again to
+// find out.
 type WAL struct {
 	disk     Disk
 	options  Options
@@ -34,20 +34,18 @@ type WAL struct {
 	tail     tail
 	buf      []byte // reused for each record
 	repairs  []Repair
-	err      error // every call returns it, once it is set
+	err      error // once set, returned by every call
 
 	newSnapshot bool // the next Sync may remove snapshots
 }
 
-// Append writes rw to the log, in one write to the disk. The next Sync makes it
-// durable; a crash before that leaves all of it or nothing. The entries replace
-// those of the log from their first index on. A snapshot becomes the snapshot
-// of the log, which then starts again after it; the snapshot must be committed.
-// An empty Write does nothing.
+// Append adds rw to the log in a single disk write, which the next Sync makes durable.
+// The write is atomic with respect to crashes. Its entries replace the log starting at
+// their first index. Its snapshot, which must already be committed, becomes the current
+// snapshot, and the log restarts after it. An empty Write does nothing.
 //
-// If the error is ErrOrder, ErrTooLarge or fs.ErrNotExist (there is no such
-// snapshot), nothing was changed. After any other error the WAL cannot be used
-// any more.
+// If the error is ErrOrder, ErrTooLarge or fs.ErrNotExist (the snapshot does not
+// exist), the log is unchanged. After any other error, the WAL is unusable.
 func (w *WAL) Append(rw raft.Write) error {
 	c := change{hard: rw.Hard, entries: rw.Entries}
 	if rw.Snapshot != nil {
@@ -76,7 +74,7 @@ func (w *WAL) append(c change) error {
 		f.Close()
 	}
 	if n := c.maxSize(); n > maxPayload {
-		return fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, n, maxPayload)
+		return fmt.Errorf("%w: %d bytes, limit is %d", ErrTooLarge, n, maxPayload)
 	}
 	if err := w.appendRecord(kindWrite, c.append(w.newRecordBuffer())); err != nil {
 		return err
@@ -90,12 +88,12 @@ func (w *WAL) append(c change) error {
 	return nil
 }
 
-// newRecordBuffer returns the reused buffer with a blank header.
+// newRecordBuffer resets the reusable buffer to a blank header and returns it.
 func (w *WAL) newRecordBuffer() []byte { return append(w.buf[:0], blankHeader[:]...) }
 
-// appendRecord writes a record. b is its blank header and its payload. If the
-// segment has no room for the record and a seal, appendRecord first begins a
-// new segment, unless this one is still empty.
+// appendRecord writes a record; b is a blank header followed by the payload. If the
+// record and a seal do not fit in the current segment, it first starts a new one,
+// unless the current segment is still empty.
 func (w *WAL) appendRecord(k kind, b []byte) error {
 	t := &w.tail
 	end := t.loc.offset + recordSize(len(b)-headerSize)
@@ -115,9 +113,8 @@ func (w *WAL) appendRecord(k kind, b []byte) error {
 	return nil
 }
 
-// Sync makes everything durable that was appended. If it fails, the WAL cannot
-// be used any more. A failed fsync must not be repeated, because the next one
-// may succeed without having written anything.
+// Sync makes all appended data durable. If it fails, the WAL is unusable: a failed
+// fsync must not be retried, because the retry may succeed without writing anything.
 func (w *WAL) Sync() error {
 	t := &w.tail
 	if w.err != nil || t.loc.durable == t.loc.offset {
@@ -141,14 +138,13 @@ func (w *WAL) poison(err error) error {
 	return err
 }
 
-// roll begins a new segment. Because of the order of its steps, Open can read
-// the log after a crash at any moment, and notices if the new segment is
-// missing later:
+// roll starts a new segment. The order of its steps ensures that Open can read the log
+// after a crash at any point, and can detect if the new segment later goes missing:
 //
-//	sync the old    it is durable before it has a successor
-//	create the new  it says where the old one ends
-//	seal the old    it says that it has a successor, before anything in the new
-//	                one is acknowledged
+//	sync the old segment    it is durable before it has a successor
+//	create the new segment  its header records where the old one ends
+//	seal the old segment    the seal records that a successor exists, before
+//	                        any write to the successor is acknowledged
 func (w *WAL) roll() error {
 	if err := w.Sync(); err != nil {
 		return err
@@ -181,14 +177,14 @@ func (w *WAL) addSegment(t tail) {
 	w.segments = append(w.segments, segment{name: t.name})
 }
 
-// Compact removes the segments that have only entries before the index. The
-// snapshot must cover these entries. Earlier entries in a segment with later
-// ones stay. Compact syncs first, and never removes the last segment.
+// Compact removes the segments whose entries all have an index less than before. The
+// current snapshot must cover those entries. Older entries that share a segment with
+// newer ones are retained. Compact syncs first, and never removes the last segment.
 //
-// If the index is at most one past the end of the previous snapshot, Open can
-// go back to that snapshot when the newest one is damaged.
+// If before is at most one past the index of the previous snapshot, Open can still fall
+// back to that snapshot when the current one is corrupt.
 func (w *WAL) Compact(before raft.Index) error {
-	// The snapshot itself may have been appended and not be durable yet.
+	// The record that refers to the snapshot may not be durable yet.
 	if err := w.Sync(); err != nil {
 		return err
 	}
@@ -210,16 +206,15 @@ func (w *WAL) Compact(before raft.Index) error {
 	return nil
 }
 
-// Repairs returns what Open has repaired, in order.
+// Repairs returns the repairs that Open made, in order.
 func (w *WAL) Repairs() []Repair { return w.repairs }
 
 func (w *WAL) noteRepair(file, description string) {
 	w.repairs = append(w.repairs, Repair{File: file, What: description})
 }
 
-// Close syncs and closes the log. It first appends an empty record, which
-// proves to the next Open that everything before it was durable. Further calls
-// return ErrClosed.
+// Close syncs and closes the log. It appends an empty record, which proves to the next
+// Open that all earlier records were durable. After Close, all calls return ErrClosed.
 func (w *WAL) Close() error {
 	if w.err == ErrClosed {
 		return w.err

@@ -30,7 +30,7 @@ func TestOnTheRealDisk(t *testing.T) {
 	committed := make(chan error)
 	content := bytes.Repeat([]byte("0123456789"), 20000) // several blocks
 	go func() {
-		s.Write(content) // an error sticks
+		s.Write(content) // Commit reports any write error
 		committed <- s.Commit()
 	}()
 	for i := range raft.Index(100) {
@@ -59,7 +59,7 @@ func TestOnTheRealDisk(t *testing.T) {
 	m.find(t, stored)
 }
 
-// checkBody reads the snapshot in two ways.
+// checkBody verifies the snapshot body through both Read and ReadAt.
 func checkBody(t *testing.T, w *wal.WAL, want []byte) {
 	t.Helper()
 	_, r, err := w.OpenSnapshot()
@@ -75,7 +75,7 @@ func checkBody(t *testing.T, w *wal.WAL, want []byte) {
 	}
 }
 
-// Example keeps two entries over a restart.
+// This example writes two entries and reads them back after a restart.
 func Example() {
 	d := disk.New() // or wal.OSDisk("/var/lib/praetor/raft")
 	w, _, err := wal.Open(d, wal.Options{})

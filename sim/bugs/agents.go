@@ -9,14 +9,14 @@ import (
 	"strconv"
 )
 
-// agentScope is the scope of bugs that the fault tests of whole agents must find.
+// agentScope is the scope of the bugs that the whole-agent fault tests must find.
 const agentScope = "agent"
 
-// faultTests are those tests.
+// faultTests is the build target for the whole-agent fault tests.
 var faultTests = target{pkg: "./internal/faulttest", test: true}
 
-// areAgentBugs reports whether the bugs are for the fault tests. One run builds one program,
-// so either all of them are, or none.
+// areAgentBugs reports whether the bugs are meant for the fault tests. One run builds
+// one program, so it returns an error if only some of them are.
 func areAgentBugs(all []Bug) (bool, error) {
 	agents := all[0].Scope == agentScope
 	if slices.ContainsFunc(all, func(b Bug) bool { return (b.Scope == agentScope) != agents }) {
@@ -40,8 +40,8 @@ var (
 	violationLine = regexp.MustCompile(`(?m)^ +\w+\.go:\d+: seed (\d+) violates "([^"]+)".*\n *(.*)`)
 )
 
-// parseAgentTests extracts the first failure from the tests' verbose output. If they have
-// panicked, that is the failure of the last seed that began.
+// parseAgentTests extracts the first failure from the tests' verbose output. A panic is
+// attributed to the last seed that started.
 func parseAgentTests(out []byte, panicked bool) (f searchResult) {
 	number := func(digits []byte) uint64 {
 		n, _ := strconv.ParseUint(string(digits), 10, 64)

@@ -8,38 +8,37 @@ import (
 	"strings"
 )
 
-// Bug is a slip in the production code, or in the simulator's own, that the
-// simulator has to find.
+// A Bug is a deliberate mistake, in the production code or in the simulator itself,
+// that the simulator must find.
 type Bug struct {
-	Name    string // of its file
-	What    string // the slip, in a sentence
-	Rule    string // what the code promises and the slip breaks
-	Section string // where that is written: of a paper, or of the book
-	Checker string // the simulator's rule that should see it, as a Failure names it
-	Scope   string // what search is told to play: raft, swim, kv, catalog, locks, datacenters, access, long, stores, routine, disk, sim or agent; "": everything
-	Rare    string // why it is seldom seen, and nobody need catch it in a short look; "" of most
-	Story   string // a scenario in which Checker is the first to see it; "" of most
+	Name    string // its file name, without the extension
+	What    string // one-sentence description
+	Rule    string // the guarantee that the bug breaks
+	Section string // the section of a paper or of the docs that states the guarantee
+	Checker string // name of the invariant that should detect it
+	Scope   string // area to search: raft, swim, kv, catalog, locks, datacenters, access, long, stores, routine, disk, sim, or agent; "" means all
+	Rare    string // if set, why a short search may miss the bug
+	Story   string // if set, a scenario in which Checker is the first to detect the bug
 	Edits   []Edit
 }
 
-// Edit is a change of one place in one file.
+// An Edit replaces one range of lines in one file.
 type Edit struct {
-	File     string // relative to the module, with slashes
-	Old, New string // whole lines; Old occurs once
+	File     string // slash-separated path, relative to the module root
+	Old, New string // whole lines; Old must occur exactly once
 }
 
 //go:embed *.txt
 var files embed.FS
 
-// scopes are the words for Bug.Scope. Those that search does not know as an
-// -only are played with everything: faults of the disk show in what is read
-// back, and those of the simulator anywhere.
+// scopes lists the valid values of Bug.Scope. See searchFocus for the scopes that are
+// not also values of the search's -only flag.
 var scopes = []string{"raft", "disk", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "stores", "routine", "sim", agentScope}
 
-// All returns the bugs, by scope and then by name.
+// All returns the built-in bugs, sorted by scope and then by name.
 func All() ([]Bug, error) { return In(files) }
 
-// In returns the bugs in a folder, in the same order.
+// In returns the bugs in a directory, sorted by scope and then by name.
 func In(dir fs.FS) ([]Bug, error) {
 	names, err := fs.Glob(dir, "*.txt")
 	if err != nil {
@@ -57,13 +56,13 @@ func In(dir fs.FS) ([]Bug, error) {
 		}
 		all = append(all, b)
 	}
-	slices.SortStableFunc(all, func(a, b Bug) int { // by name within, as Glob sorts
+	slices.SortStableFunc(all, func(a, b Bug) int { // stable, to keep Glob's order by name
 		return slices.Index(scopes, a.Scope) - slices.Index(scopes, b.Scope)
 	})
 	return all, nil
 }
 
-// Parse reads the text of a bug:
+// Parse parses a bug file:
 //
 //	what: Commits an entry of an older term once a majority has it.
 //	rule: only entries of the leader's own term are committed by counting
@@ -75,28 +74,27 @@ func In(dir fs.FS) ([]Bug, error) {
 //	-	advanced := index > r.log.commit && r.log.matches(index, r.hard.Term)
 //	+	advanced := index > r.log.commit
 //
-// The lines section, checker and scope are optional.
-// A line "rare: " with the reason may follow the scope. Then may come a story, a
-// scenario in which the checker sees the bug before all others do:
+// The section, checker, and scope lines are optional. A "rare: " line with a reason may
+// follow the scope. After that may come a story, which is a scenario in which the
+// checker is the first to detect the bug:
 //
 //	story:
 //		servers 3 expect=3
 //		expect leader within 5s
 //
-// It is for rules that look at what comes of it all in the end: where random
-// faults strike, the nearer rules see a slip before them. An "overlook" in a
-// story says which those are; a story without one is of a bug that no other rule
-// sees there.
+// Stories are for invariants that check end-to-end results, because under random faults
+// lower-level invariants detect the bug first. A story disables those with "overlook".
+// If it has no such step, no other invariant detects the bug in that scenario.
 //
-// An edit is written as in a diff: "-" stands before a line that goes, "+"
-// before one that comes, a blank before one that stays.
+// An edit is written like a diff: "-" marks a removed line, "+" an added line, and a
+// space an unchanged line.
 func Parse(name, text string) (Bug, error) {
 	b := Bug{Name: name}
 	fields := []struct {
 		key string
 		to  *string
 	}{{"what", &b.What}, {"rule", &b.Rule}, {"section", &b.Section}, {"checker", &b.Checker}, {"scope", &b.Scope}}
-	text = strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n") // as editors on Windows save it
+	text = strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n") // tolerate a BOM and CRLF from Windows editors
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	for i, f := range fields {
 		value, ok := strings.CutPrefix(lines[0], f.key+": ")
@@ -104,11 +102,11 @@ func Parse(name, text string) (Bug, error) {
 			continue
 		}
 		if !ok || value == "" {
-			return b, fmt.Errorf("bugs: %s: %q stands where %q must", name, lines[0], f.key+": ...")
+			return b, fmt.Errorf("bugs: %s: got %q, want %q", name, lines[0], f.key+": ...")
 		}
 		*f.to, lines = value, lines[1:]
 		if len(lines) == 0 {
-			return b, fmt.Errorf("bugs: %s: it ends after %q", name, f.key)
+			return b, fmt.Errorf("bugs: %s: the file ends after %q", name, f.key)
 		}
 	}
 	if reason, ok := strings.CutPrefix(lines[0], "rare: "); ok {
@@ -116,12 +114,13 @@ func Parse(name, text string) (Bug, error) {
 	}
 	b.Story, lines = parseStory(lines)
 	if b.Scope != "" && !slices.Contains(scopes, b.Scope) {
-		return b, fmt.Errorf("bugs: %s: there is no scope %q", name, b.Scope)
+		return b, fmt.Errorf("bugs: %s: unknown scope %q", name, b.Scope)
 	}
 	return b, b.parseEdits(lines)
 }
 
-// parseStory takes the story off the lines, if there is one.
+// parseStory parses the story at the start of lines, if there is one, and returns the
+// remaining lines.
 func parseStory(lines []string) (story string, rest []string) {
 	if len(lines) == 0 || lines[0] != "story:" {
 		return "", lines
@@ -146,7 +145,7 @@ func (b *Bug) parseEdits(lines []string) error {
 			continue
 		}
 		if len(b.Edits) == 0 {
-			return fmt.Errorf("bugs: %s: %q stands before any edit", b.Name, line)
+			return fmt.Errorf("bugs: %s: %q appears before any edit", b.Name, line)
 		}
 		e, rest := &b.Edits[len(b.Edits)-1], line[1:]+"\n"
 		switch line[0] {
@@ -157,7 +156,7 @@ func (b *Bug) parseEdits(lines []string) error {
 		case ' ':
 			e.Old, e.New = e.Old+rest, e.New+rest
 		default:
-			return fmt.Errorf("bugs: %s: %q begins with neither -, + nor a blank", b.Name, line)
+			return fmt.Errorf("bugs: %s: %q must start with -, + or a space", b.Name, line)
 		}
 	}
 	for _, e := range b.Edits {
@@ -166,7 +165,7 @@ func (b *Bug) parseEdits(lines []string) error {
 		}
 	}
 	if len(b.Edits) == 0 {
-		return fmt.Errorf("bugs: %s: it edits nothing", b.Name)
+		return fmt.Errorf("bugs: %s: the file has no edits", b.Name)
 	}
 	return nil
 }

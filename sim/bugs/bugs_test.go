@@ -36,7 +36,8 @@ func mustAll(t *testing.T) []Bug {
 	return all
 }
 
-// allWithExtras returns all bugs, also those that nobody may tune the search for.
+// allWithExtras returns the built-in bugs plus those in the blind and agents
+// directories.
 func allWithExtras(t *testing.T) []Bug {
 	t.Helper()
 	all := mustAll(t)
@@ -58,8 +59,8 @@ func TestEveryBugStillApplies(t *testing.T) {
 	}
 }
 
-// Each bug is checked by itself, against the packages that the compiler has
-// made of the code without it: that takes milliseconds, and a build seconds.
+// Each bug is type-checked on its own against the compiled bug-free packages. That
+// takes milliseconds, whereas a build takes seconds.
 func TestEveryBugCompiles(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it type-checks a package for each bug")
 	all := allWithExtras(t)
@@ -67,7 +68,7 @@ func TestEveryBugCompiles(t *testing.T) {
 	for _, b := range all {
 		planted, err := b.Plant(readModule)
 		if err != nil {
-			continue // TestEveryBugStillApplies tells
+			continue // TestEveryBugStillApplies reports this
 		}
 		var dirs []string
 		for file := range planted {
@@ -86,8 +87,8 @@ func TestEveryBugCompiles(t *testing.T) {
 type compiler struct {
 	fset  *token.FileSet
 	types types.Config
-	files map[string][]string  // by package's folder: the names of its files
-	ast   map[string]*ast.File // those that have no bug in them, parsed
+	files map[string][]string  // file names by package directory
+	ast   map[string]*ast.File // cache of parsed, unmodified files
 }
 
 func newCompiler(t *testing.T, all []Bug) *compiler {
@@ -125,7 +126,7 @@ func newCompiler(t *testing.T, all []Bug) *compiler {
 	return c
 }
 
-// check type-checks a package with the planted files in the place of its own.
+// check type-checks a package with the planted files replacing the originals.
 func (c *compiler) check(dir string, planted map[string]string) error {
 	var files []*ast.File
 	for _, name := range c.files[dir] {
@@ -140,7 +141,7 @@ func (c *compiler) check(dir string, planted map[string]string) error {
 	return err
 }
 
-// parse parses the planted text of a file or, if that is empty, the file.
+// parse parses text, or the file on disk if text is empty.
 func (c *compiler) parse(file, text string) (*ast.File, error) {
 	if text != "" {
 		return parser.ParseFile(c.fset, file, text, 0)
@@ -153,7 +154,7 @@ func (c *compiler) parse(file, text string) (*ast.File, error) {
 	return f, err
 }
 
-// All bugs that change no more than the bodies of functions are in one program.
+// All bugs that change only function bodies can be merged into one program.
 func TestMostBugsCanBeMerged(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs the go command")
 	all := mustAll(t)
@@ -162,10 +163,10 @@ func TestMostBugsCanBeMerged(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, b := range unmerged {
-		t.Logf("%s is built by itself", b.Name)
+		t.Logf("%s needs its own build", b.Name)
 	}
 	if len(unmerged) > len(all)/10 {
-		t.Errorf("%d of %d bugs must be built by themselves", len(unmerged), len(all))
+		t.Errorf("%d of %d bugs need their own build, want at most a tenth", len(unmerged), len(all))
 	}
 	c := newCompiler(t, all)
 	for file := range files {
@@ -185,18 +186,18 @@ func TestMostBugsCanBeMerged(t *testing.T) {
 func TestParseRejectsMalformedBug(t *testing.T) {
 	const head = "what: a\nrule: b\nsection: c\nchecker: d\nscope: raft\n"
 	for text, want := range map[string]string{
-		"":                   "must",
+		"":                   ", want ",
 		"what: a\nrule: b\n": "ends after",
-		"rule: b\n":          "must",
-		strings.Replace(head, "raft", "sea", 1) + "edit f.go\n-a\n": "no scope",
+		"rule: b\n":          ", want ",
+		strings.Replace(head, "raft", "sea", 1) + "edit f.go\n-a\n": "unknown scope",
 		head:                         "ends after",
 		head + "-a\n":                "before any edit",
 		head + "edit f.go\n":         "changes nothing",
 		head + "edit f.go\n-a\n+a\n": "changes nothing",
-		head + "edit f.go\na\n":      "neither",
+		head + "edit f.go\na\n":      "must start with",
 	} {
 		if _, err := Parse("x", text); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v, want %q in it", text, err, want)
+			t.Errorf("Parse(%q) error = %v, want it to contain %q", text, err, want)
 		}
 	}
 }
@@ -206,11 +207,11 @@ func TestParseMinimalBug(t *testing.T) {
 	for _, saved := range []string{text, "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")} {
 		b, err := Parse("x", saved)
 		if err != nil || b.Scope != "" || !slices.Equal(b.Edits, []Edit{{"f.go", "a\n", "b\n"}}) {
-			t.Errorf("%q: %+v, %v", saved, b, err)
+			t.Errorf("Parse(%q) = %+v, %v; want one edit and no scope", saved, b, err)
 		}
 	}
 	if _, err := load(t.TempDir()); err == nil || !strings.Contains(err.Error(), "no file NAME.txt") {
-		t.Errorf("an empty folder: %v", err)
+		t.Errorf("load(empty directory) error = %v, want one about missing files", err)
 	}
 }
 
@@ -219,7 +220,7 @@ func TestEditMustMatchExactlyOnce(t *testing.T) {
 		b := Bug{Name: "b", Edits: []Edit{{File: "f.go", Old: "a\n", New: "b\n"}}}
 		got, err := b.Plant(func(string) ([]byte, error) { return []byte(src), nil })
 		if (err == nil) != ok || ok && got["f.go"] != strings.Replace(src, "a", "b", 1) {
-			t.Errorf("%q: %q, %v", src, got["f.go"], err)
+			t.Errorf("Plant on %q returned unexpected result %q, %v", src, got["f.go"], err)
 		}
 	}
 }
@@ -234,25 +235,25 @@ func TestScoreCountsOnlySearch(t *testing.T) {
 		{Bug: Bug{Name: "f", Rare: "it is"}},
 	}}
 	if got, want := m.Summary(), "killed 3 of 6, median 3 seeds"; got != want {
-		t.Errorf("%q, want %q", got, want)
+		t.Errorf("Summary() = %q, want %q", got, want)
 	}
 	if got := m.survivors(); !slices.Equal(got, []string{"e"}) {
-		t.Errorf("nobody catches %v", got)
+		t.Errorf("survivors() = %v, want [e]", got)
 	}
 	if got := m.Checkers(); !strings.Contains(got, "\nr: a, b, c\n") || !strings.Contains(got, "\ns: d\n") {
-		t.Errorf("the bugs of each rule: %q", got)
+		t.Errorf("Checkers() = %q, want a, b, c under r and d under s", got)
 	}
 }
 
 func TestEveryBugNamesExistingInvariant(t *testing.T) {
 	for _, b := range mustAll(t) {
 		if !slices.ContainsFunc(sim.Rules(), func(r sim.Rule) bool { return r.Name == b.Checker }) {
-			t.Errorf("%s: the simulator has no rule %q", b.Name, b.Checker)
+			t.Errorf("%s: the simulator has no invariant %q", b.Name, b.Checker)
 		}
 	}
 }
 
-// The page is written by "go run ./cmd/sim bugs -md docs/kill-matrix.md".
+// To regenerate the page, run "go run ./cmd/sim bugs -md docs/kill-matrix.md".
 func TestKillMatrixListsAllBugs(t *testing.T) {
 	page, err := readModule("docs/kill-matrix.md")
 	if err != nil {
@@ -275,7 +276,7 @@ func TestKillMatrixListsAllBugs(t *testing.T) {
 	}
 }
 
-// TestEveryStoryPassesWithoutItsBug: a story that fails by itself shows nothing.
+// A story that fails without its bug demonstrates nothing.
 func TestEveryStoryPassesWithoutItsBug(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs a scenario for each bug")
 	for _, b := range mustAll(t) {
@@ -288,7 +289,7 @@ func TestEveryStoryPassesWithoutItsBug(t *testing.T) {
 			continue
 		}
 		if r, err := s.Play(sim.Options{Seed: 1}); err != nil || r.Failure != nil {
-			t.Errorf("%s: %v %v", b.Name, err, r.Failure)
+			t.Errorf("%s: error %v, failure %v", b.Name, err, r.Failure)
 		}
 	}
 }
@@ -296,12 +297,12 @@ func TestEveryStoryPassesWithoutItsBug(t *testing.T) {
 func TestParseStory(t *testing.T) {
 	b, err := Parse("x", "what: a\nrule: b\nsection: c\nchecker: d\nscope: raft\nstory:\n\tservers 1\n\twait 1s\n\nedit f.go\n-a\n")
 	if err != nil || b.Story != "servers 1\nwait 1s\n" || len(b.Edits) != 1 {
-		t.Errorf("%+v, %v", b, err)
+		t.Errorf("Parse() = %+v, %v; want a two-line story and one edit", b, err)
 	}
 }
 
-// TestEveryInvariantCatchesSomeBugFirst: a rule that never caught anything first
-// proves nothing, and may be one too many. The page tells of a real run.
+// An invariant that is never the first to catch a bug is untested and may be redundant.
+// The kill matrix page records a real run.
 func TestEveryInvariantCatchesSomeBugFirst(t *testing.T) {
 	page, err := readModule("docs/kill-matrix.md")
 	if err != nil {
@@ -309,11 +310,11 @@ func TestEveryInvariantCatchesSomeBugFirst(t *testing.T) {
 	}
 	_, table, ok := strings.Cut(string(page), "\n| rule | bugs |\n")
 	if !ok {
-		t.Fatal("the page has no table of the rules")
+		t.Fatal("the page has no table of invariants")
 	}
 	for _, r := range sim.Rules() {
 		if !strings.Contains(table, "\n| "+r.Name+" | ") {
-			t.Errorf("no bug is seen by the rule %q first", r.Name)
+			t.Errorf("invariant %q is not the first to catch any bug", r.Name)
 		}
 	}
 }

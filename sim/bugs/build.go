@@ -13,20 +13,19 @@ import (
 	"time"
 )
 
-// builder builds simulators, with a bug or without, and runs them.
+// A builder builds and runs simulators, with or without bugs.
 type builder struct {
-	root    string        // of the module
-	dir     string        // for what is built; removed in the end
-	cpuTime time.Duration // of CPU time, by what was run
+	root    string        // module root
+	dir     string        // temporary directory for build output
+	cpuTime time.Duration // total CPU time of the programs run
 
 	agents bool // build and run the fault tests of whole agents instead of the simulator
 }
 
-// newBuilder finds the module that the command was started in, and makes a
-// temporary directory.
+// newBuilder locates the current module and creates a temporary directory.
 func newBuilder(ctx context.Context) (*builder, error) {
 	if _, err := exec.LookPath("go"); err != nil {
-		return nil, fmt.Errorf("bugs: a bug is planted by building the simulator anew, so the go command must be on PATH: %w", err)
+		return nil, fmt.Errorf("bugs: planting a bug rebuilds the simulator, so the go command must be on PATH: %w", err)
 	}
 	out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Path}} {{.Dir}}").Output()
 	if err != nil {
@@ -34,11 +33,11 @@ func newBuilder(ctx context.Context) (*builder, error) {
 	}
 	module, root, _ := strings.Cut(strings.TrimSpace(string(out)), " ")
 	if module != "praetor" {
-		return nil, fmt.Errorf("bugs: this is module %q; run it in a checkout of praetor", module)
+		return nil, fmt.Errorf("bugs: the current module is %q; run this command in a checkout of praetor", module)
 	}
 	dir, err := os.MkdirTemp("", "praetor-bugs-")
 	if err != nil {
-		return nil, fmt.Errorf("bugs: make room for what is built: %w", err)
+		return nil, fmt.Errorf("bugs: create the build directory: %w", err)
 	}
 	return &builder{root: root, dir: dir}, nil
 }
@@ -50,7 +49,7 @@ func (w *builder) read(file string) ([]byte, error) {
 	return os.ReadFile(filepath.Join(w.root, filepath.FromSlash(file)))
 }
 
-// build builds a simulator with some files in the place of the project's.
+// build builds a simulator in which the given files replace the project's.
 func (w *builder) build(ctx context.Context, name string, files map[string]string) (program, error) {
 	if w.agents {
 		return w.buildTo(ctx, filepath.Join(w.dir, name), files, faultTests)
@@ -58,7 +57,7 @@ func (w *builder) build(ctx context.Context, name string, files map[string]strin
 	return w.buildTo(ctx, filepath.Join(w.dir, name), files, native)
 }
 
-// target is a main package, and what the go command needs to build it.
+// A target is a main package and the settings that the go command needs to build it.
 type target struct {
 	pkg  string
 	env  []string
@@ -68,7 +67,7 @@ type target struct {
 // native is the simulator for this machine.
 var native = target{pkg: "./cmd/sim"}
 
-// buildTo is build with a place for the program to stay.
+// buildTo is like build, but takes the output path and the target.
 func (w *builder) buildTo(ctx context.Context, file string, files map[string]string, t target) (program, error) {
 	p := program{file: file}
 	overlay, err := writeOverlay(w.dir, w.root, files)
@@ -87,26 +86,26 @@ func (w *builder) buildTo(ctx context.Context, file string, files map[string]str
 	return p, nil
 }
 
-// program is a simulator, with the bug that it is to have, or "".
+// A program is a simulator binary and the name of the bug to enable, or "".
 type program struct{ file, bug string }
 
-// runTimeout is how long one search may take. Only a bug that makes the
-// simulator run in circles takes so long.
+// runTimeout limits one search. Only a bug that sends the simulator into an endless
+// loop reaches it.
 const runTimeout = 30 * time.Minute
 
-// errPanic is that a program came to an end in the way of Go programs with a
-// broken invariant. A bug may do that; all else says nothing about the bug.
+// errPanic means that a program ended with a Go panic or fatal error. A bug can cause
+// that; any other error says nothing about the bug.
 var errPanic = errors.New("the program panicked")
 
-// panicked reports whether what a program wrote to its standard error is what
-// the Go runtime writes when it ends one.
+// panicked reports whether stderr contains the Go runtime's report of a panic or fatal
+// error.
 func panicked(stderr string) bool {
 	return strings.Contains(stderr, "\ngoroutine ") && (strings.Contains(stderr, "panic: ") || strings.Contains(stderr, "fatal error: "))
 }
 
-// run runs the program and returns what it wrote. That it exits with 1 is no
-// error: a rule was broken. The error is errPanic, or what kept the program
-// from running.
+// run runs the program and returns its output. Exit status 1 is not an error; it means
+// that an invariant was violated. The error is either errPanic or the reason that the
+// program could not run.
 func (w *builder) run(ctx context.Context, p program, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
@@ -133,7 +132,7 @@ func (w *builder) run(ctx context.Context, p program, args ...string) ([]byte, e
 	return out, fmt.Errorf("bugs: %s: %w: %s", strings.Join(args, " "), err, text[:min(len(text), 1000)])
 }
 
-// failure is one of the failures that "sim search -json" lists.
+// A failure is one entry in the failure list of "sim search -json".
 type failure struct {
 	Seed    uint64 `json:"seed"`
 	Rule    string `json:"rule"`
@@ -142,7 +141,7 @@ type failure struct {
 	Detail  string `json:"detail"`
 }
 
-// searchResult is what a search came to, in the words of "sim search -json".
+// A searchResult is the output of "sim search -json".
 type searchResult struct {
 	Seeds      int       `json:"seeds"`
 	Events     int       `json:"events"`
@@ -152,7 +151,7 @@ type searchResult struct {
 	Failures   []failure `json:"failures"`
 }
 
-// first returns the failure of the lowest seed, or nil.
+// first returns the failure with the lowest seed, or nil.
 func (f *searchResult) first() *failure {
 	var lowest *failure
 	for i := range f.Failures {
@@ -163,7 +162,7 @@ func (f *searchResult) first() *failure {
 	return lowest
 }
 
-// search plays random scenarios until one fails.
+// search runs random scenarios until one fails.
 func (w *builder) search(ctx context.Context, p program, scope string, from, seeds uint64) (searchResult, error) {
 	if w.agents {
 		return w.searchAgents(ctx, p, from, seeds)
@@ -178,12 +177,12 @@ func (w *builder) search(ctx context.Context, p program, scope string, from, see
 		return f, err
 	}
 	if err := json.Unmarshal(out, &f); err != nil {
-		return f, fmt.Errorf("bugs: read what the search found: %w", err)
+		return f, fmt.Errorf("bugs: parse the search result: %w", err)
 	}
 	return f, nil
 }
 
-// searchFocus returns what search is told for a scope; "" is everything.
+// searchFocus returns the search's -only value for a scope, or "" to search all areas.
 func searchFocus(scope string) string {
 	switch scope {
 	case "disk":
@@ -194,7 +193,7 @@ func searchFocus(scope string) string {
 	return scope
 }
 
-// listScenarios returns the names of the scenarios that the simulator comes with.
+// listScenarios returns the names of the built-in scenarios.
 func (w *builder) listScenarios(ctx context.Context, p program) ([]string, error) {
 	out, err := w.run(ctx, p, "list")
 	if err != nil {
@@ -209,7 +208,8 @@ func (w *builder) listScenarios(ctx context.Context, p program) ([]string, error
 	return names, nil
 }
 
-// runScenario plays a scenario and returns the rule that it broke, or "".
+// runScenario runs a scenario and returns the name of the invariant that it violated,
+// or "".
 func (w *builder) runScenario(ctx context.Context, p program, name string, seed uint64) (string, error) {
 	out, err := w.run(ctx, p, "run", name, "-seed", fmt.Sprint(seed))
 	if err != nil {
@@ -219,9 +219,9 @@ func (w *builder) runScenario(ctx context.Context, p program, name string, seed 
 	if !ok {
 		return "", nil
 	}
-	rule, _, _ := strings.Cut(rest, ": broken at ")
+	rule, _, _ := strings.Cut(rest, ": violated at ")
 	if i := strings.LastIndex(rule, " ("); i > 0 {
-		rule = rule[:i] // without its section
+		rule = rule[:i] // strip the section
 	}
 	return rule, nil
 }

@@ -7,14 +7,14 @@ import (
 	"slices"
 )
 
-// Build builds the simulator with all bugs in it, each switched off, to the
-// file out. The module is that of the working directory. What is played with it
-// has the bug that the environment names:
+// Build builds a simulator that contains all bugs, each disabled, and writes it to the
+// file out. It uses the module in the working directory. An environment variable
+// selects the bug to enable:
 //
 //	PRAETOR_PLANTED=commits-an-old-term ./planted run story.txt -seed 7
 //
-// It returns the names of the bugs that are not in it: those that change more
-// than the bodies of functions, and those that no longer apply.
+// Build returns the names of the bugs that it left out: those that change more than
+// function bodies, and those that no longer apply.
 func Build(ctx context.Context, out string) (missing []string, err error) {
 	return buildAll(ctx, "", out, native)
 }

@@ -9,17 +9,18 @@ import (
 	"testing"
 )
 
-// A program that cannot run has caught nothing: only a panic is the bug's doing.
+// Only a panic counts as catching a bug. A program that fails to run has caught
+// nothing.
 func TestOnlyPanicCountsAsCaught(t *testing.T) {
 	w := builder{root: t.TempDir()}
 	for name, c := range map[string]struct {
 		script string
 		panics bool
 	}{
-		"is not there": {"", false},
-		"panics":       {"echo 'panic: no\n\ngoroutine 1 [running]:' >&2; exit 2", true},
-		"is killed":    {"kill -9 $$", false},
-		"is misused":   {"echo 'sim: no such flag' >&2; exit 1", false},
+		"does not exist": {"", false},
+		"panics":         {"echo 'panic: no\n\ngoroutine 1 [running]:' >&2; exit 2", true},
+		"is killed":      {"kill -9 $$", false},
+		"is misused":     {"echo 'sim: no such flag' >&2; exit 1", false},
 	} {
 		file := filepath.Join(w.root, strings.ReplaceAll(name, " ", "-"))
 		if c.script != "" {
@@ -35,12 +36,12 @@ func TestOnlyPanicCountsAsCaught(t *testing.T) {
 	}
 }
 
-// A story is there for one rule. If another one sees the bug first, or the story
-// ends badly without it, it shows nothing.
+// A story targets one invariant. It is invalid if another invariant catches the bug
+// first, or if it fails without the bug.
 func TestStoryMustViolateExpectedInvariant(t *testing.T) {
 	w := builder{root: t.TempDir(), dir: t.TempDir()}
 	file := filepath.Join(w.root, "sim")
-	script := "#!/bin/sh\n[ -z \"$" + Switch + "\" ] || printf '\\nFAILED the rule (a paper, 4.2): broken at 1s\\n'\n"
+	script := "#!/bin/sh\n[ -z \"$" + Switch + "\" ] || printf '\\nFAILED the rule (a paper, 4.2): violated at 1s\\n'\n"
 	if err := os.WriteFile(file, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -48,14 +49,14 @@ func TestStoryMustViolateExpectedInvariant(t *testing.T) {
 		checker, clean, want string
 	}{
 		{"the rule", "", ""},
-		{"another rule", "", "and not"},
+		{"another rule", "", "instead of"},
 		{"the rule", "a bug", "without a bug"},
 	} {
 		k := Kill{Bug: Bug{Name: "b", Checker: c.checker, Story: "wait 1s\n"}}
 		h := &hunter{builder: &w, clean: program{file, c.clean}}
 		err := h.runStory(context.Background(), program{file, "b"}, &k)
 		if c.want == "" && (err != nil || k.ScenarioRule != "the rule") || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%+v: %v, rule %q", c, err, k.ScenarioRule)
+			t.Errorf("case %+v: error %v, invariant %q", c, err, k.ScenarioRule)
 		}
 	}
 }

@@ -14,35 +14,33 @@ import (
 	"praetor/sim/command"
 )
 
-// Command is "sim bugs", with all that it needs of the world outside.
+// Command implements "sim bugs". Its fields hold its external dependencies.
 type Command struct {
 	Out      io.Writer
-	Progress io.Writer            // shows how far it is; nil: nobody looks
+	Progress io.Writer            // receives progress updates; may be nil
 	Now      func() time.Duration // the real clock
 }
 
-// cleanSeeds is how many seeds of each scope the simulator without a bug is
-// played with before anything else. Besides, it is played with each seed that
-// catches a bug.
+// cleanSeeds is the number of seeds per scope that the simulator must first pass
+// without any bug. It must also pass each seed that catches a bug.
 const cleanSeeds = 20
 
-// Run plants the bugs that the arguments name and prints the kill matrix, or how
-// far their failures can be shrunk. The
-// error is that one cannot be built, or that the code without a bug fails; a
-// bug that is not caught is none, unless -strict asks for that.
+// Run plants the bugs that args selects and prints the kill matrix or, with -shrink,
+// how far their failures shrink. It returns an error if a bug cannot be built or if the
+// code fails without a bug. An undetected bug is an error only with -strict.
 func (c Command) Run(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet("bugs", flag.ContinueOnError)
 	fs.SetOutput(c.Out)
-	seeds := fs.Uint64("seeds", 1000, "how many runs to look for each bug in")
-	only := fs.String("only", "", "plant only these bugs, or those of these scopes, with commas between")
-	dir := fs.String("dir", "", "plant the bugs in this folder instead of those that come with the simulator")
-	scenarios := fs.Bool("scenarios", true, "see which scenarios catch each bug, too")
-	strict := fs.Bool("strict", false, "stop at the first that catches a bug, and fail if nobody catches one that is not rare")
+	seeds := fs.Uint64("seeds", 1000, "maximum number of runs per bug")
+	only := fs.String("only", "", "comma-separated list of bugs or scopes to plant")
+	dir := fs.String("dir", "", "plant the bugs in this directory instead of the built-in ones")
+	scenarios := fs.Bool("scenarios", true, "also check which scenarios catch each bug")
+	strict := fs.Bool("strict", false, "stop at each bug's first detection, and fail if a bug that is not rare goes undetected")
 	asJSON := fs.Bool("json", false, "print the matrix as JSON")
-	shrink := fs.Bool("shrink", false, "shrink the first random run that each makes fail, instead of the matrix")
-	seconds := fs.Float64("seconds", 60, "with -shrink: how long each may take")
+	shrink := fs.Bool("shrink", false, "shrink each bug's first failing random run instead of printing the matrix")
+	seconds := fs.Float64("seconds", 60, "with -shrink, the time limit per bug in seconds")
 	md := fs.String("md", "", "write the matrix to this file, as Markdown")
-	output := fs.String("o", "", "only build the simulator with the bugs, to this file; "+Switch+" names the one that it has")
+	output := fs.String("o", "", "only build a simulator that contains the bugs, to this file; "+Switch+" selects the bug to enable")
 	if err := command.ParseOptions(fs, args); err != nil {
 		return err
 	}
@@ -54,7 +52,7 @@ func (c Command) Run(ctx context.Context, args []string) error {
 		return err
 	}
 	if all = choose(all, *only); len(all) == 0 {
-		return fmt.Errorf("bugs: there is no bug %q, nor a scope", *only)
+		return fmt.Errorf("bugs: no bug or scope matches %q", *only)
 	}
 	if *shrink {
 		return c.shrink(ctx, all, *seeds, time.Duration(*seconds*float64(time.Second)), *asJSON)
@@ -74,39 +72,39 @@ func (c Command) Run(ctx context.Context, args []string) error {
 	io.WriteString(c.Out, m.Checkers())
 	fmt.Fprintln(c.Out, m.Summary())
 	if names := m.survivors(); *strict && len(names) > 0 {
-		return fmt.Errorf("bugs: nobody catches %s", strings.Join(names, ", "))
+		return fmt.Errorf("bugs: undetected: %s", strings.Join(names, ", "))
 	}
 	return nil
 }
 
-// load returns the bugs in a folder, or for "" those that come with the simulator.
+// load returns the bugs in dir, or the built-in bugs if dir is "".
 func load(dir string) ([]Bug, error) {
 	if dir == "" {
 		return All()
 	}
 	all, err := In(os.DirFS(dir))
 	if err == nil && len(all) == 0 {
-		err = fmt.Errorf("bugs: -dir %s: there is no file NAME.txt; sim/bugs has examples", dir)
+		err = fmt.Errorf("bugs: -dir %s: found no file NAME.txt; see sim/bugs for examples", dir)
 	}
 	return all, err
 }
 
-// buildOnly builds the simulator with the bugs for whoever wants to look at one.
+// buildOnly builds a simulator that contains the bugs, for manual use.
 func (c Command) buildOnly(ctx context.Context, dir, file string) error {
 	missing, err := buildAll(ctx, dir, file, native)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Out, "%s has a bug if %s names it", file, Switch)
+	fmt.Fprintf(c.Out, "built %s; set %s to the name of a bug to enable it", file, Switch)
 	for _, name := range missing {
-		fmt.Fprintf(c.Out, "; %s is not in it", name)
+		fmt.Fprintf(c.Out, "; %s is not included", name)
 	}
 	fmt.Fprintln(c.Out)
 	return nil
 }
 
-// choose returns the bugs with one of the names, or of one of the scopes; "" is
-// all.
+// choose returns the bugs whose name or scope is in the comma-separated list only. An
+// empty list selects all bugs.
 func choose(all []Bug, only string) []Bug {
 	words := strings.Split(only, ",")
 	var chosen []Bug
@@ -118,7 +116,7 @@ func choose(all []Bug, only string) []Bug {
 	return chosen
 }
 
-// fillMatrix fills the matrix, one bug after the other.
+// fillMatrix tests the bugs one at a time and adds the results to m.
 func (c Command) fillMatrix(ctx context.Context, all []Bug, m *Matrix, h hunter, quiet bool) error {
 	w, err := newBuilder(ctx)
 	if err != nil {
@@ -130,7 +128,7 @@ func (c Command) fillMatrix(ctx context.Context, all []Bug, m *Matrix, h hunter,
 		return err
 	}
 	h.skipScenarios = h.skipScenarios || w.agents
-	c.progress("the code without a bug")
+	c.progress("testing the code without a bug")
 	if err := h.prepare(ctx, all); err != nil {
 		return err
 	}
@@ -154,7 +152,7 @@ func (c Command) fillMatrix(ctx context.Context, all []Bug, m *Matrix, h hunter,
 	return nil
 }
 
-// progress shows what is under way, in the place of what was.
+// progress replaces the current progress line.
 func (c Command) progress(format string, args ...any) {
 	if c.Progress != nil {
 		fmt.Fprintf(c.Progress, "\r\x1b[K"+format, args...)

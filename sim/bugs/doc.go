@@ -1,92 +1,93 @@
-// Package bugs shows what the simulator is worth: it plants a known slip into
-// the production code, plays random scenarios until a checker sees it, and
-// counts how many seeds that took.
+// Package bugs measures how good the simulator is at finding bugs. It plants a
+// known bug in the production code, runs random scenarios until a checker detects
+// it, and counts how many seeds that took. The package is exported only for the
+// project's own commands, so users should not import it.
 //
-//	NAME.txt    the slip: what it is, what it breaks, who should see it, old and new lines
-//	   |  Plant; merge: all of them, each with a switch, so that one build will do
+//	NAME.txt    the bug: description, broken guarantee, expected checker, and diff
+//	   |  Plant applies one bug; merge puts all in one build, each behind a switch
 //	   v
-//	go build -overlay    a simulator with the slips in it; no file of the project is touched
+//	go build -overlay    a simulator with the bugs; no project file is modified
 //	   |
-//	   +-- sim run SCENARIO       does a scenario that comes with the simulator see it?
-//	   +-- sim search -seeds N    and after how many seeds does a random one?
+//	   +-- sim run SCENARIO       does a built-in scenario catch it?
+//	   +-- sim search -seeds N    how many random seeds does it take?
 //	   |
 //	   v
-//	the kill matrix: bug, section, expected checker, who caught it, seeds, time
+//	the kill matrix: bug, section, expected checker, actual checker, seeds, time
 //
 // The simplest use is
 //
 //	go run ./cmd/sim bugs -seeds 1000
 //	go run ./cmd/sim bugs -only commits-an-old-term
 //
-// A slip is the kind that a programmer makes: a comparison off by one, a check
-// forgotten, a step too early. The code with it works on a good day; a schedule
-// has to be found that shows it. So a bug that nobody catches says that a fault,
-// a workload or a checker is missing, and a checker that catches nothing alone
-// says that nobody knows whether it works.
+// Planted bugs are realistic mistakes: an off-by-one comparison, a missing check,
+// or a step done too early. The buggy code usually works, and the simulator has to
+// find a schedule that exposes it. A bug that is never caught means that a fault, a
+// workload, or a checker is missing. A checker that never catches a bug on its own
+// is untested.
 //
-// A bug counts as caught only if the simulator without it plays the very same
-// seed well. The score is that of the search; the scenarios, which were written
-// by people who knew the bugs, are shown beside it.
+// A bug counts as caught only if the same seed passes without the bug. The score
+// counts only random search. The scenarios, whose authors knew the bugs, are
+// reported separately.
 //
-// The bugs in this folder were known while the rules were written, so their score
-// is too good. Those in the folder blind were written without a look at the
-// simulator, and no rule or run may be tuned for them:
+// The bugs in this directory were known when the invariants were written, so their
+// score is optimistic. The bugs in the blind directory were written without looking
+// at the simulator, and no invariant or run may be tuned for them:
 //
 //	go run ./cmd/sim bugs -dir sim/bugs/blind -seeds 300 -scenarios=false
 //
-// Bugs with the scope agent are in code that the simulator does not run. For those, the
-// search is the random fault tests of whole agents in internal/faulttest. The folder agents has
-// such bugs, and docs/how-it-is-built.md has their score:
+// Bugs with the scope "agent" are in code that the simulator does not run. For them,
+// the search uses the random fault tests of whole agents in internal/faulttest. They
+// are in the agents directory, and docs/how-it-is-built.md reports their score:
 //
 //	go run ./cmd/sim bugs -dir sim/bugs/agents -seeds 200
 //
-// Some rules look at what comes of it all in the end: where random faults strike,
-// a nearer rule sees a slip first. A bug that is there for such a rule has a story
-// of its own, in which that rule is the first to see it; to plant the bug fails
-// if another one is. So each rule is the first to see some bug, which is
-// TestEveryInvariantCatchesSomeBugFirst's affair.
+// Some invariants check end-to-end results, so under random faults a lower-level
+// invariant detects a bug first. A bug that is meant for such an invariant has its
+// own scenario, called its story, in which that invariant must be the first to fail;
+// otherwise planting the bug is an error. Every invariant is therefore the first to
+// detect some bug, which TestEveryInvariantCatchesSomeBugFirst verifies.
 //
-// The bugs are also what the shrinker is measured by:
+// The bugs are also the benchmark for the shrinker. The command
 //
 //	go run ./cmd/sim bugs -shrink -only raft
 //
-// shrinks the first random run that each makes fail, and tells how many faults,
-// nodes and requests are left, how long the story of the failure is and how long
-// that took. A scenario that the code without the bug fails as well does not
-// count: it has lost what it was to show.
+// shrinks the first failing random run of each bug. It reports how many faults,
+// nodes, and requests remain, the length of the failure's explanation, and the time
+// taken. A shrunk scenario that also fails without the bug does not count, because
+// it no longer demonstrates the bug.
 //
-// An edit whose old lines are not in the code exactly once fails the tests of
-// this package, as does one that does not compile: who changes the code moves
-// the bug along.
+// This package's tests fail if an edit's old lines do not occur exactly once in the
+// code, or if the edit does not compile. When you change the code, update the bugs
+// that touch it.
 //
-// CI plants them all for 300 seeds each, with -strict: it stops at the first
-// that catches a bug, and fails if nobody does. A bug that says of itself why it
-// is rare may survive that.
+// CI runs every bug for 300 seeds with -strict, which stops at a bug's first
+// detection and fails if the bug goes undetected. Bugs marked as rare are exempt.
 //
-// # What is not here
+// # Bugs that are not included
 //
-// Some classics break no promise in this design:
+// Some classic bugs violate no guarantee in this design:
 //
-//   - A follower that commits up to the end of its log, and not of what the
-//     request checked: the leader's hints let it go on exactly where the logs
-//     part, so that nothing of the old log is left behind a request. The same
-//     slip in the heartbeat, which checks nothing, is here.
-//   - Pings in the same order in each pass: the bound of 2n-1 periods holds.
-//   - The term apart from the vote: both are one record on disk. That either
-//     of them is not written is here.
-//   - Votes that are delivered twice: a candidate keeps them by voter.
-//   - Two voters changed at once without a joint configuration: the leader
-//     never asks for more than one.
-//   - A segment of the log that is dropped one entry too early: the snapshot
-//     covers that entry, which was kept for slow followers only.
-//   - A snapshot installed over a log that reaches further: a leader sends one
-//     only to a server whose log ends, or differs, before it, and on a connection
-//     that keeps the order nothing overtakes it.
-//   - A joiner that keeps the incarnation which the group holds for dead: the same
-//     answer that tells it so is taken for an accusation, and refuted.
-//   - A snapshot that is older than what was committed: on a connection
-//     that keeps the order none arrives.
-//   - A leader that renews sessions without a lease: it leads no longer after an
-//     election timeout without a majority, and whoever follows it counts one and
-//     a half TTLs from then. The tests of package server have it.
+//   - A follower commits up to the end of its log instead of the last entry that
+//     the request verified. The leader's hints make it resume exactly where the
+//     logs diverge, so no stale entries remain after a request. The same bug in
+//     heartbeats, which verify nothing, is included.
+//   - Members are pinged in the same order on every pass. The bound of 2n-1
+//     periods still holds.
+//   - The term and the vote are persisted separately. Both are in one record on
+//     disk. Bugs that fail to write either one are included.
+//   - Votes are delivered twice. A candidate tracks votes by voter.
+//   - Two voters change at the same time without a joint configuration. The leader
+//     never changes more than one.
+//   - A log segment is dropped one entry too early. The snapshot covers that
+//     entry, which was retained only for slow followers.
+//   - A snapshot is installed over a longer log. A leader sends a snapshot only to
+//     a server whose log ends or diverges before it, and nothing overtakes it on
+//     an ordered connection.
+//   - A joining member keeps an incarnation that the pool considers dead. It
+//     treats the response that says so as an accusation and refutes it.
+//   - A snapshot is older than the commit index. No such snapshot can arrive on an
+//     ordered connection.
+//   - A leader renews sessions without a lease. It steps down after an election
+//     timeout without a majority, and its successor waits one and a half TTLs from
+//     then. The tests in package server cover this case.
 package bugs

@@ -9,19 +9,19 @@ import (
 	"slices"
 )
 
-// hunter looks for bugs, with the simulator without one at hand.
+// A hunter searches for planted bugs, using a bug-free simulator as the control.
 type hunter struct {
 	*builder
 	clean         program
-	merged        program  // with a switch for each bug
-	unmerged      []Bug    // those that it cannot have
-	skipScenarios bool     // the scenarios
-	stopAtFirst   bool     // look no further than the first that catches a bug
-	scenarioNames []string // those that the simulator comes with
+	merged        program  // contains the bugs, each behind a switch
+	unmerged      []Bug    // bugs that need their own build
+	skipScenarios bool     // do not run the built-in scenarios
+	stopAtFirst   bool     // stop at a bug's first detection
+	scenarioNames []string // the built-in scenarios
 }
 
-// prepare builds the simulator without a bug, which must pass: its scenarios,
-// and some seeds of each scope of the bugs.
+// prepare builds the simulators and checks that the bug-free one passes the scenarios
+// and a few seeds in each of the bugs' scopes.
 func (h *hunter) prepare(ctx context.Context, all []Bug) (err error) {
 	if err := h.buildPrograms(ctx, all); err != nil {
 		return err
@@ -37,12 +37,12 @@ func (h *hunter) prepare(ctx context.Context, all []Bug) (err error) {
 			return fmt.Errorf("bugs: run scenario %s without a planted bug: %w", name, err)
 		}
 		if rule != "" {
-			return fmt.Errorf("bugs: the code without a bug breaks %q in scenario %s", rule, name)
+			return fmt.Errorf("bugs: the code without a bug violates %q in scenario %s", rule, name)
 		}
 	}
 	done := map[string]bool{}
 	for _, b := range all {
-		if only := searchFocus(b.Scope); !done[only] && !h.agents { // those seeds are slow, and CI runs them
+		if only := searchFocus(b.Scope); !done[only] && !h.agents { // agent seeds are slow, and CI runs them anyway
 			done[only] = true
 			if err := h.checkClean(ctx, b.Scope, 1, cleanSeeds); err != nil {
 				return err
@@ -52,8 +52,7 @@ func (h *hunter) prepare(ctx context.Context, all []Bug) (err error) {
 	return nil
 }
 
-// buildPrograms builds the simulator without a bug, and the one with a switch for
-// each.
+// buildPrograms builds the bug-free simulator and the merged one.
 func (h *hunter) buildPrograms(ctx context.Context, all []Bug) (err error) {
 	if h.clean, err = h.build(ctx, "sim", nil); err != nil {
 		return err
@@ -67,19 +66,19 @@ func (h *hunter) buildPrograms(ctx context.Context, all []Bug) (err error) {
 	return err
 }
 
-// checkClean returns an error unless the code without a bug plays the seeds well.
+// checkClean returns an error unless the bug-free code passes the given seeds.
 func (h *hunter) checkClean(ctx context.Context, scope string, from, seeds uint64) error {
 	f, err := h.search(ctx, h.clean, scope, from, seeds)
 	if err != nil {
 		return err
 	}
 	if bad := f.first(); bad != nil {
-		return fmt.Errorf("bugs: the code without a bug breaks %q with seed %d of scope %s: %s", bad.Rule, bad.Seed, scope, bad.Detail)
+		return fmt.Errorf("bugs: the code without a bug violates %q with seed %d of scope %s: %s", bad.Rule, bad.Seed, scope, bad.Detail)
 	}
 	return nil
 }
 
-// testBug plants a bug and looks who catches it.
+// testBug plants a bug and finds out what catches it.
 func (h *hunter) testBug(ctx context.Context, b Bug, limit uint64) (Kill, error) {
 	k := Kill{Bug: b, Played: !h.skipScenarios}
 	program, err := h.programWith(ctx, b)
@@ -91,7 +90,7 @@ func (h *hunter) testBug(ctx context.Context, b Bug, limit uint64) (Kill, error)
 	}
 	seeds := limit
 	if h.stopAtFirst {
-		seeds = min(limit, 60) // then all scenarios are sooner played than the other seeds
+		seeds = min(limit, 60) // beyond this, running all scenarios is faster than more seeds
 	}
 	if err := h.searchSeeds(ctx, program, seeds, &k); err != nil || h.stopAtFirst && k.Seeds > 0 {
 		k.Played = k.Scenario != ""
@@ -106,8 +105,8 @@ func (h *hunter) testBug(ctx context.Context, b Bug, limit uint64) (Kill, error)
 	return k, h.searchSeeds(ctx, program, limit, &k)
 }
 
-// runStory plays the story of a bug that has one: the code without the bug plays it
-// well, and the rule that is to see the bug is the first that does.
+// runStory runs a bug's story, if it has one. The story must pass without the bug, and
+// with the bug the expected invariant must be the first to fail.
 func (h *hunter) runStory(ctx context.Context, program program, k *Kill) error {
 	b := k.Bug
 	if b.Story == "" {
@@ -122,22 +121,22 @@ func (h *hunter) runStory(ctx context.Context, program program, k *Kill) error {
 		return err
 	}
 	if rule != "" {
-		return fmt.Errorf("bugs: the code without a bug breaks %q in the story of %s", rule, b.Name)
+		return fmt.Errorf("bugs: the code without a bug violates %q in the story of %s", rule, b.Name)
 	}
 	if rule, err = h.runScenario(ctx, program, file, 1); err != nil {
 		return err
 	}
 	if rule != b.Checker {
-		return fmt.Errorf("bugs: the story of %s breaks %q, and not %q", b.Name, rule, b.Checker)
+		return fmt.Errorf("bugs: the story of %s violates %q instead of %q", b.Name, rule, b.Checker)
 	}
 	k.Scenario, k.ScenarioRule, k.Played = ownStory, rule, true
 	return nil
 }
 
-// ownStory stands for the name of a scenario where a bug's own story showed it.
+// ownStory is the scenario name reported when a bug's own story catches it.
 const ownStory = "its story"
 
-// runScenarios plays the scenarios until one sees the bug.
+// runScenarios runs the built-in scenarios until one catches the bug.
 func (h *hunter) runScenarios(ctx context.Context, program program, k *Kill) error {
 	for _, name := range h.scenarioNames {
 		rule, err := h.runScenario(ctx, program, name, 1)
@@ -155,7 +154,7 @@ func (h *hunter) runScenarios(ctx context.Context, program program, k *Kill) err
 	return nil
 }
 
-// searchSeeds plays seeds until one fails that the code without the bug plays well.
+// searchSeeds runs seeds until one fails with the bug and passes without it.
 func (h *hunter) searchSeeds(ctx context.Context, program program, limit uint64, k *Kill) error {
 	for from := uint64(1); from <= limit; {
 		f, err := h.search(ctx, program, k.Bug.Scope, from, limit-from+1)
@@ -163,7 +162,7 @@ func (h *hunter) searchSeeds(ctx context.Context, program program, limit uint64,
 			return err
 		}
 		if err != nil {
-			k.Rule, k.Seeds = crashed, from // the least that it can be: the program took the seed with it
+			k.Rule, k.Seeds = crashed, from // a lower bound; the crash lost the actual seed
 			return nil
 		}
 		k.Virtual += f.VirtualS
@@ -185,7 +184,7 @@ func (h *hunter) searchSeeds(ctx context.Context, program program, limit uint64,
 	return nil
 }
 
-// programWith returns a simulator that has the bug.
+// programWith returns a simulator with the bug enabled.
 func (h *hunter) programWith(ctx context.Context, b Bug) (program, error) {
 	if !slices.ContainsFunc(h.unmerged, func(a Bug) bool { return a.Name == b.Name }) {
 		return program{h.merged.file, b.Name}, nil
@@ -197,5 +196,5 @@ func (h *hunter) programWith(ctx context.Context, b Bug) (program, error) {
 	return h.build(ctx, "sim-"+b.Name, files)
 }
 
-// crashed stands for a rule where the simulator itself did not end.
-const crashed = "the simulator ends"
+// crashed is reported in place of an invariant when the simulator itself crashed.
+const crashed = "the simulator crashed"

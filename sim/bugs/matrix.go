@@ -10,29 +10,29 @@ import (
 	"praetor/sim"
 )
 
-// Kill is what became of one bug.
+// A Kill is the result of testing one bug.
 type Kill struct {
 	Bug Bug
 
-	Played                 bool   // the scenarios were played
-	Scenario, ScenarioRule string // the first scenario that sees it and the rule it breaks there, or ""
+	Played                 bool   // the scenarios were run
+	Scenario, ScenarioRule string // the first scenario that caught the bug and the invariant it violated, or ""
 
-	Rule    string   // that the search saw broken, or ""
-	Checker string   // the file of that rule
-	Seeds   uint64   // how many the search needed; 0: all were not enough
-	Alike   []uint64 // seeds that fail without the bug as well, and do not count
-	Virtual float64  // seconds in the world, of the search
+	Rule    string   // the invariant that the search violated, or ""
+	Checker string   // the file that checks that invariant
+	Seeds   uint64   // number of seeds needed; 0 if the search missed the bug
+	Alike   []uint64 // seeds that also fail without the bug, and so do not count
+	Virtual float64  // virtual seconds simulated by the search
 	Wall    time.Duration
 }
 
-// Matrix is the kill matrix: each bug, and who caught it.
+// Matrix is the kill matrix, which lists each bug and what caught it.
 type Matrix struct {
-	Limit uint64 // of the seeds of a search
+	Limit uint64 // maximum number of seeds per search
 	Kills []Kill
 }
 
-// killed returns how many bugs the search caught, and the median of the seeds
-// that it needed for those.
+// killed returns the number of bugs that the search caught, and the median number of
+// seeds that it needed for them.
 func (m Matrix) killed() (n int, median uint64) {
 	var seeds []uint64
 	for _, k := range m.Kills {
@@ -47,7 +47,7 @@ func (m Matrix) killed() (n int, median uint64) {
 	return len(seeds), seeds[(len(seeds)-1)/2]
 }
 
-// survivors names the bugs that nobody caught, but for those that are rare.
+// survivors returns the names of the undetected bugs, excluding rare ones.
 func (m Matrix) survivors() (names []string) {
 	for _, k := range m.Kills {
 		if k.Seeds == 0 && k.Scenario == "" && k.Bug.Rare == "" {
@@ -57,7 +57,7 @@ func (m Matrix) survivors() (names []string) {
 	return names
 }
 
-// Summary returns the last line: "killed K of N, median M seeds".
+// Summary returns the summary line: "killed K of N, median M seeds".
 func (m Matrix) Summary() string {
 	n, median := m.killed()
 	return fmt.Sprintf("killed %d of %d, median %d seeds", n, len(m.Kills), median)
@@ -65,11 +65,11 @@ func (m Matrix) Summary() string {
 
 const tableHeader = "bug                               section                       seeds  virtual s  time     caught by; by scenario\n"
 
-// text returns the line of a bug.
+// text returns the bug's row in the text table.
 func (k Kill) text() string {
-	seeds, by := "-", "nobody"
+	seeds, by := "-", "nothing"
 	if k.Virtual == 0 && k.Bug.Scope != agentScope {
-		by = "not searched for"
+		by = "not searched"
 	}
 	if k.Seeds > 0 {
 		seeds, by = fmt.Sprint(k.Seeds), k.Rule
@@ -78,24 +78,24 @@ func (k Kill) text() string {
 		}
 	}
 	if len(k.Alike) > 0 {
-		by += fmt.Sprintf(" (seeds %v fail without it, too)", k.Alike)
+		by += fmt.Sprintf(" (seeds %v also fail without the bug)", k.Alike)
 	}
 	return fmt.Sprintf("%-33s %-29s %5s %10.0f %7.1fs  %s; %s\n", k.Bug.Name, k.Bug.Section, seeds, k.Virtual, k.Wall.Seconds(), by, k.byScenario())
 }
 
-// byScenario names the scenario that sees the bug.
+// byScenario returns the name of the scenario that caught the bug, or a placeholder.
 func (k Kill) byScenario() string {
 	switch {
 	case !k.Played:
-		return "not played"
+		return "not run"
 	case k.Scenario == "":
 		return "none"
 	}
 	return k.Scenario
 }
 
-// bugsByRule returns, by rule, the bugs that it was the first to see: in the search,
-// or in a scenario or the bug's own story.
+// bugsByRule maps each invariant to the bugs that it detected first, whether in the
+// search, in a scenario, or in the bug's own story.
 func (m Matrix) bugsByRule() map[string][]string {
 	by := map[string][]string{}
 	for _, k := range m.Kills {
@@ -109,10 +109,10 @@ func (m Matrix) bugsByRule() map[string][]string {
 	return by
 }
 
-// Checkers lists the rules with the bugs that each caught.
+// Checkers lists each invariant with the bugs that it caught.
 func (m Matrix) Checkers() string {
 	var b strings.Builder
-	b.WriteString("\nrule: the bugs that it caught\n")
+	b.WriteString("\ninvariant: bugs caught\n")
 	by := m.bugsByRule()
 	for _, rule := range slices.Sorted(maps.Keys(by)) {
 		fmt.Fprintf(&b, "%s: %s\n", rule, strings.Join(by[rule], ", "))
@@ -122,7 +122,7 @@ func (m Matrix) Checkers() string {
 
 func (b Bug) link() string { return fmt.Sprintf("[%s](../sim/bugs/%[1]s.txt)", b.Name) }
 
-// Markdown returns the matrix as a page.
+// Markdown formats the matrix as a Markdown page.
 func (m Matrix) Markdown() string {
 	var b strings.Builder
 	n, median := m.killed()
@@ -131,7 +131,7 @@ func (m Matrix) Markdown() string {
 This page is generated by %s.
 Each bug is a file in [sim/bugs](../sim/bugs/doc.go); [chapter 29](29-planted-bugs.md) explains the method.
 
-Of %d known bugs, random search caught %d within %d seeds, in a median of %d.
+Of %d known bugs, random search caught %d within %d seeds; the median number of seeds was %d.
 
 ## What the search missed
 
@@ -154,7 +154,7 @@ Of %d known bugs, random search caught %d within %d seeds, in a median of %d.
 	for _, rule := range slices.Sorted(maps.Keys(by)) {
 		fmt.Fprintf(&b, "| %s | %s |\n", rule, strings.Join(by[rule], ", "))
 	}
-	intro := "\nThese caught nothing in this run, so it does not show what they are worth:\n\n"
+	intro := "\nThese invariants caught nothing in this run, so it does not show that they work:\n\n"
 	for _, r := range sim.Rules() {
 		if by[r.Name] == nil {
 			fmt.Fprintf(&b, "%s- %s (%s)\n", intro, r.Name, r.File)

@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// Switch is the environment variable that names the bug that a merged simulator has.
+// Switch is the environment variable that selects the bug to enable in a merged
+// simulator.
 const Switch = "PRAETOR_PLANTED"
 
-// merge makes one simulator of many, which saves a build for each bug (mutant
-// schemata: Untch, Offutt and Harrold, "Mutation Analysis Using Mutant
-// Schemata", ISSTA 1993). Each function that a bug changes stands in the file
-// once more, under another name, and the one of the project goes there if that
-// bug is switched on:
+// merge combines many bugs into one simulator, which saves a build per bug (mutant
+// schemata: Untch, Offutt and Harrold, "Mutation Analysis Using Mutant Schemata", ISSTA
+// 1993). Each function that a bug changes is copied under a new name, and the original
+// calls the copy if that bug is enabled:
 //
 //	func (l *leadership) ready(log *log) bool {
 //		if planted == "reads-too-early" {
@@ -25,9 +25,9 @@ const Switch = "PRAETOR_PLANTED"
 //		}
 //		...
 //
-// The result has the changed files, by their names in the module, with one more
-// for each package, which holds the switch; and the bugs that cannot be merged,
-// because they change more than the bodies of functions.
+// merge returns the changed files, keyed by their path in the module, plus one new file
+// per package that declares the switch. It also returns the bugs that cannot be merged
+// because they change more than function bodies.
 func merge(all []Bug, read func(file string) ([]byte, error)) (files map[string]string, unmerged []Bug, err error) {
 	m := merger{read: read, sources: map[string]*source{}}
 	for i, b := range all {
@@ -56,7 +56,7 @@ type merger struct {
 	sources map[string]*source
 }
 
-// source is a file and what the bugs change in it.
+// A source is a parsed file and the changes that the bugs make to it.
 type source struct {
 	text     string
 	pkg      string
@@ -65,21 +65,21 @@ type source struct {
 	changes  []change
 }
 
-// function is where a function stands in its file.
+// A function holds the offsets of a function declaration in its file.
 type function struct {
 	decl       *ast.FuncDecl
 	start, end int
-	nameEnd    int // where its name ends
-	bodyStart  int // behind the brace that begins its body
+	nameEnd    int // offset just after the name
+	bodyStart  int // offset just after the opening brace
 }
 
-// change is text that comes in at a place.
+// A change is text to insert at an offset.
 type change struct {
 	at   int
 	text string
 }
 
-// add merges a bug, or reports false and changes nothing.
+// add merges a bug. If the bug cannot be merged, add changes nothing and returns false.
 func (m *merger) add(number int, b Bug) (bool, error) {
 	planted, err := b.Plant(m.read)
 	if err != nil {
@@ -116,7 +116,7 @@ func (m *merger) add(number int, b Bug) (bool, error) {
 	return true, nil
 }
 
-// source returns a file of the module, parsed.
+// source returns the parsed form of a file in the module.
 func (m *merger) source(file string) (*source, error) {
 	if s := m.sources[file]; s != nil {
 		return s, nil
@@ -130,7 +130,7 @@ func (m *merger) source(file string) (*source, error) {
 	return s, err
 }
 
-// parseSource takes a file apart into its functions and what is between them.
+// parseSource splits a file into its functions and the text between them.
 func parseSource(file, text string) (*source, error) {
 	fset := token.NewFileSet()
 	tree, err := parser.ParseFile(fset, file, text, 0)
@@ -146,7 +146,7 @@ func parseSource(file, text string) (*source, error) {
 			continue
 		}
 		g := function{decl: f, start: at(f.Pos()), end: at(f.End()), nameEnd: at(f.Name.End()), bodyStart: at(f.Body.Lbrace) + 1}
-		s.funcs[text[g.start:g.nameEnd]] = g // with the receiver
+		s.funcs[text[g.start:g.nameEnd]] = g // the key includes the receiver
 		s.skeleton += text[last:g.start] + text[g.start:g.nameEnd]
 		last = g.end
 	}
@@ -154,11 +154,11 @@ func parseSource(file, text string) (*source, error) {
 	return s, nil
 }
 
-// signature returns what is between the function's name and its body.
+// signature returns the text between the function's name and its body.
 func (f function) signature(s *source) string { return s.text[f.nameEnd:f.bodyStart] }
 
-// call returns the statement that calls the function's other form with its own
-// arguments; ok is false if one of them has no name.
+// call returns a statement that passes the function's arguments to the copy with the
+// given suffix. ok is false if the receiver or a parameter is unnamed.
 func (f function) call(suffix string) (text string, ok bool) {
 	target := f.decl.Name.Name + suffix
 	if f.decl.Recv != nil {
@@ -190,7 +190,7 @@ func (f function) call(suffix string) (text string, ok bool) {
 	return text + "\n\t\treturn", true
 }
 
-// merged returns the file with all changes.
+// merged returns the file's text with all changes applied.
 func (s *source) merged() string {
 	slices.SortStableFunc(s.changes, func(a, b change) int { return a.at - b.at })
 	var b strings.Builder

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// Plant returns the files that the bug changes, with the bug in them, by their
-// names in the module. read returns a file of the module. The error names the
-// edit that does not apply: its old lines must stand in the file exactly once.
+// Plant applies the bug's edits and returns the changed files, keyed by their path in
+// the module. It calls read to get the original files. It returns an error if an edit's
+// old lines do not occur exactly once in the file.
 func (b Bug) Plant(read func(file string) ([]byte, error)) (map[string]string, error) {
 	planted := map[string]string{}
 	for _, e := range b.Edits {
@@ -23,14 +23,15 @@ func (b Bug) Plant(read func(file string) ([]byte, error)) (map[string]string, e
 			text = string(src)
 		}
 		if n := occurrences(text, e.Old); n != 1 {
-			return nil, fmt.Errorf("bugs: plant %s: its old lines occur %d times in %s, not once:\n%s", b.Name, n, e.File, e.Old)
+			return nil, fmt.Errorf("bugs: plant %s: the old lines occur %d times in %s, want once:\n%s", b.Name, n, e.File, e.Old)
 		}
 		planted[e.File] = strings.TrimPrefix(strings.Replace("\n"+text, "\n"+e.Old, "\n"+e.New, 1), "\n")
 	}
 	return planted, nil
 }
 
-// occurrences returns how often the lines stand in the text.
+// occurrences returns the number of times that lines occurs in text at the start of a
+// line.
 func occurrences(text, lines string) (n int) {
 	for rest := "\n" + text; ; n++ {
 		i := strings.Index(rest, "\n"+lines)
@@ -41,8 +42,8 @@ func occurrences(text, lines string) (n int) {
 	}
 }
 
-// writeOverlay writes the planted files to a directory, and beside them what
-// "go build -overlay" reads, whose name it returns.
+// writeOverlay writes the planted files and an overlay file for "go build -overlay" to
+// dir. It returns the overlay file's path.
 func writeOverlay(dir, root string, planted map[string]string) (string, error) {
 	overlay := struct{ Replace map[string]string }{map[string]string{}}
 	for file, text := range planted {

@@ -14,7 +14,7 @@ import (
 	"praetor/sim/shrink"
 )
 
-// shrinkLimits are what a shrunk failure should keep to, for somebody to read it.
+// shrinkLimits lists the limits that a shrunk failure should meet to be easy to read.
 var shrinkLimits = []struct {
 	unit  string
 	limit float64
@@ -26,15 +26,15 @@ var shrinkLimits = []struct {
 	{"s", 60, func(s Shrunk) float64 { return s.WallS }},
 }
 
-// Shrunk is what became of the first random run that a bug makes fail.
+// Shrunk is the result of shrinking a bug's first failing random run.
 type Shrunk struct {
 	Bug string `json:"bug"`
 	shrink.Shrunk
-	CPUS  float64 `json:"cpu_s"` // seconds of all cores
-	Alike bool    `json:"alike"` // the code without the bug breaks the rule as well: it shows nothing
+	CPUS  float64 `json:"cpu_s"` // CPU seconds, summed over all cores
+	Alike bool    `json:"alike"` // the scenario also fails without the bug, so it is useless
 }
 
-// exceeded names the bounds that it does not keep.
+// exceeded returns the names of the limits that s does not meet.
 func (s Shrunk) exceeded() (names []string) {
 	for _, b := range shrinkLimits {
 		if b.value(s) > b.limit {
@@ -42,21 +42,21 @@ func (s Shrunk) exceeded() (names []string) {
 		}
 	}
 	if s.Alike {
-		names = append(names, "fails without it, too")
+		names = append(names, "also fails without the bug")
 	}
 	return names
 }
 
-const shrinkHeader = "bug                                  seed  faults  nodes  requests  story   past   runs  wall s   cpu s  beyond\n"
+const shrinkHeader = "bug                                  seed  faults  nodes  requests  story   past   runs  wall s   cpu s  exceeds\n"
 
-// text returns the line of a bug.
+// text returns the bug's row in the text table.
 func (s Shrunk) text() string {
 	return fmt.Sprintf("%-35s %5d %7d %6d %9d %6d %6d %6d %7.1f %7.1f  %s\n",
 		s.Bug, s.Seed, s.Faults, s.Nodes, s.Requests, s.Story, s.Past, s.Runs, s.WallS, s.CPUS, strings.Join(s.exceeded(), ", "))
 }
 
-// shrink looks for the first seed that a bug makes fail, and shrinks it. It
-// returns nil if there is none, or if the simulator itself ends.
+// shrink finds the first seed that fails with the bug, and shrinks that run. It returns
+// nil if no seed fails or if the simulator crashes.
 func (h *hunter) shrink(ctx context.Context, b Bug, limit uint64, timeout time.Duration) (*Shrunk, error) {
 	program, err := h.programWith(ctx, b)
 	if err != nil {
@@ -80,18 +80,18 @@ func (h *hunter) shrink(ctx context.Context, b Bug, limit uint64, timeout time.D
 	}
 	s := &Shrunk{Bug: b.Name, CPUS: (h.cpuTime - before).Seconds()}
 	if err := json.Unmarshal(out, s); err != nil {
-		return nil, fmt.Errorf("bugs: read what was shrunk: %w", err)
+		return nil, fmt.Errorf("bugs: parse the shrink result: %w", err)
 	}
 	file := filepath.Join(h.dir, b.Name+".txt")
 	if err := os.WriteFile(file, []byte(s.Scenario), 0o600); err != nil {
-		return nil, fmt.Errorf("bugs: write what was shrunk: %w", err)
+		return nil, fmt.Errorf("bugs: write the shrunk scenario: %w", err)
 	}
 	rule, err := h.runScenario(ctx, h.clean, file, s.Seed)
 	s.Alike = strings.HasPrefix(rule, s.Rule)
 	return s, err
 }
 
-// shrinkSummary returns the last line: how many keep all of the bounds, and the
+// shrinkSummary returns the summary line: how many failures meet all limits, and the
 // medians.
 func shrinkSummary(all []Shrunk) string {
 	var limits []string
@@ -115,13 +115,12 @@ func shrinkSummary(all []Shrunk) string {
 	if len(all) == 0 {
 		return "nothing was shrunk"
 	}
-	return fmt.Sprintf("%d of %d failures (%.0f %%) shrink to at most %s; in the median %.0f lines tell their story, and they take %.1f s of CPU time",
+	return fmt.Sprintf("%d of %d failures (%.0f %%) shrink to at most %s; the median explanation has %.0f lines, and the median CPU time is %.1f s",
 		n, len(all), 100*float64(n)/float64(len(all)), strings.Join(limits, ", "),
 		median(func(s Shrunk) float64 { return float64(s.Story) }), median(func(s Shrunk) float64 { return s.CPUS }))
 }
 
-// shrink shrinks the failures of the bugs, one after the other, and prints how
-// far that came.
+// shrink shrinks each bug's failure in turn and prints the results.
 func (c Command) shrink(ctx context.Context, all []Bug, limit uint64, timeout time.Duration, asJSON bool) error {
 	w, err := newBuilder(ctx)
 	if err != nil {

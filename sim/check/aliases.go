@@ -7,13 +7,13 @@ import (
 	"praetor/internal/local"
 )
 
-var ruleAlias = NewRule("an alias follows its service", "Consul, alias checks",
-	"An alias check has the worst status among the checks of its target and of the node, and is critical without the target.")
+var ruleAlias = NewRule("an alias check mirrors its target", "Consul, alias checks",
+	"An alias check has the worst status among the checks of its target and of the node, and is critical if the target does not exist.")
 
-// aliases compares the alias checks of agents with the checks that they follow.
+// aliases compares each agent's alias checks with the checks that they mirror.
 type aliases struct{ World }
 
-// Sampled looks at all aliases of an agent.
+// Sampled verifies all alias checks of an agent.
 func (c *aliases) Sampled(a Agent) {
 	checks := a.Checks()
 	for _, chk := range checks {
@@ -30,20 +30,20 @@ func (c *aliases) Sampled(a Agent) {
 			}
 		}
 		if chk.Check.Status != want {
-			c.Fail(ruleAlias, hostNames(a.Host()), "%s follows %s and must be %s, but the agent has %s", chk.Check.CheckID, target, want, formatList(describeChecks(checks)))
+			c.Fail(ruleAlias, hostNames(a.Host()), "%s is an alias of %s and should be %s, but the agent has %s", chk.Check.CheckID, target, want, formatList(describeChecks(checks)))
 		}
 	}
 }
 
 func isAlias(k local.CheckState) bool { return k.Definition.Probe.Kind == local.KindAlias }
 
-// affectsInstance reports whether a check counts for the health of an instance.
+// affectsInstance reports whether a check contributes to the health of an instance.
 func affectsInstance(k local.CheckState, instance string) bool {
 	return k.Check.ServiceID == "" || k.Check.ServiceID == instance
 }
 
-// hasAliasCheck reports whether an alias counts for the health of the instance. It may then be
-// critical although the instance itself is well.
+// hasAliasCheck reports whether an alias check contributes to the instance's health. If
+// so, the instance may be reported critical even though it is healthy itself.
 func (i *Instance) hasAliasCheck() bool {
 	a := i.Host.Agent()
 	return a != nil && slices.ContainsFunc(a.Checks(), func(k local.CheckState) bool { return isAlias(k) && affectsInstance(k, i.Definition.Spec.ID) })

@@ -6,59 +6,60 @@ import (
 	"praetor/internal/local"
 )
 
-// The bounds within which what is promised must come true once what stands in its way
-// is gone. They begin when the faults end, and each allows for the one before it. They
-// are wide: a run that needs them all is no failure, one that would never get there is.
+// Time limits for liveness guarantees. They count from the end of the faults, and each
+// allows for the one before it. They are generous: the goal is to catch runs that never
+// converge, not runs that are slow.
 const (
-	// BoundFound: servers that start ask those that they knew for the members, for
-	// up to 10 s each, and a host that has moved is found by its name maxJoinBackoff
-	// after that. Where every server knows an address of every other that works,
-	// this time is not given.
+	// BoundFound limits peer discovery. A starting server contacts its previously known
+	// peers, for up to 10 s each, and finds a host that has moved by name maxJoinBackoff
+	// later. This time is not granted if every server already knows a working address
+	// for every other server.
 	BoundFound = 60 * time.Second
 
-	// BoundLeader: connections that a cut broke are known to be after
-	// sendTimeout, and are made again within 2 s; after that an election timeout
-	// is at most a few seconds, and a vote may be split some times over.
+	// BoundLeader limits leader election. Connections broken by a partition are
+	// detected after sendTimeout and reestablished within 2 s. After that, an election
+	// timeout is at most a few seconds, and the vote may be split several times.
 	BoundLeader = 30 * time.Second
 
-	// BoundProgress: a write may wait for all of its server's HoldTimeout before
-	// it ends in vain, at each server that is asked in turn.
+	// BoundProgress limits the time to commit a write. A write may wait for the full
+	// HoldTimeout before it fails, on each server that the client tries in turn.
 	BoundProgress = 60 * time.Second
 
-	// BoundGossip: a member that all took for dead is looked for every 30 s, by one
-	// of them; a server that starts asks those that it knew one after the other,
-	// for 10 s each, and waits for up to maxJoinBackoff between two rounds. Where several
-	// are taken for dead it is one of them, drawn at random, so that it takes so
-	// many times as long.
+	// BoundGossip limits gossip convergence. Every 30 s, some member tries to reconnect
+	// to a member that is considered dead. A starting server contacts its previously
+	// known peers one at a time, for 10 s each, and waits up to maxJoinBackoff between
+	// rounds. If several members are considered dead, each attempt picks one at random,
+	// which multiplies the time by their number.
 	BoundGossip = 240 * time.Second
 
-	// BoundCatalog: the leader writes down what gossip says at once, and goes
-	// over all of it every minute.
+	// BoundCatalog limits catalog reconciliation. The leader writes gossip updates
+	// immediately and reconciles all members every minute.
 	BoundCatalog = 90 * time.Second
 
-	// BoundCalm: an agent knows that a call to the servers went wrong after
-	// callTimeout, and tries again 15 s later at the most; a call that came late and
-	// undid a newer one is found out by the next comparison of the agent with the
-	// catalog, which comes within a minute and a half.
+	// BoundCalm limits anti-entropy. An agent detects a failed call to the servers
+	// after callTimeout and retries within 15 s. If a delayed call overwrote a newer
+	// one, the agent's next full sync, within 90 s, repairs the catalog.
 	BoundCalm = 150 * time.Second
 
-	// boundRejoin: who was taken for dead is looked for every 30 s.
+	// boundRejoin limits reconnecting to a member that is considered dead, which is
+	// attempted every 30 s.
 	boundRejoin = 60 * time.Second
 
-	// boundRetry: an agent waits for 15 s at the most before it repeats a call.
+	// boundRetry limits the wait before an agent retries a call, which is at most 15 s.
 	boundRetry = 20 * time.Second
 
-	// boundCall: an agent writes a change at once, behind the few that are under
-	// way, and every server applies it a heartbeat after that.
+	// boundCall limits the propagation of a local change. An agent writes it
+	// immediately after the few calls in flight, and every server applies it one
+	// heartbeat later.
 	boundCall = 3 * time.Second
 
-	// boundReconcile: a leader that leads on writes into the catalog what it has
-	// heard in gossip with a commit, behind the one before it.
+	// boundReconcile limits how long a stable leader takes to write a gossip update to
+	// the catalog: one commit, queued behind the previous one.
 	boundReconcile = 5 * time.Second
 )
 
-// boundStatus is how long a health check may take to find the truth: its TTL, or as
-// many runs as its thresholds ask for.
+// boundStatus returns how long a health check may take to reach the correct status: its
+// TTL, or as many runs as its thresholds require.
 func boundStatus(c *local.Check) time.Duration {
 	runs := max(1, c.Policy.SuccessBeforePassing, c.Policy.FailuresBeforeCritical)
 	return FirstRun + c.Probe.TTL + time.Duration(runs)*c.Probe.Interval

@@ -13,20 +13,20 @@ import (
 
 var (
 	ruleCatalogMatchesGossip = NewRule("the catalog agrees with gossip", "praetor, reconciliation",
-		"The leader writes what gossip knows of each member into the catalog, until the two agree.")
+		"The leader writes each member's gossip state to the catalog until the two agree.")
 	ruleNodeStays = NewRule("a node that has not left stays in the catalog", "praetor, reconciliation",
-		"A node that failed is critical, with all that is on it, until it comes back or leaves or is taken out by somebody.")
-	ruleFailedIsCritical = NewRule("whom gossip has given up is critical in the catalog", "praetor, reconciliation",
-		"A leader writes at once into the catalog that a member has failed.")
+		"A failed node stays in the catalog, critical along with its services, until it comes back, leaves or is explicitly deregistered.")
+	ruleFailedIsCritical = NewRule("a failed member is marked critical in the catalog", "praetor, reconciliation",
+		"The leader immediately records a member's failure in the catalog.")
 )
 
-// nodes compares the nodes in the catalog with gossip, and with what is true.
+// nodes compares the nodes in the catalog with gossip and with the hosts' actual state.
 type nodes struct {
 	World
-	listed []bool // by host: a catalog has had it
+	listed []bool // by host number: has appeared in a catalog
 }
 
-// Applied notes the hosts that a catalog has.
+// Applied records which hosts have appeared in a catalog.
 func (c *nodes) Applied(_ Agent, v *state.View) {
 	for i, h := range c.Hosts() {
 		if i == len(c.listed) {
@@ -39,11 +39,11 @@ func (c *nodes) Applied(_ Agent, v *state.View) {
 	}
 }
 
-// Committed checks that a node is taken out of the catalog only if it has left, or
-// somebody asked for it. One that has failed stays, critical, with all that is on it,
-// since it may come back.
+// Committed checks that a node is deregistered only if it has left or an operator
+// requested it. A failed node may come back, so it stays in the catalog as critical,
+// along with its services.
 func (c *nodes) Committed(a Agent, e raft.Entry, _ *state.View) {
-	const catalogStore = 2 // package server's
+	const catalogStore = 2 // as defined in package server
 	if e.Kind != raft.EntryCommand || len(e.Data) < commandHeader+2 || e.Data[1] != catalogStore || e.Data[commandHeader+1] != byte(catalog.OpDeregister) {
 		return
 	}
@@ -53,24 +53,25 @@ func (c *nodes) Committed(a Agent, e raft.Entry, _ *state.View) {
 	}
 	name := cmd.Deregistration.Node
 	if h := hostNamed(c, name); h != nil && !h.Leaving() && !c.rejoinedRecently(h) && !c.Expelled(name) && !mayBeReaped(c, h) {
-		c.Fail(ruleNodeStays, hostNames(a.Host(), h), "%s is taken out at index %d", name, e.Index)
+		c.Fail(ruleNodeStays, hostNames(a.Host(), h), "%s is deregistered at index %d", name, e.Index)
 	}
 }
 
-// mayBeReaped reports whether a host has been down for so long that gossip may have
-// forgotten it.
+// mayBeReaped reports whether a host has been down long enough for gossip to have
+// reaped it.
 func mayBeReaped(w World, h Host) bool {
 	return h.Agent() == nil && slices.ContainsFunc(servers(w), func(a Agent) bool { return w.Now()-h.Changed() > a.Gossip().ReapAfter*7/8 })
 }
 
-// rejoinedRecently reports whether an agent that is back had left not long ago: the order to
-// take it out may be on its way.
+// rejoinedRecently reports whether an agent recently came back after leaving, in which
+// case its deregistration may still be in flight.
 func (c *nodes) rejoinedRecently(h Host) bool {
 	return h.Returned() > 0 && c.Now()-h.Returned() < BoundCatalog
 }
 
-// News compares the catalog with gossip some time after a leader has heard that a member
-// failed, unless a fault comes in between. The deadline moves while the leader is isolated.
+// News checks that a leader marks a member critical soon after gossip reports it
+// failed, unless a fault intervenes. The deadline is extended while the leader is
+// isolated.
 func (c *nodes) News(a Agent, subject Host, e swim.Event) {
 	if e.Kind != swim.Failed || a.Server() == nil || !a.Server().Status().Leading {
 		return
@@ -92,18 +93,19 @@ func (c *nodes) News(a Agent, subject Host, e swim.Event) {
 			a.Later(pollIsolation, poll)
 		default:
 			c.Fail(ruleFailedIsCritical, hostNames(a.Host(), subject),
-				"%s has heard at %.6fs that %s failed, but its catalog says that it is %s", a.Host().Name(), notifiedAt.Seconds(), subject.Name(), got)
+				"%s learned at %.6fs that %s failed, but its catalog still shows it as %s", a.Host().Name(), notifiedAt.Seconds(), subject.Name(), got)
 		}
 	}
 	poll()
 }
 
-// pollIsolation is how often a leader that has yet to write a failure is examined.
+// pollIsolation is the interval for rechecking a leader that has not yet recorded a
+// failure.
 const pollIsolation = time.Second
 
-// isolated reports whether a leader's gossip is wrong about most of the other voters
-// that run. Such a leader must not trust it about any node, until gossip has recovered
-// and server.StartupGrace has passed at the most.
+// isolated reports whether a leader's gossip fails to show most of the other running
+// voters as alive. Such a leader must not trust gossip about any node until gossip has
+// recovered, and for at most server.StartupGrace after that.
 func (c *nodes) isolated(a Agent) bool {
 	running, unseen := 0, 0
 	for _, p := range a.Server().Status().Config.Voters {
@@ -119,8 +121,8 @@ func (c *nodes) isolated(a Agent) bool {
 	return 2*unseen > running
 }
 
-// Quiet checks that the leader's catalog says of every node of its pool what is true:
-// it runs, or it has failed, or it has left and is gone.
+// Quiet checks that the leader's catalog shows the actual state of every node in its
+// pool: passing if running, critical if failed, and absent if it has left.
 func (c *nodes) Quiet() {
 	for _, a := range servers(c) {
 		h := a.Host()
@@ -132,19 +134,19 @@ func (c *nodes) Quiet() {
 				continue
 			}
 			if _, known := a.Member(other.Name()); !known && a.Now() < server.StartupGrace+time.Second {
-				continue // it may be that they only have to meet
+				continue // gossip may not have discovered it yet
 			}
 			listed := i < len(c.listed) && c.listed[i] && !mayBeReaped(c, other) && !other.Leaving()
 			if got := Health(a.Server().View(), other.Name()); !validStatus(other, got, listed) && !c.Early(ruleCatalogMatchesGossip, boundRejoin) {
-				c.Fail(ruleCatalogMatchesGossip, hostNames(h, other), "serfHealth of %s is %s, which it is not", other.Name(), got)
+				c.Fail(ruleCatalogMatchesGossip, hostNames(h, other), "serfHealth of %s is %s, which does not match the host's actual state", other.Name(), got)
 			}
 		}
 	}
 }
 
-// validStatus reports whether a status is right for a host. One that left in good order is
-// gone, or has failed if nobody was there to hear it leave. One that failed before any
-// leader had met it is not there.
+// validStatus reports whether status is a valid serfHealth status for a host. A host
+// that left gracefully is absent, or critical if no member received its leave message.
+// A host that failed before any leader discovered it is absent.
 func validStatus(h Host, status string, listed bool) bool {
 	switch {
 	case h.Left():

@@ -35,7 +35,7 @@ func (h *fakeHost) Name() string    { return h.name }
 func (h *fakeHost) ID() raft.NodeID { return raft.NodeID(h.name) }
 func (h *fakeHost) Agent() Agent    { return h.agent }
 
-// fakeLeader is n3. Its gossip shows n2 as dead, and n1 as dead until a given time.
+// fakeLeader is n3. Its gossip lists n2 as dead, and n1 as dead until n1Alive.
 type fakeLeader struct {
 	Agent
 	world   *fakeWorld
@@ -67,8 +67,8 @@ func (fakeServer) Status() *server.Status {
 	return st
 }
 
-// A leader whose gossip shows its only running follower as dead rightly delays writing
-// a failure. It must still write it once gossip has recovered.
+// A leader whose gossip lists its only running follower as dead is allowed to delay
+// recording a failure. It must still record the failure once gossip has recovered.
 func TestLeaderIsolationExtendsReconcileDeadline(t *testing.T) {
 	m := state.NewMachine()
 	if _, _, err := m.Apply([]state.Entry{{Index: 1, Term: 1, Command: state.RegisterCommand(catalog.Registration{
@@ -91,7 +91,7 @@ func TestLeaderIsolationExtendsReconcileDeadline(t *testing.T) {
 			e.Do()
 		}
 		if w.failedAt != want {
-			t.Errorf("isolated for %v: the rule fails at %v, want %v", isolation, w.failedAt, want)
+			t.Errorf("isolated for %v: invariant failed at %v, want %v", isolation, w.failedAt, want)
 		}
 	}
 }

@@ -13,24 +13,24 @@ import (
 	"praetor/swim"
 )
 
-// observers are the events of a run, each with the checkers that have a method for it.
+// observers lists, for each kind of event, the checkers that handle it.
 type observers struct {
-	// A server has read its disk and is about to start. view is the state in its
+	// A server has read its disk and is about to start. view is the state from its
 	// snapshot, or nil.
 	started []interface {
 		Started(a Agent, stored raft.Stored, view *state.View)
 	}
-	// A server is about to be given a message of another one.
+	// A server is about to receive a message from a peer.
 	received []interface {
 		Received(a Agent, from Host, body server.PeerBody)
 	}
-	// A server asks for something to be written to its disk.
+	// A server requests a disk write.
 	writes []interface{ Writes(a Agent, w raft.Write) }
-	// A server begins to save a snapshot of its own state.
+	// A server starts saving a snapshot of its own state.
 	saves []interface {
 		Saves(a Agent, t *server.SnapshotTask)
 	}
-	// A server sends a message to another one.
+	// A server sends a message to a peer.
 	sends []interface {
 		Sends(a Agent, m server.PeerMessage)
 	}
@@ -38,32 +38,33 @@ type observers struct {
 	after []interface {
 		After(a Agent, st *server.Status)
 	}
-	// A server has a new state.
+	// A server's state machine has advanced.
 	applied []interface{ Applied(a Agent, v *state.View) }
-	// The first server has applied an entry of the log; v is its state after that.
+	// A log entry has been applied for the first time by any server; v is that server's
+	// resulting state.
 	committed []interface {
 		Committed(a Agent, e raft.Entry, v *state.View)
 	}
-	// An agent has handled an event of gossip, and sends these packets.
+	// An agent has handled a gossip event and sends these packets.
 	gossiped []interface {
 		Gossiped(a Agent, packets []swim.Packet)
 	}
-	// Gossip has told an agent something about a host.
+	// Gossip has notified an agent of a membership event.
 	memberEvent []interface {
 		News(a Agent, subject Host, e swim.Event)
 	}
-	// An agent has done what was due, and sampleEvery has passed since its last sample.
-	// This is for comparisons that cost too much to make after each event.
+	// An agent has processed its timers, and sampleEvery has passed since its last
+	// sample. Use this for checks that are too expensive to run after every event.
 	sampled []interface{ Sampled(a Agent) }
-	// A client asks for something.
+	// A client starts an operation.
 	begun []interface{ Begun(op *history.Op) }
-	// A server has answered a client. Reads that failed are left out.
+	// A server has responded to a client. Failed reads are not reported.
 	answered []interface{ Answered(op *history.Op, a Agent) }
-	// The faults are over, and enough time has passed: everything must agree.
+	// The faults have ended and enough time has passed for everything to converge.
 	quiet []interface{ Quiet() }
 }
 
-// add lets a checker hear of the events for which it has a method.
+// add subscribes a checker to the events for which it has methods.
 func (o *observers) add(checker any) {
 	subscribe(&o.started, checker)
 	subscribe(&o.received, checker)
@@ -87,14 +88,15 @@ func subscribe[T any](list *[]T, checker any) {
 	}
 }
 
-// Checkers watch a run. The engine tells them of each event by a method. What concerns
-// one checker alone, it tells that one.
+// Checkers checks the invariants during a run. The engine reports each event by calling
+// a method of Checkers or, if the event concerns only one checker, a method of that
+// checker.
 type Checkers struct {
 	observers
 	World   World
 	History history.History
 
-	Registry     *registry // nil unless the run is strict; its methods allow that
+	Registry     *registry // nil unless strict; its methods accept a nil receiver
 	Stores       *stores
 	Watches      *watches
 	Transactions *transactions
@@ -115,18 +117,18 @@ type Checkers struct {
 	gossip          *gossip
 	probes          *probes
 	deaths          *deaths
-	claims          *claims // nil unless the run is strict, as the next two are
+	claims          *claims // this and the next two are nil unless strict
 	periods         *periods
 	barriers        *barriers
 	updates         *updates
-	samples         perAgent[time.Duration] // when the next one is due
+	samples         perAgent[time.Duration] // when each agent's next sample is due
 	linearizability *linearizability
-	views           perAgent[*state.View] // the last of each server
+	views           perAgent[*state.View] // each server's latest view
 	lockKeys        []string
 	lockReads       []*history.Op
 }
 
-// New returns the checkers of a world.
+// New returns the checkers for w.
 func New(w World) *Checkers {
 	c := &Checkers{World: w}
 	c.disks = &disks{World: w}
@@ -153,8 +155,8 @@ func New(w World) *Checkers {
 	c.Datacenters = &datacenters{w}
 	leaders := &leaders{World: w, disks: c.disks}
 
-	// Each event goes to the checkers in this order, and the first that finds a rule
-	// broken ends the run. So those come first that are nearest to the cause.
+	// Checkers receive each event in this order, and the first violation ends the run.
+	// The checkers closest to a root cause therefore come first.
 	for _, checker := range []any{
 		&overwrites{w, c.disks},
 		c.disks,
@@ -194,9 +196,10 @@ func New(w World) *Checkers {
 	return c
 }
 
-// Strict adds the checkers that judge how the protocols work, message by message. They
-// see a bug long before it does harm, which is what a search wants. A written scenario
-// mostly wants to show the harm. Call it before the first agent starts.
+// Strict adds the checkers that verify the protocols message by message. They detect a
+// bug long before it has visible consequences, which suits a random search; a
+// handwritten scenario usually aims to show the consequences. Strict must be called
+// before the first agent starts.
 func (c *Checkers) Strict() {
 	w := c.World
 	c.claims, c.periods, c.barriers = &claims{World: w, gossip: c.gossip}, &periods{World: w}, &barriers{w, c.log}
@@ -216,38 +219,40 @@ func (c *Checkers) Strict() {
 // IsStrict reports whether Strict was called.
 func (c *Checkers) IsStrict() bool { return c.claims != nil }
 
-// Started is told that a server has read its disk and is about to start.
+// Started is called when a server has read its disk and is about to start.
 func (c *Checkers) Started(a Agent, stored raft.Stored, view *state.View) {
 	for _, o := range c.started {
 		o.Started(a, stored, view)
 	}
 }
 
-// Stops is told that an agent is about to end.
+// Stops is called when an agent is about to stop.
 func (c *Checkers) Stops(a Agent) { c.gossip.incarnation(a.Host()) }
 
-// MayStart reports whether a server may find that on its disk after a crash at this moment.
+// MayStart reports whether stored is a valid disk state for h after a crash at this
+// moment.
 func (c *Checkers) MayStart(h Host, stored raft.Stored) bool {
 	l := c.disks.host(h)
 	return l == nil || l.allows(imageOf(stored))
 }
 
-// Withdrawn is told that a server is answered that it is out of the cluster, and may go.
+// Withdrawn is called when a server is notified that it has been removed from the
+// cluster and may shut down.
 func (c *Checkers) Withdrawn(a Agent) {
 	if c.IsStrict() {
 		c.log.checkRemoved(a)
 	}
 }
 
-// Replies is told with what an agent answers an exchange of gossip.
+// Replies is called with an agent's reply to a push/pull exchange.
 func (c *Checkers) Replies(a Agent, reply []byte) {
 	if c.IsStrict() {
 		c.claims.checkReply(a, reply)
 	}
 }
 
-// Reads is told that a server is asked for a read. It returns the function that judges
-// the moment at which the server lets the read go ahead, or fails it.
+// Reads is called when a server receives a read. The caller must call the returned
+// function when the server allows the read to proceed or fails it.
 func (c *Checkers) Reads(a Agent, mode state.ReadMode) func(error) {
 	if c.IsStrict() {
 		return c.barriers.startRead(a, mode)
@@ -255,23 +260,24 @@ func (c *Checkers) Reads(a Agent, mode state.ReadMode) func(error) {
 	return func(error) {}
 }
 
-// Resumed is told that an agent goes on that stood still.
+// Resumed is called when a paused agent resumes.
 func (c *Checkers) Resumed(a Agent) { c.contacts.resumed(a) }
 
-// Wiped is told that the disk of a host is empty, or holds an older state.
+// Wiped is called when a host's disk has been erased or rolled back.
 func (c *Checkers) Wiped(h Host) { c.disks.wiped(h) }
 
-// Disk returns what the disk of a server should hold once all its writes are done.
+// Disk returns the expected contents of a server's disk after all pending writes
+// complete.
 func (c *Checkers) Disk(a Agent) *Image { return &c.disks.agent(a).written }
 
-// Received is told that a server is about to be given a message of another one.
+// Received is called when a server is about to receive a message from a peer.
 func (c *Checkers) Received(a Agent, from Host, body server.PeerBody) {
 	for _, o := range c.received {
 		o.Received(a, from, body)
 	}
 }
 
-// Wrote is told what a server wants to have written.
+// Wrote is called with the disk writes and snapshot that a server requests.
 func (c *Checkers) Wrote(a Agent, e *server.Effects) {
 	for _, w := range e.Writes {
 		for _, o := range c.observers.writes {
@@ -285,17 +291,17 @@ func (c *Checkers) Wrote(a Agent, e *server.Effects) {
 	}
 }
 
-// Persisted is told that a server is told that its writes are durable, up to the last.
+// Persisted is called when a server is notified that its writes up to last are durable.
 func (c *Checkers) Persisted(a Agent, last raft.WriteID) { c.disks.persisted(a, last) }
 
-// Sends is told that a server sends a message to another one.
+// Sends is called when a server sends a message to a peer.
 func (c *Checkers) Sends(a Agent, m server.PeerMessage) {
 	for _, o := range c.sends {
 		o.Sends(a, m)
 	}
 }
 
-// After is told that a server has handled an event.
+// After is called when a server has handled an event.
 func (c *Checkers) After(a Agent) {
 	s := a.Server()
 	if c.disks.cluster(a) == 0 {
@@ -314,7 +320,8 @@ func (c *Checkers) After(a Agent) {
 	}
 }
 
-// Gossips is told on what an agent is about to act in gossip: a deadline, or a message.
+// Gossips is called when an agent is about to handle a gossip event: a timer or a
+// message.
 func (c *Checkers) Gossips(a Agent, cause Cause, from netip.AddrPort, message []byte) {
 	*c.deaths.causes.of(a) = cause
 	if message != nil {
@@ -327,14 +334,14 @@ func (c *Checkers) Gossips(a Agent, cause Cause, from netip.AddrPort, message []
 	}
 }
 
-// Gossiped is told which packets an agent sends then.
+// Gossiped is called with the packets that an agent sends after a gossip event.
 func (c *Checkers) Gossiped(a Agent, packets []swim.Packet) {
 	for _, o := range c.gossiped {
 		o.Gossiped(a, packets)
 	}
 }
 
-// News is told what gossip tells an agent of others then.
+// News is called with the membership events that result from a gossip event.
 func (c *Checkers) News(a Agent, events []swim.Event) {
 	for _, e := range events {
 		if h := hostNamed(c.World, e.Member.Name); h != nil && e.Kind != swim.Conflict {
@@ -347,11 +354,11 @@ func (c *Checkers) News(a Agent, events []swim.Event) {
 	*c.deaths.causes.of(a) = Other
 }
 
-// Ticked is told that an agent has done what was due at a time of its clock.
+// Ticked is called when an agent has processed the timers due at now on its clock.
 func (c *Checkers) Ticked(a Agent, now time.Duration) {
 	c.Answers.Ticked(a, now)
 	if a.Host().Agent() != a {
-		return // it has ended
+		return // the agent has stopped
 	}
 	if due := c.samples.of(a); c.World.Now() >= *due {
 		*due = c.World.Now() + sampleEvery
@@ -361,7 +368,7 @@ func (c *Checkers) Ticked(a Agent, now time.Duration) {
 	}
 }
 
-// Traced is told of a step of gossip that an agent writes to its trace.
+// Traced is called for each gossip step that an agent writes to its trace.
 func (c *Checkers) Traced(h Host, e *swim.TraceEvent) {
 	c.deaths.traced(h, e)
 	if a := h.Agent(); a != nil && c.IsStrict() {
@@ -369,11 +376,12 @@ func (c *Checkers) Traced(h Host, e *swim.TraceEvent) {
 	}
 }
 
-// Locks is told that a step acquires or releases a key. That is no write of the
-// history, so only the rules of locks judge the key, and those of reads do not.
+// Locks is called when a scenario step acquires or releases a key. The history does not
+// record that as a write, so the key is checked by the lock invariants but not by the
+// read invariants.
 func (c *Checkers) Locks(key string) { c.lockKeys = append(c.lockKeys, key) }
 
-// Begun is told that a client asks for something.
+// Begun is called when a client starts an operation.
 func (c *Checkers) Begun(op *history.Op) {
 	if !op.Kind.Writes() && op.Past == 0 && slices.ContainsFunc(c.lockKeys, func(key string) bool {
 		return key == op.Key || op.Kind == history.List && strings.HasPrefix(key, op.Key)
@@ -387,7 +395,7 @@ func (c *Checkers) Begun(op *history.Op) {
 	}
 }
 
-// Answered is told that an operation that an agent carried out has ended.
+// Answered is called when an operation executed by an agent has completed.
 func (c *Checkers) Answered(op *history.Op, a Agent) {
 	if !op.Kind.Writes() && op.Outcome != history.Acked || slices.Contains(c.lockReads, op) {
 		return
@@ -397,32 +405,34 @@ func (c *Checkers) Answered(op *history.Op, a Agent) {
 	}
 }
 
-// Restores is told that a command will restore a backup, to the same effect as some writes.
+// Restores announces a command that will restore a backup, with the same effect as the
+// writes in ops.
 func (c *Checkers) Restores(ops []*history.Op, command []byte) { c.writes.expectRestore(ops, command) }
 
-// Quiet is told that the faults are over and that enough time has passed.
+// Quiet is called when the faults have ended and the cluster has had time to converge.
 func (c *Checkers) Quiet() {
 	for _, o := range c.quiet {
 		o.Quiet()
 	}
 }
 
-// End is told that the run is over.
+// End is called when the run is over.
 func (c *Checkers) End() {
 	if !c.World.Failed() {
 		c.linearizability.check()
 	}
 }
 
-// perAgent is what a checker remembers of each agent for as long as it runs.
-type perAgent[T any] struct{ list []agentSlot[T] } // by number of the host
+// perAgent holds a checker's state for each agent. The state is reset when the agent
+// restarts.
+type perAgent[T any] struct{ list []agentSlot[T] } // by host number
 
 type agentSlot[T any] struct {
 	life  int
 	value *T
 }
 
-// of returns what is remembered of an agent; of a new one, that is nothing.
+// of returns the state for an agent, which is initially the zero value.
 func (m *perAgent[T]) of(a Agent) *T {
 	n := a.Host().Num()
 	for len(m.list) <= n {
@@ -434,10 +444,10 @@ func (m *perAgent[T]) of(a Agent) *T {
 	return m.list[n].value
 }
 
-// perCluster is what a checker remembers of each cluster.
+// perCluster holds a checker's state for each cluster.
 type perCluster[T any] map[raft.ClusterID]*T
 
-// of returns what is remembered of a cluster.
+// of returns the state for a cluster, which is initially the zero value.
 func (m *perCluster[T]) of(id raft.ClusterID) *T {
 	value := (*m)[id]
 	if value == nil {

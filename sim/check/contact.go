@@ -8,36 +8,36 @@ import (
 )
 
 var ruleStepDown = NewRule("a leader without a majority steps down", "thesis 6.2",
-	"A leader that hears from no majority for an election timeout leads no longer.")
+	"A leader steps down if it receives no responses from a majority for an election timeout.")
 
-// contacts follows when leaders heard from their voters, and checks that "a leader in
-// Raft steps down if an election timeout elapses without a successful round of
+// contacts tracks when leaders last heard from their voters. It checks that "a leader
+// in Raft steps down if an election timeout elapses without a successful round of
 // heartbeats to a majority of its cluster" (thesis 6.2), so that clients do not wait
-// for a leader that can do nothing.
+// for a leader that cannot make progress.
 type contacts struct {
 	World
 	agents perAgent[contact]
 }
 
-// contact is when a leader heard from its voters last.
+// contact records when a leader last heard from each voter.
 type contact struct {
-	term         raft.Term       // in which it leads
-	since        time.Duration   // when it began to lead
-	lastResponse []time.Duration // by number of the host: its last answer
-	lastCheck    time.Duration   // when the rule was checked last
-	quorumLostAt time.Duration   // since when it should not lead any more; 0: it may
+	term         raft.Term       // in which the server is leader
+	since        time.Duration   // when it became leader
+	lastResponse []time.Duration // by host number: time of the last response
+	lastCheck    time.Duration   // when the invariant was last checked
+	quorumLostAt time.Duration   // when it lost its quorum; 0 if it has one
 }
 
-// The leader's election timeout is at most half a second. The rest makes room for
-// slow clocks and slow processors.
+// The leader's election timeout is at most half a second. These limits leave room for
+// slow clocks and slow CPUs.
 const (
-	quorumTimeout        = time.Second     // after so long without a majority it must step down,
-	stepDownGrace        = 2 * time.Second // once it has had so long to notice
+	quorumTimeout        = time.Second     // a leader must step down after this long without a majority
+	stepDownGrace        = 2 * time.Second // extra time for it to notice
 	contactCheckInterval = 100 * time.Millisecond
 )
 
-// Received notes that a host has answered its leader. A request for a vote is no
-// answer: the leader's messages may never reach the candidate.
+// Received records a host's response to its leader. A vote request does not count,
+// because the leader's messages may not be reaching the candidate.
 func (c *contacts) Received(a Agent, from Host, body server.PeerBody) {
 	if body.Raft == nil {
 		return
@@ -54,10 +54,11 @@ func (c *contacts) Received(a Agent, from Host, body server.PeerBody) {
 	l.lastResponse[n] = c.Now()
 }
 
-// resumed begins the leader's time anew: while it stood still it could notice nothing.
+// resumed restarts the leader's grace period, because it could not notice anything
+// while paused.
 func (c *contacts) resumed(a Agent) { c.agents.of(a).quorumLostAt = 0 }
 
-// After looks, now and then, whether a leader should have stepped down.
+// After periodically checks whether a leader should have stepped down.
 func (c *contacts) After(a Agent, st *server.Status) {
 	l := c.agents.of(a)
 	if !st.Leading {
@@ -80,12 +81,12 @@ func (c *contacts) After(a Agent, st *server.Status) {
 	}
 	if c.Now()-l.quorumLostAt > stepDownGrace {
 		c.Fail(ruleStepDown, hostNames(a.Host()),
-			"%s leads in term %d, and has not heard from a majority of the %s for %v", a.Host().Name(), st.Term, st.Config, quorumTimeout+stepDownGrace)
+			"%s is leader in term %d, but has not heard from a majority of the %s for %v", a.Host().Name(), st.Term, st.Config, quorumTimeout+stepDownGrace)
 	}
 }
 
-// majorityResponded reports whether a leader has heard from a majority of the voters within
-// some time.
+// majorityResponded reports whether a majority of voters responded to a leader within
+// the given duration.
 func (c *contacts) majorityResponded(a Agent, voters []raft.Peer, within time.Duration) bool {
 	n, lastResponse := 0, c.agents.of(a).lastResponse
 	for _, v := range voters {
@@ -97,8 +98,8 @@ func (c *contacts) majorityResponded(a Agent, voters []raft.Peer, within time.Du
 	return n > len(voters)/2
 }
 
-// respondedRecently reports whether a voter answered a few heartbeats ago at the most, but not
-// only just now.
+// respondedRecently reports whether a voter responded within the last few heartbeats,
+// excluding the current instant.
 func (c *contacts) respondedRecently(a Agent, id raft.NodeID) bool {
 	h, lastResponse := hostByID(c, id), c.agents.of(a).lastResponse
 	return h != nil && h.Num() < len(lastResponse) && lastResponse[h.Num()] < c.Now() && c.Now()-lastResponse[h.Num()] < contactCheckInterval

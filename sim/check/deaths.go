@@ -8,49 +8,50 @@ import (
 )
 
 var (
-	ruleFailureDetected = NewRule("a failure is found, not heard of", "swim 4.2, memberlist",
-		"A member that lives is taken for failed when a suspicion ends, not because another says so, and not because it leaves.")
-	ruleFailureGossiped = NewRule("who finds a death tells of it", "swim 3.2",
-		"The failure of a member is disseminated to the group.")
+	ruleFailureDetected = NewRule("only an expired suspicion marks a member failed", "swim 4.2, memberlist",
+		"An agent marks a live member failed when its own suspicion expires, not because another member says so or because the member leaves.")
+	ruleFailureGossiped = NewRule("detected failures are gossiped", "swim 3.2",
+		"A member's failure is disseminated to the pool.")
 	ruleAccuser = NewRule("no accuser counts twice", "lifeguard IV-B",
-		"Only independent suspicions shorten the time in which a member may refute.")
-	ruleNoFalsePositive = NewRule("nobody who is well is declared dead", "swim 4.2, lifeguard IV",
-		"An agent takes one for dead that runs only if either of the two was in trouble a short while ago, be it cut off, stopped, slow or just started: never for the trouble of others.")
+		"Only independent suspicions shorten the time that a member has to refute.")
+	ruleNoFalsePositive = NewRule("no healthy member is declared dead", "swim 4.2, lifeguard IV",
+		"An agent declares a running member dead only if one of the two was recently partitioned, paused, slow or just started, and never because of a third member's faults.")
 )
 
-// deaths judges how agents come to take others for dead, and what they do then.
+// deaths checks when agents declare members dead and whether they then gossip it.
 type deaths struct {
 	World
 	gossip     *gossip
-	causes     perAgent[Cause]             // of the event under way
-	unreported perAgent[[]detectedFailure] // deaths that an agent has found, and not told of yet
+	causes     perAgent[Cause]             // trigger of the current event
+	unreported perAgent[[]detectedFailure] // detected but not yet gossiped
 }
 
-// Cause is what an agent acts on in gossip.
+// Cause is the trigger of a gossip event.
 type Cause uint8
 
-// The causes.
+// Values of Cause.
 const (
 	Other    Cause = iota
-	Time           // a deadline has come
+	Time           // a timer expired
 	Packet         // a datagram
-	Exchange       // an exchange of all state, as either side
+	Exchange       // either side of a push/pull exchange
 )
 
-// detectedFailure is a death that an agent has found by itself.
+// detectedFailure is a failure that an agent detected itself.
 type detectedFailure struct {
 	name        string
 	incarnation swim.Incarnation
-	packets     int // that the agent may still send without telling of it
+	packets     int // how many more may be sent without this update
 }
 
-// gossipWithinPackets is in how many packets the news of a death must be: what was told least
-// goes first, and a packet has room for more than what one event brings.
+// gossipWithinPackets is the number of packets within which a failure must be gossiped.
+// The least transmitted updates go first, and a packet has room for more updates than
+// one event produces.
 const gossipWithinPackets = 10
 
-// News judges a failure: it is found when a suspicion ends. What others say of a member
-// that lives, in gossip or in an exchange of state, only raises a suspicion, so that
-// the member gets its time to refute; and one that left in good order has not failed.
+// News checks that an agent marks a member failed only when a suspicion expires.
+// Another member's report, by gossip or push/pull, only starts a suspicion, which gives
+// the member time to refute. A member that left gracefully has not failed.
 func (c *deaths) News(a Agent, subject Host, e swim.Event) {
 	if e.Kind != swim.Failed {
 		return
@@ -58,30 +59,31 @@ func (c *deaths) News(a Agent, subject Host, e swim.Event) {
 	prev, known := c.gossip.last(a, subject.Name())
 	switch *c.causes.of(a) {
 	case Time:
-		// An agent that joins learns of the dead that way, too, and has no news in them.
+		// A joining agent also learns of dead members this way, and need not gossip
+		// them.
 		if known && prev.state == swim.Alive {
 			unreported := c.unreported.of(a)
 			*unreported = append(*unreported, detectedFailure{e.Member.Name, e.Member.Incarnation, gossipWithinPackets})
 		}
 	case Packet, Exchange:
 		if known && !prev.reaped && prev.state == swim.Alive {
-			c.Fail(ruleFailureDetected, hostNames(a.Host(), subject), "%s takes %s for failed, which was alive, because another one says so", a.Host().Name(), subject.Name())
+			c.Fail(ruleFailureDetected, hostNames(a.Host(), subject), "%s marks the live member %s failed based only on another member's report", a.Host().Name(), subject.Name())
 		}
 	}
-	if e.Member.ID == string(subject.ID()) { // else it is the machine that had the name before
+	if e.Member.ID == string(subject.ID()) { // otherwise the event is about an earlier machine with that name
 		c.checkFalsePositive(a, subject)
 	}
 }
 
-// falsePositiveWindow is how long after its trouble a member may still be taken for dead, or take
-// others for dead: it has its time to refute, but what it and the others say of each
-// other is late or lost.
+// falsePositiveWindow is how long after a fault a member may still be declared dead, or
+// declare others dead. It has time to refute, but the messages between it and the
+// others may be late or lost.
 const falsePositiveWindow = 15 * time.Second
 
-// checkFalsePositive judges that an agent takes one for dead that runs. There are excuses for it,
-// but none of them is the trouble of a third: either of the two must have been in
-// trouble a short while ago, or the network must be worse than random runs make it. A
-// node that the leader's agent takes for dead loses its sessions.
+// checkFalsePositive checks that an agent declares a running member dead only if one of
+// the two recently had a fault, or the network is worse than in random runs. A third
+// member's faults are no justification. False positives matter because a node that the
+// leader declares dead loses its sessions.
 func (c *deaths) checkFalsePositive(a Agent, subject Host) {
 	if subject.Agent() == nil {
 		return
@@ -89,12 +91,12 @@ func (c *deaths) checkFalsePositive(a Agent, subject Host) {
 	since := max(subject.TroubledAt(), a.Host().TroubledAt())
 	if c.Now()-since > falsePositiveWindow && c.Fair() {
 		c.Fail(ruleNoFalsePositive, hostNames(a.Host(), subject),
-			"%s takes %s for dead, which runs since %.6fs; neither of them was in trouble since %.6fs", a.Host().Name(), subject.Name(), subject.Changed().Seconds(), since.Seconds())
+			"%s declares %s dead, but it has been running since %.6fs and both have been healthy since %.6fs", a.Host().Name(), subject.Name(), subject.Changed().Seconds(), since.Seconds())
 	}
 }
 
-// Gossiped checks that "the failure detector ... notifies the dissemination component
-// of the failure" (swim 3.2): an agent that finds a member dead tells the others.
+// Gossiped checks that an agent gossips the failures that it detects: "the failure
+// detector ... notifies the dissemination component of the failure" (swim 3.2).
 func (c *deaths) Gossiped(a Agent, packets []swim.Packet) {
 	unreported := c.unreported.of(a)
 	if len(*unreported) == 0 {
@@ -110,13 +112,14 @@ func (c *deaths) Gossiped(a Agent, packets []swim.Packet) {
 		m, _ := a.Member(n.name)
 		stillDead := m.State == swim.Dead && m.Incarnation == n.incarnation
 		if stillDead && n.packets <= 0 {
-			c.Fail(ruleFailureGossiped, []string{a.Host().Name(), n.name}, "%s has found %s dead, and sent %d packets that do not say so", a.Host().Name(), n.name, gossipWithinPackets)
+			c.Fail(ruleFailureGossiped, []string{a.Host().Name(), n.name}, "%s declared %s dead, then sent %d packets without that update", a.Host().Name(), n.name, gossipWithinPackets)
 		}
 		return !stillDead
 	})
 }
 
-// containsUpdate reports whether a message says that a member is in a state.
+// containsUpdate reports whether a message says that the named member is in the given
+// state.
 func containsUpdate(message []byte, state swim.State, name string) bool {
 	for s := range swim.Inspect(message) {
 		if s.Kind == state.String() && string(s.Name) == name {
@@ -126,12 +129,13 @@ func containsUpdate(message []byte, state swim.State, name string) bool {
 	return false
 }
 
-// traced checks that "only independent suspicions" shorten the time to refute (lifeguard
-// IV-B): an agent that gives a member up says who accused it, and no accuser counts twice.
+// traced checks that "only independent suspicions" shorten the time to refute
+// (lifeguard IV-B). The trace event for a failed member lists its accusers, which must
+// be distinct.
 func (c *deaths) traced(h Host, e *swim.TraceEvent) {
 	for i, name := range e.Accusers {
 		if name != "" && slices.Contains(e.Accusers[:i], name) {
-			c.Fail(ruleAccuser, hostNames(h), "%s says: %s", h.Name(), e.What)
+			c.Fail(ruleAccuser, hostNames(h), "%s reports: %s", h.Name(), e.What)
 		}
 	}
 }

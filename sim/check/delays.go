@@ -10,40 +10,40 @@ import (
 )
 
 var (
-	rulePromptResponse = NewRule("a write is answered when it is applied", "raft figure 2",
-		"A leader answers its own client as soon as it has applied the entry.")
-	ruleStaleIsRecent = NewRule("a stale answer is young while nothing fails", "Consul, consistency modes",
-		"A voter that hears its leader is current again and again, however many writes there are.")
-	rulePromptSync = NewRule("a change reaches the catalog soon", "praetor, anti-entropy",
-		"While nothing fails, an agent writes each change of its services and checks at once, and not only at its next comparison.")
+	rulePromptResponse = NewRule("a write is acknowledged as soon as it is applied", "raft figure 2",
+		"A leader responds to its own client as soon as it has applied the entry.")
+	ruleStaleIsRecent = NewRule("stale reads are recent in a healthy cluster", "Consul, consistency modes",
+		"A voter that is in contact with its leader catches up regularly, however high the write load.")
+	rulePromptSync = NewRule("local changes reach the catalog promptly", "praetor, anti-entropy",
+		"In a healthy cluster, an agent syncs each change to its services and checks immediately, without waiting for its next full sync.")
 )
 
-// delays finds what is right in the end, but comes much later than it should. A timeout
-// or a periodic repair hides such a bug from all other rules.
+// delays detects results that are eventually correct but arrive much too late. A
+// timeout or a periodic repair hides such bugs from all other invariants.
 type delays struct {
 	World
 	writes  perAgent[[]directWrite]
 	changes perAgent[syncProgress]
 }
 
-// directWrite is a write that a client gave directly to a leader.
+// directWrite is a write that a client sent directly to a leader.
 type directWrite struct {
 	op      *history.Op
 	term    raft.Term
-	applied bool // at the last sample
+	applied bool // as of the previous sample
 }
 
-// syncProgress is what an agent had of services and checks at the last samples.
+// syncProgress tracks an agent's services and checks across samples.
 type syncProgress struct {
-	samples  int      // in a row, while it was calm
-	previous []string // at the last one
-	unsynced []string // came or went before the last one, and the catalog did not know yet
+	samples  int      // consecutive samples without faults
+	previous []string // services and checks at the previous sample
+	unsynced []string // changes that the catalog lacked at the previous sample
 }
 
-// faultFree is Calm on a network without any fault.
+// faultFree is like Calm, but also requires a network without any faults.
 func (c *delays) faultFree() bool { return c.Now()-c.Disturbed() > BoundCalm && c.Clear() && c.Calm() }
 
-// Begun notes a write that is given to a leader.
+// Begun records a write that is sent directly to a leader.
 func (c *delays) Begun(op *history.Op) {
 	h := hostNamed(c, op.Via)
 	if !op.Kind.Writes() || h == nil || h.Datacenter() != "" {
@@ -55,17 +55,17 @@ func (c *delays) Begun(op *history.Op) {
 	}
 }
 
-// Answered judges the age of a stale read.
+// Answered checks the staleness that a stale read reports.
 func (c *delays) Answered(op *history.Op, a Agent) {
 	if op.Kind.Writes() || op.Mode != state.Stale || !op.Known || op.Age <= boundCall {
 		return
 	}
 	if h := a.Host(); c.faultFree() && h.Well(c.Now()-BoundCalm) && a.Server().Status().Config.IsVoter(h.ID()) {
-		c.Fail(ruleStaleIsRecent, hostNames(h), "%v: it says that it is %v old", op, op.Age)
+		c.Fail(ruleStaleIsRecent, hostNames(h), "%v: reports a staleness of %v", op, op.Age)
 	}
 }
 
-// Sampled looks for what was due at the last sample, and is still not done.
+// Sampled checks for work that was due at the previous sample and is still not done.
 func (c *delays) Sampled(a Agent) {
 	c.checkResponses(a)
 	c.checkSynced(a)
@@ -78,7 +78,7 @@ func (c *delays) checkResponses(a Agent) {
 	})
 	for i, w := range *list {
 		if w.applied {
-			c.Fail(rulePromptResponse, hostNames(a.Host()), "%s was applied at index %d at least %v ago, and has no answer", w.op.Request(), raft.Index(w.op.At), sampleEvery)
+			c.Fail(rulePromptResponse, hostNames(a.Host()), "%s was applied at index %d at least %v ago, but has no response", w.op.Request(), raft.Index(w.op.At), sampleEvery)
 		}
 		(*list)[i].applied = w.op.At != 0 && w.op.At <= a.Server().View().ClientIndex()
 	}
@@ -96,20 +96,20 @@ func (c *delays) checkSynced(a Agent) {
 	mismatched, changed := difference(inAgent, inCatalog), difference(inAgent, prev.previous)
 	for _, text := range without(prev.unsynced, changed) {
 		if slices.Contains(mismatched, text) && prev.samples > 1 {
-			c.Fail(rulePromptSync, hostNames(h, all[i].Host()), "%s came or went at least %v ago; the agent has %s, the catalog %s", text, sampleEvery, formatList(inAgent), formatList(inCatalog))
+			c.Fail(rulePromptSync, hostNames(h, all[i].Host()), "%s was added or removed at least %v ago; the agent has %s, the catalog has %s", text, sampleEvery, formatList(inAgent), formatList(inCatalog))
 		}
 	}
 	*prev = syncProgress{samples: prev.samples + 1, previous: inAgent, unsynced: without(changed, without(changed, mismatched))}
 }
 
-// difference returns the texts that only one of two lists has.
+// difference returns the strings that are in exactly one of a and b.
 func difference(a, b []string) []string { return append(without(a, b), without(b, a)...) }
 
-// sampleEvery is the least time between two samples of an agent. What was under way
-// at one sample must be done at the next.
+// sampleEvery is the minimum interval between two samples of an agent. Work in progress
+// at one sample must be done by the next.
 const sampleEvery time.Duration = boundCall
 
-// without returns the texts of a that b lacks.
+// without returns the strings in a that are not in b.
 func without(a, b []string) []string {
 	return slices.DeleteFunc(slices.Clone(a), func(s string) bool { return slices.Contains(b, s) })
 }

@@ -10,24 +10,24 @@ import (
 )
 
 // RuleSynced is also checked by the engine, on copies of a disk.
-var RuleSynced = NewRule("what was synced stays", "raft figure 2, persistent state",
-	"Term, vote and log are on stable storage before a server answers, so a crash finds again all that was confirmed, and each write whole or not at all.")
+var RuleSynced = NewRule("synced writes survive a crash", "raft figure 2, persistent state",
+	"Term, vote and log are on stable storage before a server responds, so every confirmed write survives a crash, and every other write survives entirely or not at all.")
 
-// disks follows what servers ask their disks to hold, and checks what a server
-// finds there when it starts again. Most rules about Raft read the logs here.
+// disks tracks the writes that servers request and checks what a server recovers when
+// it restarts. Most Raft invariants read the servers' logs from here.
 type disks struct {
 	World
-	byHost []*diskLog // by number of the host; nil: its disk is empty
+	byHost []*diskLog // by host number; nil if the disk is empty
 }
 
-// diskLog is what one disk should hold.
+// diskLog is the expected contents of one disk.
 type diskLog struct {
-	durable Image        // what the server was told is durable
-	pending []raft.Write // what it asked for after that
-	written Image        // both
+	durable Image        // writes confirmed as durable
+	pending []raft.Write // writes requested since then
+	written Image        // durable with pending applied
 }
 
-// host returns what a host's disk should hold, or nil.
+// host returns the expected contents of a host's disk, or nil.
 func (d *disks) host(h Host) *diskLog {
 	if h == nil || h.Num() >= len(d.byHost) {
 		return nil
@@ -35,8 +35,8 @@ func (d *disks) host(h Host) *diskLog {
 	return d.byHost[h.Num()]
 }
 
-// agent returns what the disk of a server should hold. That of a client agent has
-// nothing of Raft.
+// agent returns the expected contents of an agent's disk. It is empty for a client
+// agent, which has no Raft state.
 func (d *disks) agent(a Agent) *diskLog {
 	if l := d.host(a.Host()); l != nil {
 		return l
@@ -52,13 +52,13 @@ func (d *disks) cluster(a Agent) raft.ClusterID {
 	return 0
 }
 
-// Started compares what a server found on its disk with what it was told is there:
-// no promise was broken, and no write is there by half.
+// Started checks the state that a server recovered from its disk: no confirmed write is
+// missing, and no write is partially applied.
 func (d *disks) Started(a Agent, stored raft.Stored, _ *state.View) {
 	h, found := a.Host(), imageOf(stored)
 	if old := d.host(h); old != nil && !old.allows(found) {
 		d.Fail(RuleSynced, hostNames(h),
-			"found term %d, vote %q and a log up to %d; confirmed were term %d, vote %q and a log up to %d, and %d writes were under way",
+			"recovered term %d, vote %q and a log up to %d, but term %d, vote %q and a log up to %d were confirmed durable, with %d writes pending",
 			found.Hard.Term, found.Hard.Vote, found.Last(), old.durable.Hard.Term, old.durable.Hard.Vote, old.durable.Last(), len(old.pending))
 	}
 	for len(d.byHost) <= h.Num() {
@@ -67,21 +67,21 @@ func (d *disks) Started(a Agent, stored raft.Stored, _ *state.View) {
 	d.byHost[h.Num()] = &diskLog{durable: found, written: imageOf(stored)}
 }
 
-// wiped notes that a disk is empty, or holds an older state.
+// wiped records that a disk was erased or rolled back.
 func (d *disks) wiped(h Host) {
 	if d.host(h) != nil {
 		d.byHost[h.Num()] = nil
 	}
 }
 
-// Writes takes in what a server asks to be written.
+// Writes records a write that a server requests.
 func (d *disks) Writes(a Agent, w raft.Write) {
 	l := d.agent(a)
 	l.pending = append(l.pending, w)
 	l.written.apply(w)
 }
 
-// persisted takes in that a server was told that its writes are durable.
+// persisted records that a server's writes up to last were confirmed as durable.
 func (d *disks) persisted(a Agent, last raft.WriteID) {
 	l, n := d.agent(a), 0
 	for n < len(l.pending) && l.pending[n].ID <= last {
@@ -91,8 +91,8 @@ func (d *disks) persisted(a Agent, last raft.WriteID) {
 	l.pending = slices.Delete(l.pending, 0, n)
 }
 
-// allows reports whether the disk may hold m after a crash: all that was confirmed
-// and, in order, some of the writes after that, each of them whole.
+// allows reports whether m is a valid state after a crash: all confirmed writes,
+// followed by a prefix of the pending writes, each one complete.
 func (l *diskLog) allows(m Image) bool {
 	image := l.durable
 	image.entries = slices.Clone(image.entries)
@@ -105,12 +105,12 @@ func (l *diskLog) allows(m Image) bool {
 	return image.equal(m)
 }
 
-// Image is what a disk should hold. Entries that a snapshot covers may be gone
-// from it at any time, so it does not matter where they begin.
+// Image is the expected Raft state on a disk. Entries covered by a snapshot may be
+// compacted at any time, so the index of the first entry is not significant.
 type Image struct {
 	Hard    raft.HardState
 	base    raft.Index // the first entry is at base+1
-	term    raft.Term  // of the snapshot, if there are no entries
+	term    raft.Term  // the snapshot's term, used if there are no entries
 	entries []raft.Entry
 }
 
@@ -122,7 +122,7 @@ func imageOf(s raft.Stored) Image {
 	return m
 }
 
-// apply carries out a write.
+// apply applies a write.
 func (m *Image) apply(w raft.Write) {
 	if w.Hard != nil {
 		m.Hard = *w.Hard
@@ -133,7 +133,7 @@ func (m *Image) apply(w raft.Write) {
 	if len(w.Entries) > 0 {
 		kept := m.entries[:w.Entries[0].Index-m.base-1]
 		if len(kept)+len(w.Entries) > cap(kept) {
-			kept = slices.Grow(kept, len(kept)+len(w.Entries)) // twice as much: logs grow for long
+			kept = slices.Grow(kept, len(kept)+len(w.Entries)) // double the capacity, because logs grow long
 		}
 		m.entries = append(kept, w.Entries...)
 	}
@@ -164,12 +164,12 @@ func (m *Image) holds(e raft.Entry) bool {
 	return ok && have.Term == e.Term || e.Index <= m.base
 }
 
-// votedFor reports whether the image has a vote.
+// votedFor reports whether the image records a vote for id in the given term.
 func (m *Image) votedFor(id raft.NodeID, term raft.Term) bool {
 	return m.Hard.Term == term && m.Hard.Vote == id
 }
 
-// equal reports whether two images hold the same, as far as both go back.
+// equal reports whether two images match, ignoring entries that either has compacted.
 func (m *Image) equal(o Image) bool {
 	base := max(m.base, o.base)
 	return m.Hard == o.Hard && m.Last() == o.Last() && slices.EqualFunc(m.after(base), o.after(base), func(a, b raft.Entry) bool {
@@ -177,38 +177,37 @@ func (m *Image) equal(o Image) bool {
 	})
 }
 
-// after returns the entries behind the index.
+// after returns the entries that follow index i.
 func (m *Image) after(i raft.Index) []raft.Entry {
 	return m.entries[min(i-m.base, raft.Index(len(m.entries))):]
 }
 
-var rulePersistFirst = NewRule("what is promised is durable", "raft figure 2",
-	"Term, vote and log are on stable storage before a server says that it has them, or a crash would break its word.")
+var rulePersistFirst = NewRule("state is persisted before it is acknowledged", "raft figure 2",
+	"A server's term, vote and log are on stable storage before it sends a message that depends on them, so a crash cannot undo what it reported.")
 
-// durability checks that servers keep term, vote and log "on stable storage before
-// responding to RPCs" (raft figure 2). A server that says that it is in a term,
-// that it grants its vote, or that its log matches up to an index must have been
-// told that its disk holds it, or a crash would make it forget the promise. A
-// leader sends entries before they are durable on its own disk; it promises
-// nothing by that (thesis 10.2.1).
+// durability checks that servers store term, vote and log "on stable storage before
+// responding to RPCs" (raft figure 2). Before a server reports a term, grants a vote,
+// or acknowledges its log up to an index, that state must be confirmed durable;
+// otherwise a crash could undo it. A leader may send entries before they are durable on
+// its own disk, because sending them guarantees nothing (thesis 10.2.1).
 type durability struct {
 	World
 	disks *disks
 }
 
-// Sends judges a message.
+// Sends checks that the state a message depends on is durable.
 func (c *durability) Sends(a Agent, m server.PeerMessage) {
 	if m.Body.Raft == nil {
 		return
 	}
 	msg, durable := m.Body.Raft, &c.disks.agent(a).durable
 	if durable.Hard.Term > msg.Term {
-		return // the term is over: the disk had it, and holds something newer
+		return // the disk has already moved past that term
 	}
 	switch b := msg.Body.(type) {
 	case raft.VoteResponse:
 		if b.Pre {
-			return // it is about a term in which nobody is yet
+			return // a pre-vote is for a term that has not started
 		}
 		if b.Granted && !durable.votedFor(msg.To, msg.Term) {
 			c.Fail(rulePersistFirst, hostNames(a.Host()), "votes for %s in term %d; its disk has a vote for %q in term %d", msg.To, msg.Term, durable.Hard.Vote, durable.Hard.Term)
@@ -218,14 +217,14 @@ func (c *durability) Sends(a Agent, m server.PeerMessage) {
 			return
 		}
 		if !durable.votedFor(a.Host().ID(), msg.Term) {
-			c.Fail(rulePersistFirst, hostNames(a.Host()), "asks for votes in term %d; its disk has a vote for %q in term %d", msg.Term, durable.Hard.Vote, durable.Hard.Term)
+			c.Fail(rulePersistFirst, hostNames(a.Host()), "requests votes in term %d; its disk has a vote for %q in term %d", msg.Term, durable.Hard.Vote, durable.Hard.Term)
 		}
 	case raft.AppendAccept:
 		if b.Match > durable.Last() {
-			c.Fail(rulePersistFirst, hostNames(a.Host()), "says that its log matches up to %d; its disk has it up to %d", b.Match, durable.Last())
+			c.Fail(rulePersistFirst, hostNames(a.Host()), "acknowledges its log up to %d; its disk has it only up to %d", b.Match, durable.Last())
 		}
 	}
 	if durable.Hard.Term < msg.Term {
-		c.Fail(rulePersistFirst, hostNames(a.Host()), "speaks in term %d; its disk has term %d", msg.Term, durable.Hard.Term)
+		c.Fail(rulePersistFirst, hostNames(a.Host()), "sends a message in term %d; its disk has term %d", msg.Term, durable.Hard.Term)
 	}
 }

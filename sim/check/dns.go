@@ -15,41 +15,42 @@ import (
 
 var (
 	// RuleDNSCatalog is also checked by the engine, which sees whether the catalog could be read.
-	RuleDNSCatalog = NewRule("DNS answers what the catalog says", "praetor, DNS",
-		"An answer holds just those instances without a critical check, their own or their node's, that the server's catalog has.")
-	ruleDNSAvailable = NewRule("DNS answers", "praetor, DNS",
-		"As long as some server can be reached, each question has an answer.")
-	ruleDNSCritical = NewRule("DNS never answers a critical instance for long", "praetor, DNS",
-		"An instance that is critical, was taken back or is on a dead host is in no answer once its check or gossip must have found out.")
-	ruleDNSHealthy = NewRule("DNS answers every healthy instance", "praetor, DNS",
-		"An instance that is registered and not critical is in every answer once its check must have found out.")
+	RuleDNSCatalog = NewRule("DNS responses match the catalog", "praetor, DNS",
+		"A DNS response contains exactly the instances in the server's catalog that have no critical service check or node check.")
+	ruleDNSAvailable = NewRule("DNS stays available", "praetor, DNS",
+		"Every DNS query gets a response as long as some server is reachable.")
+	ruleDNSCritical = NewRule("DNS stops returning critical instances", "praetor, DNS",
+		"An instance that is critical, deregistered or on a dead host appears in no response once its check or gossip has had time to detect that.")
+	ruleDNSHealthy = NewRule("DNS returns every healthy instance", "praetor, DNS",
+		"An instance that is registered and not critical appears in every response once its check has had time to detect that.")
 
-	ruleQueryCatalog = NewRule("a query answers what the catalog says", "Consul, prepared queries",
-		"A prepared query gives the instances of its service of which no check is critical, and no others.")
-	ruleQueryCritical = NewRule("a query never gives a critical instance for long", "Consul, prepared queries",
-		"What is known to be critical, gone or dead is no answer to a prepared query once its agent, or gossip, must have noticed.")
-	ruleQuerySession = NewRule("a query ends with its session", "Consul, prepared queries, session",
-		"A prepared query that is bound to a session is removed by the entry of the log that ends the session.")
+	ruleQueryCatalog = NewRule("prepared query results match the catalog", "Consul, prepared queries",
+		"A prepared query returns exactly the instances of its service that have no critical check.")
+	ruleQueryCritical = NewRule("prepared queries stop returning critical instances", "Consul, prepared queries",
+		"A prepared query does not return a critical, deregistered or dead instance once its agent or gossip has had time to detect that.")
+	ruleQuerySession = NewRule("a prepared query is deleted with its session", "Consul, prepared queries, session",
+		"A prepared query that is bound to a session is deleted by the log entry that invalidates the session.")
 )
 
-// discovery judges answers about where a service is, of DNS and of prepared queries. It
-// does so twice: it compares each with what the server that gave it knows, at any time;
-// and with what is true, once nothing has gone wrong for so long that everybody must know.
+// discovery checks the results of DNS lookups and prepared queries in two ways. It
+// always compares a result with the responding server's catalog. Once the cluster has
+// been healthy long enough to converge, it also compares the result with the actual
+// state of the instances.
 type discovery struct{ World }
 
-// Answer is where a client was told that a service is.
+// Answer is the result of a service lookup.
 type Answer struct {
 	Places []dns.Place // sorted
 	Err    error
 }
 
-// String lists where the answer sends the client.
+// String lists the instances in the result as node:port.
 func (a Answer) String() string {
 	switch {
 	case a.Err != nil:
 		return a.Err.Error()
 	case len(a.Places) == 0:
-		return "nowhere"
+		return "no instances"
 	}
 	var addrs []string
 	for _, p := range a.Places {
@@ -58,17 +59,17 @@ func (a Answer) String() string {
 	return strings.Join(addrs, " ")
 }
 
-// ComparePlaces is the order of the places in an Answer.
+// ComparePlaces defines the sort order of Answer.Places.
 func ComparePlaces(a, b dns.Place) int {
 	return cmp.Or(strings.Compare(a.Node, b.Node), cmp.Compare(a.Port, b.Port))
 }
 
-// LookedUp judges what DNS on a host answered to a question that began some time ago.
-// The agent may have ended meanwhile.
+// LookedUp checks the result of a DNS query that was sent to host h at time start. The
+// agent may have stopped since then.
 func (c *discovery) LookedUp(h Host, service string, start time.Duration, got Answer) {
 	if a := h.Agent(); a.Server() != nil && got.Err == nil {
 		if want := Usable(a.Server().View().Catalog, service); !slices.Equal(want, got.Places) {
-			c.Fail(RuleDNSCatalog, hostNames(h), "%s: answered %v, but the catalog has %v", service, got, Answer{Places: want})
+			c.Fail(RuleDNSCatalog, hostNames(h), "%s: got %v, but the catalog has %v", service, got, Answer{Places: want})
 			return
 		}
 	}
@@ -76,14 +77,14 @@ func (c *discovery) LookedUp(h Host, service string, start time.Duration, got An
 		return
 	}
 	if got.Err != nil {
-		c.Fail(ruleDNSAvailable, hostNames(h), "%s: no answer since %.6fs, though nothing fails", service, start.Seconds())
+		c.Fail(ruleDNSAvailable, hostNames(h), "%s: no response since %.6fs, although the cluster is healthy", service, start.Seconds())
 	}
 	for _, i := range c.instances(h, service) {
 		c.checkInstance(h, i, start, got)
 	}
 }
 
-// instances returns the instances of a service in the pool of a host.
+// instances returns the instances of a service in h's gossip pool.
 func (c *discovery) instances(h Host, service string) (list []Instance) {
 	for _, other := range c.Hosts() {
 		if other.Pool() != h.Pool() {
@@ -98,7 +99,7 @@ func (c *discovery) instances(h Host, service string) (list []Instance) {
 	return list
 }
 
-// checkInstance compares an answer with the truth about one instance.
+// checkInstance compares a lookup result with the actual state of one instance.
 func (c *discovery) checkInstance(h Host, i Instance, start time.Duration, got Answer) {
 	since, usable, detectWithin := c.usable(i)
 	if slices.Contains(got.Places, i.place()) == usable || start <= since+detectWithin+boundCall || usable && i.hasAliasCheck() {
@@ -106,22 +107,22 @@ func (c *discovery) checkInstance(h Host, i Instance, start time.Duration, got A
 	}
 	hosts, id, node := hostNames(h, i.Host), i.Definition.Spec.ID, i.Host.Name()
 	if usable {
-		c.Fail(ruleDNSHealthy, hosts, "%s of %s is healthy since %.6fs, which was to be known %v later; answered was %v",
+		c.Fail(ruleDNSHealthy, hosts, "%s on %s has been healthy since %.6fs, which should be visible within %v; got %v",
 			id, node, since.Seconds(), detectWithin+boundCall, got)
 		return
 	}
-	c.Fail(ruleDNSCritical, hosts, "%s of %s is not to be used since %.6fs, which was to be known %v later; answered was %v",
+	c.Fail(ruleDNSCritical, hosts, "%s on %s has been unusable since %.6fs, which should be visible within %v; got %v",
 		id, node, since.Seconds(), detectWithin+boundCall, got)
 }
 
-// Executed judges what a prepared query, executed on a View, came to.
+// Executed checks the result of a prepared query that was executed on v.
 func (c *discovery) Executed(h Host, v *state.View, q *catalog.Query, start time.Duration, got Answer) {
 	if q.Template.Type != "" {
-		return // it is a random user's, which the model judges
+		return // created by a random user and checked by the model
 	}
 	service := q.Service.Service
 	if want := Usable(v.Catalog, service); !slices.Equal(want, slices.Compact(slices.Clone(got.Places))) {
-		c.Fail(ruleQueryCatalog, hostNames(h), "%s: answered %v, but the catalog has %v", q.Name, got, Answer{Places: want})
+		c.Fail(ruleQueryCatalog, hostNames(h), "%s: got %v, but the catalog has %v", q.Name, got, Answer{Places: want})
 		return
 	}
 	if !c.Calm() {
@@ -132,32 +133,32 @@ func (c *discovery) Executed(h Host, v *state.View, q *catalog.Query, start time
 			continue
 		}
 		if since, usable, detectWithin := c.usable(i); !usable && start > since+detectWithin+boundCall {
-			c.Fail(ruleQueryCritical, hostNames(h, i.Host), "%s: %s of %s is not to be used since %.6fs, which was to be known %v later; answered was %v",
+			c.Fail(ruleQueryCritical, hostNames(h, i.Host), "%s: %s on %s has been unusable since %.6fs, which should be visible within %v; got %v",
 				q.Name, i.Definition.Spec.ID, i.Host.Name(), since.Seconds(), detectWithin+boundCall, got)
 		}
 	}
 }
 
-// Bound checks that a View that has a query that is bound to a session has the session,
-// too: one entry of the log ends both.
+// Bound checks that the session of every session-bound query in v exists, because a
+// single log entry deletes both.
 func (c *discovery) Bound(h Host, v *state.View) {
 	queries, _ := v.Catalog.Queries(nil)
 	for _, q := range queries {
 		if sess, _ := v.KV.Session(q.Session, nil); q.Session != "" && sess == nil {
-			c.Fail(ruleQuerySession, hostNames(h), "%s, at index %d, has the query %s of the session %s, which it has not", h.Name(), v.Index, q.Name, q.Session)
+			c.Fail(ruleQuerySession, hostNames(h), "%s at index %d has query %s, but not its session %s", h.Name(), v.Index, q.Name, q.Session)
 		}
 	}
 }
 
-// Quiet looks at the prepared queries of every server.
+// Quiet checks the prepared queries on every server.
 func (c *discovery) Quiet() {
 	for _, a := range servers(c) {
 		c.Bound(a.Host(), a.Server().View())
 	}
 }
 
-// Usable is the slow way to find the instances that may be answered with: no check of
-// theirs, nor of their node, is critical.
+// Usable returns the instances of a service that have no critical service check or node
+// check. It is a naive reference implementation.
 func Usable(c *catalog.State, service string) []dns.Place {
 	var places []dns.Place
 	nodes, _ := c.Nodes(nil)
@@ -181,11 +182,11 @@ func (i *Instance) place() dns.Place {
 	return dns.Place{Node: i.Host.Name(), Port: uint16(i.Definition.Spec.Port)}
 }
 
-// FirstRun is within which time a check runs for the first time.
+// FirstRun is the maximum delay before a check first runs.
 const FirstRun = time.Second
 
-// usable says whether an instance may be answered with, since when, and how long it
-// takes its agent, or gossip, to find out.
+// usable reports whether lookups may return an instance, since when that has been so,
+// and how long its agent or gossip may take to detect it.
 func (c *discovery) usable(i Instance) (since time.Duration, usable bool, detectWithin time.Duration) {
 	h := i.Host
 	since = max(i.Since, i.Registered, h.Changed())

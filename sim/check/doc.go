@@ -1,37 +1,39 @@
-// Package check holds the rules that a simulated cluster must never break, and
-// the checkers that find out when it does.
+// Package check defines the invariants of a simulated cluster and the checkers that
+// detect violations. It is exported only for the project's own commands; import package
+// sim instead.
 //
 //	                   Started, Received, Sends, Applied, News, Answered, ...
 //	package world ──────────────────────────────────────────────▶ Checkers
 //	 (the engine)                                                  │ │ │
 //	      ▲                                     each event goes to ▼ ▼ ▼
 //	      │         World, Host, Agent           leaders, votes, writes, ...
-//	      └─────────────────────────────────────────── ask, and Fail
+//	      └─────────────────────────────────────────── query, and Fail
 //
-// Each checker is a type with its own memory, in a file with the rules that it
-// checks. A rule is a variable beside the code:
+// Each checker is a type with its own state. The invariants that it checks are
+// variables in the same file:
 //
 //	var ruleElection = NewRule("election safety", "raft 5.2",
 //		"At most one leader can be elected in a term, because a majority ...")
 //
-// [Rules] lists them all. A checker hears of an event if it has the method for it:
-// the type observers lists the events. It sees what the driver of a server sees
-// ([World], [Host], [Agent]), never the inside of a core or of the engine.
+// [Rules] lists all invariants. A checker receives an event if it has the corresponding
+// method; the observers type lists the events. A checker sees only what a server's
+// driver sees ([World], [Host], [Agent]), never the internals of a core or of the
+// engine.
 //
-// To add a rule, declare it, write a method that compares what happened with what
-// may happen, and call Fail. A new type also takes a line in [New].
+// To add an invariant, declare it and write a method that calls Fail when the observed
+// behavior violates it. A new checker type must also be added to [New].
 //
-// Some checkers run only in strict runs ([Checkers.Strict]). They compare each message
-// and each timer with what the protocol says: messages.go and leases.go for Raft,
-// claims.go and periods.go for gossip, registry.go for an agent's checks, and maintenance.go
-// for what servers do on their own.
+// Some checkers run only in strict mode ([Checkers.Strict]). They check every message
+// and timer against the protocol: messages.go and leases.go for Raft, claims.go and
+// periods.go for gossip, registry.go for an agent's health checks, and maintenance.go
+// for the servers' background work.
 //
-// # Where to begin
+// # Where to start
 //
 //	leader.go   the shortest complete checker
-//	disk.go     what each disk should hold; most rules about Raft read the logs there
+//	disk.go     the expected contents of each disk; most Raft invariants read these logs
 //	log.go      the committed log of each cluster
-//	keys.go     what that log makes of the keys; answers to clients are compared with it
-//	stores.go   the log applied once more, beside package model
-//	bounds.go   how long it may take until what is promised is true
+//	keys.go     the key versions that log produces; client responses are compared with them
+//	stores.go   replays the log and compares the result with package model
+//	bounds.go   the time limits for liveness guarantees
 package check

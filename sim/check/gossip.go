@@ -8,20 +8,20 @@ import (
 
 var (
 	ruleIncarnation = NewRule("only a member raises its incarnation", "swim 4.2",
-		"Only a member itself increments its incarnation, so nobody hears of one that it never had.")
-	ruleResurrection = NewRule("no member rises from the dead", "swim 4.2",
-		"A member that was dead or had left comes back with a higher incarnation, and one that was forgotten only if it lives.")
+		"Only a member itself increments its incarnation, so no agent sees an incarnation that the member never had.")
+	ruleResurrection = NewRule("dead members are not resurrected", "swim 4.2",
+		"A member that was dead or had left rejoins with a higher incarnation, and a reaped member reappears only if it is running.")
 )
 
-// gossip judges what gossip tells an agent. News may be late, out of order, and wrong
-// about who lives; but gossip never makes anything up.
+// gossip checks the membership events that agents receive. Updates may be late, out of
+// order, or wrong about which members are alive, but they are never fabricated.
 type gossip struct {
 	World
-	highest []swim.Incarnation          // by host: that its agents ever had, as of the last look
-	agents  perAgent[map[string]report] // by member
+	highest []swim.Incarnation          // by host number: highest incarnation observed
+	agents  perAgent[map[string]report] // by member name
 }
 
-// report is the last that an agent was told of a member.
+// report is the latest event that an agent received about a member.
 type report struct {
 	id          string
 	state       swim.State
@@ -37,7 +37,7 @@ func (c *gossip) last(a Agent, member string) (report, bool) {
 	return r, known
 }
 
-// incarnation returns the highest incarnation that the agents of a host ever had.
+// incarnation returns the highest incarnation that any agent on the host has had.
 func (c *gossip) incarnation(h Host) swim.Incarnation {
 	for len(c.highest) <= h.Num() {
 		c.highest = append(c.highest, 0)
@@ -48,24 +48,25 @@ func (c *gossip) incarnation(h Host) swim.Incarnation {
 	return c.highest[h.Num()]
 }
 
-// News judges what an agent is told of a member.
+// News checks a membership event.
 func (c *gossip) News(a Agent, subject Host, e swim.Event) {
 	c.checkIncarnation(a, subject, e.Member)
 	c.checkRejoin(a, subject, e)
 }
 
-// checkIncarnation checks that "the incarnation number of a member is only incremented by the
-// member itself" (swim 4.2), so nobody hears of one that it never had.
+// checkIncarnation checks that no agent sees an incarnation that the member never had:
+// "the incarnation number of a member is only incremented by the member itself" (swim
+// 4.2).
 func (c *gossip) checkIncarnation(a Agent, subject Host, m swim.Member) {
 	if highest := c.incarnation(subject); m.Incarnation > highest {
 		c.Fail(ruleIncarnation, hostNames(a.Host(), subject),
-			"%s hears of %s at incarnation %d, which has come to %d", a.Host().Name(), subject.Name(), m.Incarnation, highest)
+			"%s sees %s at incarnation %d, but that member has only reached %d", a.Host().Name(), subject.Name(), m.Incarnation, highest)
 	}
 }
 
-// checkRejoin checks that a member that is dead or has left in one incarnation comes back
-// in a higher one only (swim 4.2). One that was forgotten may come back in the same,
-// but only if it lives: else somebody's old list has raised it.
+// checkRejoin checks that a member that died or left rejoins only with a higher
+// incarnation (swim 4.2). A reaped member may rejoin with the same incarnation, but
+// only if it is running; otherwise an outdated member list has resurrected it.
 func (c *gossip) checkRejoin(a Agent, subject Host, e swim.Event) {
 	prev, known := c.last(a, subject.Name())
 	if e.Kind != swim.Joined || !known || prev.id != e.Member.ID || prev.state != swim.Dead && prev.state != swim.Left {
@@ -73,11 +74,12 @@ func (c *gossip) checkRejoin(a Agent, subject Host, e swim.Event) {
 	}
 	if m := e.Member; m.Incarnation <= prev.incarnation && !(prev.reaped && subject.Agent() != nil) {
 		c.Fail(ruleResurrection, hostNames(a.Host(), subject),
-			"%s had %s at incarnation %d for %v, and now for %v at incarnation %d", a.Host().Name(), subject.Name(), prev.incarnation, prev.state, m.State, m.Incarnation)
+			"%s listed %s at incarnation %d as %v, and now as %v at incarnation %d", a.Host().Name(), subject.Name(), prev.incarnation, prev.state, m.State, m.Incarnation)
 	}
 }
 
-// record takes the news in. It comes after all who compare it with the last report.
+// record stores an event as the latest report. It must run after all checkers that
+// compare the event with the previous report.
 func (c *gossip) record(a Agent, e swim.Event) {
 	reports := c.agents.of(a)
 	if *reports == nil {

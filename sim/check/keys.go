@@ -8,30 +8,29 @@ import (
 	"praetor/sim/history"
 )
 
-// keys is what the committed log makes of the keys, version by version: a second
-// key/value store, so simple that it is right. The checkers compare what servers
-// answer with it.
+// keys holds every version of every key, derived from the committed log. It is a
+// minimal reference key/value store that the checkers compare server responses with.
 type keys struct {
 	byName      map[string]*timeline
-	list        []*timeline // in the order of their first version
-	indexOffset uint64      // how much larger the indexes are that clients see than those of the log
+	list        []*timeline // in creation order
+	indexOffset uint64      // offset from log indexes to client-visible indexes
 }
 
-// timeline is all that a key ever was.
+// timeline is the version history of a key.
 type timeline struct {
 	key      string
 	versions []version
 }
 
-// version is what a key was from one index on.
+// version is the state of a key starting at some index.
 type version struct {
 	index  uint64
-	since  time.Duration // when a server applied it first
+	since  time.Duration // when a server first applied it
 	exists bool
 }
 
-// apply carries out a command, and reports whether it changed something, and whether
-// its condition, if it has one, was met.
+// apply applies a command. It reports whether the command changed anything and whether
+// its condition, if any, was met.
 func (k *keys) apply(now time.Duration, index uint64, c kv.Command) (changed, met bool) {
 	if c.Op == kv.OpDeleteTree {
 		for _, l := range k.list {
@@ -58,7 +57,7 @@ func (k *keys) apply(now time.Duration, index uint64, c kv.Command) (changed, me
 			return false, false
 		}
 	default:
-		return false, false // no client of this history sends it
+		return false, false // the recorded clients send no other commands
 	}
 	l.versions = append(l.versions, version{index, now, c.Op == kv.OpSet || c.Op == kv.OpCAS})
 	return true, true
@@ -92,8 +91,8 @@ func (k *keys) read(op *history.Op) []*timeline {
 	return ls
 }
 
-// at returns the version at an index. Before the first one a key is absent, since
-// index 0.
+// at returns the version in effect at an index. Before its first version, a key is
+// absent as of index 0.
 func (l *timeline) at(index uint64) version {
 	for i := len(l.versions) - 1; i >= 0; i-- {
 		if l.versions[i].index <= index {

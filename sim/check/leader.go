@@ -7,33 +7,32 @@ import (
 
 var (
 	ruleElection = NewRule("election safety", "raft 5.2",
-		"At most one leader can be elected in a term, because a majority must vote for it and a server votes once a term.")
-	ruleLease = NewRule("nobody else leads while a lease runs", "thesis 6.4.1",
-		"A follower that heard a heartbeat votes for nobody else for an election timeout, so no leader can be elected before the lease ends.")
+		"At most one leader can be elected in a term, because a majority must vote for it and each server votes once per term.")
+	ruleLease = NewRule("no other leader is elected during a lease", "thesis 6.4.1",
+		"After a heartbeat, a follower votes for no other server for an election timeout, so no new leader can be elected before the lease expires.")
 )
 
-// leaders checks who leads which term.
+// leaders tracks and checks the leader of each term.
 type leaders struct {
 	World
 	disks    *disks
 	clusters perCluster[terms]
-	led      perAgent[raft.Term] // in which each server led last
+	led      perAgent[raft.Term] // the last term in which each server was leader
 }
 
-// terms are the leaders of one cluster.
+// terms records the leaders of one cluster.
 type terms struct {
 	leaders map[raft.Term]leader
-	newest  raft.Term // of those
+	newest  raft.Term // highest term in leaders
 }
 
-// leader is a server that led a term.
+// leader identifies the server that was leader in a term.
 type leader struct {
 	host Host
-	life int // a server that comes back after a crash leads in a new term only
+	life int // a restarted server must win a new term
 }
 
-// After looks whether a server leads: "at most one leader can be elected in a given
-// term" (raft 5.2).
+// After checks that "at most one leader can be elected in a given term" (raft 5.2).
 func (c *leaders) After(a Agent, st *server.Status) {
 	if !st.Leading {
 		return
@@ -44,8 +43,9 @@ func (c *leaders) After(a Agent, st *server.Status) {
 		c.checkLease(t, a, st)
 	}
 	if st.Term == *led || len(st.Config.Voters) == 1 && c.disks.agent(a).durable.Hard.Term < st.Term {
-		// A sole voter leads before its vote is durable, and may lead that term once
-		// more after a crash. Until then all that it says waits, and nobody has heard it.
+		// A sole voter becomes leader before its vote is durable, and may win the same
+		// term again after a crash. That is safe, because its messages are withheld
+		// until the vote is durable.
 		return
 	}
 	*led = st.Term
@@ -57,19 +57,19 @@ func (c *leaders) After(a Agent, st *server.Status) {
 	}
 }
 
-// checkLease checks that no other leader is elected while the lease of one runs, or
-// answers that rest on the lease would be old (thesis 6.4.1).
+// checkLease checks that no new leader is elected while an old leader's lease is valid.
+// Otherwise lease-based reads could be stale (thesis 6.4.1).
 func (c *leaders) checkLease(t *terms, a Agent, st *server.Status) {
 	if a.Asleep() {
-		return // it answers nobody
+		return // a suspended server serves no reads
 	}
 	if st.Term < t.newest && a.Server().Current(a.Now()) {
 		newLeader := t.leaders[t.newest].host
-		c.Fail(ruleLease, hostNames(a.Host(), newLeader), "%s has a lease of term %d, and %s leads in term %d", a.Host().Name(), st.Term, newLeader.Name(), t.newest)
+		c.Fail(ruleLease, hostNames(a.Host(), newLeader), "%s holds a lease from term %d, but %s is leader in term %d", a.Host().Name(), st.Term, newLeader.Name(), t.newest)
 	}
 }
 
-// elected notes who leads a term.
+// elected records the leader of a term and checks that the term has no other leader.
 func (c *leaders) elected(t *terms, term raft.Term, l leader) {
 	old, known := t.leaders[term]
 	if !known {
@@ -80,6 +80,6 @@ func (c *leaders) elected(t *terms, term raft.Term, l leader) {
 		return
 	}
 	if old != l {
-		c.Fail(ruleElection, hostNames(old.host, l.host), "both lead in term %d", term)
+		c.Fail(ruleElection, hostNames(old.host, l.host), "both are leader in term %d", term)
 	}
 }

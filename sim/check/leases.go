@@ -10,36 +10,37 @@ import (
 )
 
 var (
-	ruleLeaseMajority = NewRule("a lease rests on a majority's promise", "thesis 6.4.1, 3.10",
-		"A lease ends before the time is over for which a majority has promised to vote for nobody else, and when the leader tells another server to campaign.")
-	ruleHonorLease = NewRule("a follower stands by its leader", "thesis 4.2.3, 9.6",
-		"For an election timeout after it has heard its leader, a follower neither campaigns nor votes, unless the leader hands over.")
+	ruleLeaseMajority = NewRule("a lease is backed by a majority", "thesis 6.4.1, 3.10",
+		"A lease expires before a majority becomes free to vote for another server, and ends when the leader tells another server to campaign.")
+	ruleHonorLease = NewRule("followers honor the leader lease", "thesis 4.2.3, 9.6",
+		"For an election timeout after hearing from its leader, a follower neither campaigns nor votes, except during a leadership transfer.")
 )
 
-// The default times of package raft. No agent has a shorter election timeout.
+// Default timings of package raft. No agent uses a shorter election timeout.
 const (
 	minElectionTimeout = 250 * time.Millisecond
 	leaseMargin        = minElectionTimeout / 10
 )
 
-// leases checks both sides of a lease, each by the server's own clock. If one side is
-// wrong, two leaders overlap only under a rare schedule.
+// leases checks the leader's and the follower's side of a lease, each on the server's
+// own clock. A bug on one side alone would produce overlapping leaders only under rare
+// schedules.
 type leases struct {
 	World
 	agents perAgent[lease]
 }
 
-// lease is what one server has heard in a term.
+// lease is one server's lease state in a term.
 type lease struct {
 	term         raft.Term
-	acked        map[raft.NodeID]time.Duration // as a leader: when the newest heartbeat was sent that each has answered
+	acked        map[raft.NodeID]time.Duration // leader: send time of each peer's latest acked heartbeat
 	transferred  bool
-	leaseEnd     time.Duration // as a follower: until when it stands by its leader
-	earlyRequest voteRequest   // that has just arrived within that time
+	leaseEnd     time.Duration // follower: end of the leader's lease
+	earlyRequest voteRequest   // request that just arrived during the lease
 }
 
-// voteRequest identifies a request for a vote. A response to an earlier request of the
-// same candidate may leave in the same burst, because a vote waits for the disk.
+// voteRequest identifies a vote request. A response to an earlier request from the same
+// candidate may be sent in the same batch, because a vote must first be persisted.
 type voteRequest struct {
 	from raft.NodeID
 	term raft.Term
@@ -54,7 +55,7 @@ func (c *leases) of(a Agent, term raft.Term) *lease {
 	return l
 }
 
-// Received notes the messages that make or keep a promise.
+// Received records the messages that start, extend or challenge a lease.
 func (c *leases) Received(a Agent, _ Host, body server.PeerBody) {
 	m, st := body.Raft, a.Server().Status()
 	if m == nil || m.Cluster != st.Cluster {
@@ -78,7 +79,7 @@ func (c *leases) Received(a Agent, _ Host, body server.PeerBody) {
 	}
 }
 
-// Sends judges the messages that break a promise.
+// Sends checks that a follower neither campaigns nor votes during its leader's lease.
 func (c *leases) Sends(a Agent, m server.PeerMessage) {
 	if m.Body.Raft == nil {
 		return
@@ -89,16 +90,16 @@ func (c *leases) Sends(a Agent, m server.PeerMessage) {
 		c.of(a, m.Body.Raft.Term).transferred = true
 	case raft.VoteRequest:
 		if b.Pre && m.Body.Raft.Term == l.term+1 && a.Now() < l.leaseEnd && a.Server().Status().Role == raft.PreCandidate {
-			c.Fail(ruleHonorLease, hostNames(a.Host()), "%s asks for pre-votes %v after a heartbeat", a.Host().Name(), a.Now()-l.leaseEnd+minElectionTimeout)
+			c.Fail(ruleHonorLease, hostNames(a.Host()), "%s requests pre-votes only %v after a heartbeat", a.Host().Name(), a.Now()-l.leaseEnd+minElectionTimeout)
 		}
 	case raft.VoteResponse:
 		if b.Granted && l.earlyRequest == (voteRequest{m.To, m.Body.Raft.Term, b.Pre}) {
-			c.Fail(ruleHonorLease, []string{a.Host().Name(), string(m.To)}, "%s grants %s a vote, though it has just heard its leader", a.Host().Name(), m.To)
+			c.Fail(ruleHonorLease, []string{a.Host().Name(), string(m.To)}, "%s grants %s a vote, although it has just heard from its leader", a.Host().Name(), m.To)
 		}
 	}
 }
 
-// After checks that a leader's lease ends in time.
+// After checks that a leader's lease expires in time.
 func (c *leases) After(a Agent, st *server.Status) {
 	l := c.of(a, st.Term)
 	if l.earlyRequest = (voteRequest{}); !a.Server().Current(a.Now()) {
@@ -117,27 +118,28 @@ func (c *leases) After(a Agent, st *server.Status) {
 	end := ackTimes[(len(ackTimes)-1)/2] + minElectionTimeout - leaseMargin
 	switch {
 	case !st.Leading || l.transferred:
-		c.Fail(ruleLeaseMajority, hostNames(a.Host()), "%s has a lease in term %d, though it has stepped down or handed over", a.Host().Name(), st.Term)
+		c.Fail(ruleLeaseMajority, hostNames(a.Host()), "%s holds a lease in term %d, although it has stepped down or transferred leadership", a.Host().Name(), st.Term)
 	case a.Server().Current(end):
-		c.Fail(ruleLeaseMajority, hostNames(a.Host()), "the lease of %s lasts longer than %v from now, when the promise of a majority ends", a.Host().Name(), end-a.Now())
+		c.Fail(ruleLeaseMajority, hostNames(a.Host()), "the lease of %s is still valid %v from now, when a majority no longer backs it", a.Host().Name(), end-a.Now())
 	}
 }
 
-var ruleBarrier = NewRule("a read waits for all that was applied", "thesis 6.4",
-	"A server answers a read that is not stale only from a state with everything that any server had applied when the read began.")
+var ruleBarrier = NewRule("a read sees all previously applied entries", "thesis 6.4",
+	"A server serves a non-stale read only from a state that includes every entry that any server had applied when the read started.")
 
-// barriers judges every read, whether or not the key that it reads has changed.
+// barriers checks the read barrier of every read, whether or not its key has changed.
 type barriers struct {
 	World
 	log *log
 }
 
-// startRead notes what a read must see, and returns the function that checks it.
+// startRead records the index that a read must see and returns a function that checks
+// it.
 func (c *barriers) startRead(a Agent, mode state.ReadMode) func(error) {
 	applied := uint64(len(*c.log.clusters.of(c.log.disks.cluster(a))))
 	return func(err error) {
 		if err == nil && mode != state.Stale && a.Server().View().Index < applied {
-			c.Fail(ruleBarrier, hostNames(a.Host()), "%s reads at index %d; when the read began, a server had applied %d", a.Host().Name(), raft.Index(a.Server().View().Index), raft.Index(applied))
+			c.Fail(ruleBarrier, hostNames(a.Host()), "%s reads at index %d, but a server had applied %d when the read started", a.Host().Name(), raft.Index(a.Server().View().Index), raft.Index(applied))
 		}
 	}
 }

@@ -11,28 +11,27 @@ import (
 )
 
 var ruleLinear = NewRule("each key is linearizable", "raft 8",
-	"There is an order of all operations on a key, each at a moment between its start and its end, that explains what all clients were told.")
+	"The operations on a key can be ordered, each at a point between its start and its end, so that the order explains every response that clients received.")
 
-// linearizability hands all that the clients did and were told to the search for an
-// order that explains it, key by key. It runs once, at the end of a run, and knows
-// nothing of servers and logs. Stale reads promise no order, and what was refused did
-// not happen.
+// linearizability runs the linearizability checker on the client history, key by key.
+// It runs once, at the end of a run, and knows nothing about servers or logs. It skips
+// stale reads, which guarantee no order, and rejected writes, which had no effect.
 type linearizability struct {
 	World
 	history *history.History
 }
 
-// check judges the whole history of a run.
+// check checks the complete history of a run.
 func (c *linearizability) check() {
 	if v := linear.Check(linearOps(c.history.Ops)); v != nil {
 		c.Fail(ruleLinear, nil, "%v", v)
 	}
 }
 
-// linearOps returns what the clients did and saw, as operations on single keys.
+// linearOps converts the client history to single-key operations.
 func linearOps(history []*history.Op) []linear.Op {
 	ops := make([]linear.Op, 0, len(history))
-	keys := map[int][]string{} // of each group, those that were ever written
+	keys := map[int][]string{} // by group: all keys ever written
 	first := firstWrites{}
 	for _, op := range history {
 		if op.Kind.Writes() {
@@ -52,11 +51,11 @@ func linearOps(history []*history.Op) []linear.Op {
 	return ops
 }
 
-// firstWrites has the first write of each value.
+// firstWrites maps each value to the ID of the first write of that value.
 type firstWrites map[string]int
 
-// uniqueValue returns the value of a write, and for all but the first with that value also
-// the number: the search needs to tell them apart.
+// uniqueValue returns a write's value, with the write's ID appended unless it is the
+// first write of that value. The linearizability checker requires unique values.
 func (first firstWrites) uniqueValue(value string, id int) string {
 	if first[value] == id {
 		return value
@@ -64,7 +63,7 @@ func (first firstWrites) uniqueValue(value string, id int) string {
 	return fmt.Sprintf("%s (write %d)", value, id)
 }
 
-// appendLinear adds an operation: one for each of the keys that it is about.
+// appendLinear appends one single-key operation for each key that op accesses.
 func (first firstWrites) appendLinear(ops []linear.Op, op *history.Op, keys []string) []linear.Op {
 	switch {
 	case op.Kind.Writes() && op.Outcome != history.Refused:
@@ -75,9 +74,9 @@ func (first firstWrites) appendLinear(ops []linear.Op, op *history.Op, keys []st
 	return ops
 }
 
-// appendWrites adds what a write did to each key. The search knows no conditional
-// deletions, so one whose condition was not met, which changed nothing, is left to the
-// rules about writes.
+// appendWrites appends one operation for each key that a write affects. The
+// linearizability checker has no conditional delete, so a delete whose condition failed
+// is skipped. It changed nothing, and the write invariants cover it.
 func (first firstWrites) appendWrites(ops []linear.Op, op *history.Op, keys []string) []linear.Op {
 	write := func(kind linear.Kind, key string) linear.Op {
 		l := linearOp(op, kind, key)
@@ -108,7 +107,7 @@ func (first firstWrites) appendWrites(ops []linear.Op, op *history.Op, keys []st
 	return append(ops, write(linear.Delete, op.Key))
 }
 
-// appendReads adds what a read saw of each key.
+// appendReads appends one operation for each key that a read observed.
 func (first firstWrites) appendReads(ops []linear.Op, op *history.Op, keys []string) []linear.Op {
 	for _, key := range keys {
 		if op.Kind.One() && key != op.Key || !strings.HasPrefix(key, op.Key) {

@@ -7,21 +7,21 @@ import (
 )
 
 var (
-	ruleAlive = NewRule("the living are seen alive", "swim 4.2",
-		"A member that runs and can be reached refutes what is said against it, so everybody comes to take it for alive, and within a bound while nothing fails.")
-	ruleDead = NewRule("the dead are seen dead", "swim 4.3",
-		"The crash of a member is detected by all that are alive: within the round of probes, the suspicion and the spread of the news, while nothing fails.")
+	ruleAlive = NewRule("live members are eventually seen as alive", "swim 4.2",
+		"A running, reachable member refutes accusations, so every agent eventually considers it alive, within a time limit if there are no faults.")
+	ruleDead = NewRule("crashed members are eventually detected", "swim 4.3",
+		"Every live member detects a crash; without faults, this takes at most one probe cycle, one suspicion timeout and the time to gossip the update.")
 )
 
-// liveness compares what all agents take each other for with what is true.
+// liveness compares the agents' views of each other with their actual state.
 type liveness struct {
 	World
 	gossip *gossip
 }
 
-// Changed compares everybody's view of a host, whose agent has just begun or ended,
-// with the truth as soon as gossip must have told. A fault in between lets the time
-// begin anew.
+// Changed is called when a host's agent has just started or stopped. It schedules a
+// check that all agents know this once gossip has had time to converge. A fault in the
+// meantime restarts the wait.
 func (c *liveness) Changed(h Host) {
 	changed, bound := h.Changed(), BoundGossip
 	if h.Agent() == nil {
@@ -41,8 +41,8 @@ func (c *liveness) Changed(h Host) {
 	c.At(changed+bound, verify)
 }
 
-// Seen checks that all agents that have run since some time know whether a host's
-// agent runs.
+// Seen checks that every agent that has been running since the given time knows whether
+// h's agent is running.
 func (c *liveness) Seen(h Host, since time.Duration) {
 	for _, a := range agents(c) {
 		observer := a.Host()
@@ -53,16 +53,17 @@ func (c *liveness) Seen(h Host, since time.Duration) {
 		seen := state == swim.Alive.String() || state == swim.Suspect.String()
 		switch {
 		case h.Agent() != nil && !seen:
-			c.Fail(ruleAlive, hostNames(observer, h), "%s runs since %.6fs, but %s takes it for %s", h.Name(), h.Changed().Seconds(), observer.Name(), state)
+			c.Fail(ruleAlive, hostNames(observer, h), "%s has been running since %.6fs, but %s lists it as %s", h.Name(), h.Changed().Seconds(), observer.Name(), state)
 		case h.Agent() == nil && seen:
-			c.Fail(ruleDead, hostNames(observer, h), "%s is down since %.6fs, but %s takes it for %s", h.Name(), h.Changed().Seconds(), observer.Name(), state)
+			c.Fail(ruleDead, hostNames(observer, h), "%s has been down since %.6fs, but %s lists it as %s", h.Name(), h.Changed().Seconds(), observer.Name(), state)
 		}
 	}
 }
 
-// Quiet checks that every agent sees those alive that run, and nobody else, and has let
-// in nobody of another group. A suspicion from before may have ended only now, while
-// the others know better and say nothing; so there is time for an exchange of all state.
+// Quiet checks that every agent lists exactly the running members as alive and has
+// admitted no member of another pool. An old suspicion may have only just expired, and
+// the other members do not gossip a correction, so Quiet allows time for a push/pull
+// exchange.
 func (c *liveness) Quiet() {
 	for _, a := range agents(c) {
 		h := a.Host()
@@ -70,23 +71,24 @@ func (c *liveness) Quiet() {
 			state, up := stateOf(a, other), other.Agent() != nil
 			switch {
 			case state == swim.Suspect.String() && c.Now()-c.Disturbed() < longestSuspicion(len(c.Hosts()))*11/10:
-				// It may have begun during the faults, and the agent's clock may be slow.
+				// The suspicion may have started during the faults, and the agent's
+				// clock may be slow.
 			case up && state != swim.Alive.String() && h.Pool() == other.Pool() && !c.recentlyDeclaredDead(a, other) && !c.Early(ruleAlive, boundRejoin):
-				c.Fail(ruleAlive, hostNames(h, other), "%s runs, but %s takes it for %s", other.Name(), h.Name(), state)
+				c.Fail(ruleAlive, hostNames(h, other), "%s is running, but %s lists it as %s", other.Name(), h.Name(), state)
 			case !up && state == swim.Alive.String() && !c.Early(ruleDead, boundRejoin):
-				c.Fail(ruleDead, hostNames(h, other), "%s is down, but %s takes it for alive", other.Name(), h.Name())
+				c.Fail(ruleDead, hostNames(h, other), "%s is down, but %s lists it as alive", other.Name(), h.Name())
 			}
 		}
 	}
 }
 
-// recentlyDeclaredDead reports whether an agent took another for dead not long ago.
+// recentlyDeclaredDead reports whether an agent recently declared another host dead.
 func (c *liveness) recentlyDeclaredDead(a Agent, other Host) bool {
 	last, known := c.gossip.last(a, other.Name())
 	return known && last.state == swim.Dead && c.Now()-last.at < swim.DefaultLAN().PushPullInterval+10*time.Second
 }
 
-// stateOf returns what an agent's gossip says of a host, in a word.
+// stateOf returns the name of h's state in the agent's member list.
 func stateOf(a Agent, h Host) string {
 	m, known := a.Member(h.Name())
 	switch {
@@ -98,10 +100,11 @@ func stateOf(a Agent, h Host) string {
 	return m.State.String()
 }
 
-// boundDead is how long it may take in a group of n members until all know that one has
-// died: some member's turn to probe it comes within 2n-1 periods (swim 4.3), which are
-// stretched at the most by the worst local health; then the suspicion lasts for its
-// longest time (lifeguard IV-B), and the news needs a few rounds of gossip.
+// boundDead returns how long a pool of n members may take until all members know of a
+// crash. Some member probes the crashed one within 2n-1 periods (swim 4.3), each
+// stretched by at most the maximum local health multiplier. Then the suspicion lasts
+// for its maximum timeout (lifeguard IV-B), and the update takes a few gossip rounds to
+// spread.
 func boundDead(n int) time.Duration {
 	c := swim.DefaultLAN()
 	probeCycle := time.Duration(2*n-1) * c.ProbeInterval * time.Duration(1+c.AwarenessMax)

@@ -6,10 +6,11 @@ import (
 	"praetor/kv"
 )
 
-var ruleAdvisory = NewRule("a key with a lock takes writes as any other", "Consul, sessions",
-	"Locks are advisory: a put, a check-and-set that holds, and the holder's acquire and release all store their value and flags.")
+var ruleAdvisory = NewRule("a locked key accepts writes", "Consul, sessions",
+	"Locks are advisory: a put, a successful check-and-set, and the holder's acquire and release all store their value and flags.")
 
-// checkValueStored checks that a command which had to succeed has stored its value and flags.
+// checkValueStored checks that a command that should succeed on a lock's key has stored
+// its value and flags.
 func (s *lockStep) checkValueStored() {
 	old, _ := s.prev.KV.Get(s.cmd.Key, nil)
 	if old == nil {

@@ -11,12 +11,12 @@ import (
 var (
 	ruleSafety = NewRule("state machine safety", "raft 5.4.3",
 		"If a server has applied an entry at an index, no other server ever applies a different one there.")
-	ruleInLog = NewRule("only what is in the log is applied", "raft figure 2",
+	ruleInLog = NewRule("only logged entries are applied", "raft figure 2",
 		"A server applies the entries of its log up to its commit index, and nothing else.")
 )
 
-// log puts together the committed log of each cluster from what its servers apply,
-// and tells others of each entry that is new.
+// log reconstructs each cluster's committed log from the entries that its servers
+// apply, and notifies the other checkers of each new entry.
 type log struct {
 	World
 	disks     *disks
@@ -28,42 +28,42 @@ type log struct {
 // committedEntry is an entry that some server has applied.
 type committedEntry struct {
 	raft.Entry
-	by Host // that applied it first
+	by Host // the first server to apply it
 }
 
-// progress is how far a server has come.
+// progress tracks how far a server has applied its log.
 type progress struct {
 	applied     uint64
-	indexOffset uint64 // of its View
-	replacedAt  uint64 // the index at which a snapshot or a backup took the place of its state
+	indexOffset uint64 // copied from its View
+	replacedAt  uint64 // index at which a snapshot or backup replaced its state
 }
 
 // applied returns the index up to which a server has applied its log.
 func (c *log) applied(a Agent) uint64 { return c.agents.of(a).applied }
 
-// Started takes over what the server's snapshot holds.
+// Started initializes the applied index from the server's snapshot.
 func (c *log) Started(a Agent, _ raft.Stored, view *state.View) {
 	if view != nil {
 		c.agents.of(a).applied = view.Index
 	}
 }
 
-// Applied takes in the new state of a server: "if a server has applied a log entry at
-// a given index to its state machine, no other server will ever apply a different log
-// entry for the same index" (raft 5.4.3). An entry that was acknowledged and lost
-// shows here, too, as soon as anything else takes its place.
+// Applied checks the entries that a server has just applied: "if a server has applied a
+// log entry at a given index to its state machine, no other server will ever apply a
+// different log entry for the same index" (raft 5.4.3). This also detects the loss of
+// an acknowledged entry as soon as another entry replaces it.
 func (c *log) Applied(a Agent, v *state.View) {
 	p, disk := c.agents.of(a), &c.disks.agent(a).written
 	if base := uint64(disk.base); base > p.applied {
-		p.applied, p.replacedAt = base, v.ClientIndex() // a snapshot of the leader took the place of these entries
+		p.applied, p.replacedAt = base, v.ClientIndex() // the leader's snapshot replaced these entries
 	}
 	if v.IndexOffset > p.indexOffset {
-		p.indexOffset, p.replacedAt = v.IndexOffset, v.ClientIndex() // a backup took the place of all keys
+		p.indexOffset, p.replacedAt = v.IndexOffset, v.ClientIndex() // a backup replaced all keys
 	}
 	for i := p.applied + 1; i <= v.Index; i++ {
 		e, ok := disk.entry(raft.Index(i))
 		if !ok {
-			c.Fail(ruleInLog, hostNames(a.Host()), "applied %d, which it was never asked to write", raft.Index(i))
+			c.Fail(ruleInLog, hostNames(a.Host()), "applied index %d, which it never wrote to its log", raft.Index(i))
 			return
 		}
 		c.recordApplied(a, e, v)
@@ -71,8 +71,9 @@ func (c *log) Applied(a Agent, v *state.View) {
 	p.applied = v.Index
 }
 
-// recordApplied notes that a server has applied an entry. Servers apply in order, so the
-// entry is at most one past those that are known.
+// recordApplied records that a server has applied an entry, and compares it with what
+// other servers applied. Servers apply in order, so the entry is at most one past the
+// known entries.
 func (c *log) recordApplied(a Agent, e raft.Entry, v *state.View) {
 	known := c.clusters.of(c.disks.cluster(a))
 	if int(e.Index) > len(*known) {
@@ -85,47 +86,47 @@ func (c *log) recordApplied(a Agent, e raft.Entry, v *state.View) {
 	old := (*known)[e.Index-1]
 	if old.Term != e.Term || old.Kind != e.Kind || !bytes.Equal(old.Data, e.Data) {
 		c.Fail(ruleSafety, hostNames(old.by, a.Host()),
-			"at index %d %s applied an entry of term %d, and %s another one of term %d", e.Index, old.by.Name(), old.Term, a.Host().Name(), e.Term)
+			"at index %d, %s applied an entry from term %d, but %s applied a different entry from term %d", e.Index, old.by.Name(), old.Term, a.Host().Name(), e.Term)
 	}
 }
 
 var (
 	ruleSameState = NewRule("same index, same state", "raft 2",
-		"State machines are deterministic: those that applied the same log up to the same index are in the same state.")
+		"State machines are deterministic: servers that applied the same log up to the same index have the same state.")
 	ruleCatchUp = NewRule("all servers catch up", "raft 5.3",
-		"The leader repeats its messages until every follower holds its log, so once nothing fails all servers are at the same index.")
+		"The leader retries until every follower has its log, so all servers reach the same index once the faults end.")
 )
 
-// states compares the states of servers by their hashes: the state machine is
-// deterministic, so two servers that applied the same log up to the same index have
-// the same state.
+// states compares the servers' states by hash. The state machine is deterministic, so
+// two servers that applied the same log up to the same index must have the same state.
 type states struct {
 	World
 	disks    *disks
 	clusters perCluster[map[uint64]stateHash] // by index
 }
 
-// stateHash is the state that a server had at an index.
+// stateHash is the hash of a server's state at some index.
 type stateHash struct {
 	hash uint64
 	host Host
 }
 
-// hashEvery is how often states are compared: at the indexes that it divides,
-// because a hash takes time in proportion to the state.
+// hashEvery is the number of entries between state comparisons. Hashing takes time
+// proportional to the size of the state.
 const hashEvery = 8
 
-// Started compares the state that a server finds on its disk.
+// Started checks the state that a server recovered from its disk.
 func (c *states) Started(a Agent, _ raft.Stored, view *state.View) {
 	if view != nil {
 		c.compare(a, view)
 	}
 }
 
-// Saves compares the state in a snapshot, also with that of servers that install it.
+// Saves records and checks the state in a snapshot, so that servers that install it are
+// compared with it too.
 func (c *states) Saves(a Agent, t *server.SnapshotTask) { c.compare(a, t.View) }
 
-// Applied compares a new state, if it is its turn or has just been installed.
+// Applied checks the state every hashEvery entries and after a snapshot is installed.
 func (c *states) Applied(a Agent, v *state.View) {
 	if v.Index%hashEvery == 0 || v.Index == uint64(c.disks.agent(a).written.base) {
 		c.compare(a, v)
@@ -144,12 +145,11 @@ func (c *states) compare(a Agent, v *state.View) {
 		return
 	}
 	if old.hash != current.hash {
-		c.Fail(ruleSameState, hostNames(old.host, current.host), "at index %d the hash of %s is %x, that of %s is %x", raft.Index(v.Index), old.host.Name(), old.hash, current.host.Name(), current.hash)
+		c.Fail(ruleSameState, hostNames(old.host, current.host), "at index %d, the state hash of %s is %x, but that of %s is %x", raft.Index(v.Index), old.host.Name(), old.hash, current.host.Name(), current.hash)
 	}
 }
 
-// Quiet checks that all servers of a cluster have come to the same index, with the
-// same state.
+// Quiet checks that all servers of a cluster have reached the same index and state.
 func (c *states) Quiet() {
 	last := map[raft.ClusterID]Agent{}
 	for _, a := range servers(c) {
@@ -161,7 +161,7 @@ func (c *states) Quiet() {
 		c.compare(a, v)
 		if b := last[id]; b != nil && b.Server().View().Index != v.Index && !c.Early(ruleCatchUp, BoundLeader) {
 			otherIndex := b.Server().View().Index
-			c.Fail(ruleCatchUp, hostNames(b.Host(), a.Host()), "%s is at index %d, %s at %d", b.Host().Name(), raft.Index(otherIndex), a.Host().Name(), raft.Index(v.Index))
+			c.Fail(ruleCatchUp, hostNames(b.Host(), a.Host()), "%s is at index %d, but %s is at %d", b.Host().Name(), raft.Index(otherIndex), a.Host().Name(), raft.Index(v.Index))
 		}
 		last[id] = a
 	}

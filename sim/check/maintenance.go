@@ -15,41 +15,41 @@ import (
 )
 
 var (
-	ruleVotersConverge = NewRule("the voters become the servers that run", "Consul, autopilot",
-		"A server that runs gets a vote, at its present address and after it has been stable for a while; one that has left has none.")
-	ruleCompacts = NewRule("a server takes its snapshots", "raft 7",
-		"A server takes a snapshot when enough entries have gathered, also after one has failed.")
-	ruleServes = NewRule("a healthy cluster refuses nothing", "praetor, answers to clients",
-		"While a server has the same leader and nothing fails, no request waits there until its time is up.")
+	ruleVotersConverge = NewRule("the voters converge to the running servers", "Consul, autopilot",
+		"A running server becomes a voter, at its current address, after the stabilization time; a server that has left is not a voter.")
+	ruleCompacts = NewRule("servers take snapshots regularly", "raft 7",
+		"A server takes a snapshot when enough entries have accumulated, even after a failed snapshot.")
+	ruleServes = NewRule("a healthy cluster serves every request", "praetor, answers to clients",
+		"While a server has the same leader and there are no faults, no request times out on that server.")
 )
 
-// maintenance checks the work that servers do without being asked.
+// maintenance checks the servers' background work.
 type maintenance struct {
 	World
 	disks  *disks
 	agents perAgent[maintenanceState]
 }
 
-// maintenanceState is what one server has done lately.
+// maintenanceState is one server's recent maintenance activity.
 type maintenanceState struct {
-	snapshot uint64 // the index of the last one that it began, or at which it started
+	snapshot uint64 // index of the last snapshot that it started or booted from
 	term     raft.Term
 	leader   raft.NodeID
-	since    time.Duration                 // it has had that leader
-	learners map[raft.NodeID]time.Duration // as a leader: since when each has been one, by its clock
+	since    time.Duration                 // when the term or leader last changed
+	learners map[raft.NodeID]time.Duration // leader only: when each learner was added, on its clock
 	config   raft.Index
 }
 
-// Started notes the server's snapshot.
+// Started records the index of the server's snapshot.
 func (c *maintenance) Started(a Agent, stored raft.Stored, _ *state.View) {
 	c.agents.of(a).snapshot = uint64(stored.Snapshot.Index)
 }
 
-// Saves notes a snapshot.
+// Saves records the index of a new snapshot.
 func (c *maintenance) Saves(a Agent, t *server.SnapshotTask) { c.agents.of(a).snapshot = t.View.Index }
 
-// After notes the leader, and judges that a learner gets a vote. With fewer than three
-// voters it need not wait.
+// After records the leader and checks that a learner is promoted only after the
+// stabilization time. With fewer than three voters, promotion need not wait.
 func (c *maintenance) After(a Agent, st *server.Status) {
 	k := c.agents.of(a)
 	if st.Term != k.term || st.Leader != k.leader {
@@ -62,7 +62,7 @@ func (c *maintenance) After(a Agent, st *server.Status) {
 	for _, p := range st.Config.Voters {
 		since, wasLearner := k.learners[p.ID]
 		if wait := a.Server().View().AutopilotConfig().ServerStabilizationTime; wasLearner && len(st.Config.Voters) > 3 && a.Now()-since < wait {
-			c.Fail(ruleVotersConverge, []string{a.Host().Name(), string(p.ID)}, "%s gets a vote after %v, and not %v", p.ID, a.Now()-since, wait)
+			c.Fail(ruleVotersConverge, []string{a.Host().Name(), string(p.ID)}, "%s is promoted to voter after %v, want at least %v", p.ID, a.Now()-since, wait)
 		}
 		delete(k.learners, p.ID)
 	}
@@ -76,24 +76,24 @@ func (c *maintenance) After(a Agent, st *server.Status) {
 // boundServe is how long a server may take to reach its leader again after a fault.
 const boundServe = 5 * time.Second
 
-// Answered judges a write that no leader has taken.
+// Answered checks a write that failed because there was no leader.
 func (c *maintenance) Answered(op *history.Op, a Agent) {
 	if a == nil || a.Server() == nil || op.Datacenter != "" || !errors.Is(op.Err, state.ErrNoLeader) {
 		return
 	}
 	k := c.agents.of(a)
 	if stableFor := c.Now() - max(k.since, c.Disturbed()); k.leader != "" && stableFor > boundServe && c.Clear() && a.Host().Well(op.Begin) {
-		c.Fail(ruleServes, hostNames(a.Host()), "%v, though %s has led for %v without a fault", op, k.leader, stableFor)
+		c.Fail(ruleServes, hostNames(a.Host()), "%v, although %s has been leader for %v without a fault", op, k.leader, stableFor)
 	}
 }
 
-// Quiet looks at the snapshots of all servers, and at the voters of the leaders.
+// Quiet checks the snapshots of all servers and the voters of each leader.
 func (c *maintenance) Quiet() {
 	for _, a := range servers(c) {
 		h, st := a.Host(), a.Server().Status()
 		last := max(c.agents.of(a).snapshot, uint64(c.disks.agent(a).written.base))
 		if every := uint64(h.SnapshotEvery()); every > 0 && st.Applied > last+2*every+2 && a.Server().View().Backup == nil && !c.Early(ruleCompacts, BoundLeader) {
-			c.Fail(ruleCompacts, hostNames(h), "%s has applied %d, and took its last snapshot at %d", h.Name(), raft.Index(st.Applied), raft.Index(last))
+			c.Fail(ruleCompacts, hostNames(h), "%s has applied index %d, but its last snapshot is at %d", h.Name(), raft.Index(st.Applied), raft.Index(last))
 		}
 		if st.Leading {
 			c.checkVoters(a, st)
@@ -112,27 +112,27 @@ func (c *maintenance) checkVoters(leader Agent, st *server.Status) {
 			problem = "has left"
 		case a == nil || a.Server() == nil || m.State != swim.Alive || h.Demoted() || c.disks.cluster(a) != 0 && c.disks.cluster(a) != st.Cluster:
 		case !st.Config.IsVoter(h.ID()):
-			problem = "runs"
+			problem = "is running"
 		case p.Addr != roster.AgentOf(m).Addr.String():
 			problem = "is at " + m.Addr.Addr().String()
 		case !slices.ContainsFunc(first(leader.Server().View().Catalog.Instances(catalog.ServersService, nil)), func(i catalog.Instance) bool { return i.Node.Node == h.Name() }):
-			problem = "is no instance of the service consul"
+			problem = "is not an instance of the consul service"
 		}
 		if problem != "" && !c.Early(ruleVotersConverge, BoundCatalog) {
-			c.Fail(ruleVotersConverge, hostNames(leader.Host(), h), "%s %s, and the members are the %s", h.Name(), problem, st.Config)
+			c.Fail(ruleVotersConverge, hostNames(leader.Host(), h), "%s %s, but the configuration has the %s", h.Name(), problem, st.Config)
 		}
 	}
 }
 
 func first[A, B any](a A, _ B) A { return a }
 
-// checkRemoved checks that a server that may go is out of the committed configuration, or
-// the only one in it.
+// checkRemoved checks that a server that is allowed to shut down is either absent from
+// the committed configuration or its only voter.
 func (c *log) checkRemoved(a Agent) {
 	for _, e := range slices.Backward(*c.clusters.of(c.disks.cluster(a))) {
 		if config, err := raft.DecodeConfiguration(e.Data); e.Kind == raft.EntryConfig && err == nil {
 			if config.IsVoter(a.Host().ID()) && len(config.Voters) > 1 {
-				c.Fail(ruleVotersConverge, hostNames(a.Host()), "%s is told that it is out, and the members are the %s", a.Host().Name(), config)
+				c.Fail(ruleVotersConverge, hostNames(a.Host()), "%s is told that it was removed, but the configuration has the %s", a.Host().Name(), config)
 			}
 			return
 		}

@@ -6,33 +6,33 @@ import (
 )
 
 var (
-	ruleOneChange = NewRule("members change one at a time", "thesis 4.1; Ongaro, raft-dev, 10 July 2015",
-		"A leader changes the members only when the change before is committed, and with it an entry of its own term.")
-	ruleMembers = NewRule("the members are those in the log", "thesis 4.1",
-		"A server uses the latest configuration in its log, and falls back to the one before if that is removed from the log.")
-	ruleSnapshotMembers = NewRule("a snapshot holds the members as of its end", "raft 7",
+	ruleOneChange = NewRule("one configuration change at a time", "thesis 4.1; Ongaro, raft-dev, 10 July 2015",
+		"A leader changes the configuration only after it has committed both the previous change and an entry of its own term.")
+	ruleMembers = NewRule("a server uses the latest configuration in its log", "thesis 4.1",
+		"A server uses the latest configuration in its log, and falls back to the previous one if that entry is truncated.")
+	ruleSnapshotMembers = NewRule("a snapshot has the configuration of its last index", "raft 7",
 		"A snapshot includes the latest configuration in the log as of its last index.")
 )
 
-// members checks the configurations of the servers.
+// members checks the servers' Raft configurations.
 type members struct {
 	World
 	disks  *disks
 	agents perAgent[configState]
 }
 
-// configState is what a server's configuration was at its last event.
+// configState is a server's configuration after its previous event.
 type configState struct {
-	index    raft.Index        // where it stands in the log,
-	term     raft.Term         // and the term of that entry
-	snapshot raft.SnapshotMeta // the last that the server took
+	index    raft.Index        // of the configuration entry
+	term     raft.Term         // of the configuration entry
+	snapshot raft.SnapshotMeta // the server's latest snapshot
 }
 
-// After checks that the configuration in force is one of the log, so that one that
-// was cut off is not in force any more. And a leader changes the members only while
-// no other change is under way (raft 6, thesis 4.1), and only after it has committed
-// an entry of its own term: without that, two leaders' changes could decide with
-// majorities that do not overlap (Ongaro, raft-dev, 10 July 2015).
+// After checks that the active configuration is still in the log and has not been
+// truncated. It also checks that a leader changes the configuration only when no other
+// change is in progress (raft 6, thesis 4.1) and after it has committed an entry of its
+// own term. Otherwise, changes by two leaders could commit with majorities that do not
+// overlap (Ongaro, raft-dev, 10 July 2015).
 func (c *members) After(a Agent, st *server.Status) {
 	h, prev, log := a.Host(), c.agents.of(a), &c.disks.agent(a).written
 	prevIndex := prev.index
@@ -41,38 +41,39 @@ func (c *members) After(a Agent, st *server.Status) {
 		prev.index, prev.term = st.ConfigIndex, e.Term
 		c.checkReported(a, st, e)
 	}
-	// A snapshot's configuration counts as of the snapshot's last entry, of whatever kind.
+	// A configuration from a snapshot has the index of the snapshot's last entry, which
+	// can be of any kind.
 	if ok && e.Term != prev.term && e.Kind != raft.EntryConfig || st.ConfigIndex > st.Last {
-		c.Fail(ruleMembers, hostNames(h), "the configuration of %s is of index %d, where its log holds no such entry any more", h.Name(), st.ConfigIndex)
+		c.Fail(ruleMembers, hostNames(h), "%s uses the configuration from index %d, which is no longer in its log", h.Name(), st.ConfigIndex)
 	}
 	if !st.Leading || st.ConfigIndex <= prevIndex || prevIndex == 0 {
 		return
 	}
 	if !ok || e.Term != st.Term {
-		return // it was there when this server became leader
+		return // the entry predates this leader
 	}
 	if prevIndex > st.Commit {
 		c.Fail(ruleOneChange, hostNames(h),
-			"%s changes the members at %d, but the change at %d is not committed", h.Name(), st.ConfigIndex, prevIndex)
+			"%s changes the configuration at index %d, but the change at index %d is not committed", h.Name(), st.ConfigIndex, prevIndex)
 	}
 	if e, ok := log.entry(st.Commit); ok && e.Term != st.Term {
 		c.Fail(ruleOneChange, hostNames(h),
-			"%s changes the members at %d, but has committed nothing of term %d, only up to %d of term %d", h.Name(), st.ConfigIndex, st.Term, st.Commit, e.Term)
+			"%s changes the configuration at index %d before committing an entry in term %d; its commit index is %d, from term %d", h.Name(), st.ConfigIndex, st.Term, st.Commit, e.Term)
 	}
 }
 
-// checkReported checks that what a server tells of the members is what its log says.
+// checkReported checks that the configuration in a server's status matches its log.
 func (c *members) checkReported(a Agent, st *server.Status, e raft.Entry) {
 	if e.Kind != raft.EntryConfig {
-		return // a snapshot has it
+		return // the configuration comes from a snapshot
 	}
 	if config, err := raft.DecodeConfiguration(e.Data); err != nil || !sameConfig(config, st.Config) {
-		c.Fail(ruleMembers, hostNames(a.Host()), "%s says that at index %d begin the %s; its log has the %s there", a.Host().Name(), st.ConfigIndex, st.Config, config)
+		c.Fail(ruleMembers, hostNames(a.Host()), "%s reports that the configuration at index %d has the %s, but its log has the %s", a.Host().Name(), st.ConfigIndex, st.Config, config)
 	}
 }
 
-// Saves checks that a snapshot holds "the latest configuration in the log as of
-// last included index" (raft 7), and not a later one, which may be taken back.
+// Saves checks that a snapshot contains "the latest configuration in the log as of last
+// included index" (raft 7), and not a later one, which could still be truncated.
 func (c *members) Saves(a Agent, t *server.SnapshotTask) {
 	meta, last := t.Meta, c.agents.of(a).snapshot
 	c.agents.of(a).snapshot = meta
@@ -80,7 +81,7 @@ func (c *members) Saves(a Agent, t *server.SnapshotTask) {
 	for i := meta.Index; i > last.Index; i-- {
 		e, ok := c.disks.agent(a).written.entry(i)
 		if !ok {
-			return // the configuration is in a snapshot from before the last start
+			return // the configuration is in a snapshot from before the last restart
 		}
 		if e.Kind == raft.EntryConfig {
 			want, _ = raft.DecodeConfiguration(e.Data)
@@ -90,11 +91,12 @@ func (c *members) Saves(a Agent, t *server.SnapshotTask) {
 	}
 	if !sameConfig(meta.Config, want) {
 		c.Fail(ruleSnapshotMembers, hostNames(a.Host()),
-			"%s takes a snapshot at %d with the %s; as of index %d they are the %s", a.Host().Name(), meta.Index, meta.Config, at, want)
+			"%s takes a snapshot at index %d with the %s, but the configuration at index %d has the %s", a.Host().Name(), meta.Index, meta.Config, at, want)
 	}
 }
 
-// sameConfig reports whether two configurations have the same members in the same roles.
+// sameConfig reports whether two configurations have the same members in the same
+// roles.
 func sameConfig(a, b raft.Configuration) bool { return includes(a, b) && includes(b, a) }
 
 // includes reports whether each member of b is in a, in the same role.
@@ -113,25 +115,26 @@ func includes(a, b raft.Configuration) bool {
 }
 
 var ruleSameCluster = NewRule("a client agent stays with its cluster", "praetor, client agents",
-	"A client agent is answered by the servers of one cluster, as long as anything of that is left, whomever gossip shows it beside them.")
+	"A client agent is served by the servers of a single cluster as long as that cluster exists, even if gossip shows it other servers.")
 
-// clientClusters checks that a client agent asks the servers of one cluster, as long as anything
-// of that cluster is left: a disk with its log, be the server up or down.
+// clientClusters checks that a client agent uses the servers of a single cluster as
+// long as that cluster exists. A cluster exists while some disk holds its log, whether
+// the server is up or down.
 type clientClusters struct {
 	World
 	disks    *disks
-	byClient map[Host]raft.ClusterID // by client agent: the cluster that answered it last
+	byClient map[Host]raft.ClusterID // the cluster that last served each client agent
 }
 
-// Served judges that a server is about to answer a client agent.
+// Served is called when a server is about to respond to a client agent.
 func (c *clientClusters) Served(client Host, srv Agent) {
 	previous, cluster := c.byClient[client], srv.Server().Status().Cluster
 	switch {
 	case cluster == 0:
-		c.Fail(ruleSameCluster, hostNames(client, srv.Host()), "%s answers %s and is part of no cluster", srv.Host().Name(), client.Name())
+		c.Fail(ruleSameCluster, hostNames(client, srv.Host()), "%s responds to %s, but belongs to no cluster", srv.Host().Name(), client.Name())
 	case previous != 0 && previous != cluster && c.clusterExists(previous):
 		c.Fail(ruleSameCluster, hostNames(client, srv.Host()),
-			"%s of cluster %x answers %s, which was answered by cluster %x before", srv.Host().Name(), uint64(cluster), client.Name(), uint64(previous))
+			"%s of cluster %x responds to %s, which was previously served by cluster %x", srv.Host().Name(), uint64(cluster), client.Name(), uint64(previous))
 	}
 	if c.byClient == nil {
 		c.byClient = map[Host]raft.ClusterID{}
@@ -139,10 +142,11 @@ func (c *clientClusters) Served(client Host, srv Agent) {
 	c.byClient[client] = cluster
 }
 
-// Forgot notes that a client agent does not know its cluster any more.
+// Forgot records that a client agent has lost its cluster identity.
 func (c *clientClusters) Forgot(client Host) { delete(c.byClient, client) }
 
-// clusterExists reports whether a server that has not left for good has a log of the cluster.
+// clusterExists reports whether some server that has not left still has the cluster's
+// log.
 func (c *clientClusters) clusterExists(id raft.ClusterID) bool {
 	for _, h := range c.Hosts() {
 		if l := c.disks.host(h); l != nil && !h.Left() && l.durable.Hard.Cluster == id && l.durable.Last() > 0 {

@@ -7,26 +7,27 @@ import (
 )
 
 var (
-	ruleMessagesMatchLog = NewRule("a server's messages describe its log", "raft figure 2",
-		"A candidate names its last entry, a leader sends its own entries and commit index, and a follower matches only what it has of the leader's log.")
+	ruleMessagesMatchLog = NewRule("a server's messages match its log", "raft figure 2",
+		"A candidate reports its actual last entry, a leader sends its own entries and commit index, and a follower acknowledges only the part of the leader's log that it has.")
 	ruleInvariants = NewRule("Raft's own invariants hold", "package raft",
-		"What a server keeps of its log, its members and its peers fits together.")
+		"A server's internal log, configuration and peer state are consistent with each other.")
 	ruleOneVote = NewRule("term and vote only move forward", "raft 5.1, 5.2",
-		"A server's term never decreases, within a term it never changes its vote, and after it has lost its disk it votes only once it has the log again.")
+		"A server's term never decreases, its vote never changes within a term, and after losing its disk it votes only once it has recovered the log.")
 )
 
-// messages compares what servers say and write with their logs. A false message is
-// common long before it does harm.
+// messages compares servers' messages and disk writes with their logs. Incorrect
+// messages are common long before one causes visible harm.
 type messages struct {
 	World
 	disks         *disks
 	log           *log
-	commitAtStart perAgent[map[raft.ClusterID]raft.Index] // how far each log was committed when the server started
-	hard          perAgent[raft.HardState]                // that each server wrote last
-	seen          perAgent[[2]uint64]                     // term and index of the configuration, at the last look
+	commitAtStart perAgent[map[raft.ClusterID]raft.Index] // each cluster's commit index when the server started
+	hard          perAgent[raft.HardState]                // last written by each server
+	seen          perAgent[[2]uint64]                     // term and configuration index at the last check
 }
 
-// Started notes what a server without a log must get back before it may vote.
+// Started records how much of the log a server that lost its disk must recover before
+// it may vote.
 func (c *messages) Started(a Agent, _ raft.Stored, _ *state.View) {
 	commitIndexes := map[raft.ClusterID]raft.Index{}
 	for id, log := range c.log.clusters {
@@ -35,7 +36,7 @@ func (c *messages) Started(a Agent, _ raft.Stored, _ *state.View) {
 	*c.commitAtStart.of(a) = commitIndexes
 }
 
-// After lets Raft check itself whenever the term or the members have changed.
+// After runs Raft's self-check whenever the term or the configuration has changed.
 func (c *messages) After(a Agent, st *server.Status) {
 	if current, seen := [2]uint64{uint64(st.Term), uint64(st.ConfigIndex)}, c.seen.of(a); current != *seen {
 		*seen = current
@@ -43,7 +44,7 @@ func (c *messages) After(a Agent, st *server.Status) {
 	}
 }
 
-// Sampled lets Raft check itself.
+// Sampled runs Raft's self-check.
 func (c *messages) Sampled(a Agent) {
 	if s := a.Server(); s != nil {
 		if err := s.Check(); err != nil {
@@ -52,7 +53,8 @@ func (c *messages) Sampled(a Agent) {
 	}
 }
 
-// Writes judges a new term or vote. A server that has lost its log does not know its vote.
+// Writes checks a new term or vote. A server that has lost its log does not know how it
+// voted.
 func (c *messages) Writes(a Agent, w raft.Write) {
 	if w.Hard == nil {
 		return
@@ -61,22 +63,22 @@ func (c *messages) Writes(a Agent, w raft.Write) {
 	*c.hard.of(a) = next
 	voteChanged := next.Term == prev.Term && prev.Vote != "" && next.Vote != prev.Vote && !prev.Newcomer() && !next.Newcomer()
 	if last := c.disks.agent(a).written.Last(); prev.Newcomer() && next.Vote == "" && last < (*c.commitAtStart.of(a))[next.Cluster] {
-		c.Fail(ruleOneVote, hostNames(a.Host()), "%s has lost its disk, and may vote again with a log up to %d, which lacks committed entries", a.Host().Name(), last)
+		c.Fail(ruleOneVote, hostNames(a.Host()), "%s lost its disk and is allowed to vote again, but its log ends at %d and lacks committed entries", a.Host().Name(), last)
 	}
 	if next.Term < prev.Term || voteChanged {
-		c.Fail(ruleOneVote, hostNames(a.Host()), "%s had term %d and a vote for %q, and writes term %d and a vote for %q", a.Host().Name(), prev.Term, prev.Vote, next.Term, next.Vote)
+		c.Fail(ruleOneVote, hostNames(a.Host()), "%s had term %d and a vote for %q, but writes term %d and a vote for %q", a.Host().Name(), prev.Term, prev.Vote, next.Term, next.Vote)
 	}
 }
 
-// Sends judges a message. One that has waited for the disk while the server's term or
-// role changed is left alone.
+// Sends checks a message against the sender's log. It skips messages that were waiting
+// for the disk while the server's term or role changed.
 func (c *messages) Sends(a Agent, m server.PeerMessage) {
 	if m.Body.Raft == nil {
 		return
 	}
 	st, disk := a.Server().Status(), c.disks.agent(a)
 	if !c.matchesLog(st, disk, m.Body.Raft) {
-		c.Fail(ruleMessagesMatchLog, []string{a.Host().Name(), string(m.To)}, "%s sends %.120s; its log ends at %d of term %d, and is committed up to %d",
+		c.Fail(ruleMessagesMatchLog, []string{a.Host().Name(), string(m.To)}, "%s sends %.120s; its log ends at index %d in term %d, and its commit index is %d",
 			a.Host().Name(), m.Body.Raft, disk.written.Last(), disk.written.lastTerm(), st.Commit)
 	}
 }

@@ -10,55 +10,55 @@ import (
 )
 
 var (
-	ruleAck = NewRule("an ack counts for the ping that it answers", "swim 3.1",
-		"A probe ends well by an ack with its own sequence number, and by nothing else.")
-	ruleSequenceNumber = NewRule("an answer has the number of its question", "swim 3.1",
-		"Who pings in the place of another passes the ack on as the answer to what it was asked.")
-	ruleHealth = NewRule("the health multiplier follows the probes", "lifeguard IV-A",
-		"The local health multiplier rises with each probe that fails, nack that is missed and suspicion that is refuted, and falls with each ack.")
-	ruleRoundRobin = NewRule("each member is probed in turn", "swim 4.3",
-		"Members are probed in the order of a shuffled list, so each has its turn in 2n-1 protocol periods.")
-	ruleSuspicion = NewRule("a suspicion ends", "swim 4.2, lifeguard IV-B",
-		"A suspect that does not refute is declared dead when its suspicion has lasted for its longest time.")
+	ruleAck = NewRule("only a matching ack completes a probe", "swim 3.1",
+		"A probe succeeds if and only if it receives an ack with its own sequence number.")
+	ruleSequenceNumber = NewRule("acks carry the requester's sequence number", "swim 3.1",
+		"A member that pings on behalf of another forwards the ack with the sequence number of the ping-req.")
+	ruleHealth = NewRule("local health tracks probe results", "lifeguard IV-A",
+		"The local health multiplier increases with each failed probe, missed nack and refuted suspicion, and decreases with each ack.")
+	ruleRoundRobin = NewRule("members are probed round-robin", "swim 4.3",
+		"Members are probed in the order of a shuffled list, so each is probed within 2n-1 protocol periods.")
+	ruleSuspicion = NewRule("every suspicion expires", "swim 4.2, lifeguard IV-B",
+		"A suspect that does not refute is declared dead within the maximum suspicion timeout.")
 )
 
-// probes follows the failure detectors of the agents from outside: by the packets that
-// come and go, and by their counters.
+// probes observes the agents' failure detectors from outside, through their packets and
+// counters.
 type probes struct {
 	World
 	deaths *deaths
 	agents perAgent[detector]
 }
 
-// detector is what is known of one agent's failure detector.
+// detector is the observed state of one agent's failure detector.
 type detector struct {
-	seq           uint32 // the sequence number of its own last ping
-	inFlight      bool   // that was neither answered nor given up yet
-	acked         bool   // by what has just arrived
-	nacks         int    // of the members that were asked to ping as well,
-	priorPingReqs uint64 // which are the ping-reqs beyond so many
+	seq           uint32 // sequence number of its latest probe
+	inFlight      bool   // that probe has neither succeeded nor failed
+	acked         bool   // the current message acked it
+	nacks         int    // received for that probe
+	priorPingReqs uint64 // total ping-reqs sent before that probe
 	prevStats     swim.Stats
 
-	requests    [128]pingID // the latest pings and ping-reqs that came
-	numRequests int         // how many came
-	sinceProbed []int       // by host: probes since it was its turn
-	suspects    []suspicion // by host
+	requests    [128]pingID // ring buffer of received pings and ping-reqs
+	numRequests int         // total number received
+	sinceProbed []int       // by host number: periods since it was last probed
+	suspects    []suspicion // by host number
 }
 
-// pingID is a ping, or a ping-req, that somebody sent.
+// pingID identifies a ping or a ping-req.
 type pingID struct {
 	from netip.AddrPort
 	seq  uint32
 }
 
-// suspicion is since when a member is under one suspicion, by the agent's clock.
+// suspicion records when a member's current suspicion started, on the agent's clock.
 type suspicion struct {
 	since       time.Duration
 	incarnation swim.Incarnation
 	active      bool
 }
 
-// onMessage notes a message of gossip that an agent is about to be given.
+// onMessage records a gossip message that an agent is about to receive.
 func (c *probes) onMessage(a Agent, from netip.AddrPort, message []byte) {
 	for s := range swim.Inspect(message) {
 		d := c.agents.of(a)
@@ -75,11 +75,11 @@ func (c *probes) onMessage(a Agent, from netip.AddrPort, message []byte) {
 				d.nacks++
 			}
 		}
-		return // such a section comes first, and alone
+		return // a message has at most one such section, at its start
 	}
 }
 
-// Gossiped judges what the failure detector of an agent made of an event.
+// Gossiped checks how an agent's failure detector handled an event.
 func (c *probes) Gossiped(a Agent, packets []swim.Packet) {
 	if *c.deaths.causes.of(a) == Other {
 		return
@@ -88,17 +88,17 @@ func (c *probes) Gossiped(a Agent, packets []swim.Packet) {
 	prev, acked := d.prevStats, d.acked
 	d.prevStats, d.acked = stats, false
 	if h.Leaving() {
-		return // it probes nobody any more
+		return // a leaving agent stops probing
 	}
 	c.checkReplies(a, d, packets)
 	if stats.Places.Updates > prev.Places.Updates && !acked {
-		c.Fail(ruleAck, hostNames(h), "%s measures a round trip, but has no ack for its probe %d", h.Name(), d.seq)
+		c.Fail(ruleAck, hostNames(h), "%s records a round-trip time, but has no ack for probe %d", h.Name(), d.seq)
 	}
 	failed := stats.Probes.Failed > prev.Probes.Failed
 	c.checkHealth(a, d, stats, prev, acked, failed)
 	if failed {
 		if !d.inFlight {
-			c.Fail(ruleAck, hostNames(h), "the probe %d of %s has failed, which was answered", d.seq, h.Name())
+			c.Fail(ruleAck, hostNames(h), "probe %d by %s failed, although it was acked", d.seq, h.Name())
 		}
 		d.inFlight = false
 	}
@@ -106,7 +106,7 @@ func (c *probes) Gossiped(a Agent, packets []swim.Packet) {
 		return
 	}
 	if d.inFlight {
-		c.Fail(ruleAck, hostNames(h), "%s has got no ack for its probe %d, which has not failed", h.Name(), d.seq)
+		c.Fail(ruleAck, hostNames(h), "%s has no ack for probe %d, but the probe did not fail", h.Name(), d.seq)
 	}
 	d.inFlight, d.nacks = true, 0
 	var target string
@@ -121,28 +121,28 @@ func (c *probes) Gossiped(a Agent, packets []swim.Packet) {
 	c.checkRoundRobin(a, d, target)
 }
 
-// checkReplies checks that an agent that sends an ack or a nack was asked for it, by that
-// number. If it pings in the place of another, that is the other's number (swim 3.1).
+// checkReplies checks that every ack or nack that an agent sends carries the sequence
+// number of a request from its recipient. For an indirect ping, that is the number in
+// the ping-req (swim 3.1).
 func (c *probes) checkReplies(a Agent, d *detector, packets []swim.Packet) {
 	for _, m := range packets {
 		for s := range swim.Inspect(m.Data) {
 			if (s.Kind == "ack" || s.Kind == "nack") && !slices.Contains(d.requests[:], pingID{m.To, s.Seq}) {
-				c.Fail(ruleSequenceNumber, hostNames(a.Host()), "%s sends %v an %s for %d, for which that did not ask", a.Host().Name(), m.To, s.Kind, s.Seq)
+				c.Fail(ruleSequenceNumber, hostNames(a.Host()), "%s sends %v an unsolicited %s with sequence number %d", a.Host().Name(), m.To, s.Kind, s.Seq)
 			}
 			break
 		}
 	}
 }
 
-// checkHealth checks the local health multiplier. It rises with each probe that fails, and
-// again if the members that were asked for help did not even send a nack, and with each
-// suspicion that had to be refuted; with each probe that is acked it falls (lifeguard
-// IV-A).
+// checkHealth checks the local health multiplier (lifeguard IV-A). It increases with
+// each failed probe, once more if a ping-req got no nack, and with each refuted
+// suspicion. It decreases with each acked probe.
 func (c *probes) checkHealth(a Agent, d *detector, stats, prev swim.Stats, acked, failed bool) {
 	change := int(stats.Refuted - prev.Refuted)
 	switch {
 	case acked && change > 0:
-		return // which of them came first makes a difference at the bounds
+		return // at the limits, the result depends on which came first
 	case acked:
 		change--
 	case failed:
@@ -156,13 +156,13 @@ func (c *probes) checkHealth(a Agent, d *detector, stats, prev swim.Stats, acked
 	}
 	if want := min(max(prev.Health+change, 0), swim.DefaultLAN().AwarenessMax); stats.Health != want {
 		c.Fail(ruleHealth, hostNames(a.Host()),
-			"the local health multiplier of %s went from %d to %d, and should be at %d: acked %v, failed %v, refuted %d", a.Host().Name(), prev.Health, stats.Health, want, acked, failed, stats.Refuted-prev.Refuted)
+			"the local health multiplier of %s went from %d to %d, want %d (acked %v, failed %v, refuted %d)", a.Host().Name(), prev.Health, stats.Health, want, acked, failed, stats.Refuted-prev.Refuted)
 	}
 }
 
-// checkRoundRobin checks that each member is probed at least once in 2n-1 protocol periods (swim
-// 4.3), of however many members the world has; and that a suspicion ends in its longest
-// time (lifeguard IV-B).
+// checkRoundRobin checks that each member is probed at least once in 2n-1 protocol
+// periods (swim 4.3), where n is based on all hosts in the world. It also checks that
+// each suspicion ends within the maximum timeout (lifeguard IV-B).
 func (c *probes) checkRoundRobin(a Agent, d *detector, target string) {
 	hosts := c.Hosts()
 	for len(d.sinceProbed) < len(hosts) {
@@ -184,8 +184,8 @@ func (c *probes) checkRoundRobin(a Agent, d *detector, target string) {
 	}
 }
 
-// News notes that an agent does not have a member any more. When the member comes back
-// it may have missed its turn of a pass.
+// News resets the probe counter of a member that is no longer live. If the member comes
+// back, it may have missed its turn in the current pass.
 func (c *probes) News(a Agent, subject Host, e swim.Event) {
 	d, n := c.agents.of(a), subject.Num()
 	if s := e.Member.State; s != swim.Alive && s != swim.Suspect && n < len(d.sinceProbed) {
@@ -200,11 +200,11 @@ func (c *probes) checkSuspicion(a Agent, s *suspicion, h Host, m swim.Member) {
 		return
 	}
 	if now-s.since > longestSuspicion(len(c.Hosts())) {
-		c.Fail(ruleSuspicion, hostNames(a.Host(), h), "%s suspects %s at incarnation %d for %v", a.Host().Name(), h.Name(), m.Incarnation, now-s.since)
+		c.Fail(ruleSuspicion, hostNames(a.Host(), h), "%s has suspected %s at incarnation %d for %v", a.Host().Name(), h.Name(), m.Incarnation, now-s.since)
 	}
 }
 
-// longestSuspicion is how long a suspicion lasts that nobody confirms, in a group of n
+// longestSuspicion returns the timeout of an unconfirmed suspicion in a pool of n
 // members (lifeguard IV-B).
 func longestSuspicion(n int) time.Duration {
 	c := swim.DefaultLAN()

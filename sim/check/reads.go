@@ -9,25 +9,26 @@ import (
 
 var (
 	ruleWritesOrder = NewRule("writes are linearizable", "raft 8",
-		"Each write takes effect at one moment between its start and its end, after all that ended before it began.")
+		"Each write takes effect at one point between its start and its end, after every operation that completed before it started.")
 	ruleReadsOrder = NewRule("reads are linearizable", "raft 8, thesis 6.4",
-		"A read that is not stale sees at least what anybody was told before it began.")
+		"A non-stale read is at least as recent as every response that any client received before the read started.")
 )
 
-// order checks that reads and writes of each key are linearizable. The log gives
-// every version of a key an index, so the order to be found is known, and most of the
-// rule is to compare each operation with those that ended before it began: a read must
-// not see an older version than any of them saw or wrote, and a write must get a
-// higher index. This stops a run at once; the type linearizability finds the rest at
-// the end.
+// order checks online that the reads and writes of each key are linearizable. The log
+// gives every version of a key an index, so the order is known, and it is mostly enough
+// to compare each operation with those that completed before it started: a read must
+// not return an older version than they saw or wrote, and a write must get a higher
+// index. This stops a run at the first violation; the linearizability type finds the
+// remaining violations at the end.
 type order struct {
 	World
 	groups map[int]*floors
 }
 
-// floors are the highest indexes that the clients of a group of servers were told.
+// floors holds, for each key, the highest index returned to any client of a server
+// group.
 type floors struct {
-	position map[string]int // where each key stands in all
+	position map[string]int // position of each key in all
 	all      []history.Floor
 }
 
@@ -43,7 +44,7 @@ func (c *order) group(n int) *floors {
 	return f
 }
 
-// forOp returns the floors of the keys that an operation is about.
+// forOp returns the floors of the keys that an operation accesses.
 func (f *floors) forOp(op *history.Op) (list []history.Floor) {
 	if op.Kind.One() {
 		if i, ok := f.position[op.Key]; ok {
@@ -59,7 +60,7 @@ func (f *floors) forOp(op *history.Op) (list []history.Floor) {
 	return list
 }
 
-// raise raises the floor of a key.
+// raise raises the floor of a key to at least index.
 func (f *floors) raise(key string, index uint64) {
 	i, ok := f.position[key]
 	if !ok {
@@ -70,10 +71,10 @@ func (f *floors) raise(key string, index uint64) {
 	f.all[i].Index = max(f.all[i].Index, index)
 }
 
-// Begun notes what an operation must not fall behind.
+// Begun records the minimum indexes that an operation must observe.
 func (c *order) Begun(op *history.Op) { op.Floor = c.group(op.Group).forOp(op) }
 
-// Answered compares an operation with what was known when it began.
+// Answered compares an operation's result with the floors at its start.
 func (c *order) Answered(op *history.Op, _ Agent) {
 	switch {
 	case op.Kind.Writes():
@@ -83,14 +84,14 @@ func (c *order) Answered(op *history.Op, _ Agent) {
 	}
 }
 
-// checkWrite judges a write.
+// checkWrite checks that a write's index is above its floors.
 func (c *order) checkWrite(op *history.Op) {
 	if op.Outcome != history.Acked && op.Outcome != history.Unmet {
 		return
 	}
 	for _, f := range op.Floor {
 		if op.Index <= f.Index {
-			c.Fail(ruleWritesOrder, []string{op.Via}, "%v, but the key was at index %d before it began at %.6fs", op, f.Index, op.Begin.Seconds())
+			c.Fail(ruleWritesOrder, []string{op.Via}, "%v, but the key was already at index %d when the write started at %.6fs", op, f.Index, op.Begin.Seconds())
 		}
 	}
 	if op.Told() {
@@ -98,11 +99,11 @@ func (c *order) checkWrite(op *history.Op) {
 	}
 }
 
-// checkRead judges a read that must be as new as any other answer.
+// checkRead checks that a read is at least as recent as every earlier response.
 func (c *order) checkRead(op *history.Op) {
 	for _, f := range op.Floor {
 		if index := op.IndexOf(f.Key); index < f.Index {
-			c.Fail(ruleReadsOrder, []string{op.Via}, "%v, but %s was at index %d before it began at %.6fs", op, f.Key, f.Index, op.Begin.Seconds())
+			c.Fail(ruleReadsOrder, []string{op.Via}, "%v, but %s was already at index %d when the read started at %.6fs", op, f.Key, f.Index, op.Begin.Seconds())
 		}
 	}
 	group := c.group(op.Group)
@@ -114,28 +115,28 @@ func (c *order) checkRead(op *history.Op) {
 	}
 }
 
-var ruleListSnapshot = NewRule("a list is one moment", "Consul, KV store, recurse",
-	"A list shows all of its keys, and no others, as they were at one index of the log.")
+var ruleListSnapshot = NewRule("a list is a consistent snapshot", "Consul, KV store, recurse",
+	"A list returns exactly the keys under its prefix, as they were at a single log index.")
 
-// lists checks that a list is one moment of the store: there was an index of the log
-// at which all of it was so, what is in it and what is not.
+// lists checks that a list is a consistent snapshot of the store: at some log index,
+// exactly the listed keys existed, with the listed versions.
 type lists struct {
 	World
 	writes *writes
 }
 
-// Answered judges a list.
+// Answered checks the result of a list.
 func (c *lists) Answered(op *history.Op, a Agent) {
 	if op.Kind != history.List {
 		return
 	}
-	var from uint64      // the list is no older than this index
-	before := ^uint64(0) // and older than this one
+	var from uint64      // the snapshot is at or after this index
+	before := ^uint64(0) // and before this index
 	oldest, newest := "", ""
 	for _, l := range c.writes.keys(a).read(op) {
 		v, ok := l.seenBy(op)
 		if !ok {
-			c.Fail(ruleListSnapshot, []string{op.Via}, "%v, but %s was never so", op, l.key)
+			c.Fail(ruleListSnapshot, []string{op.Via}, "%v, but %s never had that version", op, l.key)
 			return
 		}
 		if v.index > from {
@@ -146,17 +147,17 @@ func (c *lists) Answered(op *history.Op, a Agent) {
 		}
 	}
 	if from >= before {
-		c.Fail(ruleListSnapshot, []string{op.Via}, "%v: %s is from index %d on, but %s was so only before %d", op, newest, from, oldest, before)
+		c.Fail(ruleListSnapshot, []string{op.Via}, "%v: that version of %s starts at index %d, but that version of %s ends at %d", op, newest, from, oldest, before)
 	}
 	for i, f := range op.Found {
 		if !strings.HasPrefix(f.Key, op.Key) || i > 0 && op.Found[i-1].Key >= f.Key {
-			c.Fail(ruleListSnapshot, []string{op.Via}, "%v: %s has no place in it", op, f.Key)
+			c.Fail(ruleListSnapshot, []string{op.Via}, "%v: %s is out of order or outside the prefix", op, f.Key)
 		}
 	}
 }
 
-// seenBy returns the version that a list saw of a key: the one with the index, or, if
-// it is not in the list, the last absence that the list's index covers.
+// seenBy returns the version of the key that a list observed. If the key is not in the
+// list, that is its latest deletion at or before the list's index.
 func (l *timeline) seenBy(op *history.Op) (version, bool) {
 	for _, f := range op.Found {
 		if f.Key == l.key {

@@ -8,31 +8,31 @@ import (
 )
 
 var (
-	ruleInSync = NewRule("an agent knows what the catalog has", "praetor, anti-entropy",
-		"An agent takes a service or a check for written only if the catalog has shown or acknowledged it as it is now.")
+	ruleInSync = NewRule("entries marked synced are in the catalog", "praetor, anti-entropy",
+		"An agent marks a service or check as synced only if the catalog has returned or acknowledged its current version.")
 	ruleResults = NewRule("a check's status follows its results", "Consul, checks",
-		"A result changes the status once the threshold is reached, a TTL check is critical when its TTL is over, a service that stays critical is deregistered when it asks for that, and nothing else changes a status.")
+		"A check's status changes only when its results reach the threshold or its TTL expires, and a service that stays critical is deregistered if it is configured that way.")
 )
 
-// registry follows each agent's checks result by result, and what the servers have told
-// the agent of the catalog.
+// registry tracks every result of each agent's checks, and the catalog state that the
+// servers have reported to the agent.
 type registry struct {
 	World
 	agents perAgent[registryState]
 }
 
-// registryState is what is known of one agent.
+// registryState is the tracked state of one agent.
 type registryState struct {
 	checks    map[string]*results // by ID
-	inCatalog map[string]string   // what the catalog has said or acknowledged, by "service ID" or "check ID"
+	inCatalog map[string]string   // entries returned or acknowledged, by "service ID" or "check ID"
 }
 
-// results is what a check was told. Times are by the agent's clock.
+// results summarizes the results of one check. Times are on the agent's clock.
 type results struct {
-	status              string // "" until a result has counted
-	successes, failures int    // results in a row
+	status              string // "" until a threshold is reached
+	successes, failures int    // consecutive results
 	updatedAt           time.Duration
-	criticalSince       time.Duration // since when the status is; 0: it is not
+	criticalSince       time.Duration // 0 if not critical
 }
 
 func (c *registry) of(a Agent) *registryState {
@@ -43,7 +43,7 @@ func (c *registry) of(a Agent) *registryState {
 	return r
 }
 
-// Result notes what an agent is about to be told of a check.
+// Result records a check result that an agent is about to receive.
 func (c *registry) Result(a Agent, id, status string) {
 	if c == nil {
 		return
@@ -71,7 +71,8 @@ func (c *registry) Result(a Agent, id, status string) {
 	}
 }
 
-// Registers notes that a service is about to be registered, which begins its TTLs anew.
+// Registers records that a service is about to be registered, which resets the TTLs of
+// its checks.
 func (c *registry) Registers(a Agent, def local.Service) {
 	if c == nil {
 		return
@@ -83,7 +84,7 @@ func (c *registry) Registers(a Agent, def local.Service) {
 	}
 }
 
-// Answered notes what the servers say to a call, before the agent hears it.
+// Answered records the servers' response to a call, before the agent receives it.
 func (c *registry) Answered(a Agent, call local.Call, v local.View, err error) {
 	if c == nil {
 		return
@@ -112,7 +113,7 @@ func (c *registry) Answered(a Agent, call local.Call, v local.View, err error) {
 	}
 }
 
-// Changed judges the services and checks of an agent after an event.
+// Changed checks an agent's services and checks after an event.
 func (c *registry) Changed(a Agent) {
 	if c == nil {
 		return
@@ -120,7 +121,7 @@ func (c *registry) Changed(a Agent) {
 	r, exists := c.of(a), map[string]bool{}
 	checkSynced := func(key, text string) {
 		if r.inCatalog[key] != text {
-			c.Fail(ruleInSync, hostNames(a.Host()), "%s takes %s for written; the catalog has said: %s", a.Host().Name(), text, r.inCatalog[key])
+			c.Fail(ruleInSync, hostNames(a.Host()), "%s considers %s synced, but the catalog reported: %s", a.Host().Name(), text, r.inCatalog[key])
 		}
 	}
 	for _, s := range a.Services() {
@@ -134,7 +135,7 @@ func (c *registry) Changed(a Agent) {
 			checkSynced("check "+id, describeCheck(&chk.Check))
 		}
 		if serviceID := chk.Definition.ServiceID; serviceID != "" && !exists["service "+serviceID] {
-			c.Fail(ruleRegistered, hostNames(a.Host()), "%s has the check %s, but not its service %s", a.Host().Name(), id, serviceID)
+			c.Fail(ruleRegistered, hostNames(a.Host()), "%s has check %s, but not its service %s", a.Host().Name(), id, serviceID)
 		}
 		if res := r.checks[id]; res != nil && res.status != "" {
 			c.checkStatus(a, res, chk)
@@ -148,17 +149,17 @@ func (c *registry) Changed(a Agent) {
 	}
 }
 
-// checkStatus compares the status of a check with its results.
+// checkStatus compares a check's status with its results.
 func (c *registry) checkStatus(a Agent, r *results, chk local.CheckState) {
 	h, ttl := a.Host(), chk.Definition.Probe.TTL
-	late := func(due time.Duration) bool { // an agent that stood still gives its checks more time
+	late := func(due time.Duration) bool { // a paused agent extends its checks' deadlines
 		return a.Now() > due+time.Second && h.Well(c.Now()-(a.Now()-r.updatedAt)*9/8-ttl-chk.Definition.Policy.DeregisterAfter)
 	}
 	if ttl > 0 && (a.Now() >= r.updatedAt+ttl && chk.Check.Status == catalog.Critical || late(r.updatedAt+ttl)) {
 		r.status = catalog.Critical
 	}
 	if chk.Check.Status != r.status {
-		c.Fail(ruleResults, hostNames(h), "%s is %s; its results make it %s, and the last came %v ago", chk.Definition.ID, chk.Check.Status, r.status, a.Now()-r.updatedAt)
+		c.Fail(ruleResults, hostNames(h), "%s is %s, want %s based on its results; the last result arrived %v ago", chk.Definition.ID, chk.Check.Status, r.status, a.Now()-r.updatedAt)
 	}
 	switch after := chk.Definition.Policy.DeregisterAfter; {
 	case r.status != catalog.Critical:
@@ -166,9 +167,9 @@ func (c *registry) checkStatus(a Agent, r *results, chk local.CheckState) {
 	case r.criticalSince == 0:
 		r.criticalSince = a.Now()
 	case after > 0 && late(r.criticalSince+after):
-		c.Fail(ruleResults, hostNames(h), "%s has been critical for %v, and its service is still there", chk.Definition.ID, a.Now()-r.criticalSince)
+		c.Fail(ruleResults, hostNames(h), "%s has been critical for %v, but its service is still registered", chk.Definition.ID, a.Now()-r.criticalSince)
 	}
 }
 
-// Sampled looks for what the agent should have done by now.
+// Sampled checks for overdue status changes and deregistrations.
 func (c *registry) Sampled(a Agent) { c.Changed(a) }

@@ -7,32 +7,31 @@ import (
 	"praetor/internal/server"
 )
 
-// RuleOneAnswer is also checked by the engine, where it hands over the answers.
-var RuleOneAnswer = NewRule("a request has one answer", "praetor, answers to clients",
-	"Every request is answered, once, and a write before its time is up.")
+// RuleOneAnswer is also checked by the engine when it delivers responses.
+var RuleOneAnswer = NewRule("every request gets exactly one response", "praetor, answers to clients",
+	"Every request gets exactly one response, and a write gets it by its deadline.")
 
-// responses checks that a server answers each write in time: "the answer comes at the
-// latest when HoldTimeout has passed". A later answer would be none to a client that
-// has gone.
+// responses checks that a server responds to each write within HoldTimeout. A later
+// response would be useless, because the client has given up.
 type responses struct {
 	World
-	agents perAgent[[]submittedWrite] // by age, until they are seen to be answered
+	agents perAgent[[]submittedWrite] // oldest first; removed after the response
 }
 
-// submittedWrite is a write that a server was asked for.
+// submittedWrite is a write that was submitted to a server.
 type submittedWrite struct {
 	id server.RequestID
-	at time.Duration // of its clock
+	at time.Duration // on the server's clock
 }
 
-// Submitted notes that a server is about to be asked for a write.
+// Submitted records a write that is about to be submitted to a server.
 func (c *responses) Submitted(a Agent, id server.RequestID) {
 	list := c.agents.of(a)
 	*list = append(*list, submittedWrite{id, a.Now()})
 }
 
-// Ticked looks, after a server has done what was due, whether it has answered all
-// writes whose time is up.
+// Ticked checks, after a server has processed its timers, that it has responded to
+// every write whose deadline has passed.
 func (c *responses) Ticked(a Agent, now time.Duration) {
 	pending := c.agents.of(a)
 	oldest := slices.IndexFunc(*pending, func(s submittedWrite) bool { return a.Waits(s.id) })
@@ -42,6 +41,6 @@ func (c *responses) Ticked(a Agent, now time.Duration) {
 	}
 	*pending = slices.Delete(*pending, 0, oldest)
 	if first := (*pending)[0]; now >= first.at+server.DefaultHoldTimeout {
-		c.Fail(RuleOneAnswer, hostNames(a.Host()), "request %d was made %v ago, and its time is up", first.id, now-first.at)
+		c.Fail(RuleOneAnswer, hostNames(a.Host()), "request %d was submitted %v ago and is past its deadline", first.id, now-first.at)
 	}
 }

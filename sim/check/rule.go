@@ -7,29 +7,30 @@ import (
 	"strings"
 )
 
-// A Rule is something that must hold in every run, whatever fails in it.
+// A Rule is an invariant that must hold in every run, under any faults.
 type Rule struct {
-	Name    string // as a failure names it
-	Section string // where it is promised: a paper and its section, or a part of this project
-	File    string // where it is declared and checked, in the folder sim
-	Says    string // the promise, in one sentence
+	Name    string // shown in failure reports
+	Section string // source of the guarantee: a paper and section, or a part of this project
+	File    string // where it is declared and checked, relative to the sim directory
+	Says    string // the guarantee, in one sentence
 }
 
-// rules are all the rules, in the order of their declarations.
+// rules holds all invariants in declaration order.
 var rules []*Rule
 
-// NewRule declares a rule. Each rule is a variable beside the code that checks it.
+// NewRule declares an invariant. Assign the result to a variable next to the code that
+// checks it.
 func NewRule(name, section, description string) *Rule {
 	file, _, _ := strings.Cut(Caller(1), ":")
 	r := &Rule{Name: name, Section: section, File: file, Says: description}
 	if slices.ContainsFunc(rules, func(old *Rule) bool { return old.Name == name }) {
-		panic("check: the rule " + name + " is declared twice")
+		panic("check: invariant " + name + " is declared twice")
 	}
 	rules = append(rules, r)
 	return r
 }
 
-// Rules returns all the rules that the program has, those of one file together.
+// Rules returns all invariants in the program, grouped by file.
 func Rules() []Rule {
 	list := make([]Rule, len(rules))
 	for i, r := range rules {
@@ -38,7 +39,8 @@ func Rules() []Rule {
 	return list
 }
 
-// Named returns the rule with the name. An unknown one has nothing but its name.
+// Named returns the invariant with the given name. For an unknown name, it returns a
+// Rule with only Name set.
 func Named(name string) Rule {
 	for _, r := range rules {
 		if r.Name == name {
@@ -48,8 +50,9 @@ func Named(name string) Rule {
 	return Rule{Name: name}
 }
 
-// Caller returns the file and line, in the folder sim, of a function that is running:
-// skip 0 is that of the call of Caller, 1 the one that called the function, and so on.
+// Caller returns the file and line of a call on the stack, relative to the sim
+// directory. With skip 0 that is the call to Caller, with 1 the call to its caller, and
+// so on.
 func Caller(skip int) string {
 	_, file, line, _ := runtime.Caller(skip + 1)
 	if i := strings.LastIndex(file, "/sim/"); i >= 0 {

@@ -10,27 +10,28 @@ import (
 )
 
 var (
-	ruleRegistered = NewRule("an agent knows what was registered with it", "praetor, local state",
-		"What was registered with an agent is there until somebody takes it back or its check asks for that, over restarts of the agent, too.")
-	ruleStatus = NewRule("an agent knows how its services are", "praetor, local state",
-		"The status of a check follows what is true of the service, within its interval or TTL.")
+	ruleRegistered = NewRule("an agent retains its registrations", "praetor, local state",
+		"A service or check stays registered with its agent, even across restarts, until it is deregistered explicitly or by its check's policy.")
+	ruleStatus = NewRule("check status reflects service health", "praetor, local state",
+		"A check's status reflects the actual health of the service within the check's interval or TTL.")
 	ruleCatalogMatchesAgent = NewRule("agent and catalog agree", "praetor, anti-entropy",
-		"The agent is the truth and the catalog the copy: what the catalog has of a node becomes what the node's agent has.")
-	ruleSyncRetry = NewRule("what is not written yet is written soon", "praetor, anti-entropy",
-		"An agent repeats a write to the catalog that failed.")
-	ruleDeregisters = NewRule("no agent deregisters a service that is registered with it", "praetor, anti-entropy",
-		"An agent takes a service out of the catalog only after it was taken back from the agent.")
+		"The agent is the source of truth: the catalog's entries for a node converge to those of the node's agent.")
+	ruleSyncRetry = NewRule("failed catalog writes are retried", "praetor, anti-entropy",
+		"An agent retries a failed write to the catalog.")
+	ruleDeregisters = NewRule("an agent never deregisters a registered service", "praetor, anti-entropy",
+		"An agent removes a service from the catalog only after the service has been deregistered from the agent.")
 )
 
-// services compares what agents and the catalog have of services with what is true.
+// services compares the services in the agents and in the catalog with the actual
+// instances.
 type services struct {
 	World
-	calls perAgent[int] // to the servers
+	calls perAgent[int] // number of calls to the servers
 }
 
-// Quiet checks that the leader's catalog has of every node whose agent runs just what
-// that agent has, and that the agent has what is true ("the agent is the truth and the
-// catalog the copy": package local).
+// Quiet checks that the leader's catalog matches every running agent, and that each
+// agent matches the actual instances on its host. The agent is the source of truth; see
+// package local.
 func (c *services) Quiet() {
 	for _, leader := range servers(c) {
 		if !leader.Server().Status().Leading {
@@ -46,15 +47,15 @@ func (c *services) Quiet() {
 	}
 }
 
-// checkAgent checks that an agent knows the instances on its host that are registered, and
-// how they are.
+// checkAgent checks that an agent has the registered instances of its host, with the
+// correct health.
 func (c *services) checkAgent(a Agent) {
 	h, checks, agentServices := a.Host(), a.Checks(), a.Services()
 	for _, i := range h.Instances() {
 		id := i.Definition.Spec.ID
 		found := slices.ContainsFunc(agentServices, func(s local.ServiceState) bool { return s.Service.ID == id })
 		if found != (i.Registered > 0) {
-			c.Fail(ruleRegistered, hostNames(h), "%s is registered: %v; but the agent has it: %v", id, i.Registered > 0, found)
+			c.Fail(ruleRegistered, hostNames(h), "%s should be registered: %v, but the agent has it: %v", id, i.Registered > 0, found)
 			return
 		}
 		if k := i.check(); k != nil && found {
@@ -67,26 +68,27 @@ func (c *services) checkAgent(a Agent) {
 	}
 }
 
-// checkCatalog compares what the catalog of the leader has of a node with what its agent has.
+// checkCatalog compares a node's entries in the leader's catalog with those of its
+// agent.
 func (c *services) checkCatalog(leader, a Agent) {
 	h := a.Host()
 	got, want := describeCatalog(leader.Server().View().Catalog, h.Name()), describeAgent(a)
 	if !slices.Equal(got, want) && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
-		c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the agent has %s, the catalog %s", formatList(want), formatList(got))
+		c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the agent has %s, but the catalog has %s", formatList(want), formatList(got))
 	}
 	nodes := leader.Server().View().Catalog
 	if n, _ := nodes.Node(h.Name(), nil); n != nil && (n.ID != a.Self().ID || n.Address != a.Self().Addr.Addr().String()) && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
-		c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the agent is %s at %v, the catalog has %s at %s", a.Self().ID, a.Self().Addr, n.ID, n.Address)
+		c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the agent is %s at %v, but the catalog has %s at %s", a.Self().ID, a.Self().Addr, n.ID, n.Address)
 	}
 	for _, k := range a.Checks() {
 		if inCatalog := nodes.Check(h.Name(), k.Check.CheckID); inCatalog != nil && inCatalog.Output != k.Check.Output && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
-			c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the output of %s is %q, and in the catalog %q", inCatalog.CheckID, k.Check.Output, inCatalog.Output)
+			c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the output of %s is %q in the agent, but %q in the catalog", inCatalog.CheckID, k.Check.Output, inCatalog.Output)
 		}
 	}
 }
 
-// Reloads is told that an agent is about to read files with so many services. The
-// function that it returns judges the outcome.
+// Reloads is called before an agent reloads configuration files that define the given
+// number of services. The returned function checks the outcome.
 func (c *services) Reloads(a Agent, services int) func() {
 	split := func() (fromAPI []string, fromFiles int) {
 		for _, s := range a.Services() {
@@ -106,15 +108,16 @@ func (c *services) Reloads(a Agent, services int) func() {
 	before, _ := split()
 	return func() {
 		if after, fromFiles := split(); !slices.Equal(before, after) || fromFiles != services {
-			c.Fail(ruleRegistered, hostNames(a.Host()), "it had %v from the API; after a reload of %d services it has %v, and %d from files", before, services, after, fromFiles)
+			c.Fail(ruleRegistered, hostNames(a.Host()), "had %v from the API; after reloading %d services it has %v from the API and %d from files", before, services, after, fromFiles)
 		}
 	}
 }
 
-// Calls judges that an agent calls the servers. It takes a service out of the catalog
-// only if it is not registered with it any more; a change of health never does that, but
-// for a check that says so (deregister_critical_service_after). The call may leave later,
-// when the service is there again: then another one follows.
+// Calls checks a call that an agent makes to the servers. An agent deregisters a
+// service from the catalog only if the service is no longer registered locally. A
+// health change never causes that, except through deregister_critical_service_after.
+// The service may be registered again before the call is sent, in which case another
+// call follows.
 func (c *services) Calls(a Agent, call local.Call) {
 	*c.calls.of(a)++
 	d := call.Deregistration
@@ -124,14 +127,13 @@ func (c *services) Calls(a Agent, call local.Call) {
 	for _, i := range a.Host().Instances() {
 		if i.Definition.Spec.ID == d.ServiceID && i.Registered > 0 {
 			c.Fail(ruleDeregisters, hostNames(a.Host()),
-				"it takes %s out, which is registered since %.6fs and %s since %.6fs", d.ServiceID, i.Registered.Seconds(), i.wantStatus(), i.Since.Seconds())
+				"deregisters %s, which has been registered since %.6fs and %s since %.6fs", d.ServiceID, i.Registered.Seconds(), i.wantStatus(), i.Since.Seconds())
 		}
 	}
 }
 
-// Called judges what an agent makes of the end of a call: a write to the catalog that
-// failed is tried again soon. That the agent finds out in a minute or two what the catalog lacks is no reason
-// to wait for it.
+// Called checks that an agent promptly retries a failed catalog write, instead of
+// waiting a minute or two for the next full sync.
 func (c *services) Called(a Agent, call local.Call, err error) {
 	h, calls := a.Host(), *c.calls.of(a)
 	if call.Kind == local.Fetch || h.Leaving() {
@@ -140,14 +142,14 @@ func (c *services) Called(a Agent, call local.Call, err error) {
 	if err != nil {
 		a.Later(boundRetry, func() {
 			if *c.calls.of(a) == calls && !h.Leaving() {
-				c.Fail(ruleSyncRetry, hostNames(h), "%s has not called the servers again since a write of it failed %v ago: %v", h.Name(), boundRetry, err)
+				c.Fail(ruleSyncRetry, hostNames(h), "%s has not called the servers since its write failed %v ago: %v", h.Name(), boundRetry, err)
 			}
 		})
 	}
 }
 
-// describeCatalog describes the services and checks that a node's agent has put into a
-// catalog, sorted.
+// describeCatalog returns sorted descriptions of the services and checks that a node's
+// agent has synced to the catalog.
 func describeCatalog(nodes *catalog.State, node string) (descs []string) {
 	_, services, _ := nodes.NodeServices(node, nil)
 	checks, _ := nodes.NodeChecks(node, nil)
@@ -165,7 +167,7 @@ func describeCatalog(nodes *catalog.State, node string) (descs []string) {
 	return descs
 }
 
-// describeAgent describes the services and checks of an agent, sorted.
+// describeAgent returns sorted descriptions of an agent's services and checks.
 func describeAgent(a Agent) []string {
 	descs := describeChecks(a.Checks())
 	for _, s := range a.Services() {
@@ -175,7 +177,7 @@ func describeAgent(a Agent) []string {
 	return descs
 }
 
-// describeService describes all that an agent decides of a service.
+// describeService formats all fields of a service that the agent controls.
 func describeService(s *catalog.Service) string {
 	text := fmt.Sprintf("service %s (%s, port %d, tags %v", s.ID, s.Service, s.Port, s.Tags)
 	if s.Address != "" {
@@ -187,8 +189,8 @@ func describeService(s *catalog.Service) string {
 	return text + ")"
 }
 
-// describeCheck describes all that an agent decides of a check, but for its output, which may
-// come late.
+// describeCheck formats all fields of a check that the agent controls, except the
+// output, which may be synced late.
 func describeCheck(c *catalog.Check) string {
 	return fmt.Sprintf("check %s of %q: %s (%s)", c.CheckID, c.ServiceID, c.Status, strings.Join([]string{c.Name, c.Type, c.Interval, c.Timeout, c.Notes}, "|"))
 }

@@ -10,49 +10,50 @@ import (
 )
 
 var (
-	ruleAge = NewRule("a stale answer tells its age", "Consul, consistency modes",
-		"A stale read tells how long ago its server was current: it has heard from the leader since, and lacks nothing older.")
-	ruleKeepsUp = NewRule("who knows a leader keeps up", "raft 5.3",
-		"A server that hears from a leader all the time lacks nothing that was committed long ago.")
-	ruleMonotonicReads = NewRule("a server never goes back", "raft figure 2",
-		"As long as a server runs, no answer of it is older than one that it gave before.")
+	ruleAge = NewRule("a stale read reports its staleness", "Consul, consistency modes",
+		"A stale read reports how long ago its server was up to date: the server has heard from the leader since then and lacks no older entry.")
+	ruleKeepsUp = NewRule("a connected follower keeps up", "raft 5.3",
+		"A server that is in continuous contact with a leader has every entry that was committed long ago.")
+	ruleMonotonicReads = NewRule("reads from one server are monotonic", "raft figure 2",
+		"While a server is running, it never returns older data than it has returned before.")
 )
 
-// stale judges stale reads. Such a read tells how long ago its server knew all that
-// the leader did. That was no longer ago: the server has heard from the leader since,
-// and what it lacks is younger, but for the time that the leader's message was on its
-// way.
+// stale checks stale reads. A stale read reports how long ago its server was last up to
+// date with the leader. The report must not understate that time: the server must have
+// heard from the leader since then, and every entry that it lacks must be more recent,
+// allowing for the delay of the leader's message.
 type stale struct {
 	World
 	writes *writes
 	agents perAgent[follower]
 }
 
-// follower is what a server was told by others, and what it told its clients.
+// follower tracks the messages that a server received and the indexes that it returned
+// to clients.
 type follower struct {
-	arrivals   []time.Duration   // by host: when a message from it arrived last
-	leaderless time.Duration     // when it knew no leader last
-	returned   map[string]uint64 // by key: the newest index that it answered with
+	arrivals   []time.Duration   // by host number: arrival of the last message
+	leaderless time.Duration     // when it last had no known leader
+	returned   map[string]uint64 // by key: the highest index returned
 }
 
-// staleSlack is how far a server that hears from a leader may be behind. A message may
-// wait in a connection for as long as a cut does not break it, and what it announces
-// may still have to be fetched and synced.
+// staleSlack is how far a server in contact with a leader may lag. A message may be
+// queued for as long as its connection survives a partition, and the entries that it
+// announces may still need to be fetched and synced.
 const staleSlack = 15 * time.Second
 
-// Started notes that the server knows no leader yet.
+// Started records that the server has no known leader yet.
 func (c *stale) Started(a Agent, _ raft.Stored, _ *state.View) {
 	c.agents.of(a).leaderless = c.Now()
 }
 
-// After notes whether the server knows a leader.
+// After records whether the server has a known leader.
 func (c *stale) After(a Agent, st *server.Status) {
 	if st.Leader == "" {
 		c.agents.of(a).leaderless = c.Now()
 	}
 }
 
-// Received notes that a message from a host arrives.
+// Received records the arrival of a message from a host.
 func (c *stale) Received(a Agent, from Host, _ server.PeerBody) {
 	f := c.agents.of(a)
 	for len(f.arrivals) <= from.Num() {
@@ -61,7 +62,7 @@ func (c *stale) Received(a Agent, from Host, _ server.PeerBody) {
 	f.arrivals[from.Num()] = c.Now()
 }
 
-// Answered judges a stale read, and remembers what any read told.
+// Answered checks a stale read, and records the indexes that any read returned.
 func (c *stale) Answered(op *history.Op, a Agent) {
 	if op.Kind.Writes() {
 		return
@@ -81,12 +82,12 @@ func (c *stale) Answered(op *history.Op, a Agent) {
 	}
 }
 
-// checkRead compares a stale read with the log. A server that has known a leader for
-// staleSlack keeps up with it. And as long as a server runs, it never goes back.
+// checkRead compares a stale read with the log. A server that has had a leader for
+// staleSlack must keep up with it, and a running server's reads must be monotonic.
 func (c *stale) checkRead(op *history.Op, a Agent, f *follower) {
 	sinceContact := c.sinceLeader(a, f)
-	if op.Known && sinceContact-sinceContact/8-time.Millisecond > op.Age { // its clock may be slow
-		c.Fail(ruleAge, []string{op.Via}, "%v: it says that it is %v old, and it heard from the leader %v ago", op, op.Age, sinceContact)
+	if op.Known && sinceContact-sinceContact/8-time.Millisecond > op.Age { // the server's clock may be slow
+		c.Fail(ruleAge, []string{op.Via}, "%v: reports a staleness of %v, but last heard from the leader %v ago", op, op.Age, sinceContact)
 	}
 	connected := op.Known && c.Now()-f.leaderless > staleSlack
 	for _, l := range c.writes.keys(a).read(op) {
@@ -97,16 +98,16 @@ func (c *stale) checkRead(op *history.Op, a Agent, f *follower) {
 			c.Fail(ruleKeepsUp, []string{op.Via}, "%v, but %s was changed at index %d, %v ago", op, l.key, v.index, lag)
 		}
 		if ok && lag-lag/8-staleSlack > op.Age {
-			c.Fail(ruleAge, []string{op.Via}, "%v: it says that it is %v old, but %s was changed at index %d, %v ago", op, op.Age, l.key, v.index, lag)
+			c.Fail(ruleAge, []string{op.Via}, "%v: reports a staleness of %v, but %s was changed at index %d, %v ago", op, op.Age, l.key, v.index, lag)
 		}
 		if before := f.returned[l.key]; index < before {
-			c.Fail(ruleMonotonicReads, []string{op.Via}, "%v, but it had answered with index %d for %s before", op, before, l.key)
+			c.Fail(ruleMonotonicReads, []string{op.Via}, "%v, but the server previously returned index %d for %s", op, before, l.key)
 		}
 	}
 }
 
-// sinceLeader returns how long ago a message arrived from the host that the server
-// takes for the leader; 0 on the leader itself.
+// sinceLeader returns the time since the server last received a message from its known
+// leader. It returns 0 for the leader itself.
 func (c *stale) sinceLeader(a Agent, f *follower) time.Duration {
 	h := hostByID(c, a.Server().Status().Leader)
 	if h == nil || h == a.Host() {

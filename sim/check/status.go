@@ -7,30 +7,30 @@ import (
 )
 
 var (
-	ruleCount = NewRule("the count of the living equals the list", "swim 4.1, lifeguard IV-B",
-		"The number of members, by which gossip scales its times, is that of the alive and suspect ones in its list.")
-	ruleReport = NewRule("a server's status says what its cores say", "praetor, status",
-		"The status that a server publishes has the index of its state, and the live members of its gossip.")
+	ruleCount = NewRule("the live member count matches the member list", "swim 4.1, lifeguard IV-B",
+		"The member count that gossip uses to scale its timeouts equals the number of alive and suspect members in its list.")
+	ruleReport = NewRule("a server's status matches its cores", "praetor, status",
+		"The status that a server publishes has the applied index of its state and the live members of its gossip pool.")
 )
 
-// summaries compares what an agent keeps as a summary with what it summarizes.
+// summaries compares an agent's cached summaries with the underlying data.
 type summaries struct{ World }
 
-// Sampled compares the count of members, and the status of a server.
+// Sampled checks the live member count and the server's status.
 func (c *summaries) Sampled(a Agent) {
 	live := liveNames(a.Members())
 	if a.LiveMembers() != len(live) && !a.Host().Leaving() {
-		c.Fail(ruleCount, hostNames(a.Host()), "it counts %d live members, and lists %v", a.LiveMembers(), live)
+		c.Fail(ruleCount, hostNames(a.Host()), "counts %d live members, but lists %v", a.LiveMembers(), live)
 	}
 	if a.Server() == nil {
 		return
 	}
 	st, v := a.Server().Status(), a.Server().View()
 	if st.Applied != v.Index {
-		c.Fail(ruleReport, hostNames(a.Host()), "its status has applied %d, and its state %d", st.Applied, v.Index)
+		c.Fail(ruleReport, hostNames(a.Host()), "its status has applied index %d, but its state is at %d", st.Applied, v.Index)
 	}
 	if reported := liveNames(st.Members); !slices.Equal(reported, live) && !a.Host().Leaving() {
-		c.Fail(ruleReport, hostNames(a.Host()), "its status has the live members %v, and its gossip %v", reported, live)
+		c.Fail(ruleReport, hostNames(a.Host()), "its status lists the live members %v, but gossip lists %v", reported, live)
 	}
 }
 

@@ -9,36 +9,36 @@ import (
 )
 
 var (
-	ruleModel = NewRule("the stores agree with a simple model", "praetor, package model",
-		"Each command has the outcome, and each read the answer, that a slow and obvious copy of the stores gives.")
-	ruleMatchesReplay = NewRule("a server has what its log makes", "raft 2, 7",
-		"A server answers as if it had applied its log entry by entry, whatever batches, snapshots and restarts it went through.")
+	ruleModel = NewRule("the stores match the reference model", "praetor, package model",
+		"Every command and every read has the same result as in a naive reference implementation of the stores.")
+	ruleMatchesReplay = NewRule("a server's state matches a replay of its log", "raft 2, 7",
+		"A server responds as if it had applied its log one entry at a time, regardless of batching, snapshots and restarts.")
 )
 
-// stores applies the committed log once more, entry by entry, with the servers' own
-// code. The rules of locks judge each step. While random users are at work, package
-// model does so too, and the servers are compared with the outcome.
+// stores replays the committed log one entry at a time, using the servers' own code,
+// and checks the lock invariants at each step. If the run has random users, it also
+// checks each step against package model and compares the servers with the replay.
 type stores struct {
 	World
 	log      *log
 	locks    *locks
-	enabled  bool // somebody uses sessions or locks
-	useModel bool // there are random users
+	enabled  bool // the run uses sessions or locks
+	useModel bool // the run has random users
 	clusters perCluster[replay]
 	watches  perAgent[model.Watch]
 }
 
-// replay is what one log makes of the stores.
+// replay holds the states and results produced by replaying one log.
 type replay struct {
 	views   []*state.View  // by index
 	results []state.Result // by index
 	model   *model.Replay
 }
 
-// Model is told that random users begin.
+// Model enables checking against the model. It is called when random users start.
 func (c *stores) Model() { c.enabled, c.useModel = true, true }
 
-// Committed applies the entries of the log that are new.
+// Committed replays the newly committed entries.
 func (c *stores) Committed(a Agent, _ raft.Entry, _ *state.View) {
 	if !c.enabled {
 		return
@@ -73,7 +73,8 @@ func (c *stores) Committed(a Agent, _ raft.Entry, _ *state.View) {
 	}
 }
 
-// report fails the run if there is a problem. content is the rule for a wrong outcome or answer.
+// report fails the run if p is not nil. contentRule is the invariant that a wrong
+// command result or read result violates.
 func (c *stores) report(contentRule *Rule, hosts []string, index raft.Index, p *model.Problem) {
 	if p != nil {
 		rule := [...]*Rule{model.WrongOutcome: contentRule, model.WrongAnswer: contentRule, model.WrongIndex: ruleIndex, model.NotWoken: ruleWakes, model.WokenInVain: ruleNoSpuriousWake}[p.Kind]
@@ -81,17 +82,18 @@ func (c *stores) report(contentRule *Rule, hosts []string, index raft.Index, p *
 	}
 }
 
-// Started compares the state that a server finds on its disk.
+// Started checks the state that a server recovered from its disk.
 func (c *stores) Started(a Agent, _ raft.Stored, v *state.View) {
 	if c.useModel && v != nil {
 		c.compare(a, v)
 	}
 }
 
-// compareEvery is how often a server answers all questions: at the indexes that it divides.
+// compareEvery is the number of entries between comparisons of all query results.
 const compareEvery = 64
 
-// Applied judges the blocking queries at a server, and now and then all its answers.
+// Applied checks a server's blocking queries, and periodically all of its query
+// results.
 func (c *stores) Applied(a Agent, v *state.View) {
 	if !c.useModel {
 		return
@@ -99,7 +101,8 @@ func (c *stores) Applied(a Agent, v *state.View) {
 	if v.Index%compareEvery == 0 || v.Index == uint64(c.log.disks.agent(a).written.base) {
 		c.compare(a, v)
 	}
-	// Watching costs much, and a server that lags or restarts is the interesting one.
+	// Checking watches is expensive, so skip the leader: servers that lag or restart
+	// are the interesting cases.
 	if st := a.Server().Status(); !st.Leading {
 		c.report(ruleMatchesReplay, hostNames(a.Host()), raft.Index(v.Index), c.watches.of(a).See(v, false))
 	} else {
@@ -107,7 +110,7 @@ func (c *stores) Applied(a Agent, v *state.View) {
 	}
 }
 
-// Quiet compares all servers.
+// Quiet compares every server with the replay.
 func (c *stores) Quiet() {
 	for _, a := range servers(c) {
 		if c.useModel {
@@ -122,17 +125,17 @@ func (c *stores) compare(a Agent, v *state.View) {
 	}
 }
 
-// Submits judges the encoding of a random user's command.
+// Submits checks the encoding of a random user's command.
 func (c *stores) Submits(command model.Command) { c.report(ruleModel, nil, 0, model.Lost(command)) }
 
-// Result judges what a random user is told at a server: it is the result of its own entry.
+// Result checks that a random user receives the result of its own log entry.
 func (c *stores) Result(a Agent, command []byte, got state.Result) {
 	id := c.log.disks.cluster(a)
 	r, log := c.clusters.of(id), *c.log.clusters.of(id)
 	for i := len(r.results) - 1; i > 0 && r.results[i].Index >= got.Index; i-- {
 		want := r.results[i]
 		if want.Index == got.Index && bytes.Equal(log[i-1].Data, command) && (want.OK != got.OK || want.Err != got.Err || !bytes.Equal(want.Data, got.Data)) {
-			c.Fail(ruleMatchesReplay, hostNames(a.Host()), "entry %d has the result %+v, and its client is told %+v", raft.Index(i), model.OutcomeOf(want), model.OutcomeOf(got))
+			c.Fail(ruleMatchesReplay, hostNames(a.Host()), "entry %d has the result %+v, but its client received %+v", raft.Index(i), model.OutcomeOf(want), model.OutcomeOf(got))
 		}
 	}
 }

@@ -9,43 +9,43 @@ import (
 )
 
 var (
-	ruleTokenPermissions = NewRule("a token may do what its rules say", "Consul, ACL rules",
-		"An exact rule decides, else the longest prefix; for one label deny beats write beats read; a tree is deleted only if all keys in it may be.")
+	ruleTokenPermissions = NewRule("a token's permissions follow its rules", "Consul, ACL rules",
+		"An exact rule takes precedence, then the longest prefix; for the same label, deny overrides write and write overrides read; deleting a tree requires permission for every key in it.")
 	ruleRevoked = NewRule("a revoked token stops working", "praetor, access control",
-		"A request that needs the leader is refused once the revocation is acknowledged; with the down policy deny, every other one after the TTL.")
-	ruleStaysRevoked = NewRule("rights do not come back", "praetor, access control",
-		"An agent that has refused a revoked token never accepts it again, however it lags or restarts.")
+		"Requests that go to the leader are denied once the revocation is acknowledged; with the deny down policy, all other requests are denied after the TTL.")
+	ruleStaysRevoked = NewRule("a revoked token stays revoked", "praetor, access control",
+		"An agent that has rejected a revoked token never accepts it again, even if it lags or restarts.")
 )
 
-// A Token is the truth about a token of the workload. Its rules never change
+// A Token is the actual state of an ACL token in the workload. Its rules do not change
 // until it is revoked.
 type Token struct {
 	Secret   string
 	Rules    []acl.Rule
-	Revoking bool          // somebody has asked to revoke it
-	Revoked  time.Duration // when that was acknowledged; 0: not yet
+	Revoking bool          // revocation has been requested
+	Revoked  time.Duration // when the revocation was acknowledged, or 0
 
-	rejectedAt map[string]time.Duration // by host: when it first showed that it knows of the revocation
+	rejectedAt map[string]time.Duration // by host: when it first rejected the revoked token
 }
 
-// A Use is one request with a token, and how an agent has judged it.
+// A Use is one request with a token, and the agent's authorization decision.
 type Use struct {
 	*Token
 	acl.Request
 	Begin   time.Duration
-	Current bool // it waited for the leader
+	Current bool // the request waited for the leader
 	Trust   acl.Trust
 
 	Allowed bool
-	Known   bool // the agent had the token, with rules
+	Known   bool // the agent resolved the token and its rules
 }
 
-// Used judges an agent's verdict.
+// Used checks an agent's authorization decision.
 func (c *Checkers) Used(h Host, u Use) {
-	w, bound := c.World, u.Trust.TTL+u.Trust.TTL/10 // clocks drift
+	w, bound := c.World, u.Trust.TTL+u.Trust.TTL/10 // allow for clock drift
 	switch rejectedAt, hasRejected := u.rejectedAt[h.Name()]; {
 	case (u.Known || !u.Revoking && u.Current) && u.Allowed != u.allows(u.Request):
-		w.Fail(ruleTokenPermissions, hostNames(h), "%s asks for %v (all below it: %v), and allowed is %v; its rules: %s", u.Secret, u.Request, u.Tree, u.Allowed, u.formatRules())
+		w.Fail(ruleTokenPermissions, hostNames(h), "%s requests %v (recursive: %v) and gets allowed=%v, contrary to its rules: %s", u.Secret, u.Request, u.Tree, u.Allowed, u.formatRules())
 	case !u.Known && u.Revoking && u.Current && !hasRejected:
 		if u.rejectedAt == nil {
 			u.rejectedAt = map[string]time.Duration{}
@@ -53,9 +53,9 @@ func (c *Checkers) Used(h Host, u Use) {
 		u.rejectedAt[h.Name()] = w.Now()
 	case !u.Allowed:
 	case hasRejected && u.Begin > rejectedAt:
-		w.Fail(ruleStaysRevoked, hostNames(h), "%s has refused %s at %.6fs, and accepts it now", h.Name(), u.Secret, rejectedAt.Seconds())
+		w.Fail(ruleStaysRevoked, hostNames(h), "%s rejected %s at %.6fs, but now accepts it", h.Name(), u.Secret, rejectedAt.Seconds())
 	case u.Revoked > 0 && (u.Current && u.Begin > u.Revoked || u.Trust.Down == acl.DownDeny && u.Begin > u.Revoked+bound):
-		w.Fail(ruleRevoked, hostNames(h), "%s was revoked at %.6fs, and %s accepts a request of %.6fs; the TTL is %v", u.Secret, u.Revoked.Seconds(), h.Name(), u.Begin.Seconds(), u.Trust.TTL)
+		w.Fail(ruleRevoked, hostNames(h), "%s was revoked at %.6fs, but %s accepts a request that started at %.6fs; the TTL is %v", u.Secret, u.Revoked.Seconds(), h.Name(), u.Begin.Seconds(), u.Trust.TTL)
 	}
 }
 
@@ -67,7 +67,8 @@ func (t *Token) formatRules() string {
 	return strings.Join(all, "; ")
 }
 
-// allows is the slow way to decide. No rule of the workload has a "z".
+// allows is a naive reference implementation of authorization. It relies on no rule in
+// the workload containing a "z".
 func (t *Token) allows(q acl.Request) bool {
 	if !q.Tree {
 		return t.level(q.Name) >= q.Access
@@ -79,7 +80,8 @@ func (t *Token) allows(q acl.Request) bool {
 	return !slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, q.Name) && t.level(key) < q.Access })
 }
 
-// level tries all labels and levels for a key, in the order in which they count.
+// level returns the access level for a key by trying all labels and levels in order of
+// precedence.
 func (t *Token) level(key string) acl.Access {
 	for n := len(key) + 1; n >= 0; n-- {
 		label := acl.Label{Resource: acl.Key, Prefix: n <= len(key), Name: key[:min(n, len(key))]}

@@ -9,28 +9,30 @@ import (
 )
 
 var (
-	ruleRetransmitLimit = NewRule("news is sent a bounded number of times", "swim 4.1",
-		"An agent passes on that another member is alive lambda log n times for each incarnation, and then stops.")
-	ruleShortened = NewRule("a confirmed suspicion ends sooner", "lifeguard IV-B",
-		"Each independent accuser shortens a suspicion, and three besides the first bring it to its shortest time.")
+	ruleRetransmitLimit = NewRule("updates are retransmitted a bounded number of times", "swim 4.1",
+		"An agent gossips that another member is alive lambda log n times per incarnation, and then stops.")
+	ruleShortened = NewRule("confirmations shorten a suspicion", "lifeguard IV-B",
+		"Each independent accuser shortens a suspicion, and three confirmations reduce it to the minimum timeout.")
 )
 
-// updates follows what agents hear and say of other members, by their packets.
+// updates inspects packets to track the gossip that agents receive and send about other
+// members.
 type updates struct {
 	World
-	agents perAgent[map[string]*updateState] // by member
+	agents perAgent[map[string]*updateState] // by member name
 }
 
-// updateState is what an agent has heard and said of one incarnation of a member.
+// updateState tracks the gossip that an agent has received and sent about one
+// incarnation of a member.
 type updateState struct {
 	incarnation swim.Incarnation
-	sent        int           // how often it said that the member is alive
-	accusers    []string      // of which it has heard while it suspected the member
-	since       time.Duration // when it heard the first of those, by its clock
-	overdue     bool          // the suspicion should have ended before the last sample
+	sent        int           // alive updates sent
+	accusers    []string      // received while it suspected the member
+	since       time.Duration // arrival of the first accusation, on the agent's clock
+	overdue     bool          // the suspicion was overdue at the previous sample
 }
 
-// stateFor returns the rumour that a statement belongs to.
+// stateFor returns the updateState for the member and incarnation in s.
 func (c *updates) stateFor(a Agent, s swim.Said) *updateState {
 	all := c.agents.of(a)
 	if *all == nil {
@@ -44,14 +46,15 @@ func (c *updates) stateFor(a Agent, s swim.Said) *updateState {
 	return r
 }
 
-// News forgets a member that has ended or changed. Another machine may take its name,
-// and use the same incarnations again.
+// News discards the state of a member that has departed or changed. Another machine may
+// take its name and reuse the same incarnations.
 func (c *updates) News(a Agent, subject Host, _ swim.Event) {
 	delete(*c.agents.of(a), subject.Name())
 }
 
-// Gossiped counts how often an agent says that others are alive. Accusations do not
-// count: an agent repeats them to the accused, and for each new accuser.
+// Gossiped counts the alive updates that an agent sends about other members.
+// Accusations are not counted, because an agent repeats them to the accused member and
+// for each new accuser.
 func (c *updates) Gossiped(a Agent, packets []swim.Packet) {
 	for _, p := range packets {
 		for s := range swim.Inspect(p.Data) {
@@ -60,14 +63,14 @@ func (c *updates) Gossiped(a Agent, packets []swim.Packet) {
 			}
 			r := c.stateFor(a, s)
 			limit := swim.DefaultLAN().RetransmitMult * int(math.Ceil(math.Log10(float64(len(c.Hosts())+1))))
-			if r.sent++; r.sent > 2*limit { // twice, so that a stray packet of another bug is left to that bug's rule
-				c.Fail(ruleRetransmitLimit, hostNames(a.Host()), "%s has said %d times that %s is alive at incarnation %d", a.Host().Name(), r.sent, s.Name, s.Incarnation)
+			if r.sent++; r.sent > 2*limit { // doubled, so that other bugs trip their own invariants first
+				c.Fail(ruleRetransmitLimit, hostNames(a.Host()), "%s has sent %d updates saying that %s is alive at incarnation %d", a.Host().Name(), r.sent, s.Name, s.Incarnation)
 			}
 		}
 	}
 }
 
-// onMessage notes the accusers in a message that an agent is about to be given.
+// onMessage records the accusers in a message that an agent is about to receive.
 func (c *updates) onMessage(a Agent, message []byte) {
 	for s := range swim.Inspect(message) {
 		if s.Kind != swim.Suspect.String() {
@@ -86,12 +89,13 @@ func (c *updates) onMessage(a Agent, message []byte) {
 	}
 }
 
-// Sampled looks for suspicions that were overdue at the last sample, and still run. The
-// time in between is for the last warning to the suspect.
+// Sampled checks for suspicions that were overdue at the previous sample and are still
+// active. The interval between samples leaves time for the final warning to the
+// suspect.
 func (c *updates) Sampled(a Agent) {
 	for _, h := range c.Hosts() {
 		r := (*c.agents.of(a))[h.Name()]
-		replaced := string(h.ID()) != h.Name() // then an accuser may mean the other machine
+		replaced := string(h.ID()) != h.Name() // an accusation may refer to the previous machine
 		if r == nil || len(r.accusers) < 2 || replaced {
 			continue
 		}
@@ -99,14 +103,14 @@ func (c *updates) Sampled(a Agent) {
 		elapsed, limit := a.Now()-r.since, suspicionTimeout(len(c.Hosts()), len(r.accusers)-1)
 		overdue := m.State == swim.Suspect && m.Incarnation == r.incarnation && elapsed > limit
 		if overdue && r.overdue {
-			c.Fail(ruleShortened, hostNames(a.Host(), h), "%s has suspected %s for %v; with the accusers %v it is %v at most", a.Host().Name(), h.Name(), elapsed, r.accusers, limit)
+			c.Fail(ruleShortened, hostNames(a.Host(), h), "%s has suspected %s for %v; with accusers %v, the limit is %v", a.Host().Name(), h.Name(), elapsed, r.accusers, limit)
 		}
 		r.overdue = overdue
 	}
 }
 
-// suspicionTimeout is how long a suspicion lasts in a group of n members, with so many
-// confirmations (lifeguard IV-B).
+// suspicionTimeout returns the suspicion timeout in a pool of n members after the given
+// number of confirmations (lifeguard IV-B).
 func suspicionTimeout(n, confirmations int) time.Duration {
 	const maxConfirmations = 3
 	maxTimeout := longestSuspicion(n)

@@ -12,88 +12,89 @@ import (
 	"praetor/swim"
 )
 
-// World is what the checkers see of a run.
+// World is the checkers' view of a run.
 type World interface {
 	Now() time.Duration
-	Hosts() []Host // in the order of their numbers
+	Hosts() []Host // ordered by host number
 
-	// Disturbed returns when a fault struck last, or had an effect.
+	// Disturbed returns when a fault last fired or had an effect.
 	Disturbed() time.Duration
-	// Calm reports whether nothing has gone wrong for so long that all that is
-	// promised must be true: no fault, a network that loses little, and a leader.
+	// Calm reports whether the cluster has been healthy long enough for all guarantees
+	// to hold: no faults, little packet loss, and a leader.
 	Calm() bool
-	// Clear reports whether the network is as good as a local one.
+	// Clear reports whether the network is as good as a healthy LAN.
 	Clear() bool
 	// Fair reports whether the network is no worse than in random runs.
 	Fair() bool
-	// Expelled reports whether somebody took a node out of the catalog by hand.
+	// Expelled reports whether a node was manually deregistered from the catalog.
 	Expelled(node string) bool
 
-	// At lets something happen at a time of the world.
+	// At schedules do to run at time t on the world's clock.
 	At(t time.Duration, do func())
-	// Fail ends the run, unless a rule was broken before. A term, an index or an
-	// operation among the arguments is what an explanation will look for.
+	// Fail ends the run with a violation, unless one was already reported. An
+	// explanation of the failure focuses on any term, index or operation in args.
 	Fail(rule *Rule, hosts []string, format string, args ...any)
 	Failed() bool
-	// Early reports whether a rule about what comes true in the end cannot be judged
-	// yet, because it has been quiet for less than it needs. The trace then says so.
+	// Early reports whether it is too early to check a liveness invariant, because less
+	// than the required time has passed since the last fault. If so, it notes that in
+	// the trace.
 	Early(rule *Rule, required time.Duration) bool
 }
 
-// Host is what the checkers see of a machine.
+// Host is the checkers' view of a machine.
 type Host interface {
 	Name() string
-	Num() int // from 0
+	Num() int // starts at 0
 	ID() raft.NodeID
-	Group() int         // the servers of one group are to form a cluster
-	Pool() int          // the agents of one pool are to see each other in gossip
-	Datacenter() string // "" if the run has no several
-	Agent() Agent       // nil while it is down
+	Group() int         // servers in the same group should form one cluster
+	Pool() int          // agents in the same pool should see each other in gossip
+	Datacenter() string // "" if the run has a single datacenter
+	Agent() Agent       // nil while the agent is down
 
-	SnapshotEvery() int            // entries; 0: seldom
-	Starts() int                   // how often its agent was started
-	Changed() time.Duration        // when its agent began or ended last
+	SnapshotEvery() int            // in entries; 0 means rarely
+	Starts() int                   // how many times its agent has started
+	Changed() time.Duration        // when its agent last started or stopped
 	Leaving() bool                 // its agent was told to leave
 	Left() bool                    // its agent has left
-	Returned() time.Duration       // when its agent came back last after it had left
-	Demoted() bool                 // an operator took its server out of the cluster
-	TroubledAt() time.Duration     // when its agent was last unable to take its part in gossip
-	Well(since time.Duration) bool // nothing was wrong with the machine or its agent since then
+	Returned() time.Duration       // when its agent last came back after leaving
+	Demoted() bool                 // an operator removed its server from the cluster
+	TroubledAt() time.Duration     // when its agent was last unable to take part in gossip
+	Well(since time.Duration) bool // machine and agent have been healthy since the given time
 
 	Instances() []Instance
 }
 
-// Agent is what the checkers see of a running agent: what its driver sees, never
-// the inside of a core.
+// Agent is the checkers' view of a running agent. It exposes what the agent's driver
+// sees, never the internals of a core.
 type Agent interface {
 	Host() Host
-	Life() int          // which of the host's starts it is from
+	Life() int          // the host's start count when this agent started
 	Server() Server     // nil if it is a client agent
-	Now() time.Duration // what its clock shows
-	Asleep() bool       // its machine is suspended, so it answers nobody
+	Now() time.Duration // the time on the agent's clock
+	Asleep() bool       // its machine is suspended and does not respond
 
 	Self() swim.Member
 	Member(name string) (swim.Member, bool)
-	Abroad(name string) (swim.Member, bool) // a server, as the pool of all datacenters has it
+	Abroad(name string) (swim.Member, bool) // looks up a server in the WAN pool
 	Members() []swim.Member
-	LiveMembers() int // as its gossip counts them
+	LiveMembers() int // as counted by its gossip core
 	GossipStats() swim.Stats
 	Gossip() *swim.Config
-	Ticks() bool // the event under way is a deadline
+	Ticks() bool // the current event is a timer
 
 	Services() []local.ServiceState
 	Checks() []local.CheckState
 
-	// Waits reports whether a request to its server has no answer yet.
+	// Waits reports whether a request to the agent's server is still pending.
 	Waits(server.RequestID) bool
-	// Watches calls do for each read that waits for a change and was not woken,
-	// with the index of the View that the read has seen.
+	// Watches calls do for each blocking query that has not been woken, with the index
+	// of the View that the query last saw.
 	Watches(do func(op *history.Op, seen uint64))
-	// Later lets something happen after some time, if the agent still runs then.
+	// Later schedules do to run after d, if the agent is still running then.
 	Later(d time.Duration, do func())
 }
 
-// Server is what the driver of a server can read of it.
+// Server is the part of a server that its driver can read.
 type Server interface {
 	Status() *server.Status
 	View() *state.View
@@ -101,16 +102,16 @@ type Server interface {
 	Check() error
 }
 
-// Instance is an instance of a service as it truly is, whatever its agent and the
-// catalog believe.
+// Instance is the actual state of a service instance, which may differ from what its
+// agent and the catalog report.
 type Instance struct {
 	Host       Host
 	Definition local.Service
-	Status     string        // what a health check of it finds
-	Silent     bool          // it does not report to its TTL check
-	Since      time.Duration // it is so
-	Registered time.Duration // with its agent; 0: it is not
-	Maintained bool          // somebody works on it, or on its host
+	Status     string        // the result that a health check would get
+	Silent     bool          // it has stopped updating its TTL check
+	Since      time.Duration // when its state last changed
+	Registered time.Duration // when it was registered with its agent, or 0
+	Maintained bool          // it or its host is in maintenance mode
 }
 
 // check returns the definition of the instance's health check, or nil.
@@ -121,7 +122,7 @@ func (i *Instance) check() *local.Check {
 	return &i.Definition.Checks[0]
 }
 
-// wantStatus returns the status that the health check of the instance must come to.
+// wantStatus returns the status that the instance's health check must converge to.
 func (i *Instance) wantStatus() string {
 	c := i.check()
 	switch {
@@ -133,7 +134,7 @@ func (i *Instance) wantStatus() string {
 	return i.Status
 }
 
-// agents returns the agents that run, be they servers or clients.
+// agents returns all running agents, both servers and clients.
 func agents(w World) []Agent {
 	hosts := w.Hosts()
 	list := make([]Agent, 0, len(hosts))
@@ -145,7 +146,7 @@ func agents(w World) []Agent {
 	return list
 }
 
-// servers returns the agents that run and are servers.
+// servers returns the running server agents.
 func servers(w World) []Agent {
 	list := agents(w)
 	n := 0
@@ -168,8 +169,8 @@ func hostNamed(w World, name string) Host {
 	return nil
 }
 
-// hostByID returns the host that has the ID now, or nil: another machine may have
-// taken its place.
+// hostByID returns the host that currently has the ID. It returns nil if there is none,
+// as when the machine has been replaced.
 func hostByID(w World, id raft.NodeID) Host {
 	for _, h := range w.Hosts() {
 		if h.ID() == id {
@@ -179,7 +180,7 @@ func hostByID(w World, id raft.NodeID) Host {
 	return nil
 }
 
-// hostNames returns the names of hosts that a failure is about.
+// hostNames returns the names of the hosts, for use in a call to Fail.
 func hostNames(hosts ...Host) []string {
 	names := make([]string, len(hosts))
 	for i, h := range hosts {

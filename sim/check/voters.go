@@ -10,31 +10,30 @@ import (
 )
 
 var (
-	ruleLiveVoter = NewRule("no live voter is taken out", "praetor, voters",
-		"A leader takes only such a server out of the configuration as gossip has given up or as has left.")
-	ruleKeepsQuorum = NewRule("who is left can act", "thesis 4.1",
-		"A leader changes the voters only if a majority of those that are left answers, since it uses the new configuration at once.")
-	ruleSurplus = NewRule("a surplus voter that is dead is removed", "praetor, voters",
+	ruleLiveVoter = NewRule("no live voter is removed", "praetor, voters",
+		"A leader removes a server from the configuration only if it has left or gossip has declared it dead.")
+	ruleKeepsQuorum = NewRule("a configuration change preserves a quorum", "thesis 4.1",
+		"A leader changes the voters only if a majority of the new voters is responding, because the new configuration takes effect immediately.")
+	ruleSurplus = NewRule("a dead surplus voter is removed", "praetor, voters",
 		"With an even number of voters, four or more, a dead one only enlarges the quorum. The leader removes it, so that the others tolerate one more failure.")
 )
 
-// voters compares the configuration of Raft with what gossip says of the same
-// machines.
+// voters compares the Raft configuration with the gossip state of the same machines.
 type voters struct {
 	World
 	contacts *contacts
 	agents   perAgent[voterConfig]
 }
 
-// voterConfig is the configuration that a server had when it changed last.
+// voterConfig is a server's configuration as of its last change.
 type voterConfig struct {
 	config raft.Configuration
 	index  raft.Index
-	term   raft.Term // in which the server led then, 0 if it did not
+	term   raft.Term // the term if the server was leader then, otherwise 0
 }
 
-// After checks that a leader takes out of the configuration only a server that has
-// left, or that gossip has given up and that does not answer either.
+// After checks that a leader removes a server from the configuration only if the server
+// has left, or is both dead in gossip and unresponsive in Raft.
 func (c *voters) After(a Agent, st *server.Status) {
 	last := c.agents.of(a)
 	if st.ConfigIndex == last.index {
@@ -46,7 +45,7 @@ func (c *voters) After(a Agent, st *server.Status) {
 	}
 	*last = current
 	if current.term == 0 || current.term != old.term {
-		return // what it had before may be older than the changes of others
+		return // the old configuration may predate other leaders' changes
 	}
 	c.checkQuorum(a, old.config, st)
 	for _, v := range old.config.Voters {
@@ -55,18 +54,18 @@ func (c *voters) After(a Agent, st *server.Status) {
 		}
 		m, known := a.Member(string(v.ID))
 		hosts := []string{a.Host().Name(), string(v.ID)}
-		if known && m.ID == string(v.ID) && (m.State == swim.Alive || m.State == swim.Suspect) { // its name may have passed to a machine with another ID
-			c.Fail(ruleLiveVoter, hosts, "%s takes %s out at index %d, which gossip takes for %v", hosts[0], v.ID, st.ConfigIndex, m.State)
+		if known && m.ID == string(v.ID) && (m.State == swim.Alive || m.State == swim.Suspect) { // a machine with another ID may have taken the name
+			c.Fail(ruleLiveVoter, hosts, "%s removes %s at index %d, although gossip lists it as %v", hosts[0], v.ID, st.ConfigIndex, m.State)
 		}
 		if known && m.State == swim.Dead && c.contacts.respondedRecently(a, v.ID) {
-			c.Fail(ruleLiveVoter, hosts, "%s takes %s out at index %d, which gossip has given up, but which still answers", hosts[0], v.ID, st.ConfigIndex)
+			c.Fail(ruleLiveVoter, hosts, "%s removes %s at index %d, which is dead in gossip but still responds", hosts[0], v.ID, st.ConfigIndex)
 		}
 	}
 }
 
-// checkQuorum checks that a leader that changes the voters can go on, because a majority
-// of those that are left answers. The new configuration counts at once, so nobody
-// could take it back.
+// checkQuorum checks that a leader can still make progress after changing the voters,
+// because a majority of the new voters is responding. The new configuration takes
+// effect immediately, so without a quorum it could never be reverted.
 func (c *voters) checkQuorum(a Agent, old raft.Configuration, st *server.Status) {
 	newVoters := st.Config.Voters
 	unchanged := len(newVoters) == len(old.Voters) && !slices.ContainsFunc(newVoters, func(v raft.Peer) bool { return !old.IsVoter(v.ID) })
@@ -74,7 +73,7 @@ func (c *voters) checkQuorum(a Agent, old raft.Configuration, st *server.Status)
 		return
 	}
 	c.Fail(ruleKeepsQuorum, hostNames(a.Host()),
-		"%s makes the voters %s at index %d, and too few of them have answered for %v", a.Host().Name(), st.Config, st.ConfigIndex, boundResponse)
+		"%s changes the configuration to the %s at index %d, but no majority of them responded in the last %v", a.Host().Name(), st.Config, st.ConfigIndex, boundResponse)
 }
 
 // Quiet checks that no leader keeps a dead voter that only enlarges its quorum.
@@ -95,8 +94,8 @@ func (c *voters) Quiet() {
 	}
 }
 
-// boundResponse is how long ago a voter that is counted on may have answered: some
-// heartbeats.
+// boundResponse is how recently a voter must have responded to count toward a quorum: a
+// few heartbeats.
 const boundResponse = 300 * time.Millisecond
 
 func hasPeer(c raft.Configuration, id raft.NodeID) bool {

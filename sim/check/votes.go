@@ -8,37 +8,37 @@ import (
 )
 
 var (
-	ruleUpToDate = NewRule("votes go to the up-to-date", "raft 5.4.1",
+	ruleUpToDate = NewRule("only up-to-date candidates get votes", "raft 5.4.1",
 		"A voter denies its vote, and its pre-vote, if its own log is more up-to-date than the candidate's.")
-	rulePreVote = NewRule("no term is raised in vain", "thesis 9.6",
-		"A candidate raises its term only once a majority would vote for it, or its leader tells it to.")
+	rulePreVote = NewRule("a candidate wins a pre-vote first", "thesis 9.6",
+		"A candidate increments its term only after a majority has granted it a pre-vote, or its leader has told it to campaign.")
 )
 
-// votes checks who votes for whom, and who stands for election.
+// votes checks when servers grant votes and when they become candidates.
 type votes struct {
 	World
 	disks  *disks
 	agents perAgent[electionState]
 }
 
-// electionState is what a server was asked and told in elections.
+// electionState tracks the election messages that a server has received.
 type electionState struct {
-	requests       map[raft.NodeID]receivedRequest // by candidate: what it asked this server last
-	preTerm        raft.Term                       // that the pre-votes are for
-	preVotes       []raft.NodeID                   // the servers that granted one
-	timeoutNowTerm raft.Term                       // of the newest TimeoutNow: no pre-vote is needed in the next term
-	leaderTerm     raft.Term                       // in which it led last
-	candidateTerm  raft.Term                       // the newest in which it stood for election
+	requests       map[raft.NodeID]receivedRequest // by candidate: its latest vote request
+	preTerm        raft.Term                       // the term that preVotes are for
+	preVotes       []raft.NodeID                   // servers that granted a pre-vote
+	timeoutNowTerm raft.Term                       // term of the latest TimeoutNow; the next term needs no pre-vote
+	leaderTerm     raft.Term                       // last term as leader
+	candidateTerm  raft.Term                       // last term as candidate
 }
 
-// receivedRequest is a candidate's question, and whether the answer may be yes.
+// receivedRequest is a candidate's vote request, and whether the server may grant it.
 type receivedRequest struct {
 	term      raft.Term
 	pre       bool
 	grantable bool
 }
 
-// Received notes a message that is about to be given to a server.
+// Received records an election message that a server is about to receive.
 func (c *votes) Received(a Agent, _ Host, body server.PeerBody) {
 	m := body.Raft
 	if m == nil {
@@ -52,7 +52,7 @@ func (c *votes) Received(a Agent, _ Host, body server.PeerBody) {
 		}
 		grantable := b.LastTerm > log.lastTerm() || b.LastTerm == log.lastTerm() && b.LastIndex >= log.Last()
 		if prev, ok := v.requests[m.From]; ok && prev.term == m.Term && prev.pre == b.Pre {
-			grantable = grantable || prev.grantable // it asks again; the answer to the first time may still wait for the disk
+			grantable = grantable || prev.grantable // a retry; the first response may still be waiting for the disk
 		}
 		v.requests[m.From] = receivedRequest{term: m.Term, pre: b.Pre, grantable: grantable}
 	case raft.VoteResponse:
@@ -69,8 +69,9 @@ func (c *votes) Received(a Agent, _ Host, body server.PeerBody) {
 	}
 }
 
-// Sends judges a vote: "the voter denies its vote if its own log is more up-to-date
-// than that of the candidate" (raft 5.4.1), and its pre-vote likewise (thesis 9.6).
+// Sends checks a granted vote: "the voter denies its vote if its own log is more
+// up-to-date than that of the candidate" (raft 5.4.1). The same applies to pre-votes
+// (thesis 9.6).
 func (c *votes) Sends(a Agent, m server.PeerMessage) {
 	if m.Body.Raft == nil {
 		return
@@ -83,14 +84,14 @@ func (c *votes) Sends(a Agent, m server.PeerMessage) {
 	if requested && req.term == m.Body.Raft.Term && req.pre == b.Pre && !req.grantable {
 		log := &c.disks.agent(a).written
 		c.Fail(ruleUpToDate, []string{a.Host().Name(), string(m.To)},
-			"%s grants %s a vote in term %d though its own log goes up to %d of term %d", a.Host().Name(), m.To, req.term, log.Last(), log.lastTerm())
+			"%s grants %s a vote in term %d, although its own log is more up-to-date (index %d, term %d)", a.Host().Name(), m.To, req.term, log.Last(), log.lastTerm())
 	}
 }
 
-// After judges a candidate: "a candidate only increments its term if it first learns
-// from a majority of the cluster that they would be willing to grant the candidate
-// their votes" (thesis 9.6), or if its leader told it to (thesis 3.10), or if it was
-// the leader and has told another server to campaign, which did not.
+// After checks that "a candidate only increments its term if it first learns from a
+// majority of the cluster that they would be willing to grant the candidate their
+// votes" (thesis 9.6). The exceptions are the target of a leadership transfer (thesis
+// 3.10) and a former leader whose transfer target did not campaign.
 func (c *votes) After(a Agent, st *server.Status) {
 	if st.Role != raft.Candidate && st.Role != raft.Leader && !st.Leading {
 		return
@@ -117,6 +118,6 @@ func (c *votes) After(a Agent, st *server.Status) {
 	}
 	if !hasMajority(st.Config.Voters) || !hasMajority(st.Config.Outgoing) {
 		c.Fail(rulePreVote, hostNames(a.Host()),
-			"%s stands for election in term %d; for term %d it had the pre-votes of %v, of the %s", a.Host().Name(), st.Term, v.preTerm, v.preVotes, st.Config)
+			"%s becomes a candidate in term %d, but its pre-votes for term %d came only from %v out of the %s", a.Host().Name(), st.Term, v.preTerm, v.preVotes, st.Config)
 	}
 }

@@ -10,47 +10,47 @@ import (
 )
 
 var (
-	ruleCommitted = NewRule("what is acknowledged is committed", "raft 5.3",
-		"The leader answers a client only after the entry is committed, with the index at which it stands.")
-	ruleLost = NewRule("what is acknowledged is never lost", "raft 5.4",
-		"A committed entry is in the log of every later leader, so an acknowledged write is there for good.")
-	ruleOnce = NewRule("a write takes effect once", "raft 8",
-		"A request stands in the log at most once, also if its sender is not sure that it arrived.")
-	ruleRejected = NewRule("a refused write changes nothing", "praetor, answers to clients",
-		"A server says no only to a request that is not in the log and never will be.")
-	ruleCondition = NewRule("a condition is judged on the key as it is", "Consul, KV store, cas",
-		"A check-and-set writes if, and only if, the key's index is the one that it names when its turn in the log comes.")
-	ruleWritten = NewRule("reads see what was written", "raft 8",
-		"What a read returns is what some client wrote to that key.")
+	ruleCommitted = NewRule("acknowledged writes are committed", "raft 5.3",
+		"The leader acknowledges a write only after its entry is committed, and returns that entry's index.")
+	ruleLost = NewRule("acknowledged writes are never lost", "raft 5.4",
+		"A committed entry is in the log of every later leader, so an acknowledged write is permanent.")
+	ruleOnce = NewRule("a write takes effect at most once", "raft 8",
+		"A request appears in the log at most once, even if its sender is unsure whether it arrived.")
+	ruleRejected = NewRule("a rejected write has no effect", "praetor, answers to clients",
+		"A server rejects a request only if it is not in the log and never will be.")
+	ruleCondition = NewRule("check-and-set compares the current index", "Consul, KV store, cas",
+		"A check-and-set succeeds if and only if the key has the expected index when the entry is applied.")
+	ruleWritten = NewRule("reads return only written values", "raft 8",
+		"Every value that a read returns was written to that key by some client.")
 )
 
-// writes compares what clients were told about their writes with the log:
+// writes compares the responses to clients' writes with the log:
 //
-//   - what was acknowledged is in it, at the index that was named, for good;
-//   - what was refused never is;
-//   - nothing is in it twice.
+//   - An acknowledged write is in the log permanently, at the returned index.
+//   - A rejected write is never in the log.
+//   - No write is in the log twice.
 type writes struct {
 	World
 	history  *history.History
 	disks    *disks
 	stores   *stores
-	clusters perCluster[keys]       // what the logs make of the keys
-	txns     map[string]*history.Op // the transactions, by command
-	last     []*history.Op          // of each key, the acknowledged write of the highest index
+	clusters perCluster[keys]       // key versions derived from each log
+	txns     map[string]*history.Op // transactions, by encoded command
+	last     []*history.Op          // for each key, the acknowledged write with the highest index
 	restores []restore
 }
 
-// restore is a backup that an operator restores. To the clients it is as if one
-// writer had deleted every key and put those of the backup, all at one index.
+// restore is a backup that an operator restores. To clients it looks as if one writer
+// had deleted every key and written the backup's keys, all at one index.
 type restore struct {
 	ops  []*history.Op
-	last []byte // the command that makes it so
+	last []byte // the command that completes the restore
 }
 
-// keys returns what the log of a server's cluster makes of the keys.
+// keys returns the key versions of a server's cluster.
 func (c *writes) keys(a Agent) *keys { return c.clusters.of(c.disks.cluster(a)) }
 
-// Begun notes a transaction: its command does not have the number of the write.
+// Begun records a transaction by its command, which does not contain the write's ID.
 func (c *writes) Begun(op *history.Op) {
 	if op.Kind == history.Txn {
 		if c.txns == nil {
@@ -60,13 +60,13 @@ func (c *writes) Begun(op *history.Op) {
 	}
 }
 
-// expectRestore notes that a command will restore a backup, to the same effect as some
-// writes.
+// expectRestore records that a command will restore a backup, with the same effect as
+// the writes in ops.
 func (c *writes) expectRestore(ops []*history.Op, command []byte) {
 	c.restores = append(c.restores, restore{ops, command})
 }
 
-// Committed takes in what a new entry of the log does to the keys.
+// Committed applies a newly committed entry to the key versions.
 func (c *writes) Committed(a Agent, e raft.Entry, v *state.View) {
 	if e.Kind != raft.EntryCommand {
 		return
@@ -78,18 +78,18 @@ func (c *writes) Committed(a Agent, e raft.Entry, v *state.View) {
 	switch {
 	case op == nil:
 	case op.At != 0 && op.Repeats > 0:
-		op.Repeats-- // the key has the value already, so nothing changes
+		op.Repeats-- // the key already has the value, so nothing changes
 	case op.At != 0:
-		c.Fail(ruleOnce, []string{op.Via}, "%v: it is in the log at %d and at %d", op, op.At, raft.Index(index))
+		c.Fail(ruleOnce, []string{op.Via}, "%v: it is in the log at both index %d and index %d", op, op.At, raft.Index(index))
 	case op.Outcome == history.Refused:
-		c.Fail(ruleRejected, []string{op.Via}, "%v: it was committed at index %d later", op, raft.Index(index))
+		c.Fail(ruleRejected, []string{op.Via}, "%v: but it was later committed at index %d", op, raft.Index(index))
 	default:
 		op.At = index
 		op.Changed, op.Met = k.apply(c.Now(), index, cmd)
 	}
 }
 
-// applyRestore carries out a restore, if the entry is one and the server with the state v
+// applyRestore applies a restore to k, if e completes one and the server with state v
 // has restored the backup.
 func (c *writes) applyRestore(k *keys, e raft.Entry, v *state.View) {
 	for _, r := range c.restores {
@@ -105,11 +105,12 @@ func (c *writes) applyRestore(k *keys, e raft.Entry, v *state.View) {
 	}
 }
 
-// commandHeader is the length of what stands before the command of a store in an
-// entry of the log, in package server.
+// commandHeader is the length of the header that package server puts before a store's
+// command in a log entry.
 const commandHeader = 2
 
-// find returns the client's operation that a command in the log comes from.
+// find returns the client operation that produced a command in the log, and the decoded
+// command.
 func (c *writes) find(data []byte) (*history.Op, kv.Command) {
 	if len(data) < commandHeader {
 		return nil, kv.Command{}
@@ -128,7 +129,7 @@ func (c *writes) find(data []byte) (*history.Op, kv.Command) {
 	return op, cmd
 }
 
-// Answered judges what a client was told.
+// Answered checks the response that a client received.
 func (c *writes) Answered(op *history.Op, _ Agent) {
 	if !op.Kind.Writes() {
 		c.checkRead(op)
@@ -137,10 +138,10 @@ func (c *writes) Answered(op *history.Op, _ Agent) {
 	switch op.Outcome {
 	case history.Acked, history.Unmet:
 		if op.At != op.Index {
-			c.Fail(ruleCommitted, []string{op.Via}, "%v: but the log has it at %d", op, op.At)
+			c.Fail(ruleCommitted, []string{op.Via}, "%v: but the log has it at index %d", op, op.At)
 		}
 		if op.Kind.Conditional() && op.Met != (op.Outcome == history.Acked) {
-			c.Fail(ruleCondition, []string{op.Via}, "%v: but the log says otherwise", op)
+			c.Fail(ruleCondition, []string{op.Via}, "%v: but replaying the log gives the opposite outcome", op)
 		}
 		if op.Told() {
 			c.recordAcked(op)
@@ -152,12 +153,12 @@ func (c *writes) Answered(op *history.Op, _ Agent) {
 	}
 }
 
-// checkRead checks that some client wrote what a read saw.
+// checkRead checks that some client wrote each value that a read returned.
 func (c *writes) checkRead(op *history.Op) {
 	for _, f := range op.Found {
 		w := c.history.Write(f.ID)
 		if w == nil || w.At != f.Index || w.Key != f.Key || w.Value != f.Value {
-			c.Fail(ruleWritten, []string{op.Via}, "%v, which nobody wrote there", op)
+			c.Fail(ruleWritten, []string{op.Via}, "%v, which no client wrote to that key", op)
 		}
 	}
 }
@@ -174,10 +175,10 @@ func (c *writes) recordAcked(op *history.Op) {
 	c.last = append(c.last, op)
 }
 
-// Quiet looks for the newest acknowledged write of each key. It is on every server
-// that has come as far, or a newer one is, and some server has come as far; the rule
-// that all of them do is another. A key that is not there must have been deleted by
-// somebody: that an index says so is not enough.
+// Quiet checks the latest acknowledged write of each key. Some server must have reached
+// its index, and every such server must have that write or a newer one. A separate
+// invariant requires all servers to catch up. A missing key must have been deleted by a
+// command; a high index alone is not enough.
 func (c *writes) Quiet() {
 	for _, op := range c.last {
 		reached := false
@@ -188,14 +189,14 @@ func (c *writes) Quiet() {
 			}
 		}
 		if !reached {
-			c.Fail(ruleLost, []string{op.Via}, "%v, but no server has come so far", op)
+			c.Fail(ruleLost, []string{op.Via}, "%v, but no server has reached that index", op)
 		}
 	}
 }
 
 func (c *writes) checkPresent(op *history.Op, a Agent) {
 	v, deleted := a.Server().View(), true
-	if !c.stores.enabled { // else the end of a session may have deleted it
+	if !c.stores.enabled { // otherwise a session's invalidation may have deleted it
 		deleted = !c.keys(a).timeline(op.Key).at(v.ClientIndex()).exists
 	}
 	for _, key := range op.Keys() {
@@ -213,42 +214,41 @@ func describeEntry(e *kv.Entry) string {
 }
 
 var (
-	ruleAtomic = NewRule("a transaction is all or nothing", "Consul, transactions",
-		"All that a transaction does takes effect at one index of the log, or nothing of it; and what one reads is of one moment.")
-	ruleReadsOwnWrites = NewRule("a transaction sees what it has done", "Consul, transactions",
-		"The operations of a transaction run in their order, and each sees what those before it did.")
+	ruleAtomic = NewRule("transactions are atomic", "Consul, transactions",
+		"A transaction's writes all take effect at one log index or not at all, and its reads come from a single snapshot.")
+	ruleReadsOwnWrites = NewRule("a transaction reads its own writes", "Consul, transactions",
+		"The operations of a transaction run in order, and each sees the effects of the earlier ones.")
 )
 
-// transactions judges the transactions that write and read a pair of keys. As long as
-// the two are alike, in their values and in their indexes, the pair is one key to all
-// other rules. A client that finds them apart has seen a transaction that was not all
-// or nothing.
+// transactions checks transactions that write and read a pair of keys. As long as both
+// keys have the same value and index, the other invariants treat the pair as one key.
+// If a client sees them differ, a transaction was not atomic.
 type transactions struct{ World }
 
-// Wrote judges the results of a transaction that has succeeded. The first two are of
-// its writes; then it has read what it had just written.
+// Wrote checks the results of a successful transaction. The first two results belong to
+// its writes, and the last two read those writes back.
 func (c *transactions) Wrote(op *history.Op, results []state.OpResult, index uint64) {
 	if len(results) != 4 {
-		c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s: %d results, not 4", op.Request(), len(results))
+		c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s: got %d results, want 4", op.Request(), len(results))
 		return
 	}
 	for _, res := range results[2:] {
 		if e := res.Entry; string(e.Value) != op.Value || e.ModifyIndex != index {
-			c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s, which is at index %d, has read %s=%s@%d", op.Request(), index, e.Key, history.Short(string(e.Value)), e.ModifyIndex)
+			c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s committed at index %d, but read back %s=%s@%d", op.Request(), index, e.Key, history.Short(string(e.Value)), e.ModifyIndex)
 		}
 	}
 }
 
-// Read judges what a transaction has read of a pair, and reports whether there are two
-// results.
+// Read checks a transaction that read a pair of keys, and reports whether it returned
+// two results.
 func (c *transactions) Read(op *history.Op, out state.Outcome) bool {
 	if len(out.Results) != 2 {
-		c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s: %d results, not 2: %v", op.Request(), len(out.Results), out.Errors)
+		c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s: got %d results, want 2: %v", op.Request(), len(out.Results), out.Errors)
 		return false
 	}
 	x, y := out.Results[0].Entry, out.Results[1].Entry
 	if string(x.Value) != string(y.Value) || x.ModifyIndex != y.ModifyIndex {
-		c.Fail(ruleAtomic, []string{op.Via}, "%s finds x=%s@%d y=%s@%d",
+		c.Fail(ruleAtomic, []string{op.Via}, "%s read x=%s@%d y=%s@%d",
 			op.Request(), history.Short(string(x.Value)), x.ModifyIndex, history.Short(string(y.Value)), y.ModifyIndex)
 	}
 	return true

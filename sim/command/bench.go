@@ -10,15 +10,15 @@ import (
 	"praetor/sim/world"
 )
 
-// underLoad is three servers and three clients without faults.
+// underLoad is a scenario with three servers, three clients, and no faults.
 const underLoad = "servers 3 expect=3\nexpect leader within 5s\nclients 3 think=10ms\nwait 60s\nquiet 10s\n"
 
-// bench plays servers and clients under load, with all rules, and then groups
-// of gossip members.
+// bench measures the simulator's speed, first with servers and clients under load and
+// all invariants checked, and then with gossip-only pools.
 func (c Command) bench(args []string) error {
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	fs.SetOutput(c.Out)
-	members := fs.Int("members", 1000, "the largest group of gossip members; 10000 need 14 GB of memory")
+	members := fs.Int("members", 1000, "size of the largest gossip pool; 10000 members need 14 GB of memory")
 	if err := ParseOptions(fs, args); err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (c Command) bench(args []string) error {
 	return nil
 }
 
-// table writes the table with the name; without one it lists them all.
+// table prints the named table, or lists all tables if no name is given.
 func (c Command) table(args []string) error {
 	if len(args) == 0 {
 		for _, t := range experiment.Tables {
@@ -59,5 +59,5 @@ func (c Command) table(args []string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("sim table: there is no table %q; sim table lists them", args[0])
+	return fmt.Errorf("sim table: unknown table %q; run \"sim table\" for a list", args[0])
 }

@@ -8,7 +8,7 @@ import (
 	"praetor/sim/world"
 )
 
-// BenchmarkUnderLoad plays what the command bench plays.
+// BenchmarkUnderLoad runs the same scenario as "sim bench".
 func BenchmarkUnderLoad(b *testing.B) {
 	s, err := scenario.Parse("bench", underLoad)
 	if err != nil {
@@ -17,8 +17,8 @@ func BenchmarkUnderLoad(b *testing.B) {
 	benchmark(b, func(int) (*scenario.Scenario, uint64) { return s, 1 })
 }
 
-// BenchmarkRandom plays random scenarios, as a search does, the same ones each
-// time: an operation is one scenario of 25.
+// BenchmarkRandom runs random scenarios, as a search does. Each iteration runs one of
+// 25 fixed scenarios.
 func BenchmarkRandom(b *testing.B) {
 	benchmark(b, func(i int) (*scenario.Scenario, uint64) {
 		seed := uint64(i%25) + 1
@@ -26,7 +26,7 @@ func BenchmarkRandom(b *testing.B) {
 	})
 }
 
-// benchmark plays one scenario an operation, and tells how fast it went.
+// benchmark runs one scenario per iteration and reports the simulation speed.
 func benchmark(b *testing.B, next func(i int) (*scenario.Scenario, uint64)) {
 	var events, virtual float64
 	for i := 0; b.Loop(); i++ {

@@ -15,83 +15,82 @@ import (
 	"praetor/sim/scenario"
 )
 
-// Command is the command line of the simulator.
+// Command is the simulator's command line.
 type Command struct {
-	Program  string // how its user starts it, for the commands that it suggests; "": world.InRepository
+	Program  string // command name used in suggested commands; "" means world.InRepository
 	Out      io.Writer
-	Progress io.Writer // shows how far a search is; nil: nobody looks
+	Progress io.Writer // receives progress updates; may be nil
 }
 
-// ErrFailed is returned for a run that broke a rule. The output already says
-// which one.
-var ErrFailed = errors.New("sim: a rule was broken")
+// ErrFailed is returned when a run violates an invariant. The details have already been
+// written to the output.
+var ErrFailed = errors.New("sim: an invariant was violated")
 
-const usage = `sim plays whole clusters in one thread, under a virtual clock.
+const usage = `sim runs whole clusters in one thread, on a virtual clock.
 
-  sim list                          the scenarios that come with it
-  sim run NAME|FILE|random[-AIM]    play one, and show what happens
-      -seed N   which of the possible runs (default 1)
-      -v        show each message, and the speed
-      -print    show the text of the scenario instead
-      -html FILE  write it as a page to step through, with a diagram
-      -svg FILE   write the diagram alone
-      -details    with gossip, locks and lookups, as on the page
-      -from D, -to D  draw this time only; -from alone: up to the end
-                      (default: what matters)
-  sim steps [STEP...]               the syntax of these steps, or of all
-  sim web                           serve the simulator and the book to a browser
-      -addr HOST:PORT  where (default 127.0.0.1:8580)
-      -o DIR    write the site there instead, for any static host
-  sim search                        play random faults until a rule breaks
-      -seeds N  how many runs (default 100)
-      -from N   the first seed (default 1)
-      -seconds S  stop after so much real time (default: none)
-      -only AIM   what the faults aim at: raft, swim, kv, catalog, locks, access,
+  sim list                          list the built-in scenarios
+  sim run NAME|FILE|random[-AIM]    run one scenario and print its trace
+      -seed N   random seed (default 1)
+      -v        also print each message and the simulation speed
+      -print    print the scenario's text instead of running it
+      -html FILE  write an interactive diagram as an HTML page
+      -svg FILE   write the diagram as SVG
+      -details    include gossip, locks, and lookups, as the HTML page does
+      -from D, -to D  draw only this time range; -from alone draws to the end
+                      (default: the most interesting parts)
+  sim steps [STEP...]               show the syntax of some or all scenario steps
+  sim web                           serve the simulator and the docs to a browser
+      -addr HOST:PORT  address to listen on (default 127.0.0.1:8580)
+      -o DIR    write a static site to DIR instead
+  sim search                        run random faults until an invariant is violated
+      -seeds N  number of runs (default 100)
+      -from N   first seed (default 1)
+      -seconds S  wall-clock time limit (default: none)
+      -only AIM   area to test: raft, swim, kv, catalog, locks, access,
                   stores, routine, datacenters, long (5 to 30 minutes),
                   or all of them in turn (default)
-      -keep-going go on after a failure, and count them
-      -twice    play each one twice: the runs must be the same
-      -workers N  how many runs at once (default: one for each core)
-      -json     write the outcome as one JSON object
-  sim bugs                          plant known bugs, and see who catches them
-      -seeds N  how many runs to look for each in (default 1000)
-      -only B,B only these bugs, or those of these scopes
-      -dir DIR  the bugs in this folder instead, such as your own
-      -scenarios=false  do not look which scenarios catch it
-      -strict   stop at the first that catches it, and fail if nobody does
-      -shrink   shrink the first run that each makes fail instead, and tell how
-                far that came
-      -seconds S  each of them for so much real time (default 60)
-      -md FILE  write the kill matrix as a page, too
-      -json     write it as one JSON object
-      -o FILE   only build the simulator with the bugs; the variable
-                PRAETOR_PLANTED names the one that it has
-  sim shrink -seed N [-only AIM]    make a scenario of a run that fails
-      -o FILE   write it there (default: show it)
-      -f FILE   shrink this scenario instead of the random one
-      -json     print the scenario with its measures as one JSON object
-      -seconds S  stop after so much real time (default 60)
-  sim lab [NAME]                    write a part of Raft or SWIM yourself: the
-                                    first call hands it out, later ones test it
+      -keep-going continue after a failure, and count the failures
+      -twice    run each seed twice and check that the runs are identical
+      -workers N  number of concurrent runs (default: one per CPU core)
+      -json     print the result as one JSON object
+  sim bugs                          plant known bugs and report what catches them
+      -seeds N  maximum number of runs per bug (default 1000)
+      -only B,B plant only these bugs, or the bugs in these scopes
+      -dir DIR  use the bugs in this directory, such as your own
+      -scenarios=false  do not check which scenarios catch each bug
+      -strict   stop at each bug's first detection; fail if one goes undetected
+      -shrink   instead, shrink each bug's first failing run and report its size
+      -seconds S  wall-clock time limit per bug for -shrink (default 60)
+      -md FILE  also write the kill matrix as Markdown
+      -json     print the kill matrix as one JSON object
+      -o FILE   only build a simulator that contains the bugs; set
+                PRAETOR_PLANTED to the name of a bug to enable it
+  sim shrink -seed N [-only AIM]    reduce a failing run to a small scenario
+      -o FILE   write the scenario to FILE (default: print it)
+      -f FILE   shrink this scenario instead of a random one
+      -json     print the scenario and its size as one JSON object
+      -seconds S  wall-clock time limit (default 60)
+  sim lab [NAME]                    write part of Raft or SWIM yourself: the first
+                                    call sets up the lab, later calls test your code
                                     (without NAME: list the labs)
-      -seeds N  how many runs with random faults (default 100)
-  sim table [NAME]                  measure a published table again, and compare
-                                    (without NAME: list those that there are)
-  sim bench                         how fast it is, with servers and without
-      -members N  up to how many gossip members (default 1000; 10000 work)
+      -seeds N  number of runs with random faults (default 100)
+  sim table [NAME]                  reproduce a published table and compare results
+                                    (without NAME: list the tables)
+  sim bench                         measure simulation speed, with and without servers
+      -members N  size of the largest gossip pool (default 1000; 10000 also works)
 
-The same scenario and seed give the same run, always: the trace ends with a
-hash to compare. A failure names the rule that broke and the command that
-plays it again. A scenario is a text of steps, one a line, which you can write
-yourself: docs/reference/scenario.md has examples. "at 5s" in front of a
-step lets it wait for that time. HOSTS is a name, names with commas between, or
-all, servers, agents, leader, follower (one), followers, it (who sprang a trap),
-dc1 (a datacenter). Of several datacenters, a step is about the first one, or
-about the one that it names at the end: "crash leader in dc2".
+The same scenario and seed always give the same run; the trace ends with a hash
+that you can compare. A failure names the violated invariant and the command that
+reproduces it. A scenario is a text file with one step per line, and you can write
+your own: see docs/reference/scenario.md for examples. Prefix a step with "at 5s"
+to run it at that time. HOSTS is a name, a comma-separated list of names, or one
+of all, servers, agents, leader, follower (any one), followers, it (the host that
+fired a trigger), and dc1 (a datacenter). With several datacenters, a step applies
+to the first one unless it names another at the end: "crash leader in dc2".
 "sim steps" shows all steps.
 `
 
-// Run runs the command that the arguments name.
+// Run runs the subcommand named by args[0].
 func (c Command) Run(args []string) error {
 	if len(args) == 0 {
 		args = []string{"help"}
@@ -118,10 +117,10 @@ func (c Command) Run(args []string) error {
 		fmt.Fprint(c.Out, usage)
 		return nil
 	}
-	return fmt.Errorf("sim: there is no command %q%s\n\"sim -h\" lists them", args[0], spelling.DidYouMean(args[0], commands(), nil))
+	return fmt.Errorf("sim: unknown command %q%s\nrun \"sim -h\" for a list", args[0], spelling.DidYouMean(args[0], commands(), nil))
 }
 
-// commands returns the names of the commands in the usage.
+// commands returns the names of the subcommands listed in usage.
 func commands() (names []string) {
 	for _, section := range strings.Split(usage, "\n  sim ")[1:] {
 		names = append(names, strings.Fields(section)[0])
@@ -129,23 +128,23 @@ func commands() (names []string) {
 	return names
 }
 
-// AsksForHelp reports whether the arguments of a command ask what it does.
+// AsksForHelp reports whether args contains a help flag.
 func AsksForHelp(args []string) bool {
 	return slices.ContainsFunc(args, func(arg string) bool { return arg == "-h" || arg == "-help" || arg == "--help" })
 }
 
-// ParseOptions reads the arguments of a command that takes options only.
+// ParseOptions parses the arguments of a command that takes only flags.
 func ParseOptions(fs *flag.FlagSet, args []string) error {
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
 	if fs.NArg() > 0 {
-		return fmt.Errorf("sim %s: %q is no option; sim %s -h shows them", fs.Name(), fs.Arg(0), fs.Name())
+		return fmt.Errorf("sim %s: unexpected argument %q; run \"sim %s -h\" for usage", fs.Name(), fs.Arg(0), fs.Name())
 	}
 	return nil
 }
 
-// help prints the usage of one command, or of all.
+// help prints the usage of one command, or the full usage if the command is unknown.
 func (c Command) help(command string) error {
 	_, text, ok := strings.Cut(usage, "\n  sim "+command)
 	if !ok {
@@ -159,7 +158,7 @@ func (c Command) help(command string) error {
 	return err
 }
 
-// list prints the scenarios that come with the program.
+// list prints the built-in scenarios.
 func (c Command) list() error {
 	for _, name := range scenario.Names() {
 		s, err := scenario.Load(name)
@@ -171,7 +170,7 @@ func (c Command) list() error {
 	return nil
 }
 
-// steps prints the syntax of some steps, or of all.
+// steps prints the syntax of the named steps, or of all steps.
 func (c Command) steps(names []string) error {
 	if len(names) == 0 {
 		names = scenario.Verbs()
@@ -186,8 +185,8 @@ func (c Command) steps(names []string) error {
 	return nil
 }
 
-// load finds a scenario by its name, or in a file; "random" is made up from
-// the seed.
+// load returns the built-in scenario or scenario file with the given name. A "random"
+// scenario is generated from the seed.
 func (c Command) load(name string, seed uint64) (*scenario.Scenario, error) {
 	if f, ok := random.Named(name); ok {
 		return random.Scenario(f, seed), nil
@@ -204,6 +203,6 @@ func (c Command) load(name string, seed uint64) (*scenario.Scenario, error) {
 }
 
 func formatSpeed(events int, virtual, wall time.Duration) string {
-	return fmt.Sprintf("%.1f s of real time: %.0f events/s, %.0f virtual s a second",
+	return fmt.Sprintf("%.1f s of real time: %.0f events/s, %.0f virtual s per second",
 		wall.Seconds(), float64(events)/wall.Seconds(), virtual.Seconds()/wall.Seconds())
 }

@@ -22,14 +22,14 @@ func run(args ...string) (string, error) {
 func TestHelpStepsAndList(t *testing.T) {
 	out, err := run("-h")
 	if err != nil || !strings.Contains(out, "sim run NAME|FILE|random[-AIM]") {
-		t.Errorf("%v:\n%s", err, out)
+		t.Errorf("sim -h: error %v, output:\n%s", err, out)
 	}
 	if out, err = run("steps"); err != nil || out != scenario.Usage() {
-		t.Errorf("the steps are not explained: %v\n%s", err, out)
+		t.Errorf("sim steps: error %v, unexpected output:\n%s", err, out)
 	}
 	out, err = run("list")
 	if n := strings.Count(out, "\n"); err != nil || n != len(scenario.Names()) {
-		t.Errorf("list shows %d scenarios of %d, %v", n, len(scenario.Names()), err)
+		t.Errorf("sim list printed %d scenarios, want %d (error %v)", n, len(scenario.Names()), err)
 	}
 }
 
@@ -41,25 +41,25 @@ func TestSubcommandHelp(t *testing.T) {
 		}
 	}
 	if out, err := run("search", "-seeds", "1", "-h"); err != nil || !strings.Contains(out, "-twice") {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("search -h: error %v, output:\n%s", err, out)
 	}
 }
 
 func TestUsageErrors(t *testing.T) {
 	for args, want := range map[string]string{
-		"fly":                              `there is no command "fly"`,
+		"fly":                              `unknown command "fly"`,
 		"serch":                            `did you mean "search"?`,
 		"run doubt -from 1s":               "add -svg FILE",
 		"run doubt -svg x -from 2s -to 1s": "must be later",
-		"run":                              "which scenario?",
+		"run":                              "missing scenario name",
 		"run no-such-thing":                `no scenario is named "no-such-thing"`,
 		"run first-light -fast":            "-fast",
-		"run -seed 1":                      "which scenario?",
+		"run -seed 1":                      "missing scenario name",
 		"run minority doubt":               "one scenario at a time",
-		"search raft -seeds 1":             `"raft" is no option`,
+		"search raft -seeds 1":             `unexpected argument "raft"`,
 	} {
 		if _, err := run(strings.Fields(args)...); err == nil || errors.Is(err, ErrFailed) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v, want %s", args, err, want)
+			t.Errorf("sim %q: error %v, want %s", args, err, want)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func TestFlagsMayPrecedeScenarioName(t *testing.T) {
 		t.Fatal(err)
 	}
 	if before, err := run("run", "-seed", "3", "first-light"); err != nil || before != after {
-		t.Errorf("with -seed in front: %v, and another run", err)
+		t.Errorf("with -seed before the name: error %v, or the output differs", err)
 	}
 }
 
@@ -81,11 +81,11 @@ func TestFailurePrintsReplayCommand(t *testing.T) {
 	}
 	out, err := run("run", file, "-seed", "7")
 	if !errors.Is(err, ErrFailed) {
-		t.Errorf("error %v", err)
+		t.Errorf("error = %v, want ErrFailed", err)
 	}
-	for _, want := range []string{"FAILED what the scenario expects", "replay: go run ./cmd/sim run " + file + " -seed 7", "trace hash "} {
+	for _, want := range []string{"FAILED scenario expectations hold", "replay: go run ./cmd/sim run " + file + " -seed 7", "trace hash "} {
 		if !strings.Contains(out, want) {
-			t.Errorf("%q is missing in:\n%s", want, out)
+			t.Errorf("output does not contain %q:\n%s", want, out)
 		}
 	}
 }
@@ -94,34 +94,32 @@ func TestSearchPrintsSummary(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs random scenarios")
 	out, err := run("search", "-seeds", "2", "-twice")
 	if err != nil || !strings.Contains(out, "\n2 seeds, ") || !strings.HasSuffix(out, "x), 0 mismatches, 0 failures\n") {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("sim search: error %v, output: %s", err, out)
 	}
 }
 
 func TestPrintedRandomScenarioParses(t *testing.T) {
 	out, err := run("run", "random", "-seed", "3", "-print")
 	if err != nil || out != random.Scenario(random.All, 3).Text {
-		t.Fatalf("%v:\n%s", err, out)
+		t.Fatalf("sim run -print: error %v, output:\n%s", err, out)
 	}
 	if _, err := scenario.Parse("kept", out); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestTableCommand: the command lists the tables, and says so when it
-// is asked for another.
+// The command lists the tables and rejects an unknown name.
 func TestTableCommand(t *testing.T) {
 	var out strings.Builder
 	if err := (Command{Out: &out}).Run([]string{"table"}); err != nil || !strings.Contains(out.String(), "raft-election ") {
-		t.Errorf("%v, %q", err, out.String())
+		t.Errorf("sim table: error %v, output %q", err, out.String())
 	}
-	if err := (Command{Out: &out}).Run([]string{"table", "nothing"}); err == nil || !strings.Contains(err.Error(), `no table "nothing"`) {
-		t.Errorf("%v", err)
+	if err := (Command{Out: &out}).Run([]string{"table", "nothing"}); err == nil || !strings.Contains(err.Error(), `unknown table "nothing"`) {
+		t.Errorf("error = %v, want an unknown table error", err)
 	}
 }
 
-// TestSearchResultIsIndependentOfWorkers: a search on many cores finds what it
-// finds on one.
+// A search gives the same result with one worker and with several.
 func TestSearchResultIsIndependentOfWorkers(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs random scenarios")
 	var outputs []string
@@ -133,6 +131,6 @@ func TestSearchResultIsIndependentOfWorkers(t *testing.T) {
 		outputs = append(outputs, regexp.MustCompile(`"wall_s":[^,]*`).ReplaceAllString(out, ""))
 	}
 	if outputs[0] != outputs[1] {
-		t.Errorf("one at a time:\n%s\nat once:\n%s", outputs[0], outputs[1])
+		t.Errorf("with 1 worker:\n%s\nwith 3 workers:\n%s", outputs[0], outputs[1])
 	}
 }

@@ -1,2 +1,3 @@
-// Package command is the command line of the simulator.
+// Package command implements the simulator's command line. It is exported only for the
+// project's own commands, so users should not import it.
 package command

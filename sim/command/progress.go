@@ -7,16 +7,17 @@ import (
 	"time"
 )
 
-// progressWriter writes to the output of a command that takes long. While nothing comes, a
-// line on the terminal counts the seconds.
+// A progressWriter writes the output of a slow command. Between writes, it shows the
+// elapsed seconds on the terminal.
 type progressWriter struct {
 	mu       sync.Mutex
 	out      io.Writer
-	progress io.Writer // nil: nobody looks
+	progress io.Writer // may be nil
 	done     chan struct{}
 }
 
-// startProgress returns the output, and starts to count. Call stop in the end.
+// startProgress returns a progressWriter and starts its timer. The caller must call
+// stop.
 func (c Command) startProgress(label string) *progressWriter {
 	w := &progressWriter{out: c.Out, progress: c.Progress, done: make(chan struct{})}
 	if c.Progress != nil {
@@ -55,7 +56,7 @@ func (w *progressWriter) stop() {
 	w.clear()
 }
 
-// clear takes the line with the seconds off the terminal.
+// clear erases the progress line from the terminal.
 func (w *progressWriter) clear() {
 	if w.progress != nil {
 		fmt.Fprint(w.progress, "\r\x1b[K")

@@ -13,30 +13,30 @@ import (
 	"praetor/sim/world"
 )
 
-// runFlags are the flags of the command run: how to play the scenario, and what
-// to print.
+// runFlags holds the flags of "sim run".
 type runFlags struct {
 	seed    uint64
 	verbose bool
 	print   bool
 	details bool
-	html    string // the file for the page, or ""
-	svg     string // the file for the diagram, or ""
+	html    string // output file for the HTML page, or ""
+	svg     string // output file for the diagram, or ""
 	window  story.Window
 }
 
-// parseRunFlags reads the name of a scenario and the flags, before it or after it.
+// parseRunFlags parses the scenario name and the flags, which may come before or after
+// it.
 func (c Command) parseRunFlags(args []string) (name string, f runFlags, err error) {
 	fs := flag.NewFlagSet("run", flag.ContinueOnError)
 	fs.SetOutput(c.Out)
-	fs.Uint64Var(&f.seed, "seed", 1, "which of the possible runs")
-	fs.BoolVar(&f.verbose, "v", false, "show each message, and the speed")
-	fs.BoolVar(&f.print, "print", false, "show the text of the scenario instead")
+	fs.Uint64Var(&f.seed, "seed", 1, "random seed")
+	fs.BoolVar(&f.verbose, "v", false, "also print each message and the simulation speed")
+	fs.BoolVar(&f.print, "print", false, "print the scenario's text instead of running it")
 	fs.StringVar(&f.html, "html", "", "write a page with a space-time diagram to this file")
-	fs.StringVar(&f.svg, "svg", "", "write the diagram alone to this file")
-	fs.BoolVar(&f.details, "details", false, "draw gossip, locks and lookups in the diagram, as the page does")
-	fs.DurationVar(&f.window.From, "from", 0, "draw from this time on")
-	fs.DurationVar(&f.window.To, "to", 0, "draw up to this time; 0: up to the end, or what matters if -from is 0, too")
+	fs.StringVar(&f.svg, "svg", "", "write the diagram as SVG to this file")
+	fs.BoolVar(&f.details, "details", false, "include gossip, locks, and lookups in the diagram, as the HTML page does")
+	fs.DurationVar(&f.window.From, "from", 0, "start of the time range to draw")
+	fs.DurationVar(&f.window.To, "to", 0, "end of the time range to draw; 0 means the end of the run, or the most interesting parts if -from is also 0")
 	for {
 		if err := fs.Parse(args); err != nil {
 			return "", f, err
@@ -45,21 +45,21 @@ func (c Command) parseRunFlags(args []string) (name string, f runFlags, err erro
 			break
 		}
 		if name != "" {
-			return "", f, fmt.Errorf("sim run: one scenario at a time, not %q and %q", name, fs.Arg(0))
+			return "", f, fmt.Errorf("sim run: can run only one scenario at a time, got %q and %q", name, fs.Arg(0))
 		}
 		name, args = fs.Arg(0), fs.Args()[1:]
 	}
 	if name == "" {
-		return "", f, errors.New("sim run: which scenario? sim list shows them")
+		return "", f, errors.New("sim run: missing scenario name; run \"sim list\" for a list")
 	}
 	return name, f, f.checkDrawing()
 }
 
-// checkDrawing refuses flags about the picture that would have no effect.
+// checkDrawing rejects diagram flags that would have no effect.
 func (f *runFlags) checkDrawing() error {
 	switch w := f.window; {
 	case !f.wantsDiagram() && (w.From != 0 || w.To != 0 || f.details):
-		return errors.New("sim run: -from, -to and -details are about the picture: add -svg FILE or -html FILE")
+		return errors.New("sim run: -from, -to and -details apply only to diagrams; add -svg FILE or -html FILE")
 	case w.To != 0 && w.To <= w.From:
 		return fmt.Errorf("sim run: -to %v must be later than -from %v", w.To, w.From)
 	}
@@ -68,7 +68,7 @@ func (f *runFlags) checkDrawing() error {
 
 func (f *runFlags) wantsDiagram() bool { return f.html != "" || f.svg != "" }
 
-// run plays one scenario.
+// run runs one scenario.
 func (c Command) run(args []string) error {
 	name, f, err := c.parseRunFlags(args)
 	if err != nil {
@@ -103,7 +103,7 @@ func (c Command) run(args []string) error {
 	return nil
 }
 
-// finish explains a failure and draws what was asked for.
+// finish explains a failure, if any, and writes the requested diagrams.
 func (c Command) finish(s *scenario.Scenario, f runFlags, r world.Result) error {
 	var x *story.Explanation
 	if r.Failure != nil {

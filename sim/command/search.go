@@ -8,19 +8,19 @@ import (
 	"praetor/sim/search"
 )
 
-// search plays random scenarios until one fails or enough were played.
+// search runs random scenarios until one fails or a limit is reached.
 func (c Command) search(args []string) error {
 	s := search.Search{Program: c.Program}
 	fs := flag.NewFlagSet("search", flag.ContinueOnError)
 	fs.SetOutput(c.Out)
-	fs.Uint64Var(&s.Seeds, "seeds", 100, "how many runs")
+	fs.Uint64Var(&s.Seeds, "seeds", 100, "number of runs")
 	fs.Uint64Var(&s.From, "from", 1, "the first seed")
-	seconds := fs.Float64("seconds", 0, "stop after so much real time; 0: do not")
-	fs.BoolVar(&s.Twice, "twice", false, "play each one twice")
-	fs.BoolVar(&s.KeepGoing, "keep-going", false, "go on after a failure")
-	asJSON := fs.Bool("json", false, "write the outcome as one JSON object")
-	fs.IntVar(&s.Workers, "workers", 0, "how many runs at once; 0: one for each core")
-	only := fs.String("only", "all", "what the faults aim at: "+random.FocusNames)
+	seconds := fs.Float64("seconds", 0, "wall-clock time limit in seconds; 0 means none")
+	fs.BoolVar(&s.Twice, "twice", false, "run each seed twice and compare the runs")
+	fs.BoolVar(&s.KeepGoing, "keep-going", false, "continue after a failure")
+	asJSON := fs.Bool("json", false, "print the result as one JSON object")
+	fs.IntVar(&s.Workers, "workers", 0, "number of concurrent runs; 0 means one per CPU core")
+	only := fs.String("only", "all", "area to test: "+random.FocusNames)
 	if err := ParseOptions(fs, args); err != nil {
 		return err
 	}

@@ -13,16 +13,16 @@ import (
 	"praetor/sim/world"
 )
 
-// shrink shrinks the random run of a seed, or a scenario.
+// shrink shrinks the random run for a seed, or a scenario file.
 func (c Command) shrink(args []string) error {
 	fs := flag.NewFlagSet("shrink", flag.ContinueOnError)
 	fs.SetOutput(c.Out)
-	seed := fs.Uint64("seed", 1, "the run that fails")
-	only := fs.String("only", "all", "what its faults aim at, as search had it: "+random.FocusNames)
+	seed := fs.Uint64("seed", 1, "seed of the failing run")
+	only := fs.String("only", "all", "the -only value that search used: "+random.FocusNames)
 	file := fs.String("f", "", "shrink this scenario instead of a random one")
 	out := fs.String("o", "", "write the scenario to this file")
-	seconds := fs.Float64("seconds", 60, "stop after so much real time")
-	asJSON := fs.Bool("json", false, "print what came of it as one JSON object")
+	seconds := fs.Float64("seconds", 60, "wall-clock time limit in seconds")
+	asJSON := fs.Bool("json", false, "print the result as one JSON object")
 	if err := ParseOptions(fs, args); err != nil {
 		return err
 	}
@@ -50,6 +50,6 @@ func (c Command) shrink(args []string) error {
 	if err := os.WriteFile(*out, []byte(r.Scenario), 0o644); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Out, "%s: %s\nplay it with: %s run %s -seed %d\n", *out, r.Size, cmp.Or(c.Program, world.InRepository), *out, r.Seed)
+	fmt.Fprintf(c.Out, "%s: %s\nrun it with: %s run %s -seed %d\n", *out, r.Size, cmp.Or(c.Program, world.InRepository), *out, r.Seed)
 	return nil
 }

@@ -13,30 +13,30 @@ import (
 // Config configures a crowd.
 type Config struct {
 	Members int           // 2 to 60,000
-	Seed    uint64        // which of the possible runs
-	Gossip  swim.Config   // of all members; who they are is filled in
-	Delay   time.Duration // the least that a datagram takes
-	Jitter  time.Duration // it takes up to so much longer
-	Loss    float64       // how likely a datagram is lost, 0 to 1
+	Seed    uint64        // determines all random choices
+	Gossip  swim.Config   // shared by all members; identity fields are filled in
+	Delay   time.Duration // minimum datagram latency
+	Jitter  time.Duration // maximum additional latency
+	Loss    float64       // probability that a datagram is lost, 0 to 1
 
-	// InStep lets all protocol periods begin at the same time, as the
-	// analysis of the paper has them.
+	// InStep starts all protocol periods at the same time, as the paper's analysis
+	// assumes.
 	InStep bool
 
-	// Tags are every member's; nil: none.
+	// Tags are the tags of every member. They may be nil.
 	Tags map[string]string
 }
 
-// Crowd is a group of members that runs in virtual time.
+// Crowd is a pool of members that runs in virtual time.
 type Crowd struct {
 	cfg     Config
 	now     time.Duration
 	queue   queue
-	rand    *rand.Rand // of the network
+	rand    *rand.Rand // for network delays and losses
 	members []*Member
 	events  uint64
 
-	// OnEvent is told what each member finds out about others. May be nil.
+	// OnEvent, if set, is called with each membership event that a member observes.
 	OnEvent func(observer *Member, e swim.Event)
 }
 
@@ -48,26 +48,26 @@ type Member struct {
 	Up     bool
 
 	addr     netip.AddrPort
-	nextTick time.Duration // when the next tick is on the queue
+	nextTick time.Duration // time of the next scheduled tick
 	stall    Stall
-	inbox    int // datagrams that wait for a stalled member
+	inbox    int // datagrams queued during a stall
 }
 
-// Stall is a member that is slow: it does nothing for Blocked, then runs for
-// Awake, and so on, from Since to Until. The zero Stall is none.
+// Stall describes a slow member. From Since to Until, the member is alternately blocked
+// for Blocked and running for Awake. The zero value means no stall.
 type Stall struct {
 	Blocked, Awake, Since, Until time.Duration
 
-	// Messages says that only what it receives and sends is held up, and its
-	// timers go on (lifeguard V). Else it gets no processor at all.
+	// Messages limits the stall to sending and receiving messages, while timers keep
+	// running (lifeguard V). Otherwise the member gets no CPU at all.
 	Messages bool
 }
 
-// socketBuffer is how many datagrams wait for a stalled member: Linux's
-// default of 212,992 bytes holds about so many small ones.
+// socketBuffer is the number of datagrams that can be queued for a stalled member.
+// Linux's default buffer of 212,992 bytes holds about that many small ones.
 const socketBuffer = 256
 
-// resumeTime returns when a member that is blocked now runs again, or now.
+// resumeTime returns when the member next runs, which is now if it is not blocked.
 func (s *Stall) resumeTime(now time.Duration) time.Duration {
 	if s.Blocked == 0 || now < s.Since || now >= s.Until {
 		return now
@@ -78,8 +78,8 @@ func (s *Stall) resumeTime(now time.Duration) time.Duration {
 	return now
 }
 
-// New returns a group whose members all know each other. It panics if swim
-// refuses the configuration.
+// New returns a pool whose members all know each other. It panics if swim rejects the
+// configuration.
 func New(cfg Config) *Crowd {
 	c := &Crowd{cfg: cfg, rand: rand.New(rand.NewPCG(cfg.Seed, 1))}
 	var all []*swim.Pool
@@ -93,7 +93,7 @@ func New(cfg Config) *Crowd {
 	return c
 }
 
-// add makes a member that knows nobody.
+// add creates a member that knows no other members.
 func (c *Crowd) add(i int) *Member {
 	g := c.cfg.Gossip
 	g.Name = fmt.Sprintf("node-%05d", i)
@@ -120,29 +120,30 @@ func (c *Crowd) Members() []*Member { return c.members }
 // Now returns the virtual time.
 func (c *Crowd) Now() time.Duration { return c.now }
 
-// Events returns how many events have happened: datagrams, ticks, exchanges.
+// Events returns the number of events handled so far: datagrams, ticks and stream
+// exchanges.
 func (c *Crowd) Events() uint64 { return c.events }
 
-// Kill ends a member's process.
+// Kill stops member i.
 func (c *Crowd) Kill(i int) { c.members[i].Up = false }
 
-// SetTags lets a member change its tags, which is news to all others.
+// SetTags changes the tags of member i, which gossips the update to all others.
 func (c *Crowd) SetTags(i int, tags map[string]string) {
 	m := c.members[i]
 	if err := m.Pool.SetTags(c.now, tags); err != nil {
-		panic(err) // they are the caller's own
+		panic(err) // the caller passed invalid tags
 	}
 	c.applyEffects(m)
 }
 
-// Stall lets a member stall.
+// Stall applies a stall to member i.
 func (c *Crowd) Stall(i int, s Stall) { c.members[i].stall = s }
 
-// Run handles all events up to the end.
+// Run handles all events up to time end.
 func (c *Crowd) Run(end time.Duration) { c.RunUntil(end, func() bool { return false }) }
 
-// RunUntil lets time pass until the condition holds, at most up to the end. It
-// reports whether the condition holds.
+// RunUntil advances time until condition is true or time reaches end. It reports
+// whether condition is true.
 func (c *Crowd) RunUntil(end time.Duration, condition func() bool) bool {
 	for !condition() {
 		if len(c.queue.heap) == 0 || c.queue.heap[0].at > end {
@@ -156,7 +157,7 @@ func (c *Crowd) RunUntil(end time.Duration, condition func() bool) bool {
 	return true
 }
 
-// handle handles one event, or postpones it while its member is stalled.
+// handle handles one event, or postpones it if its member is stalled.
 func (c *Crowd) handle(e *event) {
 	m := e.to
 	if !m.Up {
@@ -166,7 +167,7 @@ func (c *Crowd) handle(e *event) {
 		return
 	}
 	if e.kind == tick && e.at != m.nextTick {
-		return // another one was put on the queue since
+		return // superseded by a rescheduled tick
 	}
 	if at := m.stall.resumeTime(c.now); at > c.now && !(e.kind == tick && m.stall.Messages) {
 		c.postpone(m, e, at)
@@ -197,7 +198,7 @@ func (c *Crowd) handle(e *event) {
 
 var errRefused = errors.New("connection refused")
 
-// postpone lets an event of a stalled member wait until the member runs.
+// postpone requeues an event for the time when its stalled member resumes.
 func (c *Crowd) postpone(m *Member, e *event, at time.Duration) {
 	switch {
 	case e.kind == tick:
@@ -212,7 +213,7 @@ func (c *Crowd) postpone(m *Member, e *event, at time.Duration) {
 	c.queue.add(*e)
 }
 
-// applyEffects carries out the effects that a member asks for.
+// applyEffects applies a member's pending effects.
 func (c *Crowd) applyEffects(m *Member) {
 	if m.Pool.HasEffects() {
 		e := m.Pool.Effects()
@@ -262,7 +263,7 @@ func (c *Crowd) latency() time.Duration {
 	return c.cfg.Delay + time.Duration(c.rand.Int64N(int64(c.cfg.Jitter)))
 }
 
-// scheduleTick makes sure that a tick is on the queue when the member needs one.
+// scheduleTick ensures that a tick is queued for the member's next deadline.
 func (c *Crowd) scheduleTick(m *Member) {
 	if due := m.Pool.Deadline(); due < m.nextTick {
 		m.nextTick = max(due, c.now)

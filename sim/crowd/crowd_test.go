@@ -18,12 +18,12 @@ func TestStablePoolHasNoEventsOrGossip(t *testing.T) {
 	cfg.Loss = 0
 	c := New(cfg)
 	c.OnEvent = func(m *Member, e swim.Event) {
-		t.Errorf("%v: %s finds that %s %v", c.Now(), m.Name, e.Member.Name, e.Kind)
+		t.Errorf("%v: %s got an unexpected event for %s: %v", c.Now(), m.Name, e.Member.Name, e.Kind)
 	}
 	c.Run(20 * time.Second)
 	for _, m := range c.Members() {
 		if m.Pool.Alive() != 100 || m.Pool.Stats().Queued != 0 {
-			t.Errorf("%s sees %d, %d queued", m.Name, m.Pool.Alive(), m.Pool.Stats().Queued)
+			t.Errorf("%s: %d alive and %d queued, want 100 and 0", m.Name, m.Pool.Alive(), m.Pool.Stats().Queued)
 		}
 	}
 }
@@ -39,7 +39,7 @@ func TestOnlyKilledMemberIsDeclaredFailed(t *testing.T) {
 	}
 	c.Kill(7)
 	if !c.RunUntil(time.Minute, func() bool { return seen["node-00007"] == 63 }) || len(seen) != 1 {
-		t.Errorf("seen dead: %v", seen)
+		t.Errorf("failure events = %v, want 63 for node-00007 only", seen)
 	}
 }
 
@@ -58,15 +58,15 @@ func TestSameSeedGivesSameRun(t *testing.T) {
 		return fmt.Sprintf("%x %d", h.Sum64(), c.Events())
 	}
 	if a, b := run(1), run(1); a != b {
-		t.Errorf("%s, then %s", a, b)
+		t.Errorf("the same seed gave %s, then %s", a, b)
 	}
 	if run(1) == run(2) {
-		t.Error("two seeds give one run")
+		t.Error("different seeds gave the same run")
 	}
 }
 
-// A member that is stalled for a minute is seen dead by others, takes them
-// for dead for a while itself, and all is well after it.
+// A member that stalls for a minute is declared dead by the others and briefly
+// considers them dead too. Afterward the pool recovers completely.
 func TestPoolRecoversAfterStall(t *testing.T) {
 	c := New(testConfig(32))
 	c.Stall(3, Stall{Blocked: time.Minute, Awake: time.Hour, Since: 10 * time.Second, Until: 80 * time.Second})
@@ -78,12 +78,12 @@ func TestPoolRecoversAfterStall(t *testing.T) {
 	}
 	c.Run(69 * time.Second)
 	if failed != 31 {
-		t.Errorf("%d members saw the stalled one fail", failed)
+		t.Errorf("%d members declared the stalled member failed, want 31", failed)
 	}
 	c.Run(3 * time.Minute)
 	for _, m := range c.Members() {
 		if m.Pool.Alive() != 32 {
-			t.Errorf("%s sees %d alive", m.Name, m.Pool.Alive())
+			t.Errorf("%s: Alive() = %d, want 32", m.Name, m.Pool.Alive())
 		}
 	}
 }
@@ -97,7 +97,7 @@ func TestQueueOrdersByTimeThenInsertion(t *testing.T) {
 	for len(q.heap) > 0 {
 		e := q.pop()
 		if !last.before(&e) {
-			t.Fatalf("%v %d before %v %d", last.at, last.seq, e.at, e.seq)
+			t.Fatalf("event (%v, %d) was popped before (%v, %d)", last.at, last.seq, e.at, e.seq)
 		}
 		last = e
 	}

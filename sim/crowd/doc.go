@@ -1,27 +1,27 @@
-// Package crowd simulates large groups of gossip members. Hundreds or thousands
-// of members run the production code of package swim, on one goroutine and in
-// virtual time. The network delays and loses datagrams. Package experiment uses
-// it to measure the figures of the SWIM and Lifeguard papers.
+// Package crowd simulates large gossip pools. Hundreds or thousands of members run the
+// production code of package swim on one goroutine, in virtual time, over a network
+// that delays and drops datagrams. Package experiment uses it to reproduce the figures
+// of the SWIM and Lifeguard papers. It is exported only for the project's own commands.
 //
 //	c := crowd.New(crowd.Config{Members: 1000, Seed: 1, Gossip: swim.DefaultLAN(), Loss: 0.01})
 //	c.Run(30 * time.Second)
 //	c.Kill(7)
 //	c.Run(60 * time.Second)
-//	// c.OnEvent was called with each member's view of what happened
+//	// c.OnEvent was called with each member's membership events
 //
-// At the start, all members know each other with incarnation 0. Their protocol
-// periods begin at random times, as if the group had existed for long. The same
-// configuration gives exactly the same run.
+// Initially, all members know each other at incarnation 0. Their protocol periods start
+// at random times, as in a long-running pool. The same configuration always gives
+// exactly the same run.
 //
-// A datagram takes from Delay to Delay+Jitter, and is lost with probability
-// Loss. An exchange over a stream takes three times as long as a datagram. A
-// member that is down refuses it.
+// A datagram takes between Delay and Delay+Jitter and is lost with probability Loss. A
+// stream exchange takes three times as long as a datagram. A member that is down
+// refuses the connection.
 //
-// A member may stall: again and again it gets no CPU for a time, or handles no
-// messages, and then runs for a moment. Meanwhile datagrams wait in the buffer
-// of its socket. When the buffer is full, further ones are lost.
+// A member may stall: it repeatedly gets no CPU, or handles no messages, for some time
+// and then runs briefly. During a stall, datagrams queue in its socket buffer and are
+// dropped once the buffer is full.
 //
-// Package world simulates complete servers, with disks, connections and faults.
-// Each of them costs more, so it simulates dozens of agents and this package
+// Package world simulates complete servers with disks, connections and faults. That
+// costs more per agent, so world handles dozens of agents, while this package handles
 // thousands.
 package crowd

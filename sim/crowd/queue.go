@@ -6,14 +6,14 @@ import (
 	"praetor/swim"
 )
 
-// kind says what an event is.
+// kind is the type of an event.
 type kind uint8
 
 const (
 	tick    kind = iota // a member's timer
 	packet              // a datagram arrives
-	request             // an exchange over a stream arrives where it is asked
-	reply               // its answer arrives where it was asked for; no data: it failed
+	request             // a stream request arrives
+	reply               // a stream response arrives; nil data means it failed
 )
 
 // event is something that happens to a member.
@@ -24,16 +24,16 @@ type event struct {
 	data      []byte
 	id        swim.StreamID
 	kind      kind
-	postponed bool // it waited for a stalled member
+	postponed bool // postponed because the member was stalled
 }
 
 func (e *event) before(f *event) bool { return e.at < f.at || e.at == f.at && e.seq < f.seq }
 
-// queue is a heap of the events to come, with four children to a parent, which
-// makes it flat: the children of heap[i] are heap[4*i+1] to heap[4*i+4].
+// queue is a 4-ary heap of future events, which is shallower than a binary heap. The
+// children of heap[i] are heap[4*i+1] to heap[4*i+4].
 type queue struct {
 	heap []event
-	seq  uint64 // of the last event that was added
+	seq  uint64 // sequence number of the last event added
 }
 
 func (q *queue) add(e event) {
@@ -52,7 +52,7 @@ func (q *queue) add(e event) {
 	q.heap[i] = e
 }
 
-// pop removes the first event; there must be one.
+// pop removes and returns the first event. The queue must not be empty.
 func (q *queue) pop() event {
 	first := q.heap[0]
 	last := len(q.heap) - 1

@@ -10,25 +10,25 @@ import (
 	"strings"
 )
 
-// sector is what a disk writes as a whole or not at all, in bytes.
+// sector is the unit of atomic writes, in bytes.
 const sector = 512
 
-// Leaves says what a crash leaves of what was not synced.
+// Leaves specifies what happens to unsynced data in a crash.
 type Leaves uint8
 
-// What a crash may be told to leave.
+// Values of Leaves.
 const (
-	Anything   Leaves = iota // of each write and change of a name what is drawn
-	Nothing                  // all is lost
-	Parts                    // each write that can be is torn; of the names what is drawn
-	Everything               // all is kept
+	Anything   Leaves = iota // random for each write and directory change
+	Nothing                  // everything is lost
+	Parts                    // writes are torn where possible; directory changes are random
+	Everything               // everything is kept
 )
 
-// Crash cuts the power: of what was not synced a part, drawn from rng, stays,
-// and all open files are dead. The disk can be used again at once.
+// Crash simulates a power failure. A random part of the unsynced data survives, and all
+// open files become invalid. The disk can be used again immediately.
 func (d *Disk) Crash(rng *rand.Rand) { d.CrashLeaving(Anything, rng) }
 
-// CrashLeaving is a Crash of which it is known what it leaves.
+// CrashLeaving is like Crash, but mode determines what happens to unsynced data.
 func (d *Disk) CrashLeaving(mode Leaves, rng *rand.Rand) {
 	d.stats.Crashes++
 	after := d.afterCrash(
@@ -46,13 +46,13 @@ func (d *Disk) CrashLeaving(mode Leaves, rng *rand.Rand) {
 	d.generation++
 }
 
-// Crashed returns another disk that holds what a crash at this moment may leave. This
-// disk stays as it is.
+// Crashed returns a new disk in a state that a crash at this moment could leave. It
+// does not modify d.
 func (d *Disk) Crashed(rng *rand.Rand) *Disk {
 	return d.afterCrash(func(int) bool { return Anything.keeps(rng) }, func(_, _ int, w write) []write { return Anything.survivors(rng, w) })
 }
 
-// Copy returns another disk that holds what is durable on this one.
+// Copy returns a new disk that holds the durable contents of d.
 func (d *Disk) Copy() *Disk {
 	c := New()
 	for _, name := range slices.Sorted(maps.Keys(d.durable)) {
@@ -64,8 +64,8 @@ func (d *Disk) Copy() *Disk {
 	return c
 }
 
-// Rot flips one bit, drawn from rng, of what is durable, and returns the name of
-// its file, or "" if no file holds anything.
+// Rot flips one random bit of durable data and returns the name of the affected file,
+// or "" if all files are empty.
 func (d *Disk) Rot(rng *rand.Rand) string {
 	names := slices.Sorted(maps.Keys(d.durable))
 	names = slices.DeleteFunc(names, func(n string) bool { return len(d.durable[n].durable) == 0 })
@@ -75,7 +75,7 @@ func (d *Disk) Rot(rng *rand.Rand) string {
 	return d.flipBit(names[rng.IntN(len(names))], rng)
 }
 
-// RotSnapshot is Rot for the newest snapshot of a write-ahead log.
+// RotSnapshot is like Rot, but corrupts the newest snapshot of a write-ahead log.
 func (d *Disk) RotSnapshot(rng *rand.Rand) string {
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(d.durable))) {
 		if strings.HasSuffix(name, ".snap") && len(d.durable[name].durable) > 0 {
@@ -97,10 +97,10 @@ func (d *Disk) flipBit(name string, rng *rand.Rand) string {
 	return node.name
 }
 
-// Litter writes 64 bytes, drawn from rng, behind the last byte of a file that is
-// not zero, as a file system may that shows what a block held before. It returns
-// the file's name, or "" if no file has room there. The last file in the order
-// of names is meant: a log's end is in it.
+// Litter writes 64 random bytes after the last nonzero byte of a file, like a file
+// system that exposes a block's previous contents. It picks the last file in name order
+// that has room, because that file holds the end of the log. It returns the file's
+// name, or "" if no file has room.
 func (d *Disk) Litter(rng *rand.Rand) string {
 	const size, align = 64, 32
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(d.durable))) {
@@ -120,7 +120,7 @@ func (d *Disk) Litter(rng *rand.Rand) string {
 	return ""
 }
 
-// keeps draws whether a change of a name survives.
+// keeps decides whether a directory change survives.
 func (l Leaves) keeps(rng *rand.Rand) bool {
 	switch l {
 	case Nothing:
@@ -131,7 +131,7 @@ func (l Leaves) keeps(rng *rand.Rand) bool {
 	return rng.IntN(2) == 0
 }
 
-// survivors draws what is left of a write.
+// survivors returns the parts of a write that survive.
 func (l Leaves) survivors(rng *rand.Rand, w write) []write {
 	switch l {
 	case Nothing:
@@ -144,8 +144,8 @@ func (l Leaves) survivors(rng *rand.Rand, w write) []write {
 	return randomSurvivors(rng, w)
 }
 
-// tear returns a part of a write: some of its sectors if it has several, else
-// its front.
+// tear returns part of a write: some of its sectors if it spans several, and otherwise
+// a prefix.
 func tear(rng *rand.Rand, w write) []write {
 	var surviving []write
 	all := sectors(w)
@@ -160,8 +160,8 @@ func tear(rng *rand.Rand, w write) []write {
 	return surviving
 }
 
-// randomSurvivors returns what a crash leaves of a write: nothing, all, the front, or
-// some of its sectors.
+// randomSurvivors picks the parts of a write that survive a crash: nothing, everything,
+// a prefix, or some of its sectors.
 func randomSurvivors(rng *rand.Rand, w write) []write {
 	n := len(w.data)
 	switch rng.IntN(4) {
@@ -188,7 +188,7 @@ func randomSurvivors(rng *rand.Rand, w write) []write {
 // prefix returns the first n bytes of a write.
 func prefix(w write, n int) write { return write{offset: w.offset, data: w.data[:n]} }
 
-// sectors cuts a write at the boundaries of sectors.
+// sectors splits a write at sector boundaries.
 func sectors(w write) []write {
 	if len(w.data) == 0 {
 		return []write{w}
@@ -222,9 +222,9 @@ func (d *Disk) countWrite(w write, surviving []write) {
 	d.count(len(surviving) > 0)
 }
 
-// afterCrash returns a disk as after a crash of d, which it leaves as it is.
-// keep says whether change i of the directory survives; leave says what is left
-// of write i of file f. Files count in the order of their creation.
+// afterCrash returns a new disk in the state after a crash of d, without modifying d.
+// keep reports whether directory change i survives, and survivors returns the surviving
+// parts of write i of file f. Files are numbered in creation order.
 func (d *Disk) afterCrash(keep func(i int) bool, survivors func(f, i int, w write) []write) *Disk {
 	names := maps.Clone(d.durable)
 	for i, c := range d.changes {
@@ -252,8 +252,8 @@ func (d *Disk) afterCrash(keep func(i int) bool, survivors func(f, i int, w writ
 	return after
 }
 
-// inodes returns all files that have a name or may have one after a crash, in
-// the order of their creation.
+// inodes returns all files that have a name or could have one after a crash, in
+// creation order.
 func (d *Disk) inodes() []*inode {
 	seen := make(map[*inode]bool)
 	for _, names := range []map[string]*inode{d.names, d.durable} {
@@ -269,24 +269,24 @@ func (d *Disk) inodes() []*inode {
 	return slices.SortedFunc(maps.Keys(seen), func(a, b *inode) int { return cmp.Compare(a.id, b.id) })
 }
 
-// CrashStates gives a disk for every state that a crash now may leave: every
-// subset of the unsynced writes and changes of names, and for each of these
-// subsets also every length at which, and every sector of which, one of its
-// writes may be torn. It is for small histories: n unsynced writes and changes
-// have 2^n subsets. (That two writes are torn at once is left to Crash.)
+// CrashStates yields a disk for every state that a crash at this moment could leave. It
+// covers every subset of the unsynced writes and directory changes and, for each
+// subset, every way to tear one of its writes by length or by sector. It is meant for
+// short histories, because n writes and changes have 2^n subsets. Only Crash tears
+// several writes at once.
 func (d *Disk) CrashStates() iter.Seq[*Disk] {
 	var writes []write
-	first := make(map[int]int) // by file, where its writes begin in writes
+	first := make(map[int]int) // by file: index of its first write in writes
 	for f, node := range d.inodes() {
 		first[f] = len(writes)
 		writes = append(writes, node.pending...)
 	}
 	changes := len(d.changes)
 	if changes+len(writes) > 20 {
-		panic("disk: CrashStates of more than 20 unsynced writes and changes")
+		panic("disk: CrashStates called with more than 20 unsynced writes and changes")
 	}
-	// state returns the disk on which the subset survives, with write torn,
-	// if it is one, replaced by left.
+	// state returns the disk on which subset survives. Unless torn is -1, the write
+	// with that index is replaced by parts.
 	state := func(subset, torn int, parts []write) *Disk {
 		has := func(bit int) bool { return subset>>bit&1 == 1 }
 		return d.afterCrash(has, func(f, i int, w write) []write {
@@ -318,9 +318,8 @@ func (d *Disk) CrashStates() iter.Seq[*Disk] {
 	}
 }
 
-// tears returns all that a crash may leave of a write in part: its front of
-// every length, and, if it has several sectors, all but any one and only any
-// one of them.
+// tears returns the ways in which a write can be torn: every proper prefix and, if it
+// spans several sectors, each sector alone and all sectors but one.
 func tears(w write) [][]write {
 	var out [][]write
 	for n := 1; n < len(w.data); n++ {

@@ -10,30 +10,30 @@ import (
 	"praetor/raft/wal"
 )
 
-// Disk is a simulated disk with one flat directory. Fault and Trace may be set
-// and changed at any time.
+// Disk is a simulated disk with a single flat directory. Fault and Trace may be changed
+// at any time.
 type Disk struct {
-	// Fault, if set, is asked before each operation what shall go wrong.
+	// Fault, if set, is called before each operation and returns the fault to inject.
 	Fault func(Op) Fault
-	// Trace, if set, is told of each operation that changed something or made
-	// something durable, after it succeeded.
+	// Trace, if set, is called after each successful operation that modifies or syncs
+	// the disk.
 	Trace func(Op)
 
-	names      map[string]*inode // as programs see it
-	durable    map[string]*inode // as of the last SyncDir
-	changes    []change          // since then
+	names      map[string]*inode // the directory as programs see it
+	durable    map[string]*inode // the directory as of the last SyncDir
+	changes    []change          // since the last SyncDir
 	lastID     int               // of the newest inode
-	generation int               // counts crashes; open files are of one lifetime
+	generation int               // incremented by each crash, which invalidates open files
 	stats      Stats
 }
 
 var _ wal.Disk = (*Disk)(nil)
 
-// change is one change of the directory: a name that goes and one that comes.
+// change is one directory change. It removes a name, adds a name, or both.
 type change struct {
-	del string // or ""
-	add string // or ""
-	to  *inode // of add
+	del string // name to remove, or ""
+	add string // name to add, or ""
+	to  *inode // the file that add refers to
 }
 
 func (c change) apply(names map[string]*inode) {
@@ -50,10 +50,10 @@ func New() *Disk {
 	return &Disk{names: make(map[string]*inode), durable: make(map[string]*inode)}
 }
 
-// Stats returns what was counted since New.
+// Stats returns the counters accumulated since New.
 func (d *Disk) Stats() Stats { return d.stats }
 
-// Create makes an empty file and opens it.
+// Create creates an empty file and opens it.
 func (d *Disk) Create(name string) (wal.File, error) {
 	switch {
 	case name == "" || name == "." || name == ".." || strings.ContainsRune(name, '/'):
@@ -69,7 +69,7 @@ func (d *Disk) Create(name string) (wal.File, error) {
 	return d.newHandle(node), nil
 }
 
-// Open opens a file that is there to be read and written.
+// Open opens an existing file for reading and writing.
 func (d *Disk) Open(name string) (wal.File, error) {
 	node, err := d.lookup("open", name)
 	if err != nil {
@@ -92,7 +92,7 @@ func (d *Disk) lookup(op, name string) (*inode, error) {
 	return nil, &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
 }
 
-// Rename gives a file another name in one step.
+// Rename renames a file atomically.
 func (d *Disk) Rename(from, to string) error {
 	node, err := d.lookup("rename", from)
 	if err != nil {
@@ -105,7 +105,7 @@ func (d *Disk) Rename(from, to string) error {
 	return nil
 }
 
-// Remove deletes a file. Files that are open stay usable.
+// Remove deletes a file. Open handles remain usable.
 func (d *Disk) Remove(name string) error {
 	if _, err := d.lookup("remove", name); err != nil {
 		return err
@@ -113,7 +113,7 @@ func (d *Disk) Remove(name string) error {
 	return d.applyChange(Op{Kind: OpRemove, File: name}, change{del: name})
 }
 
-// applyChange carries out a change of the directory, which is not durable yet.
+// applyChange applies a directory change without making it durable.
 func (d *Disk) applyChange(op Op, c change) error {
 	if _, err := d.begin(op); err != nil {
 		return err
@@ -132,8 +132,8 @@ func (d *Disk) List() ([]string, error) {
 	return slices.Sorted(maps.Keys(d.names)), nil
 }
 
-// SyncDir makes all creations, renames and removals so far durable. If it
-// fails, a later one makes up for it: file systems keep names in a journal.
+// SyncDir makes all earlier creations, renames and removals durable. A failed SyncDir
+// can be retried, because file systems journal directory changes.
 func (d *Disk) SyncDir() error {
 	op := Op{Kind: OpSyncDir}
 	if _, err := d.begin(op); err != nil {
@@ -147,8 +147,8 @@ func (d *Disk) SyncDir() error {
 	return nil
 }
 
-// begin counts an operation and asks the hook what shall become of it. The
-// fault that it returns, if the error is nil, is one that does not stop it.
+// begin counts an operation and calls the Fault hook. If the error is nil, the
+// operation proceeds, and the returned fault is a nonfatal one.
 func (d *Disk) begin(op Op) (Fault, error) {
 	d.stats.Ops[op.Kind]++
 	if d.Fault == nil {
@@ -173,7 +173,7 @@ func (d *Disk) begin(op Op) (Fault, error) {
 	return f, nil
 }
 
-// traceOp tells the trace.
+// traceOp reports a completed operation to the Trace hook.
 func (d *Disk) traceOp(op Op) {
 	if d.Trace != nil {
 		d.Trace(op)

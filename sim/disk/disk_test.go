@@ -18,7 +18,7 @@ func TestConformance(t *testing.T) {
 	disktest.Test(t, func(*testing.T) wal.Disk { return disk.New() })
 }
 
-// dump returns the names and the contents of all files, zeros as dots.
+// dump returns the names and contents of all files, with zero bytes shown as dots.
 func dump(t *testing.T, d *disk.Disk) string {
 	t.Helper()
 	names, err := d.List()
@@ -42,7 +42,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// crashStates returns what CrashStates gives, each once, sorted.
+// crashStates returns the distinct states from CrashStates, sorted.
 func crashStates(t *testing.T, d *disk.Disk) []string {
 	t.Helper()
 	var out []string
@@ -53,7 +53,7 @@ func crashStates(t *testing.T, d *disk.Disk) []string {
 	return slices.Compact(out)
 }
 
-// newSyncedDisk returns a disk with a file "a" of the content, all of it durable.
+// newSyncedDisk returns a disk with one fully synced file, "a", that holds content.
 func newSyncedDisk(t *testing.T, content string) (*disk.Disk, wal.File) {
 	t.Helper()
 	d := disk.New()
@@ -105,7 +105,7 @@ func TestWriteCanTearAtSectorBoundary(t *testing.T) {
 	write(t, f, strings.Repeat("x", 1024), 0)
 	want := "a=" + strings.Repeat(".", 512) + strings.Repeat("x", 512)
 	if !slices.Contains(crashStates(t, d), want) {
-		t.Error("no state has only the second sector")
+		t.Error("no crash state contains only the second sector")
 	}
 }
 
@@ -140,8 +140,8 @@ func TestSyncedFileCanBeLostWithoutSyncDir(t *testing.T) {
 	checkEqual(t, crashStates(t, d), []string{"", "a=x"})
 }
 
-// The oracle is the exhaustive list; the draws must reach all of it and, but
-// for two writes torn at once, nothing else.
+// CrashStates is the oracle. Random crashes must reach every state that it lists, and
+// no others except those with two torn writes.
 func TestCrashMatchesCrashStates(t *testing.T) {
 	setup := func() *disk.Disk {
 		d, f := newSyncedDisk(t, "AA")
@@ -173,11 +173,11 @@ func TestCrashLeavingHonorsMode(t *testing.T) {
 		check(t, d.Rename("a", "b"))
 		d.CrashLeaving(c.mode, rand.New(rand.NewPCG(3, 4)))
 		s := d.Stats()
-		if c.mode == disk.Parts { // the name is kept or lost
+		if c.mode == disk.Parts { // the rename is kept or lost at random
 			s.Lost, s.Kept = 0, 0
 		}
 		if s.Lost != c.lost || s.Torn != c.torn || s.Kept != c.kept {
-			t.Errorf("%d: counted %+v", c.mode, s)
+			t.Errorf("mode %d: unexpected Stats() = %+v", c.mode, s)
 		}
 	}
 }
@@ -195,10 +195,10 @@ func TestCrashesAreCountedAndReplayable(t *testing.T) {
 	first, stats := run()
 	second, secondStats := run()
 	if first != second || stats != secondStats {
-		t.Error("two runs of one seed differ")
+		t.Error("two runs with the same seed differ")
 	}
 	if sum := stats.Lost + stats.Torn + stats.Kept; stats.Crashes != 1 || sum != 100 || stats.Lost*stats.Torn*stats.Kept == 0 {
-		t.Errorf("counted %+v", stats)
+		t.Errorf("Stats() = %+v, want 1 crash and 100 writes split among lost, torn and kept", stats)
 	}
 }
 
@@ -206,14 +206,14 @@ func TestCrashInvalidatesOpenFiles(t *testing.T) {
 	d, f := newSyncedDisk(t, "x")
 	d.Crash(rand.New(rand.NewPCG(1, 1)))
 	if _, err := f.ReadAt(make([]byte, 1), 0); !errors.Is(err, fs.ErrClosed) {
-		t.Errorf("read after the crash: %v", err)
+		t.Errorf("ReadAt after a crash = %v, want fs.ErrClosed", err)
 	}
 	if got := dump(t, d); got != "a=x" {
-		t.Errorf("disk holds %s", got)
+		t.Errorf("contents = %s, want a=x", got)
 	}
 }
 
-// injectOn returns a hook that makes the operations of a kind fail.
+// injectOn returns a hook that injects f into every operation of kind k.
 func injectOn(k disk.OpKind, f disk.Fault) func(disk.Op) disk.Fault {
 	return func(op disk.Op) disk.Fault {
 		if op.Kind == k {
@@ -228,15 +228,15 @@ func TestRetriedSyncDoesNotPersistFailedWrites(t *testing.T) {
 	write(t, f, "B", 0)
 	d.Fault = injectOn(disk.OpSync, disk.Fault{Kind: disk.FailedSync})
 	if err := f.Sync(); !errors.Is(err, disk.ErrIO) {
-		t.Fatalf("sync: %v", err)
+		t.Fatalf("Sync() = %v, want ErrIO", err)
 	}
 	d.Fault = nil
 	check(t, f.Sync())
 	if got := dump(t, d); got != "a=B" {
-		t.Errorf("reads give %s", got)
+		t.Errorf("contents = %s, want a=B", got)
 	}
 	checkEqual(t, crashStates(t, d), []string{"a=A"})
-	write(t, f, "B", 0) // to write again is what helps
+	write(t, f, "B", 0) // only rewriting the data makes it durable
 	check(t, f.Sync())
 	checkEqual(t, crashStates(t, d), []string{"a=B"})
 }
@@ -246,7 +246,7 @@ func TestFailedSyncDirCanBeRetried(t *testing.T) {
 	check(t, d.Rename("a", "b"))
 	d.Fault = injectOn(disk.OpSyncDir, disk.Fault{Kind: disk.FailedSync})
 	if err := d.SyncDir(); !errors.Is(err, disk.ErrIO) {
-		t.Fatalf("sync: %v", err)
+		t.Fatalf("SyncDir() = %v, want ErrIO", err)
 	}
 	d.Fault = nil
 	checkEqual(t, crashStates(t, d), []string{"a=x", "b=x"})
@@ -277,7 +277,7 @@ func TestRotFlipsOneBitPermanently(t *testing.T) {
 	f.ReadAt(make([]byte, 4), 0)
 	d.Fault = nil
 	if got := dump(t, d); got != "a=AACA" {
-		t.Errorf("reads give %s", got)
+		t.Errorf("contents = %s, want a=AACA", got)
 	}
 	checkEqual(t, crashStates(t, d), []string{"a=AACA"})
 }
@@ -293,7 +293,7 @@ func TestRandomFaultsMatchRates(t *testing.T) {
 		f.Sync()
 	}
 	stats := d.Stats()
-	// Where two faults are drawn at once the one that is first in the list wins.
+	// If two faults fire on one operation, the first in the list wins.
 	for k, want := range map[disk.FaultKind]float64{
 		disk.EIO:        2 * n * r.EIO,
 		disk.Full:       n * r.Full * (1 - r.EIO),
@@ -328,7 +328,7 @@ func TestTraceReportsOperationsInOrder(t *testing.T) {
 	})
 }
 
-// Example shows what a crash may leave of a write that was not synced.
+// Example lists the states that a crash can leave after an unsynced write.
 func Example() {
 	d := disk.New()
 	f, _ := d.Create("log")

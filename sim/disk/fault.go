@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The errors of faults, wrapped in an *fs.PathError.
+// Errors caused by faults. They are wrapped in an *fs.PathError.
 var (
 	ErrIO   = errors.New("input/output error")
 	ErrFull = errors.New("no space left on device")
@@ -16,7 +16,7 @@ var (
 // OpKind is a kind of operation.
 type OpKind uint8
 
-// The operations. Size and Close never fail and are not counted.
+// Operation kinds. Size and Close never fail and are not counted.
 const (
 	OpCreate OpKind = iota
 	OpOpen
@@ -43,11 +43,11 @@ func (k OpKind) String() string { return opNames[k] }
 type Op struct {
 	Kind           OpKind
 	File           string // or "" for the directory
-	To             string // new name of a rename
-	Offset, Length int64  // in bytes, of reads, writes and preallocations
+	To             string // the new name, for a rename
+	Offset, Length int64  // in bytes, for reads, writes and preallocations
 }
 
-// String returns the operation as a line of a trace.
+// String formats the operation as a trace line.
 func (o Op) String() string {
 	switch o.Kind {
 	case OpRead, OpWrite:
@@ -65,14 +65,14 @@ func (o Op) String() string {
 // FaultKind is a kind of fault.
 type FaultKind uint8
 
-// The faults. One that does not apply to an operation does nothing to it and
-// is not counted.
+// Fault kinds. A fault that does not apply to an operation has no effect and is not
+// counted.
 const (
 	NoFault    FaultKind = iota
-	EIO                  // any operation but a sync fails
-	Full                 // whatever takes room fails: create, write, preallocate, rename
+	EIO                  // any operation except a sync fails
+	Full                 // operations that need space fail: create, write, preallocate, rename
 	FailedSync           // a sync fails, and the writes that it should have made durable are lost
-	Rot                  // a read finds one bit flipped, which stays so
+	Rot                  // a read finds one bit permanently flipped
 	Slow                 // the operation takes Delay, which is added to Stats
 	faultKinds
 )
@@ -82,14 +82,14 @@ var faultNames = [faultKinds]string{"none", "EIO", "full", "failed sync", "rot",
 // String returns the fault's name.
 func (k FaultKind) String() string { return faultNames[k] }
 
-// Fault says what goes wrong. The zero Fault is that nothing does.
+// Fault describes a fault to inject. The zero value injects nothing.
 type Fault struct {
 	Kind  FaultKind
-	Bit   uint64        // for Rot: which bit of those that are read, modulo their number
+	Bit   uint64        // for Rot: the bit to flip, modulo the number of bits read
 	Delay time.Duration // for Slow
 }
 
-// AppliesTo reports whether a fault can strike an operation.
+// AppliesTo reports whether the fault can affect an operation.
 func (k FaultKind) AppliesTo(op OpKind) bool {
 	isSync := op == OpSync || op == OpSyncDir
 	switch k {
@@ -107,27 +107,27 @@ func (k FaultKind) AppliesTo(op OpKind) bool {
 	return false
 }
 
-// Stats counts what happened on a disk.
+// Stats holds a disk's counters.
 type Stats struct {
-	Ops     [opKinds]int    // by OpKind, those that failed too
+	Ops     [opKinds]int    // by OpKind, including failed operations
 	Faults  [faultKinds]int // by FaultKind
-	Delay   time.Duration   // the sum of all Slow faults; a driver takes the difference
+	Delay   time.Duration   // total of all Slow faults; a driver uses the increase
 	Crashes int
-	Lost    int // unsynced writes and changes of names that crashes dropped
-	Torn    int // unsynced writes that crashes kept in part
-	Kept    int // unsynced writes and changes of names that crashes kept
+	Lost    int // unsynced writes and directory changes lost in crashes
+	Torn    int // unsynced writes torn in crashes
+	Kept    int // unsynced writes and directory changes that survived crashes
 }
 
-// Rates are probabilities of faults, each for an operation that it applies to.
+// Rates holds the probability of each fault, per operation that it applies to.
 type Rates struct {
 	EIO, Full, FailedSync, Rot, Slow float64
 
-	Delay time.Duration // the longest of a Slow fault
+	Delay time.Duration // maximum delay of a Slow fault
 }
 
-// Random returns a hook for [Disk.Fault] that draws faults from rng. Every
-// operation draws as often as every other, so that one more fault of one kind
-// does not move those that follow.
+// Random returns a hook for [Disk.Fault] that injects random faults. Every operation
+// consumes the same amount of randomness, so an extra fault of one kind does not shift
+// later faults.
 func Random(rng *rand.Rand, r Rates) func(Op) Fault {
 	rates := [faultKinds]float64{EIO: r.EIO, Full: r.Full, FailedSync: r.FailedSync, Rot: r.Rot, Slow: r.Slow}
 	return func(op Op) Fault {

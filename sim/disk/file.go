@@ -8,23 +8,23 @@ import (
 	"praetor/raft/wal"
 )
 
-// inode is a file, whatever it is called.
+// inode is a file, independent of its name.
 type inode struct {
 	id      int
-	name    string  // the last one, also after it was removed
-	view    []byte  // as programs see it
-	durable []byte  // as of the last Sync
-	pending []write // since then
+	name    string  // most recent name, retained after removal
+	view    []byte  // contents as programs see them
+	durable []byte  // contents as of the last Sync
+	pending []write // since the last Sync
 }
 
-// write is a write that is not durable yet. Without data it is a
-// preallocation: the file becomes at least offset long.
+// write is a write that is not yet durable. A write without data is a preallocation,
+// which extends the file to at least offset bytes.
 type write struct {
 	offset int64
 	data   []byte
 }
 
-// apply carries the write out on the content of a file.
+// apply applies the write to the file contents b and returns the result.
 func (w write) apply(b []byte) []byte {
 	if end := int(w.offset) + len(w.data); end > len(b) {
 		b = append(b, make([]byte, end-len(b))...)
@@ -43,7 +43,7 @@ type file struct {
 
 var _ wal.File = (*file)(nil)
 
-// checkOpen fails if the file was closed, or opened before the last crash.
+// checkOpen returns an error if the file is closed or was opened before the last crash.
 func (f *file) checkOpen(k OpKind) error {
 	if f.closed || f.generation != f.disk.generation {
 		return &fs.PathError{Op: k.String(), Path: f.node.name, Err: fs.ErrClosed}
@@ -51,7 +51,7 @@ func (f *file) checkOpen(k OpKind) error {
 	return nil
 }
 
-// begin asks whether the operation can begin.
+// begin checks that the file is open and then calls the disk's fault hook.
 func (f *file) begin(op Op) (Fault, error) {
 	if err := f.checkOpen(op.Kind); err != nil {
 		return Fault{}, err
@@ -59,7 +59,7 @@ func (f *file) begin(op Op) (Fault, error) {
 	return f.disk.begin(op)
 }
 
-// ReadAt reads what was written, be it durable or not.
+// ReadAt reads the file's contents, including unsynced writes.
 func (f *file) ReadAt(b []byte, offset int64) (int, error) {
 	fault, err := f.begin(Op{Kind: OpRead, File: f.node.name, Offset: offset, Length: int64(len(b))})
 	if err != nil {
@@ -78,7 +78,7 @@ func (f *file) ReadAt(b []byte, offset int64) (int, error) {
 	return n, nil
 }
 
-// rot flips one bit for good in the part of the file that is being read.
+// rot permanently flips one bit in the range that is being read.
 func (f *file) rot(offset, length int64, bit uint64) {
 	length = min(length, int64(len(f.node.view))-offset)
 	if length <= 0 {
@@ -91,7 +91,7 @@ func (f *file) rot(offset, length int64, bit uint64) {
 	}
 }
 
-// WriteAt writes; what it wrote is durable after the next Sync.
+// WriteAt writes b at offset. The data is durable after the next Sync.
 func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 	op := Op{Kind: OpWrite, File: f.node.name, Offset: offset, Length: int64(len(b))}
 	if _, err := f.begin(op); err != nil {
@@ -126,8 +126,8 @@ func (f *file) Size() (int64, error) {
 	return int64(len(f.node.view)), nil
 }
 
-// Sync makes all writes so far durable. If it fails, they stay visible and are
-// lost; see the package comment.
+// Sync makes all earlier writes durable. If it fails, the writes remain readable but
+// never become durable; see the package comment.
 func (f *file) Sync() error {
 	op := Op{Kind: OpSync, File: f.node.name}
 	if err := f.checkOpen(op.Kind); err != nil {
@@ -145,7 +145,7 @@ func (f *file) Sync() error {
 	return nil
 }
 
-// Close closes the file. It makes nothing durable.
+// Close closes the file without syncing it.
 func (f *file) Close() error {
 	if err := f.checkOpen(OpClose); err != nil {
 		return err

@@ -9,53 +9,53 @@ import (
 	"praetor/sim/kernel"
 )
 
-// election is what an experiment on Raft's elections varies. Five servers have
-// a leader n1, which is heard for the last time and dies; the others are bare
-// cores, with a wire and a disk between them that take random times.
+// An election holds the parameters of a Raft election experiment. The cluster has five
+// servers. Its leader, n1, sends a final heartbeat and crashes. The other servers are
+// bare Raft cores with random network and disk delays.
 type election struct {
 	low, high      time.Duration // the range of the election timeouts
-	failed         int           // servers that are down, n1 among them
-	behind         int           // survivors whose log lacks an entry that the others have
+	failed         int           // number of servers that are down, including n1
+	behind         int           // number of survivors whose log is missing the last entry
 	network, disk  delay
-	delayHeartbeat bool          // the last heartbeat takes its time to arrive
-	crash          time.Duration // n1 dies up to so long after its last heartbeat
+	delayHeartbeat bool          // apply the network delay to the final heartbeat
+	crash          time.Duration // maximum time from n1's final heartbeat to its crash
 }
 
-// delay is a uniformly distributed time.
+// A delay is a uniformly distributed duration.
 type delay struct{ low, high time.Duration }
 
 func (d delay) sample(rnd *rand.Rand) time.Duration { return kernel.Uniform(rnd, d.low, d.high-d.low) }
 
-// result is what came of one trial, in time since the crash.
+// A result is the outcome of one trial. Times are relative to the crash.
 type result struct {
-	won     time.Duration // somebody became leader
-	allKnow time.Duration // and all others know
-	terms   int           // elections that it took
+	won     time.Duration // when a new leader was elected
+	allKnow time.Duration // when all survivors knew the new leader
+	terms   int           // number of elections needed
 }
 
-// trialTimeout is when a trial that found no leader ends.
+// trialTimeout ends a trial that has not elected a leader.
 const trialTimeout = 10 * time.Second
 
-// trial is one election in its course.
+// A trial is one election in progress.
 type trial struct {
 	election
 	rnd     *rand.Rand
 	queue   kernel.Queue
 	now     time.Duration
 	servers map[raft.NodeID]*candidate
-	order   []raft.NodeID // of the survivors
+	order   []raft.NodeID // IDs of the survivors
 	won     time.Duration
-	leader  *candidate // the last that won, or nil
+	leader  *candidate // the latest winner, or nil
 }
 
-// candidate is a survivor.
+// A candidate is a surviving server.
 type candidate struct {
 	id         raft.NodeID
 	core       *raft.Raft
-	diskFreeAt time.Duration // when its disk is free
+	diskFreeAt time.Duration // when its last write finishes
 }
 
-// run plays one trial.
+// run runs one trial.
 func (e election) run(rnd *rand.Rand) result {
 	t := &trial{election: e, rnd: rnd, servers: map[raft.NodeID]*candidate{}}
 	crash := kernel.Uniform(rnd, 0, e.crash)
@@ -73,7 +73,7 @@ func (e election) run(rnd *rand.Rand) result {
 	return result{won: trialTimeout, allKnow: trialTimeout}
 }
 
-// startServer starts the server n<i+1>, which hears n1's last heartbeat.
+// startServer starts server n<i+1> and delivers n1's final heartbeat to it.
 func (t *trial) startServer(i int, behind bool) {
 	id := raft.NodeID(fmt.Sprintf("n%d", i+1))
 	c := &candidate{id: id, core: t.newCore(id, behind)}
@@ -88,7 +88,7 @@ func (t *trial) startServer(i int, behind bool) {
 	})
 }
 
-// newCore returns a server as the leader of term 1 left it.
+// newCore returns a Raft core in the state in which the leader of term 1 left it.
 func (t *trial) newCore(id raft.NodeID, behind bool) *raft.Raft {
 	stored := raft.Stored{
 		Hard:     raft.HardState{Cluster: 1, Term: 1},
@@ -107,14 +107,14 @@ func (t *trial) newCore(id raft.NodeID, behind bool) *raft.Raft {
 		Rand:               rand.New(rand.NewPCG(t.rnd.Uint64(), t.rnd.Uint64())),
 	}, stored)
 	if err != nil {
-		panic(err) // the settings above are good
+		panic(err) // the configuration above is valid
 	}
 	return core
 }
 
 var fiveServers = raft.Configuration{Voters: []raft.Peer{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4"}, {ID: "n5"}}}
 
-// applyEffects does what a server wants, and lets it know when its time comes.
+// applyEffects applies a server's pending effects and schedules its next tick.
 func (t *trial) applyEffects(c *candidate) {
 	for c.core.HasEffects() {
 		e := c.core.Effects()
@@ -143,7 +143,8 @@ func (t *trial) applyEffects(c *candidate) {
 	})
 }
 
-// write makes a write durable when the disk has done it and those before it.
+// write reports a write as durable once the disk has finished it and all earlier
+// writes.
 func (t *trial) write(c *candidate, id raft.WriteID) {
 	c.diskFreeAt = max(t.now, c.diskFreeAt) + t.disk.sample(t.rnd)
 	t.queue.Add(c.diskFreeAt, func() {
@@ -152,7 +153,7 @@ func (t *trial) write(c *candidate, id raft.WriteID) {
 	})
 }
 
-// allKnowLeader reports whether all survivors know of the new leader.
+// allKnowLeader reports whether all survivors know the new leader.
 func (t *trial) allKnowLeader() bool {
 	if t.leader == nil {
 		return false

@@ -16,13 +16,13 @@ var agentTags = map[string]string{
 	"build": "1.0.0", "port": "8300", "vsn": "1",
 }
 
-// GossipCost plays groups of gossip members for a minute, at 1 % loss, and says
-// what they cost: time, traffic, memory. All views are complete: each member
-// knows each other one. now reads the real clock.
+// GossipCost simulates gossip pools of the given sizes for one minute at 1% loss, and
+// writes their cost in time, traffic, and memory to w. Every member knows every other
+// member. The now function reads the real clock.
 func GossipCost(w io.Writer, sizes []int, now func() time.Duration) {
 	fmt.Fprintf(w, "\nSWIM with Lifeguard, 60 virtual s, 1 %% loss, every member knows every other\n\n%8s%10s%9s%12s%14s%15s\n",
 		"members", "events", "wall s", "datagrams/s", "bytes/s", "bytes of heap")
-	fmt.Fprintf(w, "%8s%10s%9s%12s%14s%15s\n", "", "", "", "a member", "a member", "a known member")
+	fmt.Fprintf(w, "%8s%10s%9s%12s%14s%15s\n", "", "", "", "per member", "per member", "per peer")
 	for _, n := range sizes {
 		before := heapInUse()
 		cfg := fastNetwork(n, 1, swim.DefaultLAN())
@@ -44,7 +44,7 @@ func GossipCost(w io.Writer, sizes []int, now func() time.Duration) {
 	}
 }
 
-// heapInUse returns the bytes that are in use.
+// heapInUse returns the number of live heap bytes.
 func heapInUse() int64 {
 	var m runtime.MemStats
 	runtime.GC()

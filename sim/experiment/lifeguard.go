@@ -10,15 +10,15 @@ import (
 	"praetor/swim"
 )
 
-// variant is one of the paper's configurations.
+// A variant is one of the paper's configurations.
 type variant struct {
 	name     string
 	disable  swim.Disable
-	figures  measured // published: false positives, at healthy members, messages in M, GiB
+	figures  measured // published: false positives, those at healthy members, millions of messages, GiB
 	messages uint64
 }
 
-// variants are those of lifeguard's table of totals.
+// variants lists the configurations in the Lifeguard paper's table of totals.
 var variants = []variant{
 	{"SWIM", swim.Disable{Health: true, Suspicion: true, Buddy: true}, measured{339002, 1326, 435, 149}, 0},
 	{"LHA-Probe", swim.Disable{Suspicion: true, Buddy: true}, measured{229574, 436, 429, 134}, 0},
@@ -27,11 +27,11 @@ var variants = []variant{
 	{"Lifeguard", swim.Disable{}, measured{5193, 25, 481, 146}, 0},
 }
 
-// poolSize is the number of members in lifeguard's experiments.
+// poolSize is the number of members in the Lifeguard paper's experiments.
 const poolSize = 128
 
-// lifeguard is the false positives of the paper's variants when some members are
-// slow, and how long a real failure takes them.
+// lifeguard writes the number of false positives for each variant when some members are
+// slow, and how long the variants take to detect a real failure.
 func lifeguard(w io.Writer, trials int) {
 	writeHeader(w, fmt.Sprintf("False positives, %d members, some of them slow (lifeguard V), %d s for each of %d conditions", poolSize, int(slowFor.Seconds()), len(conditions)*trials),
 		"published", "% of SWIM", "ours", "% of SWIM", "healthy", "% of SWIM", "ours", "% of SWIM", "messages", "bytes")
@@ -53,15 +53,15 @@ func lifeguard(w io.Writer, trials int) {
 
 func percentOf(part, whole int) float64 { return 100 * float64(part) / float64(max(whole, 1)) }
 
-// slowCondition is how many members are slow, and how: blocked for a time, then
-// awake for a moment, again and again.
+// A slowCondition describes how many members are slow and in what way. Slow members
+// alternate between being blocked and being briefly awake.
 type slowCondition struct {
 	slow           int
 	blocked, awake time.Duration
 }
 
-// conditions are some of the paper's: up to a quarter of the members, blocked
-// for up to half a minute, awake for a millisecond to seconds.
+// conditions is a subset of the paper's conditions: up to a quarter of the members are
+// slow, blocked for up to half a minute and awake for a millisecond to a second.
 var conditions = func() (all []slowCondition) {
 	for _, slow := range []int{4, 16, 32} {
 		for _, blocked := range []int{8192, 32768} {
@@ -76,15 +76,15 @@ var conditions = func() (all []slowCondition) {
 // slowFor is how long a condition lasts.
 const slowFor = 2 * time.Minute
 
-// slowResult is what came of slow members.
+// slowResult holds the totals of a run with slow members.
 type slowResult struct {
-	all      int // members that were well and were declared failed
-	healthy  int // of those, by members that were well, too
+	all      int // healthy members that were declared failed
+	healthy  int // the subset that a healthy member declared failed
 	messages uint64
 	bytes    uint64
 }
 
-// runAll plays all conditions.
+// runAll runs the variant under all conditions.
 func (v variant) runAll(trials int) (sum slowResult) {
 	for _, c := range conditions {
 		for trial := range trials {
@@ -98,9 +98,9 @@ func (v variant) runAll(trials int) (sum slowResult) {
 	return sum
 }
 
-// run plays one condition. A member that is not slow and is declared failed is
-// a false positive, which counts once, where it is declared: not again at each
-// member that is told.
+// run runs the variant under one condition. A false positive is a member that is not
+// slow but is declared failed. It counts once, at the member that declares it, and not
+// at the members that learn of it through gossip.
 func (v variant) run(cond slowCondition, members int, seed uint64) (s slowResult) {
 	slow := make(map[string]bool)
 	g := v.config(5)
@@ -128,8 +128,8 @@ func (v variant) run(cond slowCondition, members int, seed uint64) (s slowResult
 	return s
 }
 
-// config returns the variant's settings: those of a LAN, with the multiplier of
-// the suspicion's shortest time.
+// config returns the variant's settings: the LAN defaults, with alpha as the multiplier
+// for the minimum suspicion timeout.
 func (v variant) config(alpha int) swim.Config {
 	g := swim.DefaultLAN()
 	g.Disable = v.disable
@@ -138,15 +138,15 @@ func (v variant) config(alpha int) swim.Config {
 	return g
 }
 
-// lifeguardLatency is how long it takes until a member that stopped is known to
-// have failed, by the first of the others and by all.
+// lifeguardLatency writes how long it takes for the first member, and for all members,
+// to declare a stopped member failed.
 func lifeguardLatency(w io.Writer, trials int) {
 	writeHeader(w, fmt.Sprintf("Seconds until a failure is declared (lifeguard V), median of %d", trials), "first", "% of SWIM", "published", "all", "% of SWIM", "published")
 	var base [2]time.Duration
 	for i, row := range []struct {
 		variant   variant
 		alpha     int
-		published string // of the full time, in % of SWIM's
+		published string // time until all know, as a percentage of SWIM's
 	}{{variants[0], 5, "100"}, {variants[4], 5, "100"}, {variants[4], 4, "84.5"}, {variants[4], 2, "56.7"}} {
 		first, all := row.variant.latency(row.alpha, trials)
 		if i == 0 {
@@ -159,8 +159,8 @@ func lifeguardLatency(w io.Writer, trials int) {
 	}
 }
 
-// latency returns the median times until the first and the last of the others
-// declare a member failed that stopped.
+// latency returns the median times until the first and the last of the other members
+// declare a stopped member failed.
 func (v variant) latency(alpha, trials int) (first, all time.Duration) {
 	var firsts, alls []time.Duration
 	for trial := range trials {

@@ -7,8 +7,7 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// TestLifeguardEliminatesMostFalsePositives: the condition of which the table
-// has many, once, and each variant of the paper.
+// The test runs each of the paper's variants once, under one of the table's conditions.
 func TestLifeguardEliminatesMostFalsePositives(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it simulates 32 members for each variant")
 	cond := slowCondition{slow: 4, blocked: 8 * time.Second, awake: time.Millisecond}

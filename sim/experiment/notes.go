@@ -3,69 +3,69 @@ package experiment
 const swimDetectionNotes = `
 Notes
 
-The setting of the analysis: all periods begin at the same time, members fail
-at the beginning of one, nothing is lost, and a failure is detected at the end
-of the first period in which somebody probes the failed member. The paper's
-e/(e-1) = 1.582 is for members that pick whom to probe at random, and for large
-groups. Ours, as the paper's own (4.3), go through a shuffled list, which is
-quicker in small groups; "exact" is the expectation for that, and ours is to be
-compared with it. (A list has another merit: the longest wait is bounded.)
+The setup matches the paper's analysis: all periods start at the same time,
+members fail at the start of a period, no messages are lost, and a failure is
+detected at the end of the first period in which some member probes the failed
+one. The paper's e/(e-1) = 1.582 assumes large pools and random probe targets.
+Our members go through a shuffled list, as the paper's implementation does (4.3),
+which is faster in small pools. "exact" is the expected value for that method, so
+compare ours with it. (A shuffled list also bounds the worst-case time.)
 
-Real members do not begin their periods together. Then the first probe comes
-after one period in the mean, and its failure is known one period later.
+Real members do not start their periods together. The first probe then comes
+after one period on average, and its failure is known one period later.
 `
 
 const swimFalsePositivesNotes = `
 Notes
 
-q is how likely a message arrives, k how many members are asked to ping. The
-formula (1-q^2) (1-q^4)^k e/(e-1) is the paper's, for the time that a detection
-takes; the figures are what it gives. Ours are the failed probes of members
-that are all alive, in as long a time, with everything switched off that came
-after the paper: probes by stream, which loss of datagrams does not touch, and
-Lifeguard.
+q is the probability that a message arrives, and k is the number of indirect
+probes. The published figures come from the paper's formula
+(1-q^2) (1-q^4)^k e/(e-1), which covers the time that one detection takes. Ours
+count the failed probes over the same time in a pool where all members are alive.
+Features that came after the paper are disabled: Lifeguard, and TCP probes, which
+datagram loss does not affect.
 `
 
 const swimLoadNotes = `
 Notes
 
-A ping and an ack, sent and received, and nothing else while nothing happens:
-the paper measured as much, flat up to 55 members.
+An idle member sends and receives one ping and one ack per period, and nothing
+else. The paper measured the same load, constant up to 55 members.
 
-"pings" is the paper's way, where news rides on pings and acks only. It takes a
-number of periods in proportion to the logarithm of the group's size. A member
-tells news a limited number of times, so that in a small group now and then
-somebody does not hear it at all; "missed" counts these. "gossip" is the way of
-memberlist and of the default configuration, where news is also sent to three
-members five times a second; what this misses the exchanges of all state, which
-are off here, repair.
+"pings" is the paper's method, in which updates are only piggybacked on pings and
+acks. The number of periods grows with the logarithm of the pool size. A member
+transmits each update a limited number of times, so in a small pool some member
+occasionally never receives it; "missed" counts those cases. "gossip" is the
+method of memberlist and of the default configuration, in which updates are also
+sent to three members five times per second. Push-pull, which is disabled here,
+repairs whatever gossip misses.
 
-The group of 17 loses one datagram in ten at its receivers, with one proxy and
-periods of 2 s. The paper says that 12 members stayed in the group with
-suspicion, and 4 without; it says neither for how long nor how long a suspicion
-lasts. Without suspicion the group falls apart within minutes. With it all
-depends on its time: a suspicion and its refutation must cross the group before
-it ends, on pings alone. Where it is a little too short the group erodes; a
-little longer and it stays. (The paper's third line, 2 members, is with news by
-multicast, which we do not have.)
+The pool of 17 loses one datagram in ten at the receiver, with one indirect probe
+and periods of 2 s. The paper reports that 12 members remained with suspicion and
+4 without, but gives neither the duration of the run nor the suspicion timeout.
+Without suspicion the pool falls apart within minutes. With it, the result
+depends on the timeout: a suspicion and its refutation must cross the pool, on
+pings alone, before the timeout expires. With a slightly short timeout the pool
+erodes; with a slightly longer one it stays intact. (The paper's third result, 2
+members, spreads updates by multicast, which we do not implement.)
 `
 
 const lifeguardNotes = `
 Notes
 
-The paper's setting: 128 members, of which some are slow for two minutes: they
-receive and send nothing while they are blocked, over and over, while their
-timers go on. A false positive is a member that was never slow and is declared
-failed; it counts where it is declared, and is "healthy" if that member was not
-slow either. Suspicions last a = 5, b = 6. Probes by stream are off, which the
-paper does not have. Messages and bytes are relative to SWIM's; published are
-1.11 and .98 for Lifeguard.
+The setup follows the paper: 128 members, some of which are slow for two minutes.
+A slow member is repeatedly blocked; it then sends and receives nothing, but its
+timers keep running. A false positive is a member that was never slow but is
+declared failed. It is counted at the member that declares it, and is "healthy"
+if that member was not slow either. Suspicion timeouts use a = 5 and b = 6. TCP
+probes, which the paper does not have, are disabled. Messages and bytes are
+relative to SWIM; the published ratios for Lifeguard are 1.11 and 0.98.
 
-Not the same: the paper plays more conditions (more numbers of slow members,
-more times) on real machines, ten times each; ours are those in the middle.
-So the totals cannot be compared, their ratios can.
+Differences: the paper runs more conditions (more counts of slow members and more
+durations) on real machines, ten times each; we run the middle of that range.
+The totals are therefore not comparable, but their ratios are.
 
-The latency is that of one member which stops in a group where all is well. It
-is measured until the first declares it failed, and until all know. "published"
-is the paper's time until all know, relative to SWIM's with a = 5.
+Latency is measured for one member that stops in an otherwise healthy pool, until
+the first member declares it failed and until all members know. "published" is
+the paper's time until all know, relative to SWIM with a = 5.
 `

@@ -9,10 +9,10 @@ import (
 	"praetor/sim/kernel"
 )
 
-// measured are the figures of one line, in milliseconds.
+// measured holds the figures in one table row. Times are in milliseconds.
 type measured []float64
 
-// percentiles returns the given percentiles of the times, sorted here; 1 is the
+// percentiles sorts times in place and returns the given percentiles, where 1 is the
 // maximum.
 func percentiles(times []time.Duration, at ...float64) measured {
 	slices.Sort(times)
@@ -34,7 +34,7 @@ func mean(times []time.Duration) float64 {
 
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// compare writes what was published, ours, and their ratio, a line each.
+// compare writes one row each for the published figures, ours, and their ratio.
 func compare(w io.Writer, label string, published, ours measured) {
 	ratio := make(measured, len(ours))
 	for i := range ours {
@@ -45,7 +45,7 @@ func compare(w io.Writer, label string, published, ours measured) {
 	ratio.writeRow(w, "", "ratio", "%9.2f")
 }
 
-// writeRow writes the figures in one line.
+// writeRow writes the figures as one table row.
 func (m measured) writeRow(w io.Writer, label, source, format string) {
 	fmt.Fprintf(w, "%-12s %-9s", label, source)
 	for _, f := range m {
@@ -54,7 +54,7 @@ func (m measured) writeRow(w io.Writer, label, source, format string) {
 	fmt.Fprintln(w)
 }
 
-// writeHeader writes the names of the columns.
+// writeHeader writes a table's title and column names.
 func writeHeader(w io.Writer, title string, columns ...string) {
 	fmt.Fprintf(w, "\n%s\n\n%22s", title, "")
 	for _, c := range columns {
@@ -63,7 +63,7 @@ func writeHeader(w io.Writer, title string, columns ...string) {
 	fmt.Fprintln(w)
 }
 
-// raftElection is the table of how long elections take.
+// raftElection writes the tables of election times.
 func raftElection(w io.Writer, trials int) {
 	figure16(w, trials)
 	wanElections(w, 10*trials)
@@ -71,10 +71,10 @@ func raftElection(w io.Writer, trials int) {
 	fmt.Fprint(w, raftElectionNotes)
 }
 
-// figure16 is the raft paper's figure 16: the time without a leader, after a
-// crash, by the range of the election timeouts.
+// figure16 reproduces figure 16 of the Raft paper: the time without a leader after a
+// crash, for each range of election timeouts.
 func figure16(w io.Writer, trials int) {
-	writeHeader(w, fmt.Sprintf("Time without a leader, ms (raft figure 16), %d trials a line", trials), "p50", "p90", "p99", "max", "mean")
+	writeHeader(w, fmt.Sprintf("Time without a leader, ms (raft figure 16), %d trials per row", trials), "p50", "p90", "p99", "max", "mean")
 	for _, row := range []struct {
 		low, high int
 		published measured
@@ -100,11 +100,10 @@ func figure16(w io.Writer, trials int) {
 		}
 	}
 	fmt.Fprintf(w, "%-12s published over 10 s\n%12s ours      over 10 s in %d of %d trials\n", "150-150", "", ties, trials/10)
-	fmt.Fprintf(w, "A trial that finds no leader ends after %v.\n", trialTimeout)
+	fmt.Fprintf(w, "A trial that elects no leader ends after %v.\n", trialTimeout)
 }
 
-// paperElection is an election of figure 16, for a range of timeouts in
-// milliseconds.
+// paperElection returns the setup of figure 16 for a range of timeouts in milliseconds.
 func paperElection(low, high int) election {
 	minTimeout := time.Duration(low) * time.Millisecond
 	return election{
@@ -123,17 +122,17 @@ func (e election) downtime(name string, trials int) measured {
 	return append(percentiles(times, .5, .9, .99, 1), mean(times))
 }
 
-// paperNetwork is chosen: the paper says only that a broadcast took about 15 ms.
-// diskDelay is for the lines that count it.
+// paperNetwork is our estimate, because the paper says only that a broadcast took about
+// 15 ms. diskDelay is used for the "with disk" rows.
 var (
 	paperNetwork = delay{time.Millisecond, 5 * time.Millisecond}
 	diskDelay    = delay{time.Millisecond, 4 * time.Millisecond}
 )
 
-// wanElections are the thesis' elections on a wide area network: the time
-// until a leader is elected, when all timers start at once.
+// wanElections reproduces the thesis's elections on a wide area network: the time until
+// a leader is elected when all timers start together.
 func wanElections(w io.Writer, trials int) {
-	writeHeader(w, fmt.Sprintf("Time to elect a leader on a WAN, ms (thesis 9.3), %d elections a line", trials), "p50", "p99.9")
+	writeHeader(w, fmt.Sprintf("Time to elect a leader on a WAN, ms (thesis 9.3), %d elections per row", trials), "p50", "p99.9")
 	for _, row := range []struct {
 		failed    int
 		published measured
@@ -152,12 +151,12 @@ func wanElections(w io.Writer, trials int) {
 	}
 }
 
-// splitVotes is how many elections need a second one, by the latency. With
-// four survivors and one latency l for all messages, an election is split when
-// the second and the third timeout follow on the first within l: three servers
-// then vote for themselves, and the fourth makes a majority of nobody.
+// splitVotes measures the split vote rate as a function of latency. With four survivors
+// and a fixed latency l, the vote splits when the second and third timeouts expire
+// within l of the first. Three servers then vote for themselves, and the fourth cannot
+// give any of them a majority.
 func splitVotes(w io.Writer, trials int) {
-	writeHeader(w, fmt.Sprintf("First elections that are split, %% (thesis 9.3), %d elections a line", trials), "published", "ours", "ratio", "exact")
+	writeHeader(w, fmt.Sprintf("First elections that are split, %% (thesis 9.3), %d elections per row", trials), "published", "ours", "ratio", "exact")
 	const width = 100 * time.Millisecond
 	for _, row := range []struct{ l, published float64 }{{.01, .06}, {.1, 5.2}, {.2, 18.1}} {
 		latency := time.Duration(row.l * float64(width))
@@ -177,30 +176,29 @@ func splitVotes(w io.Writer, trials int) {
 const raftElectionNotes = `
 Notes
 
-The same setting as published: five servers, one or two of them down, PreVote
-and CheckQuorum off, since neither paper knows them. Figure 16: two of the four
-survivors cannot win, the leader dies at a uniform point of its heartbeat
-interval after a last round of heartbeats, and the time ends when all survivors
-know its successor. Thesis: all timers start at once, all logs are the same,
-the time ends when a leader is elected.
+The setup matches the publications: five servers, one or two of them down, with
+PreVote and CheckQuorum disabled because neither experiment used them. In figure
+16, two of the four survivors cannot win, the leader crashes at a uniformly random
+point in its heartbeat interval after a final round of heartbeats, and the time
+ends when all survivors know the new leader. In the thesis, all timers start
+together, all logs are equal, and the time ends when a leader is elected.
 
-Not the same: figure 16 was measured on real machines. Of its wire and disks it
-says only that a broadcast took about 15 ms. Here each message takes 1 to 5 ms
-and the disk no time. This was chosen, so that the second line agrees; the
-other lines follow from it. More between a timeout and the arrival of the
-request for votes would split more elections than the paper saw, above all with
-12-24. The line 150-151 has our mean, but neither its median nor its tail: with
-all timeouts within 1 ms, or at the same time, it is the small differences
-between messages, and between clocks, that end a tie, and we do not know theirs.
-The p90 of 150-200 lies where second elections begin to count, and a few more of
-them move it far.
+Differences: figure 16 was measured on real machines, and the paper says only that
+a broadcast took about 15 ms. Here each message takes 1 to 5 ms and disk writes
+take no time. We chose these values to match the second row; the other rows follow
+from them. A longer delay between a timeout and the arrival of the vote request
+would split more votes than the paper saw, especially with 12-24. The 150-151 row
+matches in the mean but not in the median or the tail. When all timeouts are within
+1 ms of each other, ties are broken by small differences between messages and
+between clocks, and the paper does not report those. The p90 of 150-200 lies where
+second elections start to matter, so a few more of them move it a long way.
 
-"with disk" is what the core does when a write takes 1 to 4 ms: a candidate asks
-for votes only when its vote for itself is durable. That time counts like a
-slower wire, so that the range of timeouts must be wider.
+"with disk" shows the results when a write takes 1 to 4 ms. A candidate requests
+votes only after its vote for itself is durable. That delay acts like a slower
+network, so the range of timeouts must be wider.
 
-The thesis' figures are simulated, as ours are, and agree; "exact" is
-6l^2 - 8l^3 + 3l^4, the chance that two of three others time out within l of the
-first. The tails, and the split votes of the first line, are a handful of
-elections each.
+The thesis's figures are simulated, like ours, and the two agree. "exact" is
+6l^2 - 8l^3 + 3l^4, the probability that two of the three other servers time out
+within l of the first. The tails, and the split votes in the first row, are each
+based on only a handful of elections.
 `

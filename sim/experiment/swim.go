@@ -11,8 +11,8 @@ import (
 	"praetor/swim"
 )
 
-// plainSWIM returns the settings of the 2002 paper: none of Lifeguard's parts,
-// no probes by stream, news only on pings and acks, and no exchanges of state.
+// plainSWIM returns the settings of the 2002 paper: no Lifeguard, no TCP probes, no
+// push-pull, and updates piggybacked only on pings and acks.
 func plainSWIM(k int) swim.Config {
 	g := swim.DefaultLAN()
 	g.Disable = swim.Disable{Health: true, Suspicion: true, Buddy: true, StreamProbe: true}
@@ -21,15 +21,16 @@ func plainSWIM(k int) swim.Config {
 	return g
 }
 
-// fastNetwork is a network on which everything arrives at once, or not at all.
+// fastNetwork returns the configuration for n members on a network with negligible
+// delay.
 func fastNetwork(n int, seed uint64, g swim.Config) crowd.Config {
 	return crowd.Config{Members: n, Seed: seed, Gossip: g, Delay: time.Millisecond, Jitter: time.Millisecond}
 }
 
-// swimDetection is the time from a failure to its first detection (swim 3.1).
+// swimDetection writes the time from a failure to its first detection (swim 3.1).
 func swimDetection(w io.Writer, trials int) {
 	published := math.E / (math.E - 1)
-	writeHeader(w, fmt.Sprintf("Periods to the first detection of a failure (swim 3.1), %d failures a line", trials), "published", "ours", "ratio", "p99", "exact")
+	writeHeader(w, fmt.Sprintf("Periods to the first detection of a failure (swim 3.1), %d failures per row", trials), "published", "ours", "ratio", "p99", "exact")
 	for n := 8; n <= 1024; n *= 2 {
 		times := detections(n, trials)
 		p99 := percentiles(times, .99)[0] / ms(period)
@@ -42,11 +43,11 @@ func swimDetection(w io.Writer, trials int) {
 // period is the protocol period T' of the default configuration.
 const period = time.Second
 
-// expectedFirstProbe returns the expected number of periods up to the first in which
-// one of n members probes a failed one, when each goes through a list of n that
-// is shuffled after each pass, and is somewhere in it. A member that has left
-// positions to go in its pass does not probe the failed one for p periods
-// with the chance, for p > left, of (1 - left/n) * (1 - (p-left)/n).
+// expectedFirstProbe returns the expected number of periods until one of n members
+// first probes a failed member. Each member is at a random position in a list of n that
+// it reshuffles after each pass. For a member with left positions remaining in its
+// pass, the probability of not probing the failed member for p > left periods is (1 -
+// left/n) * (1 - (p-left)/n).
 func expectedFirstProbe(n int) float64 {
 	expected, size := 0.0, float64(n)
 	for p := 0.0; p < 2*size; p++ {
@@ -63,14 +64,14 @@ func expectedFirstProbe(n int) float64 {
 	return expected
 }
 
-// detections lets members stop at the beginning of a period, a few at a time,
-// and returns how long each time it took until somebody suspected them.
+// detections stops a few members at a time at the start of a period, and returns how
+// long it took for each to be suspected.
 func detections(n, trials int) []time.Duration {
 	const down, up = 8 * period, 5 * period
 	var times []time.Duration
-	failed := map[string]time.Duration{} // since when
-	// What comes after the first detection is not measured here: nobody dies of
-	// it, and who comes back is believed soon.
+	failed := map[string]time.Duration{} // member name to time of failure
+	// Only the first detection is measured. These settings keep suspected members from
+	// being declared dead, and let them refute quickly when they resume.
 	g := plainSWIM(3)
 	g.SuspicionMult = 1000
 	g.Disable.Buddy = false
@@ -97,11 +98,11 @@ func detections(n, trials int) []time.Duration {
 	return times[:trials]
 }
 
-// swimFalsePositives is how often a member that is well is taken for failed
-// because messages are lost (swim 3.1).
+// swimFalsePositives writes how often message loss makes a healthy member look failed
+// (swim 3.1).
 func swimFalsePositives(w io.Writer, trials int) {
 	const members = 64
-	writeHeader(w, fmt.Sprintf("False positives a member in 1.582 periods (swim 3.1), %d members, %d periods", members, trials), "published", "ours", "ratio")
+	writeHeader(w, fmt.Sprintf("False positives per member in 1.582 periods (swim 3.1), %d members, %d periods", members, trials), "published", "ours", "ratio")
 	for _, row := range []struct {
 		q float64
 		k int
@@ -109,7 +110,7 @@ func swimFalsePositives(w io.Writer, trials int) {
 		direct, indirect := row.q*row.q, math.Pow(row.q, 4)
 		published := (1 - direct) * math.Pow(1-indirect, float64(row.k)) * math.E / (math.E - 1)
 		g := plainSWIM(row.k)
-		g.SuspicionMult = 1000 // count the suspicions, and let nobody die of one
+		g.SuspicionMult = 1000 // count suspicions without letting them expire
 		cfg := fastNetwork(members, 1, g)
 		cfg.Loss = 1 - row.q
 		c := crowd.New(cfg)
@@ -125,14 +126,14 @@ func swimFalsePositives(w io.Writer, trials int) {
 	fmt.Fprint(w, swimFalsePositivesNotes)
 }
 
-// swimLoad is what SWIM costs, and how fast news spreads.
+// swimLoad writes SWIM's network load and how fast updates spread.
 func swimLoad(w io.Writer, trials int) {
-	writeHeader(w, "Datagrams a member and period, nothing failing (swim 5)", "published", "sent", "received")
+	writeHeader(w, "Datagrams per member per period, without failures (swim 5)", "published", "sent", "received")
 	for _, n := range []int{5, 15, 35, 55, 200, 1000} {
 		sent, received := traffic(n)
 		fmt.Fprintf(w, "%4d members          %9d%9.2f%9.2f\n", n, 2, sent, received)
 	}
-	writeHeader(w, fmt.Sprintf("Periods until all have heard news (swim 5), mean of %d", trials), "pings", "/log2 n", "missed", "gossip", "missed")
+	writeHeader(w, fmt.Sprintf("Periods until an update reaches all members (swim 5), mean of %d", trials), "pings", "/log2 n", "missed", "gossip", "missed")
 	for n := 8; n <= 1024; n *= 2 {
 		defaults := swim.DefaultLAN()
 		defaults.PushPullInterval = 0
@@ -144,7 +145,7 @@ func swimLoad(w io.Writer, trials int) {
 	fmt.Fprint(w, swimLoadNotes)
 }
 
-// traffic returns the datagrams that a member sends and receives in a period.
+// traffic returns the number of datagrams that a member sends and receives per period.
 func traffic(n int) (sent, received float64) {
 	c := crowd.New(fastNetwork(n, 1, plainSWIM(3)))
 	const periods = 50
@@ -157,9 +158,9 @@ func traffic(n int) (sent, received float64) {
 	return sent / float64(n*periods), received / float64(n*periods)
 }
 
-// disseminationTime returns after how many periods the last member hears of new tags
-// of one, in the mean, and how often somebody never heard of them: each member
-// tells news a limited number of times.
+// disseminationTime returns the mean number of periods until one member's new tags
+// reach all others. It also returns the number of trials in which some member never
+// received them, because each update is transmitted a limited number of times.
 func disseminationTime(n, trials int, g swim.Config) (periods float64, missed int) {
 	c := crowd.New(fastNetwork(n, uint64(n), g))
 	received := 0
@@ -184,9 +185,9 @@ func disseminationTime(n, trials int, g swim.Config) (periods float64, missed in
 	return total.Seconds() / period.Seconds() / float64(max(trials-missed, 1)), missed
 }
 
-// lossyPool is the paper's group of 17 that loses one datagram in ten, with one
-// proxy and periods of two seconds. A member that anybody declares failed goes,
-// as the paper's do, and does not come back.
+// lossyPool reproduces the paper's pool of 17 members that loses one datagram in ten,
+// with one indirect probe and periods of two seconds. As in the paper, a member that is
+// declared failed by any other is removed and does not return.
 func lossyPool(w io.Writer, trials int) {
 	columns := []string{"published"}
 	for _, after := range sampleTimes {
@@ -216,11 +217,11 @@ func lossyPool(w io.Writer, trials int) {
 	}
 }
 
-// sampleTimes are the times at which the group of 17 is looked at.
+// sampleTimes lists the times at which the pool of 17 is measured.
 var sampleTimes = []time.Duration{time.Minute, 2 * time.Minute, 5 * time.Minute, 10 * time.Minute}
 
-// survivors returns how many of 17 members nobody has taken for failed, at each
-// of sampleTimes. Without suspicion the first failed probe is a member's end.
+// survivors returns how many of 17 members have never been declared failed, at each of
+// sampleTimes. Without suspicion, the first failed probe removes a member.
 func survivors(seed uint64, suspicion int) (left []int) {
 	g := plainSWIM(1)
 	g.ProbeInterval, g.ProbeTimeout = 2*time.Second, time.Second

@@ -4,19 +4,19 @@ import (
 	"io"
 )
 
-// table is a published table that is measured again here.
+// A table is a published table that this package reproduces.
 type table struct {
 	Name, Title string
-	Trials      int // a line, or what else the table counts
+	Trials      int // trials per row, or another unit that the table defines
 	Write       func(w io.Writer, trials int)
 }
 
-// Tables are all there are, in the order in which they are listed.
+// Tables lists all tables in display order.
 var Tables = []table{
-	{"raft-election", "how long Raft's elections take, beside the paper and the thesis", 1000, raftElection},
-	{"vivaldi", "how well network coordinates predict round trips, beside Serf's bounds", 1000, vivaldi},
-	{"swim-detection", "how long SWIM takes to detect a failure, beside its paper", 1000, swimDetection},
-	{"swim-false-positives", "how often SWIM suspects the living when messages are lost, beside its paper", 10000, swimFalsePositives},
-	{"lifeguard", "false positives when members are slow, beside the Lifeguard paper", 1, lifeguard},
-	{"swim-load", "what SWIM costs, how fast news spreads, and who is left under loss", 50, swimLoad},
+	{"raft-election", "Raft election times, compared with the paper and the thesis", 1000, raftElection},
+	{"vivaldi", "accuracy of network coordinates, compared with Serf's bounds", 1000, vivaldi},
+	{"swim-detection", "SWIM failure detection time, compared with the paper", 1000, swimDetection},
+	{"swim-false-positives", "SWIM false positives under message loss, compared with the paper", 10000, swimFalsePositives},
+	{"lifeguard", "false positives when members are slow, compared with the Lifeguard paper", 1, lifeguard},
+	{"swim-load", "SWIM network load, dissemination time, and survivors under loss", 50, swimLoad},
 }

@@ -11,13 +11,12 @@ import (
 	"praetor/sim/kernel"
 )
 
-// TestTables: a table shows what its golden file does, with fewer trials than
-// the command makes.
+// Each table matches its golden file. The test uses fewer trials than the command.
 func TestTables(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs hundreds of trials")
 	for _, table := range Tables {
 		if table.Trials < 50 {
-			continue // nothing can be taken away from it; it has a test of its own
+			continue // its trials cannot be reduced; it has its own test
 		}
 		t.Run(table.Name, func(t *testing.T) {
 			if table.Name == "swim-detection" || table.Name == "swim-load" {
@@ -31,8 +30,7 @@ func TestTables(t *testing.T) {
 	}
 }
 
-// TestMediansMatchPublished: "the medians within 15 %", where the setting is
-// the published one.
+// With the published setup, our medians are within 15% of the published ones.
 func TestMediansMatchPublished(t *testing.T) {
 	wan := election{low: 300 * time.Millisecond, high: 600 * time.Millisecond, network: delay{30 * time.Millisecond, 40 * time.Millisecond}}
 	for _, c := range []struct {
@@ -46,29 +44,29 @@ func TestMediansMatchPublished(t *testing.T) {
 			times = append(times, wan.run(rnd).won)
 		}
 		if p50 := percentiles(times, .5)[0]; p50 < .85*c.published || p50 > 1.15*c.published {
-			t.Errorf("%d failed: %.0f ms, published are %.0f", c.failed, p50, c.published)
+			t.Errorf("%d failed: median = %.0f ms, want about %.0f", c.failed, p50, c.published)
 		}
 	}
 }
 
-// TestCoordinatesAreAsAccurateAsPublished: on every terrain, the medians of the
-// mean and of the worst error are within the published bounds.
+// On every topology, the medians of the mean and worst errors are within the published
+// bounds.
 func TestCoordinatesAreAsAccurateAsPublished(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs many trials for each topology")
 	for _, topo := range topologies() {
 		ours := topo.medians(1000)
 		if ours.mean > topo.published.mean || ours.worst > topo.published.worst {
-			t.Errorf("%s: mean %.6f and worst %.6f, published are %.6f and %.6f",
+			t.Errorf("%s: mean %.6f and worst %.6f, want at most %.6f and %.6f",
 				topo.name, ours.mean, ours.worst, topo.published.mean, topo.published.worst)
 		}
 	}
 }
 
-// TestElectionNeedsAMajority: three of five elect a leader, two never do.
+// Three of five servers elect a leader; two of five never do.
 func TestElectionNeedsAMajority(t *testing.T) {
 	e := election{low: 100 * time.Millisecond, high: 200 * time.Millisecond, failed: 2, behind: 3}
 	if r := e.run(kernel.Stream(1, "all alike")); r.won == trialTimeout {
-		t.Error("of three that lack the same entry none was elected")
+		t.Error("three servers with equal logs elected no leader")
 	}
 	e.failed, e.behind = 3, 1
 	if r := e.run(kernel.Stream(1, "a minority")); r.won != trialTimeout {

@@ -11,7 +11,7 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// A topology is a set of members whose round trips are known, to see how well
+// A topology is a set of members with known round-trip times, used to test how well
 // coordinates predict them.
 type topology struct {
 	name      string
@@ -20,11 +20,11 @@ type topology struct {
 	published accuracy
 }
 
-// accuracy is how wrong the predictions are, relative to the round trips.
+// accuracy holds the relative error of the predicted round-trip times.
 type accuracy struct{ mean, worst float64 }
 
-// topologies are those of Serf's own tests, with the errors that it allows itself
-// there, after a thousand cycles.
+// topologies returns the topologies from Serf's tests, with the errors that those tests
+// allow after a thousand cycles.
 func topologies() []topology {
 	const near, far = time.Millisecond, 10 * time.Millisecond
 	line := func(i, j int) time.Duration { return time.Duration(j-i) * far }
@@ -54,11 +54,10 @@ func topologies() []topology {
 	}
 }
 
-// runs is how often each terrain is explored, with other random numbers.
+// runs is the number of times each topology is simulated, with different seeds.
 const runs = 11
 
-// medians explores the terrain several times and returns the median of each
-// figure.
+// medians simulates the topology several times and returns the median of each figure.
 func (t topology) medians(cycles int) accuracy {
 	var means, worsts []float64
 	for run := range runs {
@@ -70,7 +69,7 @@ func (t topology) medians(cycles int) accuracy {
 	return accuracy{means[runs/2], worsts[runs/2]}
 }
 
-// simulate lets every member measure one other at random in each cycle.
+// simulate has every member measure one random other member in each cycle.
 func (t topology) simulate(seed uint64, cycles int) []*coordinate.Client {
 	rnd := kernel.Stream(seed, "vivaldi "+t.name)
 	clients := make([]*coordinate.Client, t.members)
@@ -91,7 +90,7 @@ func (t topology) simulate(seed uint64, cycles int) []*coordinate.Client {
 	return clients
 }
 
-// evaluate compares the predictions for all pairs with the truth.
+// evaluate compares the predicted round-trip times of all pairs with the true ones.
 func (t topology) evaluate(clients []*coordinate.Client) (a accuracy) {
 	pairs := 0
 	for i := range clients {
@@ -107,7 +106,7 @@ func (t topology) evaluate(clients []*coordinate.Client) (a accuracy) {
 	return a
 }
 
-// vivaldi is the table of how well network coordinates predict round trips.
+// vivaldi writes how well network coordinates predict round-trip times.
 func vivaldi(w io.Writer, cycles int) {
 	fmt.Fprintf(w, "\nError of the predicted round trips, %% of the round trip, %d cycles\n\n%32s%12s%12s\n", cycles, "", "mean", "worst")
 	for _, t := range topologies() {
@@ -125,15 +124,15 @@ func vivaldi(w io.Writer, cycles int) {
 const vivaldiNotes = `
 Notes
 
-In a cycle every member measures the round trip to one other, at random, which
-is what the failure detector's pings give it. Ours are medians of 11 runs with
-different random numbers. Published are the bounds that Serf's own tests hold
-these parameters to, after 1000 cycles of one run: its generator was seeded, and
-the bounds were set just above what came out. A run is sometimes much better or
-worse than another: on the third terrain three of the eleven settle where some
-members still swing around their places, with a mean error of 0.12 to 0.24 %.
+In each cycle, every member measures the round-trip time to one random other
+member, as the failure detector's pings do. Our figures are medians of 11 runs with
+different seeds. The published figures are the bounds that Serf's tests enforce for
+these parameters after 1000 cycles of a single run; that run has a fixed seed, and
+the bounds were set just above its results. Runs can differ a lot: on the third
+topology, three of the eleven end with some members still oscillating around their
+positions, with a mean error of 0.12 to 0.24 %.
 
-On the first three terrains a space of eight dimensions and a height can express
-the distances exactly. The last one cannot be laid out in any space, and shows
-what that costs. The paper's median error over 1740 hosts of the Internet is 11 %.
+For the first three topologies, eight dimensions plus a height can represent the
+distances exactly. The last one cannot be embedded in any space, and shows the
+resulting error. The paper's median error over 1740 Internet hosts is 11 %.
 `

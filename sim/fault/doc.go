@@ -1,4 +1,5 @@
-// Package fault lists the kinds of faults that the simulator can cause
-// (kind.go), with a ledger that counts how often each of them struck
-// (ledger.go). Package world causes them.
+// Package fault defines the kinds of faults that the simulator can inject (kind.go) and
+// a ledger that counts how often each one fired (ledger.go). Package world injects
+// them. This package is exported only for the project's own commands; import package
+// sim instead.
 package fault

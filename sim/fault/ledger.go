@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// Ledger compares, for each kind of fault, how often it was configured to
-// strike with how often it did. If a configured fault never strikes, the run
-// has not tested what it claims to test, and only the ledger shows that.
+// Ledger compares how often each kind of fault was configured to fire with how often it
+// did. If a configured fault never fires, the run has not tested what it claims to
+// test, and only the ledger reveals that.
 type Ledger struct {
 	counts   [Kinds]count
-	canceled int64 // faults and triggers that were cancelled before they could strike
+	canceled int64 // faults and triggers canceled before they could fire
 }
 
-// count has the numbers for one kind of fault.
+// count holds the counters for one kind of fault.
 type count struct {
-	chances   int64 // rates only: how often it could have struck
-	expected  int64 // for a rate, the sum of the probabilities in PPM; else how often a step asked for it
+	chances   int64 // rates only: opportunities to fire
+	expected  int64 // for a rate, the sum of the probabilities in PPM; otherwise requests by steps
 	fired     int64
 	effective int64
 }
@@ -27,10 +27,10 @@ type Count struct {
 	Kind       string  `json:"kind"`
 	Configured float64 `json:"configured"` // how often it should have fired; for a rate, the expected number
 	Fired      int64   `json:"fired"`      // how often it did
-	Effective  int64   `json:"effective"`  // how often that changed something
+	Effective  int64   `json:"effective"`  // how often it had an effect
 }
 
-// Chance records one opportunity of a rate, and whether it struck.
+// Chance records one opportunity for a rate to fire, and whether it did.
 func (l *Ledger) Chance(f Kind, p PPM, fired bool) {
 	c := &l.counts[f]
 	c.chances++
@@ -40,16 +40,16 @@ func (l *Ledger) Chance(f Kind, p PPM, fired bool) {
 	}
 }
 
-// Ask records that a step asks for a fault.
+// Ask records that a step requested a fault.
 func (l *Ledger) Ask(f Kind) { l.counts[f].expected++ }
 
-// Fire records that a fault which a step asked for has found its target.
+// Fire records that a requested fault found its target.
 func (l *Ledger) Fire(f Kind) { l.counts[f].fired++ }
 
-// Effect records that a fault changed something.
+// Effect records that a fault had an effect.
 func (l *Ledger) Effect(f Kind) { l.counts[f].effective++ }
 
-// CallOff records that n faults were cancelled.
+// CallOff records that n faults were canceled.
 func (l *Ledger) CallOff(n int) { l.canceled += int64(n) }
 
 // Add adds the counts of another run.
@@ -92,45 +92,44 @@ func (l *Ledger) String() string {
 		}
 	}
 	if l.canceled > 0 {
-		fmt.Fprintf(&b, "%-16s %12d\n", "called off", l.canceled)
+		fmt.Fprintf(&b, "%-16s %12d\n", "canceled", l.canceled)
 	}
 	return b.String()
 }
 
-// maxSurprise sets the probability below which a count cannot be chance:
-// e^-unlikely, which is about one in 10^13.
+// maxSurprise sets the probability below which a count is not attributed to chance:
+// e^-maxSurprise, or about one in 10^13.
 const maxSurprise = 30
 
-// minSamples is the number of times after which a fault must have had an effect, or
-// have found a target.
+// minSamples is the number of firings after which a fault must have had an effect, and
+// the number of requests after which it must have found a target.
 const minSamples = 100
 
-// Verdict returns an error if the faults did not strike as configured:
+// Verdict returns an error if the faults did not fire as configured:
 //
-//   - a rate struck more or less often than chance allows,
+//   - a rate fired more or less often than chance can explain,
 //   - a fault that must have an effect had none, or
-//   - a fault that steps asked for many times never found a target.
+//   - a fault that steps requested many times never found a target.
 //
-// What chance allows is Chernoff's bound. If m strikes are expected, the
-// probability of k or fewer (or of k or more, if k > m) is at most exp(-(k
-// ln(k/m) - k + m)).
+// The first test uses the Chernoff bound. If m firings are expected, the probability of
+// k or fewer (or of k or more, if k > m) is at most exp(-(k ln(k/m) - k + m)).
 func (l *Ledger) Verdict() error {
 	for f := range Kinds {
 		c, want := l.counts[f], l.configured(f)
 		switch kind := descriptions[f]; {
 		case kind.rate && surprise(float64(c.fired), want) > maxSurprise:
-			return fmt.Errorf("%s: %d times in %d chances, want about %.0f", f, c.fired, c.chances, want)
+			return fmt.Errorf("%s: fired %d times in %d opportunities, want about %.0f", f, c.fired, c.chances, want)
 		case kind.needsEffect && c.effective == 0 && (c.fired > minSamples || c.fired > 0 && !kind.rate):
-			return fmt.Errorf("%s: fired %d times, and never changed anything", f, c.fired)
+			return fmt.Errorf("%s: fired %d times, but never had an effect", f, c.fired)
 		case !kind.rate && c.fired == 0 && c.expected > minSamples:
-			return fmt.Errorf("%s: asked for %d times, and never done", f, c.expected)
+			return fmt.Errorf("%s: requested %d times, but never fired", f, c.expected)
 		}
 	}
 	return nil
 }
 
-// Idle returns the kinds of faults that steps asked for and that never found a
-// target. In a random run that is no error.
+// Idle returns the kinds of faults that steps requested but that never found a target.
+// That is not an error in a random run.
 func (l *Ledger) Idle() (kinds []string) {
 	for f := range Kinds {
 		if c := l.counts[f]; !descriptions[f].rate && c.expected > 0 && c.fired == 0 {
@@ -140,7 +139,7 @@ func (l *Ledger) Idle() (kinds []string) {
 	return kinds
 }
 
-// surprise returns the exponent of Chernoff's bound for k strikes if m are
+// surprise returns the exponent of the Chernoff bound for k firings when m are
 // expected.
 func surprise(k, m float64) float64 {
 	switch {

@@ -13,13 +13,13 @@ func TestVerdictRequiresEffectFromFrequentRate(t *testing.T) {
 		var l Ledger
 		l.counts[Duplicate] = count{chances: 1000, expected: 150 * Million, fired: 150, effective: c.effective}
 		if err := l.Verdict(); (err == nil) != c.ok {
-			t.Errorf("150 duplicates of which %d arrived: %v", c.effective, err)
+			t.Errorf("150 duplicates fired and %d arrived: unexpected Verdict() = %v", c.effective, err)
 		}
 	}
 }
 
-// TestVerdictRejectsImprobableCounts: a hundredth of the configured
-// rate, none at all, or too much.
+// TestVerdictRejectsImprobableCounts covers rates that fire never, far too rarely, or
+// far too often.
 func TestVerdictRejectsImprobableCounts(t *testing.T) {
 	for _, c := range []struct {
 		fired int64
@@ -28,7 +28,7 @@ func TestVerdictRejectsImprobableCounts(t *testing.T) {
 		var l Ledger
 		l.counts[Loss] = count{chances: 1000, expected: 100 * Million, fired: c.fired, effective: 1}
 		if err := l.Verdict(); (err == nil) != c.ok {
-			t.Errorf("%d losses where 100 are expected: %v", c.fired, err)
+			t.Errorf("%d losses with 100 expected: unexpected Verdict() = %v", c.fired, err)
 		}
 	}
 }
@@ -37,7 +37,7 @@ func TestVerdictNamesRateWithoutEffect(t *testing.T) {
 	var l Ledger
 	l.counts[Duplicate] = count{chances: 2000, expected: 200 * Million, fired: 200}
 	if err := l.Verdict(); err == nil || !strings.Contains(err.Error(), "duplicate") {
-		t.Errorf("200 datagrams doubled, none of which arrived twice: %v", err)
+		t.Errorf("200 duplicates fired and none arrived: Verdict() = %v, want an error that names the fault", err)
 	}
 }
 
@@ -45,7 +45,7 @@ func TestVerdictAcceptsSmallSamples(t *testing.T) {
 	var l Ledger
 	l.counts[Loss] = count{chances: 100, expected: 20 * Million}
 	if err := l.Verdict(); err != nil {
-		t.Errorf("nothing lost where 20 are expected: %v", err)
+		t.Errorf("0 losses with 20 expected: Verdict() = %v, want nil", err)
 	}
 }
 
@@ -56,9 +56,9 @@ func TestAddSumsCounts(t *testing.T) {
 	b.Effect(Loss)
 	a.Add(b)
 	if got := a.Rows()[Loss]; got != (Count{"loss", .75, 1, 1}) {
-		t.Errorf("row %+v", got)
+		t.Errorf("Rows()[Loss] = %+v, want 0.75 configured, 1 fired and 1 effective", got)
 	}
 	if table := a.String(); !strings.Contains(table, "loss") || strings.Contains(table, "duplicate") {
-		t.Errorf("the table shows what was not configured, or not what was:\n%s", table)
+		t.Errorf("String() should list only the configured fault, loss; got:\n%s", table)
 	}
 }

@@ -1,7 +1,7 @@
 package fault
 
-// NetworkLimits says, for each network rate, that one random run in OneIn has
-// it, with at most so many percent.
+// NetworkLimits configures the network rates of random runs. Each rate is enabled in
+// one run out of OneIn, with a probability of at most Percent.
 var NetworkLimits = []struct {
 	Kind    Kind
 	OneIn   int
@@ -11,5 +11,5 @@ var NetworkLimits = []struct {
 	{Tail, 6, 5}, {Flip, 6, 3}, {Garble, 6, 2}, {Reset, 4, 3},
 }
 
-// LeastBandwidth is the lowest bandwidth of a random run, in bytes a second.
+// LeastBandwidth is the lowest bandwidth in a random run, in bytes per second.
 const LeastBandwidth = 50_000

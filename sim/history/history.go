@@ -1,5 +1,5 @@
-// Package history is what the clients of a simulated cluster asked for, and what
-// they were told.
+// Package history records the requests and responses of a simulated cluster's clients.
+// It is exported only for the project's own commands; import package sim instead.
 package history
 
 import (
@@ -8,10 +8,10 @@ import (
 	"praetor/internal/state"
 )
 
-// History holds every operation of a run, in the order in which they began.
+// History holds every operation of a run, in start order.
 type History struct{ Ops []*Op }
 
-// Begin adds an operation, gives it its number, and makes its command.
+// Begin adds an operation and assigns its ID. For a write, it also encodes the command.
 func (h *History) Begin(op *Op) {
 	h.Ops = append(h.Ops, op)
 	op.ID = len(h.Ops)
@@ -20,7 +20,7 @@ func (h *History) Begin(op *Op) {
 	}
 }
 
-// Write returns the write with the number, or nil.
+// Write returns the write with the given ID, or nil.
 func (h *History) Write(id int) *Op {
 	if id < 1 || id > len(h.Ops) || !h.Ops[id-1].Kind.Writes() {
 		return nil
@@ -38,66 +38,66 @@ func (h *History) Last(key string) (last *Op) {
 	return last
 }
 
-// Op is one operation of a client, from its first attempt to its end.
+// Op is one client operation, from its first attempt to its completion.
 type Op struct {
 	Ask
 	Reply
-	ID     int    // from 1
-	Client string // that asked
-	Via    string // the host that was asked
-	Group  int    // of that host
+	ID     int    // starts at 1
+	Client string // the client that sent the request
+	Via    string // the host that received the request
+	Group  int    // that host's group
 	Begin  time.Duration
 	End    time.Duration
-	Event  int // the number of its beginning in the record of the run
+	Event  int // number of its start event in the run's record
 
-	// What the checkers know about it.
-	Floor   []Floor  // what anybody had been told about its keys when it began
-	Command []byte   // of a write: what goes into the log
-	At      uint64   // of a write: its index in the committed log, 0 if it is not there
-	Changed bool     // of a write in the log: it changed something
-	Met     bool     // of a conditional write in the log: its condition held
-	Spares  []string // of the deletion that a restore begins with: the keys that it puts again
-	Repeats int      // of an acknowledged write: how often the same command is still to come
+	// The remaining fields are for the checkers.
+	Floor   []Floor  // highest indexes returned for its keys before it started
+	Command []byte   // for a write: the encoded log command
+	At      uint64   // for a write: its index in the committed log, or 0
+	Changed bool     // for a committed write: it modified the store
+	Met     bool     // for a committed conditional write: its condition held
+	Spares  []string // for a restore's initial delete: the keys that are written again
+	Repeats int      // for an acknowledged write: duplicates of the command still expected
 }
 
-// Ask is what a client asks for.
+// Ask is a client's request.
 type Ask struct {
 	Kind  Kind
 	Key   string
-	Value string         // of a write
-	Want  uint64         // of a conditional kind: the index that the key must have; 0: it must be absent
-	Mode  state.ReadMode // of a read
-	Past  uint64         // of a read: wait until its index is past this one; 0: do not wait
-	Wait  time.Duration  // for how long, then
+	Value string         // for a write
+	Want  uint64         // for a conditional write: the required index, or 0 for an absent key
+	Mode  state.ReadMode // for a read
+	Past  uint64         // for a read: block until the index exceeds this; 0 does not block
+	Wait  time.Duration  // maximum time to block
 
-	Datacenter string // that is to answer; "": that of the agent that is asked
+	Datacenter string // target datacenter; "" means the agent's own
 }
 
-// Reply is what the client is told.
+// Reply is the response that the client receives.
 type Reply struct {
 	Outcome Outcome
-	Index   uint64        // of a write: where the log has it. Of a read: X-Consul-Index
-	Found   []Row         // by a read, in the order of the keys
-	Known   bool          // of a read: X-Consul-Knownleader
-	Age     time.Duration // of a read: X-Consul-Lastcontact, on the server's clock
+	Index   uint64        // for a write, its log index; for a read, X-Consul-Index
+	Found   []Row         // for a read: the results, sorted by key
+	Known   bool          // for a read: X-Consul-Knownleader
+	Age     time.Duration // for a read: X-Consul-Lastcontact, on the server's clock
 	Err     error
 }
 
-// Row is a key that a read found.
+// Row is a key returned by a read.
 type Row struct {
 	Key, Value string
-	Index      uint64 // when it was written
-	ID         int    // of the write
+	Index      uint64 // index of the write that stored the value
+	ID         int    // ID of that write
 }
 
-// Floor is the highest index of a key that anybody was told.
+// Floor is the highest index of a key that any client has received.
 type Floor struct {
 	Key   string
 	Index uint64
 }
 
-// Newest returns the highest index of the operation's keys that anybody had been
-// told when it began.
+// Newest returns the highest index that any client had received for the operation's
+// keys when the operation started.
 func (o *Op) Newest() (index uint64) {
 	for _, f := range o.Floor {
 		index = max(index, f.Index)
@@ -105,8 +105,9 @@ func (o *Op) Newest() (index uint64) {
 	return index
 }
 
-// IndexOf returns the index at which a read saw a key. An absent key is as new as
-// the whole answer, because each deletion leaves its index behind.
+// IndexOf returns the index at which a read saw a key. For an absent key it returns the
+// index of the whole response, because every deletion leaves a tombstone with its
+// index.
 func (o *Op) IndexOf(key string) uint64 {
 	for _, f := range o.Found {
 		if f.Key == key {
@@ -114,13 +115,13 @@ func (o *Op) IndexOf(key string) uint64 {
 		}
 	}
 	if o.Index == 1 {
-		return 0 // there was nothing
+		return 0 // nothing was ever written
 	}
 	return o.Index
 }
 
-// Told reports whether the answer to a write tells the new index of its key. That
-// to the deletion of a tree does not say which keys it deleted.
+// Told reports whether the response to a write reveals the new index of its key. The
+// response to a tree deletion does not, because it does not list the deleted keys.
 func (o *Op) Told() bool {
 	return o.Changed && o.Kind != DeleteTree && (o.Outcome == Acked || o.Outcome == Unmet)
 }

@@ -5,50 +5,50 @@ import (
 	"praetor/kv"
 )
 
-// Kind says what a client asks for.
+// Kind is the type of a client operation.
 type Kind uint8
 
 // The kinds of operations.
 const (
 	Put        Kind = iota
-	CAS             // put, if the key has the index that is named
-	Delete          // a key
-	DeleteCAS       // a key, if it has the index that is named or is absent
-	DeleteTree      // all keys that begin with the key
-	Get             // a key
-	List            // all keys that begin with the key
-	Txn             // a pair: put both keys, if they have the index that is named
-	TxnGet          // a pair
+	CAS             // put if the key has the expected index
+	Delete          // delete one key
+	DeleteCAS       // delete if the key has the expected index or is absent
+	DeleteTree      // delete all keys with a prefix
+	Get             // read one key
+	List            // read all keys with a prefix
+	Txn             // put a pair of keys if they have the expected index
+	TxnGet          // read a pair of keys
 )
 
-// String returns the name of the kind, as the steps of scenarios have it.
+// String returns the kind's name as used in scenario steps.
 func (k Kind) String() string {
 	return [...]string{"put", "cas", "delete", "delete-cas", "delete-tree", "get", "list", "txn", "txn-get"}[k]
 }
 
-// Writes reports whether an operation of the kind goes into the log.
+// Writes reports whether operations of this kind are appended to the log.
 func (k Kind) Writes() bool { return k < Get || k == Txn }
 
-// Conditional reports whether an operation of the kind depends on the key's index.
+// Conditional reports whether operations of this kind depend on the key's index.
 func (k Kind) Conditional() bool { return k == CAS || k == DeleteCAS || k == Txn }
 
-// Puts reports whether an operation of the kind writes a value.
+// Puts reports whether operations of this kind store a value.
 func (k Kind) Puts() bool { return k == Put || k == CAS || k == Txn }
 
-// One reports whether an operation of the kind is about a single key or pair, and
-// not about all keys that begin with it.
+// One reports whether operations of this kind access a single key or pair, as opposed
+// to a prefix.
 func (k Kind) One() bool { return k != List && k != DeleteTree }
 
-// Outcome says what a client knows about the end of an operation.
+// Outcome is what a client knows about the result of an operation.
 type Outcome uint8
 
-// The outcomes.
+// Values of Outcome.
 const (
 	Pending Outcome = iota
-	Acked           // it was done
+	Acked           // it succeeded
 	Unmet           // its condition did not hold, so it changed nothing
-	Refused         // it was not done and never will be
-	Unknown         // it may or may not have been done, or may still be done
+	Refused         // it was rejected and will never take effect
+	Unknown         // it may have taken effect, or may still do so
 )
 
 // String returns the outcome in one word.
@@ -56,9 +56,9 @@ func (o Outcome) String() string {
 	return [...]string{"pending", "ok", "unmet", "refused", "unknown"}[o]
 }
 
-// Keys returns the keys in the store that an operation is about. A pair has two,
-// PAIR/x and PAIR/y, which are only written and read together, in transactions. As
-// long as they are alike, the pair is one key to all rules.
+// Keys returns the store keys that an operation accesses. A pair has two keys, PAIR/x
+// and PAIR/y, which are always written and read together in transactions. As long as
+// they are equal, the invariants treat the pair as one key.
 func (o *Op) Keys() []string {
 	if o.Kind == Txn || o.Kind == TxnGet {
 		return []string{o.Key + "/x", o.Key + "/y"}
@@ -66,8 +66,9 @@ func (o *Op) Keys() []string {
 	return []string{o.Key}
 }
 
-// command returns what goes into the log. The flags of a key are for its clients,
-// and these use them to recognize their writes.
+// command encodes the operation as a log command. A key's flags are opaque to the
+// server, so the simulated clients store the operation's ID there to recognize their
+// writes.
 func (o *Op) command() []byte {
 	c := kv.Command{Op: kv.OpSet, Key: o.Key, Value: []byte(o.Value), Flags: uint64(o.ID), CAS: o.Want}
 	switch o.Kind {
@@ -85,9 +86,9 @@ func (o *Op) command() []byte {
 	return state.KVCommand(c)
 }
 
-// transaction writes both keys of a pair: x whatever it was, and then y if it has
-// the index that the client was told. So one that fails has done half of its work,
-// which must be undone. Then it reads both.
+// transaction encodes a transaction that writes both keys of a pair and then reads them
+// back. It sets x unconditionally, and then sets y only if y has the expected index, so
+// a failing transaction has a partial write to roll back.
 func (o *Op) transaction() []byte {
 	keys := o.Keys()
 	entry := func(i int) *kv.Entry {

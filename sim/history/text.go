@@ -7,7 +7,7 @@ import (
 	"praetor/internal/state"
 )
 
-// String tells what the operation was and how it ended.
+// String describes the operation and its outcome.
 func (o *Op) String() string {
 	req := o.Request()
 	switch {
@@ -36,7 +36,7 @@ func formatRows(list []Row) string {
 	return strings.Join(words, " ")
 }
 
-// Request tells what was asked for.
+// Request describes the operation's request.
 func (o *Op) Request() string {
 	req := o.Kind.String() + " " + o.Key
 	if o.Kind.Puts() {
@@ -57,7 +57,7 @@ func (o *Op) Request() string {
 	return req + " via " + o.Via
 }
 
-// Short returns the front of a long value.
+// Short truncates a long value for display.
 func Short(v string) string {
 	if len(v) > 32 {
 		return v[:32] + "..."

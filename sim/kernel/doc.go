@@ -1,3 +1,4 @@
-// Package kernel makes a simulation repeatable: one queue orders all events by
-// their virtual time, and each part draws from a random stream of its own.
+// Package kernel makes a simulation deterministic: a single queue orders all events by
+// virtual time, and each component has its own random stream. It is exported only for
+// the project's own commands; import package sim instead.
 package kernel

@@ -9,15 +9,15 @@ type Event struct {
 	Do  func()
 }
 
-// before orders events by time, and events of the same time by the order in which
-// they were added. So a run never depends on the layout of the heap.
+// before orders events by time and breaks ties by insertion order, so a run never
+// depends on the layout of the heap.
 func (e Event) before(f Event) bool { return e.At < f.At || e.At == f.At && e.seq < f.seq }
 
 // Queue is a binary heap of future events. The parent of heap[i] is
 // heap[(i-1)/2], and happens before it.
 type Queue struct {
 	heap []Event
-	seq  uint64 // of the last event that was added
+	seq  uint64 // sequence number of the last event added
 }
 
 // Add adds an event that calls do at the given time.
@@ -57,8 +57,8 @@ func (q *Queue) Take() Event {
 	return first
 }
 
-// siftDown puts e at the root of the heap, and moves it down below all events that
-// happen before it.
+// siftDown places e at the root of the heap and moves it down until the heap is
+// ordered.
 func (q *Queue) siftDown(e Event) {
 	i := 0
 	for {

@@ -14,26 +14,27 @@ import (
 	"praetor/sim/command"
 )
 
-// checker tests the code in a copy of the module. Its methods return
-// command.ErrFailed after they have told the reader what is wrong with that code.
+// A checker tests the code in a copy of the module. If the code is wrong, its methods
+// print the problem and return command.ErrFailed.
 type checker struct {
 	lab
-	dir string // the copy
-	tmp string // for the programs that are built
+	dir string // the copy of the module
+	tmp string // directory for build output
 	out io.Writer
 }
 
-// These limits end an endless loop in the reader's code. Correct code needs less
-// than a hundredth of them.
+// These timeouts stop endless loops in the reader's code. Correct code takes less than
+// 1% of them.
 const (
 	scriptTimeout = time.Minute
-	runTimeout    = 2 * time.Minute // of the simulator, for each run
+	runTimeout    = 2 * time.Minute // per simulator run
 	buildTimeout  = time.Hour
 )
 
-// checkScripts runs the lab's scripts one by one, and then all of the package.
+// checkScripts runs the lab's scripts one at a time, and then all of the package's
+// scripts.
 func (c checker) checkScripts(ctx context.Context) error {
-	program := filepath.Join(c.tmp, "scripts.exe") // Windows needs the suffix, and others do not mind
+	program := filepath.Join(c.tmp, "scripts.exe") // Windows needs the suffix; other systems ignore it
 	if out, err := run(ctx, buildTimeout, c.dir, "go", "test", "-c", "-vet=off", "-o", program, "./"+c.pkg); err != nil {
 		title := "the code does not compile"
 		if strings.Contains(out, "go: downloading") && strings.Contains(out, "[setup failed]") && !labFrame.MatchString(out) {
@@ -60,7 +61,7 @@ func (c checker) checkScripts(ctx context.Context) error {
 	return try("all scripts in "+c.pkg+"/testdata", "TestScripts", 10*scriptTimeout)
 }
 
-// checkSimulator builds the simulator, and plays the lab's scenarios and random runs.
+// checkSimulator builds the simulator and runs the lab's scenarios and random runs.
 func (c checker) checkSimulator(ctx context.Context, seeds uint) error {
 	fmt.Fprintln(c.out, "      building the simulator with your code")
 	program := filepath.Join(c.tmp, "sim.exe")
@@ -79,7 +80,7 @@ func (c checker) checkSimulator(ctx context.Context, seeds uint) error {
 	return try(fmt.Sprintf("%d runs with random faults", seeds), seeds, "search", "-only", c.pkg, "-seeds", fmt.Sprint(seeds))
 }
 
-// run runs a program in a folder and returns its output.
+// run runs a program in dir and returns its output.
 func run(ctx context.Context, timeout time.Duration, dir, program string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -88,13 +89,13 @@ func run(ctx context.Context, timeout time.Duration, dir, program string, args .
 	cmd.Env = append(cmd.Environ(), "GOWORK=off")
 	out, err := cmd.CombinedOutput()
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Sprintf("It did not end within %v. Look for an endless loop.", timeout), err
+		return fmt.Sprintf("It did not finish within %v. Look for an endless loop.", timeout), err
 	}
 	return string(out), err
 }
 
-// report prints the outcome of one test, whose program ended with err. For a
-// failure it adds the problem, and the command that repeats the test.
+// report prints the outcome of one test, whose program exited with err. For a failure,
+// it also prints the problem and the command that repeats the test.
 func (c checker) report(err error, title, problem, repeatCmd string) error {
 	var exit *exec.ExitError
 	switch {
@@ -116,8 +117,8 @@ var (
 	labFrame     = regexp.MustCompile(`lab\.go:\d+`)
 )
 
-// firstProblem shortens the output of a script to its first difference or its panic.
-// Later differences mostly follow from the first.
+// firstProblem reduces a script's output to its first difference or its panic. Later
+// differences usually follow from the first.
 func (c checker) firstProblem(out string) string {
 	if messages := testMessage.Split(out, 3); len(messages) > 1 {
 		return strings.ReplaceAll(testEnd.Split(messages[1], 2)[0], "\n            ", "\n")
@@ -128,8 +129,8 @@ func (c checker) firstProblem(out string) string {
 	return out
 }
 
-// failureReport shortens the output of the simulator to the account of the failure,
-// without the trace before it and the table of faults after it.
+// failureReport reduces the simulator's output to the failure report, without the trace
+// before it or the fault table after it.
 func failureReport(out string) string {
 	if _, report, ok := strings.Cut(out, "FAILED "); ok {
 		out, _, _ = strings.Cut(report, "\nfault ")

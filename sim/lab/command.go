@@ -14,12 +14,12 @@ import (
 	"praetor/sim/command"
 )
 
-// maxSeeds bounds -seeds, so that the time limit of a search fits a Duration.
+// maxSeeds limits -seeds so that the timeout of a search fits in a Duration.
 const maxSeeds = 1_000_000
 
-// Run is "sim lab". Without arguments it lists the labs. With a name it hands that
-// lab out or, if the reader has it already, tests it. The error is
-// command.ErrFailed if the reader's code fails a test.
+// Run implements "sim lab". Without arguments it lists the labs. Given a name, it sets
+// up that lab or, if the lab already exists, tests it. It returns command.ErrFailed if
+// the reader's code fails a test.
 func Run(ctx context.Context, out io.Writer, args []string) error {
 	if len(args) == 0 {
 		for _, l := range labs {
@@ -29,7 +29,7 @@ func Run(ctx context.Context, out io.Writer, args []string) error {
 	}
 	flags := flag.NewFlagSet("lab", flag.ContinueOnError)
 	flags.SetOutput(out)
-	seeds := flags.Uint("seeds", 100, "how many runs with random faults")
+	seeds := flags.Uint("seeds", 100, "number of runs with random faults")
 	l, err := findLab(args[0])
 	if err != nil {
 		return fmt.Errorf("sim lab: %w", err)
@@ -38,7 +38,7 @@ func Run(ctx context.Context, out io.Writer, args []string) error {
 		return err
 	}
 	if *seeds < 1 || *seeds > maxSeeds {
-		return fmt.Errorf("sim lab: -seeds is %d, and must be 1 to %d", *seeds, maxSeeds)
+		return fmt.Errorf("sim lab: -seeds is %d but must be 1 to %d", *seeds, maxSeeds)
 	}
 	if err := l.setUpOrTest(ctx, out, *seeds); err != nil {
 		return fmt.Errorf("sim lab %s: %w", l.name, err)
@@ -46,7 +46,7 @@ func Run(ctx context.Context, out io.Writer, args []string) error {
 	return nil
 }
 
-// setUpOrTest hands the lab out, or tests it.
+// setUpOrTest sets up the lab, or tests it if it already exists.
 func (l lab) setUpOrTest(ctx context.Context, out io.Writer, seeds uint) error {
 	root, err := repositoryRoot()
 	if err != nil {
@@ -79,7 +79,7 @@ func (l lab) setUpOrTest(ctx context.Context, out io.Writer, seeds uint) error {
 	return nil
 }
 
-// printInstructions tells the reader what to do with a lab that was just handed out.
+// printInstructions prints the instructions for a lab that was just set up.
 func (l lab) printInstructions(out io.Writer, dir string) error {
 	text, err := l.handout()
 	if err != nil {
@@ -94,12 +94,12 @@ func (l lab) printInstructions(out io.Writer, dir string) error {
 		summary, _, _ := strings.Cut(f.doc, "\n")
 		fmt.Fprintf(out, "  %s\n", summary)
 	}
-	fmt.Fprintf(out, "\nTheir comments say what they must do. \"sim lab %s\" now tests them.\n", l.name)
+	fmt.Fprintf(out, "\nTheir comments say what they must do. Run \"sim lab %s\" again to test them.\n", l.name)
 	return nil
 }
 
-// repositoryRoot returns the root of the repository that the working directory is in.
-// The copy of a lab does not count as one.
+// repositoryRoot returns the root of the repository that contains the working
+// directory. A lab's copy does not count as a repository.
 func repositoryRoot() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {
@@ -111,12 +111,12 @@ func repositoryRoot() (string, error) {
 			return dir, nil
 		}
 	}
-	return "", errors.New("a lab is a copy of the source code: run this in Praetor's repository, or in a folder below it")
+	return "", errors.New("a lab is a copy of the source code: run this in Praetor's repository, or in one of its subdirectories")
 }
 
-// relPath returns a path relative to the working directory, if that is possible.
+// relPath returns path relative to the working directory, if possible.
 func relPath(path string) string {
-	wd, _ := os.Getwd() // without it, Rel fails
+	wd, _ := os.Getwd() // on error, Rel fails and path is returned as is
 	if rel, err := filepath.Rel(wd, path); err == nil {
 		return rel
 	}

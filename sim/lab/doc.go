@@ -1,17 +1,18 @@
-// Package lab lets a reader write parts of Raft and SWIM, and tests what the
-// reader wrote. It is the command "sim lab"; docs/labs.md tells how to use it.
+// Package lab lets a reader implement parts of Raft and SWIM, and tests the result.
+// It implements the command "sim lab", which docs/labs.md describes. It is exported
+// only for that command, so users should not import it.
 //
-//	NAME.go.txt        some functions of a package: what each must do, and no body
-//	   |  hand out
+//	NAME.go.txt        stubs for some of a package's functions, with their specifications
+//	   |  set up
 //	   v
-//	data/labs/NAME     a copy of the module, in which lab.go replaces those functions
+//	data/labs/NAME     a copy of the module in which lab.go replaces those functions
 //	   |  check
 //	   v
 //	the package's golden scripts, then scenarios, then random runs
 //
-// The copy is a module of its own, so editors, debuggers and the go command work
-// in it, and the repository stays as it is.
+// The copy is a separate module, so editors, debuggers, and the go command work in
+// it and the repository is not modified.
 //
-// To add a lab, write its NAME.go.txt and add it to the list in lab.go. The test
-// demands that it fails as it is handed out, and passes with the real functions.
+// To add a lab, write its NAME.go.txt and add it to the list in lab.go. A test checks
+// that the lab fails with the stubs and passes with the real functions.
 package lab

@@ -13,8 +13,8 @@ import (
 	"strings"
 )
 
-// setUp makes dir a copy of the module at root, with the handout in the place of
-// the real functions. The folder appears only when it is complete.
+// setUp copies the module at root to dir and replaces the real functions with the
+// handout. The directory appears only once it is complete.
 func (l lab) setUp(root, dir string) error {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return err
@@ -50,8 +50,7 @@ func (l lab) setUp(root, dir string) error {
 	return os.Rename(tmp, dir)
 }
 
-// copyModule copies the sources of the module, without what builds and runs have
-// left in it.
+// copyModule copies the module's sources, skipping the output of builds and runs.
 func copyModule(from, to string) error {
 	return fs.WalkDir(os.DirFS(from), ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || path == "." {
@@ -76,12 +75,12 @@ func copyModule(from, to string) error {
 
 // function is a function or a method in a Go file.
 type function struct {
-	name   string // of a method: "log.compact"
+	name   string // for a method, includes the type: "log.compact"
 	doc    string
-	source string // with its comment
+	source string // includes the doc comment
 }
 
-// parseFunctions returns the functions of a Go file, in order.
+// parseFunctions returns the functions in a Go file, in order.
 func parseFunctions(src []byte) ([]function, error) {
 	set := token.NewFileSet()
 	file, err := parser.ParseFile(set, "", src, parser.ParseComments|parser.SkipObjectResolution)
@@ -107,8 +106,8 @@ func parseFunctions(src []byte) ([]function, error) {
 	return all, nil
 }
 
-// removeFunctions removes the functions from a file that have the name of a task, and
-// the imports that only they used.
+// removeFunctions removes from a file the functions named in tasks, and the imports
+// that only they used.
 func removeFunctions(file string, tasks []function) error {
 	src, err := os.ReadFile(file)
 	if err != nil {

@@ -8,13 +8,13 @@ import (
 	"praetor/internal/lib/spelling"
 )
 
-// lab is one exercise.
+// A lab is one exercise.
 type lab struct {
 	name      string
 	about     string
-	chapters  string   // of the book, to read before
-	pkg       string   // the package with the functions; random runs aim at it, too
-	scripts   []string // of the package; the simplest comes first
+	chapters  string   // chapters of the docs to read first
+	pkg       string   // the package that contains the functions; also the focus of the random runs
+	scripts   []string // the package's scripts to run, simplest first
 	scenarios []string
 }
 
@@ -32,18 +32,18 @@ var labs = []lab{
 		scenarios: []string{"first-light", "minority", "conflicting-tail", "figure-8"},
 	},
 	{
-		name: "persistence", about: "promise only what is on the disk", chapters: "chapter 6", pkg: "raft",
+		name: "persistence", about: "persist state before responding", chapters: "chapter 6", pkg: "raft",
 		scripts:   []string{"election_sole_voter", "election_vote_durable", "log_held_ack", "log_leader_disk", "log_follower_crash"},
 		scenarios: []string{"vote-is-kept", "slow-disk", "crash-in-the-act", "all-restart-under-load"},
 	},
 	{
-		name: "snapshots", about: "shorten the log, and install a snapshot", chapters: "chapter 8", pkg: "raft",
+		name: "snapshots", about: "compact the log, and install a snapshot", chapters: "chapter 8", pkg: "raft",
 		scripts: []string{"snapshot_keep_entries", "snapshot_install", "snapshot_lost_part", "snapshot_prefix",
 			"snapshot_interrupted", "snapshot_replaced", "snapshot_crash_before_durable"},
 		scenarios: []string{"snapshot", "part-comes-twice", "snapshot-cut-short", "second-snapshot"},
 	},
 	{
-		name: "gossip", about: "suspect, refute, and spread the news", chapters: "chapters 11 to 14", pkg: "swim",
+		name: "gossip", about: "suspect, refute, and spread updates", chapters: "chapters 11 to 14", pkg: "swim",
 		scripts:   []string{"join", "piggyback", "indirect_probe", "crash", "refute", "stale", "slow_member", "partition"},
 		scenarios: []string{"detour", "doubt", "rumour", "gossip-loss"},
 	},
@@ -52,13 +52,13 @@ var labs = []lab{
 //go:embed *.go.txt
 var handouts embed.FS
 
-// handout returns the file that the reader gets.
+// handout returns the file of stubs that the reader starts with.
 func (l lab) handout() ([]byte, error) { return handouts.ReadFile(l.name + ".go.txt") }
 
-// file returns the reader's file in a copy of the module.
+// file returns the path of the reader's file in a copy of the module.
 func (l lab) file(dir string) string { return filepath.Join(dir, l.pkg, "lab.go") }
 
-// findLab returns the lab with that name.
+// findLab returns the lab with the given name.
 func findLab(name string) (lab, error) {
 	var names []string
 	for _, l := range labs {
@@ -67,5 +67,5 @@ func findLab(name string) (lab, error) {
 		}
 		names = append(names, l.name)
 	}
-	return lab{}, fmt.Errorf("there is no lab %q%s\n\"sim lab\" lists them", name, spelling.DidYouMean(name, names, nil))
+	return lab{}, fmt.Errorf("unknown lab %q%s\nrun \"sim lab\" for a list", name, spelling.DidYouMean(name, names, nil))
 }

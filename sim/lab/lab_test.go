@@ -62,20 +62,20 @@ func solution(t *testing.T, l lab) string {
 	return "package " + l.pkg + "\n" + text
 }
 
-// mustFailScripts returns the output of scripts that must fail.
+// mustFailScripts runs the lab's scripts, which must fail, and returns their output.
 func mustFailScripts(t *testing.T, c checker) string {
 	t.Helper()
 	var out strings.Builder
 	c.out = &out
 	if err := c.checkScripts(t.Context()); !errors.Is(err, command.ErrFailed) {
-		t.Fatalf("the scripts must fail, and end with %v:\n%s", err, &out)
+		t.Fatalf("checkScripts() = %v, want ErrFailed:\n%s", err, &out)
 	}
 	return out.String()
 }
 
 func TestLabsFailWithStubsAndPassWithSolution(t *testing.T) {
 	testdepth.SkipIfShort(t, "it copies the module for each lab")
-	tmp := t.TempDir() // one folder for all labs, so that the go command compiles less
+	tmp := t.TempDir() // one directory for all labs, so that the build cache is reused
 	for _, l := range labs {
 		t.Run(l.name, func(t *testing.T) {
 			var out strings.Builder
@@ -92,13 +92,13 @@ func TestLabsFailWithStubsAndPassWithSolution(t *testing.T) {
 				return // compiling takes seconds for each lab
 			}
 			if got := mustFailScripts(t, c); !strings.Contains(got, "is not written yet") || strings.Contains(got, "goroutine") {
-				t.Errorf("as handed out, it must name a missing function:\n%s", got)
+				t.Errorf("with the stubs, the output must name a missing function:\n%s", got)
 			}
 			write(t, l.file(c.dir), solved)
 			if err := c.checkScripts(t.Context()); err != nil {
 				t.Fatalf("%v:\n%s", err, &out)
 			}
-			c.dir = root // it has the same functions, and its simulator is compiled already
+			c.dir = root // it has the same functions, and its simulator is already compiled
 			if err := c.checkSimulator(t.Context(), 1); err != nil {
 				t.Fatalf("%v:\n%s", err, &out)
 			}
@@ -114,11 +114,11 @@ func TestMistakeIsReportedOnceWithLocation(t *testing.T) {
 	}
 	write(t, c.file(c.dir), strings.Replace(solution(t, c.lab), "free && upToDate", "free", 1))
 	if got := mustFailScripts(t, c); strings.Count(got, "\nwant:\n") != 1 || !strings.Contains(got, "election_up_to_date.txt:") {
-		t.Errorf("a vote for any log:\n%s", got)
+		t.Errorf("unexpected output for a vote that ignores the log:\n%s", got)
 	}
 	write(t, c.file(c.dir), "package raft\n\nfunc {\n")
 	if got := mustFailScripts(t, c); !strings.Contains(got, "does not compile") || !strings.Contains(got, "lab.go:3") {
-		t.Errorf("a syntax error:\n%s", got)
+		t.Errorf("unexpected output for a syntax error:\n%s", got)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestMissingModuleIsReportedAsDownloadError(t *testing.T) {
 	t.Setenv("GOPROXY", "off")
 	c := checker{lab: labs[0], dir: root, tmp: t.TempDir()}
 	if got := mustFailScripts(t, c); !strings.Contains(got, "could not download") {
-		t.Errorf("without the network:\n%s", got)
+		t.Errorf("unexpected output without a network:\n%s", got)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestRunInsideLabKeepsReadersFile(t *testing.T) {
 	t.Chdir("data/labs/log/raft")
 	write(t, "lab.go", "mine")
 	if err := Run(t.Context(), &out, []string{"log"}); !errors.Is(err, command.ErrFailed) || read(t, "lab.go") != "mine" {
-		t.Errorf("the second call must test the file as it is: %v:\n%s", err, &out)
+		t.Errorf("the second call must test the file without overwriting it: %v:\n%s", err, &out)
 	}
 }
 
@@ -154,7 +154,7 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for args, want := range map[string]string{
 		"election":     `did you mean "elections"?`,
-		"log gossip":   `"gossip" is no option`,
+		"log gossip":   `unexpected argument "gossip"`,
 		"log -seeds 0": "must be 1 to",
 		"log":          "run this in Praetor's repository",
 	} {

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// bruteForce is the obvious way to judge the history of one key: try every order of
-// every choice of the unknown operations, and do the operations one by one.
+// bruteForce checks the history of one key by executing every order of every subset of
+// the unknown operations together with the known ones.
 func bruteForce(ops []Op) bool {
 	return (&bruteSearch{ops: ops, done: make([]bool, len(ops))}).explore(register{})
 }
 
-// register is the value of the key and where it stands in the log.
+// register is the key's value and its position in the log.
 type register struct {
 	present bool
 	value   string
@@ -46,7 +46,8 @@ func (a *bruteSearch) explore(r register) bool {
 	return finished
 }
 
-// mustWait: an operation that is not done yet returned before this one began.
+// mustWait reports whether an operation that is not yet linearized returned before op
+// was called.
 func (a *bruteSearch) mustWait(op Op) bool {
 	for i, other := range a.ops {
 		if !a.done[i] && !other.Unknown && other.Return < op.Call {
@@ -56,7 +57,7 @@ func (a *bruteSearch) mustWait(op Op) bool {
 	return false
 }
 
-// indexOf is what the history tells of the index of a value, 0 if nothing.
+// indexOf returns the index of a value according to the history, or 0 if it is unknown.
 func (a *bruteSearch) indexOf(value string) uint64 {
 	for _, op := range a.ops {
 		if (op.Kind == Put || op.Kind == CAS) && !op.Failed && op.Value == value && op.Index > 0 {
@@ -103,8 +104,8 @@ func (a *bruteSearch) apply(r register, op Op) (register, bool) {
 	return register{op.Kind != Delete, op.Value, max(r.last, index)}, true
 }
 
-// smallHistory makes up a history of up to n operations of one key, as a correct
-// register would give it, and then, mostly, changes something in it.
+// smallHistory generates a valid history of up to n operations on one key, and then
+// usually mutates it.
 func smallHistory(r *rand.Rand, n int) []Op {
 	ops := validHistory(r, 1+r.IntN(n), 1+r.IntN(4), r.IntN(2) == 0, 0.3*r.Float64())
 	for range r.IntN(5) {
@@ -113,7 +114,7 @@ func smallHistory(r *rand.Rand, n int) []Op {
 	return ops
 }
 
-// mutate changes what one operation tells.
+// mutate changes the result or the timing of one operation.
 func mutate(r *rand.Rand, ops []Op) {
 	a, b := &ops[r.IntN(len(ops))], ops[r.IntN(len(ops))]
 	switch r.IntN(5) {
@@ -136,9 +137,9 @@ func mutate(r *rand.Rand, ops []Op) {
 	}
 }
 
-// validHistory is what clients see of a correct register: each operation takes
-// effect at a moment drawn between its call and its return. Without indexes,
-// clients are not told at which index a write was done.
+// validHistory generates the history of a correct register, in which each operation
+// takes effect at a random time between its call and its return. If indexes is false,
+// responses to writes do not include the index.
 func validHistory(r *rand.Rand, n, clients int, indexes bool, unknown float64) []Op {
 	free := make([]time.Duration, clients) // when each client is free again
 	at := make([]time.Duration, n)         // when each operation takes effect; -1: never
@@ -161,7 +162,8 @@ func validHistory(r *rand.Rand, n, clients int, indexes bool, unknown float64) [
 	return ops
 }
 
-// execute does the operations in the order of their moments.
+// execute runs the operations in the order of the times in at and fills in their
+// results.
 func execute(r *rand.Rand, ops []Op, at []time.Duration, indexes bool) {
 	order := make([]int, len(ops))
 	for i := range order {
@@ -169,7 +171,7 @@ func execute(r *rand.Rand, ops []Op, at []time.Duration, indexes bool) {
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return int(at[a] - at[b]) })
 	var value string
-	var keyIndex, lastIndex uint64 // the key's index, 0 if it is absent; the log's last index
+	var keyIndex, lastIndex uint64 // keyIndex is 0 while the key is absent
 	knownIndexes := []uint64{0, 0}
 	for _, i := range order {
 		op := &ops[i]
@@ -207,7 +209,7 @@ func execute(r *rand.Rand, ops []Op, at []time.Duration, indexes bool) {
 	}
 }
 
-// TestCheckAgreesWithBruteForce: the oracle of this package.
+// TestCheckAgreesWithBruteForce uses bruteForce as an oracle for this package.
 func TestCheckAgreesWithBruteForce(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	good, unknowns := 0, 0
@@ -216,9 +218,9 @@ func TestCheckAgreesWithBruteForce(t *testing.T) {
 		ops := byKey(smallHistory(r, 8))[0]
 		want := bruteForce(ops)
 		if v := Check(ops); (v == nil) != want {
-			t.Fatalf("history %d: linearizable is %v, should be %v:\n%s", n, v == nil, want, draw(ops))
+			t.Fatalf("history %d: linearizable = %v, want %v:\n%s", n, v == nil, want, draw(ops))
 		} else if v != nil && bruteForce(v.Ops) {
-			t.Fatalf("history %d: the counterexample is none:\n%s\nof\n%s", n, draw(v.Ops), draw(ops))
+			t.Fatalf("history %d: the counterexample is linearizable:\n%s\nfull history:\n%s", n, draw(v.Ops), draw(ops))
 		}
 		if want {
 			good++
@@ -228,13 +230,13 @@ func TestCheckAgreesWithBruteForce(t *testing.T) {
 		}
 	}
 	if good < histories/10 || good > histories*9/10 || unknowns < histories/5 {
-		t.Errorf("of %d histories, %d are good and %d have unknown operations: too one-sided", histories, good, unknowns)
+		t.Errorf("of %d histories, %d are linearizable and %d have unknown operations; want a more balanced mix", histories, good, unknowns)
 	}
 	t.Logf("%d of %d are linearizable, %d have unknown operations", good, histories, unknowns)
 }
 
-// TestWithoutPreservesLinearizability: no part of a linearizable history
-// that shrink may look at is taken for a contradiction.
+// TestWithoutPreservesLinearizability checks that no subhistory that shrink may try
+// turns a linearizable history into a violation.
 func TestWithoutPreservesLinearizability(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	tried := 0
@@ -253,10 +255,10 @@ func TestWithoutPreservesLinearizability(t *testing.T) {
 			continue
 		}
 		if tried++; !bruteForce(rest) {
-			t.Fatalf("without %v:\n%s\nis a contradiction, but not all:\n%s", marked, draw(rest), draw(ops))
+			t.Fatalf("after removing %v, this history is not linearizable:\n%s\nbut the full history is:\n%s", marked, draw(rest), draw(ops))
 		}
 	}
 	if tried < 1000 {
-		t.Errorf("only %d tried", tried)
+		t.Errorf("tried %d histories, want at least 1000", tried)
 	}
 }

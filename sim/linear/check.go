@@ -6,23 +6,21 @@ import (
 	"slices"
 )
 
-// A Violation is a history that no order explains.
+// A Violation is a history that is not linearizable.
 type Violation struct {
 	Key string
-	// Ops are operations that contradict each other, in the order of their
-	// calls: what is left of the history without what the contradiction does
-	// not need.
+	// Ops is a minimized set of operations that contradict each other, in call order.
 	Ops []Op
 }
 
-// String says what is wrong and draws the operations.
+// String describes the violation and draws its operations as a timeline.
 func (v *Violation) String() string {
-	return fmt.Sprintf("no order of these operations on %s explains them:\n%s", v.Key, draw(v.Ops))
+	return fmt.Sprintf("these operations on %s are not linearizable:\n%s", v.Key, draw(v.Ops))
 }
 
-// Check judges a history, which may be in any order. It returns nil if the
-// history is linearizable, and otherwise what contradicts itself on the first
-// key, in the order of the history, that is not.
+// Check checks a history, whose operations may be in any order. It returns nil if the
+// history is linearizable, and otherwise a counterexample for the first key in the
+// history that is not.
 func Check(history []Op) *Violation {
 	for _, ops := range byKey(history) {
 		if !linearizable(ops) {
@@ -32,8 +30,8 @@ func Check(history []Op) *Violation {
 	return nil
 }
 
-// byKey splits a history into one for each key, each in the order of calls,
-// and forgets what unknown operations say of their outcome.
+// byKey splits a history by key and sorts each part in call order. It clears the result
+// fields of operations with an unknown outcome.
 func byKey(history []Op) [][]Op {
 	count := map[string]int{}
 	for _, op := range history {
@@ -59,7 +57,7 @@ func byKey(history []Op) [][]Op {
 	return parts
 }
 
-// linearizable judges the history of one key.
+// linearizable reports whether the history of one key is linearizable.
 func linearizable(ops []Op) bool {
 	ok, _ := newSearch(resolve(ops)).run()
 	return ok

@@ -1,8 +1,8 @@
-// Package linear judges whether what the clients of a key/value store saw can
-// be explained by a store that does one operation at a time, each at some moment
-// between its call and its return: whether the history is linearizable (Herlihy
-// and Wing, "Linearizability: A Correctness Condition for Concurrent Objects",
-// TOPLAS 1990).
+// Package linear checks whether a key/value history is linearizable: whether the
+// clients' results could have come from a store that executes one operation at a time,
+// each at some point between its call and its return (Herlihy and Wing,
+// "Linearizability: A Correctness Condition for Concurrent Objects", TOPLAS 1990). The
+// package is exported only for the project's own commands; import package sim instead.
 //
 //	v := linear.Check([]linear.Op{
 //		{Client: "c1", Kind: linear.Put, Key: "k", Value: "1", Call: 0, Return: 30},
@@ -11,57 +11,53 @@
 //	})
 //	fmt.Println(v)
 //
-// The first read has seen the write, so the write was done by 20. The second
-// read began later and found nothing. No order explains that, and the picture
-// says so:
+// The first read saw the write, so the write took effect by time 20. The second read
+// started later and found nothing. No order explains both, and the output shows why:
 //
-//	no order of these operations on k explains them:
-//	c1  |---------------|      put k=1: done at index 7
+//	these operations on k are not linearizable:
+//	c1  |---------------|      put k=1: ok at index 7
 //	c2      |---|              get k: "1" at index 7
-//	c3              |-------|  get k: nothing
+//	c3              |-------|  get k: not found
 //
 // # The model
 //
-// A key is a register (state.go): it is absent, or it holds a value under the
-// index at which it was written. A compare-and-set names the index that it
-// wants, 0 for absent. Indexes grow in the order in which writes take effect. Of
-// the clients it is asked that they never write one value to a key twice, so
-// that a read tells which write it saw, and that they name only indexes that a
-// write or a read of the history has told.
+// A key is a register (state.go): it is either absent or holds a value and the index at
+// which that value was written. A compare-and-set specifies the expected index, with 0
+// meaning absent. Indexes increase in the order in which writes take effect. Clients
+// must never write the same value to a key twice, so that a read identifies the write
+// it saw, and must use only indexes that some write or read in the history returned.
 //
-// Keys are judged one by one: a history is linearizable if and only if its part
-// for each object is (Herlihy and Wing, theorem 1).
+// Keys are checked independently, because a history is linearizable if and only if its
+// subhistory for each object is (Herlihy and Wing, theorem 1).
 //
-// An operation whose outcome is unknown may take effect at any moment after its
-// call, or never. If somebody read its value, it did, and before that read
-// returned; so it becomes an operation like any other (resolve.go). One whose
-// effect nobody can have seen stays open for ever. Instead of trying each such
-// operation at each moment, which takes exponential time, the search counts
-// those that are there, as a stock from which it takes only what it needs to
-// explain something that cannot be explained otherwise: a read of nothing by
-// an unknown deletion, a condition that failed by an unknown write.
+// An operation with an unknown outcome may take effect at any time after its call, or
+// never. If some read returned its value, it took effect before that read returned, and
+// it becomes an ordinary operation (resolve.go). An unknown operation whose effect was
+// never observed stays open forever; the code calls it a spare. Trying every spare at
+// every point would take exponential time. Instead, the search counts the available
+// spares and uses one only when nothing else explains a result: an unknown delete for a
+// read that found nothing, or an unknown write for a failed condition.
 //
 // # The search
 //
-// Wing and Gong ("Testing and Verifying Concurrent Objects", JPDC 1993) try
-// every order that keeps to real time: some operation that was called, and that
-// no other had to precede, is done first; go on with the rest; go back if that
-// leads nowhere. Lowe ("Testing for linearizability", 2017) remembers the
-// configurations that were seen, a set of operations that are done with the
-// state that they led to, and never goes on from one twice.
+// Wing and Gong ("Testing and Verifying Concurrent Objects", JPDC 1993) try every order
+// that is consistent with real time: pick an operation that no remaining operation must
+// precede, recurse on the others, and backtrack on failure. Lowe ("Testing for
+// linearizability", 2017) caches the configurations already visited, each a set of
+// linearized operations with the resulting state, and never explores one twice.
 //
-// Here the tree is walked from return to return (search.go), all branches side
-// by side, which is Lowe's just-in-time linearization: when an operation
-// returns, each configuration is extended by every order of the operations under
-// way that ends with this one. An operation that returned is done in all
-// configurations, so only those under way need to be remembered: memory is
-// bounded by how many operations overlap, not by the length of the history.
-// When no configuration is left, the history up to there has no explanation:
-// there is no third verdict.
+// This package uses Lowe's just-in-time linearization (search.go). It explores all
+// branches together and advances from one return to the next: when an operation
+// returns, each configuration is extended by every order of in-flight operations that
+// ends with that operation. A returned operation is linearized in every configuration,
+// so only in-flight operations need to be tracked, and memory depends on the number of
+// overlapping operations, not on the length of the history. If no configuration
+// remains, the history up to that point is not linearizable. The result is never
+// inconclusive.
 //
 // # The counterexample
 //
-// What had led there may be thousands of operations. shrink.go leaves out what
-// the contradiction does not need, a write always together with all who saw it,
-// and draw.go draws the rest, a line an operation.
+// The history before a violation may contain thousands of operations. shrink.go removes
+// those that the violation does not need, always removing a write together with the
+// reads that saw it, and draw.go renders the remaining operations, one per line.
 package linear

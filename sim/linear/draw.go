@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// draw shows operations below each other, each as a bar from its call to its
-// return. The bars show the order of these moments, not how long they lasted.
+// draw renders one operation per line, as a bar from its call to its return. The bars
+// show the order of events, not their durations.
 //
 //	c1  |----------|      put k=1
 //	c2       |-------->   put k=2: unknown
@@ -39,7 +39,7 @@ func draw(ops []Op) string {
 	return b.String()
 }
 
-// columnsOf gives each moment at which an operation begins or ends a place.
+// columnsOf assigns a column to each call and return time.
 func columnsOf(ops []Op) map[time.Duration]int {
 	const step = 4
 	var times []time.Duration

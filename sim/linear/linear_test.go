@@ -15,14 +15,14 @@ func Example() {
 	})
 	fmt.Println(v)
 	// Output:
-	// no order of these operations on k explains them:
-	// c1  |---------------|      put k=1: done at index 7
+	// these operations on k are not linearizable:
+	// c1  |---------------|      put k=1: ok at index 7
 	// c2      |---|              get k: "1" at index 7
-	// c3              |-------|  get k: nothing
+	// c3              |-------|  get k: not found
 }
 
-// BenchmarkTenClients judges 10,000 operations of ten clients on one key, of
-// which one in twenty has no known outcome; the target is a second.
+// BenchmarkTenClients checks 10,000 operations by ten clients on one key, 5% of them
+// with an unknown outcome. The target is one second.
 func BenchmarkTenClients(b *testing.B) {
 	for _, indexes := range []bool{true, false} {
 		ops := validHistory(rand.New(rand.NewPCG(1, 1)), 10_000, 10, indexes, 0.05)
@@ -39,8 +39,8 @@ func BenchmarkTenClients(b *testing.B) {
 	}
 }
 
-// TestCounterexampleIsSmall: of two thousand operations, one of which is a read
-// that came out wrong, a handful is shown.
+// TestCounterexampleIsSmall checks that one stale read among 2,000 operations shrinks
+// to a handful of operations.
 func TestCounterexampleIsSmall(t *testing.T) {
 	for seed := range uint64(3) {
 		r := rand.New(rand.NewPCG(seed, 5))
@@ -54,14 +54,15 @@ func TestCounterexampleIsSmall(t *testing.T) {
 		}
 		v := Check(ops)
 		if v == nil || len(v.Ops) > 4 {
-			t.Errorf("seed %d: %v", seed, v)
+			t.Errorf("seed %d: Check() = %v, want a violation with at most 4 operations", seed, v)
 		} else if seed == 0 {
 			t.Log(v)
 		}
 	}
 }
 
-// TestKeysAreCheckedIndependently: what happens on one key explains nothing on another.
+// TestKeysAreCheckedIndependently checks that a write to one key cannot explain a read
+// of another.
 func TestKeysAreCheckedIndependently(t *testing.T) {
 	v := Check([]Op{
 		{Client: "a", Kind: Put, Key: "x", Value: "1", Index: 1, Call: 0, Return: 1},
@@ -70,11 +71,10 @@ func TestKeysAreCheckedIndependently(t *testing.T) {
 		{Client: "b", Kind: Get, Key: "y", Value: "1", Index: 1, Call: 4, Return: 5},
 	})
 	if v == nil || v.Key != "y" || len(v.Ops) != 2 {
-		t.Errorf("%v", v)
+		t.Errorf("Check() = %v, want a violation on y with 2 operations", v)
 	}
 }
 
-// TestUnknownWriteTakesEffectAtMostOnce: it takes effect once.
 func TestUnknownWriteTakesEffectAtMostOnce(t *testing.T) {
 	ops := []Op{
 		{Client: "a", Kind: Delete, Key: "k", Call: 0, Unknown: true},
@@ -88,6 +88,6 @@ func TestUnknownWriteTakesEffectAtMostOnce(t *testing.T) {
 		Op{Client: "b", Kind: Put, Key: "k", Value: "2", Call: 5, Return: 6},
 		Op{Client: "b", Kind: Get, Key: "k", Call: 7, Return: 8})
 	if v := Check(ops); v == nil || len(v.Ops) != 5 {
-		t.Errorf("a deletion was done twice: %v", v)
+		t.Errorf("Check() = %v, want a violation with 5 operations, because one delete cannot take effect twice", v)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Kind is what an operation does.
+// Kind is the type of an operation.
 type Kind uint8
 
 // The kinds of operation.
@@ -13,56 +13,55 @@ const (
 	Get    Kind = iota
 	Put         // write the value
 	CAS         // write the value if the key's index is Want
-	Delete      // remove the key, if it is there
+	Delete      // remove the key if it exists
 )
 
-// Op is one operation of a client.
+// Op is one client operation.
 type Op struct {
 	Kind   Kind
 	Key    string
-	Client string // who asked, for the picture
+	Client string // used only to label the output
 
-	// Call and Return are when it began and when its answer came, on any one
-	// clock. Operations that touch at a moment overlap.
+	// Call and Return are the times of the request and the response, on any common
+	// clock. Operations that share an endpoint are considered to overlap.
 	Call, Return time.Duration
 
-	Value string // Put, CAS: what to write. Get: what was read
-	// Index is, of a write, its index in the log, or 0 if the client was not
-	// told; of a Get, the index under which the value was written, or 0 if the
-	// key was absent.
+	Value string // the value written by a Put or CAS, or read by a Get
+	// For a write, Index is its log index, or 0 if the client did not learn it. For a
+	// Get, it is the index at which the value was written, or 0 if the key was absent.
 	Index  uint64
-	Want   uint64 // CAS: the index that the key must have; 0: it must be absent
-	Failed bool   // CAS: the condition did not hold, and nothing was written
+	Want   uint64 // for a CAS: the required index, or 0 for an absent key
+	Failed bool   // for a CAS: the condition failed, and nothing was written
 
-	// Unknown: no answer came. Return, Index and Failed mean nothing.
+	// Unknown is set if no response arrived. Return, Index and Failed are then ignored.
 	Unknown bool
 
-	// assumeMet: CAS: its condition held, whatever the history tells of it. Such is a
-	// part of a history in which it did.
+	// assumeMet marks a CAS whose condition is assumed to hold. It is set when
+	// shrinking removes the write that satisfied the condition.
 	assumeMet bool
 }
 
-// String tells what the operation was and what came of it.
+// String describes the operation and its result.
 func (o Op) String() string {
 	switch s := o.request(); {
 	case o.Unknown && o.Index > 0:
-		return fmt.Sprintf("%s: no answer, but seen at index %d", s, o.Index)
+		return fmt.Sprintf("%s: no response, but observed at index %d", s, o.Index)
 	case o.Unknown:
-		return s + ": no answer"
+		return s + ": no response"
 	case o.Kind == Get && o.Index == 0:
-		return s + ": nothing"
+		return s + ": not found"
 	case o.Kind == Get:
 		return fmt.Sprintf("%s: %q at index %d", s, o.Value, o.Index)
 	case o.Failed:
 		return s + ": the condition failed"
 	case o.Index > 0:
-		return fmt.Sprintf("%s: done at index %d", s, o.Index)
+		return fmt.Sprintf("%s: ok at index %d", s, o.Index)
 	default:
 		return s
 	}
 }
 
-// request tells what was asked for.
+// request describes the operation's request.
 func (o Op) request() string {
 	switch o.Kind {
 	case Put:

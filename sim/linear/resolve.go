@@ -2,25 +2,25 @@ package linear
 
 import "time"
 
-// history is what is known of the operations on one key.
+// history holds the operations on one key and the facts derived from them.
 type history struct {
 	ops     []Op
-	index   []uint64       // of each write, 0 if nobody was told
-	writeOf map[string]int // the write of each value
-	// spare are the operations that may never have taken effect, and whose
-	// effect nobody can have seen otherwise than by an absence.
+	index   []uint64       // index of each write, or 0 if no client learned it
+	writeOf map[string]int // position in ops of each value's write
+	// spare marks the operations that may never have taken effect and whose effect no
+	// read observed, except as an absent key.
 	spare []bool
 }
 
-// never is the return of an operation that has none.
+// never is the return time of an operation that did not return.
 const never = time.Duration(1<<63 - 1)
 
 // resolve draws the conclusions about unknown operations that need no search:
 //
-//   - a read whose outcome is unknown tells nothing, and is left out;
-//   - a write whose value was read did take effect, at the index that the read
-//     tells, and before the first such read returned;
-//   - any other is to spare.
+//   - A read with an unknown outcome carries no information and is dropped.
+//   - A write whose value was read took effect at the index that the read returned, and
+//     before the first such read returned.
+//   - Any other unknown operation is a spare.
 func resolve(all []Op) history {
 	h := history{ops: make([]Op, 0, len(all)), writeOf: make(map[string]int, len(all))}
 	for _, op := range all {
@@ -47,11 +47,11 @@ func resolve(all []Op) history {
 	return h
 }
 
-// observe notes that a read saw a value.
+// observe records that a read returned the value of some write.
 func (h *history) observe(read Op) {
 	i, ok := h.writeOf[read.Value]
 	if !ok || h.ops[i].Failed {
-		return // nobody wrote it: the search will find no place for the read
+		return // no write produced it, so the search will reject the read
 	}
 	if h.index[i] == 0 {
 		h.index[i] = read.Index

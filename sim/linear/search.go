@@ -7,20 +7,20 @@ import (
 	"time"
 )
 
-// search walks the history of one key from event to event. After each of them,
-// configs are all configurations that explain what was seen so far.
+// search processes the history of one key event by event. After each event, configs
+// holds every configuration that is consistent with the events so far.
 type search struct {
 	history
 	configs []config
-	open    []int // the operations under way, by slot; -1: the slot is free
-	slot    []int // of each operation under way
+	open    []int // in-flight operations by slot; -1 marks a free slot
+	slot    []int // slot of each in-flight operation
 
-	spares      spareCounts     // what was called so far
-	conditional map[uint64]bool // indexes that a spare compare-and-set named
-	maxConfigs  int             // how many configurations there were at once
+	spares      spareCounts     // spare operations called so far
+	conditional map[uint64]bool // indexes expected by spare compare-and-sets
+	maxConfigs  int             // peak number of configurations
 
-	seen    map[config]bool // by the extension under way
-	scratch []config        // memory for the next
+	seen    map[config]bool // visited by the current extension
+	scratch []config        // buffer reused by the next extension
 }
 
 func newSearch(h history) *search {
@@ -39,13 +39,13 @@ type event struct {
 
 type phase uint8
 
-// At one moment calls come first, so that operations that touch overlap.
+// At equal times calls sort first, so operations that share an endpoint overlap.
 const (
 	call phase = iota
 	end
 )
 
-// events returns the calls and returns in their order.
+// events returns the calls and returns in time order.
 func (s *search) events() []event {
 	es := make([]event, 0, 2*len(s.ops))
 	for i, op := range s.ops {
@@ -60,8 +60,8 @@ func (s *search) events() []event {
 	return es
 }
 
-// run reports whether the history is linearizable. If it is not, at is when the
-// first operation returned that no order explains.
+// run reports whether the history is linearizable. If not, at is the return time of the
+// first operation that cannot be linearized.
 func (s *search) run() (ok bool, at time.Duration) {
 	for _, e := range s.events() {
 		switch {
@@ -80,7 +80,7 @@ func (s *search) run() (ok bool, at time.Duration) {
 	return true, 0
 }
 
-// addSpare takes in the call of an operation that may or may not take effect.
+// addSpare handles the call of an operation that may or may not take effect.
 func (s *search) addSpare(op *Op) {
 	switch {
 	case op.Kind == Put:
@@ -94,7 +94,7 @@ func (s *search) addSpare(op *Op) {
 	}
 }
 
-// onCall takes in the call of an operation that will return.
+// onCall handles the call of an operation that will return.
 func (s *search) onCall(i int) {
 	slot := slices.Index(s.open, -1)
 	if slot < 0 {
@@ -112,7 +112,8 @@ func (s *search) onCall(i int) {
 	}
 }
 
-// onReturn takes in the return of an operation: it must be done now.
+// onReturn handles the return of an operation, which must be linearized at this point
+// or earlier.
 func (s *search) onReturn(i int) {
 	x := extension{search: s, slot: s.slot[i], found: s.scratch[:0]}
 	clear(s.seen)
@@ -123,15 +124,15 @@ func (s *search) onReturn(i int) {
 	s.configs, s.scratch = pruneDominated(x.found), s.configs
 }
 
-// extension looks for the configurations in which the operation in a slot is
-// the last one that was done.
+// extension finds the configurations in which the operation in slot is the last one
+// linearized.
 type extension struct {
 	*search
 	slot  int
 	found []config
 }
 
-// explore tries all orders of the operations under way that begin at c.
+// explore tries every order of the in-flight operations, starting from c.
 func (x *extension) explore(c config) {
 	if c.done.has(x.slot) {
 		c.done = c.done.without(x.slot)
@@ -158,9 +159,9 @@ func (x *extension) explore(c config) {
 	}
 }
 
-// markDone notes that the operation in a slot is done, and with it all operations
-// under way that come out as they did in this very state and leave it as it is:
-// whatever comes later may come after them.
+// markDone marks the operation in slot as linearized, along with every in-flight
+// operation that does not modify the state and whose result matches it. Linearizing
+// those immediately cannot rule out any later order.
 func (s *search) markDone(c config, slot int) config {
 	c.done = c.done.with(slot)
 	for other, i := range s.open {
@@ -174,16 +175,16 @@ func (s *search) markDone(c config, slot int) config {
 	return c
 }
 
-// pruneDominated drops the configurations that can explain nothing that another cannot:
-// they are the same but that they took more of what was to spare, or have an
-// index behind them that the other need not have.
+// pruneDominated drops each configuration that equals another one except for having
+// used more spares or having a higher floor. Such a configuration can explain nothing
+// that the other cannot.
 func pruneDominated(cs []config) []config {
 	slices.SortFunc(cs, func(a, b config) int {
 		return cmp.Or(cmp.Compare(a.done, b.done), cmp.Compare(a.version, b.version), cmp.Compare(a.floor, b.floor),
 			cmp.Compare(a.used.puts, b.used.puts), cmp.Compare(a.used.deletes, b.used.deletes), cmp.Compare(a.used.creates, b.used.creates))
 	})
 	kept := cs[:0]
-	groupStart := 0 // where those begin that did the same
+	groupStart := 0 // start of the group with the same done set and version
 	for _, c := range cs {
 		if len(kept) > 0 && (kept[groupStart].done != c.done || kept[groupStart].version != c.version) {
 			groupStart = len(kept)
@@ -195,13 +196,14 @@ func pruneDominated(cs []config) []config {
 	return kept
 }
 
-// dominatedBy compares two configurations that did the same with the same result.
+// dominatedBy reports whether c is no better than d. Both must have the same done set
+// and version.
 func (c config) dominatedBy(d config) bool {
 	return c.floor >= d.floor && c.used.puts >= d.used.puts && c.used.deletes >= d.used.deletes && c.used.creates >= d.used.creates
 }
 
-// bits is a set of small numbers, eight a byte, without zeros at its end: equal
-// sets are equal strings.
+// bits is a set of small integers, eight per byte. It has no trailing zero bytes, so
+// equal sets are equal strings.
 type bits string
 
 func (b bits) has(n int) bool { return n/8 < len(b) && b[n/8]&(1<<(n%8)) != 0 }

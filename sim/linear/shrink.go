@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// shrink leaves out of a history that is not linearizable what it can, so that
-// what is left is not linearizable either: first of what changed nothing, then
-// of all. It leaves out long runs first, then shorter ones, down to single
-// operations (as Zeller and Hildebrandt's ddmin, 2002).
+// shrink removes as many operations as possible from a nonlinearizable history while
+// keeping it nonlinearizable. It first tries the operations that changed nothing, and
+// then all operations. Like Zeller and Hildebrandt's ddmin (2002), it removes long runs
+// first, then shorter ones, down to single operations.
 //
-// Not everything may be left out: without its write a read would contradict the
-// history that before was explained. What is left out must leave the rest
-// linearizable if the whole had been; see without.
+// Not every removal is valid. For example, removing a write would turn a correct read
+// into a contradiction. A removal must keep a linearizable history linearizable; see
+// without.
 func shrink(ops []Op) []Op {
 	_, at := newSearch(resolve(ops)).run()
 	prefix := slices.DeleteFunc(slices.Clone(ops), func(op Op) bool { return op.Call > at })
@@ -24,8 +24,8 @@ func shrink(ops []Op) []Op {
 	return minimize(ops, func(Op) bool { return true })
 }
 
-// fillIndexes returns the operations that tell something, each write with its index if
-// that is known, so that the reads that told it can be left out.
+// fillIndexes drops reads with an unknown outcome and sets each write's index where it
+// is known, so that the reads that revealed the index can be removed.
 func fillIndexes(ops []Op) []Op {
 	ops = slices.DeleteFunc(slices.Clone(ops), func(op Op) bool { return op.Kind == Get && op.Unknown })
 	for i, index := range resolve(ops).index {
@@ -36,7 +36,7 @@ func fillIndexes(ops []Op) []Op {
 	return ops
 }
 
-// minimize leaves out operations of which one thing is true.
+// minimize removes as many of the eligible operations as possible.
 func minimize(ops []Op, eligible func(Op) bool) []Op {
 	for size := len(ops); size > 0; {
 		smaller := removeRuns(ops, size, eligible)
@@ -48,7 +48,7 @@ func minimize(ops []Op, eligible func(Op) bool) []Op {
 	return ops
 }
 
-// removeRuns tries to leave out each run of so many operations.
+// removeRuns tries to remove each run of size eligible operations.
 func removeRuns(ops []Op, size int, eligible func(Op) bool) []Op {
 	for at := 0; at < len(ops); {
 		drop := make([]bool, len(ops))
@@ -72,12 +72,12 @@ func removeRuns(ops []Op, size int, eligible func(Op) bool) []Op {
 	return ops
 }
 
-// without leaves out the operations that are marked, and with a write the reads
-// that saw it; of a compare-and-set that saw it, only the condition. It reports
-// false if what is left may be a contradiction for this reason alone.
+// without removes the operations marked in drop. Removing a write also removes the
+// reads that saw it, and waives the condition of any compare-and-set that saw it. ok is
+// false if the removal itself could make the remaining history nonlinearizable.
 func without(ops []Op, drop []bool) (rest []Op, ok bool) {
 	h := resolve(ops)
-	values, indexes := map[string]bool{}, map[uint64]bool{} // of what is left out; index 0: a deletion is
+	values, indexes := map[string]bool{}, map[uint64]bool{} // of the removed writes; index 0 stands for a delete
 	for i, op := range ops {
 		if drop[i] && op.modifies() {
 			values[op.Value] = op.Kind != Delete
@@ -109,15 +109,15 @@ func without(ops []Op, drop []bool) (rest []Op, ok bool) {
 	return rest, true
 }
 
-// The kinds of write that an operation may need, beyond those of Kind.
+// Additional Kind values that mayNeed can return.
 const (
 	none Kind = 1<<8 - 1 - iota
 	anyWrite
 )
 
-// mayNeed returns which writes may explain operation r, though it did not see
-// them, and from when to when: r found nothing, and a deletion did that; or r's
-// condition failed, because a write was in between.
+// mayNeed returns the kind and time range of the writes that r may depend on without
+// having observed them: a delete if r found nothing, or any intervening write if r's
+// condition failed.
 func (h *history) mayNeed(r Op) (from, to time.Duration, kind Kind) {
 	switch {
 	case r.Kind == Get && r.Index == 0:

@@ -1,29 +1,29 @@
 package linear
 
-// The versions of a key that no write of the history has made.
+// Special versions that do not refer to a write in the history.
 const (
-	absent = -1 // there is no value
-	hidden = -2 // a write that nobody saw, so nobody knows its index
+	absent = -1 // the key has no value
+	hidden = -2 // an unobserved write with an unknown index
 )
 
-// config is a configuration: what was done, and what it led to. Two that are
-// equal go on alike.
+// config is a search configuration: a set of linearized operations and the resulting
+// state. Equal configurations have the same continuations.
 type config struct {
-	done    bits        // which of the operations under way are done
-	version int         // the write that made the present value, or absent or hidden
+	done    bits        // the in-flight operations already linearized
+	version int         // the write of the current value, or absent or hidden
 	floor   uint64      // the highest index of a write so far
-	used    spareCounts // of what was to spare
+	used    spareCounts // spares consumed
 }
 
-// spareCounts counts unknown operations that nobody saw, by what they can explain.
-// Of those that do the same, it matters only how many there are.
+// spareCounts counts unknown, unobserved operations by their effect. Spares with the
+// same effect are interchangeable, so only their number matters.
 type spareCounts struct {
 	puts    int
 	deletes int
 	creates int // compare-and-set if absent
 }
 
-// hasIndex reports whether the key's index is want; 0 stands for absent.
+// hasIndex reports whether the key's index is want, where 0 means absent.
 func (s *search) hasIndex(c config, want uint64) bool {
 	if want == 0 {
 		return c.version == absent
@@ -31,8 +31,8 @@ func (s *search) hasIndex(c config, want uint64) bool {
 	return c.version >= 0 && s.index[c.version] == want
 }
 
-// apply carries out operation i. It reports false if the operation cannot be the
-// next one, in this state, to come out as it did.
+// apply linearizes operation i next. It reports false if the operation could not
+// produce its recorded result in this state.
 func (s *search) apply(c config, i int) (config, bool) {
 	op := &s.ops[i]
 	switch op.Kind {
@@ -62,8 +62,8 @@ func (s *search) apply(c config, i int) (config, bool) {
 	return c, true
 }
 
-// overtakes reports whether an operation under way, which is not done, has a
-// lower index: it could never be done after this one.
+// overtakes reports whether an in-flight operation that is not yet linearized has a
+// lower index. That operation could never be linearized after this one.
 func (s *search) overtakes(c config, index uint64) bool {
 	for slot, i := range s.open {
 		if i >= 0 && s.index[i] > 0 && s.index[i] < index && !c.done.has(slot) {
@@ -73,11 +73,11 @@ func (s *search) overtakes(c config, index uint64) bool {
 	return false
 }
 
-// modifies reports whether an operation leaves another state behind.
+// modifies reports whether an operation modifies the key.
 func (o *Op) modifies() bool { return o.Kind != Get && !o.Failed }
 
-// withSpares returns the configurations in which operation i could be done, had
-// one of the unknown operations taken effect just before it.
+// withSpares returns the configurations that could allow operation i, had one spare
+// taken effect just before it.
 func (s *search) withSpares(c config, i int) []config {
 	op := &s.ops[i]
 	var configs []config
@@ -95,7 +95,7 @@ func (s *search) withSpares(c config, i int) []config {
 	return configs
 }
 
-// appendDelete adds the configuration after an unknown deletion, if there is one left.
+// appendDelete appends the configuration after a spare delete, if one is available.
 func (s *search) appendDelete(configs []config, c config) []config {
 	if c.used.deletes == s.spares.deletes {
 		return configs
@@ -105,10 +105,10 @@ func (s *search) appendDelete(configs []config, c config) []config {
 	return append(configs, c)
 }
 
-// appendOverwrite adds the configuration after an unknown write, if there is one
-// left. One with a condition that holds is taken first, for it may never hold
-// again. (An index never comes back; so one that names an index need not be
-// counted.)
+// appendOverwrite appends the configuration after a spare write, if one is available.
+// It prefers a conditional write whose condition holds, because the condition may never
+// hold again. Writes that expect a specific index need not be counted, because an index
+// never recurs.
 func (s *search) appendOverwrite(configs []config, c config) []config {
 	switch {
 	case c.version >= 0 && s.conditional[s.index[c.version]]:

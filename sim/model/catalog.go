@@ -9,7 +9,7 @@ import (
 	"praetor/catalog"
 )
 
-// applyCatalog runs a command on the catalog.
+// applyCatalog applies a catalog command.
 func (s *State) applyCatalog(c catalog.Command) Status {
 	defer s.invalidateUnhealthy()
 	switch c.Op {
@@ -54,8 +54,8 @@ func (s *State) register(r catalog.Registration) Status {
 	return Done
 }
 
-// putNode applies the rules for the names and IDs of nodes, and reports whether they
-// allow n.
+// putNode stores n if the rules for node names and IDs allow it, and reports whether it
+// did.
 func (s *State) putNode(n catalog.Node) bool {
 	sameName := cmp.Or(s.nodes[fold(n.Node)], &catalog.Node{Node: n.Node})
 	n.Node, n.ID, n.CreateIndex, n.ModifyIndex = sameName.Node, cmp.Or(n.ID, sameName.ID), sameName.CreateIndex, sameName.ModifyIndex
@@ -67,7 +67,7 @@ func (s *State) putNode(n catalog.Node) bool {
 	case fold(sameName.ID) != fold(n.ID) && (sameName.ID != "" || renamed) && s.alive(sameName):
 		return false // the name is taken
 	case renamed && s.alive(sameID) && sameID.Address != n.Address:
-		return false // it is a copy of a living machine
+		return false // a clone of a live machine
 	case renamed:
 		n.CreateIndex = sameID.CreateIndex
 		s.deregister(catalog.Deregistration{Node: sameID.Node})
@@ -132,7 +132,7 @@ func (s *State) setCoordinates(list []catalog.Coordinate) Status {
 	return status
 }
 
-// instances returns the instances of a service, by node and ID.
+// instances returns the instances of a service, sorted by node and ID.
 func (s *State) instances(service string) (all []catalog.Instance) {
 	for _, r := range sortedKeys(s.services) {
 		v := s.services[r]
@@ -170,7 +170,8 @@ func (s *State) setQuery(op catalog.Op, q catalog.Query) Status {
 	return Done
 }
 
-// resolve returns the query that an ID or a name stands for, filled in, or nil.
+// resolve returns the query with the given ID or name, with any template expanded, or
+// nil.
 func (s *State) resolve(idOrName string) *catalog.Query {
 	if q := s.queries[fold(idOrName)]; q != nil {
 		if q.Template.Type != "" {
@@ -205,10 +206,10 @@ func (s *State) resolve(idOrName string) *catalog.Query {
 	return &q
 }
 
-// afterHyphen is the only regular expression of a template that the model knows.
+// afterHyphen is the only template regular expression that the model supports.
 const afterHyphen = "-(.*)"
 
-// selectInstances returns the instances that a query selects.
+// selectInstances returns the instances that match a query.
 func (s *State) selectInstances(q catalog.ServiceQuery) []catalog.Instance {
 	return filter(s.instances(q.Service), func(i catalog.Instance) bool {
 		fails := func(c *catalog.Check) bool {

@@ -11,14 +11,14 @@ import (
 	"praetor/kv"
 )
 
-// Command is an entry of the log that the model understands. One field is set.
+// Command is a log command that the model supports. Exactly one field is set.
 type Command struct {
 	KV      *kv.Command       `json:",omitempty"`
 	Catalog *catalog.Command  `json:",omitempty"`
 	Txn     []state.Operation `json:",omitempty"`
 }
 
-// Encode returns the command as the log has it.
+// Encode returns the command's log encoding.
 func (c Command) Encode() []byte {
 	switch {
 	case c.KV != nil:
@@ -76,8 +76,8 @@ func (c Command) String() string {
 	return "txn: " + strings.Join(ops, "; ")
 }
 
-// formatValue shows a value without its empty fields. So nil and empty look alike, as
-// they do to a client.
+// formatValue formats a value without its empty fields, so nil and empty look the same,
+// as they do to a client.
 func formatValue(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -90,7 +90,7 @@ func formatValue(v any) string {
 	return render(tree)
 }
 
-// render writes decoded JSON, and returns "" for an empty value.
+// render formats decoded JSON. It returns "" for an empty value.
 func render(v any) string {
 	var parts []string
 	switch v := v.(type) {
@@ -120,7 +120,8 @@ func enclose(open string, parts []string, end string) string {
 	return open + strings.Join(parts, " ") + end
 }
 
-// Restore returns the commands that restore a backup, in parts of that size.
+// Restore returns the commands that restore a backup, split into chunks of chunkSize
+// bytes.
 func Restore(id uint64, backup []byte, chunkSize int) (commands [][]byte) {
 	for offset := 0; offset < len(backup); offset += chunkSize {
 		commands = append(commands, state.BackupChunkCommand(id, uint64(offset), backup[offset:min(offset+chunkSize, len(backup))]))

@@ -15,7 +15,8 @@ import (
 	"praetor/dns"
 )
 
-// dnsQuestions ask the real DNS handler. An answer is its code and its sorted records.
+// dnsQuestions returns reads that go through the real DNS handler. Each result is the
+// response code followed by the sorted records.
 func dnsQuestions() []Question {
 	q := &readList{store: Catalog}
 	query := func(kind uint16, suffix string) func(view, string, waiter) ([]string, uint64) {
@@ -81,7 +82,7 @@ func noError(records []string) []string {
 	return append([]string{"NOERROR"}, sortedSet(mapSlice(records, fold))...)
 }
 
-// records returns the answer about healthy instances.
+// records returns the expected DNS response for a list of healthy instances.
 func records(kind uint16, instances []catalog.Instance) []string {
 	if len(instances) == 0 {
 		return nxdomain
@@ -108,11 +109,12 @@ func addressRecords(kind uint16, ip string) []string {
 	return nil
 }
 
-// dig asks a question over TCP. It gives the target of an SRV record by its address.
+// dig sends a DNS query as if over TCP. It replaces the target of each SRV record with
+// its address.
 func dig(c *catalog.State, name string, kind uint16) []string {
 	h, err := dns.NewHandler(dns.DefaultConfig(), source{c})
 	if err != nil {
-		panic(err) // the default configuration is sound
+		panic(err) // the default configuration is valid
 	}
 	q := &wire.Msg{Question: []wire.Question{{Name: name, Qtype: kind, Qclass: wire.ClassINET}}}
 	m := h.Reply(context.Background(), shuffler(), q, dns.TCP)
@@ -128,7 +130,7 @@ func dig(c *catalog.State, name string, kind uint16) []string {
 	return append([]string{wire.RcodeToString[m.Rcode]}, noError(found)[1:]...)
 }
 
-// source is a dns.Source of one catalog.
+// source adapts a catalog to dns.Source.
 type source struct{ *catalog.State }
 
 func (s source) Node(_ context.Context, _, name string) (*catalog.Node, error) {

@@ -1,24 +1,25 @@
-// Package model is a second implementation of the replicated state: keys,
-// sessions, the catalog, prepared queries and transactions. It is slow and
-// obvious. Each table is a map, each question is a scan, and a transaction rolls
-// back by returning to a copy.
+// Package model is a naive reference implementation of the replicated state: keys,
+// sessions, the catalog, prepared queries and transactions. Each table is a map, each
+// read is a scan, and a transaction rolls back by restoring a copy. The package is
+// exported only for the project's own commands; import package sim instead.
 //
 //	Draw ──▶ Command ──▶ the log ──┬──▶ state.View ──▶ Question.Ask ───┐
-//	                               └──▶ model.State ──▶ Question.Want ─┴─▶ the same?
+//	                               └──▶ model.State ──▶ Question.Want ─┴─▶ equal?
 //
-// The simulator applies each committed entry to both, and compares their results
-// and their answers to all [Questions]. A rule says one thing that must hold. The
-// model says everything, so it also finds bugs that nobody has thought of.
+// The simulator applies each committed entry to both the real state and the model, and
+// compares the command results and the results of all reads in [Questions]. An
+// invariant specifies a single property. The model specifies all behavior, so it also
+// finds unanticipated bugs.
 //
-// It shares the types and the validation of commands with the real stores, and
-// nothing else. It has no tombstones and no indexes of answers: [Watch] judges
-// those by whether the answer has changed.
+// The model shares only types and command validation with the real stores. It has no
+// tombstones and computes no response indexes; [Watch] checks those indexes against
+// whether the result changed.
 //
-//	state.go      the tables, and what a command or a transaction does
+//	state.go      the tables, and how commands and transactions are applied
 //	keys.go       keys, sessions and locks
 //	catalog.go    nodes, services, checks and prepared queries
-//	questions.go  what can be asked; dns.go asks over DNS
-//	watch.go      what a blocking query may expect
-//	replay.go     the real state and the model, side by side
-//	generate.go       random commands of every kind
+//	questions.go  the reads to compare; dns.go has the DNS queries
+//	watch.go      checks blocking queries
+//	replay.go     runs the real state and the model side by side
+//	generate.go   generates random commands of every kind
 package model

@@ -13,8 +13,9 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// The names that random commands use. They are few, begin with each other, and come in
-// several spellings, so that commands meet often. No other workload uses them.
+// Names used by random commands. There are few of them, some are prefixes of others,
+// and some differ only in case, so that commands often collide. No other workload uses
+// them.
 var (
 	keyNames     = []string{"u/a", "u/a/x", "u/a/y", "u/ab", "u/b/z", "u"}
 	prefixes     = []string{"u/", "u/a", "u/a/", "u/b/"}
@@ -32,12 +33,12 @@ var (
 	lookupNames  = []string{"q1", "Q3", "geo", "GEO-api", "geo-cache", "api"}
 )
 
-// Owns reports whether a key, a session or a node is one that random commands use.
+// Owns reports whether name is a key, session or node that random commands use.
 func Owns(name string) bool {
 	return strings.HasPrefix(name, "u/") || name == "u" || slices.Contains(nodeNames, name)
 }
 
-// Draw returns a random command. It looks at v so that most commands can succeed.
+// Draw returns a random command. It consults v so that most commands can succeed.
 func Draw(r *rand.Rand, v *state.View) Command {
 	g := generator{r, v}
 	switch n := r.IntN(20); {
@@ -77,7 +78,7 @@ type generator struct {
 
 func pick[T any](g generator, choices ...T) T { return choices[g.IntN(len(choices))] }
 
-// maybe returns v in one case of n, and else the zero value.
+// maybe returns v with probability 1/n, and otherwise the zero value.
 func maybe[T any](g generator, n int, v T) (zero T) {
 	if g.IntN(n) == 0 {
 		return v
@@ -85,7 +86,7 @@ func maybe[T any](g generator, n int, v T) (zero T) {
 	return zero
 }
 
-// pickSome returns up to two of the names.
+// pickSome returns up to two of the names, picked at random.
 func (g generator) pickSome(names ...string) (list []string) {
 	for range g.IntN(3) {
 		list = append(list, pick(g, names...))
@@ -97,12 +98,13 @@ func (g generator) meta() map[string]string {
 	return pick(g, nil, nil, map[string]string{"rack": pick(g, "1", "2")}, map[string]string{"rack": "1", "os": "linux"})
 }
 
-// nearIndex returns mostly the index that a condition needs, and sometimes one beside it.
+// nearIndex usually returns index, and sometimes 0 or an adjacent index, so that some
+// conditions fail.
 func (g generator) nearIndex(index uint64) uint64 {
 	return pick(g, index, index, index, 0, index+1, max(index, 1)-1)
 }
 
-// reapIndex returns an index up to which tombstones are forgotten.
+// reapIndex returns a random recent index, up to which tombstones can be reaped.
 func (g generator) reapIndex() uint64 {
 	return g.view.ClientIndex() - min(g.view.ClientIndex(), g.Uint64N(40))
 }
@@ -136,7 +138,7 @@ func (g generator) sessionCommand() *kv.Command {
 	switch g.IntN(8) {
 	case 0:
 		return &kv.Command{Op: kv.OpSessionDestroy, Session: id}
-	case 1: // the end of a lock-delay, as a leader of the past may propose it
+	case 1: // ends a lock-delay, as a former leader might propose
 		return &kv.Command{Op: kv.OpDelayOver, Key: pick(g, keyNames...), CAS: g.reapIndex()}
 	}
 	sess := &kv.Session{
@@ -184,10 +186,10 @@ func (g generator) nodeCommand() *catalog.Command {
 	return &catalog.Command{Op: catalog.OpRegister, Registration: r}
 }
 
-// edit sets one field of a row that exists, and many of a new one. So most changes
-// show whether that one field is compared and stored.
+// edit sets one field of an existing row, or many fields of a new row. Most updates
+// therefore test whether that single field is compared and stored.
 func (g generator) edit(exists bool, setters ...func()) {
-	chosen := g.IntN(len(setters) + 1) // or none
+	chosen := g.IntN(len(setters) + 1) // len(setters) selects none
 	for i, set := range setters {
 		if i == chosen || !exists && g.IntN(3) == 0 {
 			set()
@@ -219,7 +221,7 @@ func (g generator) service(node string) *catalog.Service {
 	if i >= 0 {
 		v = *all[i]
 	}
-	// No two instances share a port: DNS would show only one of them.
+	// No two instances share a port, because DNS would return only one of them.
 	port := 1000*(1+slices.Index(nodeNames, fold(node))) + 10*idIndex
 	v.Port, v.CreateIndex, v.ModifyIndex = max(v.Port, port), 0, 0
 	g.edit(i >= 0,
@@ -239,7 +241,7 @@ func (g generator) service(node string) *catalog.Service {
 }
 
 func (g generator) check(node string) catalog.Check {
-	if g.IntN(12) == 0 { // which protects the name and the ID of the node
+	if g.IntN(12) == 0 { // serfHealth protects the node's name and ID
 		return catalog.Check{CheckID: catalog.SerfHealth, Status: pick(g, catalog.Passing, catalog.Critical)}
 	}
 	c := catalog.Check{CheckID: pick(g, checkIDs...), Status: catalog.Passing}
@@ -293,7 +295,7 @@ func (g generator) queryCommand() *catalog.Command {
 	return &catalog.Command{Op: op, Query: &q}
 }
 
-// operation draws a step of a transaction.
+// operation returns a random transaction operation.
 func (g generator) operation() state.Operation {
 	if g.IntN(2) == 0 {
 		c := g.keyCommand()
@@ -319,7 +321,8 @@ func (g generator) operation() state.Operation {
 	return state.Operation{Verb: pick(g, state.VerbGet, state.VerbSet, state.VerbSet, state.VerbCAS, state.VerbDelete, state.VerbDeleteCAS), Row: &r, Index: g.nearIndex(index)}
 }
 
-// Lost returns how a command differs after its way through the log, or nil.
+// Lost reports a problem if a command changes when it is encoded and decoded, and
+// otherwise returns nil.
 func Lost(c Command) *Problem {
 	if decoded, _ := Decode(c.Encode()); !same(c, decoded) {
 		return problem(WrongOutcome, "%v is decoded as %v", c, decoded)

@@ -9,12 +9,12 @@ import (
 	"praetor/kv"
 )
 
-// applyKV runs a command on keys, locks or sessions.
+// applyKV applies a command on keys, locks or sessions.
 func (s *State) applyKV(c kv.Command) Status {
 	if c.Validate() != nil {
 		return Refused
 	}
-	var e kv.Entry // the key as it is; the zero Entry if it is absent
+	var e kv.Entry // the current entry; zero if the key is absent
 	if old := s.keys[c.Key]; old != nil {
 		e = *old
 	}
@@ -47,7 +47,8 @@ func (s *State) applyKV(c kv.Command) Status {
 	return Done
 }
 
-// applyWithoutValue runs a command that stores no value. e is its key as it is.
+// applyWithoutValue applies a command that stores no value. e is the current entry of
+// its key.
 func (s *State) applyWithoutValue(c kv.Command, e kv.Entry) Status {
 	switch c.Op {
 	case kv.OpDelete, kv.OpDeleteCAS:
@@ -75,8 +76,8 @@ func (s *State) applyWithoutValue(c kv.Command, e kv.Entry) Status {
 	return Done
 }
 
-// dependenciesHealthy reports whether the catalog has the node and the checks of a session, and
-// none of the checks is critical.
+// dependenciesHealthy reports whether a session's node and checks exist in the catalog
+// and none of the checks is critical.
 func (s *State) dependenciesHealthy(sess *kv.Session) bool {
 	ids := slices.Clone(sess.NodeChecks)
 	for _, c := range sess.ServiceChecks {
@@ -88,14 +89,16 @@ func (s *State) dependenciesHealthy(sess *kv.Session) bool {
 	})
 }
 
-// invalidateUnhealthy ends the sessions that the catalog no longer supports.
+// invalidateUnhealthy invalidates the sessions whose node or checks are missing or
+// critical.
 func (s *State) invalidateUnhealthy() {
 	for _, sess := range where(s.sessions, func(_ string, sess *kv.Session) bool { return !s.dependenciesHealthy(sess) }) {
 		s.invalidate(sess)
 	}
 }
 
-// invalidate ends a session, which may be nil, with its locks and its queries.
+// invalidate removes a session, frees its locks and deletes its queries. It does
+// nothing if sess is nil.
 func (s *State) invalidate(sess *kv.Session) {
 	if sess == nil {
 		return
@@ -112,7 +115,7 @@ func (s *State) invalidate(sess *kv.Session) {
 	}
 }
 
-// startLockDelay begins the lock-delay of a key that a session has lost.
+// startLockDelay starts the lock-delay on a key that a session has lost.
 func (s *State) startLockDelay(key string, sess *kv.Session) {
 	if sess.LockDelay > 0 {
 		s.delays[key] = kv.Delay{Key: key, For: sess.LockDelay, Index: s.index}
@@ -127,7 +130,7 @@ func (s *State) withPrefix(prefix string) []*kv.Entry {
 	return where(s.keys, func(key string, _ *kv.Entry) bool { return strings.HasPrefix(key, prefix) })
 }
 
-// timers returns the TTLs and lock-delays that a leader must measure.
+// timers returns the TTLs and lock-delays that the leader must track.
 func (s *State) timers() (all []kv.Timer) {
 	for _, sess := range where(s.sessions, func(_ string, sess *kv.Session) bool { return sess.TTL > 0 }) {
 		all = append(all, kv.Timer{Session: sess.ID, Index: sess.CreateIndex, After: sess.TTL})
@@ -138,8 +141,8 @@ func (s *State) timers() (all []kv.Timer) {
 	return all
 }
 
-// restoreKeys replaces the keys by those of a backup. Locked keys stay as they are, and
-// so do the holder lists of their semaphores. A lock of the backup does not come back.
+// restoreKeys replaces the keys with those of a backup. Locked keys and the holder
+// lists of their semaphores are preserved. Locks in the backup are not restored.
 func (s *State) restoreKeys(saved *State) {
 	current := s.keys
 	s.keys = map[string]*kv.Entry{}

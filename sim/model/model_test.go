@@ -12,7 +12,7 @@ import (
 	"praetor/kv"
 )
 
-// run is a real state with the model beside it.
+// run applies commands to a real state and to the model.
 type run struct {
 	*testing.T
 	*Replay
@@ -81,7 +81,7 @@ func TestStoresMatchModel(t *testing.T) {
 		}
 	}
 	if outcomes[Done] < 300*seeds || outcomes[Unmet] < 30*seeds || outcomes[Refused] < 30*seeds {
-		t.Errorf("the commands end as %v, which leaves one side untested", outcomes)
+		t.Errorf("outcome counts = %v, want enough of each status to test it", outcomes)
 	}
 }
 
@@ -96,7 +96,7 @@ func TestBatchingDoesNotChangeResults(t *testing.T) {
 			batch := r.log[start:min(start+1+r.rng.IntN(8), len(r.log))]
 			results, _, err := m.Apply(batch)
 			if want := r.results[start : start+len(batch)]; err != nil || !same(results, want) {
-				t.Fatalf("seed %d, from index %d on: got %+v, %v; want %+v", seed, start+1, results, err, want)
+				t.Fatalf("seed %d, batch at index %d: got %+v, %v; want %+v", seed, start+1, results, err, want)
 			}
 			start += len(batch)
 		}
@@ -104,7 +104,7 @@ func TestBatchingDoesNotChangeResults(t *testing.T) {
 	}
 }
 
-// Each case lets the real state do something else than the log says.
+// In each case, the real state deviates from the logged command.
 func TestReplayDetectsEachProblemKind(t *testing.T) {
 	set := func(value string) []byte { return state.KVCommand(kv.Command{Key: "u/a", Value: []byte(value)}) }
 	node := state.RegisterCommand(catalog.Registration{Node: catalog.Node{Node: "x1", Address: addresses[0]}})

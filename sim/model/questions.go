@@ -14,19 +14,19 @@ import (
 	"praetor/kv"
 )
 
-// A Question is something that a client can read.
+// A Question is a read that can be run against both the real state and the model.
 type Question struct {
 	Name  string
 	Store Store
 	Waits Waits
-	Ask   func(*state.View, *radix.Waiter) (answer any, index uint64) // the real state
-	Want  func(*State) any                                            // the model
+	Ask   func(*state.View, *radix.Waiter) (answer any, index uint64) // reads the real state
+	Want  func(*State) any                                            // reads the model
 }
 
-// Store says which of the two stores answers a question.
+// Store identifies the store that serves a read.
 type Store uint8
 
-// The stores.
+// Values of Store.
 const (
 	Keys Store = iota
 	Catalog
@@ -37,26 +37,26 @@ func (s Store) changed(a, b *state.View) bool {
 	return s == Keys && a.KV != b.KV || s == Catalog && a.Catalog != b.Catalog
 }
 
-// Waits says whether a blocking query can wait for a new answer.
+// Waits describes how a read behaves as a blocking query.
 type Waits uint8
 
-// The kinds of waiting.
+// Values of Waits.
 const (
 	Never   Waits = iota
-	Roughly       // it may also wake for the same answer
+	Roughly       // may also wake when the result is unchanged
 	Exactly
 )
 
-// Questions are the reads of every kind, about all that Draw writes.
+// Questions lists reads of every kind, covering all the data that Draw writes.
 var Questions = slices.Concat(keyQuestions(), nodeQuestions(), serviceQuestions(), queryQuestions(), dnsQuestions())
 
-// readList gathers the questions of one store.
+// readList collects the reads of one store.
 type readList struct {
 	store Store
 	all   []Question
 }
 
-// add adds one question for each name.
+// add adds one read for each name.
 func add[A any](list *readList, label string, waits Waits, names []string, read func(*state.View, string, *radix.Waiter) (A, uint64), want func(*State, string) A) {
 	for _, name := range names {
 		list.all = append(list.all, Question{
@@ -67,7 +67,7 @@ func add[A any](list *readList, label string, waits Waits, names []string, read 
 	}
 }
 
-// noArgs is the names of a question that takes none.
+// noArgs is the list of names for a read that takes no argument.
 var noArgs = []string{""}
 
 type (
@@ -124,7 +124,7 @@ func nodeQuestions() []Question {
 	add(q, "the node with the ID", Exactly, nodeIDs,
 		func(v view, id string, w waiter) (*catalog.Node, uint64) { return v.Catalog.NodeByID(id, w) },
 		(*State).nodeWithID)
-	add(q, "the node whose ID begins with", Roughly, []string{"ID-"},
+	add(q, "the node whose ID starts with", Roughly, []string{"ID-"},
 		func(v view, prefix string, w waiter) (*catalog.Node, uint64) {
 			return v.Catalog.NodeByIDPrefix(prefix, w)
 		},
@@ -214,7 +214,7 @@ func queryQuestions() []Question {
 	add(q, "the prepared query", Exactly, queryIDs,
 		func(v view, id string, w waiter) (*catalog.Query, uint64) { return v.Catalog.Query(id, w) },
 		func(s *State, id string) *catalog.Query { return s.queries[fold(id)] })
-	add(q, "the query that stands for", Roughly, lookupNames,
+	add(q, "the query resolved from", Roughly, lookupNames,
 		func(v view, name string, w waiter) (*catalog.Query, uint64) {
 			found, index, _ := v.Catalog.Resolve(name, w)
 			return found, index
@@ -238,8 +238,8 @@ func queryQuestions() []Question {
 	return q.all
 }
 
-// ranked returns the names of the instances, sorted, and then their distances from the
-// node that the query wants to be near to: in the order of the list, or sorted.
+// ranked returns the sorted instance names, followed by their distances from the
+// query's Near node. The distances are in list order unless sorted is set.
 func (s *State) ranked(q *catalog.Query, list []catalog.Instance, sorted bool) []string {
 	names := sortedSet(mapSlice(list, func(i catalog.Instance) string { return i.Node.Node + "/" + i.Service.ID }))
 	from := s.coordinates[fold(q.Service.Near)]
@@ -271,7 +271,7 @@ func (s *State) servicesAt(ip string) []string {
 	return sortedSet(mapSlice(at, func(v *catalog.Service) string { return v.Service }))
 }
 
-// shuffler returns the random numbers for an answer whose order does not count.
+// shuffler returns a random number generator for results whose order does not matter.
 func shuffler() *rand.Rand { return rand.New(rand.NewPCG(1, 1)) }
 
 func mapSlice[A, B any](list []A, f func(A) B) (mapped []B) {
@@ -281,7 +281,7 @@ func mapSlice[A, B any](list []A, f func(A) B) (mapped []B) {
 	return mapped
 }
 
-// sortedSet returns the values sorted, each once.
+// sortedSet returns the distinct values in sorted order.
 func sortedSet[T cmp.Ordered](list []T) []T {
 	return slices.Compact(slices.Sorted(slices.Values(list)))
 }

@@ -9,7 +9,7 @@ import (
 	"praetor/kv"
 )
 
-// Replay follows a real state, entry by entry, with the model beside it.
+// Replay checks a real state against the model, entry by entry.
 type Replay struct {
 	model  *State
 	view   *state.View
@@ -17,19 +17,19 @@ type Replay struct {
 	mirror mirror
 }
 
-// NewReplay begins at a real state, which it takes to be right.
+// NewReplay starts a replay from a real state, which it assumes to be correct.
 func NewReplay(v *state.View) *Replay {
 	r := &Replay{model: From(v), view: v}
 	r.watch.See(v, false)
 	return r
 }
 
-// readStride spreads the questions over so many entries. A wrong answer mostly stays for
-// longer than that.
+// readStride is the number of entries over which the reads in Questions are spread. A
+// wrong result usually persists for longer than that.
 const readStride = 8
 
-// Step judges that a command has led the real state to v, with that result. The command
-// is nil for an entry of Raft's own.
+// Step checks that applying command to the real state correctly produced v and result.
+// The command is nil for Raft's internal entries.
 func (r *Replay) Step(command []byte, v *state.View, result state.Result) *Problem {
 	before := r.view
 	r.view = v
@@ -41,9 +41,10 @@ func (r *Replay) Step(command []byte, v *state.View, result state.Result) *Probl
 		return r.watch.See(v, true)
 	}
 	if got, want := OutcomeOf(result), r.model.Apply(v.ClientIndex(), c); !same(got, want) {
-		return problem(WrongOutcome, "%v: the outcome is %s, and not %s", c, summarize(got), summarize(want))
+		return problem(WrongOutcome, "%v: outcome = %s, want %s", c, summarize(got), summarize(want))
 	}
-	// A transaction may undo its own change, and a reap raises the indexes of empty answers.
+	// A transaction may undo its own change, and a reap raises the indexes of empty
+	// results.
 	single := c.KV != nil && c.KV.Op != kv.OpReap || c.Catalog != nil && c.Catalog.Op != catalog.OpReap
 	p := cmp.Or(r.compareReads(v.Index), r.watch.See(v, single), r.mirror.sync(v))
 	if p != nil {
@@ -52,23 +53,24 @@ func (r *Replay) Step(command []byte, v *state.View, result state.Result) *Probl
 	return p
 }
 
-// compareReads compares the answers to the questions whose turn it is.
+// compareReads compares the subset of the reads that is scheduled for this turn.
 func (r *Replay) compareReads(turn uint64) *Problem {
 	for i := int(turn % readStride); i < len(Questions); i += readStride {
 		q := Questions[i]
 		if got, want := first(q.Ask(r.view, nil)), q.Want(r.model); !same(got, want) {
-			return problem(WrongAnswer, "%s: %s, and not %s", q.Name, summarize(got), summarize(want))
+			return problem(WrongAnswer, "%s: got %s, want %s", q.Name, summarize(got), summarize(want))
 		}
 	}
 	return nil
 }
 
-// checkRestore judges the restore of the backup that the state before it holds. A restore
-// draws new indexes, so the model compares the rest and then begins anew.
+// checkRestore checks the restore of the backup staged in before. A restore assigns new
+// indexes, so it compares everything else and then resets the model from the real
+// state.
 func (r *Replay) checkRestore(before *state.View) *Problem {
 	loaded, err := state.LoadView(before.Backup.NewReader())
 	if err != nil {
-		return problem(WrongOutcome, "a backup was restored that cannot be read: %v", err)
+		return problem(WrongOutcome, "restored a backup that cannot be read: %v", err)
 	}
 	want, got := r.model, From(r.view)
 	want.index = r.view.ClientIndex()
@@ -76,14 +78,14 @@ func (r *Replay) checkRestore(before *state.View) *Problem {
 	r.model = got
 	for i, table := range got.content() {
 		if wanted := want.content()[i]; !same(table, wanted) {
-			return problem(WrongOutcome, "a restore leaves %s, and not %s", summarize(table), summarize(wanted))
+			return problem(WrongOutcome, "after a restore: got %s, want %s", summarize(table), summarize(wanted))
 		}
 	}
 	return nil
 }
 
-// restore replaces the queries, the nodes without an agent, and the keys by those of a
-// backup. What the sessions own or depend on stays.
+// restore replaces the queries, the external nodes and the keys with those of a backup.
+// It preserves everything that sessions own or depend on.
 func (s *State) restore(saved *State) {
 	maps.DeleteFunc(s.queries, func(_ string, q *catalog.Query) bool { return q.Session == "" })
 	for _, q := range where(saved.queries, nil) {
@@ -97,7 +99,7 @@ func (s *State) restore(saved *State) {
 	}
 	for _, n := range where(saved.nodes, saved.isExternal) {
 		if s.nodes[fold(n.Node)] != nil || s.nodeWithID(n.ID) != nil {
-			continue // a node that stays has the name or the ID
+			continue // a preserved node has the same name or ID
 		}
 		s.nodes[fold(n.Node)] = n
 		for _, v := range saved.servicesOn(n.Node) {
@@ -110,8 +112,8 @@ func (s *State) restore(saved *State) {
 	s.restoreKeys(saved)
 }
 
-// restoreQuery adds a query of a backup, unless its session has ended or a query that
-// stays is in its way.
+// restoreQuery adds a query from a backup, unless its session no longer exists or it
+// conflicts with a preserved query.
 func (s *State) restoreQuery(q *catalog.Query) {
 	if q.Session != "" && s.sessions[q.Session] == nil {
 		return
@@ -125,8 +127,8 @@ func (s *State) restoreQuery(q *catalog.Query) {
 	s.queries[fold(q.ID)] = q
 }
 
-// neededBySession reports whether a session on a node could not live on the backup's
-// version of it, where a check may belong to another machine or service.
+// neededBySession reports whether a session on n would be invalid on the backup's
+// version of that node, where a check may belong to another machine or service.
 func (s *State) neededBySession(n *catalog.Node, saved *State) bool {
 	for _, sess := range where(s.sessions, func(_ string, sess *kv.Session) bool { return fold(sess.Node) == fold(n.Node) }) {
 		if !saved.dependenciesHealthy(sess) || !saved.isExternal(n.Node, nil) || saved.nodes[fold(n.Node)].ID != n.ID {
@@ -170,15 +172,15 @@ func (s *State) content() []any {
 	}
 }
 
-// mirror is a client that keeps a copy of some keys, and asks only for what has changed.
+// mirror is a client that maintains a copy of some keys by fetching only the changes.
 type mirror struct {
 	keys  map[string]*kv.Entry
 	index uint64
 }
 
-// sync brings the copy up to date now and then, and compares it with the keys.
+// sync periodically updates the copy and compares it with the actual keys.
 func (m *mirror) sync(v *state.View) *Problem {
-	if v.Index%7 > 1 { // so it sees both single entries and several at once
+	if v.Index%7 > 1 { // yields updates of both one entry and several entries
 		return nil
 	}
 	prefix, since := prefixes[0], m.index
@@ -191,12 +193,12 @@ func (m *mirror) sync(v *state.View) *Problem {
 	}
 	for _, e := range append(changes.Added, changes.Updated...) {
 		if same(m.keys[e.Key], e) {
-			return problem(WrongAnswer, "the changes since index %d have %s, which is older", since, summarize(e))
+			return problem(WrongAnswer, "the changes since index %d include %s, which has not changed", since, summarize(e))
 		}
 		m.keys[e.Key] = e
 	}
 	if got, want := where(m.keys, nil), first(v.KV.List(prefix, nil)); !same(got, want) {
-		return problem(WrongAnswer, "the changes since index %d lead to %s, and not to %s", since, summarize(got), summarize(want))
+		return problem(WrongAnswer, "applying the changes since index %d gives %s, want %s", since, summarize(got), summarize(want))
 	}
 	return nil
 }

@@ -12,15 +12,15 @@ import (
 	"praetor/kv"
 )
 
-// State is the whole replicated state. A row is replaced, never changed.
+// State is the entire replicated state. Rows are immutable; an update replaces the row.
 type State struct {
-	index uint64 // of the command that runs
+	index uint64 // of the command being applied
 
 	keys     map[string]*kv.Entry
 	sessions map[string]*kv.Session
 	delays   map[string]kv.Delay
 
-	// Names of nodes and IDs of queries are in lower case here.
+	// Node names and query IDs are lowercased in these map keys.
 	nodes       map[string]*catalog.Node
 	services    map[ref]*catalog.Service
 	checks      map[ref]*catalog.Check
@@ -28,7 +28,7 @@ type State struct {
 	queries     map[string]*catalog.Query
 }
 
-// ref names a service or a check: the node, a zero byte, and the ID.
+// ref identifies a service or a check: the node name, a zero byte, and the ID.
 type ref string
 
 func refTo(node, id string) ref { return ref(fold(node) + "\x00" + id) }
@@ -37,7 +37,7 @@ func (r ref) node() string { return string(r[:strings.IndexByte(string(r), 0)]) 
 
 func fold(name string) string { return strings.ToLower(name) }
 
-// From returns a model with the content of a real state.
+// From returns a model with the contents of a real state.
 func From(v *state.View) *State {
 	s := &State{
 		keys: map[string]*kv.Entry{}, sessions: map[string]*kv.Session{}, delays: map[string]kv.Delay{},
@@ -80,10 +80,10 @@ func (s *State) clone() State {
 	}
 }
 
-// Status says how a command has ended.
+// Status is the result status of a command.
 type Status string
 
-// The ends of a command. Only Done changes anything.
+// Values of Status. Only Done modifies the state.
 const (
 	Done    Status = "done"
 	Unmet   Status = "unmet" // its condition did not hold
@@ -97,14 +97,14 @@ func doneIf(condition bool) Status {
 	return Unmet
 }
 
-// Outcome is what a client is told of a command.
+// Outcome is the result of a command as a client sees it.
 type Outcome struct {
 	Status  Status
-	Results []state.OpResult // of a transaction that is done
-	Failed  []int            // the operations that a transaction has failed by
+	Results []state.OpResult // for a successful transaction
+	Failed  []int            // for a failed transaction: the operations that failed
 }
 
-// OutcomeOf returns the outcome that a real result tells.
+// OutcomeOf converts a real result to an Outcome.
 func OutcomeOf(r state.Result) Outcome {
 	o := Outcome{Status: doneIf(r.OK)}
 	if r.Err != "" {
@@ -119,7 +119,7 @@ func OutcomeOf(r state.Result) Outcome {
 	return o
 }
 
-// Apply runs a command as the entry with that index.
+// Apply applies a command as the log entry with the given index.
 func (s *State) Apply(index uint64, c Command) Outcome {
 	s.index = index
 	switch {
@@ -145,7 +145,7 @@ func (s *State) Apply(index uint64, c Command) Outcome {
 	return out
 }
 
-// applyKeyOp runs an operation of a transaction on a key.
+// applyKeyOp applies a transaction operation on a key.
 func (s *State) applyKeyOp(op state.Operation) (results []state.OpResult, ok bool) {
 	key := op.Entry.Key
 	e := s.keys[key]
@@ -191,7 +191,7 @@ func (s *State) applyKeyOp(op state.Operation) (results []state.OpResult, ok boo
 	return []state.OpResult{{Entry: &withoutValue}}, true
 }
 
-// applyRowOp runs an operation of a transaction on a node, a service or a check.
+// applyRowOp applies a transaction operation on a node, a service or a check.
 func (s *State) applyRowOp(op state.Operation) (results []state.OpResult, ok bool) {
 	r := op.Row.Normalize()
 	row, index := s.row(r)
@@ -225,7 +225,8 @@ func (s *State) applyRowOp(op state.Operation) (results []state.OpResult, ok boo
 	return []state.OpResult{{Row: row}}, ok
 }
 
-// row returns the row that an operation is about, and its ModifyIndex or 0.
+// row returns the row that an operation targets and its ModifyIndex, which is 0 if the
+// row does not exist.
 func (s *State) row(r catalog.Registration) (row catalog.Row, index uint64) {
 	switch {
 	case r.Service != nil:
@@ -243,8 +244,8 @@ func (s *State) row(r catalog.Registration) (row catalog.Row, index uint64) {
 	return row, row.ModifyIndex()
 }
 
-// put stores a row whose indexes are those of the row before it, or 0. They move only
-// if something else has changed.
+// put stores a row. On entry, the row's indexes must be those of the previous row, or
+// 0. They are updated only if another field has changed.
 func put[K comparable, V any](s *State, table map[K]*V, key K, row *V, create, modify *uint64) {
 	if old := table[key]; old == nil || !same(old, row) {
 		*create, *modify = cmp.Or(*create, s.index), s.index
@@ -252,7 +253,7 @@ func put[K comparable, V any](s *State, table map[K]*V, key K, row *V, create, m
 	}
 }
 
-// same is reflect.DeepEqual, except that nil and empty are alike, as they are to a client.
+// same is like reflect.DeepEqual, but treats nil and empty as equal, as a client does.
 func same(a, b any) bool { return equal(reflect.ValueOf(a), reflect.ValueOf(b)) }
 
 func equal(a, b reflect.Value) bool {
@@ -281,7 +282,8 @@ func first[A, B any](a A, _ B) A { return a }
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
 
-// where returns the rows of a table that keep accepts, in the order of their keys.
+// where returns the rows of a table that satisfy keep, in key order. A nil keep selects
+// all rows.
 func where[K cmp.Ordered, V any](table map[K]V, keep func(K, V) bool) (rows []V) {
 	for _, key := range sortedKeys(table) {
 		if keep == nil || keep(key, table[key]) {

@@ -8,20 +8,20 @@ import (
 	"praetor/internal/state"
 )
 
-// A Problem is a difference between the real state and what it must be.
+// A Problem is a mismatch between the real state and its expected behavior.
 type Problem struct {
 	Kind Kind
 	Text string
 }
 
-// Kind sorts problems.
+// Kind classifies a Problem.
 type Kind uint8
 
 // The kinds of problems.
 const (
-	WrongOutcome Kind = iota // of a command
-	WrongAnswer              // to a question
-	WrongIndex               // of an answer
+	WrongOutcome Kind = iota // a command had the wrong result
+	WrongAnswer              // a read returned the wrong data
+	WrongIndex               // a read returned the wrong index
 	NotWoken
 	WokenInVain
 )
@@ -30,23 +30,23 @@ func problem(kind Kind, format string, args ...any) *Problem {
 	return &Problem{kind, fmt.Sprintf(format, args...)}
 }
 
-// Watch keeps a blocking query open for every question, at one server. The zero
+// Watch holds a blocking query open on one server for every read in Questions. The zero
 // value is ready to use.
 type Watch struct {
 	view    *state.View
-	queries []blockingQuery // by question
+	queries []blockingQuery // parallel to Questions
 }
 
-// blockingQuery is a blocking query, with the last answer that it got.
+// blockingQuery is a blocking query and its latest result.
 type blockingQuery struct {
 	result any
 	index  uint64
 	waiter *radix.Waiter
 }
 
-// See judges what the blocking queries have noticed of the step to v. Each query whose
-// answer has changed must be woken, and get a higher index. If the step is single, it
-// is one simple command, and all other queries must notice nothing.
+// See checks how the blocking queries reacted to the transition to v. Every query whose
+// result changed must be woken and get a higher index. If single is set, the transition
+// is one simple command, and all other queries must be unaffected.
 func (w *Watch) See(v *state.View, single bool) *Problem {
 	before := w.view
 	if w.view = v; before == nil {
@@ -73,35 +73,36 @@ func (w *Watch) See(v *state.View, single bool) *Problem {
 		changed, strict := !same(prev.result, cur.result), single && q.Waits == Exactly
 		switch {
 		case changed && !woken:
-			return problem(NotWoken, "%s: the answer changed from %s to %s, and nobody was woken", q.Name, summarize(prev.result), summarize(cur.result))
+			return problem(NotWoken, "%s: the result changed from %s to %s, but the query was not woken", q.Name, summarize(prev.result), summarize(cur.result))
 		case changed && cur.index <= before.ClientIndex(), cur.index < prev.index, cur.index > v.ClientIndex(), strict && !changed && cur.index != prev.index:
-			return problem(WrongIndex, "%s: the index went from %d to %d, and the answer from %s to %s", q.Name, prev.index, cur.index, summarize(prev.result), summarize(cur.result))
+			return problem(WrongIndex, "%s: the index went from %d to %d, and the result from %s to %s", q.Name, prev.index, cur.index, summarize(prev.result), summarize(cur.result))
 		case strict && !changed && woken:
-			return problem(WokenInVain, "%s: a query was woken, but the answer is still %s", q.Name, summarize(cur.result))
+			return problem(WokenInVain, "%s: the query was woken, but the result is still %s", q.Name, summarize(cur.result))
 		}
 	}
 	return nil
 }
 
-// Compare returns the first question that two real states answer differently.
+// Compare returns a Problem for the first read whose result differs between two real
+// states, or nil.
 func Compare(got, want *state.View) *Problem {
 	for _, q := range Questions {
 		a, i := q.Ask(got, nil)
 		b, j := q.Ask(want, nil)
 		if !same(a, b) {
-			return problem(WrongAnswer, "%s: %s, and not %s", q.Name, summarize(a), summarize(b))
+			return problem(WrongAnswer, "%s: got %s, want %s", q.Name, summarize(a), summarize(b))
 		}
 		if i != j {
-			return problem(WrongIndex, "%s: the index is %d, and not %d", q.Name, i, j)
+			return problem(WrongIndex, "%s: index = %d, want %d", q.Name, i, j)
 		}
 	}
 	if !reflect.DeepEqual(got.Catalog.Usage(), want.Catalog.Usage()) || got.Autopilot != want.Autopilot {
-		return problem(WrongAnswer, "the usage or the autopilot's settings differ")
+		return problem(WrongAnswer, "the catalog usage or the autopilot settings differ")
 	}
 	return nil
 }
 
-// summarize is text for a message.
+// summarize formats a result for a failure message, truncating it if necessary.
 func summarize(result any) string {
 	const maxLen = 600
 	switch s := formatValue(result); {

@@ -2,8 +2,8 @@ package random
 
 import "time"
 
-// access writes a scenario in which tokens are made, used and revoked, while
-// agents are cut off and restart and the leader changes.
+// access generates a scenario in which tokens are created, used and revoked while
+// agents are partitioned and restarted and the leader changes.
 func (r *randomScenario) access() {
 	r.line("servers %d snapshot=%d", pick(r, 3, 3, 5), pick(r, 10, 30, 1000))
 	r.line("expect leader within 30s")

@@ -8,16 +8,15 @@ import (
 	"praetor/sim/kernel"
 )
 
-// services draws instances of services on all hosts, who looks them up, and
-// what becomes of the client agents meanwhile. It draws from a stream of its
-// own.
+// services adds service instances on all hosts, clients that look them up, and faults
+// of the client agents. It uses its own random stream.
 func (r *randomScenario) services(rng *rand.Rand) {
 	if r.focus != Catalog && (r.focus != All && r.focus != Locks || rng.IntN(4) > 0) {
 		return
 	}
 	flip := []time.Duration{200, 1000, 5000}[rng.IntN(3)] * time.Millisecond
 	r.line("services %d names=%d flip=%v", 1+rng.IntN(12), 1+rng.IntN(3), flip)
-	sessions := r.focus == Locks // that queries can be bound to
+	sessions := r.focus == Locks // queries can be bound to the lockers' sessions
 	if rng.IntN(2) == 0 || sessions {
 		n, think := 1+rng.IntN(3), []time.Duration{100, 1000}[rng.IntN(2)]*time.Millisecond
 		queries := ""
@@ -26,7 +25,7 @@ func (r *randomScenario) services(rng *rand.Rand) {
 		}
 		r.line("lookups %d think=%v%s", n, think, queries)
 	}
-	if rng.IntN(4) == 0 { // past all agents, a machine that gets another name
+	if rng.IntN(4) == 0 { // rename a node directly in the catalog, bypassing the agents
 		t := kernel.Uniform(rng, faultsBegin, 10*time.Second)
 		r.at(t, "catalog-register tea web node-id=4f1c address=192.0.2.7")
 		r.at(t+kernel.Uniform(rng, time.Second, 9*time.Second), "catalog-register cup web node-id=4f1c address=192.0.2.7")
@@ -39,7 +38,7 @@ func (r *randomScenario) services(rng *rand.Rand) {
 	}
 }
 
-// events draws user events. It draws from a stream of its own.
+// events adds user events. It uses its own random stream.
 func (r *randomScenario) events(rng *rand.Rand) {
 	if r.focus != SWIM && (r.focus != All || rng.IntN(4) > 0) {
 		return
@@ -49,7 +48,7 @@ func (r *randomScenario) events(rng *rand.Rand) {
 	}
 }
 
-// locks adds clients that hold locks, and the faults that strike them.
+// locks adds clients that hold locks, and faults that affect them.
 func (r *randomScenario) locks(rng, faultRNG *rand.Rand) {
 	if r.focus != Locks && (r.focus != All || rng.IntN(4) > 0) {
 		return
@@ -61,17 +60,17 @@ func (r *randomScenario) locks(rng, faultRNG *rand.Rand) {
 	r.line("lockers %d keys=%d think=%dms ttl=%ds delay=%ds%s", n, keys, think, ttl, delay, r.lockFaults(faultRNG))
 }
 
-// longFault draws, for some runs, a fault that lasts longer than others: until all
-// members have declared each other failed and no longer gossip to the failed
-// ones, until another server has replaced a failed one, or until deletions are
-// forgotten. It returns when the faults end.
+// longFault adds an unusually long fault to some runs. It lasts until all members have
+// declared each other failed and stopped gossiping to each other, until another server
+// has replaced a failed one, or until tombstones are reaped. longFault returns the time
+// at which the faults end.
 func (r *randomScenario) longFault(rng *rand.Rand) time.Duration {
 	duration := kernel.Uniform(rng, 60*time.Second, 60*time.Second)
 	switch choice := rng.IntN(8); {
 	case choice == 0 && r.focus == SWIM:
 		r.line("at %v partition halves", faultsEnd)
-		// Were only the links of a quorum to heal, one of many would have to
-		// try one of many.
+		// If only the links within a quorum healed, reconnecting would depend on one of
+		// many members picking the right one of many peers.
 		r.line("at %v heal", faultsEnd+duration)
 	case choice == 0 && r.focus == Catalog && r.changes == 0:
 		r.line("at %v heal", faultsEnd)
@@ -92,9 +91,9 @@ func (r *randomScenario) longFault(rng *rand.Rand) time.Duration {
 	return faultsEnd + duration
 }
 
-// calmPhase adds, to some runs, a last phase without other faults. Services change
-// while no fault excuses a wrong answer, or one agent fails and nothing else
-// hides that.
+// calmPhase adds a final phase without other faults to some runs. Either services
+// change while no fault can justify a wrong result, or a single agent fails with
+// nothing to mask the failure.
 func (r *randomScenario) calmPhase(rng *rand.Rand) {
 	choice := rng.IntN(10)
 	switch {
@@ -113,18 +112,17 @@ func (r *randomScenario) calmPhase(rng *rand.Rand) {
 	r.line("quiet 30s")
 }
 
-// shortTimeouts gives one agent, in some runs, shorter gossip timeouts than the others
-// have. No other agent may be declared failed because of that.
+// shortTimeouts gives one agent shorter gossip timeouts than the others in some runs.
+// That must not cause any other agent to be declared failed.
 func (r *randomScenario) shortTimeouts(rng *rand.Rand) {
 	if r.agents > 0 && rng.IntN(6) == 0 {
 		r.line("timing a%d gossip=%d", 1+rng.IntN(r.agents), 2+rng.IntN(3))
 	}
 }
 
-// agentOutage isolates one agent, in some runs, while all others are well. It may
-// return before or after the others declare it failed. In other runs the power
-// of all agents fails at once. An agent that returns must not harm those that
-// stayed.
+// agentOutage isolates one agent in some runs, while all others are healthy. The agent
+// may return before or after it is declared failed. In other runs, all client agents
+// lose power at the same time. A returning agent must not harm the agents that stayed.
 func (r *randomScenario) agentOutage(rng *rand.Rand) {
 	if r.agents == 0 || rng.IntN(4) > 0 {
 		return
@@ -143,7 +141,7 @@ func (r *randomScenario) agentOutage(rng *rand.Rand) {
 	r.line("quiet 30s")
 }
 
-// agentFault draws a fault of an agent, or the end of one.
+// agentFault returns a random step that starts or ends a fault of an agent.
 func agentFault(rng *rand.Rand, name string) string {
 	steps := []string{
 		"crash " + name, "kill " + name, "restart agents", "restart agents",

@@ -9,22 +9,22 @@ import (
 	"praetor/sim/scenario"
 )
 
-// checkpoint is a scenario that comes with the program, up to a mark: a situation
-// that random faults would need long to come to.
+// checkpoint is the part of a built-in scenario up to a mark. It sets up a state that
+// random faults would take a long time to reach.
 type checkpoint struct {
 	name    string // of the scenario and the mark
 	lines   []string
 	servers int
-	changed bool // a server was added on the way
+	changed bool // a server joined or left before the mark
 	agents  bool // there are client agents
 }
 
-// checkpoints returns all there are, in the order of their scenarios.
+// checkpoints returns all checkpoints in scenario order.
 var checkpoints = sync.OnceValue(func() (all []checkpoint) {
 	for _, name := range scenario.Names() {
 		s, err := scenario.Load(name)
 		if err != nil {
-			panic(err) // it comes with the program
+			panic(err) // built-in scenarios are valid
 		}
 		prefix := checkpoint{}
 		for _, st := range s.Steps {
@@ -44,11 +44,10 @@ var checkpoints = sync.OnceValue(func() (all []checkpoint) {
 	return all
 })
 
-// startAtMark begins a random scenario at a mark instead of with a cluster of
-// its own.
+// startAtMark starts a random scenario from a checkpoint instead of a new cluster.
 func (r *randomScenario) startAtMark() {
 	all := checkpoints()
-	if r.focus == Raft { // which client agents have no part in
+	if r.focus == Raft { // client agents take no part in Raft
 		all = slices.DeleteFunc(slices.Clone(all), func(s checkpoint) bool { return s.agents })
 	}
 	s := pick(r, all...)

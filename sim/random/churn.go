@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// churn draws a group whose agents come and go: they leave, fail, are made to leave,
-// return at another address or as another machine, and are forgotten. An agent that is
-// cut off meanwhile must learn all of that later, from an exchange of state.
+// churn generates a pool whose agents leave, fail, are forced to leave, return at
+// another address or as another machine, and are reaped. An agent that is partitioned
+// at the time must learn about these changes later, from a push/pull exchange.
 func (r *randomScenario) churn() {
 	const reap = 90 * time.Second
 	r.servers, r.agents = 3, 4+r.rand.IntN(10)
@@ -33,7 +33,7 @@ func (r *randomScenario) churn() {
 		}
 		r.line("fire e%d", n+1)
 		if choice := r.rand.IntN(6); choice < 3 {
-			r.line("wait 6s") // a leave is over by then
+			r.line("wait 6s") // long enough for a leave to finish
 			if choice > 0 {
 				r.line("%s %s", pick(r, "move", "move", "replace"), a)
 			}

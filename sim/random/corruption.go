@@ -10,13 +10,13 @@ import (
 	"praetor/sim/kernel"
 )
 
-// serverFault adds, to one run of six, a fault of the disk or the program of one
-// server: a flipped bit, a replaced machine, a power failure during a dangerous
-// operation, or an old program.
+// serverFault adds a disk or software fault on one server to one run in six: a flipped
+// bit, a replaced machine, a power failure during a critical operation, or an old
+// binary.
 //
-// Noise must not lose disks. Raft survives a lost disk only as long as all
-// other servers keep their promises. So it may happen to one server of a run,
-// which then gets a new ID, and only if no other server leaves.
+// Random noise must not destroy disks, because Raft survives a lost disk only while all
+// other servers retain their state. So at most one server per run loses its disk, it
+// gets a new ID, and no other server leaves.
 func (r *randomScenario) serverFault(rng *rand.Rand) {
 	if r.focus != All && r.focus != Raft || rng.IntN(6) > 0 {
 		return
@@ -38,7 +38,7 @@ func (r *randomScenario) serverFault(rng *rand.Rand) {
 		r.at(end, "crash %s", n)
 		r.at(end, "replace %s", n)
 		if rng.IntN(2) == 0 && !slices.ContainsFunc(r.timed, func(l timedLine) bool { return strings.HasPrefix(l.text, "move") }) {
-			r.at(end, "move %s", n) // so that two machines have the name, as long as nobody has missed the old one
+			r.at(end, "move %s", n) // two machines share the name until the old one is detected as failed
 		}
 		r.at(end, "restart %s", n)
 	case 2, 3:

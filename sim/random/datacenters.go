@@ -9,13 +9,14 @@ import (
 	"praetor/sim/kernel"
 )
 
-// The first fault comes after wanFaultsStart. Gossip between datacenters is slow, so there are
-// faults for minutes.
+// wanFaultsStart is the earliest time of a fault. Gossip between datacenters is slow,
+// so the faults continue for minutes.
 const wanFaultsStart = 15 * time.Second
 
-// datacenters writes a scenario of three datacenters. Clients ask their own one and the
-// others. For two minutes or ten, links between datacenters are cut, whole datacenters
-// are dark, and servers crash. Then everything heals, and all must be as it was.
+// datacenters generates a scenario with three datacenters, whose clients send both
+// local and remote requests. For two or ten minutes, links between datacenters are
+// partitioned, whole datacenters go dark, and servers crash. Then all faults heal, and
+// the system must fully recover.
 func (r *randomScenario) datacenters() {
 	r.line("datacenters 3 servers=%d", pick(r, 1, 3, 3))
 	for _, pair := range datacenterPairs {
@@ -61,7 +62,7 @@ var (
 
 func (r *randomScenario) datacenter() string { return pick(r, datacenterNames...) }
 
-// wanFault adds a fault that is over before all is to heal.
+// wanFault adds a fault that ends no later than deadline.
 func (r *randomScenario) wanFault(deadline time.Duration) {
 	start := kernel.Uniform(r.rand, wanFaultsStart, deadline-wanFaultsStart).Round(time.Millisecond)
 	end := min(start+r.between(time.Second, deadline), deadline).Round(time.Millisecond)

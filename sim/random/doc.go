@@ -1,6 +1,9 @@
-// Package random generates scenarios from a seed: a cluster, its clients and
-// the faults that strike it. Begin with scenario.go. Faults come as noise
-// (noise.go), or in sequences that are aimed at a weak place of a protocol
-// (sequences.go). Other runs have one fault at a time: long.go, churn.go and
-// routine.go. focus.go says which seed gets which.
+// Package random generates a scenario from a seed: a cluster, its clients and a
+// schedule of faults. It is exported only for the project's own commands; use
+// sim.Random instead.
+//
+// Start with scenario.go. Faults are either random noise (noise.go) or sequences that
+// target a weak spot in a protocol (sequences.go). Other runs inject one fault at a
+// time: long.go, churn.go and routine.go. focus.go selects the kind of run for each
+// seed.
 package random

@@ -6,34 +6,36 @@ import (
 	"strings"
 )
 
-// Focus is what the random faults of a search aim at.
+// Focus selects the subsystem that random faults target.
 type Focus uint8
 
-// The focuses.
+// Values of Focus.
 const (
-	All         Focus = iota // one of the others, or any fault with any work
-	Raft                     // a few servers, and what is hard for their log
-	SWIM                     // many members, and what is hard for gossip
+	All         Focus = iota // any other focus, or any fault with any workload
+	Raft                     // a few servers, with faults that stress the log
+	SWIM                     // many members, with faults that stress gossip
 	KV                       // busy clients on few keys
 	Catalog                  // members and services that come and go
 	Locks                    // clients that hold locks
-	Datacenters              // several of them, and the links between them
-	Access                   // tokens that are revoked while agents are cut off
-	Long                     // 5 to 30 minutes with few faults, and many edits of services
+	Datacenters              // several datacenters and the links between them
+	Access                   // tokens that are revoked while agents are partitioned
+	Long                     // 5 to 30 minutes with few faults and many service edits
 	Stores                   // commands of every kind, snapshots and restores
-	Routine                  // an operator's chores in a healthy cluster
+	Routine                  // routine maintenance of a healthy cluster
 )
 
+// Focuses lists the name of each Focus, in order.
 var Focuses = []string{"all", "raft", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "stores", "routine"}
 
-// mix is what twenty-five seeds in a row aim at if the search has no focus. So even a
-// short search tries everything. The costly focuses come last, and seldom.
+// mix is the cycle of 25 focuses that consecutive seeds use when the search has no
+// focus, so that even a short search covers everything. The expensive focuses are rare
+// and come last.
 var mix = [...]Focus{
 	Long, All, All, Raft, Stores, SWIM, Catalog, Routine, KV, Locks, Raft, All, Catalog,
 	Routine, SWIM, Stores, Raft, Locks, Routine, Catalog, All, SWIM, Raft, Routine, Access,
 }
 
-// forSeed returns the focus of one seed.
+// forSeed returns the focus to use for a seed.
 func (f Focus) forSeed(seed uint64) Focus {
 	switch {
 	case f != All:
@@ -44,22 +46,23 @@ func (f Focus) forSeed(seed uint64) Focus {
 	return mix[seed%uint64(len(mix))]
 }
 
-// FocusNames lists the focuses for a reader.
+// FocusNames is a comma-separated list of the focuses, for messages.
 var FocusNames = strings.Join(Focuses, ", ")
 
-// String returns the name, as search -only takes it.
+// String returns the name that search -only accepts.
 func (f Focus) String() string { return Focuses[f] }
 
-// ParseFocus finds a focus by its name.
+// ParseFocus returns the focus with the given name.
 func ParseFocus(name string) (Focus, error) {
 	i := slices.Index(Focuses, name)
 	if i < 0 {
-		return All, fmt.Errorf("sim: -only %s: it is one of %s", name, FocusNames)
+		return All, fmt.Errorf("sim: -only %s: must be one of %s", name, FocusNames)
 	}
 	return Focus(i), nil
 }
 
-// scenarioName returns the name that sim run knows the random scenarios by.
+// scenarioName returns the name by which sim run refers to the random scenarios with
+// this focus.
 func (f Focus) scenarioName() string {
 	if f == All {
 		return "random"
@@ -67,7 +70,7 @@ func (f Focus) scenarioName() string {
 	return "random-" + f.String()
 }
 
-// Named returns the focus of the random scenarios of that name.
+// Named returns the focus of the random scenario with the given name.
 func Named(name string) (Focus, bool) {
 	for i := range Focuses {
 		if f := Focus(i); f.scenarioName() == name {

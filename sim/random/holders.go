@@ -8,11 +8,10 @@ import (
 	"praetor/sim/kernel"
 )
 
-// lockFaults adds events that disturb clients with locks: their node is removed
-// from the catalog or paused, others write or delete the locked keys, or a
-// backup is restored. The node ext has no agent. holders returns the argument
-// of "lockers" that says how many of their requests write or delete a key
-// without having its lock.
+// lockFaults adds events that disrupt lock holders: their node is deregistered or
+// paused, other clients write or delete the locked keys, or a backup is restored. The
+// node ext has no agent. The result is the "lockers" argument that sets how many
+// requests write or delete a key without holding its lock.
 func (r *randomScenario) lockFaults(rng *rand.Rand) (strays string) {
 	if rng.IntN(3) == 0 {
 		return ""
@@ -28,7 +27,7 @@ func (r *randomScenario) lockFaults(rng *rand.Rand) (strays string) {
 	for t := faultsBegin; t < faultsEnd; t += kernel.Uniform(rng, time.Second, 4*time.Second) {
 		a := fmt.Sprintf("a%d", 1+rng.IntN(r.agents))
 		switch rng.IntN(8) {
-		case 0, 1: // gossip needs some seconds to see that they have failed
+		case 0, 1: // gossip needs a few seconds to detect the crashes
 			r.at(t, "crash agents")
 			for n := range r.agents {
 				r.at(t+kernel.Uniform(rng, 6*time.Second, 6*time.Second), "force-leave a%d", n+1)

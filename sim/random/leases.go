@@ -7,18 +7,17 @@ import (
 	"praetor/sim/kernel"
 )
 
-// voteAtLeaseExpiry isolates a leader just when another server asks for
-// votes. The requests arrive at about the time when the leader's lease ends. If
-// a server votes too early, or its clock is fast, the next leader begins while
-// the old one still has its lease. If clocks drift, the server with the slowest
-// clock leads.
+// voteAtLeaseExpiry isolates a leader just as another server requests votes, so that
+// the requests arrive at about the time the lease expires. If a server votes too early
+// or its clock is fast, a new leader is elected while the old leader still holds its
+// lease. If clocks drift, the server with the slowest clock is made leader.
 func (r *randomScenario) voteAtLeaseExpiry(t time.Duration) time.Duration {
-	r.at(t, "stop") // or the log of who asks would be too old
+	r.at(t, "stop") // otherwise the candidate's log would be too old
 	for range 3 + r.rand.IntN(4) {
 		n := r.rand.Perm(r.servers)
 		if r.drifts {
 			slices.SortStableFunc(n, func(a, b int) int { return r.drift[a] - r.drift[b] })
-			last := len(n) - 1 // the fastest is asked
+			last := len(n) - 1 // the server with the fastest clock is a voter
 			candidateIndex := 1 + r.rand.IntN(last-1)
 			n[1], n[candidateIndex] = n[candidateIndex], n[1]
 		}
@@ -40,8 +39,8 @@ func (r *randomScenario) voteAtLeaseExpiry(t time.Duration) time.Duration {
 	return t
 }
 
-// clocks draws the drift of each clock, up to a twentieth. Two clocks may then
-// differ by a tenth, which is the margin of the lease.
+// clocks gives each clock a random drift of up to 5%. Two clocks may then differ by
+// 10%, which is the lease margin.
 func (r *randomScenario) clocks() {
 	r.drifts = true
 	for n := range r.servers {

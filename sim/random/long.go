@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// longRun draws 5 to 30 minutes in the life of a cluster. Slow timers run out in that
-// time: services are reaped, tombstones are dropped, and agents compare themselves with
-// the catalog many times. Faults come one at a time, with calm between them, so that
-// the rules about how soon something happens apply. All the while an operator edits
-// services and checks.
+// longRun generates a run of 5 to 30 minutes, long enough for slow timers to fire:
+// services are reaped, tombstones are dropped, and agents do many full syncs. Faults
+// occur one at a time with calm periods between them, so the invariants with time
+// limits apply. Throughout the run, an operator edits services and checks.
 func (r *randomScenario) longRun() {
 	r.servers, r.agents = pick(r, 3, 3, 5), 2+r.rand.IntN(4)
 	r.line("servers %d snapshot=%d", r.servers, 50+r.rand.IntN(300))
@@ -37,8 +36,9 @@ func (r *randomScenario) longRun() {
 	r.line("quiet 150s")
 }
 
-// edits draws a minute in which an operator changes services and checks without rest,
-// somebody changes the catalog behind the agents, and hosts fail one at a time.
+// edits generates a one-minute run in which an operator continuously changes services
+// and checks, the catalog is modified without the agents' knowledge, and hosts fail one
+// at a time.
 func (r *randomScenario) edits() {
 	r.servers, r.agents = 3, 2
 	r.line("servers 3 snapshot=%d", 20+r.rand.IntN(100))
@@ -56,16 +56,16 @@ func (r *randomScenario) edits() {
 	r.line("quiet 150s")
 }
 
-// operator writes the steps of a long run, in the order of their times.
+// operator generates the steps of a long run in time order.
 type operator struct {
 	*randomScenario
 	now        time.Duration
-	pause      time.Duration // the shortest between two edits that do not meet
+	pause      time.Duration // minimum interval between edits that do not overlap
 	tampers    bool
-	registered map[string]bool // by host and ID of the instance: "a1 e2"
+	registered map[string]bool // by host and instance ID, as in "a1 e2"
 }
 
-// outage draws one fault and its end. The edits go on meanwhile.
+// outage adds one fault and its recovery. Edits continue during the fault.
 func (o *operator) outage(maxDuration time.Duration) {
 	host := pick(o.randomScenario, "a1", "a2", o.server(), o.server())
 	duration := o.between(2*time.Second, maxDuration)
@@ -85,8 +85,8 @@ func (o *operator) outage(maxDuration time.Duration) {
 	o.line("heal")
 }
 
-// edit draws edits for some time, at agents other than the one that is down. Half of
-// them come while the one before is still on its way to the catalog.
+// edit adds edits for the given duration, on any agent except the one that is down.
+// Half of the edits happen while the previous one is still being synced to the catalog.
 func (o *operator) edit(duration time.Duration, down string) {
 	host := "a1"
 	for end := o.now + duration; o.now < end; {
@@ -101,7 +101,8 @@ func (o *operator) edit(duration time.Duration, down string) {
 	}
 }
 
-// change draws one edit. There are few IDs, names and addresses, so that edits meet.
+// change returns one random edit. It uses few IDs, names and addresses, so that edits
+// collide.
 func (o *operator) change(host string) string {
 	r := o.randomScenario
 	id, check := pick(r, "e1", "e2", "e3"), pick(r, "x1", "x2")
@@ -129,8 +130,9 @@ func (o *operator) change(host string) string {
 	return fmt.Sprintf("uncheck %s %s", host, check)
 }
 
-// definition draws the options of an instance. Its ID decides how it is checked. Of the
-// rest it has at most one, so two definitions mostly differ in one field.
+// definition returns random options for an instance. The ID determines the health
+// check. At most one other option is set, so two definitions usually differ in a single
+// field.
 func (o *operator) definition(id string) string {
 	check := map[string]string{"e1": "every=2s", "e2": "every=1s failures=3 warnings=2 successes=2", "e3": "check=ttl every=4s"}[id]
 	return check + pick(o.randomScenario, "", "", "", " tag=blue", " tag=green", " address=1", " address=2", " meta=2", " weight=5", " notes=new")

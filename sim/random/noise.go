@@ -7,7 +7,7 @@ import (
 	"praetor/sim/kernel"
 )
 
-// noise adds random faults at random times, of those kinds that are switched on.
+// noise adds faults of the enabled kinds at random times.
 func (r *randomScenario) noise() {
 	kinds := r.kinds()
 	if len(kinds) == 0 {
@@ -19,8 +19,8 @@ func (r *randomScenario) noise() {
 	}
 }
 
-// kinds returns functions that draw a fault or the end of one, for each kind
-// that is switched on.
+// kinds enables a random subset of the fault kinds. It returns functions that each
+// generate a step that starts or ends such a fault.
 func (r *randomScenario) kinds() []func() string {
 	all := [][]func() string{
 		{
@@ -93,7 +93,7 @@ func (r *randomScenario) kinds() []func() string {
 	return enabled
 }
 
-// machineKinds returns the kinds for disks, addresses, programs and clocks.
+// machineKinds returns the fault kinds for disks, addresses, binaries and clocks.
 func (r *randomScenario) machineKinds() [][]func() string {
 	return [][]func() string{
 		{
@@ -112,7 +112,8 @@ func (r *randomScenario) machineKinds() [][]func() string {
 		},
 		{
 			func() string { return "kill " + r.host() },
-			// One alone: were all to move at once, nobody would find anybody.
+			// Move only one host. If all hosts moved at once, none could find the
+			// others.
 			func() string { return "move n1" },
 			func() string { return "restart all" },
 		},
@@ -123,8 +124,8 @@ func (r *randomScenario) machineKinds() [][]func() string {
 	}
 }
 
-// jumps moves clocks forward by less than the lease's margin. If clocks drift,
-// the drift uses up the margin, and there are no jumps.
+// jumps returns a fault that moves a clock forward by less than the lease margin. It
+// returns nil if clocks drift, because the drift already uses up the margin.
 func (r *randomScenario) jumps() []func() string {
 	if r.drifts {
 		return nil
@@ -134,7 +135,7 @@ func (r *randomScenario) jumps() []func() string {
 	}}
 }
 
-// triggeredFault draws a fault that waits for an event of a server.
+// triggeredFault returns a fault that is triggered by a server event.
 func (r *randomScenario) triggeredFault() string {
 	event := pick(r,
 		`says "becomes leader"`, `says "campaigns"`, `says "votes for"`, `says "steps down"`, `says "follows"`,
@@ -143,8 +144,8 @@ func (r *randomScenario) triggeredFault() string {
 	return fmt.Sprintf("when any %s %s it", event, pick(r, "crash", "crash", "kill", "isolate"))
 }
 
-// membershipChange first lets a new server join, and the next time lets one leave. After
-// that it only restarts servers that are down.
+// membershipChange first adds a new server and later makes one leave. All other calls
+// only restart servers that are down.
 func (r *randomScenario) membershipChange() string {
 	r.changes++
 	switch r.changes {

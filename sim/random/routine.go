@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// routine draws what an operator does with a healthy cluster, one chore after the other.
-// No other fault can excuse a delay, so each chore says exactly what must come of it.
+// routine generates a series of maintenance tasks on a healthy cluster. No other fault
+// can justify a delay, so each task states its exact expected outcome.
 func (r *randomScenario) routine() {
 	n := pick(r, 1, 3, 3, 3, 4, 5)
 	c := &cluster{randomScenario: r}
@@ -18,7 +18,7 @@ func (r *randomScenario) routine() {
 	r.servers, r.serverArgs = n, pick(r, "", " snapshot=10", " snapshot=40")
 	r.line("servers %d%s", n, r.serverArgs)
 	r.line("agents 2")
-	if r.rand.IntN(4) == 0 { // a delay is a fault, under which some rules judge nothing
+	if r.rand.IntN(4) == 0 { // a delay counts as a fault, which disables some invariants
 		r.line("network delay=%dms jitter=%dms", r.rand.IntN(3), 1+r.rand.IntN(3))
 	}
 	r.line("expect members %d alive within 90s", n+2) // a missed update waits for a push-pull
@@ -43,11 +43,11 @@ func (r *randomScenario) routine() {
 	r.line("quiet 90s")
 }
 
-// cluster is the servers that vote between two chores.
+// cluster tracks the voting servers between maintenance tasks.
 type cluster struct {
 	*randomScenario
 	names, ids []string
-	task       int    // the number of the one that is being drawn
+	task       int    // number of the task being generated
 	clients    string // the step that starts the key/value clients
 	workload   string // the step that starts the other workload
 }
@@ -56,12 +56,12 @@ func (c *cluster) startWorkloads() { c.line("%s\n%s", c.clients, c.workload) }
 
 func (c *cluster) anyServer() string { return pick(c.randomScenario, c.names...) }
 
-// otherServer draws a server other than that one.
+// otherServer returns a random server other than except.
 func (c *cluster) otherServer(except string) string {
 	return pick(c.randomScenario, slices.DeleteFunc(slices.Clone(c.names), func(n string) bool { return n == except })...)
 }
 
-// transferToRandom makes some server the leader, and returns it.
+// transferToRandom transfers leadership to a random server and returns its name.
 func (c *cluster) transferToRandom() string {
 	n := c.anyServer()
 	c.line("transfer %s", n)
@@ -78,7 +78,8 @@ func (c *cluster) pause(maxDuration time.Duration) {
 	c.line("wait %v", c.between(10*time.Millisecond, maxDuration))
 }
 
-// transferLeadership moves the leadership while writes arrive. None of them may be forgotten.
+// transferLeadership transfers leadership while writes arrive. None of the writes may
+// be dropped.
 func (c *cluster) transferLeadership() {
 	from := c.transferToRandom()
 	c.line("transfer %s", c.otherServer(from))
@@ -109,8 +110,8 @@ func (c *cluster) move() {
 	c.line("put moved %d via %s outcome=any", c.task, n)
 }
 
-// loseDisk starts a server with an empty disk or an old one, and lets others campaign
-// before it has its log back.
+// loseDisk restarts a server with an empty or outdated disk, and lets other servers
+// campaign before it has recovered its log.
 func (c *cluster) loseDisk() {
 	leader := c.transferToRandom()
 	n := c.otherServer(leader)
@@ -129,7 +130,7 @@ func (c *cluster) replace() {
 	n := c.anyServer()
 	i := slices.Index(c.names, n)
 	if c.ids[i] != n {
-		return // once is enough
+		return // replace each server at most once
 	}
 	c.line("crash %s", n)
 	c.line("replace %s", n)
@@ -155,8 +156,8 @@ func (c *cluster) shrink() {
 	c.drop(n)
 }
 
-// shrinkAfterLoss lets a server leave while another has failed. If the rest is no quorum
-// without the two, the failed one must go first.
+// shrinkAfterLoss makes a server leave while another has failed. If the remaining
+// servers are not a quorum without those two, the failed server must be removed first.
 func (c *cluster) shrinkAfterLoss() {
 	failed := c.anyServer()
 	n := c.otherServer(failed)
@@ -169,7 +170,8 @@ func (c *cluster) shrinkAfterLoss() {
 	c.drop(n)
 }
 
-// removeManually takes a server out that goes on running. It stays out for a while.
+// removeManually removes a running server from the cluster. The server stays out for
+// some time.
 func (c *cluster) removeManually() {
 	n := c.anyServer()
 	remaining := slices.Delete(slices.Clone(c.ids), slices.Index(c.names, n), slices.Index(c.names, n)+1)
@@ -195,9 +197,9 @@ func (c *cluster) suspend() {
 	c.line("wait 3s")
 }
 
-// blackout cuts all power. One agent stays down: its node must not vanish.
-// A restarted server replays its log, and passes through old states on the way. So the
-// catalog is examined only after every server has applied a new write.
+// blackout crashes all hosts. One agent stays down, and its node must remain in the
+// catalog. A restarted server passes through old states while it replays its log, so
+// the catalog is checked only after every server has applied a new write.
 func (c *cluster) blackout() {
 	all := strings.Join(c.names, ",")
 	c.line("crash %s,a1,a2", all)
@@ -212,9 +214,10 @@ func (c *cluster) blackout() {
 	c.line("expect health a1 passing within 60s")
 }
 
-// agentLeaves takes an agent away under a session that only time may end.
-// The node stays for as long as any such session lives. Lockers create them on any node
-// and renew them, so they must stop before the node can be expected to go.
+// agentLeaves makes an agent leave while its node has a session that only a TTL can
+// end. The node remains as long as any such session exists. Lockers create and renew
+// such sessions on every node, so they must stop before the node can be expected to
+// disappear.
 func (c *cluster) agentLeaves() {
 	c.line("session held%d on=a1 ttl=10s checks=none via %s", c.task, c.anyServer())
 	c.line("leave a1")
@@ -232,7 +235,7 @@ func (c *cluster) agentLeaves() {
 	c.line("expect health a1 passing within 60s")
 }
 
-// fireEvents fires user events at several agents at once.
+// fireEvents fires user events on several agents at the same time.
 func (c *cluster) fireEvents() {
 	for i := range 4 {
 		c.line("fire e%d.%d", c.task, i)

@@ -9,7 +9,7 @@ import (
 	"praetor/sim/world"
 )
 
-// runRoutine plays the steps that draw generates on a healthy cluster with a workload.
+// runRoutine runs the steps that generate adds on a healthy cluster with a workload.
 func runRoutine(t *testing.T, workload string, generate func(*cluster)) {
 	t.Helper()
 	c := &cluster{
@@ -25,7 +25,7 @@ func runRoutine(t *testing.T, workload string, generate func(*cluster)) {
 		t.Fatal(err)
 	}
 	if r, err := world.Play(s, world.Options{Seed: 1}); err != nil || r.Failure != nil {
-		t.Errorf("%v %v", err, r.Failure)
+		t.Errorf("Play() error = %v, failure = %v, want neither", err, r.Failure)
 	}
 }
 
@@ -38,8 +38,8 @@ func TestAgentLeavesWhileLockersRenewSessionsOnItsNode(t *testing.T) {
 	})
 }
 
-// A log is replayed in slices, and the first slice of this one ends while a1 is critical.
-// The leader shows that state before its followers have applied anything.
+// The log is replayed in batches, and the first batch of this one ends while a1 is
+// critical. The leader exposes that state before its followers have applied anything.
 func TestBlackoutWaitsForLogReplay(t *testing.T) {
 	runRoutine(t, "kill a1", func(c *cluster) {
 		c.line("expect health a1 critical within 20s")

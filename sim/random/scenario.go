@@ -19,20 +19,18 @@ const (
 	faultsEnd   = 25 * time.Second
 )
 
-// bursts are the longest bursts of events, one of which a run draws.
+// bursts lists the maximum burst lengths from which each run picks one.
 var bursts = []time.Duration{0, 500 * time.Microsecond, 3 * time.Millisecond, 10 * time.Millisecond}
 
-// Scenario generates a scenario from a seed. It starts a cluster with clients
-// and injects faults for twenty seconds. Then a quorum recovers, and later all
-// servers.
+// Scenario generates a scenario from a seed. It starts a cluster with clients and
+// injects faults for twenty seconds. Then a quorum recovers, and later all servers.
 //
-// Each run switches off half of the kinds of faults, because some bugs only
-// show when other faults do not hide them (Groce et al., "Swarm Testing", ISSTA
-// 2012). Beside random noise there are sequences of faults that aim at a weak
-// place of a protocol. Noise would hit that place once in a million runs.
+// Each run disables half of the fault kinds, because some bugs appear only when other
+// faults do not mask them (Groce et al., "Swarm Testing", ISSTA 2012). Besides random
+// noise, there are fault sequences that target weak spots in a protocol, which noise
+// would hit once in a million runs.
 //
-// The result is a text like any other scenario: it can be printed, shortened and
-// played again.
+// The result is ordinary scenario text that can be printed, shrunk and replayed.
 func Scenario(focus Focus, seed uint64) *scenario.Scenario {
 	r := &randomScenario{rand: kernel.Stream(seed, "scenario "+focus.forSeed(seed).String()), focus: focus.forSeed(seed)}
 	r.line("# Random faults of seed %d, aimed at %s.", seed, r.focus)
@@ -60,12 +58,13 @@ func Scenario(focus Focus, seed uint64) *scenario.Scenario {
 	}
 	s, err := scenario.Parse(focus.scenarioName(), r.text.String())
 	if err != nil {
-		panic(err) // a bug right here
+		panic(err) // a bug in this package
 	}
 	return s
 }
 
-// standardRun draws the usual run: twenty seconds of many faults at once, and the recovery.
+// standardRun generates the default kind of run: twenty seconds of concurrent faults,
+// followed by recovery.
 func (r *randomScenario) standardRun(seed uint64) {
 	focus := r.focus
 	if (focus == All || focus == Raft) && r.rand.IntN(8) == 0 {
@@ -96,11 +95,11 @@ type randomScenario struct {
 	focus      Focus
 	servers    int
 	agents     int
-	changes    int    // changes of the members so far
-	usersOnly  bool   // users restore backups, so there are no clients
+	changes    int    // membership changes so far
+	usersOnly  bool   // users restore backups, so there are no other clients
 	drifts     bool   // clocks run at different speeds
 	drift      []int  // the drift of each server's clock in ppm, if drifts is set
-	serverArgs string // the arguments of servers, but for expect
+	serverArgs string // arguments of the servers step, except expect
 	timed      []timedLine
 	text       strings.Builder
 }
@@ -115,7 +114,7 @@ func (r *randomScenario) line(format string, args ...any) {
 	fmt.Fprintf(&r.text, format+"\n", args...)
 }
 
-// at adds a step at time t, unless the period of the faults is over then.
+// at adds a step at time t, unless t is past the fault period.
 func (r *randomScenario) at(t time.Duration, format string, args ...any) {
 	if t < faultsEnd && !(r.usersOnly && strings.HasPrefix(format, "clients")) {
 		r.timed = append(r.timed, timedLine{t.Round(time.Microsecond), fmt.Sprintf(format, args...)})
@@ -124,11 +123,11 @@ func (r *randomScenario) at(t time.Duration, format string, args ...any) {
 
 func (r *randomScenario) coin() bool { return r.rand.IntN(2) == 0 }
 
-// pick draws one of the given values.
+// pick returns one of the given values at random.
 func pick[T any](r *randomScenario, choices ...T) T { return choices[r.rand.IntN(len(choices))] }
 
-// between draws a duration whose logarithm is spread about evenly, so short
-// durations are as likely as long ones.
+// between returns a random, roughly log-uniform duration, so short durations are as
+// likely as long ones.
 func (r *randomScenario) between(low, high time.Duration) time.Duration {
 	for 2*low < high && r.coin() {
 		low *= 2
@@ -136,7 +135,7 @@ func (r *randomScenario) between(low, high time.Duration) time.Duration {
 	return kernel.Uniform(r.rand, low, min(low, high-low)).Round(time.Microsecond)
 }
 
-// host draws the name of a server, or "leader".
+// host returns the name of a random server, or "leader".
 func (r *randomScenario) host() string {
 	if n := r.rand.IntN(r.servers + 1); n > 0 {
 		return fmt.Sprintf("n%d", n)
@@ -144,19 +143,18 @@ func (r *randomScenario) host() string {
 	return "leader"
 }
 
-// server draws the name of a server.
+// server returns the name of a random server.
 func (r *randomScenario) server() string { return fmt.Sprintf("n%d", 1+r.rand.IntN(r.servers)) }
 
-// cluster draws the number of servers and their settings. The settings make
-// rare situations common, with frequent snapshots and one entry in each
-// message. Sometimes more servers start than are expected, so that several try
-// to found the cluster. That is drawn from the stream own.
+// cluster picks the number of servers and their settings. Frequent snapshots and one
+// entry per message make rare situations common. Sometimes more servers start than
+// expected, so that several try to bootstrap the cluster; that choice comes from rng.
 func (r *randomScenario) cluster(rng *rand.Rand) {
 	r.servers = pick(r, 3, 3, 5)
 	if r.coin() || r.focus == Stores {
 		every := 5 + r.rand.IntN(100)
 		if every%3 == 0 && r.focus == Raft {
-			every = 2 + every/20 // so that one comes in the middle of everything
+			every = 2 + every/20 // so that snapshots overlap with everything else
 		}
 		r.serverArgs += fmt.Sprintf(" snapshot=%d", every)
 	}
@@ -177,7 +175,7 @@ func (r *randomScenario) cluster(rng *rand.Rand) {
 	}
 }
 
-// clients draws the number of clients and how often they send requests.
+// clients picks the number of clients and their request rate.
 func (r *randomScenario) clients(seed uint64) {
 	think := pick(r, 10, 20, 100, 100, 500, 500) * int(time.Millisecond)
 	if r.focus == KV {
@@ -185,17 +183,17 @@ func (r *randomScenario) clients(seed uint64) {
 	}
 	keys := 1 + r.rand.IntN(3)
 	if kernel.Stream(seed, "keys "+r.focus.String()).IntN(6) == 0 {
-		keys = 12 // so that k1 begins the names of others
+		keys = 12 // so that k1 is a prefix of other keys
 	}
 	size := ""
 	if rng := kernel.Stream(seed, "sizes "+r.focus.String()); rng.IntN(4) == 0 {
-		size = fmt.Sprintf(" size=%d", 1<<(8+rng.IntN(6))) // over several sectors of a disk, some
+		size = fmt.Sprintf(" size=%d", 1<<(8+rng.IntN(6))) // some values span several disk sectors
 	}
 	r.line("clients %d keys=%d think=%v%s", 1+r.rand.IntN(3), keys, time.Duration(think), size)
 }
 
-// users adds programs that send commands of every kind. It reports whether there may be
-// other clients, which a restore of the users' backups would confuse.
+// users adds programs that send commands of every kind. It reports whether other
+// clients may be added; restoring the users' backups would confuse them.
 func (r *randomScenario) users(rng *rand.Rand) (allowClients bool) {
 	switch {
 	case r.focus == Stores && rng.IntN(2) == 0:
@@ -213,8 +211,7 @@ func (r *randomScenario) users(rng *rand.Rand) (allowClients bool) {
 	return !r.usersOnly
 }
 
-// deletions adds a client that deletes trees of keys, and single keys on a
-// condition.
+// deletions adds a client that does tree deletes and conditional deletes.
 func (r *randomScenario) deletions(rng *rand.Rand) {
 	if (r.focus == All || r.focus == KV) && rng.IntN(4) == 0 {
 		r.line("clients 1 keys=3 think=50ms mix=put:3,delete-cas:3,delete-tree:1,watch-list:1,list:1")
@@ -229,7 +226,7 @@ func (r *randomScenario) transactions(rng *rand.Rand) {
 	}
 }
 
-// watchers adds clients that wait for changes, each at one server, whatever
+// watchers adds clients that run blocking queries. Each stays with one server, whatever
 // happens to that server.
 func (r *randomScenario) watchers(rng *rand.Rand) {
 	if r.focus == All && rng.IntN(6) == 0 || r.focus == KV && rng.IntN(3) == 0 {
@@ -237,7 +234,8 @@ func (r *randomScenario) watchers(rng *rand.Rand) {
 	}
 }
 
-// networkFaults draws the network's faults, which begin once the cluster has a leader.
+// networkFaults picks the network fault rates, which apply once the cluster has a
+// leader.
 func (r *randomScenario) networkFaults() {
 	for _, rate := range fault.NetworkLimits {
 		if r.rand.IntN(rate.OneIn) == 0 {
@@ -249,8 +247,8 @@ func (r *randomScenario) networkFaults() {
 	}
 }
 
-// environment draws the delay of the network and the speed of the clocks, which
-// stay the same during the run.
+// environment picks the network delay and the clock speeds, which are constant during
+// the run.
 func (r *randomScenario) environment() {
 	if r.coin() {
 		r.line("network delay=%dms jitter=%dms", r.rand.IntN(10), 1+r.rand.IntN(40))
@@ -260,7 +258,7 @@ func (r *randomScenario) environment() {
 	}
 }
 
-// faults draws twenty seconds of noise, of targeted sequences, or of both.
+// faults adds twenty seconds of noise, targeted sequences, or both.
 func (r *randomScenario) faults(seed uint64) {
 	choice := r.rand.IntN(4)
 	if choice < 2 {
@@ -290,7 +288,7 @@ func (r *randomScenario) recovery(seed uint64) {
 	if text := r.text.String(); strings.Contains(text, "demote") || strings.Contains(text, "catalog-deregister a") {
 		r.line("quiet 150s") // a removed agent may stay removed for up to two minutes
 	} else if strings.Contains(text, "joins all") || strings.Contains(text, "leave ") || strings.Contains(text, "move n") {
-		r.line("quiet 90s") // for the leader to bring the voters into line
+		r.line("quiet 90s") // time for the leader to reconcile the voters
 	} else {
 		r.line("quiet 30s")
 	}

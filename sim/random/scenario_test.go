@@ -10,8 +10,8 @@ import (
 	"praetor/sim/world"
 )
 
-// TestEverySequenceAndKindIsGenerated: in two thousand seeds each focus comes to all
-// that it is made of.
+// TestEverySequenceAndKindIsGenerated checks that 2,000 seeds per focus cover all of
+// that focus's steps.
 func TestEverySequenceAndKindIsGenerated(t *testing.T) {
 	testdepth.SkipIfShort(t, "it generates thousands of scenarios")
 	want := map[Focus][]string{All: {
@@ -43,7 +43,8 @@ func TestEverySequenceAndKindIsGenerated(t *testing.T) {
 	}
 }
 
-// TestClusterRecoversFromEveryCheckpoint: what a scenario leaves at its mark recovers.
+// TestClusterRecoversFromEveryCheckpoint checks that the cluster can recover from the
+// state at every mark.
 func TestClusterRecoversFromEveryCheckpoint(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it runs a scenario for each starting situation")
 	for _, cp := range checkpoints() {
@@ -52,7 +53,7 @@ func TestClusterRecoversFromEveryCheckpoint(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r, err := world.Play(s, world.Options{Seed: 2}); err != nil || r.Failure != nil {
-			t.Errorf("%s: %v %v", cp.name, err, r.Failure)
+			t.Errorf("%s: Play() error = %v, failure = %v, want neither", cp.name, err, r.Failure)
 		}
 	}
 }

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// sequence is a series of faults that is designed to hit a weak place of a
-// protocol. The times, and the servers that are hit, are drawn.
+// sequence is a series of faults that targets a weak spot in a protocol. The times and
+// the affected servers are random.
 type sequence struct {
 	focuses        []Focus // the focuses that use it, besides All
 	generate       func(r *randomScenario, t time.Duration) (end time.Duration)
-	needsSnapshots bool // it is of use only if snapshots are frequent
+	needsSnapshots bool // useful only if snapshots are frequent
 }
 
 var sequences = []sequence{
@@ -39,8 +39,7 @@ var sequences = []sequence{
 	{[]Focus{Raft, Catalog}, (*randomScenario).rejoinWithEmptyDisk, false},
 }
 
-// sequences adds one sequence after the other until the period of the faults is
-// over.
+// sequences adds consecutive sequences until the fault period ends.
 func (r *randomScenario) sequences() {
 	var eligible []sequence
 	for _, seq := range sequences {
@@ -58,8 +57,8 @@ func (r *randomScenario) sequences() {
 	}
 }
 
-// crashNewLeaders stops each new leader soon after its election, again and
-// again, so that its entries are on some servers and not on others.
+// crashNewLeaders repeatedly stops each new leader soon after its election, so that its
+// entries reach only some servers.
 func (r *randomScenario) crashNewLeaders(t time.Duration) time.Duration {
 	delay := r.between(100*time.Microsecond, 100*time.Millisecond)
 	verb := pick(r, "crash", "kill", "isolate")
@@ -74,11 +73,11 @@ func (r *randomScenario) crashNewLeaders(t time.Duration) time.Duration {
 	return t
 }
 
-// figure8 plays figure 8 of the Raft paper. Two leaders, one after the
-// other, append an entry that no other server gets, and crash. Then the first
-// one returns, leads again, replicates its old entry, and crashes as soon as it
-// has committed something. If it committed the old entry by counting replicas,
-// the second leader can now return and overwrite a committed entry.
+// figure8 reproduces figure 8 of the Raft paper. Two successive leaders each append an
+// entry that no other server receives, and crash. Then the first returns, becomes
+// leader again, replicates its old entry, and crashes as soon as it has committed
+// something. If it committed the old entry by counting replicas, the second leader can
+// now return and overwrite a committed entry.
 func (r *randomScenario) figure8(t time.Duration) time.Duration {
 	gap := r.between(800*time.Millisecond, 2*time.Second)
 	crashDelay := r.between(5*time.Millisecond, 100*time.Millisecond)
@@ -95,8 +94,8 @@ func (r *randomScenario) figure8(t time.Duration) time.Duration {
 	return t + gap
 }
 
-// leaderInMinority leaves the leader with a minority. It appends entries that
-// cannot be committed, while the others elect another leader.
+// leaderInMinority partitions the leader into a minority. It appends entries that
+// cannot be committed while the other servers elect a new leader.
 func (r *randomScenario) leaderInMinority(t time.Duration) time.Duration {
 	if r.coin() {
 		r.at(t, "when any yields, after %v: %s it", r.between(time.Millisecond, 100*time.Millisecond), pick(r, "crash", "kill"))
@@ -116,8 +115,7 @@ func (r *randomScenario) leaderInMinority(t time.Duration) time.Duration {
 	return t + r.between(10*time.Millisecond, 2*time.Second)
 }
 
-// lateMessages holds back a leader's messages and lets them arrive when another
-// server leads.
+// lateMessages delays a leader's messages until another server has become leader.
 func (r *randomScenario) lateMessages(t time.Duration) time.Duration {
 	for range 1 + r.rand.IntN(r.servers-1) {
 		r.at(t, "cut leader -> %s", r.server())
@@ -135,8 +133,8 @@ func (r *randomScenario) lateMessages(t time.Duration) time.Duration {
 	return t + r.between(10*time.Millisecond, time.Second)
 }
 
-// crashAfterVote crashes servers right after they voted and restarts them at once,
-// while other candidates still ask for votes.
+// crashAfterVote crashes servers right after they vote and restarts them immediately,
+// while other candidates are still requesting votes.
 func (r *randomScenario) crashAfterVote(t time.Duration) time.Duration {
 	downtime := r.between(time.Millisecond, 50*time.Millisecond)
 	for range 2 + r.rand.IntN(5) {
@@ -164,10 +162,10 @@ func (r *randomScenario) slowDisks(t time.Duration) time.Duration {
 	return t + r.between(10*time.Millisecond, time.Second)
 }
 
-// expireLeases isolates leaders again and again while clients read and write
-// one key as fast as they can. If a lease lasts a little too long, the old
-// leader answers reads while the next one writes. The acknowledgements that
-// extend a lease may be on their way for longer than the lease lasts.
+// expireLeases repeatedly isolates the leader while clients read and write one key as
+// fast as possible. If a lease lasts slightly too long, the old leader serves reads
+// while the new one accepts writes. The acknowledgments that extend a lease may be in
+// flight for longer than the lease lasts.
 func (r *randomScenario) expireLeases(t time.Duration) time.Duration {
 	r.at(t, "clients 3 keys=1 think=5ms")
 	for range 4 + r.rand.IntN(4) {
@@ -187,10 +185,10 @@ func (r *randomScenario) expireLeases(t time.Duration) time.Duration {
 }
 
 // restartVotersDuringLease isolates a leader while its lease is valid. Another server,
-// which has not heard from the leader for long, keeps asking for the votes of
-// the servers that granted the lease. They must not vote before the lease has
-// ended, even if their clocks are fast or they have restarted. No client writes
-// meanwhile, or the candidate's log would be too old to win.
+// long out of contact with the leader, keeps requesting votes from the servers that
+// granted the lease. They must not vote before the lease expires, even if their clocks
+// are fast or they have restarted. Clients are stopped, because otherwise the
+// candidate's log would be too old to win.
 func (r *randomScenario) restartVotersDuringLease(t time.Duration) time.Duration {
 	r.at(t, "stop")
 	for range 2 + r.rand.IntN(3) {
@@ -216,7 +214,7 @@ func (r *randomScenario) restartVotersDuringLease(t time.Duration) time.Duration
 	return t
 }
 
-// partitionLinks cuts links one by one, and heals them in another order.
+// partitionLinks partitions links one at a time and heals them in a different order.
 func (r *randomScenario) partitionLinks(t time.Duration) time.Duration {
 	arrow := pick(r, "", "-> ")
 	var pairs []string
@@ -253,8 +251,8 @@ func (r *randomScenario) changeMembership(t time.Duration) time.Duration {
 	return t
 }
 
-// transferDuringPartition lets a leader hand over while it is cut off from some
-// servers.
+// transferDuringPartition makes a leader transfer leadership while it is partitioned
+// from some servers.
 func (r *randomScenario) transferDuringPartition(t time.Duration) time.Duration {
 	if r.coin() {
 		r.at(t, "cut leader %s%s", pick(r, "", "-> "), r.server())
@@ -270,8 +268,8 @@ func (r *randomScenario) transferDuringPartition(t time.Duration) time.Duration 
 	return t + r.between(10*time.Millisecond, time.Second)
 }
 
-// calmTransfers moves the leadership while nothing else fails, some times to a server
-// that cannot take it. Then no other fault hides a request that was forgotten.
+// calmTransfers transfers leadership without other faults, sometimes to a paused
+// server, so that no other fault can mask a dropped request.
 func (r *randomScenario) calmTransfers(t time.Duration) time.Duration {
 	for range 2 + r.rand.IntN(4) {
 		n := r.server()
@@ -284,9 +282,9 @@ func (r *randomScenario) calmTransfers(t time.Duration) time.Duration {
 	return t + 8*time.Second
 }
 
-// unconfirmedTransfers lets leaders hand over without learning that it worked. As soon as
-// a leader has told its successor, messages to the old leader are cut off or
-// delayed. Clients read and write one key meanwhile.
+// unconfirmedTransfers makes leaders transfer leadership without learning that the
+// transfer succeeded. As soon as a leader has told its successor to campaign, messages
+// to the old leader are blocked or delayed. Clients keep reading and writing one key.
 func (r *randomScenario) unconfirmedTransfers(t time.Duration) time.Duration {
 	r.at(t, "clients 3 keys=1 think=5ms")
 	for range 2 + r.rand.IntN(4) {
@@ -302,7 +300,7 @@ func (r *randomScenario) unconfirmedTransfers(t time.Duration) time.Duration {
 	return t
 }
 
-// crashDuringStartup crashes servers again while they start.
+// crashDuringStartup crashes servers again while they are starting.
 func (r *randomScenario) crashDuringStartup(t time.Duration) time.Duration {
 	r.at(t, "crash %s", pick(r, "all", r.host()))
 	for range 1 + r.rand.IntN(4) {
@@ -329,9 +327,9 @@ func (r *randomScenario) flaps(t time.Duration) time.Duration {
 	return t
 }
 
-// divergeLogs gives a leader a log whose last entries no other server has. When
-// it returns, the new leader has lost its connection to it, and begins to
-// compare the two logs far before the place where they differ.
+// divergeLogs gives a leader log entries that no other server has. When it returns, the
+// new leader has lost its connection to it and starts comparing the two logs well
+// before the point where they diverge.
 func (r *randomScenario) divergeLogs(t time.Duration) time.Duration {
 	r.at(t, "clients 2 keys=2 think=20ms")
 	r.at(t, "isolate leader")
@@ -347,8 +345,8 @@ func (r *randomScenario) divergeLogs(t time.Duration) time.Duration {
 	return t
 }
 
-// pauseLeaders pauses leaders for about as long as their lease lasts, while
-// clients read and write one key.
+// pauseLeaders pauses leaders for about the duration of their lease, while clients read
+// and write one key.
 func (r *randomScenario) pauseLeaders(t time.Duration) time.Duration {
 	r.at(t, "clients 3 keys=1 think=10ms")
 	for range 2 + r.rand.IntN(6) {
@@ -358,16 +356,15 @@ func (r *randomScenario) pauseLeaders(t time.Duration) time.Duration {
 	return t
 }
 
-// rejoinWithEmptyDisk empties the disk of a server, which then returns with
-// its old name and its old ID, as a configuration file may set them. The server
-// has forgotten its promises, so an operator must remove it from the cluster
-// while it is down. "wipe if=out" does nothing until the removal is committed,
-// or while a server may return that knows only an older configuration.
+// rejoinWithEmptyDisk wipes the disk of a server, which then returns with its old name
+// and ID, as a configuration file can specify. The server has lost its votes and log,
+// so an operator must remove it from the cluster while it is down. "wipe if=out" does
+// nothing until the removal is committed, or while a server that knows only an older
+// configuration could still return.
 //
-// The operator's command may travel for ten seconds and wait at a server for
-// seven. If it came late, it could remove a server from the quorum that has
-// recovered by then. So the sequence is used only early in the period of the
-// faults.
+// The operator's command may be in flight for ten seconds and wait on a server for
+// seven more. If it arrived late, it could remove a server from the recovered quorum,
+// so this sequence is used only early in the fault period.
 func (r *randomScenario) rejoinWithEmptyDisk(t time.Duration) time.Duration {
 	if t > faultsEnd-18*time.Second || r.changes > 1 { // a server that has left does not return, and the quorum might be lost
 		return r.crashDuringStartup(t)

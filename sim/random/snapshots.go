@@ -9,8 +9,8 @@ import (
 // The sequences in this file test the leader's snapshots. They need a cluster
 // that takes snapshots often.
 
-// lagFollower isolates a follower until it needs a snapshot, and lets
-// something fail while the snapshot is sent.
+// lagFollower isolates a follower until it needs a snapshot, and injects a fault while
+// the snapshot is being sent.
 func (r *randomScenario) lagFollower(t time.Duration) time.Duration {
 	n := r.server()
 	r.at(t, pick(r, "isolate %s", "crash %s"), n)
@@ -21,16 +21,16 @@ func (r *randomScenario) lagFollower(t time.Duration) time.Duration {
 		r.at(t, `when any says "sends snapshot", after %v: crash it`, delay)
 	case 1:
 		r.at(t, `when any says "sends snapshot", after %v: crash %s`, delay, n)
-	case 6, 7: // it forgets the parts that it has, and the leader does not notice
+	case 6, 7: // the follower loses its chunks without the leader noticing
 		r.at(t, `when any says "sends snapshot", after %v: bounce %s`, delay, n)
 	case 2:
 		r.at(t, `when %s says "restores snapshot", after %v: crash it`, n, delay)
 	case 3:
 		r.at(t, `when any snapshots, after %v: crash it`, delay)
-	case 4, 5: // nothing fails, and whoever waits at the follower is to hear of it
+	case 4, 5: // no fault; blocking queries on the follower must be woken
 		r.at(t, "clients 2 keys=2 think=10ms mix=put:1")
 		t += kernel.Uniform(r.rand, time.Second, 2*time.Second)
-	default: // noise would hardly ever find a snapshot that is being installed
+	default: // noise would rarely hit a snapshot installation
 		r.at(t, "clients 4 keys=4 think=5ms")
 		r.at(t, "doom %s at=install", n)
 		t += kernel.Uniform(r.rand, 2*time.Second, 3*time.Second)
@@ -42,8 +42,8 @@ func (r *randomScenario) lagFollower(t time.Duration) time.Duration {
 	return t
 }
 
-// duplicateChunks delays the parts of a snapshot until they are sent again, and
-// then lets all of them arrive.
+// duplicateChunks delays the chunks of a snapshot until they are retransmitted, and
+// then delivers all copies.
 func (r *randomScenario) duplicateChunks(t time.Duration) time.Duration {
 	n := r.server()
 	r.at(t, "clients 2 keys=8 think=20ms size=2000 mix=put:1")
@@ -55,10 +55,10 @@ func (r *randomScenario) duplicateChunks(t time.Duration) time.Duration {
 	return t + r.between(time.Second, 4*time.Second)
 }
 
-// racingSnapshots draws a run in which a follower receives the leader's snapshot
-// while it writes its own, again and again. Its disk is slow, so it is always writing
-// one. Then it misses a few entries, and a server that has already compacted them takes
-// over. Now and then, both snapshots complete in one burst of events.
+// racingSnapshots generates a run in which a follower repeatedly receives the leader's
+// snapshot while writing its own. Its disk is slow, so it is always writing one. It
+// then misses a few entries, and a server that has already compacted them becomes
+// leader. Occasionally both snapshots complete in the same burst of events.
 func (r *randomScenario) racingSnapshots() {
 	r.line("bursts 10ms")
 	r.line("servers 3 snapshot=%d", 2+r.rand.IntN(3))

@@ -1,3 +1,4 @@
-// Package scenario reads the language in which scenarios are written: one step
-// a line, each a verb with its arguments.
+// Package scenario parses the scenario language, which has one step per line, each a
+// verb with arguments. It is exported only for the project's own commands; use
+// sim.Parse instead.
 package scenario

@@ -8,36 +8,36 @@ import (
 	"praetor/internal/lib/spelling"
 )
 
-// condition is something that a scenario can expect.
+// condition is a condition that an expect step can wait for.
 type condition struct {
 	usage string
 	about string
 	syntax
 }
 
-// expectOptions are the options that every expectation has.
+// expectOptions are the options common to all expectations.
 const expectOptions = "[within D] [for D] [on HOSTS|majority]"
 
 var conditions = []condition{
-	{usage: "leader [HOST|other]", about: "a majority knows it; other: than the last time"},
-	{usage: "no leader", about: "nobody leads"},
-	{usage: "members N alive", about: "so many members are alive or suspect"},
-	{usage: "voters IDS", about: "these are the voters, say those of them that run"},
+	{usage: "leader [HOST|other]", about: "known to a majority; other: not the previous one"},
+	{usage: "no leader", about: "no server is leader"},
+	{usage: "members N alive", about: "N members are alive or suspect"},
+	{usage: "voters IDS", about: "the running voters report exactly these voters"},
 	{usage: "key KEY VALUE", about: "the key has the value"},
 	{usage: "no key KEY"},
-	{usage: "health HOST STATUS", about: "the leader's catalog says so"},
-	{usage: "session ID", about: "the session lives"},
+	{usage: "health HOST STATUS", about: "the host's status in the leader's catalog"},
+	{usage: "session ID", about: "the session exists"},
 	{usage: "no session ID"},
-	{usage: "lock KEY ID|free", about: "the session holds the key's lock, or nobody"},
-	{usage: "agreement", about: "all have applied the same"},
-	{usage: "down HOST", about: "its agent does not run"},
-	{usage: "service NAME N", about: "so many instances may be used"},
-	{usage: "registered NAME N", about: "there are so many, healthy or not"},
+	{usage: "lock KEY ID|free", about: "the session holds the lock, or the lock is free"},
+	{usage: "agreement", about: "all servers have applied the same entries"},
+	{usage: "down HOST", about: "the host's agent is not running"},
+	{usage: "service NAME N", about: "N instances are healthy enough to use"},
+	{usage: "registered NAME N", about: "N instances exist, healthy or not"},
 	{usage: "node NAME", about: "the catalog has the node"},
 	{usage: "no node NAME"},
-	{usage: "status HOST ID STATUS", about: "... that of the check of an instance"},
-	{usage: "queues N", about: "at most so many updates wait to be gossiped"},
-	{usage: "datacenters N", about: "so many are seen, the own one too"},
+	{usage: "status HOST ID STATUS", about: "the status of an instance's check"},
+	{usage: "queues N", about: "at most N updates are queued for gossip"},
+	{usage: "datacenters N", about: "N datacenters are visible, counting the local one"},
 }
 
 func init() {
@@ -46,20 +46,20 @@ func init() {
 	}
 }
 
-// ExpectUsage returns the syntax of the step expect.
+// ExpectUsage returns the help text of the expect step.
 func ExpectUsage() string {
 	var s strings.Builder
 	s.WriteString("expect WHAT " + expectOptions + "\n" +
-		"      It waits for up to 10s, or as long as within says; for: it must be so all\n" +
-		"      the time. All servers that run must say so (members, queues: all agents),\n" +
-		"      or those that on names, or a majority. WHAT is\n")
+		"      Waits up to 10s, or the time given by within. With for, the condition\n" +
+		"      must hold throughout. It must hold on all running servers (members,\n" +
+		"      queues: all agents), or on those selected by on. WHAT is one of\n")
 	for _, c := range conditions {
 		s.WriteString(strings.TrimRight(fmt.Sprintf("        %-22s %s", c.usage, c.about), " ") + "\n")
 	}
 	return strings.TrimSuffix(s.String(), "\n")
 }
 
-// findCondition finds the condition that the words after "expect" begin with.
+// findCondition returns the condition named by the words after "expect".
 func findCondition(words []string) (*condition, error) {
 	var names []string
 	for i := range conditions {
@@ -73,10 +73,10 @@ func findCondition(words []string) (*condition, error) {
 	if unknown == "no" {
 		unknown = strings.Join(words[:min(len(words), 2)], " ")
 	}
-	return nil, fmt.Errorf("nobody can expect %q%s; it is one of %s", unknown, spelling.DidYouMean(unknown, names, nil), strings.Join(names, ", "))
+	return nil, fmt.Errorf("unknown expectation %q%s; must be one of %s", unknown, spelling.DidYouMean(unknown, names, nil), strings.Join(names, ", "))
 }
 
-// name returns the words that all expectations of this kind begin with.
+// name returns the leading words that identify the condition.
 func (c *condition) name() []string {
 	words := strings.Fields(c.usage)
 	if words[0] == "no" {

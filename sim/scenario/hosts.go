@@ -9,12 +9,11 @@ import (
 	"praetor/internal/lib/spelling"
 )
 
-// roles are the words for hosts that are no names. Package world knows who they are.
+// roles are the host selectors that are not host names. Package world resolves them.
 var roles = []string{"all", "servers", "agents", "leader", "follower", "followers", "longest", "it", "zone1", "zone2", "zone3"}
 
-// checkHosts returns an error for the first step that names a host which no step
-// ever starts. So a misspelt name is found before the run begins, and not when it
-// gets there.
+// checkHosts returns an error for the first step that refers to a host that no step
+// starts. This catches a misspelled name before the run starts.
 func (s *Scenario) checkHosts() error {
 	known := append(slices.Clone(roles), s.hostNames()...)
 	for _, st := range s.Steps {
@@ -25,8 +24,8 @@ func (s *Scenario) checkHosts() error {
 	return nil
 }
 
-// hostNames returns the names of all hosts and datacenters that the steps start,
-// and some more: servers are numbered together with the agents before them.
+// hostNames returns the names of all hosts and datacenters that the steps start. It may
+// return extra names, because servers and agents share one numbering.
 func (s *Scenario) hostNames() (names []string) {
 	total := 0
 	for _, st := range s.Steps {
@@ -54,7 +53,7 @@ func (s *Scenario) hostNames() (names []string) {
 	return names
 }
 
-// hostCount returns how many hosts a step starts, at most as many as a step may.
+// hostCount returns how many hosts a step starts, capped at the maximum allowed.
 func hostCount(st Step) int {
 	if len(st.Args) == 0 {
 		return 0
@@ -88,14 +87,14 @@ func (st Step) checkHosts(known []string) error {
 	return nil
 }
 
-// checkHosts checks a word if it stands for hosts.
+// checkHosts validates word if this value refers to hosts.
 func (v value) checkHosts(word string, known []string) error {
 	isHost := func(k string) bool { return k == "HOST" || k == "HOSTS" || k == "IDS" || k == "DATACENTER" }
 	if !slices.ContainsFunc(v, isHost) || slices.Contains(v, word) {
 		return nil
 	}
 	for name := range strings.SplitSeq(word, ",") {
-		if v[0] == "IDS" { // that of a replaced n3 is n3-1
+		if v[0] == "IDS" { // a replaced n3 has the ID n3-1
 			name, _, _ = strings.Cut(name, "-")
 		}
 		if err := checkHost(name, known); err != nil {

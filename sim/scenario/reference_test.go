@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// TestReferenceIsComplete: the page shows the syntax of every step, and has every
-// step, expectation and event in an example. The tests of package docs run the examples.
+// TestReferenceIsComplete checks that the reference page shows the syntax of every step
+// and has an example of every step, expectation and event. The tests of package docs
+// run the examples.
 func TestReferenceIsComplete(t *testing.T) {
 	const file = "docs/reference/scenario.md"
 	text, err := os.ReadFile("../../" + file)
@@ -43,7 +44,7 @@ func TestReferenceIsComplete(t *testing.T) {
 	}
 }
 
-// featuresOf returns the parts of the language that a step uses.
+// featuresOf returns the language features that a step uses.
 func featuresOf(st Step) []string {
 	parts := []string{st.Verb}
 	switch st.Verb {

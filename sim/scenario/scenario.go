@@ -11,13 +11,13 @@ import (
 	"praetor/sim/scenarios"
 )
 
-// Scenario is a story that is played in a world: servers, faults, what clients
-// do, and what must come of it. It is a text of one step a line; Verbs lists
-// the steps. A step is done as soon as the one before is; with "at TIME" in
-// front it waits for that time. Steps beginning with "when" wait for nothing:
-// they set a trap, which is sprung when a server says something in its trace.
+// Scenario is a script for the simulator. Its steps, one per line, start servers,
+// inject faults, send client requests and state expectations; Verbs lists them. Each
+// step runs as soon as the previous one finishes, or at a given time if it is prefixed
+// with "at TIME". A "when" step does not block: it sets a trigger, which fires when a
+// server writes a matching line to its trace.
 //
-//	# Whoever becomes leader first crashes in the act.
+//	# The first leader crashes the moment it is elected.
 //	when any says "becomes leader" crash it
 //	servers 3
 //	expect leader
@@ -26,25 +26,25 @@ type Scenario struct {
 	Name  string
 	Text  string
 	Steps []Step
-	Kept  bool // it comes with the program, so all its faults and triggers must happen
+	Kept  bool // built in, so all of its faults and triggers must fire
 }
 
 // Step is one line of a scenario.
 type Step struct {
-	Line  int // number of the line, from 1
+	Line  int // line number, starting at 1
 	Text  string
-	At    time.Duration // time since the start or the last mark; 0: directly after the step before
+	At    time.Duration // time since the start or the last mark; 0 means after the previous step
 	Verb  string
 	Args  []string
 	Named map[string]string
-	Trap  *Trap // of a "when"
+	Trap  *Trap // set for a "when" step
 }
 
-// Names returns the names of the scenarios that come with the program.
+// Names returns the names of the built-in scenarios.
 func Names() []string {
 	entries, err := fs.ReadDir(scenarios.Files, ".")
 	if err != nil {
-		panic(err) // they are compiled in
+		panic(err) // the files are embedded
 	}
 	var list []string
 	for _, e := range entries {
@@ -53,7 +53,7 @@ func Names() []string {
 	return list
 }
 
-// Load returns a scenario that comes with the program.
+// Load returns the built-in scenario with the given name.
 func Load(name string) (*Scenario, error) {
 	b, err := scenarios.Files.ReadFile(name + ".txt")
 	if err != nil {
@@ -66,7 +66,7 @@ func Load(name string) (*Scenario, error) {
 	return s, err
 }
 
-// Parse reads a scenario. The error names the line.
+// Parse parses a scenario. Errors include the line number.
 func Parse(name, text string) (*Scenario, error) {
 	s := &Scenario{Name: name, Text: text}
 	for i, line := range strings.Split(text, "\n") {
@@ -96,7 +96,7 @@ func (s *Scenario) Title() string {
 	return strings.TrimSpace(strings.Join(words, " "))
 }
 
-// ParseStep reads one line of a scenario.
+// ParseStep parses one line of a scenario.
 func ParseStep(line string) (Step, error) {
 	words, err := splitWords(line)
 	if err != nil {
@@ -116,10 +116,10 @@ func ParseStep(line string) (Step, error) {
 func (st Step) parse(words []string) (Step, error) {
 	st.Verb, st.Args, st.Named = words[0], nil, map[string]string{}
 	words = words[1:]
-	if st.Verb == "when" { // the rest is conditions and a step of its own
+	if st.Verb == "when" { // followed by conditions and a nested step
 		st.Args = words
 		if len(words) < 2 {
-			return st, fmt.Errorf("it is: %s", whenUsage)
+			return st, fmt.Errorf("usage: %s", whenUsage)
 		}
 		var err error
 		st.Trap, err = st.parseTrigger()
@@ -139,18 +139,18 @@ func (st Step) parse(words []string) (Step, error) {
 	}
 	var err error
 	if st.Args, st.Named, err = syntax.parse(words); err != nil {
-		return st, fmt.Errorf("%w\nit is: %s", err, usage)
+		return st, fmt.Errorf("%w\nusage: %s", err, usage)
 	}
 	if st.Verb == "expect" && st.Named["within"] != "" && st.Named["for"] != "" {
-		return st, fmt.Errorf("an expectation has either within or for; write two steps to have both")
+		return st, fmt.Errorf("an expectation takes either within or for; use two steps for both")
 	}
 	return st, nil
 }
 
-// syntax returns what the step may consist of.
+// syntax returns the syntax of the step.
 func (st Step) syntax() *syntax {
 	if st.Verb == "expect" {
-		c, _ := findCondition(st.Args) // parse has found it
+		c, _ := findCondition(st.Args) // already validated by parse
 		return &c.syntax
 	}
 	return syntaxes[st.Verb]
@@ -167,7 +167,7 @@ func splitWords(line string) ([]string, error) {
 		}
 		w, rest, ok := strings.Cut(line[1:], `"`)
 		if !ok {
-			return nil, fmt.Errorf("a quote is not closed")
+			return nil, fmt.Errorf("unterminated quote")
 		}
 		words, line = append(words, w), rest
 	}
@@ -205,7 +205,7 @@ func (st Step) Number(name string) (int, error) {
 // Usage returns the syntax of the step.
 func (st Step) Usage() string { return verbs[st.Verb].usage }
 
-// Waits reports whether the step takes time. A trigger cannot run such a step.
+// Waits reports whether the step blocks. A trigger cannot run such a step.
 func (st Step) Waits() bool { return verbs[st.Verb].mode == waits }
 
 // Shown reports whether the trace shows the step.

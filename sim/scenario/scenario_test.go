@@ -8,7 +8,7 @@ import (
 func TestParseErrorsSuggestClosestWord(t *testing.T) {
 	for text, want := range map[string]string{
 		"serers 3":                         `there is no step "serers", did you mean "servers"?`,
-		"when any leeds: heal":             `a server never "leeds", did you mean "leads"?`,
+		"when any leeds: heal":             `unknown event "leeds", did you mean "leads"?`,
 		"get a value=1 value=2":            `value is given twice`,
 		"expect leader within 1s for 1s":   `either within or for`,
 		"server 3":                         `"3" is not a name`,
@@ -16,7 +16,7 @@ func TestParseErrorsSuggestClosestWord(t *testing.T) {
 		"servers 3\nclients 2 kyes=3":      `there is no option "kyes", did you mean "keys"?`,
 		"servers 3\nget a mode=stal":       `mode: "stal" is not default or consistent or stale, did you mean "stale"?`,
 		"servers 3\nisolate lead":          `there is no host lead, did you mean "leader"?`,
-		"servers 3\nexpect leadr":          `nobody can expect "leadr", did you mean "leader"?`,
+		"servers 3\nexpect leadr":          `unknown expectation "leadr", did you mean "leader"?`,
 		"servers 3\nexpect leader witin 3": `there is no option "witin", did you mean "within"?`,
 		"servers 3\ncut n1":                `HOSTS is missing`,
 		"servers 3\nwait long":             `"long" is not a duration`,
@@ -24,7 +24,7 @@ func TestParseErrorsSuggestClosestWord(t *testing.T) {
 		"servers 3\nwhen n1 leads: heel":   `there is no step "heel", did you mean "heal"?`,
 	} {
 		if _, err := Parse("mine", text); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v; want %s", text, err, want)
+			t.Errorf("Parse(%q) error = %v, want %s", text, err, want)
 		}
 	}
 }
@@ -32,7 +32,7 @@ func TestParseErrorsSuggestClosestWord(t *testing.T) {
 func TestUsageFitsIn80Columns(t *testing.T) {
 	for line := range strings.Lines(Usage()) {
 		if len(strings.TrimSuffix(line, "\n")) > 80 {
-			t.Errorf("%d characters: %s", len(line), line)
+			t.Errorf("line has %d characters, want at most 80: %s", len(line), line)
 		}
 	}
 }

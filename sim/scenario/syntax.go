@@ -11,33 +11,33 @@ import (
 	"praetor/internal/lib/spelling"
 )
 
-// syntax says which words a step may have. It is read from the step's usage, so
-// that what the help says is what is accepted:
+// syntax describes the arguments and options of a step. It is parsed from the step's
+// usage string, so the help text always matches the parser. For example,
 //
 //	get KEY [mode=default|consistent|stale] [via HOST]
 //
-// has one argument, the option mode with three values, and the option via, which
-// is written as two words. A word in capitals stands for a value; see placeholders.
+// has one argument, a mode option with three values, and a via option that is written
+// as two words. An uppercase word is a placeholder for a value; see placeholders.
 type syntax struct {
 	args     []value
-	minArgs  int // how many of the arguments are needed
+	minArgs  int // number of required arguments
 	options  map[string]value
-	arrow    bool // "->" may stand between two hosts
+	arrow    bool // "->" may appear between two hosts
 	variadic bool // the last argument may have several words
 }
 
-// value is what may stand in one place: one of several words or placeholders.
+// value lists the literal words and placeholders that are allowed in one position.
 type value []string
 
-// placeholders says what the words in capitals stand for, for those that are
-// checked before a run begins. All others may be any text.
+// placeholders defines the placeholders that are validated before a run starts. All
+// other placeholders accept any string.
 var placeholders = map[string]struct {
 	description string
 	valid       func(string) bool
 }{
 	"N":     {"a number", isNumber},
 	"BYTES": {"a number of bytes", isNumber},
-	"PPM":   {"a number of millionths", func(s string) bool { _, err := strconv.Atoi(s); return err == nil }},
+	"PPM":   {"a number in parts per million", func(s string) bool { _, err := strconv.Atoi(s); return err == nil }},
 	"D":     {"a duration such as 300ms or 5s", func(s string) bool { _, err := time.ParseDuration(s); return err == nil }},
 	"STATUS": {"passing, warning, critical or absent", func(s string) bool {
 		return slices.Contains([]string{"passing", "warning", "critical", "absent"}, s)
@@ -55,11 +55,11 @@ func isPercentage(s string) bool {
 	return ok && err == nil && f >= 0 && f <= 100
 }
 
-// keywords are the words that give a name to the next word: "within 5s" is the
-// option within. Each is one only in steps whose usage has it.
+// keywords are the options written as two words, such as "within 5s". A word is a
+// keyword only in steps whose usage includes it.
 var keywords = []string{"via", "within", "for", "by", "joins", "in", "on"}
 
-// parseSyntax reads a usage without its verb.
+// parseSyntax parses a usage string without its verb.
 func parseSyntax(usage string) syntax {
 	s := syntax{options: map[string]value{"in": {"DATACENTER"}}}
 	optional := false
@@ -92,10 +92,10 @@ func parseSyntax(usage string) syntax {
 	return s
 }
 
-// parse sorts the words of a step into arguments and options, and checks them.
+// parse splits the words of a step into arguments and options, and validates them.
 func (s *syntax) parse(words []string) (args []string, named map[string]string, err error) {
 	named = map[string]string{}
-	if s.variadic { // a sentence, whose "in" is no option
+	if s.variadic { // free text, in which "in" is not an option
 		return words, named, s.checkArgs(words)
 	}
 	for ; len(words) > 0; words = words[1:] {
@@ -137,12 +137,12 @@ func (s *syntax) checkArgs(args []string) error {
 			return nil
 		}
 		if i >= len(s.args) {
-			for _, word := range args { // perhaps a "witin" was taken for an argument
+			for _, word := range args { // a misspelled option such as "witin" parses as an argument
 				if suggestion := spelling.DidYouMean(word, s.optionNames(), nil); suggestion != "" {
 					return fmt.Errorf("there is no option %q%s", word, suggestion)
 				}
 			}
-			return fmt.Errorf("%q is one word too many", a)
+			return fmt.Errorf("unexpected argument %q", a)
 		}
 		if err := s.args[i].check(a); err != nil {
 			return err
@@ -153,7 +153,7 @@ func (s *syntax) checkArgs(args []string) error {
 
 func (s *syntax) optionNames() []string { return slices.Sorted(maps.Keys(s.options)) }
 
-// check returns an error unless the word is one of those that may stand here.
+// check returns an error if word is not allowed in this position.
 func (v value) check(word string) error {
 	var words, kinds []string
 	for _, k := range v {

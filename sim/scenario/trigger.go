@@ -10,31 +10,32 @@ import (
 	"praetor/internal/lib/spelling"
 )
 
-// Trap is a parsed "when": the conditions, which must be met one after the
-// other, and the step that then runs. A trap without conditions waits for a time.
+// Trap is a trigger, parsed from a "when" step: a list of conditions that must be met
+// in order, and the step that then runs. A trigger without conditions fires at a fixed
+// time.
 type Trap struct {
 	Conditions []Condition
-	Delay      time.Duration // between the last condition, or the start of the run, and the step
+	Delay      time.Duration // from the last condition, or the start of the run, to the step
 	Step       Step
 }
 
-// Condition is one event that a trap waits for.
+// Condition is one event that a trigger waits for.
 type Condition struct {
-	Who  string // a host's name, "any", or "it": the host that met the condition before
+	Who  string // a host name, "any", or "it" for the host that met the previous condition
 	Kind Kind
-	Text string // the text that it must say
-	Min  uint64 // the lowest index that counts
-	Nth  int    // it must happen so many times, at least 1
+	Text string // for Says: the text to match in the trace
+	Min  uint64 // the lowest index that matches
+	Nth  int    // required number of occurrences, at least 1
 }
 
-// parseTrigger reads the text of a "when".
+// parseTrigger parses the text of a "when" step.
 func (st Step) parseTrigger() (*Trap, error) {
 	_, text, _ := strings.Cut(st.Text, "when ")
 	parts := splitUnquoted(text, ':')
 	head, body := parts[0], strings.TrimSpace(strings.TrimPrefix(text, parts[0]+":"))
 	if len(parts) == 1 {
 		if st.Args[1] != KindNames[Says] || len(st.Args) < 4 {
-			return nil, fmt.Errorf("it is: %s", whenUsage)
+			return nil, fmt.Errorf("usage: %s", whenUsage)
 		}
 		head = fmt.Sprintf(`%s says "%s"`, st.Args[0], st.Args[2])
 		body = strings.Join(st.Args[3:], " ")
@@ -48,7 +49,7 @@ func (st Step) parseTrigger() (*Trap, error) {
 		return nil, err
 	}
 	if t.Step.Verb == "when" || t.Step.Waits() && t.Step.Named["nowait"] != "1" {
-		return nil, fmt.Errorf("%s cannot be done by a trap", t.Step.Verb)
+		return nil, fmt.Errorf("a trigger cannot run %s", t.Step.Verb)
 	}
 	if at, err := time.ParseDuration(head); err == nil && at >= 0 {
 		t.Delay = at
@@ -79,28 +80,28 @@ func (t *Trap) parseConditions(clauses []string) error {
 	return nil
 }
 
-// parseCondition reads WHO KIND [ARGUMENT] [#N].
+// parseCondition parses WHO KIND [ARGUMENT] [#N].
 func parseCondition(words []string) (c Condition, err error) {
 	c.Nth = 1
 	if n := len(words) - 1; n > 1 && strings.HasPrefix(words[n], "#") {
 		if c.Nth, err = strconv.Atoi(words[n][1:]); err != nil || c.Nth < 1 {
-			return c, fmt.Errorf("%s is not a number from #1", words[n])
+			return c, fmt.Errorf("invalid count %s: must be #1 or higher", words[n])
 		}
 		words = words[:n]
 	}
 	if len(words) < 2 || len(words) > 3 {
-		return c, fmt.Errorf("it is: %s", whenUsage)
+		return c, fmt.Errorf("usage: %s", whenUsage)
 	}
 	kind := slices.Index(KindNames[:], words[1])
 	if kind < 0 {
-		return c, fmt.Errorf("a server never %q%s", words[1], spelling.DidYouMean(words[1], KindNames[:], nil))
+		return c, fmt.Errorf("unknown event %q%s", words[1], spelling.DidYouMean(words[1], KindNames[:], nil))
 	}
 	c.Who, c.Kind = words[0], Kind(kind)
 	switch {
 	case c.Kind == Says && len(words) == 3:
 		c.Text = words[2]
 	case c.Kind == Says:
-		return c, fmt.Errorf("what does it say?")
+		return c, fmt.Errorf("says requires the text to match")
 	case len(words) == 3 && c.Kind < Truncates:
 		return c, fmt.Errorf("%s takes no number", words[1])
 	case len(words) == 3:
@@ -109,8 +110,8 @@ func parseCondition(words []string) (c Condition, err error) {
 	return c, err
 }
 
-// splitUnquoted splits a text at each sign that is followed by a space and not
-// between double quotes.
+// splitUnquoted splits text at each sep that is outside double quotes and is followed
+// by a space or the end of the text.
 func splitUnquoted(text string, sep byte) []string {
 	var parts []string
 	quoted, from := false, 0
@@ -126,27 +127,27 @@ func splitUnquoted(text string, sep byte) []string {
 	return append(parts, text[from:])
 }
 
-// Kind is a kind of event of a server that a scenario can wait for.
+// Kind is a kind of server event that a scenario can wait for.
 type Kind uint8
 
 const (
-	Says Kind = iota // a line of its trace
+	Says Kind = iota // writes a line to its trace
 	Starts
-	Crashes   // its power fails
-	Stops     // its process ends
-	Stands    // for election, in a term
-	Votes     // for another server, in a term
-	Leads     // a term
-	Yields    // its leadership in a term
-	Follows   // a leader
-	Truncates // its log, from an index
-	Appends   // to its log, up to an index
-	Commits   // its log, up to an index
-	Applies   // its log, up to an index
-	Snapshots // its state, or restores the leader's, at an index
+	Crashes   // loses power
+	Stops     // its process exits
+	Stands    // becomes a candidate in a term
+	Votes     // votes for another server in a term
+	Leads     // becomes leader in a term
+	Yields    // steps down in a term
+	Follows   // follows a leader
+	Truncates // truncates its log from an index
+	Appends   // appends to its log up to an index
+	Commits   // commits up to an index
+	Applies   // applies up to an index
+	Snapshots // takes a snapshot, or restores the leader's, at an index
 )
 
-// KindNames are the words for the kinds in a scenario.
+// KindNames holds the scenario keyword for each Kind.
 var KindNames = [...]string{
 	Says: "says", Starts: "starts", Crashes: "crashes", Stops: "stops", Stands: "stands", Votes: "votes",
 	Leads: "leads", Yields: "yields", Follows: "follows", Truncates: "truncates",

@@ -12,18 +12,18 @@ import (
 
 // verb describes one kind of step.
 type verb struct {
-	usage string // begins with the verb; see syntax
-	about string // what it does, if its name does not say that
+	usage string // starts with the verb; see syntax
+	about string // description; empty if the verb is self-explanatory
 	mode  mode
 }
 
-// mode says whether the trace shows a step, and whether the step takes time.
+// mode specifies whether a step appears in the trace and whether it blocks.
 type mode uint8
 
 const (
-	quiet mode = iota // not shown: the effects of the step are
+	quiet mode = iota // the trace shows only the step's effects
 	shown             // the trace shows the step
-	waits             // the step takes time, so a trigger cannot run it
+	waits             // the step blocks, so a trigger cannot run it
 )
 
 // Arguments that several steps share.
@@ -38,142 +38,142 @@ const (
 )
 
 const whenUsage = `when COND[, COND...][, after D]: STEP, where COND is HOST|any|it and one of
-    says "TEXT"                              in its trace
+    says "TEXT"                              text in its trace
     starts, crashes, stops
-    stands, votes, leads, yields, follows    (each counts anew in a new term)
-    truncates, appends, commits, applies, snapshots [INDEX]   at least so far
-  and #N for the Nth time; conditions are waited for one after the other.
-  when HOST|any says "TEXT" STEP does without the colon
-  when TIME: STEP   at this time of the run, while the next steps go on; after
-    it, quiet and progress judge nothing`
+    stands, votes, leads, yields, follows    (each fires again in a new term)
+    truncates, appends, commits, applies, snapshots [INDEX]   at least INDEX
+  Add #N for the Nth occurrence. Conditions must be met in order.
+  when HOST|any says "TEXT" STEP needs no colon
+  when TIME: STEP   runs STEP at that time while later steps continue; after
+    that, quiet and progress check nothing`
 
 // table lists all verbs, by topic.
 var table = []verb{
-	// Hosts, and the agents on them.
-	{"servers N " + serverOptions, "servers n1, n2 ..., which form a cluster once all of them are there; expect=0: they do not", shown},
-	{"server NAME [joins HOSTS] " + serverOptions, "snapshot: take one after N entries; append: the most bytes of entries in a message", shown},
-	{"agents N [joins HOSTS]", "client agents a1, a2 ...; they join the servers", shown},
+	// Hosts and their agents.
+	{"servers N " + serverOptions, "starts servers n1, n2 ..., which bootstrap a cluster once all are up; expect=0: they do not bootstrap", shown},
+	{"server NAME [joins HOSTS] " + serverOptions, "starts one server; snapshot: take a snapshot every N entries; append: maximum bytes of entries per message", shown},
+	{"agents N [joins HOSTS]", "starts client agents a1, a2 ..., which join the servers", shown},
 	{"agent NAME [joins HOSTS]", "starts one client agent", shown},
-	{"group N", "the next steps are about another cluster", quiet},
-	{"datacenters N [servers=N] [agents=N]", "dc1, dc2 ..., each a cluster of its own: s1.dc1, s2.dc1, s3.dc1 and the client agent a1.dc1", shown},
+	{"group N", "the following steps apply to another cluster", quiet},
+	{"datacenters N [servers=N] [agents=N]", "starts dc1, dc2 ..., each a separate cluster: s1.dc1, s2.dc1, s3.dc1 and the client agent a1.dc1", shown},
 	{"join HOST HOST", "the first host joins the gossip pool of the second", shown},
-	{"leave HOSTS [unasked=1]", "the agents leave the cluster; unasked: even if the others then lack a quorum", shown},
-	{"resign HOSTS", "the servers hand over and stop, as at SIGTERM", shown},
-	{"force-leave HOSTS [prune=1]", "an operator declares that these failed members have left; prune: and takes them off the lists", shown},
-	{"demote HOSTS", "an operator takes the servers out of the cluster", shown},
-	{"transfer HOST", "an operator hands the leadership to it", shown},
+	{"leave HOSTS [unasked=1]", "the agents leave the cluster; unasked: even if the remaining servers lose their quorum", shown},
+	{"resign HOSTS", "the servers transfer leadership and stop, as on SIGTERM", shown},
+	{"force-leave HOSTS [prune=1]", "an operator marks these failed members as left; prune: also removes them from the member lists", shown},
+	{"demote HOSTS", "an operator removes the servers from the cluster", shown},
+	{"transfer HOST", "an operator transfers leadership to the host", shown},
 
 	// The network.
-	{"network " + linkOptions, "sets the quality of all links; bandwidth: bytes a second", shown},
+	{"network " + linkOptions, "sets the quality of all links; bandwidth: bytes per second", shown},
 	{"link HOSTS [->] HOSTS " + linkOptions, "sets the quality of the links between these hosts", shown},
-	{"topology lan|zones|wan", "hosts take turns in three sites, which steps name: isolate zone1", shown},
-	{"cut HOSTS [->] HOSTS", "cuts the links between these hosts; ->: one direction only", shown},
-	{"isolate HOSTS", "cuts them off from all others", shown},
+	{"topology lan|zones|wan", "assigns hosts round-robin to three zones, which steps can name: isolate zone1", shown},
+	{"cut HOSTS [->] HOSTS", "partitions the links between these hosts; ->: one direction only", shown},
+	{"isolate HOSTS", "partitions the hosts from all others", shown},
 	{"firewall DATACENTER [->] DATACENTER drops=gossip|requests|nothing", "drops one kind of traffic between two datacenters", shown},
-	{"dark DATACENTER", "nothing goes in or out; within it all goes on", shown},
-	{"partition halves|ring|bridge [draw=N]", "all hosts of the group, drawn from the seed and N, or else the number of the line", shown},
-	{"clog HOSTS [->] HOSTS [for D]", "holds all packets back, and then delivers them", shown},
-	{"flap HOSTS [every=D] [for D]", "each is cut off, and healed, in turn", shown},
+	{"dark DATACENTER", "blocks all traffic in and out; the datacenter keeps running internally", shown},
+	{"partition halves|ring|bridge [draw=N]", "splits all hosts of the group at random, based on the seed and N, which defaults to the line number", shown},
+	{"clog HOSTS [->] HOSTS [for D]", "queues all packets and delivers them later", shown},
+	{"flap HOSTS [every=D] [for D]", "alternately isolates and heals each host", shown},
 	{"heal [HOSTS] [->] [HOSTS]", "heals all links and cancels faults that wait for a leader; with hosts: only their links", shown},
-	{"lose " + packetArgs, "loses the Nth packet of this kind from now; TCP sends it again", quiet},
+	{"lose " + packetArgs, "drops the Nth packet of this kind from now on; TCP retransmits it", quiet},
 	{"double " + packetArgs, "delivers that packet twice; only for gossip", quiet},
 	{"delay " + packetArgs + " by D", "delivers that packet late", quiet},
 
 	// Machines and processes.
-	{"crash HOSTS", "the power fails; what was not synced may be lost", quiet},
-	{"kill HOSTS", "ends the agents; what they wrote stays", quiet},
-	{"restart HOSTS", "starts agents that are down; it waits for those that resign", quiet},
-	{"bounce HOSTS", "kill, and restart at once", shown},
-	{"pause HOSTS [for D] [clock=stands|set]", "as SIGSTOP does; clock=stands: as suspending a machine does; set: ... and then somebody sets its wall clock", shown},
+	{"crash HOSTS", "cuts the power; unsynced writes may be lost", quiet},
+	{"kill HOSTS", "kills the agent processes; their writes survive", quiet},
+	{"restart HOSTS", "starts agents that are down; waits for agents that are resigning", quiet},
+	{"bounce HOSTS", "kills and immediately restarts the agents", shown},
+	{"pause HOSTS [for D] [clock=stands|set]", "like SIGSTOP; clock=stands: like suspending the machine; set: like stands, and the wall clock is then set", shown},
 	{"resume HOSTS", "ends a pause", shown},
-	{"bursts D", "servers handle the events of up to D (at most 10ms) before they act on them, as a loaded agent does; random runs do that", quiet},
-	{"cpu HOSTS cost=D", "each event takes so long", shown},
-	{"clock HOSTS [drift=PPM] [offset=D] [jump=D]", "drift and offset: from the next start on", shown},
-	{"timing HOSTS [multiplier=N] [gossip=N] [reap=D]", "N times the times of Raft, and gossip N times as fast, 1 to 10; reap: gossip forgets who is gone for so long; all from the next start on", shown},
-	{"binary HOSTS speaks=older|newer|same", "a version of the gossip protocol", shown},
-	{"rekey HOSTS N", "their gossip has another key, so that only those who have it too understand it; 0: the first", shown},
+	{"bursts D", "servers batch events for up to D (at most 10ms) before acting on them, like an agent under load; used by random runs", quiet},
+	{"cpu HOSTS cost=D", "each event takes D of CPU time", shown},
+	{"clock HOSTS [drift=PPM] [offset=D] [jump=D]", "drift and offset take effect at the next start", shown},
+	{"timing HOSTS [multiplier=N] [gossip=N] [reap=D]", "multiplier: scales Raft's timeouts; gossip: speeds up gossip; both 1 to 10; reap: gossip reaps departed members after D; all take effect at the next start", shown},
+	{"binary HOSTS speaks=older|newer|same", "sets the gossip protocol version", shown},
+	{"rekey HOSTS N", "switches to gossip key N, so that only hosts with the same key can decrypt their gossip; 0: the original key", shown},
 	{"move HOSTS", "gives hosts that are down another address", shown},
 	{"replace HOSTS", "gives hosts that are down a new ID and an empty disk", shown},
 
 	// Disks.
-	{"disk HOSTS [sync=D] [jitter=D] [fail=sync|none] [crash=lost|torn|kept|any] [eio|full|fsync|stall=P%]", "crash: what one leaves of what was not synced", shown},
-	{"wipe HOSTS [if=out]", "empties the disks of servers that are down; if=out: only if an operator has removed them since", shown},
-	{"backup HOSTS", "keeps a copy of what is synced on their disks", shown},
-	{"rewind HOSTS", "sets the disks of hosts that are down back to their backup", shown},
-	{"rot HOSTS [at=end|snapshot]", "that are down: a bit of the disk changes; at=end: garbage is behind the log; at=snapshot: the bit is in the newest snapshot", shown},
-	{"doom HOSTS at=open|save|install|compact", "power fails while its server does that next", shown},
+	{"disk HOSTS [sync=D] [jitter=D] [fail=sync|none] [crash=lost|torn|kept|any] [eio|full|fsync|stall=P%]", "crash: what happens to unsynced writes in a crash", shown},
+	{"wipe HOSTS [if=out]", "erases the disks of servers that are down; if=out: only if an operator has since removed them", shown},
+	{"backup HOSTS", "saves a copy of the synced data on their disks", shown},
+	{"rewind HOSTS", "rolls back the disks of hosts that are down to their backup", shown},
+	{"rot HOSTS [at=end|snapshot]", "flips a bit on the disks of hosts that are down; at=end: writes garbage after the log instead; at=snapshot: flips a bit in the newest snapshot", shown},
+	{"doom HOSTS at=open|save|install|compact", "cuts the power during the server's next such operation", shown},
 
-	// Requests of a client. With nowait=1 the scenario goes on while the
-	// request is under way; a trap can make only such requests.
-	{"put KEY VALUE [size=BYTES] " + clientOptions, "outcome: what must come of it; else ok", waits},
-	{"cas KEY VALUE [index=N|last] [size=BYTES] " + clientOptions, "put, if the key is at the index; last: the index in the last answer about it", waits},
+	// Client requests. With nowait=1 the scenario continues while the request is in
+	// flight; a trigger can send only such requests.
+	{"put KEY VALUE [size=BYTES] " + clientOptions, "outcome: the expected outcome, ok by default", waits},
+	{"cas KEY VALUE [index=N|last] [size=BYTES] " + clientOptions, "puts the value if the key has the index; last: the index in the last response for the key", waits},
 	{"delete KEY " + clientOptions, "", waits},
-	{"delete-cas KEY [index=N|last] " + clientOptions, "delete, if the key is at the index", waits},
+	{"delete-cas KEY [index=N|last] " + clientOptions, "deletes the key if it has the index", waits},
 	{"delete-tree PREFIX " + clientOptions, "", waits},
-	{"get KEY " + readMode + " [index=N|last] [wait=D] [value=VALUE] " + clientOptions, "wait: until it is past the index; value: what it must find", waits},
-	{"list PREFIX " + readMode + " [index=N|last] [wait=D] [keys=KEYS] " + clientOptions, "keys: what it must find", waits},
-	{"txn PAIR VALUE [index=N|last] [size=BYTES] " + clientOptions, "put PAIR/x, put PAIR/y if it is at the index, and read both: all of it or nothing", waits},
-	{"txn-get PAIR " + readMode + " [value=VALUE] " + clientOptions, "reads both keys of the pair at once", waits},
-	{"watch KEY [for D] [index=N|last] " + readMode + " " + clientOptions, "within: it must change; for: it must not", waits},
-	{"repeat KEY [via HOST]", "sends the last put of the key again, as a proxy may", shown},
+	{"get KEY " + readMode + " [index=N|last] [wait=D] [value=VALUE] " + clientOptions, "wait: block until the key is past the index; value: the expected value", waits},
+	{"list PREFIX " + readMode + " [index=N|last] [wait=D] [keys=KEYS] " + clientOptions, "keys: the expected keys", waits},
+	{"txn PAIR VALUE [index=N|last] [size=BYTES] " + clientOptions, "atomically puts PAIR/x, puts PAIR/y if it has the index, and reads both", waits},
+	{"txn-get PAIR " + readMode + " [value=VALUE] " + clientOptions, "reads both keys of the pair atomically", waits},
+	{"watch KEY [for D] [index=N|last] " + readMode + " " + clientOptions, "within: the key must change; for: it must not change", waits},
+	{"repeat KEY [via HOST]", "resends the last put of the key, as a proxy might", shown},
 
 	// Sessions and locks.
-	{"session ID [on=HOST] [ttl=D] [delay=D] [behavior=release|delete] [checks=CHECKS] " + lockOptions, "on: n1 if not said, which the catalog must have: expect node n1; checks: serfHealth if not said, as in the real API, or none", waits},
+	{"session ID [on=HOST] [ttl=D] [delay=D] [behavior=release|delete] [checks=CHECKS] " + lockOptions, "on: the node, n1 by default, which must be in the catalog: expect node n1; checks: serfHealth by default, as in the real API, or none", waits},
 	{"renew SESSION " + lockOptions, "", waits},
 	{"destroy SESSION " + lockOptions, "", waits},
 	{"acquire KEY SESSION [flags=N] " + lockOptions, "", waits},
 	{"release KEY SESSION " + lockOptions, "", waits},
 
 	// Services, the catalog, DNS and queries.
-	{"register HOSTS SERVICE [id=ID] [port=N] [tag=TAG] [address=N] [check=http|ttl|none] [every=D] [reap=D] [failures=N] [warnings=N] [successes=N] [weight=N] [meta=VALUE] [notes=TEXT]", "registers an instance with their agents; failures, warnings, successes: the thresholds of its check; address: it has the Nth extra address of its host; every: the interval or TTL; reap: deregister it when it is critical for so long", shown},
+	{"register HOSTS SERVICE [id=ID] [port=N] [tag=TAG] [address=N] [check=http|ttl|none] [every=D] [reap=D] [failures=N] [warnings=N] [successes=N] [weight=N] [meta=VALUE] [notes=TEXT]", "registers an instance with their agents; failures, warnings, successes: the thresholds of its check; address: use the host's Nth extra address; every: the interval or TTL; reap: deregister it after being critical for D", shown},
 	{"deregister HOSTS ID", "", shown},
-	{"check HOSTS CHECK [service=ID] [alias=ID]", "adds a check to the node or to an instance, or moves it there; it passes, or follows the instance that alias names", shown},
-	{"uncheck HOSTS CHECK", "removes such a check", shown},
-	{"turn HOSTS ID passing|warning|critical|silent", "what the check finds from now on", shown},
-	{"maintenance HOSTS [ID] on|off", "of a service, or of the whole host", shown},
-	{"forget HOSTS", "agents that are down lose what was registered with them", shown},
+	{"check HOSTS CHECK [service=ID] [alias=ID]", "adds a check to the node or to an instance, or moves it there; the check passes, or mirrors the instance named by alias", shown},
+	{"uncheck HOSTS CHECK", "removes a check that the check step added", shown},
+	{"turn HOSTS ID passing|warning|critical|silent", "sets the result of the instance's check from now on", shown},
+	{"maintenance HOSTS [ID] on|off", "sets maintenance mode for a service or for the whole host", shown},
+	{"forget HOSTS", "erases the registrations of agents that are down", shown},
 	{"catalog-register NODE SERVICE [id=ID] [address=IP] [node-id=ID] [status=passing|warning|critical] [via HOST]", "writes to the catalog directly, without an agent", shown},
-	{"tamper HOSTS [draw=N]", "changes one field of one of their services or checks in the catalog, without their agents", shown},
-	{"reload HOSTS [services=N]", "their agents read their files again, which now define so many services", shown},
+	{"tamper HOSTS [draw=N]", "changes one field of one of their services or checks in the catalog, bypassing their agents", shown},
+	{"reload HOSTS [services=N]", "the agents reload their configuration files, which now define N services", shown},
 	{"catalog-deregister NODE [ID] [via HOST]", "", shown},
-	{"lookup SERVICE [via HOST] [answers=N] [nowait=1]", "asks DNS; answers: how many instances it must find", waits},
-	{"query NAME SERVICE [session=ID] [failover=DATACENTERS] [via HOST]", "stores a prepared query; it ends with the session; without instances here it asks the other datacenters", shown},
-	{"execute NAME [via HOST] [answers=N|gone] [from=DATACENTER] [draw=N]", "a prepared query; from: where the instances are", waits},
+	{"lookup SERVICE [via HOST] [answers=N] [nowait=1]", "sends a DNS query; answers: the expected number of instances", waits},
+	{"query NAME SERVICE [session=ID] [failover=DATACENTERS] [via HOST]", "stores a prepared query; session: it is deleted with that session; failover: the datacenters to try if there are no local instances", shown},
+	{"execute NAME [via HOST] [answers=N|gone] [from=DATACENTER] [draw=N]", "executes a prepared query; from: the expected datacenter of the instances", waits},
 
 	// Workloads.
-	{"clients N [via HOSTS] [keys=N] [think=D] [size=BYTES] [mix=KINDS] [stick=1] [dc=DATACENTER|any]", "mix: KIND:WEIGHT, with commas between; stick: each stays with one server", shown},
-	{"lockers N [keys=N] [think=D] [ttl=D] [delay=D] [strays=N] [cas=1] [flags=1]", "clients with sessions, who take locks; of a hundred requests, strays write or delete their keys without one; cas: strays use check-and-set, too; flags: locks are taken with flags", shown},
-	{"services N [names=N] [flip=D]", "on all hosts; one changes every D in the mean", shown},
-	{"users N [think=D] [restores=1]", "programs that send random commands of every kind: keys, sessions, the catalog, queries, transactions; restores: they also restore backups, so use no other clients then", shown},
-	{"flood", "writes 5,000 keys among those of the users, and deletes them at once", shown},
-	{"lookups N [think=D] [queries=1]", "apps that look services up, each at any agent; with prepared queries, too", shown},
-	{"tokens N [ttl=D] [down=deny|extend-cache]", "programs that use tokens at any agent, while an operator makes and revokes them", shown},
-	{"stop", "ends all workloads", shown},
+	{"clients N [via HOSTS] [keys=N] [think=D] [size=BYTES] [mix=KINDS] [stick=1] [dc=DATACENTER|any]", "mix: comma-separated KIND:WEIGHT pairs; stick: each client stays with one server", shown},
+	{"lockers N [keys=N] [think=D] [ttl=D] [delay=D] [strays=N] [cas=1] [flags=1]", "clients that acquire locks with sessions; strays: percentage of requests that write or delete a key without its lock; cas: strays also use check-and-set; flags: acquire locks with flags", shown},
+	{"services N [names=N] [flip=D]", "runs instances across all hosts; one changes every D on average", shown},
+	{"users N [think=D] [restores=1]", "programs that send random commands of every kind: keys, sessions, the catalog, queries, transactions; restores: they also restore backups, which rules out other clients", shown},
+	{"flood", "writes 5,000 keys in the users' key space and deletes them in one command", shown},
+	{"lookups N [think=D] [queries=1]", "applications that look up services through random agents; queries: also use prepared queries", shown},
+	{"tokens N [ttl=D] [down=deny|extend-cache]", "programs that use tokens through random agents, while an operator creates and revokes them", shown},
+	{"stop", "stops all workloads", shown},
 
-	// An operator.
+	// Operator actions.
 	{"restore KEYS [via HOST]", "an operator restores a backup with these keys", quiet},
-	{"fire NAME [via HOSTS] [draw=N]", "a user event, at one of the agents that run", shown},
+	{"fire NAME [via HOSTS] [draw=N]", "fires a user event on one of the running agents", shown},
 
-	// What must come of it.
+	// Recovery and checks.
 	{"progress", "the recovered hosts must elect a leader, commit a write and see each other", waits},
-	{"recover HOSTS|quorum [draw=N]", "ends the faults of these hosts and of the links among them; all others stay", shown},
-	{"quiet D", "no client asks for anything; after that, what must come true in the end is judged", waits},
-	{"strict", "as the first step: also judges each message, probe and sync, which finds a bug before it does harm; random runs do that", quiet},
-	{"overlook RULE...", "switches a rule off, to see what else a bug breaks", shown},
+	{"recover HOSTS|quorum [draw=N]", "ends the faults of these hosts and of the links among them; all other faults remain", shown},
+	{"quiet D", "waits with no client requests, then checks the liveness invariants", waits},
+	{"strict", "as the first step: also checks every message, probe and sync, to catch a bug before it has consequences; used by random runs", quiet},
+	{"overlook RULE...", "disables an invariant, to see what else a bug breaks", shown},
 
 	// Time.
 	{"wait D", "", waits},
-	{"mark NAME", "a start for random faults; from here on times count anew", quiet},
+	{"mark NAME", "marks a starting point for random faults; later times are relative to it", quiet},
 }
 
-// verbs and syntaxes have them by name.
+// verbs and syntaxes index the table by verb name.
 var (
 	verbs    = map[string]*verb{}
 	syntaxes = map[string]*syntax{}
 )
 
 func init() {
-	table = append(table, verb{usage: "expect", mode: waits}, verb{usage: "when", mode: quiet}) // which have a syntax of their own
+	table = append(table, verb{usage: "expect", mode: waits}, verb{usage: "when", mode: quiet}) // these two have their own syntax
 	slices.SortFunc(table, func(a, b verb) int { return cmp.Compare(a.name(), b.name()) })
 	for i := range table {
 		v := &table[i]
@@ -191,7 +191,7 @@ func (v *verb) name() string {
 	return name
 }
 
-// help explains the step, in lines of at most 80 characters.
+// help returns the step's help text, wrapped at 80 characters.
 func (v *verb) help() string {
 	switch v.usage {
 	case "expect":
@@ -206,8 +206,8 @@ func (v *verb) help() string {
 	return text
 }
 
-// wrap breaks a text at spaces into lines of at most 80 characters, all but the
-// first indented. What is in brackets stays together.
+// wrap breaks text at spaces into lines of at most 80 characters and indents all but
+// the first. It never breaks inside brackets.
 func wrap(text, indent string) string {
 	const width = 80
 	var s strings.Builder
@@ -227,7 +227,7 @@ func wrap(text, indent string) string {
 	return s.String() + text + "\n"
 }
 
-// Usage explains all steps, sorted.
+// Usage returns the help text of all steps, sorted by name.
 func Usage() string {
 	var s strings.Builder
 	for i := range table {
@@ -236,7 +236,7 @@ func Usage() string {
 	return s.String()
 }
 
-// UsageOf explains one step.
+// UsageOf returns the help text of one step.
 func UsageOf(name string) (string, error) {
 	v, ok := verbs[name]
 	if !ok {

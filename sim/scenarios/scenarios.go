@@ -1,5 +1,5 @@
-// Package scenarios holds the texts of the scenarios that come with the
-// simulator.
+// Package scenarios embeds the simulator's built-in scenarios. It is exported only for
+// the project's own commands; use sim.Load instead.
 package scenarios
 
 import "embed"

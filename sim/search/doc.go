@@ -1,2 +1,3 @@
-// Package search plays random scenarios until one breaks a rule.
+// Package search runs random scenarios until one violates an invariant. It is exported
+// only for the project's own commands.
 package search

@@ -5,13 +5,12 @@ import (
 	"sync"
 )
 
-// InOrder calls play(0), play(1) and so on in parallel, on the given number of
-// goroutines (0: one for each core). Each call returns a function. InOrder
-// calls these functions one by one, in the order of their numbers, on the
-// caller's goroutine.
+// InOrder calls run(0), run(1) and so on in parallel, on the given number of
+// goroutines, or one per core if workers is 0. Each call returns a function. InOrder
+// calls these functions sequentially, in index order, on the caller's goroutine.
 //
-// It ends when play returns nil, or when a function returns false. By then a
-// few later runs may have been played in vain.
+// InOrder stops when run returns nil or a returned function returns false. A few later
+// calls to run may already have been made; their results are discarded.
 func InOrder(workers int, run func(i int) func() bool) {
 	if workers <= 0 {
 		workers = runtime.GOMAXPROCS(0)

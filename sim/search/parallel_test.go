@@ -4,7 +4,8 @@ import (
 	"testing"
 )
 
-// TestInOrderDeliversResultsInOrder: whatever the number of goroutines.
+// TestInOrderDeliversResultsInOrder checks the order and the early stop with various
+// numbers of workers.
 func TestInOrderDeliversResultsInOrder(t *testing.T) {
 	for _, workers := range []int{0, 1, 2, 7} {
 		var got []int
@@ -16,7 +17,7 @@ func TestInOrderDeliversResultsInOrder(t *testing.T) {
 		})
 		for i, n := range got {
 			if i != n {
-				t.Fatalf("%d workers: result %d came in place of %d", workers, n, i)
+				t.Fatalf("%d workers: got result %d, want %d", workers, n, i)
 			}
 		}
 		if len(got) != 100 {

@@ -13,7 +13,7 @@ import (
 	"praetor/sim/world"
 )
 
-// Report writes what failed and the sum.
+// Report writes the failures and a summary to w.
 func (s *Search) Report(w io.Writer) error {
 	for i, f := range s.failures {
 		fmt.Fprintf(w, "FAILED %v\n", f)
@@ -31,7 +31,7 @@ func (s *Search) Report(w io.Writer) error {
 	return err
 }
 
-// searchReport is the outcome of a search as a program reads it.
+// searchReport is the JSON form of a search's results.
 type searchReport struct {
 	Seeds      int             `json:"seeds"`
 	Events     int             `json:"events"`
@@ -40,22 +40,22 @@ type searchReport struct {
 	Mismatches int             `json:"mismatches"`
 	Failures   []failureReport `json:"failures"`
 	Faults     []fault.Count   `json:"faults"`
-	Missed     []string        `json:"missed"` // reach marks that no run came to
+	Missed     []string        `json:"missed"` // tracepoints that no run reached
 }
 
-// failureReport is one rule that was broken.
+// failureReport is one invariant violation.
 type failureReport struct {
 	Seed    uint64   `json:"seed"`
 	Rule    string   `json:"rule"`
-	Section string   `json:"section"` // of the paper that states the rule
-	Checker string   `json:"checker"` // the file of the checker that saw it
+	Section string   `json:"section"` // the paper section that states the invariant
+	Checker string   `json:"checker"` // the file of the checker that detected it
 	At      float64  `json:"at_s"`
 	Hosts   []string `json:"hosts"`
 	Detail  string   `json:"detail"`
 	Replay  string   `json:"replay"`
 }
 
-// ReportJSON writes the outcome as one object on a line.
+// ReportJSON writes the results as a single-line JSON object.
 func (s *Search) ReportJSON(w io.Writer) error {
 	r := searchReport{
 		Seeds: s.runs, Events: s.counts.Events, Virtual: s.virtual.Seconds(), Wall: s.wall.Seconds(),
@@ -70,7 +70,8 @@ func (s *Search) ReportJSON(w io.Writer) error {
 	return json.NewEncoder(w).Encode(r)
 }
 
-// explainBriefly returns the end of what led to a failure, for the report of a search.
+// explainBriefly returns the last few events that led to a failure, for the search
+// report.
 func explainBriefly(s *scenario.Scenario, o world.Options) string {
 	x, _, err := world.Explain(s, o)
 	if err != nil {

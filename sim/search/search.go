@@ -11,21 +11,20 @@ import (
 	"praetor/sim/world"
 )
 
-// Search plays random scenarios to find a run that breaks a rule. It has the
-// settings of the search and its results so far. Several runs are played in
-// parallel, but their results are added in the order of the seeds. So the
-// outcome does not depend on the number of workers.
+// Search runs random scenarios to find an invariant violation. It holds the search's
+// settings and its results so far. Runs execute in parallel, but their results are
+// added in seed order, so the outcome does not depend on the number of workers.
 type Search struct {
 	Seeds, From uint64
 	Focus       random.Focus
-	Limit       time.Duration // stop after so much real time; 0: no limit
-	Twice       bool          // play each run again and compare
-	KeepGoing   bool          // a failure does not end the search
-	Workers     int           // how many runs at once; 0: one for each core
+	Limit       time.Duration // wall-clock time limit; 0 means none
+	Twice       bool          // run each seed twice and compare
+	KeepGoing   bool          // continue after a failure
+	Workers     int           // parallel runs; 0 means one per core
 	Program     string        // see world.Options
-	Progress    io.Writer     // shows how far the search is; or nil
+	Progress    io.Writer     // receives progress updates; may be nil
 
-	runs       int // number of runs so far
+	runs       int // completed so far
 	wall       time.Duration
 	virtual    time.Duration
 	counts     world.Counts
@@ -34,7 +33,7 @@ type Search struct {
 	failures   []*world.Failure
 }
 
-// Run plays random scenarios until one fails or the limit is reached.
+// Run runs random scenarios until one fails or a limit is reached.
 func (s *Search) Run() {
 	start := time.Now()
 	InOrder(s.Workers, func(i int) func() bool {
@@ -55,12 +54,11 @@ func (s *Search) Run() {
 	}
 	s.wall = time.Since(start)
 	if err := s.ledger.Verdict(); err != nil && len(s.failures) == 0 {
-		s.failures = append(s.failures, &world.Failure{Rule: "faults fire as configured", Detail: "in all runs together: " + err.Error()})
+		s.failures = append(s.failures, &world.Failure{Rule: "faults fire as configured", Detail: "across all runs: " + err.Error()})
 	}
 }
 
-// Failed reports whether a run broke a rule, or differed when it was played
-// again.
+// Failed reports whether a run violated an invariant or was not reproducible.
 func (s *Search) Failed() bool { return len(s.failures) > 0 || s.mismatches > 0 }
 
 // seedResult is the result of one seed.
@@ -70,15 +68,15 @@ type seedResult struct {
 	mismatch bool // the second run differed from the first
 }
 
-// runSeed plays one seed. It is called from several goroutines.
+// runSeed runs one seed. It is safe for concurrent use.
 func (s *Search) runSeed(seed uint64) seedResult {
 	res := seedResult{seed: seed}
 	scenario := random.Scenario(s.Focus, seed)
 	var err error
 	if res.result, err = world.Play(scenario, world.Options{Program: s.Program, Seed: seed}); err != nil {
-		// Correct code can do every step of a random scenario.
+		// With correct code, every step of a random scenario succeeds.
 		res.result.Failure = &world.Failure{
-			Rule: "the scenario makes sense", Seed: seed, At: res.result.Virtual, Detail: err.Error(),
+			Rule: "triggered steps are valid", Seed: seed, At: res.result.Virtual, Detail: err.Error(),
 			Replay: fmt.Sprintf("%s run %s -seed %d", cmp.Or(s.Program, world.InRepository), scenario.Name, seed),
 		}
 	} else if s.Twice {

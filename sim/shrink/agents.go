@@ -7,14 +7,14 @@ import (
 	"strconv"
 )
 
-// agentsLine is the line that starts client agents a1 to aN.
+// agentsLine matches the line that starts client agents a1 to aN.
 var agentsLine = regexp.MustCompile(`^agents (\d+)(.*)$`)
 
-// agentName is the name of an agent of that line.
+// agentName matches the name of one of those agents.
 var agentName = regexp.MustCompile(`\ba(\d+)\b`)
 
-// fewerAgents tries fewer client agents, the fewest first: what was done to those
-// that are no more is done to nobody, or to the others.
+// fewerAgents tries smaller numbers of client agents, starting with none. Steps that
+// refer to a removed agent are either dropped or redirected to a remaining one.
 func (s *shrinker) fewerAgents() {
 	at := slices.IndexFunc(s.lines, agentsLine.MatchString)
 	if at < 0 {
@@ -32,8 +32,8 @@ func (s *shrinker) fewerAgents() {
 	s.keepFirstFailing(len(candidates), s.seedsFor(len(candidates)), func(i int) []string { return candidates[i] })
 }
 
-// withAgents keeps the first n agents. What was done to the others is dropped, or
-// done to those.
+// withAgents returns the scenario with only the first n agents. Steps that refer to
+// other agents are redirected to those n if renumber is set, and dropped otherwise.
 func (s *shrinker) withAgents(at, n int, joins string, renumber bool) (lines []string) {
 	for i, line := range s.lines {
 		drop := i == at && n == 0

@@ -1,4 +1,5 @@
-// Package shrink reduces a scenario that breaks a rule to a small one that
-// still breaks the same rule. Begin with shrink.go; passes.go has the order of
-// the passes.
+// Package shrink reduces a scenario that violates an invariant to a small one that
+// still violates it. It is exported only for the project's own commands, so users
+// should not import it. Start reading at shrink.go; passes.go defines the order of the
+// passes.
 package shrink

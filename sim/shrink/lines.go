@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// timeOf returns the time that a line waits for, or 0.
+// timeOf returns the time in a line's "at" prefix, or 0 if it has none.
 func timeOf(line string) time.Duration {
 	words := strings.Fields(line)
 	if len(words) < 3 || words[0] != "at" {
@@ -22,7 +22,7 @@ func timeOf(line string) time.Duration {
 	return d
 }
 
-// stepOf returns a line without the time that it waits for.
+// stepOf returns a line without its "at" prefix.
 func stepOf(line string) string {
 	if timeOf(line) == 0 {
 		return line
@@ -30,19 +30,19 @@ func stepOf(line string) string {
 	return strings.Join(strings.Fields(line)[2:], " ")
 }
 
-// withTime returns a line that waits for another time.
+// withTime returns line with its "at" prefix set to the given time.
 func withTime(line string, at time.Duration) string {
 	return fmt.Sprintf("at %v %s", at, stepOf(line))
 }
 
-// serversLine is the line that starts servers n1 to nN.
+// serversLine matches the line that starts servers n1 to nN.
 var serversLine = regexp.MustCompile(`^servers (\d+) expect=\d+(.*)$`)
 
-// hostName is the name of a server of that line.
+// hostName matches the name of one of those servers.
 var hostName = regexp.MustCompile(`\bn(\d+)\b`)
 
-// fewerServers tries smaller clusters: what was done to servers that are no more
-// is done to others, or to nobody.
+// fewerServers tries smaller clusters. Steps that refer to a removed server are either
+// dropped or redirected to a remaining one.
 func (s *shrinker) fewerServers() {
 	at := slices.IndexFunc(s.lines, serversLine.MatchString)
 	if at < 0 {
@@ -60,8 +60,8 @@ func (s *shrinker) fewerServers() {
 	s.keepFirstFailing(len(candidates), s.seedsFor(len(candidates)), func(i int) []string { return candidates[i] })
 }
 
-// keepServers keeps n servers: those from shift on, renamed, and what is done to
-// them.
+// keepServers returns the scenario with only n of its count servers, skipping the first
+// shift. It renames them to n1 and up, and drops the steps that refer to the others.
 func (s *shrinker) keepServers(at, n, count, shift int, options string) []string {
 	var lines []string
 	for i, line := range s.lines {
@@ -73,7 +73,7 @@ func (s *shrinker) keepServers(at, n, count, shift int, options string) []string
 		line = hostName.ReplaceAllStringFunc(line, func(name string) string {
 			k, _ := strconv.Atoi(name[1:])
 			if k > count {
-				return fmt.Sprintf("n%d", k-count+n) // one that joins
+				return fmt.Sprintf("n%d", k-count+n) // a server that joins later
 			}
 			k -= shift
 			drop = drop || k < 1 || k > n
@@ -86,7 +86,8 @@ func (s *shrinker) keepServers(at, n, count, shift int, options string) []string
 	return lines
 }
 
-// foldServers keeps n servers, and does to them what was done to all.
+// foldServers returns the scenario with n servers, redirecting the steps for the
+// removed servers to the remaining ones.
 func (s *shrinker) foldServers(at, n int, options string) []string {
 	lines := slices.Clone(s.lines)
 	lines[at] = fmt.Sprintf("servers %d expect=%d%s", n, n, options)
@@ -99,7 +100,7 @@ func (s *shrinker) foldServers(at, n int, options string) []string {
 	return lines
 }
 
-// dropArguments drops the arguments that nothing depends on.
+// dropArguments removes the arguments that the failure does not depend on.
 func (s *shrinker) dropArguments() {
 	for i := 0; i < len(s.lines); i++ {
 		for w := 1; w < len(strings.Fields(s.lines[i])) && !s.expired(); {
@@ -115,15 +116,14 @@ func (s *shrinker) dropArguments() {
 	}
 }
 
-// withLine returns the lines with another one at i.
+// withLine returns a copy of the scenario with line i replaced.
 func (s *shrinker) withLine(i int, line string) []string {
 	lines := slices.Clone(s.lines)
 	lines[i] = line
 	return lines
 }
 
-// removeIdleTime takes out the time in which nothing happens, where it is longer
-// than so much.
+// removeIdleTime shortens the gaps between steps that are longer than minGap.
 func (s *shrinker) removeIdleTime(minGap time.Duration) {
 	var last time.Duration
 	for i := 0; i < len(s.lines) && !s.expired(); i++ {
@@ -150,10 +150,10 @@ func (s *shrinker) removeIdleTime(minGap time.Duration) {
 	}
 }
 
-// amount is a duration, or a number behind a sign of equality, in a line.
+// amount matches a duration, or a number after an equals sign.
 var amount = regexp.MustCompile(`\b\d+(\.\d+)?(s|ms|us|µs|ns)\b|\b\d+m\d+(\.\d+)?s\b|=-?\d+\b`)
 
-// roundValues makes numbers simple.
+// roundValues replaces numbers with rounder ones.
 func (s *shrinker) roundValues() {
 	for i := 0; i < len(s.lines); i++ {
 		for nth := 0; !s.expired(); nth++ {
@@ -173,15 +173,15 @@ func (s *shrinker) roundValues() {
 	}
 }
 
-// mustStayExact reports whether the number behind a text must stay as it is. Servers that
-// expect fewer make clusters of their own, which break rules rightly; and so
-// does who is given less time.
+// mustStayExact reports whether the number that follows the text before must not
+// change. Servers with a lower bootstrap expect would form separate clusters, and a
+// shorter timeout could expire; either would violate invariants without any bug.
 func mustStayExact(before string) bool {
 	verb, _, _ := strings.Cut(stepOf(before), " ")
 	return strings.HasSuffix(before, "expect") || verb == "expect" || verb == "quiet" || strings.HasSuffix(before, "within ")
 }
 
-// simplerThan returns simpler values, the simplest first.
+// simplerThan returns simpler alternatives to value, simplest first.
 func simplerThan(value string) (simpler []string) {
 	if value[0] == '=' {
 		n, err := strconv.Atoi(value[1:])
@@ -209,5 +209,5 @@ func simplerThan(value string) (simpler []string) {
 	return simpler
 }
 
-// digits returns how many digits of a duration are not zeros at its end.
+// digits returns the number of significant digits in a duration.
 func digits(d time.Duration) int { return len(strings.TrimRight(strconv.Itoa(int(d)), "0")) }

@@ -9,13 +9,13 @@ import (
 	"praetor/sim/world"
 )
 
-// maxNamedPackets is the largest number of packets that a scenario may name. If
-// it needs more, a rate describes it better.
+// maxNamedPackets is the maximum number of packets that a scenario may name. If it
+// needs more, a rate describes it better.
 const maxNamedPackets = 5
 
-// namePackets replaces the network's rates by the packets that they struck, one
-// a line, and drops the packets that do not matter. Of a thousand packets, one
-// or two do. If too many remain, the rate itself mattered, and the change is
+// namePackets replaces the network's fault rates with one line for each packet that
+// they hit, and then drops the lines that do not matter. Typically one or two packets
+// in a thousand do. If too many remain, the rate itself matters, and the change is
 // undone.
 func (s *shrinker) namePackets() {
 	if s.keepRates || !slices.ContainsFunc(s.lines, hasRate) {
@@ -31,8 +31,8 @@ func (s *shrinker) namePackets() {
 	}
 }
 
-// rateArgument is an argument of "network" or "link" that a named packet can
-// stand for.
+// rateArgument matches an argument of "network" or "link" that named packets can
+// replace.
 var rateArgument = regexp.MustCompile(` (loss|burst|duplicate|reorder|tail|flip)=[0-9.]+%`)
 
 // emptyProfile matches what remains of a step that set only rates.
@@ -50,8 +50,8 @@ func namedPackets(lines []string) (n int) {
 	return n
 }
 
-// withNamedPackets returns the lines with the packets that were struck in the
-// place of the rates, or nil if the scenario cannot be played.
+// withNamedPackets returns the scenario with its rates replaced by the packets that
+// they hit, or nil if the scenario cannot be run.
 func (s *shrinker) withNamedPackets() []string {
 	sc, err := scenario.Parse("shrunk", strings.Join(s.lines, "\n"))
 	if err != nil {

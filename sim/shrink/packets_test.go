@@ -12,8 +12,8 @@ import (
 	"praetor/sim/world"
 )
 
-// TestNamedPacketsReproduceRates: the run in which each lost, doubled
-// and late packet has a line of its own is the one with the rates.
+// Replacing the rates with a line for each lost, duplicated, or delayed packet gives
+// the same run.
 func TestNamedPacketsReproduceRates(t *testing.T) {
 	s := &shrinker{seed: 1, lines: []string{
 		"servers 3 expect=3", "agents 1", "network loss=5% duplicate=10% reorder=5% tail=3%",
@@ -45,14 +45,13 @@ func TestNamedPacketsReproduceRates(t *testing.T) {
 				break
 			}
 		}
-		t.Errorf("%d packets are named, and %d messages became %d", n, len(want), len(got))
+		t.Errorf("named %d packets; the original run has %d messages and the rewritten run has %d; want identical runs with at least 100 named packets", n, len(want), len(got))
 	}
 }
 
-// TestLossDependentFailureShrinksToNamedPacket: a server that forgets itself when two
-// heartbeats come at once, as they do behind a packet that TCP had to send
-// again, breaks a rule only under loss, and the scenario that is left names the
-// packet.
+// The planted bug corrupts a server's entries once two heartbeats reach it at the same
+// time, as happens after a TCP retransmission. It therefore fails only under packet
+// loss, and the shrunk scenario must name the lost packet.
 func TestLossDependentFailureShrinksToNamedPacket(t *testing.T) {
 	bug := func() world.Tamper {
 		last, confused := map[string]time.Duration{}, map[string]bool{}
@@ -81,6 +80,6 @@ func TestLossDependentFailureShrinksToNamedPacket(t *testing.T) {
 	}
 	s.shrink()
 	if n := namedPackets(s.lines); n == 0 || n > 2 || slices.ContainsFunc(s.lines, hasRate) {
-		t.Errorf("%d packets are named after %d runs:\n%s", n, s.tries, strings.Join(s.lines, "\n"))
+		t.Errorf("named %d packets after %d runs, want 1 or 2 and no rates:\n%s", n, s.tries, strings.Join(s.lines, "\n"))
 	}
 }

@@ -8,11 +8,10 @@ import (
 	"praetor/sim/world"
 )
 
-// shrink tries two orders of the coarse passes, each from the original
-// scenario: the lines first, or the size of the cluster first. It continues
-// with the smaller result, and tries more and more seeds until the scenario is
-// small or most of the time is over. Then it repeats all passes until none
-// helps.
+// shrink runs the coarse passes in two orders, each starting from the original
+// scenario: lines first, and cluster size first. It continues with the smaller result,
+// trying more and more seeds until the scenario is small or most of the time has been
+// used. Finally it repeats all passes until none makes progress.
 func (s *shrinker) shrink() {
 	original, best := s.checkpoint(), s.checkpoint()
 	end := s.deadline
@@ -40,20 +39,20 @@ func (s *shrinker) shrink() {
 	s.minSeeds, s.deadline = 1, end
 	all := slices.Concat(orders[0], s.finePasses())
 	s.repeat(all, 0)
-	s.repeat(append(all, pass{"wait for moments", s.useTriggers}), 0)
+	s.repeat(append(all, pass{"use triggers", s.useTriggers}), 0)
 }
 
-// stopBefore sets the deadline so long before the end, if there is one.
+// stopBefore sets the deadline to margin before end, unless end is zero.
 func (s *shrinker) stopBefore(end time.Time, margin time.Duration) {
 	if !end.IsZero() {
 		s.deadline = end.Add(-margin)
 	}
 }
 
-// maxMinSeeds is the largest number of seeds with which a candidate is tried.
+// maxMinSeeds is the highest value of shrinker.minSeeds.
 const maxMinSeeds = 256
 
-// checkpoint is an intermediate result of shrinking.
+// A checkpoint is an intermediate result of shrinking.
 type checkpoint struct {
 	lines  []string
 	fail   *world.Failure
@@ -65,14 +64,14 @@ func (s *shrinker) checkpoint() checkpoint {
 	return checkpoint{s.lines, s.fail, s.seed, s.size().excess()}
 }
 
-// passOrders returns the coarse passes in two orders. The order matters, because a
+// passOrders returns the coarse passes in two orders. The order matters because a
 // smaller cluster may need lines that a larger one does not.
 func (s *shrinker) passOrders() [2][]pass {
-	end := pass{"cut the end", s.truncate}
+	end := pass{"truncate", s.truncate}
 	lines := pass{"drop lines", s.dropLines}
 	hosts := []pass{{"fewer servers", s.fewerServers}, {"fewer agents", s.fewerAgents}}
 	expand := []pass{
-		{"take out idle time", func() { s.removeIdleTime(s.fail.At / 10) }},
+		{"remove idle time", func() { s.removeIdleTime(s.fail.At / 10) }},
 		{"name packets", s.namePackets},
 		{"name requests", s.nameRequests},
 		lines,
@@ -89,22 +88,23 @@ func (s *shrinker) finePasses() []pass {
 	return []pass{
 		{"drop arguments", s.dropArguments},
 		{"fewer clients", s.fewerClients},
-		{"begin earlier", func() { s.removeIdleTime(0) }},
+		{"shorten gaps", func() { s.removeIdleTime(0) }},
 		{"round values", s.roundValues},
 	}
 }
 
-// repeatFine repeats the fine passes if there are few lines: they look at each.
+// repeatFine repeats the fine passes, but only if there are few lines, because those
+// passes visit every line.
 func (s *shrinker) repeatFine(minGain float64) {
 	if len(s.lines) <= 64 {
 		s.repeat(s.finePasses(), minGain)
 	}
 }
 
-// dropAtRandom drops a random half, quarter or eighth of the lines that cause
-// something. Sometimes the failure depends on timing that every line changes.
-// Then no single line can be dropped, but many together can. The pass needs
-// many runs, so it is used only when many seeds are tried.
+// dropAtRandom drops a random half, quarter, or eighth of the lines after the setup.
+// Sometimes a failure depends on timing that every line affects, so that no single line
+// can be dropped but many can be dropped together. The pass needs many runs, so it is
+// used only when candidates get several seeds.
 func (s *shrinker) dropAtRandom() {
 	rng := kernel.Stream(s.seed, "drop at random")
 	for more := s.minSeeds > 1; more; {
@@ -121,12 +121,12 @@ func (s *shrinker) dropAtRandom() {
 		count := len(s.lines)
 		_, more = s.keepFirstFailing(len(candidates), seedsPerSample, func(i int) []string {
 			if len(candidates[i]) == count {
-				return nil // it breaks the rule, and is nothing new
+				return nil // identical to the current scenario
 			}
 			return candidates[i]
 		})
 	}
 }
 
-// seedsPerSample is the number of seeds with which a random selection is tried.
+// seedsPerSample is the number of seeds tried for each random selection.
 const seedsPerSample = 4

@@ -13,8 +13,8 @@ import (
 	"praetor/sim/world"
 )
 
-// isFault reports whether a verb injects a fault. A verb that is named after a
-// fault.Kind does, so a new fault needs no entry here.
+// isFault reports whether a verb injects a fault. Any verb named after a fault.Kind
+// does, so a new fault needs no entry here.
 func isFault(verb string) bool {
 	switch verb {
 	case "binary", "clock", "cpu", "disk", "doom", "flap", "link", "network", "partition", "rekey", "topology":
@@ -30,34 +30,34 @@ func isFault(verb string) bool {
 	return false
 }
 
-// requestSteps are those that count as requests.
+// requestSteps lists the verbs that count as requests.
 var requestSteps = []string{
 	"put", "cas", "delete", "delete-cas", "delete-tree", "get", "list", "watch", "repeat",
 	"session", "renew", "destroy", "acquire", "release",
 	"register", "deregister", "check", "uncheck", "turn", "maintenance", "catalog-register", "catalog-deregister", "lookup",
 }
 
-// Size is what is left of a failing scenario. Nodes are servers and client
-// agents; requests are also those that a workload makes.
+// Size measures a failing scenario. Nodes counts servers and client agents. Requests
+// includes the requests that workloads make.
 type Size struct {
 	Faults   int `json:"faults"`
 	Nodes    int `json:"nodes"`
 	Requests int `json:"requests"`
 }
 
-// Small reports whether somebody who has not seen the run can read it: at most
-// five faults, three nodes and ten requests.
+// Small reports whether the scenario is small enough to read easily: at most five
+// faults, three nodes, and ten requests.
 func (s Size) Small() bool { return s.excess() == 0 }
 
-// excess returns by how much it is not small.
+// excess returns the total by which s exceeds the limits of Small.
 func (s Size) excess() int { return max(0, s.Faults-5) + max(0, s.Nodes-3) + max(0, s.Requests-10) }
 
-// String names the parts.
+// String returns the three counts as text.
 func (s Size) String() string {
 	return fmt.Sprintf("%d faults, %d nodes, %d requests", s.Faults, s.Nodes, s.Requests)
 }
 
-// size counts what the lines hold.
+// size measures the current scenario.
 func (s *shrinker) size() (n Size) {
 	hasWorkload := false
 	for _, line := range s.lines {
@@ -92,10 +92,10 @@ func (s *shrinker) size() (n Size) {
 	return n
 }
 
-// scenario returns the text of what is left, opened by a comment that tells
-// what it shows and how firmly.
+// scenario returns the text of the shrunk scenario. It starts with a comment that
+// describes the violation and how reliably it reproduces.
 func (s *shrinker) scenario() string {
-	s.deadline = time.Time{} // what it says of other runs was played, however late it is
+	s.deadline = time.Time{} // the runs quoted in the comment must happen even after the deadline
 	rule := s.fail.Law()
 	var b strings.Builder
 	comment := func(format string, args ...any) {
@@ -103,12 +103,12 @@ func (s *shrinker) scenario() string {
 			b.WriteString(strings.TrimRight("# "+line, " ") + "\n")
 		}
 	}
-	comment("A run that breaks the rule %q.", s.rule)
+	comment("A run that violates the invariant %q.", s.rule)
 	comment("")
 	comment("%s: %s", rule.Section, rule.Says)
 	comment("%s", s.fail.Detail)
 	comment("")
-	comment("Shrunk from a random run to %s. It breaks the rule with seed %d,", s.size(), s.seed)
+	comment("Shrunk from a random run to %s. It fails with seed %d,", s.size(), s.seed)
 	comment("with %d of %d other seeds, and with %d of %d slightly different latencies.",
 		s.countSeedFailures(s.lines, robustnessRuns), robustnessRuns, s.countLatencyFailures(), robustnessRuns)
 	if x, _, err := s.explain(); err == nil {
@@ -118,19 +118,19 @@ func (s *shrinker) scenario() string {
 	return b.String()
 }
 
-// Shrunk is what came of shrinking, as "sim shrink -json" prints it.
+// Shrunk is the result of shrinking, as printed by "sim shrink -json".
 type Shrunk struct {
-	Seed     uint64  `json:"seed"` // with which the scenario breaks the rule
+	Seed     uint64  `json:"seed"` // the seed with which the scenario fails
 	Rule     string  `json:"rule"`
-	Size             // of the scenario
-	Story    int     `json:"story"` // lines of the explanation of the failure
-	Past     int     `json:"past"`  // events in its causal past, of which those are told
-	Runs     int     `json:"runs"`  // that were played
+	Size             // size of the scenario
+	Story    int     `json:"story"` // number of lines in the failure's explanation
+	Past     int     `json:"past"`  // number of events in the failure's causal past
+	Runs     int     `json:"runs"`  // number of runs tried
 	WallS    float64 `json:"wall_s"`
 	Scenario string  `json:"scenario"`
 }
 
-// report returns what came of it, but for the time that it took.
+// report returns the result, without the elapsed time.
 func (s *shrinker) report() Shrunk {
 	r := Shrunk{Seed: s.seed, Rule: s.rule, Size: s.size(), Scenario: s.scenario()}
 	if x, _, err := s.explain(); err == nil {
@@ -140,10 +140,11 @@ func (s *shrinker) report() Shrunk {
 	return r
 }
 
-// robustnessRuns is how many other runs the result is tried with.
+// robustnessRuns is the number of variations used to measure how reliably the result
+// fails.
 const robustnessRuns = 20
 
-// explain returns how the failure came about.
+// explain returns the explanation of the failure.
 func (s *shrinker) explain() (*story.Explanation, world.Result, error) {
 	sc, err := scenario.Parse("shrunk", strings.Join(s.lines, "\n"))
 	if err != nil {
@@ -152,8 +153,8 @@ func (s *shrinker) explain() (*story.Explanation, world.Result, error) {
 	return world.Explain(sc, world.Options{Seed: s.seed, Tamper: s.tamper})
 }
 
-// countLatencyFailures returns with how many of the slightly different latencies the
-// rule breaks: each packet takes between 1 and 20 % longer.
+// countLatencyFailures reruns the scenario with latencies 1% to 20% higher, and returns
+// how many of those runs violate the invariant.
 func (s *shrinker) countLatencyFailures() int {
 	return s.countFailures(robustnessRuns, func(i int) *world.Failure {
 		return s.runSeed(append([]string{world.SlowerLAN(101 + i)}, s.lines...), s.seed, 2)

@@ -12,14 +12,14 @@ import (
 	"praetor/sim/world"
 )
 
-// A workload is a line that stands for thousands of requests: of clients, of
-// lockers, of the operator of services, of apps that look those up. What each of
-// them asks for can be said as a step of its own.
+// A workload is one line that generates thousands of requests, from clients, lockers,
+// service operators, or applications that look up services. Each of those requests can
+// be written as a step of its own.
 
-// workloads are the steps that start one.
+// workloads lists the verbs that start a workload.
 var workloads = []string{"clients", "lockers", "services", "lookups", "users"}
 
-// workloadOf returns which workload a line starts, or "".
+// workloadOf returns the workload that a line starts, or "".
 func workloadOf(line string) string {
 	if verb, _, _ := strings.Cut(stepOf(line), " "); slices.Contains(workloads, verb) {
 		return verb
@@ -27,7 +27,8 @@ func workloadOf(line string) string {
 	return ""
 }
 
-// dropWorkloads drops all of them, or each: a run without them is short.
+// dropWorkloads tries to drop all workloads, and then each one alone. Runs without
+// workloads are short.
 func (s *shrinker) dropWorkloads() {
 	candidates := [][]string{slices.DeleteFunc(slices.Clone(s.lines), func(line string) bool { return workloadOf(line) != "" })}
 	for i, line := range s.lines {
@@ -40,10 +41,11 @@ func (s *shrinker) dropWorkloads() {
 	}
 }
 
-// workloadLine is a line that starts a workload, with how many are at work.
+// workloadLine matches a line that starts a workload, and captures its number of
+// workers.
 var workloadLine = regexp.MustCompile(`^((?:at \S+ )?(?:` + strings.Join(workloads, "|") + `) )(\d+)(.*)$`)
 
-// fewerClients tries workloads of fewer.
+// fewerClients tries smaller numbers of workers for each workload.
 func (s *shrinker) fewerClients() {
 	for i, line := range s.lines {
 		if m := workloadLine.FindStringSubmatch(line); m != nil {
@@ -53,10 +55,10 @@ func (s *shrinker) fewerClients() {
 	}
 }
 
-// nameRequests puts the requests that workloads made in their place, one a
-// line, at its time: of a thousand requests two or three matter, and which they
-// are is what the reader wants to know. If not all workloads can be told that
-// way, those are that can.
+// nameRequests replaces workloads with one timed line for each request that they made.
+// Typically two or three requests in a thousand matter, and the reader wants to know
+// which. If replacing all workloads loses the failure, it tries each workload
+// separately.
 func (s *shrinker) nameRequests() {
 	if s.try(s.withNamedRequests("")) {
 		return
@@ -66,8 +68,8 @@ func (s *shrinker) nameRequests() {
 	}
 }
 
-// withNamedRequests returns the lines with the requests of a workload in its place, or nil if
-// there is none; "" is all.
+// withNamedRequests returns the scenario with a workload replaced by its requests, or
+// nil if the scenario does not have that workload. An empty name selects all workloads.
 func (s *shrinker) withNamedRequests(workload string) []string {
 	selected := func(line string) bool {
 		w := workloadOf(line)
@@ -82,8 +84,9 @@ func (s *shrinker) withNamedRequests(workload string) []string {
 	})
 	var lines []string
 	for i, line := range s.lines {
-		// What is asked for while a line waits goes in front of it: behind it, it
-		// would be late. And so would be what comes next if the line waited as long.
+		// A request made while a line was waiting must go before that line, or it would
+		// run late. A "wait" is rewritten to end at its original time for the same
+		// reason.
 		for len(requests) > 0 && (i >= len(done) || timeOf(requests[0]) <= done[i]) {
 			lines, requests = append(lines, requests[0]), requests[1:]
 		}
@@ -97,7 +100,7 @@ func (s *shrinker) withNamedRequests(workload string) []string {
 	return append(lines, requests...)
 }
 
-// workloadFor returns the workload that makes such requests.
+// workloadFor returns the workload that makes the given kind of request.
 func workloadFor(request string) string {
 	switch verb, _, _ := strings.Cut(stepOf(request), " "); verb {
 	case "session", "renew", "destroy", "acquire", "release":
@@ -110,8 +113,8 @@ func workloadFor(request string) string {
 	return "clients"
 }
 
-// requests plays the lines, and returns what workloads ask for meanwhile, and
-// when each line was done.
+// requests runs a scenario and returns the requests that its workloads made and the
+// time at which each line finished.
 func (s *shrinker) requests(lines []string) (requests []string, done []time.Duration) {
 	if sc, err := scenario.Parse("shrunk", strings.Join(lines, "\n")); err == nil {
 		world.Play(sc, world.Options{Seed: s.seed, Tamper: s.tamper, Requests: &requests, Done: &done})

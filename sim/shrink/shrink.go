@@ -16,47 +16,47 @@ import (
 	"praetor/sim/world"
 )
 
-// Shrinking makes of a random run that fails a scenario that tells why: the
-// fewest faults, servers and requests with which the same rule breaks. It works
-// on the text. Each pass changes some lines, plays what comes of it, and keeps
-// the change if the same rule still breaks:
+// Shrinking turns a failing random run into a scenario that shows the cause: the
+// fewest faults, servers, and requests that still violate the same invariant. It
+// works on the scenario's text. Each pass changes some lines, runs the result, and
+// keeps the change if the same invariant is still violated:
 //
-//	cut the end      what comes after the failure has nothing to do with it
-//	drop lines       halves, quarters, single ones (Zeller's delta debugging)
-//	drop workloads   the clients, the lockers, who looks services up
-//	drop at random   many lines of which no single one can go
+//	truncate         removes the steps after the failure
+//	drop lines       halves, quarters, and so on (Zeller's delta debugging)
+//	drop workloads   clients, lockers, and service lookups
+//	drop at random   sets of lines that cannot be dropped one at a time
 //	fewer servers    three instead of five
 //	fewer agents     one instead of sixteen
 //	fewer clients    one instead of three
-//	name packets     rates become the packets that they struck, a line each
-//	name requests    the clients become the requests that they made, a line each
-//	drop arguments   knobs, losses, delays
-//	begin earlier    without the time in which nothing happens
-//	round values     5.113097s becomes 5s, drift goes
-//	wait for moments at 5s becomes "when n2 leads", so that the scenario still
-//	                 works when something else changes the timing
+//	name packets     replaces rates with a line for each packet that they hit
+//	name requests    replaces clients with a line for each request that they made
+//	drop arguments   options such as loss rates and delays
+//	shorten gaps     removes time in which nothing happens
+//	round values     5.113097s becomes 5s, and drift becomes 0
+//	use triggers     "at 5s" becomes "when n2 leads", so that the scenario still
+//	                 fails when something else changes the timing
 //
-// passes.go has their order. They are repeated until none helps.
+// passes.go defines their order. They repeat until none makes progress.
 
-// shrinker is a scenario that is being shrunk.
+// A shrinker holds a scenario that is being shrunk.
 type shrinker struct {
 	seed  uint64
-	rule  string // the rule that a candidate must break
+	rule  string // the invariant that a candidate must violate
 	lines []string
-	fail  *world.Failure // how lines fail
+	fail  *world.Failure // the failure that lines produces
 
-	mustBeSound bool                // the scenario ends its faults before it expects a healthy cluster: see sound
-	keepRates   bool                // the rates of the network cannot be replaced by named packets
-	minSeeds    int                 // the least number of seeds with which coarse passes try a candidate
+	mustBeSound bool                // the original scenario is sound; see isSound
+	keepRates   bool                // the network's rates cannot be replaced with named packets
+	minSeeds    int                 // minimum number of seeds per candidate in the coarse passes
 	tries       int                 // number of runs so far
-	deadline    time.Time           // zero: no limit
-	progress    io.Writer           // shows the progress; or nil
-	tamper      func() world.Tamper // plants a bug, for tests; or nil
-	passed      sync.Map            // checksums of the texts that break no rule
+	deadline    time.Time           // zero means no limit
+	progress    io.Writer           // receives progress messages; may be nil
+	tamper      func() world.Tamper // plants a bug, for tests; may be nil
+	passed      sync.Map            // checksums of the candidates that did not violate the invariant
 }
 
-// Run shrinks a scenario that breaks a rule with the given seed. The result
-// breaks the same rule. Run stops when the limit of real time is reached.
+// Run shrinks a scenario that violates an invariant with the given seed. The result
+// violates the same invariant. Run stops after limit of wall-clock time.
 func Run(scenario *scenario.Scenario, seed uint64, limit time.Duration, progress io.Writer) (Shrunk, error) {
 	start := time.Now()
 	s := &shrinker{seed: seed, deadline: start.Add(limit), progress: progress}
@@ -69,17 +69,18 @@ func Run(scenario *scenario.Scenario, seed uint64, limit time.Duration, progress
 	return r, nil
 }
 
-// load plays the scenario as it is, to learn which rule it breaks.
+// load runs the original scenario to find out which invariant it violates, and splits
+// it into lines.
 func (s *shrinker) load(scenario *scenario.Scenario) error {
 	r, err := world.Play(scenario, world.Options{Seed: s.seed, Tamper: s.tamper})
 	if err != nil {
 		return err
 	}
 	if r.Failure == nil {
-		return fmt.Errorf("sim shrink: %s with seed %d breaks no rule", scenario.Name, s.seed)
+		return fmt.Errorf("sim shrink: %s with seed %d violates no invariant", scenario.Name, s.seed)
 	}
 	s.rule, s.fail = r.Failure.Rule, r.Failure
-	var origin time.Duration // of the times behind the marks so far
+	var origin time.Duration // time of the latest mark
 	marks := r.Marks
 	for i, line := range strings.Split(scenario.Text, "\n") {
 		switch line = withDraw(strings.TrimSpace(line), i+1); {
@@ -96,12 +97,11 @@ func (s *shrinker) load(scenario *scenario.Scenario) error {
 	return nil
 }
 
-// randomStep matches the steps that draw hosts or times at random.
+// randomStep matches the steps that pick hosts or times at random.
 var randomStep = regexp.MustCompile(`\b(partition|recover quorum|fire|execute) `)
 
-// withDraw adds draw=N to a step that draws at random. Without it, what is
-// drawn depends on the number of the line, and would change when lines before
-// it are removed.
+// withDraw adds draw=N to a step that makes random choices. Without it, those choices
+// depend on the line number and would change when earlier lines are removed.
 func withDraw(line string, number int) string {
 	if randomStep.MatchString(line+" ") && !strings.HasPrefix(line, "#") && !strings.Contains(line, " draw=") {
 		return fmt.Sprintf("%s draw=%d", line, number)
@@ -109,10 +109,10 @@ func withDraw(line string, number int) string {
 	return line
 }
 
-// isSound reports whether a scenario may expect what it expects. Before "quiet",
-// all faults must have ended and the cluster must have found a leader:
-// otherwise a failure would only show that the faults go on. And a step that
-// expects something needs servers that can do it.
+// isSound reports whether correct code can meet a scenario's expectations. Before
+// "quiet", all faults must have ended and the cluster must have elected a leader;
+// otherwise a failure would only show that the faults are still active. An "expect"
+// step needs servers that can bootstrap a cluster.
 func isSound(lines []string) bool {
 	healthy, recovered, bootstraps := true, false, false
 	for _, line := range lines {
@@ -136,7 +136,7 @@ func isSound(lines []string) bool {
 	return true
 }
 
-// innerStep returns the step that a trap runs, or st itself if it is no trap.
+// innerStep returns the step that a trigger runs, or st itself if it is not a trigger.
 func innerStep(st scenario.Step) scenario.Step {
 	if st.Trap != nil {
 		return st.Trap.Step
@@ -144,14 +144,14 @@ func innerStep(st scenario.Step) scenario.Step {
 	return st
 }
 
-// pass is one method of making a scenario smaller.
+// A pass is one way of making a scenario smaller.
 type pass struct {
 	name string
 	do   func()
 }
 
-// repeat runs the passes until one round reduces the weight by no more than the
-// given share, or the time is over.
+// repeat runs the passes until a round reduces the weight by no more than the fraction
+// minGain, or the deadline expires.
 func (s *shrinker) repeat(passes []pass, minGain float64) {
 	for before := 0.0; math.Abs(s.weight()-before) > minGain*before && !s.expired(); {
 		before = s.weight()
@@ -164,18 +164,18 @@ func (s *shrinker) repeat(passes []pass, minGain float64) {
 	}
 }
 
-// weight is the size that shrinking reduces. A line counts more than the length
-// of the text.
+// weight returns the measure that shrinking minimizes. The number of lines counts far
+// more than their length.
 func (s *shrinker) weight() float64 {
 	return float64(1000*len(s.lines) + len(strings.Join(s.lines, "")))
 }
 
-// expired reports whether the time is over.
+// expired reports whether the deadline has passed.
 func (s *shrinker) expired() bool { return !s.deadline.IsZero() && time.Now().After(s.deadline) }
 
-// findFailure plays a scenario with up to the given number of seeds. It returns the
-// first failure that breaks the rule, or nil. No text is played twice with the
-// same seed.
+// findFailure runs a scenario with up to the given number of seeds. It returns the
+// first violation of the target invariant, or nil. It skips combinations of text and
+// seed that have already passed.
 func (s *shrinker) findFailure(lines []string, seeds int) *world.Failure {
 	if s.mustBeSound && !isSound(lines) {
 		return nil
@@ -193,9 +193,9 @@ func (s *shrinker) findFailure(lines []string, seeds int) *world.Failure {
 	return nil
 }
 
-// runSeed plays a scenario with one seed. It gives up when the run takes
-// much longer than the run that is known to break the rule: times is how much
-// longer.
+// runSeed runs a scenario with one seed and returns its violation of the target
+// invariant, or nil. It stops the run once it is much longer than the known failing
+// run; slack multiplies that limit.
 func (s *shrinker) runSeed(lines []string, seed uint64, slack int) *world.Failure {
 	sc, err := scenario.Parse("shrunk", strings.Join(lines, "\n"))
 	if err != nil {
@@ -213,8 +213,8 @@ func (s *shrinker) runSeed(lines []string, seed uint64, slack int) *world.Failur
 	return r.Failure
 }
 
-// keepFirstFailing plays n candidates in parallel, each with the given number of seeds. It
-// keeps the first candidate that breaks the rule, and returns its number.
+// keepFirstFailing runs n candidates in parallel, each with the given number of seeds.
+// It adopts the first candidate that violates the invariant and returns its index.
 func (s *shrinker) keepFirstFailing(n, seeds int, candidate func(i int) []string) (kept int, ok bool) {
 	var lines []string
 	var fail *world.Failure
@@ -239,23 +239,23 @@ func (s *shrinker) keepFirstFailing(n, seeds int, candidate func(i int) []string
 	return kept, fail != nil
 }
 
-// try keeps a candidate if it breaks the rule, and reports whether it does.
+// try adopts a candidate if it violates the invariant, and reports whether it did.
 func (s *shrinker) try(lines []string) bool {
 	_, ok := s.keepFirstFailing(1, 1, func(int) []string { return lines })
 	return ok
 }
 
-// seedsFor returns the number of seeds with which each of n large reductions is
-// tried. Removing a line changes the timing of everything else, so a candidate
-// may break the rule with one seed and not with another. When there are few
-// candidates, each removes much and is worth more seeds.
+// seedsFor returns the number of seeds to try for each of n large reductions. Removing
+// a line changes the timing of everything else, so a candidate may fail with one seed
+// and pass with another. When there are few candidates, each removes more and is worth
+// more seeds.
 func (s *shrinker) seedsFor(n int) int { return max(1, s.minSeeds) * max(1, seedBudget/max(1, n)) }
 
 // seedBudget is the number of seeds that the candidates share.
 const seedBudget = 16
 
-// truncate replaces the steps after the failure by a wait. Steps that check or
-// request something stay, because they may be what fails.
+// truncate replaces the steps after the failure with a wait. Steps that check or
+// request something are kept, because they may be the ones that fail.
 func (s *shrinker) truncate() {
 	end := len(s.lines)
 	for end > 0 && timeOf(s.lines[end-1]) == 0 {
@@ -267,8 +267,8 @@ func (s *shrinker) truncate() {
 	s.try(append(slices.Clone(s.lines[:end]), fmt.Sprintf("at %v wait 1s", s.fail.At.Truncate(time.Millisecond)+time.Second)))
 }
 
-// dropLines drops as many lines as possible: of halves, then of quarters, and
-// so on to single lines (Zeller and Hildebrandt, "Simplifying and Isolating
+// dropLines drops as many lines as possible, trying halves, then quarters, and so on
+// down to single lines (Zeller and Hildebrandt, "Simplifying and Isolating
 // Failure-Inducing Input", TSE 2002).
 func (s *shrinker) dropLines() {
 	for size := len(s.lines) / 2; size > 0 && !s.expired(); size = min(size/2, len(s.lines)/2) {

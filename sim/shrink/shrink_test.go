@@ -15,15 +15,15 @@ import (
 	"praetor/sim/world"
 )
 
-// TestShrinkKeepsViolation: a random run with a planted bug becomes a
-// few lines that break the same rule and say so.
+// A random run with a planted bug shrinks to a few lines that violate the same
+// invariant, with a comment that says so.
 func TestShrinkKeepsViolation(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		tamper world.Tamper
-		want   Size // at most
+		want   Size // upper limit
 	}{
-		{"an entry that is changed on its way", func(_ string, _ time.Duration, b *server.PeerBody) {
+		{"entry modified in transit", func(_ string, _ time.Duration, b *server.PeerBody) {
 			if b.Raft == nil {
 				return
 			}
@@ -39,7 +39,7 @@ func TestShrinkKeepsViolation(t *testing.T) {
 			s.shrink()
 			text := s.scenario()
 			if n := s.size(); n.Faults > c.want.Faults || n.Nodes > c.want.Nodes || n.Requests > c.want.Requests {
-				t.Errorf("%s are left, want at most %s, after %d runs:\n%s", n, c.want, s.tries, text)
+				t.Errorf("shrunk to %s, want at most %s, after %d runs:\n%s", n, c.want, s.tries, text)
 			}
 			sc, err := scenario.Parse("shrunk", text)
 			if err != nil {
@@ -47,21 +47,21 @@ func TestShrinkKeepsViolation(t *testing.T) {
 			}
 			r, err := world.Play(sc, world.Options{Seed: s.seed, Tamper: func() world.Tamper { return c.tamper }})
 			if err != nil || r.Failure == nil || r.Failure.Rule != s.rule {
-				t.Errorf("%v %v, want %q:\n%s", err, r.Failure, s.rule, text)
+				t.Errorf("error %v, failure %v; want a violation of %q:\n%s", err, r.Failure, s.rule, text)
 			}
-			for _, edit := range []string{"agents 1", "network delay=300us"} { // that have nothing to do with it
+			for _, edit := range []string{"agents 1", "network delay=300us"} { // unrelated edits
 				if s.runSeed(slices.Insert(slices.Clone(s.lines), s.setupLen(), edit), s.seed, 2) == nil {
-					t.Errorf("with %q it breaks the rule no more:\n%s", edit, text)
+					t.Errorf("after adding %q, the scenario no longer fails:\n%s", edit, text)
 				}
 			}
-			if !strings.Contains(text, `# A run that breaks the rule "`+s.rule) || !strings.Contains(text, "of 20 other seeds") {
-				t.Errorf("the text does not say what it is:\n%s", text)
+			if !strings.Contains(text, `# A run that violates the invariant "`+s.rule) || !strings.Contains(text, "of 20 other seeds") {
+				t.Errorf("the scenario lacks its explanatory comment:\n%s", text)
 			}
 		})
 	}
 }
 
-// firstFailingRun returns the first random run that a bug makes fail, to be shrunk.
+// firstFailingRun returns a shrinker for the first random run that fails with the bug.
 func firstFailingRun(t *testing.T, bug world.Tamper) *shrinker {
 	t.Helper()
 	for seed := uint64(1); seed <= 50; seed++ {
@@ -70,12 +70,12 @@ func firstFailingRun(t *testing.T, bug world.Tamper) *shrinker {
 			return s
 		}
 	}
-	t.Fatal("no run fails")
+	t.Fatal("none of 50 random runs failed")
 	return nil
 }
 
-// TestNamedRequestsReproduceWorkloads: the run in which each request has a
-// line of its own writes the same at the same times.
+// Replacing a workload with a line for each request produces the same appends at the
+// same times.
 func TestNamedRequestsReproduceWorkloads(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs random scenarios")
 	for _, workload := range []string{
@@ -89,16 +89,16 @@ func TestNamedRequestsReproduceWorkloads(t *testing.T) {
 		s := &shrinker{seed: 1, lines: strings.Split(text, "; ")}
 		named := s.withNamedRequests("")
 		if slices.ContainsFunc(named, func(line string) bool { return workloadOf(line) != "" }) || len(named) < 15 {
-			t.Errorf("%s: became %d lines", workload, len(named))
+			t.Errorf("%s: expanded to %d lines, want at least 15 and no workload", workload, len(named))
 		}
 		got, want := appendEvents(t, named), appendEvents(t, s.lines)
 		if len(want) < 20 || !slices.Equal(got, want) {
-			t.Errorf("%s: %d appends became %d:\n%s", workload, len(want), len(got), strings.Join(named, "\n"))
+			t.Errorf("%s: the original run has %d appends, the rewritten run has %d, and they must match:\n%s", workload, len(want), len(got), strings.Join(named, "\n"))
 		}
 	}
 }
 
-// appendEvents plays the lines, and returns what was appended to logs, and when.
+// appendEvents runs a scenario and returns the time and text of each log append.
 func appendEvents(t *testing.T, lines []string) (out []string) {
 	t.Helper()
 	sc, err := scenario.Parse("test", strings.Join(lines, "\n"))
@@ -117,8 +117,8 @@ func appendEvents(t *testing.T, lines []string) (out []string) {
 	return out
 }
 
-// TestDrawIsIndependentOfLineNumber: were it to go by the number of the line,
-// to drop any line before it would draw anew.
+// A step's random choices must not depend on its line number, or dropping an earlier
+// line would change them.
 func TestDrawIsIndependentOfLineNumber(t *testing.T) {
 	for line, want := range map[string]string{
 		"at 7s partition halves":             "at 7s partition halves draw=9",
@@ -130,7 +130,7 @@ func TestDrawIsIndependentOfLineNumber(t *testing.T) {
 		"# what a partition does is no step": "# what a partition does is no step",
 	} {
 		if got := withDraw(line, 9); got != want {
-			t.Errorf("%q: %q, want %q", line, got, want)
+			t.Errorf("withDraw(%q, 9) = %q, want %q", line, got, want)
 		}
 	}
 	hash := func(text string) string {
@@ -146,7 +146,7 @@ func TestDrawIsIndependentOfLineNumber(t *testing.T) {
 	}
 	const before, after = "servers 5 expect=5\n", "at 1s partition halves draw=7\nwait 5s"
 	if hash(before+after) != hash(before+"\n\n"+after) {
-		t.Error("another line before it, and it draws others")
+		t.Error("moving a step with draw=7 to another line changed the run")
 	}
 }
 
@@ -160,7 +160,7 @@ func TestSimplerThan(t *testing.T) {
 		"=1":        "=0",
 	} {
 		if got := strings.Join(simplerThan(value), " "); got != want {
-			t.Errorf("%s: %s, want %s", value, got, want)
+			t.Errorf("simplerThan(%s) = %s, want %s", value, got, want)
 		}
 	}
 }
@@ -170,7 +170,7 @@ func TestTimePrefix(t *testing.T) {
 		"at 5.1s crash n1": 5100 * time.Millisecond, "crash n1": 0, "at noon crash n1": 0, "wait 5s": 0,
 	} {
 		if got := timeOf(line); got != want {
-			t.Errorf("%q: %v, want %v", line, got, want)
+			t.Errorf("timeOf(%q) = %v, want %v", line, got, want)
 		}
 	}
 	if got := withTime("at 5s crash n1", time.Second); got != "at 1s crash n1" {
@@ -178,69 +178,67 @@ func TestTimePrefix(t *testing.T) {
 	}
 }
 
-// TestRoundValuesKeepsBootstrapExpect: a shrunk run must not break the rule because
-// several clusters were founded.
+// Shrinking must not lower expect=N, or the run could fail merely because several
+// clusters were bootstrapped.
 func TestRoundValuesKeepsBootstrapExpect(t *testing.T) {
-	s := &shrinker{seed: 1, rule: "what the scenario expects", lines: []string{"servers 3 expect=3", "at 1.234s expect no leader"}}
+	s := &shrinker{seed: 1, rule: "scenario expectations hold", lines: []string{"servers 3 expect=3", "at 1.234s expect no leader"}}
 	s.fail = s.findFailure(s.lines, 1)
 	if s.fail == nil {
-		t.Fatal("no leader after a second")
+		t.Fatal("the scenario passed, want it to fail because a leader was elected")
 	}
 	s.roundValues()
 	if s.lines[0] != "servers 3 expect=3" || s.lines[1] == "at 1.234s expect no leader" {
-		t.Errorf("%q", s.lines)
+		t.Errorf("lines = %q, want expect=3 kept and the time rounded", s.lines)
 	}
 }
 
-// TestFewerAgents: what was done to agents that are no more is
-// done to nobody, or to others.
+// Steps that refer to removed agents are dropped or redirected to other agents.
 func TestFewerAgents(t *testing.T) {
-	s := &shrinker{seed: 1, rule: "what the scenario expects", lines: []string{
+	s := &shrinker{seed: 1, rule: "scenario expectations hold", lines: []string{
 		"servers 1 expect=1", "agents 16", "at 3s crash a9", "at 4s kill a2", "at 5s expect down n1"}}
 	s.fail = s.findFailure(s.lines, 1)
 	if s.fail == nil {
-		t.Fatal("n1 is up")
+		t.Fatal("the scenario passed, want it to fail because n1 is up")
 	}
 	if s.fewerAgents(); slices.ContainsFunc(s.lines, agentName.MatchString) || len(s.lines) != 2 {
-		t.Errorf("none of them matters: %q", s.lines)
+		t.Errorf("lines = %q, want all agents removed", s.lines)
 	}
 	s.lines = []string{"servers 1 expect=1", "agents 16", "at 3s crash a9", "at 4s kill a2", "at 5s expect members 17 alive within 9s"}
 	if got := s.withAgents(1, 2, "", true); !slices.Equal(got[1:4], []string{"agents 2", "at 3s crash a1", "at 4s kill a2"}) {
-		t.Errorf("renumbered: %q", got)
+		t.Errorf("withAgents with renumbering = %q", got)
 	}
 	if got := s.withAgents(1, 2, "", false); !slices.Equal(got[1:3], []string{"agents 2", "at 4s kill a2"}) {
-		t.Errorf("dropped: %q", got)
+		t.Errorf("withAgents without renumbering = %q", got)
 	}
 }
 
-// TestRobustnessRunsIgnoreDeadline: also if shrinking took all of the time.
+// The runs quoted in the scenario's comment take place even if shrinking used all the
+// time.
 func TestRobustnessRunsIgnoreDeadline(t *testing.T) {
-	s := &shrinker{seed: 1, rule: "what the scenario expects", lines: []string{"servers 1 expect=1", "at 2s expect no leader"}}
+	s := &shrinker{seed: 1, rule: "scenario expectations hold", lines: []string{"servers 1 expect=1", "at 2s expect no leader"}}
 	s.fail = s.findFailure(s.lines, 1)
 	s.deadline = time.Unix(0, 0)
 	if text := s.scenario(); !strings.Contains(text, "# with 20 of 20 other seeds, and with 20 of 20 slightly") {
-		t.Errorf("it is said of them:\n%s", text)
+		t.Errorf("the comment does not report 20 of 20 failures:\n%s", text)
 	}
 }
 
-// TestCandidateAdoptsFailingSeed: the fewer lines are left, the more a
-// failure depends on what the seed draws.
+// The fewer lines remain, the more a failure depends on the seed.
 func TestCandidateAdoptsFailingSeed(t *testing.T) {
-	s := &shrinker{rule: "what the scenario expects", lines: []string{"servers 3 expect=3", "at 2s crash n1", "at 5s expect leader n2 within 1s"}}
+	s := &shrinker{rule: "scenario expectations hold", lines: []string{"servers 3 expect=3", "at 2s crash n1", "at 5s expect leader n2 within 1s"}}
 	fails := func(seed uint64) bool { return s.runSeed(s.lines, seed, 1) != nil }
 	for s.seed = 1; fails(s.seed) || !fails(s.seed+1); s.seed++ {
 	}
 	passingSeed := s.seed
 	if s.try(s.lines) {
-		t.Fatal("n2 does not lead with this seed")
+		t.Fatal("try() = true with a passing seed, want false")
 	}
 	if _, ok := s.keepFirstFailing(1, 2, func(int) []string { return s.lines }); !ok || s.seed != passingSeed+1 {
 		t.Errorf("the seed is %d, want %d", s.seed, passingSeed+1)
 	}
 }
 
-// TestIsSound: that a world in trouble is not quiet
-// shows nothing.
+// A failure during "quiet" means nothing if faults are still active.
 func TestIsSound(t *testing.T) {
 	for text, want := range map[string]bool{
 		"servers 3; quiet 30s":                                           true,
@@ -258,23 +256,22 @@ func TestIsSound(t *testing.T) {
 		"expect leader within 5s":                                        false,
 	} {
 		if got := isSound(strings.Split(text, "; ")); got != want {
-			t.Errorf("%s: %v", text, got)
+			t.Errorf("isSound(%s) = %v, want the opposite", text, got)
 		}
 	}
 	s := &shrinker{seed: 1, rule: "all servers catch up", mustBeSound: true}
 	if s.findFailure([]string{"servers 3 expect=3", "at 2s crash follower", "at 3s quiet 1s"}, 1) != nil {
-		t.Error("one that is down need not catch up")
+		t.Error("an unsound candidate was accepted as failing")
 	}
 }
 
-// TestMaxEventsStopsRun: a bug may let events come without end while no
-// time passes.
+// A bug may produce endless events without time passing.
 func TestMaxEventsStopsRun(t *testing.T) {
 	sc, err := scenario.Parse("test", "servers 3 expect=3\nwait 1h")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if r, err := world.Play(sc, world.Options{Seed: 1, MaxEvents: 1000}); err != nil || r.Failure != nil || r.Counts.Events != 1001 {
-		t.Errorf("%v, %v, %d events", err, r.Failure, r.Counts.Events)
+		t.Errorf("error %v, failure %v, %d events; want a clean stop at 1001 events", err, r.Failure, r.Counts.Events)
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"praetor/sim/world"
 )
 
-// useTriggers lets steps wait for an event instead of a time. If several
-// events are possible, it keeps the one with which the rule breaks under the
-// most other seeds: that one explains best why the step matters.
+// useTriggers makes steps wait for an event instead of a time. If several events work,
+// it keeps the one that fails with the most other seeds, because that one best explains
+// why the step matters.
 func (s *shrinker) useTriggers() {
 	best := s.countSeedFailures(s.lines, trialSeeds)
 	for i := 0; i < len(s.lines) && !s.expired(); i++ {
@@ -29,27 +29,27 @@ func (s *shrinker) useTriggers() {
 		}
 		if kept != nil {
 			s.try(kept)
-			i = -1 // the lines have changed their places
+			i = -1 // the lines have moved, so start over
 		}
 	}
 }
 
-// trialSeeds is the number of other seeds with which an event is tried.
+// trialSeeds is the number of other seeds tried for each event.
 const trialSeeds = 8
 
-// canTrigger reports whether a trap can run a step.
+// canTrigger reports whether a trigger can run the step.
 func canTrigger(step string) bool {
 	st, err := scenario.ParseStep(step)
 	return err == nil && st.Verb != "when" && (!st.Waits() || st.Named["nowait"] == "1")
 }
 
-// countSeedFailures plays the lines with n other seeds, and returns how many of them
-// break the rule.
+// countSeedFailures runs a scenario with n other seeds and returns how many of them
+// violate the invariant.
 func (s *shrinker) countSeedFailures(lines []string, n int) int {
 	return s.countFailures(n, func(i int) *world.Failure { return s.runSeed(lines, s.seed+1+uint64(i), 2) })
 }
 
-// filterFailing returns the candidates that break the rule.
+// filterFailing returns the candidates that violate the invariant.
 func (s *shrinker) filterFailing(candidates [][]string) (kept [][]string) {
 	search.InOrder(0, func(i int) func() bool {
 		if i >= len(candidates) || s.expired() {
@@ -67,7 +67,7 @@ func (s *shrinker) filterFailing(candidates [][]string) (kept [][]string) {
 	return kept
 }
 
-// countFailures returns how many of n plays break the rule.
+// countFailures calls run n times and returns how many calls report a failure.
 func (s *shrinker) countFailures(n int, run func(i int) *world.Failure) (failures int) {
 	search.InOrder(0, func(i int) func() bool {
 		if i >= n || s.expired() {
@@ -85,8 +85,8 @@ func (s *shrinker) countFailures(n int, run func(i int) *world.Failure) (failure
 	return failures
 }
 
-// triggerVariants returns variants of the lines in which line i waits for one of the
-// events that happened before it.
+// triggerVariants returns variants of the scenario in which line i waits for one of the
+// events that preceded it.
 func (s *shrinker) triggerVariants(i int) (variants [][]string) {
 	sc, err := scenario.Parse("shrunk", strings.Join(s.lines, "\n"))
 	if err != nil {
@@ -125,16 +125,16 @@ func setupLenOf(lines []string) int {
 	return n
 }
 
-// waypoint is an event of a run, written as the condition of a trap.
+// A waypoint is an event of a run, expressed as a trigger condition.
 type waypoint struct {
 	at        time.Duration
 	host      string
 	condition string
-	any       bool // the condition holds for any host
+	any       bool // the condition matches any host
 }
 
-// step returns the step that the trap runs. If the condition holds for any
-// host, "it" replaces the name of the host.
+// step returns the step for the trigger to run. If the condition matches any host, "it"
+// replaces the host's name.
 func (m waypoint) step(step string) string {
 	if m.any {
 		return strings.ReplaceAll(step, m.host, "it")
@@ -142,8 +142,8 @@ func (m waypoint) step(step string) string {
 	return step
 }
 
-// lastEvents returns the last event of each kind and host before a time: at
-// most ten, the latest first.
+// lastEvents returns the last event of each kind and host up to the given time. It
+// returns at most ten, latest first.
 func lastEvents(r *story.Record, until time.Duration) (out []waypoint) {
 	counts := map[string]int{}
 	latest := map[string]waypoint{}

@@ -5,30 +5,30 @@ import (
 	"time"
 )
 
-// axis maps time to a place on the picture, in pixels from the left. Where much
-// happens it runs to scale, but for a least distance between two events; where
-// nothing does that is drawn it has a break, which is marked as one.
+// An axis maps time to a horizontal position in pixels. Where events are dense it is to
+// scale, except that it keeps a minimum distance between events. Where there is nothing
+// to draw it has a marked break.
 type axis struct {
-	times  []time.Duration // of which the place is known, in order
+	times  []time.Duration // sorted times whose positions are in xs
 	xs     []float64
 	breaks []gap
 }
 
-// gap is a break of the axis.
+// A gap is a break in the axis.
 type gap struct {
 	from, to time.Duration
-	x        float64 // of its middle
+	x        float64 // position of its center
 }
 
 const (
-	axisStart   = 18.0 // before the first event
-	axisLatency = 72.0 // for the time that a message takes
-	axisMinStep = 5.0  // between two events that are not at the same time
-	axisBreak   = 64.0 // for a break
+	axisStart   = 18.0 // margin before the first event
+	axisLatency = 72.0 // width of a typical message latency
+	axisMinStep = 5.0  // minimum distance between events at different times
+	axisBreak   = 64.0 // width of a break
 )
 
-// newAxis returns the axis on which the times have a place. What takes three
-// times as long as a message is a break.
+// newAxis returns an axis with a position for each of the times. A gap longer than
+// three times the latency becomes a break.
 func newAxis(times []time.Duration, latency time.Duration) *axis {
 	slices.Sort(times)
 	a := &axis{times: slices.Compact(times)}
@@ -49,7 +49,7 @@ func newAxis(times []time.Duration, latency time.Duration) *axis {
 	return a
 }
 
-// axisFullWidth is the width that a picture of little is stretched to.
+// axisFullWidth is the width to which a sparse diagram is stretched.
 const axisFullWidth = 1180.0
 
 // scale stretches or shrinks the axis.
@@ -62,7 +62,7 @@ func (a *axis) scale(factor float64) {
 	}
 }
 
-// x returns the place of a time.
+// x returns the position of a time.
 func (a *axis) x(t time.Duration) float64 {
 	i, ok := slices.BinarySearch(a.times, t)
 	switch {
@@ -84,7 +84,7 @@ func (a *axis) hasBreak(from, to time.Duration) bool {
 	return slices.ContainsFunc(a.breaks, func(b gap) bool { return from <= b.from && b.to <= to })
 }
 
-// width returns how far the axis reaches.
+// width returns the position of the axis's right end.
 func (a *axis) width() float64 {
 	if len(a.xs) == 0 {
 		return axisStart

@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// This file draws a run with several datacenters. There the story is what they have to
-// do with each other: requests that travel, and who is cut off. The elections and the
-// log of each are left out.
+// This file draws runs with several datacenters. Such a diagram shows how the
+// datacenters interact: forwarded requests and partitions. It omits each datacenter's
+// elections and log.
 
 // multiDatacenter reports whether the run has several datacenters.
 func (r *Record) multiDatacenter() bool { return len(r.Datacenters) > 0 && r.Datacenters[0] != "" }
 
-// crossDatacenter returns the record with only what a picture of several datacenters shows. All
-// else is of the kind Other, so that each event keeps its number.
+// crossDatacenter returns a copy of the record with only the events that a
+// multi-datacenter diagram shows. The remaining events get the kind Other, so that
+// event IDs do not change.
 func (r *Record) crossDatacenter() *Record {
 	b := &Record{Hosts: r.Hosts, Datacenters: r.Datacenters, Events: slices.Clone(r.Events)}
 	for i := range b.Events {
@@ -41,22 +42,23 @@ func (r *Record) isCrossDatacenter(e *Event) bool {
 	return false
 }
 
-// isUserMessage reports whether a message belongs to a user's request, and not to those that
-// agents make to keep the catalog up to date.
+// isUserMessage reports whether a message belongs to a user's request, as opposed to a
+// request that an agent makes to sync with or read the catalog.
 func isUserMessage(sent *Event) bool {
 	direction, name, _ := strings.Cut(sent.Text, ": ")
 	name, _, _ = strings.Cut(name, " ")
-	return (direction == "asks" || direction == "answers") && !slices.Contains([]string{"write", "registered", "node", "instances"}, name)
+	return (direction == "request" || direction == "response") && !slices.Contains([]string{"write", "registrations", "node", "instances"}, name)
 }
 
-// site is where a datacenter is in the picture.
+// A site is the area of a diagram that belongs to one datacenter.
 type site struct {
 	name       string
-	first, end int // its lanes
+	first, end int // its range of lanes
 	isolated   []timeRange
 }
 
-// sites finds the datacenters among the lanes, and when each was cut off from all others.
+// sites groups the lanes by datacenter and finds when each datacenter was isolated from
+// all others.
 func (p *picture) sites() (list []site) {
 	if !p.record.multiDatacenter() {
 		return nil
@@ -74,7 +76,8 @@ func (p *picture) sites() (list []site) {
 	return list
 }
 
-// isolationPeriods returns when all links between a datacenter and the others were cut.
+// isolationPeriods returns the periods during which all links between a datacenter and
+// the others were cut.
 func (r *Record) isolationPeriods(name string, from, to time.Duration) (list []timeRange) {
 	inside := 0
 	for _, dc := range r.Datacenters {
@@ -106,8 +109,8 @@ func (r *Record) isolationPeriods(name string, from, to time.Duration) (list []t
 	return slices.DeleteFunc(list, func(s timeRange) bool { return s.from >= s.to })
 }
 
-// drawSites draws a box around the lanes of each datacenter, and shades it while it is
-// dark.
+// drawSites draws a box around each datacenter's lanes and shades it while the
+// datacenter is isolated.
 func (c *canvas) drawSites() {
 	for _, s := range c.siteBoxes {
 		top, bottom := c.laneY[s.first]-26, c.laneY[s.end-1]+18
@@ -116,13 +119,13 @@ func (c *canvas) drawSites() {
 		for _, d := range s.isolated {
 			x0, x1 := c.x(d.from), c.endX(d.to)
 			c.printf(`<g class="dark"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></g>`+"\n", x0, top, x1-x0, bottom-top)
-			c.captions = append(c.captions, caption{"dark", s.name + " is dark", x0, x1, top + 15})
+			c.captions = append(c.captions, caption{"dark", s.name + " is isolated", x0, x1, top + 15})
 		}
 	}
 }
 
-// laneName returns the name of a host beside its lane. The datacenter is written once
-// for all.
+// laneName returns the host name to show beside a lane. It omits the datacenter, which
+// labels the whole box.
 func (p *picture) laneName(h int) string {
 	name := p.record.HostName(h)
 	if p.record.multiDatacenter() {

@@ -6,16 +6,17 @@ import (
 	"time"
 )
 
-// This file draws what only a detailed record has: what hosts conclude from gossip, and
-// the probes that lead to it.
+// This file draws the events that only a detailed record has: what hosts conclude from
+// gossip, and the probes that lead to those conclusions.
 
 //go:embed details.css
 var detailsStyle string
 
-// maxTimeRanges bounds a picture of gossip, whose messages maxDrawn does not count.
+// maxTimeRanges limits a diagram of gossip, whose messages do not count toward
+// maxDrawn.
 const maxTimeRanges = 40
 
-// style returns the style sheet for a picture of the record.
+// style returns the style sheet for a diagram of the record.
 func (r *Record) style() string {
 	if r.Detailed {
 		return pictureStyle + detailsStyle
@@ -23,13 +24,13 @@ func (r *Record) style() string {
 	return pictureStyle
 }
 
-// detailInterest adds to interest. Probes are of interest only in a run without
-// elections.
+// detailInterest is like interest, but for the extra events in a detailed record.
+// Probes are interesting only in a run without elections.
 func (r *Record) detailInterest(e *Event, hasElections bool) int {
 	switch {
 	case !r.Detailed:
 		return 0
-	case e.Kind == Broken, e.Kind == Step && e.Cause != 0: // the step of a trap
+	case e.Kind == Broken, e.Kind == Step && e.Cause != 0: // a triggered step
 		return 10
 	case e.Kind == Say && e.About.Label != "":
 		return 4
@@ -45,7 +46,7 @@ func (r *Record) detailInterest(e *Event, hasElections bool) int {
 	return 0
 }
 
-// sayClass returns the class of the mark for a line of the trace.
+// sayClass returns the CSS class of the marker for a trace line.
 func sayClass(e *Event) string {
 	if e.About.Failed {
 		return "say bad"

@@ -2,39 +2,39 @@ package story
 
 import "time"
 
-// Kind says what an event is.
+// Kind is the kind of an event.
 type Kind uint8
 
-// The kinds of events. A message has two: its Send on the sender, and its
-// Receive on the receiver or its Drop.
+// The kinds of events. Each message produces a Send on the sender, and then either a
+// Receive on the receiver or a Drop.
 const (
 	Other    Kind = iota
-	Step          // of the scenario: a fault, or what ends one
-	Send          // a message to Peer
-	Receive       // the message that Cause sent, from Peer
-	Drop          // of the message that Cause sent to Peer; Text says why
-	Stall         // of the message that Cause sent: it waits for the link; Text says why
-	Tick          // a deadline of the server was due
-	Sync          // of the disk: what was written before is durable
-	Say           // a line of the server's trace
-	Start         // of the server
+	Step          // a scenario step, such as a fault or a recovery
+	Send          // a message was sent to Peer
+	Receive       // the message sent by event Cause arrived from Peer
+	Drop          // the message sent by event Cause was lost; Text says why
+	Stall         // the message sent by event Cause is waiting for its link; Text says why
+	Tick          // one of the server's deadlines expired
+	Sync          // earlier disk writes became durable
+	Say           // the server logged a trace line
+	Start         // the server started
 	Crash         // the power failed
-	Stop          // the process ended
-	Stand         // for election
-	Vote          // for another server
-	Lead          // a term
-	Yield         // a leadership
-	Follow        // a leader
-	Truncate      // the log, from About.First
-	Append        // to the log, up to About.Last
-	Commit        // the log, up to About.Last
-	Apply         // the log, up to About.Last
-	Snapshot      // taken or restored, at About.Last
-	Cut           // of the link to Peer
-	Heal          // of the link to Peer
-	Ask           // a client's request arrives
-	Answer        // to a client's request
-	Broken        // a rule was
+	Stop          // the process stopped
+	Stand         // the server became a candidate
+	Vote          // the server voted for another server
+	Lead          // the server became leader
+	Yield         // the leader stepped down
+	Follow        // the server started following a leader
+	Truncate      // the log was truncated from About.First
+	Append        // entries were appended up to About.Last
+	Commit        // entries were committed up to About.Last
+	Apply         // entries were applied up to About.Last
+	Snapshot      // a snapshot at About.Last was taken or restored
+	Cut           // the link to Peer was cut
+	Heal          // the link to Peer was healed
+	Ask           // a client request arrived
+	Answer        // a client request got its response
+	Broken        // an invariant was violated
 )
 
 var kindNames = [...]string{
@@ -42,66 +42,66 @@ var kindNames = [...]string{
 	"lead", "yield", "follow", "truncate", "append", "commit", "apply", "snapshot", "cut", "heal", "ask", "answer", "broken",
 }
 
-// String returns the kind in one word.
+// String returns the kind's one-word name.
 func (k Kind) String() string { return kindNames[k] }
 
-// Event is one thing that happened in a run.
+// An Event is one thing that happened in a run.
 type Event struct {
-	ID    int // its number, from 1 in the order in which they happened
-	Cause int // the event that brought it about, or 0
+	ID    int // sequence number, starting at 1
+	Cause int // ID of the event that caused it, or 0
 	At    time.Duration
-	Host  int // on which it happened, or World
-	Peer  int // the other host, of a message or a link
+	Host  int // index into Record.Hosts, or World
+	Peer  int // the other end of a message or link
 	Kind  Kind
-	Text  string // on one line, without the time and the host
+	Text  string // one-line description, without the time and host
 	About About
-	State State // of the host after it
+	State State // the host's state after the event
 }
 
-// World is the Host of an event that happened on none.
+// World is the Host of an event that did not happen on any host.
 const World = -1
 
-// About is what an event has to do with; what does not apply is zero.
+// About holds an event's details. Fields that do not apply are zero.
 type About struct {
-	Term        uint64 // Raft's
-	First, Last uint64 // indexes of the log
-	Key         string // of a client's request
-	Topic       string // of a message: "raft", "heartbeat", "forward", "gossip", "exchange"
-	Asked       int    // of an Answer: the number of the Ask
-	Failed      bool   // of an Answer: it was not "ok"; of a Say: it is bad news
-	Label       string // in a detailed record: the words that a picture has for the event
+	Term        uint64 // Raft term
+	First, Last uint64 // log indexes
+	Key         string // key of a client request
+	Topic       string // message category: "raft", "heartbeat", "forward", "gossip", or "exchange"
+	Asked       int    // for an Answer, the ID of its Ask
+	Failed      bool   // the Answer was not "ok", or the Say reports a problem
+	Label       string // diagram label; set only in a detailed record
 }
 
-// State is what a host is.
+// State is the state of a host.
 type State struct {
 	Up           bool
 	Role         Role
 	Term         uint64
-	Commit, Last uint64 // indexes of the log
+	Commit, Last uint64 // log indexes
 }
 
-// Role is what a server is in Raft (raft 5.1).
+// Role is a server's Raft role (raft 5.1).
 type Role uint8
 
-// The roles. A server that asks for pre-votes is a candidate, too.
+// The roles. A server that is requesting pre-votes also counts as a candidate.
 const (
 	Follower Role = iota
 	Candidate
 	Leader
 )
 
-// String returns the role in the paper's word.
+// String returns the role's name as used in the Raft paper.
 func (r Role) String() string { return [...]string{"follower", "candidate", "leader"}[r] }
 
-// Record is all that happened in a run.
+// A Record holds all events of a run.
 type Record struct {
-	Hosts       []string // their names; an event has the place in it
-	Datacenters []string // of each host; "" if the run has no several
-	Events      []Event  // the event with the number n is at n-1
-	Detailed    bool     // it describes gossip, lock requests and DNS lookups, too
+	Hosts       []string // host names, indexed by Event.Host
+	Datacenters []string // each host's datacenter; "" unless the run has several
+	Events      []Event  // the event with ID n is at index n-1
+	Detailed    bool     // also includes gossip, lock requests, and DNS lookups
 }
 
-// Event returns the event with the number, which must be one of the record.
+// Event returns the event with the given ID, which must be in the record.
 func (r *Record) Event(id int) *Event { return &r.Events[id-1] }
 
 // HostName returns the name of a host, or "" for World.

@@ -7,46 +7,46 @@ import (
 	"time"
 )
 
-// Breach is a rule that was broken in a run, and what it was about.
+// A Breach describes an invariant violation.
 type Breach struct {
 	Rule    string
-	Section string // where the rule is promised
-	Says    string // the promise, in a sentence
-	Detail  string // what was found
+	Section string // where the invariant is specified
+	Says    string // the invariant, in one sentence
+	Detail  string // what the checker found
 	Where   string // the file and line of the checker
-	Replay  string // the command that gives the run again
+	Replay  string // the command that reproduces the run
 	At      time.Duration
 
-	Event   int      // its number in the record
-	Hosts   []int    // that were involved
-	Terms   []uint64 // that it is about
-	Indexes []uint64 // of the log, that it is about
-	Keys    []string // of the requests that it is about
-	Asked   []int    // those requests: the numbers of their Ask events
+	Event   int      // ID of the violation in the record
+	Hosts   []int    // hosts involved
+	Terms   []uint64 // terms involved
+	Indexes []uint64 // log indexes involved
+	Keys    []string // keys of the requests involved
+	Asked   []int    // IDs of those requests' Ask events
 }
 
-// Line is one step of an explanation: what happened on a host in one go.
+// A Line is one step of an explanation: what a host did while handling one event.
 type Line struct {
 	At      time.Duration
-	Host    string // "" for what happened on none
+	Host    string // "" if the events did not happen on a host
 	Text    string
-	Follows []int // the lines, from 0, that led to this one
-	Events  []int // in order; the first may be the Receive that brought the others about
+	Follows []int // zero-based indexes of the lines that caused this one
+	Events  []int // event IDs in order; the first may be the Receive that caused the others
 }
 
-// Explanation is the part of a run that led to a breach: of all the events from
-// which a chain of causes leads to it, those that matter to its rule.
+// An Explanation is the part of a run that led to a violation: the events in its causal
+// past that are relevant to the invariant.
 type Explanation struct {
 	Breach Breach
-	Hosts  []string // that were involved
-	Lines  []Line   // in the order of time; the last one is the breach
-	Past   int      // how many events are in the breach's causal past
+	Hosts  []string // hosts involved
+	Lines  []Line   // in chronological order; the last one is the violation
+	Past   int      // number of events in the violation's causal past
 }
 
-// maxLines is how long an explanation may be.
+// maxLines is the maximum length of an explanation.
 const maxLines = 30
 
-// Explain finds out how a breach came about.
+// Explain returns an explanation of how the violation b came about.
 func Explain(r *Record, b Breach) *Explanation {
 	s := &explainer{record: r, breach: b, past: causalPast(r, b)}
 	x := &Explanation{Breach: b, Lines: s.lines(s.choose(maxLines)), Past: s.past.size}
@@ -56,9 +56,9 @@ func Explain(r *Record, b Breach) *Explanation {
 	return x
 }
 
-// eventSet is a set of events.
+// An eventSet is a set of events.
 type eventSet struct {
-	has  []bool // by number
+	has  []bool // indexed by event ID
 	size int
 }
 
@@ -69,10 +69,10 @@ func (c *eventSet) add(id int) {
 	}
 }
 
-// causalPast returns the causal past of a breach: the smallest set that has the last
-// events of the hosts involved and, with each event, its cause and the event
-// before it on its host ("happened before", Lamport 1978), and the same for
-// what clients were told that the breach is about.
+// causalPast returns the causal past of a violation. It starts from the last event of
+// each host involved and from the client responses that the violation concerns. For
+// each event in the set, it adds that event's cause and the previous event on the same
+// host ("happened before", Lamport 1978).
 func causalPast(r *Record, b Breach) *eventSet {
 	c := &eventSet{has: make([]bool, len(r.Events)+1)}
 	c.add(b.Event)
@@ -92,9 +92,9 @@ func causalPast(r *Record, b Breach) *eventSet {
 	return c
 }
 
-// hostOrder is the order of the events of each host.
+// hostOrder records the order of events on each host.
 type hostOrder struct {
-	prev []int       // by number: the event before it on its host, or 0
+	prev []int       // by event ID: the previous event on the same host, or 0
 	last map[int]int // by host: its last event
 }
 
@@ -108,15 +108,15 @@ func newHostOrder(r *Record, end int) hostOrder {
 	return o
 }
 
-// explainer is an explanation in the making.
+// An explainer builds an Explanation.
 type explainer struct {
 	record *Record
 	breach Breach
 	past   *eventSet
 }
 
-// root returns the event that began what a host did in one go: the arrival of a
-// message, a tick, a sync, a request; or the event itself.
+// root returns the event that the host was handling when event id occurred: a message
+// arrival, a tick, a sync, or a request. If there is none, it returns id.
 func (s *explainer) root(id int) int {
 	for {
 		e := s.record.Event(id)
@@ -131,8 +131,8 @@ func (s *explainer) root(id int) int {
 	}
 }
 
-// choose returns the events to tell, in order: those that weigh most, of the
-// same weight the later ones, as long as they fit on so many lines.
+// choose returns the IDs of the events to show, in order. It picks events by descending
+// weight, preferring later events on a tie, until they fill the given number of lines.
 func (s *explainer) choose(lines int) []int {
 	type weighted struct{ id, weight int }
 	var all []weighted
@@ -158,10 +158,10 @@ func (s *explainer) choose(lines int) []int {
 	return chosen
 }
 
-// lines puts events that a host did in one go on one line each.
+// lines groups events that have the same root into one line each.
 func (s *explainer) lines(chosen []int) []Line {
 	var lines []Line
-	lineOf := map[int]int{} // the line of a root
+	lineOf := map[int]int{} // root event ID to line index
 	for _, id := range chosen {
 		root := s.root(id)
 		n, ok := lineOf[root]
@@ -185,8 +185,8 @@ func (s *explainer) lines(chosen []int) []Line {
 	return lines
 }
 
-// causeLines returns the nearest line from which causes lead to a root. What does
-// not arrive because a link is cut follows from what cut it.
+// causeLines returns the nearest line in the causal chain of a root event. A message
+// blocked by a cut link is attributed to the event that cut the link.
 func (s *explainer) causeLines(root int, lineOf map[int]int) []int {
 	e := s.record.Event(root)
 	if e.Kind == Drop || e.Kind == Stall {
@@ -204,8 +204,8 @@ func (s *explainer) causeLines(root int, lineOf map[int]int) []int {
 	return nil
 }
 
-// findCut returns the event that cut the link of a message that did not arrive, or
-// nil if it is whole.
+// findCut returns the event that cut the link of an undelivered message, or nil if the
+// link is not cut.
 func (s *explainer) findCut(lost *Event) *Event {
 	for id := lost.ID; id > 0; id-- {
 		switch e := s.record.Event(id); {
@@ -219,7 +219,7 @@ func (s *explainer) findCut(lost *Event) *Event {
 	return nil
 }
 
-// addVoteLines adds the lines of the votes by which a leader was elected.
+// addVoteLines adds to lines the lines of the votes that elected a leader.
 func (s *explainer) addVoteLines(lines []int, lead *Event, chosen []int, lineOf map[int]int) []int {
 	name := " " + s.record.HostName(lead.Host) + " "
 	for _, id := range chosen {

@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// This file prepares a picture that stands alone on a page. Its reader can neither zoom
-// nor point at an event, so it is narrower than the player's and has more words.
+// This file prepares a static diagram for a document. Its reader cannot zoom or hover,
+// so it is narrower than the interactive diagram and has more labels.
 
 const (
-	figureWidth = 860.0 // of a column of text
+	figureWidth = 860.0 // width of a text column
 	minScale    = 0.45  // below this the arrows are too close to tell apart
 	maxScale    = 2
 )
 
-// newFigure is newPicture at the width of a page. A picture that would have to shrink
-// below minScale keeps its width.
+// newFigure is like newPicture, but scales the diagram to the width of a page. A
+// diagram that would have to shrink below minScale keeps its width.
 func newFigure(r *Record, x *Explanation, w Window) *picture {
 	if r.Detailed {
 		r = r.withJoinLabels()
@@ -31,7 +31,8 @@ func newFigure(r *Record, x *Explanation, w Window) *picture {
 	return p
 }
 
-// withJoinLabels returns the record with labels for the joins of gossip, if it has no servers.
+// withJoinLabels returns the record with labels added to gossip joins, if the run has
+// no servers.
 func (r *Record) withJoinLabels() *Record {
 	if slices.ContainsFunc(r.Events, func(e Event) bool { return e.State.Term > 0 }) {
 		return r
@@ -47,8 +48,8 @@ func (r *Record) withJoinLabels() *Record {
 	return &l
 }
 
-// gossipLatency is the scale of a run in which no servers talk: the time that its first
-// gossip packet took, and at least that of a local network.
+// gossipLatency returns the time scale for a run without messages between servers: the
+// latency of its first gossip packet, but at least that of a local network.
 func (r *Record) gossipLatency() time.Duration {
 	const local = 500 * time.Microsecond
 	for i := range r.Events {
@@ -59,7 +60,8 @@ func (r *Record) gossipLatency() time.Duration {
 	return local
 }
 
-// gossipClass returns the class that colours a gossip packet by the worst news in it.
+// gossipClass returns the CSS class that colors a gossip packet by the most severe
+// update in it.
 func gossipClass(sent *Event) string {
 	switch {
 	case sent.About.Topic != "gossip":
@@ -72,7 +74,8 @@ func gossipClass(sent *Event) string {
 	return ""
 }
 
-// clampLabel moves a label that begins at x to the left until it ends within the picture.
+// clampLabel returns x, moved left if necessary so that the label ends inside the
+// diagram.
 func (c *canvas) clampLabel(x float64, label string) float64 {
 	return max(0, min(x, c.width-textWidth(label)-6))
 }

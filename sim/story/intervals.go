@@ -7,28 +7,28 @@ import (
 	"time"
 )
 
-// This file draws what lasts for a while, and only a detailed record tells: that a host
-// stands still, and what the others believe of it.
+// This file draws the lasting states that only a detailed record has: whether a host is
+// paused, and whether other hosts suspect it or consider it dead.
 
-// A interval is a time in which something is so.
+// An interval is a labeled period during which some state holds.
 type interval struct {
 	timeRange
 	class, label string
 }
 
-// intervals follow each other. The last one may not have ended.
+// intervals is a chronological sequence of intervals. The last one may be open.
 type intervals []interval
 
 const forever = time.Duration(math.MaxInt64)
 
-// end ends all spells at a time, at the latest.
+// end ends the last interval no later than the given time.
 func (list *intervals) end(at time.Duration) {
 	if n := len(*list); n > 0 {
 		(*list)[n-1].to = min((*list)[n-1].to, at)
 	}
 }
 
-// begin begins a spell, unless it is the present one.
+// begin starts an interval, unless the current one has the same label.
 func (list *intervals) begin(at time.Duration, class, label string) {
 	if list.at(at).label != label {
 		list.end(at)
@@ -36,7 +36,7 @@ func (list *intervals) begin(at time.Duration, class, label string) {
 	}
 }
 
-// at returns the spell of a time, or the zero spell.
+// at returns the interval that contains t, or the zero interval.
 func (list intervals) at(t time.Duration) interval {
 	if i := slices.IndexFunc(list, func(s interval) bool { return s.from <= t && t < s.to }); i >= 0 {
 		return list[i]
@@ -44,22 +44,22 @@ func (list intervals) at(t time.Duration) interval {
 	return interval{}
 }
 
-// pauses returns when each host stood still.
+// pauses returns the intervals during which each host was paused.
 func (r *Record) pauses() []intervals {
 	all := make([]intervals, len(r.Hosts))
 	for i := range r.Events {
 		switch e := &r.Events[i]; {
 		case e.Kind == Say && e.About.Label == "pauses":
-			all[e.Host].begin(e.At, "paused", "stands still")
-		case e.Kind == Say && e.About.Label == "goes on", e.Kind == Crash, e.Kind == Stop:
+			all[e.Host].begin(e.At, "paused", "paused")
+		case e.Kind == Say && e.About.Label == "resumes", e.Kind == Crash, e.Kind == Stop:
 			all[e.Host].end(e.At)
 		}
 	}
 	return all
 }
 
-// gossipStates returns when each host was suspected or taken for dead, by the latest
-// conclusion of any other host.
+// gossipStates returns the intervals during which each host was suspected or considered
+// dead, according to the most recent conclusion of any other host.
 func (r *Record) gossipStates() []intervals {
 	all := make([]intervals, len(r.Hosts))
 	for i := range r.Events {
@@ -84,7 +84,8 @@ func (r *Record) gossipStates() []intervals {
 	return all
 }
 
-// drawConditions draws a pause as a strip above the life line, and a belief as one below.
+// drawConditions draws pauses as strips above the lifelines, and gossip states as
+// strips below them.
 func (c *canvas) drawConditions() {
 	states := c.record.gossipStates()
 	for lane, h := range c.lanes {
@@ -95,7 +96,7 @@ func (c *canvas) drawConditions() {
 
 const intervalHeight = 17.0
 
-// visible returns the spells of which the picture shows a part.
+// visible returns the intervals that overlap the diagram's time range.
 func (p *picture) visible(list intervals) intervals {
 	return slices.DeleteFunc(slices.Clone(list), func(s interval) bool { return s.to <= p.from || s.from > p.to })
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// textWidth estimates how wide a label is, in pixels.
+// textWidth estimates the width of a label in pixels.
 func textWidth(s string) (width float64) {
 	for _, r := range s {
 		switch {
@@ -20,14 +20,14 @@ func textWidth(s string) (width float64) {
 	return width
 }
 
-// messageLabel returns what a message says in a word or two, or "" for those
-// that need no label.
+// messageLabel returns a label of one or two words for a message, or "" if it needs
+// none.
 func messageLabel(e *Event) string {
 	a := &e.About
 	if a.Topic == "exchange" {
 		return "TCP"
 	}
-	if request, ok := strings.CutPrefix(e.Text, "asks: "); ok {
+	if request, ok := strings.CutPrefix(e.Text, "request: "); ok {
 		return truncate(request, 20)
 	}
 	if a.Topic == "forward" && a.Label == "" {
@@ -65,16 +65,16 @@ func span(first, last uint64) string {
 	return fmt.Sprintf("%d-%d", first, last)
 }
 
-// barLabel returns what a client asked and was told.
+// barLabel returns the label for a client request and its response.
 func barLabel(b bar) string {
 	request := b.request.Text
-	if !strings.HasPrefix(request, "get") { // what a read finds depends on who is asked
+	if !strings.HasPrefix(request, "get") { // a read's result depends on the server, so keep "via"
 		request, _, _ = strings.Cut(request, " via ")
 	}
 	request = truncate(request, 36)
 	switch {
 	case b.response == nil:
-		return request + ": no answer"
+		return request + ": no response"
 	case b.response.About.Label != "":
 		return request + ": " + truncate(b.response.About.Label, 28)
 	case b.response.About.Failed:
@@ -89,7 +89,7 @@ func barLabel(b bar) string {
 	return fmt.Sprintf("%s: ok at %d", request, b.response.About.Last)
 }
 
-// truncate cuts a text to so many signs.
+// truncate shortens s to at most n characters.
 func truncate(s string, n int) string {
 	if r := []rune(s); len(r) > n {
 		return string(r[:n-1]) + "…"
@@ -97,18 +97,17 @@ func truncate(s string, n int) string {
 	return s
 }
 
-// eventLabel returns the word for an event that is written above the line of a
-// host.
+// eventLabel returns the label shown above a host's lifeline for an event.
 func eventLabel(r *Record, e *Event) string {
 	switch e.Kind {
 	case Stand:
-		return "stands"
+		return "campaigns"
 	case Vote:
 		return "votes " + strings.TrimPrefix(strings.Split(e.Text, " in term")[0], "votes for ")
 	case Lead:
 		return fmt.Sprintf("leads term %d", e.About.Term)
 	case Yield:
-		return "yields"
+		return "steps down"
 	case Truncate:
 		return fmt.Sprintf("truncates from %d", e.About.First)
 	case Snapshot:

@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// This file draws who holds a lock. A record does not have the state of the servers, so
-// that is concluded from the answers to clients and from the leader's lines in the
-// trace. It takes the options of a session, so only those of the step "session" count.
+// This file draws who holds each lock. A record does not contain the servers' state, so
+// ownership is inferred from client responses and the leader's trace lines. That
+// requires each session's options, so only sessions created by a "session" step are
+// shown.
 
-// session is what the step that made a session says.
+// session holds the options of the step that created a session.
 type session struct {
-	node  string // whose failure ends it; "" for none
+	node  string // the node whose failure ends the session, or ""
 	delay time.Duration
 }
 
@@ -24,16 +25,17 @@ type lock struct {
 	history intervals
 }
 
-// lockTracker follows the locks of a run.
+// lockTracker tracks the locks in a run.
 type lockTracker struct {
 	sessions map[string]session
 	keys     map[string]*lock
 }
 
-// maxLocks is how many locks a picture shows.
+// maxLocks is the maximum number of locks in a diagram.
 const maxLocks = 3
 
-// lockRows returns the history of each lock that is held during the picture's time.
+// lockRows returns the history of each lock that is held during the diagram's time
+// range.
 func (p *picture) lockRows() (rows []intervals) {
 	l := lockTracker{map[string]session{}, map[string]*lock{}}
 	for i := range p.record.Events {
@@ -75,7 +77,7 @@ func newSession(words []string) (s session) {
 	return s
 }
 
-// onSuccess notes a request that succeeded, such as "acquire job for ann via n1".
+// onSuccess handles a successful request, such as "acquire job for ann via n1".
 func (l *lockTracker) onSuccess(at time.Duration, words []string) {
 	if len(words) < 4 {
 		return
@@ -95,7 +97,8 @@ func (l *lockTracker) onSuccess(at time.Duration, words []string) {
 	}
 }
 
-// releaseEnded frees the locks of the sessions that have ended, after their lock-delay.
+// releaseEnded releases the locks of the sessions that have ended, and records their
+// lock-delay.
 func (l *lockTracker) releaseEnded(at time.Duration, ended func(id string) bool) {
 	for _, key := range slices.Sorted(maps.Keys(l.keys)) {
 		k := l.keys[key]

@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// Page is what a page says of a run besides what happened in it.
+// A Page holds the metadata shown on the HTML page for a run.
 type Page struct {
 	Title    string // the scenario's name
-	Subtitle string // what it is about, in a sentence
+	Subtitle string // one-sentence description
 	Seed     uint64
-	Hash     string        // of the trace
-	Took     time.Duration // of virtual time
+	Hash     string        // hash of the trace
+	Took     time.Duration // duration in virtual time
 }
 
 var (
@@ -27,10 +27,10 @@ var (
 	playerScript string
 )
 
-// HTML returns a page that shows a window of a run as a diagram to step through,
-// and the explanation if there is one. It needs nothing but itself.
+// HTML returns a self-contained page with an interactive diagram of a window of the
+// run. If x is non-nil, the page also shows that explanation.
 func (p Page) HTML(r *Record, x *Explanation, w Window) ([]byte, error) {
-	view, err := json.Marshal(NewView(r, x, w)) // which escapes "<", so no text can end the script
+	view, err := json.Marshal(NewView(r, x, w)) // Marshal escapes "<", so no string can close the script element
 	if err != nil {
 		return nil, fmt.Errorf("story: page: %w", err)
 	}

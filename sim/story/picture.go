@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// picture is what a drawing of a run shows, and where.
+// A picture holds the content and layout of a diagram.
 type picture struct {
 	record     *Record
 	axis       *axis
-	shown      []bool  // by number of the event
-	lanes      []int   // the hosts, from the top
-	laneOf     []int   // by host: its place in lanes, or -1
-	arrivals   [][]int // by number of a Send that is shown: its Receive, Drop and Stall events
-	omitted    int     // events of the kinds that are drawn, outside of the stretches
-	gossipOnly bool    // gossip is all that is said, and so it has a place of its own
+	shown      []bool  // indexed by event ID
+	lanes      []int   // hosts, from top to bottom
+	laneOf     []int   // by host: its index in lanes, or -1
+	arrivals   [][]int // by ID of a shown Send: its Receive, Drop, and Stall events
+	omitted    int     // drawable events outside the chosen time ranges
+	gossipOnly bool    // gossip is the only traffic, so it gets space on the axis
 	steps      []*Event
 	bars       []bar
 	segments   []segment
@@ -24,27 +24,28 @@ type picture struct {
 	from, to   time.Duration
 }
 
-// segment is a piece of a host's life in which its role and its term stay.
+// A segment is a part of a lifeline during which the host's role and term do not
+// change.
 type segment struct {
 	lane     int
 	from, to time.Duration
 	state    State
 }
 
-// bar is a client's request, from when it was asked to when it was answered.
+// A bar shows a client request from its arrival to its response.
 type bar struct {
-	request, response *Event // answer is nil if none came
+	request, response *Event // response is nil if there was none
 	row               int
 }
 
-// band is a time in which two neighbouring lanes are cut off from each other.
+// A band shows a period during which two adjacent lanes are partitioned.
 type band struct {
-	lane     int // the upper one
+	lane     int // the upper lane
 	from, to time.Duration
-	oneWay   bool // only in one direction
+	oneWay   bool // only one direction is cut
 }
 
-// newPicture chooses what to show of a run, and where.
+// newPicture selects the events to show and lays them out.
 func newPicture(r *Record, x *Explanation, w Window) *picture {
 	if r.multiDatacenter() {
 		r = r.crossDatacenter()
@@ -65,7 +66,7 @@ func newPicture(r *Record, x *Explanation, w Window) *picture {
 	return p
 }
 
-// choose marks the events of the stretches.
+// choose marks the events in the time ranges as shown.
 func (p *picture) choose(list []timeRange) {
 	total := 0
 	for i := range p.record.Events {
@@ -86,10 +87,11 @@ func (p *picture) choose(list []timeRange) {
 	}
 }
 
-// maxGossipEvents is how many events of gossip a picture holds, for who asks for them.
+// maxGossipEvents is the maximum number of gossip events in a diagram. They are
+// displayed only on request.
 const maxGossipEvents = 1000
 
-// addCounterparts adds the other ends of the messages and requests that are shown.
+// addCounterparts adds the other end of each message and request that is shown.
 func (p *picture) addCounterparts() {
 	for i := range p.record.Events {
 		e := &p.record.Events[i]
@@ -108,8 +110,8 @@ func (p *picture) addCounterparts() {
 	}
 }
 
-// addMessageEnd adds the end of a message. An end outside of the picture's time widens
-// the axis only if it is an arrival, and not one of gossip.
+// addMessageEnd adds the end of a message. An end outside the diagram's time range
+// extends the axis only if it is the arrival of a non-gossip message.
 func (p *picture) addMessageEnd(e *Event) {
 	switch {
 	case p.shown[e.ID]:
@@ -125,32 +127,34 @@ func (p *picture) addMessageEnd(e *Event) {
 	p.arrivals[e.Cause] = append(p.arrivals[e.Cause], e.ID)
 }
 
-// delayedByPause reports whether a packet was received late because its receiver stood still.
+// delayedByPause reports whether a packet was received late because its receiver was
+// paused.
 func (p *picture) delayedByPause(e *Event) bool {
 	return e.Kind == Receive && e.About.Topic == "gossip" && p.pauses[e.Host].at(p.record.Event(e.Cause).At).label != ""
 }
 
-// isRequestStep reports whether a step is a request, which has a bar of its own.
+// isRequestStep reports whether a step is a client request, which is drawn as a bar
+// instead.
 func (r *Record) isRequestStep(step *Event) bool {
 	return step.ID < len(r.Events) && r.Event(step.ID+1).Kind == Ask && r.Event(step.ID+1).Cause == step.ID
 }
 
-// hasNonGossip reports whether the picture has requests, or messages other than gossip.
+// hasNonGossip reports whether the diagram shows any requests or non-gossip messages.
 func (p *picture) hasNonGossip() bool {
 	return slices.ContainsFunc(p.record.Events, func(e Event) bool {
 		return p.shown[e.ID] && (e.Kind == Ask || e.Kind == Send && !e.isGossip())
 	})
 }
 
-// maxLanes is how many hosts a picture shows.
+// maxLanes is the maximum number of hosts in a diagram.
 const maxLanes = 16
 
-// layoutAxis lays out the axis and the lanes. Of many hosts those are shown to whom
-// something happens.
+// layoutAxis lays out the axis and the lanes. If there are too many hosts, only those
+// with events get a lane.
 func (p *picture) layoutAxis() {
 	var times []time.Duration
 	eventCount := make([]int, len(p.record.Hosts))
-	p.gossipOnly = !p.hasNonGossip() // beside anything else gossip is too much to have a place
+	p.gossipOnly = !p.hasNonGossip() // gossip would crowd out any other traffic
 	for i := range p.record.Events {
 		e := &p.record.Events[i]
 		if !p.shown[e.ID] || p.hidden(e) {
@@ -175,7 +179,7 @@ func (p *picture) layoutAxis() {
 	}
 }
 
-// layoutSegments finds the segments of the lanes.
+// layoutSegments splits each lane into segments.
 func (p *picture) layoutSegments() {
 	type laneState struct {
 		State
@@ -204,7 +208,7 @@ func (p *picture) layoutSegments() {
 	}
 }
 
-// layoutBars finds the clients' requests, and for each a row in which it meets no
+// layoutBars finds the client requests and assigns each a row in which it overlaps no
 // other.
 func (p *picture) layoutBars() {
 	responses := map[int]*Event{}
@@ -230,10 +234,10 @@ func (p *picture) layoutBars() {
 	}
 }
 
-// maxRows is how many requests a picture shows at a time.
+// maxRows is the maximum number of concurrent requests in a diagram.
 const maxRows = 4
 
-// barEnds returns where a bar begins and ends, with its label.
+// barEnds returns the horizontal extent of a bar, including its label.
 func (p *picture) barEnds(b bar) (from, to float64) {
 	to = p.axis.width()
 	if b.response != nil {
@@ -243,8 +247,8 @@ func (p *picture) barEnds(b bar) (from, to float64) {
 	return min(p.axis.x(b.request.At), label), max(to, label+textWidth(barLabel(b)))
 }
 
-// barLabelX returns where the label of a bar begins: in the bar, or before it if the
-// picture ends too soon.
+// barLabelX returns the position of a bar's label: inside the bar, or before it if the
+// label would run past the edge of the diagram.
 func (p *picture) barLabelX(b bar) float64 {
 	from, width := p.axis.x(b.request.At), textWidth(barLabel(b))
 	if from+width+12 > p.axis.width()+rightPad {
@@ -253,14 +257,14 @@ func (p *picture) barLabelX(b bar) float64 {
 	return from + 7
 }
 
-// layoutBands finds the bands of the cuts.
+// layoutBands finds the bands that show partitions.
 func (p *picture) layoutBands() {
 	if len(p.lanes) < 2 || p.record.multiDatacenter() {
 		return
 	}
 	type link struct{ from, to int }
 	cut := map[link]bool{}
-	since := make([]band, len(p.lanes)-1) // to is 0 while nothing is cut
+	since := make([]band, len(p.lanes)-1) // to is 0 while the link is intact
 	flush := func(lane int, at time.Duration) {
 		if b := since[lane]; b.to > 0 && at > p.from && b.from < p.to && at > b.from {
 			p.bands = append(p.bands, band{lane, max(b.from, p.from), min(at, p.to), b.oneWay})

@@ -5,14 +5,15 @@ import (
 	"math"
 )
 
-// This file finds a place for each label: on no other label, and on as few lines as can be.
+// This file positions labels so that they never overlap each other and cover as few
+// lines as possible.
 
 const (
-	textHeight = 12.0 // of every label, as in picture.css
-	cellSize   = 2.0  // of the squares into which a sheet is divided
+	textHeight = 12.0 // must match picture.css
+	cellSize   = 2.0  // size of a sheet's grid cells
 )
 
-// A sheet remembers what is drawn in each square of a picture.
+// A sheet is a grid that tracks what is drawn in each cell of a diagram.
 type sheet struct {
 	columns int
 	cells   []cell
@@ -22,11 +23,11 @@ type cell uint8
 
 const (
 	cellBlank cell = iota
-	cellLine       // a line goes through it; a label may hide that
-	cellTaken      // by a label or a mark
+	cellLine       // crossed by a line, which a label may cover
+	cellTaken      // occupied by a label or marker
 )
 
-// spot is a place for a label: the start of its base line, and its direction.
+// A spot is a candidate position for a label: the start of its baseline, and its angle.
 type spot struct {
 	point
 	angle float64
@@ -39,7 +40,7 @@ func newSheet(width, height float64) sheet {
 	return sheet{columns, make([]cell, columns*int(height/cellSize))}
 }
 
-// cell returns the square at a point, or nil outside of the picture.
+// cell returns the cell at a point, or nil if the point is outside the diagram.
 func (s *sheet) cell(p point) *cell {
 	column, row := int(p.x/cellSize), int(p.y/cellSize)
 	if p.x < 0 || p.y < 0 || column >= s.columns || row*s.columns >= len(s.cells) {
@@ -48,7 +49,7 @@ func (s *sheet) cell(p point) *cell {
 	return &s.cells[row*s.columns+column]
 }
 
-// addLine notes a line.
+// addLine marks the cells that a line crosses.
 func (s *sheet) addLine(from, to point) {
 	length := math.Hypot(to.x-from.x, to.y-from.y)
 	for d := 0.0; d < length; d += cellSize {
@@ -58,7 +59,8 @@ func (s *sheet) addLine(from, to point) {
 	}
 }
 
-// under yields the squares below a label, and nil for those outside of the picture.
+// under yields the cells that a label covers. It yields nil for cells outside the
+// diagram.
 func (s *sheet) under(at spot, width float64) func(yield func(*cell) bool) {
 	sin, cos := math.Sincos(at.angle)
 	return func(yield func(*cell) bool) {
@@ -72,7 +74,7 @@ func (s *sheet) under(at spot, width float64) func(yield func(*cell) bool) {
 	}
 }
 
-// reserve keeps labels away from a place.
+// reserve marks an area as unavailable to labels.
 func (s *sheet) reserve(at spot, width float64) {
 	for c := range s.under(at, width) {
 		if c != nil {
@@ -81,7 +83,7 @@ func (s *sheet) reserve(at spot, width float64) {
 	}
 }
 
-// covered returns how many squares of lines a label would hide, and whether it has room.
+// covered returns how many line cells a label would cover, and whether the label fits.
 func (s *sheet) covered(at spot, width float64) (n int, fits bool) {
 	for c := range s.under(at, width) {
 		switch {
@@ -94,8 +96,8 @@ func (s *sheet) covered(at spot, width float64) (n int, fits bool) {
 	return n, true
 }
 
-// choose takes the first of the spots that hide least. There is none if each is taken,
-// or hides more than most.
+// choose reserves and returns the first of the spots that cover the fewest line cells.
+// It finds none if every spot is taken or covers more than limit cells.
 func (s *sheet) choose(spots []spot, width float64, limit int) (best spot, found bool) {
 	for _, at := range spots {
 		if n, fits := s.covered(at, width); fits && n <= limit {
@@ -111,7 +113,8 @@ func (s *sheet) choose(spots []spot, width float64, limit int) (best spot, found
 	return best, found
 }
 
-// write writes a level label at the best of the spots, unless all are taken.
+// write draws a horizontal label at the best of the spots, and reports whether one was
+// free.
 func (c *canvas) write(label string, spots ...spot) bool {
 	at, found := c.sheet.choose(spots, textWidth(label), math.MaxInt)
 	if found {
@@ -120,14 +123,15 @@ func (c *canvas) write(label string, spots ...spot) bool {
 	return found
 }
 
-// A caption names something long, such as a cut. It may stand anywhere along it.
+// A caption labels something with a duration, such as a partition. It may be placed
+// anywhere along it.
 type caption struct {
 	class, label string
 	from, to, y  float64
 }
 
-// drawCaptions writes each caption near the beginning of what it names. A picture that
-// is wider than a screen repeats it.
+// drawCaptions draws each caption near the start of what it labels. In a diagram wider
+// than a screen, the caption is repeated.
 func (c *canvas) drawCaptions() {
 	for _, t := range c.captions {
 		c.printf(`<g class="%s">`, t.class)

@@ -12,11 +12,11 @@ func TestLabelsAvoidLinesAndNeverOverlap(t *testing.T) {
 	spots := []spot{outside, onTheLine, beside}
 	for _, want := range []spot{beside, onTheLine} {
 		if got, found := s.choose(spots, 40, math.MaxInt); !found || got != want {
-			t.Errorf("got %v (%v), want %v", got, found, want)
+			t.Errorf("choose() = %v, %v; want %v", got, found, want)
 		}
 	}
 	across := spot{point{30, 30}, math.Pi / 2}
 	if got, found := s.choose(append(spots, across), 40, math.MaxInt); found {
-		t.Errorf("a third label stands at %v", got)
+		t.Errorf("choose() placed a third label at %v, want no free spot", got)
 	}
 }

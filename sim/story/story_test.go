@@ -15,7 +15,7 @@ import (
 	"praetor/sim/story"
 )
 
-// recordRun plays a scenario and returns all that happened in it.
+// recordRun runs a built-in scenario and returns its record.
 func recordRun(t *testing.T, name string) *story.Record {
 	t.Helper()
 	s, err := sim.Load(name)
@@ -29,7 +29,7 @@ func recordRun(t *testing.T, name string) *story.Record {
 	return r.Record
 }
 
-// checkWellFormed reads a document to its end.
+// checkWellFormed fails the test if b is not well-formed XML.
 func checkWellFormed(t *testing.T, b []byte) {
 	t.Helper()
 	d := xml.NewDecoder(bytes.NewReader(b))
@@ -45,18 +45,18 @@ func checkWellFormed(t *testing.T, b []byte) {
 
 var external = regexp.MustCompile(`(?i)(src|href)\s*=|url\(|@import|https?://`)
 
-// checkSelfContained looks for anything that a document would fetch. The name of SVG's
-// namespace is no address.
+// checkSelfContained fails the test if the document references an external resource.
+// The SVG namespace URI is not a reference.
 func checkSelfContained(t *testing.T, b []byte) {
 	t.Helper()
 	b = bytes.ReplaceAll(b, []byte("http://www.w3.org/2000/svg"), nil)
 	if at := external.FindIndex(b); at != nil {
-		t.Errorf("it refers to something outside: ...%s...", b[max(0, at[0]-40):min(len(b), at[1]+40)])
+		t.Errorf("the document references an external resource: ...%s...", b[max(0, at[0]-40):min(len(b), at[1]+40)])
 	}
 }
 
-// TestSVGIsSelfContained: it is well-formed, has every host, fetches nothing,
-// is the same each time, and does not grow with the run.
+// A diagram is well-formed, self-contained, deterministic, and bounded in size, and it
+// shows every host.
 func TestSVGIsSelfContained(t *testing.T) {
 	testdepth.SkipIfShort(t, "it draws whole runs")
 	for _, name := range []string{"first-light", "minority", "crash-in-the-act", "lights-out"} {
@@ -65,22 +65,21 @@ func TestSVGIsSelfContained(t *testing.T) {
 		checkWellFormed(t, b)
 		checkSelfContained(t, b)
 		if again := story.SVG(r, nil, story.Window{}); !bytes.Equal(b, again) {
-			t.Errorf("%s: another picture of the same run", name)
+			t.Errorf("%s: two diagrams of the same run differ", name)
 		}
 		for _, h := range r.Hosts {
 			if !bytes.Contains(b, []byte(">"+h+"</text>")) {
-				t.Errorf("%s: %s is missing", name, h)
+				t.Errorf("%s: host %s is missing from the diagram", name, h)
 			}
 		}
 		if n := bytes.Count(b, []byte(`class="ev `)); n < 50 || n > 2000 {
-			t.Errorf("%s: %d events are drawn", name, n)
+			t.Errorf("%s: %d events are drawn, want 50 to 2000", name, n)
 		}
 		t.Logf("%s: %d of %d events, %d bytes", name, bytes.Count(b, []byte(`class="ev `)), len(r.Events), len(b))
 	}
 }
 
-// TestPageIsSelfContainedAndEscaped: what is true of a picture is true of a page; and nothing
-// that a run says gets into it as a tag.
+// A page is self-contained, and it escapes all text from the run.
 func TestPageIsSelfContainedAndEscaped(t *testing.T) {
 	r := recordRun(t, "first-light")
 	for i := range r.Events {
@@ -96,17 +95,17 @@ func TestPageIsSelfContainedAndEscaped(t *testing.T) {
 	checkSelfContained(t, b)
 	for _, want := range []string{`"name":"n1"`, `"name":"n3"`, "&lt;first&gt; &amp; light, seed 7", `id="data"`} {
 		if !bytes.Contains(b, []byte(want)) {
-			t.Errorf("%q is missing", want)
+			t.Errorf("the page does not contain %q", want)
 		}
 	}
 	if n := strings.Count(string(b), "</script>"); n != 2 {
-		t.Errorf("%d scripts end", n)
+		t.Errorf("the page has %d closing script tags, want 2", n)
 	}
 	checkWellFormed(t, []byte(story.NewView(r, nil, story.Window{}).SVG))
 }
 
-// TestWindowLimitsEvents: no event of another time is drawn, but for the other
-// ends of messages and requests.
+// Events outside the window are not drawn, except for the other ends of messages and
+// requests.
 func TestWindowLimitsEvents(t *testing.T) {
 	r := recordRun(t, "first-light")
 	w := story.Window{From: 300 * time.Millisecond, To: 500 * time.Millisecond}
@@ -115,11 +114,11 @@ func TestWindowLimitsEvents(t *testing.T) {
 		t.Error("the election is missing")
 	}
 	if bytes.Contains(b, []byte(">crash</text>")) || bytes.Contains(b, []byte("leads term 2")) {
-		t.Error("what came later is there")
+		t.Error("the diagram shows events after the window")
 	}
 }
 
-// TestDiagramUsesAllSymbols: the signs of the legend all occur.
+// Every symbol in the legend appears in the diagram.
 func TestDiagramUsesAllSymbols(t *testing.T) {
 	b := story.SVG(recordRun(t, "minority"), nil, story.Window{})
 	for _, class := range []string{
@@ -127,13 +126,13 @@ func TestDiagramUsesAllSymbols(t *testing.T) {
 		"ev sync", "ev bar ok", "ev bar failed", "msg raft t1", "msg heartbeat", `class="lost"`, `class="break"`, "ev step", "ev truncate",
 	} {
 		if !bytes.Contains(b, []byte(class)) {
-			t.Errorf("there is no %q", class)
+			t.Errorf("the diagram does not contain %q", class)
 		}
 	}
 }
 
-// TestIntervalsAreDrawn: pauses, beliefs and locks have their strips. Ann's session ends
-// with her node, and Bob's, which has no checks, does not.
+// Pauses, gossip states, and locks are drawn as strips. Ann's session ends when her
+// node fails; Bob's has no checks and survives.
 func TestIntervalsAreDrawn(t *testing.T) {
 	r := &story.Record{Hosts: []string{"n1", "a1"}, Detailed: true}
 	add := func(host int, kind story.Kind, text string) {
@@ -156,39 +155,39 @@ func TestIntervalsAreDrawn(t *testing.T) {
 	for _, m := range regexp.MustCompile(`<g class="caption"><text[^>]*>([^<]+)`).FindAllSubmatch(picture, -1) {
 		got = append(got, string(m[1]))
 	}
-	const want = "stands still, suspected, declared dead, ann holds job, lock-delay of job, bob holds job, bob holds task"
+	const want = "paused, suspected, declared dead, ann holds job, lock-delay of job, bob holds job, bob holds task"
 	if got := strings.Join(got, ", "); got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("captions = %q, want %q", got, want)
 	}
 }
 
-// TestDiagramShowsCatchUp: a server that comes back is seen to catch up.
+// The diagram shows a restarted server catching up.
 func TestDiagramShowsCatchUp(t *testing.T) {
 	last := map[string]story.State{}
 	for _, e := range story.NewView(recordRun(t, "first-light"), nil, story.Window{}).Events {
 		maps.Copy(last, e.States)
 	}
 	if last["n1"].Commit == 0 || last["n1"].Commit != last["n3"].Commit {
-		t.Errorf("the picture ends with %v", last)
+		t.Errorf("final states = %v, want n1 and n3 at the same nonzero commit index", last)
 	}
 }
 
-// TestEmptyRecordDoesNotPanic: neither is a window in which nothing happens.
+// Drawing an empty record, or a window without events, must not panic.
 func TestEmptyRecordDoesNotPanic(t *testing.T) {
 	checkWellFormed(t, story.SVG(&story.Record{}, nil, story.Window{}))
 	checkWellFormed(t, story.SVG(&story.Record{Hosts: []string{"n1", "n2"}}, nil, story.Window{From: 1, To: 2}))
 }
 
-// TestGossipIsOnAxisOnlyWithoutOtherTraffic: beside other messages there is too
-// much of it to be on the picture; a group that only gossips has nothing else.
+// Gossip gets space on the axis only if there is no other traffic, which it would
+// otherwise crowd out.
 func TestGossipIsOnAxisOnlyWithoutOtherTraffic(t *testing.T) {
 	const gossipOnlyClass = `class="story gossips"`
 	r := recordRun(t, "detour")
 	picture := string(story.SVG(r, nil, story.Window{From: 2400 * time.Millisecond, To: 3100 * time.Millisecond}))
 	if !strings.Contains(picture, gossipOnlyClass) || strings.Count(picture, " s</text>") < 4 {
-		t.Error("the pings of a group that only gossips are not on the axis")
+		t.Error("pings are not on the axis of a gossip-only run")
 	}
 	if r := recordRun(t, "first-light"); strings.Contains(string(story.SVG(r, nil, story.Window{})), gossipOnlyClass) {
-		t.Error("gossip is on the axis beside what raft says")
+		t.Error("gossip is on the axis of a run with Raft traffic")
 	}
 }

@@ -14,17 +14,17 @@ import (
 //go:embed picture.css
 var pictureStyle string
 
-// The measures of a picture, in pixels.
+// Diagram dimensions, in pixels.
 const (
-	gutter     = 58.0 // left of the axis, for the names
+	gutter     = 58.0 // left of the axis, for host names
 	rightPad   = 60.0
 	stepRow    = 16.0
 	barRow     = 21.0
-	boxPadding = 7.0 // of a box around a number, besides the number
+	boxPadding = 7.0 // width of an index box in addition to its text
 )
 
-// canvas draws a picture as SVG. Everything that stands for an event is in a
-// group of its own with the event's number, for the script of a page.
+// A canvas draws a picture as SVG. Each event is drawn in its own group, tagged with
+// the event's ID for the page's script.
 type canvas struct {
 	bytes.Buffer
 	*picture
@@ -37,16 +37,16 @@ type canvas struct {
 	stepAt    []int // the row of each step, or -1 if there is no room
 	siteBoxes []site
 	sheet     sheet
-	arrows    []arrow   // whose labels are still to be written
-	captions  []caption // the same
+	arrows    []arrow   // arrows whose labels are not yet drawn
+	captions  []caption // captions not yet drawn
 }
 
 type point struct{ x, y float64 }
 
-// SVG draws what is in the window of a run as a space-time diagram: a line for
-// each host, time from left to right, an arrow for each message. The result
-// stands alone; the same run and window give the same bytes. With an explanation
-// and an empty window it shows what the explanation tells.
+// SVG draws a window of a run as a space-time diagram, with a line for each host, time
+// running left to right, and an arrow for each message. The result is self-contained,
+// and the same run and window always give the same bytes. Given an explanation and an
+// empty window, it draws the events in the explanation.
 func SVG(r *Record, x *Explanation, w Window) []byte {
 	c := newCanvas(newFigure(r, x, w))
 	return c.draw(true)
@@ -71,7 +71,7 @@ func newCanvas(p *picture) *canvas {
 	}
 	c.barTop = y - spacing + 50
 	if slices.ContainsFunc(p.record.Events, func(e Event) bool { return e.Kind == Broken && p.shown[e.ID] }) {
-		c.barTop += barRow // for the name of the rule
+		c.barTop += barRow // room for the invariant's name
 	}
 	rows := 0
 	for _, b := range p.bars {
@@ -82,7 +82,7 @@ func newCanvas(p *picture) *canvas {
 	return c
 }
 
-// layoutSteps gives each step of the scenario a row in which it meets no other.
+// layoutSteps assigns each scenario step a row in which it overlaps no other.
 func (c *canvas) layoutSteps() {
 	var ends [3]float64
 	for _, e := range c.steps {
@@ -100,7 +100,8 @@ func stepLabel(e *Event) string { return truncate(strings.Join(e.words(), " "), 
 
 func (c *canvas) x(t time.Duration) float64 { return gutter + c.axis.x(t) }
 
-// endX returns where something ends. What lasts to the end goes a little beyond it.
+// endX returns the position at which something ends. Anything that lasts to the end of
+// the diagram extends slightly past it.
 func (c *canvas) endX(t time.Duration) float64 {
 	if t >= c.to {
 		return c.width - rightPad + 20
@@ -110,7 +111,7 @@ func (c *canvas) endX(t time.Duration) float64 {
 
 func (c *canvas) printf(format string, args ...any) { fmt.Fprintf(c, format, args...) }
 
-// draw writes the picture.
+// draw returns the SVG. If standalone is set, it includes the style sheet.
 func (c *canvas) draw(standalone bool) []byte {
 	height := c.axisY + 40
 	c.sheet = newSheet(c.width, height)
@@ -139,7 +140,7 @@ func (c *canvas) draw(standalone bool) []byte {
 	return c.Bytes()
 }
 
-// openGroup opens the group of an event, with what a mouse that rests on it shows.
+// openGroup opens the SVG group for an event, including its tooltip.
 func (c *canvas) openGroup(e *Event, class string) {
 	c.printf(`<g class="ev %s" data-id="%d"><title>%s</title>`, class, e.ID, html.EscapeString(c.title(e)))
 }
@@ -152,14 +153,14 @@ func (c *canvas) title(e *Event) string {
 	return fmt.Sprintf("%.6f s%s: %s", e.At.Seconds(), host, eventText(c.record, e))
 }
 
-// drawBands shades where neighbours are cut off from each other.
+// drawBands shades the periods during which adjacent hosts are partitioned.
 func (c *canvas) drawBands() {
 	for _, b := range c.bands {
 		x0, x1 := c.x(b.from), c.endX(b.to)
 		y0, y1 := c.laneY[b.lane]+20, c.laneY[b.lane+1]-20
-		class, label := "cut", "cut"
+		class, label := "cut", "partition"
 		if b.oneWay {
-			class, label = "cut one", "one way"
+			class, label = "cut one", "one-way partition"
 		}
 		c.printf(`<g class="%s"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></g>`+"\n", class, x0, y0, x1-x0, y1-y0)
 		c.captions = append(c.captions, caption{"caption", label, x0, x1, (y0+y1)/2 + 4})
@@ -186,8 +187,8 @@ func (c *canvas) drawAxis() {
 	c.drawTicks()
 }
 
-// drawTicks writes the time where a stretch begins, and after that so often
-// that the marks do not meet.
+// drawTicks labels the time at the start of each range, and after that at intervals
+// wide enough that labels do not overlap.
 func (c *canvas) drawTicks() {
 	last := math.Inf(-1)
 	for i, t := range c.axis.times {
@@ -201,12 +202,12 @@ func (c *canvas) drawTicks() {
 	}
 }
 
-// seconds writes a time with as many digits as tell it from its neighbours.
+// seconds formats a time with enough digits to distinguish it from its neighbors.
 func seconds(t time.Duration) string {
 	return fmt.Sprintf("%.4f s", t.Seconds())
 }
 
-// formatDuration writes how long something takes, with two digits.
+// formatDuration formats a duration with about two significant digits.
 func formatDuration(d time.Duration) string {
 	switch {
 	case d >= 10*time.Second:
@@ -219,7 +220,7 @@ func formatDuration(d time.Duration) string {
 	return fmt.Sprintf("%.1f ms", float64(d.Microseconds())/1000)
 }
 
-// drawSteps writes what the scenario does above the lanes.
+// drawSteps draws the scenario steps above the lanes.
 func (c *canvas) drawSteps() {
 	end := c.barTop - 34
 	for i, e := range c.steps {
@@ -233,7 +234,7 @@ func (c *canvas) drawSteps() {
 	}
 }
 
-// drawLifelines draws the hosts' lines, in the colour of the term and the width of
+// drawLifelines draws each host's line. Its color shows the term and its width shows
 // the role.
 func (c *canvas) drawLifelines() {
 	for lane, h := range c.lanes {
@@ -249,7 +250,8 @@ func (c *canvas) drawLifelines() {
 	}
 }
 
-// termClass names the colour of a term; the colours come again after seven.
+// termClass returns the CSS class for a term's color. The colors repeat every seven
+// terms.
 func termClass(term uint64) string {
 	if term == 0 {
 		return "t0"

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// drawMessages draws an arrow for each message. One that is lost ends in a
-// cross; one that waits for its link has a bar across it.
+// drawMessages draws an arrow for each message. A lost message ends in a cross, and a
+// stalled one ends in a bar.
 func (c *canvas) drawMessages() {
 	for id, arrivals := range c.arrivals {
 		if len(arrivals) == 0 {
@@ -44,7 +44,7 @@ func (c *canvas) drawMessage(s, e *Event, duplicate bool) {
 	slow := e.Kind == Receive && c.axis.hasBreak(s.At, e.At) && !c.delayedByPause(e)
 	switch e.Kind {
 	case Receive:
-		if slow { // show how it left and how it came
+		if slow { // draw only the two ends
 			c.printf(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/>`, from.x, from.y, from.x+stub, from.y+stub*sign(to.y-from.y))
 			a.from = point{to.x - stub, to.y - stub*sign(to.y-from.y)}
 		}
@@ -66,23 +66,23 @@ func (c *canvas) drawMessage(s, e *Event, duplicate bool) {
 	}
 }
 
-// arrow is a message as it was drawn.
+// An arrow is a message that has been drawn.
 type arrow struct {
 	from, to point
 	sent     *Event
 	group    string // the tag that opens its group
 }
 
-// hidden reports whether a message is seen only by a reader who asks for gossip.
+// hidden reports whether a message is displayed only when the reader turns on gossip.
 func (p *picture) hidden(e *Event) bool { return e.isGossip() && !p.gossipOnly }
 
-// stub is how much is shown, in each direction, of the two ends of an arrow
-// across a break.
+// stub is the horizontal and vertical length of each end of an arrow that crosses a
+// break.
 const stub = 18.0
 
 func sign(f float64) float64 { return math.Copysign(1, f) }
 
-// ends returns where an arrow begins and where it would end.
+// ends returns the start of an arrow and the point where it would end if delivered.
 func (c *canvas) ends(s, e *Event) (from, to point) {
 	down := 1.0
 	if c.laneOf[s.Peer] < c.laneOf[s.Host] {
@@ -107,14 +107,14 @@ func (c *canvas) messageTitle(s, e *Event, duplicate bool) string {
 	case e.Kind == Drop:
 		return t + fmt.Sprintf(", lost %.6f s: %s", e.At.Seconds(), e.Text)
 	case e.Kind == Stall:
-		return t + fmt.Sprintf(", waits at %.6f s: %s", e.At.Seconds(), e.Text)
+		return t + fmt.Sprintf(", stalled at %.6f s: %s", e.At.Seconds(), e.Text)
 	case duplicate:
 		return t + fmt.Sprintf(", arrives again %.6f s", e.At.Seconds())
 	}
 	return t + fmt.Sprintf(", arrives %.6f s", e.At.Seconds())
 }
 
-// arrowhead ends an arrow.
+// arrowhead draws the head of an arrow.
 func (c *canvas) arrowhead(from, to point) {
 	a := math.Atan2(to.y-from.y, to.x-from.x)
 	const length, spread = 7.0, 0.42
@@ -123,8 +123,8 @@ func (c *canvas) arrowhead(from, to point) {
 	c.printf(`<path class="head" d="M%.1f %.1fL%.1f %.1fL%.1f %.1fz"/>`, to.x, to.y, l.x, l.y, r.x, r.y)
 }
 
-// labelArrows writes the labels of the messages, on top of all arrows. Where there is
-// not room for all, those come first that tell most.
+// labelArrows draws the message labels on top of all arrows. If there is not enough
+// room for all of them, the most informative ones take priority.
 func (c *canvas) labelArrows() {
 	rank := func(a arrow) int {
 		switch word, _, _ := strings.Cut(messageLabel(a.sent), " "); {
@@ -148,12 +148,12 @@ func (c *canvas) labelArrows() {
 	}
 }
 
-// maxCovered is how many squares of other lines the label of a message may hide: those
-// of about three that cross it. With more, nobody could tell to which it belongs.
+// maxCovered is the number of line cells that a message label may cover, which is about
+// three crossing lines. With more, it would be unclear which line the label belongs to.
 const maxCovered = 26
 
-// spots returns the places along an arrow for a label: from the middle outwards, first
-// above the arrow and then below it.
+// spots returns candidate positions for a label along an arrow, from the middle
+// outward, first above the arrow and then below it.
 func (a arrow) spots(width float64) (list []spot) {
 	length := math.Hypot(a.to.x-a.from.x, a.to.y-a.from.y)
 	if length < 0.8*width {
@@ -170,8 +170,8 @@ func (a arrow) spots(width float64) (list []spot) {
 	return list
 }
 
-// drawHostEvents draws the events of the hosts. Boxes come before the other labels,
-// because they have the least choice of a place.
+// drawHostEvents draws the events on the hosts. Boxes are placed before other labels
+// because they have the fewest possible positions.
 func (c *canvas) drawHostEvents() {
 	var boxes, markers []*Event
 	for id, shown := range c.shown {
@@ -224,7 +224,7 @@ func (c *canvas) drawMarker(e *Event, lane int) {
 	if label := eventLabel(c.record, e); label != "" {
 		left, right := x-textWidth(label)-2, c.clampLabel(x+2, label)
 		near := []spot{horizontal(right, y-11), horizontal(left, y-11), horizontal(right, y+20), horizontal(left, y+20)}
-		if e.Kind == Lead { // it may stand further along the thick line, clear of the first messages
+		if e.Kind == Lead { // may move along the thick line, clear of the first messages
 			near = append(near, horizontal(x+34, y+24))
 		}
 		if !c.write(label, near...) {
@@ -234,8 +234,8 @@ func (c *canvas) drawMarker(e *Event, lane int) {
 	c.printf("</g>\n")
 }
 
-// drawBox draws the indexes that were appended or committed, in a box below the
-// line: hollow for what is appended, full for what is committed.
+// drawBox draws a range of log indexes in a box below the lifeline: hollow if they were
+// appended, filled if they were committed.
 func (c *canvas) drawBox(e *Event, lane int) {
 	label := span(e.About.First, e.About.Last)
 	width := textWidth(label) + boxPadding
@@ -250,9 +250,9 @@ func (c *canvas) drawBox(e *Event, lane int) {
 	}
 }
 
-// drawViolation draws the line at which a rule breaks.
+// drawViolation draws a vertical line where an invariant is violated.
 func (c *canvas) drawViolation(e *Event) {
-	x, label := c.x(e.At)+4, "broken: "+e.Text
+	x, label := c.x(e.At)+4, "violated: "+e.Text
 	top, bottom := point{x, c.laneY[0] - 44}, point{x, c.barTop - 24}
 	c.sheet.addLine(top, bottom)
 	c.openGroup(e, "broken")
@@ -260,8 +260,8 @@ func (c *canvas) drawViolation(e *Event) {
 		x, top.y, bottom.y, max(x, 1.1*textWidth(label)), c.barTop-9, html.EscapeString(label))
 }
 
-// drawBars draws the clients' requests, with a thread to the server that each
-// went to. The lowest row comes first, so that its threads pass behind the others.
+// drawBars draws the client requests, each with a connector to the server that received
+// it. The lowest row is drawn first so that its connectors pass behind the other bars.
 func (c *canvas) drawBars() {
 	for _, b := range slices.SortedStableFunc(slices.Values(c.bars), func(a, b bar) int { return b.row - a.row }) {
 		from := c.x(b.request.At)

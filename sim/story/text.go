@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// text tells what a host did in one go.
+// text describes the events of one line.
 func (s *explainer) text(events []int) string {
 	var parts []string
 	for _, id := range events {
@@ -15,7 +15,7 @@ func (s *explainer) text(events []int) string {
 	return strings.Join(parts, "; ")
 }
 
-// eventText tells one event, without its time and its host.
+// eventText describes one event, without its time and host.
 func eventText(r *Record, e *Event) string {
 	switch e.Kind {
 	case Send:
@@ -25,16 +25,16 @@ func eventText(r *Record, e *Event) string {
 	case Drop, Stall:
 		return fmt.Sprintf("%q to %s does not arrive: %s", brief(r, r.Event(e.Cause)), r.HostName(e.Peer), e.Text)
 	case Broken:
-		return "here it breaks: " + e.Text
+		return "invariant violated: " + e.Text
 	case Ask:
-		return "is asked to " + e.Text
+		return "receives request: " + e.Text
 	case Answer:
-		return "answers " + e.Text
+		return "responds to " + e.Text
 	}
 	return e.Text
 }
 
-// brief returns the front of what a message says, without who says it to whom.
+// brief returns the start of a message's text, without the sender and receiver.
 func brief(r *Record, e *Event) string {
 	from, to := r.HostName(e.Host), r.HostName(e.Peer)
 	if e.Kind == Receive {
@@ -47,23 +47,23 @@ func brief(r *Record, e *Event) string {
 	return s
 }
 
-// Short tells only its last lines, at most so many.
+// Short formats only the last lines of the explanation, up to the given number.
 func (x *Explanation) Short(lines int) string {
 	var t strings.Builder
 	from := max(0, len(x.Lines)-lines)
-	fmt.Fprintf(&t, "what led to it, the last %d of %d lines:\n", len(x.Lines)-from, len(x.Lines))
+	fmt.Fprintf(&t, "events leading to the violation (last %d of %d lines):\n", len(x.Lines)-from, len(x.Lines))
 	x.writeLines(&t, from)
 	return t.String()
 }
 
-// String tells the whole explanation:
+// String formats the whole explanation:
 //
-//	election safety (raft 5.2): broken at 3.021077s on n1, n4
+//	election safety (raft 5.2): violated at 3.021077s on n1, n4
 //	    At most one leader can be elected in a term, because ...
 //	found: both lead in term 3 (check_leader.go:30)
-//	what led to it, 12 of 340 events:
+//	events leading to the violation (12 of 340):
 //	 1   5.000000       crash leader
-//	 2   5.000000  n1   crashes: the power fails  <- 1
+//	 2   5.000000  n1   crashes: power failure  <- 1
 //	 ...
 //	replay: go run ./cmd/sim run NAME -seed 1
 func (x *Explanation) String() string {
@@ -76,15 +76,15 @@ func (x *Explanation) String() string {
 	for _, l := range x.Lines {
 		shown += len(l.Events)
 	}
-	fmt.Fprintf(&t, "%s (%s): broken at %.6fs%s\n", b.Rule, b.Section, b.At.Seconds(), on)
+	fmt.Fprintf(&t, "%s (%s): violated at %.6fs%s\n", b.Rule, b.Section, b.At.Seconds(), on)
 	fmt.Fprintf(&t, "    %s\nfound: %s (%s)\n", b.Says, b.Detail, b.Where)
-	fmt.Fprintf(&t, "what led to it, %d of %d events:\n", shown, x.Past)
+	fmt.Fprintf(&t, "events leading to the violation (%d of %d):\n", shown, x.Past)
 	x.writeLines(&t, 0)
-	fmt.Fprintf(&t, "replay: %s (with -html FILE it is drawn)\n", b.Replay)
+	fmt.Fprintf(&t, "replay: %s (add -html FILE for a diagram)\n", b.Replay)
 	return t.String()
 }
 
-// writeLines writes the lines from one on.
+// writeLines writes the explanation's lines, starting at index from.
 func (x *Explanation) writeLines(t *strings.Builder, from int) {
 	for i, l := range x.Lines[from:] {
 		host := l.Host
@@ -95,7 +95,7 @@ func (x *Explanation) writeLines(t *strings.Builder, from int) {
 	}
 }
 
-// formatCauses names the lines from which a line follows.
+// formatCauses formats the numbers of the lines that caused a line.
 func formatCauses(causes []int) string {
 	s := ""
 	for i, n := range causes {

@@ -8,23 +8,23 @@ import (
 	"time"
 )
 
-// View is a run as player.js shows it. It is made to be written as JSON. Times are in
-// nanoseconds, places in pixels of the picture.
+// A View is a run in the form that player.js displays, meant to be encoded as JSON.
+// Times are in nanoseconds and positions are in pixels.
 type View struct {
 	SVG    string       `json:"svg"`
 	Lanes  []viewLane   `json:"lanes"`
 	Events []viewEvent  `json:"events"`
-	Left   int          `json:"left"`  // how many events are not drawn
-	Story  *Explanation `json:"story"` // nil: no rule was broken
+	Left   int          `json:"left"`  // number of events not drawn
+	Story  *Explanation `json:"story"` // nil if no invariant was violated
 }
 
-// viewLane is the life line of a host.
+// A viewLane is a host's lifeline.
 type viewLane struct {
 	Name string  `json:"name"`
 	Y    float64 `json:"y"`
 }
 
-// viewEvent is an event that the picture shows.
+// A viewEvent is an event shown in the diagram.
 type viewEvent struct {
 	ID     int              `json:"id"`
 	At     time.Duration    `json:"at"`
@@ -32,12 +32,12 @@ type viewEvent struct {
 	Host   string           `json:"host"`
 	Kind   string           `json:"kind"`
 	Text   string           `json:"text"`
-	Past   []int            `json:"past"` // the events, of those here, that brought it about
+	Past   []int            `json:"past"` // IDs of the shown events that caused it
 	Label  string           `json:"label,omitempty"`
 	Asked  int              `json:"asked,omitempty"`
 	Failed bool             `json:"failed,omitempty"`
-	Quiet  bool             `json:"quiet,omitempty"`  // a step passes over it
-	States map[string]State `json:"states,omitempty"` // of the hosts that changed since the event before
+	Quiet  bool             `json:"quiet,omitempty"`  // skipped when stepping through events
+	States map[string]State `json:"states,omitempty"` // hosts whose state changed since the previous event
 }
 
 // NewView lays out a window of a run. x may be nil.
@@ -66,7 +66,7 @@ func NewView(r *Record, x *Explanation, w Window) View {
 	return v
 }
 
-// isMinor reports whether an event is too small to be a step of its own.
+// isMinor reports whether the player skips an event when stepping.
 func (p *picture) isMinor(e *Event) bool {
 	switch e.Kind {
 	case Send, Cut, Heal:
@@ -77,16 +77,16 @@ func (p *picture) isMinor(e *Event) bool {
 	return p.hidden(e) || e.About.Topic == "heartbeat"
 }
 
-// String tells a state in a few words.
+// String returns a short description of the state.
 func (s State) String() string {
 	if !s.Up {
 		return "down"
 	}
-	return fmt.Sprintf("%s, term %d, log to %d, committed %d", s.Role, s.Term, s.Last, s.Commit)
+	return fmt.Sprintf("%s, term %d, last index %d, committed %d", s.Role, s.Term, s.Last, s.Commit)
 }
 
-// shownCauses returns the nearest events that the picture shows from which causes
-// lead to one; of a leader all the votes that made it one.
+// shownCauses returns the nearest shown event in e's causal chain. If e is an election
+// win, it also returns all the votes that elected the leader.
 func (p *picture) shownCauses(e *Event) []int {
 	past := []int{}
 	for id := e.Cause; id != 0; id = p.record.Event(id).Cause {

@@ -5,19 +5,19 @@ import (
 	"strings"
 )
 
-// The weights of events in an explanation. What is below faint is told only if
-// there is room; what is 0 never.
+// Weights of events in an explanation. Events at or below weightFaint are shown only if
+// there is room, and events with weight 0 are never shown.
 const (
-	weightEssential = 100 // what the rule is about
-	weightStrong    = 80  // what changed who leads, or what is there
-	weightFault     = 70  // what the scenario did to it
+	weightEssential = 100 // directly concerns the violation
+	weightStrong    = 80  // changed the leader or the stored data
+	weightFault     = 70  // a fault that the scenario injected
 	weightWeak      = 40
 	weightFaint     = 10
 )
 
-// weight says how much an event matters to the breach. Events that are not in
-// its past, which cannot have brought it about, do not matter, but for messages
-// that would have been in it, had they arrived.
+// weight returns how relevant an event is to the violation. Events outside its causal
+// past cannot have caused it and get weight 0, except for lost messages that would have
+// been in the causal past had they arrived.
 func (s *explainer) weight(e *Event) int {
 	switch {
 	case e.ID == s.breach.Event || slices.Contains(s.breach.Asked, e.ID):
@@ -48,10 +48,10 @@ func (s *explainer) weight(e *Event) int {
 	return 0
 }
 
-// involved reports whether the breach is about the host.
+// involved reports whether the violation concerns the host.
 func (s *explainer) involved(host int) bool { return slices.Contains(s.breach.Hosts, host) }
 
-// requestWeight weighs what clients asked and were told.
+// requestWeight returns the weight of a client request or response.
 func (s *explainer) requestWeight(e *Event) int {
 	b := &s.breach
 	switch {
@@ -63,13 +63,15 @@ func (s *explainer) requestWeight(e *Event) int {
 	return weightFaint
 }
 
-// concernsResponse reports whether an answer told a client of an index in question. The
-// checkers know of it at once, whoever of the servers does.
+// concernsResponse reports whether e is a client response for a key and index involved
+// in the violation. The checkers see such a response immediately, even if the servers
+// involved do not.
 func (b *Breach) concernsResponse(e *Event) bool {
 	return e.Kind == Answer && slices.Contains(b.Keys, e.About.Key) && slices.Contains(b.Indexes, e.About.Last)
 }
 
-// logWeight weighs changes of the log by whether they are about an index in question.
+// logWeight returns the weight of a log change, based on whether it affects an index
+// involved in the violation.
 func (s *explainer) logWeight(e *Event) int {
 	for _, i := range s.breach.Indexes {
 		switch {
@@ -86,7 +88,8 @@ func (s *explainer) logWeight(e *Event) int {
 	return 0
 }
 
-// electionWeight weighs who stood, voted and led by whether the term is in question.
+// electionWeight returns the weight of an election event, based on whether its term is
+// involved in the violation.
 func (s *explainer) electionWeight(e *Event) int {
 	b := &s.breach
 	termInvolved := slices.Contains(b.Terms, e.About.Term)
@@ -97,7 +100,7 @@ func (s *explainer) electionWeight(e *Event) int {
 		return weightStrong
 	case len(b.Terms) > 0 && e.About.Term > slices.Max(b.Terms) || e.Kind == Stand || e.Kind == Vote:
 		return 0
-	case !s.aboutRaft(), len(b.Terms) > 0: // how it was in other terms is of little use
+	case !s.aboutRaft(), len(b.Terms) > 0: // other terms are rarely relevant
 		return weightFaint
 	case e.Kind == Lead:
 		return weightStrong
@@ -109,7 +112,8 @@ func (s *explainer) aboutRaft() bool {
 	return !strings.HasPrefix(s.breach.Section, "swim") && !strings.Contains(s.breach.Section, "reconciliation")
 }
 
-// lifecycleWeight weighs crashes and starts. The first start is what one would expect.
+// lifecycleWeight returns the weight of a crash, stop, or start. A host's first start
+// is unremarkable.
 func (s *explainer) lifecycleWeight(e *Event) int {
 	switch {
 	case e.Kind == Start && strings.HasSuffix(e.Text, "the disk is empty") && e.State.Term == 0:
@@ -122,11 +126,11 @@ func (s *explainer) lifecycleWeight(e *Event) int {
 	return weightFault
 }
 
-// passiveVerbs are the steps that prepare, watch or wait, or that show as a client's
-// request.
+// passiveVerbs lists the steps that only set up, observe, or wait, or that already
+// appear as client requests.
 var passiveVerbs = []string{"servers", "server", "clients", "expect", "wait", "quiet", "group", "put", "get", "stop", "when", "mark"}
 
-// words returns those of a step, without its time.
+// words returns the words of a step, without its "at TIME" prefix.
 func (e *Event) words() []string {
 	words := strings.Fields(e.Text)
 	if len(words) > 2 && words[0] == "at" {
@@ -135,16 +139,16 @@ func (e *Event) words() []string {
 	return words
 }
 
-// actsOnServers reports whether a step does something to the servers.
+// actsOnServers reports whether a step affects the servers.
 func (e *Event) actsOnServers() bool {
 	words := e.words()
 	return len(words) > 0 && !slices.Contains(passiveVerbs, words[0])
 }
 
-// environmentVerbs are the steps that set what lasts, such as the speed of a network.
+// environmentVerbs lists the steps that set lasting conditions, such as network speed.
 var environmentVerbs = []string{"network", "link", "clock", "disk", "cpu", "topology"}
 
-// stepWeight weighs what the scenario did.
+// stepWeight returns the weight of a scenario step.
 func (s *explainer) stepWeight(e *Event) int {
 	switch {
 	case !e.actsOnServers():
@@ -162,12 +166,12 @@ func (s *explainer) stepWeight(e *Event) int {
 	return weightFault - 1
 }
 
-// traceLineWeight weighs lines of the trace. What is said of elections and logs is told by
-// events of its own.
+// traceLineWeight returns the weight of a trace line. Lines about elections and logs
+// are omitted, because those have their own events.
 func (s *explainer) traceLineWeight(e *Event) int {
 	if strings.HasPrefix(e.Text, "raft: ") {
 		switch {
-		case strings.Contains(e.Text, "configuration of 1:"): // the first one
+		case strings.Contains(e.Text, "configuration at index 1:"): // the initial configuration
 			return 0
 		case strings.Contains(e.Text, "configuration"), strings.Contains(e.Text, "majority"):
 			return weightWeak
@@ -185,8 +189,8 @@ func (s *explainer) traceLineWeight(e *Event) int {
 	return 0
 }
 
-// messageWeight weighs a message that arrived by what it brought about: those that
-// only carry on from one thing that is told to the next are shown there.
+// messageWeight returns the weight of a delivered message. Only vote responses count;
+// other messages appear on the lines of the events that they caused.
 func (s *explainer) messageWeight(e *Event) int {
 	if e.About.Topic != "raft" || !slices.Contains(s.breach.Terms, e.About.Term) || len(s.breach.Indexes) > 0 {
 		return 0
@@ -197,8 +201,8 @@ func (s *explainer) messageWeight(e *Event) int {
 	return 0
 }
 
-// lossWeight weighs a message that did not arrive. That one who is down hears nothing
-// goes without saying.
+// lossWeight returns the weight of an undelivered message. Messages to a host that is
+// down are omitted, because their loss is obvious.
 func (s *explainer) lossWeight(e *Event) int {
 	if !s.involved(e.Host) && !s.involved(e.Peer) || !s.past.has[e.Cause] || !s.wasUp(e.Peer, e.ID) {
 		return 0
@@ -216,7 +220,7 @@ func (s *explainer) lossWeight(e *Event) int {
 	return weightWeak
 }
 
-// wasUp reports whether a host ran when an event happened.
+// wasUp reports whether a host was running when event id occurred.
 func (s *explainer) wasUp(host, id int) bool {
 	for id--; id > 0; id-- {
 		if e := s.record.Event(id); e.Host == host && e.Kind != Drop && e.Kind != Stall {

@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// Window says what part of a run to draw.
+// A Window selects the part of a run to draw.
 type Window struct {
-	From, To time.Duration // of virtual time; both 0: what is interesting
+	From, To time.Duration // in virtual time; if both are 0, the most interesting parts are drawn
 }
 
-// maxDrawn is how many events a picture has at most, but for gossip. What does
-// not fit is left out, and the picture says so.
+// maxDrawn is the maximum number of non-gossip events in a diagram. Further events are
+// omitted, and the diagram says so.
 const maxDrawn = 600
 
-// timeRange is a piece of time that is drawn, both ends included.
+// A timeRange is a period to draw, including both ends.
 type timeRange struct{ from, to time.Duration }
 
-// latency returns how long a message between servers takes, in the median.
+// latency returns the median latency of messages between servers.
 func (r *Record) latency() time.Duration {
 	var latencies []time.Duration
 	for i := range r.Events {
@@ -37,8 +37,9 @@ func (r *Record) latency() time.Duration {
 	return max(latencies[len(latencies)/2], 10*time.Microsecond)
 }
 
-// timeRanges returns what to draw, in order: the window; or the moments of the
-// explanation, if there is one; or else those that matter most, as many as fit.
+// timeRanges returns the periods to draw, in order. It returns the window if one is
+// set. Otherwise it returns the periods around the explanation's lines or, without an
+// explanation, around as many of the most interesting events as fit.
 func (r *Record) timeRanges(x *Explanation, w Window) []timeRange {
 	if w.To > 0 {
 		return []timeRange{r.fit(timeRange{w.From, w.To})}
@@ -76,7 +77,8 @@ func (r *Record) timeRanges(x *Explanation, w Window) []timeRange {
 	return list
 }
 
-// catchUpTimes returns when servers that were started again first learnt what is committed.
+// catchUpTimes returns the times at which restarted servers first advanced their commit
+// index.
 func (r *Record) catchUpTimes() (times []time.Duration) {
 	behind := make([]bool, len(r.Hosts))
 	for i := range r.Events {
@@ -90,8 +92,7 @@ func (r *Record) catchUpTimes() (times []time.Duration) {
 	return times
 }
 
-// interest says how much a reader of a run without a failure wants to see an
-// event, from 0.
+// interest rates how interesting an event is in a run without a failure, from 0 upward.
 func (r *Record) interest(e *Event) int {
 	switch e.Kind {
 	case Crash, Stop, Lead:
@@ -114,7 +115,7 @@ func (r *Record) interest(e *Event) int {
 	return 0
 }
 
-// union adds a stretch to others, and makes one of those that meet.
+// union adds s to list, merging ranges that overlap.
 func union(list []timeRange, s timeRange) []timeRange {
 	s.from = max(s.from, 0)
 	out := make([]timeRange, 0, len(list)+1)
@@ -130,13 +131,13 @@ func union(list []timeRange, s timeRange) []timeRange {
 	return out
 }
 
-// firstIndexAt returns the place of the first event at the time or later.
+// firstIndexAt returns the index of the first event at or after the given time.
 func (r *Record) firstIndexAt(at time.Duration) int {
 	i, _ := slices.BinarySearchFunc(r.Events, at, func(e Event, t time.Duration) int { return cmp.Compare(e.At, t) })
 	return i
 }
 
-// count returns how many events that count are in the stretches.
+// count returns the number of drawable non-gossip events in the ranges.
 func (r *Record) count(list []timeRange) (n int) {
 	for _, s := range list {
 		for i := r.firstIndexAt(s.from); i < len(r.Events) && r.Events[i].At <= s.to; i++ {
@@ -148,7 +149,7 @@ func (r *Record) count(list []timeRange) (n int) {
 	return n
 }
 
-// fit cuts a stretch off where it has too many events.
+// fit shortens a range so that it has at most maxDrawn events.
 func (r *Record) fit(s timeRange) timeRange {
 	n := 0
 	for i := r.firstIndexAt(s.from); i < len(r.Events) && r.Events[i].At <= s.to; i++ {
@@ -161,11 +162,11 @@ func (r *Record) fit(s timeRange) timeRange {
 	return s
 }
 
-// drawable reports whether a picture shows events of the kind.
+// drawable reports whether a diagram can show the event.
 func (e *Event) drawable() bool {
 	return (e.Kind != Say || e.About.Label != "") && e.Kind != Apply && e.Kind != Tick && e.Kind != Follow && e.Kind != Other
 }
 
-// isGossip reports whether an event is about a message of gossip, of which there
-// are so many that a picture shows them only when asked to.
+// isGossip reports whether the event concerns a gossip message. There are so many of
+// these that a diagram shows them only on request.
 func (e *Event) isGossip() bool { return e.About.Topic == "gossip" || e.About.Topic == "exchange" }

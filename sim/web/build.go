@@ -24,19 +24,20 @@ import (
 	"praetor/sim/web/play"
 )
 
-// assets are the scripts and styles of the site, as patterns.
+// assets lists glob patterns for the site's scripts and styles.
 var assets = []string{
 	"sim/web/page/*.js", "sim/web/page/*.css", "sim/web/page/vendor/*",
 	"sim/story/*.js", "sim/story/*.css", "ui/page/vendor/*", "ui/page/icon.svg",
 }
 
-// welcome is the scenario of the start page. It expects nothing, so any fault fits into
-// it. It is played in advance, so the first picture does not wait for the program.
+// welcome is the start page's scenario. It has no expectations, so any fault can be
+// added to it. It is run at build time, so the first diagram does not have to wait for
+// the WebAssembly program.
 //
 //go:embed welcome.txt
 var welcome string
 
-// build makes the site.
+// build builds the site.
 func build(ctx context.Context, out io.Writer) (site, error) {
 	var env struct{ GOMOD, GOROOT string }
 	text, err := exec.CommandContext(ctx, "go", "env", "-json", "GOMOD", "GOROOT").Output()
@@ -44,11 +45,11 @@ func build(ctx context.Context, out io.Writer) (site, error) {
 		err = json.Unmarshal(text, &env)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the go command must compile the simulator: %w", err)
+		return nil, fmt.Errorf("the go command is needed to compile the simulator: %w", err)
 	}
-	s := site{".nojekyll": nil} // or GitHub Pages converts the Markdown files
+	s := site{".nojekyll": nil} // keeps GitHub Pages from converting the Markdown files
 	if err := s.addSources(os.DirFS(filepath.Dir(env.GOMOD))); err != nil {
-		return nil, fmt.Errorf("run it in a checkout of praetor: %w", err)
+		return nil, fmt.Errorf("run this command in a checkout of praetor: %w", err)
 	}
 	if s["wasm_exec.js"], err = os.ReadFile(filepath.Join(env.GOROOT, "lib", "wasm", "wasm_exec.js")); err != nil {
 		return nil, err
@@ -80,9 +81,9 @@ func (s site) addSources(repo fs.FS) (err error) {
 
 var markdownLink = regexp.MustCompile(`\]\(([^)#:\s]+)[)#]`)
 
-// addLinked adds a file, and all that its links lead to if it is Markdown. It
-// leaves out what is no file of the repository, such as a folder. The site shows a
-// link to that as plain text.
+// addLinked adds a file and, if it is Markdown, every file that it links to. It skips
+// targets that are not files in the repository, such as directories. The site shows
+// links to those as plain text.
 func (s site) addLinked(repo fs.FS, name string) {
 	if _, ok := s[sitePath(name)]; ok {
 		return
@@ -99,8 +100,8 @@ func (s site) addLinked(repo fs.FS, name string) {
 	}
 }
 
-// sitePath returns the name of a file in the site. Go files become text files, or
-// "go build ./..." would compile a site that was written into the checkout.
+// sitePath returns a file's path in the site. Go files get a .txt suffix; otherwise "go
+// build ./..." would compile a site that was written into the checkout.
 func sitePath(name string) string {
 	if path.Ext(name) == ".go" {
 		return name + ".txt"
@@ -108,7 +109,7 @@ func sitePath(name string) string {
 	return name
 }
 
-// addProgram compiles the simulator. It returns the planted bugs that are not in it.
+// addProgram compiles the simulator. It returns the planted bugs that were left out.
 func (s site) addProgram(ctx context.Context) (missing []string, err error) {
 	dir, err := os.MkdirTemp("", "praetor-web-")
 	if err != nil {

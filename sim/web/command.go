@@ -12,13 +12,13 @@ import (
 	"praetor/sim/command"
 )
 
-// Run is the command "sim web". It builds the site from the checkout that holds
-// the working directory. Then it writes the site, or serves it until ctx ends.
+// Run implements "sim web". It builds the site from the checkout that contains the
+// working directory, and then either writes it to disk or serves it until ctx is done.
 func Run(ctx context.Context, out io.Writer, args []string) error {
 	fs := flag.NewFlagSet("web", flag.ContinueOnError)
 	fs.SetOutput(out)
-	addr := fs.String("addr", "127.0.0.1:8580", "where to serve the site")
-	dir := fs.String("o", "", "write the site to this folder instead")
+	addr := fs.String("addr", "127.0.0.1:8580", "address to listen on")
+	dir := fs.String("o", "", "write the site to this directory instead")
 	if err := command.ParseOptions(fs, args); err != nil {
 		return err
 	}
@@ -45,14 +45,14 @@ func export(ctx context.Context, out io.Writer, dir string) error {
 	if err := s.write(dir); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "wrote %d files to %s; the simulator has %.1f MB\n", len(s), dir, float64(len(s[programFile]))/1e6)
+	fmt.Fprintf(out, "wrote %d files to %s; the simulator is %.1f MB\n", len(s), dir, float64(len(s[programFile]))/1e6)
 	return nil
 }
 
 func serve(ctx context.Context, out io.Writer, addr string) error {
-	l, err := net.Listen("tcp", addr) // first, so that nobody waits for the build in vain
+	l, err := net.Listen("tcp", addr) // listen first, to fail before the slow build
 	if err != nil {
-		return fmt.Errorf("%w; -addr names another address", err)
+		return fmt.Errorf("%w; use -addr to choose another address", err)
 	}
 	defer l.Close()
 	s, err := build(ctx, out)

@@ -1,25 +1,26 @@
-// Package web puts the simulator and the book into a browser.
+// Package web runs the simulator and shows the docs in a browser. It is exported
+// only for the command "sim web", so users should not import it.
 //
 //	go run ./cmd/sim web           serves the site
 //	go run ./cmd/sim web -o DIR    writes it for any static host
 //
-// The site is files only. The browser runs the simulator itself, compiled to
-// WebAssembly with all planted bugs in it, each switched off. A file of the
-// repository has the same path in the site, so imports and links work in both.
+// The site consists only of static files. The browser runs the simulator itself,
+// compiled to WebAssembly with all planted bugs included but disabled. Files have the
+// same paths in the site as in the repository, so imports and links work in both.
 //
-// A link asks for its run twice: for a preview of bounded length, and then for all
-// of it. So the wait for the first picture does not grow with the run.
+// Opening a link requests its run twice: first a preview of bounded length, and then
+// the full run. The time to the first diagram therefore does not grow with the run.
 //
-//	page/app.js         shows what the address names: an experiment, or a page of the book
-//	page/setup.js       a run as an address, and as a command line
-//	page/experiment.js  the editor and the choices around ../story/player.js
-//	page/faults.js      the menu on a life line
-//	page/verdict.js     how a run ended
-//	page/questions.js   what the reader is asked to predict; page/quiz.js asks it
-//	page/book.js        renders Markdown, and turns its runs into experiments
+//	page/app.js         shows the experiment or docs page that the URL names
+//	page/setup.js       converts a run to and from a URL and a command line
+//	page/experiment.js  the editor and controls around ../story/player.js
+//	page/faults.js      the fault menu on a lifeline
+//	page/verdict.js     shows the result of a run
+//	page/questions.js   prediction questions for the reader; page/quiz.js asks them
+//	page/book.js        renders Markdown and turns its runs into experiments
 //	page/simulator.js   sends a request to page/worker.js, which starts the program
-//	wasm                the program: one request, one reply
-//	play                what the program does, in plain Go
+//	wasm                the WebAssembly program: one request, one reply
+//	play                the program's logic, in plain Go
 //
 // ui/test/simulator.test.js tests the site in Chromium.
 package web

@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// site holds the content of each file, by its path.
+// A site maps each file's path to its content.
 type site map[string][]byte
 
-// programFile is the simulator. It is stored compressed, because not every host
-// compresses what it serves.
+// programFile is the name of the compiled simulator. It is stored compressed because
+// not every web host compresses responses.
 const programFile = "sim.wasm.gz"
 
 // ServeHTTP implements http.Handler.
@@ -31,14 +31,15 @@ func (s site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(content))
 }
 
-// checkOutputDir refuses a folder in which the site could overwrite other files.
+// checkOutputDir returns an error if writing the site to dir could overwrite unrelated
+// files.
 func checkOutputDir(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(dir, programFile)); err != nil && len(entries) > 0 {
-		return fmt.Errorf("%s holds other files than a site; name a new or empty folder", dir)
+		return fmt.Errorf("%s is not empty and does not contain a site; choose a new or empty directory", dir)
 	}
 	return nil
 }

@@ -45,6 +45,6 @@ func TestExportOverwritesOnlyExistingSite(t *testing.T) {
 		t.Fatal(err)
 	}
 	if checkOutputDir(dir) == nil {
-		t.Error("a folder with other files is accepted")
+		t.Error("checkOutputDir accepted a directory with unrelated files")
 	}
 }

@@ -9,30 +9,30 @@ import (
 	"praetor/sim/scenario"
 )
 
-// The limits of a burst, which are those of internal/agent/loop.
+// Burst limits. They match those in internal/agent/loop.
 const (
 	maxBurstEvents = 512
 	maxBurstTime   = 10 * time.Millisecond
 )
 
-// burst is a series of events that a server handles before its effects are taken,
-// as the agent's loop does when events queue up. The core then sees each event in
-// a state that it has not settled, and the driver sees none of the states between.
+// A burst is a series of events that a server handles before its effects are applied,
+// as the agent's loop does when events queue up. The core then handles events while
+// earlier effects are still pending, and the driver never sees the intermediate states.
 //
 //	events    append  append  synced  |  append  |  request  gossip
 //	effects                           ^          ^                 ^
 //
-// A burst ends after a random time, or with a tick, as in the agent. It also ends
-// with a gossip message, because the checkers match each to the packets it causes,
-// and with a loaded state.
+// A burst ends after a random duration or, as in the agent, on a tick. It also ends
+// when a snapshot has been loaded, and on a gossip message, because the checkers match
+// each gossip message to the packets that it causes.
 type burst struct {
 	rand   *rand.Rand
-	events int           // handled since effects were last taken
-	end    time.Duration // the world's time; valid if events > 0
+	events int           // handled since effects were last applied
+	end    time.Duration // in world time; valid if events > 0
 }
 
-// afterEvent must follow each event that may be part of a burst. It takes the effects
-// of the core, now or at the end of the burst.
+// afterEvent must be called after each event that may be part of a burst. It applies
+// the core's effects, either now or at the end of the burst.
 func (p *process) afterEvent() {
 	b, w := &p.burst, p.host.world
 	if b.events == 0 {
@@ -52,7 +52,8 @@ func (p *process) afterEvent() {
 	p.cpu.charge(w.now)
 }
 
-// randomBurstTime returns the length of the next burst. Half of them are a single event.
+// randomBurstTime returns the duration of the next burst. Half of all bursts consist of
+// a single event.
 func (p *process) randomBurstTime() time.Duration {
 	b, w := &p.burst, p.host.world
 	if w.maxBurst == 0 {
@@ -67,7 +68,7 @@ func (p *process) randomBurstTime() time.Duration {
 	return kernel.Uniform(b.rand, 0, w.maxBurst)
 }
 
-// setBursts sets the longest burst of all servers.
+// setBursts sets the maximum burst duration for all servers.
 func (p *runner) setBursts(st scenario.Step) error {
 	d, err := time.ParseDuration(st.Args[0])
 	if err != nil || d < 0 || d > maxBurstTime {

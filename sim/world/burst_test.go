@@ -7,8 +7,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// A snapshot replaces the state of a server and wakes its blocking queries. The
-// checkers must know of the snapshot by then, whatever the length of the burst.
+// Installing a snapshot replaces a server's state and wakes its blocking queries. The
+// checkers must learn about the snapshot before that, however long the burst is.
 func TestSnapshotWakesWatchesDuringBursts(t *testing.T) {
 	s, err := scenario.Parse("bursts", `bursts 10ms
 servers 3 snapshot=10
@@ -29,7 +29,7 @@ wait 5s`)
 	}
 	for seed := range testdepth.Pick[uint64](1, 8, 8) {
 		if r, err := Play(s, Options{Seed: seed + 1}); err != nil || r.Failure != nil {
-			t.Errorf("%v %v", err, r.Failure)
+			t.Errorf("Play: error %v, failure %v", err, r.Failure)
 		}
 	}
 }

@@ -15,14 +15,14 @@ import (
 	"praetor/sim/history"
 )
 
-// startOp carries out an operation of a client through an agent that runs, as the
-// real agent's API does. done is called once, with how it ended.
+// startOp executes a client operation through a running agent, as the real agent's API
+// does. It calls done once, with the completed operation.
 func (w *world) startOp(client string, via *host, a history.Ask, done func(*history.Op)) *history.Op {
 	if f, ok := via.proc.registry.servers.(*forwarder); ok {
 		return w.forwardOp(client, f, a, done)
 	}
 	op := &history.Op{Ask: a, Client: client, Via: via.name, Group: via.group, Begin: w.now}
-	if w.requests != nil && client != "client" { // else it is a step already
+	if w.requests != nil && client != "client" { // "client" requests are already scenario steps
 		w.logRequest(requestStep(op))
 	}
 	if a.Datacenter != "" && a.Datacenter != via.datacenter() {
@@ -34,7 +34,7 @@ func (w *world) startOp(client string, via *host, a history.Ask, done func(*hist
 	return op
 }
 
-// serveOp lets a server carry out an operation.
+// serveOp executes an operation on a server.
 func (w *world) serveOp(op *history.Op, target *host, done func(*history.Op)) {
 	w.recordOpRequest(op, target)
 	if op.Kind.Writes() {
@@ -51,8 +51,8 @@ func (w *world) serveOp(op *history.Op, target *host, done func(*history.Op)) {
 	})
 }
 
-// forwardOp carries out an operation through a client agent. It counts from when a
-// server has it.
+// forwardOp executes an operation through a client agent. The history records the
+// operation only once it reaches a server.
 func (w *world) forwardOp(client string, f *forwarder, a history.Ask, done func(*history.Op)) *history.Op {
 	h, finished := f.proc.host, false
 	finish := func(op *history.Op) {
@@ -81,25 +81,25 @@ func (w *world) forwardOp(client string, f *forwarder, a history.Ask, done func(
 	return op
 }
 
-// put writes a key through a server that runs. The value must never have been
-// written before. done is called once.
+// put writes a key through a running server and calls done once. The value must be
+// unique within the run.
 func (w *world) put(via *host, key, value string, done func(*history.Op)) {
 	w.startOp("client", via, history.Ask{Kind: history.Put, Key: key, Value: value}, done)
 }
 
-// submit makes an attempt at a write.
+// submit makes one attempt at a write.
 func (w *world) submit(via *host, op *history.Op, done func(*history.Op)) {
 	via.proc.submit(op.Command, func(resp server.Response) {
 		r := history.Reply{Outcome: outcomeOf(op.Kind, resp), Index: resp.Result.Index, Err: resp.Err}
 		if op.Kind == history.Txn && r.Outcome == history.Acked {
-			out, _ := state.DecodeOutcome(resp.Result.Data) // one that is damaged has no results
+			out, _ := state.DecodeOutcome(resp.Result.Data) // a corrupt outcome has no results
 			w.check.Transactions.Wrote(op, out.Results, r.Index)
 		}
 		w.finishOp(op, via, r, done)
 	})
 }
 
-// finishOp ends an operation.
+// finishOp completes an operation and reports it to the checkers.
 func (w *world) finishOp(op *history.Op, via *host, r history.Reply, done func(*history.Op)) {
 	op.Reply, op.End = r, w.now
 	w.recordOpResponse(op, via)
@@ -113,7 +113,7 @@ func (w *world) finishOp(op *history.Op, via *host, r history.Reply, done func(*
 	done(op)
 }
 
-// outcomeOf says what a client may conclude from the answer to a write.
+// outcomeOf returns what a client may conclude from the response to a write.
 func outcomeOf(kind history.Kind, resp server.Response) history.Outcome {
 	switch resp.Err {
 	case nil:
@@ -130,27 +130,27 @@ func outcomeOf(kind history.Kind, resp server.Response) history.Outcome {
 	return history.Unknown
 }
 
-// watch is a read that waits for a change: a blocking query. Package blocking
-// decides when it ends, as it does in api/read.go.
+// A watch is a blocking query: a read that waits for a change. As in api/read.go,
+// package blocking decides when it ends.
 type watch struct {
 	op        *history.Op
 	proc      *process
 	waiter    *radix.Waiter
-	lastIndex uint64 // the index of the View that was evaluated last
+	lastIndex uint64 // index of the last View evaluated
 	query     blocking.Query
 	finished  bool
 	done      func(*history.Op)
 }
 
-// watch evaluates a read on the newest View and, if it is to wait for a change,
-// again whenever what was read has changed.
+// watch evaluates a read on the latest View. If the read is a blocking query, it is
+// evaluated again whenever the data that it read changes.
 func (p *process) watch(op *history.Op, done func(*history.Op)) {
 	t := &watch{op: op, proc: p, query: blocking.Query{Index: op.Past}, done: done}
 	p.watches = append(p.watches, t)
 	t.perform(t.query.Begin(op.Mode, p.server.View()))
 }
 
-// perform performs an action of the query.
+// perform executes an action that the query requested.
 func (t *watch) perform(action blocking.Action) {
 	p := t.proc
 	respond := func() {
@@ -177,7 +177,7 @@ func (t *watch) perform(action blocking.Action) {
 	}
 }
 
-// poll evaluates, and then answers or waits.
+// poll evaluates the read, and then either responds or waits for a change.
 func (t *watch) poll() {
 	p := t.proc
 	t.waiter = radix.NewWaiter(func() {
@@ -190,17 +190,18 @@ func (t *watch) poll() {
 	}
 }
 
-// wake looks again after what was read has changed.
+// wake polls again after the watched data has changed.
 func (t *watch) wake() {
 	if t.finished {
-		return // it was answered meanwhile
+		return // already responded
 	}
 	t.waiter.Stop()
 	t.proc.host.world.check.Watches.Woken(t.op, t.proc, t.lastIndex)
 	t.poll()
 }
 
-// evaluate reads the view, and registers on what it reads if it waits.
+// evaluate reads from v. For a blocking query, it also registers the waiter on the data
+// that it reads.
 func (t *watch) evaluate(v *state.View) (rows []history.Row, index uint64) {
 	t.lastIndex = v.ClientIndex()
 	if t.op.Kind == history.TxnGet {
@@ -224,7 +225,7 @@ func rowOf(e *kv.Entry) history.Row {
 	return history.Row{Key: e.Key, Value: string(e.Value), Index: e.ModifyIndex, ID: int(e.Flags)}
 }
 
-// respond ends the read. As in the API, an index is never 0.
+// respond completes the read. As in the API, the index is never 0.
 func (t *watch) respond(rows []history.Row, index uint64) {
 	p := t.proc
 	t.stop()
@@ -234,7 +235,7 @@ func (t *watch) respond(rows []history.Row, index uint64) {
 	w.finishOp(t.op, p.host, history.Reply{Outcome: history.Acked, Index: max(index, 1), Found: rows, Known: knownLeader, Age: age}, t.done)
 }
 
-// failWatches ends the reads that wait, as the process ends.
+// failWatches fails all pending blocking queries when the process stops.
 func (p *process) failWatches() {
 	for len(p.watches) > 0 {
 		t := p.watches[0]
@@ -243,7 +244,7 @@ func (p *process) failWatches() {
 	}
 }
 
-// stop ends the wait.
+// stop marks the watch as finished and removes it from its process.
 func (t *watch) stop() {
 	if t.finished = true; t.waiter != nil {
 		t.waiter.Stop()
@@ -251,8 +252,8 @@ func (t *watch) stop() {
 	t.proc.watches = slices.DeleteFunc(t.proc.watches, func(other *watch) bool { return other == t })
 }
 
-// readPair reads a pair from a view, as the API does, and returns it as one
-// row; none if both keys are absent.
+// readPair reads a pair of keys from v in one transaction, as the API does. It returns
+// the pair as one row, or no rows if both keys are absent.
 func (t *watch) readPair(v *state.View) (rows []history.Row, index uint64) {
 	keys := t.op.Keys()
 	out := v.ReadTxn([]state.Operation{
@@ -268,21 +269,21 @@ func (t *watch) readPair(v *state.View) (rows []history.Row, index uint64) {
 		row.Key = t.op.Key
 		rows = []history.Row{row}
 	}
-	_, index = v.KV.Get(keys[1], nil) // of an absent key, too
+	_, index = v.KV.Get(keys[1], nil) // also works for an absent key
 	return rows, index
 }
 
-// logRequest records a request of a workload, as a step that makes the same request.
-// Call it only if w.requests is set.
+// logRequest records a workload's request as an equivalent scenario step. It must be
+// called only if w.requests is set.
 func (w *world) logRequest(step string) {
 	*w.requests = append(*w.requests, fmt.Sprintf("at %v %s", max(w.now, 1), step))
 }
 
-// anyOutcome ends the text of a step whose request may have any outcome and take
-// any time.
+// anyOutcome is the suffix for a step whose request may have any outcome and take any
+// amount of time.
 const anyOutcome = " outcome=any nowait=1"
 
-// requestStep returns the step that makes the request.
+// requestStep returns a scenario step that makes the same request as o.
 func requestStep(o *history.Op) string {
 	var args string
 	if o.Kind.Puts() {
@@ -307,7 +308,7 @@ func requestStep(o *history.Op) string {
 	return fmt.Sprintf("%s %s%s via %s", o.Kind, o.Key, args, o.Via) + anyOutcome
 }
 
-// registerStep returns the step that registers the instance.
+// registerStep returns a scenario step that registers the instance.
 func (a *app) registerStep() string {
 	line := fmt.Sprintf("register %s %s id=%s", a.host.name, a.def.Spec.Service, a.def.Spec.ID)
 	if len(a.def.Spec.Tags) > 0 {

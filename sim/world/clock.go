@@ -6,35 +6,34 @@ import (
 	"praetor/sim/fault"
 )
 
-// clock is the clock of one process. It counts from the start of the process,
-// as a monotonic clock does, and may run fast or slow. So no server may rely on
-// another one's clock showing the same time.
+// A clock is the clock of one process. Like a monotonic clock, it counts from the start
+// of the process. It may run fast or slow, so servers cannot assume that their clocks
+// agree.
 type clock struct {
-	start  time.Duration // when the process started, in the world's time
-	offset time.Duration // what it showed then
-	drift  fault.PPM     // how much faster it runs; negative: slower
+	start  time.Duration // world time at which the process started
+	offset time.Duration // the clock's reading at start
+	drift  fault.PPM     // positive if fast, negative if slow
 }
 
-// skew is the error of a host's clock, from the next start of its agent on.
+// skew is the error of a host's clock. It takes effect when the agent next starts.
 type skew struct {
-	offset      time.Duration // what it shows then
-	drift       fault.PPM     // how much faster it runs; negative: slower
+	offset      time.Duration // the clock's reading at start
+	drift       fault.PPM     // positive if fast, negative if slow
 	offsetCause *injection    // the step that set the offset, or nil
 	driftCause  *injection    // the step that set the drift, or nil
 }
 
-// never is a deadline that does not come. It is small enough to add a duration
-// to it without overflow.
+// never is a deadline that is never reached. It is small enough that adding a duration
+// to it does not overflow.
 const never = time.Duration(1 << 60)
 
-// local returns what the clock shows at a time of the world.
+// local converts a world time to the clock's reading.
 func (c clock) local(world time.Duration) time.Duration {
 	d := int64(world - c.start)
 	return c.offset + time.Duration(d+d/fault.Million*int64(c.drift)+d%fault.Million*int64(c.drift)/fault.Million)
 }
 
-// world returns the first time of the world at which the clock shows the local
-// time or more.
+// world returns the earliest world time at which the clock reads at least local.
 func (c clock) world(local time.Duration) time.Duration {
 	if local >= never {
 		return never
@@ -48,50 +47,49 @@ func (c clock) world(local time.Duration) time.Duration {
 	return at
 }
 
-// cpu delays the events of an agent, which handles them one at a time. A slow
-// CPU needs time for each event, and those behind it wait. A stopped one
-// handles none, as after SIGSTOP: the clock goes on, and the operating system
-// buffers what arrives. For an agent without a cpu, handling an event takes no
-// time.
+// A cpu delays an agent's events, which are handled one at a time. On a slow CPU each
+// event takes time and later events wait. A paused CPU handles no events, as after
+// SIGSTOP: the clock keeps running and the operating system buffers incoming data. If
+// an agent has no cpu, its events take no time.
 //
 //	events    1   2 3        4
 //	          v   v v        v
 //	handled   1   |<-2->|<-3->|<-4->|
 type cpu struct {
-	cost           time.Duration // of each event
-	freeAt         time.Duration // when it will have finished the current event
-	queue          []func()      // events that wait
-	packets        int           // how many of them are datagrams
-	drainScheduled bool          // an event that calls drain is on the world's queue
+	cost           time.Duration // time per event
+	freeAt         time.Duration // when the current event finishes
+	queue          []func()      // waiting events
+	packets        int           // number of datagrams in queue
+	drainScheduled bool          // a call to drain is in the world's queue
 	draining       bool          // drain is handling an event
 	slow           *injection    // the step that made it slow, or nil
-	paused         *injection    // the step that stopped it, or nil
-	suspended      *suspension   // the whole machine is suspended; or nil
+	paused         *injection    // the step that paused it, or nil
+	suspended      *suspension   // non-nil while the whole machine is suspended
 }
 
-// cpuLoad is the speed of a host's CPU. It outlives the process.
+// cpuLoad describes the speed of a host's CPU. It outlives the process.
 type cpuLoad struct {
-	cost  time.Duration // of each event
+	cost  time.Duration // time per event
 	cause *injection    // the step that set it, or nil
 }
 
-// How much the operating system buffers for an agent that does not read. Beyond
-// that, datagrams are dropped and connections stall.
+// Limits on how much the operating system buffers for an agent that is not reading.
+// Beyond them, datagrams are dropped and connections stall.
 const (
 	maxBufferedPackets = 256
 	maxBufferedEvents  = 4096
 )
 
-// busy reports whether an event of the agent must wait.
+// busy reports whether a new event would have to wait.
 func (p *process) busy() bool {
 	c := p.cpu
 	return c != nil && !c.draining && (c.paused != nil || len(c.queue) > 0 || p.host.world.now < c.freeAt)
 }
 
-// buffersFull reports whether the system's buffers for the agent are full.
+// buffersFull reports whether the operating system's buffers for the agent are full.
 func (p *process) buffersFull() bool { return p.cpu != nil && len(p.cpu.queue) >= maxBufferedEvents }
 
-// runOrEnqueue calls do at once, or after the waiting events if the agent is busy.
+// runOrEnqueue calls do immediately, or enqueues it if the agent is busy.
 func (p *process) runOrEnqueue(do func()) {
 	if p.busy() {
 		p.enqueue(do)
@@ -100,7 +98,7 @@ func (p *process) runOrEnqueue(do func()) {
 	do()
 }
 
-// enqueue calls do after all events that are waiting already.
+// enqueue arranges to call do after all events that are already waiting.
 func (p *process) enqueue(do func()) {
 	c := p.cpu
 	c.slow.effect()
@@ -109,8 +107,8 @@ func (p *process) enqueue(do func()) {
 	p.scheduleDrain()
 }
 
-// enqueuePacket lets a datagram wait if there is room in the buffer. It reports
-// whether there was.
+// enqueuePacket enqueues a datagram, or drops it if the buffer is full. It reports
+// whether the datagram was enqueued.
 func (p *process) enqueuePacket(d *datagram) bool {
 	if p.cpu.packets >= maxBufferedPackets {
 		d.lose()
@@ -124,7 +122,7 @@ func (p *process) enqueuePacket(d *datagram) bool {
 	return true
 }
 
-// scheduleDrain makes sure that drain is called as soon as the agent can continue.
+// scheduleDrain ensures that drain is called as soon as the agent can continue.
 func (p *process) scheduleDrain() {
 	if c := p.cpu; !c.drainScheduled && c.paused == nil && len(c.queue) > 0 {
 		c.drainScheduled = true
@@ -148,14 +146,14 @@ func (p *process) drain() {
 	}
 }
 
-// charge adds the time that handling one event takes.
+// charge accounts for the time spent handling one event.
 func (c *cpu) charge(now time.Duration) {
 	if c != nil && c.cost > 0 {
 		c.freeAt = max(c.freeAt, now) + c.cost
 	}
 }
 
-// ensureCPU gives the agent a cpu, if it has none.
+// ensureCPU returns the agent's cpu, creating it if necessary.
 func (p *process) ensureCPU() *cpu {
 	if p.cpu == nil {
 		p.cpu = &cpu{}
@@ -163,13 +161,14 @@ func (p *process) ensureCPU() *cpu {
 	return p.cpu
 }
 
-// pause stops the agent on a host for a time, or until resume if how is 0.
+// pause pauses the host's agent for the given duration. If the duration is 0, the agent
+// stays paused until resume is called.
 func (h *host) pause(d *injection, duration time.Duration) {
 	p := h.proc
 	if p == nil || p.ensureCPU().paused != nil {
 		return
 	}
-	h.world.logf(h.name, "stands still")
+	h.world.logf(h.name, "pauses")
 	p.cpu.paused = d
 	if duration > 0 {
 		h.world.after(duration, func() {
@@ -180,10 +179,10 @@ func (h *host) pause(d *injection, duration time.Duration) {
 	}
 }
 
-// resume lets a stopped agent continue.
+// resume resumes a paused agent.
 func (h *host) resume() {
 	if p := h.proc; p != nil && p.cpu != nil && p.cpu.paused != nil {
-		h.world.logf(h.name, "goes on, %d events late", len(p.cpu.queue))
+		h.world.logf(h.name, "resumes with %d queued events", len(p.cpu.queue))
 		h.recordImpairment()
 		p.cpu.paused = nil
 		h.world.check.Resumed(p)
@@ -193,7 +192,7 @@ func (h *host) resume() {
 	}
 }
 
-// setEventCost sets how long an event takes on a host, from now on.
+// setEventCost sets how long the host takes to handle each event.
 func (h *host) setEventCost(cost time.Duration, d *injection) {
 	h.recordImpairment()
 	h.load = cpuLoad{cost, d}
@@ -202,21 +201,21 @@ func (h *host) setEventCost(cost time.Duration, d *injection) {
 	}
 }
 
-// suspension is a pause in which the agent's clock stands still as well: the machine
-// was suspended, or it is a virtual machine that was paused.
+// A suspension is a pause during which the agent's clock also stops, as when a machine
+// is suspended or a virtual machine is paused.
 type suspension struct {
-	since      time.Duration // the world's time
-	detectable bool          // afterwards the wall clock is set, from which the agent learns of the pause
+	since      time.Duration // in world time
+	detectable bool          // the wall clock is corrected afterward, which reveals the pause to the agent
 }
 
-// suspend stops the clock of an agent that is already stopped.
+// suspend stops the clock of an agent that is already paused.
 func (h *host) suspend(detectable bool) {
 	if p := h.proc; p != nil && p.cpu.suspended == nil {
 		p.cpu.suspended = &suspension{h.world.now, detectable}
 	}
 }
 
-// resumeClock lets the clock continue from where it stood.
+// resumeClock restarts a suspended clock from the reading at which it stopped.
 func (p *process) resumeClock() {
 	s := p.cpu.suspended
 	if s == nil {

@@ -18,10 +18,10 @@ func TestClockWorldTimeIsEarliestMatch(t *testing.T) {
 		local := c.offset + time.Duration(r.Int64N(1e15))
 		world := c.world(local)
 		if c.local(world) < local || c.local(world-3) >= local {
-			t.Fatalf("%+v: shows %v at %v, and %v 3 ns earlier; it should be the first time of %v", c, c.local(world), world, c.local(world-3), local)
+			t.Fatalf("clock %+v reads %v at %v and %v 3 ns earlier; want the earliest time at which it reads %v", c, c.local(world), world, c.local(world-3), local)
 		}
 	}
 	if (clock{drift: 500}).world(never+5) != never {
-		t.Error("never has become a time")
+		t.Error("world(never+5) is a finite time, want never")
 	}
 }

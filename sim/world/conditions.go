@@ -11,13 +11,14 @@ import (
 	"praetor/sim/check"
 )
 
-// condition returns what a step expects. Package scenario has checked the words.
+// condition returns the condition that an "expect" step describes. Package scenario has
+// already validated args.
 func (p *runner) condition(args []string) (condition, error) {
 	servers := func() []*host { return p.runningServersIn(p.group) }
 	agents := func() []*host { return p.runningAgentsIn(p.group) }
 	leader := func() []*host { return listOf(p.leader()) }
 	view := func(h *host) *state.View { return h.proc.server.View() }
-	// same expects that all of who say the wanted word.
+	// equals expects every host to report the value want.
 	equals := func(hosts func() []*host, want string, report func(*host) string) condition {
 		return condition{hosts: hosts, report: report, ok: func(h *host) bool { return report(h) == want }}
 	}
@@ -27,7 +28,7 @@ func (p *runner) condition(args []string) (condition, error) {
 	}
 	exists := func(has func(*host) bool) condition {
 		return condition{hosts: servers, ok: func(h *host) bool { return has(h) == wantPresent }, report: func(h *host) string {
-			return map[bool]string{true: "it is there", false: "there is none"}[has(h)]
+			return map[bool]string{true: "exists", false: "not found"}[has(h)]
 		}}
 	}
 	switch subject {
@@ -45,7 +46,7 @@ func (p *runner) condition(args []string) (condition, error) {
 			if e, _ := view(h).KV.Get(args[1], nil); e != nil {
 				return strconv.Quote(string(e.Value))
 			}
-			return "there is none"
+			return "not found"
 		}), nil
 	case "health":
 		return equals(leader, args[2], func(h *host) string { return statusWord(check.Health(view(h), args[1])) }), nil
@@ -60,7 +61,7 @@ func (p *runner) condition(args []string) (condition, error) {
 			if e, _ := view(h).KV.Get(args[1], nil); e != nil {
 				return cmp.Or(e.Session, "free")
 			}
-			return "there is no such key"
+			return "key not found"
 		}), nil
 	case "service", "registered":
 		return equals(servers, args[2], func(h *host) string {
@@ -78,21 +79,21 @@ func (p *runner) condition(args []string) (condition, error) {
 		}, nil
 	case "down":
 		down := func() bool { h := p.hostNamed(args[1]); return h != nil && h.proc == nil }
-		return condition{clusterOK: down, hosts: agents, ok: func(*host) bool { return down() }, report: func(*host) string { return "it runs" }}, nil
+		return condition{clusterOK: down, hosts: agents, ok: func(*host) bool { return down() }, report: func(*host) string { return "running" }}, nil
 	case "queues":
 		limit, _ := strconv.Atoi(args[1])
 		queued := func(h *host) int { return h.proc.core.Stats().Queued }
 		return condition{hosts: agents, ok: func(h *host) bool { return queued(h) <= limit }, report: func(h *host) string { return strconv.Itoa(queued(h)) }}, nil
 	case "datacenters":
 		if p.datacenters == 0 {
-			return condition{}, fmt.Errorf("there are no datacenters")
+			return condition{}, fmt.Errorf("the scenario declares no datacenters")
 		}
 		return equals(servers, args[1], func(h *host) string { return strconv.Itoa(1 + len(h.proc.wan.reachable)) }), nil
 	}
-	return condition{}, fmt.Errorf("nobody can expect %q", subject)
+	return condition{}, fmt.Errorf("unknown expectation %q", subject)
 }
 
-// statusWord returns the word of a scenario for the status of a check.
+// statusWord returns the word that scenarios use for a check status.
 func statusWord(s string) string {
 	if s == check.Absent {
 		return "absent"
@@ -100,12 +101,12 @@ func statusWord(s string) string {
 	return s
 }
 
-// leaderCondition expects a leader whom a majority of the voters follows, be they up or down;
-// or that nobody leads.
+// leaderCondition expects a leader that is followed by a majority of all voters,
+// including those that are down. If wantLeader is false, it expects no leader.
 func (p *runner) leaderCondition(args []string, wantLeader bool) (condition, error) {
 	name := append(args, "")[0]
 	if name == "other" && p.lastLeader == nil {
-		return condition{}, fmt.Errorf("other than whom? No expect leader has come before")
+		return condition{}, fmt.Errorf("\"expect leader other\" needs an earlier \"expect leader\" step")
 	}
 	matches := func(l *host) bool {
 		return l != nil && (name == "" || l.name == name || name == "other" && l != p.lastLeader)
@@ -122,7 +123,7 @@ func (p *runner) leaderCondition(args []string, wantLeader bool) (condition, err
 		},
 		report: func(h *host) string {
 			st := h.proc.server.Status()
-			return fmt.Sprintf("%s leads term %d", cmp.Or(string(st.Leader), "nobody"), st.Term)
+			return fmt.Sprintf("leader is %s in term %d", cmp.Or(string(st.Leader), "unknown"), st.Term)
 		},
 		clusterOK: func() bool {
 			l := p.leader()
@@ -135,7 +136,7 @@ func (p *runner) leaderCondition(args []string, wantLeader bool) (condition, err
 	}, nil
 }
 
-// countAlive returns how many members an agent takes for alive, with itself.
+// countAlive returns how many members h's agent considers alive, including itself.
 func (p *runner) countAlive(h *host) (n int) {
 	for _, other := range p.hosts {
 		if s := h.proc.memberState(other); s == "alive" || s == "suspect" {
@@ -145,7 +146,8 @@ func (p *runner) countAlive(h *host) (n int) {
 	return n
 }
 
-// votersCondition expects that those who are to be the voters, and run, say so.
+// votersCondition expects every running server in the comma-separated list to report
+// exactly that list as the voters.
 func (p *runner) votersCondition(list string) condition {
 	want := strings.Split(list, ",")
 	slices.Sort(want)
@@ -164,8 +166,8 @@ func (p *runner) votersCondition(list string) condition {
 	}}
 }
 
-// instanceStatus returns the status of the checks of an instance in the catalog,
-// or check.Absent.
+// instanceStatus returns the status of an instance's checks in the catalog, or
+// check.Absent.
 func (p *process) instanceStatus(node, id string) string {
 	checks, _ := p.server.View().Catalog.NodeChecks(node, nil)
 	for _, c := range checks {

@@ -15,33 +15,32 @@ import (
 )
 
 var ruleDecode = check.NewRule("messages decode", "praetor, wire formats",
-	"What one server encodes another one decodes.")
+	"Every message that one server encodes can be decoded by another.")
 
-// conn is a TCP connection that carries messages from one server to another, in
-// this direction only. It behaves like the real driver's links with the
-// operating system below them:
+// A conn is a one-way TCP connection that carries messages from one server to another.
+// It models the real driver's links together with the operating system beneath them:
 //
 //	         send                    round trip
 //	idle ------------> dialing -----------------> open: messages arrive in order
-//	 ^                    | refused: at once       |
-//	 |    50 ms           | cut: after 2 s         | peer crashed: reset
-//	 +--------- pausing <-+                        | cut for 10 s: times out
+//	 ^                    | refused: immediately   |
+//	 |    50 ms           | link cut: after 2 s    | peer crashed: reset
+//	 +--------- backoff <-+                        | link cut for 10 s: timeout
 //	 ^    Undelivered                              |
 //	 +------------------------------- PeerLost <---+
 //
-// While a link is cut, messages wait, as they do with TCP. If the link heals in
-// time, they all arrive, late and in order.
+// As with TCP, messages wait while the link is cut. If it heals in time, they all
+// arrive, late but in order.
 type conn struct {
 	from           *process
 	to             *host
 	state          connState
-	peerGeneration int                  // of the process at the other end, when open
-	queue          []server.PeerMessage // messages that wait for the connection, when dialing
-	inFlight       fifo[frame]          // messages that were sent and have not arrived
-	pumpScheduled  bool                 // an event that calls pump is on the queue
-	pumpFunc       func()               // pump, made once
+	peerGeneration int                  // generation of the remote process, while open
+	queue          []server.PeerMessage // messages waiting for the dial to finish
+	inFlight       fifo[frame]          // messages sent but not yet delivered
+	pumpScheduled  bool                 // a call to pump is in the world's queue
+	pumpFunc       func()               // the method value c.pump, allocated once
 	stalledAt      time.Duration        // when the link was found to be cut, or 0
-	retry          time.Duration        // the wait before the next attempt, when stalled
+	retry          time.Duration        // retransmission delay, while stalled
 }
 
 type connState uint8
@@ -53,16 +52,16 @@ const (
 	connBackoff
 )
 
-// frame is a message that has been sent.
+// A frame is a message in flight.
 type frame struct {
-	at        time.Duration // when it arrives
+	at        time.Duration // arrival time
 	data      []byte
-	text      string // its text in the trace, if that shows messages
-	sendEvent int    // the number of the event in the record that sent it
-	corrupt   bool   // it was damaged by the network
+	text      string // trace text, if the trace is verbose
+	sendEvent int    // ID of the send event in the record
+	corrupt   bool   // the network corrupted it
 }
 
-// The times of the real driver and of TCP.
+// Timeouts of the real driver and of TCP.
 const (
 	dialTimeout   = 2 * time.Second
 	sendTimeout   = 10 * time.Second
@@ -70,10 +69,10 @@ const (
 	maxRetryDelay = 2 * time.Second
 )
 
-// handshakeSize is the size of a packet that opens a connection, in bytes.
+// handshakeSize is the size in bytes of a packet that opens a connection.
 const handshakeSize = 60
 
-// noGeneration is a conn's life after a reset: no process has this number.
+// noGeneration is a conn's peerGeneration after a reset. It matches no process.
 const noGeneration = -1
 
 // sendPeer sends a message to another server.
@@ -102,7 +101,7 @@ func (c *conn) world() *world   { return c.from.host.world }
 func (c *conn) outbound() *link { return c.from.host.link(c.to) }
 func (c *conn) inbound() *link  { return c.to.link(c.from.host) }
 
-// dial begins to connect.
+// dial starts to connect.
 func (c *conn) dial() {
 	c.state = connDialing
 	start := c.world().now
@@ -118,8 +117,8 @@ func (c *conn) dial() {
 	})
 }
 
-// failDial returns the waiting messages to the server, and pauses before the next
-// attempt.
+// failDial returns the queued messages to the server as undelivered, and backs off
+// before the next attempt.
 func (c *conn) failDial() {
 	queue := c.queue
 	c.queue, c.state = nil, connBackoff
@@ -131,13 +130,13 @@ func (c *conn) failDial() {
 	c.from.afterEvent()
 }
 
-// recordUnsent records that a message cannot be sent.
+// recordUnsent records that a message could not be sent.
 func (c *conn) recordUnsent(m server.PeerMessage) {
 	w := c.world()
-	w.recordDrop(w.recordSend(c.from.host, c.to, func() (string, story.About) { return peerText(m.Body), peerAbout(m.Body) }), "there is no connection")
+	w.recordDrop(w.recordSend(c.from.host, c.to, func() (string, story.About) { return peerText(m.Body), peerAbout(m.Body) }), "no connection")
 }
 
-// open sends the waiting messages over the new connection.
+// open sends the queued messages over the new connection.
 func (c *conn) open() {
 	queue := c.queue
 	*c = conn{from: c.from, to: c.to, pumpFunc: c.pumpFunc, state: connOpen, peerGeneration: c.to.generation}
@@ -146,7 +145,7 @@ func (c *conn) open() {
 	}
 }
 
-// transmit sends a message. It arrives after those that were sent before it.
+// transmit sends a message. Messages arrive in the order in which they were sent.
 func (c *conn) transmit(m server.PeerMessage) {
 	f := frame{data: c.world().encode(m.Body)}
 	f.at = c.world().now + c.outbound().reliableLatency(packetKindOf(m.Body), len(f.data))
@@ -169,8 +168,8 @@ func (c *conn) transmit(m server.PeerMessage) {
 	}
 }
 
-// pumpAt makes sure that pump is called at the given time or before. It does so
-// even if the sender crashes, because messages that were sent still arrive.
+// pumpAt ensures that pump is called no later than t. The call happens even if the
+// sender crashes, because messages in flight still arrive.
 func (c *conn) pumpAt(t time.Duration) {
 	if !c.pumpScheduled {
 		c.pumpScheduled = true
@@ -178,7 +177,7 @@ func (c *conn) pumpAt(t time.Duration) {
 	}
 }
 
-// pump delivers the messages that have arrived by now.
+// pump delivers the messages whose arrival time has passed.
 func (c *conn) pump() {
 	c.pumpScheduled = false
 	w := c.world()
@@ -208,17 +207,18 @@ func (c *conn) pump() {
 	}
 }
 
-// deliverOrEnqueue delivers a message now, or after the waiting events if the server is busy.
+// deliverOrEnqueue delivers a message immediately, or enqueues it if the server is
+// busy.
 func (c *conn) deliverOrEnqueue(p *process, f frame) {
 	if !p.busy() {
 		c.deliver(p, f)
 		return
 	}
-	queued := f // so that f need not be on the heap
+	queued := f // copy, so that f does not escape to the heap
 	p.enqueue(func() { c.deliver(p, queued) })
 }
 
-// stall waits for a cut link and tries again, as TCP's retransmission does.
+// stall retries a blocked link after a delay, like TCP retransmission.
 func (c *conn) stall() {
 	w := c.world()
 	if c.stalledAt == 0 {
@@ -233,10 +233,10 @@ func (c *conn) stall() {
 	c.retry = min(2*c.retry, maxRetryDelay)
 }
 
-// reset drops all messages under way. It tells the sender that the connection is
-// gone, if the link back is not cut.
+// reset drops all messages in flight. It notifies the sender that the connection is
+// gone, unless the reverse link is cut.
 func (c *conn) reset() {
-	c.drop("the connection is reset")
+	c.drop("connection reset")
 	c.peerGeneration = noGeneration
 	if c.state == connOpen && !c.inbound().blocks() {
 		c.from.after(c.inbound().latency(handshakeSize), func() {
@@ -247,12 +247,13 @@ func (c *conn) reset() {
 	}
 }
 
-// maxStragglerDelay is how late the last messages of a closed connection may be.
+// maxStragglerDelay is the maximum extra delay for the last messages of a closed
+// connection.
 const maxStragglerDelay = 20 * time.Millisecond
 
-// deliverStragglers delivers the messages under way although the connection ends. The
-// receiver reads the rest of a closed connection while the next one is open
-// already, so later messages may overtake earlier ones.
+// deliverStragglers delivers the messages in flight even though the connection is
+// closing. The receiver may still be draining the closed connection when the next one
+// opens, so later messages can overtake earlier ones.
 func (c *conn) deliverStragglers() {
 	w, p := c.world(), c.to.proc
 	if p == nil || c.to.generation != c.peerGeneration {
@@ -262,7 +263,7 @@ func (c *conn) deliverStragglers() {
 	for _, f := range c.inFlight.all() {
 		w.at(f.at+delay, func() {
 			if !p.alive() || p.buffersFull() || f.corrupt || c.outbound().blocks() {
-				w.recordDrop(f.sendEvent, "the connection is reset")
+				w.recordDrop(f.sendEvent, "connection reset")
 			} else {
 				c.deliverOrEnqueue(p, f)
 			}
@@ -271,7 +272,7 @@ func (c *conn) deliverStragglers() {
 	c.inFlight = fifo[frame]{}
 }
 
-// drop loses all messages under way.
+// drop discards all messages in flight.
 func (c *conn) drop(reason string) {
 	w := c.world()
 	w.counts.Lost += c.inFlight.len()
@@ -281,9 +282,9 @@ func (c *conn) drop(reason string) {
 	c.inFlight = fifo[frame]{}
 }
 
-// abort ends the connection and tells the sender.
+// abort closes the connection and reports the loss to the sender.
 func (c *conn) abort() {
-	c.drop("the connection is lost")
+	c.drop("connection lost")
 	*c = conn{from: c.from, to: c.to, pumpFunc: c.pumpFunc}
 	if c.from.alive() {
 		c.from.server.PeerLost(c.from.now(), c.to.id)
@@ -291,8 +292,8 @@ func (c *conn) abort() {
 	}
 }
 
-// deliver gives a message to the receiving server. A damaged message must be
-// refused. It also ends the connection, as on the real driver's port.
+// deliver passes a message to the receiving server. A corrupt message must be rejected,
+// which also resets the connection, as it does in the real driver.
 func (c *conn) deliver(p *process, f frame) {
 	w, from, to := c.world(), c.from, c.to
 	w.counts.Messages++
@@ -301,7 +302,7 @@ func (c *conn) deliver(p *process, f frame) {
 	body, err := server.DecodePeer(f.data)
 	switch {
 	case f.corrupt && err == nil:
-		w.Fail(ruleCorruptRejected, []string{from.host.name, to.name}, "message %x was taken in", f.data)
+		w.Fail(ruleCorruptRejected, []string{from.host.name, to.name}, "corrupt message %x was accepted", f.data)
 		return
 	case f.corrupt:
 		w.ledger.Effect(fault.Garble)
@@ -312,7 +313,7 @@ func (c *conn) deliver(p *process, f frame) {
 		return
 	}
 	if w.tamper != nil {
-		changed := body // so that body need not be on the heap
+		changed := body // copy, so that body does not escape to the heap
 		w.tamper(to.name, w.now, &changed)
 		body = changed
 	}
@@ -321,14 +322,14 @@ func (c *conn) deliver(p *process, f frame) {
 	p.afterEvent()
 }
 
-// encode returns the bytes of a message between servers.
+// encode returns the wire encoding of a message between servers.
 func (w *world) encode(b server.PeerBody) []byte {
 	w.scratch = server.AppendPeer(w.scratch[:0], b)
 	return slices.Clone(w.scratch)
 }
 
-// peerText describes a message on one line. The bytes of commands show where
-// they can be read.
+// peerText describes a message in one line, including the printable bytes of any
+// commands.
 func peerText(b server.PeerBody) string {
 	switch {
 	case b.Raft != nil:
@@ -338,7 +339,7 @@ func peerText(b server.PeerBody) string {
 	case b.Reply != nil:
 		return fmt.Sprintf("reply %d: code %d, %+v", b.Reply.ID, b.Reply.Code, b.Reply.Result)
 	}
-	return "another message"
+	return "unknown message"
 }
 
 func printable(r rune) rune {

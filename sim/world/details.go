@@ -11,11 +11,12 @@ import (
 	"praetor/swim"
 )
 
-// This file adds to the record what Options.Details asks for. None of it changes the run.
+// This file records the extra events that Options.Details requests. Recording them does
+// not affect the run.
 
 func (w *world) detailed() bool { return w.record != nil && w.record.record.Detailed }
 
-// lineLabels are the lines of the trace that a picture marks on a host's life line.
+// lineLabels lists the trace lines that a diagram marks on a host's lifeline.
 var lineLabels = []struct {
 	line  *regexp.Regexp
 	label string
@@ -23,15 +24,17 @@ var lineLabels = []struct {
 }{
 	{regexp.MustCompile(`^swim: (\S+) is suspected`), "suspects $1", true},
 	{regexp.MustCompile(`^swim: (\S+) failed`), "$1 is dead", true},
-	{regexp.MustCompile(`^swim: (\S+) (?:refuted|came back)`), "$1 is alive", false},
-	{regexp.MustCompile(`^swim: (\S+ left|refutes|leaves|event \S+)`), "$1", false},
-	{regexp.MustCompile(`^catalog: (\S+) becomes critical`), "$1 is critical", true},
-	{regexp.MustCompile(`^session: (\S+) ends`), "session $1 ends", true},
-	{regexp.MustCompile(`^stands still`), "pauses", true},
-	{regexp.MustCompile(`^goes on`), "goes on", false},
+	{regexp.MustCompile(`^swim: (\S+) (?:refuted|rejoined)`), "$1 is alive", false},
+	{regexp.MustCompile(`^swim: (\S+ left|event \S+)`), "$1", false},
+	{regexp.MustCompile(`^swim: refuting `), "refutes", false},
+	{regexp.MustCompile(`^swim: leaving at `), "leaves", false},
+	{regexp.MustCompile(`^catalog: marking (\S+) as critical`), "$1 is critical", true},
+	{regexp.MustCompile(`^session: (\S+) expired`), "session $1 ends", true},
+	{regexp.MustCompile(`^pauses`), "pauses", true},
+	{regexp.MustCompile(`^resumes`), "resumes", false},
 }
 
-// lineAbout labels a line of the trace, if it is one of lineLabels.
+// lineAbout returns the label for a trace line that matches one of lineLabels.
 func lineAbout(text string) story.About {
 	for _, l := range lineLabels {
 		if m := l.line.FindStringSubmatchIndex(text); m != nil {
@@ -41,7 +44,7 @@ func lineAbout(text string) story.About {
 	return story.About{}
 }
 
-// packetAbout describes a gossip packet. Its label is its first statement.
+// packetAbout describes a gossip packet. The label is the packet's first message.
 func (w *world) packetAbout(data []byte) (string, story.About) {
 	var messages []string
 	if w.detailed() {
@@ -59,8 +62,8 @@ func (w *world) packetAbout(data []byte) (string, story.About) {
 	return strings.Join(messages, ", "), story.About{Topic: "gossip", Label: messages[0]}
 }
 
-// recordRequest records that a request arrives at a host, and returns the function
-// that records the answer.
+// recordRequest records that a request arrives at a host. It returns a function that
+// records the response.
 func (w *world) recordRequest(target *host, text string) func(result string, failed bool) {
 	text += " via " + target.name
 	w.record.begin(w, story.Event{Host: target.num, Peer: story.World, Kind: story.Ask, Text: text})
@@ -73,8 +76,8 @@ func (w *world) recordRequest(target *host, text string) func(result string, fai
 	}
 }
 
-// recordLock records a request about a session or a lock. It returns done, extended to
-// record the answer.
+// recordLock records a session or lock request. It returns a wrapper around done that
+// also records the response.
 func (w *world) recordLock(via *host, o *workload.LockOp, done func(*workload.LockOp)) func(*workload.LockOp) {
 	if !w.detailed() {
 		return done
@@ -88,7 +91,7 @@ func (w *world) recordLock(via *host, o *workload.LockOp, done func(*workload.Lo
 	}
 }
 
-// recordLookup does the same for a DNS lookup.
+// recordLookup is like recordLock, but for a DNS lookup.
 func (w *world) recordLookup(via *host, service string, done func(check.Answer)) func(check.Answer) {
 	if !w.detailed() {
 		return done

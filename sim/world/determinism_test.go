@@ -10,7 +10,7 @@ import (
 	"praetor/sim/scenario"
 )
 
-// TestSameSeedSameTrace: a run is a function of the scenario and the seed.
+// A run depends only on the scenario and the seed.
 func TestSameSeedSameTrace(t *testing.T) {
 	seeds := testdepth.Pick[uint64](1, 3, 50)
 	for seed := uint64(1); seed <= seeds; seed++ {
@@ -28,14 +28,14 @@ func TestSameSeedSameTrace(t *testing.T) {
 				hashes = append(hashes, r.Hash)
 			}
 			if hashes[0] != hashes[1] {
-				t.Errorf("hash %s, then %s", hashes[0], hashes[1])
+				t.Errorf("two runs of the same seed have hashes %s and %s", hashes[0], hashes[1])
 			}
 		})
 	}
 }
 
-// TestHashDependsOnSeedButNotOnOutput: another seed is another run, and
-// whether anybody looks makes no difference.
+// Different seeds give different hashes, and printing the trace does not change the
+// hash.
 func TestHashDependsOnSeedButNotOnOutput(t *testing.T) {
 	s, err := scenario.Load("first-light")
 	if err != nil {

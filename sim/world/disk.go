@@ -16,23 +16,23 @@ import (
 	"praetor/sim/kernel"
 )
 
-// segmentSize is small, so that even short runs fill many segments of the log.
+// segmentSize is small so that even short runs fill many log segments.
 const segmentSize = 16 << 10
 
-// storage runs the agent's disk queue and log on the simulated disk. Jobs that
-// come during a sync wait, and the next sync makes all their writes durable at
-// once. snapshots.go has the rest of its diskqueue.Driver methods.
+// storage runs the agent's disk queue and WAL on the simulated disk. Jobs that arrive
+// during a sync wait, and the next sync makes all their writes durable together. Its
+// other diskqueue.Driver methods are in snapshots.go.
 type storage struct {
 	proc  *process
 	wal   *wal.WAL
 	queue *diskqueue.Queue
 	jobs  []diskqueue.Job
-	spare []diskqueue.Job // memory for jobs
+	spare []diskqueue.Job // reusable backing array for jobs
 	busy  bool
-	delay time.Duration // total delay of the disk's operations so far
+	delay time.Duration // total delay injected into disk operations so far
 }
 
-// openStorage recovers the log and the newest snapshot from the disk.
+// openStorage recovers the log and the latest snapshot from the disk.
 func openStorage(p *process) (*storage, raft.Stored, *state.View, error) {
 	defer p.host.faults.enter(stageOpen)()
 	w, stored, err := wal.Open(p.host.disk, wal.Options{SegmentSize: segmentSize})
@@ -48,7 +48,7 @@ func openStorage(p *process) (*storage, raft.Stored, *state.View, error) {
 	return s, stored, view, err
 }
 
-// loadSnapshot returns the state in the log's snapshot, or nil if there is none.
+// loadSnapshot returns the state in the WAL's snapshot, or nil if it has no snapshot.
 func loadSnapshot(w *wal.WAL) (*state.View, error) {
 	_, src, err := w.OpenSnapshot()
 	if errors.Is(err, wal.ErrNoSnapshot) {
@@ -61,7 +61,7 @@ func loadSnapshot(w *wal.WAL) (*state.View, error) {
 	return state.LoadView(src)
 }
 
-// Enqueue adds jobs. A power failure can be aimed at those that have a stage.
+// Enqueue adds jobs to the queue. A power failure can target any job that has a stage.
 func (s *storage) Enqueue(jobs ...diskqueue.Job) {
 	for _, j := range jobs {
 		if do, at := j.Do, diskStage(j.Stage); at != "" {
@@ -74,8 +74,8 @@ func (s *storage) Enqueue(jobs ...diskqueue.Job) {
 	}
 }
 
-// runJobs does the queued jobs and begins to sync their writes, unless a sync is
-// under way.
+// runJobs runs the queued jobs and starts to sync their writes, unless a sync is
+// already in progress.
 func (s *storage) runJobs() {
 	for !s.busy && len(s.jobs) > 0 {
 		jobs := s.jobs
@@ -92,7 +92,7 @@ func (s *storage) runJobs() {
 	}
 }
 
-// sync makes the writes of a batch durable, and tells the server.
+// sync makes a batch's writes durable and notifies the server.
 func (s *storage) sync(batch diskqueue.Batch) {
 	w := s.proc.host.world
 	w.counts.Syncs++
@@ -105,19 +105,19 @@ func (s *storage) sync(batch diskqueue.Batch) {
 	s.runJobs()
 	w.check.Persisted(s.proc, batch.Last)
 	if batch.Installs {
-		s.proc.host.checkRecovery(2, "it had confirmed the leader's snapshot")
+		s.proc.host.checkRecovery(2, "after acknowledging the leader's snapshot")
 	}
 	s.proc.server.Persisted(s.proc.now(), batch.Last)
 	s.proc.afterEvent()
 }
 
-// fail stops the server. After a failed operation it cannot know what is on the
-// disk.
+// fail stops the server, because the disk's contents are unknown after a failed
+// operation.
 func (s *storage) fail(err error) {
-	s.busy = true // for good
+	s.busy = true // permanently
 	h := s.proc.host
 	if errors.Is(err, wal.ErrOrder) {
-		h.world.Fail(ruleNoFatalError, []string{h.name}, "%v", err) // no fault of the disk explains this
+		h.world.Fail(ruleNoFatalError, []string{h.name}, "%v", err) // a disk fault cannot cause this error
 	}
 	if h.powerLost() {
 		s.proc.host.world.after(0, func() {
@@ -130,7 +130,7 @@ func (s *storage) fail(err error) {
 	s.proc.after(0, func() { h.kill(err.Error()) })
 }
 
-// takeStallTime returns the extra time that the operations since the last call took.
+// takeStallTime returns the delay injected into disk operations since the last call.
 func (s *storage) takeStallTime() time.Duration {
 	d := s.proc.host.disk.Stats().Delay
 	extra := d - s.delay
@@ -138,7 +138,7 @@ func (s *storage) takeStallTime() time.Duration {
 	return max(extra, 0)
 }
 
-// latency draws how long a sync takes.
+// latency returns a random duration for a sync.
 func (p *storageProfile) latency() time.Duration {
 	d := kernel.Uniform(p.rand, p.sync, p.jitter)
 	if d > healthySync+healthyJitter {
@@ -147,21 +147,20 @@ func (p *storageProfile) latency() time.Duration {
 	return d
 }
 
-// diskFaults are the faults that are configured for the disk of a host.
+// diskFaults holds the faults configured for a host's disk.
 type diskFaults struct {
-	rates       [fault.LastDiskRate + 1]fault.PPM // probability of each fault, for each operation that it applies to
+	rates       [fault.LastDiskRate + 1]fault.PPM // probability of each fault per applicable operation
 	sync        *injection                        // the step that makes the next sync fail, or nil
-	crashPoints map[diskStage]*crashPoint         // power failures that wait for their point
-	stage       diskStage                         // what the server is doing with its disk
-	powerLost   bool                              // power has failed, but the process has not ended yet
+	crashPoints map[diskStage]*crashPoint         // pending power failures, by stage
+	stage       diskStage                         // the disk operation in progress
+	powerLost   bool                              // power has failed, but the process has not stopped yet
 	bitRot      *injection                        // the step that flipped a bit, or nil
-	leaves      disk.Leaves                       // what a crash leaves of unsynced writes
+	leaves      disk.Leaves                       // which unsynced writes survive a crash
 	leavesCause *injection                        // the step that set leaves, or nil
 	streams     faultStreams
 }
 
-// diskStage is an operation of the server during which a crash is especially
-// dangerous.
+// A diskStage is a server operation during which a crash is especially dangerous.
 type diskStage string
 
 const (
@@ -171,30 +170,29 @@ const (
 	stageCompact           = diskStage(diskqueue.Compact)
 )
 
-// enter marks the disk as being at a point, until leave is called.
+// enter marks the disk as being in the given stage until leave is called.
 func (f *diskFaults) enter(stage diskStage) (leave func()) {
 	f.stage = stage
 	return func() { f.stage = "" }
 }
 
-// crashPoint is a power failure that waits for its point. From then on every
-// operation on the disk fails: that is all that the server can notice before it
-// ends.
+// A crashPoint is a power failure scheduled for a diskStage. Once it fires, every disk
+// operation fails, which is all that the server can observe before it stops.
 type crashPoint struct {
 	cause   *injection
-	opsLeft int // number of operations at the point that still succeed
+	opsLeft int // operations in the stage that will still succeed
 }
 
-// maxStall is the longest extra time of a slow operation.
+// maxStall is the maximum extra duration of a slow operation.
 const maxStall = 100 * time.Millisecond
 
-// diskFaultKinds maps each rate to the fault of the simulated disk.
+// diskFaultKinds maps each rate-based fault to the simulated disk's fault kind.
 var diskFaultKinds = map[fault.Kind]disk.FaultKind{
 	fault.EIO: disk.EIO, fault.Full: disk.Full, fault.SyncRate: disk.FailedSync, fault.Stall: disk.Slow,
 }
 
-// pickDiskFault decides which fault, if any, an operation on the host's disk meets.
-// The disk calls it before each operation.
+// pickDiskFault returns the fault, if any, to inject into an operation on the host's
+// disk. The disk calls it before each operation.
 func (h *host) pickDiskFault(op disk.Op) disk.Fault {
 	f := &h.faults
 	switch op.Kind {
@@ -225,9 +223,10 @@ func (h *host) pickDiskFault(op disk.Op) disk.Fault {
 	return disk.Fault{}
 }
 
-// checkRecovery asks, in a strict run and in one case of so many, what would happen if the power failed at this
-// moment: it opens the log on a copy of the disk. Real crashes are too rare to hit each
-// of the short moments at which files are made, renamed and removed.
+// checkRecovery checks that the server could recover if power failed right now, by
+// opening the WAL on a crashed copy of the disk. It does so only in strict runs, and
+// only with probability 1/oneIn. Actual crashes are too rare to hit each of the short
+// windows in which files are created, renamed, and removed.
 func (h *host) checkRecovery(oneIn int, moment any) {
 	if !h.world.check.IsStrict() || h.proc == nil || h.faults.bitRot != nil || h.recoveryRand.IntN(oneIn) > 0 {
 		return
@@ -238,13 +237,13 @@ func (h *host) checkRecovery(oneIn int, moment any) {
 	}
 	switch {
 	case err != nil:
-		h.world.Fail(ruleStarts, []string{h.name}, "had the power failed now (%v): %v", moment, err)
+		h.world.Fail(ruleStarts, []string{h.name}, "recovery would fail after a power failure now (%v): %v", moment, err)
 	case !h.world.check.MayStart(h, stored):
-		h.world.Fail(check.RuleSynced, []string{h.name}, "had the power failed now (%v), it might find only that %s", moment, describeStored(stored))
+		h.world.Fail(check.RuleSynced, []string{h.name}, "a power failure now (%v) could lose synced data, leaving this state: %s", moment, describeStored(stored))
 	}
 }
 
-// powerFails reports whether power has failed, or fails before this operation.
+// powerFails reports whether power has already failed or fails before this operation.
 func (f *diskFaults) powerFails() bool {
 	d := f.crashPoints[f.stage]
 	if d == nil || f.powerLost {
@@ -261,7 +260,7 @@ func (f *diskFaults) powerFails() bool {
 	return true
 }
 
-// powerLost reports whether power has failed while the process has not ended yet.
+// powerLost reports whether power has failed but the process has not stopped yet.
 func (h *host) powerLost() bool { return h.faults.powerLost }
 
 // loseUnsynced removes unsynced writes from the disk, as a power failure does.
@@ -270,7 +269,7 @@ func (h *host) loseUnsynced() {
 	before := h.disk.Stats()
 	h.disk.CrashLeaving(h.faults.leaves, kernel.Stream(h.world.seed, fmt.Sprintf("crash %s %d", h.name, h.generation)))
 	after := h.disk.Stats()
-	for k, n := range map[fault.Kind]int{ // in any order: the counts do not depend on each other
+	for k, n := range map[fault.Kind]int{ // order does not matter: the counts are independent
 		fault.UnsyncedLost: after.Lost - before.Lost,
 		fault.UnsyncedTorn: after.Torn - before.Torn,
 		fault.UnsyncedKept: after.Kept - before.Kept,
@@ -285,7 +284,7 @@ func (h *host) loseUnsynced() {
 	}
 }
 
-// crashModes are the values of "disk HOSTS crash=".
+// crashModes lists the values of "disk HOSTS crash=".
 var crashModes = map[string]struct {
 	leaves disk.Leaves
 	kind   fault.Kind
@@ -293,8 +292,8 @@ var crashModes = map[string]struct {
 	"lost": {disk.Nothing, fault.UnsyncedLost}, "torn": {disk.Parts, fault.UnsyncedTorn}, "kept": {disk.Everything, fault.UnsyncedKept},
 }
 
-// setCrashMode sets what a crash leaves of unsynced writes. With "any", that
-// is drawn for each write.
+// setCrashMode sets which unsynced writes survive a crash. With "any", the outcome is
+// chosen at random for each write.
 func (h *host) setCrashMode(p *runner, mode string) error {
 	f := &h.faults
 	if mode == "any" {
@@ -303,20 +302,21 @@ func (h *host) setCrashMode(p *runner, mode string) error {
 	}
 	c, ok := crashModes[mode]
 	if !ok {
-		return fmt.Errorf("crash=%s: it is lost, torn, kept or any", mode)
+		return fmt.Errorf("crash=%s: must be lost, torn, kept or any", mode)
 	}
 	f.leaves, f.leavesCause = c.leaves, p.inject(c.kind)
 	return nil
 }
 
-// isExpectedCorruption reports whether a server may refuse to start: a bit on its disk was
-// flipped, and the log has found the damage.
+// isExpectedCorruption reports whether err is a legitimate reason not to start: a bit
+// on the disk was flipped, and the WAL detected the corruption.
 func (h *host) isExpectedCorruption(err error) bool {
 	var corrupt *wal.CorruptError
 	return h.faults.bitRot != nil && errors.As(err, &corrupt)
 }
 
-// corruptDisk flips a bit on the disk of a server that is down. flip chooses the bit.
+// corruptDisk flips a bit on the disk of a stopped server. The flip function chooses
+// the bit.
 func (h *host) corruptDisk(d *injection, flip func(*disk.Disk, *rand.Rand) string) {
 	if h.proc != nil {
 		return
@@ -324,11 +324,12 @@ func (h *host) corruptDisk(d *injection, flip func(*disk.Disk, *rand.Rand) strin
 	if name := flip(h.disk, h.faults.streams.stream(h.world, fault.Rot)); name != "" {
 		d.fire()
 		h.faults.bitRot = d
-		h.world.logf(h.name, "disk: %s is not as it was written", name)
+		h.world.logf(h.name, "disk: %s is now corrupt", name)
 	}
 }
 
-// addCrashPoint plans a power failure at a point, after a random number of operations.
+// addCrashPoint schedules a power failure after a random number of operations in the
+// given stage.
 func (h *host) addCrashPoint(stage diskStage, d *injection) {
 	n := map[diskStage]int{stageOpen: 12, stageSave: 8, stageInstall: 8, stageCompact: 4}[stage]
 	r := h.faults.streams.stream(h.world, d.kind)

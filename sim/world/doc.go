@@ -1,46 +1,47 @@
-// Package world plays a scenario: it simulates machines, the network between
-// them and the clients that use the cluster.
+// Package world runs a scenario by simulating machines, the network between them, and
+// the clients that use the cluster. It is exported only for the project's own commands;
+// import package sim instead.
 //
-// A world is everything that one run simulates. It has one goroutine, a virtual
-// clock and a queue of events. To run it, take the earliest event from the queue,
-// set the clock to its time and call it; that puts further events on the queue.
+// A world holds everything that one run simulates. It has one goroutine, a virtual
+// clock, and an event queue. The main loop pops the earliest event, sets the clock to
+// that event's time, and calls its function, which may schedule more events.
 //
-// A host is a machine. It has a name, an address and a disk, and it survives a
-// crash. A process is one run of the agent on a host: a server or a client
-// agent, with its clock and its connections. A crash ends the process, and a
-// restart gives the host a new one, which starts from what the disk holds.
+// A host is a machine. It has a name, an address, and a disk, all of which survive a
+// crash. A process is one execution of an agent (a server or a client agent) on a host,
+// with its own clock and connections. A crash ends the process. A restart creates a new
+// process, which recovers its state from the disk.
 //
-// A player carries out the steps of a scenario in a world.
+// A runner executes the steps of a scenario in a world.
 //
-// # Which file to open
+// # Guide to the files
 //
-//	world.go          the queue of events and the loop that runs them
-//	host.go           how a host starts, crashes and gets a new disk
-//	process.go        how an agent's core is driven: events in, effects out
-//	burst.go          several events before the effects are taken
-//	clock.go          clocks that drift, and CPUs that are slow or paused
-//	disk.go           how writes become durable, and where a disk fails
-//	joining.go        how an agent finds the other members
-//	play.go           how the steps are played; verbs.go lists what each one does
+//	world.go          the event queue and the main loop
+//	host.go           starting and crashing a host, and replacing its disk
+//	process.go        the driver for an agent's core: events in, effects out
+//	burst.go          handling several events before applying their effects
+//	clock.go          drifting clocks, and slow or paused CPUs
+//	disk.go           syncing writes, and disk faults
+//	joining.go        joining the gossip pool at startup
+//	play.go           running the steps; verbs.go maps each verb to its action
 //	triggers.go       steps that wait for an event: "when n2 leads: ..."
 //
-//	network.go        a link: delay, bandwidth, and where a packet is lost (loses)
+//	network.go        links: delay, bandwidth, and packet loss (rollLoss)
 //	packet_faults.go  faults for a single packet: "lose n1 -> n2 append #3"
-//	gossip.go         datagrams, which may be lost, late, doubled or damaged
-//	conn.go           connections between servers, which behave like TCP
+//	gossip.go         datagrams, which may be lost, delayed, duplicated, or corrupted
+//	conn.go           TCP-like connections between servers
 //
-//	faults.go         where a fault is drawn (strikes) and where it is counted
-//	link_faults.go    faults that block a link: cuts, partitions, firewalls
-//	host_faults.go    faults of a machine: pauses, clock skew, lost disks
+//	faults.go         deciding whether a fault fires (roll), and counting faults
+//	link_faults.go    faults that block a link: partitions and firewalls
+//	host_faults.go    machine faults: pauses, clock skew, and lost disks
 //
 //	request.go        requests from a client agent to a server
-//	wan.go            how the servers of several datacenters know each other
-//	wan_forward.go         requests from one datacenter to another
+//	wan.go            the WAN gossip pool, which connects datacenters
+//	wan_forward.go    requests from one datacenter to another
 //
 //	workloads.go      the interface to the simulated users (sim/internal/workload)
-//	tokens.go         how agents resolve and cache ACL tokens
+//	tokens.go         resolving and caching ACL tokens
 //	services.go       services on the hosts, and their true health
-//	observed.go       what the checkers (package check) can see of a world
-//	trace.go          the printed trace, its hash, and the failure of a run
-//	record.go         every event with its cause, to explain a failure
+//	observed.go       the view of a world that the checkers (package check) get
+//	trace.go          the printed trace, its hash, and failures
+//	record.go         the record of events and causes, used to explain a failure
 package world

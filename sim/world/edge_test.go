@@ -12,7 +12,7 @@ import (
 	"praetor/swim/nettest"
 )
 
-// edgeCore stands on a host in place of an agent's gossip.
+// edgeCore replaces an agent's gossip core with a nettest.Handler.
 type edgeCore struct {
 	core
 	nettest.Handler
@@ -39,7 +39,7 @@ func (c *edgeCore) StreamReply(_ time.Duration, id swim.StreamID, b []byte, err 
 	c.Reply(id, b, err)
 }
 
-// The simulated network keeps the promises of a real one.
+// The simulated network passes the same conformance tests as the real one.
 func TestNetworkConformance(t *testing.T) {
 	nettest.Test(t, func(*testing.T) nettest.Network {
 		w := newWorld(1, "", io.Discard, false)
@@ -48,7 +48,7 @@ func TestNetworkConformance(t *testing.T) {
 				h := w.addHost(fmt.Sprint("n", len(w.hosts)+1), spec{client: true})
 				h.boot()
 				if h.proc == nil {
-					t.Fatal("the host does not start")
+					t.Fatal("the host failed to start")
 				}
 				c := &edgeCore{core: h.proc.core, Handler: handler}
 				h.proc.core = c
@@ -58,13 +58,13 @@ func TestNetworkConformance(t *testing.T) {
 						c.out.Packets, c.out.Streams = append(c.out.Packets, ps...), append(c.out.Streams, ss...)
 						h.proc.applyEffects()
 					},
-					Close: func() { h.kill("the test closes it") },
+					Close: func() { h.kill("closed by the test") },
 				}
 			},
 			Until: func(t *testing.T, what string, ok func() bool) {
 				t.Helper()
 				if !w.runUntil(w.now+time.Minute, ok) {
-					t.Fatalf("%s: not within a minute; %+v", what, w.failed)
+					t.Fatalf("%s: timed out after a minute; failure: %+v", what, w.failed)
 				}
 			},
 		}

@@ -10,24 +10,25 @@ import (
 	"praetor/sim/scenario"
 )
 
-var ruleExpectations = check.NewRule("what the scenario expects", "the scenario",
-	"The scenario says what must come of it.")
+var ruleExpectations = check.NewRule("scenario expectations hold", "the scenario",
+	"Every outcome that the scenario's steps expect actually occurs.")
 
-// defaultExpectTimeout is how long an expectation has to come true if the step does not
-// say. An election takes less.
+// defaultExpectTimeout is how long an expectation has to come true if the step has no
+// "within". It is longer than an election.
 const defaultExpectTimeout = 10 * time.Second
 
-// condition is something that is expected of each of some hosts.
+// A condition is an expectation that applies to each of a set of hosts.
 type condition struct {
-	hosts  func() []*host     // those whose word counts, unless the step names them
-	ok     func(*host) bool   // a host says what is expected
-	report func(*host) string // what it says, for who wants to know why it failed
+	hosts  func() []*host     // hosts to check, unless the step names others
+	ok     func(*host) bool   // whether the host meets the expectation
+	report func(*host) string // the host's actual state, for failure messages
 
-	// clusterOK judges instead of who and ok where the step has no "on"; or nil.
+	// clusterOK, if non-nil, replaces hosts and ok when the step has no "on".
 	clusterOK func() bool
 }
 
-// expect waits until a condition holds. With "for", it must hold all the time.
+// expect waits until a condition holds. With "for", the condition must instead hold for
+// the whole duration.
 func (p *runner) expect(st scenario.Step) error {
 	c, err := p.condition(st.Args)
 	if err != nil {
@@ -51,7 +52,7 @@ func (p *runner) expect(st scenario.Step) error {
 		if st.Named["within"] == "" {
 			waited = fmt.Sprintf(" within %v", within)
 		}
-		p.Fail(ruleExpectations, nil, "line %d: %q is not so%s: %s", st.Line, st.Text, waited, p.describeHosts(c))
+		p.Fail(ruleExpectations, nil, "line %d: %q did not hold%s: %s", st.Line, st.Text, waited, p.describeHosts(c))
 		return nil
 	}
 	if l := p.leader(); l != nil && st.Args[0] == "leader" {
@@ -61,19 +62,19 @@ func (p *runner) expect(st scenario.Step) error {
 	return nil
 }
 
-// expectFor checks that a condition holds for the time d.
+// expectFor checks that a condition holds continuously for the duration d.
 func (p *runner) expectFor(st scenario.Step, d time.Duration, c condition, holds func() bool) {
 	if p.runUntil(p.now+d, func() bool { return !holds() }) {
-		p.Fail(ruleExpectations, nil, "line %d: %q was so no longer: %s", st.Line, st.Text, p.describeHosts(c))
+		p.Fail(ruleExpectations, nil, "line %d: %q stopped holding: %s", st.Line, st.Text, p.describeHosts(c))
 		return
 	}
 	if p.failed == nil {
-		p.trace.line(p.now, "--", "%s: all the time", st.Text)
+		p.trace.line(p.now, "--", "%s: held throughout", st.Text)
 	}
 }
 
-// predicateFor returns the function that says whether a condition holds for those that a
-// step names with "on": all of some hosts, or a majority of the group's servers.
+// predicateFor returns a function that reports whether c holds on the hosts that a step
+// selects with "on": either all listed hosts or a majority of the group's servers.
 func (p *runner) predicateFor(c condition, on string) (func() bool, error) {
 	fails := func(h *host) bool { return !c.ok(h) }
 	switch on {
@@ -98,8 +99,8 @@ func (p *runner) predicateFor(c condition, on string) (func() bool, error) {
 	}, err
 }
 
-// describeHosts tells what each host says of a condition, those together that say the
-// same: "n1 (cut off): s1; n2, n3: free".
+// describeHosts summarizes what each host reports for c, grouping hosts that agree: "n1
+// (isolated): s1; n2, n3: free".
 func (p *runner) describeHosts(c condition) string {
 	var reports, parts []string
 	hostsByReport := map[string][]string{}
@@ -109,7 +110,7 @@ func (p *runner) describeHosts(c condition) string {
 		}
 		name, report := h.name, c.report(h)
 		if p.isIsolated(h) {
-			name += " (cut off)"
+			name += " (isolated)"
 		}
 		if hostsByReport[report] == nil {
 			reports = append(reports, report)
@@ -120,12 +121,12 @@ func (p *runner) describeHosts(c condition) string {
 		parts = append(parts, fmt.Sprintf("%s: %s", strings.Join(hostsByReport[report], ", "), report))
 	}
 	if len(parts) == 0 {
-		return "nobody runs who could say so"
+		return "no relevant agent is running"
 	}
 	return strings.Join(parts, "; ")
 }
 
-// isIsolated reports whether a host reaches no other one.
+// isIsolated reports whether h cannot reach any other host.
 func (p *runner) isIsolated(h *host) bool {
 	others := slices.DeleteFunc(p.members(), func(o *host) bool { return o == h })
 	return len(others) > 0 && !slices.ContainsFunc(others, func(o *host) bool { return h.link(o).cut == nil })

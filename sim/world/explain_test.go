@@ -11,13 +11,13 @@ import (
 	"praetor/sim/scenario"
 )
 
-// volatile matches what an edit elsewhere changes: places in the source, times
-// and numbers of events. A golden explanation has an N in their place.
+// volatile matches the text that unrelated edits change: source positions, times, and
+// event counts. Golden explanations replace it with N.
 var volatile = regexp.MustCompile(`(\.go:|forward |reply | of |at |-seed )[0-9.]+|( +)[0-9]+\.[0-9]{6}( )`)
 
-// mustExplain looks at the explanation of a failing run: it is short, ends with
-// the breach, and says where to go on reading. Those that an edit elsewhere
-// seldom changes have golden texts; refresh them with -rewrite.
+// mustExplain checks that the explanation of a failing run is short, ends with the
+// violation, and names the checker's source file. Explanations that are stable under
+// unrelated edits also have golden files; refresh them with -rewrite.
 func mustExplain(t *testing.T, s *scenario.Scenario, o Options) (lines int) {
 	t.Helper()
 	x, _, err := Explain(s, o)
@@ -26,8 +26,8 @@ func mustExplain(t *testing.T, s *scenario.Scenario, o Options) (lines int) {
 	}
 	text := x.String()
 	last := x.Lines[len(x.Lines)-1]
-	if len(x.Lines) > 31 || last.Text != "here it breaks: "+x.Breach.Rule || !strings.Contains(text, x.Breach.Says) || !strings.Contains(text, "(sim/") {
-		t.Errorf("the explanation has %d lines:\n%s", len(x.Lines), text)
+	if len(x.Lines) > 31 || last.Text != "invariant violated: "+x.Breach.Rule || !strings.Contains(text, x.Breach.Says) || !strings.Contains(text, "(sim/") {
+		t.Errorf("explanation (%d lines) is too long or incomplete:\n%s", len(x.Lines), text)
 	}
 	file := filepath.Join("testdata", "explain", t.Name()+".golden")
 	if _, err := os.Stat(file); err == nil {

@@ -10,18 +10,18 @@ import (
 )
 
 var ruleFaults = check.NewRule("faults fire as configured", "praetor, the ledger",
-	"Each fault strikes about as often as it is configured, and one that must change something does: else a run shows nothing.")
+	"Each fault fires at about its configured rate and has the effect that it must have; otherwise the run tests nothing.")
 
-// injection is one fault that a step causes. The ledger counts it twice: as fired
-// when it finds its target, and as effective when it first changes something.
-// That may be much later: a cut link stops nothing until something is sent.
+// An injection is one fault caused by a step. The ledger counts it as fired when it
+// finds its target, and as effective when it first changes something. The effect may
+// come much later: a cut link blocks nothing until a packet is sent.
 type injection struct {
 	world            *world
 	kind             fault.Kind
 	fired, effective bool
 }
 
-// inject records in the ledger that a step asks for a fault.
+// inject records in the ledger that a step requests a fault.
 func (w *world) inject(f fault.Kind) *injection {
 	w.ledger.Ask(f)
 	return &injection{world: w, kind: f}
@@ -51,15 +51,15 @@ func (d *injection) effect() {
 	}
 }
 
-// faultStreams are the random streams of one link or one disk, one for each kind
-// of fault. Because each kind has its own stream, switching one kind on or off
-// does not change when the others strike. A stream is made when it is first used.
+// faultStreams holds the random streams of one link or disk, one per fault kind.
+// Because each kind has its own stream, enabling or disabling one kind does not change
+// when the others fire. Streams are created on first use.
 type faultStreams struct {
 	name    string
 	streams *[fault.Kinds]*rand.Rand
 }
 
-// stream returns the random stream for a kind of fault.
+// stream returns the random stream for a fault kind.
 func (d *faultStreams) stream(w *world, f fault.Kind) *rand.Rand {
 	if d.streams == nil {
 		d.streams = new([fault.Kinds]*rand.Rand)
@@ -70,8 +70,8 @@ func (d *faultStreams) stream(w *world, f fault.Kind) *rand.Rand {
 	return d.streams[f]
 }
 
-// roll draws whether a fault strikes now, with probability p, and counts the
-// draw in the ledger.
+// roll reports whether a fault with probability p fires now, and counts the trial in
+// the ledger.
 func (d *faultStreams) roll(w *world, f fault.Kind, p fault.PPM) bool {
 	if p == 0 {
 		return false
@@ -81,9 +81,8 @@ func (d *faultStreams) roll(w *world, f fault.Kind, p fault.PPM) bool {
 	return fired
 }
 
-// audit compares, at the end of a run, the faults that struck with those that
-// were configured. In a scenario that comes with the program, every fault must
-// have struck and every trigger must have fired.
+// audit compares the faults that fired with those that were configured, at the end of a
+// run. In a built-in scenario, every fault and every trigger must have fired.
 func (p *runner) audit() {
 	for _, h := range p.runningServers() {
 		h.proc.checkDrift()
@@ -95,9 +94,9 @@ func (p *runner) audit() {
 		return
 	}
 	if kinds := p.ledger.Idle(); len(kinds) > 0 {
-		p.Fail(ruleFaults, nil, "asked for and never done: %s", strings.Join(kinds, ", "))
+		p.Fail(ruleFaults, nil, "faults requested but never injected: %s", strings.Join(kinds, ", "))
 	}
 	if n := p.pendingTriggers(); n > 0 {
-		p.Fail(ruleFaults, nil, "%d traps were never sprung", n)
+		p.Fail(ruleFaults, nil, "%d triggers never fired", n)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// faultScenarios is, for each kind of fault, a story in which it must change something,
-// and after which all is well again.
+// faultScenarios holds, for each fault kind, a scenario in which the fault must have an
+// effect and the cluster must then recover.
 var faultScenarios = map[fault.Kind]string{
 	fault.Loss:      "network loss=10%\nwait 10s\nnetwork loss=0%\n",
 	fault.Burst:     "network burst=2%\nwait 20s\nnetwork burst=0%\n",
@@ -88,11 +88,10 @@ var faultScenarios = map[fault.Kind]string{
 	fault.ClientCrash: "clients 20 think=10ms\nwait 5s\n",
 }
 
-// twoDatacenters is how a story begins that has a cluster in each of two datacenters.
+// twoDatacenters is a scenario prefix that starts a cluster in each of two datacenters.
 const twoDatacenters = "datacenters 2\nexpect datacenters 2 within 60s\n"
 
-// TestEveryFaultKindHasAnEffect: each one of them strikes, changes something, and is
-// survived.
+// Every fault kind fires and has an effect, and the cluster survives it.
 func TestEveryFaultKindHasAnEffect(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs a scenario for each kind of fault")
 	for f := range fault.Kinds {
@@ -100,7 +99,7 @@ func TestEveryFaultKindHasAnEffect(t *testing.T) {
 			t.Parallel()
 			text, ok := faultScenarios[f]
 			if !ok {
-				t.Fatal("no story shows it")
+				t.Fatal("faultScenarios has no entry for this fault")
 			}
 			if !strings.HasPrefix(text, twoDatacenters) {
 				text = strings.Replace(threeServers, "expect=3", "expect=3 snapshot=20", 1) + "clients 2 think=50ms\n" + text
@@ -114,14 +113,13 @@ func TestEveryFaultKindHasAnEffect(t *testing.T) {
 				t.Fatal(err, r.Failure)
 			}
 			if row := r.Ledger.Rows()[f]; row.Configured == 0 || row.Fired == 0 || row.Effective == 0 {
-				t.Errorf("row %+v", row)
+				t.Errorf("ledger row = %+v, want nonzero counts", row)
 			}
 		})
 	}
 }
 
-// TestFaultsFireAtConfiguredRate: within a tenth, where there were chances
-// enough.
+// Given enough trials, each fault fires within 10% of its configured rate.
 func TestFaultsFireAtConfiguredRate(t *testing.T) {
 	testdepth.SkipIfShort(t, "it needs many packets to measure a rate")
 	w := newWorld(1, "", nil, false)
@@ -140,17 +138,17 @@ func TestFaultsFireAtConfiguredRate(t *testing.T) {
 				}
 			}
 			if math.Abs(got-want) > want/10 {
-				t.Errorf("%s at %d ppm: %.0f of %d, want %d", f, p, got, n, want)
+				t.Errorf("%s at %d ppm fired %.0f times in %d trials, want %d", f, p, got, n, want)
 			}
 		}
 		if row := w.ledger.Rows()[f]; math.Abs(row.Configured-6000) > 1 || math.Abs(float64(row.Fired)-6000) > 600 {
-			t.Errorf("row %+v", row)
+			t.Errorf("ledger row = %+v, want about 6000 configured and fired", row)
 		}
 	}
 }
 
-// TestCrashModeControlsUnsyncedWrites: and nothing else, until the step says that it
-// is drawn again.
+// After "disk crash=MODE", a crash treats all unsynced writes as that mode says, until
+// "crash=any" makes it random again.
 func TestCrashModeControlsUnsyncedWrites(t *testing.T) {
 	for mode, kind := range map[string]fault.Kind{"lost": fault.UnsyncedLost, "kept": fault.UnsyncedKept} {
 		sc, err := scenario.Parse("leaves", threeServers+"disk all sync=50ms crash="+mode+"\nput a 1 nowait=1 outcome=any\nwait 10ms\ncrash all\ndisk all crash=any\nrestart all\nexpect leader within 5s\n")
@@ -163,7 +161,7 @@ func TestCrashModeControlsUnsyncedWrites(t *testing.T) {
 		}
 		for k := fault.UnsyncedLost; k <= fault.UnsyncedKept; k++ {
 			if row := r.Ledger.Rows()[k]; (row.Fired > 0) != (k == kind) || row.Fired != row.Effective {
-				t.Errorf("crash=%s: row %+v", mode, row)
+				t.Errorf("crash=%s: unexpected ledger row %+v", mode, row)
 			}
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestFifoIsQueueWithBoundedMemory compares it with a slice whose front is cut
-// off, and sees that it does not grow with what has passed through it.
+// The test compares a fifo with a plain slice, and checks that its capacity does not
+// grow with the number of elements that pass through it.
 func TestFifoIsQueueWithBoundedMemory(t *testing.T) {
 	const maxLen = 20
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -19,15 +19,15 @@ func TestFifoIsQueueWithBoundedMemory(t *testing.T) {
 			model = append(model, i)
 		} else {
 			if got := q.pop(); got != model[0] {
-				t.Fatalf("step %d: took %d, want %d", i, got, model[0])
+				t.Fatalf("step %d: pop() = %d, want %d", i, got, model[0])
 			}
 			model = model[1:]
 		}
 		if !slices.Equal(q.all(), model) || q.len() != len(model) {
-			t.Fatalf("step %d: holds %v, %d long, want %v", i, q.all(), q.len(), model)
+			t.Fatalf("step %d: all() = %v, len() = %d, want %v", i, q.all(), q.len(), model)
 		}
 	}
 	if cap(q.list) > 4*maxLen {
-		t.Errorf("room for %d elements, though there never were more than %d", cap(q.list), maxLen)
+		t.Errorf("capacity is %d, although the length never exceeded %d", cap(q.list), maxLen)
 	}
 }

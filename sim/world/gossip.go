@@ -15,23 +15,23 @@ import (
 	"praetor/swim"
 )
 
-var ruleCorruptRejected = check.NewRule("what was damaged on its way is refused", "praetor, formats",
-	"Every message has a checksum, so one with a wrong bit is dropped whole, whatever the network beneath let through.")
+var ruleCorruptRejected = check.NewRule("corrupt messages are rejected", "praetor, formats",
+	"Every message has a checksum, so a message with a flipped bit is dropped even if the network delivers it.")
 
-// datagram is a gossip packet that has been sent. The network guarantees
-// nothing: the packet may be lost, doubled, late, overtaken or damaged.
+// A datagram is a gossip packet in flight. The network makes no guarantees: the packet
+// may be lost, duplicated, delayed, reordered, or corrupted.
 type datagram struct {
 	link      *link
-	port      uint16 // of the pool that it is for
+	port      uint16 // identifies the destination pool
 	data      []byte
-	seq       uint64 // its number among the datagrams of the link
-	sendEvent int    // the number of its sending in the record
-	reordered bool   // it was held back, so that others overtake it
-	corrupt   bool   // a bit is wrong
+	seq       uint64 // sequence number on the link
+	sendEvent int    // ID of the send event in the record
+	reordered bool   // held back so that later datagrams overtake it
+	corrupt   bool   // a bit was flipped
 }
 
-// maxQueueDelay is the longest time that a datagram waits for a slow link. One
-// that would wait longer is dropped, as by a router with a full buffer.
+// maxQueueDelay is the longest that a datagram waits for a slow link. A datagram that
+// would wait longer is dropped, as by a router with a full buffer.
 const maxQueueDelay = 500 * time.Millisecond
 
 // sendPacket sends a gossip datagram.
@@ -76,7 +76,7 @@ func (w *world) sendPacket(from *host, p swim.Packet) {
 	}
 }
 
-// flipBit returns the bytes with one bit flipped.
+// flipBit returns a copy of b with one random bit flipped.
 func (l *link) flipBit(f fault.Kind, b []byte) []byte {
 	b = slices.Clone(b)
 	bit := l.streams.stream(l.world, f).IntN(8 * len(b))
@@ -86,7 +86,7 @@ func (l *link) flipBit(f fault.Kind, b []byte) []byte {
 
 func (d *datagram) lose() { d.link.world.countLoss(d.link, d.sendEvent) }
 
-// countLoss counts a packet that does not arrive, and records why.
+// countLoss counts a lost packet and records the reason.
 func (w *world) countLoss(l *link, sendEvent int) {
 	w.counts.Lost++
 	switch {
@@ -95,13 +95,13 @@ func (w *world) countLoss(l *link, sendEvent int) {
 	case l.to.proc == nil:
 		w.recordDrop(sendEvent, "the receiver is down")
 	case l.from.key.number != l.to.key.number:
-		w.recordDrop(sendEvent, "the receiver has another key")
+		w.recordDrop(sendEvent, "the receiver has a different gossip key")
 	default:
-		w.recordDrop(sendEvent, "lost on the way")
+		w.recordDrop(sendEvent, "lost in transit")
 	}
 }
 
-// deliver brings the datagram to its receiver, or waits for a clogged link. It
+// deliver passes the datagram to its receiver, after waiting if the link is clogged. It
 // returns false if the datagram is lost.
 func (d *datagram) deliver() bool {
 	l := d.link
@@ -121,7 +121,7 @@ func (d *datagram) deliver() bool {
 	return true
 }
 
-// arrive gives the datagram to the agent.
+// arrive passes the datagram to the agent's core.
 func (d *datagram) arrive(p *process) {
 	l, w := d.link, d.link.world
 	if d.reordered && d.seq < l.wire.maxArrived {
@@ -149,19 +149,19 @@ func (d *datagram) arrive(p *process) {
 	p.applyEffects()
 }
 
-// checkRejected gives the agent a datagram that was damaged on its way. Its
-// checksum must show it.
+// checkRejected passes a corrupt datagram to the agent and checks that the agent drops
+// it.
 func (d *datagram) checkRejected(to pool, now time.Duration, from netip.AddrPort) {
 	before := to.Stats().Dropped
 	to.Packet(now, from, d.data)
 	after := to.Stats().Dropped
 	if after.Malformed+after.Version == before.Malformed+before.Version {
-		d.link.world.Fail(ruleCorruptRejected, hostNames([]*host{d.link.from, d.link.to}), "datagram %x was taken in", d.data)
+		d.link.world.Fail(ruleCorruptRejected, hostNames([]*host{d.link.from, d.link.to}), "corrupt datagram %x was accepted", d.data)
 	}
 	d.link.world.ledger.Effect(fault.Flip)
 }
 
-// exchangeTimeout is how long the asking side of a gossip exchange waits.
+// exchangeTimeout is how long the initiator of a gossip exchange waits for the reply.
 const exchangeTimeout = 10 * time.Second
 
 var (
@@ -170,18 +170,18 @@ var (
 	errReset   = errors.New("connection reset by peer")
 )
 
-// exchange is a request and its reply over a TCP connection of their own.
-// Gossip uses them to exchange whole lists of members (push-pull).
+// An exchange is a request and its reply over a dedicated TCP connection. Gossip uses
+// exchanges to sync full member lists (push-pull).
 type exchange struct {
 	world     *world
 	from      *process
 	to        *host
 	request   swim.Stream
-	peer      *process // the process that accepted the connection; nil: TCP repeats the handshake
+	peer      *process // the process that accepted the connection; if nil, TCP retries the handshake
 	start     time.Duration
-	sendEvent int  // the number of its last message in the record
-	corrupt   bool // the request was damaged on its way
-	finished  bool // the asking side has its result
+	sendEvent int  // ID of the latest send event in the record
+	corrupt   bool // the request was corrupted in transit
+	finished  bool // the initiator has its result
 }
 
 // startExchange connects, which takes a round trip, and sends the request.
@@ -189,11 +189,11 @@ func (w *world) startExchange(from *process, s swim.Stream) {
 	x := &exchange{world: w, from: from, to: w.hostAt(s.To.Addr()), request: s, start: w.now}
 	x.request.Data = from.host.program.rewrite(s.Data)
 	if x.to == nil {
-		x.timeOut("nobody has the address")
+		x.timeOut("no host has the address")
 		return
 	}
 	outbound, inbound := from.host.link(x.to), x.to.link(from.host)
-	x.recordSend(from.host, x.to, "asks")
+	x.recordSend(from.host, x.to, "request")
 	x.corrupt = outbound.roll(fault.Garble)
 	if x.corrupt {
 		x.request.Data = outbound.flipBit(fault.Garble, x.request.Data)
@@ -209,17 +209,17 @@ func (w *world) startExchange(from *process, s swim.Stream) {
 	})
 }
 
-// checkTimeout reports whether the asking side has waited too long. If so, it gets a
-// timeout.
+// checkTimeout reports whether the exchange has passed its deadline. If so, it delivers
+// a timeout to the initiator.
 func (x *exchange) checkTimeout() bool {
 	if x.world.now < x.start+exchangeTimeout {
 		return false
 	}
-	x.timeOut("the sender has given up")
+	x.timeOut("the sender timed out")
 	return true
 }
 
-// arrive brings the request to the other side.
+// arrive delivers the request to the receiving host.
 func (x *exchange) arrive() {
 	w, outbound, inbound := x.world, x.from.host.link(x.to), x.to.link(x.from.host)
 	if x.checkTimeout() {
@@ -236,32 +236,32 @@ func (x *exchange) arrive() {
 	p := x.to.proc
 	switch {
 	case !outbound.keysMatch():
-		w.recordDrop(x.sendEvent, "the receiver has another key")
+		w.recordDrop(x.sendEvent, "the receiver has a different gossip key")
 		x.respond(inbound.latency(handshakeSize), nil, errReset)
 	case p == nil:
 		w.recordDrop(x.sendEvent, "the receiver is down")
 		x.respond(inbound.latency(handshakeSize), nil, errRefused)
 	case x.peer != nil && p != x.peer:
-		w.recordDrop(x.sendEvent, "the receiver has begun anew")
+		w.recordDrop(x.sendEvent, "the receiver has restarted")
 		x.respond(inbound.latency(handshakeSize), nil, errReset)
 	case outbound.roll(fault.Reset):
 		w.ledger.Effect(fault.Reset)
-		w.recordDrop(x.sendEvent, "the connection is reset")
+		w.recordDrop(x.sendEvent, "connection reset")
 		x.respond(inbound.latency(handshakeSize), nil, errReset)
 	case p.busy():
-		x.timeOut("the receiver stands still") // unless it comes to it in time
+		x.timeOut("the receiver is paused or busy") // unless it handles the request in time
 		p.enqueue(func() { x.serve(p) })
 	default:
 		x.serve(p)
 	}
 }
 
-// serve lets the receiver answer the request.
+// serve has the receiver handle the request and reply.
 func (x *exchange) serve(p *process) {
 	w, inbound := x.world, x.to.link(x.from.host)
 	w.counts.Messages++
 	w.recordReceive(x.sendEvent, x.from.host, x.to)
-	w.trace.message(w.now, x.from.host, x.to, x.request.Data, x.text("asks"))
+	w.trace.message(w.now, x.from.host, x.to, x.request.Data, x.text("request"))
 	port := x.request.To.Port()
 	from := netip.AddrPortFrom(x.from.host.gossip.Addr(), port)
 	state := x.request.Data
@@ -276,7 +276,7 @@ func (x *exchange) serve(p *process) {
 	p.applyEffects()
 	if x.corrupt {
 		if err == nil {
-			w.Fail(ruleCorruptRejected, hostNames([]*host{x.from.host, x.to}), "exchange %x was taken in", x.request.Data)
+			w.Fail(ruleCorruptRejected, hostNames([]*host{x.from.host, x.to}), "corrupt exchange %x was accepted", x.request.Data)
 		}
 		w.ledger.Effect(fault.Garble)
 	}
@@ -284,11 +284,11 @@ func (x *exchange) serve(p *process) {
 		x.respond(inbound.latency(handshakeSize), nil, errReset)
 		return
 	}
-	x.recordSend(x.to, x.from.host, "answers")
+	x.recordSend(x.to, x.from.host, "response")
 	x.respond(inbound.reliableLatency(packetResponse, len(reply)), reply, nil)
 }
 
-// respond sends the reply or the error back.
+// respond sends the reply or the error back to the initiator after a delay.
 func (x *exchange) respond(delay time.Duration, reply []byte, err error) {
 	x.world.after(delay, func() {
 		switch {
@@ -300,7 +300,8 @@ func (x *exchange) respond(delay time.Duration, reply []byte, err error) {
 	})
 }
 
-// timeOut lets the asking side time out, unless a reply arrives before that.
+// timeOut schedules a timeout for the initiator. It has no effect if a reply arrives
+// first.
 func (x *exchange) timeOut(reason string) {
 	x.world.recordDrop(x.sendEvent, reason)
 	x.world.at(x.start+exchangeTimeout, func() {
@@ -308,7 +309,7 @@ func (x *exchange) timeOut(reason string) {
 	})
 }
 
-// finish gives the asking side the result. Further results are ignored.
+// finish delivers the result to the initiator. Only the first result counts.
 func (x *exchange) finish(data []byte, err error) {
 	if x.finished || !x.from.alive() {
 		return
@@ -318,7 +319,7 @@ func (x *exchange) finish(data []byte, err error) {
 		x.world.recordReceive(x.sendEvent, x.to, x.from.host)
 	}
 	if x.to != nil {
-		x.world.trace.message(x.world.now, x.to, x.from.host, data, x.text("answers"))
+		x.world.trace.message(x.world.now, x.to, x.from.host, data, x.text("response"))
 	}
 	port := x.request.To.Port()
 	x.from.reportGossipInput(check.Exchange, x.request.To, port, data)
@@ -326,7 +327,7 @@ func (x *exchange) finish(data []byte, err error) {
 	x.from.applyEffects()
 }
 
-// recordSend records that a message of the exchange is sent.
+// recordSend records that one of the exchange's messages is sent.
 func (x *exchange) recordSend(from, to *host, kind string) {
 	x.sendEvent = x.world.recordSend(from, to, func() (string, story.About) { return x.text(kind)(), story.About{Topic: "exchange"} })
 }
@@ -337,17 +338,17 @@ func (x *exchange) text(kind string) func() string {
 
 func packetText(data []byte) string { return fmt.Sprintf("gossip packet of %d bytes", len(data)) }
 
-// gossipKey is the key that encrypts a host's gossip. Hosts with different keys
-// cannot read each other's gossip, but Raft and requests still work. In
-// production that happens to a server that was down while the keys were
-// changed, or behind a firewall that blocks only the gossip port.
+// A gossipKey is the key that encrypts a host's gossip. Hosts with different keys
+// cannot read each other's gossip, but Raft and requests still work. In production this
+// happens when a server is down during a key rotation, or when a firewall blocks only
+// the gossip port.
 type gossipKey struct {
-	number int        // 0: the key that all hosts have at first
+	number int        // 0 is the initial key of all hosts
 	cause  *injection // the step that changed it, or nil
 }
 
-// keysMatch reports whether both hosts of the link have the same key. Call it
-// only when something is sent: a different key then counts as effective.
+// keysMatch reports whether both ends of the link have the same gossip key. Call it
+// only when sending, because it counts a key mismatch as an effective fault.
 func (l *link) keysMatch() bool {
 	a, b := l.from.key, l.to.key
 	if a.number == b.number {
@@ -365,7 +366,7 @@ func (p *runner) setGossipKey(st scenario.Step) error {
 	}
 	n, err := strconv.Atoi(st.Args[1])
 	if err != nil || n < 0 {
-		return fmt.Errorf("it is: %s", st.Usage())
+		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	p.recordImpairments()
 	for _, h := range hs {

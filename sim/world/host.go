@@ -23,88 +23,88 @@ import (
 )
 
 var ruleStarts = check.NewRule("a server starts after any crash", "praetor, recovery",
-	"The log on a disk that lost power, but is not damaged, is recovered without help.")
+	"After a power failure, a server recovers its log without intervention unless the disk is corrupt.")
 
-// The ports of the real agent.
+// The ports that the real agent uses.
 const (
 	portServer = 8300
 	portGossip = 8301
-	portWAN    = 8302 // for the gossip between datacenters
+	portWAN    = 8302 // gossip between datacenters
 )
 
-// host is a machine: everything that survives a crash of the agent on it. The
-// agent is a server or a client agent.
+// A host is a machine that runs a server or a client agent. It holds all the state that
+// survives a crash of the agent.
 type host struct {
 	hostFaults
 
 	world  *world
-	num    int // from 0; the address is 10.0.0.num+1
+	num    int // zero-based; the address is 10.0.0.num+1
 	name   string
 	id     raft.NodeID
 	gossip netip.AddrPort
-	group  int // servers of one group form a cluster
-	pool   int // hosts of one pool must see each other in gossip
+	group  int // servers in the same group form a cluster
+	pool   int // hosts in the same pool must see each other in gossip
 	spec   spec
-	links  []*link // to each host, by number; nil until used
+	links  []*link // indexed by destination host number; nil until used
 
 	disk             *disk.Disk
-	backup           *disk.Disk // an older copy, or nil
+	backup           *disk.Disk // an older copy of disk, or nil
 	storage          storageProfile
 	faults           diskFaults
-	recoveryRand     *rand.Rand             // see rehearse
+	recoveryRand     *rand.Rand             // see checkRecovery
 	proc             *process               // nil while the agent is down
-	generation       int                    // how often the agent was started
-	left             bool                   // its agent has left; only a step starts it again
-	returnedAt       time.Duration          // when it last came back after it had left
-	moves            int                    // how often its address changed
-	moveCause        *injection             // the step that changed it last, or nil
-	idChanges        int                    // how often it got a new ID
-	timing           timing                 // of its server's elections and its gossip
-	load             cpuLoad                // on its CPU
-	known            []*host                // the hosts that its agent last saw alive
-	wanPeers         []*host                // the servers of other datacenters that it joins or last saw alive
-	lastStatus       *server.Status         // the status of its server when that stopped
-	saved            registrations          // services and checks that its agent saved
-	ownCluster       roster.ClusterIdentity // the cluster that its client agent remembers
-	apps             []*app                 // that run on it, in the order in which they started
-	changedAt        time.Duration          // when its agent last started or stopped
-	impairedAt       time.Duration          // when recordImpairment last found it in trouble
-	leaving          bool                   // it was told to leave
-	autoRestart      bool                   // the faults are over: if an earlier one still stops it, restart it
-	resigning        bool                   // it was told to resign, and still runs
-	restartPending   bool                   // a step restarts it once it has resigned
+	generation       int                    // number of times the agent has started
+	left             bool                   // the agent has left; only a step restarts it
+	returnedAt       time.Duration          // when the agent last restarted after leaving
+	moves            int                    // number of address changes
+	moveCause        *injection             // the step that last changed the address, or nil
+	idChanges        int                    // number of times it got a new ID
+	timing           timing                 // election and gossip timeouts
+	load             cpuLoad                // CPU speed
+	known            []*host                // hosts that the agent last saw alive
+	wanPeers         []*host                // servers in other datacenters to join, or last seen alive
+	lastStatus       *server.Status         // the server's status when it last stopped
+	saved            registrations          // services and checks that the agent persisted
+	ownCluster       roster.ClusterIdentity // the cluster identity that a client agent persisted
+	apps             []*app                 // service instances, in the order they started
+	changedAt        time.Duration          // when the agent last started or stopped
+	impairedAt       time.Duration          // when recordImpairment last found it impaired
+	leaving          bool                   // it was asked to leave
+	autoRestart      bool                   // faults have ended; restart it if an earlier one still stops it
+	resigning        bool                   // it is shutting down gracefully
+	restartPending   bool                   // a step asked to restart it after the shutdown
 	demoted          bool                   // an operator removed it from the cluster
-	removedWhileDown bool                   // it was down when an operator removed it, and still is
+	removedWhileDown bool                   // it has been down since before an operator removed it
 
-	inMaintenance map[string]bool // services in maintenance; "" stands for the whole host
+	inMaintenance map[string]bool // by service ID; "" is the whole host
 	rand          *rand.Rand
-	stoppedAt     time.Duration // when its agent last stopped
+	stoppedAt     time.Duration // when the agent last stopped
 }
 
-// spec is how the agent on a host is configured.
+// spec is the configuration of a host's agent.
 type spec struct {
 	client    bool // a client agent, not a server
 	expect    int
 	bootstrap bool
-	snapshot  int     // take one after so many entries; 0: the server's default
-	append    int     // most bytes of entries in one message; 0: the server's default
-	joins     []*host // the hosts that it asks for the members when it starts
+	snapshot  int     // entries between snapshots; 0 means the server's default
+	append    int     // maximum bytes of entries per message; 0 means the server's default
+	joins     []*host // hosts to join at startup
 }
 
 // storageProfile describes the speed of a disk.
 type storageProfile struct {
-	sync, jitter time.Duration // a sync takes from sync to sync+jitter
+	sync, jitter time.Duration // a sync takes between sync and sync+jitter
 	rand         *rand.Rand
 	slow         *injection // the step that made it slow, or nil
 }
 
-// The speed of a good disk.
+// The speed of a healthy disk.
 const (
 	healthySync   = 200 * time.Microsecond
 	healthyJitter = 300 * time.Microsecond
 )
 
-// addHost adds a host on which no agent runs yet.
+// addHost adds a host without starting its agent.
 func (w *world) addHost(name string, s spec) *host {
 	n := len(w.hosts)
 	h := &host{
@@ -163,7 +163,7 @@ func (h *host) link(to *host) *link {
 // address returns the address at which other servers reach this one.
 func (h *host) address() netip.AddrPort { return netip.AddrPortFrom(h.gossip.Addr(), portServer) }
 
-// runningAgents returns the hosts whose agent is running, servers and clients.
+// runningAgents returns the hosts that have a running server or client agent.
 func (w *world) runningAgents() []*host {
 	hs := make([]*host, 0, len(w.hosts))
 	for _, h := range w.hosts {
@@ -174,14 +174,13 @@ func (w *world) runningAgents() []*host {
 	return hs
 }
 
-// runningServers returns the hosts whose server is running.
+// runningServers returns the hosts that have a running server.
 func (w *world) runningServers() []*host {
 	return slices.DeleteFunc(w.runningAgents(), func(h *host) bool { return h.spec.client })
 }
 
-// boot starts the agent from what its disk holds. After a crash, that must
-// succeed. It may fail only if the disk fails again, or if a bit on it was
-// flipped.
+// boot starts the agent from the state on its disk. This must succeed after any crash.
+// It may fail only if the disk fails again or a bit on it was flipped.
 func (h *host) boot() {
 	if h.proc != nil {
 		return
@@ -195,13 +194,13 @@ func (h *host) boot() {
 	switch {
 	case h.powerLost():
 		h.world.counts.Crashes++
-		h.world.logf(h.name, "crash: power fails while it starts")
+		h.world.logf(h.name, "crash: power fails during startup")
 		h.loseUnsynced()
 	case errors.Is(err, disk.ErrIO), errors.Is(err, disk.ErrFull):
-		h.world.logf(h.name, "does not start: %v", err)
+		h.world.logf(h.name, "fails to start: %v", err)
 	case h.isExpectedCorruption(err):
 		h.faults.bitRot.effect()
-		h.world.logf(h.name, "does not start: %v", err)
+		h.world.logf(h.name, "fails to start: %v", err)
 	case err != nil:
 		h.world.Fail(ruleStarts, []string{h.name}, "%v", err)
 	default:
@@ -216,7 +215,7 @@ func (h *host) boot() {
 	}
 }
 
-// crash cuts the power. Writes that were not synced may be lost.
+// crash simulates a power failure. Unsynced writes may be lost.
 func (h *host) crash() {
 	if h.proc == nil {
 		return
@@ -229,7 +228,7 @@ func (h *host) crash() {
 	h.stop()
 }
 
-// kill ends the process only. The operating system keeps what it wrote.
+// kill stops only the process. The operating system keeps its unsynced writes.
 func (h *host) kill(reason string) {
 	if h.proc == nil {
 		return
@@ -263,8 +262,7 @@ func (h *host) format() {
 	h.faults.bitRot = nil
 }
 
-// move gives the host another address, if its agent is down. It reports whether
-// it did.
+// move gives the host a new address if its agent is down, and reports whether it did.
 func (h *host) move(d *injection) bool {
 	if h.proc != nil || h.moves == 255 {
 		return false
@@ -276,8 +274,8 @@ func (h *host) move(d *injection) bool {
 	return true
 }
 
-// restart starts the agent, or lets it start once it has resigned. It reports
-// whether that changes anything.
+// restart starts the agent. If the agent is shutting down gracefully, it restarts once
+// it has stopped. restart reports whether the call had any effect.
 func (h *host) restart() bool {
 	prev := h.proc
 	if prev != nil && h.resigning && !h.restartPending {
@@ -288,8 +286,7 @@ func (h *host) restart() bool {
 	return h.proc != prev
 }
 
-// wipe empties the disk of a server that is down. It reports whether the disk
-// held anything.
+// wipe erases the disk of a stopped server. It reports whether the disk held any files.
 func (h *host) wipe() bool {
 	if h.proc != nil {
 		return false
@@ -301,8 +298,8 @@ func (h *host) wipe() bool {
 	return len(names) > 0
 }
 
-// rewind replaces the disk of a server that is down by its older copy. It reports
-// whether it did.
+// rewind replaces the disk of a stopped server with its backup, and reports whether it
+// did.
 func (h *host) rewind() bool {
 	if h.backup == nil || !h.wipe() {
 		return false
@@ -312,25 +309,25 @@ func (h *host) rewind() bool {
 	return true
 }
 
-// protocolVersion is the version of the gossip protocol that the program on a host speaks.
-// All hosts run the present code. To simulate another version, its messages are
-// rewritten when they are sent.
+// A protocolVersion is the version of the gossip protocol that a host's binary speaks.
+// All hosts run the current code; other versions are simulated by rewriting outgoing
+// messages.
 type protocolVersion uint8
 
 const (
 	versionCurrent protocolVersion = iota
-	versionOlder                   // a version that is no longer supported: its messages are refused
-	versionNewer                   // messages have a section of an unknown kind, which is skipped
+	versionOlder                   // no longer supported, so its messages are rejected
+	versionNewer                   // adds a section of an unknown kind, which receivers skip
 )
 
-// program is the version of the program on a host.
+// program describes the binary installed on a host.
 type program struct {
 	version protocolVersion
 	cause   *injection // the step that installed it, or nil
 }
 
-// The layout of a gossip message: the version, a checksum of everything else, and
-// the body. See package swim.
+// A gossip message consists of the version, a checksum of all other bytes, and the
+// body. See package swim.
 const (
 	gossipChecksumOffset = 1
 	gossipBodyOffset     = 5
@@ -338,7 +335,7 @@ const (
 	maxExtensibleSize    = 1000 // bytes; a longer message has no room for another section
 )
 
-// rewrite returns a message as the host's version of the program would write it.
+// rewrite returns msg as the host's binary would have encoded it.
 func (b program) rewrite(msg []byte) []byte {
 	switch b.version {
 	case versionOlder:
@@ -360,18 +357,17 @@ func updateChecksum(msg []byte) {
 	binary.BigEndian.PutUint32(msg[gossipChecksumOffset:], crc32.Update(version, castagnoli, msg[gossipBodyOffset:]))
 }
 
-// timing has the timeouts of a host's agent, from its next start on. They stand
-// for the agent's settings raft_multiplier and gossip_lan, which may differ
-// between agents.
+// timing holds an agent's timeouts, which take effect when it next starts. They
+// correspond to the settings raft_multiplier and gossip_lan, which may differ between
+// agents.
 type timing struct {
-	multiplier int           // of the election timeout; 0: 1
-	gossip     int           // probes and their timeouts are so many times faster; 0: 1
-	reap       time.Duration // after which a member that is gone is forgotten; 0: as usual
+	multiplier int           // scales the election timeout; 0 means 1
+	gossip     int           // divides the probe interval and timeout; 0 means 1
+	reap       time.Duration // time until a departed member is reaped; 0 means the default
 	cause      *injection    // the step that set it, or nil
 }
 
-// applyGossip sets the intervals of an agent's gossip. It returns how many times faster
-// than usual they are.
+// applyGossip sets an agent's gossip intervals and returns the speedup factor.
 func (t timing) applyGossip(c *swim.Config) int {
 	if t.gossip > 1 {
 		t.cause.fire()
@@ -382,7 +378,7 @@ func (t timing) applyGossip(c *swim.Config) int {
 	return t.gossip
 }
 
-// applyRaft sets the election timeouts of a server, as the agent does.
+// applyRaft sets a server's election timeouts, as the agent does.
 func (t timing) applyRaft(c *raft.Config) {
 	t.cause.fire()
 	if m := time.Duration(t.multiplier); m > 1 {
@@ -400,7 +396,7 @@ func (p *runner) setTiming(st scenario.Step) error {
 	gossip, gossipErr := st.Number("gossip")
 	reap, reapErr := st.Duration("reap", 0)
 	if cmp.Or(err, gossipErr, reapErr) != nil || n+gossip < 1 && reap <= 0 || n < 0 || n > 10 || gossip < 0 || gossip > 10 {
-		return fmt.Errorf("it is: %s", st.Usage())
+		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	for _, h := range hs {
 		h.timing = timing{n, gossip, reap, p.injectIf(n > 1 || gossip > 1, fault.Timing)}

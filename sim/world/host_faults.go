@@ -13,8 +13,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// This file holds the steps that inject faults into machines and their agents. To
-// add one, give it a row in hostActions and a field in hostFaults.
+// This file implements the steps that inject faults into machines and their agents. To
+// add one, add an entry to hostActions and a field to hostFaults.
 
 // hostActions maps the verbs of host faults to their actions.
 var hostActions = map[string]func(*runner, scenario.Step) error{
@@ -48,7 +48,7 @@ type hostFaults struct {
 	skew    skew // of its clock
 }
 
-// clearFaults ends the faults of a host, and starts its agent.
+// clearFaults removes all faults from a host and starts its agent.
 func (h *host) clearFaults() {
 	h.faults.leaves, h.faults.leavesCause = disk.Anything, nil
 	h.faults.sync, h.faults.crashPoints, h.faults.rates = nil, nil, [fault.LastDiskRate + 1]fault.PPM{}
@@ -72,7 +72,7 @@ func (p *runner) pause(st scenario.Step) error {
 	case "stands", "set":
 		kind = fault.Suspend
 	default:
-		return fmt.Errorf("it is: %s", st.Usage())
+		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	for _, h := range hs {
 		d := p.inject(kind)
@@ -100,7 +100,7 @@ func (p *runner) setCPU(st scenario.Step) error {
 	}
 	cost, err := st.Duration("cost", -1)
 	if err != nil || cost < 0 || cost > time.Second {
-		return fmt.Errorf("cost=%s: not a duration up to a second", st.Named["cost"])
+		return fmt.Errorf("cost=%s: must be a duration of at most 1s", st.Named["cost"])
 	}
 	for _, h := range hs {
 		h.setEventCost(cost, p.injectIf(cost > 0, fault.SlowCPU))
@@ -108,7 +108,7 @@ func (p *runner) setCPU(st scenario.Step) error {
 	return nil
 }
 
-// bounce kills the agent and starts it at once.
+// bounce kills the agent and immediately restarts it.
 func (h *host) bounce() bool {
 	if h.proc == nil {
 		return false
@@ -131,9 +131,9 @@ func (p *runner) move(st scenario.Step) error {
 	return err
 }
 
-// replace gives a host whose agent is down an empty disk and a new ID. With its
-// old ID, the server would break the promises that it made before, such as its
-// votes, and Raft does not tolerate that.
+// replace gives a stopped host an empty disk and a new ID. If it kept its old ID, the
+// server could contradict its earlier votes and acknowledgments, which Raft does not
+// tolerate.
 func (h *host) replace() bool {
 	if !h.wipe() {
 		return false
@@ -144,7 +144,7 @@ func (h *host) replace() bool {
 	return true
 }
 
-// backup keeps a copy of disks.
+// backup saves a copy of each selected host's disk.
 func (p *runner) backup(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	for _, h := range hs {
@@ -153,10 +153,10 @@ func (p *runner) backup(st scenario.Step) error {
 	return err
 }
 
-// wipe empties the disks of servers that are down. A server that returns with its
-// old ID has forgotten its promises. The cluster survives that as long as a
-// majority remembers theirs. In a random scenario others may have forgotten as
-// well, so "if=out" wipes only servers that were removed from the cluster.
+// wipe erases the disks of stopped servers. A server that returns with its old ID has
+// forgotten its votes and acknowledgments. The cluster survives as long as a majority
+// still has its state. In a random scenario other servers may have lost theirs too, so
+// "if=out" wipes only servers that were removed from the cluster.
 func (p *runner) wipe(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	d := p.inject(fault.Wipe)
@@ -175,14 +175,14 @@ func (p *runner) wipe(st scenario.Step) error {
 	return err
 }
 
-// safeToWipe reports whether a removed server can lose its disk without harm:
-// its vote must not decide an election. That is so if each other server either
-// knows of the removal, or is behind by that one change only. Then a majority of
-// the old n voters and a majority of the other n-1 have a server in common that
-// still remembers its votes.
+// safeToWipe reports whether a removed server can safely lose its disk, meaning that
+// its vote cannot decide an election. This holds if every other server either knows
+// about the removal or is behind by only that change. Any majority of the old n voters
+// and any majority of the remaining n-1 then share a server that still remembers its
+// votes.
 //
-// With a configuration that is older still, they need not have one. Random seed
-// 1017158 showed it: two servers of the first three elected a second leader. One
+// With an even older configuration, the majorities need not share such a server. In
+// random seed 1017158, two of the original three servers elected a second leader: one
 // had an empty disk, and the other had been removed long before.
 func (h *host) safeToWipe() bool {
 	var latest server.Status
@@ -192,7 +192,7 @@ func (h *host) safeToWipe() bool {
 	for _, o := range others {
 		st := o.status()
 		if o.proc == nil || st == nil {
-			return false // what its disk holds is not known here
+			return false // its on-disk configuration is unknown
 		}
 		if st.ConfigIndex > latest.ConfigIndex {
 			latest = *st
@@ -222,7 +222,7 @@ func (p *runner) setProgram(st scenario.Step) error {
 	}
 	version, ok := map[string]protocolVersion{"older": versionOlder, "newer": versionNewer, "same": versionCurrent}[st.Named["speaks"]]
 	if !ok {
-		return fmt.Errorf("it is: %s", st.Usage())
+		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	kind := fault.OldProgram
 	if version == versionNewer {
@@ -236,8 +236,8 @@ func (p *runner) setProgram(st scenario.Step) error {
 	return nil
 }
 
-// setClock changes clocks. Drift and offset take effect when the agent starts the
-// next time; a jump takes effect at once.
+// setClock changes hosts' clocks. Drift and offset take effect when the agent next
+// starts; a jump takes effect immediately.
 func (p *runner) setClock(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
@@ -249,12 +249,12 @@ func (p *runner) setClock(st scenario.Step) error {
 	}
 	jump, err := st.Duration("jump", 0)
 	if err != nil || jump < 0 {
-		return fmt.Errorf("jump=%s: a monotonic clock goes ahead only", st.Named["jump"])
+		return fmt.Errorf("jump=%s: must be a non-negative duration, because a monotonic clock never goes back", st.Named["jump"])
 	}
 	drift, hasDrift := st.Named["drift"]
 	n, err := strconv.ParseInt(drift, 10, 64)
 	if hasDrift && (err != nil || n < -fault.Million/2 || n > fault.Million) {
-		return fmt.Errorf("drift=%q: not a number of millionths", drift)
+		return fmt.Errorf("drift=%q: must be from -500000 to 1000000 parts per million", drift)
 	}
 	for _, h := range hs {
 		if hasDrift {

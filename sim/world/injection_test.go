@@ -12,11 +12,11 @@ func TestFaultWithoutEffectIsReported(t *testing.T) {
 	w := newWorld(1, "", nil, false)
 	d := w.inject(fault.Drift)
 	if err := w.ledger.Verdict(); err != nil {
-		t.Errorf("a fault without a target: %v", err)
+		t.Errorf("Verdict() = %v before the fault fired, want nil", err)
 	}
 	d.fire()
 	if err := w.ledger.Verdict(); err == nil || !strings.Contains(err.Error(), "clock-drift") {
-		t.Errorf("a clock that does not drift: %v", err)
+		t.Errorf("Verdict() = %v after the fault fired without effect, want a clock-drift error", err)
 	}
 	d.effect()
 	if err := w.ledger.Verdict(); err != nil {
@@ -33,12 +33,11 @@ func TestFaultIsCountedOnce(t *testing.T) {
 	}
 	(*injection)(nil).effect() // a link that is not cut
 	if got := w.ledger.Rows()[fault.Cut]; got != (fault.Count{Kind: "cut", Configured: 1, Fired: 1, Effective: 1}) {
-		t.Errorf("row %+v", got)
+		t.Errorf("ledger row = %+v, want each count to be 1", got)
 	}
 }
 
-// TestLeaderFaultWaitsForLeader: the step is older than the first
-// leader.
+// The step runs before the first leader is elected.
 func TestLeaderFaultWaitsForLeader(t *testing.T) {
 	sc, err := scenario.Parse("test", "servers 3 expect=3\nat 1ms crash leader\nwait 20s")
 	if err != nil {
@@ -49,21 +48,21 @@ func TestLeaderFaultWaitsForLeader(t *testing.T) {
 		t.Fatal(err, r.Failure)
 	}
 	if got := r.Ledger.Rows()[fault.Crash]; got != (fault.Count{Kind: "crash", Configured: 1, Fired: 1, Effective: 1}) {
-		t.Errorf("row %+v", got)
+		t.Errorf("ledger row = %+v, want each count to be 1", got)
 	}
-	sc, _ = scenario.Parse("test", "server n1\ncrash leader\nwait 20s") // nobody makes the cluster
+	sc, _ = scenario.Parse("test", "server n1\ncrash leader\nwait 20s") // the cluster is never bootstrapped
 	r, err = Play(sc, Options{Seed: 1})
 	if got := r.Ledger.Rows()[fault.Crash]; err != nil || got != (fault.Count{Kind: "crash", Configured: 1, Fired: 0, Effective: 0}) {
-		t.Errorf("row %+v, %v", got, err)
+		t.Errorf("ledger row = %+v, error %v; want a fault that never fired", got, err)
 	}
 }
 
-// TestBuiltInScenarioMustFireAllFaults: what a scenario of the program asks for
-// and never does, it does not show. A random run may ask for what there is
-// nothing to do for.
+// A built-in scenario fails if it requests a fault that never fires, because it then
+// does not test what it claims to. Other scenarios, such as random ones, may request
+// such faults.
 func TestBuiltInScenarioMustFireAllFaults(t *testing.T) {
 	for _, text := range []string{
-		"servers 1 bootstrap=1\nwait 1s\nkill n1\nkill n1\nrestart n1\n", // the second time it is down
+		"servers 1 bootstrap=1\nwait 1s\nkill n1\nkill n1\nrestart n1\n", // n1 is already down at the second kill
 		"servers 1 bootstrap=1\nwait 1s\n",
 	} {
 		for text, want := range map[string]bool{text: false, text + "doom n1 at=install\nwait 1s\n": true, "when n1 snapshots: kill it\n" + text: true} {
@@ -77,7 +76,7 @@ func TestBuiltInScenarioMustFireAllFaults(t *testing.T) {
 					t.Fatal(err)
 				}
 				if failed := r.Failure != nil; failed != (want && s.Kept) {
-					t.Errorf("kept %v: %q: %v", s.Kept, text, r.Failure)
+					t.Errorf("Kept=%v, scenario %q: unexpected result, failure = %v", s.Kept, text, r.Failure)
 				}
 			}
 		}

@@ -14,21 +14,21 @@ import (
 	"praetor/swim"
 )
 
-// joiner drives package join when an agent starts. It asks the hosts of its
-// configuration, and those that it knew before its restart.
+// A joiner drives package join when an agent starts. It contacts the hosts in the
+// agent's configuration and those that the agent knew before it restarted.
 //
-// A strict run paces the requests as the agent does. Other runs ask all targets
-// without a stagger, so that their clusters form at once.
+// A strict run staggers the requests, as the agent does. Other runs contact all targets
+// concurrently so that their clusters form quickly.
 type joiner struct {
 	targets []*host
 	round   join.Round
-	failed  bool // a request of this round
+	failed  bool // a request in this round failed
 	backoff time.Duration
-	calls   int  // of next; a stagger is void after a later call
-	idle    bool // between rounds, or after the last
+	calls   int  // calls to next; a later call cancels a pending stagger
+	idle    bool // between rounds, or after the last one
 }
 
-// maxJoinBackoff is the agent's default for the longest wait between rounds.
+// maxJoinBackoff is the agent's default maximum delay between rounds.
 const maxJoinBackoff = 30 * time.Second
 
 // start starts the first round.
@@ -50,7 +50,7 @@ func (j *joiner) startRound(p *process) {
 	j.next(p)
 }
 
-// next asks the next hosts, or ends the round.
+// next contacts the next hosts, or ends the round.
 func (j *joiner) next(p *process) {
 	if j.idle {
 		return
@@ -82,7 +82,7 @@ func (j *joiner) next(p *process) {
 	p.after(j.backoff, func() { j.startRound(p); p.applyEffects() })
 }
 
-// rejoinMissing regularly asks the configured hosts that are missing from the members.
+// rejoinMissing periodically contacts configured hosts that are not in the member list.
 func (j *joiner) rejoinMissing(p *process) {
 	var addrs []netip.AddrPort
 	for _, h := range p.host.spec.joins {
@@ -95,10 +95,10 @@ func (j *joiner) rejoinMissing(p *process) {
 	p.after(maxJoinBackoff, func() { j.rejoinMissing(p) })
 }
 
-// handleResults handles the results of joins.
+// handleResults processes the results of join attempts.
 func (j *joiner) handleResults(p *process, results []swim.JoinResult) {
 	if j.idle || len(results) == 0 {
-		return // they mend, or a scenario asked for them
+		return // results of rejoinMissing or of a scenario step
 	}
 	for _, r := range results {
 		j.round.RecordResult(r.Err == nil)
@@ -107,8 +107,8 @@ func (j *joiner) handleResults(p *process, results []swim.JoinResult) {
 	p.after(0, func() { j.next(p); p.applyEffects() })
 }
 
-// saveKnownHosts saves on the host which other hosts the agent sees alive, for its next
-// start. If it sees none, the host keeps the old list.
+// saveKnownHosts stores the hosts that the agent sees alive, for use at its next start.
+// If it sees none, the old list is kept.
 func (p *process) saveKnownHosts(ms []swim.Member) {
 	var known []*host
 	for _, addr := range join.Known(ms, p.host.name) {
@@ -121,18 +121,17 @@ func (p *process) saveKnownHosts(ms []swim.Member) {
 	}
 }
 
-// catalogClient is what an agent itself asks of the servers: where to put its services
-// and checks, and what DNS shall answer. On a server it is a look into its own
-// state; a client asks over the network. done is called once, unless the process
-// ends before.
+// catalogClient is an agent's own access to the catalog, for anti-entropy and DNS. A
+// server reads its local state; a client agent sends requests over the network. Each
+// method calls done once, unless the process stops first.
 type catalogClient interface {
-	// hasServer reports whether there is a server to ask.
+	// hasServer reports whether any server is known.
 	hasServer() bool
-	// write puts a command into the log.
+	// write submits a command to the log.
 	write(cmd []byte, done func(state.Result, error))
-	// registered finds what the catalog holds of a node, not stale.
+	// registered returns a node's catalog entries, using a non-stale read.
 	registered(node string, done func(local.View, error))
-	// node and instances find what a server's catalog holds, stale.
+	// node and instances perform stale reads of a server's catalog.
 	node(name string, done func(*catalog.Node, error))
 	instances(service string, done func([]catalog.Instance, error))
 }
@@ -142,7 +141,7 @@ var (
 	_ catalogClient = (*forwarder)(nil)
 )
 
-// localServer is the cluster as a server sees it.
+// localServer implements catalogClient for an agent that is itself a server.
 type localServer struct{ *process }
 
 func (o localServer) hasServer() bool { return true }
@@ -183,7 +182,7 @@ func (f *forwarder) write(cmd []byte, done func(state.Result, error)) {
 }
 
 func (f *forwarder) registered(node string, done func(local.View, error)) {
-	f.send(request{name: "registered " + node, readOnly: true, needsLeader: true, data: []byte(node), serve: func(at *process, reply func(any, error)) {
+	f.send(request{name: "registrations of " + node, readOnly: true, needsLeader: true, data: []byte(node), serve: func(at *process, reply func(any, error)) {
 		localServer{at}.registered(node, func(v local.View, err error) { reply(v, err) })
 	}}, decodeResponse(done))
 }
@@ -200,7 +199,7 @@ func (f *forwarder) instances(service string, done func([]catalog.Instance, erro
 	}}, decodeResponse(done))
 }
 
-// decodeResponse takes an answer out of the form in which it travelled.
+// decodeResponse returns a callback that decodes a JSON response and passes it to done.
 func decodeResponse[T any](done func(T, error)) func([]byte, error) {
 	return func(b []byte, err error) {
 		var resp T

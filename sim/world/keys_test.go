@@ -7,7 +7,7 @@ import (
 	"praetor/sim/scenario"
 )
 
-// TestEachOperationHasAStep: whatever a client does can be told on one line.
+// Every client operation can be written as a scenario step.
 func TestEachOperationHasAStep(t *testing.T) {
 	const text = `
 servers 3 expect=3
@@ -35,16 +35,16 @@ list b keys=b
 	var out strings.Builder
 	r, err := Play(sc, Options{Seed: 1, Out: &out})
 	if err != nil || r.Failure != nil {
-		t.Errorf("%v, %v\n%s", err, r.Failure, out.String())
+		t.Errorf("Play: error %v, failure %v\n%s", err, r.Failure, out.String())
 	}
 	for _, want := range []string{"cas a=3 if at 1 via n1: unmet", "get a past", "delete a via n3: ok", "list a via n1: a=2@"} {
 		if !strings.Contains(out.String(), want) {
-			t.Errorf("%q is missing in\n%s", want, out.String())
+			t.Errorf("trace does not contain %q:\n%s", want, out.String())
 		}
 	}
 }
 
-// TestDefaultMixCoversAllOperations: clients of the usual mix do all that there is.
+// Clients with the default mix produce every kind of operation and outcome.
 func TestDefaultMixCoversAllOperations(t *testing.T) {
 	sc, err := scenario.Parse("mix", busyCluster+"network delay=30ms\nwait 1s\ncrash all\nrestart all\nexpect leader within 10s\nwait 5s\nclients 1 stick=1 mix=put:1,watch:1\ncrash n2\nwait 5s\n")
 	if err != nil {
@@ -65,7 +65,7 @@ func TestDefaultMixCoversAllOperations(t *testing.T) {
 		}
 	}
 	if seen["put unknown"]+seen["cas unknown"]+seen["delete unknown"] == 0 {
-		t.Errorf("no write without an answer among %v", seen)
+		t.Errorf("no write with an unknown outcome among %v", seen)
 	}
 	for _, want := range []string{"put ok", "cas ok", "cas unmet", "delete ok", "get ok", "get refused", "list ok", "watch", "woken"} {
 		if seen[want] == 0 {

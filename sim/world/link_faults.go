@@ -9,9 +9,9 @@ import (
 	"praetor/sim/scenario"
 )
 
-// This file holds the faults that block or hold up a link: their steps, their
-// state and their effect on traffic. To add one, give it a row in linkActions and
-// a field in linkFaults, and test that field in stops, dropsDatagram or dropsRequest.
+// This file implements the faults that block or delay a link: their steps, their state,
+// and their effect on traffic. To add one, add an entry to linkActions and a field to
+// linkFaults, and test that field in blocks, dropsDatagram, or dropsRequest.
 
 // linkActions maps the verbs of link faults to their actions.
 var linkActions = map[string]func(*runner, scenario.Step) error{
@@ -26,15 +26,15 @@ var linkActions = map[string]func(*runner, scenario.Step) error{
 }
 
 // linkFaults is the set of faults on one link. The zero value is a healthy link.
-// The "recover" step clears all fields, and "heal" all but firewall and clog.
+// The "recover" step clears all fields, and "heal" clears all but firewall and clog.
 type linkFaults struct {
-	cut      *injection // the step that cut the link; nil: it is not cut
+	cut      *injection // the step that cut the link, or nil
 	firewall firewall
 	clog     clog
 }
 
-// setFaults replaces the faults of the link. It first records which hosts were
-// impaired, because some invariants exempt those for a while.
+// setFaults replaces the link's faults. It first records which hosts were impaired,
+// because some invariants exempt recently impaired hosts.
 func (l *link) setFaults(f linkFaults) {
 	old := l.linkFaults
 	if f == old {
@@ -49,11 +49,11 @@ func (l *link) setFaults(f linkFaults) {
 	}
 }
 
-// heal clears the faults that the "heal" step ends. A firewall stays until a step
-// opens it, and a clog expires by itself.
+// heal clears the faults that the "heal" step ends. A firewall stays until a step opens
+// it, and a clog expires on its own.
 func (l *link) heal() { l.setFaults(linkFaults{firewall: l.firewall, clog: l.clog}) }
 
-// clearFaults ends the faults of a link.
+// clearFaults removes all faults from the link and restores its default profile.
 func (l *link) clearFaults() {
 	healthy := lanProfile
 	if l.leavesDatacenter() {
@@ -64,8 +64,8 @@ func (l *link) clearFaults() {
 	l.heal()
 }
 
-// blocks reports whether the link is cut. Call it only when something is about to
-// cross the link: a cut then counts as effective.
+// blocks reports whether the link is cut. Call it only when a packet is about to cross
+// the link, because it counts the cut as an effective fault.
 func (l *link) blocks() bool {
 	l.cut.effect()
 	return l.cut != nil
@@ -80,8 +80,8 @@ func (l *link) dropsDatagram(d *datagram) bool {
 // port: a gossip exchange or a forwarded request. Raft traffic is not affected.
 func (l *link) dropsRequest(port uint16) bool { return l.firewall.drops(port) }
 
-// clogged returns the end of the clog, if the link is clogged. Call it only when
-// something is about to arrive: the clog then counts as effective.
+// clogged reports whether the link is clogged, and until when. Call it only when a
+// packet is about to arrive, because it counts the clog as an effective fault.
 func (l *link) clogged() (until time.Duration, ok bool) {
 	if l.clog.until <= l.world.now {
 		return 0, false
@@ -90,13 +90,13 @@ func (l *link) clogged() (until time.Duration, ok bool) {
 	return l.clog.until, true
 }
 
-// blocksGossip reports whether no gossip comes through a link that the other side
-// understands.
+// blocksGossip reports whether gossip over the link either does not arrive or cannot be
+// decoded.
 func (l *link) blocksGossip() bool {
 	return l.cut != nil || l.clog.until > l.world.now || l.from.key.number != l.to.key.number || l.from.program.version == versionOlder
 }
 
-// sever cuts the link, unless it is cut already.
+// sever cuts the link, unless it is already cut.
 func (l *link) sever(d *injection) {
 	d.fire()
 	if l.cut == nil {
@@ -145,7 +145,8 @@ func (p *runner) isolate(st scenario.Step) error {
 	return nil
 }
 
-// heal ends the cuts between two sets of hosts, those around one, or all cuts.
+// heal heals the links between two sets of hosts, the links around one set, or all
+// links.
 func (p *runner) heal(st scenario.Step) error {
 	if len(st.Args) == 0 {
 		p.healCount++
@@ -164,8 +165,8 @@ func (p *runner) heal(st scenario.Step) error {
 	return p.eachLink(st, func(l *link) error { l.heal(); return nil })
 }
 
-// eachLink calls do for the links from the first hosts to the second, and
-// unless the step says -> or oneway=1 also for the links back.
+// eachLink calls do for each link from the step's first set of hosts to its second.
+// Unless the step has -> or oneway=1, it also calls do for the reverse links.
 func (p *runner) eachLink(st scenario.Step, do func(*link) error) error {
 	word := st.Args[len(st.Args)-1]
 	from, err := p.hostsOf(st.Args[0])
@@ -195,7 +196,7 @@ func (p *runner) eachLink(st scenario.Step, do func(*link) error) error {
 	return nil
 }
 
-// flap cuts hosts off and heals them, in turn, for so long.
+// flap alternately isolates and reconnects hosts for the step's duration.
 func (p *runner) flap(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
@@ -203,7 +204,7 @@ func (p *runner) flap(st scenario.Step) error {
 	}
 	interval, err := st.Duration("every", 3*time.Second)
 	if err != nil || interval <= 0 {
-		return fmt.Errorf("every=%s: not a time", st.Named["every"])
+		return fmt.Errorf("every=%s: must be a positive duration", st.Named["every"])
 	}
 	duration, err := st.Duration("for", time.Minute)
 	if err != nil {
@@ -217,7 +218,7 @@ func (p *runner) flap(st scenario.Step) error {
 	return nil
 }
 
-// eachBoundaryLink does something to all links between some hosts and the others.
+// eachBoundaryLink calls do for every link between hs and the other hosts.
 func (p *runner) eachBoundaryLink(hs []*host, do func(*link, *injection), d *injection) {
 	for _, a := range hs {
 		for _, b := range p.hosts {
@@ -229,10 +230,10 @@ func (p *runner) eachBoundaryLink(hs []*host, do func(*link, *injection), d *inj
 	}
 }
 
-// partition cuts the network of the group in one of three shapes:
+// partition splits the group's network into one of three shapes:
 //
 //	halves  a-b | c-d     ring  a-b     bridge  a-b-c-d-e, and c alone
-//	                            | |             knows both halves
+//	                            | |             reaches both halves
 //	                            d-c
 func (p *runner) partition(st scenario.Step) error {
 	hs := p.members()
@@ -246,7 +247,7 @@ func (p *runner) partition(st scenario.Step) error {
 	case "bridge":
 		kind, separated = fault.Bridge, func(i, j int) bool { return i != half && j != half && (i < half) != (j < half) }
 	default:
-		return fmt.Errorf("it is: %s", st.Usage())
+		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	d := p.inject(kind)
 	for i, a := range hs {
@@ -259,21 +260,21 @@ func (p *runner) partition(st scenario.Step) error {
 	return nil
 }
 
-// clog is a period in which nothing arrives over a link. At its end, everything
-// that waited arrives at once.
+// A clog is a period during which a link delivers nothing. When it ends, all delayed
+// packets arrive together.
 type clog struct {
 	until time.Duration
 	cause *injection
 }
 
-// maxClog is less than the timeout of a connection, so messages that wait in
-// a clogged link are late, not lost.
+// maxClog is less than the connection timeout, so messages on a clogged link are
+// delayed but not lost.
 const maxClog = 5 * time.Second
 
 func (p *runner) clog(st scenario.Step) error {
 	duration, err := st.Duration("for", time.Second)
 	if err != nil || duration <= 0 || duration > maxClog {
-		return fmt.Errorf("it lasts up to %v", maxClog)
+		return fmt.Errorf("the duration must be positive and at most %v", maxClog)
 	}
 	d := p.inject(fault.Clog)
 	return p.eachLink(st, func(l *link) error {
@@ -283,24 +284,24 @@ func (p *runner) clog(st scenario.Step) error {
 	})
 }
 
-// isolateDatacenter cuts a datacenter off from all others.
+// isolateDatacenter partitions a datacenter from all others.
 func (p *runner) isolateDatacenter(st scenario.Step) error {
 	dc := p.datacenterNamed(st.Args[0])
 	if dc == 0 {
-		return fmt.Errorf("it is: %s", st.Usage())
+		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	p.eachBoundaryLink(inGroup(slices.Clone(p.hosts), dc), (*link).sever, p.inject(fault.Dark))
 	return nil
 }
 
-// firewall drops what goes to one of the two ports for other datacenters.
+// A firewall drops traffic to one of the two ports used between datacenters.
 type firewall struct {
-	port  uint16     // 0: none
+	port  uint16     // 0 means no port is blocked
 	cause *injection // the step that set it up, or nil
 }
 
-// drops reports whether the firewall lets nothing through to a port. Call it only when
-// something is about to cross the link: then it counts as effective.
+// drops reports whether the firewall blocks a port. Call it only when a packet is about
+// to cross the link, because it counts the firewall as an effective fault.
 func (f *firewall) drops(port uint16) bool {
 	if f.port != port {
 		return false
@@ -312,7 +313,7 @@ func (f *firewall) drops(port uint16) bool {
 func (p *runner) setFirewall(st scenario.Step) error {
 	port, ok := map[string]uint16{"gossip": portWAN, "requests": portServer, "nothing": 0}[st.Named["drops"]]
 	if !ok || p.datacenterNamed(st.Args[0]) == 0 || p.datacenterNamed(st.Args[1]) == 0 {
-		return fmt.Errorf("it is: %s", st.Usage())
+		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	f := firewall{port, p.injectIf(port > 0, fault.Firewall)}
 	return p.eachLink(st, func(l *link) error { l.firewall = f; return nil })

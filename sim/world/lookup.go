@@ -16,34 +16,34 @@ import (
 	"praetor/sim/internal/workload"
 )
 
-// resolution is one question to the DNS of an agent. A dns.Handler asks its
-// Source and waits for the answer, but a simulation with one goroutine cannot
-// wait. So the first attempt fails with errNotFetched, the missing data is looked
-// up, and the handler is asked again with the same random numbers.
+// A resolution is one DNS query to an agent. A dns.Handler blocks on its Source, but a
+// simulation with one goroutine cannot block. So the first attempt fails with
+// errNotFetched, the missing data is fetched, and the handler is called again with the
+// same random numbers.
 type resolution struct {
 	proc    *process
 	seed    uint64
 	service string
 	fetched map[string]fetchResult
-	missing string // the first thing that the handler did not find
+	missing string // the first item that the handler needed and did not have
 	done    func(check.Answer)
 }
 
-// fetchResult is the result of a look-up.
+// fetchResult is the result of fetching one item.
 type fetchResult struct {
 	value any
 	err   error
 }
 
-// errNotFetched ends an attempt that misses something.
-var errNotFetched = errors.New("not looked up yet")
+// errNotFetched aborts an attempt that needs data that has not been fetched yet.
+var errNotFetched = errors.New("not fetched yet")
 
-// dnsTimeout bounds one question, as in the real agent.
+// dnsTimeout limits one query, as in the real agent.
 var dnsTimeout = dns.DefaultLimits().Time
 
-// lookUp asks the agent of a host for the instances of a service, as the apps
-// on it do: over the loopback, which loses nothing. done is called once, unless
-// the agent ends before.
+// lookUp queries the host's agent for the instances of a service. Like a local
+// application, it uses the loopback interface, which loses nothing. It calls done once,
+// unless the agent stops first.
 func (p *process) lookUp(service string, done func(check.Answer)) {
 	r := &resolution{proc: p, seed: p.host.rand.Uint64(), service: service, fetched: map[string]fetchResult{}}
 	finished := false
@@ -57,11 +57,11 @@ func (p *process) lookUp(service string, done func(check.Answer)) {
 	r.attempt()
 }
 
-// attempt answers the question if all data for it is known.
+// attempt responds to the query if all the data that it needs has been fetched.
 func (r *resolution) attempt() {
 	h, err := dns.NewHandler(dns.DefaultConfig(), r)
 	if err != nil {
-		panic(err) // the default configuration is sound
+		panic(err) // the default configuration is valid
 	}
 	r.missing = ""
 	places, err := h.Locate(context.Background(), rand.New(rand.NewPCG(r.seed, 0)), r.service)
@@ -70,14 +70,15 @@ func (r *resolution) attempt() {
 			places[i].Node = r.proc.host.world.nodeOf(places[i].Node)
 		}
 		if f := r.fetched["service "+r.service]; f.err != nil && err == nil {
-			r.proc.host.world.Fail(check.RuleDNSCatalog, []string{r.proc.host.name}, "%s: the catalog could not be read (%v), and DNS does not say so", r.service, f.err)
+			r.proc.host.world.Fail(check.RuleDNSCatalog, []string{r.proc.host.name}, "%s: the catalog read failed (%v), but DNS reported no error", r.service, f.err)
 		}
 		slices.SortFunc(places, check.ComparePlaces)
 		r.done(check.Answer{Places: places, Err: err})
 	}
 }
 
-// getOrFetch returns what is known, or begins to look it up.
+// getOrFetch returns the item with the given key if it has been fetched. Otherwise it
+// starts to fetch it and returns errNotFetched.
 func getOrFetch[T any](r *resolution, key string, fetch func(done func(T, error))) (value T, err error) {
 	if f, ok := r.fetched[key]; ok {
 		value, _ = f.value.(T)
@@ -109,12 +110,12 @@ func (r *resolution) Service(_ context.Context, _, name string) ([]catalog.Insta
 	return getOrFetch(r, "service "+name, func(done func([]catalog.Instance, error)) { r.proc.registry.servers.instances(name, done) })
 }
 
-// ByAddress implements dns.Source. Nobody here asks for names of addresses.
+// ByAddress implements dns.Source. The simulator makes no reverse lookups.
 func (r *resolution) ByAddress(context.Context, string, netip.Addr) (dns.Holders, error) {
 	return dns.Holders{}, nil
 }
 
-// Query implements dns.Source. Nobody here makes prepared queries.
+// Query implements dns.Source. The simulator does not run prepared queries over DNS.
 func (r *resolution) Query(context.Context, *rand.Rand, string, string, catalog.Asker) (*dns.QueryAnswer, error) {
 	return nil, nil
 }
@@ -122,7 +123,7 @@ func (r *resolution) Query(context.Context, *rand.Rand, string, string, catalog.
 // Datacenters implements dns.Source.
 func (r *resolution) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }
 
-// serviceNames returns the services that are or were registered, sorted.
+// serviceNames returns the sorted names of all services that were ever registered.
 func (w *world) serviceNames() []string {
 	var names []string
 	for _, h := range w.hosts {
@@ -134,7 +135,7 @@ func (w *world) serviceNames() []string {
 	return slices.Compact(names)
 }
 
-// lookupResult is the end of a look-up, for the trace.
+// lookupResult is the trace event for a completed lookup.
 type lookupResult struct {
 	service string
 	check.Answer
@@ -144,7 +145,7 @@ func (r lookupResult) String() string { return fmt.Sprintf("dns: %s: %v", r.serv
 
 func (r lookupResult) Mix(t workload.Hash) { t.Text(r.String()) }
 
-// resolve looks a service up, and checks the answer.
+// resolve looks up a service and checks the result.
 func (w *world) resolve(h *host, service string, done func(check.Answer)) {
 	start := w.now
 	done = w.recordLookup(h, service, done)
@@ -156,8 +157,8 @@ func (w *world) resolve(h *host, service string, done func(check.Answer)) {
 	})
 }
 
-// execute executes a prepared query at an agent, as the API does, and holds the answer
-// against the rules. done is called once, unless a client agent ends before.
+// execute runs a prepared query on an agent, as the API does, and checks the result
+// against the invariants. It calls done once, unless a client agent stops first.
 func (w *world) execute(h *host, name string, rng *rand.Rand, done func(check.Answer)) {
 	if f, ok := h.proc.registry.servers.(*forwarder); ok {
 		f.execute(name, rng, done)
@@ -192,7 +193,7 @@ func (w *world) execute(h *host, name string, rng *rand.Rand, done func(check.An
 	})
 }
 
-// toAnswer returns instances as the answer to a client.
+// toAnswer converts instances to the result that a client sees.
 func toAnswer(instances []catalog.Instance) (a check.Answer) {
 	for _, i := range instances {
 		a.Places = append(a.Places, dns.Place{Node: i.Node.Node, Port: uint16(i.Service.Port)})

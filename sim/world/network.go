@@ -10,25 +10,25 @@ import (
 	"praetor/sim/kernel"
 )
 
-// profile describes the quality of a link: its delay, its bandwidth and how often
-// packets are lost or damaged.
+// A profile describes the quality of a link: its delay, its bandwidth, and how often it
+// loses or corrupts packets.
 type profile struct {
-	delay          time.Duration                 // the shortest time that a packet takes
-	jitter         time.Duration                 // a random extra time of up to this, so datagrams overtake each other
-	bandwidth      int64                         // bytes a second; 0: no limit
-	rates          [fault.NetworkRates]fault.PPM // the probability of each fault, for each packet
+	delay          time.Duration                 // minimum latency
+	jitter         time.Duration                 // maximum random extra latency, which reorders datagrams
+	bandwidth      int64                         // bytes per second; 0 means unlimited
+	rates          [fault.NetworkRates]fault.PPM // probability of each fault per packet
 	delayCause     *injection                    // the step that made the link slower than a LAN, or nil
 	bandwidthCause *injection                    // the step that limited its bandwidth, or nil
 }
 
-// lanProfile is the profile of a good local network.
+// lanProfile is the profile of a healthy local network.
 var lanProfile = profile{delay: 300 * time.Microsecond, jitter: 400 * time.Microsecond}
 
-// wanProfile is the profile of a good network between two datacenters.
+// wanProfile is the profile of a healthy network between two datacenters.
 var wanProfile = profile{delay: 20 * time.Millisecond, jitter: 2 * time.Millisecond}
 
-// SlowerLAN returns the step that makes all links take the given percentage of
-// the time that a good local network takes.
+// SlowerLAN returns a scenario step that sets the latency of all links to the given
+// percentage of a healthy local network's latency.
 func SlowerLAN(percent int) string {
 	p := time.Duration(percent)
 	return fmt.Sprintf("network delay=%v jitter=%v", lanProfile.delay*p/100, lanProfile.jitter*p/100)
@@ -43,27 +43,27 @@ type network struct {
 	topology topology
 }
 
-// link carries packets from one host to another, in this direction only.
+// A link carries packets in one direction, from one host to another.
 type link struct {
 	linkFaults
 	world        *world
 	from, to     *host
-	override     *profile        // nil: the network's profile applies
+	override     *profile        // if nil, the network's base profile applies
 	distance     time.Duration   // the delay that the topology adds
 	planned      []*plannedFault // faults for single packets that have not been sent yet
 	wire         wire
-	rand         *rand.Rand // for the latency of connections
-	datagramRand *rand.Rand // for the latency of datagrams, so that one more of them changes no connection
+	rand         *rand.Rand // for connection latency
+	datagramRand *rand.Rand // for datagram latency, so that an extra datagram does not affect connections
 	streams      faultStreams
 }
 
-// wire is the state that earlier packets left on a link.
+// wire is the link state that depends on earlier packets.
 type wire struct {
-	freeAt     time.Duration // when the packets that wait for bandwidth will have been sent
-	inBurst    bool          // a burst of losses is under way
+	freeAt     time.Duration // when the packets queued for bandwidth will have been sent
+	inBurst    bool          // a loss burst is in progress
 	lost       int           // packets lost in this burst
 	sent       uint64        // number of datagrams sent
-	maxArrived uint64        // the highest number of a datagram that arrived
+	maxArrived uint64        // highest sequence number that has arrived
 }
 
 func newLink(from, to *host) *link {
@@ -87,23 +87,23 @@ func (l *link) profile() *profile {
 	return &l.world.net.base
 }
 
-// roll draws whether a fault strikes a packet.
+// roll reports whether a fault hits the current packet.
 func (l *link) roll(f fault.Kind) bool { return l.streams.roll(l.world, f, l.profile().rates[f]) }
 
-// How late a packet is that was held back or had to queue in a router. Queueing
-// delays have a heavy tail: each doubling is half as likely as the one before.
+// Extra delays for a packet that is reordered or queued in a router. Queueing delays
+// are heavy-tailed: each doubling is half as likely as the previous one.
 const (
 	minReorderDelay      = 2 * time.Millisecond
 	datagramReorderRange = 1500 * time.Millisecond // for a datagram
 	streamReorderRange   = 30 * time.Millisecond   // for a TCP packet, which delays all packets behind it
 	minTailDelay         = 20 * time.Millisecond
-	maxTailDoublings     = 7 // at most, which makes 2.56 s
+	maxTailDoublings     = 7 // gives 2.56 s
 )
 
-// latency draws how long a packet of the given size takes.
+// latency returns a random latency for a packet of the given size.
 func (l *link) latency(size int) time.Duration { return l.tailDelay() + l.baseLatency(l.rand, size) }
 
-// baseLatency draws from r how long a packet takes if no fault strikes it.
+// baseLatency uses r to pick the latency of a packet that no fault hits.
 func (l *link) baseLatency(r *rand.Rand, size int) time.Duration {
 	p := l.profile()
 	d := kernel.Uniform(r, p.delay, p.jitter)
@@ -113,7 +113,7 @@ func (l *link) baseLatency(r *rand.Rand, size int) time.Duration {
 	return d + l.distance + l.bandwidthDelay(size)
 }
 
-// tailDelay draws how long a packet queues in a router: mostly 0.
+// tailDelay returns a random router queueing delay, which is usually 0.
 func (l *link) tailDelay() time.Duration {
 	if !l.roll(fault.Tail) {
 		return 0
@@ -122,8 +122,8 @@ func (l *link) tailDelay() time.Duration {
 	return minTailDelay << min(bits.TrailingZeros64(l.streams.stream(l.world, fault.Tail).Uint64()), maxTailDoublings)
 }
 
-// bandwidthDelay returns how long it takes to send a packet, and those that wait before
-// it, with the link's bandwidth.
+// bandwidthDelay returns how long the link takes to transmit a packet and those queued
+// ahead of it.
 func (l *link) bandwidthDelay(size int) time.Duration {
 	p := l.profile()
 	if p.bandwidth == 0 {
@@ -137,12 +137,12 @@ func (l *link) bandwidthDelay(size int) time.Duration {
 	return l.wire.freeAt - now
 }
 
-// maxLossBurst is the largest number of packets that a burst loses. The average
-// is a quarter of it.
+// maxLossBurst is the maximum number of packets lost in one burst. The average is a
+// quarter of that.
 const maxLossBurst = 32
 
-// rollLoss draws whether a packet is lost, either alone or in a burst. Real links
-// lose packets in bursts: one loss makes the next more likely (Gilbert, "Capacity
+// rollLoss reports whether a packet is lost, either on its own or in a burst. Real
+// links lose packets in bursts: one loss makes the next more likely (Gilbert, "Capacity
 // of a Burst-Noise Channel", 1960).
 func (l *link) rollLoss() bool {
 	lost := l.roll(fault.Loss)
@@ -165,13 +165,13 @@ func (l *link) rollLoss() bool {
 	return true
 }
 
-// retransmitAfter is how long a TCP connection waits for an acknowledgement
-// before it sends a packet again. The wait doubles each time.
+// retransmitAfter is how long TCP waits for an acknowledgment before it retransmits a
+// packet. The delay doubles each time.
 const retransmitAfter = 200 * time.Millisecond
 
-// reliableLatency draws how long a TCP packet takes. TCP sends a packet again
-// until it arrives intact, and its checksum finds every single wrong bit. So loss
-// and damage only make the packet late, with all packets behind it.
+// reliableLatency returns a random latency for a TCP packet. TCP retransmits a packet
+// until it arrives intact, and its checksum detects any single flipped bit. Loss and
+// corruption therefore only delay the packet and all packets behind it.
 func (l *link) reliableLatency(kind string, size int) time.Duration {
 	s := l.takePlanned(kind)
 	if s.lost {
@@ -185,7 +185,7 @@ func (l *link) reliableLatency(kind string, size int) time.Duration {
 	return l.baseLatency(l.rand, size) + s.delay
 }
 
-// retransmitDelay draws the delay that TCP's retransmissions of a packet cause.
+// retransmitDelay returns a random delay caused by TCP retransmissions of a packet.
 func (l *link) retransmitDelay() (d time.Duration) {
 	wait := retransmitAfter
 	for range 6 {
@@ -203,21 +203,21 @@ func (l *link) retransmitDelay() (d time.Duration) {
 	return d
 }
 
-// reorderDelay draws how long a packet is held back, so that others overtake it.
+// reorderDelay returns a random time to hold a packet back so that others overtake it.
 func (l *link) reorderDelay(width time.Duration) time.Duration {
 	return kernel.Uniform(l.streams.stream(l.world, fault.Reorder), minReorderDelay, width)
 }
 
-// fifo is a queue that reuses its memory. A slice that is cut at the front would
-// not.
+// A fifo is a queue that reuses its memory, unlike a slice that is resliced from the
+// front.
 type fifo[T any] struct {
-	list []T // elements before head were taken
+	list []T // elements before head have been popped
 	head int
 }
 
 // push adds an element at the end.
 func (q *fifo[T]) push(v T) {
-	if q.head > len(q.list)/2 || q.head == len(q.list) { // few are left: move them to the front
+	if q.head > len(q.list)/2 || q.head == len(q.list) { // few remain, so move them to the front
 		n := copy(q.list, q.all())
 		clear(q.list[n:])
 		q.list, q.head = q.list[:n], 0
@@ -237,5 +237,5 @@ func (q *fifo[T]) pop() T {
 // len returns the number of elements.
 func (q *fifo[T]) len() int { return len(q.list) - q.head }
 
-// all returns the elements in order. The result is valid until the next change.
+// all returns the elements in order. The result is valid until the queue next changes.
 func (q *fifo[T]) all() []T { return q.list[q.head:] }

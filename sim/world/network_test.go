@@ -10,7 +10,7 @@ import (
 	"praetor/sim/scenario"
 )
 
-// mustPass plays a scenario that states what must be.
+// mustPass runs a scenario with five seeds and fails the test if any run fails.
 func mustPass(t *testing.T, text string) {
 	t.Helper()
 	sc, err := scenario.Parse("test", text)
@@ -19,13 +19,13 @@ func mustPass(t *testing.T, text string) {
 	}
 	for seed := uint64(1); seed <= 5; seed++ {
 		if r, err := Play(sc, Options{Seed: seed}); err != nil || r.Failure != nil {
-			t.Fatalf("seed %d: %v %v", seed, err, r.Failure)
+			t.Fatalf("seed %d: error %v, failure %v", seed, err, r.Failure)
 		}
 	}
 }
 
-// The leader of these is n1, because the lowest ID makes the cluster, and n2
-// has no news for n3.
+// threeServers is a scenario prefix that starts a cluster. Its leader is n1, because
+// the lowest ID bootstraps, and n2 has no pending updates for n3.
 const threeServers = `
 servers 3 expect=3
 expect leader n1 within 5s
@@ -66,13 +66,14 @@ func TestPendingRequestFailsWhenServerIsKilled(t *testing.T) {
 	mustPass(t, threeServers+"isolate n2\nput b 2 via n2 nowait=1 outcome=unknown\nkill n2\nheal\nput a 1 via n1\n")
 }
 
-// TestConnectionPreservesOrder: however the single packets fare.
+// Messages on a connection stay in order even if individual packets are delayed or
+// lost.
 func TestConnectionPreservesOrder(t *testing.T) {
 	p := startCluster(t)
 	p.net.base = profile{delay: time.Millisecond, jitter: 50 * time.Millisecond, rates: [fault.NetworkRates]fault.PPM{fault.Loss: 200_000}}
 	c := p.hosts[0].proc.connTo(p.hosts[2])
 	if c.state != connOpen {
-		t.Fatalf("state %d", c.state)
+		t.Fatalf("connection state = %d, want connOpen", c.state)
 	}
 	overtaken := false
 	for range 200 {
@@ -80,17 +81,16 @@ func TestConnectionPreservesOrder(t *testing.T) {
 		c.transmit(server.PeerMessage{Body: server.PeerBody{Raft: &raft.Message{From: "n1", To: "n3", Body: raft.StaleTerm{}}}})
 		n := c.inFlight.len()
 		if n > 1 && c.inFlight.all()[n-1].at < c.inFlight.all()[n-2].at {
-			t.Fatalf("frame %d arrives at %v, the one before at %v", n, c.inFlight.all()[n-1].at, c.inFlight.all()[n-2].at)
+			t.Fatalf("frame %d arrives at %v, before its predecessor at %v", n, c.inFlight.all()[n-1].at, c.inFlight.all()[n-2].at)
 		}
 		overtaken = overtaken || n > 1 && p.now+latency < c.inFlight.all()[n-2].at
 	}
 	if !overtaken {
-		t.Error("no packet would have overtaken another: the test shows nothing")
+		t.Error("no packet would have overtaken another: the test did not exercise reordering")
 	}
 }
 
-// TestMeanLatencyMatchesProfile: what is configured is what happens, within a
-// tenth.
+// The mean latency of a link matches its profile.
 func TestMeanLatencyMatchesProfile(t *testing.T) {
 	w := newWorld(1, "", nil, false)
 	w.net.base = profile{delay: time.Millisecond, jitter: 2 * time.Millisecond}

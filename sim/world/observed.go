@@ -13,8 +13,8 @@ import (
 	"praetor/swim"
 )
 
-// This file is all that the checkers see of a world. The methods are described
-// where the interfaces are: in package check.
+// This file implements the interfaces through which the checkers observe a world. The
+// methods are documented in package check.
 
 var (
 	_ check.World = (*world)(nil)
@@ -29,15 +29,15 @@ func (w *world) Expelled(node string) bool     { return slices.Contains(w.deregi
 func (w *world) At(t time.Duration, do func()) { w.at(t, do) }
 func (w *world) Failed() bool                  { return w.failed != nil }
 
-// Early implements check.World. Once a step "progress" has passed, it is never early:
-// that has waited for all of it.
+// Early implements check.World. It always returns false once a "progress" step has
+// passed, because that step has already waited for convergence.
 func (w *world) Early(rule *check.Rule, required time.Duration) bool {
 	if w.quietFor == 0 || w.progressPassed || required <= w.quietFor {
 		return false
 	}
 	if !slices.Contains(w.uncheckedRules, rule.Name) {
 		w.uncheckedRules = append(w.uncheckedRules, rule.Name)
-		w.logf("--", "not judged: %s: needs quiet %v", rule.Name, required)
+		w.logf("--", "not checked: %s: needs quiet %v", rule.Name, required)
 	}
 	return true
 }
@@ -128,12 +128,12 @@ func (p *process) Watches(do func(op *history.Op, seen uint64)) {
 	}
 }
 
-// What follows knows how well the hosts and the network are. Some rules hold
-// only while nothing is wrong, or for members that are not in trouble.
+// The rest of this file tracks the health of the hosts and the network. Some invariants
+// apply only while there are no faults, or only to members that are not impaired.
 
-// impaired reports whether an agent runs, but cannot take its part in gossip as
-// others do: it stands still or is slow, is cut off from half of the others, or
-// is configured to have less patience with them.
+// impaired reports whether an agent is running but cannot take part in gossip normally:
+// it is paused or slow, is partitioned from at least half of the others, or is
+// configured with shorter probe timeouts.
 func (h *host) impaired() bool {
 	p := h.proc
 	if p == nil {
@@ -154,23 +154,23 @@ func (h *host) impaired() bool {
 	return unreachable > 0 && 2*unreachable >= others
 }
 
-// recordImpairment notes that a host is in trouble, if it is. It is called before
-// that may end.
+// recordImpairment updates impairedAt if the host is impaired. Call it before any
+// change that may end the impairment.
 func (h *host) recordImpairment() {
 	if h.impaired() {
 		h.impairedAt = h.world.now
 	}
 }
 
-// recordImpairments does that for all hosts, before what they say to each other may be
-// understood again.
+// recordImpairments calls recordImpairment on every host. Call it before a change that
+// may let hosts decode each other's gossip again.
 func (w *world) recordImpairments() {
 	for _, h := range w.hosts {
 		h.recordImpairment()
 	}
 }
 
-// everyLink reports whether all links within datacenters are as good as somebody asks.
+// everyLink reports whether all links within datacenters satisfy ok.
 func (w *world) everyLink(ok func(*profile) bool) bool {
 	for _, h := range w.hosts {
 		for _, l := range h.links {
@@ -189,7 +189,7 @@ func (f *profile) isFaultFree() bool {
 	return f.rates == [fault.NetworkRates]fault.PPM{} && f.bandwidth == 0 && f.delay+f.jitter < 100*time.Millisecond
 }
 
-// Fair implements check.World. Gossip is made for such a network.
+// Fair implements check.World. Gossip is designed to tolerate a fair network.
 func (w *world) Fair() bool { return w.everyLink((*profile).isFair) }
 
 func (f *profile) isFair() bool {
@@ -209,10 +209,11 @@ func (w *world) Calm() bool {
 	return w.now-w.disturbedAt > check.BoundCalm && slices.ContainsFunc(w.runningServers(), func(h *host) bool { return h.proc.server.Status().Leading })
 }
 
-// maxCalmLoss is how much a network may lose that still counts as calm.
+// maxCalmLoss is the highest loss rate at which a network still counts as calm.
 const maxCalmLoss = fault.Million / 50
 
-// isUnreliable reports whether a link is too bad for what a calm world promises.
+// isUnreliable reports whether a link is too faulty for the guarantees that apply to a
+// calm world.
 func (f *profile) isUnreliable() bool {
 	r := &f.rates
 	return r[fault.Loss]+r[fault.Flip] > maxCalmLoss || r[fault.Burst]+r[fault.Tail]+r[fault.Garble]+r[fault.Reset] > 0

@@ -24,15 +24,15 @@ wait 1s
 
 func TestOverlookExposesNextViolation(t *testing.T) {
 	for _, c := range []struct{ text, wantRule string }{
-		{splitBrain, "nobody else leads while a lease runs"},
-		{"overlook nobody else leads while a lease runs\n" + splitBrain, "reads are linearizable"},
+		{splitBrain, "no other leader is elected during a lease"},
+		{"overlook no other leader is elected during a lease\n" + splitBrain, "reads are linearizable"},
 	} {
 		s, err := scenario.Parse("two-truths", c.text)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var failure *Failure
-		for seed := uint64(1); seed <= 40 && failure == nil; seed++ { // it takes luck
+		for seed := uint64(1); seed <= 40 && failure == nil; seed++ { // only some seeds fail
 			r, err := Play(s, Options{Seed: seed})
 			if err != nil {
 				t.Fatal(err)
@@ -40,7 +40,7 @@ func TestOverlookExposesNextViolation(t *testing.T) {
 			failure = r.Failure
 		}
 		if failure == nil || failure.Rule != c.wantRule {
-			t.Errorf("want %q, got %v", c.wantRule, failure)
+			t.Errorf("want a violation of %q, got %v", c.wantRule, failure)
 		}
 	}
 }
@@ -51,6 +51,6 @@ func TestOverlookRejectsUnknownInvariant(t *testing.T) {
 		_, err = Play(s, Options{Seed: 1})
 	}
 	if err == nil || !strings.Contains(err.Error(), "everything") {
-		t.Errorf("got %v", err)
+		t.Errorf("error = %v, want one that names the unknown invariant", err)
 	}
 }

@@ -12,26 +12,25 @@ import (
 	"praetor/sim/scenario"
 )
 
-// This file has the faults of single packets. A rate such as "network loss=5%"
-// strikes packets at random. A step can also name the packet that is struck:
-// "lose n1 -> n2 append #3" loses the third append that n1 sends to n2 after
-// this step. Packets are counted by link and kind, so an edit elsewhere in the
-// scenario does not make the step mean another packet. Package shrink turns
-// rates into named packets.
+// This file implements faults for single packets. A rate such as "network loss=5%" hits
+// packets at random, but a step can also name one packet: "lose n1 -> n2 append #3"
+// drops the third append that n1 sends to n2 after that step. Packets are counted per
+// link and kind, so editing another part of the scenario does not change which packet
+// the step refers to. Package shrink converts rates into named packets.
 
-// The kinds of packets, with the names that traces use. Raft's messages have
-// kinds of their own: see packetKindOf.
+// Packet kinds, as named in scenario steps. Raft messages have their own kinds; see
+// packetKindOf.
 const (
-	packetConnect  = "connect" // the opening of a connection, either way
+	packetConnect  = "connect" // a connection handshake, in either direction
 	packetGossip   = "gossip"  // a datagram
-	packetRequest  = "asks"    // a request of a gossip exchange or of a client
+	packetRequest  = "asks"    // a client request, or the request of a gossip exchange
 	packetResponse = "answers"
 	packetForward  = "forward" // a command that is forwarded to the leader
 	packetReply    = "reply"
 )
 
-// packetKindOf returns the kind of a message between servers. It is the first word of
-// the message in a trace.
+// packetKindOf returns the kind of a message between servers, which is also the first
+// word of the message in a trace.
 func packetKindOf(b server.PeerBody) string {
 	switch {
 	case b.Forward != nil:
@@ -81,24 +80,23 @@ var packetKinds = []string{
 	"snapshot", "snapshot-ack", "timeout-now", "read?", "read", "stale",
 }
 
-// packetFault is what happens to one packet.
+// A packetFault describes what happens to one packet.
 type packetFault struct {
-	lost       bool          // TCP sends it again
+	lost       bool          // a TCP packet is retransmitted
 	duplicated bool          // datagrams only: TCP drops duplicates
-	delay      time.Duration // in addition to the link's latency
+	delay      time.Duration // added to the link's latency
 }
 
 // plannedFault is a fault for a packet that has not been sent yet.
 type plannedFault struct {
 	kind  string
-	nth   int // it strikes the nth packet of this kind
+	nth   int // the fault hits the nth packet of this kind
 	count int // packets of this kind so far
 	packetFault
 	cause *injection
 }
 
-// takePlanned returns the faults that were planned for the packet that is being
-// sent, and removes them.
+// takePlanned removes and returns the faults planned for the packet being sent.
 func (l *link) takePlanned(kind string) (all packetFault) {
 	for i := 0; i < len(l.planned); i++ {
 		o := l.planned[i]
@@ -117,7 +115,7 @@ func (l *link) takePlanned(kind string) (all packetFault) {
 	return all
 }
 
-// faultedPacket is a packet that a fault struck.
+// A faultedPacket is a packet that a fault hit.
 type faultedPacket struct {
 	from, to string
 	kind     string
@@ -126,7 +124,7 @@ type faultedPacket struct {
 	packetFault
 }
 
-// lines returns the steps that repeat the faults of this packet.
+// lines returns the scenario steps that reproduce this packet's faults.
 func (d faultedPacket) lines() (steps []string) {
 	packet := fmt.Sprintf("%s -> %s %s #%d", d.from, d.to, d.kind, d.nth)
 	if d.duplicated {
@@ -141,13 +139,13 @@ func (d faultedPacket) lines() (steps []string) {
 	return steps
 }
 
-// PacketLog collects the faults that struck single packets in a run.
+// A PacketLog collects the faults that hit individual packets during a run.
 type PacketLog struct {
 	counts  map[[3]string]int // packets by link and kind
 	packets []faultedPacket
 }
 
-// logPacket adds a packet to the world's PacketLog, if there is one.
+// logPacket adds a packet to the world's PacketLog, if it has one.
 func (l *link) logPacket(kind string, s packetFault) {
 	f := l.world.packetLog
 	if f == nil {
@@ -169,7 +167,7 @@ func (p *runner) lose(st scenario.Step) error {
 
 func (p *runner) double(st scenario.Step) error {
 	if st.Args[2] != packetGossip {
-		return fmt.Errorf("it is: %s", st.Usage())
+		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	return p.planFault(st, fault.Double, packetFault{duplicated: true})
 }
@@ -177,7 +175,7 @@ func (p *runner) double(st scenario.Step) error {
 func (p *runner) delay(st scenario.Step) error {
 	by, err := st.Duration("by", 0)
 	if err != nil || by <= 0 {
-		return cmp.Or(err, fmt.Errorf("it is: %s", st.Usage()))
+		return cmp.Or(err, fmt.Errorf("usage: %s", st.Usage()))
 	}
 	return p.planFault(st, fault.Late, packetFault{delay: by})
 }
@@ -185,12 +183,12 @@ func (p *runner) delay(st scenario.Step) error {
 // planFault plans a fault for one packet on each of the links that a step names.
 func (p *runner) planFault(st scenario.Step, kind fault.Kind, s packetFault) error {
 	if !slices.Contains(packetKinds, st.Args[2]) || st.Named["oneway"] != "1" {
-		return fmt.Errorf("it is: %s; the kinds are %v", st.Usage(), packetKinds)
+		return fmt.Errorf("usage: %s; the packet kinds are %v", st.Usage(), packetKinds)
 	}
 	nth := 1
 	if len(st.Args) == 4 {
 		if n, err := fmt.Sscanf(st.Args[3], "#%d", &nth); n != 1 || err != nil || nth < 1 {
-			return fmt.Errorf("%s is not a number from #1", st.Args[3])
+			return fmt.Errorf("invalid packet number %s; want #1 or higher", st.Args[3])
 		}
 	}
 	from, err := p.hostsOf(st.Args[0])
@@ -213,8 +211,8 @@ func (p *runner) planFault(st scenario.Step, kind fault.Kind, s packetFault) err
 	return nil
 }
 
-// Steps returns the steps that repeat the faults of the log. It leaves out
-// packets of hosts that the given lines do not create.
+// Steps returns scenario steps that reproduce the logged faults. It omits packets to or
+// from hosts that the given scenario lines do not create.
 func (f *PacketLog) Steps(lines []string) (steps []string) {
 	p := &runner{world: newWorld(1, "", nil, false), scenario: &scenario.Scenario{}}
 	for _, line := range lines {

@@ -7,7 +7,7 @@ import (
 	"praetor/sim/fault"
 )
 
-// TestPlannedFaultHitsNthPacketOfKind: and among those of its kind on its link.
+// Packets are counted from the time of the step, per link and kind.
 func TestPlannedFaultHitsNthPacketOfKind(t *testing.T) {
 	w := newWorld(1, "", nil, false)
 	l := newLink(w.addHost("a", spec{}), w.addHost("b", spec{}))
@@ -18,6 +18,6 @@ func TestPlannedFaultHitsNthPacketOfKind(t *testing.T) {
 		lost = append(lost, map[bool]string{true: "lost ", false: ""}[l.takePlanned(kind).lost]+kind)
 	}
 	if want := []string{"append", "match", "lost append", "append"}; !slices.Equal(lost, want) {
-		t.Errorf("%q, want %q", lost, want)
+		t.Errorf("packets = %q, want %q", lost, want)
 	}
 }

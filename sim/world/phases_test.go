@@ -7,33 +7,33 @@ import (
 	"praetor/sim/scenario"
 )
 
-// stableCluster is a cluster whose members know each other.
+// stableCluster is a scenario prefix that starts a cluster whose members know each
+// other.
 const stableCluster = "servers 3 expect=3\nexpect leader n1 within 5s\nexpect members 3 alive within 5s\nwait 2s\n"
 
-// TestProgressChecksQuorumInvariants breaks each promise once.
+// Each case violates one of the invariants that the "progress" step checks.
 func TestProgressChecksQuorumInvariants(t *testing.T) {
 	for _, c := range []struct{ rule, text string }{
 		{"a quorum elects a leader", "crash all\nrecover n1\nprogress\n"},
 		{"a quorum elects a leader", "crash all\nrecover n1,n2\ncut n1 n2\n" + healsLate + "progress\n"},
 		{"a quorum makes progress", "recover n3\ncut n3 n1 oneway=1\nwait 1s\nprogress\n"},
-		{"a quorum sees itself alive", "recover n1,n2,n3\nisolate n3\nwait 20s\nprogress\n"},
+		{"quorum members see each other alive", "recover n1,n2,n3\nisolate n3\nwait 20s\nprogress\n"},
 	} {
 		sc, err := scenario.Parse("phases", stableCluster+c.text)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if r, err := Play(sc, Options{Seed: 1}); err != nil || r.Failure == nil || r.Failure.Rule != c.rule {
-			t.Errorf("%v %v, want %q", err, r.Failure, c.rule)
+			t.Errorf("error %v, failure %v; want a violation of %q", err, r.Failure, c.rule)
 		}
 	}
 }
 
-// healsLate ends all cuts half a minute and more after somebody asked in vain for
-// votes.
+// healsLate heals all links 35 s after the first pre-vote request.
 const healsLate = "when any says \"asks for pre-votes\", after 35s: heal\n"
 
-// TestProgressAllowsTimeToDiscoverMovedServers: the network is cut for as long as in the
-// test above, but nobody can know the address that n1 and n2 have now.
+// The partition lasts as long as in the test above, but n1 and n2 cannot know each
+// other's new addresses, so the election gets extra time.
 func TestProgressAllowsTimeToDiscoverMovedServers(t *testing.T) {
 	mustPass(t, stableCluster+"crash all\nmove n1\nmove n2\nrecover n1,n2\ncut n1 n2\n"+healsLate+"progress\n")
 }
@@ -42,25 +42,23 @@ func TestQuorumPassingChecksCatalog(t *testing.T) {
 	p := startCluster(t)
 	p.quorum = p.members()
 	if !p.quorumPassing()() {
-		t.Error("all are well, and the catalog does not say so")
+		t.Error("quorumPassing = false with all servers healthy, want true")
 	}
 	p.hosts[2].crash()
 	p.run(p.now + 20*time.Second)
 	if p.quorumPassing()() {
-		t.Error("n3 is down, and nobody minds")
+		t.Error("quorumPassing = true with n3 down, want false")
 	}
 }
 
-// TestQuorumProgressesWhileOthersStayFaulty: what is not of the quorum is as
-// it was, until all recover.
+// Hosts outside the quorum keep their faults until "recover all".
 func TestQuorumProgressesWhileOthersStayFaulty(t *testing.T) {
 	mustPass(t, "servers 5 expect=5\nexpect leader within 5s\nexpect members 5 alive within 5s\nwait 2s\n"+
 		"crash all\nisolate n4\ndisk n5 sync=400ms\nrecover n1,n2,n3\nprogress\n"+
 		"expect down n4\nexpect down n5\nrecover all\nprogress\nquiet 30s\n")
 }
 
-// TestPickQuorum: of four voters it takes three,
-// and of those that have lost their disk none.
+// A quorum is a minimal majority and excludes servers that have lost their disks.
 func TestPickQuorum(t *testing.T) {
 	p := startCluster(t)
 	seen := map[string]bool{}
@@ -68,31 +66,31 @@ func TestPickQuorum(t *testing.T) {
 		p.step.Line = line
 		hs := p.pickQuorum()
 		if len(hs) != 2 {
-			t.Fatalf("quorum %s of three", joinNames(hs))
+			t.Fatalf("quorum = %s, want two of the three servers", joinNames(hs))
 		}
 		seen[joinNames(hs)] = true
 	}
 	if len(seen) != 3 {
-		t.Errorf("drew %d of the three quorums: %v", len(seen), seen)
+		t.Errorf("picked only %d of the three quorums: %v", len(seen), seen)
 	}
 	p.hosts[0].faults.bitRot = &injection{}
 	if hs := p.pickQuorum(); joinNames(hs) != "n2,n3" {
-		t.Errorf("quorum %s, and n1 has lost its disk", joinNames(hs))
+		t.Errorf("quorum = %s after n1 lost its disk, want n2,n3", joinNames(hs))
 	}
 	p.hosts[1].faults.bitRot = &injection{}
 	if hs := p.pickQuorum(); hs != nil {
-		t.Errorf("quorum %s of n3 alone", joinNames(hs))
+		t.Errorf("quorum = %s with only n3 left, want none", joinNames(hs))
 	}
 }
 
-// TestRecoverCancelsDelayedTriggers: a trap that was sprung and waits for its
-// delay belongs to the time of the faults.
+// Recovery also cancels a trigger whose condition was met but whose delay has not
+// expired.
 func TestRecoverCancelsDelayedTriggers(t *testing.T) {
 	mustPass(t, stableCluster+"when n1 appends, after 2s: crash n1\nput a 1\nrecover all\nwait 5s\nexpect leader n1\n")
 }
 
-// TestQuorumSurvivesPendingShutdown: the server stops when it has
-// handed over, which may be after the recovery.
+// A server stops once it has transferred leadership, which may happen after the
+// recovery.
 func TestQuorumSurvivesPendingShutdown(t *testing.T) {
 	mustPass(t, stableCluster+"disk all sync=50ms\nresign n1\nrecover n1,n2\nprogress\nexpect members 3 alive within 5s\n")
 }

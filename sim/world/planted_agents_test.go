@@ -17,11 +17,11 @@ import (
 	"praetor/swim"
 )
 
-// The tests of this file plant, one for each rule about agents, what the rule
-// is there to see.
+// The tests in this file check that each invariant about agents detects the violation
+// that it is meant for.
 
-// withAgent returns a world in which three servers and the agent a1 run, on
-// which the service web is registered.
+// withAgent returns a world with three running servers and the client agent a1, which
+// has the service web registered. It also runs the extra steps.
 func withAgent(t *testing.T, extraSteps string) *runner {
 	t.Helper()
 	sc, err := scenario.Parse("agent", "servers 3 expect=3\nagents 1\nexpect leader n1 within 5s\nexpect members 4 alive within 5s\n"+
@@ -36,89 +36,89 @@ func withAgent(t *testing.T, extraSteps string) *runner {
 	return p
 }
 
-// setCalmFor lets a world believe that nothing has gone wrong for long.
+// setCalmFor pretends that the last fault occurred d ago.
 func (p *runner) setCalmFor(d time.Duration) { p.disturbedAt = p.now - d }
 
 var webQuery = catalog.Query{Name: "q", Service: catalog.ServiceQuery{Service: "web"}}
 
-// agentViolations are what breaks each rule about agents: a story, and then what the
-// world would never do.
+// agentViolations lists a violation of each invariant about agents: scenario steps to
+// run first, and a function that fakes behavior that correct code never shows.
 var agentViolations = []struct {
 	rule, steps string
 	plant       func(p *runner, agent *host)
 }{
 	{"agent and catalog agree", "catalog-register a1 stray status=passing\nwait 1s\n", func(p *runner, _ *host) { p.check.Services.Quiet() }},
-	{"an agent knows what was registered with it", "", func(p *runner, a *host) {
+	{"an agent retains its registrations", "", func(p *runner, a *host) {
 		a.app("web").registeredAt = 0
 		p.check.Services.Quiet()
 	}},
-	{"an agent knows how its services are", "turn a1 web critical\n", func(p *runner, _ *host) { p.check.Services.Quiet() }},
-	{"no agent deregisters a service that is registered with it", "", func(p *runner, a *host) {
+	{"check status reflects service health", "turn a1 web critical\n", func(p *runner, _ *host) { p.check.Services.Quiet() }},
+	{"an agent never deregisters a registered service", "", func(p *runner, a *host) {
 		p.check.Services.Calls(a.proc, local.Call{Kind: local.Deregister, Deregistration: catalog.Deregistration{Node: "a1", ServiceID: "web"}})
 	}},
-	{"no flap deregisters a healthy service", "", func(_ *runner, a *host) { a.onReaped("web") }},
+	{"healthy services are not reaped", "", func(_ *runner, a *host) { a.onReaped("web") }},
 
-	{"DNS answers what the catalog says", "", func(p *runner, _ *host) {
+	{"DNS responses match the catalog", "", func(p *runner, _ *host) {
 		p.check.Discovery.LookedUp(p.hosts[0], "web", p.now, check.Answer{})
 	}},
-	{"DNS answers", "", func(p *runner, a *host) {
+	{"DNS stays available", "", func(p *runner, a *host) {
 		p.setCalmFor(2 * check.BoundCalm)
 		p.check.Discovery.LookedUp(a, "web", p.now, check.Answer{Err: dns.ErrServerFailure})
 	}},
-	{"DNS answers every healthy instance", "wait 10s\n", func(p *runner, a *host) {
+	{"DNS returns every healthy instance", "wait 10s\n", func(p *runner, a *host) {
 		p.setCalmFor(2 * check.BoundCalm)
 		p.check.Discovery.LookedUp(a, "web", p.now, check.Answer{})
 	}},
-	{"DNS never answers a critical instance for long", "turn a1 web critical\nwait 10s\n", func(p *runner, a *host) {
+	{"DNS stops returning critical instances", "turn a1 web critical\nwait 10s\n", func(p *runner, a *host) {
 		p.setCalmFor(2 * check.BoundCalm)
 		p.check.Discovery.LookedUp(a, "web", p.now, check.Answer{Places: []dns.Place{{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}}})
 	}},
 
-	{"a query answers what the catalog says", "wait 10s\n", func(p *runner, _ *host) {
+	{"prepared query results match the catalog", "wait 10s\n", func(p *runner, _ *host) {
 		p.check.Discovery.Executed(p.hosts[0], p.hosts[0].proc.server.View(), &webQuery, p.now, check.Answer{})
 	}},
-	{"a query never gives a critical instance for long", "wait 10s\n", func(p *runner, a *host) {
+	{"prepared queries stop returning critical instances", "wait 10s\n", func(p *runner, a *host) {
 		p.setCalmFor(2 * check.BoundCalm)
-		a.app("web").status, a.app("web").since = catalog.Critical, 0 // and nobody has noticed
+		a.app("web").status, a.app("web").since = catalog.Critical, 0 // without the agent noticing
 		web := dns.Place{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}
 		p.check.Discovery.Executed(p.hosts[0], p.hosts[0].proc.server.View(), &webQuery, p.now+time.Hour, check.Answer{Places: []dns.Place{web}})
 	}},
-	{"a query ends with its session", "session s1\nquery q web session=s1\nwait 1s\n", func(p *runner, _ *host) {
+	{"a prepared query is deleted with its session", "session s1\nquery q web session=s1\nwait 1s\n", func(p *runner, _ *host) {
 		v := *p.hosts[0].proc.server.View()
 		v.KV = kv.New()
 		p.check.Discovery.Bound(p.hosts[0], &v)
 	}},
 
-	{"a user event is taken in once", "", func(p *runner, a *host) {
+	{"a user event is delivered at most once", "", func(p *runner, a *host) {
 		p.check.UserEvents.Took(a.proc, []swim.UserEvent{{Name: "deploy"}, {Name: "deploy"}})
 	}},
-	{"a user event reaches everybody", "", func(p *runner, _ *host) {
-		p.check.UserEvents.Fired(p.hosts[0].proc, swim.UserEvent{Name: "deploy"}) // but nobody hears of it
+	{"a user event reaches every member", "", func(p *runner, _ *host) {
+		p.check.UserEvents.Fired(p.hosts[0].proc, swim.UserEvent{Name: "deploy"}) // but never delivered
 		p.run(p.now + 15*time.Second)
 		p.check.UserEvents.Quiet()
 	}},
 	{"only a member raises its incarnation", "", func(p *runner, _ *host) {
 		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Updated, Member: swim.Member{Name: "a1", Incarnation: 99}}})
 	}},
-	{"no member rises from the dead", "", func(p *runner, a *host) {
+	{"dead members are not resurrected", "", func(p *runner, a *host) {
 		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Updated, Member: swim.Member{Name: "a1", ID: "a1", State: swim.Dead}}})
 		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Joined, Member: swim.Member{Name: "a1", ID: "a1"}}})
 	}},
-	{"no member rises from the dead", "", func(p *runner, a *host) {
+	{"dead members are not resurrected", "", func(p *runner, a *host) {
 		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Reaped, Member: swim.Member{Name: "a1", ID: "a1", State: swim.Left}}})
-		a.crash() // so that it must be somebody's old list that raises it
+		a.crash() // so only another member's stale list can revive it
 		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Joined, Member: swim.Member{Name: "a1", ID: "a1"}}})
 	}},
-	{"nobody who is well is declared dead", "wait 120s\n", func(p *runner, _ *host) {
+	{"no healthy member is declared dead", "wait 120s\n", func(p *runner, _ *host) {
 		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Failed, Member: swim.Member{Name: "a1", ID: "a1", State: swim.Dead}}})
 	}},
-	{"the dead are seen dead", "", func(p *runner, a *host) {
+	{"crashed members are eventually detected", "", func(p *runner, a *host) {
 		a.crash()
 		p.check.Liveness.Seen(a, p.now)
 	}},
-	{"the living are seen alive", "isolate a1\nwait 40s\n", func(p *runner, a *host) { p.check.Liveness.Seen(a, p.now) }},
+	{"live members are eventually seen as alive", "isolate a1\nwait 40s\n", func(p *runner, a *host) { p.check.Liveness.Seen(a, p.now) }},
 
-	{"no live voter is taken out", "", func(p *runner, _ *host) {
+	{"no live voter is removed", "", func(p *runner, _ *host) {
 		p.fakeStatus(p.hosts[0], func(st *server.Status) {
 			st.ConfigIndex++
 			st.Config = raft.Configuration{Voters: st.Config.Voters[:2]}
@@ -128,7 +128,7 @@ var agentViolations = []struct {
 		p.hosts[0].proc.submit(state.DeregisterCommand(catalog.Deregistration{Node: "a1"}), func(server.Response) {})
 		p.run(p.now + time.Second)
 	}},
-	{"whom gossip has given up is critical in the catalog", "crash a1\nexpect health a1 critical within 30s\n", func(p *runner, _ *host) {
+	{"a failed member is marked critical in the catalog", "crash a1\nexpect health a1 critical within 30s\n", func(p *runner, _ *host) {
 		p.hosts[0].proc.submit(state.RegisterCommand(catalog.Registration{
 			Node: catalog.Node{Node: "a1"}, SkipNodeUpdate: true,
 			Checks: []catalog.Check{{Node: "a1", CheckID: catalog.SerfHealth, Status: catalog.Passing}},
@@ -149,8 +149,8 @@ func TestAgentInvariantsDetectViolations(t *testing.T) {
 	}
 }
 
-// TestFlappingLinkIsHarmless: every 3 s an agent is cut off,
-// for 3 s. No healthy service is deregistered, and no queue grows.
+// An agent is alternately isolated and reconnected for 3 s each, for ten minutes. No
+// healthy service may be deregistered, and no queue may grow.
 func TestFlappingLinkIsHarmless(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates ten minutes")
 	sc, err := scenario.Parse("flapping", `
@@ -173,7 +173,7 @@ quiet 95s
 	}
 	for seed := uint64(1); seed <= 2; seed++ {
 		if r, err := Play(sc, Options{Seed: seed}); err != nil || r.Failure != nil {
-			t.Errorf("seed %d: %v %v", seed, err, r.Failure)
+			t.Errorf("seed %d: error %v, failure %v", seed, err, r.Failure)
 		}
 	}
 }

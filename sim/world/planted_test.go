@@ -15,11 +15,11 @@ import (
 	"praetor/sim/scenario"
 )
 
-// The tests of this file plant bugs and ask that the checker that is there for
-// them sees them: one that never caught anything proves nothing.
+// The tests in this file plant bugs and verify that the intended checker detects each
+// one. A checker that has never caught anything proves nothing.
 
-// mustViolate plays a scenario until a rule breaks, with one seed after the
-// other, and returns how many it took. It must be the rule that is meant.
+// mustViolate runs a scenario with successive seeds until an invariant is violated, and
+// checks that it is the expected one.
 func mustViolate(t *testing.T, rule, text string, tamper Tamper) (explanationLines int) {
 	t.Helper()
 	sc, err := scenario.Parse("planted", text)
@@ -34,16 +34,16 @@ func mustViolate(t *testing.T, rule, text string, tamper Tamper) (explanationLin
 		}
 		if f := r.Failure; f != nil {
 			if !strings.HasPrefix(f.Rule, rule) {
-				t.Fatalf("seed %d broke another rule than %q: %v", seed, rule, f)
+				t.Fatalf("seed %d violated an invariant other than %q: %v", seed, rule, f)
 			}
 			if f.Seed != seed || f.At == 0 || !strings.Contains(f.Error(), "go run ./cmd/sim run planted -seed") {
-				t.Errorf("the failure does not say how to see it again: %v", f)
+				t.Errorf("the failure lacks the seed, time, or replay command: %v", f)
 			}
 			t.Logf("seed %d: %v", seed, f)
 			return mustExplain(t, sc, o)
 		}
 	}
-	t.Errorf("%q was never broken in 50 runs", rule)
+	t.Errorf("%q was not violated in 50 runs", rule)
 	return 0
 }
 
@@ -97,10 +97,10 @@ func TestDetectsWriteWithoutResponse(t *testing.T) {
 	p.check.Answers.Submitted(h.proc, 99)
 	p.run(p.now + server.DefaultHoldTimeout - time.Millisecond)
 	if p.failed != nil {
-		t.Fatalf("it has time yet: %v", p.failed)
+		t.Fatalf("failed before the hold timeout: %v", p.failed)
 	}
 	p.run(p.now + time.Second)
-	p.wantFailure(t, "a request has one answer")
+	p.wantFailure(t, "every request gets exactly one response")
 }
 
 func TestDetectsEndlessRun(t *testing.T) {
@@ -109,13 +109,13 @@ func TestDetectsEndlessRun(t *testing.T) {
 	spin = func() { w.after(time.Nanosecond, spin) }
 	spin()
 	w.run(never)
-	if w.failed == nil || w.failed.Rule != "deadlines move" || w.counts.Events != hardEventLimit {
+	if w.failed == nil || w.failed.Rule != "deadlines advance" || w.counts.Events != hardEventLimit {
 		t.Errorf("after %d events: %v", w.counts.Events, w.failed)
 	}
 }
 
 func TestDetectsWritesLostWithWipedDisks(t *testing.T) {
-	mustViolate(t, "what is acknowledged is never lost", `
+	mustViolate(t, "acknowledged writes are never lost", `
 servers 3 expect=3
 expect leader within 5s
 put color red
@@ -131,11 +131,11 @@ func TestDetectsAcknowledgedWriteMissingFromLog(t *testing.T) {
 	p := startCluster(t)
 	p.check.Answered(&history.Op{Ask: history.Ask{Key: "a"}, Reply: history.Reply{Index: 1 << 40, Outcome: history.Acked}, At: 1 << 40, Changed: true}, nil)
 	p.check.Quiet()
-	p.wantFailure(t, "what is acknowledged is never lost")
+	p.wantFailure(t, "acknowledged writes are never lost")
 }
 
 func TestDetectsFalseRejection(t *testing.T) {
-	mustViolate(t, "a refused write changes nothing", busyCluster, falseRejection)
+	mustViolate(t, "a rejected write has no effect", busyCluster, falseRejection)
 }
 
 func falseRejection(_ string, _ time.Duration, b *server.PeerBody) {
@@ -145,7 +145,7 @@ func falseRejection(_ string, _ time.Duration, b *server.PeerBody) {
 }
 
 func TestDetectsWrongAcknowledgedIndex(t *testing.T) {
-	mustViolate(t, "what is acknowledged is committed", busyCluster, wrongIndex)
+	mustViolate(t, "acknowledged writes are committed", busyCluster, wrongIndex)
 }
 
 func wrongIndex(_ string, _ time.Duration, b *server.PeerBody) {
@@ -155,15 +155,15 @@ func wrongIndex(_ string, _ time.Duration, b *server.PeerBody) {
 }
 
 func TestQuietDetectsIsolatedServer(t *testing.T) {
-	mustViolate(t, "the living are seen alive", busyCluster+"isolate n2\nquiet 75s\n", nil)
+	mustViolate(t, "live members are eventually seen as alive", busyCluster+"isolate n2\nquiet 75s\n", nil)
 }
 
 func TestQuietDetectsFailedAgentSeenAlive(t *testing.T) {
 	p := startCluster(t)
 	p.hosts[1].crash()
 	p.check.Quiet()
-	if p.failed == nil || p.failed.Rule != "the dead are seen dead" {
-		t.Errorf("%v", p.failed)
+	if p.failed == nil || p.failed.Rule != "crashed members are eventually detected" {
+		t.Errorf("failure = %v, want the crashed agent to be reported", p.failed)
 	}
 }
 
@@ -179,7 +179,7 @@ quiet 30s
 `, nil)
 }
 
-// startCluster returns a world in which three servers run.
+// startCluster returns a world with three running servers.
 func startCluster(t *testing.T) *runner {
 	t.Helper()
 	sc, err := scenario.Parse("running", "servers 3 expect=3\nexpect leader within 5s\nexpect members 3 alive within 5s\nwait 2s")
@@ -206,8 +206,8 @@ func TestDetectsStaleCatalog(t *testing.T) {
 	if p.failed != nil {
 		t.Fatal(p.failed)
 	}
-	p.hosts[2].crash() // and no time for gossip to notice
-	p.disabledRules = []string{"the dead are seen dead"}
+	p.hosts[2].crash() // gossip has no time to notice
+	p.disabledRules = []string{"crashed members are eventually detected"}
 	p.check.Quiet()
 	p.wantFailure(t, "the catalog agrees with gossip")
 }
@@ -228,7 +228,7 @@ func put(p *runner, via, key, value string) {
 	p.run(p.now + time.Second)
 }
 
-// fakeStatusAgent is an agent whose server claims something else than is true.
+// fakeStatusAgent is an agent whose server reports a false status.
 type fakeStatusAgent struct {
 	*process
 	fakeGeneration int
@@ -242,7 +242,7 @@ func (c fakeStatusAgent) View() *state.View              { return c.server.View(
 func (c fakeStatusAgent) Current(now time.Duration) bool { return c.server.Current(now) }
 func (c fakeStatusAgent) Status() *server.Status         { return &c.status }
 
-// fakeStatus lets a server claim something else once.
+// fakeStatus shows the checkers a modified status for h's server, once.
 func (p *runner) fakeStatus(h *host, modify func(*server.Status)) {
 	c := fakeStatusAgent{process: h.proc, fakeGeneration: h.generation, status: *h.proc.server.Status()}
 	modify(&c.status)
@@ -251,16 +251,16 @@ func (p *runner) fakeStatus(h *host, modify func(*server.Status)) {
 
 func TestDetectsInconsistentIndexes(t *testing.T) {
 	for message, modify := range map[string]func(*server.Status){
-		"the commit index went from": func(st *server.Status) { st.Commit-- },
-		"the state went from index":  func(st *server.Status) { st.Applied-- },
-		"but only":                   func(st *server.Status) { st.Applied++ },
-		"but the log ends at":        func(st *server.Status) { st.Last = st.Commit - 1 },
+		"commit index decreased from":  func(st *server.Status) { st.Commit-- },
+		"applied index decreased from": func(st *server.Status) { st.Applied-- },
+		"but only":                     func(st *server.Status) { st.Applied++ },
+		"but the log ends at":          func(st *server.Status) { st.Last = st.Commit - 1 },
 	} {
 		p := startCluster(t)
 		p.fakeStatus(p.hosts[1], modify)
-		p.wantFailure(t, "commitment only grows")
+		p.wantFailure(t, "commit and applied indexes are monotonic")
 		if p.failed != nil && !strings.Contains(p.failed.Detail, message) {
-			t.Errorf("%v, want %q", p.failed, message)
+			t.Errorf("failure = %v, want a detail containing %q", p.failed, message)
 		}
 	}
 }
@@ -271,16 +271,16 @@ func TestFailureReportsInvariantAndLocation(t *testing.T) {
 	p.check.After(fakeStatusAgent{process: l.proc, fakeGeneration: l.generation + 1, status: *l.proc.server.Status()})
 	f := p.failed
 	if f == nil {
-		t.Fatal("two lives led in one term, and nothing failed")
+		t.Fatal("two processes led in one term, but no invariant failed")
 	}
 	if r := f.Law(); r.Section != "raft 5.2" || r.File != "check/leader.go" {
-		t.Errorf("rule %+v", r)
+		t.Errorf("Law() = %+v, want raft 5.2 in check/leader.go", r)
 	}
 	if !strings.HasPrefix(f.Where(), "check/leader.go:") {
-		t.Errorf("found at %s", f.Where())
+		t.Errorf("Where() = %s, want a line in check/leader.go", f.Where())
 	}
 	if len(f.subject.terms) != 1 || f.subject.terms[0] != l.proc.server.Status().Term {
-		t.Errorf("it is about %+v", f.subject)
+		t.Errorf("subject = %+v, want the leader's term", f.subject)
 	}
 }
 
@@ -290,12 +290,12 @@ func TestDetectsImpossibleOperationOrder(t *testing.T) {
 		run  func(*runner)
 		rule string
 	}{
-		{"a write below an older one", func(p *runner) {
+		{"a write with a lower index than an earlier one", func(p *runner) {
 			p.check.Answered(&history.Op{Ask: history.Ask{Key: "a"}, Floor: []history.Floor{{Key: "a", Index: 9}}, Reply: history.Reply{Index: 8, Outcome: history.Acked}, At: 8}, nil)
 		}, "writes are linearizable"},
-		{"a read of what nobody wrote", func(p *runner) {
+		{"a read of a value that was never written", func(p *runner) {
 			p.check.Answered(&history.Op{Ask: history.Ask{Kind: history.Get, Key: "a"}, Reply: history.Reply{Outcome: history.Acked, Found: []history.Row{{Key: "a", Value: "ghost", Index: 8, ID: 1}}}}, p.hosts[0].proc)
-		}, "reads see what was written"},
+		}, "reads return only written values"},
 		{"an older read after a newer one", func(p *runner) {
 			put(p, "n1", "a", "1")
 			p.check.Answered(&history.Op{Ask: history.Ask{Kind: history.Get, Key: "a"}, Floor: []history.Floor{{Key: "a", Index: 9}}, Reply: history.Reply{Outcome: history.Acked, Index: 8}}, p.hosts[0].proc)
@@ -323,7 +323,7 @@ func TestDetectsSpinningServer(t *testing.T) {
 	for range 1001 {
 		p.hosts[0].proc.checkNotSpinning()
 	}
-	p.wantFailure(t, "deadlines move")
+	p.wantFailure(t, "deadlines advance")
 }
 
 func TestUnmetExpectationFails(t *testing.T) {
@@ -344,13 +344,13 @@ func mustFailExpectation(t *testing.T, text string) {
 		t.Fatal(err)
 	}
 	r, err := Play(sc, Options{Seed: 1})
-	if err != nil || r.Failure == nil || r.Failure.Rule != "what the scenario expects" {
-		t.Errorf("%q: %v %v", text, err, r.Failure)
+	if err != nil || r.Failure == nil || r.Failure.Rule != "scenario expectations hold" {
+		t.Errorf("%q: error %v, failure %v; want an unmet expectation", text, err, r.Failure)
 	}
 }
 
-// fakeDiskState lets the checkers believe that a server has nothing else on its
-// disk.
+// fakeDiskState makes the checkers believe that a server's disk holds only the given
+// hard state.
 func (p *runner) fakeDiskState(proc *process, hard raft.HardState) {
 	p.check.Wiped(proc.host)
 	p.check.Started(proc, raft.Stored{Hard: hard}, nil)
@@ -358,24 +358,24 @@ func (p *runner) fakeDiskState(proc *process, hard raft.HardState) {
 
 func TestDetectsMessageSentBeforePersisting(t *testing.T) {
 	for name, m := range map[string]raft.Message{
-		"a vote":       {To: "n2", Term: 9, Body: raft.VoteResponse{Granted: true}},
-		"a campaign":   {To: "n2", Term: 9, Body: raft.VoteRequest{}},
-		"a matching":   {To: "n2", Term: 9, Body: raft.AppendAccept{Match: 1 << 20}},
-		"another vote": {To: "n2", Term: 1, Body: raft.VoteResponse{Granted: true}},
+		"a vote":        {To: "n2", Term: 9, Body: raft.VoteResponse{Granted: true}},
+		"a campaign":    {To: "n2", Term: 9, Body: raft.VoteRequest{}},
+		"an append ack": {To: "n2", Term: 9, Body: raft.AppendAccept{Match: 1 << 20}},
+		"another vote":  {To: "n2", Term: 1, Body: raft.VoteResponse{Granted: true}},
 	} {
 		p := startCluster(t)
 		proc := p.hosts[0].proc
 		p.fakeDiskState(proc, raft.HardState{Term: 1, Vote: "n3"})
 		p.check.Sends(proc, server.PeerMessage{Body: server.PeerBody{Raft: &m}})
 		t.Log(name)
-		p.wantFailure(t, "what is promised is durable")
+		p.wantFailure(t, "state is persisted before it is acknowledged")
 	}
 	p := startCluster(t)
 	proc := p.hosts[0].proc
 	p.fakeDiskState(proc, raft.HardState{Term: 9, Vote: "n2"})
 	for _, m := range []raft.Message{
 		{To: "n2", Term: 9, Body: raft.VoteResponse{Granted: true}},
-		{To: "n3", Term: 8, Body: raft.VoteResponse{Granted: true}}, // held back since an older term
+		{To: "n3", Term: 8, Body: raft.VoteResponse{Granted: true}}, // delayed from an earlier term
 		{To: "n3", Term: 10, Body: raft.VoteResponse{Pre: true, Granted: true}},
 	} {
 		p.check.Sends(proc, server.PeerMessage{Body: server.PeerBody{Raft: &m}})
@@ -390,14 +390,14 @@ func TestDetectsMessageSentBeforePersisting(t *testing.T) {
 func TestExplanationsAreShort(t *testing.T) {
 	explained := []int{
 		mustViolate(t, "state machine safety", busyCluster, corruptEntry),
-		mustViolate(t, "a refused write changes nothing", busyCluster, falseRejection),
-		mustViolate(t, "what is acknowledged is committed", busyCluster, wrongIndex),
+		mustViolate(t, "a rejected write has no effect", busyCluster, falseRejection),
+		mustViolate(t, "acknowledged writes are committed", busyCluster, wrongIndex),
 	}
 	slices.Sort(explained)
 	m := explained[len(explained)/2]
 	t.Logf("%d explanations: a median of %d lines, all %v", len(explained), m, explained)
 	if m > 30 {
-		t.Errorf("the median has %d lines", m)
+		t.Errorf("median length = %d lines, want at most 30", m)
 	}
 }
 func TestDetectsSpuriousWakeup(t *testing.T) {
@@ -407,13 +407,13 @@ func TestDetectsSpuriousWakeup(t *testing.T) {
 	op := p.startOp("c", n1, history.Ask{Kind: history.Get, Key: "a", Past: n1.proc.server.View().Index, Wait: time.Minute}, func(*history.Op) {})
 	put(p, "n1", "b", "2")
 	if p.failed != nil || op.Outcome != history.Pending {
-		t.Fatalf("%v, %v", p.failed, op)
+		t.Fatalf("failure %v, op %v; want a pending watch", p.failed, op)
 	}
 	n1.proc.watches[0].wake()
-	p.wantFailure(t, "watches sleep through other writes")
+	p.wantFailure(t, "watches ignore unrelated writes")
 }
 
-// TestReadResultsAreCheckedAgainstLog: answers that no server gave.
+// Each case fakes a response that no server could have sent.
 func TestReadResultsAreCheckedAgainstLog(t *testing.T) {
 	p := startCluster(t)
 	put(p, "n1", "a", "1")
@@ -428,11 +428,11 @@ func TestReadResultsAreCheckedAgainstLog(t *testing.T) {
 		name, rule string
 		op         history.Op
 	}{
-		{"a list of two moments", "a list is one moment", history.Op{Reply: history.Reply{Index: b.Index, Found: []history.Row{oldA, b}}}},
-		{"a list without a key that was there", "a list is one moment", history.Op{Reply: history.Reply{Index: b.Index, Found: []history.Row{b}}}},
-		{"a list out of order", "a list is one moment", history.Op{Reply: history.Reply{Index: b.Index, Found: []history.Row{b, newA}}}},
-		{"an index of 0", "an index never goes back", history.Op{}},
-		{"an index below the one that was told", "an index never goes back", history.Op{Ask: history.Ask{Past: 2}, Reply: history.Reply{Index: 1}, Floor: []history.Floor{{Key: "a", Index: 2}}}},
+		{"a list that mixes two states", "a list is a consistent snapshot", history.Op{Reply: history.Reply{Index: b.Index, Found: []history.Row{oldA, b}}}},
+		{"a list that omits an existing key", "a list is a consistent snapshot", history.Op{Reply: history.Reply{Index: b.Index, Found: []history.Row{b}}}},
+		{"a list out of order", "a list is a consistent snapshot", history.Op{Reply: history.Reply{Index: b.Index, Found: []history.Row{b, newA}}}},
+		{"an index of 0", "response indexes never decrease", history.Op{}},
+		{"an index below an earlier one", "response indexes never decrease", history.Op{Ask: history.Ask{Past: 2}, Reply: history.Reply{Index: 1}, Floor: []history.Floor{{Key: "a", Index: 2}}}},
 	} {
 		c.op.Kind, c.op.Outcome, p.failed = history.List, history.Acked, nil
 		p.check.Answered(&c.op, p.hosts[0].proc)
@@ -441,8 +441,8 @@ func TestReadResultsAreCheckedAgainstLog(t *testing.T) {
 	}
 }
 
-// TestDetectsNonLinearizableHistoryAtEnd: conditions that are judged on another
-// index than the key has contradict nothing but each other.
+// A check-and-set that succeeds at the wrong index contradicts only the other
+// operations, so the final linearizability check must catch it.
 func TestDetectsNonLinearizableHistoryAtEnd(t *testing.T) {
 	p := startCluster(t)
 	n1 := p.hostNamed("n1")
@@ -465,16 +465,16 @@ func TestDetectsNonLinearizableHistoryAtEnd(t *testing.T) {
 func TestDetectsCASWithFalseCondition(t *testing.T) {
 	p := startCluster(t)
 	p.check.Answered(&history.Op{Ask: history.Ask{Kind: history.CAS, Key: "a"}, Reply: history.Reply{Outcome: history.Acked, Index: 7}, At: 7}, nil)
-	p.wantFailure(t, "a condition is judged on the key as it is")
+	p.wantFailure(t, "check-and-set compares the current index")
 }
 
-// TestDetectsPartialTransaction: an operation of one is done where the others are
-// not, and an answer does not tell of what the transaction wrote.
+// In the first case only one of a transaction's operations takes effect. In the second,
+// the response does not reflect the transaction's own writes.
 func TestDetectsPartialTransaction(t *testing.T) {
 	p := startCluster(t)
 	put(p, "n1", "p/x", "1")
 	p.startOp("c1", p.hostNamed("n1"), history.Ask{Kind: history.TxnGet, Key: "p"}, func(*history.Op) {})
-	p.wantFailure(t, "a transaction is all or nothing")
+	p.wantFailure(t, "transactions are atomic")
 
 	p = startCluster(t)
 	old := state.Outcome{Results: make([]state.OpResult, 4)}
@@ -482,11 +482,12 @@ func TestDetectsPartialTransaction(t *testing.T) {
 		old.Results[i].Entry = &kv.Entry{Key: "p/x", Value: []byte("1"), ModifyIndex: 5}
 	}
 	p.check.Transactions.Wrote(&history.Op{Ask: history.Ask{Kind: history.Txn, Key: "p", Value: "1"}}, old.Results, 6)
-	p.wantFailure(t, "a transaction sees what it has done")
+	p.wantFailure(t, "a transaction reads its own writes")
 }
 
-// TestSnapshotEntriesCountAsAlreadyCommitted: a single server leads in the very event in
-// which it starts, and what its snapshot holds, of an older term, is committed.
+// A single server becomes leader in the same event in which it starts. The entries in
+// its snapshot are from an earlier term but already committed, which is not a
+// violation.
 func TestSnapshotEntriesCountAsAlreadyCommitted(t *testing.T) {
 	sc, err := scenario.Parse("test", "servers 1 expect=1 snapshot=1\nwhen any snapshots: kill it\nat 20ms restart all\nwait 1s")
 	if err != nil {
@@ -494,7 +495,7 @@ func TestSnapshotEntriesCountAsAlreadyCommitted(t *testing.T) {
 	}
 	for seed := range uint64(10) {
 		if r, err := Play(sc, Options{Seed: seed}); err != nil || r.Failure != nil {
-			t.Errorf("seed %d: %v %v", seed, err, r.Failure)
+			t.Errorf("seed %d: error %v, failure %v", seed, err, r.Failure)
 		}
 	}
 }

@@ -19,65 +19,65 @@ import (
 	"praetor/sim/story"
 )
 
-var ruleStepsValid = check.NewRule("the scenario makes sense", "the scenario",
-	"The step that a trap does is possible when the trap springs.")
+var ruleStepsValid = check.NewRule("triggered steps are valid", "the scenario",
+	"A trigger's step can be executed at the time the trigger fires.")
 
-// Options say how to play a scenario.
+// Options configures a run of a scenario.
 type Options struct {
-	Program string // the command that starts the simulator, for the line that repeats a failure; "": InRepository
+	Program string // command name shown in replay instructions; "" means InRepository
 	Seed    uint64
-	Out     io.Writer // takes the trace; nil: none
-	Verbose bool      // the trace shows each message between servers
-	Record  bool      // keep every event, with its cause
-	Details bool      // the record also describes gossip, lock requests and DNS lookups
+	Out     io.Writer // receives the trace; may be nil
+	Verbose bool      // trace each message between servers
+	Record  bool      // record every event and its cause
+	Details bool      // also record gossip, lock requests, and DNS lookups
 
-	Tamper func() Tamper // makes the bug of a run, for tests; or nil
+	Tamper func() Tamper // creates a bug to inject into the run, for tests; may be nil
 
-	Requests  *[]string        // takes what clients and operators did, as steps; nil: nothing
-	Done      *[]time.Duration // takes when each step was over, of those that were begun; nil: nothing
-	Packets   *PacketLog       // collects the faults of single packets; nil: none
-	Until     time.Duration    // ends the run then, well; 0: it ends with its steps
-	MaxEvents int              // ends it after so many events, too; 0: after any number
+	Requests  *[]string        // receives client and operator requests as steps; may be nil
+	Done      *[]time.Duration // receives the completion time of each step that started; may be nil
+	Packets   *PacketLog       // receives the faults of single packets; may be nil
+	Until     time.Duration    // stop without failure at this time; 0 means after the last step
+	MaxEvents int              // stop without failure after this many events; 0 means no limit
 }
 
-// Tamper changes a message between servers on its way.
+// A Tamper modifies a message between servers in transit.
 type Tamper func(to string, now time.Duration, b *server.PeerBody)
 
 // Result is the result of a run.
 type Result struct {
-	Hash    string        // of the trace
-	Virtual time.Duration // how long the run took, in the world
+	Hash    string        // hash of the trace
+	Virtual time.Duration // duration of the run in virtual time
 	Counts  Counts
-	Ledger  fault.Ledger    // of the faults
-	Failure *Failure        // nil: all rules held
-	Marks   []time.Duration // when the marks were passed
+	Ledger  fault.Ledger    // fault counts
+	Failure *Failure        // nil if all invariants held
+	Marks   []time.Duration // time of each "mark" step
 	Record  *story.Record
 }
 
-// runner plays one scenario.
+// A runner executes one scenario.
 type runner struct {
 	*world
 	scenario      *scenario.Scenario
-	step          scenario.Step // that is running
+	step          scenario.Step // the current step
 	triggerHost   *host
-	group         int                       // the group that the next steps are about
-	lastLeader    *host                     // who led when a step last expected a leader, or nil
-	quorum        []*host                   // the servers that recovered last
-	quorumLost    bool                      // so many servers lost their disks that no quorum is left
-	timedStepLine int                       // the line of the last "when TIME" that struck, or 0
-	healCount     int                       // how often all faults were healed
-	marks         []time.Duration           // the marks that were passed; times of steps count from the last one
-	restores      int                       // of backups, so far
-	known         map[string]workload.Known // what the steps learned of each key
+	group         int                       // the group that the following steps apply to
+	lastLeader    *host                     // the leader at the last "expect leader", or nil
+	quorum        []*host                   // the servers of the last "recover" step
+	quorumLost    bool                      // too many servers lost their disks to form a quorum
+	timedStepLine int                       // line of the last "when TIME" that fired, or 0
+	healCount     int                       // number of times all faults were healed
+	marks         []time.Duration           // times of the marks so far; step times are relative to the last one
+	restores      int                       // number of backups restored so far
+	known         map[string]workload.Known // what earlier steps learned about each key
 	workloadSet   *workload.Set             // created by workloads on first use
-	done          *[]time.Duration          // collects when each step ended; or nil
+	done          *[]time.Duration          // receives the completion time of each step; may be nil
 }
 
-// InRepository is the command that starts the simulator in the root of the repository.
+// InRepository is the command that starts the simulator from the repository root.
 const InRepository = "go run ./cmd/sim"
 
-// Play plays a scenario. It returns an error if the scenario itself is wrong.
-// If the run breaks a rule, Result.Failure says which one.
+// Play runs a scenario. It returns an error only if the scenario itself is invalid. If
+// the run violates an invariant, Result.Failure describes the violation.
 func Play(s *scenario.Scenario, o Options) (Result, error) {
 	if err := validate(s); err != nil {
 		return Result{}, err
@@ -114,7 +114,7 @@ func (p *runner) runSteps() error {
 			return nil
 		}
 		err := p.runStep(st)
-		if st.Verb == "restart" && st.At == 0 { // the next step may count on it
+		if st.Verb == "restart" && st.At == 0 { // the next step may depend on the restart
 			p.runUntil(p.now+requestTimeout, func() bool { return !slices.ContainsFunc(p.hosts, func(h *host) bool { return h.restartPending }) })
 		}
 		if p.done != nil {
@@ -130,23 +130,22 @@ func (p *runner) runSteps() error {
 	return nil
 }
 
-// stepRand returns the random numbers of a step. They depend on the number of its
-// line, or on draw=N if the step has that. With draw=N they stay the same when
-// lines before the step are removed.
+// stepRand returns the random stream for a step. The stream depends on the step's line
+// number or, if the step has draw=N, on N, which keeps it stable when earlier lines are
+// removed.
 func (p *runner) stepRand(purpose string, st scenario.Step) *rand.Rand {
 	return kernel.Stream(p.seed, purpose+" "+cmp.Or(st.Named["draw"], strconv.Itoa(st.Line)))
 }
 
-// A step that is aimed at a role, such as "crash leader", waits until a server
-// has that role. It checks every rolePollInterval, for roleTimeout at most. The steps
-// after it do not wait.
+// A step that targets a role, such as "crash leader", is postponed until a server has
+// that role. It polls every rolePollInterval for up to roleTimeout. Later steps do not
+// wait for it.
 const (
 	rolePollInterval = 20 * time.Millisecond
 	roleTimeout      = 10 * time.Second
 )
 
-// runStep runs a step, or postpones it while no server has the role that it is aimed
-// at.
+// runStep runs a step, or postpones it if no server has the role that it targets.
 func (p *runner) runStep(st scenario.Step) error {
 	return p.inDatacenter(st, func() error {
 		if !st.Waits() && p.roleVacant(st) {
@@ -162,12 +161,12 @@ type postponed struct {
 	group       int
 	triggerHost *host
 	deadline    time.Duration
-	healCount   int // how often all was healed before
+	healCount   int // the runner's healCount when the step was postponed
 }
 
-// postpone runs a step as soon as a server has the role that it is aimed at. At
-// the deadline the step runs without a target. If all faults are healed before
-// that, the step is cancelled, because its fault would come too late.
+// postpone runs a step as soon as a server has the role that it targets. At the
+// deadline, the step runs without a target. If all faults are healed before then, the
+// step is canceled, because its fault would come too late.
 func (p *runner) postpone(st scenario.Step, o postponed) {
 	p.after(rolePollInterval, func() {
 		if p.healCount > o.healCount {
@@ -185,7 +184,7 @@ func (p *runner) postpone(st scenario.Step, o postponed) {
 	})
 }
 
-// runStepNow runs a step.
+// runStepNow runs a step immediately.
 func (p *runner) runStepNow(st scenario.Step) error {
 	if st.Shown() {
 		p.trace.line(p.now, "--", "%s", strings.TrimSpace(st.Text))

@@ -20,42 +20,41 @@ import (
 	"praetor/swim/coordinate"
 )
 
-var ruleNoFatalError = check.NewRule("no server gives up", "praetor, errors",
-	"No message and no sequence of events brings a server to stop for good.")
+var ruleNoFatalError = check.NewRule("no fatal errors", "praetor, errors",
+	"No message or sequence of events makes a server stop with a fatal error.")
 
-// process is one run of an agent, from its start to its end: everything that a
-// crash destroys. It drives the agent's core as the real driver in package agent
-// does.
+// A process is one execution of an agent. It holds all the state that a crash destroys,
+// and it drives the agent's core as the real driver in package agent does.
 type process struct {
 	host          *host
 	generation    int
 	clock         clock
-	gossipSpeedup int  // how many times faster than usual its gossip is; 0: as usual
-	cpu           *cpu // nil: handling an event takes no time
+	gossipSpeedup int  // 0 means the default speed
+	cpu           *cpu // if nil, events take no time
 	gossip        swim.Config
 	core          core
-	server        *server.Server  // the same core if the agent is a server; else nil
-	store         *storage        // of a server; nil on a client agent
+	server        *server.Server  // the same value as core; nil on a client agent
+	store         *storage        // nil on a client agent
 	registry      *registryDriver // manages its services and checks
-	wan           *wanMember      // of a server in a world of several datacenters; else nil
-	conns         map[int]*conn   // by number of the host; never ranged over, because map order is random
+	wan           *wanMember      // non-nil only on a server in a world with several datacenters
+	conns         map[int]*conn   // by host number; never iterated, because map order is random
 
-	nextTick time.Duration // the world's time of the next tick that is on the queue
+	nextTick time.Duration // world time of the next scheduled tick
 	pending  map[server.RequestID]func(server.Response)
 	nextID   server.RequestID
 	watches  []*watch
 	joiner   joiner
 	burst    burst
-	tickedAt time.Duration  // the world's time of the last tick
-	ticking  bool           // the core handles a deadline
-	ticks    int            // number of ticks at that time
-	reported *server.Status // the status that was last compared by reportChanges
+	tickedAt time.Duration  // world time of the last tick
+	ticking  bool           // the core is handling a deadline
+	ticks    int            // number of ticks at tickedAt
+	reported *server.Status // the status that reportChanges last saw
 }
 
-// errCrashed ends the requests that a server had not answered when it crashed.
+// errCrashed is the error for requests that were pending when a server crashed.
 var errCrashed = errors.New("the server crashed")
 
-// newProcess starts the agent of a host from what its disk holds.
+// newProcess starts a host's agent from the state on its disk.
 func newProcess(h *host) (*process, error) {
 	p := &process{
 		host: h, generation: h.generation,
@@ -97,12 +96,12 @@ func (p *process) startServer() error {
 	return err
 }
 
-// startClient starts a client agent. It takes part in gossip only, which also
-// tells it where the servers are.
+// startClient starts a client agent. It only takes part in gossip, which is also how it
+// discovers the servers.
 func (p *process) startClient() (err error) {
 	h := p.host
-	h.world.logf(h.name, "start: a client agent")
-	h.emit(hostEvent{kind: scenario.Starts, text: "a client agent"})
+	h.world.logf(h.name, "start: client agent")
+	h.emit(hostEvent{kind: scenario.Starts, text: "client agent"})
 	c := p.gossipConfig()
 	c.Name, c.ID, c.Tags = h.name, string(h.id), roster.ClientTags(h.datacenter(), "sim")
 	c.Rand = kernel.Stream(h.world.seed, fmt.Sprintf("client agent %s %d", h.name, p.generation))
@@ -123,7 +122,7 @@ func describeStored(s raft.Stored) string {
 	if n := len(s.Entries); n > 0 {
 		last = s.Entries[n-1].Index
 	}
-	return fmt.Sprintf("the disk has term %d and the log up to %d", s.Hard.Term, last)
+	return fmt.Sprintf("the disk has term %d and entries up to index %d", s.Hard.Term, last)
 }
 
 func (p *process) config() server.Config {
@@ -162,7 +161,7 @@ func (p *process) gossipConfig() swim.Config {
 	return c
 }
 
-// now returns what the agent's clock shows.
+// now returns the time on the agent's clock.
 func (p *process) now() time.Duration {
 	if p.cpu != nil && p.cpu.suspended != nil {
 		return p.clock.local(p.cpu.suspended.since)
@@ -170,8 +169,8 @@ func (p *process) now() time.Duration {
 	return p.clock.local(p.host.world.now)
 }
 
-// checkDrift checks, at the end of a process that ran for more than a second,
-// that a drift of its clock had an effect.
+// checkDrift records in the ledger whether clock drift had an effect. It is called when
+// a process stops, and ignores processes that ran for a second or less.
 func (p *process) checkDrift() {
 	if elapsed := p.host.world.now - p.clock.start; p.clock.drift != 0 && elapsed > time.Second {
 		d := p.host.skew.driftCause
@@ -182,8 +181,8 @@ func (p *process) checkDrift() {
 	}
 }
 
-// checkOffset checks, at the start of a process, that an offset of its clock
-// had an effect.
+// checkOffset records in the ledger whether a clock offset had an effect. It is called
+// when a process starts.
 func (p *process) checkOffset() {
 	if d := p.host.skew.offsetCause; d != nil {
 		d.fire()
@@ -193,8 +192,8 @@ func (p *process) checkOffset() {
 	}
 }
 
-// jump moves the clock forward, as happens to a virtual machine that is migrated
-// while it runs. A monotonic clock never goes back.
+// jump moves the clock forward, as happens during the live migration of a virtual
+// machine. A monotonic clock never goes back.
 func (p *process) jump(d time.Duration) {
 	p.clock.offset += d
 	if p.nextTick > 0 {
@@ -215,10 +214,9 @@ func (p *process) after(d time.Duration, do func()) {
 	})
 }
 
-// applyEffects takes the effects that the core asks for and carries them out:
-// writes, messages, answers. It must be called after every event that the core
-// handled, or through handled after a burst of them. The checkers see each effect
-// on its way.
+// applyEffects applies the core's pending effects: writes, messages, and responses. It
+// must be called after every event that the core handles, either directly or through
+// afterEvent. Each effect is also reported to the checkers.
 func (p *process) applyEffects() {
 	w := p.host.world
 	e := p.core.Effects(p.now())
@@ -264,10 +262,10 @@ func (p *process) applyEffects() {
 		w.Fail(ruleNoFatalError, []string{p.host.name}, "%v", e.Fatal)
 	case e.Left:
 		p.host.left = true
-		p.host.kill("it has left")
-		p.host.known = nil // when it returns, it joins only the hosts in its configuration
+		p.host.kill("left the cluster")
+		p.host.known = nil // on its return, it joins only the configured hosts
 	case e.ReadyToStop:
-		p.host.kill("it has resigned")
+		p.host.kill("graceful shutdown")
 		if p.host.autoRestart || p.host.restartPending {
 			p.host.boot()
 		}
@@ -280,7 +278,7 @@ func (p *process) deliverResponses(responses []server.Response) {
 	for _, resp := range responses {
 		done, ok := p.pending[resp.ID]
 		if !ok {
-			p.host.world.Fail(check.RuleOneAnswer, []string{p.host.name}, "request %d has another one: %+v", resp.ID, resp)
+			p.host.world.Fail(check.RuleOneAnswer, []string{p.host.name}, "request %d got a second response: %+v", resp.ID, resp)
 			return
 		}
 		delete(p.pending, resp.ID)
@@ -288,12 +286,12 @@ func (p *process) deliverResponses(responses []server.Response) {
 	}
 }
 
-// deadline returns when the next tick is due, by the clock of the process.
+// deadline returns when the next tick is due, on the process's clock.
 func (p *process) deadline() time.Duration {
 	return min(p.core.Deadline(), p.registry.deadline, p.wan.deadline())
 }
 
-// scheduleTick puts the next tick on the queue, unless an earlier tick is there.
+// scheduleTick schedules the next tick, unless an earlier one is already scheduled.
 func (p *process) scheduleTick() {
 	if due := p.clock.world(p.deadline()); due < p.nextTick {
 		p.nextTick = max(due, p.host.world.now)
@@ -306,11 +304,11 @@ func (p *process) scheduleTick() {
 	}
 }
 
-// tick lets the agent do what is due. If the deadline has moved since the tick
-// was put on the queue, tick only puts the next one there.
+// tick handles the agent's expired deadlines. If the deadline has moved since the tick
+// was scheduled, tick only schedules the next one.
 func (p *process) tick() {
 	if p.busy() {
-		p.nextTick = 0 // so that arm adds no other tick
+		p.nextTick = 0 // keep scheduleTick from adding another tick
 		p.enqueue(p.tick)
 		return
 	}
@@ -339,13 +337,13 @@ func (p *process) tick() {
 	}
 }
 
-// checkNotSpinning fails the run if an agent ticks again and again without time passing.
+// checkNotSpinning fails the run if an agent ticks repeatedly without time passing.
 func (p *process) checkNotSpinning() {
 	if p.tickedAt != p.host.world.now {
 		p.tickedAt, p.ticks = p.host.world.now, 0
 	}
 	if p.ticks++; p.ticks > 1000 {
-		p.host.world.Fail(ruleDeadlines, []string{p.host.name}, "1000 ticks did not move the deadline past %v", p.deadline())
+		p.host.world.Fail(ruleDeadlines, []string{p.host.name}, "1000 ticks did not advance the deadline past %v", p.deadline())
 	}
 }
 
@@ -354,7 +352,7 @@ func (p *process) undelivered(m server.PeerMessage) {
 	p.afterEvent()
 }
 
-// submit sends a write to the server. done is called once, with the answer.
+// submit sends a write to the server and calls done once with the response.
 func (p *process) submit(cmd []byte, done func(server.Response)) {
 	p.sendRequest(done, func(id server.RequestID) {
 		p.host.world.check.Answers.Submitted(p, id)
@@ -362,7 +360,8 @@ func (p *process) submit(cmd []byte, done func(server.Response)) {
 	})
 }
 
-// sendRequest sends a request to the server. done is called once, with the answer.
+// sendRequest calls send with a new request ID, and later calls done once with the
+// server's response.
 func (p *process) sendRequest(done func(server.Response), send func(server.RequestID)) {
 	p.nextID++
 	id := p.nextID
@@ -373,9 +372,9 @@ func (p *process) sendRequest(done func(server.Response), send func(server.Reque
 	})
 }
 
-// read waits until the server's View is new enough for a read of this mode, as
-// the real agent does. A leader with a valid lease need not ask the other
-// servers. done is called once.
+// read waits until the server's View is fresh enough for the read mode, as the real
+// agent does, and then calls done once. A leader with a valid lease does not need to
+// contact the other servers.
 func (p *process) read(mode state.ReadMode, done func(server.Response)) {
 	p.nextID++
 	id := p.nextID
@@ -394,7 +393,7 @@ func (p *process) read(mode state.ReadMode, done func(server.Response)) {
 	})
 }
 
-// failPending ends all waiting requests with errCrashed.
+// failPending fails all pending requests with errCrashed.
 func (p *process) failPending() {
 	for _, id := range slices.Sorted(maps.Keys(p.pending)) {
 		p.pending[id](server.Response{ID: id, Err: errCrashed})
@@ -414,7 +413,7 @@ func (p *process) connTo(to *host) *conn {
 	return c
 }
 
-// memberState returns the state of a host as this agent's gossip sees it.
+// memberState returns h's state according to this agent's gossip.
 func (p *process) memberState(h *host) string {
 	m, known := p.core.Member(h.name)
 	switch {
@@ -455,7 +454,7 @@ type core interface {
 	Coordinate() (coordinate.Coordinate, bool)
 }
 
-// pool is what the network gives to an agent's membership in a gossip pool.
+// pool is the interface through which the network delivers gossip traffic to an agent.
 type pool interface {
 	Packet(now time.Duration, from netip.AddrPort, b []byte)
 	StreamRequest(now time.Duration, from netip.AddrPort, b []byte) ([]byte, error)
@@ -463,7 +462,7 @@ type pool interface {
 	Stats() swim.Stats
 }
 
-// pool returns the agent's membership in the pool that has this port.
+// pool returns the agent's gossip pool for the given port.
 func (p *process) pool(port uint16) pool {
 	if port == portWAN {
 		return p.wan.core
@@ -471,8 +470,8 @@ func (p *process) pool(port uint16) pool {
 	return p.core
 }
 
-// reportGossipInput tells the checkers on what the agent is about to act in the gossip of its
-// datacenter. Package check has no rules for single messages between datacenters.
+// reportGossipInput tells the checkers which LAN gossip input the agent is about to
+// handle. Package check has no invariants for individual WAN messages.
 func (p *process) reportGossipInput(cause check.Cause, from netip.AddrPort, port uint16, message []byte) {
 	if port == portGossip {
 		p.host.world.check.Gossips(p, cause, from, message)

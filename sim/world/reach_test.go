@@ -10,27 +10,26 @@ import (
 	"praetor/sim/scenario"
 )
 
-// rareTracepoints are the marks that only longer searches come by. Servers of two clusters
-// meet no more in Raft: that takes an address which changes hands, and a script
-// of package raft. The simulated driver of gossip keeps nobody out.
+// rareTracepoints lists the tracepoints that only longer searches reach. Servers from
+// two clusters exchange Raft messages only if an address is reused, which a script in
+// package raft covers. The simulated gossip driver never rejects new members.
 var rareTracepoints = []string{
-	"raft: is sent a snapshot of committed entries", "raft: is sent a snapshot of entries that it has",
+	"raft: receives a snapshot of committed entries", "raft: receives a snapshot of entries already in its log",
 	"raft: ignores %s of cluster %x", "raft: begins epoch %v after index %d", "raft: stops: %s",
-	"swim: keeps newcomers out of the group",
-	"swim: %s failed at incarnation %d, says %s", "swim: %s is forgotten, %v since %v",
-	"wal: drops a snapshot that a newer one has overtaken",
+	"swim: rejects new members",
+	"swim: %s failed at incarnation %d, reported by %s", "swim: reaped %s, %v since %v",
+	"wal: drops a superseded snapshot",
 }
 
-// TestEveryTracepointIsReached: the scenarios, a few random runs of each aim, and one
-// that hits upon what is rare, come by every place of the cores that has a mark.
-// One that they miss needs a scenario that goes there; one that nothing can
-// reach marks dead code.
+// Together, the scenarios, a few random runs per focus, and one seed chosen for a rare
+// case must reach every tracepoint in the cores. A missed tracepoint needs a new
+// scenario; an unreachable one marks dead code.
 func TestEveryTracepointIsReached(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it runs every scenario and many random ones")
 	run := func(s *scenario.Scenario, seed uint64) {
 		t.Helper()
 		if r, err := Play(s, Options{Seed: seed}); err != nil || r.Failure != nil {
-			t.Errorf("%s, seed %d: %v %v", s.Name, seed, err, r.Failure)
+			t.Errorf("%s, seed %d: error %v, failure %v", s.Name, seed, err, r.Failure)
 		}
 	}
 	for _, name := range scenario.Names() {
@@ -52,7 +51,7 @@ func TestEveryTracepointIsReached(t *testing.T) {
 	run(random.Scenario(random.Raft, 103), 103)
 	for _, name := range tracepoint.Missed() {
 		if !slices.Contains(rareTracepoints, name) {
-			t.Errorf("nothing has come by %s", name)
+			t.Errorf("no run reached tracepoint %s", name)
 		}
 	}
 }

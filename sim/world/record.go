@@ -12,21 +12,20 @@ import (
 	"praetor/sim/story"
 )
 
-// recorder records every event of a run with its cause. A world has a recorder
-// only if Options.Record is set. Without one, the methods of world below
-// (sends, receives, drops and so on) return at once.
+// A recorder records every event of a run along with its cause. A world has a recorder
+// only if Options.Record is set. Without one, the world's record methods (recordSend,
+// recordReceive, and so on) return immediately.
 //
-// When an event puts another one on the queue, it is the cause of that one. What
-// happens to a host during one event forms a chain, each link the cause of the
-// next: a message is received, the log is truncated, entries are appended, the
-// answer is sent.
+// An event that schedules another event is its cause. Everything that happens on a host
+// during one event forms a causal chain: for example, a message is received, the log is
+// truncated, entries are appended, and the response is sent.
 type recorder struct {
 	record            story.Record
-	current           int // the current event, or 0
-	firstWithoutState int // the events before this one have their state
+	current           int // ID of the current event, or 0
+	firstWithoutState int // all earlier events have their State set
 }
 
-// withCause returns do with the current event as its cause.
+// withCause wraps do so that the current event is recorded as its cause.
 func (r *recorder) withCause(do func()) func() {
 	cause := r.current
 	return func() {
@@ -35,8 +34,8 @@ func (r *recorder) withCause(do func()) func() {
 	}
 }
 
-// add adds an event and returns its number. Its cause is the current event,
-// unless it names another one.
+// add adds an event and returns its ID. If e has no cause, the current event becomes
+// its cause.
 func (r *recorder) add(w *world, e story.Event) int {
 	for n := len(r.record.Hosts); n < len(w.hosts); n++ {
 		r.record.Hosts = append(r.record.Hosts, w.hosts[n].name)
@@ -50,11 +49,11 @@ func (r *recorder) add(w *world, e story.Event) int {
 	return e.ID
 }
 
-// begin adds an event that is the cause of those that follow.
+// begin adds an event and makes it the cause of the events that follow.
 func (r *recorder) begin(w *world, e story.Event) { r.current = r.add(w, e) }
 
-// chain adds an event of a host. If the current event is of the same host, the
-// new one takes its place as the cause of what follows.
+// chain adds a host event. If the current event is on the same host, the new event
+// replaces it as the cause of the events that follow.
 func (r *recorder) chain(w *world, e story.Event) {
 	id := r.add(w, e)
 	if r.current == 0 || r.record.Event(r.current).Host == e.Host {
@@ -62,7 +61,7 @@ func (r *recorder) chain(w *world, e story.Event) {
 	}
 }
 
-// fillState stores the host's present state in its events since the last call.
+// fillState stores the host's current state in its events that have no final state yet.
 func (r *recorder) fillState(h *host) {
 	state := currentState(h)
 	for i := r.firstWithoutState; i < len(r.record.Events); i++ {
@@ -72,7 +71,7 @@ func (r *recorder) fillState(h *host) {
 	}
 }
 
-// end ends the current event.
+// end finishes the current event.
 func (r *recorder) end(w *world) {
 	for i := r.firstWithoutState; i < len(r.record.Events); i++ {
 		if e := &r.record.Events[i]; e.Host != story.World && e.State == (story.State{}) {
@@ -100,7 +99,7 @@ func currentState(h *host) story.State {
 	return s
 }
 
-// storyKinds maps the kinds of host events to those of the record.
+// storyKinds maps host event kinds to the kinds used in the record.
 var storyKinds = [...]story.Kind{
 	scenario.Says: story.Say, scenario.Starts: story.Start, scenario.Crashes: story.Crash, scenario.Stops: story.Stop, scenario.Stands: story.Stand,
 	scenario.Votes: story.Vote, scenario.Leads: story.Lead, scenario.Yields: story.Yield, scenario.Follows: story.Follow,
@@ -108,7 +107,7 @@ var storyKinds = [...]story.Kind{
 	scenario.Applies: story.Apply, scenario.Snapshots: story.Snapshot,
 }
 
-// addHostEvent adds an event of a host.
+// addHostEvent adds a host event to the record.
 func (r *recorder) addHostEvent(h *host, m hostEvent) {
 	e := story.Event{Host: h.num, Peer: story.World, Kind: storyKinds[m.kind], Text: m.String()}
 	switch m.kind {
@@ -128,8 +127,8 @@ func (r *recorder) addHostEvent(h *host, m hostEvent) {
 	r.chain(h.world, e)
 }
 
-// recordSend records that a message is sent. It returns the number of the event, to
-// which the message's arrival or loss refers. what describes the message.
+// recordSend records that a message is sent, and calls describe to describe it. It
+// returns the event's ID, which the message's arrival or loss refers to.
 func (w *world) recordSend(from, to *host, describe func() (string, story.About)) int {
 	if w.record == nil {
 		return 0
@@ -138,7 +137,8 @@ func (w *world) recordSend(from, to *host, describe func() (string, story.About)
 	return w.record.add(w, story.Event{Host: from.num, Peer: to.num, Kind: story.Send, Text: text, About: about})
 }
 
-// recordReceive records that a message has arrived. That is the cause of what follows.
+// recordReceive records that a message has arrived, and makes that the cause of the
+// events that follow.
 func (w *world) recordReceive(sendEvent int, from, to *host) {
 	if w.record == nil || sendEvent == 0 {
 		return
@@ -161,14 +161,14 @@ func (w *world) recordLinkChange(l *link) {
 	if w.record == nil {
 		return
 	}
-	kind, text := story.Heal, "the link to %s is whole"
+	kind, text := story.Heal, "the link to %s is healed"
 	if l.cut != nil {
 		kind, text = story.Cut, "the link to %s is cut"
 	}
 	w.record.add(w, story.Event{Host: l.from.num, Peer: l.to.num, Kind: kind, Text: fmt.Sprintf(text, l.to.name)})
 }
 
-// recordStall records that a message waits because its link is cut.
+// recordStall records that a message is delayed because its link is cut.
 func (w *world) recordStall(sendEvent int) {
 	if w.record == nil || sendEvent == 0 {
 		return
@@ -177,11 +177,11 @@ func (w *world) recordStall(sendEvent int) {
 	w.record.add(w, story.Event{Cause: sendEvent, Host: s.Host, Peer: s.Peer, Kind: story.Stall, Text: "the link is cut", About: s.About})
 }
 
-// recordTick records that an agent's deadline is due.
-func (w *world) recordTick(h *host) { w.recordCause(h, story.Tick, "a deadline is due") }
+// recordTick records that one of an agent's deadlines has expired.
+func (w *world) recordTick(h *host) { w.recordCause(h, story.Tick, "a timer fires") }
 
 // recordSync records that a host's disk has made its writes durable.
-func (w *world) recordSync(h *host) { w.recordCause(h, story.Sync, "has synced its writes") }
+func (w *world) recordSync(h *host) { w.recordCause(h, story.Sync, "finishes a disk sync") }
 
 func (w *world) recordCause(h *host, kind story.Kind, text string) {
 	if w.record != nil {
@@ -189,7 +189,7 @@ func (w *world) recordCause(h *host, kind story.Kind, text string) {
 	}
 }
 
-// recordStep records a step of the scenario.
+// recordStep records a scenario step.
 func (w *world) recordStep(text string) {
 	if w.record != nil {
 		w.record.begin(w, story.Event{Host: story.World, Peer: story.World, Kind: story.Step, Text: text})
@@ -204,7 +204,7 @@ func (w *world) recordOpRequest(op *history.Op, target *host) {
 	}
 }
 
-// recordOpResponse records the answer that a client received.
+// recordOpResponse records the response that a client received.
 func (w *world) recordOpResponse(op *history.Op, from *host) {
 	if w.record == nil {
 		return
@@ -215,8 +215,8 @@ func (w *world) recordOpResponse(op *history.Op, from *host) {
 	})
 }
 
-// recordQuery records that a client asks an agent for a prepared query. It returns the
-// function that records the answer.
+// recordQuery records that a client sends a prepared query to an agent. It returns a
+// function that records the response.
 func (w *world) recordQuery(target *host, name string) (recordResponse func(check.Answer)) {
 	if w.record == nil {
 		return func(check.Answer) {}
@@ -232,7 +232,7 @@ func (w *world) recordQuery(target *host, name string) (recordResponse func(chec
 	}
 }
 
-// peerAbout says what a message between servers is about.
+// peerAbout returns the record metadata for a message between servers.
 func peerAbout(b server.PeerBody) story.About {
 	if b.Raft == nil {
 		return story.About{Topic: "forward"}
@@ -253,7 +253,8 @@ func peerAbout(b server.PeerBody) story.About {
 	return a
 }
 
-// ConditionFor returns the word of a "when" for an event, or "".
+// ConditionFor returns the word that a "when" step uses for an event kind, or "" if it
+// has none.
 func ConditionFor(k story.Kind) string {
 	switch k {
 	case story.Lead, story.Vote, story.Append, story.Commit, story.Crash, story.Stop, story.Start, story.Yield, story.Truncate, story.Snapshot:
@@ -263,8 +264,8 @@ func ConditionFor(k story.Kind) string {
 	return ""
 }
 
-// Explain plays a scenario that breaks a rule with these options, and explains
-// the failure. It also returns the result of that run, with its record.
+// Explain runs a scenario that violates an invariant under the given options, and
+// explains the failure. It also returns the result of the run, including its record.
 func Explain(s *scenario.Scenario, o Options) (*story.Explanation, Result, error) {
 	o.Record = true
 	r, err := Play(s, o)
@@ -274,12 +275,11 @@ func Explain(s *scenario.Scenario, o Options) (*story.Explanation, Result, error
 	return ExplainRun(s, o, r)
 }
 
-// ExplainRun explains the failure of a run. If the run was not recorded, it is
-// played again.
+// ExplainRun explains the failure in r. If r has no record, the scenario is run again.
 func ExplainRun(s *scenario.Scenario, o Options, r Result) (*story.Explanation, Result, error) {
 	switch {
 	case r.Failure == nil:
-		return nil, r, fmt.Errorf("sim: %s with seed %d broke no rule this time", s.Name, o.Seed)
+		return nil, r, fmt.Errorf("sim: %s with seed %d violated no invariant on this run", s.Name, o.Seed)
 	case r.Record == nil:
 		return Explain(s, o)
 	}

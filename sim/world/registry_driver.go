@@ -20,28 +20,28 @@ import (
 	"praetor/swim"
 )
 
-// registryDriver manages the services and checks of one agent while it runs. It drives
-// the core that decides what to do, and makes the calls that bring the catalog up
-// to date. The Registry in internal/agent/services does the same for the real agent.
+// A registryDriver manages the services and checks of one running agent. It drives the
+// local state core and makes the calls that keep the catalog in sync. Its counterpart
+// in the real agent is Registry in internal/agent/services.
 type registryDriver struct {
 	proc     *process
 	state    *local.State
-	deadline time.Duration // when the state's next tick is, of the process' time
+	deadline time.Duration // of the next tick, on the process's clock
 	servers  catalogClient
-	waiting  []func()       // for a server to be known
-	runs     map[string]int // by check: how often it was started or stopped
-	leaving  bool           // no more calls
+	waiting  []func()       // calls waiting for a server to be known
+	runs     map[string]int // by check ID: number of starts and stops
+	leaving  bool           // make no more calls
 }
 
-// callTimeout bounds one call to the servers, as in the real agent.
+// callTimeout limits one call to the servers, as in the real agent.
 const callTimeout = 15 * time.Second
 
-// outputDelay is how long a new output of a check may wait. The real agent waits for
-// minutes, which few runs last.
+// outputDelay is how long a change in a check's output may wait to be synced. The real
+// agent waits for minutes, which is longer than most runs.
 const outputDelay = 10 * time.Second
 
-// newRegistryDriver returns the keeper of a process. It restores the services and checks
-// that earlier processes saved on the host.
+// newRegistryDriver returns the registry driver for a process. It restores the services
+// and checks that earlier processes saved on the host.
 func newRegistryDriver(p *process) (*registryDriver, error) {
 	h := p.host
 	k := &registryDriver{proc: p, deadline: never, runs: map[string]int{}}
@@ -62,20 +62,20 @@ func newRegistryDriver(p *process) (*registryDriver, error) {
 	return k, h.saved.restore(p.now(), k.state)
 }
 
-// update calls do to change the state, and carries out the effects.
+// update calls do to modify the state, and then applies the effects.
 func (k *registryDriver) update(do func(now time.Duration, s *local.State) error) error {
 	err := do(k.proc.now(), k.state)
 	k.applyEffects()
 	return err
 }
 
-// tick does what is due.
+// tick handles expired deadlines.
 func (k *registryDriver) tick() {
 	k.state.Tick(k.proc.now())
 	k.applyEffects()
 }
 
-// applyEffects does what the state asks for.
+// applyEffects applies the effects that the state has produced.
 func (k *registryDriver) applyEffects() {
 	e := k.state.Effects(k.proc.now())
 	for _, id := range e.Stop {
@@ -87,7 +87,7 @@ func (k *registryDriver) applyEffects() {
 	for _, ev := range e.Events {
 		switch ev.Kind {
 		case local.Failing, local.Recovered:
-			continue // the trace has what becomes of it in the catalog
+			continue // the trace shows the resulting catalog change instead
 		case local.Reaped:
 			k.proc.host.onReaped(ev.ID)
 		}
@@ -102,13 +102,13 @@ func (k *registryDriver) applyEffects() {
 	k.proc.scheduleTick()
 }
 
-// startCheck runs a check from now on. Its result is the true health of the app at the
-// time of the check.
+// startCheck starts to run a check periodically. Each result is the app's true health
+// at that moment.
 func (k *registryDriver) startCheck(c local.Check) {
 	k.runs[c.ID]++
 	run := k.runs[c.ID]
 	h := k.proc.host
-	successes := 0 // looks in a row; fewer than the check asks for tell its agent nothing yet
+	successes := 0 // consecutive; the agent ignores them below the check's threshold
 	var probe func()
 	probe = func() {
 		if k.runs[c.ID] != run {
@@ -123,7 +123,7 @@ func (k *registryDriver) startCheck(c local.Check) {
 			}
 			k.update(func(now time.Duration, s *local.State) error {
 				h.world.check.Registry.Result(k.proc, c.ID, a.status)
-				return s.SetCheck(now, c.ID, a.status, a.output("found it "))
+				return s.SetCheck(now, c.ID, a.status, a.output("observed "))
 			})
 		}
 		k.proc.after(c.Probe.Interval, probe)
@@ -131,7 +131,7 @@ func (k *registryDriver) startCheck(c local.Check) {
 	k.proc.after(kernel.Uniform(h.rand, 0, check.FirstRun), probe)
 }
 
-// call makes one call to the servers, as soon as one is known.
+// call makes one call to the servers as soon as a server is known.
 func (k *registryDriver) call(c local.Call) {
 	finished := false
 	finish := func(v local.View, err error) {
@@ -169,7 +169,8 @@ func (k *registryDriver) whenServerKnown(do func()) {
 	k.waiting = append(k.waiting, do)
 }
 
-// updateMembers tells the keeper who the members are now, and what has changed.
+// updateMembers gives the driver the current member list and the events that changed
+// it.
 func (k *registryDriver) updateMembers(ms []swim.Member, changes []swim.Event) {
 	k.state.SetClusterSize(len(ms))
 	for _, e := range changes {
@@ -181,7 +182,7 @@ func (k *registryDriver) updateMembers(ms []swim.Member, changes []swim.Event) {
 	if f, ok := k.servers.(*forwarder); ok {
 		f.list.Update(ms, k.proc.host.datacenter(), string(k.proc.host.id))
 		f.pool.Update(f.list.Servers())
-		k.proc.host.ownCluster = f.list.OwnCluster // durable before anybody is asked
+		k.proc.host.ownCluster = f.list.OwnCluster // persist before sending any request
 	}
 	if k.servers.hasServer() {
 		for _, do := range k.waiting {
@@ -191,7 +192,7 @@ func (k *registryDriver) updateMembers(ms []swim.Member, changes []swim.Event) {
 	}
 }
 
-// send asks a server.
+// send sends a call to a server.
 func (k *registryDriver) send(c local.Call, done func(local.View, error)) {
 	if c.Kind == local.Fetch {
 		k.servers.registered(k.proc.host.name, done)
@@ -209,10 +210,9 @@ func (k *registryDriver) send(c local.Call, done func(local.View, error)) {
 	})
 }
 
-// registrations is the part of a host's data directory that holds the services
-// and checks that were registered with its agent, one file each. As in the real
-// agent, a file is written under another name, synced and renamed, and then the
-// directory is synced.
+// registrations is the part of a host's data directory that stores registered services
+// and checks, one per file. As in the real agent, each file is written under a
+// temporary name, synced, and renamed, and then the directory is synced.
 type registrations struct {
 	disk *disk.Disk
 }
@@ -221,7 +221,7 @@ func newRegistrations() registrations { return registrations{disk.New()} }
 
 const tmpSuffix = ".tmp"
 
-// fileOf returns the name of the file of "service web", or "check mem".
+// fileOf returns the file name for a key such as "service web" or "check mem".
 func fileOf(key string) string {
 	kind, id, _ := strings.Cut(key, " ")
 	return kind + "-" + hex.EncodeToString([]byte(id))
@@ -255,11 +255,11 @@ func (k registrations) remove(key string) error {
 	return k.disk.SyncDir()
 }
 
-// crash loses what was not synced.
+// crash simulates a power failure, which may lose unsynced writes.
 func (k registrations) crash(rng *rand.Rand) { k.disk.Crash(rng) }
 
-// restore registers the saved definitions again: services first, because a check
-// may belong to one.
+// restore registers the saved definitions again. Services come first, because a check
+// may belong to a service.
 func (k registrations) restore(now time.Duration, s *local.State) error {
 	names, err := k.disk.List()
 	if err != nil {

@@ -13,32 +13,32 @@ import (
 	"praetor/sim/story"
 )
 
-// request is what an agent asks a server for.
+// A request is an RPC from an agent to a server.
 type request struct {
 	name     string // for the trace
-	readOnly bool   // it changes nothing, so that asking another server does no harm
+	readOnly bool   // safe to retry on another server
 	data     []byte
 	serve    func(at *process, reply func(resp any, err error))
 
 	needsLeader bool          // a server without a leader cannot serve it
-	wait        time.Duration // of a blocking query
-	timeout     time.Duration // how long it may take in another datacenter; 0: answerWithin
+	wait        time.Duration // wait time of a blocking query
+	timeout     time.Duration // for requests to another datacenter; 0 means wanRequestTimeout
 }
 
-// forwarder is the cluster as a client agent sees it.
+// A forwarder sends a client agent's requests to the servers.
 type forwarder struct {
 	proc      *process
 	list      roster.ServerList
 	pool      forward.Pool
-	openConns map[int]int // by number of a host: the life of the server that a connection is open to
+	openConns map[int]int // host number to the generation of the connected server
 }
 
 var (
 	errNoServers   = errors.New("No known Consul servers")
-	errUnreachable = errors.New("no server can be reached")
+	errUnreachable = errors.New("no server is reachable")
 )
 
-// send makes a request. done is called once, unless the process ends before.
+// send sends a request. It calls done once, unless the process stops first.
 func (f *forwarder) send(r request, done func(resp []byte, err error)) {
 	if len(f.list.Servers()) == 0 && !f.list.Forming() {
 		done(nil, errNoServers)
@@ -48,7 +48,7 @@ func (f *forwarder) send(r request, done func(resp []byte, err error)) {
 	d.start(forward.Options{Redial: true})
 }
 
-// forwarding drives a forward.Request, as package transport does in the agent.
+// A forwarding drives a forward.Request, as package transport does in the agent.
 type forwarding struct {
 	request
 	from      *process
@@ -58,8 +58,8 @@ type forwarding struct {
 	done      func(resp []byte, err error)
 
 	policy  forward.Request
-	current *call // the attempt under way, or nil
-	steps   int   // a timer is valid only until the next step
+	current *call // the attempt in progress, or nil
+	steps   int   // number of steps so far; each step cancels the previous timer
 	lastErr error
 }
 
@@ -131,39 +131,39 @@ func (f *forwarding) send(e forward.Effects) {
 	c.connect(f.from.host.world.hostAt(e.Send.Addr()))
 }
 
-// probe asks a server for its leader.
+// probe asks a server which server is the leader.
 func (f *forwarding) probe(addr netip.AddrPort) {
 	var result forward.Probe
 	failed := func() { f.pool.Probed(f.from.now(), addr, forward.Probe{}) }
 	c := &call{from: f.from, openConns: f.openConns, cluster: *f.cluster, onNotSent: failed, onLost: func(error) { failed() }}
 	c.onResponse = func([]byte, error) { f.pool.Probed(f.from.now(), addr, result) }
-	c.request = request{name: "who leads", serve: func(at *process, reply func(any, error)) {
+	c.request = request{name: "leader probe", serve: func(at *process, reply func(any, error)) {
 		st := at.server.Status()
-		leader, _ := netip.ParseAddrPort(st.Address) // invalid if there is none
+		leader, _ := netip.ParseAddrPort(st.Address) // invalid if there is no leader
 		result = forward.Probe{OK: true, Leader: leader, LeaderAge: at.now() - st.LeaderSince}
 		reply(nil, nil)
 	}}
 	c.connect(f.from.host.world.hostAt(addr.Addr()))
 }
 
-// call is a request on its way to one server. One of its functions is called in
-// the end, unless the process that asks ends before.
+// A call is one attempt to send a request to one server. One of its callbacks is
+// eventually called, unless the calling process stops first.
 type call struct {
 	request
 	from       *process
-	openConns  map[int]int     // by number of a host: the life of the server that a connection is open to
-	cluster    roster.Identity // that the server must have
+	openConns  map[int]int     // host number to the generation of the connected server
+	cluster    roster.Identity // the identity that the server must have
 	onResponse func(resp []byte, err error)
-	onNotSent  func()          // the server has certainly not heard of the request
-	onLost     func(err error) // it may have
-	finished   bool            // the caller no longer waits, so the request must not be sent
-	sent       bool            // the request is on its way, or was
+	onNotSent  func()          // the server definitely did not receive the request
+	onLost     func(err error) // the server may have received the request
+	finished   bool            // the caller stopped waiting, so the request must not be sent
+	sent       bool            // the request has been sent
 }
 
-// connect opens the connection to a server if it is not open.
+// connect opens a connection to the server if necessary, and then sends the request.
 func (c *call) connect(to *host) {
 	from, start := c.from.host, c.from.host.world.now
-	if to == nil { // nobody has the address any more
+	if to == nil { // no host has the address anymore
 		c.from.after(dialTimeout, c.onNotSent)
 		return
 	}
@@ -186,7 +186,7 @@ func (c *call) connect(to *host) {
 	})
 }
 
-// send puts the request on its way, and the answer on the way back.
+// send transmits the request and carries the response back.
 func (c *call) send(to *host) {
 	c.sent = true
 	w, from, generation := c.from.host.world, c.from.host, to.generation
@@ -206,7 +206,7 @@ func (c *call) send(to *host) {
 	reset := func() {
 		w.transmit(tcpMessage{from: to, to: from, kind: packetResponse, name: "reset"}, lost(errReset), lost(errTimeout))
 	}
-	w.transmit(tcpMessage{from, to, packetRequest, "asks: " + c.name, c.data}, func() {
+	w.transmit(tcpMessage{from, to, packetRequest, "request: " + c.name, c.data}, func() {
 		if to.proc == nil || to.generation != generation {
 			reset()
 			return
@@ -214,7 +214,7 @@ func (c *call) send(to *host) {
 		p := to.proc
 		p.runOrEnqueue(func() {
 			if !c.cluster.Accepts(p.server.Status().Identity) {
-				w.transmit(tcpMessage{to, from, packetResponse, "refuses an agent of another cluster", nil}, onCaller(c.onNotSent), lost(errTimeout))
+				w.transmit(tcpMessage{to, from, packetResponse, "rejected: the agent belongs to another cluster", nil}, onCaller(c.onNotSent), lost(errTimeout))
 				return
 			}
 			if from.spec.client {
@@ -226,14 +226,14 @@ func (c *call) send(to *host) {
 					return
 				}
 				b, err := encodeResponse(resp, err)
-				w.transmit(tcpMessage{to, from, packetResponse, "answers: " + c.name, b}, onCaller(func() { c.onResponse(b, err) }), lost(errTimeout))
+				w.transmit(tcpMessage{to, from, packetResponse, "response: " + c.name, b}, onCaller(func() { c.onResponse(b, err) }), lost(errTimeout))
 			})
 		})
 	}, lost(errTimeout))
 }
 
-// encodeResponse gives an answer the form in which it travels; of an error that
-// is its text.
+// encodeResponse returns the wire form of a response. Of an error, only the text is
+// preserved.
 func encodeResponse(resp any, err error) ([]byte, error) {
 	if err != nil {
 		return nil, errors.New(err.Error())
@@ -241,7 +241,7 @@ func encodeResponse(resp any, err error) ([]byte, error) {
 	return json.Marshal(resp)
 }
 
-// tcpMessage is a message on an open TCP connection.
+// A tcpMessage is a message on an open TCP connection.
 type tcpMessage struct {
 	from, to *host
 	kind     string
@@ -249,9 +249,8 @@ type tcpMessage struct {
 	data     []byte
 }
 
-// transmit brings a parcel to its receiver. Over a link that is cut it is sent
-// again for as long as TCP tries here, whether or not somebody waits for it
-// still; then lost is called.
+// transmit delivers a message and then calls arrive. If the link is cut, it retransmits
+// until sendTimeout, whether or not the caller is still waiting, and then calls lost.
 func (w *world) transmit(c tcpMessage, arrive, lost func()) {
 	l, retry := c.from.link(c.to), retransmitAfter
 	deadline := w.now + sendTimeout

@@ -16,14 +16,15 @@ import (
 	"praetor/sim/scenario"
 )
 
-// TestMain lets garbage wait: a world is small, and soon gone.
+// TestMain makes garbage collection less frequent, because worlds are small and
+// short-lived.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(800)
 	os.Exit(m.Run())
 }
 
-// TestScenarios: each story ends well, and its trace is the golden one in
-// testdata. Refresh them with -rewrite.
+// Every scenario passes, and its trace matches the golden file in testdata. Refresh the
+// golden files with -rewrite.
 func TestScenarios(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs every scenario")
 	for _, name := range scenario.Names() {
@@ -36,7 +37,7 @@ func TestScenarios(t *testing.T) {
 			var got bytes.Buffer
 			r, err := Play(s, Options{Seed: 1, Out: &got})
 			if err != nil || r.Failure != nil {
-				t.Fatalf("%v %v\n%s", err, r.Failure, lastLines(got.String(), 20))
+				t.Fatalf("Play: error %v, failure %v\n%s", err, r.Failure, lastLines(got.String(), 20))
 			}
 			if testdepth.Full() {
 				if again, err := Play(s, Options{Seed: 1}); err != nil || again.Hash != r.Hash {
@@ -48,8 +49,7 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// TestScenariosPassWithOtherSeeds: a story is about what happens, not about
-// when, so it must end well with any seed.
+// A scenario must not depend on exact timing, so it must pass with any seed.
 func TestScenariosPassWithOtherSeeds(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it runs every scenario three more times")
 	for _, name := range scenario.Names() {
@@ -62,7 +62,7 @@ func TestScenariosPassWithOtherSeeds(t *testing.T) {
 			for seed := uint64(2); seed <= 4; seed++ {
 				r, err := Play(s, Options{Seed: seed})
 				if err != nil || r.Failure != nil {
-					t.Errorf("seed %d: %v %v", seed, err, r.Failure)
+					t.Errorf("seed %d: error %v, failure %v", seed, err, r.Failure)
 				}
 			}
 		})
@@ -81,7 +81,7 @@ func TestEveryScenarioHasTitle(t *testing.T) {
 			t.Fatal(err)
 		}
 		if title := s.Title(); !strings.HasSuffix(title, ".") || len(title) > 120 {
-			t.Errorf("%s: the title %q is no sentence", name, title)
+			t.Errorf("%s: the title %q is not a sentence of at most 120 bytes", name, title)
 		}
 	}
 }
@@ -91,13 +91,13 @@ func TestMalformedStepErrors(t *testing.T) {
 		"servers 3\nfly n1":                      `line 2: "fly n1": there is no step "fly"`,
 		"servers":                                `line 1: "servers": N is missing`,
 		"at noon crash n1":                       `line 1: "at noon crash n1": time: invalid duration "noon"`,
-		`when n1 says "x`:                        "a quote is not closed",
+		`when n1 says "x`:                        "unterminated quote",
 		"servers many":                           `"many" is not a number`,
 		"crash n9":                               "there is no host n9",
-		"servers 1\nexpect the moon":             `nobody can expect "the"`,
+		"servers 1\nexpect the moon":             `unknown expectation "the"`,
 		"network loss=300%":                      `loss: "300%" is not a percentage`,
 		"servers 1\nwait 1s\nput a 1 via nobody": "there is no host nobody",
-		"servers 1\nwhen n1 says start expect leader": "expect cannot be done by a trap",
+		"servers 1\nwhen n1 says start expect leader": "a trigger cannot run expect",
 	} {
 		s, err := scenario.Parse("test", text)
 		if err == nil {
@@ -124,15 +124,14 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// TestEveryVerbHasAnAction: what the language knows, the world can do.
+// The world implements exactly the verbs that the scenario language defines.
 func TestEveryVerbHasAnAction(t *testing.T) {
 	if got := slices.Sorted(maps.Keys(actions)); !slices.Equal(got, scenario.Verbs()) {
-		t.Errorf("the world does %q, the language has %q", got, scenario.Verbs())
+		t.Errorf("actions = %q, want the verbs %q", got, scenario.Verbs())
 	}
 }
 
-// TestStepTimesAreRelativeToLastMark: a step behind a mark waits for its time from
-// there on.
+// The time of a step after a mark is relative to that mark.
 func TestStepTimesAreRelativeToLastMark(t *testing.T) {
 	s, err := scenario.Parse("marked", "at 5s mark here\nat 2s mark there\nat 1s wait 1s")
 	if err != nil {

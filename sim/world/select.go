@@ -8,8 +8,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// leader returns the server that leads, in the newest term if several believe
-// that they do, or nil.
+// leader returns the current leader, or nil. If several servers claim to be leader, it
+// returns the one with the highest term.
 func (p *runner) leader() *host {
 	var best *host
 	for _, h := range p.runningServersIn(p.group) {
@@ -21,7 +21,7 @@ func (p *runner) leader() *host {
 	return best
 }
 
-// roleVacant reports whether a step is aimed at a role that nobody has.
+// roleVacant reports whether a step targets a role that no server currently has.
 func (p *runner) roleVacant(st scenario.Step) bool {
 	for _, word := range st.Args {
 		if slices.Contains(roles, word) {
@@ -33,22 +33,22 @@ func (p *runner) roleVacant(st scenario.Step) bool {
 	return false
 }
 
-// roles are the words that may stand for no host at some times.
+// roles lists the host selectors that may match no host at times.
 var roles = []string{"leader", "follower", "followers"}
 
-// hostsOf returns the hosts that a word of a scenario stands for: a name, names
-// with commas between, or one of
+// hostsOf returns the hosts that a scenario argument selects. The argument is a
+// host name, a comma-separated list, or one of the following:
 //
-//	all        every host of the group
-//	servers    those of them that are to run servers
-//	agents     those that are to run client agents
-//	leader     who leads at the moment
-//	follower   the first server that runs and does not lead
-//	followers  all of those
-//	longest    who has been down for the longest time
-//	zone1      every host of the group in that site; zone2, zone3
-//	dc1        every host in that datacenter; dc2 and so on
-//	it         who said what a "when" waited for
+//	all        every host in the group
+//	servers    the group's server hosts
+//	agents     the group's client agent hosts
+//	leader     the current leader
+//	follower   the first running server that is not the leader
+//	followers  all running servers except the leader
+//	longest    the host that has been down the longest
+//	zone1      the group's hosts in that site; likewise zone2 and zone3
+//	dc1        every host in that datacenter; likewise dc2 and so on
+//	it         the host whose event fired the "when" trigger
 func (p *runner) hostsOf(word string) ([]*host, error) {
 	switch word {
 	case "all":
@@ -57,7 +57,7 @@ func (p *runner) hostsOf(word string) ([]*host, error) {
 		return slices.DeleteFunc(p.members(), func(h *host) bool { return h.spec.client != (word == "agents") }), nil
 	case "it":
 		if p.triggerHost == nil {
-			return nil, fmt.Errorf("it is nobody: no trap was sprung")
+			return nil, fmt.Errorf("\"it\" refers to no host: no trigger has fired")
 		}
 		return listOf(p.triggerHost), nil
 	case "zone1", "zone2", "zone3":
@@ -81,7 +81,7 @@ func (p *runner) hostsOf(word string) ([]*host, error) {
 	return p.hostsByName(word)
 }
 
-// longestDown returns the host that has been down for the longest time.
+// longestDown returns the host that has been down the longest.
 func (p *runner) longestDown() *host {
 	var first *host
 	for _, h := range p.members() {
@@ -92,8 +92,8 @@ func (p *runner) longestDown() *host {
 	return first
 }
 
-// listOf returns a list with h, or an empty one if h is nil. So a fault that
-// is aimed at the leader does nothing while there is none.
+// listOf returns a list that contains h, or an empty list if h is nil. As a result, a
+// fault that targets the leader does nothing while there is no leader.
 func listOf(h *host) []*host {
 	if h == nil {
 		return nil
@@ -112,32 +112,33 @@ func (p *runner) hostsByName(word string) ([]*host, error) {
 	}
 	h := p.hostNamed(word)
 	if h == nil {
-		return nil, fmt.Errorf("there is no server %s", word)
+		return nil, fmt.Errorf("unknown host %s", word)
 	}
 	return []*host{h}, nil
 }
 
-// oneRunningHost returns the host that a word stands for, which must be one that runs.
+// oneRunningHost returns the host that word selects. It must select exactly one host,
+// whose agent must be running.
 func (p *runner) oneRunningHost(word string) (*host, error) {
 	hs, err := p.hostsOf(word)
 	if err != nil {
 		return nil, err
 	}
 	if len(hs) != 1 || hs[0].proc == nil {
-		return nil, fmt.Errorf("%s must be one agent that runs", word)
+		return nil, fmt.Errorf("%s must select exactly one running agent", word)
 	}
 	return hs[0], nil
 }
 
-// members returns the hosts of the group.
+// members returns the hosts in the current group.
 func (p *runner) members() []*host {
 	return slices.DeleteFunc(slices.Clone(p.world.hosts), func(h *host) bool { return h.group != p.group })
 }
 
-// runningServersIn returns the servers of a group that run.
+// runningServersIn returns the hosts in a group that have a running server.
 func (w *world) runningServersIn(group int) []*host { return inGroup(w.runningServers(), group) }
 
-// runningAgentsIn returns the hosts of a group whose agents run.
+// runningAgentsIn returns the hosts in a group that have a running agent.
 func (w *world) runningAgentsIn(group int) []*host { return inGroup(w.runningAgents(), group) }
 
 func inGroup(hs []*host, group int) []*host {

@@ -11,13 +11,13 @@ import (
 	"praetor/sim/internal/workload"
 )
 
-// setMaintenance puts the host, or a service on it, into maintenance or takes it out.
-// It reports whether there is an agent.
+// setMaintenance enables or disables maintenance mode for the host or one of its
+// services. It reports whether the agent is running.
 func (h *host) setMaintenance(id string, on bool) (bool, error) {
 	if h.proc == nil {
 		return false, nil
 	}
-	const reason = "somebody works on it"
+	const reason = "scheduled for repair"
 	err := h.proc.registry.update(func(now time.Duration, s *local.State) error {
 		return s.SetMaintenance(now, id, on, reason)
 	})
@@ -35,11 +35,11 @@ func (h *host) setMaintenance(id string, on bool) (bool, error) {
 	return true, h.saved.put(maintenanceKey(id), b)
 }
 
-// maintenanceKey returns the name under which the maintenance of a service, or of
-// the host, is saved while it lasts.
+// maintenanceKey returns the key under which the maintenance mode of a service or host
+// is saved.
 func maintenanceKey(id string) string { return "maintenance " + id }
 
-// clearSavedState deletes the saved state of an agent that is down. Its apps are no longer
+// clearSavedState deletes the saved state of a stopped agent. Its apps are no longer
 // registered.
 func (h *host) clearSavedState() {
 	h.saved, h.ownCluster = newRegistrations(), roster.ClusterIdentity{}
@@ -50,8 +50,7 @@ func (h *host) clearSavedState() {
 	clear(h.inMaintenance)
 }
 
-// install begins to run an instance and registers it as soon as there is an
-// agent.
+// install starts an instance and registers it as soon as the agent is running.
 func (h *host) install(def local.Service) (*app, error) {
 	def, err := h.withDefaults(def)
 	if err != nil {
@@ -63,10 +62,11 @@ func (h *host) install(def local.Service) (*app, error) {
 	return a, nil
 }
 
-// registerRetryDelay is how long whoever installs an instance waits for its agent.
+// registerRetryDelay is the delay between registration attempts while the agent is
+// down.
 const registerRetryDelay = time.Second
 
-// registerWithRetry registers an instance with its agent, sooner or later.
+// registerWithRetry registers the instance, retrying while its agent is down.
 func (a *app) registerWithRetry() {
 	ok, err := a.host.register(a.def)
 	if ok && a.host.world.requests != nil {
@@ -79,22 +79,21 @@ func (a *app) registerWithRetry() {
 	}
 }
 
-var ruleFlap = check.NewRule("no flap deregisters a healthy service", "praetor, local state",
-	"A service is given up only if its check was critical for as long as its deregister_critical_service_after says.")
+var ruleFlap = check.NewRule("healthy services are not reaped", "praetor, local state",
+	"An agent deregisters a service on its own only after its check has been critical for deregister_critical_service_after.")
 
-// app is an instance of a service on a host. It has the true state, with which
-// the checkers compare what the agent and the catalog say. It keeps running
-// while the agent is down.
+// An app is a service instance on a host. It holds the true state, which the checkers
+// compare with the agent and the catalog. It keeps running while the agent is down.
 type app struct {
 	host           *host
 	def            local.Service
-	status         string        // what whoever looks at it finds
-	silent         bool          // it does not report to its TTL check
-	since          time.Duration // status and silent are as they are
-	heartbeatEpoch int           // how often it began to report at intervals
-	healthyAt      time.Duration // when its agent was last told that it is not critical
-	statusUpdates  int           // how often somebody has set its health, also to the same
-	registeredAt   time.Duration // when it was registered with the agent; 0: it is not
+	status         string        // true health, as a check would observe it
+	silent         bool          // it has stopped updating its TTL check
+	since          time.Duration // when status or silent last changed
+	heartbeatEpoch int           // incremented to cancel the TTL update loop
+	healthyAt      time.Duration // when the agent last saw a non-critical result
+	statusUpdates  int           // number of times the health was set, even to the same value
+	registeredAt   time.Duration // 0 if it is not registered with the agent
 }
 
 // app returns the instance with the ID, or nil.
@@ -115,8 +114,8 @@ func (a *app) check() *local.Check {
 	return &a.def.Checks[0]
 }
 
-// withDefaults fills in what a definition leaves open. Each instance has a port of
-// its own, so that an answer of DNS says which one it means.
+// withDefaults fills in the defaults of a service definition. Each instance gets a
+// unique port so that a DNS answer identifies it.
 func (h *host) withDefaults(def local.Service) (local.Service, error) {
 	def, _, err := def.Normalized()
 	if def.Spec.Port == 0 {
@@ -128,8 +127,8 @@ func (h *host) withDefaults(def local.Service) (local.Service, error) {
 	return def, err
 }
 
-// register registers an instance with the agent of its host, which keeps the
-// definition. It reports whether there is an agent.
+// register registers an instance with the host's agent, which persists the definition.
+// It reports whether the agent is running.
 func (h *host) register(def local.Service) (bool, error) {
 	if h.proc == nil {
 		return false, nil
@@ -158,15 +157,16 @@ func (h *host) register(def local.Service) (bool, error) {
 		h.apps = append(h.apps, a)
 	}
 	if a.registeredAt == 0 {
-		a.healthyAt = h.world.now // a check begins anew; one that is there goes on as it was
+		a.healthyAt = h.world.now // a new check starts fresh; an existing one keeps its state
 	}
 	a.def, a.registeredAt, a.since = def, h.world.now, h.world.now
 	a.startTTLUpdates()
 	return true, nil
 }
 
-// deregister takes an instance back. It goes on running, but nobody is to find
-// it any more. It reports whether there is an agent that knows it.
+// deregister deregisters an instance. The instance keeps running but should no longer
+// be discoverable. It reports whether the agent is running and had the instance
+// registered.
 func (h *host) deregister(id string) (bool, error) {
 	a := h.app(id)
 	if h.proc == nil || a == nil || a.registeredAt == 0 {
@@ -178,8 +178,8 @@ func (h *host) deregister(id string) (bool, error) {
 	return true, h.proc.registry.update(func(now time.Duration, s *local.State) error { return s.RemoveService(now, id) })
 }
 
-// removeSavedService deletes the saved state of a service, and with it its
-// maintenance and its checks.
+// removeSavedService deletes a service's saved definition, maintenance mode, and
+// checks.
 func (h *host) removeSavedService(id string) {
 	h.saved.remove("service " + id)
 	h.saved.remove(maintenanceKey(id))
@@ -187,30 +187,31 @@ func (h *host) removeSavedService(id string) {
 	delete(h.inMaintenance, id)
 }
 
-// onReaped notes that the agent has taken an instance back by itself, as its check
-// asks for: it must have been critical for so long.
+// onReaped records that the agent has deregistered an instance on its own, and checks
+// that the instance was critical for as long as its check requires.
 func (h *host) onReaped(id string) {
 	h.removeSavedService(id)
 	a := h.app(id)
 	if a == nil {
 		return
 	}
-	// The agent's clock may be fast by a twentieth.
+	// The agent's clock may run up to 5% fast.
 	if c := a.check(); c == nil || c.Policy.DeregisterAfter == 0 || h.world.now-a.healthyAt < c.Policy.DeregisterAfter*9/10 {
-		h.world.Fail(ruleFlap, []string{h.name}, "the agent gives %s up, and was told at %.6fs that it is not critical", id, a.healthyAt.Seconds())
+		h.world.Fail(ruleFlap, []string{h.name}, "the agent deregistered %s, although it saw a non-critical result at %.6fs", id, a.healthyAt.Seconds())
 	}
 	a.registeredAt, a.since = 0, h.world.now
 	a.heartbeatEpoch++
 }
 
-// markObserved records that the agent is about to learn the app's health.
+// markObserved records that the agent is about to observe the app's health.
 func (a *app) markObserved() {
 	if a.status != catalog.Critical {
 		a.healthyAt = a.host.world.now
 	}
 }
 
-// setStatus gives an instance another health, or lets it stop to report.
+// setStatus sets the instance's health, or stops its TTL updates if status is
+// workload.Silent.
 func (a *app) setStatus(status string) {
 	if a.silent = status == workload.Silent; !a.silent {
 		a.status = status
@@ -219,12 +220,14 @@ func (a *app) setStatus(status string) {
 	a.startTTLUpdates()
 }
 
-// output returns what a check of the instance prints. It changes with each turn.
+// output returns the output of the instance's check. It changes with every setStatus
+// call.
 func (a *app) output(prefix string) string {
 	return prefix + a.status + strings.Repeat(".", a.statusUpdates%5)
 }
 
-// startTTLUpdates tells a TTL check how the instance is, now and then at half the TTL.
+// startTTLUpdates reports the instance's health to its TTL check now and then every
+// half TTL.
 func (a *app) startTTLUpdates() {
 	a.heartbeatEpoch++
 	c := a.check()
@@ -237,11 +240,11 @@ func (a *app) startTTLUpdates() {
 		if a.heartbeatEpoch != epoch {
 			return
 		}
-		if p := a.host.proc; p != nil { // else: the agent does not listen
+		if p := a.host.proc; p != nil { // skip the update while the agent is down
 			a.markObserved()
 			p.registry.update(func(now time.Duration, s *local.State) error {
 				a.host.world.check.Registry.Result(p, c.ID, a.status)
-				return s.Report(now, c.ID, a.status, a.output("it says that it is "))
+				return s.Report(now, c.ID, a.status, a.output("reported status is "))
 			})
 		}
 		a.host.world.after(c.Probe.TTL/2, update)

@@ -11,12 +11,12 @@ import (
 	"praetor/sim/scenario"
 )
 
-// snapshotSyncs is how many times longer a snapshot takes to be durable than
-// a sync of the log: enough for a crash, or a snapshot of the leader, to come
-// in between.
+// snapshotSyncs is the time to persist a snapshot, as a multiple of the log's sync
+// time. It is long enough for a crash, or a snapshot from the leader, to occur in
+// between.
 const snapshotSyncs = 10
 
-// MakeRoom does nothing: the simulated disk has no size.
+// MakeRoom does nothing, because the simulated disk has unlimited space.
 func (s *storage) MakeRoom() error { return nil }
 
 // Save writes a snapshot now, and commits it after a delay.
@@ -30,7 +30,7 @@ func (s *storage) Save(write func() (commit func())) {
 	})
 }
 
-// Saved tells the server how its snapshot ended.
+// Saved reports the result of saving a snapshot to the server.
 func (s *storage) Saved(meta raft.SnapshotMeta, err error, then func(raft.Index)) {
 	p := s.proc
 	if p.host.powerLost() {
@@ -39,7 +39,7 @@ func (s *storage) Saved(meta raft.SnapshotMeta, err error, then func(raft.Index)
 	}
 	p.after(0, func() {
 		if err == nil {
-			p.host.world.logf(p.host.name, "snapshot: saved at %d", meta.Index)
+			p.host.world.logf(p.host.name, "snapshot: saved at index %d", meta.Index)
 			p.host.emit(hostEvent{kind: scenario.Snapshots, n: uint64(meta.Index)})
 		}
 		then(p.server.SnapshotSaved(p.now(), meta, err))
@@ -47,12 +47,12 @@ func (s *storage) Saved(meta raft.SnapshotMeta, err error, then func(raft.Index)
 	})
 }
 
-// loadTimePerByte is how long a server takes to make a View of a byte of a saved state.
-// The real one loads some 100 MB a second; states are smaller here by as much as
-// this is slower, so that as many things can happen meanwhile.
+// loadTimePerByte is how long a server takes to load one byte of a snapshot. A real
+// server loads about 100 MB per second. Simulated states are much smaller, so loading
+// is slowed down in proportion to let as many events occur during a load.
 const loadTimePerByte = 10 * time.Microsecond
 
-// Load gives the server a saved state, after the time that it takes to read.
+// Load passes a snapshot's state to the server after the time it takes to read it.
 func (s *storage) Load(t *server.LoadTask, src io.ReadCloser, size int64) {
 	p := s.proc
 	p.after(time.Duration(size)*loadTimePerByte, func() {
@@ -69,7 +69,7 @@ func (s *storage) Load(t *server.LoadTask, src io.ReadCloser, size int64) {
 	})
 }
 
-// Read gives the server a part of its snapshot, after the latency of the disk.
+// Read passes a snapshot chunk to the server after the disk's latency.
 func (s *storage) Read(r raft.SnapshotRead, b []byte, last bool, err error) {
 	p := s.proc
 	p.after(p.host.storage.latency(), func() {

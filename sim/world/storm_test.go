@@ -9,8 +9,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// A hundred agents lose their power and start again at once: all are back within
-// seconds, and the leader stays.
+// A hundred agents lose power and restart together. They all rejoin within seconds, and
+// the leader does not change.
 func TestMassRestartKeepsLeader(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it simulates 100 agents")
 	s, err := scenario.Parse("storm", `
@@ -32,6 +32,6 @@ func TestMassRestartKeepsLeader(t *testing.T) {
 		t.Fatal(err, r.Failure)
 	}
 	if n := strings.Count(trace.String(), "raft: becomes leader"); n != 1 {
-		t.Errorf("%d times a server became leader, want once", n)
+		t.Errorf("%d leaders were elected, want 1", n)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"praetor/sim/check"
 )
 
-// authenticator resolves token secrets at the agents of a world.
+// An authenticator resolves token secrets on the agents in a world.
 type authenticator struct {
 	trust  acl.Trust
 	states map[*process]*tokenState
@@ -29,20 +29,22 @@ func (t *authenticator) Identify(at check.Agent, secret string, stale bool, done
 	}
 }
 
-// tokenState is what one agent knows about tokens. It is the counterpart of package access.
+// tokenState is one agent's knowledge about tokens. It is the counterpart of package
+// access.
 type tokenState struct {
-	confirmed   bool            // a barrier has passed on this server
-	confirmedAt time.Duration   // when the last one began
-	cache       acl.Cache       // of a client agent
-	inFlight    map[string]bool // one question for each secret: two answers could overtake each other
+	confirmed   bool            // a read barrier has completed on this server
+	confirmedAt time.Duration   // when the last barrier started
+	cache       acl.Cache       // client agents only
+	inFlight    map[string]bool // at most one request per secret, because responses could be reordered
 }
 
 func identityAt(p *process, secret string) acl.Identity {
-	id, _ := p.server.View().ACL.Resolve(secret, p.host.datacenter(), time.Time{}, nil) // without a token it has no rules
+	id, _ := p.server.View().ACL.Resolve(secret, p.host.datacenter(), time.Time{}, nil) // an unknown token has no rules
 	return id
 }
 
-// resolveOnServer identifies a secret after a barrier, or for a stale read by what the server has.
+// resolveOnServer resolves a secret after a read barrier or, for a stale read, from the
+// server's current state.
 func (t *authenticator) resolveOnServer(p *process, secret string, stale bool, done func(acl.Identity, bool)) {
 	g, start, age := t.states[p], p.now(), acl.UnknownAge
 	if g.confirmed {
@@ -60,7 +62,7 @@ func (t *authenticator) resolveOnServer(p *process, secret string, stale bool, d
 	})
 }
 
-// resolveOnClient identifies a secret from the cache, or asks a server.
+// resolveOnClient resolves a secret from the cache, or by asking a server.
 func (t *authenticator) resolveOnClient(f *forwarder, secret string, done func(acl.Identity, bool)) {
 	g, digest, start := t.states[f.proc], acl.DigestOf(secret), f.proc.now()
 	cached, age := g.cache.Get(digest, start)

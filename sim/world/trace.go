@@ -16,15 +16,15 @@ import (
 	"praetor/sim/story"
 )
 
-// trace is the log of a run: a line for each event that matters to a reader,
-// and a hash of all events, whether or not they are printed. Two runs with the
-// same hash did the same.
+// A trace is the log of a run. It prints a line for each event that matters to a
+// reader, and hashes all events, whether or not they are printed. Two runs with the
+// same hash behaved identically.
 //
 //	    0.301245  n2     raft: becomes leader
 //	    2.000000  n2     crash
-//	time in s     who    what
+//	seconds       host   event
 type trace struct {
-	out     io.Writer // nil: compute the hash only
+	out     io.Writer // if nil, only the hash is computed
 	verbose bool      // also print each message
 	hash    uint64
 	buf     []byte
@@ -42,15 +42,15 @@ func newTrace(out io.Writer, verbose bool) trace {
 	return trace{out: out, verbose: verbose, hash: fnvOffset}
 }
 
-// mix adds a number to the hash. Unlike FNV, which takes single bytes, it takes
-// all 64 bits in one step. A multiplication carries bits upwards only, so the
-// upper half is then folded onto the lower one.
+// mix adds a number to the hash. Unlike FNV, which processes single bytes, it processes
+// all 64 bits in one step. Multiplication only propagates bits upward, so the upper
+// half is then folded into the lower half.
 func (t *trace) mix(v uint64) {
 	h := (t.hash ^ v) * fnvPrime
 	t.hash = h ^ h>>32
 }
 
-// mixString adds a text to the hash.
+// mixString adds a string to the hash.
 func (t *trace) mixString(s string) { t.mix(uint64(crc32.Checksum([]byte(s), castagnoli))) }
 
 // line adds a line to the trace.
@@ -80,8 +80,8 @@ func (h traceHash) Text(s string) { h.t.mixString(s) }
 // isVerbose reports whether messages and notes are printed.
 func (t *trace) isVerbose() bool { return t.out != nil && t.verbose }
 
-// message adds a message to the hash, and prints it if the trace is verbose.
-// what is called only then.
+// message adds a message to the hash. If the trace is verbose, it also calls describe
+// and prints the result.
 func (t *trace) message(at time.Duration, from, to *host, data []byte, describe func() string) {
 	t.mix(uint64(at))
 	t.mix(uint64(from.num)<<32 | uint64(to.num))
@@ -96,39 +96,39 @@ func formatLine(dst []byte, at time.Duration, source, format string, args ...any
 	return append(fmt.Appendf(dst, format, args...), '\n')
 }
 
-// sum returns the hash as it is printed.
+// sum returns the hash in hexadecimal.
 func (t *trace) sum() string {
 	return fmt.Sprintf("%x", binary.BigEndian.AppendUint64(nil, t.hash))
 }
 
-// A Failure is a rule that was broken.
+// A Failure describes a violated invariant.
 type Failure struct {
-	Rule   string        // its name, in the table of rules
+	Rule   string        // name of the invariant
 	At     time.Duration // virtual time
 	Seed   uint64
-	Hosts  []string // the hosts that were involved
+	Hosts  []string // the hosts involved
 	Detail string
-	Replay string // the command that repeats this run
+	Replay string // the command that reproduces this run
 
-	where   string // the file and line of the checker that found it
+	where   string // file and line of the checker that found it
 	subject subject
-	event   int // its number in the record, if there is one
-	Events  int // number of events in the run until then
+	event   int // ID in the record, if the run was recorded
+	Events  int // number of events before the failure
 }
 
-// subject is what a failure is about. It is found by the types of the arguments
-// that the checker passed to Fail.
+// subject holds the terms, indexes, and operations that a failure concerns. They are
+// taken from the arguments that the checker passed to Fail.
 type subject struct {
 	terms   []raft.Term
 	indexes []raft.Index
 	ops     []*history.Op
 }
 
-// Law returns the rule that was broken, with the places that promise and check
-// it.
+// Law returns the violated invariant, including where it is specified and checked.
 func (f *Failure) Law() check.Rule { return check.Named(f.Rule) }
 
-// Where returns the file and line that found it: "check/leader.go:30".
+// Where returns the file and line of the checker that found the failure, such as
+// "check/leader.go:30".
 func (f *Failure) Where() string { return f.where }
 
 // Error describes the failure in full.
@@ -140,12 +140,11 @@ func (f *Failure) Error() string {
 	if len(f.Hosts) > 0 {
 		hosts = " on " + strings.Join(f.Hosts, ", ")
 	}
-	return fmt.Sprintf("%s: broken at %.6fs%s with seed %d: %s\n\treplay: %s", rule, f.At.Seconds(), hosts, f.Seed, f.Detail, f.Replay)
+	return fmt.Sprintf("%s: violated at %.6fs%s with seed %d: %s\n\treplay: %s", rule, f.At.Seconds(), hosts, f.Seed, f.Detail, f.Replay)
 }
 
-// Fail ends the run with a failure, unless it has failed already. Terms,
-// indexes and operations among the arguments tell a later explanation what the
-// failure is about.
+// Fail ends the run with a failure, unless it has already failed. Any terms, indexes,
+// and operations in args are saved to help explain the failure.
 func (w *world) Fail(rule *check.Rule, hosts []string, format string, args ...any) {
 	if w.failed != nil || w.limitReached() || slices.Contains(w.disabledRules, rule.Name) {
 		return

@@ -9,15 +9,15 @@ import (
 	"praetor/sim/scenario"
 )
 
-// hostEvent is something that happened to a server, for which a step can wait.
+// A hostEvent is an event on a server that a step can wait for.
 type hostEvent struct {
 	kind scenario.Kind
 	n    uint64 // the index or the term, if the kind has one
-	from uint64 // the first index, if the event is about several entries
-	text string // the text it says; the server it votes for or follows; the term of the entries
+	from uint64 // the first index, if the event covers several entries
+	text string // the trace line, the server voted for or followed, or the entries' term
 }
 
-// String describes the event with the terms of the Raft paper.
+// String describes the event in the terms of the Raft paper.
 func (m hostEvent) String() string {
 	switch m.kind {
 	case scenario.Says:
@@ -25,25 +25,25 @@ func (m hostEvent) String() string {
 	case scenario.Starts:
 		return "starts: " + m.text
 	case scenario.Crashes:
-		return "crashes: the power fails"
+		return "crashes: power failure"
 	case scenario.Stops:
 		return "stops: " + m.text
 	case scenario.Stands:
-		return fmt.Sprintf("stands for election in term %d", m.n)
+		return fmt.Sprintf("becomes a candidate in term %d", m.n)
 	case scenario.Votes:
 		return fmt.Sprintf("votes for %s in term %d", m.text, m.n)
 	case scenario.Leads:
 		return fmt.Sprintf("leads term %d", m.n)
 	case scenario.Yields:
-		return fmt.Sprintf("leads term %d no longer", m.n)
+		return fmt.Sprintf("steps down as leader of term %d", m.n)
 	case scenario.Follows:
 		return fmt.Sprintf("follows %s in term %d", m.text, m.n)
 	case scenario.Truncates:
-		return fmt.Sprintf("truncates its log from %d", m.n)
+		return fmt.Sprintf("truncates its log from index %d", m.n)
 	case scenario.Appends:
 		return fmt.Sprintf("appends %s of term %s", span(m.from, m.n), m.text)
 	case scenario.Snapshots:
-		return fmt.Sprintf("has a snapshot at %d", m.n)
+		return fmt.Sprintf("has a snapshot at index %d", m.n)
 	}
 	return fmt.Sprintf("%s up to %d", scenario.KindNames[m.kind], m.n)
 }
@@ -56,10 +56,9 @@ func span(from, to uint64) string {
 	return fmt.Sprintf("%d to %d", from, to)
 }
 
-// reportChanges finds out what the current event changed in a server, and reports
-// each change with happens. It compares the server's status with the last one,
-// and the writes that the server asks for with what its disk holds. Most events
-// change neither.
+// reportChanges detects what the current event changed in a server and emits a host
+// event for each change. It compares the server's status with the previous one, and the
+// requested writes with the disk's contents. Most events change neither.
 func (p *process) reportChanges(writes []raft.Write) {
 	prev, st := p.reported, p.server.Status()
 	if st == prev && len(writes) == 0 {
@@ -81,7 +80,7 @@ func (p *process) reportChanges(writes []raft.Write) {
 	}
 }
 
-// reportVotes reports new votes.
+// reportVotes emits events for new votes.
 func (p *process) reportVotes(writes []raft.Write) {
 	old := p.host.world.check.Disk(p).Hard
 	for _, w := range writes {
@@ -99,7 +98,7 @@ func (p *process) reportVotes(writes []raft.Write) {
 	}
 }
 
-// reportLogChanges reports changes of the log.
+// reportLogChanges emits events for changes to the log.
 func (p *process) reportLogChanges(writes []raft.Write) {
 	last := p.host.world.check.Disk(p).Last()
 	for _, w := range writes {
@@ -120,8 +119,8 @@ func (p *process) reportLogChanges(writes []raft.Write) {
 	}
 }
 
-// reportRoleChange reports whether the server began or ceased to lead, or follows
-// another leader.
+// reportRoleChange emits events when the server becomes leader, steps down, or follows
+// a new leader.
 func (p *process) reportRoleChange(prev, st *server.Status) {
 	newTerm := st.Term != prev.Term
 	if prev.Leading && (!st.Leading || newTerm) {
@@ -135,7 +134,7 @@ func (p *process) reportRoleChange(prev, st *server.Status) {
 	}
 }
 
-// reportIndexes reports new commit and apply indexes.
+// reportIndexes emits events when the commit or applied index advances.
 func (p *process) reportIndexes(prev, st *server.Status) {
 	if st.Commit > prev.Commit {
 		p.host.emit(hostEvent{kind: scenario.Commits, from: uint64(prev.Commit) + 1, n: uint64(st.Commit)})
@@ -145,10 +144,10 @@ func (p *process) reportIndexes(prev, st *server.Status) {
 	}
 }
 
-// hasListeners reports whether host events are needed, for triggers or the record.
+// hasListeners reports whether a trigger or the recorder needs host events.
 func (w *world) hasListeners() bool { return len(w.triggers) > 0 || w.record != nil }
 
-// emit reports an event of a server to the record and to the triggers.
+// emit passes a host event to the recorder and the triggers.
 func (h *host) emit(m hostEvent) {
 	w := h.world
 	if w.record != nil {
@@ -159,14 +158,14 @@ func (h *host) emit(m hostEvent) {
 	}
 }
 
-// trigger is a "when" of the scenario: a step that waits for its conditions.
+// A trigger is a "when" step that is waiting for its conditions.
 type trigger struct {
 	scenario.Trap
-	met         int   // number of conditions that were met
-	occurrences int   // how often the event of the next condition happened
+	met         int   // number of conditions met so far
+	occurrences int   // number of times the next condition's event has occurred
 	host        *host // the host of the last event that met a condition
 	do          func(source *host)
-	canceled    bool // it must not fire any more
+	canceled    bool // it must no longer fire
 }
 
 // when adds a trigger.
@@ -189,12 +188,13 @@ func (p *runner) when(st scenario.Step) error {
 	return nil
 }
 
-// schedule runs the step of a "when TIME" at that time, whichever step is under way then.
-// That may be "quiet" or "progress", which assume that the faults are over. So from then
-// on they judge nothing. The rules that must hold at all times still apply.
+// schedule runs the step of a "when TIME" at that time, no matter which step is then in
+// progress. That step may be "quiet" or "progress", which assume that all faults have
+// ended, so their checks are disabled from then on. The invariants that must always
+// hold still apply.
 func (p *runner) schedule(st scenario.Step) error {
 	if st.Trap.Delay < p.now {
-		return fmt.Errorf("the run is at %v already; move the line up", p.now)
+		return fmt.Errorf("the run has already reached %v; move the line up", p.now)
 	}
 	p.at(st.Trap.Delay, func() {
 		p.timedStepLine = st.Line
@@ -216,9 +216,9 @@ func (w *world) pendingTriggers() (n int) {
 	return n
 }
 
-// fireTriggers compares an event of a host with the next condition of each trigger.
-// When the last condition is met, the trigger's step runs after the current
-// event, or after the trigger's delay.
+// fireTriggers matches a host event against the next condition of each trigger. When a
+// trigger's last condition is met, its step runs after the current event or after the
+// trigger's delay.
 func (w *world) fireTriggers(h *host, m hostEvent) {
 	for _, t := range w.triggers {
 		if t.met == len(t.Conditions) || !m.meets(t.Conditions[t.met], h, t.host) {
@@ -238,8 +238,8 @@ func (w *world) fireTriggers(h *host, m hostEvent) {
 	}
 }
 
-// meets reports whether an event of host h meets a condition. it is the host that
-// met the condition before.
+// meets reports whether an event on host h meets a condition. prev is the host that met
+// the previous condition.
 func (m hostEvent) meets(c scenario.Condition, h, prev *host) bool {
 	if c.Kind != m.kind || m.n < c.Min || !strings.Contains(m.text, c.Text) {
 		return false

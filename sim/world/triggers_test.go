@@ -10,18 +10,18 @@ import (
 	"praetor/sim/scenario"
 )
 
-// TestTriggers: a trap springs after its conditions, in their order, and not before.
+// A trigger fires only after its conditions have been met in order.
 func TestTriggers(t *testing.T) {
 	const three = "\nservers 3 expect=3\nexpect leader within 5s\nexpect members 3 alive within 5s\n"
 	for _, c := range []struct{ name, text, want string }{
-		{"a moment of whoever has it", "when any leads: crash it" + three, `leader\n(.*\n)*.* crash: power fails`},
-		{"a moment of one", "when n1 starts, n2 votes: kill it" + three, `n2 +raft: votes for n1\n(.*\n)* .* n2 +stops: killed`},
-		{"one after the other", "when n1 leads, after it appends 2: crash it" + three + "put a 1 outcome=any\n", `becomes leader\n(.*\n)*.* n1 +crash`},
-		{"what is said, the second time", `when any says "votes for n1" #2: crash it` + three, `votes for n1\n.*\n?.* votes for n1\n.* crash`},
-		{"after a time", "when n1 leads, after 20ms: kill n1" + three + "wait 1s\n", `n1 +stops: killed`},
-		{"the old form", `when any says "becomes leader" crash it` + three, `becomes leader\n.*\n?.* crash`},
-		{"a colon in a text", `when any says "raft: becomes leader": crash it` + three, `becomes leader\n.*\n?.* crash`},
-		{"the log", three + "when n3 commits 4: isolate it\nput a 1\nput b 2\nput c 3\nput d 4\nput e 5\n", `put a=1 .*\n(.*\n)*.* isolate it`},
+		{"event on any host", "when any leads: crash it" + three, `leader\n(.*\n)*.* crash: power fails`},
+		{"event on a named host", "when n1 starts, n2 votes: kill it" + three, `n2 +raft: votes for n1\n(.*\n)* .* n2 +stops: killed`},
+		{"sequence of events", "when n1 leads, after it appends 2: crash it" + three + "put a 1 outcome=any\n", `becomes leader\n(.*\n)*.* n1 +crash`},
+		{"second occurrence of a trace line", `when any says "votes for n1" #2: crash it` + three, `votes for n1\n.*\n?.* votes for n1\n.* crash`},
+		{"delay", "when n1 leads, after 20ms: kill n1" + three + "wait 1s\n", `n1 +stops: killed`},
+		{"old syntax", `when any says "becomes leader" crash it` + three, `becomes leader\n.*\n?.* crash`},
+		{"colon in a string", `when any says "raft: becomes leader": crash it` + three, `becomes leader\n.*\n?.* crash`},
+		{"commit index", three + "when n3 commits 4: isolate it\nput a 1\nput b 2\nput c 3\nput d 4\nput e 5\n", `put a=1 .*\n(.*\n)*.* isolate it`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s, err := scenario.Parse("trap", c.text)
@@ -30,10 +30,10 @@ func TestTriggers(t *testing.T) {
 			}
 			var out bytes.Buffer
 			if r, err := Play(s, Options{Seed: 1, Out: &out}); err != nil || r.Failure != nil {
-				t.Logf("%v %v", err, r.Failure) // without a leader there is none to be expected
+				t.Logf("error %v, failure %v", err, r.Failure) // crashing the leader may make "expect leader" fail
 			}
 			if !regexp.MustCompile(c.want).MatchString(out.String()) {
-				t.Errorf("%s did not come to %q:\n%s", c.text, c.want, &out)
+				t.Errorf("trace of %s does not match %q:\n%s", c.text, c.want, &out)
 			}
 		})
 	}
@@ -42,17 +42,17 @@ func TestTriggers(t *testing.T) {
 func TestInvalidTriggerIsRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		"when n1 leads:":                            "there is no step after the colon",
-		"when n1 leads: wait 1s":                    "wait cannot be done by a trap",
+		"when n1 leads: wait 1s":                    "a trigger cannot run wait",
 		"when n1 leads: fly":                        `there is no step "fly"`,
-		"when n1 dances: crash it":                  `a server never "dances"`,
-		"when n1 says: crash it":                    "what does it say?",
+		"when n1 dances: crash it":                  `unknown event "dances"`,
+		"when n1 says: crash it":                    "says requires the text to match",
 		"when n1 leads 7: crash it":                 "leads takes no number",
 		"when n1 appends x: crash it":               "invalid syntax",
-		"when n1 appends 7 #0: crash it":            "#0 is not a number from #1",
+		"when n1 appends 7 #0: crash it":            "invalid count #0",
 		"when n1 leads, after soon: crash it":       "invalid duration",
-		"when after 3ms: crash it":                  "it is: when",
-		"when n1 leads and votes: crash it":         "it is: when",
-		`when n1 says "x": when n1 leads: crash it`: "when cannot be done by a trap",
+		"when after 3ms: crash it":                  "usage: when",
+		"when n1 leads and votes: crash it":         "usage: when",
+		`when n1 says "x": when n1 leads: crash it`: "a trigger cannot run when",
 	} {
 		if _, err := scenario.Parse("trap", text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: error %v, want %s", text, err, want)
@@ -60,7 +60,7 @@ func TestInvalidTriggerIsRejected(t *testing.T) {
 	}
 }
 
-// TestOneWayCutSyntaxes: both cut the same link.
+// Both forms cut the same link.
 func TestOneWayCutSyntaxes(t *testing.T) {
 	for _, cut := range []string{"cut n1 -> n2", "cut n1 n2 oneway=1"} {
 		s, err := scenario.Parse("cut", "servers 3 expect=3\n"+cut)
@@ -73,13 +73,12 @@ func TestOneWayCutSyntaxes(t *testing.T) {
 		}
 		a, b := p.hosts[0], p.hosts[1]
 		if a.link(b).cut == nil || b.link(a).cut != nil {
-			t.Errorf("%s: there %v, back %v", cut, a.link(b).cut, b.link(a).cut)
+			t.Errorf("%s: forward cut = %v, reverse cut = %v; want only the forward link cut", cut, a.link(b).cut, b.link(a).cut)
 		}
 	}
 }
 
-// TestHostEventsDoNotAllocateWithoutListeners: an event that changes nothing is not
-// looked into, nor is one that changes something when nobody listens.
+// reportChanges must not allocate when no trigger or recorder is listening.
 func TestHostEventsDoNotAllocateWithoutListeners(t *testing.T) {
 	p := startCluster(t)
 	proc := p.hosts[0].proc
@@ -87,19 +86,19 @@ func TestHostEventsDoNotAllocateWithoutListeners(t *testing.T) {
 		proc.reported = nil
 		proc.reportChanges(nil)
 	}); n > 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("got %v allocations, want 0", n)
 	}
 	p.run(p.now + time.Second)
 }
 
-// TestItIsValidOnlyInTriggers: a step that is about "it" where no trap was sprung
-// is a slip of the scenario, and not a fault that befalls nobody.
+// Using "it" outside a trigger is an error in the scenario, rather than a fault without
+// a target.
 func TestItIsValidOnlyInTriggers(t *testing.T) {
 	s, err := scenario.Parse("trap", "servers 3 expect=3\ncrash it\n")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Play(s, Options{Seed: 1}); err == nil || !strings.Contains(err.Error(), "no trap was sprung") {
-		t.Errorf("error %v", err)
+	if _, err := Play(s, Options{Seed: 1}); err == nil || !strings.Contains(err.Error(), "no trigger has fired") {
+		t.Errorf("error = %v, want one saying that no trigger has fired", err)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// validate checks, before a run begins, the words that package scenario cannot know: the
-// names of rules, of packets and of requests.
+// validate checks the names that package scenario does not know about (invariants,
+// packet kinds, and request kinds) before a run starts.
 func validate(s *scenario.Scenario) error {
 	for _, st := range s.Steps {
 		if err := validateStep(st); err != nil {
@@ -31,9 +31,9 @@ func validateStep(st scenario.Step) error {
 		for _, r := range check.Rules() {
 			names = append(names, r.Name)
 		}
-		return checkName("rule", strings.Join(st.Args, " "), names)
+		return checkName("invariant", strings.Join(st.Args, " "), names)
 	case "lose", "double", "delay":
-		return checkName("kind of packet", st.Args[2], packetKinds)
+		return checkName("packet kind", st.Args[2], packetKinds)
 	}
 	if text, ok := st.Named["mix"]; ok {
 		return workload.CheckMix(text)
@@ -41,22 +41,24 @@ func validateStep(st scenario.Step) error {
 	return nil
 }
 
-// checkName returns an error with the nearest name, unless the word is one of the names.
+// checkName returns nil if word is one of names, and otherwise an error that suggests
+// the closest name.
 func checkName(kind, word string, names []string) error {
 	if slices.Contains(names, word) {
 		return nil
 	}
-	return fmt.Errorf("there is no %s %q%s", kind, word, spelling.DidYouMean(word, names, nil))
+	return fmt.Errorf("unknown %s %q%s", kind, word, spelling.DidYouMean(word, names, nil))
 }
 
-// logSkipped says at the end of a good run what the scenario has set up in vain.
-// Otherwise its author would believe that the cluster has survived those faults.
+// logSkipped lists, at the end of a successful run, the faults that the scenario set up
+// but that never fired. Otherwise its author would assume that the cluster survived
+// them.
 func (p *runner) logSkipped() {
 	if p.failed != nil || p.limitReached() {
 		return
 	}
 	if n := p.pendingTriggers(); n > 0 {
-		p.logf("--", `not done: %d of the steps with "when"; the run ended first`, n)
+		p.logf("--", `skipped: %d of the "when" steps did not fire before the run ended`, n)
 	}
 	for _, h := range p.hosts {
 		for _, l := range h.links {
@@ -64,7 +66,7 @@ func (p *runner) logSkipped() {
 				continue
 			}
 			for _, f := range l.planned {
-				p.logf("--", "not done: the fault of %s -> %s %s #%d; %d were sent", h.name, l.to.name, f.kind, f.nth, f.count)
+				p.logf("--", "skipped: the fault for %s -> %s %s #%d; only %d such packets were sent", h.name, l.to.name, f.kind, f.nth, f.count)
 			}
 		}
 	}

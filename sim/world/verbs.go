@@ -16,8 +16,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// actions maps each verb to the function that runs the step. init adds the verbs
-// of linkActions and hostActions.
+// actions maps each verb to the function that runs its step. init adds the verbs in
+// linkActions and hostActions.
 var actions = map[string]func(*runner, scenario.Step) error{
 	"servers":     (*runner).addServers,
 	"server":      (*runner).addServer,
@@ -97,7 +97,7 @@ var actions = map[string]func(*runner, scenario.Step) error{
 }
 
 func init() {
-	actions["when"] = (*runner).when // here, as it refers to actions
+	actions["when"] = (*runner).when // set here to avoid an initialization cycle
 	maps.Copy(actions, linkActions)
 	maps.Copy(actions, hostActions)
 }
@@ -107,18 +107,18 @@ func workloadStep(do func(*workload.Set, scenario.Step) error) func(*runner, sce
 	return func(p *runner, st scenario.Step) error { return do(p.workloads(), st) }
 }
 
-// clientRequest returns the action for one request of a client.
+// clientRequest returns the action for a single key-value request.
 func clientRequest(kind history.Kind) func(*runner, scenario.Step) error {
 	return func(p *runner, st scenario.Step) error { return p.runOp(st, kind) }
 }
 
-// lockRequest returns the action for one request about a session or a lock.
+// lockRequest returns the action for a single session or lock request.
 func lockRequest(kind workload.LockKind) func(*runner, scenario.Step) error {
 	return func(p *runner, st scenario.Step) error { return p.lockStep(st, kind) }
 }
 
-// eachHost returns the action that injects a fault into each of the step's hosts.
-// do reports whether the fault found a target.
+// eachHost returns an action that injects a fault into each of the step's hosts. do
+// reports whether the fault had an effect.
 func eachHost(kind fault.Kind, do func(*host) bool) func(*runner, scenario.Step) error {
 	return func(p *runner, st scenario.Step) error {
 		d := p.inject(kind)
@@ -138,23 +138,23 @@ func eachHost(kind fault.Kind, do func(*host) bool) func(*runner, scenario.Step)
 	}
 }
 
-// logNoOp says that a step found nothing to do, so that nobody takes it for done:
-// the agents run that were to be down, or are down that were to run. A host that was
-// told to do something and cannot says so itself.
+// logNoOp logs that a step had no effect because its hosts were running when they had
+// to be down, or the reverse. Without this line a reader would assume that the step
+// worked. Hosts log other reasons for failure themselves.
 func (p *runner) logNoOp(st scenario.Step, hs []*host) {
 	needsDown := slices.Contains([]string{"restart", "replace", "rewind", "move", "wipe", "rot", "forget"}, st.Verb)
 	if slices.ContainsFunc(hs, func(h *host) bool { return (h.proc == nil) == needsDown }) {
 		return
 	}
-	reason := "nobody is " + st.Args[0]
+	reason := "no host matches " + st.Args[0]
 	if len(hs) > 0 {
-		reason = joinNames(hs) + map[bool]string{true: " runs", false: " is down"}[needsDown]
+		reason = joinNames(hs) + map[bool]string{true: " is running", false: " is down"}[needsDown]
 	}
 	p.logf("--", "%s %s does nothing: %s", st.Verb, st.Args[0], reason)
 }
 
-// wasRunning returns a function that calls do, and reports whether the agent was
-// running.
+// wasRunning returns a function that calls do and reports whether the agent was running
+// beforehand.
 func wasRunning(do func(*host)) func(*host) bool {
 	return func(h *host) bool {
 		up := h.proc != nil
@@ -163,39 +163,40 @@ func wasRunning(do func(*host)) func(*host) bool {
 	}
 }
 
-// mark sets the time to zero for the steps that follow. Random scenarios can
-// start at the marks of the scenarios that come with the program.
+// mark makes the times of later steps relative to now. Random scenarios can start from
+// the marks in the built-in scenarios.
 func (p *runner) mark(scenario.Step) error {
 	p.marks = append(p.marks, p.now)
 	return nil
 }
 
-// progressStep is progress, which judges only hosts that a step has recovered.
+// progressStep runs the "progress" step, which checks only hosts that a "recover" step
+// has recovered.
 func (p *runner) progressStep(st scenario.Step) error {
 	isEarlierRecover := func(s scenario.Step) bool { return s.Verb == "recover" && s.Line < st.Line }
 	if len(p.quorum) == 0 && !slices.ContainsFunc(p.scenario.Steps, isEarlierRecover) {
-		p.logf("--", "progress does nothing: it needs a step recover before it")
+		p.logf("--", "progress does nothing: it needs an earlier recover step")
 	}
 	return p.progress(st)
 }
 
-// strict adds the rules about how the protocols work.
+// strict enables the invariants that check the protocols' internal behavior.
 func (p *runner) strict(scenario.Step) error {
 	if len(p.hosts) > 0 || p.check.IsStrict() {
-		return errors.New("strict must stand once, before the first host starts")
+		return errors.New("strict must appear only once, before the first host starts")
 	}
 	p.check.Strict()
 	return nil
 }
 
-// overlook switches a rule off. A bug often breaks several rules, and the first
-// one ends the run. That is seldom the one that a user would notice.
+// overlook disables an invariant. A bug often violates several invariants, and the
+// first violation ends the run, but it is rarely the one that a user would notice.
 func (p *runner) overlook(st scenario.Step) error {
 	p.disabledRules = append(p.disabledRules, strings.Join(st.Args, " "))
 	return nil
 }
 
-// origin returns the time from which the times of steps count.
+// origin returns the time that step times are relative to.
 func (p *runner) origin() time.Duration {
 	if n := len(p.marks); n > 0 {
 		return p.marks[n-1]
@@ -213,8 +214,8 @@ func (p *runner) wait(st scenario.Step) error {
 	return nil
 }
 
-// quiet stops the clients, lets time pass, and then checks everything that must
-// be true once no faults are left.
+// quiet stops the clients, lets time pass, and then checks the invariants that must
+// hold once all faults have ended.
 func (p *runner) quiet(st scenario.Step) error {
 	if err := p.stopClients(st); err != nil {
 		return err
@@ -226,30 +227,30 @@ func (p *runner) quiet(st scenario.Step) error {
 		return nil
 	}
 	if p.quorumLost {
-		p.trace.line(p.now, "--", "quiet: too many disks are lost for a quorum, and nothing is promised")
+		p.trace.line(p.now, "--", "quiet: not checked, because too many disks were lost to form a quorum")
 		return nil
 	}
 	if p.timedStepLine > 0 {
-		p.trace.line(p.now, "--", "quiet: not judged, because the fault of line %d may still last", p.timedStepLine)
+		p.trace.line(p.now, "--", "quiet: not checked, because the fault on line %d may still be active", p.timedStepLine)
 		return nil
 	}
-	p.quietFor, _ = time.ParseDuration(st.Args[0]) // wait has read it
+	p.quietFor, _ = time.ParseDuration(st.Args[0]) // wait has already validated it
 	p.uncheckedRules = nil
 	p.check.Quiet()
 	p.quietFor = 0
 	if p.failed == nil {
-		p.trace.line(p.now, "--", "quiet: all %schecks hold", map[bool]string{true: "other "}[len(p.uncheckedRules) > 0])
+		p.trace.line(p.now, "--", "quiet: all %schecks pass", map[bool]string{true: "other "}[len(p.uncheckedRules) > 0])
 	}
 	return nil
 }
 
-// parsePercent reads a probability such as 2.5%.
+// parsePercent parses a probability such as 2.5%.
 func parsePercent(s string) (fault.PPM, error) {
 	var f float64
 	n, ok := cutSuffix(s, '%')
 	f, err := strconv.ParseFloat(n, 64)
 	if err != nil || !ok || f < 0 || f > 100 {
-		return 0, fmt.Errorf("%q is no percentage", s)
+		return 0, fmt.Errorf("%q is not a percentage", s)
 	}
 	return fault.PPM(math.Round(f / 100 * fault.Million)), nil
 }

@@ -11,10 +11,11 @@ import (
 	"praetor/sim/scenario"
 )
 
-// This file has the steps that change checks and definitions apart from a registration.
+// This file implements the steps that change checks and service definitions, other than
+// registering a service.
 
-// addCheck registers a check with the agents of some hosts. It is an alias, or a TTL
-// check that passes for longer than any run lasts.
+// addCheck registers a check with the selected agents. The check is either an alias or
+// a passing TTL check whose TTL outlasts any run.
 func (p *runner) addCheck(st scenario.Step) error {
 	id := st.Args[1]
 	def := local.Check{ID: id, Name: id, ServiceID: st.Named["service"], Probe: local.Probe{Kind: local.KindTTL, TTL: 1000 * time.Hour}}
@@ -32,7 +33,7 @@ func (p *runner) addCheck(st scenario.Step) error {
 			return false, nil
 		}
 		err := h.proc.registry.update(func(now time.Duration, s *local.State) error {
-			if h.saved.hasCheck(id) { // an agent refuses an ID that another service uses
+			if h.saved.hasCheck(id) { // an agent rejects an ID that another service uses
 				if err := s.RemoveCheck(now, id); err != nil {
 					return err
 				}
@@ -47,7 +48,7 @@ func (p *runner) addCheck(st scenario.Step) error {
 	})
 }
 
-// removeCheck takes such a check back.
+// removeCheck deregisters a check that addCheck registered.
 func (p *runner) removeCheck(st scenario.Step) error {
 	id := st.Args[1]
 	return p.eachAgent(st.Args[0], func(h *host) (bool, error) {
@@ -60,8 +61,8 @@ func (p *runner) removeCheck(st scenario.Step) error {
 	})
 }
 
-// reload lets agents replace the services of their files. What was registered over the
-// API must stay.
+// reload makes agents replace the services defined in their configuration files.
+// Services registered through the API must remain.
 func (p *runner) reload(st scenario.Step) error {
 	n, err := st.Number("services")
 	if err != nil {
@@ -83,8 +84,8 @@ func (p *runner) reload(st scenario.Step) error {
 	})
 }
 
-// tamper changes one field of something that an agent has put into the catalog.
-// Anti-entropy must find that, and put it back.
+// tamper changes one field of an entry that an agent has registered in the catalog.
+// Anti-entropy must detect and revert the change.
 func (p *runner) tamper(st scenario.Step) error {
 	r := p.stepRand("tamper", st)
 	return p.eachAgent(st.Args[0], func(h *host) (bool, error) {
@@ -115,7 +116,8 @@ func (p *runner) tamper(st scenario.Step) error {
 	})
 }
 
-// markChecksChanged notes that the health of any instance on the host may have changed.
+// markChecksChanged records that the health of any instance on the host may have
+// changed.
 func (h *host) markChecksChanged() {
 	for _, a := range h.apps {
 		a.since = h.world.now
@@ -127,7 +129,7 @@ func (k registrations) hasCheck(id string) bool {
 	return err == nil
 }
 
-// removeChecksOf deletes the saved checks of a service, which go with the service.
+// removeChecksOf deletes the saved checks that belong to a service.
 func (k registrations) removeChecksOf(service string) error {
 	names, err := k.disk.List()
 	if err != nil {

@@ -18,42 +18,42 @@ import (
 	"praetor/sim/scenario"
 )
 
-// via returns the server that a step goes through.
+// via returns the server that a step sends its request to.
 func (p *runner) via(st scenario.Step) (*host, error) {
 	h, err := p.viaAgent(st)
 	if h != nil && err == nil && h.proc.server == nil {
-		err = fmt.Errorf("%s is no server", h.name)
+		err = fmt.Errorf("%s is not a server", h.name)
 	}
 	return h, err
 }
 
-// viaAgent returns the agent that a step goes through: the one that it names, or
-// the first server that runs.
+// viaAgent returns the agent that a step sends its request to: the one named by "via",
+// or else the first running server.
 func (p *runner) viaAgent(st scenario.Step) (*host, error) {
 	if word, ok := st.Named["via"]; ok {
 		if h := p.hostNamed(word); h != nil && h.proc == nil && st.Named["outcome"] == "any" {
-			return nil, nil // nobody there to ask, which is any outcome
+			return nil, nil // the agent is down, which outcome=any allows
 		}
 		return p.oneRunningHost(word)
 	}
 	if hs := p.runningServersIn(p.group); len(hs) > 0 {
 		return hs[0], nil
 	}
-	return nil, fmt.Errorf("no server runs")
+	return nil, fmt.Errorf("no server is running")
 }
 
-// stopClients lets the clients end what they are doing and do no more.
+// stopClients stops all workloads. Requests in flight still complete.
 func (p *runner) stopClients(scenario.Step) error {
 	p.workloads().Stop()
 	return nil
 }
 
-// requestTimeout is how long a step waits for the end of a request. Servers answer
+// requestTimeout is how long a step waits for a request to complete. Servers respond
 // within their HoldTimeout.
 const requestTimeout = 30 * time.Second
 
-// repeat sends the last write of a key once more. It must be one of the steps,
-// and what it wrote must still be there.
+// repeat resubmits the last write of a key. That write must come from a scenario step,
+// and its value must still be current.
 func (p *runner) repeat(st scenario.Step) error {
 	via, err := p.via(st)
 	if err != nil {
@@ -61,7 +61,7 @@ func (p *runner) repeat(st scenario.Step) error {
 	}
 	op := p.check.History.Last(st.Args[0])
 	if op == nil || op.Kind != history.Put {
-		return fmt.Errorf("no put of %s was acknowledged last", st.Args[0])
+		return fmt.Errorf("the last acknowledged write of %s was not a put", st.Args[0])
 	}
 	op.Repeats++
 	via.proc.submit(op.Command, func(resp server.Response) {
@@ -70,8 +70,8 @@ func (p *runner) repeat(st scenario.Step) error {
 	return nil
 }
 
-// runOp does one operation of a client and holds what comes of it against
-// what the step expects.
+// runOp executes one client operation and compares its result with what the step
+// expects.
 func (p *runner) runOp(st scenario.Step, kind history.Kind) error {
 	selectHost := p.viaAgent
 	if st.Verb == "watch" {
@@ -101,7 +101,7 @@ func (p *runner) runOp(st scenario.Step, kind history.Kind) error {
 	}
 	if st.Named["nowait"] == "1" {
 		op := p.startOp("client", via, a, onDone)
-		p.logf("client", "asks to %s", op.Request())
+		p.logf("client", "sends %s", op.Request())
 		return nil
 	}
 	p.startOp("client", via, a, onDone)
@@ -110,16 +110,16 @@ func (p *runner) runOp(st scenario.Step, kind history.Kind) error {
 		wait += wanRequestTimeout
 	}
 	if !p.runUntil(p.now+wait, func() bool { return finished }) {
-		p.Fail(check.RuleOneAnswer, nil, "line %d: %q: no answer within %v", st.Line, st.Text, wait)
+		p.Fail(check.RuleOneAnswer, nil, "line %d: %q: no response within %v", st.Line, st.Text, wait)
 	}
 	return nil
 }
 
-// parseRequest reads what a step asks for.
+// parseRequest returns the request that a step describes.
 func (p *runner) parseRequest(st scenario.Step, kind history.Kind, via *host) (a history.Ask, err error) {
 	a = history.Ask{Kind: kind, Key: st.Args[0], Datacenter: st.Named["dc"]}
 	if a.Datacenter != "" && p.datacenterNamed(a.Datacenter) == 0 {
-		return a, fmt.Errorf("dc=%s: there is no such datacenter", a.Datacenter)
+		return a, fmt.Errorf("dc=%s: unknown datacenter", a.Datacenter)
 	}
 	if len(st.Args) > 1 {
 		if a.Value, err = p.newValue(st); err != nil {
@@ -128,7 +128,7 @@ func (p *runner) parseRequest(st scenario.Step, kind history.Kind, via *host) (a
 	}
 	mode := cmp.Or(st.Named["mode"], modeNames[state.Default])
 	if !slices.Contains(modeNames[:], mode) {
-		return a, fmt.Errorf("mode=%s: there is no such mode", mode)
+		return a, fmt.Errorf("mode=%s: unknown read mode", mode)
 	}
 	a.Mode = state.ReadMode(slices.Index(modeNames[:], mode))
 	k := p.known[a.Key]
@@ -150,7 +150,7 @@ func (p *runner) parseRequest(st scenario.Step, kind history.Kind, via *host) (a
 	return a, err
 }
 
-// makeBlocking makes of a read one that waits, as a step says.
+// makeBlocking turns a read into a blocking query, as described by a "watch" step.
 func makeBlocking(st scenario.Step, a *history.Ask, k workload.Known, via *host) error {
 	if k.ResponseIndex == 0 {
 		_, k.ResponseIndex = via.proc.server.View().KV.Get(a.Key, nil)
@@ -161,29 +161,28 @@ func makeBlocking(st scenario.Step, a *history.Ask, k workload.Known, via *host)
 		return err
 	}
 	if a.Wait, err = st.Duration("for", within); err == nil && a.Wait == 0 {
-		err = errors.New("for how long?")
+		err = errors.New("watch needs a duration: add \"for D\" or \"within D\"")
 	}
 	return err
 }
 
-// modeNames are how a step calls the modes of reads.
+// modeNames holds the names that steps use for the read modes.
 var modeNames = [...]string{state.Default: "default", state.Consistent: "consistent", state.Stale: "stale"}
 
-// newValue returns the value to be written, with so many dots behind it that it has
-// the size that the step names.
+// newValue returns the value to write, padded with dots to the step's size.
 func (p *runner) newValue(st scenario.Step) (string, error) {
 	v := st.Args[1]
 	if s, ok := st.Named["size"]; ok {
 		n, err := strconv.Atoi(s)
 		if err != nil || n > 1<<18 {
-			return "", fmt.Errorf("size=%s: not a number of bytes up to 256 KiB", s)
+			return "", fmt.Errorf("size=%s: must be a number of bytes up to 256 KiB", s)
 		}
 		v += strings.Repeat(".", max(0, n-len(v)))
 	}
 	return v, nil
 }
 
-// updateKnown notes what the steps were told.
+// updateKnown records what a successful operation revealed about its keys.
 func (p *runner) updateKnown(op *history.Op) {
 	if op.Outcome != history.Acked {
 		return
@@ -196,10 +195,10 @@ func (p *runner) updateKnown(op *history.Op) {
 	}
 }
 
-// expectReply holds what came of a request against what should have.
+// expectReply compares an operation's result with what the step expects.
 func (p *runner) expectReply(st scenario.Step, op *history.Op) {
 	mismatch := func(want string) {
-		p.Fail(ruleExpectations, []string{op.Via}, "line %d: %v, not %s", st.Line, op, want)
+		p.Fail(ruleExpectations, []string{op.Via}, "line %d: %v, want %s", st.Line, op, want)
 	}
 	if want := cmp.Or(st.Named["outcome"], "ok"); want != "any" && op.Outcome.String() != want {
 		mismatch(want)
@@ -218,7 +217,7 @@ func (p *runner) expectReply(st scenario.Step, op *history.Op) {
 	}
 	if st.Verb == "watch" {
 		if _, wantUnchanged := st.Named["for"]; wantUnchanged == (op.Index > op.Past) {
-			mismatch(map[bool]string{true: "what it was", false: "something new"}[wantUnchanged])
+			mismatch(map[bool]string{true: "no change", false: "a change"}[wantUnchanged])
 		}
 	}
 }
@@ -232,7 +231,7 @@ func (p *runner) createQuery(st scenario.Step) error {
 	return p.writeCatalog(st, workload.CreateQuery("id-"+st.Args[0], st.Args[0], st.Args[1], st.Named["session"], failover...))
 }
 
-// executeStep executes a prepared query and waits for the answer.
+// executeStep executes a prepared query and waits for the response.
 func (p *runner) executeStep(st scenario.Step) error {
 	via, err := p.viaAgent(st)
 	if err != nil {
@@ -248,7 +247,7 @@ func (p *runner) executeStep(st scenario.Step) error {
 			got = "gone"
 		}
 		if want := cmp.Or(st.Named["answers"], got); got != want {
-			p.Fail(ruleExpectations, []string{via.name}, "line %d: %q: %v, which is not %s", st.Line, st.Text, a, want)
+			p.Fail(ruleExpectations, []string{via.name}, "line %d: %q: %v, want %s", st.Line, st.Text, a, want)
 		}
 		for _, place := range a.Places {
 			if dc := p.hostNamed(place.Node).datacenter(); dc != cmp.Or(st.Named["from"], dc) {
@@ -258,7 +257,7 @@ func (p *runner) executeStep(st scenario.Step) error {
 	})
 	wait := requestTimeout + time.Duration(p.datacenters)*wanRequestTimeout
 	if !p.runUntil(p.now+wait, func() bool { return finished }) {
-		p.Fail(check.RuleOneAnswer, []string{via.name}, "line %d: %q: no answer within %v", st.Line, st.Text, wait)
+		p.Fail(check.RuleOneAnswer, []string{via.name}, "line %d: %q: no response within %v", st.Line, st.Text, wait)
 	}
 	return nil
 }

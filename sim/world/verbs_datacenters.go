@@ -10,24 +10,24 @@ import (
 	"praetor/sim/scenario"
 )
 
-// startDatacenters starts several clusters, whose servers know of each other. The
-// first server of each datacenter but dc1 is told where the first one of dc1 is. The
-// steps that follow are about dc1, unless they say "in dc2".
+// startDatacenters starts several federated clusters. In every datacenter except dc1,
+// the first server is configured to join the first server of dc1. Later steps apply to
+// dc1 unless they name another datacenter, as in "in dc2".
 func (p *runner) startDatacenters(st scenario.Step) error {
 	n, err := strconv.Atoi(st.Args[0])
 	if err != nil || n < 2 || n > 9 || len(p.hosts) > 0 {
-		return fmt.Errorf("there are 2 to 9 datacenters, and they come before any other host")
+		return fmt.Errorf("the number of datacenters must be 2 to 9, and the step must come before any other host is created")
 	}
 	servers, agents := 3, 1
-	for name, to := range map[string]*int{"servers": &servers, "agents": &agents} { // unordered: each is set alone
+	for name, to := range map[string]*int{"servers": &servers, "agents": &agents} { // order does not matter
 		if _, ok := st.Named[name]; ok {
 			if *to, err = st.Number(name); err != nil || *to > 9 {
-				return fmt.Errorf("%s=%s: not a number up to 9", name, st.Named[name])
+				return fmt.Errorf("%s=%s: must be a number up to 9", name, st.Named[name])
 			}
 		}
 	}
 	if servers < 1 {
-		return fmt.Errorf("a datacenter has a server at least")
+		return fmt.Errorf("a datacenter needs at least one server")
 	}
 	p.datacenters = n
 	for p.group = 1; p.group <= n; p.group++ {
@@ -37,7 +37,7 @@ func (p *runner) startDatacenters(st scenario.Step) error {
 	return nil
 }
 
-// startDatacenter starts the cluster of the group.
+// startDatacenter starts the current group's cluster.
 func (p *runner) startDatacenter(servers, agents int) {
 	var hs []*host
 	for i := range servers {
@@ -57,7 +57,8 @@ func (p *runner) startDatacenter(servers, agents int) {
 	}
 }
 
-// datacenterNamed returns the number of a datacenter, or 0 if the word names none.
+// datacenterNamed returns the number of the named datacenter, or 0 if it does not
+// exist.
 func (w *world) datacenterNamed(word string) int {
 	digits, ok := strings.CutPrefix(word, "dc")
 	if n, err := strconv.Atoi(digits); ok && err == nil && n <= w.datacenters {
@@ -66,7 +67,8 @@ func (w *world) datacenterNamed(word string) int {
 	return 0
 }
 
-// inDatacenter calls do with the steps about the datacenter that a step names with "in".
+// inDatacenter calls do with the current group set to the datacenter that the step
+// names with "in".
 func (p *runner) inDatacenter(st scenario.Step, do func() error) error {
 	word, ok := st.Named["in"]
 	if !ok {
@@ -74,7 +76,7 @@ func (p *runner) inDatacenter(st scenario.Step, do func() error) error {
 	}
 	dc := p.datacenterNamed(word)
 	if dc == 0 {
-		return fmt.Errorf("in %s: there is no such datacenter; there are %d, dc1 and so on", word, p.datacenters)
+		return fmt.Errorf("in %s: unknown datacenter; the scenario has %d, numbered from dc1", word, p.datacenters)
 	}
 	prevGroup := p.group
 	p.group = dc

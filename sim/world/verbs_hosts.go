@@ -20,10 +20,11 @@ import (
 	"praetor/sim/scenario"
 )
 
-// bootSpread is the time within which the servers of one step start.
+// bootSpread is the window within which the hosts created by one step start.
 const bootSpread = 20 * time.Millisecond
 
-// addServers adds so many hosts, which look for each other, and starts them.
+// addServers adds and starts a number of servers that are configured to join each
+// other.
 func (p *runner) addServers(st scenario.Step) error {
 	n, err := strconv.Atoi(st.Args[0])
 	if err != nil || n < 1 || n > 100 {
@@ -47,7 +48,7 @@ func (p *runner) addServers(st scenario.Step) error {
 	return nil
 }
 
-// addServer adds one host and starts it.
+// addServer adds and starts one server.
 func (p *runner) addServer(st scenario.Step) error {
 	s, err := specOf(st)
 	if err != nil {
@@ -62,7 +63,7 @@ func (p *runner) addServer(st scenario.Step) error {
 		}
 	}
 	if p.hostNamed(st.Args[0]) != nil {
-		return fmt.Errorf("there is a server %s already", st.Args[0])
+		return fmt.Errorf("host %s already exists", st.Args[0])
 	}
 	p.newHost(st.Args[0], s).boot()
 	return nil
@@ -86,14 +87,13 @@ func specOf(st scenario.Step) (s spec, err error) {
 	return s, err
 }
 
-// selectGroup makes the steps that follow be about the servers of a group,
-// which is a cluster of its own.
+// selectGroup makes later steps apply to the given group, which is a separate cluster.
 func (p *runner) selectGroup(st scenario.Step) (err error) {
 	p.group, err = strconv.Atoi(st.Args[0])
 	return err
 }
 
-// resign stops a server in good order: it hands over first.
+// resign shuts a server down gracefully, transferring leadership first.
 func (h *host) resign() {
 	h.autoRestart = false
 	if h.proc != nil && h.proc.server != nil {
@@ -103,7 +103,7 @@ func (h *host) resign() {
 	}
 }
 
-// join lets one host's agent join another's gossip, which makes their pools one.
+// join makes one agent join another, which merges their gossip pools.
 func (p *runner) join(st scenario.Step) error {
 	a, err := p.oneRunningHost(st.Args[0])
 	if err != nil {
@@ -127,7 +127,7 @@ func (p *runner) join(st scenario.Step) error {
 	return nil
 }
 
-// setDisk changes how fast disks are, or makes them fail.
+// setDisk changes the speed of disks or injects faults into them.
 func (p *runner) setDisk(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
@@ -162,7 +162,7 @@ func (p *runner) setDiskFaults(h *host, st scenario.Step) (err error) {
 	case "sync":
 		f.sync = p.inject(fault.SyncFails)
 	default:
-		return fmt.Errorf("fail=%s: there is no such fault", st.Named["fail"])
+		return fmt.Errorf("fail=%s: unknown fault; want sync or none", st.Named["fail"])
 	}
 	if word, ok := st.Named["crash"]; ok {
 		if err := h.setCrashMode(p, word); err != nil {
@@ -198,8 +198,8 @@ func (p *runner) rotDisk(st scenario.Step) error {
 	return err
 }
 
-// setCrashPoint plans a power failure for a dangerous operation, such as saving a
-// snapshot.
+// setCrashPoint schedules a power failure during a dangerous operation, such as saving
+// a snapshot.
 func (p *runner) setCrashPoint(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
@@ -209,7 +209,7 @@ func (p *runner) setCrashPoint(st scenario.Step) error {
 		"open": fault.CrashOpening, "save": fault.CrashSaving, "install": fault.CrashInstalling, "compact": fault.CrashCompacting,
 	}[st.Named["at"]]
 	if !ok {
-		return fmt.Errorf("it is: %s", st.Usage())
+		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	for _, h := range hs {
 		h.addCrashPoint(diskStage(st.Named["at"]), p.inject(kind))
@@ -217,22 +217,22 @@ func (p *runner) setCrashPoint(st scenario.Step) error {
 	return nil
 }
 
-// To the clients, a restore looks as if one writer had deleted every key and
-// written those of the backup, all at one index. So the simulator makes the
-// backup of such writes, with new values, and the checkers need no special
-// case.
+// A restore is a backup restore in progress. To clients, it looks as if one writer had
+// deleted every key and written the backup's keys, all at one index. The simulator
+// therefore builds the backup from such writes, with new values, and the checkers need
+// no special case.
 type restore struct{ writes []*history.Op }
 
-// restoreChunkSize is how much of a backup goes into an entry of the log, in bytes.
+// restoreChunkSize is the number of backup bytes per log entry.
 const restoreChunkSize = 64
 
-// restoreRetry is the time after which a refused restore is tried again.
+// restoreRetry is the delay before a rejected restore is retried.
 const restoreRetry = 50 * time.Millisecond
 
-// restore lets an operator restore a backup with some keys.
+// restore simulates an operator restoring a backup that contains the given keys.
 func (p *runner) restore(st scenario.Step) error {
 	if st.Named["via"] == "" && len(p.runningServersIn(p.group)) == 0 {
-		p.logf("operator", "cannot restore a backup: no server runs")
+		p.logf("operator", "cannot restore a backup: no server is running")
 		return nil
 	}
 	via, err := p.via(st)
@@ -268,7 +268,7 @@ func (p *runner) restore(st scenario.Step) error {
 	return nil
 }
 
-// sendRestore sends the commands of a restore, one after the other.
+// sendRestore submits the commands of a restore one at a time.
 func (p *runner) sendRestore(via *host, r *restore, cmds [][]byte) {
 	if via.proc == nil {
 		p.finishRestore(via, r, history.Reply{Outcome: history.Refused})
@@ -277,7 +277,7 @@ func (p *runner) sendRestore(via *host, r *restore, cmds [][]byte) {
 	via.proc.submit(cmds[0], func(resp server.Response) {
 		reply := history.Reply{Outcome: outcomeOf(history.Put, resp), Index: resp.Result.Index, Err: resp.Err}
 		switch {
-		case len(cmds) == 1 && reply.Outcome == history.Refused && resp.Err == nil && resp.Result.Err == "": // the leader is still reading it
+		case len(cmds) == 1 && reply.Outcome == history.Refused && resp.Err == nil && resp.Result.Err == "": // the leader is still loading the backup
 			p.after(restoreRetry, func() { p.sendRestore(via, r, cmds) })
 		case len(cmds) == 1:
 			p.finishRestore(via, r, reply)
@@ -291,7 +291,7 @@ func (p *runner) sendRestore(via *host, r *restore, cmds [][]byte) {
 }
 
 func (p *runner) finishRestore(via *host, r *restore, reply history.Reply) {
-	p.logf("operator", "restores a backup: %v, at index %d", reply.Outcome, reply.Index)
+	p.logf("operator", "restore finished: %v at index %d", reply.Outcome, reply.Index)
 	for _, op := range r.writes {
 		p.finishOp(op, via, reply, func(*history.Op) {})
 	}

@@ -14,7 +14,7 @@ import (
 	"praetor/sim/scenario"
 )
 
-// lockStep is one request about a session or a lock.
+// lockStep executes a single session or lock request.
 func (p *runner) lockStep(st scenario.Step, kind workload.LockKind) error {
 	via, err := p.via(st)
 	if via == nil || err != nil {
@@ -48,11 +48,11 @@ func (p *runner) lockStep(st scenario.Step, kind workload.LockKind) error {
 			p.Fail(ruleExpectations, []string{via.name}, "line %d: %v took %v", st.Line, o, took)
 		}
 		if want := cmp.Or(st.Named["outcome"], "ok"); want != "any" && o.Outcome.String() != want {
-			p.Fail(ruleExpectations, []string{via.name}, "line %d: %v, not %s", st.Line, o, want)
+			p.Fail(ruleExpectations, []string{via.name}, "line %d: %v, want %s", st.Line, o, want)
 		}
 	})
 	if st.Named["nowait"] != "1" && !p.runUntil(p.now+requestTimeout, func() bool { return finished }) {
-		p.Fail(check.RuleOneAnswer, nil, "line %d: %q: no answer within %v", st.Line, st.Text, requestTimeout)
+		p.Fail(check.RuleOneAnswer, nil, "line %d: %q: no response within %v", st.Line, st.Text, requestTimeout)
 	}
 	return nil
 }
@@ -77,12 +77,12 @@ func (p *runner) newSession(st scenario.Step) (session kv.Session, err error) {
 		}
 		node = h.name
 	}
-	session.Node = node // whether it runs or not: the catalog has it
+	session.Node = node // the node need not be running, only in the catalog
 	return session, nil
 }
 
-// lock carries out a request through a server that runs. done is called once,
-// with how it ended.
+// lock executes a session or lock request through a running server. It calls done once,
+// with the completed request.
 func (w *world) lock(via *host, o *workload.LockOp, done func(*workload.LockOp)) {
 	o.Via, o.Begin = via.name, w.now
 	if o.Kind == workload.LockDestroy {
@@ -101,7 +101,7 @@ func (w *world) lock(via *host, o *workload.LockOp, done func(*workload.LockOp))
 	})
 }
 
-// lockOutcome says what may be concluded from an answer.
+// lockOutcome returns what a client may conclude from the response to a lock request.
 func lockOutcome(resp server.Response) history.Outcome {
 	if resp.Err == nil && !resp.Result.OK && resp.Result.Err == "" {
 		return history.Unmet

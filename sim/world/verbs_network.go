@@ -16,19 +16,19 @@ func (p *runner) setNetwork(st scenario.Step) (err error) {
 	return err
 }
 
-// setLink changes the links between two hosts, both ways.
+// setLink changes the links between two sets of hosts.
 func (p *runner) setLink(st scenario.Step) error {
 	return p.eachLink(st, func(l *link) error {
 		updated, err := p.parseProfile(st, *l.profile())
 		if l.leavesDatacenter() && !updated.slowerThan(wanProfile) {
-			updated.delayCause = nil // it is no fault
+			updated.delayCause = nil // normal WAN latency is not a fault
 		}
 		l.override = &updated
 		return err
 	})
 }
 
-// parseProfile returns a profile with what the step changes in it.
+// parseProfile returns f with the step's options applied.
 func (p *runner) parseProfile(st scenario.Step, f profile) (_ profile, err error) {
 	if f.delay, err = st.Duration("delay", f.delay); err != nil {
 		return f, err
@@ -56,8 +56,7 @@ func (p *runner) parseProfile(st scenario.Step, f profile) (_ profile, err error
 	return f, nil
 }
 
-// injectIf injects a fault that lasts from now on if on is true. Otherwise it
-// returns nil.
+// injectIf injects and fires a lasting fault if on is true. Otherwise it returns nil.
 func (w *world) injectIf(on bool, f fault.Kind) *injection {
 	if !on {
 		return nil
@@ -67,11 +66,11 @@ func (w *world) injectIf(on bool, f fault.Kind) *injection {
 	return d
 }
 
-// topology says how far the three sites are from each other. Hosts are assigned
-// to the sites in turn.
+// A topology gives the distances between three sites. Hosts are assigned to the sites
+// round-robin.
 type topology struct {
 	name  string
-	sites [3]time.Duration // one way, between sites 1 and 2, 2 and 3, 3 and 1
+	sites [3]time.Duration // one-way delay between sites 1 and 2, 2 and 3, and 3 and 1
 }
 
 var topologies = []topology{
@@ -80,10 +79,10 @@ var topologies = []topology{
 	{name: "wan", sites: [3]time.Duration{15 * time.Millisecond, 30 * time.Millisecond, 40 * time.Millisecond}},
 }
 
-// site returns the number of the host's site, from 0.
+// site returns the zero-based number of the host's site.
 func (h *host) site() int { return h.num % 3 }
 
-// between returns the delay that the distance of two hosts adds, one way.
+// between returns the one-way delay that the distance between two hosts adds.
 func (t topology) between(a, b *host) time.Duration {
 	switch i, j := a.site(), b.site(); {
 	case i == j:
@@ -98,7 +97,7 @@ func (t topology) between(a, b *host) time.Duration {
 func (p *runner) setTopology(st scenario.Step) error {
 	i := slices.IndexFunc(topologies, func(t topology) bool { return t.name == st.Args[0] })
 	if i < 0 {
-		return fmt.Errorf("it is: %s", st.Usage())
+		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	p.net.topology = topologies[i]
 	for _, h := range p.hosts {

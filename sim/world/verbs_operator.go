@@ -9,8 +9,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// leave lets agents leave gracefully. A server may leave only if the others can
-// do without it, which the first release did not check.
+// leave makes agents leave gracefully. A server may leave only if the cluster can do
+// without it; "unasked=1" skips that check, as the first release did.
 func (p *runner) leave(st scenario.Step) error {
 	do := (*process).leave
 	if st.Named["unasked"] == "1" {
@@ -23,8 +23,8 @@ func (p *runner) leave(st scenario.Step) error {
 	}))(p, st)
 }
 
-// leave takes a server out of the cluster, and says good-bye if that could be
-// done.
+// leave removes a server from the Raft configuration and, if that succeeds, leaves the
+// gossip pool. A client agent only leaves the pool.
 func (p *process) leave() {
 	w := p.host.world
 	if p.server == nil {
@@ -34,7 +34,7 @@ func (p *process) leave() {
 	p.host.demoted = true
 	p.sendRequest(func(resp server.Response) {
 		if resp.Err != nil || !resp.Result.OK {
-			w.logf(p.host.name, "stays: %s", cmp.Or(resp.Result.Err, fmt.Sprint(resp.Err)))
+			w.logf(p.host.name, "cannot leave: %s", cmp.Or(resp.Result.Err, fmt.Sprint(resp.Err)))
 			return
 		}
 		w.check.Withdrawn(p)
@@ -42,15 +42,15 @@ func (p *process) leave() {
 	}, func(id server.RequestID) { p.server.LeaveCluster(p.now(), id, server.LeaveTimeout) })
 }
 
-// leaveGossip tells the other members that this agent leaves for good.
+// leaveGossip announces to the other members that this agent is leaving permanently.
 func (p *process) leaveGossip() {
 	p.host.leaving = true
-	p.registry.leaving = true // the leader takes the node out, and it must not come back
+	p.registry.leaving = true // the leader deregisters the node, so do not register it again
 	p.core.Leave(p.now())
 	p.applyEffects()
 }
 
-// forceLeave lets an operator declare that failed agents have left.
+// forceLeave simulates an operator declaring that failed agents have left.
 func (p *runner) forceLeave(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
@@ -60,23 +60,23 @@ func (p *runner) forceLeave(st scenario.Step) error {
 	for _, h := range hs {
 		servers := p.runningServersIn(p.group)
 		if len(servers) == 0 {
-			p.logf("operator", "cannot make %s leave: no server runs", h.name)
+			p.logf("operator", "cannot force %s to leave: no server is running", h.name)
 			continue
 		}
 		d.fire()
 		if err := servers[0].proc.core.ForceLeave(servers[0].proc.now(), h.name, st.Named["prune"] == "1"); err != nil {
-			p.logf("operator", "cannot make %s leave: %v", h.name, err)
+			p.logf("operator", "cannot force %s to leave: %v", h.name, err)
 			continue
 		}
 		d.effect()
-		h.leaving = true // so the catalog forgets it
+		h.leaving = true // the catalog is expected to remove it
 		servers[0].proc.applyEffects()
 	}
 	return nil
 }
 
-// demote lets an operator remove servers from the cluster, whether or not they
-// are running. The request goes through the first running server of the group.
+// demote simulates an operator removing servers from the cluster, whether or not they
+// are running. The request goes through the group's first running server.
 func (p *runner) demote(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
@@ -85,43 +85,43 @@ func (p *runner) demote(st scenario.Step) error {
 	for _, h := range hs {
 		h.demoted = true
 		wasDown, generation := h.proc == nil, h.generation
-		p.runOperatorCommand(p.inject(fault.Demote), "take out "+h.name, server.RemovePeerCommand(h.id, ""), func() {
+		p.runOperatorCommand(p.inject(fault.Demote), "remove server "+h.name, server.RemovePeerCommand(h.id, ""), func() {
 			h.removedWhileDown = wasDown && h.generation == generation
 		})
 	}
 	return nil
 }
 
-// transfer lets an operator hand the leadership to a server.
+// transfer simulates an operator transferring leadership to a server.
 func (p *runner) transfer(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
 		return err
 	}
 	for _, h := range hs {
-		p.runOperatorCommand(p.inject(fault.Transfer), "make "+h.name+" lead", server.TransferCommand(h.id), func() {})
+		p.runOperatorCommand(p.inject(fault.Transfer), "transfer leadership to "+h.name, server.TransferCommand(h.id), func() {})
 	}
 	return nil
 }
 
-// runOperatorCommand sends an operator's command through the first running server. It
+// runOperatorCommand submits an operator's command through the first running server. It
 // calls done if the command succeeds.
 func (p *runner) runOperatorCommand(d *injection, action string, cmd []byte, done func()) {
 	servers := p.runningServersIn(p.group)
 	if len(servers) == 0 {
-		p.logf("operator", "cannot %s: no server runs", action)
+		p.logf("operator", "cannot %s: no server is running", action)
 		return
 	}
 	d.fire()
 	servers[0].proc.submit(cmd, func(resp server.Response) {
 		switch {
 		case resp.Err != nil:
-			p.logf("operator", "cannot tell whether it could %s: %v", action, resp.Err)
+			p.logf("operator", "%s: outcome unknown: %v", action, resp.Err)
 		case !resp.Result.OK:
 			p.logf("operator", "cannot %s: %s", action, resp.Result.Err)
 		default:
 			d.effect()
-			p.logf("operator", "could %s", action)
+			p.logf("operator", "%s: ok", action)
 			done()
 		}
 	})

@@ -16,24 +16,23 @@ import (
 
 var (
 	ruleElects = check.NewRule("a quorum elects a leader", "raft 2",
-		"A majority of servers that run and reach each other is enough for everything, whatever has become of the others.")
+		"A majority of servers that are running and connected elects a leader, regardless of the state of the others.")
 	ruleProgress = check.NewRule("a quorum makes progress", "raft 2",
-		"A majority of servers that run and reach each other commits what clients ask for.")
-	ruleQuorumAlive = check.NewRule("a quorum sees itself alive", "swim 4.2",
-		"Members that run and reach each other take each other for alive, whatever is rumoured elsewhere.")
-	ruleQuorumCatalog = check.NewRule("a quorum's catalog agrees", "praetor, reconciliation",
-		"A leader writes into the catalog that those whom it sees alive are well.")
+		"A majority of servers that are running and connected commits client writes.")
+	ruleQuorumAlive = check.NewRule("quorum members see each other alive", "swim 4.2",
+		"Members that are running and connected consider each other alive, regardless of gossip from other members.")
+	ruleQuorumCatalog = check.NewRule("quorum members are passing in the catalog", "praetor, reconciliation",
+		"The leader marks the members that it sees alive as healthy in the catalog.")
 )
 
-// After its faults, a random run has two phases. In the first phase a quorum of
-// servers recovers, with the links between them. All other faults stay. The
-// quorum must do everything that the cluster promises. In the second phase all
-// servers recover. A simulator that heals everything at once never finds a
-// cluster that is stuck because of a minority in trouble. The idea is
-// TigerBeetle's.
+// After injecting its faults, a random run has two recovery phases. In the first, a
+// quorum of servers and the links between them recover while all other faults remain.
+// That quorum must provide all of the cluster's guarantees. In the second, all servers
+// recover. A simulator that heals everything at the same time never finds a cluster
+// that is stuck because of a faulty minority. The idea comes from TigerBeetle.
 
-// recover ends the faults of some hosts and of the links between them. The
-// faults of all other hosts stay.
+// recover clears the faults of the selected hosts and of the links between them. The
+// faults of all other hosts remain.
 func (p *runner) recover(st scenario.Step) error {
 	hs, err := p.hostsToRecover(st.Args[0])
 	if err != nil {
@@ -56,17 +55,17 @@ func (p *runner) recover(st scenario.Step) error {
 			}
 		}
 	}
-	p.logf("--", "well again: %s", joinNames(hs))
+	p.logf("--", "recovered: %s", joinNames(hs))
 	if st.Args[0] == "all" && !p.canElect(hs) {
 		p.quorum, p.quorumLost = nil, true
-		p.logf("--", "too many disks are lost for a quorum")
+		p.logf("--", "too many disks were lost to form a quorum")
 	}
 	return nil
 }
 
-// canElect reports whether the hosts have a majority in the newest configuration
-// that they know. Only a lost disk is an excuse for a missing server, because
-// servers that had left have returned.
+// canElect reports whether the hosts form a majority of the latest configuration that
+// they know. A server can be missing only because it lost its disk, since servers that
+// left have been restarted.
 func (p *runner) canElect(hs []*host) bool {
 	var latest server.Status
 	for _, h := range hs {
@@ -77,8 +76,8 @@ func (p *runner) canElect(hs []*host) bool {
 	return latest.ConfigIndex == 0 || isMajority([]raft.Configuration{latest.Config}, hs)
 }
 
-// cancelTriggers cancels all triggers that have not run: those that wait for a
-// condition, and those that wait for their delay.
+// cancelTriggers cancels all triggers that have not run, whether they are waiting for a
+// condition or for their delay.
 func (p *runner) cancelTriggers() {
 	p.ledger.CallOff(p.pendingTriggers())
 	for _, t := range p.triggers {
@@ -102,14 +101,14 @@ func joinNames(hs []*host) string {
 	return strings.Join(list, ",")
 }
 
-// pickQuorum draws a smallest set of servers that can elect a leader. It must
-// be a majority of every configuration that some server believes to be the
-// newest, and at least one of its servers must know the cluster. A server that
-// does not know a configuration cannot elect by it, and before the
-// configuration is committed, such servers may be a majority of it.
+// pickQuorum picks a random minimal set of servers that can elect a leader. The set
+// must be a majority of every configuration that some server considers the latest, and
+// at least one of its servers must have a configuration. A server cannot hold an
+// election under a configuration that it has not received, and until that configuration
+// is committed, such servers may be a majority of it.
 //
-// The result is empty if too many servers have lost their disks, or while
-// nothing is committed: founding the cluster takes all servers.
+// The result is empty if too many servers have lost their disks, or if nothing has been
+// committed yet, because bootstrapping requires all servers.
 func (p *runner) pickQuorum() []*host {
 	if !slices.ContainsFunc(p.members(), func(h *host) bool { st := h.status(); return st != nil && st.Commit > 0 }) {
 		return nil
@@ -162,9 +161,8 @@ func isMajority(configs []raft.Configuration, hs []*host) bool {
 	return len(configs) > 0
 }
 
-// progress checks that the recovered quorum does its work again: it has a
-// leader and accepts a write, its servers see each other alive, and the catalog
-// says so.
+// progress checks that the recovered quorum works again: it has a leader, it accepts a
+// write, its servers see each other alive, and the catalog lists them as healthy.
 func (p *runner) progress(scenario.Step) error {
 	if len(p.quorum) == 0 {
 		return nil
@@ -184,11 +182,11 @@ func (p *runner) progress(scenario.Step) error {
 		start := p.now
 		holds := func() bool { p.restartQuorum(); return stage.holds() }
 		ok := p.runUntil(p.now+stage.timeout, holds)
-		if !ok && stage.timeout == check.BoundGossip { // one of the dead is looked for, drawn at random
+		if !ok && stage.timeout == check.BoundGossip { // each reconnect attempt picks one dead member at random
 			ok = p.runUntil(p.now+time.Duration(p.maxDeadMembers()-1)*check.BoundGossip, holds)
 		}
 		if !ok {
-			p.Fail(stage.rule, hostNames(p.quorum), "not within %v", (p.now - start).Round(time.Second))
+			p.Fail(stage.rule, hostNames(p.quorum), "did not happen within %v", (p.now - start).Round(time.Second))
 			return nil
 		}
 		p.trace.line(p.now, "--", "%s: after %v", stage.rule.Name, (p.now - start).Round(time.Millisecond))
@@ -197,17 +195,18 @@ func (p *runner) progress(scenario.Step) error {
 	return nil
 }
 
-// restartQuorum restarts servers of the quorum that were about to resign or leave when
-// it recovered.
+// restartQuorum restarts the quorum's servers that were still shutting down or leaving
+// when the quorum recovered.
 func (p *runner) restartQuorum() {
 	for _, h := range p.quorum {
-		h.boot() // unless it runs
+		h.boot() // no-op if it is running
 	}
 }
 
 func hostNames(hs []*host) []string { return strings.Split(joinNames(hs), ",") }
 
-// quorumHasLeader: somebody leads, and one of the quorum knows.
+// quorumHasLeader reports whether there is a leader that at least one server in the
+// quorum knows about.
 func (p *runner) quorumHasLeader() bool {
 	l := p.leader()
 	return l != nil && slices.ContainsFunc(p.quorum, func(h *host) bool {
@@ -215,8 +214,8 @@ func (p *runner) quorumHasLeader() bool {
 	})
 }
 
-// quorumKnowsAddresses: each server of the quorum knows where the voters of it are. Until
-// then an election may have to wait for gossip.
+// quorumKnowsAddresses reports whether each server in the quorum knows the addresses of
+// the quorum's other voters. Until then, an election may have to wait for gossip.
 func (p *runner) quorumKnowsAddresses() bool {
 	for _, h := range p.quorum {
 		for _, other := range p.quorum {
@@ -228,24 +227,24 @@ func (p *runner) quorumKnowsAddresses() bool {
 	return true
 }
 
-// knowsAddressOf reports whether this server would send what is for another voter to
-// where that is: gossip tells it, or else the configuration.
+// knowsAddressOf reports whether this server has the current address of another voter,
+// either from gossip or, failing that, from the Raft configuration.
 func (p *process) knowsAddressOf(other *host) bool {
 	voters := p.server.Status().Config.Voters
 	i := slices.IndexFunc(voters, func(v raft.Peer) bool { return v.ID == other.id })
 	m, known := p.core.Member(other.name)
 	switch {
 	case i < 0 && len(voters) > 0, other.spec.client:
-		return true // it sends nothing there that is for an election
+		return true // other takes no part in this server's elections
 	case known && m.ID == string(other.id):
 		return m.Addr == other.gossip
 	}
 	return i >= 0 && voters[i].Addr == other.address().String()
 }
 
-// quorumWriter returns a condition that writes a key through one server of the
-// quorum after the other, until one write succeeds. A leader from outside of
-// the quorum may be out of reach for some of them, but never for all.
+// quorumWriter returns a condition that writes a key through each of the quorum's
+// servers in turn until a write succeeds. A leader outside the quorum may be
+// unreachable for some of them, but never for all.
 func (p *runner) quorumWriter() func() bool {
 	attempts, busy, done := 0, false, false
 	return func() bool {
@@ -267,16 +266,17 @@ func (p *runner) quorumWriter() func() bool {
 	}
 }
 
-// quorumAlive returns a condition: each of the quorum has taken all others of it
-// for alive, not all at one time. Members outside of it may hear nothing of one
-// of the quorum, and be heard: they declare it dead for ever, and it can do no
-// more than refute each time. So does the catalog, which follows gossip.
+// quorumAlive returns a condition that holds once each server in the quorum has seen
+// each of the others alive, not necessarily at the same time. A member outside the
+// quorum may be able to send but not receive. It then keeps declaring a quorum server
+// dead, and that server can only refute each time. The catalog follows gossip, so it
+// flaps in the same way.
 func (p *runner) quorumAlive() func() bool {
 	return p.everyPairOnce(func(h, other *host) bool { return h.proc != nil && h.proc.seesAlive(other) })
 }
 
-// maxDeadMembers returns how many members one of the quorum takes for dead, at most,
-// and at least 1.
+// maxDeadMembers returns the largest number of members that any server in the quorum
+// considers dead, or 1 if that is larger.
 func (p *runner) maxDeadMembers() int {
 	highest := 1
 	for _, h := range p.quorum {
@@ -291,7 +291,8 @@ func (p *runner) maxDeadMembers() int {
 	return highest
 }
 
-// everyPairOnce returns a condition: something has been so of each two of the quorum.
+// everyPairOnce returns a condition that holds once pred has been true at least once
+// for each pair of servers in the quorum.
 func (p *runner) everyPairOnce(pred func(h, other *host) bool) func() bool {
 	type pair struct{ h, other *host }
 	var missing []pair
@@ -309,15 +310,15 @@ func (p *runner) everyPairOnce(pred func(h, other *host) bool) func() bool {
 	}
 }
 
-// seesAlive reports whether this agent takes the one on another host for alive.
+// seesAlive reports whether this agent considers the agent on another host alive.
 func (p *process) seesAlive(other *host) bool {
 	m, known := p.core.Member(other.name)
 	return known && m.ID == string(other.id) && m.State.Live()
 }
 
-// quorumPassing returns a condition: the catalog of the leader has said of each
-// of the quorum that it is well. A leader that is not of the quorum says what
-// it sees from where it is.
+// quorumPassing returns a condition that holds once the leader's catalog has listed
+// each server in the quorum as healthy. A leader outside the quorum is exempt, because
+// it may not be able to reach them.
 func (p *runner) quorumPassing() func() bool {
 	return p.everyPairOnce(func(_, other *host) bool {
 		l := p.leader()
@@ -325,7 +326,8 @@ func (p *runner) quorumPassing() func() bool {
 	})
 }
 
-// status returns the last status of a host's server, or nil if it never had one.
+// status returns the latest status of the host's server, or nil if it has never run a
+// server.
 func (h *host) status() *server.Status {
 	if h.proc != nil && h.proc.server != nil {
 		return h.proc.server.Status()

@@ -26,7 +26,7 @@ func (p *runner) registerService(st scenario.Step) error {
 	}
 	address, err := st.Number("address")
 	if err != nil || address > 255 {
-		return fmt.Errorf("address=%s: not a number up to 255", st.Named["address"])
+		return fmt.Errorf("address=%s: must be a number up to 255", st.Named["address"])
 	}
 	return p.eachAgent(st.Args[0], func(h *host) (bool, error) {
 		if address > 0 {
@@ -36,8 +36,9 @@ func (p *runner) registerService(st scenario.Step) error {
 	})
 }
 
-// serviceOf returns the definition that a step describes. It opens no port unless
-// the step says so; who wants a check gets one, with an interval or a TTL.
+// serviceOf returns the service definition that a step describes. The port is set only
+// if the step gives one. Unless the step has check=none, the service gets an HTTP or
+// TTL check.
 func serviceOf(st scenario.Step, name string) (d local.Service, err error) {
 	d.Spec = catalog.Service{Service: name, ID: cmp.Or(st.Named["id"], name)}
 	if d.Spec.Port, err = st.Number("port"); err != nil {
@@ -65,7 +66,7 @@ func serviceOf(st scenario.Step, name string) (d local.Service, err error) {
 	case "none":
 		return d, nil
 	default:
-		return d, fmt.Errorf("check=%s: there is no such kind", st.Named["check"])
+		return d, fmt.Errorf("check=%s: unknown check type; want http, ttl or none", st.Named["check"])
 	}
 	if c.Policy.DeregisterAfter, err = st.Duration("reap", 0); err != nil {
 		return d, err
@@ -83,13 +84,13 @@ func serviceOf(st scenario.Step, name string) (d local.Service, err error) {
 	return d, nil
 }
 
-// deregisterService takes an instance back from the agent of a host.
+// deregisterService deregisters an instance from a host's agent.
 func (p *runner) deregisterService(st scenario.Step) error {
 	return p.eachAgent(st.Args[0], func(h *host) (bool, error) { return h.deregister(st.Args[1]) })
 }
 
-// eachAgent does something at the agent of each host, and says so when there is
-// no agent to do it.
+// eachAgent calls do for each selected host, and logs a line for each host where do
+// reports that it could not act.
 func (p *runner) eachAgent(word string, do func(*host) (bool, error)) error {
 	hs, err := p.hostsOf(word)
 	if err != nil {
@@ -100,17 +101,18 @@ func (p *runner) eachAgent(word string, do func(*host) (bool, error)) error {
 		case err != nil:
 			return err
 		case !done:
-			p.logf(h.name, "agent: nobody is there who can do that")
+			p.logf(h.name, "agent: step skipped: the agent is down or has no such registration")
 		}
 	}
 	return nil
 }
 
-// setServiceStatus gives the instances of that ID on some hosts another health.
+// setServiceStatus sets the health of the instances with the given ID on the selected
+// hosts.
 func (p *runner) setServiceStatus(st scenario.Step) error {
 	status := st.Args[2]
 	if !slices.Contains([]string{catalog.Passing, catalog.Warning, catalog.Critical, workload.Silent}, status) {
-		return fmt.Errorf("%s is none of passing, warning, critical and silent", status)
+		return fmt.Errorf("invalid status %s; want passing, warning, critical or silent", status)
 	}
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
@@ -119,14 +121,14 @@ func (p *runner) setServiceStatus(st scenario.Step) error {
 	for _, h := range hs {
 		a := h.app(st.Args[1])
 		if a == nil {
-			return fmt.Errorf("%s runs no %s", h.name, st.Args[1])
+			return fmt.Errorf("%s is not running service %s", h.name, st.Args[1])
 		}
 		a.setStatus(status)
 	}
 	return nil
 }
 
-// maintenance puts a host, or a service on it, into maintenance or takes it out.
+// maintenance enables or disables maintenance mode for a host or one of its services.
 func (p *runner) maintenance(st scenario.Step) error {
 	id, mode := "", st.Args[len(st.Args)-1]
 	if len(st.Args) == 3 {
@@ -138,8 +140,7 @@ func (p *runner) maintenance(st scenario.Step) error {
 	return p.eachAgent(st.Args[0], func(h *host) (bool, error) { return h.setMaintenance(id, mode == "on") })
 }
 
-// forget loses what the agents of some hosts have kept of their services; they
-// must be down.
+// forget deletes the saved registrations of the selected agents, which must be down.
 func (p *runner) forget(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	for _, h := range hs {
@@ -153,8 +154,8 @@ func (p *runner) forget(st scenario.Step) error {
 	return err
 }
 
-// catalogRegister writes an instance into the catalog as somebody does who goes
-// past the agents, with its node and a check that says what the step says.
+// catalogRegister writes an instance directly into the catalog, bypassing the agents.
+// It includes the node and, if the step gives a status, a check.
 func (p *runner) catalogRegister(st scenario.Step) error {
 	node, def := st.Args[0], catalog.Service{ID: cmp.Or(st.Named["id"], st.Args[1]), Service: st.Args[1]}
 	def.Weights = catalog.Weights{Passing: 1, Warning: 1}
@@ -166,13 +167,13 @@ func (p *runner) catalogRegister(st scenario.Step) error {
 		reg.SkipNodeUpdate = true
 	}
 	if status, ok := st.Named["status"]; ok {
-		reg.Checks = []catalog.Check{{Node: node, CheckID: "outside:" + def.ID, Name: "From outside", Status: status, ServiceID: def.ID}}
+		reg.Checks = []catalog.Check{{Node: node, CheckID: "outside:" + def.ID, Name: "Manual check", Status: status, ServiceID: def.ID}}
 	}
 	return p.writeCatalog(st, state.RegisterCommand(reg))
 }
 
-// catalogDeregister removes a node, or a service of it, from the catalog, past
-// its agent.
+// catalogDeregister removes a node or one of its services directly from the catalog,
+// bypassing its agent.
 func (p *runner) catalogDeregister(st scenario.Step) error {
 	d := catalog.Deregistration{Node: st.Args[0]}
 	if len(st.Args) == 2 {
@@ -185,7 +186,7 @@ func (p *runner) catalogDeregister(st scenario.Step) error {
 
 func (p *runner) writeCatalog(st scenario.Step, cmd []byte) error {
 	if len(p.runningServersIn(p.group)) == 0 {
-		p.logf("outside", "catalog: no server runs that could be asked")
+		p.logf("outside", "catalog: cannot write: no server is running")
 		return nil
 	}
 	via, err := p.via(st)
@@ -194,13 +195,13 @@ func (p *runner) writeCatalog(st scenario.Step, cmd []byte) error {
 	}
 	via.proc.submit(cmd, func(resp server.Response) {
 		if resp.Err != nil {
-			p.logf(via.name, "catalog: a write from outside has failed: %v", resp.Err)
+			p.logf(via.name, "catalog: a direct write failed: %v", resp.Err)
 		}
 	})
 	return nil
 }
 
-// lookupStep looks a service up and waits for the answer.
+// lookupStep looks up a service and waits for the response.
 func (p *runner) lookupStep(st scenario.Step) error {
 	hs, err := p.hostsOf(cmp.Or(st.Named["via"], "all"))
 	if err != nil {
@@ -210,9 +211,9 @@ func (p *runner) lookupStep(st scenario.Step) error {
 	nowait := st.Named["nowait"] == "1"
 	switch {
 	case len(hs) == 0 && nowait:
-		return nil // nobody there to ask
+		return nil // no agent is running
 	case len(hs) == 0:
-		return fmt.Errorf("no agent runs there")
+		return fmt.Errorf("none of the selected agents is running")
 	}
 	want := -1
 	if _, ok := st.Named["answers"]; ok {
@@ -225,17 +226,17 @@ func (p *runner) lookupStep(st scenario.Step) error {
 		finished = true
 		p.logf("client", "dns: %s via %s: %v", st.Args[0], via.name, a)
 		if want >= 0 && len(a.Places) != want {
-			p.Fail(ruleExpectations, []string{via.name}, "line %d: %q: %v, which is not %d", st.Line, st.Text, a, want)
+			p.Fail(ruleExpectations, []string{via.name}, "line %d: %q: %v, want %d instances", st.Line, st.Text, a, want)
 		}
 	})
 	if !nowait && !p.runUntil(p.now+requestTimeout, func() bool { return finished }) {
-		p.Fail(check.RuleOneAnswer, []string{via.name}, "line %d: %q: no answer within %v", st.Line, st.Text, requestTimeout)
+		p.Fail(check.RuleOneAnswer, []string{via.name}, "line %d: %q: no response within %v", st.Line, st.Text, requestTimeout)
 	}
 	return nil
 }
 
-// addAgents adds so many hosts with client agents on them, a1, a2 and so on, and
-// starts them. They join the servers of the group, or whom the step names.
+// addAgents adds and starts a number of client agents, named a1, a2, and so on. They
+// join the group's servers, or the hosts that the step names.
 func (p *runner) addAgents(st scenario.Step) error {
 	n, err := strconv.Atoi(st.Args[0])
 	if err != nil || n < 1 || n > 1000 {
@@ -253,10 +254,10 @@ func (p *runner) addAgents(st scenario.Step) error {
 	return nil
 }
 
-// addAgent adds one host with a client agent and starts it.
+// addAgent adds and starts one client agent.
 func (p *runner) addAgent(st scenario.Step) error {
 	if p.hostNamed(st.Args[0]) != nil {
-		return fmt.Errorf("there is a host %s already", st.Args[0])
+		return fmt.Errorf("host %s already exists", st.Args[0])
 	}
 	s, err := p.agentSpec(st)
 	if err != nil {
@@ -276,13 +277,13 @@ func (p *runner) agentSpec(st scenario.Step) (s spec, err error) {
 	return s, err
 }
 
-// fireEvent fires a user event at an agent: at the one that the step names, or at one
-// of those that run, drawn from the seed.
+// fireEvent fires a user event on the agent that the step names, or on a random running
+// agent.
 func (p *runner) fireEvent(st scenario.Step) error {
 	hs, err := p.hostsOf(cmp.Or(st.Named["via"], "all"))
 	hs = slices.DeleteFunc(hs, func(h *host) bool { return h.proc == nil || h.leaving })
 	if err != nil || len(hs) == 0 {
-		return err // nobody is there to ask
+		return err // no agent is running
 	}
 	h := hs[p.stepRand("fire", st).IntN(len(hs))]
 	e, err := h.proc.core.Fire(h.proc.now(), swim.UserEvent{

@@ -15,26 +15,26 @@ import (
 	"praetor/swim"
 )
 
-// wanMember is a server's part in the pool of all datacenters: its membership in
-// gossip, and the directory that is made from it. The counterpart in the real agent
-// is its second gossip.Pool.
+// A wanMember is a server's membership in the WAN gossip pool, together with the
+// directory derived from it. Its counterpart in the real agent is the second
+// gossip.Pool.
 type wanMember struct {
 	proc        *process
 	core        *swim.Pool
 	directory   *wan.Directory
 	openConns   map[int]int   // open connections to servers of other datacenters; see call
-	reachable   []string      // the datacenters of which it sees a server alive
-	rejoinDelay time.Duration // until look looks again
+	reachable   []string      // datacenters in which it sees a live server
+	rejoinDelay time.Duration // until the next call to rejoin
 }
 
-// The pauses between two looks at who is missing in the pool: short at first, when
-// everything starts.
+// Limits on the delay between checks for servers missing from the pool. The delay
+// starts short, because all servers are starting up.
 const (
 	minRejoinDelay = 500 * time.Millisecond
 	maxRejoinDelay = time.Minute
 )
 
-// newWANMember makes a server a member of the pool of all datacenters.
+// newWANMember adds a server to the WAN gossip pool.
 func newWANMember(p *process) (*wanMember, error) {
 	h := p.host
 	c := swim.DefaultWAN()
@@ -51,7 +51,7 @@ func newWANMember(p *process) (*wanMember, error) {
 	return m, err
 }
 
-// datacenter returns the name of the datacenter that a host is in.
+// datacenter returns the name of the host's datacenter.
 func (h *host) datacenter() string {
 	if h.world.datacenters == 0 {
 		return "dc1"
@@ -66,8 +66,8 @@ func (m *wanMember) deadline() time.Duration {
 	return m.core.Deadline()
 }
 
-// applyEffects does what gossip asks for. local is what gossip within the datacenter has
-// told meanwhile: a server that is new there is brought into this pool, too.
+// applyEffects applies the WAN pool's pending effects. lanEvents holds the new LAN
+// gossip events: a server that joins the LAN pool is added to the WAN pool too.
 func (m *wanMember) applyEffects(lanEvents []swim.Event) {
 	if m == nil {
 		return
@@ -88,7 +88,7 @@ func (m *wanMember) applyEffects(lanEvents []swim.Event) {
 	}
 }
 
-// onMembersChanged takes in that the members have changed.
+// onMembersChanged updates the directory after a membership change.
 func (m *wanMember) onMembersChanged() {
 	h := m.proc.host
 	m.directory.Update(m.core.Members(), m.core.RTT)
@@ -98,7 +98,7 @@ func (m *wanMember) onMembersChanged() {
 			seen = append(seen, other)
 		}
 	}
-	if len(seen) > 0 { // else it keeps the old ones, to find them again
+	if len(seen) > 0 { // otherwise keep the old peers, to rejoin them later
 		h.wanPeers = seen
 	}
 	var names []string
@@ -112,13 +112,13 @@ func (m *wanMember) onMembersChanged() {
 	}
 }
 
-// seesAlive reports whether the server takes one of another datacenter for alive.
+// seesAlive reports whether the server considers a server in another datacenter alive.
 func (m *wanMember) seesAlive(other *host) bool {
 	f, known := m.core.Member(other.name)
 	return known && f.ID == string(other.id) && f.State.Live()
 }
 
-// rejoin brings in who is missing, now and again and again.
+// rejoin joins any servers that are missing from the pool, and schedules its next call.
 func (m *wanMember) rejoin() {
 	m.directory.Update(m.core.Members(), m.core.RTT)
 	if len(m.directory.Names()) == 1 {
@@ -132,12 +132,12 @@ func (m *wanMember) rejoin() {
 	m.rejoinDelay = min(2*m.rejoinDelay, maxRejoinDelay)
 }
 
-// joinLocalServers lets the servers of this datacenter join that are not in the pool yet, so
-// that it is enough if one of them was told where another datacenter is.
+// joinLocalServers joins this datacenter's servers that are not in the WAN pool yet, so
+// that only one of them needs the address of another datacenter.
 func (m *wanMember) joinLocalServers() {
 	local, suffix := slices.Clone(m.proc.core.Members()), "."+m.proc.host.datacenter()
 	for i := range local {
-		local[i].Name = strings.TrimSuffix(local[i].Name, suffix) // here it is a part of the host's name
+		local[i].Name = strings.TrimSuffix(local[i].Name, suffix) // simulated host names already include the suffix
 	}
 	missing := wan.Missing(m.proc.host.datacenter(), local, m.core.Members(), portWAN)
 	for _, name := range slices.Sorted(maps.Keys(missing)) {

@@ -15,13 +15,13 @@ import (
 	"praetor/sim/history"
 )
 
-// wanRequestTimeout is how long a request to another datacenter may take, besides what a
-// blocking query waits.
+// wanRequestTimeout limits a request to another datacenter, not counting the wait time
+// of a blocking query.
 const wanRequestTimeout = 30 * time.Second
 
-// send makes a request in another datacenter. done is called once, unless the process
-// ends before. from is the datacenter that forwarded it here, and before is how it
-// came; both are zero for a request of this datacenter.
+// send sends a request to the datacenter named to. It calls done once, unless the
+// process stops first. If the request was forwarded here, from is the datacenter that
+// forwarded it and prevTrip is its previous hop; both are zero for a local request.
 func (m *wanMember) send(to, from string, r request, prevTrip *check.Trip, done func(resp []byte, err error)) {
 	pool, err := m.directory.Route(to, from)
 	if err != nil {
@@ -37,7 +37,7 @@ func (m *wanMember) send(to, from string, r request, prevTrip *check.Trip, done 
 			serve(at, reply)
 			return
 		}
-		// It has come to the wrong datacenter.
+		// The request reached the wrong datacenter.
 		at.wan.send(to, h.datacenter(), r, trip, func(b []byte, err error) { reply(json.RawMessage(b), err) })
 	}
 	f := &forwarding{request: r, from: m.proc, openConns: m.openConns, pool: pool, cluster: new(roster.Identity)}
@@ -48,8 +48,8 @@ func (m *wanMember) send(to, from string, r request, prevTrip *check.Trip, done 
 	f.start(forward.Options{Timeout: timeout - r.wait})
 }
 
-// forwardToDatacenter carries out an operation in another datacenter, by way of a server there.
-// However often a write arrives there, it is one operation.
+// forwardToDatacenter executes an operation on a server in another datacenter. A write
+// counts as one operation no matter how many times it arrives there.
 func (w *world) forwardToDatacenter(op *history.Op, from *host, done func(*history.Op)) {
 	op.Group = w.datacenterNamed(op.Datacenter)
 	isWrite := op.Kind.Writes()
@@ -78,7 +78,7 @@ func (w *world) forwardToDatacenter(op *history.Op, from *host, done func(*histo
 			done(result)
 			return
 		}
-		clientView := *op // what became of the write is known only over there
+		clientView := *op // only the remote datacenter knows the write's real outcome
 		clientView.Reply, clientView.End = history.Reply{Outcome: history.Refused, Err: err}, w.now
 		if isWrite && (errors.Is(err, errTimeout) || errors.Is(err, errReset)) {
 			clientView.Outcome = history.Unknown
@@ -87,10 +87,10 @@ func (w *world) forwardToDatacenter(op *history.Op, from *host, done func(*histo
 	})
 }
 
-// runQuery executes a prepared query on a state. If there are no instances here, the
-// query asks other datacenters, one after the other, and waits for each answer. A
-// simulation with one goroutine cannot wait, so the query is executed anew, with the
-// same random numbers, after each answer.
+// runQuery executes a prepared query on v. If there are no local instances, the query
+// fails over to other datacenters one at a time, waiting for each response. A
+// simulation with one goroutine cannot wait, so the query is executed again with the
+// same random numbers after each response.
 func (p *process) runQuery(v *state.View, q *catalog.Query, rng *rand.Rand, done func(catalog.Execution)) {
 	source := catalog.Asker{Node: p.host.name}
 	if p.wan == nil {
@@ -133,11 +133,12 @@ func (p *process) runQuery(v *state.View, q *catalog.Query, rng *rand.Rand, done
 	try()
 }
 
-// failoverTimeout is how long all datacenters that a query fails over to may take
-// together. As in the real agent, each has half of what is left of it.
+// failoverTimeout limits the total time that a query spends failing over to other
+// datacenters. As in the real agent, each datacenter gets half of the remaining time.
 const failoverTimeout = 3500 * time.Millisecond
 
-// query lets another datacenter execute a prepared query, which need not be stored there.
+// query executes a prepared query in another datacenter. The query does not have to be
+// stored there.
 func (m *wanMember) query(to string, q *catalog.Query, seed uint64, timeout time.Duration, done func([]catalog.Instance, error)) {
 	w := m.proc.host.world
 	serve := func(at *process, reply func(any, error)) {
@@ -149,7 +150,7 @@ func (m *wanMember) query(to string, q *catalog.Query, seed uint64, timeout time
 	m.send(to, "", request{name: "query " + q.Name, readOnly: true, data: []byte(q.Name), serve: serve, timeout: timeout}, nil, decodeResponse(done))
 }
 
-// execute lets a server execute a prepared query.
+// execute executes a prepared query on a server.
 func (f *forwarder) execute(name string, rng *rand.Rand, done func(check.Answer)) {
 	var result check.Answer
 	f.send(request{name: "query " + name, readOnly: true, data: []byte(name), serve: func(at *process, reply func(any, error)) {

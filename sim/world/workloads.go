@@ -75,7 +75,7 @@ func (w workloadWorld) Restore(client string, at check.Host, backup []byte) {
 	p, via := w.runner, at.(*host)
 	p.restores++
 	commands := model.Restore(uint64(p.restores), backup, 4096)
-	// To the rules for clients it is a deletion of all keys.
+	// For the client invariants, a restore counts as deleting all keys.
 	op := &history.Op{Ask: history.Ask{Kind: history.DeleteTree}, Client: client, Via: via.name, Group: via.group, Begin: p.now}
 	p.check.Begun(op)
 	p.check.Restores([]*history.Op{op}, commands[len(commands)-1])

@@ -16,67 +16,67 @@ import (
 
 var (
 	rulePanic = check.NewRule("no panic", "praetor, invariants",
-		"A panic is a broken invariant of the code itself.")
-	ruleDeadlines = check.NewRule("deadlines move", "praetor, cores",
-		"Handling a deadline moves it, so that no server can spin, and each run comes to its end.")
+		"The code never panics; a panic means that one of its own assertions failed.")
+	ruleDeadlines = check.NewRule("deadlines advance", "praetor, cores",
+		"Handling a deadline advances it, so no server spins and every run terminates.")
 )
 
-// world is one simulated run: the hosts, the network between them, and a queue
-// of future events. It has one goroutine and never reads a real clock, so a run
-// depends on the scenario and the seed only.
+// A world is one simulated run: the hosts, the network between them, and a queue of
+// future events. It has one goroutine and never reads a real clock, so a run depends
+// only on the scenario and the seed.
 type world struct {
 	seed   uint64
-	replay string // the command that repeats this run
+	replay string // the command that reproduces this run
 	now    time.Duration
 	queue  kernel.Queue
 	trace  trace
 
-	datacenters int // dc1, dc2 and so on: the groups from 1; 0: they have no names
+	datacenters int // groups 1 to n are dc1 to dcn; 0 if the scenario declares none
 
 	hosts     []*host
 	observed  []check.Host // the same hosts, for the checkers
 	net       network
 	triggers  []*trigger
-	record    *recorder // nil: the run is not recorded
+	record    *recorder // nil if the run is not recorded
 	check     *check.Checkers
-	tamper    Tamper        // or nil
-	requests  *[]string     // collects what clients and operators did, as steps; or nil
-	scratch   []byte        // memory for the message that is being encoded
-	packetLog *PacketLog    // collects the faults of single packets; or nil
-	until     time.Duration // the run ends at this time; 0: with its steps
-	maxEvents int           // the run ends after so many events; 0: no limit
+	tamper    Tamper        // may be nil
+	requests  *[]string     // receives client and operator requests as steps; may be nil
+	scratch   []byte        // reusable buffer for encoding messages
+	packetLog *PacketLog    // receives the faults of single packets; may be nil
+	until     time.Duration // time limit; 0 means none
+	maxEvents int           // event limit; 0 means none
 
-	maxBurst time.Duration // 0: effects are taken after each event
+	maxBurst time.Duration // 0 means effects are applied after each event
 
 	deregistered   []string      // nodes that were deregistered from the catalog
-	disturbedAt    time.Duration // when a fault last struck or had an effect
-	quietFor       time.Duration // of the step "quiet" that is judging; 0: none is
-	progressPassed bool          // a step "progress" has passed
-	uncheckedRules []string      // the rules that the last "quiet" was too short for
+	disturbedAt    time.Duration // when a fault last fired or had an effect
+	quietFor       time.Duration // duration of the "quiet" step being checked, or 0
+	progressPassed bool          // a "progress" step has passed
+	uncheckedRules []string      // invariants that the last "quiet" was too short to check
 
 	counts Counts
 	ledger fault.Ledger
 	failed *Failure
 
-	disabledRules []string // rules that the scenario switches off
+	disabledRules []string // invariants that the scenario disables
 }
 
-// Counts says how much a run did.
+// Counts holds the statistics of a run.
 type Counts struct {
-	Events   int // of any kind
-	Messages int // that arrived between servers
-	Packets  int // gossip datagrams that arrived
-	Lost     int // messages and datagrams that did not arrive
-	Syncs    int // of disks
+	Events   int // events of any kind
+	Messages int // messages delivered between servers
+	Packets  int // gossip datagrams delivered
+	Lost     int // messages and datagrams lost
+	Syncs    int // disk syncs
 	Crashes  int
-	Writes   int // acknowledged to clients
-	Reads    int // answered to clients
-	Lookups  int // answered by DNS
+	Writes   int // writes acknowledged to clients
+	Reads    int // successful client reads
+	Lookups  int // completed DNS lookups
 
-	FalseDeaths int // how often an agent believed that a running agent had failed
+	FalseDeaths int // times an agent declared a running agent failed
 }
 
-// Add sums counts up.
+// Add adds d to c.
 func (c *Counts) Add(d Counts) {
 	c.Events += d.Events
 	c.Messages += d.Messages
@@ -108,12 +108,12 @@ func (w *world) at(t time.Duration, do func()) {
 	w.queue.Add(max(t, w.now), do)
 }
 
-// run handles all events up to the end.
+// run handles all events up to the time end.
 func (w *world) run(end time.Duration) { w.runUntil(end, func() bool { return false }) }
 
-// runUntil handles events until the condition holds, but none after the end. It
-// reports whether the condition holds. Once the run has failed or is over, it
-// returns false.
+// runUntil handles events until the condition holds or the time end is reached, and
+// reports whether the condition holds. It returns false once the run has failed or
+// reached its limit.
 func (w *world) runUntil(end time.Duration, condition func() bool) bool {
 	for w.failed == nil && !w.limitReached() && !condition() {
 		at, ok := w.queue.Next()
@@ -126,13 +126,13 @@ func (w *world) runUntil(end time.Duration, condition func() bool) bool {
 	return w.failed == nil && !w.limitReached()
 }
 
-// hardEventLimit bounds a run. A bug may let servers send each other messages for
-// ever without breaking any other rule, and a search would never end. The longest
-// correct random runs have a tenth of this number.
+// hardEventLimit bounds every run. A bug may make servers exchange messages forever
+// without violating any other invariant, and a search would then never finish. The
+// longest correct random runs have a tenth as many events.
 const hardEventLimit = 5_000_000
 
-// limitReached reports whether the run has reached its limit of time or events. The
-// steps that remain are skipped, which is no failure.
+// limitReached reports whether the run has reached its time or event limit. The
+// remaining steps are then skipped, which is not a failure.
 func (w *world) limitReached() bool {
 	return w.until > 0 && w.now > w.until || w.maxEvents > 0 && w.counts.Events > w.maxEvents
 }
@@ -143,7 +143,7 @@ func (w *world) step() {
 	e := w.queue.Take()
 	w.now = e.At
 	if w.counts.Events++; w.counts.Events == hardEventLimit {
-		w.Fail(ruleDeadlines, nil, "%d events have happened, and no end is in sight", hardEventLimit)
+		w.Fail(ruleDeadlines, nil, "the run did not finish within %d events", hardEventLimit)
 		return
 	}
 	e.Do()
@@ -152,14 +152,14 @@ func (w *world) step() {
 	}
 }
 
-// recoverPanic turns a panic into a failure of the run: an invariant is broken.
+// recoverPanic converts a panic into a failure of the run.
 func (w *world) recoverPanic() {
 	if r := recover(); r != nil {
 		w.Fail(rulePanic, nil, "%v\n%s", r, panicFrames(string(debug.Stack())))
 	}
 }
 
-// panicFrames returns the lines of a stack trace that follow the call of panic.
+// panicFrames returns the lines of a stack trace that follow the call to panic.
 func panicFrames(stack string) string {
 	if _, rest, ok := strings.Cut(stack, "panic("); ok {
 		stack = rest
@@ -168,7 +168,7 @@ func panicFrames(stack string) string {
 	return strings.Join(lines[min(2, len(lines)):min(14, len(lines))], "\n")
 }
 
-// logf adds a line to the trace, and fires the triggers that wait for it.
+// logf adds a line to the trace and fires the triggers that are waiting for it.
 func (w *world) logf(source, format string, args ...any) {
 	w.trace.line(w.now, source, format, args...)
 	if !w.hasListeners() {
@@ -179,5 +179,5 @@ func (w *world) logf(source, format string, args ...any) {
 	}
 }
 
-// logVerbose adds a line that only a verbose trace shows.
+// logVerbose adds a line that only a verbose trace prints.
 func (w *world) logVerbose(source string, n workload.Event) { w.trace.note(w.now, source, n) }

@@ -13,46 +13,45 @@ import (
 const (
 	ce               = 0.25 // how much one measurement changes the error (vivaldi 3.4)
 	cc               = 0.25 // how far the member moves along the spring (vivaldi 3.4)
-	adjustmentWindow = 20   // how many measurements the adjustment is a mean of
-	medianFilterSize = 3    // how many round trips to a peer the median is taken of
+	adjustmentWindow = 20   // number of measurements averaged into the adjustment
+	medianFilterSize = 3    // number of RTT samples per peer in the median filter
 	rho              = 150  // the radius, in seconds, at which gravity is strong
 	maxRTT           = 10 * time.Second
 )
 
 var (
-	errRTT               = errors.New("a round trip outside of 0 to 10 s")
-	errInvalidCoordinate = errors.New("a coordinate that is not finite or out of bounds")
+	errRTT               = errors.New("round-trip time must be between 0 and 10 s")
+	errInvalidCoordinate = errors.New("coordinate is not finite or is out of bounds")
 )
 
-// Client keeps one member's own coordinate and moves it with each measurement.
-// It is not safe for concurrent use.
+// Client maintains one member's coordinate and updates it with each measurement. It is
+// not safe for concurrent use.
 type Client struct {
 	coord Coordinate
 	rand  *rand.Rand
-	peers map[string]peer // what is known of each peer; never ranged over
+	peers map[string]peer // samples by peer name; never iterated
 
-	residuals [adjustmentWindow]float64 // the latest errors of the space, in seconds
-	next      int                       // the index in residues to replace next
+	residuals [adjustmentWindow]float64 // the latest residual errors, in seconds
+	next      int                       // index of the next residual to overwrite
 	resets    uint64
 }
 
-// peer is what a member knows of another one.
+// peer holds the latest measurements for another member.
 type peer struct {
-	coord Coordinate // the last one that it has sent
-	rtts  []float64  // the last round trips to it, oldest first
+	coord Coordinate // its most recent coordinate
+	rtts  []float64  // its most recent RTTs, oldest first
 }
 
-// NewClient returns a Client at the origin. If two members are at the same
-// point, they move apart in a direction that rng chooses.
+// NewClient returns a Client at the origin. rng chooses the direction in which two
+// members at the same point move apart.
 func NewClient(rng *rand.Rand) *Client {
 	return &Client{coord: Origin(), rand: rng, peers: map[string]peer{}}
 }
 
-// Coordinate returns the present coordinate.
+// Coordinate returns the current coordinate.
 func (c *Client) Coordinate() Coordinate { return c.coord }
 
-// DistanceTo returns the round trip that is predicted between this member and
-// other.
+// DistanceTo returns the predicted RTT between this member and other.
 func (c *Client) DistanceTo(other Coordinate) time.Duration { return c.coord.DistanceTo(other) }
 
 // Resets returns how often this member's coordinate went out of bounds and was
@@ -65,15 +64,15 @@ func (c *Client) Peers() int { return len(c.peers) }
 // Forget drops the samples of a peer.
 func (c *Client) Forget(peer string) { delete(c.peers, peer) }
 
-// Update moves the coordinate after a measured round trip to a peer. other is
-// the coordinate that the peer has sent. An error says why the measurement was
-// refused; then nothing has changed.
+// Update adjusts the coordinate using the measured RTT to a peer and other, the
+// coordinate that the peer sent. If the measurement is invalid, Update returns an error
+// and changes nothing.
 func (c *Client) Update(peer string, other Coordinate, rtt time.Duration) error {
 	switch {
 	case rtt < 0 || rtt > maxRTT:
-		return fmt.Errorf("coordinate: update with %v to %s: %w", rtt, peer, errRTT)
+		return fmt.Errorf("coordinate: update with RTT %v to %s: %w", rtt, peer, errRTT)
 	case !other.Valid():
-		return fmt.Errorf("coordinate: update with the place of %s: %w", peer, errInvalidCoordinate)
+		return fmt.Errorf("coordinate: update from peer %s: %w", peer, errInvalidCoordinate)
 	}
 	seconds := max(c.addSample(peer, other, rtt.Seconds()), zeroThreshold)
 	c.updateVivaldi(&other, seconds)
@@ -86,8 +85,8 @@ func (c *Client) Update(peer string, other Coordinate, rtt time.Duration) error 
 	return nil
 }
 
-// addSample notes what a peer has answered, and returns the median of its last
-// round trips. So a single slow answer has no effect (Ledlie 2007, 3.1).
+// addSample records a peer's coordinate and RTT, and returns the median of its recent
+// RTTs. The median filters out a single slow response (Ledlie 2007, 3.1).
 func (c *Client) addSample(name string, other Coordinate, rtt float64) float64 {
 	s := append(c.peers[name].rtts, rtt)
 	if len(s) > medianFilterSize {
@@ -99,7 +98,7 @@ func (c *Client) addSample(name string, other Coordinate, rtt float64) float64 {
 
 func median(s []float64) float64 { return slices.Sorted(slices.Values(s))[len(s)/2] }
 
-// RTT returns the median of the last round trips to a peer; 0: there was none.
+// RTT returns the median of the recent RTTs to a peer, or 0 if there are none.
 func (c *Client) RTT(peer string) time.Duration {
 	s := c.peers[peer].rtts
 	if len(s) == 0 {
@@ -108,15 +107,14 @@ func (c *Client) RTT(peer string) time.Duration {
 	return time.Duration(median(s) * float64(time.Second))
 }
 
-// Of returns the last coordinate that a peer has sent. If ok is false, there was
-// none.
+// Of returns the most recent coordinate from a peer. ok is false if there is none.
 func (c *Client) Of(peer string) (coord Coordinate, ok bool) {
 	p, ok := c.peers[peer]
 	return p.coord, ok
 }
 
-// updateVivaldi is the algorithm of vivaldi 3.4: a step along the spring. The member
-// with the larger error takes the larger step.
+// updateVivaldi takes one step along the spring (vivaldi 3.4). The member with the
+// larger error takes the larger step.
 func (c *Client) updateVivaldi(other *Coordinate, rtt float64) {
 	distance := c.coord.DistanceTo(*other).Seconds()
 	sampleError := math.Abs(distance-rtt) / rtt
@@ -126,8 +124,8 @@ func (c *Client) updateVivaldi(other *Coordinate, rtt float64) {
 	c.applyForce(other, float64(cc*weight)*(rtt-distance))
 }
 
-// applyForce moves the coordinate away from other by so many seconds, or towards it
-// if by is negative. Part of the distance goes into the height (vivaldi 5.4).
+// applyForce moves the coordinate force seconds away from other, or toward it if force
+// is negative. Part of the movement goes into the height (vivaldi 5.4).
 func (c *Client) applyForce(other *Coordinate, force float64) {
 	direction, length := c.coord.vectorFrom(other)
 	if length <= zeroThreshold {
@@ -158,8 +156,8 @@ func (c *Client) randomUnitVector() (v [Dimensions]float64) {
 	return v
 }
 
-// updateAdjustment updates the mean of the errors that the space cannot express. Each of
-// two members adds half of its mean to a prediction (Lee 2010).
+// updateAdjustment updates the mean of the residuals that the space cannot model. Each
+// of two members contributes half of its mean to a prediction (Lee 2010).
 func (c *Client) updateAdjustment(other *Coordinate, rtt float64) {
 	c.residuals[c.next] = rtt - c.coord.rawDistance(other)
 	c.next = (c.next + 1) % adjustmentWindow
@@ -170,8 +168,8 @@ func (c *Client) updateAdjustment(other *Coordinate, rtt float64) {
 	c.coord.Adjustment = sum / (2 * adjustmentWindow)
 }
 
-// applyGravity pulls the coordinate towards the origin, weakly near it and strongly
-// far away. So the members do not drift away together (Ledlie 2007, 4.2).
+// applyGravity pulls the coordinate toward the origin with a force that grows with
+// distance, so that the members do not collectively drift away (Ledlie 2007, 4.2).
 func (c *Client) applyGravity() {
 	origin := Origin()
 	d := c.coord.DistanceTo(origin).Seconds() / rho

@@ -10,25 +10,27 @@ import (
 )
 
 const (
-	// Dimensions is the number of dimensions. More bring nothing (Ledlie 2007).
+	// Dimensions is the number of dimensions. More do not improve accuracy (Ledlie
+	// 2007).
 	Dimensions = 8
-	// ErrorMax is the largest error, which a member has before its first
+	// ErrorMax is the maximum error, and also a member's error before its first
 	// measurement.
 	ErrorMax = 1.5
-	// HeightMin keeps heights from falling to zero, in seconds.
+	// HeightMin is the minimum height, in seconds. It keeps heights above zero.
 	HeightMin = 10e-6
 	// Size is the size of an encoded coordinate, in bytes.
 	Size = 8 * (Dimensions + 3)
 
-	// maxComponent bounds every component of a coordinate, in seconds. It is ten
-	// times the longest round trip that is accepted.
+	// maxComponent limits every component of a coordinate, in seconds. It is ten times
+	// the longest accepted RTT.
 	maxComponent = 100.0
-	// zeroThreshold is the time below which a distance counts as zero, in seconds.
+	// zeroThreshold is the distance in seconds below which a distance is treated as
+	// zero.
 	zeroThreshold = 1e-6
 )
 
-// Coordinate is the position of a member in the network. The names and units
-// of the fields are Consul's.
+// Coordinate is a member's position in the network. The field names and units match
+// Consul's.
 type Coordinate struct {
 	Vec        [Dimensions]float64 // the point, in seconds
 	Error      float64             // the relative error of its predictions, 0..ErrorMax
@@ -36,10 +38,10 @@ type Coordinate struct {
 	Height     float64             // the delay of the access link, in seconds
 }
 
-// Origin returns the position of a member that has measured nothing yet.
+// Origin returns the coordinate of a member that has no measurements yet.
 func Origin() Coordinate { return Coordinate{Error: ErrorMax, Height: HeightMin} }
 
-// Valid reports whether every part of c is finite and within its bounds.
+// Valid reports whether every field of c is finite and within bounds.
 func (c Coordinate) Valid() bool {
 	for _, v := range c.Vec {
 		if !within(v, -maxComponent, maxComponent) {
@@ -52,8 +54,7 @@ func (c Coordinate) Valid() bool {
 // within reports whether v is in range. It is false for NaN.
 func within(v, low, high float64) bool { return v >= low && v <= high }
 
-// DistanceTo returns the round trip that the coordinates of two members
-// predict. Both must be Valid.
+// DistanceTo returns the predicted RTT between c and other. Both must be Valid.
 func (c Coordinate) DistanceTo(other Coordinate) time.Duration {
 	d := c.rawDistance(&other)
 	if adjusted := d + c.Adjustment + other.Adjustment; adjusted > 0 {
@@ -62,7 +63,7 @@ func (c Coordinate) DistanceTo(other Coordinate) time.Duration {
 	return time.Duration(d * float64(time.Second))
 }
 
-// rawDistance returns the distance without the adjustments, in seconds (vivaldi 5.4).
+// rawDistance returns the distance in seconds without adjustments (vivaldi 5.4).
 func (c *Coordinate) rawDistance(other *Coordinate) float64 {
 	_, length := c.vectorFrom(other)
 	return length + c.Height + other.Height
@@ -96,7 +97,8 @@ func appendFloat(dst []byte, v float64) []byte {
 	return binary.BigEndian.AppendUint64(dst, math.Float64bits(v))
 }
 
-// Decode reads what Append wrote. If the coordinate is not Valid, r fails.
+// Decode decodes a coordinate written by Append. It fails r if the coordinate is not
+// Valid.
 func Decode(r *wire.Reader) Coordinate {
 	b := r.Take(Size)
 	if r.Err() != nil {
@@ -113,7 +115,7 @@ func Decode(r *wire.Reader) Coordinate {
 	}
 	c.Error, c.Adjustment, c.Height = next(), next(), next()
 	if !c.Valid() {
-		r.Fail(fmt.Errorf("%w: coordinate that is not finite or out of bounds", wire.ErrValue))
+		r.Fail(fmt.Errorf("%w: coordinate is not finite or is out of bounds", wire.ErrValue))
 		return Coordinate{}
 	}
 	return c

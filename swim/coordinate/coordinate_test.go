@@ -9,7 +9,8 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// trainPair is two clients that measure a round trip to each other.
+// trainPair returns two clients that have measured the RTT to each other for the given
+// number of rounds.
 func trainPair(t *testing.T, rtt func(i int) time.Duration, rounds int) (a, b *Client) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -36,18 +37,18 @@ func TestTwoMembersFindTheirDistance(t *testing.T) {
 		a, b := trainPair(t, constantRTT(rtt), 400)
 		got := a.DistanceTo(b.Coordinate())
 		if diff := (got - rtt).Abs(); diff > max(rtt/50, 50*time.Microsecond) {
-			t.Errorf("predicted %v for %v", got, rtt)
+			t.Errorf("DistanceTo() = %v, want about %v", got, rtt)
 		}
 		if e := a.Coordinate().Error; e > 0.05 && rtt > time.Millisecond {
-			t.Errorf("the error after 400 rounds of %v is still %.3f", rtt, e)
+			t.Errorf("error after 400 rounds at RTT %v = %.3f, want at most 0.05", rtt, e)
 		}
 		if got != b.DistanceTo(a.Coordinate()) {
-			t.Errorf("there and back differ: %v and %v", got, b.DistanceTo(a.Coordinate()))
+			t.Errorf("distance is not symmetric: %v and %v", got, b.DistanceTo(a.Coordinate()))
 		}
 	}
 }
 
-// The median of three round trips ignores a single slow one.
+// The median of three RTTs filters out a single outlier.
 func TestSingleSlowResponseIsIgnored(t *testing.T) {
 	stable, stablePeer := trainPair(t, constantRTT(10*time.Millisecond), 100)
 	spiky, spikyPeer := trainPair(t, func(i int) time.Duration {
@@ -57,7 +58,7 @@ func TestSingleSlowResponseIsIgnored(t *testing.T) {
 		return 10 * time.Millisecond
 	}, 100)
 	if stable.Coordinate() != spiky.Coordinate() || stablePeer.Coordinate() != spikyPeer.Coordinate() {
-		t.Errorf("one answer in seven of 2 s moved the coordinate:\n%+v\n%+v", stable.Coordinate(), spiky.Coordinate())
+		t.Errorf("a 2 s outlier in every seventh response moved the coordinate:\n%+v\n%+v", stable.Coordinate(), spiky.Coordinate())
 	}
 }
 
@@ -72,11 +73,11 @@ func TestMemberWithTheSmallerErrorMovesLess(t *testing.T) {
 	_, moved := after.vectorFrom(&before)
 	_, freshMoved := freshAfter.vectorFrom(&freshBefore)
 	if moved*5 > freshMoved {
-		t.Errorf("the settled member moved %.6f s, the newcomer %.6f s", moved, freshMoved)
+		t.Errorf("converged member moved %.6f s, want at most a fifth of the new member's %.6f s", moved, freshMoved)
 	}
 }
 
-// A refused update changes neither the coordinate nor the samples.
+// A rejected update changes neither the coordinate nor the samples.
 func TestRejectedUpdateChangesNothing(t *testing.T) {
 	good := Origin()
 	modified := func(change func(*Coordinate)) Coordinate { c := good; change(&c); return c }
@@ -84,30 +85,30 @@ func TestRejectedUpdateChangesNothing(t *testing.T) {
 		coord Coordinate
 		rtt   time.Duration
 	}{
-		"a negative round trip": {good, -1},
-		"one over 10 s":         {good, maxRTT + 1},
-		"NaN in the point":      {modified(func(c *Coordinate) { c.Vec[3] = math.NaN() }), time.Millisecond},
-		"an infinite height":    {modified(func(c *Coordinate) { c.Height = math.Inf(1) }), time.Millisecond},
-		"a negative height":     {modified(func(c *Coordinate) { c.Height = -1 }), time.Millisecond},
-		"a negative error":      {modified(func(c *Coordinate) { c.Error = -0.1 }), time.Millisecond},
-		"an error of NaN":       {modified(func(c *Coordinate) { c.Error = math.NaN() }), time.Millisecond},
-		"a huge adjustment":     {modified(func(c *Coordinate) { c.Adjustment = 1e300 }), time.Millisecond},
-		"a point on the moon":   {modified(func(c *Coordinate) { c.Vec[0] = 1e308 }), time.Millisecond},
+		"a negative RTT":     {good, -1},
+		"an RTT over 10 s":   {good, maxRTT + 1},
+		"a NaN component":    {modified(func(c *Coordinate) { c.Vec[3] = math.NaN() }), time.Millisecond},
+		"an infinite height": {modified(func(c *Coordinate) { c.Height = math.Inf(1) }), time.Millisecond},
+		"a negative height":  {modified(func(c *Coordinate) { c.Height = -1 }), time.Millisecond},
+		"a negative error":   {modified(func(c *Coordinate) { c.Error = -0.1 }), time.Millisecond},
+		"a NaN error":        {modified(func(c *Coordinate) { c.Error = math.NaN() }), time.Millisecond},
+		"a huge adjustment":  {modified(func(c *Coordinate) { c.Adjustment = 1e300 }), time.Millisecond},
+		"a huge component":   {modified(func(c *Coordinate) { c.Vec[0] = 1e308 }), time.Millisecond},
 	} {
 		a, _ := trainPair(t, constantRTT(time.Millisecond), 3)
 		before := a.Coordinate()
 		if err := a.Update("c", u.coord, u.rtt); err == nil {
-			t.Errorf("%s was taken", name)
+			t.Errorf("Update accepted %s", name)
 		}
 		if a.Coordinate() != before || len(a.peers) != 1 {
-			t.Errorf("%s changed something", name)
+			t.Errorf("Update with %s changed the client's state", name)
 		}
 	}
 }
 
-// Whatever valid coordinates and round trips the others report, a member's own
-// coordinate stays valid. If a step would lead out of bounds, the coordinate
-// is reset, and that is counted.
+// A member's coordinate stays valid for any valid coordinates and RTTs that peers
+// report. An update that would move it out of bounds resets it, and the reset is
+// counted.
 func TestFalseReportsCannotMoveAMemberOutOfBounds(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	c := NewClient(rng)
@@ -121,11 +122,11 @@ func TestFalseReportsCannotMoveAMemberOutOfBounds(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !c.Coordinate().Valid() {
-			t.Fatalf("led to %+v", c.Coordinate())
+			t.Fatalf("Update produced invalid coordinate %+v", c.Coordinate())
 		}
 	}
 	if c.Resets() == 0 {
-		t.Error("the lies were not large enough to test a reset")
+		t.Error("the false reports were not extreme enough to trigger a reset")
 	}
 }
 
@@ -135,12 +136,12 @@ func TestForgetDropsPeerSamples(t *testing.T) {
 	a.Forget("b")
 	a.Forget("nobody")
 	if len(a.peers) != 0 {
-		t.Errorf("%d peers are still remembered", len(a.peers))
+		t.Errorf("tracking %d peers after Forget, want 0", len(a.peers))
 	}
 }
 
-// Members far from the origin move closer to it, although their distances are
-// right already.
+// Members far from the origin move toward it even if the distances between them are
+// already accurate.
 func TestGravityPullsTowardsTheOrigin(t *testing.T) {
 	a, b := trainPair(t, constantRTT(500*time.Millisecond), 500)
 	const drift = 20.0
@@ -151,7 +152,7 @@ func TestGravityPullsTowardsTheOrigin(t *testing.T) {
 		b.Update("a", a.Coordinate(), 500*time.Millisecond)
 	}
 	if x := a.Coordinate().Vec[0]; x > 0.9*drift {
-		t.Errorf("after 2000 rounds still at %.2f", x)
+		t.Errorf("Vec[0] after 2000 rounds = %.2f, want at most 18", x)
 	}
 }
 
@@ -171,10 +172,10 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		if !c.Valid() {
-			t.Fatalf("decoded %+v", c)
+			t.Fatalf("Decode returned invalid coordinate %+v", c)
 		}
 		if out := Append(nil, c); string(out) != string(in) {
-			t.Fatalf("%x became %x", in, out)
+			t.Fatalf("%x was re-encoded as %x", in, out)
 		}
 	})
 }
@@ -182,7 +183,7 @@ func FuzzDecode(f *testing.F) {
 func TestRTTIsTheMedianOfTheLastPings(t *testing.T) {
 	c := NewClient(rand.New(rand.NewPCG(1, 1)))
 	if got := c.RTT("b"); got != 0 {
-		t.Errorf("a peer that was never pinged is %v away", got)
+		t.Errorf("RTT of an unmeasured peer = %v, want 0", got)
 	}
 	for _, ms := range []int{900, 20, 10, 400} {
 		if err := c.Update("b", Origin(), time.Duration(ms)*time.Millisecond); err != nil {
@@ -190,6 +191,6 @@ func TestRTTIsTheMedianOfTheLastPings(t *testing.T) {
 		}
 	}
 	if got := c.RTT("b").Round(time.Millisecond); got != 20*time.Millisecond {
-		t.Errorf("after 900, 20, 10 and 400 ms it is %v", got)
+		t.Errorf("RTT after samples of 900, 20, 10 and 400 ms = %v, want 20ms", got)
 	}
 }

@@ -1,56 +1,57 @@
-// Package coordinate predicts the round trip between any two members.
+// Package coordinate estimates the round-trip time (RTT) between any two members. Other
+// programs may import it.
 //
-// Measuring every pair would take too many messages. Instead each member
-// computes a network coordinate, as in the paper on Vivaldi. The distance
-// between two coordinates predicts the round trip.
+// Measuring every pair would take too many messages. Instead, each member computes a
+// network coordinate with the Vivaldi algorithm, and the distance between two
+// coordinates predicts the RTT.
 //
 // # Use
 //
 //	c := coordinate.NewClient(rng)
-//	err := c.Update("n2", theirs, rtt)  // after each answered ping
-//	mine := c.Coordinate()              // send it with each answer
-//	mine.DistanceTo(theirs)             // the predicted round trip
+//	err := c.Update("n2", peer, rtt)  // after each acked ping
+//	local := c.Coordinate()           // send this with each ack
+//	local.DistanceTo(peer)            // the predicted RTT
 //
 // # How it works
 //
-// Every member has a point in a space of eight dimensions. A member that has
-// measured a round trip imagines a spring of that length between the two points.
-// If the points are too close, the spring pushes them apart. If they are too far
-// apart, it pulls them together:
+// Each member is a point in an eight-dimensional space. A measured RTT is modeled as a
+// spring of that length between two points, which pushes them apart if they are too
+// close and pulls them together if they are too far apart:
 //
-//	me                                   peer
+//	local                                peer
 //	 o------------ distance -------------o
-//	 o------- measured round trip ---o
-//	 o-->  the spring pulls me: I move a quarter of the error, less
-//	       if I am surer of my place than the peer is of its own
+//	 o--------- measured RTT --------o
+//	 o-->  the local point moves by a quarter of the difference, or less
+//	       if its error estimate is lower than the peer's
 //
-// Each member moves only its own point. No messages are sent for the coordinates
-// alone: the pings of the failure detector are enough (vivaldi 3).
+// Each member moves only its own point. Coordinates need no messages of their own,
+// because the failure detector's pings provide the measurements (vivaldi 3).
 //
-//	Vec         the point. Distances between points obey the triangle inequality
-//	Height      the delay of the member's access link, which is part of every
-//	            path and which no point can express (vivaldi 5.4)
-//	Error       the relative error of the predictions. The member with the
-//	            larger error moves further
-//	Adjustment  the mean of the last twenty errors that the space cannot express
+//	Vec         the point; distances between points obey the triangle inequality
+//	Height      the latency of the member's access link, which is part of every
+//	            path and cannot be modeled by a point (vivaldi 5.4)
+//	Error       the relative prediction error; the member with the larger error
+//	            moves farther
+//	Adjustment  the mean of the last 20 residuals that the space cannot model
 //
-// All but Error are in seconds. The prediction for a and b is
+// All fields except Error are in seconds. The predicted RTT between a and b is
 //
 //	|a.Vec - b.Vec| + a.Height + b.Height + a.Adjustment + b.Adjustment
 //
-// The adjustments are left out if they would make it negative.
+// The adjustments are omitted if they would make the result negative.
 //
 // # Invariants
 //
-//   - A Client's coordinate is always Valid: finite and within bounds. If a step
-//     leads out of bounds, the coordinate is reset to the origin, and the reset
-//     is counted.
-//   - A coordinate of a peer that is not Valid changes nothing. So a NaN or an
-//     infinity cannot spread from one member to the next.
-//   - Forget drops the samples of a peer. So memory is bounded by the number of
-//     peers that the caller knows.
-//   - Products are rounded before they are added. So no compiler can fuse the two
-//     operations, and every machine computes the same bits.
+//   - A Client's coordinate is always Valid, that is, finite and within bounds. If an
+//     update would move it out of bounds, it is reset to the origin and the reset is
+//     counted.
+//   - A peer coordinate that is not Valid is ignored, so a NaN or infinity cannot
+//     spread between members.
+//   - Forget drops a peer's samples, so memory use is bounded by the number of peers
+//     that the caller tracks.
+//   - Products are rounded before they are added. This prevents the compiler from
+//     emitting fused multiply-add instructions, so results are bit-identical on all
+//     machines.
 //
 // # Format
 //
@@ -63,10 +64,10 @@
 //
 // # Sources
 //
-// vivaldi: Dabek, Cox, Kaashoek, Morris, "Vivaldi: A Decentralized Network
-// Coordinate System", SIGCOMM 2004. The median filter and gravity: Ledlie,
-// Gardner, Seltzer, "Network Coordinates in the Wild", NSDI 2007. The
-// adjustment: Lee, Zhang, Sahu, Saha, Srinivasan, "On Suitability of Euclidean
-// Embedding for Host-based Network Coordinate Systems", 2010. The parameters
-// are those of HashiCorp's Serf.
+// "vivaldi" is Dabek, Cox, Kaashoek, Morris, "Vivaldi: A Decentralized Network
+// Coordinate System", SIGCOMM 2004. The median filter and gravity are from Ledlie,
+// Gardner, Seltzer, "Network Coordinates in the Wild", NSDI 2007. The adjustment is
+// from Lee, Zhang, Sahu, Saha, Srinivasan, "On Suitability of Euclidean Embedding for
+// Host-based Network Coordinate Systems", 2010. The parameters match those of
+// HashiCorp's Serf.
 package coordinate

@@ -9,8 +9,8 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// Two members measure 10 ms to each other, again and again. They begin at the
-// same point, and the springs push them apart.
+// Two members repeatedly measure an RTT of 10 ms to each other. They start at the same
+// point, and the spring pushes them apart.
 func ExampleClient() {
 	rng := rand.New(rand.NewPCG(1, 2))
 	a, b := coordinate.NewClient(rng), coordinate.NewClient(rng)

@@ -1,8 +1,9 @@
-// Package keyring encrypts gossip with keys that all members share.
+// Package keyring encrypts gossip with keys that all members share. Other programs may
+// import it.
 //
-// A ring holds several AES keys. One of them encrypts, and all of them decrypt.
-// So the keys can be changed while the cluster runs. The package is pure: the
-// caller passes nonces in, and a [Ring] never changes.
+// A ring holds several AES keys. The primary key encrypts and any key can decrypt, so
+// keys can be rotated while the cluster is running. The package has no side effects:
+// the caller supplies nonces, and a [Ring] is immutable.
 //
 // # Use
 //
@@ -21,58 +22,56 @@
 //	| = 0x81  |      | (12 bytes)     | message         | tag (16 bytes)    |
 //	+---------+------+----------------+------ ... ------+-------------------+
 //
-// This is Overhead bytes longer than the message. The first byte of an
-// unencrypted message is its version, which is small. So 0x81 marks an encrypted
-// one.
+// Encryption adds Overhead bytes. An unencrypted message starts with its version, which
+// is a small number, so 0x81 identifies an encrypted message.
 //
 // The [Context] is authenticated with the message but not sent:
 //
-//	version | kind | label (length and bytes) | nonce of the message before
+//	version | kind | label (length and bytes) | nonce of the previous message
 //
-// So a message of one cluster is not accepted by another that has the same key.
-// A datagram cannot be passed off as part of a stream. And on a stream each
-// message is bound to the one that it answers. Only the first two bytes are read
-// before the message is authenticated.
+// As a result, a cluster rejects messages from another cluster that has the same key, a
+// datagram cannot be passed off as part of a stream, and each message on a stream is
+// bound to the one that it responds to. Only the first two bytes are interpreted before
+// a message is authenticated.
 //
-// A request to list or change a ring (Kind Control) and its reply are:
+// A request to list or change a ring (Kind Control) and its reply are encoded as:
 //
 //	request  operation (u8) | key (length and bytes; none to list)
 //	reply    error (string, "" for none) | count | keys, the primary first
 //
-// Requests have a stream of their own. The first request on it can only list the
-// keys. The member that answers draws a new nonce for its reply, and the second
-// request is bound to that nonce. So nobody can record a change of the ring and
-// replay it later.
+// These requests use a dedicated stream, on which the first request can only list the
+// keys. The responder picks a fresh nonce for its reply, and the second request is
+// bound to that nonce, so an attacker cannot record a ring change and replay it later.
 //
-// A [History] records which keys were removed, on disk and between members:
+// A [History] records which keys were removed. It has the same encoding on disk and on
+// the wire:
 //
 //	version = 1 | count | for each key: digest (length and 16 bytes), changes (uvarint)
 //
 // # Invariants
 //
 //   - The primary key is in the ring and is never removed.
-//   - A ring has 1 to MaxKeys keys. So a forged message costs at most that many
-//     attempts to decrypt it.
-//   - A [Key] prints as a placeholder with every verb, so it cannot get into logs
-//     and errors by accident. Only Encode shows it.
-//   - Comparing tags takes the same time whatever they are: crypto/cipher does it.
+//   - A ring has 1 to MaxKeys keys, so a forged message costs at most that many
+//     decryption attempts.
+//   - A [Key] prints as a placeholder with every fmt verb, so it cannot leak into logs
+//     or errors by accident. Only Encode reveals it.
+//   - Authentication tags are compared in constant time, by crypto/cipher.
 //
 // # Limits
 //
-// Nonces are random. When all members together have sealed 2^32 messages with one
-// key, the probability that two had the same nonce is 2^-33. NIST SP 800-38D, 8.3,
-// allows no more. A cluster of 1000 members that each send one message a second
-// reaches that number after 50 days. Change keys before that.
+// Nonces are random. After the members have together sealed 2^32 messages with one key,
+// the probability of a nonce collision is 2^-33, and NIST SP 800-38D, section 8.3,
+// permits no more messages. A cluster of 1000 members that each send one message per
+// second reaches that limit in 50 days. Rotate keys before then.
 //
-// A new key travels encrypted with the old one. So changing keys limits how much
-// is sealed with one key, but it does not lock out an attacker who knows the old
-// key and has recorded the change. For that, bring new keys to each agent in
-// another way.
+// A new key is sent encrypted with the old one. Rotation therefore limits how much data
+// is sealed with one key, but does not lock out an attacker who knows the old key and
+// has recorded the change. To do that, distribute the new key to each agent out of
+// band.
 //
-// An attacker can replay a message. A datagram that was seen recently is
-// recognized by its nonce: see [Recent]. An older one is authentic and is
-// accepted, but the protocol makes that harmless. An ack counts only for its
-// sequence number, and a claim about a member counts only above the known
-// incarnation. A member that left and was forgotten may appear once more, until
-// it is found dead.
+// An attacker can replay messages. A recently seen datagram is recognized by its nonce;
+// see [Recent]. An older datagram is authentic and is accepted, but the protocol makes
+// it harmless: an ack applies only to its sequence number, and a claim about a member
+// applies only above the known incarnation. A member that left and was reaped may
+// reappear until it is detected as dead.
 package keyring

@@ -8,26 +8,27 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// History records which keys have been removed, without containing them. It is
-// immutable, and the zero value is empty.
+// History records which keys have been removed, without storing the keys themselves. It
+// is immutable, and the zero value is empty.
 //
-// Each key has a count of its removals and reinstallations, so an odd count means
-// that it is removed. Of two counts the higher one is the later, and members
-// converge in whatever order they compare their histories (a causal-length set).
-type History struct{ records []record } // the least recently changed first
+// Each key has a counter of its removals and reinstallations, so an odd count means
+// that the key is removed. The higher of two counts is the more recent, so members
+// converge regardless of the order in which they merge histories (a causal-length set).
+type History struct{ records []record } // least recently changed first
 
 type record struct {
 	digest digest
 	count  uint64
 }
 
-// digest identifies a key. Keys are random, so it does not help to guess one.
+// A digest identifies a key. Keys are random, so a digest does not help to guess one.
 type digest [16]byte
 
 const (
-	// maxRecords is how many keys a history covers. Beyond that, the oldest is forgotten.
+	// maxRecords is the number of keys that a history tracks. The oldest record is
+	// dropped to make room.
 	maxRecords = 1024
-	// MaxHistory bounds an encoded History, in bytes.
+	// MaxHistory is the maximum size of an encoded History, in bytes.
 	MaxHistory = 8 + maxRecords*(1+len(digest{})+10)
 
 	historyVersion = 1
@@ -52,13 +53,13 @@ func (h History) withRecord(r record) History {
 	return History{append(others[max(0, len(others)-maxRecords+1):], r)}
 }
 
-// Removed reports whether k has been removed, and not installed again since.
+// Removed reports whether k has been removed and not reinstalled since.
 func (h History) Removed(k Key) bool { return h.count(k.digest())%2 == 1 }
 
 // Equal reports whether two histories have the same records in the same order.
 func (h History) Equal(other History) bool { return slices.Equal(h.records, other.records) }
 
-// After returns the history after a request has been applied.
+// After returns the history that results from applying req.
 func (h History) After(req Request) History {
 	if removed := h.Removed(req.Key); req.Op == Remove && !removed || req.Op == Install && removed {
 		d := req.Key.digest()
@@ -67,10 +68,10 @@ func (h History) After(req Request) History {
 	return h
 }
 
-// CatchUp returns a member's ring and history after it has learned the keys (the
-// primary first) and the history of a peer. It applies the removals and
-// reinstallations that the member has missed. If its primary key is among the
-// removed ones, the peer's takes its place. If nothing changes, the ring is r itself.
+// CatchUp merges a peer's keys (primary first) and history into a member's ring and
+// history, and returns the results. It applies the removals and reinstallations that
+// the member missed. If the member's primary key was removed, the peer's primary
+// replaces it. If the keys do not change, CatchUp returns r itself.
 func (r *Ring) CatchUp(local History, peerKeys []Key, peer History) (*Ring, History) {
 	merged := local
 	for _, rec := range peer.records {
@@ -91,7 +92,7 @@ func (r *Ring) CatchUp(local History, peerKeys []Key, peer History) (*Ring, Hist
 	}
 	for _, k := range peerKeys {
 		if local.Removed(k) {
-			keys = append(keys, k) // it stays only if the peer has seen it reinstalled
+			keys = append(keys, k) // kept only if the peer has seen it reinstalled
 		}
 	}
 	next, err := New(slices.DeleteFunc(keys, merged.Removed)...)
@@ -121,12 +122,12 @@ func DecodeHistory(b []byte) (h History, err error) {
 	}
 	n := r.Count(2 + len(digest{}))
 	if n > maxRecords {
-		r.Fail(fmt.Errorf("%w: %d records, at most %d", wire.ErrTooLong, n, maxRecords))
+		r.Fail(fmt.Errorf("%w: %d records, limit is %d", wire.ErrTooLong, n, maxRecords))
 	}
 	for i := 0; i < n && r.Err() == nil; i++ {
 		var rec record
 		if got := copy(rec.digest[:], r.Bytes(len(rec.digest))); got != len(rec.digest) {
-			r.Fail(fmt.Errorf("%w: a digest of %d bytes", wire.ErrValue, got))
+			r.Fail(fmt.Errorf("%w: %d-byte digest", wire.ErrValue, got))
 		}
 		rec.count = r.Uvarint()
 		h.records = append(h.records, rec)

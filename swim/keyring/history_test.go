@@ -8,8 +8,8 @@ import (
 
 func letterKey(l byte) Key { return Key{string(bytes.Repeat([]byte{l}, 16))} }
 
-// applySteps returns the ring and history after steps such as "+b!b-a" (install b, use b,
-// remove a), starting with the key a.
+// applySteps starts with key a and returns the ring and history after steps such as
+// "+b!b-a" (install b, use b, remove a).
 func applySteps(t testing.TB, steps string) (r *Ring, h History) {
 	r, err := New(letterKey('a'))
 	for i := 0; i < len(steps) && err == nil; i += 2 {
@@ -43,7 +43,7 @@ func TestCatchUpAppliesMissedRemovals(t *testing.T) {
 			got += k.secret[:1]
 		}
 		if got != c.want {
-			t.Errorf("%+v: got %s", c, got)
+			t.Errorf("case %+v: keys after CatchUp = %s", c, got)
 		}
 	}
 }
@@ -57,7 +57,7 @@ func TestFullHistoryDropsOldestKey(t *testing.T) {
 	b := AppendHistory(nil, h)
 	h, err := DecodeHistory(b)
 	if err != nil || len(b) > MaxHistory || h.Removed(nthKey(0)) || !h.Removed(nthKey(1)) || !h.Removed(nthKey(maxRecords)) {
-		t.Errorf("%d records in %d bytes: %v", len(h.records), len(b), err)
+		t.Errorf("decoded %d records from %d bytes, error %v; want all but the oldest key, within MaxHistory", len(h.records), len(b), err)
 	}
 }
 
@@ -67,7 +67,7 @@ func FuzzHistory(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if h, err := DecodeHistory(b); err == nil {
 			if again, err := DecodeHistory(AppendHistory(nil, h)); err != nil || !again.Equal(h) {
-				t.Errorf("%x does not survive encoding: %v", b, err)
+				t.Errorf("%x does not round-trip: %v", b, err)
 			}
 		}
 	})

@@ -7,34 +7,34 @@ import (
 	"fmt"
 )
 
-// Key is a secret of 16, 24 or 32 bytes for AES-128, AES-192 or AES-256.
-// ParseKey makes one from base64, and NewKey from random bytes.
+// Key is a secret of 16, 24 or 32 bytes for AES-128, AES-192 or AES-256. Create one
+// from base64 with ParseKey, or from random bytes with NewKey.
 type Key struct{ secret string }
 
-// NewKey makes a key from its bytes. The error says how many there must be.
+// NewKey returns the key with the given bytes, or an error if their length is invalid.
 func NewKey(b []byte) (Key, error) {
 	switch len(b) {
 	case 16, 24, 32:
 		return Key{string(b)}, nil
 	}
-	return Key{}, fmt.Errorf("a key has 16, 24 or 32 bytes, not %d; 'praetor keygen' makes one", len(b))
+	return Key{}, fmt.Errorf("key must be 16, 24 or 32 bytes, not %d; generate one with 'praetor keygen'", len(b))
 }
 
-// ParseKey reads a key in base64, as Consul writes it. The error does not
-// repeat the input, which may be secret.
+// ParseKey parses a base64-encoded key, the format that Consul uses. The error does not
+// include the input, which may be secret.
 func ParseKey(s string) (Key, error) {
 	b, err := base64.StdEncoding.DecodeString(s)
 	if err != nil {
-		return Key{}, fmt.Errorf("a key is written in base64, and this is none; 'praetor keygen' makes one")
+		return Key{}, fmt.Errorf("key is not valid base64; generate one with 'praetor keygen'")
 	}
 	return NewKey(b)
 }
 
-// Encode returns the key in base64. Use it for the keyring's file and to
-// answer an operator who asks for the keys, never for a log.
+// Encode returns the key in base64. Use it for the keyring file and to list keys for an
+// operator, never for logging.
 func (k Key) Encode() string { return base64.StdEncoding.EncodeToString([]byte(k.secret)) }
 
-// IsZero reports whether there is no key.
+// IsZero reports whether k is the zero Key.
 func (k Key) IsZero() bool { return k.secret == "" }
 
 // Format hides the key from all verbs of package fmt.

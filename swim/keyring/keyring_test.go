@@ -34,27 +34,27 @@ var (
 	testContext = Context{Label: "dc1", Kind: Datagram}
 )
 
-// Keys of every size work.
+// The test covers every key size.
 func TestPrimaryEncryptsAndAllKeysDecrypt(t *testing.T) {
 	for i, primary := range []Key{a, b, c} {
 		n, plain := Nonce{byte(i)}, []byte("hello")
 		sealed := newTestRing(t, primary).Seal([]byte("before"), testContext, n, plain)
 		sealed = sealed[len("before"):]
 		if len(sealed) != len(plain)+Overhead {
-			t.Errorf("%d bytes became %d", len(plain), len(sealed))
+			t.Errorf("Seal of %d bytes returned %d bytes, want Overhead more", len(plain), len(sealed))
 		}
 		got, nonce, err := newTestRing(t, a, b, c).Open(testContext, sealed)
 		if err != nil || string(got) != "hello" || nonce != n {
-			t.Errorf("%q, %v, %v", got, nonce, err)
+			t.Errorf("Open() = %q, %v, %v; want the original message and nonce", got, nonce, err)
 		}
 		otherKeys := slices.DeleteFunc([]Key{a, b, c}, func(k Key) bool { return k == primary })
 		if _, _, err := newTestRing(t, otherKeys...).Open(testContext, sealed); !errors.Is(err, ErrKey) {
-			t.Errorf("without the key: %v", err)
+			t.Errorf("Open without the sealing key = %v, want ErrKey", err)
 		}
 	}
 }
 
-// The bit may be in the header, the nonce, the text or the tag.
+// Open detects a flipped bit in the header, nonce, ciphertext or tag.
 func TestFlippedBitIsDetected(t *testing.T) {
 	r := newTestRing(t, a, b)
 	sealed := r.Seal(nil, testContext, Nonce{7}, []byte("who is alive"))
@@ -63,19 +63,19 @@ func TestFlippedBitIsDetected(t *testing.T) {
 			forged := slices.Clone(sealed)
 			forged[i] ^= 1 << bit
 			if _, _, err := r.Open(testContext, forged); err == nil {
-				t.Fatalf("bit %d of byte %d was changed, and nobody noticed", bit, i)
+				t.Fatalf("Open accepted a message with bit %d of byte %d flipped", bit, i)
 			}
 		}
 	}
 	for n := range sealed {
 		if _, _, err := r.Open(testContext, sealed[:n]); err == nil {
-			t.Fatalf("the first %d bytes alone were taken", n)
+			t.Fatalf("Open accepted a message truncated to %d bytes", n)
 		}
 	}
 }
 
-// A message does not open in another cluster with the same key, as another
-// kind, or in another conversation.
+// A message cannot be opened in another cluster with the same key, as another kind, or
+// as a response to another message.
 func TestMessageOpensOnlyInItsContext(t *testing.T) {
 	r := newTestRing(t, a)
 	sealed := r.Seal(nil, testContext, Nonce{7}, []byte("x"))
@@ -86,17 +86,17 @@ func TestMessageOpensOnlyInItsContext(t *testing.T) {
 		"another conversation": {Label: "dc1", Kind: Datagram, Previous: Nonce{1}},
 	} {
 		if plain, _, err := r.Open(other, sealed); err == nil {
-			t.Errorf("%s: %q", name, plain)
+			t.Errorf("%s: Open() = %q, want an error", name, plain)
 		}
 	}
-	// It does not open either if its header is changed to the expected kind.
+	// Changing the header to the expected kind does not help.
 	sealed[1] = byte(Exchange)
 	if _, _, err := r.Open(Context{Label: "dc1", Kind: Exchange}, sealed); !errors.Is(err, ErrKey) {
-		t.Errorf("with the kind forged: %v", err)
+		t.Errorf("Open with a forged kind = %v, want ErrKey", err)
 	}
 }
 
-// The caller decides by the error what to do about the message.
+// Callers use the error to decide how to handle the message.
 func TestOpenErrorIdentifiesCause(t *testing.T) {
 	r := newTestRing(t, a)
 	for in, want := range map[string]error{
@@ -108,12 +108,12 @@ func TestOpenErrorIdentifiesCause(t *testing.T) {
 		"\x81d" + strings.Repeat("x", 40): ErrKey,
 	} {
 		if _, _, err := r.Open(testContext, []byte(in)); !errors.Is(err, want) {
-			t.Errorf("%q: %v, want %v", in, err, want)
+			t.Errorf("Open(%q) = %v, want %v", in, err, want)
 		}
 	}
 }
 
-// naiveRing is a ring as a list of names and the name of the primary.
+// naiveRing is a reference model of a ring: a set of keys and the primary.
 type naiveRing struct {
 	keys    map[Key]bool
 	primary Key
@@ -137,7 +137,7 @@ func (n *naiveRing) do(req Request) error {
 	return nil
 }
 
-// Random requests change the ring as they change a list of names.
+// Random requests have the same effect on a Ring as on the reference model.
 func TestRingMatchesANaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	r, n := newTestRing(t, newTestKey(16, 0)), &naiveRing{map[Key]bool{newTestKey(16, 0): true}, newTestKey(16, 0)}
@@ -146,7 +146,7 @@ func TestRingMatchesANaiveModel(t *testing.T) {
 		before := r.Keys()
 		next, err := r.Do(req)
 		if want := n.do(req); !errors.Is(err, want) {
-			t.Fatalf("%v: %v, want %v", req.Op, err, want)
+			t.Fatalf("Do(%v) = %v, want %v", req.Op, err, want)
 		}
 		if !slices.Equal(before, r.Keys()) {
 			t.Fatalf("%v changed the ring in place", req.Op)
@@ -157,13 +157,13 @@ func TestRingMatchesANaiveModel(t *testing.T) {
 		}
 		for _, k := range r.Keys() {
 			if !n.keys[k] {
-				t.Fatalf("after %v: a key too many", req.Op)
+				t.Fatalf("after %v: ring has a key that the model lacks", req.Op)
 			}
 		}
 	}
 }
 
-// No verb, no struct around it and no log handler shows a key.
+// A key stays hidden with every fmt verb and log handler, even inside a struct.
 func TestKeyIsNeverPrinted(t *testing.T) {
 	k := newTestKey(16, 'S')
 	var out bytes.Buffer
@@ -177,36 +177,36 @@ func TestKeyIsNeverPrinted(t *testing.T) {
 	json.NewEncoder(&out).Encode(Request{Use, k})
 	for _, form := range []string{"SSSS", "U1NT", "5353", "83 83"} {
 		if strings.Contains(out.String(), form) {
-			t.Errorf("%q is in %s", form, out.String())
+			t.Errorf("key material %q appears in output %s", form, out.String())
 		}
 	}
 	if _, err := ParseKey("not base64 but SECRET"); err == nil || strings.Contains(err.Error(), "SECRET") {
-		t.Errorf("%v", err)
+		t.Errorf("ParseKey error = %v, want an error that omits the input", err)
 	}
 	if parsed, err := ParseKey(k.Encode()); parsed != k || err != nil {
-		t.Errorf("%v", err)
+		t.Errorf("ParseKey(k.Encode()) did not return k: %v", err)
 	}
 }
 
-// A replayed message is recognized while its nonce is remembered. The memory
-// is bounded.
+// A replay is detected as long as its nonce is retained, and the number of retained
+// nonces is bounded.
 func TestReplayIsDetected(t *testing.T) {
 	var r Recent
 	nonce := func(i int) Nonce { return Nonce{byte(i), byte(i >> 8), byte(i >> 16)} }
 	for i := range 3 * recentSize {
 		if !r.Add(nonce(i)) {
-			t.Fatalf("message %d was taken for a replay", i)
+			t.Fatalf("new message %d was reported as a replay", i)
 		}
 		if r.Add(nonce(i)) || r.Add(nonce(max(0, i-recentSize+1))) {
 			t.Fatalf("a replay after message %d was not recognized", i)
 		}
 	}
 	if len(r.seen) != recentSize || len(r.order) != recentSize {
-		t.Errorf("%d and %d are remembered", len(r.seen), len(r.order))
+		t.Errorf("len(seen) = %d, len(order) = %d; want recentSize", len(r.seen), len(r.order))
 	}
 }
 
-// No input causes a panic, and only sealed messages open.
+// Open never panics and accepts only genuine messages.
 func FuzzOpen(f *testing.F) {
 	r := newTestRing(f, a, b, c)
 	n := Nonce{9}
@@ -220,8 +220,8 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// FuzzRequest and FuzzReply: no input causes a panic. What decodes can be
-// encoded and decoded again with the same result.
+// FuzzRequest and FuzzReply check that decoding never panics and that decoded values
+// round-trip.
 func FuzzRequest(f *testing.F) {
 	f.Add(AppendRequest(nil, Request{Op: List}))
 	f.Add(AppendRequest(nil, Request{Install, b}))
@@ -231,7 +231,7 @@ func FuzzRequest(f *testing.F) {
 			return
 		}
 		if again, err := DecodeRequest(AppendRequest(nil, req)); err != nil || again != req {
-			t.Fatalf("%v became %v, %v", req, again, err)
+			t.Fatalf("round trip of %v = %v, %v", req, again, err)
 		}
 	})
 }
@@ -246,7 +246,7 @@ func FuzzReply(f *testing.F) {
 		}
 		out := AppendReply(nil, reply)
 		if again, err := DecodeReply(out); err != nil || again.Err != reply.Err || !slices.Equal(again.Keys, reply.Keys) || len(out) > MaxControl {
-			t.Fatalf("%v became %v, %v", reply, again, err)
+			t.Fatalf("round trip of %v = %v, %v", reply, again, err)
 		}
 	})
 }

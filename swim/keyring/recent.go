@@ -1,19 +1,19 @@
 package keyring
 
-// recentSize is how many nonces are remembered. A busy member receives so many
-// in some seconds.
+// recentSize is the number of nonces that Recent retains. A busy member receives that
+// many in a few seconds.
 const recentSize = 4096
 
-// Recent remembers the nonces of the last messages, to tell a replayed message
-// from a new one. The zero value is empty and ready to use.
+// Recent tracks the nonces of recent messages to detect replays. The zero value is
+// empty and ready to use.
 type Recent struct {
 	seen  map[Nonce]struct{}
 	order []Nonce // a ring buffer once it is full
 	next  int     // the index of the oldest nonce in order
 }
 
-// Add remembers a nonce and forgets the oldest one if there are too many. It
-// reports whether the nonce is new.
+// Add records a nonce, evicting the oldest one if the set is full. It reports whether
+// the nonce is new.
 func (r *Recent) Add(n Nonce) bool {
 	if _, known := r.seen[n]; known {
 		return false

@@ -11,12 +11,12 @@ type Op uint8
 
 const (
 	List    Op = iota // return the keys
-	Install           // add a key, which then can decrypt
+	Install           // add a key for decryption
 	Use               // make an installed key the primary, which encrypts
 	Remove            // remove a key, but never the primary
 )
 
-// String returns the operation's name as operators know it.
+// String returns the operation's name as shown to operators.
 func (o Op) String() string {
 	switch o {
 	case List:
@@ -37,15 +37,15 @@ type Request struct {
 	Key Key
 }
 
-// Reply contains the keys of a member's ring after a Request, the primary
-// first. Err says why the request was refused; then nothing has changed.
+// Reply lists the keys in a member's ring after a Request, primary first. If Err is not
+// empty, the request was rejected and the ring is unchanged.
 type Reply struct {
 	Keys []Key
 	Err  string
 }
 
-// MaxControl bounds a Request and a Reply, maxErr an error in a reply, and
-// maxSecret a key, all in bytes.
+// Size limits in bytes: MaxControl for a Request or Reply, maxErr for the error in a
+// reply, and maxSecret for a key.
 const (
 	MaxControl = 2048
 	maxErr     = 1024
@@ -74,7 +74,7 @@ func DecodeRequest(b []byte) (Request, error) {
 	return req, nil
 }
 
-// AppendReply appends the encoded form of a reply. It cuts a long error.
+// AppendReply appends the encoded form of a reply, truncating a long error.
 func AppendReply(dst []byte, reply Reply) []byte {
 	dst = wire.AppendString(dst, reply.Err[:min(len(reply.Err), maxErr)])
 	dst = wire.AppendUvarint(dst, uint64(len(reply.Keys)))
@@ -90,7 +90,7 @@ func DecodeReply(b []byte) (Reply, error) {
 	reply := Reply{Err: r.String(maxErr)}
 	n := r.Count(1 + 16)
 	if n > MaxKeys {
-		r.Fail(fmt.Errorf("%w: %d keys, at most %d", wire.ErrTooLong, n, MaxKeys))
+		r.Fail(fmt.Errorf("%w: %d keys, limit is %d", wire.ErrTooLong, n, MaxKeys))
 	}
 	for i := 0; i < n && r.Err() == nil; i++ {
 		reply.Keys = append(reply.Keys, decodeKey(r, r.Bytes(maxSecret)))

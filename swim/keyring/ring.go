@@ -7,18 +7,19 @@ import (
 	"slices"
 )
 
-// MaxKeys is how many keys a ring can have.
+// MaxKeys is the maximum number of keys in a ring.
 const MaxKeys = 8
 
-// The reasons for which a change of a ring is refused.
+// Errors returned when a change to a ring is rejected.
 var (
-	ErrPrimary = errors.New("it is the primary key, which encrypts: use another one first")
-	ErrUnknown = errors.New("it is not installed")
-	ErrFull    = fmt.Errorf("there are %d keys already: remove one that is not used any more", MaxKeys)
+	ErrPrimary = errors.New("it is the primary key and cannot be removed; make another key primary first")
+	ErrUnknown = errors.New("key is not installed")
+	ErrFull    = fmt.Errorf("keyring already has %d keys; remove an unused key first", MaxKeys)
 	errEmpty   = errors.New("keyring: no keys")
 )
 
-// Ring is an immutable set of keys. The first is the primary: it encrypts.
+// Ring is an immutable set of keys. The first key is the primary, which is used for
+// encryption.
 type Ring struct{ keys []sealer }
 
 // sealer is a key with its cipher.
@@ -27,8 +28,8 @@ type sealer struct {
 	aead cipher.AEAD
 }
 
-// New returns a ring of 1 to MaxKeys keys. The first is the primary. A key
-// that appears twice counts once.
+// New returns a ring of 1 to MaxKeys keys, with the first as the primary. Duplicate
+// keys are ignored.
 func New(keys ...Key) (*Ring, error) {
 	r := &Ring{}
 	for _, k := range keys {
@@ -53,7 +54,7 @@ func (r *Ring) Keys() []Key {
 	return keys
 }
 
-// Primary returns the key that encrypts.
+// Primary returns the key that is used for encryption.
 func (r *Ring) Primary() Key { return r.keys[0].key }
 
 // Has reports whether k is in the ring.
@@ -63,8 +64,8 @@ func (r *Ring) find(k Key) int {
 	return slices.IndexFunc(r.keys, func(s sealer) bool { return s.key == k })
 }
 
-// Do returns the ring after a request. That is r itself if nothing changes. An
-// error says why the request is refused.
+// Do applies req and returns the resulting ring, which may be r itself if nothing
+// changes. It returns an error if the request is rejected.
 func (r *Ring) Do(req Request) (*Ring, error) {
 	switch req.Op {
 	case List:
@@ -76,10 +77,10 @@ func (r *Ring) Do(req Request) (*Ring, error) {
 	case Remove:
 		return r.remove(req.Key)
 	}
-	return r, fmt.Errorf("operation %d is unknown", req.Op)
+	return r, fmt.Errorf("unknown operation %d", req.Op)
 }
 
-// install adds a key, which then can decrypt.
+// install adds a key for decryption.
 func (r *Ring) install(k Key) (*Ring, error) {
 	if r.Has(k) {
 		return r, nil

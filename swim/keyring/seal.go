@@ -19,10 +19,10 @@ const (
 	tagSize    = 16
 )
 
-// Nonce is a number that is used for one message only, whatever the key.
+// Nonce is a value that is used for only one message, regardless of the key.
 type Nonce [nonceSize]byte
 
-// Kind says which kind of traffic a message belongs to.
+// Kind identifies the type of traffic that a message belongs to.
 type Kind uint8
 
 const (
@@ -31,30 +31,29 @@ const (
 	Control  Kind = 'k' // a Request or its Reply
 )
 
-// Context is what both sides know about a message although it is not sent. A
-// message can be opened only in the context in which it was sealed.
+// Context holds data about a message that both sides know and that is not sent. A
+// message can be opened only with the context that it was sealed with.
 type Context struct {
-	Label    string // of the cluster
+	Label    string // the cluster's label
 	Kind     Kind
-	Previous Nonce // the nonce of the message that this one answers; zero for the first
+	Previous Nonce // nonce of the message that this one responds to; zero for the first
 }
 
-// The reasons for which a message cannot be opened.
+// Errors returned when a message cannot be opened.
 var (
-	ErrClear     = errors.New("it is not encrypted")
-	ErrKey       = errors.New("no key of the ring opens it")
-	ErrMalformed = errors.New("it is malformed")
+	ErrClear     = errors.New("message is not encrypted")
+	ErrKey       = errors.New("no installed key can decrypt the message")
+	ErrMalformed = errors.New("message is malformed")
 )
 
-// additionalData returns the bytes that are authenticated with a message but not
-// sent.
+// additionalData returns the bytes that are authenticated with a message but not sent.
 func (c Context) additionalData() []byte {
 	b := append(make([]byte, 0, 2+1+len(c.Label)+nonceSize), version, byte(c.Kind))
 	return append(wire.AppendString(b, c.Label), c.Previous[:]...)
 }
 
-// IsSealed reports whether a message says that it is encrypted, and of which
-// kind it is.
+// IsSealed reports whether a message's header marks it as encrypted and, if so, returns
+// its kind.
 func IsSealed(b []byte) (kind Kind, sealed bool) {
 	if len(b) < 2 || b[0] != version {
 		return 0, false
@@ -70,8 +69,8 @@ func (r *Ring) Seal(dst []byte, c Context, n Nonce, plain []byte) []byte {
 	return r.keys[0].aead.Seal(dst, n[:], plain, c.additionalData())
 }
 
-// Open authenticates and decrypts a message with whichever key fits. The error
-// wraps ErrClear, ErrKey or ErrMalformed.
+// Open authenticates and decrypts a message, trying each key in turn. The error wraps
+// ErrClear, ErrKey or ErrMalformed.
 func (r *Ring) Open(c Context, b []byte) (plain []byte, n Nonce, err error) {
 	kind, sealed := IsSealed(b)
 	switch {
@@ -80,7 +79,7 @@ func (r *Ring) Open(c Context, b []byte) (plain []byte, n Nonce, err error) {
 	case len(b) < Overhead:
 		return nil, n, fmt.Errorf("%w: %d bytes", ErrMalformed, len(b))
 	case kind != c.Kind:
-		return nil, n, fmt.Errorf("%w: kind %q where %q is expected", ErrMalformed, kind, c.Kind)
+		return nil, n, fmt.Errorf("%w: kind is %q, want %q", ErrMalformed, kind, c.Kind)
 	}
 	copy(n[:], b[2:])
 	additional := c.additionalData()

@@ -1,7 +1,7 @@
-// Package nettest tests the network edge under a [swim.Pool], which carries
-// its datagrams and its exchanges over streams. The sockets of a real agent
-// and the network of the simulator pass the same tests, so both behave the
-// same.
+// Package nettest is a conformance suite for the transport (the "edge") that carries
+// the datagrams and stream exchanges of a [swim.Pool]. The real agent's sockets and the
+// simulator's network pass the same tests, so they behave alike. The package is
+// exported only for the project's own tests; other programs should not import it.
 //
 //	func TestEdge(t *testing.T) {
 //		nettest.Test(t, func(t *testing.T) nettest.Network { ... })
@@ -18,7 +18,7 @@ import (
 	"praetor/swim"
 )
 
-// Handler receives what arrives at an edge, in place of a Pool.
+// Handler receives an edge's incoming traffic in place of a Pool.
 type Handler struct {
 	Packet func(from netip.AddrPort, b []byte)
 	Stream func(from netip.AddrPort, b []byte) ([]byte, error)
@@ -27,38 +27,38 @@ type Handler struct {
 
 // Edge is one member's connection to the network.
 type Edge struct {
-	Addr  netip.AddrPort // where others reach it
+	Addr  netip.AddrPort // the address at which peers reach this edge
 	Do    func(packets []swim.Packet, streams []swim.Stream)
 	Close func() // closes it abruptly, as if the process were killed
 }
 
-// Network opens edges that can reach each other. It must not lose the few
-// messages that the tests send. Calls of handlers and of Until's condition
-// must not overlap in time.
+// Network opens edges that can reach each other. It must not lose any of the few
+// messages that the tests send. It must not call handlers or Until's condition
+// concurrently.
 type Network struct {
 	Open func(t *testing.T, h Handler) Edge
-	// Until lets time pass until ok returns true, or fails the test.
+	// Until waits until ok returns true, or fails the test.
 	Until func(t *testing.T, what string, ok func() bool)
 }
 
-// Test runs all tests, each on a network of its own.
+// Test runs the conformance suite, using a new network for each test.
 func Test(t *testing.T, network func(t *testing.T) Network) {
 	for _, c := range []struct {
 		name string
 		test func(t *testing.T, n Network)
 	}{
-		{"ADatagramArrivesWholeAndSaysFromWhom", testDatagrams},
-		{"WhatArrivedDoesNotChange", testDataNotOverwritten},
-		{"ADatagramToNobodyIsLost", testDatagramToClosedEdge},
+		{"DatagramArrivesIntactWithSender", testDatagrams},
+		{"ReceivedDataIsNotOverwritten", testDataNotOverwritten},
+		{"DatagramToClosedEdgeIsDropped", testDatagramToClosedEdge},
 		{"EachExchangeGetsItsReplyOnce", testExchanges},
-		{"ARefusedExchangeEndsWithAnError", testRejectedExchange},
-		{"AnExchangeWithNobodyEndsWithAnError", testExchangeWithClosedEdge},
+		{"RejectedExchangeFails", testRejectedExchange},
+		{"ExchangeWithClosedEdgeFails", testExchangeWithClosedEdge},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.test(t, network(t)) })
 	}
 }
 
-// recorder is a handler that records what it receives.
+// A recorder is an edge whose handler records everything that it receives.
 type recorder struct {
 	edge    Edge
 	packets []packet
@@ -104,10 +104,10 @@ func testDatagrams(t *testing.T, n Network) {
 		a.edge.Do([]swim.Packet{{To: b.edge.Addr, Data: want}}, nil)
 		n.Until(t, fmt.Sprintf("a datagram of %d bytes arrives", size), func() bool { return len(b.packets) == i+1 })
 		if got := b.packets[i]; got.from != a.edge.Addr || !bytes.Equal(got.data, want) {
-			t.Fatalf("%d bytes from %v came as %d bytes from %v", size, a.edge.Addr, len(got.data), got.from)
+			t.Fatalf("%d bytes from %v arrived as %d bytes from %v", size, a.edge.Addr, len(got.data), got.from)
 		}
 		b.edge.Do([]swim.Packet{{To: b.packets[i].from, Data: want}}, nil)
-		n.Until(t, "the answer arrives", func() bool { return len(a.packets) == i+1 })
+		n.Until(t, "the response arrives", func() bool { return len(a.packets) == i+1 })
 	}
 }
 
@@ -120,7 +120,7 @@ func testDataNotOverwritten(t *testing.T, n Network) {
 	}
 	for i := range count {
 		if !bytes.Equal(b.packets[i].data, pattern(i, 100)) {
-			t.Errorf("datagram %d is another one now", i)
+			t.Errorf("datagram %d was overwritten after delivery", i)
 		}
 	}
 }
@@ -133,7 +133,7 @@ func testDatagramToClosedEdge(t *testing.T, n Network) {
 		n.Until(t, "the other datagram arrives", func() bool { return len(b.packets) == i+1 })
 	}
 	if len(closed.packets) > 0 {
-		t.Errorf("an edge that is closed received %d datagrams", len(closed.packets))
+		t.Errorf("closed edge received %d datagrams, want 0", len(closed.packets))
 	}
 }
 
@@ -153,7 +153,7 @@ func testExchanges(t *testing.T, n Network) {
 	for _, s := range requests {
 		r := a.replies[s.ID]
 		if len(r) != 1 || r[0].err != nil || !bytes.Equal(r[0].data, append([]byte("re: "), s.Data...)) {
-			t.Errorf("exchange %d of %d bytes: %d replies, error %v", s.ID, len(s.Data), len(r), r[0].err)
+			t.Errorf("exchange %d of %d bytes: got %d replies, error %v; want one reply that echoes the request", s.ID, len(s.Data), len(r), r[0].err)
 		}
 	}
 }
@@ -172,11 +172,12 @@ func testExchangeWithClosedEdge(t *testing.T, n Network) {
 	a.waitForFailure(t, n, 1)
 }
 
-// waitForFailure waits until an exchange has failed exactly once.
+// waitForFailure waits for an exchange to complete and checks that it failed exactly
+// once.
 func (b *recorder) waitForFailure(t *testing.T, n Network, id swim.StreamID) {
 	t.Helper()
-	n.Until(t, "the exchange ends", func() bool { return len(b.replies) > 0 })
+	n.Until(t, "the exchange completes", func() bool { return len(b.replies) > 0 })
 	if r := b.replies[id]; len(r) != 1 || r[0].err == nil {
-		t.Errorf("the exchange ended with %+v, want one error", r)
+		t.Errorf("exchange results = %+v, want one error", r)
 	}
 }

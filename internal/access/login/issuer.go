@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// The bounds of the cache of an issuer's keys. Ages count from the start of a fetch.
+// Timing of the cache of an issuer's keys. Ages are measured from the start of a fetch.
 const (
-	refreshAfter = 10 * time.Second // a login with a cached key fetches again after this
-	minFetchGap  = time.Second      // any other login after this: anybody may try one, and must not flood the issuer
+	refreshAfter = 10 * time.Second // a login with a cached key triggers a fetch after this age
+	minFetchGap  = time.Second      // any other login does after this age, so that clients cannot flood the issuer
 	refreshWait  = 3 * time.Second  // how long a fetch delays logins with a cached key
-	maxCacheAge  = time.Hour        // how long keys and a discovery document outlast failing fetches
+	maxCacheAge  = time.Hour        // how long keys and the discovery document stay valid while fetches fail
 )
 
 // issuer fetches and caches the keys that an issuer publishes. At most one fetch runs at a time.
@@ -28,17 +28,17 @@ type issuer struct {
 	discovered time.Time
 
 	mu      sync.Mutex
-	keys    keySet // of the last fetch that succeeded
+	keys    keySet // from the last successful fetch
 	fetched time.Time
-	last    *fetchAttempt // nil before the first
+	last    *fetchAttempt // nil before the first fetch
 }
 
-// An fetchAttempt is one fetch.
+// A fetchAttempt is a single fetch of the issuer's keys.
 type fetchAttempt struct {
 	started    time.Time
 	done       chan struct{}
-	doneOrSlow <-chan struct{} // closed when it is done, or after refreshWait
-	err        error           // valid once it is done
+	doneOrSlow <-chan struct{} // closed when the fetch is done, or after refreshWait
+	err        error           // valid once done is closed
 }
 
 func (a *fetchAttempt) finished() bool {
@@ -91,7 +91,8 @@ func (s *issuer) cached(now time.Time) (keySet, time.Duration) {
 	return s.keys, age
 }
 
-// refresh starts a fetch, unless one is running or has begun within gap. It returns the latest.
+// refresh starts a fetch, unless one is running or started less than gap ago. It
+// returns the latest attempt.
 func (s *issuer) refresh(ctx context.Context, now time.Time, gap time.Duration) *fetchAttempt {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,8 +116,8 @@ func (s *issuer) refresh(ctx context.Context, now time.Time, gap time.Duration) 
 	return a
 }
 
-// fetchKeys returns the published keys. A set without a usable key is no error:
-// the issuer has withdrawn them all.
+// fetchKeys returns the published keys. A set without a usable key is not an error. It
+// means that the issuer has withdrawn all keys.
 func (s *issuer) fetchKeys(ctx context.Context, now time.Time) (keySet, error) {
 	if s.discoveryURL != "" {
 		if url, err := s.discover(ctx); err == nil {
@@ -131,12 +132,12 @@ func (s *issuer) fetchKeys(ctx context.Context, now time.Time) (keySet, error) {
 	}
 	list, ok := set["keys"].([]any)
 	if !ok {
-		return nil, errors.New(`the response is not a JWK Set: it has no list "keys"`)
+		return nil, errors.New(`the response is not a JWK Set: it has no "keys" array`)
 	}
 	return parseJWKs(list), nil
 }
 
-// discover returns the URL of the keys, by OpenID Connect Discovery.
+// discover finds the URL of the keys through OpenID Connect Discovery.
 func (s *issuer) discover(ctx context.Context) (string, error) {
 	base := strings.TrimSuffix(s.discoveryURL, "/")
 	doc, err := s.get(ctx, base+"/.well-known/openid-configuration")
@@ -145,7 +146,7 @@ func (s *issuer) discover(ctx context.Context) (string, error) {
 	case err != nil:
 		return "", err
 	case name != nil && name != s.name && name != base && name != base+"/":
-		return "", errors.New("the discovery document is of another issuer")
+		return "", errors.New("the discovery document names a different issuer")
 	case url == "":
 		return "", errors.New("the discovery document has no jwks_uri")
 	case isHTTPS(base) && !isHTTPS(url):

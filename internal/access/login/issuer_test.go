@@ -14,7 +14,8 @@ import (
 	"time"
 )
 
-// fakeIssuer is the transport of a method. It has a body for each path, and fails for the others.
+// fakeIssuer is an http.RoundTripper for a Method. It serves the bodies stored by path
+// and fails for all other paths.
 type fakeIssuer struct {
 	bodies   sync.Map
 	hangs    bool
@@ -56,12 +57,13 @@ func (f *fakeIssuer) login(kid string) error {
 	return err
 }
 
-// checkLoginAfter lets virtual time pass, and checks whether a JWT of a key logs in.
+// checkLoginAfter advances virtual time by d and checks whether a JWT signed with key
+// kid is accepted.
 func (f *fakeIssuer) checkLoginAfter(d time.Duration, kid string, want bool) {
 	f.t.Helper()
 	<-time.After(d)
 	if err := f.login(kid); (err == nil) != want {
-		f.t.Errorf("key %s: want a login: %v, got %v", kid, want, err)
+		f.t.Errorf("key %s: want success = %v, got error %v", kid, want, err)
 	}
 }
 
@@ -139,7 +141,7 @@ func TestUnknownKeyTriggersAtMostOneFetchPerSecond(t *testing.T) {
 			wg.Go(func() { f.checkLoginAfter(time.Duration(i)*50*time.Millisecond, "3", false) })
 		}
 		if wg.Wait(); f.requests != 4 {
-			f.t.Errorf("%d requests in 3.5 seconds", f.requests)
+			f.t.Errorf("got %d requests in 3.5 seconds, want 4", f.requests)
 		}
 	})
 }
@@ -151,7 +153,7 @@ func TestHangingIssuerDelaysKnownKeyForThreeSeconds(t *testing.T) {
 		start := <-time.After(time.Minute)
 		f.checkLoginAfter(0, "1", true)
 		if f.checkLoginAfter(0, "1", true); time.Since(start) != 3*time.Second {
-			f.t.Errorf("two logins took %v", time.Since(start))
+			f.t.Errorf("two logins took %v, want 3s", time.Since(start))
 		}
 	})
 }
@@ -166,7 +168,7 @@ func TestJWKUsageRestrictionsAreEnforced(t *testing.T) {
 		withIssuer(t, byURL, func(f *fakeIssuer) {
 			f.publish(`7`, `null`, `{"kty":"RSA","n":5,"e":"AQAB"}`, `{"kty":"oct","k":"AA"}`, `{"kty":"EC","crv":"P-256"}`, jwkOf("1", extra), jwkOf("2", ""))
 			if err := f.login("1"); (err == nil) != want {
-				f.t.Errorf("%s: %v", extra, err)
+				f.t.Errorf("JWK with %s: unexpected login result: %v", extra, err)
 			}
 			f.checkLoginAfter(0, "2", true)
 		})
@@ -185,7 +187,7 @@ func TestAnnotationOverridesServiceAccountName(t *testing.T) {
 		}))
 		c, err := newMethod(t, "kubernetes", `{"Host": %q, "ServiceAccountJWT": "reviewer"}`, cluster.URL).Verify(t.Context(), "pod", now)
 		if cluster.Close(); c.Values["serviceaccount.name"] != want || (err != nil) != (want == "") {
-			t.Errorf("status %d: %v, %v", status, c, err)
+			t.Errorf("status %d: Verify() = %v, %v", status, c, err)
 		}
 	}
 }

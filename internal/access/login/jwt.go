@@ -15,27 +15,27 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// jwt checks signed tokens.
+// jwt is the Method that verifies signed JSON Web Tokens.
 type jwt struct {
 	JWTValidationPubKeys                  []string
 	JWKSURL, JWKSCACert                   string
 	OIDCDiscoveryURL, OIDCDiscoveryCACert string
 
-	JWTSupportedAlgs                 []string // none: all of algorithms
+	JWTSupportedAlgs                 []string // empty means all supported algorithms
 	BoundIssuer                      string
 	BoundAudiences                   []string
-	ClaimMappings, ListClaimMappings map[string]string // from a claim, or a JSON pointer, to its name in binding rules
+	ClaimMappings, ListClaimMappings map[string]string // claim name or JSON pointer -> name in binding rules
 
 	ExpirationLeeway, NotBeforeLeeway, ClockSkewLeeway leeway
 
-	keys   keySet  // of JWTValidationPubKeys
+	keys   keySet  // parsed from JWTValidationPubKeys
 	issuer *issuer // nil if the keys are configured
 }
 
 func (j *jwt) prepare(n network.Network) error {
 	for _, alg := range j.JWTSupportedAlgs {
 		if !slices.Contains(algorithms, alg) {
-			return fmt.Errorf("Config.JWTSupportedAlgs: %.20q is none of %s", alg, strings.Join(algorithms, ", "))
+			return fmt.Errorf("Config.JWTSupportedAlgs: %.20q is not one of %s", alg, strings.Join(algorithms, ", "))
 		}
 	}
 	if len(j.JWTSupportedAlgs) == 0 {
@@ -48,7 +48,7 @@ func (j *jwt) prepare(n network.Network) error {
 	for i, text := range j.JWTValidationPubKeys {
 		public := parsePEM(text)
 		if public == nil {
-			return fmt.Errorf("Config.JWTValidationPubKeys: number %d is no public key or certificate in PEM form", i+1)
+			return fmt.Errorf("Config.JWTValidationPubKeys: entry %d is not a PEM-encoded public key or certificate", i+1)
 		}
 		j.keys = append(j.keys, key{public: public})
 	}
@@ -62,7 +62,7 @@ func (j *jwt) prepare(n network.Network) error {
 
 func (j *jwt) validate() error {
 	if max(j.ClockSkewLeeway, j.ExpirationLeeway, j.NotBeforeLeeway) > maxLeeway {
-		return errors.New(`Config: a leeway is at most 24h; write it with a unit, such as "30s"`)
+		return errors.New(`Config: a leeway must be at most 24h; write it with a unit, such as "30s"`)
 	}
 	for _, m := range []map[string]string{j.ClaimMappings, j.ListClaimMappings} {
 		if len(slices.Compact(slices.Sorted(maps.Values(m)))) < len(m) {
@@ -71,7 +71,7 @@ func (j *jwt) validate() error {
 	}
 	for i, k := range j.keys {
 		if !slices.ContainsFunc(algorithms, k.supports) {
-			return fmt.Errorf("Config.JWTValidationPubKeys: number %d is not RSA of %d to %d bits, P-256, P-384, P-521 or Ed25519", i+1, minRSABits, maxRSABits)
+			return fmt.Errorf("Config.JWTValidationPubKeys: entry %d must be an RSA key of %d to %d bits, or a P-256, P-384, P-521 or Ed25519 key", i+1, minRSABits, maxRSABits)
 		}
 	}
 	if j.issuer != nil {
@@ -125,25 +125,26 @@ func (j *jwt) check(claims object, now float64) error {
 	validFrom := max(notBefore, issued)
 	validUntil, ok := numericDate(claims["exp"])
 	if !ok {
-		validUntil = validFrom // it is valid only for the leeway
+		validUntil = validFrom // without exp, the token is valid only for the leeway
 	}
 	skew := cmp.Or(j.ClockSkewLeeway, defaultSkew).seconds()
 	audiences, _ := toStrings(claims["aud"])
 	switch {
 	case now >= validUntil+skew+j.ExpirationLeeway.seconds():
-		return invalidToken("it has expired, or does not say when it does")
+		return invalidToken("it has expired or has no expiration time")
 	case now < validFrom-skew-j.NotBeforeLeeway.seconds():
-		return invalidToken("its time has not come yet")
+		return invalidToken("it is not valid yet")
 	case j.BoundIssuer != "" && claims["iss"] != j.BoundIssuer:
-		return invalidToken("its issuer is not the BoundIssuer")
+		return invalidToken("its issuer does not match BoundIssuer")
 	case (claims["aud"] != nil || len(j.BoundAudiences) > 0) && !slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(j.BoundAudiences, a) }):
-		return invalidToken("its audience is none of the BoundAudiences")
+		return invalidToken("its audience is not in BoundAudiences")
 	}
 	return nil
 }
 
-// mapClaims returns the claims under their names in binding rules. A claim that is missing
-// or null is left out. One of the wrong type is an error, or it would pass a selector with !=.
+// mapClaims returns the claims under the names that binding rules use. Missing and null
+// claims are omitted. A claim of the wrong type is an error, because omitting it would
+// satisfy a selector with !=.
 func (j *jwt) mapClaims(claims object) (Claims, error) {
 	c := Claims{map[string]string{}, map[string][]string{}}
 	for _, from := range slices.Sorted(maps.Keys(j.ClaimMappings)) {
@@ -169,9 +170,9 @@ func (j *jwt) mapClaims(claims object) (Claims, error) {
 	return c, nil
 }
 
-// lookupClaim returns the claim with a name, or at a JSON pointer (RFC 6901) such as
-// /kubernetes.io/namespace, or nil. It returns false if the pointer leads through a
-// value that cannot have the next member.
+// lookupClaim returns the claim with the given name or at a JSON pointer (RFC 6901)
+// such as /kubernetes.io/namespace, or nil if there is none. It returns false if the
+// pointer passes through a value that cannot contain the next segment.
 func lookupClaim(claims object, name string) (any, bool) {
 	if !strings.HasPrefix(name, "/") {
 		return claims[name], true
@@ -195,7 +196,7 @@ func lookupClaim(claims object, name string) (any, bool) {
 	return v, true
 }
 
-// scalarString returns a string, number or boolean as text.
+// scalarString formats a string, number or boolean as a string.
 func scalarString(v any) (string, bool) {
 	switch v.(type) {
 	case string, bool, json.Number:
@@ -204,7 +205,8 @@ func scalarString(v any) (string, bool) {
 	return "", false
 }
 
-// toStrings returns a scalar, or a list of scalars, as text. Like Consul, it drops empty strings.
+// toStrings converts a scalar or a list of scalars to strings. Like Consul, it drops
+// empty strings.
 func toStrings(v any) (all []string, ok bool) {
 	list, ok := v.([]any)
 	if !ok {

@@ -13,18 +13,20 @@ import (
 	"strings"
 )
 
-// algorithms are those with a public key (RFC 7518). With "none", or with HMAC
-// and the public key as its secret, anybody could sign.
+// algorithms lists the supported algorithms, all of which are asymmetric (RFC 7518).
+// With "none", or with HMAC using the public key as its secret, anyone could forge a
+// token.
 var algorithms = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
 
 const (
 	minRSABits = 2048  // RFC 7518, 3.3
-	maxRSABits = 16384 // bounds the work for one login
+	maxRSABits = 16384 // limits the work for one login
 )
 
-var errSignature = invalidToken("none of the keys has signed it")
+var errSignature = invalidToken("none of the keys matches its signature")
 
-// key is a public key, with the ID and the algorithm to which its JWK limits it, if any.
+// A key is a public key, along with the key ID and algorithm that its JWK restricts it
+// to, if any.
 type key struct {
 	public   crypto.PublicKey
 	kid, alg string
@@ -39,7 +41,7 @@ func (s keySet) signed(t signedToken) bool {
 	})
 }
 
-// supports reports whether the key may be used with one of the algorithms.
+// supports reports whether the key may be used with alg, which must be in algorithms.
 func (k key) supports(alg string) bool {
 	if k.alg != "" && k.alg != alg {
 		return false
@@ -55,7 +57,8 @@ func (k key) supports(alg string) bool {
 	return false
 }
 
-// verifies checks the signature of a token whose algorithm fits the key.
+// verifies reports whether t has a valid signature from the key. The key must support
+// t's algorithm.
 func (k key) verifies(t signedToken) bool {
 	if public, ok := k.public.(ed25519.PublicKey); ok {
 		return ed25519.Verify(public, t.input, t.signature)
@@ -80,7 +83,7 @@ func bigInt(b []byte) *big.Int { return new(big.Int).SetBytes(b) }
 
 func coordinateSize(c elliptic.Curve) int { return (c.Params().BitSize + 7) / 8 }
 
-// parsePEM returns the public key in a PEM text, or nil.
+// parsePEM returns the public key in a PEM-encoded string, or nil.
 func parsePEM(text string) crypto.PublicKey {
 	block, _ := pem.Decode([]byte(strings.TrimSpace(text)))
 	if block == nil {
@@ -108,7 +111,7 @@ func parseJWKs(list []any) (keys keySet) {
 		case checkTypes(jwk, "key", keyTypes) != nil:
 		case jwk["use"] != nil && jwk["use"] != "sig":
 		case limited && !slices.Contains(ops, "verify"):
-		case jwk["d"] != nil: // the private key is published, so anybody can sign
+		case jwk["d"] != nil: // the private key is published, so anyone can sign
 		default:
 			k := key{public: publicKey(jwk)}
 			k.kid, _ = jwk["kid"].(string)
@@ -125,7 +128,7 @@ func parseJWKs(list []any) (keys keySet) {
 func publicKey(jwk object) crypto.PublicKey {
 	field := func(name string) []byte {
 		text, _ := jwk[name].(string)
-		return decodeBase64(strings.TrimRight(text, "=")) // some issuers pad
+		return decodeBase64(strings.TrimRight(text, "=")) // some issuers add padding
 	}
 	crv, _ := jwk["crv"].(string)
 	curve := map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}[crv]

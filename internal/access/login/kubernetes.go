@@ -13,10 +13,10 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// kubernetes asks an API server whose token it was given.
+// kubernetes is the Method that asks a Kubernetes API server to identify a token.
 type kubernetes struct {
 	Host, CACert      string
-	ServiceAccountJWT string // of an account that may create TokenReviews and get ServiceAccounts
+	ServiceAccountJWT string // for an account that may create TokenReviews and get ServiceAccounts
 
 	client *http.Client
 }
@@ -58,7 +58,7 @@ func (k *kubernetes) Verify(ctx context.Context, bearer string, _ time.Time) (Cl
 	account, isAccount := strings.CutPrefix(review.Status.User.Username, "system:serviceaccount:")
 	namespace, name, _ := strings.Cut(account, ":")
 	if !review.Status.Authenticated || review.Status.Error != "" || !isAccount || namespace == "" || name == "" || strings.Contains(name, ":") {
-		return Claims{}, invalidToken("Kubernetes knows no service account with it")
+		return Claims{}, invalidToken("Kubernetes does not recognize it as a service account token")
 	}
 	name, err := k.serviceName(ctx, namespace, name)
 	if err != nil {
@@ -67,11 +67,11 @@ func (k *kubernetes) Verify(ctx context.Context, bearer string, _ time.Time) (Cl
 	return serviceAccount(namespace, name, review.Status.User.UID), nil
 }
 
-// nameAnnotation replaces the name of a service account, as in Consul.
+// nameAnnotation overrides the name of a service account, as in Consul.
 const nameAnnotation = "consul.hashicorp.com/service-name"
 
-// serviceName returns the name under which a service account logs in. A reviewer
-// without permission to read service accounts does not use annotations.
+// serviceName returns the name under which a service account logs in. Annotations are
+// ignored if the reviewing account is not permitted to read service accounts.
 func (k *kubernetes) serviceName(ctx context.Context, namespace, name string) (string, error) {
 	var account struct {
 		Metadata struct{ Annotations map[string]string }

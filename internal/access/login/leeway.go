@@ -9,15 +9,17 @@ import (
 	"time"
 )
 
-// leeway is a tolerance for the times in a JWT, in seconds. Below zero it is none.
+// A leeway is a tolerance for the timestamps in a JWT, in seconds. A negative value
+// means no tolerance.
 type leeway float64
 
 const (
 	defaultSkew leeway = 60
 	maxLeeway   leeway = 24 * 60 * 60
 
-	// minNanoseconds is the smallest bare number that counts nanoseconds, as all do in
-	// Consul. Smaller ones count seconds: nobody means a leeway below a millisecond.
+	// minNanoseconds is the smallest unitless number that is interpreted as
+	// nanoseconds, which is Consul's unit. Smaller numbers are interpreted as seconds,
+	// because a leeway below a millisecond is never intended.
 	minNanoseconds = 1e6
 )
 
@@ -44,9 +46,10 @@ func (l *leeway) UnmarshalJSON(b []byte) error {
 
 func (l leeway) seconds() float64 { return float64(min(max(0, l), maxLeeway)) }
 
-// FromConsul rewrites the leeways in a Config of Consul that would count seconds here.
+// FromConsul rewrites the leeways in a Consul auth method Config that would otherwise
+// be misread as seconds.
 func FromConsul(config map[string]any) {
-	for key, v := range config { // unordered: changes each entry by itself
+	for key, v := range config { // unordered: each entry is changed independently
 		n, err := strconv.ParseFloat(fmt.Sprint(v), 64)
 		if strings.HasSuffix(strings.ToLower(key), "leeway") && err == nil && n > 0 && n < minNanoseconds {
 			config[key] = time.Duration(n).String()

@@ -18,41 +18,43 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// Claims say who has logged in, by the names that binding rules use, such as
-// "value.team" and "list.groups".
+// Claims holds the attributes of a login under the names that binding rules use, such
+// as "value.team" and "list.groups".
 type Claims struct {
 	Values map[string]string
 	Lists  map[string][]string
 }
 
-// A Method checks bearer tokens. It may be used from many goroutines.
+// A Method verifies bearer tokens. It is safe for concurrent use.
 type Method interface {
-	// Verify returns what a valid token says. The error for another one is an ErrInvalidToken.
+	// Verify returns the claims of a valid token. For an invalid token, the error wraps
+	// ErrInvalidToken.
 	Verify(ctx context.Context, bearer string, now time.Time) (Claims, error)
-	// Example returns claims that have all names which Verify can return.
+	// Example returns placeholder claims with every name that Verify can return.
 	Example() Claims
 }
 
-// ErrInvalidToken says that a bearer token proves nothing.
+// ErrInvalidToken indicates that a bearer token failed verification.
 var ErrInvalidToken = errors.New("the bearer token is not valid")
 
 func invalidToken(reason string) error { return fmt.Errorf("%w: %s", ErrInvalidToken, reason) }
 
-// configurableMethod is a Method whose fields are those of a Config.
+// A configurableMethod is a Method that is decoded from an auth method's Config.
 type configurableMethod interface {
 	Method
 	prepare(network.Network) error
-	validate() error // what Check rejects although New accepts it
+	validate() error // the stricter checks that Check applies and New does not
 }
 
-// New returns the method of a configuration. It makes no request itself; the method
-// reaches its issuer over n. It accepts some configurations that [Check] rejects, because
-// they may be stored: it caps their leeways, and does not use their weak keys.
+// New returns the Method for a configuration. New makes no requests; the Method uses n
+// to reach its issuer. Because they may already be stored, New accepts some
+// configurations that [Check] rejects. It caps their leeways and ignores their weak
+// keys.
 func New(n network.Network, kind string, config []byte) (Method, error) {
 	return parse(n, kind, config)
 }
 
-// Check returns an error if a configuration cannot work as it is written.
+// Check returns an error if a configuration cannot work as written.
 func Check(kind string, config []byte) error {
 	m, err := parse(nil, kind, config)
 	if err != nil {
@@ -71,21 +73,22 @@ func parse(n network.Network, kind string, config []byte) (m configurableMethod,
 		return nil, fmt.Errorf("Type %.40q should be one of: jwt, kubernetes", kind)
 	}
 	d := json.NewDecoder(bytes.NewReader(config))
-	d.DisallowUnknownFields() // a misspelt BoundIssuer would let every issuer in
+	d.DisallowUnknownFields() // a misspelled BoundIssuer would allow any issuer
 	if err := d.Decode(m); err != nil && err != io.EOF {
 		return nil, fmt.Errorf("Config: %w", err)
 	}
 	return m, m.prepare(n)
 }
 
-// The bounds of a request to an issuer.
+// Limits on requests to an issuer.
 const (
 	fetchTimeout    = 10 * time.Second
 	maxResponseSize = 1 << 20 // bytes
 	maxRedirects    = 10
 )
 
-// newClient returns a client that trusts the CAs in a PEM text, or with "" those of the system.
+// newClient returns a client that trusts the PEM-encoded CAs in ca, or the system's CAs
+// if ca is empty.
 func newClient(n network.Network, ca string) (*http.Client, error) {
 	config := &tls.Config{}
 	if ca != "" {
@@ -100,7 +103,7 @@ func newClient(n network.Network, ca string) (*http.Client, error) {
 		Transport: &http.Transport{DialContext: dial, TLSClientConfig: config, Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}}, nil
 }
 
-var errDowngrade = errors.New("an https URL leads to one without TLS")
+var errDowngrade = errors.New("an https URL leads to a URL without TLS")
 
 func isHTTPS(url string) bool { return strings.HasPrefix(strings.ToLower(url), "https:") }
 
@@ -126,8 +129,8 @@ func newRequest(ctx context.Context, method, url string, body []byte) (*http.Req
 	return req, withoutURL(err)
 }
 
-// withoutURL removes the URL from an error of net/http. It may hold a secret, and
-// whoever tries to log in sees the error.
+// withoutURL removes the URL from a net/http error. The URL may contain a secret, and
+// anyone who tries to log in can see the error.
 func withoutURL(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		return e.Err
@@ -135,12 +138,12 @@ func withoutURL(err error) error {
 	return err
 }
 
-// statusError is the status of a response that is not a success.
+// statusError is an HTTP status code outside the 2xx range.
 type statusError int
 
 func (e statusError) Error() string { return fmt.Sprintf("status %d", int(e)) }
 
-// fetch makes a request and decodes its response.
+// fetch sends a request and decodes the JSON response into result.
 func fetch(c *http.Client, req *http.Request, result any) error {
 	resp, err := c.Do(req)
 	if err == nil {

@@ -72,12 +72,12 @@ func TestOnlyValidJWTIsAccepted(t *testing.T) {
 	signModified := func(old, new string) string { return sign(edKey, "EdDSA", strings.Replace(validClaims, old, new, 1)) }
 	for bearer, wantErr := range map[string]string{
 		sign(unknownKey, "EdDSA", validClaims): "none of the keys", sign(edKey, "RS256", validClaims): "none of the keys",
-		sign(nil, "none", validClaims): "algorithm", sign(edKey, "HS256", validClaims): "algorithm", "a.b": "no signed JWT",
-		signModified("2000100", "1999900"): "expired", signModified(`"exp"`, `"x"`): "expired", signModified(`"exp"`, `"nbf"`): "not come yet",
+		sign(nil, "none", validClaims): "algorithm", sign(edKey, "HS256", validClaims): "algorithm", "a.b": "not a signed JWT",
+		signModified("2000100", "1999900"): "expired", signModified(`"exp"`, `"x"`): "expired", signModified(`"exp"`, `"nbf"`): "not valid yet",
 		signModified(`"ci"`, `"cd"`): "issuer", signModified("praetor", "vault"): "audience", signModified(`"aud"`, `"x"`): "audience",
 	} {
 		if _, err := m.Verify(t.Context(), bearer, now); !errors.Is(err, ErrInvalidToken) || !strings.Contains(err.Error(), wantErr) {
-			t.Errorf("want %q: %v", wantErr, err)
+			t.Errorf("want an error containing %q, got %v", wantErr, err)
 		}
 	}
 }
@@ -128,7 +128,7 @@ func FuzzVerify(f *testing.F) {
 	f.Add("e30.e30.", validClaims)
 	f.Fuzz(func(t *testing.T, bearer, claims string) {
 		if _, err := m.Verify(t.Context(), bearer, now); err == nil {
-			t.Fatal("a token that nobody has signed is taken")
+			t.Fatal("unsigned token was accepted")
 		}
 		if _, err := m.Verify(t.Context(), sign(edKey, "EdDSA", claims), now); err != nil && !errors.Is(err, ErrInvalidToken) {
 			t.Fatal(err)

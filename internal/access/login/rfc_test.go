@@ -22,7 +22,7 @@ func signWithHeader(key ed25519.PrivateKey, header, claims string) string {
 	return input + "." + encodeBase64(ed25519.Sign(key, []byte(input)))
 }
 
-// configOf returns a Config with one fixed key and more members.
+// configOf returns a Config with one fixed key, followed by the JSON members in extra.
 func configOf(key crypto.PublicKey, extra string) string {
 	der, _ := x509.MarshalPKIXPublicKey(key)
 	return fmt.Sprintf(`{"JWTValidationPubKeys": [%q]%s}`, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), extra)
@@ -31,7 +31,7 @@ func configOf(key crypto.PublicKey, extra string) string {
 func wantInvalid(t *testing.T, m Method, bearer, description string) {
 	t.Helper()
 	if c, err := m.Verify(t.Context(), bearer, now); !errors.Is(err, ErrInvalidToken) {
-		t.Errorf("%s: got %v, %v", description, c, err)
+		t.Errorf("%s: Verify() = %v, %v, want ErrInvalidToken", description, c, err)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestClaimOfWrongTypeIsRejected(t *testing.T) {
 		`{"iat":2000000,"env":null,"a":[],"groups":["","x"]}`:       "{map[] map[list.g:[x]]}",
 	} {
 		if c, err := m.Verify(t.Context(), sign(edKey, "EdDSA", claims), now); err != nil || fmt.Sprint(c) != want {
-			t.Errorf("%s: %v, %v", claims, c, err)
+			t.Errorf("Verify(%s) = %v, %v", claims, c, err)
 		}
 	}
 }
@@ -94,7 +94,7 @@ func TestLeewayUnitsAndLimit(t *testing.T) {
 		for _, name := range []string{"ClockSkewLeeway", "ExpirationLeeway", "NotBeforeLeeway"} {
 			config := configOf(edKey.Public(), fmt.Sprintf(`, %q: %s`, name, c.value))
 			if err := Check("jwt", []byte(config)); (err == nil) != c.passesCheck {
-				t.Errorf("%s %s: %v", name, c.value, err)
+				t.Errorf("%s %s: unexpected Check result: %v", name, c.value, err)
 			}
 			total, claims, direction := max(c.want, 0), `{"exp":2000000}`, time.Duration(1)
 			if name != "ClockSkewLeeway" || c.want == 0 {
@@ -107,7 +107,7 @@ func TestLeewayUnitsAndLimit(t *testing.T) {
 			_, errWithin := m.Verify(t.Context(), bearer, now.Add(direction*(total-time.Second/2)))
 			_, errBeyond := m.Verify(t.Context(), bearer, now.Add(direction*(total+time.Second/2)))
 			if errWithin != nil || errBeyond == nil {
-				t.Errorf("%s %s: just within %v: %v; just beyond: %v", name, c.value, total, errWithin, errBeyond)
+				t.Errorf("%s %s: just within %v: got %v, want nil; just beyond: got %v, want an error", name, c.value, total, errWithin, errBeyond)
 			}
 		}
 	}

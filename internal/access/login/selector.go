@@ -10,9 +10,9 @@ import (
 // Selects reports whether the claims that m returned match the selector of a binding
 // rule. An empty selector matches all claims.
 //
-//	value.team == ops           a claim that the token lacks is empty
+//	value.team == ops           a missing claim is treated as empty
 //	"nomad_service" in value    the token has that claim
-//	value.taem == ops           an error: m maps no claim to that name
+//	value.taem == ops           an error: m does not map any claim to that name
 func Selects(m Method, selector string, claims Claims) (bool, error) {
 	if selector == "" {
 		return true, nil

@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// object is a JSON object. Unlike a struct, it matches names exactly (RFC 7515, 5.3).
-// Its numbers are json.Number.
+// object is a JSON object. Unlike a struct, it matches member names case-sensitively
+// (RFC 7515, 5.3). Numbers are decoded as json.Number.
 type object = map[string]any
 
 // signedToken is a JWS in compact serialization whose signature is not verified yet.
@@ -25,17 +25,17 @@ type signedToken struct {
 func parseToken(bearer string) (t signedToken, err error) {
 	parts := strings.Split(bearer, ".")
 	if len(parts) != 3 {
-		return t, invalidToken("it is no signed JWT")
+		return t, invalidToken("it is not a signed JWT")
 	}
 	header := parseObject(decodeBase64(parts[0]))
 	if header == nil {
-		return t, invalidToken("it is no signed JWT: its header is not a JSON object with unique names")
+		return t, invalidToken("it is not a signed JWT: its header is not a JSON object with unique names")
 	}
 	if err := checkTypes(header, "header", headerTypes); err != nil {
 		return t, err
 	}
 	if _, ok := header["crit"]; ok {
-		return t, invalidToken("it needs an extension (crit), and none is supported")
+		return t, invalidToken("it requires an extension (crit), but extensions are not supported")
 	}
 	t.alg, _ = header["alg"].(string)
 	t.kid, _ = header["kid"].(string)
@@ -43,7 +43,7 @@ func parseToken(bearer string) (t signedToken, err error) {
 	return t, nil
 }
 
-// A member is a registered name and the type that its value must have.
+// A member is a registered JSON member name, with a check for the type of its value.
 type member struct {
 	name  string
 	valid func(any) bool
@@ -92,14 +92,15 @@ func isDate(v any) bool {
 	return ok
 }
 
-// numericDate returns a NumericDate: seconds since 1970, possibly with a fraction.
+// numericDate parses a NumericDate: seconds since the Unix epoch, possibly fractional.
 func numericDate(v any) (float64, bool) {
 	n, _ := v.(json.Number)
 	f, err := n.Float64()
 	return f, err == nil
 }
 
-// decodeBase64 decodes base64url without padding or line breaks. It returns nil for anything else.
+// decodeBase64 decodes base64url without padding or line breaks. It returns nil for any
+// other input.
 func decodeBase64(text string) []byte {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || strings.ContainsAny(text, "\r\n") {
@@ -108,8 +109,9 @@ func decodeBase64(text string) []byte {
 	return b
 }
 
-// parseObject returns nil unless text is one JSON object in UTF-8 in which no object
-// repeats a name. With a repeated name, the issuer may have checked the other value.
+// parseObject parses data as a single UTF-8 JSON object. It returns nil if data is
+// invalid or any object in it repeats a name. With a repeated name, the issuer may have
+// checked a different value than the one used here.
 func parseObject(data []byte) (o object) {
 	newDecoder := func() *json.Decoder {
 		d := json.NewDecoder(bytes.NewReader(data))
@@ -122,7 +124,8 @@ func parseObject(data []byte) (o object) {
 	return o
 }
 
-// uniqueNames consumes one value of valid JSON.
+// uniqueNames consumes one valid JSON value and reports whether no object in it repeats
+// a name.
 func uniqueNames(d *json.Decoder) bool {
 	open, err := d.Token()
 	if !is[json.Delim](open) {

@@ -13,11 +13,11 @@ import (
 	"praetor/internal/lib/hcl"
 )
 
-// ACL is the configuration of access control.
+// ACL configures access control.
 type ACL struct {
 	Enabled       bool           `key:"acl.enabled"`
-	Off           bool           `key:"acl.enabled, set to false"` // and not merely left out
-	Secure        bool           `key:"secure"`                    // servers make the first token by themselves
+	Off           bool           `key:"acl.enabled, set to false"` // explicitly disabled, not just unset
+	Secure        bool           `key:"secure"`                    // servers create the first token automatically
 	Primary       string         `key:"primary_datacenter"`
 	DefaultPolicy string         `key:"acl.default_policy"`
 	DownPolicy    string         `key:"acl.down_policy"`
@@ -28,11 +28,11 @@ type ACL struct {
 	Tokens        access.Secrets `key:"acl.tokens"`
 }
 
-// aclBuilder has the settings that finishACL needs.
+// aclBuilder holds the raw settings that finishACL resolves.
 type aclBuilder struct {
 	enabled            *bool
 	policyTTL, roleTTL time.Duration
-	legacy             ACL // by the spellings before Consul 1.4; the new ones win
+	legacy             ACL // keys from before Consul 1.4; the current keys take precedence
 }
 
 const defaultTokenTTL = 30 * time.Second
@@ -72,11 +72,11 @@ func (c *builder) aclKeys() table {
 	}
 }
 
-// renamed is a setting under an old name.
+// renamed wraps s for a deprecated key, and warns that the key is now called newName.
 func renamed(newName string, s setting) setting {
 	set := s.set
 	s.set = func(d *decoder, v *hcl.Value) {
-		d.warn(v.Offset, "is an old spelling of %s", newName)
+		d.warn(v.Offset, "is a deprecated name for %s", newName)
 		set(d, v)
 	}
 	return s
@@ -91,13 +91,14 @@ func (a *ACL) downPolicy() setting {
 func oneOf(p *string, choices ...string) setting {
 	return parsed(p, func(s string) error {
 		if *p = strings.ToLower(s); s != "" && !slices.Contains(choices, *p) {
-			return fmt.Errorf("%q is none of %s", s, strings.Join(choices, ", "))
+			return fmt.Errorf("%q is not one of %s", s, strings.Join(choices, ", "))
 		}
 		return nil
 	})
 }
 
-// token reads a secret. finishACL checks it.
+// token returns the setting for the token with purpose p. finishACL validates the
+// token.
 func (a *ACL) token(p access.Purpose) setting {
 	return secret(parsed(nil, func(s string) error { a.setToken(p, s); return nil }))
 }
@@ -109,7 +110,7 @@ func (a *ACL) setToken(p access.Purpose, secret string) {
 	a.Tokens[p] = strings.TrimSpace(secret)
 }
 
-// mergeLegacy fills in what only the old spellings say.
+// mergeLegacy fills in the values that were set only through legacy keys.
 func (a *ACL) mergeLegacy(legacy ACL) {
 	a.Primary, a.TTL = cmp.Or(a.Primary, legacy.Primary), cmp.Or(a.TTL, legacy.TTL)
 	a.DefaultPolicy, a.DownPolicy = cmp.Or(a.DefaultPolicy, legacy.DefaultPolicy), cmp.Or(a.DownPolicy, legacy.DownPolicy)
@@ -120,7 +121,7 @@ func (a *ACL) mergeLegacy(legacy ACL) {
 	}
 }
 
-// aclEnabled reports whether finishACL will turn access control on.
+// aclEnabled reports whether finishACL will enable access control.
 func (c *builder) aclEnabled() bool {
 	if c.acl.enabled != nil {
 		return *c.acl.enabled
@@ -136,7 +137,7 @@ func (c *builder) finishACL(Environment) (warnings []string, _ error) {
 	a.Off = a.Off || !a.Enabled && c.allowUnprotected
 	if a.Secure {
 		if enabled != nil && !*enabled || a.DefaultPolicy == "allow" {
-			return nil, errors.New("-secure turns access control on with default_policy deny, and the acl settings say otherwise: leave them out, or replace -secure with an explicit acl.enabled")
+			return nil, errors.New("-secure enables ACLs with default_policy deny, which conflicts with the acl settings: remove those settings, or replace -secure with an explicit acl.enabled")
 		}
 		a.Enabled, a.DefaultPolicy, a.KeepTokens, a.CopyTokens = true, "deny", true, true
 	}
@@ -153,11 +154,11 @@ func (c *builder) finishACL(Environment) (warnings []string, _ error) {
 	case slices.Contains([]string{"anonymous", "allow", "deny", "manage"}, a.Tokens[access.Initial]):
 		return nil, errors.New("acl.tokens.initial_management is a reserved word: use a random UUID")
 	case !a.Enabled && a.DefaultPolicy == "deny" && enabled == nil && !c.allowUnprotected:
-		return nil, errors.New("acl.default_policy is deny, but access control is off, so everybody may do everything: set acl.enabled to true, or to false if that is meant")
+		return nil, errors.New("acl.default_policy is deny, but ACLs are disabled, so all requests would be allowed: set acl.enabled to true, or to false if this is intended")
 	case a.Enabled && a.Primary != c.Node.Datacenter && c.Server.Enabled && c.Ports.SerfWAN <= 0:
-		return nil, fmt.Errorf("tokens come from the primary_datacenter %s, which cannot be reached with ports.serf_wan -1", a.Primary)
+		return nil, fmt.Errorf("ports.serf_wan is -1, so this server cannot fetch tokens from primary_datacenter %s", a.Primary)
 	case a.Enabled && a.Tokens[access.Initial] != "" && (!c.Server.Enabled || a.Primary != c.Node.Datacenter):
-		warnings = append(warnings, "acl.tokens.initial_management counts only on servers of the primary datacenter: take this secret off this machine")
+		warnings = append(warnings, "acl.tokens.initial_management is used only by servers in the primary datacenter: remove this secret from this machine")
 	}
 	return warnings, nil
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// finishTemplates fills in the address templates.
+// finishTemplates expands the address templates.
 func (c *builder) finishTemplates(env Environment) (warnings []string, err error) {
 	for _, a := range []struct {
 		key  string
@@ -40,7 +40,7 @@ func (c *builder) finishTemplates(env Environment) (warnings []string, err error
 			} else if err != nil {
 				return nil, fmt.Errorf("%s: %w", a.key, err)
 			}
-			if text != s { // a template may give several
+			if text != s { // a template may yield several addresses
 				out = append(out, strings.Fields(text)...)
 			} else {
 				out = append(out, s)
@@ -68,7 +68,7 @@ func (c *builder) finishAddresses(env Environment) (warnings []string, err error
 		}
 	}
 	if a.Advertise.IsUnspecified() {
-		return nil, fmt.Errorf("advertise_addr: %v is no address that others can reach", a.Advertise)
+		return nil, fmt.Errorf("advertise_addr: %v is not an address that other agents can reach", a.Advertise)
 	}
 	a.AdvertiseWAN = a.Advertise
 	if c.advertiseWAN != "" {
@@ -91,13 +91,13 @@ func (c *builder) finishAddresses(env Environment) (warnings []string, err error
 	}
 	for _, path := range c.Sockets.HTTP {
 		if path == "" || len(path) > maxSocketPath {
-			return nil, fmt.Errorf("addresses.http: \"unix://%s\" is not usable: give a path of at most %d bytes", path, maxSocketPath)
+			return nil, fmt.Errorf("addresses.http: \"unix://%s\" is invalid: use a path of at most %d bytes", path, maxSocketPath)
 		}
 	}
 	a.DNS, err = parseAddrs("addresses.dns", c.dnsAddr, c.client)
 	for _, h := range a.HTTP {
 		if err == nil && !h.IsLoopback() && !c.aclEnabled() {
-			warnings = append(warnings, fmt.Sprintf("HTTP listens on %v: ACLs are off, so whoever reaches the port may read and write everything", h))
+			warnings = append(warnings, fmt.Sprintf("HTTP listens on %v with ACLs disabled: anyone who can reach the port has full read and write access", h))
 		}
 	}
 	return warnings, err
@@ -120,14 +120,14 @@ func (c *builder) finishFamilies() (err error) {
 			return fmt.Errorf("%s: %w", f.key, err)
 		}
 		if f.addr.Is4() != f.is4 {
-			return fmt.Errorf("%s: %v is of the other family", f.key, f.addr)
+			return fmt.Errorf("%s: %v belongs to the wrong address family", f.key, f.addr)
 		}
 	}
 	return nil
 }
 
-// Tagged returns the addresses that others may use, by their tags in the catalog. The
-// advertised ones are also those of their own family, unless there are others.
+// Tagged returns the node's tagged addresses for the catalog. Each advertised address
+// also fills the tag for its address family, unless that tag is configured explicitly.
 func (a *Addresses) Tagged() map[string]string {
 	tags := map[string]string{}
 	add := func(network string, advertised, ipv4, ipv6 netip.Addr) {
@@ -150,12 +150,12 @@ func (a *Addresses) Tagged() map[string]string {
 	return tags
 }
 
-// maxSocketPath is the longest path of a unix socket that every system
-// supports, in bytes.
+// maxSocketPath is the maximum length in bytes of a Unix socket path that works on
+// every system.
 const maxSocketPath = 103
 
-// extractSockets moves the unix sockets from addresses.http to Sockets, and
-// returns the other addresses.
+// extractSockets moves the Unix sockets in addresses.http to c.Sockets and returns the
+// remaining addresses.
 func (c *builder) extractSockets() string {
 	var ips []string
 	for _, s := range strings.Fields(c.httpAddr) {
@@ -168,8 +168,8 @@ func (c *builder) extractSockets() string {
 	return strings.Join(ips, " ")
 }
 
-// parseAddrs parses a list of addresses that are separated by spaces. The
-// default is client, the value of client_addr. No two results overlap.
+// parseAddrs parses value, a space-separated list of addresses. If value is empty, it
+// parses clientAddr instead. The returned addresses do not overlap.
 func parseAddrs(key, value, clientAddr string) ([]netip.Addr, error) {
 	if value == "" {
 		key, value = "client_addr", clientAddr
@@ -177,7 +177,7 @@ func parseAddrs(key, value, clientAddr string) ([]netip.Addr, error) {
 	var out []netip.Addr
 	for _, s := range strings.Fields(value) {
 		if strings.HasPrefix(s, "unix:") {
-			return nil, fmt.Errorf("%s: unix sockets such as %q are for addresses.http, as \"unix:///path\": give an IP address here", key, s)
+			return nil, fmt.Errorf("%s: Unix socket %q is not allowed: use an IP address; only addresses.http accepts \"unix:///path\"", key, s)
 		}
 		a, err := parseAddr(s)
 		if err != nil {
@@ -194,15 +194,16 @@ func parseAddrs(key, value, clientAddr string) ([]netip.Addr, error) {
 	return out, nil
 }
 
-// sharedSpace (RFC 6598) is the private network of many clusters of containers.
+// sharedSpace is the shared address space of RFC 6598, which many container clusters
+// use as their private network.
 var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
 // detectAdvertiseAddr returns the address to advertise when the agent listens on all
-// addresses: the only private IPv4 address, or the only public IPv6 address.
+// addresses: the host's only private IPv4 address, or its only public IPv6 address.
 func detectAdvertiseAddr(env Environment, v4 bool) (netip.Addr, []string, error) {
 	all, err := env.interfaces()
 	if err != nil {
-		return netip.Addr{}, nil, fmt.Errorf("bind_addr is unspecified, and the interfaces cannot be listed: %w; give advertise_addr", err)
+		return netip.Addr{}, nil, fmt.Errorf("bind_addr is unspecified, and listing the network interfaces failed: %w; set advertise_addr", err)
 	}
 	var candidates, shared, loopback []netip.Addr
 	for _, i := range all {
@@ -225,17 +226,17 @@ func detectAdvertiseAddr(env Environment, v4 bool) (netip.Addr, []string, error)
 	case len(candidates) == 1:
 		return candidates[0], nil, nil
 	case len(candidates) > 1:
-		return netip.Addr{}, nil, fmt.Errorf("this host has several addresses that others may reach it by: %v; say which one with -bind or -advertise", candidates)
+		return netip.Addr{}, nil, fmt.Errorf("this host has multiple addresses that could be advertised: %v; choose one with -bind or -advertise", candidates)
 	case len(loopback) > 0 && len(all) == len(loopback):
-		return loopback[0], []string{fmt.Sprintf("this host has only %v: no other host can reach this agent; give -advertise otherwise", loopback[0])}, nil
+		return loopback[0], []string{fmt.Sprintf("this host has only the loopback address %v, so other hosts cannot reach this agent; set -advertise to use a different address", loopback[0])}, nil
 	}
-	return netip.Addr{}, nil, errors.New("this host has no private address that others could reach it by: give one with -bind or -advertise")
+	return netip.Addr{}, nil, errors.New("this host has no private address to advertise: set one with -bind or -advertise")
 }
 
 func parseAddr(s string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(strings.Trim(s, "[]"))
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("%q is no IP address", s)
+		return netip.Addr{}, fmt.Errorf("%q is not an IP address", s)
 	}
 	return a.Unmap(), nil
 }

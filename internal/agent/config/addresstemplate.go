@@ -14,22 +14,23 @@ import (
 	"text/template"
 )
 
-// Interface is an address of this machine with the interface that has it.
+// Interface is one IP address of this machine, together with its network interface.
 type Interface struct {
 	Name    string       // such as "eth0"
-	Address netip.Prefix // with the size of its network
+	Address netip.Prefix // address and prefix length
 	Flags   net.Flags
-	Default bool // the default route leads through this interface
+	Default bool // the default route uses this interface
 }
 
-// expand fills in the templates of an address, so that one file serves many
-// machines:
+// expand expands the templates in an address, which lets many machines share one
+// configuration file:
 //
 //	{{ GetPrivateIP }}
 //	{{ GetInterfaceIP "eth0" }}
 //	{{ GetAllInterfaces | include "name" "^eth" | exclude "type" "IPv6" | attr "address" }}
 //
-// The functions are those of Consul. An error says what the interfaces are.
+// The template functions are the same as in Consul. If no address matches, the error
+// lists the host's interfaces.
 //
 // Source: the documentation of github.com/hashicorp/go-sockaddr/template.
 func expand(s string, env Environment) (string, error) {
@@ -38,15 +39,15 @@ func expand(s string, env Environment) (string, error) {
 	}
 	all, err := env.interfaces()
 	if err != nil {
-		return "", fmt.Errorf("the interfaces cannot be listed: %w; give the IP address itself", err)
+		return "", fmt.Errorf("list network interfaces: %w; use an IP address instead of a template", err)
 	}
 	t, err := template.New("address").Funcs(templateFuncs(all)).Parse(s)
 	if err != nil {
-		return "", fmt.Errorf("%q is no address template: %s", s, strings.TrimPrefix(err.Error(), "template: address:1: "))
+		return "", fmt.Errorf("%q is not a valid address template: %s", s, strings.TrimPrefix(err.Error(), "template: address:1: "))
 	}
 	var out strings.Builder
 	if err := t.Execute(&out, nil); err != nil {
-		for inner := err; inner != nil; inner = errors.Unwrap(inner) { // the outer ones tell where in the template
+		for inner := err; inner != nil; inner = errors.Unwrap(inner) { // the outer errors only add the template position
 			err = inner
 		}
 		return "", fmt.Errorf("address template %q: %w", s, err)
@@ -56,15 +57,15 @@ func expand(s string, env Environment) (string, error) {
 	case text == "" && env.OtherMachine:
 		return placeholderInterface.Address.Addr().String(), nil
 	case text == "":
-		return "", fmt.Errorf("%w %q: it has %s", errNoMatch, s, formatInterfaces(all))
+		return "", fmt.Errorf("%w %q: available addresses: %s", errNoMatch, s, formatInterfaces(all))
 	}
 	return text, nil
 }
 
-// errNoMatch is the error for a template that yields no address.
-var errNoMatch = errors.New("no address of this host fits")
+// errNoMatch is returned for a template that yields no address.
+var errNoMatch = errors.New("no address on this host matches")
 
-// placeholderInterface stands for the interfaces of another machine.
+// placeholderInterface substitutes for the unknown interfaces of another machine.
 var placeholderInterface = Interface{Name: "eth0", Address: netip.MustParsePrefix("10.0.0.1/24"), Flags: net.FlagUp, Default: true}
 
 func (env Environment) interfaces() (interfaces, error) {
@@ -82,10 +83,10 @@ func formatInterfaces(all interfaces) string {
 	return strings.Join(out, ", ")
 }
 
-// interfaces is what the functions of a template work on.
+// interfaces is the list type that the template functions take and return.
 type interfaces []Interface
 
-// templateFuncs returns the functions of address templates.
+// templateFuncs returns the functions available in address templates.
 func templateFuncs(all interfaces) template.FuncMap {
 	public := func(i Interface) bool { return !inAny(i.Address.Addr(), rfcNetworks["6890"]) }
 	private := func(i Interface) bool { return !public(i) }
@@ -139,9 +140,9 @@ func (l interfaces) filter(keep func(Interface) bool) interfaces {
 	return slices.DeleteFunc(slices.Clone(l), func(i Interface) bool { return !keep(i) })
 }
 
-// named returns the addresses of the interfaces whose names match a regular
-// expression, IPv4 and large networks first. A match of the whole name takes
-// precedence, so that "eth0" does not select "veth0a1".
+// named returns the addresses of the interfaces whose names match a regular expression,
+// with IPv4 and large networks first. A match of the whole name takes precedence, so
+// that "eth0" does not select "veth0a1".
 func (l interfaces) named(pattern string) (interfaces, error) {
 	list, err := include("name", "^(?:"+pattern+")$", l)
 	if len(list) == 0 {
@@ -151,7 +152,7 @@ func (l interfaces) named(pattern string) (interfaces, error) {
 	return list, err
 }
 
-// preferring returns the interfaces that have a flag, or all if none has it.
+// preferring returns the interfaces that have flag set, or all of l if there are none.
 func (l interfaces) preferring(flag string) interfaces {
 	if list := l.filter(interfaceFlags[flag]); len(list) > 0 {
 		return list
@@ -167,8 +168,9 @@ func offset(n int, list interfaces) interfaces {
 	return list[min(max(n, 0), len(list)):]
 }
 
-// addressMath adds a signed number to each "address", or selects an address in
-// each "network": "+1" is the first after the network's own, "-1" the last.
+// addressMath implements the template function "math". For the target "address", it
+// adds a signed offset to each address. For "network", it selects an address in each
+// network: "+1" is the first after the network address, and "-1" is the last.
 func addressMath(target, value string, list interfaces) (interfaces, error) {
 	n, ok := new(big.Int).SetString(value, 10)
 	if target = strings.ToLower(target); !ok || target != "address" && target != "network" {
@@ -220,7 +222,7 @@ func (i Interface) attr(attribute string) string {
 	return i.Address.Addr().String()
 }
 
-// interfaceFlags are the values of include "flags".
+// interfaceFlags maps the values accepted by include "flags" to their predicates.
 var interfaceFlags = map[string]func(Interface) bool{
 	"up":                 func(i Interface) bool { return i.Flags&net.FlagUp != 0 },
 	"down":               func(i Interface) bool { return i.Flags&net.FlagUp == 0 },
@@ -233,8 +235,8 @@ var interfaceFlags = map[string]func(Interface) bool{
 	"forwardable":        func(i Interface) bool { return i.Address.Addr().IsGlobalUnicast() },
 }
 
-// rfcNetworks are the values of include "rfc": the addresses that each RFC sets
-// apart.
+// rfcNetworks maps the values accepted by include "rfc" to the networks that each RFC
+// reserves.
 var rfcNetworks = map[string][]netip.Prefix{
 	"1918": prefixes("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"),
 	"3927": prefixes("169.254.0.0/16"),
@@ -257,8 +259,9 @@ func inAny(a netip.Addr, list []netip.Prefix) bool {
 	return slices.ContainsFunc(list, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// include keeps the interfaces that have a value. Between several values stands
-// a "|": an interface needs all of the flags, and one of anything else.
+// include returns the interfaces whose attribute matches value. Multiple values are
+// separated by "|". An interface must match all of them for flags, and any one of them
+// for other attributes.
 func include(attribute, value string, list interfaces) (interfaces, error) {
 	words := strings.Split(value, "|")
 	switch strings.ToLower(attribute) {
@@ -272,7 +275,7 @@ func include(attribute, value string, list interfaces) (interfaces, error) {
 		for _, w := range words {
 			has := interfaceFlags[strings.ToLower(w)]
 			if has == nil {
-				return nil, fmt.Errorf("there is no flag %q", w)
+				return nil, fmt.Errorf("unknown interface flag %q", w)
 			}
 			list = list.filter(has)
 		}
@@ -293,15 +296,16 @@ func include(attribute, value string, list interfaces) (interfaces, error) {
 			case rfcNetworks[w] != nil:
 				networks = append(networks, rfcNetworks[w]...)
 			default:
-				return nil, fmt.Errorf("%q is no network and no RFC that is known here", w)
+				return nil, fmt.Errorf("%q is neither a network nor a supported RFC number", w)
 			}
 		}
 		return list.filter(func(i Interface) bool { return inAny(i.Address.Addr(), networks) }), nil
 	}
-	return nil, fmt.Errorf("nothing can be chosen by %q; use name, address, type, size, flags, network or rfc", attribute)
+	return nil, fmt.Errorf("cannot filter by %q; use name, address, type, size, flags, network or rfc", attribute)
 }
 
-// sort sorts by a list of keys. One that begins with "-" is in reverse.
+// sort sorts l by a comma-separated list of keys. A "-" prefix reverses the order for
+// that key.
 func (l interfaces) sort(keys string) error {
 	comparators := map[string]func(a, b Interface) int{
 		"address": func(a, b Interface) int { return a.Address.Addr().Compare(b.Address.Addr()) },
@@ -314,12 +318,12 @@ func (l interfaces) sort(keys string) error {
 		},
 	}
 	words := strings.Split(strings.ToLower(keys), ",")
-	slices.Reverse(words) // the first key counts most, so it comes last
+	slices.Reverse(words) // stable sorts: apply the most significant key last
 	for _, w := range words {
 		w = strings.TrimSpace(w)
 		compare := comparators[strings.TrimLeft(w, "+-")]
 		if compare == nil {
-			return fmt.Errorf("nothing can be sorted by %q", w)
+			return fmt.Errorf("cannot sort by %q", w)
 		}
 		slices.SortStableFunc(l, func(a, b Interface) int {
 			if strings.HasPrefix(w, "-") {

@@ -7,9 +7,10 @@ import (
 	"praetor/internal/state"
 )
 
-// Autopilot is the initial autopilot configuration of a cluster that has none stored.
+// Autopilot is the initial autopilot configuration, used until the cluster has stored
+// one.
 type Autopilot struct {
-	Given           bool // the files have an autopilot block
+	Given           bool // a file has an autopilot block
 	Cleanup         bool
 	LastContact     time.Duration
 	Stabilization   time.Duration
@@ -25,7 +26,7 @@ func defaultAutopilot() Autopilot {
 	}
 }
 
-// Stored returns the configuration in the form of the replicated state.
+// Stored converts a to the type used in the replicated state.
 func (a Autopilot) Stored() state.AutopilotConfig {
 	return state.AutopilotConfig{
 		CleanupDeadServers: a.Cleanup, LastContactThreshold: a.LastContact, ServerStabilizationTime: a.Stabilization,
@@ -33,8 +34,8 @@ func (a Autopilot) Stored() state.AutopilotConfig {
 	}
 }
 
-// autopilot reads the autopilot block. Consul starts with any duration, so one that
-// the cluster would reject is a warning.
+// autopilot returns the setting for the autopilot block. Consul starts with any
+// duration, so a duration that the cluster would reject is only a warning.
 func (c *builder) autopilot() setting {
 	a := &c.Autopilot
 	validatedDuration := func(p *time.Duration) setting {
@@ -44,7 +45,7 @@ func (c *builder) autopilot() setting {
 			duration(p).set(d, v)
 			if err := a.Stored().Validate(); err != nil {
 				*p = before
-				d.warn(v.Offset, "%v, so %v is used", err, before)
+				d.warn(v.Offset, "%v; using %v", err, before)
 			}
 		}
 		return s

@@ -11,9 +11,9 @@ import (
 	"praetor/swim/keyring"
 )
 
-// Config is the complete configuration of an agent, made of defaults, files and
-// flags. The tags are the keys in configuration files; messages use them to
-// name a setting.
+// Config is the complete configuration of an agent, merged from defaults, files and
+// flags. The struct tags are the configuration file keys; messages use them to name a
+// setting.
 type Config struct {
 	Node        Node
 	Server      Server
@@ -43,104 +43,103 @@ type Config struct {
 
 // Node identifies the agent.
 type Node struct {
-	Name          string            `key:"node_name"`  // unique in the datacenter; the host's name by default
-	ID            string            `key:"node_id"`    // a UUID, or "" to generate one and keep it in the data directory
+	Name          string            `key:"node_name"`  // unique in the datacenter; defaults to the hostname
+	ID            string            `key:"node_id"`    // a UUID, or "" to generate one and store it in the data directory
 	Datacenter    string            `key:"datacenter"` // lower case
 	Meta          map[string]string `key:"node_meta"`
-	NoCoordinates bool              `key:"disable_coordinates"` // take no part in network coordinates
+	NoCoordinates bool              `key:"disable_coordinates"` // disable network coordinates
 }
 
-// Server says whether this agent is a server, and how the servers form a
-// cluster for the first time.
+// Server specifies whether this agent is a server, and how the cluster is bootstrapped.
 type Server struct {
 	Enabled bool `key:"server"`
-	Expect  int  `key:"bootstrap_expect"` // hold the first election when this many servers are known; 0: only join others
+	Expect  int  `key:"bootstrap_expect"` // servers needed for the first election; 0 means join only
 }
 
-// Storage says where the agent keeps its data.
+// Storage specifies where the agent stores its data.
 type Storage struct {
-	Dir     string `key:"data_dir"` // "" if Memory
-	Memory  bool   `key:"-dev"`     // keep nothing on disk (-dev)
+	Dir     string `key:"data_dir"` // "" if Memory is set
+	Memory  bool   `key:"-dev"`     // write nothing to disk (-dev)
 	PIDFile string `key:"pid_file"` // "" for none
 }
 
-// Addresses are the addresses on which the agent listens, and those that others
-// use.
+// Addresses holds the addresses that the agent listens on and advertises.
 type Addresses struct {
-	Bind         netip.Addr   `key:"bind_addr"`           // for the other agents: gossip and server traffic
-	Advertise    netip.Addr   `key:"advertise_addr"`      // what others are told to use
-	AdvertiseWAN netip.Addr   `key:"advertise_addr_wan"`  // the same for other datacenters
-	LAN4         netip.Addr   `key:"advertise_addr_ipv4"` // more addresses of this agent, of one family
+	Bind         netip.Addr   `key:"bind_addr"`           // for gossip and server traffic
+	Advertise    netip.Addr   `key:"advertise_addr"`      // advertised to other agents
+	AdvertiseWAN netip.Addr   `key:"advertise_addr_wan"`  // advertised to other datacenters
+	LAN4         netip.Addr   `key:"advertise_addr_ipv4"` // additional advertised addresses, by family
 	LAN6         netip.Addr   `key:"advertise_addr_ipv6"`
 	WAN4         netip.Addr   `key:"advertise_addr_wan_ipv4"`
 	WAN6         netip.Addr   `key:"advertise_addr_wan_ipv6"`
-	TranslateWAN bool         `key:"translate_wan_addrs"` // show nodes of other datacenters with that address
-	SerfLAN      netip.Addr   `key:"serf_lan"`            // for gossip in the datacenter; the zero value means Bind
-	SerfWAN      netip.Addr   `key:"serf_wan"`            // for gossip between datacenters; the same
-	HTTP         []netip.Addr `key:"addresses.http"`      // for the programs of this host
-	HTTPS        []netip.Addr `key:"addresses.https"`     // nil if HTTPS is off
+	TranslateWAN bool         `key:"translate_wan_addrs"` // show WAN addresses for nodes in other datacenters
+	SerfLAN      netip.Addr   `key:"serf_lan"`            // for LAN gossip; zero means Bind
+	SerfWAN      netip.Addr   `key:"serf_wan"`            // for WAN gossip; zero means Bind
+	HTTP         []netip.Addr `key:"addresses.http"`      // for API clients
+	HTTPS        []netip.Addr `key:"addresses.https"`     // nil if HTTPS is disabled
 	DNS          []netip.Addr `key:"addresses.dns"`
 }
 
-// Sockets are the unix sockets on which the HTTP API listens, and their owner.
+// Sockets describes the Unix sockets that the HTTP API listens on.
 type Sockets struct {
 	HTTP  []string    `key:"addresses.http"`     // paths
-	User  string      `key:"unix_sockets.user"`  // a name or a number; "" for the user who runs the agent
-	Group string      `key:"unix_sockets.group"` // the same
-	Mode  fs.FileMode `key:"unix_sockets.mode"`  // 0 for the default of the umask
+	User  string      `key:"unix_sockets.user"`  // name or ID; "" for the user running the agent
+	Group string      `key:"unix_sockets.group"` // name or ID, like User
+	Mode  fs.FileMode `key:"unix_sockets.mode"`  // 0 leaves the mode to the umask
 }
 
-// Ports are the agent's ports. -1 means off, and 0 lets the system choose.
+// Ports holds the agent's port numbers. -1 disables a port, and 0 lets the system
+// choose one.
 type Ports struct {
 	Server  int `key:"ports.server"`   // between servers, and from clients to servers
-	SerfLAN int `key:"ports.serf_lan"` // gossip in the datacenter
-	SerfWAN int `key:"ports.serf_wan"` // gossip between datacenters
+	SerfLAN int `key:"ports.serf_lan"` // LAN gossip
+	SerfWAN int `key:"ports.serf_wan"` // WAN gossip
 	HTTP    int `key:"ports.http"`
 	HTTPS   int `key:"ports.https"`
 	DNS     int `key:"ports.dns"`
 }
 
-// Join has the agents to join at the start. The agent tries them until one
-// answers.
+// Join lists the agents to join at startup. The agent retries until one of them
+// responds.
 type Join struct {
 	LAN      []string      `key:"retry_join"` // host or host:port
 	WAN      []string      `key:"retry_join_wan"`
 	Interval time.Duration `key:"retry_interval"`     // between attempts
 	Max      int           `key:"retry_max"`          // attempts; 0 means no limit
-	Rejoin   bool          `key:"rejoin_after_leave"` // even after a leave, join the members known before
+	Rejoin   bool          `key:"rejoin_after_leave"` // rejoin previously known members even after a leave
 
-	IntervalWAN time.Duration `key:"retry_interval_wan"` // the same for WAN
+	IntervalWAN time.Duration `key:"retry_interval_wan"` // like Interval, for the WAN pool
 
-	// Members at other addresses are kept out. nil means all may come in.
+	// Members outside these networks are rejected. Nil allows all addresses.
 	AllowedLAN []netip.Prefix `key:"serf_lan_allowed_cidrs"`
 	AllowedWAN []netip.Prefix `key:"serf_wan_allowed_cidrs"`
-	// How long members that failed or left are remembered.
+	// How long failed or departed members are remembered.
 	ForgetLAN time.Duration `key:"reconnect_timeout"`
 	ForgetWAN time.Duration `key:"reconnect_timeout_wan"`
 }
 
-// Encrypt configures the encryption of gossip. Incoming and Outgoing are for
-// turning on encryption in a running cluster, step by step.
+// Encrypt configures gossip encryption. Incoming and Outgoing allow encryption to be
+// enabled in stages in a running cluster.
 type Encrypt struct {
-	Key      keyring.Key `key:"encrypt"`                 // zero: gossip is not encrypted, unless the data directory has a keyring
+	Key      keyring.Key `key:"encrypt"`                 // if zero, gossip is encrypted only if the data directory has a keyring
 	Incoming bool        `key:"encrypt_verify_incoming"` // accept only encrypted gossip
 	Outgoing bool        `key:"encrypt_verify_outgoing"` // send only encrypted gossip
-	NoFile   bool        `key:"disable_keyring_file"`    // do not keep the keyring in the data directory
+	NoFile   bool        `key:"disable_keyring_file"`    // do not store the keyring in the data directory
 }
 
-// Gossip is the timing of a gossip pool. It should be the same on all agents.
-// Shorter times find failures sooner, but cost more and cause more false
-// alarms.
+// Gossip holds the timing parameters of a gossip pool, which should be the same on all
+// agents. Shorter intervals detect failures sooner, but cost more and cause more false
+// positives.
 type Gossip struct {
-	Interval       time.Duration `key:"gossip_interval"` // between two rounds of gossip
-	Nodes          int           `key:"gossip_nodes"`    // members to which a round sends updates
-	ProbeInterval  time.Duration `key:"probe_interval"`  // between two probes
-	ProbeTimeout   time.Duration `key:"probe_timeout"`   // for a direct answer; then other members are asked
+	Interval       time.Duration `key:"gossip_interval"` // between gossip rounds
+	Nodes          int           `key:"gossip_nodes"`    // members contacted in each round
+	ProbeInterval  time.Duration `key:"probe_interval"`  // between probes
+	ProbeTimeout   time.Duration `key:"probe_timeout"`   // wait for a direct ack before probing indirectly
 	SuspicionMult  int           `key:"suspicion_mult"`  // a higher value gives a suspect more time to refute
 	RetransmitMult int           `key:"retransmit_mult"` // a higher value sends each update more often
 }
 
-// gossipOf returns the timing in c.
+// gossipOf extracts the timing parameters from c.
 func gossipOf(c swim.Config) Gossip {
 	return Gossip{
 		Interval: c.GossipInterval, Nodes: c.GossipFanout, ProbeInterval: c.ProbeInterval, ProbeTimeout: c.ProbeTimeout,
@@ -148,53 +147,53 @@ func gossipOf(c swim.Config) Gossip {
 	}
 }
 
-// Apply sets the timing in c.
+// Apply copies the timing parameters to c.
 func (g Gossip) Apply(c *swim.Config) {
 	c.GossipInterval, c.GossipFanout, c.ProbeInterval, c.ProbeTimeout = g.Interval, g.Nodes, g.ProbeInterval, g.ProbeTimeout
 	c.SuspicionMult, c.RetransmitMult = g.SuspicionMult, g.RetransmitMult
 }
 
-// Leave says on which signals the agent leaves the cluster gracefully.
+// Leave specifies which signals make the agent leave the cluster gracefully.
 type Leave struct {
-	OnTerminate bool `key:"leave_on_terminate"` // SIGTERM; clients do, servers do not
-	OnInterrupt bool `key:"leave on interrupt"` // SIGINT; clients do, servers do not
+	OnTerminate bool `key:"leave_on_terminate"` // SIGTERM; by default true only on clients
+	OnInterrupt bool `key:"leave on interrupt"` // SIGINT; by default true only on clients
 }
 
-// Raft is the timing of elections and heartbeats, and the limits of the log.
+// Raft holds the election and heartbeat timing and the log compaction limits.
 type Raft struct {
 	Heartbeat   time.Duration `key:"raft heartbeat"`
-	ElectionMin time.Duration `key:"raft election, least"` // a follower waits between Min and Max, at random
-	ElectionMax time.Duration `key:"raft election, most"`
+	ElectionMin time.Duration `key:"raft election min"` // the election timeout is random between Min and Max
+	ElectionMax time.Duration `key:"raft election max"`
 	LeaderWait  time.Duration `key:"performance.rpc_hold_timeout"` // how long a request waits for a leader
 
-	SnapshotThreshold int           `key:"raft_snapshot_threshold"` // entries between two snapshots, at least
-	SnapshotInterval  time.Duration `key:"raft_snapshot_interval"`  // between two snapshots, at least about
-	TrailingLogs      int           `key:"raft_trailing_logs"`      // entries kept before a snapshot, for servers that lag a little
+	SnapshotThreshold int           `key:"raft_snapshot_threshold"` // minimum number of entries between snapshots
+	SnapshotInterval  time.Duration `key:"raft_snapshot_interval"`  // approximate minimum time between snapshots
+	TrailingLogs      int           `key:"raft_trailing_logs"`      // entries retained before a snapshot, for lagging servers
 }
 
-// DNS says how to answer DNS questions.
+// DNS configures the DNS server.
 type DNS struct {
-	Domain      string                   `key:"domain"`     // lower case, with a dot at its end
-	AltDomain   string                   `key:"alt_domain"` // the same, or ""
+	Domain      string                   `key:"domain"`     // lower case, with a trailing dot
+	AltDomain   string                   `key:"alt_domain"` // like Domain, or ""
 	NodeTTL     time.Duration            `key:"dns_config.node_ttl"`
 	ServiceTTL  map[string]time.Duration `key:"dns_config.service_ttl"`  // by service name, "prefix*" or "*"
-	OnlyPassing bool                     `key:"dns_config.only_passing"` // leave out instances with a warning
+	OnlyPassing bool                     `key:"dns_config.only_passing"` // omit instances in the warning state
 	AllowStale  bool                     `key:"dns_config.allow_stale"`
 	MaxStale    time.Duration            `key:"dns_config.max_stale"`
-	UseCache    bool                     `key:"dns_config.use_cache"`        // keep answers of other datacenters
-	CacheMaxAge time.Duration            `key:"dns_config.cache_max_age"`    // of those that cannot be refreshed; 0: any age
-	UDPLimit    int                      `key:"dns_config.udp_answer_limit"` // answers over UDP without EDNS; 0: as many as fit
-	Truncate    bool                     `key:"dns_config.enable_truncate"`  // set the TC bit when answers are left out
+	UseCache    bool                     `key:"dns_config.use_cache"`        // cache results from other datacenters
+	CacheMaxAge time.Duration            `key:"dns_config.cache_max_age"`    // for results that cannot be refreshed; 0 means no limit
+	UDPLimit    int                      `key:"dns_config.udp_answer_limit"` // records over UDP without EDNS; 0 means as many as fit
+	Truncate    bool                     `key:"dns_config.enable_truncate"`  // set the TC bit when records are omitted
 	OfferTCP    bool                     `key:"dns_config.enable_truncate for clients that can use TCP"`
 
-	MaxAddresses int  `key:"dns_config.a_record_limit"`                  // in an answer; 0: no limit
-	NodeMetaTXT  bool `key:"dns_config.enable_additional_node_meta_txt"` // add TXT records to other answers
+	MaxAddresses int  `key:"dns_config.a_record_limit"`                  // per response; 0 means no limit
+	NodeMetaTXT  bool `key:"dns_config.enable_additional_node_meta_txt"` // add TXT records to responses of other types
 
 	SOA       SOA
 	Recursors Recursors
 }
 
-// SOA has the fields of the zone's SOA record, in seconds.
+// SOA holds the timers of the zone's SOA record, in seconds.
 type SOA struct {
 	Refresh uint32 `key:"dns_config.soa.refresh"`
 	Retry   uint32 `key:"dns_config.soa.retry"`
@@ -202,39 +201,39 @@ type SOA struct {
 	MinTTL  uint32 `key:"dns_config.soa.min_ttl"`
 }
 
-// Recursors are the servers that answer questions about other zones.
+// Recursors configures the upstream servers that resolve queries for other zones.
 type Recursors struct {
 	Addrs   []netip.AddrPort `key:"recursors"`
-	Random  bool             `key:"dns_config.recursor_strategy random"` // ask them in random order
+	Random  bool             `key:"dns_config.recursor_strategy random"` // query them in random order
 	Timeout time.Duration    `key:"dns_config.recursor_timeout"`
 }
 
 // HTTP configures the HTTP server.
 type HTTP struct {
 	UI        UI                `key:"ui_config."`
-	Headers   map[string]string `key:"http_config.response_headers"`      // sent with every answer
-	Blocked   []string          `key:"http_config.block_endpoints"`       // prefixes of paths that are answered with 403
+	Headers   map[string]string `key:"http_config.response_headers"`      // sent with every response
+	Blocked   []string          `key:"http_config.block_endpoints"`       // path prefixes that return 403
 	WriteFrom []netip.Prefix    `key:"http_config.allow_write_http_from"` // clients that may write; nil means all
 	UseCache  bool              `key:"http_config.use_cache"`             // if false, ?cached is ignored
 	MaxHeader int               `key:"http_config.max_header_bytes"`      // for the request line and all headers
 	Debug     bool              `key:"enable_debug"`                      // serve profiles at /debug/pprof/
 
-	// DiscoveryMaxStale lets any server answer reads of the catalog and of
-	// health, if its state is not older. With 0, only the leader answers.
+	// DiscoveryMaxStale lets any server serve catalog and health reads if its state is
+	// at most this old. If it is 0, only the leader serves them.
 	DiscoveryMaxStale time.Duration `key:"discovery_max_stale"`
 }
 
-// UI configures the web page.
+// UI configures the web UI.
 type UI struct {
 	Enabled bool   `key:"enabled"`
-	Dir     string `key:"dir"`          // a folder to serve instead of the built-in page
-	Path    string `key:"content_path"` // where it is, with a slash at both ends
+	Dir     string `key:"dir"`          // a directory to serve instead of the built-in UI
+	Path    string `key:"content_path"` // URL path, with a leading and a trailing slash
 }
 
-// Limits bounds what an agent accepts.
+// Limits holds the limits on the requests that an agent accepts.
 type Limits struct {
 	HTTPConns int  `key:"limits.http_max_conns_per_client"` // connections from one client address; 0 means no limit
-	Blocking  int  `key:"limits.http_max_blocking_queries"` // blocking queries that wait at the same time
+	Blocking  int  `key:"limits.http_max_blocking_queries"` // concurrent blocking queries
 	KVValue   int  `key:"limits.kv_max_value_size"`         // bytes
 	TxnBody   int  `key:"limits.txn_max_req_len"`           // bytes
 	Rate      Rate `key:"limits.request_limits."`
@@ -242,11 +241,11 @@ type Limits struct {
 	SessionTTLMin time.Duration `key:"session_ttl_min"` // for sessions with a TTL
 }
 
-// Rate bounds the requests that one server answers.
+// Rate limits the request rate of one server.
 type Rate struct {
 	Mode  string  `key:"mode"`       // "disabled", "permissive" (only count requests over the limit) or "enforcing"
 	Read  float64 `key:"read_rate"`  // per second; negative means no limit
-	Write float64 `key:"write_rate"` // the same
+	Write float64 `key:"write_rate"` // per second; negative means no limit
 }
 
 // Checks configures the agent's health checks.
@@ -254,44 +253,44 @@ type Checks struct {
 	Scripts       bool          `key:"enable_script_checks"`       // run script checks from files and from the API
 	LocalScripts  bool          `key:"enable_local_script_checks"` // run script checks from files
 	OutputDelay   time.Duration `key:"check_update_interval"`      // delay for a report in which only the output has changed
-	OutputMax     int           `key:"check_output_max_size"`      // bytes for one check, even if its definition says more
+	OutputMax     int           `key:"check_output_max_size"`      // bytes per check; caps the limit in a check's definition
 	DiscardOutput bool          `key:"discard_check_output"`
 }
 
-// Log says which lines are logged, and where.
+// Log configures the log level and destinations.
 type Log struct {
 	Level slog.Level `key:"log_level"`
 	JSON  bool       `key:"log_json"`
-	File  string     `key:"log_file"` // "" for standard error; in a folder, the name is consul.log
+	File  string     `key:"log_file"` // "" for standard error; a directory means consul.log in it
 
-	MaxBytes int           `key:"log_rotate_bytes"`     // then a new file begins; 0 means no limit
-	MaxAge   time.Duration `key:"log_rotate_duration"`  // the same
-	MaxFiles int           `key:"log_rotate_max_files"` // old ones that stay; 0 means all, -1 none
+	MaxBytes int           `key:"log_rotate_bytes"`     // rotate at this size; 0 means no limit
+	MaxAge   time.Duration `key:"log_rotate_duration"`  // rotate at this age; 0 means no limit
+	MaxFiles int           `key:"log_rotate_max_files"` // rotated files to keep; 0 means all, -1 none
 
-	Syslog string `key:"syslog_facility"` // where lines go too, such as "LOCAL0"; "" for nowhere
+	Syslog string `key:"syslog_facility"` // syslog facility, such as "LOCAL0"; "" disables syslog
 }
 
 // LevelTrace is the level below debug that Consul calls trace.
 const LevelTrace = slog.LevelDebug - 4
 
-// Statsd says where metrics are sent.
+// Statsd configures sending metrics to statsd.
 type Statsd struct {
-	Address string `key:"statsd_address"`   // host:port, for UDP; "" for nowhere
-	Tags    bool   `key:"dogstatsd_addr"`   // it is dogstatsd, and takes tags
-	Prefix  string `key:"metrics_prefix"`   // of all names
-	NoHost  bool   `key:"disable_hostname"` // leave the node's name out of those of gauges
+	Address string `key:"statsd_address"`   // UDP host:port; "" disables statsd
+	Tags    bool   `key:"dogstatsd_addr"`   // the server is DogStatsD and accepts tags
+	Prefix  string `key:"metrics_prefix"`   // prepended to all metric names
+	NoHost  bool   `key:"disable_hostname"` // omit the node name from gauge names
 }
 
-// Definitions are the services and checks from files.
+// Definitions holds the services and checks defined in files.
 type Definitions struct {
 	Services []local.Service `key:"services"`
-	Checks   []local.Check   `key:"checks"` // without the checks inside of services
+	Checks   []local.Check   `key:"checks"` // excludes checks nested in services
 }
 
-// HTTPListen returns the addresses of the HTTP API. There are none if it is off.
+// HTTPListen returns the listen addresses of the HTTP API, or nil if it is disabled.
 func (c *Config) HTTPListen() []netip.AddrPort { return listenAddrs(c.Addresses.HTTP, c.Ports.HTTP) }
 
-// DNSListen returns the addresses for DNS. There are none if it is off.
+// DNSListen returns the listen addresses of the DNS server, or nil if it is disabled.
 func (c *Config) DNSListen() []netip.AddrPort { return listenAddrs(c.Addresses.DNS, c.Ports.DNS) }
 
 func listenAddrs(addrs []netip.Addr, port int) []netip.AddrPort {

@@ -18,8 +18,7 @@ import (
 	"praetor/internal/local"
 )
 
-// fakeMachine is the simulated machine of a script: files in memory, a name,
-// interfaces.
+// fakeMachine provides the in-memory files, hostname and interfaces for a script.
 type fakeMachine struct {
 	files map[string]string
 	addrs []string
@@ -65,15 +64,15 @@ func (m *fakeMachine) env() Environment {
 	}
 }
 
-// TestScripts runs configuration text through Load. The verbs:
+// TestScripts runs configuration text through Load. The script commands are:
 //
-//	file NAME         the input is the file's text
-//	interfaces ADDR.. the addresses of the machine, or ADDR/BITS@NAME; the
-//	                  default route leads through the second
-//	load              the input is the arguments; what differs from the default comes out
-//	reload            the same, as the files of an agent that runs what was loaded last
-//	unusable          like load; the definitions that the agent cannot use come out
-//	usage             the help text
+//	file NAME         create a file with the input as its contents
+//	interfaces ADDR.. set the machine's addresses, each ADDR or ADDR/BITS@NAME;
+//	                  the default route uses the second
+//	load              load the arguments in the input; print non-default settings
+//	reload            like load, but reload on top of the last loaded configuration
+//	unusable          like load, but print the definitions the agent cannot use
+//	usage             print the help text
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
 		m := &fakeMachine{files: map[string]string{}, addrs: []string{"127.0.0.1", "10.0.0.7", "203.0.113.9"}}
@@ -126,19 +125,19 @@ func prefixLines(list []string, prefix string) string {
 	return b.String()
 }
 
-// formatChanges prints the settings in which b differs from a.
+// formatChanges formats the settings in which b differs from a.
 func formatChanges(a, b *Config) string {
 	var out []string
 	forEachDiff("", reflect.ValueOf(*a), reflect.ValueOf(*b), func(path string, _, value reflect.Value) {
 		out = append(out, flatten(path, value)...)
 	})
 	if len(out) == 0 {
-		return "as the default"
+		return "same as the defaults"
 	}
 	return strings.Join(out, "\n")
 }
 
-// flatten prints each setting on a line, without zero values.
+// flatten formats v as one line per setting, omitting zero values.
 func flatten(path string, v reflect.Value) []string {
 	if v.Kind() == reflect.Interface {
 		v = v.Elem()
@@ -174,7 +173,7 @@ func flatten(path string, v reflect.Value) []string {
 func TestHelpFlagReturnsErrHelp(t *testing.T) {
 	for _, arg := range []string{"-h", "--help"} {
 		if _, _, err := Load([]string{arg}, (&fakeMachine{}).env()); !errors.Is(err, flag.ErrHelp) {
-			t.Errorf("%s: got %v, want flag.ErrHelp", arg, err)
+			t.Errorf("Load(%s) = %v, want flag.ErrHelp", arg, err)
 		}
 	}
 }
@@ -192,7 +191,7 @@ func checkDistinctKeys(t *testing.T, prefix string, keys table) {
 			t.Errorf("key %q is not in lower case", prefix+key)
 		}
 		if other, ok := seen[foldKey(key)]; ok {
-			t.Errorf("keys %q and %q are the same", prefix+key, prefix+other)
+			t.Errorf("keys %q and %q differ only in case or underscores", prefix+key, prefix+other)
 		}
 		seen[foldKey(key)] = key
 		checkDistinctKeys(t, prefix+key+".", s.keys)
@@ -209,7 +208,7 @@ func TestFlagsAreDistinct(t *testing.T) {
 				}
 				seen[name] = true
 				if o.set == nil && !slices.Contains([]string{"dev", "config-file", "config-dir", "config-format", "hcl"}, name) { // see define
-					t.Errorf("flag -%s does nothing", name)
+					t.Errorf("flag -%s has no setter", name)
 				}
 			}
 		}
@@ -246,7 +245,7 @@ func TestTaggedAddresses(t *testing.T) {
 				"wan": "192.0.2.7", "wan_ipv4": "192.0.2.8", "wan_ipv6": "2001:db8::9"}},
 	} {
 		if got := test.Tagged(); !maps.Equal(got, test.want) {
-			t.Errorf("got %v, want %v", got, test.want)
+			t.Errorf("Tagged() = %v, want %v", got, test.want)
 		}
 	}
 }

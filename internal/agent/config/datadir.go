@@ -8,17 +8,17 @@ import (
 	"slices"
 )
 
-// stateFiles are the JSON files that an agent keeps at the top of its data
+// stateFiles lists the JSON files that an agent stores at the top level of its data
 // directory, which may also be a configuration directory.
 var stateFiles = []string{
 	"acl-tokens.json", "cluster.json", "datacenters.json", "gossip-wan.json", "gossip.json",
 	"peers.json", "reports.json", "server-settings.json", "wan.json",
 }
 
-// isStateFile reports whether a file in a configuration directory is an agent's
-// state. The name is not enough, because gossip.json is also a common name for
-// the file with the encryption key. And data_dir may not be known yet, so a data
-// directory is recognized by its node-id file.
+// isStateFile reports whether a file in a configuration directory holds agent state.
+// The name alone is not enough, because gossip.json is also a common name for the file
+// that holds the encryption key. Since data_dir may not be known yet, a data directory
+// is recognized by its node-id file.
 func (c *builder) isStateFile(name string, env Environment) bool {
 	if !slices.Contains(stateFiles, filepath.Base(name)) {
 		return false
@@ -50,7 +50,7 @@ func (c *builder) finishDataDir(Environment) (warnings []string, err error) {
 		s.Dir = ""
 		return []string{"data_dir has no effect with -dev: all data is lost when the agent stops"}, nil
 	case !s.Memory && s.Dir == "":
-		return nil, errors.New("data_dir must be given, with -data-dir or in a file; or try things out with -dev")
+		return nil, errors.New("data_dir is required: set it with -data-dir or in a configuration file, or use -dev to run in memory")
 	}
 	for _, name := range c.stateNameClashes {
 		if !s.Memory && filepath.Dir(name) == filepath.Clean(s.Dir) {

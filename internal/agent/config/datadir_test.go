@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// A state file that is missing from the list breaks the restart of an agent
-// whose data directory is also its configuration directory.
+// If a state file is missing from stateFiles, an agent whose data directory is also its
+// configuration directory fails to restart.
 func TestStateFilesAreComplete(t *testing.T) {
 	literal := regexp.MustCompile(`"([\w-]+\.(?:json|hcl))"`)
 	err := filepath.WalkDir("..", func(path string, _ fs.DirEntry, err error) error {

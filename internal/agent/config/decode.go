@@ -14,15 +14,15 @@ import (
 	"praetor/internal/lib/spelling"
 )
 
-// maxErrors is the number of problems that are reported for one file.
+// maxErrors is the maximum number of errors reported for one file.
 const maxErrors = 10
 
-// decoder collects the errors and warnings about one file.
+// decoder collects the errors and warnings for one file.
 type decoder struct {
 	source
 	path     []string
-	secret   bool // the path leads through a secret setting
-	forAPI   bool // definitions are read to be sent to an agent
+	secret   bool // the current path is inside a secret setting
+	forAPI   bool // the definitions will be sent to an agent
 	errs     []error
 	warnings []string
 }
@@ -31,20 +31,22 @@ type decoder struct {
 // decoder.
 type setter func(*decoder, *hcl.Value)
 
-// A setting is what a key of a file stands for.
+// A setting describes one configuration key and how to store its value.
 type setting struct {
 	set            setter
-	form           string // what its value looks like, such as "string"
-	field          any    // a pointer to what it sets, nil if that is not one field
-	keys           table  // those of an object
-	ignoredBecause string // why the key has no effect, "" if it has one
-	secret         bool   // no message repeats its value
+	form           string // type of the value, such as "string"
+	field          any    // pointer to the destination; nil if there is no single field
+	keys           table  // nested keys, for an object
+	ignoredBecause string // why the key has no effect; "" if it has one
+	secret         bool   // the value must not appear in messages
 }
 
-// A table has the keys of an object. The tables are the whole schema.
+// A table maps the keys of an object to their settings. Together, the tables form the
+// complete schema.
 type table map[string]setting
 
-// fail rejects a key or a value, which may be a secret in the wrong place.
+// fail records an error about a key or value. It redacts the message, because the input
+// may be a misplaced secret.
 func (d *decoder) fail(offset int, format string, args ...any) {
 	d.report(offset, redact.Strict(fmt.Sprintf(format, args...)))
 }
@@ -59,18 +61,19 @@ func (d *decoder) warn(offset int, format string, args ...any) {
 	d.warnings = append(d.warnings, d.formatWarning(offset, format, args...))
 }
 
-// formatWarning returns the text of a warning. The caller may decide later whether it
-// applies.
+// formatWarning formats a warning without recording it, so that the caller can decide
+// later whether it applies.
 func (d *decoder) formatWarning(offset int, format string, args ...any) string {
 	return fmt.Sprintf("%s:%d: %s: %s", d.name, d.line(offset), strings.Join(d.path, "."), fmt.Sprintf(format, args...))
 }
 
-// expectKind reports whether the value has that kind, and adds an error if not.
+// expectKind reports whether v has kind k, and records an error if it does not.
 func (d *decoder) expectKind(v *hcl.Value, k hcl.Kind) bool {
 	if v.Kind == k {
 		return true
 	}
-	// In the place of a list or an object, a value belongs to an unknown key.
+	// Do not print a possible secret. A scalar in place of a list or object counts as
+	// one, because its key is unknown.
 	if d.secret || k == hcl.Object || k == hcl.List || !isHarmless(v.Text) {
 		d.fail(v.Offset, "expected %v, found %v", k, v.Kind)
 	} else {
@@ -79,20 +82,20 @@ func (d *decoder) expectKind(v *hcl.Value, k hcl.Kind) bool {
 	return false
 }
 
-// withKey runs f with key added to the path.
+// withKey calls f with key appended to the current path.
 func (d *decoder) withKey(key string, f func()) {
 	d.path = append(d.path, key)
 	f()
 	d.path = d.path[:len(d.path)-1]
 }
 
-// object stores the members of v according to the table. Case and underscores
-// in keys do not matter, as in Consul's first versions.
+// object decodes the members of v using t. Key matching ignores case and underscores,
+// as in early Consul versions.
 func (d *decoder) object(v *hcl.Value, t table) {
 	if v = mergeBlocks(v); !d.expectKind(v, hcl.Object) {
 		return
 	}
-	last := map[string]int{} // of each key, the index of the member that counts
+	last := map[string]int{} // index of each key's last occurrence, which wins
 	for i, m := range v.Members {
 		if key, ok := t.find(m.Key); ok {
 			last[key] = i
@@ -105,8 +108,8 @@ func (d *decoder) object(v *hcl.Value, t table) {
 			case !ok:
 				d.fail(m.Offset, "unknown key %q%s", m.Key, didYouMean(m.Key, t))
 			case i < last[key]:
-				d.warn(m.Offset, "is here again in line %d, and only that counts", d.line(v.Members[last[key]].Offset))
-			case m.Value.Kind != hcl.Null: // null means the same as no key
+				d.warn(m.Offset, "is overridden by a duplicate on line %d", d.line(v.Members[last[key]].Offset))
+			case m.Value.Kind != hcl.Null: // null is the same as an absent key
 				outer := d.secret
 				d.secret = outer || t[key].secret
 				t[key].set(d, m.Value)
@@ -116,7 +119,7 @@ func (d *decoder) object(v *hcl.Value, t table) {
 	}
 }
 
-// find returns the table's spelling of a key.
+// find returns the canonical spelling of key in t.
 func (t table) find(key string) (string, bool) {
 	if _, ok := t[key]; ok {
 		return key, true
@@ -131,7 +134,7 @@ func (t table) find(key string) (string, bool) {
 
 func foldKey(key string) string { return strings.ToLower(strings.ReplaceAll(key, "_", "")) }
 
-// didYouMean suggests the most similar key of the table, if there is one.
+// didYouMean suggests the key in t that is most similar to key, if there is one.
 func didYouMean(key string, t table) string {
 	return spelling.DidYouMean(foldKey(key), slices.Sorted(maps.Keys(t)), foldKey)
 }
@@ -156,7 +159,7 @@ func boolean(p *bool) setting {
 	}}
 }
 
-// optionalBool is boolean for a setting that has no fixed default.
+// optionalBool is like boolean, for a setting that has no fixed default.
 func optionalBool(p **bool) setting {
 	return setting{form: "boolean", set: func(d *decoder, v *hcl.Value) {
 		if d.expectKind(v, hcl.Bool) {
@@ -165,9 +168,9 @@ func optionalBool(p **bool) setting {
 	}}
 }
 
-// number stores a whole number. A number beyond a limit is not worth stopping
-// an agent for: there is a warning, and the limit is used. Instead of 0, where
-// that is too little, it is the default.
+// number returns a setting for an integer. An out-of-range value is not worth stopping
+// the agent for, so it is clamped with a warning. If the value is 0 and that is below
+// the minimum, the default is used instead.
 func number(p *int, lo, hi int) setting {
 	return integer(p, func(d *decoder, v *hcl.Value, n int) {
 		if warning := storeClamped(p, n, lo, hi); warning != "" {
@@ -176,22 +179,24 @@ func number(p *int, lo, hi int) setting {
 	})
 }
 
-// storeClamped sets *p to n, or to what is used instead, and then returns a warning.
+// storeClamped sets *p to n, adjusted as described at [number]. It returns a warning if
+// the stored value differs from n.
 func storeClamped(p *int, n, lo, hi int) (warning string) {
 	if n > 0 || lo <= 0 || *p < lo {
 		*p = min(max(n, lo), hi)
 	}
 	if *p != n {
-		warning = fmt.Sprintf("%d is not between %d and %d, so %d is used", n, lo, hi, *p)
+		warning = fmt.Sprintf("%d is not between %d and %d; using %d", n, lo, hi, *p)
 	}
 	return warning
 }
 
-// strictNumber stores a whole number for which no other can stand, such as a port.
+// strictNumber returns a setting for an integer that must not be clamped, such as a
+// port. An out-of-range value is an error.
 func strictNumber(p *int, lo, hi int) setting {
 	return integer(p, func(d *decoder, v *hcl.Value, n int) {
 		if n < lo || n > hi {
-			d.fail(v.Offset, "expected a whole number from %d to %d, found %s", lo, hi, v.Text)
+			d.fail(v.Offset, "expected an integer from %d to %d, found %s", lo, hi, v.Text)
 			return
 		}
 		*p = n
@@ -203,17 +208,18 @@ func integer(p *int, set func(*decoder, *hcl.Value, int)) setting {
 		if !d.expectKind(v, hcl.Number) {
 			return
 		}
-		const maxExact = 1 << 53 // up to here, a float64 holds every whole number
+		const maxExact = 1 << 53 // a float64 represents all integers up to this exactly
 		n, err := strconv.ParseFloat(v.Text, 64)
 		if err != nil || n != math.Trunc(n) {
-			d.fail(v.Offset, "expected a whole number, found %s", v.Text)
+			d.fail(v.Offset, "expected an integer, found %s", v.Text)
 			return
 		}
 		set(d, v, int(min(max(n, -maxExact), maxExact)))
 	}}
 }
 
-// rate stores a number of requests per second. A negative number means no limit.
+// rate returns a setting for a number of requests per second. A negative number means
+// no limit.
 func rate(p *float64) setting {
 	return setting{form: "number", field: p, set: func(d *decoder, v *hcl.Value) {
 		if !d.expectKind(v, hcl.Number) {
@@ -221,11 +227,11 @@ func rate(p *float64) setting {
 		}
 		n, err := strconv.ParseFloat(v.Text, 64)
 		if err != nil {
-			d.fail(v.Offset, "expected a number a second, or -1 for no bound, found %s", v.Text)
+			d.fail(v.Offset, "expected a number of requests per second, or -1 for no limit, found %s", v.Text)
 			return
 		}
 		if n == 0 {
-			d.warn(v.Offset, "0 would reject every request, so there is no limit")
+			d.warn(v.Offset, "0 would reject every request; using no limit instead")
 			n = -1
 		}
 		*p = n
@@ -245,7 +251,7 @@ func seconds(p *uint32) setting {
 func duration(p *time.Duration) setting {
 	return setting{form: "duration", field: p, set: func(d *decoder, v *hcl.Value) {
 		if v.Kind == hcl.Number {
-			d.fail(v.Offset, "expected a duration with its unit, such as \"%ss\", found %v", v.Text, v)
+			d.fail(v.Offset, "expected a duration with a unit, such as \"%ss\", found %v", v.Text, v)
 			return
 		}
 		if !d.expectKind(v, hcl.String) || v.Text == "" { // some clients send every key
@@ -257,13 +263,13 @@ func duration(p *time.Duration) setting {
 			return
 		}
 		if t < 0 {
-			d.warn(v.Offset, "%v is negative, so it counts as 0s", t)
+			d.warn(v.Offset, "%v is negative; using 0s", t)
 		}
 		*p = max(t, 0)
 	}}
 }
 
-// stringList appends a list of strings.
+// stringList returns a setting that appends a list of strings to *p.
 func stringList(p *[]string) setting {
 	return listOf(setting{form: "string", set: func(d *decoder, v *hcl.Value) {
 		if isNull(v) || d.expectKind(v, hcl.String) {
@@ -272,11 +278,12 @@ func stringList(p *[]string) setting {
 	}})
 }
 
-// isNull reports whether a value is null. Programs that write configuration
-// files have it in lists and in pairs, where it stands for an empty text.
+// isNull reports whether v is null. Generated configuration files use null in lists and
+// maps to mean an empty string.
 func isNull(v *hcl.Value) bool { return v.Kind == hcl.Null }
 
-// listOf sets each item of a list. An object may stand for a list of one.
+// listOf returns a setting that applies item to each element of a list. A single object
+// is accepted as a list of one.
 func listOf(item setting) setting {
 	return setting{form: "list of " + item.form + "s", keys: item.keys, set: func(d *decoder, v *hcl.Value) {
 		if v.Block || v.Kind == hcl.Object && item.form == "object" {
@@ -291,7 +298,8 @@ func listOf(item setting) setting {
 	}}
 }
 
-// pairs calls set for each member of an object with arbitrary keys.
+// pairs returns a setting that calls set for each member of an object with arbitrary
+// keys.
 func pairs(form string, set func(d *decoder, key string, v *hcl.Value)) setting {
 	return setting{form: form, set: func(d *decoder, v *hcl.Value) {
 		if v = mergeBlocks(v); !d.expectKind(v, hcl.Object) {
@@ -314,8 +322,8 @@ func stringMap(p *map[string]string) setting {
 	})
 }
 
-// parsed passes a string to a function, which may return an error. field points
-// to what the function sets; it is nil where that has another form.
+// parsed returns a setting that passes a string to set and reports its error. field
+// points to the value that set assigns, or is nil if that value has a different form.
 func parsed(field any, set func(string) error) setting {
 	return setting{form: "string", field: field, set: func(d *decoder, v *hcl.Value) {
 		if d.expectKind(v, hcl.String) {
@@ -326,10 +334,10 @@ func parsed(field any, set func(string) error) setting {
 	}}
 }
 
-// unsupported warns that a key of Consul has no effect here.
+// unsupported returns a setting that warns that a Consul key has no effect in Praetor.
 func unsupported(reason string) setting {
 	return setting{ignoredBecause: reason, set: func(d *decoder, v *hcl.Value) { d.warn(v.Offset, "has no effect: %s", reason) }}
 }
 
-// ignored is a key for behavior that is always on.
-var ignored = setting{ignoredBecause: "this is always so", set: func(*decoder, *hcl.Value) {}}
+// ignored is the setting for keys that request behavior that is always enabled.
+var ignored = setting{ignoredBecause: "this behavior is always enabled", set: func(*decoder, *hcl.Value) {}}

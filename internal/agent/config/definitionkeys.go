@@ -15,26 +15,27 @@ import (
 	"praetor/internal/lib/textfile"
 )
 
-// Package api reads the fields of services and checks, in files as in requests.
-// This file hands them over one at a time, so that an error has a position.
+// Package api parses the fields of services and checks, both in files and in requests.
+// This file passes it one field at a time, so that each error has a position.
 
-// parsedService is a service as a file has it.
+// parsedService is a service definition as read from a file.
 type parsedService struct {
 	def         api.ServiceDefinition
 	token       string
 	checks      []parsedCheck // parallel to def.Checks
-	extraChecks []parsedCheck // those of "checks", which follow those of "check"
+	extraChecks []parsedCheck // from "checks"; appended after those from "check"
 }
 
-// parsedCheck is a check as a file has it.
+// parsedCheck is a check definition as read from a file.
 type parsedCheck struct {
 	def   api.CheckDefinition
 	token string
-	err   error // why it cannot be used
+	err   error // why the check is unusable
 }
 
-// describeAs adds keys. Package api reads those without a setter; the manual, the
-// spelling suggestions and the masking of secrets need to know them.
+// describeAs adds the space-separated keys to t, all with setting s. Keys without a
+// setter are parsed by package api, and are listed only for the manual, spelling
+// suggestions and secret masking.
 func (t table) describeAs(s setting, keys string) table {
 	for key := range strings.FieldsSeq(keys) {
 		t[key] = s
@@ -46,7 +47,7 @@ func serviceKeys(r *parsedService) table {
 	appendTo := func(list *[]parsedCheck) setting {
 		return setting{form: "object", set: func(d *decoder, v *hcl.Value) {
 			if v.Kind == hcl.Object && isBlank(v) || isNull(v) {
-				d.warn(v.Offset, "is empty, so it checks nothing")
+				d.warn(v.Offset, "is empty, so no check is defined")
 			} else if c, ok := readCheck(d, v); ok {
 				*list = append(*list, c)
 			}
@@ -62,15 +63,15 @@ func serviceKeys(r *parsedService) table {
 		"check":               oneOrMore(appendTo(&r.checks)),
 		"checks":              listOf(appendTo(&r.extraChecks)),
 		"token":               secret(text(&r.token)),
-		"socket_path":         unsupported("a service has an address and a port here"),
-		"ports":               unsupported("a service has one port here"),
+		"socket_path":         unsupported("services support only an address and a port"),
+		"ports":               unsupported("a service can have only one port"),
 	}.describeAs(setting{form: "string"}, "id name address kind").
 		describeAs(unsupported(noTenant), "namespace partition locality").
 		describeAs(unsupported(noMesh), "connect proxy proxy_destination native")
 }
 
 func checkKeys(r *parsedCheck) table {
-	const noOSService = "os_service checks are not here: use args with the command that asks the system"
+	const noOSService = "os_service checks are not supported: use args with a command that queries the service manager"
 	return table{
 		"header":     secret(setting{form: "pairs of lists"}),
 		"token":      secret(text(&r.token)),
@@ -103,8 +104,9 @@ func readService(d *decoder, v *hcl.Value) (r parsedService, ok bool) {
 	return r, ok
 }
 
-// mergeCheckLists joins the lists of checks that a service assigns to the same key. If
-// only the last counted, the service would look healthy without the others.
+// mergeCheckLists concatenates check lists that a service defines under the same key.
+// If only the last list were used, the service could appear healthy while the other
+// checks fail.
 func mergeCheckLists(service *hcl.Value) {
 	first := map[string]*hcl.Value{}
 	service.Members = slices.DeleteFunc(service.Members, func(m hcl.Member) bool {
@@ -127,8 +129,8 @@ func readCheck(d *decoder, v *hcl.Value) (r parsedCheck, ok bool) {
 	return r, ok
 }
 
-// definition reads an object into def, and reports whether that worked. def gets
-// each field that it knows, unless the table has a setter for it.
+// definition decodes the object v into def and reports whether it succeeded. Each field
+// that def recognizes is passed to def, unless t has a setter for it.
 func (d *decoder) definition(v *hcl.Value, def json.Unmarshaler, t table) bool {
 	for _, m := range mergeBlocks(v).Members {
 		key, listed := t.find(m.Key)
@@ -143,7 +145,7 @@ func (d *decoder) definition(v *hcl.Value, def json.Unmarshaler, t table) bool {
 					}
 				}
 				if n, _ := strconv.ParseFloat(v.Text, 64); s.form == "duration" && v.Kind == hcl.Number && n != 0 && n < 1e6 && !d.forAPI {
-					d.fail(v.Offset, "expected a duration with its unit, such as \"%ss\", found %v", v.Text, v)
+					d.fail(v.Offset, "expected a duration with a unit, such as \"%ss\", found %v", v.Text, v)
 				} else if err := setField(def, key, v); err != nil {
 					d.fail(v.Offset, "%s", strings.TrimPrefix(err.Error(), key+": "))
 				}
@@ -164,8 +166,9 @@ func setField(def json.Unmarshaler, key string, v *hcl.Value) error {
 	return def.UnmarshalJSON(b)
 }
 
-// ReadServices returns the services of a file, to be sent to an agent, and whether
-// the file has checks outside of services. It ignores the other settings.
+// ReadServices returns the services defined in a file, for sending to an agent, and
+// reports whether the file also defines checks outside of services. It ignores all
+// other settings.
 func ReadServices(name string) (services []api.ServiceDefinition, hasChecks bool, warnings []string, err error) {
 	text, err := textfile.Read(name)
 	if err != nil {

@@ -10,16 +10,16 @@ import (
 	"praetor/internal/local"
 )
 
-// service reads the value of "service", or one of "services". A value that does
-// not match the schema is an error. One that matches but cannot be used gets a
-// placeholder, so that the agent starts and reports it.
+// service decodes the value of "service" or one element of "services". A value that
+// does not match the schema is an error. A value that matches but is unusable is
+// replaced by a placeholder, so that the agent can start and report the problem.
 func (c *builder) service(d *decoder, v *hcl.Value) {
 	r, ok := readService(d, v)
 	if !ok {
 		return
 	}
 	if cmp.Or(r.def.ID, r.def.Name) == "consul" {
-		d.warn(v.Offset, "the service \"consul\" is left out: the servers register themselves under this ID")
+		d.warn(v.Offset, "ignoring service \"consul\": this ID is reserved for the servers")
 		return
 	}
 	def, warnings, err := definition.Service(r.def, local.FromFile)
@@ -37,7 +37,7 @@ func (c *builder) service(d *decoder, v *hcl.Value) {
 	}
 	for i, o := range c.Definitions.Services {
 		if o.Spec.ID == def.Spec.ID && o.Spec.ID != "" {
-			d.warn(v.Offset, "service %q was defined before, and only this definition counts; give one of them another id to have both", def.Spec.ID)
+			d.warn(v.Offset, "service %q overrides an earlier definition; use different ids to keep both", def.Spec.ID)
 			c.Definitions.Services = slices.Delete(c.Definitions.Services, i, i+1)
 			break
 		}
@@ -48,7 +48,7 @@ func (c *builder) service(d *decoder, v *hcl.Value) {
 	c.Definitions.Services = append(c.Definitions.Services, def)
 }
 
-// check reads the value of "check", or one of "checks".
+// check decodes the value of "check" or one element of "checks".
 func (c *builder) check(d *decoder, v *hcl.Value) {
 	r, ok := readCheck(d, v)
 	if !ok {
@@ -66,16 +66,17 @@ func (c *builder) check(d *decoder, v *hcl.Value) {
 	c.Definitions.Checks = append(c.Definitions.Checks, def)
 	if def.ServiceID != "" {
 		c.serviceRefs = append(c.serviceRefs, serviceRef{def.ServiceID, d.formatWarning(v.Offset,
-			"check %q is of service %q, which is in no file: it is left out unless that service is registered over HTTP", def.ID, def.ServiceID)})
+			"check %q refers to service %q, which no file defines: the check is ignored unless that service is registered over HTTP", def.ID, def.ServiceID)})
 	}
 }
 
-// serviceRef is the service of a check that is defined outside of the service. The
-// service may be in a file that has not been read yet.
+// serviceRef records the service that a standalone check refers to, and the warning to
+// report if that service is missing. The service may be in a file that has not been
+// read yet.
 type serviceRef struct{ service, warning string }
 
-// missingServiceWarnings returns a warning for each check whose service is in
-// no file.
+// missingServiceWarnings returns a warning for each check whose service is not defined
+// in any file.
 func (c *builder) missingServiceWarnings() []string {
 	var out []string
 	for _, n := range c.serviceRefs {
@@ -86,15 +87,15 @@ func (c *builder) missingServiceWarnings() []string {
 	return out
 }
 
-// dropCheck removes the definition of a check, inside or outside of a service,
-// that another one replaces.
+// dropCheck removes any earlier definition of the check id, whether standalone or
+// nested in a service, and warns that it is overridden.
 func (c *builder) dropCheck(d *decoder, v *hcl.Value, id string) {
 	drop := func(list []local.Check) []local.Check {
 		i := slices.IndexFunc(list, func(k local.Check) bool { return k.ID == id })
 		if i < 0 {
 			return list
 		}
-		d.warn(v.Offset, "check %q was defined before, and only this definition counts; give one of them another id to have both", id)
+		d.warn(v.Offset, "check %q overrides an earlier definition; use different ids to keep both", id)
 		return slices.Delete(list, i, i+1)
 	}
 	c.Definitions.Checks = drop(c.Definitions.Checks)

@@ -1,6 +1,5 @@
-// Package config reads the agent's configuration from flags and JSON files.
-// Both have Consul's names. Load merges them with the defaults into one
-// [Config]:
+// Package config reads the agent's configuration from flags and JSON files, using
+// Consul's names for both. Load merges them with the defaults into one [Config]:
 //
 //	c, warnings, err := config.Load(os.Args[2:], config.OS())
 //
@@ -9,12 +8,11 @@
 // A later source overrides an earlier one. Lists (retry_join, recursors,
 // services, checks) are appended.
 //
-// Every key is one line of a table (keys.go and definitions.go), with its name
-// and a setting that stores its value. The tables are the whole schema, which
-// [Keys] lists for the manual. An
-// unknown key is an error, which suggests the most similar one. A key of Consul
-// that has no effect here (unsupported.go) is a warning. Every message shows
-// the place in the file:
+// Each key is one entry in a table (keys.go and definitions.go) that maps its name to a
+// setting, which stores the value. The tables form the complete schema, and [Keys]
+// lists them for the manual. An unknown key is an error that suggests the most similar
+// known key. A Consul key that has no effect in Praetor (unsupported.go) produces a
+// warning. Every message shows the position in the file:
 //
 //	web.json:4:17: service.check.interval: expected a duration such as "30s" or "5m", found "30 sec"
 //	    "interval": "30 sec"
@@ -25,15 +23,15 @@
 //	{"service": {"name": "web", "port": 80,
 //	             "check": {"script": "curl localhost:80 >/dev/null 2>&1", "interval": "30s"}}}
 //
-// and become the definitions of package local.
+// They are converted to the definition types of package local.
 //
 // # Invariants
 //
 //   - Load depends only on its arguments and the [Environment].
-//   - A Config is complete: no other code needs a default.
-//   - If a setting has no effect, there is a warning.
+//   - A Config is complete: no other code needs to apply defaults.
+//   - A setting that has no effect produces a warning.
 //   - No message contains the encryption key.
-//   - A file has at most 8 MiB and 32 nested levels. No input causes a panic.
+//   - A file is limited to 8 MiB and 32 nesting levels. No input causes a panic.
 //
-// Source: Consul's public documentation of its agent's configuration.
+// Source: Consul's public agent configuration reference.
 package config

@@ -18,8 +18,8 @@ import (
 	"praetor/swim/keyring"
 )
 
-// finish sets what depends on several settings or on the machine, and checks
-// the whole configuration.
+// finish computes the values that depend on several settings or on the machine, and
+// validates the whole configuration.
 func (c *builder) finish(env Environment) ([]string, error) {
 	var warnings []string
 	steps := []func(Environment) ([]string, error){
@@ -33,13 +33,13 @@ func (c *builder) finish(env Environment) ([]string, error) {
 		}
 	}
 	if l := &c.Log; l.MaxFiles != 0 && l.MaxBytes == 0 && l.MaxAge == 0 {
-		l.MaxAge = 24 * time.Hour // Consul's default; without it, nothing would ever be removed
+		l.MaxAge = 24 * time.Hour // Consul's default; without rotation, no file is ever removed
 	}
 	if c.syslog {
 		c.Log.Syslog = c.facility
 	}
 	m := time.Duration(c.multiplier)
-	c.Raft.ElectionMin, c.Raft.ElectionMax = m*c.Raft.ElectionMin, m*c.Raft.ElectionMax // not the heartbeat: leases depend on it
+	c.Raft.ElectionMin, c.Raft.ElectionMax = m*c.Raft.ElectionMin, m*c.Raft.ElectionMax // the heartbeat is not scaled: leases depend on it
 	c.Leave = Leave{OnTerminate: !c.Server.Enabled, OnInterrupt: !c.Server.Enabled}
 	if c.leaveOnTerminate != nil {
 		c.Leave.OnTerminate = *c.leaveOnTerminate
@@ -50,13 +50,13 @@ func (c *builder) finish(env Environment) ([]string, error) {
 	return slices.Concat(warnings, c.missingServiceWarnings(), c.scriptWarnings()), nil
 }
 
-// finishDurations replaces 0 where an agent cannot work with it. Consul starts
-// with 0 in all these settings.
+// finishDurations replaces zero durations that the agent cannot run with. They are not
+// errors, because Consul starts with 0 in all these settings.
 func (c *builder) finishDurations(Environment) (warnings []string, err error) {
 	replace := func(key string, p *time.Duration, fallback time.Duration) {
 		if *p == 0 {
 			*p = fallback
-			warnings = append(warnings, fmt.Sprintf("%s must be positive, so %v is used", key, fallback))
+			warnings = append(warnings, fmt.Sprintf("%s must be positive; using %v", key, fallback))
 		}
 	}
 	d := defaults()
@@ -67,7 +67,7 @@ func (c *builder) finishDurations(Environment) (warnings []string, err error) {
 	}
 	gossip("gossip_lan", &c.GossipLAN, d.GossipLAN)
 	gossip("gossip_wan", &c.GossipWAN, d.GossipWAN)
-	replace("retry_interval", &c.Join.Interval, time.Second) // Consul retries at once
+	replace("retry_interval", &c.Join.Interval, time.Second) // Consul retries immediately
 	replace("retry_interval_wan", &c.Join.IntervalWAN, time.Second)
 	replace("reconnect_timeout", &c.Join.ForgetLAN, d.Join.ForgetLAN)
 	replace("reconnect_timeout_wan", &c.Join.ForgetWAN, d.Join.ForgetWAN)
@@ -79,18 +79,18 @@ func (c *builder) finishDurations(Environment) (warnings []string, err error) {
 
 func (c *builder) finishRole(Environment) (warnings []string, err error) {
 	s := &c.Server
-	if c.Storage.Memory && !s.Enabled { // -dev -server=false is a client in memory
+	if c.Storage.Memory && !s.Enabled { // -dev -server=false is an in-memory client
 		c.bootstrap = false
 	}
 	switch {
 	case c.Storage.Memory && s.Expect > 1:
-		return nil, errors.New("-dev and bootstrap_expect exclude each other: -dev is a server of its own")
+		return nil, errors.New("-dev and bootstrap_expect are mutually exclusive: -dev runs a single server")
 	case c.bootstrap && s.Expect > 1 && !c.Storage.Memory:
-		return nil, errors.New("bootstrap and bootstrap_expect exclude each other: use bootstrap_expect, with the number of servers")
+		return nil, errors.New("bootstrap and bootstrap_expect are mutually exclusive: set only bootstrap_expect, to the number of servers")
 	case c.bootstrap && !s.Enabled:
-		return nil, errors.New("bootstrap is for servers: add -server, or leave -bootstrap out")
+		return nil, errors.New("bootstrap requires server mode: add -server or remove -bootstrap")
 	case s.Expect > 0 && !s.Enabled:
-		return nil, errors.New("bootstrap_expect is for servers: add -server, or leave -bootstrap-expect out")
+		return nil, errors.New("bootstrap_expect requires server mode: add -server or remove -bootstrap-expect")
 	}
 	if c.bootstrap {
 		s.Expect = 1
@@ -99,7 +99,7 @@ func (c *builder) finishRole(Environment) (warnings []string, err error) {
 	case s.Expect == 2:
 		warnings = append(warnings, "bootstrap_expect is 2: with two servers, the failure of either stops the cluster; use 1, 3 or 5")
 	case s.Expect > 1 && s.Expect%2 == 0:
-		warnings = append(warnings, fmt.Sprintf("bootstrap_expect is %d: an even number of servers survives no more failures than %d", s.Expect, s.Expect-1))
+		warnings = append(warnings, fmt.Sprintf("bootstrap_expect is %d: an even number of servers tolerates no more failures than %d", s.Expect, s.Expect-1))
 	}
 	return warnings, nil
 }
@@ -115,7 +115,7 @@ func (c *builder) finishNode(env Environment) (warnings []string, err error) {
 	n := &c.Node
 	if n.Name == "" {
 		if n.Name, err = env.Hostname(); err != nil {
-			return nil, fmt.Errorf("node_name is not given, and the host does not tell its own: %w", err)
+			return nil, fmt.Errorf("node_name is not set, and the hostname is unavailable: %w", err)
 		}
 	}
 	n.Name = strings.TrimSpace(n.Name)
@@ -123,21 +123,21 @@ func (c *builder) finishNode(env Environment) (warnings []string, err error) {
 	n.ID = strings.ToLower(n.ID)
 	switch {
 	case n.Name == "" || len(n.Name) > swim.MaxName || strings.ContainsFunc(n.Name, unicode.IsControl):
-		return nil, fmt.Errorf("node_name %q is not usable: give 1 to %d bytes without control characters", n.Name, swim.MaxName)
+		return nil, fmt.Errorf("node_name %q is invalid: use 1 to %d bytes without control characters", n.Name, swim.MaxName)
 	case !datacenterName.MatchString(n.Datacenter):
-		return nil, fmt.Errorf("datacenter %q is not usable: give up to 63 letters, digits, '-' and '_'", n.Datacenter)
+		return nil, fmt.Errorf("datacenter %q is invalid: use up to 63 letters, digits, '-' and '_'", n.Datacenter)
 	case n.ID != "" && !uuid.MatchString(n.ID):
-		return nil, fmt.Errorf("node_id %q is no UUID such as 2d9b3e6c-7a4f-4c1e-9d52-0b6f8e1a7c33", n.ID)
+		return nil, fmt.Errorf("node_id %q is not a UUID such as 2d9b3e6c-7a4f-4c1e-9d52-0b6f8e1a7c33", n.ID)
 	case len(n.Meta) > catalog.MaxMeta:
-		return nil, fmt.Errorf("node_meta has %d pairs, at most %d", len(n.Meta), catalog.MaxMeta)
+		return nil, fmt.Errorf("node_meta has %d pairs; the limit is %d", len(n.Meta), catalog.MaxMeta)
 	}
 	for _, key := range slices.Sorted(maps.Keys(n.Meta)) {
 		if !metaKey.MatchString(key) || strings.HasPrefix(key, "consul-") || len(n.Meta[key]) > catalog.MaxName {
-			return nil, fmt.Errorf("node_meta %q is not usable: a key has up to 128 letters, digits, '-' and '_' and does not begin with \"consul-\", a value up to %d bytes", key, catalog.MaxName)
+			return nil, fmt.Errorf("node_meta %q is invalid: keys may have up to 128 letters, digits, '-' and '_' and must not start with \"consul-\"; values may have up to %d bytes", key, catalog.MaxName)
 		}
 	}
 	if !local.IsDNSLabel(n.Name) {
-		warnings = append(warnings, fmt.Sprintf("node_name %q is no DNS label (letters, digits and '-'), so some resolvers cannot find the node", n.Name))
+		warnings = append(warnings, fmt.Sprintf("node_name %q is not a valid DNS label (letters, digits and '-'), so some resolvers cannot find the node", n.Name))
 	}
 	return warnings, nil
 }
@@ -148,11 +148,11 @@ func (c *builder) finishJoin(Environment) (warnings []string, err error) {
 		for _, s := range *list {
 			switch {
 			case strings.Contains(s, "provider="):
-				warnings = append(warnings, fmt.Sprintf("retry_join %q is left out: discovery through a cloud provider is not here; give an address or a name", redactJoin(s)))
+				warnings = append(warnings, fmt.Sprintf("retry_join %q is ignored: cloud auto-join is not supported; use an address or a hostname", redactJoin(s)))
 			case s == "":
-				warnings = append(warnings, "an empty address in retry_join is left out")
+				warnings = append(warnings, "an empty address in retry_join is ignored")
 			case strings.ContainsAny(s, " \t\n/{"):
-				return nil, fmt.Errorf("retry_join %q is no host or host:port", redactJoin(s))
+				return nil, fmt.Errorf("retry_join %q is not a host or host:port", redactJoin(s))
 			default:
 				hosts = append(hosts, s)
 			}
@@ -165,8 +165,8 @@ func (c *builder) finishJoin(Environment) (warnings []string, err error) {
 	return warnings, nil
 }
 
-// finishEncrypt parses the encryption key. Its messages do not contain any part
-// of the key.
+// finishEncrypt parses the encryption key. Its messages never contain any part of the
+// key.
 func (c *builder) finishEncrypt(Environment) (warnings []string, err error) {
 	e := &c.Encrypt
 	if c.encrypt == "" {
@@ -176,7 +176,7 @@ func (c *builder) finishEncrypt(Environment) (warnings []string, err error) {
 		return nil, fmt.Errorf("encrypt: %w", err)
 	}
 	if !e.Incoming || !e.Outgoing {
-		warnings = append(warnings, "encrypt_verify_incoming or encrypt_verify_outgoing is false: gossip is not safe from strangers until both are true")
+		warnings = append(warnings, "encrypt_verify_incoming or encrypt_verify_outgoing is false: gossip is not fully protected until both are true")
 	}
 	return warnings, nil
 }
@@ -186,8 +186,8 @@ func (c *builder) finishGossip(Environment) (warnings []string, err error) {
 		key string
 		*Gossip
 	}{{"gossip_lan", &c.GossipLAN}, {"gossip_wan", &c.GossipWAN}} {
-		if g.ProbeInterval <= g.ProbeTimeout { // other members are asked in the rest of the interval
-			warnings = append(warnings, fmt.Sprintf("%s: probe_timeout is %v, which is too long for a probe_interval of %v, so that is %v", g.key, g.ProbeTimeout, g.ProbeInterval, 2*g.ProbeTimeout))
+		if g.ProbeInterval <= g.ProbeTimeout { // indirect probes need the rest of the interval
+			warnings = append(warnings, fmt.Sprintf("%s: probe_timeout %v is too long for probe_interval %v; using a probe_interval of %v", g.key, g.ProbeTimeout, g.ProbeInterval, 2*g.ProbeTimeout))
 			g.ProbeInterval = 2 * g.ProbeTimeout
 		}
 	}
@@ -203,7 +203,7 @@ func (c *builder) finishDNS(env Environment) ([]string, error) {
 	for _, zone := range []string{d.Domain, d.AltDomain} {
 		for label := range strings.SplitSeq(strings.TrimSuffix(zone, "."), ".") {
 			if zone != "" && !zoneLabel.MatchString(label) {
-				return nil, fmt.Errorf("domain %q is no DNS name", zone)
+				return nil, fmt.Errorf("domain %q is not a valid DNS name", zone)
 			}
 		}
 	}
@@ -218,13 +218,13 @@ func (c *builder) finishDNS(env Environment) ([]string, error) {
 			}
 			found, err := env.LookupHost(host)
 			if len(found) == 0 {
-				return nil, fmt.Errorf("recursor %q has no address: %w", s, err)
+				return nil, fmt.Errorf("cannot resolve recursor %q: %w", s, err)
 			}
-			host = slices.Min(found) // the same one at each reload
+			host = slices.Min(found) // pick the same address on every reload
 		}
 		addr, err := netip.ParseAddrPort(net.JoinHostPort(host, port))
 		if err != nil {
-			return nil, fmt.Errorf("recursor %q is no IP or IP:PORT", s)
+			return nil, fmt.Errorf("recursor %q is not an IP or IP:PORT", s)
 		}
 		if !slices.Contains(d.Recursors.Addrs, addr) {
 			d.Recursors.Addrs = append(d.Recursors.Addrs, addr)
@@ -233,7 +233,7 @@ func (c *builder) finishDNS(env Environment) ([]string, error) {
 	return nil, nil
 }
 
-// hostName matches a name, and no address.
+// hostName matches hostnames but not IP addresses.
 var hostName = regexp.MustCompile(`^[\w.-]*[A-Za-z][\w.-]*$`)
 
 // scriptWarnings returns a warning for each script check that will not run.
@@ -248,7 +248,7 @@ func (c *builder) scriptWarnings() []string {
 	var out []string
 	for _, k := range all {
 		if k.Probe.Kind.RunsCommand() {
-			out = append(out, fmt.Sprintf("check %q runs a script and stays critical: script checks need -enable-local-script-checks", k.ID))
+			out = append(out, fmt.Sprintf("check %q will stay critical because script checks are disabled: set -enable-local-script-checks", k.ID))
 		}
 	}
 	return out

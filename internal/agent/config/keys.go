@@ -18,34 +18,34 @@ import (
 	"praetor/kv"
 )
 
-// builder is an unfinished configuration. Its own fields are settings that can be
-// interpreted only when all files and flags have been read.
+// builder accumulates a configuration. The fields outside of Config hold settings that
+// can be interpreted only after all files and flags have been read.
 type builder struct {
 	Config
 	bind, advertise, advertiseWAN string
-	families                      struct{ lan4, lan6, wan4, wan6 string } // more addresses to advertise
+	families                      struct{ lan4, lan6, wan4, wan6 string } // advertised addresses by family
 	serfLAN, serfWAN              string
 	allowedLAN, allowedWAN        []string
 	client                        string
 	httpAddr, dnsAddr             string
 	tls                           tlsBuilder
 	recursors                     []string
-	encrypt                       string // not parsed where it is read: an error would repeat it
+	encrypt                       string // parsed later, because a decoding error would print it
 	bootstrap                     bool
-	multiplier                    int   // for the Raft timeouts
-	leaveOnTerminate              *bool // nil if it is not given
+	multiplier                    int   // scales the Raft election timeouts
+	leaveOnTerminate              *bool // nil if unset
 	skipLeaveOnInterrupt          *bool
-	serviceRefs                   []serviceRef // of checks outside of their services
+	serviceRefs                   []serviceRef // services that standalone checks refer to
 	warnings                      []string     // about flags
-	stateNameClashes              []string     // configuration files with the name of a state file
-	allowUnprotected              bool         // start although default_policy deny has no effect
+	stateNameClashes              []string     // configuration files named like a state file
+	allowUnprotected              bool         // start even though default_policy deny has no effect
 	syslog                        bool
-	uiKeysSet                     []string // the keys of ui_config that a file has set
+	uiKeysSet                     []string // ui_config keys that a file has set
 	facility                      string
 	acl                           aclBuilder
 }
 
-// keys is the schema of a configuration file.
+// keys returns the schema of a configuration file.
 func (c *builder) keys() table {
 	t := table{
 		"node_name":  text(&c.Node.Name),
@@ -126,8 +126,9 @@ func (c *builder) keys() table {
 	return t
 }
 
-// definitionKeys has what may be in a file many times. Each service and check is
-// read on its own, so the keys inside of them are here for [Keys] only.
+// definitionKeys returns the keys for services, checks and watches, which a file may
+// define many times. Each definition is decoded separately, so the nested keys are
+// listed here only for [Keys].
 func (c *builder) definitionKeys() table {
 	check := setting{form: "object", keys: checkKeys(new(parsedCheck)), set: c.check}
 	service := setting{form: "object", keys: serviceKeys(new(parsedService)), set: c.service}
@@ -141,7 +142,7 @@ func (c *builder) definitionKeys() table {
 	}
 }
 
-// addUnsupported adds the keys of Consul that have no effect here.
+// addUnsupported adds the Consul keys that have no effect in Praetor.
 func (t table) addUnsupported() {
 	for _, key := range slices.Sorted(maps.Keys(unsupportedKeys)) {
 		t[key] = unsupported(unsupportedKeys[key])
@@ -189,7 +190,7 @@ func (c *builder) logKeys() table {
 func (c *builder) addressKeys() table {
 	return table{
 		"http": text(&c.httpAddr), "dns": text(&c.dnsAddr),
-		"https": text(&c.tls.address), "grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC), "rpc": unsupported("the old RPC protocol is gone, use HTTP"),
+		"https": text(&c.tls.address), "grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC), "rpc": unsupported("the legacy RPC protocol is not supported; use HTTP"),
 	}
 }
 
@@ -197,7 +198,7 @@ func (c *builder) portKeys() table {
 	return table{
 		"server": strictNumber(&c.Ports.Server, -1, 65535), "serf_lan": strictNumber(&c.Ports.SerfLAN, -1, 65535), "serf_wan": port(&c.Ports.SerfWAN),
 		"http": port(&c.Ports.HTTP), "https": port(&c.Ports.HTTPS), "dns": port(&c.Ports.DNS),
-		"grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC), "rpc": unsupported("the old RPC protocol is gone, use HTTP"),
+		"grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC), "rpc": unsupported("the legacy RPC protocol is not supported; use HTTP"),
 		"sidecar_min_port": unsupported(noMesh), "sidecar_max_port": unsupported(noMesh),
 		"expose_min_port": unsupported(noMesh), "expose_max_port": unsupported(noMesh),
 		"proxy_min_port": unsupported(noMesh), "proxy_max_port": unsupported(noMesh),
@@ -216,7 +217,7 @@ func (c *builder) performanceKeys() table {
 	return table{
 		"raft_multiplier":         number(&c.multiplier, 1, 10),
 		"rpc_hold_timeout":        duration(&c.Raft.LeaderWait),
-		"leave_drain_time":        unsupported("a server that leaves hands its leadership over at once"),
+		"leave_drain_time":        unsupported("a leaving server transfers leadership immediately"),
 		"grpc_keepalive_interval": unsupported(noGRPC), "grpc_keepalive_timeout": unsupported(noGRPC),
 		"enable_xds_load_balancing": unsupported(noMesh),
 	}
@@ -238,13 +239,13 @@ func (c *builder) limitKeys() table {
 		"https_handshake_timeout", "rpc_handshake_timeout", "rpc_client_timeout", "rpc_max_conns_per_client",
 		"rpc_rate", "rpc_max_burst",
 	} {
-		t[key] = unsupported("this limit has a fixed value here")
+		t[key] = unsupported("this limit is not configurable")
 	}
 	return t
 }
 
-// maxTxnBody is the maximum of limits.txn_max_req_len, because a transaction
-// must fit into one log entry.
+// maxTxnBody caps limits.txn_max_req_len, because a transaction must fit in one log
+// entry.
 const maxTxnBody = 1 << 20
 
 func (c *builder) setRateMode(s string) error {
@@ -253,7 +254,7 @@ func (c *builder) setRateMode(s string) error {
 		c.Limits.Rate.Mode = s
 		return nil
 	}
-	return fmt.Errorf("%q is none of \"disabled\", \"permissive\" and \"enforcing\"", s)
+	return fmt.Errorf("%q is not one of \"disabled\", \"permissive\" or \"enforcing\"", s)
 }
 
 func (c *builder) socketKeys() table {
@@ -262,7 +263,7 @@ func (c *builder) socketKeys() table {
 		"mode": unlessBlank(parsed(nil, func(s string) error {
 			n, err := strconv.ParseUint(s, 8, 32)
 			if err != nil || n&0o777 == 0 || n > 0o7777 {
-				return fmt.Errorf("%q is no octal file mode such as \"0770\"", s)
+				return fmt.Errorf("%q is not an octal file mode such as \"0770\"", s)
 			}
 			c.Sockets.Mode = fs.FileMode(n).Perm()
 			return nil
@@ -285,18 +286,18 @@ func (c *builder) telemetryKeys() table {
 		"circonus_check_instance_id", "circonus_check_search_tag", "circonus_check_display_name",
 		"circonus_check_tags", "circonus_broker_id", "circonus_broker_select_tag",
 	} {
-		t[key] = unsupported("metrics are read from /v1/agent/metrics, or go to statsd_address")
+		t[key] = unsupported("read metrics from /v1/agent/metrics, or set statsd_address")
 	}
 	return t
 }
 
-// aliasedUIKeys are the keys of ui_config that also have an old, flat name.
+// aliasedUIKeys returns the ui_config keys that also have a legacy top-level name.
 func (c *builder) aliasedUIKeys() table {
 	return table{"enabled": boolean(&c.HTTP.UI.Enabled), "dir": unlessBlank(parsed(&c.HTTP.UI.Dir, c.setUIDir)), "content_path": unlessBlank(parsed(&c.HTTP.UI.Path, c.setUIPath))}
 }
 
-// legacyUI is the old name of a key of ui_config. The new name takes precedence,
-// whichever comes first.
+// legacyUI returns the setting for the legacy name of a ui_config key. The new name
+// takes precedence, regardless of order.
 func (c *builder) legacyUI(key string) setting {
 	s := c.aliasedUIKeys()[key]
 	set := s.set
@@ -321,27 +322,27 @@ func (c *builder) uiKeys() table {
 		t[key] = s
 	}
 	for _, key := range []string{"metrics_provider", "metrics_proxy", "metrics_provider_files", "metrics_provider_options_json", "dashboard_url_templates", "hcp_enabled"} {
-		t[key] = unsupported("the user interface has no such setting here")
+		t[key] = unsupported("the web UI does not support this setting")
 	}
 	return t
 }
 
-// setUIDir turns the page on: nobody names a folder for one that is off.
+// setUIDir sets the UI directory. Naming a directory implies that the UI is enabled.
 func (c *builder) setUIDir(dir string) error {
 	c.HTTP.UI.Dir, c.HTTP.UI.Enabled = dir, true
 	return nil
 }
 
-// uiPath is what Consul allows.
+// uiPath matches the UI paths that Consul allows.
 var uiPath = regexp.MustCompile(`^[-A-Za-z0-9_/]+$`)
 
 func (c *builder) setUIPath(path string) error {
 	if !uiPath.MatchString(path) {
-		return fmt.Errorf("%q has other characters than letters, digits, '-', '_' and '/'", path)
+		return fmt.Errorf("%q may contain only letters, digits, '-', '_' and '/'", path)
 	}
 	path = strings.TrimSuffix("/"+strings.Trim(path, "/"), "/") + "/"
 	if strings.HasPrefix(path, "/v1/") {
-		return fmt.Errorf("%q is where the API is", path)
+		return fmt.Errorf("%q conflicts with the API path /v1/", path)
 	}
 	c.HTTP.UI.Path = path
 	return nil
@@ -365,7 +366,7 @@ func (c *builder) addBlocked(s string) error {
 		s = "/v1/"
 	}
 	if !strings.HasPrefix(s, "/v1/") {
-		return fmt.Errorf("%q does not begin with \"/v1/\", and so blocks nothing", s)
+		return fmt.Errorf("%q does not start with \"/v1/\", so it would block nothing", s)
 	}
 	c.HTTP.Blocked = append(c.HTTP.Blocked, s)
 	return nil
@@ -374,7 +375,7 @@ func (c *builder) addBlocked(s string) error {
 func (c *builder) addWriteNetwork(s string) error {
 	p, err := netip.ParsePrefix(strings.TrimSpace(s))
 	if err != nil {
-		return fmt.Errorf("%q is no network such as \"10.0.0.0/8\"", s)
+		return fmt.Errorf("%q is not a network such as \"10.0.0.0/8\"", s)
 	}
 	c.HTTP.WriteFrom = append(c.HTTP.WriteFrom, p.Masked())
 	return nil
@@ -395,15 +396,15 @@ func (c *builder) dnsKeys() table {
 		"recursor_strategy":               unlessBlank(parsed(nil, c.setStrategy)),
 		"recursor_timeout":                duration(&d.Recursors.Timeout),
 		"soa":                             object(table{"refresh": seconds(&d.SOA.Refresh), "retry": seconds(&d.SOA.Retry), "expire": seconds(&d.SOA.Expire), "min_ttl": seconds(&d.SOA.MinTTL)}),
-		"disable_compression":             unsupported("messages are compressed when they must be"),
+		"disable_compression":             unsupported("messages are compressed only when necessary"),
 		"use_cache":                       boolean(&d.UseCache),
 		"cache_max_age":                   duration(&d.CacheMaxAge),
-		"prefer_namespace":                unsupported("there are no namespaces here"),
+		"prefer_namespace":                unsupported("namespaces are not supported"),
 	}
 }
 
-// truncate turns the TC bit on or off for all clients. Unless a file says so, it
-// is on for those that can use TCP.
+// truncate returns the setting that enables or disables the TC bit for all clients. By
+// default, the bit is set only for clients that can use TCP.
 func truncate(c *DNS) setting {
 	return setting{form: "boolean", set: func(d *decoder, v *hcl.Value) {
 		if d.expectKind(v, hcl.Bool) {
@@ -429,19 +430,19 @@ func (c *builder) setStrategy(s string) error {
 	return nil
 }
 
-// levels are the names of the log levels, including Consul's old ones.
+// levels maps log level names, including Consul's legacy names, to levels.
 var levels = map[string]slog.Level{
 	"TRACE": LevelTrace, "DEBUG": slog.LevelDebug, "INFO": slog.LevelInfo,
 	"WARN": slog.LevelWarn, "WARNING": slog.LevelWarn, "ERR": slog.LevelError, "ERROR": slog.LevelError,
 }
 
-// facilities are the names of those of syslog(3).
+// facilities matches the facility names of syslog(3).
 var facilities = regexp.MustCompile(`^(AUTH|AUTHPRIV|CRON|DAEMON|FTP|KERN|LPR|MAIL|NEWS|SYSLOG|USER|UUCP|LOCAL[0-7])$`)
 
 func (c *builder) setFacility(s string) error {
 	c.facility = strings.ToUpper(s)
 	if !facilities.MatchString(c.facility) {
-		return fmt.Errorf("%q is no facility of syslog, such as DAEMON or LOCAL0 to LOCAL7", s)
+		return fmt.Errorf("%q is not a syslog facility such as DAEMON or LOCAL0 to LOCAL7", s)
 	}
 	return nil
 }
@@ -449,7 +450,7 @@ func (c *builder) setFacility(s string) error {
 func (c *builder) setLogLevel(s string) error {
 	l, ok := levels[strings.ToUpper(s)]
 	if !ok {
-		return fmt.Errorf("log level %q is none of trace, debug, info, warn and error", s)
+		return fmt.Errorf("log level %q is not one of trace, debug, info, warn or error", s)
 	}
 	c.Log.Level = l
 	return nil

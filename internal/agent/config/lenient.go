@@ -6,8 +6,8 @@ import (
 	"praetor/internal/lib/hcl"
 )
 
-// mergeBlocks merges a list of objects into one. A repeated HCL block is such a
-// list, and programs that turn HCL into JSON write each block as a list of one.
+// mergeBlocks merges a list of objects into one object. A repeated HCL block is such a
+// list, and HCL-to-JSON converters write each block as a list of one.
 func mergeBlocks(v *hcl.Value) *hcl.Value {
 	if v.Kind != hcl.List || len(v.Items) == 0 || slices.ContainsFunc(v.Items, func(item *hcl.Value) bool { return item.Kind != hcl.Object }) {
 		return v
@@ -23,8 +23,8 @@ func mergeBlocks(v *hcl.Value) *hcl.Value {
 	return merged
 }
 
-// joinRepeated turns the lists and objects that share a key into one list, at
-// every depth, as Consul's HCL decoder does.
+// joinRepeated combines the lists and objects that share a key into one list, at every
+// depth, as Consul's HCL decoder does.
 func joinRepeated(v *hcl.Value) {
 	for _, item := range v.Items {
 		joinRepeated(item)
@@ -46,7 +46,7 @@ func joinRepeated(v *hcl.Value) {
 	v.Members = members
 }
 
-// items returns the items of a list, or any other value as the only item.
+// items returns the elements of v if it is a list, and v alone otherwise.
 func items(v *hcl.Value) []*hcl.Value {
 	if v.Kind == hcl.List {
 		return v.Items
@@ -54,7 +54,7 @@ func items(v *hcl.Value) []*hcl.Value {
 	return []*hcl.Value{v}
 }
 
-// oneOrMore is for a block that may be repeated, such as a service.
+// oneOrMore adapts s to a block that may be repeated, such as a service.
 func oneOrMore(s setting) setting {
 	one, more := s.set, listOf(s).set
 	s.set = func(d *decoder, v *hcl.Value) {
@@ -67,14 +67,13 @@ func oneOrMore(s setting) setting {
 	return s
 }
 
-// isBlank reports whether a value is "", [] or {}. Templates write these for
-// what is not set.
+// isBlank reports whether v is "", [] or {}. Templates emit these for unset values.
 func isBlank(v *hcl.Value) bool {
 	return v.Kind != hcl.Bool && v.Text == "" && len(v.Items)+len(v.Members) == 0
 }
 
-// unlessBlank keeps the default if the value is blank. It is not for settings
-// that protect something.
+// unlessBlank wraps s to keep the default if the value is blank. Do not use it for
+// security settings.
 func unlessBlank(s setting) setting {
 	set := s.set
 	s.set = func(d *decoder, v *hcl.Value) {

@@ -22,19 +22,19 @@ import (
 	"praetor/swim"
 )
 
-// Environment is what Load needs to know about the machine. A test can provide
-// its own.
+// Environment gives Load access to the machine. Tests can provide their own.
 type Environment struct {
 	Hostname     func() (string, error)
 	Interfaces   func() ([]Interface, error)
-	LookupHost   func(name string) ([]string, error) // nil if only addresses are taken
-	OtherMachine bool                                // the configuration is for another machine, with other interfaces
+	LookupHost   func(name string) ([]string, error) // nil to accept only IP addresses
+	OtherMachine bool                                // the configuration is for another machine, whose interfaces are unknown
 	ReadFile     func(name string) ([]byte, error)   // at most the first maxFile+1 bytes
-	ReadDir      func(name string) ([]string, error) // the names of the files in a folder, sorted
+	ReadDir      func(name string) ([]string, error) // sorted names of the files in a directory
 }
 
-// UnknownDir is the data directory of a configuration for [Environment.Elsewhere] that
-// names none. The agent usually gets it on the command line.
+// UnknownDir is the data directory used when [Environment.OtherMachine] is set and the
+// configuration specifies none. The agent usually gets its data directory from the
+// command line.
 const UnknownDir = "(unknown)"
 
 // OS returns the environment of this machine.
@@ -67,7 +67,8 @@ func osInterfaces() ([]Interface, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Only Linux has this file. Elsewhere no interface counts as the default.
+	// Only Linux has this file. On other systems, no interface is marked as the
+	// default.
 	routes, _ := os.ReadFile("/proc/net/route")
 	var out []Interface
 	for _, i := range all {
@@ -84,17 +85,17 @@ func osInterfaces() ([]Interface, error) {
 	return out, nil
 }
 
-// Load returns the configuration from the command line's arguments, without the
-// names of the program and the command, and from the files that they name. Each
-// warning is one line about a setting that has no effect or is dangerous. The
-// error is flag.ErrHelp for -h; otherwise it says what is wrong, and where. It
-// may list several problems of one file. Neither contains secrets.
+// Load builds the configuration from args, which exclude the program and command names,
+// and from the files that args name. Each warning is one line about a setting that is
+// ineffective or dangerous. The error is flag.ErrHelp for -h. Any other error describes
+// the problem and its location, and may list several problems in one file. Warnings and
+// errors never contain secrets.
 func Load(args []string, env Environment) (*Config, []string, error) {
 	c, warnings, err := load(args, env)
 	for i, w := range warnings {
 		warnings[i] = redact.Text(w)
 	}
-	if fileErr := new(*Error); !errors.As(err, fileErr) { // that is redacted, and its caret must stay in place
+	if fileErr := new(*Error); !errors.As(err, fileErr) { // an *Error is already redacted, and its caret must stay aligned
 		err = redact.Error(err)
 	}
 	return c, warnings, err
@@ -174,8 +175,7 @@ func defaults() *builder {
 	}
 }
 
-// applyDevDefaults sets the defaults for -dev, an agent to try things out. Files and flags
-// override them.
+// applyDevDefaults sets the defaults for -dev. Files and flags override them.
 func (c *builder) applyDevDefaults() {
 	c.Storage.Memory = true
 	c.Server.Enabled, c.bootstrap = true, true
@@ -184,7 +184,7 @@ func (c *builder) applyDevDefaults() {
 	c.HTTP.UI.Enabled = true
 }
 
-// readFiles merges the files in the order of the command line.
+// readFiles merges the files in command-line order.
 func (c *builder) readFiles(paths []configPath, isHCL bool, env Environment) (warnings []string, err error) {
 	for _, p := range paths {
 		var w []string
@@ -204,8 +204,8 @@ func (c *builder) readFiles(paths []configPath, isHCL bool, env Environment) (wa
 	return warnings, nil
 }
 
-// readDir merges the files of a folder. As in Consul, -config-dir may name a
-// file, and -config-file a folder.
+// readDir merges the files in a directory. As in Consul, -config-dir may name a file,
+// and -config-file a directory.
 func (c *builder) readDir(dir string, isHCL bool, env Environment) (warnings []string, err error) {
 	names, err := configNames(dir, env)
 	if errors.Is(err, syscall.ENOTDIR) {
@@ -219,7 +219,7 @@ func (c *builder) readDir(dir string, isHCL bool, env Environment) (warnings []s
 			continue
 		}
 		if filepath.Ext(name) != extension(name) {
-			warnings = append(warnings, fmt.Sprintf("%s is left out, as in Consul: its name must end in %s", name, extension(name)))
+			warnings = append(warnings, fmt.Sprintf("%s is ignored, as in Consul: its name must end in %s", name, extension(name)))
 			continue
 		}
 		w, err := c.readFile(name, isHCL, env)
@@ -231,7 +231,7 @@ func (c *builder) readDir(dir string, isHCL bool, env Environment) (warnings []s
 	return warnings, nil
 }
 
-// configNames returns the configuration files in a folder.
+// configNames returns the paths of the configuration files in dir.
 func configNames(dir string, env Environment) ([]string, error) {
 	all, err := env.ReadDir(dir)
 	if err != nil {

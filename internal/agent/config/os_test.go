@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The real machine must behave like the simulated one.
+// Load must behave the same with the real file system as with fakeMachine.
 func TestLoadFromRealFileSystem(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
@@ -28,12 +28,12 @@ func TestLoadFromRealFileSystem(t *testing.T) {
 			t.Fatal(flag, warnings, err)
 		}
 		if c.Node.Name != "b" || c.Node.Datacenter != "b" || c.Log.Level.String() != "WARN" {
-			t.Errorf("%s: got %+v %+v, want b.json over a.json", flag, c.Node, c.Log)
+			t.Errorf("%s: got %+v %+v, want b.json to override a.json", flag, c.Node, c.Log)
 		}
 	}
 	c, _, err := Load([]string{"-dev", "-config-dir", filepath.Join(dir, "a.json")}, OS())
 	if err != nil || c.Node.Name != "a" {
-		t.Errorf("a file as -config-dir: got %v, %v", c, err)
+		t.Errorf("Load with a file as -config-dir = %v, %v; want node a", c, err)
 	}
 
 	huge := filepath.Join(dir, "huge.json")
@@ -41,8 +41,8 @@ func TestLoadFromRealFileSystem(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _, err = Load([]string{"-dev", "-config-file", huge}, OS())
-	if err == nil || !strings.Contains(err.Error(), "more than") {
-		t.Errorf("a huge file: got %v", err)
+	if err == nil || !strings.Contains(err.Error(), "larger than") {
+		t.Errorf("Load with an oversized file = %v, want a size error", err)
 	}
 	if _, err := OS().Interfaces(); err != nil {
 		t.Error(err)

@@ -11,13 +11,13 @@ import (
 	"praetor/internal/lib/hcl"
 )
 
-// port stores a port that can be turned off. As in Consul, 0 and all negative
-// numbers do that.
+// port returns the setting for a port that can be disabled. As in Consul, 0 or any
+// negative number disables it.
 func port(p *int) setting {
 	return integer(p, func(d *decoder, v *hcl.Value, n int) {
 		switch {
 		case n > math.MaxUint16:
-			d.fail(v.Offset, "expected a whole number from -1 to 65535, found %s", v.Text)
+			d.fail(v.Offset, "expected an integer from -1 to 65535, found %s", v.Text)
 		case n <= 0:
 			*p = -1
 		default:
@@ -26,13 +26,13 @@ func port(p *int) setting {
 	})
 }
 
-// portFlag differs from port for 0, which lets the system choose: command lines
-// that were written for Praetor rely on that.
+// portFlag returns the setter for a port flag. Unlike [port], it treats 0 as a request
+// for a system-assigned port, because existing Praetor command lines rely on that.
 func portFlag(field func(*builder) *int) func(*builder, string) error {
 	return func(c *builder, s string) error {
 		n, err := strconv.Atoi(s)
 		if err != nil || n > math.MaxUint16 {
-			return fmt.Errorf("%q is no whole number from -1 to 65535", s)
+			return fmt.Errorf("%q is not an integer from -1 to 65535", s)
 		}
 		*field(c) = max(n, -1)
 		return nil
@@ -52,10 +52,10 @@ func (c *builder) finishPorts(Environment) (warnings []string, err error) {
 			all = append(all, listener{key, addr})
 		}
 		if port == 0 && len(addrs) > 0 {
-			warnings = append(warnings, key+" is 0, so the system chooses a port; -1 turns a port off")
+			warnings = append(warnings, key+" is 0, so the system chooses a port; use -1 to disable it")
 		}
 	}
-	if p.SerfWAN == 0 { // other servers could not find a port that the system chooses
+	if p.SerfWAN == 0 { // other servers could not discover a system-assigned port
 		p.SerfWAN = -1
 	}
 	add("ports.serf_lan", p.SerfLAN, cmp.Or(a.SerfLAN, a.Bind))
@@ -69,15 +69,15 @@ func (c *builder) finishPorts(Environment) (warnings []string, err error) {
 	for i, l := range all {
 		for _, other := range all[:i] {
 			if overlap(l.addr, other.addr) {
-				return nil, fmt.Errorf("%s and %s are both %d: give one of them another port", other.key, l.key, l.addr.Port())
+				return nil, fmt.Errorf("%s and %s are both %d: change one of them", other.key, l.key, l.addr.Port())
 			}
 		}
 	}
 	switch {
 	case p.SerfLAN < 0:
-		return nil, errors.New("ports.serf_lan cannot be off: an agent is found by it")
+		return nil, errors.New("ports.serf_lan cannot be disabled: other agents use it to discover this agent")
 	case p.Server < 0 && c.Server.Enabled:
-		return nil, errors.New("ports.server cannot be off on a server: other agents send their requests to it")
+		return nil, errors.New("ports.server cannot be disabled on a server: other agents send their requests to it")
 	}
 	return warnings, nil
 }

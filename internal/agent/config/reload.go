@@ -9,23 +9,23 @@ import (
 	"praetor/internal/lib/redact"
 )
 
-// reloadable are the settings that a running agent takes from changed files. A key
-// includes the keys below it.
+// reloadable lists the settings that a running agent can reload. Each key also covers
+// the keys nested in it.
 var reloadable = []string{
 	"node_meta", "log_level", "service", "services", "check", "checks", "watches", "tls", "acl.tokens",
 	"dns_config", "recursor", "recursors", "discard_check_output", "enable_debug",
 	"limits.http_max_conns_per_client", "limits.request_limits",
 	"raft_snapshot_threshold", "raft_snapshot_interval", "raft_trailing_logs",
-	"performance.raft_multiplier", "raft election, least", "raft election, most",
+	"performance.raft_multiplier", "raft election min", "raft election max",
 }
 
 func isReloadable(key string) bool {
 	return slices.ContainsFunc(reloadable, func(r string) bool { return key == r || strings.HasPrefix(key, r+".") })
 }
 
-// Reload returns the configuration of a running agent after its files were read
-// again into next. It takes the reloadable settings from next, and returns one
-// warning for each other setting that has changed.
+// Reload returns a copy of running with the reloadable settings taken from next, the
+// configuration just read from the files. It returns one warning for each other setting
+// that has changed.
 func Reload(running, next *Config) (*Config, []string) {
 	c := *running
 	var warnings []string
@@ -35,20 +35,20 @@ func Reload(running, next *Config) (*Config, []string) {
 			return
 		}
 		if key == "autopilot" {
-			warnings = append(warnings, "autopilot has changed in the files, but is only the initial configuration: use 'praetor operator autopilot set-config'")
+			warnings = append(warnings, "autopilot has changed in the files, but the files set only the initial configuration: use 'praetor operator autopilot set-config'")
 			return
 		}
-		change := fmt.Sprintf("is %v in the files now and %v in the running agent", newValue, oldValue)
+		change := fmt.Sprintf("is now %v in the files but %v in the running agent", newValue, oldValue)
 		if key == "http_config.response_headers" { // the only secret setting here whose type prints its value
 			change = "has changed in the files"
 		}
-		warnings = append(warnings, redact.Text(key+" "+change+": this needs a restart"))
+		warnings = append(warnings, redact.Text(key+" "+change+": restart the agent to apply the change"))
 	})
 	return &c, warnings
 }
 
-// NeedRestart returns the sorted keys that differ between running and next, and
-// that only a restart applies.
+// NeedRestart returns the sorted keys that differ between running and next and take
+// effect only after a restart.
 func NeedRestart(running, next *Config) (keys []string) {
 	forEachDiff("", reflect.ValueOf(*running), reflect.ValueOf(*next), func(key string, _, _ reflect.Value) {
 		if key == "leave on interrupt" {
@@ -71,10 +71,10 @@ func (t TLS) SameTrust(u TLS) bool {
 		t.VerifyOutgoing == u.VerifyOutgoing && t.VerifyServerName == u.VerifyServerName && t.AutoEncrypt == u.AutoEncrypt
 }
 
-// forEachDiff calls report for each setting that differs between two values of
-// the same type, in the order of the fields. A field with a key is a setting. A
-// field without a key, or with a key that ends in a dot, is a group of
-// settings; such a key is the prefix of their keys.
+// forEachDiff calls report for each setting that differs between two values of the same
+// type, in field order. A field with a key tag is a setting. A field without one, or
+// whose key ends in a dot, is a group of settings; such a key is the prefix of the keys
+// in the group.
 func forEachDiff(key string, a, b reflect.Value, report func(key string, a, b reflect.Value)) {
 	if key != "" && !strings.HasSuffix(key, ".") {
 		if !reflect.DeepEqual(a.Interface(), b.Interface()) {

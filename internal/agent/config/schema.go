@@ -9,20 +9,19 @@ import (
 	"time"
 )
 
-// A Key describes a key of a configuration file, for the manual.
+// A Key describes a configuration file key for the manual.
 type Key struct {
-	Name           string // with the objects around it, such as "dns_config.node_ttl"
-	Form           string // of its value, such as "string"
+	Name           string // full path, such as "dns_config.node_ttl"
+	Form           string // type of the value, such as "string"
 	Default        string // "" if there is none, or if it depends on other settings
-	Reload         bool   // a running agent takes it from changed files
-	IgnoredBecause string // why the key has no effect, "" if it has one
+	Reload         bool   // a running agent can reload it
+	IgnoredBecause string // why the key has no effect; "" if it has one
 }
 
-// Keys returns all keys, sorted by name. An object is represented by the keys
-// inside of it.
+// Keys returns all keys, sorted by name. An object is represented by its nested keys.
 func Keys() []Key { return defaults().keys().describe("", false) }
 
-// describe returns the keys of a table that is the value of the key within.
+// describe returns the keys of t, with prefix prepended to their names.
 func (t table) describe(prefix string, reload bool) []Key {
 	var all []Key
 	for _, name := range slices.Sorted(maps.Keys(t)) {
@@ -31,7 +30,7 @@ func (t table) describe(prefix string, reload bool) []Key {
 		_, isTLS := new(builder).tlsKeys()[k.Name]
 		k.Reload = reload || isTLS || isReloadable(k.Name)
 		_, hasSingular := t[strings.TrimSuffix(name, "s")]
-		if s.keys == nil || hasSingular && strings.HasSuffix(name, "s") { // "service" tells what is in "services"
+		if s.keys == nil || hasSingular && strings.HasSuffix(name, "s") { // "services" has the same keys as "service"
 			all = append(all, k)
 		} else {
 			all = append(all, s.keys.describe(k.Name+".", k.Reload)...)
@@ -40,14 +39,14 @@ func (t table) describe(prefix string, reload bool) []Key {
 	return all
 }
 
-// formatDefault returns the value that field points to, or "" if there is none.
+// formatDefault formats the value that field points to. It returns "" if field is nil.
 func formatDefault(field any) string {
 	v := reflect.ValueOf(field)
 	if !v.IsValid() {
 		return ""
 	}
 	text := fmt.Sprint(v.Elem())
-	if _, ok := field.(*time.Duration); ok { // 5m0s is 5m
+	if _, ok := field.(*time.Duration); ok { // shorten 5m0s to 5m
 		for _, suffix := range []string{"m0s", "h0m"} {
 			if short, ok := strings.CutSuffix(text, suffix); ok {
 				text = short + suffix[:1]

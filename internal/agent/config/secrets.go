@@ -9,16 +9,16 @@ import (
 	"praetor/internal/lib/redact"
 )
 
-// secret marks a setting whose value may contain a secret of any shape. No
-// message repeats such a value.
+// secret marks a setting whose value may contain a secret in any format. Such values
+// never appear in messages.
 func secret(s setting) setting {
 	s.secret = true
 	return s
 }
 
-// publicKeys records for each folded key name whether its values may be shown.
-// A line that does not parse has no known place in the schema, so a name is
-// public only if it is secret nowhere.
+// publicKeys records in public, for each folded key name, whether its values may be
+// shown. A line that fails to parse cannot be located in the schema, so a name is
+// public only if it is not secret anywhere.
 func (t table) publicKeys(public map[string]bool) map[string]bool {
 	for key, s := range t {
 		name := foldKey(key)
@@ -32,8 +32,8 @@ func (t table) publicKeys(public map[string]bool) map[string]bool {
 	return public
 }
 
-// public caches publicKeys of the schema. An initializer would be a cycle, since
-// the schema's setters report errors.
+// public caches the schema's publicKeys. It is initialized lazily to avoid an
+// initialization cycle: the schema's setters report errors, which use it.
 var (
 	schemaOnce sync.Once
 	public     map[string]bool
@@ -42,21 +42,21 @@ var (
 const quoted = `"(?:[^"\\]|\\.)*"`
 
 var (
-	// lexeme splits a line, which need not be valid, into strings, a comment,
-	// signs and bare words.
+	// lexeme splits a possibly invalid line into strings, a comment, punctuation and
+	// bare words.
 	lexeme      = regexp.MustCompile(quoted + `|".*|(?:#|//|/\*).*|[{}\[\],=:]|[^\s{}\[\],=:"]+`)
 	keyName     = regexp.MustCompile(`^["']?[\pL_][\pL\d_.-]*["']?$`)
 	smallScalar = regexp.MustCompile(`^(?:true|false|null|-?\d{1,5}(?:\.\d{1,3})?|"\d{1,4}(?:ms|s|m|h)")$`)
 	quotedInput = regexp.MustCompile(quoted + `|the number [-+.e\d]+`)
 )
 
-// maskLine replaces each character of a line's possible secrets by a star. It
-// keeps keys, signs, and harmless values of public keys. Everything else is
-// masked, including comments and the values of unknown and ignored keys.
+// maskLine replaces each character of any possible secret in line with an asterisk. It
+// preserves keys, punctuation, and the harmless values of public keys. Everything else
+// is masked, including comments and the values of unknown and ignored keys.
 func maskLine(line string) string {
 	schemaOnce.Do(func() { public = defaults().keys().publicKeys(map[string]bool{}) })
 	var b strings.Builder
-	key, previous := "", "" // the key that the next values belong to, and the last lexeme
+	key, previous := "", "" // the current key and the previous lexeme
 	done, inList := 0, false
 	for _, span := range lexeme.FindAllStringIndex(line, -1) {
 		word, rest := line[span[0]:span[1]], strings.TrimLeft(line[span[1]:], " \t")
@@ -85,26 +85,27 @@ func maskLine(line string) string {
 	return b.String() + line[done:]
 }
 
-// isHarmless reports whether a text has no sign of a secret. '@', '?' and '=' are
-// such signs even in a URL or cloud string that is too malformed to recognize.
+// isHarmless reports whether text shows no sign of containing a secret. It treats '@',
+// '?' and '=' as such signs, to catch URLs and cloud auto-join strings that are too
+// malformed to recognize.
 func isHarmless(text string) bool {
 	return !strings.ContainsAny(text, "@?=") && redact.Strict(text) == text
 }
 
-// maskLexeme masks a lexeme, and keeps its width, quotes and comment marker.
+// maskLexeme masks a lexeme, preserving its width, quotes and comment marker.
 func maskLexeme(word string) string {
 	inner := strings.TrimSuffix(strings.TrimLeft(word, `"#/`), `"`)
 	return strings.Replace(word, inner, strings.Repeat("*", utf8.RuneCountInString(inner)), 1)
 }
 
-// syntaxError is [source.at] for a problem that the parser describes by quoting
-// the text. Only what the excerpt shows stays in those quotations.
+// syntaxError is like [source.errorAt], for parser messages that quote the input. It
+// masks any quoted text that the excerpt does not show.
 func (s source) syntaxError(offset int, problem string) *Error {
 	e := s.errorAt(offset, "", "")
 	e.Problem = quotedInput.ReplaceAllStringFunc(problem, func(q string) string {
 		number, isNumber := strings.CutPrefix(q, "the number ")
 		switch {
-		case q == `"30s"` || strings.Contains(e.Excerpt, strings.Trim(number, `"`)): // the first is the parser's own example
+		case q == `"30s"` || strings.Contains(e.Excerpt, strings.Trim(number, `"`)): // "30s" is the parser's own example
 			return q
 		case isNumber:
 			return "a number"
@@ -116,8 +117,8 @@ func (s source) syntaxError(offset int, problem string) *Error {
 
 var provider = regexp.MustCompile(`\bprovider=[\w-]+`)
 
-// redactJoin returns an entry of retry_join for a message. Of a cloud auto-join
-// string, which has credentials, only the provider remains.
+// redactJoin returns a retry_join entry in a form that is safe for messages. A cloud
+// auto-join string contains credentials, so only its provider is kept.
 func redactJoin(s string) string {
 	if !strings.Contains(s, "=") {
 		return s

@@ -10,8 +10,8 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// publicStringKeys are the names of the keys whose text a message may repeat. A new
-// key that takes text belongs here, or is marked with [secret].
+// publicStringKeys lists the keys whose string values may appear in messages. Every new
+// string-valued key must be listed here or marked with [secret].
 var publicStringKeys = strings.Fields(`
 	acl_datacenter acl_default_policy acl_down_policy address advertise_addr advertise_addr_ipv4
 	advertise_addr_ipv6 advertise_addr_wan advertise_addr_wan_ipv4 advertise_addr_wan_ipv6 alias_node
@@ -25,7 +25,7 @@ var publicStringKeys = strings.Fields(`
 	tls_server_name type udp ui_content_path ui_dir user
 `)
 
-// eachKey calls f for each key of the schema, with the keys that lead to it.
+// eachKey calls f with the path and setting of each key in the schema.
 func eachKey(t table, path []string, f func(path []string, s setting)) {
 	for _, name := range slices.Sorted(maps.Keys(t)) {
 		keyPath := append(slices.Clone(path), name)
@@ -34,15 +34,16 @@ func eachKey(t table, path []string, f func(path []string, s setting)) {
 	}
 }
 
-// loadMessages returns the warnings and the error of loading args.
+// loadMessages returns the warnings and the error from loading args.
 func loadMessages(args ...string) string {
 	m := &fakeMachine{addrs: []string{"127.0.0.1", "10.0.0.7"}}
 	_, warnings, err := Load(append([]string{"-data-dir=/d"}, args...), m.env())
 	return fmt.Sprint(warnings, err)
 }
 
-// checkNoLeak sets a key in valid and invalid ways, and fails if a message has the
-// marker, which is part of the value.
+// checkNoLeak sets the key at path to value in each of the given valid or invalid
+// forms. It fails the test if any message contains marker, which is a substring of
+// value.
 func checkNoLeak(t *testing.T, path []string, value, marker string, forms ...string) {
 	last := len(path) - 1
 	for _, form := range forms {
@@ -59,7 +60,7 @@ func checkNoLeak(t *testing.T, path []string, value, marker string, forms ...str
 			text = "{" + text + "}"
 		}
 		if got := loadMessages("-hcl", text); strings.Contains(got, marker) {
-			t.Errorf("%s\n%s", text, got)
+			t.Errorf("loading %s leaked the value:\n%s", text, got)
 		}
 	}
 }
@@ -79,7 +80,7 @@ func TestMessagesOmitValuesOfSecretKeys(t *testing.T) {
 		case s.ignoredBecause != "":
 			checkNoLeak(t, path, "sesame", "sesame", `KEY { a = "VALUE", token = "VALUE" }, oops = 1`)
 		case takesString && !slices.Contains(publicStringKeys, name):
-			t.Errorf("%s is neither marked as secret nor listed in publicText", strings.Join(path, "."))
+			t.Errorf("%s is neither marked as secret nor listed in publicStringKeys", strings.Join(path, "."))
 		}
 	})
 }
@@ -104,7 +105,7 @@ func TestMessagesOmitCommandLineSecrets(t *testing.T) {
 	}
 	for _, args := range commandLines {
 		if got := loadMessages(args...); strings.Contains(got, "sesame") || strings.Contains(got, key) {
-			t.Errorf("%q: %s", args, got)
+			t.Errorf("Load(%q) leaked a secret: %s", args, got)
 		}
 	}
 }

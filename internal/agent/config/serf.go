@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// finishSerf parses where gossip listens, and for whom.
+// finishSerf parses the gossip bind addresses and the allowed networks.
 func (c *builder) finishSerf() (err error) {
 	for _, s := range []struct {
 		key, bind string
@@ -25,7 +25,7 @@ func (c *builder) finishSerf() (err error) {
 		for _, n := range s.networks {
 			p, err := netip.ParsePrefix(strings.TrimSpace(n))
 			if err != nil {
-				return fmt.Errorf("%s_allowed_cidrs: %q is no network such as \"10.0.0.0/8\"", s.key, n)
+				return fmt.Errorf("%s_allowed_cidrs: %q is not a network such as \"10.0.0.0/8\"", s.key, n)
 			}
 			*s.allowed = append(*s.allowed, p.Masked())
 		}

@@ -12,10 +12,10 @@ import (
 	"praetor/internal/lib/hcl"
 )
 
-// maxFile limits one file, in bytes.
+// maxFile is the maximum size of a configuration file, in bytes.
 const maxFile = 8 << 20
 
-// source is a file with its name.
+// source holds the name and contents of a file.
 type source struct {
 	name string
 	text []byte
@@ -25,13 +25,13 @@ type source struct {
 type Error struct {
 	File    string
 	Line    int
-	Column  int    // in characters, from 1
-	Path    string // of keys, such as "service.check.interval", or ""
+	Column  int    // in characters, starting at 1
+	Path    string // key path, such as "service.check.interval", or ""
 	Problem string
-	Excerpt string // the line, and below it a caret at the column
+	Excerpt string // the source line, with a caret under the column
 }
 
-// Error returns the place and the problem in one line, and the excerpt below.
+// Error returns the position and the problem on one line, followed by the excerpt.
 func (e *Error) Error() string {
 	path := ""
 	if e.Path != "" {
@@ -40,10 +40,10 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s:%d:%d: %s%s\n%s", e.File, e.Line, e.Column, path, e.Problem, e.Excerpt)
 }
 
-// line returns the number of the line that has the offset, from 1.
+// line returns the 1-based number of the line that contains offset.
 func (s source) line(offset int) int { return bytes.Count(s.text[:offset], []byte("\n")) + 1 }
 
-// errorAt makes the error for a problem at an offset. Its excerpt has no secrets.
+// errorAt returns an error for a problem at offset. Secrets in its excerpt are masked.
 func (s source) errorAt(offset int, path, problem string) *Error {
 	offset = min(max(offset, 0), len(s.text))
 	start := bytes.LastIndexByte(s.text[:offset], '\n') + 1
@@ -60,8 +60,8 @@ func (s source) errorAt(offset int, path, problem string) *Error {
 	}
 }
 
-// excerpt returns the line with a caret below its byte i, shortened to fit a
-// terminal. Tabs become spaces, so that the caret is in the right column.
+// excerpt returns line with a caret under byte i, shortened to fit a terminal. Tabs are
+// replaced with spaces to keep the caret aligned.
 func excerpt(line string, i int) string {
 	const before, after = 60, 60
 	line = strings.TrimSuffix(line, "\r")
@@ -79,11 +79,11 @@ func excerpt(line string, i int) string {
 
 func extension(name string) string { return strings.ToLower(filepath.Ext(name)) }
 
-// parse parses a whole file: HCL, unless it begins as JSON does, or JSON. The
-// standard library decides what is valid JSON.
+// parse parses the whole file. It parses HCL if isHCL is set and the text does not
+// start like JSON, and JSON otherwise. JSON is validated by the standard library.
 func (s source) parse(isHCL bool) (*hcl.Value, error) {
 	if len(s.text) > maxFile {
-		return nil, fmt.Errorf("%s: file has more than %d bytes", s.name, maxFile)
+		return nil, fmt.Errorf("%s: file is larger than %d bytes", s.name, maxFile)
 	}
 	read := hcl.Parse
 	isJSON := !isHCL || bytes.HasPrefix(bytes.TrimSpace(s.text), []byte("{"))
@@ -105,7 +105,7 @@ func (s source) parse(isHCL bool) (*hcl.Value, error) {
 	return v, err
 }
 
-// jsonError adds the position in the file to the library's error.
+// jsonError adds the file position to an error from encoding/json.
 func (s source) jsonError(err error) error {
 	var se *json.SyntaxError
 	if !errors.As(err, &se) {
@@ -115,7 +115,7 @@ func (s source) jsonError(err error) error {
 	if strings.HasPrefix(se.Error(), "unexpected end") {
 		at = len(bytes.TrimRight(s.text, " \t\r\n"))
 	}
-	problem := "not JSON: " + se.Error()
+	problem := "invalid JSON: " + se.Error()
 	if at >= 0 && at < len(s.text) {
 		problem += hint(s.text[at], se.Error())
 	}
@@ -126,15 +126,15 @@ func (s source) jsonError(err error) error {
 func hint(c byte, message string) string {
 	switch {
 	case c == '/' || c == '#':
-		return " (JSON has no comments)"
+		return " (JSON does not allow comments)"
 	case c == '\'':
-		return " (strings stand in double quotes)"
+		return " (strings must be in double quotes)"
 	case (c == '}' || c == ']') && strings.Contains(message, "looking for beginning"):
-		return " (is there a comma too many before it?)"
+		return " (is there a trailing comma before it?)"
 	case strings.Contains(message, "after object key:value pair") || strings.Contains(message, "after array element"):
 		return " (is a comma missing before it?)"
 	case strings.Contains(message, "looking for beginning of object key"):
-		return " (keys stand in double quotes)"
+		return " (keys must be in double quotes)"
 	}
 	return ""
 }

@@ -11,34 +11,35 @@ import (
 	"strings"
 )
 
-// TLS says which certificates the agent shows, and which it demands.
+// TLS specifies which certificates the agent presents and which it requires.
 type TLS struct {
-	HTTPS, RPC       TLSPort // RPC is the server port, and connections to it
-	VerifyOutgoing   bool    // a server must show a certificate from the CA
-	VerifyServerName bool    // and it must be for server.DATACENTER.DOMAIN
-	AutoEncrypt      bool    // the gossip key stands for the certificate of a client agent
-	ForChecks        bool    // health checks use the files of RPC
-	CheckName        string  // and expect this name
+	HTTPS, RPC       TLSPort // RPC covers the server port and connections to it
+	VerifyOutgoing   bool    // servers must present a certificate signed by the CA
+	VerifyServerName bool    // that certificate must be for server.DATACENTER.DOMAIN
+	AutoEncrypt      bool    // clients authenticate with the gossip key, not a certificate
+	ForChecks        bool    // health checks use the RPC certificate files
+	CheckName        string  // server name that those checks expect
 }
 
-// TLSPort has the settings that HTTPS and the server port have separately.
+// TLSPort holds the settings that are configured separately for HTTPS and the server
+// port.
 type TLSPort struct {
 	CAFile, CAPath    string
 	CertFile, KeyFile string
 	MinVersion        uint16   // 0 means TLS 1.2
-	Ciphers           []uint16 // nil means those of package tls
-	VerifyIncoming    bool     // a caller must show a certificate from the CA
+	Ciphers           []uint16 // nil means the crypto/tls defaults
+	VerifyIncoming    bool     // clients must present a certificate signed by the CA
 }
 
-// HasCertificate reports whether the agent has a certificate to show.
+// HasCertificate reports whether both a certificate and a key are configured.
 func (p TLSPort) HasCertificate() bool { return p.CertFile != "" && p.KeyFile != "" }
 
 func (p TLSPort) hasCA() bool { return p.CAFile != "" || p.CAPath != "" }
 
-// HTTPSListen returns the addresses for HTTPS. There are none if it is off.
+// HTTPSListen returns the listen addresses for HTTPS, or nil if it is disabled.
 func (c *Config) HTTPSListen() []netip.AddrPort { return listenAddrs(c.Addresses.HTTPS, c.Ports.HTTPS) }
 
-// tlsBuilder has the TLS settings by the place where they are written.
+// tlsBuilder holds the TLS settings, grouped by where they appear in the configuration.
 type tlsBuilder struct {
 	flat, flatHTTPS, flatRPC tlsLayer // outside of the tls block
 	defaults, https, rpc     tlsLayer
@@ -46,7 +47,8 @@ type tlsBuilder struct {
 	autoClient, autoServer   bool
 }
 
-// tlsLayer has the settings of one place. A zero value is not given there.
+// tlsLayer holds the TLS settings from one part of the configuration. A zero value
+// means unset.
 type tlsLayer struct {
 	TLSPort
 	incoming, outgoing, hostname *bool
@@ -60,7 +62,7 @@ func (l *tlsLayer) keys() table {
 	}
 }
 
-// withDefaults returns l with what it does not say taken from below.
+// withDefaults returns l with its unset values taken from base.
 func (l tlsLayer) withDefaults(base tlsLayer) tlsLayer {
 	if !l.hasCA() {
 		l.CAFile, l.CAPath = base.CAFile, base.CAPath
@@ -78,12 +80,12 @@ func (l tlsLayer) withDefaults(base tlsLayer) tlsLayer {
 func isTrue(b *bool) bool { return b != nil && *b }
 
 func (c *builder) tlsKeys() table {
-	const noIssuing = "the servers issue no certificates here; a client proves that it has the gossip key"
+	const noIssuing = "servers do not issue certificates; clients authenticate with the gossip key"
 	d := &c.tls
 	t, defaults, https, rpc := d.flat.keys(), d.defaults.keys(), d.https.keys(), d.rpc.keys()
 	defaults["verify_server_hostname"] = optionalBool(&d.defaults.hostname)
 	rpc["verify_server_hostname"] = optionalBool(&d.rpc.hostname)
-	https["verify_outgoing"] = ignored // an agent reaches its own API without a network
+	https["verify_outgoing"] = ignored // an agent calls its own API in process
 	maps.Copy(t, table{
 		"tls": object(table{"defaults": object(defaults), "https": object(https), "internal_rpc": object(rpc), "grpc": unsupported(noGRPC)}),
 		"auto_encrypt": object(table{
@@ -107,7 +109,7 @@ func (l *tlsLayer) setMinVersion(s string) error {
 		"tls10": tls.VersionTLS10, "tls11": tls.VersionTLS11, "tls12": tls.VersionTLS12, "tls13": tls.VersionTLS13,
 	}[strings.ToLower(s)]
 	if !ok {
-		return fmt.Errorf("%q is none of TLSv1_0, TLSv1_1, TLSv1_2 and TLSv1_3", s)
+		return fmt.Errorf("%q is not one of TLSv1_0, TLSv1_1, TLSv1_2 or TLSv1_3", s)
 	}
 	l.MinVersion = version
 	return nil
@@ -121,15 +123,16 @@ func (l *tlsLayer) setCiphers(s string) error {
 			return c.Name == name || strings.HasSuffix(name, "POLY1305") && c.Name == name+"_SHA256"
 		})
 		if i < 0 {
-			return fmt.Errorf("%q is no cipher suite such as TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", name)
+			return fmt.Errorf("%q is not a cipher suite such as TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", name)
 		}
 		l.Ciphers = append(l.Ciphers, known[i].ID)
 	}
 	return nil
 }
 
-// finishTLS merges the layers: a setting for one port beats one for both, and
-// then the tls block beats the flat keys. It does not read the certificates.
+// finishTLS merges the layers. A port-specific setting overrides a shared one; at equal
+// specificity, the tls block overrides the top-level keys. It does not read the
+// certificates.
 func (c *builder) finishTLS(Environment) (warnings []string, err error) {
 	d, t, server := &c.tls, &c.TLS, c.Server.Enabled
 	both := d.defaults.withDefaults(d.flat)
@@ -143,21 +146,21 @@ func (c *builder) finishTLS(Environment) (warnings []string, err error) {
 	}
 	switch {
 	case d.autoClient && server:
-		return nil, errors.New("auto_encrypt.tls is for clients: a server has auto_encrypt.allow_tls")
+		return nil, errors.New("auto_encrypt.tls is for clients: on a server, set auto_encrypt.allow_tls")
 	case d.autoServer && !server:
-		return nil, errors.New("auto_encrypt.allow_tls is for servers: a client has auto_encrypt.tls")
+		return nil, errors.New("auto_encrypt.allow_tls is for servers: on a client, set auto_encrypt.tls")
 	case t.VerifyOutgoing && !rpc.hasCA():
-		return nil, errors.New("verify_outgoing and verify_server_hostname need ca_file or ca_path, to check the servers' certificates; 'praetor tls ca create' makes a CA")
+		return nil, errors.New("verify_outgoing and verify_server_hostname require ca_file or ca_path to verify server certificates; create a CA with 'praetor tls ca create'")
 	case server && rpc.VerifyIncoming && !rpc.hasCA():
-		return nil, errors.New("verify_incoming needs ca_file or ca_path, to check the callers' certificates; 'praetor tls ca create' makes a CA")
+		return nil, errors.New("verify_incoming requires ca_file or ca_path to verify client certificates; create a CA with 'praetor tls ca create'")
 	case server && (rpc.VerifyIncoming || t.VerifyOutgoing) && !rpc.HasCertificate():
-		return nil, errors.New("a server with verify_incoming or verify_outgoing needs cert_file and key_file; 'praetor tls cert create -server' makes them")
+		return nil, errors.New("a server with verify_incoming or verify_outgoing requires cert_file and key_file; create them with 'praetor tls cert create -server'")
 	case (rpc.CertFile == "") != (rpc.KeyFile == ""):
-		warnings = append(warnings, "cert_file and key_file have no effect without each other")
+		warnings = append(warnings, "cert_file and key_file have no effect unless both are set")
 	case server && rpc.VerifyIncoming && !t.VerifyServerName:
-		warnings = append(warnings, "verify_server_hostname is not set: every certificate from the CA, also a client's, can act as a server")
+		warnings = append(warnings, "verify_server_hostname is not set: any certificate signed by the CA, including a client's, can be used to impersonate a server")
 	case rpc.HasCertificate() && !t.VerifyOutgoing && !t.ForChecks && c.Ports.HTTPS < 0:
-		warnings = append(warnings, "cert_file alone protects nothing: set verify_outgoing and verify_incoming, or ports.https")
+		warnings = append(warnings, "cert_file alone does not enable TLS: set verify_outgoing and verify_incoming, or ports.https")
 	}
 	return warnings, nil
 }
@@ -165,23 +168,23 @@ func (c *builder) finishTLS(Environment) (warnings []string, err error) {
 // finishHTTPS sets the addresses for HTTPS, if the agent can serve it.
 func (c *builder) finishHTTPS(env Environment) (warnings []string, err error) {
 	p := c.TLS.HTTPS
-	missing := "ports.https needs cert_file and key_file"
+	missing := "ports.https requires cert_file and key_file"
 	if c.tls.autoClient {
-		missing += ", because auto_encrypt issues no certificate here"
+		missing += ", because auto_encrypt does not issue certificates in Praetor"
 	}
 	switch {
 	case c.Ports.HTTPS < 0:
 		return nil, nil
 	case !p.HasCertificate() && (p.VerifyIncoming || c.tls.autoClient || c.Ports.HTTP < 0 && len(c.Sockets.HTTP) == 0):
-		return nil, errors.New(missing + "; 'praetor tls cert create' makes them")
+		return nil, errors.New(missing + "; create them with 'praetor tls cert create'")
 	case !p.HasCertificate():
-		return []string{missing + ", and stays closed"}, nil
+		return []string{missing + "; HTTPS is disabled"}, nil
 	case p.VerifyIncoming && !p.hasCA():
-		return nil, errors.New("verify_incoming for HTTPS needs ca_file or ca_path, to check the clients' certificates")
+		return nil, errors.New("verify_incoming for HTTPS requires ca_file or ca_path to verify client certificates")
 	case p.MinVersion == tls.VersionTLS13 && p.Ciphers != nil:
-		return nil, errors.New("tls_cipher_suites cannot be enforced with tls_min_version TLSv1_3, whose suites are fixed: leave one of them out")
+		return nil, errors.New("tls_cipher_suites cannot be enforced with tls_min_version TLSv1_3, whose suites are fixed: remove one of the two settings")
 	case p.VerifyIncoming && slices.ContainsFunc(c.HTTPListen(), func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }):
-		warnings = append(warnings, "HTTPS demands a certificate, but other machines can use plain HTTP without one: set ports.http to -1")
+		warnings = append(warnings, "HTTPS requires a client certificate, but other machines can use plain HTTP without one: set ports.http to -1")
 	}
 	address, err := expand(c.tls.address, env)
 	if err != nil {

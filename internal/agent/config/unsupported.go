@@ -1,17 +1,17 @@
 package config
 
-// These texts say why a known key has no effect here.
+// Reasons why a known key has no effect.
 const (
-	noGRPC          = "there is no gRPC server here"
-	noMesh          = "there is no service mesh here"
-	noTenant        = "there are no namespaces, partitions and segments here"
-	notConfigurable = "this has a fixed value here"
-	retriesForever  = "a server goes on trying, as its datacenter works without the others"
+	noGRPC          = "gRPC is not supported"
+	noMesh          = "service mesh is not supported"
+	noTenant        = "namespaces, partitions and segments are not supported"
+	notConfigurable = "this setting is not configurable"
+	retriesForever  = "a server retries indefinitely, because its datacenter works without the others"
 )
 
-// unsupportedKeys are keys for features of Consul that do not exist here, each
-// with the reason. An agent starts with a configuration that was written for
-// Consul, and its log says which keys have no effect.
+// unsupportedKeys maps the keys of Consul features that Praetor lacks to the reason. An
+// agent can start with a configuration written for Consul, and logs which keys have no
+// effect.
 var unsupportedKeys = map[string]string{
 	"connect": noMesh, "config_entries": noMesh, "enable_central_service_config": noMesh, "xds": noMesh,
 	"peering": noMesh, "default_intention_policy": noMesh,
@@ -32,35 +32,35 @@ var unsupportedKeys = map[string]string{
 	"non_voting_server": notConfigurable, "rpc": notConfigurable, "server_rejoin_age_max": notConfigurable,
 	"tagged_addresses":     "use advertise_addr and advertise_addr_wan",
 	"advertise_addrs":      "use advertise_addr and ports",
-	"atlas_infrastructure": "Atlas is gone", "atlas_token": "Atlas is gone", "atlas_acl_token": "Atlas is gone",
-	"atlas_join": "Atlas is gone", "atlas_endpoint": "Atlas is gone",
-	"statsd_addr": "metrics are read from /v1/agent/metrics", "statsite_addr": "metrics are read from /v1/agent/metrics",
-	"statsite_prefix": "metrics are read from /v1/agent/metrics", "dogstatsd_addr": "metrics are read from /v1/agent/metrics",
-	"dogstatsd_tags": "metrics are read from /v1/agent/metrics", "experiments": "there are no experiments here",
+	"atlas_infrastructure": "Atlas was discontinued", "atlas_token": "Atlas was discontinued", "atlas_acl_token": "Atlas was discontinued",
+	"atlas_join": "Atlas was discontinued", "atlas_endpoint": "Atlas was discontinued",
+	"statsd_addr": "read metrics from /v1/agent/metrics", "statsite_addr": "read metrics from /v1/agent/metrics",
+	"statsite_prefix": "read metrics from /v1/agent/metrics", "dogstatsd_addr": "read metrics from /v1/agent/metrics",
+	"dogstatsd_tags": "read metrics from /v1/agent/metrics", "experiments": "experiments are not supported",
 	"retry_max_wan":             retriesForever,
 	"http_api_response_headers": "use http_config.response_headers",
-	"use_streaming_backend":     "blocking queries always wait on what they read",
+	"use_streaming_backend":     "blocking queries always watch only the data they read",
 }
 
-// ignoredKeys are Consul's keys for behavior that is always on here.
+// ignoredKeys lists Consul's keys for behavior that is always enabled in Praetor.
 var ignoredKeys = []string{
 	"disable_update_check",        // there are no update checks
 	"disable_anonymous_signature", // there are no update checks
 	"disable_host_node_id",        // IDs are always random
 	"disable_http_unprintable_char_filter",
 	"disable_remote_exec", // there is no remote execution
-	"snapshot_agent",      // for another program
+	"snapshot_agent",      // configures a separate program
 	"version", "version_prerelease", "version_metadata", "revision", "build_date",
 }
 
-// unsupportedFlags are the same for flags.
+// unsupportedFlags is like unsupportedKeys, for flags.
 var unsupportedFlags = map[string]string{
 	"default-query-time": notConfigurable, "max-query-time": notConfigurable, "protocol": notConfigurable, "raft-protocol": notConfigurable,
 	"retry-max-wan": retriesForever,
 	"grpc-port":     noGRPC, "grpc-tls-port": noGRPC, "primary-gateway": noMesh, "segment": noTenant, "partition": noTenant,
 }
 
-// unsupportedBoolFlags are unsupported flags without a value.
+// unsupportedBoolFlags is like unsupportedFlags, for flags that take no value.
 var unsupportedBoolFlags = map[string]string{
 	"non-voting-server": notConfigurable, "read-replica": notConfigurable,
 }

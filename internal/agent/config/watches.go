@@ -8,13 +8,13 @@ import (
 	"praetor/internal/lib/hcl"
 )
 
-// Watch runs a command, or sends an HTTP request, whenever something has
-// changed. Its fields are the options of the watch command.
+// A Watch runs a command or sends an HTTP request whenever the watched data changes.
+// Its fields match the options of the watch command.
 type Watch struct {
 	Type        string // key, keyprefix, services, nodes, service, checks or event
 	Key, Prefix string
 	Service     string
-	Tags        []string // an instance must have all
+	Tags        []string // an instance must have all of these
 	PassingOnly bool
 	State       string
 	Event       string
@@ -24,11 +24,11 @@ type Watch struct {
 	Datacenter  string
 
 	Args  []string // the command
-	Shell string   // or a line for a shell
+	Shell string   // a shell command line, instead of Args
 	HTTP  WatchRequest
 }
 
-// WatchRequest is the request of a watch.
+// WatchRequest describes the HTTP request that a watch sends.
 type WatchRequest struct {
 	URL        string
 	Method     string
@@ -37,14 +37,14 @@ type WatchRequest struct {
 	SkipVerify bool // accept any certificate
 }
 
-// meshWatches are types of Consul's watches that have nothing to watch here.
+// meshWatches lists the Consul watch types that Praetor does not support.
 var meshWatches = []string{"connect_roots", "connect_leaf", "agent_service"}
 
 func newWatch() Watch {
 	return Watch{HTTP: WatchRequest{Method: "POST", Timeout: 10 * time.Second, Header: http.Header{}}}
 }
 
-// watch reads one of "watches".
+// watch decodes one element of "watches".
 func (c *builder) watch(d *decoder, v *hcl.Value) {
 	w := newWatch()
 	before := len(d.errs)
@@ -54,21 +54,22 @@ func (c *builder) watch(d *decoder, v *hcl.Value) {
 	switch {
 	case len(d.errs) > before:
 	case slices.Contains(meshWatches, w.Type):
-		d.warn(v.Offset, "has no effect: there is nothing of type %q here", w.Type)
+		d.warn(v.Offset, "has no effect: watch type %q is not supported", w.Type)
 	case !known:
-		d.warn(v.Offset, "has no effect: type %q is none of key, keyprefix, services, nodes, service, checks and event", w.Type)
+		d.warn(v.Offset, "has no effect: type %q is not one of key, keyprefix, services, nodes, service, checks or event", w.Type)
 	case value == "":
-		d.warn(v.Offset, "has no effect: a watch of type %q needs to know which", w.Type)
+		d.warn(v.Offset, "has no effect: a watch of type %q must specify what to watch", w.Type)
 	case w.Type == "checks" && w.Service != "" && w.State != "":
-		d.warn(v.Offset, "has no effect: a watch of checks takes service or state, not both; use service with a filter on Status")
+		d.warn(v.Offset, "has no effect: a checks watch accepts service or state, not both; use service with a filter on Status")
 	case len(w.Args) == 0 && w.Shell == "" && w.HTTP.URL == "":
-		d.warn(v.Offset, "has no effect: a watch needs args, the command to run, or http_handler_config")
+		d.warn(v.Offset, "has no effect: a watch requires args (the command to run) or http_handler_config")
 	default:
 		c.Watches = append(c.Watches, w)
 	}
 }
 
-// stringOrList reads a list with list, and any other value with one.
+// stringOrList returns a setting that decodes a list with list and any other value with
+// single.
 func stringOrList(single, list setting) setting {
 	return setting{form: "string or list of strings", set: func(d *decoder, v *hcl.Value) {
 		if v.Kind == hcl.List {
@@ -87,7 +88,7 @@ func watchKeys(w *Watch) table {
 		return nil
 	})
 	command := secret(stringOrList(text(&w.Shell), setting{set: func(d *decoder, v *hcl.Value) {
-		w.Args = nil // args and handler do not add up
+		w.Args = nil // args and handler replace each other
 		stringList(&w.Args).set(d, v)
 	}}))
 	header := func(d *decoder, key string, v *hcl.Value) {
@@ -95,7 +96,7 @@ func watchKeys(w *Watch) table {
 		stringList(&values).set(d, v)
 		w.HTTP.Header[http.CanonicalHeaderKey(key)] = values
 	}
-	handlerType := "" // said by the other keys too
+	handlerType := "" // ignored: the other keys imply it
 	return table{
 		"type": text(&w.Type), "key": text(&w.Key), "prefix": text(&w.Prefix), "service": text(&w.Service), "tag": stringOrList(tag, listOf(tag)),
 		"passingonly": boolean(&w.PassingOnly), "state": text(&w.State), "name": text(&w.Event), "filter": text(&w.Filter),

@@ -1,5 +1,5 @@
-// Package durable replaces small files so that a crash leaves the old content
-// or the new one, never a part.
+// Package durable replaces small files atomically: after a crash, a file has either its
+// old contents or its new contents, never a mixture.
 package durable
 
 import (
@@ -20,18 +20,18 @@ type File struct {
 // fileMode lets only the owner read a file, because some contain secrets.
 const fileMode = 0o600
 
-// maxConcurrentWrites is how many files are written at the same time.
+// maxConcurrentWrites is how many files are written concurrently.
 const maxConcurrentWrites = 16
 
-// Replace replaces a file in one step and makes it durable.
+// Replace atomically replaces a file and makes it durable.
 func Replace(path string, b []byte) error { return ReplaceAll(File{path, b}) }
 
-// ReplaceAll replaces several files and makes them durable. They appear in
-// order, so after a crash there may be only the first few. All are written at
-// the same time, which takes about as long as one.
+// ReplaceAll atomically replaces each file and makes it durable. The files are renamed
+// into place in order, so a crash may leave only the first few replaced. They are
+// written concurrently, which takes about as long as writing one.
 //
-// A file that already has the content is only synced. That needs no free space,
-// so an agent can restart on a full disk.
+// A file that already has the right contents is only synced. That requires no free
+// space, so an agent can restart on a full disk.
 func ReplaceAll(files ...File) error {
 	unchanged := make([]bool, len(files))
 	errs := make([]error, len(files))
@@ -51,7 +51,7 @@ func ReplaceAll(files ...File) error {
 	dirs := map[string]bool{}
 	for i, f := range files {
 		if err == nil {
-			dirs[filepath.Dir(f.Path)] = true // also if unchanged: an earlier process may have crashed before its sync
+			dirs[filepath.Dir(f.Path)] = true // even if unchanged: an earlier process may have crashed before syncing
 			if !unchanged[i] {
 				err = os.Rename(f.Path+".tmp", f.Path)
 			}
@@ -66,8 +66,8 @@ func ReplaceAll(files ...File) error {
 	return err
 }
 
-// syncIfSame syncs a file that is already as writeFile would leave it, and
-// reports whether it did so.
+// syncIfSame syncs a file if it already has the desired contents and mode, and reports
+// whether it did so.
 func syncIfSame(want File) bool {
 	info, err := os.Lstat(want.Path)
 	if err != nil || info.Mode() != fileMode || info.Size() != int64(len(want.Data)) {
@@ -82,8 +82,7 @@ func syncIfSame(want File) bool {
 	return err == nil && bytes.Equal(b, want.Data) && f.Sync() == nil
 }
 
-// writeFile writes a file and makes its content durable, but not its name in
-// the directory.
+// writeFile writes a file and syncs its contents, but not its directory entry.
 func writeFile(path string, b []byte) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, fileMode)
 	if err != nil {
@@ -93,7 +92,7 @@ func writeFile(path string, b []byte) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// SyncDir makes the names in a directory durable.
+// SyncDir makes a directory's entries durable.
 func SyncDir(path string) error {
 	dir, err := os.Open(path)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 
 func TestReplaceSkipsUnchangedFile(t *testing.T) {
 	if runtime.GOOS == "windows" {
-		t.Skip("files have no Unix modes")
+		t.Skip("Windows has no Unix file modes")
 	}
 	for _, c := range []struct {
 		old      string

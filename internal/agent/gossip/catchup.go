@@ -17,20 +17,22 @@ import (
 	"praetor/swim/keyring"
 )
 
-// A member that was away while a key was removed still has that key. So after
-// each state exchange that it begins, a member fetches the other's
-// keyring.History, and applies what it has missed.
+// A member that was offline while a key was removed still has that key. To fix this,
+// after each state exchange that it initiates, a member fetches the peer's
+// keyring.History and applies the changes it missed.
 //
-// It asks for the history by listing the keys twice in one conversation
-// (keyring_rpc.go). The second reply is then followed by a frame with the history. A
-// release without histories answers both requests and closes the connection.
+// It requests the history by sending two list requests on one connection
+// (keyring_rpc.go). The peer follows its second reply with a frame that contains the
+// history. A release that predates histories replies to both requests and closes the
+// connection.
 
-// HistorySuffix turns the name of a keyring file into that of its history. The
-// history contains no keys, so it is written even if the keyring is not.
+// HistorySuffix is appended to the name of a keyring file to form the name of its
+// history file. The history contains no keys, so it is written even if the keyring is
+// not.
 const HistorySuffix = ".removed"
 
-// loadHistory reads the history from a file, which also keeps it from now on. If
-// path is "", it is kept in memory only.
+// loadHistory reads the history from the file at path, where later changes are also
+// saved. If path is "", the history is kept in memory only.
 func (g *Guard) loadHistory(path string) error {
 	if g.historyFile = path; path == "" {
 		return nil
@@ -40,16 +42,16 @@ func (g *Guard) loadHistory(path string) error {
 		g.history, err = keyring.DecodeHistory(b)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the record of removed gossip keys: %w; make sure that encrypt is the current key, and delete %s", err, path)
+		return fmt.Errorf("read the history of removed gossip keys: %w; make sure that encrypt is set to the current key, then delete %s", err, path)
 	}
 	return nil
 }
 
-// commit saves a ring and its history, and puts them in force. The caller holds
-// g.change.
+// commit persists a ring and its history, then makes them current. The caller must hold
+// g.ringMu.
 //
-// The history goes first. After a crash between the two writes, a removed key is
-// still in the ring, but the next catchUp drops it.
+// The history is written first. A crash between the two writes leaves a removed key in
+// the ring, but the next catchUp drops it.
 func (g *Guard) commit(next *keyring.Ring, history keyring.History) error {
 	if g.historyFile != "" && !history.Equal(g.history) {
 		if err := os.MkdirAll(filepath.Dir(g.historyFile), 0o700); err != nil {
@@ -75,7 +77,7 @@ func (g *Guard) wasRemoved(k keyring.Key) bool {
 	return g.history.Removed(k)
 }
 
-// sendHistory writes the frame that follows the reply with the given nonce.
+// sendHistory writes the history frame, bound to the nonce of the preceding reply.
 func (g *Guard) sendHistory(c net.Conn, replyNonce keyring.Nonce) {
 	g.ringMu.Lock()
 	b := keyring.AppendHistory(nil, g.history)
@@ -84,8 +86,8 @@ func (g *Guard) sendHistory(c net.Conn, replyNonce keyring.Nonce) {
 	c.Write(wire.AppendFrame(nil, b))
 }
 
-// catchUp applies the removals that the member at an address knows of. It
-// encrypts its requests with the primary key of under.
+// catchUp fetches the key history from the member at to and applies the removals in it.
+// It encrypts its requests with the primary key of ring.
 func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPort, ring *keyring.Ring) error {
 	c, err := dialGossip(ctx, n, to)
 	if err != nil {
@@ -111,31 +113,31 @@ func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPor
 		return err
 	}
 	g.applyHistory(reply.Keys, peerHistory)
-	if g.twin != nil && g.twin.HasKeys() { // as in Do; its own pool may be out of reach
+	if g.twin != nil && g.twin.HasKeys() { // as in Do; the WAN pool may be unreachable
 		g.twin.applyHistory(reply.Keys, peerHistory)
 	}
 	return nil
 }
 
-// applyHistory applies what this guard has missed of another member's keys and history.
+// applyHistory applies the changes in a peer's keys and history that g has missed.
 func (g *Guard) applyHistory(keys []keyring.Key, peerHistory keyring.History) {
 	g.ringMu.Lock()
 	defer g.ringMu.Unlock()
 	r := g.ring.Load()
 	next, history := r.CatchUp(g.history, keys, peerHistory)
 	if next != r {
-		g.spare.Store(nil) // it was made from the old ring
-		g.log.Info("gossip: applying keyring changes that this agent has missed", "label", g.label)
+		g.spare.Store(nil) // it was derived from the old ring
+		g.log.Info("gossip: applying keyring changes that this agent missed", "label", g.label)
 	}
 	if err := g.commit(next, history); err != nil {
-		g.log.Warn("agent: cannot keep the keyring", "error", err)
+		g.log.Warn("agent: failed to save the keyring", "error", err)
 		g.ring.Store(next) // a full disk must not keep a removed key valid
 	}
 }
 
-// replacePrimary is for a member that has rejected this agent's primary key,
-// perhaps because it was removed. It tries to catch up under each of the other
-// keys, including the configured one, and reports whether the primary key has changed.
+// replacePrimary recovers after the member at to has rejected this agent's primary key,
+// possibly because the key was removed. It tries to catch up using each of the other
+// keys, including the configured one, and reports whether the primary key changed.
 func (g *Guard) replacePrimary(ctx context.Context, n network.Network, to netip.AddrPort, rejected *keyring.Ring) bool {
 	for _, k := range rejected.Keys()[1:] {
 		if other, err := rejected.Do(keyring.Request{Op: keyring.Use, Key: k}); err == nil && g.catchUp(ctx, n, to, other) == nil {

@@ -9,8 +9,8 @@ import (
 	"praetor/swim/keyring"
 )
 
-// Two agents missed a rotation, and were given the new key. That they understand
-// each other must not keep them on the old one.
+// Two agents missed a key rotation and were then configured with the new key. They must
+// switch to it even though they can still talk to each other with the old key.
 func TestAgentsThatMissedTheSameRotationCatchUp(t *testing.T) {
 	old, next := testKey(t, 1), testKey(t, 2)
 	member, _ := testGuard(t, "dc1", next, old)
@@ -27,10 +27,10 @@ func TestAgentsThatMissedTheSameRotationCatchUp(t *testing.T) {
 	}
 	b, _ := other.seal(keyring.Datagram, keyring.Nonce{}, []byte("\x01gossip"))
 	if _, ok := g.openDatagram(peerAddr, b); !ok {
-		t.Fatal("the other agent was not understood")
+		t.Fatal("datagram from the other agent was rejected")
 	}
 	g.replacePrimary(t.Context(), network.System, serveKeyringPort(t, member), g.ring.Load())
 	if !slices.Equal(g.Keys(), []keyring.Key{next}) {
-		t.Errorf("it has %d keys; the old one: %t", len(g.Keys()), g.ring.Load().Has(old))
+		t.Errorf("got %d keys (old key present: %t), want only the new key", len(g.Keys()), g.ring.Load().Has(old))
 	}
 }

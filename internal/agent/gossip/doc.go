@@ -7,16 +7,15 @@
 //	go pool.Run(ctx)
 //	err = pool.JoinCluster(ctx, func() {})
 //
-// A datagram comes in like this; an exchange over TCP takes the same way and
-// back:
+// An incoming datagram takes the following path. A TCP exchange takes the same path,
+// and its response returns along it:
 //
-//	UDP 8301 -> Port -> Guard: decrypt, drop what is forged or repeated -> Pool -> swim.Pool
+//	UDP 8301 -> Port -> Guard: decrypt, drop forgeries and replays -> Pool -> swim.Pool
 //
-// A server is in two pools: that of its datacenter, and on port 8302 that of
-// the servers of all datacenters. Each has a Port, a Guard and a Pool of its
-// own.
+// A server belongs to two pools: the LAN pool of its datacenter, and the WAN pool of
+// all servers, on port 8302. Each has its own Port, Guard and Pool.
 //
-// The keys that encrypt gossip can be changed while the cluster runs:
-// keyring_rpc.go has the conversation about them, ringfile.go keeps them over a
-// restart.
+// The gossip encryption keys can be rotated while the cluster is running.
+// keyring_rpc.go implements the key management protocol, and ringfile.go persists the
+// keys across restarts.
 package gossip

@@ -14,8 +14,8 @@ import (
 	"praetor/swim"
 )
 
-// While the number of exchanges of all state is at its limit, another one is
-// refused, but small exchanges are still answered.
+// When full-state exchanges are at their limit, an additional one is rejected, but
+// small exchanges are still served.
 func TestSmallExchangesBypassStateExchangeLimit(t *testing.T) {
 	small, state := joinRequests(t)
 	log := slog.New(slog.DiscardHandler)
@@ -42,25 +42,25 @@ func TestSmallExchangesBypassStateExchangeLimit(t *testing.T) {
 		go func() { results <- send(state) }()
 		<-busy
 	}
-	for range maxQueuedStateSyncs { // they wait in the place of others
+	for range maxQueuedStateSyncs { // fill the wait queue
 		port.stateQueue.Admitted <- struct{}{}
 	}
 	if err := send(state); !errors.Is(err, errRejected) {
-		t.Errorf("one exchange of state too many: %v", err)
+		t.Errorf("state exchange over the limit = %v, want errRejected", err)
 	}
 	if err := send(small); err != nil {
-		t.Errorf("a small exchange: %v", err)
+		t.Errorf("small exchange failed: %v", err)
 	}
 	close(release)
 	for range maxActiveStateSyncs {
 		if err := <-results; err != nil {
-			t.Errorf("an exchange of state: %v", err)
+			t.Errorf("state exchange failed: %v", err)
 		}
 	}
 }
 
-// joinRequests returns what a joining agent sends: first its name, then its
-// state.
+// joinRequests returns the two requests that a joining agent sends: first its name,
+// then its state.
 func joinRequests(t *testing.T) (first, second []byte) {
 	pool := func(name, addr string) *swim.Pool {
 		cfg := swim.DefaultLAN()

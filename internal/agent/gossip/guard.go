@@ -15,35 +15,35 @@ import (
 	"praetor/swim/keyring"
 )
 
-// Guard stands between a gossip port and the membership core. It encrypts what
-// is sent, and accepts only what it can authenticate. Without keys, nothing is
-// encrypted. All methods are safe for concurrent use.
+// Guard sits between a gossip port and the membership core. It encrypts outgoing
+// messages and accepts only incoming messages that it can authenticate. Without keys,
+// it encrypts nothing. All methods are safe for concurrent use.
 type Guard struct {
 	label string
 	ring  atomic.Pointer[keyring.Ring] // nil if gossip is not encrypted
-	// spare is a second ring, which begins with the configured key. It is nil
-	// if ring has that key, or if the key was removed. It exists because the agent may have been away
-	// while the cluster changed its keys. If another member refuses an
-	// exchange, the exchange is tried again with spare. If it is then answered,
-	// spare becomes the ring. Once any message could be decrypted with ring,
-	// spare is dropped.
+	// spare is a fallback ring whose primary is the configured key, for an agent that
+	// was offline while the cluster rotated its keys. It is nil if ring contains that
+	// key or the key was removed. If a peer rejects an exchange, the exchange is
+	// retried with spare, and if the retry succeeds, spare replaces ring. Once ring has
+	// decrypted any message, spare is discarded.
 	//
-	// Incoming messages are never decrypted with spare. Otherwise, agents with
-	// an old configuration could form a group after a power failure under a key
-	// that was removed.
+	// Incoming messages are never decrypted with spare. Otherwise, after a power
+	// failure, agents with an outdated configuration could form a pool using a removed
+	// key.
 	spare atomic.Pointer[keyring.Ring]
-	// lateSpare is spare, kept until lateUntil. Agents that missed the same
-	// rotation may find each other first, and drop their spares. They still take
-	// the configured key from a member whose history says that theirs was removed.
+	// lateSpare is a copy of spare that remains usable until lateUntil. Agents that
+	// missed the same rotation may find each other first and discard their spares. With
+	// lateSpare, they still switch to the configured key when a peer's history shows
+	// that their key was removed.
 	lateSpare *keyring.Ring
 	lateUntil time.Time
-	// These two serve to encrypt a running cluster step by step. First, all
-	// agents get a key, SendClear and AcceptClear. Then SendClear is removed from
-	// all of them, and then AcceptClear.
+	// sendClear and acceptClear allow encryption to be enabled in stages in a running
+	// cluster. First, all agents get a key with both options set. Then sendClear is
+	// turned off on all agents, and finally acceptClear.
 	sendClear, acceptClear bool
 	rejectClear            atomic.Bool               // overrides acceptClear
-	twin                   *Guard                    // guards this agent's other pool; its ring changes with this one; may be nil
-	save                   func(*keyring.Ring) error // writes a new ring to disk; nil if it is kept in memory only
+	twin                   *Guard                    // the other pool's guard, which mirrors key changes; may be nil
+	save                   func(*keyring.Ring) error // writes a new ring to disk; nil if in memory only
 	random                 entropy.Source
 	log                    *slog.Logger
 
@@ -51,20 +51,20 @@ type Guard struct {
 	recent keyring.Recent // the nonces of recent datagrams
 	drops  map[string]*dropCounter
 
-	ringMu      sync.Mutex      // held while the ring is changed; guards history
-	history     keyring.History // of removed keys; see catchup.go
+	ringMu      sync.Mutex      // held while changing the ring; guards history
+	history     keyring.History // removed keys; see catchup.go
 	historyFile string
 
 	readOnly bool // see Encryption.ReadOnly
 }
 
-// dropCounter counts the messages that were dropped for one reason.
+// dropCounter counts the messages dropped for one reason.
 type dropCounter struct {
 	total uint64
 	limit.Warning
 }
 
-// The reasons for dropping messages, as metrics name them.
+// Reasons for dropping a message, as they appear in metrics.
 const (
 	dropClear     = "unencrypted"
 	dropNoKey     = "no_key"
@@ -72,23 +72,23 @@ const (
 	dropMalformed = "malformed"
 	dropOversized = "oversized"
 	dropReplay    = "replayed"
-	dropBusy      = "busy" // too many exchanges at once
+	dropBusy      = "busy" // too many concurrent exchanges
 )
 
 var dropReasons = []string{dropClear, dropNoKey, dropKey, dropMalformed, dropOversized, dropReplay, dropBusy}
 
-// Encryption says how a pool's gossip is protected.
+// Encryption configures how a pool's gossip is encrypted.
 type Encryption struct {
-	Label                  string         // names the pool; messages of other pools cannot be decrypted
-	Key                    keyring.Key    // zero: use the keys in File, or do not encrypt
-	File                   string         // keeps the keys; "" means no file
+	Label                  string         // pool name; messages from other pools fail to decrypt
+	Key                    keyring.Key    // if zero, use the keys in File, or do not encrypt
+	File                   string         // stores the keys; "" means no file
 	HistoryFile            string         // records which keys were removed; "" means no file
-	SendClear, AcceptClear bool           // send or accept messages that are not encrypted; see Guard
+	SendClear, AcceptClear bool           // send or accept unencrypted messages; see Guard
 	Rand                   entropy.Source // provides the nonces
 	ReadOnly               bool           // never write File
 }
 
-// NewGuard returns the guard of a pool.
+// NewGuard returns a guard for one pool.
 func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 	g := newGuard(e.Label, log)
 	g.readOnly = e.ReadOnly
@@ -99,15 +99,16 @@ func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 	return g, g.loadRing(e.File, e.Key)
 }
 
-// RejectClear overrides Encryption.AcceptClear, in both pools, while yes is true.
+// RejectClear sets whether both pools reject unencrypted messages regardless of
+// Encryption.AcceptClear.
 func (g *Guard) RejectClear(reject bool) {
 	if g.rejectClear.Store(reject); g.twin != nil {
 		g.twin.rejectClear.Store(reject)
 	}
 }
 
-// NewTwin returns the guard of the agent's other pool. That pool is encrypted
-// if this one is, and its keys change together with those of this one.
+// NewTwin returns the guard for the agent's other pool. That pool is encrypted if g's
+// pool is, and key changes on g also apply to it.
 func (g *Guard) NewTwin(e Encryption, log *slog.Logger) (_ *Guard, err error) {
 	if r := g.ring.Load(); r != nil && (e.Key.IsZero() || g.wasRemoved(e.Key)) {
 		e.Key = r.Primary()
@@ -117,10 +118,10 @@ func (g *Guard) NewTwin(e Encryption, log *slog.Logger) (_ *Guard, err error) {
 	return g.twin, err
 }
 
-// HasKeys reports whether there are keys, so that gossip can be encrypted.
+// HasKeys reports whether g has keys to encrypt gossip with.
 func (g *Guard) HasKeys() bool { return g.ring.Load() != nil }
 
-// Keys returns the keys, the primary one first.
+// Keys returns the keys, with the primary key first.
 func (g *Guard) Keys() []keyring.Key {
 	if r := g.ring.Load(); r != nil {
 		return r.Keys()
@@ -128,15 +129,15 @@ func (g *Guard) Keys() []keyring.Key {
 	return nil
 }
 
-// Encrypts reports whether everything that is sent is encrypted.
+// Encrypts reports whether all outgoing messages are encrypted.
 func (g *Guard) Encrypts() bool { return g.HasKeys() && !g.sendClear }
 
 func newGuard(label string, log *slog.Logger) *Guard {
 	return &Guard{label: label, log: log, drops: map[string]*dropCounter{}}
 }
 
-// MaxPlaintext returns how many bytes a message may have before encryption, so that
-// it has at most size bytes on the wire.
+// MaxPlaintext returns the size of the largest message that fits in size bytes after
+// encryption.
 func (g *Guard) MaxPlaintext(size int) int {
 	if g.ring.Load() == nil {
 		return size
@@ -144,13 +145,13 @@ func (g *Guard) MaxPlaintext(size int) int {
 	return size - keyring.Overhead
 }
 
-// context returns the context that a message is bound to. previous is the nonce
-// of the message that it answers.
+// context returns the context that a message is cryptographically bound to. previous is
+// the nonce of the message being responded to.
 func (g *Guard) context(kind keyring.Kind, previous keyring.Nonce) keyring.Context {
 	return keyring.Context{Label: g.label, Kind: kind, Previous: previous}
 }
 
-// seal encrypts a message, unless messages are sent without encryption.
+// seal encrypts a message, unless outgoing encryption is disabled.
 func (g *Guard) seal(kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byte, keyring.Nonce) {
 	return g.sealWith(g.ring.Load(), kind, previous, b)
 }
@@ -164,8 +165,7 @@ func (g *Guard) sealWith(r *keyring.Ring, kind keyring.Kind, previous keyring.No
 	return r.Seal(nil, g.context(kind, previous), n, b), n
 }
 
-// adopt makes the spare ring the ring, because another member has answered
-// under its key.
+// adopt replaces the ring with spare, after a peer has accepted spare's primary key.
 func (g *Guard) adopt(spare *keyring.Ring) {
 	g.ringMu.Lock()
 	defer g.ringMu.Unlock()
@@ -173,16 +173,16 @@ func (g *Guard) adopt(spare *keyring.Ring) {
 		return
 	}
 	g.ring.Store(spare)
-	g.log.Info("agent: the others have changed their keys; the configured one is used from now on")
+	g.log.Info("agent: the cluster has rotated its gossip keys; switching to the configured key")
 	if g.save != nil {
 		if err := g.save(spare); err != nil {
-			g.log.Warn("agent: cannot keep the keyring", "error", err)
+			g.log.Warn("agent: failed to save the keyring", "error", err)
 		}
 	}
 }
 
-// A dropError says why a message was dropped. It has a reason for the counters
-// and a text for people.
+// A dropError explains why a message was dropped. reason labels the counter, and text
+// is the message for the log.
 type dropError struct{ reason, text string }
 
 func (e *dropError) Error() string { return e.text }
@@ -203,25 +203,24 @@ func (g *Guard) openWith(r *keyring.Ring, kind keyring.Kind, previous keyring.No
 	case !sealed && kind != keyring.Control && (r == nil || g.acceptClear && !g.rejectClear.Load()):
 		return b, keyring.Nonce{}, nil
 	case r == nil && sealed:
-		return nil, keyring.Nonce{}, &dropError{dropNoKey, "it is encrypted, and this agent has no key: start it with -encrypt"}
+		return nil, keyring.Nonce{}, &dropError{dropNoKey, "message is encrypted, but this agent has no key: start this agent with -encrypt"}
 	case !sealed:
-		return nil, keyring.Nonce{}, &dropError{dropClear, "it is not encrypted, and this agent takes only what is: start the other agent with -encrypt"}
+		return nil, keyring.Nonce{}, &dropError{dropClear, "message is not encrypted, but this agent requires encryption: start the other agent with -encrypt"}
 	}
 	plain, n, err := r.Open(g.context(kind, previous), b)
 	switch {
 	case errors.Is(err, keyring.ErrKey):
-		return nil, n, &dropError{dropKey, "it cannot be decrypted: another -encrypt key, or another datacenter?"}
+		return nil, n, &dropError{dropKey, "message cannot be decrypted: the sender may have a different -encrypt key or datacenter"}
 	case err != nil:
 		return nil, n, &dropError{dropMalformed, err.Error()}
 	}
 	return plain, n, nil
 }
 
-// openDatagram decrypts a datagram that has arrived. It counts those that it
-// refuses.
+// openDatagram decrypts an incoming datagram. It counts the datagrams that it rejects.
 func (g *Guard) openDatagram(from netip.AddrPort, b []byte) (plain []byte, ok bool) {
 	if len(b) > swim.MaxPacket+keyring.Overhead {
-		g.recordDrop(from, &dropError{dropOversized, fmt.Sprintf("it has more than %d bytes", swim.MaxPacket)})
+		g.recordDrop(from, &dropError{dropOversized, fmt.Sprintf("message is larger than %d bytes", swim.MaxPacket)})
 		return nil, false
 	}
 	plain, n, err := g.open(keyring.Datagram, keyring.Nonce{}, b)
@@ -230,7 +229,7 @@ func (g *Guard) openDatagram(from netip.AddrPort, b []byte) (plain []byte, ok bo
 		return nil, false
 	}
 	if n != (keyring.Nonce{}) && !g.isNew(n) {
-		g.recordDrop(from, &dropError{dropReplay, "it came a second time"})
+		g.recordDrop(from, &dropError{dropReplay, "message is a duplicate"})
 		return nil, false
 	}
 	return plain, true
@@ -242,7 +241,7 @@ func (g *Guard) isNew(n keyring.Nonce) bool {
 	return g.recent.Add(n)
 }
 
-// recordDrop counts a dropped message, and logs it at most once a minute for each
+// recordDrop counts a dropped message and logs it, at most once a minute for each
 // reason.
 func (g *Guard) recordDrop(from netip.AddrPort, err error) {
 	var dropErr *dropError
@@ -258,7 +257,7 @@ func (g *Guard) recordDrop(from netip.AddrPort, err error) {
 	}
 	d.total++
 	if dropErr.reason == dropReplay {
-		return // do not log it: networks may also deliver a datagram twice
+		return // not logged: networks can also duplicate datagrams
 	}
 	if times := d.Count(); times > 0 {
 		g.log.Warn("gossip: dropped: "+dropErr.text, "from", from.Addr(), "times", times)

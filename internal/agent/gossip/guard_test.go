@@ -45,8 +45,8 @@ func testGuard(t testing.TB, label string, keys ...keyring.Key) (*Guard, *bytes.
 
 var peerAddr = netip.MustParseAddrPort("10.0.0.7:8301")
 
-// The test checks which agents understand each other. A datagram that is not
-// understood must be logged once.
+// Each case checks whether the receiver accepts the sender's datagram. Rejected
+// datagrams must be counted under the right reason.
 func TestDatagramsBetweenAgents(t *testing.T) {
 	k1, k2 := testKey(t, 1), testKey(t, 2)
 	acceptingClear := func(g *Guard) *Guard { g.acceptClear = true; return g }
@@ -57,18 +57,18 @@ func TestDatagramsBetweenAgents(t *testing.T) {
 		from, to *Guard
 		dropped  string
 	}{
-		{"both in the clear", guard("dc1"), guard("dc1"), ""},
+		{"both unencrypted", guard("dc1"), guard("dc1"), ""},
 		{"the same key", guard("dc1", k1), guard("dc1", k1), ""},
 		{"an older key", guard("dc1", k1), guard("dc1", k2, k1), ""},
-		{"another key", guard("dc1", k1), guard("dc1", k2), dropKey},
-		{"another datacenter", guard("dc1", k1), guard("dc2", k1), dropKey},
-		{"no key here", guard("dc1", k1), guard("dc1"), dropNoKey},
-		{"no key there", guard("dc1"), guard("dc1", k1), dropClear},
-		{"upgrade, first step: a key, and both off", sendingClear(guard("dc1", k1)), guard("dc1"), ""},
-		{"upgrade, first step, the other way", guard("dc1"), acceptingClear(guard("dc1", k1)), ""},
+		{"different key", guard("dc1", k1), guard("dc1", k2), dropKey},
+		{"different datacenter", guard("dc1", k1), guard("dc2", k1), dropKey},
+		{"receiver has no key", guard("dc1", k1), guard("dc1"), dropNoKey},
+		{"sender has no key", guard("dc1"), guard("dc1", k1), dropClear},
+		{"upgrade, first step: key set, verification off", sendingClear(guard("dc1", k1)), guard("dc1"), ""},
+		{"upgrade, first step, reverse direction", guard("dc1"), acceptingClear(guard("dc1", k1)), ""},
 		{"upgrade, second step: outgoing on", guard("dc1", k1), acceptingClear(sendingClear(guard("dc1", k1))), ""},
 		{"upgrade, third step: incoming on", guard("dc1", k1), guard("dc1", k1), ""},
-		{"upgrade, too early", sendingClear(guard("dc1", k1)), guard("dc1", k1), dropClear},
+		{"upgrade, incoming on too early", sendingClear(guard("dc1", k1)), guard("dc1", k1), dropClear},
 	} {
 		b, _ := c.from.seal(keyring.Datagram, keyring.Nonce{}, []byte("\x01gossip"))
 		for range 3 {
@@ -80,7 +80,7 @@ func TestDatagramsBetweenAgents(t *testing.T) {
 				break
 			}
 			if ok {
-				t.Errorf("%s: was taken", c.name)
+				t.Errorf("%s: datagram accepted, want it dropped", c.name)
 			}
 		}
 		for _, reason := range dropReasons {
@@ -89,14 +89,14 @@ func TestDatagramsBetweenAgents(t *testing.T) {
 				want = 3
 			}
 			if n := c.to.Dropped()[reason]; n != want {
-				t.Errorf("%s: %d dropped for %s, want %d", c.name, n, reason, want)
+				t.Errorf("%s: got %d drops for %s, want %d", c.name, n, reason, want)
 			}
 		}
 	}
 }
 
-// For each reason, one line a minute must say what to do. It must not contain a
-// key.
+// Each drop reason is logged once a minute, with advice for the operator and without
+// any key material.
 func TestDroppedGossipIsLoggedOnce(t *testing.T) {
 	sender, _ := testGuard(t, "dc1", testKey(t, 'S'))
 	receiver, log := testGuard(t, "dc1", testKey(t, 'T'))
@@ -106,43 +106,44 @@ func TestDroppedGossipIsLoggedOnce(t *testing.T) {
 	}
 	receiver.openDatagram(peerAddr, []byte("\x01clear"))
 	if n := strings.Count(log.String(), "\n"); n != 2 {
-		t.Errorf("%d lines:\n%s", n, log)
+		t.Errorf("got %d log lines, want 2:\n%s", n, log)
 	}
-	for _, want := range []string{"another -encrypt key", "10.0.0.7", "not encrypted"} {
+	for _, want := range []string{"different -encrypt key", "10.0.0.7", "not encrypted"} {
 		if !strings.Contains(log.String(), want) {
-			t.Errorf("no %q in:\n%s", want, log)
+			t.Errorf("log does not contain %q:\n%s", want, log)
 		}
 	}
 	if strings.Contains(log.String(), "TTTT") {
-		t.Errorf("a key in the log:\n%s", log)
+		t.Errorf("log contains a key:\n%s", log)
 	}
 }
 
-// TestReplayedAndOversizedDatagramsAreDropped: and counted.
+// Replayed and oversized datagrams are dropped and counted.
 func TestReplayedAndOversizedDatagramsAreDropped(t *testing.T) {
 	g, _ := testGuard(t, "dc1", testKey(t, 1))
 	b, _ := g.seal(keyring.Datagram, keyring.Nonce{}, []byte("once"))
 	if _, ok := g.openDatagram(peerAddr, b); !ok {
-		t.Fatal("the first was dropped")
+		t.Fatal("original datagram was dropped")
 	}
 	if _, ok := g.openDatagram(peerAddr, b); ok || g.Dropped()[dropReplay] != 1 {
-		t.Error("the replay was taken")
+		t.Error("replayed datagram was accepted or not counted")
 	}
 	if _, ok := g.openDatagram(peerAddr, make([]byte, swim.MaxPacket+keyring.Overhead+1)); ok || g.Dropped()[dropOversized] != 1 {
-		t.Error("an oversized datagram was taken")
+		t.Error("oversized datagram was accepted or not counted")
 	}
 }
 
-// An encrypted datagram must not be longer than an unencrypted one may be.
+// A datagram must still fit the size limit after encryption.
 func TestGossipFitsOnTheWire(t *testing.T) {
 	g, _ := testGuard(t, "dc1", testKey(t, 1))
 	b, _ := g.seal(keyring.Datagram, keyring.Nonce{}, make([]byte, g.MaxPlaintext(1400)))
 	if len(b) != 1400 {
-		t.Errorf("%d bytes", len(b))
+		t.Errorf("sealed datagram is %d bytes, want 1400", len(b))
 	}
 }
 
-// serveKeyringPort serves conversations about keys and nothing else.
+// serveKeyringPort starts a port that serves only keyring requests, and returns its
+// address.
 func serveKeyringPort(t *testing.T, g *Guard) netip.AddrPort {
 	t.Helper()
 	port, err := Listen(network.System, netip.MustParseAddrPort("127.0.0.1:0"), g, g.log)
@@ -154,7 +155,7 @@ func serveKeyringPort(t *testing.T, g *Guard) netip.AddrPort {
 	return port.tcp.Addr().(*net.TCPAddr).AddrPort()
 }
 
-// An attacker records how an operator changes the keys, and replays it later.
+// An attacker records an operator's key change and replays it later.
 func TestReplayedKeyChangeHasNoEffect(t *testing.T) {
 	k1, k2 := testKey(t, 1), testKey(t, 2)
 	member, _ := testGuard(t, "dc1", k1, k2)
@@ -181,7 +182,7 @@ func TestReplayedKeyChangeHasNoEffect(t *testing.T) {
 		}
 	}
 	if member.ring.Load().Primary() != k2 {
-		t.Fatal("the genuine conversation changed nothing")
+		t.Fatal("the original request did not change the primary key")
 	}
 	member.Do(keyring.Request{Op: keyring.Use, Key: k1})
 
@@ -195,10 +196,10 @@ func TestReplayedKeyChangeHasNoEffect(t *testing.T) {
 		attacker.SetReadDeadline(time.Now().Add(streamTimeout))
 		_, err := wire.ReadFrame(attacker, nil, maxControl)
 		if (err == nil) != (i == 0) {
-			t.Errorf("frame %d, played again: %v", i, err)
+			t.Errorf("replay of frame %d: err = %v; want a reply only to frame 0", i, err)
 		}
 	}
-	// Nor without the first one.
+	// Replaying only the second frame must fail too.
 	secondOnly, err := net.Dial("tcp", addr.String())
 	if err != nil {
 		t.Fatal(err)
@@ -206,15 +207,15 @@ func TestReplayedKeyChangeHasNoEffect(t *testing.T) {
 	defer secondOnly.Close()
 	secondOnly.Write(wire.AppendFrame(nil, recorded[1]))
 	if _, err := wire.ReadFrame(secondOnly, nil, maxControl); err == nil {
-		t.Error("the change alone was answered")
+		t.Error("got a reply to the replayed change request")
 	}
 	if member.ring.Load().Primary() != k1 {
-		t.Error("the recorded conversation changed the key")
+		t.Error("the replay changed the primary key")
 	}
 }
 
-// A change must be refused as the first request, even if the sender has the
-// key.
+// A key change must be rejected as the first request on a connection, even if the
+// sender has a valid key.
 func TestKeyChangeRequiresPrecedingList(t *testing.T) {
 	k1, k2 := testKey(t, 1), testKey(t, 2)
 	member, _ := testGuard(t, "dc1", k1)
@@ -225,10 +226,10 @@ func TestKeyChangeRequiresPrecedingList(t *testing.T) {
 	}
 	defer c.Close()
 	if _, _, err := operator.roundTrip(c, keyring.Nonce{}, keyring.Request{Op: keyring.Install, Key: k2}); err == nil {
-		t.Error("it was answered")
+		t.Error("install as the first request succeeded, want an error")
 	}
 	if member.ring.Load().Has(k2) {
-		t.Error("it was carried out")
+		t.Error("the key was installed")
 	}
 }
 
@@ -239,15 +240,15 @@ func TestKeysAreAlwaysSentEncrypted(t *testing.T) {
 	g.sendClear, g.acceptClear = true, true
 	secret := keyring.AppendReply(nil, keyring.Reply{Keys: []keyring.Key{testKey(t, 'S')}})
 	if _, _, err := g.open(keyring.Control, keyring.Nonce{}, secret); err == nil {
-		t.Error("a reply in the clear was taken")
+		t.Error("an unencrypted reply was accepted")
 	}
 	if b, _ := g.seal(keyring.Control, keyring.Nonce{}, secret); bytes.Contains(b, []byte("SSSS")) {
-		t.Error("a reply was sent in the clear")
+		t.Error("a reply was sent unencrypted")
 	}
 }
 
-// The file must keep the keys over a restart, be readable for its owner only,
-// and take precedence over the configured key.
+// The keyring file must preserve the keys across a restart, be readable only by its
+// owner, and take precedence over the configured key.
 func TestKeyringFilePersistsKeys(t *testing.T) {
 	path := filepath.Join(t.TempDir(), RingLAN)
 	k1, k2 := testKey(t, 1), testKey(t, 2)
@@ -262,30 +263,31 @@ func TestKeyringFilePersistsKeys(t *testing.T) {
 	}
 	info, err := os.Stat(path)
 	if err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v", info.Mode(), err)
+		t.Errorf("keyring file mode = %v, %v; want 0600", info.Mode(), err)
 	}
 	second, log := testGuard(t, "dc1")
 	if err := second.loadRing(path, k1); err != nil {
 		t.Fatal(err)
 	}
 	if got := second.ring.Load().Keys(); len(got) != 2 || got[0] != k2 {
-		t.Errorf("%d keys, primary the second: %v", len(got), got[0] == k2)
+		t.Errorf("got %d keys (k2 is primary: %v), want 2 with k2 as primary", len(got), got[0] == k2)
 	}
-	if !strings.Contains(log.String(), "the file counts") {
-		t.Errorf("log: %s", log)
+	if !strings.Contains(log.String(), "the file takes precedence") {
+		t.Errorf("log does not mention that the file takes precedence: %s", log)
 	}
-	// What cannot be written is not used: a restart would forget it.
+	// A change that cannot be saved must not be applied, because a restart would lose
+	// it.
 	os.RemoveAll(filepath.Dir(path))
 	os.WriteFile(filepath.Dir(path), nil, 0o600)
 	if reply := second.Do(keyring.Request{Op: keyring.Use, Key: k1}); reply.Err == "" || second.ring.Load().Primary() != k2 {
-		t.Errorf("with the directory gone: %q", reply.Err)
+		t.Errorf("Use with an unwritable file: Err = %q, want an error and no change", reply.Err)
 	}
 }
 
 // The error must say what to do, and must not contain a key.
 func TestBadKeyringFileIsAnError(t *testing.T) {
 	for text, want := range map[string]string{
-		`["c2VjcmV0"`:            "no JSON list",
+		`["c2VjcmV0"`:            "not a JSON list",
 		`["c2VjcmV0"]`:           "16, 24 or 32 bytes",
 		`[]`:                     "no keys",
 		`["c2VjcmV0 not one"]`:   "base64",
@@ -296,12 +298,12 @@ func TestBadKeyringFileIsAnError(t *testing.T) {
 		g, _ := testGuard(t, "dc1")
 		err := g.loadRing(path, testKey(t, 1))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "c2Vj") {
-			t.Errorf("%.20q: %v", text, err)
+			t.Errorf("loadRing(%.20q): unexpected result %v", text, err)
 		}
 	}
 }
 
-// TestExchangeRequiresMatchingKey: what the core asks for on streams, encrypted.
+// A stream exchange succeeds only if the client has the server's key.
 func TestExchangeRequiresMatchingKey(t *testing.T) {
 	k1, k2 := testKey(t, 1), testKey(t, 2)
 	server, _ := testGuard(t, "dc1", k1)
@@ -324,16 +326,16 @@ func TestExchangeRequiresMatchingKey(t *testing.T) {
 		client := &Port{net: network.System, Guard: g, log: g.log}
 		b, err := client.exchange(t.Context(), swim.Stream{To: to, Data: []byte("\x01hello")})
 		if ok := err == nil && string(b) == "re: \x01hello"; ok != c.ok {
-			t.Errorf("%v: %q, %v", c.keys, b, err)
+			t.Errorf("exchange with keys %v: unexpected result %q, %v", c.keys, b, err)
 		}
 		if !c.ok && err != errRejected {
-			t.Errorf("%v: %v", c.keys, err)
+			t.Errorf("exchange with keys %v = %v, want errRejected", c.keys, err)
 		}
 	}
 }
 
-// The configured key is tried only for exchanges that this agent begins, and
-// only until it has understood another member.
+// The configured key is tried only for exchanges that this agent starts, and only until
+// the agent has decrypted a message from another member.
 func TestFallsBackToConfiguredKeyWhenRingIsRejected(t *testing.T) {
 	oldKey, newKey := testKey(t, 1), testKey(t, 2)
 	server, _ := testGuard(t, "dc1", newKey)
@@ -369,22 +371,22 @@ func TestFallsBackToConfiguredKeyWhenRingIsRejected(t *testing.T) {
 
 	g := newStaleGuard()
 	if _, ok := g.openDatagram(peerAddr, datagram(newKey)); ok {
-		t.Error("a stranger was let in by a key that is not in the ring")
+		t.Error("accepted a datagram sealed with a key that is not in the ring")
 	}
 	if err := send(g); err != nil {
-		t.Errorf("it is not let in: %v", err)
+		t.Errorf("exchange with the configured key failed: %v", err)
 	}
 	saved, err := readRing(path, g.log)
 	if err != nil || saved.Primary() != newKey || !saved.Has(oldKey) || g.ring.Load().Primary() != newKey {
-		t.Errorf("the ring that is kept: %v", err)
+		t.Errorf("saved ring lacks the old key or the new primary key (err = %v)", err)
 	}
 
 	g = newStaleGuard()
 	if _, ok := g.openDatagram(peerAddr, datagram(oldKey)); !ok {
-		t.Fatal("what has the ring's key was not understood")
+		t.Fatal("rejected a datagram sealed with the ring's key")
 	}
 	if err := send(g); err != errRejected {
-		t.Errorf("after it has understood others: %v", err)
+		t.Errorf("exchange after decrypting a peer's datagram = %v, want errRejected", err)
 	}
 }
 
@@ -398,7 +400,7 @@ func FuzzGuard(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte) {
 		encrypted, _ := testGuard(t, "dc1", testKey(t, 1))
 		if got, ok := encrypted.openDatagram(peerAddr, in); ok && !bytes.Equal(in, b) {
-			t.Fatalf("%x was taken as %q", in, got)
+			t.Fatalf("%x was accepted as %q", in, got)
 		}
 		clear, _ := testGuard(t, "dc1")
 		clear.openDatagram(peerAddr, in)

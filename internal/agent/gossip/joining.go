@@ -19,9 +19,9 @@ import (
 	"praetor/swim"
 )
 
-// knownMembers is what the agent remembers of its group over a restart.
+// knownMembers is the pool membership that the agent persists across restarts.
 type knownMembers struct {
-	Left  bool // the agent left in good order, so it does not rejoin by itself
+	Left  bool // the agent left gracefully, so it does not rejoin automatically
 	Addrs []netip.AddrPort
 }
 
@@ -41,7 +41,7 @@ func (k knownMembers) write(path string) error {
 	return durable.Replace(path, b)
 }
 
-// persistMembers keeps the file of known members up to date until ctx ends.
+// persistMembers keeps the known-members file up to date until ctx is done.
 func (p *Pool) persistMembers(ctx context.Context) {
 	var last knownMembers
 	if p.join.File == "" {
@@ -58,15 +58,14 @@ func (p *Pool) persistMembers(ctx context.Context) {
 			continue // without other members, the old file is more useful than an empty one
 		}
 		if err := p.saveMembers(k); err != nil {
-			p.log.Warn("agent: cannot remember the members for the next start", "error", err)
+			p.log.Warn("agent: failed to save the member list for the next start", "error", err)
 		}
 		last = k
 	}
 }
 
-// saveMembers writes the file for the next start. After the agent has left, it
-// writes nothing more. Members still come and go while the news of the leave
-// spreads.
+// saveMembers writes the known-members file. Once the agent has left, it writes nothing
+// more, because membership can still change while the leave propagates.
 func (p *Pool) saveMembers(k knownMembers) error {
 	p.fileMu.Lock()
 	defer p.fileMu.Unlock()
@@ -79,13 +78,13 @@ func (p *Pool) saveMembers(k knownMembers) error {
 
 const joinTimeout = 10 * time.Second // for one member, or for one DNS lookup
 
-// jitter returns a random time near d. Without it, agents that were started
-// together would ask at the same moment again and again.
+// jitter returns a random duration near d, so that agents that started together do not
+// keep retrying at the same moment.
 func (p *Pool) jitter(d time.Duration) time.Duration { return d/2 + p.join.Rand.Duration(d) }
 
-// targets returns the addresses to join through: first the configured ones,
-// then those of the members known before the restart. An agent that left in
-// good order uses the latter only with Join.Rejoin.
+// targets returns the addresses to join: the configured ones first, then those of the
+// members known before the restart. An agent that left gracefully uses the latter only
+// if Join.Rejoin is set.
 func (p *Pool) targets() []string {
 	list := slices.Clone(p.join.Targets)
 	p.join.Rand.NewRand().Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
@@ -99,10 +98,10 @@ func (p *Pool) targets() []string {
 	return list
 }
 
-// JoinCluster joins through some of the targets. It tries again until one
-// answers. Then it keeps looking for parts of the group that do not know this
-// one. It calls asked once all targets that it asked have answered, or if there
-// are none. The error says why it gave up.
+// JoinCluster joins the pool through some of the targets, retrying until one responds.
+// It then keeps looking for members that have formed a separate pool. It calls
+// onContacted once every target that it contacted has responded, or if there are no
+// targets. It returns an error if it gives up.
 func (p *Pool) JoinCluster(ctx context.Context, onContacted func()) error {
 	targets := p.targets()
 	var wait time.Duration
@@ -112,14 +111,14 @@ func (p *Pool) JoinCluster(ctx context.Context, onContacted func()) error {
 			onContacted()
 		}
 		if n > 0 || err == nil { // without an error, this agent is the only target
-			p.log.Info("agent: joined the group", "through", n)
+			p.log.Info("agent: joined the gossip pool", "through", n)
 			p.mergeSplitPools(ctx, targets)
 			return nil
 		}
-		msg := "agent: nobody to join answers, trying again"
+		msg := "agent: no join target responded; retrying"
 		var conflict *swim.ConflictError
 		if errors.As(err, &conflict) {
-			msg = "agent: is not let in, trying again"
+			msg = "agent: join was rejected; retrying"
 			err = fmt.Errorf("%w; %s", err, remedy(conflict))
 			if conflict.ID == p.self.ID { // another agent runs on a copy of this data directory
 				return err
@@ -141,26 +140,25 @@ func (p *Pool) JoinCluster(ctx context.Context, onContacted func()) error {
 	return nil
 }
 
-// remedy says what a person can do about a conflict of names.
+// remedy returns advice for the operator on resolving a name conflict.
 func remedy(e *swim.ConflictError) string {
 	if !strings.EqualFold(e.Holder, e.Name) {
-		return "two agents must not run on copies of one data directory: give this one an empty one"
+		return "two agents must not run on copies of the same data directory: start this agent with an empty data directory"
 	}
-	return "if that node is gone, the name is free soon after it counts as failed; if not, give this agent another one with -node"
+	return "if that node is gone, the name becomes available soon after it is marked failed; otherwise, choose a different name with -node"
 }
 
-// mergeSplitPools unites groups that do not know each other. Two groups can
-// form if agents are started all at once, or while the network is cut. A server
-// that left and came back may not know any member either. As long as the agent
-// runs, mergeSplitPools joins through each configured address at which it
-// knows no member. If no address is configured, it uses those of the members
-// known at the start.
+// mergeSplitPools merges pools that are unaware of each other. Separate pools can form
+// if agents start simultaneously or during a network partition. A server that left and
+// came back may also know no members. For as long as the agent runs, mergeSplitPools
+// joins each configured address at which it knows no member. If no addresses are
+// configured, it uses initial, the members known at startup.
 func (p *Pool) mergeSplitPools(ctx context.Context, initial []string) {
 	targets := p.join.Targets
 	if len(targets) == 0 {
 		targets = initial
 	}
-	aliases := map[netip.AddrPort]bool{} // addresses at which a member answered that is known under another one
+	aliases := map[netip.AddrPort]bool{} // addresses of members that are known under a different address
 	for {
 		select {
 		case <-time.After(p.jitter(p.join.Every)):
@@ -170,14 +168,15 @@ func (p *Pool) mergeSplitPools(ctx context.Context, initial []string) {
 		for _, addr := range p.missingAddrs(ctx, targets, aliases) {
 			if err := p.joinAddr(ctx, addr); err == nil {
 				aliases[addr] = true
-				p.log.Info("agent: joined another part of the group", "through", addr)
+				p.log.Info("agent: merged with a separate part of the gossip pool", "through", addr)
 				break // the other addresses may belong to the same part
 			}
 		}
 	}
 }
 
-// missingAddrs returns some of the targets' addresses that join.Missing selects.
+// missingAddrs resolves targets and returns a random sample of the addresses that
+// join.Missing selects.
 func (p *Pool) missingAddrs(ctx context.Context, targets []string, aliases map[netip.AddrPort]bool) (list []netip.AddrPort) {
 	for _, t := range targets {
 		addrs, _ := p.resolve(ctx, t)
@@ -188,8 +187,8 @@ func (p *Pool) missingAddrs(ctx context.Context, targets []string, aliases map[n
 	return list[:min(len(list), join.MaxConcurrent)]
 }
 
-// joinAny asks one target after the other, until enough have let this agent in.
-// It returns how many did, and the errors of the others.
+// joinAny contacts the targets in turn until enough of them have accepted this agent.
+// It returns the number that did, and the errors from the others.
 func (p *Pool) joinAny(ctx context.Context, targets []string) (n int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -214,12 +213,12 @@ func (p *Pool) joinAny(ctx context.Context, targets []string) (n int, err error)
 	return round.Joined, errors.Join(errs...)
 }
 
-// errSelf says that a target is this agent itself. That is common: the
-// servers of a cluster are often started with the same list of all servers.
-var errSelf = errors.New("it is this agent")
+// errSelf means that a join target is this agent. This is common, because the servers
+// of a cluster are often started with the same list of all servers.
+var errSelf = errors.New("join target is this agent")
 
 // joinOne joins through one target, "host" or "host:port". It tries the host's
-// addresses until an agent answers at one.
+// addresses until an agent responds.
 func (p *Pool) joinOne(ctx context.Context, target string) error {
 	addrs, err := p.resolve(ctx, target)
 	if err != nil {
@@ -250,8 +249,8 @@ func (p *Pool) joinAddr(ctx context.Context, addr netip.AddrPort) error {
 	return p.requestJoin(ctx, addr)
 }
 
-// resolve returns the addresses of a target: "host", "host:port" or an IP
-// address. Without an error, there is at least one.
+// resolve returns the addresses of a target: "host", "host:port" or an IP address. On
+// success, it returns at least one address.
 func (p *Pool) resolve(ctx context.Context, target string) ([]netip.AddrPort, error) {
 	if addr, err := netip.ParseAddrPort(target); err == nil {
 		return []netip.AddrPort{addr}, nil
@@ -260,7 +259,7 @@ func (p *Pool) resolve(ctx context.Context, target string) ([]netip.AddrPort, er
 	if h, portText, err := net.SplitHostPort(target); err == nil {
 		n, err := strconv.ParseUint(portText, 10, 16)
 		if err != nil {
-			return nil, fmt.Errorf("port %q is not a number up to 65535", portText)
+			return nil, fmt.Errorf("port %q is not a number from 0 to 65535", portText)
 		}
 		host, port = h, uint16(n)
 	}
@@ -280,7 +279,7 @@ func (p *Pool) resolve(ctx context.Context, target string) ([]netip.AddrPort, er
 	return addrs, nil
 }
 
-// requestJoin asks the agent at addr for its members and waits for the outcome.
+// requestJoin starts a join with the agent at addr and waits for the result.
 func (p *Pool) requestJoin(ctx context.Context, addr netip.AddrPort) error {
 	c := make(chan error, 1)
 	err := p.Loop.Post(ctx, func(now time.Duration) {
@@ -303,8 +302,8 @@ func (p *Pool) requestJoin(ctx context.Context, addr netip.AddrPort) error {
 	}
 }
 
-// JoinOne joins through one more target, "host" or "host:port". If the target
-// is this agent itself, it does nothing.
+// JoinOne joins through one additional target, "host" or "host:port". It does nothing
+// if the target is this agent.
 func (p *Pool) JoinOne(ctx context.Context, target string) error {
 	if err := p.joinOne(ctx, target); !errors.Is(err, errSelf) {
 		return err
@@ -312,7 +311,7 @@ func (p *Pool) JoinOne(ctx context.Context, target string) error {
 	return nil
 }
 
-// HasKnownMembers reports whether the file at path remembers any members.
+// HasKnownMembers reports whether the file at path lists any members.
 func HasKnownMembers(path string) bool {
 	k, _ := readKnownMembers(path)
 	return len(k.Addrs) > 0

@@ -14,8 +14,8 @@ import (
 	"praetor/swim"
 )
 
-// An agent that was stopped or has crashed rejoins the members that it knew.
-// One that left in good order does so only with -rejoin.
+// An agent that was stopped or crashed rejoins the members that it knew. An agent that
+// left gracefully does so only with -rejoin.
 func TestRejoinAfterLeaveOnlyIfConfigured(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "gossip.json")
 	for _, c := range []struct {
@@ -33,22 +33,22 @@ func TestRejoinAfterLeaveOnlyIfConfigured(t *testing.T) {
 		}
 		p := &Pool{join: Join{Targets: []string{"seed"}, File: file, Rejoin: c.rejoin}}
 		if got := p.targets(); !slices.Equal(got, c.want) {
-			t.Errorf("left %v, -rejoin %v: joins %v, want %v", c.left, c.rejoin, got, c.want)
+			t.Errorf("left %v, -rejoin %v: targets() = %v, want %v", c.left, c.rejoin, got, c.want)
 		}
 	}
 	if got := (&Pool{join: Join{Targets: []string{"seed"}}}).targets(); !slices.Equal(got, []string{"seed"}) {
-		t.Errorf("with nothing on disk: joins %v", got)
+		t.Errorf("without a file: targets() = %v, want [seed]", got)
 	}
 }
 
-// While an agent leaves, other members may come and go, for example when a
-// whole cluster is shut down. The agent must still remember that it has left.
+// Membership can change while an agent is leaving, for example when a whole cluster
+// shuts down. The file must still record that the agent has left.
 func TestLeftFlagSurvivesMembershipChanges(t *testing.T) {
 	p := &Pool{
 		Loop: loop.New(loop.Clock{}), log: slog.New(slog.DiscardHandler),
 		join: Join{File: filepath.Join(t.TempDir(), "gossip.json")}, changed: make(chan struct{}),
 	}
-	close(p.Loop.Done) // nobody hears the good-bye
+	close(p.Loop.Done) // makes Leave return without announcing
 	setMember := func(addr string) {
 		p.members.Store(&[]swim.Member{{Name: addr, Addr: netip.MustParseAddrPort(addr)}})
 	}
@@ -57,7 +57,7 @@ func TestLeftFlagSurvivesMembershipChanges(t *testing.T) {
 	go p.persistMembers(ctx)
 	for _, addr := range []string{"10.0.0.7:8301", "10.0.0.8:8301"} {
 		setMember(addr)
-		for range 2 { // it takes the second when it is through with the first
+		for range 2 { // the second send completes once the first is handled
 			p.changed <- struct{}{}
 		}
 		k, err := readKnownMembers(p.join.File)
@@ -85,15 +85,15 @@ func TestJoinTriesAllAddressesOfHost(t *testing.T) {
 		return nil, errors.New("no such host")
 	}
 	if n, err := p.joinAny(t.Context(), []string{"itself", "unknown", "servers"}); n != 1 || err == nil {
-		t.Errorf("joined through %d, %v; want through 1, and an error for the host that is unknown", n, err)
+		t.Errorf("joinAny() = %d, %v; want 1 and an error for the unknown host", n, err)
 	}
 	if n := len(p.Members()); n != 2 {
-		t.Errorf("%d members, want 2", n)
+		t.Errorf("got %d members, want 2", n)
 	}
 }
 
-// An agent must keep looking for servers that have left or that it has never
-// met. Gossip itself looks for those that failed.
+// An agent must keep trying configured servers that have left or that it has never
+// seen. The gossip protocol itself reconnects to failed members.
 func TestRetriesConfiguredAddressesWithoutMember(t *testing.T) {
 	addr := netip.MustParseAddrPort
 	p := &Pool{join: Join{Port: 8301}}
@@ -108,6 +108,6 @@ func TestRetriesConfiguredAddressesWithoutMember(t *testing.T) {
 	got := p.missingAddrs(t.Context(), []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5", "10.0.0.6"}, aliases)
 	slices.SortFunc(got, netip.AddrPort.Compare)
 	if want := []netip.AddrPort{addr("10.0.0.3:8301"), addr("10.0.0.6:8301")}; !slices.Equal(got, want) {
-		t.Errorf("looks for %v, want %v", got, want)
+		t.Errorf("missingAddrs() = %v, want %v", got, want)
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"praetor/swim/keyring"
 )
 
-// A member asks another about its keys on a connection to its gossip port:
+// A member manages another member's keys over a connection to its gossip port:
 //
-//	asker                            member
+//	client                           member
 //	  | list                            |
 //	  |-------------------------------->|
 //	  |   its keys, sealed with a nonce |
@@ -22,22 +22,23 @@ import (
 //	  | install, use or remove,         |
 //	  | bound to that nonce             |
 //	  |-------------------------------->|
-//	  |   its keys now                  |
+//	  |   its updated keys              |
 //	  |<--------------------------------|
 //
-// The first request changes nothing. The second one is bound to the nonce in
-// the answer to the first, and that nonce is new each time. An attacker who
-// replays a recorded conversation therefore changes nothing.
+// The first request changes nothing. The second is bound to the nonce of the
+// first reply, which is different on every connection. Replaying recorded
+// requests therefore has no effect.
 
-// maxControl is the size in bytes of the largest frame in a conversation.
+// maxControl is the maximum size of a keyring RPC frame, in bytes.
 const maxControl = keyring.MaxControl + keyring.Overhead
 
 var (
-	errFirstNotList = errors.New("the first request of a conversation only lists")
-	ErrNoRing       = errors.New("gossip is not encrypted in this cluster, there are no keys: start all agents with -encrypt")
+	errFirstNotList = errors.New("the first keyring request on a connection must be a list request")
+	ErrNoRing       = errors.New("gossip is not encrypted in this cluster, so there are no keys: start all agents with -encrypt")
 )
 
-// serveKeyringRPC answers a conversation whose first frame is b.
+// serveKeyringRPC serves the keyring requests on c. b is the first frame, which the
+// caller has already read.
 func (g *Guard) serveKeyringRPC(c net.Conn, b []byte) {
 	from := c.RemoteAddr().(*net.TCPAddr).AddrPort()
 	var previous keyring.Nonce
@@ -57,7 +58,7 @@ func (g *Guard) serveKeyringRPC(c net.Conn, b []byte) {
 		}
 		reply := g.Do(req)
 		if req.Op != keyring.List {
-			g.log.Info("gossip: keyring changed on request", "from", from, "operation", req.Op.String(), "refused", reply.Err)
+			g.log.Info("gossip: handled keyring change request", "from", from, "operation", req.Op.String(), "error", reply.Err)
 		}
 		b, previous = g.seal(keyring.Control, n, keyring.AppendReply(nil, reply))
 		if _, err := c.Write(wire.AppendFrame(nil, b)); err != nil {
@@ -70,25 +71,25 @@ func (g *Guard) serveKeyringRPC(c net.Conn, b []byte) {
 			return
 		}
 		if b, err = wire.ReadFrame(c, nil, maxControl); err != nil {
-			return // the asker wanted only the list
+			return // the client wanted only the list
 		}
 	}
 }
 
-// Do carries out a request on this ring. It makes the same change on the ring
-// of the twin. A server is also in the pool of all datacenters, and the member
-// that asks for the change may not know it there.
+// Do applies a request to g's ring and makes the same change to the twin's ring. A
+// server is also in the WAN pool, where the member that requested the change may not
+// know it.
 func (g *Guard) Do(req keyring.Request) keyring.Reply {
 	reply := g.applyRequest(req)
 	if g.twin != nil && req.Op != keyring.List && reply.Err == "" {
 		if wan := g.twin.applyRequest(req); wan.Err != "" {
-			reply.Err = "changed, but not for the WAN pool: " + wan.Err
+			reply.Err = "changed the LAN keyring, but not the WAN keyring: " + wan.Err
 		}
 	}
 	return reply
 }
 
-// applyRequest carries out a request on this guard's ring and its file only.
+// applyRequest applies a request to g's ring and keyring file, but not to the twin.
 func (g *Guard) applyRequest(req keyring.Request) keyring.Reply {
 	g.ringMu.Lock()
 	defer g.ringMu.Unlock()
@@ -99,7 +100,7 @@ func (g *Guard) applyRequest(req keyring.Request) keyring.Reply {
 	next, err := r.Do(req)
 	if err == nil {
 		if err = g.commit(next, g.history.After(req)); err != nil {
-			err = fmt.Errorf("the keyring's file cannot be written: %w", err)
+			err = fmt.Errorf("write keyring file: %w", err)
 		}
 	}
 	reply := keyring.Reply{Keys: g.Keys()}
@@ -109,8 +110,8 @@ func (g *Guard) applyRequest(req keyring.Request) keyring.Reply {
 	return reply
 }
 
-// SendRequest sends a request about keys to the member at an address. The error is that
-// of the network; if the member refuses the request, the Reply says so.
+// SendRequest sends a keyring request to the member at to. The error reports network
+// failures; a rejection by the member is reported in the Reply.
 func (g *Guard) SendRequest(ctx context.Context, n network.Network, to netip.AddrPort, req keyring.Request) (keyring.Reply, error) {
 	c, err := dialGossip(ctx, n, to)
 	if err != nil {
@@ -131,7 +132,7 @@ func (g *Guard) roundTrip(c net.Conn, previous keyring.Nonce, req keyring.Reques
 	return g.roundTripWith(g.ring.Load(), c, previous, req)
 }
 
-// roundTripWith is turn with the keys of a given ring.
+// roundTripWith is like roundTrip, but uses the keys in r.
 func (g *Guard) roundTripWith(r *keyring.Ring, c net.Conn, previous keyring.Nonce, req keyring.Request) (keyring.Reply, keyring.Nonce, error) {
 	b, n := g.sealWith(r, keyring.Control, previous, keyring.AppendRequest(nil, req))
 	if _, err := c.Write(wire.AppendFrame(nil, b)); err != nil {
@@ -139,7 +140,7 @@ func (g *Guard) roundTripWith(r *keyring.Ring, c net.Conn, previous keyring.Nonc
 	}
 	b, err := wire.ReadFrame(c, nil, maxControl)
 	if err != nil {
-		return keyring.Reply{}, n, fmt.Errorf("no answer about keys; its log says why: %w", err)
+		return keyring.Reply{}, n, fmt.Errorf("no response to keyring request (see the member's log for the reason): %w", err)
 	}
 	plain, n, err := g.openWith(r, keyring.Control, n, b)
 	if err != nil {

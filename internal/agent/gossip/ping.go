@@ -8,8 +8,8 @@ import (
 	"praetor/swim"
 )
 
-// Ping sends a datagram to a member, whatever its state, and waits for its answer. ctx
-// must end some time, because no answer may ever come.
+// Ping sends a datagram to a member, regardless of its state, and waits for the ack.
+// ctx must eventually be done, because the ack may never arrive.
 func (p *Pool) Ping(ctx context.Context, member string) error {
 	var id swim.PingID
 	var err error
@@ -31,7 +31,7 @@ func (p *Pool) Ping(ctx context.Context, member string) error {
 	}
 }
 
-// completePings ends the pings that were answered.
+// completePings wakes the callers whose pings were acknowledged.
 func (p *Pool) completePings(ids []swim.PingID) {
 	for _, id := range ids {
 		if c := p.pings[id]; c != nil {

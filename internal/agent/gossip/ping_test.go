@@ -16,13 +16,13 @@ func TestPingReportsReachability(t *testing.T) {
 	if err := a.JoinOne(t.Context(), b.self.Addr.String()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "a ping is answered", func() bool { // one may be lost
+	eventually(t, "ping is acknowledged", func() bool { // a ping may be lost
 		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout/100)
 		defer cancel()
 		return a.Ping(ctx, b.name) == nil
 	})
 	if err := a.Ping(t.Context(), "nobody"); !errors.Is(err, swim.ErrNoMember) {
-		t.Errorf("a ping to nobody: %v", err)
+		t.Errorf("Ping(unknown member) = %v, want ErrNoMember", err)
 	}
 	b.stop()
 	<-b.done
@@ -31,6 +31,6 @@ func TestPingReportsReachability(t *testing.T) {
 	go func() { result <- a.Ping(ctx, b.name) }()
 	cancel()
 	if err := <-result; !errors.Is(err, context.Canceled) {
-		t.Errorf("a ping to a member that has stopped: %v", err)
+		t.Errorf("Ping(stopped member) = %v, want context.Canceled", err)
 	}
 }

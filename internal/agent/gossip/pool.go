@@ -19,9 +19,9 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// Pool is this agent's membership in a gossip pool. Each agent is in the LAN
-// pool of its datacenter. Servers are also in the WAN pool, which joins the
-// servers of all datacenters.
+// Pool is this agent's membership in a gossip pool. Every agent is in the LAN pool of
+// its datacenter. Servers are also in the WAN pool, which connects the servers of all
+// datacenters.
 //
 //	dc1                              dc2
 //	+---------------------------+    +---------------------------+
@@ -29,8 +29,8 @@ import (
 //	+---------------------------+    +---------------------------+
 //	    s1.dc1  s2.dc1  s3.dc1   WAN   s4.dc2  s5.dc2  s6.dc2
 type Pool struct {
-	// Loop runs the membership core. On a server, that core is a part of the
-	// server's core, and the server's driver takes over the loop.
+	// Loop runs the membership core. On a server, that core is part of the server core,
+	// and the server's driver takes over the loop.
 	Loop   *loop.Loop
 	Guard  *Guard
 	core   *swim.Pool
@@ -38,43 +38,43 @@ type Pool struct {
 	log    *slog.Logger
 	events Events
 
-	// Joins, pings and leaves that wait for their outcome. Only the loop uses them.
+	// Pending joins, pings and leaves. Only the loop accesses them.
 	joins   map[netip.AddrPort][]chan error
 	pings   map[swim.PingID]chan struct{}
 	leaving []chan struct{}
 
 	members atomic.Pointer[[]swim.Member]
-	changed chan struct{} // receives a value when the members have changed
+	changed chan struct{} // signaled when the members change
 
 	self   swim.Member // this agent as a member
 	join   Join
 	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
-	fileMu sync.Mutex // held while the file of members is written
-	left   bool       // the file says that the agent has left
+	fileMu sync.Mutex // held while writing the known-members file
+	left   bool       // the file records that the agent has left
 }
 
-// Events are functions that are called on the pool's loop. Each may be nil.
+// Events holds callbacks that run on the pool's loop. Any of them may be nil.
 type Events struct {
 	Changed   func([]swim.Member)              // the members have changed; the list includes pruned ones
-	Returned  func()                           // the others had believed that this agent was gone
+	Returned  func()                           // other members had marked this agent as failed or left
 	UserEvent func(swim.UserEvent)             // a user event has arrived
-	Conflict  func(joiner, holder swim.Member) // a node was kept out because its name is taken
+	Conflict  func(joiner, holder swim.Member) // a node was rejected because its name is taken
 }
 
-// Join says how an agent finds the other members.
+// Join configures how an agent finds the other members.
 type Join struct {
-	Targets  []string       // the members to ask: "host", "host:port" or an IP address
+	Targets  []string       // members to contact: "host", "host:port" or an IP address
 	Port     int            // for targets without a port
-	File     string         // keeps the members for the next start; "" means no file
-	Every    time.Duration  // longest time between attempts
-	Attempts int            // give up after so many; 0 means never
-	Enough   int            // stop asking once so many members have answered
+	File     string         // stores the members for the next start; "" means no file
+	Every    time.Duration  // maximum time between attempts
+	Attempts int            // maximum number of attempts; 0 means no limit
+	Enough   int            // stop once this many members have responded
 	Rejoin   bool           // rejoin former members even if the agent had left
-	Rand     entropy.Source // spreads the attempts over time and over the targets
+	Rand     entropy.Source // randomizes retry times and target order
 }
 
-// NewPool returns the agent's membership in the pool of the given core.
+// NewPool returns a Pool that drives core over port.
 func NewPool(c loop.Clock, core *swim.Pool, port *Port, j Join, events Events, log *slog.Logger) *Pool {
 	p := &Pool{
 		Loop: loop.New(c), Guard: port.Guard, core: core, port: port, log: log, self: core.Self(), join: j,
@@ -92,8 +92,8 @@ func NewPool(c loop.Clock, core *swim.Pool, port *Port, j Join, events Events, l
 	return p
 }
 
-// Run serves the pool's port and keeps the file of members up to date, until
-// ctx ends.
+// Run serves the pool's port and keeps the known-members file up to date until ctx is
+// done.
 func (p *Pool) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { p.persistMembers(ctx) })
@@ -101,11 +101,11 @@ func (p *Pool) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-// Members returns the members as this agent sees them, except the pruned ones.
+// Members returns this agent's view of the members, excluding pruned ones.
 func (p *Pool) Members() []swim.Member { return *p.members.Load() }
 
-// Suspicions returns the members like Members, but with their latest state,
-// which also says who is suspected.
+// Suspicions is like Members, but returns the latest state of each member, including
+// whether it is suspected.
 func (p *Pool) Suspicions(ctx context.Context) (ms []swim.Member, err error) {
 	err = p.Loop.Call(ctx, func(time.Duration) { ms = slices.Clone(p.core.Members()) })
 	return ms, err
@@ -124,8 +124,8 @@ func (p *Pool) Coordinate(ctx context.Context) (c coordinate.Coordinate, ok bool
 	return c, ok, err
 }
 
-// Coordinates returns the network coordinates of all listed members of which one
-// is known, by name. Only coordinates of one pool can be compared.
+// Coordinates returns the known network coordinates of the listed members, by name.
+// Coordinates are comparable only within one pool.
 func (p *Pool) Coordinates(ctx context.Context) (map[string]coordinate.Coordinate, error) {
 	all := map[string]coordinate.Coordinate{}
 	err := p.Loop.Call(ctx, func(time.Duration) {
@@ -138,11 +138,11 @@ func (p *Pool) Coordinates(ctx context.Context) (map[string]coordinate.Coordinat
 	return all, err
 }
 
-// RTT returns how long a round trip to a member takes, or 0 if that was not
-// measured. Only the pool's loop may call it.
+// RTT returns the round-trip time to a member, or 0 if it has not been measured. It
+// must be called on the pool's loop.
 func (p *Pool) RTT(member string) time.Duration { return p.core.RTT(member) }
 
-// SetTags changes what this agent tells the group about itself.
+// SetTags changes the tags that this agent advertises to the pool.
 func (p *Pool) SetTags(ctx context.Context, tags map[string]string) (err error) {
 	loopErr := p.Loop.Call(ctx, func(now time.Duration) {
 		if !maps.Equal(tags, p.core.Self().Tags) {
@@ -153,7 +153,7 @@ func (p *Pool) SetTags(ctx context.Context, tags map[string]string) (err error) 
 	return errors.Join(loopErr, err)
 }
 
-// Fire sends a user event to the whole group, including this agent.
+// Fire broadcasts a user event to the whole pool, including this agent.
 func (p *Pool) Fire(ctx context.Context, e swim.UserEvent) (fired swim.UserEvent, err error) {
 	if e := p.Loop.Call(ctx, func(now time.Duration) { fired, err = p.core.Fire(now, e) }); e != nil {
 		return fired, e
@@ -161,7 +161,7 @@ func (p *Pool) Fire(ctx context.Context, e swim.UserEvent) (fired swim.UserEvent
 	return fired, err
 }
 
-// ApplyEffects does what the membership core asks for. It never waits.
+// ApplyEffects applies the effects that the membership core produced. It never blocks.
 func (p *Pool) ApplyEffects(e swim.Effects) {
 	p.port.Send(e.Packets)
 	p.port.StartStreams(context.Background(), e.Streams, p.handleStreamReply)
@@ -186,7 +186,8 @@ func (p *Pool) ApplyEffects(e swim.Effects) {
 	}
 }
 
-// handleEvents logs what has happened to the members.
+// handleEvents logs membership events, runs their callbacks and publishes the new
+// member list.
 func (p *Pool) handleEvents(events []swim.Event) {
 	for _, ev := range events {
 		m := ev.Member
@@ -200,15 +201,15 @@ func (p *Pool) handleEvents(events []swim.Event) {
 		case swim.Updated:
 			p.log.Debug("gossip: member updated", "member", m.Name, "addr", m.Addr)
 		case swim.Returned:
-			p.log.Info("gossip: the others had this agent for failed or gone; they hear that it is here")
+			p.log.Info("gossip: other members marked this agent as failed or left; announcing that it is alive")
 			if p.events.Returned != nil {
 				p.events.Returned()
 			}
 		case swim.Reaped:
-			p.log.Info("gossip: member forgotten", "member", m.Name)
+			p.log.Info("gossip: member reaped", "member", m.Name)
 		case swim.Conflict:
-			p.log.Error("gossip: two live nodes have one name; the newcomer is kept out until one of them gets another -node",
-				"name", m.Name, "newcomer", m.Addr, "newcomer_id", m.ID, "holder", ev.Other.Addr, "holder_id", ev.Other.ID)
+			p.log.Error("gossip: two live nodes have the same name; rejecting the joining node until one of them is renamed with -node",
+				"name", m.Name, "joiner", m.Addr, "joiner_id", m.ID, "holder", ev.Other.Addr, "holder_id", ev.Other.ID)
 			if p.events.Conflict != nil {
 				p.events.Conflict(m, ev.Other)
 			}
@@ -232,7 +233,8 @@ func (p *Pool) publishMembers() {
 	}
 }
 
-// handlePacket, stream and handleStreamReply pass what arrives at the port to the core.
+// handlePacket, handleStream and handleStreamReply pass incoming messages from the port
+// to the core.
 func (p *Pool) handlePacket(from netip.AddrPort, b []byte) {
 	p.Loop.TryPost(func(now time.Duration) { p.core.Packet(now, from, b) })
 }
@@ -248,20 +250,20 @@ func (p *Pool) handleStreamReply(id swim.StreamID, b []byte, err error) {
 	p.Loop.Post(context.Background(), func(now time.Duration) { p.core.StreamReply(now, id, b, err) })
 }
 
-// Leave leaves the pool in good order. It also notes in the file of members
-// that the agent has left.
+// Leave leaves the pool gracefully, and records in the known-members file that the
+// agent has left.
 func (p *Pool) Leave(ctx context.Context) error {
 	if p.join.File != "" {
 		k := knownMembers{Left: true, Addrs: join.Known(p.Members(), p.self.Name)}
 		if err := p.saveMembers(k); err != nil {
-			p.log.Warn("agent: cannot remember to have left", "error", err)
+			p.log.Warn("agent: failed to record that this agent has left", "error", err)
 		}
 	}
 	return p.announceLeave(ctx)
 }
 
-// Restart leaves the group in good order and begins anew with another core, which
-// knows nobody yet. It is for a pool that runs its core itself.
+// Restart leaves the pool gracefully and starts over with a new core that knows no
+// members yet. It is only for a pool that drives its own core.
 func (p *Pool) Restart(ctx context.Context, core *swim.Pool) error {
 	if err := p.announceLeave(ctx); err != nil {
 		return err
@@ -272,8 +274,8 @@ func (p *Pool) Restart(ctx context.Context, core *swim.Pool) error {
 	})
 }
 
-// announceLeave tells the group that this agent leaves. It waits until enough
-// members know.
+// announceLeave announces that this agent is leaving, and waits until enough members
+// know.
 func (p *Pool) announceLeave(ctx context.Context) error {
 	c := make(chan struct{})
 	err := p.Loop.Post(ctx, func(now time.Duration) {

@@ -25,7 +25,7 @@ type socketMember struct {
 	done chan struct{}
 }
 
-// startMember starts member number i in a network.
+// startMember starts member i at an address with the given network prefix.
 func startMember(t *testing.T, prefix string, i int, log *slog.Logger) *socketMember {
 	t.Helper()
 	addr := netip.MustParseAddrPort(fmt.Sprintf("%s%d:8301", prefix, i))
@@ -50,8 +50,8 @@ func startMember(t *testing.T, prefix string, i int, log *slog.Logger) *socketMe
 	return m
 }
 
-// liveMembers returns how many members this one believes to be alive, and whether
-// other is one of them.
+// liveMembers returns the number of members that m considers alive, and whether other
+// is among them.
 func (m *socketMember) liveMembers(other string) (n int, found bool) {
 	for _, v := range m.Members() {
 		if v.State == swim.Alive || v.State == swim.Suspect {
@@ -62,12 +62,11 @@ func (m *socketMember) liveMembers(other string) (n int, found bool) {
 	return n, found
 }
 
-// waitTimeout is how long a test waits for something that must happen. It is long
-// because a busy machine may be slow. It only ends a test that would otherwise
-// wait for ever.
+// waitTimeout is how long a test waits for something that must happen. It is generous
+// because a busy machine may be slow; it only stops a test that would otherwise hang.
 const waitTimeout = 2 * time.Minute
 
-// eventually waits until ok holds.
+// eventually waits until ok returns true.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -76,7 +75,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatalf("%s: not within %v", what, waitTimeout)
+			t.Fatalf("%s: timed out after %v", what, waitTimeout)
 		}
 	}
 }
@@ -96,7 +95,7 @@ func TestHundredMembersOnRealSockets(t *testing.T) {
 	for _, m := range members[1:] {
 		go m.requestJoin(t.Context(), first[0].Addr)
 	}
-	eventually(t, "all join", func() bool {
+	eventually(t, "all members join", func() bool {
 		for _, m := range members {
 			if live, _ := m.liveMembers(""); live != n {
 				return false
@@ -104,13 +103,13 @@ func TestHundredMembersOnRealSockets(t *testing.T) {
 		}
 		return true
 	})
-	t.Logf("%d members know each other after %v", n, time.Since(start).Round(time.Millisecond))
+	t.Logf("%d members converged after %v", n, time.Since(start).Round(time.Millisecond))
 
 	victim := members[n/2]
 	victim.stop()
 	<-victim.done
 	start = time.Now()
-	eventually(t, "all see it failed, and nobody else", func() bool {
+	eventually(t, "all members mark only the victim as failed", func() bool {
 		for _, m := range members {
 			if live, found := m.liveMembers(victim.name); m != victim && (found || live != n-1) {
 				return false
@@ -118,5 +117,5 @@ func TestHundredMembersOnRealSockets(t *testing.T) {
 		}
 		return true
 	})
-	t.Logf("all see that one failed after %v", time.Since(start).Round(time.Millisecond))
+	t.Logf("all members detected the failure after %v", time.Since(start).Round(time.Millisecond))
 }

@@ -17,10 +17,10 @@ import (
 	"praetor/swim/keyring"
 )
 
-// Port connects the membership core to the network. It has a UDP socket for
-// datagrams and, on the same port, a TCP listener for exchanges of one frame in
-// each direction. The guard encrypts and decrypts everything, and itself
-// answers requests about keys (keyring_rpc.go).
+// Port connects the membership core to the network. It has a UDP socket for datagrams
+// and, on the same port number, a TCP listener for exchanges of one frame in each
+// direction. Its Guard encrypts and decrypts all traffic, and serves keyring requests
+// itself (keyring_rpc.go).
 type Port struct {
 	net   network.Network
 	udp   network.PacketConn
@@ -31,13 +31,12 @@ type Port struct {
 	Packet func(from netip.AddrPort, b []byte)
 	Stream func(ctx context.Context, from netip.AddrPort, b []byte) ([]byte, error)
 
-	inbound    chan struct{} // a token for each exchange that another member began
-	stateQueue limit.Queue   // those of them that exchange all state
-	outbound   chan struct{} // a token for each exchange that the core began
+	inbound    chan struct{} // semaphore for exchanges started by other members
+	stateQueue limit.Queue   // limits the inbound full-state exchanges
+	outbound   chan struct{} // semaphore for exchanges started by the core
 }
 
-// The limits of the gossip port. A push-pull of 10,000 members fits into a
-// frame.
+// Limits of the gossip port. A push-pull of 10,000 members fits in one frame.
 const (
 	maxPacket          = 64 << 10
 	maxExchange        = 16 << 20
@@ -46,14 +45,14 @@ const (
 	maxInboundStreams  = 128
 	maxOutboundStreams = 128
 	serveWait          = 100 * time.Millisecond
-	// In a group of thousands, exchanging all state keeps the loop busy for
-	// milliseconds. On a server, the same loop also sends Raft's heartbeats.
+	// In a pool of thousands of members, a full-state exchange keeps the loop busy for
+	// milliseconds. On a server, the same loop also sends Raft heartbeats.
 	maxActiveStateSyncs = 4
 	maxQueuedStateSyncs = 24
 	stateSyncWait       = 3 * time.Second
 )
 
-// Listen opens both sockets on addr.
+// Listen opens the UDP socket and the TCP listener on addr.
 func Listen(n network.Network, addr netip.AddrPort, guard *Guard, log *slog.Logger) (*Port, error) {
 	tcp, err := n.Listen("tcp", addr.String())
 	if err != nil {
@@ -73,13 +72,13 @@ func Listen(n network.Network, addr netip.AddrPort, guard *Guard, log *slog.Logg
 	}, nil
 }
 
-// Close closes both sockets of a port that has not run yet.
+// Close closes both sockets. Use it for a port whose Run method has not been called.
 func (g *Port) Close() {
 	g.udp.Close()
 	g.tcp.Close()
 }
 
-// Run serves both sockets until ctx ends.
+// Run serves both sockets until ctx is done.
 func (g *Port) Run(ctx context.Context) {
 	stop := context.AfterFunc(ctx, g.Close)
 	defer stop()
@@ -94,7 +93,7 @@ func (g *Port) Run(ctx context.Context) {
 			go g.serve(ctx, c)
 		case <-time.After(serveWait):
 			g.Guard.recordDrop(remoteAddr(c), errBusy)
-			c.Close() // the other side asks again, or asks another member
+			c.Close() // the peer retries or tries another member
 		}
 	}
 }
@@ -116,18 +115,18 @@ func (g *Port) readPackets(ctx context.Context) {
 	}
 }
 
-// serve answers one exchange that another member began.
+// serve handles one exchange started by another member.
 func (g *Port) serve(ctx context.Context, c net.Conn) {
 	defer func() { <-g.inbound }()
 	defer c.Close()
 	c.SetDeadline(time.Now().Add(streamTimeout))
 	b, err := wire.ReadFrame(c, nil, maxFrame)
 	if errors.Is(err, wire.ErrTooLong) {
-		g.Guard.recordDrop(remoteAddr(c), &dropError{dropOversized, "an exchange: " + err.Error() + "; this looks like another program, such as a Consul agent, which cannot be in one cluster with this one"})
+		g.Guard.recordDrop(remoteAddr(c), &dropError{dropOversized, "invalid exchange: " + err.Error() + "; the sender appears to be another program, such as a Consul agent, which cannot join a Praetor cluster"})
 		return
 	}
 	if err != nil {
-		g.log.Debug("gossip: exchange refused", "from", c.RemoteAddr(), "reason", err)
+		g.log.Debug("gossip: exchange rejected", "from", c.RemoteAddr(), "reason", err)
 		return
 	}
 	if kind, sealed := keyring.IsSealed(b); sealed && kind == keyring.Control {
@@ -143,27 +142,27 @@ func (g *Port) serve(ctx context.Context, c net.Conn) {
 	if swim.IsState(b) {
 		if !g.stateQueue.Enter(stateSyncWait) {
 			g.Guard.recordDrop(from, errBusy)
-			return // the other side asks again, or asks another member
+			return // the peer retries or tries another member
 		}
 		defer g.stateQueue.Leave()
 	}
 	reply, err := g.Stream(ctx, from, b)
 	if err != nil {
-		g.log.Info("gossip: exchange refused", "from", c.RemoteAddr(), "reason", err)
+		g.log.Info("gossip: exchange rejected", "from", c.RemoteAddr(), "reason", err)
 		return
 	}
 	reply, _ = g.Guard.seal(keyring.Exchange, nonce, reply)
 	c.Write(wire.AppendFrame(nil, reply))
 }
 
-// errBusy refuses an exchange that may succeed a little later.
-var errBusy = &dropError{dropBusy, "too many exchanges are under way"}
+// errBusy rejects an exchange that may succeed if retried.
+var errBusy = &dropError{dropBusy, "too many concurrent exchanges"}
 
-// remoteAddr returns the address at the other end of a TCP connection.
+// remoteAddr returns the remote address of a TCP connection.
 func remoteAddr(c net.Conn) netip.AddrPort { return c.RemoteAddr().(*net.TCPAddr).AddrPort() }
 
-// Send sends datagrams. If the socket's buffer is full they are lost, as they
-// may be in any network.
+// Send sends datagrams. They are dropped if the socket buffer is full, as can happen
+// anywhere in the network.
 func (g *Port) Send(ps []swim.Packet) {
 	for _, p := range ps {
 		b, _ := g.Guard.seal(keyring.Datagram, keyring.Nonce{}, p.Data)
@@ -171,10 +170,10 @@ func (g *Port) Send(ps []swim.Packet) {
 	}
 }
 
-var errTooManyStreams = errors.New("too many exchanges are under way")
+var errTooManyStreams = errors.New("too many concurrent exchanges")
 
-// StartStreams makes the exchanges that the core asks for. It calls reply with the
-// outcome of each.
+// StartStreams starts the exchanges that the core requested, and calls reply with the
+// result of each.
 func (g *Port) StartStreams(ctx context.Context, ss []swim.Stream, reply func(swim.StreamID, []byte, error)) {
 	for _, s := range ss {
 		select {
@@ -193,7 +192,7 @@ func (g *Port) StartStreams(ctx context.Context, ss []swim.Stream, reply func(sw
 	}
 }
 
-// exchange makes one exchange with another member.
+// exchange performs one exchange with another member.
 func (g *Port) exchange(ctx context.Context, s swim.Stream) ([]byte, error) {
 	ring := g.Guard.ring.Load()
 	b, err := g.exchangeWith(ctx, s, ring)
@@ -209,7 +208,7 @@ func (g *Port) exchange(ctx context.Context, s swim.Stream) ([]byte, error) {
 	return b, err
 }
 
-// exchangeWith makes one exchange, encrypted with the primary key of a ring.
+// exchangeWith performs one exchange, encrypted with the primary key of ring.
 func (g *Port) exchangeWith(ctx context.Context, s swim.Stream, ring *keyring.Ring) ([]byte, error) {
 	c, err := dialGossip(ctx, g.net, s.To)
 	if err != nil {
@@ -246,6 +245,6 @@ func dialGossip(ctx context.Context, n network.Network, to netip.AddrPort) (net.
 	return c, err
 }
 
-// errRejected is the error of an exchange that the other side ended without an
-// answer. No more is known about the reason.
-var errRejected = errors.New("it closed the connection without an answer; its log says why: perhaps it has another -datacenter, another -encrypt key or another version, or is busy")
+// errRejected means that the peer closed the connection without responding. The reason
+// is unknown to this agent.
+var errRejected = errors.New("the peer closed the connection without responding: it may have a different -datacenter, -encrypt key or version, or be busy; see its log")

@@ -14,8 +14,8 @@ import (
 	"praetor/swim/nettest"
 )
 
-// realNetwork creates ports on addresses of the loopback network. With a zero
-// key, gossip is not encrypted.
+// realNetwork creates ports on loopback addresses. If key is zero, gossip is not
+// encrypted.
 func realNetwork(key keyring.Key) nettest.Network {
 	var mu sync.Mutex // held by handlers and conditions
 	return nettest.Network{

@@ -14,28 +14,26 @@ import (
 	"praetor/swim/keyring"
 )
 
-// The files in the data directory that keep the keyrings. Their format is
-// Consul's: a JSON list of keys in base64. The first key is the primary one.
+// Paths of the keyring files in the data directory. They use Consul's format: a JSON
+// list of base64 keys, with the primary key first.
 const (
 	RingLAN = "serf/local.keyring"
 	RingWAN = "serf/remote.keyring"
 )
 
-// maxRingFile is the size in bytes of the largest keyring file that is read.
+// maxRingFile is the maximum size of a keyring file, in bytes.
 const maxRingFile = 4096
 
-// lateSpareTTL is how long after the start Guard.lateSpare is tried.
+// lateSpareTTL is how long after startup Guard.lateSpare remains usable.
 const lateSpareTTL = 10 * time.Minute
 
-// loadRing loads the guard's keys. Those in the file take precedence over the
-// configured key, because the cluster may have changed its keys since the agent
-// was configured. Without a file, loadRing uses the configured key and writes
-// the file. With neither, gossip is not encrypted. If path is "", no file is
-// read or written.
+// loadRing loads the guard's keys. Keys in the file take precedence over the configured
+// key, because the cluster may have rotated its keys since the agent was configured. If
+// there is no file, loadRing uses the configured key and creates the file. With
+// neither, gossip is not encrypted. If path is "", no file is read or written.
 //
-// If the agent was away while the cluster changed its keys, the configured key
-// may be the newer one; see Guard.spare. A configured key that was removed is
-// never used.
+// If the agent was offline during a key rotation, the configured key may be the newer
+// one; see Guard.spare. A configured key that was removed is never used.
 func (g *Guard) loadRing(path string, configured keyring.Key) error {
 	removed := g.history.Removed(configured)
 	if path != "" {
@@ -52,7 +50,7 @@ func (g *Guard) loadRing(path string, configured keyring.Key) error {
 				configured = keyring.Key{}
 			}
 			if !configured.IsZero() && configured != r.Primary() {
-				g.log.Info("agent: the keyring's file has another primary key than the configuration; the file counts, unless the others take only the configured key", "file", path)
+				g.log.Info("agent: the primary key in the keyring file differs from the configured key; the file takes precedence unless other members accept only the configured key", "file", path)
 			}
 			if !configured.IsZero() && !r.Has(configured) {
 				old := r.Keys()
@@ -71,7 +69,7 @@ func (g *Guard) loadRing(path string, configured keyring.Key) error {
 		return nil
 	}
 	if removed {
-		return fmt.Errorf("keyring: the configured gossip key was removed with 'praetor keyring -remove', and this agent has no other: set encrypt to the current key; if the key has been installed again, delete %s", g.historyFile)
+		return fmt.Errorf("keyring: the configured gossip key was removed with 'praetor keyring -remove', and this agent has no other key: set encrypt to the current key; if the key has been installed again, delete %s", g.historyFile)
 	}
 	r, err := keyring.New(configured)
 	if err != nil {
@@ -86,8 +84,8 @@ func (g *Guard) loadRing(path string, configured keyring.Key) error {
 	return nil
 }
 
-// readRing returns the keyring in a file, or nil if there is no file. Its
-// errors never contain anything from the file.
+// readRing returns the keyring stored at path, or nil if the file does not exist. Its
+// errors never include the file's contents.
 func readRing(path string, log *slog.Logger) (*keyring.Ring, error) {
 	info, err := os.Stat(path)
 	switch {
@@ -96,9 +94,9 @@ func readRing(path string, log *slog.Logger) (*keyring.Ring, error) {
 	case err != nil:
 		return nil, fmt.Errorf("keyring: %w", err)
 	case info.Size() > maxRingFile:
-		return nil, fmt.Errorf("keyring: %s has %d bytes, a keyring has at most %d; remove the file to begin anew with -encrypt", path, info.Size(), maxRingFile)
+		return nil, fmt.Errorf("keyring: %s is %d bytes, but a keyring file is at most %d; remove the file to start over with -encrypt", path, info.Size(), maxRingFile)
 	case info.Mode().Perm()&0o077 != 0:
-		log.Warn("agent: others on this host may read the keyring's file: chmod 600 it, and change the keys", "file", path, "mode", info.Mode().Perm().String())
+		log.Warn("agent: the keyring file is accessible to other users on this host: run chmod 600 on it and rotate the keys", "file", path, "mode", info.Mode().Perm().String())
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -106,7 +104,7 @@ func readRing(path string, log *slog.Logger) (*keyring.Ring, error) {
 	}
 	var encoded []string
 	if json.Unmarshal(b, &encoded) != nil {
-		return nil, fmt.Errorf("keyring: %s is no JSON list of keys; restore it, or remove it to begin anew with -encrypt", path)
+		return nil, fmt.Errorf("keyring: %s is not a JSON list of keys; restore it, or remove it to start over with -encrypt", path)
 	}
 	var keys []keyring.Key
 	for i, s := range encoded {
@@ -123,7 +121,7 @@ func readRing(path string, log *slog.Logger) (*keyring.Ring, error) {
 	return r, nil
 }
 
-// writeRing replaces the file in one step. Only the owner can read the file.
+// writeRing atomically replaces the keyring file. Only its owner can read the file.
 func writeRing(path string, r *keyring.Ring) error {
 	var encoded []string
 	for _, k := range r.Keys() {

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// acceptPause is the wait after a connection could not be accepted. The usual
-// reason is too many open files, which takes a while to pass.
+// acceptPause is the delay after a failed Accept. The usual cause is too many open
+// files, which takes time to clear.
 const acceptPause = 100 * time.Millisecond
 
-// Accept returns the next connection, or nil when ctx or the listener has
-// ended.
+// Accept returns the next connection, retrying on errors. It returns nil once ctx is
+// canceled or the listener is closed.
 func Accept(ctx context.Context, l net.Listener, log *slog.Logger) net.Conn {
 	for {
 		c, err := l.Accept()

@@ -1,3 +1,3 @@
-// Package limit keeps an agent alive when others ask too much of it: it bounds
-// their connections, their work, and the warnings that they cause.
+// Package limit protects an agent from overload. It limits the connections that clients
+// and peers can open, the work they can request and the warnings they can trigger.
 package limit

@@ -1,31 +1,30 @@
 package limit
 
-// OpenFiles is how many files the system lets the agent have open, including
-// connections. A server that cannot open the next segment of its log stops. The
-// connections of others therefore get only a share of the files:
+// OpenFiles is the system's limit on the agent's open files, including connections. A
+// server that cannot open its next log segment stops, so incoming connections get only
+// a share of the limit:
 //
-//	the agent itself   100, for its log, snapshots, links to servers and checks
-//	of the others      HTTP             a half, on a client agent three quarters
-//	                   a server's port  a quarter
-//	                   DNS over TCP     an eighth
-//	                   gossip over TCP  a sixteenth in each pool
+//	reserved        100, for the log, snapshots, links to servers and checks
+//	the remainder   HTTP             1/2 on a server, 3/4 on a client agent
+//	                the server port  1/4
+//	                DNS over TCP     1/8
+//	                gossip over TCP  1/16 for each pool
 //
-// Go has already raised the limit to the highest that the agent may set itself.
+// The Go runtime has already raised the soft limit to the hard limit.
 type OpenFiles int
 
 const (
 	reservedFiles = 100
-	FewFiles      = 4096    // the agent logs a warning if there are fewer
+	FewFiles      = 4096    // the agent warns if the limit is below this
 	manyFiles     = 1 << 20 // assumed if the limit is unknown
 )
 
-// share returns a part of the files that the agent does not need itself, but at
-// most limit.
+// share returns the fraction num/denom of the unreserved files, capped at limit.
 func (n OpenFiles) share(num, denom, limit int) int {
 	return max(1, min(limit, (int(n)-reservedFiles)*num/denom))
 }
 
-// HTTP returns how many HTTP connections there may be.
+// HTTP returns the maximum number of HTTP connections.
 func (n OpenFiles) HTTP(server bool) int {
 	if server {
 		return n.share(1, 2, manyFiles)
@@ -33,11 +32,12 @@ func (n OpenFiles) HTTP(server bool) int {
 	return n.share(3, 4, manyFiles)
 }
 
-// Port returns how many connections a server's port may have.
+// Port returns the maximum number of connections to the server port.
 func (n OpenFiles) Port(limit int) int { return n.share(1, 4, limit) }
 
-// Gossip returns how many connections others may have to one gossip port.
+// Gossip returns the maximum number of incoming connections to one gossip port.
 func (n OpenFiles) Gossip(limit int) int { return n.share(1, 16, limit) }
 
-// DNS returns how many connections each of so many addresses may have.
+// DNS returns the maximum number of TCP connections for each DNS address, given the
+// number of addresses.
 func (n OpenFiles) DNS(addresses, limit int) int { return n.share(1, 8*max(1, addresses), limit) }

@@ -4,7 +4,7 @@ package limit
 
 import "syscall"
 
-// SystemFiles asks the system for its bound.
+// SystemFiles returns the process's open file limit.
 func SystemFiles() OpenFiles {
 	var r syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {

@@ -7,26 +7,24 @@ import (
 	"time"
 )
 
-// perClient limits the open connections of each client address, so that a
-// program that forgets to close its connections does not shut out the others.
-// It also limits the connections of all clients together, so that enough open
-// files are left for the agent. A connection above a limit gets an answer
-// before its request is read, and is closed.
+// perClient limits the open connections from each client address, so that a program
+// that leaks connections cannot lock out other clients. It also limits the total, so
+// that the agent has enough file descriptors left for itself. A connection over either
+// limit is sent an error response, without reading its request, and closed.
 type perClient struct {
 	net.Listener
 	limit                       func() int    // 0 means no limit
-	slots                       chan struct{} // a token for each connection, also of other listeners
+	slots                       chan struct{} // one token per connection; shared with other listeners
 	warn                        func(msg string, args ...any)
-	clientWarning, totalWarning Warning // warnings of one client and of all; Accept's alone
+	clientWarning, totalWarning Warning // used only by Accept
 
 	mu   sync.Mutex
 	open map[string]int // connections by client address
 }
 
-// PerClient limits the connections that each client has to l. It calls limit for each
-// new connection; 0 means no limit.
-// Each connection takes a place in places. warn has the parameters of
-// Logger.Warn.
+// PerClient limits the connections that each client may have to l. It calls limit for
+// each new connection; 0 means no limit. Each connection also occupies one element of
+// slots until it is closed. warn has the same parameters as slog.Logger.Warn.
 func PerClient(l net.Listener, limit func() int, slots chan struct{}, warn func(msg string, args ...any)) net.Listener {
 	return &perClient{Listener: l, limit: limit, slots: slots, warn: warn, open: map[string]int{}}
 }
@@ -40,13 +38,13 @@ func (p *perClient) Accept() (net.Conn, error) {
 		}
 		host, _, err := net.SplitHostPort(c.RemoteAddr().String())
 		if err != nil {
-			host = "" // a unix socket: all its clients are one
+			host = "" // all Unix socket clients count as one
 		}
 		if !p.acquire(host) {
 			reject(c, clientLimitResponse)
-			if times := p.clientWarning.Count(); times > 0 { // few clients show what they are answered
-				p.warn("agent: an HTTP connection was closed because its client has too many",
-					"client", host, "bound", p.limit(), "times", times, "raise", "limits.http_max_conns_per_client")
+			if times := p.clientWarning.Count(); times > 0 { // few clients display the response
+				p.warn("agent: rejected an HTTP connection because the client has too many open connections",
+					"client", host, "limit", p.limit(), "times", times, "raise", "limits.http_max_conns_per_client")
 			}
 			continue
 		}
@@ -58,29 +56,27 @@ func (p *perClient) Accept() (net.Conn, error) {
 		p.release(host)
 		reject(c, totalLimitResponse)
 		if times := p.totalWarning.Count(); times > 0 {
-			p.warn("agent: an HTTP connection was closed because the agent has too many",
-				"client", host, "bound", cap(p.slots), "times", times, "raise", "the limit of open files (ulimit -n, LimitNOFILE=)")
+			p.warn("agent: rejected an HTTP connection because the agent has too many open connections",
+				"client", host, "limit", cap(p.slots), "times", times, "raise", "the open file limit (ulimit -n, LimitNOFILE=)")
 		}
 	}
 }
 
-// The answers to a client that has too many connections, and to any client if
-// all clients together have too many.
+// The responses for exceeding the per-client limit and the total limit.
 const (
 	clientLimitResponse = "HTTP/1.1 429 Too Many Requests\r\n" + limitHeaders +
 		"Too many connections from your address: see limits.http_max_conns_per_client\n"
 	totalLimitResponse = "HTTP/1.1 500 Internal Server Error\r\n" + limitHeaders +
-		"Too many connections: the system allows this agent no more open files\n"
+		"Too many connections: this agent has reached its open file limit\n"
 	limitHeaders = "Content-Type: text/plain; charset=utf-8\r\n" +
 		"Connection: close\r\n\r\n"
 )
 
-// reject answers a connection and closes it. Nothing was sent on it before,
-// so the answer fits into its buffer. The deadline makes sure that this never
-// waits.
+// reject writes response to c and closes it. Nothing has been sent on c yet, so the
+// response fits in its send buffer. The deadline guarantees that reject does not block.
 func reject(c net.Conn, response string) {
 	_ = c.SetWriteDeadline(time.Now().Add(10 * time.Millisecond))
-	_, _ = io.WriteString(c, response) // a client that is gone needs no answer
+	_, _ = io.WriteString(c, response) // the client may already be gone
 	c.Close()
 }
 
@@ -102,7 +98,7 @@ func (p *perClient) release(host string) {
 	}
 }
 
-// countedConn is a connection that reports when it is closed.
+// countedConn is a connection that calls done when it is closed.
 type countedConn struct {
 	net.Conn
 	once sync.Once

@@ -16,7 +16,7 @@ import (
 	"praetor/api/apitest"
 )
 
-// fakeListener is a listener whose connections come from given addresses.
+// fakeListener accepts the connections that the test sends on it.
 type fakeListener chan net.Conn
 
 func (d fakeListener) Accept() (net.Conn, error) {
@@ -30,7 +30,7 @@ func (d fakeListener) Accept() (net.Conn, error) {
 func (d fakeListener) Close() error   { close(d); return nil }
 func (d fakeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// fakeConn is a connection that counts how often it is closed and records what is
+// fakeConn is a connection from host that counts calls to Close and records what is
 // written to it.
 type fakeConn struct {
 	net.Conn
@@ -45,8 +45,8 @@ func (f fakeConn) Write(p []byte) (int, error)      { return f.written.Write(p) 
 func (f fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(f.host), Port: 1} }
 func (f fakeConn) Close() error         { *f.closed++; return nil }
 
-// A client above its limit is refused, and others are not. The log says so once
-// a minute. Closing a connection makes room for another.
+// A client over its limit is rejected without affecting other clients. The rejection is
+// logged at most once a minute. Closing a connection frees a slot.
 func TestClientOverLimitIsRejectedAndLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var warnings []string
@@ -75,12 +75,12 @@ func TestClientOverLimitIsRejectedAndLogged(t *testing.T) {
 			t.Errorf("%d accepted, %d closed, warnings %q; want 3, 3 and one", len(accepted), closed, warnings)
 		}
 		if n := strings.Count(written.String(), "HTTP/1.1 429 Too Many Requests\r\n"); n != 3 {
-			t.Errorf("%d were told why, want 3: %s", n, written)
+			t.Errorf("got %d responses with status 429, want 3: %s", n, written)
 		}
 		(<-accepted).Close()
-		dial("10.0.0.1") // there is room again
+		dial("10.0.0.1") // uses the freed slot
 		if len(accepted) != 3 || closed != 4 {
-			t.Errorf("%d accepted and %d closed after one made room, want 3 and 4", len(accepted), closed)
+			t.Errorf("%d accepted and %d closed after freeing a slot, want 3 and 4", len(accepted), closed)
 		}
 		time.Sleep(time.Minute) // virtual time
 		dial("10.0.0.1")
@@ -88,12 +88,13 @@ func TestClientOverLimitIsRejectedAndLogged(t *testing.T) {
 		if len(warnings) != 2 || slices.ContainsFunc(warnings, func(w string) bool {
 			return !strings.Contains(w, "10.0.0.1") || !strings.Contains(w, "2") || !strings.Contains(w, "limits.http_max_conns_per_client")
 		}) {
-			t.Errorf("warnings %q, want two, with the client, the bound and the key", warnings)
+			t.Errorf("warnings %q, want two, with the client, the limit and the configuration key", warnings)
 		}
 	})
 }
 
-// However many clients there are, the agent must keep some files for itself.
+// No matter how many clients there are, the agent must keep some file descriptors for
+// itself.
 func TestTotalConnectionLimit(t *testing.T) {
 	var warnings []string
 	d, slots := make(fakeListener, 10), make(chan struct{}, 3)
@@ -115,28 +116,28 @@ func TestTotalConnectionLimit(t *testing.T) {
 	d <- fakeConn{host: "10.0.0.3", closed: &closed, written: written}
 	close(d)
 	if c, err := first.Accept(); err == nil {
-		t.Errorf("a fourth is taken: %v", c)
+		t.Errorf("Accept() = %v for a fourth connection, want an error", c)
 	}
 	if !strings.HasPrefix(written.String(), "HTTP/1.1 500 ") || closed != 1 || len(warnings) != 1 {
-		t.Errorf("%d closed, told %q, warnings %q", closed, written, warnings)
+		t.Errorf("%d closed, response %q, warnings %q; want 1 closed, a 500 and one warning", closed, written, warnings)
 	}
 	last.Close()
 	accept(second, other, "10.0.0.3")
 }
 
-// Even with the lowest limit of open files that is known, a server must keep
-// enough for its log.
+// Even with the lowest known open file limit, a server must keep enough file
+// descriptors for its log.
 func TestConnectionLimitsLeaveReservedFiles(t *testing.T) {
 	for _, n := range []OpenFiles{256, 1024, 4096, 1 << 20} {
 		conns := n.HTTP(true) + n.Port(4352) + 2*n.DNS(2, 512) + 2*n.Gossip(128)
 		if remaining := int(n) - conns; remaining < reservedFiles || n.HTTP(true) < 64 || n.HTTP(false) <= n.HTTP(true) {
-			t.Errorf("%d files: %d are left to the agent, %d HTTP", n, remaining, n.HTTP(true))
+			t.Errorf("limit of %d files leaves %d for the agent and %d for HTTP, which is too few", n, remaining, n.HTTP(true))
 		}
 	}
 }
 
-// A blocking query counts as a connection of its client until it ends. Its
-// answer has the headers from http_config.
+// A blocking query counts against its client's connection limit until it returns. Its
+// response includes the headers from http_config.
 func TestBlockingQueryHoldsItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := make(fakeListener)
@@ -167,7 +168,7 @@ func TestBlockingQueryHoldsItsConnection(t *testing.T) {
 		store.Put("a", "y")
 		resp, _ := io.ReadAll(client)
 		if !strings.Contains(string(resp), "200 OK") || !strings.Contains(string(resp), "X-Own: set\r\n") {
-			t.Errorf("got %s", resp)
+			t.Errorf("response = %s, want 200 with the X-Own header", resp)
 		}
 		if got := open(); len(got) != 0 {
 			t.Errorf("open connections %v, want none", got)

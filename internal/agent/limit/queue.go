@@ -2,21 +2,20 @@ package limit
 
 import "time"
 
-// Queue limits work that many clients ask for at the same time. A few are
-// served, a few more wait for their turn, and all others are refused at once.
+// Queue limits concurrent work. It serves a fixed number of callers at a time, lets a
+// fixed number wait, and immediately rejects any others.
 type Queue struct {
-	Admitted chan struct{} // a token for each client that is served or waits
+	Admitted chan struct{} // one token for each active or waiting caller
 	active   chan struct{}
 }
 
-// NewQueue returns a queue for so many clients that are served and so many that
-// wait.
+// NewQueue returns a queue that allows the given numbers of active and waiting callers.
 func NewQueue(active, waiting int) Queue {
 	return Queue{Admitted: make(chan struct{}, active+waiting), active: make(chan struct{}, active)}
 }
 
-// Enter waits for a turn, but no longer than patience. It reports whether it
-// got one. The caller must then call Leave.
+// Enter waits up to timeout for a slot and reports whether it got one. If it did, the
+// caller must call Leave.
 func (q Queue) Enter(timeout time.Duration) bool {
 	select {
 	case q.Admitted <- struct{}{}:
@@ -34,4 +33,5 @@ func (q Queue) Enter(timeout time.Duration) bool {
 	}
 }
 
+// Leave releases a slot acquired by Enter.
 func (q Queue) Leave() { <-q.active; <-q.Admitted }

@@ -24,18 +24,18 @@ func TestQueueLimitsActiveAndWaitingCallers(t *testing.T) {
 				}
 			}
 			if admitted != 0 || rejected != 0 {
-				t.Errorf("%d too few got a turn, %d too few were refused", admitted, rejected)
+				t.Errorf("admitted %d fewer and rejected %d fewer callers than expected", admitted, rejected)
 			}
 		}
 		expect(2, 1)
 		q.Leave()
 		expect(1, 0)
-		time.Sleep(time.Second) // of the fake clock
+		time.Sleep(time.Second) // virtual time
 		expect(0, 2)
 		q.Leave()
 		q.Leave()
 		if !q.Enter(time.Second) {
-			t.Error("no turn though nobody is served")
+			t.Error("Enter() on an idle queue = false, want true")
 		}
 	})
 }

@@ -2,18 +2,18 @@ package limit
 
 import "time"
 
-// warningInterval is the shortest time between two warnings about the same thing.
+// warningInterval is the minimum time between two warnings about the same condition.
 const warningInterval = time.Minute
 
-// Warning limits a warning to one a minute, because others can cause it as
+// Warning limits a warning to once a minute, because remote peers can trigger it as
 // often as they like. It is not safe for concurrent use.
 type Warning struct {
 	suppressed uint64    // occurrences since the last warning
 	last       time.Time // the time of the last warning; zero if there was none
 }
 
-// Count counts one more occurrence. It returns how many there were since the
-// last warning, or 0 if it is too early for another warning.
+// Count records an occurrence. It returns the number of occurrences since the last
+// warning, or 0 if it is too soon to warn again.
 func (w *Warning) Count() (times uint64) {
 	w.suppressed++
 	now := time.Now()

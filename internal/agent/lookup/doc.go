@@ -1,17 +1,17 @@
-// Package lookup finds nodes, services and prepared queries in all datacenters, for
-// DNS and for queries that fail over.
+// Package lookup finds nodes, services and prepared queries in any datacenter, for DNS
+// and for prepared query failover.
 //
-// A [Source] passes questions about the agent's own datacenter on to the source that
-// it was given. Questions about another one become requests to the agent's own HTTP
-// API, which knows the way there and can keep the answers:
+// A [Source] passes lookups in the local datacenter to the source that it wraps. It
+// turns lookups in other datacenters into requests to the agent's own HTTP API, which
+// can route them and cache the responses:
 //
 //	web.service.dc2.consul    GET /v1/health/service/web?dc=dc2&max_stale=...
 //	n1.node.dc2.consul        GET /v1/catalog/node/n1?dc=dc2&max_stale=...
 //	geo.query.dc2.consul      GET /v1/query/geo/execute?dc=dc2&max_stale=...
 //
-// A query that fails over from here reads the service in the other datacenter and
-// selects from its instances here, so that the query need not exist there.
+// When a local query fails over, it reads the service from the other datacenter and
+// filters the instances locally, so the query need not be defined there.
 //
-// A slow link delays only those who ask for what is behind it. The questions that
-// wait for one datacenter are limited; one more fails at once.
+// A slow link delays only the lookups that use it. The number of pending lookups for
+// each datacenter is limited, and lookups beyond the limit fail immediately.
 package lookup

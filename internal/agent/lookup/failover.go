@@ -13,22 +13,22 @@ import (
 )
 
 const (
-	// failoverTimeout is how long all datacenters that a query fails over to may take
-	// together. A DNS client gets an answer even then.
+	// failoverTimeout is the total time allowed for all the datacenters that a query
+	// fails over to. It is short enough that a DNS client still gets a response.
 	failoverTimeout = 3500 * time.Millisecond
-	// failoverMaxStale is how old the state may be from which another datacenter
-	// answers. If its servers have no leader and know nothing newer, the next
-	// datacenter is better.
+	// failoverMaxStale is the maximum staleness accepted from another datacenter. If
+	// its servers have no leader and only older state, the next datacenter is a better
+	// choice.
 	failoverMaxStale = 10 * time.Second
-	// A datacenter that has not answered in its time has only penaltyTimeout for a while,
-	// so that its clients soon get their answer from the next one.
+	// A datacenter that has timed out is allowed only penaltyTimeout for the next
+	// penaltyPeriod, so that clients quickly get a result from the next datacenter.
 	penaltyTimeout = 400 * time.Millisecond
 	penaltyPeriod  = 30 * time.Second
 )
 
-// Elsewhere returns how a prepared query reaches other datacenters. nearest has
-// their names, nearest first. Each datacenter that is asked has at most half of the
-// time that is left.
+// Elsewhere returns the means for a prepared query to reach other datacenters. nearest
+// lists their names, nearest first. Each datacenter gets at most half of the remaining
+// time.
 func (s *Source) Elsewhere(ctx context.Context, nearest []string) catalog.Elsewhere {
 	if len(nearest) == 0 {
 		return catalog.Elsewhere{}
@@ -57,7 +57,7 @@ func (s *Source) Elsewhere(ctx context.Context, nearest []string) catalog.Elsewh
 	}}
 }
 
-// selectRemote returns the instances in another datacenter that a query selects.
+// selectRemote returns the instances in another datacenter that match a query.
 func (s *Source) selectRemote(ctx context.Context, dc string, q *catalog.ServiceQuery) ([]catalog.Instance, error) {
 	maxStale, hasLimit := state.MaxStale(ctx)
 	if !hasLimit || maxStale > failoverMaxStale {
@@ -76,8 +76,8 @@ func (s *Source) selectRemote(ctx context.Context, dc string, q *catalog.Service
 	return selected, nil
 }
 
-// addQueryFilters adds to v the parameters that leave out, over there, most of what the query
-// does not select.
+// addQueryFilters adds parameters to v that let the remote datacenter filter out most
+// of the instances that do not match the query.
 func addQueryFilters(v url.Values, q *catalog.ServiceQuery) url.Values {
 	if q.OnlyPassing && len(q.IgnoreCheckIDs) == 0 {
 		v.Set("passing", "")

@@ -7,8 +7,8 @@ import (
 	"praetor/catalog"
 )
 
-// FuzzRemoteResponse decodes what another datacenter may answer: nothing makes it panic, and
-// no instance is half there.
+// FuzzRemoteResponse checks that no response from another datacenter causes a panic or
+// yields an incomplete instance.
 func FuzzRemoteResponse(f *testing.F) {
 	f.Add([]byte(`[{"Node": {"Node": "n1"}, "Service": {"Service": "web"}, "Checks": [{"Status": "passing", "Definition": {"a": 1}}]}]`))
 	f.Add([]byte(`null`))
@@ -17,11 +17,11 @@ func FuzzRemoteResponse(f *testing.F) {
 		s := New(Config{}, nil, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(body) }))
 		found, err := s.Service(t.Context(), "dc2", "web")
 		if err != nil && len(found) > 0 {
-			t.Errorf("%v, with an error: %v", found, err)
+			t.Errorf("Service() = %v, %v; want no instances with an error", found, err)
 		}
 		for _, i := range found {
 			if i.Node == nil || i.Service == nil {
-				t.Errorf("half an instance: %+v", i)
+				t.Errorf("incomplete instance: %+v", i)
 			}
 		}
 		_, _ = s.Node(t.Context(), "dc2", "n1")

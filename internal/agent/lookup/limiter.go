@@ -5,25 +5,26 @@ import (
 	"sync"
 )
 
-// How many questions may wait at a time, for one datacenter or query and in all.
-// That is less than a DNS server answers at a time, so that questions about the own
-// datacenter always have room.
+// The maximum number of pending lookups, per datacenter or query and in total. The
+// total is below a DNS server's concurrency limit, so there is always capacity for
+// lookups in the local datacenter.
 const (
 	maxPendingPerKey = 128
 	maxPendingTotal  = 512
 )
 
-// errBusy refuses a question that would be one too many.
-var errBusy = errors.New("too many questions wait for the same datacenter or query: try again later")
+// errBusy is returned for a lookup that would exceed a limit.
+var errBusy = errors.New("too many pending lookups for the same datacenter or query; try again later")
 
-// limiter limits how many questions wait. The zero value has nobody waiting.
+// limiter limits the number of pending lookups. The zero value is ready to use.
 type limiter struct {
 	mu      sync.Mutex
-	pending map[string]int // by what is waited for
+	pending map[string]int // by datacenter or query name
 	total   int
 }
 
-// acquire takes a place, until leave is called. ok is false if there is none left.
+// acquire reserves a slot for key until release is called. ok is false if no slot is
+// available.
 func (l *limiter) acquire(key string) (release func(), ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -17,14 +17,14 @@ import (
 	"praetor/internal/access"
 )
 
-// maxResponse is the longest answer that is accepted, in bytes.
+// maxResponse is the maximum response size, in bytes.
 const maxResponse = 64 << 20
 
-// get asks the agent's HTTP API and decodes its answer. If the datacenter is not
-// known, the error is dns.ErrUnknownDatacenter.
+// get sends a request to the agent's HTTP API and decodes the response into dst. If the
+// datacenter is unknown, the error wraps dns.ErrUnknownDatacenter.
 func (s *Source) get(ctx context.Context, path string, q url.Values, dst any) error {
-	// A context of its own, because a proxy panics if its client disconnects and the
-	// context is that of an HTTP server.
+	// Use a separate context, because a reverse proxy panics if its client disconnects
+	// and the context comes from an HTTP server.
 	reqCtx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { cancel(context.Cause(ctx)) })()
@@ -50,12 +50,12 @@ func (s *Source) get(ctx context.Context, path string, q url.Values, dst any) er
 		return errors.New("a failover datacenter did not respond")
 	}
 	if err := json.Unmarshal(resp.body.Bytes(), dst); err != nil {
-		return fmt.Errorf("decode the answer of %s: %w", path, err)
+		return fmt.Errorf("decode response from %s: %w", path, err)
 	}
 	return nil
 }
 
-// statusError is an answer whose status is not 200.
+// statusError is a response whose status is not 200.
 type statusError struct {
 	status int
 	text   string
@@ -63,13 +63,13 @@ type statusError struct {
 
 func (e *statusError) Error() string { return e.text }
 
-// isNotFound reports whether err says that something does not exist.
+// isNotFound reports whether err is a 404 response.
 func isNotFound(err error) bool {
 	var e *statusError
 	return errors.As(err, &e) && e.status == http.StatusNotFound
 }
 
-// responseBuffer keeps an answer of the HTTP API. It is an http.ResponseWriter.
+// responseBuffer is an http.ResponseWriter that stores the response in memory.
 type responseBuffer struct {
 	header http.Header
 	status int
@@ -86,7 +86,7 @@ func (w *responseBuffer) WriteHeader(status int) { w.status = status }
 func (w *responseBuffer) Write(b []byte) (int, error) {
 	if w.body.Len()+len(b) > maxResponse {
 		w.status = http.StatusInternalServerError
-		return 0, fmt.Errorf("the answer is longer than %d bytes", maxResponse)
+		return 0, fmt.Errorf("response exceeds %d bytes", maxResponse)
 	}
 	return w.body.Write(b)
 }

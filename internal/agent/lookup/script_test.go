@@ -27,20 +27,20 @@ import (
 // TestScripts runs testdata/*.txt on three datacenters, each with one server. The
 // commands:
 //
-//	PUT DC PATH, POST DC PATH   a request at the server of a datacenter
-//	link DC up|down|silent      what happens to the requests from dc1 to a datacenter
-//	dig NAME [TYPE]             asks the DNS of dc1's server, and that of a client agent there
-//	execute QUERY               the same over HTTP
+//	PUT DC PATH, POST DC PATH   sends a request to a datacenter's server
+//	link DC up|down|silent      sets the state of the link from dc1 to a datacenter
+//	dig NAME [TYPE]             queries DNS on dc1's server and on a client agent in dc1
+//	execute QUERY               executes a prepared query over HTTP on both agents
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string { return newFixture(t).run })
 }
 
-// fixture is what dc1 sees.
+// fixture models three datacenters from the point of view of dc1.
 type fixture struct {
 	t       *testing.T
 	servers map[string]*api.API
 	links   map[string]string
-	dns     []*dns.Handler // of the server and of the client in dc1
+	dns     []*dns.Handler // for dc1's server and client agent
 	client  *api.API
 }
 
@@ -109,7 +109,7 @@ func (w *fixture) run(c script.Command) string {
 		return ""
 	case "dig", "execute":
 		var server, client string
-		synctest.Test(w.t, func(t *testing.T) { // waiting for a silent datacenter takes no time
+		synctest.Test(w.t, func(t *testing.T) { // timeouts elapse in virtual time
 			if c.Verb == "dig" {
 				server, client = dig(t, w.dns[0], c), dig(t, w.dns[1], c)
 			} else {
@@ -117,7 +117,7 @@ func (w *fixture) run(c script.Command) string {
 			}
 		})
 		if server != client {
-			w.t.Errorf("%s: the client agent answers\n%s\nand the server\n%s", c.Pos, client, server)
+			w.t.Errorf("%s: the client agent returned\n%s\nbut the server returned\n%s", c.Pos, client, server)
 		}
 		return server
 	}

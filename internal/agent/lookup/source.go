@@ -18,29 +18,30 @@ import (
 	"praetor/internal/state"
 )
 
-// Config says how a Source reads the catalogs.
+// Config controls how a Source reads the catalogs.
 type Config struct {
-	Datacenter string // the agent's own
-	// MaxStale lets any server respond whose state is not older, in every
-	// datacenter. With 0, a leader confirms each read.
+	Datacenter string // the local datacenter
+	// MaxStale allows any server whose state is at most this old to respond, in every
+	// datacenter. If it is 0, the leader confirms each read.
 	MaxStale time.Duration
-	// Cache keeps the answers about nodes and services, and a blocking query keeps
-	// them fresh. MaxAge is how old an answer may become when that fails. 0: any age.
+	// Cache enables caching of node and service responses, which a blocking query keeps
+	// fresh. MaxAge is how old a cached response may become if refreshing fails; 0
+	// means no limit.
 	Cache  bool
 	MaxAge time.Duration
 }
 
-// A Source answers questions about all datacenters. It is a dns.Source.
+// A Source is a dns.Source that serves lookups in any datacenter.
 type Source struct {
-	dns.Source // answers about the own datacenter
+	dns.Source // serves the local datacenter
 	cfg        atomic.Pointer[Config]
 	api        http.Handler
 	limiter    limiter
-	timedOut   sync.Map // when a datacenter last failed to answer in its time, by name
+	timedOut   sync.Map // when each datacenter last timed out, by name
 }
 
-// New returns a Source that asks own about the agent's own datacenter. About others
-// it asks the agent's HTTP API.
+// New returns a Source that uses local for the agent's own datacenter and the agent's
+// HTTP API for all others.
 func New(cfg Config, local dns.Source, api http.Handler) *Source {
 	s := &Source{Source: local, api: api}
 	s.Configure(cfg)
@@ -53,7 +54,7 @@ func (s *Source) Configure(cfg Config) { s.cfg.Store(&cfg) }
 // isLocal reports whether dc is the agent's own datacenter.
 func (s *Source) isLocal(dc string) bool { return strings.EqualFold(dc, s.cfg.Load().Datacenter) }
 
-// withMaxStale returns the context for a lookup in the agent's own datacenter.
+// withMaxStale adds the configured staleness limit to the context of a local lookup.
 func (s *Source) withMaxStale(ctx context.Context) context.Context {
 	return state.WithMaxStale(ctx, s.cfg.Load().MaxStale)
 }
@@ -63,10 +64,10 @@ func (s *Source) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.H
 	return s.Source.ByAddress(s.withMaxStale(ctx), dc, ip)
 }
 
-// remoteReadParams returns the parameters of a read in another datacenter.
+// remoteReadParams returns the query parameters for a read in another datacenter.
 func remoteReadParams(dc string, maxStale time.Duration) url.Values {
 	if maxStale == 0 {
-		return url.Values{"dc": {dc}, "leader": {""}} // overrides discovery_max_stale there
+		return url.Values{"dc": {dc}, "leader": {""}} // overrides the remote discovery_max_stale
 	}
 	return url.Values{"dc": {dc}, "max_stale": {maxStale.String()}}
 }
@@ -80,7 +81,7 @@ func (s *Source) Node(ctx context.Context, dc, name string) (*catalog.Node, erro
 	if err := s.getRemote(ctx, dc, "/v1/catalog/node/"+name, &found); err != nil {
 		return nil, err
 	}
-	if found.Node == nil || !strings.EqualFold(found.Node.Node, name) { // its ID may begin with the name
+	if found.Node == nil || !strings.EqualFold(found.Node.Node, name) { // the API also matches node ID prefixes
 		return nil, nil
 	}
 	return (*catalog.Node)(found.Node), nil
@@ -102,7 +103,7 @@ func (s *Source) Service(ctx context.Context, dc, name string) ([]catalog.Instan
 // such query.
 func (s *Source) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.Asker) (*dns.QueryAnswer, error) {
 	if s.isLocal(dc) {
-		if release, ok := s.limiter.acquire(name + ".query"); ok { // it may fail over
+		if release, ok := s.limiter.acquire(name + ".query"); ok { // the query may fail over
 			defer release()
 			return s.Source.Query(s.withMaxStale(ctx), rng, dc, name, source)
 		}
@@ -126,7 +127,8 @@ func (s *Source) Datacenters(ctx context.Context) (names []string, err error) {
 	return names, err
 }
 
-// getRemote asks another datacenter, unless too many questions wait for it already.
+// getRemote sends a request to another datacenter, unless too many are already pending
+// for it.
 func (s *Source) getRemote(ctx context.Context, dc, path string, dst any) error {
 	release, ok := s.limiter.acquire(dc)
 	if !ok {
@@ -138,12 +140,12 @@ func (s *Source) getRemote(ctx context.Context, dc, path string, dst any) error 
 		q.Set("cached", "")
 	}
 	if err := s.get(ctx, path, q, dst); err != nil {
-		return fmt.Errorf("ask datacenter %s: %w", dc, err)
+		return fmt.Errorf("query datacenter %s: %w", dc, err)
 	}
 	return nil
 }
 
-// toInstances converts the instances in an answer of the HTTP API.
+// toInstances converts the entries in an HTTP API response to catalog instances.
 func toInstances(entries []api.ServiceEntry) []catalog.Instance {
 	all := make([]catalog.Instance, len(entries))
 	for i, e := range entries {

@@ -31,26 +31,27 @@ func TestConfigControlsStalenessAndCaching(t *testing.T) {
 			_, _ = io.WriteString(w, "[]")
 		}))
 		if _, err := s.Service(t.Context(), "dc2", "web"); err != nil || got != test.want {
-			t.Errorf("%+v: asked %s, want %s (%v)", test.cfg, got, test.want, err)
+			t.Errorf("%+v: request = %s, want %s (error: %v)", test.cfg, got, test.want, err)
 		}
 	}
 }
 
-// An answer that is no JSON, or too long, is an error and not an empty service.
+// A response that is not valid JSON, or is too long, must yield an error rather than an
+// empty service.
 func TestMalformedResponseIsAnError(t *testing.T) {
 	for _, body := range []string{"", "<html>", `[{"Node"`, strings.Repeat(" ", maxResponse+1)} {
 		s := New(Config{}, nil, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }))
 		if found, err := s.Service(t.Context(), "dc2", "web"); err == nil {
-			t.Errorf("%d bytes are taken for %v", len(body), found)
+			t.Errorf("Service() with a malformed %d-byte response = %v, want an error", len(body), found)
 		}
 	}
 }
 
-// A datacenter that does not answer must not take the places of the others.
+// An unresponsive datacenter must not use up the slots that other datacenters need.
 func TestPendingLookupsAreLimitedPerDatacenter(t *testing.T) {
 	arrived, release := make(chan bool), make(chan bool)
 	s := New(Config{}, nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Get("dc") == "dark" {
+		if r.URL.Query().Get("dc") == "stalled" {
 			arrived <- true
 			<-release
 		}
@@ -62,14 +63,14 @@ func TestPendingLookupsAreLimitedPerDatacenter(t *testing.T) {
 	}
 	done := make(chan error)
 	for range maxPendingPerKey {
-		go func() { done <- query("dark") }()
+		go func() { done <- query("stalled") }()
 		<-arrived
 	}
-	if err := query("dark"); !errors.Is(err, errBusy) {
-		t.Errorf("one question more: %v", err)
+	if err := query("stalled"); !errors.Is(err, errBusy) {
+		t.Errorf("lookup over the limit = %v, want errBusy", err)
 	}
 	if err := query("dc2"); err != nil {
-		t.Errorf("another datacenter: %v", err)
+		t.Errorf("lookup in another datacenter = %v, want nil", err)
 	}
 	close(release)
 	for range maxPendingPerKey {
@@ -78,12 +79,12 @@ func TestPendingLookupsAreLimitedPerDatacenter(t *testing.T) {
 		}
 	}
 	if s.limiter.total != 0 || len(s.limiter.pending) != 0 {
-		t.Errorf("places are still taken: %+v", &s.limiter)
+		t.Errorf("slots were not released: %+v", &s.limiter)
 	}
 }
 
-// Only the first client waits long for a datacenter that is dark, and now and then
-// another one, which finds out that it is back.
+// Only the first client waits the full timeout for an unresponsive datacenter. After
+// that, an occasional client waits the full timeout to detect whether it has recovered.
 func TestUnresponsiveDatacenterDelaysFewClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down := true
@@ -100,20 +101,20 @@ func TestUnresponsiveDatacenterDelaysFewClients(t *testing.T) {
 		}
 		for _, want := range []time.Duration{failoverTimeout / 2, penaltyTimeout, penaltyTimeout} {
 			if elapsed, err := query(); elapsed != want || err == nil {
-				t.Errorf("a client waits %v (%v), want %v", elapsed, err, want)
+				t.Errorf("query took %v (error: %v), want a timeout after %v", elapsed, err, want)
 			}
 		}
 		time.Sleep(penaltyPeriod)
 		if elapsed, _ := query(); elapsed != failoverTimeout/2 {
-			t.Errorf("later a client waits %v, want %v", elapsed, failoverTimeout/2)
+			t.Errorf("query after the penalty period took %v, want %v", elapsed, failoverTimeout/2)
 		}
 		down = false
 		if elapsed, err := query(); elapsed != 0 || err != nil {
-			t.Errorf("when it is back, a client waits %v (%v)", elapsed, err)
+			t.Errorf("query after recovery took %v (error: %v), want immediate success", elapsed, err)
 		}
 		down = true
 		if elapsed, _ := query(); elapsed != failoverTimeout/2 {
-			t.Errorf("when it is dark again, a client waits %v, want %v", elapsed, failoverTimeout/2)
+			t.Errorf("query during a second outage took %v, want %v", elapsed, failoverTimeout/2)
 		}
 	})
 }

@@ -1,5 +1,5 @@
-// Package loop runs a pure core in the real world: one goroutine takes in its
-// events, one after the other, and carries its effects out.
+// Package loop runs a deterministic core in real time. A single goroutine feeds events
+// to the core one at a time and applies the resulting effects.
 package loop
 
 import (
@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Clock is time since the agent started. It goes on while the process is
-// stopped, so that a lease cannot outlive a pause. It stands still while the
-// whole machine is suspended; (Clock).Both shows that.
+// Clock measures the time since the agent started. It keeps running while the process
+// is paused, so a lease cannot outlive a pause. It stops while the whole machine is
+// suspended, which callers can detect with [Clock.WallAndMonotonic].
 type Clock struct{ start time.Time }
 
 // NewClock returns a clock that starts now.
@@ -19,44 +19,43 @@ func NewClock() Clock { return Clock{time.Now()} }
 // Now returns the time since the agent started.
 func (c Clock) Now() time.Duration { return time.Since(c.start) }
 
-// WallAndMonotonic reads the wall clock and the agent's clock at the same moment.
+// WallAndMonotonic reads the wall clock and the agent's clock at the same instant.
 func (c Clock) WallAndMonotonic() (wall, monotonic time.Duration) {
 	t := time.Now()
 	return time.Duration(t.UnixNano()), t.Sub(c.start)
 }
 
-// ErrStopped is the error of a request that was under way when the agent
-// stopped.
+// ErrStopped is returned for a request that was in progress when the agent stopped.
 var ErrStopped = errors.New("the agent is stopping")
 
-// Loop owns a pure core: one goroutine runs everything that touches it. An
-// event is a function that waits in a queue. After a burst of events, and
-// whenever the core's deadline has come, Settle carries out the core's effects.
+// Loop owns a deterministic core: all code that touches the core runs on one goroutine.
+// An event is a queued function. After each burst of events, and whenever the core's
+// deadline passes, the loop calls Flush to apply the core's effects.
 type Loop struct {
 	Clock
 	inbox    chan func(now time.Duration)
-	Tick     func(now time.Duration) // tells the core that its deadline has come
+	Tick     func(now time.Duration) // called when the core's deadline has passed
 	Deadline func() time.Duration    // returns the core's deadline
-	Flush    func(now time.Duration) // carries out the core's effects; must not wait
+	Flush    func(now time.Duration) // applies the core's effects; must not block
 	Done     chan struct{}           // closed when Run has returned
 }
 
-// The limits of a loop: how many events may wait; and how many are run, and for
-// how long, before effects are carried out. Running events in bursts lets their
-// effects be combined. Bursts are short, so that slow events, such as joins in a
-// large group, do not hold up a leader's heartbeats.
+// inboxSize limits the number of queued events. burstSize and burstTime limit how many
+// events run, and for how long, before effects are applied. Running events in bursts
+// allows their effects to be batched. Bursts are kept short so that slow events, such
+// as joins in a large pool, do not delay a leader's heartbeats.
 const (
 	inboxSize = 4096
 	burstSize = 512
 	burstTime = 10 * time.Millisecond
 )
 
-// New returns a loop. Set its functions before Run.
+// New returns a loop. Set Tick, Deadline and Flush before calling Run.
 func New(c Clock) *Loop {
 	return &Loop{Clock: c, inbox: make(chan func(time.Duration), inboxSize), Done: make(chan struct{})}
 }
 
-// Run runs until ctx ends.
+// Run processes events until ctx is canceled.
 func (l *Loop) Run(ctx context.Context) {
 	defer close(l.Done)
 	timer := time.NewTimer(0)
@@ -80,8 +79,8 @@ func (l *Loop) Run(ctx context.Context) {
 	}
 }
 
-// runBurst runs the events that are queued already. It begins no new event after
-// the time until.
+// runBurst runs the events that are already queued. It starts no new event after
+// deadline.
 func (l *Loop) runBurst(deadline time.Duration) {
 	for n := 0; n < burstSize && l.Now() < deadline; n++ {
 		select {
@@ -93,8 +92,8 @@ func (l *Loop) runBurst(deadline time.Duration) {
 	}
 }
 
-// Post queues f. It waits while the inbox is full, and gives up when ctx or
-// the loop ends; the error says which.
+// Post queues f, blocking while the inbox is full. It gives up if ctx is canceled or
+// the loop stops, and the error indicates which.
 func (l *Loop) Post(ctx context.Context, f func(now time.Duration)) error {
 	select {
 	case l.inbox <- f:
@@ -106,7 +105,7 @@ func (l *Loop) Post(ctx context.Context, f func(now time.Duration)) error {
 	}
 }
 
-// TryPost queues f unless the inbox is full.
+// TryPost queues f unless the inbox is full, and reports whether it did.
 func (l *Loop) TryPost(f func(now time.Duration)) bool {
 	select {
 	case l.inbox <- f:
@@ -116,8 +115,8 @@ func (l *Loop) TryPost(f func(now time.Duration)) bool {
 	}
 }
 
-// Call queues f and waits until it has run. An error says that f has not run
-// and never will. Once f is queued, it runs even if ctx ends.
+// Call queues f and waits until it has run. An error means that f has not run and never
+// will. Once f is queued, it runs even if ctx is canceled.
 func (l *Loop) Call(ctx context.Context, f func(now time.Duration)) error {
 	ran := make(chan struct{})
 	if err := l.Post(ctx, func(now time.Duration) { f(now); close(ran) }); err != nil {

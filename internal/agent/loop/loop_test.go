@@ -8,10 +8,9 @@ import (
 	"time"
 )
 
-// A queued event will run, so its caller must wait for the outcome even if its
-// context ends. Otherwise, a service could be deregistered while its file
-// stays, because the client has gone. The service would be back after a
-// restart.
+// A queued event will run, so its caller must wait for the outcome even if its context
+// is canceled. Otherwise a client disconnect could leave a service deregistered with
+// its file still on disk, and the service would reappear after a restart.
 func TestCallWaitsForQueuedEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(NewClock())
@@ -32,12 +31,12 @@ func TestCallWaitsForQueuedEvent(t *testing.T) {
 		synctest.Wait()
 		close(busy)
 		if err := <-result; err != nil || !ran {
-			t.Errorf("call: %v, ran %v", err, ran)
+			t.Errorf("Call() = %v, ran = %v; want nil, true", err, ran)
 		}
 	})
 }
 
-// Slow events must not delay what the core has to send.
+// Slow events must not delay the core's outgoing messages.
 func TestSlowEventsDoNotDelayEffects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(NewClock())
@@ -46,7 +45,7 @@ func TestSlowEventsDoNotDelayEffects(t *testing.T) {
 		pending, maxPending := 0, 0
 		l.Flush = func(time.Duration) { maxPending, pending = max(maxPending, pending), 0 }
 		for range 20 {
-			l.TryPost(func(time.Duration) { pending++; time.Sleep(burstTime / 2) }) // of the fake clock
+			l.TryPost(func(time.Duration) { pending++; time.Sleep(burstTime / 2) }) // virtual time
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		go l.Run(ctx)
@@ -54,7 +53,7 @@ func TestSlowEventsDoNotDelayEffects(t *testing.T) {
 		cancel()
 		<-l.Done
 		if maxPending != 2 {
-			t.Errorf("effects of %d events were carried out together, want 2", maxPending)
+			t.Errorf("up to %d events ran between flushes, want 2", maxPending)
 		}
 	})
 }

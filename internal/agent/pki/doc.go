@@ -1,4 +1,4 @@
-// Package pki makes, reads and checks the X.509 certificates of a cluster.
+// Package pki creates, reads and verifies a cluster's X.509 certificates.
 //
 //	ca, err := pki.NewCA(pki.Request{Name: "Agent CA", Lifetime: 5 * year})
 //	server, err := pki.Issue(ca, pki.Request{Name: pki.ServerName("dc1", "consul"), Lifetime: year})

@@ -14,19 +14,19 @@ import (
 	"time"
 )
 
-// Request describes a certificate to make.
+// Request describes a certificate to create.
 type Request struct {
-	Name     string   // the common name; Issue makes it the first DNS name, too
-	DNS      []string // more names; for a CA, the only domains that it may sign for
+	Name     string   // the common name; Issue also uses it as the first DNS name
+	DNS      []string // additional names; for a CA, the only domains it may sign for
 	IPs      []net.IP
 	Lifetime time.Duration
 }
 
-// clockSkew is how long before its making a certificate becomes valid, because
-// the clock of another machine may be behind.
+// clockSkew is how far a certificate's validity is backdated, in case another machine's
+// clock is behind.
 const clockSkew = 5 * time.Minute
 
-// ServerName returns the name that only the servers of a datacenter have.
+// ServerName returns the certificate name that identifies the servers of a datacenter.
 func ServerName(datacenter, domain string) string {
 	return strings.ToLower("server." + datacenter + "." + strings.Trim(domain, "."))
 }
@@ -39,12 +39,12 @@ func NewCA(r Request) (*tls.Certificate, error) {
 	})
 }
 
-// Issue returns a certificate that serves for both ends of a connection. It
-// returns an error if nobody would accept the certificate, for example because
+// Issue returns a certificate that is valid for both client and server authentication.
+// It returns an error if the certificate would fail verification, for example because
 // the CA has expired or may not sign for one of the names.
 func Issue(ca *tls.Certificate, r Request) (*tls.Certificate, error) {
 	if !ca.Leaf.IsCA {
-		return nil, errors.New("the certificate to sign with is not that of a CA")
+		return nil, errors.New("the signing certificate is not a CA certificate")
 	}
 	c, err := sign(ca, r, &x509.Certificate{
 		DNSNames: append([]string{r.Name}, r.DNS...), IPAddresses: r.IPs,
@@ -57,7 +57,8 @@ func Issue(ca *tls.Certificate, r Request) (*tls.Certificate, error) {
 	return c, Verify(Chain{c.Leaf}, Pool(ca.Leaf), x509.ExtKeyUsageServerAuth, time.Now())
 }
 
-// sign makes a key and its certificate. Without a CA, the key signs for itself.
+// sign generates a key and its certificate. If ca is nil, the certificate is
+// self-signed.
 func sign(ca *tls.Certificate, r Request, template *x509.Certificate) (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -78,7 +79,7 @@ func sign(ca *tls.Certificate, r Request, template *x509.Certificate) (*tls.Cert
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, err
 }
 
-// Encode returns the contents of the two files for what NewCA or Issue has made.
+// Encode returns the PEM-encoded certificate and key for a result of NewCA or Issue.
 func Encode(c *tls.Certificate) (cert, key []byte, err error) {
 	der, err := x509.MarshalECPrivateKey(c.PrivateKey.(*ecdsa.PrivateKey))
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Leaf.Raw}),

@@ -18,7 +18,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// The files in testdata were made by 'consul tls' of version 1.7.3.
+// The files in testdata were created by 'consul tls' from Consul 1.7.3.
 func TestConsulCertificatesAreAccepted(t *testing.T) {
 	cas := Pool(must(Read("testdata/consul-agent-ca.pem"))...)
 	for role, isServer := range map[string]bool{"server": true, "cli": false} {
@@ -27,7 +27,7 @@ func TestConsulCertificatesAreAccepted(t *testing.T) {
 			t.Errorf("%s: %v", role, err)
 		}
 		if err := chain[0].VerifyHostname(ServerName("DC1", "consul.")); (err == nil) != isServer {
-			t.Errorf("%s as a server: %v", role, err)
+			t.Errorf("%s: VerifyHostname(server name) = %v, want success only for a server", role, err)
 		}
 	}
 }
@@ -39,7 +39,7 @@ func TestUnusableCertificatesAreRejected(t *testing.T) {
 	_, errSignedByLeaf := Issue(must(Issue(ca, r)), r)
 	serverOnly := must(sign(ca, r, &x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}))
 	for want, err := range map[string]error{
-		"not authorized to sign": errOutsideDomain, "not that of a CA": errSignedByLeaf,
+		"not authorized to sign": errOutsideDomain, "not a CA certificate": errSignedByLeaf,
 		"both server and client": VerifyAgent(Chain{serverOnly.Leaf}, Pool(ca.Leaf), time.Now()),
 	} {
 		if !strings.Contains(fmt.Sprint(err), want) {
@@ -53,7 +53,7 @@ func TestChainWithIntermediate(t *testing.T) {
 	middle := must(sign(root, Request{Name: "middle", Lifetime: day}, &x509.Certificate{IsCA: true}))
 	chain := Chain{must(Issue(middle, Request{Name: "leaf", Lifetime: 2 * day})).Leaf, middle.Leaf}
 	if err := VerifyAgent(chain, Pool(root.Leaf), time.Now()); err != nil || !chain.Expiry().Equal(middle.Leaf.NotAfter) {
-		t.Errorf("%v, expires %v", err, chain.Expiry())
+		t.Errorf("VerifyAgent() = %v, Expiry() = %v; want nil and the intermediate's expiry", err, chain.Expiry())
 	}
 }
 
@@ -72,14 +72,14 @@ func TestCheckExpiry(t *testing.T) {
 
 func TestReadCAsSearchesDirectory(t *testing.T) {
 	if all, err := ReadCAs("", "."); err != nil || len(all) != 3 {
-		t.Errorf("%d certificates, %v", len(all), err)
+		t.Errorf("ReadCAs() = %d certificates, %v; want 3, nil", len(all), err)
 	}
 	if _, err := ReadCAs("", t.TempDir()); err == nil {
-		t.Error("an empty folder is accepted")
+		t.Error("ReadCAs succeeded on an empty directory, want an error")
 	}
 }
 
-// No change to a certificate makes another one that its CA seems to have signed.
+// A modified certificate must never verify as signed by the CA.
 func FuzzCertificates(f *testing.F) {
 	text := must(os.ReadFile("testdata/dc1-server-consul-0.pem"))
 	signed, cas := must(parse(text))[0], Pool(must(Read("testdata/consul-agent-ca.pem"))...)

@@ -13,13 +13,14 @@ import (
 	"regexp"
 )
 
-// maxFileSize is the size in bytes of the largest file that is read. The bundle of
-// all public CAs has about a twentieth of it.
+// maxFileSize is the size in bytes of the largest file that this package reads. The
+// bundle of all public CAs is about a twentieth of that.
 const maxFileSize = 4 << 20
 
-var errNoCertificate = errors.New("it has no certificate in PEM form")
+var errNoCertificate = errors.New("no PEM certificate found")
 
-// boundary matches the start of a PEM block's first or last line, also if that is cut short.
+// boundary matches the start of a PEM block's first or last line, even if that line is
+// truncated.
 var boundary = regexp.MustCompile(`(?m)^-----[BE]`)
 
 func readFile(name string) ([]byte, error) {
@@ -30,13 +31,13 @@ func readFile(name string) ([]byte, error) {
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
 	if len(b) > maxFileSize {
-		return nil, fmt.Errorf("%s: it has more than %d bytes", name, maxFileSize)
+		return nil, fmt.Errorf("%s: file is larger than %d bytes", name, maxFileSize)
 	}
 	return b, err
 }
 
-// parse returns the certificates in a PEM text, at least one. A damaged block is
-// an error, although pem.Decode would skip it.
+// parse returns the certificates in PEM data, of which there must be at least one.
+// Unlike pem.Decode, it treats a corrupt block as an error.
 func parse(data []byte) (certs []*x509.Certificate, err error) {
 	unmatched := len(boundary.FindAllIndex(data, -1))
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
@@ -51,7 +52,7 @@ func parse(data []byte) (certs []*x509.Certificate, err error) {
 		certs = append(certs, c)
 	}
 	if unmatched > 0 {
-		return nil, errors.New("it has a PEM block that is truncated or corrupt")
+		return nil, errors.New("a PEM block is truncated or corrupt")
 	}
 	if len(certs) == 0 {
 		return nil, errNoCertificate
@@ -59,7 +60,7 @@ func parse(data []byte) (certs []*x509.Certificate, err error) {
 	return certs, nil
 }
 
-// Read returns the certificates in a file, at least one.
+// Read returns the certificates in a file, which must contain at least one.
 func Read(file string) ([]*x509.Certificate, error) {
 	b, err := readFile(file)
 	if err != nil {
@@ -72,8 +73,8 @@ func Read(file string) ([]*x509.Certificate, error) {
 	return all, nil
 }
 
-// ReadCAs returns the certificates in file or, if that is "", in all files
-// below dir. If both are "", there are none.
+// ReadCAs returns the certificates in file or, if file is empty, in all files under
+// dir. It returns nil if both are empty.
 func ReadCAs(file, dir string) (certs []*x509.Certificate, err error) {
 	switch {
 	case file != "":
@@ -81,7 +82,7 @@ func ReadCAs(file, dir string) (certs []*x509.Certificate, err error) {
 	case dir == "":
 		return nil, nil
 	}
-	// With the separator, dir itself may be a symbolic link.
+	// The trailing separator makes WalkDir follow dir if it is a symbolic link.
 	err = filepath.WalkDir(dir+string(filepath.Separator), func(name string, _ fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -118,7 +119,7 @@ func ReadPair(certFile, keyFile string) (*tls.Certificate, Chain, error) {
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s is not the key of %s: %w", keyFile, certFile, err)
+		return nil, nil, fmt.Errorf("%s is not the private key for %s: %w", keyFile, certFile, err)
 	}
 	return &pair, chain, nil
 }

@@ -11,7 +11,7 @@ import (
 // Chain is a certificate, followed by the intermediate CAs that lead to a root.
 type Chain []*x509.Certificate
 
-// Expiry returns when the first certificate of the chain expires.
+// Expiry returns the earliest expiration time in the chain.
 func (c Chain) Expiry() (first time.Time) {
 	for _, cert := range c {
 		if first.IsZero() || cert.NotAfter.Before(first) {
@@ -21,8 +21,8 @@ func (c Chain) Expiry() (first time.Time) {
 	return first
 }
 
-// Pool returns a pool of these certificates. It is never nil, which would stand
-// for the CAs of the system.
+// Pool returns a pool of the given certificates. It never returns nil, which would
+// select the system's CAs.
 func Pool(certs ...*x509.Certificate) *x509.CertPool {
 	p := x509.NewCertPool()
 	for _, c := range certs {
@@ -31,11 +31,11 @@ func Pool(certs ...*x509.Certificate) *x509.CertPool {
 	return p
 }
 
-// Verify returns an error unless the chain leads to one of the CAs, and is
-// valid for that usage at that time. It does not look at names.
+// Verify returns an error unless the chain leads to one of the CAs and is valid for the
+// given usage and time. It does not check names.
 func Verify(c Chain, cas *x509.CertPool, usage x509.ExtKeyUsage, now time.Time) error {
 	if len(c) == 0 {
-		return errors.New("no certificate was shown")
+		return errors.New("no certificate was presented")
 	}
 	_, err := c[0].Verify(x509.VerifyOptions{
 		Roots: cas, Intermediates: Pool(c[1:]...), KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now,
@@ -43,8 +43,8 @@ func Verify(c Chain, cas *x509.CertPool, usage x509.ExtKeyUsage, now time.Time) 
 	return err
 }
 
-// VerifyAgent is Verify for the certificate of an agent, which is used at both
-// ends of connections.
+// VerifyAgent is like Verify for an agent's certificate, which must be valid for both
+// client and server authentication.
 func VerifyAgent(c Chain, cas *x509.CertPool, now time.Time) error {
 	err := cmp.Or(Verify(c, cas, x509.ExtKeyUsageServerAuth, now), Verify(c, cas, x509.ExtKeyUsageClientAuth, now))
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.IncompatibleUsage {
@@ -53,8 +53,9 @@ func VerifyAgent(c Chain, cas *x509.CertPool, now time.Time) error {
 	return err
 }
 
-// CheckExpiry returns an error if a certificate has expired or must be renewed soon: in
-// its last 30 days, or in the last quarter of a shorter life.
+// CheckExpiry returns an error if a certificate has expired or is due for renewal,
+// which it is during its last 30 days or the last quarter of its lifetime, whichever is
+// shorter.
 func CheckExpiry(c *x509.Certificate, now time.Time) error {
 	expiry := c.NotAfter.UTC().Format(time.RFC3339)
 	switch left := c.NotAfter.Sub(now); {

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// syncTimeout is how long the answer to a registration waits for the catalog.
+// syncTimeout is how long a registration request waits for the catalog to be updated.
 const syncTimeout = time.Second
 
-// syncWaiters are the requests that wait for the catalog. Only the loop uses
-// them.
+// syncWaiters holds the requests that are waiting for the catalog. Only the loop
+// accesses it.
 type syncWaiters struct {
 	list     []syncWaiter
-	timedOut bool // one has waited in vain: nobody waits until a server answers
+	timedOut bool // a wait timed out; skip waiting until a server responds
 }
 
 type syncWaiter struct {
@@ -21,10 +21,10 @@ type syncWaiter struct {
 	done    chan struct{}
 }
 
-// awaitCatalog waits until the catalog agrees about a service, or about the node
-// if service is "". Programs for Consul register a service and look it up at
-// once. An agent without servers does not make them wait: the registration is
-// kept, and anti-entropy delivers it later.
+// awaitCatalog waits until the catalog is in sync for a service, or for the node if
+// service is "". Programs written for Consul often register a service and look it up
+// immediately. If no server is reachable, they do not have to wait: the agent stores
+// the registration, and anti-entropy delivers it later.
 func (r *Registry) awaitCatalog(ctx context.Context, service string) {
 	w := syncWaiter{service, make(chan struct{})}
 	if r.loop.Post(ctx, func(time.Duration) { r.waiters.list = append(r.waiters.list, w) }) != nil {
@@ -38,7 +38,7 @@ func (r *Registry) awaitCatalog(ctx context.Context, service string) {
 	}
 }
 
-// releaseWaiters ends the waits that have no reason any more.
+// releaseWaiters wakes the requests that no longer need to wait.
 func (r *Registry) releaseWaiters() {
 	r.waiters.list = slices.DeleteFunc(r.waiters.list, func(w syncWaiter) bool {
 		if r.state.Syncing(w.service) && !r.waiters.timedOut && !r.leaving {

@@ -15,9 +15,9 @@ import (
 	"praetor/internal/local"
 )
 
-// Definitions that were registered over HTTP are kept in these folders of the
-// data directory, and registered again when the agent starts. Each has its own
-// file, whose name is a hash of the ID.
+// Definitions registered over HTTP are stored in these subdirectories of the data
+// directory, and registered again when the agent starts. Each definition has its own
+// file, named after a hash of its ID.
 const (
 	serviceFiles = "services"
 	checkFiles   = "checks"
@@ -25,13 +25,13 @@ const (
 	maintenanceFiles = "maintenance"
 )
 
-// replaceFileDefinitions replaces the definitions that came from files. It logs and returns those
-// that cannot be used, and uses the others.
+// replaceFileDefinitions replaces the definitions that came from configuration files.
+// It applies the usable ones, and logs and returns an error for each of the others.
 func (r *Registry) replaceFileDefinitions(now time.Duration, services []local.Service, checks []local.Check) (unusable []error) {
 	before := r.services()
 	unusable = r.state.Replace(now, services, checks)
 	for _, err := range unusable {
-		r.log.Error("agent: a definition from the configuration files cannot be used", "error", err)
+		r.log.Error("agent: unusable definition in the configuration files", "error", err)
 	}
 	remaining := map[string]bool{}
 	for _, s := range r.services() {
@@ -44,7 +44,7 @@ func (r *Registry) replaceFileDefinitions(now time.Duration, services []local.Se
 			r.removeFiles(serviceFiles, s.ID)
 		}
 	}
-	for _, id := range r.state.RemovedChecks() { // they belonged to services that are not defined any more
+	for _, id := range r.state.RemovedChecks() { // their services are no longer defined
 		r.removeFiles(checkFiles, id)
 		if service, ok := local.MaintenanceServiceID(id); ok {
 			r.removeFiles(maintenanceFiles, service)
@@ -53,7 +53,7 @@ func (r *Registry) replaceFileDefinitions(now time.Duration, services []local.Se
 	return unusable
 }
 
-// restoreServices registers the services again that were registered over HTTP.
+// restoreServices re-registers the services that were registered over HTTP.
 func (r *Registry) restoreServices(now time.Duration) error {
 	return r.eachFile(serviceFiles, func(b []byte) error {
 		d, err := local.DecodeService(b)
@@ -64,10 +64,10 @@ func (r *Registry) restoreServices(now time.Duration) error {
 	})
 }
 
-// restoreChecks registers the checks again that were registered over HTTP,
-// unless a file defines a check with the same ID. The checks continue with the
-// status that restoreReports or the catalog provides: the status in a definition
-// is only for the first registration.
+// restoreChecks re-registers the checks that were registered over HTTP, unless a file
+// defines a check with the same ID. The checks resume with the status from
+// restoreReports or the catalog, because the status in a definition applies only to the
+// first registration.
 func (r *Registry) restoreChecks(now time.Duration) error {
 	defined := map[string]bool{}
 	for _, c := range r.state.Checks() {
@@ -83,8 +83,8 @@ func (r *Registry) restoreChecks(now time.Duration) error {
 	})
 }
 
-// restoreMaintenance restores the maintenance mode from before the restart. It
-// does so for services from the configuration files, too.
+// restoreMaintenance restores maintenance mode after a restart, including for services
+// defined in configuration files.
 func (r *Registry) restoreMaintenance(now time.Duration) error {
 	return r.eachFile(maintenanceFiles, func(b []byte) error {
 		d, err := local.DecodeCheck(b)
@@ -101,9 +101,9 @@ func (r *Registry) restoreMaintenance(now time.Duration) error {
 	})
 }
 
-// unusableFiles are the names of definition files that cannot be used, because
-// they are damaged or written by a newer release. Their services may be
-// healthy, so their entries in the catalog stay.
+// unusableFiles is the set of definition files that cannot be used because they are
+// corrupt or were written by a newer release. Their services may be healthy, so their
+// catalog entries are retained.
 type unusableFiles struct {
 	mu    sync.Mutex
 	files map[string]bool
@@ -122,16 +122,15 @@ func (u *unusableFiles) set(file string, unusable bool) {
 	}
 }
 
-// has reports whether the file of the service or check with this ID cannot be
-// used.
+// has reports whether the file for the given service or check ID is unusable.
 func (u *unusableFiles) has(id string) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return len(u.files) > 0 && u.files[fileName(id)]
 }
 
-// eachFile calls f with the content of each definition file in a folder. It
-// logs a definition that cannot be used, and leaves the file where it is.
+// eachFile calls f with the contents of each definition file in dir. It logs unusable
+// definitions and leaves their files in place.
 func (r *Registry) eachFile(dir string, f func(b []byte) error) error {
 	if r.dir == "" {
 		return nil
@@ -140,7 +139,7 @@ func (r *Registry) eachFile(dir string, f func(b []byte) error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
-		return fmt.Errorf("read the kept definitions: %w", err)
+		return fmt.Errorf("read stored definitions: %w", err)
 	}
 	for _, file := range files {
 		if filepath.Ext(file.Name()) == ".tmp" {
@@ -153,13 +152,13 @@ func (r *Registry) eachFile(dir string, f func(b []byte) error) error {
 		}
 		if err != nil {
 			r.unusable.set(file.Name(), true)
-			r.log.Error("agent: a kept definition cannot be used, and the catalog keeps what it has of it; register it again, or deregister it", "file", path, "error", err)
+			r.log.Error("agent: a stored definition is unusable, so its catalog entry is left unchanged; register it again or deregister it", "file", path, "error", err)
 		}
 	}
 	return nil
 }
 
-// saveFiles writes definitions that came over HTTP to the data directory.
+// saveFiles writes definitions registered over HTTP to the data directory.
 func (r *Registry) saveFiles(defs ...definitionFile) error {
 	if r.dir == "" {
 		return nil
@@ -167,25 +166,25 @@ func (r *Registry) saveFiles(defs ...definitionFile) error {
 	var files []durable.File
 	for _, k := range defs {
 		if err := os.MkdirAll(r.file(k.dir), 0o700); err != nil {
-			return fmt.Errorf("keep the definition: %w", err)
+			return fmt.Errorf("save definition: %w", err)
 		}
 		files = append(files, durable.File{Path: r.file(k.dir, fileName(k.id)), Data: k.b})
 	}
 	if err := durable.ReplaceAll(files...); err != nil {
-		return fmt.Errorf("keep the definition: %w", err)
+		return fmt.Errorf("save definition: %w", err)
 	}
 	return nil
 }
 
-// definitionFile is a definition to be written by keep.
+// definitionFile is an encoded definition for saveFiles to write.
 type definitionFile struct {
 	dir, id string
 	b       []byte
 }
 
-// encodeServiceFiles returns the files that keep a service. Each check has its own file,
-// because it may be changed and removed alone. The checks are written before
-// the service, which would seem healthy without them.
+// encodeServiceFiles returns the files that store a service. Each check has its own
+// file, because it can be changed or removed separately. The checks are written before
+// the service, which would appear healthy without them.
 func encodeServiceFiles(d local.Service) (files []definitionFile, err error) {
 	for _, c := range d.Checks {
 		b, err := local.EncodeCheck(c)
@@ -204,8 +203,8 @@ func fileName(id string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// removeFiles removes the files of definitions, if they exist. It also syncs the
-// folder, because a deregistered service must not come back after a power
+// removeFiles removes the files of the given definitions, if they exist. It also syncs
+// the directory, because a deregistered service must not reappear after a power
 // failure.
 func (r *Registry) removeFiles(dir string, ids ...string) {
 	if r.dir == "" {
@@ -225,11 +224,11 @@ func (r *Registry) removeFiles(dir string, ids ...string) {
 		return
 	}
 	if err := errors.Join(append(errs, durable.SyncDir(r.file(dir)))...); err != nil {
-		r.log.Warn("agent: a kept definition cannot be removed and will be back after a restart", "error", err)
+		r.log.Warn("agent: failed to remove a stored definition; it will reappear after a restart", "error", err)
 	}
 }
 
-// removeServiceFiles removes the files of a service, its checks and its maintenance
+// removeServiceFiles removes the files for a service, its checks and its maintenance
 // mode.
 func (r *Registry) removeServiceFiles(id string, checks []string) {
 	r.removeFiles(serviceFiles, id)

@@ -1,14 +1,14 @@
-// Package services looks after the services and checks of one agent.
+// Package services manages the services and checks of one agent.
 //
-//	files, HTTP API --> Registry --> local: when a check turns critical,
-//	                     |     ^            and what the catalog must hold
+//	files, HTTP API --> Registry --> local: decides each check's status
+//	                     |     ^            and the desired catalog state
 //	                     v     |
 //	                    probe: runs the checks
 //
-// Start at [Registry]. It has a loop that owns the pure core of package local
-// (checkstatus.go there decides about a check's status), starts and stops
+// Start with [Registry]. Its loop owns the pure core in package local, which determines
+// the status of each check (see checkstatus.go there). The loop also starts and stops
 // checks in package probe, and sends registrations to the servers.
 //
-// The data directory keeps the registrations that came over HTTP
-// (definitionfiles.go) and the state of TTL checks (ttlreports.go).
+// The data directory stores the registrations received over HTTP (definitionfiles.go)
+// and the state of TTL checks (ttlreports.go).
 package services

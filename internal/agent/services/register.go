@@ -45,7 +45,7 @@ func (r *Registry) Checks() []*catalog.Check {
 	return out
 }
 
-// apiErr turns an error of package local into one of the API, which has a kind.
+// apiErr converts an error from package local to an API error of the matching kind.
 func apiErr(err error) error {
 	var unknown *local.UnknownError
 	switch {
@@ -134,9 +134,9 @@ func (r *Registry) RegisterCheck(ctx context.Context, def api.CheckDefinition) e
 	return r.saveFiles(definitionFile{checkFiles, d.ID, b})
 }
 
-// checkScriptsAllowed refuses script checks over HTTP unless the configuration allows them.
-// Otherwise everybody who can reach the port could run any command (Consul's
-// issues 3087 and 4711).
+// checkScriptsAllowed rejects script checks registered over HTTP unless the
+// configuration allows them. Otherwise anyone who can reach the port could run
+// arbitrary commands (Consul issues 3087 and 4711).
 func (r *Registry) checkScriptsAllowed(checks ...local.Check) error {
 	if slices.ContainsFunc(checks, func(c local.Check) bool { return c.Probe.Kind.RunsCommand() }) && !r.scripts {
 		return api.Invalidf("script checks over HTTP are disabled on this agent: start it with -enable-script-checks, or define the check in a file")
@@ -180,12 +180,12 @@ func (r *Registry) Maintenance(ctx context.Context, service string, on bool, rea
 		if err := r.state.SetMaintenance(now, service, on, reason); err != nil || !on {
 			return err
 		}
-		return r.state.AddCheck(now, check) // for its token
+		return r.state.AddCheck(now, check) // records the check's token
 	})
 	if err != nil {
 		return apiErr(err)
 	}
-	r.log.Info("agent: maintenance mode", "on", on, "service", cmp.Or(service, "(the whole node)"), "reason", reason)
+	r.log.Info("agent: maintenance mode changed", "on", on, "service", cmp.Or(service, "(the whole node)"), "reason", reason)
 	if !on {
 		r.removeFiles(maintenanceFiles, service)
 		return nil
@@ -193,7 +193,7 @@ func (r *Registry) Maintenance(ctx context.Context, service string, on bool, rea
 	return r.saveFiles(definitionFile{maintenanceFiles, service, b})
 }
 
-// services returns the services in the form that the catalog must hold.
+// services returns the services as they should appear in the catalog.
 func (r *Registry) services() (list []*catalog.Service) {
 	for _, s := range r.state.Services() {
 		list = append(list, &s.Service)
@@ -201,14 +201,14 @@ func (r *Registry) services() (list []*catalog.Service) {
 	return list
 }
 
-// serviceWatch serves callers that wait until the services differ from seen.
+// serviceWatch wakes callers that are waiting for the services to differ from seen.
 type serviceWatch struct {
 	seen    []*catalog.Service
-	version uint64 // the edition of seen
+	version uint64 // the state's version when seen was taken
 	changed chan struct{}
 }
 
-// wakeWatchers wakes the callers that wait for a change, if there was one.
+// wakeWatchers wakes the waiting callers if the services have changed.
 func (r *Registry) wakeWatchers() {
 	if r.watch != nil && r.watch.version != r.state.ServicesVersion() {
 		close(r.watch.changed)

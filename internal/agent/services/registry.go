@@ -20,36 +20,34 @@ import (
 	"praetor/internal/state"
 )
 
-// Options are the settings of a Registry.
+// Options configures a Registry.
 type Options struct {
 	Local        local.Config
-	Scripts      bool   // allow script checks in all definitions, also those over HTTP
+	Scripts      bool   // allow script checks from any source, including HTTP
 	LocalScripts bool   // allow script checks in definitions from files
-	Dir          string // the agent's data directory; "" means that nothing is kept
+	Dir          string // the data directory; "" disables persistence
 	Servers      Servers
 	TLS          func() *tls.Config // see probe.Options
 	Network      network.Network
 	Rand         entropy.Source
 	Tokens       *access.Tokens
-	AgentToken   func() access.Credential // for the node, and for removing
+	AgentToken   func() access.Credential // for node updates and deregistrations
 	Log          *slog.Logger
 }
 
-// Servers is what the registry needs of the cluster.
+// Servers is the registry's interface to the cluster.
 type Servers interface {
-	// Await waits until there is a server to ask, or until ctx ends.
+	// Await waits until a server is known or ctx is done.
 	Await(ctx context.Context)
 	// Write appends a command to the replicated log.
 	Write(ctx context.Context, cmd []byte) (state.Result, error)
-	// Registered returns what the catalog holds of a node. The answer is never
-	// stale.
+	// Registered returns a node's entries in the catalog. The result is never stale.
 	Registered(ctx context.Context, node string) (local.View, error)
 }
 
-// Registry holds the services and checks of this agent. It connects three
-// parts: the pure core that decides (package local), the runner that runs the
-// checks (package probe), and the calls with which the catalog is made to
-// agree.
+// Registry holds the services and checks of this agent. It connects the pure core that
+// makes the decisions (package local), the runner that executes the checks (package
+// probe), and the server calls that keep the catalog in sync.
 type Registry struct {
 	loop    *loop.Loop
 	ctx     context.Context
@@ -59,34 +57,33 @@ type Registry struct {
 	servers Servers
 	node    string
 	log     *slog.Logger
-	watch   *serviceWatch // nil if nobody waits
+	watch   *serviceWatch // nil if no caller is waiting
 	waiters syncWaiters
 
 	tokens     *access.Tokens
 	agentToken func() access.Credential
 
-	// defineMu is held while a definition is changed and its file is written.
-	// Without it, two changes at the same time could leave an older definition
-	// in the file than in the agent.
+	// defineMu is held while a definition is changed and its file is written. Without
+	// it, two concurrent changes could leave the file with an older definition than the
+	// agent has.
 	defineMu sync.Mutex
 	dir      string
 	unusable unusableFiles
 
 	reportsDue chan struct{} // wakes persistReports
 
-	callCtx     context.Context // of calls to the servers; ends before ctx when the agent leaves
+	callCtx     context.Context // for calls to servers; canceled before ctx when the agent leaves
 	cancelCalls context.CancelFunc
-	leaving     bool           // make no more calls; only the loop uses it
-	calls       sync.WaitGroup // calls under way
+	leaving     bool           // start no more calls; accessed only on the loop
+	calls       sync.WaitGroup // calls in flight
 }
 
-// CallTimeout is the time limit of one call to the servers. It is longer than
-// servers hold a request while they look for a leader.
+// CallTimeout is the timeout for one call to the servers. It exceeds the time that
+// servers hold a request while waiting for a leader.
 const CallTimeout = 15 * time.Second
 
-// New returns a registry with two kinds of definitions: those from the
-// configuration files, and those that were registered over HTTP before the
-// agent was restarted.
+// New returns a registry that contains the given definitions from the configuration
+// files, plus those registered over HTTP before the agent restarted.
 func New(ctx context.Context, c loop.Clock, o Options, services []local.Service, checks []local.Check) (*Registry, error) {
 	r := &Registry{
 		loop: loop.New(c), ctx: ctx, servers: o.Servers, node: o.Local.Node.Node, log: o.Log, scripts: o.Scripts, dir: o.Dir,
@@ -123,7 +120,7 @@ func (r *Registry) file(elem ...string) string {
 	return filepath.Join(append([]string{r.dir}, elem...)...)
 }
 
-// Run runs until ctx ends. It then writes the last reports to TTL checks to
+// Run runs the registry until ctx is done, then writes the latest TTL check reports to
 // disk.
 func (r *Registry) Run(ctx context.Context) {
 	var wg sync.WaitGroup
@@ -135,10 +132,10 @@ func (r *Registry) Run(ctx context.Context) {
 // Close stops all checks.
 func (r *Registry) Close() { r.runner.Close() }
 
-// Redefine replaces the definitions from the configuration files and the
-// metadata of the node. It returns one error for each definition that it cannot use.
+// Redefine replaces the node's metadata and the definitions from the configuration
+// files. It returns one error for each unusable definition.
 func (r *Registry) Redefine(ctx context.Context, node catalog.Node, services []local.Service, checks []local.Check) (unusable []error, err error) {
-	var found []error // after an error, the loop may still write it
+	var found []error // the loop may still write this after Call fails
 	err = r.loop.Call(ctx, func(now time.Duration) {
 		r.state.SetNode(node)
 		found = r.replaceFileDefinitions(now, services, checks)
@@ -149,45 +146,45 @@ func (r *Registry) Redefine(ctx context.Context, node catalog.Node, services []l
 	return found, nil
 }
 
-// SetDiscardOutput sets whether the output of checks is kept out of the catalog.
+// SetDiscardOutput sets whether check output is omitted from the catalog.
 func (r *Registry) SetDiscardOutput(ctx context.Context, discard bool) error {
 	return r.loop.Call(ctx, func(time.Duration) { r.state.SetDiscardOutput(discard) })
 }
 
-// SetClusterSize sets the number of agents. In a large cluster, each agent
-// compares itself with the catalog less often.
+// SetClusterSize sets the number of agents. In a large cluster, each agent runs
+// anti-entropy less often.
 func (r *Registry) SetClusterSize(n int) {
 	r.loop.TryPost(func(time.Duration) { r.state.SetClusterSize(n) })
 }
 
-// SyncSoon compares the services with the catalog soon. It is for an agent that
-// the others believed to be gone: its services may have been removed together
-// with its node.
+// SyncSoon schedules an anti-entropy run soon. Call it when other members had
+// considered this agent gone, because its services may have been removed along with its
+// node.
 func (r *Registry) SyncSoon() {
 	r.loop.TryPost(func(now time.Duration) { r.state.SyncSoon(now, local.RejoinSyncWindow) })
 }
 
-// SyncNow compares the services with the catalog. It is for a new token.
+// SyncNow starts an anti-entropy run immediately. Call it after a token has changed.
 func (r *Registry) SyncNow() {
 	r.loop.TryPost(func(now time.Duration) { r.state.SyncSoon(now, 0) })
 }
 
-// TryServices calls f with the services in the form that the catalog must hold.
-// It does not wait. If too much else is waiting for the loop, it does not call
-// f and returns false.
+// TryServices arranges for f to be called on the loop with the services as they should
+// appear in the catalog. It does not block. If the loop's queue is full, it returns
+// false and f is not called.
 func (r *Registry) TryServices(f func([]*catalog.Service)) bool {
 	return r.loop.TryPost(func(time.Duration) { f(r.services()) })
 }
 
-// report takes the result of a check from the runner.
+// report receives a check result from the runner.
 func (r *Registry) report(id, status, output string) {
 	r.loop.Post(r.ctx, func(now time.Duration) {
-		r.state.SetCheck(now, id, status, output) // an error only means that the check was removed meanwhile
+		r.state.SetCheck(now, id, status, output) // an error only means that the check has been removed
 	})
 }
 
-// fetchAliasedNode asks a server what the catalog holds of the node that an alias check
-// follows. It sees what the token of the check may see.
+// fetchAliasedNode fetches the catalog entries of the node that an alias check follows,
+// using the check's token.
 func (r *Registry) fetchAliasedNode(ctx context.Context, c local.Check) (local.View, error) {
 	token := make(chan access.Credential, 1)
 	if err := r.loop.Call(ctx, func(time.Duration) { token <- r.tokenOf(c.ServiceID, c.ID) }); err != nil {
@@ -197,7 +194,7 @@ func (r *Registry) fetchAliasedNode(ctx context.Context, c local.Check) (local.V
 	return r.servers.Registered((<-token).NewContext(ctx), c.Probe.Node)
 }
 
-// applyEffects does what the core asks for.
+// applyEffects applies the effects that the core produced.
 func (r *Registry) applyEffects(now time.Duration) {
 	r.wakeWatchers()
 	r.releaseWaiters()
@@ -227,7 +224,7 @@ func (r *Registry) applyEffects(now time.Duration) {
 	}
 }
 
-// logEvent logs an event of the core.
+// logEvent logs an event from the core.
 func (r *Registry) logEvent(ev local.Event) {
 	switch ev.Kind {
 	case local.Reaped:
@@ -244,10 +241,10 @@ func (r *Registry) logEvent(ev local.Event) {
 	}
 }
 
-// stopSyncTimeout is how long an agent that leaves waits for its last calls.
+// stopSyncTimeout is how long a leaving agent waits for its calls in flight.
 const stopSyncTimeout = time.Second
 
-// StopSync ends anti-entropy. Calls under way get a moment to end.
+// StopSync stops anti-entropy, and waits briefly for calls in flight to finish.
 func (r *Registry) StopSync(ctx context.Context) {
 	r.loop.Call(ctx, func(time.Duration) { r.leaving = true })
 	done := make(chan struct{})
@@ -259,14 +256,14 @@ func (r *Registry) StopSync(ctx context.Context) {
 	r.cancelCalls()
 }
 
-// callServers makes one call to the servers and gives the answer to the core.
+// callServers makes one call to the servers and passes the result to the core.
 func (r *Registry) callServers(c local.Call, write func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(r.callCtx, CallTimeout)
 	defer cancel()
 	r.servers.Await(ctx)
 	if c.Kind == local.Fetch {
 		v, err := r.servers.Registered(r.agentToken().NewContext(ctx), r.node)
-		if acl.IsForbidden(err) { // services with tokens of their own go on, and the write of the node reports it
+		if acl.IsForbidden(err) { // services with their own tokens still sync; the node write reports the error
 			v, err = local.View{Partial: true}, nil
 		}
 		r.loop.Post(r.ctx, func(now time.Duration) { r.state.Fetched(now, c.ID, v, err) })
@@ -290,7 +287,8 @@ func (r *Registry) runOnLoop(ctx context.Context, f func(now time.Duration) erro
 	return err
 }
 
-// ResultError returns the error of a write: err, or the one in its result.
+// ResultError returns the error of a write: err if it is non-nil, and otherwise any
+// error in r.
 func ResultError(r state.Result, err error) error {
 	if err == nil && r.Err != "" {
 		return errors.New(r.Err)

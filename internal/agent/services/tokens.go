@@ -13,8 +13,9 @@ import (
 	"praetor/internal/state"
 )
 
-// requestToken returns the token that a request has brought. The default token
-// is not kept with a definition, so that a new default token counts for it too.
+// requestToken returns the token that the request itself supplied. The default token is
+// not stored with a definition, so that a new default token also applies to existing
+// definitions.
 func requestToken(ctx context.Context) string {
 	if c := access.FromContext(ctx); c.Origin == "" {
 		return c.Secret
@@ -22,26 +23,26 @@ func requestToken(ctx context.Context) string {
 	return ""
 }
 
-// tokenOf returns the token with which a service, or a check, is written. Only
-// the loop may call it.
+// tokenOf returns the token used to write a service or check to the catalog. It must be
+// called on the loop.
 func (r *Registry) tokenOf(serviceID, checkID string) access.Credential {
 	switch secret, source := r.state.Token(serviceID, checkID); {
 	case secret != "":
-		return access.Credential{Secret: secret, Origin: "the one that it was registered with"}
+		return access.Credential{Secret: secret, Origin: "the one supplied at registration"}
 	case source == local.FromFile:
 		return r.tokens.For(access.Files)
 	}
 	return r.tokens.For(access.Default)
 }
 
-// tokenRegistration is what one token writes of a registration.
+// tokenRegistration is the part of a registration that is written with one token.
 type tokenRegistration struct {
 	token access.Credential
 	catalog.Registration
 }
 
-// parts splits a registration by tokens. The node, a service and each check may
-// have their own. Without tokens there is one part.
+// splitByToken splits a registration by token. The node, the service and each check may
+// have different tokens. Without tokens, there is a single part.
 func (r *Registry) parts(reg catalog.Registration) (splitByToken []*tokenRegistration) {
 	partFor := func(token access.Credential) *tokenRegistration {
 		i := slices.IndexFunc(splitByToken, func(p *tokenRegistration) bool { return p.token == token })
@@ -66,7 +67,8 @@ func (r *Registry) parts(reg catalog.Registration) (splitByToken []*tokenRegistr
 	return splitByToken
 }
 
-// writeFunc returns the function that makes a call's writes. Only the loop may call writer.
+// writeFunc returns a function that performs the writes for c. writeFunc itself must be
+// called on the loop.
 func (r *Registry) writeFunc(c local.Call) func(context.Context) error {
 	write := func(ctx context.Context, token access.Credential, cmd []byte) error {
 		return ResultError(r.servers.Write(token.NewContext(ctx), cmd))
@@ -74,7 +76,8 @@ func (r *Registry) writeFunc(c local.Call) func(context.Context) error {
 	if d := c.Deregistration; c.Kind == local.Deregister {
 		ownToken := r.tokenOf(d.ServiceID, d.CheckID)
 		return func(ctx context.Context) error {
-			// The agent's token comes first: that of the service is often deleted with it.
+			// Try the agent's token first: a service's token is often deleted along
+			// with the service.
 			err := write(ctx, r.agentToken(), state.DeregisterCommand(d))
 			if acl.IsForbidden(err) && write(ctx, ownToken, state.DeregisterCommand(d)) == nil {
 				return nil
@@ -87,7 +90,7 @@ func (r *Registry) writeFunc(c local.Call) func(context.Context) error {
 		for _, p := range parts {
 			switch err := write(ctx, p.token, state.RegisterCommand(p.Registration)); {
 			case acl.IsForbidden(err) && p.Service != nil:
-				return fmt.Errorf("service %s: %w", p.Service.ID, err) // its checks cannot be without it
+				return fmt.Errorf("service %s: %w", p.Service.ID, err) // its checks cannot be registered without it
 			case acl.IsForbidden(err):
 				denied = errors.Join(denied, err)
 			case err != nil:

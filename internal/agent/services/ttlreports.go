@@ -12,24 +12,22 @@ import (
 	"praetor/internal/local"
 )
 
-// fileReports is the file in the data directory that keeps the state of the TTL
+// fileReports is the file in the data directory that stores the state of the TTL
 // checks.
 const fileReports = "reports.json"
 
-// reportsInterval is how often the file is written while the agent runs. A crash
-// loses the reports since then, so each check gets that much more time after
-// it.
+// reportsInterval is how often the file is written while the agent runs. A crash loses
+// the reports since the last write, so after a crash each TTL is extended by this much.
 const reportsInterval = 10 * time.Second
 
-// savedReports is the content of the file.
+// savedReports is the contents of fileReports.
 type savedReports struct {
 	At     time.Time
-	Whole  bool // no report is missing, because the agent stopped in good order
+	Whole  bool // the agent stopped cleanly, so no report is missing
 	Checks []local.Report
 }
 
-// restoreReports lets the TTL checks continue from their state before the
-// restart.
+// restoreReports restores the TTL checks to their state before the restart.
 func (r *Registry) restoreReports(now time.Duration) {
 	if r.dir == "" {
 		return
@@ -44,21 +42,21 @@ func (r *Registry) restoreReports(now time.Duration) {
 		err = json.Unmarshal(b, &saved)
 	}
 	if err != nil {
-		r.log.Warn("agent: the last reports to TTL checks cannot be read; the checks begin anew", "file", path, "error", err)
+		r.log.Warn("agent: failed to read the saved state of TTL checks; the checks start from their initial state", "file", path, "error", err)
 		return
 	}
 	downtime := max(0, time.Since(saved.At)) // the clock may have been set back
 	for i, c := range saved.Checks {
 		saved.Checks[i].Left -= downtime
-		if !saved.Whole && !c.Initial { // a first report would have been written at once
+		if !saved.Whole && !c.Initial { // a first report would have been written immediately
 			saved.Checks[i].Left += reportsInterval
 		}
 	}
 	r.state.RestoreReports(now, saved.Checks)
 }
 
-// persistReports writes the file at intervals, whenever the core says that it is
-// due, and once more when the agent has stopped.
+// persistReports writes the file periodically, whenever the core requests it, and once
+// more after the loop has stopped.
 func (r *Registry) persistReports(ctx context.Context) {
 	if r.dir == "" {
 		return
@@ -68,7 +66,7 @@ func (r *Registry) persistReports(ctx context.Context) {
 	for written := 0; ; {
 		var k savedReports
 		if err := r.loop.Call(ctx, func(now time.Duration) { k.Checks = r.state.Reports(now) }); err != nil {
-			<-r.loop.Done // from now on, nobody else uses the state
+			<-r.loop.Done // the loop has exited, so the state is safe to access
 			k = savedReports{Whole: true, Checks: r.state.Reports(r.loop.Now())}
 		}
 		if len(k.Checks) > 0 || written > 0 {
@@ -92,6 +90,6 @@ func (r *Registry) writeReports(k savedReports) {
 		err = durable.Replace(r.file(fileReports), b)
 	}
 	if err != nil {
-		r.log.Warn("agent: cannot keep the reports to TTL checks for the next start", "error", err)
+		r.log.Warn("agent: failed to save the state of TTL checks for the next start", "error", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // maxUserEvents is how many user events an agent keeps for /v1/event/list.
 const maxUserEvents = 256
 
-// EventLog keeps the newest user events that were meant for this agent.
+// EventLog retains the most recent user events addressed to this agent.
 type EventLog struct {
 	mu    sync.Mutex
 	list  []api.UserEvent // oldest first
@@ -23,7 +23,7 @@ type EventLog struct {
 // NewEventLog returns an empty EventLog.
 func NewEventLog() *EventLog { return &EventLog{added: make(chan struct{})} }
 
-// Add adds an event and wakes those who wait for one.
+// Add appends an event and wakes any waiters.
 func (l *EventLog) Add(e api.UserEvent) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -35,15 +35,15 @@ func (l *EventLog) Add(e api.UserEvent) {
 	l.added = make(chan struct{})
 }
 
-// Newest returns the events that are kept, and a channel that is closed when
-// the next one arrives.
+// Newest returns the retained events, and a channel that is closed when the next event
+// arrives.
 func (l *EventLog) Newest() ([]api.UserEvent, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.list), l.added
 }
 
-// UserEvent converts an event of the gossip pool into one of the API.
+// UserEvent converts a gossip event to its API representation.
 func UserEvent(u swim.UserEvent) api.UserEvent {
 	return api.UserEvent{
 		ID: u.ID.String(), Name: u.Name, Payload: u.Payload, Version: 1, LTime: uint64(u.Time),
@@ -67,8 +67,8 @@ func ForNode(e api.UserEvent, node string, services []*catalog.Service) bool {
 	})
 }
 
-// matches reports whether a filter is empty or a regular expression that is
-// found in s. An invalid expression matches nothing.
+// matches reports whether filter is empty or is a regular expression that matches part
+// of s. An invalid expression matches nothing.
 func matches(filter, s string) bool {
 	if filter == "" {
 		return true

@@ -8,8 +8,8 @@ import (
 	"praetor/catalog"
 )
 
-// An event is meant for an agent if all its filters match: the node's name, the
-// name of a service, and a tag of that service.
+// An event applies to an agent if all its filters match: the node name, the name of a
+// service, and a tag of that service.
 func TestEventFilters(t *testing.T) {
 	services := []*catalog.Service{{Service: "web", Tags: []string{"v1", "blue"}}, {Service: "db", Tags: []string{"primary"}}}
 	for _, c := range []struct {
@@ -23,19 +23,19 @@ func TestEventFilters(t *testing.T) {
 		{"", "web|api", "", true},
 		{"", "^api", "", false},
 		{"", "web", "blue", true},
-		{"", "web", "primary", false}, // the tag is of another service
+		{"", "web", "primary", false}, // the tag belongs to another service
 		{"", "web|db", "primary", true},
 		{"n2", "web", "", false},
-		{"[", "", "", false}, // from an agent that checks less
+		{"[", "", "", false}, // invalid filter from a less strict agent
 	} {
 		e := api.UserEvent{NodeFilter: c.node, ServiceFilter: c.service, TagFilter: c.tag}
 		if got := ForNode(e, "n1", services); got != c.want {
-			t.Errorf("node %q service %q tag %q: %v", c.node, c.service, c.tag, got)
+			t.Errorf("ForNode(node %q, service %q, tag %q) = %v, want the opposite", c.node, c.service, c.tag, got)
 		}
 	}
 }
 
-// An agent keeps the newest 256 events, and wakes clients that wait for one.
+// An agent retains the newest 256 events and wakes waiting clients.
 func TestEventLogKeepsTheNewest(t *testing.T) {
 	l := NewEventLog()
 	_, added := l.Newest()
@@ -44,11 +44,11 @@ func TestEventLogKeepsTheNewest(t *testing.T) {
 	}
 	list, _ := l.Newest()
 	if len(list) != 256 || list[0].Name != "44" || list[255].Name != "299" {
-		t.Errorf("%d events, from %s to %s", len(list), list[0].Name, list[len(list)-1].Name)
+		t.Errorf("got %d events from %s to %s, want 256 from 44 to 299", len(list), list[0].Name, list[len(list)-1].Name)
 	}
 	select {
 	case <-added:
 	default:
-		t.Error("nobody was woken")
+		t.Error("Add did not close the channel returned by Newest")
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"praetor/swim"
 )
 
-// RuntimeGauges returns gauges of the Go runtime.
+// RuntimeGauges returns gauges for the Go runtime.
 func RuntimeGauges() []api.Gauge {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
@@ -27,8 +27,8 @@ func RuntimeGauges() []api.Gauge {
 	}
 }
 
-// GossipGauges returns the counters of a gossip pool, labelled with the pool's
-// name. dropped counts the messages that were dropped before the core saw them.
+// GossipGauges returns the counters of a gossip pool, labeled with the pool's name.
+// dropped counts the messages that were dropped before they reached the core.
 func GossipGauges(name string, st swim.Stats, dropped map[string]uint64) []api.Gauge {
 	var list []api.Gauge
 	add := func(metric string, value uint64) {

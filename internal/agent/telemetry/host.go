@@ -10,9 +10,8 @@ import (
 	"praetor/api"
 )
 
-// Host describes the machine and the disk that dir is on. Everything comes from
-// the system's own files. On a system without /proc, most of it is empty, and
-// Errors says so.
+// Host describes the machine and the disk that holds dir. All data comes from system
+// files. On a system without /proc, most fields are empty and Errors explains why.
 func Host(dir string) api.Host {
 	p := proc{read: os.ReadFile}
 	host := api.Host{
@@ -23,7 +22,7 @@ func Host(dir string) api.Host {
 	return host
 }
 
-// proc reads the files in which Linux describes the machine.
+// proc reads the Linux files that describe the machine, and collects any errors.
 type proc struct {
 	read func(name string) ([]byte, error)
 	errs []string
@@ -37,7 +36,8 @@ func (p *proc) readString(name string) string {
 	return strings.TrimSpace(string(b))
 }
 
-// forEachPair calls f with the key and the value of each line that has a separator.
+// forEachPair calls f with the key and value of each line in text that contains
+// separator.
 func forEachPair(text, separator string, f func(key, value string)) {
 	for line := range strings.Lines(text) {
 		if key, value, ok := strings.Cut(line, separator); ok {
@@ -66,8 +66,7 @@ func (p *proc) memory() (m api.HostMemory) {
 	return m
 }
 
-// cpus reads /proc/cpuinfo. The description of each processor begins with its
-// number:
+// cpus reads /proc/cpuinfo, where each processor's section starts with its number:
 //
 //	processor	: 0
 //	model name	: AMD EPYC
@@ -111,7 +110,7 @@ func (p *proc) cpus() []api.HostCPU {
 	return cpus
 }
 
-// info reads the name of the machine and what system it runs.
+// info reads the hostname and operating system details.
 func (p *proc) info() api.HostInfo {
 	i := api.HostInfo{OS: runtime.GOOS, KernelArch: kernelArch[runtime.GOARCH]}
 	if i.KernelArch == "" {
@@ -129,7 +128,7 @@ func (p *proc) info() api.HostInfo {
 			i.BootTime, _ = strconv.ParseUint(value, 10, 64)
 		}
 	})
-	// The fourth field has the numbers of running and of all processes: 2/95.
+	// The fourth field is running/total processes, such as 2/95.
 	if load := strings.Fields(p.readString("/proc/loadavg")); len(load) > 3 {
 		_, all, _ := strings.Cut(load[3], "/")
 		i.Procs, _ = strconv.ParseUint(all, 10, 64)
@@ -151,8 +150,7 @@ func (p *proc) info() api.HostInfo {
 	return i
 }
 
-// kernelArch maps Go's names of architectures to the kernel's where they
-// differ.
+// kernelArch maps Go architecture names to kernel names, where they differ.
 var kernelArch = map[string]string{"amd64": "x86_64", "arm64": "aarch64", "386": "i686"}
 
 func percent(part, whole uint64) float64 {
@@ -162,7 +160,7 @@ func percent(part, whole uint64) float64 {
 	return 100 * float64(part) / float64(whole)
 }
 
-// FreeSpace returns the free space on the disk that dir is on.
+// FreeSpace returns the free space on the disk that holds dir.
 func FreeSpace(dir string) (bytes uint64, known bool) {
 	var p proc
 	d := p.disk(dir)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// The files were copied from a real machine. A missing file is reported and
-// does no harm.
+// The file contents come from a real machine. A missing file is reported but is not
+// fatal.
 func TestHostParsesSystemFiles(t *testing.T) {
 	files := map[string]string{
 		"/proc/meminfo":              "MemTotal:        8000 kB\nMemFree:         1000 kB\nMemAvailable:    6000 kB\nBuffers:             3 kB\nHugePages_Total:       0\n",
@@ -26,21 +26,21 @@ func TestHostParsesSystemFiles(t *testing.T) {
 	}
 	p := proc{read: read}
 	if m := p.memory(); m.Total != 8000<<10 || m.Used != 2000<<10 || m.UsedPercent != 25 || m.Free != 1000<<10 || m.Buffers != 3<<10 {
-		t.Errorf("memory %+v", m)
+		t.Errorf("unexpected memory() = %+v", m)
 	}
 	if c := p.cpus(); len(c) != 2 || c[0].ModelName != "AMD EPYC" || c[0].Model != "1" || c[0].Family != "25" || c[0].MHz != 2445.4 ||
 		c[0].CacheSize != 512 || strings.Join(c[0].Flags, ",") != "fpu,vme" || c[1].CPU != 1 || c[1].VendorID != "AuthenticAMD" {
-		t.Errorf("cpus %+v", c)
+		t.Errorf("unexpected cpus() = %+v", c)
 	}
 	if i := p.info(); i.KernelVersion != "6.1.0" || i.Uptime != 1234 || i.BootTime != 1700000000 || i.Procs != 95 ||
 		i.Platform != "ubuntu" || i.PlatformFamily != "debian" || i.PlatformVersion != "24.04" {
-		t.Errorf("info %+v", i)
+		t.Errorf("unexpected info() = %+v", i)
 	}
 	if len(p.errs) != 0 {
-		t.Errorf("errors %q", p.errs)
+		t.Errorf("errors = %q, want none", p.errs)
 	}
 	if d := p.disk(t.TempDir()); d.Total > 0 && (d.Used > d.Total || d.UsedPercent < 0 || d.UsedPercent > 100) {
-		t.Errorf("disk %+v", d)
+		t.Errorf("inconsistent disk() = %+v", d)
 	}
 	clear(files)
 	if m, c, i := p.memory(), p.cpus(), p.info(); m.UsedPercent != 0 || len(c) != 0 || i.Uptime != 0 || len(p.errs) != 7 {
@@ -48,6 +48,6 @@ func TestHostParsesSystemFiles(t *testing.T) {
 	}
 	p.disk("/no/such/directory")
 	if len(p.errs) != 8 {
-		t.Errorf("errors %q", p.errs)
+		t.Errorf("errors = %q, want 8", p.errs)
 	}
 }

@@ -7,8 +7,7 @@ import (
 	"praetor/api"
 )
 
-// disk describes the file system that dir is on. If dir is "", it takes the
-// root.
+// disk describes the file system that holds dir, or the root file system if dir is "".
 func (p *proc) disk(dir string) api.HostDisk {
 	d := api.HostDisk{Path: cmp.Or(dir, "/")}
 	var st syscall.Statfs_t

@@ -6,21 +6,19 @@ import (
 	"strings"
 )
 
-// logTime is the format of a JSON line's time. It is that of Consul's logger,
-// hclog.
+// logTime is the timestamp format for JSON logs. It matches hclog, Consul's logger.
 const logTime = "2006-01-02T15:04:05.000000Z07:00"
 
-// NewLogJSON returns a handler that writes each line as JSON. The keys are
-// Consul's, so that a program that collects Consul's log can collect this one:
+// NewLogJSON returns a handler that writes each record as JSON. It uses Consul's keys,
+// so that log collectors configured for Consul work unchanged:
 //
 //	{"@timestamp":"2030-01-02T13:00:00.000000Z","@level":"info","@message":"agent: started","node":"n1"}
 func NewLogJSON(w io.Writer, level slog.Leveler) slog.Handler {
 	return slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: consulKey})
 }
 
-// consulKey gives slog's own attributes the names that Consul uses. An
-// attribute of the agent that happens to be called level or time has another
-// type, and keeps its name.
+// consulKey renames slog's built-in attributes to Consul's names. An agent attribute
+// that happens to be called level or time has a different type and keeps its name.
 func consulKey(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) > 0 {
 		return a
@@ -42,8 +40,7 @@ func consulKey(groups []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// levelName returns slog's name of a level in lower case, or "trace" below
-// debug.
+// levelName returns slog's name for l in lower case, or "trace" for levels below debug.
 func levelName(l slog.Level) string {
 	if l < slog.LevelDebug {
 		return "trace"

@@ -11,9 +11,9 @@ import (
 	"praetor/internal/lib/redact"
 )
 
-// LogStream lets clients listen to the agent's log, each at its own level. The
-// log never waits for a listener. Each listener has a queue; lines that do not
-// fit are counted and left out.
+// LogStream streams the agent's log to clients, each at its own level. Logging never
+// blocks on a listener: each listener has a queue, and lines that do not fit are
+// counted and dropped.
 type LogStream struct {
 	mu        sync.Mutex // held while the list of listeners changes
 	listeners atomic.Pointer[[]*listener]
@@ -28,17 +28,17 @@ type listener struct {
 }
 
 const (
-	logQueueSize    = 512 // lines that may wait for one listener
-	maxLogListeners = 32  // listeners at the same time
+	logQueueSize    = 512 // lines queued per listener
+	maxLogListeners = 32  // concurrent listeners
 )
 
-// Wrap returns a handler that passes each record to base and to all listeners,
-// without secrets.
+// Wrap returns a handler that redacts each record and passes it to base and to all
+// listeners.
 func (t *LogStream) Wrap(base slog.Handler) slog.Handler {
 	return redact.Handler(&streamHandler{stream: t, base: base, with: func(h slog.Handler) slog.Handler { return h }})
 }
 
-// All returns the present listeners.
+// All returns the current listeners.
 func (t *LogStream) All() []*listener {
 	if ls := t.listeners.Load(); ls != nil {
 		return *ls
@@ -65,8 +65,8 @@ func (t *LogStream) remove(l *listener) {
 	t.listeners.Store(&ls)
 }
 
-// streamHandler is a log handler that also serves the listeners. It has the
-// attributes and groups that were added to it.
+// streamHandler is a slog.Handler that also sends records to the listeners. It
+// remembers the attributes and groups added to it.
 type streamHandler struct {
 	stream *LogStream
 	base   slog.Handler
@@ -92,14 +92,14 @@ func (h *streamHandler) Handle(ctx context.Context, r slog.Record) error {
 	return h.base.Handle(ctx, r)
 }
 
-// render returns a record as one line.
+// render formats r as one line.
 func (h *streamHandler) render(ctx context.Context, r slog.Record, asJSON bool) []byte {
 	var b bytes.Buffer
 	var out slog.Handler = slog.NewTextHandler(&b, &slog.HandlerOptions{Level: r.Level})
 	if asJSON {
 		out = NewLogJSON(&b, r.Level)
 	} else {
-		b.WriteString("[" + r.Level.String() + "] ") // by which readers of Consul's log find the level
+		b.WriteString("[" + r.Level.String() + "] ") // tools that read Consul's log expect this prefix
 	}
 	_ = h.with(out).Handle(ctx, r) // writing to a buffer never fails
 	return b.Bytes()
@@ -123,16 +123,16 @@ func (l *listener) queue(line []byte) {
 	}
 }
 
-// Listen calls write with each line of the log, until ctx ends or write fails.
-// Its first call has no line: it says that listening has begun.
+// Listen calls write with each log line until ctx is done or write fails. The first
+// call passes nil to signal that streaming has started.
 func (t *LogStream) Listen(ctx context.Context, level slog.Level, asJSON bool, write func([]byte) error) {
 	l := &listener{level: level, asJSON: asJSON, lines: make(chan []byte, logQueueSize)}
 	if !t.add(l) {
-		_ = write(l.formatNotice("agent: too many listen to this log already", "bound", maxLogListeners))
+		_ = write(l.formatNotice("agent: too many clients are already streaming the log", "limit", maxLogListeners))
 		return
 	}
 	defer t.remove(l)
-	if write(nil) != nil { // sends the HTTP header, so that the client knows that it listens
+	if write(nil) != nil { // sends the HTTP header, so the client knows streaming has started
 		return
 	}
 	for {
@@ -144,18 +144,18 @@ func (t *LogStream) Listen(ctx context.Context, level slog.Level, asJSON bool, w
 		case <-ctx.Done():
 			return
 		}
-		// The lines that were left out belong after those that are queued
-		// already, and before all that are queued from now on.
+		// Report dropped lines once the queue is empty, so that the notice appears
+		// where the lines are missing.
 		if n := l.dropped.Load(); n > 0 && len(l.lines) == 0 {
 			l.dropped.Add(^(n - 1)) // subtracts n
-			if write(l.formatNotice("agent: lines were left out here, because they came faster than they were read", "lines", n)) != nil {
+			if write(l.formatNotice("agent: dropped log lines here because the client is reading too slowly", "lines", n)) != nil {
 				return
 			}
 		}
 	}
 }
 
-// formatNotice returns a line for this listener only.
+// formatNotice formats a warning intended only for this listener.
 func (l *listener) formatNotice(msg string, args ...any) []byte {
 	var b bytes.Buffer
 	var h slog.Handler = slog.NewTextHandler(&b, nil)

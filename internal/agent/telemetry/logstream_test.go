@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// newStreamedLog returns a log with a LogStream, and the buffer that the log writes to.
+// newStreamedLog returns a LogStream, a logger attached to it, and the buffer that the
+// logger writes to.
 func newStreamedLog() (*LogStream, *slog.Logger, *bytes.Buffer) {
 	var buf bytes.Buffer
 	stream := new(LogStream)
@@ -20,15 +21,15 @@ func newStreamedLog() (*LogStream, *slog.Logger, *bytes.Buffer) {
 	return stream, slog.New(stream.Wrap(base)), &buf
 }
 
-// Each listener must get the levels that it asked for, with the log's
-// attributes, whatever the log itself writes. It must get nothing from before
-// or after it listened.
+// Each listener must receive the levels that it requested, with the logger's
+// attributes, regardless of the base handler's level. It must receive nothing logged
+// before it started or after it stopped.
 func TestListenersReceiveRequestedLevels(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stream, log, base := newStreamedLog()
 		log.Warn("before")
 		if log.Enabled(t.Context(), slog.LevelDebug) {
-			t.Error("debug lines are made though nobody wants them")
+			t.Error("debug level is enabled without a debug listener")
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		var all, severe strings.Builder
@@ -47,28 +48,28 @@ func TestListenersReceiveRequestedLevels(t *testing.T) {
 		log.Error("after")
 		for _, want := range []string{"level=DEBUG msg=fine pool=wan raft.term=3\n", "level=ERROR msg=bad pool=wan raft.term=4\n"} {
 			if !strings.Contains(all.String(), want) {
-				t.Errorf("heard %s, want %s", all.String(), want)
+				t.Errorf("listener got %s, want %s", all.String(), want)
 			}
 		}
 		if got := severe.String(); !strings.Contains(got, `"@message":"bad","pool":"wan","raft":{"term":4}}`) || strings.Contains(got, "fine") {
-			t.Errorf("as JSON: %s", got)
+			t.Errorf("JSON listener got %s, want only the error line", got)
 		}
 		if got := base.String(); strings.Contains(got, "fine") || strings.Count(got, "\n") != 3 {
-			t.Errorf("the log itself has %s", got)
+			t.Errorf("base handler got %s, want 3 lines and no debug line", got)
 		}
 		for _, b := range []*strings.Builder{&all, &severe} {
 			if strings.Contains(b.String(), "before") || strings.Contains(b.String(), "after") {
-				t.Errorf("heard outside of its time: %s", b.String())
+				t.Errorf("listener got a line logged while it was not listening: %s", b.String())
 			}
 		}
 		if n := len(stream.All()); n != 0 {
-			t.Errorf("%d listeners are left", n)
+			t.Errorf("%d listeners remain, want 0", n)
 		}
 	})
 }
 
-// The log must not wait for a slow listener. It drops lines, counts them, and
-// says so at the place where they are missing.
+// Logging must not block on a slow listener. Excess lines are dropped and counted, and
+// a notice appears where they are missing.
 func TestSlowListenerDoesNotBlockLogging(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stream, log, _ := newStreamedLog()
@@ -85,28 +86,28 @@ func TestSlowListenerDoesNotBlockLogging(t *testing.T) {
 		})
 		synctest.Wait()
 		for i := range 2000 {
-			log.Info(fmt.Sprint("line ", i)) // would block for ever
+			log.Info(fmt.Sprint("line ", i)) // would hang if logging blocked
 		}
 		close(release)
 		synctest.Wait()
-		log.Info("behind")
+		log.Info("afterward")
 		synctest.Wait()
 		cancel()
 		// One line was being written while the queue filled.
 		const kept = logQueueSize + 1
 		if len(got) != kept+2 {
-			t.Fatalf("%d lines, want %d, a word on the others, and one behind", len(got), kept)
+			t.Fatalf("got %d lines, want %d plus the drop notice and one later line", len(got), kept)
 		}
-		if want := fmt.Sprintf("lines=%d", 2000-kept); !strings.Contains(got[kept], want) || !strings.Contains(got[kept], "left out") {
+		if want := fmt.Sprintf("lines=%d", 2000-kept); !strings.Contains(got[kept], want) || !strings.Contains(got[kept], "dropped log lines") {
 			t.Errorf("got %s, want a line with %s", got[kept], want)
 		}
-		if !strings.Contains(got[kept+1], "behind") {
-			t.Errorf("got %s at the end", got[kept+1])
+		if !strings.Contains(got[kept+1], "afterward") {
+			t.Errorf("last line = %s, want the line logged after the notice", got[kept+1])
 		}
 	})
 }
 
-// Once a client has received the header of the answer, it must not miss a line.
+// Once a client has received the response header, it must not miss any line.
 func TestListenSignalsStartBeforeFirstLine(t *testing.T) {
 	stream, log, _ := newStreamedLog()
 	var got []string
@@ -115,16 +116,16 @@ func TestListenSignalsStartBeforeFirstLine(t *testing.T) {
 		if got = append(got, string(line)); len(got) == 2 {
 			return stop
 		}
-		log.Info("at once")
+		log.Info("first line")
 		return nil
 	})
-	if len(got) != 2 || got[0] != "" || !strings.Contains(got[1], "at once") {
-		t.Errorf("heard %q, want nothing, and then the line", got)
+	if len(got) != 2 || got[0] != "" || !strings.Contains(got[1], "first line") {
+		t.Errorf("got %q, want an empty write followed by the line", got)
 	}
 }
 
-// A log in JSON has Consul's keys and levels. It must not change the attributes
-// of its callers.
+// JSON logs use Consul's keys and level names, and leave the caller's attributes
+// unchanged.
 func TestJSONLogUsesConsulKeys(t *testing.T) {
 	var b strings.Builder
 	h := NewLogJSON(&b, slog.LevelDebug-4)
@@ -142,12 +143,12 @@ func TestJSONLogUsesConsulKeys(t *testing.T) {
 			`"node":"n1","level":3,"raft":{"msg":"vote"}}`+"\n", level)
 	}
 	if b.String() != want.String() {
-		t.Errorf("the log has\n%swant\n%s", b.String(), want.String())
+		t.Errorf("got\n%swant\n%s", b.String(), want.String())
 	}
 }
 
-// A client that has gone is removed at the next line. The number of listeners
-// is limited.
+// A disconnected client is removed when the next line is logged. The number of
+// listeners is limited.
 func TestListenersAreRemovedAndLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stream, log, _ := newStreamedLog()
@@ -162,7 +163,7 @@ func TestListenersAreRemovedAndLimited(t *testing.T) {
 		log.Info("is anybody there?")
 		synctest.Wait()
 		if n := len(stream.All()); n != 0 {
-			t.Errorf("%d listeners are left", n)
+			t.Errorf("%d listeners remain, want 0", n)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		rejected := 0
@@ -176,7 +177,7 @@ func TestListenersAreRemovedAndLimited(t *testing.T) {
 			synctest.Wait()
 		}
 		if rejected != 3 || len(stream.All()) != maxLogListeners {
-			t.Errorf("%d refused, %d listen; want 3 and %d", rejected, len(stream.All()), maxLogListeners)
+			t.Errorf("%d rejected and %d listening, want 3 and %d", rejected, len(stream.All()), maxLogListeners)
 		}
 		cancel()
 		synctest.Wait()

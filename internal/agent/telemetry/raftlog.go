@@ -8,12 +8,12 @@ import (
 	"praetor/internal/server"
 )
 
-// RaftLog writes a server core's trace into the agent's log in a readable form:
-// nodes appear under their names, and repetitions are logged at debug level.
+// RaftLog writes the server core's trace events to the agent's log in readable form: it
+// replaces node IDs with names and logs repeated messages at debug level.
 type RaftLog struct {
 	log  *slog.Logger
 	name func(id string) string // returns a node's name, or the ID if it is unknown
-	last string                 // the last line, without its numbers
+	last string                 // the previous message, without its numbers
 }
 
 // NewRaftLog returns a RaftLog that writes to log. name returns a node's name.
@@ -23,12 +23,12 @@ func NewRaftLog(log *slog.Logger, name func(id string) string) *RaftLog {
 
 var (
 	uuidInText = regexp.MustCompile(`[0-9a-f]{8}-([0-9a-f]{4}-){3}[0-9a-f]{12}`)
-	numbers    = regexp.MustCompile(` [0-9]+( |$)`) // numbers that are whole words, so that digits in names stay
+	numbers    = regexp.MustCompile(` [0-9]+( |$)`) // standalone numbers only, not digits in names
 )
 
-// Log writes one line. Gossip steps are logged at debug level, because the
-// pool logs their outcome. So are repetitions, such as the pre-votes of a
-// server that is cut off.
+// Log logs one event. Gossip events are logged at debug level, because the pool logs
+// their outcome. So are repeated messages, such as the pre-votes of a partitioned
+// server.
 func (s *RaftLog) Log(e server.TraceEvent) {
 	level := slog.LevelInfo
 	pattern := numbers.ReplaceAllString(e.What, " ")
@@ -48,7 +48,7 @@ func (s *RaftLog) Log(e server.TraceEvent) {
 	s.log.LogAttrs(context.Background(), level, WithNames(e.What, s.name), attrs...)
 }
 
-// WithNames replaces the node IDs in a text by the nodes' names.
+// WithNames replaces the node IDs in text with node names.
 func WithNames(text string, name func(id string) string) string {
 	return uuidInText.ReplaceAllStringFunc(text, name)
 }

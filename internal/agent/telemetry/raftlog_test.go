@@ -30,7 +30,7 @@ func TestRaftLogNamesNodesAndHidesRepetitions(t *testing.T) {
 	}
 	s.Log(server.TraceEvent{What: "raft: becomes leader", Term: 7})
 	if line := "msg=\"raft: becomes leader\" term=7\n"; !strings.HasSuffix(out.String(), line) {
-		t.Errorf("of a leader is told %q, want at the end %q", out.String(), line)
+		t.Errorf("log = %q, want suffix %q", out.String(), line)
 	}
 	out.Truncate(strings.LastIndex(out.String(), "time="))
 	var logged []string
@@ -41,6 +41,6 @@ func TestRaftLogNamesNodesAndHidesRepetitions(t *testing.T) {
 	want := "raft: votes for n1|raft: asks for pre-votes for term 2|raft: follows n1|raft: asks for pre-votes for term 5|" +
 		"catalog: web1 becomes critical|catalog: web2 becomes critical"
 	if got := strings.Join(logged, "|"); got != want {
-		t.Errorf("told %s\nwant %s", got, want)
+		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }

@@ -11,21 +11,21 @@ import (
 	"praetor/raft"
 )
 
-// ServerMetrics measures how a server writes its log.
+// ServerMetrics collects a server's write and Raft metrics.
 type ServerMetrics struct {
-	commits    metric.Distribution // how long writes took while this server led
+	commits    metric.Distribution // write latency while this server was the leader
 	writes     writeTimes
-	AppendTime metric.Distribution // how long one append to the log on disk took, with its fsync
+	AppendTime metric.Distribution // latency of one log append, including fsync
 	Entries    atomic.Uint64       // the number of entries written to the log on disk
 
-	roles         [raft.Leader + 1]atomic.Uint64 // how often this server took each role
-	leaderChanges atomic.Uint64                  // how often the leader changed
+	roles         [raft.Leader + 1]atomic.Uint64 // transitions into each role
+	leaderChanges atomic.Uint64                  // leader changes
 
-	last *server.Status // only the loop uses it
+	last *server.Status // accessed only on the loop
 }
 
-// writeTimes holds how long writes took, by the kind of command. The names are
-// those that state.CommandName returns.
+// writeTimes holds write latencies by command type. The field names match the names
+// that state.CommandName returns.
 type writeTimes struct{ kvs, catalog, txn, operator, other metric.Distribution }
 
 func (t *writeTimes) forCommand(name string) *metric.Distribution {
@@ -42,7 +42,7 @@ func (t *writeTimes) forCommand(name string) *metric.Distribution {
 	return &t.other
 }
 
-// RecordWrite records a write that has been answered.
+// RecordWrite records the latency of a completed write.
 func (m *ServerMetrics) RecordWrite(cmd []byte, start time.Time, isLeader bool) {
 	elapsed := time.Since(start)
 	m.writes.forCommand(state.CommandName(cmd)).Add(elapsed)
@@ -51,8 +51,8 @@ func (m *ServerMetrics) RecordWrite(cmd []byte, start time.Time, isLeader bool) 
 	}
 }
 
-// RecordStatus counts what has changed since the last status. A status never changes;
-// each change makes a new one.
+// RecordStatus counts the role and leader changes since the previous status. A Status
+// is immutable, so an unchanged pointer means that nothing has changed.
 func (m *ServerMetrics) RecordStatus(status *server.Status) {
 	old := m.last
 	if status == old {
@@ -67,8 +67,7 @@ func (m *ServerMetrics) RecordStatus(status *server.Status) {
 	}
 }
 
-// Report adds the measurements to a report. They have Consul's names where
-// Consul has them.
+// Report appends the metrics to dst, using Consul's names where they exist.
 func (m *ServerMetrics) Report(dst *api.Metrics) {
 	count := func(name string, n uint64) { dst.Counters = append(dst.Counters, api.Count(name, n, nil)) }
 	times := func(name string, d *metric.Distribution) { dst.Samples = append(dst.Samples, api.Times(name, d, nil)) }

@@ -9,12 +9,12 @@ import (
 	"praetor/api"
 )
 
-// Statsd turns reports of metrics into lines for statsd. Counters and times are
-// totals in a report, so a line has what was added since the report before.
+// Statsd converts metric reports to statsd lines. Counters and timers are cumulative in
+// a report, so each line carries the increase since the previous report.
 type Statsd struct {
-	Prefix string // instead of "consul"
-	Host   string // inserted into the names of gauges; "" for none
-	Tags   bool   // labels are tags, as dogstatsd has them, and no parts of the name
+	Prefix string // replaces "consul"
+	Host   string // inserted into gauge names; "" for none
+	Tags   bool   // send labels as DogStatsD tags instead of in the name
 
 	last map[string]api.Sample
 }
@@ -23,12 +23,12 @@ type Statsd struct {
 //
 //	consul.web1.members.servers.dc1:3|g
 //	consul.raft.apply:17|c
-//	consul.kvs.apply:1.25|ms|@0.05   20 times, 1.25 ms on average
+//	consul.kvs.apply:1.25|ms|@0.05   20 samples, 1.25 ms on average
 func (s *Statsd) Lines(m api.Metrics) []string {
 	var out []string
 	for _, g := range m.Gauges {
 		if strings.Contains(strings.TrimPrefix(g.Name, "consul."), ".runtime.") {
-			continue // a second name of a gauge, with the host in it
+			continue // an alias of another gauge that includes the hostname
 		}
 		name, tags := s.name(g.Name, s.Host, g.Labels)
 		out = append(out, fmt.Sprintf("%s:%g|g%s", name, g.Value, tags))
@@ -54,7 +54,7 @@ func (s *Statsd) Lines(m api.Metrics) []string {
 	return out
 }
 
-// name returns the name of a metric, and its tags.
+// name returns the full name of a metric and its tags.
 func (s *Statsd) name(name, host string, labels map[string]string) (full, tags string) {
 	parts := []string{s.Prefix}
 	if host != "" {

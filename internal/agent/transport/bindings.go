@@ -16,12 +16,13 @@ import (
 
 const maxBindings = 4 << 20 // bytes in a wan.Message
 
-// ErrNoBindings says that a server accepted the connection and closed it without a
-// response, as those of older releases do.
+// ErrNoBindings means that a server accepted the connection and closed it without
+// responding, as older releases do.
 var ErrNoBindings = errors.New("the server does not exchange bindings; it may run an older release")
 
-// Exchange sends this server's bindings to another server and returns that server's.
-// Each exchange has its own connection, so a response shows who has the address now.
+// Exchange sends this server's bindings to another server and returns the other
+// server's bindings. Each exchange uses a new connection, so the response comes from
+// whichever server currently has the address.
 func (d Dialer) Exchange(ctx context.Context, server netip.AddrPort, m wan.Message) (wan.Message, error) {
 	c, err := d.forProtocol(portBindings)(ctx, server.String())
 	if err != nil {
@@ -42,7 +43,8 @@ func (d Dialer) Exchange(ctx context.Context, server netip.AddrPort, m wan.Messa
 	return wan.Message{}, ErrNoBindings
 }
 
-// ServeBindings makes the port respond to [Dialer.Exchange] with f. Call it before Run.
+// ServeBindings sets f as the handler for [Dialer.Exchange] requests. Call it before
+// Run.
 func (p *Port) ServeBindings(f func(wan.Message) wan.Message) { p.bindings = f }
 
 func (p *Port) serveBindings(c net.Conn, r io.Reader) error {

@@ -9,8 +9,8 @@ import (
 	"praetor/internal/lib/slowlock"
 )
 
-// bufferBody reads the body of a short request into memory, so that each
-// attempt to send the request can use it.
+// bufferBody reads the body of a short request into memory, so that it can be resent on
+// each attempt.
 func bufferBody(req *http.Request) (*http.Request, error) {
 	if req.ContentLength <= 0 || req.GetBody != nil || req.ContentLength > mux.MaxBody {
 		return req, nil
@@ -42,9 +42,9 @@ func attemptBody(req *http.Request) io.ReadCloser {
 	return &reusableBody{Reader: req.Body}
 }
 
-// reusableBody is a request's body that survives a failed attempt. http.Transport
-// closes a body even if it could not connect, so Close does nothing here. The
-// HTTP server that received the request closes the real body in the end.
+// reusableBody is a request body that survives a failed attempt. http.Transport closes
+// a body even if it fails to connect, so Close does nothing. The HTTP server that
+// received the request eventually closes the underlying body.
 type reusableBody struct {
 	io.Reader
 	mu      slowlock.Mutex // held during a read
@@ -66,11 +66,10 @@ func (k *reusableBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// bodyError returns the error from reading the request's body, if that is why
-// the request failed. Otherwise it returns err. HTTP/2 itself only reports that
-// the stream has ended. If gone is set, the client's connection is broken. The
-// request's context then ends shortly before the read fails, so bodyError
-// waits for the read.
+// bodyError returns the error from reading the request body if that caused the request
+// to fail, and err otherwise. HTTP/2 itself reports only that the stream has ended.
+// clientGone means that the client's connection is broken. In that case, the request's
+// context is canceled shortly before the read fails, so bodyError waits for the read.
 func bodyError(body io.ReadCloser, clientGone bool, err error) error {
 	k, ok := body.(*reusableBody)
 	switch {
@@ -88,9 +87,9 @@ func bodyError(body io.ReadCloser, clientGone bool, err error) error {
 	return err
 }
 
-// bodyReadError is the error of a request whose body cannot be read. The cause is
-// the client, not the server that the request was sent to.
+// bodyReadError means that a request's body could not be read. The fault lies with the
+// client, not with the server that the request was sent to.
 type bodyReadError struct{ error }
 
-// Unwrap returns the error of the read.
+// Unwrap returns the underlying read error.
 func (b bodyReadError) Unwrap() error { return b.error }

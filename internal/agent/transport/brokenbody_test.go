@@ -15,26 +15,26 @@ import (
 	"praetor/swim"
 )
 
-// If a body cannot be read, the client is at fault. The server that was asked
-// must keep its place in the list.
+// An unreadable body is the client's fault, so the server that received the request
+// must keep its position in the list.
 func TestUnreadableBodyDoesNotDemoteServer(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.ReadAll(r.Body)
 	}))
 	defer s.Close()
 	r := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
-	tr := &http.Transport{} // HTTP/1.1, as the server above speaks it
+	tr := &http.Transport{} // HTTP/1.1, to match the test server
 	defer tr.CloseIdleConnections()
 	r.transport = tr
 	addr := netip.MustParseAddrPort(s.Listener.Addr().String())
 	member := func(host string) swim.Member {
 		return swim.Member{State: swim.Alive, Addr: netip.AddrPortFrom(netip.MustParseAddr(host), 1), Tags: roster.ServerTags("dc1", "1", int(addr.Port()))}
 	}
-	r.update([]swim.Member{member("127.0.0.1")}, "client") // first, and so asked first
+	r.update([]swim.Member{member("127.0.0.1")}, "client") // added first, so it is tried first
 	r.update([]swim.Member{member("127.0.0.1"), member("127.0.0.2")}, "client")
 	before := r.pool.Addrs()
 
-	for _, length := range []int64{-1, 100, 1 << 20} { // the second is that of a short one
+	for _, length := range []int64{-1, 100, 1 << 20} { // 100 makes it a short request
 		req := httptest.NewRequest("PUT", "/v1/kv/a", io.MultiReader(strings.NewReader("half"), iotest.ErrReader(errors.New("cut off"))))
 		req.ContentLength = length
 		rec := httptest.NewRecorder()
@@ -44,6 +44,6 @@ func TestUnreadableBodyDoesNotDemoteServer(t *testing.T) {
 		}
 	}
 	if after := r.pool.Addrs(); len(before) != 2 || after[0] != before[0] {
-		t.Errorf("the servers were %v and are %v", before, after)
+		t.Errorf("server order changed from %v to %v", before, after)
 	}
 }

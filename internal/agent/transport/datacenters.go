@@ -20,15 +20,15 @@ import (
 	"praetor/swim"
 )
 
-// Datacenters sends a server's requests to other datacenters. A server there answers
-// them as it answers a client agent of its own.
+// Datacenters forwards a server's requests to other datacenters. The remote server
+// handles them like requests from one of its own client agents.
 type Datacenters struct {
 	*sender
 	hold    time.Duration // how long a request waits for a server that has a leader
 	localDC string
 	traffic traffic
 
-	// Self returns the identity of this server's cluster. Set it before the first use.
+	// Self returns the identity of this server's cluster. Set it before first use.
 	Self func() roster.Identity
 
 	// Guarded by sender.mu.
@@ -36,8 +36,8 @@ type Datacenters struct {
 	changed   chan struct{} // closed and replaced by Change
 }
 
-// NewDatacenters returns the datacenters as a server sees them that knows only its
-// own. id is the server's.
+// NewDatacenters returns a Datacenters that initially knows only localDC. id is this
+// server's ID.
 func NewDatacenters(ctx context.Context, d Dialer, localDC, id string, hold time.Duration, log *slog.Logger) *Datacenters {
 	return &Datacenters{
 		sender: newSender(ctx, d, log), hold: hold, localDC: localDC, Self: func() roster.Identity { return roster.Identity{} },
@@ -45,8 +45,8 @@ func NewDatacenters(ctx context.Context, d Dialer, localDC, id string, hold time
 	}
 }
 
-// View calls f with the directory, which f must not keep. It returns a channel that is
-// closed by the next Change.
+// View calls f with the directory, which f must not retain. It returns a channel that
+// is closed by the next Change.
 func (d *Datacenters) View(f func(*wan.Directory)) (changed <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -55,7 +55,8 @@ func (d *Datacenters) View(f func(*wan.Directory)) (changed <-chan struct{}) {
 	return d.changed
 }
 
-// Change is like View, and wakes the requests that wait for the directory.
+// Change is like View, but also wakes the requests that are waiting for the directory
+// to change.
 func (d *Datacenters) Change(f func(*wan.Directory)) {
 	d.View(func(dir *wan.Directory) {
 		f(dir)
@@ -64,7 +65,8 @@ func (d *Datacenters) Change(f func(*wan.Directory)) {
 	})
 }
 
-// Await waits until ready reports true, ctx ends or the timeout passes.
+// Await waits until ready returns true, ctx is done or the timeout expires. It reports
+// whether ready returned true.
 func (d *Datacenters) Await(ctx context.Context, timeout time.Duration, ready func(*wan.Directory) bool) (ok bool) {
 	for deadline := time.Now().Add(timeout); ; {
 		changed := d.View(func(dir *wan.Directory) { ok = ready(dir) })
@@ -81,20 +83,21 @@ func (d *Datacenters) Await(ctx context.Context, timeout time.Duration, ready fu
 	}
 }
 
-// Update takes the servers from the members of the WAN pool; see
+// Update refreshes the servers from the members of the WAN pool; see
 // [wan.Directory.Update].
 func (d *Datacenters) Update(members []swim.Member, rtt func(member string) time.Duration) {
 	d.Change(func(dir *wan.Directory) { dir.Update(members, rtt) })
 }
 
-// Names returns all known datacenters, the own one first, the others by distance.
+// Names returns all known datacenters: the local one first, then the others by
+// distance.
 func (d *Datacenters) Names() (names []string) {
 	d.View(func(dir *wan.Directory) { names = dir.Names() })
 	return names
 }
 
-// Forward returns a handler that forwards users' requests to a datacenter. If none of
-// its servers is known, the error is a [wan.NoPathError].
+// Forward returns a handler that forwards user requests to a datacenter. If none of its
+// servers is known, the error is a [wan.NoPathError].
 func (d *Datacenters) Forward(datacenter string) (_ http.Handler, err error) {
 	d.View(func(dir *wan.Directory) { _, err = dir.Route(datacenter, "") })
 	if err != nil && !errors.Is(err, wan.ErrWait) {
@@ -114,19 +117,19 @@ func (t datacenterTransport) RoundTrip(req *http.Request) (*http.Response, error
 	return t.Do(t.name, req)
 }
 
-// These headers say where a forwarded request comes from.
+// These headers identify the origin of a forwarded request.
 const (
 	headerFrom        = "X-Praetor-Datacenter"
 	headerFromCluster = "X-Praetor-From-Cluster" // in hexadecimal; older releases do not send it
 )
 
-// Do makes an HTTP request in another datacenter and returns the answer. Of the URL,
-// it uses only the path and the query. A server there answers the paths of the HTTP
-// API and those of [Handler].
+// Do sends an HTTP request to another datacenter and returns the response. Only the
+// path and query of the URL are used. The remote server serves the paths of the HTTP
+// API and of [Handler].
 //
-// The request has a time limit, even if its context has no deadline; see [requestTimeout].
-// If no server answers, the error says which were asked. Nothing is sent twice that
-// may have changed something.
+// The request has a timeout even if its context has no deadline; see [requestTimeout].
+// If no server responds, the error lists the servers that were tried. A request that
+// may have changed state is never sent twice.
 func (d *Datacenters) Do(datacenter string, req *http.Request) (*http.Response, error) {
 	pool, id, err := d.route(req.Context(), datacenter, req.Header.Get(headerFrom))
 	if err != nil {
@@ -163,19 +166,19 @@ func (d *Datacenters) send(pool *forward.Pool, id *roster.Identity, datacenter s
 		tried = append(tried, fmt.Sprintf("%v: %v", a.server, dialCause(a.err)))
 	}
 	if fwdErr.Failure == forward.Unknown && !isRead(req) {
-		tried = append(tried, "the change may have been made there")
+		tried = append(tried, "the write may have been applied there")
 	}
 	d.View(func(dir *wan.Directory) {
 		if errors.Is(fwdErr, errOtherCluster) || dir.Claimed(datacenter) {
 			tried = append(tried, dir.UnacceptedReason(datacenter).Error())
 		}
 	})
-	// Clients recognize this error by its first words.
+	// Clients recognize this error by its prefix.
 	return nil, fmt.Errorf("Remote DC has no server currently reachable: datacenter %q, tried %s", datacenter, strings.Join(tried, "; "))
 }
 
-// Reach asks one server for something small, to find out whether requests reach it.
-// It fails if the server does not have the given identity, unless that is zero.
+// Reach sends a small request to one server to test whether it is reachable. If id is
+// nonzero, Reach also fails if the server has a different identity.
 func (d *Datacenters) Reach(ctx context.Context, server netip.AddrPort, id roster.Identity) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, pathProbe, nil)
 	if err != nil {
@@ -188,8 +191,9 @@ func (d *Datacenters) Reach(ctx context.Context, server netip.AddrPort, id roste
 	return resp.Body.Close()
 }
 
-// Identify asks a server of an older release for its identity, which it tells when it
-// rejects a request for another cluster. The result is zero if that fails.
+// Identify discovers the identity of a server that runs an older release. Such a server
+// reveals its identity when it rejects a request meant for another cluster. Identify
+// returns zero on failure.
 func (d *Datacenters) Identify(ctx context.Context, server netip.AddrPort) roster.Identity {
 	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil) // the URL is valid
 	setCluster(req.Header, roster.Identity{Cluster: wan.UnknownCluster})
@@ -202,8 +206,8 @@ func (d *Datacenters) Identify(ctx context.Context, server netip.AddrPort) roste
 	return id
 }
 
-// bindingWait is how long a request waits for this server to learn which cluster has a
-// name.
+// bindingWait is how long a request waits for this server to learn which cluster owns a
+// datacenter name.
 const bindingWait = 4 * time.Second
 
 // route returns the servers of a datacenter and the identity that they must have.
@@ -217,8 +221,8 @@ func (d *Datacenters) route(ctx context.Context, datacenter, from string) (pool 
 	return pool, id, err
 }
 
-// OnlyAccepted returns a handler that rejects the requests of a cluster whose
-// datacenter's name belongs to another one.
+// OnlyAccepted wraps h to reject requests from a cluster whose datacenter name is bound
+// to a different cluster.
 func (d *Datacenters) OnlyAccepted(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var err error
@@ -233,7 +237,7 @@ func (d *Datacenters) OnlyAccepted(h http.Handler) http.Handler {
 	})
 }
 
-// dialCause returns why a server was not reached, without its address.
+// dialCause returns the cause of a dial error, without the server's address.
 func dialCause(err error) error {
 	var op *net.OpError
 	if errors.As(err, &op) {

@@ -7,7 +7,7 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// plainDialer connects over the system's network, without TLS.
+// plainDialer connects over the system network without TLS.
 var plainDialer = Dialer{Network: network.System, Handshake: handshakePlain}
 
 func handshakePlain(c net.Conn, _ netip.AddrPort, protocol byte) (net.Conn, error) {

@@ -20,14 +20,14 @@ type forwarding struct {
 	pool *forward.Pool
 
 	// Guarded by sender.mu.
-	identity *roster.Identity // that the servers must belong to, which may change while a request is held; zero means any
+	identity *roster.Identity // cluster the servers must belong to; zero means any; may change while a request is held
 	request  forward.Request
 }
 
-// forwardError is the error of a request that the forwarding policy has failed.
+// forwardError is returned when the forwarding policy gives up on a request.
 type forwardError struct {
 	forward.Failure
-	tried []attemptError // the last error of each server, the newest last
+	tried []attemptError // the last error from each server, newest last
 }
 
 type attemptError struct {
@@ -41,7 +41,7 @@ func (e *forwardError) Error() string {
 		return "no server is known"
 	}
 	last := e.tried[len(e.tried)-1]
-	return fmt.Sprintf("ask server %v: %v", last.server, last.err)
+	return fmt.Sprintf("request to server %v: %v", last.server, last.err)
 }
 
 // Unwrap returns the errors of the attempts.
@@ -52,8 +52,8 @@ func (e *forwardError) Unwrap() (errs []error) {
 	return errs
 }
 
-// forward sends a request to the servers of a pool until one responds, as package
-// forward decides. req must have passed through bufferBody.
+// forward sends req to the servers in pool until one responds, as directed by package
+// forward. req must have been passed through bufferBody.
 func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *roster.Identity, o forward.Options) (*http.Response, error) {
 	o.Read, o.Stream, o.Wait = isRead(req), isStream(req), blockingWait(req)
 	start := s.now()
@@ -85,7 +85,7 @@ func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *roster
 		}
 		tried = append(slices.DeleteFunc(tried, func(a attemptError) bool { return a.server == server }), attemptError{server, err})
 		if event == forward.Canceled {
-			return nil, fmt.Errorf("ask server %v: %w", server, err)
+			return nil, fmt.Errorf("request to server %v: %w", server, err)
 		}
 		s.log.Debug("forward: attempt failed", "server", server, "error", err)
 	}
@@ -130,7 +130,8 @@ func (f *forwarding) stepLocked(event forward.Event) forward.Effects {
 	return e
 }
 
-// try makes one attempt. A timer ticks the request until the response begins.
+// try makes one attempt. A timer sends Tick events to the request until the response
+// starts.
 func (f *forwarding) try(req *http.Request, e forward.Effects) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(req.Context())
 	a := &watchedAttempt{cancel: cancel, uploading: isStream(req) && req.ProtoMajor == 2}
@@ -143,7 +144,7 @@ func (f *forwarding) try(req *http.Request, e forward.Effects) (*http.Response, 
 			return
 		}
 		if e := f.stepLocked(forward.Tick); e.Abandon {
-			a.abandoned = fmt.Errorf("no answer within %v", (f.now() - start).Round(time.Millisecond))
+			a.abandoned = fmt.Errorf("no response within %v", (f.now() - start).Round(time.Millisecond))
 			cancel()
 		} else {
 			a.timer.Reset(e.Wake - f.now())
@@ -171,12 +172,12 @@ func (f *forwarding) try(req *http.Request, e forward.Effects) (*http.Response, 
 	return nil, err
 }
 
-// watchedAttempt is the state of one attempt. It also wraps the body of the response,
-// to cancel the attempt's context when that is closed.
+// watchedAttempt holds the state of one attempt. It also wraps the response body, so
+// that closing the body cancels the attempt's context.
 type watchedAttempt struct {
 	io.ReadCloser
 	cancel    context.CancelFunc
-	uploading bool // the request's body streams in from an HTTP/2 client
+	uploading bool // the request body is streaming from an HTTP/2 client
 
 	// Guarded by sender.mu.
 	timer     *time.Timer
@@ -185,10 +186,10 @@ type watchedAttempt struct {
 }
 
 // Close implements io.Closer. The HTTP/2 transport's Close waits for its pending read
-// of the request's body, unless the context has ended. An HTTP/2 client that sees an
+// of the request body, unless the context is canceled. An HTTP/2 client that sees an
 // early rejection stops sending and waits for the end of the response, so the two would
-// wait for each other. An HTTP/1 client relies on Content-Length instead, and its body
-// must not be in use when the handler returns.
+// deadlock. An HTTP/1 client relies on Content-Length instead, and its body must not be
+// in use when the handler returns.
 func (a *watchedAttempt) Close() error {
 	if a.uploading {
 		a.cancel()

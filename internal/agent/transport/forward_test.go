@@ -17,12 +17,11 @@ import (
 	"praetor/swim"
 )
 
-// fakeServer is a server that answers each forwarded request with answer and
-// counts them.
+// fakeServer is a server that counts forwarded requests and calls respond for each.
 type fakeServer struct {
 	net.Listener
 	requests atomic.Int32
-	read     func(r *http.Request) // nil: its body is dropped
+	read     func(r *http.Request) // optional; the remaining body is discarded
 	respond  func(w http.ResponseWriter)
 }
 
@@ -54,15 +53,15 @@ func (p *fakeServer) member(name string) swim.Member {
 		roster.TagRole: roster.RoleServer, roster.TagDatacenter: "dc1", roster.TagPort: fmt.Sprint(addr.Port())}}
 }
 
-// If a server does not answer, a client agent asks the next one. But it must
-// not send a write again that the first server may have carried out.
+// If a server does not respond, a client agent tries the next one. However, it must not
+// resend a write that the first server may have applied.
 func TestPossiblyAppliedWriteIsNotResent(t *testing.T) {
 	succeed := func(w http.ResponseWriter) { _, _ = io.WriteString(w, "true") }
 	abort := func(http.ResponseWriter) { panic(http.ErrAbortHandler) }
 	for _, test := range []struct {
 		method               string
-		closed, wantResponse bool  // the first server's port; the request
-		first, second        int32 // how often each was asked
+		closed, wantResponse bool  // closed: close the first server's port
+		first, second        int32 // requests expected on each server
 	}{
 		{method: http.MethodPut, closed: true, wantResponse: true, second: 1},
 		{method: http.MethodPut, first: 1},
@@ -73,7 +72,7 @@ func TestPossiblyAppliedWriteIsNotResent(t *testing.T) {
 		t.Run(fmt.Sprintf("%s, closed %t", test.method, test.closed), func(t *testing.T) {
 			first, second := newFakeServer(t, abort), newFakeServer(t, succeed)
 			r := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
-			r.update([]swim.Member{first.member("n1")}, "a client") // whom it uses it goes on using
+			r.update([]swim.Member{first.member("n1")}, "a client") // the agent sticks with the first server it knows
 			r.update([]swim.Member{first.member("n1"), second.member("n2")}, "a client")
 			if test.closed {
 				first.Close()
@@ -87,18 +86,17 @@ func TestPossiblyAppliedWriteIsNotResent(t *testing.T) {
 				resp.Body.Close()
 			}
 			if (err == nil) != test.wantResponse {
-				t.Errorf("answered: %t, want %t (%v)", err == nil, test.wantResponse, err)
+				t.Errorf("got a response: %t, want %t (%v)", err == nil, test.wantResponse, err)
 			}
 			if a, b := first.requests.Load(), second.requests.Load(); a != test.first || b != test.second {
-				t.Errorf("the servers were asked %d and %d times, want %d and %d", a, b, test.first, test.second)
+				t.Errorf("the servers got %d and %d requests, want %d and %d", a, b, test.first, test.second)
 			}
 		})
 	}
 }
 
-// Short and long requests use different protocols. Users must not notice any
-// difference: the server gets the whole request once, and the client gets the
-// answer.
+// Short and long requests use different protocols, which must be invisible to users:
+// the server gets the whole request once, and the client gets the response.
 func TestRequestsOfAnyLengthArrive(t *testing.T) {
 	long := strings.Repeat("x", mux.MaxResponse+1)
 	for _, test := range []struct {
@@ -108,11 +106,11 @@ func TestRequestsOfAnyLengthArrive(t *testing.T) {
 		fails                      bool
 	}{
 		{name: "short", method: "PUT", target: "/v1/kv/a", body: "x", response: "true", requests: 1},
-		{name: "a long body", method: "PUT", target: "/v1/kv/a", body: long, response: "true", requests: 1},
-		{name: "a long answer", method: "GET", target: "/v1/kv/a", response: long, requests: 2},
-		{name: "a long answer to a write", method: "PUT", target: "/v1/kv/a", response: long, requests: 1, fails: true}, // once is enough
-		{name: "a long answer to a blocking query", method: "GET", target: "/v1/kv/a?index=1", response: long, requests: 1},
-		{name: "a long answer to a transaction", method: "PUT", target: "/v1/txn", body: "x", response: long, requests: 1},
+		{name: "long body", method: "PUT", target: "/v1/kv/a", body: long, response: "true", requests: 1},
+		{name: "long response", method: "GET", target: "/v1/kv/a", response: long, requests: 2},
+		{name: "long response to a write", method: "PUT", target: "/v1/kv/a", response: long, requests: 1, fails: true}, // a write is not retried
+		{name: "long response to a blocking query", method: "GET", target: "/v1/kv/a?index=1", response: long, requests: 1},
+		{name: "long response to a transaction", method: "PUT", target: "/v1/txn", body: "x", response: long, requests: 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var got []byte
@@ -124,10 +122,10 @@ func TestRequestsOfAnyLengthArrive(t *testing.T) {
 			w := httptest.NewRecorder()
 			r.Proxy().ServeHTTP(w, httptest.NewRequest(test.method, test.target, strings.NewReader(test.body)))
 			if failed := w.Code == http.StatusInternalServerError; failed != test.fails || !failed && w.Body.String() != test.response {
-				t.Errorf("answered %d with %d bytes, want %d; fails: %t", w.Code, w.Body.Len(), len(test.response), test.fails)
+				t.Errorf("got status %d with %d bytes, want %d bytes (want failure: %t)", w.Code, w.Body.Len(), len(test.response), test.fails)
 			}
 			if string(got) != test.body || s.requests.Load() != test.requests {
-				t.Errorf("asked %d times, at last with a body of %d bytes; want %d, %d", s.requests.Load(), len(got), test.requests, len(test.body))
+				t.Errorf("got %d requests, the last with a %d-byte body; want %d and %d", s.requests.Load(), len(got), test.requests, len(test.body))
 			}
 		})
 	}
@@ -146,6 +144,6 @@ func TestRetrySendsWholeBody(t *testing.T) {
 	w := httptest.NewRecorder()
 	r.Proxy().ServeHTTP(w, httptest.NewRequest("PUT", "/v1/kv/a", strings.NewReader("whole")))
 	if w.Code != http.StatusOK || string(got) != "whole" {
-		t.Errorf("answered %d, the server got %q", w.Code, got)
+		t.Errorf("got status %d and the server read %q, want 200 and the whole body", w.Code, got)
 	}
 }

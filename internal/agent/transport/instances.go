@@ -7,10 +7,10 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// appendInstances encodes the instances of a service for DNS, where JSON would
-// take longer than everything else. The encoding starts with the number of
-// instances. For each instance there follow its node, its service, the number
-// of its checks, and the checks (see catalog.AppendRow).
+// appendInstances encodes a service's instances for DNS lookups, where JSON encoding
+// would dominate the cost. The encoding is the number of instances followed by, for
+// each instance, its node, its service, its number of checks, and the checks (see
+// catalog.AppendRow).
 func appendInstances(b []byte, instances []catalog.Instance) []byte {
 	b = wire.AppendUvarint(b, uint64(len(instances)))
 	for _, i := range instances {
@@ -53,7 +53,7 @@ func decodeInstance(r *wire.Reader) catalog.Instance {
 		i.Checks, valid = append(i.Checks, c), valid && c != nil
 	}
 	if !valid {
-		r.Fail(fmt.Errorf("%w: a row of another kind", wire.ErrValue))
+		r.Fail(fmt.Errorf("%w: unexpected row type", wire.ErrValue))
 	}
 	return i
 }

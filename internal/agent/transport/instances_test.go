@@ -9,7 +9,7 @@ import (
 	"praetor/catalog"
 )
 
-// testInstances returns an instance with all fields set and one with as few as
+// testInstances returns one instance with all fields set and one with as few as
 // possible.
 func testInstances() []catalog.Instance {
 	return []catalog.Instance{
@@ -32,7 +32,8 @@ func TestInstancesRoundTrip(t *testing.T) {
 	}
 }
 
-// An encoding with a service in the place of a node must be refused.
+// An encoding with a row of the wrong type, such as a service in place of a node, must
+// be rejected.
 func TestDecodeInstancesRejectsWrongRowType(t *testing.T) {
 	s := catalog.AppendRow(nil, catalog.Row{Service: &catalog.Service{}})
 	n := catalog.AppendRow(nil, catalog.Row{Node: &catalog.Node{}})
@@ -45,7 +46,7 @@ func TestDecodeInstancesRejectsWrongRowType(t *testing.T) {
 	}
 	for _, b := range []string{join([]byte{1}, s, s, []byte{0}), join([]byte{1}, n, n, []byte{0}), join([]byte{1}, n, s, []byte{1}, n)} {
 		if _, err := decodeInstances([]byte(b)); err == nil {
-			t.Errorf("%q was taken for instances", b)
+			t.Errorf("decodeInstances(%q) succeeded, want an error", b)
 		}
 	}
 }
@@ -59,7 +60,7 @@ func FuzzDecodeInstances(f *testing.F) {
 		}
 		decoded, err := decodeInstances(appendInstances(nil, instances))
 		if d := cmp.Diff(instances, decoded); err != nil || d != "" {
-			t.Errorf("encoded and decoded again: %v %s", err, d)
+			t.Errorf("round trip failed: %v %s", err, d)
 		}
 	})
 }

@@ -21,8 +21,7 @@ import (
 	"praetor/swim"
 )
 
-// faultyStore is a store in which something goes wrong with every request that
-// needs a leader.
+// faultyStore is a store that injects a fault into every request that needs a leader.
 type faultyStore struct {
 	*apitest.Store
 	inject func(ctx context.Context) error
@@ -39,19 +38,19 @@ func (s faultyStore) Write(ctx context.Context, cmd []byte) (state.Result, error
 	return s.Store.Write(ctx, cmd)
 }
 
-// requestPath is how a request reaches the store: directly at a server, or through a
-// client agent that forwards it to the server's port.
+// requestPath is the route by which a request reaches the store: either directly on a
+// server, or through a client agent that forwards it to the server port.
 type requestPath struct {
 	*testing.T
 	store      *apitest.Store
-	addr       string        // of the agent that is asked
-	stop       func()        // stops it
-	stopServer func()        // stops the server behind it
-	conn       net.Conn      // the client's
-	canceled   chan struct{} // closed when the store's context has ended
+	addr       string        // of the agent that receives the request
+	stop       func()        // stops that agent
+	stopServer func()        // stops the server that the agent forwards to
+	conn       net.Conn      // the client's connection
+	canceled   chan struct{} // closed when the store's context is canceled
 }
 
-// listen serves a handler as an agent does, until stop is called.
+// listen serves h the way an agent does, until stop is called.
 func listen(t *testing.T, h http.Handler) (addr string, stop func()) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -95,7 +94,8 @@ func newRequestPath(t *testing.T, viaClient bool, row interruption) *requestPath
 	return w
 }
 
-// send sends a request and returns the outcome: a status, "nothing" or "a part".
+// send sends a raw request and returns the outcome: a status code, "nothing" or
+// "partial".
 func (w *requestPath) send(request string) string {
 	var err error
 	if w.conn, err = net.Dial("tcp", w.addr); err != nil {
@@ -113,21 +113,21 @@ func (w *requestPath) send(request string) string {
 		return "nothing"
 	}
 	if _, err := io.Copy(io.Discard, resp.Body); err != nil {
-		return "a part"
+		return "partial"
 	}
 	return fmt.Sprint(resp.StatusCode)
 }
 
-// interruption is a row of the table in the documentation of package api.
+// interruption is one row of the table in the documentation of package api.
 type interruption struct {
 	name           string
-	server, client string // what is heard at a server, and at a client agent; "-": it is not asked
-	written        string // whether a write may have been done
+	server, client string // outcome on a server and through a client agent; "-" skips the case
+	written        string // whether a write may have been applied
 
 	requests   []string
-	fault      func(w *requestPath, ctx context.Context) error // what happens in the store
-	handler    http.HandlerFunc                                // in the server's place
-	wantCancel bool                                            // the store's context ends
+	fault      func(w *requestPath, ctx context.Context) error // the fault to inject in the store
+	handler    http.HandlerFunc                                // replaces the server's handler
+	wantCancel bool                                            // the store's context must be canceled
 }
 
 const (
@@ -140,8 +140,8 @@ const (
 	oversizedBody           = "Host: x\r\nContent-Length: 2000000\r\n\r\n"
 )
 
-// blockAfter returns a function that calls happen and then lets the request wait
-// until it ends.
+// blockAfter returns a fault that calls action and then blocks until the request is
+// canceled.
 func blockAfter(action func(w *requestPath)) func(*requestPath, context.Context) error {
 	return func(w *requestPath, ctx context.Context) error {
 		action(w)
@@ -156,30 +156,30 @@ func failWith(err error) func(*requestPath, context.Context) error {
 }
 
 var interruptions = []interruption{
-	{name: "the client goes, and waits", server: "nothing", client: "nothing", written: "",
+	{name: "client disconnects while waiting", server: "nothing", client: "nothing", written: "",
 		requests: []string{blockingRequest, blockingRequestWithBody}, fault: blockAfter(func(w *requestPath) { w.conn.Close() }), wantCancel: true},
-	{name: "the client goes, and writes", server: "nothing", client: "nothing", written: "maybe",
+	{name: "client disconnects during a write", server: "nothing", client: "nothing", written: "maybe",
 		requests: []string{writeRequest, txnRequest}, fault: func(w *requestPath, _ context.Context) error { return w.conn.Close() }},
-	{name: "the agent stops", server: "500", client: "500", written: "maybe",
+	{name: "agent stops", server: "500", client: "500", written: "maybe",
 		requests: []string{readRequest, blockingRequest, blockingRequestWithBody, writeRequest, txnRequest}, fault: blockAfter(func(w *requestPath) { w.stop() })},
-	{name: "the server behind it stops", server: "-", client: "500", written: "maybe",
+	{name: "upstream server stops", server: "-", client: "500", written: "maybe",
 		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: blockAfter(func(w *requestPath) { w.stopServer() })},
-	{name: "the body breaks off", server: "400", client: "400", written: "no", requests: []string{
+	{name: "request body is truncated", server: "400", client: "400", written: "no", requests: []string{
 		"PUT /v1/kv/a HTTP/1.1\r\n" + truncatedBody, "PUT /v1/txn HTTP/1.1\r\n" + truncatedBody, "PUT /v1/snapshot HTTP/1.1\r\n" + truncatedBody,
 		"PUT /v1/catalog/register HTTP/1.1\r\n" + truncatedBody, "GET /v1/kv/a?index=7 HTTP/1.1\r\n" + truncatedBody,
 		"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhalf"}},
-	{name: "the body is too large", server: "413", client: "413", written: "no", requests: []string{
+	{name: "request body is too large", server: "413", client: "413", written: "no", requests: []string{
 		"PUT /v1/kv/a HTTP/1.1\r\n" + oversizedBody, "PUT /v1/txn HTTP/1.1\r\n" + oversizedBody, "PUT /v1/catalog/register HTTP/1.1\r\n" + oversizedBody,
 		"PUT /v1/kv/a HTTP/1.1\r\n" + oversizedBody + strings.Repeat("x", 2000000)}},
-	{name: "there is no leader", server: "500", client: "500", written: "no",
+	{name: "no leader", server: "500", client: "500", written: "no",
 		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: failWith(state.ErrNoLeader)},
-	{name: "the leader changes", server: "500", client: "500", written: "maybe",
+	{name: "leader changes", server: "500", client: "500", written: "maybe",
 		requests: []string{writeRequest, txnRequest}, fault: failWith(state.ErrLeadershipLost)},
-	{name: "too much is waiting", server: "429", client: "429", written: "no",
+	{name: "too many pending requests", server: "429", client: "429", written: "no",
 		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: failWith(state.ErrBusy)},
-	{name: "a handler panics", server: "nothing", client: "500", written: "maybe",
-		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: func(*requestPath, context.Context) error { panic("as it does in a test") }},
-	{name: "the answer breaks off", server: "a part", client: "a part or 500", written: "maybe",
+	{name: "handler panics", server: "nothing", client: "500", written: "maybe",
+		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: func(*requestPath, context.Context) error { panic("injected panic") }},
+	{name: "response is truncated", server: "partial", client: "partial or 500", written: "maybe",
 		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, handler: func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, strings.Repeat("x", 100_000))
 			_ = http.NewResponseController(w).Flush()
@@ -193,9 +193,9 @@ func TestInterruptedRequestsMatchDocumentation(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, row := range interruptions {
-		line := strings.TrimRight(fmt.Sprintf("//\t%-28s %-11s %-16s %s", row.name, row.server, row.client, row.written), " ") + "\n"
+		line := strings.TrimRight(fmt.Sprintf("//\t%-35s %-10s %-16s %s", row.name, row.server, row.client, row.written), " ") + "\n"
 		if !strings.Contains(string(doc), line) {
-			t.Errorf("the documentation of package api has no line\n%s", line)
+			t.Errorf("the documentation of package api lacks the line\n%s", line)
 		}
 		for i, request := range row.requests {
 			for viaClient, want := range map[bool]string{false: row.server, true: row.client} {
@@ -205,13 +205,13 @@ func TestInterruptedRequestsMatchDocumentation(t *testing.T) {
 				t.Run(fmt.Sprintf("%s/%d/%t", row.name, i, viaClient), func(t *testing.T) {
 					w := newRequestPath(t, viaClient, row)
 					if got := w.send(request); !slices.Contains(strings.Split(want, " or "), got) {
-						t.Errorf("%s is heard, want %s: %.50q", got, want, request)
+						t.Errorf("got %s, want %s for %.50q", got, want, request)
 					}
 					if row.wantCancel {
 						<-w.canceled
 					}
 					if row.written == "no" && w.store.View().Index != apitest.NewStore().View().Index {
-						t.Error("something was written")
+						t.Error("the store was modified, want no write")
 					}
 				})
 			}

@@ -15,35 +15,35 @@ import (
 	"praetor/internal/state"
 )
 
-// The headers with which agents find a server that has a leader. Older releases
-// ignore the first and never send the others.
+// Headers that let agents find a server that has a leader. Older releases ignore the
+// first and never send the others.
 const (
-	headerNoHold     = "X-Praetor-No-Hold"    // request: without a leader, reject this at once
-	headerLeaderless = "X-Praetor-Leaderless" // response: the server had no leader, and logged nothing for this request
-	headerLeaderAge  = "X-Praetor-Leader-Age" // response to a probe: how long the server has known its leader
+	headerNoHold     = "X-Praetor-No-Hold"    // request: reject immediately if there is no leader
+	headerLeaderless = "X-Praetor-Leaderless" // response: the server had no leader and appended nothing to its log
+	headerLeaderAge  = "X-Praetor-Leader-Age" // probe response: how long the server has known its leader
 )
 
 const (
 	pathProbe    = "/v1/status/leader" // every release serves it, without a token
 	probeTimeout = 10 * time.Second
-	maxProbe     = 1 << 10 // bytes read of a probe's response or of a rejection
+	maxProbe     = 1 << 10 // bytes read from a probe response or a rejection
 )
 
 // noHold is the value of headerNoHold in a forwarded request.
 var noHold = []string{"1"}
 
-// errRejected is the error of an attempt that a server without a leader has rejected.
+// errRejected means that a server rejected an attempt because it has no leader.
 var errRejected = errors.New("the server has no leader")
 
 type leaderlessKey struct{}
 
 // Leaderless reports whether ctx belongs to a request that must fail with
-// state.ErrNoLeader wherever it needs the leader, even if one is known by now. The
-// agent that sent it relies on that to send it to another server.
+// state.ErrNoLeader wherever it needs the leader, even if a leader has since been
+// elected. The sending agent relies on this to retry the request on another server.
 func Leaderless(ctx context.Context) bool { return ctx.Value(leaderlessKey{}) != nil }
 
-// ReportLeader returns a handler that tells agents whether this server has a leader.
-// leader returns its address, or "", and how long it has been known.
+// ReportLeader wraps h to tell agents whether this server has a leader. The leader
+// function returns the leader's address, or "", and how long it has been known.
 func ReportLeader(leader func() (string, time.Duration), h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header[headerNoHold] != nil {
@@ -61,13 +61,13 @@ func ReportLeader(leader func() (string, time.Duration), h http.Handler) http.Ha
 	})
 }
 
-// isRejection reports whether a server has rejected a request because it has no
-// leader. The response's body can still be read afterward.
+// isRejection reports whether the server rejected the request because it has no leader.
+// The response body remains readable.
 func isRejection(resp *http.Response) bool {
 	if resp.StatusCode != http.StatusInternalServerError || resp.Header[headerLeaderless] == nil {
 		return false
 	}
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxProbe)) // the next read repeats an error
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxProbe)) // a read error recurs on the next read
 	resp.Body = struct {
 		io.Reader
 		io.Closer
@@ -75,7 +75,7 @@ func isRejection(resp *http.Response) bool {
 	return bytes.Contains(text, []byte(state.ErrNoLeader.Error()))
 }
 
-// probe asks a server for its leader.
+// probe queries a server for its current leader.
 func (s *sender) probe(identity roster.Identity, server netip.AddrPort) forward.Probe {
 	ctx, cancel := context.WithTimeout(s.ctx, probeTimeout)
 	defer cancel()

@@ -13,37 +13,37 @@ import (
 	"praetor/raft"
 )
 
-// Links sends messages to the other servers. It has one link for each server: a
-// goroutine with a bounded queue and one TCP connection. A connection carries
-// messages in one direction only, and the other server has its own link back.
-// If a link cannot connect, it drops its queue and reports that.
+// Links sends messages to the other servers. It has one link per server: a goroutine
+// with a bounded queue and one TCP connection. A connection carries messages in one
+// direction only; the other server has its own link back. If a link cannot connect, it
+// drops its queued messages and reports them as undelivered.
 type Links struct {
 	ctx    context.Context
 	self   raft.NodeID
 	dialer Dialer
 
-	undelivered func(server.PeerMessage) // called with a message that certainly did not arrive
+	undelivered func(server.PeerMessage) // called for a message that definitely did not arrive
 	lost        func(raft.NodeID)        // called when the latest messages to a server may not have arrived
 
 	mu   sync.Mutex
 	byID map[raft.NodeID]*link
 }
 
-// The limits of a link. Limiting the number of queued messages also limits
-// their size, because raft.Config limits the bytes in flight to a follower.
+// Limits of a link. Limiting the number of queued messages also limits their total
+// size, because raft.Config limits the bytes in flight to a follower.
 const (
 	linkQueue       = 4096
 	dialTimeout     = 2 * time.Second        // when an agent connects to a server
-	linkDialTimeout = 500 * time.Millisecond // between servers; short, to notice soon that a network has healed
+	linkDialTimeout = 500 * time.Millisecond // between servers; short, to detect a healed partition quickly
 	sendTimeout     = 10 * time.Second
 	redialAfter     = 50 * time.Millisecond
-	linkIdle        = 10 * time.Minute // a link that has sent nothing for so long ends
-	maxRetransmits  = 4                // after so many retransmissions without an acknowledgement, connect again
+	linkIdle        = 10 * time.Minute // a link closes after being idle this long
+	maxRetransmits  = 4                // reconnect after this many unacknowledged retransmissions
 	retransmitCheck = 500 * time.Millisecond
 )
 
-// NewLinks returns the links of the server with ID self. There are none until
-// the first Send.
+// NewLinks returns the Links for the server with ID self. Each link is created by the
+// first Send to its server.
 func NewLinks(ctx context.Context, d Dialer, self raft.NodeID, undelivered func(server.PeerMessage), lost func(raft.NodeID)) *Links {
 	return &Links{ctx: ctx, self: self, dialer: d, undelivered: undelivered, lost: lost, byID: map[raft.NodeID]*link{}}
 }
@@ -55,7 +55,7 @@ type link struct {
 	queue chan server.PeerMessage
 }
 
-// Send queues a message. It never waits.
+// Send queues a message. It never blocks.
 func (ls *Links) Send(m server.PeerMessage) {
 	ls.mu.Lock()
 	l, ok := ls.byID[m.To]
@@ -97,8 +97,8 @@ func (l *link) run() {
 	}
 }
 
-// retire removes the link from the table, unless a message has arrived
-// meanwhile.
+// retire removes the link from the table unless a message has been queued, and reports
+// whether it did.
 func (l *link) retire() bool {
 	l.links.mu.Lock()
 	defer l.links.mu.Unlock()
@@ -109,9 +109,9 @@ func (l *link) retire() bool {
 	return true
 }
 
-// session opens a connection for the message first. It sends messages until the
-// connection breaks or is idle. If this server's credentials change, it returns the
-// next message, for a new connection.
+// session opens a connection and sends first, followed by further messages until the
+// connection breaks or goes idle. If this server's credentials change, it returns the
+// next message, to be sent on a new connection.
 func (l *link) session(first server.PeerMessage) (next *server.PeerMessage) {
 	credentials := l.links.dialer.credentials()
 	ctx, cancel := context.WithTimeout(l.links.ctx, linkDialTimeout)
@@ -141,7 +141,7 @@ func (l *link) session(first server.PeerMessage) (next *server.PeerMessage) {
 	defer idle.Stop()
 	for m := first; ; {
 		if m.Addr.IsValid() && m.Addr != first.Addr {
-			l.drop(m) // the server has a new address: connect again for the next message
+			l.drop(m) // the server has a new address; reconnect for the next message
 			return nil
 		}
 		conn.SetWriteDeadline(time.Now().Add(sendTimeout))
@@ -183,8 +183,8 @@ func (l *link) write(w *bufio.Writer, m server.PeerMessage) error {
 	}
 }
 
-// drop reports that none of the queued messages arrived. Then it waits a little
-// before the next attempt.
+// drop reports m and all queued messages as undelivered. It keeps doing so for
+// redialAfter, to delay the next connection attempt.
 func (l *link) drop(m server.PeerMessage) {
 	l.links.undelivered(m)
 	wait := time.NewTimer(redialAfter)
@@ -201,8 +201,8 @@ func (l *link) drop(m server.PeerMessage) {
 	}
 }
 
-// watchClose returns a channel that is closed when the other side closes the
-// connection. The other side never sends anything.
+// watchClose returns a channel that is closed when the peer closes the connection. The
+// peer never sends any data.
 func watchClose(conn net.Conn) <-chan struct{} {
 	closed := make(chan struct{})
 	go func() {
@@ -213,10 +213,9 @@ func watchClose(conn net.Conn) <-chan struct{} {
 	return closed
 }
 
-// closeIfUnacknowledged closes a connection whose data is not acknowledged. TCP
-// itself would wait longer and longer between its attempts, and the link would
-// stay silent long after the network has healed. The function returns when gone
-// is closed.
+// closeIfUnacknowledged closes conn if its data goes unacknowledged. Otherwise, TCP's
+// exponential backoff would keep the link silent long after a partition has healed. It
+// returns when done is closed.
 func closeIfUnacknowledged(conn net.Conn, done <-chan struct{}) {
 	ticker := time.NewTicker(retransmitCheck)
 	defer ticker.Stop()
@@ -233,8 +232,9 @@ func closeIfUnacknowledged(conn net.Conn, done <-chan struct{}) {
 	}
 }
 
-// retransmitCount returns how often conn has retransmitted its oldest unacknowledged
-// data. An in-memory connection knows that itself; for others, the kernel does.
+// retransmitCount returns how many times conn has retransmitted its oldest
+// unacknowledged data. An in-memory connection reports this itself; for other
+// connections, the count comes from the kernel.
 func retransmitCount(conn net.Conn) int {
 	if c, ok := conn.(interface{ Retransmits() int }); ok {
 		return c.Retransmits()

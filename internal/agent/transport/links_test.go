@@ -17,13 +17,12 @@ import (
 	"praetor/raft"
 )
 
-// A newer server may send messages that this one does not know. They must not
+// A newer server may send message types that this one does not know. They must not
 // break the connection.
 func TestUnknownPeerMessagesAreSkipped(t *testing.T) {
 	known := server.AppendPeer(nil, server.PeerBody{Forward: &server.Forward{ID: 7}})
 	vote := server.AppendPeer(nil, server.PeerBody{Raft: &raft.Message{Body: raft.VoteResponse{}}})
-	// change sets the byte behind the checksum and n others, and makes that
-	// right.
+	// patch sets the byte at offset n after the checksum, and recomputes the checksum.
 	patch := func(b []byte, n int, value byte) []byte {
 		b = bytes.Clone(b)
 		b[4+n] = value
@@ -35,10 +34,10 @@ func TestUnknownPeerMessagesAreSkipped(t *testing.T) {
 		message []byte
 		skipped bool
 	}{
-		{"another kind", patch(known, 0, 99), true},
-		{"another version of Raft's messages", patch(vote, 1, 99), true},
-		{"another kind of Raft's messages", patch(vote, 2, 99), true},
-		{"a damaged one", append(bytes.Clone(known), 1), false},
+		{"unknown message type", patch(known, 0, 99), true},
+		{"unknown Raft message version", patch(vote, 1, 99), true},
+		{"unknown Raft message type", patch(vote, 2, 99), true},
+		{"corrupt message", append(bytes.Clone(known), 1), false},
 	} {
 		sent := wire.AppendFrame(nil, []byte("id-1"))
 		for _, m := range [][]byte{c.message, known} {
@@ -54,7 +53,7 @@ func TestUnknownPeerMessagesAreSkipped(t *testing.T) {
 		near.Close()
 		far.Close()
 		if skipped := errors.Is(err, io.EOF) && received == 1; skipped != c.skipped {
-			t.Errorf("%s: %d messages were received: %v", c.name, received, err)
+			t.Errorf("%s: unexpected result: received %d messages, error %v", c.name, received, err)
 		}
 	}
 }

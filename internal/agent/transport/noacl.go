@@ -9,19 +9,20 @@ const (
 	// headerNeedsACL marks the requests of a client agent with default_policy deny.
 	// Older releases ignore it.
 	headerNeedsACL = "X-Praetor-Needs-Acl"
-	// headerRejected says why a server has rejected a request with status 421. With
-	// headerCluster, that makes agents of all releases try their next server.
+	// headerRejected explains why a server rejected a request with status 421. Together
+	// with headerCluster, that status makes agents of all releases try their next
+	// server.
 	headerRejected = "X-Praetor-Rejected"
 )
 
-var errNoACL = errors.New("this agent has default_policy deny, and the server checks no tokens; start the server with -secure or acl.enabled = true")
+var errNoACL = errors.New("this agent has default_policy deny, but the server does not check tokens; start the server with -secure or acl.enabled = true")
 
 // RequireACLs makes the agent use only servers that check tokens. Call it before the
 // first request.
 func (r *Servers) RequireACLs() { r.needsACL = true }
 
-// WithoutACLs wraps the handler of a server that checks no tokens. It rejects the
-// agents that require it to, and all others while refuse returns an error.
+// WithoutACLs wraps the handler of a server that does not check tokens. It rejects
+// agents that require ACLs, and rejects all agents while check returns an error.
 func WithoutACLs(check func() error, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		err := check()

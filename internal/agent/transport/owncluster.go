@@ -16,21 +16,21 @@ import (
 	"praetor/raft"
 )
 
-// FileCluster is a file in a client's data directory. It names the cluster that
-// the client belongs to.
+// FileCluster is the file in a client's data directory that records which cluster the
+// client belongs to.
 const FileCluster = "cluster.json"
 
-// clusterFile is a roster.Home in the form of its file. The ID is in hexadecimal,
-// because people compare it with gossip and the servers' logs, which show it
-// so.
+// clusterFile is the on-disk form of a roster.ClusterIdentity. The ID is hexadecimal so
+// that operators can compare it with gossip tags and server logs, which use the same
+// format.
 type clusterFile struct {
 	Cluster string
 	Epoch   raft.Epoch `json:",omitempty"`
 	Servers []roster.KnownServer
 }
 
-// readClusterFile reads which cluster this agent belongs to. Without a file, the agent
-// belongs to none yet.
+// readClusterFile reads which cluster this agent belongs to. If the file does not
+// exist, the agent does not belong to a cluster yet.
 func readClusterFile(path string) (roster.ClusterIdentity, error) {
 	b, err := os.ReadFile(path)
 	if path == "" || errors.Is(err, fs.ErrNotExist) {
@@ -45,7 +45,7 @@ func readClusterFile(path string) (roster.ClusterIdentity, error) {
 		cluster, err = strconv.ParseUint(file.Cluster, 16, 64)
 	}
 	if err != nil {
-		return roster.ClusterIdentity{}, fmt.Errorf("the file %s, which says to which cluster this agent belongs, cannot be read: %w; restore it, or remove it and let the agent use the servers that it meets first", path, err)
+		return roster.ClusterIdentity{}, fmt.Errorf("read cluster identity from %s: %w; restore the file, or remove it to let the agent use the first servers it discovers", path, err)
 	}
 	return roster.ClusterIdentity{Identity: roster.Identity{Cluster: raft.ClusterID(cluster), Epoch: file.Epoch}, Servers: file.Servers}, nil
 }
@@ -61,8 +61,8 @@ func writeClusterFile(path string, h roster.ClusterIdentity) error {
 	return durable.Replace(path, b)
 }
 
-// PersistCluster makes the agent keep its cluster in a file, and reads the file if
-// the agent has run before. If path is "", it does neither.
+// PersistCluster makes the agent store its cluster identity in the file at path, and
+// loads the file if it exists. If path is "", it does neither.
 func (r *Servers) PersistCluster(path string) (err error) {
 	r.file = path
 	r.list.OwnCluster, err = readClusterFile(path)
@@ -77,7 +77,7 @@ const (
 	headerEpoch   = "X-Praetor-Epoch"
 )
 
-// setCluster sets both headers. It removes values that the previous hop has set.
+// setCluster sets both headers, replacing any values from the previous hop.
 func setCluster(h http.Header, id roster.Identity) {
 	delete(h, headerCluster)
 	delete(h, headerEpoch)
@@ -96,12 +96,12 @@ func clusterOf(h http.Header) (roster.Identity, error) {
 	return roster.Identity{Cluster: raft.ClusterID(cluster), Epoch: raft.Epoch(epoch)}, cmp.Or(err1, err2)
 }
 
-// errOtherCluster is the error of an attempt that such a server has rejected.
+// errOtherCluster means that a server with a different identity rejected an attempt.
 var errOtherCluster = errors.New("the server belongs to another cluster, or has missed a recovery of this one")
 
-// misdirectedError returns the error for a request that a server has rejected with
-// status 421. It is a dial error, so that the request is sent to the next server,
-// unless the request's body has been used up.
+// misdirectedError returns the error for a request that a server rejected with status
+// 421. Unless the request body has been consumed, it is a dial error, so that the
+// request is retried on the next server.
 func misdirectedError(req *http.Request, resp *http.Response) error {
 	err := errOtherCluster
 	if reason := resp.Header.Get(headerRejected); reason != "" {
@@ -113,14 +113,13 @@ func misdirectedError(req *http.Request, resp *http.Response) error {
 	return dialError(err)
 }
 
-// OnlyOwnCluster returns a handler that passes on the requests of agents that this
-// server may serve, and refuses those of other clusters.
+// OnlyOwnCluster wraps h to reject requests from agents that belong to another cluster.
 func OnlyOwnCluster(status func() *server.Status, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		st := status()
 		if want, err := clusterOf(r.Header); err != nil || !want.Accepts(st.Identity) {
 			setCluster(w.Header(), st.Identity)
-			w.Header().Set(headerCluster, strconv.FormatUint(uint64(st.Cluster), 16)) // also if it is 0
+			w.Header().Set(headerCluster, strconv.FormatUint(uint64(st.Cluster), 16)) // even if it is 0
 			http.Error(w, errOtherCluster.Error(), http.StatusMisdirectedRequest)
 			return
 		}

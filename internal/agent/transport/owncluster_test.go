@@ -18,8 +18,8 @@ import (
 	"praetor/swim"
 )
 
-// A client must write down its cluster before it asks one of its servers, and
-// know it after a restart.
+// A client must persist its cluster identity before it contacts a server, and must
+// still have it after a restart.
 func TestClientPersistsClusterIdentity(t *testing.T) {
 	path := filepath.Join(t.TempDir(), FileCluster)
 	if h, err := readClusterFile(path); err != nil || h.Cluster != 0 {
@@ -38,24 +38,24 @@ func TestClientPersistsClusterIdentity(t *testing.T) {
 	restarted := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
 	var err error
 	if restarted.list.OwnCluster, err = readClusterFile(path); err != nil || restarted.list.OwnCluster.Cluster != 0xc83de47a02c8fed7 {
-		t.Fatalf("remembers %+v, %v", restarted.list.OwnCluster, err)
+		t.Fatalf("readClusterFile() = %+v, %v; want the saved cluster", restarted.list.OwnCluster, err)
 	}
 	restarted.update([]swim.Member{memberOf(other, "s2", "9")}, "a client")
 	_, err = restarted.RoundTrip(httptest.NewRequest("GET", "http://server/v1/kv/a", nil))
 	if err == nil || !strings.Contains(err.Error(), "force-leave") || other.requests.Load() > 0 {
-		t.Errorf("asked another cluster's server %d times: %v", other.requests.Load(), err)
+		t.Errorf("sent %d requests to another cluster's server: %v", other.requests.Load(), err)
 	}
 
 	if err := os.WriteFile(path, []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := readClusterFile(path); err == nil || !strings.Contains(err.Error(), path) {
-		t.Errorf("a damaged file: %v", err)
+		t.Errorf("readClusterFile(corrupt file) = %v, want an error that names the file", err)
 	}
 }
 
-// A server that was just reinstalled may still be in the list of its old
-// cluster's clients. It must refuse them, so that they turn to the next server.
+// A freshly reinstalled server may still be in the server lists of its old cluster's
+// clients. It must reject them, so that they fail over to the next server.
 func TestServerRejectsAgentsOfAnotherCluster(t *testing.T) {
 	foreignRequests := 0
 	startServer := func(cluster raft.ClusterID, respond func(http.ResponseWriter)) *fakeServer {
@@ -84,8 +84,8 @@ func TestServerRejectsAgentsOfAnotherCluster(t *testing.T) {
 		body io.Reader
 		ok   bool
 	}{
-		{"a write in one piece", strings.NewReader("x"), true},
-		{"a stream, which cannot be sent twice", io.MultiReader(strings.NewReader("x")), false},
+		{"buffered write", strings.NewReader("x"), true},
+		{"streamed write that cannot be resent", io.MultiReader(strings.NewReader("x")), false},
 	} {
 		r.update(members(foreign), "a client")
 		r.update(members(foreign, own), "a client")
@@ -94,7 +94,7 @@ func TestServerRejectsAgentsOfAnotherCluster(t *testing.T) {
 			resp.Body.Close()
 		}
 		if (err == nil) != c.ok || err != nil && !errors.Is(err, errOtherCluster) || foreignRequests > 0 {
-			t.Errorf("%s: %v; the stranger carried out %d", c.name, err, foreignRequests)
+			t.Errorf("%s: RoundTrip() = %v; the foreign server handled %d requests", c.name, err, foreignRequests)
 		}
 	}
 }

@@ -28,11 +28,11 @@ import (
 //	     each message, in this direction only (wire.AppendFrame, server.AppendPeer)
 //	'F'  short requests that an agent forwards: frames (package mux)
 //	'H'  all other requests that an agent forwards: HTTP/2
-//	'B'  the bindings of datacenters: one frame with a wan.Message in JSON in each
+//	'B'  datacenter bindings: one frame with a JSON-encoded wan.Message in each
 //	     direction
 //
-// After a 'T', TLS begins, and one of these bytes follows inside of it (package
-// trust). A connection that begins with any other byte is closed.
+// The byte 'T' starts TLS, and one of the bytes above follows inside the TLS session
+// (package trust). A connection that starts with any other byte is closed.
 const (
 	portPeer     = trust.Raft
 	portMux      = 'F'
@@ -40,13 +40,13 @@ const (
 	portBindings = trust.Bindings
 )
 
-// The limits of the server port.
+// Limits of the server port.
 const (
 	PortConns         = 4096             // open connections over which agents forward requests
-	PortReserve       = 256              // kept free for other servers and for new connections; at most a quarter of all
+	PortReserve       = 256              // reserved for other servers and new connections; at most a quarter of the total
 	helloTimeout      = 10 * time.Second // for the first message of a protocol
 	maxHello          = 256              // bytes in a server's ID
-	maxForwardStreams = 16384            // requests under way on one forwarding connection
+	maxForwardStreams = 16384            // concurrent requests on one forwarding connection
 )
 
 // Port accepts connections from other agents.
@@ -59,16 +59,16 @@ type Port struct {
 	log      *slog.Logger
 
 	forwarded *handoffListener
-	slots     chan struct{} // holds a token for each connection
-	agents    chan struct{} // holds a token for each connection that forwards requests
+	slots     chan struct{} // semaphore for all connections
+	agents    chan struct{} // semaphore for connections that forward requests
 
 	mu    sync.Mutex
 	conns map[net.Conn]struct{}
 	full  limit.Warning
 }
 
-// NewPort returns the port that accepts connections from l. It has at most
-// conns connections at the same time; conns is at most PortConns+PortReserve.
+// NewPort returns a Port that accepts connections from l. conns limits the number of
+// concurrent connections, and is at most PortConns+PortReserve.
 func NewPort(l net.Listener, conns int, h http.Handler, receive func(context.Context, raft.NodeID, server.PeerBody) error, log *slog.Logger) *Port {
 	var protocols http.Protocols
 	protocols.SetUnencryptedHTTP2(true)
@@ -86,10 +86,10 @@ func NewPort(l net.Listener, conns int, h http.Handler, receive func(context.Con
 	}
 }
 
-// Run accepts connections until ctx ends.
+// Run accepts connections until ctx is done.
 func (p *Port) Run(ctx context.Context) {
 	go p.requests.Serve(p.forwarded)
-	context.AfterFunc(ctx, p.close) // also if the listener fails first
+	context.AfterFunc(ctx, p.close) // even if the listener fails first
 	for {
 		c := limit.Accept(ctx, p.listener, p.log.With("port", "server"))
 		if c == nil {
@@ -110,7 +110,7 @@ func (p *Port) warnFull(c net.Conn) {
 	times := p.full.Count()
 	p.mu.Unlock()
 	if times > 0 {
-		p.log.Warn("server port: too many connections, closing the newest", "bound", cap(p.agents), "from", c.RemoteAddr(), "times", times)
+		p.log.Warn("server port: too many connections, closing the newest", "limit", cap(p.agents), "from", c.RemoteAddr(), "times", times)
 	}
 }
 
@@ -125,7 +125,7 @@ func (p *Port) close() {
 	}
 }
 
-// track records a connection, so that close can close it.
+// track registers c so that p.close closes it.
 func (p *Port) track(c net.Conn) (untrack func()) {
 	p.mu.Lock()
 	p.conns[c] = struct{}{}
@@ -138,9 +138,9 @@ func (p *Port) track(c net.Conn) (untrack func()) {
 	}
 }
 
-// admit takes one of the places for connections that forward requests, if one
-// is free. The other places are for servers: however many agents connect, a
-// server hears its leader.
+// admit acquires a slot for a connection that forwards requests, if one is free. The
+// remaining slots are reserved for servers, so that a server can receive its leader's
+// messages however many agents connect.
 func (p *Port) admit(c net.Conn) (release func(), err error) {
 	select {
 	case p.agents <- struct{}{}:
@@ -151,7 +151,7 @@ func (p *Port) admit(c net.Conn) (release func(), err error) {
 	}
 }
 
-// serve finds out which protocol a connection uses, and serves it.
+// serve determines which protocol a connection uses and serves it.
 func (p *Port) serve(ctx context.Context, raw net.Conn) {
 	untrack := p.track(raw)
 	c, caller, err := p.gate.Accept(raw)
@@ -183,7 +183,7 @@ func (p *Port) serve(ctx context.Context, raw net.Conn) {
 		p.forwarded.handOff(&handoffConn{Conn: c, r: r, onClose: untrack, foreign: caller.Foreign})
 		return
 	default:
-		err = fmt.Errorf("protocol byte %#x is unknown", kind)
+		err = fmt.Errorf("unknown protocol byte %#x", kind)
 	}
 	untrack()
 	c.Close()
@@ -221,15 +221,15 @@ func (p *Port) servePeer(ctx context.Context, c net.Conn, r *bufio.Reader) error
 	}
 }
 
-// foreignKey is the context key that marks the connections of trust.Caller.Foreign callers.
+// foreignKey is the context key that holds trust.Caller.Foreign for a connection.
 type foreignKey struct{}
 
 func withCaller(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, foreignKey{}, c.(*handoffConn).foreign)
 }
 
-// markForeign treats the requests of such a caller as coming from another datacenter,
-// even if they do not say so.
+// markForeign treats requests from a foreign caller as coming from another datacenter,
+// even if their headers do not say so.
 func markForeign(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Context().Value(foreignKey{}) == true && r.Header.Get(headerFrom) == "" {
@@ -239,8 +239,8 @@ func markForeign(h http.Handler) http.Handler {
 	})
 }
 
-// handoffListener is a listener for an http.Server. Its connections come from
-// hand.
+// handoffListener is a net.Listener for an http.Server. It accepts the connections that
+// are passed to handOff.
 type handoffListener struct {
 	addr  net.Addr
 	conns chan net.Conn
@@ -279,7 +279,7 @@ func (l *handoffListener) Close() error {
 // Addr implements net.Listener.
 func (l *handoffListener) Addr() net.Addr { return l.addr }
 
-// handoffConn is a connection whose first bytes have been read into r.
+// handoffConn is a connection whose first bytes have already been buffered in r.
 type handoffConn struct {
 	net.Conn
 	r       *bufio.Reader

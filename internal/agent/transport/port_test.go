@@ -13,8 +13,8 @@ import (
 	"praetor/raft"
 )
 
-// A server must hear its leader even if agents use up all their connections.
-// Otherwise it would start an election against a healthy leader.
+// A server must receive its leader's messages even if agents use up all their
+// connection slots. Otherwise it would start an election against a healthy leader.
 func TestFullPortStillAcceptsLeader(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -43,12 +43,12 @@ func TestFullPortStillAcceptsLeader(t *testing.T) {
 		return c
 	}
 	if _, err := io.ReadAll(dialAndSend([]byte{portMux})); err != nil {
-		t.Errorf("one more agent: %v, want it closed", err)
+		t.Errorf("agent connection over the limit: %v, want it closed", err)
 	}
 	m := raft.Message{From: "leader", To: "s", Cluster: 1, Term: 1, Body: raft.Heartbeat{}}
 	b := wire.AppendFrame([]byte{portPeer}, []byte("leader"))
 	dialAndSend(wire.AppendFrame(b, server.AppendPeer(nil, server.PeerBody{Raft: &m})))
 	if from := <-received; from != "leader" {
-		t.Errorf("heard %q", from)
+		t.Errorf("received a message from %q, want leader", from)
 	}
 }

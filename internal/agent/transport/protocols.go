@@ -14,26 +14,26 @@ import (
 	"praetor/internal/agent/trust"
 )
 
-// protocols are the two ways to carry a request to a server's port. Most
-// requests are short and answered at once. They travel as frames of one
-// connection (package mux). A request that may be long, or that may wait,
-// travels over one HTTP/2 connection, so that it does not hold up the others.
+// protocols holds the two transports that carry requests to the server port. Most
+// requests are short and complete immediately, and are sent as frames on one connection
+// (package mux). A request that may be large or may block uses one HTTP/2 connection
+// instead, so that it does not delay the others.
 //
-// HTTP/2 alone would do. But a client agent would then answer only a quarter of
-// the reads and half of the DNS queries per second, and need up to twice the
-// CPU time for each.
+// HTTP/2 alone would work, but a client agent would then serve only a quarter as many
+// reads and half as many DNS queries per second, and use up to twice the CPU time for
+// each.
 type protocols struct {
 	frames *mux.Client
 	http2  *http.Transport
 
-	credentials trust.Credentials // that the connections are made with
+	credentials trust.Credentials // used to open the connections
 	short       sync.WaitGroup    // counts the requests that may use frames
 	closeFrames context.CancelFunc
 }
 
-// connections sends requests with the agent's present credentials. When those
-// change, it moves to new connections and lets the old ones drain. Otherwise,
-// removing the old key or CA would abort requests in flight.
+// connections sends requests using the agent's current credentials. When the
+// credentials change, it switches to new connections and lets the old ones drain.
+// Otherwise, removing the old key or CA would abort requests in flight.
 type connections struct {
 	ctx    context.Context
 	dialer Dialer
@@ -42,8 +42,8 @@ type connections struct {
 	current *protocols
 }
 
-// Blocking queries keep an old HTTP/2 connection busy for up to drainTime. It is
-// closed within drainCheck after the last one.
+// Blocking queries can keep an old HTTP/2 connection busy for up to drainTime. The
+// connection is closed within drainCheck after the last query ends.
 const (
 	drainTime  = 15 * time.Minute
 	drainCheck = 5 * time.Second
@@ -75,7 +75,7 @@ func (c *connections) RoundTrip(req *http.Request) (*http.Response, error) {
 	return p.sendHTTP2(req)
 }
 
-// drain closes the connections once their requests have ended.
+// drain closes the connections once their requests have finished.
 func (p *protocols) drain(ctx context.Context) {
 	p.short.Wait()
 	p.closeFrames()
@@ -89,15 +89,15 @@ func (p *protocols) drain(ctx context.Context) {
 	}
 }
 
-// The limits of an HTTP/2 connection.
+// Limits of an HTTP/2 connection.
 const (
-	pingAfter   = 5 * time.Second // after so much silence, send a PING
-	pingTimeout = 5 * time.Second // without an answer for so long, the connection counts as broken
-	maxUnread   = 1 << 20         // bytes of an answer that wait here for the client to read them
+	pingAfter   = 5 * time.Second // send a PING after this much idle time
+	pingTimeout = 5 * time.Second // the connection is broken if the PING gets no reply in this time
+	maxUnread   = 1 << 20         // response bytes buffered until the client reads them
 )
 
-// newProtocols returns the protocols to all servers. The connections for frames
-// end with ctx.
+// newProtocols returns transports for reaching any server. The mux connections are
+// closed when ctx is done.
 func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols {
 	ctx, cancel := context.WithCancel(ctx)
 	var http2 http.Protocols
@@ -107,14 +107,14 @@ func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols
 		frames: mux.NewClient(ctx, d.forProtocol(portMux)),
 		http2: &http.Transport{
 			Protocols:          &http2,
-			DisableCompression: true, // the client may ask for it
+			DisableCompression: true, // only the original client may request it
 			HTTP2:              &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout, MaxReceiveBufferPerStream: maxUnread},
 			DialContext:        func(ctx context.Context, _, addr string) (net.Conn, error) { return d.forProtocol(portHTTP)(ctx, addr) },
 		},
 	}
 }
 
-// sendFrames sends a short request.
+// sendFrames sends a short request over the mux connection.
 func (p *protocols) sendFrames(req *http.Request) (*http.Response, error) {
 	resp, err := p.frames.RoundTrip(req)
 	if errors.Is(err, mux.ErrTooLong) && isRead(req) {
@@ -135,17 +135,17 @@ func (p *protocols) sendHTTP2(req *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// isShort reports whether a request fits into a frame and is answered at once.
-// Its answer may still be too long for a frame. A read is then sent again over
-// HTTP/2. Transactions and snapshots always use HTTP/2: their answers are often
-// long, and a transaction must not be sent twice.
+// isShort reports whether a request fits in a frame and completes without blocking. Its
+// response may still be too large for a frame, in which case a read is retried over
+// HTTP/2. Transactions and snapshots always use HTTP/2: their responses are often
+// large, and a transaction must not be sent twice.
 func isShort(req *http.Request) bool {
 	path := req.URL.Path
 	return mux.Fits(req) && !isBlockingQuery(req) && path != "/v1/txn" && path != "/v1/snapshot"
 }
 
-// isBlockingQuery reports whether a request is a blocking query. Such a query names the
-// index that the client has already seen.
+// isBlockingQuery reports whether req is a blocking query, which carries the index that
+// the client has already seen.
 func isBlockingQuery(req *http.Request) bool {
 	return req.URL.RawQuery != "" && req.URL.Query().Has("index")
 }

@@ -16,8 +16,8 @@ import (
 	"praetor/swim"
 )
 
-// startProxy starts an HTTP server that forwards to a server with the given
-// handler, as a client agent does. Its requests end with ctx.
+// startProxy starts an HTTP server that forwards to a backend with handler h, as a
+// client agent does. Its requests are canceled when ctx is done.
 func startProxy(t *testing.T, ctx context.Context, h http.HandlerFunc) *httptest.Server {
 	t.Helper()
 	backend := httptest.NewServer(h)
@@ -35,9 +35,8 @@ func startProxy(t *testing.T, ctx context.Context, h http.HandlerFunc) *httptest
 	return front
 }
 
-// A request that was cut short must not look like a success. A client would
-// take an empty answer with status 200 for a successful write, or for an empty
-// value.
+// An interrupted request must not look like a success. A client would mistake an empty
+// response with status 200 for a successful write or an empty value.
 func TestInterruptedRequestIsNotSuccess(t *testing.T) {
 	for _, method := range []string{"GET", "PUT"} {
 		t.Run("the agent stops during a "+method, func(t *testing.T) {
@@ -55,13 +54,13 @@ func TestInterruptedRequestIsNotSuccess(t *testing.T) {
 			}
 			defer resp.Body.Close()
 			if resp.StatusCode != http.StatusInternalServerError {
-				t.Errorf("got %s", resp.Status)
+				t.Errorf("got %s, want 500", resp.Status)
 			}
 		})
 	}
-	t.Run("the body breaks off", func(t *testing.T) {
+	t.Run("the body is truncated", func(t *testing.T) {
 		s := startProxy(t, t.Context(), func(w http.ResponseWriter, r *http.Request) { _, _ = io.ReadAll(r.Body) })
-		for _, path := range []string{"/v1/kv/a", "/v1/txn"} { // a short request, and one of any length
+		for _, path := range []string{"/v1/kv/a", "/v1/txn"} { // one request for each protocol
 			c, err := net.Dial("tcp", s.Listener.Addr().String())
 			if err != nil {
 				t.Fatal(err)
@@ -71,14 +70,14 @@ func TestInterruptedRequestIsNotSuccess(t *testing.T) {
 			resp, _ := io.ReadAll(c)
 			c.Close()
 			if !strings.HasPrefix(string(resp), "HTTP/1.1 400") {
-				t.Errorf("%s: got %q", path, resp)
+				t.Errorf("%s: got %q, want status 400", path, resp)
 			}
 		}
 	})
 }
 
-// The proxy of net/http drops parameters that it cannot parse. With them, a
-// write could lose its condition.
+// The net/http reverse proxy drops query parameters that it cannot parse, which could
+// turn a conditional write into an unconditional one.
 func TestMalformedQueryReachesServer(t *testing.T) {
 	got := make(chan string, 1)
 	s := startProxy(t, t.Context(), func(_ http.ResponseWriter, r *http.Request) { got <- r.URL.RawQuery })
@@ -91,7 +90,7 @@ func TestMalformedQueryReachesServer(t *testing.T) {
 		}
 		resp.Body.Close()
 		if q := <-got; q != query {
-			t.Errorf("%q became %q", query, q)
+			t.Errorf("query %q arrived as %q", query, q)
 		}
 	}
 }

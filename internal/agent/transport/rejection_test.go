@@ -13,8 +13,8 @@ import (
 	"praetor/swim"
 )
 
-// An HTTP/2 client stops sending when it sees a rejection, and waits for the end of
-// the response. That end must not depend on more of the request's body.
+// An HTTP/2 client stops sending when it sees a rejection, and waits for the end of the
+// response. The response must therefore complete without more of the request body.
 func TestRejectionCompletesWhileBodyIsStalled(t *testing.T) {
 	const sent = 1000
 	backend := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -6,10 +6,9 @@ import (
 	"syscall"
 )
 
-// retransmits returns how often TCP has repeated data since the last
-// acknowledgement. In a local network, it reaches 4 after about 3 s. TCP also
-// probes a receiver that has closed its window. Those probes are acknowledged,
-// so they are not counted.
+// retransmits returns how many times TCP has retransmitted data since the last
+// acknowledgment. On a local network, it reaches 4 after about 3 s. Zero-window probes
+// are acknowledged, so they are not counted.
 func retransmits(conn net.Conn) int {
 	c, ok := conn.(syscall.Conn)
 	if !ok {
@@ -19,7 +18,7 @@ func retransmits(conn net.Conn) int {
 	if err != nil {
 		return 0 // the connection is closed
 	}
-	var head [4]byte // of struct tcp_info: state, congestion state, retransmits, probes
+	var head [4]byte // start of struct tcp_info: state, congestion state, retransmits, probes
 	_ = raw.Control(func(fd uintptr) {
 		if v, err := syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_INFO); err == nil {
 			binary.NativeEndian.PutUint32(head[:], uint32(v))

@@ -4,6 +4,6 @@ package transport
 
 import "net"
 
-// retransmits is not known here: a link may stay silent for some time after a
-// cut network has healed.
+// retransmits always returns 0, because the count is unavailable on this system. A link
+// may therefore stay silent for a while after a partition has healed.
 func retransmits(net.Conn) int { return 0 }

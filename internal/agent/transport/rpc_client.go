@@ -21,11 +21,11 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// maxResponse is the size in bytes up to which an agent reads the answer to its
-// own request.
+// maxResponse is the maximum number of bytes read from the response to an internal
+// request.
 const maxResponse = 64 << 20
 
-// fetch makes one of the agent's own requests and returns the answer.
+// fetch sends an internal request and returns the response body.
 func (r *Servers) fetch(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://server"+path, bytes.NewReader(body))
 	if err != nil {
@@ -42,7 +42,7 @@ func (r *Servers) fetch(ctx context.Context, method, path string, body []byte) (
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
 	if err != nil {
-		return nil, fmt.Errorf("read the answer of %s: %w", path, err)
+		return nil, fmt.Errorf("read response from %s: %w", path, err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, access.ErrorOf(resp.StatusCode, string(b))
@@ -50,7 +50,7 @@ func (r *Servers) fetch(ctx context.Context, method, path string, body []byte) (
 	return b, nil
 }
 
-// do is like fetch, but decodes the answer from JSON.
+// do is like fetch, but decodes the JSON response into result.
 func (r *Servers) do(ctx context.Context, method, path string, body []byte, result any) error {
 	b, err := r.fetch(ctx, method, path, body)
 	if err != nil {
@@ -107,7 +107,8 @@ func (r *Servers) Datacenters(context.Context) ([]string, error) {
 	return []string{strings.ToLower(r.datacenter)}, nil
 }
 
-// lookup asks a server of the given datacenter, which must be the agent's own.
+// lookup sends a GET request to a server in dc, which must be the agent's own
+// datacenter.
 func (r *Servers) lookup(ctx context.Context, dc, path string, result any) error {
 	if err := r.checkDatacenter(dc); err != nil {
 		return err

@@ -19,22 +19,22 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// The paths of the agents' own requests. Only the server port has them.
+// Paths of the agents' internal requests, which only the server port serves.
 const (
-	pathWrite      = "/internal/write"       // POST a command, answers a state.Result
-	pathLocate     = "/internal/locate"      // POST a node's name and coordinate, answers true
+	pathWrite      = "/internal/write"       // POST a command; returns a state.Result
+	pathLocate     = "/internal/locate"      // POST a node's name and coordinate; returns true
 	pathRegistered = "/internal/registered/" // GET a node's local.View
 	pathNode       = "/internal/node/"       // GET a node, for DNS
-	pathService    = "/internal/service/"    // GET a service's instances, for DNS, as appendInstances writes them
+	pathService    = "/internal/service/"    // GET a service's instances, for DNS; see appendInstances
 	pathQuery      = "/internal/query"       // GET the result of a prepared query, for DNS
 	pathAddress    = "/internal/address/"    // GET the nodes at an address, for DNS
 )
 
-// headerMaxStale carries the bound of state.WithMaxStale. Older releases ignore it.
+// headerMaxStale carries the limit set by state.WithMaxStale. Older releases ignore it.
 const headerMaxStale = "X-Praetor-Max-Stale"
 
-// Handler answers forwarded requests. It passes those of users to the HTTP API,
-// and answers those of the agents themselves.
+// Handler returns the handler for forwarded requests. It passes user requests to
+// apiHandler, and serves the agents' internal requests from cluster.
 func Handler(apiHandler http.Handler, cluster Cluster, datacenter string, random entropy.Source) http.Handler {
 	routes := http.NewServeMux()
 	routes.HandleFunc("POST "+pathWrite, func(w http.ResponseWriter, r *http.Request) {
@@ -77,8 +77,8 @@ func Handler(apiHandler http.Handler, cluster Cluster, datacenter string, random
 		return cluster.ByAddress(ctx, datacenter, ip)
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// The ServeMux must not see these paths. It redirects a path that is
-		// not clean, but a key may well be "a//b".
+		// Bypass the ServeMux for these paths. It redirects paths that are not clean,
+		// but "a//b" is a valid key.
 		if strings.HasPrefix(r.URL.Path, "/v1/") {
 			apiHandler.ServeHTTP(w, r)
 			return
@@ -94,7 +94,7 @@ func Handler(apiHandler http.Handler, cluster Cluster, datacenter string, random
 	})
 }
 
-// writeJSON answers one of an agent's own requests.
+// writeJSON writes the response to an internal request.
 func writeJSON(w http.ResponseWriter, v any, err error) {
 	if err != nil {
 		writeError(w, err)
@@ -115,11 +115,10 @@ func writeError(w http.ResponseWriter, err error) {
 	http.Error(w, err.Error(), status)
 }
 
-// maxNode is the length in bytes of the longest node name in a request to
-// pathLocate.
+// maxNode is the maximum length in bytes of the node name in a pathLocate request.
 const maxNode = 512
 
-// serveLocate answers Servers.Locate.
+// serveLocate returns the handler for requests from Servers.Locate.
 func serveLocate(cluster Cluster) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		b, err := io.ReadAll(http.MaxBytesReader(w, req.Body, maxNode+coordinate.Size+8))

@@ -8,8 +8,7 @@ import (
 	"praetor/internal/lib/entropy"
 )
 
-// A key may be any text, so the path of a forwarded request must arrive
-// unchanged.
+// A key can be any string, so the path of a forwarded request must arrive unchanged.
 func TestForwardedPathsAreNotCleaned(t *testing.T) {
 	var got string
 	apiHandler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r.URL.Path })
@@ -21,7 +20,7 @@ func TestForwardedPathsAreNotCleaned(t *testing.T) {
 		r.URL.Path = path
 		h.ServeHTTP(w, r)
 		if got != path || w.Code != http.StatusOK {
-			t.Errorf("%s arrived as %q, answered %d", path, got, w.Code)
+			t.Errorf("%s arrived as %q with status %d, want it unchanged with 200", path, got, w.Code)
 		}
 	}
 }

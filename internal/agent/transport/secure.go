@@ -10,17 +10,17 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// A Handshaker begins a new connection to the server at addr, and selects the
-// protocol. It returns the connection on which the protocol follows.
-// [trust.Policy] has one for each gossip pool.
+// A Handshaker performs the handshake on a new connection to the server at addr and
+// selects the protocol. It returns the connection to use for that protocol.
+// [trust.Policy] provides one for each gossip pool.
 type Handshaker func(c net.Conn, addr netip.AddrPort, protocol byte) (net.Conn, error)
 
 // A Dialer connects to the server port of other agents.
 type Dialer struct {
 	Network   network.Network
 	Handshake Handshaker
-	// Credentials, if not nil, tells what Greet would use now. After a change, new
-	// requests and messages go over new connections.
+	// Credentials, if non-nil, returns the credentials that Handshake would currently
+	// use. After they change, new requests and messages use new connections.
 	Credentials func() trust.Credentials
 }
 
@@ -41,7 +41,7 @@ func (d Dialer) forProtocol(protocol byte) func(context.Context, string) (net.Co
 		if err != nil {
 			return nil, err
 		}
-		to, _ := netip.ParseAddrPort(addr) // attempt has made addr from one
+		to, _ := netip.ParseAddrPort(addr) // attempt formatted addr from an AddrPort
 		c, err := d.Handshake(raw, to, protocol)
 		if err != nil {
 			raw.Close()
@@ -51,12 +51,12 @@ func (d Dialer) forProtocol(protocol byte) func(context.Context, string) (net.Co
 	}
 }
 
-// A Gate decides who may use the server port. [trust.Policy] is one.
+// A Gate decides who may use the server port. [trust.Policy] implements it.
 type Gate interface {
 	Accept(net.Conn) (net.Conn, trust.Caller, error)
 }
 
-// openGate admits everybody, in plain text.
+// openGate admits all callers, in plaintext.
 type openGate struct{}
 
 // Accept implements Gate.
@@ -66,5 +66,5 @@ func (openGate) Accept(c net.Conn) (net.Conn, trust.Caller, error) {
 	return c, trust.Caller{Protocol: first[0]}, err
 }
 
-// Secure makes all connections pass the gate. Call it before Run.
+// Secure routes all connections through g. Call it before Run.
 func (p *Port) Secure(g Gate) { p.gate = g }

@@ -21,13 +21,13 @@ import (
 
 // sender sends requests to servers.
 type sender struct {
-	ctx       context.Context // ends when the agent stops
+	ctx       context.Context // canceled when the agent stops
 	transport http.RoundTripper
 	log       *slog.Logger
 	epoch     time.Time
 	needsACL  bool // see Servers.RequireACLs
 
-	mu sync.Mutex // guards the lists of servers and the requests to them
+	mu sync.Mutex // guards the server lists and the state of requests to them
 }
 
 func newSender(ctx context.Context, d Dialer, log *slog.Logger) *sender {
@@ -36,8 +36,9 @@ func newSender(ctx context.Context, d Dialer, log *slog.Logger) *sender {
 
 func (s *sender) now() time.Duration { return time.Since(s.epoch) }
 
-// attempt sends a request to one server, until ctx ends. home is the cluster that the
-// server must belong to; zero means any. For mayReject, see forward.Effects.
+// attempt sends req to one server, and gives up when ctx is done. identity is the
+// cluster that the server must belong to; zero means any. For mayReject, see
+// forward.Effects.
 func (s *sender) attempt(ctx context.Context, req *http.Request, identity roster.Identity, server netip.AddrPort, mayReject bool) (*http.Response, error) {
 	attempt := req.WithContext(ctx) // a shallow copy is cheaper than Clone
 	attempt.URL = &url.URL{Scheme: "http", Host: server.String(), Path: req.URL.Path, RawPath: req.URL.RawPath, RawQuery: req.URL.RawQuery}
@@ -67,23 +68,24 @@ func (s *sender) attempt(ctx context.Context, req *http.Request, identity roster
 	return resp, nil
 }
 
-// dialError marks err as the error of a request that was certainly not sent.
+// dialError wraps err to indicate that the request was definitely not sent.
 func dialError(err error) error { return &net.OpError{Op: "dial", Net: "tcp", Err: err} }
 
-// isDialError reports whether a request has certainly not reached the server.
+// isDialError reports whether err means that the request definitely did not reach the
+// server.
 func isDialError(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "dial"
 }
 
-// proxy returns a handler that forwards users' requests by t. It passes on each
-// answer while it arrives.
+// proxy returns a handler that forwards user requests through t and streams the
+// responses back.
 func (s *sender) proxy(t http.RoundTripper) http.Handler {
 	return &httputil.ReverseProxy{
 		Transport: t,
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host = "http", "server"
-			p.Out.URL.RawQuery = p.In.URL.RawQuery // unchanged, so that the server can refuse an invalid query
+			p.Out.URL.RawQuery = p.In.URL.RawQuery // unchanged, so that the server can reject an invalid query
 			if !p.In.ProtoAtLeast(1, 1) {
 				p.Out.Header.Set("Via", "1.0 praetor") // tells the server that this client needs a Content-Length
 			}
@@ -94,10 +96,10 @@ func (s *sender) proxy(t http.RoundTripper) http.Handler {
 	}
 }
 
-// writeProxyError answers a request that could not be forwarded. It does so even if the
-// request's context has ended. The client may be gone, but the contexts of all
-// clients end when the agent stops, too. Without an answer, the client would get
-// status 200.
+// writeProxyError responds to a request that could not be forwarded. It responds even
+// if the request's context is done, because that does not prove that the client is
+// gone: all request contexts are also canceled when the agent stops. Without an
+// explicit response, the client would get status 200.
 func writeProxyError(w http.ResponseWriter, req *http.Request, err error) {
 	var readErr bodyReadError
 	if errors.As(err, &readErr) {
@@ -109,18 +111,17 @@ func writeProxyError(w http.ResponseWriter, req *http.Request, err error) {
 	case errors.Is(err, state.ErrBusy):
 		status = http.StatusTooManyRequests
 	case req.Context().Err() != nil:
-		err = fmt.Errorf("The agent is stopping, ask another one: %w", err)
+		err = fmt.Errorf("The agent is stopping, try another agent: %w", err)
 	}
 	early.Error(w, err.Error(), status)
 }
 
-// isRead reports whether a request changes nothing.
+// isRead reports whether req is read-only.
 func isRead(req *http.Request) bool {
 	return req.Method == http.MethodGet || req.Method == http.MethodHead
 }
 
-// copyBuffers provides the buffers for copying answers. It is an
-// httputil.BufferPool.
+// copyBuffers is an httputil.BufferPool for copying responses.
 type copyBuffers struct{ pool *sync.Pool }
 
 const copySize = 32 << 10

@@ -19,17 +19,16 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// Cluster is what the agent itself needs of the cluster, apart from its users'
-// requests: it registers services and checks, and answers DNS queries. A server
-// looks into its own state. A client asks a server over the network.
+// Cluster is the interface through which the agent makes its own requests, as opposed
+// to user requests: registering services and checks, and resolving DNS queries. A
+// server uses its local state. A client sends the requests to a server.
 type Cluster interface {
 	dns.Source
-	// Await waits until there is a server to ask, or until ctx ends.
+	// Await waits until a server is known or ctx is done.
 	Await(ctx context.Context)
 	// Write appends a command to the replicated log.
 	Write(ctx context.Context, cmd []byte) (state.Result, error)
-	// Registered returns what the catalog holds of a node. The answer is never
-	// stale.
+	// Registered returns a node's entries in the catalog. The result is never stale.
 	Registered(ctx context.Context, node string) (local.View, error)
 	// Locate reports the network coordinate of a node. The report may be lost.
 	Locate(ctx context.Context, node string, coord coordinate.Coordinate) error
@@ -37,26 +36,26 @@ type Cluster interface {
 
 var _ Cluster = (*Servers)(nil)
 
-// The errors of a client agent that knows no server to ask.
+// Errors returned by a client agent that has no usable server.
 var (
-	errNoServers = errors.New("No known Consul servers: this agent has not met any server in gossip; start it with -join=ADDRESS, or run 'praetor join ADDRESS'")
-	errForming   = fmt.Errorf("%w: the servers that this agent knows are part of no cluster yet; their logs say what they wait for", state.ErrNoLeader)
+	errNoServers = errors.New("No known Consul servers: this agent has not discovered any server through gossip; start it with -join=ADDRESS, or run 'praetor join ADDRESS'")
+	errForming   = fmt.Errorf("%w: the known servers have not formed a cluster yet; see their logs for what they are waiting for", state.ErrNoLeader)
 )
 
-// Servers is the cluster as a client sees it. It sends requests to one server,
-// and to the next if that one fails.
+// Servers is a client agent's view of the cluster. It sends requests to one server, and
+// fails over to the next.
 type Servers struct {
 	*sender
 	datacenter string
 	hold       time.Duration // how long a request waits for a server that has a leader
 
-	file    string             // keeps the agent's cluster; "" means no file
-	changed chan []swim.Member // the newest members, until Run takes them
+	file    string             // stores the cluster identity; "" means no file
+	changed chan []swim.Member // the latest members, until Run receives them
 
 	// Recovered, if set before Run, is called when the agent's cluster has a new epoch.
 	Recovered func(roster.Identity)
 
-	sent, failed atomic.Uint64 // requests
+	sent, failed atomic.Uint64 // request counters
 
 	// Guarded by sender.mu.
 	list  roster.ServerList
@@ -64,7 +63,7 @@ type Servers struct {
 	known chan struct{} // closed when the first server is known
 }
 
-// NewServers returns the cluster of an agent that has not met any server yet.
+// NewServers returns a Servers that does not know any servers yet.
 func NewServers(ctx context.Context, d Dialer, datacenter string, hold time.Duration, log *slog.Logger) *Servers {
 	return &Servers{
 		sender:     newSender(ctx, d, log),
@@ -105,7 +104,8 @@ func (r *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) 
 	r.mu.Lock()
 	list := r.list
 	r.mu.Unlock()
-	// With only strangers alive, the servers that gossip believes failed get one try.
+	// If only servers of other clusters are alive, try the servers that gossip has
+	// marked failed, once each.
 	onlyForeign := len(list.Addrs()) == 0 && list.ForeignWarning() != ""
 	redial := !onlyForeign && (len(list.Servers()) > 0 || list.Forming())
 	resp, err = r.forward(req, &r.pool, &r.list.OwnCluster.Identity, forward.Options{Hold: r.hold, Redial: redial})
@@ -127,25 +127,25 @@ func (r *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) 
 	return nil, fmt.Errorf("%w: no server can be reached: %w", state.ErrNoLeader, err)
 }
 
-// Proxy returns a handler that forwards users' requests to a server. It passes
-// on each answer while it arrives.
+// Proxy returns a handler that forwards user requests to a server and streams the
+// responses back.
 func (r *Servers) Proxy() http.Handler { return r.proxy(r) }
 
-// Requests returns how many requests were sent to servers, and how many of them
-// got no answer.
+// Requests returns the number of requests sent to servers, and how many of them got no
+// response.
 func (r *Servers) Requests() (sent, failed uint64) { return r.sent.Load(), r.failed.Load() }
 
-// SetMembers passes the newest members to Run. It does not wait.
+// SetMembers passes the latest members to Run. It does not block.
 func (r *Servers) SetMembers(ms []swim.Member) {
 	select {
-	case <-r.changed: // replace older members that Run has not taken yet
+	case <-r.changed: // discard an update that Run has not received yet
 	default:
 	}
 	r.changed <- ms
 }
 
-// Run updates the list of servers whenever the members have changed, until ctx
-// ends. It writes to disk, so it must not run on the gossip pool's loop.
+// Run updates the server list whenever the members change, until ctx is done. It writes
+// to disk, so it must not run on the gossip pool's loop.
 func (r *Servers) Run(ctx context.Context, id string) {
 	for {
 		select {
@@ -157,9 +157,9 @@ func (r *Servers) Run(ctx context.Context, id string) {
 	}
 }
 
-// update takes the live servers of the agent's cluster from gossip. If the
-// agent joins a cluster, that is written to disk before the agent asks one of
-// its servers.
+// update selects the live servers of the agent's cluster from the gossip members. When
+// the agent joins a cluster, the cluster's identity is written to disk before any
+// request is sent to its servers.
 func (r *Servers) update(ms []swim.Member, id string) {
 	r.mu.Lock()
 	next := r.list
@@ -168,11 +168,11 @@ func (r *Servers) update(ms []swim.Member, id string) {
 	next.Update(ms, r.datacenter, id)
 	if !next.OwnCluster.Equal(old) {
 		if err := writeClusterFile(r.file, next.OwnCluster); err != nil {
-			r.log.Warn("agent: cannot remember to which cluster this agent belongs", "error", err)
+			r.log.Warn("agent: failed to save the cluster identity", "error", err)
 		}
 	}
 	if old.Cluster != 0 && next.OwnCluster.Cluster != old.Cluster {
-		r.log.Warn("agent: this agent's cluster is gone for good, and it uses the servers of another one from now on",
+		r.log.Warn("agent: this agent's cluster is permanently gone; switching to the servers of another cluster",
 			"was", fmt.Sprintf("%x", uint64(old.Cluster)), "now", fmt.Sprintf("%x", uint64(next.OwnCluster.Cluster)))
 	}
 	if old.Cluster == next.OwnCluster.Cluster && old.Epoch < next.OwnCluster.Epoch {

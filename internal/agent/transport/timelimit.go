@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// How long a request to another datacenter may take until its answer begins. This
-// covers the whole way: all attempts, the time on the network, and the time that a
-// server there waits for its leader.
+// Timeouts for a request to another datacenter, measured until the response starts.
+// They cover all attempts, the time on the network, and the time that the remote server
+// waits for its leader.
 const (
 	responseTimeout = 30 * time.Second
-	restoreTimeout  = 40 * time.Minute // for a snapshot that is restored: it must arrive first
-	maxWait         = 10 * time.Minute // of a blocking query
+	restoreTimeout  = 40 * time.Minute // for a snapshot restore, which includes the upload
+	maxWait         = 10 * time.Minute // for a blocking query
 	defaultWait     = 5 * time.Minute
 )
 
-// requestTimeout returns how long a request may take until its answer begins, apart from
-// the wait of a blocking query.
+// requestTimeout returns how long req may take until its response starts, excluding the
+// wait time of a blocking query.
 func requestTimeout(req *http.Request) time.Duration {
 	switch {
 	case req.URL.Path == "/v1/snapshot" && !isRead(req):
@@ -29,13 +29,13 @@ func requestTimeout(req *http.Request) time.Duration {
 	return responseTimeout
 }
 
-// blockingWait returns how long a blocking query may wait. For other requests, it is 0.
+// blockingWait returns how long a blocking query may wait, or 0 for other requests.
 func blockingWait(req *http.Request) time.Duration {
 	if !isBlockingQuery(req) {
 		return 0
 	}
 	wait := requestedWait(req)
-	return wait + wait/16 // servers add up to a sixteenth
+	return wait + wait/16 // servers add up to 1/16 as jitter
 }
 
 func requestedWait(req *http.Request) time.Duration {
@@ -46,8 +46,8 @@ func requestedWait(req *http.Request) time.Duration {
 	return min(wait, maxWait)
 }
 
-// withWaitReduced returns a blocking query without the time that it has already waited
-// on other servers, so that it still ends when its client expects.
+// withWaitReduced returns a copy of a blocking query whose wait time is reduced by the
+// time already spent on other servers, so that it still ends when the client expects.
 func withWaitReduced(req *http.Request, waited time.Duration) *http.Request {
 	query, err := url.ParseQuery(req.URL.RawQuery)
 	if _, waitErr := time.ParseDuration(cmp.Or(query.Get("wait"), "0")); err != nil || waitErr != nil {

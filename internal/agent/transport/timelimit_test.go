@@ -17,14 +17,14 @@ import (
 	"praetor/swim"
 )
 
-// roundTripFunc is a function that is an http.RoundTripper.
+// roundTripFunc adapts a function to http.RoundTripper.
 type roundTripFunc func(*http.Request) (*http.Response, error)
 
 // RoundTrip implements http.RoundTripper.
 func (f roundTripFunc) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }
 
-// newUnresponsiveDC2 returns a server's view of dc2, whose two servers get every request and never
-// answer. asked counts the requests.
+// newUnresponsiveDC2 returns a Datacenters whose two servers in dc2 accept every
+// request but never respond. requests counts the requests, excluding probes.
 func newUnresponsiveDC2(t *testing.T) (d *Datacenters, requests *atomic.Int32) {
 	requests = new(atomic.Int32)
 	d = newDC2(t)
@@ -53,7 +53,7 @@ func TestRetriedBlockingQueryKeepsDeadline(t *testing.T) {
 	} {
 		req, _ := http.NewRequest("GET", "/v1/kv/a?"+query, nil)
 		if got := withWaitReduced(req, 3*time.Second).URL.RawQuery; got != want {
-			t.Errorf("%s became %s, want %s", query, got, want)
+			t.Errorf("withWaitReduced(%s) = %s, want %s", query, got, want)
 		}
 	}
 }
@@ -63,8 +63,8 @@ func dc2Server(addr string) swim.Member {
 	return swim.Member{Name: addr, Addr: addrPort, State: swim.Alive, Tags: roster.ServerTags("dc2", "1", int(addrPort.Port()))}
 }
 
-// No server responds, so the request stays with the first until its timeout. A blocking
-// query may wait for as long as it says on top of that.
+// No server responds, so the request stays on the first server until it times out. A
+// blocking query's wait time is added to the timeout.
 func TestRemoteRequestsTimeOut(t *testing.T) {
 	for _, test := range []struct {
 		method, url string
@@ -86,17 +86,17 @@ func TestRemoteRequestsTimeOut(t *testing.T) {
 			start := time.Now()
 			_, err := d.Do("dc2", req)
 			if elapsed := time.Since(start); elapsed != test.timeout || requests.Load() != test.requests {
-				t.Errorf("%s %s: ended after %v, with %d servers asked; want %v and %d", test.method, test.url, elapsed, requests.Load(), test.timeout, test.requests)
+				t.Errorf("%s %s: ended after %v, with %d servers tried; want %v and %d", test.method, test.url, elapsed, requests.Load(), test.timeout, test.requests)
 			}
-			if err == nil || !strings.Contains(err.Error(), "no answer within") {
-				t.Errorf("%s %s: %v", test.method, test.url, err)
+			if err == nil || !strings.Contains(err.Error(), "no response within") {
+				t.Errorf("%s %s: got %v, want a timeout error", test.method, test.url, err)
 			}
 		})
 	}
 }
 
-// When the client has gone, the request ends over there too. The server has not
-// responded to a probe either, so the next request goes to another.
+// When the client disconnects, the remote request is canceled too. The server has not
+// responded to a probe either, so the next request goes to another server.
 func TestCancellationPropagatesToRemoteServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, requests := newUnresponsiveDC2(t)
@@ -105,19 +105,19 @@ func TestCancellationPropagatesToRemoteServer(t *testing.T) {
 		time.AfterFunc(time.Second, cancel)
 		req, _ := http.NewRequestWithContext(ctx, "GET", "/v1/kv/a", nil)
 		if _, err := d.Do("dc2", req); !errors.Is(err, context.Canceled) || requests.Load() != 1 {
-			t.Errorf("%v, with %d servers asked", err, requests.Load())
+			t.Errorf("Do() = %v after %d requests, want context.Canceled after 1", err, requests.Load())
 		}
 		if after := serverOrder(d); after[0] != before[1] {
-			t.Errorf("%v is asked next, not %v", after[0], before[1])
+			t.Errorf("next server = %v, want %v", after[0], before[1])
 		}
 		if errs := d.Traffic()[0].Errors.Load(); errs != 0 {
-			t.Errorf("%d errors are counted", errs)
+			t.Errorf("error count = %d, want 0", errs)
 		}
 	})
 }
 
-// Requests to a dark datacenter must not fill up the connections that local requests
-// use, nor keep others from a third datacenter.
+// Requests to an unreachable datacenter must neither fill up the connections that local
+// requests use nor block requests to a third datacenter.
 func TestRequestsToUnreachableDatacenterAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, _ := newUnresponsiveDC2(t)
@@ -137,13 +137,13 @@ func TestRequestsToUnreachableDatacenterAreLimited(t *testing.T) {
 		}
 		synctest.Wait()
 		if err := <-send("dc2", "/v1/kv/a"); !errors.Is(err, state.ErrBusy) {
-			t.Errorf("one too many: %v", err)
+			t.Errorf("request over the limit = %v, want ErrBusy", err)
 		}
 		for _, c := range []chan error{send("dc2", "/v1/kv/a?index=1"), send("DC3", "/v1/kv/a")} {
 			synctest.Wait()
 			select {
 			case err := <-c:
-				t.Errorf("refused: %v", err)
+				t.Errorf("request exempt from the limit was rejected: %v", err)
 			default:
 			}
 		}

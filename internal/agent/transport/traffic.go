@@ -13,29 +13,30 @@ import (
 	"praetor/internal/state"
 )
 
-// maxInFlight limits the requests to one datacenter that are under way. If the
-// datacenter is dark, each of them takes a while to fail. Client agents send them over
-// the connections that local requests use as well, and these have room for four times
-// as many. Blocking queries do not count: they use other connections.
+// maxInFlight limits the concurrent requests to one datacenter. If the datacenter is
+// unreachable, each request takes a long time to fail. Client agents send these
+// requests over the same connections as local requests, and those connections allow
+// four times this many. Blocking queries do not count, because they use other
+// connections.
 const maxInFlight = 4096
 
-// Traffic has the figures of the requests to one datacenter since the agent started.
+// Traffic holds statistics for the requests to one datacenter since the agent started.
 type Traffic struct {
 	Datacenter string
-	Latency    metric.Distribution // how long each took until its answer began, without blocking queries
+	Latency    metric.Distribution // time until the response starts, excluding blocking queries
 	Requests   atomic.Uint64
-	Errors     atomic.Uint64 // requests that were not answered
+	Errors     atomic.Uint64 // requests that got no response
 
 	inFlight atomic.Int64
 }
 
-// traffic has the figures of all datacenters.
+// traffic holds the statistics for all datacenters.
 type traffic struct {
 	mu  sync.Mutex
-	all map[string]*Traffic // by name in lower case
+	all map[string]*Traffic // by lower-case name
 }
 
-// get returns the figures of a datacenter.
+// get returns the statistics for a datacenter, creating them if necessary.
 func (t *traffic) get(datacenter string) *Traffic {
 	name := strings.ToLower(datacenter)
 	t.mu.Lock()
@@ -49,14 +50,14 @@ func (t *traffic) get(datacenter string) *Traffic {
 	return t.all[name]
 }
 
-// trackedRequest is a request under way.
+// trackedRequest is a request in flight.
 type trackedRequest struct {
 	*Traffic
 	start    time.Time
 	blocking bool
 }
 
-// begin counts a request. It returns an error if too many are under way.
+// begin records the start of a request. It returns an error if too many are in flight.
 func (t *traffic) begin(datacenter string, blocking bool) (trackedRequest, error) {
 	p := trackedRequest{t.get(datacenter), time.Now(), blocking}
 	p.Requests.Add(1)
@@ -68,7 +69,8 @@ func (t *traffic) begin(datacenter string, blocking bool) (trackedRequest, error
 	return p, nil
 }
 
-// end counts the outcome. That a client did not wait for the answer is no error.
+// end records the outcome of the request. A request that the client canceled does not
+// count as an error.
 func (p trackedRequest) end(err error, canceled bool) {
 	if !p.blocking {
 		p.inFlight.Add(-1)
@@ -82,7 +84,8 @@ func (p trackedRequest) end(err error, canceled bool) {
 	}
 }
 
-// Traffic returns the figures of all datacenters that requests were sent to, by name.
+// Traffic returns the statistics for all datacenters that requests were sent to, sorted
+// by name.
 func (d *Datacenters) Traffic() []*Traffic {
 	d.traffic.mu.Lock()
 	defer d.traffic.mu.Unlock()

@@ -15,32 +15,32 @@ import (
 )
 
 const (
-	startTLS  = 'T'  // the first byte of a connection with the handshake
+	startTLS  = 'T'  // first byte of a connection that uses the handshake
 	tlsRecord = 0x16 // the first byte that an ordinary TLS client sends
 
 	handshakeTimeout = 5 * time.Second
 	maxRejection     = 1024 // bytes
 )
 
-// An agent that speaks only plain text may call before gossip has announced it.
-// The server looks for it so many times before it refuses the connection.
+// A plaintext-only agent may connect before gossip has announced it. The server polls
+// the member list this many times, at this interval, before it rejects the connection.
 const (
 	gossipPolls        = 20
 	gossipPollInterval = 50 * time.Millisecond
 )
 
-// placeholderName is the name in the certificate of a server that has no
-// cert_file. TLS needs a certificate, but nobody trusts this one.
+// placeholderName is the subject of the certificate used by a server that has no
+// cert_file. TLS requires a certificate, but no peer trusts this one.
 const placeholderName = "Praetor server without a certificate"
 
 var placeholder = sync.OnceValues(func() (*tls.Certificate, error) {
 	return pki.NewCA(pki.Request{Name: placeholderName})
 })
 
-// Accept reads the beginning of a connection to the server port. If the caller
-// is admitted, it returns the connection on which the caller's protocol
-// follows. That one must be closed, and [Policy.Run] does so once the caller would
-// no longer be admitted. Accept logs why a caller is refused.
+// Accept performs the handshake on a connection to the server port. If the caller is
+// admitted, it returns the connection to use for the caller's protocol. That connection
+// must eventually be closed; [Policy.Run] closes it if the caller would no longer be
+// admitted. Accept logs the reason when it rejects a caller.
 func (p *Policy) Accept(raw net.Conn) (net.Conn, Caller, error) {
 	w := p.open.wrap(raw)
 	c, caller, err := p.accept(w)
@@ -59,18 +59,18 @@ func (p *Policy) accept(c net.Conn) (_ net.Conn, caller Caller, err error) {
 	defer c.SetDeadline(time.Time{})
 	var first [1]byte
 	if _, err := io.ReadFull(c, first[:]); err != nil {
-		return nil, caller, err // no warning: a TCP check does this
+		return nil, caller, err // no warning: TCP health checks do this
 	}
 	switch first[0] {
 	case startTLS:
 		s := session{tls.Server(c, p.serverConfig())}
 		if caller, err = p.acceptTLS(s); err != nil {
-			p.warn("tls: the server port refused a caller", "from", c.RemoteAddr(), "reason", err)
+			p.warn("tls: the server port rejected a caller", "from", c.RemoteAddr(), "reason", err)
 		}
 		return s, caller, err
 	case tlsRecord:
 		err = errors.New("the server port is for agents; HTTPS is on ports.https")
-		p.warn("tls: the server port refused an HTTPS client", "from", c.RemoteAddr(), "reason", err)
+		p.warn("tls: the server port rejected an HTTPS client", "from", c.RemoteAddr(), "reason", err)
 		return nil, caller, err
 	}
 	for i := 0; i < gossipPolls && p.Rule().requireKey; i++ {
@@ -78,13 +78,14 @@ func (p *Policy) accept(c net.Conn) (_ net.Conn, caller Caller, err error) {
 	}
 	caller.Protocol = first[0]
 	if err = p.Rule().Check(caller); err != nil {
-		p.warn("tls: the server port refused plain text", "from", c.RemoteAddr(), "reason", err)
+		p.warn("tls: the server port rejected a plaintext connection", "from", c.RemoteAddr(), "reason", err)
 	}
 	return c, caller, err
 }
 
-// serverConfig lets every handshake succeed. acceptTLS judges the caller
-// afterwards, when it can tell the caller what is wrong.
+// serverConfig returns a configuration that lets every TLS handshake succeed. acceptTLS
+// authorizes the caller afterward, when it can send the caller the reason for a
+// rejection.
 func (p *Policy) serverConfig() *tls.Config {
 	c := &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: p.current.Load().rpc.own,
@@ -116,7 +117,7 @@ func (p *Policy) acceptTLS(s session) (Caller, error) {
 	caller.Foreign = rule.isForeign(caller)
 	if err := rule.Check(caller); err != nil {
 		reason := []byte(err.Error())
-		_, _ = s.Write(wire.AppendFrame(serverProof[:], reason[:min(len(reason), maxRejection)])) // it is refused either way
+		_, _ = s.Write(wire.AppendFrame(serverProof[:], reason[:min(len(reason), maxRejection)])) // the caller is rejected even if this fails
 		return caller, err
 	}
 	_, err = s.Write(wire.AppendFrame(serverProof[:], nil))
@@ -126,7 +127,7 @@ func (p *Policy) acceptTLS(s session) (Caller, error) {
 // session is a TLS connection between two agents.
 type session struct{ *tls.Conn }
 
-// Close closes the connection at once. That of package tls sends an alert
-// first, which takes seconds if the other end is stuck. The protocols have
-// frames, so they notice a cut without it.
+// Close closes the connection immediately. tls.Conn.Close first sends an alert, which
+// can take seconds if the peer is stuck. The protocols are framed, so they detect
+// truncation without the alert.
 func (s session) Close() error { return s.NetConn().Close() }

@@ -11,14 +11,14 @@ import (
 	"praetor/swim/keyring"
 )
 
-// Tag is the gossip tag of an agent that can prove its gossip key over TLS. Its
-// value is "1".
+// Tag is the gossip tag of an agent that can prove possession of its gossip key over
+// TLS. Its value is "1".
 const Tag = "key_tls"
 
-// Pool is one of the agent's gossip pools. If the agent is not in the pool,
-// there are neither keys nor members.
+// Pool describes one of the agent's gossip pools. If the agent is not in the pool, it
+// has no keys and no members.
 type Pool struct {
-	Keys    func() []keyring.Key // the primary one first
+	Keys    func() []keyring.Key // primary key first
 	Members func() []swim.Member
 }
 
@@ -29,11 +29,11 @@ func (p Pool) primary() (k keyring.Key) {
 	return k
 }
 
-// needsPlain reports whether a member runs and cannot prove the key.
+// needsPlain reports whether m is live and cannot prove possession of the key.
 func needsPlain(m swim.Member) bool { return m.State.Live() && m.Tags[Tag] == "" }
 
-// serverAt returns the member with that server port. A live one is preferred,
-// because it may have taken the address over.
+// serverAt returns the member whose server port is at addr. It prefers a live member,
+// which may have taken over the address.
 func (p Pool) serverAt(addr netip.AddrPort) (found swim.Member, ok bool) {
 	for _, m := range p.Members() {
 		if m.Addr.Addr() == addr.Addr() && roster.AgentOf(m).Addr == addr && (!ok || m.State.Live()) {
@@ -46,7 +46,7 @@ func (p Pool) serverAt(addr netip.AddrPort) (found swim.Member, ok bool) {
 // proof shows that one end of a TLS session has a gossip key.
 type proof [sha256.Size]byte
 
-// The two ends have different proofs, so that neither can echo the other's.
+// Each end uses its own label, so that neither can echo the other's proof.
 const (
 	callerLabel = "praetor server port 1: caller"
 	serverLabel = "praetor server port 1: server"
@@ -60,13 +60,13 @@ func bindingOf(c *tls.Conn) (binding, error) {
 	return state.ExportKeyingMaterial("EXPORTER-praetor-gossip-key", nil, sha256.Size)
 }
 
-// prove returns the proof of one end. The inner HMAC derives a key that serves
-// for nothing else.
+// prove returns the proof for the end with the given label. The inner HMAC derives a
+// key that is used for nothing else.
 func (b binding) prove(label string, k keyring.Key) proof {
 	return proof(mac(mac([]byte(label), []byte(k.Encode())), b))
 }
 
-// keyOf returns the key with which a proof was made, if it is one of keys.
+// keyOf returns the key in keys that produced the proof got, if there is one.
 func (b binding) keyOf(label string, got proof, keys []keyring.Key) (keyring.Key, bool) {
 	for _, k := range keys {
 		if want := b.prove(label, k); hmac.Equal(got[:], want[:]) {

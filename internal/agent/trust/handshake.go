@@ -18,15 +18,16 @@ import (
 	"praetor/swim/keyring"
 )
 
-// HandshakeLAN begins a connection to the server of this datacenter at addr. It
-// returns the connection on which the protocol follows. That one must be closed,
-// and [Policy.Run] does so once the server would no longer be trusted.
+// HandshakeLAN performs the handshake on a connection to the server at addr in this
+// datacenter. It returns the connection to use for the protocol. That connection must
+// eventually be closed; [Policy.Run] closes it if the server would no longer be
+// trusted.
 func (p *Policy) HandshakeLAN(c net.Conn, addr netip.AddrPort, protocol byte) (net.Conn, error) {
 	m, known := p.lan.serverAt(addr)
 	return p.handshake(c, protocol, callee{p.serverName(), p.lan.Keys, known && needsPlain(m)})
 }
 
-// HandshakeWAN is HandshakeLAN for a server in the pool of all datacenters.
+// HandshakeWAN is like HandshakeLAN, for a server in the WAN pool.
 func (p *Policy) HandshakeWAN(c net.Conn, addr netip.AddrPort, protocol byte) (net.Conn, error) {
 	m, known := p.wan.serverAt(addr)
 	if !known {
@@ -35,14 +36,14 @@ func (p *Policy) HandshakeWAN(c net.Conn, addr netip.AddrPort, protocol byte) (n
 	return p.handshake(c, protocol, callee{pki.ServerName(roster.AgentOf(m).Datacenter, p.cfg.DNS.Domain), p.wan.Keys, needsPlain(m)})
 }
 
-// callee is what a caller knows about a server.
+// callee describes the server that a caller is connecting to.
 type callee struct {
-	name  string               // that its certificate must have
-	keys  func() []keyring.Key // of the pool that both are in
-	plain bool                 // it cannot prove a key
+	name  string               // the name required in its certificate
+	keys  func() []keyring.Key // keys of the shared pool
+	plain bool                 // it supports only plaintext
 }
 
-// allowsPlain reports whether a server is called in plain text.
+// allowsPlain reports whether the connection to the server may use plaintext.
 func (s *settings) allowsPlain(to callee) bool {
 	return !s.VerifyOutgoing && (len(to.keys()) == 0 || to.plain && !s.AutoEncrypt)
 }
@@ -55,7 +56,7 @@ func (p *Policy) handshake(raw net.Conn, protocol byte, to callee) (net.Conn, er
 		}
 		c.watch(func(Rule) error {
 			if !p.current.Load().allowsPlain(to) {
-				return errors.New("the connection is in plain text, and this agent now requires TLS")
+				return errors.New("the connection uses plaintext, but this agent now requires TLS")
 			}
 			return nil
 		})
@@ -69,7 +70,7 @@ func (p *Policy) handshake(raw net.Conn, protocol byte, to callee) (net.Conn, er
 	}
 	secure := session{tls.Client(c, &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: s.rpc.own,
-		InsecureSkipVerify: true, // verifyServer checks the certificate, or introduce checks the key
+		InsecureSkipVerify: true, // verifyServer checks the certificate, or authenticate checks the key
 		VerifyConnection: func(state tls.ConnectionState) error {
 			server.chain = state.PeerCertificates
 			return s.verifyServer(&server, to.name)
@@ -78,7 +79,7 @@ func (p *Policy) handshake(raw net.Conn, protocol byte, to callee) (net.Conn, er
 	key, err := s.authenticate(secure, protocol, to.keys())
 	if err != nil {
 		if _, isNetErr := errors.AsType[*net.OpError](err); isNetErr || errors.Is(err, io.EOF) {
-			err = fmt.Errorf("the server is down, is busy, or is too old for TLS: %w", err)
+			err = fmt.Errorf("the server is down, busy, or too old to support TLS: %w", err)
 		}
 		p.warn("tls: cannot connect to a server", "server", c.RemoteAddr(), "reason", err)
 		return nil, fmt.Errorf("TLS: %w", err)
@@ -90,7 +91,7 @@ func (p *Policy) handshake(raw net.Conn, protocol byte, to callee) (net.Conn, er
 	return secure, nil
 }
 
-// verifyServer checks a server's certificate, as far as the settings ask for it.
+// verifyServer verifies a server's certificate to the extent that the settings require.
 func (s *settings) verifyServer(server *peerChain, name string) error {
 	if !s.VerifyOutgoing {
 		return nil
@@ -98,18 +99,19 @@ func (s *settings) verifyServer(server *peerChain, name string) error {
 	chain, err := server.chain, server.verify(&s.rpc)
 	switch {
 	case err != nil && chain[0].Subject.CommonName == placeholderName:
-		return errors.New("this agent has verify_outgoing, and the server has no cert_file")
+		return errors.New("this agent has verify_outgoing, but the server has no cert_file")
 	case err != nil:
-		return fmt.Errorf("verify_outgoing refuses the server's certificate: %w", err)
+		return fmt.Errorf("the server's certificate fails verify_outgoing: %w", err)
 	case s.VerifyServerName:
 		if err := chain[0].VerifyHostname(name); err != nil {
-			return fmt.Errorf("verify_server_hostname refuses the server's certificate: %w", err)
+			return fmt.Errorf("the server's certificate fails verify_server_hostname: %w", err)
 		}
 	}
 	return nil
 }
 
-// verifyKey checks the key that a server has proved, unless its certificate counts instead.
+// verifyKey checks the key that a server has proved, unless the server is verified by
+// its certificate instead.
 func (s *settings) verifyKey(proved keyring.Key, keys []keyring.Key) error {
 	if s.VerifyOutgoing || len(keys) == 0 || slices.Contains(keys, proved) {
 		return nil
@@ -117,9 +119,8 @@ func (s *settings) verifyKey(proved keyring.Key, keys []keyring.Key) error {
 	return errors.New("the server does not have this agent's gossip key")
 }
 
-// authenticate makes the handshake, exchanges the proofs, and waits until the
-// server has admitted this agent. It returns the key that the server has proved,
-// if any.
+// authenticate performs the TLS handshake, exchanges proofs, and waits for the server
+// to admit this agent. It returns the key that the server proved, if any.
 func (s *settings) authenticate(c session, protocol byte, keys []keyring.Key) (proved keyring.Key, err error) {
 	if err := c.Handshake(); err != nil {
 		return proved, err
@@ -144,7 +145,7 @@ func (s *settings) authenticate(c session, protocol byte, keys []keyring.Key) (p
 	}
 	rejection, err := wire.ReadFrame(c, nil, maxRejection)
 	if err == nil && len(rejection) > 0 {
-		err = fmt.Errorf("refused: %s", rejection)
+		err = fmt.Errorf("rejected by the server: %s", rejection)
 	}
 	return proved, err
 }

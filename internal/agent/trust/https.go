@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// HTTPS returns a listener that speaks TLS on l, and offers HTTP/2. Each
-// connection gets the settings of the latest reload. [Policy.Run] closes it, with
-// its streams and blocking queries, once its client would no longer be admitted.
+// HTTPS returns a listener that serves TLS on l and offers HTTP/2. Each connection uses
+// the settings from the latest reload. [Policy.Run] closes a connection, including its
+// streams and blocking queries, once its client would no longer be admitted.
 func (p *Policy) HTTPS(l net.Listener) net.Listener {
 	l = wrappingListener{l, func(c net.Conn) net.Conn { return &lingeringConn{watchedConn: p.open.wrap(c)} }}
 	return tls.NewListener(l, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
@@ -22,7 +22,7 @@ func (p *Policy) HTTPS(l net.Listener) net.Listener {
 		c := &tls.Config{
 			Certificates: s.https.own, NextProtos: []string{"h2", "http/1.1"},
 			MinVersion: s.HTTPS.MinVersion, CipherSuites: s.HTTPS.Ciphers,
-			VerifyConnection: func(state tls.ConnectionState) error { // runs after the usual checks
+			VerifyConnection: func(state tls.ConnectionState) error { // runs after the standard verification
 				conn := hello.Conn.(*lingeringConn)
 				conn.admitted.Store(true)
 				client := peerChain{chain: state.PeerCertificates, usage: x509.ExtKeyUsageClientAuth}
@@ -43,9 +43,9 @@ func (p *Policy) HTTPS(l net.Listener) net.Listener {
 	}})
 }
 
-// lingeringConn is a connection that stays open for a moment after a failed
-// handshake. Closing it with unread data would reset it, and the client would
-// report the reset instead of the reason.
+// lingeringConn is a connection that stays open briefly after a failed handshake.
+// Closing it with unread data would send a TCP reset, and the client would report the
+// reset instead of the real reason.
 type lingeringConn struct {
 	*watchedConn
 	admitted atomic.Bool
@@ -58,18 +58,18 @@ func (c *lingeringConn) Close() error {
 	}
 	c.SetReadDeadline(time.Now().Add(time.Second))
 	go func() {
-		_, _ = io.Copy(io.Discard, c.Conn) // until the client closes, or the deadline
+		_, _ = io.Copy(io.Discard, c.Conn) // until the client closes or the deadline passes
 		c.watchedConn.Close()
 	}()
 	return nil
 }
 
-// HTTP returns l, but logs when a client speaks TLS to it.
+// HTTP wraps l to log a warning when a client attempts TLS on it.
 func (p *Policy) HTTP(l net.Listener) net.Listener {
 	return wrappingListener{l, func(c net.Conn) net.Conn { return &plainConn{Conn: c, policy: p} }}
 }
 
-// wrappingListener is a listener that wraps each connection.
+// wrappingListener is a listener that wraps each accepted connection.
 type wrappingListener struct {
 	net.Listener
 	wrap func(net.Conn) net.Conn
@@ -90,22 +90,22 @@ type plainConn struct {
 	started bool
 }
 
-// Read implements net.Conn. It fails for a TLS handshake. The HTTP server then
-// answers 400 at once, and does not wait for the end of a line.
+// Read implements net.Conn. It fails if the client starts a TLS handshake, so that the
+// HTTP server responds with 400 immediately instead of waiting for the end of a line.
 func (c *plainConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if !c.started && n > 0 {
 		c.started = true
 		if b[0] == tlsRecord {
-			c.policy.warn("tls: a client speaks HTTPS to the port for plain HTTP; HTTPS is on ports.https", "from", c.RemoteAddr())
-			return 0, errors.New("TLS on the port for plain HTTP")
+			c.policy.warn("tls: a client attempted HTTPS on the plain HTTP port; HTTPS is on ports.https", "from", c.RemoteAddr())
+			return 0, errors.New("TLS handshake on the plain HTTP port")
 		}
 	}
 	return n, err
 }
 
-// ErrorLog returns the log for an http.Server. Anybody can make handshakes
-// fail, so it reports them at most once a minute.
+// ErrorLog returns the error log for an http.Server. Anyone can cause handshake
+// failures, so it logs them at most once a minute.
 func (p *Policy) ErrorLog() *log.Logger { return log.New(errorLog{p}, "", 0) }
 
 type errorLog struct{ *Policy }
@@ -117,7 +117,7 @@ func (l errorLog) Write(b []byte) (int, error) {
 	switch from, reason, _ := strings.Cut(rest, ": "); {
 	case !isHandshake:
 		l.log.Warn(line)
-	case reason != "EOF": // a TCP check
+	case reason != "EOF": // TCP health checks cause EOF
 		l.warn("tls: a handshake on the HTTPS port failed", "from", from, "reason", reason)
 	}
 	return len(b), nil

@@ -4,20 +4,21 @@ import (
 	"strings"
 )
 
-// TagDemands is the gossip tag in which a server lists what it demands of callers. A
-// server whose own settings are weaker demands the same, so that one forgotten setting
-// does not open the cluster. Like the ACL mode, a failed server's counts too.
+// TagDemands is the gossip tag in which a server lists its requirements for callers. A
+// server with weaker settings adopts the same requirements, so that one forgotten
+// setting does not expose the cluster. As with the ACL mode, the tags of failed servers
+// count too.
 const TagDemands = "demands"
 
-// The letters of TagDemands.
+// The letters in the value of TagDemands.
 const (
 	demandsKey         = "k" // encrypt_verify_incoming
 	demandsCertificate = "c" // verify_incoming
-	demandsName        = "n" // and verify_server_hostname
-	acceptsKeyInstead  = "a" // and auto_encrypt
+	demandsName        = "n" // verify_incoming and verify_server_hostname
+	acceptsKeyInstead  = "a" // verify_incoming and auto_encrypt
 )
 
-// Demands returns this agent's value of TagDemands, from its own settings alone.
+// Demands returns this agent's value for TagDemands, based only on its own settings.
 func (p *Policy) Demands() (letters string) {
 	s := p.current.Load()
 	for _, d := range []struct {
@@ -36,10 +37,10 @@ func (p *Policy) Demands() (letters string) {
 	return letters
 }
 
-// SetPeerDemands sets the letters of TagDemands that the other servers have.
+// SetPeerDemands records the TagDemands letters that the other servers advertise.
 func (p *Policy) SetPeerDemands(letters string) { p.peerDemands.Store(letters) }
 
-// peersDemand reports whether another server has a letter of TagDemands.
+// peersDemand reports whether another server advertises the given TagDemands letter.
 func (p *Policy) peersDemand(letter string) bool {
 	letters, _ := p.peerDemands.Load().(string)
 	return strings.Contains(letters, letter)

@@ -18,8 +18,8 @@ import (
 	"praetor/internal/agent/pki"
 )
 
-// Policy is what one agent shows to others and demands of them. Its methods are
-// safe for concurrent use.
+// Policy holds the credentials that an agent presents and its requirements for peers.
+// Its methods are safe for concurrent use.
 type Policy struct {
 	cfg      *config.Config // for the settings that a reload does not change
 	lan, wan Pool
@@ -33,38 +33,38 @@ type Policy struct {
 	warnings map[string]*limit.Warning // by message
 }
 
-// settings are the TLS settings with the contents of their files.
+// settings holds the TLS settings and the contents of the files that they name.
 type settings struct {
 	config.TLS
 	https, rpc portCerts
-	digest     [sha256.Size]byte // of all that affects a connection to a server
+	digest     [sha256.Size]byte // of everything that affects a connection to a server
 }
 
-// portCerts has the certificates for one port.
+// portCerts holds the certificates for one port.
 type portCerts struct {
 	cas    []*x509.Certificate
-	pool   *x509.CertPool    // of cas
-	own    []tls.Certificate // one or none
-	chain  pki.Chain         // of own
-	ownErr error             // why others would reject own, as of the time when it was read
+	pool   *x509.CertPool    // built from cas
+	own    []tls.Certificate // the agent's certificate; at most one
+	chain  pki.Chain         // the chain of own
+	ownErr error             // why peers would reject own, as of load time
 }
 
-// New reads the certificates of an agent. It returns an error if the agent
-// cannot enforce what the configuration asks for.
+// New loads an agent's certificates and returns its Policy. It returns an error if the
+// agent cannot enforce the configuration.
 func New(cfg *config.Config, lan, wan Pool, log *slog.Logger) (*Policy, error) {
 	p := &Policy{cfg: cfg, lan: lan, wan: wan, log: log, warnings: map[string]*limit.Warning{}}
 	p.open.conns = map[*watchedConn]struct{}{}
 	t := cfg.TLS
 	err := p.Reload(t)
 	if err != nil && !t.RPC.VerifyIncoming && !t.VerifyOutgoing && !t.AutoEncrypt && !t.ForChecks && len(cfg.HTTPSListen()) == 0 {
-		log.Warn("tls: the agent starts without its certificates, because no setting needs them", "error", err)
+		log.Warn("tls: failed to load the certificates; starting without them because no setting requires them", "error", err)
 		err = p.Reload(config.TLS{})
 	}
 	return p, err
 }
 
-// Reload reads the certificates again. New connections use them, and open
-// ones are checked against them. After an error, nothing has changed.
+// Reload reloads the certificates. New connections use them, and open connections are
+// checked against them. If Reload returns an error, nothing has changed.
 func (p *Policy) Reload(t config.TLS) (err error) {
 	s := &settings{TLS: t}
 	if s.rpc, err = loadPortCerts(t.RPC); err != nil {
@@ -96,9 +96,9 @@ func (p *Policy) Reload(t config.TLS) (err error) {
 	return nil
 }
 
-// verifyOwnCerts checks the agent's own certificates as the other end would. For the
-// server port it assumes that the others have the same CAs. Callers of the HTTPS
-// port may trust any CA, so there it checks only the dates.
+// verifyOwnCerts verifies the agent's own certificates as a peer would. For the server
+// port, it assumes that peers have the same CAs. HTTPS clients may trust any CA, so for
+// that port it checks only the validity period.
 func (p *Policy) verifyOwnCerts(s *settings, now time.Time) {
 	if f := &s.rpc; f.own != nil && f.cas != nil {
 		switch server := p.cfg.Server.Enabled; {
@@ -115,13 +115,14 @@ func (p *Policy) verifyOwnCerts(s *settings, now time.Time) {
 	}
 }
 
-// checkRegression returns an error if f has a flaw and old had none. An agent that was
-// started with a flaw may work nevertheless, and must be able to reload.
+// checkRegression returns an error if f's certificate fails verification and old's did
+// not. An agent that started with such a certificate may still work, and must be able
+// to reload.
 func (f portCerts) checkRegression(old portCerts, c config.TLSPort) error {
 	if f.ownErr == nil || old.ownErr != nil {
 		return nil
 	}
-	return fmt.Errorf("tls: others would reject the certificate %s: %w; replace it, or add its CA to ca_file", c.CertFile, f.ownErr)
+	return fmt.Errorf("tls: other agents would reject the certificate %s: %w; replace it, or add its CA to ca_file", c.CertFile, f.ownErr)
 }
 
 func loadPortCerts(c config.TLSPort) (f portCerts, err error) {
@@ -139,31 +140,31 @@ func loadPortCerts(c config.TLSPort) (f portCerts, err error) {
 	return f, nil
 }
 
-// checkEnforceable makes the checks that package config cannot make, because they
-// need the files or the keyring.
+// checkEnforceable performs the validation that package config cannot, because it needs
+// the files or the keyring.
 func (p *Policy) checkEnforceable(s *settings) error {
 	server := p.cfg.Server.Enabled
 	switch {
 	case len(p.cfg.HTTPSListen()) > 0 && s.https.own == nil:
-		return errors.New("tls: the HTTPS port is open and needs cert_file and key_file; closing it needs a restart")
+		return errors.New("tls: the HTTPS port is open and requires cert_file and key_file; closing it requires a restart")
 	case s.AutoEncrypt && !server && !p.HasKey() && s.rpc.own == nil:
-		return errors.New("auto_encrypt.tls needs a gossip key: the servers issue no certificates here, a client proves that it has the key instead. Set encrypt on all agents, or give this one cert_file and key_file")
+		return errors.New("auto_encrypt.tls needs a gossip key: Praetor servers do not issue certificates, so clients authenticate with that key instead; set encrypt on all agents, or set cert_file and key_file on this agent")
 	case server && s.VerifyServerName && s.rpc.own != nil:
 		if err := s.rpc.chain[0].VerifyHostname(p.serverName()); err != nil {
-			return fmt.Errorf("tls: with verify_server_hostname no agent would accept %s: %w; make one with 'praetor tls cert create -server -dc=%s'",
+			return fmt.Errorf("tls: with verify_server_hostname no agent would accept %s: %w; create a server certificate with 'praetor tls cert create -server -dc=%s'",
 				s.RPC.CertFile, err, p.cfg.Node.Datacenter)
 		}
 	}
 	return nil
 }
 
-// HasKey reports whether the agent has a gossip key. If so, it must gossip [Tag].
+// HasKey reports whether the agent has a gossip key. If it does, it must advertise
+// [Tag].
 func (p *Policy) HasKey() bool { return len(p.lan.Keys()) > 0 }
 
 func (p *Policy) serverName() string { return pki.ServerName(p.cfg.Node.Datacenter, p.cfg.DNS.Domain) }
 
-// ForChecks returns the settings with which a health check connects. The caller
-// may change them.
+// ForChecks returns the TLS configuration for health checks. The caller may modify it.
 func (p *Policy) ForChecks() *tls.Config {
 	s := p.current.Load()
 	if !s.ForChecks {

@@ -9,11 +9,12 @@ import (
 	"praetor/internal/agent/pki"
 )
 
-// expiryCheckInterval is how often Run warns of certificates that expire.
+// expiryCheckInterval is how often Run warns about expiring certificates.
 const expiryCheckInterval = 12 * time.Hour
 
-// Run closes connections that are no longer trusted, logs what is in force, at
-// once and after each change, and warns of certificates that expire, until ctx ends.
+// Run closes connections that are no longer trusted and warns about expiring
+// certificates, until ctx is done. It also logs the effective settings at startup and
+// after each change.
 func (p *Policy) Run(ctx context.Context) {
 	review, expiry := time.Tick(recheckInterval), time.Tick(expiryCheckInterval)
 	var logged []any
@@ -33,7 +34,7 @@ func (p *Policy) Run(ctx context.Context) {
 	}
 }
 
-// effectiveSettings returns the attributes of the line that Run logs.
+// effectiveSettings returns the attributes of the summary line that Run logs.
 func (p *Policy) effectiveSettings() []any {
 	s := p.current.Load()
 	line := []any{"to_servers", p.describeOutgoing(s)}
@@ -61,9 +62,9 @@ func (p *Policy) describeOutgoing(s *settings) string {
 	case s.VerifyOutgoing:
 		return "TLS, checks the CA"
 	case !p.HasKey():
-		return "plain text"
+		return "plaintext"
 	case !s.AutoEncrypt && p.whyOpen() != "":
-		return "TLS with those that can prove the gossip key"
+		return "TLS with servers that can prove the gossip key"
 	}
 	return "TLS, checks the gossip key"
 }
@@ -71,7 +72,7 @@ func (p *Policy) describeOutgoing(s *settings) string {
 func (p *Policy) describeIncoming() string {
 	switch r := p.Rule(); {
 	case r.allowKeyInstead:
-		return "needs a certificate, or from clients the gossip key"
+		return "needs a certificate, or the gossip key for clients"
 	case r.requireCert:
 		return "needs a certificate"
 	case r.requireKey:
@@ -80,8 +81,8 @@ func (p *Policy) describeIncoming() string {
 	return "open to all: " + p.whyOpen()
 }
 
-// Expiry returns when the first of the agent's own certificates expires, and
-// the first of its CAs. A time is zero if there is no such certificate.
+// Expiry returns the earliest expiry time of the agent's own certificates, and that of
+// its CAs. A time is zero if there are no such certificates.
 func (p *Policy) Expiry() (own, ca time.Time) {
 	s := p.current.Load()
 	return slices.Concat(s.rpc.chain, s.https.chain).Expiry(), pki.Chain(slices.Concat(s.rpc.cas, s.https.cas)).Expiry()
@@ -93,30 +94,30 @@ func (p *Policy) warnAboutExpiry(now time.Time) {
 	for _, c := range slices.Concat(s.rpc.chain, s.https.chain, s.rpc.cas, s.https.cas) {
 		if err := pki.CheckExpiry(c, now); err != nil && !logged[err.Error()] {
 			logged[err.Error()] = true
-			p.log.Warn("tls: replace a certificate and reload", "reason", err)
+			p.log.Warn("tls: a certificate needs to be replaced; replace it and reload", "reason", err)
 		}
 	}
 }
 
-// warnAboutSettings logs what is allowed, but probably not meant.
+// warnAboutSettings logs settings that are valid but probably unintended.
 func (p *Policy) warnAboutSettings(s *settings) {
 	if s.VerifyOutgoing && s.rpc.own != nil {
 		if err := pki.VerifyAgent(s.rpc.chain, s.rpc.pool, time.Now()); err != nil {
-			p.log.Warn("tls: other agents may refuse this agent's certificate", "file", s.RPC.CertFile, "reason", err)
+			p.log.Warn("tls: other agents may reject this agent's certificate", "file", s.RPC.CertFile, "reason", err)
 		}
 	}
 	if !p.cfg.Server.Enabled || p.HasKey() {
 		return
 	}
 	if s.AutoEncrypt {
-		p.log.Warn("tls: auto_encrypt.allow_tls has no effect without encrypt: clients get no certificates here, they prove the gossip key")
+		p.log.Warn("tls: auto_encrypt.allow_tls has no effect without encrypt: Praetor issues no client certificates, so clients need the gossip key to authenticate")
 	}
 	if s.RPC.VerifyIncoming && !s.VerifyOutgoing {
-		p.log.Warn("tls: this server demands TLS, but calls other servers in plain text: set verify_outgoing")
+		p.log.Warn("tls: this server requires TLS from callers but connects to other servers in plaintext: set verify_outgoing")
 	}
 }
 
-// warn logs a message at most once a minute, because others can cause it.
+// warn logs a message at most once a minute, because remote peers can trigger it.
 func (p *Policy) warn(message string, args ...any) {
 	p.mu.Lock()
 	if p.warnings[message] == nil {

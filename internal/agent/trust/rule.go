@@ -10,24 +10,24 @@ import (
 	"praetor/swim/keyring"
 )
 
-// Caller is what a server has found out about the other end of a connection.
+// Caller describes what a server knows about the other end of a connection.
 type Caller struct {
-	Protocol byte // what it wants to speak
-	Foreign  bool // it has proved only that it is a server of another datacenter
+	Protocol byte // the requested protocol
+	Foreign  bool // authenticated only as a server of another datacenter
 
-	// What it has proved in the handshake.
+	// The credentials proved in the handshake.
 	tls       bool
-	key       keyring.Key // zero: none
+	key       keyring.Key // zero if none
 	presented peerChain
 
-	// What that is worth now; see Policy.assess.
-	lanKey, wanKey bool  // it has proved a key of that pool
-	certErr        error // why it has no certificate from the CA
-	nameErr        error // why its certificate is not that of a server of this datacenter
-	anyServer      bool  // its certificate is that of a server of some datacenter
+	// The result of evaluating those credentials; see Policy.assess.
+	lanKey, wanKey bool  // key belongs to that pool
+	certErr        error // why the certificate is not valid for the CA
+	nameErr        error // why the certificate is not for a server in this datacenter
+	anyServer      bool  // the certificate is for a server in any datacenter
 }
 
-// assess evaluates a caller's proofs against the present keys, CAs and time.
+// assess evaluates a caller's credentials against the current keys, CAs and time.
 func (p *Policy) assess(caller *Caller) {
 	if !caller.tls {
 		return
@@ -44,22 +44,22 @@ func (p *Policy) assess(caller *Caller) {
 	})
 }
 
-// Raft is the protocol that only the servers of one datacenter may speak.
+// Raft identifies the protocol that only servers in the same datacenter may use.
 const Raft = 'P'
 
-// Bindings is the protocol that only servers may speak, of any datacenter.
+// Bindings identifies the protocol that only servers, in any datacenter, may use.
 const Bindings = 'B'
 
-// Rule says whom the server port admits. The zero value admits everybody.
+// Rule specifies which callers the server port admits. The zero value admits all
+// callers.
 type Rule struct {
-	requireCert       bool // callers need one
-	requireServerName bool // for Raft, it must be a server's
-	allowKeyInstead   bool // for requests, the gossip key will do instead
+	requireCert       bool // callers need a certificate
+	requireServerName bool // for Raft, it must be a server certificate
+	allowKeyInstead   bool // for requests, the gossip key can replace the certificate
 	requireKey        bool // callers need the gossip key
 }
 
-// Rule returns the rule that is in force now. It changes with a reload, and
-// with the members.
+// Rule returns the current rule, which depends on the latest reload and on the members.
 func (p *Policy) Rule() Rule {
 	s := p.current.Load()
 	serverName := s.VerifyServerName || p.peersDemand(demandsName)
@@ -72,7 +72,8 @@ func (p *Policy) Rule() Rule {
 	return Rule{requireKey: p.whyOpen() == ""}
 }
 
-// whyOpen returns why the server cannot demand the gossip key, or "" if it can.
+// whyOpen returns the reason that the server cannot require the gossip key, or "" if it
+// can.
 func (p *Policy) whyOpen() string {
 	switch {
 	case !p.HasKey():
@@ -83,24 +84,24 @@ func (p *Policy) whyOpen() string {
 	for _, pool := range []Pool{p.lan, p.wan} {
 		members := pool.Members()
 		if i := slices.IndexFunc(members, needsPlain); i >= 0 {
-			return fmt.Sprintf("the member %s speaks only plain text, until it is upgraded", members[i].Name)
+			return fmt.Sprintf("member %s supports only plaintext until it is upgraded", members[i].Name)
 		}
 	}
 	return ""
 }
 
-// Check returns why a caller is refused, or nil.
+// Check returns the reason for rejecting c, or nil if c is admitted.
 func (r Rule) Check(c Caller) error {
 	isRaft := c.Protocol == Raft
 	switch {
 	case r.requireKey && !c.tls:
-		return errors.New("the caller speaks plain text, and the server takes only TLS from agents with the gossip key")
+		return errors.New("the caller uses plaintext, but the server accepts only TLS from agents with the gossip key")
 	case r.requireKey && !c.lanKey && (isRaft || !c.wanKey):
 		return errors.New("the caller has none of the server's gossip keys")
 	case !r.requireCert:
 		return nil
 	case !c.tls:
-		return errors.New("the caller speaks plain text, and the server has verify_incoming: the caller needs verify_outgoing and a certificate")
+		return errors.New("the caller uses plaintext, but the server has verify_incoming: the caller needs verify_outgoing and a certificate")
 	case r.allowKeyInstead && c.lanKey && !isRaft && c.Protocol != Bindings:
 		return nil
 	case c.certErr != nil:
@@ -108,12 +109,13 @@ func (r Rule) Check(c Caller) error {
 	case isRaft && r.requireServerName && c.nameErr != nil:
 		return fmt.Errorf("only a server of this datacenter may speak Raft: %w", c.nameErr)
 	case c.Protocol == Bindings && r.requireServerName && !c.anyServer:
-		return errors.New("only a server may exchange the bindings of datacenters")
+		return errors.New("only a server may exchange datacenter bindings")
 	}
 	return nil
 }
 
-// isForeign returns Caller.Foreign. The name in a certificate counts only if names are verified.
+// isForeign computes Caller.Foreign. The name in a certificate is considered only if
+// names are verified.
 func (r Rule) isForeign(c Caller) bool {
 	if r.requireServerName && c.anyServer {
 		return c.nameErr != nil

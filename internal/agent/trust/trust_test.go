@@ -29,7 +29,8 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// writeCertificates writes a CA and some certificates, each with its key in one file.
+// writeCertificates writes two CAs and several certificates to a new directory, each in
+// one file together with its key.
 func writeCertificates(t testing.TB) (dir string) {
 	dir = t.TempDir()
 	r := pki.Request{Name: "CA", Lifetime: 24 * time.Hour}
@@ -51,15 +52,15 @@ func writeCertificates(t testing.TB) (dir string) {
 
 var serverAddr = netip.MustParseAddrPort("127.0.0.1:8300")
 
-// newTestPolicy returns the policy that the words describe:
+// newTestPolicy returns the policy described by spec, a list of these options:
 //
-//	lan=ab, wan=ab   the keys of a pool, one letter each, the primary first
-//	cert=, ca=NAME   one of those that certificates has written
+//	lan=ab, wan=ab   the keys of a pool, one letter each, primary first
+//	cert=, ca=NAME   a file from writeCertificates
 //	in, out, name    verify_incoming, verify_outgoing, verify_server_hostname
 //	auto, lax        auto_encrypt; encrypt_verify_incoming = false
 //	old, dead        the only other member has no Tag; it has failed
 //	peer=kc          the other member's TagDemands
-//	server           this agent checks its own certificate as a server does
+//	server           this agent verifies its own certificate as a server does
 func newTestPolicy(dir, spec string) (*Policy, error) {
 	opts := map[string]string{}
 	for word := range strings.FieldsSeq(spec) {
@@ -94,8 +95,9 @@ func newTestPolicy(dir, spec string) (*Policy, error) {
 	return p, err
 }
 
-// connect returns "TLS" or "plain" if both ends agree, and otherwise the
-// caller's error or else the server's. what is "request", "raft" or "wan".
+// connect connects caller to server. It returns "TLS" or "plain" on success. On
+// failure, it returns the caller's error, or the server's if the caller has none. kind
+// is "request", "raft" or "wan".
 func connect(caller, server *Policy, kind string) string {
 	near, far := net.Pipe()
 	defer near.Close()
@@ -122,14 +124,14 @@ func TestConnectionAdmission(t *testing.T) {
 	const strict = "cert=server in name"
 	synctest.Test(t, func(t *testing.T) {
 		dir := writeCertificates(t)
-		time.Sleep(2 * time.Hour) // of the virtual clock: "brief" expires
+		time.Sleep(2 * time.Hour) // virtual time: "brief" expires
 		for _, c := range []struct{ caller, server, kind, want string }{
 			{"", "", "raft", "plain"},
 			{"lan=a", "lan=a", "raft", "TLS"},
 			{"lan=ba", "lan=ab", "raft", "TLS"}, // in the middle of a rotation
 			{"lan=a", "lan=b", "request", "server does not have this agent's gossip key"},
 			{"lan=a", "", "request", "server does not have this agent's gossip key"},
-			{"", "lan=a", "request", "takes only TLS"},
+			{"", "lan=a", "request", "accepts only TLS"},
 			{"out cert=client", "lan=a cert=server", "request", "none of the server's gossip keys"},
 			{"out lan=a", "lan=a cert=server", "request", "TLS"},
 			{"lan=a wan=w", "lan=b wan=w", "wan", "TLS"},
@@ -137,15 +139,15 @@ func TestConnectionAdmission(t *testing.T) {
 
 			{"", "lan=a lax", "raft", "plain"},
 			{"", "lan=a old", "raft", "plain"},
-			{"", "lan=a old dead", "raft", "takes only TLS"},
+			{"", "lan=a old dead", "raft", "accepts only TLS"},
 			{"lan=a old", "", "raft", "plain"},
 			{"lan=a old dead", "", "raft", "server does not have"},
 			{"lan=a old auto", "", "request", "server does not have"},
 			{"out old", "", "request", "server has no cert_file"},
 			{"", strict + " lan=a old", "request", "needs verify_outgoing"},
 
-			{"", "lan=a lax peer=k", "raft", "takes only TLS"},
-			{"out lan=a", "lan=a cert=server peer=kc", "request", "no certificate was shown"},
+			{"", "lan=a lax peer=k", "raft", "accepts only TLS"},
+			{"out lan=a", "lan=a cert=server peer=kc", "request", "no certificate was presented"},
 			{"out lan=a", "lan=a cert=server peer=kca", "request", "TLS"},
 			{"out cert=client", "cert=server in peer=cn", "raft", "may speak Raft"},
 
@@ -153,7 +155,7 @@ func TestConnectionAdmission(t *testing.T) {
 			{"name cert=client", strict, "request", "TLS"},
 			{"name cert=client", strict, "raft", "may speak Raft"},
 			{"name cert=dc2", strict, "raft", "may speak Raft"},
-			{"name", strict, "request", "no certificate was shown"},
+			{"name", strict, "request", "no certificate was presented"},
 			{"name cert=foreign", strict, "request", "unknown authority"},
 			{"name cert=brief", strict, "request", "has expired"},
 			{"out", "cert=client", "request", "TLS"},
@@ -163,10 +165,10 @@ func TestConnectionAdmission(t *testing.T) {
 			{strict, "cert=dc2 in", "wan", "TLS"},
 			{strict, strict, "wan", "not server.dc2.consul"},
 
-			{"name lan=a", strict + " lan=a", "request", "no certificate was shown"},
+			{"name lan=a", strict + " lan=a", "request", "no certificate was presented"},
 			{"name lan=a auto", strict + " lan=a auto", "request", "TLS"},
-			{"name lan=a auto", strict + " lan=a auto", "raft", "no certificate was shown"},
-			{"name lan=b auto", strict + " lan=a auto", "request", "no certificate was shown"},
+			{"name lan=a auto", strict + " lan=a auto", "raft", "no certificate was presented"},
+			{"name lan=b auto", strict + " lan=a auto", "request", "no certificate was presented"},
 		} {
 			got := connect(must(newTestPolicy(dir, c.caller)), must(newTestPolicy(dir, c.server)), c.kind)
 			if wantErr := strings.Contains(c.want, " "); got != c.want && !(wantErr && strings.Contains(got, c.want)) {
@@ -176,8 +178,8 @@ func TestConnectionAdmission(t *testing.T) {
 	})
 }
 
-// A proxy that ends TLS and begins it again passes the proofs on in vain. So
-// does a server that returns the caller's own.
+// A proxy that terminates TLS cannot reuse a proof in its own session with the server.
+// Nor can a server pass by echoing the caller's proof.
 func TestProofIsBoundToSessionAndRole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := must(newTestPolicy(writeCertificates(t), "lan=a"))
@@ -194,7 +196,7 @@ func TestProofIsBoundToSessionAndRole(t *testing.T) {
 		must(tls.Client(out, &tls.Config{InsecureSkipVerify: true}).Write(hello))
 		for range 2 {
 			if err := <-errs; !strings.Contains(fmt.Sprint(err), "gossip key") {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want a gossip key error", err)
 			}
 		}
 	})
@@ -228,7 +230,8 @@ func TestRunWarnsAboutExpiry(t *testing.T) {
 	})
 }
 
-// Without key or certificate, no first bytes are admitted, outside of TLS or in it.
+// A caller without a key or certificate is never admitted, whatever bytes it sends,
+// inside or outside TLS.
 func FuzzFirstBytes(f *testing.F) {
 	dir := writeCertificates(f)
 	for _, seed := range []string{"", "P", "T\x16\x03\x01\x00\x01\x01", "\x16\x03\x01", "GET / HTTP/1.1", "F" + strings.Repeat("\x00", 32)} {

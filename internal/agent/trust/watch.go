@@ -12,30 +12,32 @@ import (
 	"praetor/swim/keyring"
 )
 
-// recheckInterval is how often open connections are checked again. One that fails two
-// checks in a row is closed, so requests in flight have one interval to finish.
+// recheckInterval is how often open connections are rechecked. A connection is closed
+// after failing two consecutive checks, so requests in flight have one interval to
+// finish.
 const recheckInterval = 500 * time.Millisecond
 
-// watchedConn is a connection that stays open only while it would be admitted again.
+// watchedConn is a connection that stays open only while its peer would still be
+// admitted.
 type watchedConn struct {
 	net.Conn
 	list *watchList
 
-	// Once the connection is on the list, only review uses these.
+	// Once the connection is on the list, only recheckConns accesses these.
 	check   func(Rule) error
 	failing bool
 }
 
-// watchList holds the admitted connections that are open.
+// watchList holds the open, admitted connections.
 type watchList struct {
 	mu    sync.Mutex
 	conns map[*watchedConn]struct{}
 }
 
-// wrap returns c, ready to be watched once it has been admitted.
+// wrap wraps c so that it can be watched once it has been admitted.
 func (l *watchList) wrap(c net.Conn) *watchedConn { return &watchedConn{Conn: c, list: l} }
 
-// watch has check repeated until the connection is closed.
+// watch registers check to run periodically until the connection is closed.
 func (c *watchedConn) watch(check func(Rule) error) {
 	c.list.mu.Lock()
 	defer c.list.mu.Unlock()
@@ -50,12 +52,12 @@ func (c *watchedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// recheckConns closes the connections whose other end is no longer trusted.
+// recheckConns closes the connections whose peer is no longer trusted.
 func (p *Policy) recheckConns() {
 	p.open.mu.Lock()
 	conns := slices.Collect(maps.Keys(p.open.conns))
 	p.open.mu.Unlock()
-	rule := p.Rule() // once, because it looks at every member
+	rule := p.Rule() // computed once, because it scans every member
 	for _, c := range conns {
 		err := c.check(rule)
 		if err != nil && c.failing {
@@ -66,18 +68,18 @@ func (p *Policy) recheckConns() {
 	}
 }
 
-// peerChain is the chain that the other end of a connection has presented.
+// peerChain is the certificate chain that a peer presented.
 type peerChain struct {
 	chain pki.Chain
 	usage x509.ExtKeyUsage
 
-	// Verifying costs a signature check, so the last result is cached.
+	// Verification costs a signature check, so the last result is cached.
 	err       error
 	cachedFor *portCerts
-	until     time.Time // when a certificate next becomes valid or expires; zero: never
+	until     time.Time // when a certificate next becomes valid or expires; zero means never
 }
 
-// verify returns an error unless the chain now leads to one of the CAs in f.
+// verify returns an error unless the chain currently leads to one of the CAs in f.
 func (c *peerChain) verify(f *portCerts) error {
 	now := time.Now()
 	if c.cachedFor == f && (c.until.IsZero() || now.Before(c.until)) {
@@ -94,9 +96,9 @@ func (c *peerChain) verify(f *portCerts) error {
 	return c.err
 }
 
-// Credentials identifies what an agent presents to servers and demands of them.
-// After it has changed, callers move to new connections, so that revoking the old
-// key or certificate later interrupts as little as possible.
+// Credentials identifies what an agent presents to servers and requires of them. When
+// it changes, callers switch to new connections, so that later revoking the old key or
+// certificate interrupts as little as possible.
 type Credentials struct {
 	tls      [32]byte
 	lan, wan keyring.Key

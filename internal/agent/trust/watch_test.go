@@ -15,13 +15,13 @@ import (
 	"praetor/swim/keyring"
 )
 
-// Each case makes a connection, and then changes one end. Only that end reviews its
-// connections, as if the other were controlled by a thief.
+// Each case opens a connection and then changes the settings of one end. Only that end
+// rechecks its connections, as if an attacker controlled the other.
 func TestOpenConnectionsAreRechecked(t *testing.T) {
 	const strict = "cert=server in name"
 	for _, c := range []struct {
 		caller, server      string
-		changedEnd, newSpec string // "" lets an hour pass
+		changedEnd, newSpec string // an empty newSpec only lets an hour pass
 		closed              bool
 	}{
 		{"lan=a", "lan=ab", "server", "lan=b", true},
@@ -44,7 +44,7 @@ func TestOpenConnectionsAreRechecked(t *testing.T) {
 			dir := writeCertificates(t)
 			caller, server := must(newTestPolicy(dir, c.caller)), must(newTestPolicy(dir, c.server))
 			p := map[string]*Policy{"caller": caller, "server": server}[c.changedEnd]
-			var state atomic.Pointer[Policy] // whose keys p has
+			var state atomic.Pointer[Policy] // the policy whose keys p uses
 			state.Store(&Policy{lan: p.lan, wan: p.wan})
 			p.lan.Keys = func() []keyring.Key { return state.Load().lan.Keys() }
 			p.wan.Keys = func() []keyring.Key { return state.Load().wan.Keys() }
@@ -69,7 +69,7 @@ func TestOpenConnectionsAreRechecked(t *testing.T) {
 				p.current.Store(next.current.Load())
 			}
 			if time.Sleep(2 * time.Second); closed.Load() != c.closed {
-				t.Errorf("%+v: closed is %t", c, closed.Load())
+				t.Errorf("%+v: closed = %t, want the opposite", c, closed.Load())
 			}
 		})
 	}
@@ -84,7 +84,7 @@ func TestReloadRejectsUnusableFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		time.Sleep(2 * time.Hour) // of the virtual clock: "brief" expires
+		time.Sleep(2 * time.Hour) // virtual time: "brief" expires
 		for _, c := range []struct{ start, ca, cert, want string }{
 			{"server", "ca", "server", "<nil>"},
 			{"server", "other", "foreign", "<nil>"},
@@ -101,7 +101,7 @@ func TestReloadRejectsUnusableFiles(t *testing.T) {
 			next := before.TLS
 			next.RPC.CAFile, next.RPC.CertFile, next.RPC.KeyFile = filepath.Join(dir, c.ca), filepath.Join(dir, c.cert), filepath.Join(dir, c.cert)
 			if err := p.Reload(next); !strings.Contains(fmt.Sprint(err), c.want) || err != nil && p.current.Load() != before {
-				t.Errorf("%+v: %v", c, err)
+				t.Errorf("%+v: unexpected result from Reload: %v", c, err)
 			}
 		}
 	})

@@ -6,16 +6,16 @@ import (
 	"slices"
 )
 
-// clockFuncs are the functions of package time that read or wait for the clock.
+// clockFuncs lists the functions in package time that read the clock or wait on it.
 var clockFuncs = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
 
-// seededRand are the names of math/rand/v2 that do not use the global generator.
+// seededRand lists the names in math/rand/v2 that do not use the global generator.
 var seededRand = []string{"New", "NewPCG", "NewChaCha8", "NewZipf", "Rand", "Source", "PCG", "ChaCha8", "Zipf"}
 
-// Calls checks that cores and the simulator read no clock, use no global
-// randomness and start no goroutine, that cores use no channels, and that no
-// test sleeps. Within a testing/synctest bubble sleep takes no time, so files
-// that import that package may.
+// Calls checks that cores and the simulator do not read the clock, use global
+// randomness or start goroutines, that cores do not use channels, and that tests do not
+// sleep. Files that import testing/synctest may sleep, because sleeping takes no real
+// time inside a synctest bubble.
 func Calls(s *Source) []Finding {
 	c := callChecker{Source: s, importsByName: s.imports()}
 	if s.IsTest() {
@@ -32,10 +32,10 @@ func Calls(s *Source) []Finding {
 	return c.findings
 }
 
-// callChecker walks over one file.
+// callChecker inspects the calls in one file.
 type callChecker struct {
 	*Source
-	importsByName map[string]string // imports
+	importsByName map[string]string // import paths by local name
 	kind          string            // "core" or "simulator"
 	findings      []Finding
 }
@@ -44,7 +44,8 @@ func (c *callChecker) add(p token.Pos, remedy, rule string) {
 	c.findings = append(c.findings, c.newFinding(p, remedy, "%s", rule))
 }
 
-// resolveSelector returns the package and the name if n is a name of a package.
+// resolveSelector returns the import path and the name if n is a qualified identifier,
+// such as time.Now.
 func (c *callChecker) resolveSelector(n ast.Node) (pkg, name string) {
 	sel, ok := n.(*ast.SelectorExpr)
 	if !ok {
@@ -59,7 +60,7 @@ func (c *callChecker) resolveSelector(n ast.Node) (pkg, name string) {
 
 func (c *callChecker) visitTest(n ast.Node) bool {
 	if pkg, name := c.resolveSelector(n); pkg == "time" && name == "Sleep" && !slices.Contains(c.importPaths(), "testing/synctest") {
-		c.add(n.Pos(), "wait for an event, use a virtual clock, or testing/synctest", "test calls time.Sleep")
+		c.add(n.Pos(), "wait for an event, or use a virtual clock or testing/synctest", "test calls time.Sleep")
 	}
 	return true
 }
@@ -75,9 +76,9 @@ func (c *callChecker) importPaths() []string {
 func (c *callChecker) visitCore(n ast.Node) bool {
 	switch pkg, name := c.resolveSelector(n); {
 	case pkg == "time" && slices.Contains(clockFuncs, name):
-		c.add(n.Pos(), "take now, a time.Duration, as an argument", c.kind+" calls time."+name)
+		c.add(n.Pos(), "take the current time as a time.Duration argument", c.kind+" calls time."+name)
 	case pkg == "math/rand/v2" && !slices.Contains(seededRand, name), pkg == "math/rand":
-		c.add(n.Pos(), "draw from a *rand.Rand that the caller passes in", c.kind+" uses the global generator: rand."+name)
+		c.add(n.Pos(), "use a *rand.Rand that the caller passes in", c.kind+" uses the global generator: rand."+name)
 	}
 	if g, ok := n.(*ast.GoStmt); ok {
 		c.add(g.Pos(), "let the driver own concurrency", c.kind+" starts a goroutine")
@@ -92,7 +93,7 @@ func (c *callChecker) checkChannels(n ast.Node) {
 	const remedy = "return an effect, and let the driver do the waiting"
 	switch n := n.(type) {
 	case *ast.SelectStmt:
-		c.add(n.Pos(), remedy, "core selects")
+		c.add(n.Pos(), remedy, "core uses select")
 	case *ast.SendStmt:
 		c.add(n.Pos(), remedy, "core sends on a channel")
 	case *ast.ChanType:

@@ -1,30 +1,30 @@
-// Package lint checks what the rest of Praetor relies on and the compiler does
-// not see: that arrows between packages point down, and that the cores are
+// Package lint checks properties that Praetor relies on but the compiler does not
+// enforce: that imports follow the package layers, and that the cores are
 // deterministic. Its test runs over the whole module.
 //
-//	layers.txt    the picture: the packages in their order, the programs at the top
+//	layers.txt    the package layers, with the commands at the top
 //
-// A package may import what is below it in the picture, and the packages beneath
-// its own folder. A core may import only cores. Tests may import a little more; see
-// [Imports].
+// A package may import packages in lower layers and packages under its own directory. A
+// core may import only other cores. Tests may import a few more; see [Imports].
 //
-// A core is a step function: the same calls give the same results, on any
-// machine, in any run. So it reads no clock, draws no random numbers but from
-// a generator that it was given, starts no goroutine, waits on no channel,
-// touches no file or socket, and does not let the order of a map show. The last
-// is the one that is easy to get wrong, and it is not always wrong; a loop over
-// a map in a core says why it is not, in a comment at the loop:
+// A core is a step function: the same calls produce the same results on any machine and
+// in any run. It therefore does not read the clock, use any random generator but one it
+// was given, start goroutines, use channels, access files or sockets, or depend on map
+// iteration order. The last rule is the easiest to break by accident, and not every
+// loop over a map breaks it, so each such loop in a core needs a comment that explains
+// why the order does not matter:
 //
 //	for id := range s.votes { // unordered: counts
 //		n++
 //	}
 //
-// To collect the keys and sort them needs no comment.
+// A loop that only collects keys that are then sorted needs no comment.
 //
-// An agent is not deterministic, but it must run under injected faults. So it opens
-// sockets, resolves names and draws random numbers only through agent.Options; see [Seam].
+// An agent is not deterministic, but it must run under injected faults. It therefore
+// opens sockets, resolves names and generates random numbers only through
+// agent.Options; see [Seam].
 //
-// Every finding names the file, the line, the rule and the remedy:
+// Every finding gives the file, the line, the rule and the remedy:
 //
-//	raft/raft.go:41: core calls time.Now: take now, a time.Duration, as an argument
+//	raft/raft.go:41: core calls time.Now: take the current time as a time.Duration argument
 package lint

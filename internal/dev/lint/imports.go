@@ -6,20 +6,20 @@ import (
 	"strings"
 )
 
-// layersText is the picture of the packages in their order, the top first.
+// layersText lists the package layers, from top to bottom.
 //
 //go:embed layers.txt
 var layersText string
 
-// ranks order the packages from the bottom up, by the lines of the picture. A
-// package belongs to the longest of these names that it is or is beneath of.
+// ranks maps each package in layers.txt to its layer; a higher rank is a higher layer.
+// An unlisted package has the rank of its closest listed parent directory.
 var ranks = readLayers(layersText)
 
 func readLayers(text string) map[string]int {
 	ranks, rank := map[string]int{}, 0
 	for line := range strings.Lines(text) {
 		name, packages, _ := strings.Cut(line, "|")
-		if strings.TrimSpace(name) != "" { // else the layer of the line above goes on
+		if strings.TrimSpace(name) != "" { // an unnamed line continues the previous layer
 			rank--
 		}
 		for _, p := range strings.Fields(packages) {
@@ -29,40 +29,41 @@ func readLayers(text string) map[string]int {
 	return ranks
 }
 
-// cores are the packages that are deterministic step functions or made for
-// such. What is beneath their folders is not, unless it is listed.
+// cores lists the packages that are deterministic step functions, or helpers for them.
+// Their subdirectories are not cores unless they are also listed.
 var cores = []string{
 	"raft", "swim", "swim/coordinate", "swim/keyring", "kv", "catalog", "internal/state", "internal/acl", "internal/lib/hcl", "internal/lib/spelling", "internal/server", "internal/roster", "internal/wan", "internal/driver/blocking", "internal/driver/join", "internal/driver/forward", "internal/lib/radix", "internal/lib/wire", "internal/lib/tracepoint", "internal/local", "sim/disk",
 }
 
 func isCore(dir string) bool { return slices.Contains(cores, dir) }
 
-// isSimulated reports whether the package runs in one goroutine under a
-// virtual clock, though it is no core.
+// isSimulated reports whether the package is not a core but still runs on one goroutine
+// under a virtual clock.
 func isSimulated(dir string) bool {
 	return within(dir, "sim") && !isCore(dir) && !slices.Contains(simulatorRunners, dir)
 }
 
-// simulatorRunners are the packages that play many runs at once, in real time.
+// simulatorRunners lists the packages that run many simulations concurrently, in real
+// time.
 var simulatorRunners = []string{"sim/search", "sim/shrink", "sim/command"}
 
-// allowedImports are the imports that the ranks do not allow but that are right.
+// allowedImports lists deliberate exceptions to the layering.
 var allowedImports = map[string][]string{
-	"sim/disk":        {"raft/wal"},          // it implements the log's disk
-	"swim/coordinate": {"internal/lib/wire"}, // which is as low as anything can be
+	"sim/disk":        {"raft/wal"},          // implements the log's Disk interface
+	"swim/coordinate": {"internal/lib/wire"}, // wire is in the lowest layer
 }
 
-// allowedTestImports are those of tests.
+// allowedTestImports lists additional exceptions for tests.
 var allowedTestImports = map[string][]string{
-	"raft/wal":            {"sim/disk"},    // a disk that crashes
-	"internal/consulsnap": {"api/archive"}, // around a state
-	"sim/story":           {"sim"},         // whose runs it draws
-	"sim/random":          {"sim/world"},   // which plays what was made up
-	"sim/world":           {"sim/random"},  // to be played
+	"raft/wal":            {"sim/disk"},    // for a disk that can crash
+	"internal/consulsnap": {"api/archive"}, // for the archive that wraps a snapshot
+	"sim/story":           {"sim"},         // for runs to draw
+	"sim/random":          {"sim/world"},   // to run generated scenarios
+	"sim/world":           {"sim/random"},  // to generate scenarios
 }
 
-// thirdParty says which packages may import a package that is not the
-// project's: the module, those whose files may, those whose tests may.
+// thirdParty lists the permitted third-party modules, each with the packages that may
+// import it anywhere (files) and those that may import it only in tests.
 var thirdParty = []struct {
 	module       string
 	files, tests []string
@@ -71,21 +72,22 @@ var thirdParty = []struct {
 	{"github.com/google/go-cmp", nil, []string{""}},
 }
 
-// impure are the standard packages that reach outside of the program or are
-// different in each run. A core imports none of them.
+// impure maps the standard packages that perform I/O or are nondeterministic to the
+// remedy for importing them. Cores may not import them.
 var impure = map[string]string{
-	"net":         "take addresses as strings or net/netip values, and let the edge do the talking",
-	"os":          "take a small interface, and let the edge open files",
-	"syscall":     "let the edge do it",
-	"crypto/rand": "take a *rand.Rand of math/rand/v2",
-	"math/rand":   "take a *rand.Rand of math/rand/v2",
+	"net":         "take addresses as strings or net/netip values, and let the driver do the I/O",
+	"os":          "take a small interface, and let the driver open files",
+	"syscall":     "let the driver make system calls",
+	"crypto/rand": "take a *rand.Rand from math/rand/v2",
+	"math/rand":   "take a *rand.Rand from math/rand/v2",
 }
 
-// pure are the packages beneath those that are only about values.
+// pure lists the subpackages of impure packages that have no side effects, which cores
+// may import.
 var pure = []string{"net/netip", "net/url", "math/rand/v2"}
 
-// within reports whether a package is name or beneath its folder. All are
-// beneath "".
+// within reports whether dir is name or a subdirectory of it. Every directory is within
+// "".
 func within(dir, name string) bool {
 	return name == "" || dir == name || strings.HasPrefix(dir, name+"/")
 }
@@ -94,7 +96,7 @@ func withinAny(dir string, names []string) bool {
 	return slices.ContainsFunc(names, func(n string) bool { return within(dir, n) })
 }
 
-// layerKey returns the name in ranks that a package belongs to, or "".
+// layerKey returns the key in ranks that covers a package, or "" if there is none.
 func layerKey(dir string) string {
 	for dir != "." && dir != "" {
 		if _, ok := ranks[dir]; ok {
@@ -125,8 +127,8 @@ func Imports(s *Source) []Finding {
 	return out
 }
 
-// checkModuleImport checks the import of a package of the module. No rule is broken if
-// it returns "".
+// checkModuleImport checks an import of a package in this module. It returns empty
+// strings if the import is allowed.
 func checkModuleImport(s *Source, to string) (rule, remedy string) {
 	from := s.Dir()
 	a, b := layerKey(from), layerKey(to)
@@ -136,20 +138,20 @@ func checkModuleImport(s *Source, to string) (rule, remedy string) {
 	case s.IsTest() && (to == "internal/dev/script" || to == "internal/dev/testdepth" || within(to, from) || slices.Contains(allowedTestImports[from], to)):
 		return "", ""
 	case a == "" || b == "":
-		return "package " + from + " imports " + to + ", and one of them has no place in the layout",
-			"move it to a known folder, or give it a rank in internal/dev/lint"
+		return "package " + from + " imports " + to + ", and one of them is not in any layer",
+			"move it to a known directory, or add it to internal/dev/lint/layers.txt"
 	case to == "internal/dev/script" && !within(from, "sim") && !within(from, "cmd/sim"):
 		return "package " + from + " imports internal/dev/script outside of a test", "only tests and the simulator read scripts"
 	case a != b && ranks[b] >= ranks[a]:
 		return "package " + from + " imports " + to + ", which is not below it",
 			"move the shared type down, or take a small interface or a function"
 	case isCore(from) && !isCore(to) && !s.IsTest():
-		return "core " + from + " imports " + to + ", which is no core", "take what it gives as an event or a value"
+		return "core " + from + " imports " + to + ", which is not a core", "pass its results in as an event or a value"
 	}
 	return "", ""
 }
 
-// checkExternalImport checks the import of a standard or third-party package.
+// checkExternalImport checks an import of a standard or third-party package.
 func checkExternalImport(s *Source, p string) (rule, remedy string) {
 	if first, _, _ := strings.Cut(p, "/"); strings.Contains(first, ".") {
 		return checkThirdParty(s, p)
@@ -173,7 +175,7 @@ func checkThirdParty(s *Source, p string) (rule, remedy string) {
 		if withinAny(s.Dir(), t.files) || s.IsTest() && withinAny(s.Dir(), t.tests) {
 			return "", ""
 		}
-		return "import of " + p + " in the wrong place", "only dns and its clients in cmd/bench and sim/model import miekg/dns, and only tests import go-cmp"
+		return "import of " + p + " is not allowed in this package", "only dns and its clients in cmd/bench and sim/model import miekg/dns, and only tests import go-cmp"
 	}
-	return "import of " + p + ", which is not the project's", "use the standard library, or write it"
+	return "import of " + p + ", which is not an approved dependency", "use the standard library, or implement it in this module"
 }

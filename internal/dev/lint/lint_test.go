@@ -27,8 +27,7 @@ func TestModuleHasNoFindings(t *testing.T) {
 	}
 }
 
-// check returns the rules that a source breaks as "line: rule". It gives it a
-// package comment if it has none.
+// check lints src and returns its findings as "line: rule".
 func check(t *testing.T, name, src string) []string {
 	t.Helper()
 	s, err := Parse(token.NewFileSet(), name, []byte(src))
@@ -38,15 +37,15 @@ func check(t *testing.T, name, src string) []string {
 	var out []string
 	for _, f := range Check([]*Source{s}) {
 		if f.Remedy == "" || f.File != name {
-			t.Errorf("finding without a remedy or a place: %+v", f)
+			t.Errorf("finding has no remedy or the wrong file: %+v", f)
 		}
 		out = append(out, fmt.Sprintf("%d: %s", f.Line, f.Rule))
 	}
 	return out
 }
 
-// TestRules breaks each rule once. A line of a source that must be found ends
-// in "// want" and a part of the rule; no other line may be.
+// TestRules violates each rule once. Every line that should produce a finding ends in
+// "// want" followed by a prefix of the rule. No other line may produce one.
 func TestRules(t *testing.T) {
 	testdepth.SkipIfShort(t, "it type-checks its samples, which can run the go command")
 	files, err := filepath.Glob("testdata/*.go.txt")
@@ -62,7 +61,7 @@ func TestRules(t *testing.T) {
 			for _, part := range strings.Split(string(text), "-- ")[1:] {
 				name, src, ok := strings.Cut(part, " --\n")
 				if !ok {
-					t.Fatalf("malformed: %.40q", part)
+					t.Fatalf("malformed section: %.40q", part)
 				}
 				checkWants(t, name, src)
 			}
@@ -95,7 +94,7 @@ func checkWants(t *testing.T, name, src string) {
 }
 
 func TestLengths(t *testing.T) {
-	const head = "// Package kv is one.\npackage kv\n"
+	const head = "// Package kv is a stub.\npackage kv\n"
 	lines := func(n int) string { return strings.Repeat("\t_ = 0\n", n) }
 	for _, c := range []struct {
 		name, src string
@@ -114,9 +113,9 @@ func TestLengths(t *testing.T) {
 
 func TestUnfinishedWorkMarkers(t *testing.T) {
 	for _, marker := range []string{"TO" + "DO", "FIX" + "ME", "XX" + "X"} {
-		src := "// Package kv is one.\npackage kv\n\n// " + marker + ": more\n"
-		if got := check(t, "kv/x.go", src); len(got) != 1 || got[0] != "4: comment says "+marker {
-			t.Errorf("%s: got %q", marker, got)
+		src := "// Package kv is a stub.\npackage kv\n\n// " + marker + ": more\n"
+		if got := check(t, "kv/x.go", src); len(got) != 1 || got[0] != "4: comment contains "+marker {
+			t.Errorf("%s: got %q, want one finding on line 4", marker, got)
 		}
 	}
 }

@@ -13,19 +13,19 @@ import (
 	"strings"
 )
 
-const orderRemedy = "sort the keys first, or say in a comment at the loop, " +
-	"// unordered: or // ordered:, why the order cannot show"
+const orderRemedy = "sort the keys first, or explain why the order does not matter " +
+	"in an // unordered: or // ordered: comment on the loop"
 
-// explanation matches a comment that gives a reason.
+// explanation matches a comment that justifies a loop over a map.
 var explanation = regexp.MustCompile(`^// ?(un)?ordered: \w`)
 
-// MapOrder checks that in cores no loop over a map depends on its order, as far
-// as that can be seen: a loop carries a comment that says why not, or only
-// collects keys that are sorted next. The iterators of package maps must go
-// straight into a sort.
+// MapOrder checks, as far as is statically possible, that no loop in a core depends on
+// map iteration order. Each loop over a map must either have a comment that explains
+// why the order does not matter, or only collect keys that are then sorted. The
+// iterators from package maps must be passed directly to a sort.
 //
-// It needs types, so it type-checks the cores. A package that does not compile
-// is checked as far as it does.
+// MapOrder type-checks the cores. A package with compile errors is checked as far as
+// possible.
 func MapOrder(sources []*Source) []Finding {
 	l := &loader{files: make(map[string][]*Source), done: make(map[string]*types.Package), info: make(map[string]*types.Info)}
 	for _, s := range sources {
@@ -52,13 +52,13 @@ func MapOrder(sources []*Source) []Finding {
 // loader type-checks packages of the module from their parsed sources.
 type loader struct {
 	fset  *token.FileSet
-	files map[string][]*Source // by folder
+	files map[string][]*Source // by directory
 	done  map[string]*types.Package
-	info  map[string]*types.Info // by folder
+	info  map[string]*types.Info // by directory
 	std   types.Importer
 }
 
-// Import returns the package of a path, whether it compiles or not.
+// Import implements types.Importer. It ignores type errors.
 func (l *loader) Import(p string) (*types.Package, error) {
 	if pkg := l.done[p]; pkg != nil {
 		return pkg, nil
@@ -78,9 +78,9 @@ func (l *loader) Import(p string) (*types.Package, error) {
 	return pkg, nil
 }
 
-// importStd returns a package of the standard library. Only those whose functions
-// return maps that cores use are read; the others are empty, which is faster by
-// far, and what is unknown because of that is no map.
+// importStd returns a standard library package. It loads only the packages whose
+// functions return maps that cores use. All others are left empty, which is much
+// faster; expressions whose types are unknown as a result are assumed not to be maps.
 func (l *loader) importStd(p string) (*types.Package, error) {
 	if p == "maps" || p == "slices" {
 		if l.std == nil {
@@ -101,13 +101,13 @@ func (l *loader) importStd(p string) (*types.Package, error) {
 	return pkg, nil
 }
 
-// mapChecker walks over one file.
+// mapChecker inspects the uses of maps in one file.
 type mapChecker struct {
 	*Source
 	info          *types.Info
-	importsByName map[string]string // imports
-	// sorted are the arguments of calls for which the order does not matter. A
-	// call is visited before its arguments.
+	importsByName map[string]string // import paths by local name
+	// sorted holds the arguments of calls for which order does not matter. A call is
+	// visited before its arguments.
 	sorted   map[ast.Expr]bool
 	findings []Finding
 }
@@ -124,7 +124,7 @@ func (m *mapChecker) visit(n ast.Node) bool {
 	return true
 }
 
-// checkStatements checks the loops among a list of statements.
+// checkStatements checks the loops in a list of statements.
 func (m *mapChecker) checkStatements(list []ast.Stmt) {
 	for i, stmt := range list {
 		if l, ok := stmt.(*ast.LabeledStmt); ok {
@@ -147,8 +147,8 @@ func (m *mapChecker) isMap(x ast.Expr) bool {
 	return ok
 }
 
-// isExplained reports whether a comment on the line, or one that ends on the line
-// above, says why the order does not show.
+// isExplained reports whether a comment on the same line, or one that ends on the
+// previous line, explains why the order does not matter.
 func (m *mapChecker) isExplained(p token.Pos) bool {
 	line := m.line(p)
 	for _, g := range m.AST.Comments {
@@ -164,8 +164,8 @@ func (m *mapChecker) isExplained(p token.Pos) bool {
 	return false
 }
 
-// isSortedLater reports whether the loop only appends to a variable that one of
-// the statements after it sorts.
+// isSortedLater reports whether the loop only appends to a variable that a later
+// statement sorts.
 func (m *mapChecker) isSortedLater(loop *ast.RangeStmt, after []ast.Stmt) bool {
 	body := loop.Body.List
 	if len(body) == 1 {
@@ -206,14 +206,14 @@ func (m *mapChecker) isSort(call *ast.CallExpr) bool {
 	return len(call.Args) > 0 && (pkg == "sort" || pkg == "slices" && strings.HasPrefix(name, "Sort"))
 }
 
-// callee returns the package and name of a called function of a package.
+// callee returns the import path and name of the package-level function that is called.
 func (m *mapChecker) callee(call *ast.CallExpr) (pkg, name string) {
 	c := callChecker{importsByName: m.importsByName}
 	return c.resolveSelector(call.Fun)
 }
 
-// call checks that the iterators of package maps, unless there is a comment,
-// are arguments of a sort or of a function that makes a map again.
+// checkCall checks that an iterator from package maps is passed to a sort or to a
+// function that builds another map, unless a comment explains it.
 func (m *mapChecker) call(checkCall *ast.CallExpr) {
 	pkg, name := m.callee(checkCall)
 	if pkg == "slices" && strings.HasPrefix(name, "Sorted") || pkg == "maps" && (name == "Collect" || name == "Insert") {
@@ -222,6 +222,6 @@ func (m *mapChecker) call(checkCall *ast.CallExpr) {
 		}
 	}
 	if pkg == "maps" && slices.Contains([]string{"Keys", "Values", "All"}, name) && !m.sorted[checkCall] && !m.isExplained(checkCall.Pos()) {
-		m.findings = append(m.findings, m.newFinding(checkCall.Pos(), orderRemedy, "core uses the order of maps.%s", name))
+		m.findings = append(m.findings, m.newFinding(checkCall.Pos(), orderRemedy, "core depends on the order of maps.%s", name))
 	}
 }

@@ -6,13 +6,15 @@ import (
 	"strings"
 )
 
-// agentCode are the packages that run inside an agent, with those beneath them.
+// agentCode lists the packages that run inside an agent. Their subpackages are
+// included.
 var agentCode = []string{"api", "dns", "ui", "internal/access", "internal/agent", "internal/local"}
 
-// outsideAgents are the packages among those that only other programs use.
+// outsideAgents lists the subpackages of agentCode that only other programs use.
 var outsideAgents = []string{"api/apitest", "api/client", "api/conformance", "internal/agent/pki"}
 
-// seamDefaults are the names that a file may use although they bypass the seam.
+// seamDefaults lists, by file, the names that are allowed even though they bypass
+// agent.Options.
 var seamDefaults = map[string][]string{
 	"internal/agent/agent.go":       {"network.System"},                                   // the default of Options.Network
 	"internal/agent/config/load.go": {"net.LookupHost"},                                   // the default of config.Environment
@@ -21,8 +23,8 @@ var seamDefaults = map[string][]string{
 	"dns/server.go":                 {"net.Listen", "net.ListenPacket", "network.System"}, // for a server outside an agent
 }
 
-// bypasses are the prefixes of the names in each package that open a socket or resolve
-// a name without asking a network.Network.
+// bypasses lists, by package, the prefixes of names that open a socket or resolve a
+// name without going through a network.Network.
 var bypasses = map[string][]string{
 	"net":                          {"Dial", "Listen", "Lookup", "Resolve", "DefaultResolver"},
 	"crypto/tls":                   {"Dial", "Listen"},
@@ -31,14 +33,16 @@ var bypasses = map[string][]string{
 	"praetor/internal/lib/network": {"System"},
 }
 
-// harmless are the names that only look like bypasses.
+// harmless lists the names that match a prefix in bypasses but do not use the network.
 var harmless = []string{"net.Listener", "http.Header"}
 
-// needsField says which field keeps a literal of a type from using the system's network.
+// needsField maps a type to the field that its literals must set to avoid using the
+// system's network.
 var needsField = map[string]string{"http.Transport": "DialContext", "http.Client": "Transport"}
 
 // Seam checks that an agent gets every socket, name lookup and random number through
-// agent.Options. Whatever does not would escape the fault tests' control.
+// agent.Options. Anything obtained another way would be outside the fault tests'
+// control.
 func Seam(s *Source) []Finding {
 	if s.IsTest() || isCore(s.Dir()) || !withinAny(s.Dir(), agentCode) || withinAny(s.Dir(), outsideAgents) {
 		return nil
@@ -46,14 +50,15 @@ func Seam(s *Source) []Finding {
 	c := callChecker{Source: s, importsByName: s.imports()}
 	ast.Inspect(s.AST, func(n ast.Node) bool {
 		if expr := c.describeBypass(n); expr != "" && !slices.Contains(seamDefaults[s.Path], expr) {
-			c.add(n.Pos(), "use the Network or the Rand of agent.Options", "agent bypasses its seam with "+expr)
+			c.add(n.Pos(), "use Options.Network or Options.Rand", "agent bypasses agent.Options with "+expr)
 		}
 		return true
 	})
 	return c.findings
 }
 
-// describeBypass returns the expression n if it reaches the system's network or randomness.
+// describeBypass describes n if it uses the system's network or randomness directly,
+// and returns "" otherwise.
 func (c *callChecker) describeBypass(n ast.Node) string {
 	if lit, ok := n.(*ast.CompositeLit); ok {
 		typ := qualified(c.resolveSelector(lit.Type))
@@ -80,7 +85,7 @@ func qualified(pkg, name string) string {
 	return pkg[strings.LastIndexByte(pkg, '/')+1:] + "." + name
 }
 
-// setsField reports whether a struct literal has a value for a field.
+// setsField reports whether a struct literal sets the given field.
 func setsField(lit *ast.CompositeLit, field string) bool {
 	return slices.ContainsFunc(lit.Elts, func(e ast.Expr) bool {
 		kv, ok := e.(*ast.KeyValueExpr)

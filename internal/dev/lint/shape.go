@@ -9,22 +9,22 @@ import (
 	"strings"
 )
 
-// The bounds are far beyond what a file or a function should have; they catch
-// what has grown for a long time without a thought. Lines.
+// These limits are far above a reasonable length. They catch only files and functions
+// that have grown unchecked for a long time.
 const (
 	maxFileLines     = 600
 	maxFunctionLines = 80
 )
 
-// unfinished matches the marks of work that was left for later.
+// unfinished matches the markers for deferred work.
 var unfinished = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 
-// Shape checks the length of a file and its functions, and that no comment
-// leaves work for later.
+// Shape checks the length of a file and its functions, and that no comment marks
+// unfinished work.
 func Shape(s *Source) []Finding {
 	var out []Finding
 	if n := s.line(s.AST.FileEnd - 1); n > maxFileLines {
-		out = append(out, s.newFinding(s.AST.FileEnd-1, "cut it along its concepts", "file has %d lines, at most %d", n, maxFileLines))
+		out = append(out, s.newFinding(s.AST.FileEnd-1, "split it by topic", "file has %d lines, limit is %d", n, maxFileLines))
 	}
 	for _, d := range s.AST.Decls {
 		f, ok := d.(*ast.FuncDecl)
@@ -32,20 +32,20 @@ func Shape(s *Source) []Finding {
 			continue
 		}
 		if n := s.line(f.End()) - s.line(f.Pos()) + 1; n > maxFunctionLines {
-			out = append(out, s.newFinding(f.Pos(), "give its steps names", "function %s has %d lines, at most %d", f.Name.Name, n, maxFunctionLines))
+			out = append(out, s.newFinding(f.Pos(), "extract its steps into functions", "function %s has %d lines, limit is %d", f.Name.Name, n, maxFunctionLines))
 		}
 	}
 	for _, g := range s.AST.Comments {
 		for _, c := range g.List {
 			if m := unfinished.FindString(c.Text); m != "" {
-				out = append(out, s.newFinding(c.Pos(), "do it, or write down in docs why not", "comment says %s", m))
+				out = append(out, s.newFinding(c.Pos(), "finish the work, or explain in docs why it is not done", "comment contains %s", m))
 			}
 		}
 	}
 	return out
 }
 
-// PackageComments checks that every package says what it is.
+// PackageComments checks that every package has a doc comment.
 func PackageComments(sources []*Source) []Finding {
 	first := make(map[string]*Source)
 	documented := make(map[string]bool)
@@ -63,19 +63,19 @@ func PackageComments(sources []*Source) []Finding {
 	var out []Finding
 	for _, dir := range dirs {
 		if !documented[dir] {
-			out = append(out, first[dir].newFinding(first[dir].AST.Package, "add a doc.go that is a tour", "package %s has no comment", dir))
+			out = append(out, first[dir].newFinding(first[dir].AST.Package, "add a doc.go with an overview", "package %s has no comment", dir))
 		}
 	}
 	return out
 }
 
-// topLevelDirs are those of the top level, and what a build leaves there.
+// topLevelDirs lists the permitted top-level directories, including build output.
 var topLevelDirs = []string{
 	"api", "catalog", "cmd", "dns", "docs", "internal", "kv", "raft", "sim", "swim", "ui",
 	"bin", "data",
 }
 
-// TopLevelDirs checks that the top of the module holds no folder but the known.
+// TopLevelDirs checks that the module root contains only known directories.
 func TopLevelDirs(root string) ([]Finding, error) {
 	entries, err := os.ReadDir(filepath.Clean(root))
 	if err != nil {
@@ -84,8 +84,8 @@ func TopLevelDirs(root string) ([]Finding, error) {
 	var out []Finding
 	for _, e := range entries {
 		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") && !slices.Contains(topLevelDirs, e.Name()) {
-			out = append(out, Finding{File: e.Name(), Line: 1, Rule: "folder at the top that is not in the layout",
-				Remedy: "put it beneath internal, or add it to the layout and to internal/dev/lint"})
+			out = append(out, Finding{File: e.Name(), Line: 1, Rule: "unknown top-level directory",
+				Remedy: "move it under internal, or add it to the layout and to internal/dev/lint"})
 		}
 	}
 	return out, nil

@@ -37,7 +37,7 @@ type Source struct {
 	fset *token.FileSet
 }
 
-// Dir returns the folder of the file, which is its package's path in the module.
+// Dir returns the file's directory, which is its package's path within the module.
 func (s *Source) Dir() string { return path.Dir(s.Path) }
 
 // IsTest reports whether the file is part of a test.
@@ -46,12 +46,12 @@ func (s *Source) IsTest() bool { return strings.HasSuffix(s.Path, "_test.go") }
 // line returns the line of a position.
 func (s *Source) line(p token.Pos) int { return s.fset.Position(p).Line }
 
-// newFinding returns a finding at a position.
+// newFinding returns a finding at position p.
 func (s *Source) newFinding(p token.Pos, remedy, rule string, args ...any) Finding {
 	return Finding{File: s.Path, Line: s.line(p), Rule: fmt.Sprintf(rule, args...), Remedy: remedy}
 }
 
-// imports returns the paths that the file imports, by the names it uses.
+// imports returns the file's import paths, keyed by their local names.
 func (s *Source) imports() map[string]string {
 	names := make(map[string]string)
 	for _, spec := range s.AST.Imports {
@@ -79,8 +79,8 @@ func Parse(fset *token.FileSet, name string, src []byte) (*Source, error) {
 	return &Source{Path: name, AST: f, fset: fset}, nil
 }
 
-// Load parses all Go files beneath the root of the module, but for folders
-// named testdata, those that begin with a dot, and other modules.
+// Load parses all Go files under the module root. It skips testdata directories,
+// directories whose names start with a dot, and nested modules.
 func Load(root string) ([]*Source, error) {
 	fset := token.NewFileSet()
 	var out []*Source
@@ -111,7 +111,7 @@ func Load(root string) ([]*Source, error) {
 	return out, err
 }
 
-// isModule reports whether a folder is the root of a module.
+// isModule reports whether dir is the root of a module.
 func isModule(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "go.mod"))
 	return err == nil

@@ -16,14 +16,14 @@ import (
 	"testing"
 )
 
-// The networks are 127.A.B.0/24 with A from first on. The pages of the book use
-// lower ones, because they need short addresses.
+// The networks are 127.A.B.0/24, with A starting at firstOctet. Lower values are
+// reserved for the examples in the docs, which need short addresses.
 const firstOctet, numNets = 16, 200 * 250
 
 var next atomic.Int64
 
-// Net returns the first three numbers of a network. No other test on this
-// machine gets the same network until this one ends.
+// Net returns the first three octets of a network. No other test on this machine gets
+// the same network until this test ends.
 func Net(t testing.TB) string {
 	t.Helper()
 	prefix, release, err := Acquire()
@@ -34,20 +34,20 @@ func Net(t testing.TB) string {
 	return prefix
 }
 
-// Acquire is Net without a test; call giveBack to free the network. The process
-// that listens on the last address of a network owns it, so the network of a
-// dead process is free.
+// Acquire is like Net but does not need a test; call release to free the network. A
+// process owns a network by listening on its last address, so the network is freed if
+// the process dies.
 func Acquire() (prefix string, release func(), err error) {
 	for range numNets {
-		i := (int64(os.Getpid())*250 + next.Add(1)) % numNets // not the network that was just given back
+		i := (int64(os.Getpid())*250 + next.Add(1)) % numNets // avoids reusing a network that was just released
 		prefix = fmt.Sprintf("127.%d.%d.", firstOctet+i/250, i%250)
 		l, err := net.Listen("tcp", prefix+"254:8500")
 		if err == nil {
 			return prefix, func() { l.Close() }, nil
 		}
 		if !errors.Is(err, syscall.EADDRINUSE) {
-			return "", nil, fmt.Errorf("borrow a loopback network: %w", err)
+			return "", nil, fmt.Errorf("acquire loopback network: %w", err)
 		}
 	}
-	return "", nil, errors.New("borrow a loopback network: all are in use")
+	return "", nil, errors.New("acquire loopback network: all are in use")
 }

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Golden compares a text with what a golden file holds, or refreshes the file.
+// Golden compares got with the contents of a golden file, or updates the file if
+// -rewrite is set.
 func Golden(t *testing.T, file, got string) {
 	t.Helper()
 	if Rewriting() {
@@ -24,7 +25,7 @@ func Golden(t *testing.T, file, got string) {
 	}
 }
 
-// firstDifference shows the first line in which two texts differ.
+// firstDifference describes the first line at which got and want differ.
 func firstDifference(got, want string) string {
 	g, w := strings.Split(got, "\n"), strings.Split(want, "\n")
 	for i := range min(len(g), len(w)) {
@@ -32,5 +33,5 @@ func firstDifference(got, want string) string {
 			return "first difference:\ngot:  " + g[i] + "\nwant: " + w[i]
 		}
 	}
-	return "one is the beginning of the other"
+	return "one is a prefix of the other"
 }

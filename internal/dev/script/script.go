@@ -1,9 +1,8 @@
-// Package script runs golden scripts: text files of commands, each with its
-// expected output. A script is a test and documentation at once. go test -run
-// NAME -rewrite updates the outputs, and the diff shows what a change of the
-// code has done.
+// Package script runs golden scripts: text files of commands, each with its expected
+// output. A script is both a test and documentation. Running go test -run NAME -rewrite
+// updates the outputs, and the diff then shows the effect of a code change.
 //
-//	# A comment: begin with a picture and the reason for the test.
+//	# A comment. Start with a diagram and the purpose of the test.
 //
 //	add-nodes 3 timeout=150ms
 //	propose n1
@@ -12,11 +11,11 @@
 //	----
 //	n1 leads in term 1
 //
-// A command is a line with a verb, positional arguments and key=value pairs.
-// Double quotes allow spaces in an argument. The lines between the command and
-// the next blank line or "----" are its input. The lines after "----", up to a
-// blank line, are the expected output. Output with blank lines begins and ends
-// with two lines "----". A command without "----" has no output.
+// A command is a line with a verb, positional arguments and key=value pairs. Double
+// quotes allow spaces in an argument. The lines between the command and the next blank
+// line or "----" are its input. The lines after "----", up to a blank line, are the
+// expected output. Output that contains blank lines is enclosed between doubled "----"
+// lines. A command without "----" has no output.
 package script
 
 import (
@@ -46,7 +45,7 @@ type Command struct {
 	Input string            // the lines below the command, without the last newline
 }
 
-// Arg returns positional argument i, or "" if there are fewer.
+// Arg returns positional argument i, or "" if there is no such argument.
 func (c Command) Arg(i int) string {
 	if i < len(c.Args) {
 		return c.Args[i]
@@ -57,9 +56,8 @@ func (c Command) Arg(i int) string {
 // Has reports whether the named argument was given.
 func (c Command) Has(key string) bool { _, ok := c.Named[key]; return ok }
 
-// Int returns the named argument as an integer, or def if it was not given. It
-// panics if the argument is not an integer, because then the script itself is
-// wrong.
+// Int returns the named argument as an integer, or def if it was not given. It panics
+// if the argument is not an integer, since that is a bug in the script.
 func (c Command) Int(key string, def int) int {
 	s, ok := c.Named[key]
 	if !ok {
@@ -124,8 +122,8 @@ func Run(t *testing.T, file string, run func(Command) string) {
 	}
 }
 
-// Execute runs the script src. It returns the script with the new outputs, and
-// a message for each output that differs. The error says that the script is
+// Execute runs the script src. It returns the script with the new outputs, and a
+// message for each output that differs. It returns an error only if the script is
 // malformed.
 func Execute(name, src string, run func(Command) string) (refreshed string, failures []string, err error) {
 	p := &parser{name: name, lines: strings.Split(src, "\n")}
@@ -157,10 +155,10 @@ func Execute(name, src string, run func(Command) string) (refreshed string, fail
 	return out.String(), failures, nil
 }
 
-// noOutput stands for an empty output in a failure.
+// noOutput represents empty output in a failure message.
 const noOutput = "(no output)"
 
-// formatOutput returns an output with its separators, or "" if there is no output.
+// formatOutput returns output with its separators, or "" if it is empty.
 func formatOutput(output string) string {
 	switch {
 	case output == "":
@@ -204,7 +202,7 @@ func (p *parser) parseCommand() (Command, error) {
 	return c, nil
 }
 
-// parseOutput reads the expected output of the last command.
+// parseOutput reads the expected output of the preceding command.
 func (p *parser) parseOutput() (string, error) {
 	if p.done() || p.peek() != "----" {
 		return "", nil

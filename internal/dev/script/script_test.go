@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-const sample = `# picture
+const sample = `# comment
 
 echo a "b c" k=v
 input 1
@@ -53,6 +53,6 @@ func TestExecuteReportsDifference(t *testing.T) {
 		t.Fatalf("got %d failures, %v; want 1", len(failures), err)
 	}
 	if got != sample {
-		t.Errorf("the refreshed script does not hold the new output:\n%s", got)
+		t.Errorf("the refreshed script does not contain the new output:\n%s", got)
 	}
 }

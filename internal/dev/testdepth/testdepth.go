@@ -26,7 +26,7 @@ func Pick[T any](short, normal, full T) T {
 	return normal
 }
 
-// SkipIfShort skips a test under -short. The reason says why it is slow.
+// SkipIfShort skips a test under -short. reason explains why the test is slow.
 func SkipIfShort(t testing.TB, reason string) {
 	t.Helper()
 	if testing.Short() {
@@ -34,7 +34,8 @@ func SkipIfShort(t testing.TB, reason string) {
 	}
 }
 
-// SkipUnlessFull skips a test except at full depth. The reason says why it is slow.
+// SkipUnlessFull skips a test except at full depth. reason explains why the test is
+// slow.
 func SkipUnlessFull(t testing.TB, reason string) {
 	t.Helper()
 	if !Full() {

@@ -1,5 +1,5 @@
-// Package blocking decides when a blocking query responds. The HTTP API and the
-// simulator share it. They evaluate the read and do the waiting.
+// Package blocking decides when a blocking query responds. It is shared by the HTTP API
+// and the simulator, which evaluate the read and do the waiting.
 package blocking
 
 import (
@@ -9,7 +9,7 @@ import (
 	"praetor/internal/state"
 )
 
-// Action is what a driver does with a query next.
+// Action is the driver's next step for a query.
 type Action int
 
 // The actions.
@@ -19,24 +19,25 @@ const (
 	AskLeader               // run a default barrier for up to LeaderTimeout, then call Confirmed
 )
 
-// LeaderTimeout limits how long the leader is asked whether this server is behind.
-// The time comes on top of ?wait, and clients give up soon after ?wait.
+// LeaderTimeout limits how long to wait for the leader to confirm whether this server
+// is behind. It is added to ?wait, and clients time out soon after ?wait.
 const LeaderTimeout = 200 * time.Millisecond
 
-// Query is one read, which waits for a result newer than Index.
+// Query is a read that waits for a result newer than Index.
 type Query struct {
-	Index uint64 // of the result that the client has; 0: do not wait
+	Index uint64 // index of the client's current result; 0 means do not wait
 
-	clientHasLast bool // the client has last
+	clientHasLast bool // whether the client is known to have last
 	last          any
 }
 
 // Begin returns the first action, given the view after the read's barrier.
 //
-// An index beyond the view usually comes from before the cluster was rebuilt, and
-// the client gets the present state at once. But a stale read has no barrier, so
-// its index may come from a server that was a moment ahead of this one. Responding
-// would show the client an older state than it has seen. The leader knows which it is.
+// An index ahead of the view usually predates a rebuild of the cluster, so the client
+// gets the current state immediately. A stale read has no barrier, however, so its
+// index may come from a server that was slightly ahead of this one, and responding
+// would show the client an older state than it has already seen. Only the leader can
+// distinguish the two cases.
 func (q *Query) Begin(mode state.ReadMode, v *state.View) Action {
 	switch {
 	case q.Index > 0 && !q.isAheadOf(v):
@@ -47,8 +48,8 @@ func (q *Query) Begin(mode state.ReadMode, v *state.View) Action {
 	return Respond
 }
 
-// Confirmed returns the action after AskLeader, given the barrier's error and the
-// view after it. While there is no leader, the client waits.
+// Confirmed returns the action that follows AskLeader, given the barrier's error and
+// the view after the barrier. If there is no leader, the client waits.
 func (q *Query) Confirmed(err error, v *state.View) Action {
 	if err == nil && q.isAheadOf(v) {
 		return Respond
@@ -56,16 +57,17 @@ func (q *Query) Confirmed(err error, v *state.View) Action {
 	return Wait
 }
 
-// Changed takes a result and its index, evaluated on v, and reports whether to respond.
-// A newer index is not enough if the result is the same: a filter may hide the change.
-// If the caller's permissions have changed, the result may differ at the same index.
+// Changed reports whether to respond with a result that was evaluated on v and has the
+// given index. A newer index is not enough if the result is unchanged, because a filter
+// may hide the change. Conversely, if the caller's permissions have changed, the result
+// may differ at the same index.
 func (q *Query) Changed(v *state.View, result any, index uint64, permissionsChanged bool) bool {
 	newer := index > q.Index || q.clientHasLast && permissionsChanged
 	changed := newer && !(q.clientHasLast && reflect.DeepEqual(q.last, result))
-	q.clientHasLast, q.last = !q.isAheadOf(v), result // a server that is behind cannot know what the client has
+	q.clientHasLast, q.last = !q.isAheadOf(v), result // a lagging server cannot know the client's result
 	return changed
 }
 
-// isAheadOf reports whether the index is larger than any that the view could respond
-// with. An empty cluster responds with 1.
+// isAheadOf reports whether the query's index exceeds any index that v could return. An
+// empty cluster returns 1.
 func (q *Query) isAheadOf(v *state.View) bool { return q.Index > max(v.ClientIndex(), 1) }

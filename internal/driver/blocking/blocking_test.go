@@ -11,10 +11,10 @@ func TestEqualResultIsChangeOnlyIfServerWasBehind(t *testing.T) {
 	for index, want := range map[uint64]bool{5: false, 7: true} {
 		q := Query{Index: index}
 		if q.Changed(&state.View{Index: 5}, nil, 5, false) {
-			t.Errorf("index %d: responds before any change", index)
+			t.Errorf("index %d: Changed() = true before any change, want false", index)
 		}
 		if got := q.Changed(&state.View{Index: 9}, nil, 9, false); got != want {
-			t.Errorf("index %d: responds to the deletion: %v, want %v", index, got, want)
+			t.Errorf("index %d: Changed() after the deletion = %v, want %v", index, got, want)
 		}
 	}
 }

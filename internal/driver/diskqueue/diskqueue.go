@@ -1,8 +1,8 @@
-// Package diskqueue turns the disk effects of a server into ordered operations
-// on its write-ahead log. The agent and the simulator share it. It starts no
-// goroutine and reads no clock: a [Driver] decides when and where each step runs.
+// Package diskqueue turns a server's disk effects into ordered operations on its
+// write-ahead log. It is shared by the agent and the simulator. It starts no goroutines
+// and reads no clock: a [Driver] decides when and where each step runs.
 //
-// A snapshot of the server's own state takes these steps:
+// Taking a snapshot of the server's state involves these steps:
 //
 //	queue        make room                  use it                     compact
 //	background             write, commit
@@ -26,9 +26,10 @@ type Driver interface {
 	Enqueue(jobs ...Job)
 	// MakeRoom frees space for another snapshot, or returns an error.
 	MakeRoom() error
-	// Save calls write in the background, and then the function that it returns.
+	// Save calls write in the background, and then calls the commit function that write
+	// returns.
 	Save(write func() (commit func()))
-	// Saved calls the server's SnapshotSaved, and passes the result to then.
+	// Saved calls the server's SnapshotSaved and passes the result to done.
 	Saved(meta raft.SnapshotMeta, err error, done func(first raft.Index))
 	// Read calls the server's SnapshotData.
 	Read(r raft.SnapshotRead, data []byte, last bool, err error)
@@ -37,13 +38,13 @@ type Driver interface {
 	Load(t *server.LoadTask, src io.ReadCloser, size int64)
 }
 
-// ErrNoRoom is the error of MakeRoom that does not stop the server.
+// ErrNoRoom is the only error from MakeRoom that does not stop the server.
 var ErrNoRoom = errors.New("the disk is nearly full")
 
-// Job is a write, or another operation that must keep its place among the writes.
+// Job is a log write, or another operation that must be ordered with the writes.
 type Job struct {
 	Write *raft.Write
-	Do    func() error // if Write is nil
+	Do    func() error // used if Write is nil
 	Stage Stage
 }
 
@@ -58,15 +59,15 @@ const (
 	Compact Stage = "compact"
 )
 
-// Queue is the disk of one server. Only one call of Run may be in progress.
+// Queue orders the disk operations of one server. Calls to Run must not overlap.
 type Queue struct {
 	log      *wal.WAL
 	driver   Driver
-	incoming *wal.SnapshotWriter // the leader's snapshot, while it arrives
+	incoming *wal.SnapshotWriter // the snapshot being received from the leader
 	outgoing *wal.Outgoing       // the snapshot that followers read
 }
 
-// New returns the queue of a log.
+// New returns a Queue for log.
 func New(log *wal.WAL, d Driver) *Queue {
 	return &Queue{log: log, driver: d, outgoing: wal.NewOutgoing(log)}
 }
@@ -102,11 +103,11 @@ func (q *Queue) Submit(e *server.Effects) {
 	}
 }
 
-// Batch is what one call of Run has appended to the log.
+// Batch summarizes the log writes made by one call to Run.
 type Batch struct {
 	Last     raft.WriteID // 0 if there was no write
 	Entries  int
-	Installs bool // a write switches to the leader's snapshot
+	Installs bool // whether a write switched to the leader's snapshot
 }
 
 // Run executes jobs. If they include writes, the driver must then sync the log
@@ -127,15 +128,15 @@ func (q *Queue) Run(jobs []Job) (b Batch, err error) {
 	return b, nil
 }
 
-// receive stores a part of the leader's snapshot. The log switches to the
-// snapshot with the raft.Write that follows the last part.
+// receive stores a chunk of the leader's snapshot. The raft.Write that follows the last
+// chunk switches the log to the snapshot.
 func (q *Queue) receive(p raft.SnapshotPart) (err error) {
 	if p.Offset == 0 {
 		if q.incoming != nil {
 			q.incoming.Abort()
 		}
 		if err := q.driver.MakeRoom(); err != nil && !errors.Is(err, ErrNoRoom) {
-			return err // without enough room, go on: the leader's snapshot may be smaller
+			return err // ErrNoRoom is ignored because the leader's snapshot may be smaller
 		}
 		if q.incoming, err = q.log.NewSnapshot(p.Meta); err != nil {
 			return err
@@ -159,7 +160,7 @@ func (q *Queue) load(t *server.LoadTask) error {
 	return nil
 }
 
-// save begins a snapshot of the server's own state.
+// save starts a snapshot of the server's state.
 func (q *Queue) save(t *server.SnapshotTask) error {
 	if err := q.driver.MakeRoom(); errors.Is(err, ErrNoRoom) {
 		q.abandon(t.Meta, err)
@@ -193,18 +194,18 @@ func (q *Queue) abandon(meta raft.SnapshotMeta, err error) {
 	q.driver.Saved(meta, err, func(raft.Index) {})
 }
 
-// useSnapshot switches the log to a committed snapshot, and then compacts it.
+// useSnapshot switches the log to a committed snapshot and then compacts the log.
 func (q *Queue) useSnapshot(meta raft.SnapshotMeta) error {
 	if err := q.log.UseSnapshot(meta); errors.Is(err, wal.ErrOrder) {
-		q.abandon(meta, err) // the leader has sent a newer snapshot meanwhile
+		q.abandon(meta, err) // the leader has since sent a newer snapshot
 		return nil
 	} else if err != nil {
 		return err
 	}
 	q.outgoing.Rest()
 	q.driver.Saved(meta, nil, func(first raft.Index) {
-		// Earlier in the same burst of events, the server may have accepted a newer
-		// snapshot from the leader. That one is not even in the queue yet.
+		// The server may have accepted a newer snapshot from the leader earlier in the
+		// same batch of events. That snapshot is not in the queue yet.
 		first = min(first, meta.Index+1)
 		q.driver.Enqueue(Job{Stage: Compact, Do: func() error { return q.log.Compact(first) }})
 	})

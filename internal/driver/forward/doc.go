@@ -6,11 +6,12 @@
 //
 //	r := pool.NewRequest(now, forward.Options{Read: true, Hold: 7 * time.Second})
 //	e := r.Step(now, forward.Tick)     // e.Send is the server; call again at e.Wake
-//	e = r.Step(now, forward.Responded) // or whatever became of the attempt
+//	e = r.Step(now, forward.Responded) // or another outcome of the attempt
 //
-// Requests stay with one server while it works. A timeout cannot tell a slow
-// request from a dead server, so a request that waits triggers probes, which ask a
-// server for its leader. All requests share them, and an idle agent sends none.
+// Requests stick to one server while it works. A timeout cannot distinguish a slow
+// request from a dead server, so a waiting request triggers probes, which query a
+// server for its leader. Probes are shared by all requests, and an idle agent sends
+// none.
 //
 //	0 ms     a write goes to s1, the leader, which has just been partitioned
 //	250 ms   no response: probe s1
@@ -21,8 +22,8 @@
 // Invariants:
 //
 //   - A write that may have reached a log is never sent again.
-//   - Before its timeout, an attempt is abandoned only if its server is silent or
-//     has no leader, and another server has just responded.
-//   - After a server has rejected a request for lack of a leader, the request goes
-//     only to a server that has reported a leader since.
+//   - An attempt is abandoned before its timeout only if its server is unresponsive or
+//     has no leader, and another server has responded recently.
+//   - After a server rejects a request because it has no leader, the request is sent
+//     only to a server that has reported a leader since then.
 package forward

@@ -9,11 +9,11 @@ import (
 // Server is a server as gossip reports it.
 type Server struct {
 	Addr  netip.AddrPort
-	Avoid bool // try it last, until it responds: gossip believes that it has failed
+	Avoid bool // gossip considers it failed; try it last until it responds
 }
 
-// Pool is the servers of one datacenter, in the order in which they are tried. The
-// zero value is empty. The driver serializes all calls on a Pool and its requests.
+// Pool holds the servers of one datacenter in the order in which they are tried. The
+// zero value is empty. The driver must serialize all calls on a Pool and its requests.
 type Pool struct{ members []*member }
 
 type member struct {
@@ -22,8 +22,8 @@ type member struct {
 
 	probing         bool
 	probeSent       optionalTime
-	silentSince     optionalTime // when the oldest probe was sent that no response of any kind has followed
-	leaderlessSince optionalTime // since when the server has had no leader
+	silentSince     optionalTime // send time of the oldest probe not followed by any response
+	leaderlessSince optionalTime // when the server was first seen without a leader
 
 	// The last successful probe.
 	probedAt  optionalTime
@@ -32,13 +32,13 @@ type member struct {
 	electedAt time.Duration // when the server learned of that leader
 }
 
-// optionalTime is an optional time.
+// optionalTime is a time that may be unset.
 type optionalTime struct {
 	at  time.Duration
 	set bool
 }
 
-// setIfUnset sets the time unless it is set already.
+// setIfUnset sets the time unless it is already set.
 func (m *optionalTime) setIfUnset(now time.Duration) {
 	if !m.set {
 		*m = optionalTime{now, true}
@@ -47,8 +47,8 @@ func (m *optionalTime) setIfUnset(now time.Duration) {
 
 func (m optionalTime) atOrAfter(t time.Duration) bool { return m.set && m.at >= t }
 
-// Update replaces the servers. Known servers keep their order, and new ones follow
-// in the order given.
+// Update replaces the server list. Existing servers keep their order, and new ones are
+// appended in the order given.
 func (p *Pool) Update(servers []Server) {
 	p.members = slices.DeleteFunc(p.members, func(m *member) bool {
 		return !slices.ContainsFunc(servers, func(s Server) bool { return s.Addr == m.Addr })
@@ -81,10 +81,11 @@ func (p *Pool) find(addr netip.AddrPort) *member {
 	return nil
 }
 
-// The directions in which sort moves a server.
+// Directions in which reorder moves a server.
 const promote, demote = -1, 1
 
-// reorder moves one server to the front or the back. Avoided servers stay behind all others.
+// reorder moves one server to the front or back. Avoided servers stay behind all
+// others.
 func (p *Pool) reorder(moved *member, direction int) {
 	rank := func(m *member) (n int) {
 		if m.avoided {
@@ -98,7 +99,7 @@ func (p *Pool) reorder(moved *member, direction int) {
 	slices.SortStableFunc(p.members, func(a, b *member) int { return rank(a) - rank(b) })
 }
 
-// recordResponse records a response of any kind.
+// recordResponse records that m sent a response of any kind.
 func (p *Pool) recordResponse(m *member) {
 	m.silentSince = optionalTime{}
 	if m.avoided {
@@ -107,11 +108,11 @@ func (p *Pool) recordResponse(m *member) {
 	}
 }
 
-// Probe is the result of asking a server for its leader.
+// Probe is the result of querying a server for its leader.
 type Probe struct {
 	OK        bool           // the server responded
-	Leader    netip.AddrPort // the zero value if it knows none
-	LeaderAge time.Duration  // how long it has known that leader; negative if it does not say
+	Leader    netip.AddrPort // zero if the server has no leader
+	LeaderAge time.Duration  // how long the server has known that leader; negative if not reported
 }
 
 // Probed reports the result of a probe. The driver calls it once for each address
@@ -143,12 +144,12 @@ func (p *Pool) Probed(now time.Duration, addr netip.AddrPort, result Probe) {
 	}
 }
 
-// overdue reports whether a probe should have had its response by now.
+// overdue reports whether the response to a probe is overdue.
 func (m *member) overdue(now time.Duration) bool {
 	return m.silentSince.set && now-m.silentSince.at >= probeInterval+min(m.rtt, probeInterval)
 }
 
-// probe adds a server to the probes of e, unless it was probed within the interval.
+// probe adds m to e.Probe, unless m was probed within the interval.
 func (m *member) probe(now, interval time.Duration, e *Effects) {
 	if m.probing || m.probeSent.set && now-m.probeSent.at < interval {
 		return
@@ -164,8 +165,9 @@ func (p *Pool) probeAll(now time.Duration, e *Effects) {
 	}
 }
 
-// findResponsive returns the first server other than except that has answered a probe
-// since a given time, or nil. With needLeader, the server must know a leader.
+// findResponsive returns the first server other than except that has responded to a
+// probe since the given time, or nil. If needLeader is true, the server must also have
+// a leader.
 func (p *Pool) findResponsive(now, since time.Duration, except *member, needLeader bool) *member {
 	for _, m := range p.members {
 		if m != except && m.probedAt.atOrAfter(max(since, now-probeValidity-m.rtt)) && !(needLeader && m.leaderlessSince.set) {

@@ -7,56 +7,57 @@ import (
 )
 
 const (
-	probeAfter    = 250 * time.Millisecond // an attempt waits this long before its server is probed
-	probeInterval = 200 * time.Millisecond // between two probes of one server
-	probeValidity = time.Second            // how long a probe shows that a server responds
-	checkInterval = 50 * time.Millisecond  // between two ticks of a request
-	redialPause   = 200 * time.Millisecond // between two rounds of servers that cannot be reached
+	probeAfter    = 250 * time.Millisecond // how long an attempt waits before its server is probed
+	probeInterval = 200 * time.Millisecond // time between probes of one server
+	probeValidity = time.Second            // how long a successful probe counts as evidence that a server is up
+	checkInterval = 50 * time.Millisecond  // time between ticks of a request
+	redialPause   = 200 * time.Millisecond // pause after a round in which no server was reachable
 
-	// Blocking queries wait on purpose, and there may be thousands of them.
+	// Blocking queries are expected to wait, and there may be thousands of them.
 	blockingProbeInterval = 2 * time.Second
 	blockingCheckInterval = 500 * time.Millisecond
 
-	// How long a server may be silent or without a leader before an attempt is
-	// abandoned. Two round trips are added to each. A read only moves, but a write
-	// fails, so it waits much longer unless a recent election explains the trouble.
+	// How long a server may be unresponsive or leaderless before an attempt is
+	// abandoned, plus two round trips. An abandoned read is retried elsewhere, but an
+	// abandoned write fails, so a write waits much longer unless a recent election
+	// explains the delay.
 	readGrace     = 300 * time.Millisecond
 	electionGrace = 600 * time.Millisecond
 	writeGrace    = 4 * time.Second
 
-	recentElection = 15 * time.Second       // longer than a connection to a dead server lasts
-	electionSpread = 250 * time.Millisecond // for all servers to learn of a new leader
-	maxAbandons    = 4                      // abandoned attempts of one request
+	recentElection = 15 * time.Second       // longer than a connection to a dead server survives
+	electionSpread = 250 * time.Millisecond // time for all servers to learn of a new leader
+	maxAbandons    = 4                      // maximum abandoned attempts per request
 )
 
 // Options describes a request.
 type Options struct {
-	Read    bool          // it changes nothing, so it may be sent more than once
-	Stream  bool          // its body can be sent only once
-	Redial  bool          // it is also held while no server can be reached
-	Hold    time.Duration // how long it is held while no server has a leader
-	Wait    time.Duration // of a blocking query; otherwise 0
-	Timeout time.Duration // for all attempts together, on top of Wait; 0 means none
+	Read    bool          // the request has no side effects and may be resent
+	Stream  bool          // the body can be sent only once
+	Redial  bool          // also hold the request while no server is reachable
+	Hold    time.Duration // how long to hold the request while no server has a leader
+	Wait    time.Duration // wait time of a blocking query; otherwise 0
+	Timeout time.Duration // total for all attempts, in addition to Wait; 0 means none
 }
 
-// Event is an input of [Request.Step]. All but Tick end an attempt.
+// Event is an input to [Request.Step]. Every event except Tick ends an attempt.
 type Event uint8
 
 // The events. Responded, RespondedLeaderless and Canceled also end the request.
 const (
-	Tick                Event = iota // the request starts, or Effects.Wake has come
+	Tick                Event = iota // the request is starting, or Effects.Wake was reached
 	Responded                        // the server responded
-	RespondedLeaderless              // it responded, as to a stale read, but has no leader
-	Rejected                         // it has no leader and did nothing; see Effects.MayReject
-	NotSent                          // it certainly did not receive the request
-	Lost                             // it may have received the request
+	RespondedLeaderless              // the server responded (to a stale read, say) but has no leader
+	Rejected                         // the server has no leader and did nothing; see Effects.MayReject
+	NotSent                          // the server definitely did not receive the request
+	Lost                             // the server may have received the request
 	Canceled                         // the caller gave up
 )
 
 // Failure is the reason why a request ends without a response.
 type Failure uint8
 
-// The failures. Only after Unknown may a write have taken effect.
+// The failures. A failed write can have taken effect only if the failure is Unknown.
 const (
 	Unreachable Failure = iota + 1 // no server could be reached
 	NoLeader                       // no server that was reached had a leader
@@ -66,10 +67,10 @@ const (
 // Effects is what the driver must do after a step.
 type Effects struct {
 	Send      netip.AddrPort   // if valid, start an attempt on this server
-	MayReject bool             // a server without a leader should reject that attempt, not hold it
+	MayReject bool             // a leaderless server should reject the attempt rather than hold it
 	Abandon   bool             // cancel the attempt, then report how it ended
 	Probe     []netip.AddrPort // probe these servers, then call Pool.Probed
-	Wake      time.Duration    // when the next Tick is due, in place of any earlier one; 0 means never
+	Wake      time.Duration    // when the next Tick is due, replacing any earlier Wake; 0 means never
 	Fail      Failure          // if not 0, the request has failed
 }
 
@@ -80,9 +81,9 @@ type Request struct {
 	deadline  optionalTime
 	holdUntil time.Duration
 
-	server     *member       // of the current attempt, or nil
+	server     *member       // target of the current attempt, or nil
 	sent       time.Duration // when that attempt started
-	tried      []*member     // in this round
+	tried      []*member     // servers tried in this round
 	rejectedAt optionalTime  // when a server last rejected the request
 	abandons   int
 }
@@ -146,8 +147,8 @@ func (r *Request) endAttempt(now time.Duration, event Event, e *Effects) {
 	}
 }
 
-// mayResend reports whether a request that one server may have received can go to
-// another. A write cannot: it could be applied twice.
+// mayResend reports whether a request that one server may have received can be sent to
+// another. A write cannot, because it could be applied twice.
 func (r *Request) mayResend(now time.Duration) bool {
 	if !r.opts.Read {
 		return false
@@ -169,8 +170,8 @@ func (r *Request) dispatch(now time.Duration, e *Effects) {
 	m := r.firstUntried()
 	canHold := now < r.holdUntil && !r.expired(now)
 	if r.rejectedAt.set {
-		// An election may be under way, and the next server may be the dead leader.
-		// A write that was sent there would fail with an unknown outcome.
+		// An election may be in progress, and the next server may be the dead leader. A
+		// write sent there would fail with an unknown outcome.
 		m = r.pool.findResponsive(now, r.rejectedAt.at, nil, true)
 		if !canHold {
 			e.Fail = NoLeader
@@ -196,8 +197,8 @@ func (r *Request) dispatch(now time.Duration, e *Effects) {
 	}
 }
 
-// monitorAttempt probes the server of an attempt that is waiting. If that server is silent
-// or has no leader, it probes the others, and may abandon the attempt.
+// monitorAttempt probes the server of a waiting attempt. If that server is unresponsive
+// or leaderless, it probes the others and may abandon the attempt.
 func (r *Request) monitorAttempt(now time.Duration, e *Effects) {
 	p, m := r.pool, r.server
 	probeEvery, checkEvery := probeInterval, checkInterval
@@ -226,10 +227,11 @@ func (r *Request) monitorAttempt(now time.Duration, e *Effects) {
 	}
 }
 
-// findReplacement returns the server for which the attempt should be abandoned, or nil.
+// findReplacement returns a server that justifies abandoning the current attempt, or
+// nil.
 func (r *Request) findReplacement(now time.Duration) *member {
 	m := r.server
-	var unhealthyFor time.Duration // how long the server has been silent or without a leader
+	var unhealthyFor time.Duration // how long the server has been unresponsive or leaderless
 	if m.overdue(now) {
 		unhealthyFor = now - max(m.silentSince.at, r.sent)
 	}
@@ -253,7 +255,7 @@ func (r *Request) findReplacement(now time.Duration) *member {
 	case age < recentElection && other.leader != m.Addr:
 		grace = electionGrace
 	case r.opts.Stream:
-		return nil // the upload itself may be what delays the probes
+		return nil // the upload itself may be delaying the probes
 	}
 	if unhealthyFor < grace+2*other.rtt {
 		return nil

@@ -23,14 +23,14 @@ func poolOrder(p *Pool) (s string) {
 	return s
 }
 
-// fakeServer is how a server behaves.
+// fakeServer describes the behavior of a simulated server.
 type fakeServer struct {
-	outcome Event         // of an attempt; Tick means that it never ends
-	after   time.Duration // until that outcome
+	outcome Event         // result of an attempt; Tick means that the attempt never ends
+	after   time.Duration // delay before the outcome
 	silent  bool          // probes get no response
-	rtt     time.Duration // of a probe
-	leader  int           // 0: none
-	age     time.Duration // of that leader at time 0
+	rtt     time.Duration // round-trip time of a probe
+	leader  int           // the leader's server number; 0 means none
+	age     time.Duration // the leader's age at time 0
 }
 
 var (
@@ -41,7 +41,8 @@ var (
 	leaderless   = fakeServer{outcome: Rejected}
 )
 
-// run drives one request for up to 20 s, and returns its attempts and how it ended.
+// run drives one request for up to 20 s and returns a trace of its attempts and
+// outcome.
 func run(o Options, servers []fakeServer) (trace string, pool *Pool, probes int) {
 	pool = new(Pool)
 	var all []Server
@@ -104,20 +105,20 @@ func TestPolicy(t *testing.T) {
 		servers      []fakeServer
 		trace, order string
 	}{
-		{"unsent write moves", write, []fakeServer{unreachable, healthy}, "1 2: ok at 0s", "21"},
+		{"unsent write is retried", write, []fakeServer{unreachable, healthy}, "1 2: ok at 0s", "21"},
 		{"lost write is not resent", write, []fakeServer{{outcome: Lost}, healthy}, "1: unknown at 0s", "21"},
-		{"lost read moves", read, []fakeServer{{outcome: Lost}, healthy}, "1 2: ok at 0s", "21"},
+		{"lost read is retried", read, []fakeServer{{outcome: Lost}, healthy}, "1 2: ok at 0s", "21"},
 		{"lost stream is not resent", Options{Read: true, Stream: true}, []fakeServer{{outcome: Lost}, healthy}, "1: unknown at 0s", "21"},
 		{"rejected write skips a dead server", write, []fakeServer{leaderless, dead, healthy}, "1 3: ok at 100ms", "312"},
 		{"held without a leader", write, []fakeServer{leaderless, leaderless, dead}, "1: no leader at 7s", "123"},
 		{"no server reachable", write, []fakeServer{unreachable, unreachable}, "1 2: unreachable at 0s", "12"},
 		{"redial", Options{Redial: true, Hold: 300 * ms}, []fakeServer{unreachable}, "1 1 1: unreachable at 400ms", "1"},
-		{"read leaves a dead server", read, []fakeServer{dead, dead, healthy}, "1 3: ok at 600ms", "321"},
+		{"read abandons a dead server", read, []fakeServer{dead, dead, healthy}, "1 3: ok at 600ms", "321"},
 		{"stale read needs no leader", read, []fakeServer{dead, {outcome: RespondedLeaderless}}, "1 2: ok at 600ms", "21"},
-		{"blocking query leaves a dead server", Options{Read: true, Wait: time.Minute}, []fakeServer{dead, healthy}, "1 2: ok at 3s", "21"},
+		{"blocking query abandons a dead server", Options{Read: true, Wait: time.Minute}, []fakeServer{dead, healthy}, "1 2: ok at 3s", "21"},
 		{"write to a dead leader", write, []fakeServer{dead, newlyElected}, "1: unknown at 900ms", "21"},
 		{"write to a deposed leader", write, []fakeServer{{}, newlyElected}, "1: unknown at 1.1s", "21"},
-		{"round trips extend the grace", write, []fakeServer{dead, distant}, "1: unknown at 1.5s", "21"},
+		{"round trips extend the grace period", write, []fakeServer{dead, distant}, "1: unknown at 1.5s", "21"},
 		{"write to a silent follower", write, []fakeServer{dead, healthy}, "1: unknown at 4.3s", "21"},
 		{"upload to a silent follower", Options{Stream: true}, []fakeServer{dead, healthy}, "1: waits", "21"},
 		{"slow request", write, []fakeServer{slow, newlyElected}, "1: ok at 15s", "12"},
@@ -128,7 +129,7 @@ func TestPolicy(t *testing.T) {
 		{"caller gives up on a healthy server", read, []fakeServer{{outcome: Canceled, after: 500 * ms, leader: 1}, healthy}, "1: canceled at 500ms", "12"},
 	} {
 		if trace, pool, _ := run(c.options, c.servers); trace != c.trace || poolOrder(pool) != c.order {
-			t.Errorf("%s: %q, then order %s; want %q, %s", c.name, trace, poolOrder(pool), c.trace, c.order)
+			t.Errorf("%s: got trace %q, order %s; want %q, %s", c.name, trace, poolOrder(pool), c.trace, c.order)
 		}
 	}
 }

@@ -1,5 +1,5 @@
-// Package join decides through which members an agent joins its gossip pool, and
-// when it retries. The agent and the simulator share it. They resolve names, send
+// Package join decides which members an agent contacts to join its gossip pool, and
+// when to retry. It is shared by the agent and the simulator, which resolve names, send
 // the requests and do the waiting.
 package join
 
@@ -15,19 +15,20 @@ import (
 )
 
 const (
-	// MaxConcurrent is how many targets are asked at the same time.
+	// MaxConcurrent is the maximum number of join requests in flight.
 	MaxConcurrent = 8
-	// Stagger is how long to wait for a response before the next target is asked as
-	// well. If only one of 64 known members is reachable, the agent finds it within
+	// Stagger is how long to wait for a response before also contacting the next
+	// target. If only one of 64 known members is reachable, the agent finds it within
 	// two minutes.
 	Stagger = time.Second
 
 	firstRetry = 500 * time.Millisecond // short, because agents are often started together
-	maxKnown   = 64                     // members that are remembered
+	maxKnown   = 64                     // maximum number of members to persist
 )
 
-// RequiredJoins returns how many members an agent joins through. For a client, one is
-// enough. There are only a few servers, and they must find each other at once.
+// RequiredJoins returns the number of members that an agent joins through. One is
+// enough for a client. Servers use more because there are few of them and they must
+// find each other quickly.
 func RequiredJoins(server bool) int {
 	if server {
 		return 8
@@ -35,17 +36,18 @@ func RequiredJoins(server bool) int {
 	return 1
 }
 
-// Round is one pass over the targets. Until it is done, the driver calls Next at the
-// start, after each response, and when Stagger has passed since the last request.
+// Round is one pass over the targets. Until the round is done, the driver calls Next at
+// the start, after each response, and whenever Stagger has elapsed since the last
+// request.
 type Round struct {
-	Targets  int // how many there are
-	Required int // the round ends once so many have accepted
-	Joined   int // how many have
+	Targets  int // number of targets
+	Required int // number of successful joins that completes the round
+	Joined   int // number of successful joins so far
 
 	started, pending int
 }
 
-// Next returns the index of the target to ask now, if there is one.
+// Next returns the index of the next target to contact, if one should be contacted now.
 func (r *Round) Next() (target int, ok bool) {
 	if r.Done() || r.started == r.Targets || r.pending == MaxConcurrent {
 		return 0, false
@@ -68,7 +70,7 @@ func (r *Round) Done() bool {
 	return r.Joined >= r.Required || r.started == r.Targets && r.pending == 0
 }
 
-// Backoff returns the wait after a failed round, given the previous wait or 0.
+// Backoff returns the delay after a failed round, given the previous delay or 0.
 func Backoff(previous, longest time.Duration) time.Duration {
 	if previous == 0 {
 		return firstRetry
@@ -76,12 +78,12 @@ func Backoff(previous, longest time.Duration) time.Duration {
 	return min(2*previous, longest)
 }
 
-// Missing returns the addresses at which no member is known, or only members that
-// have left. Joining through them unites groups that do not know each other. The
-// address of a failed member is not missing, because gossip itself retries it. Nor
-// is an alias: an address that led to a member which is known under another one.
+// Missing returns the addresses that have no known member, or only members that have
+// left. Joining through them merges pools that are unaware of each other. It omits the
+// addresses of failed members, which gossip retries by itself, and aliases, which are
+// addresses that led to a member known under another address.
 func Missing(members []swim.Member, addrs []netip.AddrPort, aliases map[netip.AddrPort]bool) (missing []netip.AddrPort) {
-	gone := map[netip.AddrPort]bool{} // by address: whether all its members have left
+	gone := map[netip.AddrPort]bool{} // whether all members at the address have left
 	for _, m := range members {
 		allGone, known := gone[m.Addr]
 		gone[m.Addr] = m.State.Gone() && (allGone || !known)
@@ -94,9 +96,9 @@ func Missing(members []swim.Member, addrs []netip.AddrPort, aliases map[netip.Ad
 	return missing
 }
 
-// Known selects the members to remember for the next start: live ones, servers first.
-// Each agent selects different ones, so that they do not all ask the same members after
-// a power failure.
+// Known selects the members to persist for the next start: live members, with servers
+// first. Each agent selects a different set, so that they do not all contact the same
+// members after a power failure.
 func Known(members []swim.Member, self string) (addrs []netip.AddrPort) {
 	var servers, clients []swim.Member
 	for _, m := range members {
@@ -117,8 +119,7 @@ func Known(members []swim.Member, self string) (addrs []netip.AddrPort) {
 	return addrs
 }
 
-// pairHash returns a number for a pair of members. It is always the same for
-// the same pair, and looks random when pairs are compared.
+// pairHash returns a deterministic, pseudorandom number for a pair of members.
 func pairHash(self, other string) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(self + "\x00" + other))

@@ -1,8 +1,8 @@
 // Package early responds to HTTP requests whose body is still arriving.
 //
-// An HTTP/1 server that closes the connection at once breaks the client's write, and
-// the client may never see the response. HTTP/2 has no such problem, because a server
-// can tell the client to stop sending.
+// If an HTTP/1 server closes the connection immediately, the client's write fails and
+// the client may never see the response. HTTP/2 does not have this problem, because the
+// server can tell the client to stop sending.
 package early
 
 import (
@@ -12,15 +12,15 @@ import (
 	"time"
 )
 
-// drainTimeout is how long a client may go on sending after the response.
+// drainTimeout is how long a client may keep sending after the response.
 const drainTimeout = 5 * time.Second
 
-// MayBeLong reports whether a request's body may be longer than what net/http
-// itself reads of a body that the handler has not read.
+// MayBeLong reports whether a request's body may exceed the amount of unread body that
+// net/http drains automatically.
 func MayBeLong(r *http.Request) bool { return r.ContentLength < 0 || r.ContentLength > 256<<10 }
 
-// Respond calls respond, sends what it wrote, and then discards the rest of the
-// request's body for a limited time.
+// Respond calls respond, flushes the response, and then discards the remaining request
+// body for up to drainTimeout.
 func Respond(w http.ResponseWriter, r *http.Request, respond func()) {
 	rc := http.NewResponseController(w)
 	drain := r.ProtoMajor < 2 && rc.EnableFullDuplex() == nil
@@ -47,8 +47,8 @@ func Reject(w http.ResponseWriter, r *http.Request, text string, status int) {
 	})
 }
 
-// Error is http.Error with a Content-Length. Without one, the client would wait for
-// the end of the response while Respond still reads.
+// Error is like http.Error but sets Content-Length. Without it, the client would wait
+// for the end of the response while Respond is still draining the request.
 func Error(w http.ResponseWriter, text string, status int) {
 	h := w.Header()
 	h.Set("Content-Type", "text/plain; charset=utf-8")

@@ -16,7 +16,7 @@ func TestARejectionReachesAClientThatIsStillSending(t *testing.T) {
 		Reject(w, r, "no", http.StatusForbidden)
 	}))
 	defer s.Close()
-	const length = 16 << 20 // more than the sockets buffer
+	const length = 16 << 20 // larger than the socket buffers
 	for _, sent := range []int{1000, length} {
 		conn, err := net.Dial("tcp", s.Listener.Addr().String())
 		if err != nil {

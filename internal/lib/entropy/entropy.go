@@ -1,8 +1,8 @@
-// Package entropy is where an agent gets its random numbers: for IDs, secrets,
-// nonces and jitter, and to seed the generators of its cores.
+// Package entropy supplies an agent's random numbers, which are used for IDs, secrets,
+// nonces and jitter, and to seed the cores' generators.
 //
-// In production they come from the operating system. A test passes a seeded
-// source in agent.Options instead, so that a failure can be repeated.
+// In production they come from the operating system. Tests pass a seeded source in
+// agent.Options instead, so that failures are reproducible.
 package entropy
 
 import (
@@ -24,8 +24,8 @@ type stream struct {
 	rng *rand.ChaCha8
 }
 
-// Seeded returns a source whose output depends only on seed. It is for tests:
-// anyone who knows the seed knows every secret that is drawn from it.
+// Seeded returns a source whose output depends only on seed. It is only for tests:
+// anyone who knows the seed can derive every secret generated from it.
 func Seeded(seed string) Source {
 	return Source{&stream{rng: rand.NewChaCha8(sha256.Sum256([]byte(seed)))}}
 }

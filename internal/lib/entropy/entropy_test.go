@@ -7,14 +7,14 @@ import (
 
 func TestOutputRepeatsOnlyForSameSeed(t *testing.T) {
 	if a, b := Seeded("a").Seed(), Seeded("a").Seed(); a != b {
-		t.Errorf("one seed gave %x and %x", a, b)
+		t.Errorf("same seed produced %x and %x", a, b)
 	}
 	seen := map[[32]byte]bool{}
 	for _, s := range []Source{Seeded("a"), Seeded("b"), {}, {}} {
 		for range 2 {
 			seed := s.Seed()
 			if seen[seed] {
-				t.Errorf("%x was drawn twice", seed)
+				t.Errorf("%x was generated twice", seed)
 			}
 			seen[seed] = true
 		}
@@ -26,7 +26,7 @@ func TestUUIDHasVersion4(t *testing.T) {
 	s := Seeded("uuid")
 	for range 64 {
 		if id := s.UUID(); !pattern.MatchString(id) {
-			t.Fatalf("UUID() = %q", id)
+			t.Fatalf("UUID() = %q, want a version 4 UUID", id)
 		}
 	}
 }

@@ -1,5 +1,5 @@
-// Package hcl reads HCL, the configuration language of Consul and its sisters,
-// into the same tree of values that the JSON form of a text gives.
+// Package hcl parses HCL, the configuration language of Consul and related tools, into
+// the same tree of values as the equivalent JSON.
 //
 //	v, err := hcl.Parse([]byte(`
 //		service {
@@ -9,40 +9,40 @@
 //	v.Members[0].Key                      // "service"
 //	v.Members[0].Value.Members[1].Value   // the number 80
 //
-// Every value remembers where it stands, so that whoever judges it can point at
-// the place.
+// Every value records its offset in the input, so that callers can report errors with a
+// position.
 //
 // # The language
 //
 //	# a comment        // another        /* and a third */
-//	name  = "web"                     text; \n, \t, \", \\, \u00e4; ${...} stays as it is
+//	name  = "web"                     string; \n, \t, \", \\, \u00e4; ${...} is kept verbatim
 //	port  = 80                        also -1, 1.5, 1e3, 0x1F
 //	on    = true
-//	tags  = ["a", "b",]               a last comma does no harm
+//	tags  = ["a", "b",]               a trailing comma is allowed
 //	meta  = { zone = "a" }            or meta { zone = "a" }
-//	args  = <<EOF                     lines up to EOF; <<-EOF takes their indentation away
+//	args  = <<EOF                     lines up to EOF; <<-EOF strips their indentation
 //	text
 //	EOF
 //	key "config/" { policy = "read" } a block with a label
 //
 // # Blocks
 //
-// JSON has no blocks, so they become what a person would write there:
+// JSON has no blocks, so blocks are converted to their natural JSON equivalent:
 //
 //	check { a = 1 }                   {"check": {"a": 1}}
 //	check { a = 1 }  check { a = 2 }  {"check": [{"a": 1}, {"a": 2}]}
 //	key "x" { a = 1 }                 {"key": {"x": {"a": 1}}}
 //	key "x" { a = 1 }  key "y" {}     {"key": {"x": {"a": 1}, "y": {}}}
 //
-// A single block may stand for a list of one ([Value.Block]), since only the
-// reader knows where a list belongs. A key that is set twice with "=" is there
-// twice, as in JSON: the reader has to complain.
+// A single block may represent a one-element list ([Value.Block]), because only the
+// caller knows where a list is expected. A key assigned twice with "=" appears twice,
+// as in JSON, and the caller is responsible for rejecting it.
 //
-// # Bounds
+// # Limits
 //
-// Values nest at most [MaxDepth] levels. No input panics, and no input takes more
-// than a few times its own size in memory.
+// Values nest at most [MaxDepth] levels deep. The parser never panics, and its memory
+// use is a small multiple of the input size.
 //
-// Source: what Consul 1.x accepts, which is the first version of the language
-// (github.com/hashicorp/hcl), with the colons and the null of the second.
+// The grammar is the one that Consul 1.x accepts: HCL version 1
+// (github.com/hashicorp/hcl), plus the colons and null of version 2.
 package hcl

@@ -14,7 +14,7 @@ import (
 	"praetor/internal/dev/script"
 )
 
-// decodeJSON returns the value as encoding/json reads it.
+// decodeJSON decodes text with encoding/json.
 func decodeJSON(t *testing.T, text []byte) (out any) {
 	t.Helper()
 	d := json.NewDecoder(bytes.NewReader(text))
@@ -25,7 +25,7 @@ func decodeJSON(t *testing.T, text []byte) (out any) {
 	return out
 }
 
-// TestLanguage shows texts as JSON.
+// TestLanguage parses each input in the golden script and prints it as JSON.
 func TestLanguage(t *testing.T) {
 	script.Run(t, "testdata/language.txt", func(c script.Command) string {
 		v, err := Parse([]byte(c.Input))
@@ -42,8 +42,8 @@ func TestLanguage(t *testing.T) {
 	})
 }
 
-// TestParseMatchesEncodingJSON holds the parser against encoding/json, which reads the same
-// texts.
+// TestParseMatchesEncodingJSON checks the parser against encoding/json on random JSON
+// input.
 func TestParseMatchesEncodingJSON(t *testing.T) {
 	for seed := range uint64(2000) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -91,8 +91,7 @@ func randomValue(r *rand.Rand, depth int) any {
 	return object
 }
 
-// FuzzParse looks for texts that make the parser panic, or point outside of
-// the text.
+// FuzzParse checks that the parser never panics or reports an offset outside the input.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte("a { b \"c\" { d = <<-E\n  x\n  E\n e = [1, -0x2, {}] } } # f"))
 	f.Add([]byte(`{"a": [null, "\u00e4\ud83d\ude00 ${"x"}"]}`))
@@ -101,7 +100,7 @@ func FuzzParse(f *testing.F) {
 		var e *Error
 		switch {
 		case errors.As(err, &e) && (e.Offset < 0 || e.Offset > len(text)):
-			t.Errorf("the error is at %d of %d", e.Offset, len(text))
+			t.Errorf("error offset %d is outside the input of %d bytes", e.Offset, len(text))
 		case err == nil:
 			checkOffsets(t, v, len(text))
 		}
@@ -110,7 +109,7 @@ func FuzzParse(f *testing.F) {
 
 func checkOffsets(t *testing.T, v *Value, size int) {
 	if v.Offset < 0 || v.Offset > size {
-		t.Errorf("a value is at %d of %d", v.Offset, size)
+		t.Errorf("value offset %d is outside the input of %d bytes", v.Offset, size)
 	}
 	for _, item := range v.Items {
 		checkOffsets(t, item, size)

@@ -5,8 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// Parse reads a text, which is an object with or without its braces. An error is
-// an [*Error].
+// Parse parses an object, with or without enclosing braces. Any error is an [*Error].
 func Parse(text []byte) (*Value, error) {
 	p, err := newParser(text, false)
 	if err != nil {
@@ -19,8 +18,8 @@ func Parse(text []byte) (*Value, error) {
 	return v, p.parseObject(v, "", 0)
 }
 
-// ParseJSON reads one value in JSON, or what is as good as that: it does not mind
-// comments, and commas too many or too few. An error is an [*Error].
+// ParseJSON parses a single JSON value leniently, allowing comments and extra or
+// missing commas. Any error is an [*Error].
 func ParseJSON(text []byte) (*Value, error) {
 	p, err := newParser(text, true)
 	if err != nil {
@@ -28,33 +27,33 @@ func ParseJSON(text []byte) (*Value, error) {
 	}
 	v, err := p.parseValue(0)
 	if err == nil && p.token.kind != tokenEOF {
-		err = errorAt(p.token.offset, "expected the end of the text, found %v", p.token)
+		err = errorAt(p.token.offset, "expected the end of the input, found %v", p.token)
 	}
 	return v, err
 }
 
-// newParser returns a parser that has read the first token.
+// newParser returns a parser positioned at the first token.
 func newParser(text []byte, json bool) (*parser, error) {
 	p := &parser{scanner: scanner{text: string(text), json: json}, blocks: map[blockKey]int{}}
-	if bytes.HasPrefix(text, []byte("\ufeff")) { // some editors begin a file with it
+	if bytes.HasPrefix(text, []byte("\ufeff")) { // byte order mark, added by some editors
 		p.pos = len("\ufeff")
 	}
 	for i, r := range p.text {
 		if r == utf8.RuneError && !bytes.HasPrefix(text[i:], []byte("\ufffd")) {
-			return nil, errorAt(i, "this is not UTF-8")
+			return nil, errorAt(i, "invalid UTF-8")
 		}
 	}
 	return p, p.advance()
 }
 
-// parser reads values, one token ahead.
+// parser is a recursive descent parser with one token of lookahead.
 type parser struct {
 	scanner
 	token  token
-	blocks map[blockKey]int // where the blocks of a key are gathered, by index of the member
+	blocks map[blockKey]int // index of the member that collects each key's blocks
 }
 
-// blockKey is a key in an object.
+// blockKey identifies a key within a specific object.
 type blockKey struct {
 	object *Value
 	key    string
@@ -65,18 +64,18 @@ func (p *parser) advance() (err error) {
 	return err
 }
 
-// is reports whether the next token is a sign.
+// is reports whether the next token is the punctuation s.
 func (p *parser) is(s string) bool { return p.token.kind == tokenPunct && p.token.text == s }
 
-// parseObject reads the members of v up to the closing sign, or to the end of the
-// text if that is "".
+// parseObject parses the members of v up to the closing delimiter, or to the end of the
+// input if closing is "".
 func (p *parser) parseObject(v *Value, closing string, depth int) error {
 	for {
 		switch {
 		case p.token.kind == tokenEOF && closing == "":
 			return nil
 		case p.token.kind == tokenEOF:
-			return errorAt(p.token.offset, "a %s is missing: the last block is still open", closing)
+			return errorAt(p.token.offset, "missing %s: the last block is not closed", closing)
 		case closing != "" && p.is(closing):
 			return p.advance()
 		}
@@ -91,7 +90,7 @@ func (p *parser) parseObject(v *Value, closing string, depth int) error {
 	}
 }
 
-// parseMember reads "key = value", "key { ... }" or "key "label" { ... }" into v.
+// parseMember parses `key = value`, `key { ... }` or `key "label" { ... }` into v.
 func (p *parser) parseMember(v *Value, depth int) error {
 	var keys []token
 	for p.token.kind == tokenWord || p.token.kind == tokenString || len(keys) == 0 && p.token.kind == tokenNumber {
@@ -125,13 +124,13 @@ func (p *parser) parseMember(v *Value, depth int) error {
 	return errorAt(p.token.offset, "expected = or { after %q, found %v", keys[len(keys)-1].text, p.token)
 }
 
-// addBlock puts a block where JSON would have it: several of one key are a list, and
-// a label is a key of its own.
+// addBlock inserts a block into v in its JSON form: repeated blocks with the same key
+// form a list, and each label becomes a nested key.
 func (p *parser) addBlock(v *Value, keys []token, block *Value) {
 	key := keys[0]
 	id := blockKey{v, key.text}
 	if len(keys) > 1 {
-		id.key += "\x00" // blocks with and without a label do not mix
+		id.key += "\x00" // keep labeled and unlabeled blocks separate
 	}
 	i, exists := p.blocks[id]
 	if !exists {
@@ -157,12 +156,12 @@ func (p *parser) addBlock(v *Value, keys []token, block *Value) {
 
 func (p *parser) checkDepth(offset, depth int) error {
 	if depth > MaxDepth {
-		return errorAt(offset, "more than %d objects and lists inside each other", MaxDepth)
+		return errorAt(offset, "objects and lists are nested more than %d levels deep", MaxDepth)
 	}
 	return nil
 }
 
-// parseValue reads what stands after "=", or in a list.
+// parseValue parses the value after "=" or an element of a list.
 func (p *parser) parseValue(depth int) (*Value, error) {
 	t := p.token
 	v := &Value{Offset: t.offset, Text: t.text}
@@ -176,7 +175,7 @@ func (p *parser) parseValue(depth int) (*Value, error) {
 	case t.kind == tokenWord && t.text == "null":
 		v.Text = ""
 	case t.kind == tokenWord:
-		return nil, errorAt(t.offset, "texts stand in double quotes: %q", t.text)
+		return nil, errorAt(t.offset, "strings must be in double quotes: %q", t.text)
 	case p.is("{"), p.is("["):
 		return p.parseComposite(depth)
 	default:
@@ -185,7 +184,7 @@ func (p *parser) parseValue(depth int) (*Value, error) {
 	return v, p.advance()
 }
 
-// parseComposite reads an object in braces, or a list in brackets.
+// parseComposite parses an object in braces or a list in brackets.
 func (p *parser) parseComposite(depth int) (*Value, error) {
 	v := &Value{Kind: Object, Offset: p.token.offset}
 	if err := p.checkDepth(v.Offset, depth); err != nil {

@@ -9,20 +9,20 @@ import (
 	"unicode/utf8"
 )
 
-// A token is a piece of the text that stands for itself.
+// A token is a lexical element of the input.
 type token struct {
 	kind   tokenKind
 	offset int
-	text   string // of a word or a string, without quotes and escapes; a number's digits; a sign
+	text   string // literal text; strings are unquoted and unescaped
 }
 
 type tokenKind uint8
 
 const (
-	tokenEOF    tokenKind = iota // of the text
+	tokenEOF    tokenKind = iota // end of input
 	tokenWord                    // a key, true, false, null
 	tokenString                  // a string or a heredoc
-	tokenNumber                  // as JSON writes it
+	tokenNumber                  // normalized to JSON syntax
 	tokenPunct                   // one of { } [ ] = : ,
 )
 
@@ -30,7 +30,7 @@ const (
 func (t token) String() string {
 	switch t.kind {
 	case tokenEOF:
-		return "the end of the text"
+		return "the end of the input"
 	case tokenString:
 		return fmt.Sprintf("the string %.60q", t.text)
 	case tokenNumber:
@@ -39,11 +39,11 @@ func (t token) String() string {
 	return fmt.Sprintf("%.60q", t.text)
 }
 
-// scanner cuts a text into tokens.
+// scanner splits the input into tokens.
 type scanner struct {
 	text string
 	pos  int
-	json bool // ${ means nothing
+	json bool // ${ has no special meaning
 }
 
 func errorAt(offset int, format string, args ...any) error {
@@ -73,7 +73,7 @@ func (s *scanner) next() (token, error) {
 		t, err := s.scanNumber()
 		return token{tokenNumber, start, t}, err
 	case c == '\'':
-		return token{}, errorAt(start, "strings stand in double quotes")
+		return token{}, errorAt(start, "strings must be in double quotes")
 	}
 	n := len(rest) - len(strings.TrimLeftFunc(rest, isWordRune))
 	if n == 0 {
@@ -84,12 +84,12 @@ func (s *scanner) next() (token, error) {
 	return token{tokenWord, start, rest[:n]}, nil
 }
 
-// isWordRune reports whether a key without quotes may have the character.
+// isWordRune reports whether r may appear in an unquoted key.
 func isWordRune(r rune) bool {
 	return unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("_-.", r)
 }
 
-// skipSpace passes over blanks and comments.
+// skipSpace skips white space and comments.
 func (s *scanner) skipSpace() error {
 	for {
 		rest := strings.TrimLeft(s.text[s.pos:], " \t\r\n")
@@ -101,7 +101,7 @@ func (s *scanner) skipSpace() error {
 		case strings.HasPrefix(rest, "/*"):
 			n := strings.Index(rest[2:], "*/")
 			if n < 0 {
-				return errorAt(s.pos, "a comment begins here and does not end")
+				return errorAt(s.pos, "unterminated comment")
 			}
 			s.pos += n + 4
 		default:
@@ -110,13 +110,13 @@ func (s *scanner) skipSpace() error {
 	}
 }
 
-// escapes are those of one letter.
+// escapes maps each single-character escape to its value.
 var escapes = map[byte]string{
 	'n': "\n", 't': "\t", 'r': "\r", '"': `"`, '\\': `\`, '/': "/", 'a': "\a", 'b': "\b", 'f': "\f", 'v': "\v",
 }
 
-// scanQuoted reads a string in double quotes. What stands in ${} is text that
-// another program may understand, and may have quotes of its own.
+// scanQuoted scans a double-quoted string. The contents of ${...} are kept verbatim for
+// other programs to interpret, and may contain quotes.
 func (s *scanner) scanQuoted() (string, error) {
 	start := s.pos
 	s.pos++
@@ -125,7 +125,7 @@ func (s *scanner) scanQuoted() (string, error) {
 		rest := s.text[s.pos:]
 		switch c := rest[0]; {
 		case c == '\n' && depth == 0:
-			return "", errorAt(start, "this string does not end in its line; longer ones are written as <<EOF ... EOF")
+			return "", errorAt(start, "newline in string; write multi-line strings as <<EOF ... EOF")
 		case !s.json && strings.HasPrefix(rest, "${"):
 			depth++
 			b.WriteString("${")
@@ -150,10 +150,11 @@ func (s *scanner) scanQuoted() (string, error) {
 		b.WriteByte(rest[0])
 		s.pos++
 	}
-	return "", errorAt(start, "a string begins here and does not end")
+	return "", errorAt(start, "unterminated string")
 }
 
-// unescape reads what a backslash begins, and returns how long it is.
+// unescape decodes the escape sequence at the start of s and returns its value and
+// length.
 func unescape(s string) (string, int, error) {
 	if len(s) > 1 {
 		if r, ok := escapes[s[1]]; ok {
@@ -167,11 +168,10 @@ func unescape(s string) (string, int, error) {
 			return string(r), length, nil
 		}
 	}
-	return "", 0, fmt.Errorf(`%.2s is no escape; a backslash is written \\`, s)
+	return "", 0, fmt.Errorf(`invalid escape %.2s; write a backslash as \\`, s)
 }
 
-// hexRune returns the character whose number stands after the backslash and the
-// letter of an escape of that length.
+// hexRune decodes the hexadecimal digits of the escape sequence in s[:length].
 func hexRune(s string, length int) (rune, bool) {
 	if length == 2 || len(s) < length {
 		return 0, false
@@ -180,13 +180,13 @@ func hexRune(s string, length int) (rune, bool) {
 	return rune(n), err == nil && n <= unicode.MaxRune
 }
 
-// scanHeredoc reads <<EOF, the lines after it, and the line EOF.
+// scanHeredoc scans a heredoc, from <<EOF through the closing EOF line.
 func (s *scanner) scanHeredoc() (string, error) {
 	start := s.pos
 	first, rest, ok := strings.Cut(s.text[s.pos+2:], "\n")
 	anchor, indented := strings.CutPrefix(strings.TrimSpace(first), "-")
 	if !ok || anchor == "" || strings.TrimLeftFunc(anchor, isWordRune) != "" {
-		return "", errorAt(start, "<< is followed by a word and a new line; the same word ends the text, in a line of its own")
+		return "", errorAt(start, "<< must be followed by a word and a newline; the same word on its own line ends the heredoc")
 	}
 	var lines []string
 	for pos := len(s.text) - len(rest); pos < len(s.text); {
@@ -202,11 +202,11 @@ func (s *scanner) scanHeredoc() (string, error) {
 		lines = append(lines, trimmed+"\n")
 		pos += len(line) + 1
 	}
-	return "", errorAt(start, "no line with only %s ends this text", anchor)
+	return "", errorAt(start, "unterminated heredoc: expected a line containing only %s", anchor)
 }
 
-// unindent takes the indentation of the last line away from all lines, if all
-// have it.
+// unindent removes indent from every line, provided that all nonblank lines start with
+// it.
 func unindent(lines []string, indent string) {
 	for _, l := range lines {
 		if !strings.HasPrefix(l, indent) && strings.TrimSpace(l) != "" {
@@ -220,7 +220,7 @@ func unindent(lines []string, indent string) {
 	}
 }
 
-// scanNumber reads a number, and returns it as JSON writes it.
+// scanNumber scans a number and returns it in JSON syntax.
 func (s *scanner) scanNumber() (string, error) {
 	rest := s.text[s.pos:]
 	n := 1 + len(rest[1:]) - len(strings.TrimLeftFunc(rest[1:], func(r rune) bool { return isWordRune(r) || r == '+' }))
@@ -232,5 +232,5 @@ func (s *scanner) scanNumber() (string, error) {
 	if f, err := strconv.ParseFloat(digits, 64); err == nil && !strings.ContainsAny(digits, "xXpP_") {
 		return strconv.FormatFloat(f, 'g', -1, 64), nil
 	}
-	return "", errorAt(start, "%.60q is no number; texts, and times such as \"30s\", stand in double quotes", digits)
+	return "", errorAt(start, "%.60q is not a number; strings and durations such as \"30s\" must be in double quotes", digits)
 }

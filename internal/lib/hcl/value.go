@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// MaxDepth is how many objects and lists may stand inside each other.
+// MaxDepth is the maximum nesting depth of objects and lists.
 const MaxDepth = 32
 
-// Kind is what a value is.
+// Kind is the type of a Value.
 type Kind uint8
 
-// The kinds are those of JSON.
+// The kinds correspond to JSON's types.
 const (
 	Null Kind = iota
 	Bool
@@ -22,26 +22,26 @@ const (
 	Object
 )
 
-// String names the kind with its article.
+// String returns the name of the kind for use in a sentence, such as "a list".
 func (k Kind) String() string {
 	return [...]string{"null", "a boolean", "a number", "a string", "a list", "an object"}[k]
 }
 
-// A Value is a value of the tree, with its place in the text.
+// A Value is a node in the parsed tree.
 type Value struct {
 	Kind    Kind
-	Offset  int      // offset of its first byte
-	Text    string   // a string's text; a number's digits, as JSON writes them
-	True    bool     // a boolean
-	Items   []*Value // of a list
-	Members []Member // of an object, in their order in the text
-	Block   bool     // it was written as a block, which may stand for a list of one
+	Offset  int      // byte offset in the input
+	Text    string   // value of a String, or a Number in JSON syntax
+	True    bool     // value of a Bool
+	Items   []*Value // elements of a List
+	Members []Member // members of an Object, in input order
+	Block   bool     // written as a block, so it may represent a one-element list
 }
 
-// A Member is a key of an object with its value.
+// A Member is a key-value pair in an object.
 type Member struct {
 	Key    string
-	Offset int // offset of the key
+	Offset int // byte offset of the key
 	Value  *Value
 }
 
@@ -58,15 +58,15 @@ func (v *Value) String() string {
 	return v.Kind.String()
 }
 
-// MarshalJSON returns the value as JSON. Of a key that is there twice the last value
-// counts, as it does for readers of JSON.
+// MarshalJSON encodes the value as JSON. If a key appears twice, the last value wins,
+// as in JSON decoders.
 func (v *Value) MarshalJSON() ([]byte, error) {
 	switch v.Kind {
 	case Bool:
 		return json.Marshal(v.True)
 	case Number:
 		if whole, fraction, _ := strings.Cut(v.Text, "."); strings.Trim(fraction, "0") == "" {
-			return []byte(whole), nil // Go reads no 80.0 into an integer
+			return []byte(whole), nil // encoding/json cannot decode 80.0 into an integer
 		}
 		return []byte(v.Text), nil
 	case String:
@@ -83,9 +83,9 @@ func (v *Value) MarshalJSON() ([]byte, error) {
 	return []byte("null"), nil
 }
 
-// An Error says what is wrong at a place of the text.
+// An Error is a syntax error at a position in the input.
 type Error struct {
-	Offset  int // offset
+	Offset  int // byte offset in the input
 	Problem string
 }
 

@@ -1,12 +1,12 @@
-// Package metric measures how long things take. A [Distribution] counts times
-// from any number of goroutines, without a lock, and gives their percentiles.
+// Package metric measures latencies. A [Distribution] records durations from any number
+// of goroutines without locking, and reports their percentiles.
 //
 //	var d metric.Distribution
-//	d.Since(begun)
+//	d.Since(start)
 //	d.Summary().Quantile(0.99)
 //
-// A percentile is at most 1/128 too high. The idea is that of G. Tene's
-// HdrHistogram.
+// A reported percentile is at most 1/128 above the true value. The design follows G.
+// Tene's HdrHistogram.
 package metric
 
 import (
@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// The buckets are exact up to 255 ns. Above that, each doubling of the time has
-// 128 buckets of the same width, which form a row.
+// Buckets are exact up to 255 ns. Above that, each power of two is divided into a row
+// of 128 equal-width buckets.
 //
 //	bucket     0    1  ...  127  128  129 ... 255   256       257     ...
 //	from (ns)  0    1  ...  127  128  129 ... 255   256       258     ...
@@ -28,22 +28,22 @@ const (
 	rows      = 63 - widthBits + 1
 )
 
-// row counts the times in the buckets of one row.
+// row holds the counters of one row of buckets.
 type row [width]atomic.Uint64
 
-// Distribution counts times. The zero value is empty. It must not be copied.
-// Each row that has a time takes 1 KiB.
+// Distribution is a histogram of durations. The zero value is empty. It must not be
+// copied. Each nonempty row uses 1 KiB.
 type Distribution struct {
-	rows     [rows]atomic.Pointer[row] // nil until a time falls into the row
+	rows     [rows]atomic.Pointer[row] // allocated on first use
 	sum      atomic.Int64              // nanoseconds
-	min, max atomic.Int64              // nanoseconds; min is one more, so that 0 means none
+	min, max atomic.Int64              // nanoseconds; min is stored plus one, so 0 means unset
 }
 
-// Since adds the time since begun.
+// Since records the time elapsed since start.
 func (d *Distribution) Since(start time.Time) { d.Add(time.Since(start)) }
 
-// Add adds a time. A negative time, which a clock that was set can give, counts
-// as 0.
+// Add records a duration. A negative duration, which a clock adjustment can cause,
+// counts as 0.
 func (d *Distribution) Add(t time.Duration) {
 	t = max(t, 0)
 	bucket := bucketOf(t)
@@ -63,7 +63,7 @@ func (d *Distribution) Add(t time.Duration) {
 	}
 }
 
-// row returns a row, and makes it first if it does not exist.
+// row returns row i, allocating it if necessary.
 func (d *Distribution) row(i int) *row {
 	if r := d.rows[i].Load(); r != nil {
 		return r
@@ -72,16 +72,16 @@ func (d *Distribution) row(i int) *row {
 	return d.rows[i].Load()
 }
 
-// bucketOf returns the bucket of a time.
+// bucketOf returns the index of the bucket that holds t.
 func bucketOf(t time.Duration) int {
 	if t < width {
 		return int(t)
 	}
-	shift := bits.Len64(uint64(t)) - 1 - widthBits // so that t>>shift is from width to 2*width-1
+	shift := bits.Len64(uint64(t)) - 1 - widthBits // puts t>>shift in [width, 2*width)
 	return shift*width + int(t>>shift)
 }
 
-// upperBound returns the longest time that falls into a bucket.
+// upperBound returns the longest duration in a bucket.
 func upperBound(bucket int) time.Duration {
 	if bucket < width {
 		return time.Duration(bucket)
@@ -90,22 +90,22 @@ func upperBound(bucket int) time.Duration {
 	return time.Duration(uint64(bucket-shift*width+1)<<shift - 1)
 }
 
-// Summary is what a Distribution has counted up to one moment.
+// Summary is a snapshot of a Distribution.
 type Summary struct {
 	Count    uint64
 	Sum      time.Duration
 	Min, Max time.Duration
-	counts   []bucketCount // of the buckets that are not empty, in order
+	counts   []bucketCount // nonempty buckets, in order
 }
 
-// bucketCount is the content of one bucket.
+// bucketCount is the number of samples in one bucket.
 type bucketCount struct {
 	upperBound time.Duration
 	n          uint64
 }
 
-// Summary returns what was counted so far. A time that is added meanwhile may
-// show in only some of the figures.
+// Summary returns a snapshot of the distribution. A duration added concurrently may be
+// reflected in only some of its fields.
 func (d *Distribution) Summary() *Summary {
 	s := &Summary{Sum: time.Duration(d.sum.Load()), Max: time.Duration(d.max.Load())}
 	s.Min = time.Duration(max(d.min.Load()-1, 0))
@@ -124,7 +124,7 @@ func (d *Distribution) Summary() *Summary {
 	return s
 }
 
-// Mean returns the average time, or 0 if there is none.
+// Mean returns the mean duration, or 0 if there are no samples.
 func (s *Summary) Mean() time.Duration {
 	if s.Count == 0 {
 		return 0
@@ -132,7 +132,7 @@ func (s *Summary) Mean() time.Duration {
 	return s.Sum / time.Duration(s.Count)
 }
 
-// Stddev returns the standard deviation, as exactly as the buckets allow.
+// Stddev returns the standard deviation, to the precision of the buckets.
 func (s *Summary) Stddev() time.Duration {
 	if s.Count == 0 {
 		return 0
@@ -144,9 +144,8 @@ func (s *Summary) Stddev() time.Duration {
 	return time.Duration(math.Sqrt(squares / float64(s.Count)))
 }
 
-// Quantile returns a time that the share q of all times, from 0 to 1, does not
-// exceed. It is at most 1/128 above the shortest such time, and 0 if there are
-// no times.
+// Quantile returns the q-quantile, for q from 0 to 1, or 0 if there are no samples. The
+// result is at most 1/128 above the true value.
 func (s *Summary) Quantile(q float64) time.Duration {
 	rank := max(1, uint64(math.Ceil(q*float64(s.Count))))
 	seen := uint64(0)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The oracle keeps all times and sorts them.
+// The reference implementation stores every sample and sorts them.
 func TestQuantilesAgreeWithASortedList(t *testing.T) {
 	for seed := range uint64(100) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
@@ -24,13 +24,13 @@ func TestQuantilesAgreeWithASortedList(t *testing.T) {
 		slices.Sort(all)
 		s := d.Summary()
 		if s.Count != uint64(len(all)) || s.Sum != sum || s.Min != all[0] || s.Max != all[len(all)-1] {
-			t.Fatalf("seed %d: %d times, sum %v, %v to %v; want %d, %v, %v to %v",
+			t.Fatalf("seed %d: %d samples, sum %v, %v to %v; want %d, %v, %v to %v",
 				seed, s.Count, s.Sum, s.Min, s.Max, len(all), sum, all[0], all[len(all)-1])
 		}
 		for _, q := range []float64{0, 0.01, 0.5, 0.9, 0.99, 1} {
 			want := all[max(int(math.Ceil(q*float64(len(all)))), 1)-1]
 			if got := s.Quantile(q); got < want || got > want+want/width {
-				t.Errorf("seed %d: quantile %v is %v, want %v", seed, q, got, want)
+				t.Errorf("seed %d: Quantile(%v) = %v, want %v", seed, q, got, want)
 			}
 		}
 		squares := 0.0
@@ -39,7 +39,7 @@ func TestQuantilesAgreeWithASortedList(t *testing.T) {
 		}
 		want := math.Sqrt(squares / float64(len(all)))
 		if got := float64(s.Stddev()); math.Abs(got-want) > want/width+float64(s.Mean())/width+1 {
-			t.Errorf("seed %d: deviation %v, want %v", seed, s.Stddev(), time.Duration(want))
+			t.Errorf("seed %d: Stddev() = %v, want %v", seed, s.Stddev(), time.Duration(want))
 		}
 	}
 }
@@ -47,7 +47,7 @@ func TestQuantilesAgreeWithASortedList(t *testing.T) {
 func TestAnEmptyDistributionIsZero(t *testing.T) {
 	s := new(Distribution).Summary()
 	if s.Count != 0 || s.Mean() != 0 || s.Stddev() != 0 || s.Quantile(0.5) != 0 || s.Min != 0 || s.Max != 0 {
-		t.Errorf("got %+v", s)
+		t.Errorf("Summary() = %+v, want all zeros", s)
 	}
 }
 
@@ -55,11 +55,11 @@ func TestBucketsAreContiguous(t *testing.T) {
 	const buckets = rows * width
 	for b := range buckets - 1 {
 		if last := upperBound(b); bucketOf(last) != b || bucketOf(last+1) != b+1 {
-			t.Fatalf("%d ns is in bucket %d and the next time in %d, want %d and %d", last, bucketOf(last), bucketOf(last+1), b, b+1)
+			t.Fatalf("%d ns is in bucket %d and the next duration in %d, want %d and %d", last, bucketOf(last), bucketOf(last+1), b, b+1)
 		}
 	}
 	if got := bucketOf(math.MaxInt64); got != buckets-1 {
-		t.Errorf("the longest time falls into bucket %d of %d", got, buckets)
+		t.Errorf("bucketOf(MaxInt64) = %d, want the last of %d buckets", got, buckets)
 	}
 }
 

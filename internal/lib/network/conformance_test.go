@@ -19,7 +19,7 @@ import (
 
 var localhost = netip.MustParseAddr("127.0.0.1")
 
-// TestConformance checks everything that agents rely on, on both networks.
+// TestConformance checks every behavior that agents rely on against both networks.
 func TestConformance(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, network.Network){
 		"a stream keeps its order and ends with EOF": testStream,
@@ -27,9 +27,9 @@ func TestConformance(t *testing.T) {
 		"writing to a closed peer fails":             testWriteToClosedPeer,
 		"deadlines interrupt and can be reset":       testDeadlines,
 		"Close interrupts a blocked call":            testClose,
-		"a closed port refuses":                      testRefused,
+		"a closed port refuses connections":          testRefused,
 		"a canceled dial fails":                      testCanceledDial,
-		"a port has one owner":                       testPortInUse,
+		"a port cannot be bound twice":               testPortInUse,
 		"datagrams keep their boundaries":            testDatagrams,
 		"an IP address resolves to itself":           testLookup,
 	} {
@@ -100,7 +100,7 @@ func testHalfClose(t *testing.T, n network.Network) {
 	must(server.Write([]byte("response")))
 	server.Close()
 	if got := must(io.ReadAll(client)); string(got) != "response" {
-		t.Errorf("received %q", got)
+		t.Errorf("received %q, want response", got)
 	}
 }
 
@@ -113,10 +113,10 @@ func testWriteToClosedPeer(t *testing.T, n network.Network) {
 		if _, err := client.Write([]byte{0}); err != nil {
 			return
 		}
-		must(other.Write([]byte{0})) // a packet's travel time, for the reset to arrive
+		must(other.Write([]byte{0})) // wait one packet delay for the reset to arrive
 		must(echo.Read([]byte{0}))
 	}
-	t.Error("the writes keep succeeding")
+	t.Error("writes to a closed peer never failed")
 }
 
 func testDeadlines(t *testing.T, n network.Network) {
@@ -138,7 +138,7 @@ func testDeadlines(t *testing.T, n network.Network) {
 	server.SetDeadline(time.Time{})
 	must(client.Write([]byte{7}))
 	if must(server.Read(b)); b[0] != 7 {
-		t.Errorf("read %v after the deadline was reset", b)
+		t.Errorf("read %v after the deadline was reset, want [7]", b)
 	}
 }
 
@@ -192,7 +192,7 @@ func testDatagrams(t *testing.T, n network.Network) {
 	must(listenUDP(t, n).WriteToUDPAddrPort([]byte("other"), from)) // a dialed socket ignores other senders
 	must(server.WriteToUDPAddrPort([]byte("pong"), from))
 	if got := b[:must(client.Read(b))]; string(got) != "pong" {
-		t.Errorf("read %q", got)
+		t.Errorf("read %q, want pong", got)
 	}
 	_, err = client.Write(make([]byte, 1<<16))
 	wantError(t, "write", err, syscall.EMSGSIZE)
@@ -200,6 +200,6 @@ func testDatagrams(t *testing.T, n network.Network) {
 
 func testLookup(t *testing.T, n network.Network) {
 	if got := must(n.LookupNetIP(t.Context(), "ip", "127.0.0.1")); len(got) != 1 || got[0].Unmap() != localhost {
-		t.Errorf("resolved to %v", got)
+		t.Errorf("LookupNetIP(127.0.0.1) = %v, want [127.0.0.1]", got)
 	}
 }

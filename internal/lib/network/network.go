@@ -1,9 +1,9 @@
-// Package network is the interface through which an agent opens sockets and
+// Package network defines the interface through which an agent opens sockets and
 // resolves names.
 //
-// [System] is the operating system's network. Package memnet is one in memory, on
-// which whole clusters run under injected faults. Both pass the same conformance
-// tests, and package tidy rejects code that bypasses the interface.
+// [System] is the operating system's network. Package memnet provides an in-memory
+// network for running whole clusters with injected faults. Both pass the same
+// conformance tests, and package lint rejects code that bypasses the interface.
 package network
 
 import (
@@ -13,8 +13,8 @@ import (
 	"net/netip"
 )
 
-// A Network opens sockets and resolves names. Its methods take the arguments, and
-// return the address and error types, of their namesakes in package net.
+// A Network opens sockets and resolves names. Its methods use the same arguments,
+// address types and error types as their counterparts in package net.
 type Network interface {
 	Listen(network, address string) (net.Listener, error)
 	ListenUDP(addr netip.AddrPort) (PacketConn, error)
@@ -69,7 +69,7 @@ func DialTLS(ctx context.Context, n Network, address string, config *tls.Config)
 	}
 	if config.ServerName == "" {
 		config = config.Clone()
-		config.ServerName, _, _ = net.SplitHostPort(address) // the dial has parsed it
+		config.ServerName, _, _ = net.SplitHostPort(address) // already validated by the dial
 	}
 	c := tls.Client(raw, config)
 	if err := c.HandshakeContext(ctx); err != nil {

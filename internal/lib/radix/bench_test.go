@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// randomKeys returns n keys like those of a store: directories, then an ID.
+// randomKeys returns n realistic keys, each a few folders followed by an ID.
 func randomKeys(n int) []string {
 	rng := rand.New(rand.NewPCG(4, 4))
 	keys := make([]string, n)
@@ -79,8 +79,8 @@ func BenchmarkScan1000(b *testing.B) {
 	}
 }
 
-// BenchmarkWriteBesideWaiters writes next to waiters that the write does not
-// concern: they must cost nothing.
+// BenchmarkWriteBesideWaiters writes a key next to waiters on unrelated keys, which
+// should add no cost.
 func BenchmarkWriteBesideWaiters(b *testing.B) {
 	for _, waiters := range []int{0, 10_000} {
 		b.Run(fmt.Sprint(waiters), func(b *testing.B) {
@@ -104,8 +104,8 @@ func BenchmarkWriteBesideWaiters(b *testing.B) {
 	}
 }
 
-// BenchmarkMemory reports the bytes of an entry beyond its key and value, for
-// a tree of a million.
+// BenchmarkMemory reports the per-entry overhead, excluding key and value, in a tree of
+// a million entries.
 func BenchmarkMemory(b *testing.B) {
 	keys := randomKeys(1_000_000)
 	for _, batch := range []int{1, 64, len(keys)} {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// check fails the test if the tree breaks an invariant of the package comment.
+// check fails the test if the tree violates an invariant listed in the package comment.
 func (t Tree[V]) check(tb testing.TB) {
 	tb.Helper()
 	var visit func(n *node[V], path string) (size int)
@@ -30,21 +30,21 @@ func (t Tree[V]) check(tb testing.TB) {
 			}
 			childSize := visit(c.node, path)
 			if childSize != int(c.size) {
-				tb.Fatalf("%d entries are under %q, counted are %d", childSize, path+c.node.prefix, c.size)
+				tb.Fatalf("found %d entries under %q, but the edge records %d", childSize, path+c.node.prefix, c.size)
 			}
 			size += childSize
 		}
 		return size
 	}
 	if size := visit(t.root, ""); size != t.Len() {
-		tb.Fatalf("Len is %d, the tree has %d leaves", t.Len(), size)
+		tb.Fatalf("Len() = %d, but the tree has %d leaves", t.Len(), size)
 	}
 	if t.root.prefix != "" {
 		tb.Fatalf("the root has prefix %q", t.root.prefix)
 	}
 }
 
-// numRegistrations returns the number of registrations in all lists of the tree.
+// numRegistrations returns the total number of registrations in the tree.
 func (t Tree[V]) numRegistrations() int {
 	total := 0
 	var visit func(n *node[V])
@@ -68,8 +68,8 @@ func (t Tree[V]) numRegistrations() int {
 	return total
 }
 
-// draw renders the tree: a node a line, its prefix indented by its depth, with
-// the value if it has one and a star if it is not part of old.
+// draw renders the tree with one line per node: its prefix, indented by depth, its
+// value if it has one, and a star if the node is not shared with old.
 func (t Tree[V]) draw(old Tree[V]) string {
 	shared := map[*node[V]]bool{}
 	var markShared func(n *node[V])

@@ -1,22 +1,21 @@
-// Package radix is an ordered map with string keys that never changes: a
-// transaction builds the next version, which shares all untouched parts with
-// the one before. A reader holds a version as long as it likes, without locks,
-// and can wait for a change of exactly what it read.
+// Package radix implements an immutable ordered map with string keys. A transaction
+// builds the next version, which shares all unmodified nodes with the previous one. A
+// reader can hold a version indefinitely without locks, and can wait for a change to
+// exactly the data it read.
 //
 //	tree := radix.New[int]()
 //	txn := tree.Txn()
 //	txn.Insert("web", 80)
-//	next := txn.Commit() // tree is as it was
+//	next := txn.Commit() // tree is unchanged
 //	root.Store(&next)    // the caller publishes the new version,
 //	txn.Notify()         // then wakes the readers that wait on the old one
 //
-// # Shape
+// # Structure
 //
-// A radix tree is a trie in which a chain of nodes without branches is one edge
-// (Morrison, PATRICIA, 1968). The path of a node is the concatenation of the
-// prefixes from the root down to the node. If a key equals the path, the node
-// has a leaf with its entry. With the keys "romane", "romanus", "romulus" and
-// "rom":
+// A radix tree is a trie in which each chain of non-branching nodes is collapsed into
+// one edge (Morrison, PATRICIA, 1968). A node's path is the concatenation of the
+// prefixes from the root to that node. If a key equals the path, the node has a leaf
+// that holds the entry. For the keys "romane", "romanus", "romulus" and "rom":
 //
 //	"" ── "rom" (leaf) ─┬─ "an" ─┬─ "e"  (leaf)
 //	                    │        └─ "us" (leaf)
@@ -33,60 +32,59 @@
 //
 // # Transactions
 //
-// Each node names the transaction that made it. Only that transaction may write
-// to the node in place; every other one copies the node first. So a transaction
-// copies a node at most once, however many changes it makes below. All nodes
-// below a node of an older transaction are older too, so that DeletePrefix can
-// remove them in one step. Transactions of one tree must follow each other: if
-// two start from the same version, only one of them may be committed and
+// Each node records the transaction that created it. Only that transaction may modify
+// the node in place; any other must copy it first. A transaction therefore copies a
+// node at most once, no matter how many changes it makes below that node. All
+// descendants of a node from an earlier transaction are also from earlier transactions,
+// so DeletePrefix can remove them in one step. Transactions on a tree must be
+// sequential: if two start from the same version, only one may be committed and
 // notified.
 //
-// # What has changed
+// # Finding changes
 //
-// A node is at least as new as every node below it, because a write copies the
-// whole path. So it is enough that a transaction has a date (Txn.Date): Since
-// finds all entries that were written after a date, and skips every node that is
-// not newer:
+// A write copies the entire path from the root, so a node is at least as new as its
+// descendants. One logical timestamp per transaction (Txn.SetTimestamp) is therefore
+// enough for Since to find the entries written after a given timestamp, skipping every
+// node that is not newer:
 //
 //	"" 9 ── "rom" 9 ─┬─ "an" 4 ─┬─ "e" 4
 //	                 │          └─ "us" 3
-//	                 └─ "ulus" 9             Since(4) looks at four nodes
+//	                 └─ "ulus" 9             Since(4) examines four nodes
 //
-// # Waiting
+// # Waiting for changes
 //
-// Get, All and Since take a [Waiter], which may be nil. It fires when a later
-// version changes what was read: the entry of the key, or any entry under the
-// prefix. A change is a write, even of an equal value, a deletion, or the
-// creation of an absent key. A tree that nobody waits on pays only one pointer
-// in each node and leaf.
+// Get, All and Since take an optional [Waiter], which fires when a later version
+// changes the data that was read: the key's entry, or any entry under the prefix. A
+// change is a write (even of an equal value), a deletion, or the creation of an absent
+// key. A tree without waiters pays only one pointer per node and leaf.
 //
-//	what is read          waits on                          list
-//	an existing key       its leaf                          leaf.watch
-//	a prefix of some key  the top node whose path has it    watch.under
-//	an absent key, or a   the deepest node whose path is    watch.gap
-//	prefix of no key      a prefix of it
+//	data read           waiter registers on                   list
+//	an existing key     the key's leaf                        leaf.watch
+//	a matching prefix   the root of the matching subtree      watch.under
+//	an absent key, or   the deepest node whose path is a      watch.gap
+//	unmatched prefix    prefix of it
 //
-// Notify visits the nodes and leaves that the transaction replaced, and
-// everything below a prefix that it removed. These may be many, so NotifySome
-// does it in slices. A replaced leaf is a changed key. A key that was created
-// and deleted within one transaction counts as changed too: servers batch the
-// log differently, but must wake the same waiters.
+// Notify visits the nodes and leaves that the transaction replaced, and every node
+// under a removed prefix. There may be many, so NotifySome does the same work in
+// batches. A replaced leaf means a changed key. A key that was created and deleted
+// within one transaction also counts as changed, because servers batch log entries
+// differently but must wake the same waiters.
 //
-// A node may be replaced although nothing changed that its waiters have read:
-// an edge above was split or joined, or another key near an absent one was
-// created or deleted. Then the waiters move to the node that took its place. So
-// a write to another key never wakes a waiter, with one exception: a waiter
-// that registers on an old version after Notify finds the node marked as
-// replaced, and fires at once. That is also why no wake-up is lost between
-// reading a version and waiting on it.
+// A node may be replaced without any change to the data that its waiters read, for
+// example when an edge above it is split or merged, or when a neighbor of an absent key
+// is created or deleted. Its waiters then move to the replacement node. A write to an
+// unrelated key therefore never wakes a waiter, with one exception: a waiter that
+// registers on an old version after Notify finds the node marked as replaced and fires
+// immediately. This is also why no wakeup is lost between reading a version and waiting
+// on it.
 //
-// When a whole tree is replaced, for example by a snapshot from another server,
-// there is no transaction that could notify: Abandon fires all its waiters.
+// When an entire tree is replaced, for example by a snapshot from another server, there
+// is no transaction to notify its waiters. WakeAll fires them instead.
 //
-// A write costs one step for each waiter of what it changed, for each waiter of
-// a prefix whose edge it splits or joins, and, if it creates or deletes a key
-// directly below a node, for each waiter of an absent key that belongs there.
-// All other waiters cost nothing, however many they are. In a tree of a million
-// keys an entry takes 144 to 153 bytes beyond its key and value; transactions
-// of a single write take the most (BenchmarkMemory).
+// A write costs one step for each waiter on the changed data, each waiter on a prefix
+// whose edge it splits or merges, and, if it creates or deletes a key directly below a
+// node, each waiter on an absent key at that node. Other waiters cost nothing,
+// regardless of their number. In a tree of a million keys, each entry uses 144 to 153
+// bytes in addition to its key and value; single-write transactions use the most
+// (BenchmarkMemory).
 package radix

@@ -5,19 +5,18 @@ import (
 	"strings"
 )
 
-// All iterates over the entries whose keys begin with prefix, in key order. w,
-// which may be nil, fires when one of them is written, deleted or created. The
-// call registers w, however far the caller iterates.
+// All iterates in key order over the entries whose keys start with prefix. If w is not
+// nil, it fires when such an entry is written, deleted or created. The call itself
+// registers w, regardless of how far the caller iterates.
 func (t Tree[V]) All(prefix string, w *Waiter) iter.Seq2[string, V] {
 	n := t.watchPrefix(prefix, w)
 	return func(yield func(string, V) bool) { n.walk(yield) }
 }
 
-// Since iterates like All, but skips what no transaction wrote after the date
-// (Txn.Date). Some older entries may still be among the results, so a caller
-// that needs to be exact must look at the values. The time that it takes is
-// proportional to the number of changes since the date, not to the size of the
-// tree.
+// Since is like All but skips subtrees that no transaction has written after timestamp
+// (see Txn.SetTimestamp). The results may still include some older entries, so callers
+// that need an exact answer must check the values. Its cost is proportional to the
+// number of changes since timestamp, not to the size of the tree.
 func (t Tree[V]) Since(timestamp uint64, prefix string, w *Waiter) iter.Seq2[string, V] {
 	n := t.watchPrefix(prefix, w)
 	return func(yield func(string, V) bool) { n.walkSince(timestamp, yield) }
@@ -33,7 +32,8 @@ func (t Tree[V]) Range(from, to string) iter.Seq2[string, V] {
 	}
 }
 
-// watchPrefix registers w for prefix and returns the top node of its entries, or nil.
+// watchPrefix registers w, if not nil, for prefix and returns the root of the matching
+// subtree, or nil.
 func (t Tree[V]) watchPrefix(prefix string, w *Waiter) *node[V] {
 	if w != nil {
 		w.register(prefix, anyWithPrefix, listFor(t.root, prefix, anyWithPrefix))
@@ -41,7 +41,7 @@ func (t Tree[V]) watchPrefix(prefix string, w *Waiter) *node[V] {
 	return t.root.subtree(prefix)
 }
 
-// walk yields all entries under n in order, and returns whether to go on.
+// walk yields all entries under n in order and reports whether to continue.
 func (n *node[V]) walk(yield func(string, V) bool) bool {
 	if n == nil {
 		return true
@@ -57,8 +57,8 @@ func (n *node[V]) walk(yield func(string, V) bool) bool {
 	return true
 }
 
-// walkSince is walk without the nodes that are not newer than the date. Nothing
-// below them is newer either, because a write copies all nodes on its path.
+// walkSince is like walk but skips nodes that are not newer than timestamp. Their
+// descendants cannot be newer either, because a write copies every node on its path.
 func (n *node[V]) walkSince(timestamp uint64, yield func(string, V) bool) bool {
 	if n == nil || n.owner.timestamp <= timestamp {
 		return true

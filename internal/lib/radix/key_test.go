@@ -2,8 +2,8 @@ package radix
 
 import "testing"
 
-// A client may ask for a name that contains the separator. It must find
-// nothing, and not the keys of the two names that the separator divides.
+// A client may look up a name that contains the separator. The lookup must match
+// nothing, not even a key made of the two names on either side.
 func TestUnderMatchesOnlyTheWholeFirstName(t *testing.T) {
 	txn := New[int]().Txn()
 	for i, key := range []string{Key("web", "1"), Key("web", "2"), Key("web2", "1"), Key("web")} {
@@ -16,7 +16,7 @@ func TestUnderMatchesOnlyTheWholeFirstName(t *testing.T) {
 			got++
 		}
 		if got != want {
-			t.Errorf("under %q are %d keys, want %d", name, got, want)
+			t.Errorf("Under(%q) matches %d keys, want %d", name, got, want)
 		}
 	}
 }

@@ -1,20 +1,20 @@
 package radix
 
-// Newest returns the latest date of all values whose keys begin with prefix, or
-// floor if no value is later. at returns the date of a value, which must not be
-// later than the date of the transaction that wrote it (Txn.Date). Newest first
-// visits the newest branch, and then skips every node that is not newer than the
-// date it has found:
+// Newest returns the latest timestamp among the values whose keys start with prefix, or
+// floor if none is later. timestampOf returns a value's timestamp, which must not be
+// later than that of the transaction that wrote it (Txn.SetTimestamp). Newest visits
+// the newest branch first, then skips every node that is not newer than the best result
+// so far:
 //
 //	"" 9 ── "rom" 9 ─┬─ "an" 4 ─┬─ "e" 4
 //	                 │          └─ "us" 3
-//	                 └─ "ulus" 9             Newest("r", 0) is 9 and looks at "an" from outside
+//	                 └─ "ulus" 9             Newest("r", 0) is 9 and does not enter "an"
 func (t Tree[V]) Newest(prefix string, floor uint64, timestampOf func(V) uint64) uint64 {
 	return t.root.subtree(prefix).newest(floor, timestampOf)
 }
 
-// newest returns the latest date of all values under n, which may be nil, or
-// best if none is later.
+// newest returns the latest timestamp among the values under n, or best if none is
+// later. n may be nil.
 func (n *node[V]) newest(best uint64, timestampOf func(V) uint64) uint64 {
 	if n == nil || n.owner.timestamp <= best {
 		return best
@@ -39,9 +39,9 @@ func (n *node[V]) newest(best uint64, timestampOf func(V) uint64) uint64 {
 	return best
 }
 
-// RebuildTimestamps gives every node the date of the newest value under it, as if each
-// value had been written by its own transaction. Call it on a tree that one
-// transaction has loaded as a whole, before others read the tree.
+// RebuildTimestamps sets each node's timestamp to that of the newest value under it, as
+// if each value had been written by its own transaction. Call it on a tree that was
+// bulk-loaded in one transaction, before publishing the tree.
 func (t Tree[V]) RebuildTimestamps(timestampOf func(V) uint64) { t.root.rebuildTimestamps(timestampOf) }
 
 func (n *node[V]) rebuildTimestamps(timestampOf func(V) uint64) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Newest is the highest of all values, even if a transaction writes several
+// Newest returns the maximum over all values, even when a transaction writes some
 // values and deletes others, which makes old branches look new.
 func TestNewestReturnsMaximum(t *testing.T) {
 	for _, maxLen := range []int{3, 7} {
@@ -41,7 +41,8 @@ func TestNewestReturnsMaximum(t *testing.T) {
 
 func identity(timestamp uint64) uint64 { return timestamp }
 
-// reload returns the same tree as one that was read from a file.
+// reload returns a copy of tree built the way a snapshot is loaded: in one transaction,
+// followed by RebuildTimestamps.
 func reload(tree Tree[uint64]) Tree[uint64] {
 	txn := New[uint64]().Txn()
 	for key, v := range tree.All("", nil) {
@@ -53,8 +54,8 @@ func reload(tree Tree[uint64]) Tree[uint64] {
 	return loaded
 }
 
-// However large the tree is, Newest visits hardly more than the path to the
-// newest value.
+// Regardless of the tree's size, Newest visits little more than the path to the newest
+// value.
 func TestNewestVisitsFewNodes(t *testing.T) {
 	tree, keys := New[uint64](), randomKeys(10_000)
 	for i, key := range keys {
@@ -63,12 +64,12 @@ func TestNewestVisitsFewNodes(t *testing.T) {
 		txn.SetTimestamp(uint64(i + 1))
 		tree = txn.Commit()
 	}
-	for name, tree := range map[string]Tree[uint64]{"written one by one": tree, "read as a whole": reload(tree)} {
+	for name, tree := range map[string]Tree[uint64]{"written one by one": tree, "bulk-loaded": reload(tree)} {
 		for prefix, key := range map[string]string{"": keys[len(keys)-1], "app/": keys[len(keys)-1], keys[0][:8]: ""} {
 			visited := 0
 			got := tree.Newest(prefix, 0, func(timestamp uint64) uint64 { visited++; return timestamp })
 			if visited > 1 || key != "" && got != uint64(len(keys)) {
-				t.Errorf("%s: under %q it is %d, after %d looks", name, prefix, got, visited)
+				t.Errorf("%s: Newest(%q) = %d after visiting %d values, want the latest timestamp after at most 1", name, prefix, got, visited)
 			}
 		}
 	}

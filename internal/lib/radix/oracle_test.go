@@ -14,8 +14,8 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// oracle is an ordered map that is obviously right: a Go map that is sorted for
-// each question.
+// oracle is an obviously correct ordered map: a Go map whose keys are sorted on every
+// query.
 type oracle map[string]int
 
 func (o oracle) keys(keep func(string) bool) []string {
@@ -38,11 +38,11 @@ func (o oracle) longestPrefix(s string) (string, bool) {
 	return "", false
 }
 
-// A keyspace makes keys that collide and nest often.
+// A keyspace generates random keys that often collide or are prefixes of each other.
 type keyspace struct {
 	rng      *rand.Rand
 	alphabet string
-	maxLen   int // bytes of a key
+	maxLen   int // maximum key length in bytes
 }
 
 func (k keyspace) key() string {
@@ -53,7 +53,7 @@ func (k keyspace) key() string {
 	return string(b)
 }
 
-// applyRandomOp makes one random change to the transaction and to the oracle.
+// applyRandomOp applies one random change to both the transaction and the oracle.
 func applyRandomOp(t *testing.T, k keyspace, txn *Txn[int], o oracle) {
 	key := k.key()
 	switch n := k.rng.IntN(100); {
@@ -105,7 +105,7 @@ func TestWithoutKeepsOtherEntries(t *testing.T) {
 
 func has(o oracle, key string) bool { _, ok := o[key]; return ok }
 
-// compare asks the tree and the oracle every kind of question.
+// compare checks every kind of query on the tree against the oracle.
 func compare(t *testing.T, k keyspace, tree Tree[int], o oracle) {
 	tree.check(t)
 	if tree.Len() != len(o) {
@@ -125,8 +125,8 @@ func compare(t *testing.T, k keyspace, tree Tree[int], o oracle) {
 	checkIter(t, "Range", tree.Range(key, to), ranged, o)
 }
 
-// checkIter compares an iteration with the wanted keys, and then does it once more
-// and stops half-way.
+// checkIter checks that seq yields the wanted keys, both when run to completion and
+// when stopped halfway.
 func checkIter(t *testing.T, op string, seq iter.Seq2[string, int], want []string, o oracle) {
 	t.Helper()
 	for _, stop := range []int{len(want), len(want) / 2} {
@@ -146,12 +146,13 @@ func checkIter(t *testing.T, op string, seq iter.Seq2[string, int], want []strin
 	}
 }
 
-// longFactor multiplies the number of random operations: with RADIX_LONG=20 the tests
-// make some twenty million. Each factor has its own seed.
+// longFactor returns the value of RADIX_LONG, which multiplies the number of random
+// operations. With RADIX_LONG=20 the tests run about twenty million. Each factor uses a
+// different seed.
 func longFactor(tb testing.TB) int {
 	n, err := strconv.Atoi(cmp.Or(os.Getenv("RADIX_LONG"), "1"))
 	if err != nil || n < 1 {
-		tb.Fatalf("RADIX_LONG=%q is no factor", os.Getenv("RADIX_LONG"))
+		tb.Fatalf("RADIX_LONG=%q is not a positive integer", os.Getenv("RADIX_LONG"))
 	}
 	return n
 }
@@ -162,11 +163,11 @@ func TestTreeAgreesWithASortedMap(t *testing.T) {
 		alphabet string
 		maxLen   int
 		txns     int
-		ops      int // of a transaction
+		ops      int // per transaction
 	}{
 		{"deep and narrow", "ab", 7, 20_000, 25},
 		{"wide", "abcdefghijklmnop\x00\xff", 3, 2_000, 150},
-		{"one change a transaction", "abc", 5, 50_000, 1},
+		{"one change per transaction", "abc", 5, 50_000, 1},
 		{"large transactions", "ab/", 9, 100, 2_500},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -174,7 +175,7 @@ func TestTreeAgreesWithASortedMap(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(longFactor(t)), uint64(tc.ops)))
 			k := keyspace{rng: rng, alphabet: tc.alphabet, maxLen: tc.maxLen}
 			tree, o := New[int](), oracle{}
-			var kept Tree[int] // an old version, which must stay as it was
+			var kept Tree[int] // an old version, which must not change
 			var keptOracle oracle
 			for i := range tc.txns * longFactor(t) / testdepth.Pick(25, 4, 1) {
 				if i%100 == 0 {

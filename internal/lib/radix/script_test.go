@@ -16,14 +16,14 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// scriptRunner runs the commands of a script on a tree.
+// scriptRunner runs a script's commands on a tree.
 type scriptRunner struct {
 	t       *testing.T
 	tree    Tree[int]
 	waiters []namedWaiter
 }
 
-// namedWaiter is a waiter of the script that has not fired yet.
+// namedWaiter is a pending waiter and the command that registered it.
 type namedWaiter struct {
 	name string
 	w    *Waiter
@@ -48,9 +48,9 @@ func (p *scriptRunner) run(c script.Command) string {
 	return "unknown verb " + c.Verb
 }
 
-// txn makes changes, "+key", "-key" or "*prefix", in one transaction. It shows
-// the next version, with a star after each node that the version before does
-// not share, and the waiters that woke up.
+// txn applies changes ("+key", "-key" or "*prefix") in one transaction. It prints the
+// next version, with a star after each node not shared with the previous version,
+// followed by the waiters that fired.
 func (p *scriptRunner) txn(changes []string) string {
 	old := p.tree
 	p.tree = commit(old, changes...)
@@ -66,7 +66,7 @@ func (p *scriptRunner) txn(changes []string) string {
 	return out
 }
 
-// describeWaiters shows each node that has waiters, and in which list they are.
+// describeWaiters prints each node that has waiters, and the list they are on.
 func (p *scriptRunner) describeWaiters() string {
 	var b strings.Builder
 	show := func(path, listName string, l *waitList) {

@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-// Since finds everything that was written after a date, in order, after any
-// sequence of changes that split and join edges. It finds nothing that is not
-// in the tree.
+// After any sequence of changes that split and merge edges, Since returns, in order,
+// every entry written after the timestamp, and no entry that is absent from the tree.
 func TestSinceFindsAllNewerEntries(t *testing.T) {
 	for _, maxLen := range []int{3, 7} {
 		k := keyspace{rng: rand.New(rand.NewPCG(8, uint64(maxLen))), alphabet: "abc", maxLen: maxLen}
@@ -28,7 +27,7 @@ func TestSinceFindsAllNewerEntries(t *testing.T) {
 			}
 			for key, v := range o {
 				if old, ok := tree.Get(key, nil); !ok || old != v {
-					written[key] = timestamp // at the latest
+					written[key] = timestamp // upper bound
 				}
 			}
 			tree = txn.Commit()
@@ -37,7 +36,7 @@ func TestSinceFindsAllNewerEntries(t *testing.T) {
 			var got []string
 			for key, v := range tree.Since(since, prefix, nil) {
 				if o[key] != v || !strings.HasPrefix(key, prefix) {
-					t.Fatalf("Since(%d, %q) has %q = %d, the tree %d", since, prefix, key, v, o[key])
+					t.Fatalf("Since(%d, %q) yields %q = %d, want %d", since, prefix, key, v, o[key])
 				}
 				got = append(got, key)
 			}
@@ -46,21 +45,21 @@ func TestSinceFindsAllNewerEntries(t *testing.T) {
 			}
 			for _, key := range o.keys(func(s string) bool { return strings.HasPrefix(s, prefix) }) {
 				if _, found := slices.BinarySearch(got, key); !found && written[key] > since {
-					t.Fatalf("Since(%d, %q) lacks %q of %d", since, prefix, key, written[key])
+					t.Fatalf("Since(%d, %q) is missing %q, written at %d", since, prefix, key, written[key])
 				}
 			}
 		}
 	}
 }
 
-// checkTimestamps fails the test if a node is older than one below it.
+// checkTimestamps fails the test if a node is older than one of its descendants.
 func (t Tree[V]) checkTimestamps(tb testing.TB) {
 	tb.Helper()
 	var visit func(n *node[V])
 	visit = func(n *node[V]) {
 		for _, c := range n.children {
 			if c.node.owner.timestamp > n.owner.timestamp {
-				tb.Fatalf("node %q of %d is above %q of %d", n.prefix, n.owner.timestamp, c.node.prefix, c.node.owner.timestamp)
+				tb.Fatalf("node %q with timestamp %d is older than its child %q with timestamp %d", n.prefix, n.owner.timestamp, c.node.prefix, c.node.owner.timestamp)
 			}
 			visit(c.node)
 		}
@@ -81,7 +80,7 @@ func TestSinceSkipsUnchangedEntries(t *testing.T) {
 	txn = tree.Txn()
 	txn.Insert("app/new", nil)
 	txn.SetTimestamp(8)
-	txn.SetTimestamp(6) // the newest counts
+	txn.SetTimestamp(6) // the latest timestamp wins
 	tree = txn.Commit()
 	for since, want := range map[uint64]int{6: 1002, 7: 2, 8: 0} {
 		got := 0
@@ -94,7 +93,7 @@ func TestSinceSkipsUnchangedEntries(t *testing.T) {
 	}
 }
 
-// Entries of a transaction without a date may be new for every caller.
+// Since must treat entries from a transaction without a timestamp as possibly new.
 func TestWritesWithoutTimestampAreAlwaysNew(t *testing.T) {
 	txn := New[int]().Txn()
 	txn.Insert("a", 1)
@@ -103,5 +102,5 @@ func TestWritesWithoutTimestampAreAlwaysNew(t *testing.T) {
 			return
 		}
 	}
-	t.Error("the entry is taken for an old one")
+	t.Error("Since skipped an entry written without a timestamp")
 }

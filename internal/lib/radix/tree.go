@@ -6,24 +6,23 @@ import (
 	"sync/atomic"
 )
 
-// A Tree is one version of an ordered map from strings to V. It is immutable
-// and one word large: pass it by value. Make the first with New; the zero
-// Tree is not usable.
+// A Tree is one version of an ordered map from strings to V. It is immutable and one
+// word in size, so pass it by value. The zero Tree is not usable; start with New.
 type Tree[V any] struct{ root *node[V] }
 
-// node is one node of a tree; see the package comment for the invariants.
-// Nothing but watch changes once the node is part of a committed tree.
+// node is a tree node; see the package comment for the invariants. Once a node is part
+// of a committed tree, only its watch field changes.
 type node[V any] struct {
 	prefix   string
 	leaf     *leaf[V] // the entry whose key is the node's path, or nil
 	children []edge[V]
-	owner    *owner                // the transaction that made the node
-	watch    atomic.Pointer[watch] // nil until somebody waits here
+	owner    *owner                // the transaction that created the node
+	watch    atomic.Pointer[watch] // nil until a waiter registers
 }
 
-// edge leads to a child. It repeats the first byte of the child's prefix, so
-// that a search among many children need not read the children themselves. The
-// number of entries costs no memory: it fits in the padding after the label.
+// edge points to a child. It duplicates the first byte of the child's prefix so that
+// searching the children does not have to dereference them. The size field is free,
+// because it fits in the padding after label.
 type edge[V any] struct {
 	label byte
 	size  uint32 // number of entries under node, including its own
@@ -45,12 +44,12 @@ func (n *node[V]) size() (size uint32) {
 	return size
 }
 
-// leaf is one entry. A write of its key replaces the leaf. Splitting and joining
-// nodes does not.
+// leaf holds one entry. Writing its key replaces the leaf; splitting or merging nodes
+// does not.
 type leaf[V any] struct {
 	key   string
 	value V
-	watch atomic.Pointer[waitList] // nil until somebody waits for this key
+	watch atomic.Pointer[waitList] // nil until a waiter registers for this key
 }
 
 // New returns an empty tree.
@@ -59,8 +58,8 @@ func New[V any]() Tree[V] { return Tree[V]{root: &node[V]{owner: new(owner)}} }
 // Len returns the number of keys in the tree.
 func (t Tree[V]) Len() int { return int(t.root.size()) }
 
-// filterPrefix returns a tree of the entries whose keys begin with prefix. It shares
-// their nodes with t.
+// filterPrefix returns a tree of the entries whose keys start with prefix. The result
+// shares nodes with t.
 func (t Tree[V]) filterPrefix(prefix string) Tree[V] {
 	n, rest := t.root.descend(prefix)
 	path := prefix
@@ -77,7 +76,7 @@ func (t Tree[V]) filterPrefix(prefix string) Tree[V] {
 	return Tree[V]{root: &node[V]{children: []edge[V]{edgeTo(top)}, owner: n.owner}}
 }
 
-// Get returns the value of key, and whether the key exists. w, which may be nil,
+// Get returns the value for key and reports whether the key exists. If w is not nil, it
 // fires when the key is written, deleted or created.
 func (t Tree[V]) Get(key string, w *Waiter) (value V, ok bool) {
 	if w != nil {
@@ -109,9 +108,8 @@ func (t Tree[V]) LongestPrefix(s string) (key string, value V, ok bool) {
 	return best.key, best.value, true
 }
 
-// child returns the child whose prefix begins with the first byte of rest, and
-// its position. If there is no such child, c is nil and at is where it would
-// belong.
+// child returns the child whose prefix starts with the first byte of rest, and its
+// position. If there is no such child, c is nil and pos is the insertion point.
 func (n *node[V]) child(rest string) (pos int, c *node[V]) {
 	if rest == "" {
 		return 0, nil
@@ -135,9 +133,9 @@ func (n *node[V]) descend(key string) (deepest *node[V], rest string) {
 	}
 }
 
-// subtree returns the topmost node under n whose path begins with prefix. All keys
-// that begin with prefix are under this node. top returns nil if there is no
-// such key, except that an empty prefix always gives n.
+// subtree returns the topmost node under n whose path starts with prefix; every key
+// with that prefix is under this node. It returns nil if there is no such key, except
+// that an empty prefix always returns n.
 func (n *node[V]) subtree(prefix string) *node[V] {
 	n, rest := n.descend(prefix)
 	if rest == "" {

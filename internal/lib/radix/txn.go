@@ -6,30 +6,30 @@ import (
 	"slices"
 )
 
-// A Txn builds the next version of a tree. Use it in one goroutine, in this
-// order: make any number of changes, Commit, publish the new version, Notify.
-// To abort a transaction, drop the Txn before Commit. A Txn without changes
-// takes no memory. It must not be copied after its first use.
+// A Txn builds the next version of a tree. Use it from one goroutine, in this order:
+// make any number of changes, call Commit, publish the new version, and call Notify. To
+// abort, discard the Txn without committing. A Txn allocates nothing until its first
+// change. It must not be copied after first use.
 type Txn[V any] struct {
 	_ noCopy
 
 	next        Tree[V]
-	*changes[V] // nil if there are none
+	*changes[V] // nil until the first change
 	timestamp   uint64
 	committed   bool
 }
 
-// changes are what a transaction has changed so far.
+// changes records what a transaction has modified so far.
 type changes[V any] struct {
 	base  Tree[V] // the version that the transaction started from
 	owner *owner
 
-	// Parts of the old version that the next version no longer has.
+	// Parts of the old version that are absent from the next version.
 	nodes    []*node[V]
 	leaves   []*leaf[V]
-	subtrees []*node[V] // removed with everything below them
+	subtrees []*node[V] // roots of removed subtrees
 
-	transient []string // keys that were created and deleted again; sorted by Commit
+	transient []string // keys created and then deleted; sorted by Commit
 }
 
 // noCopy makes go vet report copies: it treats any type with these methods as a
@@ -39,23 +39,22 @@ type noCopy struct{}
 func (*noCopy) Lock()   {}
 func (*noCopy) Unlock() {}
 
-// initChanges allocates changes before the first change.
+// initChanges allocates t.changes before the first change.
 func (t *Txn[V]) initChanges() {
 	if t.changes == nil {
 		t.changes = &changes[V]{base: t.next, owner: &owner{timestamp: noTimestamp}, nodes: make([]*node[V], 0, typicalDepth)}
 	}
 }
 
-// typicalDepth is the number of nodes that a change of one key replaces in most
-// trees.
+// typicalDepth is the number of nodes that a single-key change replaces in most trees.
 const typicalDepth = 4
 
-// owner identifies a transaction by its address, and says when it happened. The
-// nodes that a transaction makes point to its owner.
+// owner identifies a transaction by its address and holds its timestamp. Every node
+// points to the owner of the transaction that created it.
 type owner struct{ timestamp uint64 }
 
-// noTimestamp is the date of a transaction without a date. It is newer than any
-// other.
+// noTimestamp is the timestamp of a transaction that never called SetTimestamp. It is
+// later than any other.
 const noTimestamp = math.MaxUint64
 
 // Txn starts a transaction on t.
@@ -76,9 +75,8 @@ func (t *Txn[V]) All(prefix string) iter.Seq2[string, V] { return t.next.All(pre
 // change.
 func (t *Txn[V]) Tree() Tree[V] { return t.next }
 
-// Insert sets key to value and returns the old value, if key existed. The tree
-// keeps the string: a key that is a part of a larger string keeps all of that
-// string in memory.
+// Insert sets key to value and returns the previous value, if any. The tree retains
+// key, so a key that is a substring keeps the entire original string in memory.
 func (t *Txn[V]) Insert(key string, value V) (old V, existed bool) {
 	t.mustBeOpen()
 	t.initChanges()
@@ -102,9 +100,9 @@ func (t *Txn[V]) Delete(key string) (old V, existed bool) {
 	return prev.value, true
 }
 
-// DeletePrefix removes every key that begins with prefix and returns a tree of
-// the removed entries. It takes no time for entries that are older than the
-// transaction, however many they are.
+// DeletePrefix removes every key that starts with prefix and returns a tree of the
+// removed entries. Its cost does not depend on the number of entries that predate the
+// transaction.
 func (t *Txn[V]) DeletePrefix(prefix string) (removed Tree[V]) {
 	t.mustBeOpen()
 	removed = t.next.filterPrefix(prefix)
@@ -115,10 +113,10 @@ func (t *Txn[V]) DeletePrefix(prefix string) (removed Tree[V]) {
 	return removed
 }
 
-// SetTimestamp sets the date of the transaction's changes, for [Tree.Since]. The caller
-// chooses the unit, for example the index in a log; it must never run
-// backwards. 0 is before everything. If Date is called several times, the
-// newest date counts.
+// SetTimestamp sets the logical timestamp of the transaction's changes, for use by
+// [Tree.Since]. The caller chooses the unit, such as a log index, and timestamps must
+// never decrease. 0 is earlier than everything. If SetTimestamp is called more than
+// once, the latest timestamp wins.
 func (t *Txn[V]) SetTimestamp(timestamp uint64) { t.timestamp = max(t.timestamp, timestamp) }
 
 // Commit ends the transaction and returns the next version of the tree.
@@ -134,15 +132,16 @@ func (t *Txn[V]) Commit() Tree[V] {
 	return t.next
 }
 
-// mustBeOpen panics after Commit, because a change would then write to a tree
-// that others already read.
+// mustBeOpen panics after Commit, when a change would modify a tree that is visible to
+// readers.
 func (t *Txn[V]) mustBeOpen() {
 	if t.committed {
-		panic("radix: transaction is used after Commit")
+		panic("radix: transaction used after Commit")
 	}
 }
 
-// writable returns n itself if this transaction made it, and else a copy.
+// writable returns n if this transaction created it, and otherwise a copy that the
+// transaction may modify.
 func (t *Txn[V]) writable(n *node[V]) *node[V] {
 	if n.owner == t.owner {
 		return n
@@ -151,14 +150,14 @@ func (t *Txn[V]) writable(n *node[V]) *node[V] {
 	return &node[V]{prefix: n.prefix, leaf: n.leaf, children: slices.Clone(n.children), owner: t.owner}
 }
 
-// insert puts l under n. rest is the part of the key after n's path. insert
-// returns the node that takes n's place, and the leaf that l replaces, if any.
+// insert adds l under n, where rest is the part of the key after n's path. It returns
+// the node that replaces n and the leaf that l replaces, if any.
 func (t *Txn[V]) insert(n *node[V], rest string, l *leaf[V]) (*node[V], *leaf[V]) {
 	if rest == "" {
 		n = t.writable(n)
 		prev := n.leaf
 		if prev != nil {
-			l.key = prev.key // an equal string, whose memory the nodes' prefixes share
+			l.key = prev.key // reuse the string that the node prefixes already share
 			t.leaves = append(t.leaves, prev)
 		}
 		n.leaf = l
@@ -180,9 +179,9 @@ func (t *Txn[V]) insert(n *node[V], rest string, l *leaf[V]) (*node[V], *leaf[V]
 	return n, prev
 }
 
-// split cuts c's prefix after size bytes. It returns a new node with the first
-// part, whose only child is c with the second part. The caller adds a leaf or a
-// second child.
+// split divides c's prefix after size bytes. It returns a new node with the first part,
+// whose only child is c with the second part. The caller must add a leaf or a second
+// child.
 func (t *Txn[V]) split(c *node[V], size int) *node[V] {
 	lower := t.writable(c)
 	shared := lower.prefix[:size]
@@ -190,9 +189,9 @@ func (t *Txn[V]) split(c *node[V], size int) *node[V] {
 	return &node[V]{prefix: shared, children: []edge[V]{edgeTo(lower)}, owner: t.owner}
 }
 
-// remove deletes a key under n. rest is the part of the key after n's path.
-// remove returns the node that takes n's place and the removed leaf, or n and
-// nil if the key does not exist.
+// remove deletes a key under n, where rest is the part of the key after n's path. It
+// returns the node that replaces n and the removed leaf, or n and nil if the key does
+// not exist.
 func (t *Txn[V]) remove(n *node[V], rest string) (*node[V], *leaf[V]) {
 	if rest == "" {
 		prev := n.leaf
@@ -215,8 +214,8 @@ func (t *Txn[V]) remove(n *node[V], rest string) (*node[V], *leaf[V]) {
 	return t.replaceChild(n, pos, c), prev
 }
 
-// removeAll deletes all keys under n that begin with rest, and returns the node
-// that takes n's place. At least one such key must exist.
+// removeAll deletes all keys under n that start with rest and returns the node that
+// replaces n. At least one such key must exist.
 func (t *Txn[V]) removeAll(n *node[V], rest string) *node[V] {
 	if rest == "" {
 		t.recordRemovedSubtree(n)
@@ -226,8 +225,9 @@ func (t *Txn[V]) removeAll(n *node[V], rest string) *node[V] {
 	return t.replaceChild(n, pos, t.removeAll(c, rest[min(len(rest), len(c.prefix)):]))
 }
 
-// recordRemovedSubtree notes that n and everything below it were removed. If this transaction
-// did not make n, it made nothing below n either, so that one note is enough.
+// recordRemovedSubtree records the removal of n and its descendants. If this
+// transaction did not create n, it created none of the descendants either, so recording
+// n is enough.
 func (t *Txn[V]) recordRemovedSubtree(n *node[V]) {
 	if n.owner != t.owner {
 		t.subtrees = append(t.subtrees, n)
@@ -241,8 +241,8 @@ func (t *Txn[V]) recordRemovedSubtree(n *node[V]) {
 	}
 }
 
-// recordRemovedLeaf notes that a leaf was removed, and whether its key existed only within
-// this transaction.
+// recordRemovedLeaf records the removal of a leaf, and whether its key existed only
+// within this transaction.
 func (t *Txn[V]) recordRemovedLeaf(l *leaf[V]) {
 	t.leaves = append(t.leaves, l)
 	if _, ok := t.base.Get(l.key, nil); !ok {
@@ -250,10 +250,9 @@ func (t *Txn[V]) recordRemovedLeaf(l *leaf[V]) {
 	}
 }
 
-// replaceChild makes c the child of n at position at, after something was
-// removed from c. It restores the invariants: it leaves out a node that is
-// empty, and joins a node without a leaf with its only child. It returns the
-// node that takes n's place.
+// replaceChild sets n's child at pos to c after a removal from c, and returns the node
+// that replaces n. To restore the invariants, it drops c if it is empty, and merges it
+// with its only child if it has no leaf.
 func (t *Txn[V]) replaceChild(n *node[V], pos int, c *node[V]) *node[V] {
 	n = t.writable(n)
 	switch {

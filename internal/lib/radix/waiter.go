@@ -5,37 +5,37 @@ import (
 	"sync/atomic"
 )
 
-// A Waiter waits for a change of anything that was read with it. Pass it to
-// Get, All or Since, on as many trees and keys as an answer depends on. The
-// first change of any of them calls the wake function, once.
+// A Waiter waits for a change to any data that was read with it. Pass it to Get, All or
+// Since for every tree and key that a result depends on. The first change to any of
+// them calls the wake function, exactly once.
 //
 //	w := radix.NewWaiter(func() { close(changed) })
 //	defer w.Stop()
 //	value, ok := tree.Get("a", w)
 //
-// A Waiter may be registered and stopped while other goroutines commit and
-// notify. Call Stop when you no longer wait, whether the Waiter fired or not.
+// A Waiter may be registered and stopped while other goroutines commit and notify.
+// Always call Stop when done waiting, whether or not the Waiter fired.
 type Waiter struct {
 	wake  func()
 	fired atomic.Bool
 
-	// mu is taken before the mutex of a list, and never while wake runs.
+	// mu is acquired before any list's mutex, and is never held while wake runs.
 	mu      sync.Mutex
 	stopped bool
 	regs    []*registration
 }
 
-// NewWaiter returns a Waiter that calls wake when it fires. wake runs on the
-// goroutine that notifies, or on the one that registers if the change came
-// first, so it must not block. wake may be nil; then ask Fired.
+// NewWaiter returns a Waiter that calls wake when it fires. wake must not block,
+// because it runs on the notifying goroutine, or on the registering goroutine if the
+// change has already happened. If wake is nil, poll Fired instead.
 func NewWaiter(wake func()) *Waiter { return &Waiter{wake: wake} }
 
 // Fired reports whether something that was read with w has changed.
 func (w *Waiter) Fired() bool { return w.fired.Load() }
 
-// Stop ends the wait. Reading with w then registers nothing. If another
-// goroutine is already about to call wake, that call may still come. Stop may
-// be called twice, and on a nil Waiter.
+// Stop unregisters w and makes later reads with it register nothing. A concurrent
+// notification may still call wake. It is safe to call Stop more than once, or on a nil
+// Waiter.
 func (w *Waiter) Stop() {
 	if w == nil {
 		return
@@ -56,8 +56,8 @@ func (w *Waiter) fire() {
 	}
 }
 
-// register makes w wait on l for key. If l is closed, w has read an old
-// version, and fires.
+// register adds a registration for key to l. If l is closed, w has read an outdated
+// version and fires immediately.
 func (w *Waiter) register(key string, s scope, l *waitList) {
 	if w.Fired() {
 		return // one change is enough
@@ -76,7 +76,7 @@ func (w *Waiter) register(key string, s scope, l *waitList) {
 	}
 }
 
-// reregister puts r, whose list was closed, on l.
+// reregister adds r, whose list was closed, to l. If l is also closed, w fires.
 func (w *Waiter) reregister(r *registration, l *waitList) {
 	w.mu.Lock()
 	stale := !w.stopped && !w.Fired() && !l.add(r)

@@ -1,8 +1,7 @@
 package radix
 
-// WakeAll fires all waiters of the tree. Call it when another tree replaces
-// this one as a whole, for example when a snapshot is installed, and publish
-// the other tree first.
+// WakeAll fires every waiter on the tree. Call it after publishing a tree that replaces
+// this one entirely, for example when installing a snapshot.
 func (t Tree[V]) WakeAll() { t.root.wakeAll() }
 
 func (n *node[V]) wakeAll() {
@@ -18,7 +17,7 @@ func (n *node[V]) wakeAll() {
 	}
 }
 
-// fireAll closes a list, which may be nil, and fires the waiters in it.
+// fireAll closes l, which may be nil, and fires its waiters.
 func fireAll(l *waitList) {
 	if l == nil {
 		return

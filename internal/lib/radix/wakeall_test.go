@@ -29,11 +29,11 @@ func TestWakeAllFiresEveryWaiterOnce(t *testing.T) {
 		}
 	}
 	if fired["stopped"] != 0 {
-		t.Error("a waiter that was stopped fired")
+		t.Error("stopped waiter fired")
 	}
 	late := NewWaiter(func() { fired["late"]++ })
 	tree.Get("romane", late)
 	if fired["late"] != 1 {
-		t.Error("who comes after Abandon must fire at once")
+		t.Error("waiter registered after WakeAll did not fire immediately")
 	}
 }

@@ -8,33 +8,33 @@ import (
 	"sync/atomic"
 )
 
-// scope says what of a string a registration waits for.
+// scope specifies whether a registration's string is a key or a prefix.
 type scope bool
 
 const (
 	wholeKey      scope = false // the entry with that key
-	anyWithPrefix scope = true  // all entries whose keys begin with it
+	anyWithPrefix scope = true  // all entries whose keys start with the string
 )
 
-// watch has the waiters at a node. under lists those that wait for any entry
-// below the node. gap lists those that wait for an absent key or prefix, which
-// would be created below the node.
+// watch holds the waiters registered on a node. under lists the waiters for any entry
+// in the node's subtree. gap lists the waiters for an absent key or prefix that would
+// be created below the node.
 type watch struct {
 	under waitList
 	gap   atomic.Pointer[waitList]
 }
 
-// waitList holds registrations. It is closed when they fire, or when they all move
-// to another list.
+// waitList holds registrations. It is closed when they fire or are moved to other
+// lists.
 type waitList struct {
-	path string // the node's path; only in a gap list
+	path string // the node's path; set only in gap lists
 
 	mu     sync.Mutex
 	closed bool
 	regs   []*registration
 }
 
-// registration is one thing that a Waiter waits for.
+// registration is one key or prefix that a Waiter is waiting on.
 type registration struct {
 	waiter *Waiter
 	key    string
@@ -44,8 +44,8 @@ type registration struct {
 	pos  int       // its position in list.regs; guarded by list.mu
 }
 
-// These take the place of a watch or a list when its node or leaf is replaced. A
-// waiter that registers there comes too late, and fires at once.
+// These sentinels are stored in a node or leaf once it has been replaced. A waiter that
+// tries to register on them has read an outdated version and fires immediately.
 var (
 	replacedList  = &waitList{closed: true}
 	replacedWatch = func() *watch {
@@ -67,7 +67,7 @@ func (l *waitList) add(r *registration) bool {
 	return true
 }
 
-// remove takes r out of l. The last registration moves to its position.
+// remove removes r from l by moving the last registration into its slot.
 func (l *waitList) remove(r *registration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -93,7 +93,7 @@ func (l *waitList) close() []*registration {
 	return regs
 }
 
-// listFor returns the list in which a waiter for key belongs, under root.
+// listFor returns the list under root on which a waiter for key should register.
 func listFor[V any](root *node[V], key string, s scope) *waitList {
 	n, rest := root.descend(key)
 	if s == wholeKey && rest == "" && n.leaf != nil {
@@ -108,13 +108,13 @@ func listFor[V any](root *node[V], key string, s scope) *waitList {
 	return loadOrStore(&n.watchers().gap, func() *waitList { return &waitList{path: path} })
 }
 
-// watchers returns n's watch, and makes one if there is none.
+// watchers returns n's watch, creating it if necessary.
 func (n *node[V]) watchers() *watch {
 	return loadOrStore(&n.watch, func() *watch { return new(watch) })
 }
 
-// loadOrStore returns what p points to. If p is nil, it first stores what make
-// returns. If several goroutines do so at once, all get the same value.
+// loadOrStore returns the value of p, first initializing it with create if it is nil.
+// Concurrent callers all get the same value.
 func loadOrStore[T any](p *atomic.Pointer[T], create func() *T) *T {
 	if v := p.Load(); v != nil {
 		return v
@@ -123,16 +123,15 @@ func loadOrStore[T any](p *atomic.Pointer[T], create func() *T) *T {
 	return p.Load()
 }
 
-// Notify fires the waiters of everything that the transaction changed. Call it
-// once, after Commit, and publish the new version first, so that the readers
-// that wake up see it.
+// Notify fires the waiters on everything that the transaction changed. Call it once,
+// after committing and publishing the new version, so that woken readers see that
+// version.
 func (t *Txn[V]) Notify() { t.NotifySome(math.MaxInt) }
 
-// NotifySome does the work of Notify in slices, for callers that must not stop
-// for long after a large tree was removed. Each call visits at most that many
-// removed nodes. Call it until it returns true. Other transactions may happen
-// between two calls. Waiters for keys in the removed tree may sleep until the
-// last call.
+// NotifySome does the work of Notify in batches, for callers that cannot pause for long
+// after removing a large subtree. Each call visits at most limit removed nodes. Call it
+// until it returns true; other transactions may run between calls. Waiters on keys in
+// the removed subtree may not fire until the last call.
 func (t *Txn[V]) NotifySome(limit int) (done bool) {
 	if !t.committed {
 		panic("radix: Notify before Commit")
@@ -165,7 +164,7 @@ func (t *Txn[V]) NotifySome(limit int) (done bool) {
 	return true
 }
 
-// markReplaced marks a leaf as replaced, and fires the waiters for its key.
+// markReplaced marks the leaf as replaced and fires the waiters on its key.
 func (l *leaf[V]) markReplaced() {
 	if waiting := l.watch.Swap(replacedList); waiting != nil {
 		for _, r := range waiting.close() {
@@ -174,7 +173,7 @@ func (l *leaf[V]) markReplaced() {
 	}
 }
 
-// markReplaced marks a node as replaced, and fires or moves its waiters.
+// markReplaced marks n as replaced and fires or moves its waiters.
 func (t *Txn[V]) markReplaced(n *node[V]) {
 	if w := n.watch.Swap(replacedWatch); w != nil {
 		t.notifyPrefixWaiters(n, w.under.close())
@@ -184,9 +183,9 @@ func (t *Txn[V]) markReplaced(n *node[V]) {
 	}
 }
 
-// notifyPrefixWaiters fires or moves the waiters for a prefix at the replaced node n.
-// They move if only n's own prefix was split or joined, because another node
-// then has exactly the same entries.
+// notifyPrefixWaiters fires or moves the prefix waiters on the replaced node n. They
+// are moved if n's prefix was merely split or merged, because another node then has
+// exactly the same entries.
 func (t *Txn[V]) notifyPrefixWaiters(n *node[V], regs []*registration) {
 	for _, r := range regs {
 		m := t.next.root.subtree(r.key)
@@ -198,10 +197,10 @@ func (t *Txn[V]) notifyPrefixWaiters(n *node[V], regs []*registration) {
 	}
 }
 
-// notifyGapWaiters fires or moves the waiters for absent keys and prefixes at the
-// replaced node n. A waiter fires if its key exists now or was transient. If
-// the node that took n's place has the same edges, nothing was created or
-// deleted, and the whole list moves at once.
+// notifyGapWaiters fires or moves the waiters for absent keys and prefixes on the
+// replaced node n. A waiter fires if its key now exists or was transient. If n's
+// replacement has the same edges, no key was created or deleted there, and the entire
+// list is moved in one step.
 func (t *Txn[V]) notifyGapWaiters(n *node[V], gap *waitList) {
 	m, rest := t.next.root.descend(gap.path)
 	unchanged := rest == "" && sameShape(n, m) && !t.wasTransient(gap.path, anyWithPrefix)
@@ -217,7 +216,8 @@ func (t *Txn[V]) notifyGapWaiters(n *node[V], gap *waitList) {
 	}
 }
 
-// exists reports whether the next version has a key, or a key with a prefix.
+// exists reports whether the next version contains key or, if s is anyWithPrefix, any
+// key with that prefix.
 func (t *Txn[V]) exists(key string, s scope) bool {
 	if s == anyWithPrefix {
 		return t.next.root.subtree(key) != nil
@@ -226,8 +226,8 @@ func (t *Txn[V]) exists(key string, s scope) bool {
 	return rest == "" && n.leaf != nil
 }
 
-// wasTransient reports whether a key, or a key with a prefix, was created and
-// deleted again within the transaction.
+// wasTransient reports whether key or, if s is anyWithPrefix, any key with that prefix
+// was both created and deleted within the transaction.
 func (t *Txn[V]) wasTransient(key string, s scope) bool {
 	i, found := slices.BinarySearch(t.transient, key)
 	return found || s == anyWithPrefix && i < len(t.transient) && strings.HasPrefix(t.transient[i], key)
@@ -240,8 +240,7 @@ func sameShape[V any](n, m *node[V]) bool {
 		slices.EqualFunc(n.children, m.children, func(a, b edge[V]) bool { return a.node.prefix == b.node.prefix })
 }
 
-// move puts r, whose list was closed, into the list where it belongs in the next
-// version.
+// move registers r, whose list was closed, on the appropriate list in the next version.
 func (t *Txn[V]) move(r *registration) {
 	r.waiter.reregister(r, listFor(t.next.root, r.key, r.scope))
 }

@@ -11,8 +11,9 @@ import (
 	"testing/synctest"
 )
 
-// commit applies changes to tree, notifies and returns the next version.
-// "+key" inserts, "-key" deletes, "*prefix" deletes all under it.
+// commit applies changes to tree, notifies waiters, and returns the next version.
+// "+key" inserts a key, "-key" deletes it, and "*prefix" deletes all keys with the
+// prefix.
 func commit(tree Tree[int], changes ...string) Tree[int] {
 	txn := tree.Txn()
 	for i, c := range changes {
@@ -34,7 +35,7 @@ func TestWaiterFiresOnlyForWhatItRead(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		initial []string
-		key     string // read as a key, or, with a star at its end, as a prefix
+		key     string // key to read, or a prefix if it ends in "*"
 		changes []string
 		want    bool
 	}{
@@ -45,32 +46,32 @@ func TestWaiterFiresOnlyForWhatItRead(t *testing.T) {
 		{"key below is written", []string{"+ab"}, "ab", []string{"+abc"}, false},
 		{"key above is written", []string{"+ab"}, "ab", []string{"+a"}, false},
 		{"edge of the key is split", []string{"+abc"}, "abc", []string{"+abd"}, false},
-		{"edge of the key is joined", []string{"+abc", "+abd"}, "abc", []string{"-abd"}, false},
+		{"edge of the key is merged", []string{"+abc", "+abd"}, "abc", []string{"-abd"}, false},
 		{"absent key is created", []string{"+a"}, "ab", []string{"+ab"}, true},
 		{"absent key is created in an empty tree", nil, "ab", []string{"+ab"}, true},
 		{"absent key is created inside an edge", []string{"+abc"}, "ab", []string{"+ab"}, true},
 		{"absent key is created at a fork", []string{"+aba", "+abb"}, "ab", []string{"+ab"}, true},
-		{"neighbour of an absent key is created", []string{"+a"}, "ab", []string{"+ac"}, false},
-		{"neighbour of an absent key is written", []string{"+a", "+ac"}, "ab", []string{"+ac"}, false},
-		{"neighbour of an absent key is deleted", []string{"+a", "+ac"}, "ab", []string{"-ac"}, false},
+		{"neighbor of an absent key is created", []string{"+a"}, "ab", []string{"+ac"}, false},
+		{"neighbor of an absent key is written", []string{"+a", "+ac"}, "ab", []string{"+ac"}, false},
+		{"neighbor of an absent key is deleted", []string{"+a", "+ac"}, "ab", []string{"-ac"}, false},
 		{"key below an absent one is created", nil, "ab", []string{"+abc"}, false},
-		{"absent key comes and goes", nil, "ab", []string{"+ab", "-ab"}, true},
-		{"absent key comes and goes and comes", nil, "ab", []string{"+ab", "-ab", "+ab"}, true},
-		{"neighbour of an absent key comes and goes", []string{"+ax"}, "ab", []string{"+ac", "-ac"}, false},
-		{"key under the prefix comes and goes", []string{"+abx", "+aby"}, "ab*", []string{"+abc", "-abc"}, true},
-		{"key under the empty prefix comes and goes", []string{"+x"}, "ab*", []string{"+abc", "*a"}, true},
-		{"key beside the prefix comes and goes", []string{"+abx", "+aby"}, "ab*", []string{"+ac", "-ac"}, false},
+		{"absent key is created and deleted", nil, "ab", []string{"+ab", "-ab"}, true},
+		{"absent key is created, deleted and created again", nil, "ab", []string{"+ab", "-ab", "+ab"}, true},
+		{"neighbor of an absent key is created and deleted", []string{"+ax"}, "ab", []string{"+ac", "-ac"}, false},
+		{"key under the prefix is created and deleted", []string{"+abx", "+aby"}, "ab*", []string{"+abc", "-abc"}, true},
+		{"key under an unmatched prefix is created and deleted", []string{"+x"}, "ab*", []string{"+abc", "*a"}, true},
+		{"key beside the prefix is created and deleted", []string{"+abx", "+aby"}, "ab*", []string{"+ac", "-ac"}, false},
 		{"key under the prefix is created", []string{"+abc"}, "ab*", []string{"+abd"}, true},
 		{"key under the prefix is written", []string{"+abc"}, "ab*", []string{"+abc"}, true},
 		{"key under the prefix is deleted", []string{"+abc", "+abd"}, "ab*", []string{"-abd"}, true},
 		{"last key under the prefix is deleted", []string{"+abc", "+x"}, "ab*", []string{"-abc"}, true},
 		{"prefix is deleted", []string{"+abc", "+x"}, "ab*", []string{"*a"}, true},
 		{"edge of the prefix is split above", []string{"+abcd"}, "abc*", []string{"+ax"}, false},
-		{"edge of the prefix is joined above", []string{"+abcd", "+ax"}, "abc*", []string{"-ax"}, false},
+		{"edge of the prefix is merged above", []string{"+abcd", "+ax"}, "abc*", []string{"-ax"}, false},
 		{"edge of the prefix is split below", []string{"+abcd"}, "ab*", []string{"+abx"}, true},
 		{"key beside the prefix is written", []string{"+abc", "+ad"}, "ab*", []string{"+ad"}, false},
-		{"empty prefix gets a key", []string{"+x"}, "ab*", []string{"+abc"}, true},
-		{"empty prefix gets a neighbour", []string{"+x"}, "ab*", []string{"+ac", "+a"}, false},
+		{"unmatched prefix gets a key", []string{"+x"}, "ab*", []string{"+abc"}, true},
+		{"unmatched prefix gets a neighbor", []string{"+x"}, "ab*", []string{"+ac", "+a"}, false},
 		{"all: a key is created", nil, "*", []string{"+a"}, true},
 		{"all: nothing is deleted", []string{"+a"}, "*", []string{"-b"}, false},
 	} {
@@ -136,8 +137,8 @@ func TestStoppedWaiterDoesNotFire(t *testing.T) {
 }
 
 func TestGapListMovesInOneStep(t *testing.T) {
-	// A write below a node must not cost a step for each waiter of an absent key
-	// there: the whole list moves.
+	// A write below a node must not cost one step per waiter on an absent key at that
+	// node. The entire list moves instead.
 	tree := commit(New[int](), "+dir/a", "+dir/b")
 	w := NewWaiter(nil)
 	defer w.Stop()
@@ -147,14 +148,14 @@ func TestGapListMovesInOneStep(t *testing.T) {
 	next := commit(tree, "+dir/a")
 	n, _ = next.root.descend("dir/lock")
 	if after := n.watch.Load().gap.Load(); after != before {
-		t.Error("the list was not moved but built anew")
+		t.Error("gap list was rebuilt, want it moved")
 	}
 	if commit(next, "+dir/lock"); !w.Fired() {
 		t.Error("the moved waiter has not fired")
 	}
 }
 
-// query is one thing that a waiter of the oracle test has read.
+// query is a key or prefix that a waiter has read in the oracle tests.
 type query struct {
 	key    string
 	prefix bool
@@ -164,8 +165,8 @@ func (r query) covers(key string) bool {
 	return r.key == key || r.prefix && strings.HasPrefix(key, r.key)
 }
 
-// shouldFire reports whether a waiter of r must fire, given the keys that were
-// written or deleted.
+// shouldFire reports whether a waiter on r must fire, given the keys that were written
+// or deleted.
 func (r query) shouldFire(touched map[string]bool) bool {
 	for key := range touched {
 		if r.covers(key) {
@@ -206,7 +207,7 @@ func TestWaitersFireExactlyForTheirKeys(t *testing.T) {
 			for w, queries := range waiters {
 				want := slices.ContainsFunc(queries, func(r query) bool { return r.shouldFire(touched) })
 				if w.Fired() != want {
-					t.Fatalf("waiter of %v: fired %v after changes to %v", queries, w.Fired(), touched)
+					t.Fatalf("waiter on %v: Fired() = %v after changes to %v", queries, w.Fired(), touched)
 				}
 				if w.Fired() || rng.IntN(200) == 0 {
 					fired++
@@ -216,21 +217,20 @@ func TestWaitersFireExactlyForTheirKeys(t *testing.T) {
 			}
 		}
 		if fired < 1000 {
-			t.Errorf("only %d waiters fired: the test says little", fired)
+			t.Errorf("only %d waiters fired, want at least 1000 for useful coverage", fired)
 		}
 		for w := range waiters {
 			w.Stop()
 		}
 		if n := tree.numRegistrations(); n != 0 {
-			t.Errorf("%d registrations are left when all have stopped", n)
+			t.Errorf("%d registrations are left after all waiters stopped", n)
 		}
 	}
 }
 
-// The slices of a notification may come late, when other transactions have
-// changed the tree and new waiters have registered. A waiter may sleep until
-// then. After the last slice, every waiter whose key has changed must have
-// fired.
+// A NotifySome batch may run after other transactions have changed the tree and new
+// waiters have registered. A waiter may not fire until then, but after the last batch,
+// every waiter whose key changed must have fired.
 func TestNoWakeupIsLostInDelayedBatch(t *testing.T) {
 	k := keyspace{rng: rand.New(rand.NewPCG(9, 9)), alphabet: "abc", maxLen: 5}
 	tree, o := New[int](), oracle{}
@@ -268,24 +268,25 @@ func TestNoWakeupIsLostInDelayedBatch(t *testing.T) {
 		unfinished = unfinished[:0]
 		for w, r := range waiters {
 			if r.shouldFire(touched) && !w.Fired() {
-				t.Fatalf("the waiter of %v sleeps on after changes to %v", r, touched)
+				t.Fatalf("waiter on %v did not fire after changes to %v", r, touched)
 			}
 			if w.Fired() && !r.shouldFire(touched) {
-				spurious++ // it waited in a removed tree, and its new node had been replaced too
+				spurious++ // it was in a removed subtree, and its new node was also replaced
 			}
 			w.Stop()
 		}
 		clear(waiters)
 		if n := tree.numRegistrations(); n != 0 {
-			t.Fatalf("%d registrations are left when all have stopped", n)
+			t.Fatalf("%d registrations are left after all waiters stopped", n)
 		}
 	}
 	if delayed < 1000 || spurious > delayed {
-		t.Errorf("%d waiters were woken late and %d for nothing: the test says little", delayed, spurious)
+		t.Errorf("%d delayed and %d spurious wakeups, want at least 1000 delayed and no more spurious than delayed", delayed, spurious)
 	}
 }
 
-// applyRandomChange makes one random change to both and notes the keys that it touches.
+// applyRandomChange applies one random change to both txn and o, and records the
+// affected keys in touched.
 func applyRandomChange(k keyspace, txn *Txn[int], o oracle, touched map[string]bool) {
 	key := k.key()
 	switch n := k.rng.IntN(20); {
@@ -308,8 +309,8 @@ func applyRandomChange(k keyspace, txn *Txn[int], o oracle, touched map[string]b
 }
 
 func TestNoWakeUpIsLostBetweenReadingAndWaiting(t *testing.T) {
-	// Each reader follows a key until it sees the last value. If a wake-up were
-	// lost, a reader would sleep forever, which synctest reports as a deadlock.
+	// Each reader watches a key until it sees the last value. A lost wakeup would block
+	// a reader forever, which synctest reports as a deadlock.
 	const readers, last = 64, 2000
 	synctest.Test(t, func(t *testing.T) {
 		var root atomic.Pointer[Tree[int]]
@@ -344,7 +345,7 @@ func TestNoWakeUpIsLostBetweenReadingAndWaiting(t *testing.T) {
 	})
 }
 
-// waitForValue reads key and waits for its change until it has the value last.
+// waitForValue reads key and waits for changes until its value is last.
 func waitForValue(root *atomic.Pointer[Tree[int]], key string, byPrefix bool, last int) {
 	for {
 		changed := make(chan struct{})

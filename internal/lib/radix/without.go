@@ -1,16 +1,15 @@
 package radix
 
-// Without returns the tree without the entries for which gone returns true. It
-// visits every entry once, which is much faster than many single deletions. It
-// does not notify or move waiters, so use it only on a tree that nobody waits
-// on.
+// Without returns a copy of the tree without the entries for which remove returns true.
+// It visits each entry once, which is much faster than many individual deletions. It
+// does not notify or move waiters, so use it only on a tree that has none.
 func (t Tree[V]) Without(remove func(key string, value V) bool) Tree[V] {
 	leaf, children, _ := t.root.without(remove)
 	return Tree[V]{root: &node[V]{leaf: leaf, children: children, owner: t.root.owner}}
 }
 
-// without returns what is left of n's leaf and children, and whether nothing was
-// removed.
+// without returns n's remaining leaf and children, and reports whether they are
+// unchanged.
 func (n *node[V]) without(remove func(key string, value V) bool) (l *leaf[V], kept []edge[V], unchanged bool) {
 	l, kept, unchanged = n.leaf, n.children, true
 	for i, e := range n.children {
@@ -18,7 +17,7 @@ func (n *node[V]) without(remove func(key string, value V) bool) (l *leaf[V], ke
 		if unchanged && remaining == e.node {
 			continue
 		}
-		if unchanged { // so far
+		if unchanged { // first change; copy the earlier children
 			kept, unchanged = append([]edge[V](nil), n.children[:i]...), false
 		}
 		if remaining != nil {
@@ -31,9 +30,9 @@ func (n *node[V]) without(remove func(key string, value V) bool) (l *leaf[V], ke
 	return l, kept, unchanged
 }
 
-// remainder returns the node that takes n's place: n itself if nothing below it
-// was removed, and nil if everything was. The new node has n's date, because
-// nothing was written.
+// remainder returns the node that replaces n: n itself if nothing under it was removed,
+// or nil if everything was. A new node keeps n's timestamp, because nothing was
+// written.
 func (n *node[V]) remainder(remove func(key string, value V) bool) *node[V] {
 	l, children, unchanged := n.without(remove)
 	switch {

@@ -1,13 +1,13 @@
-// Package redact removes secrets from text that leaves the agent: log lines,
-// error messages and the output of checks.
+// Package redact removes secrets from text that leaves the agent: log lines, error
+// messages and check output.
 //
-// [Text] finds secrets by their shape, such as the password in a URL. A token
-// has the same shape as a node ID, so Text leaves UUIDs alone; [Strict] hides
-// them too, and is for rejected input that could be anything. [Secrets] finds
-// the values that a definition is known to contain, whatever their shape.
+// [Text] recognizes secrets by pattern, such as the password in a URL. Tokens look like
+// node IDs, so Text leaves UUIDs alone; [Strict] hides those too, and is meant for
+// rejected input that could contain anything. [Secrets] hides the specific values that
+// a definition is known to contain, whatever they look like.
 //
-// Nothing here changes stored data. Redact the copy that is shown, and do so
-// before shortening it.
+// This package never changes stored data. Redact the copy that is displayed, and do so
+// before truncating it.
 package redact
 
 import (
@@ -18,14 +18,14 @@ import (
 // Mask replaces a secret.
 const Mask = "***"
 
-// secretWords are how the names of secrets end.
+// secretWords matches the suffixes of names that hold secrets.
 const secretWords = `token|secret(?:[_-]?id)?|pass(?:word|wd|phrase)?|pwd|(?:api|access|secret|private|[_-])key|credentials?|signature|jwt|encrypt|authorization|cookie`
 
 var (
 	secretName = regexp.MustCompile(`(?i)(?:` + secretWords + `|tokens|auth|^key|^sig|^code)$`)
 
-	// In each of these, the first group that matches is the secret. An
-	// alternative without a group is an exception.
+	// In each of these patterns, the first matching group is the secret. An alternative
+	// without a group is an exception that is not redacted.
 	userInfo   = regexp.MustCompile(`://([^\s"/?#]+)@|://([^\s"/:\[]*:\d*[^\s"/\d?][^\s"]*)@`)
 	bareLogin  = regexp.MustCompile(`(?:^|[\s"=(\[])(?:_?service\w*:\S*|[\w.-]*:([^\s"/*][^\s"\]]*)@[\w\[])`) // but not a check ID such as service:web@1
 	parameter  = regexp.MustCompile(`(?i)[?&](?:amp;)?(?:[\w.%-]*(?:` + secretWords + `|auth)|key|sig|code)=((?:[^\s"&#<\\]*[^\s"&#<\\:,])?)`)
@@ -38,10 +38,10 @@ var (
 	randomWord = regexp.MustCompile(`(?i)[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[a-z0-9+/]{16,}=*`)
 )
 
-// A pattern is a way in which a secret is written.
+// A pattern matches one syntactic form of secret.
 type pattern struct {
 	*regexp.Regexp
-	required string // a text without it is not searched
+	required string // input without this substring is skipped
 }
 
 var (
@@ -52,7 +52,7 @@ var (
 	}
 )
 
-// find returns the start and end of each secret of this shape in s.
+// find returns the start and end offsets of each secret in s that matches p.
 func (p pattern) find(s string) (spans [][]int) {
 	if !strings.Contains(s, p.required) {
 		return nil
@@ -73,7 +73,7 @@ func hide(s string, patterns []pattern) string {
 		var b strings.Builder
 		copied := 0
 		for _, span := range p.find(s) {
-			if strings.Trim(s[span[0]:span[1]], "*") != "" { // else it is masked already
+			if strings.Trim(s[span[0]:span[1]], "*") != "" { // skip values that are already masked
 				b.WriteString(s[copied:span[0]] + Mask)
 				copied = span[1]
 			}
@@ -85,12 +85,11 @@ func hide(s string, patterns []pattern) string {
 	return s
 }
 
-// Text hides the user info of URLs, the values of query parameters, headers and
-// assignments that are named like secrets, private keys, JWTs and padded gossip
-// keys.
+// Text hides URL user info, private keys, JWTs, padded gossip keys, and the values of
+// query parameters, headers and assignments whose names suggest a secret.
 func Text(s string) string { return hide(s, allPatterns) }
 
-// Strict hides what [Text] hides, and also UUIDs and long random words.
+// Strict is like [Text] but also hides UUIDs and long random-looking words.
 func Strict(s string) string {
 	return randomWord.ReplaceAllStringFunc(Text(s), func(word string) string {
 		if LooksSecret(word) || strings.ContainsAny(word, "-=+") {
@@ -100,11 +99,12 @@ func Strict(s string) string {
 	})
 }
 
-// IsSecretName reports whether a key, flag, header or parameter is named like a secret.
+// IsSecretName reports whether the name of a key, flag, header or parameter suggests a
+// secret.
 func IsSecretName(name string) bool { return secretName.MatchString(name) }
 
-// LooksSecret reports whether a value looks more like a password than like a word or
-// a number: it has at least eight characters, with both letters and digits.
+// LooksSecret reports whether a value looks more like a password than a word or number,
+// meaning that it has at least eight characters and both letters and digits.
 func LooksSecret(value string) bool {
 	return len(value) >= 8 && strings.ContainsAny(value, "0123456789") &&
 		strings.ContainsAny(strings.ToLower(value), "abcdefghijklmnopqrstuvwxyz")

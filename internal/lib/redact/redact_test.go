@@ -40,7 +40,7 @@ func TestTextKeepsOrdinaryMessages(t *testing.T) {
 		"ACL system must be bootstrapped before making any requests that require authorization: ACL not found",
 	} {
 		if got := Text(s); got != s {
-			t.Errorf("%s became %s", s, got)
+			t.Errorf("Text(%s) = %s, want it unchanged", s, got)
 		}
 	}
 	if got := Strict("found " + id + " in deregister_critical_service_after"); got != "found *** in deregister_critical_service_after" {

@@ -11,16 +11,15 @@ import (
 	"strings"
 )
 
-// minSecret is the length below which a value is not searched for: it would
-// match ordinary text.
+// minSecret is the minimum length of a value to hide. Shorter values would match
+// ordinary text.
 const minSecret = 4
 
-// Secrets are the secret values in the definition of a check or a watch. The
-// server or command that receives them may repeat them in its output. The zero
-// value is empty.
+// Secrets holds the secret values in a check or watch definition, which the server or
+// command that receives them may echo in its output. The zero value is empty.
 type Secrets struct{ values []string }
 
-// Add adds a value, also in the encodings in which a server may repeat it.
+// Add adds a value, along with the encodings in which a server might echo it.
 func (s *Secrets) Add(value string) {
 	if len(value) < minSecret || value == "true" || value == "false" || value == "null" {
 		return
@@ -29,8 +28,8 @@ func (s *Secrets) Add(value string) {
 	s.values = append(s.values, value, url.QueryEscape(value), url.PathEscape(value), html.EscapeString(value), string(quoted[1:len(quoted)-1]))
 }
 
-// AddURL adds the user info of a URL, and the query parameters that are named
-// like secrets or look like them.
+// AddURL adds a URL's user info and any query parameters whose name or value suggests a
+// secret.
 func (s *Secrets) AddURL(address string) {
 	u, err := url.Parse(address)
 	if err != nil {
@@ -57,11 +56,12 @@ func (s *Secrets) AddURL(address string) {
 // plainHeader matches the standard headers that carry no credentials.
 var plainHeader = regexp.MustCompile(`(?i)^(?:accept.*|content-.*|host|user-agent|connection|cache-control|origin|x-forwarded-.*)$`)
 
-// plainWord matches a value such as "payments", which a response may well repeat.
+// plainWord matches an ordinary word such as "payments", which is likely to appear in a
+// response.
 var plainWord = regexp.MustCompile(`^[a-z]{1,15}$`)
 
 // AddHeader adds the values of request headers. Any custom header may carry a
-// credential, so only short values and single words of those are taken to be public.
+// credential, so its value is considered public only if it is short or a single word.
 func (s *Secrets) AddHeader(h map[string][]string) {
 	for name, values := range h {
 		for _, v := range values {
@@ -80,8 +80,8 @@ func (s *Secrets) AddHeader(h map[string][]string) {
 	}
 }
 
-// AddBody adds a request body, unless it is as short as "ping", and the secrets
-// inside of it.
+// AddBody adds a request body and the secrets inside it. Very short bodies, such as
+// "ping", are ignored.
 func (s *Secrets) AddBody(body string) {
 	if len(body) >= 8 {
 		s.addData(body)
@@ -98,13 +98,13 @@ func (s *Secrets) addData(data string) {
 	}
 }
 
-// AddCommand adds the secrets in a command line: what [Text] would hide, and the
-// values of options such as --password.
+// AddCommand adds the secrets in a command line: anything that [Text] would hide, and
+// the values of options such as --password.
 func (s *Secrets) AddCommand(args ...string) {
 	line := strings.Join(args, " ")
 	s.addPatternMatches(line)
 	s.addOptions(args)
-	words := strings.Fields(line) // of a script that is one argument
+	words := strings.Fields(line) // splits a script passed as one argument
 	for i := range words {
 		words[i] = strings.Trim(words[i], `"';`)
 	}
@@ -138,10 +138,10 @@ func (s *Secrets) addPatternMatches(text string) {
 	}
 }
 
-// Hide returns output without the secrets, and without the credentials in any
-// URL. It leaves the rest alone, because programs parse the output of checks.
+// Hide masks the secrets in output, as well as the credentials in any URL. It leaves
+// everything else unchanged, because programs parse check output.
 func (s *Secrets) Hide(output string) string {
-	// The longest goes first, since it may contain another.
+	// Replace longer values first, since they may contain shorter ones.
 	slices.SortFunc(s.values, func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) })
 	s.values = slices.Compact(s.values)
 	for _, v := range s.values {
@@ -150,9 +150,9 @@ func (s *Secrets) Hide(output string) string {
 	return hide(output, urlPatterns)
 }
 
-// HideTruncated is [Secrets.Hide] for output that was truncated, perhaps in the
-// middle of a secret: at its end, at its start, or at the start of the line
-// below a status line.
+// HideTruncated is like [Secrets.Hide] for output that may have been truncated in the
+// middle of a secret. It also masks a partial secret at the end, at the start, or at
+// the start of the line after a status line.
 func (s *Secrets) HideTruncated(output string) string {
 	parts := strings.SplitN(s.Hide(output), "\n", 2)
 	last := &parts[len(parts)-1]

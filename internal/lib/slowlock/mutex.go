@@ -1,11 +1,11 @@
-// Package slowlock has a mutex that may be held across waits.
+// Package slowlock provides a mutex that may be held while blocking.
 package slowlock
 
 import "sync"
 
-// Mutex is a lock for critical sections that wait for the network or for a timer.
-// Under testing/synctest, a goroutine that waits for a sync.Mutex keeps virtual time
-// from advancing, so the holder would never finish. The zero value is unlocked.
+// Mutex is a lock for critical sections that wait on the network or a timer. Under
+// testing/synctest, a goroutine blocked on a sync.Mutex prevents virtual time from
+// advancing, so the holder would never finish. The zero value is unlocked.
 type Mutex struct {
 	once sync.Once
 	held chan struct{}
@@ -16,7 +16,7 @@ func (m *Mutex) channel() chan struct{} {
 	return m.held
 }
 
-// Lock locks m, and waits if it is locked.
+// Lock locks m, blocking until it is available.
 func (m *Mutex) Lock() { m.channel() <- struct{}{} }
 
 // TryLock locks m unless it is locked, and reports whether it did.

@@ -3,9 +3,8 @@ package spelling
 
 import "fmt"
 
-// DidYouMean returns the end of an error message for an unknown word: a
-// question with the most similar name, or "" if no name is similar. For as see
-// Nearest.
+// DidYouMean returns an error message suffix that suggests the name most similar to
+// word, or "" if none is similar. See Nearest for normalize.
 func DidYouMean(word string, names []string, normalize func(string) string) string {
 	best := Nearest(word, names, normalize)
 	if best == "" {
@@ -14,14 +13,13 @@ func DidYouMean(word string, names []string, normalize func(string) string) stri
 	return fmt.Sprintf(", did you mean %q?", best)
 }
 
-// Nearest returns the name that is most similar to word, or "" if no name is
-// similar. If as is not nil, it is applied to each name before the comparison.
+// Nearest returns the name most similar to word, or "" if none is similar. If normalize
+// is not nil, it is applied to each name before comparing.
 func Nearest(word string, names []string, normalize func(string) string) string {
 	return Within(min(max(2, len(word)/3), len(word)-1), word, names, normalize)
 }
 
-// Within is Nearest with a limit: the result differs from word in at most that
-// many bytes.
+// Within is like Nearest but only considers names within maxDistance edits of word.
 func Within(maxDistance int, word string, names []string, normalize func(string) string) string {
 	best, bestDistance := "", maxDistance+1
 	for _, name := range names {
@@ -36,8 +34,9 @@ func Within(maxDistance int, word string, names []string, normalize func(string)
 	return best
 }
 
-// distance returns how many edits change a into b. An edit adds, removes or replaces a
-// byte, or swaps two neighbours. It keeps only the last three rows of the table.
+// distance returns the edit distance between a and b. An edit inserts, deletes or
+// replaces a byte, or swaps two adjacent bytes. Only the last three rows of the table
+// are kept.
 func distance(a, b string) int {
 	if len(a) > 64 || len(b) > 64 {
 		return max(len(a), len(b))

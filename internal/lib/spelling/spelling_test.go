@@ -2,7 +2,7 @@ package spelling
 
 import "testing"
 
-// The oracle is the recursive definition of the distance.
+// The reference implementation is the recursive definition of edit distance.
 func TestDistanceAgreesWithItsDefinition(t *testing.T) {
 	var slow func(a, b string) int
 	slow = func(a, b string) int {
@@ -28,6 +28,6 @@ func TestDistanceAgreesWithItsDefinition(t *testing.T) {
 
 func TestTranspositionIsOneEdit(t *testing.T) {
 	if got := Nearest("crahs", []string{"cas", "crash"}, nil); got != "crash" {
-		t.Errorf("got %q", got)
+		t.Errorf("Nearest(crahs) = %q, want crash", got)
 	}
 }

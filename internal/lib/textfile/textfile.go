@@ -1,4 +1,4 @@
-// Package textfile reads the encodings in which editors save text files.
+// Package textfile reads text files in the encodings that editors commonly use.
 package textfile
 
 import (
@@ -11,13 +11,13 @@ import (
 	"unicode/utf8"
 )
 
-var errOddLength = errors.New("the text is UTF-16 with half a character at its end")
+var errOddLength = errors.New("UTF-16 text ends in the middle of a character")
 
-// UTF8 returns the text in UTF-8, without a byte order mark. It also reads
-// UTF-16, as Windows writes it: with a byte order mark, or with a zero byte
-// beside the first character. Any other encoding is an error that names the
-// place, because a wrong guess would silently change characters. If all lines end
-// with a carriage return alone, they get line feeds instead.
+// UTF8 converts b to UTF-8 without a byte order mark. It accepts UTF-8 and UTF-16 as
+// written by Windows, detected by a byte order mark or a zero byte in the first
+// character. Any other encoding is an error that reports the position, because guessing
+// wrong would silently change characters. If all lines end in a bare carriage return,
+// the line endings are converted to line feeds.
 func UTF8(b []byte) ([]byte, error) {
 	b, err := decode(b)
 	if !bytes.Contains(b, []byte("\n")) && bytes.Contains(b, []byte("\r")) {
@@ -26,7 +26,7 @@ func UTF8(b []byte) ([]byte, error) {
 	return b, err
 }
 
-// Read returns the text of a file as [UTF8] does. An error names the file.
+// Read reads a file and converts it with [UTF8]. Errors include the file name.
 func Read(name string) ([]byte, error) {
 	b, err := os.ReadFile(name)
 	if err != nil {
@@ -38,11 +38,11 @@ func Read(name string) ([]byte, error) {
 	return b, nil
 }
 
-// ErrEmpty is the error of [Secret] for a text without one.
-var ErrEmpty = errors.New("the file or input with the secret is empty")
+// ErrEmpty is returned by [Secret] for empty input.
+var ErrEmpty = errors.New("the file or input that should contain the secret is empty")
 
-// Secret returns a text as [UTF8] does, without the white space around it. An empty
-// one is an error, because the command that was to write it has probably failed.
+// Secret converts b with [UTF8] and trims surrounding white space. An empty result is
+// an error, because the command that should have written the secret probably failed.
 func Secret(b []byte) (string, error) {
 	b, err := UTF8(b)
 	if b = bytes.TrimSpace(b); err == nil && len(b) == 0 {
@@ -51,7 +51,7 @@ func Secret(b []byte) (string, error) {
 	return string(b), err
 }
 
-// ReadSecret returns the [Secret] in a file. An error names the file.
+// ReadSecret reads a file and passes it to [Secret]. Errors include the file name.
 func ReadSecret(name string) (string, error) {
 	b, err := os.ReadFile(name)
 	if err != nil {
@@ -81,7 +81,7 @@ func decode(b []byte) ([]byte, error) {
 		r, size := utf8.DecodeRune(b[pos:])
 		if r == utf8.RuneError && size == 1 {
 			line, column := 1+bytes.Count(b[:pos], []byte("\n")), 1+utf8.RuneCount(b[bytes.LastIndexByte(b[:pos], '\n')+1:pos])
-			return nil, fmt.Errorf("line %d is not UTF-8 at column %d: save the text in that encoding", line, column)
+			return nil, fmt.Errorf("line %d is not UTF-8 at column %d: save the file as UTF-8", line, column)
 		}
 		pos += size
 	}

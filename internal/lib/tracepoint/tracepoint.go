@@ -1,24 +1,24 @@
-// Package tracepoint names the steps that the cores take, as errors.New names what
-// can go wrong: a package declares its steps once, and everybody else compares
-// them, whatever their words are.
+// Package tracepoint identifies events in the cores, much as errors.New identifies
+// errors: a package declares each tracepoint once, and other code compares it by
+// identity instead of by its text.
 //
 //	var votesFor = tracepoint.New("raft: votes for %s")
 //	...
 //	r.trace(votesFor, candidate)
 //
-// That one line does two things. The log gets the sentence. And the step is
-// marked as taken, so that a batch of random runs can tell which steps it never
-// came to: rare branches are where bugs hide, and runs that never took one have
-// shown nothing about it, however many there were.
+// That call does two things. It logs the message, and it marks the tracepoint as hit,
+// so that a batch of random runs can report the tracepoints it never reached. Bugs hide
+// in rare branches, and any number of runs proves nothing about a branch that none of
+// them took.
 //
-// Many branches are worth a mark, but no line in the log:
+// Many branches are worth tracking but not logging:
 //
 //	if behind {
 //		deniesBehind.Hit()
 //		return deny
 //	}
 //
-// Nothing in a core depends on a mark. A hit costs about a nanosecond.
+// A core's behavior never depends on a tracepoint. A hit costs about a nanosecond.
 package tracepoint
 
 import (
@@ -28,23 +28,23 @@ import (
 	"sync/atomic"
 )
 
-// Kind is one kind of step.
+// Kind is a tracepoint, which identifies one kind of event.
 type Kind struct {
-	name   string // with its package: "raft: votes for %s"
-	format string // without: "votes for %s"
+	name   string // with the package prefix: "raft: votes for %s"
+	format string // without the prefix: "votes for %s"
 	hit    atomic.Bool
 }
 
-// kinds are all there are. They are made while packages are initialized, which
-// happens on one goroutine, and only read after that.
+// kinds lists all tracepoints. It is written during package initialization, which runs
+// on one goroutine, and is read-only afterward.
 var kinds []*Kind
 
-// New returns a kind of step, for a package-level variable. Its name is used
-// once. It begins with the package and a colon; the rest is the sentence that
-// the log tells, in the format of fmt.Sprintf.
+// New registers a tracepoint, to be stored in a package-level variable. The name must
+// be unique. It consists of the package name, a colon, and the log message as a
+// fmt.Sprintf format.
 func New(name string) *Kind {
 	if slices.ContainsFunc(kinds, func(k *Kind) bool { return k.name == name }) {
-		panic(fmt.Sprintf("steps: two kinds of steps are named %q", name))
+		panic(fmt.Sprintf("tracepoint: duplicate name %q", name))
 	}
 	_, format, _ := strings.Cut(name, ": ")
 	k := &Kind{name: name, format: format}
@@ -52,17 +52,17 @@ func New(name string) *Kind {
 	return k
 }
 
-// Hit marks the step as taken. It may be called on any goroutine.
+// Hit marks the tracepoint as reached. It is safe for concurrent use.
 func (k *Kind) Hit() {
-	if !k.hit.Load() { // reading a word that nobody writes is cheap on every CPU
+	if !k.hit.Load() { // avoid writing to a shared cache line
 		k.hit.Store(true)
 	}
 }
 
-// Sentence tells of one such step.
+// Sentence formats the tracepoint's log message with args.
 func (k *Kind) Sentence(args ...any) string { return fmt.Sprintf(k.format, args...) }
 
-// Missed returns the names of the steps that the program never took, in order.
+// Missed returns the sorted names of the tracepoints that were never hit.
 func Missed() []string {
 	var names []string
 	for _, k := range kinds {

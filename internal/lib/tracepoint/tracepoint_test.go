@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// resetKinds lets a test begin with no kinds at all.
+// resetKinds clears the registered tracepoints for the duration of a test.
 func resetKinds(t *testing.T) {
 	old := kinds
 	kinds = nil
@@ -16,23 +16,23 @@ func TestTracepointIsMissedUntilHit(t *testing.T) {
 	resetKinds(t)
 	b, a := New("test: b"), New("test: a")
 	if got := Missed(); !slices.Equal(got, []string{"test: a", "test: b"}) {
-		t.Errorf("missed %v", got)
+		t.Errorf("Missed() = %v, want both tracepoints", got)
 	}
 	b.Hit()
 	b.Hit()
 	if got := Missed(); !slices.Equal(got, []string{"test: a"}) {
-		t.Errorf("missed %v", got)
+		t.Errorf("Missed() = %v, want [test: a]", got)
 	}
 	a.Hit()
 	if got := Missed(); got != nil {
-		t.Errorf("missed %v", got)
+		t.Errorf("Missed() = %v, want none", got)
 	}
 }
 
 func TestMessageOmitsPackagePrefix(t *testing.T) {
 	resetKinds(t)
 	if got := New("test: votes for %s: %d").Sentence("n1", 2); got != "votes for n1: 2" {
-		t.Errorf("the sentence is %q", got)
+		t.Errorf("Sentence() = %q, want it without the package prefix", got)
 	}
 }
 
@@ -41,7 +41,7 @@ func TestDuplicateNamePanics(t *testing.T) {
 	New("test: once")
 	defer func() {
 		if recover() == nil {
-			t.Error("two kinds of one name are allowed")
+			t.Error("New with a duplicate name did not panic")
 		}
 	}()
 	New("test: once")

@@ -1,10 +1,9 @@
-// Package wire encodes and decodes the basic parts of Praetor's own formats:
-// varints, length-prefixed strings and byte slices, and frames on a stream.
+// Package wire encodes and decodes the primitives of Praetor's binary formats: varints,
+// length-prefixed strings and byte slices, and frames on a stream.
 //
-// An encoder appends to a byte slice with the Append functions. A decoder uses
-// a [Reader], which never panics, and checks every length before it allocates
-// memory. The Reader keeps its first error, so a decoder can read all fields
-// and check the error once:
+// Encoders build a byte slice with the Append functions. Decoders use a [Reader], which
+// never panics and validates every length before allocating memory. A Reader retains
+// its first error, so a decoder can read all fields and check for an error once:
 //
 //	r := wire.NewReader(b)
 //	name, port := r.String(255), r.Uvarint()
@@ -12,7 +11,7 @@
 //		return err // too short, too long, or extra bytes at the end
 //	}
 //
-// A frame is a four-byte big-endian length and that many bytes:
+// A frame is a four-byte big-endian length followed by that many bytes:
 //
 //	 0               4
 //	+---------------+---------------- ... ---+
@@ -27,22 +26,21 @@ import (
 	"io"
 )
 
-// The errors of a Reader and of ReadFrame wrap one of these.
+// Decoding errors from a Reader or ReadFrame wrap one of these.
 var (
-	ErrShort    = errors.New("wire: message is cut short")
+	ErrShort    = errors.New("wire: message is truncated")
 	ErrTooLong  = errors.New("wire: field is longer than allowed")
 	ErrTrailing = errors.New("wire: bytes left over after the message")
 	ErrValue    = errors.New("wire: value is not allowed here")
-	// ErrNewer says that the reader does not know a version or a kind of
-	// message. The message is not damaged.
+	// ErrNewer indicates a version or message kind that the reader does not know. The
+	// message itself is not corrupt.
 	ErrNewer = errors.New("wire: written by a newer version")
 )
 
 // AppendUvarint appends v as a varint of 1 to 10 bytes.
 func AppendUvarint(dst []byte, v uint64) []byte { return binary.AppendUvarint(dst, v) }
 
-// AppendVarint appends v in zig-zag form, in which small negative numbers are
-// short too.
+// AppendVarint appends v in zigzag encoding, which keeps small negative numbers short.
 func AppendVarint(dst []byte, v int64) []byte { return binary.AppendVarint(dst, v) }
 
 // AppendBool appends one byte, 0 or 1.
@@ -63,18 +61,18 @@ func AppendBytes(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
-// A Reader reads a message from front to back. After the first error, every
-// read returns a zero value.
+// A Reader decodes a message sequentially. After the first error, every read returns a
+// zero value.
 type Reader struct {
 	b   []byte
 	err error
 }
 
-// NewReader returns a Reader of b. The Reader keeps b and never writes to it.
+// NewReader returns a Reader that reads from b. It retains b but never modifies it.
 func NewReader(b []byte) *Reader { return &Reader{b: b} }
 
-// Fail sets the Reader's error, unless it already has one. Decoders call it for
-// values that are not allowed.
+// Fail sets the Reader's error unless it already has one. Decoders call it when they
+// read an invalid value.
 func (r *Reader) Fail(err error) {
 	if r.err == nil {
 		r.err, r.b = err, nil
@@ -130,8 +128,8 @@ func (r *Reader) Varint() int64 {
 	return v * int64(r.advance(n))
 }
 
-// advance skips a varint of n bytes and returns 1, or fails and returns 0. n is
-// the result of encoding/binary.
+// advance consumes a varint whose length n was returned by encoding/binary. It returns
+// 1 on success; otherwise it records an error and returns 0.
 func (r *Reader) advance(n int) int {
 	switch {
 	case n > 0:
@@ -145,9 +143,9 @@ func (r *Reader) advance(n int) int {
 	return 0
 }
 
-// Count reads the number of elements that follow, each of at least size bytes.
-// It fails if the rest of the message is too short for them, so it is safe to
-// allocate memory for the result.
+// Count reads the number of elements that follow, each at least size bytes long. It
+// fails if the remaining input is too short to hold them, so the result is safe to use
+// as an allocation size.
 func (r *Reader) Count(size int) int {
 	n := r.Uvarint()
 	if n > uint64(len(r.b)/max(size, 1)) {
@@ -191,7 +189,7 @@ func (r *Reader) Take(n int) []byte {
 	return b
 }
 
-// frameHeader is the length prefix of a frame.
+// frameHeader is the size of a frame's length prefix.
 const frameHeader = 4
 
 // AppendFrame appends payload as one frame.
@@ -199,9 +197,9 @@ func AppendFrame(dst, payload []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(dst, uint32(len(payload))), payload...)
 }
 
-// ReadFrame reads one frame of at most limit bytes and returns its payload. It
-// uses buf if it is large enough. The error is io.EOF only if the stream ends
-// between two frames.
+// ReadFrame reads one frame of at most limit bytes and returns its payload, reusing buf
+// if it is large enough. The error is io.EOF only if the stream ends at a frame
+// boundary.
 func ReadFrame(src io.Reader, buf []byte, limit int) ([]byte, error) {
 	var head [frameHeader]byte
 	if _, err := io.ReadFull(src, head[:]); err != nil {
@@ -214,13 +212,13 @@ func ReadFrame(src io.Reader, buf []byte, limit int) ([]byte, error) {
 	return ReadIncremental(src, buf, int(n))
 }
 
-// initialAlloc is the first allocation of ReadIncremental, in bytes.
+// initialAlloc is the size in bytes of ReadIncremental's first allocation.
 const initialAlloc = 16 << 10
 
-// ReadIncremental reads n bytes. It uses buf if it is large enough. The sender has
-// only promised to send n bytes, so ReadIncremental allocates memory as they
-// arrive: at most initialAlloc, or twice the bytes read so far. If the stream ends
-// too early, the error is io.ErrUnexpectedEOF.
+// ReadIncremental reads n bytes, reusing buf if it is large enough. Because n comes
+// from the sender and cannot be trusted, memory is allocated as data arrives: at most
+// initialAlloc or twice the bytes read so far. If the stream ends early, the error is
+// io.ErrUnexpectedEOF.
 func ReadIncremental(src io.Reader, buf []byte, n int) ([]byte, error) {
 	buf = buf[:0]
 	for {

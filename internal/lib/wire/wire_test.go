@@ -68,12 +68,12 @@ func TestFrames(t *testing.T) {
 		t.Errorf("frame over the limit: got %v, want ErrTooLong", err)
 	}
 	if _, err := ReadFrame(bytes.NewReader(b[:5]), nil, 3); err != io.ErrUnexpectedEOF {
-		t.Errorf("cut frame: got %v, want io.ErrUnexpectedEOF", err)
+		t.Errorf("truncated frame: got %v, want io.ErrUnexpectedEOF", err)
 	}
 }
 
-// A frame must take memory only for bytes that have arrived, not for the length
-// that it promises.
+// ReadFrame must allocate memory only for bytes that have arrived, not for the length
+// that the frame declares.
 func TestDeclaredLengthDoesNotAllocate(t *testing.T) {
 	const limit = 64 << 20
 	head := []byte{limit >> 24, 0, 0, 0}
@@ -84,7 +84,7 @@ func TestDeclaredLengthDoesNotAllocate(t *testing.T) {
 		_, err := ReadFrame(bytes.NewReader(b), nil, limit)
 		runtime.ReadMemStats(&after)
 		if allocated := after.TotalAlloc - before.TotalAlloc; err != io.ErrUnexpectedEOF || allocated > uint64(4*sent+4*initialAlloc) {
-			t.Errorf("%d bytes came: %d taken, %v", sent, allocated, err)
+			t.Errorf("after %d bytes: allocated %d bytes, error %v; want a proportional allocation and ErrUnexpectedEOF", sent, allocated, err)
 		}
 	}
 }

@@ -1,12 +1,13 @@
-// Package disktest is the conformance suite of wal.Disk: what the log relies on
-// of the real disk and the simulated one must give, each promise a subtest.
+// Package disktest is the conformance suite for wal.Disk, with one subtest for each
+// guarantee that the log depends on. It is exported for the project's own real and
+// simulated disks; most programs do not need to import it.
 //
 //	func TestConformance(t *testing.T) {
 //		disktest.Test(t, func(t *testing.T) wal.Disk { return disk.New() })
 //	}
 //
-// What is durable after a crash is not in it: only a disk that can crash on
-// demand can be asked. praetor/sim/disk has those tests.
+// The suite does not test durability across crashes, which requires a disk that can
+// crash on demand. Those tests are in praetor/sim/disk.
 package disktest
 
 import (
@@ -20,33 +21,33 @@ import (
 	"praetor/raft/wal"
 )
 
-// Test runs the suite. fresh returns an empty disk for each subtest.
+// Test runs the suite. It calls newDisk to get an empty disk for each subtest.
 func Test(t *testing.T, newDisk func(t *testing.T) wal.Disk) {
 	for _, c := range []struct {
 		guarantee string
 		test      func(*suite)
 	}{
 		{"a created file is empty", testCreate},
-		{"a name is created once", testCreateExisting},
-		{"a file that is not there cannot be opened, renamed or removed", testMissingFile},
-		{"a name cannot lead out of the directory", testInvalidNames},
-		{"what was written is read", testWriteRead},
-		{"a write past the end leaves zeros between", testWritePastEnd},
-		{"a read past the end is io.EOF", testReadPastEnd},
-		{"preallocation adds zeros and keeps what is there", testPreallocate},
+		{"creating an existing file fails", testCreateExisting},
+		{"a missing file cannot be opened, renamed or removed", testMissingFile},
+		{"a name cannot escape the directory", testInvalidNames},
+		{"reads return written data", testWriteRead},
+		{"a write past the end fills the gap with zeros", testWritePastEnd},
+		{"a read past the end returns io.EOF", testReadPastEnd},
+		{"preallocation adds zeros and preserves existing data", testPreallocate},
 		{"preallocation never makes a file shorter", testPreallocateNeverShrinks},
-		{"all open files of a name are the same", testSharedHandles},
-		{"a renamed file keeps its bytes and its open files", testRename},
-		{"a rename replaces", testRenameReplaces},
+		{"handles to one file share its data", testSharedHandles},
+		{"a renamed file keeps its data and open handles", testRename},
+		{"a rename replaces the target", testRenameReplaces},
 		{"a removed file can be read while it is open", testRemoveOpenFile},
 		{"the list is sorted and complete", testList},
-		{"a closed file is of no more use", testClosedFile},
+		{"a closed file returns fs.ErrClosed", testClosedFile},
 	} {
 		t.Run(c.guarantee, func(t *testing.T) { c.test(&suite{T: t, disk: newDisk(t)}) })
 	}
 }
 
-// suite is one test and its disk; its methods fail the test on an error.
+// suite is a subtest and its disk. Its methods fail the test on error.
 type suite struct {
 	*testing.T
 	disk wal.Disk
@@ -66,7 +67,7 @@ func (s *suite) checkErr(err, want error) {
 	}
 }
 
-// create makes a file with the content and leaves it open.
+// create creates a file with the given content and leaves it open.
 func (s *suite) create(name, content string) wal.File {
 	s.Helper()
 	f, err := s.disk.Create(name)
@@ -77,7 +78,7 @@ func (s *suite) create(name, content string) wal.File {
 	return f
 }
 
-// checkContent checks the size and the bytes of a file.
+// checkContent checks the size and content of an open file.
 func (s *suite) checkContent(f wal.File, want string) {
 	s.Helper()
 	size, err := f.Size()
@@ -87,11 +88,11 @@ func (s *suite) checkContent(f wal.File, want string) {
 		s.Errorf("read %d of %d bytes: %v", n, len(b), err)
 	}
 	if string(b) != want {
-		s.Errorf("file holds %q, want %q", b, want)
+		s.Errorf("file content = %q, want %q", b, want)
 	}
 }
 
-// checkFile checks what a file holds by its name.
+// checkFile opens the named file and checks its content.
 func (s *suite) checkFile(name, want string) {
 	s.Helper()
 	f, err := s.disk.Open(name)
@@ -119,7 +120,7 @@ func testMissingFile(s *suite) {
 func testInvalidNames(s *suite) {
 	for _, name := range []string{"", ".", "..", "../a", "a/b", "/a"} {
 		if _, err := s.disk.Create(name); err == nil {
-			s.Errorf("created %q", name)
+			s.Errorf("Create(%q) succeeded, want error", name)
 		}
 	}
 }
@@ -146,12 +147,12 @@ func testReadPastEnd(s *suite) {
 	b := make([]byte, 4)
 	n, err := f.ReadAt(b, 1)
 	if n != 2 || !bytes.Equal(b[:n], []byte("bc")) {
-		s.Errorf("read %q", b[:n])
+		s.Errorf("ReadAt(1) read %q, want bc", b[:n])
 	}
 	s.checkErr(err, io.EOF)
 	n, err = f.ReadAt(b, 10)
 	if n != 0 {
-		s.Errorf("read %q", b[:n])
+		s.Errorf("ReadAt(10) read %q, want nothing", b[:n])
 	}
 	s.checkErr(err, io.EOF)
 }
@@ -212,7 +213,7 @@ func testList(s *suite) {
 	names, err := s.disk.List()
 	s.must(err)
 	if want := []string{"0", "a", "c"}; !slices.Equal(names, want) {
-		s.Errorf("list is %q, want %q", names, want)
+		s.Errorf("List() = %q, want %q", names, want)
 	}
 }
 

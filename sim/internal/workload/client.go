@@ -18,54 +18,53 @@ import (
 	"praetor/sim/scenario"
 )
 
-// client sends requests to the cluster, one after the other, with a short pause
-// between them. It waits for an answer for a limited time. The checkers also
-// see answers that come later, because a server's answer must be true even if
-// nobody waits for it.
+// A client sends requests to the cluster one at a time, with a short pause between
+// them, and waits a limited time for each response. The checkers also see responses
+// that arrive after the timeout, because a response must be correct even if no client
+// is waiting for it.
 type client struct {
 	clientSpec
 	*Set
 	name    string
-	num     int // from 0
+	num     int // zero-based
 	group   int
-	rand    *rand.Rand // draws its requests
+	rand    *rand.Rand // generates requests
 	faults  clientFaults
-	known   map[string][]Known // what it learned of each key or prefix, the newest last
-	writes  int                // number of writes so far, which makes values unique
-	retry   *history.Ask       // a write with an unknown outcome, which it repeats
+	known   map[string][]Known // observations of each key or prefix, oldest first
+	writes  int                // number of writes so far, used to make values unique
+	retry   *history.Ask       // a write with an unknown outcome, to be retried
 	stopped bool
 }
 
-// Known is what a client knows of a key. It needs that for conditional writes
-// and for watches.
+// Known is a client's knowledge of a key, which it needs for conditional writes and
+// watches.
 type Known struct {
-	Written       uint64 // the index at which the key was written; 0: it is absent
-	ResponseIndex uint64 // the index of the answer that said so
+	Written       uint64 // index at which the key was written; 0 if it is absent
+	ResponseIndex uint64 // index of the response that reported this
 }
 
 // clientSpec configures a client.
 type clientSpec struct {
-	keys   int                 // it uses the keys k1, k2 and so on
-	think  time.Duration       // the longest time between two requests
+	keys   int                 // number of keys, named k1, k2, and so on
+	think  time.Duration       // maximum pause between requests
 	via    func() []check.Host // the running servers that it may use
 	mix    mix
-	sticky bool // it always uses the same server, even while that is down
-	size   int  // the least length of its values, in bytes
+	sticky bool // always use the same server, even while it is down
+	size   int  // minimum value length, in bytes
 
-	datacenter string // that it asks; "any": another one each time
+	datacenter string // target datacenter; "any" picks one at random for each request
 }
 
-// clientFaults are the random streams for the faults of a client, one for each
-// kind.
+// clientFaults holds one random stream for each kind of client fault.
 type clientFaults struct{ giveUp, retry, oldIndex, crash *rand.Rand }
 
-// How often the faults of clients strike. Shares are in ppm.
+// Client timeouts and fault rates. Rates are in parts per million.
 const (
-	clientTimeout = time.Second // the longest time that a client waits
-	giveUpRate    = 50_000      // of the requests: the client waits only a tenth of that
-	retryRate     = 500_000     // of the writes with an unknown outcome: the client repeats them
-	oldIndexRate  = 200_000     // of the requests with an index: the client names an older one
-	crashRate     = 5_000       // of the requests: the client forgets all that it knows
+	clientTimeout = time.Second // how long a client waits for a response
+	giveUpRate    = 50_000      // per request: use a tenth of the timeout
+	retryRate     = 500_000     // per write with an unknown outcome: retry it
+	oldIndexRate  = 200_000     // per request with an index: use an older index
+	crashRate     = 5_000       // per request: crash and lose all state
 	maxWatchWait  = 2 * time.Second
 )
 
@@ -101,10 +100,10 @@ func (s *Set) StartClients(st scenario.Step) error {
 	}
 	spec := clientSpec{keys: keys, think: think, via: via, mix: defaultMix, sticky: st.Named["stick"] == "1", datacenter: st.Named["dc"]}
 	if dc := spec.datacenter; dc != "" && (s.world.Datacenters() == 0 || dc != "any" && s.world.DatacenterNamed(dc) == 0) {
-		return fmt.Errorf("dc=%s: there is no such datacenter", dc)
+		return fmt.Errorf("dc=%s: unknown datacenter", dc)
 	}
 	if spec.size, err = st.Number("size"); err != nil || spec.size > kv.MaxValue {
-		return fmt.Errorf("size=%s: not a number up to %d", st.Named["size"], kv.MaxValue)
+		return fmt.Errorf("size=%s: must be a number up to %d", st.Named["size"], kv.MaxValue)
 	}
 	if word, ok := st.Named["mix"]; ok {
 		if spec.mix, err = parseMix(word); err != nil {
@@ -132,20 +131,20 @@ func (s *Set) addClient(group int, spec clientSpec) {
 	c.scheduleNext()
 }
 
-// roll draws whether a fault of the client strikes, and counts the draw.
+// roll reports whether a client fault fires, and counts the trial in the ledger.
 func (c *client) roll(f fault.Kind, r *rand.Rand, rate fault.PPM) bool {
 	fired := fault.Chance(r, rate)
 	c.ledger.Chance(f, rate, fired)
 	return fired
 }
 
-// resetState simulates a crash of the client. Its last request is still under way,
-// but the answer is ignored.
+// resetState simulates a client crash. The last request stays in flight, but its
+// response is ignored.
 func (c *client) resetState() {
 	c.known, c.retry = map[string][]Known{}, nil
 }
 
-// scheduleNext pauses, and then makes the next request.
+// scheduleNext schedules the next request after a random pause.
 func (c *client) scheduleNext() { c.world.After(kernel.Uniform(c.rand, 0, c.think), c.next) }
 
 // next makes one request.
@@ -162,7 +161,8 @@ func (c *client) next() {
 	c.request(via, a)
 }
 
-// pickServer picks whom to ask, or returns nil if nobody answers there.
+// pickServer picks the server for the next request. It returns nil if that server is
+// down.
 func (c *client) pickServer() check.Host {
 	pick := c.rand.Uint64()
 	servers := c.via()
@@ -183,15 +183,16 @@ func (c *client) pickServer() check.Host {
 	return servers[pick%uint64(len(servers))]
 }
 
-// pendingRequest is a request of a client on its way.
+// A pendingRequest is a client request in flight.
 type pendingRequest struct {
 	history.Ask
 	client       *client
 	shortTimeout bool
-	finished     bool // the client waits no longer
+	finished     bool // the client has stopped waiting
 }
 
-// request asks, and goes on when the answer comes or the patience is over.
+// request sends a request. The client continues when the response arrives or the
+// timeout expires.
 func (c *client) request(via check.Host, a history.Ask) {
 	timeout := clientTimeout + a.Wait
 	t := &pendingRequest{Ask: a, client: c, shortTimeout: c.roll(fault.GiveUp, c.faults.giveUp, giveUpRate)}
@@ -202,7 +203,7 @@ func (c *client) request(via check.Host, a history.Ask) {
 	c.world.Ask(c.name, via, a, t.onResponse)
 }
 
-// onTimeout ends the wait, if there was no answer yet.
+// onTimeout stops waiting if no response has arrived yet.
 func (t *pendingRequest) onTimeout() {
 	if !t.finished && t.shortTimeout {
 		t.client.ledger.Effect(fault.GiveUp)
@@ -210,7 +211,7 @@ func (t *pendingRequest) onTimeout() {
 	t.finish(history.Unknown)
 }
 
-// onResponse takes in the answer, which may come late.
+// onResponse handles the response, which may arrive after the timeout.
 func (t *pendingRequest) onResponse(op *history.Op) {
 	t.client.world.Note(t.client.name, opResult{op})
 	if !t.finished {
@@ -219,7 +220,7 @@ func (t *pendingRequest) onResponse(op *history.Op) {
 	t.finish(op.Outcome)
 }
 
-// finish lets the client go on, unless it has.
+// finish moves the client on to its next request, unless it has already moved on.
 func (t *pendingRequest) finish(o history.Outcome) {
 	if t.finished {
 		return
@@ -238,8 +239,9 @@ func (t *pendingRequest) finish(o history.Outcome) {
 	c.scheduleNext()
 }
 
-// updateKnown notes what an answer told. What a stale read told may be older than what
-// is known, unless it is always the same server that is asked.
+// updateKnown records what a response revealed. It ignores stale reads, which may be
+// older than what the client already knows, unless the client always uses the same
+// server.
 func (c *client) updateKnown(op *history.Op) {
 	if op.Outcome != history.Acked || !op.Kind.Writes() && op.Mode == state.Stale && !c.sticky {
 		return
@@ -251,7 +253,7 @@ func (c *client) updateKnown(op *history.Op) {
 	}
 }
 
-// Observations returns what an answer tells of the keys.
+// Observations returns what a completed operation revealed about each key.
 func Observations(o *history.Op) iter.Seq2[string, Known] {
 	return func(yield func(string, Known) bool) {
 		for _, f := range o.Found {
@@ -268,8 +270,8 @@ func Observations(o *history.Op) iter.Seq2[string, Known] {
 	}
 }
 
-// pickKnown returns what the client knows of a key: the last that it was told, or,
-// now and then, what it was told before.
+// pickKnown returns the client's latest observation of a key or, occasionally, an
+// earlier one.
 func (c *client) pickKnown(key string) Known {
 	all, n := c.known[key], c.faults.oldIndex.Uint64()
 	useOld := c.roll(fault.OldIndex, c.faults.oldIndex, oldIndexRate)
@@ -287,8 +289,8 @@ func (c *client) pickKnown(key string) Known {
 	return k
 }
 
-// newRequest makes up a request, or the one that the client is not sure of, as a new
-// one with the same intent.
+// newRequest generates a random request. If a write is due to be retried, it returns
+// that write with a new value instead.
 func (c *client) newRequest() history.Ask {
 	a := history.Ask{Key: "k" + strconv.Itoa(1+c.rand.IntN(c.keys))}
 	task := c.mix.pick(c.rand)
@@ -319,17 +321,17 @@ func (c *client) newRequest() history.Ask {
 	return a
 }
 
-// newValue makes up a value that nobody else writes.
+// newValue returns a value that is unique within the run.
 func (c *client) newValue() string {
 	c.writes++
 	v := c.name + "." + strconv.Itoa(c.writes)
 	return v + strings.Repeat(".", max(c.size-len(v), 0))
 }
 
-// opResult is the end of an operation, for the trace.
+// opResult is the trace event for a completed operation.
 type opResult struct{ *history.Op }
 
-// Mix adds to the hash of a trace how the operation ended.
+// Mix adds the operation's result to the trace hash.
 func (o opResult) Mix(t Hash) {
 	t.Mix(uint64(o.ID)<<16 | uint64(o.Kind)<<8 | uint64(o.Outcome))
 	t.Mix(o.Index)
@@ -339,7 +341,7 @@ func (o opResult) Mix(t Hash) {
 	}
 }
 
-// task is a kind of request that clients make.
+// A task is a kind of client request.
 type task struct {
 	name     string
 	kind     history.Kind
@@ -367,14 +369,13 @@ var tasks = []task{
 	{name: "txn-stale", kind: history.TxnGet, mode: state.Stale},
 }
 
-// mix is how often a client makes each kind of request: a weight for each task.
+// A mix gives the relative frequency of each task.
 type mix []int
 
-// defaultMix is the mix of clients of which nothing else is said. It has no weights
-// for the last tasks.
+// defaultMix is the mix used when the step gives none. The last tasks have no weight.
 var defaultMix = mix{8, 4, 2, 4, 4, 2, 2, 1, 1, 1}
 
-// pick picks a task.
+// pick picks a random task according to the weights.
 func (m mix) pick(r *rand.Rand) task {
 	sum := 0
 	for _, w := range m {
@@ -386,7 +387,7 @@ func (m mix) pick(r *rand.Rand) task {
 			return tasks[i]
 		}
 	}
-	panic("sim: a mix without weights")
+	panic("sim: the mix has no weights")
 }
 
 // CheckMix returns an error if s is not a valid "mix" argument of the "clients" step.
@@ -395,7 +396,7 @@ func CheckMix(s string) error {
 	return err
 }
 
-// parseMix reads a mix such as put:2,get:1. What it does not name has no weight.
+// parseMix parses a mix such as put:2,get:1. Tasks that it omits get weight 0.
 func parseMix(s string) (mix, error) {
 	m, sum := make(mix, len(tasks)), 0
 	for part := range strings.SplitSeq(s, ",") {
@@ -407,13 +408,13 @@ func parseMix(s string) (mix, error) {
 			for _, j := range tasks {
 				names = append(names, j.name)
 			}
-			return nil, fmt.Errorf("mix=%s: %q is no KIND:WEIGHT; kinds are %s", s, part, strings.Join(names, ", "))
+			return nil, fmt.Errorf("mix=%s: %q is not KIND:WEIGHT; the kinds are %s", s, part, strings.Join(names, ", "))
 		}
 		m[i] = n
 		sum += n
 	}
 	if sum == 0 {
-		return nil, fmt.Errorf("mix=%s: nothing has a weight", s)
+		return nil, fmt.Errorf("mix=%s: at least one weight must be positive", s)
 	}
 	return m, nil
 }

@@ -1,10 +1,10 @@
 // Package workload implements the simulated users that put load on a cluster.
 // It is internal to the simulator.
 //
-// A scenario step such as "clients 3" starts a workload, which then schedules its
-// own requests in virtual time until it is stopped. Each workload draws from its
-// own random stream, so adding one does not change the draws of the others.
-// Workloads reach the cluster only through the [World] interface.
+// A scenario step such as "clients 3" starts a workload, which then schedules its own
+// requests in virtual time until it is stopped. Each workload has its own random
+// stream, so adding one does not change the choices of the others. Workloads reach the
+// cluster only through the [World] interface.
 //
 //	step      file         workload
 //	clients   client.go    reads, writes and watches keys

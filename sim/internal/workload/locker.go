@@ -17,47 +17,46 @@ import (
 	"praetor/sim/scenario"
 )
 
-// locker is a client that uses locks. It creates a session and renews it,
-// acquires and releases locks, ends the session, and sometimes crashes while it
-// holds locks.
+// A locker is a client that uses locks. It creates and renews a session, acquires and
+// releases locks, destroys the session, and sometimes crashes while holding locks.
 //
-// It is careful. If the outcome of a request is unknown, it assumes that it has
-// lost all its locks. It trusts a lock only for one TTL after it sent the last
-// renewal. But it also makes mistakes: it releases locks that it does not hold,
-// and renews late.
+// It is conservative: if the outcome of a request is unknown, it assumes that it has
+// lost all its locks, and it trusts a lock for only one TTL after sending the last
+// renewal. It also makes mistakes, such as releasing locks that it does not hold and
+// renewing late.
 type locker struct {
 	lockerSpec
 	*Set
 	name      string
 	group     int
 	rand      *rand.Rand
-	strayRand *rand.Rand    // what strays
-	sessions  int           // sessions so far
-	writes    int           // that strayed, so far
-	lease     *sessionLease // nil: no session
+	strayRand *rand.Rand    // for stray writes and flags
+	sessions  int           // number of sessions created so far
+	writes    int           // number of stray writes so far
+	lease     *sessionLease // nil if it has no session
 	stopped   bool
 }
 
 // lockerSpec configures a locker.
 type lockerSpec struct {
-	keys  int           // it uses the keys lock1, lock2 and so on
-	think time.Duration // the longest time between two requests
-	ttl   time.Duration // of its sessions, at most; a third of that at least
-	delay time.Duration // their lock-delays, at most
+	keys  int           // number of keys, named lock1, lock2, and so on
+	think time.Duration // maximum pause between requests
+	ttl   time.Duration // maximum session TTL; the minimum is a third of this
+	delay time.Duration // maximum lock-delay
 
-	strays int  // of a hundred requests, so many write or delete a lock's key without a session
-	cas    bool // half of those writes are a check-and-set
-	flags  bool // it acquires with flags, so that some writes change nothing else
+	strays int  // percentage of requests that write or delete a lock's key without a session
+	cas    bool // make half of the stray writes check-and-set
+	flags  bool // acquire with flags, so that some writes change only the flags
 }
 
-// sessionLease is what a locker knows of its session.
+// A sessionLease is a locker's view of its session.
 type sessionLease struct {
 	session kv.Session
-	since   time.Duration // when the last request began whose answer said that it lives
-	locks   []heldLock    // that it holds
+	since   time.Duration // start of the last request that confirmed the session is alive
+	locks   []heldLock    // the locks that it holds
 }
 
-// heldLock is a lock that was acquired, with the index of the log entry that did it.
+// A heldLock is an acquired lock and the log index at which it was acquired.
 type heldLock struct {
 	key   string
 	index uint64
@@ -67,10 +66,10 @@ func (l *sessionLease) holds(key string) bool {
 	return slices.ContainsFunc(l.locks, func(t heldLock) bool { return t.key == key })
 }
 
-// valid reports whether the session's TTL certainly has not run out.
+// valid reports whether the session's TTL is certain not to have expired.
 func (l *sessionLease) valid(now time.Duration) bool { return now < l.since+l.session.TTL }
 
-// StartLockers starts clients that take locks.
+// StartLockers runs the "lockers" step, which starts clients that acquire locks.
 func (s *Set) StartLockers(st scenario.Step) (err error) {
 	n, err := strconv.Atoi(st.Args[0])
 	if err != nil || n < 1 || n > 1000 {
@@ -91,7 +90,7 @@ func (s *Set) StartLockers(st scenario.Step) (err error) {
 		return err
 	}
 	if spec.strays, err = st.Number("strays"); err != nil || spec.strays > 100 {
-		return fmt.Errorf("strays=%s: not a number up to 100", st.Named["strays"])
+		return fmt.Errorf("strays=%s: must be a number up to 100", st.Named["strays"])
 	}
 	for range n {
 		s.addLocker(s.world.Group(), spec)
@@ -116,7 +115,7 @@ func (l *locker) next() {
 		return
 	}
 	if l.lease != nil && !l.lease.valid(l.world.Now()) && l.rand.IntN(4) == 0 {
-		l.lease = nil // it gives it up
+		l.lease = nil // abandon the session
 	}
 	pick := l.rand.Uint64()
 	servers := l.runningServersIn(l.group)
@@ -133,7 +132,7 @@ func (l *locker) next() {
 	l.request(via, o)
 }
 
-// newRequest makes up a request, or nil.
+// newRequest generates a random request. It returns nil to skip this turn.
 func (l *locker) newRequest(via check.Host) *LockOp {
 	o := &LockOp{Client: l.name}
 	if l.strays > 0 && l.strayRand.IntN(100) < l.strays {
@@ -153,7 +152,7 @@ func (l *locker) newRequest(via check.Host) *LockOp {
 	key := fmt.Sprintf("lock%d", 1+l.rand.IntN(l.keys))
 	holdsLock := len(l.lease.locks) > 0
 	switch roll := l.rand.IntN(100); {
-	case roll < 40 || !l.lease.valid(l.world.Now()): // perhaps it lives still
+	case roll < 40 || !l.lease.valid(l.world.Now()): // the session may still be alive
 		o.Kind = LockRenew
 	case roll < 75:
 		o.Kind, o.Key = LockAcquire, key
@@ -165,9 +164,9 @@ func (l *locker) newRequest(via check.Host) *LockOp {
 	case roll < 90:
 		o.Kind = LockDestroy
 	case roll < 93:
-		o.Kind, o.Key = LockRelease, key // perhaps another's
+		o.Kind, o.Key = LockRelease, key // another session may hold it
 	case roll < 95:
-		l.lease = nil // it crashes, and another begins in its place
+		l.lease = nil // crash; a new locker takes over
 		return nil
 	default:
 		return nil
@@ -175,8 +174,8 @@ func (l *locker) newRequest(via check.Host) *LockOp {
 	return o
 }
 
-// newSession makes up a session, on the node of some agent, with some of the
-// checks that the catalog has of it.
+// newSession generates a session on a random node, tied to a random subset of that
+// node's checks in the catalog.
 func (l *locker) newSession(via check.Host) kv.Session {
 	l.sessions++
 	session := kv.Session{
@@ -193,7 +192,7 @@ func (l *locker) newSession(via check.Host) kv.Session {
 	nodes, _ := c.Nodes(nil)
 	nodes = slices.DeleteFunc(nodes, func(n *catalog.Node) bool { return model.Owns(n.Node) })
 	if len(nodes) == 0 {
-		session.Node = via.Name() // which will be refused
+		session.Node = via.Name() // the request will be rejected
 		return session
 	}
 	session.Node = nodes[l.rand.IntN(len(nodes))].Node
@@ -206,10 +205,11 @@ func (l *locker) newSession(via check.Host) kv.Session {
 	return session
 }
 
-// request asks, and goes on when the answer comes or the patience is over.
+// request sends a request. The locker continues when the response arrives or the
+// timeout expires.
 func (l *locker) request(via check.Host, o *LockOp) {
 	lease, waiting := l.lease, true
-	switch o.Kind { // what it gives up it trusts in no more
+	switch o.Kind { // stop trusting a lock before giving it up
 	case LockRelease:
 		lease.locks = slices.DeleteFunc(lease.locks, func(t heldLock) bool { return t.key == o.Key })
 	case LockDestroy:
@@ -231,7 +231,7 @@ func (l *locker) request(via check.Host, o *LockOp) {
 	})
 }
 
-// handleResponse takes in an answer.
+// handleResponse updates the lease from a completed request.
 func (l *locker) handleResponse(lease *sessionLease, o *LockOp) {
 	switch {
 	case o.Outcome == history.Unknown, o.Outcome == history.Refused && o.Kind != LockCreate, o.Kind == LockDestroy:
@@ -241,14 +241,14 @@ func (l *locker) handleResponse(lease *sessionLease, o *LockOp) {
 	case o.Kind == LockRenew && o.Outcome == history.Acked:
 		lease.since = o.Begin
 	case o.Kind == LockRenew && o.Outcome == history.Unmet:
-		l.lease = nil // it has ended
+		l.lease = nil // the session has ended
 	case o.Kind == LockAcquire && o.Outcome == history.Acked && !lease.holds(o.Key):
 		lease.locks = append(lease.locks, heldLock{o.Key, o.Index})
 		l.check.Sessions.Holds(o.Via, l.holding(heldLock{o.Key, o.Index}), o, l.otherHoldings())
 	}
 }
 
-// holding describes a lock of a locker to the checkers.
+// holding describes one of the locker's locks to the checkers.
 func (l *locker) holding(t heldLock) check.Holding {
 	return check.Holding{
 		Client: l.name, Session: l.lease.session.ID, Key: t.key, Index: t.index,
@@ -256,7 +256,7 @@ func (l *locker) holding(t heldLock) check.Holding {
 	}
 }
 
-// otherHoldings returns the locks that the other lockers of the group hold.
+// otherHoldings returns the locks held by the group's other lockers.
 func (l *locker) otherHoldings() (list []check.Holding) {
 	for _, other := range l.lockers {
 		if other == l || other.group != l.group || other.lease == nil {

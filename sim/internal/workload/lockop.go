@@ -12,20 +12,20 @@ import (
 	"praetor/sim/history"
 )
 
-// LockKind says what somebody asks for who uses sessions and locks.
+// A LockKind is a kind of session or lock request.
 type LockKind uint8
 
 // The kinds of lock requests.
 const (
-	LockCreate LockKind = iota // begin a session
+	LockCreate LockKind = iota // create a session
 	LockRenew
 	LockDestroy
 	LockAcquire
 	LockRelease
-	LockDelete     // the key, with its lock
-	LockDeleteTree // all keys that begin with it, with their locks
-	LockWrite      // the key, as who knows nothing of locks does
-	LockCAS        // the same, if the key is at an index
+	LockDelete     // delete the key, including its lock
+	LockDeleteTree // delete all keys with this prefix, including their locks
+	LockWrite      // write the key, ignoring its lock
+	LockCAS        // like LockWrite, but only if the key is at a given index
 )
 
 var lockKindNames = [...]string{
@@ -34,24 +34,23 @@ var lockKindNames = [...]string{
 	LockDeleteTree: "delete tree", LockWrite: "write", LockCAS: "cas",
 }
 
-// LockOp is one request about a session or a lock, from its beginning to its
-// end.
+// A LockOp is a session or lock request together with its result.
 type LockOp struct {
 	Kind    LockKind
-	Session kv.Session // of which all but the ID counts only for a create
-	Key     string     // of a lock
-	Value   string     // that LockWrite and LockCAS write
-	Want    uint64     // the index that LockCAS names
-	Flags   int        // that LockAcquire writes
+	Session kv.Session // only ID is used, except by LockCreate
+	Key     string     // the lock's key
+	Value   string     // for LockWrite and LockCAS
+	Want    uint64     // expected index, for LockCAS
+	Flags   int        // for LockAcquire
 
 	Client, Via string
 	Begin, End  time.Duration
 	Outcome     history.Outcome
-	Index       uint64 // of the log, at which it was carried out
+	Index       uint64 // log index at which it was applied
 	Err         error
 }
 
-// Command returns what is submitted.
+// Command returns the encoded log command for the request.
 func (o *LockOp) Command() []byte {
 	id := o.Session.ID
 	switch o.Kind {
@@ -70,7 +69,7 @@ func (o *LockOp) Command() []byte {
 	return state.KVCommand(kv.Command{Op: op, Key: o.Key, Value: []byte(o.Value), CAS: o.Want})
 }
 
-// String tells what was asked for and how it ended.
+// String describes the request and its outcome.
 func (o *LockOp) String() string {
 	text := lockKindNames[o.Kind]
 	switch o.Kind {
@@ -90,10 +89,10 @@ func (o *LockOp) String() string {
 	return text
 }
 
-// Mix adds to the hash of a trace how the request ended.
+// Mix adds the request's outcome to the trace hash.
 func (o *LockOp) Mix(t Hash) { t.Mix(uint64(o.Kind)<<8 | uint64(o.Outcome)) }
 
-// Line returns the step that makes the request of a locker.
+// Line returns a scenario step that makes the same request.
 func (o *LockOp) Line() string {
 	via := fmt.Sprintf(" via %s", o.Via)
 	switch o.Kind {
@@ -120,7 +119,7 @@ func (o *LockOp) Line() string {
 	return "release " + o.Key + " " + o.Session.ID + via
 }
 
-// sessionArgs returns the arguments of a step that begins the session.
+// sessionArgs returns the arguments of a "session" step that creates the session.
 func sessionArgs(session *kv.Session) string {
 	args := fmt.Sprintf("%s on=%s ttl=%v", session.ID, session.Node, session.TTL)
 	if session.LockDelay > 0 {

@@ -12,19 +12,19 @@ import (
 	"praetor/sim/scenario"
 )
 
-// operator runs services on the hosts. It registers each one, and later changes
+// An operator runs services on the hosts. It registers each service and later changes
 // its health, or deregisters it and registers it again.
 type operator struct {
 	*Set
 	rand    *rand.Rand
-	flip    time.Duration // the mean time between two changes
+	flip    time.Duration // mean time between changes
 	apps    []Service
-	tags    int // that it has given out
+	tags    int // number of tags assigned so far
 	stopped bool
 }
 
-// StartServices registers so many instances, of a few services, over the hosts
-// of the group, and lets their health change now and then.
+// StartServices runs the "services" step. It spreads instances of a few services across
+// the group's hosts and changes their health at random intervals.
 func (s *Set) StartServices(st scenario.Step) error {
 	n, err := strconv.Atoi(st.Args[0])
 	if err != nil || n < 1 || n > 1000 {
@@ -43,8 +43,8 @@ func (s *Set) StartServices(st scenario.Step) error {
 	return s.addServices(n, names, flip)
 }
 
-// addServices registers n instances of services s1, s2 and so on, in turn over
-// the hosts of the group.
+// addServices registers n instances of the services s1, s2, and so on, round-robin
+// across the group's hosts.
 func (s *Set) addServices(n, names int, flip time.Duration) error {
 	hs := s.members(s.world.Group())
 	o := &operator{Set: s, rand: kernel.Stream(s.seed, fmt.Sprintf("services %d", len(s.operators))), flip: flip}
@@ -63,7 +63,7 @@ func (s *Set) addServices(n, names int, flip time.Duration) error {
 	return nil
 }
 
-// randomService draws how an instance is checked.
+// randomService returns a service definition with a random health check.
 func randomService(r *rand.Rand, name, id string) local.Service {
 	c := local.Check{Probe: local.Probe{Kind: local.KindTTL, TTL: time.Duration(5+r.IntN(10)) * time.Second}}
 	if r.IntN(2) == 0 {
@@ -85,8 +85,8 @@ func (o *operator) scheduleNext() {
 	}
 }
 
-// retag registers an instance with another tag, and soon with one more: the
-// second time often while its agent still writes the first one.
+// retag registers an instance with a new tag twice in quick succession. The second
+// registration often arrives while the agent is still syncing the first.
 func (o *operator) retag(a Service) {
 	next := func() {
 		if a.Registered() && !o.stopped {
@@ -124,6 +124,6 @@ func (o *operator) act() {
 	o.scheduleNext()
 }
 
-// Silent is what turns an instance into one that does not report to its check;
-// how it is stays as it was.
+// Silent is a pseudo-status that makes an instance stop updating its check without
+// changing its true health.
 const Silent = "silent"

@@ -15,17 +15,18 @@ import (
 	"praetor/sim/scenario"
 )
 
-// resolver is an app that looks services up, again and again.
+// A resolver is an application that repeatedly looks up services.
 type resolver struct {
 	*Set
 	rand           *rand.Rand
-	think          time.Duration // the longest time between two look-ups
-	queries        bool          // it also uses prepared queries
-	queriesCreated int           // of those, by it
+	think          time.Duration // maximum pause between lookups
+	queries        bool          // also use prepared queries
+	queriesCreated int           // number of prepared queries created so far
 	stopped        bool
 }
 
-// StartLookups starts apps that look services up.
+// StartLookups runs the "lookups" step, which starts applications that look up
+// services.
 func (s *Set) StartLookups(st scenario.Step) error {
 	n, err := strconv.Atoi(st.Args[0])
 	if err != nil || n < 1 || n > 1000 {
@@ -43,7 +44,7 @@ func (s *Set) StartLookups(st scenario.Step) error {
 	return nil
 }
 
-// next makes one look-up at the agent of a host that runs.
+// next makes one lookup on a random running agent.
 func (r *resolver) next() {
 	if r.stopped {
 		return
@@ -62,9 +63,8 @@ func (r *resolver) next() {
 	r.world.LookUp(h, name)
 }
 
-// query makes one use of a prepared query, for the instances of a service, at
-// the server on a host: it is executed, or stored if there is none; bound to a
-// session, if there are some, as often as not.
+// query executes the prepared query for a service on h's server. If the query does not
+// exist, it creates it instead, and half of the time binds it to an existing session.
 func (r *resolver) query(h check.Host, service string) {
 	name := "q-" + service
 	bind, sessionPick := r.rand.IntN(2) == 0, r.rand.Uint64()
@@ -81,9 +81,9 @@ func (r *resolver) query(h check.Host, service string) {
 	})
 }
 
-// CreateQuery returns the command that stores a prepared query. One with a
-// session ends with it. One with other datacenters asks those if there are no
-// instances here.
+// CreateQuery returns the command that stores a prepared query. If session is set, the
+// query is deleted when that session ends. If there are no local instances, the query
+// fails over to the given datacenters.
 func CreateQuery(id, name, service, session string, failover ...string) []byte {
 	return state.CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: &catalog.Query{
 		ID: id, Name: name, Session: session, Service: catalog.ServiceQuery{Service: service, Failover: catalog.QueryFailover{Datacenters: failover}},

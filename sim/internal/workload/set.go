@@ -18,7 +18,7 @@ type Set struct {
 	users     []*user
 	operators []*operator
 	resolvers []*resolver
-	tokens    *tokenWorkload // or nil
+	tokens    *tokenWorkload // may be nil
 }
 
 // NewSet returns an empty Set whose workloads derive their random streams from seed.

@@ -15,27 +15,27 @@ import (
 	"praetor/sim/scenario"
 )
 
-// tokenWorkload is an operator who makes and revokes tokens, and programs that use
-// them at any agent, also after their end.
+// A tokenWorkload simulates an operator who creates and revokes tokens, and programs
+// that use those tokens on random agents, even after they are revoked.
 type tokenWorkload struct {
 	*Set
 	group   int
 	rand    *rand.Rand
 	trust   acl.Trust
 	created int
-	issued  []*check.Token // whose creation was acknowledged
+	issued  []*check.Token // tokens whose creation was acknowledged
 	auth    Authenticator
 	stopped bool
 }
 
 const (
-	maxTokenInterval = time.Second            // the longest time between two tokens
-	maxTokenLifetime = 6 * time.Second        // the longest time until one is revoked
-	maxTokenThink    = 100 * time.Millisecond // the longest time between two requests of a program
-	tokensUsed       = 24                     // the newest ones
+	maxTokenInterval = time.Second            // between creating two tokens
+	maxTokenLifetime = 6 * time.Second        // until a token is revoked
+	maxTokenThink    = 100 * time.Millisecond // between two requests of one program
+	tokensUsed       = 24                     // programs use only this many recent tokens
 )
 
-// ruleNames are few and begin alike, so that rules compete.
+// ruleNames is a small set of names with shared prefixes, so that ACL rules overlap.
 var ruleNames = []string{"", "a", "ab", "abc"}
 
 // StartTokens runs the "tokens" step, which replaces any earlier token workload.
@@ -71,7 +71,7 @@ func (t *tokenWorkload) repeat(maxInterval time.Duration, do func()) {
 	})
 }
 
-// anyAgent returns an agent that runs, or nil.
+// anyAgent returns a random running agent, or nil.
 func (t *tokenWorkload) anyAgent() check.Agent {
 	if hs := t.runningAgentsIn(t.group); len(hs) > 0 {
 		return hs[t.rand.IntN(len(hs))].Agent()
@@ -79,7 +79,8 @@ func (t *tokenWorkload) anyAgent() check.Agent {
 	return nil
 }
 
-// write sends commands to a server, one after the other. done is called if all were acknowledged.
+// write submits commands to a server one at a time. It calls done if all of them are
+// acknowledged.
 func (t *tokenWorkload) write(p check.Agent, done func(), commands ...acl.Command) {
 	if len(commands) == 0 {
 		done()
@@ -92,7 +93,7 @@ func (t *tokenWorkload) write(p check.Agent, done func(), commands ...acl.Comman
 	}
 }
 
-// create makes a token that has two policies of random rules through a role.
+// create creates a token with one role, which has two policies of random rules.
 func (t *tokenWorkload) create() {
 	t.created++
 	name := fmt.Sprint("t", t.created)
@@ -117,7 +118,8 @@ func (t *tokenWorkload) create() {
 
 func (t *tokenWorkload) anyName() string { return ruleNames[t.rand.IntN(len(ruleNames))] }
 
-// revoke deletes a token or its role after a while, and tries until that is acknowledged.
+// revoke deletes a token or its role after a random delay, retrying until the deletion
+// is acknowledged.
 func (t *tokenWorkload) revoke(expected *check.Token, row acl.Ref) {
 	t.world.After(kernel.Uniform(t.rand, 0, maxTokenLifetime), func() {
 		if expected.Revoked == 0 && !t.stopped {
@@ -128,7 +130,8 @@ func (t *tokenWorkload) revoke(expected *check.Token, row acl.Ref) {
 	})
 }
 
-// use makes one request. An agent that cannot check the token refuses, which breaks no rule.
+// use makes one request with a token. An agent that cannot resolve the token rejects
+// the request, which violates no invariant.
 func (t *tokenWorkload) use() {
 	p := t.anyAgent()
 	if p == nil || len(t.issued) == 0 {
@@ -145,11 +148,11 @@ func (t *tokenWorkload) use() {
 	t.auth.Identify(p, u.Secret, stale, authorize)
 }
 
-// aclDecision is the verdict on a request, for the trace.
+// aclDecision is the trace event for an authorization decision.
 type aclDecision check.Use
 
 func (j aclDecision) String() string {
-	return fmt.Sprintf("acl: %s asks for %v: allowed=%v", j.Secret, j.Request, j.Allowed)
+	return fmt.Sprintf("acl: %s requests %v: allowed=%v", j.Secret, j.Request, j.Allowed)
 }
 
 func (j aclDecision) Mix(t Hash) { t.Text(j.String()) }

@@ -15,16 +15,16 @@ import (
 	"praetor/sim/scenario"
 )
 
-// user is a program that sends random commands of every kind to any server. It does
-// not wait for answers, and makes no sense of them: package model judges them.
+// A user is a program that sends random commands of every kind to random servers. It
+// neither waits for responses nor interprets them; package model checks them.
 type user struct {
 	*Set
 	name     string
 	group    int
 	rand     *rand.Rand
-	think    time.Duration // the longest time between two bursts of commands
+	think    time.Duration // maximum pause between bursts of commands
 	restores bool
-	backup   []byte // that it has saved, and not restored yet
+	backup   []byte // saved but not yet restored
 	stopped  bool
 }
 
@@ -48,7 +48,7 @@ func (s *Set) StartUsers(st scenario.Step) error {
 	return nil
 }
 
-// next sends up to four commands at once, so that servers apply them in one batch.
+// next sends up to four commands concurrently so that servers apply them in one batch.
 func (u *user) next() {
 	if u.stopped {
 		return
@@ -63,7 +63,7 @@ func (u *user) next() {
 		u.saveOrRestore(via)
 		return
 	}
-	if v := view(via); u.rand.IntN(20) == 0 { // what the model leaves to the comparison of servers
+	if v := view(via); u.rand.IntN(20) == 0 { // not modeled; checked only by comparing servers
 		config := v.AutopilotConfig()
 		config.MaxTrailingLogs = 250 + u.rand.Uint64N(3)
 		u.world.Submit(via.Agent(), state.CASAutopilotCommand(config, v.Autopilot.ModifyIndex), func(server.Response) {})
@@ -82,11 +82,12 @@ func (u *user) next() {
 	}
 }
 
-// saveOrRestore saves a backup of a server's state, and the next time restores it.
+// saveOrRestore alternates between saving a backup of a server's state and restoring
+// it.
 func (u *user) saveOrRestore(via check.Host) {
 	if u.backup == nil {
 		var saved bytes.Buffer
-		state.SaveState(&saved, view(via)) // a buffer takes everything
+		state.SaveState(&saved, view(via)) // writing to a buffer cannot fail
 		u.backup = saved.Bytes()
 		return
 	}
@@ -94,11 +95,12 @@ func (u *user) saveOrRestore(via check.Host) {
 	u.backup = nil
 }
 
-// Flood writes so many keys that the store treats their deletion in another way.
+// Flood runs the "flood" step, which writes enough keys that the store deletes them
+// through a different code path.
 func (s *Set) Flood(scenario.Step) error {
 	servers := s.runningServersIn(s.world.Group())
 	if len(servers) == 0 {
-		s.world.Say("--", "flood does nothing: no server runs")
+		s.world.Say("--", "flood does nothing: no server is running")
 		return nil
 	}
 	for _, c := range model.Flood() {
@@ -109,7 +111,7 @@ func (s *Set) Flood(scenario.Step) error {
 	return nil
 }
 
-// commandResult is the end of a user's command, for the trace.
+// commandResult is the trace event for a completed user command.
 type commandResult struct {
 	command model.Command
 	resp    server.Response

@@ -4,7 +4,7 @@ import {html} from '../../../ui/page/vendor/lit-html.js'
 
 /** The invariant that `expect` steps check. A fault added by the reader often violates it, which is not
  * a bug. */
-export const expectation = 'what the scenario expects'
+export const expectation = 'scenario expectations hold'
 
 /** @param {import('./simulator.js').Reply} reply @param {() => void} continueRun */
 export function verdict({error, rule, detail, virtual = 0, hash, partial}, continueRun) {

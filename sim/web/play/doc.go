@@ -1,5 +1,6 @@
-// Package play answers the requests of the simulator's web page. [Run] plays a
-// scenario, with one more fault if the reader has clicked on a life line, and
-// returns the trace and the picture. The package knows nothing of browsers, so
-// ordinary tests cover it.
+// Package play handles requests from the simulator's web page. [Run] runs a scenario,
+// with an extra fault if the reader has clicked on a lifeline, and returns the trace
+// and the diagram. The package does not depend on a browser, so ordinary tests cover
+// it. It is exported only for the project's own commands, so users should not import
+// it.
 package play

@@ -10,21 +10,23 @@ import (
 	"praetor/sim/world"
 )
 
-// Fault is a step that is to happen at a moment of a run.
+// A Fault is a step to run at a given time.
 type Fault struct {
 	At   time.Duration
 	Step string // such as "crash n1"
 }
 
-// minTimeAfterFault is how long a run goes on after a fault at least, to show its effect.
+// minTimeAfterFault is how long a run continues after a fault, at a minimum, to show
+// its effect.
 const minTimeAfterFault = 10 * time.Second
 
-// addTo returns the scenario with the line "when AT: STEP" before the step that is
-// under way at that time. The run stays the same up to the fault: the line takes no
-// time, and the steps before it keep their line numbers, which seed their choices.
+// addTo returns the scenario with the line "when AT: STEP" inserted before the step
+// that is in progress at that time. The run is unchanged up to the fault, because the
+// new line takes no time and earlier steps keep the line numbers that seed their random
+// choices.
 func (f Fault) addTo(s *scenario.Scenario, seed uint64) (*scenario.Scenario, error) {
 	var done []time.Duration
-	// If a step is impossible, the run with the fault reports that.
+	// Ignore errors here; the run with the fault will report an invalid step.
 	r, _ := world.Play(s, world.Options{Seed: seed, Done: &done, Until: f.At + minTimeAfterFault, MaxEvents: maxEvents})
 	lines := strings.Split(strings.TrimRight(s.Text, "\n"), "\n")
 	pos := len(lines)

@@ -13,38 +13,38 @@ import (
 	"praetor/sim/world"
 )
 
-// Request names a run. Its strings are as the reader typed them.
+// A Request describes a run. Its strings are unvalidated input from the reader.
 type Request struct {
-	Name     string // of a scenario that comes with the simulator, or of Text
-	Text     string // the scenario; "": that of Name
+	Name     string // name of a built-in scenario, or a name for Text
+	Text     string // the scenario; if empty, Name selects it
 	Seed     string
-	From, To string // the time to draw, as for "sim run"
-	Fault    *Fault // to add to the scenario first; or nil
-	Preview  bool   // play only the beginning of a long run
+	From, To string // time range to draw, as for "sim run"
+	Fault    *Fault // added to the scenario before the run; may be nil
+	Preview  bool   // run only the beginning of a long run
 }
 
-// Reply is what came of a run. If a step was impossible, it has an Error and also
-// shows the run up to that step.
+// A Reply is the result of a run. If a step was invalid, the reply has an Error and
+// also shows the run up to that step.
 type Reply struct {
 	Error   string        `json:"error"`
-	Text    string        `json:"text"`  // the scenario that was played
-	Title   string        `json:"title"` // its first sentence, if it opens with a comment
+	Text    string        `json:"text"`  // the scenario that was run
+	Title   string        `json:"title"` // its first sentence, if it starts with a comment
 	Trace   string        `json:"trace"`
 	Hash    string        `json:"hash"`
 	Virtual time.Duration `json:"virtual"`
-	Rule    string        `json:"rule"`   // that was broken, or ""
-	Detail  string        `json:"detail"` // how it was broken
+	Rule    string        `json:"rule"`   // the violated invariant, or ""
+	Detail  string        `json:"detail"` // details of the violation
 	View    *story.View   `json:"view"`
-	Partial bool          `json:"partial"` // it is a preview, and has only Text, Title and View
+	Partial bool          `json:"partial"` // a preview; only Text, Title, and View are set
 }
 
-// maxEvents bounds a run, because its record must fit into a browser's memory.
+// maxEvents limits a run, because its record must fit in a browser's memory.
 const maxEvents = 400_000
 
-// previewEvents is the length of a preview. So many events fill a screen.
+// previewEvents is the length of a preview, which is enough to fill a screen.
 const previewEvents = 1000
 
-// Run plays what the request names.
+// Run runs the scenario that q describes.
 func Run(q Request) Reply {
 	r := Reply{Text: q.Text}
 	if err := r.run(q); err != nil {
@@ -56,7 +56,7 @@ func Run(q Request) Reply {
 func (r *Reply) run(q Request) error {
 	seed, err := strconv.ParseUint(q.Seed, 10, 64)
 	if err != nil {
-		return fmt.Errorf("the seed %q is not a whole number from 0", q.Seed)
+		return fmt.Errorf("the seed %q is not a non-negative integer", q.Seed)
 	}
 	window, err := q.window()
 	if err != nil {
@@ -87,7 +87,7 @@ func (r *Reply) run(q Request) error {
 	var x *story.Explanation
 	if f := result.Failure; f != nil {
 		r.Rule, r.Detail = f.Rule, f.Detail
-		if f.Law().Section != "the scenario" { // else the whole run says more than an explanation
+		if f.Law().Section != "the scenario" { // for an unmet expectation, the whole run is more useful than an explanation
 			if x, _, err = world.ExplainRun(s, o, result); err != nil {
 				return err
 			}
@@ -98,7 +98,7 @@ func (r *Reply) run(q Request) error {
 	}
 	r.View = new(story.NewView(result.Record, x, window))
 	if result.Counts.Events > maxEvents {
-		return fmt.Errorf("the browser stops a run after %d events; sim run plays all of it", maxEvents)
+		return fmt.Errorf("the browser stops a run after %d events; use \"sim run\" for the full run", maxEvents)
 	}
 	return stepErr
 }

@@ -32,7 +32,7 @@ func TestDetailsAreDrawnAndDoNotChangeTheRun(t *testing.T) {
 		}
 		for _, label := range labels {
 			if !strings.Contains(got.View.SVG, label) {
-				t.Errorf("%s: the picture has no %q", name, label)
+				t.Errorf("%s: the diagram does not contain %q", name, label)
 			}
 		}
 	}
@@ -62,13 +62,13 @@ func TestFaultFiresOnTimeWithoutChangingEarlierEvents(t *testing.T) {
 			t.Errorf("at %v: %s\n%s\n%s", at, r.Error, r.Text, r.Trace)
 		}
 		if again := Run(Request{Text: r.Text, Seed: "1"}); again.Hash != r.Hash {
-			t.Errorf("at %v: the new text plays another run", at)
+			t.Errorf("at %v: rerunning the returned text gives a different run", at)
 		}
 	}
 }
 
-// A reader's fault may spoil what the scenario expects. It must not make correct code
-// look wrong, not even during "quiet".
+// A fault added by the reader may cause an expectation to fail, but it must never make
+// correct code violate an invariant, even during "quiet".
 func TestAddedFaultViolatesNoProtocolInvariant(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it runs a scenario eight times")
 	for _, step := range []string{"crash n2", "isolate n3", "pause n2 for 5s", "disk n2 sync=200ms"} {
@@ -91,7 +91,7 @@ func TestInvalidRequestReturnsError(t *testing.T) {
 		"move the line up": {Text: "servers 3\nwait 2s\nwhen 1s: crash n1", Seed: "1"},
 	} {
 		if r := Run(q); !strings.Contains(r.Error, want) {
-			t.Errorf("%+v: the error is %q, want %q in it", q, r.Error, want)
+			t.Errorf("Run(%+v).Error = %q, want it to contain %q", q, r.Error, want)
 		}
 	}
 }

@@ -1,8 +1,8 @@
 //go:build js
 
-// Command wasm is the simulator in a browser. It reads a request from the global
-// variable "request", writes the reply to "reply", both as JSON, and ends. The page
-// starts it anew for each run, because a planted bug is switched on at the start.
+// Command wasm runs the simulator in a browser. It reads a JSON request from the global
+// variable "request", writes a JSON reply to "reply", and exits. The page restarts it
+// for each run, because planted bugs are enabled at startup.
 package main
 
 import (
@@ -24,7 +24,7 @@ func main() {
 	}
 	b, err := json.Marshal(r)
 	if err != nil {
-		panic(err) // a reply has only numbers and strings
+		panic(err) // a reply contains only numbers and strings
 	}
 	js.Global().Set("reply", string(b))
 }

@@ -1,9 +1,9 @@
-// Package definition gives service and check definitions their meaning.
+// Package definition validates and normalizes service and check definitions.
 //
-// Every definition takes the same path, whether it comes from a configuration
-// file, from the command line or over HTTP. The UnmarshalJSON methods of
-// [api.ServiceDefinition] and [api.CheckDefinition] read its fields, and this
-// package converts the result to the normalized form that the agent runs.
+// Every definition takes the same path, whether it comes from a configuration file, the
+// command line or HTTP. The UnmarshalJSON methods of [api.ServiceDefinition] and
+// [api.CheckDefinition] parse its fields, and this package converts the result to the
+// normalized form that the agent runs.
 package definition
 
 import (
@@ -16,8 +16,8 @@ import (
 	"praetor/internal/local"
 )
 
-// Service converts and normalizes a service with its checks. The warnings say
-// what was changed. An error says why the definition cannot be used.
+// Service converts and normalizes a service and its checks. The warnings describe any
+// values that were adjusted. The error explains why the definition is unusable.
 func Service(d api.ServiceDefinition, from local.Source) (local.Service, []string, error) {
 	s := local.Service{Spec: d.Spec(), Source: from}
 	var w warnings
@@ -32,7 +32,7 @@ func Service(d api.ServiceDefinition, from local.Source) (local.Service, []strin
 	return s, append(w, more...), err
 }
 
-// Check is like Service, for a check that is defined on its own.
+// Check is like Service, for a standalone check.
 func Check(d api.CheckDefinition, from local.Source) (local.Check, []string, error) {
 	var w warnings
 	c, err := checkFrom(d, from, &w)
@@ -45,17 +45,17 @@ func Check(d api.CheckDefinition, from local.Source) (local.Check, []string, err
 
 type warnings []string
 
-// clamp returns the number within the limits that is closest to n.
+// clamp limits n to the range [lo, hi], and records a warning if that changes it.
 func (w *warnings) clamp(field string, n, lo, hi int) int {
 	used := min(max(n, lo), hi)
 	if used != n {
-		*w = append(*w, fmt.Sprintf("%s: %d is not between %d and %d, so %d is used", field, n, lo, hi, used))
+		*w = append(*w, fmt.Sprintf("%s: %d is not between %d and %d; using %d", field, n, lo, hi, used))
 	}
 	return used
 }
 
-// optional returns the value of an optional duration. As in Consul, a negative
-// one counts as not set.
+// optional returns the value of an optional duration. As in Consul, a negative duration
+// is treated as unset.
 func (w *warnings) optional(field string, d time.Duration) time.Duration {
 	if d < 0 {
 		*w = append(*w, fmt.Sprintf("%s: %v is negative, so it is ignored", field, d))
@@ -81,8 +81,8 @@ func checkFrom(d api.CheckDefinition, from local.Source, w *warnings) (local.Che
 	}, err
 }
 
-// probeFrom determines the kind of a check. The definition must ask for exactly
-// one.
+// probeFrom determines the kind of a check. The definition must specify exactly one
+// kind.
 func probeFrom(d api.CheckDefinition) (local.Probe, error) {
 	p := local.Probe{
 		Interval: time.Duration(d.Interval), Timeout: time.Duration(d.Timeout), TTL: time.Duration(d.TTL),

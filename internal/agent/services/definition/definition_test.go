@@ -51,7 +51,7 @@ func TestDefinitionFieldsDetermineCheckKind(t *testing.T) {
 	}
 	for _, def := range []api.CheckDefinition{{}, {Probe: api.Probe{TCP: "a:1", UDP: "a:1"}}} {
 		if _, err := probeFrom(def); err == nil || !strings.Contains(err.Error(), "exactly one") {
-			t.Errorf("%+v: got %v", def, err)
+			t.Errorf("probeFrom(%+v) = %v, want an error about the number of kinds", def, err)
 		}
 	}
 }

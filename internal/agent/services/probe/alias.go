@@ -10,9 +10,9 @@ import (
 	"praetor/internal/local"
 )
 
-// nodeAlias takes the worst status among the checks of a node and of one of its
-// services. It ignores other aliases: two that follow each other would stay
-// critical for ever.
+// nodeAlias returns the worst status among the checks of a node and of one of its
+// services. It ignores other alias checks, because two aliases that follow each other
+// would stay critical forever.
 func (r *Runner) nodeAlias(ctx context.Context, def local.Check) (status, output string) {
 	p := &def.Probe
 	v, err := r.opt.Aliased(ctx, def)

@@ -33,7 +33,7 @@ func TestAliasFollowsAnotherNode(t *testing.T) {
 	} {
 		status, output := r.nodeAlias(t.Context(), local.Check{Probe: local.Probe{Node: c.node, Target: c.service}})
 		if got := status + ": " + output; got != c.want {
-			t.Errorf("%s/%s: %q, want %q", c.node, c.service, got, c.want)
+			t.Errorf("nodeAlias(%s, %s) = %q, want %q", c.node, c.service, got, c.want)
 		}
 	}
 }

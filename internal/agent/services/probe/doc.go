@@ -1,33 +1,34 @@
-// Package probe runs health checks: it is the edge that asks, and leaves what
-// the answers mean for a service to package local.
+// Package probe runs health checks. It performs only the I/O; package local decides
+// what the results mean for a service.
 //
-// A [Runner] has one goroutine for each check, which runs it first at a random
-// moment within a second, so that the checks of an agent spread, and then at
-// every interval, counted from start to start. A run never overlaps the one
-// before: if it takes longer than the interval, the next one begins at once.
+// A [Runner] has one goroutine per check. The first run starts at a random time within
+// one second, to spread out an agent's checks. Later runs start once per interval,
+// measured from start to start. Runs never overlap: if one takes longer than the
+// interval, the next starts as soon as it ends.
 //
 //	r := probe.New(probe.Options{Network: network.System, Report: report})
-//	r.Start(def)  // calls report("service:web", "passing", "HTTP GET ...: 200 OK") again and again
+//	r.Start(def)  // calls report("service:web", "passing", "HTTP GET ...: 200 OK") after each run
 //	r.Stop(def.ID)
-//	r.Close()     // all of them, and waits
+//	r.Close()     // stops all checks and waits for them
 //
-// How each kind is judged, as Consul documents it:
+// Results map to statuses as documented by Consul:
 //
-//	        passing         warning    critical
-//	script  exit code 0     1          any other, a signal, the timeout
-//	docker  exit code 0                1          any other, the timeout
-//	http    status 2xx      429        any other, no answer in time
-//	tcp     connects                   does not, in time
-//	udp     answers an empty datagram  does not, in time
-//	grpc    SERVING                    any other, no answer in time
-//	h2ping  echoes a PING of HTTP/2    does not, in time
+//	        passing                        warning  critical
+//	script  exit code 0                    1        other codes, signal, timeout
+//	docker  exit code 0                    1        other codes, timeout
+//	http    status 2xx                     429      other statuses, timeout
+//	tcp     connects                                error, timeout
+//	udp     responds to an empty datagram           error, timeout
+//	grpc    SERVING                                 other states, timeout
+//	h2ping  echoes an HTTP/2 PING                   error, timeout
 //
-// What a check prints is kept up to the bound of its policy, and never read
-// beyond that: of a script the end, where errors stand, of an HTTP answer the
-// beginning. A script runs in a process group of its own, which is killed as a
-// whole at the timeout, on Stop and Close, and when the script has ended, so
-// that what it leaves in the background does not pile up.
+// A check's output is limited to the size in its policy, and no more than that is
+// buffered. For a script, the end is kept, because errors appear there; for an HTTP
+// response, the beginning. A script runs in its own process group. The whole group is
+// killed on timeout, on Stop and Close, and when the script exits, so that background
+// processes do not accumulate.
 //
-// Script checks let whoever defines one run programs. They are off unless
-// [Options] says otherwise, and stay critical with an output that tells why.
+// Anyone who can define a script check can run programs. Script checks are therefore
+// disabled unless [Options] enables them. A disabled check never passes, and its output
+// explains why.
 package probe

@@ -18,25 +18,24 @@ import (
 	"praetor/internal/local"
 )
 
-// dockerCheck runs a command in a container. Its exit code is the status, as
-// with a script. Docker's API runs a command in three requests. A first request
-// finds the version of the API that the others must use:
+// dockerCheck runs a command in a container. As with a script, the exit code
+// determines the status. Running a command takes three Docker API requests,
+// preceded by one that discovers the API version to use:
 //
-//	GET  /_ping                                              answers "Api-Version: 1.47"
-//	POST /containers/CONTAINER/exec    {"Cmd": [...], ...}   answers {"Id": "EXEC"}
-//	POST /exec/EXEC/start              {}                    streams the output until the end
-//	GET  /exec/EXEC/json                                     answers {"ExitCode": 0}
+//	GET  /_ping                                              returns "Api-Version: 1.47"
+//	POST /containers/CONTAINER/exec    {"Cmd": [...], ...}   returns {"Id": "EXEC"}
+//	POST /exec/EXEC/start              {}                    streams the output until exit
+//	GET  /exec/EXEC/json                                     returns {"ExitCode": 0}
 //
-// The output comes in frames, from stdout (1) and stderr (2):
+// The output arrives in frames from stdout (1) and stderr (2):
 //
 //	 0        1   4                8
 //	+--------+---+----------------+---------+
 //	| stream | 0 | length (u32)   | payload |
 //	+--------+---+----------------+---------+
 //
-// A command that has not ended in time goes on running in the container,
-// because the API has no way to end it. Source: Docker Engine API, sections
-// Exec and ContainerAttach.
+// A command that times out keeps running in the container, because the API has no way
+// to stop it. Source: Docker Engine API, sections Exec and ContainerAttach.
 func (pr prober) dockerCheck(ctx context.Context, host string, p *local.Probe, limit int) (status, output string) {
 	out := &tail{limit: limit}
 	code, err := pr.newDocker(host).run(ctx, p, out)
@@ -51,16 +50,16 @@ func (pr prober) dockerCheck(ctx context.Context, host string, p *local.Probe, l
 	return catalog.Critical, out.String()
 }
 
-// dockerHost returns the address of the Docker daemon, as Docker's own clients
-// find it.
+// dockerHost returns the address of the Docker daemon, using the same rules as Docker's
+// own clients.
 func dockerHost() string {
 	return cmp.Or(os.Getenv("DOCKER_HOST"), "unix:///var/run/docker.sock")
 }
 
-// docker makes requests to one Docker daemon.
+// docker is a client for one Docker daemon.
 type docker struct {
 	client  http.Client
-	version string // of the API, with which paths begin: "/v1.47"
+	version string // API version prefix for paths, such as "/v1.47"
 }
 
 func (pr prober) newDocker(host string) *docker {
@@ -74,8 +73,8 @@ func (pr prober) newDocker(host string) *docker {
 	}}}
 }
 
-// run runs the command to its end and writes its output to w. It returns the
-// exit code.
+// run runs the command to completion, writes its output to w, and returns its exit
+// code.
 func (d *docker) run(ctx context.Context, p *local.Probe, w io.Writer) (code int, err error) {
 	d.detectVersion(ctx)
 	var created struct{ ID string }
@@ -99,14 +98,13 @@ func (d *docker) run(ctx context.Context, p *local.Probe, w io.Writer) (code int
 	return *result.ExitCode, nil
 }
 
-// maxDockerResponse is the size in bytes of the longest answer that is read,
-// apart from a command's output.
+// maxDockerResponse is the maximum size in bytes of a response, other than a command's
+// output.
 const maxDockerResponse = 1 << 20
 
-// detectVersion asks for the newest version of the API that the daemon speaks.
-// Daemons are going to drop paths without a version, and those of old versions.
-// If there is no answer, for example because a proxy lets only some paths
-// through, the paths have no version.
+// detectVersion queries the newest API version that the daemon supports, because
+// daemons will stop accepting unversioned paths and old versions. If the query fails,
+// for example because a proxy allows only some paths, unversioned paths are used.
 func (d *docker) detectVersion(ctx context.Context) {
 	_ = d.do(ctx, http.MethodGet, "/_ping", nil, func(r *http.Response) error {
 		if v := r.Header.Get("Api-Version"); v != "" {
@@ -116,7 +114,8 @@ func (d *docker) detectVersion(ctx context.Context) {
 	})
 }
 
-// do makes a request. It calls read with the answer unless that is an error.
+// do sends a request and calls read with the response, unless the response has an error
+// status.
 func (d *docker) do(ctx context.Context, method, path string, body any, read func(*http.Response) error) error {
 	b, err := json.Marshal(body)
 	if err != nil {
@@ -133,7 +132,7 @@ func (d *docker) do(ctx context.Context, method, path string, body any, read fun
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode >= 300 {
-		msg, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10)) // show what could be read, even if it is not all
+		msg, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10)) // a partial message is still useful
 		return fmt.Errorf("%s: %s", resp.Status, validUTF8(bytes.TrimSpace(msg)))
 	}
 	return read(resp)

@@ -23,9 +23,9 @@ func frame(stream byte, payload string) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{stream, 0, 0, 0}, uint32(len(payload))), payload...)
 }
 
-// fakeDocker returns the address of a Docker daemon on a unix socket. Its only
-// container is "web". There, the command ["exit", N, OUTPUT...] prints the
-// output and ends with exit code N. The daemon refuses paths without a version.
+// fakeDocker starts a fake Docker daemon on a Unix socket and returns its address. Its
+// only container is "web", in which the command ["exit", N, OUTPUT...] prints OUTPUT
+// and exits with code N. The daemon rejects unversioned paths.
 func fakeDocker(t *testing.T) string {
 	var cmd []string
 	mux := http.NewServeMux()
@@ -40,14 +40,14 @@ func fakeDocker(t *testing.T) string {
 			return
 		}
 		if !body.AttachStdout || !body.AttachStderr {
-			t.Error("the output is not asked for")
+			t.Error("exec request does not attach stdout and stderr")
 		}
 		cmd = body.Cmd
 		w.WriteHeader(http.StatusCreated)
 		fmt.Fprint(w, `{"Id": "e1"}`)
 	})
 	mux.HandleFunc("POST /v1.47/exec/e1/start", func(w http.ResponseWriter, r *http.Request) {
-		io.Copy(io.Discard, r.Body) // only then the server notices that the client goes
+		io.Copy(io.Discard, r.Body) // the server detects a disconnect only after reading the body
 		for i, line := range cmd[2:] {
 			w.Write(frame(byte(1+i%2), line))
 		}
@@ -99,14 +99,14 @@ func TestHangingDockerCheckIsCritical(t *testing.T) {
 	out := &cancelOnWrite{tail: tail{limit: 200}, cancel: cancel}
 	_, err := testProber.newDocker(host).run(ctx, &local.Probe{Target: "web", Args: []string{"hang", "0", "begun"}}, out)
 	if err == nil || out.String() != "begun" {
-		t.Errorf("got %v, %q", err, out)
+		t.Errorf("run() = %v with output %q, want an error and the partial output", err, out)
 	}
 	if status, output := testProber.dockerCheck(t.Context(), "unix:///nowhere", &local.Probe{Target: "web"}, 200); status != catalog.Critical || !strings.Contains(output, "/nowhere") {
-		t.Errorf("no Docker: got %s %q", status, output)
+		t.Errorf("without a daemon: got %s %q, want critical with the socket path", status, output)
 	}
 }
 
-// cancelOnWrite ends the context when something is written.
+// cancelOnWrite is a tail that cancels a context on every write.
 type cancelOnWrite struct {
 	tail
 	cancel context.CancelFunc
@@ -123,7 +123,7 @@ func FuzzDemultiplex(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		out := &tail{limit: 100}
 		if err := demultiplex(out, bytes.NewReader(b)); err == nil && len(out.buf) > max(0, len(b)-8) {
-			t.Errorf("%d bytes out of %d", len(out.buf), len(b))
+			t.Errorf("demultiplex produced %d bytes from %d bytes of input", len(out.buf), len(b))
 		}
 	})
 }

@@ -4,9 +4,10 @@ package probe
 
 import "os/exec"
 
-// ownGroup does nothing: the end of the context kills the command alone.
+// setProcessGroup does nothing on this system; canceling the context kills only the
+// command itself.
 func setProcessGroup(*exec.Cmd) {}
 
-// killGroup does nothing: processes that the command has left behind go on
+// killGroup does nothing on this system; processes that the command left behind keep
 // running.
 func killGroup(*exec.Cmd) {}

@@ -14,9 +14,9 @@ import (
 	"praetor/internal/local"
 )
 
-// grpcCheck asks the standard gRPC health service (grpc.health.v1.Health). gRPC
-// is HTTP/2 with a message in the body. The two messages are so small that this
-// package encodes them itself:
+// grpcCheck queries the standard gRPC health service (grpc.health.v1.Health). gRPC is
+// HTTP/2 with a message in the body. The two messages are simple enough to encode by
+// hand:
 //
 //	 0      1                5
 //	+------+----------------+---------------------------------+
@@ -42,9 +42,9 @@ func (pr prober) grpcCheck(ctx context.Context, p *local.Probe) (status, output 
 	} else {
 		tr.Protocols.SetUnencryptedHTTP2(true)
 	}
-	// The check needs a connection of its own, which it can close at any time.
-	// A transport closes only idle connections, and one whose stream was just
-	// canceled is not idle.
+	// Use a dedicated connection, which can be closed at any time. A transport closes
+	// only idle connections, and a connection whose stream was just canceled is not
+	// idle.
 	conn, err := tr.NewClientConn(ctx, scheme, addr)
 	if err != nil {
 		return fail(err)
@@ -80,12 +80,11 @@ func (pr prober) grpcCheck(ctx context.Context, p *local.Probe) (status, output 
 	return catalog.Passing, fmt.Sprintf("gRPC check %s: success", p.Target)
 }
 
-// maxHealth is the size in bytes of the longest health response that is
-// accepted.
+// maxHealth is the maximum size of a health response, in bytes.
 const maxHealth = 4 << 10
 
-// grpcStatus returns the error that the answer reports, or nil. The status is
-// in the trailer. If the answer has no body, the status is in the header.
+// grpcStatus returns the error that resp reports, or nil. The status is in the trailer,
+// or in the header if the response has no body.
 func grpcStatus(resp *http.Response) error {
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("HTTP status %s", resp.Status)
@@ -112,14 +111,14 @@ func healthRequest(service string) []byte {
 // field is absent, the state is 0, which means UNKNOWN.
 func healthResponse(b []byte) (uint64, error) {
 	if len(b) < 5 || b[0] != 0 || uint64(binary.BigEndian.Uint32(b[1:])) != uint64(len(b)-5) {
-		return 0, fmt.Errorf("answer of %d bytes is no single uncompressed message", len(b))
+		return 0, fmt.Errorf("response of %d bytes is not a single uncompressed message", len(b))
 	}
 	r := wire.NewReader(b[5:])
 	if r.Len() == 0 {
 		return 0, nil
 	}
 	if tag := r.Byte(); tag != 0x08 {
-		return 0, fmt.Errorf("answer is no HealthCheckResponse: it begins with %#x", tag)
+		return 0, fmt.Errorf("response is not a HealthCheckResponse: it starts with %#x", tag)
 	}
 	state := r.Uvarint()
 	return state, r.Err()

@@ -14,9 +14,9 @@ import (
 	"praetor/internal/local"
 )
 
-// h2pingCheck sends an HTTP/2 PING frame and waits for its echo. This shows
-// whether the server speaks HTTP/2 at all, whatever it serves. A frame is so
-// small that this package encodes it itself:
+// h2pingCheck sends an HTTP/2 PING frame and waits for its echo. This shows that the
+// server speaks HTTP/2, regardless of what it serves. Frames are simple enough to
+// encode by hand:
 //
 //	 0        3      4       5        9
 //	+--------+------+-------+--------+---------+
@@ -31,7 +31,8 @@ func (pr prober) h2pingCheck(ctx context.Context, p *local.Probe) (status, outpu
 	return catalog.Passing, fmt.Sprintf("HTTP/2 ping %s: success", p.Target)
 }
 
-// The types of the frames that are sent or understood, and the flag of an echo.
+// The connection preface, the frame types used here, and the ACK flag that marks an
+// echo.
 const (
 	h2Preface  = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 	h2Settings = 0x4
@@ -44,7 +45,7 @@ const (
 const pingData = "praetor?"
 
 const (
-	maxFrame  = 16 << 10 // bytes in a frame of a server that has no settings from its client (section 4.2)
+	maxFrame  = 16 << 10 // default maximum frame size in bytes (section 4.2)
 	maxFrames = 100      // frames that may arrive before the echo
 )
 
@@ -62,8 +63,8 @@ func (pr prober) h2ping(ctx context.Context, p *local.Probe) error {
 	return awaitEcho(bufio.NewReader(conn))
 }
 
-// dialH2 connects. With TLS, it makes sure that the server speaks HTTP/2.
-// Without TLS, the client has to assume so (section 3.3).
+// dialH2 connects to the target. With TLS, it verifies that the server negotiates
+// HTTP/2. Without TLS, the client must assume HTTP/2 support (section 3.3).
 func (pr prober) dialH2(ctx context.Context, p *local.Probe) (net.Conn, error) {
 	if !p.TLS.Use {
 		return pr.net.DialContext(ctx, "tcp", p.Target)
@@ -76,21 +77,20 @@ func (pr prober) dialH2(ctx context.Context, p *local.Probe) (net.Conn, error) {
 	}
 	if conn.ConnectionState().NegotiatedProtocol != "h2" {
 		conn.Close()
-		return nil, errors.New("the server speaks TLS, but no HTTP/2")
+		return nil, errors.New("the server supports TLS but not HTTP/2")
 	}
 	return conn, nil
 }
 
-// appendFrame appends a frame that concerns the whole connection: its stream is
-// 0, and it has no flags.
+// appendFrame appends a connection-level frame, which has stream ID 0 and no flags.
 func appendFrame(b []byte, kind byte, payload string) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(len(payload))<<8|uint32(kind))
 	b = append(b, 0, 0, 0, 0, 0)
 	return append(b, payload...)
 }
 
-// awaitEcho reads frames until the echo of the ping arrives. It ignores all
-// other frames except GOAWAY, with which the server ends the connection.
+// awaitEcho reads frames until the echo of the ping arrives. It ignores all other
+// frames except GOAWAY, which means that the server is closing the connection.
 func awaitEcho(r io.Reader) error {
 	var head [9]byte
 	var payload [maxFrame]byte
@@ -101,7 +101,7 @@ func awaitEcho(r io.Reader) error {
 		first := binary.BigEndian.Uint32(head[:4])
 		length, kind, flags := first>>8, byte(first), head[4]
 		if length > maxFrame {
-			return fmt.Errorf("what came is no HTTP/2: it begins with %q", head[:])
+			return fmt.Errorf("response is not HTTP/2: it starts with %q", head[:])
 		}
 		body := payload[:length]
 		if _, err := io.ReadFull(r, body); err != nil {
@@ -111,8 +111,8 @@ func awaitEcho(r io.Reader) error {
 		case kind == h2Ping && flags&h2Ack != 0 && string(body) == pingData:
 			return nil
 		case kind == h2GoAway:
-			return errors.New("the server says good-bye (GOAWAY)")
+			return errors.New("the server closed the connection (GOAWAY)")
 		}
 	}
-	return fmt.Errorf("%d frames have come, and none is the echo", maxFrames)
+	return fmt.Errorf("received %d frames without a PING acknowledgment", maxFrames)
 }

@@ -38,11 +38,11 @@ func TestH2PingCheck(t *testing.T) {
 	}{
 		{"cleartext", h2Cleartext.URL, local.TLS{}, catalog.Passing, ": success"},
 		{"TLS", h2TLS.URL, insecure, catalog.Passing, ": success"},
-		{"an unknown certificate", h2TLS.URL, local.TLS{Use: true}, catalog.Critical, "certificate"},
-		{"TLS to a server without", h2Cleartext.URL, insecure, catalog.Critical, "EOF|reset"},
-		{"cleartext to HTTP/1", http1.URL, local.TLS{}, catalog.Critical, "no HTTP/2"},
-		{"TLS to HTTP/1", http1TLS.URL, insecure, catalog.Critical, "no application protocol|no HTTP/2"},
-		{"nobody", "http://127.0.0.1:1", local.TLS{}, catalog.Critical, "refused"},
+		{"untrusted certificate", h2TLS.URL, local.TLS{Use: true}, catalog.Critical, "certificate"},
+		{"TLS to a cleartext server", h2Cleartext.URL, insecure, catalog.Critical, "EOF|reset"},
+		{"cleartext to HTTP/1", http1.URL, local.TLS{}, catalog.Critical, "not HTTP/2"},
+		{"TLS to HTTP/1", http1TLS.URL, insecure, catalog.Critical, "no application protocol|not HTTP/2"},
+		{"no listener", "http://127.0.0.1:1", local.TLS{}, catalog.Critical, "refused"},
 	} {
 		_, addr, _ := strings.Cut(c.url, "://")
 		status, output := testProber.h2pingCheck(t.Context(), &local.Probe{Target: addr, TLS: c.tls})
@@ -56,28 +56,28 @@ func TestH2PingCheck(t *testing.T) {
 	}
 }
 
-// frames returns a stream of frames that a server sends.
+// frames concatenates parts into the stream that a server would send.
 func frames(parts ...[]byte) io.Reader { return bytes.NewReader(bytes.Join(parts, nil)) }
 
 func TestAwaitEchoAcceptsOnlyMatchingAck(t *testing.T) {
 	settings := appendFrame(nil, h2Settings, "")
-	ping := appendFrame(nil, h2Ping, pingData) // the server's own: no ACK
+	ping := appendFrame(nil, h2Ping, pingData) // the server's own ping, without ACK
 	echo := bytes.Clone(ping)
 	echo[4] = h2Ack
 	other := bytes.Replace(echo, []byte(pingData), []byte("another!"), 1)
 	if err := awaitEcho(frames(settings, ping, other, echo)); err != nil {
-		t.Errorf("an echo behind other frames: %v", err)
+		t.Errorf("awaitEcho with an echo after other frames = %v, want nil", err)
 	}
 	for name, r := range map[string]io.Reader{
-		"the end":     frames(settings, ping, other),
-		"good-bye":    frames(settings, appendFrame(nil, h2GoAway, "12345678"), echo),
-		"a long one":  frames([]byte{1, 0, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 1<<16), echo),
-		"too many":    frames(bytes.Repeat(settings, maxFrames), echo),
-		"HTTP/1":      strings.NewReader("HTTP/1.1 400 Bad Request\r\n\r\n"),
-		"half a head": frames(echo[:5]),
+		"EOF":             frames(settings, ping, other),
+		"GOAWAY":          frames(settings, appendFrame(nil, h2GoAway, "12345678"), echo),
+		"oversized frame": frames([]byte{1, 0, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 1<<16), echo),
+		"too many frames": frames(bytes.Repeat(settings, maxFrames), echo),
+		"HTTP/1":          strings.NewReader("HTTP/1.1 400 Bad Request\r\n\r\n"),
+		"partial header":  frames(echo[:5]),
 	} {
 		if err := awaitEcho(r); err == nil {
-			t.Errorf("%s: no error", name)
+			t.Errorf("%s: awaitEcho() = nil, want an error", name)
 		}
 	}
 }
@@ -87,7 +87,7 @@ func FuzzAwaitEcho(f *testing.F) {
 	f.Add(appendFrame(nil, h2GoAway, "12345678"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if awaitEcho(bytes.NewReader(b)) == nil && !bytes.Contains(b, []byte(pingData)) {
-			t.Error("an echo without what was sent")
+			t.Error("awaitEcho accepted input that lacks the ping payload")
 		}
 	})
 }

@@ -20,11 +20,11 @@ import (
 	"praetor/internal/local"
 )
 
-// maxHeaders is the largest size of an answer's header, in bytes.
+// maxHeaders is the maximum size of a response header, in bytes.
 const maxHeaders = 64 << 10
 
-// httpCheck makes the request and judges the status code. It follows up to ten
-// redirects, unless the definition forbids it.
+// httpCheck sends the request and maps the response code to a check status. It follows
+// up to ten redirects, unless the definition disables them.
 func (pr prober) httpCheck(ctx context.Context, p *local.Probe, limit int) (status, output string) {
 	method := p.Request.Method
 	if method == "" {
@@ -51,13 +51,13 @@ func (pr prober) httpCheck(ctx context.Context, p *local.Probe, limit int) (stat
 	resp, err := client.Do(req)
 	if err != nil {
 		if urlErr, ok := err.(*url.Error); ok {
-			urlErr.URL = redact.URL(urlErr.URL) // the target, or that of a redirect
+			urlErr.URL = redact.URL(urlErr.URL) // the target URL or a redirect URL
 		}
 		return catalog.Critical, truncate(err.Error(), limit)
 	}
 	defer resp.Body.Close()
 	line := fmt.Sprintf("HTTP %s %s: %s Output: ", method, redact.URL(p.Target), resp.Status)
-	// If reading fails, show what could be read.
+	// On a read error, show the partial body.
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, int64(max(0, limit-len(line)))))
 	output = truncate(line+validUTF8(body), limit)
 	switch {
@@ -69,10 +69,10 @@ func (pr prober) httpCheck(ctx context.Context, p *local.Probe, limit int) (stat
 	return catalog.Critical, output
 }
 
-// transport returns a transport that makes a new connection for each request,
-// because a check must find out whether the service accepts new ones. The
-// agent's environment variables HTTP_PROXY, HTTPS_PROXY and NO_PROXY name a
-// proxy. Targets on this machine are reached without one.
+// transport returns a transport that opens a new connection for each request, because a
+// check must detect whether the service accepts new connections. It honors the agent's
+// HTTP_PROXY, HTTPS_PROXY and NO_PROXY environment variables. Targets on this machine
+// bypass the proxy.
 func (pr prober) transport(t local.TLS) *http.Transport {
 	return &http.Transport{
 		Proxy:                  http.ProxyFromEnvironment,
@@ -92,8 +92,8 @@ func (pr prober) tlsConfig(t local.TLS) *tls.Config {
 	return c
 }
 
-// tcpCheck connects. If a name has several addresses, one that answers is
-// enough.
+// tcpCheck connects to the target. If a name has several addresses, connecting to any
+// one of them is enough.
 func (pr prober) tcpCheck(ctx context.Context, p *local.Probe) (status, output string) {
 	var conn net.Conn
 	var err error
@@ -109,8 +109,8 @@ func (pr prober) tcpCheck(ctx context.Context, p *local.Probe) (status, output s
 	return catalog.Passing, fmt.Sprintf("TCP connect %s: Success", p.Target)
 }
 
-// udpCheck sends an empty datagram and waits for any answer. Silence is
-// critical, because a machine that is switched off is silent, too.
+// udpCheck sends an empty datagram and waits for any response. No response is critical,
+// because a machine that is powered off does not respond either.
 func (pr prober) udpCheck(ctx context.Context, p *local.Probe) (status, output string) {
 	conn, err := pr.net.DialContext(ctx, "udp", p.Target)
 	if err != nil {
@@ -123,19 +123,17 @@ func (pr prober) udpCheck(ctx context.Context, p *local.Probe) (status, output s
 	}
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return catalog.Critical, fmt.Sprintf("UDP connect %s: no answer in time", p.Target)
+		return catalog.Critical, fmt.Sprintf("UDP connect %s: timed out waiting for a response", p.Target)
 	case err != nil:
 		return catalog.Critical, err.Error()
 	}
 	return catalog.Passing, fmt.Sprintf("UDP connect %s: Success", p.Target)
 }
 
-// validUTF8 returns the output of a program as valid UTF-8, which JSON and terminals
-// need.
+// validUTF8 converts program output to valid UTF-8, which JSON and terminals require.
 func validUTF8(b []byte) string { return strings.ToValidUTF8(string(b), "") }
 
-// truncate returns at most the first n bytes of s. It does not cut a character in
-// two.
+// truncate returns at most the first n bytes of s, without splitting a character.
 func truncate(s string, n int) string {
 	if len(s) <= n {
 		return s

@@ -48,7 +48,7 @@ func TestHTTPResponseCodeDeterminesStatus(t *testing.T) {
 	}
 	p := &local.Probe{Target: srv.URL + "/302", Request: local.Request{NoRedirect: true}}
 	if status, output := testProber.httpCheck(t.Context(), p, 1000); status != catalog.Critical || !strings.Contains(output, "302 Found") {
-		t.Errorf("a redirect that is not followed: got %s %q", status, output)
+		t.Errorf("with redirects disabled: got %s %q, want critical with 302 Found", status, output)
 	}
 }
 
@@ -78,7 +78,7 @@ func TestEndlessHTTPBodyIsTruncated(t *testing.T) {
 	defer srv.Close()
 	status, output := testProber.httpCheck(t.Context(), &local.Probe{Target: srv.URL}, 200)
 	if status != catalog.Passing || len(output) != 200 {
-		t.Errorf("got %s, %d bytes", status, len(output))
+		t.Errorf("got %s with %d bytes, want passing with 200", status, len(output))
 	}
 }
 
@@ -141,14 +141,14 @@ func TestUDPPassesOnResponse(t *testing.T) {
 			received <- from
 		}
 	}()
-	go func() { l.WriteTo(nil, <-received) }() // an empty answer is one
+	go func() { l.WriteTo(nil, <-received) }() // an empty response counts
 	if status, output := testProber.udpCheck(t.Context(), p); status != catalog.Passing || output != "UDP connect "+p.Target+": Success" {
 		t.Errorf("got %s %q", status, output)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { <-received; cancel() }()
-	if status, output := testProber.udpCheck(ctx, p); status != catalog.Critical || output != "UDP connect "+p.Target+": no answer in time" {
-		t.Errorf("silence: got %s %q", status, output)
+	if status, output := testProber.udpCheck(ctx, p); status != catalog.Critical || output != "UDP connect "+p.Target+": timed out waiting for a response" {
+		t.Errorf("no response: got %s %q", status, output)
 	}
 	l.Close()
 	if status, output := testProber.udpCheck(t.Context(), p); status != catalog.Critical || !strings.Contains(output, "refused") {
@@ -156,10 +156,10 @@ func TestUDPPassesOnResponse(t *testing.T) {
 	}
 }
 
-// A process reads the proxy from its environment only once, so the test needs a
-// process of its own.
+// A process reads its proxy environment variables only once, so the test runs the check
+// in a subprocess.
 func TestHTTPUsesProxyFromEnvironment(t *testing.T) {
-	const targetEnv = "PRAETOR_TEST_PROXIED" // the address that is checked
+	const targetEnv = "PRAETOR_TEST_PROXIED" // passes the target URL to the subprocess
 	if target := os.Getenv(targetEnv); target != "" {
 		if status, output := testProber.httpCheck(t.Context(), &local.Probe{Target: target}, 200); status != catalog.Passing {
 			t.Errorf("%s: got %s %q", target, status, output)
@@ -172,7 +172,7 @@ func TestHTTPUsesProxyFromEnvironment(t *testing.T) {
 	direct := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer direct.Close()
 	for target, want := range map[string]string{
-		"http://0.0.0.0:1/health": "http://0.0.0.0:1/health", // this machine, and no address of the loopback network
+		"http://0.0.0.0:1/health": "http://0.0.0.0:1/health", // this machine, but not a loopback address
 		direct.URL:                "",
 	} {
 		cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
@@ -187,7 +187,7 @@ func TestHTTPUsesProxyFromEnvironment(t *testing.T) {
 		default:
 		}
 		if got != want {
-			t.Errorf("%s: the proxy was asked for %q, want %q", target, got, want)
+			t.Errorf("%s: proxy received a request for %q, want %q", target, got, want)
 		}
 	}
 }
@@ -201,7 +201,7 @@ func serveHealth(w http.ResponseWriter, r *http.Request) {
 	}
 	var message []byte
 	switch service := strings.TrimPrefix(string(body[5:]), "\n"); {
-	case service == "" || service[1:] == "up": // after the length
+	case service == "" || service[1:] == "up": // skip the length byte
 		message = []byte{0x08, 1}
 	case service[1:] == "down":
 		message = []byte{0x08, 2}
@@ -240,7 +240,7 @@ func TestGRPCQueriesHealthService(t *testing.T) {
 	}
 }
 
-// If each run left a connection open, the agent could soon open no more.
+// If each run leaked a connection, the agent would soon be unable to open new ones.
 func TestGRPCDoesNotLeakConnections(t *testing.T) {
 	received, closed := make(chan struct{}), make(chan struct{}, 1)
 	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -256,11 +256,11 @@ func TestGRPCDoesNotLeakConnections(t *testing.T) {
 	}
 	srv.Start()
 	defer srv.Close()
-	for range 20 { // a stream that has just been given up keeps its connection busy in some runs
+	for range 20 { // a just-canceled stream keeps its connection busy only in some runs
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { <-received; cancel() }()
 		if status, output := testProber.grpcCheck(ctx, &local.Probe{Target: srv.Listener.Addr().String()}); status != catalog.Critical {
-			t.Fatalf("a server that hangs: %s %s", status, output)
+			t.Fatalf("hanging server: got %s %s, want critical", status, output)
 		}
 		<-closed
 	}
@@ -294,7 +294,7 @@ func TestTCPCheckWithTLSVerifiesServer(t *testing.T) {
 	for skip, want := range map[bool]string{true: "passing", false: "critical"} {
 		p := local.Probe{Target: srv.Listener.Addr().String(), TLS: local.TLS{Use: true, SkipVerify: skip}}
 		if status, output := testProber.tcpCheck(t.Context(), &p); status != want {
-			t.Errorf("tls_skip_verify = %v: %s, %s", skip, status, output)
+			t.Errorf("tls_skip_verify = %v: unexpected result %s, %s", skip, status, output)
 		}
 	}
 }

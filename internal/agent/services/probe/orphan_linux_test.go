@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// setSubreaper makes this process the parent of all orphans below it, as process 1 is.
+// setSubreaper sets whether this process adopts its orphaned descendants, as PID 1
+// does.
 func setSubreaper(t *testing.T, enable uintptr) {
 	const setChildSubreaper = 36 // PR_SET_CHILD_SUBREAPER
 	if _, _, err := syscall.Syscall(syscall.SYS_PRCTL, setChildSubreaper, enable, 0); err != 0 {
@@ -18,7 +19,7 @@ func setSubreaper(t *testing.T, enable uintptr) {
 	}
 }
 
-// If each run left a zombie, the container would run out of process numbers.
+// If each run left a zombie, the container would run out of process IDs.
 func TestPID1LeavesNoZombies(t *testing.T) {
 	setSubreaper(t, 1)
 	defer setSubreaper(t, 0)
@@ -42,7 +43,7 @@ func TestPID1LeavesNoZombies(t *testing.T) {
 	}
 }
 
-// waitUntilGone waits until no process has this number, not even a zombie.
+// waitUntilGone waits until no process, not even a zombie, has the given PID.
 func waitUntilGone(t *testing.T, pid int) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
@@ -51,7 +52,7 @@ func waitUntilGone(t *testing.T, pid int) {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatalf("process %d is still there", pid)
+			t.Fatalf("process %d still exists", pid)
 		}
 	}
 }

@@ -19,23 +19,23 @@ import (
 const Disabled = "script checks are disabled on this agent: start it with -enable-local-script-checks (definitions from files) or -enable-script-checks (also over HTTP)"
 
 const (
-	maxInitialDelay = time.Second // a check's first run begins at a random moment within this time
-	maxScripts      = 128         // scripts that run at the same time; others wait
+	maxInitialDelay = time.Second // a check's first run starts at a random time within this
+	maxScripts      = 128         // concurrent scripts; others wait
 )
 
-// Options are the settings of a Runner.
+// Options configures a Runner.
 type Options struct {
-	Scripts      bool // run script checks from anywhere
+	Scripts      bool // run script checks from any source
 	LocalScripts bool // run script checks from files
-	// TLS returns new settings for each run of a check, which adds its own. nil
-	// means the system's CAs, and no certificate.
+	// TLS returns a fresh base configuration for each run, to which the check adds its
+	// own settings. Nil means the system CAs and no client certificate.
 	TLS     func() *tls.Config
 	Network network.Network // connects to the targets of checks
-	Rand    entropy.Source  // spreads the first runs
-	// Report takes each result. It is called from many goroutines. While it
-	// blocks, the check does not run again.
+	Rand    entropy.Source  // staggers the first runs
+	// Report receives each result. It is called from many goroutines. A check does not
+	// run again until Report returns.
 	Report func(id, status, output string)
-	// Aliased returns what the catalog holds of the node that a check follows.
+	// Aliased returns the catalog entries of the node that an alias check follows.
 	Aliased func(context.Context, local.Check) (local.View, error)
 }
 
@@ -44,22 +44,22 @@ type Options struct {
 type Runner struct {
 	opt     Options
 	probe   func(context.Context, local.Check) (status, output string) // replaced by tests
-	scripts chan struct{}                                              // holds a token for each running script
+	scripts chan struct{}                                              // semaphore for running scripts
 	wg      sync.WaitGroup
 
 	mu   sync.Mutex
 	runs map[string]context.CancelFunc // by check ID; nil after Close
 }
 
-// New returns a Runner without checks.
+// New returns a Runner with no checks.
 func New(opt Options) *Runner {
 	return &Runner{opt: opt, probe: prober{opt.Network, opt.TLS}.probe, scripts: make(chan struct{}, maxScripts), runs: map[string]context.CancelFunc{}}
 }
 
-// Start runs the check from now on. It replaces a check with the same ID, and
-// ignores checks that are not active (see [local.Kind.Active]). A script that
-// is not allowed to run has its status reported once (see disabledStatus);
-// Start then returns a warning, and otherwise "".
+// Start starts running the check, replacing any check with the same ID. It ignores
+// checks that are not active (see [local.Kind.Active]). For a script that is not
+// allowed to run, Start reports a status once (see disabledStatus) and returns a
+// warning. Otherwise it returns "".
 func (r *Runner) Start(def local.Check) (warning string) {
 	if !def.Probe.Kind.Active() {
 		return ""
@@ -83,10 +83,10 @@ func (r *Runner) Start(def local.Check) (warning string) {
 	return ""
 }
 
-// disabledStatus returns the status of a script check that is not allowed to
-// run. A service whose health nobody knows is critical. A check of the node
-// counts for all services on it; a missing permission must not take them all
-// out of discovery, so such a check is only at warning.
+// disabledStatus returns the status of a script check that is not allowed to run. A
+// service check is critical, because the service's health is unknown. A node check is
+// only a warning: it applies to all services on the node, and a missing permission must
+// not remove them all from discovery.
 func disabledStatus(def local.Check) string {
 	if def.ServiceID == "" {
 		return catalog.Warning
@@ -98,8 +98,8 @@ func (r *Runner) allowed(def local.Check) bool {
 	return !def.Probe.Kind.RunsCommand() || r.opt.Scripts || r.opt.LocalScripts && def.Source == local.FromFile
 }
 
-// Stop ends the check with this ID, if it runs, and all processes that its
-// present run has started. It does not wait, so one more result may still be
+// Stop stops the check with the given ID, if it is running, and kills all processes
+// started by its current run. It does not wait, so one more result may still be
 // reported.
 func (r *Runner) Stop(id string) {
 	r.mu.Lock()
@@ -110,8 +110,8 @@ func (r *Runner) Stop(id string) {
 	}
 }
 
-// Close ends all checks. It waits for the runs under way, except those that
-// cannot be ended. Report must not block for ever meanwhile.
+// Close stops all checks and waits for the runs in progress, except those that cannot
+// be killed. Report must not block indefinitely during Close.
 func (r *Runner) Close() {
 	r.mu.Lock()
 	for _, cancel := range r.runs {
@@ -122,7 +122,7 @@ func (r *Runner) Close() {
 	r.wg.Wait()
 }
 
-// loop runs one check until the context ends.
+// loop runs one check repeatedly until ctx is done.
 func (r *Runner) loop(ctx context.Context, def local.Check) {
 	timer := time.NewTimer(r.opt.Rand.Duration(min(def.Probe.Interval, maxInitialDelay)))
 	defer timer.Stop()
@@ -140,15 +140,15 @@ func (r *Runner) loop(ctx context.Context, def local.Check) {
 	}
 }
 
-// overdueAfter is how long a run may take to end after its timeout. A script and the
-// processes that it has started are killed. A process cannot be killed while it
-// waits for a disk or a network file system that does not answer, and such a
-// run may never end.
+// overdueAfter is how long a run may take to finish after its timeout. On timeout, a
+// script and its child processes are killed. However, a process that is blocked on an
+// unresponsive disk or network file system cannot be killed, so such a run may never
+// finish.
 const overdueAfter = 3 * killGrace
 
-// run runs the check once and reports the result. If the run is overdue, it
-// reports a timeout and then waits for the end of the run, so that no second
-// one begins beside it. It returns false if the context has ended.
+// run runs the check once and reports the result. If the run is overdue, it reports a
+// timeout and then waits for the run to finish, so that runs never overlap. It returns
+// false if ctx is done.
 func (r *Runner) run(ctx context.Context, def local.Check) bool {
 	if def.Probe.Kind == local.KindScript {
 		select {
@@ -181,7 +181,7 @@ func (r *Runner) run(ctx context.Context, def local.Check) bool {
 		r.opt.Report(def.ID, status, output)
 		return true
 	}
-	r.opt.Report(def.ID, catalog.Critical, fmt.Sprintf("Timed out (%v) running check, and it cannot be ended: it may wait for a disk or a network file system", def.Probe.Timeout))
+	r.opt.Report(def.ID, catalog.Critical, fmt.Sprintf("Timed out (%v) running check, and it cannot be killed: it may be blocked on a disk or a network file system", def.Probe.Timeout))
 	select {
 	case <-done:
 		return true
@@ -190,8 +190,8 @@ func (r *Runner) run(ctx context.Context, def local.Check) bool {
 	}
 }
 
-// redactOutput returns the output of a check without the secrets of its definition.
-// Everybody who may read the catalog sees the output.
+// redactOutput removes the secrets in def from a check's output, which anyone who can
+// read the catalog can see.
 func redactOutput(output string, def local.Check) string {
 	var secrets redact.Secrets
 	p := &def.Probe
@@ -206,8 +206,8 @@ func redactOutput(output string, def local.Check) string {
 	return secrets.Hide(output)
 }
 
-// finishesInTime waits until the run has ended, and reports true, or until it is
-// overdue.
+// finishesInTime waits until the run finishes or becomes overdue, and reports whether
+// it finished.
 func finishesInTime(ctx context.Context, done <-chan struct{}) bool {
 	select {
 	case <-done:
@@ -222,13 +222,13 @@ func finishesInTime(ctx context.Context, done <-chan struct{}) bool {
 	}
 }
 
-// prober runs single probes.
+// prober runs individual probes.
 type prober struct {
 	net network.Network
 	tls func() *tls.Config // see Options.TLS
 }
 
-// probe runs a check that needs nothing but its definition.
+// probe runs a check that depends only on its definition.
 func (pr prober) probe(ctx context.Context, def local.Check) (status, output string) {
 	p, limit := &def.Probe, def.Policy.OutputMax
 	switch p.Kind {

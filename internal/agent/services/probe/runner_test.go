@@ -14,7 +14,7 @@ import (
 	"praetor/internal/local"
 )
 
-// recorder records the reports of a Runner with their times.
+// recorder records a Runner's reports and their times.
 type recorder struct {
 	start time.Time
 	mu    sync.Mutex
@@ -44,7 +44,7 @@ func newTestRunner(runTime time.Duration) (*Runner, *recorder) {
 		case <-time.After(runTime):
 			return catalog.Passing, "ok"
 		case <-ctx.Done():
-			return catalog.Critical, "cut short"
+			return catalog.Critical, "interrupted"
 		}
 	}
 	return r, rec
@@ -64,11 +64,11 @@ func TestCheckStartsWithinOneSecondAndRepeatsAtInterval(t *testing.T) {
 			t.Fatalf("%d results in 61 s, want 6: %v", len(rec.times), rec.times)
 		}
 		if first := rec.times[0]; first < 2*time.Second || first >= 3*time.Second {
-			t.Errorf("first result after %v, want 2 s and up to 1 s more", first)
+			t.Errorf("first result after %v, want between 2 s and 3 s", first)
 		}
 		for i := 1; i < len(rec.times); i++ {
 			if d := rec.times[i] - rec.times[i-1]; d != 10*time.Second {
-				t.Errorf("result %d came %v after the one before, want 10 s, from start to start", i, d)
+				t.Errorf("result %d came %v after the previous one, want 10 s", i, d)
 			}
 		}
 	})
@@ -87,7 +87,7 @@ func TestFirstRunsAreStaggered(t *testing.T) {
 			seen[at.Round(100*time.Millisecond)] = true
 		}
 		if len(rec.times) != 50 || len(seen) < 5 {
-			t.Errorf("%d first runs at only %d tenths of a second", len(rec.times), len(seen))
+			t.Errorf("got %d first runs in %d distinct 100 ms slots, want 50 runs in at least 5", len(rec.times), len(seen))
 		}
 	})
 }
@@ -111,11 +111,11 @@ func TestRunsNeverOverlap(t *testing.T) {
 		if rec.count() != 4 { // back to back
 			t.Errorf("%d runs of 25 s in 101 s, want 4", rec.count())
 		}
-		time.Sleep(25 * time.Second) // it does not hear that it is to end
+		time.Sleep(25 * time.Second) // the fake probe ignores cancellation
 	})
 }
 
-// A script may wait for a network file system whose server is down.
+// A script may block on a network file system whose server is down.
 func TestUnkillableRunIsCritical(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(0)
@@ -128,13 +128,13 @@ func TestUnkillableRunIsCritical(t *testing.T) {
 		}
 		def := periodicCheck("nfs", 10*time.Second)
 		def.Probe.Kind = local.KindScript
-		for i := range maxScripts { // they do not keep other scripts from running
+		for i := range maxScripts { // stuck scripts must not block other scripts
 			r.Start(def)
 			def.ID = fmt.Sprint("nfs", i)
 		}
 		time.Sleep(10 * time.Minute)
 		if rec.count() != maxScripts || runs.Load() != maxScripts || !strings.Contains(rec.last, "critical Timed out (1m0s)") {
-			t.Errorf("%d reports of %d runs, the last %q; want one of each, critical", rec.count(), runs.Load(), rec.last)
+			t.Errorf("got %d reports from %d runs, last %q; want one run and one critical report per check", rec.count(), runs.Load(), rec.last)
 		}
 		if len(r.scripts) > 0 {
 			t.Errorf("%d scripts still count as running", len(r.scripts))
@@ -160,7 +160,7 @@ func TestStopCancelsCurrentRunWithoutReport(t *testing.T) {
 		before := time.Now()
 		r.Close()
 		if rec.count() != 0 || time.Since(before) != 0 {
-			t.Errorf("%d reports, and Close took %v", rec.count(), time.Since(before))
+			t.Errorf("got %d reports and Close took %v, want no reports and no delay", rec.count(), time.Since(before))
 		}
 	})
 }
@@ -173,7 +173,7 @@ func TestStartReplacesCheckWithSameID(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		r.Close()
 		if rec.count() != 1 {
-			t.Errorf("%d runs, want the one of the new definition", rec.count())
+			t.Errorf("got %d runs, want 1 from the new definition", rec.count())
 		}
 	})
 }
@@ -186,7 +186,7 @@ func TestRunStopsAtTimeout(t *testing.T) {
 		r.Start(def)
 		time.Sleep(10 * time.Second)
 		r.Close()
-		if rec.last != "c critical cut short" || rec.times[0] < 5*time.Second || rec.times[0] > 6*time.Second {
+		if rec.last != "c critical interrupted" || rec.times[0] < 5*time.Second || rec.times[0] > 6*time.Second {
 			t.Errorf("got %q at %v", rec.last, rec.times)
 		}
 	})
@@ -203,7 +203,7 @@ func TestConcurrentScriptsAreLimited(t *testing.T) {
 		time.Sleep(12 * time.Second)
 		synctest.Wait()
 		if n := rec.count(); n != maxScripts {
-			t.Errorf("%d scripts have run in the time of one, want %d", n, maxScripts)
+			t.Errorf("%d scripts ran concurrently, want %d", n, maxScripts)
 		}
 		time.Sleep(12 * time.Second)
 		r.Close()
@@ -241,7 +241,7 @@ func TestScriptsRunOnlyIfAllowed(t *testing.T) {
 			r.Close()
 			want := "c passing ok"
 			if !c.runs {
-				want = "c warning " + Disabled // a check of the node: see disabledStatus
+				want = "c warning " + Disabled // a node check; see disabledStatus
 			}
 			if rec.last != want || rec.count() != 1 || (warning == "") != c.runs {
 				t.Errorf("%+v, from %v: got %q and warning %q, want %q", c.opt, c.def.Source, rec.last, warning, want)

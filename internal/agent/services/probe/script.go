@@ -13,15 +13,14 @@ import (
 	"praetor/internal/local"
 )
 
-// killGrace is how long to wait for processes that a kill does not reach,
-// because they have left the script's group. The script itself has this time to
-// end after its timeout. Its children have this time to close its output after
-// it has ended.
+// killGrace is how long to wait for processes that escape the kill because they left
+// the script's process group. The script has this long to exit after its timeout, and
+// its children have this long to close its output after it exits.
 const killGrace = time.Second
 
-// runScript runs a command. Its exit code is the status, and the end of its output
-// is the output of the check. Processes that it has started in the background
-// end together with it. Otherwise each run could leave one more behind.
+// runScript runs a command. The exit code determines the status, and the end of the
+// command's output becomes the check's output. Background processes are killed when the
+// command exits; otherwise, each run could leak one.
 func runScript(ctx context.Context, p *local.Probe, limit int) (status, output string) {
 	out := &tail{limit: limit}
 	cmd := exec.CommandContext(ctx, p.Args[0], p.Args[1:]...)
@@ -41,11 +40,10 @@ func runScript(ctx context.Context, p *local.Probe, limit int) (status, output s
 	return catalog.Critical, out.withHeader(err.Error()) // killed by a signal, or never started
 }
 
-// runGroup runs the command in a process group of its own and writes both its
-// output streams to w. When the command has ended, runGroup kills what is left
-// of the group. It does not use the pipe of os/exec, because Wait would then
-// wait for every process that holds the pipe, and the group can be killed only
-// after Wait.
+// runGroup runs cmd in its own process group and writes its stdout and stderr to w.
+// After the command exits, runGroup kills the rest of the group. It creates its own
+// pipe: with the os/exec pipe, Wait would block until every process holding the pipe
+// has exited, and the group can be killed only after Wait returns.
 func runGroup(cmd *exec.Cmd, w io.Writer) error {
 	readEnd, writeEnd, err := os.Pipe()
 	if err != nil {
@@ -74,13 +72,14 @@ func runGroup(cmd *exec.Cmd, w io.Writer) error {
 	return err
 }
 
-// tail keeps the last bytes that are written to it. It is for one goroutine.
+// tail is a writer that retains only the last limit bytes. It is not safe for
+// concurrent use.
 type tail struct {
 	limit int
 	buf   []byte
 }
 
-// Write accepts everything and keeps the end.
+// Write implements io.Writer. It never fails.
 func (t *tail) Write(b []byte) (int, error) {
 	n := len(b)
 	if len(b) > t.limit {
@@ -93,11 +92,11 @@ func (t *tail) Write(b []byte) (int, error) {
 	return n, nil
 }
 
-// String returns the bytes that are kept.
+// String returns the retained bytes.
 func (t *tail) String() string { return validUTF8(t.buf) }
 
-// withHeader returns the line and, below it, as much of the end of the output as
-// fits.
+// withHeader returns line followed by as much of the end of the output as fits within
+// the limit.
 func (t *tail) withHeader(line string) string {
 	room := t.limit - len(line) - 1
 	if room <= 0 || len(t.buf) == 0 {

@@ -30,7 +30,7 @@ func TestExitCodeDeterminesStatus(t *testing.T) {
 		{"echo bad; exit 255", catalog.Critical, "bad\n"},
 		{"echo hit; kill -9 $$", catalog.Critical, "signal: killed\nhit\n"},
 		{"printf 'a\\377b'", catalog.Passing, "ab"},
-		{"cat", catalog.Passing, ""}, // nothing to read
+		{"cat", catalog.Passing, ""}, // stdin is empty
 	} {
 		status, output := runScript(t.Context(), sh(c.command), 100)
 		if status != c.status || output != c.output {
@@ -69,8 +69,8 @@ func TestTimeoutIsReportedAsCritical(t *testing.T) {
 	}
 }
 
-// The script's child holds a pipe open, so the reader sees the end of the pipe
-// only when the child is dead, too.
+// The script's child holds a pipe open, so the reader sees EOF only after the child has
+// died too.
 func TestKillingAScriptKillsItsChildren(t *testing.T) {
 	fifo := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
@@ -94,8 +94,8 @@ func TestKillingAScriptKillsItsChildren(t *testing.T) {
 	waitForEOF(t, pipe)
 }
 
-// The child holds the script's output and a pipe open. The pipe ends only when
-// the child is dead.
+// The child holds both the script's output and a pipe open. The pipe reaches EOF only
+// after the child has died.
 func TestScriptExitKillsItsChildren(t *testing.T) {
 	fifo := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
@@ -117,8 +117,7 @@ func TestScriptExitKillsItsChildren(t *testing.T) {
 	waitForEOF(t, pipe)
 }
 
-// waitForEOF waits until all processes that hold the other end of the pipe are
-// dead.
+// waitForEOF waits until all processes that hold the write end of pipe have exited.
 func waitForEOF(t *testing.T, pipe io.Reader) {
 	t.Helper()
 	done := make(chan error, 1)
@@ -132,7 +131,7 @@ func waitForEOF(t *testing.T, pipe io.Reader) {
 			t.Fatal(err)
 		}
 	case <-time.After(2 * time.Minute):
-		t.Fatal("the script's child still lives")
+		t.Fatal("the script's child is still running")
 	}
 }
 

@@ -15,29 +15,29 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// ErrTooLong says that an answer is longer than MaxResponse. The server has
-// carried out the request all the same.
-var ErrTooLong = errors.New("mux: the answer is too long")
+// ErrTooLong means that a response is larger than MaxResponse. The server has still
+// executed the request.
+var ErrTooLong = errors.New("mux: the response is too large")
 
 var (
-	errAborted = errors.New("mux: the server gave the request up")
-	errHello   = errors.New("mux: the server closed the connection at once: it takes only TLS (set verify_outgoing), has too many connections, or is older than this agent")
+	errAborted = errors.New("mux: the server aborted the request")
+	errHello   = errors.New("mux: the server closed the connection immediately: it accepts only TLS (set verify_outgoing), has too many connections, or is older than this agent")
 )
 
-// A Client sends requests to servers. It keeps one connection to each server.
-// It is an http.RoundTripper for requests that fit (see Fits). Of a URL, it
-// uses only the host, the path and the query.
+// A Client sends requests to servers, using one connection per server. It is an
+// http.RoundTripper for requests that satisfy Fits. Only the host, path and query of a
+// URL are used.
 type Client struct {
-	ctx  context.Context // ends the connections
+	ctx  context.Context // closes the connections when done
 	dial func(ctx context.Context, addr string) (net.Conn, error)
 
 	mu    sync.Mutex
 	links map[string]*link // by address
 }
 
-// NewClient returns a client that connects with dial. dial must have a time
-// limit of its own, and Serve must run at the other end of the connection. When
-// ctx ends, the client closes its connections.
+// NewClient returns a client that connects with dial. dial must enforce its own
+// timeout, and Serve must be running at the other end of the connection. The client
+// closes its connections when ctx is done.
 func NewClient(ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error)) *Client {
 	return &Client{ctx: ctx, dial: dial, links: map[string]*link{}}
 }
@@ -64,13 +64,13 @@ func (c *Client) RoundTrip(req *http.Request) (*http.Response, error) {
 		switch {
 		case sent, req.Context().Err() != nil:
 			return nil, err
-		case isNew: // a new connection has broken at once: do not try again
+		case isNew: // a new connection failed immediately; do not retry
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
 		}
 	}
 }
 
-// link returns the connection to a server. It connects if there is none yet.
+// link returns the connection to a server, connecting first if necessary.
 func (c *Client) link(ctx context.Context, addr string) (l *link, isNew bool, err error) {
 	c.mu.Lock()
 	l = c.links[addr]
@@ -87,7 +87,7 @@ func (c *Client) link(ctx context.Context, addr string) (l *link, isNew bool, er
 	case <-l.up:
 		return l, isNew, nil
 	case <-l.down:
-		if isClosed(l.up) { // the connection broke just now; ask returns the error
+		if isClosed(l.up) { // the connection just broke; roundTrip returns the error
 			return l, isNew, nil
 		}
 		return nil, isNew, l.err
@@ -109,7 +109,7 @@ func isClosed(c <-chan struct{}) bool {
 func (c *Client) run(l *link, addr string) {
 	conn, err := c.connect(addr)
 	if err == nil {
-		stop := context.AfterFunc(c.ctx, func() { conn.Close() }) // ends pump and receive
+		stop := context.AfterFunc(c.ctx, func() { conn.Close() }) // stops pump and receive
 		defer stop()
 		close(l.up)
 		go func() {
@@ -137,11 +137,11 @@ func (c *Client) connect(addr string) (net.Conn, error) {
 	_ = conn.SetReadDeadline(time.Now().Add(heartbeatTimeout))
 	switch _, err = io.ReadFull(conn, hello[:]); {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		err = fmt.Errorf("connected, but heard nothing for %v", heartbeatTimeout)
+		err = fmt.Errorf("connected, but received nothing for %v", heartbeatTimeout)
 	case err != nil:
 		err = errHello
 	case hello[0] != version:
-		err = fmt.Errorf("mux: the server speaks version %d, this agent version %d", hello[0], version)
+		err = fmt.Errorf("mux: the server speaks version %d, but this agent speaks version %d", hello[0], version)
 	}
 	if err != nil {
 		conn.Close()
@@ -159,13 +159,13 @@ type link struct {
 
 	mu      sync.Mutex
 	last    uint64                 // ID of the last request
-	waiting map[uint64]chan []byte // where each request's answer goes, by ID
+	waiting map[uint64]chan []byte // response channels, by request ID
 }
 
-// roundTrip sends a request and waits for the answer. If sent is false, the request
-// was certainly not sent.
+// roundTrip sends a request and waits for the response payload. If sent is false, the
+// request was definitely not sent.
 func (l *link) roundTrip(req *http.Request, body []byte) (payload []byte, sent bool, err error) {
-	if isClosed(l.down) { // the queue may still have room, but nobody reads it any more
+	if isClosed(l.down) { // the queue may have room, but is no longer read
 		return nil, false, l.err
 	}
 	c := make(chan []byte, 1)
@@ -193,15 +193,14 @@ func (l *link) roundTrip(req *http.Request, body []byte) (payload []byte, sent b
 	}
 }
 
-// unregister forgets a request whose answer nobody waits for any more.
+// unregister stops waiting for the response to a request.
 func (l *link) unregister(id uint64) {
 	l.mu.Lock()
 	delete(l.waiting, id)
 	l.mu.Unlock()
 }
 
-// receive gives each answer to the request that waits for it, until the
-// connection breaks.
+// receive delivers each response to its waiting request, until the connection breaks.
 func (l *link) receive(conn net.Conn) error {
 	r := bufio.NewReaderSize(conn, 64<<10)
 	for {
@@ -221,12 +220,12 @@ func (l *link) receive(conn net.Conn) error {
 		delete(l.waiting, id)
 		l.mu.Unlock()
 		if c != nil {
-			c <- resp // does not block: the channel has room for one answer
+			c <- resp // does not block: the channel has room for one response
 		}
 	}
 }
 
-// awaitFrame waits until a frame begins to arrive. After some time of silence it
+// awaitFrame waits until a frame starts to arrive. If the connection stays idle, it
 // sends a heartbeat and waits once more.
 func (l *link) awaitFrame(conn net.Conn, r *bufio.Reader) error {
 	if frameBuffered(r) {

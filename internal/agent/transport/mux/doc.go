@@ -1,48 +1,47 @@
-// Package mux carries short HTTP requests and their answers as frames, many at
-// a time on one connection. It is how a client agent passes its users' requests
-// to a server: beside what HTTP/2 does for each request (flow control, headers
-// that are compressed one by one, a few goroutines) the work that such a
-// request asks for is small.
+// Package mux multiplexes short HTTP requests and their responses as frames on
+// one connection. A client agent uses it to forward user requests to a server,
+// because HTTP/2's per-request overhead (flow control, header compression and
+// several goroutines) exceeds the work that such a request needs.
 //
 //	c := mux.NewClient(ctx, dial) // an http.RoundTripper
 //	if mux.Fits(req) {
-//		resp, err := c.RoundTrip(req) // ErrTooLong: the answer is, so ask in another way
+//		resp, err := c.RoundTrip(req) // on ErrTooLong, use another transport
 //	}
 //
-//	err := mux.Serve(ctx, conn, reader, handler, log) // on the other side
+//	err := mux.Serve(ctx, conn, reader, handler, log) // on the server
 //
-// What fits is whole in memory on both sides: a body of at most MaxBody, an
-// answer of at most MaxResponse. There is no flow control and none is needed.
-// Longer or slower requests should go another way.
+// Both sides hold each message entirely in memory: a request body of at most
+// MaxBody bytes, and a response of at most MaxResponse bytes. No flow control is
+// needed. Larger or slower requests should use another transport.
 //
-// # The wire
+// # Wire format
 //
-// The server begins with one byte, the version. Then each side sends frames
-// (package wire) with one of these payloads. A string is a length, a uvarint,
-// and its bytes; headers are their number, a uvarint, and for each a name and a
-// value.
+// The server first sends one byte, the version. Then each side sends frames
+// (package wire) with one of the payloads below. A string is a uvarint length
+// followed by its bytes. Headers are a uvarint count followed by a name and a
+// value for each.
 //
 //	          0              8
 //	         +--------------+--------+--------+------+---------+-- ... --+
 //	request  | id (u64)     | method | target | host | headers | body    |
 //	         +--------------+--------+--------+------+---------+-- ... --+
-//	         | id (u64)     | outcome (u8) | status  | headers | body    |  answer
+//	         | id (u64)     | outcome (u8) | status  | headers | body    |  response
 //	         +--------------+--------------+---------+---------+-- ... --+
-//	         | 0            |                                               a sign of life
+//	         | 0            |                                               heartbeat
 //	         +--------------+
 //
-// Answers come in any order. A client that hears nothing for 5 s sends a sign
-// of life, which the server returns; if nothing comes for another 5 s the
-// connection counts as broken. A server gives up a client that is silent for
-// longer than that.
+// Responses may arrive in any order. A client that receives nothing for 5 s sends a
+// heartbeat, which the server echoes. If nothing arrives for another 5 s, the client
+// considers the connection broken. A server closes the connection of a client that
+// stays silent for 30 s.
 //
 // Invariants:
 //
-//   - An id is used once on a connection; an answer that nobody waits for any
-//     more is dropped.
-//   - An error that is a *net.OpError with the Op "dial" means that the server
-//     has certainly not seen the request. Any other means that it may have.
-//   - One write carries all that is queued at that moment.
-//   - No request keeps the reader of its connection from reading on: one that
-//     is one too many is answered with 429.
+//   - An ID is used only once per connection. A response to an abandoned request is
+//     dropped.
+//   - A *net.OpError with Op "dial" means that the server has definitely not seen the
+//     request. Any other error means that it may have.
+//   - One write sends all frames that are queued at that moment.
+//   - A request never blocks the connection's reader. A request over the concurrency
+//     limit gets status 429.
 package mux

@@ -12,10 +12,10 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// The limits of requests and answers.
+// Size limits for requests and responses.
 const (
-	MaxBody     = 64 << 10 // bytes in a request's body
-	MaxResponse = 1 << 20  // bytes in an answer, including its headers
+	MaxBody     = 64 << 10 // bytes in a request body
+	MaxResponse = 1 << 20  // bytes in a response, including its headers
 	maxHead     = 64 << 10 // bytes in a request without its body
 	maxHeaders  = 256
 )
@@ -26,7 +26,7 @@ func Fits(req *http.Request) bool {
 	if req.ContentLength < 0 || req.ContentLength > MaxBody || req.ContentLength == 0 && req.Body != nil && req.Body != http.NoBody {
 		return false
 	}
-	const lengthOverhead = 16 // at most so many bytes encode the lengths of a few strings
+	const lengthOverhead = 16 // upper bound on the bytes that encode a few string lengths
 	// Encoding a path as %XX may triple its length.
 	n, size := 0, 4*lengthOverhead+len(req.Method)+len(req.Host)+3*len(req.URL.Path)+len(req.URL.RawQuery)
 	for name, values := range req.Header {
@@ -38,17 +38,16 @@ func Fits(req *http.Request) bool {
 	return n <= maxHeaders && size <= maxHead
 }
 
-// outcome says how a request ended.
+// outcome describes how a request ended.
 type outcome uint8
 
 const (
 	completed outcome = iota
-	tooLong           // the answer is too long for a frame
+	tooLong           // the response is too large for a frame
 	aborted           // the handler panicked
 )
 
-// frameHead is the size of the length in front of a frame's payload. endFrame
-// sets the length.
+// frameHead is the size of a frame's length prefix, which endFrame fills in.
 const frameHead = 4
 
 // beginFrame starts a frame whose payload begins with the request's ID.
@@ -62,13 +61,13 @@ func endFrame(frame []byte) []byte {
 	return frame
 }
 
-// frameBuffered reports whether the next frame has arrived completely. Reading it
-// then does not wait for the network.
+// frameBuffered reports whether the next frame is fully buffered, so that reading it
+// will not block.
 func frameBuffered(r *bufio.Reader) bool {
 	if r.Buffered() < frameHead {
 		return false
 	}
-	b, _ := r.Peek(frameHead) // cannot fail: so many bytes are buffered
+	b, _ := r.Peek(frameHead) // cannot fail: these bytes are buffered
 	return uint64(r.Buffered()) >= frameHead+uint64(binary.BigEndian.Uint32(b))
 }
 
@@ -108,14 +107,13 @@ func decodeRequest(b []byte) (*http.Request, error) {
 	return req, nil
 }
 
-// appendResponse appends the status and the headers of an answer. The body must
-// follow.
+// appendResponse appends the status and headers of a response. The body must follow.
 func appendResponse(b []byte, status int, h http.Header) []byte {
 	b = wire.AppendUvarint(append(b, byte(completed)), uint64(status))
 	return appendHeaders(b, h)
 }
 
-// decodeResponse returns the answer to req. Its body shares the memory of b.
+// decodeResponse decodes the response to req. Its body shares memory with b.
 func decodeResponse(b []byte, req *http.Request) (*http.Response, error) {
 	r := wire.NewReader(b)
 	switch o := outcome(r.Byte()); {
@@ -134,7 +132,7 @@ func decodeResponse(b []byte, req *http.Request) (*http.Response, error) {
 	h := readHeaders(r)
 	body := r.Take(r.Len())
 	if err := r.Close(); err != nil {
-		return nil, fmt.Errorf("mux: decode answer: %w", err)
+		return nil, fmt.Errorf("mux: decode response: %w", err)
 	}
 	code := int(status)
 	return &http.Response{
@@ -161,7 +159,7 @@ func appendHeaders(b []byte, h http.Header) []byte {
 func readHeaders(r *wire.Reader) http.Header {
 	n := r.Count(2)
 	if n > maxHeaders {
-		r.Fail(fmt.Errorf("%w: %d headers, at most %d", wire.ErrTooLong, n, maxHeaders))
+		r.Fail(fmt.Errorf("%w: %d headers, the limit is %d", wire.ErrTooLong, n, maxHeaders))
 		return nil
 	}
 	h := make(http.Header, n)

@@ -19,11 +19,11 @@ func TestFits(t *testing.T) {
 		want   bool
 	}{
 		{name: "no body", want: true},
-		{name: "the longest body", body: body(MaxBody), want: true},
-		{name: "one byte more", body: body(MaxBody + 1)},
+		{name: "body at the limit", body: body(MaxBody), want: true},
+		{name: "body over the limit", body: body(MaxBody + 1)},
 		{name: "a body of unknown length", body: io.MultiReader(body(1))},
-		{name: "many headers", change: func(r *http.Request) { r.Header["X"] = make([]string, maxHeaders) }, want: true},
-		{name: "one more", change: func(r *http.Request) { r.Header["X"] = make([]string, maxHeaders+1) }},
+		{name: "headers at the limit", change: func(r *http.Request) { r.Header["X"] = make([]string, maxHeaders) }, want: true},
+		{name: "headers over the limit", change: func(r *http.Request) { r.Header["X"] = make([]string, maxHeaders+1) }},
 		{name: "a long header", change: func(r *http.Request) { r.Header.Set("X", strings.Repeat("x", maxHead)) }},
 		{name: "a long path", change: func(r *http.Request) { r.URL.Path = strings.Repeat("\n", maxHead/3) }},
 		{name: "a long query", change: func(r *http.Request) { r.URL.RawQuery = strings.Repeat("x", maxHead) }},
@@ -36,10 +36,10 @@ func TestFits(t *testing.T) {
 			test.change(req)
 		}
 		if got := Fits(req); got != test.want {
-			t.Errorf("%s: %t, want %t", test.name, got, test.want)
+			t.Errorf("%s: Fits() = %t, want %t", test.name, got, test.want)
 		}
 		if head := appendRequest(nil, req); test.want && len(head) > maxHead {
-			t.Errorf("%s: fits, with a head of %d bytes", test.name, len(head))
+			t.Errorf("%s: Fits() = true, but the head is %d bytes", test.name, len(head))
 		} else if _, err := decodeRequest(head); test.want && err != nil {
 			t.Errorf("%s: %v", test.name, err)
 		}
@@ -57,7 +57,7 @@ func FuzzDecodeRequest(f *testing.F) {
 		}
 		body, _ := io.ReadAll(req.Body)
 		if len(body) != int(req.ContentLength) || !bytes.HasSuffix(b, body) {
-			t.Errorf("a body of %d bytes, read %d", req.ContentLength, len(body))
+			t.Errorf("ContentLength = %d, but read %d bytes", req.ContentLength, len(body))
 		}
 	})
 }
@@ -76,7 +76,7 @@ func FuzzDecodeResponse(f *testing.F) {
 			t.Fatal(err)
 		}
 		if d := cmp.Diff(resp.Header, decoded.Header); d != "" || decoded.StatusCode != resp.StatusCode {
-			t.Errorf("encoded and decoded again: %d, %s", decoded.StatusCode, d)
+			t.Errorf("round trip changed the response: status %d, header diff %s", decoded.StatusCode, d)
 		}
 	})
 }

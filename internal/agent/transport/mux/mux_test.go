@@ -17,12 +17,12 @@ import (
 	"time"
 )
 
-// pipeServer is a server whose connections are pipes.
+// pipeServer is a server whose connections are in-memory pipes.
 type pipeServer struct {
 	http.Handler
 	dials     atomic.Int32
-	conns     chan net.Conn // the server's ends
-	serveErrs chan error    // what Serve returned
+	conns     chan net.Conn // the server ends of the pipes
+	serveErrs chan error    // results of Serve
 }
 
 func newPipeServer(h http.HandlerFunc) *pipeServer {
@@ -46,7 +46,7 @@ func newRequest(t *testing.T, method, target, body string) *http.Request {
 	return req
 }
 
-// formatResult returns the status and the body of an answer, or the error.
+// formatResult returns the status and body of a response, or the error text.
 func formatResult(resp *http.Response, err error) string {
 	if err != nil {
 		return err.Error()
@@ -63,7 +63,7 @@ func isDialError(err error) bool {
 	return errors.As(err, &op) && op.Op == "dial"
 }
 
-// echo answers with the request.
+// echo responds with a description of the request.
 func echo(w http.ResponseWriter, r *http.Request) {
 	b, _ := io.ReadAll(r.Body)
 	w.Header()["X-Two"] = []string{"a", "b"}
@@ -72,8 +72,8 @@ func echo(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, "%s %s %s %q %q %s", r.Method, r.Host, r.RequestURI, r.URL.Path, r.URL.Query(), b)
 }
 
-// All requests share one connection, and the first is answered last. Each must
-// get its own answer.
+// All requests share one connection, and the first one completes last. Each must get
+// its own response.
 func TestEachRequestGetsItsOwnResponse(t *testing.T) {
 	const n = 500
 	var others sync.WaitGroup
@@ -98,7 +98,7 @@ func TestEachRequestGetsItsOwnResponse(t *testing.T) {
 			if got := formatResult(resp, err); got != want {
 				t.Errorf("got %s, want %s", got, want)
 			} else if resp.Header.Get("X-Asked") != fmt.Sprint(i) || len(resp.Header["X-Two"]) != 2 {
-				t.Errorf("%d: headers %v", i, resp.Header)
+				t.Errorf("request %d: unexpected headers %v", i, resp.Header)
 			}
 		})
 	}
@@ -130,7 +130,7 @@ func TestOversizedResponseFailsOnlyItsRequest(t *testing.T) {
 		}
 	}
 	if got := formatResult(c.RoundTrip(newRequest(t, "GET", "/fits", ""))); len(got) != MaxResponse-100+len("200 ") {
-		t.Errorf("%d bytes: %.100s", len(got), got)
+		t.Errorf("response within the limit has the wrong size %d: %.100s", len(got), got)
 	}
 	if h.dials.Load() != 1 {
 		t.Errorf("%d connections, want 1", h.dials.Load())
@@ -146,16 +146,16 @@ func TestHandlerPanicFailsOnlyItsRequest(t *testing.T) {
 	})
 	c := NewClient(t.Context(), h.dial)
 	if _, err := c.RoundTrip(newRequest(t, "GET", "/x", "")); !errors.Is(err, errAborted) || isDialError(err) {
-		t.Errorf("%v, want %v", err, errAborted)
+		t.Errorf("RoundTrip() = %v, want %v", err, errAborted)
 	}
 	if got := formatResult(c.RoundTrip(newRequest(t, "GET", "/", ""))); got != "200 " || h.dials.Load() != 1 {
 		t.Errorf("%s over %d connections, want 200 over 1", got, h.dials.Load())
 	}
 }
 
-// When a connection breaks, the next request must get a new one. A request that
-// waits for its answer must fail with an error which says that it may have been
-// carried out.
+// When a connection breaks, the next request must get a new one. A request that was
+// waiting for its response must fail with an error that indicates it may have been
+// executed.
 func TestBrokenConnectionFailsRequestsAndIsReplaced(t *testing.T) {
 	received := make(chan struct{})
 	var puts atomic.Int32
@@ -177,16 +177,16 @@ func TestBrokenConnectionFailsRequestsAndIsReplaced(t *testing.T) {
 	<-received
 	(<-h.conns).Close()
 	if err := <-failed; err == nil || isDialError(err) {
-		t.Errorf("the request that waited: %v, want an error that is not of dialing", err)
+		t.Errorf("pending request = %v, want a non-dial error", err)
 	}
-	<-h.serveErrs // the handler was told
+	<-h.serveErrs // the handler's context was canceled
 	if got := formatResult(c.RoundTrip(newRequest(t, "GET", "/", ""))); got != "200 " || h.dials.Load() != 2 {
 		t.Errorf("%s over %d connections, want 200 over 2", got, h.dials.Load())
 	}
 }
 
-// A request that finds its connection just broken has not been sent, and can
-// use a new one.
+// A request that finds its connection already broken has not been sent, so it can use a
+// new connection.
 func TestBrokenConnectionAcceptsNoRequests(t *testing.T) {
 	c := NewClient(t.Context(), nil)
 	l := &link{queue: make(chan []byte, queueLength), up: make(chan struct{}), down: make(chan struct{}),
@@ -194,12 +194,12 @@ func TestBrokenConnectionAcceptsNoRequests(t *testing.T) {
 	c.links["server"] = l
 	close(l.up)
 	close(l.down)
-	for range 50 { // a select with two ways takes either
+	for range 50 { // select picks a ready case at random
 		if got, _, err := c.link(t.Context(), "server"); got != l || err != nil {
-			t.Fatalf("it counts as never connected: %v", err)
+			t.Fatalf("link() = %v, want the broken link and no error", err)
 		}
 		if _, sent, err := l.roundTrip(newRequest(t, "PUT", "/", ""), nil); sent || err != io.EOF {
-			t.Fatalf("sent %v: %v", sent, err)
+			t.Fatalf("roundTrip: sent = %v, err = %v; want false, EOF", sent, err)
 		}
 	}
 }
@@ -220,20 +220,20 @@ func TestProtocolMismatchIsDialError(t *testing.T) {
 		})
 		_, err := c.RoundTrip(newRequest(t, "PUT", "/", "x"))
 		if !isDialError(err) || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: %v, want an error of dialing with %q", test.name, err, test.want)
+			t.Errorf("%s: %v, want a dial error containing %q", test.name, err, test.want)
 		}
 	}
 }
 
-// A client must notice within 10 s that its server has stopped. A slow answer
-// must not break the connection.
+// A client must detect within 10 s that its server has stopped. A slow response must
+// not break the connection.
 func TestHeartbeatDistinguishesDeadFromSlowServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newPipeServer(func(w http.ResponseWriter, r *http.Request) { time.Sleep(time.Minute) })
 		ctx, cancel := context.WithCancel(t.Context())
 		c := NewClient(ctx, h.dial)
 		if got := formatResult(c.RoundTrip(newRequest(t, "GET", "/", ""))); got != "200 " || h.dials.Load() != 1 {
-			t.Errorf("patient: %s over %d connections, want 200 over 1", got, h.dials.Load())
+			t.Errorf("slow server: %s over %d connections, want 200 over 1", got, h.dials.Load())
 		}
 		cancel()
 		synctest.Wait()
@@ -249,7 +249,7 @@ func TestHeartbeatDistinguishesDeadFromSlowServer(t *testing.T) {
 		start := time.Now()
 		_, err := dead.RoundTrip(newRequest(t, "GET", "/", ""))
 		if elapsed := time.Since(start); err == nil || elapsed > heartbeatAfter+heartbeatTimeout {
-			t.Errorf("a server that says nothing: %v after %v, want an error after %v", err, elapsed, heartbeatAfter+heartbeatTimeout)
+			t.Errorf("silent server: %v after %v, want an error after %v", err, elapsed, heartbeatAfter+heartbeatTimeout)
 		}
 	})
 }
@@ -261,14 +261,14 @@ func TestServerClosesIdleConnection(t *testing.T) {
 		start := time.Now()
 		_, _ = io.Copy(io.Discard, a)
 		if took := time.Since(start); took != idleTimeout {
-			t.Errorf("after %v, want %v", took, idleTimeout)
+			t.Errorf("connection closed after %v, want %v", took, idleTimeout)
 		}
 		<-h.serveErrs
 	})
 }
 
-// A client that keeps sending is not silent, even if every read ends in the
-// middle of a frame.
+// A client that keeps sending is not idle, even if every read ends in the middle of a
+// frame.
 func TestPartialFramesKeepConnectionAlive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newPipeServer(echo)
@@ -291,7 +291,7 @@ func TestPartialFramesKeepConnectionAlive(t *testing.T) {
 		synctest.Wait()
 		a.Close()
 		if got, want := <-echoed, 1+n*len(heartbeat); got != want {
-			t.Errorf("%d bytes came back, want %d", got, want)
+			t.Errorf("received %d bytes, want %d", got, want)
 		}
 		<-h.serveErrs
 	})
@@ -305,17 +305,17 @@ func TestCanceledRequestReturnsImmediately(t *testing.T) {
 	go func() { <-received; cancel() }()
 	_, err := c.RoundTrip(newRequest(t, "GET", "/", "").WithContext(ctx))
 	if !errors.Is(err, context.Canceled) {
-		t.Errorf("%v, want %v", err, context.Canceled)
+		t.Errorf("RoundTrip() = %v, want %v", err, context.Canceled)
 	}
 	close(release)
 }
 
-// One request above the limit is refused, and the connection still works.
+// A request over the limit is rejected, and the connection keeps working.
 func TestRequestOverLimitIsRejected(t *testing.T) {
 	if testing.Short() {
-		t.Skip("the race detector needs minutes for so many goroutines")
+		t.Skip("the race detector needs minutes for this many goroutines")
 	}
-	synctest.Test(t, func(t *testing.T) { // so that no connection is given up because the machine is busy
+	synctest.Test(t, func(t *testing.T) { // virtual time keeps a busy machine from causing timeouts
 		release := make(chan struct{})
 		var arrived sync.WaitGroup
 		arrived.Add(maxInFlight)
@@ -325,19 +325,19 @@ func TestRequestOverLimitIsRejected(t *testing.T) {
 		for range maxInFlight {
 			wg.Go(func() {
 				if got := formatResult(c.RoundTrip(newRequest(t, "GET", "/", ""))); got != "200 " {
-					t.Errorf("one of those under way: %s", got)
+					t.Errorf("request within the limit: %s, want 200", got)
 				}
 			})
 		}
 		arrived.Wait()
 		if got := formatResult(c.RoundTrip(newRequest(t, "GET", "/", ""))); !strings.HasPrefix(got, "429 ") {
-			t.Errorf("one too many: %s, want 429", got)
+			t.Errorf("request over the limit: %s, want 429", got)
 		}
 		close(release)
 		wg.Wait()
 		arrived.Add(1)
 		if got := formatResult(c.RoundTrip(newRequest(t, "GET", "/", ""))); got != "200 " {
-			t.Errorf("when they are over: %s, want 200", got)
+			t.Errorf("after the others finished: %s, want 200", got)
 		}
 	})
 }

@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// The limits of a connection.
+// The protocol version and the limits of a connection.
 const (
 	version          = 1
-	queueLength      = 256              // frames that wait to be sent
-	burstSize        = 64 << 10         // bytes that are sent with one write, if so many are waiting
+	queueLength      = 256              // frames waiting to be sent
+	burstSize        = 64 << 10         // target size of one batched write, in bytes
 	sendTimeout      = 10 * time.Second // for one write
-	heartbeatAfter   = 5 * time.Second  // after so much silence, a client sends a heartbeat
-	heartbeatTimeout = 5 * time.Second  // the server must answer a heartbeat within this time
-	idleTimeout      = 30 * time.Second // after so much silence, a server closes the connection
+	heartbeatAfter   = 5 * time.Second  // idle time before a client sends a heartbeat
+	heartbeatTimeout = 5 * time.Second  // time for the server to echo a heartbeat
+	idleTimeout      = 30 * time.Second // idle time before a server closes the connection
 )
 
-// pump sends queued frames until done is closed or a write fails. It sends all
-// frames that are waiting with one write.
+// pump sends queued frames until done is closed or a write fails. It batches the
+// waiting frames into one write.
 func pump(c net.Conn, queue <-chan []byte, done <-chan struct{}) error {
 	var burst []byte
 	for {
@@ -28,7 +28,7 @@ func pump(c net.Conn, queue <-chan []byte, done <-chan struct{}) error {
 		case <-done:
 			return nil
 		}
-		runtime.Gosched() // give other goroutines the chance to queue their frames
+		runtime.Gosched() // let other goroutines queue their frames
 		for more := true; more && len(burst) < burstSize; {
 			select {
 			case f := <-queue:

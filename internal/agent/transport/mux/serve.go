@@ -17,19 +17,18 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// maxInFlight is how many requests of one connection may be under way at the
-// same time.
+// maxInFlight is the maximum number of concurrent requests on one connection.
 const maxInFlight = 16384
 
-// Serve answers the requests that arrive on a connection, and returns why it
-// ended. It ends when the connection breaks, when ctx ends, or when the client
-// sends something that is not valid. r reads from conn. The context of each
-// request is derived from ctx and ends with the connection. Before Serve
-// returns, it closes the connection and waits for the requests under way.
+// Serve serves the requests that arrive on conn, reading them from r. It returns the
+// reason for stopping: the connection broke, ctx is done, or the client sent invalid
+// data. Each request's context is derived from ctx and is canceled when the connection
+// closes. Before returning, Serve closes the connection and waits for the requests in
+// flight.
 func Serve(ctx context.Context, conn net.Conn, r *bufio.Reader, h http.Handler, log *slog.Logger) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	s := &serverConn{ctx: ctx, handler: h, log: log, remote: conn.RemoteAddr().String(), queue: make(chan []byte, queueLength)}
-	stop := context.AfterFunc(ctx, func() { conn.Close() }) // ends the pump and receive
+	stop := context.AfterFunc(ctx, func() { conn.Close() }) // stops pump and receive
 	defer stop()
 	s.running.Go(func() { cancel(pump(conn, s.queue, ctx.Done())) })
 	s.send([]byte{version})
@@ -39,9 +38,9 @@ func Serve(ctx context.Context, conn net.Conn, r *bufio.Reader, h http.Handler, 
 	return context.Cause(ctx)
 }
 
-// serverConn is the server's end of one connection.
+// serverConn is the server side of one connection.
 type serverConn struct {
-	ctx     context.Context // ends with the connection
+	ctx     context.Context // canceled when the connection closes
 	handler http.Handler
 	log     *slog.Logger
 	remote  string      // the client's address
@@ -58,7 +57,7 @@ func (s *serverConn) send(frame []byte) {
 	}
 }
 
-// receive reads requests and has each answered in a goroutine of its own.
+// receive reads requests and handles each in its own goroutine.
 func (s *serverConn) receive(conn net.Conn, r *bufio.Reader) error {
 	for {
 		if !frameBuffered(r) {
@@ -90,10 +89,10 @@ func (s *serverConn) receive(conn net.Conn, r *bufio.Reader) error {
 }
 
 func rejectBusy(w http.ResponseWriter, _ *http.Request) {
-	http.Error(w, fmt.Sprintf("This agent has forwarded %d requests that are still under way", maxInFlight), http.StatusTooManyRequests)
+	http.Error(w, fmt.Sprintf("This agent has forwarded %d requests that are still in progress", maxInFlight), http.StatusTooManyRequests)
 }
 
-// handle lets the handler answer one request and sends its answer.
+// handle runs h for one request and sends the response.
 func (s *serverConn) handle(id uint64, req *http.Request, h http.Handler) {
 	w := &responseWriter{header: http.Header{}, frame: beginFrame(make([]byte, 0, 512), id)}
 	defer func() {
@@ -102,8 +101,8 @@ func (s *serverConn) handle(id uint64, req *http.Request, h http.Handler) {
 				w.outcome = aborted
 			}
 			if p != http.ErrAbortHandler {
-				path, _, _ := strings.Cut(req.RequestURI, "?") // the query may have a token
-				s.log.Error("panic in the answer to a forwarded request", "method", req.Method, "path", path, "panic", p, "stack", string(debug.Stack()))
+				path, _, _ := strings.Cut(req.RequestURI, "?") // the query may contain a token
+				s.log.Error("panic while serving a forwarded request", "method", req.Method, "path", path, "panic", p, "stack", string(debug.Stack()))
 			}
 		}
 		s.inFlight.Add(-1)
@@ -117,11 +116,11 @@ func (s *serverConn) handle(id uint64, req *http.Request, h http.Handler) {
 	h.ServeHTTP(w, req)
 }
 
-// responseWriter collects an answer in a frame. It is an http.ResponseWriter.
+// responseWriter is an http.ResponseWriter that buffers the response in a frame.
 type responseWriter struct {
 	header      http.Header
 	frame       []byte
-	wroteHeader bool // the frame contains the answer's status and headers
+	wroteHeader bool // the frame contains the status and headers
 	outcome     outcome
 }
 
@@ -150,8 +149,8 @@ func (w *responseWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// SetReadDeadline and SetWriteDeadline are for http.ResponseController. They do
-// nothing: request and answer are in memory, so no read or write ever waits.
+// SetReadDeadline and SetWriteDeadline support http.ResponseController. They do
+// nothing: the request and response are in memory, so reads and writes never block.
 func (w *responseWriter) SetReadDeadline(time.Time) error  { return nil }
 func (w *responseWriter) SetWriteDeadline(time.Time) error { return nil }
 

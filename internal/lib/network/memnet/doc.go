@@ -1,6 +1,6 @@
-// Package memnet is a TCP and UDP network in memory, with delay, packet loss and
-// partitions. It waits only on timers and condition variables, so inside a
-// testing/synctest bubble it runs in virtual time.
+// Package memnet implements an in-memory TCP and UDP network with delay, packet loss
+// and partitions. It blocks only on timers and condition variables, so it runs in
+// virtual time inside a testing/synctest bubble.
 //
 //	n := memnet.New(seed)
 //	a, b := n.Boot(addrA), n.Boot(addrB) // each is a network.Network
@@ -15,17 +15,17 @@
 // A [Rule] delays or drops packets in one direction, to one port or to all. A
 // datagram is delayed independently of the others, so datagrams can be reordered.
 //
-// Each Write on a TCP connection is one segment. A segment that is dropped, or whose
-// acknowledgment is dropped, is retransmitted with exponential backoff, and holds up
-// the segments behind it. So under a one-way partition a request can arrive although
-// its response never does:
+// Each Write on a TCP connection is one segment. If a segment or its acknowledgment is
+// dropped, the segment is retransmitted with exponential backoff and blocks the
+// segments after it. Under a one-way partition, a request can therefore arrive even
+// though its response never does:
 //
 //	a --- request ---> b     delivered
 //	a  x-- ack ------- b     dropped: a retransmits after 0.2 s, 0.4 s, 0.8 s, ...
 //
-// A host that is killed closes its sockets, and its peers notice at once. A host that
-// loses power is silent; once it boots again, it resets the old connections that still
-// send to it.
+// A killed host closes its sockets, so its peers notice immediately. A host that loses
+// power goes silent; after it reboots, it resets any old connection that is still
+// sending to it.
 //
 // There is no flow control, congestion control or keepalive, and Write never blocks.
 // That is deliberate: net/http holds a mutex while it writes, and a goroutine that

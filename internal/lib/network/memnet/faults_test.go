@@ -34,7 +34,7 @@ func withPair(t *testing.T, test func(*testing.T, pair)) {
 	})
 }
 
-// read returns what arrives on c within d, and the error that ended the reading.
+// read returns the data that arrives on c within d, and the error that ended the read.
 func read(c net.Conn, d time.Duration) (string, error) {
 	c.SetReadDeadline(time.Now().Add(d))
 	b, err := io.ReadAll(c)
@@ -87,7 +87,7 @@ func TestPortPartitionDoesNotAffectOtherPorts(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		p.Add(Rule{To: addrB, Port: 1, Loss: 1})
 		if err := p.dial("127.0.0.2:1"); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("dial the blocked port: %v", err)
+			t.Errorf("dial of the blocked port = %v, want a timeout", err)
 		}
 		if err := p.dial("127.0.0.2:2"); err != nil {
 			t.Errorf("dial another port: %v", err)
@@ -123,7 +123,7 @@ func TestPeersNoticeKilledProcessImmediately(t *testing.T) {
 		p.b.Kill()
 		wantRead(t, p.client, time.Millisecond, "last", nil)
 		if err := p.dial("127.0.0.2:1"); !errors.Is(err, syscall.ECONNREFUSED) {
-			t.Errorf("dial: %v", err)
+			t.Errorf("dial() = %v, want ECONNREFUSED", err)
 		}
 	})
 }
@@ -134,7 +134,7 @@ func TestPoweredOffHostIsUnresponsiveUntilBoot(t *testing.T) {
 		p.b.PowerOff()
 		p.client.Write([]byte("x"))
 		if err := p.dial("127.0.0.2:1"); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("dial: %v", err)
+			t.Errorf("dial() = %v, want a timeout", err)
 		}
 		wantRead(t, p.client, time.Second, "", os.ErrDeadlineExceeded)
 		p.Boot(addrB)

@@ -14,7 +14,8 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// A Host is the network as one process sees it. It is valid until Kill or PowerOff.
+// A Host is one process's view of the network. It is valid until Kill or PowerOff is
+// called.
 type Host struct {
 	net  *Net
 	addr netip.Addr
@@ -27,8 +28,8 @@ type Host struct {
 
 var _ network.Network = (*Host)(nil)
 
-// Boot starts a process on the machine with this address, and powers the machine on
-// if necessary. An earlier process must have been ended with Kill or PowerOff.
+// Boot starts a process on the machine with this address, powering the machine on if
+// necessary. Any earlier process on it must have been stopped with Kill or PowerOff.
 func (n *Net) Boot(addr netip.Addr) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -76,7 +77,8 @@ func (h *Host) closeAll() {
 	}
 }
 
-// LookupNetIP implements network.Network. It knows the names given to [Net.SetName].
+// LookupNetIP implements network.Network. It resolves the names registered with
+// [Net.SetName].
 func (h *Host) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, error) {
 	if addr, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{addr}, nil
@@ -124,7 +126,8 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (c net.
 	return c, nil
 }
 
-// firstEphemeral is the lowest port that is assigned to a socket which asks for none.
+// firstEphemeral is the lowest port assigned to a socket that does not request a
+// specific one.
 const firstEphemeral = 32768
 
 // bind returns the local address for a new socket. The caller holds the mutex.
@@ -145,7 +148,7 @@ func (h *Host) bind(want netip.AddrPort, inUse func(port uint16) bool) (netip.Ad
 	return netip.AddrPortFrom(h.addr, port), nil
 }
 
-// socket is what listeners, connections and UDP sockets have in common.
+// socket holds the state shared by listeners, connections and UDP sockets.
 type socket struct {
 	host   *Host
 	local  netip.AddrPort
@@ -176,7 +179,8 @@ func (s *socket) wait(readable func() bool) error {
 	}
 }
 
-// checkUsable returns the error of an operation with this deadline, or nil if it may proceed.
+// checkUsable returns the error for an operation with this deadline, or nil if the
+// operation may proceed.
 func (s *socket) checkUsable(deadline time.Time) error {
 	switch {
 	case s.closed:

@@ -115,7 +115,8 @@ func (h *Host) handshake(ctx context.Context, to netip.AddrPort) (*conn, error) 
 	}
 }
 
-// sleep waits for d. If ctx ends first, it returns the error of an interrupted dial.
+// sleep waits for d. If ctx is canceled first, it returns the error that an interrupted
+// dial would.
 func sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

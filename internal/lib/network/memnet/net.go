@@ -14,7 +14,7 @@ type Net struct {
 	seed uint64
 
 	mu    sync.Mutex           // guards the network and all its hosts and sockets
-	hosts map[netip.Addr]*Host // those that have power
+	hosts map[netip.Addr]*Host // machines that are powered on
 	names map[string][]netip.Addr
 	rules []*Rule
 	paths map[[2]netip.Addr]*rand.Rand
@@ -27,7 +27,7 @@ type Rule struct {
 	Port     uint16     // the destination port; 0 matches every port
 
 	Delay  time.Duration // added to every packet
-	Jitter time.Duration // up to this much more is added at random
+	Jitter time.Duration // maximum additional random delay
 	Loss   float64       // the probability that a packet is dropped; 1 is a partition
 }
 
@@ -64,7 +64,8 @@ func (n *Net) SetName(name string, addrs ...netip.Addr) {
 	n.names[name] = addrs
 }
 
-// transmit decides the fate of one packet. The caller holds n.mu.
+// transmit decides how long a packet is delayed and whether it is lost. The caller
+// holds n.mu.
 func (n *Net) transmit(from netip.Addr, to netip.AddrPort) (delay time.Duration, lost bool) {
 	rng := n.pathRand(from, to.Addr())
 	delay, jitter := baseDelay, baseJitter
@@ -81,8 +82,8 @@ func (r *Rule) matches(from netip.Addr, to netip.AddrPort) bool {
 	return (!r.From.IsValid() || r.From == from) && (!r.To.IsValid() || r.To == to.Addr()) && (r.Port == 0 || r.Port == to.Port())
 }
 
-// pathRand returns the generator for packets from one host to another. Each path has its
-// own, so that one more packet on one path does not change what happens on the others.
+// pathRand returns the random generator for packets from one host to another. Each path
+// has its own, so that an extra packet on one path does not affect the others.
 func (n *Net) pathRand(from, to netip.Addr) *rand.Rand {
 	key := [2]netip.Addr{from, to}
 	if n.paths[key] == nil {

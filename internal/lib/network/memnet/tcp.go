@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// TCP's retransmission timeout doubles from the first value up to the second, as on
-// Linux. After maxRetransmits attempts, about 15 minutes, the connection fails.
+// As on Linux, the retransmission timeout doubles from minRTO up to maxRTO. After
+// maxRetransmits attempts, about 15 minutes, the connection fails.
 const (
 	minRTO         = 200 * time.Millisecond
 	maxRTO         = 2 * time.Minute
@@ -29,7 +29,7 @@ type conn struct {
 	eof      bool         // the peer's FIN has arrived
 
 	unacked     []segment // in order; a timer is pending for the first one
-	retransmits int       // of the first one
+	retransmits int       // retransmissions of unacked[0]
 	finSent     bool
 }
 
@@ -87,7 +87,7 @@ func (c *conn) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
-// send queues a segment behind those that are not acknowledged yet.
+// send queues a segment behind any unacknowledged ones.
 func (c *conn) send(s segment) {
 	c.schedule(&s, 0)
 	if c.unacked = append(c.unacked, s); len(c.unacked) == 1 {
@@ -95,7 +95,8 @@ func (c *conn) send(s segment) {
 	}
 }
 
-// schedule decides the fate of a transmission of s that begins after the given wait.
+// schedule sets the arrival time and loss of a transmission of s that starts after
+// wait.
 func (c *conn) schedule(s *segment, wait time.Duration) {
 	delay, lost := c.host.net.transmit(c.local.Addr(), c.peer.local)
 	s.arrival, s.lost = time.Now().Add(wait+delay), lost
@@ -109,7 +110,7 @@ func (c *conn) advance() {
 			c.host.net.after(wait, c.advance)
 			return
 		}
-		if c.retransmits > 0 { // under the rules that apply now, not those when the timer was set
+		if c.retransmits > 0 { // use the current rules, not those from when the timer was set
 			_, s.lost = c.host.net.transmit(c.local.Addr(), c.peer.local)
 		}
 		switch acked := c.deliver(s); {
@@ -137,8 +138,8 @@ func (c *conn) acknowledge() {
 	c.retransmits = 0
 }
 
-// deliver hands s to the peer, and reports whether the acknowledgment gets back. A peer
-// that no longer knows the connection responds with a reset instead.
+// deliver hands s to the peer and reports whether the acknowledgment makes it back. A
+// peer that no longer has the connection responds with a reset instead.
 func (c *conn) deliver(s *segment) (acked bool) {
 	n, p := c.host.net, c.peer
 	if s.lost || n.hosts[p.local.Addr()] == nil {
@@ -159,14 +160,14 @@ func (c *conn) deliver(s *segment) (acked bool) {
 	return !lost
 }
 
-// fail ends the connection at this end without notifying the peer.
+// fail aborts this end of the connection without notifying the peer.
 func (c *conn) fail(err syscall.Errno) {
 	c.err, c.unacked = err, nil
 	c.ready.Broadcast()
 }
 
-// Retransmits returns how often the oldest unacknowledged segment has been
-// retransmitted, as TCP_INFO does on Linux.
+// Retransmits returns how many times the oldest unacknowledged segment has been
+// retransmitted, like TCP_INFO on Linux.
 func (c *conn) Retransmits() int {
 	c.ready.L.Lock()
 	defer c.ready.L.Unlock()

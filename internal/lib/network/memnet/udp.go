@@ -13,7 +13,7 @@ import (
 // The limits of a UDP socket.
 const (
 	maxDatagram = 65507 // bytes; the largest payload over IPv4
-	maxQueued   = 1024  // datagrams that wait to be read; more are dropped
+	maxQueued   = 1024  // datagrams waiting to be read; any more are dropped
 )
 
 // packetConn is a UDP socket.
