@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+
+	"praetor/sim/internal/former"
 )
 
 // A Bug is a deliberate mistake, in the production code or in the simulator itself,
@@ -109,6 +111,7 @@ func Parse(name, text string) (Bug, error) {
 			return b, fmt.Errorf("bugs: %s: the file ends after %q", name, f.key)
 		}
 	}
+	b.Checker = former.CurrentName(b.Checker)
 	if reason, ok := strings.CutPrefix(lines[0], "rare: "); ok {
 		b.Rare, lines = reason, lines[1:]
 	}

@@ -318,3 +318,10 @@ func TestEveryInvariantCatchesSomeBugFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestParseAcceptsReleasedInvariantName(t *testing.T) {
+	b, err := Parse("x", "what: a\nrule: b\nchecker: news is passed on\n\nedit f.go\n-a\n")
+	if want := "updates are gossiped"; err != nil || b.Checker != want {
+		t.Errorf("Parse() = %+v, %v; want the checker %q", b, err, want)
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+
+	"praetor/sim/internal/former"
 )
 
 // A Rule is an invariant that must hold in every run, under any faults.
@@ -39,9 +41,10 @@ func Rules() []Rule {
 	return list
 }
 
-// Named returns the invariant with the given name. For an unknown name, it returns a
-// Rule with only Name set.
+// Named returns the invariant with the given name, which may be its name in an earlier
+// release. For an unknown name, it returns a Rule with only Name set.
 func Named(name string) Rule {
+	name = former.CurrentName(name)
 	for _, r := range rules {
 		if r.Name == name {
 			return *r

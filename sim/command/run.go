@@ -107,10 +107,11 @@ func (c Command) run(args []string) error {
 func (c Command) finish(s *scenario.Scenario, f runFlags, r world.Result) error {
 	var x *story.Explanation
 	if r.Failure != nil {
-		var err error
-		if x, r, err = world.ExplainRun(s, world.Options{Program: c.Program, Seed: f.seed}, r); err != nil {
+		explanation, rerun, err := world.ExplainRun(s, world.Options{Program: c.Program, Seed: f.seed}, r)
+		if err != nil {
 			return fmt.Errorf("%w\n%w", r.Failure, err)
 		}
+		x, r = explanation, rerun
 		fmt.Fprintf(c.Out, "\nFAILED %v", x)
 	}
 	if f.window.From > 0 && f.window.To == 0 {

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,6 +15,14 @@ import (
 // volatile matches the text that unrelated edits change: source positions, times, and
 // event counts. Golden explanations replace it with N.
 var volatile = regexp.MustCompile(`(\.go:|forward |reply | of |at |-seed )[0-9.]+|( +)[0-9]+\.[0-9]{6}( )`)
+
+// goldenExplanations lists the tests whose explanations are compared with golden files.
+var goldenExplanations = []string{
+	"TestDetectsDoubleVote",
+	"TestDetectsEntryModifiedInTransit",
+	"TestDetectsFalseRejection",
+	"TestDetectsWrongAcknowledgedIndex",
+}
 
 // mustExplain checks that the explanation of a failing run is short, ends with the
 // violation, and names the checker's source file. Explanations that are stable under
@@ -29,9 +38,22 @@ func mustExplain(t *testing.T, s *scenario.Scenario, o Options) (lines int) {
 	if len(x.Lines) > 31 || last.Text != "invariant violated: "+x.Breach.Rule || !strings.Contains(text, x.Breach.Says) || !strings.Contains(text, "(sim/") {
 		t.Errorf("explanation (%d lines) is too long or incomplete:\n%s", len(x.Lines), text)
 	}
-	file := filepath.Join("testdata", "explain", t.Name()+".golden")
-	if _, err := os.Stat(file); err == nil {
+	if slices.Contains(goldenExplanations, t.Name()) {
+		file := filepath.Join("testdata", "explain", t.Name()+".golden")
 		script.Golden(t, file, volatile.ReplaceAllString(text, "${1}${2}N${3}"))
 	}
 	return len(x.Lines)
+}
+
+// Renaming a test must not silently disable its golden file.
+func TestGoldenExplanationsBelongToTests(t *testing.T) {
+	source, err := os.ReadFile("planted_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range goldenExplanations {
+		if !strings.Contains(string(source), "func "+name+"(") {
+			t.Errorf("goldenExplanations lists %s, which is not a test in planted_test.go", name)
+		}
+	}
 }

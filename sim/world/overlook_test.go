@@ -26,6 +26,7 @@ func TestOverlookExposesNextViolation(t *testing.T) {
 	for _, c := range []struct{ text, wantRule string }{
 		{splitBrain, "no other leader is elected during a lease"},
 		{"overlook no other leader is elected during a lease\n" + splitBrain, "reads are linearizable"},
+		{"overlook nobody else leads while a lease runs\n" + splitBrain, "reads are linearizable"}, // its released name
 	} {
 		s, err := scenario.Parse("two-truths", c.text)
 		if err != nil {

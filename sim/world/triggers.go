@@ -6,6 +6,7 @@ import (
 
 	"praetor/internal/server"
 	"praetor/raft"
+	"praetor/sim/internal/former"
 	"praetor/sim/scenario"
 )
 
@@ -241,8 +242,11 @@ func (w *world) fireTriggers(h *host, m hostEvent) {
 // meets reports whether an event on host h meets a condition. prev is the host that met
 // the previous condition.
 func (m hostEvent) meets(c scenario.Condition, h, prev *host) bool {
-	if c.Kind != m.kind || m.n < c.Min || !strings.Contains(m.text, c.Text) {
+	if c.Kind != m.kind || m.n < c.Min {
 		return false
 	}
-	return c.Who == "any" || c.Who == h.name || c.Who == "it" && h == prev
+	if c.Who != "any" && c.Who != h.name && (c.Who != "it" || h != prev) {
+		return false
+	}
+	return strings.Contains(m.text, c.Text) || m.kind == scenario.Says && strings.Contains(former.Line(m.text), c.Text)
 }

@@ -20,6 +20,7 @@ func TestTriggers(t *testing.T) {
 		{"second occurrence of a trace line", `when any says "votes for n1" #2: crash it` + three, `votes for n1\n.*\n?.* votes for n1\n.* crash`},
 		{"delay", "when n1 leads, after 20ms: kill n1" + three + "wait 1s\n", `n1 +stops: killed`},
 		{"old syntax", `when any says "becomes leader" crash it` + three, `becomes leader\n.*\n?.* crash`},
+		{"released wording", `when n2 says "raft: uses the configuration of 1: ": kill it` + three + "wait 1s\n", `n2 +raft: uses the configuration at index 1: (.*\n)*.* n2 +stops: killed`},
 		{"colon in a string", `when any says "raft: becomes leader": crash it` + three, `becomes leader\n.*\n?.* crash`},
 		{"commit index", three + "when n3 commits 4: isolate it\nput a 1\nput b 2\nput c 3\nput d 4\nput e 5\n", `put a=1 .*\n(.*\n)*.* isolate it`},
 	} {

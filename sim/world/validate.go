@@ -7,6 +7,7 @@ import (
 
 	"praetor/internal/lib/spelling"
 	"praetor/sim/check"
+	"praetor/sim/internal/former"
 	"praetor/sim/internal/workload"
 	"praetor/sim/scenario"
 )
@@ -31,7 +32,7 @@ func validateStep(st scenario.Step) error {
 		for _, r := range check.Rules() {
 			names = append(names, r.Name)
 		}
-		return checkName("invariant", strings.Join(st.Args, " "), names)
+		return checkName("invariant", former.CurrentName(strings.Join(st.Args, " ")), names)
 	case "lose", "double", "delay":
 		return checkName("packet kind", st.Args[2], packetKinds)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"praetor/sim/fault"
 	"praetor/sim/history"
+	"praetor/sim/internal/former"
 	"praetor/sim/internal/workload"
 	"praetor/sim/scenario"
 )
@@ -192,7 +193,7 @@ func (p *runner) strict(scenario.Step) error {
 // overlook disables an invariant. A bug often violates several invariants, and the
 // first violation ends the run, but it is rarely the one that a user would notice.
 func (p *runner) overlook(st scenario.Step) error {
-	p.disabledRules = append(p.disabledRules, strings.Join(st.Args, " "))
+	p.disabledRules = append(p.disabledRules, former.CurrentName(strings.Join(st.Args, " ")))
 	return nil
 }
 
