@@ -17,26 +17,26 @@ import (
 func (a *API) aclRoutes() []route {
 	// crudRoute returns the route for one kind of row. A PUT without an ID creates a
 	// row.
-	crudRoute := func(path, parameters string, get, put, remove handler) route {
-		return route{path: path, audience: anyone, methods: []method{{"GET", parameters, aclRead, get}, {"PUT", "", aclWrite, put}, {"DELETE", "", aclWrite, remove}}}
+	crudRoute := func(path, parameters string, getHandler, putHandler, deleteHandler handler) route {
+		return route{path: path, audience: anyone, methods: []method{{"GET", parameters, aclRead, getHandler}, {"PUT", "", aclWrite, putHandler}, {"DELETE", "", aclWrite, deleteHandler}}}
 	}
 	return []route{
 		{path: "/v1/acl/bootstrap", audience: anyone, methods: []method{{"PUT", "", public, a.inPrimary(a.aclBootstrap)}}},
 		{path: "/v1/acl/replication", audience: anyone, methods: []method{{"GET", "", public, a.aclReplication}}},
 		{path: "/v1/acl/explain", audience: anyone, local: true, crossDC: true, methods: []method{{"GET", "resource access name as", explainPermission, a.aclExplain}}},
 		{path: "/v1/internal/acl/authorize", audience: anyone, methods: []method{{"POST", "", anyToken, a.aclAuthorize}}},
-		{path: "/v1/agent/token/", audience: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentToken}}},
+		{path: "/v1/agent/token/", audience: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentTokenSet}}},
 
 		{path: "/v1/acl/tokens", audience: anyone, methods: []method{{"GET", "policy role authmethod servicename", aclRead, a.tokenList}}},
 		{path: "/v1/acl/token/self", audience: anyone, methods: []method{{"GET", "expanded", anyToken, a.tokenSelf}}},
 		crudRoute("/v1/acl/token/", "expanded", a.tokenGet, a.tokenPut, a.tokenDelete),
 
 		{path: "/v1/acl/policies", audience: anyone, methods: []method{{"GET", "", aclRead, a.inReplicaOrPrimary(a.policyList)}}},
-		{path: "/v1/acl/policy/name/", audience: anyone, methods: []method{{"GET", "", aclRead, a.inReplicaOrPrimary(readRow(a, acl.Named, unchanged[*acl.Policy]))}}},
-		crudRoute("/v1/acl/policy/", "", a.inReplicaOrPrimary(readRow(a, acl.Get, unchanged[*acl.Policy])), a.inPrimary(a.policyPut), a.inPrimary(deleteRow[*acl.Policy](a))),
+		{path: "/v1/acl/policy/name/", audience: anyone, methods: []method{{"GET", "", aclRead, a.inReplicaOrPrimary(readRow(a, acl.GetByName, returnAsStored[*acl.Policy]))}}},
+		crudRoute("/v1/acl/policy/", "", a.inReplicaOrPrimary(readRow(a, acl.Get, returnAsStored[*acl.Policy])), a.inPrimary(a.policyPut), a.inPrimary(deleteRow[*acl.Policy](a))),
 
 		{path: "/v1/acl/roles", audience: anyone, methods: []method{{"GET", "policy", aclRead, a.inReplicaOrPrimary(a.roleList)}}},
-		{path: "/v1/acl/role/name/", audience: anyone, methods: []method{{"GET", "", aclRead, a.inReplicaOrPrimary(readRow(a, acl.Named, withCurrentLinks))}}},
+		{path: "/v1/acl/role/name/", audience: anyone, methods: []method{{"GET", "", aclRead, a.inReplicaOrPrimary(readRow(a, acl.GetByName, withCurrentLinks))}}},
 		crudRoute("/v1/acl/role/", "", a.inReplicaOrPrimary(readRow(a, acl.Get, withCurrentLinks)), a.inPrimary(a.rolePut), a.inPrimary(deleteRow[*acl.Role](a))),
 
 		{path: "/v1/acl/templated-policies", audience: anyone, methods: []method{{"GET", "", aclRead, templateList}}},
@@ -46,7 +46,7 @@ func (a *API) aclRoutes() []route {
 		{path: "/v1/acl/auth-methods", audience: anyone, methods: []method{{"GET", "", aclRead, a.authMethodList}}},
 		crudRoute("/v1/acl/auth-method/", "", readRow(a, acl.Get, redactAuthMethod), a.authMethodPut, deleteRow[*acl.AuthMethod](a)),
 		{path: "/v1/acl/binding-rules", audience: anyone, methods: []method{{"GET", "authmethod", aclRead, a.bindingList}}},
-		crudRoute("/v1/acl/binding-rule/", "", readRow(a, acl.Get, unchanged[*acl.BindingRule]), a.bindingPut, deleteRow[*acl.BindingRule](a)),
+		crudRoute("/v1/acl/binding-rule/", "", readRow(a, acl.Get, returnAsStored[*acl.BindingRule]), a.bindingPut, deleteRow[*acl.BindingRule](a)),
 		{path: "/v1/acl/login", audience: anyone, methods: []method{{"POST", "", public, a.aclLogin}}},
 		{path: "/v1/acl/logout", audience: anyone, methods: []method{{"POST", "", &permission{text: "a token created by login"}, a.aclLogout}}},
 	}
@@ -66,7 +66,7 @@ const headerPrimary = "X-Praetor-Primary"
 // error that makes serve forward it there.
 func (a *API) forwardToPrimary(c *call) error {
 	if c.r.Header.Get(headerPrimary) != "" {
-		return a.cfg.Access.NotPrimary()
+		return a.cfg.Access.NotPrimaryError()
 	}
 	c.r = c.r.Clone(c.r.Context())
 	c.r.Header.Set(headerPrimary, "true")
@@ -81,7 +81,7 @@ func (a *API) forwardToPrimary(c *call) error {
 // inPrimary wraps h so that it runs in the primary datacenter.
 func (a *API) inPrimary(h handler) handler {
 	return func(c *call) (any, error) {
-		if a.cfg.Access.Secondary() {
+		if a.cfg.Access.IsSecondary() {
 			return nil, a.forwardToPrimary(c)
 		}
 		return h(c)
@@ -120,11 +120,11 @@ type aclRow interface {
 func readRow[R aclRow](a *API, find func(*acl.State, string, *radix.Waiter) R, convert func(*call, *acl.State, R) R) handler {
 	return func(c *call) (any, error) {
 		var zero R
-		if c.rest == "" {
+		if c.pathArg == "" {
 			return nil, Invalidf("Missing %s ID or name: add it to the end of the path", zero.Kind())
 		}
 		return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
-			if r := find(s, c.rest, w); r != zero {
+			if r := find(s, c.pathArg, w); r != zero {
 				return convert(c, s, r)
 			}
 			return Missingf("Requested %s does not exist: %v", zero.Kind(), acl.ErrNotFound)
@@ -132,16 +132,16 @@ func readRow[R aclRow](a *API, find func(*acl.State, string, *radix.Waiter) R, c
 	}
 }
 
-func unchanged[R acl.Row](_ *call, _ *acl.State, r R) R { return r }
+func returnAsStored[R acl.Row](_ *call, _ *acl.State, r R) R { return r }
 
 // deleteRow returns a handler that deletes the row named in the path.
 func deleteRow[R aclRow](a *API) handler {
 	return func(c *call) (any, error) {
 		var zero R
-		if c.rest == "" {
+		if c.pathArg == "" {
 			return nil, Invalidf("Missing %s ID: add it to the end of the path", zero.Kind())
 		}
-		r := acl.Get[R](a.cfg.Store.View().ACL, c.rest, nil)
+		r := acl.Get[R](a.cfg.Store.View().ACL, c.pathArg, nil)
 		if r == zero {
 			return nil, Missingf("Cannot find %s to delete", zero.Kind())
 		}
@@ -151,7 +151,7 @@ func deleteRow[R aclRow](a *API) handler {
 
 func (a *API) deleteACLRow(c *call, r acl.Row) (any, error) {
 	_, err := a.cfg.Access.Write(c.r.Context(), acl.Command{Op: acl.OpDelete, Delete: []acl.Ref{acl.RefOf(r)}})
-	return boolOrError(true, err)
+	return responseForWrite(true, err)
 }
 
 // putACLRow stores a row and returns the stored version. It warns the client if one
@@ -161,7 +161,7 @@ func (a *API) putACLRow(c *call, op acl.Op, r acl.Row) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.cfg.Access.Confirm(c.r.Context()) == nil {
+	if a.cfg.Access.CatchUp(c.r.Context()) == nil {
 		for _, warning := range a.cfg.Store.View().ACL.ShadowWarningsFor(acl.RefOf(stored), a.cfg.Datacenter) {
 			c.warn(warning)
 		}
@@ -172,7 +172,7 @@ func (a *API) putACLRow(c *call, op acl.Op, r acl.Row) (any, error) {
 // putWithID replaces the row named in the path or, if the path names none, creates a
 // row with a new ID.
 func (a *API) putWithID(c *call, r acl.Row, id *string) (any, error) {
-	if c.rest != "" {
+	if c.pathArg != "" {
 		if err := setIDFromPath(c, r, id); err != nil {
 			return nil, err
 		}
@@ -188,10 +188,10 @@ func (a *API) putWithID(c *call, r acl.Row, id *string) (any, error) {
 // setIDFromPath sets *id to the ID in the path. It fails if the body specified a
 // different ID.
 func setIDFromPath(c *call, r acl.Row, id *string) error {
-	if *id != "" && !strings.EqualFold(*id, c.rest) {
+	if *id != "" && !strings.EqualFold(*id, c.pathArg) {
 		return Invalidf("The %s's ID in URL and payload do not match", r.Kind())
 	}
-	*id = c.rest
+	*id = c.pathArg
 	return nil
 }
 
@@ -202,14 +202,14 @@ func (a *API) newID() string {
 
 // aclBody decodes a request body into v with apitypes.DecodeFields.
 type aclBody struct {
-	v           any
+	dst         any
 	extraFields apitypes.Fields
 }
 
 // UnmarshalJSON accepts the same field spellings as Consul. It ignores the hash and
 // indexes, which clients send back when they update a row that they have read.
-func (w *aclBody) UnmarshalJSON(b []byte) error {
-	return apitypes.DecodeFields(b, w.v, w.extraFields, apitypes.Fields{"Hash": nil, "CreateIndex": nil, "ModifyIndex": nil})
+func (body *aclBody) UnmarshalJSON(b []byte) error {
+	return apitypes.DecodeFields(b, body.dst, body.extraFields, apitypes.Fields{"Hash": nil, "CreateIndex": nil, "ModifyIndex": nil})
 }
 
 // strictList decodes a list of objects and rejects unknown fields. Otherwise, an

@@ -8,7 +8,7 @@ import (
 )
 
 var explainPermission = &permission{anyToken.text + "; agent read with `?as`", func(a *API, c *call) []acl.Request {
-	if c.q.text("as") == "" {
+	if c.params.text("as") == "" {
 		return nil
 	}
 	return agentRead.requests(a, c)
@@ -18,10 +18,10 @@ var explainPermission = &permission{anyToken.text + "; agent read with `?as`", f
 // the agent's own tokens.
 func (a *API) aclExplain(c *call) (any, error) {
 	guard, token := a.cfg.Access, access.CredentialOf(c.r)
-	if as := c.q.text("as"); as != "" {
-		purpose, ok := access.Settable[as]
+	if as := c.params.text("as"); as != "" {
+		purpose, ok := access.PurposeByName[as]
 		if !ok {
-			return nil, Invalidf("Invalid value for parameter \"as\": expected default, agent, dns, replication or %s", access.Files)
+			return nil, Invalidf("Invalid value for parameter \"as\": expected default, agent, dns, replication or %s", access.ServiceRegistration)
 		}
 		token = guard.Tokens.For(purpose)
 	}
@@ -40,16 +40,16 @@ func (a *API) aclExplain(c *call) (any, error) {
 	if caller.Token != nil {
 		e.AccessorID, e.Description = caller.Token.AccessorID, caller.Token.Description
 	}
-	if c.q.text("resource")+c.q.text("access")+c.q.text("name") == "" {
+	if c.params.text("resource")+c.params.text("access")+c.params.text("name") == "" {
 		return e, nil
 	}
-	q, err := acl.ParseRequest(c.q.text("resource"), c.q.text("access"), c.q.text("name"))
+	req, err := acl.ParseRequest(c.params.text("resource"), c.params.text("access"), c.params.text("name"))
 	if err != nil {
 		return nil, Invalidf("%v", err)
 	}
-	d := caller.Decide(q)
-	if e.Question, e.Allow, e.Reason = q.String(), &d.Allow, d.Reason(); !d.Allow {
-		e.Hidden = mapSlice(acl.ShadowedRules(caller.Rules, q), (*acl.Rule).String)
+	decision := caller.Decide(req)
+	if e.Question, e.Allow, e.Reason = req.String(), &decision.Allow, decision.Reason(); !decision.Allow {
+		e.Hidden = mapSlice(acl.ShadowedRules(caller.Rules, req), (*acl.Rule).String)
 	}
 	return e, nil
 }

@@ -55,7 +55,7 @@ func (a *API) authMethodPut(c *call) (any, error) {
 	if err := c.decode(&aclBody{m, apitypes.Fields{"MaxTokenTTL": &ttl, "NamespaceRules": apitypes.Absent}}); err != nil {
 		return nil, err
 	}
-	if c.rest != "" {
+	if c.pathArg != "" {
 		if err := setIDFromPath(c, m, &m.Name); err != nil {
 			return nil, err
 		}
@@ -66,9 +66,9 @@ func (a *API) authMethodPut(c *call) (any, error) {
 	switch err := login.Check(m.Type, m.Config); {
 	case err != nil:
 		return nil, fmt.Errorf("Invalid Auth Method: %w", err)
-	case a.cfg.Access.Secondary() && !a.cfg.Access.CopyTokens:
-		return nil, errNoLocalTokens
-	case a.cfg.Access.Secondary() && m.TokenLocality == "global":
+	case a.cfg.Access.IsSecondary() && !a.cfg.Access.ReplicateTokens:
+		return nil, errLocalTokensDisabled
+	case a.cfg.Access.IsSecondary() && m.TokenLocality == "global":
 		return nil, errors.New("Invalid Auth Method: only the primary datacenter can create global tokens")
 	case ttl != 0 && time.Duration(ttl) < minTokenTTL:
 		return nil, fmt.Errorf("Invalid Auth Method: MaxTokenTTL cannot be less than %v", minTokenTTL)
@@ -85,16 +85,16 @@ func bindingRules(s *acl.State, method string, w *radix.Waiter) []*acl.BindingRu
 }
 
 func (a *API) bindingList(c *call) (any, error) {
-	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any { return bindingRules(s, c.q.text("authmethod"), w) })
+	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any { return bindingRules(s, c.params.text("authmethod"), w) })
 }
 
 // bindingPut validates a binding rule against example claims and stores it.
 func (a *API) bindingPut(c *call) (any, error) {
 	b, s := new(acl.BindingRule), a.cfg.Store.View().ACL
-	if err := c.decode(&aclBody{v: b}); err != nil {
+	if err := c.decode(&aclBody{dst: b}); err != nil {
 		return nil, err
 	}
-	if old := acl.Get[*acl.BindingRule](s, c.rest, nil); old != nil {
+	if old := acl.Get[*acl.BindingRule](s, c.pathArg, nil); old != nil {
 		b.AuthMethod = cmp.Or(b.AuthMethod, old.AuthMethod)
 	}
 	if b.BindName == "" {
@@ -105,7 +105,7 @@ func (a *API) bindingPut(c *call) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		_, err = login.Selects(verifier, b.Selector, verifier.Example())
+		_, err = login.MatchesSelector(verifier, b.Selector, verifier.Example())
 		if err = cmp.Or(err, b.Bind(new(acl.Token), s, a.cfg.Datacenter, verifier.Example().Values)); err != nil {
 			return nil, fmt.Errorf("Invalid Binding Rule: %w", err)
 		}
@@ -115,26 +115,26 @@ func (a *API) bindingPut(c *call) (any, error) {
 
 // Limits on login requests, which are unauthenticated.
 const (
-	maxLogins    = 256      // concurrent requests
-	maxLoginBody = 64 << 10 // bytes
+	maxConcurrentLogins = 256      // concurrent requests
+	maxLoginBodyBytes   = 64 << 10 // bytes
 )
 
-// logins counts active logins and caches each auth method's verifier, including the
+// loginState counts active logins and caches each auth method's verifier, including the
 // keys that the verifier has fetched.
-type logins struct {
+type loginState struct {
 	active atomic.Int64
 	mu     sync.Mutex
-	byName map[string]verifier
+	byName map[string]cachedVerifier
 }
 
-// A verifier is tied to one version of an auth method, so updating the method discards
+// A cachedVerifier is tied to one version of an auth method, so updating the method discards
 // the cached keys.
-type verifier struct {
+type cachedVerifier struct {
 	login.Method
 	version acl.Stamp
 }
 
-func (l *logins) verifier(n network.Network, m *acl.AuthMethod) (login.Method, error) {
+func (l *loginState) verifier(n network.Network, m *acl.AuthMethod) (login.Method, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if v, ok := l.byName[m.Name]; ok && v.version.ModifyIndex == m.ModifyIndex && bytes.Equal(v.version.Hash, m.Hash) {
@@ -145,9 +145,9 @@ func (l *logins) verifier(n network.Network, m *acl.AuthMethod) (login.Method, e
 		return nil, err
 	}
 	if l.byName == nil {
-		l.byName = map[string]verifier{}
+		l.byName = map[string]cachedVerifier{}
 	}
-	l.byName[m.Name] = verifier{v, m.Stamp}
+	l.byName[m.Name] = cachedVerifier{v, m.Stamp}
 	return v, nil
 }
 
@@ -157,15 +157,15 @@ func (a *API) aclLogin(c *call) (any, error) {
 		AuthMethod, BearerToken string
 		Meta                    map[string]string
 	}
-	data, err := c.body(maxLoginBody)
-	if err = cmp.Or(err, unmarshal(data, &aclBody{v: &body})); err != nil {
+	data, err := c.body(maxLoginBodyBytes)
+	if err = cmp.Or(err, unmarshal(data, &aclBody{dst: &body})); err != nil {
 		return nil, err
 	}
 	defer a.logins.active.Add(-1)
-	if a.logins.active.Add(1) > maxLogins {
+	if a.logins.active.Add(1) > maxConcurrentLogins {
 		return nil, &Error{kindBusy, "Too many concurrent logins, try again later"}
 	}
-	if err := a.cfg.Access.Confirm(c.r.Context()); err != nil {
+	if err := a.cfg.Access.CatchUp(c.r.Context()); err != nil {
 		return nil, err
 	}
 	m := acl.Get[*acl.AuthMethod](a.cfg.Store.View().ACL, body.AuthMethod, nil)
@@ -203,7 +203,7 @@ func (a *API) newLoginToken(m *acl.AuthMethod, verifier login.Method, claims log
 	}
 	s := a.cfg.Store.View().ACL
 	for _, b := range bindingRules(s, m.Name, nil) {
-		matches, err := login.Selects(verifier, b.Selector, claims)
+		matches, err := login.MatchesSelector(verifier, b.Selector, claims)
 		if matches {
 			err = b.Bind(t, s, a.cfg.Datacenter, claims.Values)
 		}
@@ -220,7 +220,7 @@ func (a *API) newLoginToken(m *acl.AuthMethod, verifier login.Method, claims log
 // aclLogout deletes the request's token.
 func (a *API) aclLogout(c *call) (any, error) {
 	switch {
-	case c.caller.Anonymous():
+	case c.caller.IsAnonymous():
 		return nil, fmt.Errorf("the request has no token: %w", acl.ErrNotFound)
 	case c.caller.Token.AuthMethod == "":
 		return nil, fmt.Errorf("%w: only tokens created by login can log out", acl.ErrDenied)

@@ -52,7 +52,9 @@ func (a *API) roleList(c *call) (any, error) {
 	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
 		acl.All[*acl.Policy](s, w) // watch policies: the response includes their names
 		roles := mapSlice(acl.All[*acl.Role](s, w), func(r *acl.Role) *acl.Role { return withCurrentLinks(c, s, r) })
-		return filterSlice(roles, func(r *acl.Role) bool { return c.q.text("policy") == "" || acl.HasLink(r.Policies, c.q.text("policy")) })
+		return filterSlice(roles, func(r *acl.Role) bool {
+			return c.params.text("policy") == "" || acl.HasLink(r.Policies, c.params.text("policy"))
+		})
 	})
 }
 
@@ -73,7 +75,7 @@ func templateList(*call) (any, error) {
 }
 
 func templateGet(c *call) (any, error) {
-	t, err := acl.FindTemplate(c.rest)
+	t, err := acl.FindTemplate(c.pathArg)
 	if err != nil {
 		return nil, Invalidf("%v", err)
 	}
@@ -83,10 +85,10 @@ func templateGet(c *call) (any, error) {
 // templatePreview returns the policy that a template expands to.
 func templatePreview(c *call) (any, error) {
 	var vars acl.Variables
-	if err := c.decodeOptional(&aclBody{v: &vars}); err != nil {
+	if err := c.decodeOptional(&aclBody{dst: &vars}); err != nil {
 		return nil, err
 	}
-	t, err := acl.FindTemplate(c.rest)
+	t, err := acl.FindTemplate(c.pathArg)
 	if err != nil {
 		return nil, Invalidf("%v", err)
 	}

@@ -18,18 +18,18 @@ import (
 const minTokenTTL = time.Minute
 
 var (
-	errNoToken = fmt.Errorf("token does not exist: %w", acl.ErrNotFound)
+	errTokenNotFound = fmt.Errorf("token does not exist: %w", acl.ErrNotFound)
 
-	errNoLocalTokens = errors.New("Local tokens are disabled: set acl.enable_token_replication to use them in a secondary datacenter")
+	errLocalTokensDisabled = errors.New("Local tokens are disabled: set acl.enable_token_replication to use them in a secondary datacenter")
 )
 
 // aclBootstrap creates and returns the initial management token. It succeeds only once.
 func (a *API) aclBootstrap(c *call) (any, error) {
 	var body struct{ BootstrapSecret string }
-	if err := c.decodeOptional(&aclBody{v: &body}); err != nil {
+	if err := c.decodeOptional(&aclBody{dst: &body}); err != nil {
 		return nil, err
 	}
-	t := acl.Management(a.newID(), cmp.Or(body.BootstrapSecret, a.newID()), "Bootstrap Token (Global Management)", a.cfg.Now())
+	t := acl.NewManagementToken(a.newID(), cmp.Or(body.BootstrapSecret, a.newID()), "Bootstrap Token (Global Management)", a.cfg.Now())
 	if !uuidPattern.MatchString(t.SecretID) {
 		return nil, errors.New("Invalid Token: BootstrapSecret is not a valid UUID")
 	}
@@ -47,7 +47,7 @@ func (a *API) aclBootstrap(c *call) (any, error) {
 // the global tokens.
 func (a *API) lacksGlobalTokens() bool {
 	guard := a.cfg.Access
-	return guard.Secondary() && !(guard.CopyTokens && a.cfg.Store.View().ACL.Copy.Tokens)
+	return guard.IsSecondary() && !(guard.ReplicateTokens && a.cfg.Store.View().ACL.Copy.Tokens)
 }
 
 // liveToken returns the token with the given accessor ID, or nil if it does not exist
@@ -62,7 +62,7 @@ func (a *API) liveToken(s *acl.State, accessor string, w *radix.Waiter) *acl.Tok
 // ownedByPrimary reports whether changes to t must be forwarded to the primary
 // datacenter. t may be nil.
 func (a *API) ownedByPrimary(t *acl.Token) bool {
-	return a.cfg.Access.Secondary() && (t == nil || !t.Local)
+	return a.cfg.Access.IsSecondary() && (t == nil || !t.Local)
 }
 
 func toAPIToken(s *acl.State, stored *acl.Token, withSecret bool) *acl.Token {
@@ -78,7 +78,7 @@ func (a *API) tokenList(c *call) (any, error) {
 	if a.lacksGlobalTokens() {
 		return nil, a.forwardToPrimary(c)
 	}
-	policy, role, method, service := c.q.text("policy"), c.q.text("role"), c.q.text("authmethod"), c.q.text("servicename")
+	policy, role, method, service := c.params.text("policy"), c.params.text("role"), c.params.text("authmethod"), c.params.text("servicename")
 	if len(filterSlice([]string{policy, role, method, service}, func(s string) bool { return s != "" })) > 1 {
 		return nil, errors.New("can only filter by one of policy, role, servicename and authmethod at a time")
 	}
@@ -94,17 +94,17 @@ func (a *API) tokenList(c *call) (any, error) {
 }
 
 func (a *API) tokenGet(c *call) (any, error) {
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return nil, Invalidf("Missing token AccessorID: add it to the end of the path")
 	}
-	return a.readToken(c, c.rest, false)
+	return a.readToken(c, c.pathArg, false)
 }
 
 func (a *API) tokenSelf(c *call) (any, error) {
 	if c.caller.Token == nil {
 		return nil, access.ErrUnresolved
 	}
-	if a.cfg.Access.Secondary() && a.liveToken(a.cfg.Store.View().ACL, c.caller.Token.AccessorID, nil) == nil {
+	if a.cfg.Access.IsSecondary() && a.liveToken(a.cfg.Store.View().ACL, c.caller.Token.AccessorID, nil) == nil {
 		return nil, a.forwardToPrimary(c)
 	}
 	return a.readToken(c, c.caller.Token.AccessorID, true)
@@ -117,9 +117,9 @@ func (a *API) readToken(c *call, accessor string, isSelf bool) (any, error) {
 	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
 		t := a.liveToken(s, accessor, w)
 		if t == nil {
-			return errNoToken
+			return errTokenNotFound
 		}
-		if t = toAPIToken(s, t, isSelf || c.canReadSecrets()); c.q.flag("expanded") {
+		if t = toAPIToken(s, t, isSelf || c.canReadSecrets()); c.params.flag("expanded") {
 			return a.expandToken(c, s, t)
 		}
 		return t
@@ -144,7 +144,7 @@ func (a *API) expandToken(c *call, s *acl.State, t *acl.Token) expandedToken {
 	}
 	policies := mapSlice(links, func(l acl.Link) *acl.Policy { return acl.Get[*acl.Policy](s, l.ID, nil) })
 	guard := a.cfg.Access
-	return expandedToken{policies, roles, guard.DefaultPolicy(), guard.Trust.Down, guard.Node, t}
+	return expandedToken{policies, roles, guard.DefaultPolicy(), guard.CachePolicy.Down, guard.Node, t}
 }
 
 // tokenPut creates, replaces or clones a token.
@@ -152,7 +152,7 @@ func (a *API) tokenPut(c *call) (any, error) {
 	t, ttl := new(acl.Token), Duration(0)
 	body := &aclBody{t, grantFields(&t.Grants)}
 	body.extraFields["ExpirationTTL"], body.extraFields["AuthMethodNamespace"], body.extraFields["CreateTime"] = &ttl, apitypes.Absent, nil
-	accessor, clone := strings.CutSuffix(c.rest, "/clone")
+	accessor, clone := strings.CutSuffix(c.pathArg, "/clone")
 	decode := c.decode
 	if clone {
 		decode = c.decodeOptional
@@ -160,7 +160,7 @@ func (a *API) tokenPut(c *call) (any, error) {
 	if err := decode(body); err != nil {
 		return nil, err
 	}
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return a.tokenCreate(c, t, time.Duration(ttl))
 	}
 	s := a.cfg.Store.View().ACL
@@ -169,7 +169,7 @@ func (a *API) tokenPut(c *call) (any, error) {
 	case a.ownedByPrimary(old):
 		return nil, a.forwardToPrimary(c)
 	case clone && old == nil:
-		return nil, errNoToken
+		return nil, errTokenNotFound
 	case clone && old.AuthMethod != "":
 		return nil, errors.New("Cannot clone a token created from an auth method")
 	case clone:
@@ -201,8 +201,8 @@ func (a *API) tokenCreate(c *call, t *acl.Token, ttl time.Duration) (any, error)
 		t.ExpirationTime = t.CreateTime.Add(ttl)
 	}
 	switch {
-	case a.cfg.Access.Secondary() && !a.cfg.Access.CopyTokens:
-		return nil, errNoLocalTokens
+	case a.cfg.Access.IsSecondary() && !a.cfg.Access.ReplicateTokens:
+		return nil, errLocalTokensDisabled
 	case !uuidPattern.MatchString(t.AccessorID):
 		return nil, errors.New("Invalid Token: AccessorID is not a valid UUID")
 	case !uuidPattern.MatchString(t.SecretID):
@@ -216,7 +216,7 @@ func (a *API) tokenCreate(c *call, t *acl.Token, ttl time.Duration) (any, error)
 }
 
 func (a *API) tokenDelete(c *call) (any, error) {
-	switch t := acl.Get[*acl.Token](a.cfg.Store.View().ACL, c.rest, nil); {
+	switch t := acl.Get[*acl.Token](a.cfg.Store.View().ACL, c.pathArg, nil); {
 	case a.ownedByPrimary(t):
 		return nil, a.forwardToPrimary(c)
 	case t != nil && t.AccessorID == c.caller.Token.AccessorID:
@@ -225,14 +225,14 @@ func (a *API) tokenDelete(c *call) (any, error) {
 	return deleteRow[*acl.Token](a)(c)
 }
 
-// agentToken sets one of the agent's own tokens.
-func (a *API) agentToken(c *call) (any, error) {
-	purpose, ok := access.Settable[c.rest]
+// agentTokenSet sets one of the agent's own tokens.
+func (a *API) agentTokenSet(c *call) (any, error) {
+	purpose, ok := access.PurposeByName[c.pathArg]
 	if !ok {
-		return nil, Missingf("Token type is unknown: expected default, agent, dns, agent_recovery, replication or %s", access.Files)
+		return nil, Missingf("Token type is unknown: expected default, agent, dns, agent_recovery, replication or %s", access.ServiceRegistration)
 	}
 	var body struct{ Token string }
-	if err := c.decode(&aclBody{v: &body}); err != nil {
+	if err := c.decode(&aclBody{dst: &body}); err != nil {
 		return nil, err
 	}
 	secret := strings.TrimSpace(body.Token)

@@ -20,7 +20,7 @@ func (a *API) agentRoutes() []route {
 		{path: "/v1/agent/join/", audience: users, local: true, methods: []method{{"PUT", "wan", agentWrite, a.agentJoin}}},
 		{path: "/v1/agent/leave", audience: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentLeave}}},
 		{path: "/v1/agent/leave-wan", audience: users, local: true, methods: []method{{"PUT", "", operatorWrite, a.agentLeaveWAN}}},
-		{path: "/v1/agent/force-leave/", audience: users, local: true, deletes: true, methods: []method{{"PUT", "prune wan", operatorWrite, a.agentForceLeave}}},
+		{path: "/v1/agent/force-leave/", audience: users, local: true, putDeletes: true, methods: []method{{"PUT", "prune wan", operatorWrite, a.agentForceLeave}}},
 		{path: "/v1/agent/reload", audience: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentReload}}},
 		{path: "/v1/agent/maintenance", audience: users, local: true, methods: []method{{"PUT", "enable reason", localNodeWrite, a.agentMaintenance}}},
 	}
@@ -53,17 +53,17 @@ func (a *API) agentVersion(*call) (any, error) {
 }
 
 func (a *API) agentMembers(c *call) (any, error) {
-	keep, err := parseFilter(c, memberFields)
+	matches, err := parseFilter(c, memberFields)
 	if err != nil { // Consul clients match the phrase in parentheses
 		return nil, Invalidf("%v (Failed to create boolean expression evaluator)", err)
 	}
-	wan := c.q.flag("wan")
+	wan := c.params.flag("wan")
 	list := filterSlice(filterByACL(c, a.cfg.Agent.Members(wan), func(m Member) bool {
 		if wan {
 			m.Name = strings.TrimSuffix(m.Name, "."+m.Tags["dc"])
 		}
 		return c.canReadNode(m.Name)
-	}), keep)
+	}), matches)
 	return mapSlice(inSegment(c, list), func(m Member) Member {
 		m.Tags = orEmptyMap(m.Tags)
 		return m
@@ -71,10 +71,10 @@ func (a *API) agentMembers(c *call) (any, error) {
 }
 
 func (a *API) agentJoin(c *call) (any, error) {
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return nil, Invalidf("Missing address: the path is /v1/agent/join/ADDRESS")
 	}
-	return nil, a.cfg.Agent.Join(c.r.Context(), c.rest, c.q.flag("wan"))
+	return nil, a.cfg.Agent.Join(c.r.Context(), c.pathArg, c.params.flag("wan"))
 }
 
 func (a *API) agentLeave(c *call) (any, error) { return nil, a.cfg.Agent.Leave(c.r.Context()) }
@@ -87,13 +87,13 @@ func (a *API) agentLeaveWAN(c *call) (any, error) {
 }
 
 func (a *API) agentForceLeave(c *call) (any, error) {
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return nil, Invalidf("Missing node name: the path is /v1/agent/force-leave/NODE")
 	}
-	if c.q.flag("wan") && !strings.Contains(c.rest, ".") {
+	if c.params.flag("wan") && !strings.Contains(c.pathArg, ".") {
 		return nil, Invalidf("Missing datacenter: with ?wan, specify the node as NODE.DATACENTER")
 	}
-	err := a.cfg.Agent.ForceLeave(c.contextWithToken(), c.rest, c.q.flag("prune"))
+	err := a.cfg.Agent.ForceLeave(c.contextWithToken(), c.pathArg, c.params.flag("prune"))
 	if errors.Is(err, ErrAlive) { // Consul also returns 200 here, but without a warning
 		c.warn(err.Error())
 		return nil, nil
@@ -125,17 +125,17 @@ func (a *API) agentMaintenance(c *call) (any, error) { return a.setMaintenance(c
 // setMaintenance enables or disables maintenance mode for a service, or for the whole
 // node if service is empty.
 func (a *API) setMaintenance(c *call, service string) (any, error) {
-	if !c.q.has("enable") {
+	if !c.params.has("enable") {
 		return nil, Invalidf("Missing value for enable: add ?enable=true or ?enable=false")
 	}
-	if err := checkLines("Reason", c.q.text("reason")); err != nil {
+	if err := checkMultiline("Reason", c.params.text("reason")); err != nil {
 		return nil, err
 	}
-	reason := cmp.Or(c.q.text("reason"), defaultReason(service))
-	return nil, a.cfg.Agent.Maintenance(c.contextWithToken(), service, c.q.flag("enable"), reason)
+	reason := cmp.Or(c.params.text("reason"), defaultMaintenanceReason(service))
+	return nil, a.cfg.Agent.Maintenance(c.contextWithToken(), service, c.params.flag("enable"), reason)
 }
 
-func defaultReason(service string) string {
+func defaultMaintenanceReason(service string) string {
 	subject := "this node"
 	if service != "" {
 		subject = "this service"
@@ -162,12 +162,12 @@ var LogLevels = map[string]slog.Level{
 
 // agentMonitor streams the agent's log until the client disconnects.
 func (a *API) agentMonitor(c *call) (any, error) {
-	name := cmp.Or(c.q.text("loglevel"), "info")
+	name := cmp.Or(c.params.text("loglevel"), "info")
 	level, ok := LogLevels[strings.ToLower(name)]
 	if !ok {
 		return nil, Invalidf("Unknown log level: %s; expected trace, debug, info, warn or error", name)
 	}
-	asJSON := c.q.flag("logjson")
+	asJSON := c.params.flag("logjson")
 	c.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	if asJSON {
 		c.w.Header().Set("Content-Type", "application/json")

@@ -20,7 +20,7 @@ func (a *API) agentServiceRoutes() []route {
 		{path: "/v1/agent/service/", audience: users, local: true, methods: []method{{"GET", "hash", localServiceRead, a.agentService}}},
 		{path: "/v1/agent/service/register", audience: users, local: true,
 			methods: []method{{"PUT", "replace-existing-checks", newServiceWrite, a.agentServiceRegister}}},
-		{path: "/v1/agent/service/deregister/", audience: users, local: true, deletes: true, methods: []method{{"PUT", "", localServiceWrite, a.agentServiceDeregister}}},
+		{path: "/v1/agent/service/deregister/", audience: users, local: true, putDeletes: true, methods: []method{{"PUT", "", localServiceWrite, a.agentServiceDeregister}}},
 		{path: "/v1/agent/service/maintenance/", audience: users, local: true,
 			methods: []method{{"PUT", "enable reason", localServiceWrite, a.agentServiceMaintenance}}},
 	}
@@ -28,12 +28,12 @@ func (a *API) agentServiceRoutes() []route {
 
 // agentServices returns the agent's services, keyed by ID.
 func (a *API) agentServices(c *call) (any, error) {
-	keep, err := parseFilter(c, serviceFields)
+	matches, err := parseFilter(c, serviceFields)
 	if err != nil {
 		return nil, err
 	}
 	services := make(map[string]AgentService)
-	for _, s := range filterSlice(filterByACL(c, a.cfg.Agent.Services(), c.caller.SeesService), keep) {
+	for _, s := range filterSlice(filterByACL(c, a.cfg.Agent.Services(), c.caller.MayReadService), matches) {
 		services[s.ID] = toAgentService(s, a.cfg.Datacenter)
 	}
 	return services, nil
@@ -42,7 +42,7 @@ func (a *API) agentServices(c *call) (any, error) {
 // agentService returns one service and its content hash. With ?hash, it blocks until
 // the content hash differs from the given one.
 func (a *API) agentService(c *call) (any, error) {
-	id, knownHash := c.rest, c.q.text("hash")
+	id, knownHash := c.pathArg, c.params.text("hash")
 	list, _ := a.cfg.Agent.WatchServices()
 	service, err := a.findAgentService(list, id)
 	if knownHash != "" && err == nil && service.ContentHash == knownHash {
@@ -87,11 +87,11 @@ func (a *API) agentServiceRegister(c *call) (any, error) {
 		return nil, err
 	}
 	c.warnAboutMeshFields(def.Meta)
-	return nil, a.cfg.Agent.RegisterService(c.contextWithToken(), def, c.q.flag("replace-existing-checks"))
+	return nil, a.cfg.Agent.RegisterService(c.contextWithToken(), def, c.params.flag("replace-existing-checks"))
 }
 
 func (a *API) agentServiceDeregister(c *call) (any, error) {
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return nil, Invalidf("Missing service ID: the path is /v1/agent/service/deregister/ID")
 	}
 	// An unknown ID may belong to a persisted service file that the agent cannot read.
@@ -99,17 +99,17 @@ func (a *API) agentServiceDeregister(c *call) (any, error) {
 	if err := a.reauthorize(c, "service"); err != nil && (acl.IsForbidden(err) || !c.caller.May(acl.Node.Write(a.cfg.Access.Node))) {
 		return nil, err
 	}
-	return nil, a.cfg.Agent.DeregisterService(c.r.Context(), c.rest)
+	return nil, a.cfg.Agent.DeregisterService(c.r.Context(), c.pathArg)
 }
 
 func (a *API) agentServiceMaintenance(c *call) (any, error) {
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return nil, Invalidf("Missing service ID: the path is /v1/agent/service/maintenance/ID")
 	}
 	if err := a.reauthorize(c, "service"); err != nil {
 		return nil, err
 	}
-	return a.setMaintenance(c, c.rest)
+	return a.setMaintenance(c, c.pathArg)
 }
 
 // agentCheckRoutes returns the routes for the checks registered with this agent.
@@ -117,7 +117,7 @@ func (a *API) agentCheckRoutes() []route {
 	return []route{
 		{path: "/v1/agent/checks", audience: users, local: true, methods: []method{{"GET", "filter", perLocalCheckRead, a.agentChecks}}},
 		{path: "/v1/agent/check/register", audience: users, local: true, methods: []method{{"PUT", "", newCheckWrite, a.agentCheckRegister}}},
-		{path: "/v1/agent/check/deregister/", audience: users, local: true, deletes: true, methods: []method{{"PUT", "", localCheckWrite, a.agentCheckDeregister}}},
+		{path: "/v1/agent/check/deregister/", audience: users, local: true, putDeletes: true, methods: []method{{"PUT", "", localCheckWrite, a.agentCheckDeregister}}},
 		{path: "/v1/agent/check/pass/", audience: users, local: true, methods: []method{{"PUT", "note", localCheckWrite, a.agentCheckSetStatus(catalog.Passing)}}},
 		{path: "/v1/agent/check/warn/", audience: users, local: true, methods: []method{{"PUT", "note", localCheckWrite, a.agentCheckSetStatus(catalog.Warning)}}},
 		{path: "/v1/agent/check/fail/", audience: users, local: true, methods: []method{{"PUT", "note", localCheckWrite, a.agentCheckSetStatus(catalog.Critical)}}},
@@ -127,13 +127,13 @@ func (a *API) agentCheckRoutes() []route {
 
 // agentChecks returns the agent's checks, keyed by ID.
 func (a *API) agentChecks(c *call) (any, error) {
-	keep, err := parseFilter(c, checkFields)
+	matches, err := parseFilter(c, checkFields)
 	if err != nil {
 		return nil, err
 	}
 	checks := make(map[string]Check)
-	for _, k := range filterSlice(filterByACL(c, a.cfg.Agent.Checks(), c.canReadCheck), keep) {
-		checks[k.CheckID] = toAPICheck(k)
+	for _, check := range filterSlice(filterByACL(c, a.cfg.Agent.Checks(), c.canReadCheck), matches) {
+		checks[check.CheckID] = toAPICheck(check)
 	}
 	return checks, nil
 }
@@ -153,47 +153,47 @@ func (a *API) agentCheckRegister(c *call) (any, error) {
 }
 
 func (a *API) agentCheckDeregister(c *call) (any, error) {
-	if err := requireCheckID(c.rest); err != nil {
+	if err := requireCheckID(c.pathArg); err != nil {
 		return nil, err
 	}
 	if err := a.reauthorize(c, "check"); err != nil {
 		return nil, err
 	}
-	return nil, a.cfg.Agent.DeregisterCheck(c.r.Context(), c.rest)
+	return nil, a.cfg.Agent.DeregisterCheck(c.r.Context(), c.pathArg)
 }
 
 // agentCheckSetStatus returns a handler that sets a TTL check's status. ?note becomes
 // the check's output.
 func (a *API) agentCheckSetStatus(status string) handler {
 	return func(c *call) (any, error) {
-		if err := requireCheckID(c.rest); err != nil {
+		if err := requireCheckID(c.pathArg); err != nil {
 			return nil, err
 		}
 		if err := a.reauthorize(c, "check"); err != nil {
 			return nil, err
 		}
-		return nil, a.cfg.Agent.UpdateTTL(c.r.Context(), c.rest, status, truncateOutput(c.q.text("note")))
+		return nil, a.cfg.Agent.UpdateTTL(c.r.Context(), c.pathArg, status, truncateOutput(c.params.text("note")))
 	}
 }
 
 func (a *API) agentCheckUpdate(c *call) (any, error) {
-	if err := requireCheckID(c.rest); err != nil {
+	if err := requireCheckID(c.pathArg); err != nil {
 		return nil, err
 	}
-	var u CheckUpdate
-	if err := c.decode(&u); err != nil {
+	var update CheckUpdate
+	if err := c.decode(&update); err != nil {
 		return nil, err
 	}
-	if u.Status == "" {
+	if update.Status == "" {
 		return nil, Invalidf("Missing check status: expected passing, warning or critical")
 	}
-	if err := normalizeStatus(&u.Status); err != nil {
+	if err := normalizeStatus(&update.Status); err != nil {
 		return nil, err
 	}
 	if err := a.reauthorize(c, "check"); err != nil {
 		return nil, err
 	}
-	return nil, a.cfg.Agent.UpdateTTL(c.r.Context(), c.rest, u.Status, truncateOutput(u.Output))
+	return nil, a.cfg.Agent.UpdateTTL(c.r.Context(), c.pathArg, update.Status, truncateOutput(update.Output))
 }
 
 func requireCheckID(id string) error {
@@ -230,29 +230,29 @@ func (a *API) agentHealthRoutes() []route {
 	}
 }
 
-// maintenance is the status of a service or node in maintenance mode. It is worse than
+// statusMaintenance is the status of a service or node in maintenance mode. It is worse than
 // critical.
-const maintenance = "maintenance"
+const statusMaintenance = "maintenance"
 
-// healthStatus lists each health status with its HTTP status code, from best to worst.
-var healthStatus = []struct {
+// healthStatuses lists each health status with its HTTP status code, from best to worst.
+var healthStatuses = []struct {
 	name string
 	code int
 }{
 	{catalog.Passing, http.StatusOK},
 	{catalog.Warning, http.StatusTooManyRequests},
 	{catalog.Critical, http.StatusServiceUnavailable},
-	{maintenance, http.StatusServiceUnavailable},
+	{statusMaintenance, http.StatusServiceUnavailable},
 }
 
 func (a *API) agentHealthByID(c *call) (any, error) {
 	for _, s := range a.cfg.Agent.Services() {
-		if s.ID == c.rest && c.caller.SeesService(s) {
+		if s.ID == c.pathArg && c.caller.MayReadService(s) {
 			h, rank := a.serviceHealth(s, c.canReadCheck)
 			return c.healthResponse(rank, h)
 		}
 	}
-	return c.healthNotFound("unknown service ID: "+c.rest, struct {
+	return c.healthNotFound("unknown service ID: "+c.pathArg, struct {
 		AggregatedStatus string
 		Service, Checks  *struct{}
 	}{AggregatedStatus: catalog.Critical})
@@ -264,20 +264,20 @@ func (a *API) agentHealthByName(c *call) (any, error) {
 	var list []ServiceHealth
 	worst := 0
 	for _, s := range a.cfg.Agent.Services() {
-		if s.Service == c.rest {
+		if s.Service == c.pathArg {
 			h, rank := a.serviceHealth(s, c.canReadCheck)
 			list = append(list, h)
 			worst = max(worst, rank)
 		}
 	}
 	if len(list) == 0 {
-		return c.healthNotFound("unknown service name: "+c.rest, []ServiceHealth{})
+		return c.healthNotFound("unknown service name: "+c.pathArg, []ServiceHealth{})
 	}
 	return c.healthResponse(worst, list)
 }
 
 // serviceHealth returns a service together with its own and the node's checks. worst is
-// the index in healthStatus of the worst check status.
+// the index in healthStatuses of the worst check status.
 func (a *API) serviceHealth(s *catalog.Service, canRead func(*catalog.Check) bool) (h ServiceHealth, worst int) {
 	checks := filterSlice(a.cfg.Agent.Checks(), func(c *catalog.Check) bool {
 		return c.ServiceID == "" || c.ServiceID == s.ID
@@ -285,25 +285,25 @@ func (a *API) serviceHealth(s *catalog.Service, canRead func(*catalog.Check) boo
 	for _, c := range checks {
 		worst = max(worst, healthRank(c))
 	}
-	return ServiceHealth{healthStatus[worst].name, toAgentService(s, a.cfg.Datacenter), mapSlice(filterSlice(checks, canRead), toAPICheck)}, worst
+	return ServiceHealth{healthStatuses[worst].name, toAgentService(s, a.cfg.Datacenter), mapSlice(filterSlice(checks, canRead), toAPICheck)}, worst
 }
 
-// healthRank returns the index of a check's status in healthStatus.
+// healthRank returns the index of a check's status in healthStatuses.
 func healthRank(c *catalog.Check) int {
 	if c.CheckID == "_node_maintenance" || strings.HasPrefix(c.CheckID, "_service_maintenance:") {
-		return len(healthStatus) - 1
+		return len(healthStatuses) - 1
 	}
-	for rank, s := range healthStatus {
+	for rank, s := range healthStatuses {
 		if s.name == c.Status {
 			return rank
 		}
 	}
-	return len(healthStatus) - 1 // treat an unknown status as the worst
+	return len(healthStatuses) - 1 // treat an unknown status as the worst
 }
 
-// healthResponse returns value with the status code of healthStatus[rank].
+// healthResponse returns value with the status code of healthStatuses[rank].
 func (c *call) healthResponse(rank int, value any) (any, error) {
-	return c.formatHealth(healthStatus[rank].code, healthStatus[rank].name, value)
+	return c.formatHealth(healthStatuses[rank].code, healthStatuses[rank].name, value)
 }
 
 // healthNotFound returns the response for an unknown service.
@@ -315,13 +315,13 @@ func (c *call) healthNotFound(reason string, value any) (any, error) {
 // text, only the reason. The reason is always sent in a header as well. ?format takes
 // precedence over the Accept header.
 func (c *call) formatHealth(code int, reason string, value any) (any, error) {
-	format := c.q.text("format")
+	format := c.params.text("format")
 	if format == "" && strings.HasPrefix(c.r.Header.Get("Accept"), "text/plain") {
 		format = "text"
 	}
 	switch format {
 	case "text":
-		value = plain(reason)
+		value = plainText(reason)
 	case "", "json":
 	default:
 		return nil, Invalidf("Invalid format %q: expected json (the default) or text", format)

@@ -87,7 +87,7 @@ type API struct {
 	waiting atomic.Int64 // number of blocking queries currently waiting
 	waker   waker        // wakes blocking queries
 	cache   *cache
-	logins  logins
+	logins  loginState
 }
 
 // New returns an API for the agent and the store in cfg.
@@ -96,7 +96,7 @@ func New(cfg Config) *API {
 		cfg.MaxWaiting = DefaultMaxWaiting
 	}
 	cfg.MaxValue = cmp.Or(cfg.MaxValue, kv.DefaultMaxValue)
-	cfg.MaxTxn = cmp.Or(cfg.MaxTxn, maxTxn)
+	cfg.MaxTxn = cmp.Or(cfg.MaxTxn, defaultMaxTxnBytes)
 	if cfg.Jitter == nil {
 		cfg.Jitter = entropy.Source{}.Duration
 	}
@@ -125,21 +125,21 @@ func New(cfg Config) *API {
 	return a
 }
 
-// serveTo serves a request from the given kind of caller.
-func (a *API) serveTo(from audience, w http.ResponseWriter, r *http.Request) {
+// serveAudience serves a request from the given kind of caller.
+func (a *API) serveAudience(from audience, w http.ResponseWriter, r *http.Request) {
 	start := a.cfg.Now()
 	setBodyDeadline(w, r)
 	r = a.router.cleanPath(r)
 	route, rest := a.router.find(r.URL.Path)
 	if route == nil || route.audience&from == 0 {
 		if a.cfg.Access == nil && isACLPath(r.URL.Path+"/") {
-			writeError(w, r, errNoACL)
+			writeError(w, r, errACLDisabled)
 			return
 		}
 		writeError(w, r, noRouteError(r.URL.Path))
 		return
 	}
-	c := &call{w: w, r: a.resolveNearAgent(r), rest: rest, isDiscovery: isDiscoveryPath(route.path), forwardable: route.forwardable()}
+	c := &call{w: w, r: a.addAgentInfo(r), pathArg: rest, isDiscovery: isDiscoveryPath(route.path), forwardable: route.forwardable()}
 	status := a.serve(c, route)
 	route.stats.forMethod(r.Method).record(status, a.cfg.Now().Sub(start), c.waited)
 }
@@ -157,13 +157,13 @@ func (a *API) serve(c *call, route *route) (status int) {
 		return 0
 	}
 	if a.cfg.Access == nil && isACLPath(route.path) {
-		return writeError(c.w, c.r, errNoACL)
+		return writeError(c.w, c.r, errACLDisabled)
 	}
 	m, ok := route.method(c.r.Method)
 	if !ok {
 		return writeError(c.w, c.r, &methodError{c.r.Method, route.allow()})
 	}
-	c.deletes = m.name == http.MethodDelete || m.name == http.MethodPut && route.deletes
+	c.isDelete = m.name == http.MethodDelete || m.name == http.MethodPut && route.putDeletes
 	value, err := a.callHandler(c, route, m, useCache)
 	var remote otherDatacenterError
 	if errors.As(err, &remote) {
@@ -188,7 +188,7 @@ func (a *API) serve(c *call, route *route) (status int) {
 // handler.
 func (a *API) callHandler(c *call, route *route, m method, useCache bool) (any, error) {
 	var err error
-	if c.q, err = parseQuery(withoutNamespace(c.r.URL), m, c.deletes); err != nil {
+	if c.params, err = parseQuery(withoutNamespace(c.r.URL), m, c.isDelete); err != nil {
 		return nil, err
 	}
 	if err := checkTenant(c.r.Header); err != nil {
@@ -197,7 +197,7 @@ func (a *API) callHandler(c *call, route *route, m method, useCache bool) (any, 
 	if isRead(c.r.Method) && c.r.ContentLength != 0 {
 		// No handler needs this body, but net/http detects a client disconnect only
 		// after the body has been read.
-		if _, err := c.body(maxJSON); err != nil {
+		if _, err := c.body(maxJSONBytes); err != nil {
 			return nil, err
 		}
 	}
@@ -208,7 +208,7 @@ func (a *API) callHandler(c *call, route *route, m method, useCache bool) (any, 
 		return a.readCached(c)
 	}
 	if c.forwardable {
-		if err := a.checkDatacenter(cmp.Or(c.q.text("datacenter"), c.q.text("dc"))); err != nil {
+		if err := a.checkDatacenter(cmp.Or(c.params.text("datacenter"), c.params.text("dc"))); err != nil {
 			return nil, err
 		}
 	}
@@ -220,8 +220,8 @@ func (a *API) callHandler(c *call, route *route, m method, useCache bool) (any, 
 	if err := a.authorize(c, route, m.permission, false); err != nil {
 		return nil, err
 	}
-	if len(c.q.ignored) > 0 {
-		c.warn("ignored parameters: " + strings.Join(c.q.ignored, ", "))
+	if len(c.params.ignored) > 0 {
+		c.warn("ignored parameters: " + strings.Join(c.params.ignored, ", "))
 	}
 	return m.handle(c)
 }
@@ -232,7 +232,7 @@ func isRead(method string) bool { return method == http.MethodGet || method == h
 // serveUncached serves the requests that the cache sends to refresh its entries.
 func (a *API) serveUncached(w http.ResponseWriter, r *http.Request) {
 	route, rest := a.router.find(r.URL.Path)
-	a.serve(&call{w: w, r: r, rest: rest, isDiscovery: isDiscoveryPath(route.path), forwardable: route.forwardable()}, route)
+	a.serve(&call{w: w, r: r, pathArg: rest, isDiscovery: isDiscoveryPath(route.path), forwardable: route.forwardable()}, route)
 }
 
 // checkTenant rejects a non-default namespace or partition in a header. parseQuery does
@@ -240,17 +240,17 @@ func (a *API) serveUncached(w http.ResponseWriter, r *http.Request) {
 func checkTenant(h http.Header) error {
 	for _, name := range []string{"X-Consul-Namespace", "X-Consul-Partition"} {
 		if v := h.Get(name); v != "" && !defaultOnly.accepts(v, false) {
-			return Invalidf("Invalid value %q of header %s: expected %s", v, name, expected[defaultOnly])
+			return Invalidf("Invalid value %q of header %s: expected %s", v, name, paramTypeHints[defaultOnly])
 		}
 	}
 	return nil
 }
 
-// resolveNearAgent replaces ?near=_agent with this agent's node name, because a server
+// addAgentInfo replaces ?near=_agent with this agent's node name, because a server
 // that receives the forwarded request would resolve _agent to itself. It also adds the
 // name to prepared query requests, whose definition may contain _agent, and to session
 // creation requests, because a new session belongs to the agent's node.
-func (a *API) resolveNearAgent(r *http.Request) *http.Request {
+func (a *API) addAgentInfo(r *http.Request) *http.Request {
 	if strings.HasPrefix(r.URL.Path, queryPath) || r.URL.Path == sessionCreatePath {
 		r = a.addOriginHeaders(r)
 	}
@@ -292,9 +292,9 @@ func (a *API) addMaxStale(r *http.Request) *http.Request {
 // because a blocking query may take 10 minutes. Instead, each request body and each
 // response gets its own deadline when it starts (bodyTimeout, responseTimeout).
 const (
-	headerTimeout = 10 * time.Second
-	idleTimeout   = 2 * time.Minute
-	maxHeader     = 64 * 1024 // bytes: the request line and all headers
+	headerTimeout  = 10 * time.Second
+	idleTimeout    = 2 * time.Minute
+	maxHeaderBytes = 64 * 1024 // bytes: the request line and all headers
 )
 
 // NewServer returns an HTTP server for h that limits the time and memory a client can
@@ -306,7 +306,7 @@ func NewServer(ctx context.Context, h http.Handler) *http.Server {
 		Handler:           h,
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeader,
+		MaxHeaderBytes:    maxHeaderBytes,
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 	}
 }

@@ -22,7 +22,7 @@ func (a *API) authorize(c *call, route *route, perm *permission, useCache bool) 
 	if a.cfg.Access == nil || perm == public {
 		return nil
 	}
-	c.permission, c.local = perm, route.local || perm == operatorOrRecovery
+	c.permission, c.agentLocal = perm, route.local || perm == operatorOrRecovery
 	mayBeStale := isRead(c.r.Method) || route.path == txnPath // a transaction that writes is checked again later
 	if !route.local && !route.leaderless && !useCache && !(mayBeStale && a.canServeStale(c)) {
 		return a.checkPermissionAfterBarrier(c)
@@ -36,7 +36,7 @@ func (a *API) checkPermissionAfterBarrier(c *call) error {
 	if c.permission == nil || c.passedBarrier {
 		return nil
 	}
-	if err := a.cfg.Access.Confirm(c.r.Context()); err != nil {
+	if err := a.cfg.Access.CatchUp(c.r.Context()); err != nil {
 		return err
 	}
 	c.passedBarrier = true
@@ -51,7 +51,7 @@ func (a *API) checkPermission(c *call, w *radix.Waiter) (err error) {
 		return nil
 	}
 	var caller *acl.Caller
-	if token := access.CredentialOf(c.r); c.local {
+	if token := access.CredentialOf(c.r); c.agentLocal {
 		caller, err = a.cfg.Access.LocalCaller(c.r.Context(), token)
 	} else {
 		caller, err = a.cfg.Access.Caller(c.r.Context(), token, w)
@@ -122,7 +122,7 @@ func filterByACL[T any](c *call, list []T, canRead func(T) bool) []T {
 // recordFiltered returns allowed. If allowed is false and the caller has a token, it
 // sets the header that reports filtered results.
 func (c *call) recordFiltered(allowed bool) bool {
-	if !allowed && !c.caller.Anonymous() {
+	if !allowed && !c.caller.IsAnonymous() {
 		c.w.Header().Set(headerFiltered, "true")
 	}
 	return allowed
@@ -137,7 +137,7 @@ func (c *call) canReadSecrets() bool         { return c.caller.May(acl.ACL.Write
 // the other one.
 func (a *API) withoutLocalToken(r *http.Request) *http.Request {
 	if a.cfg.Access != nil {
-		if t := a.cfg.Store.View().ACL.BySecret(access.CredentialOf(r).Secret, nil); t != nil && t.Local {
+		if t := a.cfg.Store.View().ACL.TokenBySecret(access.CredentialOf(r).Secret, nil); t != nil && t.Local {
 			return access.Credential{}.ApplyTo(r)
 		}
 	}

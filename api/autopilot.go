@@ -27,7 +27,7 @@ func (a *API) autopilotRoutes() []route {
 }
 
 func (a *API) autopilotGet(c *call) (any, error) {
-	v, err := a.view(c)
+	v, err := a.viewForRead(c)
 	if err != nil {
 		return nil, err
 	}
@@ -57,10 +57,10 @@ func (a *API) autopilotSet(c *call) (any, error) {
 		return nil, Invalidf("%v", err)
 	}
 	cmd := state.SetAutopilotCommand(config)
-	if c.q.has("cas") {
-		cmd = state.CASAutopilotCommand(config, c.q.number("cas"))
+	if c.params.has("cas") {
+		cmd = state.CASAutopilotCommand(config, c.params.number("cas"))
 	}
-	return boolOrError(a.write(c, cmd))
+	return responseForWrite(a.write(c, cmd))
 }
 
 // autopilotHealth returns the health of the servers. The status is 429 if any server is

@@ -16,15 +16,15 @@ import (
 	"praetor/internal/state"
 )
 
-// discard is a ResponseWriter with no overhead.
-type discard struct{ h http.Header }
+// discardWriter is a ResponseWriter with no overhead.
+type discardWriter struct{ h http.Header }
 
-func (d discard) Header() http.Header         { return d.h }
-func (d discard) Write(b []byte) (int, error) { return len(b), nil }
-func (d discard) WriteHeader(int)             {}
+func (d discardWriter) Header() http.Header         { return d.h }
+func (d discardWriter) Write(b []byte) (int, error) { return len(b), nil }
+func (d discardWriter) WriteHeader(int)             {}
 
 // SetWriteDeadline makes discard support deadlines, like a real connection.
-func (d discard) SetWriteDeadline(time.Time) error { return nil }
+func (d discardWriter) SetWriteDeadline(time.Time) error { return nil }
 
 // BenchmarkGetKey measures a single-key read through every layer above the store. As a
 // baseline, it also measures a handler that only writes the same bytes.
@@ -40,7 +40,7 @@ func BenchmarkGetKey(b *testing.B) {
 	for name, h := range map[string]http.Handler{"api": a, "bare": bare} {
 		b.Run(name, func(b *testing.B) {
 			r := httptest.NewRequest("GET", "/v1/kv/app/config/name", nil)
-			w := discard{http.Header{}}
+			w := discardWriter{http.Header{}}
 			b.ReportAllocs()
 			for b.Loop() {
 				h.ServeHTTP(w, r)
@@ -63,14 +63,14 @@ func BenchmarkWake5000(b *testing.B) {
 	store := apitest.NewStore()
 	index := store.Put("a", "0")
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store})
-	var apply time.Duration
+	var applyTime time.Duration
 	for n := range b.N {
 		b.StopTimer()
 		var done sync.WaitGroup
 		for range watchers {
 			done.Go(func() {
 				r := httptest.NewRequest("GET", fmt.Sprintf("/v1/kv/a?index=%d", index), nil)
-				a.ServeHTTP(discard{http.Header{}}, r)
+				a.ServeHTTP(discardWriter{http.Header{}}, r)
 			})
 		}
 		waiting := fmt.Sprintf("consul_http_blocking_queries %d\n", watchers)
@@ -80,8 +80,8 @@ func BenchmarkWake5000(b *testing.B) {
 		b.StartTimer()
 		applyStart := time.Now()
 		index = store.Put("a", fmt.Sprint(n+1))
-		apply += time.Since(applyStart)
+		applyTime += time.Since(applyStart)
 		done.Wait()
 	}
-	b.ReportMetric(float64(apply.Nanoseconds())/float64(b.N), "apply-ns/op")
+	b.ReportMetric(float64(applyTime.Nanoseconds())/float64(b.N), "apply-ns/op")
 }

@@ -37,10 +37,10 @@ func (a *API) acceptDatacenter(c *call) (any, error) {
 	}
 	b, ok := a.cfg.Datacenters.(DatacenterBindings)
 	switch {
-	case c.rest == "" || strings.Contains(c.rest, "/"):
+	case c.pathArg == "" || strings.Contains(c.pathArg, "/"):
 		return nil, Invalidf("Missing or invalid datacenter name: the path is /v1/operator/datacenter/accept/NAME")
 	case !ok:
-		return nil, errNoPath
+		return nil, errNoPathToDatacenter
 	}
-	return b.Accept(c.r.Context(), c.rest, c.q.text("cluster"))
+	return b.Accept(c.r.Context(), c.pathArg, c.params.text("cluster"))
 }

@@ -28,15 +28,15 @@ type pendingQuery struct {
 // startQuery starts a cancelable GET request in the background.
 func startQuery(a *api.API, target string) *pendingQuery {
 	ctx, cancel := context.WithCancel(context.Background())
-	w := &pendingQuery{ResponseRecorder: httptest.NewRecorder(), cancel: cancel}
+	q := &pendingQuery{ResponseRecorder: httptest.NewRecorder(), cancel: cancel}
 	r := httptest.NewRequest("GET", target, nil).WithContext(ctx)
 	startTime := time.Now()
 	go func() {
-		a.ServeHTTP(w, r)
-		w.elapsed = time.Since(startTime)
-		w.done.Store(true)
+		a.ServeHTTP(q, r)
+		q.elapsed = time.Since(startTime)
+		q.done.Store(true)
 	}()
-	return w
+	return q
 }
 
 // get sends a GET request and returns the response body.
@@ -57,25 +57,25 @@ func put(t *testing.T, h http.Handler, path, body string) {
 }
 
 // wantBlocked fails the test if the query has returned.
-func (w *pendingQuery) wantBlocked(t *testing.T) {
+func (q *pendingQuery) wantBlocked(t *testing.T) {
 	t.Helper()
 	synctest.Wait()
-	if w.done.Load() {
-		t.Fatalf("query returned after %v with %d %s, want it to block", w.elapsed, w.Code, w.Body)
+	if q.done.Load() {
+		t.Fatalf("query returned after %v with %d %s, want it to block", q.elapsed, q.Code, q.Body)
 	}
 }
 
 // wantResponse fails the test unless the query returned after exactly elapsed, with the
 // given X-Consul-Index.
-func (w *pendingQuery) wantResponse(t *testing.T, elapsed time.Duration, index string) {
+func (q *pendingQuery) wantResponse(t *testing.T, elapsed time.Duration, index string) {
 	t.Helper()
 	synctest.Wait()
-	if !w.done.Load() {
+	if !q.done.Load() {
 		t.Fatal("query is still blocked, want a response")
 	}
-	if w.elapsed != elapsed || w.Header().Get("X-Consul-Index") != index {
+	if q.elapsed != elapsed || q.Header().Get("X-Consul-Index") != index {
 		t.Fatalf("query returned after %v with index %q, want after %v with index %q",
-			w.elapsed, w.Header().Get("X-Consul-Index"), elapsed, index)
+			q.elapsed, q.Header().Get("X-Consul-Index"), elapsed, index)
 	}
 }
 
@@ -160,10 +160,10 @@ func TestBlockingQueryWithOldIndexReturnsImmediately(t *testing.T) {
 // that contacts the leader brings it up to date.
 type laggingStore struct {
 	*apitest.Store
-	old atomic.Pointer[state.View]
+	staleView atomic.Pointer[state.View]
 }
 
-func (s *laggingStore) View() *state.View { return cmp.Or(s.old.Load(), s.Store.View()) }
+func (s *laggingStore) View() *state.View { return cmp.Or(s.staleView.Load(), s.Store.View()) }
 
 func (s *laggingStore) Barrier(ctx context.Context, mode state.ReadMode) error {
 	if mode == state.Stale {
@@ -171,20 +171,20 @@ func (s *laggingStore) Barrier(ctx context.Context, mode state.ReadMode) error {
 	}
 	err := s.Store.Barrier(ctx, mode)
 	if err == nil {
-		s.old.Store(nil)
+		s.staleView.Store(nil)
 	}
 	return err
 }
 
 // A client that watches a key with ?stale may reach a different server each time. A
 // slightly lagging server must not return data older than the client has already seen.
-func TestStaleQueryAtLaggingServerDoesNotGoBack(t *testing.T) {
+func TestStaleQueryOnLaggingServerIsMonotonic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &laggingStore{Store: apitest.NewStore()}
 		a := api.New(api.Config{Datacenter: "dc1", Store: s, Agent: &apitest.Agent{},
 			Jitter: func(time.Duration) time.Duration { return 0 }})
 		s.Put("a", "x")
-		s.old.Store(s.Store.View())
+		s.staleView.Store(s.Store.View())
 		s.Put("a", "y")
 		w := startQuery(a, "/v1/kv/a?raw&stale&index=12")
 		w.wantBlocked(t)
@@ -255,7 +255,7 @@ func TestTooManyBlockingQueriesAreRejected(t *testing.T) {
 	})
 }
 
-func TestBlockingQueryOnServiceHealthWakesOnCheck(t *testing.T) {
+func TestHealthQueryWakesWhenCheckChanges(t *testing.T) {
 	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
 		register := func(body string) { put(t, a, "/v1/catalog/register", body) }
 		register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"web"},"Check":{"Name":"up","ServiceID":"web","Status":"passing"}}`)
@@ -288,7 +288,7 @@ func TestBlockingQueryForChangesWakesOnChange(t *testing.T) {
 
 // When a ?changes query times out, the response carries the current index of the state,
 // so writes to other keys do not leave the client behind.
-func TestIndexOfChangesAdvancesUnderQuietPrefix(t *testing.T) {
+func TestChangesIndexAdvancesForIdlePrefix(t *testing.T) {
 	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
 		w := startQuery(a, "/v1/kv/a?recurse&changes&index=11&wait=1s")
 		w.wantBlocked(t)
@@ -344,15 +344,15 @@ func TestQueryWithHashBlocksUntilServiceChanges(t *testing.T) {
 			t.Errorf("hash = %s (was %s), body = %s; want a new hash and port 81", newHash, hash, w.Body)
 		}
 
-		timed := startQuery(a, path+"?wait=5s&hash="+newHash)
+		timedOut := startQuery(a, path+"?wait=5s&hash="+newHash)
 		time.Sleep(5 * time.Second)
-		timed.wantResponse(t, 5*time.Second, "")
-		gone := startQuery(a, path+"?hash="+newHash)
-		gone.wantBlocked(t)
+		timedOut.wantResponse(t, 5*time.Second, "")
+		deregistered := startQuery(a, path+"?hash="+newHash)
+		deregistered.wantBlocked(t)
 		put(t, a, "/v1/agent/service/deregister/web", "")
-		gone.wantResponse(t, 0, "")
-		if gone.Code != http.StatusNotFound {
-			t.Errorf("got %d for a deregistered service, want 404", gone.Code)
+		deregistered.wantResponse(t, 0, "")
+		if deregistered.Code != http.StatusNotFound {
+			t.Errorf("got %d for a deregistered service, want 404", deregistered.Code)
 		}
 		startQuery(a, "/v1/agent/service/none?hash=x").wantResponse(t, 0, "")
 	})

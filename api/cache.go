@@ -13,9 +13,9 @@ import (
 // Limits on an agent's cache. Each entry costs memory for its body, a goroutine, and a
 // blocking query on a server.
 const (
-	maxCached         = 1024             // entries; the least recently used one is evicted first
+	maxCacheEntries   = 1024             // entries; the least recently used one is evicted first
 	maxCachedBody     = 8 << 20          // bytes; larger responses are not cached
-	cacheIdle         = 20 * time.Minute // an entry is removed this long after its last use
+	cacheIdleTimeout  = 20 * time.Minute // an entry is removed this long after its last use
 	refreshWait       = time.Minute      // wait time of the blocking query that refreshes an entry
 	minRefreshBackoff = time.Second      // initial backoff after a failed refresh; doubles each time
 	maxRefreshBackoff = time.Minute
@@ -34,10 +34,10 @@ const (
 //	                  stores "y" <---------------  "y" at index 9
 //	                  index=9 ------------------>  (waits)
 type cache struct {
-	ctx     context.Context // context for background queries
-	fetch   http.Handler    // serves requests, bypassing the cache
-	mu      sync.Mutex      // guards everything below, including the entries' fields
-	entries map[string]*cacheEntry
+	ctx      context.Context // context for background queries
+	upstream http.Handler    // serves requests, bypassing the cache
+	mu       sync.Mutex      // guards everything below, including the entries' fields
+	entries  map[string]*cacheEntry
 }
 
 // A cacheEntry is a cached response and its refresh state.
@@ -50,8 +50,8 @@ type cacheEntry struct {
 	stop         context.CancelFunc
 }
 
-func newCache(ctx context.Context, fetch http.Handler) *cache {
-	return &cache{ctx: ctx, fetch: fetch, entries: map[string]*cacheEntry{}}
+func newCache(ctx context.Context, upstream http.Handler) *cache {
+	return &cache{ctx: ctx, upstream: upstream, entries: map[string]*cacheEntry{}}
 }
 
 // get returns the entry for key, or nil.
@@ -116,7 +116,7 @@ func (c *cache) replace(e *cacheEntry, resp *bufferedResponse) {
 // makeRoom evicts the least recently used entry if the cache is full. It returns false
 // if every entry has waiters. The caller must hold c.mu.
 func (c *cache) makeRoom() bool {
-	if len(c.entries) < maxCached {
+	if len(c.entries) < maxCacheEntries {
 		return true
 	}
 	oldest := ""
@@ -178,7 +178,7 @@ func (c *cache) recordRefresh(key string, e *cacheEntry, resp *bufferedResponse,
 	if c.entries[key] != e {
 		return false
 	}
-	if e.waiting == 0 && time.Since(e.lastUsed) > cacheIdle || resp.tooLarge || resp.status == http.StatusForbidden {
+	if e.waiting == 0 && time.Since(e.lastUsed) > cacheIdleTimeout || resp.tooLarge || resp.status == http.StatusForbidden {
 		c.drop(key)
 		return false
 	}
@@ -208,10 +208,10 @@ func asBlockingQuery(r *http.Request, index uint64, wait time.Duration) *http.Re
 // do sends a request and returns the response.
 func (c *cache) do(ctx context.Context, r *http.Request) *bufferedResponse {
 	r = r.Clone(ctx)
-	f := &bufferedResponse{header: http.Header{}}
-	c.fetch.ServeHTTP(f, r)
-	f.index, _ = strconv.ParseUint(f.header.Get("X-Consul-Index"), 10, 64)
-	return f
+	resp := &bufferedResponse{header: http.Header{}}
+	c.upstream.ServeHTTP(resp, r)
+	resp.index, _ = strconv.ParseUint(resp.header.Get("X-Consul-Index"), 10, 64)
+	return resp
 }
 
 // bufferedResponse is an http.ResponseWriter that stores the response in memory.
@@ -224,34 +224,34 @@ type bufferedResponse struct {
 }
 
 // Header implements http.ResponseWriter.
-func (f *bufferedResponse) Header() http.Header { return f.header }
+func (r *bufferedResponse) Header() http.Header { return r.header }
 
 // WriteHeader implements http.ResponseWriter.
-func (f *bufferedResponse) WriteHeader(status int) {
-	if f.status == 0 {
-		f.status = status
+func (r *bufferedResponse) WriteHeader(status int) {
+	if r.status == 0 {
+		r.status = status
 	}
 }
 
 // Write implements http.ResponseWriter. It always succeeds, but discards data once the
 // body would exceed maxCachedBody.
-func (f *bufferedResponse) Write(b []byte) (int, error) {
-	f.WriteHeader(http.StatusOK)
-	if f.tooLarge = f.tooLarge || len(f.body)+len(b) > maxCachedBody; !f.tooLarge {
-		f.body = append(f.body, b...)
+func (r *bufferedResponse) Write(b []byte) (int, error) {
+	r.WriteHeader(http.StatusOK)
+	if r.tooLarge = r.tooLarge || len(r.body)+len(b) > maxCachedBody; !r.tooLarge {
+		r.body = append(r.body, b...)
 	}
 	return len(b), nil
 }
 
 // cacheable reports whether the response is complete and successful, and has an index
 // for the next blocking query.
-func (f *bufferedResponse) cacheable() bool {
-	return f.status == http.StatusOK && f.index > 0 && !f.tooLarge
+func (r *bufferedResponse) cacheable() bool {
+	return r.status == http.StatusOK && r.index > 0 && !r.tooLarge
 }
 
 // copyHeader copies the X-Consul and content type headers to h.
-func (f *bufferedResponse) copyHeader(h http.Header) {
-	for name, values := range f.header {
+func (r *bufferedResponse) copyHeader(h http.Header) {
+	for name, values := range r.header {
 		if strings.HasPrefix(name, "X-Consul-") || strings.HasPrefix(name, "X-Content-") || name == "Content-Type" {
 			h[name] = values
 		}

@@ -18,12 +18,12 @@ import (
 // clientAgent is a caching client agent and the server it forwards to, running in
 // virtual time. While broken is set, forwarded requests fail with 500.
 type clientAgent struct {
-	t        *testing.T
-	store    *apitest.Store
-	server   *api.API
-	agent    *api.API
-	requests atomic.Int64 // number of requests forwarded to the server
-	broken   atomic.Bool
+	t          *testing.T
+	store      *apitest.Store
+	server     *api.API
+	agent      *api.API
+	requests   atomic.Int64 // number of requests forwarded to the server
+	serverDown atomic.Bool
 }
 
 func runCacheTest(t *testing.T, test func(c *clientAgent)) {
@@ -37,7 +37,7 @@ func runCacheTest(t *testing.T, test func(c *clientAgent)) {
 		c.agent = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Jitter: noJitter, Context: ctx,
 			Forward: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				c.requests.Add(1)
-				if c.broken.Load() {
+				if c.serverDown.Load() {
 					http.Error(w, "No cluster leader", http.StatusInternalServerError)
 					return
 				}
@@ -113,9 +113,9 @@ func TestCacheSharesOneWatcherAtServer(t *testing.T) {
 		if got := c.requests.Load() - before; got > 2 {
 			t.Errorf("50 watchers caused %d server requests, want only the cache's refresh", got)
 		}
-		timed := startQuery(c.agent, cachedWeb+"&index=12&wait=10s")
+		timedOut := startQuery(c.agent, cachedWeb+"&index=12&wait=10s")
 		time.Sleep(10 * time.Second)
-		timed.wantResponse(t, 10*time.Second, "12")
+		timedOut.wantResponse(t, 10*time.Second, "12")
 	})
 }
 
@@ -137,7 +137,7 @@ func TestCacheForwardsQueryWithUnknownIndex(t *testing.T) {
 func TestCachedResponseAgesWhileServersAreUnreachable(t *testing.T) {
 	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
-		c.broken.Store(true)
+		c.serverDown.Store(true)
 		time.Sleep(time.Minute) // the background query times out, and the next one fails
 		synctest.Wait()
 		time.Sleep(30 * time.Second)
@@ -151,7 +151,7 @@ func TestCachedResponseAgesWhileServersAreUnreachable(t *testing.T) {
 		if w := c.get(cachedWeb, "max-age=0 stale-if-error=29", "MISS", ""); w.Code != http.StatusInternalServerError {
 			t.Errorf("got %d for an entry older than stale-if-error, want 500", w.Code)
 		}
-		c.broken.Store(false)
+		c.serverDown.Store(false)
 		c.get(cachedWeb, "max-age=29", "MISS", "")
 		c.get(cachedWeb, "", "HIT", "0")
 		if w := c.get(cachedWeb, "must-revalidate", "MISS", ""); w.Code != http.StatusOK {
@@ -178,7 +178,7 @@ func TestCacheRemovesUnusedEntries(t *testing.T) {
 	})
 }
 
-func TestCacheHasLimit(t *testing.T) {
+func TestCacheEvictsLeastRecentlyUsed(t *testing.T) {
 	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
 		for n := range 1024 {
@@ -192,7 +192,7 @@ func TestCacheHasLimit(t *testing.T) {
 
 // An entry with waiters is never evicted, however many other entries are requested.
 // When every entry has waiters, the next query blocks on the server instead.
-func TestFullCacheWakesItsWatchers(t *testing.T) {
+func TestFullCacheWakesAllWatchers(t *testing.T) {
 	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
 		first := startQuery(c.agent, cachedWeb+"&index=11")
@@ -219,7 +219,7 @@ func TestFullCacheWakesItsWatchers(t *testing.T) {
 	})
 }
 
-func TestOtherRequestsBypassCache(t *testing.T) {
+func TestUncacheableRequestsBypassCache(t *testing.T) {
 	runCacheTest(t, func(c *clientAgent) {
 		c.get("/v1/kv/a?cached", "", "MISS", "")
 		c.get("/v1/kv/a?cached", "", "MISS", "")
@@ -229,10 +229,10 @@ func TestOtherRequestsBypassCache(t *testing.T) {
 		c.get(cachedWeb+"&consistent", "", "", "")
 		c.get(cachedWeb+"&filter=Node", "", "MISS", "")
 		c.get(cachedWeb+"&filter=Node", "", "MISS", "")
-		a := httptest.NewRequest("GET", cachedWeb, nil)
-		b := httptest.NewRequest("GET", cachedWeb, nil)
-		b.Header.Set("X-Consul-Token", "secret")
-		for _, r := range []*http.Request{a, b} {
+		anonymous := httptest.NewRequest("GET", cachedWeb, nil)
+		withToken := httptest.NewRequest("GET", cachedWeb, nil)
+		withToken.Header.Set("X-Consul-Token", "secret")
+		for _, r := range []*http.Request{anonymous, withToken} {
 			w := httptest.NewRecorder()
 			c.agent.ServeHTTP(w, r)
 			if got := w.Header().Get("X-Cache"); got != "MISS" {
@@ -243,7 +243,7 @@ func TestOtherRequestsBypassCache(t *testing.T) {
 }
 
 // On a server, the age of a cached response is the age of the server's state.
-func TestCacheOnServerIsAsOldAsItsState(t *testing.T) {
+func TestServerCacheAgeMatchesStateAge(t *testing.T) {
 	runCacheTest(t, func(c *clientAgent) {
 		getHeader := func() http.Header {
 			w := httptest.NewRecorder()

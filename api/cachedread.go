@@ -37,7 +37,7 @@ func (a *API) readCached(c *call) (any, error) {
 	}
 	key, r := c.cacheKey()
 	e := a.cache.get(key)
-	hit := e != nil && directives.allowsAge(a.age(e))
+	hit := e != nil && directives.allowsAge(a.entryAge(e))
 	if !hit {
 		resp := a.fetch(c.r.Context(), r)
 		switch {
@@ -45,7 +45,7 @@ func (a *API) readCached(c *call) (any, error) {
 			if e = a.cache.put(key, r, resp); e == nil {
 				return a.bypassCache(c, r, resp)
 			}
-		case e != nil && resp.status >= http.StatusInternalServerError && a.age(e) <= directives.staleIfError:
+		case e != nil && resp.status >= http.StatusInternalServerError && a.entryAge(e) <= directives.staleIfError:
 			hit = true
 		case resp.tooLarge:
 			return nil, tooLargef("Response is too large to cache (limit %d bytes): retry without ?cached", maxCachedBody)
@@ -54,7 +54,7 @@ func (a *API) readCached(c *call) (any, error) {
 		}
 	}
 	resp, _, _ := a.cache.load(e)
-	minIndex := c.q.number("index")
+	minIndex := c.params.number("index")
 	if minIndex > resp.index {
 		return a.bypassCache(c, r, resp) // only the servers know whether this index will ever exist
 	}
@@ -73,7 +73,7 @@ func (a *API) readCached(c *call) (any, error) {
 	h := c.w.Header()
 	if h.Set("X-Cache", "MISS"); hit {
 		h.Set("X-Cache", "HIT")
-		h.Set("Age", strconv.FormatInt(int64(a.age(e)/time.Second), 10))
+		h.Set("Age", strconv.FormatInt(int64(a.entryAge(e)/time.Second), 10))
 	}
 	return relayedResponse{resp}, nil
 }
@@ -81,9 +81,9 @@ func (a *API) readCached(c *call) (any, error) {
 // bypassCache serves a request without the cache. A blocking query waits on a server
 // instead, for at most refreshWait.
 func (a *API) bypassCache(c *call, r *http.Request, resp *bufferedResponse) (any, error) {
-	if minIndex := c.q.number("index"); minIndex > 0 && resp.index <= minIndex {
+	if minIndex := c.params.number("index"); minIndex > 0 && resp.index <= minIndex {
 		c.waited = true
-		resp = a.fetch(c.r.Context(), asBlockingQuery(r, minIndex, min(cmp.Or(c.q.duration("wait"), refreshWait), refreshWait)))
+		resp = a.fetch(c.r.Context(), asBlockingQuery(r, minIndex, min(cmp.Or(c.params.duration("wait"), refreshWait), refreshWait)))
 	}
 	return relayedResponse{resp}, nil
 }
@@ -93,19 +93,19 @@ func (a *API) bypassCache(c *call, r *http.Request, resp *bufferedResponse) (any
 type relayedResponse struct{ *bufferedResponse }
 
 // send writes the response, indenting it if ?pretty is set.
-func (p relayedResponse) send(c *call) int {
+func (r relayedResponse) send(c *call) int {
 	h := c.w.Header()
-	p.copyHeader(h)
+	r.copyHeader(h)
 	if h.Get("X-Cache") == "" {
 		h.Set("X-Cache", "MISS")
 	}
-	body := p.body
-	if c.q.flag("pretty") && h.Get("Content-Type") == "application/json" {
+	body := r.body
+	if c.params.flag("pretty") && h.Get("Content-Type") == "application/json" {
 		body = indentJSON(body)
 	}
-	c.writeHeader(p.status, len(body))
+	c.writeHeader(r.status, len(body))
 	c.write(body)
-	return p.status
+	return r.status
 }
 
 // fetch sends a request, bypassing the cache. It is canceled along with ctx but does
@@ -118,17 +118,17 @@ func (a *API) fetch(ctx context.Context, r *http.Request) *bufferedResponse {
 	return a.cache.do(fetchCtx, r)
 }
 
-// age returns how long e's refreshes have been failing or, on a server, the age of the
+// entryAge returns how long e's refreshes have been failing or, on a server, the age of the
 // server's state if that is greater.
-func (a *API) age(e *cacheEntry) time.Duration {
+func (a *API) entryAge(e *cacheEntry) time.Duration {
 	_, failingSince, _ := a.cache.load(e)
 	var age time.Duration
 	if !failingSince.IsZero() {
 		age = time.Since(failingSince)
 	}
 	if a.cfg.Store != nil {
-		_, contact := a.cfg.Store.Contact()
-		age = max(age, contact)
+		_, stateAge := a.cfg.Store.Contact()
+		age = max(age, stateAge)
 	}
 	return age
 }
@@ -161,8 +161,8 @@ func (c *call) cacheKey() (key string, r *http.Request) {
 	return key, r
 }
 
-// directives holds the parsed Cache-Control header of a request.
-type directives struct {
+// cacheControl holds the parsed Cache-Control header of a request.
+type cacheControl struct {
 	maxAge       time.Duration // older responses must be refetched; -1 means always refetch
 	hasMaxAge    bool          // whether maxAge is set
 	staleIfError time.Duration // maximum age to accept if fetching fails; -1 accepts none
@@ -170,33 +170,33 @@ type directives struct {
 
 // allowsAge reports whether a response of the given age can be used without refetching
 // it.
-func (d directives) allowsAge(age time.Duration) bool { return !d.hasMaxAge || age <= d.maxAge }
+func (cc cacheControl) allowsAge(age time.Duration) bool { return !cc.hasMaxAge || age <= cc.maxAge }
 
 // parseCacheControl parses a Cache-Control header. Directives are separated by commas
 // or, as in Consul's documentation, by spaces. Directives that Consul does not support
 // are ignored.
-func parseCacheControl(header string) (directives, error) {
-	d := directives{staleIfError: -1}
+func parseCacheControl(header string) (cacheControl, error) {
+	cc := cacheControl{staleIfError: -1}
 	for _, word := range strings.FieldsFunc(header, func(r rune) bool { return r == ',' || r == ' ' }) {
 		name, value, _ := strings.Cut(word, "=")
 		switch name = strings.ToLower(name); name {
 		case "must-revalidate":
-			d.hasMaxAge, d.maxAge = true, -1
+			cc.hasMaxAge, cc.maxAge = true, -1
 		case "max-age", "stale-if-error":
 			seconds, err := strconv.ParseUint(value, 10, 31)
 			if err != nil {
-				return d, Invalidf("Invalid Cache-Control header %q: expected %s=SECONDS", header, name)
+				return cc, Invalidf("Invalid Cache-Control header %q: expected %s=SECONDS", header, name)
 			}
 			age := time.Duration(seconds) * time.Second
 			switch {
 			case name == "stale-if-error":
-				d.staleIfError = age
+				cc.staleIfError = age
 			case seconds == 0:
-				d.hasMaxAge, d.maxAge = true, -1
-			case !d.hasMaxAge:
-				d.hasMaxAge, d.maxAge = true, age
+				cc.hasMaxAge, cc.maxAge = true, -1
+			case !cc.hasMaxAge:
+				cc.hasMaxAge, cc.maxAge = true, age
 			}
 		}
 	}
-	return d, nil
+	return cc, nil
 }

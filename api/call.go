@@ -19,13 +19,13 @@ import (
 
 // A call holds the state of one request while it is being served.
 type call struct {
-	w    http.ResponseWriter
-	r    *http.Request
-	rest string // the path after the route's prefix
-	q    query
+	w       http.ResponseWriter
+	r       *http.Request
+	pathArg string // the path after the route's prefix
+	params  query
 
 	isDiscovery bool   // the route concerns nodes, services or checks
-	deletes     bool   // the request deletes data, so it is validated strictly
+	isDelete    bool   // the request deletes data, so it is validated strictly
 	forwardable bool   // ?dc= forwards the request to another datacenter
 	bodyBytes   []byte // the request body, once it has been read
 
@@ -38,21 +38,21 @@ type call struct {
 
 	permission    *permission // nil if no token is checked
 	caller        *acl.Caller // nil if no token is checked
-	local         bool        // the token is resolved for an agent-local request
+	agentLocal    bool        // the token is resolved for an agent-local request
 	passedBarrier bool        // a default-mode read barrier has completed
 }
 
 // Handler results that are not encoded as plain JSON.
 type (
-	// missing is sent as a 404 with an empty body.
-	missing struct{}
-	// raw is a value that a client stored. It is sent as plain text, with headers that
+	// notFound is sent as a 404 with an empty body.
+	notFound struct{}
+	// rawValue is a value that a client stored. It is sent as plain text, with headers that
 	// prevent a browser from rendering it as a page from this agent.
-	raw []byte
-	// plain is sent as plain text.
-	plain []byte
-	// exposition holds metrics in the Prometheus text format.
-	exposition []byte
+	rawValue []byte
+	// plainText is sent as plain text.
+	plainText []byte
+	// prometheusText holds metrics in the Prometheus text format.
+	prometheusText []byte
 	// stream writes a body line by line, flushing each line, until the client
 	// disconnects or the agent stops.
 	stream func(ctx context.Context, write func(line []byte) error)
@@ -103,17 +103,17 @@ func (c *call) respond(value any) int {
 	case relayedResponse:
 		return v.send(c)
 	case nil:
-	case missing:
+	case notFound:
 		status = http.StatusNotFound
-	case raw:
+	case rawValue:
 		h.Set("Content-Type", "text/plain; charset=utf-8")
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Content-Security-Policy", "sandbox")
 		body = v
-	case plain:
+	case plainText:
 		h.Set("Content-Type", "text/plain; charset=utf-8")
 		body = v
-	case exposition:
+	case prometheusText:
 		h.Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 		body = v
 	default:
@@ -202,7 +202,7 @@ func writeError(w http.ResponseWriter, r *http.Request, err error) int {
 // is still arriving.
 func (c *call) forward(h http.Handler) {
 	c.waited = true // the duration depends on the network and the other agent
-	if !early.MayBeLong(c.r) {
+	if !early.MayHaveLargeBody(c.r) {
 		h.ServeHTTP(c.w, c.r)
 		return
 	}
@@ -217,16 +217,16 @@ func (c *call) forward(h http.Handler) {
 type flushingWriter struct{ http.ResponseWriter }
 
 // Write implements http.ResponseWriter.
-func (p flushingWriter) Write(b []byte) (int, error) {
-	n, err := p.ResponseWriter.Write(b)
+func (w flushingWriter) Write(b []byte) (int, error) {
+	n, err := w.ResponseWriter.Write(b)
 	if err == nil {
-		err = http.NewResponseController(p.ResponseWriter).Flush()
+		err = http.NewResponseController(w.ResponseWriter).Flush()
 	}
 	return n, err
 }
 
 // Unwrap lets http.ResponseController reach the wrapped writer.
-func (p flushingWriter) Unwrap() http.ResponseWriter { return p.ResponseWriter }
+func (w flushingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // body reads the request body and rejects it if it exceeds limit bytes. If the request
 // declares its length, an oversized body is rejected without being read.
@@ -262,7 +262,7 @@ func setBodyDeadline(w http.ResponseWriter, r *http.Request) {
 	}
 	limit := bodyTimeout
 	if r.URL.Path == snapshotPath {
-		limit = archiveTimeout
+		limit = archiveUploadTimeout
 	}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(limit))
 }

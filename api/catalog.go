@@ -15,7 +15,7 @@ import (
 func (a *API) catalogRoutes() []route {
 	return []route{
 		{path: "/v1/catalog/register", audience: anyone, methods: []method{{"PUT", "", registerWrite, a.catalogRegister}}},
-		{path: "/v1/catalog/deregister", audience: anyone, deletes: true, methods: []method{{"PUT", "", deregisterWrite, a.catalogDeregister}}},
+		{path: "/v1/catalog/deregister", audience: anyone, putDeletes: true, methods: []method{{"PUT", "", deregisterWrite, a.catalogDeregister}}},
 		{path: "/v1/catalog/datacenters", audience: users | agents, global: true, methods: []method{{"GET", "", public, a.catalogDatacenters}}},
 		{path: "/v1/catalog/nodes", audience: anyone, methods: []method{{"GET", "filter near node-meta", perNodeRead, a.catalogNodes}}},
 		{path: "/v1/catalog/services", audience: anyone, methods: []method{{"GET", "filter node-meta", perServiceRead, a.catalogServices}}},
@@ -49,7 +49,7 @@ func (a *API) catalogRegister(c *call) (any, error) {
 	if reg.Service != nil || len(reg.Checks) > 0 {
 		a.warnIfAgentOwned(c, reg.Node.Node, "it will remove entries that are registered only in the catalog")
 	}
-	return boolOrError(a.write(c, state.RegisterCommand(reg)))
+	return responseForWrite(a.write(c, state.RegisterCommand(reg)))
 }
 
 // warnIfAgentOwned adds a warning if a live agent owns the node's entries, because that
@@ -79,17 +79,17 @@ func (a *API) catalogDeregister(c *call) (any, error) {
 		return nil, err
 	}
 	a.warnIfAgentOwned(c, body.Node, "it will restore entries that are removed only from the catalog")
-	return boolOrError(a.write(c, state.DeregisterCommand(d)))
+	return responseForWrite(a.write(c, state.DeregisterCommand(d)))
 }
 
 func (a *API) catalogNodes(c *call) (any, error) {
-	keep, err := parseFilter(c, nodeFields)
+	matches, err := parseFilter(c, nodeFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		nodes, index := v.Catalog.Nodes(w)
-		nodes = filterSlice(filterByACL(c, nodes, c.caller.SeesNode), func(n *catalog.Node) bool { return c.q.matchesMeta(n) && keep(n) })
+		nodes = filterSlice(filterByACL(c, nodes, c.caller.MayReadNode), func(n *catalog.Node) bool { return c.params.matchesMeta(n) && matches(n) })
 		nodes = sortNear(c, v, nodes, func(n *catalog.Node) string { return n.Node })
 		return mapSlice(nodes, toAPINode), index
 	})
@@ -98,15 +98,15 @@ func (a *API) catalogNodes(c *call) (any, error) {
 // catalogServices returns the names and tags of all services. With ?filter or
 // ?node-meta, only matching instances are considered.
 func (a *API) catalogServices(c *call) (any, error) {
-	keep, err := parseFilter(c, catalogServiceFields)
+	matches, err := parseFilter(c, catalogServiceFields)
 	if err != nil {
 		return nil, err
 	}
-	if c.q.has("filter") || c.q.has("node-meta") {
+	if c.params.has("filter") || c.params.has("node-meta") {
 		return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 			list, index := v.Catalog.AllInstances(w)
-			list = filterByACL(c, list, c.caller.SeesInstance) // a filter can select on node fields
-			return tagsByName(filterSlice(list, func(i catalog.Instance) bool { return c.q.matchesMeta(i.Node) && keep(toCatalogService(i)) })), index
+			list = filterByACL(c, list, c.caller.MayReadInstance) // a filter can select on node fields
+			return tagsByName(filterSlice(list, func(i catalog.Instance) bool { return c.params.matchesMeta(i.Node) && matches(toCatalogService(i)) })), index
 		})
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
@@ -135,17 +135,17 @@ func tagsByName(list []catalog.Instance) map[string][]string {
 }
 
 func (a *API) catalogService(c *call) (any, error) {
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return nil, Invalidf("Missing service name: the path is /v1/catalog/service/NAME")
 	}
-	keep, err := parseFilter(c, catalogServiceFields)
+	matches, err := parseFilter(c, catalogServiceFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		list, index := v.Catalog.Instances(c.rest, w)
-		list = sortNear(c, v, filterSlice(filterByACL(c, list, c.caller.SeesInstance), c.q.matchesInstance), instanceNode)
-		return filterSlice(mapSlice(list, toCatalogService), keep), index
+		list, index := v.Catalog.Instances(c.pathArg, w)
+		list = sortNear(c, v, filterSlice(filterByACL(c, list, c.caller.MayReadInstance), c.params.matchesInstance), instanceNode)
+		return filterSlice(mapSlice(list, toCatalogService), matches), index
 	})
 }
 
@@ -176,29 +176,29 @@ func (a *API) catalogNodeServices(c *call) (any, error) {
 // path may contain the node's name, its ID or a prefix of its ID. build creates the
 // response, and receives a nil node if none was found.
 func (a *API) readNode(c *call, build func(*Node, []Service) any) (any, error) {
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return nil, Invalidf("Missing node name: add it to the end of the path")
 	}
-	keep, err := parseFilter(c, serviceFields)
+	matches, err := parseFilter(c, serviceFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		node, services, index := v.Catalog.NodeServices(c.rest, w)
+		node, services, index := v.Catalog.NodeServices(c.pathArg, w)
 		if node == nil {
-			byID, lookupIndex := v.Catalog.NodeByIDPrefix(c.rest, w)
+			byID, lookupIndex := v.Catalog.NodeByIDPrefix(c.pathArg, w)
 			if index = max(index, lookupIndex); byID == nil {
 				return build(nil, []Service{}), index
 			}
 			node, services, lookupIndex = v.Catalog.NodeServices(byID.Node, w)
 			index = max(index, lookupIndex)
 		}
-		if !c.recordFiltered(c.caller.SeesNode(node)) {
+		if !c.recordFiltered(c.caller.MayReadNode(node)) {
 			return build(nil, []Service{}), index
 		}
-		services = filterByACL(c, services, c.caller.SeesService)
+		services = filterByACL(c, services, c.caller.MayReadService)
 		n := toAPINode(node)
-		return build(&n, mapSlice(filterSlice(services, keep), toAPIService)), index
+		return build(&n, mapSlice(filterSlice(services, matches), toAPIService)), index
 	})
 }
 
@@ -216,8 +216,8 @@ func (q query) matchesInstance(i catalog.Instance) bool {
 
 // matchesMeta reports whether a node has every ?node-meta=key:value.
 func (q query) matchesMeta(n *catalog.Node) bool {
-	for _, p := range q.values["node-meta"] {
-		key, want, _ := strings.Cut(p, ":")
+	for _, pair := range q.values["node-meta"] {
+		key, want, _ := strings.Cut(pair, ":")
 		if got, ok := n.Meta[key]; !ok || got != want {
 			return false
 		}

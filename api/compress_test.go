@@ -22,9 +22,9 @@ func TestLongResponsesAreCompressed(t *testing.T) {
 	}
 	store.Put("short", "value")
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store})
-	send := func(path, accepts string) *httptest.ResponseRecorder {
+	send := func(path, acceptEncoding string) *httptest.ResponseRecorder {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path, nil)
-		r.Header.Set("Accept-Encoding", accepts)
+		r.Header.Set("Accept-Encoding", acceptEncoding)
 		a.ServeHTTP(w, r)
 		return w
 	}
@@ -75,7 +75,7 @@ func BenchmarkCompress(b *testing.B) {
 			r.Header.Set("Accept-Encoding", coding)
 			b.ReportAllocs()
 			for b.Loop() {
-				a.ServeHTTP(discard{http.Header{}}, r)
+				a.ServeHTTP(discardWriter{http.Header{}}, r)
 			}
 		})
 	}

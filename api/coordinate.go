@@ -30,7 +30,7 @@ func (a *API) coordinateDatacenters(c *call) (any, error) {
 			return all, nil
 		}
 	}
-	v, err := a.view(c)
+	v, err := a.viewForRead(c)
 	if err != nil {
 		return nil, err
 	}
@@ -51,25 +51,25 @@ func (a *API) coordinateNodes(c *call) (any, error) {
 		if len(list) == 0 {
 			list = a.soleMemberCoordinate()
 		}
-		list = filterByACL(c, list, func(k *catalog.Coordinate) bool { return c.canReadNode(k.Node) })
+		list = filterByACL(c, list, func(coord *catalog.Coordinate) bool { return c.canReadNode(coord.Node) })
 		return mapSlice(inSegment(c, list), toAPICoordinate), index
 	})
 }
 
 // coordinateNode returns the node's coordinate as a one-element list, or 404.
 func (a *API) coordinateNode(c *call) (any, error) {
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return nil, Invalidf("Missing node name: the path is /v1/coordinate/node/NODE")
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		coord, index := v.Catalog.Coordinate(c.rest, w)
+		coord, index := v.Catalog.Coordinate(c.pathArg, w)
 		if coord == nil {
-			if own := a.soleMemberCoordinate(); own != nil && own[0].Node == c.rest {
+			if own := a.soleMemberCoordinate(); own != nil && own[0].Node == c.pathArg {
 				coord = own[0]
 			}
 		}
 		if coord == nil || len(inSegment(c, []*catalog.Coordinate{coord})) == 0 {
-			return missing{}, index
+			return notFound{}, index
 		}
 		return []Coordinate{toAPICoordinate(coord)}, index
 	})
@@ -92,7 +92,7 @@ func (a *API) soleMemberCoordinate() []*catalog.Coordinate {
 // inSegment returns list, or nil if the request names a network segment. Praetor has
 // only the default segment. "_all" selects all segments.
 func inSegment[T any](c *call, list []T) []T {
-	if segment := c.q.text("segment"); segment != "" && segment != "_all" {
+	if segment := c.params.text("segment"); segment != "" && segment != "_all" {
 		return nil
 	}
 	return list
@@ -153,6 +153,6 @@ func (f *coordinateFields) UnmarshalJSON(data []byte) error {
 // sortNear sorts list by each element's distance from the node in ?near. See
 // catalog.SortNear.
 func sortNear[T any](c *call, v *state.View, list []T, node func(T) string) []T {
-	sorted, _ := catalog.SortNear(v.Catalog, c.q.text("near"), list, node)
+	sorted, _ := catalog.SortNear(v.Catalog, c.params.text("near"), list, node)
 	return sorted
 }

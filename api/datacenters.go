@@ -29,7 +29,7 @@ type Datacenters interface {
 type otherDatacenterError string
 
 // Error implements error.
-func (otherDatacenterError) Error() string { return errNoPath.Error() }
+func (otherDatacenterError) Error() string { return errNoPathToDatacenter.Error() }
 
 // checkDatacenter returns an otherDatacenterError if dc names another datacenter. An
 // empty dc means the local datacenter.
@@ -55,7 +55,7 @@ func (a *API) forwardToDatacenter(c *call, datacenter string) error {
 	h := a.cfg.Forward
 	if a.cfg.Store != nil {
 		if a.cfg.Datacenters == nil {
-			return errNoPath
+			return errNoPathToDatacenter
 		}
 		var err error
 		if h, err = a.cfg.Datacenters.Forward(datacenter); err != nil {
@@ -69,7 +69,7 @@ func (a *API) forwardToDatacenter(c *call, datacenter string) error {
 		c.r = a.withoutLocalToken(c.r).Clone(c.r.Context())
 		c.r.Header.Del(headerAgent) // the agent is not a node in the other datacenter
 		if c.r.URL.Path == sessionCreatePath {
-			if err := detachOutgoing(c, datacenter); err != nil {
+			if err := makeOutgoingSessionNodeless(c, datacenter); err != nil {
 				return err
 			}
 		}

@@ -12,13 +12,13 @@ import (
 	"praetor/internal/lib/textfile"
 )
 
-// maxJSON limits the length of a JSON body, in bytes.
-const maxJSON = 1 << 20
+// maxJSONBytes limits the length of a JSON body, in bytes.
+const maxJSONBytes = 1 << 20
 
 // decode decodes the request body into v, whose UnmarshalJSON method uses
 // apitypes.DecodeFields.
 func (c *call) decode(v json.Unmarshaler) error {
-	b, err := c.body(maxJSON)
+	b, err := c.body(maxJSONBytes)
 	if err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func (c *call) decode(v json.Unmarshaler) error {
 // decodeOptional is like decode, but leaves v unchanged if the body is empty. An empty
 // body is accepted even without Content-Length: 0.
 func (c *call) decodeOptional(v json.Unmarshaler) error {
-	b, err := c.body(maxJSON)
+	b, err := c.body(maxJSONBytes)
 	if err != nil || len(b) == 0 {
 		return err
 	}
@@ -36,7 +36,7 @@ func (c *call) decodeOptional(v json.Unmarshaler) error {
 }
 
 func unmarshal(b []byte, v json.Unmarshaler) error {
-	if text, err := textfile.UTF8(b); err == nil { // bodies are often files saved by a text editor
+	if text, err := textfile.ToUTF8(b); err == nil { // bodies are often files saved by a text editor
 		b = text
 	}
 	if err := json.Unmarshal(b, v); err != nil {
@@ -53,24 +53,24 @@ func unmarshal(b []byte, v json.Unmarshaler) error {
 // displayed on terminals and addresses appear in DNS responses. The check is here
 // rather than in the stores, which may hold values that earlier releases accepted.
 
-// checkLine rejects text that contains control characters.
-func checkLine(field, text string) error {
+// checkSingleLine rejects text that contains control characters.
+func checkSingleLine(field, text string) error {
 	if strings.ContainsFunc(text, unicode.IsControl) {
 		return Invalidf("%s %.100q contains a control character", field, text)
 	}
 	return nil
 }
 
-// checkLines is like checkLine, but allows line breaks and tabs.
-func checkLines(field, text string) error {
-	return checkLine(field, strings.NewReplacer("\r", "", "\n", "", "\t", "").Replace(text))
+// checkMultiline is like checkSingleLine, but allows line breaks and tabs.
+func checkMultiline(field, text string) error {
+	return checkSingleLine(field, strings.NewReplacer("\r", "", "\n", "", "\t", "").Replace(text))
 }
 
 // checkMeta rejects control characters in metadata values. The stores validate the
 // keys.
 func checkMeta(meta map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(meta)) {
-		if err := checkLines("Metadata value", meta[key]); err != nil {
+		if err := checkMultiline("Metadata value", meta[key]); err != nil {
 			return err
 		}
 	}
@@ -82,5 +82,5 @@ func checkAddresses(address string, tagged map[string]catalog.ServiceAddress) er
 	for _, tag := range slices.Sorted(maps.Keys(tagged)) {
 		address += tagged[tag].Address
 	}
-	return checkLine("Address", address)
+	return checkSingleLine("Address", address)
 }

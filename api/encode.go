@@ -17,11 +17,11 @@ import (
 // not the JSON, which may be a hundred times larger.
 func (c *call) encode(status int, v any) int {
 	c.w.Header().Set("Content-Type", "application/json")
-	buf := scratch.Get().(*[]byte)
-	defer putScratch(buf)
+	buf := bufferPool.Get().(*[]byte)
+	defer releaseBuffer(buf)
 	c.chunks = chunkWriter{call: c, status: status}
 	out := &c.chunks
-	if c.q.flag("pretty") || !canDetectEnd(c.r) {
+	if c.params.flag("pretty") || !canDetectEnd(c.r) {
 		out = nil
 	}
 	b, err := appendValue((*buf)[:0], v, out)
@@ -31,7 +31,7 @@ func (c *call) encode(status int, v any) int {
 		panic(http.ErrAbortHandler) // the client must not mistake a partial response for a complete one
 	case err != nil:
 		return writeError(c.w, c.r, err)
-	case c.q.flag("pretty"):
+	case c.params.flag("pretty"):
 		b = indentJSON(b)
 	}
 	if !out.started() {
@@ -53,7 +53,7 @@ func appendValue(b []byte, v any, out *chunkWriter) ([]byte, error) {
 	switch v := v.(type) {
 	case entryList:
 		return v.appendJSON(b, out), nil
-	case changes:
+	case changesResponse:
 		return v.appendJSON(b, out)
 	}
 	list := reflect.ValueOf(v)
@@ -84,9 +84,9 @@ func appendList(b []byte, list reflect.Value, out *chunkWriter) ([]byte, error) 
 // A chunkWriter sends a response while it is still being encoded. A nil *chunkWriter
 // never flushes.
 type chunkWriter struct {
-	call   *call
-	status int
-	sent   bool
+	call       *call
+	status     int
+	headerSent bool
 }
 
 // chunkSize is the number of buffered bytes at which a chunk is sent.
@@ -98,15 +98,15 @@ func (w *chunkWriter) flush(b []byte) []byte {
 	if w == nil || len(b) < chunkSize {
 		return b
 	}
-	if !w.sent {
-		w.sent = true
+	if !w.headerSent {
+		w.headerSent = true
 		w.call.writeHeader(w.status, -1)
 	}
 	w.call.write(b)
 	return b[:0]
 }
 
-func (w *chunkWriter) started() bool { return w != nil && w.sent }
+func (w *chunkWriter) started() bool { return w != nil && w.headerSent }
 
 // indentJSON formats JSON with line breaks and indentation.
 func indentJSON(b []byte) []byte {
@@ -118,16 +118,16 @@ func indentJSON(b []byte) []byte {
 	return out.Bytes()
 }
 
-// scratch is a pool of buffers for encoding responses. A buffer can be reused once
+// bufferPool is a pool of buffers for encoding responses. A buffer can be reused once
 // Write has returned.
-var scratch = sync.Pool{New: func() any { return new([]byte) }}
+var bufferPool = sync.Pool{New: func() any { return new([]byte) }}
 
-// maxScratch is the capacity of the largest buffer that is returned to the pool, so
+// maxPooledBufferBytes is the capacity of the largest buffer that is returned to the pool, so
 // that one large response does not pin its memory forever.
-const maxScratch = 64 << 10
+const maxPooledBufferBytes = 64 << 10
 
-func putScratch(buf *[]byte) {
-	if cap(*buf) <= maxScratch {
-		scratch.Put(buf)
+func releaseBuffer(buf *[]byte) {
+	if cap(*buf) <= maxPooledBufferBytes {
+		bufferPool.Put(buf)
 	}
 }

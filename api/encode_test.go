@@ -12,11 +12,11 @@ import (
 	"praetor/kv"
 )
 
-// element encodes to 100 bytes of JSON and increments a shared counter each time it is
+// countingElement encodes to 100 bytes of JSON and increments a shared counter each time it is
 // encoded.
-type element struct{ encoded *int }
+type countingElement struct{ encoded *int }
 
-func (e element) MarshalJSON() ([]byte, error) {
+func (e countingElement) MarshalJSON() ([]byte, error) {
 	*e.encoded++
 	return []byte(`"` + strings.Repeat("x", 98) + `"`), nil
 }
@@ -24,21 +24,21 @@ func (e element) MarshalJSON() ([]byte, error) {
 // firstWriteRecorder records how many elements had been encoded at the first Write.
 type firstWriteRecorder struct {
 	*httptest.ResponseRecorder
-	encoded *int
-	first   int
+	encoded             *int
+	encodedAtFirstWrite int
 }
 
-func (t *firstWriteRecorder) Write(b []byte) (int, error) {
-	if t.first == 0 {
-		t.first = *t.encoded
+func (w *firstWriteRecorder) Write(b []byte) (int, error) {
+	if w.encodedAtFirstWrite == 0 {
+		w.encodedAtFirstWrite = *w.encoded
 	}
-	return t.ResponseRecorder.Write(b)
+	return w.ResponseRecorder.Write(b)
 }
 
 // A list is encoded as the client reads it, so a stalled client uses little memory.
 func TestLongResponseIsEncodedIncrementally(t *testing.T) {
 	encoded := 0
-	list := make([]element, 10*chunkSize/100)
+	list := make([]countingElement, 10*chunkSize/100)
 	for i := range list {
 		list[i].encoded = &encoded
 	}
@@ -47,8 +47,8 @@ func TestLongResponseIsEncodedIncrementally(t *testing.T) {
 	if status := c.respond(withStatus{http.StatusTooManyRequests, list}); status != w.Code || status != http.StatusTooManyRequests {
 		t.Errorf("respond returned %d and sent %d, want 429 for both", status, w.Code)
 	}
-	if w.first > chunkSize/100+1 {
-		t.Errorf("%d of %d elements were encoded before the first write, want at most one chunk", w.first, len(list))
+	if w.encodedAtFirstWrite > chunkSize/100+1 {
+		t.Errorf("%d of %d elements were encoded before the first write, want at most one chunk", w.encodedAtFirstWrite, len(list))
 	}
 	if want, _ := json.Marshal(list); !bytes.Equal(want, w.Body.Bytes()) {
 		t.Errorf("got %d bytes, want %d", w.Body.Len(), len(want))
@@ -78,7 +78,7 @@ func TestChunkedResponseMatchesUnchunked(t *testing.T) {
 	many := []*kv.Entry{entry, entry, entry, entry}
 	for _, v := range []any{
 		many, []*kv.Entry{}, []*kv.Entry{entry}, []string{strings.Repeat("k", chunkSize), "b", strings.Repeat("c", chunkSize)},
-		changes{Changes: kv.Changes{Added: many, Updated: many}},
+		changesResponse{Changes: kv.Changes{Added: many, Updated: many}},
 	} {
 		w := httptest.NewRecorder()
 		c := &call{w: w, r: httptest.NewRequest(http.MethodGet, "/", nil)}

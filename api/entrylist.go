@@ -63,7 +63,7 @@ func appendService(b []byte, s *catalog.Service) []byte {
 	if len(s.TaggedAddresses) > 0 {
 		b = appendMap(append(b, `,"TaggedAddresses":`...), s.TaggedAddresses, appendServiceAddress)
 	}
-	meta, extra := apitypes.FromMeta(s.Meta)
+	meta, kept := apitypes.FromMeta(s.Meta)
 	b = appendStringMap(append(b, `,"Meta":`...), meta)
 	b = strconv.AppendInt(append(b, `,"Port":`...), int64(s.Port), 10)
 	b = strconv.AppendInt(append(b, `,"Weights":{"Passing":`...), int64(s.Weights.Passing), 10)
@@ -72,7 +72,7 @@ func appendService(b []byte, s *catalog.Service) []byte {
 	if len(meta) == len(s.Meta) { // no pass-through fields
 		b = append(b, `,"Proxy":{},"Connect":{}`...)
 	} else {
-		b = appendKeptFields(b, extra)
+		b = appendKeptFields(b, kept)
 	}
 	return appendIndexes(b, s.CreateIndex, s.ModifyIndex)
 }
@@ -130,11 +130,11 @@ func appendStrings(b []byte, list []string) []byte {
 func appendStringMap(b []byte, m map[string]string) []byte { return appendMap(b, m, appendString) }
 
 // appendMap appends m as a JSON object with sorted keys.
-func appendMap[V any](b []byte, m map[string]V, value func([]byte, V) []byte) []byte {
+func appendMap[V any](b []byte, m map[string]V, appendElem func([]byte, V) []byte) []byte {
 	b = append(b, '{')
 	if len(m) > 0 {
 		for i, k := range slices.Sorted(maps.Keys(m)) {
-			b = value(append(appendString(appendComma(b, i), k), ':'), m[k])
+			b = appendElem(append(appendString(appendComma(b, i), k), ':'), m[k])
 		}
 	}
 	return append(b, '}')

@@ -79,8 +79,8 @@ func statusOf(err error) int {
 // errTooManyWaiting rejects a blocking query that would exceed Config.MaxWaiting.
 var errTooManyWaiting = &Error{kindBusy, "Too many blocking queries are waiting on this agent, try again later"}
 
-// errNoPath is returned for an unknown ?dc=. Its status is 500, as in Consul.
-var errNoPath = errors.New("No path to datacenter")
+// errNoPathToDatacenter is returned for an unknown ?dc=. Its status is 500, as in Consul.
+var errNoPathToDatacenter = errors.New("No path to datacenter")
 
 // A methodError produces a 405 response with an Allow header.
 type methodError struct{ method, allow string }
@@ -115,38 +115,38 @@ var unsupportedPaths = []struct{ prefix, feature string }{
 	{"/v1/partition", "admin partitions are"},
 }
 
-// errNoACL is returned for ACL paths when ACLs are disabled. Clients recognize its
+// errACLDisabled is returned for ACL paths when ACLs are disabled. Clients recognize its
 // status and message and continue without tokens.
-var errNoACL = &Error{kindDisabled, "ACL support disabled"}
+var errACLDisabled = &Error{kindDisabled, "ACL support disabled"}
 
 // noRouteError returns the error for a path that has no route.
 func noRouteError(path string) error {
-	for _, a := range unsupportedPaths {
-		if strings.HasPrefix(path+"/", a.prefix) {
-			return Missingf("%s not supported by Praetor yet", a.feature)
+	for _, unsupported := range unsupportedPaths {
+		if strings.HasPrefix(path+"/", unsupported.prefix) {
+			return Missingf("%s not supported by Praetor yet", unsupported.feature)
 		}
 	}
 	return Missingf("Invalid URL path: %q is not an HTTP API endpoint", path)
 }
 
-// In error messages, a word longer than longWord bytes is reduced to its first wordHead
-// and last wordTail bytes, which is enough to recognize it.
+// In error messages, a word longer than maxWordBytes bytes is reduced to its first wordHeadBytes
+// and last wordTailBytes bytes, which is enough to recognize it.
 const (
-	longWord = 256
-	wordHead = 100
-	wordTail = 20
+	maxWordBytes  = 256
+	wordHeadBytes = 100
+	wordTailBytes = 20
 )
 
 // elideLongWords removes the middle of each long word in an error message, so that a
 // 100 kB name that was rejected for its length is not echoed in full.
 func elideLongWords(text string) string {
-	if len(text) <= longWord {
+	if len(text) <= maxWordBytes {
 		return text
 	}
 	var b strings.Builder
 	for word := range strings.SplitAfterSeq(text, " ") {
-		if len(word) > longWord {
-			word = strings.ToValidUTF8(word[:wordHead]+"..."+word[len(word)-wordTail:], "")
+		if len(word) > maxWordBytes {
+			word = strings.ToValidUTF8(word[:wordHeadBytes]+"..."+word[len(word)-wordTailBytes:], "")
 		}
 		b.WriteString(word)
 	}

@@ -20,7 +20,7 @@ type Events interface {
 	Fire(ctx context.Context, e UserEvent) (UserEvent, error)
 	// Events returns the most recent events addressed to this agent (at most 256),
 	// oldest first. more is closed when another event arrives.
-	Events() (list []UserEvent, more <-chan struct{})
+	Events() (list []UserEvent, changed <-chan struct{})
 }
 
 // eventRoutes returns the routes for user events. Every agent serves them locally.
@@ -33,13 +33,13 @@ func (a *API) eventRoutes() []route {
 
 func (a *API) eventFire(c *call) (any, error) {
 	e := UserEvent{
-		Name: c.rest, Version: 1,
-		NodeFilter: c.q.text("node"), ServiceFilter: c.q.text("service"), TagFilter: c.q.text("tag"),
+		Name: c.pathArg, Version: 1,
+		NodeFilter: c.params.text("node"), ServiceFilter: c.params.text("service"), TagFilter: c.params.text("tag"),
 	}
 	if e.Name == "" {
 		return nil, Invalidf("Missing name: the path is /v1/event/fire/NAME")
 	}
-	if err := checkLine("Name", e.Name); err != nil {
+	if err := checkSingleLine("Name", e.Name); err != nil {
 		return nil, err
 	}
 	if e.TagFilter != "" && e.ServiceFilter == "" {
@@ -66,36 +66,36 @@ func (a *API) eventFire(c *call) (any, error) {
 // not monotonic: it is a hash of the newest event, and a blocking query waits until it
 // changes.
 func (a *API) eventList(c *call) (any, error) {
-	knownIndex := c.q.number("index")
-	list, index, _ := a.events(c)
+	knownIndex := c.params.number("index")
+	list, index, _ := a.matchingEvents(c)
 	if knownIndex > 0 && index == knownIndex {
 		err := a.await(c, func() (<-chan struct{}, bool) {
-			_, index, more := a.events(c)
-			return more, index != knownIndex
+			_, index, changed := a.matchingEvents(c)
+			return changed, index != knownIndex
 		})
 		if err = cmp.Or(err, a.checkPermission(c, nil)); err != nil {
 			return nil, err
 		}
-		list, index, _ = a.events(c)
+		list, index, _ = a.matchingEvents(c)
 	}
 	c.w.Header().Set("X-Consul-Index", strconv.FormatUint(index, 10))
 	return list, nil
 }
 
-// events returns the agent's events whose name and filters match the query parameters,
+// matchingEvents returns the agent's events whose name and filters match the query parameters,
 // along with the list's index.
-func (a *API) events(c *call) (list []UserEvent, index uint64, more <-chan struct{}) {
-	all, more := a.cfg.Agent.Events()
-	q := c.q
+func (a *API) matchingEvents(c *call) (list []UserEvent, index uint64, changed <-chan struct{}) {
+	all, changed := a.cfg.Agent.Events()
+	q := c.params
 	all = filterByACL(c, all, func(e UserEvent) bool { return c.caller.May(acl.Event.Read(e.Name)) })
 	all = slices.DeleteFunc(all, func(e UserEvent) bool {
 		return mismatches(q.text("name"), e.Name) || mismatches(q.text("node"), e.NodeFilter) ||
 			mismatches(q.text("service"), e.ServiceFilter) || mismatches(q.text("tag"), e.TagFilter)
 	})
 	if len(all) == 0 {
-		return []UserEvent{}, 1, more // not 0: a query with ?index=0 would not block
+		return []UserEvent{}, 1, changed // not 0: a query with ?index=0 would not block
 	}
-	return all, eventIndex(all[len(all)-1].ID), more
+	return all, eventIndex(all[len(all)-1].ID), changed
 }
 
 // mismatches reports whether want is set and differs from got.

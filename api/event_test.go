@@ -12,7 +12,7 @@ import (
 
 // A blocking query on the event list waits until a new event with the requested name
 // arrives or ?wait expires.
-func TestEventListBlocksOnTheNewestEvent(t *testing.T) {
+func TestEventListBlocksUntilMatchingEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		agent := &apitest.Agent{}
 		a := api.New(api.Config{Datacenter: "dc1", Agent: agent, Store: apitest.NewStore()})

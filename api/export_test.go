@@ -1,7 +1,7 @@
 package api
 
-// Names returns the names of the route's methods.
-func (r Route) Names() []string {
+// MethodNames returns the names of the route's methods.
+func (r Route) MethodNames() []string {
 	return mapSlice(r.Methods, func(m Method) string { return m.Name })
 }
 

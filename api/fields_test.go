@@ -178,48 +178,48 @@ func randomFilter(r *rand.Rand, depth int) refExpr {
 			return notExpr{randomFilter(r, depth-1)}
 		}
 	}
-	c := matchExpr{not: r.IntN(2) == 0, value: randomText(r)}
+	match := matchExpr{not: r.IntN(2) == 0, value: randomText(r)}
 	path := ""
 	switch r.IntN(8) {
 	case 0, 1, 2, 3:
-		path, c.op = pick(r, textPaths...), pick(r, "==", "in", "contains", "matches", "empty")
+		path, match.op = pick(r, textPaths...), pick(r, "==", "in", "contains", "matches", "empty")
 	case 4, 5:
-		path, c.op = pick(r, collectionPaths...), pick(r, "in", "contains", "empty")
+		path, match.op = pick(r, collectionPaths...), pick(r, "in", "contains", "empty")
 	case 6:
-		path, c.op, c.value = pick(r, numberPaths...), "==", strconv.Itoa(r.IntN(3))
+		path, match.op, match.value = pick(r, numberPaths...), "==", strconv.Itoa(r.IntN(3))
 	case 7:
-		path, c.op, c.value = "Service.EnableTagOverride", "==", pick(r, "true", "false")
+		path, match.op, match.value = "Service.EnableTagOverride", "==", pick(r, "true", "false")
 	}
-	c.path = strings.Split(path, ".")
-	return c
+	match.path = strings.Split(path, ".")
+	return match
 }
 
 func randomQuantifier(r *rand.Rand, depth int) refExpr {
 	e := quantifierExpr{all: r.IntN(2) == 0}
 	path := ""
-	bound := matchExpr{not: r.IntN(2) == 0, value: randomText(r), op: pick(r, "==", "in", "contains", "matches", "empty")}
+	varMatch := matchExpr{not: r.IntN(2) == 0, value: randomText(r), op: pick(r, "==", "in", "contains", "matches", "empty")}
 	switch r.IntN(5) {
 	case 0:
-		path, e.names, bound.path = "Checks", []string{"c"}, []string{"c", pick(r, "Status", "Output", "Name")}
+		path, e.names, varMatch.path = "Checks", []string{"c"}, []string{"c", pick(r, "Status", "Output", "Name")}
 	case 1:
-		path, e.names, bound.path = "Checks", []string{"i", "c"}, []string{"i"}
-		bound.op, bound.value = "==", strconv.Itoa(r.IntN(3))
+		path, e.names, varMatch.path = "Checks", []string{"i", "c"}, []string{"i"}
+		varMatch.op, varMatch.value = "==", strconv.Itoa(r.IntN(3))
 	case 2:
-		path, e.names, bound.path = "Service.Tags", []string{"t"}, []string{"t"}
+		path, e.names, varMatch.path = "Service.Tags", []string{"t"}, []string{"t"}
 	case 3:
-		path, e.names, bound.path = "Service.Meta", []string{"k"}, []string{"k"}
+		path, e.names, varMatch.path = "Service.Meta", []string{"k"}, []string{"k"}
 	case 4:
-		path, e.names, bound.path = "Service.Meta", []string{"k", "v"}, []string{pick(r, "k", "v")}
+		path, e.names, varMatch.path = "Service.Meta", []string{"k", "v"}, []string{pick(r, "k", "v")}
 	}
 	e.path = strings.Split(path, ".")
-	e.inner = andExpr{bound, randomFilter(r, depth-1)}
+	e.inner = andExpr{varMatch, randomFilter(r, depth-1)}
 	if r.IntN(2) == 0 {
-		e.inner = orExpr{bound, randomFilter(r, depth-1)}
+		e.inner = orExpr{varMatch, randomFilter(r, depth-1)}
 	}
-	if bound.path[0] == "c" && depth > 2 && r.IntN(2) == 0 {
+	if varMatch.path[0] == "c" && depth > 2 && r.IntN(2) == 0 {
 		nested := quantifierExpr{all: r.IntN(2) == 0, path: []string{"c", "ServiceTags"}, names: []string{"t"},
 			inner: matchExpr{path: []string{"t"}, op: "==", value: randomText(r)}}
-		e.inner = orExpr{bound, nested}
+		e.inner = orExpr{varMatch, nested}
 	}
 	return e
 }
@@ -258,13 +258,13 @@ func randomInstance(r *rand.Rand) catalog.Instance {
 
 // A compiled filter matches exactly the elements whose JSON satisfies the reference
 // implementation.
-func TestFilterAgreesWithJSON(t *testing.T) {
+func TestFilterMatchesReferenceImplementation(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	matched := 0
 	rounds := testdepth.Pick(500, 4000, 20000)
 	for range rounds {
 		f, i := randomFilter(r, 3), randomInstance(r)
-		keep, err := filter.New(f.source(), entryFields)
+		matches, err := filter.New(f.source(), entryFields)
 		if err != nil {
 			t.Fatalf("%s: %v", f.source(), err)
 		}
@@ -282,7 +282,7 @@ func TestFilterAgreesWithJSON(t *testing.T) {
 			}
 		}
 		want := f.eval(element)
-		if got := keep(i); got != want {
+		if got := matches(i); got != want {
 			t.Fatalf("filter %s\n= %v for %s\nwant %v", f.source(), got, b, want)
 		}
 		if want {
@@ -298,7 +298,7 @@ func TestFilterAgreesWithJSON(t *testing.T) {
 // different names.
 func TestFlatAndNestedFiltersAgree(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
-	flat := strings.NewReplacer("Node.Node", "Node", "Node.Address", "Address", "Node.Meta", "NodeMeta", "Service.", "Service")
+	toFlatNames := strings.NewReplacer("Node.Node", "Node", "Node.Address", "Address", "Node.Meta", "NodeMeta", "Service.", "Service")
 	for tried := 0; tried < testdepth.Pick(300, 3000, 3000); {
 		f, i := randomFilter(r, 2), randomInstance(r)
 		if strings.Contains(f.source(), "Checks") {
@@ -309,12 +309,12 @@ func TestFlatAndNestedFiltersAgree(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		flatFilter, err := filter.New(flat.Replace(f.source()), catalogServiceFields)
+		flatFilter, err := filter.New(toFlatNames.Replace(f.source()), catalogServiceFields)
 		if err != nil {
-			t.Fatalf("%s: %v", flat.Replace(f.source()), err)
+			t.Fatalf("%s: %v", toFlatNames.Replace(f.source()), err)
 		}
 		if nested(i) != flatFilter(toCatalogService(i)) {
-			t.Fatalf("filter %s = %v, but %s = %v", f.source(), nested(i), flat.Replace(f.source()), flatFilter(toCatalogService(i)))
+			t.Fatalf("filter %s = %v, but %s = %v", f.source(), nested(i), toFlatNames.Replace(f.source()), flatFilter(toCatalogService(i)))
 		}
 	}
 }

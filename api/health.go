@@ -34,8 +34,8 @@ func (a *API) healthChecks(c *call) (any, error) {
 // checks for "any". Other statuses, such as "unknown" from early Consul versions, match
 // nothing.
 func (a *API) healthState(c *call) (any, error) {
-	c.rest = strings.ToLower(c.rest)
-	if err := normalizeStatus(&c.rest); err != nil && c.rest != catalog.AnyState {
+	c.pathArg = strings.ToLower(c.pathArg)
+	if err := normalizeStatus(&c.pathArg); err != nil && c.pathArg != catalog.AnyState {
 		c.warn("unknown check state: expected any, passing, warning or critical")
 	}
 	return a.readChecks(c, "check state", (*catalog.State).ChecksInState)
@@ -45,21 +45,21 @@ func (a *API) healthState(c *call) (any, error) {
 // describes that part in error messages.
 func (a *API) readChecks(c *call, argName string,
 	list func(*catalog.State, string, *radix.Waiter) ([]*catalog.Check, uint64)) (any, error) {
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return nil, Invalidf("Missing %s: add it to the end of the path", argName)
 	}
-	keep, err := parseFilter(c, checkFields)
+	matches, err := parseFilter(c, checkFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		checks, index := list(v.Catalog, c.rest, w)
-		checks = filterByACL(c, checks, c.caller.SeesCheck)
-		if c.q.has("node-meta") {
-			checks, index = c.q.filterByNodeMeta(v, checks, index, w)
+		checks, index := list(v.Catalog, c.pathArg, w)
+		checks = filterByACL(c, checks, c.caller.MayReadCheck)
+		if c.params.has("node-meta") {
+			checks, index = c.params.filterByNodeMeta(v, checks, index, w)
 		}
-		checks = filterSlice(checks, keep)
-		checks = sortNear(c, v, checks, func(k *catalog.Check) string { return k.Node })
+		checks = filterSlice(checks, matches)
+		checks = sortNear(c, v, checks, func(check *catalog.Check) string { return check.Node })
 		return mapSlice(checks, toAPICheck), index
 	})
 }
@@ -69,8 +69,8 @@ func (a *API) readChecks(c *call, argName string,
 // When a check is removed, its node no longer contributes to the index, but the index
 // cannot decrease because the removal itself raises the index of the checks.
 func (q query) filterByNodeMeta(v *state.View, checks []*catalog.Check, index uint64, w *radix.Waiter) ([]*catalog.Check, uint64) {
-	checks = filterSlice(checks, func(k *catalog.Check) bool {
-		node, nodeIndex := v.Catalog.Node(k.Node, w)
+	checks = filterSlice(checks, func(check *catalog.Check) bool {
+		node, nodeIndex := v.Catalog.Node(check.Node, w)
 		index = max(index, nodeIndex)
 		return node != nil && q.matchesMeta(node)
 	})
@@ -80,17 +80,17 @@ func (q query) filterByNodeMeta(v *state.View, checks []*catalog.Check, index ui
 // healthService returns a service's instances and their checks. With ?passing, it omits
 // instances that have a non-passing check.
 func (a *API) healthService(c *call) (any, error) {
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return nil, Invalidf("Missing service name: the path is /v1/health/service/NAME")
 	}
-	keep, err := parseFilter(c, entryFields)
+	matches, err := parseFilter(c, entryFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		list, index := v.Catalog.Instances(c.rest, w)
-		list = filterSlice(filterByACL(c, list, c.caller.SeesInstance), func(i catalog.Instance) bool {
-			return c.q.matchesInstance(i) && (!c.q.flag("passing") || allChecksPass(i)) && keep(i)
+		list, index := v.Catalog.Instances(c.pathArg, w)
+		list = filterSlice(filterByACL(c, list, c.caller.MayReadInstance), func(i catalog.Instance) bool {
+			return c.params.matchesInstance(i) && (!c.params.flag("passing") || allChecksPass(i)) && matches(i)
 		})
 		return entryList(sortNear(c, v, list, instanceNode)), index
 	})

@@ -20,9 +20,9 @@ type trackedURL struct {
 	target string
 	exact  bool // the index changes only when the response does
 
-	body     string
-	index    uint64
-	expected uint64 // index of the last write that changed the body
+	body       string
+	index      uint64
+	lastChange uint64 // index of the last write that changed the body
 }
 
 // trackedURLs returns URLs for every kind of read. Reads that omit part of the data
@@ -52,7 +52,7 @@ type workload struct {
 	rng          *rand.Rand
 	ids          []string // session and query IDs, which may no longer exist
 	exactIndexes bool     // no reaps, restores, or keys set and deleted in one transaction
-	saved        []byte   // an earlier snapshot
+	snapshot     []byte   // an earlier snapshot
 }
 
 // send sends a request and fails the test unless the status is 200, 404 or 409.
@@ -67,8 +67,8 @@ func (wl *workload) send(method, target, body string) *httptest.ResponseRecorder
 
 func (wl *workload) pick(list ...string) string { return list[wl.rng.IntN(len(list))] }
 
-// try sends a request that is allowed to fail, and returns a description of it.
-func (wl *workload) try(method, target, body string) string {
+// trySend sends a request that is allowed to fail, and returns a description of it.
+func (wl *workload) trySend(method, target, body string) string {
 	w := httptest.NewRecorder()
 	wl.api.ServeHTTP(w, httptest.NewRequest(method, target, strings.NewReader(body)))
 	if _, id, ok := strings.Cut(w.Body.String(), `{"ID":"`); ok {
@@ -88,15 +88,15 @@ func (wl *workload) write() string {
 	var method, target, body string
 	switch wl.rng.IntN(16) {
 	case 12, 13:
-		return wl.try("PUT", "/v1/session/create", fmt.Sprintf(`{"Node":%q,"NodeChecks":[%s],"Behavior":%q,"TTL":"1h"}`,
+		return wl.trySend("PUT", "/v1/session/create", fmt.Sprintf(`{"Node":%q,"NodeChecks":[%s],"Behavior":%q,"TTL":"1h"}`,
 			node, wl.pick("", `"c1"`), wl.pick("release", "delete")))
 	case 14:
-		return wl.try("PUT", "/v1/kv/"+key+"?"+wl.pick("acquire", "acquire", "release")+"="+wl.recentID(), "locked")
+		return wl.trySend("PUT", "/v1/kv/"+key+"?"+wl.pick("acquire", "acquire", "release")+"="+wl.recentID(), "locked")
 	case 15:
 		if wl.rng.IntN(2) == 0 {
-			return wl.try("PUT", "/v1/session/destroy/"+wl.recentID(), "")
+			return wl.trySend("PUT", "/v1/session/destroy/"+wl.recentID(), "")
 		}
-		return wl.try("POST", "/v1/query", fmt.Sprintf(`{"Name":%q,"Session":%q,"Service":{"Service":"web"}}`, wl.pick("", "x", "y"), wl.pick("", wl.recentID())))
+		return wl.trySend("POST", "/v1/query", fmt.Sprintf(`{"Name":%q,"Session":%q,"Service":{"Service":"web"}}`, wl.pick("", "x", "y"), wl.pick("", wl.recentID())))
 	case 0, 1, 2:
 		method, target, body = "PUT", "/v1/kv/"+key, wl.pick("1", "2", "3")
 	case 3, 4:
@@ -148,11 +148,11 @@ func (wl *workload) disrupt() string {
 		wl.store.Restart()
 		return "restart from a snapshot"
 	case 2:
-		wl.saved = bytes.Clone(wl.send("GET", "/v1/snapshot", "").Body.Bytes())
+		wl.snapshot = bytes.Clone(wl.send("GET", "/v1/snapshot", "").Body.Bytes())
 		return "save"
 	}
-	if wl.saved != nil {
-		wl.send("PUT", "/v1/snapshot", string(wl.saved))
+	if wl.snapshot != nil {
+		wl.send("PUT", "/v1/snapshot", string(wl.snapshot))
 	}
 	return "restore"
 }
@@ -160,26 +160,26 @@ func (wl *workload) disrupt() string {
 // checkIndexes rereads every URL after an action. It checks that no index decreased and
 // that the index increased wherever the response changed.
 func (wl *workload) checkIndexes(list []*trackedURL, action string) {
-	for _, r := range list {
-		w := wl.send("GET", r.target, "")
+	for _, tracked := range list {
+		w := wl.send("GET", tracked.target, "")
 		index, err := strconv.ParseUint(w.Header().Get("X-Consul-Index"), 10, 64)
 		body := w.Body.String()
 		if err != nil || index == 0 {
-			wl.t.Fatalf("%s: index %q", r.target, w.Header().Get("X-Consul-Index"))
+			wl.t.Fatalf("%s: index %q", tracked.target, w.Header().Get("X-Consul-Index"))
 		}
-		changed := body != r.body
+		changed := body != tracked.body
 		if changed {
-			r.expected = wl.store.View().Index
+			tracked.lastChange = wl.store.View().Index
 		}
 		switch {
-		case index < r.index:
-			wl.t.Errorf("after %s: the index of %s decreased from %d to %d", action, r.target, r.index, index)
-		case changed && index <= r.index && r.index > 0:
-			wl.t.Errorf("after %s: %s changed from %s to %s, but its index stayed at %d", action, r.target, r.body, body, index)
-		case wl.exactIndexes && r.exact && index != max(1, r.expected):
-			wl.t.Errorf("after %s: %s last changed at %d, but its index is %d", action, r.target, r.expected, index)
+		case index < tracked.index:
+			wl.t.Errorf("after %s: the index of %s decreased from %d to %d", action, tracked.target, tracked.index, index)
+		case changed && index <= tracked.index && tracked.index > 0:
+			wl.t.Errorf("after %s: %s changed from %s to %s, but its index stayed at %d", action, tracked.target, tracked.body, body, index)
+		case wl.exactIndexes && tracked.exact && index != max(1, tracked.lastChange):
+			wl.t.Errorf("after %s: %s last changed at %d, but its index is %d", action, tracked.target, tracked.lastChange, index)
 		}
-		r.body, r.index = body, index
+		tracked.body, tracked.index = body, index
 	}
 }
 
@@ -189,9 +189,9 @@ func TestIndexChangesWithResponseAndNeverDecreases(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](1, 2, 5) {
 		wl := &workload{world: newWorld(), t: t, rng: rand.New(rand.NewPCG(seed, 2)), ids: []string{"none"}}
 		list := trackedURLs()
-		for _, r := range list { // the initial empty response does not count as a change
-			w := wl.send("GET", r.target, "")
-			r.body, r.index = w.Body.String(), 1
+		for _, tracked := range list { // the initial empty response does not count as a change
+			w := wl.send("GET", tracked.target, "")
+			tracked.body, tracked.index = w.Body.String(), 1
 		}
 		for step := range 240 {
 			wl.exactIndexes = step < 120

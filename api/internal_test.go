@@ -69,7 +69,7 @@ func TestRoutesAcceptOnlyKnownParameters(t *testing.T) {
 	for _, r := range New(Config{}).router.all {
 		for _, m := range r.methods {
 			for _, name := range strings.Fields(m.params + " " + commonParams) {
-				if _, ok := parameters[name]; !ok {
+				if _, ok := knownParams[name]; !ok {
 					t.Errorf("%s %s accepts %q, which is not in the table of parameters", m.name, r.path, name)
 				}
 			}
@@ -91,16 +91,16 @@ func FuzzDefinitions(f *testing.F) {
 			if json.Unmarshal(b, v) != nil {
 				continue
 			}
-			once, err := json.Marshal(v)
+			encoded, err := json.Marshal(v)
 			if err != nil {
 				t.Fatal(err)
 			}
-			again := reflect.New(reflect.TypeOf(v).Elem()).Interface()
-			if err := json.Unmarshal(once, again); err != nil {
-				t.Fatalf("%s does not decode: %v", once, err)
+			decoded := reflect.New(reflect.TypeOf(v).Elem()).Interface()
+			if err := json.Unmarshal(encoded, decoded); err != nil {
+				t.Fatalf("%s does not decode: %v", encoded, err)
 			}
-			if twice, _ := json.Marshal(again); string(twice) != string(once) {
-				t.Errorf("got %s, want %s", twice, once)
+			if reencoded, _ := json.Marshal(decoded); string(reencoded) != string(encoded) {
+				t.Errorf("got %s, want %s", reencoded, encoded)
 			}
 		}
 	})
@@ -125,7 +125,7 @@ func TestTruncateOutputEnforcesCatalogLimit(t *testing.T) {
 
 // A background refresh does not replace a cached response with an older one, unless the
 // cluster was rebuilt and its indexes were reset.
-func TestOlderResponseDoesNotReplaceCachedOne(t *testing.T) {
+func TestRefreshDiscardsOlderResponse(t *testing.T) {
 	response := func(index uint64) *bufferedResponse {
 		return &bufferedResponse{status: http.StatusOK, index: index, body: fmt.Append(nil, index)}
 	}
@@ -149,10 +149,10 @@ func TestOlderResponseDoesNotReplaceCachedOne(t *testing.T) {
 
 // A browser must display a stored value as plain text. If it rendered the value as a
 // page from this agent, the page's scripts could write to the agent.
-func TestStoredBytesAreNotShownAsPage(t *testing.T) {
+func TestRawValueIsServedAsPlainText(t *testing.T) {
 	w := httptest.NewRecorder()
 	c := &call{w: w, r: httptest.NewRequest("GET", "/v1/kv/a?raw", nil)}
-	c.respond(raw("<script>alert(1)</script>"))
+	c.respond(rawValue("<script>alert(1)</script>"))
 	for name, want := range map[string]string{
 		"Content-Type": "text/plain; charset=utf-8", "X-Content-Type-Options": "nosniff", "Content-Security-Policy": "sandbox",
 	} {

@@ -47,9 +47,9 @@ func (a *API) newKeyRelay(c *call, localOnly bool) keyRelay {
 	return keyRelay{c.r.Context(), others, access.CredentialOf(a.withoutLocalToken(c.r)), a.cfg.AskDatacenter}
 }
 
-// each runs step concurrently for every datacenter and returns one result per
+// forEachDatacenter runs step concurrently for every datacenter and returns one result per
 // datacenter.
-func (k keyRelay) each(req keyring.Request, step func(dc string, req keyring.Request) (Keyring, error)) []Keyring {
+func (k keyRelay) forEachDatacenter(req keyring.Request, step func(dc string, req keyring.Request) (Keyring, error)) []Keyring {
 	rings := make([]Keyring, len(k.datacenters))
 	var wg sync.WaitGroup
 	for i, dc := range k.datacenters {
@@ -78,8 +78,8 @@ func (k keyRelay) list(dc string, _ keyring.Request) (Keyring, error) {
 	return rings[0], nil
 }
 
-// check verifies, without changing anything, that a datacenter can use or remove a key.
-func (k keyRelay) check(dc string, req keyring.Request) (Keyring, error) {
+// precheck verifies, without changing anything, that a datacenter can use or remove a key.
+func (k keyRelay) precheck(dc string, req keyring.Request) (Keyring, error) {
 	// A policy may grant write permission in only some datacenters. Test for it by
 	// sending a request without a key, which is authorized first and then rejected as
 	// invalid.
@@ -113,7 +113,7 @@ func (k keyRelay) change(dc string, req keyring.Request) (Keyring, error) {
 
 // send makes one request and returns the body of the response. Any status other
 // than want is an error.
-func (k keyRelay) send(dc, method, query string, body []byte, want int) ([]byte, error) {
+func (k keyRelay) send(dc, method, query string, body []byte, wantStatus int) ([]byte, error) {
 	r, err := http.NewRequestWithContext(k.ctx, method, "http://server"+keyringPath+query, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -129,7 +129,7 @@ func (k keyRelay) send(dc, method, query string, body []byte, want int) ([]byte,
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("read the response: %w", err)
-	case resp.StatusCode == want:
+	case resp.StatusCode == wantStatus:
 		return b, nil
 	case resp.StatusCode == http.StatusForbidden:
 		return nil, fmt.Errorf("%s; use a global token that has this permission in every datacenter", bytes.TrimSpace(b))

@@ -67,10 +67,10 @@ func (a *API) keyringChange(op keyring.Op) handler {
 // Use and Remove proceed only after a preliminary round has confirmed that every pool
 // can apply them. Install cannot isolate a member, so it is applied wherever possible.
 func (a *API) runKeyringOp(c *call, req keyring.Request) ([]Keyring, error) {
-	if n := c.q.number("relay-factor"); n > maxRelayFactor {
+	if n := c.params.number("relay-factor"); n > maxRelayFactor {
 		return nil, Invalidf("Invalid relay-factor: must be in the range 0 to %d, got %d", maxRelayFactor, n)
 	}
-	ctx, localOnly := c.r.Context(), c.q.flag("local-only") || c.r.Header.Get(headerRelayed) != ""
+	ctx, localOnly := c.r.Context(), c.params.flag("local-only") || c.r.Header.Get(headerRelayed) != ""
 	relay := a.newKeyRelay(c, localOnly)
 	needsPrecheck := req.Op == keyring.Use || req.Op == keyring.Remove
 	if needsPrecheck && len(relay.datacenters) > 0 {
@@ -78,7 +78,7 @@ func (a *API) runKeyringOp(c *call, req keyring.Request) ([]Keyring, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := joinPoolErrors(append(rings, relay.each(req, relay.check)...)); err != nil {
+		if err := joinPoolErrors(append(rings, relay.forEachDatacenter(req, relay.precheck)...)); err != nil {
 			return nil, fmt.Errorf("%w\nnothing was changed", err)
 		}
 	}
@@ -87,20 +87,20 @@ func (a *API) runKeyringOp(c *call, req keyring.Request) ([]Keyring, error) {
 	case err != nil:
 		return nil, err
 	case req.Op == keyring.List:
-		rings = append(rings, relay.each(req, relay.list)...)
+		rings = append(rings, relay.forEachDatacenter(req, relay.list)...)
 	case !needsPrecheck || joinPoolErrors(rings) == nil:
 		if req.Op == keyring.Remove {
 			for i := range rings {
-				reportFailed(&rings[i])
+				reportFailedMembers(&rings[i])
 			}
 		}
-		rings = append(rings, relay.each(req, relay.change)...)
+		rings = append(rings, relay.forEachDatacenter(req, relay.change)...)
 	}
 	return rings, joinPoolErrors(rings)
 }
 
-// reportFailed sets r.Error if a key removal did not reach the failed members.
-func reportFailed(r *Keyring) {
+// reportFailedMembers sets r.Error if a key removal did not reach the failed members.
+func reportFailedMembers(r *Keyring) {
 	if len(r.Failed) == 0 || r.Error != "" {
 		return
 	}

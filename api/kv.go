@@ -29,7 +29,7 @@ func (a *API) kvRoutes() []route {
 // redirects to the cleaned path. (Consul always redirects such paths.)
 func (a *API) kvGet(c *call) (any, error) {
 	value, err := a.kvRead(c)
-	if value == (missing{}) && hasDoubleSlash(c.r) {
+	if value == (notFound{}) && hasDoubleSlash(c.r) {
 		location := url.URL{Path: c.r.URL.Path, RawQuery: c.r.URL.RawQuery}
 		for strings.Contains(location.Path, "//") {
 			location.Path = strings.ReplaceAll(location.Path, "//", "/")
@@ -43,26 +43,26 @@ func (a *API) kvGet(c *call) (any, error) {
 // kvRead reads a key. With ?recurse or ?keys it reads all keys under the prefix, and
 // with ?changes it reads the changes under the prefix.
 func (a *API) kvRead(c *call) (any, error) {
-	key := c.rest
+	key := c.pathArg
 	switch {
-	case c.q.flag("changes"):
+	case c.params.flag("changes"):
 		return a.kvChanges(c)
-	case c.q.flag("keys"):
-		separator := c.q.text("separator")
+	case c.params.flag("keys"):
+		separator := c.params.text("separator")
 		return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 			keys, index := v.KV.Keys(key, separator, w)
 			keys = filterByACL(c, keys, func(name string) bool { return c.canReadListed(v, name, key, separator) })
 			if len(keys) == 0 && key != "" { // listing all keys never returns 404
-				return missing{}, index
+				return notFound{}, index
 			}
 			return orEmpty(keys), index
 		})
-	case c.q.flag("recurse"):
+	case c.params.flag("recurse"):
 		return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 			list, index := v.KV.List(key, w)
 			list = filterByACL(c, list, c.canReadEntry)
 			if len(list) == 0 {
-				return missing{}, index
+				return notFound{}, index
 			}
 			return list, index
 		})
@@ -74,9 +74,9 @@ func (a *API) kvRead(c *call) (any, error) {
 		e, index := v.KV.Get(key, w)
 		switch {
 		case e == nil:
-			return missing{}, index
-		case c.q.flag("raw"):
-			return raw(e.Value), index
+			return notFound{}, index
+		case c.params.flag("raw"):
+			return rawValue(e.Value), index
 		}
 		return []*kv.Entry{e}, index
 	})
@@ -101,15 +101,15 @@ func (c *call) canReadListed(v *state.View, name, prefix, separator string) bool
 // kvPut writes a key and returns true. It returns false if the ?cas check fails, if
 // ?acquire does not get the lock, or if the session in ?release does not hold the lock.
 func (a *API) kvPut(c *call) (any, error) {
-	if err := checkKey(c.rest); err != nil {
+	if err := checkKey(c.pathArg); err != nil {
 		return nil, err
 	}
 	value, err := c.body(int64(a.cfg.MaxValue))
 	if err != nil {
 		return nil, err
 	}
-	cmd := kv.Command{Op: kv.OpSet, Key: c.rest, Value: value, Flags: c.q.number("flags")}
-	if err := setCondition(&cmd, c.q); err != nil {
+	cmd := kv.Command{Op: kv.OpSet, Key: c.pathArg, Value: value, Flags: c.params.number("flags")}
+	if err := setCondition(&cmd, c.params); err != nil {
 		return nil, err
 	}
 	if err := cmd.Validate(); err != nil {
@@ -119,7 +119,7 @@ func (a *API) kvPut(c *call) (any, error) {
 	if err == nil && res.Err != "" {
 		err = errors.New(res.Err) // the session does not exist: 500, as in Consul
 	}
-	return boolOrError(res.OK, err)
+	return responseForWrite(res.OK, err)
 }
 
 // setCondition makes cmd conditional on the key's index or lock if the query contains
@@ -148,31 +148,31 @@ func setCondition(cmd *kv.Command, q query) error {
 // kvDelete deletes a key or, with ?recurse, all keys under a prefix. It returns false
 // if the ?cas check fails, and true otherwise.
 func (a *API) kvDelete(c *call) (any, error) {
-	cmd := kv.Command{Op: kv.OpDelete, Key: c.rest}
-	if c.q.flag("recurse") {
+	cmd := kv.Command{Op: kv.OpDelete, Key: c.pathArg}
+	if c.params.flag("recurse") {
 		// An unknown parameter, such as ?prefix, may have been intended to limit the
 		// deletion.
-		if name := c.q.firstUnknown(); name != "" {
+		if name := c.params.firstUnknown(); name != "" {
 			return nil, Invalidf("Unknown parameter %.40q: a recursive delete does not allow unknown parameters", name)
 		}
-		if c.rest == "" && !strings.HasSuffix(c.r.URL.Path, "/") {
+		if c.pathArg == "" && !strings.HasSuffix(c.r.URL.Path, "/") {
 			return nil, Invalidf("Missing key name: to delete all keys, use /v1/kv/ with the trailing slash")
 		}
 	}
 	switch {
-	case c.q.flag("recurse") && c.q.has("cas"):
+	case c.params.flag("recurse") && c.params.has("cas"):
 		return nil, Invalidf("Cannot specify ?recurse with ?cas: check-and-set applies to a single key")
-	case c.q.flag("recurse"):
+	case c.params.flag("recurse"):
 		cmd.Op = kv.OpDeleteTree // an empty prefix matches all keys
-	case c.q.has("cas"):
-		cmd.Op, cmd.CAS = kv.OpDeleteCAS, c.q.number("cas")
+	case c.params.has("cas"):
+		cmd.Op, cmd.CAS = kv.OpDeleteCAS, c.params.number("cas")
 	}
 	if cmd.Op != kv.OpDeleteTree {
-		if err := checkKey(c.rest); err != nil {
+		if err := checkKey(c.pathArg); err != nil {
 			return nil, err
 		}
 	}
-	return boolOrError(a.write(c, state.KVCommand(cmd)))
+	return responseForWrite(a.write(c, state.KVCommand(cmd)))
 }
 
 // checkKey rejects a key that the store would reject.
@@ -186,15 +186,15 @@ func checkKey(key string) error {
 	return nil
 }
 
-// boolOrError converts the result of a write to a handler result.
-func boolOrError(ok bool, err error) (any, error) {
+// responseForWrite converts the result of a write to a handler result.
+func responseForWrite(ok bool, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
 	return ok, nil
 }
 
-// changes is the response to ?changes. It lists the changes under a prefix since the
+// changesResponse is the response to ?changes. It lists the changes under a prefix since the
 // client's index. The client passes Index in its next request.
 //
 //	{"Index":20,"Since":12,"Complete":true,"Added":[],"Updated":[{...}],"Deleted":[{"Key":"a/x","ModifyIndex":17}]}
@@ -202,7 +202,7 @@ func boolOrError(ok bool, err error) (any, error) {
 // If Complete is false, Added contains every existing key and replaces the client's
 // copy. This happens on the first request, when the tombstones since the client's index
 // have been reaped, and when the client has seen a newer state than this server has.
-type changes struct {
+type changesResponse struct {
 	kv.Changes
 	index, since uint64
 }
@@ -210,11 +210,11 @@ type changes struct {
 // responseIndex returns the index of the state that was read, rather than that of the
 // last change under the prefix. This keeps a client that watches an idle prefix from
 // falling behind the retained tombstones.
-func (c changes) responseIndex() uint64 { return c.index }
+func (c changesResponse) responseIndex() uint64 { return c.index }
 
 // appendJSON appends the changes as JSON. The first response may contain every key, so
 // the lists may be flushed in chunks.
-func (c changes) appendJSON(b []byte, out *chunkWriter) ([]byte, error) {
+func (c changesResponse) appendJSON(b []byte, out *chunkWriter) ([]byte, error) {
 	b = fmt.Appendf(b, `{"Index":%d,"Since":%d,"Complete":%t`, c.index, c.since, c.Complete)
 	for _, l := range []struct {
 		name string
@@ -231,11 +231,11 @@ func (c changes) appendJSON(b []byte, out *chunkWriter) ([]byte, error) {
 // kvChanges returns the changes under a prefix since ?index. Like any blocking query,
 // it waits if there are none.
 func (a *API) kvChanges(c *call) (any, error) {
-	if !c.q.flag("recurse") || c.q.flag("keys") || c.q.flag("raw") {
+	if !c.params.flag("recurse") || c.params.flag("keys") || c.params.flag("raw") {
 		return nil, Invalidf("Invalid use of ?changes: it requires ?recurse and cannot be combined with ?keys or ?raw")
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		since := c.q.number("index")
+		since := c.params.number("index")
 		from := since
 		if since > v.ClientIndex() {
 			from = 0 // the client's index is ahead of this state
@@ -243,9 +243,9 @@ func (a *API) kvChanges(c *call) (any, error) {
 		if c.caller != nil && v.ACL.Index > since {
 			from = 0 // an ACL change may have revealed or hidden old keys
 		}
-		ch, index := v.KV.Changes(c.rest, from, w)
-		ch.Added, ch.Updated = filterByACL(c, ch.Added, c.canReadEntry), filterByACL(c, ch.Updated, c.canReadEntry)
-		ch.Deleted = filterByACL(c, ch.Deleted, func(d kv.Deletion) bool { return c.canReadKey(d.Key) })
-		return changes{ch, max(v.ClientIndex(), 1), since}, index
+		delta, index := v.KV.Changes(c.pathArg, from, w)
+		delta.Added, delta.Updated = filterByACL(c, delta.Added, c.canReadEntry), filterByACL(c, delta.Updated, c.canReadEntry)
+		delta.Deleted = filterByACL(c, delta.Deleted, func(d kv.Deletion) bool { return c.canReadKey(d.Key) })
+		return changesResponse{delta, max(v.ClientIndex(), 1), since}, index
 	})
 }

@@ -61,12 +61,12 @@ func TestDisconnectedClientsDoNotLeak(t *testing.T) {
 		round(time.Minute) // warm up, so that maps reach their final size
 		goroutines, heap := round(0)
 		for i := range 6 {
-			n, h := round(time.Duration(i%2) * time.Minute)
-			if n > goroutines {
-				t.Errorf("got %d goroutines, want at most the %d after the second round", n, goroutines)
+			gotGoroutines, gotHeap := round(time.Duration(i%2) * time.Minute)
+			if gotGoroutines > goroutines {
+				t.Errorf("got %d goroutines, want at most the %d after the second round", gotGoroutines, goroutines)
 			}
-			if h > heap+clients*1024 { // a leaked client would add about 10 KiB per round
-				t.Errorf("got %d bytes in use, want close to the %d after the second round", h, heap)
+			if gotHeap > heap+clients*1024 { // a leaked client would add about 10 KiB per round
+				t.Errorf("got %d bytes in use, want close to the %d after the second round", gotHeap, heap)
 			}
 		}
 	})

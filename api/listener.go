@@ -15,15 +15,15 @@ const (
 )
 
 // ServeHTTP serves a user's request.
-func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.serveTo(users, w, r) }
+func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.serveAudience(users, w, r) }
 
 // ServeForwarded serves a request that another agent forwarded to this server. The
 // routes that control the server's own agent are not available.
 func (a *API) ServeForwarded(w http.ResponseWriter, r *http.Request) {
 	if fromOtherDatacenter(r) {
-		a.serveTo(datacenters, w, r)
+		a.serveAudience(datacenters, w, r)
 	} else {
-		a.serveTo(agents, w, r)
+		a.serveAudience(agents, w, r)
 	}
 }
 

@@ -13,20 +13,20 @@ var emptyObject = json.RawMessage("{}")
 
 // withMeshDefaults replaces a missing Proxy or Connect with an empty object. Both are
 // pointers in Consul's Go client, and programs dereference them without a nil check.
-func withMeshDefaults(m apitypes.KeptFields) apitypes.KeptFields {
-	if m.Proxy == nil {
-		m.Proxy = emptyObject
+func withMeshDefaults(kept apitypes.KeptFields) apitypes.KeptFields {
+	if kept.Proxy == nil {
+		kept.Proxy = emptyObject
 	}
-	if m.Connect == nil {
-		m.Connect = emptyObject
+	if kept.Connect == nil {
+		kept.Connect = emptyObject
 	}
-	return m
+	return kept
 }
 
 // appendKeptFields appends the pass-through fields that are set, each preceded by a
 // comma. It is the slow path of appendService.
-func appendKeptFields(b []byte, m apitypes.KeptFields) []byte {
-	object, _ := json.Marshal(withMeshDefaults(m)) // cannot fail: the fields were decoded from JSON
+func appendKeptFields(b []byte, kept apitypes.KeptFields) []byte {
+	object, _ := json.Marshal(withMeshDefaults(kept)) // cannot fail: the fields were decoded from JSON
 	return append(append(b, ','), object[1:len(object)-1]...)
 }
 

@@ -14,7 +14,7 @@ import (
 
 // Every route handles HEAD, OPTIONS, trailing slashes and unsupported methods in the
 // same way.
-func TestEveryRouteBehavesAlike(t *testing.T) {
+func TestRoutesHandleMethodsConsistently(t *testing.T) {
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: apitest.NewStore()})
 	send := func(method, path string) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
@@ -37,7 +37,7 @@ func TestEveryRouteBehavesAlike(t *testing.T) {
 		}
 		head := send("HEAD", path)
 		switch {
-		case !slices.Contains(route.Names(), "GET"):
+		case !slices.Contains(route.MethodNames(), "GET"):
 			if head.Code != 405 {
 				t.Errorf("HEAD %s: %d, want 405 as there is no GET", path, head.Code)
 			}

@@ -21,8 +21,8 @@ var quantiles = []float64{0.5, 0.9, 0.99}
 
 // Count returns the sample for a counter with value n.
 func Count(name string, n uint64, labels map[string]string) Sample {
-	one := float64(min(n, 1))
-	return Sample{Name: name, Count: n, Sum: float64(n), Min: one, Max: one, Mean: one, Labels: labels}
+	eventValue := float64(min(n, 1))
+	return Sample{Name: name, Count: n, Sum: float64(n), Min: eventValue, Max: eventValue, Mean: eventValue, Labels: labels}
 }
 
 // Times returns the sample for a distribution of durations.
@@ -55,19 +55,19 @@ func (a *API) collectMetrics() Metrics {
 // agentMetrics returns the metrics as JSON or in the Prometheus text format.
 func (a *API) agentMetrics(c *call) (any, error) {
 	m := a.collectMetrics()
-	switch format := c.q.text("format"); {
+	switch format := c.params.text("format"); {
 	case format == "prometheus", format == "" && wantsPrometheus(c.r.Header.Get("Accept")):
-		return exposition(formatPrometheus(&m)), nil
+		return prometheusText(formatPrometheus(&m)), nil
 	case format == "":
-		return withHost(m, a.cfg.MetricsHost), nil
+		return withHostGauges(m, a.cfg.MetricsHost), nil
 	default:
 		return nil, Invalidf("Invalid format %q: use prometheus, or omit the parameter for JSON", format)
 	}
 }
 
-// withHost adds copies of the runtime gauges under the names that Consul's JSON uses,
+// withHostGauges adds copies of the runtime gauges under the names that Consul's JSON uses,
 // such as consul.HOST.runtime.alloc_bytes.
-func withHost(m Metrics, host string) Metrics {
+func withHostGauges(m Metrics, host string) Metrics {
 	for _, g := range m.Gauges {
 		if name, ok := strings.CutPrefix(g.Name, "consul.runtime."); ok && host != "" {
 			g.Name = "consul." + host + ".runtime." + name
@@ -131,12 +131,12 @@ func normalizeMetrics(m *Metrics) {
 // formatPrometheus encodes m in the Prometheus text format, version 0.0.4.
 func formatPrometheus(m *Metrics) []byte {
 	var b []byte
-	last := ""
+	lastDeclared := ""
 	declare := func(name, typ string) string {
 		name = strings.NewReplacer(".", "_", "-", "_").Replace(name)
-		if name != last {
+		if name != lastDeclared {
 			b = fmt.Appendf(b, "# TYPE %s %s\n", name, typ)
-			last = name
+			lastDeclared = name
 		}
 		return name
 	}
@@ -193,7 +193,7 @@ type methodStats struct {
 // other codes.
 var trackedStatuses = [...]int{200, 0, 400, 403, 404, 405, 409, 413, 429, 500, 503, -1}
 
-func (t *routeStats) forMethod(method string) *methodStats {
+func (s *routeStats) forMethod(method string) *methodStats {
 	i := slices.Index(trackedMethods[:], method)
 	switch {
 	case method == http.MethodHead:
@@ -201,22 +201,22 @@ func (t *routeStats) forMethod(method string) *methodStats {
 	case i < 0:
 		i = len(trackedMethods) - 1
 	}
-	if stats := t[i].Load(); stats != nil {
+	if stats := s[i].Load(); stats != nil {
 		return stats
 	}
-	t[i].CompareAndSwap(nil, new(methodStats))
-	return t[i].Load()
+	s[i].CompareAndSwap(nil, new(methodStats))
+	return s[i].Load()
 }
 
 // record counts a request with the given status code and duration.
-func (t *methodStats) record(status int, elapsed time.Duration, waited bool) {
+func (s *methodStats) record(status int, elapsed time.Duration, waited bool) {
 	i := slices.Index(trackedStatuses[:], status)
 	if i < 0 {
 		i = len(trackedStatuses) - 1
 	}
-	t.statuses[i].Add(1)
+	s.statuses[i].Add(1)
 	if !waited {
-		t.latencies.Add(elapsed)
+		s.latencies.Add(elapsed)
 	}
 }
 
@@ -230,16 +230,16 @@ func (r *route) addMetrics(m *Metrics) {
 		path += "_"
 	}
 	for i, method := range trackedMethods {
-		t := r.stats[i].Load()
-		if t == nil {
+		stats := r.stats[i].Load()
+		if stats == nil {
 			continue
 		}
 		routeLabels := map[string]string{"method": method, "path": path}
-		if s := Times("consul.api.http", &t.latencies, routeLabels); s.Count > 0 {
+		if s := Times("consul.api.http", &stats.latencies, routeLabels); s.Count > 0 {
 			m.Samples = append(m.Samples, s)
 		}
 		for j, status := range trackedStatuses {
-			n := t.statuses[j].Load()
+			n := stats.statuses[j].Load()
 			if n == 0 {
 				continue
 			}

@@ -13,8 +13,8 @@ import (
 // TransferResult is the response to /v1/operator/raft/transfer-leader.
 type TransferResult struct{ Success bool }
 
-// raftProtocol is the ProtocolVersion of every server.
-const raftProtocol = "3"
+// raftProtocolVersion is the ProtocolVersion of every server.
+const raftProtocolVersion = "3"
 
 // operatorRoutes returns the routes for managing Raft.
 func (a *API) operatorRoutes() []route {
@@ -32,16 +32,16 @@ func (a *API) operatorRoutes() []route {
 // than the state machine, so with ?stale even a server that has not caught up can
 // provide it.
 func (a *API) raftConfiguration(c *call) (any, error) {
-	if c.q.mode != state.Stale {
-		if _, err := a.view(c); err != nil {
+	if c.params.mode != state.Stale {
+		if _, err := a.viewForRead(c); err != nil {
 			return nil, err
 		}
 	}
 	servers, index := a.cfg.Store.RaftServers()
-	last := a.lastIndexes(c)
+	lastIndexByID := a.lastIndexes(c)
 	for i := range servers {
 		s := &servers[i]
-		s.ProtocolVersion, s.LastIndex = raftProtocol, last[s.ID]
+		s.ProtocolVersion, s.LastIndex = raftProtocolVersion, lastIndexByID[s.ID]
 		if s.Node == "" {
 			s.Node = "(unknown)"
 		}
@@ -55,8 +55,8 @@ const staleIndexTimeout = 250 * time.Millisecond
 // lastIndexes fetches each server's last log index from the leader, keyed by server ID.
 // Failures are ignored, because the server list is useful without the indexes.
 func (a *API) lastIndexes(c *call) map[string]uint64 {
-	ctx, last := c.r.Context(), map[string]uint64{}
-	if c.q.mode == state.Stale {
+	ctx, lastIndexByID := c.r.Context(), map[string]uint64{}
+	if c.params.mode == state.Stale {
 		if a.cfg.Store.Leader() == "" {
 			return nil
 		}
@@ -66,15 +66,15 @@ func (a *API) lastIndexes(c *call) map[string]uint64 {
 	}
 	health, _ := a.cfg.Store.ServerHealth(ctx)
 	for _, s := range health.Servers {
-		last[string(s.ID)] = uint64(s.LastIndex)
+		lastIndexByID[string(s.ID)] = uint64(s.LastIndex)
 	}
-	return last
+	return lastIndexByID
 }
 
 // raftRemovePeer removes a server from the configuration and returns once the change is
 // committed.
 func (a *API) raftRemovePeer(c *call) (any, error) {
-	id, addr := c.q.text("id"), c.q.text("address")
+	id, addr := c.params.text("id"), c.params.text("address")
 	switch {
 	case id == "" && addr == "":
 		return nil, Invalidf("Must specify either ?id with the server's ID or ?address with IP:port of peer to remove")
@@ -86,7 +86,7 @@ func (a *API) raftRemovePeer(c *call) (any, error) {
 
 // raftTransfer transfers leadership and returns once another server is the leader.
 func (a *API) raftTransfer(c *call) (any, error) {
-	if err := a.cfg.Store.Transfer(c.r.Context(), c.q.text("id")); err != nil {
+	if err := a.cfg.Store.Transfer(c.r.Context(), c.params.text("id")); err != nil {
 		return nil, err
 	}
 	return TransferResult{Success: true}, nil
@@ -109,13 +109,13 @@ func (a *API) usageRoutes() []route {
 // known datacenters. It does not support blocking, because almost every write changes
 // one of the counts.
 func (a *API) operatorUsage(c *call) (any, error) {
-	v, err := a.view(c)
+	v, err := a.viewForRead(c)
 	if err != nil {
 		return nil, err
 	}
 	a.setReadHeaders(c, v.ClientIndex())
 	all := Usage{Usage: map[string]ServiceUsage{a.cfg.Datacenter: toServiceUsage(v.Catalog.Usage())}}
-	if c.q.flag("global") && a.cfg.Datacenters != nil {
+	if c.params.flag("global") && a.cfg.Datacenters != nil {
 		for _, dc := range a.cfg.Datacenters.Names() {
 			if dc != a.cfg.Datacenter && !a.addUsage(c, dc, &all) {
 				c.warn("datacenter " + dc + " was omitted; request ?dc=" + dc + " to see the error")

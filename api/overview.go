@@ -58,15 +58,15 @@ func (a *API) overviewRoutes() []route {
 // serviceOverview summarizes the instances that match ?filter, which uses the fields of
 // /v1/health/service/. Services without a matching instance are omitted.
 func (a *API) serviceOverview(c *call) (any, error) {
-	keep, err := parseFilter(c, entryFields)
+	matches, err := parseFilter(c, entryFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		list, index := v.Catalog.AllInstances(w)
 		byName := map[string]*ServiceOverview{}
-		for _, i := range filterByACL(c, list, c.caller.SeesInstance) {
-			if !keep(i) {
+		for _, i := range filterByACL(c, list, c.caller.MayReadInstance) {
+			if !matches(i) {
 				continue
 			}
 			s := byName[i.Service.Service]
@@ -78,8 +78,8 @@ func (a *API) serviceOverview(c *call) (any, error) {
 			s.Tags = append(s.Tags, i.Service.Tags...)
 			s.Nodes = append(s.Nodes, i.Node.Node)
 			prevWarning, prevCritical := s.ChecksWarning, s.ChecksCritical
-			for _, k := range i.Checks {
-				countCheck(k, &s.ChecksPassing, &s.ChecksWarning, &s.ChecksCritical)
+			for _, check := range i.Checks {
+				countCheck(check, &s.ChecksPassing, &s.ChecksWarning, &s.ChecksCritical)
 			}
 			switch {
 			case s.ChecksCritical > prevCritical:
@@ -101,13 +101,13 @@ func (a *API) serviceOverview(c *call) (any, error) {
 // nodeOverview summarizes the nodes that match ?filter, which uses the fields of
 // /v1/catalog/nodes.
 func (a *API) nodeOverview(c *call) (any, error) {
-	keep, err := parseFilter(c, nodeFields)
+	matches, err := parseFilter(c, nodeFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		all, index := v.Catalog.Nodes(w)
-		nodes := filterSlice(filterByACL(c, all, c.caller.SeesNode), keep)
+		nodes := filterSlice(filterByACL(c, all, c.caller.MayReadNode), matches)
 		instances, instancesIndex := v.Catalog.AllInstances(w)
 		checks, checksIndex := v.Catalog.ChecksInState(catalog.AnyState, w)
 		byName := make(map[string]*NodeOverview, len(nodes))
@@ -116,14 +116,14 @@ func (a *API) nodeOverview(c *call) (any, error) {
 			byName[n.Node] = o
 			return o
 		})
-		for _, i := range filterByACL(c, instances, c.caller.SeesInstance) {
+		for _, i := range filterByACL(c, instances, c.caller.MayReadInstance) {
 			if o := byName[i.Node.Node]; o != nil {
 				o.InstanceCount++
 			}
 		}
-		for _, k := range filterByACL(c, checks, c.caller.SeesCheck) {
-			if o := byName[k.Node]; o != nil {
-				countCheck(k, &o.ChecksPassing, &o.ChecksWarning, &o.ChecksCritical)
+		for _, check := range filterByACL(c, checks, c.caller.MayReadCheck) {
+			if o := byName[check.Node]; o != nil {
+				countCheck(check, &o.ChecksPassing, &o.ChecksWarning, &o.ChecksCritical)
 			}
 		}
 		return list, max(index, instancesIndex, checksIndex)
@@ -131,8 +131,8 @@ func (a *API) nodeOverview(c *call) (any, error) {
 }
 
 // countCheck increments the counter for k's status.
-func countCheck(k *catalog.Check, passing, warning, critical *int) {
-	switch k.Status {
+func countCheck(check *catalog.Check, passing, warning, critical *int) {
+	switch check.Status {
 	case catalog.Passing:
 		*passing++
 	case catalog.Warning:

@@ -31,9 +31,9 @@ const (
 	defaultOnly           // "default" or empty; no other value is supported
 )
 
-// parameters lists all query parameters of Consul's API, plus Praetor's ?changes. As in
+// knownParams lists all query parameters of Consul's API, plus Praetor's ?changes. As in
 // Consul, other parameters are ignored, unless they look like misspellings.
-var parameters = map[string]paramType{
+var knownParams = map[string]paramType{
 	"acquire": text, "address": text, "cas": number, "changes": flag, "cluster": text, "connect": flag, "enable": boolean, "filter": text, "flags": number,
 	"format": text, "global": flag, "hash": text, "id": text, "keys": flag, "limit": number, "local-only": flag,
 	"logjson": flag, "loglevel": text,
@@ -55,11 +55,11 @@ var parameters = map[string]paramType{
 
 const commonParams = "cached consistent datacenter dc index leader max_stale ns partition peer pretty stale token wait"
 
-// mayBeBlank lists the numeric and duration parameters for which an empty value is the
+// blankAllowedParams lists the numeric and duration parameters for which an empty value is the
 // same as omitting the parameter. For example, a script that stores the last index in a
 // variable sends an empty index the first time. ?cas is not listed: a write with an
 // empty ?cas is rejected.
-const mayBeBlank = "index limit max_stale relay-factor wait"
+const blankAllowedParams = "index limit max_stale relay-factor wait"
 
 // ignorableOnDelete lists the parameters that a delete can safely ignore, because they
 // would not limit what is deleted.
@@ -69,8 +69,8 @@ const ignorableOnDelete = "connect format global hash merge-central-config near 
 // write could then overwrite a value unintentionally.
 const writeGuards = "acquire cas datacenter dc release"
 
-// expected describes the valid values of each parameter type, for error messages.
-var expected = map[paramType]string{
+// paramTypeHints describes the valid values of each parameter type, for error messages.
+var paramTypeHints = map[paramType]string{
 	flag:        "true or false, or no value for true",
 	boolean:     "true or false",
 	number:      "a number between 0 and 18446744073709551615",
@@ -90,7 +90,7 @@ type query struct {
 // returned query cannot fail. Other parameters are ignored if that is harmless. A write
 // is rejected if it misspells one of writeGuards, and a delete is rejected if an unused
 // parameter may have been intended to limit it.
-func parseQuery(raw string, m method, deletes bool) (query, error) {
+func parseQuery(raw string, m method, isDelete bool) (query, error) {
 	if raw == "" {
 		return query{}, nil
 	}
@@ -100,21 +100,21 @@ func parseQuery(raw string, m method, deletes bool) (query, error) {
 	}
 	q := query{values: values}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		_, known := parameters[name]
+		_, known := knownParams[name]
 		suggestion := ""
 		if !known {
 			suggestion = suggestParam(name, m)
 		}
 		switch {
 		case containsWord(commonParams, name) || containsWord(m.params, name):
-			if err := checkValues(name, values[name], deletes && containsWord(m.params, name)); err != nil {
+			if err := checkValues(name, values[name], isDelete && containsWord(m.params, name)); err != nil {
 				return query{}, err
 			}
-		case suggestion != "" && (isRead(m.name) || !deletes && !containsWord(writeGuards, suggestion)):
+		case suggestion != "" && (isRead(m.name) || !isDelete && !containsWord(writeGuards, suggestion)):
 			q.ignored = append(q.ignored, fmt.Sprintf("?%s, did you mean ?%s", name, suggestion))
 		case suggestion != "":
 			return query{}, Invalidf("Unknown parameter %.40q, did you mean %q?", name, suggestion)
-		case known && deletes && !containsWord(ignorableOnDelete, name):
+		case known && isDelete && !containsWord(ignorableOnDelete, name):
 			return query{}, Invalidf("Parameter %q is not supported here: %s accepts %s",
 				name, m.name, cmp.Or(strings.ReplaceAll(m.params, " ", ", "), "only the common parameters"))
 		case known:
@@ -143,10 +143,10 @@ func withoutNamespace(u *url.URL) string {
 // value; Python, for example, sends a valueless flag as ?recurse=None. If strict is
 // set, a flag's value must be recognizably true or false.
 func checkValues(name string, values []string, strict bool) error {
-	f := parameters[name]
+	typ := knownParams[name]
 	for _, v := range values {
-		if !f.accepts(v, strict) && (v != "" || !containsWord(mayBeBlank, name)) {
-			return Invalidf("Invalid value %q for parameter %q: expected %s", v, name, expected[f])
+		if !typ.accepts(v, strict) && (v != "" || !containsWord(blankAllowedParams, name)) {
+			return Invalidf("Invalid value %q for parameter %q: expected %s", v, name, paramTypeHints[typ])
 		}
 	}
 	return nil
@@ -166,10 +166,10 @@ func suggestParam(name string, m method) string {
 	}
 	names := strings.Fields(m.params + " " + commonParams)
 	normalize := func(s string) string { return strings.ReplaceAll(apitypes.Fold(s), "-", "") }
-	suggestion := spelling.Within(maxDistance, normalize(name), names, normalize)
+	suggestion := spelling.NearestWithin(maxDistance, normalize(name), names, normalize)
 	if suggestion == "" && len(name) >= 3 { // ?csa has the same letters as ?cas
 		letters := func(s string) string { return string(slices.Sorted(slices.Values([]byte(normalize(s))))) }
-		suggestion = spelling.Within(0, letters(name), names, letters)
+		suggestion = spelling.NearestWithin(0, letters(name), names, letters)
 	}
 	return suggestion
 }
@@ -177,7 +177,7 @@ func suggestParam(name string, m method) string {
 // firstUnknown returns the name of the first unknown parameter, or "".
 func (q query) firstUnknown() string {
 	for _, name := range slices.Sorted(maps.Keys(q.values)) {
-		if _, known := parameters[name]; !known {
+		if _, known := knownParams[name]; !known {
 			return name
 		}
 	}
@@ -186,9 +186,9 @@ func (q query) firstUnknown() string {
 
 // accepts reports whether v is a valid value of this type. A flag accepts any value
 // unless strict is set.
-func (f paramType) accepts(v string, strict bool) bool {
+func (t paramType) accepts(v string, strict bool) bool {
 	var err error
-	switch f {
+	switch t {
 	case flag:
 		_, recognized := parseFlag(v)
 		return recognized || !strict
@@ -314,13 +314,13 @@ var entryFields = filter.Schema[catalog.Instance]{
 // parseFilter compiles the request's ?filter into a predicate. Without a filter, the
 // predicate matches every element.
 func parseFilter[T any](c *call, fields filter.Schema[T]) (func(T) bool, error) {
-	expr := c.q.text("filter")
+	expr := c.params.text("filter")
 	if expr == "" {
 		return func(T) bool { return true }, nil
 	}
-	keep, err := filter.New(expr, fields)
+	matches, err := filter.New(expr, fields)
 	if err != nil {
 		return nil, Invalidf("Invalid filter %v", err)
 	}
-	return keep, nil
+	return matches, nil
 }

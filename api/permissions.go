@@ -22,13 +22,13 @@ type permission struct {
 	requests func(*API, *call) []acl.Request
 }
 
-func fixedPermission(q acl.Request) *permission {
-	return &permission{string(q.Resource) + " " + q.Access.String(), func(*API, *call) []acl.Request { return []acl.Request{q} }}
+func fixedPermission(req acl.Request) *permission {
+	return &permission{string(req.Resource) + " " + req.Access.String(), func(*API, *call) []acl.Request { return []acl.Request{req} }}
 }
 
 // pathPermission returns a permission on the resource named by the rest of the path.
 func pathPermission(text string, newRequest func(string) acl.Request) *permission {
-	return &permission{text, func(_ *API, c *call) []acl.Request { return []acl.Request{newRequest(c.rest)} }}
+	return &permission{text, func(_ *API, c *call) []acl.Request { return []acl.Request{newRequest(c.pathArg)} }}
 }
 
 // agentPermission returns a permission on the local agent's node.
@@ -63,7 +63,7 @@ var (
 
 	localServiceRead   = &permission{"service read", pathServiceRequests(acl.Read)}
 	localServiceWrite  = &permission{"service write", pathServiceRequests(acl.Write)}
-	localCheckWrite    = &permission{"write on the check's service, or on the node for a node check", func(a *API, c *call) []acl.Request { return a.localCheckRequests(c.rest) }}
+	localCheckWrite    = &permission{"write on the check's service, or on the node for a node check", func(a *API, c *call) []acl.Request { return a.localCheckRequests(c.pathArg) }}
 	sessionWrite       = &permission{"session write on the session's node", sessionWriteRequests}
 	existingQueryWrite = &permission{"query write on the query's current and new names, if any", queryWriteRequests}
 )
@@ -91,23 +91,23 @@ var (
 
 func keyReadRequests(a *API, c *call) []acl.Request {
 	switch {
-	case !c.q.flag("recurse") && !c.q.flag("keys"):
-		return []acl.Request{acl.Key.Read(c.rest)}
-	case a.cfg.Access.KeyList:
-		return []acl.Request{{Resource: acl.Key, Access: acl.List, Name: c.rest}}
+	case !c.params.flag("recurse") && !c.params.flag("keys"):
+		return []acl.Request{acl.Key.Read(c.pathArg)}
+	case a.cfg.Access.EnforceKeyList:
+		return []acl.Request{{Resource: acl.Key, Access: acl.List, Name: c.pathArg}}
 	}
 	return nil
 }
 
 func keyDeleteRequests(_ *API, c *call) []acl.Request {
-	if c.q.flag("recurse") {
-		return []acl.Request{acl.DeleteTree(c.rest)}
+	if c.params.flag("recurse") {
+		return []acl.Request{acl.DeleteTree(c.pathArg)}
 	}
-	return []acl.Request{acl.Key.Write(c.rest)}
+	return []acl.Request{acl.Key.Write(c.pathArg)}
 }
 
 func pathServiceRequests(level acl.Access) func(*API, *call) []acl.Request {
-	return func(a *API, c *call) []acl.Request { return a.localServiceRequests(c.rest, level) }
+	return func(a *API, c *call) []acl.Request { return a.localServiceRequests(c.pathArg, level) }
 }
 
 // localServiceRequests returns the ACL request for this agent's service with the given
@@ -124,9 +124,9 @@ func (a *API) localServiceRequests(id string, level acl.Access) []acl.Request {
 // localCheckRequests returns the ACL request for modifying this agent's check with the
 // given ID, or nil if there is no such check.
 func (a *API) localCheckRequests(id string) []acl.Request {
-	for _, k := range a.cfg.Agent.Checks() {
-		if k.CheckID == id {
-			return []acl.Request{acl.OwnerOf(k, acl.Write)}
+	for _, check := range a.cfg.Agent.Checks() {
+		if check.CheckID == id {
+			return []acl.Request{acl.CheckOwnerRequest(check, acl.Write)}
 		}
 	}
 	return nil
@@ -135,13 +135,13 @@ func (a *API) localCheckRequests(id string) []acl.Request {
 // reauthorize checks the permission for the service or check in the path again, just
 // before the agent acts. The router checks nothing for an unknown ID, and the ID may
 // have been registered since then.
-func (a *API) reauthorize(c *call, noun string) error {
+func (a *API) reauthorize(c *call, kind string) error {
 	if c.caller == nil {
 		return nil
 	}
 	reqs := c.permission.requests(a, c)
 	if reqs == nil {
-		return Missingf("Unknown %s ID %q. Ensure that the %[1]s ID is passed, not the %[1]s name.", noun, c.rest)
+		return Missingf("Unknown %s ID %q. Ensure that the %[1]s ID is passed, not the %[1]s name.", kind, c.pathArg)
 	}
 	return c.caller.Require(reqs...)
 }
@@ -151,8 +151,8 @@ func (a *API) authorizeService(c *call, def ServiceDefinition) error {
 		return nil
 	}
 	reqs := append(a.localServiceRequests(cmp.Or(def.ID, def.Name), acl.Write), acl.Service.Write(def.Name))
-	for _, k := range def.Checks {
-		reqs = append(reqs, a.extraCheckRequests(k)...)
+	for _, check := range def.Checks {
+		reqs = append(reqs, a.extraCheckRequests(check)...)
 	}
 	return c.caller.Require(reqs...)
 }
@@ -188,14 +188,14 @@ func (c *call) contextWithToken() context.Context {
 }
 
 func sessionWriteRequests(a *API, c *call) []acl.Request {
-	if session, _ := a.cfg.Store.View().KV.Session(c.rest, nil); session != nil {
+	if session, _ := a.cfg.Store.View().KV.Session(c.pathArg, nil); session != nil {
 		return []acl.Request{acl.Session.Write(sessionNodeName(session))}
 	}
 	return nil
 }
 
 func queryWriteRequests(a *API, c *call) []acl.Request {
-	q, _ := a.cfg.Store.View().Catalog.Query(c.rest, nil)
+	q, _ := a.cfg.Store.View().Catalog.Query(c.pathArg, nil)
 	return queryRequests(q, acl.Write)
 }
 
@@ -251,7 +251,7 @@ func (a *API) authorizeKeyOp(c *call, op *state.Operation) error {
 			op.Verb = state.VerbGetOrEmpty // the result is filtered out; no error may reveal whether the key exists
 		}
 	case state.VerbGetTree:
-		if a.cfg.Access.KeyList {
+		if a.cfg.Access.EnforceKeyList {
 			return c.caller.Require(acl.Request{Resource: acl.Key, Access: acl.List, Name: key})
 		}
 	case state.VerbCheckIndex, state.VerbCheckSession:
@@ -266,15 +266,15 @@ func (a *API) authorizeKeyOp(c *call, op *state.Operation) error {
 
 // authorizeCatalogOp authorizes a catalog operation. before holds the transaction's
 // preceding operations.
-func authorizeCatalogOp(caller *acl.Caller, cat *catalog.State, before []state.Operation, op state.Operation) error {
+func authorizeCatalogOp(caller *acl.Caller, cat *catalog.State, earlierOps []state.Operation, op state.Operation) error {
 	reg := op.Row.Normalize()
 	switch op.Verb {
 	case state.VerbGet:
 		return nil
 	case state.VerbSet, state.VerbCAS:
-		for _, b := range before { // an earlier operation may create the check's service
-			if len(reg.Checks) > 0 && b.Row != nil && b.Row.Node.Node == reg.Node.Node && (b.Verb == state.VerbSet || b.Verb == state.VerbCAS) {
-				if s := b.Row.Normalize().Service; s != nil && s.ID == reg.Checks[0].ServiceID {
+		for _, earlier := range earlierOps { // an earlier operation may create the check's service
+			if len(reg.Checks) > 0 && earlier.Row != nil && earlier.Row.Node.Node == reg.Node.Node && (earlier.Verb == state.VerbSet || earlier.Verb == state.VerbCAS) {
+				if s := earlier.Row.Normalize().Service; s != nil && s.ID == reg.Checks[0].ServiceID {
 					reg.Service = s
 				}
 			}
@@ -295,13 +295,15 @@ func authorizeCatalogOp(caller *acl.Caller, cat *catalog.State, before []state.O
 func (c *call) canReadResult(r state.OpResult) bool {
 	switch {
 	case r.Node != nil:
-		return c.caller.SeesNode(r.Node)
+		return c.caller.MayReadNode(r.Node)
 	case r.Service != nil:
-		return c.caller.SeesService(r.Service)
+		return c.caller.MayReadService(r.Service)
 	case r.Check != nil:
 		return c.canReadCheck(r.Check)
 	}
 	return c.canReadKey(r.Entry.Key)
 }
 
-func (c *call) canReadCheck(k *catalog.Check) bool { return c.caller.May(acl.OwnerOf(k, acl.Read)) }
+func (c *call) canReadCheck(check *catalog.Check) bool {
+	return c.caller.May(acl.CheckOwnerRequest(check, acl.Read))
+}

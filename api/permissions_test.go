@@ -25,20 +25,20 @@ import (
 // newACLWorld returns a world with ACLs enabled.
 func newACLWorld(ctx context.Context, defaultAllow, keyList bool) *world {
 	w := &world{store: apitest.NewStore(), agent: &apitest.Agent{}, secret: "root"}
-	seeds, now := 0, func() time.Time { return time.Date(2030, 1, 2, 13, 0, 0, 0, time.UTC) }
+	seedCount, now := 0, func() time.Time { return time.Date(2030, 1, 2, 13, 0, 0, 0, time.UTC) }
 	w.guard = access.New(access.Config{
-		Node: "n1", Datacenter: "dc1", Primary: "dc1", AllowByDefault: defaultAllow, KeyList: keyList, Trust: acl.Trust{TTL: time.Minute, Down: acl.DownDeny},
+		Node: "n1", Datacenter: "dc1", Primary: "dc1", AllowByDefault: defaultAllow, EnforceKeyList: keyList, CachePolicy: acl.CachePolicy{TTL: time.Minute, Down: acl.DownDeny},
 		Tokens: &access.Tokens{Node: "n1"}, Store: w.store, Now: func() time.Time { return now().Add(w.store.Age) }, Log: slog.New(slog.DiscardHandler),
 	})
 	w.api = api.New(api.Config{Datacenter: "dc1", Agent: w.agent, Store: w.store, Access: w.guard, Now: now, Context: ctx,
 		Gossip: func(context.Context) []api.GossipMember { return []api.GossipMember{{Name: "n1"}} },
-		Seed:   func() (seed [32]byte) { seeds++; seed[15] = byte(seeds); return seed }})
+		Seed:   func() (seed [32]byte) { seedCount++; seed[15] = byte(seedCount); return seed }})
 	return w
 }
 
 // bootstrap creates the management token "root" and returns w.
 func (w *world) bootstrap() *world {
-	w.write(acl.Put(acl.OpBootstrap, acl.Management("root-accessor", "root", "", w.guard.Now())))
+	w.write(acl.Put(acl.OpBootstrap, acl.NewManagementToken("root-accessor", "root", "", w.guard.Now())))
 	return w
 }
 
@@ -82,12 +82,12 @@ func (w *world) mustSend(t *testing.T, requests ...string) {
 const (
 	testSessionID = "00000000-0000-4000-8000-000000000001"
 	testQueryID   = "00000000-0000-4000-8000-000000000002"
-	nodeID        = "11111111-1111-4111-8111-111111111111"
+	testNodeID    = "11111111-1111-4111-8111-111111111111"
 	coordJSON     = `"Coord":{"Vec":[0,0,0,0,0,0,0,0],"Error":1}`
 )
 
 var setupRequests = []string{
-	`PUT catalog/register {"ID":"` + nodeID + `","Node":"n1","Address":"10.0.0.1","Service":{"Service":"web"},"Checks":[{"Name":"up","ServiceID":"web","Status":"passing"},{"Name":"disk","Status":"passing"}]}`,
+	`PUT catalog/register {"ID":"` + testNodeID + `","Node":"n1","Address":"10.0.0.1","Service":{"Service":"web"},"Checks":[{"Name":"up","ServiceID":"web","Status":"passing"},{"Name":"disk","Status":"passing"}]}`,
 	`PUT session/create {"NodeChecks":[]}`, `POST query {"Name":"q","Service":{"Service":"web"}}`, "PUT kv/app/x 1", "PUT event/fire/deploy",
 	`PUT agent/service/register {"ID":"w1","Name":"web"}`, `PUT agent/check/register {"Name":"disk","TTL":"1m"}`,
 	`PUT coordinate/update {"Node":"n1",` + coordJSON + `}`,
@@ -128,8 +128,8 @@ var requestsByPermission = map[string][]string{
 	"node:write:n1": {"PUT agent/maintenance?enable=true", `PUT agent/check/register {"Name":"c","TTL":"1m"}`, "PUT agent/check/deregister/disk", "PUT agent/check/pass/disk",
 		"PUT agent/check/warn/disk", "PUT agent/check/fail/disk", `PUT agent/check/update/disk {"Status":"passing"}`, `PUT coordinate/update {"Node":"n1",` + coordJSON + `}`,
 		`PUT catalog/register {"Node":"N1","Address":"10.0.0.9"}`, `PUT catalog/deregister {"Node":"n1"}`, `PUT catalog/deregister {"Node":"n1","CheckID":"disk"}`,
-		`PUT txn [{"Node":{"Verb":"delete","Node":{"Node":"other","ID":"` + nodeID + `"}}}]`},
-	"node:write:n1 node:write:n2": {`PUT catalog/register {"ID":"` + nodeID + `","Node":"n2","Address":"10.0.0.1"}`},
+		`PUT txn [{"Node":{"Verb":"delete","Node":{"Node":"other","ID":"` + testNodeID + `"}}}]`},
+	"node:write:n1 node:write:n2": {`PUT catalog/register {"ID":"` + testNodeID + `","Node":"n2","Address":"10.0.0.1"}`},
 	"service:read:web": {"GET agent/service/w1", "GET agent/health/service/id/w1", "GET agent/health/service/name/web", "GET agent/services => web", "GET catalog/services => web",
 		`PUT txn [{"Service":{"Verb":"get","Node":"n1","Service":{"ID":"web"}}}] => web`},
 	"service:write:web": {`PUT agent/service/register {"Name":"WEB"}`, "PUT agent/service/deregister/w1", "PUT agent/service/maintenance/w1?enable=true",
@@ -182,11 +182,11 @@ func TestEveryRouteRequiresExactPermissions(t *testing.T) {
 	}
 }
 
-func tryWithAllTokens(t *testing.T, request, required string, allow bool) {
+func tryWithAllTokens(t *testing.T, request, required string, defaultAllow bool) {
 	request, wantText, isList := strings.Cut(request, " => ")
 	perms := strings.Fields(strings.TrimPrefix(required, "nothing"))
 	try := func(secret string, weakened int) (rec *httptest.ResponseRecorder, changed bool) {
-		w := newACLWorld(t.Context(), allow, false).bootstrap()
+		w := newACLWorld(t.Context(), defaultAllow, false).bootstrap()
 		w.mustSend(t, setupRequests...)
 		w.grant("own", rulesFor(perms, weakened))
 		w.agent.Took()
@@ -212,7 +212,7 @@ func tryWithAllTokens(t *testing.T, request, required string, allow bool) {
 	}
 	expect("root", -1, true)
 	expect("own", -1, true)
-	expect("", -1, len(perms) == 0 || allow && !strings.HasPrefix(required, "acl:"))
+	expect("", -1, len(perms) == 0 || defaultAllow && !strings.HasPrefix(required, "acl:"))
 	for i, perm := range perms {
 		if !strings.Contains(perm, ":deny") {
 			expect("own", i, false)
@@ -280,15 +280,15 @@ func TestFilteredListMatchesClusterWithoutHiddenObjects(t *testing.T) {
 		full.grant("own", rules)
 		for _, path := range lists {
 			got, want := full.send("own", "GET "+path), visibleOnly.send("root", "GET "+path)
-			if got.Code != want.Code || serialNumbers.ReplaceAllString(got.Body.String(), "") != serialNumbers.ReplaceAllString(want.Body.String(), "") {
+			if got.Code != want.Code || sequenceNumbers.ReplaceAllString(got.Body.String(), "") != sequenceNumbers.ReplaceAllString(want.Body.String(), "") {
 				t.Fatalf("GET %s with rules\n%sgot %s, want %s", path, rules, got.Body, want.Body)
 			}
 		}
 	}
 }
 
-// serialNumbers matches the values that depend on the number of earlier writes.
-var serialNumbers = regexp.MustCompile(`(Index|LTime)":\d+|-0000000000\w\w`)
+// sequenceNumbers matches the values that depend on the number of earlier writes.
+var sequenceNumbers = regexp.MustCompile(`(Index|LTime)":\d+|-0000000000\w\w`)
 
 func TestBlockingQueryFailsWhenTokenIsDeleted(t *testing.T) {
 	for _, path := range []string{"kv/app/x?", "kv/?recurse&", "catalog/nodes?", "catalog/nodes?cached&", "event/list?"} {
@@ -352,11 +352,11 @@ func TestCheckRegisteredDuringRequestIsProtected(t *testing.T) {
 	}
 }
 
-func TestSecondBootstrapTokenIsAlsoSaved(t *testing.T) {
+func TestEachBootstrapTokenIsSavedOnce(t *testing.T) {
 	w, saved := newACLWorld(t.Context(), false, false).bootstrap(), ""
-	w.guard.SaveFirstToken = func(secret string) error { saved += secret + " "; return nil }
+	w.guard.SaveBootstrapToken = func(secret string) error { saved += secret + " "; return nil }
 	w.guard.SetUp(t.Context())
-	again := acl.Put(acl.OpBootstrap, acl.Management("other-accessor", "other", "", w.guard.Now()))
+	again := acl.Put(acl.OpBootstrap, acl.NewManagementToken("other-accessor", "other", "", w.guard.Now()))
 	again.After = w.store.View().ACL.Bootstrap
 	w.write(again)
 	for range 2 {
@@ -366,11 +366,11 @@ func TestSecondBootstrapTokenIsAlsoSaved(t *testing.T) {
 	}
 }
 
-// BenchmarkToken measures a key read with and without ACLs, excluding the network.
-func BenchmarkToken(b *testing.B) {
-	checked := newACLWorld(b.Context(), false, false)
-	checked.grant("own", `key_prefix "app/" { policy = "read" }`)
-	for name, w := range map[string]*world{"open": newWorld(), "checked": checked} {
+// BenchmarkACLCheck measures a key read with and without ACLs, excluding the network.
+func BenchmarkACLCheck(b *testing.B) {
+	withACLs := newACLWorld(b.Context(), false, false)
+	withACLs.grant("own", `key_prefix "app/" { policy = "read" }`)
+	for name, w := range map[string]*world{"open": newWorld(), "checked": withACLs} {
 		w.store.Put("app/x", "1")
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

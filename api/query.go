@@ -30,8 +30,8 @@ func (a *API) queryRoutes() []route {
 	}
 }
 
-// queryID is the response to creating a query.
-type queryID struct{ ID string }
+// queryCreateResponse is the response to creating a query.
+type queryCreateResponse struct{ ID string }
 
 func (a *API) queryList(c *call) (any, error) {
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
@@ -53,18 +53,18 @@ func (a *API) queryCreate(c *call) (any, error) {
 		return nil, err
 	}
 	_, err = a.write(c, state.CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: q}))
-	return queryID{q.ID}, err
+	return queryCreateResponse{q.ID}, err
 }
 
 func (a *API) queryUpdate(c *call) (any, error) {
-	if err := a.checkQueryToChange(c); err != nil {
+	if err := a.checkQueryIDForWrite(c); err != nil {
 		return nil, err
 	}
 	q, err := a.decodeQuery(c)
 	if err != nil {
 		return nil, err
 	}
-	q.ID = c.rest // an ID in the body is ignored
+	q.ID = c.pathArg // an ID in the body is ignored
 	if err := checkQuery(q); err != nil {
 		return nil, err
 	}
@@ -72,28 +72,28 @@ func (a *API) queryUpdate(c *call) (any, error) {
 }
 
 func (a *API) queryDelete(c *call) (any, error) {
-	if err := a.checkQueryToChange(c); err != nil {
+	if err := a.checkQueryIDForWrite(c); err != nil {
 		return nil, err
 	}
-	return nil, queryWriteError(a.write(c, state.CatalogCommand(catalog.Command{Op: catalog.OpDeleteQuery, QueryID: c.rest})))
+	return nil, queryWriteError(a.write(c, state.CatalogCommand(catalog.Command{Op: catalog.OpDeleteQuery, QueryID: c.pathArg})))
 }
 
 // checkQueryID rejects a missing or oversized query ID in the path.
 func checkQueryID(c *call) error {
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return Invalidf("Missing query ID: the path is /v1/query/ID")
 	}
-	if len(c.rest) > catalog.MaxName {
+	if len(c.pathArg) > catalog.MaxName {
 		return errNoQuery
 	}
 	return nil
 }
 
-// checkQueryToChange is like checkQueryID, but for writes. With ACLs enabled, it also
+// checkQueryIDForWrite is like checkQueryID, but for writes. With ACLs enabled, it also
 // rejects a nonexistent query: no permission was checked for it, so the request must
 // not reach the Raft log.
-func (a *API) checkQueryToChange(c *call) error {
-	if q, _ := a.cfg.Store.View().Catalog.Query(c.rest, nil); q == nil && c.caller != nil {
+func (a *API) checkQueryIDForWrite(c *call) error {
+	if q, _ := a.cfg.Store.View().Catalog.Query(c.pathArg, nil); q == nil && c.caller != nil {
 		return cmp.Or(checkQueryID(c), errNoQuery)
 	}
 	return checkQueryID(c)
@@ -113,17 +113,17 @@ func queryWriteError(ok bool, err error) error {
 // queryGet returns the query with the given ID as a one-element list. It also
 // dispatches the paths that end in /execute and /explain.
 func (a *API) queryGet(c *call) (any, error) {
-	if name, ok := strings.CutSuffix(c.rest, "/execute"); ok {
+	if name, ok := strings.CutSuffix(c.pathArg, "/execute"); ok {
 		return a.queryExecute(c, name)
 	}
-	if name, ok := strings.CutSuffix(c.rest, "/explain"); ok {
+	if name, ok := strings.CutSuffix(c.pathArg, "/explain"); ok {
 		return a.queryExplain(c, name)
 	}
 	if err := checkQueryID(c); err != nil {
 		return nil, err
 	}
 	value, err := a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		q, index := v.Catalog.Query(c.rest, w)
+		q, index := v.Catalog.Query(c.pathArg, w)
 		if q == nil {
 			return nil, index
 		}
@@ -166,22 +166,22 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 		}
 	}
 	seed := a.cfg.Seed()
-	e := v.Catalog.Execute(q, queryOrigin(c), a.cfg.Elsewhere(token.NewContext(c.r.Context())), rand.New(rand.NewChaCha8(seed)))
-	if e.Datacenter == "" { // a remote datacenter has already applied its own ACLs
-		e.Instances = filterByACL(c, e.Instances, caller.SeesInstance)
+	result := v.Catalog.Execute(q, queryOrigin(c), a.cfg.Elsewhere(token.NewContext(c.r.Context())), rand.New(rand.NewChaCha8(seed)))
+	if result.Datacenter == "" { // a remote datacenter has already applied its own ACLs
+		result.Instances = filterByACL(c, result.Instances, caller.MayReadInstance)
 	}
-	if limit := c.q.number("limit"); limit > 0 && limit < uint64(len(e.Instances)) {
-		e.Instances = e.Instances[:limit]
+	if limit := c.params.number("limit"); limit > 0 && limit < uint64(len(result.Instances)) {
+		result.Instances = result.Instances[:limit]
 	}
-	if err := state.ConfirmAbsence(a.cfg.Store); len(e.Instances) == 0 && err != nil {
+	if err := state.ConfirmAbsence(a.cfg.Store); len(result.Instances) == 0 && err != nil {
 		return nil, err
 	}
-	if len(e.Instances) == 0 && e.Silent > 0 { // the status stays 200, as in Consul
+	if len(result.Instances) == 0 && result.Silent > 0 { // the status stays 200, as in Consul
 		c.w.Header().Set(HeaderIncomplete, "true")
 		c.warn("a failover datacenter did not respond, so the result may be incomplete")
 	}
-	out := QueryExecution{Service: q.Service.Service, Nodes: mapSlice(e.Instances, toServiceEntry),
-		DNS: q.DNS, Datacenter: e.Datacenter, Failovers: e.Failovers}
+	out := QueryExecution{Service: q.Service.Service, Nodes: mapSlice(result.Instances, toServiceEntry),
+		DNS: q.DNS, Datacenter: result.Datacenter, Failovers: result.Failovers}
 	if out.Datacenter == "" {
 		out.Datacenter = a.cfg.Datacenter
 	}
@@ -191,7 +191,7 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 // resolveQuery looks up a query by name or ID using the request's consistency mode, and
 // sets the read headers. It also returns the view in which it found the query.
 func (a *API) resolveQuery(c *call, name string) (*catalog.Query, *state.View, error) {
-	v, err := a.view(c)
+	v, err := a.viewForRead(c)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -241,7 +241,7 @@ func (a *API) addOriginHeaders(r *http.Request) *http.Request {
 // addOriginHeaders.
 func queryOrigin(c *call) catalog.Asker {
 	addr, _ := netip.ParseAddr(c.r.Header.Get(headerClient)) // the zero Addr means unknown
-	return catalog.Asker{Near: c.q.text("near"), Node: c.r.Header.Get(headerAgent), Addr: addr}
+	return catalog.Asker{Near: c.params.text("near"), Node: c.r.Header.Get(headerAgent), Addr: addr}
 }
 
 // QueryBody is the body of POST /v1/query and of PUT /v1/query/:id.
@@ -315,7 +315,7 @@ func (a *API) decodeQuery(c *call) (*catalog.Query, error) {
 	}
 	q := (*catalog.Query)(&body)
 	reqs := queryRequests(q, acl.Write)
-	if reqs == nil && c.caller != nil && c.caller.Anonymous() {
+	if reqs == nil && c.caller != nil && c.caller.IsAnonymous() {
 		if session, _ := a.cfg.Store.View().KV.Session(q.Session, nil); session == nil { // anonymous callers must not fill the servers' memory
 			reqs = append(reqs, acl.Query.Write(""))
 		}

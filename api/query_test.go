@@ -27,7 +27,7 @@ func (n namedAgent) Self() api.Self {
 // executes the query. _ip refers to the client's address.
 func TestQueryNearUsesOriginatingAgentAndClient(t *testing.T) {
 	server := newWorld()
-	put := func(method, path, body string) {
+	send := func(method, path, body string) {
 		t.Helper()
 		w := httptest.NewRecorder()
 		server.api.ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
@@ -36,11 +36,11 @@ func TestQueryNearUsesOriginatingAgentAndClient(t *testing.T) {
 		}
 	}
 	for i := 1; i <= 3; i++ { // node n<i> has a height of i ms; n1 is the server
-		put("PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node": "n%d", "Address": "10.0.0.%d", "Service": {"Service": "web"}}`, i, i))
-		put("PUT", "/v1/coordinate/update", fmt.Sprintf(`{"Node": "n%d", "Coord": {"Vec": [0,0,0,0,0,0,0,0], "Error": 1.5, "Height": 0.00%d}}`, i, i))
+		send("PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node": "n%d", "Address": "10.0.0.%d", "Service": {"Service": "web"}}`, i, i))
+		send("PUT", "/v1/coordinate/update", fmt.Sprintf(`{"Node": "n%d", "Coord": {"Vec": [0,0,0,0,0,0,0,0], "Error": 1.5, "Height": 0.00%d}}`, i, i))
 	}
-	put("POST", "/v1/query", `{"Name": "agent", "Service": {"Service": "web", "Near": "_agent"}}`)
-	put("POST", "/v1/query", `{"Name": "ip", "Service": {"Service": "web", "Near": "_ip"}}`)
+	send("POST", "/v1/query", `{"Name": "agent", "Service": {"Service": "web", "Near": "_agent"}}`)
+	send("POST", "/v1/query", `{"Name": "ip", "Service": {"Service": "web", "Near": "_ip"}}`)
 	client := api.New(api.Config{Datacenter: "dc1", Agent: namedAgent{&apitest.Agent{}, "n3"}, Forward: server.api})
 
 	for _, test := range []struct {

@@ -28,7 +28,7 @@ func TestBucketEnforcesRate(t *testing.T) {
 			if float64(j-i) < rate*admitted[j].Sub(admitted[i]).Seconds() {
 				i = j
 			}
-			limit := rate*rateBurst + rate*admitted[j].Sub(admitted[i]).Seconds() + 1e-6
+			limit := rate*burstSeconds + rate*admitted[j].Sub(admitted[i]).Seconds() + 1e-6
 			if n := j - i + 1; float64(n) > limit {
 				t.Fatalf("seed %d: admitted %d requests within %v at a rate of %.2f/s", seed, n, admitted[j].Sub(admitted[i]), rate)
 			}

@@ -14,9 +14,9 @@ type Rates struct {
 	Count       bool // count requests over the limit, but serve them anyway
 }
 
-// rateBurst is the burst size after an idle period, in seconds' worth of requests.
+// burstSeconds is the burst size after an idle period, in seconds' worth of requests.
 // Consul uses the same value.
-const rateBurst = 10
+const burstSeconds = 10
 
 // rateLimiter enforces Rates.
 type rateLimiter struct {
@@ -31,7 +31,7 @@ func newRateLimiter(r Rates) *rateLimiter {
 // SetRates replaces Config.Rates while the API is serving. Changed limits start with a
 // full burst and zeroed counters. Setting the same limits again has no effect.
 func (a *API) SetRates(r Rates) {
-	if m := a.limiter.Load(); m == nil || m.rates != r {
+	if current := a.limiter.Load(); current == nil || current.rates != r {
 		a.limiter.Store(newRateLimiter(r))
 	}
 }
@@ -41,27 +41,27 @@ func (a *API) SetRates(r Rates) {
 var errRateLimited = &Error{kindBusy, "rate limit exceeded, try again later or against a different server"}
 
 // admit returns an error if a request is over the limit.
-func (m *rateLimiter) admit(method string, now func() time.Time) error {
-	b := m.write
+func (l *rateLimiter) admit(method string, now func() time.Time) error {
+	b := l.write
 	if method == http.MethodGet || method == http.MethodHead {
-		b = m.read
+		b = l.read
 	}
-	if b == nil || b.take(now()) || m.rates.Count {
+	if b == nil || b.take(now()) || l.rates.Count {
 		return nil
 	}
 	return errRateLimited
 }
 
 // counters returns the number of requests that exceeded each limit.
-func (m *rateLimiter) counters() (list []Sample) {
+func (l *rateLimiter) counters() (list []Sample) {
 	mode := "enforcing"
-	if m.rates.Count {
+	if l.rates.Count {
 		mode = "permissive"
 	}
 	for _, b := range []struct {
 		limit string
 		*bucket
-	}{{"global/read", m.read}, {"global/write", m.write}} {
+	}{{"global/read", l.read}, {"global/write", l.write}} {
 		if b.bucket != nil {
 			list = append(list, Count("consul.rpc.rate_limit.exceeded", b.exceeded.Load(), map[string]string{"limit_type": b.limit, "mode": mode}))
 		}
@@ -87,7 +87,7 @@ func newBucket(rate float64) *bucket {
 	if rate <= 0 {
 		return nil
 	}
-	burst := max(1, rate*rateBurst)
+	burst := max(1, rate*burstSeconds)
 	return &bucket{rate: rate, burst: burst, tokens: burst}
 }
 

@@ -38,10 +38,10 @@ const (
 //	                              ... a write to a: evaluate again: "y" at index 9
 //	                      <---    X-Consul-Index: 9, "y"
 func (a *API) read(c *call, eval readFunc) (any, error) {
-	if _, err := a.view(c); err != nil {
+	if _, err := a.viewForRead(c); err != nil {
 		return nil, err
 	}
-	value, index, err := a.block(c, a.withAuthorization(c, eval))
+	value, index, err := a.evalBlocking(c, a.withAuthorization(c, eval))
 	if r, ok := value.(abortRead); ok {
 		err = r.error
 	}
@@ -51,7 +51,7 @@ func (a *API) read(c *call, eval readFunc) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if d, ok := value.(indexed); ok {
+	if d, ok := value.(indexedResult); ok {
 		index = d.responseIndex()
 	}
 	a.setReadHeaders(c, index)
@@ -64,7 +64,7 @@ func isEmpty(v reflect.Value) bool {
 	case reflect.Invalid:
 		return true
 	case reflect.Slice, reflect.Map:
-		return v.Len() == 0 && v.Type() != reflect.TypeFor[raw]() // an empty raw value still means that the key exists
+		return v.Len() == 0 && v.Type() != reflect.TypeFor[rawValue]() // an empty raw value still means that the key exists
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if !isEmpty(v.Field(i)) {
@@ -76,14 +76,14 @@ func isEmpty(v reflect.Value) bool {
 	return v.IsZero()
 }
 
-// indexed is implemented by results that supply their own index, from which the client
+// indexedResult is implemented by results that supply their own index, from which the client
 // must continue. That index is at least the index of the last change to the data that
 // was read.
-type indexed interface{ responseIndex() uint64 }
+type indexedResult interface{ responseIndex() uint64 }
 
-// view waits for state.AdmitRead and returns the state to read. It sets c.mode to the
+// viewForRead waits for state.AdmitRead and returns the state to read. It sets c.mode to the
 // mode in which the read is served.
-func (a *API) view(c *call) (_ *state.View, err error) {
+func (a *API) viewForRead(c *call) (_ *state.View, err error) {
 	mode, maxStale := a.readMode(c)
 	if c.passedBarrier && mode == state.Default { // the ACL check has already waited for this barrier
 		c.mode = mode
@@ -97,12 +97,12 @@ func (a *API) view(c *call) (_ *state.View, err error) {
 // there is no limit. If Config.DiscoveryMaxStale is set, catalog and health reads
 // default to stale.
 func (a *API) readMode(c *call) (state.ReadMode, time.Duration) {
-	maxStale := c.q.duration("max_stale")
-	if c.q.mode == state.Default && c.isDiscovery && !c.q.flag("leader") {
+	maxStale := c.params.duration("max_stale")
+	if c.params.mode == state.Default && c.isDiscovery && !c.params.flag("leader") {
 		maxStale = a.cfg.DiscoveryMaxStale
 	}
 	if maxStale == 0 {
-		return c.q.mode, 0
+		return c.params.mode, 0
 	}
 	return state.Stale, maxStale
 }
@@ -122,15 +122,15 @@ func isDiscoveryPath(path string) bool {
 	return strings.HasPrefix(path, "/v1/catalog/") || strings.HasPrefix(path, "/v1/health/") || strings.HasPrefix(path, queryPath)
 }
 
-// block runs eval on the latest view, and again whenever the data that it read changes.
+// evalBlocking runs eval on the latest view, and again whenever the data that it read changes.
 // It returns when the index exceeds ?index and the result differs from the client's, or
 // when ?wait expires.
 //
 // A single barrier before the first evaluation ensures that the first view is at least
 // as recent as the request. Every later view is newer and was the cluster's latest
 // state at some point after the request began, so the result is linearizable.
-func (a *API) block(c *call, eval readFunc) (any, uint64, error) {
-	q := blocking.Query{Index: c.q.number("index")}
+func (a *API) evalBlocking(c *call, eval readFunc) (any, uint64, error) {
+	q := blocking.Query{Index: c.params.number("index")}
 	if !a.mustWait(c, &q) {
 		value, index := eval(a.cfg.Store.View(), nil)
 		return value, index, nil
@@ -165,7 +165,7 @@ func (a *API) mustWait(c *call, q *blocking.Query) bool {
 		ctx, cancel := context.WithTimeout(c.r.Context(), blocking.LeaderTimeout)
 		defer cancel()
 		err := a.cfg.Store.Barrier(ctx, state.Default)
-		action = q.Confirmed(err, a.cfg.Store.View())
+		action = q.AfterLeaderCheck(err, a.cfg.Store.View())
 	}
 	return action == blocking.Wait
 }
@@ -197,7 +197,7 @@ func (a *API) await(c *call, poll func() (changed <-chan struct{}, done bool)) e
 
 // waitTime returns how long a blocking query may wait, including jitter.
 func (a *API) waitTime(c *call) time.Duration {
-	wait := c.q.duration("wait")
+	wait := c.params.duration("wait")
 	if wait == 0 {
 		wait = defaultWait
 	}
@@ -211,13 +211,13 @@ func (a *API) waitTime(c *call) time.Duration {
 // setReadHeaders sets the headers that describe the response's freshness. The index is
 // never 0, because a query with ?index=0 does not block.
 func (a *API) setReadHeaders(c *call, index uint64) {
-	known, age := a.cfg.Store.Contact()
+	knownLeader, age := a.cfg.Store.Contact()
 	h := c.w.Header()
 	h.Set("X-Consul-Index", strconv.FormatUint(max(index, 1), 10))
-	h.Set("X-Consul-Knownleader", strconv.FormatBool(known))
+	h.Set("X-Consul-Knownleader", strconv.FormatBool(knownLeader))
 	h.Set("X-Consul-Lastcontact", strconv.FormatInt(age.Milliseconds(), 10))
 	h.Set("X-Consul-Effective-Consistency", modeName(c.mode))
-	if c.q.flag("cached") {
+	if c.params.flag("cached") {
 		h.Set("X-Cache", "MISS")
 	}
 }

@@ -35,7 +35,7 @@ func toRegistration(r *CatalogRegistration, datacenter string, warn func(string)
 	if r.Address == "" && !r.SkipNodeUpdate {
 		return reg, Invalidf("Must provide address: the field Address is missing or empty, and SkipNodeUpdate is not set")
 	}
-	if err := cmp.Or(checkLine("Address", r.Address), checkMeta(r.NodeMeta)); err != nil {
+	if err := cmp.Or(checkSingleLine("Address", r.Address), checkMeta(r.NodeMeta)); err != nil {
 		return reg, err
 	}
 	if s := r.Service; s != nil {
@@ -51,7 +51,7 @@ func toRegistration(r *CatalogRegistration, datacenter string, warn func(string)
 		if c.CheckID == "" && c.Name == "" {
 			return reg, Invalidf("Must provide check ID: the fields CheckID and Name of a check are missing or empty")
 		}
-		if err := checkLines("Notes", c.Notes); err != nil {
+		if err := checkMultiline("Notes", c.Notes); err != nil {
 			return reg, err
 		}
 		if err := normalizeStatus(&c.Status); err != nil {
@@ -76,7 +76,7 @@ func validateServiceDefinition(d *ServiceDefinition) error {
 	}
 	err := cmp.Or(checkPort(d.Port), checkAddresses(d.Address, d.TaggedAddresses), checkMeta(d.Meta))
 	for i := range d.Checks {
-		err = cmp.Or(err, normalizeStatus(&d.Checks[i].Status), checkLines("Notes", d.Checks[i].Notes))
+		err = cmp.Or(err, normalizeStatus(&d.Checks[i].Status), checkMultiline("Notes", d.Checks[i].Notes))
 	}
 	return err
 }
@@ -85,7 +85,7 @@ func validateCheckDefinition(d *CheckDefinition) error {
 	if d.Name == "" && d.ID == "" {
 		return Invalidf("Missing check name: the field Name is missing or empty")
 	}
-	return cmp.Or(normalizeStatus(&d.Status), checkLines("Notes", d.Notes))
+	return cmp.Or(normalizeStatus(&d.Status), checkMultiline("Notes", d.Notes))
 }
 
 func checkPort(port int) error {

@@ -8,25 +8,25 @@ import (
 	"praetor/internal/apitypes"
 )
 
-func toAPINode(row *catalog.Node) Node {
-	n := Node(*row)
+func toAPINode(node *catalog.Node) Node {
+	n := Node(*node)
 	n.TaggedAddresses, n.Meta = orEmptyMap(n.TaggedAddresses), orEmptyMap(n.Meta)
 	return n
 }
 
-func toAPIService(row *catalog.Service) Service {
-	meta, extra := apitypes.FromMeta(row.Meta)
+func toAPIService(svc *catalog.Service) Service {
+	meta, kept := apitypes.FromMeta(svc.Meta)
 	return Service{
-		Kind: row.Kind, ID: row.ID, Service: row.Service, Tags: orEmpty(row.Tags), Address: row.Address,
-		TaggedAddresses: row.TaggedAddresses, Meta: orEmptyMap(meta), Port: row.Port, Weights: row.Weights,
-		EnableTagOverride: row.EnableTagOverride, KeptFields: withMeshDefaults(extra),
-		CreateIndex: row.CreateIndex, ModifyIndex: row.ModifyIndex,
+		Kind: svc.Kind, ID: svc.ID, Service: svc.Service, Tags: orEmpty(svc.Tags), Address: svc.Address,
+		TaggedAddresses: svc.TaggedAddresses, Meta: orEmptyMap(meta), Port: svc.Port, Weights: svc.Weights,
+		EnableTagOverride: svc.EnableTagOverride, KeptFields: withMeshDefaults(kept),
+		CreateIndex: svc.CreateIndex, ModifyIndex: svc.ModifyIndex,
 	}
 }
 
 func toCatalogService(i catalog.Instance) CatalogService {
 	n, s := i.Node, i.Service
-	meta, extra := apitypes.FromMeta(s.Meta)
+	meta, kept := apitypes.FromMeta(s.Meta)
 	return CatalogService{
 		ID: n.ID, Node: n.Node, Address: n.Address, Datacenter: n.Datacenter,
 		TaggedAddresses: orEmptyMap(n.TaggedAddresses), NodeMeta: orEmptyMap(n.Meta),
@@ -34,16 +34,16 @@ func toCatalogService(i catalog.Instance) CatalogService {
 		ServiceAddress: s.Address, ServiceTaggedAddresses: s.TaggedAddresses,
 		ServiceWeights: s.Weights, ServiceMeta: orEmptyMap(meta), ServicePort: s.Port,
 		ServiceEnableTagOverride: s.EnableTagOverride,
-		ServiceProxy:             extra.Proxy, ServiceConnect: extra.Connect,
-		ServiceSocketPath: extra.SocketPath, ServiceLocality: extra.Locality,
+		ServiceProxy:             kept.Proxy, ServiceConnect: kept.Connect,
+		ServiceSocketPath: kept.SocketPath, ServiceLocality: kept.Locality,
 		CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,
 	}
 }
 
 func toAgentService(s *catalog.Service, datacenter string) AgentService {
-	meta, extra := apitypes.FromMeta(s.Meta)
+	meta, kept := apitypes.FromMeta(s.Meta)
 	return AgentService{
-		Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: orEmpty(s.Tags), Meta: orEmptyMap(meta), KeptFields: extra,
+		Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: orEmpty(s.Tags), Meta: orEmptyMap(meta), KeptFields: kept,
 		Port: s.Port, Address: s.Address, TaggedAddresses: s.TaggedAddresses, Weights: s.Weights,
 		EnableTagOverride: s.EnableTagOverride, Datacenter: datacenter,
 	}

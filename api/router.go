@@ -26,7 +26,7 @@ type route struct {
 	local      bool     // served by every agent; other routes need the Store
 	global     bool     // the response covers all datacenters, so ?dc= has no effect
 	crossDC    bool     // a local route that ?dc= still forwards to another datacenter
-	deletes    bool     // PUT deletes data, so it is as strict as DELETE
+	putDeletes bool     // PUT deletes data, so it is as strict as DELETE
 	leaderless bool     // works without a leader, even without ?stale
 	methods    []method
 	stats      *routeStats // request metrics
@@ -59,10 +59,10 @@ func (r *route) allow() string {
 // router finds routes by path. It uses maps rather than an http.ServeMux, because a key
 // may be any string, such as "a//b", and ServeMux would redirect to the cleaned path.
 type router struct {
-	all      []*route
-	exact    map[string]*route // by path; prefixes also appear without the trailing slash
-	prefixes map[string]*route
-	longest  int // length of the longest prefix
+	all          []*route
+	exact        map[string]*route // by path; prefixes also appear without the trailing slash
+	prefixes     map[string]*route
+	maxPrefixLen int // length of the longest prefix
 }
 
 // newRouter returns a router with all routes of all groups.
@@ -79,7 +79,7 @@ func newRouter(groups ...[]route) router {
 			continue
 		}
 		rt.prefixes[r.path] = r
-		rt.longest = max(rt.longest, len(r.path))
+		rt.maxPrefixLen = max(rt.maxPrefixLen, len(r.path))
 		if rt.exact[short] == nil {
 			rt.exact[short] = r
 		}
@@ -99,7 +99,7 @@ func (rt *router) find(path string) (r *route, rest string) {
 	if r := rt.exact[path]; r != nil {
 		return r, ""
 	}
-	for end := min(len(path), rt.longest); end > 0; end-- {
+	for end := min(len(path), rt.maxPrefixLen); end > 0; end-- {
 		if path[end-1] != '/' {
 			continue
 		}
@@ -126,7 +126,7 @@ func (rt *router) cleanPath(r *http.Request) *http.Request {
 	for u.RawPath = ""; ; {
 		route, rest := rt.find(u.Path)
 		i := strings.Index(u.Path, "//")
-		if route != nil && (i < 0 || route.path == kvPath || route.deletes || !strings.HasPrefix(rest, "/")) {
+		if route != nil && (i < 0 || route.path == kvPath || route.putDeletes || !strings.HasPrefix(rest, "/")) {
 			break
 		}
 		if i < 0 {

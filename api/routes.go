@@ -39,7 +39,7 @@ func Everywhere() []Parameter { return describeParams(commonParams) }
 // describeParams returns a Parameter for each of the space-separated names.
 func describeParams(names string) []Parameter {
 	return mapSlice(strings.Fields(names), func(name string) Parameter {
-		return Parameter{name, paramTypeNames[parameters[name]]}
+		return Parameter{name, paramTypeNames[knownParams[name]]}
 	})
 }
 

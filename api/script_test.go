@@ -54,9 +54,9 @@ type world struct {
 
 func newWorld() *world {
 	w := &world{store: apitest.NewStore(), agent: &apitest.Agent{}}
-	seeds := byte(0)
+	seedCount := byte(0)
 	w.api = api.New(api.Config{Datacenter: "dc1", Agent: w.agent, Store: w.store,
-		Seed:      func() (seed [32]byte) { seeds++; seed[15] = seeds; return seed },
+		Seed:      func() (seed [32]byte) { seedCount++; seed[15] = seedCount; return seed },
 		Elsewhere: remoteDatacenters,
 		Jitter:    func(time.Duration) time.Duration { return 0 },
 		Now:       func() time.Time { return time.Date(2030, 1, 2, 13, 0, 0, 0, time.UTC) }})
@@ -82,7 +82,7 @@ func remoteDatacenters(context.Context) catalog.Elsewhere {
 func (w *world) run(c script.Command) string {
 	switch c.Verb {
 	case "store":
-		return configure(w.store, c)
+		return runStore(w.store, c)
 	case "acl":
 		*w = *newACLWorld(context.Background(), c.Arg(0) == "allow", c.Has("list"))
 		if !c.Has("fresh") {
@@ -102,24 +102,24 @@ func (w *world) run(c script.Command) string {
 		w.store.Health.Healthy, w.store.Health.FailureTolerance = false, 0
 		return ""
 	case "modes":
-		return modes(w.store)
+		return runModes(w.store)
 	case "upload":
-		return upload(w.api, c)
+		return runUpload(w.api, c)
 	case "from":
-		return exchange(api.TranslateAddresses(c.Arg(0), w.api), httptest.NewRequest("GET", target(c, 1), nil))
+		return serveAndRender(api.TranslateAddresses(c.Arg(0), w.api), httptest.NewRequest("GET", requestTarget(c, 1), nil))
 	case "filter":
 		return runFilter(w.api, c)
 	case "reap":
-		return reap(w.store, c.Arg(0))
+		return runReap(w.store, c.Arg(0))
 	}
-	r := httptest.NewRequest(c.Verb, target(c, 0), strings.NewReader(c.Input))
+	r := httptest.NewRequest(c.Verb, requestTarget(c, 0), strings.NewReader(c.Input))
 	r.Header.Set("X-Consul-Token", w.secret)
-	return exchange(w.api, r)
+	return serveAndRender(w.api, r)
 }
 
-// target returns the request's path and query, which is argument i. The script parser
+// requestTarget returns the request's path and query, which is argument i. The script parser
 // treats an argument that contains "=" as a named argument, so target reassembles it.
-func target(c script.Command, i int) string {
+func requestTarget(c script.Command, i int) string {
 	for k, v := range c.Named {
 		if strings.HasPrefix(k, "/") {
 			return k + "=" + v
@@ -128,8 +128,8 @@ func target(c script.Command, i int) string {
 	return c.Arg(i)
 }
 
-// exchange serves a request and returns the rendered response.
-func exchange(h http.Handler, r *http.Request) string {
+// serveAndRender serves a request and returns the rendered response.
+func serveAndRender(h http.Handler, r *http.Request) string {
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)
 	return render(w)
@@ -157,7 +157,7 @@ func render(w *httptest.ResponseRecorder) string {
 	return b.String() + w.Body.String()
 }
 
-func reap(s *apitest.Store, upTo string) string {
+func runReap(s *apitest.Store, upTo string) string {
 	n, err := strconv.ParseUint(upTo, 10, 64)
 	if err != nil {
 		return err.Error()
@@ -171,7 +171,7 @@ func reap(s *apitest.Store, upTo string) string {
 // runFilter sends a GET request with a filter and lists the names of the elements in
 // the response.
 func runFilter(h http.Handler, c script.Command) string {
-	target := target(c, 0)
+	target := requestTarget(c, 0)
 	sep := "?"
 	if strings.Contains(target, "?") {
 		sep = "&"
@@ -219,7 +219,7 @@ func elementNames(resp any) []string {
 	return names
 }
 
-func configure(s *apitest.Store, c script.Command) string {
+func runStore(s *apitest.Store, c script.Command) string {
 	if c.Has("known") {
 		s.Known = c.Named["known"] == "true"
 	}
@@ -231,7 +231,7 @@ func configure(s *apitest.Store, c script.Command) string {
 	return ""
 }
 
-func modes(s *apitest.Store) string {
+func runModes(s *apitest.Store) string {
 	names := map[state.ReadMode]string{state.Default: "default", state.Stale: "stale", state.Consistent: "consistent"}
 	var list []string
 	for _, m := range s.Modes() {
@@ -252,13 +252,13 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func upload(h http.Handler, c script.Command) string {
+func runUpload(h http.Handler, c script.Command) string {
 	size := c.Int("bytes", 0)
 	body := &countingReader{Reader: strings.NewReader(strings.Repeat("x", size))}
-	r := httptest.NewRequest("PUT", target(c, 0), body)
+	r := httptest.NewRequest("PUT", requestTarget(c, 0), body)
 	r.ContentLength = int64(size)
 	if c.Has("chunked") {
 		r.ContentLength = -1
 	}
-	return exchange(h, r) + fmt.Sprintf("\n(%d bytes were read)", body.n)
+	return serveAndRender(h, r) + fmt.Sprintf("\n(%d bytes were read)", body.n)
 }

@@ -85,14 +85,14 @@ func TestOversizedBodyIsRejectedUnread(t *testing.T) {
 // A client that sends its whole body before reading still receives the error response.
 func TestOversizedBodyIsRejectedWhileClientSends(t *testing.T) {
 	_, addr := serve(t, t.Context(), api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: apitest.NewStore()}))
-	for _, head := range []string{"Content-Length: %d\r\n\r\n", "Transfer-Encoding: chunked\r\n\r\n%x\r\n"} {
+	for _, framing := range []string{"Content-Length: %d\r\n\r\n", "Transfer-Encoding: chunked\r\n\r\n%x\r\n"} {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
 		const size = 8 << 20
-		fmt.Fprintf(conn, "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\n"+head, size)
+		fmt.Fprintf(conn, "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\n"+framing, size)
 		if _, err := conn.Write(make([]byte, size)); err != nil {
 			t.Fatalf("while sending: %v", err)
 		}
@@ -220,7 +220,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add("PUT", "/v1/txn", `[{"Check":{"Verb":"set","Check":{"Node":"n","CheckID":"c"}}}]`)
 	f.Add("PUT", "/v1/session/create", `{"Node":"n","TTL":"10s"}`)
 	f.Add("POST", "/v1/query", `{"Name":"q","Service":{"Service":"s"}}`)
-	known := []int{200, 400, 404, 405, 409, 413, 500, 503}
+	documentedStatuses := []int{200, 400, 404, 405, 409, 413, 500, 503}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // make blocking queries return immediately
 	a := api.New(api.Config{Datacenter: "dc1", Store: apitest.NewStore(), Agent: &apitest.Agent{}})
@@ -231,7 +231,7 @@ func FuzzRequest(f *testing.F) {
 		}
 		w := httptest.NewRecorder()
 		a.ServeHTTP(w, r)
-		if !slices.Contains(known, w.Code) {
+		if !slices.Contains(documentedStatuses, w.Code) {
 			t.Errorf("%s %q: %d %s", method, target, w.Code, w.Body)
 		}
 		if w.Code >= 400 && w.Body.Len() == 0 && !strings.HasPrefix(r.URL.Path, "/v1/kv") {

@@ -26,7 +26,7 @@ func (a *API) sessionRoutes() []route {
 	write := func(perm *permission, h handler) []method { return []method{{"PUT", "", perm, h}} }
 	return []route{
 		{path: sessionCreatePath, audience: anyone, methods: write(newSessionWrite, a.sessionCreate)},
-		{path: "/v1/session/destroy/", audience: anyone, deletes: true, methods: write(sessionWrite, a.sessionDestroy)},
+		{path: "/v1/session/destroy/", audience: anyone, putDeletes: true, methods: write(sessionWrite, a.sessionDestroy)},
 		{path: "/v1/session/renew/", audience: anyone, methods: write(sessionWrite, a.sessionRenew)},
 		{path: "/v1/session/info/", audience: anyone, methods: read(a.sessionInfo)},
 		{path: "/v1/session/node/", audience: anyone, methods: read(a.sessionNode)},
@@ -133,8 +133,8 @@ func (s *sessionCheck) UnmarshalJSON(b []byte) error {
 // interpreted as seconds, since a delay of a few nanoseconds would be useless.
 type lockDelay time.Duration
 
-// minNanoseconds is the smallest number that is interpreted as nanoseconds.
-const minNanoseconds = 1000
+// minLockDelayNanos is the smallest number that is interpreted as nanoseconds.
+const minLockDelayNanos = 1000
 
 // UnmarshalJSON treats "15s", 15 and 15000000000 as equivalent.
 func (d *lockDelay) UnmarshalJSON(b []byte) error {
@@ -150,7 +150,7 @@ func (d *lockDelay) UnmarshalJSON(b []byte) error {
 		}
 		n = float64(parsed)
 	}
-	if n < minNanoseconds {
+	if n < minLockDelayNanos {
 		n *= float64(time.Second)
 	}
 	if n < 0 {
@@ -193,7 +193,7 @@ func (a *API) sessionCreate(c *call) (any, error) {
 // newSession builds the session that req describes.
 func (a *API) newSession(c *call, req sessionRequest) (*kv.Session, error) {
 	if req.Node == "" && fromOtherDatacenter(c.r) {
-		if err := req.detach(a.cfg.Datacenter); err != nil {
+		if err := req.makeNodeless(a.cfg.Datacenter); err != nil {
 			return nil, err
 		}
 		if a.cfg.Store.Level() < state.NodelessLevel {
@@ -225,11 +225,11 @@ func (a *API) newSession(c *call, req sessionRequest) (*kv.Session, error) {
 	return session, nil
 }
 
-// detach adapts a request that has no Node and is bound for another datacenter. The
+// makeNodeless adapts a request that has no Node and is bound for another datacenter. The
 // caller's agent is not a node there, and the health of whichever server responds says
 // nothing about the caller. Only a TTL can therefore invalidate the session when its
 // holder dies.
-func (s *sessionRequest) detach(datacenter string) error {
+func (s *sessionRequest) makeNodeless(datacenter string) error {
 	if s.NodeChecks == nil {
 		s.NodeChecks = []string{} // suppress the default check
 	}
@@ -242,14 +242,14 @@ func (s *sessionRequest) detach(datacenter string) error {
 	return nil
 }
 
-// detachOutgoing applies detach before a request is forwarded, because the other
+// makeOutgoingSessionNodeless applies detach before a request is forwarded, because the other
 // datacenter may run an older release that does not.
-func detachOutgoing(c *call, datacenter string) error {
+func makeOutgoingSessionNodeless(c *call, datacenter string) error {
 	req, err := c.decodeSession()
 	if err != nil || req.Node != "" {
 		return err
 	}
-	if err := req.detach(datacenter); err != nil {
+	if err := req.makeNodeless(datacenter); err != nil {
 		return err
 	}
 	body, err := json.Marshal(req)
@@ -285,7 +285,7 @@ func (a *API) sessionDestroy(c *call) (any, error) {
 	if err := cmd.Validate(); err != nil {
 		return nil, Invalidf("%v", err)
 	}
-	return boolOrError(a.write(c, state.KVCommand(cmd)))
+	return responseForWrite(a.write(c, state.KVCommand(cmd)))
 }
 
 // sessionRenew resets a session's TTL and returns the session.
@@ -322,11 +322,11 @@ func (a *API) sessionInfo(c *call) (any, error) {
 }
 
 func (a *API) sessionNode(c *call) (any, error) {
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return nil, Invalidf("Missing node name: the path is /v1/session/node/NODE")
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		all, index := v.KV.NodeSessions(c.rest, w)
+		all, index := v.KV.NodeSessions(c.pathArg, w)
 		return readableSessions(c, all...), index
 	})
 }
@@ -340,8 +340,8 @@ func (a *API) sessionList(c *call) (any, error) {
 
 // sessionID returns the session ID in the path.
 func sessionID(c *call) (string, error) {
-	if c.rest == "" {
+	if c.pathArg == "" {
 		return "", Invalidf("Missing session: add the session ID to the end of the path")
 	}
-	return c.rest, nil
+	return c.pathArg, nil
 }

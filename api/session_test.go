@@ -49,20 +49,20 @@ func TestSessionBelongsToOriginatingAgent(t *testing.T) {
 
 // The request may come from a datacenter that runs an older release and forwards it
 // unchanged.
-func TestSessionFromAnotherDatacenterDoesNotDependOnTheServer(t *testing.T) {
+func TestRemoteSessionIsIndependentOfServerHealth(t *testing.T) {
 	for _, tc := range []struct {
-		body   string
-		old    bool // a local server runs an older release
-		status int
-		node   string
-		checks int
+		body         string
+		hasOldServer bool // a local server runs an older release
+		status       int
+		node         string
+		checks       int
 	}{
 		{body: "", status: 400},
 		{body: `{"NodeChecks": []}`, status: 400},
 		{body: `{"TTL": "1m", "Checks": ["serfHealth"]}`, status: 400},
 		{body: `{"TTL": "1m", "ServiceChecks": [{"ID": "web"}]}`, status: 400},
 		{body: `{"TTL": "1m"}`, status: 200, node: kv.NoNode},
-		{body: `{"TTL": "1m"}`, old: true, status: 200, node: "n1"},
+		{body: `{"TTL": "1m"}`, hasOldServer: true, status: 200, node: "n1"},
 		{body: `{"Node": "n1"}`, status: 200, node: "n1", checks: 1},
 	} {
 		w := newWorld()
@@ -73,7 +73,7 @@ func TestSessionFromAnotherDatacenterDoesNotDependOnTheServer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.store.Old = tc.old
+		w.store.Old = tc.hasOldServer
 		rec, r := httptest.NewRecorder(), httptest.NewRequest("PUT", "/v1/session/create?dc=dc1", strings.NewReader(tc.body))
 		r.Header.Set("X-Praetor-Datacenter", "dc2")
 		if w.api.ServeHTTP(rec, r); rec.Code != tc.status {

@@ -40,7 +40,7 @@ func (p pipeListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 func TestSlowClientsAreDisconnected(t *testing.T) {
 	for _, test := range []struct {
 		name, sends string
-		after       time.Duration
+		wantTimeout time.Duration
 		wantResp    string
 		trickles    bool
 	}{
@@ -76,8 +76,8 @@ func TestSlowClientsAreDisconnected(t *testing.T) {
 				if err != nil && !errors.Is(err, io.ErrClosedPipe) {
 					t.Fatal(err)
 				}
-				if elapsed := time.Since(startTime); elapsed < test.after || elapsed > test.after+time.Second {
-					t.Errorf("disconnected after %v, want %v", elapsed, test.after)
+				if elapsed := time.Since(startTime); elapsed < test.wantTimeout || elapsed > test.wantTimeout+time.Second {
+					t.Errorf("disconnected after %v, want %v", elapsed, test.wantTimeout)
 				}
 				if !strings.Contains(string(resp), test.wantResp) {
 					t.Errorf("got %q, want %q", resp, test.wantResp)

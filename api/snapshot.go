@@ -22,7 +22,7 @@ const snapshotPath = "/v1/snapshot"
 
 // snapshotRoutes returns the route that saves and restores the cluster's state.
 func (a *API) snapshotRoutes() []route {
-	return []route{{path: snapshotPath, audience: anyone, deletes: true, methods: []method{
+	return []route{{path: snapshotPath, audience: anyone, putDeletes: true, methods: []method{
 		{"GET", "format", aclWrite, a.snapshotSave},
 		{"PUT", "", aclWrite, a.snapshotRestore},
 	}}}
@@ -31,7 +31,7 @@ func (a *API) snapshotRoutes() []route {
 // snapshotSave returns an archive of the state. The view is immutable, so a slow client
 // does not hold up the server.
 func (a *API) snapshotSave(c *call) (any, error) {
-	v, err := a.view(c)
+	v, err := a.viewForRead(c)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (a *API) snapshotSave(c *call) (any, error) {
 	}
 	servers, index := a.cfg.Store.RaftServers()
 	meta := archive.Meta{ID: fmt.Sprintf("%d-%d", v.Term, v.ClientIndex()), Index: v.ClientIndex(), Term: v.Term, ConfigurationIndex: index}
-	switch format := c.q.text("format"); {
+	switch format := c.params.text("format"); {
 	case format != "" && format != "1":
 		return nil, Invalidf("Invalid format %q: use 1 for the first release's format, or omit the parameter", format)
 	case format == "" && a.cfg.Store.Level() > state.FirstLevel: // every server can restore it
@@ -59,12 +59,12 @@ func (a *API) snapshotSave(c *call) (any, error) {
 	}), nil
 }
 
-// archiveTimeout limits how long a client may take to upload an archive. loadTimeout
+// archiveUploadTimeout limits how long a client may take to upload an archive. restoreLoadTimeout
 // limits how long the servers may take to load the state in it.
 const (
-	archiveTimeout = 30 * time.Minute
-	loadTimeout    = 10 * time.Minute
-	restoreRetry   = 50 * time.Millisecond
+	archiveUploadTimeout = 30 * time.Minute
+	restoreLoadTimeout   = 10 * time.Minute
+	restoreRetryInterval = 50 * time.Millisecond
 )
 
 // snapshotRestore replaces the state with the one in the uploaded archive. The archive
@@ -73,7 +73,7 @@ const (
 // snapshotRestore returns an error, nothing has changed, unless the outcome of that
 // final write is unknown.
 func (a *API) snapshotRestore(c *call) (any, error) {
-	target := state.Target{Datacenter: a.cfg.Datacenter, Secondary: a.cfg.Access != nil && a.cfg.Access.Secondary()}
+	target := state.RestoreTarget{Datacenter: a.cfg.Datacenter, Secondary: a.cfg.Access != nil && a.cfg.Access.IsSecondary()}
 	u := newUpload(a.cfg.Store.Level(), target, a.cfg.Seed())
 	var restoreErr error
 	_, err := archive.Scan(c.r.Body, func(saved io.Reader, size int64) error {
@@ -128,7 +128,7 @@ type upload struct {
 }
 
 // newUpload returns an upload that uses the newest commands that all servers support.
-func newUpload(level state.Level, target state.Target, random [32]byte) *upload {
+func newUpload(level state.Level, target state.RestoreTarget, random [32]byte) *upload {
 	u := &upload{id: binary.LittleEndian.Uint64(random[:])>>1 | 1, checksum: sha256.New(), level: level}
 	if level < state.BackupLevel {
 		u.begin, u.chunk, u.commit, u.abort = state.BeginRestoreCommand, state.RestoreChunkCommand, state.CommitRestoreCommand, state.AbortRestoreCommand
@@ -185,7 +185,7 @@ func (a *API) restore(c *call, u *upload) error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(c.r.Context(), loadTimeout)
+	ctx, cancel := context.WithTimeout(c.r.Context(), restoreLoadTimeout)
 	defer cancel()
 	for {
 		before := a.cfg.Store.View()
@@ -199,7 +199,7 @@ func (a *API) restore(c *call, u *upload) error {
 			return nil
 		}
 		select { // the leader is still loading the state
-		case <-time.After(restoreRetry):
+		case <-time.After(restoreRetryInterval):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -218,15 +218,15 @@ func restoreNotes(res state.Result, level state.Level, before *state.View) (note
 	}
 	report := state.Report{}
 	sessions, _ := before.KV.Sessions(nil)
-	for _, x := range sessions {
-		for _, key := range before.KV.Held(x.ID) {
+	for _, session := range sessions {
+		for _, key := range before.KV.Held(session.ID) {
 			report.Add(key, "locked key not preserved: it now has the backup's value or was deleted")
 		}
 	}
 	msg := "a server runs an older release, so this restore cannot list everything that it skipped"
 	if level < state.BackupLevel {
 		msg += "; sessions, locks and agent nodes were restored from the backup"
-	} else if before.ACL.Used() {
+	} else if before.ACL.WasModified() {
 		msg += "; tokens and policies are omitted if the backup is from a secondary datacenter"
 	}
 	return append(report.Notes(), state.Note{What: msg + ". To avoid this, upgrade all servers before a restore"})
@@ -235,22 +235,22 @@ func restoreNotes(res state.Result, level state.Level, before *state.View) (note
 // aclDisabledNotes returns a warning if the restored state contains tokens but ACLs are
 // disabled.
 func (a *API) aclDisabledNotes(c *call) []state.Note {
-	if a.cfg.Access != nil || a.cfg.Store.Barrier(c.r.Context(), state.Default) != nil || !a.cfg.Store.View().ACL.Used() {
+	if a.cfg.Access != nil || a.cfg.Store.Barrier(c.r.Context(), state.Default) != nil || !a.cfg.Store.View().ACL.WasModified() {
 		return nil
 	}
 	return []state.Note{{What: "the state contains tokens, but ACLs are disabled on this server: anyone can read all data and get the token secrets from a snapshot. Enable ACLs"}}
 }
 
-// maxNotes limits the number of headers in the response to a restore. Only a Consul
+// maxRestoreNotes limits the number of headers in the response to a restore. Only a Consul
 // backup with many different kinds of invalid records produces more notes.
-const maxNotes = 64
+const maxRestoreNotes = 64
 
 // reportRestore sends each note as a Warning header, because clients expect an empty
 // body. The count header lets clients confirm that there was nothing to report.
 func (c *call) reportRestore(notes []state.Note) {
 	h := c.w.Header()
 	h.Set("X-Praetor-Restore-Notes", strconv.Itoa(len(notes)))
-	if excess := len(notes) - maxNotes; excess > 0 { // drop import notes, which come first
+	if excess := len(notes) - maxRestoreNotes; excess > 0 { // drop import notes, which come first
 		notes = append(notes[excess:], state.Note{What: fmt.Sprintf("%d more notes: 'praetor snapshot inspect' lists them", excess)})
 	}
 	for _, n := range notes {

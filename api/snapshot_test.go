@@ -37,20 +37,20 @@ func TestSnapshotIsSavedAndRestored(t *testing.T) {
 		t.Fatalf("%d, %v", w.Code, w.Header())
 	}
 	file := w.Body.Bytes()
-	meta, saved, err := archive.Read(bytes.NewReader(file), state.MaxRestore)
+	meta, saved, err := archive.Read(bytes.NewReader(file), state.MaxRestoreSize)
 	if err != nil || meta.Index != 15 || len(meta.Configuration.Servers) != 3 || len(saved) < 5*len(large) {
 		t.Fatalf("%+v, %d bytes, %v", meta, len(saved), err)
 	}
 	store.Put("k0", "changed")
 	before := store.View().KV.Hash()
-	var foreign bytes.Buffer
-	if err := archive.Write(&foreign, archive.Meta{}, func(w io.Writer) error {
+	var truncatedConsul bytes.Buffer
+	if err := archive.Write(&truncatedConsul, archive.Meta{}, func(w io.Writer) error {
 		_, err := io.WriteString(w, "\x81\xa9LastIndex\x0c") // the start of a Consul snapshot
 		return err
 	}); err != nil {
 		t.Fatal(err)
 	}
-	for _, body := range [][]byte{nil, []byte("x"), file[:len(file)-1], file[:len(file)/2], foreign.Bytes()} {
+	for _, body := range [][]byte{nil, []byte("x"), file[:len(file)-1], file[:len(file)/2], truncatedConsul.Bytes()} {
 		if w := putSnapshot(a, body); w.Code != 400 || store.View().KV.Hash() != before {
 			t.Errorf("%d bytes: %d %s", len(body), w.Code, w.Body)
 		}
@@ -77,7 +77,7 @@ type slowLoadingStore struct {
 
 func (s *slowLoadingStore) Write(ctx context.Context, cmd []byte) (state.Result, error) {
 	const headerLen = 3 // the level, the kind and the operation
-	if bytes.HasPrefix(cmd, state.MergeBackupCommand(1, state.Target{})[:headerLen]) && s.retriesLeft > 0 {
+	if bytes.HasPrefix(cmd, state.MergeBackupCommand(1, state.RestoreTarget{})[:headerLen]) && s.retriesLeft > 0 {
 		s.retriesLeft--
 		return state.Result{}, nil
 	}
@@ -99,17 +99,17 @@ func TestRestoreWaitsUntilLeaderHasLoadedState(t *testing.T) {
 	}
 }
 
-// olderCluster is a store in a cluster where one server runs Praetor's second release.
-type olderCluster struct{ *apitest.Store }
+// mixedVersionStore is a store in a cluster where one server runs Praetor's second release.
+type mixedVersionStore struct{ *apitest.Store }
 
-func (olderCluster) Level() state.Level { return state.ACLLevel }
+func (mixedVersionStore) Level() state.Level { return state.ACLLevel }
 
 func TestRestoreReportsLockedKeys(t *testing.T) {
 	for _, older := range []bool{false, true} {
 		store := apitest.NewStore()
 		cfg, value, want := api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store}, "now", "key kept"
 		if older {
-			cfg.Store, value, want = olderCluster{store}, "then", "locked key not preserved"
+			cfg.Store, value, want = mixedVersionStore{store}, "then", "locked key not preserved"
 		}
 		a := api.New(cfg)
 		do := func(method, target, body string) *httptest.ResponseRecorder {

@@ -24,8 +24,8 @@ func TestBlockingQueryIgnoresInvisibleChanges(t *testing.T) {
 		service("w1", "v1", "80"), service("w2", "v2", "80"), check("w1", "critical", "down"), check("w2", "passing", "up"),
 	}
 	for _, test := range []struct {
-		target        string
-		hidden, shown write
+		target             string
+		invisible, visible write
 	}{
 		{"/v1/health/service/web?passing", check("w1", "critical", "still down"), check("w1", "passing", "up")},
 		{"/v1/health/service/web?tag=v1", check("w2", "passing", "still up"), check("w1", "critical", "still down")},
@@ -47,9 +47,9 @@ func TestBlockingQueryIgnoresInvisibleChanges(t *testing.T) {
 				a.ServeHTTP(before, httptest.NewRequest("GET", test.target, nil))
 				w := startQuery(a, test.target+"&index="+before.Header().Get("X-Consul-Index"))
 				w.wantBlocked(t)
-				put(t, a, test.hidden.path, test.hidden.body)
+				put(t, a, test.invisible.path, test.invisible.body)
 				w.wantBlocked(t)
-				put(t, a, test.shown.path, test.shown.body)
+				put(t, a, test.visible.path, test.visible.body)
 				w.wantResponse(t, 0, "19")
 				if w.Body.String() == before.Body.String() {
 					t.Errorf("query returned an unchanged response: %s", strings.TrimSpace(w.Body.String()))

@@ -12,7 +12,7 @@ import (
 	"praetor/internal/state"
 )
 
-// TestTable runs testdata/table/*.txt, which exercise every method of every route
+// TestRouteTable runs testdata/table/*.txt, which exercise every method of every route
 // in every consistency mode. Each file covers a group of routes on its own cluster.
 // In addition to the commands of TestScripts, the files can use these:
 //
@@ -24,55 +24,55 @@ import (
 //	                        are all rejected; prints what the route accepts
 //
 // The test fails if a route or method is not covered.
-func TestTable(t *testing.T) {
-	table := &table{t: t, rows: map[string]bool{}}
+func TestRouteTable(t *testing.T) {
+	coverage := &routeCoverage{t: t, rows: map[string]bool{}}
 	files := 0
 	script.RunDir(t, "testdata/table", "*.txt", func(t *testing.T) func(script.Command) string {
 		files++
-		return table.newRunner(t)
+		return coverage.newRunner(t)
 	})
 	if all, _ := filepath.Glob("testdata/table/*.txt"); files < len(all) {
 		return // -run selected only some of the files
 	}
-	for _, row := range table.missingRows() {
+	for _, row := range coverage.missingRows() {
 		t.Errorf("testdata/table is missing a row for: %s", row)
 	}
 }
 
-// table records which cases the files cover.
-type table struct {
+// routeCoverage records which cases the files cover.
+type routeCoverage struct {
 	t    *testing.T
 	api  *api.API
 	rows map[string]bool // "good GET /v1/kv/"
 }
 
 // newRunner returns the function that runs the commands of one file.
-func (tb *table) newRunner(t *testing.T) func(script.Command) string {
+func (rc *routeCoverage) newRunner(t *testing.T) func(script.Command) string {
 	w := newWorld()
-	tb.api = w.api
-	saved := "" // the body of the last download
+	rc.api = w.api
+	lastDownload := "" // the body of the last download
 	return func(c script.Command) string {
-		method, target := c.Arg(0), target(c, 1)
+		method, target := c.Arg(0), requestTarget(c, 1)
 		if c.Input == "(the download)" {
-			c.Input = saved
+			c.Input = lastDownload
 		}
 		switch c.Verb {
 		case "good", "missing", "bad":
-			route, ok := tb.api.RouteOf(strings.Split(target, "?")[0])
+			route, ok := rc.api.RouteOf(strings.Split(target, "?")[0])
 			if !ok {
 				t.Fatalf("%s: no route for %s", c.Pos, target)
 			}
-			tb.rows[c.Verb+" "+method+" "+route.Path] = true
-			return tb.runRow(t, w, c, method, target, route, &saved)
+			rc.rows[c.Verb+" "+method+" "+route.Path] = true
+			return rc.runRow(t, w, c, method, target, route, &lastDownload)
 		case "refused":
-			tb.rows["refused "+c.Arg(0)] = true
+			rc.rows["refused "+c.Arg(0)] = true
 			return checkRejections(t, w.api, c.Arg(0))
 		}
 		return w.run(c)
 	}
 }
 
-func (tb *table) runRow(t *testing.T, w *world, c script.Command, method, target string, route api.Route, saved *string) string {
+func (rc *routeCoverage) runRow(t *testing.T, w *world, c script.Command, method, target string, route api.Route, lastDownload *string) string {
 	send := func(target string) (*httptest.ResponseRecorder, string) {
 		w.store.Modes() // discard the barriers of earlier requests
 		rec := httptest.NewRecorder()
@@ -83,8 +83,8 @@ func (tb *table) runRow(t *testing.T, w *world, c script.Command, method, target
 	}
 	rec, output := send(target)
 	if rec.Header().Get("Content-Type") == "application/octet-stream" {
-		*saved = rec.Body.String()
-		output = strings.Replace(output, *saved, "(a download)", 1)
+		*lastDownload = rec.Body.String()
+		output = strings.Replace(output, *lastDownload, "(a download)", 1)
 	}
 	if c.Verb == "good" && rec.Code != 200 || c.Verb == "bad" && (rec.Code < 400 || rec.Code > 499 || rec.Code == 404 || rec.Code == 405) {
 		t.Errorf("%s: got %d %s, which is the wrong status for a %s request", c.Pos, rec.Code, rec.Body, c.Verb)
@@ -107,7 +107,7 @@ func (tb *table) runRow(t *testing.T, w *world, c script.Command, method, target
 		if rec.Header().Get("Content-Type") == "application/octet-stream" {
 			got = strings.Replace(got, rec.Body.String(), "(a download)", 1)
 		}
-		output = strings.TrimSuffix(output, "\n") + "\n?" + mode.name + ": " + difference(output, got)
+		output = strings.TrimSuffix(output, "\n") + "\n?" + mode.name + ": " + addedLines(output, got)
 	}
 	return output
 }
@@ -120,8 +120,8 @@ func withParam(target, parameter string) string {
 	return target + "?" + parameter
 }
 
-// difference returns the lines of b that are not in a.
-func difference(a, b string) string {
+// addedLines returns the lines of b that are not in a.
+func addedLines(a, b string) string {
 	known := strings.Split(strings.TrimSuffix(a, "\n"), "\n")
 	var added []string
 	for _, line := range strings.Split(strings.TrimSuffix(b, "\n"), "\n") {
@@ -152,7 +152,7 @@ func checkRejections(t *testing.T, a *api.API, path string) string {
 	}
 	allow := send("OPTIONS", path, 200).Header().Get("Allow")
 	for _, method := range []string{"GET", "PUT", "POST", "DELETE", "PATCH"} {
-		if slices.Contains(route.Names(), method) {
+		if slices.Contains(route.MethodNames(), method) {
 			continue
 		}
 		if w := send(method, path, 405); w.Header().Get("Allow") != allow {
@@ -172,22 +172,22 @@ func checkRejections(t *testing.T, a *api.API, path string) string {
 	return strings.Join(lines, "\n")
 }
 
-// exempt lists the rows that the table cannot contain, with the reason for each.
-var exempt = map[string]string{
+// exemptRows lists the rows that the table cannot contain, with the reason for each.
+var exemptRows = map[string]string{
 	"good PUT /v1/operator/datacenter/accept/": "it needs several datacenters; package agent tests it",
 	"good GET /v1/agent/metrics/stream":        "it never ends; see TestMetricsAreStreamedUntilClientDisconnects",
 }
 
 // missingRows returns the required rows that no file contains, sorted.
-func (tb *table) missingRows() (rows []string) {
+func (rc *routeCoverage) missingRows() (rows []string) {
 	require := func(row string) {
-		if !tb.rows[row] && exempt[row] == "" {
+		if !rc.rows[row] && exemptRows[row] == "" {
 			rows = append(rows, row)
 		}
 	}
-	for _, r := range tb.api.Routes() {
+	for _, r := range rc.api.Routes() {
 		require("refused " + r.Path)
-		for _, method := range r.Names() {
+		for _, method := range r.MethodNames() {
 			require("good " + method + " " + r.Path)
 			if strings.HasSuffix(r.Path, "/") {
 				require("missing " + method + " " + r.Path)

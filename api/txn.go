@@ -18,11 +18,11 @@ const txnPath = "/v1/txn"
 // txnRoutes returns the route for transactions, whose operations (state.Operation) take
 // effect atomically.
 func (a *API) txnRoutes() []route {
-	return []route{{path: txnPath, audience: anyone, deletes: true, methods: []method{{"PUT", "", perOperation, a.txn}}}}
+	return []route{{path: txnPath, audience: anyone, putDeletes: true, methods: []method{{"PUT", "", perOperation, a.txn}}}}
 }
 
-// maxTxn is the default of Config.MaxTxn, in bytes. Consul has the same limit.
-const maxTxn = 512 * 1024
+// defaultMaxTxnBytes is the default of Config.MaxTxn, in bytes. Consul has the same limit.
+const defaultMaxTxnBytes = 512 * 1024
 
 // txnResponse is the response to /v1/txn. One of its two fields is null.
 type txnResponse struct {
@@ -52,7 +52,7 @@ func (a *API) txn(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	writes := slices.ContainsFunc(ops, func(op state.Operation) bool { return op.Verb.Writes() })
+	writes := slices.ContainsFunc(ops, func(op state.Operation) bool { return op.Verb.IsWrite() })
 	if writes { // even with ?stale
 		if err := a.checkPermissionAfterBarrier(c); err != nil {
 			return nil, err
@@ -64,7 +64,7 @@ func (a *API) txn(c *call) (any, error) {
 	case writes && !slices.ContainsFunc(ops, lacksSession):
 		return a.txnWrite(c, ops)
 	}
-	v, err := a.view(c)
+	v, err := a.viewForRead(c)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func missingSessionOutcome(v *state.View, ops []state.Operation) state.Outcome {
 
 func (a *API) txnWrite(c *call, ops []state.Operation) (any, error) {
 	for _, op := range ops {
-		if op.Verb.Writes() && op.Row != nil && (op.Row.Service != nil || len(op.Row.Checks) > 0) {
+		if op.Verb.IsWrite() && op.Row != nil && (op.Row.Service != nil || len(op.Row.Checks) > 0) {
 			a.warnIfAgentOwned(c, op.Row.Node.Node, "it will revert changes that are made only in the catalog")
 		}
 	}
@@ -177,10 +177,10 @@ func (a *API) parseOperation(op *txnOp, warn func(string)) (state.Operation, err
 	case op.KV != nil:
 		return op.KV.toOperation(a.cfg.MaxValue)
 	}
-	reg, index, name := op.registration()
-	verb, ok := state.ParseVerb(name, false)
+	reg, index, verbName := op.registration()
+	verb, ok := state.ParseVerb(verbName, false)
 	if !ok {
-		return state.Operation{}, Invalidf("Unknown verb %.40q: expected get, set, cas, delete or delete-cas", name)
+		return state.Operation{}, Invalidf("Unknown verb %.40q: expected get, set, cas, delete or delete-cas", verbName)
 	}
 	out := state.Operation{Verb: verb, Index: index}
 	if a.checkDatacenter(reg.Datacenter) != nil {

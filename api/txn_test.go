@@ -24,7 +24,7 @@ func FuzzTxnBody(f *testing.F) {
 	}
 	a := New(Config{Datacenter: "dc1"})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if len(b) > maxTxn {
+		if len(b) > defaultMaxTxnBytes {
 			return
 		}
 		list, err := decodeTxn(b)
@@ -40,7 +40,7 @@ func FuzzTxnBody(f *testing.F) {
 			ops = append(ops, op)
 		}
 		cmd := state.TxnCommand(ops)
-		if len(cmd) > state.MaxCommand {
+		if len(cmd) > state.MaxCommandSize {
 			t.Fatalf("a body of %d bytes produced a command of %d bytes, want at most state.MaxCommand", len(b), len(cmd))
 		}
 		v := &state.View{KV: kv.New(), Catalog: catalog.New()}

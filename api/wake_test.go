@@ -41,7 +41,7 @@ func TestWakerWakesEveryWatchOnce(t *testing.T) {
 }
 
 // The goroutine that applies a write leaves it to the waker to wake blocking queries.
-func TestChangesGoThroughWaker(t *testing.T) {
+func TestWriteQueuesWatchInWaker(t *testing.T) {
 	w := waker{running: true} // prevents the waker from starting its goroutine
 	wt := newWatch(&w)
 	tree := radix.New[int]()
@@ -61,41 +61,41 @@ type viewStore struct {
 	view atomic.Pointer[state.View]
 }
 
-func (m *viewStore) View() *state.View { return m.view.Load() }
+func (s *viewStore) View() *state.View { return s.view.Load() }
 
 func (*viewStore) Barrier(context.Context, state.ReadMode) error { return nil }
 
-func (m *viewStore) put(t *testing.T, key string) {
-	next, _, notify, err := m.View().Apply(state.KVCommand(kv.Command{Key: key, Value: []byte{byte(m.View().Index)}}))
+func (s *viewStore) put(t *testing.T, key string) {
+	next, _, notify, err := s.View().Apply(state.KVCommand(kv.Command{Key: key, Value: []byte{byte(s.View().Index)}}))
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.view.Store(next)
+	s.view.Store(next)
 	notify()
 }
 
 // However a blocking query ends, it must remove its watches from the Store's trees.
 // Otherwise they would remain there until the watched data changed.
-func TestBlockingQueryStopsItsWatch(t *testing.T) {
-	for name, end := range map[string]func(index *uint64, m *viewStore, cancel func()){
-		"changed":   func(index *uint64, m *viewStore, _ func()) { *index = 12; m.put(t, "a") },
+func TestBlockingQueryReleasesWatches(t *testing.T) {
+	for name, endQuery := range map[string]func(index *uint64, store *viewStore, cancel func()){
+		"changed":   func(index *uint64, store *viewStore, _ func()) { *index = 12; store.put(t, "a") },
 		"timed out": func(*uint64, *viewStore, func()) { time.Sleep(time.Hour) }, // virtual time
 		"canceled":  func(_ *uint64, _ *viewStore, cancel func()) { cancel() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := &viewStore{}
-				m.view.Store(&state.View{Index: 11, KV: kv.New(), Catalog: catalog.New()})
-				m.put(t, "a")
-				a := New(Config{Store: m})
+				store := &viewStore{}
+				store.view.Store(&state.View{Index: 11, KV: kv.New(), Catalog: catalog.New()})
+				store.put(t, "a")
+				a := New(Config{Store: store})
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				var index uint64
 				var waiters []weak.Pointer[radix.Waiter]
 				go func() {
 					c := &call{r: httptest.NewRequest("GET", "/", nil).WithContext(ctx)}
-					c.q, _ = parseQuery("index=11", method{}, false)
-					_, _, _ = a.block(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
+					c.params, _ = parseQuery("index=11", method{}, false)
+					_, _, _ = a.evalBlocking(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 						v.KV.List("a", w)
 						v.KV.List("b", w)
 						if w != nil { // w is nil in the final evaluation after a timeout
@@ -105,9 +105,9 @@ func TestBlockingQueryStopsItsWatch(t *testing.T) {
 					})
 				}()
 				synctest.Wait()
-				m.put(t, "a") // triggers a second evaluation
+				store.put(t, "a") // triggers a second evaluation
 				synctest.Wait()
-				end(&index, m, cancel)
+				endQuery(&index, store, cancel)
 				synctest.Wait()
 				runtime.GC()
 				for i, w := range waiters {
@@ -118,7 +118,7 @@ func TestBlockingQueryStopsItsWatch(t *testing.T) {
 				if len(waiters) < 2 {
 					t.Errorf("query was evaluated %d times, want at least 2", len(waiters))
 				}
-				runtime.KeepAlive(m)
+				runtime.KeepAlive(store)
 			})
 		})
 	}

@@ -29,9 +29,9 @@ func registerWithStatus(node int, status string) Command {
 	}}
 }
 
-// BenchmarkFlip flips a check between critical and passing. The cost must not grow with
+// BenchmarkCheckStatusChange flips a check between critical and passing. The cost must not grow with
 // the size of the cluster.
-func BenchmarkFlip(b *testing.B) {
+func BenchmarkCheckStatusChange(b *testing.B) {
 	for _, nodes := range []int{100, 10_000} {
 		b.Run(fmt.Sprintf("nodes=%d", nodes), func(b *testing.B) {
 			s := newClusterState(nodes)
@@ -46,9 +46,9 @@ func BenchmarkFlip(b *testing.B) {
 	}
 }
 
-// BenchmarkRegisterBeside registers a service with a check on a node that already has
+// BenchmarkRegisterOnLargeNode registers a service with a check on a node that already has
 // many services. The cost must not grow with their number.
-func BenchmarkRegisterBeside(b *testing.B) {
+func BenchmarkRegisterOnLargeNode(b *testing.B) {
 	register := func(s *State, index uint64, service, port int) *State {
 		txn, id := s.Txn(), fmt.Sprint("service-", service)
 		txn.Apply(index, Command{Op: OpRegister, Registration: Registration{
@@ -74,8 +74,8 @@ func BenchmarkRegisterBeside(b *testing.B) {
 	}
 }
 
-// BenchmarkRepeat re-registers unchanged data, as anti-entropy does.
-func BenchmarkRepeat(b *testing.B) {
+// BenchmarkRegisterUnchanged re-registers unchanged data, as anti-entropy does.
+func BenchmarkRegisterUnchanged(b *testing.B) {
 	s := newClusterState(10_000)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {

@@ -16,8 +16,8 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// sample returns a registration with a value in every encoded field.
-func sample() Command {
+// sampleRegisterCommand returns a registration with a value in every encoded field.
+func sampleRegisterCommand() Command {
 	return Command{Op: OpRegister, Registration: Registration{
 		Node: Node{
 			ID: "id", Node: "n1", Address: "10.0.0.1", Datacenter: "dc1",
@@ -55,7 +55,7 @@ func sampleQuery() *Query {
 
 func TestCommandsRoundTrip(t *testing.T) {
 	for _, c := range []Command{
-		sample(),
+		sampleRegisterCommand(),
 		{Op: OpRegister, Registration: Registration{Node: Node{Node: "n", Address: "a"}}},
 		{Op: OpDeregister, Deregistration: Deregistration{Node: "n", ServiceID: "s", CheckID: "c"}},
 		{Op: OpReap, UpTo: 1 << 40},
@@ -81,7 +81,7 @@ func TestCommandsRoundTrip(t *testing.T) {
 
 func TestDecodeCommandRejectsInvalidInput(t *testing.T) {
 	register := func(change func(*Registration)) []byte {
-		c := sample()
+		c := sampleRegisterCommand()
 		change(&c.Registration)
 		return AppendCommand(nil, c)
 	}
@@ -89,7 +89,7 @@ func TestDecodeCommandRejectsInvalidInput(t *testing.T) {
 	for i := range MaxMeta + 1 {
 		tooMuchMeta[strings.Repeat("k", i+1)] = ""
 	}
-	swapped := bytes.Replace(AppendCommand(nil, sample()), []byte("\x03lan\x0810.0.0.1\x03wan\x071.2.3.4"),
+	swapped := bytes.Replace(AppendCommand(nil, sampleRegisterCommand()), []byte("\x03lan\x0810.0.0.1\x03wan\x071.2.3.4"),
 		[]byte("\x03wan\x071.2.3.4\x03lan\x0810.0.0.1"), 1)
 	for _, tc := range []struct {
 		name string
@@ -99,7 +99,7 @@ func TestDecodeCommandRejectsInvalidInput(t *testing.T) {
 		{"an unknown version", []byte{3, 0}, wire.ErrNewer},
 		{"an unknown operation", []byte{1, 99}, wire.ErrNewer},
 		{"an operation that has no second version", []byte{2, byte(OpReap), 1}, wire.ErrNewer},
-		{"trailing bytes", append(AppendCommand(nil, sample()), 0), wire.ErrTrailing},
+		{"trailing bytes", append(AppendCommand(nil, sampleRegisterCommand()), 0), wire.ErrTrailing},
 		{"a long name", register(func(r *Registration) { r.Node.Node = strings.Repeat("n", MaxName+1) }), wire.ErrTooLong},
 		{"a long output", register(func(r *Registration) { r.Checks[0].Output = strings.Repeat("n", MaxOutput+1) }), wire.ErrTooLong},
 		{"too much meta", register(func(r *Registration) { r.Node.Meta = tooMuchMeta }), wire.ErrTooLong},
@@ -139,7 +139,7 @@ func TestApplyRejectsInvalidCommands(t *testing.T) {
 		"a large output":             func(r *Registration) { r.Checks[0].Output = strings.Repeat("o", MaxOutput+1) },
 		"too many checks":            func(r *Registration) { r.Checks = make([]Check, MaxChecks+1) },
 	} {
-		c := sample()
+		c := sampleRegisterCommand()
 		c.Registration.SkipNodeUpdate = false
 		mutate(&c.Registration)
 		txn := New().Txn()
@@ -186,7 +186,7 @@ func populatedState(t *testing.T) *State {
 	for index := uint64(1); index < 80; index++ {
 		txn.Apply(index, randomCommand(rng, index))
 	}
-	txn.Apply(80, sample())
+	txn.Apply(80, sampleRegisterCommand())
 	txn.Apply(80, Command{Op: OpCreateQuery, Query: sampleQuery()})
 	s := txn.Commit()
 	txn = s.Txn()
@@ -264,7 +264,7 @@ func TestLoadRejectsCorruptSnapshot(t *testing.T) {
 }
 
 func FuzzDecodeCommand(f *testing.F) {
-	f.Add(AppendCommand(nil, sample()))
+	f.Add(AppendCommand(nil, sampleRegisterCommand()))
 	f.Add(AppendCommand(nil, Command{Op: OpDeregister, Deregistration: Deregistration{Node: "n"}}))
 	f.Add(AppendCommand(nil, Command{Op: OpReap, UpTo: 3}))
 	f.Add(AppendCommand(nil, Command{Op: OpCreateQuery, Query: sampleQuery()}))

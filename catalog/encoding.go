@@ -23,7 +23,7 @@ func appendFields(dst []byte, fields ...string) []byte {
 
 func appendNode(dst []byte, n *Node) []byte {
 	dst = appendFields(dst, n.ID, n.Node, n.Address, n.Datacenter)
-	return appendPairs(appendPairs(dst, n.TaggedAddresses), n.Meta)
+	return appendStringMap(appendStringMap(dst, n.TaggedAddresses), n.Meta)
 }
 
 func decodeNode(r *wire.Reader) Node {
@@ -32,8 +32,8 @@ func decodeNode(r *wire.Reader) Node {
 		Node:            r.String(MaxName),
 		Address:         r.String(MaxName),
 		Datacenter:      r.String(MaxName),
-		TaggedAddresses: decodePairs(r),
-		Meta:            decodePairs(r),
+		TaggedAddresses: decodeStringMap(r),
+		Meta:            decodeStringMap(r),
 	}
 }
 
@@ -46,7 +46,7 @@ func appendService(dst []byte, s *Service) []byte {
 		dst = wire.AppendString(dst, s.TaggedAddresses[k].Address)
 		dst = wire.AppendVarint(dst, int64(s.TaggedAddresses[k].Port))
 	}
-	dst = appendPairs(dst, s.Meta)
+	dst = appendStringMap(dst, s.Meta)
 	for _, n := range []int{s.Port, s.Weights.Passing, s.Weights.Warning} {
 		dst = wire.AppendVarint(dst, int64(n))
 	}
@@ -61,7 +61,7 @@ func decodeService(r *wire.Reader) Service {
 		Address:           r.String(MaxName),
 		Tags:              decodeStrings(r),
 		TaggedAddresses:   decodeAddresses(r),
-		Meta:              decodePairs(r),
+		Meta:              decodeStringMap(r),
 		Port:              int(r.Varint()),
 		Weights:           Weights{Passing: int(r.Varint()), Warning: int(r.Varint())},
 		EnableTagOverride: r.Bool(),
@@ -103,7 +103,7 @@ func appendQuery(dst []byte, q *Query) []byte {
 	dst = appendStrings(dst, s.IgnoreCheckIDs)
 	dst = wire.AppendString(dst, s.Near)
 	dst = appendStrings(dst, s.Tags)
-	dst = appendPairs(appendPairs(dst, s.NodeMeta), s.ServiceMeta)
+	dst = appendStringMap(appendStringMap(dst, s.NodeMeta), s.ServiceMeta)
 	return wire.AppendString(dst, q.DNS.TTL)
 }
 
@@ -121,8 +121,8 @@ func decodeQuery(r *wire.Reader) Query {
 			IgnoreCheckIDs: decodeStrings(r),
 			Near:           r.String(MaxName),
 			Tags:           decodeStrings(r),
-			NodeMeta:       decodePairs(r),
-			ServiceMeta:    decodePairs(r),
+			NodeMeta:       decodeStringMap(r),
+			ServiceMeta:    decodeStringMap(r),
 		},
 		DNS: QueryDNS{TTL: r.String(MaxName)},
 	}
@@ -162,7 +162,7 @@ func decodeStrings(r *wire.Reader) []string {
 // Maps are encoded in key order, so that equal values have equal encodings. Decoders
 // reject any other order.
 
-func appendPairs(dst []byte, m map[string]string) []byte {
+func appendStringMap(dst []byte, m map[string]string) []byte {
 	dst = wire.AppendUvarint(dst, uint64(len(m)))
 	for _, k := range sortedKeys(m) {
 		dst = wire.AppendString(dst, k)
@@ -171,7 +171,7 @@ func appendPairs(dst []byte, m map[string]string) []byte {
 	return dst
 }
 
-func decodePairs(r *wire.Reader) map[string]string {
+func decodeStringMap(r *wire.Reader) map[string]string {
 	return decodeMap(r, func() string { return r.String(MaxText) })
 }
 

@@ -46,7 +46,7 @@ type Execution struct {
 // in this datacenter or, if there are none, those of the first failover datacenter that
 // has any. Unknown datacenters are skipped. A datacenter that fails is treated as
 // having no instances.
-func (s *State) Execute(q *Query, client Asker, elsewhere Elsewhere, rng *rand.Rand) Execution {
+func (s *State) Execute(q *Query, client Asker, remote Elsewhere, rng *rand.Rand) Execution {
 	var e Execution
 	all, _ := s.Instances(q.Service.Service, nil)
 	for _, i := range all {
@@ -59,9 +59,9 @@ func (s *State) Execute(q *Query, client Asker, elsewhere Elsewhere, rng *rand.R
 		e.Instances, e.Sorted = SortNear(s, s.nearNode(q, client), e.Instances, func(i Instance) string { return i.Node.Node })
 		return e
 	}
-	for _, dc := range q.Service.Failover.Order(elsewhere.Nearest) {
+	for _, dc := range q.Service.Failover.Order(remote.Nearest) {
 		e.Failovers++
-		found, err := elsewhere.Ask(dc, q)
+		found, err := remote.Ask(dc, q)
 		if err == nil && len(found) > 0 {
 			shuffle(found, rng) // coordinates are not comparable across datacenters
 			e.Instances, e.Datacenter = found, dc
@@ -71,7 +71,7 @@ func (s *State) Execute(q *Query, client Asker, elsewhere Elsewhere, rng *rand.R
 			e.Silent++
 		}
 	}
-	if f := q.Service.Failover; elsewhere.Incomplete && e.Failovers < f.NearestN+len(f.Datacenters)+len(f.Targets) {
+	if f := q.Service.Failover; remote.Incomplete && e.Failovers < f.NearestN+len(f.Datacenters)+len(f.Targets) {
 		e.Silent++
 	}
 	return e

@@ -57,7 +57,7 @@ func TestTxnNodePrefersIDToName(t *testing.T) {
 
 // TakeLosses reports removed nodes and removed or critical checks, so that dependent
 // sessions can be invalidated.
-func TestLossesAreRemovedNodesAndRemovedOrCriticalChecks(t *testing.T) {
+func TestTakeLossesReportsRemovalsAndCriticalChecks(t *testing.T) {
 	txn := txnWithNodes(t, map[string]string{"ab1": "n1", "ab2": "N2"})
 	check := func(status string) Command {
 		return Command{Op: OpRegister, Registration: Registration{Node: Node{Node: "n2", Address: "10.0.0.1"}, Checks: []Check{{CheckID: "c", Status: status}}}}

@@ -115,19 +115,19 @@ func (t *Txn) resultIsEmpty(kind topic, name string) bool {
 		_, ok := t.ids.Get(name)
 		isEmpty = !ok
 	case topicAddress:
-		isEmpty = empty(t.addresses.All(radix.Under(name)))
+		isEmpty = isEmptySeq(t.addresses.All(radix.KeyPrefix(name)))
 	case topicNodeChecks:
-		isEmpty = empty(t.checks.All(radix.Under(name)))
+		isEmpty = isEmptySeq(t.checks.All(radix.KeyPrefix(name)))
 	case topicInstances:
-		isEmpty = empty(t.instances.All(radix.Under(name)))
+		isEmpty = isEmptySeq(t.instances.All(radix.KeyPrefix(name)))
 	case topicServiceChecks:
-		isEmpty = empty(serviceChecks(t.instances.All(radix.Under(name))))
+		isEmpty = isEmptySeq(serviceChecks(t.instances.All(radix.KeyPrefix(name))))
 	}
 	return isEmpty
 }
 
-// empty reports whether seq yields nothing.
-func empty[V any](seq iter.Seq2[string, V]) bool {
+// isEmptySeq reports whether seq yields nothing.
+func isEmptySeq[V any](seq iter.Seq2[string, V]) bool {
 	for range seq {
 		return false
 	}

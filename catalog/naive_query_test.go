@@ -6,7 +6,7 @@ import (
 )
 
 // setQuery creates or updates a query and reports whether the change was accepted.
-func (n *naive) setQuery(index uint64, op Op, q Query) bool {
+func (n *referenceCatalog) setQuery(index uint64, op Op, q Query) bool {
 	id := strings.ToLower(q.ID)
 	old, exists := n.queries[id]
 	if exists == (op == OpCreateQuery) {
@@ -29,13 +29,13 @@ func (n *naive) setQuery(index uint64, op Op, q Query) bool {
 	return true
 }
 
-func (n *naive) endSession(session string) {
+func (n *referenceCatalog) endSession(session string) {
 	maps.DeleteFunc(n.queries, func(_ string, q Query) bool { return q.Session == session })
 }
 
 // resolve finds a query by scanning all of them. It expands only the few service
 // patterns that the random templates use.
-func (n *naive) resolve(requested string) string {
+func (n *referenceCatalog) resolve(requested string) string {
 	lower := strings.ToLower(requested)
 	if q, ok := n.queries[lower]; ok {
 		if q.Template.Type != "" {

@@ -8,22 +8,22 @@ import (
 	"strings"
 )
 
-// naive is a reference implementation of the catalog that uses maps keyed by name and
+// referenceCatalog is a reference implementation of the catalog that uses maps keyed by name and
 // scans everything for each read. It shares only validation and content comparison with
 // the real implementation.
-type naive struct {
-	nodes   map[string]*naiveNode // by name in lower case
-	queries map[string]Query      // by ID in lower case
+type referenceCatalog struct {
+	nodes   map[string]*referenceNode // by name in lower case
+	queries map[string]Query          // by ID in lower case
 }
 
-type naiveNode struct {
+type referenceNode struct {
 	Node
 	services map[string]Service
 	checks   map[string]Check
 	coord    *Coordinate
 }
 
-func (n *naive) apply(index uint64, c Command) bool {
+func (n *referenceCatalog) apply(index uint64, c Command) bool {
 	switch c.Op {
 	case OpRegister:
 		return n.register(index, c.Registration.Normalize())
@@ -41,7 +41,7 @@ func (n *naive) apply(index uint64, c Command) bool {
 	return true
 }
 
-func (n *naive) updateCoordinates(list []Coordinate) (updated bool) {
+func (n *referenceCatalog) updateCoordinates(list []Coordinate) (updated bool) {
 	for _, c := range list {
 		if node := n.nodes[strings.ToLower(c.Node)]; node != nil {
 			node.coord = &Coordinate{node.Node.Node, c.Coord}
@@ -51,7 +51,7 @@ func (n *naive) updateCoordinates(list []Coordinate) (updated bool) {
 	return updated
 }
 
-func (n *naive) deregister(d Deregistration) {
+func (n *referenceCatalog) deregister(d Deregistration) {
 	node := n.nodes[strings.ToLower(d.Node)]
 	switch {
 	case node == nil:
@@ -65,7 +65,7 @@ func (n *naive) deregister(d Deregistration) {
 	}
 }
 
-func (n *naive) register(index uint64, r Registration) bool {
+func (n *referenceCatalog) register(index uint64, r Registration) bool {
 	name := strings.ToLower(r.Node.Node)
 	existing := n.nodes[name]
 	for _, c := range r.Checks {
@@ -101,8 +101,8 @@ func (n *naive) register(index uint64, r Registration) bool {
 }
 
 // registerNode applies the rules for names and IDs.
-func (n *naive) registerNode(index uint64, r Node, existing *naiveNode) bool {
-	var holder *naiveNode
+func (n *referenceCatalog) registerNode(index uint64, r Node, existing *referenceNode) bool {
+	var holder *referenceNode
 	for _, other := range n.nodes {
 		if r.ID != "" && other.ID == r.ID && other != existing {
 			holder = other
@@ -117,7 +117,7 @@ func (n *naive) registerNode(index uint64, r Node, existing *naiveNode) bool {
 	if holder != nil && holder.alive() && holder.Address != r.Address {
 		return false
 	}
-	next := &naiveNode{Node: r, services: map[string]Service{}, checks: map[string]Check{}}
+	next := &referenceNode{Node: r, services: map[string]Service{}, checks: map[string]Check{}}
 	next.CreateIndex, next.ModifyIndex = index, index
 	if existing != nil {
 		next.Node.Node = existing.Node.Node
@@ -133,12 +133,12 @@ func (n *naive) registerNode(index uint64, r Node, existing *naiveNode) bool {
 	return true
 }
 
-func (n *naiveNode) alive() bool {
+func (n *referenceNode) alive() bool {
 	c, ok := n.checks[SerfHealth]
 	return ok && c.Status != Critical
 }
 
-func (n *naiveNode) registerCheck(index uint64, c Check) {
+func (n *referenceNode) registerCheck(index uint64, c Check) {
 	c.Node = n.Node.Node
 	c.ServiceName, c.ServiceTags = n.services[c.ServiceID].Service, n.services[c.ServiceID].Tags
 	old, exists := n.checks[c.CheckID]
@@ -152,7 +152,7 @@ func (n *naiveNode) registerCheck(index uint64, c Check) {
 }
 
 // result renders the expected result of a read in the same form as trackedRead.run.
-func (n *naive) result(q trackedRead) string {
+func (n *referenceCatalog) result(q trackedRead) string {
 	if q.topic == topicServices {
 		return format(n.services())
 	}
@@ -176,7 +176,7 @@ func (n *naive) result(q trackedRead) string {
 }
 
 // result renders n's contribution to the result of a read.
-func (n *naiveNode) result(q trackedRead) []string {
+func (n *referenceNode) result(q trackedRead) []string {
 	nameMatches := strings.EqualFold(q.name, n.Node.Node)
 	checks := sortedValues(n.checks)
 	switch q.topic {
@@ -222,7 +222,7 @@ func linesIf(cond bool, lines ...string) []string {
 	return nil
 }
 
-func (n *naive) services() map[string][]string {
+func (n *referenceCatalog) services() map[string][]string {
 	services := map[string][]string{}
 	for _, node := range n.nodes {
 		for _, s := range node.services {

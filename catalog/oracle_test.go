@@ -104,7 +104,7 @@ func (q *trackedRead) reportsChange(s *State) bool {
 // check repeats the read. It compares the result with the reference implementation,
 // compares the index with the previous one, and verifies that the waiter fired if and
 // only if the result changed.
-func (q *trackedRead) check(t *testing.T, s *State, n *naive, logIndex uint64, reaped bool) {
+func (q *trackedRead) check(t *testing.T, s *State, n *referenceCatalog, logIndex uint64, reaped bool) {
 	t.Helper()
 	result, index := q.run(s, nil)
 	if want := n.result(*q); result != want {
@@ -225,8 +225,8 @@ func randomRegistration(rng *rand.Rand) Registration {
 	return r
 }
 
-// compareHosts compares ServicesByAddress with a scan of all instances.
-func compareHosts(t *testing.T, s *State) {
+// checkServicesByAddress compares ServicesByAddress with a scan of all instances.
+func checkServicesByAddress(t *testing.T, s *State) {
 	t.Helper()
 	instances, _ := s.AllInstances(nil)
 	for _, address := range []string{"10.0.0.1", "::ffff:10.0.0.2", "fe80::1", "10.9.9.9"} {
@@ -247,7 +247,7 @@ func compareHosts(t *testing.T, s *State) {
 
 func TestStateMatchesReferenceImplementation(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
-	s, n := New(), &naive{nodes: map[string]*naiveNode{}, queries: map[string]Query{}}
+	s, n := New(), &referenceCatalog{nodes: map[string]*referenceNode{}, queries: map[string]Query{}}
 	reads := newTrackedReads()
 	for _, q := range reads {
 		q.w = radix.NewWaiter(nil)
@@ -271,8 +271,8 @@ func TestStateMatchesReferenceImplementation(t *testing.T) {
 		outcomes[ok]++
 		s = txn.Commit()
 		txn.Notify()
-		compareResolved(t, s, n)
-		compareHosts(t, s)
+		checkResolve(t, s, n)
+		checkServicesByAddress(t, s)
 		for _, q := range reads {
 			if !q.reportsChange(s) && rng.IntN(4) > 0 {
 				continue // a missed change is still detected by a later check
@@ -290,8 +290,8 @@ func TestStateMatchesReferenceImplementation(t *testing.T) {
 	}
 }
 
-// compareResolved compares Resolve with the reference implementation.
-func compareResolved(t *testing.T, s *State, n *naive) {
+// checkResolve compares Resolve with the reference implementation.
+func checkResolve(t *testing.T, s *State, n *referenceCatalog) {
 	t.Helper()
 	for _, requested := range []string{"q1", "Q3", "geo", "GEO-db", "geo-db-x", "g", "other", ""} {
 		got := "none"
@@ -325,7 +325,7 @@ func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 		if unbatched.Hash() != batched.Hash() {
 			t.Fatalf("hashes differ at index %d", index)
 		}
-		batched.check(t)
+		batched.checkMarks(t)
 		for _, q := range newTrackedReads() {
 			a, i := q.run(unbatched, nil)
 			b, j := q.run(batched, nil)
@@ -358,9 +358,9 @@ func reload(t *testing.T, s *State) *State {
 	return loaded
 }
 
-// check fails the test if a mark is misplaced. A mark must be in live if its result is
+// checkMarks fails the test if a mark is misplaced. A mark must be in live if its result is
 // nonempty; otherwise it must be in tombs and above the floor.
-func (s *State) check(t *testing.T) {
+func (s *State) checkMarks(t *testing.T) {
 	t.Helper()
 	txn := s.Txn()
 	for key := range s.marks.live.All("", nil) {

@@ -25,10 +25,10 @@ func (t *Txn) putNode(n *Node) {
 		t.addresses.Insert(radix.Key(a, node), node)
 	}
 	for _, a := range n.reverseKeys() {
-		t.reverse.Insert(radix.Key(a, node), node)
+		t.reverseNodes.Insert(radix.Key(a, node), node)
 	}
 	t.markNode(node, n)
-	t.stale = append(t.stale, instanceRef{node: node})
+	t.staleInstances = append(t.staleInstances, instanceRef{node: node})
 }
 
 // removeNode removes a node along with its services, checks and coordinate.
@@ -37,10 +37,10 @@ func (t *Txn) removeNode(node string) {
 	if !ok {
 		return
 	}
-	for _, c := range values(t.checks.Tree(), radix.Under(node)) {
+	for _, c := range values(t.checks.Tree(), radix.KeyPrefix(node)) {
 		t.removeCheck(node, c.CheckID)
 	}
-	for _, s := range values(t.services.Tree(), radix.Under(node)) {
+	for _, s := range values(t.services.Tree(), radix.KeyPrefix(node)) {
 		t.removeService(node, s.ID)
 	}
 	t.removeCoordinate(node)
@@ -58,7 +58,7 @@ func (t *Txn) unindexNode(node string, n *Node) {
 		t.addresses.Delete(radix.Key(a, node))
 	}
 	for _, a := range n.reverseKeys() {
-		t.reverse.Delete(radix.Key(a, node))
+		t.reverseNodes.Delete(radix.Key(a, node))
 	}
 	t.markNode(node, n)
 }
@@ -80,14 +80,14 @@ func (t *Txn) putService(node string, s *Service) {
 	old, existed := t.services.Insert(radix.Key(node, s.ID), s)
 	t.recordTagCounts(s, +1)
 	if existed {
-		t.dropInstance(node, old)
+		t.unindexService(node, old)
 		replacesService.Hit()
 	}
 	for _, a := range s.reverseKeys() {
-		t.hosts.Insert(radix.Key(a, node, s.ID), s.Service)
+		t.reverseServices.Insert(radix.Key(a, node, s.ID), s.Service)
 	}
 	t.marks.mark(topicNodeServices, node)
-	t.stale = append(t.stale, instanceRef{node, s.ID})
+	t.staleInstances = append(t.staleInstances, instanceRef{node, s.ID})
 }
 
 // removeService removes a service and its checks.
@@ -100,16 +100,16 @@ func (t *Txn) removeService(node, id string) {
 		removesCheck.Hit()
 		t.removeCheck(node, c.CheckID)
 	}
-	t.dropInstance(node, s)
+	t.unindexService(node, s)
 	t.marks.mark(topicNodeServices, node)
 }
 
-// dropInstance removes s, which is no longer stored, from the views.
-func (t *Txn) dropInstance(node string, s *Service) {
+// unindexService removes s, which is no longer stored, from the views.
+func (t *Txn) unindexService(node string, s *Service) {
 	t.recordTagCounts(s, -1)
 	t.instances.Delete(radix.Key(foldName(s.Service), node, s.ID))
 	for _, a := range s.reverseKeys() {
-		t.hosts.Delete(radix.Key(a, node, s.ID))
+		t.reverseServices.Delete(radix.Key(a, node, s.ID))
 	}
 	t.marks.mark(topicInstances, foldName(s.Service))
 }
@@ -117,14 +117,14 @@ func (t *Txn) dropInstance(node string, s *Service) {
 // recordTagCounts records a change of delta in the instance counts for the name of s
 // and for each of its tags.
 func (t *Txn) recordTagCounts(s *Service, delta int) {
-	t.counts = append(t.counts, tagCount{radix.Key(s.Service, ""), delta})
+	t.tagDeltas = append(t.tagDeltas, tagCountDelta{radix.Key(s.Service, ""), delta})
 	for _, tag := range s.Tags {
-		t.counts = append(t.counts, tagCount{tagKey(s.Service, tag), delta})
+		t.tagDeltas = append(t.tagDeltas, tagCountDelta{tagKey(s.Service, tag), delta})
 	}
 }
 
-// A tagCount is a pending change to one row of the tags view.
-type tagCount struct {
+// A tagCountDelta is a pending change to one row of the tags view.
+type tagCountDelta struct {
 	row   string
 	delta int
 }
@@ -133,11 +133,11 @@ type tagCount struct {
 // may replace another, so whether a name or tag has appeared or disappeared is known
 // only when the command finishes.
 func (t *Txn) flushTagCounts() {
-	slices.SortFunc(t.counts, func(a, b tagCount) int { return strings.Compare(a.row, b.row) })
-	for i := 0; i < len(t.counts); {
-		row, delta := t.counts[i].row, 0
-		for ; i < len(t.counts) && t.counts[i].row == row; i++ {
-			delta += t.counts[i].delta
+	slices.SortFunc(t.tagDeltas, func(a, b tagCountDelta) int { return strings.Compare(a.row, b.row) })
+	for i := 0; i < len(t.tagDeltas); {
+		row, delta := t.tagDeltas[i].row, 0
+		for ; i < len(t.tagDeltas) && t.tagDeltas[i].row == row; i++ {
+			delta += t.tagDeltas[i].delta
 		}
 		before, _ := t.tags.Get(row)
 		after := before + delta
@@ -150,7 +150,7 @@ func (t *Txn) flushTagCounts() {
 			t.marks.mark(topicServices, "")
 		}
 	}
-	t.counts = t.counts[:0]
+	t.tagDeltas = t.tagDeltas[:0]
 }
 
 // In the tags view, a service has one row for its name, which also counts untagged
@@ -177,7 +177,7 @@ func (t *Txn) putCheck(node string, c *Check) {
 		t.losses = append(t.losses, Loss{node, c.CheckID})
 	}
 	t.statuses.Insert(radix.Key(c.Status, node, c.CheckID), c)
-	t.owned.Insert(radix.Key(node, c.ServiceID, c.CheckID), c)
+	t.checksByService.Insert(radix.Key(node, c.ServiceID, c.CheckID), c)
 	t.markCheck(node, c)
 }
 
@@ -191,7 +191,7 @@ func (t *Txn) removeCheck(node, id string) {
 // unindexCheck removes c, which is no longer stored, from the views.
 func (t *Txn) unindexCheck(node string, c *Check) {
 	t.statuses.Delete(radix.Key(c.Status, node, c.CheckID))
-	t.owned.Delete(radix.Key(node, c.ServiceID, c.CheckID))
+	t.checksByService.Delete(radix.Key(node, c.ServiceID, c.CheckID))
 	t.markCheck(node, c)
 }
 
@@ -202,13 +202,13 @@ func (t *Txn) markCheck(node string, c *Check) {
 	if c.ServiceID != "" {
 		t.marks.mark(topicServiceChecks, foldName(c.ServiceName))
 	}
-	t.stale = append(t.stale, instanceRef{node, c.ServiceID})
+	t.staleInstances = append(t.staleInstances, instanceRef{node, c.ServiceID})
 }
 
 // checksOf returns the checks of a service, sorted by ID. If the service's ID
 // is "", it returns the checks of the node itself.
 func (t *Txn) checksOf(node, service string) []*Check {
-	return values(t.owned.Tree(), radix.Key(node, service, ""))
+	return values(t.checksByService.Tree(), radix.Key(node, service, ""))
 }
 
 // rebuildInstances rebuilds the rows of the instances view that ref identifies, and
@@ -230,7 +230,7 @@ func (t *Txn) rebuildInstances(ref instanceRef) {
 		}
 		return
 	}
-	for _, s := range t.services.All(radix.Under(ref.node)) {
+	for _, s := range t.services.All(radix.KeyPrefix(ref.node)) {
 		build(s)
 	}
 }

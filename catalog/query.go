@@ -87,34 +87,34 @@ const MaxRegexp = 1024
 
 // queryTables holds the table of prepared queries and its views.
 type queryTables struct {
-	queries   radix.Tree[*Query]    // folded ID
-	names     radix.Tree[string]    // folded name -> folded ID
-	templates radix.Tree[*template] // folded name; templates only
-	bound     radix.Tree[string]    // session, folded ID -> folded ID
+	queries          radix.Tree[*Query]    // folded ID
+	names            radix.Tree[string]    // folded name -> folded ID
+	templates        radix.Tree[*template] // folded name; templates only
+	queriesBySession radix.Tree[string]    // session, folded ID -> folded ID
 }
 
 type queryTxn struct {
-	queries   radix.Txn[*Query]
-	names     radix.Txn[string]
-	templates radix.Txn[*template]
-	bound     radix.Txn[string]
+	queries          radix.Txn[*Query]
+	names            radix.Txn[string]
+	templates        radix.Txn[*template]
+	queriesBySession radix.Txn[string]
 }
 
 func newQueryTables() queryTables {
 	return queryTables{
 		queries: radix.New[*Query](), names: radix.New[string](),
-		templates: radix.New[*template](), bound: radix.New[string](),
+		templates: radix.New[*template](), queriesBySession: radix.New[string](),
 	}
 }
 
 func (q queryTables) txn() queryTxn {
-	return queryTxn{queries: q.queries.Txn(), names: q.names.Txn(), templates: q.templates.Txn(), bound: q.bound.Txn()}
+	return queryTxn{queries: q.queries.Txn(), names: q.names.Txn(), templates: q.templates.Txn(), queriesBySession: q.queriesBySession.Txn()}
 }
 
 func (q *queryTxn) commit() queryTables {
 	return queryTables{
 		queries: q.queries.Commit(), names: q.names.Commit(),
-		templates: q.templates.Commit(), bound: q.bound.Commit(),
+		templates: q.templates.Commit(), queriesBySession: q.queriesBySession.Commit(),
 	}
 }
 
@@ -133,7 +133,7 @@ func (s *State) Query(id string, w *radix.Waiter) (*Query, uint64) {
 }
 
 // HasBoundQueries reports whether any query depends on a session.
-func (s *State) HasBoundQueries() bool { return s.bound.Len() > 0 }
+func (s *State) HasBoundQueries() bool { return s.queriesBySession.Len() > 0 }
 
 // Resolve returns the query identified by nameOrID, ready to execute. It looks for a
 // query with that ID, then for one with that name, and finally for the template with
@@ -212,7 +212,7 @@ func (t *Txn) deleteQuery(id string) error {
 // the log entry that ended the session.
 func (t *Txn) EndSession(index uint64, session string) {
 	t.index = index
-	for _, id := range values(t.bound.Tree(), radix.Under(session)) {
+	for _, id := range values(t.queriesBySession.Tree(), radix.KeyPrefix(session)) {
 		q, _ := t.queries.Get(id)
 		t.removeQuery(q)
 	}
@@ -253,7 +253,7 @@ func (t *Txn) putQuery(q *Query) {
 		t.templates.Insert(foldName(q.Name), newTemplate(q))
 	}
 	if q.Session != "" {
-		t.bound.Insert(radix.Key(q.Session, id), id)
+		t.queriesBySession.Insert(radix.Key(q.Session, id), id)
 	}
 	t.markQuery(id)
 }
@@ -268,7 +268,7 @@ func (t *Txn) removeQuery(q *Query) {
 		t.templates.Delete(foldName(q.Name))
 	}
 	if q.Session != "" {
-		t.bound.Delete(radix.Key(q.Session, id))
+		t.queriesBySession.Delete(radix.Key(q.Session, id))
 	}
 	t.markQuery(id)
 }
@@ -291,7 +291,7 @@ func (q *Query) Validate() error {
 		validateLength("Template.Regexp", q.Template.Regexp, MaxRegexp),
 		q.Service.validate(),
 	)
-	_, fieldErr := q.Service.rewrite(func(s string) (string, error) { return s, validateOptionalName("field of Service", s) })
+	_, fieldErr := q.Service.mapStrings(func(s string) (string, error) { return s, validateOptionalName("field of Service", s) })
 	err = cmp.Or(err, fieldErr)
 	switch ttl, parseErr := time.ParseDuration(q.DNS.TTL); {
 	case err != nil || q.DNS.TTL == "":
@@ -303,7 +303,7 @@ func (q *Query) Validate() error {
 	case q.Template.Type == "" && q.Template.Regexp != "":
 		err = fmt.Errorf("%w: Template.Type is missing; it must be %q", ErrInvalid, NamePrefixMatch)
 	case q.Template.Type == NamePrefixMatch:
-		_, err = q.Service.rewrite(func(s string) (string, error) { return expand(s, variables{}.value) })
+		_, err = q.Service.mapStrings(func(s string) (string, error) { return expand(s, variables{}.value) })
 	case q.Template.Type != "":
 		err = fmt.Errorf("%w: Template.Type %q is not %q", ErrInvalid, abbreviate(q.Template.Type), NamePrefixMatch)
 	}
@@ -322,8 +322,8 @@ func (s *ServiceQuery) validate() error {
 		validateCount("failover targets", len(f.Targets), MaxTags),
 		validateCount("ignored checks", len(s.IgnoreCheckIDs), MaxTags),
 		validateCount("tags", len(s.Tags), MaxTags),
-		validatePairs("NodeMeta", s.NodeMeta),
-		validatePairs("ServiceMeta", s.ServiceMeta),
+		validateStringMap("NodeMeta", s.NodeMeta),
+		validateStringMap("ServiceMeta", s.ServiceMeta),
 	)
 	if err == nil && len(f.Targets) > 0 && (f.NearestN > 0 || len(f.Datacenters) > 0) {
 		err = fmt.Errorf("%w: Failover.Targets cannot be combined with NearestN or Datacenters", ErrInvalid)

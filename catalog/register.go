@@ -27,7 +27,7 @@ func (t *Txn) register(r Registration) error {
 	if err != nil {
 		return fmt.Errorf("register node %q: %w", r.Node.Node, err)
 	}
-	if err := t.checkServices(r); err != nil {
+	if err := t.requireCheckServices(r); err != nil {
 		return err
 	}
 	node := foldName(r.Node.Node)
@@ -130,9 +130,9 @@ func (t *Txn) alive(node string) bool {
 	return ok && c.Status != Critical
 }
 
-// checkServices returns an error if a check belongs to a service that is
+// requireCheckServices returns an error if a check belongs to a service that is
 // neither registered nor part of r.
-func (t *Txn) checkServices(r Registration) error {
+func (t *Txn) requireCheckServices(r Registration) error {
 	for _, c := range r.Checks {
 		if c.ServiceID == "" || r.Service != nil && r.Service.ID == c.ServiceID {
 			continue

@@ -100,7 +100,7 @@ func (r *scriptRunner) execute(c script.Command) string {
 	}
 	var requests []string
 	hosts := map[string][]string{}
-	elsewhere := Elsewhere{Ask: func(dc string, q *Query) (found []Instance, err error) {
+	remote := Elsewhere{Ask: func(dc string, q *Query) (found []Instance, err error) {
 		requests = append(requests, fmt.Sprintf("queries %s for %s", dc, q.Service.Service))
 		if hosts[dc] == nil {
 			return nil, errors.New("unreachable")
@@ -113,13 +113,13 @@ func (r *scriptRunner) execute(c script.Command) string {
 	if c.Has("elsewhere") {
 		for _, d := range strings.Split(c.Named["elsewhere"], ",") {
 			dc, list, hasHosts := strings.Cut(d, ":")
-			elsewhere.Nearest = append(elsewhere.Nearest, dc)
+			remote.Nearest = append(remote.Nearest, dc)
 			if hasHosts {
 				hosts[dc] = strings.FieldsFunc(list, func(r rune) bool { return r == '/' })
 			}
 		}
 	}
-	e := r.state.Execute(q, client, elsewhere, rand.New(rand.NewPCG(uint64(c.Int("seed", 1)), 0)))
+	e := r.state.Execute(q, client, remote, rand.New(rand.NewPCG(uint64(c.Int("seed", 1)), 0)))
 	var lines []string
 	for _, i := range e.Instances {
 		lines = append(lines, renderInstance(i))

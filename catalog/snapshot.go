@@ -15,13 +15,13 @@ const (
 	snapshotVersion = 4 // version 2 added coordinates, 3 queries, 4 check definitions
 )
 
-// maxKey limits the length of a mark's key: a topic followed by a folded name. Some
+// maxMarkKeyLen limits the length of a mark's key: a topic followed by a folded name. Some
 // letters take more bytes in lower case.
-const maxKey = 1 + 2*MaxName
+const maxMarkKeyLen = 1 + 2*MaxName
 
-// maxFrame is the size limit for a snapshot frame. The largest possible frame is a
+// maxFrameSize is the size limit for a snapshot frame. The largest possible frame is a
 // service with all of its maps and lists full.
-const maxFrame = 16*MaxText + (MaxTags+4*MaxMeta)*MaxName + 2*MaxMeta*MaxText
+const maxFrameSize = 16*MaxText + (MaxTags+4*MaxMeta)*MaxName + 2*MaxMeta*MaxText
 
 // Save writes the state to w. Equal states produce identical bytes. Save buffers its
 // output.
@@ -42,31 +42,31 @@ func (s *State) write(w io.Writer) {
 		w.Write(frame)
 		return payload[:0]
 	}
-	p := append([]byte(snapshotMagic), snapshotVersion)
-	p = wire.AppendUvarint(p, s.marks.floor)
+	buf := append([]byte(snapshotMagic), snapshotVersion)
+	buf = wire.AppendUvarint(buf, s.marks.floor)
 	for _, n := range []int{s.nodes.Len(), s.services.Len(), s.checks.Len(), s.marks.live.Len(), s.marks.tombs.Len(), s.coordinates.Len(), s.queries.Len()} {
-		p = wire.AppendUvarint(p, uint64(n))
+		buf = wire.AppendUvarint(buf, uint64(n))
 	}
-	p = writeFrame(p)
+	buf = writeFrame(buf)
 	for _, n := range s.nodes.All("", nil) {
-		p = writeFrame(appendIndexes(appendNode(p, n), n.CreateIndex, n.ModifyIndex))
+		buf = writeFrame(appendIndexes(appendNode(buf, n), n.CreateIndex, n.ModifyIndex))
 	}
 	for k, v := range s.services.All("", nil) {
-		p = wire.AppendString(p, k[:len(k)-len(radix.Separator)-len(v.ID)])
-		p = writeFrame(appendIndexes(appendService(p, v), v.CreateIndex, v.ModifyIndex))
+		buf = wire.AppendString(buf, k[:len(k)-len(radix.Separator)-len(v.ID)])
+		buf = writeFrame(appendIndexes(appendService(buf, v), v.CreateIndex, v.ModifyIndex))
 	}
 	for _, c := range s.checks.All("", nil) {
-		p = writeFrame(wire.AppendString(appendIndexes(appendCheck(p, c), c.CreateIndex, c.ModifyIndex), c.Definition))
+		buf = writeFrame(wire.AppendString(appendIndexes(appendCheck(buf, c), c.CreateIndex, c.ModifyIndex), c.Definition))
 	}
 	for _, c := range s.coordinates.All("", nil) {
-		p = writeFrame(appendCoordinate(p, c))
+		buf = writeFrame(appendCoordinate(buf, c))
 	}
 	for _, q := range s.queries.All("", nil) {
-		p = writeFrame(appendIndexes(appendQuery(p, q), q.CreateIndex, q.ModifyIndex))
+		buf = writeFrame(appendIndexes(appendQuery(buf, q), q.CreateIndex, q.ModifyIndex))
 	}
 	for _, marks := range []radix.Tree[uint64]{s.marks.live, s.marks.tombs} {
 		for k, mark := range marks.All("", nil) {
-			p = writeFrame(wire.AppendUvarint(wire.AppendString(p, k), mark))
+			buf = writeFrame(wire.AppendUvarint(wire.AppendString(buf, k), mark))
 		}
 	}
 }
@@ -113,7 +113,7 @@ type loader struct {
 // readFrames reads n frames, calling decode for each.
 func (l *loader) readFrames(n uint64, decode func(*wire.Reader)) {
 	for ; n > 0 && l.err == nil; n-- {
-		if l.buf, l.err = wire.ReadFrame(l.src, l.buf, maxFrame); l.err == io.EOF {
+		if l.buf, l.err = wire.ReadFrame(l.src, l.buf, maxFrameSize); l.err == io.EOF {
 			l.err = io.ErrUnexpectedEOF
 		}
 		if l.err == nil {
@@ -126,7 +126,7 @@ func (l *loader) readFrames(n uint64, decode func(*wire.Reader)) {
 
 func (l *loader) readHeader() (h header) {
 	l.readFrames(1, func(r *wire.Reader) {
-		if magic := r.Take(len(snapshotMagic)); string(magic) != snapshotMagic {
+		if magic := r.Next(len(snapshotMagic)); string(magic) != snapshotMagic {
 			r.Fail(fmt.Errorf("%w: not a catalog snapshot", wire.ErrValue))
 		}
 		v := r.Byte()
@@ -157,7 +157,7 @@ func (l *loader) loadNode(r *wire.Reader) {
 }
 
 func (l *loader) loadService(r *wire.Reader) {
-	node, s := r.String(maxKey), decodeService(r)
+	node, s := r.String(maxMarkKeyLen), decodeService(r)
 	s.CreateIndex, s.ModifyIndex = r.Uvarint(), r.Uvarint()
 	_, ok := l.txn.nodes.Get(node)
 	_, duplicate := l.txn.services.Get(radix.Key(node, s.ID))
@@ -210,7 +210,7 @@ func (l *loader) loadQuery(r *wire.Reader) {
 }
 
 func (l *loader) loadMark(r *wire.Reader, marks *radix.Txn[uint64]) {
-	k, mark := r.String(maxKey), r.Uvarint()
+	k, mark := r.String(maxMarkKeyLen), r.Uvarint()
 	l.checkRow(r, k == "", nil)
 	if r.Err() == nil {
 		marks.Insert(k, mark)

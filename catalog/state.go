@@ -40,14 +40,14 @@ type tables struct {
 // views holds secondary indexes for reads that would be slow on the tables. They are
 // derived entirely from the tables.
 type views struct {
-	ids       radix.Tree[string]    // folded node ID -> node
-	addresses radix.Tree[string]    // address, node -> node
-	hosts     radix.Tree[string]    // address, node, service ID -> service name
-	reverse   radix.Tree[string]    // LAN or WAN address, node -> node
-	instances radix.Tree[*Instance] // folded service name, node, service ID
-	tags      radix.Tree[int]       // service name, tag -> number of instances; see tagKey
-	statuses  radix.Tree[*Check]    // status, node, check ID
-	owned     radix.Tree[*Check]    // node, service ID ("" for the node's own checks), check ID
+	ids             radix.Tree[string]    // folded node ID -> node
+	addresses       radix.Tree[string]    // address, node -> node
+	reverseServices radix.Tree[string]    // address, node, service ID -> service name
+	reverseNodes    radix.Tree[string]    // LAN or WAN address, node -> node
+	instances       radix.Tree[*Instance] // folded service name, node, service ID
+	tags            radix.Tree[int]       // service name, tag -> number of instances; see tagKey
+	statuses        radix.Tree[*Check]    // status, node, check ID
+	checksByService radix.Tree[*Check]    // node, service ID ("" for the node's own checks), check ID
 }
 
 // New returns an empty catalog.
@@ -61,14 +61,14 @@ func New() *State {
 			coordinates: radix.New[*Coordinate](),
 		},
 		views: views{
-			ids:       radix.New[string](),
-			addresses: radix.New[string](),
-			hosts:     radix.New[string](),
-			reverse:   radix.New[string](),
-			instances: radix.New[*Instance](),
-			tags:      radix.New[int](),
-			statuses:  radix.New[*Check](),
-			owned:     radix.New[*Check](),
+			ids:             radix.New[string](),
+			addresses:       radix.New[string](),
+			reverseServices: radix.New[string](),
+			reverseNodes:    radix.New[string](),
+			instances:       radix.New[*Instance](),
+			tags:            radix.New[int](),
+			statuses:        radix.New[*Check](),
+			checksByService: radix.New[*Check](),
 		},
 		queryTables: newQueryTables(),
 
@@ -131,7 +131,7 @@ func (s *State) NodesByAddress(addr netip.Addr, w *radix.Waiter) ([]*Node, uint6
 	address := canonicalIP(addr.String())
 	index := s.marks.index(topicAddress, address, w)
 	var nodes []*Node
-	for _, node := range s.addresses.All(radix.Under(address), nil) {
+	for _, node := range s.addresses.All(radix.KeyPrefix(address), nil) {
 		n, _ := s.nodes.Get(node, nil)
 		nodes = append(nodes, n)
 	}
@@ -143,7 +143,7 @@ func (s *State) NodesByAddress(addr netip.Addr, w *radix.Waiter) ([]*Node, uint6
 // queries, so it has no mark.
 func (s *State) NodesByLANAddress(addr netip.Addr) []*Node {
 	var nodes []*Node
-	for _, node := range s.reverse.All(radix.Under(canonicalIP(addr.String())), nil) {
+	for _, node := range s.reverseNodes.All(radix.KeyPrefix(canonicalIP(addr.String())), nil) {
 		n, _ := s.nodes.Get(node, nil)
 		nodes = append(nodes, n)
 	}
@@ -155,7 +155,7 @@ func (s *State) NodesByLANAddress(addr netip.Addr) []*Node {
 // not support blocking queries, so it has no mark.
 func (s *State) ServicesByAddress(addr netip.Addr) []string {
 	var names []string
-	for _, name := range s.hosts.All(radix.Under(canonicalIP(addr.String())), nil) {
+	for _, name := range s.reverseServices.All(radix.KeyPrefix(canonicalIP(addr.String())), nil) {
 		names = append(names, name)
 	}
 	slices.Sort(names)
@@ -165,12 +165,12 @@ func (s *State) ServicesByAddress(addr netip.Addr) []string {
 // ByWANAddress returns the nodes and the sorted service names that have addr as their
 // wan, wan_ipv4 or wan_ipv6 address but not as a LAN address.
 func (s *State) ByWANAddress(addr netip.Addr) (nodes []*Node, services []string) {
-	prefix := radix.Under(wanPrefix + canonicalIP(addr.String()))
-	for _, node := range s.reverse.All(prefix, nil) {
+	prefix := radix.KeyPrefix(wanPrefix + canonicalIP(addr.String()))
+	for _, node := range s.reverseNodes.All(prefix, nil) {
 		n, _ := s.nodes.Get(node, nil)
 		nodes = append(nodes, n)
 	}
-	for _, name := range s.hosts.All(prefix, nil) {
+	for _, name := range s.reverseServices.All(prefix, nil) {
 		services = append(services, name)
 	}
 	slices.Sort(services)
@@ -182,7 +182,7 @@ func (s *State) ByWANAddress(addr netip.Addr) (nodes []*Node, services []string)
 func (s *State) NodeServices(node string, w *radix.Waiter) (*Node, []*Service, uint64) {
 	index := s.marks.index(topicNodeServices, foldName(node), w)
 	n, _ := s.nodes.Get(foldName(node), nil)
-	return n, values(s.services, radix.Under(foldName(node))), index
+	return n, values(s.services, radix.KeyPrefix(foldName(node))), index
 }
 
 // Services returns a map from each service name to the sorted tags of all its
@@ -205,7 +205,7 @@ func (s *State) Services(w *radix.Waiter) (map[string][]string, uint64) {
 func (s *State) Instances(service string, w *radix.Waiter) ([]Instance, uint64) {
 	index := s.marks.index(topicInstances, foldName(service), w)
 	var instances []Instance
-	for _, i := range s.instances.All(radix.Under(foldName(service)), nil) {
+	for _, i := range s.instances.All(radix.KeyPrefix(foldName(service)), nil) {
 		instances = append(instances, *i)
 	}
 	return instances, index
@@ -231,7 +231,7 @@ func (s *State) AllInstances(w *radix.Waiter) ([]Instance, uint64) {
 // sorted by ID.
 func (s *State) NodeChecks(node string, w *radix.Waiter) ([]*Check, uint64) {
 	index := s.marks.index(topicNodeChecks, foldName(node), w)
-	return values(s.checks, radix.Under(foldName(node))), index
+	return values(s.checks, radix.KeyPrefix(foldName(node))), index
 }
 
 // Check returns a node's check with the given ID, or nil if there is none. The node
@@ -246,7 +246,7 @@ func (s *State) Check(node, id string) *Check {
 func (s *State) ServiceChecks(service string, w *radix.Waiter) ([]*Check, uint64) {
 	index := s.marks.index(topicServiceChecks, foldName(service), w)
 	var checks []*Check
-	for _, c := range serviceChecks(s.instances.All(radix.Under(foldName(service)), nil)) {
+	for _, c := range serviceChecks(s.instances.All(radix.KeyPrefix(foldName(service)), nil)) {
 		checks = append(checks, c)
 	}
 	return checks, index
@@ -273,7 +273,7 @@ func (s *State) ChecksInState(status string, w *radix.Waiter) ([]*Check, uint64)
 	if status == AnyState {
 		return values(s.checks, ""), index
 	}
-	return values(s.statuses, radix.Under(status)), index
+	return values(s.statuses, radix.KeyPrefix(status)), index
 }
 
 // values returns the values of the rows whose keys begin with prefix.

@@ -54,7 +54,7 @@ func (t *template) instantiate(requested string) (*Query, error) {
 	}
 	q := *t.query
 	var err error
-	q.Service, err = q.Service.rewrite(func(s string) (string, error) { return expand(s, vars.value) })
+	q.Service, err = q.Service.mapStrings(func(s string) (string, error) { return expand(s, vars.value) })
 	if q.Template.RemoveEmptyTags {
 		q.Service.Tags = slices.DeleteFunc(q.Service.Tags, func(tag string) bool { return tag == "" })
 	}
@@ -127,9 +127,9 @@ func expand(s string, value func(name string) (string, error)) (string, error) {
 	}
 }
 
-// rewrite returns a copy of s with f applied to each of its strings, and the first
+// mapStrings returns a copy of s with f applied to each of its strings, and the first
 // error that f returned. Map keys are not changed.
-func (s ServiceQuery) rewrite(f func(string) (string, error)) (ServiceQuery, error) {
+func (s ServiceQuery) mapStrings(f func(string) (string, error)) (ServiceQuery, error) {
 	var firstErr error
 	rewriteString := func(in string) string {
 		out, err := f(in)

@@ -19,8 +19,8 @@ type Txn struct {
 	index uint64 // log index of the current command
 
 	// Work deferred until the current command finishes.
-	stale  []instanceRef // instances to rebuild
-	counts []tagCount    // pending changes to the tags view
+	staleInstances []instanceRef   // instances to rebuild
+	tagDeltas      []tagCountDelta // pending changes to the tags view
 
 	losses []Loss // since the last TakeLosses
 }
@@ -48,14 +48,14 @@ type tablesTxn struct {
 }
 
 type viewsTxn struct {
-	ids       radix.Txn[string]
-	addresses radix.Txn[string]
-	hosts     radix.Txn[string]
-	reverse   radix.Txn[string]
-	instances radix.Txn[*Instance]
-	tags      radix.Txn[int]
-	statuses  radix.Txn[*Check]
-	owned     radix.Txn[*Check]
+	ids             radix.Txn[string]
+	addresses       radix.Txn[string]
+	reverseServices radix.Txn[string]
+	reverseNodes    radix.Txn[string]
+	instances       radix.Txn[*Instance]
+	tags            radix.Txn[int]
+	statuses        radix.Txn[*Check]
+	checksByService radix.Txn[*Check]
 }
 
 // Txn starts a transaction on s. If two transactions start from the same State,
@@ -66,14 +66,14 @@ func (s *State) Txn() *Txn {
 			nodes: s.nodes.Txn(), services: s.services.Txn(), checks: s.checks.Txn(), coordinates: s.coordinates.Txn(),
 		},
 		viewsTxn: viewsTxn{
-			ids:       s.ids.Txn(),
-			addresses: s.addresses.Txn(),
-			hosts:     s.hosts.Txn(),
-			reverse:   s.reverse.Txn(),
-			instances: s.instances.Txn(),
-			tags:      s.tags.Txn(),
-			statuses:  s.statuses.Txn(),
-			owned:     s.owned.Txn(),
+			ids:             s.ids.Txn(),
+			addresses:       s.addresses.Txn(),
+			reverseServices: s.reverseServices.Txn(),
+			reverseNodes:    s.reverseNodes.Txn(),
+			instances:       s.instances.Txn(),
+			tags:            s.tags.Txn(),
+			statuses:        s.statuses.Txn(),
+			checksByService: s.checksByService.Txn(),
 		},
 		queryTxn: s.queryTables.txn(),
 
@@ -88,14 +88,14 @@ func (t *Txn) Commit() *State {
 			nodes: t.nodes.Commit(), services: t.services.Commit(), checks: t.checks.Commit(), coordinates: t.coordinates.Commit(),
 		},
 		views: views{
-			ids:       t.ids.Commit(),
-			addresses: t.addresses.Commit(),
-			hosts:     t.hosts.Commit(),
-			reverse:   t.reverse.Commit(),
-			instances: t.instances.Commit(),
-			tags:      t.tags.Commit(),
-			statuses:  t.statuses.Commit(),
-			owned:     t.owned.Commit(),
+			ids:             t.ids.Commit(),
+			addresses:       t.addresses.Commit(),
+			reverseServices: t.reverseServices.Commit(),
+			reverseNodes:    t.reverseNodes.Commit(),
+			instances:       t.instances.Commit(),
+			tags:            t.tags.Commit(),
+			statuses:        t.statuses.Commit(),
+			checksByService: t.checksByService.Commit(),
 		},
 		queryTables: t.queryTxn.commit(),
 
@@ -142,7 +142,7 @@ func (t *Txn) Apply(index uint64, c Command) error {
 // finishCommand completes a command: it updates the views that depend on more than one
 // row and then sets the marks.
 func (t *Txn) finishCommand() {
-	t.rebuildStale()
+	t.rebuildStaleInstances()
 	t.flushTagCounts()
 	t.flushMarks()
 }
@@ -151,11 +151,11 @@ func (t *Txn) finishCommand() {
 // service is empty.
 type instanceRef struct{ node, service string }
 
-// rebuildStale rebuilds the instances that the command has changed.
-func (t *Txn) rebuildStale() {
-	slices.SortFunc(t.stale, compareRefs)
+// rebuildStaleInstances rebuilds the instances that the command has changed.
+func (t *Txn) rebuildStaleInstances() {
+	slices.SortFunc(t.staleInstances, compareRefs)
 	rebuiltNode := "" // node whose instances are all rebuilt; its ref with service "" sorts first
-	for _, ref := range slices.Compact(t.stale) {
+	for _, ref := range slices.Compact(t.staleInstances) {
 		if ref.node == rebuiltNode {
 			continue
 		}
@@ -164,7 +164,7 @@ func (t *Txn) rebuildStale() {
 			rebuiltNode = ref.node
 		}
 	}
-	t.stale = t.stale[:0]
+	t.staleInstances = t.staleInstances[:0]
 }
 
 // Abandon wakes all waiters on s. Call it after s has been replaced by a State that was

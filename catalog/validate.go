@@ -71,8 +71,8 @@ func (n *Node) validate() error {
 		validateOptionalName("ID", n.ID),
 		validateLength("address", n.Address, MaxName),
 		validateLength("datacenter", n.Datacenter, MaxName),
-		validatePairs("tagged address", n.TaggedAddresses),
-		validatePairs("meta", n.Meta),
+		validateStringMap("tagged address", n.TaggedAddresses),
+		validateStringMap("meta", n.Meta),
 	)
 }
 
@@ -85,7 +85,7 @@ func (s *Service) validate() error {
 		validateUint16("port", s.Port),
 		validateUint16("passing weight", s.Weights.Passing),
 		validateUint16("warning weight", s.Weights.Warning),
-		validatePairs("meta", s.Meta),
+		validateStringMap("meta", s.Meta),
 		validateCount("tags", len(s.Tags), MaxTags),
 		validateCount("tagged addresses", len(s.TaggedAddresses), MaxMeta),
 	)
@@ -159,7 +159,7 @@ func validateUint16(field string, n int) error {
 	return nil
 }
 
-func validatePairs(field string, m map[string]string) error {
+func validateStringMap(field string, m map[string]string) error {
 	err := validateCount(field+" pairs", len(m), MaxMeta)
 	for _, k := range sortedKeys(m) {
 		err = cmp.Or(err, validateName(field+" key", k), validateLength(field+" value", m[k], MaxText))

@@ -73,15 +73,15 @@ func (c dcClient) endpoints(desc string) (found []string) {
 }
 
 // taggedAddresses returns the tagged addresses selected by the bits of set.
-func taggedAddresses(set, owner int) map[string]catalog.ServiceAddress {
+func taggedAddresses(mask, subnet int) map[string]catalog.ServiceAddress {
 	tags := map[string]catalog.ServiceAddress{}
 	for i, tag := range []string{"lan", "lan_ipv4", "lan_ipv6", "wan", "wan_ipv4", "wan_ipv6"} {
 		format := "10.%d.1.%d"
-		if strings.HasSuffix(tag, "6") || tag == "wan" && set&64 != 0 {
+		if strings.HasSuffix(tag, "6") || tag == "wan" && mask&64 != 0 {
 			format = "fd0%d::1:%d"
 		}
-		if set&(1<<i) != 0 {
-			tags[tag] = catalog.ServiceAddress{Address: fmt.Sprintf(format, owner, i+1), Port: 8000 + i}
+		if mask&(1<<i) != 0 {
+			tags[tag] = catalog.ServiceAddress{Address: fmt.Sprintf(format, subnet, i+1), Port: 8000 + i}
 		}
 	}
 	return tags
@@ -89,14 +89,14 @@ func taggedAddresses(set, owner int) map[string]catalog.ServiceAddress {
 
 func TestAllRecordTypesAgreeForEveryTaggedAddress(t *testing.T) {
 	testdepth.SkipIfShort(t, "it tries 1,536 combinations of addresses")
-	for set := range 128 {
+	for mask := range 128 {
 		for _, serviceAddr := range []string{"", "10.2.0.1", "fd02::1"} {
-			for _, sets := range [][2]int{{set, 0}, {0, set}, {set, set}, {63, set}} {
+			for _, masks := range [][2]int{{mask, 0}, {0, mask}, {mask, mask}, {63, mask}} {
 				node := catalog.Node{Node: "n1", Address: "10.1.0.1", TaggedAddresses: map[string]string{}}
-				for tag, a := range taggedAddresses(sets[0], 1) {
+				for tag, a := range taggedAddresses(masks[0], 1) {
 					node.TaggedAddresses[tag] = a.Address
 				}
-				s := &catalog.Service{Service: "web", Address: serviceAddr, Port: 80, TaggedAddresses: taggedAddresses(sets[1], 2)}
+				s := &catalog.Service{Service: "web", Address: serviceAddr, Port: 80, TaggedAddresses: taggedAddresses(masks[1], 2)}
 				src, desc := sourceWith(t, catalog.Registration{Node: node, Service: s}), fmt.Sprint(node, *s)
 				local := dcClient{t, src, "dc2", true}.endpoints(desc)
 				if remote := (dcClient{t, src, "dc1", false}).endpoints(desc); !slices.Equal(remote, local) {

@@ -67,7 +67,7 @@ func (l *lookup) followAlias(ctx context.Context, name string) []record {
 	if next.zone = l.h.zoneOf(dns.CanonicalName(name)); next.zone == "" {
 		return next.queryRecursors(ctx)
 	}
-	found, err := next.find(ctx)
+	found, err := next.localRecords(ctx)
 	if err != nil {
 		return nil
 	}

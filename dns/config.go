@@ -136,10 +136,10 @@ func (c Config) normalize() (Config, error) {
 	return c, err
 }
 
-// maxZone is the maximum length of a zone name, in bytes. A DNS name has at most 255
+// maxZoneLen is the maximum length of a zone name, in bytes. A DNS name has at most 255
 // bytes, and the longest prefix that this package generates is for an IPv6 address in a
 // datacenter with a 63-letter name: 32 hex digits, ".addr.", 63 letters and a dot.
-const maxZone = 128
+const maxZoneLen = 128
 
 func canonicalZone(key, name string) (string, error) {
 	zone := dns.CanonicalName(name)
@@ -147,15 +147,15 @@ func canonicalZone(key, name string) (string, error) {
 	if _, ok := dns.IsDomainName(zone); !ok || zone == "." {
 		return "", fmt.Errorf("dns: %s %q is not a valid zone name", key, name)
 	}
-	if len(zone) > maxZone {
-		return "", fmt.Errorf("dns: %s is %d bytes long; the limit is %d, to leave room for names in the zone", key, len(zone), maxZone)
+	if len(zone) > maxZoneLen {
+		return "", fmt.Errorf("dns: %s is %d bytes long; the limit is %d, to leave room for names in the zone", key, len(zone), maxZoneLen)
 	}
 	return zone, nil
 }
 
-// lookupTTL returns how long an answer for the service may be cached. An exact match on
+// forService returns how long an answer for the service may be cached. An exact match on
 // the service name takes precedence over the longest matching prefix.
-func (t TTL) lookupTTL(service string) time.Duration {
+func (t TTL) forService(service string) time.Duration {
 	if ttl, ok := t.Service[service]; ok {
 		return ttl
 	}
@@ -169,8 +169,8 @@ func (t TTL) lookupTTL(service string) time.Duration {
 	return ttl
 }
 
-// seconds converts d to a record's TTL field, which is at most 2^31-1 seconds (RFC
+// ttlSeconds converts d to a record's TTL field, which is at most 2^31-1 seconds (RFC
 // 2181, section 8).
-func seconds(d time.Duration) uint32 {
+func ttlSeconds(d time.Duration) uint32 {
 	return uint32(min(max(d/time.Second, 0), 1<<31-1))
 }

@@ -129,7 +129,7 @@ func (h *Handler) emptyReply(q *dns.Msg, rcode int) *dns.Msg {
 // errNotAuthoritative if neither applies.
 func (l *lookup) route(ctx context.Context) ([]record, error) {
 	if l.zone != "" {
-		return l.find(ctx)
+		return l.localRecords(ctx)
 	}
 	name := dns.CanonicalName(l.owner)
 	if ip, ok := parseReverse(name); ok {

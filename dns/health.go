@@ -52,9 +52,9 @@ func worstStatus(inst *catalog.Instance) string {
 	return worst
 }
 
-// weight returns the share of requests that the instance should get, which
+// srvWeight returns the share of requests that the instance should get, which
 // depends on its health. An instance without weights has weight 1.
-func weight(inst *catalog.Instance) uint16 {
+func srvWeight(inst *catalog.Instance) uint16 {
 	w := inst.Service.Weights
 	if w == (catalog.Weights{}) {
 		w = catalog.Weights{Passing: 1, Warning: 1}

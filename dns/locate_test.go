@@ -11,19 +11,19 @@ import (
 	"praetor/catalog"
 )
 
-// oneService is a Source with the service web on n1. Lookups of the service sick fail.
-type oneService struct{}
+// oneServiceSource is a Source with the service web on n1. Lookups of the service sick fail.
+type oneServiceSource struct{}
 
-func (oneService) Node(context.Context, string, string) (*catalog.Node, error) { return nil, nil }
-func (oneService) ByAddress(context.Context, string, netip.Addr) (Holders, error) {
+func (oneServiceSource) Node(context.Context, string, string) (*catalog.Node, error) { return nil, nil }
+func (oneServiceSource) ByAddress(context.Context, string, netip.Addr) (Holders, error) {
 	return Holders{}, nil
 }
-func (oneService) Query(context.Context, *rand.Rand, string, string, catalog.Asker) (*QueryAnswer, error) {
+func (oneServiceSource) Query(context.Context, *rand.Rand, string, string, catalog.Asker) (*QueryAnswer, error) {
 	return nil, nil
 }
-func (oneService) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }
+func (oneServiceSource) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }
 
-func (oneService) Service(_ context.Context, _, name string) ([]catalog.Instance, error) {
+func (oneServiceSource) Service(_ context.Context, _, name string) ([]catalog.Instance, error) {
 	switch name {
 	case "sick":
 		return nil, errors.New("temporarily unavailable")
@@ -37,7 +37,7 @@ func (oneService) Service(_ context.Context, _, name string) ([]catalog.Instance
 }
 
 func TestLocateDistinguishesMissingServiceFromFailure(t *testing.T) {
-	h, err := NewHandler(DefaultConfig(), oneService{})
+	h, err := NewHandler(DefaultConfig(), oneServiceSource{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -53,8 +53,8 @@ func (h *Handler) newLookup(rng *rand.Rand, q *dns.Msg, transport Transport) *lo
 // truncation can be detected.
 func (l *lookup) recordsNeeded() int { return l.limits.answers + 1 }
 
-// find returns the records for a name in a local zone.
-func (l *lookup) find(ctx context.Context) ([]record, error) {
+// localRecords returns the records for a name in a local zone.
+func (l *lookup) localRecords(ctx context.Context) ([]record, error) {
 	labels := dns.SplitDomainName(dns.CanonicalName(l.owner))
 	t := parseName(labels[:len(labels)-dns.CountLabel(l.zone)])
 	dc := t.dc
@@ -68,13 +68,13 @@ func (l *lookup) find(ctx context.Context) ([]record, error) {
 	case kindParent:
 		return nil, l.checkDatacenter(ctx, dc)
 	case kindNameServers:
-		return l.serviceRecords(ctx, dc, target{name: catalog.ServersService})
+		return l.serviceRecords(ctx, dc, parsedName{name: catalog.ServersService})
 	case kindNode:
 		return l.nodeRecords(ctx, dc, t.name)
 	case kindService:
 		return l.serviceRecords(ctx, dc, t)
 	case kindHexAddr:
-		return l.ip(t.ip, seconds(l.h.cfg.TTL.Node)), nil
+		return l.ipRecords(t.ip, ttlSeconds(l.h.cfg.TTL.Node)), nil
 	case kindQuery:
 		l.clientSpecific = true
 		return l.preparedQueryRecords(ctx, dc, t.name)
@@ -115,7 +115,7 @@ func (l *lookup) apexRecords(ctx context.Context) ([]record, error) {
 // nameServers returns NS records for up to maxNameServers servers, or for this agent if
 // no server is known.
 func (l *lookup) nameServers(ctx context.Context) ([]record, error) {
-	dc, ttl := l.h.cfg.Datacenter, seconds(l.h.cfg.TTL.Node)
+	dc, ttl := l.h.cfg.Datacenter, ttlSeconds(l.h.cfg.TTL.Node)
 	instances, err := l.h.src.Service(ctx, dc, catalog.ServersService)
 	if err != nil {
 		return nil, err
@@ -151,12 +151,12 @@ func (l *lookup) nodeRecords(ctx context.Context, dc, name string) ([]record, er
 	if n == nil {
 		return nil, errNoName
 	}
-	ttl := seconds(l.h.cfg.TTL.Node)
+	ttl := ttlSeconds(l.h.cfg.TTL.Node)
 	var found []record
 	addrs := l.nodeAddresses(n)
 	for _, ip := range addrs.IPs {
 		if ip.IsValid() {
-			found = append(found, l.ip(ip.Addr(), ttl)...)
+			found = append(found, l.ipRecords(ip.Addr(), ttl)...)
 		}
 	}
 	if !addrs.HasIP() {
@@ -206,7 +206,7 @@ func (l *lookup) reverseRecords(ctx context.Context, ip netip.Addr) ([]record, e
 	}
 	var found []record
 	for _, name := range names[:min(len(names), l.recordsNeeded())] {
-		ptr := &dns.PTR{Hdr: header(l.owner, dns.TypePTR, seconds(l.h.cfg.TTL.Node)), Ptr: name}
+		ptr := &dns.PTR{Hdr: header(l.owner, dns.TypePTR, ttlSeconds(l.h.cfg.TTL.Node)), Ptr: name}
 		found = append(found, record{answer: []dns.RR{ptr}})
 	}
 	return found, nil

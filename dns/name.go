@@ -28,14 +28,14 @@ const (
 // kind.
 var keywords = map[string]kind{"node": kindNode, "service": kindService, "query": kindQuery, "addr": kindHexAddr}
 
-// A target is a parsed name in the local zone.
-type target struct {
-	kind kind
-	dc   string     // "" for the local datacenter
-	name string     // node, service or query name
-	tag  string     // "" for any
-	udp  bool       // prefer instances tagged udp, if there are any
-	ip   netip.Addr // set for kindHexAddr
+// A parsedName is a parsed name in the local zone.
+type parsedName struct {
+	kind      kind
+	dc        string     // "" for the local datacenter
+	name      string     // node, service or query name
+	tag       string     // "" for any
+	preferUDP bool       // prefer instances tagged udp, if there are any
+	ip        netip.Addr // set for kindHexAddr
 }
 
 // parseName parses the labels of a name, which must be lower case and exclude the zone:
@@ -47,14 +47,14 @@ type target struct {
 //	geo-db.query              a prepared query
 //	_geo-db._tcp.query        the same in RFC 2782 form
 //	_web._tcp.dc2             in RFC 2782 form, a service needs no keyword
-func parseName(labels []string) target {
+func parseName(labels []string) parsedName {
 	prefix, k, dc := splitKeyword(labels)
 	if k == kindInvalid {
 		return parseWithoutKeyword(labels)
 	}
-	t := target{kind: k, dc: dc, name: strings.Join(prefix, ".")}
+	t := parsedName{kind: k, dc: dc, name: strings.Join(prefix, ".")}
 	if len(prefix) == 0 {
-		return target{kind: kindParent, dc: dc}
+		return parsedName{kind: kindParent, dc: dc}
 	}
 	switch k {
 	case kindService:
@@ -65,7 +65,7 @@ func parseName(labels []string) target {
 		b, err := hex.DecodeString(t.name)
 		ip, ok := netip.AddrFromSlice(b)
 		if err != nil || !ok {
-			return target{}
+			return parsedName{}
 		}
 		t.ip = ip
 	}
@@ -91,18 +91,18 @@ func splitKeyword(labels []string) (prefix []string, k kind, dc string) {
 // parseService parses the labels before the keyword "service". A tag may contain dots.
 // In RFC 2782 form, "_tcp" matches any tag, and so does "_udp" unless an instance has
 // the tag udp.
-func parseService(t target, labels []string) target {
+func parseService(t parsedName, labels []string) parsedName {
 	last := len(labels) - 1
 	if last == 1 && strings.HasPrefix(labels[0], "_") && strings.HasPrefix(labels[1], "_") {
 		t.name, t.tag = labels[0][1:], labels[1][1:]
 		if t.tag == "tcp" || t.tag == "udp" {
-			t.tag, t.udp = "", t.tag == "udp"
+			t.tag, t.preferUDP = "", t.tag == "udp"
 		}
 		return t
 	}
 	if last == 0 && strings.HasPrefix(labels[0], "_") {
 		// "_tcp.service" is the parent of "_web._tcp.service".
-		return target{kind: kindParent, dc: t.dc}
+		return parsedName{kind: kindParent, dc: t.dc}
 	}
 	t.name, t.tag = labels[last], strings.Join(labels[:last], ".")
 	return t
@@ -110,14 +110,14 @@ func parseService(t target, labels []string) target {
 
 // parseQuery parses the labels before the keyword "query": either a name, which may
 // contain dots, or the RFC 2782 form _NAME._tcp.
-func parseQuery(t target, labels []string) target {
+func parseQuery(t parsedName, labels []string) parsedName {
 	last := len(labels) - 1
 	if protocol := labels[last]; protocol != "_tcp" && protocol != "_udp" {
 		return t
 	}
 	name, ok := strings.CutPrefix(strings.Join(labels[:last], "."), "_")
 	if !ok {
-		return target{kind: kindParent, dc: t.dc} // "_tcp.query" is the parent of "_geo._tcp.query"
+		return parsedName{kind: kindParent, dc: t.dc} // "_tcp.query" is the parent of "_geo._tcp.query"
 	}
 	t.name = name
 	return t
@@ -127,25 +127,25 @@ func parseQuery(t target, labels []string) target {
 // and the parents of other names. NXDOMAIN for a parent would mean that nothing exists
 // below it (RFC 8020), and resolvers that query label by label (RFC 9156) would stop
 // there.
-func parseWithoutKeyword(labels []string) target {
+func parseWithoutKeyword(labels []string) parsedName {
 	switch {
 	case len(labels) == 0:
-		return target{kind: kindApex}
+		return parsedName{kind: kindApex}
 	case strings.HasPrefix(labels[0], "_"):
 		return parseBareService(labels)
 	case len(labels) == 1 && labels[0] == "ns":
-		return target{kind: kindNameServers}
+		return parsedName{kind: kindNameServers}
 	case len(labels) == 1 && labels[0] == "dc":
-		return target{kind: kindParent}
+		return parsedName{kind: kindParent}
 	case len(labels) == 1, len(labels) == 2 && labels[1] == "dc":
-		return target{kind: kindParent, dc: labels[0]}
+		return parsedName{kind: kindParent, dc: labels[0]}
 	}
-	return target{}
+	return parsedName{}
 }
 
 // parseBareService parses a service name in RFC 2782 form without the keyword:
 // _web._tcp, _web._tcp.dc2 or _web._tcp.dc2.dc.
-func parseBareService(labels []string) target {
+func parseBareService(labels []string) parsedName {
 	n := 1
 	if len(labels) > 1 && strings.HasPrefix(labels[1], "_") {
 		n = 2
@@ -153,11 +153,11 @@ func parseBareService(labels []string) target {
 	serviceLabels, dcLabels := labels[:n], labels[n:]
 	switch {
 	case len(dcLabels) == 0:
-		return parseService(target{kind: kindService}, serviceLabels)
+		return parseService(parsedName{kind: kindService}, serviceLabels)
 	case len(dcLabels) == 1, len(dcLabels) == 2 && dcLabels[1] == "dc":
-		return parseService(target{kind: kindService, dc: dcLabels[0]}, serviceLabels)
+		return parseService(parsedName{kind: kindService, dc: dcLabels[0]}, serviceLabels)
 	}
-	return target{}
+	return parsedName{}
 }
 
 // parseReverse returns the address encoded in a canonical name under in-addr.arpa or

@@ -26,8 +26,8 @@ func TestAnswersMatchHealthyInstances(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		compareWithOracle(t, rng, h, dns.TypeA, v4)
-		compareWithOracle(t, rng, h, dns.TypeSRV, srv)
+		checkAnswers(t, rng, h, dns.TypeA, v4)
+		checkAnswers(t, rng, h, dns.TypeSRV, srv)
 	}
 }
 
@@ -60,10 +60,10 @@ func randomService(rng *rand.Rand, src *memorySource, onlyPassing bool) (a, srv 
 	return slices.Compact(a), srv
 }
 
-// compareWithOracle queries over TCP, where the answer must contain all of want, and
+// checkAnswers queries over TCP, where the answer must contain all of want, and
 // over UDP, where it may be partial. For a client with EDNS0, a partial answer must
 // have the TC bit.
-func compareWithOracle(t *testing.T, rng *rand.Rand, h *Handler, qtype uint16, want []string) {
+func checkAnswers(t *testing.T, rng *rand.Rand, h *Handler, qtype uint16, want []string) {
 	t.Helper()
 	q := new(dns.Msg).SetQuestion("web.service.consul.", qtype)
 	r := h.Reply(context.Background(), rng, q, TCP)

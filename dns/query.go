@@ -37,7 +37,7 @@ func (l *lookup) preparedQueryRecords(ctx context.Context, dc, name string) ([]r
 	}
 	ttl, hasTTL := result.DNS.Lifetime()
 	if !hasTTL {
-		ttl = l.h.cfg.TTL.lookupTTL(strings.ToLower(result.Service)) // the patterns are in lower case
+		ttl = l.h.cfg.TTL.forService(strings.ToLower(result.Service)) // the patterns are in lower case
 	}
 	if result.Execution.Datacenter != "" {
 		dc = result.Execution.Datacenter
@@ -48,7 +48,7 @@ func (l *lookup) preparedQueryRecords(ctx context.Context, dc, name string) ([]r
 		healthy[i] = &result.Execution.Instances[i]
 	}
 	l.sorted = result.Execution.Sorted
-	return l.instanceRecords(ctx, dc, healthy, seconds(ttl)), nil
+	return l.instanceRecords(ctx, dc, healthy, ttlSeconds(ttl)), nil
 }
 
 // subnetOf returns the query's EDNS client subnet option (RFC 7871), or nil if it has

@@ -21,14 +21,14 @@ func header(owner string, rrtype uint16, ttl uint32) dns.RR_Header {
 func (h *Handler) soa(owner, zone string) dns.RR {
 	t := h.cfg.SOA
 	return &dns.SOA{
-		Hdr:     header(owner, dns.TypeSOA, seconds(t.MinTTL)),
+		Hdr:     header(owner, dns.TypeSOA, ttlSeconds(t.MinTTL)),
 		Ns:      "ns." + zone,
 		Mbox:    "hostmaster." + zone,
 		Serial:  1,
-		Refresh: seconds(t.Refresh),
-		Retry:   seconds(t.Retry),
-		Expire:  seconds(t.Expire),
-		Minttl:  seconds(t.MinTTL),
+		Refresh: ttlSeconds(t.Refresh),
+		Retry:   ttlSeconds(t.Retry),
+		Expire:  ttlSeconds(t.Expire),
+		Minttl:  ttlSeconds(t.MinTTL),
 	}
 }
 
@@ -41,8 +41,8 @@ func ipRRs(owner string, ip netip.Addr, ttl uint32) []dns.RR {
 }
 
 // ipRecords returns the record for ip if the query type matches its address family.
-func (l *lookup) ip(ipRecords netip.Addr, ttl uint32) []record {
-	rrs := ipRRs(l.owner, ipRecords, ttl)
+func (l *lookup) ipRecords(addr netip.Addr, ttl uint32) []record {
+	rrs := ipRRs(l.owner, addr, ttl)
 	if l.qtype != dns.TypeANY && l.qtype != rrs[0].Header().Rrtype {
 		return nil
 	}
@@ -51,9 +51,9 @@ func (l *lookup) ip(ipRecords netip.Addr, ttl uint32) []record {
 
 // Limits on the metadata in one answer. Pairs that exceed them are omitted.
 const (
-	maxMeta     = 64   // pairs per node
-	maxMetaText = 1024 // bytes per pair
-	maxString   = 255  // bytes per string in a TXT record (RFC 1035, section 3.3)
+	maxMetaEntries  = 64   // pairs per node
+	maxMetaEntryLen = 1024 // bytes per pair
+	maxTXTStringLen = 255  // bytes per string in a TXT record (RFC 1035, section 3.3)
 )
 
 // metaRRs returns a TXT record k=v for each pair of the node's metadata (RFC
@@ -69,7 +69,7 @@ func metaRRs(owner string, n *catalog.Node, ttl uint32) []dns.RR {
 		if !strings.HasPrefix(strings.ToLower(k), "rfc1035-") {
 			text = quoteAttribute(k) + "=" + text
 		}
-		if len(text) > maxMetaText || len(rrs) == maxMeta {
+		if len(text) > maxMetaEntryLen || len(rrs) == maxMetaEntries {
 			continue
 		}
 		rrs = append(rrs, &dns.TXT{Hdr: header(owner, dns.TypeTXT, ttl), Txt: splitTXT(text)})
@@ -99,9 +99,9 @@ var (
 // splitTXT splits text into the strings of a TXT record, escaped as miekg/dns expects.
 func splitTXT(text string) []string {
 	var parts []string
-	for len(text) > maxString {
-		parts = append(parts, escapeText.Replace(text[:maxString]))
-		text = text[maxString:]
+	for len(text) > maxTXTStringLen {
+		parts = append(parts, escapeText.Replace(text[:maxTXTStringLen]))
+		text = text[maxTXTStringLen:]
 	}
 	return append(parts, escapeText.Replace(text))
 }

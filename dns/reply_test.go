@@ -53,9 +53,9 @@ func TestWrongQuestionOrOPTCountIsFormatError(t *testing.T) {
 	}
 }
 
-// manyInstances returns a Source with count instances of web, each on its own node with
+// sourceWithInstances returns a Source with count instances of web, each on its own node with
 // metadata.
-func manyInstances(t *testing.T, count int) Source {
+func sourceWithInstances(t *testing.T, count int) Source {
 	src := newMemorySource()
 	for i := range count {
 		node := &catalog.Node{Node: fmt.Sprint("n", i), Address: fmt.Sprintf("10.0.%d.%d", i/256, i%256), Meta: map[string]string{"rack": "r1"}}
@@ -69,8 +69,8 @@ func manyInstances(t *testing.T, count int) Source {
 
 // A reply fills the maximum size that the client advertises.
 func TestReplyFillsAdvertisedSize(t *testing.T) {
-	src := manyInstances(t, 5000)
-	for advertised, want := range map[uint16]int{0: 512, 512: 512, 1232: 1232, 4096: 4096, 8192: 8192, 65535: maxUDP} {
+	src := sourceWithInstances(t, 5000)
+	for advertised, want := range map[uint16]int{0: 512, 512: 512, 1232: 1232, 4096: 4096, 8192: 8192, 65535: maxUDPPayload} {
 		r := mustReply(t, DefaultConfig(), src, newQuery("web.service.consul.", dns.TypeA).SetEdns0(advertised, false))
 		if size := r.Len(); advertised > 512 && size <= want-minRecordSize || size > want || !r.Truncated {
 			t.Errorf("advertised size %d: got %d bytes, tc=%v; want close to %d, and TC", advertised, size, r.Truncated, want)
@@ -82,7 +82,7 @@ func TestReplyFillsAdvertisedSize(t *testing.T) {
 // for each one that comes without its address.
 func TestAllSRVRecordsAndAddressesFitInLargePacket(t *testing.T) {
 	q := newQuery("_web._tcp.service.consul.", dns.TypeSRV).SetEdns0(8192, false)
-	r := mustReply(t, DefaultConfig(), manyInstances(t, 130), q)
+	r := mustReply(t, DefaultConfig(), sourceWithInstances(t, 130), q)
 	if addrs := targetsWithAddress(r); len(r.Answer) != 130 || addrs != 130 || r.Truncated {
 		t.Errorf("%d SRV records, %d with an address, tc=%v; want 130", len(r.Answer), addrs, r.Truncated)
 	}
@@ -91,7 +91,7 @@ func TestAllSRVRecordsAndAddressesFitInLargePacket(t *testing.T) {
 // A client that treats a truncated answer as complete must be able to connect to every
 // target in it.
 func TestTruncatedSRVAnswerIncludesAllTargetAddresses(t *testing.T) {
-	src := manyInstances(t, 130)
+	src := sourceWithInstances(t, 130)
 	for size := uint16(512); size < 8000; size += 97 {
 		r := mustReply(t, DefaultConfig(), src, newQuery("web.service.consul.", dns.TypeSRV).SetEdns0(size, false))
 		if addrs := targetsWithAddress(r); len(r.Answer) == 0 || r.Truncated && addrs != len(r.Answer) {
@@ -143,7 +143,7 @@ func sourceWithMeta(meta map[string]string) Source {
 	return src
 }
 
-func TestOversizedRecordIsSkippedForOneThatFits(t *testing.T) {
+func TestOversizedRecordIsSkipped(t *testing.T) {
 	src := sourceWithMeta(map[string]string{"a-long": strings.Repeat("x", 800), "b-short": "y"})
 	r := mustReply(t, DefaultConfig(), src, newQuery("n1.node.consul.", dns.TypeTXT).SetEdns0(512, false))
 	if len(r.Answer) != 1 || r.Answer[0].(*dns.TXT).Txt[0] != "b-short=y" || !r.Truncated {
@@ -162,16 +162,16 @@ func TestFullyTruncatedAnswerAlwaysSetsTC(t *testing.T) {
 }
 
 func TestMetadataIsBounded(t *testing.T) {
-	meta := map[string]string{"too-long": strings.Repeat("x", maxMetaText)}
-	for i := range 2 * maxMeta {
+	meta := map[string]string{"too-long": strings.Repeat("x", maxMetaEntryLen)}
+	for i := range 2 * maxMetaEntries {
 		meta[fmt.Sprint("k", i)] = "v"
 	}
 	rrs := metaRRs("n1.node.consul.", &catalog.Node{Meta: meta}, 0)
-	if len(rrs) != maxMeta {
-		t.Errorf("%d records, want %d", len(rrs), maxMeta)
+	if len(rrs) != maxMetaEntries {
+		t.Errorf("%d records, want %d", len(rrs), maxMetaEntries)
 	}
 	for _, rr := range metaRRs("n1.node.consul.", &catalog.Node{Meta: map[string]string{"too-long": meta["too-long"]}}, 0) {
-		t.Errorf("a pair of more than %d bytes is in the answer: %s", maxMetaText, rr)
+		t.Errorf("a pair of more than %d bytes is in the answer: %s", maxMetaEntryLen, rr)
 	}
 }
 
@@ -319,10 +319,10 @@ func TestClientFlagsAreForwardedToRecursor(t *testing.T) {
 // Text is split into strings of at most 255 bytes that concatenate to the original (RFC
 // 1035, section 3.3).
 func TestLongTextIsSplitIntoStrings(t *testing.T) {
-	for n := range 2*maxString + 2 {
+	for n := range 2*maxTXTStringLen + 2 {
 		parts := splitTXT(strings.Repeat("x", n))
 		for i, p := range parts {
-			if len(p) > maxString || i < len(parts)-1 && len(p) < maxString {
+			if len(p) > maxTXTStringLen || i < len(parts)-1 && len(p) < maxTXTStringLen {
 				t.Errorf("text of %d bytes: string %d of %d has %d bytes", n, i, len(parts), len(p))
 			}
 		}
@@ -380,9 +380,9 @@ func TestAliasFollowingIsLimited(t *testing.T) {
 	}
 }
 
-func TestSecondsClampsToTTLRange(t *testing.T) {
+func TestTTLSecondsClampsToRange(t *testing.T) {
 	for _, test := range []struct{ hours, want int }{{-1, 0}, {1, 3600}, {1 << 20, 1<<31 - 1}} {
-		if got := seconds(time.Duration(test.hours) * time.Hour); int(got) != test.want {
+		if got := ttlSeconds(time.Duration(test.hours) * time.Hour); int(got) != test.want {
 			t.Errorf("seconds(%d h) = %d, want %d", test.hours, got, test.want)
 		}
 	}

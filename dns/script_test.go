@@ -63,7 +63,7 @@ func (s *scriptRunner) run(c script.Command) string {
 		}
 	case "node", "service":
 		for i := range c.Int("count", 1) {
-			s.register(numbered(c, i+1))
+			s.register(withNumber(c, i+1))
 		}
 	case "query":
 		s.src.addQuery(s.t, c)
@@ -131,8 +131,8 @@ func (s *scriptRunner) configure(c script.Command, k, v string) {
 	}
 }
 
-// numbered returns the command with %d replaced by i.
-func numbered(c script.Command, i int) script.Command {
+// withNumber returns the command with %d replaced by i.
+func withNumber(c script.Command, i int) script.Command {
 	out := script.Command{Pos: c.Pos, Verb: c.Verb, Named: map[string]string{}}
 	for _, a := range c.Args {
 		out.Args = append(out.Args, strings.ReplaceAll(a, "%d", strconv.Itoa(i)))
@@ -217,7 +217,7 @@ func (s *scriptRunner) dig(c script.Command) string {
 	rng := rand.New(rand.NewPCG(uint64(c.Int("seed", 1)), 0))
 	r := h.Reply(context.Background(), rng, q, transport)
 	size := checkReply(s.t, q, r, transport)
-	lines := append(s.log, format(r, size))
+	lines := append(s.log, formatReply(r, size))
 	return strings.Join(lines, "\n")
 }
 
@@ -251,8 +251,8 @@ func checkReply(t testing.TB, q, r *dns.Msg, transport Transport) int {
 	return len(packed)
 }
 
-// format renders a reply compactly.
-func format(r *dns.Msg, size int) string {
+// formatReply renders a reply compactly.
+func formatReply(r *dns.Msg, size int) string {
 	var b strings.Builder
 	rcode := dns.RcodeToString[r.Rcode]
 	if r.Rcode == dns.RcodeBadVers {

@@ -50,7 +50,7 @@ type Server struct {
 	asyncSlots     semaphore // TCP queries for other zones, served concurrently
 	offers         offerSet  // TCP retries offered to UDP clients
 	shed           atomic.Uint64
-	times          metric.Distribution
+	latencies      metric.Distribution
 
 	udp     *dns.Server
 	tcp     net.Listener
@@ -145,7 +145,7 @@ func (s *Server) limitRecursions(exchange Exchange) Exchange {
 
 // Times returns the distribution of query latencies, excluding queries rejected because
 // of the Limits.
-func (s *Server) Times() *metric.Distribution { return &s.times }
+func (s *Server) Times() *metric.Distribution { return &s.latencies }
 
 // Start listens on addr ("host:port") over UDP and TCP, and serves until
 // Shutdown. Port 0 means any port that is free for both.
@@ -234,7 +234,7 @@ func (s *Server) handleQuery(q *dns.Msg, t Transport, from netip.Addr) *dns.Msg 
 		return s.handler.Load().emptyReply(q, dns.RcodeServerFailure)
 	}
 	defer s.querySlots.release()
-	defer s.times.Since(time.Now())
+	defer s.latencies.AddSince(time.Now())
 	ctx, cancel := context.WithTimeout(s.stopped, s.limits.Time)
 	defer cancel()
 	return s.handler.Load().ReplyTo(ctx, s.rngs.next(), q, t, from)

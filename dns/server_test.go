@@ -64,11 +64,11 @@ func TestServesBothTransportsOnOnePort(t *testing.T) {
 }
 
 func TestMaximumSizeUDPReplyIsSent(t *testing.T) {
-	s := startServer(t, manyInstances(t, 5000), nil)
+	s := startServer(t, sourceWithInstances(t, 5000), nil)
 	q := new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeA).SetEdns0(dns.MaxMsgSize, false)
 	r, _, err := new(dns.Client).Exchange(q, s.Addr().String())
-	if err != nil || r.Len() < maxUDP-minRecordSize || !r.Truncated {
-		t.Errorf("got %d bytes, %v; want %d", r.Len(), err, maxUDP)
+	if err != nil || r.Len() < maxUDPPayload-minRecordSize || !r.Truncated {
+		t.Errorf("got %d bytes, %v; want %d", r.Len(), err, maxUDPPayload)
 	}
 }
 
@@ -371,7 +371,7 @@ func TestRecursionOverNetwork(t *testing.T) {
 // A catalog address that is a host name resolves to all addresses of that name, even if
 // they do not fit in the recursor's first reply.
 func TestAliasResolvesToAllAddresses(t *testing.T) {
-	upstream := startServer(t, manyInstances(t, 200), func(c *Config, _ *Limits) { c.Domain = "example." })
+	upstream := startServer(t, sourceWithInstances(t, 200), func(c *Config, _ *Limits) { c.Domain = "example." })
 	src := newMemorySource()
 	src.addNode("dc1", &catalog.Node{Node: "lb", Address: "web.service.example"}, "")
 	s := startServer(t, src, func(c *Config, _ *Limits) { c.Recursion.Servers = []string{upstream.Addr().String()} })

@@ -14,7 +14,7 @@ import (
 // serviceRecords returns the records for a service: its addresses, its addresses and
 // ports, or its nodes' metadata. As in Consul, a service with no healthy instance is
 // reported as nonexistent.
-func (l *lookup) serviceRecords(ctx context.Context, dc string, t target) ([]record, error) {
+func (l *lookup) serviceRecords(ctx context.Context, dc string, t parsedName) ([]record, error) {
 	name, tag := t.name, t.tag
 	all, err := l.h.src.Service(ctx, dc, name)
 	if err != nil {
@@ -22,14 +22,14 @@ func (l *lookup) serviceRecords(ctx context.Context, dc string, t target) ([]rec
 	}
 	// Unhealthy instances count here, so that clients do not get the TCP ports when the
 	// last UDP instance fails.
-	if t.udp && slices.ContainsFunc(all, func(inst catalog.Instance) bool { return hasTag(&inst, "udp") }) {
+	if t.preferUDP && slices.ContainsFunc(all, func(inst catalog.Instance) bool { return hasTag(&inst, "udp") }) {
 		tag = "udp"
 	}
 	healthy := l.healthyInstances(all, tag)
 	if len(healthy) == 0 {
 		return nil, errNoName
 	}
-	return l.instanceRecords(ctx, dc, healthy, seconds(l.h.cfg.TTL.lookupTTL(name))), nil
+	return l.instanceRecords(ctx, dc, healthy, ttlSeconds(l.h.cfg.TTL.forService(name))), nil
 }
 
 // instanceRecords returns the records for the given instances. ttl is in seconds.
@@ -66,7 +66,7 @@ func (l *lookup) addressRecords(ctx context.Context, healthy []*catalog.Instance
 		for _, ip := range addrs.IPs {
 			if ip.IsValid() && !seen[ip.Addr()] && len(found) < maxRecords {
 				seen[ip.Addr()] = true
-				found = append(found, l.ip(ip.Addr(), ttl)...)
+				found = append(found, l.ipRecords(ip.Addr(), ttl)...)
 			}
 		}
 		if len(found) >= maxRecords {
@@ -114,7 +114,7 @@ func (l *lookup) srvRecords(ctx context.Context, dc string, healthy []*catalog.I
 				continue
 			}
 			seenEndpoints[ep] = true
-			srv := &dns.SRV{Hdr: header(l.owner, dns.TypeSRV, ttl), Priority: 1, Weight: weight(inst), Port: ep.port, Target: ep.target}
+			srv := &dns.SRV{Hdr: header(l.owner, dns.TypeSRV, ttl), Priority: 1, Weight: srvWeight(inst), Port: ep.port, Target: ep.target}
 			rec := record{answer: []dns.RR{srv}}
 			if !seenTargets[ep.target] {
 				seenTargets[ep.target] = true

@@ -69,20 +69,20 @@ func (s *Server) serveConn(conn net.Conn) {
 			q = &dns.Msg{MsgHdr: q.MsgHdr} // an empty question section results in FORMERR
 		}
 		if s.handler.Load().isLocal(q) || !s.asyncSlots.tryAcquire() {
-			s.replyTo(q, dnsConn)
+			s.serveTCPQuery(q, dnsConn)
 			continue
 		}
 		pending.Go(func() {
 			defer s.asyncSlots.release()
-			s.replyTo(q, dnsConn)
+			s.serveTCPQuery(q, dnsConn)
 		})
 	}
 }
 
-// replyTo handles one query over TCP. It closes the connection if the client does not
+// serveTCPQuery handles one query over TCP. It closes the connection if the client does not
 // read the reply in time, because a few such clients could otherwise occupy all
 // connections.
-func (s *Server) replyTo(q *dns.Msg, client *dns.Conn) {
+func (s *Server) serveTCPQuery(q *dns.Msg, client *dns.Conn) {
 	from := addrOf(client.RemoteAddr())
 	reply := s.handleQuery(q, TCP, from)
 	if reply == nil {

@@ -13,9 +13,9 @@ const (
 	// appendix A). Replies may be larger, because the client knows its network and
 	// advertises the size that it accepts.
 	udpReceiveSize = 1400
-	// maxUDP is the largest UDP payload: 65,535 bytes minus the headers of IPv4
+	// maxUDPPayload is the largest UDP payload: 65,535 bytes minus the headers of IPv4
 	// and UDP.
-	maxUDP = dns.MaxMsgSize - 28
+	maxUDPPayload = dns.MaxMsgSize - 28
 	// minRecordSize is the size of the smallest answer record: a compressed name (2),
 	// type, class, TTL and length (10), and an IPv4 address (4).
 	minRecordSize = 16
@@ -47,7 +47,7 @@ func maxReplySize(q *dns.Msg, transport Transport) int {
 		return dns.MaxMsgSize
 	}
 	if opt := q.IsEdns0(); opt != nil {
-		return min(max(int(opt.UDPSize()), dns.MinMsgSize), maxUDP)
+		return min(max(int(opt.UDPSize()), dns.MinMsgSize), maxUDPPayload)
 	}
 	return dns.MinMsgSize
 }

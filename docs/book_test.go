@@ -108,7 +108,7 @@ func TestBook(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := &checker{t: t, root: root, rewrite: script.Rewriting(), pollTimeout: pollTimeout, bin: programs, tally: map[string][]string{}}
-			c.static = !c.rewrite && testdepth.Pick(true, slices.Contains(slowPages, file), false)
+			c.staticOnly = !c.rewrite && testdepth.Pick(true, slices.Contains(slowPages, file), false)
 			for _, problem := range c.checkPage(p) {
 				t.Error(problem)
 			}

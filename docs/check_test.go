@@ -18,7 +18,7 @@ type checker struct {
 	t           testing.TB
 	root        string                            // directory that excerpt paths are relative to
 	rewrite     bool                              // update pages instead of reporting differences
-	static      bool                              // check only what needs no program: excerpts, captions and links
+	staticOnly  bool                              // check only what needs no program: excerpts, captions and links
 	pollTimeout time.Duration                     // how long to wait for output to match the page
 	bin         func() (map[string]string, error) // builds the programs that pages run
 	tally       map[string][]string               // block positions by category
@@ -43,11 +43,11 @@ var plainKinds = []string{"", "text", "json", "hcl", "yaml", "markdown", "go"}
 func (c *checker) checkPage(p *page) (problems []string) {
 	c.t.Helper()
 	figs, problems := findFigures(p)
-	if c.static {
+	if c.staticOnly {
 		figs = nil
 	}
 	var sh *shell
-	if len(figs) > 0 || !c.static && slices.ContainsFunc(p.blocks, needsShell) {
+	if len(figs) > 0 || !c.staticOnly && slices.ContainsFunc(p.blocks, needsShell) {
 		bin, err := c.bin()
 		if err != nil {
 			return append(problems, err.Error())
@@ -73,7 +73,7 @@ func (c *checker) checkPage(p *page) (problems []string) {
 	}
 	problems = append(problems, c.checkCaptions(p)...)
 	for _, f := range figs {
-		if err := c.checkFigure(p, f, sh); err != nil && !errors.Is(err, errNotPlanted) {
+		if err := c.checkFigure(p, f, sh); err != nil && !errors.Is(err, errPlantedBugsSkipped) {
 			problems = append(problems, f.pos+": "+err.Error())
 		}
 		c.tally[tallyFigure] = append(c.tally[tallyFigure], f.pos)
@@ -104,9 +104,9 @@ func (c *checker) checkBlock(b *block, sh *shell) (category string, err error) {
 	switch {
 	case b.kind == "console" && b.hasArg("show"):
 		return tallyNotRun, nil
-	case c.static && b.kind == "console":
+	case c.staticOnly && b.kind == "console":
 		return tallyCompared, nil
-	case c.static && needsShell(b):
+	case c.staticOnly && needsShell(b):
 		return tallySaved, nil
 	case b.kind == "console":
 		return tallyCompared, c.checkConsole(b, sh)
@@ -146,7 +146,7 @@ func (c *checker) checkConsole(b *block, sh *shell) error {
 		fail := func(err error) { errs = append(errs, fmt.Errorf("%s: %w", cmd.line, err)) }
 		if m := plantedBugEnv.FindStringSubmatch(cmd.line); m != nil {
 			if err := preparePlantedBug(m[1]); err != nil {
-				if !errors.Is(err, errNotPlanted) {
+				if !errors.Is(err, errPlantedBugsSkipped) {
 					fail(err)
 				}
 				continue

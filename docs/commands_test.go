@@ -72,7 +72,7 @@ var knownCommands sync.Map
 // its help.
 func (c *checker) checkCommand(words []string) error {
 	name := strings.Join(words, " ")
-	if _, ok := knownCommands.Load(name); ok || c.static {
+	if _, ok := knownCommands.Load(name); ok || c.staticOnly {
 		return nil
 	}
 	bin, err := c.bin()

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// maxBody limits how much of a response curl reads. Pages show only small responses.
-const maxBody = 1 << 20
+// maxBodyBytes limits how much of a response curl reads. Pages show only small responses.
+const maxBodyBytes = 1 << 20
 
 // A curlRequest holds the parsed arguments of a curl command.
 type curlRequest struct {
@@ -53,7 +53,7 @@ func curl(ctx context.Context, args []string) (out string, err error) {
 		return "", err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes))
 	if err != nil {
 		return "", err
 	}

@@ -12,9 +12,9 @@ import (
 	"strings"
 )
 
-// maxExcerpt is the maximum number of lines in an excerpt, chosen so that it can be
+// maxExcerptLines is the maximum number of lines in an excerpt, chosen so that it can be
 // read at a glance.
-const maxExcerpt = 25
+const maxExcerptLines = 25
 
 // Ellipsis lines, which mark omitted lines in a block.
 const (
@@ -44,8 +44,8 @@ func checkExcerpt(root string, b *block, rewrite bool) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(body) > maxExcerpt {
-		return nil, fmt.Errorf("excerpt has %d lines, want at most %d; replace some with the line %q", len(body), maxExcerpt, s.ellipsis)
+	if len(body) > maxExcerptLines {
+		return nil, fmt.Errorf("excerpt has %d lines, want at most %d; replace some with the line %q", len(body), maxExcerptLines, s.ellipsis)
 	}
 	return body, nil
 }
@@ -90,24 +90,24 @@ func findDefinition(root, file, name string, withDoc bool) ([]string, error) {
 	return nil, fmt.Errorf("%s does not define %s; it defines %s", file, name, strings.Join(names, ", "))
 }
 
-// A def is a definition together with the names that an excerpt can use to refer to it.
-type def struct {
+// A definition is a definition together with the names that an excerpt can use to refer to it.
+type definition struct {
 	names []string
 	node  ast.Node
 	doc   *ast.CommentGroup
 }
 
-func definitionsIn(d ast.Decl) []def {
+func definitionsIn(d ast.Decl) []definition {
 	switch d := d.(type) {
 	case *ast.FuncDecl:
-		return []def{{names: funcNames(d), node: d, doc: d.Doc}}
+		return []definition{{names: funcNames(d), node: d, doc: d.Doc}}
 	case *ast.GenDecl:
-		group := def{node: d, doc: d.Doc}
-		var types []def
+		group := definition{node: d, doc: d.Doc}
+		var types []definition
 		for _, spec := range d.Specs {
 			switch s := spec.(type) {
 			case *ast.TypeSpec:
-				types = append(types, def{names: []string{s.Name.Name}, node: s, doc: s.Doc})
+				types = append(types, definition{names: []string{s.Name.Name}, node: s, doc: s.Doc})
 			case *ast.ValueSpec:
 				for _, n := range s.Names {
 					group.names = append(group.names, n.Name)

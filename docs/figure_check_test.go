@@ -73,9 +73,9 @@ func TestStaleFigureIsDetectedAndRegenerated(t *testing.T) {
 	}
 }
 
-// TestFigureMustFollowItsCommand checks that a figure and its command must appear
+// TestFigureRequiresCommand checks that a figure and its command must appear
 // together and in the expected format. Otherwise the figure would go unchecked.
-func TestFigureMustFollowItsCommand(t *testing.T) {
+func TestFigureRequiresCommand(t *testing.T) {
 	for _, test := range []struct{ old, new, want string }{
 		{"first-light.svg -->", "other.svg -->", "p.md:4: figure figures/first-light.svg must be preceded by"},
 		{"-->\n!", "-->\n\n!", "p.md:4: figure figures/first-light.svg must directly follow the command"},

@@ -110,11 +110,11 @@ func TestExcerptLengthIsLimited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.body = append(slices.Clone(source[:maxExcerpt]), textEllipsis)
+	b.body = append(slices.Clone(source[:maxExcerptLines]), textEllipsis)
 	if _, err := checkExcerpt(".", b, false); err == nil || !strings.Contains(err.Error(), "at most 25") {
 		t.Errorf("checkExcerpt(%d lines) = %v, want a length error", len(b.body), err)
 	}
-	b.body = append(slices.Clone(source[:maxExcerpt-1]), textEllipsis)
+	b.body = append(slices.Clone(source[:maxExcerptLines-1]), textEllipsis)
 	if _, err := checkExcerpt(".", b, false); err != nil {
 		t.Errorf("checkExcerpt(%d lines) = %v, want nil", len(b.body), err)
 	}
@@ -256,7 +256,7 @@ func TestDig(t *testing.T) {
 }
 
 func TestAddressesAreMappedBothWays(t *testing.T) {
-	s := &shell{t: t, net: "127.3.9."}
+	s := &shell{t: t, addrPrefix: "127.3.9."}
 	page := "curl localhost:8500 127.0.0.1:8500 127.0.0.12 127.0.0.2:8600 10.127.0.0"
 	actual := s.toActual(page)
 	if want := "curl 127.3.9.1:8500 127.3.9.1:8500 127.3.9.12 127.3.9.2:8600 10.127.0.0"; actual != want {

@@ -32,7 +32,7 @@ const logsStyle = `<style>
 // a point in time; a cell shows the terms of that server's log entries. A star marks
 // the leader. A column whose header is "1" is labeled with log indexes instead.
 func drawLogs(script string, columns []string) ([]byte, error) {
-	const box, left, top, gap = 28, 44, 46, 44
+	const boxSize, leftMargin, topMargin, columnGap = 28, 44, 46, 44
 	text, err := os.ReadFile(filepath.Join("..", script))
 	if err != nil {
 		return nil, err
@@ -48,19 +48,19 @@ func drawLogs(script string, columns []string) ([]byte, error) {
 	}
 	headerRow, servers := table[0], table[1:]
 	var b bytes.Buffer
-	x := left
-	for _, head := range columns {
-		offset := strings.Index(headerRow, head)
+	x := leftMargin
+	for _, column := range columns {
+		offset := strings.Index(headerRow, column)
 		if offset < 0 {
-			return nil, fmt.Errorf("the table of %s has no column %s", script, head)
+			return nil, fmt.Errorf("the table of %s has no column %s", script, column)
 		}
 		widest := 0
 		for i, row := range servers {
-			y := top + i*(box+8)
+			y := topMargin + i*(boxSize+8)
 			cell, _, _ := strings.Cut(row[min(offset, len(row)):], "   ")
 			terms := strings.Fields(cell)
 			if cell == "(down)" {
-				fmt.Fprintf(&b, "<text class=\"soft\" x=\"%d\" y=\"%d\">down</text>\n", x+box, y+19)
+				fmt.Fprintf(&b, "<text class=\"soft\" x=\"%d\" y=\"%d\">down</text>\n", x+boxSize, y+19)
 				continue
 			}
 			for j, term := range terms {
@@ -69,28 +69,28 @@ func drawLogs(script string, columns []string) ([]byte, error) {
 					return nil, fmt.Errorf("%s: invalid term %q", script, term)
 				}
 				fmt.Fprintf(&b, "<g class=\"t%s\"><rect class=\"entry\" x=\"%d\" y=\"%d\" width=\"%d\" height=\"%d\"/><text x=\"%d\" y=\"%d\">%s</text>",
-					n, x+j*box, y, box, box, x+j*box+box/2, y+19, n)
+					n, x+j*boxSize, y, boxSize, boxSize, x+j*boxSize+boxSize/2, y+19, n)
 				if isLeader {
-					fmt.Fprintf(&b, "<text class=\"star\" x=\"%d\" y=\"%d\">★</text>", x+(j+1)*box+11, y+19)
+					fmt.Fprintf(&b, "<text class=\"star\" x=\"%d\" y=\"%d\">★</text>", x+(j+1)*boxSize+11, y+19)
 				}
 				b.WriteString("</g>\n")
 			}
 			widest = max(widest, len(terms))
 		}
-		if head == "1" {
+		if column == "1" {
 			for j := range widest {
-				fmt.Fprintf(&b, "<text class=\"soft\" x=\"%d\" y=\"34\">%d</text>\n", x+j*box+box/2, j+1)
+				fmt.Fprintf(&b, "<text class=\"soft\" x=\"%d\" y=\"34\">%d</text>\n", x+j*boxSize+boxSize/2, j+1)
 			}
 		} else {
-			fmt.Fprintf(&b, "<text class=\"name\" x=\"%d\" y=\"26\">%s</text>\n", x+widest*box/2, head)
+			fmt.Fprintf(&b, "<text class=\"name\" x=\"%d\" y=\"26\">%s</text>\n", x+widest*boxSize/2, column)
 		}
-		x += widest*box + gap
+		x += widest*boxSize + columnGap
 	}
 	for i, row := range servers {
-		fmt.Fprintf(&b, "<text class=\"name\" x=\"20\" y=\"%d\">%s</text>\n", top+i*(box+8)+19, strings.Fields(row)[0])
+		fmt.Fprintf(&b, "<text class=\"name\" x=\"20\" y=\"%d\">%s</text>\n", topMargin+i*(boxSize+8)+19, strings.Fields(row)[0])
 	}
-	height := top + len(servers)*(box+8) + 6
-	head := fmt.Sprintf("<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"logs\" viewBox=\"0 0 %d %d\" width=\"%d\" height=\"%d\" role=\"img\">\n", x, height, x, height)
+	height := topMargin + len(servers)*(boxSize+8) + 6
+	svgTag := fmt.Sprintf("<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"logs\" viewBox=\"0 0 %d %d\" width=\"%d\" height=\"%d\" role=\"img\">\n", x, height, x, height)
 	background := "<rect width=\"100%\" height=\"100%\" fill=\"var(--bg)\"/>\n"
-	return slices.Concat([]byte(head+logsStyle+background), b.Bytes(), []byte("</svg>\n")), nil
+	return slices.Concat([]byte(svgTag+logsStyle+background), b.Bytes(), []byte("</svg>\n")), nil
 }

@@ -76,10 +76,10 @@ func equalLines(a, b []string, same func(a, b string) bool) bool {
 
 func identical(a, b string) bool { return a == b }
 
-// volatile lists the values that vary between runs. Two lines are equivalent if they
+// volatileValues lists the values that vary between runs. Two lines are equivalent if they
 // are equal after these values are replaced. The page keeps the values from the run
 // that generated it.
-var volatile = []struct {
+var volatileValues = []struct {
 	description string
 	pattern     *regexp.Regexp
 	replacement string
@@ -103,7 +103,7 @@ func equivalent(a, b string) bool { return maskVolatile(a) == maskVolatile(b) }
 
 func maskVolatile(line string) string {
 	line = strings.TrimRight(line, " \t")
-	for _, v := range volatile {
+	for _, v := range volatileValues {
 		line = v.pattern.ReplaceAllString(line, v.replacement)
 	}
 	return line

@@ -28,7 +28,7 @@ type block struct {
 	above []string // lines to insert above the opening fence
 }
 
-var fence = regexp.MustCompile("^( *)(`{3,}|~{3,})(.*)$")
+var fenceLine = regexp.MustCompile("^( *)(`{3,}|~{3,})(.*)$")
 
 // parsePage parses the text of a page. An unclosed fence is an error, because the rest
 // of the page would silently go unchecked.
@@ -37,7 +37,7 @@ func parsePage(file, text string) (*page, error) {
 	var open *block
 	var openFence string // delimiter of the open block
 	for i, line := range p.lines {
-		m := fence.FindStringSubmatch(line)
+		m := fenceLine.FindStringSubmatch(line)
 		switch {
 		case open == nil && m != nil:
 			open, openFence = &block{pos: fmt.Sprintf("%s:%d", file, i+1), first: i + 1}, m[2]

@@ -89,7 +89,7 @@ func TestIllegiblePicturesAreRejected(t *testing.T) {
 	}
 }
 
-func TestEveryChapterHasAPicture(t *testing.T) {
+func TestEveryChapterHasPicture(t *testing.T) {
 	picture := regexp.MustCompile(`(?m)^!\[.+\]\((figures|drawings)/`)
 	for _, file := range listPages(t) {
 		text, err := os.ReadFile(file)

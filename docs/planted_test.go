@@ -32,9 +32,9 @@ var buildPlantedSim = sync.OnceValues(func() (string, error) {
 // plantedBugEnv captures the name of the planted bug in a command line.
 var plantedBugEnv = regexp.MustCompile(`\bPRAETOR_PLANTED=(\S+)`)
 
-// errNotPlanted means that a command or figure goes unchecked at this test depth,
+// errPlantedBugsSkipped means that a command or figure goes unchecked at this test depth,
 // because it needs a second build of the simulator.
-var errNotPlanted = errors.New("planted bugs need PRAETOR_TEST=full or -rewrite")
+var errPlantedBugsSkipped = errors.New("planted bugs need PRAETOR_TEST=full or -rewrite")
 
 // preparePlantedBug builds the simulator that contains bug, unless bug is "". Call it
 // before starting a command's timeout, because the build may take longer than the
@@ -51,7 +51,7 @@ func preparePlantedBug(bug string) error {
 		return fmt.Errorf("unknown planted bug %q", bug)
 	}
 	if !testdepth.Full() && !script.Rewriting() {
-		return errNotPlanted
+		return errPlantedBugsSkipped
 	}
 	_, err = buildPlantedSim()
 	if err == nil && slices.Contains(unavailableBugs, bug) {

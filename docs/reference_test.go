@@ -307,9 +307,9 @@ func TestReferenceDescribesResponseFields(t *testing.T) {
 	}
 }
 
-// TestEveryCommandIsInTheReference compares the reference with the commands in
+// TestReferenceListsEveryCommand compares the reference with the commands in
 // praetor's help output.
-func TestEveryCommandIsInTheReference(t *testing.T) {
+func TestReferenceListsEveryCommand(t *testing.T) {
 	testdepth.SkipIfShort(t, "builds and runs the praetor binary")
 	bin, err := programs()
 	if err != nil {

@@ -10,25 +10,25 @@ import (
 	"strings"
 )
 
-// A style defines how the lines of one kind of block are compared.
-type style struct {
+// A matchStyle defines how the lines of one kind of block are compared.
+type matchStyle struct {
 	ellipsis  string                   // marks omitted lines
 	same      func(a, b string) bool   // reports whether page line a matches actual line b
 	normalize func(line string) string // strips the parts of a line that -rewrite may change
 }
 
 var (
-	consoleStyle = style{textEllipsis, equivalent, maskNumbers}
-	simStyle     = style{textEllipsis, identical, maskNumbers}
-	fileStyle    = style{textEllipsis, identical, maskNumbers}
-	goStyle      = style{goEllipsis, identical, collapseSpaces}
+	consoleStyle = matchStyle{textEllipsis, equivalent, maskNumbers}
+	simStyle     = matchStyle{textEllipsis, identical, maskNumbers}
+	fileStyle    = matchStyle{textEllipsis, identical, maskNumbers}
+	goStyle      = matchStyle{goEllipsis, identical, collapseSpaces}
 )
 
 // refresh returns the lines that a block should contain. If documented matches actual,
 // it is returned unchanged. Otherwise refresh returns an error or, if rewrite is set,
 // the actual lines. A block with ellipses keeps them in the same positions; see
 // realign.
-func (s style) refresh(documented, actual []string, rewrite bool) ([]string, error) {
+func (s matchStyle) refresh(documented, actual []string, rewrite bool) ([]string, error) {
 	err := match(documented, actual, s.ellipsis, s.same)
 	if err == nil || !rewrite {
 		return documented, err
@@ -53,7 +53,7 @@ func (s style) refresh(documented, actual []string, rewrite bool) ([]string, err
 // preferring the earliest in a tie. If none exists, it returns the block unchanged,
 // with an error that names the first line it could not place. The page's explanation of
 // that line may be out of date.
-func (s style) realign(documented, actual []string) ([]string, error) {
+func (s matchStyle) realign(documented, actual []string) ([]string, error) {
 	var visible []string
 	ellipses := []int{0} // count before each visible line and after the last
 	for _, line := range documented {
@@ -84,7 +84,7 @@ func (s style) realign(documented, actual []string) ([]string, error) {
 // if that is impossible. A line with no ellipsis before it must directly follow the
 // previous line. A line after n ellipses must skip at least n lines, and extends the
 // cheapest alignment that allows this.
-func (s style) align(visible []string, ellipses []int, actual []string) (positions []int, placed int) {
+func (s matchStyle) align(visible []string, ellipses []int, actual []string) (positions []int, placed int) {
 	normalized := make([]string, len(actual))
 	for j := range actual {
 		normalized[j] = s.normalize(actual[j])
@@ -129,7 +129,7 @@ func (s style) align(visible []string, ellipses []int, actual []string) (positio
 func infiniteCosts(n int) []float64 { return slices.Repeat([]float64{math.Inf(1)}, n) }
 
 // alignError returns an error that explains which line could not be placed and why.
-func (s style) alignError(visible []string, placed int, actual []string) error {
+func (s matchStyle) alignError(visible []string, placed int, actual []string) error {
 	const prefix = "fix the block by hand: "
 	switch {
 	case len(visible) == 0:

@@ -62,8 +62,8 @@ type mutation struct{ page, old, new, want string }
 
 // skipIfSlow leaves the cases that start an agent to full depth, except for one
 // with wrong output.
-func (b mutation) skipIfSlow(t *testing.T) {
-	if b.page == "agent.md" && !strings.HasPrefix(b.new, "good night") {
+func (m mutation) skipIfSlow(t *testing.T) {
+	if m.page == "agent.md" && !strings.HasPrefix(m.new, "good night") {
 		testdepth.SkipUnlessFull(t, "replays a whole page with an agent")
 	}
 }
@@ -164,7 +164,7 @@ func TestRewriteRestoresBrokenPages(t *testing.T) {
 	}
 }
 
-func TestUnclosedFenceIsAnError(t *testing.T) {
+func TestUnclosedFenceIsRejected(t *testing.T) {
 	for _, text := range []string{"```go\nx", "````\n```\n", "~~~\n```\n", "```\n``` text\n"} {
 		if _, err := parsePage("p.md", "\n"+text); err == nil || !strings.Contains(err.Error(), "p.md:2: unclosed code fence") {
 			t.Errorf("parsePage(%q) error = %v, want an unclosed fence error", text, err)
@@ -175,7 +175,7 @@ func TestUnclosedFenceIsAnError(t *testing.T) {
 	}
 }
 
-func TestSaveWritesOnlyWhatChanged(t *testing.T) {
+func TestSaveReplacesOnlyBlockBody(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "p.md")
 	if err := os.WriteFile(file, []byte("a\n```text\nold\n```\nz\n"), 0o600); err != nil {
 		t.Fatal(err)

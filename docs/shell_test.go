@@ -33,7 +33,7 @@ const (
 type shell struct {
 	t            testing.TB
 	dir          string
-	net          string // "127.A.B."
+	addrPrefix   string // "127.A.B."
 	bin          map[string]string
 	in           io.WriteCloser // bash's standard input
 	out          chan string    // bash's output lines; closed when it exits
@@ -57,9 +57,9 @@ const endMarker = "-- the command has ended: "
 
 func newShell(t testing.TB, bin map[string]string, pollTimeout time.Duration) *shell {
 	t.Helper()
-	s := &shell{t: t, dir: t.TempDir(), net: reserveLoopbackNet(t), bin: bin, pollTimeout: pollTimeout, out: make(chan string)}
+	s := &shell{t: t, dir: t.TempDir(), addrPrefix: reserveLoopbackNet(t), bin: bin, pollTimeout: pollTimeout, out: make(chan string)}
 	// Wrap praetor so that agents bind to this shell's loopback range by default.
-	wrapper := fmt.Sprintf("#!/bin/sh\nif [ \"$1\" = agent ]; then shift; set -- agent -bind=%[1]s1 -client=%[1]s1 \"$@\"; fi\nexec '%[2]s' \"$@\"\n", s.net, bin["praetor"])
+	wrapper := fmt.Sprintf("#!/bin/sh\nif [ \"$1\" = agent ]; then shift; set -- agent -bind=%[1]s1 -client=%[1]s1 \"$@\"; fi\nexec '%[2]s' \"$@\"\n", s.addrPrefix, bin["praetor"])
 	wrapperDir := t.TempDir()
 	// If a parallel test forked while the script is open for writing, running
 	// the script could fail with ETXTBSY (golang/go#22315).
@@ -71,7 +71,7 @@ func newShell(t testing.TB, bin map[string]string, pollTimeout time.Duration) *s
 	}
 	cmd := exec.Command("bash", "--norc", "--noprofile")
 	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), "CONSUL_HTTP_TOKEN=", "CONSUL_HTTP_ADDR="+s.net+"1:8500",
+	cmd.Env = append(os.Environ(), "CONSUL_HTTP_TOKEN=", "CONSUL_HTTP_ADDR="+s.addrPrefix+"1:8500",
 		"PATH="+strings.Join([]string{wrapperDir, filepath.Dir(bin["praetor"]), os.Getenv("PATH")}, string(os.PathListSeparator)))
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -137,15 +137,15 @@ var pageAddr = regexp.MustCompile(`\b127\.0\.0\.(\d+)`)
 // names.
 func (s *shell) toActual(text string) string {
 	text = s.ids.toActual(text)
-	return pageAddr.ReplaceAllString(strings.ReplaceAll(text, "localhost", "127.0.0.1"), s.net+"$1")
+	return pageAddr.ReplaceAllString(strings.ReplaceAll(text, "localhost", "127.0.0.1"), s.addrPrefix+"$1")
 }
 
 func (s *shell) toDocumented(text string) string {
 	var a, b int
-	if _, err := fmt.Sscanf(s.net, "127.%d.%d.", &a, &b); err != nil {
+	if _, err := fmt.Sscanf(s.addrPrefix, "127.%d.%d.", &a, &b); err != nil {
 		s.t.Fatal(err)
 	}
-	text = s.ids.toDocumented(strings.ReplaceAll(text, s.net, "127.0.0."))
+	text = s.ids.toDocumented(strings.ReplaceAll(text, s.addrPrefix, "127.0.0."))
 	return strings.ReplaceAll(text, fmt.Sprintf("7f%02x%02x", a, b), "7f0000")
 }
 
@@ -267,7 +267,7 @@ var (
 // waitForAgent waits until the agent started by line responds over HTTP. For a
 // single-server cluster, it also waits until the agent is the leader.
 func (s *shell) waitForAgent(line string) error {
-	ip := s.net + "1"
+	ip := s.addrPrefix + "1"
 	if m := clientFlag.FindStringSubmatch(line); m != nil {
 		ip = m[1]
 	}

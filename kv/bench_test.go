@@ -70,7 +70,7 @@ func BenchmarkChanges(b *testing.B) {
 // newQueueStore returns a store that models a job queue with three pending jobs and
 // done finished jobs, each deleted individually. The oldest third of the finished jobs
 // were in a different queue.
-func newQueueStore(b *testing.B, done int) *State {
+func newQueueStore(b *testing.B, finished int) *State {
 	s, index := New(), uint64(0)
 	apply := func(op Op, key string) {
 		index++
@@ -83,9 +83,9 @@ func newQueueStore(b *testing.B, done int) *State {
 	for _, key := range []string{"old/waits", "queue/1", "queue/2", "queue/3"} {
 		apply(OpSet, key)
 	}
-	for i := range done {
+	for i := range finished {
 		key := fmt.Sprintf("queue/%016x", uint64(i)*0x9e3779b97f4a7c15)
-		if i < done/3 {
+		if i < finished/3 {
 			key = "old/" + key
 		}
 		apply(OpSet, key)
@@ -94,9 +94,9 @@ func newQueueStore(b *testing.B, done int) *State {
 	return s
 }
 
-// BenchmarkListBesideTombstones measures listing a few keys among many tombstones,
+// BenchmarkListAmongTombstones measures listing a few keys among many tombstones,
 // compared with visiting every tombstone.
-func BenchmarkListBesideTombstones(b *testing.B) {
+func BenchmarkListAmongTombstones(b *testing.B) {
 	s := newQueueStore(b, 200_000)
 	pruned := func(prefix string) uint64 {
 		_, index := s.List(prefix, nil)

@@ -62,25 +62,25 @@ func TestApplyingChangesReproducesStore(t *testing.T) {
 		s = txn.Commit()
 		states = append(states, s)
 		for _, m := range mirrors {
-			at := index
+			serverIndex := index
 			switch rng.IntN(20) {
 			default:
 				continue
 			case 0:
-				at -= min(at, rng.Uint64N(10)) // a lagging server
+				serverIndex -= min(serverIndex, rng.Uint64N(10)) // a lagging server
 			case 1, 2:
 			}
 			updates++
-			if m.update(states[at], at) {
+			if m.update(states[serverIndex], serverIndex) {
 				fullUpdates++
 			}
 			want := map[string]Entry{}
-			list, _ := states[at].List(m.prefix, nil)
+			list, _ := states[serverIndex].List(m.prefix, nil)
 			for _, e := range list {
 				want[e.Key] = *e
 			}
 			if !maps.EqualFunc(m.entries, want, equalEntries) {
-				t.Fatalf("index %d, prefix %q: mirror has %v, want %v", at, m.prefix, m.entries, want)
+				t.Fatalf("index %d, prefix %q: mirror has %v, want %v", serverIndex, m.prefix, m.entries, want)
 			}
 		}
 	}
@@ -163,7 +163,7 @@ func TestBatchWakesWaitersWhoseIndexAdvanced(t *testing.T) {
 	s := New()
 	var queries []*keyQuery
 	for range 30 {
-		queries = append(queries, &keyQuery{key: randomKey(rng), prefix: rng.IntN(2) == 0})
+		queries = append(queries, &keyQuery{key: randomKey(rng), isPrefix: rng.IntN(2) == 0})
 	}
 	woken := 0
 	for index := uint64(0); index < 12_000; {
@@ -187,7 +187,7 @@ func TestBatchWakesWaitersWhoseIndexAdvanced(t *testing.T) {
 		for _, q := range queries {
 			_, newIndex := q.run(s, nil)
 			if q.w.Fired() != (newIndex != q.index) {
-				t.Fatalf("%d: %q (prefix %v): index %d after %d, fired %v", index, q.key, q.prefix, newIndex, q.index, q.w.Fired())
+				t.Fatalf("%d: %q (prefix %v): index %d after %d, fired %v", index, q.key, q.isPrefix, newIndex, q.index, q.w.Fired())
 			}
 			if q.w.Fired() {
 				woken++

@@ -8,8 +8,8 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// check fails the test if s violates an invariant listed in the package comment.
-func (s *State) check(t *testing.T) {
+// checkInvariants fails the test if s violates an invariant listed in the package comment.
+func (s *State) checkInvariants(t *testing.T) {
 	t.Helper()
 	sess := s.sessions
 	for _, set := range []struct {
@@ -19,7 +19,7 @@ func (s *State) check(t *testing.T) {
 	}{
 		{"key", s.deleted, func(key string) bool { e, _ := s.Get(key, nil); return e != nil }},
 		{"session", sess.ended, func(id string) bool { e, _ := s.Session(id, nil); return e != nil }},
-		{"node", sess.endedOn, func(string) bool { return false }},
+		{"node", sess.endedByNode, func(string) bool { return false }},
 	} {
 		for key, tomb := range set.tombstones.since(0, "") {
 			if set.exists(key) || tomb <= set.tombstones.floor {
@@ -28,7 +28,7 @@ func (s *State) check(t *testing.T) {
 		}
 	}
 	s.checkLocks(t)
-	s.checkRows(t)
+	s.checkSessionIndexes(t)
 }
 
 // checkLocks fails the test unless every lock is held by exactly one existing session
@@ -51,14 +51,14 @@ func (s *State) checkLocks(t *testing.T) {
 			t.Fatalf("key %q is locked despite a lock-delay that started at index %d", key, d.Index)
 		}
 	}
-	if n := s.sessions.held.Len(); n != held {
+	if n := s.sessions.locks.Len(); n != held {
 		t.Fatalf("lock index has %d rows, want %d", n, held)
 	}
 }
 
-// checkRows fails the test unless the byNode and byCheck indexes are consistent with
+// checkSessionIndexes fails the test unless the byNode and byCheck indexes are consistent with
 // the sessions.
-func (s *State) checkRows(t *testing.T) {
+func (s *State) checkSessionIndexes(t *testing.T) {
 	t.Helper()
 	trees, nodes, checks := s.sessions, map[string]int{}, 0
 	for id, sess := range trees.byID.All("", nil) {
@@ -70,12 +70,12 @@ func (s *State) checkRows(t *testing.T) {
 			}
 		}
 	}
-	if trees.byCheck.Len() != checks || trees.byNode.Len() != trees.byID.Len() || trees.counts.Len() != len(nodes) {
+	if trees.byCheck.Len() != checks || trees.byNode.Len() != trees.byID.Len() || trees.countByNode.Len() != len(nodes) {
 		t.Fatalf("byID has %d rows, byNode %d; counts has %d, want %d; byCheck has %d, want %d",
-			trees.byID.Len(), trees.byNode.Len(), trees.counts.Len(), len(nodes), trees.byCheck.Len(), checks)
+			trees.byID.Len(), trees.byNode.Len(), trees.countByNode.Len(), len(nodes), trees.byCheck.Len(), checks)
 	}
 	for node, n := range nodes {
-		if got, _ := trees.counts.Get(node, nil); got != n {
+		if got, _ := trees.countByNode.Get(node, nil); got != n {
 			t.Fatalf("node %q has %d sessions, but its stored count is %d", node, n, got)
 		}
 	}

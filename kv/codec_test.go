@@ -14,15 +14,15 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-var sample = Command{Op: OpCAS, Key: "a/b", Value: []byte("v"), Flags: 1 << 63, CAS: 300}
+var sampleCommand = Command{Op: OpCAS, Key: "a/b", Value: []byte("v"), Flags: 1 << 63, CAS: 300}
 
 func TestCommandEncodingMatchesDocumentedFormat(t *testing.T) {
 	want := "\x01\x01\x03a/b\x01v" + "\x80\x80\x80\x80\x80\x80\x80\x80\x80\x01" + "\xac\x02"
-	if got := AppendCommand(nil, sample); string(got) != want {
+	if got := AppendCommand(nil, sampleCommand); string(got) != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	got, err := DecodeCommand([]byte(want))
-	if err != nil || !cmp.Equal(got, sample) {
+	if err != nil || !cmp.Equal(got, sampleCommand) {
 		t.Errorf("DecodeCommand() = %+v, %v, want the sample command", got, err)
 	}
 }
@@ -50,7 +50,7 @@ func TestSessionCommandsRoundTrip(t *testing.T) {
 }
 
 func TestDecodeCommandRejectsInvalidInput(t *testing.T) {
-	good := AppendCommand(nil, sample)
+	good := AppendCommand(nil, sampleCommand)
 	longKey := AppendCommand(nil, Command{Op: OpSet, Key: strings.Repeat("k", MaxKey+1)})
 	longID := AppendCommand(nil, Command{Op: OpAcquire, Session: strings.Repeat("s", MaxSessionID+1)})
 	longTTL := AppendCommand(nil, Command{Op: OpSessionCreate, Create: &Session{TTL: MaxSessionTTL + 1}})
@@ -203,7 +203,7 @@ func FuzzDecodeSession(f *testing.F) {
 }
 
 func FuzzDecodeCommand(f *testing.F) {
-	f.Add(AppendCommand(nil, sample))
+	f.Add(AppendCommand(nil, sampleCommand))
 	for _, c := range commandsForAllFrameKinds() {
 		f.Add(AppendCommand(nil, c))
 	}
@@ -233,7 +233,7 @@ func FuzzLoad(f *testing.F) {
 		if err != nil {
 			return
 		}
-		s.check(t)
+		s.checkInvariants(t)
 		if loaded := reload(t, s); loaded.Hash() != s.Hash() {
 			t.Fatal("hash changed after Save and Load")
 		}

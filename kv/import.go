@@ -13,7 +13,7 @@ func Import(entries []*Entry) (*State, error) {
 		if e.Session != "" {
 			return nil, fmt.Errorf("kv: %w: key %q is locked", ErrInvalid, abbreviate(e.Key))
 		}
-		t.setDate(e.ModifyIndex)
+		t.setTimestamp(e.ModifyIndex)
 		t.entries.Insert(e.Key, e)
 	}
 	return t.Commit(), nil

@@ -14,14 +14,14 @@ var ErrSession = errors.New("invalid session")
 
 // sessionsTxn builds the next version of sessions.
 type sessionsTxn struct {
-	byID    radix.Txn[*Session]
-	byNode  radix.Txn[*Session]
-	byCheck radix.Txn[*Session]
-	counts  radix.Txn[int]
-	held    radix.Txn[struct{}]
-	delays  radix.Txn[Delay]
-	ended   tombstonesTxn
-	endedOn tombstonesTxn
+	byID        radix.Txn[*Session]
+	byNode      radix.Txn[*Session]
+	byCheck     radix.Txn[*Session]
+	countByNode radix.Txn[int]
+	locks       radix.Txn[struct{}]
+	delays      radix.Txn[Delay]
+	ended       tombstonesTxn
+	endedByNode tombstonesTxn
 
 	startedTimers []Timer
 	endedIDs      []string // sessions that ended since the last TakeEnded
@@ -29,15 +29,15 @@ type sessionsTxn struct {
 
 func (s *sessions) txn() *sessionsTxn {
 	return &sessionsTxn{
-		byID: s.byID.Txn(), byNode: s.byNode.Txn(), byCheck: s.byCheck.Txn(), counts: s.counts.Txn(),
-		held: s.held.Txn(), delays: s.delays.Txn(), ended: s.ended.txn(), endedOn: s.endedOn.txn(),
+		byID: s.byID.Txn(), byNode: s.byNode.Txn(), byCheck: s.byCheck.Txn(), countByNode: s.countByNode.Txn(),
+		locks: s.locks.Txn(), delays: s.delays.Txn(), ended: s.ended.txn(), endedByNode: s.endedByNode.txn(),
 	}
 }
 
 func (t *sessionsTxn) commit() *sessions {
 	return &sessions{
-		byID: t.byID.Commit(), byNode: t.byNode.Commit(), byCheck: t.byCheck.Commit(), counts: t.counts.Commit(),
-		held: t.held.Commit(), delays: t.delays.Commit(), ended: t.ended.commit(), endedOn: t.endedOn.commit(),
+		byID: t.byID.Commit(), byNode: t.byNode.Commit(), byCheck: t.byCheck.Commit(), countByNode: t.countByNode.Commit(),
+		locks: t.locks.Commit(), delays: t.delays.Commit(), ended: t.ended.commit(), endedByNode: t.endedByNode.commit(),
 	}
 }
 
@@ -88,7 +88,7 @@ func (t *Txn) createSession(index uint64, sess Session) error {
 	if _, ok := t.sessions().byID.Get(sess.ID); ok {
 		return fmt.Errorf("kv: create session: %w: ID %s is already in use", ErrSession, sess.ID)
 	}
-	if n, _ := t.sessions().counts.Get(foldName(sess.Node)); n >= MaxNodeSessions {
+	if n, _ := t.sessions().countByNode.Get(foldName(sess.Node)); n >= MaxNodeSessions {
 		return fmt.Errorf("kv: create session %s: %w: node %q already has %d sessions, which is the limit", sess.ID, ErrSession, sess.Node, n)
 	}
 	sess.CreateIndex, sess.ModifyIndex = index, index
@@ -99,8 +99,8 @@ func (t *Txn) createSession(index uint64, sess Session) error {
 // add stores a new session.
 func (t *sessionsTxn) add(sess *Session) {
 	node := foldName(sess.Node)
-	n, _ := t.counts.Get(node)
-	t.counts.Insert(node, n+1)
+	n, _ := t.countByNode.Get(node)
+	t.countByNode.Insert(node, n+1)
 	t.byID.Insert(sess.ID, sess)
 	t.byNode.Insert(radix.Key(node, sess.ID), sess)
 	for _, check := range sess.Checks() {
@@ -115,19 +115,19 @@ func (t *sessionsTxn) add(sess *Session) {
 // remove removes a session that ended at index.
 func (t *sessionsTxn) remove(index uint64, sess *Session) {
 	node := foldName(sess.Node)
-	if n, _ := t.counts.Get(node); n > 1 {
-		t.counts.Insert(node, n-1)
+	if n, _ := t.countByNode.Get(node); n > 1 {
+		t.countByNode.Insert(node, n-1)
 	} else {
-		t.counts.Delete(node)
+		t.countByNode.Delete(node)
 	}
 	t.byID.Delete(sess.ID)
 	t.byNode.Delete(radix.Key(node, sess.ID))
 	for _, check := range sess.Checks() {
 		t.byCheck.Delete(radix.Key(node, check, sess.ID))
 	}
-	t.endedOn.tombs.SetTimestamp(index)
+	t.endedByNode.tombs.SetTimestamp(index)
 	t.ended.tombs.Insert(sess.ID, index)
-	t.endedOn.tombs.Insert(node, index)
+	t.endedByNode.tombs.Insert(node, index)
 }
 
 // moveLock records that a key's lock passes from one session to another. An empty ID
@@ -137,10 +137,10 @@ func (t *Txn) moveLock(key, from, to string) {
 		return
 	}
 	if from != "" {
-		t.sessions().held.Delete(radix.Key(from, key))
+		t.sessions().locks.Delete(radix.Key(from, key))
 	}
 	if to != "" {
-		t.sessions().held.Insert(radix.Key(to, key), struct{}{})
+		t.sessions().locks.Insert(radix.Key(to, key), struct{}{})
 	}
 }
 
@@ -153,8 +153,8 @@ func (t *Txn) Destroy(index uint64, id string) {
 	if !ok {
 		return
 	}
-	prefix := radix.Under(id)
-	for row := range t.sessions().held.DeletePrefix(prefix).All("", nil) { // one bulk delete, as there may be many
+	prefix := radix.KeyPrefix(id)
+	for row := range t.sessions().locks.DeletePrefix(prefix).All("", nil) { // one bulk delete, as there may be many
 		key := row[len(prefix):]
 		if sess.Behavior == BehaviorDelete {
 			deletesWithSession.Hit()
@@ -194,9 +194,9 @@ func (t *Txn) HasSession(id string) bool {
 // check is critical or was removed. If check is "", it ends all sessions of the
 // node, because the node was removed.
 func (t *Txn) Invalidate(index uint64, node, check string) {
-	rows, prefix := &t.sessions().byNode, radix.Under(foldName(node))
+	rows, prefix := &t.sessions().byNode, radix.KeyPrefix(foldName(node))
 	if check != "" {
-		rows, prefix = &t.sessions().byCheck, prefix+radix.Under(check)
+		rows, prefix = &t.sessions().byCheck, prefix+radix.KeyPrefix(check)
 	}
 	var ids []string
 	for _, sess := range rows.All(prefix) {

@@ -15,9 +15,9 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// naiveLocks is a reference implementation of sessions and locks that uses maps and
+// referenceLocks is a reference implementation of sessions and locks that uses maps and
 // scans them for every query.
-type naiveLocks struct {
+type referenceLocks struct {
 	keys     map[string]Entry
 	sessions map[string]Session
 	delays   map[string]Delay
@@ -25,7 +25,7 @@ type naiveLocks struct {
 	floors   map[string]uint64 // "session/" or "node/" -> highest reaped index
 }
 
-func (n *naiveLocks) apply(index uint64, c Command) (ok, rejected bool) {
+func (n *referenceLocks) apply(index uint64, c Command) (ok, rejected bool) {
 	e, exists := n.keys[c.Key]
 	_, sessionExists := n.sessions[c.Session]
 	_, delayed := n.delays[c.Key]
@@ -77,7 +77,7 @@ func (n *naiveLocks) apply(index uint64, c Command) (ok, rejected bool) {
 	return true, false
 }
 
-func (n *naiveLocks) put(index uint64, c Command, session string, lockIndex uint64) {
+func (n *referenceLocks) put(index uint64, c Command, session string, lockIndex uint64) {
 	old, exists := n.keys[c.Key]
 	e := Entry{Key: c.Key, Value: c.Value, Session: session, LockIndex: lockIndex, CreateIndex: index, ModifyIndex: index}
 	if exists {
@@ -89,7 +89,7 @@ func (n *naiveLocks) put(index uint64, c Command, session string, lockIndex uint
 	n.keys[c.Key] = e
 }
 
-func (n *naiveLocks) destroy(index uint64, id string) {
+func (n *referenceLocks) destroy(index uint64, id string) {
 	sess := n.sessions[id]
 	delete(n.sessions, id)
 	n.ended["session/"+id], n.ended["node/"+strings.ToLower(sess.Node)] = index, index
@@ -109,7 +109,7 @@ func (n *naiveLocks) destroy(index uint64, id string) {
 	}
 }
 
-func (n *naiveLocks) invalidate(index uint64, node, check string) {
+func (n *referenceLocks) invalidate(index uint64, node, check string) {
 	for id, sess := range n.sessions {
 		if strings.EqualFold(sess.Node, node) && (check == "" || slices.Contains(sess.Checks(), check)) {
 			n.destroy(index, id)
@@ -118,7 +118,7 @@ func (n *naiveLocks) invalidate(index uint64, node, check string) {
 }
 
 // list returns the sessions that satisfy keep, and the index of the result.
-func (n *naiveLocks) list(keep func(Session) bool, kind, name string) (all []Session, index uint64) {
+func (n *referenceLocks) list(keep func(Session) bool, kind, name string) (all []Session, index uint64) {
 	index = n.floors[kind]
 	for key, endIndex := range n.ended {
 		if key == kind+name || name == "" && strings.HasPrefix(key, kind) {
@@ -164,7 +164,7 @@ func (q *sessionQuery) run(s *State, w *radix.Waiter) (result []Session, index u
 // check reruns the query. The result must match the reference implementation, its index
 // must not have decreased, and the waiter must have fired if and only if the result
 // changed.
-func (q *sessionQuery) check(t *testing.T, s *State, n *naiveLocks) {
+func (q *sessionQuery) check(t *testing.T, s *State, n *referenceLocks) {
 	t.Helper()
 	got, index := q.run(s, nil)
 	want, wantIndex := n.list(func(sess Session) bool {
@@ -222,7 +222,7 @@ func randomLockCommand(rng *rand.Rand, index uint64, s *State) Command {
 func TestSessionsMatchReferenceImplementation(t *testing.T) {
 	rng := rand.New(rand.NewPCG(4, 4))
 	s := New()
-	n := &naiveLocks{
+	n := &referenceLocks{
 		keys: map[string]Entry{}, sessions: map[string]Session{}, delays: map[string]Delay{},
 		ended: map[string]uint64{}, floors: map[string]uint64{},
 	}
@@ -254,7 +254,7 @@ func TestSessionsMatchReferenceImplementation(t *testing.T) {
 				q.run(s, q.w)
 			}
 		}
-		s.check(t)
+		s.checkInvariants(t)
 		if index%100 == 0 {
 			s = reload(t, s)
 			for _, q := range queries { // a loaded State has no waiters
@@ -266,7 +266,7 @@ func TestSessionsMatchReferenceImplementation(t *testing.T) {
 }
 
 // compareLocks compares the keys, locks and lock-delays of s with those of n.
-func compareLocks(t *testing.T, index uint64, s *State, n *naiveLocks) {
+func compareLocks(t *testing.T, index uint64, s *State, n *referenceLocks) {
 	t.Helper()
 	got := map[string]Entry{}
 	for key, e := range s.entries.All("", nil) {

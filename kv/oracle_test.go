@@ -14,15 +14,15 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// naive is a reference implementation of the store that uses maps and scans them for
+// referenceStore is a reference implementation of the store that uses maps and scans them for
 // every query.
-type naive struct {
+type referenceStore struct {
 	entries map[string]Entry
 	tombs   map[string]uint64
 	floor   uint64
 }
 
-func (n *naive) apply(index uint64, c Command) bool {
+func (n *referenceStore) apply(index uint64, c Command) bool {
 	old, exists := n.entries[c.Key]
 	switch c.Op {
 	case OpCAS:
@@ -70,7 +70,7 @@ func (n *naive) apply(index uint64, c Command) bool {
 }
 
 // list returns the entries whose keys satisfy keep, and the index of the result.
-func (n *naive) list(keep func(string) bool) (entries []Entry, index uint64) {
+func (n *referenceStore) list(keep func(string) bool) (entries []Entry, index uint64) {
 	index = n.floor
 	for key, e := range n.entries {
 		if keep(key) {
@@ -87,12 +87,12 @@ func (n *naive) list(keep func(string) bool) (entries []Entry, index uint64) {
 	return entries, index
 }
 
-var words = []string{"a", "b", "ab", "c"}
+var keySegments = []string{"a", "b", "ab", "c"}
 
 func randomKey(rng *rand.Rand) string {
 	parts := make([]string, 1+rng.IntN(3))
 	for i := range parts {
-		parts[i] = words[rng.IntN(len(words))]
+		parts[i] = keySegments[rng.IntN(len(keySegments))]
 	}
 	return strings.Join(parts, "/")
 }
@@ -126,15 +126,15 @@ func randomCommand(rng *rand.Rand, index uint64, s *State) Command {
 // A keyQuery is a read of a key or prefix, with its last result and a waiter for the
 // next change.
 type keyQuery struct {
-	key    string
-	prefix bool
-	result []Entry
-	index  uint64
-	w      *radix.Waiter
+	key      string
+	isPrefix bool
+	result   []Entry
+	index    uint64
+	w        *radix.Waiter
 }
 
 func (q *keyQuery) run(s *State, w *radix.Waiter) (result []Entry, index uint64) {
-	if q.prefix {
+	if q.isPrefix {
 		entries, index := s.List(q.key, w)
 		for _, e := range entries {
 			result = append(result, *e)
@@ -151,11 +151,11 @@ func (q *keyQuery) run(s *State, w *radix.Waiter) (result []Entry, index uint64)
 // check reruns the query. The result must match the reference implementation, its index
 // must not have decreased, and the waiter must have fired if and only if the result
 // changed.
-func (q *keyQuery) check(t *testing.T, s *State, n *naive, reaped bool) {
+func (q *keyQuery) check(t *testing.T, s *State, n *referenceStore, reaped bool) {
 	t.Helper()
 	result, index := q.run(s, nil)
-	want, wantIndex := n.list(func(k string) bool { return k == q.key || q.prefix && strings.HasPrefix(k, q.key) })
-	if !q.prefix && len(want) == 1 {
+	want, wantIndex := n.list(func(k string) bool { return k == q.key || q.isPrefix && strings.HasPrefix(k, q.key) })
+	if !q.isPrefix && len(want) == 1 {
 		wantIndex = want[0].ModifyIndex
 	}
 	if !slices.EqualFunc(want, result, equalEntries) || index != wantIndex {
@@ -178,10 +178,10 @@ func equalEntries(a, b Entry) bool {
 
 func TestStateMatchesReferenceImplementation(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
-	s, n := New(), &naive{entries: map[string]Entry{}, tombs: map[string]uint64{}}
+	s, n := New(), &referenceStore{entries: map[string]Entry{}, tombs: map[string]uint64{}}
 	var queries []*keyQuery
 	for range 30 {
-		q := &keyQuery{key: randomKey(rng), prefix: rng.IntN(2) == 0, w: radix.NewWaiter(nil)}
+		q := &keyQuery{key: randomKey(rng), isPrefix: rng.IntN(2) == 0, w: radix.NewWaiter(nil)}
 		q.run(s, q.w)
 		queries = append(queries, q)
 	}
@@ -202,7 +202,7 @@ func TestStateMatchesReferenceImplementation(t *testing.T) {
 				q.run(s, q.w)
 			}
 		}
-		s.check(t)
+		s.checkInvariants(t)
 	}
 }
 

@@ -18,8 +18,8 @@ type prefixTombstone struct {
 	keys  radix.Tree[*Entry]
 
 	// Only the keys are still needed. Tidy drops their entries in key order.
-	next     string // the first key that still has its entry
-	stripped bool   // all entries have been dropped
+	nextToFree   string // the first key that still has its entry
+	entriesFreed bool   // all entries have been dropped
 }
 
 // minPrefixTombstoneKeys is the smallest deletion that becomes a prefixTombstone. Below
@@ -42,8 +42,8 @@ func (p prefixTombstone) expand(prefix string) iter.Seq2[string, uint64] {
 	}
 }
 
-// merge merges two sequences sorted by key into one.
-func merge(a, b iter.Seq2[string, uint64]) iter.Seq2[string, uint64] {
+// mergeSorted merges two sequences sorted by key into one.
+func mergeSorted(a, b iter.Seq2[string, uint64]) iter.Seq2[string, uint64] {
 	return func(yield func(string, uint64) bool) {
 		next, stop := iter.Pull2(b)
 		defer stop()
@@ -121,7 +121,7 @@ func (r *tombstoneRun) flush(t *tombstonesTxn) {
 			txn.Insert(key, nil)
 		}
 		if t.addPrefixTombstone(r.index, txn.Commit()) {
-			t.prefixes[len(t.prefixes)-1].stripped = true
+			t.prefixes[len(t.prefixes)-1].entriesFreed = true
 			r.keys = nil
 		}
 	}
@@ -134,7 +134,7 @@ func (r *tombstoneRun) flush(t *tombstonesTxn) {
 // releaseUnder removes all locks under prefix from the index of held locks. It takes
 // time proportional to the number of sessions that hold locks, not the number of locks.
 func (t *Txn) releaseUnder(prefix string) {
-	held := &t.sessions().held
+	held := &t.sessions().locks
 	for next := ""; ; {
 		id := ""
 		for row := range held.Tree().Range(next, "") {
@@ -144,41 +144,41 @@ func (t *Txn) releaseUnder(prefix string) {
 		if id == "" {
 			return
 		}
-		held.DeletePrefix(radix.Under(id) + prefix)
+		held.DeletePrefix(radix.KeyPrefix(id) + prefix)
 		next = id + "\x01" // after all rows of this session
 	}
 }
 
 // Untidy reports whether s still retains entries of deleted keys in memory.
-func (s *State) Untidy() bool { return s.firstUnstripped() >= 0 }
+func (s *State) Untidy() bool { return s.firstUnfreed() >= 0 }
 
-// firstUnstripped returns the position of the first prefix tombstone that still has
+// firstUnfreed returns the position of the first prefix tombstone that still has
 // entries, or -1 if there is none.
-func (s *State) firstUnstripped() int {
-	return slices.IndexFunc(s.deleted.prefixes, func(p prefixTombstone) bool { return !p.stripped })
+func (s *State) firstUnfreed() int {
+	return slices.IndexFunc(s.deleted.prefixes, func(p prefixTombstone) bool { return !p.entriesFreed })
 }
 
 // Tidy returns a copy of s with up to limit entries of deleted keys dropped from
 // memory. s must be Untidy. No read result changes, so no waiters need to be notified.
 // As after a Txn, derive the next State from the returned one.
 func (s *State) Tidy(limit int) *State {
-	next, i := *s, s.firstUnstripped()
+	next, i := *s, s.firstUnfreed()
 	next.deleted.prefixes = slices.Clone(s.deleted.prefixes)
-	next.deleted.prefixes[i] = s.deleted.prefixes[i].dropEntries(limit)
+	next.deleted.prefixes[i] = s.deleted.prefixes[i].freeEntries(limit)
 	return &next
 }
 
-// dropEntries drops up to limit entries, starting at p.next.
-func (p prefixTombstone) dropEntries(limit int) prefixTombstone {
+// freeEntries drops up to limit entries, starting at p.next.
+func (p prefixTombstone) freeEntries(limit int) prefixTombstone {
 	txn := p.keys.Txn()
-	for key := range p.keys.Range(p.next, "") {
+	for key := range p.keys.Range(p.nextToFree, "") {
 		if limit == 0 {
-			p.next, p.keys = key, txn.Commit()
+			p.nextToFree, p.keys = key, txn.Commit()
 			return p
 		}
 		txn.Insert(key, nil)
 		limit--
 	}
-	p.keys, p.stripped = txn.Commit(), true
+	p.keys, p.entriesFreed = txn.Commit(), true
 	return p
 }

@@ -17,8 +17,8 @@ import (
 // wherever possible; the second never does.
 type replicaPair [2]*State
 
-// each calls f for each replica, with that replica's threshold for prefix tombstones.
-func (p *replicaPair) each(t *testing.T, f func(i int)) {
+// forEach calls f for each replica, with that replica's threshold for prefix tombstones.
+func (p *replicaPair) forEach(t *testing.T, f func(i int)) {
 	t.Helper()
 	defer func(n int) { minPrefixTombstoneKeys = n }(minPrefixTombstoneKeys)
 	for i := range p {
@@ -50,7 +50,7 @@ func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 		prefix := randomKey(rng)
 		prefix = prefix[:rng.IntN(len(prefix)+1)]
 		var fired [2][]bool
-		p.each(t, func(i int) {
+		p.forEach(t, func(i int) {
 			if index%50 == 0 {
 				p[i] = reload(t, p[i])
 			}
@@ -59,9 +59,9 @@ func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 				waiters = append(waiters, radix.NewWaiter(nil))
 				return waiters[len(waiters)-1]
 			}
-			for _, a := range words {
+			for _, a := range keySegments {
 				p[i].List(a, newWaiter())
-				for _, b := range words {
+				for _, b := range keySegments {
 					p[i].Get(a+"/"+b, newWaiter())
 				}
 			}
@@ -76,7 +76,7 @@ func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 				fired[i] = append(fired[i], w.Fired())
 				w.Stop()
 			}
-			p[i].check(t)
+			p[i].checkInvariants(t)
 		})
 		if d := cmp.Diff(fired[1], fired[0]); d != "" {
 			t.Fatalf("%d: batch %+v wakes different waiters on the two replicas\n%s", index, batch, d)
@@ -123,7 +123,7 @@ func compareReplicas(t *testing.T, index uint64, p replicaPair, prefix string, s
 // because every lookup visits each prefix tombstone.
 func TestPrefixTombstonesAreLimited(t *testing.T) {
 	p := replicaPair{New(), New()}
-	p.each(t, func(i int) {
+	p.forEach(t, func(i int) {
 		txn, index := p[i].Txn(), uint64(0)
 		for n := range maxPrefixTombstones + 3 {
 			for _, op := range []Op{OpSet, OpDeleteTree} {
@@ -141,7 +141,7 @@ func TestPrefixTombstonesAreLimited(t *testing.T) {
 // If every key of a prefix tombstone has been re-created, there is nothing to reap.
 func TestReapingEmptyPrefixTombstoneKeepsFloor(t *testing.T) {
 	p := replicaPair{New(), New()}
-	p.each(t, func(i int) {
+	p.forEach(t, func(i int) {
 		txn := p[i].Txn()
 		for n, c := range []Command{{Op: OpSet, Key: "a"}, {Op: OpDeleteTree}, {Op: OpSet, Key: "a"}, {Op: OpReap, CAS: 2}} {
 			txn.Apply(uint64(n+1), c)
@@ -155,7 +155,7 @@ func TestReapingEmptyPrefixTombstoneKeepsFloor(t *testing.T) {
 
 func TestTidyFreesDeletedEntries(t *testing.T) {
 	p := replicaPair{New(), New()}
-	p.each(t, func(i int) {
+	p.forEach(t, func(i int) {
 		txn := p[i].Txn()
 		for n := range 10 {
 			txn.Apply(uint64(n+1), Command{Op: OpSet, Key: fmt.Sprint("a/", n), Value: []byte("large")})

@@ -41,7 +41,7 @@ func (s *State) Merge(index uint64, saved *State, report func(key, reason string
 			report(e.Key, reason)
 		}
 	}
-	for row := range s.sessions.held.All("", nil) {
+	for row := range s.sessions.locks.All("", nil) {
 		id, key, _ := strings.Cut(row, radix.Separator)
 		locked, _ := s.Get(key, nil)
 		keep(locked, "key kept: a live session holds its lock")
@@ -63,8 +63,8 @@ const semaphoreKey = ".lock"
 func (s *State) beginRestore(index uint64, saved *State, report func(key, reason string)) *Txn {
 	next := &State{entries: saved.entries, deleted: tombstones{tombs: radix.New[uint64](), floor: index}, sessions: s.sessions}
 	t := next.Txn()
-	t.setDate(index)
-	for row := range saved.sessions.held.All("", nil) {
+	t.setTimestamp(index)
+	for row := range saved.sessions.locks.All("", nil) {
 		id, key, _ := strings.Cut(row, radix.Separator)
 		if s.holder(key) == "" {
 			if sess, _ := saved.Session(id, nil); sess.Behavior == BehaviorDelete {
@@ -91,7 +91,7 @@ func (s *State) beginRestore(index uint64, saved *State, report func(key, reason
 // Restore also returns the timers that it starts.
 func (s *State) Restore(index uint64, saved *State) (*State, []Timer) {
 	t := s.beginRestore(index, saved, func(string, string) {})
-	for row := range s.sessions.held.All("", nil) {
+	for row := range s.sessions.locks.All("", nil) {
 		id, key, _ := strings.Cut(row, radix.Separator)
 		if e := t.Get(key); e != nil {
 			current, _ := s.Get(key, nil)

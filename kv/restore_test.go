@@ -58,8 +58,8 @@ func TestRestoreReplacesKeysAndKeepsLocks(t *testing.T) {
 			t.Fatal(err)
 		}
 		s, timers := current.Restore(restoreIndex, keys)
-		s.check(t)
-		reload(t, s).check(t)
+		s.checkInvariants(t)
+		reload(t, s).checkInvariants(t)
 
 		var got []Entry
 		all, _ := s.List("", nil)
@@ -112,8 +112,8 @@ func TestMergeLeavesLockedKeysUnchanged(t *testing.T) {
 		}
 		reported := map[string]bool{}
 		s := current.Merge(1000, keys, func(key, _ string) { reported[key] = true })
-		s.check(t)
-		reload(t, s).check(t)
+		s.checkInvariants(t)
+		reload(t, s).checkInvariants(t)
 		before, _ := current.List("", nil)
 		backup, _ := savedState.List("", nil)
 		for _, e := range slices.Concat(before, backup) {

@@ -53,12 +53,12 @@ func (r *scriptRunner) run(c script.Command) string {
 		if e == nil {
 			return fmt.Sprintf("absent\nindex %d", index)
 		}
-		return fmt.Sprintf("%s\nindex %d", render(e), index)
+		return fmt.Sprintf("%s\nindex %d", renderEntry(e), index)
 	case "list":
 		entries, index := r.state.List(c.Arg(0), r.waiter(c))
 		var b strings.Builder
 		for _, e := range entries {
-			b.WriteString(render(e) + "\n")
+			b.WriteString(renderEntry(e) + "\n")
 		}
 		return fmt.Sprintf("%sindex %d", b.String(), index)
 	case "keys":
@@ -133,7 +133,7 @@ func (r *scriptRunner) waiter(c script.Command) *radix.Waiter {
 	return w
 }
 
-func render(e *Entry) string {
+func renderEntry(e *Entry) string {
 	s := fmt.Sprintf("%s = %q created %d modified %d", e.Key, e.Value, e.CreateIndex, e.ModifyIndex)
 	if e.Flags != 0 {
 		s += fmt.Sprintf(" flags %d", e.Flags)

@@ -150,14 +150,14 @@ func (s *State) Session(id string, w *radix.Waiter) (*Session, uint64) {
 // Sessions returns all sessions, sorted by ID, and the index of the result. If w is not
 // nil, it fires when any session is created or ends.
 func (s *State) Sessions(w *radix.Waiter) ([]*Session, uint64) {
-	return collectSessions(s.sessions.byID, "", s.sessions.endedOn.newest("", 0), w)
+	return collectSessions(s.sessions.byID, "", s.sessions.endedByNode.newest("", 0), w)
 }
 
 // NodeSessions returns a node's sessions, sorted by ID, and the index of the result.
 // The node name is case-insensitive. If w is not nil, it fires when a session on that
 // node is created or ends.
 func (s *State) NodeSessions(node string, w *radix.Waiter) ([]*Session, uint64) {
-	return collectSessions(s.sessions.byNode, radix.Under(foldName(node)), s.sessions.endedOn.index(foldName(node)), w)
+	return collectSessions(s.sessions.byNode, radix.KeyPrefix(foldName(node)), s.sessions.endedByNode.index(foldName(node)), w)
 }
 
 // collectSessions returns the sessions whose rows begin with prefix, and the index of
@@ -178,8 +178,8 @@ func (s *State) Delay(key string) (Delay, bool) { return s.sessions.delays.Get(k
 
 // Held returns the keys locked by a session, in sorted order.
 func (s *State) Held(session string) (keys []string) {
-	prefix := radix.Under(session)
-	for row := range s.sessions.held.All(prefix, nil) {
+	prefix := radix.KeyPrefix(session)
+	for row := range s.sessions.locks.All(prefix, nil) {
 		keys = append(keys, row[len(prefix):])
 	}
 	return keys
@@ -282,8 +282,8 @@ func readSession(r *wire.Reader) *Session {
 
 // readCount reads the number of checks that follow. Each takes at least size
 // bytes.
-func readCount(r *wire.Reader, size int) int {
-	n := r.Count(size)
+func readCount(r *wire.Reader, minSize int) int {
+	n := r.Count(minSize)
 	if n > MaxSessionChecks {
 		r.Fail(fmt.Errorf("%w: %d checks, limit is %d", wire.ErrTooLong, n, MaxSessionChecks))
 		return 0

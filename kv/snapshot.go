@@ -16,9 +16,9 @@ const (
 	snapshotVersion = 2
 )
 
-// maxFrame is the size limit for a snapshot frame. The largest frame is an entry: a
+// maxFrameSize is the size limit for a snapshot frame. The largest frame is an entry: a
 // key, a value, a session ID and a few integers.
-const maxFrame = MaxKey + MaxValue + MaxSessionID + 128
+const maxFrameSize = MaxKey + MaxValue + MaxSessionID + 128
 
 // Save writes the state to w. Equal states produce identical bytes. Save buffers its
 // output, so w need not be buffered.
@@ -39,7 +39,7 @@ func (s *State) write(w io.Writer) {
 		w.Write(frame)
 	}
 	payload = append([]byte(snapshotMagic), snapshotVersion)
-	for _, n := range s.counts() {
+	for _, n := range s.headerFields() {
 		payload = wire.AppendUvarint(payload, n)
 	}
 	writeFrame()
@@ -64,17 +64,17 @@ func (s *State) write(w io.Writer) {
 		writeFrame()
 	}
 	writeTombstones(s.sessions.ended)
-	writeTombstones(s.sessions.endedOn)
+	writeTombstones(s.sessions.endedByNode)
 }
 
-// counts returns the numbers in a snapshot's header: the floors, and how many
+// headerFields returns the numbers in a snapshot's header: the floors, and how many
 // frames of each kind follow.
-func (s *State) counts() [9]uint64 {
+func (s *State) headerFields() [9]uint64 {
 	sess := s.sessions
 	return [9]uint64{
 		s.deleted.floor, uint64(s.entries.Len()), uint64(s.deleted.count()),
 		uint64(sess.byID.Len()), uint64(sess.delays.Len()),
-		sess.ended.floor, uint64(sess.ended.count()), sess.endedOn.floor, uint64(sess.endedOn.count()),
+		sess.ended.floor, uint64(sess.ended.count()), sess.endedByNode.floor, uint64(sess.endedByNode.count()),
 	}
 }
 
@@ -86,36 +86,36 @@ func Load(r io.Reader) (*State, error) { return LoadKeys(r, 0) }
 // it becomes the CreateIndex and ModifyIndex of every key.
 func LoadKeys(r io.Reader, index uint64) (*State, error) {
 	l := &loader{src: r, txn: New().Txn(), keyIndex: index}
-	counts := l.readHeader()
+	header := l.readHeader()
 	t, sessTxn := l.txn, l.txn.sessions()
-	t.deleted.floor, sessTxn.ended.floor, sessTxn.endedOn.floor = counts[0], counts[5], counts[7]
-	l.readFrames(counts[1], l.loadEntry)
-	l.readFrames(counts[2], func(r *wire.Reader) { l.loadTombstone(r, &t.deleted, MaxKey, containsFunc(&t.entries)) })
+	t.deleted.floor, sessTxn.ended.floor, sessTxn.endedByNode.floor = header[0], header[5], header[7]
+	l.readFrames(header[1], l.loadEntry)
+	l.readFrames(header[2], func(r *wire.Reader) { l.loadTombstone(r, &t.deleted, MaxKey, containsFunc(&t.entries)) })
 	l.run.flush(&t.deleted)
-	l.readFrames(counts[3], l.loadSession)
-	l.readFrames(counts[4], l.loadDelay)
-	l.readFrames(counts[6], func(r *wire.Reader) { l.loadTombstone(r, &sessTxn.ended, MaxSessionID, containsFunc(&sessTxn.byID)) })
-	l.readFrames(counts[8], func(r *wire.Reader) {
-		l.loadTombstone(r, &sessTxn.endedOn, maxSessionName, func(string) bool { return false })
+	l.readFrames(header[3], l.loadSession)
+	l.readFrames(header[4], l.loadDelay)
+	l.readFrames(header[6], func(r *wire.Reader) { l.loadTombstone(r, &sessTxn.ended, MaxSessionID, containsFunc(&sessTxn.byID)) })
+	l.readFrames(header[8], func(r *wire.Reader) {
+		l.loadTombstone(r, &sessTxn.endedByNode, maxSessionName, func(string) bool { return false })
 	})
 	l.checkHolders()
 	if l.err != nil {
 		return nil, fmt.Errorf("kv: load snapshot: %w", l.err)
 	}
 	s := l.txn.Commit()
-	s.deleted.tombs.RebuildTimestamps(tombstoneDate)
-	s.sessions.endedOn.tombs.RebuildTimestamps(tombstoneDate)
+	s.deleted.tombs.RebuildTimestamps(tombstoneTimestamp)
+	s.sessions.endedByNode.tombs.RebuildTimestamps(tombstoneTimestamp)
 	return s, nil
 }
 
 // loader reads a snapshot frame by frame. It retains the first error.
 type loader struct {
-	src  io.Reader
-	buf  []byte
-	last string       // the previous key of the same kind
-	run  tombstoneRun // key tombstones not yet stored
-	err  error
-	txn  *Txn
+	src     io.Reader
+	buf     []byte
+	prevKey string       // the previous key of the same kind
+	run     tombstoneRun // key tombstones not yet stored
+	err     error
+	txn     *Txn
 
 	keyIndex uint64 // index to assign to every key; 0 keeps the saved indexes
 }
@@ -123,7 +123,7 @@ type loader struct {
 // nextFrame reads one frame.
 func (l *loader) nextFrame() *wire.Reader {
 	if l.err == nil {
-		l.buf, l.err = wire.ReadFrame(l.src, l.buf, maxFrame)
+		l.buf, l.err = wire.ReadFrame(l.src, l.buf, maxFrameSize)
 		if l.err == io.EOF {
 			l.err = io.ErrUnexpectedEOF
 		}
@@ -144,7 +144,7 @@ func (l *loader) closeFrame(r *wire.Reader) bool {
 
 // readFrames reads n frames of one kind.
 func (l *loader) readFrames(n uint64, read func(*wire.Reader)) {
-	l.last = ""
+	l.prevKey = ""
 	for range n {
 		r := l.nextFrame()
 		if l.err == nil {
@@ -156,9 +156,9 @@ func (l *loader) readFrames(n uint64, read func(*wire.Reader)) {
 	}
 }
 
-func (l *loader) readHeader() (counts [9]uint64) {
+func (l *loader) readHeader() (header [9]uint64) {
 	r := l.nextFrame()
-	if magic := r.Take(len(snapshotMagic)); string(magic) != snapshotMagic {
+	if magic := r.Next(len(snapshotMagic)); string(magic) != snapshotMagic {
 		r.Fail(fmt.Errorf("%w: not a kv snapshot", wire.ErrValue))
 	}
 	switch v := r.Byte(); {
@@ -167,13 +167,13 @@ func (l *loader) readHeader() (counts [9]uint64) {
 	case v < snapshotVersion:
 		r.Fail(fmt.Errorf("%w: snapshot version %d is no longer supported", wire.ErrValue, v))
 	}
-	for i := range counts {
-		counts[i] = r.Uvarint()
+	for i := range header {
+		header[i] = r.Uvarint()
 	}
 	if !l.closeFrame(r) {
 		return [9]uint64{}
 	}
-	return counts
+	return header
 }
 
 func (l *loader) loadEntry(r *wire.Reader) {
@@ -182,7 +182,7 @@ func (l *loader) loadEntry(r *wire.Reader) {
 		e.CreateIndex, e.ModifyIndex = l.keyIndex, l.keyIndex
 	}
 	if l.closeFrame(r) && l.checkOrder(e.Key) {
-		l.txn.setDate(e.ModifyIndex)
+		l.txn.setTimestamp(e.ModifyIndex)
 		l.txn.entries.Insert(e.Key, e)
 		l.txn.moveLock(e.Key, "", e.Session)
 	}
@@ -234,7 +234,7 @@ func (l *loader) loadDelay(r *wire.Reader) {
 
 // checkHolders records an error if a lock is held by a session that does not exist.
 func (l *loader) checkHolders() {
-	for held := range l.txn.sessions().held.All("") {
+	for held := range l.txn.sessions().locks.All("") {
 		id, key, _ := strings.Cut(held, radix.Separator)
 		if _, ok := l.txn.sessions().byID.Get(id); !ok && l.err == nil {
 			l.err = fmt.Errorf("%w: key %q is locked by the unknown session %q", wire.ErrValue, abbreviate(key), abbreviate(id))
@@ -245,11 +245,11 @@ func (l *loader) checkHolders() {
 // checkOrder reports whether key sorts after the previous key, and records an error if
 // it does not.
 func (l *loader) checkOrder(key string) bool {
-	if key <= l.last {
-		l.err = fmt.Errorf("%w: key %q after %q", wire.ErrValue, abbreviate(key), abbreviate(l.last))
+	if key <= l.prevKey {
+		l.err = fmt.Errorf("%w: key %q after %q", wire.ErrValue, abbreviate(key), abbreviate(l.prevKey))
 		return false
 	}
-	l.last = key
+	l.prevKey = key
 	return true
 }
 

@@ -20,14 +20,14 @@ type State struct {
 // sessions holds the live sessions and their locks, and the lock-delays and tombstones
 // left by ended sessions. Node names in keys are lower case.
 type sessions struct {
-	byID    radix.Tree[*Session]
-	byNode  radix.Tree[*Session] // node, ID
-	byCheck radix.Tree[*Session] // node, check ID, ID
-	counts  radix.Tree[int]      // node -> number of sessions
-	held    radix.Tree[struct{}] // ID, key; mirrors Entry.Session
-	delays  radix.Tree[Delay]    // key
-	ended   tombstones           // IDs
-	endedOn tombstones           // node -> index at which its last session ended
+	byID        radix.Tree[*Session]
+	byNode      radix.Tree[*Session] // node, ID
+	byCheck     radix.Tree[*Session] // node, check ID, ID
+	countByNode radix.Tree[int]      // node -> number of sessions
+	locks       radix.Tree[struct{}] // ID, key; mirrors Entry.Session
+	delays      radix.Tree[Delay]    // key
+	ended       tombstones           // IDs
+	endedByNode tombstones           // node -> index at which its last session ended
 }
 
 // New returns an empty store.
@@ -36,14 +36,14 @@ func New() *State {
 		entries: radix.New[*Entry](),
 		deleted: newTombstones(),
 		sessions: &sessions{
-			byID:    radix.New[*Session](),
-			byNode:  radix.New[*Session](),
-			byCheck: radix.New[*Session](),
-			counts:  radix.New[int](),
-			held:    radix.New[struct{}](),
-			delays:  radix.New[Delay](),
-			ended:   newTombstones(),
-			endedOn: newTombstones(),
+			byID:        radix.New[*Session](),
+			byNode:      radix.New[*Session](),
+			byCheck:     radix.New[*Session](),
+			countByNode: radix.New[int](),
+			locks:       radix.New[struct{}](),
+			delays:      radix.New[Delay](),
+			ended:       newTombstones(),
+			endedByNode: newTombstones(),
 		},
 	}
 }
@@ -54,7 +54,7 @@ func (s *State) Len() int { return s.entries.Len() }
 // Tombstones returns the number of tombstones for deleted keys and ended sessions that
 // have not yet been reaped.
 func (s *State) Tombstones() int {
-	return s.deleted.count() + s.sessions.ended.count() + s.sessions.endedOn.count()
+	return s.deleted.count() + s.sessions.ended.count() + s.sessions.endedByNode.count()
 }
 
 // Get returns the entry for key, or nil if it is absent, and the index of the result,

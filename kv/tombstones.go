@@ -50,12 +50,12 @@ func (ts tombstones) newest(prefix string, index uint64) uint64 {
 			break // they all have the same index
 		}
 	}
-	return ts.tombs.Newest(prefix, index, tombstoneDate)
+	return ts.tombs.Newest(prefix, index, tombstoneTimestamp)
 }
 
-// tombstoneDate returns a tombstone's date in the radix tree, which is the index of the
+// tombstoneTimestamp returns a tombstone's date in the radix tree, which is the index of the
 // deletion.
-func tombstoneDate(tomb uint64) uint64 { return tomb }
+func tombstoneTimestamp(tomb uint64) uint64 { return tomb }
 
 // since returns the tombstones under prefix that are newer than index, in key order. It
 // may also return some older ones.
@@ -63,7 +63,7 @@ func (ts tombstones) since(index uint64, prefix string) iter.Seq2[string, uint64
 	all := ts.tombs.Since(index, prefix, nil)
 	for _, p := range ts.prefixes {
 		if p.index > index {
-			all = merge(p.expand(prefix), all)
+			all = mergeSorted(p.expand(prefix), all)
 		}
 	}
 	return all

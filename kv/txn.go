@@ -70,7 +70,7 @@ func (t *Txn) Apply(index uint64, c Command) (ok bool, err error) {
 	case OpSet:
 		t.set(index, c)
 	case OpCAS:
-		return t.cas(index, c), nil
+		return t.setCAS(index, c), nil
 	case OpDelete:
 		t.remove(index, c.Key)
 	case OpDeleteCAS:
@@ -78,10 +78,10 @@ func (t *Txn) Apply(index uint64, c Command) (ok bool, err error) {
 	case OpDeleteTree:
 		t.removeTree(index, c.Key)
 	case OpReap:
-		t.setDate(index)
+		t.setTimestamp(index)
 		t.deleted.reap(c.CAS)
 		t.sessions().ended.reap(c.CAS)
-		t.sessions().endedOn.reap(c.CAS)
+		t.sessions().endedByNode.reap(c.CAS)
 	case OpAcquire:
 		return t.acquire(index, c)
 	case OpRelease:
@@ -129,15 +129,15 @@ func (t *Txn) put(index uint64, e *Entry) {
 	}
 	e.ModifyIndex = index
 	e.Value = cloneValue(e.Value) // the command's value may be part of a large message
-	t.setDate(index)
+	t.setTimestamp(index)
 	t.entries.Insert(e.Key, e)
 	t.deleted.remove(e.Key) // the entry's ModifyIndex is newer
 	t.moveLock(e.Key, holder, e.Session)
 }
 
-// setDate stamps subsequent changes to the trees with index, so that Changes can find
+// setTimestamp stamps subsequent changes to the trees with index, so that Changes can find
 // them.
-func (t *Txn) setDate(index uint64) {
+func (t *Txn) setTimestamp(index uint64) {
 	t.entries.SetTimestamp(index)
 	t.deleted.tombs.SetTimestamp(index)
 }
@@ -152,9 +152,9 @@ func sameContent(a, b *Entry) bool {
 		bytes.Equal(a.Value, b.Value)
 }
 
-// cas writes the key if its ModifyIndex equals the given one, or if the key is
+// setCAS writes the key if its ModifyIndex equals the given one, or if the key is
 // absent and the given index is 0.
-func (t *Txn) cas(index uint64, c Command) bool {
+func (t *Txn) setCAS(index uint64, c Command) bool {
 	var current uint64
 	if old, ok := t.entries.Get(c.Key); ok {
 		current = old.ModifyIndex
@@ -170,7 +170,7 @@ func (t *Txn) cas(index uint64, c Command) bool {
 // remove deletes the key, if it exists, and leaves a tombstone.
 func (t *Txn) remove(index uint64, key string) {
 	if old, ok := t.entries.Delete(key); ok {
-		t.setDate(index)
+		t.setTimestamp(index)
 		t.deleted.tombs.Insert(key, index)
 		t.moveLock(key, old.Session, "")
 	}
@@ -191,7 +191,7 @@ func (t *Txn) removeCAS(index uint64, c Command) bool {
 // tombstone, so that the index of a longer prefix advances only if a key under it was
 // deleted. A large deletion leaves a prefixTombstone instead.
 func (t *Txn) removeTree(index uint64, prefix string) {
-	t.setDate(index)
+	t.setTimestamp(index)
 	removed := t.entries.DeletePrefix(prefix)
 	if t.deleted.addPrefixTombstone(index, removed) {
 		t.releaseUnder(prefix)

@@ -160,7 +160,7 @@ func FuzzReceive(f *testing.F) {
 	}
 	f.Add(all, false)
 	f.Fuzz(func(t *testing.T, b []byte, asLeader bool) {
-		c := newCore(t, nil, 1, 1)
+		c := newTestServer(t, nil, 1, 1)
 		if asLeader {
 			c.makeLeader()
 		}

@@ -30,9 +30,9 @@ func ReadEntry(r *wire.Reader) Entry {
 	return e
 }
 
-// termLeap is the amount by which Recover raises terms. Failed elections never raise a
+// recoveryTermJump is the amount by which Recover raises terms. Failed elections never raise a
 // term that far.
-const termLeap = 1 << 20
+const recoveryTermJump = 1 << 20
 
 // Recover forces a new configuration on a stopped server. Operators use it when a
 // majority of the voters is permanently lost. It returns the Write to apply to the
@@ -73,8 +73,8 @@ func Recover(s Stored, c Configuration) (Write, error) {
 	if n := len(l.entries); n > 0 && l.entries[n-1].Kind == EntryConfig && bytes.Equal(l.entries[n-1].Data, data) {
 		return Write{}, nil
 	}
-	e := Entry{Index: l.last() + 1, Term: l.lastTerm() + termLeap, Kind: EntryConfig, Data: data}
+	e := Entry{Index: l.last() + 1, Term: l.lastTerm() + recoveryTermJump, Kind: EntryConfig, Data: data}
 	hard := s.Hard
-	hard.Term, hard.Vote = max(hard.Term, e.Term|(termLeap-1))+1, ""
+	hard.Term, hard.Vote = max(hard.Term, e.Term|(recoveryTermJump-1))+1, ""
 	return Write{Hard: &hard, Entries: []Entry{e}}, nil
 }

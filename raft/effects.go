@@ -107,39 +107,39 @@ type heldMessage struct {
 	msg   Message
 }
 
-// maxHeld limits the number of held messages while the disk is stalled. Beyond the
+// maxHeldMessages limits the number of held messages while the disk is stalled. Beyond the
 // limit the oldest message is dropped, which the protocol treats as message loss.
-const maxHeld = 1024
+const maxHeldMessages = 1024
 
 func (d *disk) hasPending() bool {
 	return d.next.hard || d.next.snapshot != nil || d.next.from > 0
 }
 
-// hardChanged records that the hard state must be written.
-func (d *disk) hardChanged() {
+// markHardStateChanged records that the hard state must be written.
+func (d *disk) markHardStateChanged() {
 	d.next.hard = true
 	d.lastHardWrite, d.lastWrite = d.issued+1, d.issued+1
 }
 
-// appended records that the entries starting at from must be written.
-func (d *disk) appended(from Index) {
+// markAppended records that the entries starting at from must be written.
+func (d *disk) markAppended(from Index) {
 	if d.next.from == 0 || from < d.next.from {
 		d.next.from = from
 	}
 	d.lastWrite = d.issued + 1
 }
 
-// truncated records that the entries starting at from were removed from the log. An
+// markTruncated records that the entries starting at from were removed from the log. An
 // in-flight write of those entries must not mark their replacements as durable.
-func (d *disk) truncated(from Index) {
+func (d *disk) markTruncated(from Index) {
 	for i := range d.inFlight {
 		d.inFlight[i].last = min(d.inFlight[i].last, from-1)
 	}
 }
 
-// restored records that a snapshot has replaced the whole log.
-func (d *disk) restored(meta SnapshotMeta) {
-	d.truncated(1)
+// markRestored records that a snapshot has replaced the whole log.
+func (d *disk) markRestored(meta SnapshotMeta) {
+	d.markTruncated(1)
 	d.next.snapshot, d.next.from = &meta, 0
 	d.lastWrite = d.issued + 1
 }
@@ -192,7 +192,7 @@ func (d *disk) hold(after WriteID, m Message) {
 			}
 		}
 	}
-	if len(d.held) >= maxHeld {
+	if len(d.held) >= maxHeldMessages {
 		d.held = append(d.held[:0], d.held[1:]...)
 	}
 	d.held = append(d.held, heldMessage{after: after, msg: m})

@@ -237,7 +237,7 @@ func (r *Raft) becomeFollower(term Term) {
 func (r *Raft) follow(leader NodeID) bool {
 	if r.role == Leader || r.leader != "" && r.leader != leader {
 		if r.log.last() > 0 { // an empty server accepts messages from any cluster
-			r.diverge("term %d has two leaders, %s and %s", r.hard.Term, r.leader, leader)
+			r.stopDiverged("term %d has two leaders, %s and %s", r.hard.Term, r.leader, leader)
 		}
 		return false
 	}
@@ -258,7 +258,7 @@ func (r *Raft) setTerm(term Term, vote NodeID) {
 		r.catchUpIndex = 0 // a recovering server must confirm each new leader
 	}
 	r.hard.Term, r.hard.Vote = term, vote
-	r.disk.hardChanged()
+	r.disk.markHardStateChanged()
 }
 
 // setLeader records the leader of the current term and fails any reads forwarded to the

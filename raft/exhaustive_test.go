@@ -15,29 +15,29 @@ var exhaustive = flag.Bool("exhaustive", false, "search every state of each scop
 // scopes lists the state spaces to search. Every leader starts its term by appending an
 // entry, so two terms produce at least two entries.
 var scopes = []scope{
-	{name: "one term, slow disks", disks: freshDisks, lastTerm: 2, slowDisks: true, limit: counts{Commands: 1, Crashes: 1}},
-	{name: "two terms", disks: freshDisks, lastTerm: 3, limit: counts{Crashes: 1}},
-	{name: "a lost append is resent", disks: freshDisks, lastTerm: 2, limit: counts{Heartbeats: 1, Commands: 1}},
-	{name: "figure 8", disks: figure8, lastTerm: 5},
+	{name: "one term, slow disks", disks: freshDisks, lastTerm: 2, slowDisks: true, limit: eventCounts{Commands: 1, Crashes: 1}},
+	{name: "two terms", disks: freshDisks, lastTerm: 3, limit: eventCounts{Crashes: 1}},
+	{name: "a lost append is resent", disks: freshDisks, lastTerm: 2, limit: eventCounts{Heartbeats: 1, Commands: 1}},
+	{name: "figure 8", disks: figure8Disks, lastTerm: 5},
 }
 
 // freshDisks holds the disks of three servers in term 1 that store only a
 // configuration.
 var freshDisks = [3]Stored{diskOf(1), diskOf(1), diskOf(1)}
 
-// figure8 holds the disks from figure 8 (c) of the paper, reduced to three servers. n1
+// figure8Disks holds the disks from figure 8 (c) of the paper, reduced to three servers. n1
 // was leader in term 2 and n3 in term 3, and neither replicated its entry.
 //
 //	n1  1 2
 //	n2  1
 //	n3  1 3
-var figure8 = [3]Stored{diskOf(3, 2), diskOf(3), diskOf(3, 3)}
+var figure8Disks = [3]Stored{diskOf(3, 2), diskOf(3), diskOf(3, 3)}
 
 // diskOf returns the disk of a server in currentTerm. It has a snapshot at index 1 that
 // holds the configuration, followed by one entry for each of the terms.
 func diskOf(currentTerm Term, terms ...Term) Stored {
 	meta := SnapshotMeta{Index: 1, Term: 1, Config: configOf(serverIDs[:]...)}
-	return Stored{Hard: HardState{Cluster: 1, Term: currentTerm}, Snapshot: meta, Entries: entries(2, terms...)}
+	return Stored{Hard: HardState{Cluster: 1, Term: currentTerm}, Snapshot: meta, Entries: makeEntries(2, terms...)}
 }
 
 // TestAllInterleavings searches for a state that violates one of the five properties in
@@ -60,7 +60,7 @@ func TestAllInterleavings(t *testing.T) {
 				coverage = "the first"
 			}
 			t.Logf("%s %d states, depth %d, %d single-server states, %.0f states/s",
-				coverage, len(x.visits), x.depth, len(x.servers.table), float64(len(x.visits))/time.Since(start).Seconds())
+				coverage, len(x.visits), x.depth, len(x.servers.states), float64(len(x.visits))/time.Since(start).Seconds())
 			if *exhaustive && coverage != "all" {
 				t.Error("search reached the state limit before finishing")
 			}
@@ -76,22 +76,22 @@ type bug struct {
 	onEvent       func(*Raft)                  // modifies the server after an event
 }
 
-func (p bug) changeDisk(d *Stored) {
-	if p.onRestart != nil {
-		p.onRestart(d)
+func (b bug) corruptDisk(d *Stored) {
+	if b.onRestart != nil {
+		b.onRestart(d)
 	}
 }
 
-func (p bug) changeMessage(r *Raft, m Message) Message {
-	if p.onReceive == nil {
+func (b bug) corruptMessage(r *Raft, m Message) Message {
+	if b.onReceive == nil {
 		return m
 	}
-	return p.onReceive(r, m)
+	return b.onReceive(r, m)
 }
 
-func (p bug) changeServer(r *Raft) {
-	if p.onEvent != nil {
-		p.onEvent(r)
+func (b bug) corruptServer(r *Raft) {
+	if b.onEvent != nil {
+		b.onEvent(r)
 	}
 }
 
@@ -139,7 +139,7 @@ func truncatesAlways(r *Raft, m Message) Message {
 	from := b.PrevIndex + 1
 	if ok && m.Term == r.hard.Term && r.log.matches(b.PrevIndex, b.PrevTerm) && r.log.commit < from && from <= r.log.last() {
 		r.log.truncate(from)
-		r.disk.truncated(from)
+		r.disk.markTruncated(from)
 	}
 	return m
 }
@@ -175,7 +175,7 @@ func TestSearchFindsPlantedBugs(t *testing.T) {
 // the table after each event.
 func TestMergedStatesAreEquivalent(t *testing.T) {
 	for _, s := range scopes {
-		x := &explorer{scope: s, servers: newStateTable(s, bug{}), seen: map[state]struct{}{}}
+		x := &explorer{scope: s, servers: newStateTable(s, bug{}), seen: map[clusterState]struct{}{}}
 		first := x.servers.initialState()
 		for seed := range testdepth.Pick[uint64](1, 5, 30) {
 			rnd := rand.New(rand.NewPCG(seed, 1))
@@ -184,7 +184,7 @@ func TestMergedStatesAreEquivalent(t *testing.T) {
 				live[i] = x.servers.startActor(i)
 			}
 			for range 60 {
-				x.visits, x.seen = []visit{{state: current}}, map[state]struct{}{current: {}}
+				x.visits, x.seen = []visit{{state: current}}, map[clusterState]struct{}{current: {}}
 				x.expand(0)
 				v := x.visits[rnd.IntN(len(x.visits))]
 				if v.state == current {

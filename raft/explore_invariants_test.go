@@ -44,9 +44,9 @@ func electionSafety(a, b *view) error {
 	return nil
 }
 
-// appendOnly checks that "a leader never overwrites or deletes entries in its log; it
+// leaderAppendOnly checks that "a leader never overwrites or deletes entries in its log; it
 // only appends new entries".
-func appendOnly(id NodeID, before, after []Entry) error {
+func leaderAppendOnly(id NodeID, before, after []Entry) error {
 	for i, e := range before {
 		if i >= len(after) || !equalEntries(e, after[i]) {
 			return fmt.Errorf("leader append-only: leader %s removed or overwrote %v", id, e)
@@ -58,10 +58,10 @@ func appendOnly(id NodeID, before, after []Entry) error {
 // logMatching checks that "if two logs contain an entry with the same index and term,
 // then the logs are identical in all entries up through the given index".
 func logMatching(a, b *view) error {
-	agree := false
+	termsMatched := false
 	for i := min(len(a.entries), len(b.entries)) - 1; i >= 0; i-- {
-		agree = agree || a.entries[i].Term == b.entries[i].Term
-		if agree && !equalEntries(a.entries[i], b.entries[i]) {
+		termsMatched = termsMatched || a.entries[i].Term == b.entries[i].Term
+		if termsMatched && !equalEntries(a.entries[i], b.entries[i]) {
 			return fmt.Errorf("log matching: %s has %v, %s has %v, although their terms match at that index or a later one", a.id, a.entries[i], b.id, b.entries[i])
 		}
 	}

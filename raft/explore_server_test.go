@@ -35,12 +35,12 @@ type actor struct {
 	sent      []Message      // messages sent in response to the last event
 	history   []appliedEntry // every entry it has ever applied
 	ledTerms  []Term         // every term in which it was leader
-	counts    counts
+	counts    eventCounts
 	violation error // first single-server invariant violated, or nil
 }
 
-// counts holds the number of events of each kind that a scope limits.
-type counts struct{ Heartbeats, Commands, Crashes int }
+// eventCounts holds the number of events of each kind that a scope limits.
+type eventCounts struct{ Heartbeats, Commands, Crashes int }
 
 // appliedEntry is an entry and the term in which the server applied it. A leader
 // applies an entry as soon as it commits, so on a leader this is the term in which the
@@ -53,10 +53,10 @@ type appliedEntry struct {
 // newActor returns a server started from disk. Because the search fires timers
 // directly, the clock advances only by one tick per heartbeat. Each message carries at
 // most one entry, so that entries can be lost individually.
-func newActor(id NodeID, disk Stored, slow bool, p bug) *actor {
+func newActor(id NodeID, disk Stored, slowDisk bool, planted bug) *actor {
 	cfg := Config{DisablePreVote: true, DisableCheckQuorum: true, MaxAppendBytes: 1}
-	a := &actor{member: newMember(id, cfg), bug: p}
-	a.disk, a.slowDisk = disk, slow
+	a := &actor{member: newMember(id, cfg), bug: planted}
+	a.disk, a.slowDisk = disk, slowDisk
 	a.snapshotData = encodeState([]Entry{{Index: disk.Snapshot.Index, Term: disk.Snapshot.Term}})
 	a.restart()
 	return a
@@ -75,7 +75,7 @@ func (a *actor) handle(ev event, m Message) {
 	a.sent = nil
 	entries, termBefore := a.raft.log.entries, a.leaderTerm()
 	a.deliver(ev, m)
-	a.bug.changeServer(a.raft)
+	a.bug.corruptServer(a.raft)
 	a.applyEffects()
 	for !a.slowDisk && len(a.writes) > 0 {
 		a.persist(a.now())
@@ -83,7 +83,7 @@ func (a *actor) handle(ev event, m Message) {
 	}
 	switch termAfter := a.leaderTerm(); {
 	case termAfter > 0 && termAfter == termBefore:
-		a.recordViolation(appendOnly(a.id, entries, a.raft.log.entries))
+		a.recordViolation(leaderAppendOnly(a.id, entries, a.raft.log.entries))
 	case termAfter > 0:
 		a.ledTerms = append(a.ledTerms, termAfter)
 	}
@@ -109,11 +109,11 @@ func (a *actor) deliver(ev event, m Message) {
 	case restart:
 		a.counts.Crashes++
 		a.crash()
-		a.bug.changeDisk(&a.disk)
+		a.bug.corruptDisk(&a.disk)
 		a.restart()
 	case pruneMessages:
 	default:
-		a.raft.Receive(a.now(), a.bug.changeMessage(a.raft, m))
+		a.raft.Receive(a.now(), a.bug.corruptMessage(a.raft, m))
 	}
 }
 
@@ -125,7 +125,7 @@ func (a *actor) enabledEvents(lastTerm Term) []event {
 		events = append(events, writeDone)
 	}
 	switch {
-	case a.busy():
+	case a.waitsForDisk():
 	case a.leaderTerm() > 0:
 		events = append(events, heartbeat, proposal)
 	case a.raft.Term() < lastTerm:
@@ -134,9 +134,9 @@ func (a *actor) enabledEvents(lastTerm Term) []event {
 	return events
 }
 
-// busy reports whether the server is waiting for its disk. A leader never waits,
+// waitsForDisk reports whether the server is waiting for its disk. A leader never waits,
 // because it writes in parallel with its followers (thesis 10.2.1).
-func (a *actor) busy() bool { return len(a.writes) > 0 && a.leaderTerm() == 0 }
+func (a *actor) waitsForDisk() bool { return len(a.writes) > 0 && a.leaderTerm() == 0 }
 
 // applyEffects processes effects like a driver. Writes stay queued until persist is
 // called.

@@ -10,10 +10,10 @@ import (
 type stateTable struct {
 	scope         scope
 	bug           bug
-	table         []serverState
+	states        []serverState
 	byFingerprint map[string]int32
 	messages      []Message
-	byBytes       map[string]event
+	byEncoding    map[string]event
 }
 
 // serverState is a state of one server.
@@ -22,24 +22,24 @@ type serverState struct {
 	via    event           // event that led to it; the server's number in an initial state
 	next   map[event]int32 // the next state after each event that was tried
 
-	enabled   []event // local events that can occur next
-	busy      bool    // waiting for its disk; receives no messages
-	sent      []event // every message it has ever sent, sorted
-	term      Term    // durable term
-	counts    counts
-	view      view
-	violation error // single-server invariant violated, or nil
+	enabled      []event // local events that can occur next
+	waitsForDisk bool    // waiting for its disk; receives no messages
+	sent         []event // every message it has ever sent, sorted
+	term         Term    // durable term
+	counts       eventCounts
+	view         view
+	violation    error // single-server invariant violated, or nil
 }
 
-func newStateTable(s scope, p bug) *stateTable {
-	return &stateTable{scope: s, bug: p, byFingerprint: map[string]int32{}, byBytes: map[string]event{}}
+func newStateTable(s scope, planted bug) *stateTable {
+	return &stateTable{scope: s, bug: planted, byFingerprint: map[string]int32{}, byEncoding: map[string]event{}}
 }
 
-func (t *stateTable) at(n int32) *serverState { return &t.table[n] }
+func (t *stateTable) at(n int32) *serverState { return &t.states[n] }
 
 // initialState returns the state in which the search starts.
-func (t *stateTable) initialState() state {
-	var s state
+func (t *stateTable) initialState() clusterState {
+	var s clusterState
 	for i := range serverIDs {
 		s[i] = t.internState(t.startActor(i), serverState{parent: -1, via: event(i)})
 	}
@@ -52,28 +52,28 @@ func (t *stateTable) startActor(i int) *actor {
 
 // successor returns the state that results from event ev in state n.
 func (t *stateTable) successor(n int32, ev event) int32 {
-	next, ok := t.table[n].next[ev]
+	next, ok := t.states[n].next[ev]
 	if ok {
 		return next
 	}
 	a := t.replay(n)
 	t.handle(a, ev)
-	sent := t.table[n].sent
+	sent := t.states[n].sent
 	if ev == pruneMessages {
-		sent = t.stillRelevant(sent)
+		sent = t.relevantMessages(sent)
 	}
 	for _, m := range a.sent {
-		sent = insert(sent, t.internMessage(m))
+		sent = insertSorted(sent, t.internMessage(m))
 	}
 	next = t.internState(a, serverState{parent: n, via: ev, sent: sent})
-	t.table[n].next[ev] = next
+	t.states[n].next[ev] = next
 	return next
 }
 
 // replay returns a server in state n by replaying the events that first led to that
 // state.
 func (t *stateTable) replay(n int32) *actor {
-	s := t.table[n]
+	s := t.states[n]
 	if s.parent < 0 {
 		return t.startActor(int(s.via))
 	}
@@ -97,30 +97,30 @@ func (t *stateTable) internState(a *actor, s serverState) int32 {
 	if n, ok := t.byFingerprint[key]; ok {
 		return n
 	}
-	n := int32(len(t.table))
+	n := int32(len(t.states))
 	t.byFingerprint[key] = n
 	s.next = map[event]int32{}
-	s.enabled, s.busy = a.enabledEvents(t.scope.lastTerm), a.busy()
+	s.enabled, s.waitsForDisk = a.enabledEvents(t.scope.lastTerm), a.waitsForDisk()
 	s.term, s.counts, s.view, s.violation = a.disk.Hard.Term, a.counts, a.view(), a.violation
-	t.table = append(t.table, s)
+	t.states = append(t.states, s)
 	return n
 }
 
 // internMessage returns the number of m, assigning a new number if necessary.
 func (t *stateTable) internMessage(m Message) event {
 	key := string(AppendMessage(nil, m))
-	ev, ok := t.byBytes[key]
+	ev, ok := t.byEncoding[key]
 	if !ok {
 		ev = event(len(t.messages))
-		t.byBytes[key] = ev
+		t.byEncoding[key] = ev
 		t.messages = append(t.messages, m)
 	}
 	return ev
 }
 
-// stillRelevant returns the messages that can still affect a server in the scope's last
+// relevantMessages returns the messages that can still affect a server in the scope's last
 // term.
-func (t *stateTable) stillRelevant(sent []event) []event {
+func (t *stateTable) relevantMessages(sent []event) []event {
 	return slices.DeleteFunc(slices.Clone(sent), func(ev event) bool {
 		m := t.messages[ev]
 		_, stale := m.Body.(StaleTerm)
@@ -128,8 +128,8 @@ func (t *stateTable) stillRelevant(sent []event) []event {
 	})
 }
 
-// insert returns the sorted set with ev added. It does not modify set.
-func insert(set []event, ev event) []event {
+// insertSorted returns the sorted set with ev added. It does not modify set.
+func insertSorted(set []event, ev event) []event {
 	i, found := slices.BinarySearch(set, ev)
 	if found {
 		return set

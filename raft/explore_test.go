@@ -35,17 +35,17 @@ var serverIDs = [3]NodeID{"n1", "n2", "n3"}
 type scope struct {
 	name      string
 	disks     [3]Stored
-	lastTerm  Term   // no server campaigns for a later term
-	slowDisks bool   // writes take time, so a crash can lose them
-	limit     counts // totals across all three servers
+	lastTerm  Term        // no server campaigns for a later term
+	slowDisks bool        // writes take time, so a crash can lose them
+	limit     eventCounts // totals across all three servers
 }
 
-// state is a cluster state: the state number of each server.
-type state [3]int32
+// clusterState is a cluster state: the state number of each server.
+type clusterState [3]int32
 
 // visit is a cluster state and the event that first led to it.
 type visit struct {
-	state  state
+	state  clusterState
 	parent int32 // index of the previous visit
 	server int8
 	via    event
@@ -56,15 +56,15 @@ type explorer struct {
 	scope   scope
 	servers *stateTable
 	visits  []visit
-	seen    map[state]struct{}
+	seen    map[clusterState]struct{}
 	depth   int   // number of events leading to the deepest state
 	failure error // invariant violated by the last visit, or nil
 }
 
 // explore searches until a state violates an invariant, no states remain, or limit
 // states have been found.
-func explore(s scope, p bug, limit int) *explorer {
-	x := &explorer{scope: s, servers: newStateTable(s, p), seen: map[state]struct{}{}}
+func explore(s scope, planted bug, limit int) *explorer {
+	x := &explorer{scope: s, servers: newStateTable(s, planted), seen: map[clusterState]struct{}{}}
 	x.visit(x.servers.initialState(), -1, 0, 0)
 	for done, levelEnd := 0, 1; done < len(x.visits) && len(x.visits) < limit && x.failure == nil; done++ {
 		if done == levelEnd {
@@ -84,7 +84,7 @@ func (x *explorer) expand(from int32) {
 				x.step(from, i, ev)
 			}
 		}
-		if x.servers.at(n).busy {
+		if x.servers.at(n).waitsForDisk {
 			continue
 		}
 		for j := range s {
@@ -98,8 +98,8 @@ func (x *explorer) expand(from int32) {
 }
 
 // withinLimits reports whether the scope's limits allow the event.
-func (x *explorer) withinLimits(s state, ev event) bool {
-	var n counts
+func (x *explorer) withinLimits(s clusterState, ev event) bool {
+	var n eventCounts
 	for _, i := range s {
 		c := x.servers.at(i).counts
 		n.Heartbeats, n.Commands, n.Crashes = n.Heartbeats+c.Heartbeats, n.Commands+c.Commands, n.Crashes+c.Crashes
@@ -128,7 +128,7 @@ func (x *explorer) step(from int32, i int, ev event) {
 
 // normalize removes messages that can no longer have an effect. Once the last term is
 // durable on all servers, they ignore messages from earlier terms.
-func (x *explorer) normalize(s state) state {
+func (x *explorer) normalize(s clusterState) clusterState {
 	for _, n := range s {
 		if x.servers.at(n).term < x.scope.lastTerm {
 			return s
@@ -142,7 +142,7 @@ func (x *explorer) normalize(s state) state {
 
 // visit records a state and checks the invariants, unless the state was already
 // visited.
-func (x *explorer) visit(s state, from int32, server int, via event) {
+func (x *explorer) visit(s clusterState, from int32, server int, via event) {
 	if _, ok := x.seen[s]; ok {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 // TestInvariantsDetectViolations checks each invariant against a pair of servers that
 // violates it and a similar pair that does not.
 func TestInvariantsDetectViolations(t *testing.T) {
-	log := func(terms ...Term) []Entry { return entries(2, terms...) }
+	log := func(terms ...Term) []Entry { return makeEntries(2, terms...) }
 	appliedIn := func(term Term, terms ...Term) (h []appliedEntry) {
 		for _, e := range log(terms...) {
 			h = append(h, appliedEntry{entry: e, term: term})
@@ -38,11 +38,11 @@ func TestInvariantsDetectViolations(t *testing.T) {
 		}
 	}
 	for _, after := range [][]Entry{log(2), log(2, 2), nil} {
-		if appendOnly("n1", log(2, 3), after) == nil {
+		if leaderAppendOnly("n1", log(2, 3), after) == nil {
 			t.Errorf("appendOnly(%v, %v) = nil, want error", log(2, 3), after)
 		}
 	}
-	if err := appendOnly("n1", log(2, 3), log(2, 3, 3)); err != nil {
+	if err := leaderAppendOnly("n1", log(2, 3), log(2, 3, 3)); err != nil {
 		t.Error(err)
 	}
 }

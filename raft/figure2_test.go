@@ -24,8 +24,8 @@ func expectMessages(t *testing.T, got []Message, want ...Body) {
 }
 
 // RequestVote RPC, receiver implementation 1.
-func TestRequestVoteReplyFalseIfTermIsLessThanCurrentTerm(t *testing.T) {
-	c := newCore(t, nil, 1, 2)
+func TestRequestVoteRejectsStaleTerm(t *testing.T) {
+	c := newTestServer(t, nil, 1, 2)
 	got := c.deliver("n2", 1, VoteRequest{LastIndex: 9, LastTerm: 1})
 	expectMessages(t, got, StaleTerm{})
 	if got[0].Term != 2 || c.hard.Vote != "" {
@@ -34,7 +34,7 @@ func TestRequestVoteReplyFalseIfTermIsLessThanCurrentTerm(t *testing.T) {
 }
 
 // RequestVote RPC, receiver implementation 2.
-func TestRequestVoteGrantVoteIfVotedForIsNullOrCandidateAndLogUpToDate(t *testing.T) {
+func TestRequestVoteChecksVoteAndLog(t *testing.T) {
 	for _, tc := range []struct {
 		vote      NodeID
 		lastIndex Index
@@ -50,7 +50,7 @@ func TestRequestVoteGrantVoteIfVotedForIsNullOrCandidateAndLogUpToDate(t *testin
 		{"", 1, 3, true},   // later term, shorter
 		{"", 99, 1, false}, // earlier term, longer
 	} {
-		c := newCore(t, func(_ *Config, st *Stored) { st.Hard.Term, st.Hard.Vote = 5, tc.vote }, 1, 2, 2)
+		c := newTestServer(t, func(_ *Config, st *Stored) { st.Hard.Term, st.Hard.Vote = 5, tc.vote }, 1, 2, 2)
 		got := c.deliver("n2", 5, VoteRequest{LastIndex: tc.lastIndex, LastTerm: tc.lastTerm})
 		t.Logf("%+v", tc)
 		expectMessages(t, got, VoteResponse{Granted: tc.want})
@@ -58,9 +58,9 @@ func TestRequestVoteGrantVoteIfVotedForIsNullOrCandidateAndLogUpToDate(t *testin
 }
 
 // AppendEntries RPC, receiver implementation 1.
-func TestAppendEntriesReplyFalseIfTermIsLessThanCurrentTerm(t *testing.T) {
-	c := newCore(t, nil, 1, 2)
-	for _, b := range []Body{AppendRequest{PrevIndex: 2, PrevTerm: 2, Entries: entries(3, 1)}, Heartbeat{Commit: 2}, SnapshotPart{}} {
+func TestAppendEntriesRejectsStaleTerm(t *testing.T) {
+	c := newTestServer(t, nil, 1, 2)
+	for _, b := range []Body{AppendRequest{PrevIndex: 2, PrevTerm: 2, Entries: makeEntries(3, 1)}, Heartbeat{Commit: 2}, SnapshotPart{}} {
 		expectMessages(t, c.deliver("n2", 1, b), StaleTerm{})
 	}
 	if c.Leader() != "" || c.LastIndex() != 2 || c.Committed() != 0 {
@@ -69,7 +69,7 @@ func TestAppendEntriesReplyFalseIfTermIsLessThanCurrentTerm(t *testing.T) {
 }
 
 // AppendEntries RPC, receiver implementation 2.
-func TestAppendEntriesReplyFalseIfLogDoesNotContainAnEntryAtPrevLogIndexWhoseTermMatches(t *testing.T) {
+func TestAppendEntriesRejectsPrevLogMismatch(t *testing.T) {
 	for _, tc := range []struct {
 		prev     Index
 		prevTerm Term
@@ -81,7 +81,7 @@ func TestAppendEntriesReplyFalseIfLogDoesNotContainAnEntryAtPrevLogIndexWhoseTer
 		{4, 2, AppendAccept{Match: 4}},
 		{0, 0, AppendAccept{Match: 0}},
 	} {
-		c := newCore(t, nil, 1, 1, 2, 2)
+		c := newTestServer(t, nil, 1, 1, 2, 2)
 		t.Logf("%+v", tc)
 		expectMessages(t, c.deliver("n2", 4, AppendRequest{PrevIndex: tc.prev, PrevTerm: tc.prevTerm}), tc.want)
 		if want := []Term{1, 1, 2, 2}; !slices.Equal(c.terms(), want) {
@@ -91,7 +91,7 @@ func TestAppendEntriesReplyFalseIfLogDoesNotContainAnEntryAtPrevLogIndexWhoseTer
 }
 
 // AppendEntries RPC, receiver implementation 3 and 4.
-func TestAppendEntriesDeleteAConflictingEntryAndAllThatFollowItAndAppendNewOnes(t *testing.T) {
+func TestAppendEntriesReplacesConflictingEntries(t *testing.T) {
 	for _, tc := range []struct {
 		prev     Index
 		prevTerm Term
@@ -104,9 +104,9 @@ func TestAppendEntriesDeleteAConflictingEntryAndAllThatFollowItAndAppendNewOnes(
 		{2, 1, []Term{2, 2, 3}, []Term{1, 1, 2, 2, 3}}, // 3 and 4 are already present
 		{2, 1, []Term{2}, []Term{1, 1, 2, 2}},          // a prefix: nothing is deleted
 	} {
-		c := newCore(t, nil, 1, 1, 2, 2)
+		c := newTestServer(t, nil, 1, 1, 2, 2)
 		t.Logf("%+v", tc)
-		got := c.deliver("n2", 4, AppendRequest{PrevIndex: tc.prev, PrevTerm: tc.prevTerm, Entries: entries(tc.prev+1, tc.new...)})
+		got := c.deliver("n2", 4, AppendRequest{PrevIndex: tc.prev, PrevTerm: tc.prevTerm, Entries: makeEntries(tc.prev+1, tc.new...)})
 		expectMessages(t, got, AppendAccept{Match: tc.prev + Index(len(tc.new))})
 		if !slices.Equal(c.terms(), tc.want) {
 			t.Errorf("log terms = %v, want %v", c.terms(), tc.want)
@@ -115,20 +115,20 @@ func TestAppendEntriesDeleteAConflictingEntryAndAllThatFollowItAndAppendNewOnes(
 }
 
 // AppendEntries RPC, receiver implementation 5.
-func TestAppendEntriesSetCommitIndexToTheLesserOfLeaderCommitAndIndexOfLastNewEntry(t *testing.T) {
+func TestAppendEntriesCapsCommitAtLastNewEntry(t *testing.T) {
 	for _, tc := range []struct {
 		commit, want Index
 		new          []Term
 	}{
 		{2, 2, nil}, {4, 2, nil}, {9, 3, []Term{3}}, {1, 1, []Term{3}}, {0, 0, []Term{3}},
 	} {
-		c := newCore(t, nil, 1, 1, 2, 2)
-		c.deliver("n2", 4, AppendRequest{PrevIndex: 2, PrevTerm: 1, Commit: tc.commit, Entries: entries(3, tc.new...)})
+		c := newTestServer(t, nil, 1, 1, 2, 2)
+		c.deliver("n2", 4, AppendRequest{PrevIndex: 2, PrevTerm: 1, Commit: tc.commit, Entries: makeEntries(3, tc.new...)})
 		if c.Committed() != tc.want {
 			t.Errorf("leader commit %d, entries %v: Committed() = %d, want %d", tc.commit, tc.new, c.Committed(), tc.want)
 		}
 	}
-	c := newCore(t, nil, 1, 1, 2, 2)
+	c := newTestServer(t, nil, 1, 1, 2, 2)
 	c.deliver("n2", 4, AppendRequest{PrevIndex: 4, PrevTerm: 2, Commit: 4})
 	c.deliver("n2", 4, AppendRequest{PrevIndex: 2, PrevTerm: 1, Commit: 2})
 	if c.Committed() != 4 {
@@ -138,10 +138,10 @@ func TestAppendEntriesSetCommitIndexToTheLesserOfLeaderCommitAndIndexOfLastNewEn
 
 // Rules for all servers 2. Pre-vote requests and responses are exempt, because no
 // server has entered their term yet (thesis 9.6).
-func TestAllServersIfRPCContainsANewerTermConvertToFollower(t *testing.T) {
+func TestNewerTermConvertsServerToFollower(t *testing.T) {
 	for _, m := range sampleMessages() {
 		for _, role := range []Role{Follower, Candidate, Leader} {
-			c := newCore(t, nil, 1)
+			c := newTestServer(t, nil, 1)
 			switch role {
 			case Candidate:
 				c.timeOut()
@@ -173,8 +173,8 @@ func TestAllServersIfRPCContainsANewerTermConvertToFollower(t *testing.T) {
 }
 
 // Rules for followers 2.
-func TestFollowersIfElectionTimeoutElapsesConvertToCandidate(t *testing.T) {
-	c := newCore(t, nil, 1)
+func TestFollowerCampaignsAfterElectionTimeout(t *testing.T) {
+	c := newTestServer(t, nil, 1)
 	c.Tick(c.Deadline() - 1)
 	if c.Role() != Follower {
 		t.Fatal("follower campaigned before its deadline")
@@ -189,7 +189,7 @@ func TestFollowersIfElectionTimeoutElapsesConvertToCandidate(t *testing.T) {
 // current leader or granting vote to candidate".
 func TestFollowersResetTimerOnLeaderContactOrGrantedVote(t *testing.T) {
 	for _, b := range []Body{AppendRequest{}, Heartbeat{}, SnapshotPart{Meta: SnapshotMeta{Index: 9, Term: 1}}, VoteRequest{LastIndex: 1, LastTerm: 1}} {
-		c := newCore(t, nil, 1)
+		c := newTestServer(t, nil, 1)
 		before := c.Deadline()
 		c.now = before - 1
 		c.deliver("n2", 2, b)
@@ -197,7 +197,7 @@ func TestFollowersResetTimerOnLeaderContactOrGrantedVote(t *testing.T) {
 			t.Errorf("%T: deadline moved from %v to %v, want a full election timeout", b, before, c.Deadline())
 		}
 	}
-	c := newCore(t, nil, 1)
+	c := newTestServer(t, nil, 1)
 	before := c.Deadline()
 	c.now = before - 1
 	if c.deliver("n2", 2, VoteRequest{}); c.Deadline() != before {
@@ -206,8 +206,8 @@ func TestFollowersResetTimerOnLeaderContactOrGrantedVote(t *testing.T) {
 }
 
 // Rules for candidates 1.
-func TestCandidatesIncrementTermVoteForSelfResetTimerAndSendRequestVoteToAll(t *testing.T) {
-	c := newCore(t, nil, 1, 2)
+func TestCandidateStartsElection(t *testing.T) {
+	c := newTestServer(t, nil, 1, 2)
 	got := c.timeOut()
 	want := VoteRequest{LastIndex: 2, LastTerm: 2}
 	expectMessages(t, got, want, want)
@@ -220,7 +220,7 @@ func TestCandidatesIncrementTermVoteForSelfResetTimerAndSendRequestVoteToAll(t *
 }
 
 // Rules for candidates 2.
-func TestCandidatesIfVotesFromMajorityBecomeLeader(t *testing.T) {
+func TestCandidateWithMajorityBecomesLeader(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		granted  []NodeID
@@ -234,7 +234,7 @@ func TestCandidatesIfVotesFromMajorityBecomeLeader(t *testing.T) {
 		{"two rejections", nil, []NodeID{"n2", "n3"}, Follower},
 		{"duplicate rejection", nil, []NodeID{"n2", "n2"}, Candidate},
 	} {
-		c := newCore(t, nil, 1)
+		c := newTestServer(t, nil, 1)
 		c.timeOut()
 		for _, id := range tc.rejected {
 			c.deliver(id, 2, VoteResponse{})
@@ -249,8 +249,8 @@ func TestCandidatesIfVotesFromMajorityBecomeLeader(t *testing.T) {
 }
 
 // Rules for candidates 3 and 4.
-func TestCandidatesFollowANewLeaderOrTimeOutAgain(t *testing.T) {
-	c := newCore(t, nil, 1)
+func TestCandidateRetriesOrFollowsNewLeader(t *testing.T) {
+	c := newTestServer(t, nil, 1)
 	c.timeOut()
 	c.timeOut()
 	if c.Role() != Candidate || c.Term() != 3 {
@@ -264,8 +264,8 @@ func TestCandidatesFollowANewLeaderOrTimeOutAgain(t *testing.T) {
 
 // Rules for leaders 1: "upon election: send initial empty AppendEntries RPCs to
 // each server; repeat during idle periods".
-func TestLeadersSendUponElectionAndDuringIdlePeriods(t *testing.T) {
-	c := newCore(t, nil, 1)
+func TestLeaderSendsInitialAppendAndHeartbeats(t *testing.T) {
+	c := newTestServer(t, nil, 1)
 	c.timeOut()
 	got := c.deliver("n2", 2, VoteResponse{Granted: true})
 	want := AppendRequest{PrevIndex: 1, PrevTerm: 1, Entries: []Entry{{Index: 2, Term: 2, Kind: EntryNoop}}}
@@ -273,16 +273,16 @@ func TestLeadersSendUponElectionAndDuringIdlePeriods(t *testing.T) {
 	for round := range uint64(3) {
 		c.now = c.Deadline()
 		c.Tick(c.now)
-		beat := Heartbeat{Round: round + 1, SentAt: c.now}
-		expectMessages(t, c.flush(), beat, beat)
+		hb := Heartbeat{Round: round + 1, SentAt: c.now}
+		expectMessages(t, c.flush(), hb, hb)
 	}
 }
 
 // Rules for leaders 2: "respond after entry applied to state machine". The driver
 // responds when Effects returns the entry. This test checks that Effects returns it
 // exactly once, after a majority has stored it.
-func TestLeadersDeliverEntryOnceMajorityHasIt(t *testing.T) {
-	c := newCore(t, nil, 1).makeLeader()
+func TestLeaderDeliversEntryStoredByMajority(t *testing.T) {
+	c := newTestServer(t, nil, 1).makeLeader()
 	first, term, err := c.Propose(c.now, [][]byte{[]byte("a"), []byte("b")})
 	if first != 3 || term != 2 || err != nil {
 		t.Fatal(first, term, err)
@@ -302,8 +302,8 @@ func TestLeadersDeliverEntryOnceMajorityHasIt(t *testing.T) {
 }
 
 // Rules for leaders 4 (and 5.4.2).
-func TestLeadersCommitOnlyEntriesOfTheirTermByCounting(t *testing.T) {
-	c := newCore(t, nil, 1, 1, 2)
+func TestLeaderCountsReplicasOnlyForCurrentTerm(t *testing.T) {
+	c := newTestServer(t, nil, 1, 1, 2)
 	c.timeOut()
 	c.deliver("n2", 3, VoteResponse{Granted: true})
 	c.deliver("n2", 3, AppendAccept{Match: 3})
@@ -318,8 +318,8 @@ func TestLeadersCommitOnlyEntriesOfTheirTermByCounting(t *testing.T) {
 }
 
 // Section 5.2: "election timeouts are chosen randomly from a fixed interval".
-func TestElectionTimeoutsAreSpreadOverTheInterval(t *testing.T) {
-	c := newCore(t, nil, 1)
+func TestElectionTimeoutsAreUniform(t *testing.T) {
+	c := newTestServer(t, nil, 1)
 	var buckets [10]int
 	for range 10000 {
 		c.resetElectionTimer()
@@ -337,12 +337,12 @@ func TestElectionTimeoutsAreSpreadOverTheInterval(t *testing.T) {
 // time changes nothing.
 func TestMessagesAreIdempotent(t *testing.T) {
 	for _, b := range []Body{
-		AppendRequest{PrevIndex: 2, PrevTerm: 2, Commit: 2, Entries: entries(3, 2, 3)},
+		AppendRequest{PrevIndex: 2, PrevTerm: 2, Commit: 2, Entries: makeEntries(3, 2, 3)},
 		Heartbeat{Round: 1, Commit: 2},
 		VoteRequest{LastIndex: 2, LastTerm: 2},
 		SnapshotPart{Meta: SnapshotMeta{Index: 7, Term: 2, Config: configOf("n1")}, Last: true},
 	} {
-		c := newCore(t, nil, 1, 2)
+		c := newTestServer(t, nil, 1, 2)
 		first := fmt.Sprint(c.deliver("n2", 3, b))
 		before := fmt.Sprint(c.Status())
 		second := fmt.Sprint(c.deliver("n2", 3, b))

@@ -89,7 +89,7 @@ func (r *Raft) checkLeader() error {
 			return fmt.Errorf("peer %s: match %d, next %d, last %d", p.id, p.match, p.next, r.log.last())
 		case p.sentCommit > r.log.commit:
 			return fmt.Errorf("peer %s was sent commit index %d, but the commit index is %d", p.id, p.sentCommit, r.log.commit)
-		case (p.state == sendingSnapshot) != (p.sending != nil):
+		case (p.state == sendingSnapshot) != (p.snapshot != nil):
 			return fmt.Errorf("peer %s: outgoing snapshot does not match the progress state", p.id)
 		case p.state != replicating && len(p.window.requests) > 0:
 			return fmt.Errorf("peer %s: appends are in flight in state %s", p.id, p.state)

@@ -19,7 +19,7 @@ type leadership struct {
 	nextHeartbeat   time.Duration // when the next round is due
 	reads           []pendingRead // in order; see read.go
 	transfer        *transfer     // nil unless a transfer is in progress
-	noLease         bool          // a TimeoutNow was sent in this term; see LeaseUntil
+	sentTimeoutNow  bool          // a TimeoutNow was sent in this term; see LeaseUntil
 	leaseDroppedAt  time.Duration // heartbeats sent up to this time grant no lease; see DropLease
 	dirty           bool          // there may be messages to send
 	hasRemovedPeers bool          // peers may include removed members
@@ -43,7 +43,7 @@ func (l *leadership) reconfigure(r *Raft) {
 			continue
 		}
 		p := &progress{id: id, lastHeard: r.now, ackedSentAt: longAgo, sentAt: r.now}
-		p.probe(r.log.last() + 1)
+		p.startProbing(r.log.last() + 1)
 		l.peers = append(l.peers, p)
 	}
 	slices.SortFunc(l.peers, func(a, b *progress) int { return cmp.Compare(a.id, b.id) })
@@ -214,7 +214,7 @@ func (r *Raft) appendAsLeader(kind EntryKind, data []byte) Index {
 	r.lead.unsettledBytes += e.size()
 	r.lead.dirty = true
 	r.log.append(e)
-	r.disk.appended(e.Index)
+	r.disk.markAppended(e.Index)
 	if kind == EntryConfig {
 		r.applyConfig(e)
 	}

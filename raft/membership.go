@@ -177,7 +177,7 @@ func (r *Raft) ChangeMembers(now time.Duration, target Configuration) (Index, Te
 		return 0, 0, fmt.Errorf("change members to %s: %w", target, err)
 	}
 	next := target.Clone()
-	if old := r.members.current(); votersChanged(old, next) > 1 {
+	if old := r.members.current(); countVoterChanges(old, next) > 1 {
 		next.Outgoing = old.Voters
 	}
 	return r.appendAsLeader(EntryConfig, AppendConfiguration(nil, next)), r.hard.Term, nil
@@ -210,8 +210,8 @@ func (r *Raft) advanceConfigChange() {
 	}
 }
 
-// votersChanged returns the number of voters added or removed between old and target.
-func votersChanged(old, target Configuration) int {
+// countVoterChanges returns the number of voters added or removed between old and target.
+func countVoterChanges(old, target Configuration) int {
 	n := 0
 	for _, p := range old.Voters {
 		if !contains(target.Voters, p.ID) {

@@ -67,7 +67,7 @@ func TestQuorumValueMatchesBruteForce(t *testing.T) {
 	}
 }
 
-func TestTallyAgreesWithCounting(t *testing.T) {
+func TestTallyMatchesBruteForce(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(2, 2))
 	for range oracleCases {
 		q := randomQuorum(rnd)
@@ -138,11 +138,11 @@ func TestConflictHintsNeedOneRejectionPerTerm(t *testing.T) {
 				break
 			}
 			rejections++
-			after := leader.nextAfter(follower.reject(next - 1))
-			if after >= next {
-				t.Fatalf("leader %v, follower %v: next index went from %d to %d, want a decrease", leader.entries, follower.entries, next, after)
+			newNext := leader.nextIndexAfter(follower.buildRejection(next - 1))
+			if newNext >= next {
+				t.Fatalf("leader %v, follower %v: next index went from %d to %d, want a decrease", leader.entries, follower.entries, next, newNext)
 			}
-			next = after
+			next = newNext
 		}
 		if next-1 > lastMatch {
 			t.Fatalf("leader %v, follower %v: logs match up to %d, but the search stopped at %d", leader.entries, follower.entries, lastMatch, next-1)
@@ -153,9 +153,9 @@ func TestConflictHintsNeedOneRejectionPerTerm(t *testing.T) {
 	}
 }
 
-// TestLogAgreesWithAMap applies random appends, truncations and compactions to both a
+// TestLogMatchesReferenceModel applies random appends, truncations and compactions to both a
 // log and a map, and compares them after each operation.
-func TestLogAgreesWithAMap(t *testing.T) {
+func TestLogMatchesReferenceModel(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(4, 4))
 	for range 60 {
 		var l log

@@ -35,10 +35,10 @@ type Raft struct {
 	incoming     *incomingSnapshot // snapshot being received, or nil
 
 	// See recover.go.
-	fork          fork   // latest known fork point
-	forkWaits     int    // messages ignored while waiting for a Fork
-	rejoinedEpoch Epoch  // epoch of the leader that the entire log is known to match
-	stopReason    string // why the server has stopped, or "" if it is running
+	fork              fork   // latest known fork point
+	ignoredBeforeFork int    // messages ignored while waiting for a Fork
+	rejoinedEpoch     Epoch  // epoch of the leader that the entire log is known to match
+	stopReason        string // why the server has stopped, or "" if it is running
 }
 
 // New returns a server that starts at time now from the stored state st. The server
@@ -63,7 +63,7 @@ func New(now time.Duration, cfg Config, st Stored) (*Raft, error) {
 	}
 	r.election.lastHeard = longAgo
 	if st.Hard.Term > 0 {
-		restarts.Hit()
+		honorsLeaseAfterRestart.Hit()
 		// Before the crash, this server may have acknowledged a heartbeat that the
 		// leader's lease depends on. Withhold votes as if the leader had just been
 		// heard from (thesis 6.4.1).
@@ -102,7 +102,7 @@ func (r *Raft) Bootstrap(now time.Duration, cluster ClusterID, c Configuration) 
 	if r.hard.Newcomer() {
 		r.hard.Vote = "" // a bootstrapping server has no earlier entries to recover
 	}
-	r.disk.hardChanged()
+	r.disk.markHardStateChanged()
 	r.members.setProvisional(c.Clone())
 	r.trace(bootstraps, cluster, c)
 	if r.role == Follower && r.leader == "" {
@@ -207,7 +207,7 @@ func (r *Raft) adoptCluster(c ClusterID) {
 		r.Withdraw(r.now)
 	}
 	r.hard.Cluster = c
-	r.disk.hardChanged()
+	r.disk.markHardStateChanged()
 	r.trace(joinsCluster, c)
 }
 

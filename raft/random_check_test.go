@@ -20,7 +20,7 @@ func (w *world) checkAll() {
 		}
 	}
 	if w.step%20 == 0 {
-		w.checkMatching()
+		w.checkLogMatching()
 	}
 }
 
@@ -46,25 +46,25 @@ func (w *world) checkLeader(m *worldMember) {
 	}
 }
 
-// checkMatching checks that "if two logs contain an entry with the same index
+// checkLogMatching checks that "if two logs contain an entry with the same index
 // and term, then the logs are identical in all entries up through the given
 // index" (log matching).
-func (w *world) checkMatching() {
+func (w *world) checkLogMatching() {
 	for i, a := range w.members {
 		for _, b := range w.members[i+1:] {
 			if a.raft == nil || b.raft == nil {
 				continue
 			}
 			la, lb := &a.raft.log, &b.raft.log
-			agree := false
+			termsMatched := false
 			for index := min(la.last(), lb.last()); index > max(la.base, lb.base); index-- {
 				ea, eb := la.entries[index-la.base-1], lb.entries[index-lb.base-1]
 				switch {
 				case ea.Term == eb.Term && (ea.Kind != eb.Kind || string(ea.Data) != string(eb.Data)):
 					w.fatal("log matching: %s has %v, %s has %v", a.id, ea, b.id, eb)
 				case ea.Term == eb.Term:
-					agree = true
-				case agree:
+					termsMatched = true
+				case termsMatched:
 					w.fatal("log matching: %s and %s differ at %d and agree later", a.id, b.id, index)
 				}
 			}

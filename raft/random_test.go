@@ -52,8 +52,8 @@ type world struct {
 
 type worldMember struct {
 	*member
-	offset          time.Duration
-	rate            float64       // clock speed relative to real time
+	clockOffset     time.Duration
+	clockRate       float64       // clock speed relative to real time
 	pausedUntil     time.Duration // real time until which the server is paused
 	leaderTerm      Term          // last term in which it was leader
 	leaderLastIndex Index         // its last index when last seen as leader
@@ -63,7 +63,7 @@ func (m *worldMember) isLeader() bool { return m.raft != nil && m.raft.Role() ==
 
 // clock returns the server's local time.
 func (w *world) clock(m *worldMember) time.Duration {
-	return m.offset + time.Duration(float64(w.now)*m.rate)
+	return m.clockOffset + time.Duration(float64(w.now)*m.clockRate)
 }
 
 func newWorld(t *testing.T, seed uint64, n int) *world {
@@ -73,7 +73,7 @@ func newWorld(t *testing.T, seed uint64, n int) *world {
 		w.ids = append(w.ids, NodeID(fmt.Sprintf("n%d", i+1)))
 	}
 	for _, id := range w.ids {
-		m := &worldMember{offset: time.Duration(w.rnd.Int64N(int64(time.Hour))), rate: 0.96 + 0.08*w.rnd.Float64()}
+		m := &worldMember{clockOffset: time.Duration(w.rnd.Int64N(int64(time.Hour))), clockRate: 0.96 + 0.08*w.rnd.Float64()}
 		m.member = newMember(id, Config{
 			ElectionTimeoutMin: 100 * time.Millisecond,
 			HeartbeatInterval:  20 * time.Millisecond,
@@ -208,15 +208,15 @@ func (w *world) checkApplied(m *worldMember, e Entry) {
 
 // checkRead checks that a read sees every entry that was committed when it started.
 func (w *world) checkRead(m *worldMember, r ReadResult) {
-	before, ok := w.reads[r.ID]
+	committedAtStart, ok := w.reads[r.ID]
 	if !ok {
 		w.fatal("%s completed read %d, which is not pending", m.id, r.ID)
 	}
 	delete(w.reads, r.ID)
 	if r.Err == nil {
 		w.completedReads++
-		if r.Index < before {
-			w.fatal("%s completed read %d at index %d, but %d was committed when it started", m.id, r.ID, r.Index, before)
+		if r.Index < committedAtStart {
+			w.fatal("%s completed read %d at index %d, but %d was committed when it started", m.id, r.ID, r.Index, committedAtStart)
 		}
 	}
 }

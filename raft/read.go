@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// maxReads limits the number of pending reads on one server.
-const maxReads = 1 << 16
+// maxPendingReads limits the number of pending reads on one server.
+const maxPendingReads = 1 << 16
 
 // pendingRead is a read on the leader that is waiting for confirmation.
 type pendingRead struct {
@@ -47,7 +47,7 @@ func (r *Raft) startLeaderRead(read pendingRead, mode ReadMode) error {
 		r.finishRead(read, nil)
 		return nil
 	}
-	if len(l.reads) >= maxReads {
+	if len(l.reads) >= maxPendingReads {
 		return ErrBusy
 	}
 	l.reads = append(l.reads, read)
@@ -150,7 +150,7 @@ type readBatch struct {
 }
 
 func (f *forwardedReads) add(id ReadID, mode ReadMode, deadline time.Duration) error {
-	if f.count >= maxReads {
+	if f.count >= maxPendingReads {
 		return ErrBusy
 	}
 	f.count++
@@ -236,7 +236,7 @@ func (r *Raft) handleReadResponse(from NodeID, b ReadResponse) {
 		}
 		r.forwarded.finish(r, i, result)
 		if b.OK && batch.mode == ReadQuorum {
-			r.leaderConfirmed(b.Index)
+			r.recordLeaderConfirmed(b.Index)
 		}
 		return
 	}
@@ -272,7 +272,7 @@ func (r *Raft) LeaseUntil() time.Duration {
 	switch {
 	case r.role != Leader, r.cfg.DisableCheckQuorum, !r.lead.committedInTerm(&r.log):
 		return 0
-	case r.lead.transfer != nil, r.lead.noLease, !contains(r.members.current().Voters, r.cfg.ID):
+	case r.lead.transfer != nil, r.lead.sentTimeoutNow, !contains(r.members.current().Voters, r.cfg.ID):
 		return 0
 	}
 	since := quorumValue(r.members.quorum, longAgo, func(id NodeID) time.Duration {

@@ -98,10 +98,10 @@ func (r *Raft) sendFork(to NodeID) {
 	}
 }
 
-// maxForkWaits is the number of messages a fenced server ignores while waiting for a
+// maxIgnoredBeforeFork is the number of messages a fenced server ignores while waiting for a
 // Fork. A leader that has compacted its log and restarted no longer knows the fork
 // point.
-const maxForkWaits = 5
+const maxIgnoredBeforeFork = 5
 
 // mayDiscard reports whether the leader may replace this server's uncommitted entries
 // starting at from. If not, it stops the server, unless a Fork may still arrive.
@@ -113,10 +113,10 @@ func (r *Raft) mayDiscard(leader NodeID, from Index) bool {
 	if f.epoch == r.hard.Term.Epoch() && f.last.Term.Epoch() == r.Epoch() && r.Last().Compare(f.last) <= 0 {
 		return true
 	}
-	if r.forkWaits++; f.epoch != r.hard.Term.Epoch() && r.forkWaits <= maxForkWaits {
+	if r.ignoredBeforeFork++; f.epoch != r.hard.Term.Epoch() && r.ignoredBeforeFork <= maxIgnoredBeforeFork {
 		return false // the Fork may have been lost; the leader resends both messages
 	}
-	r.diverge("the cluster was recovered without this server (epoch %v, leader %s), and this server's log, which ends at %v, may have writes that the cluster lacks",
+	r.stopDiverged("the cluster was recovered without this server (epoch %v, leader %s), and this server's log, which ends at %v, may have writes that the cluster lacks",
 		r.hard.Term.Epoch(), leader, r.Last())
 	return false
 }
@@ -131,7 +131,7 @@ func (r *Raft) agreesOnCommitted(leader NodeID, p Position) bool {
 	if term, known := r.log.term(p.Index); known && term == p.Term || !known && p.Term <= r.snapshot.Term {
 		return true
 	}
-	r.diverge("leader %s has entry %v, which conflicts with this server's log, committed up to index %d", leader, p, r.log.commit)
+	r.stopDiverged("leader %s has entry %v, which conflicts with this server's log, committed up to index %d", leader, p, r.log.commit)
 	return false
 }
 
@@ -145,8 +145,8 @@ func (r *Raft) acceptCommitted(leader NodeID, index Index) {
 	r.sendDurable(leader, AppendAccept{Match: index})
 }
 
-// diverge permanently stops the server and leaves its log unchanged.
-func (r *Raft) diverge(format string, args ...any) {
+// stopDiverged permanently stops the server and leaves its log unchanged.
+func (r *Raft) stopDiverged(format string, args ...any) {
 	r.stopReason = fmt.Sprintf(format, args...)
 	r.trace(diverges, r.stopReason)
 	r.becomeFollower(r.hard.Term)

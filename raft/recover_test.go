@@ -19,7 +19,7 @@ func TestEpochsIncreaseRegardlessOfClock(t *testing.T) {
 		}
 		e = next
 	}
-	if e := Term(100 * termLeap).Epoch(); e != 0 {
+	if e := Term(100 * recoveryTermJump).Epoch(); e != 0 {
 		t.Errorf("term from an older release's recovery is in epoch %v, want 0", e)
 	}
 }

@@ -95,7 +95,7 @@ func (r *Raft) startRecovering() {
 	}
 	r.trace(losesLog)
 	r.hard.Vote, r.catchUpIndex = unknownVote, 0
-	r.disk.hardChanged()
+	r.disk.markHardStateChanged()
 }
 
 // mayVoteFor reports whether this server's state is intact enough to vote for the
@@ -121,9 +121,9 @@ func (r *Raft) mustConfirmLeader() bool {
 	return true
 }
 
-// leaderConfirmed records a successful read: the leader of this term was still current,
+// recordLeaderConfirmed records a successful read: the leader of this term was still current,
 // and its log was committed up to index.
-func (r *Raft) leaderConfirmed(index Index) { r.catchUpIndex = max(r.catchUpIndex, index) }
+func (r *Raft) recordLeaderConfirmed(index Index) { r.catchUpIndex = max(r.catchUpIndex, index) }
 
 // maybeFinishRecovering lets a recovering server vote again once its log matches the
 // leader's up to r.catchUpIndex. That is the case if the entry at that index is
@@ -139,5 +139,5 @@ func (r *Raft) maybeFinishRecovering() {
 	}
 	r.trace(regainsVote, r.catchUpIndex)
 	r.hard.Vote = ""
-	r.disk.hardChanged()
+	r.disk.markHardStateChanged()
 }

@@ -21,8 +21,8 @@ func (r *Raft) replicate() {
 func (r *Raft) replicateTo(p *progress) {
 	switch p.state {
 	case probing:
-		if !p.waiting {
-			p.waiting = r.sendAppend(p, r.cfg.MaxAppendBytes)
+		if !p.probePending {
+			p.probePending = r.sendAppend(p, r.cfg.MaxAppendBytes)
 		}
 	case replicating:
 		for p.next <= r.log.last() && !p.window.full(&r.cfg) {
@@ -31,7 +31,7 @@ func (r *Raft) replicateTo(p *progress) {
 			}
 		}
 		if p.sentCommit < min(r.log.commit, p.next-1) {
-			sendsCommitAlone.Hit()
+			sendsCommitWithoutEntries.Hit()
 			r.sendAppend(p, 0)
 		}
 	case sendingSnapshot:
@@ -73,7 +73,7 @@ func (r *Raft) sendAppend(p *progress, maxBytes int) bool {
 func (r *Raft) retry(p *progress) {
 	switch p.state {
 	case probing:
-		p.waiting = false
+		p.probePending = false
 	case replicating:
 		if p.match+1 < p.next {
 			r.sendAppend(p, 0)
@@ -142,7 +142,7 @@ func (r *Raft) handleAppendRequest(from NodeID, b AppendRequest) {
 func (r *Raft) sendReject(leader NodeID, prev Index) {
 	rejectsAppend.Hit()
 	r.catchUpIndex = max(r.catchUpIndex, prev) // the leader may have counted a recovering server up to prev
-	r.send(leader, r.log.reject(prev))
+	r.send(leader, r.log.buildRejection(prev))
 }
 
 // trimThrough returns the request without the entries up to and including index.
@@ -164,11 +164,11 @@ func (r *Raft) overwrite(entries []Entry) {
 	if from <= r.log.last() {
 		r.trace(truncates, from)
 		r.log.truncate(from)
-		r.disk.truncated(from)
+		r.disk.markTruncated(from)
 		r.members.truncate(from)
 	}
 	r.log.append(entries...)
-	r.disk.appended(from)
+	r.disk.markAppended(from)
 	for _, e := range entries {
 		if e.Kind == EntryConfig {
 			r.applyConfig(e)
@@ -211,15 +211,15 @@ func (r *Raft) handleAppendReject(from NodeID, b AppendReject) {
 		return // response to an earlier request
 	case b.PrevIndex <= p.match && p.state == replicating:
 		probesAfterReject.Hit()
-		p.probe(p.match + 1)
+		p.startProbing(p.match + 1)
 		return
 	case b.PrevIndex <= p.match:
 		r.trace(resendsLog, p.id, p.match)
 		r.send(p.id, Heartbeat{Round: r.lead.round, SentAt: r.now, Commit: min(p.match, r.log.commit)})
 		p.match = 0
 	}
-	p.missing = r.log.last()
-	p.probe(r.log.nextAfter(b))
+	p.catchUpTarget = r.log.last()
+	p.startProbing(r.log.nextIndexAfter(b))
 }
 
 // progressState is the mode in which a leader replicates to one follower.
@@ -256,11 +256,11 @@ type progress struct {
 	match Index // last entry known to be durable on the peer (raft figure 2, matchIndex)
 	next  Index // next entry to send (nextIndex); greater than match
 
-	missing    Index // leader's last index at the latest rejection; 0 once match reaches it
-	sentCommit Index // commit index last sent to the peer
-	waiting    bool  // a probe is awaiting its response
-	window     window
-	sending    *outgoingSnapshot // set in state sendingSnapshot
+	catchUpTarget Index // leader's last index at the latest rejection; 0 once match reaches it
+	sentCommit    Index // commit index last sent to the peer
+	probePending  bool  // a probe is awaiting its response
+	window        window
+	snapshot      *outgoingSnapshot // set in state sendingSnapshot
 
 	sentAt      time.Duration // when the last AppendRequest or SnapshotPart was sent
 	lastHeard   time.Duration // when the peer last responded
@@ -268,23 +268,23 @@ type progress struct {
 	ackedSentAt time.Duration // send time of the latest acknowledged heartbeat, or longAgo
 }
 
-// probe enters the probing state and searches for a matching index, starting at next.
-func (p *progress) probe(next Index) {
-	p.state, p.next, p.waiting = probing, max(next, p.match+1), false
-	p.window, p.sending = window{}, nil
+// startProbing enters the probing state and searches for a matching index, starting at next.
+func (p *progress) startProbing(next Index) {
+	p.state, p.next, p.probePending = probing, max(next, p.match+1), false
+	p.window, p.snapshot = window{}, nil
 }
 
 // updateMatch records that the follower's log is durable and matches the leader's up to
 // match.
 func (p *progress) updateMatch(match Index) {
 	p.match = max(p.match, match)
-	if p.match >= p.missing {
-		p.missing = 0
+	if p.match >= p.catchUpTarget {
+		p.catchUpTarget = 0
 	}
 	p.window.release(p.match)
-	canReplicate := p.state == probing && match+1 >= p.next || p.state == sendingSnapshot && match >= p.sending.meta.Index
+	canReplicate := p.state == probing && match+1 >= p.next || p.state == sendingSnapshot && match >= p.snapshot.meta.Index
 	if canReplicate {
-		p.state, p.waiting, p.sending = replicating, false, nil
+		p.state, p.probePending, p.snapshot = replicating, false, nil
 		p.next = p.match + 1
 	}
 	p.next = max(p.next, p.match+1)
@@ -292,12 +292,12 @@ func (p *progress) updateMatch(match Index) {
 
 // window tracks and limits the unacknowledged appends to one follower.
 type window struct {
-	requests []inFlight // in log order
+	requests []inFlightAppend // in log order
 	bytes    int
 }
 
-// inFlight is an unacknowledged AppendRequest that carries entries.
-type inFlight struct {
+// inFlightAppend is an unacknowledged AppendRequest that carries entries.
+type inFlightAppend struct {
 	last  Index // the index of its last entry
 	bytes int
 }
@@ -307,7 +307,7 @@ func (w *window) full(c *Config) bool {
 }
 
 func (w *window) add(last Index, bytes int) {
-	w.requests = append(w.requests, inFlight{last: last, bytes: bytes})
+	w.requests = append(w.requests, inFlightAppend{last: last, bytes: bytes})
 	w.bytes += bytes
 }
 

@@ -18,12 +18,12 @@ func TestAppendMayOverlapSnapshot(t *testing.T) {
 		{1, nil, AppendAccept{Match: 3}},
 		{3, []Term{2}, AppendAccept{Match: 4}},
 	} {
-		c := newCore(t, func(_ *Config, st *Stored) {
+		c := newTestServer(t, func(_ *Config, st *Stored) {
 			st.Snapshot = SnapshotMeta{Index: 3, Term: 2, Config: configOf("n1", "n2", "n3")}
 			st.Hard.Term = 2
 		})
 		t.Logf("%+v", tc)
-		expectMessages(t, c.deliver("n2", 2, AppendRequest{PrevIndex: tc.prev, PrevTerm: 1 + Term(tc.prev/3), Entries: entries(tc.prev+1, tc.new...)}), tc.want)
+		expectMessages(t, c.deliver("n2", 2, AppendRequest{PrevIndex: tc.prev, PrevTerm: 1 + Term(tc.prev/3), Entries: makeEntries(tc.prev+1, tc.new...)}), tc.want)
 	}
 }
 
@@ -37,7 +37,7 @@ func TestDelayedResponsesAreIgnored(t *testing.T) {
 		ReadResponse{Seq: 1, Index: 9, OK: true},
 		VoteResponse{Granted: true},
 	} {
-		c := newCore(t, nil, 1).makeLeader()
+		c := newTestServer(t, nil, 1).makeLeader()
 		before := c.Status().String()
 		c.deliver("n2", c.Term(), b)
 		if after := c.Status().String(); after != before {
@@ -50,7 +50,7 @@ func TestDelayedResponsesAreIgnored(t *testing.T) {
 // delayed or the follower has lost its log. The leader probes again and acts on a
 // second rejection.
 func TestLeaderProbesAgainAfterDelayedRejection(t *testing.T) {
-	c := newCore(t, nil, 1).makeLeader()
+	c := newTestServer(t, nil, 1).makeLeader()
 	match, term := c.LastIndex(), c.Term()
 	probe := AppendRequest{PrevIndex: match, PrevTerm: term, Commit: match}
 	expectMessages(t, c.deliver("n2", term, AppendReject{PrevIndex: 1, HintIndex: 1}), probe)
@@ -59,14 +59,14 @@ func TestLeaderProbesAgainAfterDelayedRejection(t *testing.T) {
 		t.Errorf("delayed rejection changed match from %d to %d", match, p.match)
 	}
 	c.deliver("n2", term, AppendReject{PrevIndex: match, HintIndex: 1})
-	if p := c.lead.peer("n2"); p.match != 0 || p.missing != match {
-		t.Errorf("after the second rejection: match = %d, missing = %d; want 0 and the last index", p.match, p.missing)
+	if p := c.lead.peer("n2"); p.match != 0 || p.catchUpTarget != match {
+		t.Errorf("after the second rejection: match = %d, missing = %d; want 0 and the last index", p.match, p.catchUpTarget)
 	}
 }
 
 // Responses from non-members count toward neither commits nor leases.
-func TestServersOutsideTheConfigurationAreNotCounted(t *testing.T) {
-	c := newCore(t, nil, 1).makeLeader()
+func TestNonMembersAreNotCounted(t *testing.T) {
+	c := newTestServer(t, nil, 1).makeLeader()
 	if _, _, err := c.Propose(c.now, [][]byte{[]byte("a")}); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestServersOutsideTheConfigurationAreNotCounted(t *testing.T) {
 
 // Responses from learners count toward neither commits nor leases (thesis 4.2.1).
 func TestLearnersAreNotCounted(t *testing.T) {
-	c := newCore(t, func(_ *Config, st *Stored) {
+	c := newTestServer(t, func(_ *Config, st *Stored) {
 		config := configOf("n1", "n2", "n3")
 		config.Learners = peersOf("n4", "n5")
 		st.Entries[0].Data = AppendConfiguration(nil, config)
@@ -105,7 +105,7 @@ func TestLearnersAreNotCounted(t *testing.T) {
 
 // MaxAppendBytes limits the entries in one message. A larger entry is sent by itself.
 func TestAppendsAreLimitedInBytes(t *testing.T) {
-	c := newCore(t, func(cfg *Config, _ *Stored) { cfg.MaxAppendBytes = 100 }, 1).makeLeader()
+	c := newTestServer(t, func(cfg *Config, _ *Stored) { cfg.MaxAppendBytes = 100 }, 1).makeLeader()
 	var cmds [][]byte
 	for _, size := range []int{20, 20, 20, 300, 20, 84, 84} {
 		cmds = append(cmds, make([]byte, size))
@@ -126,7 +126,7 @@ func TestAppendsAreLimitedInBytes(t *testing.T) {
 
 // MaxInflightBytes limits the unacknowledged requests to a follower.
 func TestInflightAppendsAreLimitedInBytes(t *testing.T) {
-	c := newCore(t, func(cfg *Config, _ *Stored) { cfg.MaxAppendBytes, cfg.MaxInflightBytes = 1, 200 }, 1).makeLeader()
+	c := newTestServer(t, func(cfg *Config, _ *Stored) { cfg.MaxAppendBytes, cfg.MaxInflightBytes = 1, 200 }, 1).makeLeader()
 	var cmds [][]byte
 	for range 10 {
 		cmds = append(cmds, make([]byte, 84)) // counts as 100 bytes; see Entry.size
@@ -147,7 +147,7 @@ func TestInflightAppendsAreLimitedInBytes(t *testing.T) {
 
 // A delayed snapshot that covers only committed entries is ignored.
 func TestLateSnapshotChangesNothing(t *testing.T) {
-	c := newCore(t, nil, 1, 1, 1, 1, 1)
+	c := newTestServer(t, nil, 1, 1, 1, 1, 1)
 	c.deliver("n2", 1, AppendRequest{PrevIndex: 5, PrevTerm: 1, Commit: 5})
 	before := c.Status().String()
 	meta := SnapshotMeta{Index: 3, Term: 1, Config: configOf("n1", "n2", "n3")}
@@ -160,11 +160,11 @@ func TestLateSnapshotChangesNothing(t *testing.T) {
 // Acknowledgments that wait for the same write are merged into one with the highest
 // index.
 func TestOneWriteIsAcknowledgedOnce(t *testing.T) {
-	c := newCore(t, nil, 1)
+	c := newTestServer(t, nil, 1)
 	for _, b := range []AppendRequest{
-		{PrevIndex: 1, PrevTerm: 1, Entries: entries(2, 1)},
-		{PrevIndex: 2, PrevTerm: 1, Entries: entries(3, 1, 1)},
-		{PrevIndex: 1, PrevTerm: 1, Entries: entries(2, 1)}, // duplicate
+		{PrevIndex: 1, PrevTerm: 1, Entries: makeEntries(2, 1)},
+		{PrevIndex: 2, PrevTerm: 1, Entries: makeEntries(3, 1, 1)},
+		{PrevIndex: 1, PrevTerm: 1, Entries: makeEntries(2, 1)}, // duplicate
 	} {
 		c.Receive(c.now, Message{From: "n2", To: "n1", Cluster: 1, Term: 1, Body: b})
 	}
@@ -178,8 +178,8 @@ func TestOneWriteIsAcknowledgedOnce(t *testing.T) {
 
 // When a heartbeat is acknowledged, the leader retries an unacknowledged append only if
 // the append was sent before the heartbeat. A later append may still be in flight.
-func TestHeartbeatAckRepeatsOnlyOlderAppends(t *testing.T) {
-	c := newCore(t, nil, 1).makeLeader()
+func TestHeartbeatAckRetriesOnlyOlderAppends(t *testing.T) {
+	c := newTestServer(t, nil, 1).makeLeader()
 	c.now = c.Deadline()
 	c.Tick(c.now)
 	c.flush()
@@ -198,8 +198,8 @@ func TestHeartbeatAckRepeatsOnlyOlderAppends(t *testing.T) {
 
 // If a new leader replaces entries whose write is still in flight, completing that
 // write must not mark the replacements as durable.
-func TestWriteOfReplacedEntriesMakesNothingDurable(t *testing.T) {
-	st := Stored{Hard: HardState{Cluster: 1, Term: 1}, Entries: entries(1, 1)}
+func TestStaleWriteDoesNotAdvanceStableIndex(t *testing.T) {
+	st := Stored{Hard: HardState{Cluster: 1, Term: 1}, Entries: makeEntries(1, 1)}
 	st.Entries[0].Kind, st.Entries[0].Data = EntryConfig, AppendConfiguration(nil, configOf("n1", "n2", "n3"))
 	r, err := New(0, Config{ID: "n1", Rand: rand.New(rand.NewPCG(1, 1))}, st)
 	if err != nil {
@@ -211,7 +211,7 @@ func TestWriteOfReplacedEntriesMakesNothingDurable(t *testing.T) {
 		term Term
 	}{{"n2", 2}, {"n3", 3}} {
 		r.Receive(0, Message{From: m.from, To: "n1", Cluster: 1, Term: m.term,
-			Body: AppendRequest{PrevIndex: 1, PrevTerm: 1, Entries: entries(2, m.term, m.term)}})
+			Body: AppendRequest{PrevIndex: 1, PrevTerm: 1, Entries: makeEntries(2, m.term, m.term)}})
 		ids = append(ids, r.Effects().Write.ID)
 	}
 	r.Persisted(0, ids[0])

@@ -51,11 +51,11 @@ func (c *scriptCluster) takeVotes() (votes []Message) {
 	return votes
 }
 
-// matching splits the network into the messages that the command selects and all
+// selectMessages splits the network into the messages that the command selects and all
 // others. "n1->n2" selects messages from n1 to n2, "n1->*" all messages from n1,
 // "*->n1" all messages to n1, and "n1" both. Multiple arguments select the union.
 // type=vote restricts the selection to messages whose text starts with "vote".
-func (c *scriptCluster) matching(cmd script.Command) (selected, others []Message) {
+func (c *scriptCluster) selectMessages(cmd script.Command) (selected, others []Message) {
 	for _, m := range c.network {
 		ok := len(cmd.Args) == 0
 		for _, a := range cmd.Args {
@@ -80,7 +80,7 @@ func (c *scriptCluster) matching(cmd script.Command) (selected, others []Message
 func (c *scriptCluster) deliver(cmd script.Command) {
 	for range cmd.Int("times", 1) {
 		var selected []Message
-		selected, c.network = c.matching(cmd)
+		selected, c.network = c.selectMessages(cmd)
 		for _, m := range selected {
 			c.receive(m)
 		}
@@ -99,7 +99,7 @@ func (c *scriptCluster) receive(m Message) {
 // drop discards the selected messages.
 func (c *scriptCluster) drop(cmd script.Command) {
 	var selected []Message
-	selected, c.network = c.matching(cmd)
+	selected, c.network = c.selectMessages(cmd)
 	for _, m := range selected {
 		c.printf("lost: %v", m)
 	}
@@ -107,7 +107,7 @@ func (c *scriptCluster) drop(cmd script.Command) {
 
 // duplicate adds a copy of each selected message to the network.
 func (c *scriptCluster) duplicate(cmd script.Command) {
-	selected, _ := c.matching(cmd)
+	selected, _ := c.selectMessages(cmd)
 	c.network = append(c.network, selected...)
 }
 
@@ -120,11 +120,11 @@ func (c *scriptCluster) settle(cmd script.Command) {
 	var held []Message
 	for len(c.network) > 0 {
 		if cmd.Has("without") {
-			_, c.network = c.matching(without)
+			_, c.network = c.selectMessages(without)
 		}
 		if cmd.Has("hold") {
 			var more []Message
-			more, c.network = c.matching(hold)
+			more, c.network = c.selectMessages(hold)
 			held = append(held, more...)
 		}
 		c.deliver(script.Command{})

@@ -50,39 +50,39 @@ var scriptVerbs = map[string]func(*scriptCluster, script.Command){}
 
 func init() {
 	scriptVerbs = map[string]func(*scriptCluster, script.Command){
-		"nodes":     (*scriptCluster).nodes,
+		"nodes":     (*scriptCluster).addNodes,
 		"bootstrap": (*scriptCluster).bootstrap,
 		"withdraw":  (*scriptCluster).withdraw,
 		"elect":     (*scriptCluster).elect,
 		"win":       (*scriptCluster).win,
 		"timeout":   (*scriptCluster).timeout,
 		"heartbeat": (*scriptCluster).heartbeat,
-		"impatient": (*scriptCluster).impatient,
+		"impatient": (*scriptCluster).fastForwardClock,
 		"advance":   (*scriptCluster).advance,
-		"pass":      (*scriptCluster).pass,
+		"pass":      (*scriptCluster).runFor,
 		"deliver":   (*scriptCluster).deliver,
 		"drop":      (*scriptCluster).drop,
 		"duplicate": (*scriptCluster).duplicate,
 		"settle":    (*scriptCluster).settle,
 		"persist":   (*scriptCluster).persist,
-		"slow":      (*scriptCluster).slow,
+		"slow":      (*scriptCluster).setSlowDisk,
 		"propose":   (*scriptCluster).propose,
 		"read":      (*scriptCluster).read,
-		"change":    (*scriptCluster).change,
+		"change":    (*scriptCluster).changeMembers,
 		"transfer":  (*scriptCluster).transfer,
 		"compact":   (*scriptCluster).compact,
 		"crash":     (*scriptCluster).crash,
 		"restart":   (*scriptCluster).restart,
 		"wipe":      (*scriptCluster).wipe,
 		"backup":    (*scriptCluster).backup,
-		"rewind":    (*scriptCluster).rewind,
-		"recover":   (*scriptCluster).recover,
-		"force":     (*scriptCluster).force,
-		"logs":      (*scriptCluster).logs,
-		"roles":     (*scriptCluster).roles,
+		"rewind":    (*scriptCluster).restoreBackup,
+		"recover":   (*scriptCluster).recoverOffline,
+		"force":     (*scriptCluster).recoverOnline,
+		"logs":      (*scriptCluster).showLogs,
+		"roles":     (*scriptCluster).showRoles,
 		"status":    (*scriptCluster).status,
 		"lease":     (*scriptCluster).lease,
-		"applied":   (*scriptCluster).applied,
+		"applied":   (*scriptCluster).showApplied,
 		"network":   (*scriptCluster).showNetwork,
 	}
 }
@@ -138,7 +138,7 @@ func (c *scriptCluster) drain(m *member) {
 func describeWrite(w *Write) string {
 	s := fmt.Sprintf("#%d", w.ID)
 	if w.Hard != nil {
-		s += fmt.Sprintf(" term %d vote %s", w.Hard.Term, orNone(w.Hard.Vote))
+		s += fmt.Sprintf(" term %d vote %s", w.Hard.Term, orNobody(w.Hard.Vote))
 	}
 	if w.Snapshot != nil {
 		s += fmt.Sprintf(" snapshot %d/%d", w.Snapshot.Index, w.Snapshot.Term)
@@ -157,7 +157,7 @@ func describeEntries(entries []Entry) string {
 	return strings.Join(all, ", ")
 }
 
-func orNone(id NodeID) string {
+func orNobody(id NodeID) string {
 	if id == "" {
 		return "nobody"
 	}

@@ -12,11 +12,11 @@ import (
 
 // This file contains the remaining script commands.
 
-// nodes implements "nodes n1 n2 ...", which adds servers. With log=1,1,2, their disks
+// addNodes implements "nodes n1 n2 ...", which adds servers. With log=1,1,2, their disks
 // hold entries with those terms; the first entry is a configuration of all the servers,
 // or of those in voters=. term=3 and vote=n2 set the hard state. Without any of these
 // options, a server starts out recovering.
-func (c *scriptCluster) nodes(cmd script.Command) {
+func (c *scriptCluster) addNodes(cmd script.Command) {
 	voters := nodeIDs(cmd.Args)
 	if cmd.Has("voters") {
 		voters = nodeIDs(strings.Split(cmd.Named["voters"], ","))
@@ -108,9 +108,9 @@ func (c *scriptCluster) heartbeat(cmd script.Command) {
 	m.raft.Tick(c.clock(m))
 }
 
-// impatient implements "impatient n1", which advances only n1's clock to its next
+// fastForwardClock implements "impatient n1", which advances only n1's clock to its next
 // deadline.
-func (c *scriptCluster) impatient(cmd script.Command) {
+func (c *scriptCluster) fastForwardClock(cmd script.Command) {
 	m := c.member(cmd)
 	c.clockOffset[m.id] += max(0, m.raft.Deadline()-c.clock(m))
 	m.raft.Tick(c.clock(m))
@@ -125,10 +125,10 @@ func (c *scriptCluster) advance(cmd script.Command) {
 	c.now += d
 }
 
-// pass implements "pass 300ms", which runs the cluster for the duration, firing timers
+// runFor implements "pass 300ms", which runs the cluster for the duration, firing timers
 // and delivering messages immediately. It prints nothing. without= and hold= work as in
 // settle.
-func (c *scriptCluster) pass(cmd script.Command) {
+func (c *scriptCluster) runFor(cmd script.Command) {
 	d, err := time.ParseDuration(cmd.Arg(0))
 	if err != nil {
 		c.t.Fatalf("%s: %v", cmd.Pos, err)
@@ -162,9 +162,9 @@ func (c *scriptCluster) elect(cmd script.Command) {
 	c.printf("%s %s in term %d", m.id, m.raft.Role(), m.raft.Term())
 }
 
-// slow implements "slow n1", which makes n1's writes wait for persist, and "slow n1
+// setSlowDisk implements "slow n1", which makes n1's writes wait for persist, and "slow n1
 // off", which makes them durable immediately again.
-func (c *scriptCluster) slow(cmd script.Command) { c.member(cmd).slowDisk = cmd.Arg(1) != "off" }
+func (c *scriptCluster) setSlowDisk(cmd script.Command) { c.member(cmd).slowDisk = cmd.Arg(1) != "off" }
 
 // persist implements "persist n1", which makes all of n1's pending writes durable, or
 // only the first with n=1.
@@ -203,8 +203,8 @@ func (c *scriptCluster) read(cmd script.Command) {
 	}
 }
 
-// change implements "change n1 voters=n1,n2 learners=n3", which changes the membership.
-func (c *scriptCluster) change(cmd script.Command) {
+// changeMembers implements "change n1 voters=n1,n2 learners=n3", which changes the membership.
+func (c *scriptCluster) changeMembers(cmd script.Command) {
 	m := c.member(cmd)
 	target := configOf(nodeIDs(strings.Split(cmd.Named["voters"], ","))...)
 	target.Learners = peersOf(nodeIDs(strings.Split(cmd.Named["learners"], ","))...)
@@ -253,17 +253,17 @@ func (c *scriptCluster) backup(cmd script.Command) {
 	m.backup, m.backupSnapshotData = m.disk, m.snapshotData
 }
 
-// rewind implements "rewind n1", which restarts n1 from the copy saved by backup.
-func (c *scriptCluster) rewind(cmd script.Command) {
+// restoreBackup implements "rewind n1", which restarts n1 from the copy saved by backup.
+func (c *scriptCluster) restoreBackup(cmd script.Command) {
 	m := c.member(cmd)
 	m.crash()
 	m.disk, m.snapshotData = m.backup, m.backupSnapshotData
 	c.start(m)
 }
 
-// recover implements "recover n1 n1,n2", which forces a configuration of n1 and n2 on
+// recoverOffline implements "recover n1 n1,n2", which forces a configuration of n1 and n2 on
 // the stopped server n1.
-func (c *scriptCluster) recover(cmd script.Command) {
+func (c *scriptCluster) recoverOffline(cmd script.Command) {
 	m := c.member(cmd)
 	w, err := Recover(m.disk, configOf(nodeIDs(strings.Split(cmd.Arg(1), ","))...))
 	if err != nil {
@@ -277,9 +277,9 @@ func (c *scriptCluster) recover(cmd script.Command) {
 	c.printf("appended %d entries, term is %d", len(w.Entries), m.disk.Hard.Term)
 }
 
-// force implements "force n1 n1,n2 at=5000", which makes the running server n1 start a
+// recoverOnline implements "force n1 n1,n2 at=5000", which makes the running server n1 start a
 // new epoch at the given Unix time.
-func (c *scriptCluster) force(cmd script.Command) {
+func (c *scriptCluster) recoverOnline(cmd script.Command) {
 	m := c.member(cmd)
 	unix, _ := strconv.ParseInt(cmd.Named["at"], 10, 64)
 	if err := m.raft.Recover(c.clock(m), configOf(nodeIDs(strings.Split(cmd.Arg(1), ","))...), m.raft.NextEpoch(0, unix)); err != nil {
@@ -299,9 +299,9 @@ func (c *scriptCluster) running(cmd script.Command) []*member {
 	return out
 }
 
-// logs prints the terms in each log, as in the paper's figures. A bar follows the last
+// showLogs prints the terms in each log, as in the paper's figures. A bar follows the last
 // committed entry.
-func (c *scriptCluster) logs(cmd script.Command) {
+func (c *scriptCluster) showLogs(cmd script.Command) {
 	for _, m := range c.running(cmd) {
 		var b strings.Builder
 		if m.raft.log.base > 0 {
@@ -319,8 +319,8 @@ func (c *scriptCluster) logs(cmd script.Command) {
 	}
 }
 
-// roles prints one line per server with its role, term, vote, leader and log position.
-func (c *scriptCluster) roles(cmd script.Command) {
+// showRoles prints one line per server with its role, term, vote, leader and log position.
+func (c *scriptCluster) showRoles(cmd script.Command) {
 	for _, m := range c.running(cmd) {
 		r := m.raft
 		role, vote := r.Role().String(), r.hard.Vote
@@ -328,7 +328,7 @@ func (c *scriptCluster) roles(cmd script.Command) {
 			role, vote = "newcomer", ""
 		}
 		c.printf("%s %s in term %d, voted for %s, leader %s, log to %d, committed to %d",
-			m.id, role, r.Term(), orNone(vote), orNone(r.Leader()), r.LastIndex(), r.Committed())
+			m.id, role, r.Term(), orNobody(vote), orNobody(r.Leader()), r.LastIndex(), r.Committed())
 	}
 }
 
@@ -345,8 +345,8 @@ func (c *scriptCluster) lease(cmd script.Command) {
 	}
 }
 
-// applied prints the commands that each server has applied.
-func (c *scriptCluster) applied(cmd script.Command) {
+// showApplied prints the commands that each server has applied.
+func (c *scriptCluster) showApplied(cmd script.Command) {
 	for _, m := range c.running(cmd) {
 		var words []string
 		for _, e := range m.applied {

@@ -46,16 +46,16 @@ func (r *Raft) Compact(now time.Duration, meta SnapshotMeta) {
 	r.recordFork()
 	r.snapshot = meta
 	r.members.compact(meta.Index)
-	keep := r.log.compactionBase(meta.Index, r.cfg.KeepEntries, r.cfg.KeepBytes)
-	if needed := r.neededAfter(); needed < keep {
+	newBase := r.log.compactionBase(meta.Index, r.cfg.KeepEntries, r.cfg.KeepBytes)
+	if needed := r.oldestFollowerIndex(); needed < newBase {
 		keepsLogForFollower.Hit()
-		keep = r.log.compactionBase(keep, int(keep-needed), r.cfg.CatchUpBytes)
+		newBase = r.log.compactionBase(newBase, int(newBase-needed), r.cfg.CatchUpBytes)
 	}
-	r.log.compact(keep)
+	r.log.compact(newBase)
 	r.trace(compacts, r.log.base)
 }
 
-// neededAfter returns the index after which at least one responsive follower still
+// oldestFollowerIndex returns the index after which at least one responsive follower still
 // needs the log.
 //
 //	n3 is sent the snapshot up to 900            loads it, needs 901 ...
@@ -65,7 +65,7 @@ func (r *Raft) Compact(now time.Duration, meta SnapshotMeta) {
 // Without this retention, a follower that loads snapshots more slowly than the leader
 // creates them would receive snapshots forever. No entries are retained for an
 // unresponsive follower.
-func (r *Raft) neededAfter() Index {
+func (r *Raft) oldestFollowerIndex() Index {
 	needed := r.log.last()
 	if r.role != Leader {
 		return needed
@@ -73,7 +73,7 @@ func (r *Raft) neededAfter() Index {
 	for _, p := range r.lead.peers {
 		index, timeout := p.match, r.cfg.ElectionTimeoutMax
 		if p.state == sendingSnapshot {
-			index, timeout = p.sending.meta.Index, snapshotTimeoutFactor*timeout
+			index, timeout = p.snapshot.meta.Index, snapshotTimeoutFactor*timeout
 		}
 		if r.now-p.lastHeard < timeout {
 			needed = min(needed, index)
@@ -91,15 +91,15 @@ const snapshotTimeoutFactor = 10
 // entries.
 func (r *Raft) sendSnapshot(p *progress) {
 	r.trace(sendsSnapshot, r.snapshot.Index, r.snapshot.Term, p.id)
-	p.state, p.waiting, p.window = sendingSnapshot, false, window{}
-	p.sending = &outgoingSnapshot{meta: r.snapshot}
+	p.state, p.probePending, p.window = sendingSnapshot, false, window{}
+	p.snapshot = &outgoingSnapshot{meta: r.snapshot}
 	r.requestChunk(p)
 }
 
 // requestChunk asks the driver for the next snapshot chunk, unless a chunk is already
 // being read or sent.
 func (r *Raft) requestChunk(p *progress) {
-	s := p.sending
+	s := p.snapshot
 	if s.reading || s.sent {
 		return
 	}
@@ -118,40 +118,40 @@ func (r *Raft) SnapshotData(now time.Duration, read SnapshotRead, data []byte, l
 		return
 	}
 	p := r.lead.peer(read.To)
-	if p == nil || p.state != sendingSnapshot || p.sending.meta.Index != read.Meta.Index || p.sending.offset != read.Offset || !p.sending.reading {
+	if p == nil || p.state != sendingSnapshot || p.snapshot.meta.Index != read.Meta.Index || p.snapshot.offset != read.Offset || !p.snapshot.reading {
 		return
 	}
 	if err != nil || len(data) > MaxSnapshotPart {
 		r.trace(cannotReadSnapshot, read.Meta.Index, p.id, err)
-		p.probe(p.match + 1)
-		p.waiting = true // until the peer acknowledges a heartbeat
+		p.startProbing(p.match + 1)
+		p.probePending = true // until the peer acknowledges a heartbeat
 		p.sentAt = r.now
 		return
 	}
-	p.sending.reading, p.sending.sent = false, true
+	p.snapshot.reading, p.snapshot.sent = false, true
 	p.sentAt = r.now
 	if read.Offset == 0 {
 		r.sendFork(p.id)
 	}
-	r.send(p.id, SnapshotPart{Meta: p.sending.meta, Offset: read.Offset, Data: data, Last: last})
+	r.send(p.id, SnapshotPart{Meta: p.snapshot.meta, Offset: read.Offset, Data: data, Last: last})
 }
 
 // handleSnapshotAck moves the transfer, forward or backward, to the offset that the
 // follower reports.
 func (r *Raft) handleSnapshotAck(from NodeID, b SnapshotAck) {
 	p := r.recordContact(from)
-	if p == nil || p.state != sendingSnapshot || p.sending.meta.Index != b.Index || p.sending.offset == b.Received {
+	if p == nil || p.state != sendingSnapshot || p.snapshot.meta.Index != b.Index || p.snapshot.offset == b.Received {
 		return
 	}
-	p.sending.offset, p.sending.reading, p.sending.sent = b.Received, false, false
+	p.snapshot.offset, p.snapshot.reading, p.snapshot.sent = b.Received, false, false
 }
 
 // retrySnapshot resends a chunk that has gone unacknowledged for an election timeout.
 // The chunk is requested from the driver again so that the core need not keep a copy.
 func (r *Raft) retrySnapshot(p *progress) {
-	if p.sending.sent && r.now-p.sentAt >= r.cfg.ElectionTimeoutMax {
+	if p.snapshot.sent && r.now-p.sentAt >= r.cfg.ElectionTimeoutMax {
 		resendsChunk.Hit()
-		p.sending.sent = false
+		p.snapshot.sent = false
 		r.lead.dirty = true
 	}
 }
@@ -207,6 +207,6 @@ func (r *Raft) restore(meta SnapshotMeta) {
 	r.log.reset(meta.Index, meta.Term)
 	r.members = membership{}
 	r.members.add(meta.Index, meta.Config)
-	r.disk.restored(meta)
+	r.disk.markRestored(meta)
 	r.out.restore = &meta
 }

@@ -13,7 +13,7 @@ func chunk(offset uint64, data string, last bool) SnapshotPart {
 // Two leaders, or one leader in two terms, may encode the same snapshot differently. A
 // follower must not mix their chunks.
 func TestChunksFromDifferentSendersAreNotMixed(t *testing.T) {
-	c := newCore(t, nil, 1)
+	c := newTestServer(t, nil, 1)
 	expectMessages(t, c.deliver("n2", 2, chunk(0, "abcd", false)), SnapshotAck{Index: 7, Received: 4})
 	expectMessages(t, c.deliver("n2", 3, chunk(4, "efgh", true)), SnapshotAck{Index: 7, Received: 0})
 	expectMessages(t, c.deliver("n2", 3, chunk(0, "abcd", false)), SnapshotAck{Index: 7, Received: 4})
@@ -25,7 +25,7 @@ func TestChunksFromDifferentSendersAreNotMixed(t *testing.T) {
 
 // Each chunk is stored once and in order, even if chunks are duplicated or reordered.
 func TestChunksAreStoredInOrder(t *testing.T) {
-	c := newCore(t, nil, 1)
+	c := newTestServer(t, nil, 1)
 	var stored string
 	for _, p := range []SnapshotPart{chunk(0, "ab", false), chunk(4, "ef", true), chunk(0, "ab", false), chunk(2, "cd", false), chunk(2, "cd", false), chunk(4, "ef", true)} {
 		c.Receive(c.now, Message{From: "n2", To: "n1", Cluster: 1, Term: 2, Body: p})
@@ -46,7 +46,7 @@ func TestChunksAreStoredInOrder(t *testing.T) {
 // must not snapshot entries that are not on its own disk, because that would leave a
 // gap in the on-disk log.
 func TestSnapshotRequiresLocallyDurableEntries(t *testing.T) {
-	c := newCore(t, nil, 1).makeLeader()
+	c := newTestServer(t, nil, 1).makeLeader()
 	if _, _, err := c.Propose(c.now, [][]byte{[]byte("a")}); err != nil {
 		t.Fatal(err)
 	}
@@ -75,8 +75,8 @@ func TestSnapshotRequiresLocallyDurableEntries(t *testing.T) {
 
 // If the driver cannot read a snapshot, the leader requests it again later and resumes
 // at the follower's offset.
-func TestLeaderReadsASnapshotAgainAfterAnError(t *testing.T) {
-	c := newCore(t, func(cfg *Config, _ *Stored) { cfg.KeepEntries = -1 }, 1, 1, 1).makeLeader()
+func TestLeaderRetriesFailedSnapshotRead(t *testing.T) {
+	c := newTestServer(t, func(cfg *Config, _ *Stored) { cfg.KeepEntries = -1 }, 1, 1, 1).makeLeader()
 	meta, err := c.SnapshotMeta(4)
 	if err != nil {
 		t.Fatal(err)
@@ -84,7 +84,7 @@ func TestLeaderReadsASnapshotAgainAfterAnError(t *testing.T) {
 	c.Compact(c.now, meta)
 	p := c.lead.peer("n3")
 	p.match = 1
-	p.probe(2)
+	p.startProbing(2)
 	c.lead.dirty = true
 
 	reads := c.Effects().SnapshotReads

@@ -39,12 +39,12 @@ func TestNewRejectsInvalidStoredLog(t *testing.T) {
 	config := Entry{Index: 1, Term: 1, Kind: EntryConfig, Data: AppendConfiguration(nil, configOf("n2"))}
 	snapshot := SnapshotMeta{Index: 5, Term: 2, Config: configOf("n2")}
 	for name, st := range map[string]Stored{
-		"a gap":                               {Hard: HardState{Term: 9}, Entries: append([]Entry{config}, entries(3, 1)...)},
-		"a gap after the snapshot":            {Hard: HardState{Term: 9}, Snapshot: snapshot, Entries: entries(7, 3)},
-		"a decreasing term":                   {Hard: HardState{Term: 9}, Entries: append([]Entry{config}, entries(2, 3, 2)...)},
-		"a term below the snapshot's":         {Hard: HardState{Term: 9}, Snapshot: snapshot, Entries: entries(6, 1)},
-		"an entry from a future term":         {Hard: HardState{Term: 2}, Entries: append([]Entry{config}, entries(2, 3)...)},
-		"a snapshot that the log contradicts": {Hard: HardState{Term: 9}, Snapshot: snapshot, Entries: entries(3, 1, 1, 3, 3)},
+		"a gap":                               {Hard: HardState{Term: 9}, Entries: append([]Entry{config}, makeEntries(3, 1)...)},
+		"a gap after the snapshot":            {Hard: HardState{Term: 9}, Snapshot: snapshot, Entries: makeEntries(7, 3)},
+		"a decreasing term":                   {Hard: HardState{Term: 9}, Entries: append([]Entry{config}, makeEntries(2, 3, 2)...)},
+		"a term below the snapshot's":         {Hard: HardState{Term: 9}, Snapshot: snapshot, Entries: makeEntries(6, 1)},
+		"an entry from a future term":         {Hard: HardState{Term: 2}, Entries: append([]Entry{config}, makeEntries(2, 3)...)},
+		"a snapshot that the log contradicts": {Hard: HardState{Term: 9}, Snapshot: snapshot, Entries: makeEntries(3, 1, 1, 3, 3)},
 		"a snapshot with no configuration":    {Hard: HardState{Term: 9}, Snapshot: SnapshotMeta{Index: 5, Term: 2}},
 		"a configuration that does not parse": {Hard: HardState{Term: 9}, Entries: []Entry{{Index: 1, Term: 1, Kind: EntryConfig}}},
 	} {
@@ -57,7 +57,7 @@ func TestNewRejectsInvalidStoredLog(t *testing.T) {
 // After a restart, the committed entries after the snapshot are delivered again,
 // exactly once each.
 func TestRestartRedeliversEntriesAfterSnapshot(t *testing.T) {
-	c := newCore(t, func(_ *Config, st *Stored) {
+	c := newTestServer(t, func(_ *Config, st *Stored) {
 		st.Snapshot = SnapshotMeta{Index: 3, Term: 2, Config: configOf("n1", "n2", "n3")}
 	}, 1, 1, 2, 2, 2)
 	if c.Committed() != 3 {
@@ -80,7 +80,7 @@ func TestRestartRedeliversEntriesAfterSnapshot(t *testing.T) {
 func TestReadSequenceIsRandomizedOnRestart(t *testing.T) {
 	seqs := map[uint64]bool{}
 	for seed := range uint64(10) {
-		c := newCore(t, func(cfg *Config, _ *Stored) { cfg.Rand = rand.New(rand.NewPCG(seed, 1)) }, 1)
+		c := newTestServer(t, func(cfg *Config, _ *Stored) { cfg.Rand = rand.New(rand.NewPCG(seed, 1)) }, 1)
 		c.deliver("n2", 1, Heartbeat{})
 		if err := c.Read(c.now, 1, ReadQuorum); err != nil {
 			t.Fatal(err)
@@ -93,9 +93,9 @@ func TestReadSequenceIsRandomizedOnRestart(t *testing.T) {
 }
 
 func TestQueuesAreBounded(t *testing.T) {
-	c := newCore(t, nil, 1)
+	c := newTestServer(t, nil, 1)
 	c.deliver("n2", 1, Heartbeat{})
-	for i := range maxReads {
+	for i := range maxPendingReads {
 		if err := c.Read(c.now, ReadID(i), ReadQuorum); err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +106,7 @@ func TestQueuesAreBounded(t *testing.T) {
 	c.deliver("n2", 1, Heartbeat{})
 	c.timeOut()
 	c.makeLeader()
-	for i := range maxReads {
+	for i := range maxPendingReads {
 		if err := c.Read(c.now, ReadID(i), ReadQuorum); err != nil {
 			t.Fatal(err)
 		}
@@ -121,13 +121,13 @@ func TestQueuesAreBounded(t *testing.T) {
 
 // Messages waiting for a stalled disk must not consume unbounded memory.
 func TestHeldMessagesAreBounded(t *testing.T) {
-	c := newCore(t, nil, 1)
-	for i := range 3 * maxHeld {
+	c := newTestServer(t, nil, 1)
+	for i := range 3 * maxHeldMessages {
 		c.Receive(c.now, Message{From: "n2", To: "n1", Cluster: 1, Term: Term(i + 2), Body: VoteRequest{LastIndex: 1, LastTerm: 1}})
 		c.Effects()
 	}
-	if n := len(c.disk.held); n > maxHeld {
-		t.Errorf("%d messages are held, want at most %d", n, maxHeld)
+	if n := len(c.disk.held); n > maxHeldMessages {
+		t.Errorf("%d messages are held, want at most %d", n, maxHeldMessages)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestBootstrapErrors(t *testing.T) {
 		"a joint configuration":        {nil, 1, joint, ErrNotVoter},
 		"an empty configuration":       {nil, 1, Configuration{}, ErrConfiguration},
 	} {
-		c := newCore(t, nil, tc.terms...)
+		c := newTestServer(t, nil, tc.terms...)
 		if err := c.Bootstrap(c.now, tc.cluster, tc.config); !errors.Is(err, tc.want) {
 			t.Errorf("%s: Bootstrap() = %v, want %v", name, err, tc.want)
 		}
@@ -154,8 +154,8 @@ func TestBootstrapErrors(t *testing.T) {
 }
 
 // If the driver's clock moves backward, the server must not repeat an action or panic.
-func TestTimeNeverRunsBackwards(t *testing.T) {
-	c := newCore(t, nil, 1).makeLeader()
+func TestClockNeverMovesBackward(t *testing.T) {
+	c := newTestServer(t, nil, 1).makeLeader()
 	lease := c.LeaseUntil()
 	c.Tick(0)
 	if c.Raft.now != c.now || c.LeaseUntil() != lease {

@@ -82,9 +82,9 @@ func (r *Raft) Peers() []PeerStatus {
 	}
 	list := make([]PeerStatus, 0, len(r.lead.peers))
 	for _, p := range r.lead.peers {
-		ps := PeerStatus{ID: p.id, State: p.state.String(), Match: p.match, Missing: p.missing, Next: p.next, InFlight: len(p.window.requests), Silent: r.now - p.lastHeard}
-		if p.sending != nil {
-			ps.Sending = p.sending.offset
+		ps := PeerStatus{ID: p.id, State: p.state.String(), Match: p.match, Missing: p.catchUpTarget, Next: p.next, InFlight: len(p.window.requests), Silent: r.now - p.lastHeard}
+		if p.snapshot != nil {
+			ps.Sending = p.snapshot.offset
 		}
 		list = append(list, ps)
 	}

@@ -49,24 +49,24 @@ var (
 
 // Tracepoints on rare branches. They are not logged, but the tests must reach each one.
 var (
-	restarts              = tracepoint.New("raft: honors the previous leader's lease after a restart")
-	ignoresVoteRequest    = tracepoint.New("raft: ignores a vote request because it has a leader")
-	rejectsStaleCandidate = tracepoint.New("raft: rejects a candidate with a stale term")
-	rejectsStaleLeader    = tracepoint.New("raft: rejects a leader with a stale term")
-	yieldsToLeader        = tracepoint.New("raft: a candidate follows a leader")
-	getsLateVote          = tracepoint.New("raft: gets a vote after its candidacy")
-	sendsTimeoutNow       = tracepoint.New("raft: tells the target of a transfer to campaign")
+	honorsLeaseAfterRestart = tracepoint.New("raft: honors the previous leader's lease after a restart")
+	ignoresVoteRequest      = tracepoint.New("raft: ignores a vote request because it has a leader")
+	rejectsStaleCandidate   = tracepoint.New("raft: rejects a candidate with a stale term")
+	rejectsStaleLeader      = tracepoint.New("raft: rejects a leader with a stale term")
+	yieldsToLeader          = tracepoint.New("raft: a candidate follows a leader")
+	getsLateVote            = tracepoint.New("raft: gets a vote after its candidacy")
+	sendsTimeoutNow         = tracepoint.New("raft: tells the target of a transfer to campaign")
 
 	rejectsProposal     = tracepoint.New("raft: rejects a proposal during a transfer")
 	rejectsMemberChange = tracepoint.New("raft: rejects a membership change while another is in progress")
 
-	retriesAfterHeartbeat = tracepoint.New("raft: retries a request that a follower has not acknowledged")
-	sendsCommitAlone      = tracepoint.New("raft: sends a commit index without entries")
-	getsCommittedEntries  = tracepoint.New("raft: receives entries that are partly committed")
-	getsOldAppend         = tracepoint.New("raft: receives only committed entries")
-	rejectsAppend         = tracepoint.New("raft: rejects an append")
-	ignoresOldReject      = tracepoint.New("raft: ignores the rejection of an earlier append")
-	probesAfterReject     = tracepoint.New("raft: probes again after a follower rejects acknowledged entries")
+	retriesAfterHeartbeat     = tracepoint.New("raft: retries a request that a follower has not acknowledged")
+	sendsCommitWithoutEntries = tracepoint.New("raft: sends a commit index without entries")
+	getsCommittedEntries      = tracepoint.New("raft: receives entries that are partly committed")
+	getsOldAppend             = tracepoint.New("raft: receives only committed entries")
+	rejectsAppend             = tracepoint.New("raft: rejects an append")
+	ignoresOldReject          = tracepoint.New("raft: ignores the rejection of an earlier append")
+	probesAfterReject         = tracepoint.New("raft: probes again after a follower rejects acknowledged entries")
 
 	keepsLogForFollower = tracepoint.New("raft: retains the log for a lagging follower")
 	getsSnapshot        = tracepoint.New("raft: receives the first chunk of a snapshot")

@@ -52,7 +52,7 @@ func (r *Raft) advanceTransfer() {
 		return
 	}
 	if p := r.lead.peer(t.to); p != nil && p.match == r.log.last() {
-		r.lead.noLease = true
+		r.lead.sentTimeoutNow = true
 		sendsTimeoutNow.Hit()
 		t.nextSend = r.now + r.cfg.HeartbeatInterval
 		r.send(t.to, TimeoutNow{})
@@ -67,7 +67,7 @@ func (r *Raft) abortTransfer() {
 	to := r.lead.transfer.to
 	r.trace(abortsTransfer, to)
 	r.lead.transfer = nil
-	if r.lead.noLease && r.mayCampaign() {
+	if r.lead.sentTimeoutNow && r.mayCampaign() {
 		r.trace(startsTermAfterTransfer, to)
 		r.becomeFollower(r.hard.Term)
 		r.startElection(true)

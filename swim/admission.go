@@ -27,7 +27,7 @@ func (p *Pool) rejectsMember(c claim) bool {
 // as a live member.
 func (p *Pool) isNew(c claim) bool {
 	m := p.members.byName[string(c.Name)]
-	return m == nil || m != p.self && (!m.State.Live() || !m.equals(c))
+	return m == nil || m != p.self && (!m.State.Live() || !m.matchesDescription(c))
 }
 
 // runRefuseHook calls Config.Refuse and counts the candidates that it rejects.

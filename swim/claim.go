@@ -61,7 +61,7 @@ func appendDescription(dst []byte, m *member) []byte {
 	dst = wire.AppendUvarint(dst, uint64(m.Incarnation))
 	dst = appendNode(dst, m.Name, m.ID, m.Addr)
 	dst = append(dst, m.Protocols.Min, m.Protocols.Max)
-	return wire.AppendString(dst, m.tags)
+	return wire.AppendString(dst, m.encodedTags)
 }
 
 // appendNode appends the body of a join or rejection section.
@@ -76,7 +76,7 @@ func appendRecord(dst []byte, m *member, now time.Duration) []byte {
 	dst = append(dst, byte(m.State))
 	age := time.Duration(0)
 	if !m.State.Live() {
-		age = min(max(now-m.changed, 0), maxAge)
+		age = min(max(now-m.stateChangedAt, 0), maxAge)
 	}
 	dst = wire.AppendUvarint(dst, uint64(age/time.Second))
 	dst = appendDescription(dst, m)
@@ -111,7 +111,7 @@ func decodeAccusation(kind sectionKind, r *wire.Reader) claim {
 	var c claim
 	c.versionedState = versionedState{State(kind - kindAlive), decodeIncarnation(r)}
 	c.Name = decodeName(r)
-	if b := r.Take(4); b != nil {
+	if b := r.Next(4); b != nil {
 		c.idHash = binary.BigEndian.Uint32(b)
 	}
 	c.accuser = decodeName(r)

@@ -71,7 +71,7 @@ func TestPrecedenceTable(t *testing.T) {
 // claims in every combination of states, adds the Alive claim for each incarnation, and
 // checks that all permutations give the same result.
 func TestClaimOrderDoesNotMatter(t *testing.T) {
-	fold := func(order ...versionedState) versionedState {
+	finalState := func(order ...versionedState) versionedState {
 		known := order[0]
 		for _, s := range order[1:] {
 			if supersedes(s, known) {
@@ -84,10 +84,10 @@ func TestClaimOrderDoesNotMatter(t *testing.T) {
 		for b := Alive; b <= Pruned; b++ {
 			// State a at incarnation 1 and state b at 2, each with its Alive claim.
 			claims := []versionedState{{Alive, 1}, {a, 1}, {Alive, 2}, {b, 2}}
-			want := fold(claims...)
+			want := finalState(claims...)
 			permute(claims, func(order []versionedState) {
 				// Repeat the claims until nothing changes, as gossip does.
-				if got := fold(append(append([]versionedState{}, order...), order...)...); got != want {
+				if got := finalState(append(append([]versionedState{}, order...), order...)...); got != want {
 					t.Fatalf("claims in order %v give %v, want %v", order, got, want)
 				}
 			})
@@ -97,17 +97,17 @@ func TestClaimOrderDoesNotMatter(t *testing.T) {
 
 // permute calls visit with each permutation of s.
 func permute(s []versionedState, visit func([]versionedState)) {
-	var rec func(k int)
-	rec = func(k int) {
+	var permuteFrom func(k int)
+	permuteFrom = func(k int) {
 		if k == len(s) {
 			visit(s)
 			return
 		}
 		for i := k; i < len(s); i++ {
 			s[k], s[i] = s[i], s[k]
-			rec(k + 1)
+			permuteFrom(k + 1)
 			s[k], s[i] = s[i], s[k]
 		}
 	}
-	rec(0)
+	permuteFrom(0)
 }

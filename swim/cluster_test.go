@@ -15,57 +15,57 @@ import (
 // event heap and random source and never reads the real clock, so the same seed and
 // calls reproduce the same run.
 type cluster struct {
-	t     testing.TB
-	now   time.Duration
-	epoch time.Duration // origin of the times that scripts print
-	heap  eventHeap
-	seq   int
-	rng   *rand.Rand
-	nodes []*node // in start order, excluding replaced nodes
-	hosts map[int]*node
-	conf  func(*Config)
+	t         testing.TB
+	now       time.Duration
+	epoch     time.Duration // origin of the times that scripts print
+	heap      eventHeap
+	seq       int
+	rng       *rand.Rand
+	nodes     []*node // in start order, excluding replaced nodes
+	hosts     map[int]*node
+	configure func(*Config)
 
 	latency, jitter time.Duration
 	loss            float64                 // probability that a datagram is dropped
 	linkDown        func(from, to int) bool // reports whether a link between hosts is down; may be nil
 	datagramsOnly   bool                    // whether linkDown applies only to datagrams
 
-	sent        int // number of datagrams sent
-	events      []string
-	traces      bool
-	onSent      func(from, to netip.AddrPort, b []byte)
-	onEvent     func(n *node, e Event)
-	onStep      func(n *node, e TraceEvent)
-	onUserEvent func(n *node, e UserEvent)
+	datagramsSent int // number of datagrams sent
+	events        []string
+	logTraces     bool
+	onSent        func(from, to netip.AddrPort, b []byte)
+	onEvent       func(n *node, e Event)
+	onStep        func(n *node, e TraceEvent)
+	onUserEvent   func(n *node, e UserEvent)
 }
 
 // A node is one process in the cluster.
 type node struct {
-	name, id   string
-	host       int // host number; see hostAddr
-	pool       *Pool
-	up         bool
-	left       bool
-	nextTick   time.Duration // time of the next scheduled Tick
-	slow       time.Duration // extra delay for incoming messages
-	stall      stall
-	joins      []JoinResult
-	userEvents []UserEvent
+	name, id     string
+	host         int // host number; see hostAddr
+	pool         *Pool
+	up           bool
+	left         bool
+	nextTick     time.Duration // time of the next scheduled Tick
+	receiveDelay time.Duration // extra delay for incoming messages
+	stall        stall
+	joins        []JoinResult
+	userEvents   []UserEvent
 }
 
 // A stall describes a process that, starting at since, alternates between being paused
 // for blocked and running for awake. This is the anomaly that Lifeguard was evaluated
 // with.
-type stall struct{ blocked, awake, since time.Duration }
+type stall struct{ pauseFor, runFor, start time.Duration }
 
 // resumeAt returns when the process can next run: now, or at the end of the current
 // pause.
 func (s stall) resumeAt(now time.Duration) time.Duration {
-	if s.blocked == 0 {
+	if s.pauseFor == 0 {
 		return now
 	}
-	if phase := (now - s.since) % (s.blocked + s.awake); phase < s.blocked {
-		return now - phase + s.blocked
+	if phase := (now - s.start) % (s.pauseFor + s.runFor); phase < s.pauseFor {
+		return now - phase + s.pauseFor
 	}
 	return now
 }
@@ -107,175 +107,175 @@ func hostOf(a netip.AddrPort) int {
 
 // start starts a process. An existing process with the same name is replaced if it is
 // down, and keeps running alongside the new one if it is up.
-func (g *cluster) start(name, id string, host int, conf ...func(*Config)) *node {
+func (cl *cluster) start(name, id string, host int, conf ...func(*Config)) *node {
 	c := DefaultLAN()
 	c.Name, c.ID, c.Addr = name, id, hostAddr(host)
-	c.Rand = rand.New(rand.NewPCG(g.rng.Uint64(), g.rng.Uint64()))
-	if g.conf != nil {
-		g.conf(&c)
+	c.Rand = rand.New(rand.NewPCG(cl.rng.Uint64(), cl.rng.Uint64()))
+	if cl.configure != nil {
+		cl.configure(&c)
 	}
 	for _, f := range conf {
 		f(&c)
 	}
 	n := &node{name: name, id: id, host: host, up: true, nextTick: Never}
-	if g.traces || g.onStep != nil {
+	if cl.logTraces || cl.onStep != nil {
 		c.Trace = func(e TraceEvent) {
-			if g.traces {
-				g.logf("%s: %s", n.name, e.What)
+			if cl.logTraces {
+				cl.logf("%s: %s", n.name, e.What)
 			}
-			if g.onStep != nil {
-				g.onStep(n, e)
+			if cl.onStep != nil {
+				cl.onStep(n, e)
 			}
 		}
 	}
-	p, err := New(g.now, c)
+	p, err := New(cl.now, c)
 	if err != nil {
-		g.t.Fatal(err)
+		cl.t.Fatal(err)
 	}
 	n.pool = p
-	g.nodes = slices.DeleteFunc(g.nodes, func(o *node) bool { return o.name == name && !o.up })
-	g.nodes = append(g.nodes, n)
-	g.hosts[host] = n
-	g.applyEffects(n)
+	cl.nodes = slices.DeleteFunc(cl.nodes, func(o *node) bool { return o.name == name && !o.up })
+	cl.nodes = append(cl.nodes, n)
+	cl.hosts[host] = n
+	cl.applyEffects(n)
 	return n
 }
 
 // startAll starts n members, which all join through the first.
-func (g *cluster) startAll(n int) {
+func (cl *cluster) startAll(n int) {
 	for i := 1; i <= n; i++ {
-		m := g.start(fmt.Sprintf("n%d", i), fmt.Sprintf("id%d", i), i)
+		m := cl.start(fmt.Sprintf("n%d", i), fmt.Sprintf("id%d", i), i)
 		if i > 1 {
-			g.join(m, 1)
+			cl.join(m, 1)
 		}
 	}
 }
 
-func (g *cluster) join(n *node, host int) {
-	n.pool.Join(g.now, hostAddr(host))
-	g.applyEffects(n)
+func (cl *cluster) join(n *node, host int) {
+	n.pool.Join(cl.now, hostAddr(host))
+	cl.applyEffects(n)
 }
 
-func (g *cluster) node(name string) *node {
-	for _, n := range slices.Backward(g.nodes) {
+func (cl *cluster) node(name string) *node {
+	for _, n := range slices.Backward(cl.nodes) {
 		if n.name == name {
 			return n
 		}
 	}
-	g.t.Fatalf("no node %q", name)
+	cl.t.Fatalf("no node %q", name)
 	return nil
 }
 
 // nodeAt returns the running process at host, or nil if there is none.
-func (g *cluster) nodeAt(host int) *node {
-	if n := g.hosts[host]; n != nil && n.up {
+func (cl *cluster) nodeAt(host int) *node {
+	if n := cl.hosts[host]; n != nil && n.up {
 		return n
 	}
 	return nil
 }
 
-func (g *cluster) logf(format string, args ...any) {
-	g.events = append(g.events, fmt.Sprintf("%8.3fs ", g.now.Seconds())+fmt.Sprintf(format, args...))
+func (cl *cluster) logf(format string, args ...any) {
+	cl.events = append(cl.events, fmt.Sprintf("%8.3fs ", cl.now.Seconds())+fmt.Sprintf(format, args...))
 }
 
-func (g *cluster) schedule(after time.Duration, do func()) {
-	g.seq++
-	heap.Push(&g.heap, scheduledEvent{g.now + after, g.seq, do})
+func (cl *cluster) schedule(after time.Duration, do func()) {
+	cl.seq++
+	heap.Push(&cl.heap, scheduledEvent{cl.now + after, cl.seq, do})
 }
 
 // run advances virtual time by d.
-func (g *cluster) run(d time.Duration) {
-	g.runUntil(d, func() bool { return false })
+func (cl *cluster) run(d time.Duration) {
+	cl.runUntil(d, func() bool { return false })
 }
 
 // startConverged starts n members and runs until their views converge.
-func (g *cluster) startConverged(n int) {
-	g.t.Helper()
-	g.startAll(n)
+func (cl *cluster) startConverged(n int) {
+	cl.t.Helper()
+	cl.startAll(n)
 	for range 300 {
-		if g.run(200 * time.Millisecond); g.converged() {
+		if cl.run(200 * time.Millisecond); cl.converged() {
 			return
 		}
 	}
-	g.t.Fatalf("cluster of %d did not converge within a minute", n)
+	cl.t.Fatalf("cluster of %d did not converge within a minute", n)
 }
 
 // runUntil advances virtual time until done returns true, for at most d. It returns the
 // final result of done.
-func (g *cluster) runUntil(d time.Duration, done func() bool) bool {
-	end := g.now + d
+func (cl *cluster) runUntil(d time.Duration, done func() bool) bool {
+	end := cl.now + d
 	for !done() {
-		if len(g.heap) == 0 || g.heap[0].at > end {
-			g.now = end
+		if len(cl.heap) == 0 || cl.heap[0].at > end {
+			cl.now = end
 			return done()
 		}
-		e := heap.Pop(&g.heap).(scheduledEvent)
-		g.now = e.at
+		e := heap.Pop(&cl.heap).(scheduledEvent)
+		cl.now = e.at
 		e.do()
 	}
 	return true
 }
 
 // applyEffects applies the effects of n and schedules its next Tick.
-func (g *cluster) applyEffects(n *node) {
+func (cl *cluster) applyEffects(n *node) {
 	for n.pool.HasEffects() {
 		e := n.pool.Effects()
 		for _, pk := range e.Packets {
-			g.sendPacket(n, pk)
+			cl.sendPacket(n, pk)
 		}
 		for _, s := range e.Streams {
-			g.sendStream(n, s)
+			cl.sendStream(n, s)
 		}
 		for _, ev := range e.Events {
-			g.recordEvent(n, ev)
+			cl.recordEvent(n, ev)
 		}
 		n.joins = append(n.joins, e.Joins...)
 		for _, u := range e.UserEvents {
 			n.userEvents = append(n.userEvents, u)
-			if g.onUserEvent != nil {
-				g.onUserEvent(n, u)
+			if cl.onUserEvent != nil {
+				cl.onUserEvent(n, u)
 			}
 		}
 		if e.Left {
 			n.left, n.up = true, false
 		}
 	}
-	checkPool(g.t, n.pool)
-	if due := n.pool.Deadline(); n.up && due < n.nextTick {
-		n.nextTick = due
-		g.schedule(max(0, due-g.now), func() { g.tick(n, due) })
+	checkPool(cl.t, n.pool)
+	if deadline := n.pool.Deadline(); n.up && deadline < n.nextTick {
+		n.nextTick = deadline
+		cl.schedule(max(0, deadline-cl.now), func() { cl.tick(n, deadline) })
 	}
 }
 
-func (g *cluster) tick(n *node, due time.Duration) {
-	if !n.up || n.nextTick != due {
+func (cl *cluster) tick(n *node, deadline time.Duration) {
+	if !n.up || n.nextTick != deadline {
 		return
 	}
-	if until := n.stall.resumeAt(g.now); until > g.now {
-		g.schedule(until-g.now, func() { g.tick(n, due) })
+	if until := n.stall.resumeAt(cl.now); until > cl.now {
+		cl.schedule(until-cl.now, func() { cl.tick(n, deadline) })
 		return
 	}
 	n.nextTick = Never
-	n.pool.Tick(g.now)
-	if d := n.pool.Deadline(); d <= g.now && !n.pool.HasEffects() {
+	n.pool.Tick(cl.now)
+	if d := n.pool.Deadline(); d <= cl.now && !n.pool.HasEffects() {
 		// Several tasks may be due together, but each Tick must run at least one.
-		n.pool.Tick(g.now)
+		n.pool.Tick(cl.now)
 		if n.pool.Deadline() == d {
-			g.t.Fatalf("%s: Tick did not advance the deadline %v at time %v", n.name, d, g.now)
+			cl.t.Fatalf("%s: Tick did not advance the deadline %v at time %v", n.name, d, cl.now)
 		}
 	}
-	g.applyEffects(n)
+	cl.applyEffects(n)
 }
 
-func (g *cluster) recordEvent(n *node, ev Event) {
-	if g.onEvent != nil {
-		g.onEvent(n, ev)
+func (cl *cluster) recordEvent(n *node, ev Event) {
+	if cl.onEvent != nil {
+		cl.onEvent(n, ev)
 	}
-	if !g.traces {
-		g.logf("%s: %v", n.name, describe(ev))
+	if !cl.logTraces {
+		cl.logf("%s: %v", n.name, describeEvent(ev))
 	}
 }
 
-func describe(ev Event) string {
+func describeEvent(ev Event) string {
 	if ev.Kind == Conflict {
 		return fmt.Sprintf("conflict: %s is %s at %v, also claimed by %s at %v", ev.Member.Name, ev.Other.ID, ev.Other.Addr.Addr(), ev.Member.ID, ev.Member.Addr.Addr())
 	}
@@ -283,21 +283,21 @@ func describe(ev Event) string {
 }
 
 // converged reports whether every running node sees exactly the running nodes as live.
-func (g *cluster) converged() bool {
+func (cl *cluster) converged() bool {
 	up := 0
-	for _, n := range g.nodes {
+	for _, n := range cl.nodes {
 		if n.up {
 			up++
 		}
 	}
-	for _, n := range g.nodes {
+	for _, n := range cl.nodes {
 		if !n.up {
 			continue
 		}
 		if n.pool.Alive() != up {
 			return false
 		}
-		for _, m := range g.nodes {
+		for _, m := range cl.nodes {
 			v, ok := n.pool.Member(m.name)
 			if m.up && (!ok || !v.State.Live() || v.Addr != hostAddr(m.host)) {
 				return false

@@ -74,7 +74,7 @@ func openMessage(b []byte, label string) (*wire.Reader, error) {
 	if version := r.Byte(); r.Err() == nil && (version < MinProtocol || version > ProtocolVersion) {
 		return nil, fmt.Errorf("%w: %d, this member supports %d to %d", errVersion, version, MinProtocol, ProtocolVersion)
 	}
-	sum := r.Take(4)
+	sum := r.Next(4)
 	if r.Err() != nil {
 		return nil, r.Err()
 	}
@@ -151,7 +151,7 @@ type probeBody struct {
 	seq        sequence
 	target     []byte         // ping, ping-req: the target's name
 	addr       netip.AddrPort // ping-req: the target's address
-	nack       bool           // ping-req: send a nack if the target does not ack
+	wantNack   bool           // ping-req: send a nack if the target does not ack
 	coordinate []byte         // ack: the sender's encoded coordinate, if any
 }
 
@@ -166,9 +166,9 @@ func appendAck(dst []byte, kind sectionKind, seq sequence, coord []byte) []byte 
 	return appendSection(dst, kind, append(wire.AppendUvarint(nil, uint64(seq)), coord...))
 }
 
-func appendPingReq(dst []byte, seq sequence, m *member, nack bool) []byte {
+func appendPingReq(dst []byte, seq sequence, m *member, wantNack bool) []byte {
 	body := wire.AppendString(wire.AppendUvarint(nil, uint64(seq)), m.Name)
-	body = wire.AppendBool(appendAddr(body, m.Addr), nack)
+	body = wire.AppendBool(appendAddr(body, m.Addr), wantNack)
 	return appendSection(dst, kindPingReq, body)
 }
 
@@ -184,11 +184,11 @@ func decodeProbe(kind sectionKind, r *wire.Reader) probeBody {
 	}
 	if kind == kindPingReq {
 		b.addr = decodeAddr(r)
-		b.nack = r.Bool()
+		b.wantNack = r.Bool()
 	}
 	if kind == kindAck {
 		// Not decoded here: an ack counts even if its coordinate is invalid.
-		b.coordinate = r.Take(min(r.Len(), coordinate.Size))
+		b.coordinate = r.Next(min(r.Len(), coordinate.Size))
 	}
 	return b
 }
@@ -212,8 +212,8 @@ func decodeAddr(r *wire.Reader) netip.AddrPort {
 	if n != 4 && n != 16 {
 		r.Fail(fmt.Errorf("%w: %d-byte IP address", wire.ErrValue, n))
 	}
-	ip, ok := netip.AddrFromSlice(r.Take(n))
-	port := r.Take(2)
+	ip, ok := netip.AddrFromSlice(r.Next(n))
+	port := r.Next(2)
 	if r.Err() != nil {
 		return netip.AddrPort{}
 	}

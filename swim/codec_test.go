@@ -17,9 +17,9 @@ func exampleMember(state State) *member {
 	m := &member{
 		description: &description{
 			Name: "web-1", ID: "2f1c", Addr: netip.MustParseAddrPort("10.1.2.3:8301"),
-			Protocols: supported, tags: "\x02dc\x03one",
+			Protocols: supportedProtocols, encodedTags: "\x02dc\x03one",
 		},
-		State: state, Incarnation: 300, changed: -90 * time.Second,
+		State: state, Incarnation: 300, stateChangedAt: -90 * time.Second,
 	}
 	if state == Suspect {
 		m.suspicion = &suspicion{accusers: []string{"db-1"}}
@@ -96,7 +96,7 @@ func TestSectionRoundTrip(t *testing.T) {
 		}
 		r := got[1].records[0]
 		decoded := newDescription(r.claim)
-		if r.versionedState != m.versionedState() || decoded.ID != m.ID || decoded.Addr != m.Addr || decoded.Tags["dc"] != "one" || decoded.Protocols != supported {
+		if r.versionedState != m.versionedState() || decoded.ID != m.ID || decoded.Addr != m.Addr || decoded.Tags["dc"] != "one" || decoded.Protocols != supportedProtocols {
 			t.Errorf("%v: decoded record %+v does not match the member", state, r)
 		}
 		if want := 90 * time.Second; !state.Live() && r.age != want || state.Live() && r.age != 0 {
@@ -127,9 +127,9 @@ func TestInvalidMessageIsRejected(t *testing.T) {
 		{"empty ID", alive(func(m *member) { m.ID = "" }), wire.ErrValue},
 		{"long ID", alive(func(m *member) { m.ID = long[:MaxID+1] }), wire.ErrTooLong},
 		{"incarnation over the limit", alive(func(m *member) { m.Incarnation = maxIncarnation + 1 }), wire.ErrValue},
-		{"long tags", alive(func(m *member) { m.tags = long[:MaxTags+1] }), wire.ErrTooLong},
-		{"truncated tags", alive(func(m *member) { m.tags = "\x09a" }), wire.ErrShort},
-		{"unsorted tags", alive(func(m *member) { m.tags = "\x01b\x00\x01a\x00" }), wire.ErrValue},
+		{"long tags", alive(func(m *member) { m.encodedTags = long[:MaxTags+1] }), wire.ErrTooLong},
+		{"truncated tags", alive(func(m *member) { m.encodedTags = "\x09a" }), wire.ErrShort},
+		{"unsorted tags", alive(func(m *member) { m.encodedTags = "\x01b\x00\x01a\x00" }), wire.ErrValue},
 		{"inverted protocol range", alive(func(m *member) { m.Protocols = Protocols{2, 1} }), wire.ErrValue},
 		{"event without a name", appendEvent(nil, UserEvent{Time: 1}), wire.ErrValue},
 		{"event with time 0", appendEvent(nil, UserEvent{Name: "e"}), wire.ErrValue},
@@ -193,7 +193,7 @@ func newTestPool(t testing.TB) *Pool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range []*member{{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}}, {description: &description{Name: "db-2", ID: "bb", Protocols: supported, Addr: hostAddr(3)}}} {
+	for _, m := range []*member{{description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}}, {description: &description{Name: "db-2", ID: "bb", Protocols: supportedProtocols, Addr: hostAddr(3)}}} {
 		p.Packet(0, hostAddr(2), buildMessage(appendClaim(nil, m, "")))
 	}
 	return p
@@ -259,8 +259,8 @@ func FuzzStream(f *testing.F) {
 				}
 			}
 			p.Join(1, hostAddr(2))
-			p.StreamReply(2, p.lastID, b, nil)
-			p.StreamReply(3, p.lastID, b, nil)
+			p.StreamReply(2, p.lastStreamID, b, nil)
+			p.StreamReply(3, p.lastStreamID, b, nil)
 		})
 	})
 }

@@ -9,11 +9,11 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// newCoordinates returns the client that computes this member's coordinate. The client
+// newCoordinateClient returns the client that computes this member's coordinate. The client
 // has its own random source, whose seed the Pool generates whether or not coordinates
 // are enabled. Ping latency therefore cannot affect the choice of probe and gossip
 // targets.
-func newCoordinates(seed sequence) *coordinate.Client {
+func newCoordinateClient(seed sequence) *coordinate.Client {
 	return coordinate.NewClient(rand.New(rand.NewPCG(uint64(seed), 0)))
 }
 
@@ -48,16 +48,16 @@ func (p *Pool) encodedCoordinate() []byte {
 // updateCoordinate updates this member's coordinate from an ack. It uses only acks that
 // come directly from the probe's target, because a relayed ack or an ack over a stream
 // does not measure a direct round trip.
-func (p *Pool) updateCoordinate(from netip.AddrPort, b *probeBody) {
+func (p *Pool) updateCoordinate(from netip.AddrPort, ack *probeBody) {
 	probe := p.probe
-	if p.cfg.Disable.Coordinates || len(b.coordinate) == 0 || probe == nil || probe.seq != b.seq || from != probe.target.Addr {
+	if p.cfg.Disable.Coordinates || len(ack.coordinate) == 0 || probe == nil || probe.seq != ack.seq || from != probe.target.Addr {
 		return
 	}
-	r := wire.NewReader(b.coordinate)
+	r := wire.NewReader(ack.coordinate)
 	coord := coordinate.Decode(r)
 	err := r.Close()
 	if err == nil {
-		err = p.coordinates.Update(probe.target.Name, coord, p.now-probe.sent)
+		err = p.coordinates.Update(probe.target.Name, coord, p.now-probe.sentAt)
 	}
 	if err != nil {
 		p.stats.Places.Refused++

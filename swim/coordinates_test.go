@@ -12,15 +12,15 @@ import (
 
 // rtt prints the round-trip time predicted by two members' coordinates.
 func (s *scriptRunner) rtt(c script.Command) string {
-	a, _ := s.g.node(c.Arg(0)).pool.Coordinate()
-	b, _ := s.g.node(c.Arg(1)).pool.Coordinate()
+	a, _ := s.cluster.node(c.Arg(0)).pool.Coordinate()
+	b, _ := s.cluster.node(c.Arg(1)).pool.Coordinate()
 	return fmt.Sprintf("%.1f ms", a.DistanceTo(b).Seconds()*1000)
 }
 
 // newProbingPool returns a Pool that has just pinged a member.
-func newProbingPool(t *testing.T, disable bool) *Pool {
+func newProbingPool(t *testing.T, disableCoordinates bool) *Pool {
 	p := newTestPool(t)
-	p.cfg.Disable.Coordinates = disable
+	p.cfg.Disable.Coordinates = disableCoordinates
 	for p.probe == nil {
 		p.Tick(p.Deadline())
 	}
@@ -72,7 +72,7 @@ func TestOnlyDirectAckUpdatesCoordinate(t *testing.T) {
 }
 
 // An ack carries the coordinate unless coordinates are disabled.
-func TestAckCarriesTheCoordinate(t *testing.T) {
+func TestAckCarriesCoordinate(t *testing.T) {
 	for _, disabled := range []bool{false, true} {
 		p := newTestPool(t)
 		p.cfg.Disable.Coordinates = disabled
@@ -90,12 +90,12 @@ func TestAckCarriesTheCoordinate(t *testing.T) {
 
 // A Pool retains samples only for known members, which bounds their memory use.
 func TestReapingDropsCoordinateSamples(t *testing.T) {
-	g := newCluster(t, 1)
-	g.conf = func(c *Config) { c.ReapAfter = time.Minute }
-	a, b := g.start("a", "id-a", 1), g.start("b", "id-b", 2)
-	b.pool.Join(g.now, hostAddr(1))
-	g.applyEffects(b)
-	g.run(20 * time.Second)
+	cl := newCluster(t, 1)
+	cl.configure = func(c *Config) { c.ReapAfter = time.Minute }
+	a, b := cl.start("a", "id-a", 1), cl.start("b", "id-b", 2)
+	b.pool.Join(cl.now, hostAddr(1))
+	cl.applyEffects(b)
+	cl.run(20 * time.Second)
 	if a.pool.Stats().Places.Updates == 0 || a.pool.coordinates.Peers() != 1 {
 		t.Fatalf("coordinate stats = %+v, want updates from exactly one peer", a.pool.Stats().Places)
 	}
@@ -105,7 +105,7 @@ func TestReapingDropsCoordinateSamples(t *testing.T) {
 		t.Errorf("CoordinateOf(b) = %v, want about %v", c, own)
 	}
 	b.up = false
-	g.run(3 * time.Minute)
+	cl.run(3 * time.Minute)
 	if _, known := a.pool.CoordinateOf("b"); known {
 		t.Error("coordinate of b is still known after reaping")
 	}

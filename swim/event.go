@@ -103,7 +103,7 @@ func (e *UserEvent) validate() error {
 	return nil
 }
 
-// events holds a Pool's user event state. The clock and the list of recent events
+// eventState holds a Pool's user event state. The clock and the list of recent events
 // ensure, in bounded memory, that each event is accepted at most once:
 //
 //	        floor                         clock
@@ -111,7 +111,7 @@ func (e *UserEvent) validate() error {
 //	too old   |  new unless found in recent  |  new
 //
 // When recent is full, its oldest event is removed and becomes the new floor.
-type events struct {
+type eventState struct {
 	clock  LamportTime // the latest time that this member has seen
 	floor  UserEvent   // events up to this one are ignored; only Time and ID are set
 	recent []UserEvent // sorted by time and ID
@@ -158,43 +158,43 @@ func (p *Pool) acceptEvent(e UserEvent) {
 }
 
 // add records e as a recent event.
-func (v *events) add(e UserEvent) {
-	v.clock = max(v.clock, e.Time)
-	pos, _ := slices.BinarySearchFunc(v.recent, e, UserEvent.compare)
-	v.recent = slices.Insert(v.recent, pos, e)
-	if len(v.recent) > maxEvents {
-		v.floor = UserEvent{Time: v.recent[0].Time, ID: v.recent[0].ID}
-		v.recent = slices.Delete(v.recent, 0, 1)
+func (ev *eventState) add(e UserEvent) {
+	ev.clock = max(ev.clock, e.Time)
+	pos, _ := slices.BinarySearchFunc(ev.recent, e, UserEvent.compare)
+	ev.recent = slices.Insert(ev.recent, pos, e)
+	if len(ev.recent) > maxEvents {
+		ev.floor = UserEvent{Time: ev.recent[0].Time, ID: ev.recent[0].ID}
+		ev.recent = slices.Delete(ev.recent, 0, 1)
 	}
 }
 
 // raiseFloor raises the floor to the clock in a join response, so that a new member
 // ignores all earlier events.
-func (v *events) raiseFloor(sections []section) {
+func (ev *eventState) raiseFloor(sections []section) {
 	for i := range sections {
 		if s := &sections[i]; s.kind == kindClock {
-			v.floor.Time = max(v.floor.Time, s.clock)
-			v.floor.ID = EventID(bytes.Repeat([]byte{0xff}, len(v.floor.ID)))
+			ev.floor.Time = max(ev.floor.Time, s.clock)
+			ev.floor.ID = EventID(bytes.Repeat([]byte{0xff}, len(ev.floor.ID)))
 		}
 	}
 }
 
 // appendState appends the clock and the newest events for a push-pull, so that a member
 // that was partitioned receives the events it missed.
-func (v *events) appendState(dst []byte) []byte {
-	dst = v.appendClock(dst)
-	for _, e := range v.recent[max(0, len(v.recent)-maxEventsPushed):] {
+func (ev *eventState) appendState(dst []byte) []byte {
+	dst = ev.appendClock(dst)
+	for _, e := range ev.recent[max(0, len(ev.recent)-maxEventsPushed):] {
 		dst = appendEvent(dst, e)
 	}
 	return dst
 }
 
 // appendClock appends the clock, unless it is still zero.
-func (v *events) appendClock(dst []byte) []byte {
-	if v.clock == 0 {
+func (ev *eventState) appendClock(dst []byte) []byte {
+	if ev.clock == 0 {
 		return dst
 	}
-	return appendSection(dst, kindClock, wire.AppendUvarint(nil, uint64(v.clock)))
+	return appendSection(dst, kindClock, wire.AppendUvarint(nil, uint64(ev.clock)))
 }
 
 // appendEvent appends an event section.
@@ -211,7 +211,7 @@ func appendEvent(dst []byte, e UserEvent) []byte {
 // message.
 func decodeEvent(r *wire.Reader) UserEvent {
 	e := UserEvent{Time: decodeLamport(r)}
-	copy(e.ID[:], r.Take(len(e.ID)))
+	copy(e.ID[:], r.Next(len(e.ID)))
 	e.Name = r.String(MaxEventName)
 	e.Payload = bytes.Clone(r.Bytes(MaxEventPayload))
 	e.Filter = EventFilter{Node: r.String(MaxEventFilter), Service: r.String(MaxEventFilter), Tag: r.String(MaxEventFilter)}

@@ -58,7 +58,7 @@ func TestEventIsAcceptedAtMostOnce(t *testing.T) {
 func TestFloodOfEventsAndLeavesStaysWithinLimits(t *testing.T) {
 	p := newTestPool(t)
 	for i := range 10_000 {
-		m := &member{description: &description{Name: fmt.Sprint("m", i), ID: fmt.Sprint("id", i), Addr: hostAddr(100 + i%60000), Protocols: supported}}
+		m := &member{description: &description{Name: fmt.Sprint("m", i), ID: fmt.Sprint("id", i), Addr: hostAddr(100 + i%60000), Protocols: supportedProtocols}}
 		p.Packet(1, hostAddr(2), buildMessage(appendClaim(nil, m, "")))
 		m.State = Left
 		p.Packet(1, hostAddr(2), buildMessage(appendClaim(nil, m, m.Name)))
@@ -85,18 +85,18 @@ func TestFloodOfEventsAndLeavesStaysWithinLimits(t *testing.T) {
 func TestLargestUpdateFitsInPacket(t *testing.T) {
 	m := &member{description: &description{
 		Name: strings.Repeat("n", MaxName), ID: strings.Repeat("i", MaxID), Addr: netip.MustParseAddrPort("[2001:db8::1]:65535"),
-		tags: strings.Repeat("t", MaxTags), Protocols: supported,
+		encodedTags: strings.Repeat("t", MaxTags), Protocols: supportedProtocols,
 	}, Incarnation: maxIncarnation}
-	clock := events{clock: maxLamport}
+	state := eventState{clock: maxLamport}
 	b := appendHeader(nil, strings.Repeat("l", MaxLabel))
 	b = appendClaim(appendPing(b, math.MaxUint32, m.Name), m, "")
-	if b = clock.appendClock(b); len(b) > MinPacket {
+	if b = state.appendClock(b); len(b) > MinPacket {
 		t.Errorf("datagram size = %d, want at most %d", len(b), MinPacket)
 	}
 }
 
 // The largest event fits into the smallest packet.
-func TestLargestEventFitsIntoAPacket(t *testing.T) {
+func TestLargestEventFitsInPacket(t *testing.T) {
 	long := strings.Repeat("x", MaxEventName)
 	e := UserEvent{Time: maxLamport, Name: long, Payload: make([]byte, MaxEventPayload), Filter: EventFilter{long, long, long}}
 	header := len(appendHeader(nil, strings.Repeat("l", MaxLabel)))
@@ -132,32 +132,32 @@ func TestFireRejectsOversizedEvent(t *testing.T) {
 // User events do not delay membership updates. A tag change spreads about as fast
 // during a storm of events as it does without one.
 func TestEventsDoNotDelayMembershipUpdates(t *testing.T) {
-	propagationTime := func(storm int) time.Duration {
-		g := newCluster(t, 3)
-		g.startConverged(16)
-		n1 := g.node("n1")
-		for range storm {
-			n1.pool.Fire(g.now, UserEvent{Name: "storm", Payload: make([]byte, 400)})
+	propagationTime := func(numEvents int) time.Duration {
+		cl := newCluster(t, 3)
+		cl.startConverged(16)
+		n1 := cl.node("n1")
+		for range numEvents {
+			n1.pool.Fire(cl.now, UserEvent{Name: "storm", Payload: make([]byte, 400)})
 		}
-		g.applyEffects(n1)
-		start := g.now
-		n1.pool.SetTags(g.now, map[string]string{"new": "1"})
-		g.applyEffects(n1)
+		cl.applyEffects(n1)
+		start := cl.now
+		n1.pool.SetTags(cl.now, map[string]string{"new": "1"})
+		cl.applyEffects(n1)
 		allUpdated := func() bool {
-			for _, n := range g.nodes {
+			for _, n := range cl.nodes {
 				if m, _ := n.pool.Member("n1"); m.Tags["new"] == "" {
 					return false
 				}
 			}
 			return true
 		}
-		if !g.runUntil(time.Minute, allUpdated) {
+		if !cl.runUntil(time.Minute, allUpdated) {
 			t.Fatal("update did not reach all members")
 		}
-		return g.now - start
+		return cl.now - start
 	}
-	quiet, storm := propagationTime(0), propagationTime(2000)
-	if storm > 2*quiet+time.Second {
-		t.Errorf("update took %v during an event storm, %v without one", storm, quiet)
+	withoutEvents, withEvents := propagationTime(0), propagationTime(2000)
+	if withEvents > 2*withoutEvents+time.Second {
+		t.Errorf("update took %v during an event storm, %v without one", withEvents, withoutEvents)
 	}
 }

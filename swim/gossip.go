@@ -25,7 +25,7 @@ func (p *Pool) tickGossip() {
 	if p.now < p.timers.gossip {
 		return
 	}
-	targets := p.members.pick(p.cfg.Rand, p.cfg.GossipFanout, p.isGossipTarget)
+	targets := p.members.pickRandom(p.cfg.Rand, p.cfg.GossipFanout, p.isGossipTarget)
 	for _, m := range targets {
 		p.send(m.Addr, nil)
 	}
@@ -42,7 +42,7 @@ func (p *Pool) tickGossip() {
 // isGossipTarget reports whether m should receive gossip. Targets are live members and
 // recently dead ones, which can refute if they are in fact alive.
 func (p *Pool) isGossipTarget(m *member) bool {
-	return m.State.Live() || m.State == Dead && p.now-m.changed < p.cfg.GossipToDead
+	return m.State.Live() || m.State == Dead && p.now-m.stateChangedAt < p.cfg.GossipToDead
 }
 
 // Limits on the number and total size of queued membership updates and user events. A
@@ -52,9 +52,9 @@ const (
 	maxEventQueue, maxEventQueueBytes = 1024, 512 << 10
 )
 
-// skipLimit is the maximum number of updates that fill skips because they do not fit in
+// maxSkippedUpdates is the maximum number of updates that fill skips because they do not fit in
 // the packet.
-const skipLimit = 16
+const maxSkippedUpdates = 16
 
 // A queue holds updates that are waiting to be gossiped (swim 4.1). Each update is sent
 // a limited number of times, and the least-transmitted updates go first. A new update
@@ -88,15 +88,15 @@ func newQueue(maxLen, maxBytes int) queue {
 
 // An update is an encoded section that is waiting to be sent.
 type update struct {
-	key  string
-	data []byte // nil once superseded; fill removes it from its tier
-	sent int
+	key           string
+	data          []byte // nil once superseded; fill removes it from its tier
+	transmissions int
 }
 
 // put queues an update under key, replacing any previous update for that key. It
 // returns false if another update was dropped to make room.
 func (q *queue) put(key string, data []byte) bool {
-	if u := q.current[key]; u != nil && u.sent == 0 {
+	if u := q.current[key]; u != nil && u.transmissions == 0 {
 		q.bytes += len(data) - len(u.data)
 		u.data = data
 		return q.makeRoom(0, 0)
@@ -130,8 +130,8 @@ func (q *queue) untrack(u *update) {
 
 // sweep removes superseded updates from the tiers.
 func (q *queue) sweep() {
-	for s, tier := range q.tiers {
-		q.tiers[s] = slices.DeleteFunc(tier, func(u *update) bool { return u.data == nil })
+	for i, tier := range q.tiers {
+		q.tiers[i] = slices.DeleteFunc(tier, func(u *update) bool { return u.data == nil })
 	}
 	q.superseded = 0
 }
@@ -149,10 +149,10 @@ func (q *queue) makeRoom(n, bytes int) bool {
 
 // evict drops one of the most-transmitted updates.
 func (q *queue) evict() {
-	for s := len(q.tiers) - 1; s >= 0; s-- {
-		for len(q.tiers[s]) > 0 {
-			u := q.tiers[s][0]
-			q.tiers[s] = q.tiers[s][1:]
+	for i := len(q.tiers) - 1; i >= 0; i-- {
+		for len(q.tiers[i]) > 0 {
+			u := q.tiers[i][0]
+			q.tiers[i] = q.tiers[i][1:]
 			if u.data != nil {
 				q.untrack(u)
 				return
@@ -171,37 +171,37 @@ func (q *queue) clear() { *q = newQueue(q.maxLen, q.maxBytes) }
 // fill appends updates to dst, up to a total of size bytes. It prefers the
 // least-transmitted updates and, among those, the newest. Each update is sent limit
 // times in total. The update whose key is except is skipped.
-func (q *queue) fill(dst []byte, size, limit int, except string) []byte {
+func (q *queue) fill(dst []byte, maxSize, maxTransmissions int, skipKey string) []byte {
 	var taken []*update
 	skipped := 0
-	for s := range q.tiers {
-		tier := q.tiers[s]
-		kept := len(tier) // tier[kept:] holds the updates that stay in the tier
+	for t := range q.tiers {
+		tier := q.tiers[t]
+		firstKept := len(tier) // tier[kept:] holds the updates that stay in the tier
 		for i := len(tier) - 1; i >= 0; i-- {
 			u := tier[i]
 			switch {
 			case u.data == nil: // superseded
 				q.superseded--
-			case u.key != except && skipped < skipLimit && len(dst)+len(u.data) <= size:
+			case u.key != skipKey && skipped < maxSkippedUpdates && len(dst)+len(u.data) <= maxSize:
 				dst = append(dst, u.data...)
 				taken = append(taken, u)
 			default:
 				skipped++
-				kept--
-				tier[kept] = u
+				firstKept--
+				tier[firstKept] = u
 			}
-			if skipped >= skipLimit { // keep the unvisited updates too
-				kept -= i
-				copy(tier[kept:], tier[:i])
+			if skipped >= maxSkippedUpdates { // keep the unvisited updates too
+				firstKept -= i
+				copy(tier[firstKept:], tier[:i])
 				break
 			}
 		}
-		q.tiers[s] = slices.Delete(tier, 0, kept)
-		if skipped >= skipLimit {
+		q.tiers[t] = slices.Delete(tier, 0, firstKept)
+		if skipped >= maxSkippedUpdates {
 			break
 		}
 	}
-	q.markSent(taken, limit)
+	q.markSent(taken, maxTransmissions)
 	return dst
 }
 
@@ -210,18 +210,18 @@ func (q *queue) fill(dst []byte, size, limit int, except string) []byte {
 func (q *queue) markSent(taken []*update, limit int) {
 	// Oldest first, so that each tier stays sorted by age.
 	for _, u := range slices.Backward(taken) {
-		if u.sent++; u.sent >= limit {
+		if u.transmissions++; u.transmissions >= limit {
 			q.untrack(u)
 			continue
 		}
-		q.ensureTier(u.sent)
-		q.tiers[u.sent] = append(q.tiers[u.sent], u)
+		q.ensureTier(u.transmissions)
+		q.tiers[u.transmissions] = append(q.tiers[u.transmissions], u)
 	}
 }
 
 // ensureTier creates tier s if it does not exist.
-func (q *queue) ensureTier(s int) {
-	for len(q.tiers) <= s {
+func (q *queue) ensureTier(i int) {
+	for len(q.tiers) <= i {
 		q.tiers = append(q.tiers, nil)
 	}
 }

@@ -11,13 +11,13 @@ import (
 // naiveQueue is a reference implementation of queue: a list that is sorted on every
 // fill.
 type naiveQueue struct {
-	list []naiveUpdate
-	age  int
+	list  []naiveUpdate
+	clock int
 }
 
 type naiveUpdate struct {
-	key, data string
-	sent, age int
+	key, data       string
+	sent, touchedAt int
 }
 
 func (q *naiveQueue) put(key, data string) {
@@ -28,8 +28,8 @@ func (q *naiveQueue) put(key, data string) {
 		}
 	}
 	q.list = slices.DeleteFunc(q.list, func(u naiveUpdate) bool { return u.key == key })
-	q.age++
-	q.list = append(q.list, naiveUpdate{key: key, data: data, age: q.age})
+	q.clock++
+	q.list = append(q.list, naiveUpdate{key: key, data: data, touchedAt: q.clock})
 }
 
 func (q *naiveQueue) fill(size, limit int, except string) string {
@@ -38,7 +38,7 @@ func (q *naiveQueue) fill(size, limit int, except string) string {
 		if a.sent != b.sent {
 			return a.sent - b.sent
 		}
-		return b.age - a.age
+		return b.touchedAt - a.touchedAt
 	})
 	var out strings.Builder
 	var taken []int
@@ -49,9 +49,9 @@ func (q *naiveQueue) fill(size, limit int, except string) string {
 		}
 	}
 	for _, i := range slices.Backward(taken) {
-		q.age++
+		q.clock++
 		q.list[i].sent++
-		q.list[i].age = q.age
+		q.list[i].touchedAt = q.clock
 	}
 	q.list = slices.DeleteFunc(q.list, func(u naiveUpdate) bool { return u.sent >= limit })
 	return out.String()
@@ -59,7 +59,7 @@ func (q *naiveQueue) fill(size, limit int, except string) string {
 
 // The tiered queue behaves like a sorted list for any sequence of puts, drops and
 // fills.
-func TestQueueMatchesASortedList(t *testing.T) {
+func TestQueueMatchesReferenceModel(t *testing.T) {
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		q := newQueue(maxQueue, maxQueueBytes)
@@ -90,7 +90,7 @@ func TestQueueMatchesASortedList(t *testing.T) {
 	}
 }
 
-func TestFullQueueDropsTheUpdateSentMostOften(t *testing.T) {
+func TestFullQueueDropsMostTransmittedUpdate(t *testing.T) {
 	q := newQueue(maxQueue, maxQueueBytes)
 	q.put("first", []byte("x"))
 	q.fill(nil, 100, 9, "")
@@ -108,10 +108,10 @@ func TestFullQueueDropsTheUpdateSentMostOften(t *testing.T) {
 }
 
 // A packet is filled in bounded time, even if many updates do not fit.
-func TestFillSkipsABoundedNumberOfUpdates(t *testing.T) {
+func TestFillLimitsSkippedUpdates(t *testing.T) {
 	q := newQueue(maxQueue, maxQueueBytes)
 	q.put("small", []byte("s"))
-	for i := range skipLimit + 1 {
+	for i := range maxSkippedUpdates + 1 {
 		q.put(fmt.Sprint(i), []byte(strings.Repeat("x", 50)))
 	}
 	if got := q.fill(nil, 10, 3, ""); len(got) != 0 {
@@ -120,15 +120,15 @@ func TestFillSkipsABoundedNumberOfUpdates(t *testing.T) {
 	if got := q.fill(nil, 60, 3, ""); len(got) != 50 {
 		t.Errorf("filled %d bytes, want 50", len(got))
 	}
-	if q.len() != skipLimit+2 {
-		t.Errorf("%d updates left, want %d", q.len(), skipLimit+2)
+	if q.len() != maxSkippedUpdates+2 {
+		t.Errorf("%d updates left, want %d", q.len(), maxSkippedUpdates+2)
 	}
 }
 
 // checkQueue verifies the queue's counters and limits against its contents.
 func checkQueue(t *testing.T, q *queue) {
 	t.Helper()
-	bytes, superseded, kept := 0, 0, 0
+	bytes, superseded, current := 0, 0, 0
 	for _, tier := range q.tiers {
 		for _, u := range tier {
 			if u.data == nil {
@@ -136,14 +136,14 @@ func checkQueue(t *testing.T, q *queue) {
 				continue
 			}
 			bytes += len(u.data)
-			kept++
+			current++
 		}
 	}
-	if bytes != q.bytes || superseded != q.superseded || kept != q.len() {
-		t.Fatalf("tiers hold %d updates (%d bytes) and %d superseded, but the counters are %d, %d and %d", kept, bytes, superseded, q.len(), q.bytes, q.superseded)
+	if bytes != q.bytes || superseded != q.superseded || current != q.len() {
+		t.Fatalf("tiers hold %d updates (%d bytes) and %d superseded, but the counters are %d, %d and %d", current, bytes, superseded, q.len(), q.bytes, q.superseded)
 	}
 	if q.len() > q.maxLen || bytes > q.maxBytes || superseded > maxSuperseded+q.len()+1 {
-		t.Fatalf("queue exceeds its limits: %d updates (%d bytes), %d superseded", kept, bytes, superseded)
+		t.Fatalf("queue exceeds its limits: %d updates (%d bytes), %d superseded", current, bytes, superseded)
 	}
 }
 

@@ -32,12 +32,12 @@ const maxJoins = 16
 // pool the first response omits the other members, so that when thousands of members
 // start concurrently, the host sends each of them the full list only once.
 type join struct {
-	addr      netip.AddrPort
-	due       time.Duration // deadline for the duplicate's ack, or Never if none is pending
-	seq       sequence      // sequence number of the ping to the duplicate
-	duplicate ConflictError // the error to report if the duplicate acks
-	members   []section     // the host's first response, held until it can be merged
-	pushed    bool          // whether the second exchange has started
+	addr          netip.AddrPort
+	ackDeadline   time.Duration // deadline for the duplicate's ack, or Never if none is pending
+	seq           sequence      // sequence number of the ping to the duplicate
+	duplicate     ConflictError // the error to report if the duplicate acks
+	firstResponse []section     // the host's first response, held until it can be merged
+	statePushed   bool          // whether the second exchange has started
 }
 
 var errLeaving = errors.New("this member is leaving")
@@ -48,7 +48,7 @@ var errLeaving = errors.New("this member is leaving")
 func (p *Pool) Join(now time.Duration, addr netip.AddrPort) {
 	p.setNow(now)
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
-	j := &join{addr: addr, due: Never}
+	j := &join{addr: addr, ackDeadline: Never}
 	switch {
 	case p.departure.started:
 		p.finishJoin(j, errLeaving)
@@ -62,7 +62,7 @@ func (p *Pool) Join(now time.Duration, addr netip.AddrPort) {
 
 // startJoinExchange starts one of the two exchanges of a join.
 func (p *Pool) startJoinExchange(j *join, body []byte) {
-	x := exchange{purpose: forJoin, join: j, due: p.now + p.cfg.TCPTimeout}
+	x := exchange{purpose: forJoin, join: j, deadline: p.now + p.cfg.TCPTimeout}
 	if !p.startExchange(x, j.addr, body) {
 		p.finishJoin(j, errBusy)
 	}
@@ -94,7 +94,7 @@ func (p *Pool) handleJoinReply(j *join, sections []section, err error) {
 		p.finishJoin(j, &ConflictError{Name: p.self.Name, ID: string(n.ID), Addr: n.Addr, Holder: string(n.Name)})
 	case sections[0].kind != kindMembers:
 		p.finishJoin(j, errUnexpectedReply)
-	case j.pushed:
+	case j.statePushed:
 		p.merge(sections)
 		p.finishJoin(j, nil)
 	default:
@@ -102,7 +102,7 @@ func (p *Pool) handleJoinReply(j *join, sections []section, err error) {
 			p.finishJoin(j, err)
 			return
 		}
-		j.members = sections
+		j.firstResponse = sections
 		p.checkDuplicate(j)
 	}
 }
@@ -118,30 +118,30 @@ func (p *Pool) checkDuplicate(j *join) {
 		return
 	}
 	traceDuplicateFound.Hit()
-	p.duplicates = 1
+	p.duplicateSightings = 1
 	j.duplicate = ConflictError{Name: p.self.Name, ID: p.self.ID, Addr: r.Addr, Holder: string(r.Name)}
 	j.seq = p.nextSeq()
-	j.due = p.now + p.cfg.ProbeTimeout
+	j.ackDeadline = p.now + p.cfg.ProbeTimeout
 	p.send(r.Addr, appendPing(nil, j.seq, j.duplicate.Holder))
 }
 
 // findDuplicate returns the record that lists this node as alive at another address, or
 // nil if there is none. A match by name takes precedence over a match by ID.
 func (j *join) findDuplicate(self *member) *record {
-	if r := j.find(func(r *record) bool { return string(r.Name) == self.Name }); r != nil && r.isLiveElsewhere(self) {
+	if r := j.findRecord(func(r *record) bool { return string(r.Name) == self.Name }); r != nil && r.isLiveElsewhere(self) {
 		return r
 	}
-	return j.find(func(r *record) bool { return string(r.ID) == self.ID && r.isLiveElsewhere(self) })
+	return j.findRecord(func(r *record) bool { return string(r.ID) == self.ID && r.isLiveElsewhere(self) })
 }
 
 func (r *record) isLiveElsewhere(self *member) bool { return r.state.Live() && r.Addr != self.Addr }
 
-// find returns the first record in the host's response that satisfies match, or nil if
+// findRecord returns the first record in the host's response that satisfies match, or nil if
 // there is none.
-func (j *join) find(match func(*record) bool) *record {
-	for i := range j.members {
-		for k := range j.members[i].records {
-			if r := &j.members[i].records[k]; match(r) {
+func (j *join) findRecord(match func(*record) bool) *record {
+	for i := range j.firstResponse {
+		for k := range j.firstResponse[i].records {
+			if r := &j.firstResponse[i].records[k]; match(r) {
 				return r
 			}
 		}
@@ -165,7 +165,7 @@ func (p *Pool) handleDuplicateAck(seq sequence) bool {
 // ping seq, or nil if there is none.
 func (p *Pool) joinAwaitingAck(seq sequence) *join {
 	for _, j := range p.joins {
-		if j.due != Never && j.seq == seq {
+		if j.ackDeadline != Never && j.seq == seq {
 			return j
 		}
 	}
@@ -175,8 +175,8 @@ func (p *Pool) joinAwaitingAck(seq sequence) *join {
 // tickJoins resumes a join whose ping to a possible duplicate has timed out.
 func (p *Pool) tickJoins() {
 	for _, j := range p.joins {
-		if p.now >= j.due {
-			j.due = Never
+		if p.now >= j.ackDeadline {
+			j.ackDeadline = Never
 			p.pushJoinState(j)
 			return // p.joins may have changed; other expired joins remain due
 		}
@@ -187,7 +187,7 @@ func (p *Pool) tickJoins() {
 // this member to the host. It first raises this member's incarnation above the one that
 // the pool has on record.
 func (p *Pool) pushJoinState(j *join) {
-	r := j.find(func(r *record) bool { return string(r.Name) == p.self.Name })
+	r := j.findRecord(func(r *record) bool { return string(r.Name) == p.self.Name })
 	if r != nil && r.incarnation >= p.self.Incarnation && !(r.state == Alive && p.self.matchesClaim(r.claim)) {
 		traceJoinRaisesIncarnation.Hit()
 		p.self.Incarnation = r.incarnation + 1
@@ -195,8 +195,8 @@ func (p *Pool) pushJoinState(j *join) {
 			p.emitEvent(Returned, p.self)
 		}
 	}
-	p.merge(j.members)
-	j.members, j.pushed = nil, true
+	p.merge(j.firstResponse)
+	j.firstResponse, j.statePushed = nil, true
 	p.announce()
 	p.startJoinExchange(j, p.encodeState())
 }
@@ -249,7 +249,7 @@ func (p *Pool) nameIsFree(m *member, n claim) bool {
 	case !m.conflictsWith(n):
 		return true // same node; the joiner runs its own duplicate check
 	case m.State == Dead:
-		return p.now-m.changed >= p.cfg.ReclaimAfter
+		return p.now-m.stateChangedAt >= p.cfg.ReclaimAfter
 	}
 	return m.State.Gone()
 }

@@ -9,14 +9,14 @@ import (
 
 // A departure tracks this member's own Leave.
 type departure struct {
-	started bool
-	until   time.Duration // when to stop waiting for the departure to be gossiped
-	done    bool          // Effects.Left has been set; the Pool is inactive
+	started   bool
+	timeoutAt time.Duration // when to stop waiting for the departure to be gossiped
+	done      bool          // Effects.Left has been set; the Pool is inactive
 }
 
 func (d *departure) deadline() time.Duration {
 	if d.started && !d.done {
-		return d.until
+		return d.timeoutAt
 	}
 	return Never
 }
@@ -30,12 +30,12 @@ func (p *Pool) Leave(now time.Duration) {
 	if p.departure.started {
 		return
 	}
-	p.departure = departure{started: true, until: p.now + p.cfg.LeaveTimeout}
+	p.departure = departure{started: true, timeoutAt: p.now + p.cfg.LeaveTimeout}
 	p.probe = nil
-	p.self.State, p.self.changed = Left, p.now
+	p.self.State, p.self.stateChangedAt = Left, p.now
 	p.trace(traceLeave, p.self.Incarnation)
 	p.announce()
-	if len(p.members.pick(p.cfg.Rand, 1, p.isGossipTarget)) == 0 {
+	if len(p.members.pickRandom(p.cfg.Rand, 1, p.isGossipTarget)) == 0 {
 		traceLeaveAlone.Hit()
 		p.queue.clear()
 	}
@@ -46,7 +46,7 @@ func (p *Pool) Leave(now time.Duration) {
 // has expired.
 func (p *Pool) tickLeave() {
 	d := &p.departure
-	if !d.started || d.done || p.queue.has(p.self.Name) && p.now < d.until {
+	if !d.started || d.done || p.queue.has(p.self.Name) && p.now < d.timeoutAt {
 		return
 	}
 	d.done = true

@@ -40,7 +40,7 @@ func TestMinSuspicionTimeoutGrowsLogarithmically(t *testing.T) {
 
 // lifeguard IV-B: each accuser counts once, and at most K confirmations count.
 func TestConfirmationCountsOncePerAccuser(t *testing.T) {
-	s := &suspicion{min: time.Second, max: 10 * time.Second, k: 3, accusers: []string{"a"}}
+	s := &suspicion{min: time.Second, max: 10 * time.Second, neededConfirmations: 3, accusers: []string{"a"}}
 	for i, c := range []struct {
 		accuser string
 		counts  bool
@@ -49,14 +49,14 @@ func TestConfirmationCountsOncePerAccuser(t *testing.T) {
 			t.Errorf("step %d: confirm(%s) = %v, want %v", i, c.accuser, got, c.counts)
 		}
 	}
-	if s.due() != time.Second {
-		t.Errorf("due() = %v, want the minimum timeout", s.due())
+	if s.expiresAt() != time.Second {
+		t.Errorf("due() = %v, want the minimum timeout", s.expiresAt())
 	}
 }
 
 // lifeguard IV-A: the local health multiplier stays in 0..8, and the probe interval and
 // timeout are scaled by the multiplier plus one.
-func TestLocalHealthMultiplierStaysInItsBounds(t *testing.T) {
+func TestLocalHealthMultiplierIsBounded(t *testing.T) {
 	a := awareness{max: 8}
 	a.add(-1)
 	if a.score != 0 || a.scale(time.Second) != time.Second {
@@ -72,10 +72,10 @@ func TestLocalHealthMultiplierStaysInItsBounds(t *testing.T) {
 
 // lifeguard IV-A: a failed probe adds 1 to the multiplier, or 2 if a nack is missing. A
 // refutation adds 1, and a successful probe subtracts 1.
-func TestEventsThatMoveTheLocalHealthMultiplier(t *testing.T) {
-	g := newCluster(t, 1)
-	g.startConverged(3)
-	p := g.node("n1").pool
+func TestLocalHealthMultiplierAdjustments(t *testing.T) {
+	cl := newCluster(t, 1)
+	cl.startConverged(3)
+	p := cl.node("n1").pool
 	m := p.members.byName["n2"]
 	for _, c := range []struct {
 		name string
@@ -104,22 +104,22 @@ func TestStalledMembersCauseFewFalsePositives(t *testing.T) {
 	testdepth.SkipIfShort(t, "it compares many runs of 32 members")
 	falsePositives := func(disable Disable) (count int) {
 		for seed := range uint64(3) {
-			g := newCluster(t, seed)
-			g.conf = func(c *Config) {
+			cl := newCluster(t, seed)
+			cl.configure = func(c *Config) {
 				c.Disable = disable
 				c.Disable.StreamProbe = true
 				c.SuspicionMult = 5
 			}
-			g.startConverged(32)
-			for i, n := range g.nodes[:4] {
-				n.stall = stall{12 * time.Second, time.Millisecond, g.now + time.Duration(i)*100*time.Millisecond}
+			cl.startConverged(32)
+			for i, n := range cl.nodes[:4] {
+				n.stall = stall{12 * time.Second, time.Millisecond, cl.now + time.Duration(i)*100*time.Millisecond}
 			}
-			g.onEvent = func(_ *node, e Event) {
-				if e.Kind == Failed && g.node(e.Member.Name).stall.blocked == 0 {
+			cl.onEvent = func(_ *node, e Event) {
+				if e.Kind == Failed && cl.node(e.Member.Name).stall.pauseFor == 0 {
 					count++
 				}
 			}
-			g.run(100 * time.Second)
+			cl.run(100 * time.Second)
 		}
 		return count
 	}
@@ -138,22 +138,22 @@ func TestLifeguardDetectsFailureNearlyAsFastAsSWIM(t *testing.T) {
 	latency := func(disable Disable) time.Duration {
 		var total time.Duration
 		for seed := range uint64(10) {
-			g := newCluster(t, seed)
-			g.conf = func(c *Config) { c.Disable = disable; c.SuspicionMult = 5 }
-			g.startConverged(32)
-			g.run(10 * time.Second)
+			cl := newCluster(t, seed)
+			cl.configure = func(c *Config) { c.Disable = disable; c.SuspicionMult = 5 }
+			cl.startConverged(32)
+			cl.run(10 * time.Second)
 			failed := 0
-			g.onEvent = func(_ *node, e Event) {
+			cl.onEvent = func(_ *node, e Event) {
 				if e.Kind == Failed {
 					failed++
 				}
 			}
-			g.nodes[9].up = false
-			crashed := g.now
-			if !g.runUntil(2*time.Minute, func() bool { return failed == 31 }) {
+			cl.nodes[9].up = false
+			crashedAt := cl.now
+			if !cl.runUntil(2*time.Minute, func() bool { return failed == 31 }) {
 				t.Fatalf("seed %d: %d members detected the failure, want 31", seed, failed)
 			}
-			total += g.now - crashed
+			total += cl.now - crashedAt
 		}
 		return total / 10
 	}

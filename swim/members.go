@@ -12,10 +12,10 @@ import (
 // thousands of members.
 type member struct {
 	*description
-	Incarnation Incarnation
-	changed     time.Duration
-	suspicion   *suspicion // non-nil if and only if State is Suspect
-	State       State
+	Incarnation    Incarnation
+	stateChangedAt time.Duration
+	suspicion      *suspicion // non-nil if and only if State is Suspect
+	State          State
 }
 
 // toMember converts m to the exported Member type.
@@ -53,17 +53,17 @@ type members struct {
 // includes the seconds since each member failed or left.
 const encodedTTL = time.Second
 
-// records returns the push-pull encoding of the ring.
-func (s *members) records(now time.Duration) []byte {
-	s.expire(now)
+// encodedRecords returns the push-pull encoding of the ring.
+func (s *members) encodedRecords(now time.Duration) []byte {
+	s.expireCache(now)
 	if s.encoded == nil {
 		s.encoded, s.encodedAt = encodeRecords(s.ring, now), now
 	}
 	return s.encoded
 }
 
-// expire drops the encoded ring when it is too old.
-func (s *members) expire(now time.Duration) {
+// expireCache drops the encoded ring when it is too old.
+func (s *members) expireCache(now time.Duration) {
 	if now-s.encodedAt >= encodedTTL {
 		s.encoded = nil
 	}
@@ -83,8 +83,8 @@ func (s *members) insert(m *member, rng *rand.Rand) {
 	}
 }
 
-// advance returns the next live member to probe, or nil if there is none.
-func (s *members) advance(rng *rand.Rand) *member {
+// nextProbeTarget returns the next live member to probe, or nil if there is none.
+func (s *members) nextProbeTarget(rng *rand.Rand) *member {
 	for range 2 * len(s.ring) {
 		if s.next >= len(s.ring) {
 			s.next, s.encoded = 0, nil
@@ -99,9 +99,9 @@ func (s *members) advance(rng *rand.Rand) *member {
 	return nil
 }
 
-// pick returns k distinct random members that satisfy eligible, or all such members if
+// pickRandom returns k distinct random members that satisfy eligible, or all such members if
 // there are fewer than k.
-func (s *members) pick(rng *rand.Rand, k int, eligible func(*member) bool) []*member {
+func (s *members) pickRandom(rng *rand.Rand, k int, eligible func(*member) bool) []*member {
 	var picked []*member
 	n := len(s.ring)
 	consider := func(m *member) {
@@ -142,8 +142,8 @@ func (s *members) remove(shouldRemove func(*member) bool) []*member {
 	return removed
 }
 
-// set changes the state and incarnation of m and updates the live count.
-func (s *members) set(m *member, st versionedState, now time.Duration) {
+// setState changes the state and incarnation of m and updates the live count.
+func (s *members) setState(m *member, st versionedState, now time.Duration) {
 	s.encoded = nil
 	if m.State.Live() && !st.state.Live() {
 		s.live--
@@ -152,14 +152,14 @@ func (s *members) set(m *member, st versionedState, now time.Duration) {
 		s.live++
 	}
 	if m.State != st.state {
-		m.changed = now
+		m.stateChangedAt = now
 	}
 	m.State, m.Incarnation = st.state, st.incarnation
 }
 
 // scheduleReap ensures that m is reaped once ReapAfter has elapsed.
 func (p *Pool) scheduleReap(m *member) {
-	p.timers.reap = min(p.timers.reap, m.changed+p.cfg.ReapAfter)
+	p.timers.reap = min(p.timers.reap, m.stateChangedAt+p.cfg.ReapAfter)
 }
 
 // tickReap removes members that failed or left at least ReapAfter ago.
@@ -172,7 +172,7 @@ func (p *Pool) tickReap() {
 		if m.State.Live() {
 			return false
 		}
-		if p.now-m.changed >= p.cfg.ReapAfter {
+		if p.now-m.stateChangedAt >= p.cfg.ReapAfter {
 			return true
 		}
 		p.scheduleReap(m)
@@ -181,7 +181,7 @@ func (p *Pool) tickReap() {
 	for _, m := range reaped {
 		p.queue.drop(m.Name)
 		p.coordinates.Forget(m.Name)
-		p.trace(traceMemberReaped, m, m.State, m.changed)
+		p.trace(traceMemberReaped, m, m.State, m.stateChangedAt)
 		if m.State != Pruned { // pruned members are already unlisted
 			p.emitEvent(Reaped, m)
 		}
@@ -196,18 +196,18 @@ type description struct {
 	Addr netip.AddrPort
 	Tags map[string]string
 	Protocols
-	tags string // the encoded tags
+	encodedTags string // the encoded tags
 }
 
 func newDescription(c claim) *description {
 	tags := string(c.Tags)
 	return &description{
 		Name: string(c.Name), ID: string(c.ID), Addr: c.Addr,
-		Tags: decodeTags(tags), Protocols: c.Protocols, tags: tags,
+		Tags: decodeTags(tags), Protocols: c.Protocols, encodedTags: tags,
 	}
 }
 
-// equals reports whether the Alive claim c has the same description as d.
-func (d *description) equals(c claim) bool {
-	return d.ID == string(c.ID) && d.Addr == c.Addr && d.Protocols == c.Protocols && d.tags == string(c.Tags)
+// matchesDescription reports whether the Alive claim c has the same description as d.
+func (d *description) matchesDescription(c claim) bool {
+	return d.ID == string(c.ID) && d.Addr == c.Addr && d.Protocols == c.Protocols && d.encodedTags == string(c.Tags)
 }

@@ -23,11 +23,11 @@ type Pool struct {
 	members  members
 	suspects suspects
 	queue    queue
-	events   events
+	events   eventState
 
 	detector
 	streams
-	identity
+	conflictTracker
 	timers    timers
 	departure departure
 
@@ -39,7 +39,7 @@ type Pool struct {
 // detector is the state of the failure detector.
 type detector struct {
 	health awareness
-	silence
+	isolationDetector
 	seq         sequence // sequence number of the last ping
 	probe       *probe   // the probe of the current protocol period, nil once it is acked
 	relays      []relay  // pings in flight on behalf of other members
@@ -48,22 +48,22 @@ type detector struct {
 
 // streams holds the in-flight exchanges and the joins that use them.
 type streams struct {
-	lastID    StreamID
-	exchanges []exchange
-	joins     []*join
+	lastStreamID StreamID
+	exchanges    []exchange
+	joins        []*join
 }
 
-// identity tracks other nodes that use a name or ID that is already taken.
-type identity struct {
-	duplicates int        // times another process was seen using this node's identity
-	conflicts  []conflict // recently reported conflicts
+// conflictTracker tracks other nodes that use a name or ID that is already taken.
+type conflictTracker struct {
+	duplicateSightings int        // times another process was seen using this node's identity
+	conflicts          []conflict // recently reported conflicts
 }
 
 // buffers are reused from call to call.
 type buffers struct {
-	inbox   []section // sections of the incoming datagram
-	scratch []byte    // the outgoing datagram
-	accused bool      // whether the incoming datagram claims that this member is not alive
+	inbox       []section // sections of the incoming datagram
+	scratch     []byte    // the outgoing datagram
+	selfAccused bool      // whether the incoming datagram claims that this member is not alive
 }
 
 // timers holds the next deadline of each periodic task, or Never.
@@ -86,18 +86,18 @@ func New(now time.Duration, cfg Config) (*Pool, error) {
 		description: &description{
 			Name: cfg.Name, ID: cfg.ID,
 			Addr: netip.AddrPortFrom(cfg.Addr.Addr().Unmap(), cfg.Addr.Port()),
-			Tags: decodeTags(tags), Protocols: supported, tags: tags,
+			Tags: decodeTags(tags), Protocols: supportedProtocols, encodedTags: tags,
 		},
-		Incarnation: cfg.Incarnation, changed: now,
+		Incarnation: cfg.Incarnation, stateChangedAt: now,
 	}
 	p.queue = newQueue(maxQueue, maxQueueBytes)
 	p.events.queue = newQueue(maxEventQueue, maxEventQueueBytes)
 	p.members.byName = map[string]*member{cfg.Name: p.self}
 	p.members.live = 1
 	p.health.max = cfg.AwarenessMax
-	p.suspects.due = Never
+	p.suspects.nextActionAt = Never
 	p.seq = sequence(cfg.Rand.Uint32())
-	p.coordinates = newCoordinates(p.seq)
+	p.coordinates = newCoordinateClient(p.seq)
 	p.timers = timers{
 		probe:     p.randomDeadline(cfg.ProbeInterval),
 		gossip:    Never,
@@ -120,20 +120,20 @@ func (p *Pool) Deadline() time.Duration {
 		return Never
 	}
 	t := &p.timers
-	due := min(t.probe, t.gossip, t.pushPull, t.reconnect, t.reap, p.suspects.due, p.departure.deadline())
+	deadline := min(t.probe, t.gossip, t.pushPull, t.reconnect, t.reap, p.suspects.nextActionAt, p.departure.deadline())
 	if p.probe != nil {
-		due = min(due, p.probe.deadline())
+		deadline = min(deadline, p.probe.deadline())
 	}
 	for i := range p.relays {
-		due = min(due, p.relays[i].due)
+		deadline = min(deadline, p.relays[i].deadline)
 	}
 	for i := range p.exchanges {
-		due = min(due, p.exchanges[i].due)
+		deadline = min(deadline, p.exchanges[i].deadline)
 	}
 	for _, j := range p.joins {
-		due = min(due, j.due)
+		deadline = min(deadline, j.ackDeadline)
 	}
-	return due
+	return deadline
 }
 
 // Tick runs the tasks that are due at now. It may be called at any time.
@@ -171,7 +171,7 @@ func (p *Pool) Packet(now time.Duration, from netip.AddrPort, b []byte) {
 		return
 	}
 	p.recordContact()
-	p.accused = false
+	p.selfAccused = false
 	for i := range sections {
 		p.handleSection(from, &sections[i])
 	}
@@ -210,7 +210,7 @@ func (p *Pool) respond(from netip.AddrPort, sections []section) {
 			return // one response per datagram: extra pings could be used to flood a forged address
 		}
 	}
-	if p.accused {
+	if p.selfAccused {
 		p.send(from, nil)
 	}
 }
@@ -247,8 +247,8 @@ func (p *Pool) sendExcept(to netip.AddrPort, control []byte, except string) {
 	b := appendHeader(p.scratch[:0], p.cfg.Label)
 	headerLen := len(b)
 	b = append(b, control...)
-	before, clock := len(b), p.events.appendClock(nil)
-	if b = p.queue.fill(b, p.cfg.PacketSize-len(clock), p.retransmitLimit(), except); len(b) > before {
+	controlEnd, clock := len(b), p.events.appendClock(nil)
+	if b = p.queue.fill(b, p.cfg.PacketSize-len(clock), p.retransmitLimit(), except); len(b) > controlEnd {
 		b = append(b, clock...)
 	}
 	b = p.events.queue.fill(b, p.cfg.PacketSize, p.retransmitLimit(), "")
@@ -334,11 +334,11 @@ func (p *Pool) SetTags(now time.Duration, tags map[string]string) error {
 	if err != nil {
 		return err
 	}
-	if encoded == p.self.tags || p.departure.started {
+	if encoded == p.self.encodedTags || p.departure.started {
 		return nil
 	}
 	d := *p.self.description
-	d.Tags, d.tags = decodeTags(encoded), encoded
+	d.Tags, d.encodedTags = decodeTags(encoded), encoded
 	p.self.description = &d
 	p.self.Incarnation++
 	p.announce()

@@ -45,7 +45,7 @@ func TestInvalidConfigIsRejected(t *testing.T) {
 }
 
 // Beyond 32 members, each doubling of the pool adds one interval.
-func TestPushPullIntervalGrowsWithTheLogarithm(t *testing.T) {
+func TestPushPullIntervalGrowsLogarithmically(t *testing.T) {
 	for n, want := range map[int]time.Duration{1: 1, 32: 1, 33: 2, 64: 2, 65: 3, 128: 3, 1024: 6, 1025: 7} {
 		if got := scalePushPullInterval(time.Second, n); got != want*time.Second {
 			t.Errorf("n = %d: interval = %v, want %v s", n, got, int(want))
@@ -72,13 +72,13 @@ func TestRelaysAndExchangesAreBounded(t *testing.T) {
 		t.Errorf("got %d pending joins and %d rejected (%v), want maxJoins and 5 with errBusy", len(p.joins), len(e.Joins), e.Joins)
 	}
 	for range maxExchanges {
-		p.startExchange(exchange{purpose: forPushPull, due: Never}, m.Addr, p.encodeState())
+		p.startExchange(exchange{purpose: forPushPull, deadline: Never}, m.Addr, p.encodeState())
 	}
 	if len(p.exchanges) != maxExchanges {
 		t.Errorf("got %d exchanges, want maxExchanges", len(p.exchanges))
 	}
 	for i := range 3 * maxConflicts {
-		rival := &member{description: &description{Name: "db-1", ID: fmt.Sprint(i), Protocols: supported, Addr: hostAddr(50 + i)}, Incarnation: 9}
+		rival := &member{description: &description{Name: "db-1", ID: fmt.Sprint(i), Protocols: supportedProtocols, Addr: hostAddr(50 + i)}, Incarnation: 9}
 		p.Packet(3, hostAddr(2), buildMessage(appendClaim(nil, rival, "")))
 	}
 	if len(p.conflicts) > maxConflicts {
@@ -110,7 +110,7 @@ func TestRelaysAndExchangesTimeOut(t *testing.T) {
 	}
 }
 
-func TestAckCountsOnlyForItsOwnPing(t *testing.T) {
+func TestAckMustMatchSequenceNumber(t *testing.T) {
 	p := newTestPool(t)
 	for p.probe == nil {
 		p.Tick(p.Deadline())
@@ -123,7 +123,7 @@ func TestAckCountsOnlyForItsOwnPing(t *testing.T) {
 		}
 	}
 	p.Tick(p.probe.indirectAt) // start the stream probe
-	stream := p.lastID
+	stream := p.lastStreamID
 	p.StreamReply(p.now, stream, buildMessage(appendAck(nil, kindAck, seq+1, nil)), nil)
 	if p.probe == nil {
 		t.Fatal("a stream ack with another sequence number completed the probe")
@@ -154,9 +154,9 @@ func declareDead(t *testing.T, p *Pool, dead *member) {
 // later or has stale state for it.
 func TestPushPullNeverResurrects(t *testing.T) {
 	p := newTestPool(t)
-	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Dead, changed: 0}
+	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}, State: Dead, stateChangedAt: 0}
 	declareDead(t, p, dead)
-	alive := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}}
+	alive := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}}
 	if _, err := p.StreamRequest(p.now, hostAddr(3), pushPullMessage(alive, p.now)); err != nil {
 		t.Fatal(err)
 	}
@@ -169,14 +169,14 @@ func TestPushPullNeverResurrects(t *testing.T) {
 	if _, known := p.Member("db-1"); known {
 		t.Fatal("member was not reaped after ReapAfter")
 	}
-	dead.changed = later - p.cfg.ReapAfter + time.Second // the peer declared it dead later
+	dead.stateChangedAt = later - p.cfg.ReapAfter + time.Second // the peer declared it dead later
 	if _, err := p.StreamRequest(later, hostAddr(3), pushPullMessage(dead, later)); err != nil {
 		t.Fatal(err)
 	}
 	if m, known := p.Member("db-1"); known {
 		t.Errorf("reaped member was relearned as %v", m.State)
 	}
-	dead.changed = later - time.Hour // recent enough to be learned
+	dead.stateChangedAt = later - time.Hour // recent enough to be learned
 	if _, err := p.StreamRequest(later, hostAddr(3), pushPullMessage(dead, later)); err != nil {
 		t.Fatal(err)
 	}
@@ -190,9 +190,9 @@ func TestPushPullNeverResurrects(t *testing.T) {
 }
 
 // A Dead record in a push-pull only starts a suspicion.
-func TestDeathInAPushPullStartsASuspicion(t *testing.T) {
+func TestDeadRecordInPushPullStartsSuspicion(t *testing.T) {
 	p := newTestPool(t)
-	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Dead}
+	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}, State: Dead}
 	if _, err := p.StreamRequest(1, hostAddr(3), pushPullMessage(dead, 1)); err != nil {
 		t.Fatal(err)
 	}
@@ -203,9 +203,9 @@ func TestDeathInAPushPullStartsASuspicion(t *testing.T) {
 
 // A suspicion still has one accuser after many members have passed it on by
 // push-pull.
-func TestPushPullDoesNotConfirmASuspicion(t *testing.T) {
+func TestPushPullDoesNotConfirmSuspicion(t *testing.T) {
 	p := newTestPool(t)
-	suspect := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Suspect, suspicion: &suspicion{accusers: []string{"x"}}}
+	suspect := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}, State: Suspect, suspicion: &suspicion{accusers: []string{"x"}}}
 	for range 5 {
 		if _, err := p.StreamRequest(1, hostAddr(3), pushPullMessage(suspect, 1)); err != nil {
 			t.Fatal(err)
@@ -219,8 +219,8 @@ func TestPushPullDoesNotConfirmASuspicion(t *testing.T) {
 // A member with no peers leaves immediately. If the departure cannot be gossiped, Leave
 // completes after LeaveTimeout. The Pool is inactive afterward.
 func TestLeaveCompletesInTime(t *testing.T) {
-	g := newCluster(t, 1)
-	alone := g.start("alone", "x", 1)
+	cl := newCluster(t, 1)
+	alone := cl.start("alone", "x", 1)
 	alone.pool.Leave(0)
 	if e := alone.pool.Effects(); !e.Left {
 		t.Error("a member with no peers did not leave immediately")
@@ -230,9 +230,9 @@ func TestLeaveCompletesInTime(t *testing.T) {
 	p.Leave(time.Second)
 	p.Join(time.Second, hostAddr(9))
 	for left := false; !left; left = p.Effects().Left {
-		due := p.Deadline()
-		if p.Tick(due); p.now > time.Second+p.cfg.LeaveTimeout || p.Deadline() == due {
-			t.Fatalf("Leave did not complete in time: now %v, deadline %v", p.now, due)
+		deadline := p.Deadline()
+		if p.Tick(deadline); p.now > time.Second+p.cfg.LeaveTimeout || p.Deadline() == deadline {
+			t.Fatalf("Leave did not complete in time: now %v, deadline %v", p.now, deadline)
 		}
 	}
 	p.Packet(p.now, hostAddr(2), buildMessage(appendPing(nil, 1, "web-1")))
@@ -266,13 +266,13 @@ func TestDatagramWithManyPingsGetsOneAck(t *testing.T) {
 }
 
 // A call with an earlier time does not move the Pool's clock backward.
-func TestTimeDoesNotGoBackwards(t *testing.T) {
+func TestTimeDoesNotGoBackward(t *testing.T) {
 	p := newTestPool(t)
 	p.Tick(time.Minute)
-	due := p.Deadline()
+	deadline := p.Deadline()
 	p.Tick(time.Second)
-	if p.now != time.Minute || p.Deadline() != due {
-		t.Errorf("now %v, deadline %v, want %v, %v", p.now, p.Deadline(), time.Minute, due)
+	if p.now != time.Minute || p.Deadline() != deadline {
+		t.Errorf("now %v, deadline %v, want %v, %v", p.now, p.Deadline(), time.Minute, deadline)
 	}
 }
 
@@ -295,9 +295,9 @@ func TestPingForAnotherNameIsNotAcked(t *testing.T) {
 
 // ReapAfter is measured from when a member was first marked dead locally, even if later
 // incarnations are also declared dead.
-func TestReapAfterCountsFromTheFirstDeath(t *testing.T) {
+func TestReapAfterCountsFromFirstFailure(t *testing.T) {
 	p := newTestPool(t)
-	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Dead}
+	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}, State: Dead}
 	declareDead(t, p, dead)
 	diedAt := p.now
 	for i := range Incarnation(3) {
@@ -313,18 +313,18 @@ func TestReapAfterCountsFromTheFirstDeath(t *testing.T) {
 // A member with no peers discards its queued updates, because any member that joins
 // receives the full state. Updates about a reaped member are discarded too.
 func TestUnneededUpdatesAreDropped(t *testing.T) {
-	g := newCluster(t, 1)
-	alone := g.start("alone", "x", 1)
+	cl := newCluster(t, 1)
+	alone := cl.start("alone", "x", 1)
 	if err := alone.pool.SetTags(0, map[string]string{"a": "b"}); err != nil {
 		t.Fatal(err)
 	}
-	g.applyEffects(alone)
-	g.run(time.Second)
+	cl.applyEffects(alone)
+	cl.run(time.Second)
 	if p := alone.pool; p.queue.len() > 0 || p.timers.gossip != Never {
 		t.Errorf("%d updates queued, gossip due at %v; want 0, Never", p.queue.len(), p.timers.gossip)
 	}
 	p := newTestPool(t)
-	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Dead}
+	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}, State: Dead}
 	declareDead(t, p, dead)
 	p.now += p.cfg.ReapAfter
 	p.tickReap()
@@ -372,7 +372,7 @@ func TestCorruptMessagesAreHarmless(t *testing.T) {
 			p.StreamRequest(now, hostAddr(9), b)
 		case 2:
 			p.Join(now, hostAddr(2))
-			p.StreamReply(now, p.lastID, b, nil)
+			p.StreamReply(now, p.lastStreamID, b, nil)
 		}
 		p.Tick(now)
 		p.Effects()
@@ -390,10 +390,10 @@ const corruptionRounds = 20_000
 // A machine whose disk was replaced restarts with a new ID at incarnation 0. It is
 // accepted even though the previous node died at a higher incarnation, because
 // incarnations of different nodes are not comparable.
-func TestNewNodeAtTheAddressOfADeadOneIsAccepted(t *testing.T) {
+func TestNewNodeMayReuseDeadNodeAddress(t *testing.T) {
 	p := newTestPool(t)
 	newMember := func(id string, incarnation Incarnation, state State) *member {
-		return &member{description: &description{Name: "db-1", ID: id, Protocols: supported, Addr: hostAddr(2)}, State: state, Incarnation: incarnation}
+		return &member{description: &description{Name: "db-1", ID: id, Protocols: supportedProtocols, Addr: hostAddr(2)}, State: state, Incarnation: incarnation}
 	}
 	p.Packet(0, hostAddr(3), buildMessage(appendClaim(nil, newMember("aa", 3, Alive), "")))
 	declareDead(t, p, newMember("aa", 3, Dead))
@@ -411,9 +411,9 @@ func TestNewNodeAtTheAddressOfADeadOneIsAccepted(t *testing.T) {
 // full member list twice. The first response therefore contains only the members with
 // the joiner's name or ID.
 func TestLargePoolSendsMemberListToJoinerOnce(t *testing.T) {
-	g := newCluster(t, 1)
-	g.startConverged(largePoolSize + 2)
-	host, rejoiner := g.nodes[0].pool, g.nodes[largePoolSize].pool.self
+	cl := newCluster(t, 1)
+	cl.startConverged(largePoolSize + 2)
+	host, rejoiner := cl.nodes[0].pool, cl.nodes[largePoolSize].pool.self
 	fullSize := len(host.encodeState())
 	if n := len(host.handleJoinRequest(claim{Name: []byte("new"), ID: []byte("new"), Addr: hostAddr(200)})); n > fullSize/50 {
 		t.Errorf("first response is %d bytes, want at most 2%% of the full state (%d bytes)", n, fullSize)
@@ -422,9 +422,9 @@ func TestLargePoolSendsMemberListToJoinerOnce(t *testing.T) {
 	if err != nil || len(sections[0].records) != 2 || string(sections[0].records[1].Name) != rejoiner.Name {
 		t.Errorf("response to a rejoining member lacks its own record: %v", err)
 	}
-	late := g.start("late", "late", 200)
-	g.join(late, 1)
-	if !g.runUntil(time.Minute, g.converged) || late.pool.Alive() != largePoolSize+3 {
+	late := cl.start("late", "late", 200)
+	cl.join(late, 1)
+	if !cl.runUntil(time.Minute, cl.converged) || late.pool.Alive() != largePoolSize+3 {
 		t.Errorf("cluster did not converge; the new member knows %d members", late.pool.Alive())
 	}
 }

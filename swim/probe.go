@@ -21,14 +21,14 @@ import (
 type probe struct {
 	target     *member
 	seq        sequence
-	sent       time.Duration // when the direct ping was sent
+	sentAt     time.Duration // when the direct ping was sent
 	indirectAt time.Duration // when to send ping-reqs; Never once they are sent
 	end        time.Duration
 	pingReqs   int // number of ping-reqs sent
 	nacks      int // number of nacks received
 }
 
-func (b *probe) deadline() time.Duration { return min(b.indirectAt, b.end) }
+func (pr *probe) deadline() time.Duration { return min(pr.indirectAt, pr.end) }
 
 // nextSeq returns a sequence number for a new ping.
 func (p *Pool) nextSeq() sequence {
@@ -46,13 +46,13 @@ func (p *Pool) adjustHealth(delta int) {
 // tickProbe advances the current probe or starts the next protocol period, if either is
 // due.
 func (p *Pool) tickProbe() {
-	if b := p.probe; b != nil && p.now >= b.indirectAt {
-		b.indirectAt = Never
-		p.probeIndirectly(b)
+	if pr := p.probe; pr != nil && p.now >= pr.indirectAt {
+		pr.indirectAt = Never
+		p.probeIndirectly(pr)
 	}
-	if b := p.probe; b != nil && p.now >= b.end {
+	if pr := p.probe; pr != nil && p.now >= pr.end {
 		p.probe = nil
-		p.probeFailed(b)
+		p.probeFailed(pr)
 	}
 	if p.now >= p.timers.probe {
 		p.startProbe()
@@ -66,13 +66,13 @@ func (p *Pool) startProbe() {
 	if p.departure.started {
 		return
 	}
-	m := p.members.advance(p.cfg.Rand)
+	m := p.members.nextProbeTarget(p.cfg.Rand)
 	if m == nil {
 		return
 	}
 	p.stats.Probes.Sent++
 	p.probe = &probe{
-		target: m, seq: p.nextSeq(), sent: p.now,
+		target: m, seq: p.nextSeq(), sentAt: p.now,
 		indirectAt: p.now + p.health.scale(p.cfg.ProbeTimeout),
 		end:        p.now + period,
 	}
@@ -93,32 +93,32 @@ func (p *Pool) sendPing(m *member, seq sequence) {
 
 // probeIndirectly asks k other members to ping the target. It also pings the
 // target over a stream, which works where only datagrams are lost.
-func (p *Pool) probeIndirectly(b *probe) {
-	helpers := p.members.pick(p.cfg.Rand, p.cfg.IndirectChecks, func(m *member) bool {
-		return m.State == Alive && m != b.target
+func (p *Pool) probeIndirectly(pr *probe) {
+	helpers := p.members.pickRandom(p.cfg.Rand, p.cfg.IndirectChecks, func(m *member) bool {
+		return m.State == Alive && m != pr.target
 	})
 	for _, m := range helpers {
 		p.stats.Probes.Indirect++
-		p.send(m.Addr, appendPingReq(nil, b.seq, b.target, !p.cfg.Disable.Health))
+		p.send(m.Addr, appendPingReq(nil, pr.seq, pr.target, !p.cfg.Disable.Health))
 	}
-	b.pingReqs = len(helpers)
+	pr.pingReqs = len(helpers)
 	if !p.cfg.Disable.StreamProbe {
 		p.stats.Probes.Streams++
-		p.startExchange(exchange{purpose: forProbe, seq: b.seq, due: b.end}, b.target.Addr, appendPing(nil, b.seq, b.target.Name))
+		p.startExchange(exchange{purpose: forProbe, seq: pr.seq, deadline: pr.end}, pr.target.Addr, appendPing(nil, pr.seq, pr.target.Name))
 	}
 }
 
 // probeFailed handles a period that ended without an ack.
-func (p *Pool) probeFailed(b *probe) {
+func (p *Pool) probeFailed(pr *probe) {
 	p.stats.Probes.Failed++
-	p.isolated = p.isolated || p.lastContact < b.sent
+	p.isolated = p.isolated || p.lastContact < pr.sentAt
 	delta := 1
-	if b.nacks < b.pingReqs {
+	if pr.nacks < pr.pingReqs {
 		delta++ // some helpers did not respond either, so this member may be the slow one
 		traceMissingNacks.Hit()
 	}
 	p.adjustHealth(delta)
-	switch m := b.target; m.State {
+	switch m := pr.target; m.State {
 	case Alive:
 		p.markSuspect(m, m.Incarnation, p.self.Name)
 	case Suspect:
@@ -143,21 +143,21 @@ func (p *Pool) Ping(now time.Duration, name string) (PingID, error) {
 
 // handlePing acks a ping that is addressed to this member. A ping for another name was
 // meant for a previous owner of this address.
-func (p *Pool) handlePing(from netip.AddrPort, b *probeBody) {
-	if string(b.target) != p.self.Name {
+func (p *Pool) handlePing(from netip.AddrPort, ping *probeBody) {
+	if string(ping.target) != p.self.Name {
 		p.stats.Dropped.Misdirected++
 		return
 	}
-	if p.joinAwaitingAck(b.seq) != nil {
+	if p.joinAwaitingAck(ping.seq) != nil {
 		return // our own ping, looped back through our former address; see checkDuplicate
 	}
-	p.send(from, p.appendAccusation(appendAck(nil, kindAck, b.seq, p.encodedCoordinate()), from))
+	p.send(from, p.appendClaimAboutPinger(appendAck(nil, kindAck, ping.seq, p.encodedCoordinate()), from))
 }
 
-// appendAccusation appends a claim to an ack if this member believes that the pinger
+// appendClaimAboutPinger appends a claim to an ack if this member believes that the pinger
 // has failed or left, so that the pinger can refute immediately. Departed members
 // receive no gossip, so the pinger would otherwise find out much later.
-func (p *Pool) appendAccusation(control []byte, from netip.AddrPort) []byte {
+func (p *Pool) appendClaimAboutPinger(control []byte, from netip.AddrPort) []byte {
 	if p.members.live > len(p.members.ring) {
 		return control // fast path: all members are live
 	}
@@ -210,23 +210,23 @@ type relay struct {
 	originSeq   sequence // sequence number of the requester's probe
 	requester   netip.AddrPort
 	nackPending bool          // whether the requester wants a nack and has not been sent one
-	due         time.Duration // when to send the nack or, after that, to drop the relay
+	deadline    time.Duration // when to send the nack or, after that, to drop the relay
 }
 
 // handlePingReq pings the target of a ping-req.
-func (p *Pool) handlePingReq(requester netip.AddrPort, b *probeBody) {
+func (p *Pool) handlePingReq(requester netip.AddrPort, req *probeBody) {
 	if len(p.relays) >= maxRelays {
 		p.stats.Dropped.Full++
 		return
 	}
-	r := relay{seq: p.nextSeq(), originSeq: b.seq, requester: requester, nackPending: b.nack, due: p.now + p.cfg.ProbeInterval}
+	r := relay{seq: p.nextSeq(), originSeq: req.seq, requester: requester, nackPending: req.wantNack, deadline: p.now + p.cfg.ProbeInterval}
 	if r.nackPending {
 		// Send the nack early enough to reach the requester before its period ends.
-		r.due = p.now + p.cfg.ProbeTimeout*4/5
+		r.deadline = p.now + p.cfg.ProbeTimeout*4/5
 	}
 	p.relays = append(p.relays, r)
 	p.stats.Probes.Relayed++
-	p.send(b.addr, appendPing(nil, r.seq, string(b.target)))
+	p.send(req.addr, appendPing(nil, r.seq, string(req.target)))
 }
 
 // relayAck forwards an ack to the member that requested the ping. It returns false if
@@ -247,14 +247,14 @@ func (p *Pool) relayAck(seq sequence) bool {
 func (p *Pool) tickRelays() {
 	kept := p.relays[:0]
 	for _, r := range p.relays {
-		if p.now >= r.due {
+		if p.now >= r.deadline {
 			if !r.nackPending {
 				continue
 			}
 			traceNackSent.Hit()
 			p.send(r.requester, appendAck(nil, kindNack, r.originSeq, nil))
 			r.nackPending = false
-			r.due = p.now + p.cfg.ProbeInterval
+			r.deadline = p.now + p.cfg.ProbeInterval
 		}
 		kept = append(kept, r)
 	}

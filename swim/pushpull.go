@@ -25,7 +25,7 @@ func scalePushPullInterval(interval time.Duration, n int) time.Duration {
 // tickPushPull periodically exchanges full state with a random live member, and
 // occasionally with a failed one.
 func (p *Pool) tickPushPull() {
-	p.members.expire(p.now)
+	p.members.expireCache(p.now)
 	if p.now >= p.timers.pushPull {
 		p.timers.pushPull = p.now + scalePushPullInterval(p.cfg.PushPullInterval, p.members.live)
 		p.pushPull(func(m *member) bool { return m.State == Alive })
@@ -44,8 +44,8 @@ func (p *Pool) pushPull(eligible func(*member) bool) {
 	if p.departure.started {
 		return
 	}
-	for _, m := range p.members.pick(p.cfg.Rand, 1, eligible) {
-		p.startExchange(exchange{purpose: forPushPull, due: p.now + p.cfg.TCPTimeout}, m.Addr, p.encodeState())
+	for _, m := range p.members.pickRandom(p.cfg.Rand, 1, eligible) {
+		p.startExchange(exchange{purpose: forPushPull, deadline: p.now + p.cfg.TCPTimeout}, m.Addr, p.encodeState())
 	}
 }
 
@@ -69,31 +69,31 @@ func (p *Pool) shouldReconnect() bool {
 // encodeState encodes this member's full state: all members, starting with itself,
 // followed by the Lamport clock and the newest user events.
 func (p *Pool) encodeState() []byte {
-	return p.encodeStateWith(len(p.members.ring), p.members.records(p.now))
+	return p.encodeStateWith(len(p.members.ring), p.members.encodedRecords(p.now))
 }
 
 // encodeStateWith is like encodeState but includes only n peers, whose encoded records
 // are in others.
 func (p *Pool) encodeStateWith(n int, others []byte) []byte {
-	head := appendRecord(wire.AppendUvarint(nil, uint64(n+1)), p.self, p.now)
-	size := len(head) + len(others)
+	prefix := appendRecord(wire.AppendUvarint(nil, uint64(n+1)), p.self, p.now)
+	size := len(prefix) + len(others)
 	b := make([]byte, 0, 1+binary.MaxVarintLen64+size)
 	b = wire.AppendUvarint(append(b, byte(kindMembers)), uint64(size))
-	b = append(append(b, head...), others...)
+	b = append(append(b, prefix...), others...)
 	return p.events.appendState(b)
 }
 
 // encodeRecords returns the records of the members ms.
-func encodeRecords(ms []*member, now time.Duration) []byte {
+func encodeRecords(list []*member, now time.Duration) []byte {
 	// The state of a large pool is about a megabyte, so compute its size first. Growing
 	// the buffer would produce several times that much garbage.
 	var buf [MaxName + MaxID + MaxTags + MaxName + 64]byte
 	size := 0
-	for _, m := range ms {
+	for _, m := range list {
 		size += len(appendRecord(buf[:0], m, now))
 	}
 	b := make([]byte, 0, size)
-	for _, m := range ms {
+	for _, m := range list {
 		b = appendRecord(b, m, now)
 	}
 	return b
@@ -167,7 +167,7 @@ func (p *Pool) addDeadOrLeft(r record) {
 		return
 	}
 	traceAddDeadOrLeft.Hit()
-	m.changed = p.now - r.age
+	m.stateChangedAt = p.now - r.age
 	p.scheduleReap(m)
 	kind := Failed
 	if m.State.Gone() {

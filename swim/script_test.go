@@ -36,21 +36,21 @@ import (
 //	tell NAME, raw NAME                  send NAME the claims or bytes on the next lines
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
-		s := &scriptRunner{g: newCluster(t, 1), show: "events"}
-		s.g.conf = s.configure
-		s.g.onSent = s.onSent
-		s.g.onStep = s.onStep
-		s.g.onEvent = s.onEvent
-		s.g.onUserEvent = s.onUserEvent
+		s := &scriptRunner{cluster: newCluster(t, 1), outputMode: "events"}
+		s.cluster.configure = s.configure
+		s.cluster.onSent = s.onSent
+		s.cluster.onStep = s.onStep
+		s.cluster.onEvent = s.onEvent
+		s.cluster.onUserEvent = s.onUserEvent
 		return s.run
 	})
 }
 
 // scriptRunner runs the commands of one script.
 type scriptRunner struct {
-	g            *cluster
-	show         string
-	hidden       string // member whose events are not printed
+	cluster      *cluster
+	outputMode   string
+	hiddenMember string // member whose events are not printed
 	lines        []string
 	config       script.Command
 	downLinks    map[[2]int]bool
@@ -78,20 +78,20 @@ func (s *scriptRunner) startCluster(c script.Command) string {
 	if err != nil {
 		return err.Error()
 	}
-	*s.g = cluster{t: s.g.t, hosts: map[int]*node{}, rng: s.g.rng, conf: s.g.conf, onSent: s.g.onSent, onStep: s.g.onStep, onEvent: s.g.onEvent, onUserEvent: s.g.onUserEvent}
+	*s.cluster = cluster{t: s.cluster.t, hosts: map[int]*node{}, rng: s.cluster.rng, configure: s.cluster.configure, onSent: s.cluster.onSent, onStep: s.cluster.onStep, onEvent: s.cluster.onEvent, onUserEvent: s.cluster.onUserEvent}
 	if c.Has("seed") {
-		s.g.rng = newCluster(s.g.t, uint64(c.Int("seed", 1))).rng
+		s.cluster.rng = newCluster(s.cluster.t, uint64(c.Int("seed", 1))).rng
 	}
-	s.g.latency = c.Duration("latency", time.Millisecond)
-	s.g.jitter = c.Duration("jitter", 0)
-	s.g.startAll(n)
-	if !s.g.runUntil(time.Minute, s.g.converged) {
+	s.cluster.latency = c.Duration("latency", time.Millisecond)
+	s.cluster.jitter = c.Duration("jitter", 0)
+	s.cluster.startAll(n)
+	if !s.cluster.runUntil(time.Minute, s.cluster.converged) {
 		return "the cluster did not converge"
 	}
-	s.g.run(10 * time.Second)
+	s.cluster.run(10 * time.Second)
 	// Script output and times start here.
 	s.lines, s.declarations = nil, nil
-	s.g.epoch = s.g.now
+	s.cluster.epoch = s.cluster.now
 	return ""
 }
 
@@ -113,7 +113,7 @@ func (s *scriptRunner) configure(cfg *Config) {
 	cfg.IndirectChecks = c.Int("k", cfg.IndirectChecks)
 	cfg.Label = c.Named["label"]
 	if tag := c.Named["alike"]; tag != "" {
-		cfg.Refuse = func(newcomers, members []Member) error { return checkSameTag(tag, newcomers, members) }
+		cfg.Refuse = func(candidates, members []Member) error { return checkSameTag(tag, candidates, members) }
 	}
 	for _, d := range strings.Split(c.Named["disable"], ",") {
 		switch d {
@@ -134,9 +134,9 @@ func (s *scriptRunner) configure(cfg *Config) {
 // start implements the start and restart verbs.
 func (s *scriptRunner) start(c script.Command) string {
 	name := c.Arg(0)
-	host, id := len(s.g.nodes)+1, "id-"+name
+	host, id := len(s.cluster.nodes)+1, "id-"+name
 	if c.Verb == "restart" {
-		old := s.g.node(name)
+		old := s.cluster.node(name)
 		if old.up {
 			return name + " is up"
 		}
@@ -145,7 +145,7 @@ func (s *scriptRunner) start(c script.Command) string {
 	if c.Has("id") {
 		id = c.Named["id"]
 	}
-	n := s.g.start(name, id, c.Int("host", host), func(cfg *Config) {
+	n := s.cluster.start(name, id, c.Int("host", host), func(cfg *Config) {
 		if c.Has("label") {
 			cfg.Label = c.Named["label"]
 		}
@@ -153,7 +153,7 @@ func (s *scriptRunner) start(c script.Command) string {
 		cfg.Tags = parseTags(c.Named["tag"])
 	})
 	if c.Has("also") {
-		s.g.hosts[c.Int("also", 0)] = n
+		s.cluster.hosts[c.Int("also", 0)] = n
 	}
 	return ""
 }
@@ -184,23 +184,23 @@ func parseTags(s string) map[string]string {
 }
 
 func formatTags(tags map[string]string) string {
-	var b []string
+	var pairs []string
 	for _, k := range slices.Sorted(maps.Keys(tags)) {
-		b = append(b, k+":"+tags[k])
+		pairs = append(pairs, k+":"+tags[k])
 	}
-	return strings.Join(b, ",")
+	return strings.Join(pairs, ",")
 }
 
 // join starts a join and prints its result.
 func (s *scriptRunner) join(c script.Command) string {
-	n := s.g.node(c.Arg(0))
+	n := s.cluster.node(c.Arg(0))
 	host, err := strconv.Atoi(c.Arg(1))
 	if err != nil {
 		return err.Error()
 	}
 	n.joins = nil
-	s.g.join(n, host)
-	if !s.g.runUntil(time.Minute, func() bool { return len(n.joins) > 0 }) {
+	s.cluster.join(n, host)
+	if !s.cluster.runUntil(time.Minute, func() bool { return len(n.joins) > 0 }) {
 		return "the join did not complete"
 	}
 	result := "joined"
@@ -211,7 +211,7 @@ func (s *scriptRunner) join(c script.Command) string {
 }
 
 func (s *scriptRunner) printf(format string, args ...any) {
-	s.lines = append(s.lines, fmt.Sprintf("%7.3f  ", (s.g.now-s.g.epoch).Seconds())+fmt.Sprintf(format, args...))
+	s.lines = append(s.lines, fmt.Sprintf("%7.3f  ", (s.cluster.now-s.cluster.epoch).Seconds())+fmt.Sprintf(format, args...))
 }
 
 func (s *scriptRunner) flush() string {
@@ -224,26 +224,26 @@ func (s *scriptRunner) onStep(n *node, e TraceEvent) {
 	if e.Step == StepFailed {
 		s.declarations = append(s.declarations, deathDeclaration{e.Member, n.name})
 	}
-	if s.show == "trace" {
+	if s.outputMode == "trace" {
 		s.printf("%-3s %s", n.name, e.What)
 	}
 }
 
 func (s *scriptRunner) onEvent(n *node, ev Event) {
-	if s.show == "events" && ev.Member.Name != s.hidden {
-		s.printf("%-3s %s", n.name, describe(ev))
+	if s.outputMode == "events" && ev.Member.Name != s.hiddenMember {
+		s.printf("%-3s %s", n.name, describeEvent(ev))
 	}
 }
 
 func (s *scriptRunner) onUserEvent(n *node, e UserEvent) {
-	if s.show == "events" {
+	if s.outputMode == "events" {
 		s.printf("%-3s event %s %q at Lamport time %d", n.name, e.Name, e.Payload, e.Time)
 	}
 }
 
 // onSent prints a summary of each datagram when "show wire" is active.
 func (s *scriptRunner) onSent(from, to netip.AddrPort, b []byte) {
-	if s.show != "wire" {
+	if s.outputMode != "wire" {
 		return
 	}
 	r := wire.NewReader(b[fixedHeaderSize:])

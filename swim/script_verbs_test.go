@@ -11,49 +11,49 @@ import (
 )
 
 func (s *scriptRunner) crash(c script.Command) string {
-	s.g.node(c.Arg(0)).up = false
+	s.cluster.node(c.Arg(0)).up = false
 	return ""
 }
 
 func (s *scriptRunner) leave(c script.Command) string {
-	n := s.g.node(c.Arg(0))
-	n.pool.Leave(s.g.now)
-	s.g.applyEffects(n)
+	n := s.cluster.node(c.Arg(0))
+	n.pool.Leave(s.cluster.now)
+	s.cluster.applyEffects(n)
 	return ""
 }
 
 func (s *scriptRunner) forceLeave(c script.Command) string {
-	n := s.g.node(c.Arg(1))
-	if err := n.pool.ForceLeave(s.g.now, c.Arg(0), c.Has("prune")); err != nil {
+	n := s.cluster.node(c.Arg(1))
+	if err := n.pool.ForceLeave(s.cluster.now, c.Arg(0), c.Has("prune")); err != nil {
 		return err.Error()
 	}
-	s.g.applyEffects(n)
+	s.cluster.applyEffects(n)
 	return s.flush()
 }
 
 func (s *scriptRunner) fire(c script.Command) string {
-	n := s.g.node(c.Arg(0))
+	n := s.cluster.node(c.Arg(0))
 	for range c.Int("count", 1) {
-		if _, err := n.pool.Fire(s.g.now, UserEvent{Name: c.Arg(1), Payload: []byte(c.Arg(2))}); err != nil {
+		if _, err := n.pool.Fire(s.cluster.now, UserEvent{Name: c.Arg(1), Payload: []byte(c.Arg(2))}); err != nil {
 			return err.Error()
 		}
 	}
-	s.g.applyEffects(n)
+	s.cluster.applyEffects(n)
 	return s.flush()
 }
 
 func (s *scriptRunner) tags(c script.Command) string {
-	n := s.g.node(c.Arg(0))
-	if err := n.pool.SetTags(s.g.now, parseTags(c.Arg(1))); err != nil {
+	n := s.cluster.node(c.Arg(0))
+	if err := n.pool.SetTags(s.cluster.now, parseTags(c.Arg(1))); err != nil {
 		return err.Error()
 	}
-	s.g.applyEffects(n)
+	s.cluster.applyEffects(n)
 	return ""
 }
 
 func (s *scriptRunner) cut(c script.Command) string {
 	s.disconnect(s.host(c.Arg(0)), s.host(c.Arg(1)))
-	s.g.datagramsOnly = c.Verb == "cut-datagrams"
+	s.cluster.datagramsOnly = c.Verb == "cut-datagrams"
 	return ""
 }
 
@@ -62,7 +62,7 @@ func (s *scriptRunner) host(arg string) int {
 	if n, err := strconv.Atoi(arg); err == nil {
 		return n
 	}
-	return s.g.node(arg).host
+	return s.cluster.node(arg).host
 }
 
 func (s *scriptRunner) disconnect(a, b int) {
@@ -70,21 +70,21 @@ func (s *scriptRunner) disconnect(a, b int) {
 		s.downLinks = map[[2]int]bool{}
 	}
 	s.downLinks[[2]int{a, b}], s.downLinks[[2]int{b, a}] = true, true
-	s.g.linkDown = func(from, to int) bool { return s.downLinks[[2]int{from, to}] }
+	s.cluster.linkDown = func(from, to int) bool { return s.downLinks[[2]int{from, to}] }
 }
 
 func (s *scriptRunner) partition(c script.Command) string {
 	left, right, _ := strings.Cut(c.Arg(0), "|")
 	for _, a := range strings.Split(left, ",") {
 		for _, b := range strings.Split(right, ",") {
-			s.disconnect(s.g.node(a).host, s.g.node(b).host)
+			s.disconnect(s.cluster.node(a).host, s.cluster.node(b).host)
 		}
 	}
 	return ""
 }
 
 func (s *scriptRunner) heal(script.Command) string {
-	s.downLinks, s.g.linkDown, s.g.datagramsOnly = nil, nil, false
+	s.downLinks, s.cluster.linkDown, s.cluster.datagramsOnly = nil, nil, false
 	return ""
 }
 
@@ -93,13 +93,13 @@ func (s *scriptRunner) slow(c script.Command) string {
 	if err != nil {
 		return err.Error()
 	}
-	s.g.node(c.Arg(0)).slow = d
+	s.cluster.node(c.Arg(0)).receiveDelay = d
 	return ""
 }
 
 // stall makes a node alternate between pausing for blocked and running for awake.
 func (s *scriptRunner) stall(c script.Command) string {
-	s.g.node(c.Arg(0)).stall = stall{c.Duration("blocked", 0), c.Duration("awake", 0), s.g.now}
+	s.cluster.node(c.Arg(0)).stall = stall{c.Duration("blocked", 0), c.Duration("awake", 0), s.cluster.now}
 	return ""
 }
 
@@ -108,12 +108,12 @@ func (s *scriptRunner) loss(c script.Command) string {
 	if err != nil {
 		return err.Error()
 	}
-	s.g.loss = float64(percent) / 100
+	s.cluster.loss = float64(percent) / 100
 	return ""
 }
 
 func (s *scriptRunner) doShow(c script.Command) string {
-	s.show, s.hidden = c.Arg(0), c.Named["but"]
+	s.outputMode, s.hiddenMember = c.Arg(0), c.Named["but"]
 	return ""
 }
 
@@ -122,7 +122,7 @@ func (s *scriptRunner) doRun(c script.Command) string {
 	if err != nil {
 		return err.Error()
 	}
-	s.g.run(d)
+	s.cluster.run(d)
 	return s.flush()
 }
 
@@ -132,9 +132,9 @@ func (s *scriptRunner) until(c script.Command) string {
 	if err != nil {
 		return err.Error()
 	}
-	start := s.g.now
-	if s.g.runUntil(d, s.g.converged) {
-		s.printf("all agree, after %.1fs", (s.g.now - start).Seconds())
+	start := s.cluster.now
+	if s.cluster.runUntil(d, s.cluster.converged) {
+		s.printf("all agree, after %.1fs", (s.cluster.now - start).Seconds())
 	} else {
 		s.printf("no agreement")
 	}
@@ -142,18 +142,18 @@ func (s *scriptRunner) until(c script.Command) string {
 }
 
 func (s *scriptRunner) members(c script.Command) string {
-	var b []string
-	for _, m := range s.g.node(c.Arg(0)).pool.Members() {
-		b = append(b, strings.TrimSpace(fmt.Sprintf("%-3s %-8s %-7s incarnation %d  %v  %s", m.Name, m.ID, m.State, m.Incarnation, m.Addr.Addr(), formatTags(m.Tags))))
+	var lines []string
+	for _, m := range s.cluster.node(c.Arg(0)).pool.Members() {
+		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%-3s %-8s %-7s incarnation %d  %v  %s", m.Name, m.ID, m.State, m.Incarnation, m.Addr.Addr(), formatTags(m.Tags))))
 	}
-	return strings.Join(b, "\n")
+	return strings.Join(lines, "\n")
 }
 
 // views prints each member's view of the pool. Members with the same view share a line.
 func (s *scriptRunner) views(script.Command) string {
 	nodesByView := map[string][]string{}
 	var order []string
-	for _, n := range s.g.nodes {
+	for _, n := range s.cluster.nodes {
 		if !n.up {
 			continue
 		}
@@ -176,15 +176,15 @@ func (s *scriptRunner) views(script.Command) string {
 
 // stats prints the nonzero counters, excluding traffic.
 func (s *scriptRunner) stats(c script.Command) string {
-	st := s.g.node(c.Arg(0)).pool.Stats()
+	st := s.cluster.node(c.Arg(0)).pool.Stats()
 	st.Traffic = Traffic{}
-	var b []string
+	var counters []string
 	for _, part := range strings.Fields(strings.NewReplacer("{", " ", "}", " ").Replace(fmt.Sprintf("%+v", st))) {
 		if k, v, ok := strings.Cut(part, ":"); ok && v != "0" && v != "" {
-			b = append(b, k+" "+v)
+			counters = append(counters, k+" "+v)
 		}
 	}
-	return strings.Join(b, ", ")
+	return strings.Join(counters, ", ")
 }
 
 // A deathDeclaration records that an observer declared a member dead when its suspicion
@@ -194,8 +194,8 @@ type deathDeclaration struct{ subject, observer string }
 // declared prints, in start order, each member that was declared dead, how many times,
 // and by which peers.
 func (s *scriptRunner) declared(script.Command) string {
-	var b []string
-	for _, n := range s.g.nodes {
+	var lines []string
+	for _, n := range s.cluster.nodes {
 		var observers []string
 		times := 0
 		for _, e := range s.declarations {
@@ -208,63 +208,63 @@ func (s *scriptRunner) declared(script.Command) string {
 		}
 		switch {
 		case len(observers) > 3:
-			b = append(b, fmt.Sprintf("%-3s %3dx by %d members", n.name, times, len(observers)))
+			lines = append(lines, fmt.Sprintf("%-3s %3dx by %d members", n.name, times, len(observers)))
 		case len(observers) > 0:
-			b = append(b, fmt.Sprintf("%-3s %3dx by %s", n.name, times, strings.Join(observers, ", ")))
+			lines = append(lines, fmt.Sprintf("%-3s %3dx by %s", n.name, times, strings.Join(observers, ", ")))
 		}
 	}
-	return strings.Join(b, "\n")
+	return strings.Join(lines, "\n")
 }
 
 // sendClaims implements the tell verb, which sends a datagram of claims to a member.
 // Each input line is "STATE NAME INCARNATION ACCUSER [ID]", "unknown KIND", or "alive
 // NAME INCARNATION HOST ID [MIN-MAX]", where MIN-MAX is the protocol range.
 func (s *scriptRunner) sendClaims(c script.Command) string {
-	n := s.g.node(c.Arg(0))
+	n := s.cluster.node(c.Arg(0))
 	b := appendHeader(nil, n.pool.cfg.Label)
 	for _, line := range strings.Split(c.Input, "\n") {
-		f := strings.Fields(line)
-		if f[0] == "unknown" {
-			b = appendSection(b, 99, []byte(f[1]))
+		fields := strings.Fields(line)
+		if fields[0] == "unknown" {
+			b = appendSection(b, 99, []byte(fields[1]))
 			continue
 		}
-		inc, _ := strconv.Atoi(f[2])
-		m := &member{description: &description{Name: f[1], Protocols: supported}, Incarnation: Incarnation(inc)}
+		inc, _ := strconv.Atoi(fields[2])
+		m := &member{description: &description{Name: fields[1], Protocols: supportedProtocols}, Incarnation: Incarnation(inc)}
 		accuser := "x"
-		switch f[0] {
+		switch fields[0] {
 		case "alive":
-			host, _ := strconv.Atoi(f[3])
-			m.Addr, m.ID = hostAddr(host), f[4]
-			if len(f) > 5 {
-				fmt.Sscanf(f[5], "%d-%d", &m.Protocols.Min, &m.Protocols.Max)
+			host, _ := strconv.Atoi(fields[3])
+			m.Addr, m.ID = hostAddr(host), fields[4]
+			if len(fields) > 5 {
+				fmt.Sscanf(fields[5], "%d-%d", &m.Protocols.Min, &m.Protocols.Max)
 			}
 		default:
-			m.State = map[string]State{"suspect": Suspect, "dead": Dead, "left": Left, "pruned": Pruned}[f[0]]
-			accuser = f[3]
-			if known := n.pool.members.byName[f[1]]; known != nil {
+			m.State = map[string]State{"suspect": Suspect, "dead": Dead, "left": Left, "pruned": Pruned}[fields[0]]
+			accuser = fields[3]
+			if known := n.pool.members.byName[fields[1]]; known != nil {
 				m.ID = known.ID
 			}
-			if len(f) > 4 {
-				m.ID = f[4]
+			if len(fields) > 4 {
+				m.ID = fields[4]
 			}
 		}
 		b = appendClaim(b, m, accuser)
 	}
-	n.pool.Packet(s.g.now, hostAddr(99), setChecksum(b))
-	s.g.applyEffects(n)
+	n.pool.Packet(s.cluster.now, hostAddr(99), setChecksum(b))
+	s.cluster.applyEffects(n)
 	return s.flush()
 }
 
 // sendRaw implements the raw verb, which sends each input line to a member as a
 // datagram. Lines may use Go string escapes.
 func (s *scriptRunner) sendRaw(c script.Command) string {
-	n := s.g.node(c.Arg(0))
+	n := s.cluster.node(c.Arg(0))
 	for _, line := range strings.Split(c.Input, "\n") {
 		b, err := strconv.Unquote(`"` + line + `"`)
 		if err != nil {
 			return err.Error()
 		}
-		n.pool.Packet(s.g.now, hostAddr(99), []byte(b))
+		n.pool.Packet(s.cluster.now, hostAddr(99), []byte(b))
 	}
 	return s.flush()
 }

@@ -26,7 +26,7 @@ func Inspect(b []byte) iter.Seq[Said] {
 	return func(yield func(Said) bool) {
 		for kind, section := range sectionsOf(b) {
 			body := wire.NewReader(section)
-			if s, ok := inspect(kind, body); ok && body.Err() == nil && !yield(s) {
+			if s, ok := inspectSection(kind, body); ok && body.Err() == nil && !yield(s) {
 				return
 			}
 		}
@@ -56,7 +56,7 @@ func sectionsOf(b []byte) iter.Seq2[sectionKind, []byte] {
 		if version := r.Byte(); version < MinProtocol || version > ProtocolVersion {
 			return
 		}
-		r.Take(fixedHeaderSize - 1)
+		r.Next(fixedHeaderSize - 1)
 		r.Bytes(MaxLabel)
 		for r.Err() == nil && r.Len() > 0 {
 			kind, body := sectionKind(r.Byte()), r.Bytes(MaxStream)
@@ -71,8 +71,8 @@ func (c *claim) toSaid() Said {
 	return Said{Kind: c.state.String(), Name: c.Name, Incarnation: c.incarnation, Addr: c.Addr, Accuser: c.accuser}
 }
 
-// inspect decodes one section. ok is false unless it is a probe message or a claim.
-func inspect(kind sectionKind, body *wire.Reader) (s Said, ok bool) {
+// inspectSection decodes one section. ok is false unless it is a probe message or a claim.
+func inspectSection(kind sectionKind, body *wire.Reader) (s Said, ok bool) {
 	var c claim
 	switch kind {
 	case kindPing, kindAck, kindNack, kindPingReq:
@@ -103,11 +103,11 @@ func (p *Pool) Learn(now time.Duration, pools []*Pool) {
 	}
 	s.byName = byName
 	added := make([]member, 0, len(pools)) // one allocation takes less memory than many
-	for _, q := range pools {
-		if s.byName[q.self.Name] != nil || len(s.byName) >= MaxMembers {
+	for _, peer := range pools {
+		if s.byName[peer.self.Name] != nil || len(s.byName) >= MaxMembers {
 			continue
 		}
-		added = append(added, member{description: q.self.description, Incarnation: q.self.Incarnation, changed: p.now})
+		added = append(added, member{description: peer.self.description, Incarnation: peer.self.Incarnation, stateChangedAt: p.now})
 		m := &added[len(added)-1]
 		s.byName[m.Name] = m
 		s.ring = append(s.ring, m)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-func TestInspectReturnsTheStatementsOfAMessage(t *testing.T) {
-	m := &member{description: &description{Name: "b", ID: "id-b", Addr: netip.MustParseAddrPort("10.0.0.2:8301"), Protocols: supported}, Incarnation: 3}
+func TestInspectDecodesProbesAndClaims(t *testing.T) {
+	m := &member{description: &description{Name: "b", ID: "id-b", Addr: netip.MustParseAddrPort("10.0.0.2:8301"), Protocols: supportedProtocols}, Incarnation: 3}
 	b := appendHeader(nil, "label")
 	b = appendPingReq(b, 7, m, true)
 	b = appendClaim(b, m, "")

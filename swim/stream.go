@@ -19,22 +19,22 @@ var (
 	errUnexpectedReply = errors.New("unexpected stream reply")
 )
 
-// purpose identifies what a stream exchange is for.
-type purpose uint8
+// exchangePurpose identifies what a stream exchange is for.
+type exchangePurpose uint8
 
 const (
-	forProbe    purpose = iota // fallback ping
-	forPushPull                // periodic push-pull or reconnect
-	forJoin                    // either exchange of a join
+	forProbe    exchangePurpose = iota // fallback ping
+	forPushPull                        // periodic push-pull or reconnect
+	forJoin                            // either exchange of a join
 )
 
 // An exchange is a Stream that is waiting for its reply.
 type exchange struct {
-	id      StreamID
-	purpose purpose
-	due     time.Duration // deadline for the reply
-	seq     sequence      // forProbe
-	join    *join         // forJoin
+	id       StreamID
+	purpose  exchangePurpose
+	deadline time.Duration // deadline for the reply
+	seq      sequence      // forProbe
+	join     *join         // forJoin
 }
 
 // startExchange asks the driver to send body over a stream. It returns false if too
@@ -44,8 +44,8 @@ func (p *Pool) startExchange(x exchange, to netip.AddrPort, body []byte) bool {
 		p.stats.Dropped.Full++
 		return false
 	}
-	p.lastID++
-	x.id = p.lastID
+	p.lastStreamID++
+	x.id = p.lastStreamID
 	p.exchanges = append(p.exchanges, x)
 	p.stats.Traffic.Streams++
 	p.out.Streams = append(p.out.Streams, Stream{ID: x.id, To: to, Data: p.frame(body)})
@@ -68,7 +68,7 @@ func (p *Pool) countBytesOut(b []byte) []byte {
 // tickStreams fails the exchanges that have timed out.
 func (p *Pool) tickStreams() {
 	for {
-		i := slices.IndexFunc(p.exchanges, func(x exchange) bool { return p.now >= x.due })
+		i := slices.IndexFunc(p.exchanges, func(x exchange) bool { return p.now >= x.deadline })
 		if i < 0 {
 			return
 		}
@@ -135,7 +135,7 @@ func (p *Pool) decodeStream(b []byte) ([]section, error) {
 // thousands of other requests, so a driver should serve only a few at a time.
 func IsState(b []byte) bool {
 	r := wire.NewReader(b)
-	r.Take(fixedHeaderSize)
+	r.Next(fixedHeaderSize)
 	r.Bytes(MaxLabel)
 	return sectionKind(r.Byte()) == kindMembers
 }

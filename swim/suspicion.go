@@ -24,11 +24,11 @@ const maxConfirmations = 3
 //	          min |_________________*______
 //	               0     1     2    3 = K   confirmations
 type suspicion struct {
-	start    time.Duration
-	min, max time.Duration
-	k        int      // how many confirmations bring the timeout to min
-	accusers accusers // the first accuser and the confirming ones, at most k+1
-	declared bool     // another member has already declared the suspect dead
+	start               time.Duration
+	min, max            time.Duration
+	neededConfirmations int      // how many confirmations bring the timeout to min
+	accusers            accusers // the first accuser and the confirming ones, at most k+1
+	declaredDead        bool     // another member has already declared the suspect dead
 
 	warnBefore time.Duration // how long before expiry to warn the suspect; 0 means never
 	warnedAt   time.Duration // when the suspect was warned, or Never
@@ -40,34 +40,34 @@ type accusers []string
 // String lists the names.
 func (a accusers) String() string { return strings.Join(a, ", ") }
 
-// due returns when the suspicion expires. If another member has already declared the
+// expiresAt returns when the suspicion expires. If another member has already declared the
 // suspect dead, there is no need to wait for confirmations, and the minimum timeout is
 // reduced by a tenth to allow for the time that the suspicion took to arrive.
-func (s *suspicion) due() time.Duration {
-	due := s.start + suspicionTimeout(s.min, s.max, len(s.accusers)-1, s.k)
+func (s *suspicion) expiresAt() time.Duration {
+	expiry := s.start + suspicionTimeout(s.min, s.max, len(s.accusers)-1, s.neededConfirmations)
 	switch {
-	case s.declared:
-		due = s.start + s.min*9/10
+	case s.declaredDead:
+		expiry = s.start + s.min*9/10
 	case s.warnedAt != Never:
-		due = max(due, s.warnedAt+s.warnBefore)
+		expiry = max(expiry, s.warnedAt+s.warnBefore)
 	}
-	return due
+	return expiry
 }
 
-// nextAction returns when to warn the suspect or, if no warning is pending, when the
+// nextActionAt returns when to warn the suspect or, if no warning is pending, when the
 // suspicion expires. A suspect with k confirmations is not warned, because it would not
 // respond.
-func (s *suspicion) nextAction() time.Duration {
-	if s.warnBefore == 0 || s.warnedAt != Never || s.k > 0 && len(s.accusers) > s.k {
-		return s.due()
+func (s *suspicion) nextActionAt() time.Duration {
+	if s.warnBefore == 0 || s.warnedAt != Never || s.neededConfirmations > 0 && len(s.accusers) > s.neededConfirmations {
+		return s.expiresAt()
 	}
-	return s.due() - s.warnBefore
+	return s.expiresAt() - s.warnBefore
 }
 
 // confirm adds an accuser. It reports whether the confirmation counts: the
 // accuser is new, and fewer than k have confirmed so far.
 func (s *suspicion) confirm(accuser string) bool {
-	if len(s.accusers) > s.k || slices.Contains(s.accusers, accuser) {
+	if len(s.accusers) > s.neededConfirmations || slices.Contains(s.accusers, accuser) {
 		return false
 	}
 	s.accusers = append(s.accusers, accuser)
@@ -77,11 +77,11 @@ func (s *suspicion) confirm(accuser string) bool {
 // suspicionTimeout implements the formula in lifeguard IV-B. The timeout falls from
 // longest with no confirmations to shortest with k. The decrease is logarithmic, so the
 // first confirmations have the most effect.
-func suspicionTimeout(shortest, longest time.Duration, confirmed, k int) time.Duration {
+func suspicionTimeout(shortest, longest time.Duration, confirmations, k int) time.Duration {
 	if k < 1 {
 		return shortest
 	}
-	fraction := math.Log(float64(confirmed+1)) / math.Log(float64(k+1))
+	fraction := math.Log(float64(confirmations+1)) / math.Log(float64(k+1))
 	return max(shortest, longest-time.Duration(fraction*float64(longest-shortest)))
 }
 
@@ -102,45 +102,45 @@ func (p *Pool) newSuspicion(accuser string) *suspicion {
 	// Wait for confirmations only if K other members can provide them. The suspect, its
 	// accuser and this member cannot.
 	if !p.cfg.Disable.Suspicion && n-2 >= maxConfirmations {
-		s.max, s.k = shortest*time.Duration(p.cfg.SuspicionMaxMult), maxConfirmations
+		s.max, s.neededConfirmations = shortest*time.Duration(p.cfg.SuspicionMaxMult), maxConfirmations
 	}
 	return s
 }
 
 // suspects holds the members under suspicion, oldest suspicion first.
 type suspects struct {
-	list []*member
-	due  time.Duration // time of the next warning or expiry, or Never
+	list         []*member
+	nextActionAt time.Duration // time of the next warning or expiry, or Never
 }
 
 func (s *suspects) add(m *member) {
 	s.list = append(s.list, m)
-	s.refresh()
+	s.updateNextAction()
 }
 
 func (s *suspects) remove(m *member) {
 	if i := slices.Index(s.list, m); i >= 0 {
 		s.list = slices.Delete(s.list, i, i+1)
-		s.refresh()
+		s.updateNextAction()
 	}
 }
 
-// refresh recomputes due after a suspicion is added, removed or shortened.
-func (s *suspects) refresh() {
-	s.due = Never
+// updateNextAction recomputes due after a suspicion is added, removed or shortened.
+func (s *suspects) updateNextAction() {
+	s.nextActionAt = Never
 	for _, m := range s.list {
-		s.due = min(s.due, m.suspicion.nextAction())
+		s.nextActionAt = min(s.nextActionAt, m.suspicion.nextActionAt())
 	}
 }
 
-// expired returns the first suspect that must be warned or declared dead now,
+// firstDue returns the first suspect that must be warned or declared dead now,
 // or nil.
-func (s *suspects) expired(now time.Duration) *member {
-	if now < s.due {
+func (s *suspects) firstDue(now time.Duration) *member {
+	if now < s.nextActionAt {
 		return nil
 	}
 	for _, m := range s.list {
-		if now >= m.suspicion.nextAction() {
+		if now >= m.suspicion.nextActionAt() {
 			return m
 		}
 	}
@@ -151,11 +151,11 @@ func (s *suspects) expired(now time.Duration) *member {
 // suspect dead if it has not refuted in time.
 func (p *Pool) tickSuspects() {
 	for {
-		m := p.suspects.expired(p.now)
+		m := p.suspects.firstDue(p.now)
 		if m == nil {
 			return
 		}
-		if s := m.suspicion; s.nextAction() != s.due() {
+		if s := m.suspicion; s.nextActionAt() != s.expiresAt() {
 			p.warnSuspect(m)
 			continue
 		}
@@ -169,17 +169,17 @@ func (p *Pool) tickSuspects() {
 func (p *Pool) warnSuspect(m *member) {
 	traceSuspectWarned.Hit()
 	m.suspicion.warnedAt = p.now
-	p.suspects.refresh()
+	p.suspects.updateNextAction()
 	p.sendAccusation(m)
 }
 
 // sendAccusation sends m this member's view of its state, so that m can refute.
 func (p *Pool) sendAccusation(m *member) { p.send(m.Addr, appendClaim(nil, m, p.self.Name)) }
 
-// silence detects periods in which this member receives no messages, from its probe
+// isolationDetector detects periods in which this member receives no messages, from its probe
 // target or any other peer. Either all peers are down or this member is partitioned. A
 // message that ends such a period shows that it was a partition.
-type silence struct {
+type isolationDetector struct {
 	lastContact time.Duration // when the last message from a peer arrived
 	isolated    bool          // whether a later probe failed with no message received during it
 }
@@ -188,7 +188,7 @@ type silence struct {
 // isolated, the peers that it accused in that time could neither receive nor refute the
 // accusations, so it resends them now.
 func (p *Pool) recordContact() {
-	since := p.lastContact
+	previousContact := p.lastContact
 	p.lastContact = p.now
 	if !p.isolated {
 		return
@@ -196,7 +196,7 @@ func (p *Pool) recordContact() {
 	p.isolated = false
 	traceIsolationEnded.Hit()
 	for _, m := range p.members.ring {
-		if m.State == Suspect || m.State == Dead && m.changed > since {
+		if m.State == Suspect || m.State == Dead && m.stateChangedAt > previousContact {
 			p.sendAccusation(m)
 		}
 	}

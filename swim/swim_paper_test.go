@@ -23,30 +23,30 @@ func usePlainSWIM(c *Config) {
 // swim 3.1: on average, a failure is first detected in protocol period e/(e-1) = 1.582,
 // independent of n. The test counts the period in which the probe starts, although the
 // result is known only at the end of that period.
-func TestFirstDetectionTakesOnePoint58Periods(t *testing.T) {
+func TestMeanFirstDetectionTime(t *testing.T) {
 	for _, n := range []int{8, 16, 32, 64, 128}[:testdepth.Pick(1, 3, 5)] {
 		periods, trials := 0.0, 40+1200/n
-		g := newCluster(t, uint64(n))
-		g.conf = usePlainSWIM
-		var detected time.Duration
-		g.onStep = func(_ *node, e TraceEvent) {
-			if detected == 0 && e.Step == StepSuspected {
-				detected = g.now
+		cl := newCluster(t, uint64(n))
+		cl.configure = usePlainSWIM
+		var detectedAt time.Duration
+		cl.onStep = func(_ *node, e TraceEvent) {
+			if detectedAt == 0 && e.Step == StepSuspected {
+				detectedAt = cl.now
 			}
 		}
-		g.startConverged(n)
+		cl.startConverged(n)
 		for i := range trials {
-			victim := g.nodes[1+i%(n-1)]
-			g.run(time.Duration(g.rng.Int64N(int64(3 * time.Second))))
-			victim.up, detected = false, 0
-			crashed := g.now
-			g.runUntil(time.Minute, func() bool { return detected != 0 })
-			probeStart := detected - time.Second // the suspicion starts at the end of the probe's period
-			periods += math.Ceil((probeStart - crashed).Seconds())
+			victim := cl.nodes[1+i%(n-1)]
+			cl.run(time.Duration(cl.rng.Int64N(int64(3 * time.Second))))
+			victim.up, detectedAt = false, 0
+			crashedAt := cl.now
+			cl.runUntil(time.Minute, func() bool { return detectedAt != 0 })
+			probeStart := detectedAt - time.Second // the suspicion starts at the end of the probe's period
+			periods += math.Ceil((probeStart - crashedAt).Seconds())
 			// Resume the victim so that it refutes the suspicion.
 			victim.up, victim.nextTick = true, Never
-			g.applyEffects(victim)
-			g.run(3 * time.Second)
+			cl.applyEffects(victim)
+			cl.run(3 * time.Second)
 		}
 		mean := periods / float64(trials)
 		want := math.E / (math.E - 1)
@@ -61,13 +61,13 @@ func TestFirstDetectionTakesOnePoint58Periods(t *testing.T) {
 // protocol period, a member sends and receives one ping and one ack.
 func TestMessageLoadPerMemberIsConstant(t *testing.T) {
 	for _, n := range []int{8, 16, 55, 128}[:testdepth.Pick(2, 3, 4)] {
-		g := newCluster(t, 3)
-		g.conf = usePlainSWIM
-		g.startConverged(n)
-		g.run(20 * time.Second)
-		g.sent = 0
-		g.run(30 * time.Second)
-		if load := float64(g.sent) / float64(n) / 30; math.Abs(load-2) > 0.05 {
+		cl := newCluster(t, 3)
+		cl.configure = usePlainSWIM
+		cl.startConverged(n)
+		cl.run(20 * time.Second)
+		cl.datagramsSent = 0
+		cl.run(30 * time.Second)
+		if load := float64(cl.datagramsSent) / float64(n) / 30; math.Abs(load-2) > 0.05 {
 			t.Errorf("n = %d: %.2f messages sent per member per period, want 2", n, load)
 		}
 	}
@@ -75,37 +75,37 @@ func TestMessageLoadPerMemberIsConstant(t *testing.T) {
 
 // swim 4.1: infection-style dissemination reaches all members in O(log n) protocol
 // periods, using only pings and acks.
-func TestDisseminationReachesEveryoneInLogPeriods(t *testing.T) {
+func TestDisseminationTakesLogarithmicTime(t *testing.T) {
 	for _, n := range []int{8, 32, 128}[:testdepth.Pick(1, 2, 3)] {
 		worst := time.Duration(0)
-		g := newCluster(t, uint64(n))
+		cl := newCluster(t, uint64(n))
 		// With the default multiplier, about 1% of updates miss a member and reach it
 		// only by push-pull, which this test disables.
-		g.conf = func(c *Config) { usePlainSWIM(c); c.RetransmitMult = 10 }
+		cl.configure = func(c *Config) { usePlainSWIM(c); c.RetransmitMult = 10 }
 		updated := 0
-		g.onEvent = func(_ *node, e Event) {
+		cl.onEvent = func(_ *node, e Event) {
 			if e.Kind == Updated {
 				updated++
 			}
 		}
-		g.startConverged(n)
-		g.run(10 * time.Second)
-		for _, m := range g.nodes { // disable gossip, leaving only pings and acks
+		cl.startConverged(n)
+		cl.run(10 * time.Second)
+		for _, m := range cl.nodes { // disable gossip, leaving only pings and acks
 			m.pool.cfg.GossipInterval = time.Hour
 		}
 		for i := range 8 {
 			updated = 0
-			origin := g.nodes[i%n]
-			start := g.now
-			if err := origin.pool.SetTags(g.now, map[string]string{"v": fmt.Sprint(i)}); err != nil {
+			origin := cl.nodes[i%n]
+			start := cl.now
+			if err := origin.pool.SetTags(cl.now, map[string]string{"v": fmt.Sprint(i)}); err != nil {
 				t.Fatal(err)
 			}
-			g.applyEffects(origin)
-			if !g.runUntil(2*time.Minute, func() bool { return updated == n-1 }) {
+			cl.applyEffects(origin)
+			if !cl.runUntil(2*time.Minute, func() bool { return updated == n-1 }) {
 				t.Fatalf("n = %d: %d members received the update, want %d", n, updated, n-1)
 			}
-			worst = max(worst, g.now-start)
-			g.run(30 * time.Second)
+			worst = max(worst, cl.now-start)
+			cl.run(30 * time.Second)
 		}
 		if bound := 3 * math.Log2(float64(n)); worst.Seconds() > bound {
 			t.Errorf("n = %d: took %.1f periods, want at most 3 log2(n) = %.1f", n, worst.Seconds(), bound)
@@ -115,7 +115,7 @@ func TestDisseminationReachesEveryoneInLogPeriods(t *testing.T) {
 
 // swim 4.3: two successive selections of the same target are at most 2n-1
 // periods apart, for n members in the list.
-func TestTwoProbesOfOneMemberAreAtMost2nMinus1Apart(t *testing.T) {
+func TestTimeBetweenProbesIsBounded(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	s := members{byName: map[string]*member{}}
 	const n = 13
@@ -125,7 +125,7 @@ func TestTwoProbesOfOneMemberAreAtMost2nMinus1Apart(t *testing.T) {
 	last := map[string]int{}
 	longest := 0
 	for i := range 100_000 {
-		m := s.advance(rng)
+		m := s.nextProbeTarget(rng)
 		if before, ok := last[m.Name]; ok {
 			longest = max(longest, i-before)
 		}
@@ -154,7 +154,7 @@ func TestEveryMemberIsProbedInEachPass(t *testing.T) {
 			delete(last, removed.Name)
 			s.remove(func(m *member) bool { return m == removed })
 		}
-		m := s.advance(rng)
+		m := s.nextProbeTarget(rng)
 		if m == nil {
 			continue
 		}
@@ -169,7 +169,7 @@ func TestEveryMemberIsProbedInEachPass(t *testing.T) {
 
 // swim 4.3: a joining member is inserted at a position that is chosen
 // uniformly at random.
-func TestJoinerIsInsertedAtARandomPosition(t *testing.T) {
+func TestNewMemberPositionIsUniform(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	const n, trials = 9, 20_000
 	counts := make([]int, n+1)
@@ -195,18 +195,18 @@ func TestJoinerIsInsertedAtARandomPosition(t *testing.T) {
 // swim 4.1: each member piggybacks an update at most lambda * log(n) times.
 func TestUpdateIsSentAtMostLambdaLogNTimes(t *testing.T) {
 	for _, n := range []int{3, 9, 40} {
-		g := newCluster(t, 9)
-		g.conf = func(c *Config) { c.PushPullInterval = 0 }
-		g.startConverged(n)
-		g.run(20 * time.Second)
+		cl := newCluster(t, 9)
+		cl.configure = func(c *Config) { c.PushPullInterval = 0 }
+		cl.startConverged(n)
+		cl.run(20 * time.Second)
 		sent := map[int]int{}
-		g.onSent = sentCounter(t, "n2", sent)
-		origin := g.node("n2")
-		if err := origin.pool.SetTags(g.now, map[string]string{"a": "b"}); err != nil {
+		cl.onSent = countAliveClaims(t, "n2", sent)
+		origin := cl.node("n2")
+		if err := origin.pool.SetTags(cl.now, map[string]string{"a": "b"}); err != nil {
 			t.Fatal(err)
 		}
-		g.applyEffects(origin)
-		g.run(time.Minute)
+		cl.applyEffects(origin)
+		cl.run(time.Minute)
 		limit := 4 * int(math.Ceil(math.Log10(float64(n+1))))
 		for host, k := range sent {
 			if k != limit {
@@ -222,19 +222,19 @@ func TestUpdateIsSentAtMostLambdaLogNTimes(t *testing.T) {
 // swim 3.1 and 3.3: a probe of a live member fails if the direct ping or its ack is
 // lost and all k indirect probes fail too. If q is the probability of timely delivery,
 // this happens with probability (1-q^2)(1-q^4)^k.
-func TestProbabilityThatAProbeFails(t *testing.T) {
+func TestProbeFailureProbability(t *testing.T) {
 	testdepth.SkipIfShort(t, "it needs thousands of probes")
 	for _, c := range []struct {
 		q float64
 		k int
 	}{{.95, 1}, {.90, 1}, {.90, 2}, {.80, 3}} {
-		g := newCluster(t, 77)
-		g.conf = func(cfg *Config) { usePlainSWIM(cfg); cfg.IndirectChecks = c.k; cfg.SuspicionMult = 1000 }
-		g.startConverged(24)
-		g.loss = 1 - c.q
-		g.run(testdepth.Pick[time.Duration](200, 200, 500) * time.Second)
+		cl := newCluster(t, 77)
+		cl.configure = func(cfg *Config) { usePlainSWIM(cfg); cfg.IndirectChecks = c.k; cfg.SuspicionMult = 1000 }
+		cl.startConverged(24)
+		cl.loss = 1 - c.q
+		cl.run(testdepth.Pick[time.Duration](200, 200, 500) * time.Second)
 		var sent, failed float64
-		for _, n := range g.nodes {
+		for _, n := range cl.nodes {
 			s := n.pool.Stats()
 			sent += float64(s.Probes.Sent)
 			failed += float64(s.Probes.Failed)
@@ -248,25 +248,25 @@ func TestProbabilityThatAProbeFails(t *testing.T) {
 }
 
 // swim 4.2: only the member itself may increment its incarnation number.
-func TestOnlyTheMemberItselfRaisesItsIncarnation(t *testing.T) {
-	g := newCluster(t, 4)
-	g.conf = usePlainSWIM
-	g.loss = 0.35
-	g.startAll(8)
-	g.run(5 * time.Minute)
-	own := map[string]Incarnation{}
+func TestPeersNeverRaiseIncarnation(t *testing.T) {
+	cl := newCluster(t, 4)
+	cl.configure = usePlainSWIM
+	cl.loss = 0.35
+	cl.startAll(8)
+	cl.run(5 * time.Minute)
+	actual := map[string]Incarnation{}
 	raised := false
-	for _, n := range g.nodes {
-		own[n.name] = n.pool.Self().Incarnation
-		raised = raised || own[n.name] > 0
+	for _, n := range cl.nodes {
+		actual[n.name] = n.pool.Self().Incarnation
+		raised = raised || actual[n.name] > 0
 	}
 	if !raised {
 		t.Fatal("no member had to refute, so the test is ineffective")
 	}
-	for _, n := range g.nodes {
+	for _, n := range cl.nodes {
 		for _, m := range n.pool.Members() {
-			if m.Incarnation > own[m.Name] {
-				t.Errorf("%s has %s at incarnation %d, above its actual incarnation %d", n.name, m.Name, m.Incarnation, own[m.Name])
+			if m.Incarnation > actual[m.Name] {
+				t.Errorf("%s has %s at incarnation %d, above its actual incarnation %d", n.name, m.Name, m.Incarnation, actual[m.Name])
 			}
 		}
 	}

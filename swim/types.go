@@ -56,14 +56,14 @@ type Member struct {
 // Protocols is an inclusive range of message format versions.
 type Protocols struct{ Min, Max uint8 }
 
-// supported is the range that this package implements.
-var supported = Protocols{MinProtocol, ProtocolVersion}
+// supportedProtocols is the range that this package implements.
+var supportedProtocols = Protocols{MinProtocol, ProtocolVersion}
 
 // Common returns the newest version that both ranges contain. ok is false if
 // there is none.
-func (r Protocols) Common(other Protocols) (version uint8, ok bool) {
-	version = min(r.Max, other.Max)
-	return version, version >= max(r.Min, other.Min)
+func (p Protocols) Common(other Protocols) (version uint8, ok bool) {
+	version = min(p.Max, other.Max)
+	return version, version >= max(p.Min, other.Min)
 }
 
 // StreamID identifies a stream exchange that the Pool requested.

@@ -55,8 +55,8 @@ func (p *Pool) applyDeadClaim(m *member, c claim) {
 		p.confirmSuspicion(m, string(c.accuser))
 	}
 	traceDeadClaim.Hit()
-	m.suspicion.declared = true
-	p.suspects.refresh()
+	m.suspicion.declaredDead = true
+	p.suspects.updateNextAction()
 }
 
 // acceptClaim applies a claim that supersedes the known state of m.
@@ -85,7 +85,7 @@ func (p *Pool) addMember(c claim) *member {
 		p.stats.Dropped.Full++
 		return nil
 	}
-	m := &member{description: newDescription(c), State: c.state, Incarnation: c.incarnation, changed: p.now}
+	m := &member{description: newDescription(c), State: c.state, Incarnation: c.incarnation, stateChangedAt: p.now}
 	p.members.insert(m, p.cfg.Rand)
 	if m.State.Live() {
 		p.trace(traceMemberJoined, m, m.Addr)
@@ -117,7 +117,7 @@ func (c *claim) isAbout(m *member) bool {
 func (p *Pool) markAlive(m *member, c claim) {
 	prev := m.State
 	p.setState(m, c.versionedState)
-	changed := !m.equals(c)
+	changed := !m.matchesDescription(c)
 	if changed {
 		m.description = newDescription(c)
 	}
@@ -149,7 +149,7 @@ func (p *Pool) markSuspect(m *member, incarnation Incarnation, accuser string) {
 func (p *Pool) confirmSuspicion(m *member, accuser string) {
 	if m.suspicion.confirm(accuser) {
 		traceSuspicionConfirmed.Hit()
-		p.suspects.refresh()
+		p.suspects.updateNextAction()
 		p.broadcast(m, accuser)
 	}
 }
@@ -179,7 +179,7 @@ func (p *Pool) setState(m *member, st versionedState) {
 		p.suspects.remove(m)
 		m.suspicion = nil
 	}
-	p.members.set(m, st, p.now)
+	p.members.setState(m, st, p.now)
 	if !st.state.Live() {
 		p.scheduleReap(m)
 	}
@@ -202,7 +202,7 @@ func (p *Pool) applySelfClaim(c claim) {
 	if p.departure.started {
 		return // the Left claim being gossiped already covers this
 	}
-	p.accused = p.accused || c.state != Alive
+	p.selfAccused = p.selfAccused || c.state != Alive
 	switch {
 	case c.state == Alive && c.incarnation >= p.self.Incarnation && p.self.conflictsWith(c):
 		p.reportConflict(c, p.self)
@@ -228,7 +228,7 @@ func (p *Pool) applySelfClaim(c claim) {
 // matchesClaim reports whether an Alive claim has the same incarnation and description
 // as m.
 func (m *member) matchesClaim(c claim) bool {
-	return m.Incarnation == c.incarnation && m.equals(c)
+	return m.Incarnation == c.incarnation && m.matchesDescription(c)
 }
 
 // applyFormerSelfClaim handles an Alive claim about this node that this process did not
@@ -244,9 +244,9 @@ func (m *member) matchesClaim(c claim) bool {
 // other once (see checkDuplicate), so it is the one that yields.
 func (p *Pool) applyFormerSelfClaim(c claim) {
 	if c.Addr != p.self.Addr {
-		p.duplicates++
+		p.duplicateSightings++
 	}
-	if p.duplicates > 1 {
+	if p.duplicateSightings > 1 {
 		p.reportConflict(c, p.self)
 		return
 	}
@@ -269,9 +269,9 @@ const (
 
 // A conflict records a name conflict that has been reported.
 type conflict struct {
-	name, id string
-	addr     netip.AddrPort
-	until    time.Duration // when it may be reported again
+	name, id      string
+	addr          netip.AddrPort
+	suppressUntil time.Duration // when it may be reported again
 }
 
 // reportConflict reports that the node in c claims the name that owner holds.
@@ -280,7 +280,7 @@ func (p *Pool) reportConflict(c claim, owner *member) {
 	key := conflict{name: string(c.Name), id: string(c.ID), addr: c.Addr}
 	kept := p.conflicts[:0]
 	for _, k := range p.conflicts {
-		if k.until > p.now {
+		if k.suppressUntil > p.now {
 			kept = append(kept, k)
 		}
 	}
@@ -293,7 +293,7 @@ func (p *Pool) reportConflict(c claim, owner *member) {
 	if len(p.conflicts) >= maxConflicts {
 		p.conflicts = p.conflicts[1:]
 	}
-	key.until = p.now + conflictReportInterval
+	key.suppressUntil = p.now + conflictReportInterval
 	p.conflicts = append(p.conflicts, key)
 	p.trace(traceConflict, owner.Name, owner.ID, owner.Addr, key.id, key.addr)
 	p.out.Events = append(p.out.Events, Event{Kind: Conflict, Member: c.toMember(), Other: owner.toMember()})

@@ -15,16 +15,16 @@ import (
 // which the agent does not approve.
 const PageHeader = "X-Praetor-Page"
 
-// guard protects against cross-site request forgery: it rejects writes that another
+// csrfGuard protects against cross-site request forgery: it rejects writes that another
 // site's page sends through the browser of a user who can reach the agent. Other
 // clients are unaffected, because only browsers send the Origin header.
-type guard struct {
+type csrfGuard struct {
 	cfg  Config
 	next http.Handler
 }
 
 // ServeHTTP implements http.Handler.
-func (g guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (g csrfGuard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if g.isCrossSiteWrite(r) {
 		early.Reject(w, r, "Access is restricted: a web page from "+r.Header.Get("Origin")+" may not write to this agent", http.StatusForbidden)
 		return
@@ -37,7 +37,7 @@ func (g guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 //
 // A reverse proxy may change Host, so the UI is also recognized by PageHeader. If
 // Access-Control-Allow-Origin is configured, the operator intends other sites to write.
-func (g guard) isCrossSiteWrite(r *http.Request) bool {
+func (g csrfGuard) isCrossSiteWrite(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions:
@@ -54,7 +54,7 @@ func (g guard) isCrossSiteWrite(r *http.Request) bool {
 	return !same && r.Header.Get("Sec-Fetch-Site") != "same-origin" && r.Header.Get(PageHeader) == ""
 }
 
-func (g guard) allowsCrossOrigin() bool {
+func (g csrfGuard) allowsCrossOrigin() bool {
 	for name := range g.cfg.Headers {
 		if strings.EqualFold(name, "Access-Control-Allow-Origin") {
 			return true

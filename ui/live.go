@@ -31,7 +31,7 @@ import (
 // ask=/v1/catalog/nodes?index=7, and receives only newer results.
 const (
 	maxQueries        = 32
-	maxBody           = 64 << 20 // bytes per response
+	maxBodySize       = 64 << 20 // bytes per response
 	pollInterval      = time.Second
 	keepaliveInterval = 5 * time.Second
 )
@@ -64,7 +64,7 @@ func (s *stream) send(line any) error {
 }
 
 // serveLive streams query results until the browser disconnects.
-func (p *page) serveLive(w http.ResponseWriter, r *http.Request) {
+func (p *pageHandler) serveLive(w http.ResponseWriter, r *http.Request) {
 	queries := r.URL.Query()["ask"]
 	if len(queries) > maxQueries {
 		http.Error(w, "too many queries: the limit is "+strconv.Itoa(maxQueries), http.StatusBadRequest)
@@ -105,9 +105,9 @@ func (p *page) serveLive(w http.ResponseWriter, r *http.Request) {
 }
 
 // watch repeats one query until ctx is canceled or the browser disconnects.
-func (p *page) watch(ctx context.Context, r *http.Request, number int, query string, s *stream) {
+func (p *pageHandler) watch(ctx context.Context, r *http.Request, position int, query string, s *stream) {
 	seed := maphash.MakeSeed()
-	var last uint64
+	var lastHash uint64
 	index := queryIndex(query)
 	for ctx.Err() == nil {
 		start := time.Now()
@@ -115,10 +115,10 @@ func (p *page) watch(ctx context.Context, r *http.Request, number int, query str
 		if !ok || ctx.Err() != nil {
 			return
 		}
-		result.Ask, result.Index = number, next
-		text := append([]byte(result.Error+strconv.Itoa(result.Status)+strconv.FormatBool(result.Leader)+strconv.FormatBool(result.Filtered)), result.Body...)
-		if sum := maphash.Bytes(seed, text); sum != last {
-			last = sum
+		result.Ask, result.Index = position, next
+		content := append([]byte(result.Error+strconv.Itoa(result.Status)+strconv.FormatBool(result.Leader)+strconv.FormatBool(result.Filtered)), result.Body...)
+		if sum := maphash.Bytes(seed, content); sum != lastHash {
+			lastHash = sum
 			if s.send(result) != nil {
 				return
 			}
@@ -148,7 +148,7 @@ func queryIndex(path string) string {
 
 // runQuery runs a query once on behalf of the browser. If index is set, it blocks until
 // there is a newer result. It returns the index to resume from, or "" if there is none.
-func (p *page) runQuery(ctx context.Context, r *http.Request, path, index string) (result update, next string, ok bool) {
+func (p *pageHandler) runQuery(ctx context.Context, r *http.Request, path, index string) (result update, next string, ok bool) {
 	u, err := url.Parse(path)
 	if err != nil {
 		return update{Status: http.StatusBadRequest, Error: err.Error()}, "", true
@@ -190,7 +190,7 @@ func (r *responseBuffer) Header() http.Header    { return r.header }
 func (r *responseBuffer) WriteHeader(status int) { r.status = status }
 
 func (r *responseBuffer) Write(b []byte) (int, error) {
-	if r.body.Len()+len(b) > maxBody {
+	if r.body.Len()+len(b) > maxBodySize {
 		return 0, errors.New("response is too large for the web UI")
 	}
 	return r.body.Write(b)

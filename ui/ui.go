@@ -43,8 +43,8 @@ type Config struct {
 	Local   bool              // only browsers on this machine may write; see guard
 }
 
-// page serves the UI's files.
-type page struct {
+// pageHandler serves the UI's files.
+type pageHandler struct {
 	cfg     Config
 	files   fs.FS
 	etags   map[string]string // the ETag of each embedded file, by name
@@ -59,9 +59,9 @@ func New(cfg Config, next http.Handler) http.Handler {
 		cfg.Path = DefaultPath
 	}
 	if !cfg.On {
-		return disabled{guard{cfg, next}}
+		return disabledHandler{csrfGuard{cfg, next}}
 	}
-	p := &page{cfg: cfg, next: guard{cfg, next}}
+	p := &pageHandler{cfg: cfg, next: csrfGuard{cfg, next}}
 	if cfg.Dir != "" {
 		p.files = os.DirFS(cfg.Dir)
 		return p
@@ -90,8 +90,8 @@ func hashFiles(files fs.FS) (etags map[string]string, version string) {
 }
 
 // ServeHTTP implements http.Handler.
-func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	name, inside := strings.CutPrefix(r.URL.Path, p.cfg.Path)
+func (p *pageHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	name, underUIPath := strings.CutPrefix(r.URL.Path, p.cfg.Path)
 	switch {
 	case r.URL.Path == "/robots.txt":
 		p.setHeaders(w)
@@ -99,7 +99,7 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/" && p.cfg.Path != "/", r.URL.Path+"/" == p.cfg.Path:
 		p.setHeaders(w)
 		redirect(w, http.StatusMovedPermanently, p.cfg.Path[strings.LastIndex(r.URL.Path, "/")+1:])
-	case !inside || strings.HasPrefix(r.URL.Path, "/v1/"):
+	case !underUIPath || strings.HasPrefix(r.URL.Path, "/v1/"):
 		p.next.ServeHTTP(w, r)
 	case name == "live":
 		p.setHeaders(w)
@@ -112,7 +112,7 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // serveFile serves a file, or redirects to the index page if there is no such file: a
 // Consul UI path such as dc1/services/web becomes #/dc1/services/web.
-func (p *page) serveFile(w http.ResponseWriter, r *http.Request, name string) {
+func (p *pageHandler) serveFile(w http.ResponseWriter, r *http.Request, name string) {
 	if name == "" {
 		name = "index.html"
 	}
@@ -134,19 +134,19 @@ func (p *page) serveFile(w http.ResponseWriter, r *http.Request, name string) {
 
 // serveIndex serves index.html. It fills in the relative path to /v1/, which depends on
 // the content path. All other links in the file are already relative.
-func (p *page) serveIndex(w http.ResponseWriter, r *http.Request) {
+func (p *pageHandler) serveIndex(w http.ResponseWriter, r *http.Request) {
 	text, err := fs.ReadFile(p.files, "index.html")
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	up := strings.Repeat("../", strings.Count(p.cfg.Path, "/")-1)
+	toRoot := strings.Repeat("../", strings.Count(p.cfg.Path, "/")-1)
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	_, _ = w.Write([]byte(strings.Replace(string(text), `data-api="../v1/"`, `data-api="`+up+`v1/"`, 1)))
+	_, _ = w.Write([]byte(strings.Replace(string(text), `data-api="../v1/"`, `data-api="`+toRoot+`v1/"`, 1)))
 }
 
 // setHeaders sets the headers that every UI response has.
-func (p *page) setHeaders(w http.ResponseWriter) {
+func (p *pageHandler) setHeaders(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set("Content-Security-Policy", Policy)
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -163,11 +163,11 @@ func redirect(w http.ResponseWriter, status int, to string) {
 	w.WriteHeader(status)
 }
 
-// disabled is the handler that is used when the UI is turned off.
-type disabled struct{ next http.Handler }
+// disabledHandler is the handler that is used when the UI is turned off.
+type disabledHandler struct{ next http.Handler }
 
 // ServeHTTP implements http.Handler.
-func (d disabled) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (d disabledHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/" {
 		_, _ = w.Write([]byte("The web UI is disabled on this agent. Start the agent with -ui, or set ui_config.enabled.\n"))
 		return

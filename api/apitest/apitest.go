@@ -116,8 +116,8 @@ func (s *Store) Restart() {
 
 // Renew implements api.Store. Sessions never expire in this store.
 func (s *Store) Renew(_ context.Context, session string) (*kv.Session, error) {
-	x, _ := s.View().KV.Session(session, nil)
-	return x, s.Fail
+	found, _ := s.View().KV.Session(session, nil)
+	return found, s.Fail
 }
 
 // Level implements api.Store.

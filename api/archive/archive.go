@@ -54,8 +54,8 @@ const (
 
 // Size limits of the metadata and checksum files, in bytes.
 const (
-	maxMeta = 1 << 20
-	maxSums = 4096
+	maxMetaSize = 1 << 20
+	maxSumsSize = 4096
 )
 
 // Write writes an archive of the state produced by save. It calls save twice, and both
@@ -108,9 +108,9 @@ type checksumWriter struct {
 }
 
 // Write implements io.Writer.
-func (s *checksumWriter) Write(b []byte) (int, error) {
-	s.n += int64(len(b))
-	return s.hash.Write(b)
+func (w *checksumWriter) Write(b []byte) (int, error) {
+	w.n += int64(len(b))
+	return w.hash.Write(b)
 }
 
 func sumLine(sum []byte, name string) string { return hex.EncodeToString(sum) + "  " + name + "\n" }
@@ -137,9 +137,9 @@ func Read(r io.Reader, maxState int64) (meta Meta, state []byte, err error) {
 // not rely on that data until Scan returns without an error. If consume returns an
 // error, Scan stops and returns it.
 func Scan(r io.Reader, consume func(state io.Reader, size int64) error) (Meta, error) {
-	f := contents{sums: map[string]string{}}
+	c := contents{sums: map[string]string{}}
 	var consumeErr error
-	err := f.read(r, func(state io.Reader, size int64) error {
+	err := c.read(r, func(state io.Reader, size int64) error {
 		consumeErr = consume(state, size)
 		return consumeErr
 	})
@@ -149,18 +149,18 @@ func Scan(r io.Reader, consume func(state io.Reader, size int64) error) (Meta, e
 	case err != nil:
 		return Meta{}, fmt.Errorf("archive: read: %w", err)
 	}
-	if err := f.verify(); err != nil {
+	if err := c.verify(); err != nil {
 		return Meta{}, fmt.Errorf("archive: verify: %w", err)
 	}
 	var meta Meta
-	if err := json.Unmarshal(f.meta, &meta); err != nil {
+	if err := json.Unmarshal(c.meta, &meta); err != nil {
 		return Meta{}, fmt.Errorf("archive: decode %s: %w", metaName, err)
 	}
 	switch {
 	case meta.Version != SharedVersion && meta.Version != OwnVersion:
 		return Meta{}, fmt.Errorf("archive: unsupported version %d; this program supports %d and %d", meta.Version, SharedVersion, OwnVersion)
-	case meta.Size != f.size:
-		return Meta{}, fmt.Errorf("archive: %s has %d bytes, but %s says %d", stateName, f.size, metaName, meta.Size)
+	case meta.Size != c.size:
+		return Meta{}, fmt.Errorf("archive: %s has %d bytes, but %s says %d", stateName, c.size, metaName, meta.Size)
 	}
 	return meta, nil
 }
@@ -175,7 +175,7 @@ type contents struct {
 
 // read reads the archive's files. Each must appear exactly once, and no others are
 // allowed.
-func (f *contents) read(r io.Reader, consume func(io.Reader, int64) error) error {
+func (c *contents) read(r io.Reader, consume func(io.Reader, int64) error) error {
 	gz, err := gzip.NewReader(r)
 	if err != nil {
 		return fmt.Errorf("not a snapshot: %w", err)
@@ -188,17 +188,17 @@ func (f *contents) read(r io.Reader, consume func(io.Reader, int64) error) error
 		} else if err != nil {
 			return err
 		}
-		if err := f.readFile(h, src, consume); err != nil {
+		if err := c.readFile(h, src, consume); err != nil {
 			return err
 		}
 	}
 	// Read past the end of the tar stream so that gzip verifies its trailing checksum,
 	// which detects truncation.
-	if _, err := io.Copy(io.Discard, io.LimitReader(gz, maxMeta)); err != nil {
+	if _, err := io.Copy(io.Discard, io.LimitReader(gz, maxMetaSize)); err != nil {
 		return err
 	}
 	for _, name := range []string{metaName, stateName, sumsName} {
-		if _, ok := f.sums[name]; !ok {
+		if _, ok := c.sums[name]; !ok {
 			return fmt.Errorf("%s is missing", name)
 		}
 	}
@@ -206,7 +206,7 @@ func (f *contents) read(r io.Reader, consume func(io.Reader, int64) error) error
 }
 
 // readFile reads one file from the archive.
-func (f *contents) readFile(h *tar.Header, src io.Reader, consume func(io.Reader, int64) error) error {
+func (c *contents) readFile(h *tar.Header, src io.Reader, consume func(io.Reader, int64) error) error {
 	sum := &checksumWriter{hash: sha256.New()}
 	src = io.TeeReader(src, sum)
 	readSmall := func(dst *[]byte, limit int64) (err error) {
@@ -216,7 +216,7 @@ func (f *contents) readFile(h *tar.Header, src io.Reader, consume func(io.Reader
 		*dst, err = io.ReadAll(src)
 		return err
 	}
-	_, duplicate := f.sums[h.Name]
+	_, duplicate := c.sums[h.Name]
 	var err error
 	switch {
 	case h.Typeflag != tar.TypeReg:
@@ -224,34 +224,34 @@ func (f *contents) readFile(h *tar.Header, src io.Reader, consume func(io.Reader
 	case duplicate:
 		return fmt.Errorf("%q appears twice", h.Name)
 	case h.Name == metaName:
-		err = readSmall(&f.meta, maxMeta)
+		err = readSmall(&c.meta, maxMetaSize)
 	case h.Name == sumsName:
-		err = readSmall(&f.sumsFile, maxSums)
+		err = readSmall(&c.sumsFile, maxSumsSize)
 	case h.Name == stateName:
 		if err = consume(src, h.Size); err == nil {
 			_, err = io.Copy(io.Discard, src) // drain whatever consume did not read
 		}
-		f.size = sum.n
+		c.size = sum.n
 	default:
 		return fmt.Errorf("%q does not belong in a snapshot", h.Name)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", h.Name, err)
 	}
-	f.sums[h.Name] = sumLine(sum.hash.Sum(nil), h.Name)
+	c.sums[h.Name] = sumLine(sum.hash.Sum(nil), h.Name)
 	return nil
 }
 
 // verify compares the computed checksums with those listed in the archive.
-func (f *contents) verify() error {
+func (c *contents) verify() error {
 	unverified := map[string]bool{metaName: true, stateName: true}
-	for line := range strings.Lines(string(f.sumsFile)) {
+	for line := range strings.Lines(string(c.sumsFile)) {
 		_, name, ok := strings.Cut(strings.TrimSpace(line), "  ")
 		if !ok || !unverified[name] {
 			return fmt.Errorf("%s has the unexpected line %.100q", sumsName, line)
 		}
-		if f.sums[name] != line {
-			return fmt.Errorf("%s is corrupt: its checksum is %.64s, but %s says %s", name, f.sums[name], sumsName, strings.TrimSpace(line))
+		if c.sums[name] != line {
+			return fmt.Errorf("%s is corrupt: its checksum is %.64s, but %s says %s", name, c.sums[name], sumsName, strings.TrimSpace(line))
 		}
 		delete(unverified, name)
 	}

@@ -25,7 +25,7 @@ func sampleArchive(t testing.TB) []byte {
 	return b.Bytes()
 }
 
-func TestReadReturnsWhatWasWritten(t *testing.T) {
+func TestWriteReadRoundTrip(t *testing.T) {
 	meta, state, err := Read(bytes.NewReader(sampleArchive(t)), 100)
 	want := sample
 	want.Version, want.Size = 1, 9

@@ -17,49 +17,49 @@ import (
 type Agent struct{ c *Client }
 
 // Self returns information about the agent.
-func (k Agent) Self(ctx context.Context) (self apitypes.Self, err error) {
-	_, err = k.c.get(ctx, "/v1/agent/self", nil, &self)
+func (a Agent) Self(ctx context.Context) (self apitypes.Self, err error) {
+	_, err = a.c.get(ctx, "/v1/agent/self", nil, &self)
 	return self, err
 }
 
 // Metrics returns the agent's metrics.
-func (k Agent) Metrics(ctx context.Context) (m apitypes.Metrics, err error) {
-	_, err = k.c.get(ctx, "/v1/agent/metrics", nil, &m)
+func (a Agent) Metrics(ctx context.Context) (m apitypes.Metrics, err error) {
+	_, err = a.c.get(ctx, "/v1/agent/metrics", nil, &m)
 	return m, err
 }
 
 // Members returns the gossip pool members known to the agent. If wan is true, it lists
 // the WAN pool. If filter is not empty, only members that match the filter expression
 // are returned.
-func (k Agent) Members(ctx context.Context, wan bool, filter string) (list []apitypes.Member, err error) {
+func (a Agent) Members(ctx context.Context, wan bool, filter string) (list []apitypes.Member, err error) {
 	query := QueryOptions{Filter: filter}.values()
 	if wan {
 		query.Set("wan", "")
 	}
-	_, err = k.c.get(ctx, "/v1/agent/members", query, &list)
+	_, err = a.c.get(ctx, "/v1/agent/members", query, &list)
 	return list, err
 }
 
 // Join makes the agent join the pool of the agent at addr.
-func (k Agent) Join(ctx context.Context, addr string, wan bool) error {
-	return k.c.put(ctx, "/v1/agent/join/"+addr, flagQuery("wan", wan), nil)
+func (a Agent) Join(ctx context.Context, addr string, wan bool) error {
+	return a.c.put(ctx, "/v1/agent/join/"+addr, flagQuery("wan", wan), nil)
 }
 
 // Leave makes the agent leave its pool and stop.
-func (k Agent) Leave(ctx context.Context) error { return k.c.put(ctx, "/v1/agent/leave", nil, nil) }
+func (a Agent) Leave(ctx context.Context) error { return a.c.put(ctx, "/v1/agent/leave", nil, nil) }
 
 // LeaveWAN removes all servers in the agent's datacenter from the WAN pool. Call Join
 // with wan set to add them back.
-func (k Agent) LeaveWAN(ctx context.Context) error {
-	return k.c.put(ctx, "/v1/agent/leave-wan", nil, nil)
+func (a Agent) LeaveWAN(ctx context.Context) error {
+	return a.c.put(ctx, "/v1/agent/leave-wan", nil, nil)
 }
 
 // ForceLeave marks a failed member as left. If prune is true, the member is also
 // removed from the member list. Name a server in another datacenter as NODE.DATACENTER.
 // If the member is alive, it stays in the pool and ForceLeave returns an error.
-func (k Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
+func (a Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
 	path := "/v1/agent/force-leave/" + node
-	_, header, err := k.c.do(ctx, request{method: "PUT", path: path, query: flagQuery("prune", prune)})
+	_, header, err := a.c.do(ctx, request{method: "PUT", path: path, query: flagQuery("prune", prune)})
 	if err == nil && strings.Contains(header.Get("Warning"), apitypes.ErrAlive.Error()) {
 		return fmt.Errorf("PUT %s: %w", path, apitypes.ErrAlive)
 	}
@@ -67,88 +67,88 @@ func (k Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
 }
 
 // Reload makes the agent reload its configuration files.
-func (k Agent) Reload(ctx context.Context) error { return k.c.put(ctx, "/v1/agent/reload", nil, nil) }
+func (a Agent) Reload(ctx context.Context) error { return a.c.put(ctx, "/v1/agent/reload", nil, nil) }
 
 // ReloadAndReport is like Reload but also returns the agent's warnings, such as which
 // changed settings require a restart.
-func (k Agent) ReloadAndReport(ctx context.Context) (warnings []string, err error) {
-	_, header, err := k.c.do(ctx, request{method: "PUT", path: "/v1/agent/reload"})
+func (a Agent) ReloadAndReport(ctx context.Context) (warnings []string, err error) {
+	_, header, err := a.c.do(ctx, request{method: "PUT", path: "/v1/agent/reload"})
 	return parseWarnings(header), err
 }
 
 // Services returns the agent's services by ID.
-func (k Agent) Services(ctx context.Context) (byID map[string]apitypes.AgentService, err error) {
-	_, err = k.c.get(ctx, "/v1/agent/services", nil, &byID)
+func (a Agent) Services(ctx context.Context) (byID map[string]apitypes.AgentService, err error) {
+	_, err = a.c.get(ctx, "/v1/agent/services", nil, &byID)
 	return byID, err
 }
 
 // Checks returns the agent's checks by ID.
-func (k Agent) Checks(ctx context.Context) (byID map[string]apitypes.Check, err error) {
-	_, err = k.c.get(ctx, "/v1/agent/checks", nil, &byID)
+func (a Agent) Checks(ctx context.Context) (byID map[string]apitypes.Check, err error) {
+	_, err = a.c.get(ctx, "/v1/agent/checks", nil, &byID)
 	return byID, err
 }
 
 // Service returns a service registered with the agent. If it does not exist, the error
 // satisfies IsMissing.
-func (k Agent) Service(ctx context.Context, id string) (s apitypes.AgentService, err error) {
-	_, err = k.c.get(ctx, "/v1/agent/service/"+id, nil, &s)
+func (a Agent) Service(ctx context.Context, id string) (s apitypes.AgentService, err error) {
+	_, err = a.c.get(ctx, "/v1/agent/service/"+id, nil, &s)
 	return s, err
 }
 
 // Host describes the machine that the agent runs on.
-func (k Agent) Host(ctx context.Context) (h apitypes.Host, err error) {
-	_, err = k.c.get(ctx, "/v1/agent/host", nil, &h)
+func (a Agent) Host(ctx context.Context) (h apitypes.Host, err error) {
+	_, err = a.c.get(ctx, "/v1/agent/host", nil, &h)
 	return h, err
 }
 
 // RegisterService registers a service and its checks with the agent, replacing any
 // service with the same ID.
-func (k Agent) RegisterService(ctx context.Context, d apitypes.ServiceDefinition) error {
-	return k.c.put(ctx, "/v1/agent/service/register", nil, d)
+func (a Agent) RegisterService(ctx context.Context, d apitypes.ServiceDefinition) error {
+	return a.c.put(ctx, "/v1/agent/service/register", nil, d)
 }
 
 // DeregisterService removes a service and its checks from the agent.
-func (k Agent) DeregisterService(ctx context.Context, id string) error {
-	return k.c.put(ctx, "/v1/agent/service/deregister/"+id, nil, nil)
+func (a Agent) DeregisterService(ctx context.Context, id string) error {
+	return a.c.put(ctx, "/v1/agent/service/deregister/"+id, nil, nil)
 }
 
 // RegisterCheck registers a check with the agent, replacing any check with the same ID.
-func (k Agent) RegisterCheck(ctx context.Context, d apitypes.CheckDefinition) error {
-	return k.c.put(ctx, "/v1/agent/check/register", nil, d)
+func (a Agent) RegisterCheck(ctx context.Context, d apitypes.CheckDefinition) error {
+	return a.c.put(ctx, "/v1/agent/check/register", nil, d)
 }
 
 // DeregisterCheck removes a check from the agent.
-func (k Agent) DeregisterCheck(ctx context.Context, id string) error {
-	return k.c.put(ctx, "/v1/agent/check/deregister/"+id, nil, nil)
+func (a Agent) DeregisterCheck(ctx context.Context, id string) error {
+	return a.c.put(ctx, "/v1/agent/check/deregister/"+id, nil, nil)
 }
 
 // UpdateTTL sets the status ("passing", "warning" or "critical") and the output
 // of a TTL check.
-func (k Agent) UpdateTTL(ctx context.Context, id, status, output string) error {
-	return k.c.put(ctx, "/v1/agent/check/update/"+id, nil, apitypes.CheckUpdate{Status: status, Output: output})
+func (a Agent) UpdateTTL(ctx context.Context, id, status, output string) error {
+	return a.c.put(ctx, "/v1/agent/check/update/"+id, nil, apitypes.CheckUpdate{Status: status, Output: output})
 }
 
 // Maintenance turns maintenance mode on or off for a service, or for the whole node if
 // service is empty.
-func (k Agent) Maintenance(ctx context.Context, service string, on bool, reason string) error {
+func (a Agent) Maintenance(ctx context.Context, service string, on bool, reason string) error {
 	path := "/v1/agent/maintenance"
 	if service != "" {
 		path = "/v1/agent/service/maintenance/" + service
 	}
-	return k.c.put(ctx, path, url.Values{"enable": {strconv.FormatBool(on)}, "reason": {reason}}, nil)
+	return a.c.put(ctx, path, url.Values{"enable": {strconv.FormatBool(on)}, "reason": {reason}}, nil)
 }
 
 // Monitor streams the agent's log to w as text or JSON. level is the minimum level:
 // "trace", "debug", "info", "warn" or "error". Monitor returns when ctx is done or the
 // agent stops; in the latter case the error is nil.
-func (k Agent) Monitor(ctx context.Context, level string, json bool, w io.Writer) error {
+func (a Agent) Monitor(ctx context.Context, level string, json bool, w io.Writer) error {
 	const path = "/v1/agent/monitor"
 	query := flagQuery("logjson", json)
 	if query == nil {
 		query = url.Values{}
 	}
 	query.Set("loglevel", level)
-	resp, err := k.c.open(ctx, "GET", path, query, nil)
+	resp, err := a.c.open(ctx, "GET", path, query, nil)
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	header, err := credentials(cfg.Token)
+	header, err := authHeaders(cfg.Token)
 	if err != nil {
 		return nil, err
 	}
@@ -149,9 +149,9 @@ func parseAddress(addr string) (base *url.URL, socket string, err error) {
 	return &url.URL{Scheme: u.Scheme, Host: u.Host, Path: strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "/v1")}, "", nil
 }
 
-// credentials returns the headers that authenticate the client: the token, and
+// authHeaders returns the headers that authenticate the client: the token, and
 // the user and password in $CONSUL_HTTP_AUTH for a proxy in front of the agent.
-func credentials(token string) (http.Header, error) {
+func authHeaders(token string) (http.Header, error) {
 	h := http.Header{}
 	if token != "" && strings.TrimSpace(token) == "" { // the agent would use its default token
 		return nil, errors.New("the token contains only whitespace")
@@ -274,9 +274,9 @@ func (c *Client) put(ctx context.Context, path string, query url.Values, v any) 
 	return err
 }
 
-// putConfirmed is like put but treats an empty response body as an error. Agents of the
+// putExpectingBody is like put but treats an empty response body as an error. Agents of the
 // first release sent an empty body when they could not complete a request.
-func (c *Client) putConfirmed(ctx context.Context, path string, v any) error {
+func (c *Client) putExpectingBody(ctx context.Context, path string, v any) error {
 	var resp json.RawMessage
 	_, err := c.send(ctx, "PUT", path, nil, v, &resp)
 	return err

@@ -85,7 +85,7 @@ func TestDeleteTreeRejectsEmptyPrefix(t *testing.T) {
 	assertEqual(t, "keys after DeleteAll", names, []string{}, err)
 }
 
-func TestMissingKeyIsNotAnError(t *testing.T) {
+func TestMissingKeyReturnsNil(t *testing.T) {
 	c, store, _ := newTestClient(t)
 	store.Put("b", "x")
 	e, meta, err := c.KV.Get(t.Context(), "a", client.QueryOptions{Consistency: client.Stale})
@@ -95,7 +95,7 @@ func TestMissingKeyIsNotAnError(t *testing.T) {
 	assertEqual(t, "list", list, []kv.Entry(nil), err)
 }
 
-func TestCASReportsWhetherItWrote(t *testing.T) {
+func TestCASReportsSuccess(t *testing.T) {
 	c, _, _ := newTestClient(t)
 	ctx := t.Context()
 	ok, err := c.KV.CAS(ctx, kv.Entry{Key: "a", Value: []byte("1")}) // index 11

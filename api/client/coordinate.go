@@ -10,26 +10,26 @@ import (
 type Coordinate struct{ c *Client }
 
 // Nodes returns the coordinates of the datacenter's nodes, sorted by name.
-func (o Coordinate) Nodes(ctx context.Context) (list []apitypes.Coordinate, err error) {
-	_, err = o.c.get(ctx, "/v1/coordinate/nodes", nil, &list)
+func (c Coordinate) Nodes(ctx context.Context) (list []apitypes.Coordinate, err error) {
+	_, err = c.c.get(ctx, "/v1/coordinate/nodes", nil, &list)
 	return list, err
 }
 
 // Datacenters returns the coordinates of the servers of all datacenters.
-func (o Coordinate) Datacenters(ctx context.Context) (list []apitypes.DatacenterCoordinates, err error) {
-	_, err = o.c.get(ctx, "/v1/coordinate/datacenters", nil, &list)
+func (c Coordinate) Datacenters(ctx context.Context) (list []apitypes.DatacenterCoordinates, err error) {
+	_, err = c.c.get(ctx, "/v1/coordinate/datacenters", nil, &list)
 	return list, err
 }
 
 // Node returns the coordinate of a node, or an empty list if it has none.
-func (o Coordinate) Node(ctx context.Context, node string) (list []apitypes.Coordinate, err error) {
-	if _, err = o.c.get(ctx, "/v1/coordinate/node/"+node, nil, &list); IsMissing(err) {
+func (c Coordinate) Node(ctx context.Context, node string) (list []apitypes.Coordinate, err error) {
+	if _, err = c.c.get(ctx, "/v1/coordinate/node/"+node, nil, &list); IsMissing(err) {
 		err = nil
 	}
 	return list, err
 }
 
 // Update sets the coordinate of a node that has no agent.
-func (o Coordinate) Update(ctx context.Context, coord apitypes.Coordinate) error {
-	return o.c.put(ctx, "/v1/coordinate/update", nil, coord)
+func (c Coordinate) Update(ctx context.Context, coord apitypes.Coordinate) error {
+	return c.c.put(ctx, "/v1/coordinate/update", nil, coord)
 }

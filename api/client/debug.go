@@ -10,11 +10,11 @@ import (
 // use with 'go tool pprof'. The "profile" (CPU) and "trace" profiles are recorded for
 // the given number of seconds; pass 0 for all others. The agent must have enable_debug
 // set.
-func (k Agent) Profile(ctx context.Context, name string, seconds int) ([]byte, error) {
+func (a Agent) Profile(ctx context.Context, name string, seconds int) ([]byte, error) {
 	query := url.Values{}
 	if seconds > 0 {
 		query.Set("seconds", strconv.Itoa(seconds))
 	}
-	b, _, err := k.c.do(ctx, request{method: "GET", path: "/debug/pprof/" + name, query: query})
+	b, _, err := a.c.do(ctx, request{method: "GET", path: "/debug/pprof/" + name, query: query})
 	return b, err
 }

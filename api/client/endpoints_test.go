@@ -70,7 +70,7 @@ func TestTransactionIsAllOrNothing(t *testing.T) {
 	assertEqual(t, "value after the failed transaction", string(e.Value), "1", err)
 }
 
-func TestPreparedQueryFindsItsService(t *testing.T) {
+func TestPreparedQueryLifecycle(t *testing.T) {
 	c, _, _ := newTestClient(t)
 	ctx, o := t.Context(), client.QueryOptions{}
 	err := c.Catalog.Register(ctx, api.CatalogRegistration{Node: "n1", Address: "10.0.0.1", Service: &api.CatalogServiceBody{Service: "web", Tags: []string{"v1"}}})
@@ -105,7 +105,7 @@ func TestPreparedQueryFindsItsService(t *testing.T) {
 	}
 }
 
-func TestChangesContainOnlyWhatChanged(t *testing.T) {
+func TestChangesOmitsUnchangedKeys(t *testing.T) {
 	c, store, _ := newTestClient(t)
 	ctx := t.Context()
 	store.Put("d/a", "1")

@@ -14,14 +14,14 @@ type Event struct{ c *Client }
 
 // Fire broadcasts an event and returns its ID. It uses the name, payload and filters of
 // e. Only agents that match the filters accept the event.
-func (k Event) Fire(ctx context.Context, e apitypes.UserEvent) (id string, err error) {
+func (ev Event) Fire(ctx context.Context, e apitypes.UserEvent) (id string, err error) {
 	v := url.Values{}
 	for name, filter := range map[string]string{"node": e.NodeFilter, "service": e.ServiceFilter, "tag": e.TagFilter} {
 		if filter != "" {
 			v.Set(name, filter)
 		}
 	}
-	b, _, err := k.c.do(ctx, request{"PUT", "/v1/event/fire/" + e.Name, v, e.Payload})
+	b, _, err := ev.c.do(ctx, request{"PUT", "/v1/event/fire/" + e.Name, v, e.Payload})
 	if err != nil {
 		return "", err
 	}
@@ -35,11 +35,11 @@ func (k Event) Fire(ctx context.Context, e apitypes.UserEvent) (id string, err e
 // List returns the most recent events that the agent has received, oldest first. If
 // name is not empty, only events with that name are returned. If o.Index is set, List
 // blocks until another event arrives.
-func (k Event) List(ctx context.Context, name string, o QueryOptions) (list []apitypes.UserEvent, meta QueryMeta, err error) {
+func (ev Event) List(ctx context.Context, name string, o QueryOptions) (list []apitypes.UserEvent, meta QueryMeta, err error) {
 	v := o.values()
 	if name != "" {
 		v.Set("name", name)
 	}
-	h, err := k.c.get(ctx, "/v1/event/list", v, &list)
+	h, err := ev.c.get(ctx, "/v1/event/list", v, &list)
 	return list, parseQueryMeta(h), err
 }

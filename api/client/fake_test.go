@@ -32,10 +32,10 @@ type fakeAgent struct {
 }
 
 type session struct {
-	ttl, delay time.Duration
-	behavior   string
-	checks     []string
-	expiry     *time.Timer
+	ttl, lockDelay time.Duration
+	behavior       string
+	checks         []string
+	expiry         *time.Timer
 }
 
 func newFakeAgent() *fakeAgent {
@@ -209,19 +209,19 @@ func (f *fakeAgent) serveSession(r *http.Request, body []byte) *http.Response {
 	s := f.sessions[id]
 	switch {
 	case verb == "create":
-		var n struct {
+		var req struct {
 			TTL, LockDelay, Behavior string
 			NodeChecks               []string
 		}
-		if err := json.NewDecoder(bytes.NewReader(body)).Decode(&n); err != nil {
+		if err := json.NewDecoder(bytes.NewReader(body)).Decode(&req); err != nil {
 			return newResponse(r, 400, err.Error(), 0)
 		}
 		f.index++
 		id = fmt.Sprint("s", f.index)
-		s = &session{behavior: n.Behavior, checks: n.NodeChecks, delay: 15 * time.Second}
-		s.ttl, _ = time.ParseDuration(n.TTL)
-		if n.LockDelay != "" {
-			s.delay, _ = time.ParseDuration(n.LockDelay)
+		s = &session{behavior: req.Behavior, checks: req.NodeChecks, lockDelay: 15 * time.Second}
+		s.ttl, _ = time.ParseDuration(req.TTL)
+		if req.LockDelay != "" {
+			s.lockDelay, _ = time.ParseDuration(req.LockDelay)
 		}
 		s.expiry = time.AfterFunc(s.ttl, func() { f.invalidate(id) })
 		f.sessions[id] = s
@@ -256,7 +256,7 @@ func (f *fakeAgent) destroy(id string) {
 		if e.Session != id {
 			continue
 		}
-		f.delayUntil[key] = time.Now().Add(s.delay)
+		f.delayUntil[key] = time.Now().Add(s.lockDelay)
 		if e.Session, e.ModifyIndex = "", f.index; s.behavior == "delete" {
 			delete(f.keys, key)
 		} else {

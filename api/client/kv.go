@@ -83,7 +83,7 @@ func (k KV) Changes(ctx context.Context, prefix string, o QueryOptions) (ch Chan
 
 // Put writes a key. flags is an opaque value for the caller's own use.
 func (k KV) Put(ctx context.Context, key string, value []byte, flags uint64) error {
-	_, err := k.write(ctx, "PUT", key, flagValues(flags), value)
+	_, err := k.write(ctx, "PUT", key, flagsParam(flags), value)
 	return err
 }
 
@@ -91,7 +91,7 @@ func (k KV) Put(ctx context.Context, key string, value []byte, flags uint64) err
 // If e.ModifyIndex is 0, the key must not exist. CAS reports whether the write was
 // applied.
 func (k KV) CAS(ctx context.Context, e kv.Entry) (bool, error) {
-	v := flagValues(e.Flags)
+	v := flagsParam(e.Flags)
 	v.Set("cas", strconv.FormatUint(e.ModifyIndex, 10))
 	return k.write(ctx, "PUT", e.Key, v, e.Value)
 }
@@ -128,7 +128,7 @@ func (k KV) DeleteAll(ctx context.Context) error {
 // reports whether it succeeded. It returns false if another session holds the lock or a
 // lock-delay is still in effect. The current holder may acquire the lock again.
 func (k KV) Acquire(ctx context.Context, e kv.Entry) (bool, error) {
-	v := flagValues(e.Flags)
+	v := flagsParam(e.Flags)
 	v.Set("acquire", e.Session)
 	return k.write(ctx, "PUT", e.Key, v, e.Value)
 }
@@ -136,7 +136,7 @@ func (k KV) Acquire(ctx context.Context, e kv.Entry) (bool, error) {
 // Release writes the value and flags of e and releases the key's lock, if the
 // session e.Session holds it. It reports whether it did.
 func (k KV) Release(ctx context.Context, e kv.Entry) (bool, error) {
-	v := flagValues(e.Flags)
+	v := flagsParam(e.Flags)
 	v.Set("release", e.Session)
 	return k.write(ctx, "PUT", e.Key, v, e.Value)
 }
@@ -155,7 +155,7 @@ func (k KV) write(ctx context.Context, method, key string, v url.Values, body []
 	return false, fmt.Errorf("%s /v1/kv/%s: expected true or false, got %.40q", method, key, b)
 }
 
-func flagValues(flags uint64) url.Values {
+func flagsParam(flags uint64) url.Values {
 	v := url.Values{}
 	if flags != 0 {
 		v.Set("flags", strconv.FormatUint(flags, 10))

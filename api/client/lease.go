@@ -39,8 +39,8 @@ type Lease struct {
 	done   chan struct{} // closed when the lease is no longer renewed
 	expiry *time.Timer   // cancels ctx at the deadline
 
-	mu        sync.Mutex
-	confirmed time.Time // when the last successful renewal was sent
+	mu              sync.Mutex
+	lastRenewalSent time.Time // when the last successful renewal was sent
 }
 
 // LostError explains why a lease or lock was lost before its holder released it. It is
@@ -69,26 +69,26 @@ const minWindow = 100 * time.Millisecond
 
 // Keep creates a session and renews it in the background until Close is called or the
 // session is lost. ctx applies only to creating the session.
-func (k Session) Keep(ctx context.Context, s NewSession) (*Lease, error) {
-	if s.TTL == 0 {
-		s.TTL = DefaultTTL
+func (s Session) Keep(ctx context.Context, spec NewSession) (*Lease, error) {
+	if spec.TTL == 0 {
+		spec.TTL = DefaultTTL
 	}
-	l := &Lease{c: k.c, ttl: s.TTL, window: s.TTL, lockDelay: min(s.LockDelay, kv.MaxLockDelay), done: make(chan struct{})}
+	l := &Lease{c: s.c, ttl: spec.TTL, window: spec.TTL, lockDelay: min(spec.LockDelay, kv.MaxLockDelay), done: make(chan struct{})}
 	switch {
 	case l.lockDelay == 0:
 		l.lockDelay = DefaultLockDelay
 	case l.lockDelay < 0:
 		l.lockDelay = 0
-		s.NodeChecks = []string{} // a failing check could free the session's locks at any time
+		spec.NodeChecks = []string{} // a failing check could free the session's locks at any time
 	}
-	if s.NodeChecks == nil || len(s.NodeChecks) > 0 {
+	if spec.NodeChecks == nil || len(spec.NodeChecks) > 0 {
 		l.window = min(l.window, l.lockDelay)
 	}
 	if l.window < minWindow {
-		return nil, fmt.Errorf("keep a session: a TTL of %v and a LockDelay of %v leave no time to renew it: use at least %v, or NoLockDelay", l.ttl, s.LockDelay, minWindow)
+		return nil, fmt.Errorf("keep a session: a TTL of %v and a LockDelay of %v leave no time to renew it: use at least %v, or NoLockDelay", l.ttl, spec.LockDelay, minWindow)
 	}
-	l.confirmed = time.Now()
-	id, err := k.Create(ctx, s)
+	l.lastRenewalSent = time.Now()
+	id, err := s.Create(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func (l *Lease) renew() {
 		sent := time.Now()
 		switch err := l.renewOnce(); {
 		case err == nil:
-			l.confirm(sent)
+			l.recordRenewal(sent)
 			next = l.window / renewalsPerWindow
 		case IsMissing(err):
 			l.cancel(l.invalidatedError())
@@ -139,11 +139,11 @@ func (l *Lease) renewOnce() error {
 	return l.c.Session.Renew(ctx, l.ID)
 }
 
-// confirm records that a renewal sent at the given time succeeded, and extends the
+// recordRenewal records that a renewal sent at the given time succeeded, and extends the
 // deadline.
-func (l *Lease) confirm(sent time.Time) {
+func (l *Lease) recordRenewal(sent time.Time) {
 	l.mu.Lock()
-	l.confirmed = sent
+	l.lastRenewalSent = sent
 	l.mu.Unlock()
 	l.expiry.Reset(time.Until(l.deadline()))
 }
@@ -152,14 +152,14 @@ func (l *Lease) confirm(sent time.Time) {
 func (l *Lease) deadline() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.confirmed.Add(l.window - l.window/3)
+	return l.lastRenewalSent.Add(l.window - l.window/3)
 }
 
 // timeoutError returns the error for a session that was not renewed in time.
 func (l *Lease) timeoutError() *LostError {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return &LostError{"session " + l.ID, "no renewal succeeded in time", l.confirmed.Add(l.window)}
+	return &LostError{"session " + l.ID, "no renewal succeeded in time", l.lastRenewalSent.Add(l.window)}
 }
 
 // invalidatedError returns the error for a session that no longer exists on the server.
@@ -170,7 +170,7 @@ func (l *Lease) invalidatedError() *LostError {
 	defer l.mu.Unlock()
 	lost := &LostError{What: "session " + l.ID, Reason: "the session has ended: it was destroyed, or one of its checks has failed"}
 	if l.lockDelay > 0 {
-		lost.Until = l.confirmed.Add(l.lockDelay)
+		lost.Until = l.lastRenewalSent.Add(l.lockDelay)
 	}
 	return lost
 }

@@ -175,7 +175,7 @@ func (l *Lock) abandon(ctx context.Context) {
 
 // acquire waits for the lock on e.Key and acquires it for e.Session. It returns the
 // index from which to watch the key.
-func (l *Lock) acquire(ctx context.Context, e kv.Entry, lo LockOptions) (index uint64, err error) {
+func (l *Lock) acquire(ctx context.Context, e kv.Entry, lockOpts LockOptions) (index uint64, err error) {
 	o := QueryOptions{Consistency: Consistent}
 	var retry backoff
 	for {
@@ -203,7 +203,7 @@ func (l *Lock) acquire(ctx context.Context, e kv.Entry, lo LockOptions) (index u
 			o.Index, o.Wait = meta.Index, jitter(lockDelayPollInterval)
 		case !isTransient(err):
 			return 0, err
-		case !lo.reportAndWait(ctx, err, &retry):
+		case !lockOpts.reportAndWait(ctx, err, &retry):
 			return 0, context.Cause(ctx)
 		default:
 			o.Index = 0

@@ -11,27 +11,27 @@ import (
 type Query struct{ c *Client }
 
 // Create creates a query and returns its ID. It ignores the ID of q.
-func (k Query) Create(ctx context.Context, q catalog.Query) (id string, err error) {
-	q.ID = ""
+func (q Query) Create(ctx context.Context, query catalog.Query) (id string, err error) {
+	query.ID = ""
 	var created struct{ ID string }
-	_, err = k.c.send(ctx, "POST", "/v1/query", nil, q, &created)
+	_, err = q.c.send(ctx, "POST", "/v1/query", nil, query, &created)
 	return created.ID, err
 }
 
 // Update replaces the query that has the ID of q.
-func (k Query) Update(ctx context.Context, q catalog.Query) error {
-	return k.c.put(ctx, "/v1/query/"+q.ID, nil, q)
+func (q Query) Update(ctx context.Context, query catalog.Query) error {
+	return q.c.put(ctx, "/v1/query/"+query.ID, nil, query)
 }
 
 // Delete removes a query.
-func (k Query) Delete(ctx context.Context, id string) error {
-	_, err := k.c.send(ctx, "DELETE", "/v1/query/"+id, nil, nil, nil)
+func (q Query) Delete(ctx context.Context, id string) error {
+	_, err := q.c.send(ctx, "DELETE", "/v1/query/"+id, nil, nil, nil)
 	return err
 }
 
 // Get returns the query with this ID, or nil if it does not exist.
-func (k Query) Get(ctx context.Context, id string, o QueryOptions) (*catalog.Query, QueryMeta, error) {
-	list, meta, err := k.list(ctx, "/v1/query/"+id, o)
+func (q Query) Get(ctx context.Context, id string, o QueryOptions) (*catalog.Query, QueryMeta, error) {
+	list, meta, err := q.list(ctx, "/v1/query/"+id, o)
 	if IsMissing(err) || err == nil && len(list) == 0 {
 		return nil, meta, nil
 	}
@@ -42,25 +42,25 @@ func (k Query) Get(ctx context.Context, id string, o QueryOptions) (*catalog.Que
 }
 
 // List returns all queries.
-func (k Query) List(ctx context.Context, o QueryOptions) ([]catalog.Query, QueryMeta, error) {
-	return k.list(ctx, "/v1/query", o)
+func (q Query) List(ctx context.Context, o QueryOptions) ([]catalog.Query, QueryMeta, error) {
+	return q.list(ctx, "/v1/query", o)
 }
 
-func (k Query) list(ctx context.Context, path string, o QueryOptions) (list []catalog.Query, meta QueryMeta, err error) {
-	h, err := k.c.get(ctx, path, o.values(), &list)
+func (q Query) list(ctx context.Context, path string, o QueryOptions) (list []catalog.Query, meta QueryMeta, err error) {
+	h, err := q.c.get(ctx, path, o.values(), &list)
 	return list, parseQueryMeta(h), err
 }
 
 // Execute runs the query with the given ID or name and returns the result. If the query
 // does not exist, the error satisfies IsMissing.
-func (k Query) Execute(ctx context.Context, idOrName string, o QueryOptions) (result apitypes.QueryExecution, meta QueryMeta, err error) {
-	h, err := k.c.get(ctx, "/v1/query/"+idOrName+"/execute", o.values(), &result)
+func (q Query) Execute(ctx context.Context, idOrName string, o QueryOptions) (result apitypes.QueryExecution, meta QueryMeta, err error) {
+	h, err := q.c.get(ctx, "/v1/query/"+idOrName+"/execute", o.values(), &result)
 	return result, parseQueryMeta(h), err
 }
 
 // Explain returns the query that Execute would run, with any template expanded.
-func (k Query) Explain(ctx context.Context, idOrName string) (*catalog.Query, error) {
+func (q Query) Explain(ctx context.Context, idOrName string) (*catalog.Query, error) {
 	var x apitypes.QueryExplanation
-	_, err := k.c.get(ctx, "/v1/query/"+idOrName+"/explain", nil, &x)
+	_, err := q.c.get(ctx, "/v1/query/"+idOrName+"/explain", nil, &x)
 	return x.Query, err
 }

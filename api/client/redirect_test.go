@@ -15,7 +15,7 @@ import (
 // A proxy that redirects http to https responds to every request with a redirect, which
 // most clients follow with a GET. A write that becomes a GET this way must not be
 // reported as successful.
-func TestWriteRedirectedToGETIsAnError(t *testing.T) {
+func TestWriteRedirectedToGETFails(t *testing.T) {
 	store := apitest.NewStore()
 	store.Put("a", "1")
 	agent := httptest.NewServer(api.New(api.Config{Datacenter: "dc1", Store: store, Agent: &apitest.Agent{}}))

@@ -66,11 +66,11 @@ func (s *semaphore) lockKey() string { return s.prefix + ".lock" }
 
 // read returns the contents of .lock with dead holders removed, its ModifyIndex (0 if
 // it does not exist), and the set of live sessions.
-func (s *semaphore) read(ctx context.Context, o QueryOptions) (h semaphoreState, modifyIndex uint64, alive map[string]bool, meta QueryMeta, err error) {
-	h, alive = semaphoreState{Limit: s.limit, Holders: map[string]bool{}}, map[string]bool{}
+func (s *semaphore) read(ctx context.Context, o QueryOptions) (state semaphoreState, modifyIndex uint64, alive map[string]bool, meta QueryMeta, err error) {
+	state, alive = semaphoreState{Limit: s.limit, Holders: map[string]bool{}}, map[string]bool{}
 	list, meta, err := s.c.KV.List(ctx, s.prefix, o)
 	if err != nil {
-		return h, 0, nil, meta, err
+		return state, 0, nil, meta, err
 	}
 	var lock *kv.Entry
 	for i, e := range list {
@@ -81,43 +81,43 @@ func (s *semaphore) read(ctx context.Context, o QueryOptions) (h semaphoreState,
 		}
 	}
 	if lock != nil {
-		if h, err = s.decodeState(lock, alive); err != nil {
-			return h, 0, nil, meta, err
+		if state, err = s.decodeState(lock, alive); err != nil {
+			return state, 0, nil, meta, err
 		}
 		modifyIndex = lock.ModifyIndex
 	}
-	return h, modifyIndex, alive, meta, nil
+	return state, modifyIndex, alive, meta, nil
 }
 
 // decodeState decodes .lock and removes holders whose sessions have ended. If .lock was
 // overwritten, the holders are unknown, and the semaphore is reset once there is no
 // other live session that could hold a slot.
-func (s *semaphore) decodeState(lock *kv.Entry, alive map[string]bool) (h semaphoreState, err error) {
-	corrupt := json.Unmarshal(lock.Value, &h) != nil || h.Limit < 1
+func (s *semaphore) decodeState(lock *kv.Entry, alive map[string]bool) (state semaphoreState, err error) {
+	corrupt := json.Unmarshal(lock.Value, &state) != nil || state.Limit < 1
 	others := len(alive)
 	if alive[s.session] {
 		others--
 	}
 	switch {
 	case lock.Flags != semaphoreFlags && (lock.Flags != 0 || lock.Session != ""):
-		return h, conflictError(lock.Key, "is used for something other than a semaphore")
+		return state, conflictError(lock.Key, "is used for something other than a semaphore")
 	case corrupt && others > 0:
-		return h, conflictError(lock.Key, "was overwritten, so the slot holders are unknown")
-	case corrupt || h.Holders == nil: // null in JSON
-		h.Holders = map[string]bool{}
+		return state, conflictError(lock.Key, "was overwritten, so the slot holders are unknown")
+	case corrupt || state.Holders == nil: // null in JSON
+		state.Holders = map[string]bool{}
 	}
-	maps.DeleteFunc(h.Holders, func(id string, _ bool) bool { return !alive[id] })
-	if len(h.Holders) > 0 && h.Limit != s.limit {
-		return h, conflictError(lock.Key, fmt.Sprintf("belongs to a semaphore with %d slots, not %d", h.Limit, s.limit))
+	maps.DeleteFunc(state.Holders, func(id string, _ bool) bool { return !alive[id] })
+	if len(state.Holders) > 0 && state.Limit != s.limit {
+		return state, conflictError(lock.Key, fmt.Sprintf("belongs to a semaphore with %d slots, not %d", state.Limit, s.limit))
 	}
-	h.Limit = s.limit
-	return h, nil
+	state.Limit = s.limit
+	return state, nil
 }
 
 // compareAndSwap writes .lock if its ModifyIndex still equals modifyIndex, and reports
 // whether the write was applied.
-func (s *semaphore) compareAndSwap(ctx context.Context, h semaphoreState, modifyIndex uint64) (bool, error) {
-	value, err := json.Marshal(h)
+func (s *semaphore) compareAndSwap(ctx context.Context, state semaphoreState, modifyIndex uint64) (bool, error) {
+	value, err := json.Marshal(state)
 	if err != nil {
 		return false, err
 	}
@@ -126,31 +126,31 @@ func (s *semaphore) compareAndSwap(ctx context.Context, h semaphoreState, modify
 
 // acquire waits for a slot and takes it. It returns the index from which to
 // watch the slot.
-func (s *semaphore) acquire(ctx context.Context, lo LockOptions) (index uint64, err error) {
+func (s *semaphore) acquire(ctx context.Context, lockOpts LockOptions) (index uint64, err error) {
 	o := QueryOptions{Consistency: Consistent}
 	var retry backoff
 	for {
-		h, modifyIndex, alive, meta, err := s.read(ctx, o)
+		state, modifyIndex, alive, meta, err := s.read(ctx, o)
 		o.Index = 0
 		switch {
 		case err != nil:
 		case !alive[s.session]:
-			_, err = s.c.KV.Acquire(ctx, kv.Entry{Key: s.prefix + s.session, Value: lo.Value, Flags: semaphoreFlags, Session: s.session})
-		case h.Holders[s.session]: // held, even if the check-and-set response was lost
+			_, err = s.c.KV.Acquire(ctx, kv.Entry{Key: s.prefix + s.session, Value: lockOpts.Value, Flags: semaphoreFlags, Session: s.session})
+		case state.Holders[s.session]: // held, even if the check-and-set response was lost
 			s.fence = modifyIndex
 			return meta.Index, nil
-		case len(h.Holders) >= s.limit:
+		case len(state.Holders) >= s.limit:
 			o.Index = meta.Index // block until something changes
 		default:
-			h.Holders[s.session] = true
-			_, err = s.compareAndSwap(ctx, h, modifyIndex)
+			state.Holders[s.session] = true
+			_, err = s.compareAndSwap(ctx, state, modifyIndex)
 		}
 		switch {
 		case err == nil:
 			retry.reset()
 		case !isTransient(err):
 			return 0, err
-		case !lo.reportAndWait(ctx, err, &retry):
+		case !lockOpts.reportAndWait(ctx, err, &retry):
 			return 0, context.Cause(ctx)
 		}
 	}
@@ -160,8 +160,8 @@ func (s *semaphore) acquire(ctx context.Context, lo LockOptions) (index uint64, 
 // own key is no longer locked.
 func (s *semaphore) watch(l *Lock, index uint64) {
 	read := func(ctx context.Context, o QueryOptions) (held bool, meta QueryMeta, err error) {
-		h, _, _, meta, err := s.read(ctx, o)
-		return h.Holders[s.session], meta, err
+		state, _, _, meta, err := s.read(ctx, o)
+		return state.Holders[s.session], meta, err
 	}
 	for held, err := range Watch(l.ctx, QueryOptions{Index: index, Consistency: Consistent}, read) {
 		if err == nil && !held || err != nil && !isTransient(err) {
@@ -174,16 +174,16 @@ func (s *semaphore) watch(l *Lock, index uint64) {
 // release releases the slot and reports whether it was held.
 func (s *semaphore) release(ctx context.Context) (held bool, err error) {
 	for {
-		h, modifyIndex, _, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})
+		state, modifyIndex, _, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})
 		if err != nil {
 			return false, err
 		}
-		held = held || h.Holders[s.session]
-		if !h.Holders[s.session] {
+		held = held || state.Holders[s.session]
+		if !state.Holders[s.session] {
 			return held, s.c.KV.Delete(ctx, s.prefix+s.session)
 		}
-		delete(h.Holders, s.session)
-		if _, err := s.compareAndSwap(ctx, h, modifyIndex); err != nil {
+		delete(state.Holders, s.session)
+		if _, err := s.compareAndSwap(ctx, state, modifyIndex); err != nil {
 			return false, err
 		}
 	}
@@ -191,8 +191,8 @@ func (s *semaphore) release(ctx context.Context) (held bool, err error) {
 
 // remove deletes .lock unless a client holds or is waiting for a slot.
 func (s *semaphore) remove(ctx context.Context) error {
-	h, modifyIndex, alive, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})
-	if err != nil || len(h.Holders)+len(alive) > 0 || modifyIndex == 0 {
+	state, modifyIndex, alive, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})
+	if err != nil || len(state.Holders)+len(alive) > 0 || modifyIndex == 0 {
 		return err
 	}
 	_, err = s.c.KV.DeleteCAS(ctx, s.lockKey(), modifyIndex)

@@ -61,40 +61,40 @@ type ServiceCheck struct {
 }
 
 // Create creates a session and returns its ID.
-func (k Session) Create(ctx context.Context, s NewSession) (id string, err error) {
-	body := map[string]any{"Name": s.Name, "Node": s.Node, "Behavior": s.Behavior}
-	if s.TTL > 0 {
-		body["TTL"] = apitypes.Duration(s.TTL)
+func (s Session) Create(ctx context.Context, spec NewSession) (id string, err error) {
+	body := map[string]any{"Name": spec.Name, "Node": spec.Node, "Behavior": spec.Behavior}
+	if spec.TTL > 0 {
+		body["TTL"] = apitypes.Duration(spec.TTL)
 	}
 	switch {
-	case s.LockDelay > 0:
-		body["LockDelay"] = apitypes.Duration(max(s.LockDelay, time.Millisecond)) // values below 1000 ns are interpreted as seconds
-	case s.LockDelay < 0:
+	case spec.LockDelay > 0:
+		body["LockDelay"] = apitypes.Duration(max(spec.LockDelay, time.Millisecond)) // values below 1000 ns are interpreted as seconds
+	case spec.LockDelay < 0:
 		body["LockDelay"] = "0s"
 	}
-	if s.NodeChecks != nil {
-		body["NodeChecks"] = s.NodeChecks
+	if spec.NodeChecks != nil {
+		body["NodeChecks"] = spec.NodeChecks
 	}
 	var created struct{ ID string }
-	_, err = k.c.send(ctx, "PUT", "/v1/session/create", nil, body, &created)
+	_, err = s.c.send(ctx, "PUT", "/v1/session/create", nil, body, &created)
 	return created.ID, err
 }
 
 // Destroy ends a session. Its locks are released but cannot be acquired until its
 // lock-delay has passed. To avoid the delay, release them first.
-func (k Session) Destroy(ctx context.Context, id string) error {
-	return k.c.putConfirmed(ctx, "/v1/session/destroy/"+id, nil)
+func (s Session) Destroy(ctx context.Context, id string) error {
+	return s.c.putExpectingBody(ctx, "/v1/session/destroy/"+id, nil)
 }
 
 // Renew resets a session's TTL. If the session has ended, the error satisfies
 // IsMissing.
-func (k Session) Renew(ctx context.Context, id string) error {
-	return k.c.putConfirmed(ctx, "/v1/session/renew/"+id, nil)
+func (s Session) Renew(ctx context.Context, id string) error {
+	return s.c.putExpectingBody(ctx, "/v1/session/renew/"+id, nil)
 }
 
 // Info returns the session with this ID, or nil if it does not exist.
-func (k Session) Info(ctx context.Context, id string, o QueryOptions) (*SessionEntry, QueryMeta, error) {
-	list, meta, err := k.list(ctx, "/v1/session/info/"+id, o.values())
+func (s Session) Info(ctx context.Context, id string, o QueryOptions) (*SessionEntry, QueryMeta, error) {
+	list, meta, err := s.list(ctx, "/v1/session/info/"+id, o.values())
 	if err != nil || len(list) == 0 {
 		return nil, meta, err
 	}
@@ -102,16 +102,16 @@ func (k Session) Info(ctx context.Context, id string, o QueryOptions) (*SessionE
 }
 
 // Node returns the sessions of a node.
-func (k Session) Node(ctx context.Context, node string, o QueryOptions) ([]SessionEntry, QueryMeta, error) {
-	return k.list(ctx, "/v1/session/node/"+node, o.values())
+func (s Session) Node(ctx context.Context, node string, o QueryOptions) ([]SessionEntry, QueryMeta, error) {
+	return s.list(ctx, "/v1/session/node/"+node, o.values())
 }
 
 // List returns all sessions.
-func (k Session) List(ctx context.Context, o QueryOptions) ([]SessionEntry, QueryMeta, error) {
-	return k.list(ctx, "/v1/session/list", o.values())
+func (s Session) List(ctx context.Context, o QueryOptions) ([]SessionEntry, QueryMeta, error) {
+	return s.list(ctx, "/v1/session/list", o.values())
 }
 
-func (k Session) list(ctx context.Context, path string, v url.Values) (list []SessionEntry, meta QueryMeta, err error) {
-	h, err := k.c.get(ctx, path, v, &list)
+func (s Session) list(ctx context.Context, path string, v url.Values) (list []SessionEntry, meta QueryMeta, err error) {
+	h, err := s.c.get(ctx, path, v, &list)
 	return list, parseQueryMeta(h), err
 }

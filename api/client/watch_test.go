@@ -35,9 +35,9 @@ func TestWatchTracksIndex(t *testing.T) {
 				cancel()
 				return "", client.QueryMeta{}, ctx.Err()
 			}
-			a := script[len(indexes)-1]
-			time.Sleep(a.delay)
-			return fmt.Sprint("at ", a.index), client.QueryMeta{Index: a.index}, a.err
+			step := script[len(indexes)-1]
+			time.Sleep(step.delay)
+			return fmt.Sprint("at ", step.index), client.QueryMeta{Index: step.index}, step.err
 		}
 		start := time.Now()
 		for v, err := range client.Watch(ctx, client.QueryOptions{}, read) {

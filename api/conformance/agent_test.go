@@ -147,12 +147,12 @@ func TestOperatorSnapshotAndStatus(t *testing.T) {
 		expect(t, "RaftGetConfiguration", raft != nil && len(raft.Servers) == 3 && slices.ContainsFunc(raft.Servers, func(s *api.RaftServer) bool { return s.Leader && s.Voter && s.Node != "" }), err)
 		expect(t, "RaftRemovePeerByAddress of an unknown server", op.RaftRemovePeerByAddress("10.9.9.9:8300", nil) != nil, nil)
 		expect(t, "RaftRemovePeerByID of an unknown server", op.RaftRemovePeerByID("nobody", nil) != nil, nil)
-		auto, err := op.AutopilotGetConfiguration(nil)
-		if expect(t, "AutopilotGetConfiguration", auto != nil && auto.LastContactThreshold != nil, err) {
-			auto.MaxTrailingLogs++
-			ok, err := op.AutopilotCASConfiguration(auto, nil)
+		autopilot, err := op.AutopilotGetConfiguration(nil)
+		if expect(t, "AutopilotGetConfiguration", autopilot != nil && autopilot.LastContactThreshold != nil, err) {
+			autopilot.MaxTrailingLogs++
+			ok, err := op.AutopilotCASConfiguration(autopilot, nil)
 			expect(t, "AutopilotCASConfiguration", ok, err)
-			expect(t, "AutopilotSetConfiguration", true, op.AutopilotSetConfiguration(auto, nil))
+			expect(t, "AutopilotSetConfiguration", true, op.AutopilotSetConfiguration(autopilot, nil))
 		}
 		eventually(t, "AutopilotServerHealth", func() error {
 			h, err := op.AutopilotServerHealth(nil)

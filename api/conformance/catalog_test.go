@@ -36,8 +36,8 @@ func TestCatalogAndHealth(t *testing.T) {
 		expect(t, "ServiceMultipleTags", len(list) == 1, err)
 		n, _, err := cat.Node(node, nil)
 		expect(t, "Node", n != nil && n.Services["db1"] != nil && n.Services["db1"].Meta["k"] == "v", err)
-		sl, _, err := cat.NodeServiceList(node, nil)
-		expect(t, "NodeServiceList", sl != nil && len(sl.Services) == 1, err)
+		serviceList, _, err := cat.NodeServiceList(node, nil)
+		expect(t, "NodeServiceList", serviceList != nil && len(serviceList.Services) == 1, err)
 		n, _, err = cat.Node("nobody", nil)
 		expect(t, "Node for an unknown name", n == nil, err)
 
@@ -88,11 +88,11 @@ func testPreparedQueries(t *testing.T, a *agent, c *api.Client, service string) 
 		res, _, err := q.Execute(idOrName, nil)
 		expect(t, "query Execute "+idOrName, res != nil && len(res.Nodes) == 1 && res.Service == service && res.Datacenter == "dc1" && res.DNS.TTL == "20s", err)
 	}
-	tid, _, err := q.Create(&api.PreparedQueryDefinition{Name: "tmpl-" + a.name, Template: api.QueryTemplate{Type: "name_prefix_match", Regexp: `^tmpl-` + a.name + `-(.*)$`}, Service: api.ServiceQuery{Service: "${match(1)}"}}, nil)
-	if expect(t, "template Create", tid != "", err) {
+	templateID, _, err := q.Create(&api.PreparedQueryDefinition{Name: "tmpl-" + a.name, Template: api.QueryTemplate{Type: "name_prefix_match", Regexp: `^tmpl-` + a.name + `-(.*)$`}, Service: api.ServiceQuery{Service: "${match(1)}"}}, nil)
+	if expect(t, "template Create", templateID != "", err) {
 		res, _, err := q.Execute("tmpl-"+a.name+"-"+service, nil)
 		expect(t, "template Execute", res != nil && res.Service == service && len(res.Nodes) == 1, err)
-		_, err = q.Delete(tid, nil)
+		_, err = q.Delete(templateID, nil)
 		expect(t, "template Delete", true, err)
 	}
 	_, err = q.Delete(id, nil)

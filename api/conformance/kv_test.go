@@ -115,8 +115,8 @@ func TestLocks(t *testing.T) {
 		expect(t, "Lock after Unlock", ch != nil, err)
 		expect(t, "Unlock", true, second.Unlock())
 		expect(t, "Destroy", true, l.Destroy())
-		if key, err := c.LockKey("lock/" + a.name); expect(t, "LockKey", err == nil, err) {
-			_, err := key.Lock(nil)
+		if keyLock, err := c.LockKey("lock/" + a.name); expect(t, "LockKey", err == nil, err) {
+			_, err := keyLock.Lock(nil)
 			expect(t, "Lock", true, err)
 			_, err = c.KV().DeleteTree("lock/"+a.name, nil)
 			expect(t, "DeleteTree", true, err)
@@ -126,16 +126,16 @@ func TestLocks(t *testing.T) {
 		expect(t, "SemaphorePrefix", true, err)
 		lost, err = sem.Acquire(nil)
 		expect(t, "Acquire", lost != nil, err)
-		two, err := c.SemaphoreOpts(&api.SemaphoreOptions{Prefix: "sem/" + a.name, Limit: 2, SessionTTL: "10s"})
+		secondSem, err := c.SemaphoreOpts(&api.SemaphoreOptions{Prefix: "sem/" + a.name, Limit: 2, SessionTTL: "10s"})
 		expect(t, "SemaphoreOpts", true, err)
-		_, err = two.Acquire(nil)
+		_, err = secondSem.Acquire(nil)
 		expect(t, "Acquire of the second slot", true, err)
-		three, _ := c.SemaphoreOpts(&api.SemaphoreOptions{Prefix: "sem/" + a.name, Limit: 2, SemaphoreTryOnce: true, SemaphoreWaitTime: 100 * time.Millisecond})
-		ch, err = three.Acquire(nil)
+		thirdSem, _ := c.SemaphoreOpts(&api.SemaphoreOptions{Prefix: "sem/" + a.name, Limit: 2, SemaphoreTryOnce: true, SemaphoreWaitTime: 100 * time.Millisecond})
+		ch, err = thirdSem.Acquire(nil)
 		expect(t, "Acquire of a third slot", ch == nil, err)
 		expect(t, "Release", true, sem.Release())
-		expect(t, "Release", true, two.Release())
-		expect(t, "Destroy", true, two.Destroy())
+		expect(t, "Release", true, secondSem.Release())
+		expect(t, "Destroy", true, secondSem.Destroy())
 	})
 }
 

@@ -54,7 +54,7 @@ func TestLibrary(t *testing.T) {
 		t.Fatalf("found %d tests, want at least 100; err = %v\n%s", len(pending), err, list)
 	}
 	// failures runs tests in one process and returns those that did not pass.
-	failures := func(names ...string) ([]string, string) {
+	runAndListFailures := func(names ...string) ([]string, string) {
 		out, _ := run("./tests", "-test.v", "-test.parallel=8", "-test.timeout=20m", "-test.run=^("+strings.Join(names, "|")+")$")
 		return slices.DeleteFunc(names, func(name string) bool {
 			return strings.Contains(out, "--- PASS: "+name+" (") || strings.Contains(out, "--- SKIP: "+name+" (")
@@ -62,7 +62,7 @@ func TestLibrary(t *testing.T) {
 	}
 	retried := listedTests(t, "retried.txt")
 	once := slices.DeleteFunc(pending, func(name string) bool { return slices.Contains(retried, name) })
-	if failed, out := failures(once...); len(failed) > 0 {
+	if failed, out := runAndListFailures(once...); len(failed) > 0 {
 		t.Errorf("%v did not pass:\n%s", failed, out)
 	}
 	const attempts = 3
@@ -72,7 +72,7 @@ func TestLibrary(t *testing.T) {
 			t.Fatalf("%v did not pass in %d attempts:\n%s", retried, attempts, out)
 		}
 		t.Logf("attempt %d: %v", i, retried)
-		retried, out = failures(retried...)
+		retried, out = runAndListFailures(retried...)
 	}
 }
 

@@ -21,10 +21,10 @@ type heldLock struct {
 	release func() error
 }
 
-// TestLocksOfBothLibraries has four users of HashiCorp's library and four users of
+// TestLocksInteroperateWithConsulClient has four users of HashiCorp's library and four users of
 // Praetor's compete for one lock, and then for one semaphore, with one of each kind per
 // agent. It checks the number of concurrent holders.
-func TestLocksOfBothLibraries(t *testing.T) {
+func TestLocksInteroperateWithConsulClient(t *testing.T) {
 	for _, slots := range []int{1, 2} {
 		t.Run(fmt.Sprint(slots, " slots"), func(t *testing.T) {
 			var wg sync.WaitGroup
@@ -75,28 +75,28 @@ type criticalSection struct {
 // enter adds h to the critical section and counts the clients in it that still hold
 // their lock; on a busy machine, a client may have lost its lock and be about to leave.
 // It reports whether h still holds its lock.
-func (r *criticalSection) enter(h *heldLock) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.inside = append(r.inside, h)
+func (s *criticalSection) enter(h *heldLock) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.inside = append(s.inside, h)
 	n := 0
-	for _, other := range r.inside {
+	for _, other := range s.inside {
 		if other.held() {
 			n++
 		}
 	}
-	r.maxHolders = max(r.maxHolders, n)
+	s.maxHolders = max(s.maxHolders, n)
 	if !h.held() {
 		return false
 	}
-	r.acquisitions++
+	s.acquisitions++
 	return true
 }
 
-func (r *criticalSection) leave(h *heldLock) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.inside = slices.DeleteFunc(r.inside, func(other *heldLock) bool { return other == h })
+func (s *criticalSection) leave(h *heldLock) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.inside = slices.DeleteFunc(s.inside, func(other *heldLock) bool { return other == h })
 }
 
 func acquireWithConsul(c *api.Client, slots int) (*heldLock, error) {

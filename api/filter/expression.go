@@ -44,12 +44,12 @@ type (
 
 // match compares one field with a value.
 type match struct {
-	op       op
-	negated  bool
-	path     []segment
-	value    string // unused by opIsEmpty and opRange
-	valuePos int
-	body     func(one, key, value Field[*scope]) (test[*scope], error) // for opRange: compiles the per-element test
+	op          op
+	negated     bool
+	path        []segment
+	value       string // unused by opIsEmpty and opQuantify
+	valuePos    int
+	compileBody func(elem, key, value Field[*scope]) (test[*scope], error) // for opQuantify: compiles the per-element test
 }
 
 // segment is one component of a selector.
@@ -66,11 +66,11 @@ const (
 	opContains
 	opMatches
 	opIsEmpty
-	opRange // applies a quantifier to the elements
+	opQuantify // applies a quantifier to the elements
 )
 
-func (a orExpr) format(b *strings.Builder)  { formatList(b, a, " or ") }
-func (a andExpr) format(b *strings.Builder) { formatList(b, a, " and ") }
+func (e orExpr) format(b *strings.Builder)  { formatList(b, e, " or ") }
+func (e andExpr) format(b *strings.Builder) { formatList(b, e, " and ") }
 
 func formatList(b *strings.Builder, list []node, sep string) {
 	b.WriteByte('(')

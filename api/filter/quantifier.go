@@ -16,18 +16,18 @@ const MaxQuantifiers = 2
 //	any Checks as c { c.Status == critical and c.Name == "disk" }
 //	all Meta as key, value { key matches "^x-" or value is not empty }
 type quantifier struct {
-	over  *match   // selects the collection; negated is set for "all"
-	names []string // the element, or its index or key and its value; _ is ignored
-	inner node
+	collection *match   // selects the collection; negated is set for "all"
+	names      []string // the element, or its index or key and its value; _ is ignored
+	body       node
 }
 
 func (q *quantifier) format(b *strings.Builder) {
 	word := "any "
-	if q.over.negated {
+	if q.collection.negated {
 		word = "all "
 	}
-	b.WriteString(word + q.over.selector() + " as " + strings.Join(q.names, ", ") + " { ")
-	q.inner.format(b)
+	b.WriteString(word + q.collection.selector() + " as " + strings.Join(q.names, ", ") + " { ")
+	q.body.format(b)
 	b.WriteString(" }")
 }
 
@@ -35,8 +35,8 @@ func (q *quantifier) format(b *strings.Builder) {
 // and "all" are also valid selectors and values.
 func (p *parser) parseQuantifier(depth int) (*quantifier, error) {
 	start := p.offset
-	q := &quantifier{over: &match{op: opRange, negated: p.acceptKeyword("all")}}
-	if !q.over.negated && !p.acceptKeyword("any") {
+	q := &quantifier{collection: &match{op: opQuantify, negated: p.acceptKeyword("all")}}
+	if !q.collection.negated && !p.acceptKeyword("any") {
 		return nil, nil
 	}
 	p.skipSpace()
@@ -50,7 +50,7 @@ func (p *parser) parseQuantifier(depth int) (*quantifier, error) {
 	defer func() { p.quantifierDepth-- }()
 	selector, err := p.parseOperand("a selector")
 	if err == nil {
-		err = q.over.setSelector(selector)
+		err = q.collection.setSelector(selector)
 	}
 	if err == nil && !p.acceptKeyword("as") {
 		err = p.expected("as")
@@ -62,7 +62,7 @@ func (p *parser) parseQuantifier(depth int) (*quantifier, error) {
 		err = p.expected("{")
 	}
 	if err == nil {
-		q.inner, err = p.parseOr(depth + 1)
+		q.body, err = p.parseOr(depth + 1)
 	}
 	if err == nil && !p.acceptSymbol("}") {
 		err = p.expected(`"and", "or" or "}"`)
@@ -110,7 +110,7 @@ func bodyCompiler[T any](q *quantifier, fields Schema[T], outer *binding) func(e
 			bound = map[string]Field[*scope]{q.names[0]: key, q.names[1]: value}
 		}
 		delete(bound, "_")
-		ok, err := compile(q.inner, fields, &binding{outer, bound})
+		ok, err := compile(q.body, fields, &binding{outer, bound})
 		return func(in, _ *scope) bool { return ok(in, in.root.(T)) }, err
 	}
 }
@@ -124,7 +124,7 @@ func quantify[T, K, V any](m *match, items func(T) func(yield func(K, V) bool), 
 	if isMap {
 		elem = k
 	}
-	ok, err := m.body(elem, k, v)
+	ok, err := m.compileBody(elem, k, v)
 	return func(in *scope, x T) bool {
 		for key, value := range items(x) {
 			if s := (&scope{in.root, in, key, value}); ok(s, s) != m.negated {
@@ -147,7 +147,7 @@ func scopeField[V any](f Field[V], get func(*scope) any) Field[*scope] {
 // compileBound compiles a match whose selector starts with a variable of an enclosing
 // quantifier. It returns nil for any other match.
 func compileBound[T any](m *match, bound *binding) (test[T], error) {
-	for up := 0; bound != nil; bound, up = bound.outer, up+1 {
+	for levelsUp := 0; bound != nil; bound, levelsUp = bound.outer, levelsUp+1 {
 		field := bound.fields[m.path[0].name]
 		if field == nil {
 			continue
@@ -155,7 +155,7 @@ func compileBound[T any](m *match, bound *binding) (test[T], error) {
 		ok, err := field(m, 1)
 		return func(in *scope, _ T) bool {
 			s := in
-			for range up {
+			for range levelsUp {
 				s = s.outer
 			}
 			return ok(in, s)

@@ -53,9 +53,9 @@ func compile[T any](n node, fields Schema[T], bound *binding) (test[T], error) {
 			return !slices.ContainsFunc(list, func(ok test[T]) bool { return !ok(in, v) })
 		}, err
 	case *quantifier:
-		over := *n.over
-		over.body = bodyCompiler(n, fields, bound)
-		ok, err := compile(&over, fields, bound)
+		collection := *n.collection
+		collection.compileBody = bodyCompiler(n, fields, bound)
+		ok, err := compile(&collection, fields, bound)
 		return func(in *scope, v T) bool {
 			if in == nil {
 				in = &scope{root: v}
@@ -124,8 +124,8 @@ func Truth[T any](get func(T) bool) Field[T] {
 // Texts returns a field that holds a list of strings.
 func Texts[T any](get func(T) []string) Field[T] {
 	return func(m *match, depth int) (test[T], error) {
-		if m.op == opRange && depth == len(m.path) {
-			return quantify(m, elements(get), Number(position), Text(Itself), false)
+		if m.op == opQuantify && depth == len(m.path) {
+			return quantify(m, elements(get), Number(identityInt), Text(Itself), false)
 		}
 		return leaf(get, (*match).compileStringList)(m, depth)
 	}
@@ -144,7 +144,7 @@ func elements[T, S any](get func(T) []S) func(T) func(yield func(int, S) bool) {
 	return func(v T) func(yield func(int, S) bool) { return slices.All(get(v)) }
 }
 
-func position(i int) int { return i }
+func identityInt(i int) int { return i }
 
 // leaf returns a field that has no fields of its own.
 func leaf[T, V any](get func(T) V, compile func(*match) (func(V) bool, error)) Field[T] {
@@ -152,7 +152,7 @@ func leaf[T, V any](get func(T) V, compile func(*match) (func(V) bool, error)) F
 		if depth < len(m.path) {
 			return nil, &Error{m.path[depth].pos, fmt.Sprintf("expected an operator: %s has no fields", joinPath(m.path[:depth]))}
 		}
-		if m.op == opRange {
+		if m.op == opQuantify {
 			return nil, &Error{m.path[0].pos, fmt.Sprintf("expected a list or a map: %s has no elements", joinPath(m.path))}
 		}
 		ok, err := compile(m)
@@ -178,8 +178,8 @@ func Each[T, S any](get func(T) []S, fields Schema[S]) Field[T] {
 			return func(in *scope, v T) bool {
 				return slices.ContainsFunc(get(v), func(s S) bool { return ok(in, s) })
 			}, err
-		case m.op == opRange:
-			return quantify(m, elements(get), Number(position), fields.compile, false)
+		case m.op == opQuantify:
+			return quantify(m, elements(get), Number(identityInt), fields.compile, false)
 		}
 		return func(_ *scope, v T) bool { return (len(get(v)) == 0) != m.negated }, m.requireOp("a list of structs", opIsEmpty)
 	}
@@ -228,7 +228,7 @@ func Sparse[T, V any](get func(T) map[string]V, keys []string, value Field[V]) F
 func compileWholeMap[T, V any](m *match, get func(T) map[string]V, value Field[V]) (test[T], error) {
 	items := func(v T) func(yield func(string, V) bool) { return maps.All(get(v)) }
 	switch m.op {
-	case opRange:
+	case opQuantify:
 		return quantify(m, items, Text(Itself), value, true)
 	case opIsEmpty:
 		return func(_ *scope, v T) bool { return (len(get(v)) == 0) != m.negated }, nil

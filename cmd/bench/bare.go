@@ -67,7 +67,7 @@ func bareDNS(w dns.ResponseWriter, q *dns.Msg) {
 	r := new(dns.Msg).SetReply(q)
 	r.Compress = true
 	name := q.Question[0].Name
-	for i := range instances {
+	for i := range numInstances {
 		ip := net.IPv4(10, 99, 0, byte(i+1)).To4()
 		if q.Question[0].Qtype == dns.TypeA {
 			r.Answer = append(r.Answer, &dns.A{Hdr: bareHeader(name, dns.TypeA), A: ip})

@@ -37,8 +37,8 @@ func dnsLoad(addr, name string, qtype uint16) opener {
 			return nil, nil, err
 		}
 		q, resp := dnsQuery(name, qtype), make([]byte, 4096)
-		return func(next int) error {
-			binary.BigEndian.PutUint16(q, uint16(next))
+		return func(seq int) error {
+			binary.BigEndian.PutUint16(q, uint16(seq))
 			if err := c.SetDeadline(time.Now().Add(dnsTimeout)); err != nil {
 				return err
 			}

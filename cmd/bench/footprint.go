@@ -9,9 +9,9 @@ import (
 
 // footprint is a server's memory usage and goroutine count.
 type footprint struct {
-	rss        int64 // 0 if unknown
+	rssBytes   int64 // 0 if unknown
 	goroutines float64
-	live       float64 // bytes in use after the last garbage collection
+	liveBytes  float64 // bytes in use after the last garbage collection
 	tombstones float64 // 0 for a client
 }
 
@@ -33,14 +33,14 @@ func readFootprint(t target) (footprint, error) {
 	}
 	var fp footprint
 	for _, pid := range t.pids {
-		fp.rss += residentBytes(pid)
+		fp.rssBytes += residentBytes(pid)
 	}
 	for _, g := range m.Gauges {
 		switch {
 		case strings.HasSuffix(g.Name, "runtime.num_goroutines"):
 			fp.goroutines = g.Value
 		case strings.HasSuffix(g.Name, "runtime.live_bytes"):
-			fp.live = g.Value
+			fp.liveBytes = g.Value
 		case strings.HasSuffix(g.Name, "kvs.tombstones"):
 			fp.tombstones = g.Value
 		}
@@ -55,7 +55,7 @@ func totalFootprint(ts []target) (sum footprint, err error) {
 		if err != nil {
 			return footprint{}, err
 		}
-		sum.rss += fp.rss
+		sum.rssBytes += fp.rssBytes
 		sum.goroutines += fp.goroutines
 	}
 	return sum, nil
@@ -63,7 +63,7 @@ func totalFootprint(ts []target) (sum footprint, err error) {
 
 func printFootprint(out io.Writer, n int, before, after footprint) {
 	perWaiter := func(a, b float64) float64 { return (b - a) / float64(n) }
-	fmt.Fprintf(out, "resident: %.0f MiB, up from %.0f MiB: %.1f KiB per waiter\n", float64(after.rss)/(1<<20), float64(before.rss)/(1<<20),
-		perWaiter(float64(before.rss), float64(after.rss))/1024)
+	fmt.Fprintf(out, "resident: %.0f MiB, up from %.0f MiB: %.1f KiB per waiter\n", float64(after.rssBytes)/(1<<20), float64(before.rssBytes)/(1<<20),
+		perWaiter(float64(before.rssBytes), float64(after.rssBytes))/1024)
 	fmt.Fprintf(out, "goroutines: %.0f, up from %.0f: %.2f per waiter\n", after.goroutines, before.goroutines, perWaiter(before.goroutines, after.goroutines))
 }

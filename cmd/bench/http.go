@@ -42,8 +42,8 @@ func newConn(c net.Conn, bufSize int) *conn {
 	return &conn{Conn: c, r: bufio.NewReaderSize(c, bufSize)}
 }
 
-// request encodes an HTTP request.
-func request(method, path string, body []byte) []byte {
+// encodeRequest encodes an HTTP request.
+func encodeRequest(method, path string, body []byte) []byte {
 	b := fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: bench\r\n", method, path)
 	if method != "GET" {
 		b = fmt.Appendf(b, "Content-Length: %d\r\n", len(body))
@@ -77,7 +77,7 @@ func requestOnce(addr, method, path string, body []byte) (response, error) {
 		return response{}, err
 	}
 	defer c.Close()
-	resp, err := c.doOK(request(method, path, body))
+	resp, err := c.doOK(encodeRequest(method, path, body))
 	if err != nil {
 		return response{}, fmt.Errorf("%s: %w", addr, err)
 	}

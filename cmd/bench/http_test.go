@@ -38,7 +38,7 @@ func TestConnReadsNetHTTPResponses(t *testing.T) {
 		{"GET", "/refused", 403, "no\n"},
 		{"GET", "/a", 200, "GET /a"},
 	} {
-		resp, err := c.do(request(tc.method, tc.path, []byte("some text")[:len(tc.method)-3]))
+		resp, err := c.do(encodeRequest(tc.method, tc.path, []byte("some text")[:len(tc.method)-3]))
 		if err != nil {
 			t.Fatalf("%s %s: %v", tc.method, tc.path, err)
 		}
@@ -47,7 +47,7 @@ func TestConnReadsNetHTTPResponses(t *testing.T) {
 				tc.method, tc.path, resp.status, resp.index, len(resp.body), resp.body, tc.status, len(tc.body), tc.body)
 		}
 	}
-	if _, err := c.doOK(request("GET", "/refused", nil)); err == nil || !strings.Contains(err.Error(), "403 no") {
+	if _, err := c.doOK(encodeRequest("GET", "/refused", nil)); err == nil || !strings.Contains(err.Error(), "403 no") {
 		t.Errorf("doOK() = %v, want an error with status 403", err)
 	}
 }

@@ -8,10 +8,10 @@ import (
 
 // The data for the workloads.
 const (
-	keyPrefix = "bench/kv/"
-	keys      = 1000
-	service   = "bench-web"
-	instances = 5
+	keyPrefix    = "bench/kv/"
+	numKeys      = 1000
+	serviceName  = "bench-web"
+	numInstances = 5
 )
 
 // nthValue returns the nth value for a key. Consecutive writes need different values,
@@ -29,8 +29,8 @@ func httpLoad(addr string, requests [][]byte) opener {
 			return nil, nil, err
 		}
 		offset := worker * 37
-		return func(next int) error {
-			_, err := c.doOK(requests[(offset+next)%len(requests)])
+		return func(seq int) error {
+			_, err := c.doOK(requests[(offset+seq)%len(requests)])
 			return err
 		}, c.Close, nil
 	}
@@ -39,8 +39,8 @@ func httpLoad(addr string, requests [][]byte) opener {
 // getRequests returns a read of each key.
 func getRequests(query string) [][]byte {
 	var list [][]byte
-	for i := range keys {
-		list = append(list, request("GET", "/v1/kv/"+keyPrefix+strconv.Itoa(i)+query, nil))
+	for i := range numKeys {
+		list = append(list, encodeRequest("GET", "/v1/kv/"+keyPrefix+strconv.Itoa(i)+query, nil))
 	}
 	return list
 }
@@ -48,8 +48,8 @@ func getRequests(query string) [][]byte {
 // putRequests returns writes of each key with different values.
 func putRequests() [][]byte {
 	var list [][]byte
-	for i := range valuesPerKey * keys {
-		list = append(list, request("PUT", "/v1/kv/"+keyPrefix+strconv.Itoa(i%keys), nthValue(i/keys)))
+	for i := range valuesPerKey * numKeys {
+		list = append(list, encodeRequest("PUT", "/v1/kv/"+keyPrefix+strconv.Itoa(i%numKeys), nthValue(i/numKeys)))
 	}
 	return list
 }
@@ -57,11 +57,11 @@ func putRequests() [][]byte {
 // txnRequests returns transactions that write a key and read it back.
 func txnRequests() [][]byte {
 	var list [][]byte
-	for i := range valuesPerKey * keys {
-		key := keyPrefix + strconv.Itoa(i%keys)
-		v := base64.StdEncoding.EncodeToString(nthValue(i / keys))
+	for i := range valuesPerKey * numKeys {
+		key := keyPrefix + strconv.Itoa(i%numKeys)
+		v := base64.StdEncoding.EncodeToString(nthValue(i / numKeys))
 		body := fmt.Appendf(nil, `[{"KV":{"Verb":"set","Key":%q,"Value":%q}},{"KV":{"Verb":"get","Key":%q}}]`, key, v, key)
-		list = append(list, request("PUT", "/v1/txn", body))
+		list = append(list, encodeRequest("PUT", "/v1/txn", body))
 	}
 	return list
 }
@@ -70,7 +70,7 @@ func txnRequests() [][]byte {
 func registration(i int) []byte {
 	return fmt.Appendf(nil, `{"Node":"bench-%d","Address":"10.99.0.%d","Service":{"ID":"web","Service":%q,"Tags":["v1"],"Port":8080},
 		"Checks":[{"Name":"node","CheckID":"node","Status":"passing"},{"Name":"web","CheckID":"web","ServiceID":"web","Status":"passing"}]}`,
-		i, i+1, service)
+		i, i+1, serviceName)
 }
 
 // populate writes the workloads' data through the agent at addr.
@@ -80,13 +80,13 @@ func populate(addr string) error {
 		return err
 	}
 	defer c.Close()
-	for _, r := range putRequests()[:keys] {
+	for _, r := range putRequests()[:numKeys] {
 		if _, err := c.doOK(r); err != nil {
 			return fmt.Errorf("%s: %w", addr, err)
 		}
 	}
-	for i := range instances {
-		if _, err := c.doOK(request("PUT", "/v1/catalog/register", registration(i))); err != nil {
+	for i := range numInstances {
+		if _, err := c.doOK(encodeRequest("PUT", "/v1/catalog/register", registration(i))); err != nil {
 			return fmt.Errorf("%s: %w", addr, err)
 		}
 	}
@@ -96,7 +96,7 @@ func populate(addr string) error {
 // cleanUp deletes the workloads' data.
 func cleanUp(addr string) error {
 	_, err := requestOnce(addr, "DELETE", "/v1/kv/bench/?recurse", nil)
-	for i := range instances {
+	for i := range numInstances {
 		if _, e := requestOnce(addr, "PUT", "/v1/catalog/deregister", fmt.Appendf(nil, `{"Node":"bench-%d"}`, i)); err == nil {
 			err = e
 		}

@@ -28,7 +28,7 @@ func runLarge(ctx context.Context, b *bench) error {
 	if b.cluster == nil {
 		return errors.New("the large workload needs its own cluster; use -start")
 	}
-	l := &largeRun{bench: b, backup: filepath.Join(b.cluster.dir, "large.snap")}
+	l := &largeRun{bench: b, snapshotFile: filepath.Join(b.cluster.dir, "large.snap")}
 	b.printStepHeader()
 	steps := []struct {
 		name string
@@ -37,7 +37,7 @@ func runLarge(ctx context.Context, b *bench) error {
 	}{
 		{fmt.Sprintf("write %d keys of %d bytes", b.keys, b.valueSize), 0, l.writeKeys},
 		{"save them", 0, l.save},
-		{"delete them", 0, l.remove},
+		{"delete them", 0, l.deleteKeys},
 		{"restore them", 0, l.restore},
 		{fmt.Sprintf("add a voter, %d writes/s", largeRate), largeRate, l.addServer},
 	}
@@ -57,7 +57,7 @@ func runLarge(ctx context.Context, b *bench) error {
 // largeRun holds the state shared by the steps of runLarge.
 type largeRun struct {
 	*bench
-	backup string // path of the snapshot file
+	snapshotFile string // path of the snapshot file
 }
 
 // writeKeys writes the keys in transactions of 64, over -conns connections.
@@ -79,7 +79,7 @@ func (l *largeRun) writeKeys(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if _, err := c.doOK(request("PUT", "/v1/txn", body)); err != nil {
+			if _, err := c.doOK(encodeRequest("PUT", "/v1/txn", body)); err != nil {
 				return err
 			}
 		}
@@ -100,7 +100,7 @@ func randomValue(rng *rand.Rand, size int) []byte {
 
 // save writes a snapshot to the file.
 func (l *largeRun) save(ctx context.Context) (err error) {
-	f, err := os.Create(l.backup)
+	f, err := os.Create(l.snapshotFile)
 	if err != nil {
 		return err
 	}
@@ -108,15 +108,15 @@ func (l *largeRun) save(ctx context.Context) (err error) {
 	return l.transfer(ctx, "GET", nil, f)
 }
 
-// remove deletes all keys with one request.
-func (l *largeRun) remove(context.Context) error {
+// deleteKeys deletes all keys with one request.
+func (l *largeRun) deleteKeys(context.Context) error {
 	_, err := requestOnce(l.targets[0].http, "DELETE", "/v1/kv/"+largePrefix+"?recurse", nil)
 	return err
 }
 
 // restore restores the saved state.
 func (l *largeRun) restore(ctx context.Context) error {
-	f, err := os.Open(l.backup)
+	f, err := os.Open(l.snapshotFile)
 	if err != nil {
 		return err
 	}
@@ -153,7 +153,7 @@ func (l *largeRun) addServer(ctx context.Context) error {
 		if err == nil && countQuoted(resp.body) > numServers {
 			return nil
 		}
-		if err := pause(ctx, 50*time.Millisecond); err != nil {
+		if err := sleep(ctx, 50*time.Millisecond); err != nil {
 			return err
 		}
 	}

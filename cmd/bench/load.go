@@ -12,11 +12,11 @@ import (
 
 // A sample is the result of one measurement of one target.
 type sample struct {
-	times   metric.Distribution
-	elapsed time.Duration // length of the measurement
-	cpu     time.Duration // used by the target's processes during elapsed; 0 if unknown
-	errors  uint64
-	err     error // one of the errors
+	latencies metric.Distribution
+	elapsed   time.Duration // length of the measurement
+	cpu       time.Duration // used by the target's processes during elapsed; 0 if unknown
+	errors    uint64
+	err       error // one of the errors
 }
 
 // rate returns the number of responses per second.
@@ -24,12 +24,12 @@ func (s *sample) rate() float64 {
 	if s.elapsed == 0 {
 		return 0
 	}
-	return float64(s.times.Summary().Count) / s.elapsed.Seconds()
+	return float64(s.latencies.Summary().Count) / s.elapsed.Seconds()
 }
 
 // An exchange sends one request and reads its response. next is the exchange's sequence
 // number on its connection.
-type exchange func(next int) error
+type exchange func(seq int) error
 
 // An opener opens a worker's connection. closeConn closes it, and may interrupt an
 // exchange.
@@ -37,23 +37,23 @@ type opener func(worker int) (do exchange, closeConn func() error, err error)
 
 // The phases of a closed loop.
 const (
-	warming = iota
-	measuring
-	stopping
+	phaseWarmup = iota
+	phaseMeasure
+	phaseStop
 )
 
-// span holds the durations of a closed loop's warm-up and measurement phases.
-type span struct{ warmup, measure time.Duration }
+// phaseDurations holds the durations of a closed loop's warm-up and measurement phases.
+type phaseDurations struct{ warmup, measure time.Duration }
 
 // closedLoop runs workers that each perform exchanges back to back. cpu returns the CPU
 // time that the target's processes have used so far.
-func closedLoop(ctx context.Context, workers int, s span, open opener, cpu func() time.Duration) (*sample, error) {
+func closedLoop(ctx context.Context, workers int, durations phaseDurations, open opener, cpu func() time.Duration) (*sample, error) {
 	var phase atomic.Int32
 	var running sync.WaitGroup
 	total, perWorker := new(sample), make([]sample, workers)
 	var closers []func() error
 	defer func() {
-		phase.Store(stopping)
+		phase.Store(phaseStop)
 		for _, closeConn := range closers {
 			closeConn()
 		}
@@ -65,15 +65,15 @@ func closedLoop(ctx context.Context, workers int, s span, open opener, cpu func(
 			return nil, err
 		}
 		closers = append(closers, closeConn)
-		running.Go(func() { perWorker[i].runWorker(do, &phase, &total.times) })
+		running.Go(func() { perWorker[i].runWorker(do, &phase, &total.latencies) })
 	}
-	if err := pause(ctx, s.warmup); err != nil {
+	if err := sleep(ctx, durations.warmup); err != nil {
 		return nil, err
 	}
-	phase.Store(measuring)
+	phase.Store(phaseMeasure)
 	start, cpuBefore := time.Now(), cpu()
-	err := pause(ctx, s.measure)
-	phase.Store(stopping)
+	err := sleep(ctx, durations.measure)
+	phase.Store(phaseStop)
 	total.elapsed, total.cpu = time.Since(start), cpu()-cpuBefore
 	drainTimer := time.AfterFunc(drainTimeout, func() {
 		for _, closeConn := range closers {
@@ -91,11 +91,11 @@ func closedLoop(ctx context.Context, workers int, s span, open opener, cpu func(
 }
 
 // runWorker performs exchanges until the loop stops or too many have failed.
-func (s *sample) runWorker(do exchange, phase *atomic.Int32, times *metric.Distribution) {
+func (s *sample) runWorker(do exchange, phase *atomic.Int32, latencies *metric.Distribution) {
 	start := time.Now()
-	for next := 0; phase.Load() != stopping; next++ {
-		counted := phase.Load() == measuring // include the last exchange, which may be the slowest
-		err := do(next)
+	for seq := 0; phase.Load() != phaseStop; seq++ {
+		counted := phase.Load() == phaseMeasure // include the last exchange, which may be the slowest
+		err := do(seq)
 		now := time.Now()
 		switch {
 		case err != nil:
@@ -105,7 +105,7 @@ func (s *sample) runWorker(do exchange, phase *atomic.Int32, times *metric.Distr
 				return
 			}
 		case counted:
-			times.Add(now.Sub(start))
+			latencies.Add(now.Sub(start))
 		}
 		start = now
 	}
@@ -117,8 +117,8 @@ const drainTimeout = 30 * time.Second
 // maxErrors is the number of errors after which a worker gives up.
 const maxErrors = 1000
 
-// pause waits for d. It returns an error if ctx is canceled first.
-func pause(ctx context.Context, d time.Duration) error {
+// sleep waits for d. It returns an error if ctx is canceled first.
+func sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

@@ -23,8 +23,8 @@ type bench struct {
 	services  int // for -only services
 	agents    int // for -only storm
 	rounds    int
-	span      span
-	rest      time.Duration // idle time after the soak test
+	durations phaseDurations
+	idleTime  time.Duration // idle time after the soak test
 	targets   []target
 	cluster   *cluster // nil if no cluster was started
 	out       io.Writer
@@ -34,7 +34,7 @@ type bench struct {
 type options struct {
 	addr, dns, pids, only, program string
 	start, bare, asJSON            bool
-	stray                          []string // unexpected positional arguments
+	extraArgs                      []string // unexpected positional arguments
 }
 
 func main() {
@@ -43,7 +43,7 @@ func main() {
 		case bareCommand:
 			exit(serveBare(os.Args[2], os.Args[3]))
 		case holdCommand:
-			exit(hold(os.Args[2:]))
+			exit(holdQueries(os.Args[2:]))
 		}
 	}
 	b, o := parseFlags()
@@ -78,12 +78,12 @@ func parseFlags() (*bench, options) {
 	flag.IntVar(&b.services, "services", 8000, "number of services in the services workload")
 	flag.IntVar(&b.agents, "agents", 5000, "number of agents in the storm workload")
 	flag.IntVar(&b.rounds, "rounds", 1, "number of times to measure each target")
-	flag.DurationVar(&b.span.warmup, "warmup", 2*time.Second, "warm-up time before each measurement")
-	flag.DurationVar(&b.span.measure, "for", 5*time.Second, "duration of each measurement, or of the soak test")
-	flag.DurationVar(&b.rest, "rest", 0, "idle time between the soak test and the final report; tombstones last for 15 minutes")
+	flag.DurationVar(&b.durations.warmup, "warmup", 2*time.Second, "warm-up time before each measurement")
+	flag.DurationVar(&b.durations.measure, "for", 5*time.Second, "duration of each measurement, or of the soak test")
+	flag.DurationVar(&b.idleTime, "rest", 0, "idle time between the soak test and the final report; tombstones last for 15 minutes")
 	flag.Usage = usage
 	flag.Parse()
-	o.stray = flag.Args()
+	o.extraArgs = flag.Args()
 	return b, o
 }
 
@@ -109,8 +109,8 @@ func (b *bench) run(ctx context.Context, o options) error {
 	if b.cluster != nil {
 		defer b.cluster.stop()
 	}
-	if long := longRuns[o.only]; long != nil {
-		return long(ctx, b)
+	if custom := customWorkloads[o.only]; custom != nil {
+		return custom(ctx, b)
 	}
 	chosen, err := selectWorkloads(o.only)
 	if err != nil {
@@ -142,8 +142,8 @@ func (b *bench) run(ctx context.Context, o options) error {
 func (b *bench) findTargets(ctx context.Context, o options) (err error) {
 	split := func(s string) []string { return strings.FieldsFunc(s, func(r rune) bool { return r == ',' }) }
 	switch {
-	case len(o.stray) > 0:
-		return fmt.Errorf("unexpected arguments: %s; run with -h for usage", strings.Join(o.stray, " "))
+	case len(o.extraArgs) > 0:
+		return fmt.Errorf("unexpected arguments: %s; run with -h for usage", strings.Join(o.extraArgs, " "))
 	case o.start && o.addr != "":
 		return errors.New("-start and -addr are mutually exclusive")
 	case o.start:

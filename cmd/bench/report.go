@@ -31,12 +31,12 @@ func summarize(w workload, t target, samples []*sample) row {
 	r := row{Workload: w.name, Target: t.name, Rounds: len(samples), Consul: w.consul[t.role]}
 	micros := func(d time.Duration) float64 { return float64(d) / 1e3 }
 	quantile := func(q float64) float64 {
-		return median(samples, func(s *sample) float64 { return micros(s.times.Summary().Quantile(q)) })
+		return median(samples, func(s *sample) float64 { return micros(s.latencies.Summary().Quantile(q)) })
 	}
 	r.Rate = median(samples, (*sample).rate)
 	r.P50, r.P90, r.P99, r.P999 = quantile(0.5), quantile(0.9), quantile(0.99), quantile(0.999)
-	r.Max = median(samples, func(s *sample) float64 { return micros(s.times.Summary().Max) })
-	r.CPU = median(samples, func(s *sample) float64 { return micros(s.cpu) / float64(max(1, s.times.Summary().Count)) })
+	r.Max = median(samples, func(s *sample) float64 { return micros(s.latencies.Summary().Max) })
+	r.CPU = median(samples, func(s *sample) float64 { return micros(s.cpu) / float64(max(1, s.latencies.Summary().Count)) })
 	for _, s := range samples {
 		if r.Errors += s.errors; s.err != nil {
 			r.Error = s.err.Error()

@@ -10,9 +10,9 @@ import (
 
 // Parameters of the "services" workload.
 const (
-	servicePrefix  = "bench-many-"
-	serviceBatches = 4                      // lines in the report
-	catalogPoll    = 100 * time.Millisecond // interval between catalog polls
+	servicePrefix       = "bench-many-"
+	serviceBatches      = 4                      // lines in the report
+	catalogPollInterval = 100 * time.Millisecond // interval between catalog polls
 )
 
 // runServices registers -services services, each with a check, on the client agent, and
@@ -34,7 +34,7 @@ func runServices(ctx context.Context, b *bench) error {
 		from, to := b.services*step/serviceBatches, b.services*(step+1)/serviceBatches
 		for n := from; n < to; n++ {
 			body := fmt.Appendf(nil, `{"Name":"%s%d","Port":80,"Check":{"TTL":"1h","Status":"passing"}}`, servicePrefix, n)
-			if _, err := c.doOK(request("PUT", "/v1/agent/service/register", body)); err != nil {
+			if _, err := c.doOK(encodeRequest("PUT", "/v1/agent/service/register", body)); err != nil {
 				return err
 			}
 		}
@@ -42,9 +42,9 @@ func runServices(ctx context.Context, b *bench) error {
 		if err := b.cluster.waitForServices(ctx, to); err != nil {
 			return err
 		}
-		fmt.Fprintf(b.out, "%4d-%-5d %12s %12s  ", from, to, seconds(registered), seconds(time.Since(start)))
+		fmt.Fprintf(b.out, "%4d-%-5d %12s %12s  ", from, to, formatSeconds(registered), formatSeconds(time.Since(start)))
 		for i, after := range b.cluster.cpu() {
-			fmt.Fprintf(b.out, " %s %s;", b.cluster.agents[i].name(), seconds(after-cpuBefore[i]))
+			fmt.Fprintf(b.out, " %s %s;", b.cluster.agents[i].name(), formatSeconds(after-cpuBefore[i]))
 		}
 		fmt.Fprintln(b.out)
 	}
@@ -66,7 +66,7 @@ func (c *cluster) waitForServices(ctx context.Context, n int) error {
 		if err == nil && bytes.Count(resp.body, []byte(servicePrefix)) >= n {
 			return nil
 		}
-		if err := pause(ctx, catalogPoll); err != nil {
+		if err := sleep(ctx, catalogPollInterval); err != nil {
 			return err
 		}
 	}

@@ -120,22 +120,22 @@ func (a *simulatedAgent) joinAny(ctx context.Context, servers []netip.AddrPort) 
 		if ctx.Err() != nil {
 			return failed, fmt.Errorf("%s cannot join: %w", a.config.Name, err)
 		}
-		pause(ctx, wait/2+rand.N(wait))
+		sleep(ctx, wait/2+rand.N(wait))
 	}
 }
 
 // join joins through one member. send sends a message to that member and returns its
 // response.
 func (a *simulatedAgent) join(to netip.AddrPort, send func(to netip.AddrPort, b []byte) ([]byte, error)) error {
-	var first []byte // the first response, which is short
+	var firstResp []byte // the first response, which is short
 	e := a.do(func(p *swim.Pool, now time.Duration) { p.Join(now, to) })
 	for len(e.Streams) > 0 {
 		s := e.Streams[0]
 		resp, err := send(s.To, s.Data)
-		if first == nil {
-			first = resp
+		if firstResp == nil {
+			firstResp = resp
 		}
-		e = a.do(func(p *swim.Pool, now time.Duration) { p.StreamReply(now, s.ID, first, err) })
+		e = a.do(func(p *swim.Pool, now time.Duration) { p.StreamReply(now, s.ID, firstResp, err) })
 	}
 	if len(e.Joins) == 0 {
 		return errors.New("the join stalled")

@@ -38,7 +38,7 @@ func runSoak(ctx context.Context, b *bench) error {
 	defer func() {
 		cleanUp(targets[0].http)
 		for _, t := range targets {
-			for n := range instances {
+			for n := range numInstances {
 				requestOnce(t.http, "PUT", fmt.Sprintf("/v1/agent/service/deregister/bench-soak-%d", n), nil)
 			}
 		}
@@ -50,19 +50,19 @@ func runSoak(ctx context.Context, b *bench) error {
 		}
 		return printSoakReport(ctx, b, targets, fmt.Sprintf("%s: %d clients ran, %d failed", label, clients, failed))
 	}
-	if err := run(min(b.span.measure, 10*time.Second), "before"); err != nil { // warms up pools and caches
+	if err := run(min(b.durations.measure, 10*time.Second), "before"); err != nil { // warms up pools and caches
 		return err
 	}
 	for i := range soakReports {
-		if err := run(b.span.measure/soakReports, fmt.Sprintf("%d of %d", i+1, soakReports)); err != nil {
+		if err := run(b.durations.measure/soakReports, fmt.Sprintf("%d of %d", i+1, soakReports)); err != nil {
 			return err
 		}
 	}
-	if b.rest == 0 {
+	if b.idleTime == 0 {
 		return nil
 	}
-	fmt.Fprintf(b.out, "no clients for %v\n", b.rest)
-	if err := pause(ctx, b.rest); err != nil {
+	fmt.Fprintf(b.out, "no clients for %v\n", b.idleTime)
+	if err := sleep(ctx, b.idleTime); err != nil {
 		return err
 	}
 	return printSoakReport(ctx, b, targets, "after")
@@ -71,7 +71,7 @@ func runSoak(ctx context.Context, b *bench) error {
 // printSoakReport waits for the servers to close the clients' connections, and then
 // prints each server's footprint.
 func printSoakReport(ctx context.Context, b *bench, targets []target, label string) error {
-	if err := pause(ctx, 2*time.Second); err != nil {
+	if err := sleep(ctx, 2*time.Second); err != nil {
 		return err
 	}
 	fmt.Fprintf(b.out, "%s\n  ", label)
@@ -80,7 +80,7 @@ func printSoakReport(ctx context.Context, b *bench, targets []target, label stri
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(b.out, "  %s: %.0f goroutines, %.1f MiB resident, %.1f MiB live, %.0f tombstones;", t.name, fp.goroutines, float64(fp.rss)/(1<<20), fp.live/(1<<20), fp.tombstones)
+		fmt.Fprintf(b.out, "  %s: %.0f goroutines, %.1f MiB resident, %.1f MiB live, %.0f tombstones;", t.name, fp.goroutines, float64(fp.rssBytes)/(1<<20), fp.liveBytes/(1<<20), fp.tombstones)
 	}
 	fmt.Fprintln(b.out)
 	return nil
@@ -102,7 +102,7 @@ func soakFor(ctx context.Context, targets []target, d time.Duration) (clients, f
 			}
 		})
 	}
-	err = pause(ctx, d)
+	err = sleep(ctx, d)
 	stop.Store(true)
 	running.Wait()
 	return total.Load(), failures.Load(), err
@@ -131,7 +131,7 @@ func soakClient(rng *rand.Rand, addr string) error {
 // soakSession locks a key. It usually releases the lock, but sometimes lets the
 // session's TTL expire instead.
 func soakSession(rng *rand.Rand, c *conn) error {
-	resp, err := c.do(request("PUT", "/v1/session/create", []byte(`{"TTL":"10s","Behavior":"delete","LockDelay":"0s"}`)))
+	resp, err := c.do(encodeRequest("PUT", "/v1/session/create", []byte(`{"TTL":"10s","Behavior":"delete","LockDelay":"0s"}`)))
 	if err != nil {
 		return err
 	}
@@ -146,20 +146,20 @@ func soakSession(rng *rand.Rand, c *conn) error {
 	if err := json.Unmarshal(resp.body, &s); err != nil {
 		return fmt.Errorf("/v1/session/create: %w", err)
 	}
-	if _, err := c.doOK(request("PUT", fmt.Sprintf("/v1/kv/bench/soak/lock%d?acquire=%s", rng.IntN(10), s.ID), nil)); err != nil {
+	if _, err := c.doOK(encodeRequest("PUT", fmt.Sprintf("/v1/kv/bench/soak/lock%d?acquire=%s", rng.IntN(10), s.ID), nil)); err != nil {
 		return err
 	}
 	if rng.IntN(10) == 0 {
 		return nil
 	}
-	_, err = c.doOK(request("PUT", "/v1/session/destroy/"+s.ID, nil))
+	_, err = c.doOK(encodeRequest("PUT", "/v1/session/destroy/"+s.ID, nil))
 	return err
 }
 
 // soakWatch sends a blocking query, and waits for the response half of the time.
 func soakWatch(rng *rand.Rand, c *conn) error {
-	path := [...]string{"/v1/kv/bench/soak/0", "/v1/kv/bench/soak/?recurse", "/v1/kv/bench/nothing", "/v1/health/service/" + service, "/v1/catalog/services"}[rng.IntN(5)]
-	resp, err := c.do(request("GET", path, nil))
+	path := [...]string{"/v1/kv/bench/soak/0", "/v1/kv/bench/soak/?recurse", "/v1/kv/bench/nothing", "/v1/health/service/" + serviceName, "/v1/catalog/services"}[rng.IntN(5)]
+	resp, err := c.do(encodeRequest("GET", path, nil))
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func soakWatch(rng *rand.Rand, c *conn) error {
 		sep = "&"
 	}
 	wait := time.Duration(1+rng.IntN(500)) * time.Millisecond
-	if _, err := c.Write(request("GET", fmt.Sprintf("%s%sindex=%d&wait=%v", path, sep, resp.index, wait), nil)); err != nil {
+	if _, err := c.Write(encodeRequest("GET", fmt.Sprintf("%s%sindex=%d&wait=%v", path, sep, resp.index, wait), nil)); err != nil {
 		return err
 	}
 	if rng.IntN(2) == 0 {
@@ -183,11 +183,11 @@ func soakRequest(rng *rand.Rand) []byte {
 	n := rng.IntN(100)
 	switch rng.IntN(5) {
 	case 0:
-		return request("PUT", "/v1/catalog/register", registration(n%instances))
+		return encodeRequest("PUT", "/v1/catalog/register", registration(n%numInstances))
 	case 1:
-		return request("PUT", "/v1/agent/service/register", fmt.Appendf(nil, `{"Name":"bench-soak-%d","Port":80}`, n%instances))
+		return encodeRequest("PUT", "/v1/agent/service/register", fmt.Appendf(nil, `{"Name":"bench-soak-%d","Port":80}`, n%numInstances))
 	case 2:
-		return request("DELETE", fmt.Sprintf("/v1/kv/bench/soak/%d", n), nil)
+		return encodeRequest("DELETE", fmt.Sprintf("/v1/kv/bench/soak/%d", n), nil)
 	}
-	return request("PUT", fmt.Sprintf("/v1/kv/bench/soak/%d", n), nthValue(rng.Int()))
+	return encodeRequest("PUT", fmt.Sprintf("/v1/kv/bench/soak/%d", n), nthValue(rng.Int()))
 }

@@ -165,7 +165,7 @@ func (c *cluster) waitReady(ctx context.Context) error {
 		if errors.Is(notReady, errExited) || time.Now().After(deadline) {
 			return fmt.Errorf("the cluster is not ready: %w\n%s", notReady, c.logs())
 		}
-		if err := pause(ctx, 50*time.Millisecond); err != nil {
+		if err := sleep(ctx, 50*time.Millisecond); err != nil {
 			return err
 		}
 	}

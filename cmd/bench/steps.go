@@ -14,13 +14,13 @@ const (
 	memorySettleTime = 3 * time.Second  // before measuring memory
 )
 
-// stepLine is the format of a report line: the step, its duration, the longest write
+// stepLineFormat is the format of a report line: the step, its duration, the longest write
 // latency, the number of successful writes and the number of leader changes.
-const stepLine = "%-36s %10s %14s %15s %13s\n"
+const stepLineFormat = "%-36s %10s %14s %15s %13s\n"
 
 // printStepHeader prints the report's column headings.
 func (b *bench) printStepHeader() {
-	fmt.Fprintf(b.out, stepLine, "", "took", "longest wait", "other writes", "new leaders")
+	fmt.Fprintf(b.out, stepLineFormat, "", "took", "longest wait", "other writes", "new leaders")
 }
 
 // runStep runs a step while other clients write, and prints a report line.
@@ -43,15 +43,15 @@ func (b *bench) runStep(ctx context.Context, name string, rate int, do func(cont
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(b.out, stepLine, name, seconds(elapsed), seconds(longestWait), fmt.Sprint(writes), fmt.Sprint(after-before))
+	fmt.Fprintf(b.out, stepLineFormat, name, formatSeconds(elapsed), formatSeconds(longestWait), fmt.Sprint(writes), fmt.Sprint(after-before))
 	return nil
 }
 
-func seconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }
+func formatSeconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }
 
 // printMemory prints each server's current and peak memory usage.
 func (b *bench) printMemory(ctx context.Context) error {
-	if err := pause(ctx, memorySettleTime); err != nil {
+	if err := sleep(ctx, memorySettleTime); err != nil {
 		return err
 	}
 	var usage []string

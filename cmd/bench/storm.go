@@ -16,9 +16,9 @@ import (
 
 // Parameters of the "storm" workload.
 const (
-	stormRate   = 200         // writes per second
-	stormWindow = time.Second // all agents start within this window
-	perNetwork  = 250         // agents per loopback network
+	stormRate        = 200         // writes per second
+	stormWindow      = time.Second // all agents start within this window
+	agentsPerNetwork = 250         // agents per loopback network
 )
 
 // runStorm restarts -agents agents simultaneously, as after a power failure, while
@@ -40,7 +40,7 @@ func runStorm(ctx context.Context, b *bench) error {
 		return err
 	}
 	b.printStepHeader()
-	if err := b.runStep(ctx, fmt.Sprintf("add %d agents to the catalog", b.agents), stormRate, s.introduce); err != nil {
+	if err := b.runStep(ctx, fmt.Sprintf("add %d agents to the catalog", b.agents), stormRate, s.joinAll); err != nil {
 		return err
 	}
 	if err := b.printMemory(ctx); err != nil {
@@ -71,14 +71,14 @@ func (s *stormRun) startAgents() (release func(), err error) {
 	}
 	prefix := ""
 	for n := range s.bench.agents {
-		if n%perNetwork == 0 {
+		if n%agentsPerNetwork == 0 {
 			var cleanup func()
 			if prefix, cleanup, err = loopback.Acquire(); err != nil {
 				return release, err
 			}
 			cleanups = append(cleanups, cleanup)
 		}
-		a, err := startSimulatedAgent(n, netip.MustParseAddr(fmt.Sprint(prefix, 1+n%perNetwork)))
+		a, err := startSimulatedAgent(n, netip.MustParseAddr(fmt.Sprint(prefix, 1+n%agentsPerNetwork)))
 		if err != nil {
 			return release, err
 		}
@@ -88,9 +88,9 @@ func (s *stormRun) startAgents() (release func(), err error) {
 	return release, nil
 }
 
-// introduce makes all agents known to the servers: they join the first agent, which
+// joinAll makes all agents known to the servers: they join the first agent, which
 // then joins each server.
-func (s *stormRun) introduce(ctx context.Context) error {
+func (s *stormRun) joinAll(ctx context.Context) error {
 	seed := s.agents[0]
 	for _, a := range s.agents[1:] {
 		if err := a.join(seed.config.Addr, seed.serve); err != nil {
@@ -108,7 +108,7 @@ func (s *stormRun) introduce(ctx context.Context) error {
 // restart restarts all agents, and waits until each has joined and is healthy.
 func (s *stormRun) restart(ctx context.Context) error {
 	err := runWorkers(len(s.agents), func(n int) error {
-		pause(ctx, rand.N(stormWindow))
+		sleep(ctx, rand.N(stormWindow))
 		if err := s.agents[n].restart(); err != nil {
 			return err
 		}
@@ -126,7 +126,7 @@ func (s *stormRun) waitForCatalog(ctx context.Context) error {
 		if err == nil && bytes.Count(resp.body, []byte(`"Node":"bench-agent-`)) >= len(s.agents) {
 			return nil
 		}
-		if err := pause(ctx, catalogPoll); err != nil {
+		if err := sleep(ctx, catalogPollInterval); err != nil {
 			return err
 		}
 	}

@@ -21,11 +21,11 @@ const holdCommand = "hold"
 // waitersPerProcess is the number of blocking queries that one child process holds.
 const waitersPerProcess = 8000
 
-// hold opens many blocking queries for watchedKey. It prints a line once they have all
+// holdQueries opens many blocking queries for watchedKey. It prints a line once they have all
 // been sent, and a timestamp each time they have all returned. It exits when its
 // standard input is closed. The arguments are the agent's address, a local address, the
 // number of queries and the index.
-func hold(args []string) error {
+func holdQueries(args []string) error {
 	if len(args) != 4 {
 		return errors.New("usage: hold ADDR FROM N INDEX")
 	}
@@ -41,7 +41,7 @@ func hold(args []string) error {
 	if err != nil {
 		return err
 	}
-	c, err := startWatchers(args[0], from, n, index)
+	group, err := startWatchers(args[0], from, n, index)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func hold(args []string) error {
 	go func() { io.Copy(io.Discard, os.Stdin); cancel() }()
 	fmt.Println("ready")
 	for {
-		times, err := c.wait(ctx)
+		times, err := group.wait(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -60,50 +60,50 @@ func hold(args []string) error {
 	}
 }
 
-// holder is a child process that holds blocking queries open.
-type holder struct {
+// waiterProcess is a child process that holds blocking queries open.
+type waiterProcess struct {
 	cmd   *exec.Cmd
 	lines *bufio.Scanner
 	stdin io.Closer
 }
 
-func startHolder(addr, from string, n int, index uint64) (*holder, error) {
+func startWaiterProcess(addr, from string, n int, index uint64) (*waiterProcess, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	h := &holder{cmd: exec.Command(self, holdCommand, addr, from, strconv.Itoa(n), strconv.FormatUint(index, 10))}
-	h.cmd.Stderr = os.Stderr
-	in, err := h.cmd.StdinPipe()
+	p := &waiterProcess{cmd: exec.Command(self, holdCommand, addr, from, strconv.Itoa(n), strconv.FormatUint(index, 10))}
+	p.cmd.Stderr = os.Stderr
+	in, err := p.cmd.StdinPipe()
 	if err != nil {
 		return nil, err
 	}
-	out, err := h.cmd.StdoutPipe()
+	out, err := p.cmd.StdoutPipe()
 	if err != nil {
 		return nil, err
 	}
-	h.stdin, h.lines = in, bufio.NewScanner(out)
-	if err := h.cmd.Start(); err != nil {
+	p.stdin, p.lines = in, bufio.NewScanner(out)
+	if err := p.cmd.Start(); err != nil {
 		return nil, err
 	}
-	if _, err := h.readLine(); err != nil {
-		h.stop()
+	if _, err := p.readLine(); err != nil {
+		p.stop()
 		return nil, err
 	}
-	return h, nil
+	return p, nil
 }
 
-func (h *holder) readLine() (string, error) {
-	if !h.lines.Scan() {
+func (p *waiterProcess) readLine() (string, error) {
+	if !p.lines.Scan() {
 		return "", errors.New("a child process holding blocking queries has exited")
 	}
-	return h.lines.Text(), nil
+	return p.lines.Text(), nil
 }
 
 // waitWoken waits until all of the process's queries have returned, and returns the
 // time of the last one.
-func (h *holder) waitWoken() (time.Time, error) {
-	line, err := h.readLine()
+func (p *waiterProcess) waitWoken() (time.Time, error) {
+	line, err := p.readLine()
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -111,9 +111,9 @@ func (h *holder) waitWoken() (time.Time, error) {
 	return time.Unix(0, ns), err
 }
 
-func (h *holder) stop() {
-	h.stdin.Close()
-	h.cmd.Wait()
+func (p *waiterProcess) stop() {
+	p.stdin.Close()
+	p.cmd.Wait()
 }
 
 // runWaiters measures how much memory many blocking queries use on the servers, and how
@@ -132,7 +132,7 @@ func runWaiters(ctx context.Context, b *bench) error {
 			targets = append(targets, target{http: b.cluster.http[i], pids: b.cluster.pids()[i : i+1]})
 		}
 	}
-	index, err := touch(targets[0].http)
+	index, err := writeWatchedKey(targets[0].http)
 	if err != nil {
 		return err
 	}
@@ -145,22 +145,22 @@ func runWaiters(ctx context.Context, b *bench) error {
 		return err
 	}
 	start := time.Now()
-	var holders []*holder
+	var procs []*waiterProcess
 	defer func() {
-		for _, h := range holders {
-			h.stop()
+		for _, p := range procs {
+			p.stop()
 		}
 	}()
-	for left := b.waiters; left > 0; left -= waitersPerProcess {
-		i := len(holders)
-		h, err := startHolder(targets[i%len(targets)].http, fmt.Sprintf("127.0.1.%d", i+1), min(left, waitersPerProcess), index)
+	for remaining := b.waiters; remaining > 0; remaining -= waitersPerProcess {
+		i := len(procs)
+		p, err := startWaiterProcess(targets[i%len(targets)].http, fmt.Sprintf("127.0.1.%d", i+1), min(remaining, waitersPerProcess), index)
 		if err != nil {
 			return err
 		}
-		holders = append(holders, h)
+		procs = append(procs, p)
 	}
 	fmt.Fprintf(b.out, "%d waiters on %d servers, started in %v\n", b.waiters, len(targets), time.Since(start).Round(time.Millisecond))
-	if err := pause(ctx, 3*time.Second); err != nil {
+	if err := sleep(ctx, 3*time.Second); err != nil {
 		return err
 	}
 	after, err := totalFootprint(targets)
@@ -171,13 +171,13 @@ func runWaiters(ctx context.Context, b *bench) error {
 	if err := b.printWriteLatency(ctx, targets[0], fmt.Sprintf("%d waiters on another key", b.waiters)); err != nil {
 		return err
 	}
-	return b.wakeAll(ctx, targets[0], holders)
+	return b.wakeAll(ctx, targets[0], procs)
 }
 
 // printWriteLatency measures and prints the latency of a single writer to keys that
 // have no waiters.
 func (b *bench) printWriteLatency(ctx context.Context, t target, label string) error {
-	s, err := closedLoop(ctx, 1, b.span, httpLoad(t.http, putRequests()), t.cpu)
+	s, err := closedLoop(ctx, 1, b.durations, httpLoad(t.http, putRequests()), t.cpu)
 	if err != nil {
 		return err
 	}
@@ -186,25 +186,25 @@ func (b *bench) printWriteLatency(ctx context.Context, t target, label string) e
 }
 
 func printSample(out io.Writer, s *sample, label string) {
-	times := s.times.Summary()
+	times := s.latencies.Summary()
 	fmt.Fprintf(out, "one writer, %s: p50 %v  p99 %v  max %v\n", label,
 		times.Quantile(0.5).Round(time.Microsecond), times.Quantile(0.99).Round(time.Microsecond), times.Max.Round(time.Microsecond))
 }
 
 // wakeAll writes the key that all waiters are blocked on, while another client writes
 // other keys.
-func (b *bench) wakeAll(ctx context.Context, t target, holders []*holder) error {
+func (b *bench) wakeAll(ctx context.Context, t target, procs []*waiterProcess) error {
 	type outcome struct {
 		s   *sample
 		err error
 	}
 	background := make(chan outcome, 1)
 	go func() {
-		s, err := closedLoop(ctx, 1, span{0, 4 * time.Second}, httpLoad(t.http, putRequests()), t.cpu)
+		s, err := closedLoop(ctx, 1, phaseDurations{0, 4 * time.Second}, httpLoad(t.http, putRequests()), t.cpu)
 		background <- outcome{s, err}
 	}()
 	for range 2 {
-		if err := pause(ctx, time.Second); err != nil {
+		if err := sleep(ctx, time.Second); err != nil {
 			return err
 		}
 		start := time.Now()
@@ -212,8 +212,8 @@ func (b *bench) wakeAll(ctx context.Context, t target, holders []*holder) error 
 			return err
 		}
 		writeTime, last := time.Since(start), start
-		for _, h := range holders {
-			at, err := h.waitWoken()
+		for _, p := range procs {
+			at, err := p.waitWoken()
 			if err != nil {
 				return err
 			}

@@ -13,9 +13,9 @@ import (
 // watchedKey is the key that all watchers wait on.
 const watchedKey = "bench/watched"
 
-// watchBuffer is the size of a watcher's read buffer in bytes. It is just large enough
+// watchBufferSize is the size of a watcher's read buffer in bytes. It is just large enough
 // for a header line, because there may be many watchers.
-const watchBuffer = 512
+const watchBufferSize = 512
 
 // A watcherGroup is a set of connections, each running a blocking query on the same
 // key.
@@ -38,32 +38,32 @@ func startWatchers(addr string, from netip.Addr, n int, index uint64) (*watcherG
 	if from.IsValid() {
 		d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
 	}
-	c := &watcherGroup{woken: make(chan wakeup, n)}
+	g := &watcherGroup{woken: make(chan wakeup, n)}
 	for range n {
 		nc, err := d.Dial("tcp", addr)
 		if err != nil {
-			c.close()
-			return nil, fmt.Errorf("watcher %d of %d: %w", len(c.conns)+1, n, err)
+			g.close()
+			return nil, fmt.Errorf("watcher %d of %d: %w", len(g.conns)+1, n, err)
 		}
-		w := newConn(nc, watchBuffer)
-		c.conns = append(c.conns, w)
+		w := newConn(nc, watchBufferSize)
+		g.conns = append(g.conns, w)
 		if _, err := w.Write(watchRequest(index)); err != nil {
-			c.close()
+			g.close()
 			return nil, err
 		}
 	}
-	for _, w := range c.conns {
-		c.running.Go(func() { c.watch(w) })
+	for _, w := range g.conns {
+		g.running.Go(func() { g.watch(w) })
 	}
-	return c, nil
+	return g, nil
 }
 
 func watchRequest(index uint64) []byte {
-	return request("GET", fmt.Sprintf("/v1/kv/%s?index=%d&wait=10m", watchedKey, index), nil)
+	return encodeRequest("GET", fmt.Sprintf("/v1/kv/%s?index=%d&wait=10m", watchedKey, index), nil)
 }
 
 // watch reads responses and reissues the query until the connection is closed.
-func (c *watcherGroup) watch(w *conn) {
+func (g *watcherGroup) watch(w *conn) {
 	for {
 		err := w.awaitFirstByte()
 		at := time.Now()
@@ -74,7 +74,7 @@ func (c *watcherGroup) watch(w *conn) {
 		if err == nil && resp.status != 200 {
 			err = fmt.Errorf("watcher: %d %.100s", resp.status, resp.body)
 		}
-		c.woken <- wakeup{at, err}
+		g.woken <- wakeup{at, err}
 		if err != nil {
 			return
 		}
@@ -85,17 +85,17 @@ func (c *watcherGroup) watch(w *conn) {
 }
 
 // wait waits until each watcher has been woken, and returns the times in order.
-func (c *watcherGroup) wait(ctx context.Context) ([]time.Time, error) {
+func (g *watcherGroup) wait(ctx context.Context) ([]time.Time, error) {
 	var times []time.Time
-	for range c.conns {
+	for range g.conns {
 		select {
-		case w := <-c.woken:
+		case w := <-g.woken:
 			if w.err != nil {
 				return nil, w.err
 			}
 			times = append(times, w.at)
 		case <-time.After(time.Minute):
-			return nil, fmt.Errorf("only %d of %d watchers were woken within a minute", len(times), len(c.conns))
+			return nil, fmt.Errorf("only %d of %d watchers were woken within a minute", len(times), len(g.conns))
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
@@ -104,23 +104,23 @@ func (c *watcherGroup) wait(ctx context.Context) ([]time.Time, error) {
 	return times, nil
 }
 
-func (c *watcherGroup) close() {
-	for _, w := range c.conns {
+func (g *watcherGroup) close() {
+	for _, w := range g.conns {
 		w.Close()
 	}
 	go func() { // drain woken, which failing watchers still send to
-		for range c.woken {
+		for range g.woken {
 		}
 	}()
-	c.running.Wait()
-	close(c.woken)
+	g.running.Wait()
+	close(g.woken)
 }
 
 // uniqueValue returns a value that differs from all earlier ones.
 func uniqueValue() []byte { return nthValue(int(time.Now().UnixNano())) }
 
-// touch writes the watched key and returns its index.
-func touch(addr string) (uint64, error) {
+// writeWatchedKey writes the watched key and returns its index.
+func writeWatchedKey(addr string) (uint64, error) {
 	if _, err := requestOnce(addr, "PUT", "/v1/kv/"+watchedKey, uniqueValue()); err != nil {
 		return 0, err
 	}
@@ -137,34 +137,34 @@ const (
 // fanOut measures the time from the start of a write until each watcher receives its
 // response.
 func fanOut(ctx context.Context, b *bench, t target) (*sample, error) {
-	index, err := touch(t.http)
+	index, err := writeWatchedKey(t.http)
 	if err != nil {
 		return nil, err
 	}
-	c, err := startWatchers(t.http, netip.Addr{}, b.watchers, index)
+	group, err := startWatchers(t.http, netip.Addr{}, b.watchers, index)
 	if err != nil {
 		return nil, err
 	}
-	defer c.close()
+	defer group.close()
 	var writes []*sample
 	for range fanOutWrites {
-		if err := pause(ctx, settleTime); err != nil {
+		if err := sleep(ctx, settleTime); err != nil {
 			return nil, err
 		}
 		s, cpuBefore, start := &sample{}, t.cpu(), time.Now()
 		if _, err := requestOnce(t.http, "PUT", "/v1/kv/"+watchedKey, uniqueValue()); err != nil {
 			return nil, err
 		}
-		at, err := c.wait(ctx)
+		at, err := group.wait(ctx)
 		if err != nil {
 			return nil, err
 		}
 		for _, at := range at {
-			s.times.Add(at.Sub(start))
+			s.latencies.Add(at.Sub(start))
 		}
 		s.cpu = t.cpu() - cpuBefore
 		writes = append(writes, s)
 	}
-	slices.SortFunc(writes, func(a, b *sample) int { return int(a.times.Summary().Max - b.times.Summary().Max) })
+	slices.SortFunc(writes, func(a, b *sample) int { return int(a.latencies.Summary().Max - b.latencies.Summary().Max) })
 	return writes[len(writes)/2], nil
 }

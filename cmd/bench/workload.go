@@ -38,7 +38,7 @@ var workloads = []workload{
 		overHTTP(getRequests("?consistent"))},
 	{"health", "GET /v1/health/service of 5 instances", 0, true,
 		map[string]string{"leader": "14.7k/s", "follower": "4.7k/s"},
-		overHTTP([][]byte{request("GET", "/v1/health/service/"+service+"?passing", nil)})},
+		overHTTP([][]byte{encodeRequest("GET", "/v1/health/service/"+serviceName+"?passing", nil)})},
 	{"txn", "PUT /v1/txn: set a key and get it", 0, false, nil,
 		overHTTP(txnRequests())},
 	{"dns-a", "A query for 5 instances over UDP", 0, true,
@@ -52,8 +52,8 @@ var workloads = []workload{
 		fanOut},
 }
 
-// longRuns lists the workloads that print their own report.
-var longRuns = map[string]func(ctx context.Context, b *bench) error{
+// customWorkloads lists the workloads that print their own report.
+var customWorkloads = map[string]func(ctx context.Context, b *bench) error{
 	"waiters":  runWaiters,
 	"soak":     runSoak,
 	"large":    runLarge,
@@ -63,7 +63,7 @@ var longRuns = map[string]func(ctx context.Context, b *bench) error{
 
 func overHTTP(requests [][]byte) func(context.Context, *bench, target) (*sample, error) {
 	return func(ctx context.Context, b *bench, t target) (*sample, error) {
-		return closedLoop(ctx, b.conns, b.span, httpLoad(t.http, requests), t.cpu)
+		return closedLoop(ctx, b.conns, b.durations, httpLoad(t.http, requests), t.cpu)
 	}
 }
 
@@ -72,7 +72,7 @@ func overDNS(qtype uint16) func(context.Context, *bench, target) (*sample, error
 		if t.dns == "" {
 			return nil, errSkip
 		}
-		return closedLoop(ctx, b.conns, b.span, dnsLoad(t.dns, service+".service.consul", qtype), t.cpu)
+		return closedLoop(ctx, b.conns, b.durations, dnsLoad(t.dns, serviceName+".service.consul", qtype), t.cpu)
 	}
 }
 

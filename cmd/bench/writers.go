@@ -8,25 +8,25 @@ import (
 	"time"
 )
 
-// writers write small keys in the background and record the longest write latency.
-type writers struct {
-	running sync.WaitGroup
-	done    chan struct{}
-	longest atomic.Int64 // nanoseconds
-	written atomic.Int64
+// writerGroup write small keys in the background and record the longest write latency.
+type writerGroup struct {
+	running     sync.WaitGroup
+	done        chan struct{}
+	longestWait atomic.Int64 // nanoseconds
+	written     atomic.Int64
 }
 
-// rateWriters is the number of writers for a fixed rate.
-const rateWriters = 64
+// fixedRateWriters is the number of writers for a fixed rate.
+const fixedRateWriters = 64
 
 // startWriters starts one writer for each address, each of which writes again as soon
-// as it gets a response. If rate is not 0, it instead starts rateWriters writers that
+// as it gets a response. If rate is not 0, it instead starts fixedRateWriters writers that
 // together make rate writes per second.
-func startWriters(addrs []string, rate int) *writers {
-	w := &writers{done: make(chan struct{})}
+func startWriters(addrs []string, rate int) *writerGroup {
+	w := &writerGroup{done: make(chan struct{})}
 	n, interval := len(addrs), time.Duration(0)
 	if rate > 0 {
-		n, interval = rateWriters, time.Second*rateWriters/time.Duration(rate)
+		n, interval = fixedRateWriters, time.Second*fixedRateWriters/time.Duration(rate)
 	}
 	for i := range n {
 		w.running.Go(func() { w.write(addrs[i%len(addrs)], fmt.Sprintf("bench/beside/%d", i), interval) })
@@ -36,7 +36,7 @@ func startWriters(addrs []string, rate int) *writers {
 
 // write repeatedly writes a key until the writers are stopped. It retries a failed
 // write, and counts the whole time until success as one latency, as a user would.
-func (w *writers) write(addr, key string, interval time.Duration) {
+func (w *writerGroup) write(addr, key string, interval time.Duration) {
 	var c *conn
 	next := time.Now()
 	start := next
@@ -55,7 +55,7 @@ func (w *writers) write(addr, key string, interval time.Duration) {
 				c, err = dial(addr, 4096)
 			}
 			if c != nil {
-				if _, err = c.doOK(request("PUT", "/v1/kv/"+key, nthValue(n))); err != nil {
+				if _, err = c.doOK(encodeRequest("PUT", "/v1/kv/"+key, nthValue(n))); err != nil {
 					c.Close()
 					c = nil
 				}
@@ -78,7 +78,7 @@ func (w *writers) write(addr, key string, interval time.Duration) {
 	}
 }
 
-func (w *writers) stopped() bool {
+func (w *writerGroup) stopped() bool {
 	select {
 	case <-w.done:
 		return true
@@ -88,10 +88,10 @@ func (w *writers) stopped() bool {
 }
 
 // recordWait updates the longest wait.
-func (w *writers) recordWait(d time.Duration) {
+func (w *writerGroup) recordWait(d time.Duration) {
 	for {
-		old := w.longest.Load()
-		if int64(d) <= old || w.longest.CompareAndSwap(old, int64(d)) {
+		old := w.longestWait.Load()
+		if int64(d) <= old || w.longestWait.CompareAndSwap(old, int64(d)) {
 			return
 		}
 	}
@@ -99,10 +99,10 @@ func (w *writers) recordWait(d time.Duration) {
 
 // stop stops the writers. It returns the longest wait and the number of successful
 // writes.
-func (w *writers) stop() (longest time.Duration, written int64) {
+func (w *writerGroup) stop() (longest time.Duration, written int64) {
 	close(w.done)
 	w.running.Wait()
-	return time.Duration(w.longest.Load()), w.written.Load()
+	return time.Duration(w.longestWait.Load()), w.written.Load()
 }
 
 // runWorkers runs n workers concurrently and returns their joined errors.

@@ -22,20 +22,20 @@ func withToken(secret, path string) string {
 
 // awaitResponse repeats a request until the response has the given status and contains
 // text.
-func (p *process) awaitResponse(status int, text, method, path, body string) (a response) {
+func (p *agentProcess) awaitResponse(status int, text, method, path, body string) (resp response) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		var err error
-		if a, err = p.do(method, path, body); err != nil || a.status != status || !strings.Contains(a.body, text) {
-			return fmt.Sprintf("%s %s at %s: %d %s %v, want %d with %q", method, path, p.ip, a.status, a.body, err, status, text)
+		if resp, err = p.do(method, path, body); err != nil || resp.status != status || !strings.Contains(resp.body, text) {
+			return fmt.Sprintf("%s %s at %s: %d %s %v, want %d with %q", method, path, p.ip, resp.status, resp.body, err, status, text)
 		}
 		return ""
 	})
-	return a
+	return resp
 }
 
 // awaitRcode repeats a DNS query until the response has the given code.
-func (p *process) awaitRcode(rcode int, name string) {
+func (p *agentProcess) awaitRcode(rcode int, name string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		if r := p.dig(name, dns.TypeA); r.Rcode != rcode {
@@ -46,16 +46,16 @@ func (p *process) awaitRcode(rcode int, name string) {
 }
 
 // newToken creates a token, authenticating with the secret root.
-func (p *process) newToken(root, body string) (token struct{ AccessorID, SecretID string }) {
+func (p *agentProcess) newToken(managementSecret, body string) (token struct{ AccessorID, SecretID string }) {
 	p.t.Helper()
-	if err := json.Unmarshal([]byte(p.awaitResponse(200, "", "PUT", withToken(root, "/v1/acl/token"), body).body), &token); err != nil {
+	if err := json.Unmarshal([]byte(p.awaitResponse(200, "", "PUT", withToken(managementSecret, "/v1/acl/token"), body).body), &token); err != nil {
 		p.t.Fatal(err)
 	}
 	return token
 }
 
-func startAgentAt(t *testing.T, ip, name string, args ...string) *process {
-	return start(t, ip, append([]string{"-node=" + name, "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir()}, args...)...)
+func startAgentAt(t *testing.T, ip, name string, args ...string) *agentProcess {
+	return startAgent(t, ip, append([]string{"-node=" + name, "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir()}, args...)...)
 }
 
 const managementTokenJSON = `{"Policies": [{"Name": "global-management"}]}`
@@ -64,11 +64,11 @@ func TestBootstrapSecureCluster(t *testing.T) {
 	t.Parallel()
 	ips := reserveAddrs(t, 4)
 	common := []string{"-secure", "-encrypt=AAECAwQFBgcICQoLDA0ODw==", "-log-level=debug", "-retry-join=" + ips[0], "-retry-join=" + ips[1], `-hcl=acl { token_ttl = "1s" }`}
-	var servers []*process
+	var servers []*agentProcess
 	for i, ip := range ips[:3] {
 		servers = append(servers, startAgentAt(t, ip, fmt.Sprint("s", i), append(common, "-server", "-bootstrap-expect=3", slowElections)...))
 	}
-	client, s := startAgentAt(t, ips[3], "web1", append(common, `-hcl=enable_debug = true`)...).ready(), servers[0].ready()
+	client, s := startAgentAt(t, ips[3], "web1", append(common, `-hcl=enable_debug = true`)...).awaitReady(), servers[0].awaitReady()
 	root, file := "", filepath.Join(s.flagValue("data-dir"), "management.token")
 	eventually(t, func() string {
 		b, err := os.ReadFile(file)
@@ -90,7 +90,7 @@ func TestBootstrapSecureCluster(t *testing.T) {
 	client.awaitResponse(403, "'service:write'", "PUT", withToken(web.SecretID, "/v1/agent/service/register"), `{"Name": "db"}`)
 	client.mustDo(200, "PUT", withToken(web.SecretID, "/v1/agent/service/register"), `{"Name": "web", "Check": {"TTL": "1h", "Status": "passing"}}`)
 	s.awaitResponse(200, "service:web", "GET", withToken(root, "/v1/health/service/web"), "")
-	for _, p := range []*process{client, s} {
+	for _, p := range []*agentProcess{client, s} {
 		p.awaitRcode(dns.RcodeNameError, "web.service.consul")
 		p.awaitRcode(dns.RcodeNameError, "web1.node.consul")
 		p.mustDo(200, "PUT", withToken(root, "/v1/agent/token/dns"), `{"Token": "`+web.SecretID+`"}`)
@@ -109,7 +109,7 @@ func TestBootstrapSecureCluster(t *testing.T) {
 	log := client.out
 	client.kill()
 	client.run()
-	client.ready().awaitResponse(200, "", "PUT", withToken(web.SecretID, "/v1/agent/check/warn/service:web?note=restarted"), "")
+	client.awaitReady().awaitResponse(200, "", "PUT", withToken(web.SecretID, "/v1/agent/check/warn/service:web?note=restarted"), "")
 	s.awaitResponse(200, "restarted", "GET", withToken(root, "/v1/health/service/web"), "")
 	client.awaitRcode(dns.RcodeSuccess, "web.service.consul")
 
@@ -140,7 +140,7 @@ func TestBootstrapSecureCluster(t *testing.T) {
 
 // checkNoLeakedSecrets checks that no secret appears in text, in the agents' logs, or
 // in files that other users can read.
-func checkNoLeakedSecrets(t *testing.T, text string, agents []*process, secrets ...string) {
+func checkNoLeakedSecrets(t *testing.T, text string, agents []*agentProcess, secrets ...string) {
 	for _, secret := range secrets {
 		for _, p := range agents {
 			if strings.Contains(text+p.out.String(), secret) {
@@ -163,13 +163,13 @@ func TestEnableACLsWithoutDowntime(t *testing.T) {
 	secret, written := "", 0
 	rollingRestart := func(policy string) {
 		for i, p := range servers {
-			p.ready().awaitResponse(200, `"FailureTolerance":1`, "GET", withToken(secret, "/v1/operator/autopilot/health"), "")
+			p.awaitReady().awaitResponse(200, `"FailureTolerance":1`, "GET", withToken(secret, "/v1/operator/autopilot/health"), "")
 			p.kill()
 			p.args = append(p.args, `-hcl=acl { enabled = true, default_policy = "`+policy+`" }`)
 			p.run()
-			for _, q := range []*process{servers[(i+1)%3], p} {
+			for _, q := range []*agentProcess{servers[(i+1)%3], p} {
 				written++
-				q.ready().mustDo(200, "PUT", withToken(secret, fmt.Sprint("/v1/kv/", written)), "")
+				q.awaitReady().mustDo(200, "PUT", withToken(secret, fmt.Sprint("/v1/kv/", written)), "")
 			}
 		}
 	}
@@ -179,7 +179,7 @@ func TestEnableACLsWithoutDowntime(t *testing.T) {
 	s.awaitResponse(403, "no longer allowed", "PUT", "/v1/acl/bootstrap", `{"BootstrapSecret": "`+secret+`"}`)
 	rollingRestart("deny")
 	s.mustDo(403, "GET", "/v1/kv/1", "")
-	if keys := get[[]string](s, withToken(secret, "/v1/kv/?keys")); len(keys) != written {
+	if keys := getJSON[[]string](s, withToken(secret, "/v1/kv/?keys")); len(keys) != written {
 		t.Errorf("wrote %d keys, but got %v", written, keys)
 	}
 
@@ -188,7 +188,7 @@ func TestEnableACLsWithoutDowntime(t *testing.T) {
 	const second = "6f423562-aca1-43c3-a121-cb0eb2ea1cd3"
 	eventually(t, func() string { // an attempt consumes the file, even if the leader is then lost
 		rejection := s.awaitResponse(403, "no longer allowed", "PUT", "/v1/acl/bootstrap", `{"BootstrapSecret": "`+second+`"}`).body
-		if a, _ := s.do("GET", withToken(second, "/v1/kv/1"), ""); a.status == 200 {
+		if resp, _ := s.do("GET", withToken(second, "/v1/kv/1"), ""); resp.status == 200 {
 			return ""
 		}
 		if err := os.WriteFile(reset, []byte(regexp.MustCompile(`\d+`).FindString(rejection)+"\r\n"), 0o600); err != nil {
@@ -201,9 +201,9 @@ func TestEnableACLsWithoutDowntime(t *testing.T) {
 func TestTokensInSeveralDatacenters(t *testing.T) {
 	t.Parallel()
 	ips := reserveAddrs(t, 3)
-	server := func(i int, acl string) *process {
+	server := func(i int, acl string) *agentProcess {
 		return startAgentAt(t, ips[i], "s", "-server", "-bootstrap", fmt.Sprint("-dc=dc", i+1), "-retry-join-wan="+ips[0],
-			`-hcl=primary_datacenter = "dc1", acl { enabled = true, default_policy = "deny", token_ttl = "1s", `+acl+` }`).ready()
+			`-hcl=primary_datacenter = "dc1", acl { enabled = true, default_policy = "deny", token_ttl = "1s", `+acl+` }`).awaitReady()
 	}
 	primary := server(0, `tokens { initial_management = "root" }`)
 	replica := server(1, `enable_token_replication = true, tokens { replication = "root", dns = "root" }`)
@@ -221,7 +221,7 @@ func TestTokensInSeveralDatacenters(t *testing.T) {
 	replica.awaitRcode(dns.RcodeSuccess, "consul.service.dc1.consul")
 	noReplica.awaitRcode(dns.RcodeNameError, "consul.service.dc1.consul")
 	noReplica.awaitResponse(404, "Cannot find token", "DELETE", withToken(global.SecretID, "/v1/acl/token/"+revoked.AccessorID), "")
-	for _, p := range []*process{primary, replica, noReplica} {
+	for _, p := range []*agentProcess{primary, replica, noReplica} {
 		p.awaitResponse(403, "ACL not found", "GET", withToken(revoked.SecretID, "/v1/kv/a"), "")
 	}
 
@@ -239,6 +239,6 @@ func TestTokensInSeveralDatacenters(t *testing.T) {
 	primary.kill()
 	replica.kill()
 	replica.run()
-	replica.ready().mustDo(200, "PUT", withToken(global.SecretID, "/v1/kv/b"), "")
+	replica.awaitReady().mustDo(200, "PUT", withToken(global.SecretID, "/v1/kv/b"), "")
 	noReplica.awaitResponse(403, "cannot be checked now", "GET", withToken(global.SecretID, "/v1/kv/a"), "")
 }

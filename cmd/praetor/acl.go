@@ -16,7 +16,7 @@ import (
 func aclCommands() []command {
 	return slices.Concat(
 		[]command{aclBootstrapCommand, aclExplainCommand, aclSetAgentTokenCommand},
-		tokenCommands(), policyKind.commands(), roleKind.commands(), methodKind.commands(), bindingKind.commands(),
+		tokenCommands(), policyKind.commands(), roleKind.commands(), authMethodKind.commands(), bindingRuleKind.commands(),
 		[]command{templateListCommand, templateReadCommand, templatePreviewCommand, loginCommand, logoutCommand},
 	)
 }
@@ -66,7 +66,7 @@ func readSecret(c *invocation, arg string) (string, error) {
 	if err != nil || arg == "" {
 		return "", err
 	}
-	return textfile.Secret(b)
+	return textfile.ParseSecret(b)
 }
 
 var aclSetAgentTokenCommand = command{
@@ -127,8 +127,8 @@ token can explain itself.
 	},
 }
 
-func aclExplain(ctx context.Context, c *invocation, as string, asJSON bool) error {
-	q := client.Question{As: as}
+func aclExplain(ctx context.Context, c *invocation, tokenType string, asJSON bool) error {
+	q := client.Question{As: tokenType}
 	if len(c.args) > 0 {
 		q.Resource, q.Access, _ = strings.Cut(c.args[0], ":")
 		if q.Name = strings.Join(c.args[1:], ""); q.Access == "" || len(c.args) > 2 {
@@ -139,7 +139,7 @@ func aclExplain(ctx context.Context, c *invocation, as string, asJSON bool) erro
 	if err != nil {
 		return err
 	}
-	if as == "" && c.tokenOrigin != "" {
+	if tokenType == "" && c.tokenOrigin != "" {
 		e.Origin = c.tokenOrigin
 	}
 	if asJSON {
@@ -155,16 +155,16 @@ func aclExplain(ctx context.Context, c *invocation, as string, asJSON bool) erro
 }
 
 func formatExplanation(e api.Explanation) *textBlock {
-	s := &textBlock{width: 16}
-	s.addField("AccessorID", e.AccessorID)
-	s.addOptional("Description", e.Description)
-	s.addField("Token from", e.Origin)
-	s.addField("Default policy", e.DefaultPolicy)
-	s.addList("Rules from", e.Sources)
+	block := &textBlock{width: 16}
+	block.addField("AccessorID", e.AccessorID)
+	block.addOptional("Description", e.Description)
+	block.addField("Token from", e.Origin)
+	block.addField("Default policy", e.DefaultPolicy)
+	block.addList("Rules from", e.Sources)
 	if e.Allow != nil {
-		s.addField(map[bool]string{true: "Allowed", false: "Denied"}[*e.Allow], e.Question)
-		s.addField("Reason", e.Reason)
-		s.addList("Overridden rules that would allow it", e.Hidden)
+		block.addField(map[bool]string{true: "Allowed", false: "Denied"}[*e.Allow], e.Question)
+		block.addField("Reason", e.Reason)
+		block.addList("Overridden rules that would allow it", e.Hidden)
 	}
-	return s
+	return block
 }

@@ -65,14 +65,14 @@ func TestACLCommands(t *testing.T) {
 type randomIDs map[string]string
 
 var (
-	printedID      = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
-	printedVarying = regexp.MustCompile(`((?:Time|Hash|[iI]ndex)"?: +).*`)
-	printedUsage   = regexp.MustCompile(`Usage: .*\nRun .*\n`)
+	printedIDPattern    = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+	varyingFieldPattern = regexp.MustCompile(`((?:Time|Hash|[iI]ndex)"?: +).*`)
+	usagePattern        = regexp.MustCompile(`Usage: .*\nRun .*\n`)
 )
 
 func (ids randomIDs) replaceIDs(out string) string {
-	out = printedVarying.ReplaceAllString(printedUsage.ReplaceAllString(out, ""), "$1...")
-	return printedID.ReplaceAllStringFunc(out, func(id string) string {
+	out = varyingFieldPattern.ReplaceAllString(usagePattern.ReplaceAllString(out, ""), "$1...")
+	return printedIDPattern.ReplaceAllStringFunc(out, func(id string) string {
 		if strings.Contains(id, "-0000-0000-0000-") {
 			return id
 		}

@@ -10,12 +10,12 @@ import (
 	"praetor/api/client"
 )
 
-var methodKind = aclKind[client.AuthMethod]{
-	word: "auth-method", idFlag: "name", example: "-name=ci",
+var authMethodKind = aclKind[client.AuthMethod]{
+	subcommand: "auth-method", idFlag: "name", example: "-name=ci",
 	table: func(a client.ACL) client.ACLTable[client.AuthMethod] { return a.AuthMethods },
 	id:    func(m *client.AuthMethod) string { return m.Name },
 	reset: func(m *client.AuthMethod) *client.AuthMethod { return &client.AuthMethod{Type: m.Type} },
-	edit:  editMethod, format: formatMethod,
+	edit:  editAuthMethod, format: formatAuthMethod,
 	aboutCreate: `
 Creates an auth method, which defines the JWTs that 'praetor login' accepts.
 Its binding rules determine the permissions that a login grants. Deleting
@@ -35,7 +35,7 @@ var kubernetesOptions = []struct{ name, field, usage string }{
 	{"kubernetes-service-account-jwt", "ServiceAccountJWT", "`JWT` with permission to review tokens, or @FILE"},
 }
 
-func editMethod(fs *flag.FlagSet, update bool) edit[client.AuthMethod] {
+func editAuthMethod(fs *flag.FlagSet, update bool) editFunc[client.AuthMethod] {
 	nameFlags(fs)
 	if !update {
 		fs.String("type", "", "`type` of the auth method: jwt or kubernetes")
@@ -55,14 +55,14 @@ func editMethod(fs *flag.FlagSet, update bool) edit[client.AuthMethod] {
 		if m.Name == "" || m.Type == "" {
 			return usageError("-name and -type are required")
 		}
-		m.Config, err = methodConfig(fs, c, cmp.Or(*config, string(m.Config), "{}"))
+		m.Config, err = authMethodConfig(fs, c, cmp.Or(*config, string(m.Config), "{}"))
 		return err
 	}
 }
 
-// methodConfig reads an auth method's Config from source and merges the Kubernetes
+// authMethodConfig reads an auth method's Config from source and merges the Kubernetes
 // flags into it.
-func methodConfig(fs *flag.FlagSet, c *invocation, source string) (json.RawMessage, error) {
+func authMethodConfig(fs *flag.FlagSet, c *invocation, source string) (json.RawMessage, error) {
 	text, err := readTextFlag(c, "config", source)
 	if err != nil {
 		return nil, err
@@ -84,29 +84,29 @@ func methodConfig(fs *flag.FlagSet, c *invocation, source string) (json.RawMessa
 	return json.Marshal(config)
 }
 
-func formatMethod(m *client.AuthMethod, meta bool) *textBlock {
-	s := &textBlock{width: 15, title: "Name"}
-	s.addField("Name", m.Name)
-	s.addField("Type", m.Type)
-	s.addOptional("DisplayName", m.DisplayName)
-	s.addField("Description", m.Description)
-	s.addOptional("MaxTokenTTL", m.MaxTokenTTL)
-	s.addOptional("TokenLocality", m.TokenLocality)
-	s.addStamp(m.Stamp, meta)
+func formatAuthMethod(m *client.AuthMethod, meta bool) *textBlock {
+	block := &textBlock{width: 15, headingLabel: "Name"}
+	block.addField("Name", m.Name)
+	block.addField("Type", m.Type)
+	block.addOptional("DisplayName", m.DisplayName)
+	block.addField("Description", m.Description)
+	block.addOptional("MaxTokenTTL", m.MaxTokenTTL)
+	block.addOptional("TokenLocality", m.TokenLocality)
+	block.addStamp(m.Stamp, meta)
 	if m.Config != nil {
 		b, _ := json.MarshalIndent(m.Config, "", "  ") // cannot fail: it was decoded from JSON
-		s.text("Config", string(b))
+		block.addText("Config", string(b))
 	}
-	return s
+	return block
 }
 
-var bindingKind = aclKind[client.BindingRule]{
-	word: "binding-rule", idFlag: "id", example: "-id=0ec1",
+var bindingRuleKind = aclKind[client.BindingRule]{
+	subcommand: "binding-rule", idFlag: "id", example: "-id=0ec1",
 	table:   func(a client.ACL) client.ACLTable[client.BindingRule] { return a.BindingRules },
 	id:      func(b *client.BindingRule) string { return b.ID },
 	filters: map[string]string{"method": "authmethod"},
 	reset:   func(b *client.BindingRule) *client.BindingRule { return &client.BindingRule{AuthMethod: b.AuthMethod} },
-	edit:    editBinding, format: formatBinding,
+	edit:    editBindingRule, format: formatBindingRule,
 	aboutCreate: `
 Creates a binding rule, which defines the permissions granted by a login with
 an auth method. A rule without a selector applies to every login.
@@ -120,7 +120,7 @@ you do not specify are left unchanged.
     $ praetor acl binding-rule update -id=0ec1 -bind-name=deploy`,
 }
 
-func editBinding(fs *flag.FlagSet, update bool) edit[client.BindingRule] {
+func editBindingRule(fs *flag.FlagSet, update bool) editFunc[client.BindingRule] {
 	if !update {
 		fs.String("method", "", "`name` of the auth method")
 	}
@@ -145,17 +145,17 @@ func editBinding(fs *flag.FlagSet, update bool) edit[client.BindingRule] {
 	}
 }
 
-func formatBinding(b *client.BindingRule, meta bool) *textBlock {
-	s := &textBlock{width: 14, title: "ID"}
-	s.addField("ID", b.ID)
-	s.addField("AuthMethod", b.AuthMethod)
-	s.addField("Description", b.Description)
-	s.addField("BindType", b.BindType)
-	s.addField("BindName", b.BindName)
+func formatBindingRule(b *client.BindingRule, meta bool) *textBlock {
+	block := &textBlock{width: 14, headingLabel: "ID"}
+	block.addField("ID", b.ID)
+	block.addField("AuthMethod", b.AuthMethod)
+	block.addField("Description", b.Description)
+	block.addField("BindType", b.BindType)
+	block.addField("BindName", b.BindName)
 	if b.BindVars.Name != "" {
-		s.addField("BindVars", "name="+b.BindVars.Name)
+		block.addField("BindVars", "name="+b.BindVars.Name)
 	}
-	s.addField("Selector", b.Selector)
-	s.addStamp(b.Stamp, meta)
-	return s
+	block.addField("Selector", b.Selector)
+	block.addStamp(b.Stamp, meta)
+	return block
 }

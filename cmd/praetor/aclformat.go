@@ -12,8 +12,8 @@ import (
 // A textBlock is the human-readable form of an ACL object. Scripts parse it, so the
 // labels and column widths match Consul's.
 type textBlock struct {
-	width int    // label width, including the colon and padding
-	title string // label of the field used as the heading in a list, or ""
+	width        int    // label width, including the colon and padding
+	headingLabel string // label of the field used as the heading in a list, or ""
 
 	heading string // value of the title field
 	lines   []string
@@ -21,51 +21,51 @@ type textBlock struct {
 
 const blockIndent = "   "
 
-func (s *textBlock) addField(label string, value any) {
-	if label == s.title {
-		s.heading = fmt.Sprint(value)
+func (b *textBlock) addField(label string, value any) {
+	if label == b.headingLabel {
+		b.heading = fmt.Sprint(value)
 	}
-	s.lines = append(s.lines, strings.TrimRight(fmt.Sprintf("%-*s %v", s.width-1, label+":", value), " "))
+	b.lines = append(b.lines, strings.TrimRight(fmt.Sprintf("%-*s %v", b.width-1, label+":", value), " "))
 }
 
-func (s *textBlock) addOptional(label, value string) {
+func (b *textBlock) addOptional(label, value string) {
 	if value != "" {
-		s.addField(label, value)
+		b.addField(label, value)
 	}
 }
 
-func (s *textBlock) addList(label string, items []string) {
+func (b *textBlock) addList(label string, items []string) {
 	if len(items) > 0 {
-		s.lines = append(s.lines, label+":")
+		b.lines = append(b.lines, label+":")
 	}
 	for _, item := range items {
-		s.lines = append(s.lines, blockIndent+item)
+		b.lines = append(b.lines, blockIndent+item)
 	}
 }
 
 // addText adds a multiline value, unless it is empty.
-func (s *textBlock) text(label, addText string) {
-	if addText != "" {
-		s.lines = append(append(s.lines, label+":"), strings.Split(strings.TrimRight(addText, "\n"), "\n")...)
+func (b *textBlock) addText(label, value string) {
+	if value != "" {
+		b.lines = append(append(b.lines, label+":"), strings.Split(strings.TrimRight(value, "\n"), "\n")...)
 	}
 }
 
-func (s *textBlock) addStamp(st acl.Stamp, meta bool) {
+func (b *textBlock) addStamp(st acl.Stamp, meta bool) {
 	if meta {
-		s.addField("Hash", fmt.Sprintf("%x", st.Hash))
-		s.addField("Create Index", st.CreateIndex)
-		s.addField("Modify Index", st.ModifyIndex)
+		b.addField("Hash", fmt.Sprintf("%x", st.Hash))
+		b.addField("Create Index", st.CreateIndex)
+		b.addField("Modify Index", st.ModifyIndex)
 	}
 }
 
 // print writes the block to w. If indent is not empty, it writes the heading first and
 // indents the other fields below it.
-func (s *textBlock) print(w io.Writer, indent string) {
+func (b *textBlock) print(w io.Writer, indent string) {
 	if indent != "" {
-		fmt.Fprintln(w, s.heading+":")
+		fmt.Fprintln(w, b.heading+":")
 	}
-	for _, line := range s.lines {
-		if indent == "" || !strings.HasPrefix(line, s.title+":") {
+	for _, line := range b.lines {
+		if indent == "" || !strings.HasPrefix(line, b.headingLabel+":") {
 			fmt.Fprintln(w, indent+line)
 		}
 	}
@@ -99,13 +99,13 @@ func (p aclPrinter[T]) printList(c *invocation, list []T) error {
 		return printJSON(c.stdout, list)
 	}
 	for i, v := range list {
-		s, indent := p.format(&v, *p.meta), ""
-		if s.title != "" {
+		block, indent := p.format(&v, *p.meta), ""
+		if block.headingLabel != "" {
 			indent = blockIndent
 		} else if i > 0 {
 			fmt.Fprintln(c.stdout)
 		}
-		s.print(c.stdout, indent)
+		block.print(c.stdout, indent)
 	}
 	return nil
 }

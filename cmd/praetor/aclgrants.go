@@ -19,9 +19,9 @@ type listOption[T any] struct {
 	merge            bool // append values too, instead of replacing the list
 }
 
-// declare defines a repeatable flag. If withAppend is true, it also defines
+// define defines a repeatable flag. If withAppend is true, it also defines
 // -append-NAME.
-func (l *listOption[T]) declare(fs *flag.FlagSet, withAppend bool, name, usage string, parse func(string) (T, error)) {
+func (l *listOption[T]) define(fs *flag.FlagSet, withAppend bool, name, usage string, parse func(string) (T, error)) {
 	appendTo := func(list *[]T) func(string) error {
 		return func(s string) error {
 			if s == "" {
@@ -56,8 +56,8 @@ func (l *listOption[T]) apply(list *[]T, merge bool) error {
 
 // linkFlags defines the flags that attach policies or roles.
 func linkFlags[T any](fs *flag.FlagSet, k aclKind[T], withAppend bool, l *listOption[client.Link]) {
-	l.declare(fs, withAppend, k.word+"-id", "`ID` or unique ID prefix of a "+k.word+" to attach", func(s string) (client.Link, error) { return client.Link{ID: s}, nil })
-	l.declare(fs, withAppend, k.word+"-name", "`name` of a "+k.word+" to attach", func(s string) (client.Link, error) { return client.Link{Name: s}, nil })
+	l.define(fs, withAppend, k.subcommand+"-id", "`ID` or unique ID prefix of a "+k.subcommand+" to attach", func(s string) (client.Link, error) { return client.Link{ID: s}, nil })
+	l.define(fs, withAppend, k.subcommand+"-name", "`name` of a "+k.subcommand+" to attach", func(s string) (client.Link, error) { return client.Link{Name: s}, nil })
 }
 
 // resolveLinks expands the ID prefixes in links to full IDs.
@@ -82,9 +82,9 @@ type grantOptions struct {
 func grantFlags(fs *flag.FlagSet, withAppend bool) *grantOptions {
 	o := new(grantOptions)
 	linkFlags(fs, policyKind, withAppend, &o.policies)
-	o.services.declare(fs, withAppend, "service-identity", "grant the permissions of a service, as `NAME[:DC,DC]`", parseServiceIdentity)
-	o.nodes.declare(fs, withAppend, "node-identity", "grant the permissions of an agent, as `NODE:DC`", parseNodeIdentity)
-	o.templates.declare(fs, withAppend, "templated-policy", "`name` of a policy template to attach, such as builtin/dns", func(s string) (client.TemplatedPolicy, error) {
+	o.services.define(fs, withAppend, "service-identity", "grant the permissions of a service, as `NAME[:DC,DC]`", parseServiceIdentity)
+	o.nodes.define(fs, withAppend, "node-identity", "grant the permissions of an agent, as `NODE:DC`", parseNodeIdentity)
+	o.templates.define(fs, withAppend, "templated-policy", "`name` of a policy template to attach, such as builtin/dns", func(s string) (client.TemplatedPolicy, error) {
 		return client.TemplatedPolicy{TemplateName: s}, nil
 	})
 	variableFlag(fs, "var", ":", &o.variables)
@@ -145,16 +145,16 @@ func variableFlag(fs *flag.FlagSet, option, separator string, v *client.Template
 }
 
 // addGrants adds the policies, roles, identities and templates of a token or role.
-func (s *textBlock) addGrants(g client.Grants, roles []client.Link) {
+func (b *textBlock) addGrants(g client.Grants, roles []client.Link) {
 	link := func(l client.Link) string { return l.ID + " - " + l.Name }
 	scope := func(datacenters []string) string {
 		return " (Datacenters: " + cmp.Or(strings.Join(datacenters, ", "), "all") + ")"
 	}
-	s.addList("Policies", mapToStrings(g.Policies, link))
-	s.addList("Roles", mapToStrings(roles, link))
-	s.addList("Service Identities", mapToStrings(g.ServiceIdentities, func(i client.ServiceIdentity) string { return i.ServiceName + scope(i.Datacenters) }))
-	s.addList("Node Identities", mapToStrings(g.NodeIdentities, func(i client.NodeIdentity) string { return i.NodeName + " (Datacenter: " + i.Datacenter + ")" }))
-	s.addList("Templated Policies", mapToStrings(g.TemplatedPolicies, func(t client.TemplatedPolicy) string {
+	b.addList("Policies", mapToStrings(g.Policies, link))
+	b.addList("Roles", mapToStrings(roles, link))
+	b.addList("Service Identities", mapToStrings(g.ServiceIdentities, func(i client.ServiceIdentity) string { return i.ServiceName + scope(i.Datacenters) }))
+	b.addList("Node Identities", mapToStrings(g.NodeIdentities, func(i client.NodeIdentity) string { return i.NodeName + " (Datacenter: " + i.Datacenter + ")" }))
+	b.addList("Templated Policies", mapToStrings(g.TemplatedPolicies, func(t client.TemplatedPolicy) string {
 		return strings.TrimSpace(t.TemplateName+" "+t.TemplateVariables.Name) + scope(t.Datacenters)
 	}))
 }

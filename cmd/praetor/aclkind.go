@@ -14,16 +14,16 @@ import (
 // aclKind describes one kind of ACL object. The create, read, update, delete and list
 // commands are generated from it.
 type aclKind[T any] struct {
-	word    string // subcommand name, such as "auth-method"
-	table   func(client.ACL) client.ACLTable[T]
-	id      func(*T) string
-	idFlag  string            // name of the flag that takes the ID
-	hasName bool              // objects can also be looked up with -name
-	aliases map[string]string // well-known names, mapped to IDs
-	filters map[string]string // flags of the list command, mapped to query parameters
+	subcommand string // subcommand name, such as "auth-method"
+	table      func(client.ACL) client.ACLTable[T]
+	id         func(*T) string
+	idFlag     string            // name of the flag that takes the ID
+	hasName    bool              // objects can also be looked up with -name
+	aliases    map[string]string // well-known names, mapped to IDs
+	filters    map[string]string // flags of the list command, mapped to query parameters
 
 	// edit defines the flags that set the object's fields.
-	edit func(fs *flag.FlagSet, update bool) edit[T]
+	edit func(fs *flag.FlagSet, update bool) editFunc[T]
 	// reset returns an object with only the fields that -no-merge preserves. If reset
 	// is nil, there is no -no-merge flag.
 	reset  func(*T) *T
@@ -33,24 +33,24 @@ type aclKind[T any] struct {
 	example                  string // example flags that identify an object
 }
 
-// An edit updates the fields whose flags were set.
-type edit[T any] func(context.Context, *invocation, *T) error
+// An editFunc updates the fields whose flags were set.
+type editFunc[T any] func(context.Context, *invocation, *T) error
 
 func (k aclKind[T]) commands() []command {
 	return []command{k.create(), k.read(), k.update(), k.delete(), k.list()}
 }
 
-func (k aclKind[T]) noun() string { return strings.ReplaceAll(k.word, "-", " ") }
+func (k aclKind[T]) noun() string { return strings.ReplaceAll(k.subcommand, "-", " ") }
 
 func (k aclKind[T]) command(verb, about string, options func(*flag.FlagSet) action) command {
 	article := " a "
 	switch {
 	case verb == "list":
 		article = " every "
-	case k.word == "auth-method":
+	case k.subcommand == "auth-method":
 		article = " an "
 	}
-	return command{name: "acl " + k.word + " " + verb, usage: "[options]", synopsis: verb + article + k.noun(), about: about, options: onlyOptions(options)}
+	return command{name: "acl " + k.subcommand + " " + verb, usage: "[options]", synopsis: verb + article + k.noun(), about: about, options: onlyOptions(options)}
 }
 
 // onlyOptions makes a command reject positional arguments. Flags that follow one would
@@ -82,11 +82,11 @@ func (k aclKind[T]) create() command {
 }
 
 func (k aclKind[T]) read() command {
-	about := fmt.Sprintf("Prints one %s.\n\n    $ praetor acl %s read %s", k.noun(), k.word, k.example)
+	about := fmt.Sprintf("Prints one %s.\n\n    $ praetor acl %s read %s", k.noun(), k.subcommand, k.example)
 	return k.command("read", about, func(fs *flag.FlagSet) action {
 		find, out := k.finder(fs), k.printer(fs)
 		return func(ctx context.Context, c *invocation) error {
-			v, err := find(ctx, c, staleOption(fs))
+			v, err := find(ctx, c, readOptionsFromFlags(fs))
 			return out.printResult(c, v, nil, err)
 		}
 	})
@@ -117,7 +117,7 @@ func (k aclKind[T]) update() command {
 }
 
 func (k aclKind[T]) delete() command {
-	about := fmt.Sprintf("Deletes one %s. This cannot be undone.\n\n    $ praetor acl %s delete %s", k.noun(), k.word, k.example)
+	about := fmt.Sprintf("Deletes one %s. This cannot be undone.\n\n    $ praetor acl %s delete %s", k.noun(), k.subcommand, k.example)
 	return k.command("delete", about, func(fs *flag.FlagSet) action {
 		find := k.finder(fs)
 		return func(ctx context.Context, c *invocation) error {
@@ -135,14 +135,14 @@ func (k aclKind[T]) delete() command {
 }
 
 func (k aclKind[T]) list() command {
-	about := fmt.Sprintf("Prints every %s.\n\n    $ praetor acl %s list", k.noun(), k.word)
+	about := fmt.Sprintf("Prints every %s.\n\n    $ praetor acl %s list", k.noun(), k.subcommand)
 	return k.command("list", about, func(fs *flag.FlagSet) action {
 		out, filters := k.printer(fs), url.Values{}
 		for option, parameter := range k.filters {
 			fs.Func(option, "list only entries for this `"+option+"`", func(s string) error { filters.Set(parameter, s); return nil })
 		}
 		return func(ctx context.Context, c *invocation) error {
-			all, _, err := k.table(c.client.ACL).List(ctx, filters, staleOption(fs))
+			all, _, err := k.table(c.client.ACL).List(ctx, filters, readOptionsFromFlags(fs))
 			if err != nil {
 				return err
 			}
@@ -211,7 +211,7 @@ func (k aclKind[T]) resolveID(ctx context.Context, c *invocation, prefix string,
 	return "", fmt.Errorf("more than one %s matches the ID prefix %q: %s, %s", k.noun(), prefix, found[0], found[1])
 }
 
-func staleOption(fs *flag.FlagSet) client.QueryOptions {
+func readOptionsFromFlags(fs *flag.FlagSet) client.QueryOptions {
 	return readOptions(fs.Lookup("stale").Value.String() == "true")
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 var policyKind = aclKind[client.Policy]{
-	word: "policy", idFlag: "id", hasName: true, example: "-name=app",
+	subcommand: "policy", idFlag: "id", hasName: true, example: "-name=app",
 	table:   func(a client.ACL) client.ACLTable[client.Policy] { return a.Policies },
 	id:      func(p *client.Policy) string { return p.ID },
 	aliases: map[string]string{"global-management": acl.ManagementID},
@@ -31,11 +31,11 @@ not specify are left unchanged. To rename a policy, pass both -id and -name.
     $ praetor acl policy update -name=app -rules=@app.hcl`,
 }
 
-func editPolicy(fs *flag.FlagSet, _ bool) edit[client.Policy] {
+func editPolicy(fs *flag.FlagSet, _ bool) editFunc[client.Policy] {
 	nameFlags(fs)
 	rules := fs.String("rules", "", "`rules` in HCL or JSON, @FILE, or - for standard input")
 	var datacenters listOption[string]
-	datacenters.declare(fs, false, "valid-datacenter", "restrict the policy to this `datacenter`; may be repeated", func(s string) (string, error) { return s, nil })
+	datacenters.define(fs, false, "valid-datacenter", "restrict the policy to this `datacenter`; may be repeated", func(s string) (string, error) { return s, nil })
 	return func(_ context.Context, c *invocation, p *client.Policy) (err error) {
 		copySetFlags(fs, map[string]*string{"name": &p.Name, "description": &p.Description})
 		if p.Name == "" {
@@ -58,7 +58,7 @@ func readTextFlag(c *invocation, option, value string) (string, error) {
 		err = fmt.Errorf("the value is larger than %d bytes", kv.MaxValue)
 	}
 	if err == nil {
-		b, err = textfile.UTF8(b)
+		b, err = textfile.ToUTF8(b)
 	}
 	if err != nil {
 		return "", fmt.Errorf("-%s: %w", option, err)
@@ -67,18 +67,18 @@ func readTextFlag(c *invocation, option, value string) (string, error) {
 }
 
 func formatPolicy(p *client.Policy, meta bool) *textBlock {
-	s := &textBlock{width: 14, title: "Name"}
-	s.addField("ID", p.ID)
-	s.addField("Name", p.Name)
-	s.addField("Description", p.Description)
-	s.addField("Datacenters", strings.Join(p.Datacenters, ", "))
-	s.addStamp(p.Stamp, meta)
-	s.text("Rules", p.Rules)
-	return s
+	block := &textBlock{width: 14, headingLabel: "Name"}
+	block.addField("ID", p.ID)
+	block.addField("Name", p.Name)
+	block.addField("Description", p.Description)
+	block.addField("Datacenters", strings.Join(p.Datacenters, ", "))
+	block.addStamp(p.Stamp, meta)
+	block.addText("Rules", p.Rules)
+	return block
 }
 
 var roleKind = aclKind[client.Role]{
-	word: "role", idFlag: "id", hasName: true, example: "-name=team",
+	subcommand: "role", idFlag: "id", hasName: true, example: "-name=team",
 	table: func(a client.ACL) client.ACLTable[client.Role] { return a.Roles },
 	id:    func(r *client.Role) string { return r.ID },
 	reset: func(r *client.Role) *client.Role { return &client.Role{Name: r.Name} },
@@ -95,7 +95,7 @@ that uses it. To rename a role, pass both -id and -name.
     $ praetor acl role update -name=team -service-identity=web`,
 }
 
-func editRole(fs *flag.FlagSet, update bool) edit[client.Role] {
+func editRole(fs *flag.FlagSet, update bool) editFunc[client.Role] {
 	nameFlags(fs)
 	grants := grantFlags(fs, update)
 	return func(ctx context.Context, c *invocation, r *client.Role) error {
@@ -108,11 +108,11 @@ func editRole(fs *flag.FlagSet, update bool) edit[client.Role] {
 }
 
 func formatRole(r *client.Role, meta bool) *textBlock {
-	s := &textBlock{width: 14, title: "Name"}
-	s.addField("ID", r.ID)
-	s.addField("Name", r.Name)
-	s.addField("Description", r.Description)
-	s.addStamp(r.Stamp, meta)
-	s.addGrants(r.Grants, nil)
-	return s
+	block := &textBlock{width: 14, headingLabel: "Name"}
+	block.addField("ID", r.ID)
+	block.addField("Name", r.Name)
+	block.addField("Description", r.Description)
+	block.addStamp(r.Stamp, meta)
+	block.addGrants(r.Grants, nil)
+	return block
 }

@@ -58,17 +58,17 @@ Prints a template's description and rules.
 }
 
 func formatTemplate(t *client.PolicyTemplate, meta bool) *textBlock {
-	s := &textBlock{width: 17}
-	s.addField("Name", t.TemplateName)
-	s.addField("Description", t.Description)
+	block := &textBlock{width: 17}
+	block.addField("Name", t.TemplateName)
+	block.addField("Description", t.Description)
 	if t.Schema != "" {
-		s.addField("Input variables", "-var=name:VALUE")
+		block.addField("Input variables", "-var=name:VALUE")
 	}
 	if meta {
-		s.text("Schema", t.Schema)
+		block.addText("Schema", t.Schema)
 	}
-	s.text("Raw Template", t.Template)
-	return s
+	block.addText("Raw Template", t.Template)
+	return block
 }
 
 var templatePreviewCommand = command{

@@ -10,7 +10,7 @@ import (
 )
 
 var tokenKind = aclKind[client.Token]{
-	word: "token", idFlag: "accessor-id", example: "-accessor-id=4d12",
+	subcommand: "token", idFlag: "accessor-id", example: "-accessor-id=4d12",
 	table:   func(a client.ACL) client.ACLTable[client.Token] { return a.Tokens },
 	id:      func(t *client.Token) string { return t.AccessorID },
 	aliases: map[string]string{"anonymous": acl.AnonymousID},
@@ -41,7 +41,7 @@ func tokenCommands() []command {
 	}
 }
 
-func editToken(fs *flag.FlagSet, update bool) edit[client.Token] {
+func editToken(fs *flag.FlagSet, update bool) editFunc[client.Token] {
 	fs.String("description", "", "human-readable description `text`")
 	grants, roles := grantFlags(fs, update), new(listOption[client.Link])
 	linkFlags(fs, roleKind, update, roles)
@@ -96,7 +96,7 @@ func readToken(fs *flag.FlagSet) action {
 	self := fs.Bool("self", false, "read the token that this command authenticates with")
 	expand := fs.Bool("expanded", false, "also print the token's policies and roles")
 	return func(ctx context.Context, c *invocation) error {
-		accessor, o := client.Self, staleOption(fs)
+		accessor, o := client.Self, readOptionsFromFlags(fs)
 		switch {
 		case !*self:
 			t, err := find(ctx, c, o)
@@ -116,31 +116,31 @@ func readToken(fs *flag.FlagSet) action {
 }
 
 func formatToken(t *client.Token, meta bool) *textBlock {
-	s := &textBlock{width: 18}
-	s.addField("AccessorID", t.AccessorID)
-	s.addField("SecretID", t.SecretID)
-	s.addField("Description", t.Description)
-	s.addField("Local", t.Local)
-	s.addOptional("Auth Method", t.AuthMethod)
-	s.addField("Create Time", t.CreateTime)
+	block := &textBlock{width: 18}
+	block.addField("AccessorID", t.AccessorID)
+	block.addField("SecretID", t.SecretID)
+	block.addField("Description", t.Description)
+	block.addField("Local", t.Local)
+	block.addOptional("Auth Method", t.AuthMethod)
+	block.addField("Create Time", t.CreateTime)
 	if !t.ExpirationTime.IsZero() {
-		s.addField("Expiration Time", t.ExpirationTime)
+		block.addField("Expiration Time", t.ExpirationTime)
 	}
-	s.addStamp(t.Stamp, meta)
-	s.addGrants(t.Grants, t.Roles)
-	return s
+	block.addStamp(t.Stamp, meta)
+	block.addGrants(t.Grants, t.Roles)
+	return block
 }
 
 func formatExpandedToken(t *client.ExpandedToken, meta bool) *textBlock {
-	s := formatToken(&t.Token, meta)
+	block := formatToken(&t.Token, meta)
 	for _, r := range t.ExpandedRoles {
-		s.addList("Role "+r.Name, formatRole(&r, meta).lines)
+		block.addList("Role "+r.Name, formatRole(&r, meta).lines)
 	}
 	for _, p := range t.ExpandedPolicies {
-		s.addList("Policy "+p.Name, formatPolicy(&p, meta).lines)
+		block.addList("Policy "+p.Name, formatPolicy(&p, meta).lines)
 	}
-	s.addField("Default Policy", t.AgentACLDefaultPolicy)
-	s.addField("Down Policy", t.AgentACLDownPolicy)
-	s.addField("Resolved By", t.ResolvedByAgent)
-	return s
+	block.addField("Default Policy", t.AgentACLDefaultPolicy)
+	block.addField("Down Policy", t.AgentACLDownPolicy)
+	block.addField("Resolved By", t.ResolvedByAgent)
+	return block
 }

@@ -48,7 +48,7 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		fmt.Fprintf(stderr, "praetor agent: %v\n", err)
 		return exitFailed
 	}
-	log, level, reopen, err := newLog(cfg.Log, stderr)
+	log, level, reopen, err := newLogger(cfg.Log, stderr)
 	if err != nil {
 		fmt.Fprintf(stderr, "praetor agent: %v\n", err)
 		return exitFailed
@@ -56,7 +56,7 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	for _, w := range warnings {
 		log.Warn("agent: " + w)
 	}
-	manager := findSystemd()
+	notifier := findSystemd()
 	signals := make(chan os.Signal, 4) // a signal may arrive before the agent is up
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
@@ -65,20 +65,20 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	// option, because script checks would inherit the ignored signal.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	adoptsOrphans = false // a watch must not reap a check's child processes
-	apiPipe := newPipe()
-	watches := &watches{log: log, agent: apiPipe.clientConfig()}
+	apiPipe := newPipeListener()
+	watches := &watchManager{log: log, clientConfig: apiPipe.clientConfig()}
 	defer watches.update(nil)
 	var initialWatches sync.Once
 	files.setActiveTLS(cfg.TLS)
 	a, err := agent.Start(agent.Options{
-		Config: cfg, Version: build, Log: log, Listener: apiPipe,
+		Config: cfg, Version: buildVersion, Log: log, Listener: apiPipe,
 		Reload: func() (*config.Config, []string, error) {
 			if err := reopen(); err != nil {
 				log.Warn("agent: cannot reopen the log file; still writing to the old one", "error", err)
 			}
 			return files.load()
 		},
-		Reloaded: func(next *config.Config) {
+		OnReload: func(next *config.Config) {
 			initialWatches.Do(func() {}) // keep the startup watches from replacing the reloaded ones
 			level.Set(next.Log.Level)
 			files.setActiveTLS(next.TLS)
@@ -94,7 +94,7 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	// The agent is now serving requests. Report readiness without waiting for it to
 	// join: when a whole cluster starts, each server would otherwise wait for the
 	// others until systemd kills it.
-	manager.notify(log, systemdReady)
+	notifier.notify(log, systemdReady)
 	initialWatches.Do(func() { watches.update(cfg.Watches) })
 	if cfg.Statsd.Address != "" {
 		ctx, cancel := context.WithCancel(ctx)
@@ -105,12 +105,12 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		clientConfig.Token = a.InternalToken()
 		go reportToStatsd(ctx, cfg.Statsd, cfg.Node.Name, clientConfig, ticker.C, log)
 	}
-	return supervise(ctx, cfg, files, a, manager, log, signals, stderr)
+	return supervise(ctx, cfg, files, a, notifier, log, signals, stderr)
 }
 
 // supervise waits for a signal or for the agent to exit on its own, and returns the
 // exit code. If auto_reload_config is set, it also polls the files for changes.
-func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *agent.Agent, manager systemd, log *slog.Logger, signals <-chan os.Signal, stderr io.Writer) int {
+func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *agent.Agent, notifier systemdSocket, log *slog.Logger, signals <-chan os.Signal, stderr io.Writer) int {
 	var poll <-chan time.Time
 	if cfg.AutoReload {
 		poll = time.Tick(filePollInterval)
@@ -124,12 +124,12 @@ func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *a
 			}
 		case s := <-signals:
 			if s == syscall.SIGHUP {
-				manager.notify(log, systemdReloading, reloadTime())
+				notifier.notify(log, systemdReloading, monotonicTimeLine())
 				a.Reload(ctx) // logs any error itself
-				manager.notify(log, systemdReady)
+				notifier.notify(log, systemdReady)
 				continue
 			}
-			manager.notify(log, systemdStopping)
+			notifier.notify(log, systemdStopping)
 			leave := cfg.Leave.OnInterrupt
 			if s == syscall.SIGTERM {
 				leave = cfg.Leave.OnTerminate
@@ -137,15 +137,15 @@ func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *a
 			log.Info("agent: signal received", "signal", s.String(), "leaves", leave)
 			return stopAgent(a, leave, log, signals)
 		case <-ctx.Done():
-			manager.notify(log, systemdStopping)
+			notifier.notify(log, systemdStopping)
 			return stopAgent(a, false, log, signals)
 		case <-a.Leaving():
-			manager.notify(log, systemdStopping)
+			notifier.notify(log, systemdStopping)
 			log.Info("agent: left the cluster as requested; stopping")
 			a.Stop()
 			return exitOK
 		case err := <-a.Failed():
-			manager.notify(log, systemdStopping)
+			notifier.notify(log, systemdStopping)
 			log.Error("agent: fatal error", "error", err)
 			fmt.Fprintf(stderr, "praetor agent: %v\n", err)
 			a.Stop()
@@ -182,9 +182,9 @@ func stopAgent(a *agent.Agent, leave bool, log *slog.Logger, signals <-chan os.S
 	return exitOK
 }
 
-// newLog returns the agent's logger, its level (which a reload may change), and a
+// newLogger returns the agent's logger, its level (which a reload may change), and a
 // function that reopens the log file after another program has rotated it.
-func newLog(c config.Log, stderr io.Writer) (log *slog.Logger, level *slog.LevelVar, reopen func() error, err error) {
+func newLogger(c config.Log, stderr io.Writer) (log *slog.Logger, level *slog.LevelVar, reopen func() error, err error) {
 	w, reopen := stderr, func() error { return nil }
 	if c.File != "" {
 		f, err := openLogFile(c)
@@ -237,7 +237,7 @@ func printBanner(out io.Writer, cfg *config.Config, a *agent.Agent) {
 	if cfg.Server.Enabled {
 		mode = "server"
 	}
-	if cfg.Storage.Memory {
+	if cfg.Storage.InMemory {
 		mode += " (in-memory, for development only)"
 	}
 	fmt.Fprintf(w, "==> Praetor agent running!\n")

@@ -24,10 +24,10 @@ const filePollInterval = time.Second
 type configFiles struct {
 	args []string // arguments of the agent command
 
-	mu     sync.Mutex
-	loaded fileDigests // inputs of the last load, even if it failed
-	polled fileDigests // inputs at the last poll
-	tls    config.TLS  // settings in use; the last loaded ones may have been rejected
+	mu        sync.Mutex
+	loaded    fileDigests // inputs of the last load, even if it failed
+	polled    fileDigests // inputs at the last poll
+	activeTLS config.TLS  // settings in use; the last loaded ones may have been rejected
 }
 
 // A fileInput is a file or directory that a load or a TLS reload reads.
@@ -60,22 +60,22 @@ func digestOf(content []byte, err error) fileDigest {
 
 // load loads the configuration and records the digests of the files it read.
 func (f *configFiles) load() (*config.Config, []string, error) {
-	read, env := fileDigests{}, config.OS()
+	digests, env := fileDigests{}, config.OS()
 	env.ReadFile = func(name string) ([]byte, error) {
 		b, err := config.OS().ReadFile(name)
 		if !isSpecialFile(name) {
-			read[fileInput{name, fileContent}] = digestOf(b, err)
+			digests[fileInput{name, fileContent}] = digestOf(b, err)
 		}
 		return b, err
 	}
 	env.ReadDir = func(name string) ([]string, error) {
 		names, err := config.OS().ReadDir(name)
-		read[fileInput{name, dirListing}] = listingDigest(names, err)
+		digests[fileInput{name, dirListing}] = listingDigest(names, err)
 		return names, err
 	}
 	cfg, warnings, err := config.Load(f.args, env)
 	f.mu.Lock()
-	ports := []config.TLSPort{f.tls.RPC, f.tls.HTTPS}
+	ports := []config.TLSPort{f.activeTLS.RPC, f.activeTLS.HTTPS}
 	f.mu.Unlock()
 	if err == nil {
 		ports = append(ports, cfg.TLS.RPC, cfg.TLS.HTTPS)
@@ -85,13 +85,13 @@ func (f *configFiles) load() (*config.Config, []string, error) {
 	for _, p := range ports {
 		for _, in := range []fileInput{{p.CAFile, fileContent}, {p.CertFile, fileContent}, {p.KeyFile, fileContent}, {p.CAPath, treeContent}} {
 			if in.path != "" {
-				read[in] = in.digest()
+				digests[in] = in.digest()
 			}
 		}
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.loaded, f.polled = read, nil
+	f.loaded, f.polled = digests, nil
 	return cfg, warnings, err
 }
 
@@ -99,7 +99,7 @@ func (f *configFiles) load() (*config.Config, []string, error) {
 func (f *configFiles) setActiveTLS(t config.TLS) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.tls = t
+	f.activeTLS = t
 }
 
 // hasStableChange polls the files and reports whether they differ from the last load

@@ -8,44 +8,44 @@ import (
 	"praetor/api/client"
 )
 
-// pipe is an in-process listener. Watches and the statsd reporter use it to reach the
+// pipeListener is an in-process listener. Watches and the statsd reporter use it to reach the
 // agent's API without a port or a certificate.
-type pipe struct {
-	conns chan net.Conn
-	open  context.Context
-	close func()
+type pipeListener struct {
+	conns  chan net.Conn
+	ctx    context.Context
+	cancel func()
 }
 
-func newPipe() *pipe {
-	open, cancel := context.WithCancel(context.Background())
-	return &pipe{make(chan net.Conn), open, cancel}
+func newPipeListener() *pipeListener {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &pipeListener{make(chan net.Conn), ctx, cancel}
 }
 
 // Accept implements net.Listener.
-func (p *pipe) Accept() (net.Conn, error) {
+func (p *pipeListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-p.conns:
 		return c, nil
-	case <-p.open.Done():
+	case <-p.ctx.Done():
 		return nil, net.ErrClosed
 	}
 }
 
 // Close implements net.Listener.
-func (p *pipe) Close() error {
-	p.close()
+func (p *pipeListener) Close() error {
+	p.cancel()
 	return nil
 }
 
 // Addr implements net.Listener.
-func (p *pipe) Addr() net.Addr { return &net.UnixAddr{Net: "pipe", Name: "pipe"} }
+func (p *pipeListener) Addr() net.Addr { return &net.UnixAddr{Net: "pipe", Name: "pipe"} }
 
-func (p *pipe) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+func (p *pipeListener) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	clientConn, serverConn := net.Pipe()
 	select {
 	case p.conns <- serverConn:
 		return clientConn, nil
-	case <-p.open.Done():
+	case <-p.ctx.Done():
 		return nil, net.ErrClosed
 	case <-ctx.Done():
 		return nil, ctx.Err()
@@ -53,7 +53,7 @@ func (p *pipe) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 }
 
 // clientConfig returns the configuration for a client that connects through the pipe.
-func (p *pipe) clientConfig() client.Config {
+func (p *pipeListener) clientConfig() client.Config {
 	return client.Config{
 		Address:    "unix://pipe",
 		HTTPClient: &http.Client{Transport: &http.Transport{DialContext: p.dial, DisableCompression: true}},

@@ -14,14 +14,14 @@ import (
 // statsdInterval is the interval between reports to statsd, as in Consul.
 const statsdInterval = 10 * time.Second
 
-// maxDatagram is the maximum size of a statsd packet, in bytes. It fits within common
+// maxStatsdPacketBytes is the maximum size of a statsd packet, in bytes. It fits within common
 // MTUs.
-const maxDatagram = 1400
+const maxStatsdPacketBytes = 1400
 
 // reportToStatsd reads the agent's metrics from its API and sends them to statsd on
 // each tick, until ctx is done.
-func reportToStatsd(ctx context.Context, cfg config.Statsd, node string, agent client.Config, ticks <-chan time.Time, log *slog.Logger) {
-	c, err := client.New(agent)
+func reportToStatsd(ctx context.Context, cfg config.Statsd, node string, clientConfig client.Config, ticks <-chan time.Time, log *slog.Logger) {
+	c, err := client.New(clientConfig)
 	if err != nil {
 		log.Error("agent: cannot report to statsd", "error", err)
 		return
@@ -33,7 +33,7 @@ func reportToStatsd(ctx context.Context, cfg config.Statsd, node string, agent c
 	}
 	defer conn.Close()
 	s := telemetry.Statsd{Prefix: cfg.Prefix, Host: node, Tags: cfg.Tags}
-	if cfg.NoHost {
+	if cfg.NoHostname {
 		s.Host = ""
 	}
 	for {
@@ -49,7 +49,7 @@ func reportToStatsd(ctx context.Context, cfg config.Statsd, node string, agent c
 		}
 		var packet []byte
 		for _, line := range s.Lines(m) {
-			if len(packet)+len(line) > maxDatagram {
+			if len(packet)+len(line) > maxStatsdPacketBytes {
 				_, _ = conn.Write(packet) // statsd may not be listening yet
 				packet = packet[:0]
 			}

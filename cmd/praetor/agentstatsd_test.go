@@ -30,7 +30,7 @@ func TestReportToStatsd(t *testing.T) {
 	ticks <- time.Time{}
 	cfg := config.Statsd{Address: statsd.LocalAddr().String(), Prefix: "consul"}
 	go reportToStatsd(ctx, cfg, "web1", client.Config{Address: agent.URL}, ticks, slog.New(slog.DiscardHandler))
-	b := make([]byte, maxDatagram)
+	b := make([]byte, maxStatsdPacketBytes)
 	if err := statsd.SetReadDeadline(time.Now().Add(hangTimeout)); err != nil {
 		t.Fatal(err)
 	}

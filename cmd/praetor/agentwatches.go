@@ -19,11 +19,11 @@ import (
 	"praetor/internal/lib/redact"
 )
 
-// watches runs the watches in an agent's configuration. Like the watch command, they
+// watchManager runs the watches in an agent's configuration. Like the watch command, they
 // query the agent over HTTP.
-type watches struct {
-	log   *slog.Logger
-	agent client.Config // for connecting to the agent's API
+type watchManager struct {
+	log          *slog.Logger
+	clientConfig client.Config // for connecting to the agent's API
 
 	mu      sync.Mutex
 	running []runningWatch
@@ -38,7 +38,7 @@ type runningWatch struct {
 // update starts and stops watches so that exactly those in list are running. Unchanged
 // watches keep running, because restarting one would call its handler again and replay
 // old events.
-func (w *watches) update(list []config.Watch) {
+func (w *watchManager) update(list []config.Watch) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	obsolete := w.running
@@ -71,35 +71,35 @@ func (w *watches) update(list []config.Watch) {
 
 // watch runs one watch until ctx is done. If the handler fails, it still runs again on
 // the next change.
-func (w *watches) watch(ctx context.Context, def config.Watch) {
+func (w *watchManager) watch(ctx context.Context, def config.Watch) {
 	log := w.log.With("type", def.Type)
-	agent := w.agent
-	agent.Token, agent.Datacenter = def.Token, def.Datacenter
-	c, err := client.New(agent)
+	clientConfig := w.clientConfig
+	clientConfig.Token, clientConfig.Datacenter = def.Token, def.Datacenter
+	c, err := client.New(clientConfig)
 	if err != nil {
 		log.Error("agent: cannot start a watch", "error", err)
 		return
 	}
 	o := watchOptions{
 		kind: def.Type, key: def.Key, prefix: def.Prefix, service: def.Service, tags: def.Tags, state: def.State,
-		event: def.Event, passing: def.PassingOnly, shell: def.Shell != "", read: readOptions(def.Stale),
+		event: def.Event, passingOnly: def.PassingOnly, shell: def.Shell != "", queryOptions: readOptions(def.Stale),
 	}
-	o.read.Filter = def.Filter
+	o.queryOptions.Filter = def.Filter
 	read, err := o.reader(c)
 	if err != nil {
 		log.Error("agent: cannot start a watch", "error", err)
 		return
 	}
-	denied := "" // last permission error logged
+	lastDenial := "" // last permission error logged
 	for s, err := range o.states(ctx, read) {
 		var output prefixBuffer
-		if err == nil && denied != "" {
-			denied = ""
+		if err == nil && lastDenial != "" {
+			lastDenial = ""
 			log.Info("agent: a previously denied watch has access again")
 		}
 		switch e, _ := errors.AsType[*client.Error](err); {
-		case e != nil && e.Status == http.StatusForbidden && e.Message != denied:
-			denied = e.Message
+		case e != nil && e.Status == http.StatusForbidden && e.Message != lastDenial:
+			lastDenial = e.Message
 			log.Warn("agent: a watch is denied access and will not fire until its token has read permission", "error", err)
 			continue
 		case err != nil:
@@ -108,9 +108,9 @@ func (w *watches) watch(ctx context.Context, def config.Watch) {
 		case def.HTTP.URL != "":
 			err = withHostOnly(def.HTTP.URL, sendWebhook(ctx, def.HTTP, s))
 		case def.Shell != "":
-			err = o.handle(ctx, &invocation{streams: streams{stdout: &output, stderr: &output}, args: []string{def.Shell}}, s)
+			err = o.runHandler(ctx, &invocation{streams: streams{stdout: &output, stderr: &output}, args: []string{def.Shell}}, s)
 		default:
-			err = o.handle(ctx, &invocation{streams: streams{stdout: &output, stderr: &output}, args: def.Args}, s)
+			err = o.runHandler(ctx, &invocation{streams: streams{stdout: &output, stderr: &output}, args: def.Args}, s)
 		}
 		redacted := watchSecrets(def).HideTruncated(string(output))
 		if err != nil && ctx.Err() == nil {

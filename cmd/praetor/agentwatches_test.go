@@ -21,7 +21,7 @@ func TestConfiguredWatchesRun(t *testing.T) {
 	}))
 	defer hook.Close()
 	dir := t.TempDir()
-	write := func(file string) {
+	writeConfig := func(file string) {
 		t.Helper()
 		text := fmt.Sprintf(`{"watches": [
 			{"type": "key", "key": "a", "args": ["/bin/sh", "-c", "cat >> %s; exit 1"]},
@@ -40,7 +40,7 @@ func TestConfiguredWatchesRun(t *testing.T) {
 			return ""
 		})
 	}
-	write("first")
+	writeConfig("first")
 	p := startSingleServer(t, "-config-file="+filepath.Join(dir, "w.json"))
 	awaitFile("first", "null")
 	p.mustDo(200, "PUT", "/v1/kv/a", "1")
@@ -50,7 +50,7 @@ func TestConfiguredWatchesRun(t *testing.T) {
 			t.Errorf("request is missing the configured header: %q", body)
 		}
 	}
-	write("second")
+	writeConfig("second")
 	p.signal(syscall.SIGHUP)
 	awaitFile("second", `"Value":"MQ=="`)
 }

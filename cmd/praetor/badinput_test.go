@@ -20,10 +20,10 @@ import (
 // These tests check that bad input produces a clear, actionable error and changes
 // nothing.
 
-func startDevAgent(t *testing.T, extraArgs ...string) *process {
+func startDevAgent(t *testing.T, extraArgs ...string) *agentProcess {
 	t.Helper()
 	ip := reserveAddrs(t, 1)[0]
-	return start(t, ip, append([]string{"-dev", "-node=dev", "-bind=" + ip, "-client=" + ip}, extraArgs...)...).ready()
+	return startAgent(t, ip, append([]string{"-dev", "-node=dev", "-bind=" + ip, "-client=" + ip}, extraArgs...)...).awaitReady()
 }
 
 func TestBadRequests(t *testing.T) {
@@ -56,15 +56,15 @@ func TestBadRequests(t *testing.T) {
 		{"PUT", "/v1/agent/service/deregister/none", "", 404, "none"},
 		{"PUT", "/v1/agent/check/pass/none", "", 404, "none"},
 	} {
-		a := p.mustDo(tc.status, tc.method, tc.path, tc.body)
-		if !strings.Contains(strings.ToLower(a.body), strings.ToLower(tc.want)) {
-			t.Errorf("%s %s: body = %q, want it to contain %q", tc.method, tc.path, a.body, tc.want)
+		resp := p.mustDo(tc.status, tc.method, tc.path, tc.body)
+		if !strings.Contains(strings.ToLower(resp.body), strings.ToLower(tc.want)) {
+			t.Errorf("%s %s: body = %q, want it to contain %q", tc.method, tc.path, resp.body, tc.want)
 		}
 		switch {
-		case tc.status == 405 && a.header.Get("Allow") == "":
+		case tc.status == 405 && resp.header.Get("Allow") == "":
 			t.Errorf("%s %s: 405 without Allow", tc.method, tc.path)
-		case tc.path == "/v1/kv/absent" && (a.body != "" || a.header.Get("X-Consul-Index") == ""):
-			t.Errorf("missing key: body %q, index %q", a.body, a.header.Get("X-Consul-Index"))
+		case tc.path == "/v1/kv/absent" && (resp.body != "" || resp.header.Get("X-Consul-Index") == ""):
+			t.Errorf("missing key: body %q, index %q", resp.body, resp.header.Get("X-Consul-Index"))
 		}
 	}
 	after := p.mustDo(200, "GET", "/v1/kv/there", "")
@@ -82,7 +82,7 @@ func TestAgentStartupErrors(t *testing.T) {
 	}
 	usedDir := t.TempDir()
 	ips := reserveAddrs(t, 2)
-	holder := start(t, ips[0], "-server", "-bootstrap", "-node=holder", "-bind="+ips[0], "-client="+ips[0], "-data-dir="+usedDir).ready()
+	running := startAgent(t, ips[0], "-server", "-bootstrap", "-node=holder", "-bind="+ips[0], "-client="+ips[0], "-data-dir="+usedDir).awaitReady()
 	copied := t.TempDir()
 	if err := os.CopyFS(copied, os.DirFS(usedDir)); err != nil {
 		t.Fatal(err)
@@ -100,10 +100,10 @@ func TestAgentStartupErrors(t *testing.T) {
 		{"port in use", []string{"-dev", "-bind=" + p.ip, "-client=" + p.ip}, []string{p.ip, "in use", "-serf-lan-port"}},
 		{"HTTP port in use", []string{"-dev", "-bind=" + ips[1], "-client=" + p.ip}, []string{p.ip + ":8500", "in use", "-http-port"}},
 		{"data directory in use", append(second, "-data-dir="+usedDir), []string{usedDir, "in use by another process"}},
-		{"copy of a data directory", append(second, "-data-dir="+copied, "-join="+holder.ip), []string{"holder", holder.ip, "copies of the same data directory"}},
+		{"copy of a data directory", append(second, "-data-dir="+copied, "-join="+running.ip), []string{"holder", running.ip, "copies of the same data directory"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			q := start(t, ips[1], tc.args...)
+			q := startAgent(t, ips[1], tc.args...)
 			if code := q.wait(); code != 1 {
 				t.Errorf("exit code %d, want 1", code)
 			}
@@ -114,19 +114,19 @@ func TestAgentStartupErrors(t *testing.T) {
 			}
 		})
 	}
-	holder.mustDo(200, "PUT", "/v1/kv/still", "here")
+	running.mustDo(200, "PUT", "/v1/kv/still", "here")
 }
 
 func TestCommandWithUnreachableAgent(t *testing.T) {
 	t.Parallel()
 	ip := reserveAddrs(t, 1)[0]
 	for _, args := range [][]string{{"members"}, {"kv", "get", "a"}, {"info"}, {"catalog", "nodes"}, {"join", "127.0.0.1"}, {"leave"}} {
-		nameLen := 1
+		commandWords := 1
 		if args[0] == "kv" || args[0] == "catalog" {
-			nameLen = 2
+			commandWords = 2
 		}
-		full := append(append(append([]string{}, args[:nameLen]...), "-http-addr="+ip+":8500"), args[nameLen:]...)
-		out, stderr, code := cli(t, full...)
+		full := append(append(append([]string{}, args[:commandWords]...), "-http-addr="+ip+":8500"), args[commandWords:]...)
+		out, stderr, code := runCLI(t, full...)
 		if code != 1 || !strings.Contains(stderr, ip+":8500") || !strings.Contains(stderr, "-http-addr") {
 			t.Errorf("praetor %v: exit %d\n%s%s", full, code, out, stderr)
 		}
@@ -143,12 +143,12 @@ func TestGarbageOnEveryPort(t *testing.T) {
 	for _, port := range []int{8300, 8301, 8500, 8600} {
 		addr := net.JoinHostPort(p.ip, strconv.Itoa(port))
 		for _, size := range []int{1, 2, 100, 5000} {
-			for _, first := range []string{"", "P", "H", "\x00\x00\x00\x10", "\xff\xff\xff\xff", "GET / HTTP/1.1\r\n\r\n", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"} {
+			for _, prefix := range []string{"", "P", "H", "\x00\x00\x00\x10", "\xff\xff\xff\xff", "GET / HTTP/1.1\r\n\r\n", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"} {
 				c, err := net.Dial("tcp", addr)
 				if err != nil {
 					t.Fatal(err)
 				}
-				c.Write(append([]byte(first), garbage(size)...))
+				c.Write(append([]byte(prefix), garbage(size)...))
 				c.Close()
 			}
 		}
@@ -163,13 +163,13 @@ func TestGarbageOnEveryPort(t *testing.T) {
 		}
 		c.Close()
 	}
-	if a := p.mustDo(200, "GET", "/v1/kv/a?raw", ""); a.body != "b" {
-		t.Errorf("kv: %q", a.body)
+	if resp := p.mustDo(200, "GET", "/v1/kv/a?raw", ""); resp.body != "b" {
+		t.Errorf("kv: %q", resp.body)
 	}
 	if r := p.dig("dev.node.consul", dns.TypeA); len(r.Answer) != 1 {
 		t.Errorf("dns: %v", r)
 	}
-	if ms := get[[]struct{ Name string }](p, "/v1/agent/members"); len(ms) != 1 {
+	if ms := getJSON[[]struct{ Name string }](p, "/v1/agent/members"); len(ms) != 1 {
 		t.Errorf("members: %v", ms)
 	}
 	if strings.Contains(p.out.String(), "panic") {
@@ -180,18 +180,18 @@ func TestGarbageOnEveryPort(t *testing.T) {
 func TestValidate(t *testing.T) {
 	t.Parallel()
 	good := configDirWith(t, walkthroughConfig)
-	if out, stderr, code := cli(t, "validate", good); code != 0 {
+	if out, stderr, code := runCLI(t, "validate", good); code != 0 {
 		t.Errorf("validate %v: exit %d\n%s%s", walkthroughConfig, code, out, stderr)
 	}
 	bad := configDirWith(t, map[string]string{"a.json": "{\"service\": {\"name\": 5}}"})
-	if out, stderr, code := cli(t, "validate", bad); code != 1 || !strings.Contains(out+stderr, "a.json") {
+	if out, stderr, code := runCLI(t, "validate", bad); code != 1 || !strings.Contains(out+stderr, "a.json") {
 		t.Errorf("validate of a bad file: exit %d\n%s%s", code, out, stderr)
 	}
 }
 
 func TestHelpAndSuggestions(t *testing.T) {
 	t.Parallel()
-	out, _, code := cli(t, "-h")
+	out, _, code := runCLI(t, "-h")
 	if code != 0 {
 		t.Errorf("praetor -h: exit %d", code)
 	}
@@ -200,12 +200,12 @@ func TestHelpAndSuggestions(t *testing.T) {
 		if !strings.Contains(out, first) {
 			t.Errorf("praetor -h does not mention %s", first)
 		}
-		help, stderr, code := cli(t, append(strings.Fields(c), "-h")...)
+		help, stderr, code := runCLI(t, append(strings.Fields(c), "-h")...)
 		if code != 0 || !strings.Contains(help, "Usage: praetor "+c) || len(help) < 80 {
 			t.Errorf("praetor %s -h: exit %d\n%s%s", c, code, help, stderr)
 		}
 	}
-	if out, stderr, code := cli(t, "membres"); code != 127 || !strings.Contains(out+stderr, "members") {
+	if out, stderr, code := runCLI(t, "membres"); code != 127 || !strings.Contains(out+stderr, "members") {
 		t.Errorf("praetor membres: exit %d\n%s%s", code, out, stderr)
 	}
 }
@@ -216,12 +216,12 @@ func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	dir := mountSmallDisk(t, "40m")
 	ip := reserveAddrs(t, 1)[0]
-	p := start(t, ip, "-server", "-bootstrap", "-node=full", "-bind="+ip, "-client="+ip, "-data-dir="+dir).ready()
+	p := startAgent(t, ip, "-server", "-bootstrap", "-node=full", "-bind="+ip, "-client="+ip, "-data-dir="+dir).awaitReady()
 	value := strings.Repeat("v", 400*1024)
 	acked := 0
 	for range 200 {
-		a, err := p.do("PUT", fmt.Sprintf("/v1/kv/full/%03d", acked), value)
-		if err != nil || a.status != 200 {
+		resp, err := p.do("PUT", fmt.Sprintf("/v1/kv/full/%03d", acked), value)
+		if err != nil || resp.status != 200 {
 			break
 		}
 		acked++
@@ -234,8 +234,8 @@ func TestFullDisk(t *testing.T) {
 	}
 	growDisk(t, dir, "400m")
 	p.run()
-	p.ready()
-	if keys := get[[]string](p, "/v1/kv/full/?keys"); len(keys) < acked {
+	p.awaitReady()
+	if keys := getJSON[[]string](p, "/v1/kv/full/?keys"); len(keys) < acked {
 		t.Errorf("only %d of %d acknowledged writes survived", len(keys), acked)
 	}
 	if got := p.mustDo(200, "GET", fmt.Sprintf("/v1/kv/full/%03d?raw", acked-1), ""); !bytes.Equal([]byte(got.body), []byte(value)) {
@@ -247,15 +247,15 @@ func TestFullDisk(t *testing.T) {
 // as failed yet. It must therefore log the name conflict and keep retrying.
 func TestAgentRetriesJoinAfterNameConflict(t *testing.T) {
 	t.Parallel()
-	holder := startSingleServer(t, "-node=holder")
+	original := startSingleServer(t, "-node=holder")
 	ip := reserveAddrs(t, 1)[0]
-	p := start(t, ip, "-node=holder", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+holder.ip, "-retry-interval=1s")
+	p := startAgent(t, ip, "-node=holder", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+original.ip, "-retry-interval=1s")
 	p.awaitOutput("the name belongs to node")
 	p.awaitOutput("choose a different name with -node")
-	holder.awaitMemberCount(1)
-	holder.kill()
-	holder.args = append(holder.args, "-node=server")
-	holder.run()
+	original.awaitMemberCount(1)
+	original.kill()
+	original.args = append(original.args, "-node=server")
+	original.run()
 	eventually(t, func() string {
 		if got := memberNames(p, "", api.MemberAlive); !slices.Equal(got, []string{"holder", "server"}) {
 			return fmt.Sprint("live members: ", got)

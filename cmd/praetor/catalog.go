@@ -191,7 +191,7 @@ type listOptions struct{ client.QueryOptions }
 func listFlags(fs *flag.FlagSet) *listOptions {
 	o := new(listOptions)
 	filterFlag(fs, &o.Filter)
-	fs.Var((*repeatedPairs)(&o.NodeMeta), "node-meta", "include only nodes with this `KEY=VALUE` metadata; may be repeated")
+	fs.Var((*keyValueFlag)(&o.NodeMeta), "node-meta", "include only nodes with this `KEY=VALUE` metadata; may be repeated")
 	return o
 }
 

@@ -15,46 +15,46 @@ import (
 	"praetor/api/client"
 )
 
-// childGrace is the time between sending SIGTERM and SIGKILL to a child process.
-const childGrace = 5 * time.Second
+// childGracePeriod is the time between sending SIGTERM and SIGKILL to a child process.
+const childGracePeriod = 5 * time.Second
 
 // child is a command that runs while a lock is held. It gets its own process group, so
 // that the processes it starts can be killed along with it.
 type child struct {
-	argv         []string
-	shell, stdin bool
-	ignored      []os.Signal // ignored by this process, but not to be ignored by the command
-	streams      streams
+	argv                []string
+	useShell, passStdin bool
+	ignoredSignals      []os.Signal // ignored by this process, but not to be ignored by the command
+	streams             streams
 }
 
 // childError reports that a child process exited unsuccessfully.
 type childError struct{ err error }
 
-func (f *childError) Error() string { return "the command failed: " + f.err.Error() }
+func (e *childError) Error() string { return "the command failed: " + e.err.Error() }
 
 // run runs the command to completion. It terminates the command early if ctx is done
 // (this process was interrupted) or held is done (the lock was lost), and then returns
 // only after killing the command's whole process group.
-func (ch *child) run(ctx, held context.Context) error {
+func (ch *child) run(ctx, lockCtx context.Context) error {
 	// The kernel kills the command when the thread that started it exits, so that
 	// thread must stay alive. If this process dies, the lock is lost and the command
 	// must not keep running.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	argv := ch.argv
-	if ch.shell {
+	if ch.useShell {
 		argv = shellCommand(argv)
 	}
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "CONSUL_LOCK_HELD=true")
 	cmd.Stdout, cmd.Stderr = ch.streams.stdout, ch.streams.stderr
-	if ch.stdin {
+	if ch.passStdin {
 		if err := passInput(cmd, ch.streams.stdin); err != nil {
 			return fmt.Errorf("pass standard input to the command: %w", err)
 		}
 	}
 	cmd.SysProcAttr = processGroupAttr()
-	cmd.WaitDelay = childGrace // limit the wait for descendants that inherited the output
+	cmd.WaitDelay = childGracePeriod // limit the wait for descendants that inherited the output
 	if err := ch.start(cmd); err != nil {
 		return fmt.Errorf("start the command: %w", err)
 	}
@@ -68,9 +68,9 @@ func (ch *child) run(ctx, held context.Context) error {
 	select {
 	case <-exited:
 	case <-ctx.Done():
-		terminateGroup(cmd.Process.Pid, childGrace, exited)
-	case <-held.Done():
-		terminateGroup(cmd.Process.Pid, remainingGrace(held), exited)
+		terminateGroup(cmd.Process.Pid, childGracePeriod, exited)
+	case <-lockCtx.Done():
+		terminateGroup(cmd.Process.Pid, remainingGrace(lockCtx), exited)
 	}
 	if err := <-result; err != nil {
 		return &childError{err}
@@ -81,9 +81,9 @@ func (ch *child) run(ctx, held context.Context) error {
 // start starts the command. A child process inherits ignored signals, so start
 // temporarily catches and discards them instead, which is not inherited.
 func (ch *child) start(cmd *exec.Cmd) error {
-	if len(ch.ignored) > 0 {
-		signal.Notify(make(chan os.Signal, 1), ch.ignored...)
-		defer signal.Ignore(ch.ignored...)
+	if len(ch.ignoredSignals) > 0 {
+		signal.Notify(make(chan os.Signal, 1), ch.ignoredSignals...)
+		defer signal.Ignore(ch.ignoredSignals...)
 	}
 	return cmd.Start()
 }
@@ -119,19 +119,19 @@ func isTerminal(in io.Reader) bool {
 
 // remainingGrace returns how long a command may keep running after its lock is lost,
 // which is until another client can acquire the lock.
-func remainingGrace(held context.Context) time.Duration {
+func remainingGrace(lockCtx context.Context) time.Duration {
 	var lost *client.LostError
-	if !errors.As(context.Cause(held), &lost) {
+	if !errors.As(context.Cause(lockCtx), &lost) {
 		return 0
 	}
-	return min(childGrace, time.Until(lost.Until))
+	return min(childGracePeriod, time.Until(lost.Until))
 }
 
 // terminateGroup sends SIGTERM to a process group, followed by SIGKILL when the grace
 // period expires or the group's leader exits, in case other processes remain.
-func terminateGroup(leader int, grace time.Duration, exited <-chan struct{}) {
+func terminateGroup(leaderPID int, grace time.Duration, exited <-chan struct{}) {
 	if grace > 0 {
-		signalGroup(leader, syscall.SIGTERM)
+		signalGroup(leaderPID, syscall.SIGTERM)
 		t := time.NewTimer(grace)
 		defer t.Stop()
 		select {
@@ -139,5 +139,5 @@ func terminateGroup(leader int, grace time.Duration, exited <-chan struct{}) {
 		case <-t.C:
 		}
 	}
-	signalGroup(leader, syscall.SIGKILL)
+	signalGroup(leaderPID, syscall.SIGKILL)
 }

@@ -13,10 +13,10 @@ import (
 // These tests cover a client agent's behavior when its servers or other agents are
 // unavailable.
 
-func startClient(t *testing.T, join string, extraArgs ...string) *process {
+func startClient(t *testing.T, join string, extraArgs ...string) *agentProcess {
 	t.Helper()
 	ip := reserveAddrs(t, 1)[0]
-	return start(t, ip, append([]string{"-node=client", "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + join}, extraArgs...)...)
+	return startAgent(t, ip, append([]string{"-node=client", "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + join}, extraArgs...)...)
 }
 
 // TestClientSwitchesToAnotherServer kills each server in turn, which includes the one
@@ -25,29 +25,29 @@ func TestClientSwitchesToAnotherServer(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills each server in turn")
 	ps := startCluster(t, 3)
-	client := startClient(t, ps[0].ip).ready()
+	client := startClient(t, ps[0].ip).awaitReady()
 	for i, p := range ps {
 		p.kill()
 		eventually(t, func() string {
-			a, err := client.do("PUT", fmt.Sprintf("/v1/kv/after/%d", i), "x")
-			if err != nil || a.status != 200 {
-				return fmt.Sprint("write through the client failed: ", err, a)
+			resp, err := client.do("PUT", fmt.Sprintf("/v1/kv/after/%d", i), "x")
+			if err != nil || resp.status != 200 {
+				return fmt.Sprint("write through the client failed: ", err, resp)
 			}
-			if strings.Contains(a.body, "closed Body") {
-				t.Fatal(a.body)
+			if strings.Contains(resp.body, "closed Body") {
+				t.Fatal(resp.body)
 			}
 			return ""
 		})
 		p.run()
-		p.ready()
+		p.awaitReady()
 	}
 	for _, p := range ps {
 		p.kill()
 	}
 	started := time.Now()
-	a, err := client.do("GET", "/v1/kv/after/0", "")
-	if err != nil || a.status != 500 || !strings.Contains(a.body, "No cluster leader") {
-		t.Errorf("with all servers dead: %v %+v", err, a)
+	resp, err := client.do("GET", "/v1/kv/after/0", "")
+	if err != nil || resp.status != 500 || !strings.Contains(resp.body, "No cluster leader") {
+		t.Errorf("with all servers dead: %v %+v", err, resp)
 	}
 	if d := time.Since(started); d < 5*time.Second {
 		t.Errorf("the client gave up after %v, sooner than servers can restart", d)
@@ -59,38 +59,38 @@ func TestClientSwitchesToAnotherServer(t *testing.T) {
 func TestClientStaysWithItsCluster(t *testing.T) {
 	t.Parallel()
 	ips := reserveAddrs(t, 2)
-	var own, other *process
-	for i, p := range []**process{&own, &other} {
-		*p = start(t, ips[i], "-server", "-bootstrap", "-node="+ips[i], "-bind="+ips[i], "-client="+ips[i], "-data-dir="+t.TempDir())
+	var own, other *agentProcess
+	for i, p := range []**agentProcess{&own, &other} {
+		*p = startAgent(t, ips[i], "-server", "-bootstrap", "-node="+ips[i], "-bind="+ips[i], "-client="+ips[i], "-data-dir="+t.TempDir())
 	}
-	own.ready().mustDo(200, "PUT", "/v1/kv/colour", "own")
-	other.ready().mustDo(200, "PUT", "/v1/kv/colour", "other")
-	client := startClient(t, own.ip).ready()
+	own.awaitReady().mustDo(200, "PUT", "/v1/kv/colour", "own")
+	other.awaitReady().mustDo(200, "PUT", "/v1/kv/colour", "other")
+	client := startClient(t, own.ip).awaitReady()
 	client.mustDo(200, "GET", "/v1/kv/colour", "")
-	if _, stderr, code := cli(t, "join", "-http-addr="+other.ip+":8500", own.ip); code != 0 {
+	if _, stderr, code := runCLI(t, "join", "-http-addr="+other.ip+":8500", own.ip); code != 0 {
 		t.Fatal(stderr)
 	}
-	for _, p := range []*process{own, other, client} {
+	for _, p := range []*agentProcess{own, other, client} {
 		p.awaitMemberCount(3)
 	}
 	own.kill()
 	client.kill()
 	client.run() // it remembers its cluster across restarts
 	eventually(t, func() string {
-		a, err := client.do("PUT", "/v1/kv/colour", "stray")
-		if err == nil && a.status == 200 {
+		resp, err := client.do("PUT", "/v1/kv/colour", "stray")
+		if err == nil && resp.status == 200 {
 			t.Fatal("a write went to another cluster")
 		}
-		if err != nil || !strings.Contains(a.body, other.ip+" at ") || !strings.Contains(a.body, "belongs to another cluster") {
-			return fmt.Sprint("want an error about a server of another cluster, got ", err, a)
+		if err != nil || !strings.Contains(resp.body, other.ip+" at ") || !strings.Contains(resp.body, "belongs to another cluster") {
+			return fmt.Sprint("want an error about a server of another cluster, got ", err, resp)
 		}
 		return ""
 	})
 	own.run()
-	own.ready()
+	own.awaitReady()
 	eventually(t, func() string {
-		if a, err := client.do("GET", "/v1/kv/colour?raw", ""); err != nil || a.body != "own" {
-			return fmt.Sprint("want the value from the client's own cluster, got ", err, a)
+		if resp, err := client.do("GET", "/v1/kv/colour?raw", ""); err != nil || resp.body != "own" {
+			return fmt.Sprint("want the value from the client's own cluster, got ", err, resp)
 		}
 		return ""
 	})
@@ -99,10 +99,10 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 func TestClientWithoutServersLeavesImmediately(t *testing.T) {
 	t.Parallel()
 	ip := reserveAddrs(t, 1)[0]
-	p := start(t, ip, "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())
+	p := startAgent(t, ip, "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())
 	eventually(t, func() string {
-		if a, err := p.do("GET", "/v1/agent/self", ""); err != nil || a.status != 200 {
-			return fmt.Sprint(err, a)
+		if resp, err := p.do("GET", "/v1/agent/self", ""); err != nil || resp.status != 200 {
+			return fmt.Sprint(err, resp)
 		}
 		return ""
 	})
@@ -122,7 +122,7 @@ func TestAgentFromAnotherDatacenterCannotJoin(t *testing.T) {
 		}
 		return ""
 	})
-	if ms := get[[]struct{ Name string }](server, "/v1/agent/members"); len(ms) != 1 {
+	if ms := getJSON[[]struct{ Name string }](server, "/v1/agent/members"); len(ms) != 1 {
 		t.Errorf("members: %v", ms)
 	}
 }
@@ -151,5 +151,5 @@ func TestServerRequiresNodeIDMatchingItsLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.run()
-	p.ready()
+	p.awaitReady()
 }

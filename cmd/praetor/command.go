@@ -73,20 +73,20 @@ func (cmd command) run(ctx context.Context, args []string, s streams) int {
 	case err != nil:
 		return cmd.report(usageError(err.Error()), conn, s)
 	}
-	in := &invocation{streams: s, args: fs.Args()}
+	inv := &invocation{streams: s, args: fs.Args()}
 	if !cmd.local {
 		if err := conn.checkNamespace(cmd.name); err != nil {
 			return cmd.report(usageError(err.Error()), conn, s)
 		}
-		if in.tokenOrigin, err = conn.findToken(fs); err != nil {
+		if inv.tokenOrigin, err = conn.findToken(fs); err != nil {
 			return cmd.report(usageError(err.Error()), conn, s)
 		}
-		if in.client, err = conn.dial(fs); err != nil {
+		if inv.client, err = conn.newClient(fs); err != nil {
 			return cmd.report(usageError(err.Error()), conn, s)
 		}
-		conn.address = in.client.Address()
+		conn.address = inv.client.Address()
 	}
-	return cmd.report(act(ctx, in), conn, s)
+	return cmd.report(act(ctx, inv), conn, s)
 }
 
 // isFlagSet reports whether the named flag appears on the command line.

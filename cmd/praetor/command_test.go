@@ -56,7 +56,7 @@ func TestScripts(t *testing.T) {
 				writeConsulSnapshot(t, filepath.Join(dir, c.Arg(0)))
 				return ""
 			case "register":
-				return register(t, srv.URL, c.Input)
+				return registerInCatalog(t, srv.URL, c.Input)
 			case "calls":
 				return strings.Join(append(agent.Took(), store.Took()...), "\n")
 			case "unwell":
@@ -88,7 +88,7 @@ func writeConsulSnapshot(t *testing.T, name string) {
 	}
 }
 
-func register(t *testing.T, url, body string) string {
+func registerInCatalog(t *testing.T, url, body string) string {
 	req, err := http.NewRequestWithContext(t.Context(), "PUT", url+"/v1/catalog/register", strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
@@ -106,10 +106,10 @@ func register(t *testing.T, url, body string) string {
 
 // runScriptCommand runs a praetor command line from a script and returns its output and
 // exit code.
-func runScriptCommand(t *testing.T, c script.Command, in, out *strings.Replacer) string {
+func runScriptCommand(t *testing.T, c script.Command, expand, abbreviate *strings.Replacer) string {
 	var args []string
 	for _, a := range scriptArgs(t, c) {
-		args = append(args, in.Replace(a))
+		args = append(args, expand.Replace(a))
 	}
 	var stdout, stderr bytes.Buffer
 	code := run(t.Context(), args, streams{strings.NewReader(c.Input), &stdout, &stderr})
@@ -121,7 +121,7 @@ func runScriptCommand(t *testing.T, c script.Command, in, out *strings.Replacer)
 	if code != 0 {
 		fmt.Fprintf(&b, "[exit %d]\n", code)
 	}
-	return trimTrailingSpaces(out.Replace(b.String()))
+	return trimTrailingSpaces(abbreviate.Replace(b.String()))
 }
 
 // scriptArgs returns the command's arguments in their original order. Package script
@@ -218,7 +218,7 @@ func TestLegacyRPCAddrMapsToHTTPAddr(t *testing.T) {
 	} {
 		t.Setenv("CONSUL_HTTP_ADDR", "")
 		c := connection{address: test.http, rpcAddress: test.rpc}
-		cl, err := c.dial(new(flag.FlagSet))
+		cl, err := c.newClient(new(flag.FlagSet))
 		switch {
 		case test.want == "" && err == nil:
 			t.Errorf("%q, %q: got %s, want an error", test.http, test.rpc, cl.Address())

@@ -28,7 +28,7 @@ type connection struct {
 	token      string // -token
 	tokenFile  string // -token-file
 	datacenter string // -datacenter
-	tls        tlsFiles
+	tls        tlsOptions
 	namespace  string // -namespace
 }
 
@@ -113,8 +113,8 @@ func (c *connection) findToken(fs *flag.FlagSet) (origin string, err error) {
 	return emptyOption, nil
 }
 
-// dial returns a client for the agent. It does not open a connection.
-func (c *connection) dial(fs *flag.FlagSet) (*client.Client, error) {
+// newClient returns a client for the agent. It does not open a connection.
+func (c *connection) newClient(fs *flag.FlagSet) (*client.Client, error) {
 	if c.address == "" && c.rpcAddress != "" {
 		host, port, err := net.SplitHostPort(c.rpcAddress)
 		if err != nil {

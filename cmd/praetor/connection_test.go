@@ -56,7 +56,7 @@ func TestCommandVerifiesAgentCertificate(t *testing.T) {
 		{[]string{"-client-cert=" + ca}, "-client-cert and -client-key"},
 	} {
 		args := append([]string{"kv", "get", "-http-addr=" + agent.URL}, test.options...)
-		if stdout, stderr, _ := cli(t, append(args, "-keys", "x/")...); !strings.Contains(stdout+stderr, test.want) {
+		if stdout, stderr, _ := runCLI(t, append(args, "-keys", "x/")...); !strings.Contains(stdout+stderr, test.want) {
 			t.Errorf("%q: got %s%s, want %q", test.options, stdout, stderr, test.want)
 		}
 	}
@@ -68,7 +68,7 @@ func TestWriteToNamespaceIsRejected(t *testing.T) {
 	}))
 	defer agent.Close()
 	t.Setenv("CONSUL_NAMESPACE", "team")
-	_, stderr, code := cli(t, "kv", "put", "-http-addr="+agent.URL, "a", "b")
+	_, stderr, code := runCLI(t, "kv", "put", "-http-addr="+agent.URL, "a", "b")
 	if code != 1 || !strings.Contains(stderr, `cannot use namespace "team"`) {
 		t.Errorf("exit %d, %s", code, stderr)
 	}

@@ -16,30 +16,30 @@ import (
 	"praetor/internal/agent/pki"
 )
 
-// tlsFiles holds the flags for connecting to an agent over HTTPS. Each flag also has an
+// tlsOptions holds the flags for connecting to an agent over HTTPS. Each flag also has an
 // environment variable.
-type tlsFiles struct {
+type tlsOptions struct {
 	caFile, caPath string // CAs that sign the agent's certificate
 	cert, key      string // client certificate and key
-	name           string // server name expected in the agent's certificate
+	serverName     string // server name expected in the agent's certificate
 
 	certRequested *atomic.Bool // the agent requested a client certificate
 }
 
 // register defines the flags. They are hidden to keep each command's help short.
-func (f *tlsFiles) register(fs *flag.FlagSet) {
-	f.certRequested = new(atomic.Bool)
-	fs.StringVar(&f.caFile, "ca-file", "", "")
-	fs.StringVar(&f.caPath, "ca-path", "", "")
-	fs.StringVar(&f.cert, "client-cert", "", "")
-	fs.StringVar(&f.key, "client-key", "", "")
-	fs.StringVar(&f.name, "tls-server-name", "", "")
+func (o *tlsOptions) register(fs *flag.FlagSet) {
+	o.certRequested = new(atomic.Bool)
+	fs.StringVar(&o.caFile, "ca-file", "", "")
+	fs.StringVar(&o.caPath, "ca-path", "", "")
+	fs.StringVar(&o.cert, "client-cert", "", "")
+	fs.StringVar(&o.key, "client-key", "", "")
+	fs.StringVar(&o.serverName, "tls-server-name", "", "")
 }
 
 // config returns the TLS configuration, or nil if nothing is configured. An environment
 // variable never overrides a CA, certificate or key flag, even an empty one.
-func (f *tlsFiles) config(fs *flag.FlagSet) (*tls.Config, error) {
-	caFile, caPath, cert, key := f.caFile, f.caPath, f.cert, f.key
+func (o *tlsOptions) config(fs *flag.FlagSet) (*tls.Config, error) {
+	caFile, caPath, cert, key := o.caFile, o.caPath, o.cert, o.key
 	caFlagSet := isFlagSet(fs, "ca-file") || isFlagSet(fs, "ca-path")
 	if !caFlagSet {
 		caFile, caPath = os.Getenv("CONSUL_CACERT"), os.Getenv("CONSUL_CAPATH")
@@ -50,7 +50,7 @@ func (f *tlsFiles) config(fs *flag.FlagSet) (*tls.Config, error) {
 	if !isFlagSet(fs, "client-key") {
 		key = os.Getenv("CONSUL_CLIENT_KEY")
 	}
-	c := &tls.Config{ServerName: cmp.Or(f.name, os.Getenv("CONSUL_TLS_SERVER_NAME"))}
+	c := &tls.Config{ServerName: cmp.Or(o.serverName, os.Getenv("CONSUL_TLS_SERVER_NAME"))}
 	if verify, err := strconv.ParseBool(os.Getenv("CONSUL_HTTP_SSL_VERIFY")); err == nil {
 		c.InsecureSkipVerify = !verify
 	}
@@ -75,7 +75,7 @@ func (f *tlsFiles) config(fs *flag.FlagSet) (*tls.Config, error) {
 		c.Certificates = []tls.Certificate{*pair}
 	}
 	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		f.certRequested.Store(true)
+		o.certRequested.Store(true)
 		if c.Certificates == nil {
 			return &tls.Certificate{}, nil
 		}
@@ -85,7 +85,7 @@ func (f *tlsFiles) config(fs *flag.FlagSet) (*tls.Config, error) {
 }
 
 // advice suggests a fix for a TLS connection error. It returns "" for other errors.
-func (f *tlsFiles) advice(err error) string {
+func (o *tlsOptions) advice(err error) string {
 	switch {
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return "That port serves plain HTTP: use the agent's ports.https, usually 8501"
@@ -95,7 +95,7 @@ func (f *tlsFiles) advice(err error) string {
 		return "Pass one of the certificate's names with -tls-server-name, or add this host to the certificate"
 	case errors.As(err, new(x509.CertificateInvalidError)):
 		return "The agent needs a new certificate"
-	case f.certRequested != nil && f.certRequested.Load(), strings.Contains(err.Error(), "tls: certificate required"):
+	case o.certRequested != nil && o.certRequested.Load(), strings.Contains(err.Error(), "tls: certificate required"):
 		// In TLS 1.3, the rejection arrives after the handshake, often as a broken
 		// connection.
 		return "The agent requires a client certificate signed by its CA: check -client-cert and -client-key"

@@ -16,8 +16,8 @@ func TestRestoreConsulSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := startDevAgent(t)
-	a := p.mustDo(200, "PUT", "/v1/snapshot", string(archive))
-	if w := a.header.Get("Warning"); !strings.Contains(w, " x ") {
+	resp := p.mustDo(200, "PUT", "/v1/snapshot", string(archive))
+	if w := resp.header.Get("Warning"); !strings.Contains(w, " x ") {
 		t.Errorf("Warning header = %q, want it to list the skipped data", w)
 	}
 	if got := p.mustDo(200, "GET", "/v1/kv/app/31-bytes?raw", "").body; got != strings.Repeat("a", 31) {

@@ -16,7 +16,7 @@ import (
 func TestSingleServerRespondsLikeConsul(t *testing.T) {
 	t.Parallel()
 	ip := reserveAddrs(t, 1)[0]
-	p := start(t, ip, "-dev", "-node=n1", "-bind="+ip, "-client="+ip).ready()
+	p := startAgent(t, ip, "-dev", "-node=n1", "-bind="+ip, "-client="+ip).awaitReady()
 	p.mustDo(200, "PUT", "/v1/agent/check/register", `{"Name": "twin", "AliasNode": "n1"}`)
 	for path, want := range map[string]string{
 		"/v1/agent/members?ns=team":       `"vsn"`,
@@ -32,7 +32,7 @@ func TestSingleServerRespondsLikeConsul(t *testing.T) {
 		})
 	}
 	eventually(t, func() string {
-		if c := get[map[string]api.Check](p, "/v1/agent/checks")["twin"]; c.Status != "passing" || c.Type != "alias" {
+		if c := getJSON[map[string]api.Check](p, "/v1/agent/checks")["twin"]; c.Status != "passing" || c.Type != "alias" {
 			return "the alias check is not passing: " + c.Output
 		}
 		return ""
@@ -46,8 +46,8 @@ func TestSingleServerRespondsLikeConsul(t *testing.T) {
 func TestDebugRecordsEveryPart(t *testing.T) {
 	t.Parallel()
 	ip, dir := reserveAddrs(t, 1)[0], filepath.Join(t.TempDir(), "out")
-	start(t, ip, "-dev", "-bind="+ip, "-client="+ip, "-hcl=enable_debug = true").ready()
-	if _, stderr, code := cli(t, "debug", "-http-addr="+ip, "-duration=1s", "-archive=false", "-output="+dir); code != 0 || stderr != "" {
+	startAgent(t, ip, "-dev", "-bind="+ip, "-client="+ip, "-hcl=enable_debug = true").awaitReady()
+	if _, stderr, code := runCLI(t, "debug", "-http-addr="+ip, "-duration=1s", "-archive=false", "-output="+dir); code != 0 || stderr != "" {
 		t.Fatalf("exit %d: %s", code, stderr)
 	}
 	for _, name := range strings.Fields("index.json agent.json host.json members.json agent.log profile.prof trace.out */metrics.json */heap.prof */goroutine.prof") {
@@ -65,8 +65,8 @@ func TestConsulProductionConfigStartsUnchanged(t *testing.T) {
 	binaryPath(t) // build before changing directory
 	configDir, _ := filepath.Abs("testdata/production")
 	t.Chdir(t.TempDir())
-	cli(t, "tls", "ca", "create")
-	cli(t, "tls", "cert", "create", "-server")
+	runCLI(t, "tls", "ca", "create")
+	runCLI(t, "tls", "cert", "create", "-server")
 	for _, name := range []string{"all", "server", "client"} {
 		text, err := os.ReadFile(filepath.Join(configDir, name+".hcl"))
 		if err != nil {
@@ -83,15 +83,15 @@ func TestConsulProductionConfigStartsUnchanged(t *testing.T) {
 	}
 	for format, dir := range map[string]string{".hcl": configDir, ".json": "."} {
 		ips := reserveAddrs(t, 2)
-		var p *process
+		var p *agentProcess
 		for i, role := range []string{"server", "client"} {
-			p = start(t, ips[i], "-node="+role, "-bind="+ips[i], "-client="+ips[i], "-retry-join="+ips[0], "-data-dir="+t.TempDir(),
+			p = startAgent(t, ips[i], "-node="+role, "-bind="+ips[i], "-client="+ips[i], "-retry-join="+ips[0], "-data-dir="+t.TempDir(),
 				"-config-file="+dir+"/all"+format, "-config-file="+dir+"/"+role+format)
 		}
 		eventually(t, func() string {
-			a, _ := p.do("GET", "/v1/health/service/web?passing&token=00000000-0000-4000-8000-000000000001", "")
-			if !strings.Contains(a.body, `"rack":"r1"`) {
-				return format + ": no passing service in " + a.body
+			resp, _ := p.do("GET", "/v1/health/service/web?passing&token=00000000-0000-4000-8000-000000000001", "")
+			if !strings.Contains(resp.body, `"rack":"r1"`) {
+				return format + ": no passing service in " + resp.body
 			}
 			return ""
 		})

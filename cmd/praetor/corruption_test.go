@@ -14,11 +14,11 @@ import (
 
 // stoppedServerWithData starts a server, writes 50 keys, kills it, and returns it with
 // its data directory.
-func stoppedServerWithData(t *testing.T) (p *process, dir string) {
+func stoppedServerWithData(t *testing.T) (p *agentProcess, dir string) {
 	t.Helper()
 	ip := reserveAddrs(t, 1)[0]
 	dir = t.TempDir()
-	p = start(t, ip, "-server", "-bootstrap", "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+dir).ready()
+	p = startAgent(t, ip, "-server", "-bootstrap", "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+dir).awaitReady()
 	for i := range 50 {
 		p.mustDo(200, "PUT", fmt.Sprintf("/v1/kv/k%02d", i), strings.Repeat("v", 100))
 	}
@@ -29,7 +29,7 @@ func stoppedServerWithData(t *testing.T) (p *process, dir string) {
 // startOnCopy copies the server's data directory, applies change to the newest log
 // segment in the copy, and starts the server on it. It returns the new process and the
 // segment's path.
-func startOnCopy(t *testing.T, p *process, dir string, change func([]byte) []byte) (*process, string) {
+func startOnCopy(t *testing.T, p *agentProcess, dir string, change func([]byte) []byte) (*agentProcess, string) {
 	t.Helper()
 	file, b := newestSegment(t, dir)
 	copyDir := t.TempDir()
@@ -42,7 +42,7 @@ func startOnCopy(t *testing.T, p *process, dir string, change func([]byte) []byt
 	}
 	args := slices.Clone(p.args)
 	args[slices.Index(args, "-data-dir="+dir)] = "-data-dir=" + copyDir
-	return start(t, p.ip, args...), file
+	return startAgent(t, p.ip, args...), file
 }
 
 // newestSegment returns the path and contents of the newest log segment.
@@ -73,16 +73,16 @@ func lastRecord(b []byte) (from, to int) {
 	return from, to
 }
 
-var keyName = regexp.MustCompile(`k\d\d`)
+var keyNamePattern = regexp.MustCompile(`k\d\d`)
 
-// TestServerWithATornTailStarts modifies the end of the newest segment as a crash or a
+// TestServerRepairsTornLogTail modifies the end of the newest segment as a crash or a
 // curious user might.
-func TestServerWithATornTailStarts(t *testing.T) {
+func TestServerRepairsTornLogTail(t *testing.T) {
 	t.Parallel()
 	p, dir := stoppedServerWithData(t)
 	_, intact := newestSegment(t, dir)
 	from, end := lastRecord(intact)
-	next := (end + 31) &^ 31
+	nextRecord := (end + 31) &^ 31
 	garbage := bytes.Repeat([]byte("garbage!"), 625)
 	middle := (from + end) / 2
 	for _, c := range []struct {
@@ -98,14 +98,14 @@ func TestServerWithATornTailStarts(t *testing.T) {
 		{"37 bytes of garbage at the end of the file", slices.Concat(intact, garbage[:37]), nil},
 		{"5000 bytes of garbage at the end of the file", slices.Concat(intact, garbage), nil},
 		{"37 bytes of garbage after the last record", slices.Concat(intact[:end], garbage[:37]), nil},
-		{"5000 bytes of garbage where the next record goes", slices.Concat(intact[:next], garbage), nil},
-		{"100 bytes of garbage in the zeros", slices.Concat(intact[:next], garbage[:100], intact[next+100:]), nil},
+		{"5000 bytes of garbage where the next record goes", slices.Concat(intact[:nextRecord], garbage), nil},
+		{"100 bytes of garbage in the zeros", slices.Concat(intact[:nextRecord], garbage[:100], intact[nextRecord+100:]), nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p, _ := startOnCopy(t, p, dir, func([]byte) []byte { return c.bytes })
-			p.ready()
-			keys := get[[]string](p, "/v1/kv/?keys")
-			if want := 50 - len(keyName.FindAll(c.lost, -1)); len(keys) != want {
+			p.awaitReady()
+			keys := getJSON[[]string](p, "/v1/kv/?keys")
+			if want := 50 - len(keyNamePattern.FindAll(c.lost, -1)); len(keys) != want {
 				t.Errorf("got %d keys, want %d", len(keys), want)
 			}
 			if !strings.Contains(p.out.String(), "repaired") {
@@ -114,7 +114,7 @@ func TestServerWithATornTailStarts(t *testing.T) {
 			p.mustDo(200, "PUT", "/v1/kv/later", "it goes on")
 			p.kill()
 			p.run()
-			p.ready()
+			p.awaitReady()
 			p.mustDo(200, "GET", "/v1/kv/later", "")
 			if strings.Contains(p.out.String(), "repaired") {
 				t.Error("the next start repaired the log again")

@@ -14,42 +14,42 @@ import (
 )
 
 // startCluster starts n servers that discover each other through gossip.
-func startCluster(t testing.TB, n int, extraArgs ...string) []*process {
+func startCluster(t testing.TB, n int, extraArgs ...string) []*agentProcess {
 	t.Helper()
 	return startClusterWithBinary(t, "", n, extraArgs...)
 }
 
 // startClusterWithBinary is like startCluster but runs the given binary.
-func startClusterWithBinary(t testing.TB, program string, n int, extraArgs ...string) []*process {
+func startClusterWithBinary(t testing.TB, binary string, n int, extraArgs ...string) []*agentProcess {
 	t.Helper()
 	ips := reserveAddrs(t, n)
-	ps := make([]*process, n)
+	ps := make([]*agentProcess, n)
 	if !electionsExpected(t) {
 		extraArgs = append([]string{slowElections}, extraArgs...)
 	}
 	for i, ip := range ips {
 		args := []string{"-server", fmt.Sprintf("-bootstrap-expect=%d", n), "-node=" + fmt.Sprintf("s%d", i+1),
 			"-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + ips[0], "-retry-join=" + ips[1]}
-		ps[i] = startProcess(t, &process{t: t, ip: ip, program: program, args: append(args, extraArgs...)})
+		ps[i] = startProcess(t, &agentProcess{t: t, ip: ip, binary: binary, args: append(args, extraArgs...)})
 	}
 	for _, p := range ps {
-		p.ready()
+		p.awaitReady()
 	}
 	return ps
 }
 
 // awaitLeader waits for a leader and returns its process.
-func awaitLeader(t testing.TB, ps []*process) *process {
+func awaitLeader(t testing.TB, ps []*agentProcess) *agentProcess {
 	t.Helper()
-	var leader *process
+	var leader *agentProcess
 	eventually(t, func() string {
 		for _, p := range ps {
-			a, err := p.do("GET", "/v1/status/leader", "")
+			resp, err := p.do("GET", "/v1/status/leader", "")
 			if err != nil {
 				continue
 			}
 			for _, q := range ps {
-				if strings.Contains(a.body, q.ip+":") {
+				if strings.Contains(resp.body, q.ip+":") {
 					leader = q
 					return ""
 				}
@@ -61,31 +61,31 @@ func awaitLeader(t testing.TB, ps []*process) *process {
 }
 
 // except returns a copy of ps without the excluded process.
-func except(ps []*process, excluded *process) []*process {
-	return slices.DeleteFunc(slices.Clone(ps), func(p *process) bool { return p == excluded })
+func except(ps []*agentProcess, excluded *agentProcess) []*agentProcess {
+	return slices.DeleteFunc(slices.Clone(ps), func(p *agentProcess) bool { return p == excluded })
 }
 
-// writer writes keys sequentially to any server that accepts them, and records which
+// kvWriter writes keys sequentially to any server that accepts them, and records which
 // writes were acknowledged and when.
-type writer struct {
-	ps    []*process
-	stop  chan struct{}
-	done  sync.WaitGroup
-	next  int
-	acked []int
-	mu    sync.Mutex
-	times []time.Time
-	count atomic.Int64
+type kvWriter struct {
+	servers  []*agentProcess
+	stop     chan struct{}
+	done     sync.WaitGroup
+	next     int
+	acked    []int
+	mu       sync.Mutex
+	ackTimes []time.Time
+	ackCount atomic.Int64
 }
 
-func startWriter(ps []*process) *writer {
-	w := &writer{ps: ps, stop: make(chan struct{})}
+func startWriter(ps []*agentProcess) *kvWriter {
+	w := &kvWriter{servers: ps, stop: make(chan struct{})}
 	w.done.Add(1)
 	go w.run()
 	return w
 }
 
-func (w *writer) run() {
+func (w *kvWriter) run() {
 	defer w.done.Done()
 	target := 0
 	pace := time.NewTicker(testdepth.Pick(0, 20*time.Millisecond, 2*time.Millisecond)) // leaves CPU for other tests
@@ -96,46 +96,46 @@ func (w *writer) run() {
 			return
 		case <-pace.C:
 		}
-		a, err := w.ps[target].do("PUT", fmt.Sprintf("/v1/kv/w/%06d", w.next), fmt.Sprint(w.next))
-		if err != nil || a.status != 200 {
-			target = (target + 1) % len(w.ps)
+		resp, err := w.servers[target].do("PUT", fmt.Sprintf("/v1/kv/w/%06d", w.next), fmt.Sprint(w.next))
+		if err != nil || resp.status != 200 {
+			target = (target + 1) % len(w.servers)
 			continue // the outcome is unknown, so retry the same write
 		}
 		w.mu.Lock()
 		w.acked = append(w.acked, w.next)
-		w.times = append(w.times, time.Now())
+		w.ackTimes = append(w.ackTimes, time.Now())
 		w.mu.Unlock()
-		w.count.Add(1)
+		w.ackCount.Add(1)
 		w.next++
 	}
 }
 
 // gap returns the time from since until the next acknowledged write.
-func (w *writer) gap(t testing.TB, since time.Time) (gap time.Duration) {
+func (w *kvWriter) gap(t testing.TB, since time.Time) (timeToNextWrite time.Duration) {
 	t.Helper()
 	eventually(t, func() string {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		i, _ := slices.BinarySearchFunc(w.times, since, time.Time.Compare)
-		if i == len(w.times) {
+		i, _ := slices.BinarySearchFunc(w.ackTimes, since, time.Time.Compare)
+		if i == len(w.ackTimes) {
 			return "no write has been accepted"
 		}
-		gap = w.times[i].Sub(since)
+		timeToNextWrite = w.ackTimes[i].Sub(since)
 		return ""
 	})
-	return gap
+	return timeToNextWrite
 }
 
 // verify stops the writer and checks that each server has every acknowledged
 // write.
-func (w *writer) verify(t testing.TB) {
+func (w *kvWriter) verify(t testing.TB) {
 	t.Helper()
 	close(w.stop)
 	w.done.Wait()
-	for _, p := range w.ps {
-		p.ready()
+	for _, p := range w.servers {
+		p.awaitReady()
 		found := map[string]bool{}
-		for _, k := range get[[]string](p, "/v1/kv/w/?keys") {
+		for _, k := range getJSON[[]string](p, "/v1/kv/w/?keys") {
 			found[k] = true
 		}
 		for _, n := range w.acked {
@@ -170,7 +170,7 @@ func TestLeaderKilledRepeatedly(t *testing.T) {
 		leader.kill()
 		gaps = append(gaps, w.gap(t, killed))
 		leader.run()
-		leader.ready()
+		leader.awaitReady()
 	}
 	w.verify(t)
 	t.Logf("gap to the next accepted write, %d kills: median %v, longest %v", len(gaps), median(gaps), gaps[len(gaps)-1].Round(time.Millisecond))
@@ -221,9 +221,9 @@ func TestFollowerCatchesUpFromSnapshot(t *testing.T) {
 	follower.run()
 	restarted := time.Now()
 	eventually(t, func() string {
-		a, err := follower.do("GET", fmt.Sprintf("/v1/kv/fill/%06d?stale", writes-1), "")
-		if err != nil || a.status != 200 {
-			return fmt.Sprint("not caught up: ", err, a.status)
+		resp, err := follower.do("GET", fmt.Sprintf("/v1/kv/fill/%06d?stale", writes-1), "")
+		if err != nil || resp.status != 200 {
+			return fmt.Sprint("not caught up: ", err, resp.status)
 		}
 		return ""
 	})
@@ -232,7 +232,7 @@ func TestFollowerCatchesUpFromSnapshot(t *testing.T) {
 }
 
 // writeKeys writes n keys concurrently.
-func writeKeys(t *testing.T, p *process, n int) {
+func writeKeys(t *testing.T, p *agentProcess, n int) {
 	t.Helper()
 	client := pooledClient(64)
 	var next atomic.Int64
@@ -268,16 +268,16 @@ func TestBootstrapServerRejoinsWithEmptyDisk(t *testing.T) {
 	args := func(i int, dir string, extraArgs ...string) []string {
 		return append(extraArgs, "-server", "-node="+ips[i], "-bind="+ips[i], "-client="+ips[i], "-data-dir="+dir, "-retry-join="+ips[(i+1)%3], "-retry-interval=1s")
 	}
-	ps := []*process{start(t, ips[0], args(0, t.TempDir(), "-bootstrap-expect=1")...)}
+	ps := []*agentProcess{startAgent(t, ips[0], args(0, t.TempDir(), "-bootstrap-expect=1")...)}
 	for i := 1; i < 3; i++ {
-		ps = append(ps, start(t, ips[i], args(i, t.TempDir())...))
+		ps = append(ps, startAgent(t, ips[i], args(i, t.TempDir())...))
 	}
-	awaitVoters(t, ps[0].ready(), ips...)
+	awaitVoters(t, ps[0].awaitReady(), ips...)
 	ps[0].mustDo(200, "PUT", "/v1/kv/colour", "red")
 	for _, p := range ps {
 		p.kill()
 	}
-	ps[0] = start(t, ips[0], args(0, t.TempDir(), "-bootstrap-expect=1")...)
+	ps[0] = startAgent(t, ips[0], args(0, t.TempDir(), "-bootstrap-expect=1")...)
 	eventually(t, func() string {
 		if strings.Count(ps[0].out.String(), "no join target responded") < 2 {
 			return "want two failed join attempts in the log: " + ps[0].out.String()
@@ -286,7 +286,7 @@ func TestBootstrapServerRejoinsWithEmptyDisk(t *testing.T) {
 	})
 	ps[1].run()
 	ps[2].run()
-	if got := ps[0].ready().mustDo(200, "GET", "/v1/kv/colour?raw", "").body; got != "red" {
+	if got := ps[0].awaitReady().mustDo(200, "GET", "/v1/kv/colour?raw", "").body; got != "red" {
 		t.Errorf("value = %q, want red", got)
 	}
 }

@@ -43,7 +43,7 @@ func TestEmptyCredentialNeverFallsBack(t *testing.T) {
 	} {
 		t.Setenv("CONSUL_HTTP_TOKEN_FILE", c.file)
 		t.Setenv("CONSUL_HTTP_TOKEN", c.token)
-		if stdout, stderr, code := cli(t, strings.Fields(c.line)...); !strings.Contains(stdout+stderr, c.want) || (code == 0) != strings.HasPrefix(c.want, "sent") {
+		if stdout, stderr, code := runCLI(t, strings.Fields(c.line)...); !strings.Contains(stdout+stderr, c.want) || (code == 0) != strings.HasPrefix(c.want, "sent") {
 			t.Errorf("%+v: exit %d, %s%s", c, code, stdout, stderr)
 		}
 	}
@@ -53,7 +53,7 @@ func TestEnvironmentNeverOverridesTLSFlag(t *testing.T) {
 	for _, name := range []string{"CONSUL_CACERT", "CONSUL_CLIENT_CERT", "CONSUL_CLIENT_KEY"} {
 		t.Setenv(name, filepath.Join(t.TempDir(), "never-read"))
 	}
-	var f tlsFiles
+	var f tlsOptions
 	fs := flag.NewFlagSet("", flag.PanicOnError)
 	f.register(fs)
 	fs.Parse([]string{"-ca-path=", "-client-cert=", "-client-key="})
@@ -63,7 +63,7 @@ func TestEnvironmentNeverOverridesTLSFlag(t *testing.T) {
 }
 
 func TestCertCreateWarnsAboutServerName(t *testing.T) {
-	d := newCA(t)
+	d := newCADir(t)
 	for name, want := range map[string]bool{"*.dc1.consul": true, "Server.dc2.consul": true, "*.service.dc1.example": false, "web.dc1.consul": false} {
 		if out := d.expect(0, "Saved", "tls cert create -client -additional-dnsname="+name); strings.Contains(out, "act as a server") != want {
 			t.Errorf("%s: %s", name, out)
@@ -72,7 +72,7 @@ func TestCertCreateWarnsAboutServerName(t *testing.T) {
 }
 
 func TestDeniedWatchIsLogged(t *testing.T) {
-	d := newCA(t)
+	d := newCADir(t)
 	d.write("watch.hcl", `acl { enabled = true, default_policy = "deny" }`, `watches = [{ type = "key", key = "a", args = ["true"] }]`)
 	startSingleServer(t, "-config-file="+d.path("watch.hcl")).awaitLog("a watch is denied")
 }

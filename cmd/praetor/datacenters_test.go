@@ -15,12 +15,12 @@ func TestDatacenterJoinLeaveAndForceLeave(t *testing.T) {
 	args := func(i int, extraArgs ...string) []string {
 		return append([]string{"-server", "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir(), fastWANGossip}, extraArgs...)
 	}
-	start(t, ips[0], args(0, "-bootstrap", "-node=s1")...)
-	start(t, ips[1], args(1, "-retry-join="+ips[0], "-node=s2")...)
-	remote := start(t, ips[2], args(2, "-bootstrap", "-node=s4", "-datacenter=dc2", "-retry-join-wan="+ips[0])...)
+	startAgent(t, ips[0], args(0, "-bootstrap", "-node=s1")...)
+	startAgent(t, ips[1], args(1, "-retry-join="+ips[0], "-node=s2")...)
+	remote := startAgent(t, ips[2], args(2, "-bootstrap", "-node=s4", "-datacenter=dc2", "-retry-join-wan="+ips[0])...)
 	env := []string{"CONSUL_HTTP_ADDR=" + ips[1] + ":8500"}
 	run := func(args ...string) string {
-		stdout, stderr, code := cliWithEnv(t, env, args...)
+		stdout, stderr, code := runCLIWithEnv(t, env, args...)
 		if code != 0 {
 			return stderr
 		}

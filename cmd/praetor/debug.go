@@ -150,12 +150,12 @@ func (r *recording) run(ctx context.Context) {
 			r.saveJSON(file, members, err)
 		}
 	}
-	period, cancel := context.WithTimeout(ctx, r.duration)
+	recordingCtx, cancel := context.WithTimeout(ctx, r.duration)
 	defer cancel()
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	if r.includes("logs") {
-		wg.Go(func() { r.recordError("agent.log", r.followLog(period)) })
+		wg.Go(func() { r.recordError("agent.log", r.followLog(recordingCtx)) })
 	}
 	if r.includes("pprof") {
 		wg.Go(func() { r.profile(ctx, "profile.prof", "profile", r.duration) })
@@ -165,7 +165,7 @@ func (r *recording) run(ctx context.Context) {
 		r.sample(ctx, time.Now().UTC().Format(debugTimeFormat))
 		select {
 		case <-time.After(r.interval):
-		case <-period.Done():
+		case <-recordingCtx.Done():
 			return
 		}
 	}

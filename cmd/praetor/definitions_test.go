@@ -43,9 +43,9 @@ var (
 	}
 )
 
-// respelled returns the sample with each marked key in snake_case, CamelCase or
+// respellKeys returns the sample with each marked key in snake_case, CamelCase or
 // upper case.
-func respelled(sample string, style int) string {
+func respellKeys(sample string, style int) string {
 	parts := strings.Split(sample, `"@`)
 	for i := 1; i < len(parts); i++ {
 		key, rest, _ := strings.Cut(parts[i], `"`)
@@ -84,9 +84,9 @@ func TestDefinitionsParseIdenticallyFromFileCLIAndHTTP(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "web.json")
 	for _, sample := range samples {
 		sample = `{"@name": "web", ` + sample + `}`
-		want := parseHTTPService(t, []byte(respelled(sample, 0)))
+		want := parseHTTPService(t, []byte(respellKeys(sample, 0)))
 		for style := range 3 {
-			body := respelled(sample, style)
+			body := respellKeys(sample, style)
 			if err := os.WriteFile(file, []byte(`{"service": `+body+`}`), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -94,11 +94,11 @@ func TestDefinitionsParseIdenticallyFromFileCLIAndHTTP(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			read, err := readDefinitions(invocationWithFile(file), api.ServiceDefinition{}, "name", "")
+			defs, err := readDefinitions(invocationWithFile(file), api.ServiceDefinition{}, "name", "")
 			if err != nil {
 				t.Fatal(err)
 			}
-			sent, _ := json.Marshal(read[0])
+			sent, _ := json.Marshal(defs[0])
 			for source, got := range map[string]local.Service{"file": cfg.Definitions.Services[0], "command": parseHTTPService(t, sent), "HTTP": parseHTTPService(t, []byte(body))} {
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Errorf("%s: %s: -want +got\n%s", source, body, diff)
@@ -153,7 +153,7 @@ func TestInvalidDefinitionIsCriticalAndDoesNotReplaceValidOne(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			errs := state.Replace(0, cfg.Definitions.Services, cfg.Definitions.Checks)
+			errs := state.ReplaceFileDefinitions(0, cfg.Definitions.Services, cfg.Definitions.Checks)
 			checks := state.Checks()
 			if len(errs) != wantErrs || len(state.Services()) != 1 || len(checks) != 1 || checks[0].Check.Status != want {
 				t.Fatalf("%s: errors %v and checks %+v, want one that is %s", text, errs, checks, want)
@@ -182,9 +182,9 @@ func TestRepeatedCheckListsAreConcatenated(t *testing.T) {
 	if err := os.WriteFile(file, []byte(`service { name = "web" checks = [{ttl = "1s"}] checks = [{ttl = "2s"}] }`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	read, err := readDefinitions(invocationWithFile(file), api.ServiceDefinition{}, "name", "")
-	if err != nil || len(read[0].Checks) != 2 {
-		t.Errorf("got %+v, %v; want two checks", read, err)
+	defs, err := readDefinitions(invocationWithFile(file), api.ServiceDefinition{}, "name", "")
+	if err != nil || len(defs[0].Checks) != 2 {
+		t.Errorf("got %+v, %v; want two checks", defs, err)
 	}
 }
 

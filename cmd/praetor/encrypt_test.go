@@ -10,10 +10,10 @@ import (
 	"praetor/api"
 )
 
-// newKey generates a gossip key with the keygen command.
-func newKey(t *testing.T) string {
+// newGossipKey generates a gossip key with the keygen command.
+func newGossipKey(t *testing.T) string {
 	t.Helper()
-	out, stderr, code := cli(t, "keygen")
+	out, stderr, code := runCLI(t, "keygen")
 	if code != 0 || len(strings.TrimSpace(out)) != 44 {
 		t.Fatalf("keygen: %q, %q, %d", out, stderr, code)
 	}
@@ -22,7 +22,7 @@ func newKey(t *testing.T) string {
 
 // startThreeServers starts three servers with args and waits until each sees three live
 // members.
-func startThreeServers(t *testing.T, args ...string) []*process {
+func startThreeServers(t *testing.T, args ...string) []*agentProcess {
 	t.Helper()
 	ps := startCluster(t, 3, args...)
 	for _, p := range ps {
@@ -32,10 +32,10 @@ func startThreeServers(t *testing.T, args ...string) []*process {
 }
 
 // awaitMemberCount waits until the agent sees exactly n members, all of them alive.
-func (p *process) awaitMemberCount(n int) {
+func (p *agentProcess) awaitMemberCount(n int) {
 	p.t.Helper()
 	eventually(p.t, func() string {
-		ms := get[[]api.Member](p, "/v1/agent/members")
+		ms := getJSON[[]api.Member](p, "/v1/agent/members")
 		for _, m := range ms {
 			if m.Status != api.MemberAlive {
 				return fmt.Sprintf("%s is %v", m.Name, m.Status)
@@ -51,14 +51,14 @@ func (p *process) awaitMemberCount(n int) {
 // An agent with the wrong key or no key cannot join, and logs the reason.
 func TestAgentWithWrongKeyCannotJoin(t *testing.T) {
 	t.Parallel()
-	key := newKey(t)
+	key := newGossipKey(t)
 	server := startThreeServers(t, "-encrypt="+key)[0]
 	if !strings.Contains(server.out.String(), "Encrypted: true") {
 		t.Errorf("the banner does not report encryption:\n%s", server.out)
 	}
-	for name, args := range map[string][]string{"another-key": {"-encrypt=" + newKey(t)}, "no-key": nil} {
+	for name, args := range map[string][]string{"another-key": {"-encrypt=" + newGossipKey(t)}, "no-key": nil} {
 		ip := reserveAddrs(t, 1)[0]
-		p := start(t, ip, append([]string{"-node=" + name, "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(),
+		p := startAgent(t, ip, append([]string{"-node=" + name, "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(),
 			"-retry-join=" + server.ip, "-retry-interval=1s", "-retry-max=2"}, args...)...)
 		if code := p.wait(); code != exitFailed {
 			t.Errorf("%s: exit code %d", name, code)
@@ -80,9 +80,9 @@ func TestAgentWithWrongKeyCannotJoin(t *testing.T) {
 
 // The key is stored in the same file that Consul uses, readable only by its owner, and
 // is used after a restart without the flag.
-func TestOnlyTheOwnerCanReadTheStoredKey(t *testing.T) {
+func TestStoredGossipKeyIsPrivateAndReused(t *testing.T) {
 	t.Parallel()
-	key := newKey(t)
+	key := newGossipKey(t)
 	ps := startThreeServers(t, "-encrypt="+key)
 	file := filepath.Join(ps[1].flagValue("data-dir"), "serf", "local.keyring")
 	b, err := os.ReadFile(file)
@@ -97,7 +97,7 @@ func TestOnlyTheOwnerCanReadTheStoredKey(t *testing.T) {
 		}
 	}
 	ps[1].run()
-	ps[1].ready()
+	ps[1].awaitReady()
 	for _, p := range ps {
 		p.awaitMemberCount(3)
 	}
@@ -105,10 +105,10 @@ func TestOnlyTheOwnerCanReadTheStoredKey(t *testing.T) {
 
 // Encryption can be enabled in a running cluster, one agent at a time, by following the
 // three steps in Consul's guide. The agents see each other throughout.
-func TestEncryptionCanBeTurnedOnInARunningCluster(t *testing.T) {
+func TestEnableEncryptionInRunningCluster(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "restarts each server in turn")
-	key := newKey(t)
+	key := newGossipKey(t)
 	ps := startThreeServers(t)
 	for _, step := range []string{
 		`{"encrypt": %q, "encrypt_verify_incoming": false, "encrypt_verify_outgoing": false}`,
@@ -125,7 +125,7 @@ func TestEncryptionCanBeTurnedOnInARunningCluster(t *testing.T) {
 				p.args = append(p.args, "-config-file="+file)
 			}
 			p.run()
-			p.ready()
+			p.awaitReady()
 			for _, other := range ps {
 				other.awaitMemberCount(3)
 			}
@@ -142,19 +142,19 @@ func TestEncryptionCanBeTurnedOnInARunningCluster(t *testing.T) {
 
 // keyring runs the keyring command against the agent and returns its output and exit
 // code.
-func (p *process) keyring(args ...string) (out string, code int) {
+func (p *agentProcess) keyring(args ...string) (out string, code int) {
 	p.t.Helper()
-	stdout, stderr, code := cli(p.t, append([]string{"keyring", "-http-addr=" + p.ip + ":8500"}, args...)...)
+	stdout, stderr, code := runCLI(p.t, append([]string{"keyring", "-http-addr=" + p.ip + ":8500"}, args...)...)
 	return stdout + stderr, code
 }
 
 // The test rotates keys twice, once through a client and once through a server. No
 // message may be dropped because of its key, and a restart must change nothing.
-func TestKeysAreRotatedWhileTheClusterRuns(t *testing.T) {
+func TestKeyRotationInRunningCluster(t *testing.T) {
 	t.Parallel()
-	old := newKey(t)
+	old := newGossipKey(t)
 	servers := startThreeServers(t, "-encrypt="+old)
-	ps := append(servers, startClient(t, servers[0].ip, "-encrypt="+old).ready())
+	ps := append(servers, startClient(t, servers[0].ip, "-encrypt="+old).awaitReady())
 	for _, p := range ps {
 		p.awaitMemberCount(4)
 	}
@@ -162,7 +162,7 @@ func TestKeysAreRotatedWhileTheClusterRuns(t *testing.T) {
 		p.awaitMembers("?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1")
 	}
 	for i := range 2 {
-		p, key := ps[(3+i)%4], newKey(t)
+		p, key := ps[(3+i)%4], newGossipKey(t)
 		for _, step := range []string{"-install=" + key, "-use=" + key, "-remove=" + old} {
 			if out, code := p.keyring(step); code != 0 {
 				t.Fatalf("%.10s: %s", step, out)
@@ -174,7 +174,7 @@ func TestKeysAreRotatedWhileTheClusterRuns(t *testing.T) {
 		}
 		old = key
 	}
-	checkKeyFile := func(p *process, file string) {
+	checkKeyFile := func(p *agentProcess, file string) {
 		t.Helper()
 		if b, err := os.ReadFile(filepath.Join(p.flagValue("data-dir"), "serf", file)); string(b) != `["`+old+`"]` {
 			t.Errorf("%s stores %q in %s (error %v), want only the newest key", p.ip, b, file, err)
@@ -187,7 +187,7 @@ func TestKeysAreRotatedWhileTheClusterRuns(t *testing.T) {
 	}
 	ps[2].kill()
 	ps[2].run()
-	ps[2].ready()
+	ps[2].awaitReady()
 	for _, p := range ps {
 		p.awaitMemberCount(4)
 		p.awaitWrite("/v1/kv/a")
@@ -201,9 +201,9 @@ func TestKeysAreRotatedWhileTheClusterRuns(t *testing.T) {
 // and change nothing.
 func TestUnsafeKeyChangeIsRejected(t *testing.T) {
 	t.Parallel()
-	old, key := newKey(t), newKey(t)
+	old, key := newGossipKey(t), newGossipKey(t)
 	ps := startThreeServers(t, "-encrypt="+old)
-	checkRejected := func(p *process, step string, reasons ...string) {
+	checkRejected := func(p *agentProcess, step string, reasons ...string) {
 		t.Helper()
 		out, code := p.keyring(step)
 		for _, reason := range append(reasons, "nothing was changed") {
@@ -228,7 +228,7 @@ func TestUnsafeKeyChangeIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	ps[2].run()
-	ps[2].ready().awaitMemberCount(3)
+	ps[2].awaitReady().awaitMemberCount(3)
 	ps[0].awaitMemberCount(3)
 	checkRejected(ps[1], "-use="+key, "1/3 nodes", "s3: the key is not installed")
 	for _, step := range []string{"-install=" + key, "-use=" + key, "-remove=" + old} {
@@ -242,15 +242,15 @@ func TestUnsafeKeyChangeIsRejected(t *testing.T) {
 // even though its keyring file has only the old key.
 func TestServerRejoinsAfterMissingKeyRotation(t *testing.T) {
 	t.Parallel()
-	old, key := newKey(t), newKey(t)
+	old, key := newGossipKey(t), newGossipKey(t)
 	gossip := filepath.Join(t.TempDir(), "gossip.json")
 	if err := os.WriteFile(gossip, []byte(fastGossip), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	ps := startThreeServers(t, "-config-file="+gossip, fastWANGossip, "-encrypt="+old)
 	// A key change covers the WAN pool too, so both pools must agree on who is down.
-	allInWAN := func() { ps[0].awaitMembers("?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1") }
-	allInWAN()
+	awaitAllInWAN := func() { ps[0].awaitMembers("?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1") }
+	awaitAllInWAN()
 	offline := ps[2]
 	offline.kill()
 	ps[0].awaitMembers("", api.MemberFailed, "s3")
@@ -272,7 +272,7 @@ func TestServerRejoinsAfterMissingKeyRotation(t *testing.T) {
 	for _, p := range ps {
 		p.awaitMemberCount(3)
 	}
-	allInWAN()
+	awaitAllInWAN()
 	if out, code := ps[0].keyring("-remove=" + old); code != 0 {
 		t.Errorf("-remove with all members back: %s", out)
 	}
@@ -283,8 +283,8 @@ func TestServerRejoinsAfterMissingKeyRotation(t *testing.T) {
 func TestNoKeyringWithoutEncryption(t *testing.T) {
 	t.Parallel()
 	ip := reserveAddrs(t, 1)[0]
-	p := start(t, ip, "-dev", "-bind="+ip, "-client="+ip).ready()
-	for _, step := range []string{"-list", "-install=" + newKey(t)} {
+	p := startAgent(t, ip, "-dev", "-bind="+ip, "-client="+ip).awaitReady()
+	for _, step := range []string{"-list", "-install=" + newGossipKey(t)} {
 		if out, code := p.keyring(step); code != 1 || !strings.Contains(out, "gossip is not encrypted in this cluster") {
 			t.Errorf("%.10s: exit %d: %s", step, code, out)
 		}

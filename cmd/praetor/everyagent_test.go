@@ -8,44 +8,44 @@ import (
 )
 
 // testBasicCommands runs the commands that do not involve locks against an agent.
-func testBasicCommands(t *testing.T, p *process) {
+func testBasicCommands(t *testing.T, p *agentProcess) {
 	addrFlag, dir := "-http-addr="+p.ip+":8500", t.TempDir()
-	must := func(want string, args ...string) string {
+	mustRun := func(want string, args ...string) string {
 		t.Helper()
-		out, stderr, code := cli(t, args...)
+		out, stderr, code := runCLI(t, args...)
 		if code != 0 || !strings.Contains(out, want) {
 			t.Errorf("%s: %q: exit %d, want %q\n%s%s", p.ip, args, code, want, out, stderr)
 		}
 		return out
 	}
-	must("Success", "kv", "put", addrFlag, "x/a", "1")
-	must("Success", "kv", "put", addrFlag, "-flags=7", "x/b/c", "2")
+	mustRun("Success", "kv", "put", addrFlag, "x/a", "1")
+	mustRun("Success", "kv", "put", addrFlag, "-flags=7", "x/b/c", "2")
 	file := filepath.Join(dir, "x.json")
-	if err := os.WriteFile(file, []byte(must(`"x/b/c"`, "kv", "export", addrFlag, "x/")), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(mustRun(`"x/b/c"`, "kv", "export", addrFlag, "x/")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	must("Imported: copy/x/a", "kv", "import", addrFlag, "-prefix=copy/", "@"+file)
-	must("x/b/\n", "kv", "get", addrFlag, "-keys", "x/")
-	must("Flags            7", "kv", "get", addrFlag, "-recurse", "-detailed", "copy/")
-	must("MQ==", "kv", "get", addrFlag, "-base64", "x/a")
-	must("Success", "kv", "delete", addrFlag, "-recurse", "copy/")
+	mustRun("Imported: copy/x/a", "kv", "import", addrFlag, "-prefix=copy/", "@"+file)
+	mustRun("x/b/\n", "kv", "get", addrFlag, "-keys", "x/")
+	mustRun("Flags            7", "kv", "get", addrFlag, "-recurse", "-detailed", "copy/")
+	mustRun("MQ==", "kv", "get", addrFlag, "-base64", "x/a")
+	mustRun("Success", "kv", "delete", addrFlag, "-recurse", "copy/")
 
-	must("Registered service: web", "services", "register", addrFlag, "-name=web", "-port=80", "-tag=v1")
-	must("is now enabled", "maint", addrFlag, "-enable", "-service=web", "-reason=why")
-	must("Reason: why", "maint", addrFlag)
-	must("is now disabled", "maint", addrFlag, "-disable", "-service=web")
+	mustRun("Registered service: web", "services", "register", addrFlag, "-name=web", "-port=80", "-tag=v1")
+	mustRun("is now enabled", "maint", addrFlag, "-enable", "-service=web", "-reason=why")
+	mustRun("Reason: why", "maint", addrFlag)
+	mustRun("is now disabled", "maint", addrFlag, "-disable", "-service=web")
 	eventually(t, func() string {
-		if out, _, _ := cli(t, "catalog", "services", "-tags", addrFlag); !strings.Contains(out, "web ") || !strings.Contains(out, " v1") {
+		if out, _, _ := runCLI(t, "catalog", "services", "-tags", addrFlag); !strings.Contains(out, "web ") || !strings.Contains(out, " v1") {
 			return "web is not in the catalog: " + out
 		}
 		return ""
 	})
-	must("dc1", "catalog", "nodes", addrFlag, "-near=_agent", "-service=web")
-	must("s1", "catalog", "nodes", addrFlag, "-detailed", `-filter=Node == "s1"`)
-	must(`"ServiceTags"`, "watch", addrFlag, "-type=checks", "-state=any")
-	must(`"web"`, "watch", addrFlag, "-type=service", "-service=web", "-tag=v1")
-	must(`"web"`, "watch", addrFlag, "-type=services")
-	must(`"client"`, "watch", addrFlag, "-type=nodes")
+	mustRun("dc1", "catalog", "nodes", addrFlag, "-near=_agent", "-service=web")
+	mustRun("s1", "catalog", "nodes", addrFlag, "-detailed", `-filter=Node == "s1"`)
+	mustRun(`"ServiceTags"`, "watch", addrFlag, "-type=checks", "-state=any")
+	mustRun(`"web"`, "watch", addrFlag, "-type=service", "-service=web", "-tag=v1")
+	mustRun(`"web"`, "watch", addrFlag, "-type=services")
+	mustRun(`"client"`, "watch", addrFlag, "-type=nodes")
 
 	// The handler runs for the initial state and for every change.
 	outFile := filepath.Join(dir, "seen")
@@ -58,16 +58,16 @@ func testBasicCommands(t *testing.T, p *process) {
 			}
 			return ""
 		})
-		must("Success", "kv", "put", addrFlag, "x/new", value)
+		mustRun("Success", "kv", "put", addrFlag, "x/new", value)
 	}
 	m := startBackground(t, "monitor", addrFlag, "-log-level=debug")
 	eventually(t, func() string {
-		must("triggered", "reload", addrFlag)
+		mustRun("triggered", "reload", addrFlag)
 		if m.out.String() == "" {
 			return "monitor has printed nothing"
 		}
 		return ""
 	})
-	must("Deregistered service: web", "services", "deregister", addrFlag, "-id=web")
-	must("Success", "kv", "delete", addrFlag, "-recurse", "x/")
+	mustRun("Deregistered service: web", "services", "deregister", addrFlag, "-id=web")
+	mustRun("Success", "kv", "delete", addrFlag, "-recurse", "x/")
 }

@@ -52,7 +52,7 @@ func TestMain(m *testing.M) {
 	// An explicit -parallel overrides this default.
 	flag.Set("test.parallel", fmt.Sprint(max(12, runtime.GOMAXPROCS(0))))
 	code := m.Run()
-	if built.Load() {
+	if binaryBuilt.Load() {
 		if path, err := buildBinary(); err == nil {
 			os.RemoveAll(filepath.Dir(path))
 		}
@@ -60,13 +60,13 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-var built atomic.Bool
+var binaryBuilt atomic.Bool
 
 // binaryPath returns the path of the binary under test. It skips the test under -short.
 func binaryPath(t testing.TB) string {
 	t.Helper()
 	testdepth.SkipIfShort(t, "builds and runs the praetor binary")
-	built.Store(true)
+	binaryBuilt.Store(true)
 	path, err := buildBinary()
 	if err != nil {
 		t.Fatal(err)
@@ -85,45 +85,45 @@ func reserveAddrs(t testing.TB, n int) []string {
 	return ips
 }
 
-// process is one running agent.
-type process struct {
+// agentProcess is one running agent.
+type agentProcess struct {
 	t    testing.TB
 	ip   string
 	args []string
 
-	program string   // path of the binary; "" means the current version
-	prefix  []string // wrapper command, such as ip netns exec
+	binary  string   // path of the binary; "" means the current version
+	wrapper []string // wrapper command, such as ip netns exec
 	cmd     *exec.Cmd
-	out     *output
+	out     *syncBuffer
 	done    chan struct{} // closed when the process exits
 }
 
-// output collects what a process prints.
-type output struct {
+// syncBuffer collects what a process prints.
+type syncBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (o *output) Write(b []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.b.Write(b)
+func (s *syncBuffer) Write(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.b.Write(b)
 }
 
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.b.String()
+func (s *syncBuffer) String() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.b.String()
 }
 
-// start runs `praetor agent` with args and kills it when the test ends. ip is the
+// startAgent runs `praetor agent` with args and kills it when the test ends. ip is the
 // address of its HTTP and DNS listeners.
-func start(t testing.TB, ip string, args ...string) *process {
+func startAgent(t testing.TB, ip string, args ...string) *agentProcess {
 	t.Helper()
-	return startProcess(t, &process{t: t, ip: ip, args: args})
+	return startProcess(t, &agentProcess{t: t, ip: ip, args: args})
 }
 
-func startProcess(t testing.TB, p *process) *process {
+func startProcess(t testing.TB, p *agentProcess) *agentProcess {
 	t.Helper()
 	p.run()
 	t.Cleanup(func() {
@@ -136,10 +136,10 @@ func startProcess(t testing.TB, p *process) *process {
 }
 
 // run starts or restarts the process.
-func (p *process) run() {
+func (p *agentProcess) run() {
 	p.t.Helper()
-	p.out = &output{}
-	argv := slices.Concat(p.prefix, []string{cmp.Or(p.program, binaryPath(p.t)), "agent"}, p.args)
+	p.out = &syncBuffer{}
+	argv := slices.Concat(p.wrapper, []string{cmp.Or(p.binary, binaryPath(p.t)), "agent"}, p.args)
 	p.cmd = exec.Command(argv[0], argv[1:]...)
 	p.cmd.Stdout, p.cmd.Stderr = p.out, p.out
 	p.cmd.SysProcAttr = processGroupAttr()
@@ -151,7 +151,7 @@ func (p *process) run() {
 }
 
 // flagValue returns the value of a flag that the agent was started with, or "".
-func (p *process) flagValue(name string) string {
+func (p *agentProcess) flagValue(name string) string {
 	for _, a := range p.args {
 		if value, ok := strings.CutPrefix(a, "-"+name+"="); ok {
 			return value
@@ -160,10 +160,10 @@ func (p *process) flagValue(name string) string {
 	return ""
 }
 
-func (p *process) signal(s syscall.Signal) { p.cmd.Process.Signal(s) }
+func (p *agentProcess) signal(s syscall.Signal) { p.cmd.Process.Signal(s) }
 
 // kill sends SIGKILL and waits for the process to exit.
-func (p *process) kill() {
+func (p *agentProcess) kill() {
 	p.signal(syscall.SIGKILL)
 	<-p.done
 }
@@ -173,7 +173,7 @@ func (p *process) kill() {
 const hangTimeout = 2 * time.Minute
 
 // wait waits for the process to exit and returns its exit code.
-func (p *process) wait() int {
+func (p *agentProcess) wait() int {
 	p.t.Helper()
 	select {
 	case <-p.done:
@@ -196,11 +196,11 @@ type response struct {
 }
 
 // do sends a request to the agent, as in do("PUT", "/v1/kv/a", "x").
-func (p *process) do(method, path, body string) (response, error) {
+func (p *agentProcess) do(method, path, body string) (response, error) {
 	return p.doWithTimeout(hangTimeout, method, path, body)
 }
 
-func (p *process) doWithTimeout(timeout time.Duration, method, path, body string) (response, error) {
+func (p *agentProcess) doWithTimeout(timeout time.Duration, method, path, body string) (response, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+p.ip+":8500"+path, strings.NewReader(body))
@@ -236,36 +236,36 @@ func electionsExpected(t testing.TB) bool {
 	return ok
 }
 
-// leaderless reports whether a request failed because there was no leader.
-func leaderless(status int, body string) bool {
+// isNoLeaderError reports whether a request failed because there was no leader.
+func isNoLeaderError(status int, body string) bool {
 	return status == 500 && (strings.Contains(body, state.ErrNoLeader.Error()) || strings.Contains(body, state.ErrLeadershipLost.Error()))
 }
 
 // mustDo is like do but fails the test unless the response has the given status.
-func (p *process) mustDo(status int, method, path, body string) (a response) {
+func (p *agentProcess) mustDo(status int, method, path, body string) (resp response) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		var err error
-		if a, err = p.do(method, path, body); err != nil {
+		if resp, err = p.do(method, path, body); err != nil {
 			p.t.Fatalf("%s %s: %v", method, path, err)
 		}
-		if a.status != status && electionsExpected(p.t) && leaderless(a.status, a.body) {
-			return a.body
+		if resp.status != status && electionsExpected(p.t) && isNoLeaderError(resp.status, resp.body) {
+			return resp.body
 		}
 		return ""
 	})
-	if a.status != status {
-		p.t.Fatalf("%s %s: status %d, want %d: %s", method, path, a.status, status, a.body)
+	if resp.status != status {
+		p.t.Fatalf("%s %s: status %d, want %d: %s", method, path, resp.status, status, resp.body)
 	}
-	return a
+	return resp
 }
 
-// get sends a GET request and decodes the JSON response.
-func get[T any](p *process, path string) (v T) {
+// getJSON sends a GET request and decodes the JSON response.
+func getJSON[T any](p *agentProcess, path string) (v T) {
 	p.t.Helper()
-	a := p.mustDo(200, "GET", path, "")
-	if err := json.Unmarshal([]byte(a.body), &v); err != nil {
-		p.t.Fatalf("GET %s: %v in %s", path, err, a.body)
+	resp := p.mustDo(200, "GET", path, "")
+	if err := json.Unmarshal([]byte(resp.body), &v); err != nil {
+		p.t.Fatalf("GET %s: %v in %s", path, err, resp.body)
 	}
 	return v
 }
@@ -288,8 +288,8 @@ func eventually(t testing.TB, check func() (problem string)) {
 	}
 }
 
-// ready waits until the agent responds and knows of a leader.
-func (p *process) ready() *process {
+// awaitReady waits until the agent responds and knows of a leader.
+func (p *agentProcess) awaitReady() *agentProcess {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		select {
@@ -297,12 +297,12 @@ func (p *process) ready() *process {
 			p.t.Fatalf("agent %v exited:\n%s", p.args, p.out)
 		default:
 		}
-		a, err := p.do("GET", "/v1/status/leader", "")
+		resp, err := p.do("GET", "/v1/status/leader", "")
 		if err != nil {
 			return err.Error()
 		}
-		if a.status != 200 || len(a.body) < 4 {
-			return fmt.Sprintf("no leader known at %s: %d %s", p.ip, a.status, a.body)
+		if resp.status != 200 || len(resp.body) < 4 {
+			return fmt.Sprintf("no leader known at %s: %d %s", p.ip, resp.status, resp.body)
 		}
 		return ""
 	})
@@ -310,7 +310,7 @@ func (p *process) ready() *process {
 }
 
 // dig sends a DNS query to the agent, retrying if a datagram is lost.
-func (p *process) dig(name string, qtype uint16) (r *dns.Msg) {
+func (p *agentProcess) dig(name string, qtype uint16) (r *dns.Msg) {
 	p.t.Helper()
 	m := new(dns.Msg)
 	m.SetQuestion(dns.Fqdn(name), qtype)
@@ -325,15 +325,15 @@ func (p *process) dig(name string, qtype uint16) (r *dns.Msg) {
 	return r
 }
 
-// cli runs a command and returns its output.
-func cli(t testing.TB, args ...string) (stdout, stderr string, code int) {
+// runCLI runs a command and returns its output.
+func runCLI(t testing.TB, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	return cliWithEnv(t, nil, args...)
+	return runCLIWithEnv(t, nil, args...)
 }
 
-// cliWithEnv is like cli but adds variables to the command's environment.
+// runCLIWithEnv is like cli but adds variables to the command's environment.
 // Unlike t.Setenv, it works in parallel tests.
-func cliWithEnv(t testing.TB, env []string, args ...string) (stdout, stderr string, code int) {
+func runCLIWithEnv(t testing.TB, env []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	var o, e bytes.Buffer
 	cmd := exec.Command(binaryPath(t), args...)
@@ -378,10 +378,10 @@ const slowElections = "-hcl=performance { raft_multiplier = 5 }"
 // fastGossip makes LAN gossip five times as fast as the default.
 const fastGossip = `{"gossip_lan": {"probe_interval": "200ms", "probe_timeout": "100ms", "gossip_interval": "40ms"}}`
 
-// gauge returns the value of a gauge for the agent's LAN pool.
-func (p *process) gauge(name string) float64 {
+// lanGauge returns the value of a gauge for the agent's LAN pool.
+func (p *agentProcess) lanGauge(name string) float64 {
 	p.t.Helper()
-	for _, g := range get[api.Metrics](p, "/v1/agent/metrics").Gauges {
+	for _, g := range getJSON[api.Metrics](p, "/v1/agent/metrics").Gauges {
 		if g.Name == name && g.Labels["pool"] == "lan" {
 			return g.Value
 		}

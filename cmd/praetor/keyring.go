@@ -71,8 +71,8 @@ member that missed -install needs it there to rejoin.`,
 	options: func(fs *flag.FlagSet) action {
 		k := &keyringOptions{}
 		fs.BoolVar(&k.list, "list", false, "list the keys and how many members have each one")
-		fs.BoolVar(&k.primary, "list-primary", false, "list only the primary keys and how many members use each one")
-		fs.BoolVar(&k.local, "local-only", false, "with -list or -list-primary, omit other datacenters")
+		fs.BoolVar(&k.listPrimary, "list-primary", false, "list only the primary keys and how many members use each one")
+		fs.BoolVar(&k.localOnly, "local-only", false, "with -list or -list-primary, omit other datacenters")
 		fs.StringVar(&k.install, "install", "", "install a new `KEY`")
 		fs.StringVar(&k.use, "use", "", "make an installed `KEY` the primary key")
 		fs.StringVar(&k.remove, "remove", "", "remove a `KEY` other than the primary key")
@@ -84,8 +84,8 @@ member that missed -install needs it there to rejoin.`,
 // keyringOptions holds the flags of the keyring command. Every field except local is an
 // action, and exactly one action must be set.
 type keyringOptions struct {
-	list, primary, local bool
-	install, use, remove string
+	list, listPrimary, localOnly bool
+	install, use, remove         string
 }
 
 func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
@@ -93,7 +93,7 @@ func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
 		return err
 	}
 	actions := 0
-	for _, isSet := range []bool{k.list, k.primary, k.install != "", k.use != "", k.remove != ""} {
+	for _, isSet := range []bool{k.list, k.listPrimary, k.install != "", k.use != "", k.remove != ""} {
 		if isSet {
 			actions++
 		}
@@ -101,22 +101,22 @@ func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
 	switch {
 	case actions != 1:
 		return usageError("exactly one of -list, -list-primary, -install, -use and -remove is required")
-	case k.local && !k.list && !k.primary:
+	case k.localOnly && !k.list && !k.listPrimary:
 		return usageError("-local-only requires -list or -list-primary: key changes always apply to all datacenters")
 	}
-	o := c.client.Operator
+	operator := c.client.Operator
 	switch {
 	case k.install != "":
-		return changeKeyring(ctx, c, "Installing new", o.KeyringInstall, k.install)
+		return changeKeyring(ctx, c, "Installing new", operator.KeyringInstall, k.install)
 	case k.use != "":
-		return changeKeyring(ctx, c, "Changing primary", o.KeyringUse, k.use)
+		return changeKeyring(ctx, c, "Changing primary", operator.KeyringUse, k.use)
 	case k.remove != "":
-		return changeKeyring(ctx, c, "Removing", o.KeyringRemove, k.remove)
+		return changeKeyring(ctx, c, "Removing", operator.KeyringRemove, k.remove)
 	}
 	fmt.Fprintln(c.stdout, "==> Gathering installed encryption keys...")
-	rings, err := o.Keyrings(ctx, k.local)
+	rings, err := operator.Keyrings(ctx, k.localOnly)
 	for _, r := range rings {
-		if k.primary {
+		if k.listPrimary {
 			r.Keys, r.PrimaryKeys = r.PrimaryKeys, nil
 		}
 		printKeyring(c, r)

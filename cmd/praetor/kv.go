@@ -42,7 +42,7 @@ list every key name in full.
 		fs.BoolVar(&o.base64, "base64", false, "show values in base64")
 		stale := staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
-			o.read = readOptions(*stale)
+			o.queryOptions = readOptions(*stale)
 			if o.recurse && !isFlagSet(fs, "separator") {
 				o.separator = ""
 			}
@@ -54,7 +54,7 @@ list every key name in full.
 type kvGetOptions struct {
 	recurse, keys, detailed, base64 bool
 	separator                       string
-	read                            client.QueryOptions
+	queryOptions                    client.QueryOptions
 }
 
 func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
@@ -64,13 +64,13 @@ func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
 	}
 	switch {
 	case o.keys:
-		names, _, err := c.client.KV.Keys(ctx, key, o.separator, o.read)
+		names, _, err := c.client.KV.Keys(ctx, key, o.separator, o.queryOptions)
 		for _, name := range names {
 			fmt.Fprintln(c.stdout, name)
 		}
 		return err
 	case o.recurse:
-		list, _, err := c.client.KV.List(ctx, key, o.read)
+		list, _, err := c.client.KV.List(ctx, key, o.queryOptions)
 		for i, e := range list {
 			switch {
 			case !o.detailed:
@@ -83,7 +83,7 @@ func kvGet(ctx context.Context, c *invocation, o kvGetOptions) error {
 		}
 		return err
 	}
-	e, _, err := c.client.KV.Get(ctx, key, o.read)
+	e, _, err := c.client.KV.Get(ctx, key, o.queryOptions)
 	switch {
 	case err != nil:
 		return err

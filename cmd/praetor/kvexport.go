@@ -125,7 +125,7 @@ type importEntry struct {
 func readExports(in io.Reader, prefix string) (keys []importEntry, err error) {
 	text, err := io.ReadAll(in)
 	if err == nil {
-		text, err = textfile.UTF8(text)
+		text, err = textfile.ToUTF8(text)
 	}
 	if err != nil {
 		return nil, err
@@ -146,7 +146,7 @@ func readExports(in io.Reader, prefix string) (keys []importEntry, err error) {
 			return nil, fmt.Errorf("line %d: expected a list of keys: %s", line, describeJSONError(err))
 		}
 		for _, entry := range list {
-			k, err := readKey(entry, prefix)
+			k, err := parseImportEntry(entry, prefix)
 			if err != nil {
 				return nil, fmt.Errorf("key %d: %w", len(keys)+1, err)
 			}
@@ -159,7 +159,7 @@ func readExports(in io.Reader, prefix string) (keys []importEntry, err error) {
 // 15 digits have lost precision by then, so they do not match and are rejected.
 var floatFlags = regexp.MustCompile(`(?i)([{,]\s*"flags"\s*:\s*\d{1,15})\.0+(\s*[,}])`)
 
-func readKey(entry []byte, prefix string) (k importEntry, err error) {
+func parseImportEntry(entry []byte, prefix string) (k importEntry, err error) {
 	dec := json.NewDecoder(bytes.NewReader(floatFlags.ReplaceAll(entry, []byte("$1$2"))))
 	dec.DisallowUnknownFields()
 	switch err := dec.Decode(&k); {

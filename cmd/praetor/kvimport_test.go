@@ -6,7 +6,7 @@ import (
 )
 
 func TestImportOfFileNameSuggestsAtSign(t *testing.T) {
-	if _, stderr, code := cli(t, "kv", "import", "main.go"); code == 0 || !strings.Contains(stderr, "use @main.go") {
+	if _, stderr, code := runCLI(t, "kv", "import", "main.go"); code == 0 || !strings.Contains(stderr, "use @main.go") {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
 }

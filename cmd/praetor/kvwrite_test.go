@@ -26,7 +26,7 @@ func TestManualLockPreservesFlags(t *testing.T) {
 		}
 		return strings.TrimSpace(stdout.String())
 	}
-	register(t, srv.URL, `{"Node": "n1", "Address": "10.0.0.1"}`)
+	registerInCatalog(t, srv.URL, `{"Node": "n1", "Address": "10.0.0.1"}`)
 	praetor("kv put", "-flags=42", "l", "x")
 	id := praetor("session create", "-checks=false")
 	for _, test := range []struct{ option, flags string }{{"-acquire", "42"}, {"-release", "42"}, {"-acquire -flags=7", "7"}} {

@@ -98,7 +98,7 @@ func forceLeave(ctx context.Context, c *invocation, o forceLeaveOptions) error {
 	switch {
 	case len(nodes) == 0 && o.datacenter != "":
 		var err error
-		if nodes, err = lostServers(ctx, c, o); err != nil {
+		if nodes, err = serversToRemove(ctx, c, o); err != nil {
 			return err
 		}
 	case len(nodes) != 1:
@@ -119,9 +119,9 @@ func forceLeave(ctx context.Context, c *invocation, o forceLeaveOptions) error {
 	return nil
 }
 
-// lostServers returns a datacenter's failed servers and, with -prune, those that have
+// serversToRemove returns a datacenter's failed servers and, with -prune, those that have
 // left. Without -force, it returns an error if any server is alive.
-func lostServers(ctx context.Context, c *invocation, o forceLeaveOptions) (lost []string, err error) {
+func serversToRemove(ctx context.Context, c *invocation, o forceLeaveOptions) (lost []string, err error) {
 	members, err := c.client.Agent.Members(ctx, true, "")
 	if err != nil {
 		return nil, err

@@ -23,13 +23,13 @@ func TestServerLeavesRightAfterAnotherDied(t *testing.T) {
 
 	survivor, leaver, crashed := ps[0], ps[1], ps[2]
 	crashed.kill()
-	if out, errs, code := cli(t, "leave", "-http-addr="+leaver.ip+":8500"); code != 0 || out != "Graceful leave complete\n" {
-		t.Fatalf("leave: exit %d: %s%s", code, out, errs)
+	if out, stderr, code := runCLI(t, "leave", "-http-addr="+leaver.ip+":8500"); code != 0 || out != "Graceful leave complete\n" {
+		t.Fatalf("leave: exit %d: %s%s", code, out, stderr)
 	}
 	if code := leaver.wait(); code != 0 {
 		t.Errorf("the server that left exited with %d, want 0", code)
 	}
-	survivor.ready().mustDo(200, "PUT", "/v1/kv/a", "1")
+	survivor.awaitReady().mustDo(200, "PUT", "/v1/kv/a", "1")
 	awaitVoters(t, survivor, "s1")
 	leaver.run()
 	crashed.run()
@@ -38,16 +38,16 @@ func TestServerLeavesRightAfterAnotherDied(t *testing.T) {
 
 // All servers leave, as they might before an upgrade. After restarting they know none
 // of the clients, so the clients must find them.
-func TestClientsFindServersThatLeftAndCameBack(t *testing.T) {
+func TestClientsRediscoverServersAfterLeave(t *testing.T) {
 	t.Parallel()
 	ips := reserveAddrs(t, 2)
-	agent := func(ip string, args ...string) *process {
-		return start(t, ip, append(args, "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())...).ready()
+	agent := func(ip string, args ...string) *agentProcess {
+		return startAgent(t, ip, append(args, "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())...).awaitReady()
 	}
 	s := agent(ips[0], "-server", "-bootstrap", "-node=s1")
 	c := agent(ips[1], "-node=c1", "-retry-join="+s.ip, "-retry-interval=1s")
-	if _, errs, code := cli(t, "leave", "-http-addr="+s.ip+":8500"); code != 0 {
-		t.Fatalf("leave: exit %d: %s", code, errs)
+	if _, stderr, code := runCLI(t, "leave", "-http-addr="+s.ip+":8500"); code != 0 {
+		t.Fatalf("leave: exit %d: %s", code, stderr)
 	}
 	s.wait()
 	c.awaitMembers("", api.MemberLeft, "s1")

@@ -38,10 +38,10 @@ itself fails, the failure is reported and the exit status is 0, or 2 with
 -child-exit-code.`,
 	options: func(fs *flag.FlagSet) action {
 		var o lockOptions
-		fs.IntVar(&o.slots, "n", 1, "maximum number of concurrent holders")
+		fs.IntVar(&o.maxHolders, "n", 1, "maximum number of concurrent holders")
 		fs.StringVar(&o.name, "name", "", "`name` of the session (default: derived from the command)")
-		fs.BoolVar(&o.exitCode, "child-exit-code", false, "exit with status 2 if the command fails")
-		fs.BoolVar(&o.stdin, "pass-stdin", false, "pass standard input to the command")
+		fs.BoolVar(&o.childExitCode, "child-exit-code", false, "exit with status 2 if the command fails")
+		fs.BoolVar(&o.passStdin, "pass-stdin", false, "pass standard input to the command")
 		fs.BoolVar(&o.shell, "shell", true, "run the command in a shell")
 		fs.DurationVar(&o.timeout, "timeout", 0, "maximum time to wait for the lock; 0 means forever")
 		fs.DurationVar(&o.timeout, "try", 0, "alias for -timeout")
@@ -52,10 +52,10 @@ itself fails, the failure is reported and the exit status is 0, or 2 with
 }
 
 type lockOptions struct {
-	slots                           int
-	name                            string
-	timeout                         time.Duration
-	exitCode, stdin, shell, verbose bool
+	maxHolders                               int
+	name                                     string
+	timeout                                  time.Duration
+	childExitCode, passStdin, shell, verbose bool
 }
 
 // releaseTimeout limits how long releasing the lock may take after the command exits.
@@ -65,7 +65,7 @@ func lock(ctx context.Context, c *invocation, o lockOptions) error {
 	switch {
 	case len(c.args) < 2:
 		return usageError("a prefix and a command are required")
-	case o.slots < 1:
+	case o.maxHolders < 1:
 		return usageError("-n must be at least 1")
 	case o.timeout < 0:
 		return usageError("-timeout: expected a positive duration")
@@ -93,7 +93,7 @@ func lock(ctx context.Context, c *invocation, o lockOptions) error {
 		return err
 	}
 	o.logf(c, "Lock acquired, running %q", strings.Join(argv, " "))
-	err = (&child{argv: argv, shell: o.shell, stdin: o.stdin, ignored: stopSignals, streams: c.streams}).run(ctx, l.Context())
+	err = (&child{argv: argv, useShell: o.shell, passStdin: o.passStdin, ignoredSignals: stopSignals, streams: c.streams}).run(ctx, l.Context())
 	o.logf(c, "Command ended, releasing lock")
 	releaseCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
@@ -109,7 +109,7 @@ func lock(ctx context.Context, c *invocation, o lockOptions) error {
 	if errors.As(err, new(*childError)) {
 		fmt.Fprintf(c.stderr, "%v\n", err)
 		err = nil
-		if o.exitCode {
+		if o.childExitCode {
 			err = errNegativeResult
 		}
 	}
@@ -139,17 +139,17 @@ func acquireLock(ctx context.Context, c *invocation, prefix string, o lockOption
 		ctx, cancel = context.WithTimeout(ctx, o.timeout)
 		defer cancel()
 	}
-	last := ""
+	lastError := ""
 	options := client.LockOptions{Name: o.name, Failed: func(err error) {
-		if text := err.Error(); text != last { // do not repeat the same error
-			last = text
+		if text := err.Error(); text != lastError { // do not repeat the same error
+			lastError = text
 			fmt.Fprintf(c.stderr, "Lock not acquired yet, retrying: %v\n", err)
 		}
 	}}
 	var l *client.Lock
 	var err error
-	if o.slots > 1 {
-		l, err = c.client.Semaphore(ctx, prefix, o.slots, options)
+	if o.maxHolders > 1 {
+		l, err = c.client.Semaphore(ctx, prefix, o.maxHolders, options)
 	} else {
 		l, err = c.client.Lock(ctx, prefix+"/.lock", options)
 	}

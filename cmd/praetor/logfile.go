@@ -15,9 +15,9 @@ import (
 	"praetor/internal/agent/config"
 )
 
-// logName is the file name used when log_file is a directory. Existing scripts depend
+// defaultLogName is the file name used when log_file is a directory. Existing scripts depend
 // on it.
-const logName = "consul.log"
+const defaultLogName = "consul.log"
 
 // logFile is a rotating log file. When the file gets too large or too old, it is
 // renamed to include a timestamp and a new file is started:
@@ -29,7 +29,7 @@ type logFile struct {
 	path     string
 	maxBytes int64         // 0 means no limit
 	maxAge   time.Duration // 0 means no limit
-	keep     int           // rotated files to retain; 0 means all, -1 none
+	maxFiles int           // rotated files to retain; 0 means all, -1 none
 	now      func() time.Time
 
 	mu      sync.Mutex
@@ -42,7 +42,7 @@ type logFile struct {
 // can exist at that path.
 func logPath(path string) (string, error) {
 	if info, err := os.Stat(path); strings.HasSuffix(path, "/") || err == nil && info.IsDir() {
-		path = filepath.Join(path, logName)
+		path = filepath.Join(path, defaultLogName)
 	}
 	if _, err := os.Stat(path); errors.Is(err, syscall.ENOTDIR) {
 		return "", fmt.Errorf("log file: %w", err)
@@ -56,13 +56,13 @@ func openLogFile(c config.Log) (*logFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &logFile{path: path, maxBytes: int64(c.MaxBytes), maxAge: c.MaxAge, keep: c.MaxFiles, now: time.Now}
+	l := &logFile{path: path, maxBytes: int64(c.MaxBytes), maxAge: c.MaxAge, maxFiles: c.MaxFiles, now: time.Now}
 	if err := os.MkdirAll(filepath.Dir(l.path), 0o750); err != nil {
 		return nil, fmt.Errorf("log file: %w", err)
 	}
 	l.started = l.now()
 	if old := l.rotatedFiles(); len(old) > 0 { // the current file dates from the last rotation
-		l.started = old[len(old)-1].at
+		l.started = old[len(old)-1].rotatedAt
 	}
 	return l, l.reopen()
 }
@@ -113,11 +113,11 @@ func (l *logFile) rotate() {
 		return
 	}
 	l.started = now
-	if l.keep == 0 {
+	if l.maxFiles == 0 {
 		return
 	}
 	old := l.rotatedFiles()
-	for _, f := range old[:max(0, len(old)-max(l.keep, 0))] {
+	for _, f := range old[:max(0, len(old)-max(l.maxFiles, 0))] {
 		os.Remove(f.path)
 	}
 }
@@ -130,8 +130,8 @@ func (l *logFile) rotatedName(timestamp string) string {
 
 // rotatedLog is a rotated log file and the time it was rotated.
 type rotatedLog struct {
-	path string
-	at   time.Time
+	path      string
+	rotatedAt time.Time
 }
 
 // rotatedFiles returns the rotated files, oldest first.
@@ -146,6 +146,6 @@ func (l *logFile) rotatedFiles() []rotatedLog {
 			out = append(out, rotatedLog{path, time.Unix(0, ns)})
 		}
 	}
-	slices.SortFunc(out, func(a, b rotatedLog) int { return a.at.Compare(b.at) })
+	slices.SortFunc(out, func(a, b rotatedLog) int { return a.rotatedAt.Compare(b.rotatedAt) })
 	return out
 }

@@ -24,7 +24,7 @@ secret of the resulting ACL token to a file that only its owner can read.
 		var o loginOptions
 		fs.StringVar(&o.method, "method", "", "`name` of the auth method")
 		fs.StringVar(&o.bearerFile, "bearer-token-file", "", "`file` containing the bearer token")
-		fs.StringVar(&o.sink, "token-sink-file", "", "`file` to write the new token's secret to")
+		fs.StringVar(&o.sinkFile, "token-sink-file", "", "`file` to write the new token's secret to")
 		fs.Var(&o.meta, "meta", "`KEY=VALUE` to add to the token's description; may be repeated")
 		fs.String("type", "", "") // ignored; the auth method determines the type
 		return o.login
@@ -32,23 +32,23 @@ secret of the resulting ACL token to a file that only its owner can read.
 }
 
 type loginOptions struct {
-	method, bearerFile, sink string
-	meta                     repeatedPairs
+	method, bearerFile, sinkFile string
+	meta                         keyValueFlag
 }
 
 func (o *loginOptions) login(ctx context.Context, c *invocation) error {
-	if o.method == "" || o.bearerFile == "" || o.sink == "" {
+	if o.method == "" || o.bearerFile == "" || o.sinkFile == "" {
 		return usageError("-method, -bearer-token-file and -token-sink-file are required")
 	}
 	bearer, err := readSecret(c, "@"+o.bearerFile)
 	if err != nil {
 		return fmt.Errorf("-bearer-token-file: %w", err)
 	}
-	if info, err := os.Lstat(o.sink); err == nil && !info.Mode().IsRegular() {
+	if info, err := os.Lstat(o.sinkFile); err == nil && !info.Mode().IsRegular() {
 		return errors.New("-token-sink-file: the path exists and is not a regular file")
 	}
 	// Create the file first, to avoid issuing a token that cannot be saved.
-	f, err := os.CreateTemp(filepath.Dir(o.sink), ".token-")
+	f, err := os.CreateTemp(filepath.Dir(o.sinkFile), ".token-")
 	if err != nil {
 		return fmt.Errorf("-token-sink-file: %w", err)
 	}
@@ -62,7 +62,7 @@ func (o *loginOptions) login(ctx context.Context, c *invocation) error {
 	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
 		return fmt.Errorf("-token-sink-file: %w", err)
 	}
-	return os.Rename(f.Name(), o.sink)
+	return os.Rename(f.Name(), o.sinkFile)
 }
 
 var logoutCommand = command{

@@ -15,7 +15,7 @@ func TestAgentSurvivesLogReaderExit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &process{t: t, ip: ip, out: new(output), done: make(chan struct{})}
+	p := &agentProcess{t: t, ip: ip, out: new(syncBuffer), done: make(chan struct{})}
 	p.cmd = exec.Command(binaryPath(t), "agent", "-dev", "-bind="+ip, "-client="+ip)
 	p.cmd.Stdout, p.cmd.Stderr = writer, writer
 	p.cmd.SysProcAttr = processGroupAttr()
@@ -25,11 +25,11 @@ func TestAgentSurvivesLogReaderExit(t *testing.T) {
 	go func() { p.cmd.Wait(); close(p.done) }()
 	t.Cleanup(p.kill)
 	writer.Close()
-	p.ready()
+	p.awaitReady()
 	reader.Close()
 	for range 3 { // each reload writes to the log
-		if a, err := p.do("PUT", "/v1/agent/reload", ""); err != nil || a.status != 200 {
-			t.Fatalf("reload after the log's reader exited: %d, %v", a.status, err)
+		if resp, err := p.do("PUT", "/v1/agent/reload", ""); err != nil || resp.status != 200 {
+			t.Fatalf("reload after the log's reader exited: %d, %v", resp.status, err)
 		}
 	}
 }

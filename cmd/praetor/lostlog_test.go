@@ -10,7 +10,7 @@ import (
 
 // deleteLog kills the agent and deletes its Raft log, as users do when the log is
 // corrupt. The server keeps its ID.
-func (p *process) deleteLog() {
+func (p *agentProcess) deleteLog() {
 	p.t.Helper()
 	p.kill()
 	if err := os.RemoveAll(filepath.Join(p.flagValue("data-dir"), "raft")); err != nil {
@@ -19,7 +19,7 @@ func (p *process) deleteLog() {
 }
 
 // awaitOutput waits until the agent's output contains text.
-func (p *process) awaitOutput(text string) {
+func (p *agentProcess) awaitOutput(text string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		if strings.Contains(p.out.String(), text) {
@@ -30,12 +30,12 @@ func (p *process) awaitOutput(text string) {
 }
 
 // awaitValue waits until key has the given value in the server's local state.
-func (p *process) awaitValue(key, value string) {
+func (p *agentProcess) awaitValue(key, value string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
-		a, err := p.do("GET", "/v1/kv/"+key+"?raw&stale", "")
-		if err != nil || a.status != 200 || a.body != value {
-			return fmt.Sprintf("%s on %s: %d %q %v", key, p.ip, a.status, a.body, err)
+		resp, err := p.do("GET", "/v1/kv/"+key+"?raw&stale", "")
+		if err != nil || resp.status != 200 || resp.body != value {
+			return fmt.Sprintf("%s on %s: %d %q %v", key, p.ip, resp.status, resp.body, err)
 		}
 		return ""
 	})
@@ -57,12 +57,12 @@ func TestAcknowledgedWriteSurvivesDeletedLog(t *testing.T) {
 	second.run()
 	third.run()
 	second.awaitOutput("start the servers that still have their logs")
-	if a, err := third.do("GET", "/v1/status/leader", ""); err != nil || len(a.body) > 3 {
-		t.Errorf("a leader was elected while the only server with the complete log was down: %s %v", a.body, err)
+	if resp, err := third.do("GET", "/v1/status/leader", ""); err != nil || len(resp.body) > 3 {
+		t.Errorf("a leader was elected while the only server with the complete log was down: %s %v", resp.body, err)
 	}
 	first.run()
 	for _, p := range ps {
-		p.ready().awaitValue("precious", "x")
+		p.awaitReady().awaitValue("precious", "x")
 	}
 }
 
@@ -81,18 +81,18 @@ func TestServerWithDeletedLogCatchesUp(t *testing.T) {
 	wiped.awaitOutput("and may vote")
 	wiped.awaitValue("precious", "x")
 	eventually(t, func() string {
-		a, err := leader.do("GET", "/v1/operator/autopilot/health", "")
-		if err != nil || a.status != 200 {
-			return fmt.Sprintf("a server is not healthy: %d %s %v", a.status, a.body, err)
+		resp, err := leader.do("GET", "/v1/operator/autopilot/health", "")
+		if err != nil || resp.status != 200 {
+			return fmt.Sprintf("a server is not healthy: %d %s %v", resp.status, resp.body, err)
 		}
 		return ""
 	})
 	leader.kill()
-	third.ready()
+	third.awaitReady()
 	eventually(t, func() string {
-		a, err := third.do("PUT", "/v1/kv/after", "y")
-		if err != nil || a.status != 200 {
-			return fmt.Sprintf("write failed: %d %s %v", a.status, a.body, err)
+		resp, err := third.do("PUT", "/v1/kv/after", "y")
+		if err != nil || resp.status != 200 {
+			return fmt.Sprintf("write failed: %d %s %v", resp.status, resp.body, err)
 		}
 		return ""
 	})

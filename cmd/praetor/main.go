@@ -42,9 +42,9 @@ func commands() []command {
 	}, aclCommands()...)
 }
 
-// groups holds the synopsis of each command group, keyed by the words that its commands
+// groupSynopses holds the synopsis of each command group, keyed by the words that its commands
 // share.
-var groups = map[string]string{
+var groupSynopses = map[string]string{
 	"kv":       "read and write the key/value store",
 	"catalog":  "list datacenters, nodes and services",
 	"operator": "inspect and manage the servers",
@@ -111,7 +111,7 @@ func run(ctx context.Context, args []string, s streams) int {
 	}
 	for words := min(2, len(args)); words > 0; words-- {
 		group := strings.Join(args[:words], " ")
-		if about, ok := groups[group]; ok {
+		if about, ok := groupSynopses[group]; ok {
 			return runGroup(group, args[words:], about, s)
 		}
 	}
@@ -159,8 +159,8 @@ func isHelp(arg string) bool {
 	return arg == "help" || arg == "-h" || arg == "-help" || arg == "--help"
 }
 
-// topics arranges the top-level commands and groups for 'praetor help'.
-var topics = []struct {
+// helpTopics arranges the top-level commands and groups for 'praetor help'.
+var helpTopics = []struct {
 	title string
 	names []string
 }{
@@ -179,13 +179,13 @@ func overview() string {
 	b.WriteString("Usage: praetor COMMAND [options]\n\n" +
 		"  Service discovery, health checks and a key/value store for a cluster.\n" +
 		"  Start with 'praetor agent -dev', which runs a single agent in memory.\n")
-	for _, topic := range topics {
+	for _, topic := range helpTopics {
 		fmt.Fprintf(&b, "\n%s:\n", topic.title)
 		for _, name := range topic.names {
 			if cmd, _, ok := findCommand([]string{name}); ok {
 				fmt.Fprintf(&b, "  %-13s  %s\n", name, cmd.synopsis)
 			} else {
-				fmt.Fprintf(&b, "  %-13s  %s\n", name+" ...", groups[name])
+				fmt.Fprintf(&b, "  %-13s  %s\n", name+" ...", groupSynopses[name])
 			}
 		}
 	}

@@ -63,8 +63,8 @@ Without -enable or -disable, lists everything that is in maintenance.
 
 // IDs of the checks that represent maintenance mode.
 const (
-	nodeMaintenance    = "_node_maintenance"
-	serviceMaintenance = "_service_maintenance:" // followed by the service ID
+	nodeMaintenanceCheckID   = "_node_maintenance"
+	serviceMaintenancePrefix = "_service_maintenance:" // followed by the service ID
 )
 
 func listMaintenance(ctx context.Context, c *invocation) error {
@@ -74,10 +74,10 @@ func listMaintenance(ctx context.Context, c *invocation) error {
 	}
 	for _, id := range slices.Sorted(maps.Keys(checks)) {
 		check := checks[id]
-		if id == nodeMaintenance {
+		if id == nodeMaintenanceCheckID {
 			fmt.Fprintf(c.stdout, "Node:\n  Name:   %s\n  Reason: %s\n\n", check.Node, check.Notes)
 		}
-		if service, ok := strings.CutPrefix(id, serviceMaintenance); ok {
+		if service, ok := strings.CutPrefix(id, serviceMaintenancePrefix); ok {
 			fmt.Fprintf(c.stdout, "Service:\n  ID:     %s\n  Reason: %s\n\n", service, check.Notes)
 		}
 	}

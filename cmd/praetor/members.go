@@ -43,7 +43,7 @@ Exits with status 2 if no member matches.`,
 		check := fs.Bool("check", false, "with -wan, test gossip and RPC connectivity from the agent's server\nto every server in the WAN pool")
 		return func(ctx context.Context, c *invocation) error {
 			if *check {
-				return checkServers(ctx, c)
+				return checkWANServers(ctx, c)
 			}
 			return members(ctx, c, o)
 		}

@@ -18,9 +18,9 @@ import (
 var serverNames = []string{"s1", "s2", "s3"}
 
 // memberNames returns the names of the members with the given status.
-func memberNames(p *process, query string, status api.MemberStatus) (list []string) {
+func memberNames(p *agentProcess, query string, status api.MemberStatus) (list []string) {
 	p.t.Helper()
-	for _, m := range get[[]api.Member](p, "/v1/agent/members"+query) {
+	for _, m := range getJSON[[]api.Member](p, "/v1/agent/members"+query) {
 		if m.Status == status {
 			list = append(list, m.Name)
 		}
@@ -29,7 +29,7 @@ func memberNames(p *process, query string, status api.MemberStatus) (list []stri
 }
 
 // awaitMembers waits until the members with the given status are exactly want.
-func (p *process) awaitMembers(query string, status api.MemberStatus, want ...string) {
+func (p *agentProcess) awaitMembers(query string, status api.MemberStatus, want ...string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		if got := memberNames(p, query, status); !slices.Equal(got, want) {
@@ -42,7 +42,7 @@ func (p *process) awaitMembers(query string, status api.MemberStatus, want ...st
 func TestMembersListsAllAgents(t *testing.T) {
 	t.Parallel()
 	ps := startCluster(t, 3)
-	client := startClient(t, ps[0].ip).ready()
+	client := startClient(t, ps[0].ip).awaitReady()
 	all := memberNames(ps[0], "", api.MemberAlive)
 	eventually(t, func() string {
 		all = memberNames(ps[0], "", api.MemberAlive)
@@ -53,17 +53,17 @@ func TestMembersListsAllAgents(t *testing.T) {
 	})
 	client.awaitMembers("", api.MemberAlive, all...)
 
-	out, _, code := cli(t, "members", "-http-addr="+client.ip+":8500", "-detailed")
+	out, _, code := runCLI(t, "members", "-http-addr="+client.ip+":8500", "-detailed")
 	for _, want := range []string{"role=consul", "role=node", "dc=dc1", "port=8300", "build=", "id="} {
 		if code != 0 || !strings.Contains(out, want) {
 			t.Errorf("members -detailed: exit %d, no %s in\n%s", code, want, out)
 		}
 	}
-	out, _, code = cli(t, "members", "-http-addr="+client.ip+":8500", "-status=^alive$")
+	out, _, code = runCLI(t, "members", "-http-addr="+client.ip+":8500", "-status=^alive$")
 	if code != 0 || strings.Count(out, "\n") != 5 || !strings.Contains(out, client.ip+":8301") {
 		t.Errorf("members -status=^alive$: exit %d\n%s", code, out)
 	}
-	if _, _, code := cli(t, "members", "-http-addr="+client.ip+":8500", "-status=failed"); code != 2 {
+	if _, _, code := runCLI(t, "members", "-http-addr="+client.ip+":8500", "-status=failed"); code != 2 {
 		t.Errorf("members -status=failed: exit %d, want 2 for no match", code)
 	}
 	var raw []map[string]any
@@ -77,8 +77,8 @@ func TestMembersListsAllAgents(t *testing.T) {
 	}
 	// Programs that require a minimum Consul version read it from these two places. The
 	// members command shows the Praetor release instead.
-	self := get[api.Self](client, "/v1/agent/self")
-	servers := get[[]struct{ ServiceMeta map[string]string }](client, "/v1/catalog/service/consul")
+	self := getJSON[api.Self](client, "/v1/agent/self")
+	servers := getJSON[[]struct{ ServiceMeta map[string]string }](client, "/v1/catalog/service/consul")
 	if !strings.HasPrefix(self.Config.Version, "1.13.0+") || len(servers) != 3 || servers[0].ServiceMeta["version"] != self.Config.Version {
 		t.Errorf("agent version = %q, server versions = %v", self.Config.Version, servers)
 	}
@@ -86,21 +86,21 @@ func TestMembersListsAllAgents(t *testing.T) {
 		t.Errorf("members does not show release %s:\n%s", version, out)
 	}
 	// A client is not in the WAN pool and, like Consul, returns an empty list.
-	if a := client.mustDo(200, "GET", "/v1/agent/members?wan=1", ""); strings.TrimSpace(a.body) != "[]" {
-		t.Errorf("WAN members of a client: %s", a.body)
+	if resp := client.mustDo(200, "GET", "/v1/agent/members?wan=1", ""); strings.TrimSpace(resp.body) != "[]" {
+		t.Errorf("WAN members of a client: %s", resp.body)
 	}
 }
 
 func TestForceLeaveAndPrune(t *testing.T) {
 	t.Parallel()
 	ps := startCluster(t, 3)
-	client := startClient(t, ps[0].ip).ready()
+	client := startClient(t, ps[0].ip).awaitReady()
 	forceLeave := func(args ...string) (string, int) {
-		_, stderr, code := cli(t, append([]string{"force-leave", "-http-addr=" + ps[1].ip + ":8500"}, args...)...)
+		_, stderr, code := runCLI(t, append([]string{"force-leave", "-http-addr=" + ps[1].ip + ":8500"}, args...)...)
 		return stderr, code
 	}
 	eventually(t, func() string {
-		if a, _ := ps[1].do("GET", "/v1/catalog/node/client", ""); !strings.Contains(a.body, `"client"`) {
+		if resp, _ := ps[1].do("GET", "/v1/catalog/node/client", ""); !strings.Contains(resp.body, `"client"`) {
 			return "the client is not in the catalog"
 		}
 		return ""
@@ -121,8 +121,8 @@ func TestForceLeaveAndPrune(t *testing.T) {
 		p.awaitMembers("", api.MemberLeft, "client")
 	}
 	eventually(t, func() string {
-		if a, _ := ps[1].do("GET", "/v1/catalog/node/client", ""); strings.TrimSpace(a.body) != "null" {
-			return "the client is still in the catalog: " + a.body
+		if resp, _ := ps[1].do("GET", "/v1/catalog/node/client", ""); strings.TrimSpace(resp.body) != "null" {
+			return "the client is still in the catalog: " + resp.body
 		}
 		return ""
 	})
@@ -142,18 +142,18 @@ func TestForceLeaveAndPrune(t *testing.T) {
 func TestEventsReachOnlyMatchingAgents(t *testing.T) {
 	t.Parallel()
 	ps := startCluster(t, 3)
-	client := startClient(t, ps[0].ip).ready()
+	client := startClient(t, ps[0].ip).awaitReady()
 	client.mustDo(200, "PUT", "/v1/agent/service/register", `{"Name": "web", "Tags": ["v2"]}`)
 	fire := func(args ...string) string {
-		out, stderr, code := cli(t, append([]string{"event", "-http-addr=" + ps[2].ip + ":8500"}, args...)...)
+		out, stderr, code := runCLI(t, append([]string{"event", "-http-addr=" + ps[2].ip + ":8500"}, args...)...)
 		id, ok := strings.CutPrefix(out, "Event ID: ")
 		if code != 0 || !ok {
 			t.Fatalf("event %v: exit %d %s%s", args, code, out, stderr)
 		}
 		return strings.TrimSpace(id)
 	}
-	received := func(p *process, name string) []api.UserEvent {
-		return get[[]api.UserEvent](p, "/v1/event/list?name="+name)
+	received := func(p *agentProcess, name string) []api.UserEvent {
+		return getJSON[[]api.UserEvent](p, "/v1/event/list?name="+name)
 	}
 	eventually(t, func() string {
 		if got := memberNames(ps[2], "", api.MemberAlive); len(got) != 4 {
@@ -182,36 +182,36 @@ func TestEventsReachOnlyMatchingAgents(t *testing.T) {
 	index := client.mustDo(200, "GET", "/v1/event/list", "").header.Get("X-Consul-Index")
 	next := make(chan response)
 	go func() {
-		a, _ := client.do("GET", "/v1/event/list?wait=100s&index="+index, "")
-		next <- a
+		resp, _ := client.do("GET", "/v1/event/list?wait=100s&index="+index, "")
+		next <- resp
 	}()
 	last := fire("-name=last", "-node=^client$")
-	if a := <-next; a.status != http.StatusOK || !strings.Contains(a.body, last) {
-		t.Errorf("blocking query returned %d %s, want event %s", a.status, a.body, last)
+	if resp := <-next; resp.status != http.StatusOK || !strings.Contains(resp.body, last) {
+		t.Errorf("blocking query returned %d %s, want event %s", resp.status, resp.body, last)
 	}
-	if _, stderr, code := cli(t, "event", "-http-addr="+client.ip+":8500", "-name=big", strings.Repeat("x", 513)); code != 1 || !strings.Contains(stderr, "512") {
+	if _, stderr, code := runCLI(t, "event", "-http-addr="+client.ip+":8500", "-name=big", strings.Repeat("x", 513)); code != 1 || !strings.Contains(stderr, "512") {
 		t.Errorf("a payload of 513 bytes: exit %d, %s", code, stderr)
 	}
-	if _, stderr, code := cli(t, "event", "-http-addr="+client.ip+":8500"); code != 1 || !strings.Contains(stderr, "-name") {
+	if _, stderr, code := runCLI(t, "event", "-http-addr="+client.ip+":8500"); code != 1 || !strings.Contains(stderr, "-name") {
 		t.Errorf("no name: exit %d, %s", code, stderr)
 	}
 }
 
 // Servers in two datacenters see each other only in the WAN pool. A LAN pool never
 // accepts an agent from another datacenter.
-func TestServersOfTwoDatacentersShareTheWANPool(t *testing.T) {
+func TestDatacentersShareOnlyWANPool(t *testing.T) {
 	t.Parallel()
 	ips := reserveAddrs(t, 2)
-	server := func(i int, dc string, extraArgs ...string) *process {
-		return start(t, ips[i], append([]string{"-server", "-bootstrap", "-node=s", fastWANGossip, "-dc=" + dc, "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir()}, extraArgs...)...)
+	server := func(i int, dc string, extraArgs ...string) *agentProcess {
+		return startAgent(t, ips[i], append([]string{"-server", "-bootstrap", "-node=s", fastWANGossip, "-dc=" + dc, "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir()}, extraArgs...)...)
 	}
-	east := server(0, "east").ready()
-	west := server(1, "west", "-retry-join-wan="+ips[0]).ready()
-	for _, p := range []*process{east, west} {
+	east := server(0, "east").awaitReady()
+	west := server(1, "west", "-retry-join-wan="+ips[0]).awaitReady()
+	for _, p := range []*agentProcess{east, west} {
 		p.awaitMembers("?wan=1", api.MemberAlive, "s.east", "s.west")
 		p.awaitMembers("", api.MemberAlive, "s")
 	}
-	out, _, code := cli(t, "members", "-wan", "-http-addr="+west.ip+":8500")
+	out, _, code := runCLI(t, "members", "-wan", "-http-addr="+west.ip+":8500")
 	if code != 0 || !strings.Contains(out, "s.east") || !strings.Contains(out, east.ip+":8302") || !strings.Contains(out, "server") {
 		t.Errorf("members -wan: exit %d\n%s", code, out)
 	}

@@ -9,9 +9,9 @@ import (
 	"praetor/api"
 )
 
-// checkServers prints which WAN servers are reachable from the server that handles the
+// checkWANServers prints which WAN servers are reachable from the server that handles the
 // request, and which ports to open for those that are not.
-func checkServers(ctx context.Context, c *invocation) error {
+func checkWANServers(ctx context.Context, c *invocation) error {
 	servers, err := c.client.Operator.WAN(ctx)
 	if err != nil {
 		return err

@@ -16,14 +16,14 @@ import (
 )
 
 // addServer starts an additional server that joins the cluster through seed.
-func addServer(t testing.TB, ip, name string, seed *process) *process {
+func addServer(t testing.TB, ip, name string, seed *agentProcess) *agentProcess {
 	t.Helper()
-	return start(t, ip, "-server", "-node="+name, "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+seed.ip)
+	return startAgent(t, ip, "-server", "-node="+name, "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+seed.ip)
 }
 
 // voters returns the names of the voters, as the process sees them.
-func voters(p *process) (names []string) {
-	for _, s := range get[api.RaftConfiguration](p, "/v1/operator/raft/configuration").Servers {
+func voters(p *agentProcess) (names []string) {
+	for _, s := range getJSON[api.RaftConfiguration](p, "/v1/operator/raft/configuration").Servers {
 		if s.Voter {
 			names = append(names, s.Node)
 		}
@@ -33,7 +33,7 @@ func voters(p *process) (names []string) {
 }
 
 // awaitVoters waits until the voters are exactly names.
-func awaitVoters(t testing.TB, p *process, names ...string) {
+func awaitVoters(t testing.TB, p *agentProcess, names ...string) {
 	t.Helper()
 	eventually(t, func() string {
 		if got := voters(p); !slices.Equal(got, names) {
@@ -43,27 +43,27 @@ func awaitVoters(t testing.TB, p *process, names ...string) {
 	})
 }
 
-// idOf returns a server's ID.
-func idOf(p *process) string { return get[api.Self](p, "/v1/agent/self").Config.NodeID }
+// nodeID returns a server's ID.
+func nodeID(p *agentProcess) string { return getJSON[api.Self](p, "/v1/agent/self").Config.NodeID }
 
-// longestWaits returns the intervals between the writer's acknowledged writes, longest
+// writeIntervals returns the intervals between the writer's acknowledged writes, longest
 // first.
-func (w *writer) longestWaits() (waits []time.Duration) {
+func (w *kvWriter) writeIntervals() (waits []time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for i := 1; i < len(w.times); i++ {
-		waits = append(waits, w.times[i].Sub(w.times[i-1]))
+	for i := 1; i < len(w.ackTimes); i++ {
+		waits = append(waits, w.ackTimes[i].Sub(w.ackTimes[i-1]))
 	}
 	slices.SortFunc(waits, func(a, b time.Duration) int { return int(b - a) })
 	return waits
 }
 
 // awaitWrites waits until n more writes have been acknowledged.
-func (w *writer) awaitWrites(t testing.TB, n int64) {
+func (w *kvWriter) awaitWrites(t testing.TB, n int64) {
 	t.Helper()
-	before := w.count.Load()
+	before := w.ackCount.Load()
 	eventually(t, func() string {
-		if w.count.Load() < before+n {
+		if w.ackCount.Load() < before+n {
 			return "the writer is not making progress"
 		}
 		return ""
@@ -72,7 +72,7 @@ func (w *writer) awaitWrites(t testing.TB, n int64) {
 
 // transferredLeadership reports whether a stopped server told another to start an
 // election. It fails the test if the server was the leader and did not even try.
-func transferredLeadership(t *testing.T, stopped *process, others []*process) bool {
+func transferredLeadership(t *testing.T, stopped *agentProcess, others []*agentProcess) bool {
 	t.Helper()
 	out := stopped.out.String()
 	if !strings.Contains(out, "transfers the leadership to ") {
@@ -81,7 +81,7 @@ func transferredLeadership(t *testing.T, stopped *process, others []*process) bo
 		}
 		return false
 	}
-	return slices.ContainsFunc(others, func(p *process) bool {
+	return slices.ContainsFunc(others, func(p *agentProcess) bool {
 		return strings.Contains(p.out.String(), "is told by "+stopped.flagValue("node")+" to campaign")
 	})
 }
@@ -95,7 +95,7 @@ func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "restarts the leader")
 	ps := startCluster(t, 3, slowElections)
-	var writers []*writer
+	var writers []*kvWriter
 	for range testdepth.Pick(2, 2, 8) {
 		writers = append(writers, startWriter(ps))
 	}
@@ -120,7 +120,7 @@ func TestRollingRestart(t *testing.T) {
 				transfers++
 			}
 			p.run()
-			p.ready()
+			p.awaitReady()
 		}
 	}
 	if transfers == 0 {
@@ -129,7 +129,7 @@ func TestRollingRestart(t *testing.T) {
 	var waits []time.Duration
 	for _, w := range writers {
 		w.verify(t)
-		waits = append(waits, w.longestWaits()...)
+		waits = append(waits, w.writeIntervals()...)
 	}
 	slices.Sort(waits)
 	slices.Reverse(waits)
@@ -147,15 +147,15 @@ func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
 	for i := range rounds(3, 6) {
 		w.awaitWrites(t, 20)
 		target := ps[i%3]
-		if out, errs, code := cli(t, "operator", "raft", "transfer-leader", "-id="+idOf(target), "-http-addr="+ps[(i+1)%3].ip+":8500"); code != 0 || out != "Success\n" {
-			t.Fatalf("exit %d: %s%s", code, out, errs)
+		if out, stderr, code := runCLI(t, "operator", "raft", "transfer-leader", "-id="+nodeID(target), "-http-addr="+ps[(i+1)%3].ip+":8500"); code != 0 || out != "Success\n" {
+			t.Fatalf("exit %d: %s%s", code, out, stderr)
 		}
-		if l := awaitLeader(t, []*process{target}); l != target {
+		if l := awaitLeader(t, []*agentProcess{target}); l != target {
 			t.Errorf("leader = %s, want the transfer target", l.ip)
 		}
 	}
 	w.verify(t)
-	t.Logf("longest waits of any write: %v", w.longestWaits()[:3])
+	t.Logf("longest waits of any write: %v", w.writeIntervals()[:3])
 }
 
 // TestMembershipChangesUnderWrites adds a fourth and a fifth server, removes one, has
@@ -167,23 +167,23 @@ func TestMembershipChangesUnderWrites(t *testing.T) {
 	ips := reserveAddrs(t, 2)
 	w := startWriter(ps)
 	ps[0].mustDo(200, "PUT", "/v1/operator/autopilot/configuration", `{"ServerStabilizationTime": "1s"}`)
-	four, five := addServer(t, ips[0], "s4", ps[0]), addServer(t, ips[1], "s5", ps[0])
+	s4, s5 := addServer(t, ips[0], "s4", ps[0]), addServer(t, ips[1], "s5", ps[0])
 	awaitVoters(t, ps[0], "s1", "s2", "s3", "s4", "s5")
 	w.awaitWrites(t, 20)
 
-	four.signal(syscall.SIGTERM) // it does not leave, so it must be removed
-	four.wait()
-	ps[1].mustDo(200, "DELETE", "/v1/operator/raft/peer?address="+four.ip+":8300", "")
+	s4.signal(syscall.SIGTERM) // it does not leave, so it must be removed
+	s4.wait()
+	ps[1].mustDo(200, "DELETE", "/v1/operator/raft/peer?address="+s4.ip+":8300", "")
 	awaitVoters(t, ps[0], "s1", "s2", "s3", "s5")
 	w.awaitWrites(t, 20)
 
-	all := append(slices.Clone(ps), five)
-	old := awaitLeader(t, all)
-	if out, errs, code := cli(t, "leave", "-http-addr="+old.ip+":8500"); code != 0 {
-		t.Fatalf("exit %d: %s%s", code, out, errs)
+	all := append(slices.Clone(ps), s5)
+	oldLeader := awaitLeader(t, all)
+	if out, stderr, code := runCLI(t, "leave", "-http-addr="+oldLeader.ip+":8500"); code != 0 {
+		t.Fatalf("exit %d: %s%s", code, out, stderr)
 	}
-	old.wait()
-	alive := except(all, old)
+	oldLeader.wait()
+	alive := except(all, oldLeader)
 	eventually(t, func() string {
 		if got := voters(alive[0]); len(got) != 3 {
 			return fmt.Sprintf("the voters are %v", got)
@@ -191,15 +191,15 @@ func TestMembershipChangesUnderWrites(t *testing.T) {
 		return ""
 	})
 
-	four.run() // it rejoins and is added again
+	s4.run() // it rejoins and is added again
 	eventually(t, func() string {
 		if got := voters(alive[0]); len(got) != 4 || !slices.Contains(got, "s4") {
 			return fmt.Sprintf("the voters are %v", got)
 		}
 		return ""
 	})
-	if slices.Contains(ps, old) {
-		old.run() // verify reads from every original server
+	if slices.Contains(ps, oldLeader) {
+		oldLeader.run() // verify reads from every original server
 	}
 	w.awaitWrites(t, 20)
 	w.verify(t)
@@ -212,48 +212,48 @@ func TestNewServerReplacesDeadServer(t *testing.T) {
 	ps := startCluster(t, 3)
 	ps[0].mustDo(200, "PUT", "/v1/operator/autopilot/configuration", `{"ServerStabilizationTime": "1s"}`)
 	eventually(t, func() string {
-		if a, err := ps[0].do("GET", "/v1/operator/autopilot/health", ""); err != nil || a.status != 200 {
-			return fmt.Sprint("not healthy: ", err, a.body)
+		if resp, err := ps[0].do("GET", "/v1/operator/autopilot/health", ""); err != nil || resp.status != 200 {
+			return fmt.Sprint("not healthy: ", err, resp.body)
 		}
 		return ""
 	})
 	ps[2].kill()
 	eventually(t, func() string {
-		a, err := ps[0].do("GET", "/v1/operator/autopilot/health", "")
-		if err != nil || a.status != 429 || !strings.Contains(a.body, `"failed"`) {
-			return fmt.Sprint("the failure has not been detected: ", err, a.status, a.body)
+		resp, err := ps[0].do("GET", "/v1/operator/autopilot/health", "")
+		if err != nil || resp.status != 429 || !strings.Contains(resp.body, `"failed"`) {
+			return fmt.Sprint("the failure has not been detected: ", err, resp.status, resp.body)
 		}
 		return ""
 	})
 	addServer(t, reserveAddrs(t, 1)[0], "s4", ps[0])
 	awaitVoters(t, ps[0], "s1", "s2", "s4")
-	out, _, code := cli(t, "operator", "raft", "list-peers", "-http-addr="+ps[1].ip+":8500")
+	out, _, code := runCLI(t, "operator", "raft", "list-peers", "-http-addr="+ps[1].ip+":8500")
 	if code != 0 || strings.Count(out, "follower") != 2 || strings.Contains(out, "s3") {
 		t.Errorf("exit %d:\n%s", code, out)
 	}
 }
 
-// TestRestartFromASnapshot writes enough to trigger a snapshot, kills the server, and
+// TestRestartFromSnapshot writes enough to trigger a snapshot, kills the server, and
 // checks that no data was lost and that the old log was deleted.
-func TestRestartFromASnapshot(t *testing.T) {
+func TestRestartFromSnapshot(t *testing.T) {
 	t.Parallel()
 	testdepth.SkipUnlessFull(t, "writes 120 MB to fill a log segment")
 	ip, dir := reserveAddrs(t, 1)[0], t.TempDir()
-	p := start(t, ip, "-server", "-bootstrap", "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+dir).ready()
-	const writes = 20_000 // server.DefaultSnapshotEntries is 16,384
-	const bytes = 6_000   // fills a 64 MiB segment well before then
+	p := startAgent(t, ip, "-server", "-bootstrap", "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+dir).awaitReady()
+	const writes = 20_000    // server.DefaultSnapshotEntries is 16,384
+	const valueBytes = 6_000 // fills a 64 MiB segment well before then
 	files := func(pattern string) []string {
 		list, _ := filepath.Glob(filepath.Join(dir, "raft", pattern))
 		slices.Sort(list)
 		return list
 	}
-	first := files("*.wal")[0]
+	firstSegment := files("*.wal")[0]
 	client := pooledClient(16)
 	var clients sync.WaitGroup
 	for c := range 16 {
 		clients.Go(func() {
 			for i := c; i < writes; i += 16 {
-				if err := putValue(client, p.ip, fmt.Sprintf("fill/%06d", i), fmt.Sprintf("%d%s", i, strings.Repeat(".", bytes))); err != nil {
+				if err := putValue(client, p.ip, fmt.Sprintf("fill/%06d", i), fmt.Sprintf("%d%s", i, strings.Repeat(".", valueBytes))); err != nil {
 					t.Error(err)
 					return
 				}
@@ -262,7 +262,7 @@ func TestRestartFromASnapshot(t *testing.T) {
 	}
 	clients.Wait()
 	eventually(t, func() string {
-		if len(files("*.snap")) == 0 || files("*.wal")[0] == first {
+		if len(files("*.snap")) == 0 || files("*.wal")[0] == firstSegment {
 			return fmt.Sprint("no snapshot yet, or the log has not been compacted: ", files("*"))
 		}
 		return ""
@@ -270,19 +270,19 @@ func TestRestartFromASnapshot(t *testing.T) {
 	p.kill()
 	p.run()
 	restarted := time.Now()
-	p.ready()
-	if keys := get[[]string](p, "/v1/kv/fill/?keys"); len(keys) != writes {
+	p.awaitReady()
+	if keys := getJSON[[]string](p, "/v1/kv/fill/?keys"); len(keys) != writes {
 		t.Errorf("got %d keys, want %d", len(keys), writes)
 	}
 	t.Logf("ready %v after the start", time.Since(restarted).Round(time.Millisecond))
-	if got := p.mustDo(200, "GET", fmt.Sprintf("/v1/kv/fill/%06d?raw", writes-1), "").body; len(got) < bytes || !strings.HasPrefix(got, fmt.Sprintf("%d.", writes-1)) {
+	if got := p.mustDo(200, "GET", fmt.Sprintf("/v1/kv/fill/%06d?raw", writes-1), "").body; len(got) < valueBytes || !strings.HasPrefix(got, fmt.Sprintf("%d.", writes-1)) {
 		t.Errorf("the last key has %d bytes", len(got))
 	}
 }
 
 // lastIndex returns the last index in the server's log.
-func lastIndex(p *process) int {
-	n, _ := strconv.Atoi(get[api.Self](p, "/v1/agent/self").Stats["raft"]["last_log_index"])
+func lastIndex(p *agentProcess) int {
+	n, _ := strconv.Atoi(getJSON[api.Self](p, "/v1/agent/self").Stats["raft"]["last_log_index"])
 	return n
 }
 
@@ -302,8 +302,8 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 	}
 	write(strings.Repeat("then", 125_000))
 	file := filepath.Join(t.TempDir(), "backup.snap")
-	if out, errs, code := cli(t, "snapshot", "save", "-http-addr="+ps[0].ip+":8500", file); code != 0 {
-		t.Fatalf("exit %d: %s%s", code, out, errs)
+	if out, stderr, code := runCLI(t, "snapshot", "save", "-http-addr="+ps[0].ip+":8500", file); code != 0 {
+		t.Fatalf("exit %d: %s%s", code, out, stderr)
 	}
 	outcomes := map[string]int{}
 	for _, round := range testdepth.Pick(nil, []int{2}, []int{0, 1, 2, 3, 4, 5, 6, 7}) {
@@ -313,7 +313,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 		before := lastIndex(leader)
 		code := make(chan int, 1)
 		go func() {
-			_, _, c := cli(t, "snapshot", "restore", "-http-addr="+follower.ip+":8500", file)
+			_, _, c := runCLI(t, "snapshot", "restore", "-http-addr="+follower.ip+":8500", file)
 			code <- c
 		}()
 		eventually(t, func() string {
@@ -323,11 +323,11 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 			return ""
 		})
 		leader.kill()
-		exit := <-code
+		exitCode := <-code
 		leader.run()
-		var first string
+		var firstState string
 		for i, p := range ps {
-			p.ready()
+			p.awaitReady()
 			state := ""
 			for i := range keys {
 				state += p.mustDo(200, "GET", fmt.Sprintf("/v1/kv/r/%02d?raw", i), "").body[:3]
@@ -336,15 +336,15 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 			case state != strings.Repeat("the", keys) && state != strings.Repeat("now", keys):
 				t.Fatalf("round %d: %s is partially restored: %s", round, p.ip, state)
 			case i == 0:
-				first = state
-			case state != first:
+				firstState = state
+			case state != firstState:
 				t.Errorf("round %d: %s and %s differ", round, ps[0].ip, p.ip)
 			}
 		}
-		if exit == 0 && !strings.HasPrefix(first, "the") {
+		if exitCode == 0 && !strings.HasPrefix(firstState, "the") {
 			t.Errorf("round %d: the restore was acknowledged but not applied", round)
 		}
-		outcomes[fmt.Sprintf("exit %d, %s", exit, first[:3])]++
+		outcomes[fmt.Sprintf("exit %d, %s", exitCode, firstState[:3])]++
 	}
 	t.Logf("outcomes of a restore with a killed leader: %v", outcomes)
 }

@@ -35,20 +35,20 @@ The status is "removed" if all servers have left. The name stays reserved.`,
 				return err
 			}
 			rows := [][]string{{"Datacenter", "Cluster", "Epoch", "Status", "Servers"}}
-			for _, b := range all {
-				add := func(k api.DatacenterCluster, status string) {
-					rows = append(rows, []string{b.Name, cmp.Or(k.Cluster, "-"), k.Epoch, status, cmp.Or(strings.Join(k.Servers, ","), "-")})
+			for _, dc := range all {
+				add := func(cluster api.DatacenterCluster, status string) {
+					rows = append(rows, []string{dc.Name, cmp.Or(cluster.Cluster, "-"), cluster.Epoch, status, cmp.Or(strings.Join(cluster.Servers, ","), "-")})
 				}
 				switch {
-				case b.Cluster == "":
-					add(b.DatacenterCluster, "unbound")
-				case len(b.Servers) == 0:
-					add(b.DatacenterCluster, "removed")
+				case dc.Cluster == "":
+					add(dc.DatacenterCluster, "unbound")
+				case len(dc.Servers) == 0:
+					add(dc.DatacenterCluster, "removed")
 				default:
-					add(b.DatacenterCluster, "accepted")
+					add(dc.DatacenterCluster, "accepted")
 				}
-				for _, k := range b.Candidates {
-					add(k, "waiting")
+				for _, cluster := range dc.Candidates {
+					add(cluster, "waiting")
 				}
 			}
 			printTable(c.stdout, rows)

@@ -32,7 +32,7 @@ func TestWatchLeavesNoZombies(t *testing.T) {
 	run := func(line string) string {
 		out := new(bytes.Buffer)
 		c := &invocation{args: []string{"/bin/sh", "-c", line}, streams: streams{stdout: out, stderr: os.Stderr}}
-		if err := (watchOptions{}).handle(t.Context(), c, watchState{}); err != nil {
+		if err := (watchOptions{}).runHandler(t.Context(), c, watchState{}); err != nil {
 			t.Fatal(err)
 		}
 		return strings.TrimSpace(out.String())

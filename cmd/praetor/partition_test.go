@@ -28,23 +28,23 @@ func newLAN(t *testing.T, n int) (*lan, []string) {
 	t.Helper()
 	testdepth.SkipIfShort(t, "creates network namespaces")
 	l := &lan{t: t}
-	var net string
-	for i := 1; net == ""; i++ { // whichever process creates the bridge owns the subnet
+	var subnet string
+	for i := 1; subnet == ""; i++ { // whichever process creates the bridge owns the subnet
 		l.prefix = fmt.Sprintf("praetor%d", i)
 		out, err := runIP("link", "add", l.prefix, "type", "bridge")
 		if err == nil {
-			net = fmt.Sprintf("10.213.%d", i)
+			subnet = fmt.Sprintf("10.213.%d", i)
 		} else if i == 250 || !strings.Contains(out, "File exists") {
 			t.Skipf("cannot create a network: %v: %s", err, out)
 		}
 	}
 	t.Cleanup(func() { runIP("link", "del", l.prefix) })
-	l.mustRunIP("addr", "add", net+".254/24", "dev", l.prefix)
+	l.mustRunIP("addr", "add", subnet+".254/24", "dev", l.prefix)
 	l.mustRunIP("link", "set", l.prefix, "up")
 	ips := make([]string, n)
 	for i := range ips {
 		host, cable := l.host(i), l.cable(i)
-		ips[i] = fmt.Sprintf("%s.%d", net, i+1)
+		ips[i] = fmt.Sprintf("%s.%d", subnet, i+1)
 		l.mustRunIP("netns", "add", host)
 		t.Cleanup(func() {
 			runIP("link", "del", cable) // immediate, whereas deleting the namespace is slow
@@ -77,17 +77,17 @@ func (l *lan) unplug(i int)       { l.mustRunIP("link", "set", l.cable(i), "down
 func (l *lan) plug(i int)         { l.mustRunIP("link", "set", l.cable(i), "up") }
 
 // startClusterOnLAN starts a server on each host.
-func startClusterOnLAN(t *testing.T, l *lan, ips []string) []*process {
+func startClusterOnLAN(t *testing.T, l *lan, ips []string) []*agentProcess {
 	t.Helper()
-	ps := make([]*process, len(ips))
+	ps := make([]*agentProcess, len(ips))
 	for i, addr := range ips {
-		p := &process{t: t, ip: addr, prefix: []string{"ip", "netns", "exec", l.host(i)}, args: []string{"-server",
+		p := &agentProcess{t: t, ip: addr, wrapper: []string{"ip", "netns", "exec", l.host(i)}, args: []string{"-server",
 			fmt.Sprintf("-bootstrap-expect=%d", len(ips)), fmt.Sprintf("-node=s%d", i+1), "-bind=" + addr, "-client=" + addr,
 			"-data-dir=" + t.TempDir(), "-retry-join=" + ips[0], "-retry-join=" + ips[1]}}
 		ps[i] = startProcess(t, p)
 	}
 	for _, p := range ps {
-		p.ready()
+		p.awaitReady()
 	}
 	return ps
 }
@@ -95,14 +95,14 @@ func startClusterOnLAN(t *testing.T, l *lan, ips []string) []*process {
 // awaitAcceptedWrite waits until one of the servers accepts a write, and returns how
 // long that took. A server may receive the write and never respond, so each round tries
 // all servers again with twice the timeout.
-func awaitAcceptedWrite(t *testing.T, ps []*process, key string) time.Duration {
+func awaitAcceptedWrite(t *testing.T, ps []*agentProcess, key string) time.Duration {
 	t.Helper()
 	started := time.Now()
 	timeout := 250 * time.Millisecond
 	eventually(t, func() string {
 		timeout *= 2
 		for _, p := range ps {
-			if a, err := p.doWithTimeout(timeout, "PUT", "/v1/kv/"+key, "x"); err == nil && a.status == 200 {
+			if resp, err := p.doWithTimeout(timeout, "PUT", "/v1/kv/"+key, "x"); err == nil && resp.status == 200 {
 				return ""
 			}
 		}
@@ -126,8 +126,8 @@ func TestPartitionedLeader(t *testing.T) {
 	l.plug(leaderIndex)
 	started := time.Now()
 	eventually(t, func() string {
-		if a, err := leader.doWithTimeout(10*time.Second, "GET", "/v1/kv/without-leader?consistent", ""); err != nil || a.status != 200 {
-			return fmt.Sprint("the old leader has not caught up: ", err, a.status)
+		if resp, err := leader.doWithTimeout(10*time.Second, "GET", "/v1/kv/without-leader?consistent", ""); err != nil || resp.status != 200 {
+			return fmt.Sprint("the old leader has not caught up: ", err, resp.status)
 		}
 		return ""
 	})
@@ -158,7 +158,7 @@ func TestAllServersPartitioned(t *testing.T) {
 	}
 	t.Logf("a write was accepted %v after the partition healed", awaitAcceptedWrite(t, ps, "after").Round(time.Millisecond))
 	for _, p := range ps {
-		if keys := get[[]string](p, "/v1/kv/?keys&consistent"); !slices.Contains(keys, "before") || !slices.Contains(keys, "after") {
+		if keys := getJSON[[]string](p, "/v1/kv/?keys&consistent"); !slices.Contains(keys, "before") || !slices.Contains(keys, "after") {
 			t.Errorf("%s has %v", p.ip, keys)
 		}
 	}
@@ -173,23 +173,23 @@ func TestPausedLeaderServesNoStaleRead(t *testing.T) {
 	ps := startCluster(t, 3)
 	var gaps []time.Duration
 	for round := range rounds(1, 4) {
-		old := awaitLeader(t, ps)
-		others := except(ps, old)
-		old.mustDo(200, "PUT", "/v1/kv/paused", fmt.Sprint("old ", round))
-		old.signal(syscall.SIGSTOP)
+		oldLeader := awaitLeader(t, ps)
+		others := except(ps, oldLeader)
+		oldLeader.mustDo(200, "PUT", "/v1/kv/paused", fmt.Sprint("old ", round))
+		oldLeader.signal(syscall.SIGSTOP)
 		newest := fmt.Sprint("new ", round)
 		gaps = append(gaps, awaitAcceptedWrite(t, others, "paused-wait"))
 		eventually(t, func() string {
-			if a, err := others[0].doWithTimeout(10*time.Second, "PUT", "/v1/kv/paused", newest); err != nil || a.status != 200 {
-				return fmt.Sprint(err, a.status)
+			if resp, err := others[0].doWithTimeout(10*time.Second, "PUT", "/v1/kv/paused", newest); err != nil || resp.status != 200 {
+				return fmt.Sprint(err, resp.status)
 			}
 			return ""
 		})
-		old.signal(syscall.SIGCONT)
+		oldLeader.signal(syscall.SIGCONT)
 		for range 50 {
-			a, err := old.doWithTimeout(10*time.Second, "GET", "/v1/kv/paused?raw", "")
-			if err == nil && a.status == 200 && a.body != newest {
-				t.Fatalf("round %d: a default read is stale: %q, want %q", round, a.body, newest)
+			resp, err := oldLeader.doWithTimeout(10*time.Second, "GET", "/v1/kv/paused?raw", "")
+			if err == nil && resp.status == 200 && resp.body != newest {
+				t.Fatalf("round %d: a default read is stale: %q, want %q", round, resp.body, newest)
 			}
 		}
 	}

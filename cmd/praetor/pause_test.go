@@ -14,7 +14,7 @@ import (
 	"praetor/api"
 )
 
-var long = flag.Bool("long", false, "run the tests that wait for real timeouts at their full length")
+var longFlag = flag.Bool("long", false, "run the tests that wait for real timeouts at their full length")
 
 // An agent can be paused, for example when a laptop sleeps or a virtual machine
 // migrates. The others mark it as failed, and it rejoins when it resumes. By default,
@@ -24,10 +24,10 @@ var long = flag.Bool("long", false, "run the tests that wait for real timeouts a
 // other agent may be marked as failed, not even by the paused agent, which requires an
 // idle machine. The simulator's paused-agent scenario checks the same property on any
 // machine.
-func TestPausedAgentFailsAndComesBack(t *testing.T) {
+func TestPausedAgentIsMarkedFailedAndRejoins(t *testing.T) {
 	t.Parallel()
 	var extraArgs []string
-	if !*long {
+	if !*longFlag {
 		file := filepath.Join(t.TempDir(), "fast.json")
 		if err := os.WriteFile(file, []byte(fastGossip), 0o600); err != nil {
 			t.Fatal(err)
@@ -35,7 +35,7 @@ func TestPausedAgentFailsAndComesBack(t *testing.T) {
 		extraArgs = []string{"-config-file=" + file}
 	}
 	ps := startCluster(t, 3, extraArgs...)
-	paused := startClient(t, ps[0].ip, extraArgs...).ready()
+	paused := startClient(t, ps[0].ip, extraArgs...).awaitReady()
 	all := append(slices.Clone(ps), paused)
 	for _, p := range all {
 		p.awaitMembers("", api.MemberAlive, "client", "s1", "s2", "s3")
@@ -46,7 +46,7 @@ func TestPausedAgentFailsAndComesBack(t *testing.T) {
 		p.awaitMembers("", api.MemberFailed, "client")
 	}
 	t.Logf("all servers marked it as failed after %v", time.Since(stopped).Round(100*time.Millisecond))
-	if *long {
+	if *longFlag {
 		<-time.After(time.Until(stopped.Add(30 * time.Second)))
 	}
 	paused.signal(syscall.SIGCONT)
@@ -55,15 +55,15 @@ func TestPausedAgentFailsAndComesBack(t *testing.T) {
 		p.awaitMembers("", api.MemberAlive, "client", "s1", "s2", "s3")
 	}
 	t.Logf("all agents marked it as alive after %v", time.Since(resumed).Round(100*time.Millisecond))
-	if !*long {
+	if !*longFlag {
 		return
 	}
 	for _, p := range ps {
-		if n := p.gauge("consul.gossip.failed"); n != 1 {
+		if n := p.lanGauge("consul.gossip.failed"); n != 1 {
 			t.Errorf("%s saw %v members fail, want 1", p.ip, n)
 		}
 	}
-	if n := paused.gauge("consul.gossip.failed"); n != 0 {
+	if n := paused.lanGauge("consul.gossip.failed"); n != 0 {
 		t.Errorf("the paused agent marked %v members as failed, want 0", n)
 	}
 }

@@ -12,10 +12,10 @@ func processGroupAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// reloadTime returns the MONOTONIC_USEC line that systemd uses to distinguish this
+// monotonicTimeLine returns the MONOTONIC_USEC line that systemd uses to distinguish this
 // reload from earlier ones. It makes a system call because package time does not expose
 // the monotonic clock's value.
-func reloadTime() string {
+func monotonicTimeLine() string {
 	const monotonic = 1 // CLOCK_MONOTONIC
 	var t syscall.Timespec
 	_, _, _ = syscall.Syscall(syscall.SYS_CLOCK_GETTIME, monotonic, uintptr(unsafe.Pointer(&t)), 0) // cannot fail

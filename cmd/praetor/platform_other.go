@@ -10,4 +10,4 @@ import "syscall"
 func processGroupAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
 // reloadTime returns "", because there is no systemd on this system.
-func reloadTime() string { return "" }
+func monotonicTimeLine() string { return "" }

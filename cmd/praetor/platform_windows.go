@@ -26,4 +26,4 @@ func signalGroup(leader int, s syscall.Signal) {
 func reapOrphans() {}
 
 // reloadTime returns "", because there is no systemd on this system.
-func reloadTime() string { return "" }
+func monotonicTimeLine() string { return "" }

@@ -18,21 +18,21 @@ func TestRecoverFromOneSurvivingServer(t *testing.T) {
 	survivor := ps[0]
 	dir := survivor.flagValue("data-dir")
 	survivor.mustDo(200, "PUT", "/v1/kv/precious", "data")
-	if _, stderr, code := cli(t, "operator", "raft", "recover", "-yes", "-data-dir="+dir); code != 1 || !strings.Contains(stderr, "in use by another process") {
+	if _, stderr, code := runCLI(t, "operator", "raft", "recover", "-yes", "-data-dir="+dir); code != 1 || !strings.Contains(stderr, "in use by another process") {
 		t.Errorf("while the server runs: exit %d: %s", code, stderr)
 	}
 	for _, p := range ps {
 		p.kill()
 	}
-	if _, stderr, code := cli(t, "operator", "raft", "recover", "-data-dir="+dir); code != 1 || !strings.Contains(stderr, "nothing was changed") {
+	if _, stderr, code := runCLI(t, "operator", "raft", "recover", "-data-dir="+dir); code != 1 || !strings.Contains(stderr, "nothing was changed") {
 		t.Errorf("without confirmation: exit %d: %s", code, stderr)
 	}
-	if _, stderr, code := cli(t, "operator", "raft", "recover", "-yes", "-data-dir="+t.TempDir()); code != 1 || !strings.Contains(stderr, "it contains no log") {
+	if _, stderr, code := runCLI(t, "operator", "raft", "recover", "-yes", "-data-dir="+t.TempDir()); code != 1 || !strings.Contains(stderr, "it contains no log") {
 		t.Errorf("in an empty directory: exit %d: %s", code, stderr)
 	}
 
 	backup := filepath.Join(t.TempDir(), "left.snap")
-	if stdout, stderr, code := cli(t, "operator", "raft", "recover", "-data-dir="+dir, "-save="+backup); code != 0 || !strings.Contains(stdout, "Saved and verified") {
+	if stdout, stderr, code := runCLI(t, "operator", "raft", "recover", "-data-dir="+dir, "-save="+backup); code != 0 || !strings.Contains(stdout, "Saved and verified") {
 		t.Errorf("with -save: exit %d: %s%s", code, stdout, stderr)
 	}
 
@@ -51,7 +51,7 @@ func TestRecoverFromOneSurvivingServer(t *testing.T) {
 	}
 	writePeers(fmt.Sprintf(`["%s:8300"]`, survivor.ip))
 	survivor.run()
-	if got := survivor.ready().mustDo(200, "GET", "/v1/kv/precious?raw", "").body; got != "data" {
+	if got := survivor.awaitReady().mustDo(200, "GET", "/v1/kv/precious?raw", "").body; got != "data" {
 		t.Errorf("value = %q, want data", got)
 	}
 
@@ -61,7 +61,7 @@ func TestRecoverFromOneSurvivingServer(t *testing.T) {
 		t.Error("peers.json still exists and would be applied at the next start")
 	}
 	survivor.mustDo(200, "DELETE", "/v1/kv/precious", "")
-	if _, stderr, code := cli(t, "snapshot", "restore", "-http-addr="+survivor.ip+":8500", backup); code != 0 {
+	if _, stderr, code := runCLI(t, "snapshot", "restore", "-http-addr="+survivor.ip+":8500", backup); code != 0 {
 		t.Fatalf("restoring the -save output: exit %d: %s", code, stderr)
 	}
 	survivor.mustDo(200, "GET", "/v1/kv/precious", "")

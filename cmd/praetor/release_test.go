@@ -85,15 +85,15 @@ func forEachRelease(t *testing.T, test func(t *testing.T, release string)) {
 }
 
 // restartWithBinary stops an agent gracefully and restarts it with the given binary.
-func (p *process) restartWithBinary(program string) {
+func (p *agentProcess) restartWithBinary(binary string) {
 	p.t.Helper()
 	p.signal(syscall.SIGTERM)
 	if code := p.wait(); code != 0 {
 		p.t.Errorf("%s exited with %d, want 0", p.ip, code)
 	}
-	p.program = program
+	p.binary = binary
 	p.run()
-	p.ready()
+	p.awaitReady()
 }
 
 // sampleDataPaths are the endpoints that return everything writeSampleData writes.
@@ -101,7 +101,7 @@ var sampleDataPaths = []string{"/v1/kv/app/?recurse", "/v1/catalog/node/ext", "/
 
 // writeSampleData writes data of every kind and returns the response body for each of
 // sampleDataPaths.
-func writeSampleData(p *process) map[string]string {
+func writeSampleData(p *agentProcess) map[string]string {
 	p.t.Helper()
 	p.mustDo(200, "PUT", "/v1/catalog/register", `{"Node": "ext", "Address": "10.9.9.9", "NodeMeta": {"rack": "a1"},
 		"Service": {"ID": "db1", "Service": "db", "Port": 5432, "Tags": ["primary"]},
@@ -124,7 +124,7 @@ func writeSampleData(p *process) map[string]string {
 }
 
 // awaitData waits until the server's local state contains all the data in responses.
-func (p *process) awaitData(responses map[string]string) {
+func (p *agentProcess) awaitData(responses map[string]string) {
 	p.t.Helper()
 	for path, want := range responses {
 		separator := "?"
@@ -168,21 +168,21 @@ func isJSONSubset(old, current any) bool {
 
 // An earlier release writes a log and a snapshot that the current binary must be able
 // to read, and vice versa.
-func TestDataOfEachReleaseCanBeRead(t *testing.T) {
+func TestDataCompatibleWithEarlierReleases(t *testing.T) {
 	t.Parallel()
 	forEachRelease(t, testDataCompatibility)
 }
 
 func testDataCompatibility(t *testing.T, release string) {
-	old, dir, ip := releaseBinary(t, release), t.TempDir(), reserveAddrs(t, 1)[0]
-	p := startProcess(t, &process{t: t, ip: ip, program: old, args: []string{"-server", "-bootstrap", "-bind=" + ip, "-client=" + ip, "-data-dir=" + dir}})
-	responses := writeSampleData(p.ready())
+	oldBinary, dir, ip := releaseBinary(t, release), t.TempDir(), reserveAddrs(t, 1)[0]
+	p := startProcess(t, &agentProcess{t: t, ip: ip, binary: oldBinary, args: []string{"-server", "-bootstrap", "-bind=" + ip, "-client=" + ip, "-data-dir=" + dir}})
+	responses := writeSampleData(p.awaitReady())
 	snapshots := func() int {
 		list, _ := filepath.Glob(filepath.Join(dir, "raft", "*.snap"))
 		return len(list)
 	}
 	large := strings.Repeat("large", 100_000)
-	for _, next := range []string{"", old} {
+	for _, binary := range []string{"", oldBinary} {
 		before := snapshots()
 		eventually(t, func() string {
 			for range 20 { // a snapshot is due after 64 MiB
@@ -193,13 +193,13 @@ func testDataCompatibility(t *testing.T, release string) {
 			}
 			return ""
 		})
-		p.mustDo(200, "PUT", "/v1/kv/last", next)
+		p.mustDo(200, "PUT", "/v1/kv/last", binary)
 		p.kill()
-		p.program = next
+		p.binary = binary
 		p.run()
-		p.ready().awaitData(responses)
-		if got := p.mustDo(200, "GET", "/v1/kv/last?raw", "").body; got != next {
-			t.Errorf("last wrote %q, but read %q", next, got)
+		p.awaitReady().awaitData(responses)
+		if got := p.mustDo(200, "GET", "/v1/kv/last?raw", "").body; got != binary {
+			t.Errorf("last wrote %q, but read %q", binary, got)
 		}
 	}
 }
@@ -209,9 +209,9 @@ func testDataCompatibility(t *testing.T, release string) {
 // it, and must accept the backup in a new cluster.
 func TestDowngradeToFirstReleaseFromBackup(t *testing.T) {
 	t.Parallel()
-	old, dir, ip := releaseBinary(t, firstRelease), t.TempDir(), reserveAddrs(t, 1)[0]
+	oldBinary, dir, ip := releaseBinary(t, firstRelease), t.TempDir(), reserveAddrs(t, 1)[0]
 	args := []string{"-server", "-bootstrap", "-bind=" + ip, "-client=" + ip}
-	p := start(t, ip, append(slices.Clip(args), "-data-dir="+dir)...).ready()
+	p := startAgent(t, ip, append(slices.Clip(args), "-data-dir="+dir)...).awaitReady()
 	p.mustDo(200, "PUT", "/v1/kv/app/a", "kept")
 	saved := p.mustDo(200, "GET", "/v1/snapshot", "").body
 	p.mustDo(200, "PUT", "/v1/snapshot", saved)
@@ -220,17 +220,17 @@ func TestDowngradeToFirstReleaseFromBackup(t *testing.T) {
 	}
 	saved = p.mustDo(200, "GET", "/v1/snapshot?format=1", "").body
 	p.kill()
-	p.program = old
+	p.binary = oldBinary
 	p.run()
 	if code := p.wait(); code == 0 || !strings.Contains(p.out.String(), "upgrade this server") {
 		t.Errorf("the first release exited with %d:\n%s", code, p.out)
 	}
-	p.program = ""
+	p.binary = ""
 	p.run()
-	p.ready().mustDo(200, "GET", "/v1/kv/app/a", "")
+	p.awaitReady().mustDo(200, "GET", "/v1/kv/app/a", "")
 	p.kill()
 
-	p = startProcess(t, &process{t: t, ip: ip, program: old, args: append(slices.Clip(args), "-data-dir="+t.TempDir())}).ready()
+	p = startProcess(t, &agentProcess{t: t, ip: ip, binary: oldBinary, args: append(slices.Clip(args), "-data-dir="+t.TempDir())}).awaitReady()
 	p.mustDo(200, "PUT", "/v1/snapshot", saved)
 	if got := p.mustDo(200, "GET", "/v1/kv/app/a?raw", "").body; got != "kept" {
 		t.Errorf("the first release restored %q", got)
@@ -248,12 +248,12 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 }
 
 func testUpgradeAndRollback(t *testing.T, release string) {
-	old := releaseBinary(t, release)
-	key := "-encrypt=" + newKey(t)
-	ps := startClusterWithBinary(t, old, 3, key)
+	oldBinary := releaseBinary(t, release)
+	key := "-encrypt=" + newGossipKey(t)
+	ps := startClusterWithBinary(t, oldBinary, 3, key)
 	ip := reserveAddrs(t, 1)[0]
-	client := startProcess(t, &process{t: t, ip: ip, program: old,
-		args: []string{key, "-node=c1", "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + ps[0].ip}}).ready()
+	client := startProcess(t, &agentProcess{t: t, ip: ip, binary: oldBinary,
+		args: []string{key, "-node=c1", "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + ps[0].ip}}).awaitReady()
 	client.mustDo(200, "PUT", "/v1/agent/service/register", `{"Name": "web", "Port": 80}`)
 	responses := writeSampleData(ps[0])
 	ps[0].restartWithBinary("")
@@ -265,10 +265,10 @@ func testUpgradeAndRollback(t *testing.T, release string) {
 		p.awaitData(responses)
 	}
 	w := startWriter(ps)
-	makeLeader := func(p *process) {
+	makeLeader := func(p *agentProcess) {
 		t.Helper()
 		eventually(t, func() string {
-			p.do("PUT", "/v1/operator/raft/transfer-leader?id="+idOf(p), "")
+			p.do("PUT", "/v1/operator/raft/transfer-leader?id="+nodeID(p), "")
 			if awaitLeader(t, ps) != p {
 				return p.ip + " is not the leader"
 			}
@@ -280,9 +280,9 @@ func testUpgradeAndRollback(t *testing.T, release string) {
 			t.Errorf("the client agent wrote %q but read %q", p.ip, got)
 		}
 	}
-	for _, next := range []string{"", old} {
+	for _, binary := range []string{"", oldBinary} {
 		for i, p := range ps {
-			p.restartWithBinary(next)
+			p.restartWithBinary(binary)
 			eventually(t, func() string {
 				h, err := p.do("GET", "/v1/operator/autopilot/health", "")
 				if err != nil || h.status != 200 { // 429 means that a server is not healthy
@@ -296,11 +296,11 @@ func testUpgradeAndRollback(t *testing.T, release string) {
 			}
 			p.awaitData(responses)
 		}
-		client.restartWithBinary(next)
+		client.restartWithBinary(binary)
 		for _, p := range ps {
-			p.awaitPlaintext(next == old && release == firstRelease)
+			p.awaitPlaintext(binary == oldBinary && release == firstRelease)
 			eventually(t, func() string {
-				if got := get[[]api.CatalogService](p, "/v1/catalog/service/web?stale"); len(got) != 1 {
+				if got := getJSON[[]api.CatalogService](p, "/v1/catalog/service/web?stale"); len(got) != 1 {
 					return fmt.Sprintf("%s knows %d instances of the client's service", p.ip, len(got))
 				}
 				return ""

@@ -29,17 +29,17 @@ func putFile(t *testing.T, dir, name, text string) string {
 }
 
 // awaitText waits until the response to GET path contains want.
-func (p *process) awaitText(path, want string) {
+func (p *agentProcess) awaitText(path, want string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
-		if a, err := p.do("GET", path, ""); err != nil || !strings.Contains(a.body, want) {
-			return fmt.Sprintf("GET %s: %q, %v; want %q", path, a.body, err, want)
+		if resp, err := p.do("GET", path, ""); err != nil || !strings.Contains(resp.body, want) {
+			return fmt.Sprintf("GET %s: %q, %v; want %q", path, resp.body, err, want)
 		}
 		return ""
 	})
 }
 
-func TestReloadAppliesWhatConsulReloads(t *testing.T) {
+func TestReloadAppliesReloadableSettings(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	const check = `check { id = "c", name = "c", ttl = "1h" }` + "\n"
@@ -58,7 +58,7 @@ func TestReloadAppliesWhatConsulReloads(t *testing.T) {
 		performance { raft_multiplier = 2 }
 		domain = "other"
 		limits { kv_max_value_size = 100 }`, p.ip))
-	_, stderr, code := cli(t, "reload", "-http-addr="+p.ip+":8500")
+	_, stderr, code := runCLI(t, "reload", "-http-addr="+p.ip+":8500")
 	if want := "Warning: these changed keys need a restart: domain, limits.kv_max_value_size\n"; code != 0 || stderr != want {
 		t.Errorf("reload: exit %d, %q, want %q", code, stderr, want)
 	}
@@ -89,13 +89,13 @@ func TestReloadReportsUnusableDefinitions(t *testing.T) {
 	dir := t.TempDir()
 	p := startSingleServer(t, "-config-dir="+dir)
 	putFile(t, dir, "a.hcl", `service { name = "web" check { ttl = "-3s" } } check { name = "c" ttl = "1s" service_id = "gone" }`)
-	_, stderr, code := cli(t, "reload", "-http-addr="+p.ip+":8500")
+	_, stderr, code := runCLI(t, "reload", "-http-addr="+p.ip+":8500")
 	if code != 0 || strings.Count(stderr, "Warning: a definition cannot be used: ") != 2 || !strings.Contains(stderr, "a.hcl:1: ") {
 		t.Errorf("reload: exit %d, %q, want two warnings", code, stderr)
 	}
 }
 
-func TestReloadChangesTheConnectionLimit(t *testing.T) {
+func TestReloadChangesConnectionLimit(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	p := startSingleServer(t, "-config-dir="+dir)
@@ -169,7 +169,7 @@ func TestWatchRequiresAllTags(t *testing.T) {
 		}
 		return ""
 	})
-	out, _, _ := cli(t, "watch", "-http-addr="+p.ip+":8500", "-type=service", "-service=db", "-tag=a", "-tag=b")
+	out, _, _ := runCLI(t, "watch", "-http-addr="+p.ip+":8500", "-type=service", "-service=db", "-tag=a", "-tag=b")
 	if !strings.Contains(out, "wanted") || strings.Contains(out+string(b), "other") {
 		t.Errorf("the command got %s\nthe handler got %s", out, b)
 	}
@@ -180,13 +180,13 @@ func TestAutopilotBlockSetsOnlyInitialConfiguration(t *testing.T) {
 	const path = "/v1/operator/autopilot/configuration"
 	p := startSingleServer(t, "-hcl=autopilot { min_quorum = 3, cleanup_dead_servers = false }")
 	p.awaitText(path, `"MinQuorum":3`)
-	if c := get[api.AutopilotConfiguration](p, path); c.CleanupDeadServers || c.MaxTrailingLogs != 250 {
+	if c := getJSON[api.AutopilotConfiguration](p, path); c.CleanupDeadServers || c.MaxTrailingLogs != 250 {
 		t.Errorf("got %+v", c)
 	}
 	p.mustDo(200, "PUT", path, `{"MinQuorum": 5}`)
 	p.stopAndRestart(func() {})
-	p.ready().mustDo(200, "PUT", "/v1/kv/a", "")
-	if c := get[api.AutopilotConfiguration](p, path); c.MinQuorum != 5 {
+	p.awaitReady().mustDo(200, "PUT", "/v1/kv/a", "")
+	if c := getJSON[api.AutopilotConfiguration](p, path); c.MinQuorum != 5 {
 		t.Errorf("after a restart: %+v", c)
 	}
 }
@@ -205,7 +205,7 @@ func TestAutoReloadRenewsCertificatesAndKeepsVerification(t *testing.T) {
 	dir := t.TempDir()
 	issue := func(n int, days string) {
 		t.Helper()
-		if _, stderr, code := cli(t, "tls", "cert", "create", "-server", "-days="+days); code != 0 {
+		if _, stderr, code := runCLI(t, "tls", "cert", "create", "-server", "-days="+days); code != 0 {
 			t.Fatal(stderr)
 		}
 		for from, to := range map[string]string{".pem": "cert", "-key.pem": "key"} {
@@ -216,13 +216,13 @@ func TestAutoReloadRenewsCertificatesAndKeepsVerification(t *testing.T) {
 			putFile(t, dir, to, string(b))
 		}
 	}
-	cli(t, "tls", "ca", "create")
+	runCLI(t, "tls", "ca", "create")
 	issue(0, "1")
 	files := fmt.Sprintf(`ca_file = "consul-agent-ca.pem", cert_file = "%[1]s/cert", key_file = "%[1]s/key", auto_reload_config = true`, dir)
 	putFile(t, dir, "a.hcl", files+"\nverify_incoming = true")
 	p := startSingleServer(t, "-config-dir="+dir)
 	gauge := func(name string) float64 {
-		for _, g := range get[api.Metrics](p, "/v1/agent/metrics").Gauges {
+		for _, g := range getJSON[api.Metrics](p, "/v1/agent/metrics").Gauges {
 			if g.Name == name {
 				return g.Value
 			}
@@ -279,14 +279,14 @@ func TestValidateMatchesStartupChecks(t *testing.T) {
 	ca := t.TempDir()
 	binaryPath(t) // build it while the working directory is in the module
 	t.Chdir(ca)
-	if _, stderr, code := cli(t, "tls", "ca", "create"); code != 0 {
+	if _, stderr, code := runCLI(t, "tls", "ca", "create"); code != 0 {
 		t.Fatal(stderr)
 	}
 	const auto = `auto_encrypt { tls = true }, tls { defaults { ca_file = "consul-agent-ca.pem", verify_outgoing = true } }`
 	for _, c := range []struct {
-		text, stored string // the configuration, and a corrupt file in the data directory
-		code         int
-		want         string
+		text, corruptFile string // the configuration, and a corrupt file in the data directory
+		code              int
+		want              string
 	}{
 		{text: auto, code: 1, want: "needs a gossip key"},
 		{text: auto + "\n" + key},
@@ -294,20 +294,20 @@ func TestValidateMatchesStartupChecks(t *testing.T) {
 		{text: `ports { https = 8501 }, cert_file = "no.pem", key_file = "no.key"`, code: 1, want: "no.pem"},
 		{text: `log_file = "consul-agent-ca.pem/log"`, code: 1, want: "log file"},
 		{text: `addresses { http = "unix://` + ca + `/consul-agent-ca.pem" }`, code: 1, want: "not a socket"},
-		{stored: "node-id", code: 1, want: "not a UUID"},
-		{stored: "serf/local.keyring", code: 1, want: "keyring"},
-		{text: "server = true", stored: "raft/raft.db", code: 1, want: "Consul server"},
+		{corruptFile: "node-id", code: 1, want: "not a UUID"},
+		{corruptFile: "serf/local.keyring", code: 1, want: "keyring"},
+		{text: "server = true", corruptFile: "raft/raft.db", code: 1, want: "Consul server"},
 		{text: `watches = [{ type = "checks", service = "a", state = "critical", args = ["true"] }]`, want: "not both"},
 	} {
 		data := t.TempDir()
-		if c.stored != "" {
-			putFile(t, data, c.stored, "corrupt")
+		if c.corruptFile != "" {
+			putFile(t, data, c.corruptFile, "corrupt")
 		}
 		file := putFile(t, t.TempDir(), "a.hcl", fmt.Sprintf("data_dir = %q\n%s", data, c.text))
-		if _, stderr, code := cli(t, "validate", file); code != c.code || !strings.Contains(stderr, c.want) {
+		if _, stderr, code := runCLI(t, "validate", file); code != c.code || !strings.Contains(stderr, c.want) {
 			t.Errorf("%+v: exit %d, %s", c, code, stderr)
 		}
-		if entries, _ := os.ReadDir(data); c.stored == "" && len(entries) > 0 {
+		if entries, _ := os.ReadDir(data); c.corruptFile == "" && len(entries) > 0 {
 			t.Errorf("%+v: validate wrote %v", c, entries)
 		}
 	}

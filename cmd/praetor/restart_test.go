@@ -13,30 +13,30 @@ import (
 )
 
 // startSingleServer starts a single-server cluster.
-func startSingleServer(t *testing.T, args ...string) *process {
+func startSingleServer(t *testing.T, args ...string) *agentProcess {
 	t.Helper()
 	ip := reserveAddrs(t, 1)[0]
-	return start(t, ip, append(args, "-server", "-bootstrap", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())...).ready()
+	return startAgent(t, ip, append(args, "-server", "-bootstrap", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())...).awaitReady()
 }
 
 // stopAndRestart stops the agent gracefully, calls whileStopped, and restarts it.
-func (p *process) stopAndRestart(whileStopped func()) {
+func (p *agentProcess) stopAndRestart(whileStopped func()) {
 	p.t.Helper()
 	p.signal(syscall.SIGTERM)
 	p.wait()
 	whileStopped()
 	p.run()
-	p.ready()
+	p.awaitReady()
 }
 
 // hasService reports whether the catalog has an instance of the service.
-func (p *process) hasService(service string) bool {
-	return len(get[[]api.CatalogService](p, "/v1/catalog/service/"+service)) > 0
+func (p *agentProcess) hasService(service string) bool {
+	return len(getJSON[[]api.CatalogService](p, "/v1/catalog/service/"+service)) > 0
 }
 
 // awaitService waits until the service is in the catalog or, if present is false, until
 // it is gone.
-func (p *process) awaitService(service string, present bool) {
+func (p *agentProcess) awaitService(service string, present bool) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		if p.hasService(service) != present {
@@ -72,7 +72,7 @@ func TestServicesSurviveDefinitionsFromNewerRelease(t *testing.T) {
 			}
 		}
 	})
-	if _, ok := get[map[string]any](p, "/v1/agent/services")["api"]; !ok {
+	if _, ok := getJSON[map[string]any](p, "/v1/agent/services")["api"]; !ok {
 		t.Error("a definition with an unknown field was not loaded")
 	}
 	p.mustDo(200, "PUT", "/v1/agent/service/register", `{"Name":"later"}`)
@@ -86,7 +86,7 @@ func TestServicesSurviveDefinitionsFromNewerRelease(t *testing.T) {
 
 // Removing a service ends its maintenance mode, even if its definition file is later
 // restored.
-func TestMaintenanceEndsWithItsService(t *testing.T) {
+func TestServiceRemovalEndsMaintenance(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "web.json")
@@ -103,7 +103,7 @@ func TestMaintenanceEndsWithItsService(t *testing.T) {
 	define()
 	p.stopAndRestart(func() {})
 	p.awaitService("web", true)
-	if checks := get[map[string]api.Check](p, "/v1/agent/checks"); len(checks) > 0 {
+	if checks := getJSON[map[string]api.Check](p, "/v1/agent/checks"); len(checks) > 0 {
 		t.Errorf("the service is in maintenance again: %v", checks)
 	}
 }
@@ -135,7 +135,7 @@ func TestTTLCheckSurvivesRestart(t *testing.T) {
 		}
 	})
 	eventually(t, func() string {
-		checks := get[map[string]api.Check](p, "/v1/agent/checks")
+		checks := getJSON[map[string]api.Check](p, "/v1/agent/checks")
 		if c := checks["reports"]; c.Status != "warning" || c.Output != "so far" {
 			t.Fatalf("the last update was lost: %+v", c)
 		}
@@ -148,7 +148,7 @@ func TestTTLCheckSurvivesRestart(t *testing.T) {
 
 // When a service's definition file is removed, the service must not return, even if it
 // was previously registered over HTTP.
-func TestServiceStaysRemovedWithItsFile(t *testing.T) {
+func TestServiceStaysRemovedAfterFileDeletion(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "web.json")
@@ -161,7 +161,7 @@ func TestServiceStaysRemovedWithItsFile(t *testing.T) {
 	os.Remove(file)
 	p.mustDo(200, "PUT", "/v1/agent/reload", "")
 	p.stopAndRestart(func() {})
-	if services := get[map[string]any](p, "/v1/agent/services"); services["web"] != nil {
+	if services := getJSON[map[string]any](p, "/v1/agent/services"); services["web"] != nil {
 		t.Error("the earlier HTTP registration returned after a restart")
 	}
 }
@@ -192,11 +192,11 @@ func TestForceLeaveNodeUnknownToGossip(t *testing.T) {
 	p.mustDo(200, "PUT", "/v1/catalog/register", lost)
 	p.mustDo(200, "PUT", "/v1/catalog/register", `{"Node":"by-hand","Address":"192.0.2.2"}`)
 	for name, code := range map[string]int{"by-hand": 1, "nobody": 1, "lost": 0} {
-		if out, errs, got := cli(t, "force-leave", "-http-addr="+p.ip+":8500", name); got != code {
-			t.Errorf("force-leave %s: exit %d, want %d: %s%s", name, got, code, out, errs)
+		if out, stderr, got := runCLI(t, "force-leave", "-http-addr="+p.ip+":8500", name); got != code {
+			t.Errorf("force-leave %s: exit %d, want %d: %s%s", name, got, code, out, stderr)
 		}
 	}
-	for _, n := range get[[]api.Node](p, "/v1/catalog/nodes") {
+	for _, n := range getJSON[[]api.Node](p, "/v1/catalog/nodes") {
 		if n.Node == "lost" {
 			t.Error("the node is still in the catalog")
 		}

@@ -59,22 +59,22 @@ func TestAgentOutputContainsNoSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	login := base64.StdEncoding.EncodeToString([]byte("me:sesame-url"))
+	basicAuth := base64.StdEncoding.EncodeToString([]byte("me:sesame-url"))
 	checkNoSecret := func(where, text string) {
 		t.Helper()
-		if strings.Contains(text, "sesame") || strings.Contains(text, login) {
+		if strings.Contains(text, "sesame") || strings.Contains(text, basicAuth) {
 			t.Errorf("%s contains a secret:\n%s", where, text)
 		}
 	}
 	write(secretsConfig)
-	p := start(t, ip, "-server", "-bootstrap", "-node=n1", "-data-dir="+filepath.Join(dir, "data"), "-bind="+ip, "-client="+ip,
-		"-log-level=trace", "-config-file="+file, "-hcl", `acl { tokens { default = "sesame-flag" } }`).ready()
+	p := startAgent(t, ip, "-server", "-bootstrap", "-node=n1", "-data-dir="+filepath.Join(dir, "data"), "-bind="+ip, "-client="+ip,
+		"-log-level=trace", "-config-file="+file, "-hcl", `acl { tokens { default = "sesame-flag" } }`).awaitReady()
 	p.mustDo(200, "PUT", "/v1/agent/check/register?token=sesame-request", `{"Name": "api", "Interval": "1s",
 		"HTTP": "http://me:sesame-url@`+host+`/echo?token=sesame-query", "Header": {"X-Gate": ["sesame-header"]}}`)
 	p.kill() // the API-registered check must reload its secrets from the data directory
 	checkNoSecret("the first log", p.out.String())
 	p.run()
-	p.ready()
+	p.awaitReady()
 	eventually(t, func() string {
 		checks := p.mustDo(200, "GET", "/v1/health/node/n1", "").body + p.out.String()
 		for _, want := range []string{"full=1", "/echo?token=***: 200 OK", "unsupported protocol", "302 Found", "db://", "watch handler failed", "watch handler finished"} {
@@ -91,12 +91,12 @@ func TestAgentOutputContainsNoSecrets(t *testing.T) {
 		checkNoSecret("an error", p.mustDo(400, "PUT", "/v1/agent/check/register", `{"Name": "bad", "Interval": "1s", `+field+`}`).body)
 	}
 	write(`acl { tokens { agnet = "sesame-reload" } }`)
-	_, stderr, _ := cli(t, "reload", "-http-addr="+ip+":8500")
+	_, stderr, _ := runCLI(t, "reload", "-http-addr="+ip+":8500")
 	if checkNoSecret("the reload error", stderr); !strings.Contains(stderr, "agnet") {
 		t.Errorf("the reload error does not mention the invalid key: %s", stderr)
 	}
 	archive := filepath.Join(dir, "debug")
-	if _, stderr, code := cli(t, "debug", "-http-addr="+ip+":8500", "-duration=1s", "-archive=false", "-output="+archive); code != 0 {
+	if _, stderr, code := runCLI(t, "debug", "-http-addr="+ip+":8500", "-duration=1s", "-archive=false", "-output="+archive); code != 0 {
 		t.Fatal(stderr)
 	}
 	fs.WalkDir(os.DirFS(archive), ".", func(name string, _ fs.DirEntry, _ error) error {

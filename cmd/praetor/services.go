@@ -37,10 +37,10 @@ Services persist across agent restarts until you run 'services deregister'.`,
 		fs.StringVar(&d.Name, "name", "", "`name` of the service")
 		fs.StringVar(&d.Address, "address", "", "`address` of the service (default: the node's address)")
 		fs.IntVar(&d.Port, "port", 0, "port of the service")
-		fs.Var((*repeated)(&d.Tags), "tag", "`tag` to add to the service; may be repeated")
+		fs.Var((*stringListFlag)(&d.Tags), "tag", "`tag` to add to the service; may be repeated")
 		fs.Func("tagged-address", "additional address as `NAME=ADDRESS:PORT`, such as\nwan=198.51.100.7:80; may be repeated",
-			func(s string) error { return addAddress(&d, s) })
-		fs.Var((*repeatedPairs)(&d.Meta), "meta", "metadata as `KEY=VALUE`; may be repeated")
+			func(s string) error { return addTaggedAddress(&d, s) })
+		fs.Var((*keyValueFlag)(&d.Meta), "meta", "metadata as `KEY=VALUE`; may be repeated")
 		fs.StringVar(&d.Kind, "kind", "", "`kind` of service mesh proxy; stored but otherwise unused")
 		socket := fs.String("socket", "", "")
 		return func(ctx context.Context, c *invocation) error {
@@ -59,8 +59,8 @@ Services persist across agent restarts until you run 'services deregister'.`,
 	},
 }
 
-// addAddress parses s as NAME=ADDRESS:PORT and adds it to d's tagged addresses.
-func addAddress(d *api.ServiceDefinition, s string) error {
+// addTaggedAddress parses s as NAME=ADDRESS:PORT and adds it to d's tagged addresses.
+func addTaggedAddress(d *api.ServiceDefinition, s string) error {
 	name, address, _ := strings.Cut(s, "=")
 	host, port, _ := net.SplitHostPort(address)
 	n, err := strconv.ParseUint(port, 10, 16)
@@ -120,7 +120,7 @@ func readDefinitions(c *invocation, d api.ServiceDefinition, flagName, flagValue
 	}
 	var all []api.ServiceDefinition
 	for _, name := range c.args {
-		services, checks, warnings, err := config.ReadServices(name)
+		services, hasTopLevelChecks, warnings, err := config.ReadServices(name)
 		for _, w := range warnings {
 			fmt.Fprintln(c.stderr, "Warning: "+w)
 		}
@@ -129,7 +129,7 @@ func readDefinitions(c *invocation, d api.ServiceDefinition, flagName, flagValue
 			return nil, err
 		case len(services) == 0:
 			return nil, fmt.Errorf(`%s: no service found: expected {"service": {...}} or {"services": [...]}`, name)
-		case checks && flagName == "name": // without its check, the service would always be healthy
+		case hasTopLevelChecks && flagName == "name": // without its check, the service would always be healthy
 			return nil, fmt.Errorf("%s: a top-level check would not be registered: move it into the service definition", name)
 		}
 		all = append(all, services...)
@@ -137,30 +137,30 @@ func readDefinitions(c *invocation, d api.ServiceDefinition, flagName, flagValue
 	return all, nil
 }
 
-// repeated is a flag.Value that collects the values of a repeatable flag.
-type repeated []string
+// stringListFlag is a flag.Value that collects the values of a repeatable flag.
+type stringListFlag []string
 
-func (l *repeated) String() string { return strings.Join(*l, ",") }
+func (l *stringListFlag) String() string { return strings.Join(*l, ",") }
 
-func (l *repeated) Set(s string) error {
+func (l *stringListFlag) Set(s string) error {
 	*l = append(*l, s)
 	return nil
 }
 
-// repeatedPairs is a flag.Value that collects the values of a repeatable KEY=VALUE
+// keyValueFlag is a flag.Value that collects the values of a repeatable KEY=VALUE
 // flag.
-type repeatedPairs map[string]string
+type keyValueFlag map[string]string
 
-func (p *repeatedPairs) String() string { return formatPairs(*p, ",") }
+func (f *keyValueFlag) String() string { return formatPairs(*f, ",") }
 
-func (p *repeatedPairs) Set(s string) error {
+func (f *keyValueFlag) Set(s string) error {
 	key, value, ok := strings.Cut(s, "=")
 	if !ok || key == "" {
 		return fmt.Errorf("expected KEY=VALUE")
 	}
-	if *p == nil {
-		*p = repeatedPairs{}
+	if *f == nil {
+		*f = keyValueFlag{}
 	}
-	(*p)[key] = value
+	(*f)[key] = value
 	return nil
 }

@@ -42,7 +42,7 @@ writes backup-0.1.0-dc1.snap:
 			if len(c.args) != 1 {
 				return usageError("expected exactly one file name")
 			}
-			name, err := appendParts(ctx, c, c.args[0], *parts)
+			name, err := appendFilenameParts(ctx, c, c.args[0], *parts)
 			if err != nil {
 				return err
 			}
@@ -51,9 +51,9 @@ writes backup-0.1.0-dc1.snap:
 	},
 }
 
-// appendParts inserts the -append-filename parts into name, before its extension. The
+// appendFilenameParts inserts the -append-filename parts into name, before its extension. The
 // node, version and status describe the local agent.
-func appendParts(ctx context.Context, c *invocation, name, parts string) (string, error) {
+func appendFilenameParts(ctx context.Context, c *invocation, name, parts string) (string, error) {
 	if parts == "" {
 		return name, nil
 	}
@@ -149,7 +149,7 @@ queries. The output lists everything that was preserved or skipped.`,
 				return err
 			}
 			defer f.Close()
-			if _, err := inspect(c.args[0], inspectOptions{}); err != nil {
+			if _, err := inspectSnapshot(c.args[0], inspectOptions{}); err != nil {
 				return fmt.Errorf("restore: %w", err)
 			}
 			notes, err := c.client.Snapshot.RestoreWithReport(ctx, f)

@@ -46,20 +46,20 @@ With -kvdetails, also shows the bytes used by keys and values, by prefix.
 	local: true,
 	options: func(fs *flag.FlagSet) action {
 		var o inspectOptions
-		fs.BoolVar(&o.keys, "kvdetails", false, "show the space used by keys, grouped by prefix")
-		fs.IntVar(&o.depth, "kvdepth", defaultDepth, "with -kvdetails, `number` of path segments to group by")
+		fs.BoolVar(&o.kvDetails, "kvdetails", false, "show the space used by keys, grouped by prefix")
+		fs.IntVar(&o.depth, "kvdepth", defaultKVDepth, "with -kvdetails, `number` of path segments to group by")
 		fs.StringVar(&o.prefix, "kvfilter", "", "with -kvdetails, include only keys with this `prefix`")
 		asJSON := formatFlag(fs)
 		return func(_ context.Context, c *invocation) error {
 			switch {
 			case len(c.args) != 1:
 				return usageError("expected exactly one file name")
-			case !o.keys && (o.depth != defaultDepth || o.prefix != ""):
+			case !o.kvDetails && (o.depth != defaultKVDepth || o.prefix != ""):
 				return usageError("-kvdepth and -kvfilter require -kvdetails")
 			case o.depth < 1:
 				return usageError("-kvdepth must be at least 1")
 			}
-			result, err := inspect(c.args[0], o)
+			result, err := inspectSnapshot(c.args[0], o)
 			switch {
 			case err != nil:
 				return err
@@ -74,13 +74,13 @@ With -kvdetails, also shows the bytes used by keys and values, by prefix.
 
 // inspectOptions controls the breakdown of keys.
 type inspectOptions struct {
-	keys   bool
-	depth  int
-	prefix string
+	kvDetails bool
+	depth     int
+	prefix    string
 }
 
-// defaultDepth is Consul's default for -kvdepth.
-const defaultDepth = 2
+// defaultKVDepth is Consul's default for -kvdepth.
+const defaultKVDepth = 2
 
 // inspection is the result of snapshot inspect. Its JSON field names match Consul's.
 type inspection struct {
@@ -98,7 +98,7 @@ type keyGroup struct {
 	Count int
 }
 
-func inspect(name string, o inspectOptions) (result inspection, err error) {
+func inspectSnapshot(name string, o inspectOptions) (result inspection, err error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return result, err
@@ -113,13 +113,13 @@ func inspect(name string, o inspectOptions) (result inspection, err error) {
 		if conversion != nil {
 			result.Program, result.Notes = "Consul", conversion.Notes
 		}
-		if o.keys {
+		if o.kvDetails {
 			v, err = state.LoadView(saved)
 			return err
 		}
 		return state.CheckState(saved)
 	})
-	if err != nil || !o.keys {
+	if err != nil || !o.kvDetails {
 		return result, err
 	}
 	entries, _ := v.KV.List(o.prefix, nil)

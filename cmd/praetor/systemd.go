@@ -18,20 +18,20 @@ const (
 // systemdTimeout limits how long a notification may block on a full socket.
 const systemdTimeout = time.Second
 
-// systemd is the name of systemd's notification socket, or "" if systemd expects no
+// systemdSocket is the name of systemd's notification socket, or "" if systemd expects no
 // notifications. A name that starts with @ is an abstract socket rather than a file;
 // see unix(7).
-type systemd string
+type systemdSocket string
 
 // findSystemd returns the socket named by $NOTIFY_SOCKET and unsets the variable, so
 // that scripts run by the agent do not use it.
-func findSystemd() systemd {
+func findSystemd() systemdSocket {
 	defer os.Unsetenv("NOTIFY_SOCKET")
-	return systemd(os.Getenv("NOTIFY_SOCKET"))
+	return systemdSocket(os.Getenv("NOTIFY_SOCKET"))
 }
 
 // notify sends lines to systemd as one message.
-func (s systemd) notify(log *slog.Logger, lines ...string) {
+func (s systemdSocket) notify(log *slog.Logger, lines ...string) {
 	if s == "" {
 		return
 	}

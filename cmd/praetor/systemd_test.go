@@ -36,7 +36,7 @@ func fakeSystemd(t *testing.T, name string) func() string {
 func TestSystemdNotifyOnFileAndAbstractSockets(t *testing.T) {
 	for _, name := range []string{filepath.Join(t.TempDir(), "notify"), fmt.Sprint("@praetor-test-", os.Getpid())} {
 		receive := fakeSystemd(t, name)
-		systemd(name).notify(slog.New(slog.DiscardHandler), "A=1", "B=2")
+		systemdSocket(name).notify(slog.New(slog.DiscardHandler), "A=1", "B=2")
 		if got := receive(); got != "A=1\nB=2" {
 			t.Errorf("%s: received %q", name, got)
 		}
@@ -51,13 +51,13 @@ func TestAgentReportsStateToSystemd(t *testing.T) {
 	name := fmt.Sprint("@praetor-agent-", os.Getpid())
 	receive := fakeSystemd(t, name)
 	ip := reserveAddrs(t, 1)[0]
-	p := startProcess(t, &process{t: t, ip: ip, prefix: []string{"env", "NOTIFY_SOCKET=" + name},
+	p := startProcess(t, &agentProcess{t: t, ip: ip, wrapper: []string{"env", "NOTIFY_SOCKET=" + name},
 		args: []string{"-server", "-bootstrap-expect=3", "-data-dir=" + t.TempDir(), "-bind=" + ip, "-client=" + ip}})
 	if got := receive(); got != "READY=1" {
 		t.Fatalf("received %q, want READY=1", got)
 	}
-	if a, err := p.do("GET", "/v1/agent/self", ""); err != nil || a.status != 200 {
-		t.Errorf("the agent reported readiness but does not respond: %v, %v", a, err)
+	if resp, err := p.do("GET", "/v1/agent/self", ""); err != nil || resp.status != 200 {
+		t.Errorf("the agent reported readiness but does not respond: %v, %v", resp, err)
 	}
 	p.signal(syscall.SIGHUP)
 	if got := receive(); !strings.HasPrefix(got, "RELOADING=1\nMONOTONIC_USEC=") {

@@ -32,16 +32,16 @@ func openTerminal(t testing.TB) (user, program *os.File) {
 }
 
 // testLockTerminalInput checks that lock passes terminal input to its command.
-func testLockTerminalInput(t *testing.T, p *process) {
+func testLockTerminalInput(t *testing.T, p *agentProcess) {
 	user, in := openTerminal(t)
-	r := newBackgroundCmd(t, "lock", "-http-addr="+p.ip+":8500", "-pass-stdin", "typed", "read word; echo got $word")
-	r.cmd.Stdin = in
-	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	r.start(t)
+	lockCmd := newBackgroundCmd(t, "lock", "-http-addr="+p.ip+":8500", "-pass-stdin", "typed", "read word; echo got $word")
+	lockCmd.cmd.Stdin = in
+	lockCmd.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	lockCmd.start(t)
 	if _, err := user.WriteString("hello\n"); err != nil {
 		t.Fatal(err)
 	}
-	if code := r.wait(t); code != 0 || r.out.String() != "got hello\n" {
-		t.Errorf("exit %d: %s", code, &r.out)
+	if code := lockCmd.wait(t); code != 0 || lockCmd.out.String() != "got hello\n" {
+		t.Errorf("exit %d: %s", code, &lockCmd.out)
 	}
 }

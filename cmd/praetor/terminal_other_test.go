@@ -4,4 +4,4 @@ package main
 
 import "testing"
 
-func testLockTerminalInput(t *testing.T, _ *process) { t.Skip("requires a Linux pseudoterminal") }
+func testLockTerminalInput(t *testing.T, _ *agentProcess) { t.Skip("requires a Linux pseudoterminal") }

@@ -15,46 +15,46 @@ import (
 
 // startDatacenter starts three servers. Only the first is configured to join the WAN
 // address wan.
-func startDatacenter(t *testing.T, name, wan string) []*process {
+func startDatacenter(t *testing.T, name, wanJoinAddr string) []*agentProcess {
 	t.Helper()
 	ips := reserveAddrs(t, 3)
-	ps := make([]*process, len(ips))
+	ps := make([]*agentProcess, len(ips))
 	for i, ip := range ips {
 		args := []string{"-server", "-bootstrap-expect=3", "-dc=" + name, fmt.Sprintf("-node=s%d", i+1),
 			"-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + ips[0], "-retry-join=" + ips[1]}
 		if !electionsExpected(t) {
 			args = append(args, slowElections)
 		}
-		if i == 0 && wan != "" {
-			args = append(args, "-retry-join-wan="+wan)
+		if i == 0 && wanJoinAddr != "" {
+			args = append(args, "-retry-join-wan="+wanJoinAddr)
 		}
-		ps[i] = start(t, ip, args...)
+		ps[i] = startAgent(t, ip, args...)
 	}
 	return ps
 }
 
 // federation is three datacenters of three servers each, plus a client in the first.
 type federation struct {
-	dc1, dc2, dc3 []*process
-	client        *process
+	dc1, dc2, dc3 []*agentProcess
+	client        *agentProcess
 }
 
 // TestThreeDatacenters runs nine servers and a client. The only WAN configuration is
 // one address of the first datacenter in each of the other two.
 func TestThreeDatacenters(t *testing.T) {
 	t.Parallel()
-	w := federation{dc1: startDatacenter(t, "dc1", "")}
-	w.dc2, w.dc3 = startDatacenter(t, "dc2", w.dc1[0].ip), startDatacenter(t, "dc3", w.dc1[0].ip)
+	f := federation{dc1: startDatacenter(t, "dc1", "")}
+	f.dc2, f.dc3 = startDatacenter(t, "dc2", f.dc1[0].ip), startDatacenter(t, "dc3", f.dc1[0].ip)
 	ip := reserveAddrs(t, 1)[0]
-	w.client = start(t, ip, "-node=web1", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+w.dc1[1].ip)
-	all := slices.Concat(w.dc1, w.dc2, w.dc3)
-	for _, p := range append(all, w.client) {
-		p.ready()
+	f.client = startAgent(t, ip, "-node=web1", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+f.dc1[1].ip)
+	all := slices.Concat(f.dc1, f.dc2, f.dc3)
+	for _, p := range append(all, f.client) {
+		p.awaitReady()
 	}
 	for _, p := range all {
 		eventually(t, func() string {
 			alive := 0
-			for _, m := range get[[]struct{ Status int }](p, "/v1/agent/members?wan=1") {
+			for _, m := range getJSON[[]struct{ Status int }](p, "/v1/agent/members?wan=1") {
 				if m.Status == 1 {
 					alive++
 				}
@@ -66,14 +66,14 @@ func TestThreeDatacenters(t *testing.T) {
 		})
 	}
 
-	t.Run("names", w.testNames)
-	t.Run("keys", w.testKeys)
-	t.Run("blocking query", w.testBlockingQuery)
-	t.Run("sessions and events", w.testSessionsAndEvents)
-	t.Run("commands", w.testCommands)
-	t.Run("services and failover", w.testFailover)
-	t.Run("a remote server fails", w.testServerFailure)
-	t.Run("a datacenter fails", w.testDatacenterFailure)
+	t.Run("names", f.testDatacenterList)
+	t.Run("keys", f.testKeys)
+	t.Run("blocking query", f.testBlockingQuery)
+	t.Run("sessions and events", f.testSessionsAndEvents)
+	t.Run("commands", f.testCommands)
+	t.Run("services and failover", f.testFailover)
+	t.Run("a remote server fails", f.testServerFailure)
+	t.Run("a datacenter fails", f.testDatacenterFailure)
 }
 
 // webRegistration returns a catalog registration for an instance of the service web.
@@ -81,93 +81,93 @@ func webRegistration(ip string) string {
 	return fmt.Sprintf(`{"Node": "web", "Address": %q, "Service": {"Service": "web", "Port": 80}}`, ip)
 }
 
-// testNames checks the list of datacenters.
-func (w federation) testNames(t *testing.T) {
-	for _, p := range []*process{w.client, w.dc2[0], w.dc3[2]} {
-		localDC := get[struct{ Config struct{ Datacenter string } }](p, "/v1/agent/self").Config.Datacenter
+// testDatacenterList checks the list of datacenters.
+func (f federation) testDatacenterList(t *testing.T) {
+	for _, p := range []*agentProcess{f.client, f.dc2[0], f.dc3[2]} {
+		localDC := getJSON[struct{ Config struct{ Datacenter string } }](p, "/v1/agent/self").Config.Datacenter
 		eventually(t, func() string {
-			names := get[[]string](p, "/v1/catalog/datacenters")
+			names := getJSON[[]string](p, "/v1/catalog/datacenters")
 			if len(names) != 3 || names[0] != localDC {
 				return fmt.Sprintf("%s is in %s and lists %v", p.ip, localDC, names)
 			}
 			return ""
 		})
 	}
-	a, err := w.client.do("GET", "/v1/kv/a?dc=dc9", "")
-	if err != nil || a.status != 500 || !strings.HasPrefix(a.body, "No path to datacenter") || !strings.Contains(a.body, "dc3") {
-		t.Errorf("an unknown datacenter: %v %d %q", err, a.status, a.body)
+	resp, err := f.client.do("GET", "/v1/kv/a?dc=dc9", "")
+	if err != nil || resp.status != 500 || !strings.HasPrefix(resp.body, "No path to datacenter") || !strings.Contains(resp.body, "dc3") {
+		t.Errorf("an unknown datacenter: %v %d %q", err, resp.status, resp.body)
 	}
 }
 
 // testKeys reads and writes keys in other datacenters.
-func (w federation) testKeys(t *testing.T) {
-	w.client.mustDo(200, "PUT", "/v1/kv/where?dc=dc2", "here")
-	if a := w.dc2[1].mustDo(200, "GET", "/v1/kv/where?raw", ""); a.body != "here" {
-		t.Errorf("dc2 has %q", a.body)
+func (f federation) testKeys(t *testing.T) {
+	f.client.mustDo(200, "PUT", "/v1/kv/where?dc=dc2", "here")
+	if resp := f.dc2[1].mustDo(200, "GET", "/v1/kv/where?raw", ""); resp.body != "here" {
+		t.Errorf("dc2 has %q", resp.body)
 	}
-	if a := w.dc3[0].mustDo(200, "GET", "/v1/kv/where?raw&dc=dc2", ""); a.body != "here" {
-		t.Errorf("dc3 reads %q in dc2", a.body)
+	if resp := f.dc3[0].mustDo(200, "GET", "/v1/kv/where?raw&dc=dc2", ""); resp.body != "here" {
+		t.Errorf("dc3 reads %q in dc2", resp.body)
 	}
-	w.client.mustDo(404, "GET", "/v1/kv/where", "")
-	w.client.mustDo(200, "PUT", "/v1/txn?dc=dc3", `[{"KV": {"Verb": "set", "Key": "both", "Value": "eA=="}}]`)
-	w.dc3[0].mustDo(200, "GET", "/v1/kv/both", "")
+	f.client.mustDo(404, "GET", "/v1/kv/where", "")
+	f.client.mustDo(200, "PUT", "/v1/txn?dc=dc3", `[{"KV": {"Verb": "set", "Key": "both", "Value": "eA=="}}]`)
+	f.dc3[0].mustDo(200, "GET", "/v1/kv/both", "")
 	big := strings.Repeat("x", 300<<10)
-	w.client.mustDo(200, "PUT", "/v1/kv/big?dc=dc3", big)
-	if a := w.client.mustDo(200, "GET", "/v1/kv/big?raw&dc=dc3", ""); a.body != big {
-		t.Errorf("wrote %d bytes, but read %d", len(big), len(a.body))
+	f.client.mustDo(200, "PUT", "/v1/kv/big?dc=dc3", big)
+	if resp := f.client.mustDo(200, "GET", "/v1/kv/big?raw&dc=dc3", ""); resp.body != big {
+		t.Errorf("wrote %d bytes, but read %d", len(big), len(resp.body))
 	}
 }
 
 // testBlockingQuery waits for a change in another datacenter.
-func (w federation) testBlockingQuery(t *testing.T) {
-	index := w.client.mustDo(200, "GET", "/v1/kv/where?dc=dc2", "").header.Get("X-Consul-Index")
+func (f federation) testBlockingQuery(t *testing.T) {
+	index := f.client.mustDo(200, "GET", "/v1/kv/where?dc=dc2", "").header.Get("X-Consul-Index")
 	result := make(chan response, 1)
 	go func() {
-		a, _ := w.client.do("GET", "/v1/kv/where?raw&dc=dc2&wait=5m&index="+index, "")
-		result <- a
+		resp, _ := f.client.do("GET", "/v1/kv/where?raw&dc=dc2&wait=5m&index="+index, "")
+		result <- resp
 	}()
-	w.dc2[0].mustDo(200, "PUT", "/v1/kv/where", "there")
-	if a := <-result; a.body != "there" {
-		t.Errorf("the query from dc1 returned %d %q", a.status, a.body)
+	f.dc2[0].mustDo(200, "PUT", "/v1/kv/where", "there")
+	if resp := <-result; resp.body != "there" {
+		t.Errorf("the query from dc1 returned %d %q", resp.status, resp.body)
 	}
 }
 
 // testSessionsAndEvents acquires a lock and fires an event in another datacenter.
-func (w federation) testSessionsAndEvents(t *testing.T) {
-	session := createObject(t, w.client, "/v1/session/create?dc=dc2", `{"TTL": "1h"}`)
-	if a := w.client.mustDo(200, "PUT", "/v1/kv/lock?dc=dc2&acquire="+session, "me"); a.body != "true" {
-		t.Errorf("the lock in dc2: %s", a.body)
+func (f federation) testSessionsAndEvents(t *testing.T) {
+	session := createObject(t, f.client, "/v1/session/create?dc=dc2", `{"TTL": "1h"}`)
+	if resp := f.client.mustDo(200, "PUT", "/v1/kv/lock?dc=dc2&acquire="+session, "me"); resp.body != "true" {
+		t.Errorf("the lock in dc2: %s", resp.body)
 	}
-	w.client.mustDo(200, "PUT", "/v1/session/destroy/"+session+"?dc=dc2", "")
-	w.client.mustDo(200, "PUT", "/v1/event/fire/deploy?dc=dc2", "v2")
+	f.client.mustDo(200, "PUT", "/v1/session/destroy/"+session+"?dc=dc2", "")
+	f.client.mustDo(200, "PUT", "/v1/event/fire/deploy?dc=dc2", "v2")
 	eventually(t, func() string {
-		if a := w.dc2[2].mustDo(200, "GET", "/v1/event/list", ""); !strings.Contains(a.body, `"deploy"`) {
-			return "the event has not reached dc2: " + a.body
+		if resp := f.dc2[2].mustDo(200, "GET", "/v1/event/list", ""); !strings.Contains(resp.body, `"deploy"`) {
+			return "the event has not reached dc2: " + resp.body
 		}
 		return ""
 	})
-	if a := w.dc1[0].mustDo(200, "GET", "/v1/event/list", ""); strings.Contains(a.body, `"deploy"`) {
+	if resp := f.dc1[0].mustDo(200, "GET", "/v1/event/list", ""); strings.Contains(resp.body, `"deploy"`) {
 		t.Error("an event for dc2 was delivered in dc1")
 	}
 }
 
 // testCommands runs commands against other datacenters.
-func (w federation) testCommands(t *testing.T) {
-	addrFlag := "-http-addr=" + w.client.ip + ":8500"
+func (f federation) testCommands(t *testing.T) {
+	addrFlag := "-http-addr=" + f.client.ip + ":8500"
 	file := filepath.Join(t.TempDir(), "dc2.snap")
 	for _, c := range []struct {
 		args []string
 		want string
 	}{
 		{[]string{"kv", "get", addrFlag, "-datacenter=dc2", "where"}, "there"},
-		{[]string{"catalog", "nodes", addrFlag, "-datacenter=dc3"}, w.dc3[2].ip},
+		{[]string{"catalog", "nodes", addrFlag, "-datacenter=dc3"}, f.dc3[2].ip},
 		{[]string{"catalog", "datacenters", addrFlag}, "dc3"},
 		{[]string{"lock", addrFlag, "-datacenter=dc2", "jobs/backup", "echo held"}, "held"},
-		{[]string{"operator", "raft", "list-peers", addrFlag, "-datacenter=dc2"}, w.dc2[0].ip + ":8300"},
+		{[]string{"operator", "raft", "list-peers", addrFlag, "-datacenter=dc2"}, f.dc2[0].ip + ":8300"},
 		{[]string{"snapshot", "save", addrFlag, "-datacenter=dc2", file}, "Saved"},
-		{[]string{"members", "-wan", "-http-addr=" + w.dc1[0].ip + ":8500"}, "s3.dc3"},
+		{[]string{"members", "-wan", "-http-addr=" + f.dc1[0].ip + ":8500"}, "s3.dc3"},
 	} {
-		if out, stderr, code := cli(t, c.args...); code != 0 || !strings.Contains(out, c.want) {
+		if out, stderr, code := runCLI(t, c.args...); code != 0 || !strings.Contains(out, c.want) {
 			t.Errorf("praetor %s: exit code %d, want %q in\n%s%s", strings.Join(c.args, " "), code, c.want, out, stderr)
 		}
 	}
@@ -178,11 +178,11 @@ func (w federation) testCommands(t *testing.T) {
 
 // testFailover looks up services in other datacenters, including by failover when there
 // is no local instance.
-func (w federation) testFailover(t *testing.T) {
-	w.client.mustDo(200, "PUT", "/v1/catalog/register", webRegistration("10.0.0.1"))
-	w.client.mustDo(200, "PUT", "/v1/catalog/register?dc=dc2", webRegistration("10.0.0.2"))
-	createObject(t, w.client, "/v1/query", `{"Name": "web-anywhere", "Service": {"Service": "web", "Failover": {"Datacenters": ["dc9", "dc3", "dc2"]}}}`)
-	createObject(t, w.client, "/v1/query", `{"Name": "web-near", "Service": {"Service": "web", "Failover": {"NearestN": 2}}}`)
+func (f federation) testFailover(t *testing.T) {
+	f.client.mustDo(200, "PUT", "/v1/catalog/register", webRegistration("10.0.0.1"))
+	f.client.mustDo(200, "PUT", "/v1/catalog/register?dc=dc2", webRegistration("10.0.0.2"))
+	createObject(t, f.client, "/v1/query", `{"Name": "web-anywhere", "Service": {"Service": "web", "Failover": {"Datacenters": ["dc9", "dc3", "dc2"]}}}`)
+	createObject(t, f.client, "/v1/query", `{"Name": "web-near", "Service": {"Service": "web", "Failover": {"NearestN": 2}}}`)
 	for _, q := range []struct{ name, want string }{
 		{"web.service.consul", "10.0.0.1"},
 		{"web.service.dc2.consul", "10.0.0.2"},
@@ -191,85 +191,85 @@ func (w federation) testFailover(t *testing.T) {
 		{"web-anywhere.query.consul", "10.0.0.1"},
 		{"web-anywhere.query.dc1.consul", "10.0.0.1"},
 	} {
-		awaitDNS(t, w.client, q.name, q.want)
+		awaitDNS(t, f.client, q.name, q.want)
 	}
-	if r := w.client.dig("web.service.dc9.consul", dns.TypeA); r.Rcode != dns.RcodeNameError {
+	if r := f.client.dig("web.service.dc9.consul", dns.TypeA); r.Rcode != dns.RcodeNameError {
 		t.Errorf("a name in an unknown datacenter: %v", r)
 	}
-	w.client.mustDo(200, "PUT", "/v1/catalog/deregister", `{"Node": "web"}`)
-	awaitDNS(t, w.client, "web-anywhere.query.consul", "10.0.0.2")
-	awaitDNS(t, w.client, "web-near.query.consul", "10.0.0.2")
+	f.client.mustDo(200, "PUT", "/v1/catalog/deregister", `{"Node": "web"}`)
+	awaitDNS(t, f.client, "web-anywhere.query.consul", "10.0.0.2")
+	awaitDNS(t, f.client, "web-near.query.consul", "10.0.0.2")
 	type queryResult struct {
 		Datacenter string
 		Failovers  int
 		Nodes      []struct{ Node struct{ Address string } }
 	}
-	got := get[queryResult](w.client, "/v1/query/web-anywhere/execute")
+	got := getJSON[queryResult](f.client, "/v1/query/web-anywhere/execute")
 	if got.Datacenter != "dc2" || got.Failovers != 2 || len(got.Nodes) != 1 || got.Nodes[0].Node.Address != "10.0.0.2" {
 		t.Errorf("unexpected failover result %+v", got)
 	}
 }
 
 // testServerFailure kills each remote server that the client depends on, in turn.
-func (w federation) testServerFailure(t *testing.T) {
+func (f federation) testServerFailure(t *testing.T) {
 	expectElections(t, "kills the leader of dc2")
 	// These include the server that receives the client's requests and the leader that
 	// handles them, which may be the same server.
-	for _, p := range []*process{awaitLeader(t, w.dc2), w.dc2[0], w.dc2[1]} {
+	for _, p := range []*agentProcess{awaitLeader(t, f.dc2), f.dc2[0], f.dc2[1]} {
 		p.kill()
 		eventually(t, func() string {
-			if a, err := w.client.do("GET", "/v1/kv/where?raw&dc=dc2", ""); err != nil || a.body != "there" {
-				return fmt.Sprintf("without %s: %v %d %s", p.ip, err, a.status, a.body)
+			if resp, err := f.client.do("GET", "/v1/kv/where?raw&dc=dc2", ""); err != nil || resp.body != "there" {
+				return fmt.Sprintf("without %s: %v %d %s", p.ip, err, resp.status, resp.body)
 			}
 			return ""
 		})
 		p.run()
-		p.ready()
+		p.awaitReady()
 	}
 }
 
 // testDatacenterFailure kills every server in a datacenter and restarts them.
-func (w federation) testDatacenterFailure(t *testing.T) {
+func (f federation) testDatacenterFailure(t *testing.T) {
 	expectElections(t, "restarts every server of dc2")
-	for _, p := range w.dc2 {
+	for _, p := range f.dc2 {
 		p.kill()
 	}
-	a, err := w.client.do("GET", "/v1/kv/where?dc=dc2", "")
-	if err != nil || a.status != 500 {
-		t.Errorf("read from the failed datacenter: %v %d %s", err, a.status, a.body)
+	resp, err := f.client.do("GET", "/v1/kv/where?dc=dc2", "")
+	if err != nil || resp.status != 500 {
+		t.Errorf("read from the failed datacenter: %v %d %s", err, resp.status, resp.body)
 	}
-	t.Logf("error message: %s", a.body)
-	w.client.mustDo(200, "PUT", "/v1/kv/local", "goes on")
-	w.client.mustDo(200, "PUT", "/v1/kv/next?dc=dc3", "goes on")
-	w.client.mustDo(200, "PUT", "/v1/catalog/register?dc=dc3", webRegistration("10.0.0.3"))
-	awaitDNS(t, w.client, "web-near.query.consul", "10.0.0.3")
-	for _, p := range w.dc2 {
+	t.Logf("error message: %s", resp.body)
+	f.client.mustDo(200, "PUT", "/v1/kv/local", "goes on")
+	f.client.mustDo(200, "PUT", "/v1/kv/next?dc=dc3", "goes on")
+	f.client.mustDo(200, "PUT", "/v1/catalog/register?dc=dc3", webRegistration("10.0.0.3"))
+	awaitDNS(t, f.client, "web-near.query.consul", "10.0.0.3")
+	for _, p := range f.dc2 {
 		p.run()
 	}
 	eventually(t, func() string {
-		if a, err := w.client.do("GET", "/v1/kv/where?raw&dc=dc2", ""); err != nil || a.body != "there" {
-			return fmt.Sprintf("read after dc2 restarted: %v %d %s", err, a.status, a.body)
+		if resp, err := f.client.do("GET", "/v1/kv/where?raw&dc=dc2", ""); err != nil || resp.body != "there" {
+			return fmt.Sprintf("read after dc2 restarted: %v %d %s", err, resp.status, resp.body)
 		}
 		return ""
 	})
 }
 
 // createObject creates a session or a prepared query and returns its ID.
-func createObject(t *testing.T, p *process, path, body string) string {
+func createObject(t *testing.T, p *agentProcess, path, body string) string {
 	t.Helper()
 	method := "PUT"
 	if u, _ := url.Parse(path); u.Path == "/v1/query" {
 		method = "POST"
 	}
 	var created struct{ ID string }
-	if a := p.mustDo(200, method, path, body); json.Unmarshal([]byte(a.body), &created) != nil || created.ID == "" {
-		t.Fatalf("%s %s: no ID in %s", method, path, a.body)
+	if resp := p.mustDo(200, method, path, body); json.Unmarshal([]byte(resp.body), &created) != nil || created.ID == "" {
+		t.Fatalf("%s %s: no ID in %s", method, path, resp.body)
 	}
 	return created.ID
 }
 
 // awaitDNS waits until name resolves to exactly the address want.
-func awaitDNS(t *testing.T, p *process, name, want string) {
+func awaitDNS(t *testing.T, p *agentProcess, name, want string) {
 	t.Helper()
 	eventually(t, func() string {
 		r := p.dig(name, dns.TypeA)

@@ -96,7 +96,7 @@ type certOptions struct {
 
 const maxCertDays = 36500
 
-var hostName = regexp.MustCompile(`^[\w-]{1,63}(\.[\w-]{1,63})*$`)
+var hostNamePattern = regexp.MustCompile(`^[\w-]{1,63}(\.[\w-]{1,63})*$`)
 
 func (o *certOptions) register(fs *flag.FlagSet, days int) {
 	fs.IntVar(&o.days, "days", days, "number of `days` the certificate is valid")
@@ -106,7 +106,7 @@ func (o *certOptions) register(fs *flag.FlagSet, days int) {
 func (o *certOptions) addName(s string) error {
 	switch s = strings.TrimSpace(s); {
 	case s == "": // scripts may pass unset variables
-	case !hostName.MatchString(strings.TrimPrefix(s, "*.")):
+	case !hostNamePattern.MatchString(strings.TrimPrefix(s, "*.")):
 		return errors.New("expected one DNS name")
 	default:
 		o.DNS = append(o.DNS, s)
@@ -132,7 +132,7 @@ func (o *certOptions) finish(c *invocation) error {
 		return usageError(fmt.Sprintf("%q is not an option", c.args[0]))
 	case o.days < 1 || o.days > maxCertDays:
 		return usageError(fmt.Sprintf("-days must be from 1 to %d", maxCertDays))
-	case !hostName.MatchString(o.domain):
+	case !hostNamePattern.MatchString(o.domain):
 		return usageError(fmt.Sprintf("-domain %q is not a valid DNS name", o.domain))
 	}
 	return nil
@@ -152,7 +152,7 @@ func (o *certOptions) createCA(c *invocation, constrained bool) error {
 	if err != nil {
 		return err
 	}
-	return savePair(c.stdout, o.domain+"-agent-ca", ca)
+	return saveKeyPair(c.stdout, o.domain+"-agent-ca", ca)
 }
 
 func (o *certOptions) createCert(c *invocation, role string) error {
@@ -170,7 +170,7 @@ func (o *certOptions) createCert(c *invocation, role string) error {
 	}
 	if role == "server" {
 		fmt.Fprintln(c.stdout, "==> WARNING: anyone with this key can act as a server and read all data, including ACL tokens.")
-	} else if i := slices.IndexFunc(o.DNS, o.coversServer); i >= 0 {
+	} else if i := slices.IndexFunc(o.DNS, o.matchesServerName); i >= 0 {
 		fmt.Fprintf(c.stderr, "Warning: the name %s makes this a server certificate: anyone with its key can act as a server and read all data, including ACL tokens\n", o.DNS[i])
 	}
 	if ca.Leaf.NotAfter.Before(cert.Leaf.NotAfter) {
@@ -178,14 +178,14 @@ func (o *certOptions) createCert(c *invocation, role string) error {
 	}
 	fmt.Fprintf(c.stdout, "==> Using %s and %s\n", caFile, keyFile)
 	for n := 0; ; n++ {
-		if err := savePair(c.stdout, fmt.Sprintf("%s-%s-%s-%d", o.dc, role, o.domain, n), cert); !errors.Is(err, os.ErrExist) {
+		if err := saveKeyPair(c.stdout, fmt.Sprintf("%s-%s-%s-%d", o.dc, role, o.domain, n), cert); !errors.Is(err, os.ErrExist) {
 			return err
 		}
 	}
 }
 
-// coversServer reports whether name matches the server name of any datacenter.
-func (o *certOptions) coversServer(name string) bool {
+// matchesServerName reports whether name matches the server name of any datacenter.
+func (o *certOptions) matchesServerName(name string) bool {
 	first, rest, _ := strings.Cut(strings.ToLower(name), ".")
 	return (first == "server" || first == "*") && strings.HasSuffix(rest, "."+o.domain)
 }
@@ -194,7 +194,7 @@ func (o *certOptions) coversServer(name string) bool {
 func (o *certOptions) addDefaultNames(role string) error {
 	o.Name = role + "." + o.dc + "." + o.domain
 	switch {
-	case !hostName.MatchString(o.dc):
+	case !hostNamePattern.MatchString(o.dc):
 		return usageError(fmt.Sprintf("-dc %q is not a valid datacenter name", o.dc))
 	case o.node == "":
 	case role != "server":
@@ -209,9 +209,9 @@ func (o *certOptions) addDefaultNames(role string) error {
 	return nil
 }
 
-// savePair writes both STEM.pem and STEM-key.pem, or neither. It never overwrites a
+// saveKeyPair writes both STEM.pem and STEM-key.pem, or neither. It never overwrites a
 // file.
-func savePair(out io.Writer, stem string, pair *tls.Certificate) error {
+func saveKeyPair(out io.Writer, stem string, pair *tls.Certificate) error {
 	cert, key, err := pki.Encode(pair)
 	if err != nil {
 		return err

@@ -23,8 +23,8 @@ type workDir struct {
 	env []string
 }
 
-// newCA returns a workDir that contains a CA and one certificate of each kind.
-func newCA(t *testing.T) *workDir {
+// newCADir returns a workDir that contains a CA and one certificate of each kind.
+func newCADir(t *testing.T) *workDir {
 	d := &workDir{t: t, dir: t.TempDir()}
 	for _, line := range []string{"ca create", "cert create -server", "cert create -client", "cert create -cli"} {
 		d.expect(0, "Saved", "tls "+line)
@@ -80,7 +80,7 @@ func (d *workDir) certConfig(stem string) string {
 }
 
 // awaitLog waits until the agent's log contains text.
-func (p *process) awaitLog(text string) {
+func (p *agentProcess) awaitLog(text string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		if !strings.Contains(p.out.String(), text) {
@@ -91,11 +91,11 @@ func (p *process) awaitLog(text string) {
 }
 
 // awaitWrite waits until a write through the agent succeeds.
-func (p *process) awaitWrite(path string) {
+func (p *agentProcess) awaitWrite(path string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
-		if a, err := p.do("PUT", path, "x"); err != nil || a.status != 200 {
-			return fmt.Sprint(p.ip, " cannot write: ", err, a.body)
+		if resp, err := p.do("PUT", path, "x"); err != nil || resp.status != 200 {
+			return fmt.Sprint(p.ip, " cannot write: ", err, resp.body)
 		}
 		return ""
 	})
@@ -103,7 +103,7 @@ func (p *process) awaitWrite(path string) {
 
 // awaitPlaintext waits until the server port responds to a plaintext connection or, if
 // want is false, closes it without sending anything.
-func (p *process) awaitPlaintext(want bool) {
+func (p *agentProcess) awaitPlaintext(want bool) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		c, err := net.Dial("tcp", p.ip+":8300")
@@ -122,7 +122,7 @@ func (p *process) awaitPlaintext(want bool) {
 
 func TestTLSCommandsCreateAndCheckCertificates(t *testing.T) {
 	t.Parallel()
-	d := newCA(t)
+	d := newCADir(t)
 	d.expect(0, "dc1-cli-consul-1-key.pem", "tls cert create -cli -dc=DC1 -additional-dnsname=*.example.com -additional-ipaddress=10.0.0.7")
 	d.expect(0, "is valid.", "tls cert check -name=a.example.com -name=10.0.0.7 -key-file=dc1-cli-consul-1-key.pem dc1-cli-consul-1.pem")
 	d.expect(0, "corp-agent-ca.pem", "tls ca create -domain=corp -name-constraint")
@@ -156,9 +156,9 @@ func TestTLSCommandsCreateAndCheckCertificates(t *testing.T) {
 // and its check presents the agent's certificate.
 func TestTLSOnlyAgentServesAndReloads(t *testing.T) {
 	t.Parallel()
-	d, ip := newCA(t), reserveAddrs(t, 1)[0]
+	d, ip := newCADir(t), reserveAddrs(t, 1)[0]
 	url := "https://" + ip + ":8501"
-	p := start(t, ip, "-dev", "-bind="+ip, "-client="+ip, "-http-port=-1", "-https-port=8501",
+	p := startAgent(t, ip, "-dev", "-bind="+ip, "-client="+ip, "-http-port=-1", "-https-port=8501",
 		d.write("tls.hcl", d.certConfig("dc1-server-consul-0")), d.write("rest.hcl",
 			`verify_incoming_https = true`, `enable_agent_tls_for_checks = true`, `server_name = "localhost"`,
 			`watches = [{type = "key", key = "a", args = ["cat"]}]`,
@@ -196,12 +196,12 @@ func TestTLSOnlyAgentServesAndReloads(t *testing.T) {
 }
 
 // This test follows the three steps in the manual, without restarting any agent.
-func TestTLSIsTurnedOnInARunningCluster(t *testing.T) {
+func TestEnableTLSInRunningCluster(t *testing.T) {
 	t.Parallel()
-	d := newCA(t)
+	d := newCADir(t)
 	servers := startThreeServers(t, d.write("server.hcl"))
-	all := append(servers, startClient(t, servers[0].ip, d.write("client.hcl")).ready())
-	plainClient := startClient(t, servers[0].ip, "-node=forgotten").ready()
+	all := append(servers, startClient(t, servers[0].ip, d.write("client.hcl")).awaitReady())
+	plainClient := startClient(t, servers[0].ip, "-node=forgotten").awaitReady()
 	for _, step := range []string{"", "verify_server_hostname = true", "verify_server_hostname = true\nverify_incoming = true"} {
 		plainClient.awaitWrite("/v1/kv/a")
 		d.write("server.hcl", d.certConfig("dc1-server-consul-0"), step)
@@ -227,25 +227,25 @@ func TestTLSIsTurnedOnInARunningCluster(t *testing.T) {
 // framed protocol and HTTP/2.
 func TestTLSBetweenClientsAndDatacenters(t *testing.T) {
 	t.Parallel()
-	d := newCA(t)
+	d := newCADir(t)
 	d.expect(0, "Saved", "tls cert create -server -dc=dc2")
-	const name = "verify_server_hostname = true\n"
-	const server = name + "verify_incoming = true\nauto_encrypt { allow_tls = true }"
+	const verifyHostname = "verify_server_hostname = true\n"
+	const serverSettings = verifyHostname + "verify_incoming = true\nauto_encrypt { allow_tls = true }"
 	for kind, settings := range map[string][3]string{
 		"gossip key":   {},
-		"auto_encrypt": {d.certConfig("dc1-server-consul-0") + server, d.certConfig("dc2-server-consul-0") + server, d.caConfig() + name + "auto_encrypt { tls = true }"},
+		"auto_encrypt": {d.certConfig("dc1-server-consul-0") + serverSettings, d.certConfig("dc2-server-consul-0") + serverSettings, d.caConfig() + verifyHostname + "auto_encrypt { tls = true }"},
 	} {
 		t.Run(kind, func(t *testing.T) {
-			key, ips := "-encrypt="+newKey(t), reserveAddrs(t, 2)
+			key, ips := "-encrypt="+newGossipKey(t), reserveAddrs(t, 2)
 			for i, ip := range ips {
-				start(t, ip, "-dev", key, "-bind="+ip, "-client="+ip, fmt.Sprint("-datacenter=dc", i+1), "-retry-join-wan="+ips[0],
-					d.write(ip+".hcl", settings[i])).ready().awaitPlaintext(false)
+				startAgent(t, ip, "-dev", key, "-bind="+ip, "-client="+ip, fmt.Sprint("-datacenter=dc", i+1), "-retry-join-wan="+ips[0],
+					d.write(ip+".hcl", settings[i])).awaitReady().awaitPlaintext(false)
 			}
 			c := startClient(t, ips[0], key, d.write("client.hcl", settings[2]))
 			c.awaitWrite("/v1/kv/a?dc=dc2")
 			eventually(t, func() string {
-				if a, err := c.do("GET", "/v1/kv/a?dc=dc2&raw&index=1", ""); a.body != "x" {
-					return fmt.Sprint(a, err)
+				if resp, err := c.do("GET", "/v1/kv/a?dc=dc2&raw&index=1", ""); resp.body != "x" {
+					return fmt.Sprint(resp, err)
 				}
 				return ""
 			})

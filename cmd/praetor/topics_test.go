@@ -9,7 +9,7 @@ import (
 
 func TestHelpListsEveryCommandOnce(t *testing.T) {
 	var got []string
-	for _, topic := range topics {
+	for _, topic := range helpTopics {
 		got = append(got, topic.names...)
 	}
 	want := topLevelNames()

@@ -72,7 +72,7 @@ func validate(c *invocation, format string, quiet bool) error {
 		_, err = logPath(cfg.Log.File)
 	}
 	if err == nil {
-		err = redact.Error(agent.Check(cfg, slog.New(redact.Handler(warningList{&warnings}))))
+		err = redact.Error(agent.Check(cfg, slog.New(redact.Handler(warningCollector{&warnings}))))
 	}
 	if !quiet || err != nil {
 		for _, w := range warnings {
@@ -84,7 +84,7 @@ func validate(c *invocation, format string, quiet bool) error {
 	}
 	// An agent would start despite invalid definitions, but would not be able to use
 	// them.
-	if invalid := local.New(0, local.Config{}).Replace(0, cfg.Definitions.Services, cfg.Definitions.Checks); len(invalid) > 0 {
+	if invalid := local.New(0, local.Config{}).ReplaceFileDefinitions(0, cfg.Definitions.Services, cfg.Definitions.Checks); len(invalid) > 0 {
 		return fmt.Errorf("%w; definitions that the agent cannot use: %d", invalid[0], len(invalid))
 	}
 	if !quiet {
@@ -93,14 +93,14 @@ func validate(c *invocation, format string, quiet bool) error {
 	return nil
 }
 
-// warningList is a slog.Handler that collects the warnings of agent.Check as lines.
-type warningList struct{ lines *[]string }
+// warningCollector is a slog.Handler that collects the warnings of agent.Check as lines.
+type warningCollector struct{ lines *[]string }
 
-func (w warningList) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }
-func (w warningList) WithAttrs([]slog.Attr) slog.Handler           { return w }
-func (w warningList) WithGroup(string) slog.Handler                { return w }
+func (w warningCollector) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }
+func (w warningCollector) WithAttrs([]slog.Attr) slog.Handler           { return w }
+func (w warningCollector) WithGroup(string) slog.Handler                { return w }
 
-func (w warningList) Handle(_ context.Context, r slog.Record) error {
+func (w warningCollector) Handle(_ context.Context, r slog.Record) error {
 	line := strings.TrimPrefix(r.Message, "agent: ")
 	for a := range r.Attrs {
 		line += fmt.Sprintf(" %s=%q", a.Key, a.Value)

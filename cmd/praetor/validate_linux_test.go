@@ -21,7 +21,7 @@ func runValidate(t *testing.T, name string) (int, string) {
 	return code, stderr.String()
 }
 
-func TestValidateAgreesWithTheAgent(t *testing.T) {
+func TestValidateEnforcesServiceLimit(t *testing.T) {
 	t.Parallel()
 	testdepth.SkipIfShort(t, "validates 16,000 services")
 	services := make([]string, local.MaxServices+2)
@@ -44,7 +44,7 @@ func TestValidateAgreesWithTheAgent(t *testing.T) {
 }
 
 // Nothing writes to the pipe, so reading it would block forever.
-func TestValidateDoesNotWaitForAPipe(t *testing.T) {
+func TestValidateRejectsNamedPipe(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "pipe.json")
 	if err := syscall.Mkfifo(name, 0o600); err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestValidateDoesNotWaitForAPipe(t *testing.T) {
 	}
 }
 
-func TestFilesMayHaveAByteOrderMark(t *testing.T) {
+func TestValidateAcceptsByteOrderMark(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "windows.json")
 	if err := os.WriteFile(name, []byte("\xef\xbb\xbf{\"service\": {\"name\": \"web\"}}\r\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -11,11 +11,11 @@ import (
 // version is Praetor's release number.
 const version = "0.2.0"
 
-// build is the version that an agent reports to other agents and programs. It starts
+// buildVersion is the version that an agent reports to other agents and programs. It starts
 // with the version of the Consul HTTP API that Praetor implements, because some
 // programs require a minimum: Nomad requires 1.8.0 for jobs with services, and
 // consul-esm requires 1.4.1.
-const build = "1.13.0+praetor." + version
+const buildVersion = "1.13.0+praetor." + version
 
 // releaseOf returns the Praetor release in a member's build tag, or the Consul version
 // if the tag has none.
@@ -27,8 +27,8 @@ func releaseOf(build string) string {
 	return build
 }
 
-// protocol is the version of the protocol between agents.
-const protocol = 1
+// protocolVersion is the version of the protocol between agents.
+const protocolVersion = 1
 
 var versionCommand = command{
 	name:     "version",
@@ -44,14 +44,14 @@ var versionCommand = command{
 			}
 			if *asJSON {
 				return printJSON(c.stdout, versionInfo{
-					Version: build, Release: version, Revision: revision(), RPC: protocolRange{protocol, protocol, protocol},
+					Version: buildVersion, Release: version, Revision: revision(), RPC: protocolRange{protocolVersion, protocolVersion, protocolVersion},
 				})
 			}
 			fmt.Fprintf(c.stdout, "Praetor v%s\n", version)
 			if r := revision(); r != "" {
 				fmt.Fprintf(c.stdout, "Revision %s\n", r)
 			}
-			fmt.Fprintf(c.stdout, "Protocol %d\n", protocol)
+			fmt.Fprintf(c.stdout, "Protocol %d\n", protocolVersion)
 			return nil
 		}
 	},

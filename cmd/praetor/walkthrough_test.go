@@ -36,22 +36,22 @@ var walkthroughConfig = map[string]string{
 }
 
 // startWalkthrough starts the walkthrough's server and client.
-func startWalkthrough(t *testing.T, extraArgs ...string) (server, client *process, dir string) {
+func startWalkthrough(t *testing.T, extraArgs ...string) (server, client *agentProcess, dir string) {
 	t.Helper()
 	ips := reserveAddrs(t, 2)
 	dir = configDirWith(t, walkthroughConfig)
-	server = start(t, ips[0], "-server", "-bootstrap", "-client="+ips[0], "-dc=local", "-node=con", "-data-dir="+t.TempDir(), "-bind="+ips[0]).ready()
-	client = start(t, ips[1], append([]string{"-dc=local", "-node=consul2", "-data-dir=" + t.TempDir(), "-bind=" + ips[1], "-client=" + ips[1],
-		"-join=" + ips[0], "-config-dir=" + dir}, extraArgs...)...).ready()
+	server = startAgent(t, ips[0], "-server", "-bootstrap", "-client="+ips[0], "-dc=local", "-node=con", "-data-dir="+t.TempDir(), "-bind="+ips[0]).awaitReady()
+	client = startAgent(t, ips[1], append([]string{"-dc=local", "-node=consul2", "-data-dir=" + t.TempDir(), "-bind=" + ips[1], "-client=" + ips[1],
+		"-join=" + ips[0], "-config-dir=" + dir}, extraArgs...)...).awaitReady()
 	return server, client, dir
 }
 
 func TestWalkthroughMembersAndNodes(t *testing.T) {
 	t.Parallel()
 	server, client, _ := startWalkthrough(t)
-	for _, p := range []*process{server, client} {
+	for _, p := range []*agentProcess{server, client} {
 		eventually(t, func() string {
-			nodes := get[[]struct{ Node, Address string }](p, "/v1/catalog/nodes")
+			nodes := getJSON[[]struct{ Node, Address string }](p, "/v1/catalog/nodes")
 			if len(nodes) != 2 || nodes[0].Node != "con" || nodes[0].Address != server.ip || nodes[1].Node != "consul2" || nodes[1].Address != client.ip {
 				return fmt.Sprintf("want both nodes with their addresses, got %v", nodes)
 			}
@@ -59,14 +59,14 @@ func TestWalkthroughMembersAndNodes(t *testing.T) {
 		})
 	}
 	for _, flag := range []string{"-http-addr=" + server.ip + ":8500", "-rpc-addr=" + server.ip + ":8400", "--http-addr=" + client.ip + ":8500"} {
-		out, stderr, code := cli(t, "members", flag)
+		out, stderr, code := runCLI(t, "members", flag)
 		if code != 0 || !strings.Contains(out, "consul2") || !strings.Contains(out, server.ip+":8301") || strings.Count(out, "alive") != 2 {
 			t.Errorf("praetor members %s: exit %d\n%s%s", flag, code, out, stderr)
 		}
 	}
 }
 
-func TestWalkthroughDNSOfNodes(t *testing.T) {
+func TestWalkthroughNodeDNS(t *testing.T) {
 	t.Parallel()
 	server, _, _ := startWalkthrough(t)
 	for _, name := range []string{"con.node.local.consul", "con.node.consul", "CON.Node.Consul"} {
@@ -99,47 +99,47 @@ func TestWalkthroughKeyValue(t *testing.T) {
 	t.Parallel()
 	server, client, _ := startWalkthrough(t)
 	const path = "/v1/kv/namespaces/keyname"
-	if a := server.mustDo(404, "GET", path, ""); a.body != "" || a.header.Get("X-Consul-Index") == "" {
-		t.Errorf("missing key: want an empty body and an index, got %q %v", a.body, a.header)
+	if resp := server.mustDo(404, "GET", path, ""); resp.body != "" || resp.header.Get("X-Consul-Index") == "" {
+		t.Errorf("missing key: want an empty body and an index, got %q %v", resp.body, resp.header)
 	}
-	if a := server.mustDo(200, "PUT", path, "first object"); strings.TrimSpace(a.body) != "true" {
-		t.Errorf("put: %s", a.body)
+	if resp := server.mustDo(200, "PUT", path, "first object"); strings.TrimSpace(resp.body) != "true" {
+		t.Errorf("put: %s", resp.body)
 	}
-	if a := server.mustDo(200, "PUT", path+"?cas=97", "first object"); strings.TrimSpace(a.body) != "false" {
-		t.Errorf("put with a wrong cas: %s", a.body)
+	if resp := server.mustDo(200, "PUT", path+"?cas=97", "first object"); strings.TrimSpace(resp.body) != "false" {
+		t.Errorf("put with a wrong cas: %s", resp.body)
 	}
-	for _, p := range []*process{server, client} {
+	for _, p := range []*agentProcess{server, client} {
 		for _, q := range []string{path, "/v1/kv/namespaces/?recurse"} {
-			got := get[[]kvEntry](p, q)
+			got := getJSON[[]kvEntry](p, q)
 			if len(got) != 1 || got[0].Key != "namespaces/keyname" || string(got[0].Value) != "first object" || got[0].ModifyIndex == 0 {
 				t.Errorf("GET %s at %s: %+v", q, p.ip, got)
 			}
 		}
 	}
-	modify := get[[]kvEntry](server, path)[0].ModifyIndex
-	for _, p := range []*process{server, client} { // a write wakes the blocking queries on its key
+	modifyIndex := getJSON[[]kvEntry](server, path)[0].ModifyIndex
+	for _, p := range []*agentProcess{server, client} { // a write wakes the blocking queries on its key
 		type result struct {
-			a   response
-			err error
+			resp response
+			err  error
 		}
 		c := make(chan result, 1)
 		go func() {
-			a, err := p.do("GET", fmt.Sprintf("%s?index=%d&wait=100s", path, modify), "")
-			c <- result{a, err}
+			resp, err := p.do("GET", fmt.Sprintf("%s?index=%d&wait=100s", path, modifyIndex), "")
+			c <- result{resp, err}
 		}()
 		awaitBlockingQuery(t, p)
 		server.mustDo(200, "PUT", path, "object for "+url.QueryEscape(p.ip))
 		r := <-c
 		var got []kvEntry
-		if r.err != nil || json.Unmarshal([]byte(r.a.body), &got) != nil || len(got) != 1 || got[0].ModifyIndex <= modify {
-			t.Fatalf("blocking query at %s: %v %+v", p.ip, r.err, r.a)
+		if r.err != nil || json.Unmarshal([]byte(r.resp.body), &got) != nil || len(got) != 1 || got[0].ModifyIndex <= modifyIndex {
+			t.Fatalf("blocking query at %s: %v %+v", p.ip, r.err, r.resp)
 		}
-		modify = got[0].ModifyIndex
+		modifyIndex = got[0].ModifyIndex
 	}
 	started := time.Now() // without a change, the query returns when the wait expires
-	a := client.mustDo(200, "GET", fmt.Sprintf("%s?index=%d&wait=1s", path, modify), "")
-	if d := time.Since(started); d < time.Second || a.header.Get("X-Consul-Index") != fmt.Sprint(modify) {
-		t.Errorf("query without a change: after %v, index %s; want 1 s and %d", d, a.header.Get("X-Consul-Index"), modify)
+	resp := client.mustDo(200, "GET", fmt.Sprintf("%s?index=%d&wait=1s", path, modifyIndex), "")
+	if d := time.Since(started); d < time.Second || resp.header.Get("X-Consul-Index") != fmt.Sprint(modifyIndex) {
+		t.Errorf("query without a change: after %v, index %s; want 1 s and %d", d, resp.header.Get("X-Consul-Index"), modifyIndex)
 	}
 	server.mustDo(200, "DELETE", path, "")
 	client.mustDo(404, "GET", path, "")
@@ -148,15 +148,15 @@ func TestWalkthroughKeyValue(t *testing.T) {
 // awaitBlockingQuery waits until the agent has a blocking query in progress. A client
 // agent does not count the queries that it forwards, so on a client the write may come
 // first, and the query must still succeed.
-func awaitBlockingQuery(t *testing.T, p *process) {
+func awaitBlockingQuery(t *testing.T, p *agentProcess) {
 	t.Helper()
-	if a := p.mustDo(200, "GET", "/v1/agent/self", ""); !strings.Contains(a.body, `"Server":true`) {
+	if resp := p.mustDo(200, "GET", "/v1/agent/self", ""); !strings.Contains(resp.body, `"Server":true`) {
 		return
 	}
 	eventually(t, func() string {
-		a := p.mustDo(200, "GET", "/v1/agent/metrics?format=prometheus", "")
-		if !strings.Contains(a.body, "consul_http_blocking_queries 1") {
-			return "no blocking query is in progress:\n" + a.body
+		resp := p.mustDo(200, "GET", "/v1/agent/metrics?format=prometheus", "")
+		if !strings.Contains(resp.body, "consul_http_blocking_queries 1") {
+			return "no blocking query is in progress:\n" + resp.body
 		}
 		return ""
 	})
@@ -166,7 +166,7 @@ func TestWalkthroughServicesAndChecks(t *testing.T) {
 	t.Parallel()
 	server, client, dir := startWalkthrough(t, "-enable-local-script-checks")
 	eventually(t, func() string { // both scripts fail
-		critical := get[[]struct{ CheckID, ServiceName, Node string }](server, "/v1/health/state/critical")
+		critical := getJSON[[]struct{ CheckID, ServiceName, Node string }](server, "/v1/health/state/critical")
 		if len(critical) != 2 {
 			return fmt.Sprintf("want two critical checks, got %v", critical)
 		}
@@ -192,8 +192,8 @@ func TestWalkthroughServicesAndChecks(t *testing.T) {
 	if r := client.dig("slave.mysql.service.consul", dns.TypeSRV); len(r.Answer) != 0 {
 		t.Errorf("SRV of mysql by a tag that it does not have: %v", r)
 	}
-	for _, p := range []*process{server, client} {
-		got := get[[]struct {
+	for _, p := range []*agentProcess{server, client} {
+		got := getJSON[[]struct {
 			Node, Address, ServiceName string
 			ServicePort                int
 			ServiceTags                []string
@@ -233,7 +233,7 @@ func TestScriptChecksAreDisabledByDefault(t *testing.T) {
 	t.Parallel()
 	server, _, _ := startWalkthrough(t)
 	eventually(t, func() string {
-		for _, c := range get[[]struct{ CheckID, Output string }](server, "/v1/health/state/critical") {
+		for _, c := range getJSON[[]struct{ CheckID, Output string }](server, "/v1/health/state/critical") {
 			if strings.Contains(c.Output, "-enable-local-script-checks") {
 				return ""
 			}
@@ -255,7 +255,7 @@ func TestInterruptedClientLeaves(t *testing.T) {
 	t.Parallel()
 	server, client, _ := startWalkthrough(t)
 	eventually(t, func() string {
-		if n := get[[]struct{ Node string }](server, "/v1/catalog/nodes"); len(n) != 2 {
+		if n := getJSON[[]struct{ Node string }](server, "/v1/catalog/nodes"); len(n) != 2 {
 			return fmt.Sprintf("want two nodes, got %v", n)
 		}
 		return ""
@@ -265,21 +265,21 @@ func TestInterruptedClientLeaves(t *testing.T) {
 		t.Errorf("exit code %d", code)
 	}
 	eventually(t, func() string {
-		if n := get[[]struct{ Node string }](server, "/v1/catalog/nodes"); len(n) != 1 {
+		if n := getJSON[[]struct{ Node string }](server, "/v1/catalog/nodes"); len(n) != 1 {
 			return fmt.Sprintf("the client left, but the catalog has %v", n)
 		}
 		return ""
 	})
 }
 
-func TestDevAgentServesWithinASecond(t *testing.T) {
+func TestDevAgentServesHTTPAndDNS(t *testing.T) {
 	t.Parallel()
 	ip := reserveAddrs(t, 1)[0]
 	started := time.Now()
-	p := start(t, ip, "-dev", "-bind="+ip, "-client="+ip)
+	p := startAgent(t, ip, "-dev", "-bind="+ip, "-client="+ip)
 	eventually(t, func() string {
-		if a, err := p.do("PUT", "/v1/kv/first", "x"); err != nil || a.status != 200 {
-			return fmt.Sprint(err, a)
+		if resp, err := p.do("PUT", "/v1/kv/first", "x"); err != nil || resp.status != 200 {
+			return fmt.Sprint(err, resp)
 		}
 		return ""
 	})

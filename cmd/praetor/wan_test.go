@@ -15,41 +15,41 @@ import (
 func TestCommandReachesAnotherDatacenter(t *testing.T) {
 	t.Parallel()
 	ips := reserveAddrs(t, 3)
-	agent := func(i int, dc string, extraArgs ...string) *process {
-		return start(t, ips[i], append([]string{"-dc=" + dc, "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir()}, extraArgs...)...)
+	agent := func(i int, dc string, extraArgs ...string) *agentProcess {
+		return startAgent(t, ips[i], append([]string{"-dc=" + dc, "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir()}, extraArgs...)...)
 	}
-	west := agent(0, "west", "-server", "-bootstrap", "-node=w").ready()
-	east := agent(1, "east", "-server", "-bootstrap", "-node=e", "-retry-join-wan="+west.ip).ready()
-	client := agent(2, "east", "-node=c", "-retry-join="+east.ip).ready()
+	west := agent(0, "west", "-server", "-bootstrap", "-node=w").awaitReady()
+	east := agent(1, "east", "-server", "-bootstrap", "-node=e", "-retry-join-wan="+west.ip).awaitReady()
+	client := agent(2, "east", "-node=c", "-retry-join="+east.ip).awaitReady()
 	east.awaitMembers("?wan=1", api.MemberAlive, "e.east", "w.west")
 
 	env := []string{"CONSUL_HTTP_ADDR=" + client.ip + ":8500"}
-	must := func(code int, want string, args ...string) {
+	mustRun := func(code int, want string, args ...string) {
 		t.Helper()
-		if out, stderr, got := cliWithEnv(t, env, args...); got != code || !strings.Contains(out+stderr, want) {
+		if out, stderr, got := runCLIWithEnv(t, env, args...); got != code || !strings.Contains(out+stderr, want) {
 			t.Errorf("praetor %v: exit %d, want %d and %q\n%s%s", args, got, code, want, out, stderr)
 		}
 	}
 	westFlag := "-datacenter=west"
 	saved := filepath.Join(t.TempDir(), "west.snap")
-	must(0, "Success", "kv", "put", westFlag, "a", "1")
-	must(0, "Saved", "snapshot", "save", westFlag, saved)
-	must(0, "Success", "kv", "delete", westFlag, "a")
-	must(0, "Restored", "snapshot", "restore", westFlag, saved)
+	mustRun(0, "Success", "kv", "put", westFlag, "a", "1")
+	mustRun(0, "Saved", "snapshot", "save", westFlag, saved)
+	mustRun(0, "Success", "kv", "delete", westFlag, "a")
+	mustRun(0, "Restored", "snapshot", "restore", westFlag, saved)
 	west.awaitValue("a", "1")
 	client.mustDo(404, "GET", "/v1/kv/a", "")
-	must(0, "w ", "catalog", "nodes", westFlag)
-	must(0, "", "event", westFlag, "-name=deploy")
-	if a := west.mustDo(200, "GET", "/v1/event/list?name=deploy", ""); a.body == "[]" {
+	mustRun(0, "w ", "catalog", "nodes", westFlag)
+	mustRun(0, "", "event", westFlag, "-name=deploy")
+	if resp := west.mustDo(200, "GET", "/v1/event/list?name=deploy", ""); resp.body == "[]" {
 		t.Error("the event did not reach the other datacenter")
 	}
-	must(0, "w.west", "members", "-wan", "-check")
+	mustRun(0, "w.west", "members", "-wan", "-check")
 
 	west.kill()
-	must(1, "Remote DC has no server currently reachable", "kv", "get", westFlag, "a")
-	must(1, "requests failed at "+west.ip+":8300", "members", "-wan", "-check")
-	must(1, "Known datacenters: east, west.", "kv", "get", "-datacenter=north", "a")
-	out, _, _ := cli(t, "info", "-http-addr="+east.ip+":8500")
+	mustRun(1, "Remote DC has no server currently reachable", "kv", "get", westFlag, "a")
+	mustRun(1, "requests failed at "+west.ip+":8300", "members", "-wan", "-check")
+	mustRun(1, "Known datacenters: east, west.", "kv", "get", "-datacenter=north", "a")
+	out, _, _ := runCLI(t, "info", "-http-addr="+east.ip+":8500")
 	if !strings.Contains(out, "west_failed = 1") {
 		t.Errorf("info does not report the failed request:\n%s", out)
 	}

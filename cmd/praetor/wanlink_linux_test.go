@@ -94,19 +94,19 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 	l, ips := newLAN(t, 2)
 	link, wan := newWANLink(t, l)
 	dir := configDirWith(t, map[string]string{"gossip.json": `{"gossip_wan": {"probe_interval": "500ms", "probe_timeout": "300ms", "suspicion_mult": 2}}`})
-	ps := make([]*process, 2)
+	ps := make([]*agentProcess, 2)
 	for i := range ps {
-		ps[i] = startProcess(t, &process{t: t, ip: ips[i], prefix: []string{"ip", "netns", "exec", l.host(i)}, args: []string{
+		ps[i] = startProcess(t, &agentProcess{t: t, ip: ips[i], wrapper: []string{"ip", "netns", "exec", l.host(i)}, args: []string{
 			"-server", "-bootstrap", fmt.Sprintf("-dc=dc%d", i+1), "-node=s1", "-bind=" + wan[i], "-client=" + ips[i],
 			"-data-dir=" + t.TempDir(), "-config-dir=" + dir, "-retry-join-wan=" + wan[0], "-retry-join-wan=" + wan[1]}})
 	}
-	dc1, dc2 := ps[0].ready(), ps[1].ready()
+	dc1, dc2 := ps[0].awaitReady(), ps[1].awaitReady()
 	checkRemoteValue := func(want string) func() string {
 		return func() string {
 			started := time.Now()
-			a, err := dc1.do("GET", "/v1/kv/a?raw&dc=dc2", "")
-			if err != nil || a.body != want {
-				return fmt.Sprintf("a in dc2 is not %q: %v %d %s", want, err, a.status, a.body)
+			resp, err := dc1.do("GET", "/v1/kv/a?raw&dc=dc2", "")
+			if err != nil || resp.body != want {
+				return fmt.Sprintf("a in dc2 is not %q: %v %d %s", want, err, resp.status, resp.body)
 			}
 			t.Logf("read a from dc2 in %v", time.Since(started).Round(time.Millisecond))
 			return ""
@@ -123,14 +123,14 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 	index := dc1.mustDo(200, "GET", "/v1/kv/a?dc=dc2", "").header.Get("X-Consul-Index")
 	waiting := make(chan response, 1)
 	go func() {
-		a, _ := dc1.do("GET", "/v1/kv/a?dc=dc2&wait=5s&index="+index, "")
-		waiting <- a
+		resp, _ := dc1.do("GET", "/v1/kv/a?dc=dc2&wait=5s&index="+index, "")
+		waiting <- resp
 	}()
 	link.partitioned.Store(true)
 	for i, p := range ps {
 		p.mustDo(200, "PUT", "/v1/kv/local", "goes on")
 		eventually(t, func() string {
-			for _, m := range get[[]struct {
+			for _, m := range getJSON[[]struct {
 				Name   string
 				Status int
 			}](p, "/v1/agent/members?wan=1") {
@@ -141,15 +141,15 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 			return p.ip + " has not detected that the other datacenter is unreachable"
 		})
 	}
-	if a := <-waiting; a.status == 200 {
-		t.Errorf("a query across the partition returned %s", a.body)
+	if resp := <-waiting; resp.status == 200 {
+		t.Errorf("a query across the partition returned %s", resp.body)
 	}
 	started := time.Now()
-	a, err := dc1.do("GET", "/v1/kv/a?dc=dc2", "")
-	if err != nil || a.status != 500 {
-		t.Errorf("read across the partition: %v %d %s", err, a.status, a.body)
+	resp, err := dc1.do("GET", "/v1/kv/a?dc=dc2", "")
+	if err != nil || resp.status != 500 {
+		t.Errorf("read across the partition: %v %d %s", err, resp.status, resp.body)
 	}
-	t.Logf("after %v a read across the partition returned: %s", time.Since(started).Round(time.Millisecond), a.body)
+	t.Logf("after %v a read across the partition returned: %s", time.Since(started).Round(time.Millisecond), resp.body)
 
 	link.partitioned.Store(false)
 	link.delay.Store(int64(5 * time.Millisecond))

@@ -43,28 +43,28 @@ agent is unreachable, the watch keeps retrying.`,
 		fs.StringVar(&o.prefix, "prefix", "", "key `prefix` to watch, for -type=keyprefix")
 		fs.StringVar(&o.service, "service", "", "service `name`; required for -type=service, optional for -type=checks")
 		fs.Var(&o.tags, "tag", "for -type=service, include only instances with this `tag`;\nrepeat to require several tags")
-		fs.BoolVar(&o.passing, "passingonly", false, "for -type=service, include only instances whose checks all pass")
+		fs.BoolVar(&o.passingOnly, "passingonly", false, "for -type=service, include only instances whose checks all pass")
 		fs.StringVar(&o.state, "state", "", "for -type=checks, include only checks in this `state`:\npassing, warning, critical or any")
 		fs.StringVar(&o.event, "name", "", "event `name`, for -type=event (default: all events)")
 		fs.StringVar(&o.filter, "filter", "", "for lists, include only elements that match this `expression`")
 		fs.BoolVar(&o.shell, "shell", true, "run the command in a shell")
 		stale := staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
-			o.read = readOptions(*stale)
-			o.read.Filter = o.filter
+			o.queryOptions = readOptions(*stale)
+			o.queryOptions.Filter = o.filter
 			return watch(ctx, c, o)
 		}
 	},
 }
 
 type watchOptions struct {
-	kind           string
-	key, prefix    string
-	service, state string
-	tags           repeated
-	event, filter  string
-	passing, shell bool
-	read           client.QueryOptions
+	kind               string
+	key, prefix        string
+	service, state     string
+	tags               stringListFlag
+	event, filter      string
+	passingOnly, shell bool
+	queryOptions       client.QueryOptions
 }
 
 // A stateReader reads the current state of the watched data.
@@ -88,7 +88,7 @@ func watch(ctx context.Context, c *invocation, o watchOptions) error {
 		case len(c.args) == 0:
 			return printJSON(c.stdout, v.content)
 		}
-		if err := o.handle(ctx, c, v); err != nil && ctx.Err() == nil {
+		if err := o.runHandler(ctx, c, v); err != nil && ctx.Err() == nil {
 			return fmt.Errorf("the command failed: %w", err)
 		}
 	}
@@ -117,7 +117,7 @@ func (o watchOptions) states(ctx context.Context, read stateReader) iter.Seq2[wa
 	}
 	return func(yield func(watchState, error) bool) {
 		last := "" // ID of the last event yielded
-		for v, err := range client.Watch(ctx, o.read, query) {
+		for v, err := range client.Watch(ctx, o.queryOptions, query) {
 			if events, ok := v.([]api.UserEvent); ok && err == nil {
 				i := slices.IndexFunc(events, func(e api.UserEvent) bool { return e.ID == last })
 				if events = events[i+1:]; len(events) > 0 {
@@ -132,8 +132,8 @@ func (o watchOptions) states(ctx context.Context, read stateReader) iter.Seq2[wa
 	}
 }
 
-// handle runs the watch's command with s as its input.
-func (o watchOptions) handle(ctx context.Context, c *invocation, s watchState) error {
+// runHandler runs the watch's command with s as its input.
+func (o watchOptions) runHandler(ctx context.Context, c *invocation, s watchState) error {
 	b, err := s.json()
 	if err != nil {
 		return err
@@ -147,7 +147,7 @@ func (o watchOptions) handle(ctx context.Context, c *invocation, s watchState) e
 	cmd.Stdin = bytes.NewReader(b)
 	cmd.Stdout, cmd.Stderr = c.stdout, c.stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.WaitDelay = childGrace
+	cmd.WaitDelay = childGracePeriod
 	defer reapOrphans()
 	return cmd.Run()
 }
@@ -181,7 +181,7 @@ func (o watchOptions) reader(c *client.Client) (stateReader, error) {
 		return asStateReader(c.Catalog.Nodes), nil
 	case "service":
 		return asStateReader(func(ctx context.Context, q client.QueryOptions) ([]api.ServiceEntry, client.QueryMeta, error) {
-			return c.Health.ServiceWithTags(ctx, o.service, o.tags, o.passing, q)
+			return c.Health.ServiceWithTags(ctx, o.service, o.tags, o.passingOnly, q)
 		}), require("service", o.service)
 	case "checks":
 		return o.checksReader(c)

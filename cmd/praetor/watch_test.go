@@ -13,7 +13,7 @@ import (
 func TestWatchRunsOnlyForRealChanges(t *testing.T) {
 	t.Parallel()
 	ip := reserveAddrs(t, 1)[0]
-	p := start(t, ip, "-server", "-bootstrap", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir()).ready()
+	p := startAgent(t, ip, "-server", "-bootstrap", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir()).awaitReady()
 	register := func(node, status, output string) {
 		p.mustDo(200, "PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node": %q, "Address": "192.0.2.1", "Service": {"Service": "web"},
 			"Check": {"CheckID": "c", "ServiceID": "web", "Status": %q, "Output": %q}}`, node, status, output))

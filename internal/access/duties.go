@@ -22,21 +22,21 @@ import (
 func (g *Guard) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	if g.Secondary() {
+	if g.IsSecondary() {
 		if err := g.markSecondary(); err != nil {
 			g.Log.Error("acl: cannot record that this datacenter is a secondary; set acl.tokens.initial_management before promoting it", "error", err)
 		}
 		wg.Go(func() { g.replicate(ctx) })
 	}
-	for lastErr := ""; sleep(ctx, dutyInterval); {
+	for lastErr := ""; sleep(ctx, backgroundInterval); {
 		if known, _ := g.Store.Contact(); !known {
 			continue
 		}
-		if g.stateAge() > g.Trust.TTL/4 { // refresh early, so that stale reads and DNS never have to wait
-			g.tryConfirm(ctx)
+		if g.stateAge() > g.CachePolicy.TTL/4 { // refresh early, so that stale reads and DNS never have to wait
+			g.tryCatchUp(ctx)
 		}
 		err := g.SetUp(ctx)
-		if expired := g.Store.View().ACL.Expired(g.Now()); err == nil && len(expired) > 0 && g.Leading() {
+		if expired := g.Store.View().ACL.ExpiredTokens(g.Now()); err == nil && len(expired) > 0 && g.IsLeader() {
 			_, err = g.Write(ctx, acl.Command{Op: acl.OpDelete, Delete: expired})
 		}
 		if err != nil && ctx.Err() == nil && err.Error() != lastErr {
@@ -46,7 +46,7 @@ func (g *Guard) Run(ctx context.Context) {
 	}
 }
 
-const dutyInterval = 250 * time.Millisecond
+const backgroundInterval = 250 * time.Millisecond
 
 // sleep waits for d or until ctx is done, and reports whether ctx is still active.
 func sleep(ctx context.Context, d time.Duration) bool {
@@ -69,7 +69,7 @@ func (g *Guard) Write(ctx context.Context, c acl.Command) (acl.Row, error) {
 	case err != nil:
 		return nil, err
 	case strings.HasPrefix(res.Err, acl.ErrDenied.Error()):
-		return nil, ErrorOf(http.StatusForbidden, res.Err)
+		return nil, ErrorFromResponse(http.StatusForbidden, res.Err)
 	case res.Err != "":
 		return nil, errors.New(res.Err)
 	case len(res.Data) == 0:
@@ -81,50 +81,50 @@ func (g *Guard) Write(ctx context.Context, c acl.Command) (acl.Row, error) {
 }
 
 // SetUp creates the initial management token, if the configuration calls for one, once
-// per startup. It calls SaveFirstToken again whenever a restore or a bootstrap reset
+// per startup. It calls SaveBootstrapToken again whenever a restore or a bootstrap reset
 // has changed the bootstrap token.
 func (g *Guard) SetUp(ctx context.Context) error {
-	secret := g.Tokens.For(Initial).Secret
-	if g.setUpToken.Load() == g.Store.View().ACL.First || g.Secondary() || secret == "" && g.SaveFirstToken == nil {
+	secret := g.Tokens.For(InitialManagement).Secret
+	if g.setUpAccessor.Load() == g.Store.View().ACL.First || g.IsSecondary() || secret == "" && g.SaveBootstrapToken == nil {
 		return nil
 	}
 	missing := func(s *acl.State) bool {
 		if secret == "" {
 			return s.Bootstrap == 0
 		}
-		return s.ResetIndex() == 0 || s.BySecret(secret, nil) == nil // a former secondary may have replicated it
+		return s.ResetIndex() == 0 || s.TokenBySecret(secret, nil) == nil // a former secondary may have replicated it
 	}
-	if err := g.Confirm(ctx); err != nil {
+	if err := g.CatchUp(ctx); err != nil {
 		return err
 	}
-	if s := g.Store.View().ACL; missing(s) && g.setUpToken.Load() == nil {
-		t := acl.Management(g.Rand.UUID(), secret, "Initial Management Token", g.Now())
+	if s := g.Store.View().ACL; missing(s) && g.setUpAccessor.Load() == nil {
+		t := acl.NewManagementToken(g.Rand.UUID(), secret, "Initial Management Token", g.Now())
 		if secret == "" {
 			t.SecretID = g.Rand.UUID()
 		}
 		_, err := g.bootstrap(ctx, t, s.Bootstrap)
-		if err = errors.Join(err, g.Confirm(ctx)); missing(g.Store.View().ACL) { // otherwise another server created it first
+		if err = errors.Join(err, g.CatchUp(ctx)); missing(g.Store.View().ACL) { // otherwise another server created it first
 			return fmt.Errorf("create the initial management token: %w", err)
 		}
 	}
 	g.saveMu.Lock()
 	defer g.saveMu.Unlock()
 	s := g.Store.View().ACL
-	if g.setUpToken.Load() == s.First {
+	if g.setUpAccessor.Load() == s.First {
 		return nil
 	}
-	if first := acl.Get[*acl.Token](s, s.First, nil); first != nil && g.SaveFirstToken != nil {
-		if err := g.SaveFirstToken(first.SecretID); err != nil {
+	if first := acl.Get[*acl.Token](s, s.First, nil); first != nil && g.SaveBootstrapToken != nil {
+		if err := g.SaveBootstrapToken(first.SecretID); err != nil {
 			return err
 		}
 	}
-	g.setUpToken.Store(s.First)
+	g.setUpAccessor.Store(s.First)
 	return nil
 }
 
-// resetFile is a file in the data directory that allows another bootstrap if it
+// bootstrapResetFile is a file in the data directory that allows another bootstrap if it
 // contains the index of the last one.
-const resetFile = "acl-bootstrap-reset"
+const bootstrapResetFile = "acl-bootstrap-reset"
 
 // Bootstrap stores the initial management token. The reset file is read on the server
 // that receives the request, whether or not it is the leader.
@@ -132,12 +132,12 @@ func (g *Guard) Bootstrap(ctx context.Context, t *acl.Token) (acl.Row, error) {
 	if err := g.SetUp(ctx); err != nil { // a configured token takes precedence
 		return nil, err
 	}
-	if err := g.Confirm(ctx); err != nil {
+	if err := g.CatchUp(ctx); err != nil {
 		return nil, err
 	}
 	s := g.Store.View().ACL
-	if index := g.resetIndex(s); index > 0 && !g.consumeResetFile(resetFile, index) {
-		return nil, acl.NoBootstrap(index) // anyone can call this, so reject it without a log entry
+	if index := g.resetIndex(s); index > 0 && !g.consumeResetFile(bootstrapResetFile, index) {
+		return nil, acl.BootstrapDeniedError(index) // anyone can call this, so reject it without a log entry
 	}
 	return g.bootstrap(ctx, t, s.Bootstrap)
 }

@@ -22,26 +22,26 @@ func TestPromotedSecondaryRequiresResetFile(t *testing.T) {
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	unreplicated.Run(canceled)
-	if _, err := withLocalToken.Write(t.Context(), acl.Put(acl.OpCreate, acl.Management("local", "local-secret", "", time.Time{}))); err != nil {
+	if _, err := withLocalToken.Write(t.Context(), acl.Put(acl.OpCreate, acl.NewManagementToken("local", "local-secret", "", time.Time{}))); err != nil {
 		t.Fatal(err)
 	}
 	for name, g := range map[string]*Guard{"replicated": replicated, "never replicated": unreplicated, "with a token of its own": withLocalToken} {
 		g.Primary = "dc2"
 		bootstrap := func(id string) error {
-			_, err := g.Bootstrap(t.Context(), acl.Management(id, id+"-secret", "", time.Time{}))
+			_, err := g.Bootstrap(t.Context(), acl.NewManagementToken(id, id+"-secret", "", time.Time{}))
 			return err
 		}
 		if err := bootstrap("a"); !errors.Is(err, acl.ErrDenied) || !strings.Contains(err.Error(), "reset index: ") {
 			t.Errorf("%s: Bootstrap() = %v, want ErrDenied with a reset index", name, err)
 		}
-		writeResetFile(t, g, resetFile, g.resetIndex(g.Store.View().ACL))
+		writeResetFile(t, g, bootstrapResetFile, g.resetIndex(g.Store.View().ACL))
 		if first, second := bootstrap("b"), bootstrap("c"); first != nil || second == nil {
 			t.Errorf("%s: Bootstrap() with the reset file = %v, then %v; want nil, then an error", name, first, second)
 		}
 	}
 }
 
-func TestCorruptTokenFileIsAnError(t *testing.T) {
+func TestCorruptTokenFileIsRejected(t *testing.T) {
 	for _, data := range []string{"", "\n", "null", "[]", `{"agent": null}`, `{"agent": " "}`, `{"agent": "a\u0000"}`, `{"agent": "a"`} {
 		if new(Tokens).Restore([]byte(data)) == nil {
 			t.Errorf("Restore(%q) = nil, want an error", data)

@@ -23,26 +23,26 @@ type Config struct {
 	Node, Datacenter string
 	Primary          string // the datacenter that owns policies, roles and global tokens
 	AllowByDefault   bool
-	Deny             func() bool // if not nil, overrides AllowByDefault while it returns true
-	Trust            acl.Trust
-	KeyList          bool // listing keys requires the list permission
-	CopyTokens       bool // a secondary datacenter also replicates tokens
+	ForceDeny        func() bool // if not nil, overrides AllowByDefault while it returns true
+	CachePolicy      acl.CachePolicy
+	EnforceKeyList   bool // listing keys requires the list permission
+	ReplicateTokens  bool // a secondary datacenter also replicates tokens
 	Tokens           *Tokens
 
 	Store Store // nil on a client agent
 	// Send sends a request to a server. On a client agent, that is a server in the
 	// local datacenter. On a server, it is a server in the primary datacenter.
 	Send func(*http.Request) (*http.Response, error)
-	// Leading reports whether this server is the leader.
-	Leading func() bool
-	// SaveFirstToken, if not nil, makes this server bootstrap ACLs in a new cluster
+	// IsLeader reports whether this server is the leader.
+	IsLeader func() bool
+	// SaveBootstrapToken, if not nil, makes this server bootstrap ACLs in a new cluster
 	// automatically. It is called with the secret of the bootstrap token.
-	SaveFirstToken func(secret string) error
-	Dir            string // the data directory, or ""
-	Now            func() time.Time
-	Network        network.Network // used to reach the issuers of bearer tokens
-	Rand           entropy.Source
-	Log            *slog.Logger
+	SaveBootstrapToken func(secret string) error
+	Dir                string // the data directory, or ""
+	Now                func() time.Time
+	Network            network.Network // used to reach the issuers of bearer tokens
+	Rand               entropy.Source
+	Log                *slog.Logger
 }
 
 // Store is the replicated state of a server; see api.Store.
@@ -60,12 +60,12 @@ type Guard struct {
 	// permissions of the recovery token.
 	InternalSecret string
 
-	started    time.Time
-	confirmed  atomic.Int64 // clock value at the start of the last successful barrier; 0 if none
-	remote     remoteTokens
-	setUpToken atomic.Value // accessor ID of the bootstrap token when SetUp last finished
-	saveMu     sync.Mutex   // held during SaveFirstToken
-	replicator replicator
+	started       time.Time
+	caughtUpAt    atomic.Int64 // clock value at the start of the last successful barrier; 0 if none
+	remote        remoteTokens
+	setUpAccessor atomic.Value // accessor ID of the bootstrap token when SetUp last finished
+	saveMu        sync.Mutex   // held during SaveBootstrapToken
+	replicator    replicator
 }
 
 // New returns a Guard. On a server, the caller must also call Run.
@@ -73,13 +73,15 @@ func New(c Config) *Guard {
 	return &Guard{Config: c, InternalSecret: c.Rand.UUID(), started: c.Now(), remote: remoteTokens{inFlight: map[acl.Digest]*lookup{}}}
 }
 
-// clock returns the time since the Guard was created. It never returns 0.
-func (g *Guard) clock() time.Duration { return g.Now().Sub(g.started) + 1 }
+// uptime returns the time since the Guard was created. It never returns 0.
+func (g *Guard) uptime() time.Duration { return g.Now().Sub(g.started) + 1 }
 
-// Secondary reports whether this is a secondary datacenter.
-func (g *Guard) Secondary() bool { return !strings.EqualFold(g.Primary, g.Datacenter) }
+// IsSecondary reports whether this is a secondary datacenter.
+func (g *Guard) IsSecondary() bool { return !strings.EqualFold(g.Primary, g.Datacenter) }
 
-func (g *Guard) allowsByDefault() bool { return g.AllowByDefault && (g.Deny == nil || !g.Deny()) }
+func (g *Guard) allowsByDefault() bool {
+	return g.AllowByDefault && (g.ForceDeny == nil || !g.ForceDeny())
+}
 
 // DefaultPolicy returns "allow" or "deny".
 func (g *Guard) DefaultPolicy() string {
@@ -94,33 +96,33 @@ func (g *Guard) DefaultPolicy() string {
 var ErrUnresolved = errors.New("Permission denied: the token cannot be checked now, and acl.down_policy does not allow the request")
 
 var (
-	errBehind  = fmt.Errorf("%w: this server has not caught up since it started and cannot check tokens", state.ErrNoLeader)
-	errRootACL = errors.New("Cannot resolve root ACL") // for the secrets that Consul reserves
+	errNotCaughtUp = fmt.Errorf("%w: this server has not caught up since it started and cannot check tokens", state.ErrNoLeader)
+	errRootACL     = errors.New("Cannot resolve root ACL") // for the secrets that Consul reserves
 )
 
-// Confirm waits until this server has applied all ACL changes committed before the
+// CatchUp waits until this server has applied all ACL changes committed before the
 // call.
-func (g *Guard) Confirm(ctx context.Context) error {
-	start := g.clock()
+func (g *Guard) CatchUp(ctx context.Context) error {
+	start := g.uptime()
 	err := g.Store.Barrier(ctx, state.Default)
 	if err == nil {
-		g.confirmed.Store(int64(start))
+		g.caughtUpAt.Store(int64(start))
 	}
 	return err
 }
 
-// confirmTimeout is how long tryConfirm waits for the leader.
-const confirmTimeout = time.Second
+// catchUpTimeout is how long tryCatchUp waits for the leader.
+const catchUpTimeout = time.Second
 
-// tryConfirm is a best-effort Confirm for requests that can proceed without a leader.
+// tryCatchUp is a best-effort Confirm for requests that can proceed without a leader.
 // It reports whether it succeeded.
-func (g *Guard) tryConfirm(ctx context.Context) bool {
+func (g *Guard) tryCatchUp(ctx context.Context) bool {
 	if known, _ := g.Store.Contact(); !known {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	return g.Confirm(ctx) == nil
+	return g.CatchUp(ctx) == nil
 }
 
 // Caller resolves a credential. If w is not nil, it fires when a change to this
@@ -134,13 +136,13 @@ func (g *Guard) Caller(ctx context.Context, c Credential, w *radix.Waiter) (*acl
 // recovery token and must work before a leader is elected.
 func (g *Guard) LocalCaller(ctx context.Context, c Credential) (*acl.Caller, error) {
 	if d := acl.DigestOf(c.Secret); d != acl.DigestOf("") && (d == acl.DigestOf(g.Tokens.For(Recovery).Secret) || d == acl.DigestOf(g.InternalSecret)) {
-		return &acl.Caller{Identity: acl.Recovery(g.Node), Origin: "acl.tokens." + string(Recovery)}, nil
+		return &acl.Caller{Identity: acl.RecoveryIdentity(g.Node), Origin: "acl.tokens." + string(Recovery)}, nil
 	}
 	if g.Store != nil {
-		g.tryConfirm(ctx)
+		g.tryCatchUp(ctx)
 	}
 	id, _, err := g.identify(ctx, c.Secret, g.Datacenter, nil)
-	if errors.Is(err, errBehind) {
+	if errors.Is(err, errNotCaughtUp) {
 		err = fmt.Errorf("%w: %w", ErrUnresolved, state.ErrNoLeader)
 	}
 	caller, err := g.newCaller(c, id, err)
@@ -152,7 +154,7 @@ func (g *Guard) LocalCaller(ctx context.Context, c Credential) (*acl.Caller, err
 
 func (g *Guard) newCaller(c Credential, id acl.Identity, err error) (*acl.Caller, error) {
 	switch {
-	case errors.Is(err, ErrUnresolved) && g.Trust.AllowsUnknown(g.allowsByDefault()):
+	case errors.Is(err, ErrUnresolved) && g.CachePolicy.AllowsUnknown(g.allowsByDefault()):
 		return &acl.Caller{AllowByDefault: true, Origin: c.Origin}, nil
 	case err != nil:
 		return nil, acl.WithOrigin(err, c.Origin)
@@ -172,28 +174,28 @@ func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radi
 		return g.resolveRemote(ctx, secret)
 	}
 	age := g.stateAge()
-	unknown := g.Store.View().ACL.BySecret(secret, nil) == nil // the token may have just been created
-	if (age > g.Trust.TTL || unknown && (g.CopyTokens || !g.Secondary())) && g.tryConfirm(ctx) {
+	unknown := g.Store.View().ACL.TokenBySecret(secret, nil) == nil // the token may have just been created
+	if (age > g.CachePolicy.TTL || unknown && (g.ReplicateTokens || !g.IsSecondary())) && g.tryCatchUp(ctx) {
 		age = 0
 		_ = g.SetUp(ctx) // Run reports its errors
 	}
 	if age == acl.UnknownAge {
-		return acl.Identity{}, 0, errBehind
+		return acl.Identity{}, 0, errNotCaughtUp
 	}
 	s := g.Store.View().ACL
 	id, err := s.Resolve(secret, datacenter, g.Now(), w)
-	if g.Secondary() {
-		switch copied := g.CopyTokens && s.Copy.Tokens; {
-		case !copied && (err != nil || !id.Token.Local):
+	if g.IsSecondary() {
+		switch replicated := g.ReplicateTokens && s.Copy.Tokens; {
+		case !replicated && (err != nil || !id.Token.Local):
 			return g.resolveRemote(ctx, secret)
-		case !copied:
+		case !replicated:
 			return acl.Identity{}, 0, fmt.Errorf("%w: the policies of datacenter %s have not been replicated yet", ErrUnresolved, g.Primary)
 		case err != nil:
 			return g.resolveUnreplicated(ctx, secret)
 		}
-		age = max(age, g.copyAge())
+		age = max(age, g.replicaAge())
 	}
-	if err == nil && !g.Trust.Accepts(age) {
+	if err == nil && !g.CachePolicy.Accepts(age) {
 		err = fmt.Errorf("%w: this server's ACL data is older than acl.token_ttl", ErrUnresolved)
 	}
 	return id, age, err
@@ -203,8 +205,8 @@ func (g *Guard) identify(ctx context.Context, secret, datacenter string, w *radi
 // The arrival time of the leader's last message does not prove that, because the
 // message may have been delayed by a partition.
 func (g *Guard) stateAge() time.Duration {
-	if at := g.confirmed.Load(); at != 0 {
-		return g.clock() - time.Duration(at)
+	if at := g.caughtUpAt.Load(); at != 0 {
+		return g.uptime() - time.Duration(at)
 	}
 	return acl.UnknownAge
 }

@@ -58,25 +58,25 @@ type lookup struct {
 // refreshed in the background after half of its TTL, so that its requests never wait.
 func (g *Guard) resolveRemote(ctx context.Context, secret string) (acl.Identity, time.Duration, error) {
 	g.remote.mu.Lock()
-	id, age := g.remote.cache.Get(acl.DigestOf(secret), g.clock())
+	id, age := g.remote.cache.Get(acl.DigestOf(secret), g.uptime())
 	// An older failure says nothing about the servers now, and they may have
 	// deleted the token more than a TTL ago.
-	down := g.remote.failing && g.clock()-g.remote.lastSent <= g.Trust.TTL
-	skipWait := down || g.Trust.Down == acl.DownAsync
+	down := g.remote.failing && g.uptime()-g.remote.lastSent <= g.CachePolicy.TTL
+	skipWait := down || g.CachePolicy.Down == acl.DownAsync
 	g.remote.mu.Unlock()
 
-	usable := id.Token != nil && g.Trust.Accepts(age)
-	if !usable || age > g.Trust.TTL/2 {
+	usable := id.Token != nil && g.CachePolicy.Accepts(age)
+	if !usable || age > g.CachePolicy.TTL/2 {
 		l := g.startLookup(secret, true)
-		if !usable || age > g.Trust.TTL && !skipWait {
+		if !usable || age > g.CachePolicy.TTL && !skipWait {
 			switch result, err := l.wait(ctx, usable); {
-			case err == nil && !g.Trust.Accepts(result.Age):
+			case err == nil && !g.CachePolicy.Accepts(result.Age):
 				return acl.Identity{}, 0, fmt.Errorf("%w: the server's ACL data is older than acl.token_ttl", ErrUnresolved)
 			case err == nil:
 				id, age = result.Identity, result.Age
 			case errors.Is(err, acl.ErrNotFound), errors.Is(err, state.ErrBusy) && !usable, ctx.Err() != nil:
 				return acl.Identity{}, 0, err // bypass the down policy, because a client can provoke the last two
-			case !g.Trust.Accepts(age):
+			case !g.CachePolicy.Accepts(age):
 				return acl.Identity{}, 0, fmt.Errorf("%w: %v", ErrUnresolved, err)
 			}
 		}
@@ -91,7 +91,7 @@ func (g *Guard) resolveRemote(ctx context.Context, secret string) (acl.Identity,
 // The result is not cached, because it could outlive the token's deletion from the
 // local copy.
 func (g *Guard) resolveUnreplicated(ctx context.Context, secret string) (acl.Identity, time.Duration, error) {
-	result, err := g.startLookup(secret, false).wait(ctx, g.copyAge() > g.Trust.TTL)
+	result, err := g.startLookup(secret, false).wait(ctx, g.replicaAge() > g.CachePolicy.TTL)
 	if err != nil {
 		err = acl.ErrNotFound
 	}
@@ -102,7 +102,7 @@ func (g *Guard) resolveUnreplicated(ctx context.Context, secret string) (acl.Ide
 // quickly.
 func (g *Guard) Refresh(ctx context.Context, secret string) {
 	g.remote.mu.Lock()
-	id, _ := g.remote.cache.Get(acl.DigestOf(secret), g.clock())
+	id, _ := g.remote.cache.Get(acl.DigestOf(secret), g.uptime())
 	g.remote.mu.Unlock()
 	if id.Token != nil {
 		_, _ = g.startLookup(secret, true).wait(ctx, true)
@@ -117,7 +117,7 @@ func (g *Guard) startLookup(secret string, cacheResult bool) *lookup {
 	if l := r.inFlight[digest]; l != nil {
 		return l
 	}
-	l, sent := &lookup{done: make(chan struct{})}, g.clock()
+	l, sent := &lookup{done: make(chan struct{})}, g.uptime()
 	if known, _ := r.cache.Get(digest, sent); known.Token == nil && len(r.inFlight) >= maxLookups {
 		l.err = state.ErrBusy
 		close(l.done)
@@ -136,7 +136,7 @@ func (g *Guard) startLookup(secret string, cacheResult bool) *lookup {
 		if r.failing = l.err != nil && !errors.Is(l.err, acl.ErrNotFound); cacheResult && !r.failing {
 			r.cache.Put(digest, l.result.Identity, sent-l.result.Age)
 		}
-		l.result.Age += g.clock() - sent // a caller may have joined a lookup that was stalled
+		l.result.Age += g.uptime() - sent // a caller may have joined a lookup that was stalled
 	}()
 	return l
 }
@@ -175,14 +175,14 @@ func (g *Guard) get(ctx context.Context, target string, c Credential, result any
 	case resp.StatusCode == http.StatusNotFound:
 		return errors.New("the server that received the request does not have acl.enabled set")
 	case resp.StatusCode != http.StatusOK:
-		return ErrorOf(resp.StatusCode, string(body))
+		return ErrorFromResponse(resp.StatusCode, string(body))
 	}
 	return json.Unmarshal(body, result)
 }
 
-// ErrorOf converts another agent's error response to an error. A permission error wraps
+// ErrorFromResponse converts another agent's error response to an error. A permission error wraps
 // the corresponding error of package acl.
-func ErrorOf(status int, text string) error {
+func ErrorFromResponse(status int, text string) error {
 	text = strings.TrimSpace(text)
 	for _, sentinel := range []error{acl.ErrDenied, acl.ErrNotFound} {
 		if before, after, found := strings.Cut(text, sentinel.Error()); found && status == http.StatusForbidden {
@@ -192,17 +192,17 @@ func ErrorOf(status int, text string) error {
 	return errors.New(text)
 }
 
-// ForAgents returns a handler that serves the internal ACL requests of other agents and
+// InternalHandler returns a handler that serves the internal ACL requests of other agents and
 // passes all other requests to h.
-func (g *Guard) ForAgents(h http.Handler) http.Handler {
+func (g *Guard) InternalHandler(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var result any
 		var err error
 		switch r.URL.Path {
 		case pathResolve:
-			result, err = g.resolve(r)
+			result, err = g.serveResolve(r)
 		case pathExport:
-			result, err = g.export(r)
+			result, err = g.serveExport(r)
 		default:
 			h.ServeHTTP(w, r.WithContext(CredentialOf(r).NewContext(r.Context())))
 			return
@@ -218,16 +218,16 @@ func (g *Guard) ForAgents(h http.Handler) http.Handler {
 	})
 }
 
-// resolve serves pathResolve, using only confirmed current state. Otherwise a lagging
+// serveResolve serves pathResolve, using only confirmed current state. Otherwise a lagging
 // server could put a token back into a cache after another server had reported it
 // deleted.
-func (g *Guard) resolve(r *http.Request) (resolveResponse, error) {
+func (g *Guard) serveResolve(r *http.Request) (resolveResponse, error) {
 	datacenter := r.URL.Query().Get("for")
 	foreign := !strings.EqualFold(datacenter, g.Datacenter)
-	if foreign && g.Secondary() {
-		return resolveResponse{}, g.NotPrimary()
+	if foreign && g.IsSecondary() {
+		return resolveResponse{}, g.NotPrimaryError()
 	}
-	if err := g.Confirm(r.Context()); err != nil {
+	if err := g.CatchUp(r.Context()); err != nil {
 		return resolveResponse{}, err
 	}
 	id, age, err := g.identify(r.Context(), CredentialOf(r).Secret, datacenter, nil)
@@ -242,8 +242,8 @@ func (g *Guard) resolve(r *http.Request) (resolveResponse, error) {
 	return resolveResponse{id, age}, nil
 }
 
-// NotPrimary returns the error for a request that wrongly treats this datacenter as the
+// NotPrimaryError returns the error for a request that wrongly treats this datacenter as the
 // primary.
-func (g *Guard) NotPrimary() error {
+func (g *Guard) NotPrimaryError() error {
 	return fmt.Errorf("datacenter %s is configured with %s as the primary: set the same primary_datacenter on all agents", g.Datacenter, g.Primary)
 }

@@ -39,7 +39,7 @@ const (
 
 // Replication returns the current replication status.
 func (g *Guard) Replication() ReplicationStatus {
-	if !g.Secondary() {
+	if !g.IsSecondary() {
 		return ReplicationStatus{}
 	}
 	g.replicator.mu.Lock()
@@ -50,20 +50,20 @@ func (g *Guard) Replication() ReplicationStatus {
 		ReplicatedIndex: index, ReplicatedRoleIndex: index,
 		LastSuccess: g.replicator.lastSuccess, LastError: g.replicator.lastFailure, LastErrorMessage: g.replicator.lastErr,
 	}
-	if g.CopyTokens {
+	if g.ReplicateTokens {
 		s.ReplicationType, s.ReplicatedTokenIndex = "tokens", index
 	}
 	return s
 }
 
-// copyAge returns how long ago the replicated copy was last current. After a restart it
+// replicaAge returns how long ago the replicated copy was last current. After a restart it
 // counts as older than the TTL, but not as unknown, because the copy is in the log and
 // nothing has been lost.
-func (g *Guard) copyAge() time.Duration {
+func (g *Guard) replicaAge() time.Duration {
 	g.replicator.mu.Lock()
 	defer g.replicator.mu.Unlock()
 	if g.replicator.lastSuccess.IsZero() {
-		return g.Trust.TTL + g.clock()
+		return g.CachePolicy.TTL + g.uptime()
 	}
 	return g.Now().Sub(g.replicator.lastSuccess)
 }
@@ -75,47 +75,47 @@ func (g *Guard) replicate(ctx context.Context) {
 	for wait := replicationInterval; sleep(ctx, wait); {
 		start := g.Now()
 		upToDate, err := g.replicateOnce(ctx)
-		c := &g.replicator
-		c.compared = c.compared && err == nil
-		c.mu.Lock()
+		r := &g.replicator
+		r.compared = r.compared && err == nil
+		r.mu.Lock()
 		if wait = min(2*wait, maxReplicationBackoff); err == nil || errors.Is(err, errNoReplicationToken) {
 			wait = replicationInterval
 		}
 		if upToDate {
-			c.lastSuccess = start
+			r.lastSuccess = start
 		}
 		if err != nil && ctx.Err() == nil {
-			if c.lastErr != err.Error() || c.lastSuccess.After(c.lastFailure) {
+			if r.lastErr != err.Error() || r.lastSuccess.After(r.lastFailure) {
 				level := slog.LevelWarn
-				if errors.Is(err, errUnrelated) {
+				if errors.Is(err, errPrimaryRebuilt) {
 					level = slog.LevelError
 				}
 				g.Log.Log(ctx, level, "acl: cannot replicate from the primary datacenter", "datacenter", g.Primary, "error", err)
 			}
-			c.lastFailure, c.lastErr = g.Now(), err.Error()
+			r.lastFailure, r.lastErr = g.Now(), err.Error()
 		}
-		c.mu.Unlock()
+		r.mu.Unlock()
 	}
 }
 
 var (
 	errNoReplicationToken = errors.New("acl.tokens.replication is not set")
-	errUnrelated          = errors.New("replication is paused, because the primary datacenter appears to have been rebuilt")
+	errPrimaryRebuilt     = errors.New("replication is paused, because the primary datacenter appears to have been rebuilt")
 )
 
-// copyResetFile is a file in the leader's data directory that allows replication to
+// replicationResetFile is a file in the leader's data directory that allows replication to
 // discard the copy, if it contains the copy's index.
-const copyResetFile = "acl-replication-reset"
+const replicationResetFile = "acl-replication-reset"
 
 // checkLoss returns an error if copying e would destroy what may be the last copy of
 // the tokens and policies.
 func (g *Guard) checkLoss(s *acl.State, e acl.Export) error {
-	loss := s.LossBy(e)
-	if loss.Unrelated && !g.consumeResetFile(copyResetFile, s.Copy.Index) {
+	loss := s.LossFromReplicating(e)
+	if loss.Unrelated && !g.consumeResetFile(replicationResetFile, s.Copy.Index) {
 		return fmt.Errorf("%w: it lacks %d of the %d tokens, policies and roles that were replicated from it. "+
 			"To keep them, run 'praetor snapshot save' in %s and 'praetor snapshot restore' in %s. "+
 			"To delete them, write %d into the file %s in the data directory of %s",
-			errUnrelated, loss.Deleted, loss.Deleted+loss.Remaining, g.Datacenter, g.Primary, s.Copy.Index, copyResetFile, g.Node)
+			errPrimaryRebuilt, loss.Deleted, loss.Deleted+loss.Remaining, g.Datacenter, g.Primary, s.Copy.Index, replicationResetFile, g.Node)
 	}
 	if loss.Deleted > loss.Remaining {
 		g.Log.Warn("acl: replication is deleting most tokens, policies and roles, because the primary datacenter does not have them",
@@ -127,28 +127,28 @@ func (g *Guard) checkLoss(s *acl.State, e acl.Export) error {
 // replicateOnce waits for a change in the primary and replicates it. It reports whether
 // the copy is then at least as new as the primary was when the call started.
 func (g *Guard) replicateOnce(ctx context.Context) (upToDate bool, err error) {
-	token, leading := g.Tokens.For(Replication), g.Leading()
+	token, leading := g.Tokens.For(Replication), g.IsLeader()
 	if token.Secret == "" {
 		return false, errNoReplicationToken
 	}
-	s, wait := g.Store.View().ACL, min(g.Trust.TTL/4, maxExportWait)
-	if g.copyAge() > g.Trust.TTL/2 {
+	s, wait := g.Store.View().ACL, min(g.CachePolicy.TTL/4, maxExportWait)
+	if g.replicaAge() > g.CachePolicy.TTL/2 {
 		wait = time.Millisecond
 	}
-	have := s.Copy
-	if have.Tokens != g.CopyTokens || leading && !g.replicator.compared {
-		have.Index = 0
+	localCopy := s.Copy
+	if localCopy.Tokens != g.ReplicateTokens || leading && !g.replicator.compared {
+		localCopy.Index = 0
 	}
 	var e acl.Export
-	if err := g.get(ctx, fmt.Sprintf("%s?index=%d&wait=%dms&tokens=%t&rows=%t", pathExport, have.Index, wait.Milliseconds(), g.CopyTokens, leading), token, &e); err != nil {
+	if err := g.get(ctx, fmt.Sprintf("%s?index=%d&wait=%dms&tokens=%t&rows=%t", pathExport, localCopy.Index, wait.Milliseconds(), g.ReplicateTokens, leading), token, &e); err != nil {
 		return false, err
 	}
-	if e.Copy == have {
+	if e.Copy == localCopy {
 		return true, nil
 	}
 	if !leading {
 		sleep(ctx, 2*replicationInterval) // give the leader time to replicate it
-		return g.Store.View().ACL.Copy.Index >= e.Index && e.Index >= have.Index, nil
+		return g.Store.View().ACL.Copy.Index >= e.Index && e.Index >= localCopy.Index, nil
 	}
 	if err := g.checkLoss(s, e); err != nil {
 		return false, err
@@ -157,14 +157,14 @@ func (g *Guard) replicateOnce(ctx context.Context) (upToDate bool, err error) {
 	// s was read before the request. If another leader has replicated since then, its
 	// export may be newer than e, so the first command fails.
 	for {
-		c, last := s.NextCopy(e)
+		c, last := s.NextCopyCommand(e)
 		if len(c.Put)+len(c.Delete) == 0 && c.Copy == s.Copy {
 			return true, nil
 		}
 		if _, err := g.Write(ctx, c); err != nil || last {
 			return err == nil, err
 		}
-		if err := g.Confirm(ctx); err != nil {
+		if err := g.CatchUp(ctx); err != nil {
 			return false, err
 		}
 		if s = g.Store.View().ACL; s.Copy.Index != 0 {
@@ -173,22 +173,22 @@ func (g *Guard) replicateOnce(ctx context.Context) (upToDate bool, err error) {
 	}
 }
 
-// export serves pathExport for a secondary datacenter. It blocks while the state's
+// serveExport serves pathExport for a secondary datacenter. It blocks while the state's
 // index equals ?index. The response includes the rows only if ?rows is true and the
 // index has changed.
-func (g *Guard) export(r *http.Request) (e acl.Export, err error) {
-	if g.Secondary() {
-		return e, g.NotPrimary()
+func (g *Guard) serveExport(r *http.Request) (e acl.Export, err error) {
+	if g.IsSecondary() {
+		return e, g.NotPrimaryError()
 	}
 	q := r.URL.Query()
-	have, _ := strconv.ParseUint(q.Get("index"), 10, 64)
+	knownIndex, _ := strconv.ParseUint(q.Get("index"), 10, 64)
 	wait, _ := time.ParseDuration(q.Get("wait"))
 	tokens, need := q.Get("tokens") == "true", acl.ACL.Read("")
 	if tokens {
 		need = acl.ACL.Write("") // the export includes token secrets
 	}
 	readExport := func(w *radix.Waiter) error {
-		if err := g.Confirm(r.Context()); err != nil {
+		if err := g.CatchUp(r.Context()); err != nil {
 			return err
 		}
 		s := g.Store.View().ACL
@@ -205,11 +205,11 @@ func (g *Guard) export(r *http.Request) (e acl.Export, err error) {
 	defer wake()
 	w := radix.NewWaiter(wake)
 	defer w.Stop()
-	if err = readExport(w); err == nil && e.Index == have {
+	if err = readExport(w); err == nil && e.Index == knownIndex {
 		sleep(changed, min(wait, maxExportWait))
 		err = readExport(nil)
 	}
-	if e.Index == have || q.Get("rows") != "true" {
+	if e.Index == knownIndex || q.Get("rows") != "true" {
 		e.Rows = nil
 	}
 	return e, err

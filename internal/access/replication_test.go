@@ -34,12 +34,12 @@ func (s *singleServer) Write(_ context.Context, cmd []byte) (res state.Result, e
 func newSecondary(t *testing.T) (g *Guard, rebuild func(secret string)) {
 	var primary *acl.State
 	rebuild = func(secret string) {
-		primary, _, _ = acl.New().Apply(uint64(len(secret)), acl.Put(acl.OpBootstrap, acl.Management("id-"+secret, secret, "", time.Time{})))
+		primary, _, _ = acl.New().Apply(uint64(len(secret)), acl.Put(acl.OpBootstrap, acl.NewManagementToken("id-"+secret, secret, "", time.Time{})))
 	}
 	rebuild("old")
 	g = New(Config{
-		Datacenter: "dc2", Primary: "dc1", CopyTokens: true, Tokens: new(Tokens), Dir: t.TempDir(), Now: time.Now,
-		Store: &singleServer{state.NewMachine().View}, Leading: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
+		Datacenter: "dc2", Primary: "dc1", ReplicateTokens: true, Tokens: new(Tokens), Dir: t.TempDir(), Now: time.Now,
+		Store: &singleServer{state.NewMachine().View}, IsLeader: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
 		Send: func(*http.Request) (*http.Response, error) {
 			w := httptest.NewRecorder()
 			err := json.NewEncoder(w).Encode(primary.Export(true, nil))
@@ -64,14 +64,14 @@ func TestReplicationFromRebuiltPrimaryRequiresReset(t *testing.T) {
 	rebuild("new")                // at the same index
 	g.replicator.compared = false // as it would be after the outage's errors
 	s := g.Store.View().ACL
-	writeResetFile(t, g, copyResetFile, s.Copy.Index+1)
+	writeResetFile(t, g, replicationResetFile, s.Copy.Index+1)
 	for range 2 { // first with a wrong index, then without a file
-		if _, err := g.replicateOnce(t.Context()); !errors.Is(err, errUnrelated) || g.Store.View().ACL != s {
+		if _, err := g.replicateOnce(t.Context()); !errors.Is(err, errPrimaryRebuilt) || g.Store.View().ACL != s {
 			t.Fatalf("replicateOnce() = %v, want errUnrelated and an unchanged copy", err)
 		}
 	}
-	writeResetFile(t, g, copyResetFile, s.Copy.Index)
-	if _, err := g.replicateOnce(t.Context()); err != nil || g.Store.View().ACL.BySecret("old", nil) != nil {
+	writeResetFile(t, g, replicationResetFile, s.Copy.Index)
+	if _, err := g.replicateOnce(t.Context()); err != nil || g.Store.View().ACL.TokenBySecret("old", nil) != nil {
 		t.Errorf("replicateOnce() after the reset = %v, want nil and the old token deleted", err)
 	}
 }
@@ -79,12 +79,12 @@ func TestReplicationFromRebuiltPrimaryRequiresReset(t *testing.T) {
 func TestPromotedSecondaryBootstrapsOnlyAfterReset(t *testing.T) {
 	g, _ := newSecondary(t)
 	g.Primary = g.Datacenter
-	g.Tokens.Set(Initial, "old")
-	token := acl.Management("id-new", "new", "", time.Time{})
+	g.Tokens.Set(InitialManagement, "old")
+	token := acl.NewManagementToken("id-new", "new", "", time.Time{})
 	if _, err := g.Bootstrap(t.Context(), token); !errors.Is(err, acl.ErrDenied) {
 		t.Fatalf("Bootstrap() = %v, want ErrDenied", err)
 	}
-	writeResetFile(t, g, resetFile, g.Store.View().ACL.ResetIndex())
+	writeResetFile(t, g, bootstrapResetFile, g.Store.View().ACL.ResetIndex())
 	if _, err := g.Bootstrap(t.Context(), token); err != nil {
 		t.Errorf("Bootstrap() after the reset = %v, want nil", err)
 	}

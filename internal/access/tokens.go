@@ -17,19 +17,19 @@ type Purpose string
 
 // The purposes.
 const (
-	Default     Purpose = "default"                          // requests without a token; fallback for the next three
-	Agent       Purpose = "agent"                            // registering the agent's node in the catalog
-	DNS         Purpose = "dns"                              // DNS queries
-	Files       Purpose = "config_file_service_registration" // registering services and checks from config files
-	Recovery    Purpose = "agent_recovery"                   // using the agent's own endpoints without a server
-	Replication Purpose = "replication"                      // replicating from the primary datacenter
-	Initial     Purpose = "initial_management"               // created at bootstrap with all permissions
+	Default             Purpose = "default"                          // requests without a token; fallback for the next three
+	Agent               Purpose = "agent"                            // registering the agent's node in the catalog
+	DNS                 Purpose = "dns"                              // DNS queries
+	ServiceRegistration Purpose = "config_file_service_registration" // registering services and checks from config files
+	Recovery            Purpose = "agent_recovery"                   // using the agent's own endpoints without a server
+	Replication         Purpose = "replication"                      // replicating from the primary datacenter
+	InitialManagement   Purpose = "initial_management"               // created at bootstrap with all permissions
 )
 
-// Settable maps each token name accepted by the HTTP API, including aliases, to its
+// PurposeByName maps each token name accepted by the HTTP API, including aliases, to its
 // purpose.
-var Settable = map[string]Purpose{
-	"default": Default, "acl_token": Default, "agent": Agent, "acl_agent_token": Agent, "dns": DNS, string(Files): Files,
+var PurposeByName = map[string]Purpose{
+	"default": Default, "acl_token": Default, "agent": Agent, "acl_agent_token": Agent, "dns": DNS, string(ServiceRegistration): ServiceRegistration,
 	"agent_recovery": Recovery, "agent_master": Recovery, "acl_agent_master_token": Recovery,
 	"replication": Replication, "acl_replication_token": Replication,
 }
@@ -41,20 +41,20 @@ func (Secrets) String() string { return "(hidden)" }
 
 // CheckSecret returns an error if secret cannot be a valid token secret.
 func CheckSecret(secret string) error {
-	if len(secret) > maxSecret || strings.ContainsFunc(secret, unicode.IsControl) {
+	if len(secret) > maxSecretLen || strings.ContainsFunc(secret, unicode.IsControl) {
 		return errors.New("a token must be a single line of at most 512 bytes")
 	}
 	return nil
 }
 
-const maxSecret = 512
+const maxSecretLen = 512
 
 // Tokens holds the agent's own tokens. Tokens set over HTTP override those in the
 // configuration.
 type Tokens struct {
-	Node    string
-	Persist func([]byte) error // saves the tokens set over HTTP; if nil, they are lost on exit
-	Changed func()             // may be nil
+	Node     string
+	Persist  func([]byte) error // saves the tokens set over HTTP; if nil, they are lost on exit
+	OnChange func()             // may be nil
 
 	mu                    sync.RWMutex
 	configured, overrides Secrets
@@ -108,8 +108,8 @@ func (t *Tokens) update(edit func(overrides Secrets)) error {
 		}
 	}
 	t.overrides = overrides
-	if t.Changed != nil && !(same && maps.Equal(configured, t.configured)) {
-		t.Changed()
+	if t.OnChange != nil && !(same && maps.Equal(configured, t.configured)) {
+		t.OnChange()
 	}
 	return nil
 }
@@ -125,16 +125,16 @@ func (t *Tokens) For(p Purpose) Credential {
 	switch {
 	case secret != "":
 		return Credential{secret, "acl.tokens." + string(p) + " of agent " + t.Node}
-	case p == Agent || p == DNS || p == Files:
+	case p == Agent || p == DNS || p == ServiceRegistration:
 		return t.For(Default)
 	}
 	return Credential{}
 }
 
-// ForUsers returns a handler that adds the default token to requests without a token.
+// WithDefaultToken returns a handler that adds the default token to requests without a token.
 // Use it only on the agent's HTTP ports. A request forwarded by another agent has
 // already passed through it there.
-func (t *Tokens) ForUsers(h http.Handler) http.Handler {
+func (t *Tokens) WithDefaultToken(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c := t.For(Default); c.Secret != "" && CredentialOf(r).Secret == "" {
 			r = c.ApplyTo(r)

@@ -48,7 +48,7 @@ func (c *Caller) deniedError(q Request, d Decision) error {
 	switch {
 	case c.Token == nil:
 		return fmt.Errorf("%w: no server is available to resolve this token, and acl.down_policy does not grant %v", ErrDenied, q)
-	case c.Anonymous(): // programs compare this text with Consul's
+	case c.IsAnonymous(): // programs compare this text with Consul's
 		return fmt.Errorf("%w: anonymous token lacks permission %v. %s", ErrDenied, q,
 			"The anonymous token is used implicitly when a request does not specify a token.")
 	}
@@ -63,5 +63,5 @@ func WithOrigin(err error, origin string) error {
 	return fmt.Errorf("%w (the token is %s)", err, origin)
 }
 
-// Anonymous reports whether the caller has no token of its own.
-func (c *Caller) Anonymous() bool { return c.Token == nil || c.Token.AccessorID == AnonymousID }
+// IsAnonymous reports whether the caller has no token of its own.
+func (c *Caller) IsAnonymous() bool { return c.Token == nil || c.Token.AccessorID == AnonymousID }

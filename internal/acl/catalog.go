@@ -6,25 +6,25 @@ import (
 	"praetor/catalog"
 )
 
-// SeesNode reports whether the caller may read a node.
-func (c *Caller) SeesNode(n *catalog.Node) bool { return c.May(Node.Read(n.Node)) }
+// MayReadNode reports whether the caller may read a node.
+func (c *Caller) MayReadNode(n *catalog.Node) bool { return c.May(Node.Read(n.Node)) }
 
-// SeesService reports whether the caller may read a service.
-func (c *Caller) SeesService(s *catalog.Service) bool { return c.May(Service.Read(s.Service)) }
+// MayReadService reports whether the caller may read a service.
+func (c *Caller) MayReadService(s *catalog.Service) bool { return c.May(Service.Read(s.Service)) }
 
-// SeesInstance reports whether the caller may read both a service instance and its
+// MayReadInstance reports whether the caller may read both a service instance and its
 // node.
-func (c *Caller) SeesInstance(i catalog.Instance) bool {
-	return c.SeesNode(i.Node) && c.SeesService(i.Service)
+func (c *Caller) MayReadInstance(i catalog.Instance) bool {
+	return c.MayReadNode(i.Node) && c.MayReadService(i.Service)
 }
 
-// SeesCheck reports whether the caller may read a check in the catalog.
-func (c *Caller) SeesCheck(check *catalog.Check) bool {
+// MayReadCheck reports whether the caller may read a check in the catalog.
+func (c *Caller) MayReadCheck(check *catalog.Check) bool {
 	return c.May(Node.Read(check.Node)) && (check.ServiceID == "" || c.May(Service.Read(check.ServiceName)))
 }
 
-// OwnerOf returns a request for access a to the service or node that owns a check.
-func OwnerOf(check *catalog.Check, a Access) Request {
+// CheckOwnerRequest returns a request for access a to the service or node that owns a check.
+func CheckOwnerRequest(check *catalog.Check, a Access) Request {
 	if check.ServiceID == "" {
 		return Request{Resource: Node, Access: a, Name: check.Node}
 	}
@@ -54,7 +54,7 @@ func (c *Caller) RequireRegister(cat *catalog.State, r catalog.Registration) err
 	}
 	for _, check := range r.Checks {
 		if old := rows.Check(node, check.CheckID); old != nil {
-			required = append(required, OwnerOf(old, Write))
+			required = append(required, CheckOwnerRequest(old, Write))
 		}
 		switch s := rows.Service(node, check.ServiceID); {
 		case check.CheckID == catalog.SerfHealth: // affects the whole node, whichever service it names
@@ -91,7 +91,7 @@ func (c *Caller) RequireDeregister(cat *catalog.State, d catalog.Deregistration)
 	if s := cat.Txn().Service(d.Node, d.ServiceID); s != nil {
 		required = Service.Write(s.Service)
 	} else if check := cat.Check(d.Node, d.CheckID); check != nil && d.ServiceID == "" {
-		required = OwnerOf(check, Write)
+		required = CheckOwnerRequest(check, Write)
 	}
 	return c.Require(required)
 }

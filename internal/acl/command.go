@@ -36,8 +36,8 @@ type Command struct {
 
 const commandVersion = 1
 
-// MaxRow is the maximum size of a row's JSON encoding, in bytes.
-const MaxRow = 768 << 10
+// MaxRowSize is the maximum size of a row's JSON encoding, in bytes.
+const MaxRowSize = 768 << 10
 
 // Put returns a command that writes one row.
 func Put(op Op, r Row) Command { return Command{Op: op, Put: []Object{{r}}} }
@@ -108,7 +108,7 @@ func (s *State) Apply(index uint64, c Command) (next *State, n Notifier, err err
 		err = t.copy(c)
 	case OpBootstrap:
 		if c.After != s.Bootstrap {
-			return nil, nil, NoBootstrap(s.ResetIndex())
+			return nil, nil, BootstrapDeniedError(s.ResetIndex())
 		}
 		t.Bootstrap, t.First = index, c.Put[0].Row.id()
 		fallthrough
@@ -121,9 +121,9 @@ func (s *State) Apply(index uint64, c Command) (next *State, n Notifier, err err
 	return t.commit(), &t.rows, nil
 }
 
-// NoBootstrap returns the error for a repeated bootstrap. Tools parse the reset index
+// BootstrapDeniedError returns the error for a repeated bootstrap. Tools parse the reset index
 // from its text.
-func NoBootstrap(resetIndex uint64) error {
+func BootstrapDeniedError(resetIndex uint64) error {
 	return fmt.Errorf("%w: ACL bootstrap no longer allowed (reset index: %d)", ErrDenied, resetIndex)
 }
 
@@ -148,23 +148,23 @@ func (t *txn) write(s *State, r Row, update bool) error {
 
 func (t *txn) store(r Row) error {
 	old, _ := t.rows.Get(RefOf(r).key())
-	if err := seal(r, t.Index, old); err != nil {
+	if err := finalizeRow(r, t.Index, old); err != nil {
 		return err
 	}
 	t.put(r)
 	return nil
 }
 
-// seal sets a row's Stamp and compiles its rules. old is the row being replaced, or
+// finalizeRow sets a row's Stamp and compiles its rules. old is the row being replaced, or
 // nil.
-func seal(r Row, index uint64, old Row) error {
+func finalizeRow(r Row, index uint64, old Row) error {
 	*r.stamp() = Stamp{}
 	data, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	if len(data) > MaxRow {
-		return fmt.Errorf("Invalid %s: size is %d bytes, the limit is %d", r.Kind(), len(data), MaxRow)
+	if len(data) > MaxRowSize {
+		return fmt.Errorf("Invalid %s: size is %d bytes, the limit is %d", r.Kind(), len(data), MaxRowSize)
 	}
 	sum := sha256.Sum256(data)
 	*r.stamp() = Stamp{sum[:], index, index}

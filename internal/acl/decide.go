@@ -19,7 +19,7 @@ func DeleteTree(prefix string) Request { return Request{Key, Write, prefix, true
 
 func (q Request) String() string {
 	s := fmt.Sprintf("'%s:%v'", q.Resource, q.Access)
-	if q.Resource.named() {
+	if q.Resource.takesName() {
 		s += fmt.Sprintf(" on %q", q.Name)
 	}
 	return s
@@ -46,7 +46,7 @@ func (d Decision) Reason() string {
 // If no rule matches, the default policy applies, except that it never grants access to
 // the ACL resource.
 func Decide(sets []*Ruleset, allowByDefault bool, q Request) Decision {
-	l := Label{q.Resource, q.Tree, q.Resource.fold(q.Name)}
+	l := Label{q.Resource, q.Tree, q.Resource.normalizeName(q.Name)}
 	d := Decision{Allow: allowByDefault && q.Resource != ACL}
 	if r := decidingRule(sets, l); r != nil {
 		d = Decision{r.Access >= q.Access, r}
@@ -89,8 +89,8 @@ func stricterRuleBelow(sets []*Ruleset, l Label, need Access) *Rule {
 			if r.Resource != l.Resource || !strings.HasPrefix(r.Name, l.Name) {
 				continue
 			}
-			if w := decidingRule(sets, r.Label); w.Access < need {
-				return w
+			if winner := decidingRule(sets, r.Label); winner.Access < need {
+				return winner
 			}
 		}
 	}
@@ -100,7 +100,7 @@ func stricterRuleBelow(sets []*Ruleset, l Label, need Access) *Rule {
 // ShadowedRules returns the rules that would allow q if no other rule took precedence
 // over them.
 func ShadowedRules(sets []*Ruleset, q Request) (shadowed []*Rule) {
-	name := q.Resource.fold(q.Name)
+	name := q.Resource.normalizeName(q.Name)
 	for _, s := range sets {
 		for _, r := range s.rules {
 			covers := r.Name == name || r.Prefix && strings.HasPrefix(name, r.Name)

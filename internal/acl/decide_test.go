@@ -99,7 +99,7 @@ func TestDecideMatchesOracle(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	for _, text := range []string{Everything(Read), `{"key":[{"a":[{"policy":"list"}]}]}`, "key \"a\" {\n", "\ufeffacl = 1"} {
+	for _, text := range []string{RulesForAllResources(Read), `{"key":[{"a":[{"policy":"list"}]}]}`, "key \"a\" {\n", "\ufeffacl = 1"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

@@ -22,7 +22,7 @@
 //   - token.go, policy.go, method.go, templates.go: the stored objects
 //   - state.go, command.go, snapshot.go: the store
 //   - resolve.go: resolving a secret to its rules
-//   - trust.go: staleness limits, and the token cache for agents without replicated
+//   - cache.go: staleness limits, and the token cache for agents without replicated
 //     state
 //   - replicate.go: replication to secondary datacenters
 //

@@ -8,7 +8,7 @@ import (
 // A RestoreTarget describes the datacenter in which a backup is restored.
 type RestoreTarget struct {
 	Secondary bool // it is a secondary datacenter
-	Moved     bool // its name differs from that of the datacenter that saved the backup
+	Renamed   bool // its name differs from that of the datacenter that saved the backup
 }
 
 // A scope is a group of rows that a restore takes from the same state.
@@ -33,24 +33,24 @@ func scopeOf(r Row) scope {
 	return localScope
 }
 
-// isCopy reports whether the global rows of s were replicated from another datacenter.
-func (s *State) isCopy() bool { return s.Copied > s.Bootstrap }
+// isReplica reports whether the global rows of s were replicated from another datacenter.
+func (s *State) isReplica() bool { return s.Copied > s.Bootstrap }
 
 // keepReasons returns, for each scope, the reason why a restore keeps the current rows,
 // or "" if it uses the rows from the backup.
 func (s *State) keepReasons(saved *State, target RestoreTarget) (reasons [numScopes]string) {
-	if !saved.Used() || saved.ResetIndex() == 0 && s.ResetIndex() > 0 {
+	if !saved.WasModified() || saved.ResetIndex() == 0 && s.ResetIndex() > 0 {
 		const tooOld = "the backup predates the first token"
 		return [numScopes]string{tooOld, tooOld, tooOld}
 	}
-	if target.Moved && target.Secondary != saved.isCopy() {
+	if target.Renamed && target.Secondary != saved.isReplica() {
 		reasons[localScope] = "it is local to a datacenter, and the backup is from another one"
 	}
 	switch {
-	case target.Secondary && s.isCopy(): // an older copy would resurrect revoked tokens
+	case target.Secondary && s.isReplica(): // an older copy would resurrect revoked tokens
 		reasons[policyScope] = "the primary datacenter owns it"
 		reasons[globalScope] = reasons[policyScope]
-	case target.Secondary || !saved.isCopy():
+	case target.Secondary || !saved.isReplica():
 	case saved.Copy.Index == 0: // a partially replicated change may grant too much
 		reasons[policyScope] = "the backup is from a secondary datacenter in the middle of replication"
 		reasons[globalScope] = reasons[policyScope]
@@ -78,7 +78,7 @@ func (s *State) Merge(index uint64, saved *State, target RestoreTarget, note fun
 	}
 	for _, r := range s.rows.All(rowPrefix, nil) {
 		if reason := reasons[scopeOf(r)]; reason != "" {
-			if t.displace(r, note); !saved.has(r) {
+			if t.putReplacing(r, note); !saved.has(r) {
 				note(labelOf(r), "ACL "+string(r.Kind())+" kept: "+reason)
 			}
 		}
@@ -88,7 +88,7 @@ func (s *State) Merge(index uint64, saved *State, target RestoreTarget, note fun
 		return s, replacedState{}
 	case reasons[policyScope] != "":
 		t.Header = s.Header
-	case !target.Secondary && saved.isCopy():
+	case !target.Secondary && saved.isReplica():
 		t.keepBootstrap(index, s, note)
 	}
 	t.Index = index
@@ -116,8 +116,8 @@ func labelOf(r Row) string {
 	return r.id()
 }
 
-// displace stores a row and removes any rows with the same ID or secret.
-func (t *txn) displace(r Row, note func(name, what string)) {
+// putReplacing stores a row and removes any rows with the same ID or secret.
+func (t *txn) putReplacing(r Row, note func(name, what string)) {
 	for _, key := range append(r.indexKeys(), RefOf(r).key()) {
 		if other, ok := t.rows.Get(key); ok {
 			t.remove(RefOf(other))
@@ -135,16 +135,16 @@ func (t *txn) keepBootstrap(index uint64, current *State, note func(name, what s
 	if t.Bootstrap == 0 {
 		t.Bootstrap = index
 	}
-	first := Get[*Token](current, current.First, nil)
-	if first == nil {
+	bootstrapToken := Get[*Token](current, current.First, nil)
+	if bootstrapToken == nil {
 		return
 	}
-	if same, ok := t.rows.Get(secretKey(first.SecretID)); ok {
-		t.First = same.id()
+	if existing, ok := t.rows.Get(secretKey(bootstrapToken.SecretID)); ok {
+		t.First = existing.id()
 		return
 	}
-	t.displace(first, note)
-	note(first.AccessorID, "ACL token kept: it is this datacenter's bootstrap token, and the backup is from a secondary datacenter")
+	t.putReplacing(bootstrapToken, note)
+	note(bootstrapToken.AccessorID, "ACL token kept: it is this datacenter's bootstrap token, and the backup is from a secondary datacenter")
 }
 
 // reportBrokenLinks calls note for each token in s, the merge of current and saved,

@@ -92,11 +92,11 @@ func (b *BindingRule) Bind(t *Token, s *State, datacenter string, values map[str
 	case "templated-policy":
 		t.TemplatedPolicies = append(t.TemplatedPolicies, TemplatedPolicy{TemplateName: name, TemplateVariables: vars})
 	case "role":
-		if r := Named[*Role](s, name, nil); r != nil {
+		if r := GetByName[*Role](s, name, nil); r != nil {
 			t.Roles = append(t.Roles, r.link())
 		}
 	case "policy":
-		if p := Named[*Policy](s, name, nil); p != nil {
+		if p := GetByName[*Policy](s, name, nil); p != nil {
 			t.Policies = append(t.Policies, p.link())
 		}
 	default:
@@ -107,4 +107,4 @@ func (b *BindingRule) Bind(t *Token, s *State, datacenter string, values map[str
 
 // Empty reports whether the token has no policies, roles, identities or templated
 // policies.
-func (t *Token) Empty() bool { return len(t.Policies)+len(t.Roles)+len(t.templated()) == 0 }
+func (t *Token) Empty() bool { return len(t.Policies)+len(t.Roles)+len(t.allTemplatedPolicies()) == 0 }

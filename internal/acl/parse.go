@@ -68,12 +68,12 @@ func (s *Ruleset) parseRules(m hcl.Member) error {
 	case word == "namespace" || word == "partition": // ignored, as in Consul's community edition
 		s.Ignored = append(s.Ignored, fmt.Sprintf("the rules in %s blocks have no effect, not even those that deny", word))
 		return nil
-	case slices.Contains(resources, r) && !r.named() && !prefix && m.Value.Kind == hcl.String && m.Value.Text == "":
+	case slices.Contains(resources, r) && !r.takesName() && !prefix && m.Value.Kind == hcl.String && m.Value.Text == "":
 		s.Ignored = append(s.Ignored, fmt.Sprintf("the empty rule for %s has no effect", r))
 		return nil
-	case !slices.Contains(resources, r) || prefix && !r.named():
+	case !slices.Contains(resources, r) || prefix && !r.takesName():
 		return parseError(m.Offset, "unknown resource %.40q%s", m.Key, suggest(m.Key))
-	case !r.named():
+	case !r.takesName():
 		return s.parseLevel(Label{Resource: r}, m.Value)
 	}
 	return eachMember(m.Value, func(block hcl.Member) error { return s.parseBlock(Label{r, prefix, block.Key}, block) })
@@ -111,7 +111,7 @@ func (s *Ruleset) parseLevel(l Label, v *hcl.Value) error {
 func suggest(word string) string {
 	var words []string
 	for _, r := range resources {
-		if words = append(words, string(r)); r.named() {
+		if words = append(words, string(r)); r.takesName() {
 			words = append(words, string(r)+"_prefix")
 		}
 	}
@@ -129,7 +129,7 @@ func ParseRequest(resource, access, name string) (Request, error) {
 		return Request{}, fmt.Errorf("unknown resource %.40q%s", resource, suggest(resource))
 	case level < int(Read) || Access(level) == List && r != Key:
 		return Request{}, fmt.Errorf("unknown access %.40q: expected read, write or, for keys, list", access)
-	case !r.named():
+	case !r.takesName():
 		name = ""
 	}
 	return Request{Resource: r, Access: Access(level), Name: name}, nil

@@ -50,7 +50,7 @@ func (p *Policy) validate(s *State) error {
 	case old != nil && isBuiltIn(p.ID) && (p.Rules != old.Rules || len(p.Datacenters) > 0):
 		return fmt.Errorf("Changing the Rules or Datacenters of the builtin %s policy is not permitted", old.Name)
 	}
-	if other := Named[*Policy](s, p.Name, nil); other != nil && other != old {
+	if other := GetByName[*Policy](s, p.Name, nil); other != nil && other != old {
 		return fmt.Errorf("Invalid Policy: A Policy with Name %q already exists", p.Name)
 	}
 	return nil
@@ -74,7 +74,7 @@ func (r *Role) validate(s *State) (err error) {
 	if !plainName.MatchString(r.Name) {
 		return fmt.Errorf("Invalid Role: invalid Name %.270q: use 1 to 256 letters, digits, '-' and '_'", r.Name)
 	}
-	if other := Named[*Role](s, r.Name, nil); other != nil && !strings.EqualFold(other.ID, r.ID) {
+	if other := GetByName[*Role](s, r.Name, nil); other != nil && !strings.EqualFold(other.ID, r.ID) {
 		return fmt.Errorf("Invalid Role: A Role with Name %q already exists", r.Name)
 	}
 	r.Policies, err = completeLinks[*Policy](s, r.Policies)
@@ -117,9 +117,9 @@ type TemplatedPolicy struct {
 // Variables holds the values to substitute into a Template.
 type Variables struct{ Name string }
 
-// templated returns the templated policies, including those that the identities stand
+// allTemplatedPolicies returns the templated policies, including those that the identities stand
 // for.
-func (g *Grants) templated() []TemplatedPolicy {
+func (g *Grants) allTemplatedPolicies() []TemplatedPolicy {
 	all := slices.Clone(g.TemplatedPolicies)
 	for _, i := range g.ServiceIdentities {
 		all = append(all, TemplatedPolicy{serviceTemplate, Variables{i.ServiceName}, i.Datacenters})
@@ -132,14 +132,14 @@ func (g *Grants) templated() []TemplatedPolicy {
 
 // HasService reports whether the grants include the identity of the named service.
 func (g *Grants) HasService(name string) bool {
-	return slices.ContainsFunc(g.templated(), func(p TemplatedPolicy) bool {
+	return slices.ContainsFunc(g.allTemplatedPolicies(), func(p TemplatedPolicy) bool {
 		return p.TemplateName == serviceTemplate && strings.EqualFold(p.TemplateVariables.Name, name)
 	})
 }
 
 func (g *Grants) compile() error {
 	g.generated = nil
-	for _, p := range g.templated() {
+	for _, p := range g.allTemplatedPolicies() {
 		if slices.Contains(p.Datacenters, "") {
 			return errors.New("an identity is missing the name of its datacenter")
 		}
@@ -179,7 +179,7 @@ func completeLinks[R linkTarget](s *State, links []Link) (complete []Link, _ err
 	for _, l := range links {
 		row := Get[R](s, l.ID, nil)
 		if l.ID == "" {
-			row = Named[R](s, l.Name, nil)
+			row = GetByName[R](s, l.Name, nil)
 		}
 		if row == nil {
 			return nil, fmt.Errorf("No such ACL %s with name or ID %.140q", row.Kind(), cmp.Or(l.ID, l.Name))

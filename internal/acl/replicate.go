@@ -36,13 +36,13 @@ func (s *State) Export(tokens bool, w *radix.Waiter) Export {
 	return e
 }
 
-// NextCopy returns the next command for bringing s up to date with an export, and
+// NextCopyCommand returns the next command for bringing s up to date with an export, and
 // whether it is the last one. It compares row contents rather than indexes, so it also
 // works after the primary has been restored.
 //
 // A partially applied change may grant more than either the old or the new state. All
 // commands but the last therefore mark the copy as incomplete.
-func (s *State) NextCopy(e Export) (c Command, last bool) {
+func (s *State) NextCopyCommand(e Export) (c Command, last bool) {
 	c = Command{Op: OpCopy, After: s.Copied}
 	size, exported := 0, map[string]bool{} // by key, because an update may change the ID's case
 	for _, o := range e.Rows {
@@ -51,13 +51,13 @@ func (s *State) NextCopy(e Export) (c Command, last bool) {
 			continue
 		}
 		data, _ := json.Marshal(o) // cannot fail, because o was decoded from JSON
-		if c.Put, size = append(c.Put, o), size+len(data); size > MaxRow {
+		if c.Put, size = append(c.Put, o), size+len(data); size > MaxRowSize {
 			return c, false
 		}
 	}
 	for _, o := range s.Export(true, nil).Rows {
 		if ref := RefOf(o.Row); !exported[ref.key()] && !isBuiltIn(ref.ID) {
-			if c.Delete, size = append(c.Delete, ref), size+len(ref.ID)+32; size > MaxRow {
+			if c.Delete, size = append(c.Delete, ref), size+len(ref.ID)+32; size > MaxRowSize {
 				return c, false
 			}
 		}
@@ -66,19 +66,19 @@ func (s *State) NextCopy(e Export) (c Command, last bool) {
 	return c, true
 }
 
-// A Loss counts the rows, other than built-in ones, that replicating an export would
+// A ReplicationLoss counts the rows, other than built-in ones, that replicating an export would
 // delete and retain.
-type Loss struct {
+type ReplicationLoss struct {
 	Deleted, Remaining int
 	// Unrelated means that the export does not continue the history replicated so far.
 	// The primary was rebuilt, so this may be the only remaining copy of the rows.
 	Unrelated bool
 }
 
-// LossBy returns the Loss that replicating e would cause. Within one history, the index
+// LossFromReplicating returns the Loss that replicating e would cause. Within one history, the index
 // never decreases, even after a restore, and both sets of tokens contain at least the
 // replication token.
-func (s *State) LossBy(e Export) (l Loss) {
+func (s *State) LossFromReplicating(e Export) (l ReplicationLoss) {
 	exported := map[string]bool{}
 	for _, o := range e.Rows {
 		exported[RefOf(o.Row).key()] = true

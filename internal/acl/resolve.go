@@ -18,7 +18,7 @@ type Identity struct {
 // Resolve returns the identity of a secret in a datacenter, or ErrNotFound. If w is not
 // nil, it fires when the identity changes.
 func (s *State) Resolve(secret, datacenter string, now time.Time, w *radix.Waiter) (Identity, error) {
-	t := s.BySecret(secret, w)
+	t := s.TokenBySecret(secret, w)
 	switch {
 	case t == nil && s.Bootstrap == 0 && s.Copy.Index == 0:
 		return Identity{}, fmt.Errorf("ACL system must be bootstrapped before making any requests that require authorization: %w", ErrNotFound)
@@ -55,8 +55,8 @@ func (s *State) RulesOf(t *Token, datacenter string, w *radix.Waiter) (sets []*R
 	return sets
 }
 
-// maxExamined limits how many tokens ShadowWarningsFor examines.
-const maxExamined = 256
+// maxTokensExamined limits how many tokens ShadowWarningsFor examines.
+const maxTokensExamined = 256
 
 // ShadowWarningsFor returns the [ShadowWarnings] for a row that was just written. It
 // examines the token or role itself, and the tokens that use the role or policy.
@@ -70,7 +70,7 @@ func (s *State) ShadowWarningsFor(ref Ref, datacenter string) (warnings []string
 	case *Policy:
 		tokens = slices.DeleteFunc(All[*Token](s, nil), func(t *Token) bool { return !slices.Contains(s.RulesOf(t, datacenter, nil), r.parsed) })
 	}
-	for _, t := range tokens[:min(len(tokens), maxExamined)] {
+	for _, t := range tokens[:min(len(tokens), maxTokensExamined)] {
 		warnings = append(warnings, ShadowWarnings(s.RulesOf(t, datacenter, nil))...)
 	}
 	slices.Sort(warnings)

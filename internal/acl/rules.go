@@ -29,14 +29,14 @@ const (
 // Consul's service mesh. They are accepted in policies from Consul, but never checked.
 var resources = []Resource{ACL, Agent, Event, Key, Keyring, Node, Operator, Query, Service, Session, "identity", "mesh", "peering"}
 
-// named reports whether rules for r take a name.
-func (r Resource) named() bool {
+// takesName reports whether rules for r take a name.
+func (r Resource) takesName() bool {
 	return r != ACL && r != Keyring && r != Operator && r != "mesh" && r != "peering"
 }
 
-// fold normalizes a name for comparison. The catalog is case-insensitive, so its rules
+// normalizeName normalizes a name for comparison. The catalog is case-insensitive, so its rules
 // must be too. Otherwise a rule that denies the service "db" would allow "DB".
-func (r Resource) fold(name string) string {
+func (r Resource) normalizeName(name string) string {
 	if r == Key || r == Event {
 		return name
 	}
@@ -89,7 +89,7 @@ func (r *Rule) String() string {
 	if r.Prefix {
 		label += "_prefix"
 	}
-	if r.Resource.named() {
+	if r.Resource.takesName() {
 		label += fmt.Sprintf(" %q", r.Name)
 	}
 	return fmt.Sprintf("%s = %v of %s", label, r.Access, r.From)
@@ -109,7 +109,7 @@ type Ruleset struct {
 
 // add adds a rule during parsing.
 func (s *Ruleset) add(l Label, a Access) {
-	l.Name = l.Resource.fold(l.Name)
+	l.Name = l.Resource.normalizeName(l.Name)
 	if old := s.byLabel[l]; old != nil {
 		if a.overrides(old.Access) {
 			old.Access = a

@@ -33,7 +33,7 @@ func (s *State) Save(w io.Writer) (err error) {
 // Load reads a state written by Save.
 func Load(src io.Reader) (*State, error) {
 	readFrame := func(v any) error {
-		data, err := wire.ReadFrame(src, nil, 2*MaxRow)
+		data, err := wire.ReadFrame(src, nil, 2*MaxRowSize)
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func Load(src io.Reader) (*State, error) {
 // Restore is the predecessor of [State.Merge], and applies the log entries of older
 // releases. It ignores a backup without a bootstrap, even one of a secondary datacenter.
 func (s *State) Restore(index uint64, saved *State) (*State, Notifier) {
-	if !saved.Used() || s.Used() && s.Bootstrap > 0 && saved.Bootstrap == 0 {
+	if !saved.WasModified() || s.WasModified() && s.Bootstrap > 0 && saved.Bootstrap == 0 {
 		return s, replacedState{}
 	}
 	next := *saved
@@ -70,4 +70,4 @@ func (s *State) Restore(index uint64, saved *State) (*State, Notifier) {
 // replaced. The zero value does nothing.
 type replacedState struct{ *State }
 
-func (a replacedState) Notify() { a.WakeAll() }
+func (r replacedState) Notify() { r.WakeAll() }

@@ -66,12 +66,12 @@ type Header struct {
 // builtIns are the rows in every new State.
 var builtIns = func() []Row {
 	rows := []Row{
-		&Policy{ID: ManagementID, Name: "global-management", Description: "May read and write everything", Rules: Everything(Write)},
-		&Policy{ID: ReadOnlyID, Name: "builtin/global-read-only", Description: "May read everything but the secrets of tokens", Rules: Everything(Read)},
+		&Policy{ID: ManagementID, Name: "global-management", Description: "May read and write everything", Rules: RulesForAllResources(Write)},
+		&Policy{ID: ReadOnlyID, Name: "builtin/global-read-only", Description: "May read everything but the secrets of tokens", Rules: RulesForAllResources(Read)},
 		&Token{AccessorID: AnonymousID, SecretID: anonymousSecret, Description: "Anonymous Token"},
 	}
 	for _, r := range rows {
-		if err := seal(r, 1, nil); err != nil {
+		if err := finalizeRow(r, 1, nil); err != nil {
 			panic(err)
 		}
 	}
@@ -87,8 +87,8 @@ func New() *State {
 	return t.commit()
 }
 
-// Used reports whether the state has ever been modified. s may be nil.
-func (s *State) Used() bool { return s != nil && s.Index > 0 }
+// WasModified reports whether the state has ever been modified. s may be nil.
+func (s *State) WasModified() bool { return s != nil && s.Index > 0 }
 
 // WakeAll wakes all watchers of s. Call it when another state has replaced s.
 func (s *State) WakeAll() {
@@ -109,8 +109,8 @@ func Get[R Row](s *State, id string, w *radix.Waiter) (r R) {
 	return find[R](s, Ref{r.Kind(), id}.key(), w)
 }
 
-// Named returns the policy or role with the given name, or nil.
-func Named[R Row](s *State, name string, w *radix.Waiter) (r R) {
+// GetByName returns the policy or role with the given name, or nil.
+func GetByName[R Row](s *State, name string, w *radix.Waiter) (r R) {
 	return find[R](s, nameKey(r.Kind(), name), w)
 }
 
@@ -123,18 +123,18 @@ func All[R Row](s *State, w *radix.Waiter) (all []R) {
 	return all
 }
 
-// BySecret returns the token with the given secret, or nil. The token may have expired.
-func (s *State) BySecret(secret string, w *radix.Waiter) *Token {
+// TokenBySecret returns the token with the given secret, or nil. The token may have expired.
+func (s *State) TokenBySecret(secret string, w *radix.Waiter) *Token {
 	return find[*Token](s, secretKey(secret), w)
 }
 
-// maxExpired limits how many expired tokens one command deletes.
-const maxExpired = 1024
+// maxExpiredPerCommand limits how many expired tokens one command deletes.
+const maxExpiredPerCommand = 1024
 
-// Expired returns up to maxExpired tokens that have expired.
-func (s *State) Expired(now time.Time) (refs []Ref) {
+// ExpiredTokens returns up to maxExpiredPerCommand tokens that have expired.
+func (s *State) ExpiredTokens(now time.Time) (refs []Ref) {
 	for _, r := range s.rows.All(expiryPrefix, nil) {
-		if !r.(*Token).Expired(now) || len(refs) == maxExpired {
+		if !r.(*Token).Expired(now) || len(refs) == maxExpiredPerCommand {
 			break
 		}
 		refs = append(refs, RefOf(r))

@@ -36,7 +36,7 @@ var noon = time.Date(2030, 1, 2, 12, 0, 0, 0, time.UTC)
 
 func exampleState(t testing.TB) *State {
 	return mustApply(t, New(),
-		Put(OpBootstrap, Management("m", "root", "", noon)),
+		Put(OpBootstrap, NewManagementToken("m", "root", "", noon)),
 		Put(OpCreate, &Policy{ID: "p", Name: "keys", Rules: ruleForAll(Key, Write), Datacenters: []string{"dc1"}}),
 		Put(OpCreate, &Role{ID: "r", Name: "app", Grants: Grants{Policies: []Link{{Name: "keys"}}, NodeIdentities: []NodeIdentity{{"n1", "dc2"}}}}),
 		Put(OpCreate, &Token{AccessorID: "t", SecretID: "s", Roles: []Link{{ID: "r"}}, ExpirationTime: noon.Add(time.Hour)}),
@@ -75,20 +75,20 @@ func TestSaveLoadRoundTrip(t *testing.T) {
 
 func TestTokenExpiresAtExpirationTime(t *testing.T) {
 	s, expiry := exampleState(t), noon.Add(time.Hour)
-	if _, err := s.Resolve("s", "dc1", expiry.Add(-1), nil); err != nil || s.Expired(expiry.Add(-1)) != nil {
+	if _, err := s.Resolve("s", "dc1", expiry.Add(-1), nil); err != nil || s.ExpiredTokens(expiry.Add(-1)) != nil {
 		t.Errorf("token expired early: %v", err)
 	}
 	if _, err := s.Resolve("s", "dc1", expiry, nil); !errors.Is(err, ErrNotFound) {
 		t.Errorf("Resolve at the expiration time = %v, want ErrNotFound", err)
 	}
-	if s = mustApply(t, s, Command{Op: OpDelete, Delete: s.Expired(expiry)}); s.BySecret("s", nil) != nil || s.Expired(expiry) != nil {
+	if s = mustApply(t, s, Command{Op: OpDelete, Delete: s.ExpiredTokens(expiry)}); s.TokenBySecret("s", nil) != nil || s.ExpiredTokens(expiry) != nil {
 		t.Error("expired token was not deleted")
 	}
 }
 
 func TestDeletingAuthMethodDeletesItsRulesAndTokens(t *testing.T) {
 	s := mustApply(t, exampleState(t), Command{Op: OpDelete, Delete: []Ref{RefOf(&AuthMethod{Name: "ci"})}})
-	if s.BySecret("local", nil) != nil || All[*BindingRule](s, nil) != nil || s.BySecret("s", nil) == nil {
+	if s.TokenBySecret("local", nil) != nil || All[*BindingRule](s, nil) != nil || s.TokenBySecret("s", nil) == nil {
 		t.Errorf("want only the method's rules and tokens deleted; state: %s", encodeState(t, s))
 	}
 }
@@ -98,7 +98,7 @@ func TestRestoreNeverReopensBootstrap(t *testing.T) {
 	if s, _ := current.Restore(1000, New()); s != current {
 		t.Error("backup without tokens replaced the existing tokens")
 	}
-	if s, _ := New().Restore(1000, current); s.BySecret("s", nil) == nil || s.Bootstrap == 0 || s.Index != 1000 {
+	if s, _ := New().Restore(1000, current); s.TokenBySecret("s", nil) == nil || s.Bootstrap == 0 || s.Index != 1000 {
 		t.Errorf("restored header = %+v, want the backup's tokens and bootstrap at index 1000", s.Header)
 	}
 }
@@ -109,22 +109,22 @@ func TestCopyIsUsableOnlyWhenComplete(t *testing.T) {
 	replicate := func() (steps int) {
 		for last := false; !last; steps++ {
 			var c Command
-			c, last = secondary.NextCopy(primary.Export(true, nil))
+			c, last = secondary.NextCopyCommand(primary.Export(true, nil))
 			if secondary = mustApply(t, secondary, c); (secondary.Copy.Index == primary.Index) != last || secondary.Copy.Tokens != last {
 				t.Fatalf("step %d: Copy = %+v, want it set only by the last command", steps, secondary.Copy)
 			}
 		}
 		return steps
 	}
-	staleCmd, _ := secondary.NextCopy(primary.Export(true, nil))
-	if replicate(); secondary.BySecret("s", nil) == nil || secondary.BySecret("local", nil) != nil {
+	staleCmd, _ := secondary.NextCopyCommand(primary.Export(true, nil))
+	if replicate(); secondary.TokenBySecret("s", nil) == nil || secondary.TokenBySecret("local", nil) != nil {
 		t.Error("want the global token replicated and the local token not replicated")
 	}
 	primary = mustApply(t, primary, Command{Op: OpDelete, Delete: []Ref{{"token", "t"}, {"policy", "p"}}}, Put(OpCreate, &Policy{ID: "q", Name: "keys"}))
 	for i := range 3 {
-		primary = mustApply(t, primary, Put(OpCreate, &Policy{ID: fmt.Sprint(i), Name: fmt.Sprint(i), Description: strings.Repeat("x", MaxRow/2)}))
+		primary = mustApply(t, primary, Put(OpCreate, &Policy{ID: fmt.Sprint(i), Name: fmt.Sprint(i), Description: strings.Repeat("x", MaxRowSize/2)}))
 	}
-	if steps := replicate(); steps != 2 || secondary.BySecret("s", nil) != nil || secondary.BySecret("here", nil) == nil || Named[*Policy](secondary, "keys", nil).ID != "q" {
+	if steps := replicate(); steps != 2 || secondary.TokenBySecret("s", nil) != nil || secondary.TokenBySecret("here", nil) == nil || GetByName[*Policy](secondary, "keys", nil).ID != "q" {
 		t.Errorf("replication took %d steps, want 2 and a matching copy", steps)
 	}
 	primary = mustApply(t, primary, Put(OpUpdate, &Policy{ID: "Q", Name: "keys"}), Put(OpUpdate, &Role{ID: "R", Name: "app"}))
@@ -142,16 +142,16 @@ func TestCacheKeepsNewestResultAndIgnoresUnknownSecrets(t *testing.T) {
 	c.Put(known, token, 1)
 	c.Put(known, Identity{}, 5)
 	c.Put(known, token, 3)
-	for i := range 2 * MaxCached {
+	for i := range 2 * MaxCachedTokens {
 		c.Put(DigestOf(fmt.Sprint(i)), Identity{}, 6)
 	}
 	if id, age := c.Get(known, 7); id.Token != nil || age != 2 {
 		t.Errorf("Get(deleted token) = %v with age %v, want nil with age 2ns", id.Token, age)
 	}
-	for i := range MaxCached {
+	for i := range MaxCachedTokens {
 		c.Put(DigestOf(fmt.Sprint(i)), token, 8)
 	}
-	if _, age := c.Get(known, 9); age != UnknownAge || len(c.entries) != MaxCached {
+	if _, age := c.Get(known, 9); age != UnknownAge || len(c.entries) != MaxCachedTokens {
 		t.Errorf("cache has %d entries and the oldest has age %v, want MaxCached entries and the oldest evicted", len(c.entries), age)
 	}
 }

@@ -68,11 +68,11 @@ func (t Template) Render(name string) (string, error) {
 	return strings.ReplaceAll(t.Template, nameVariable, name), nil
 }
 
-// Everything returns rules that grant access a to all resources.
-func Everything(a Access) string {
+// RulesForAllResources returns rules that grant access a to all resources.
+func RulesForAllResources(a Access) string {
 	var b strings.Builder
 	for _, r := range resources {
-		if r.named() {
+		if r.takesName() {
 			b.WriteString(ruleForAll(r, a))
 		} else {
 			fmt.Fprintf(&b, "%s = %q\n", r, a)
@@ -81,9 +81,9 @@ func Everything(a Access) string {
 	return b.String()
 }
 
-// Recovery returns the identity of acl.tokens.agent_recovery, which works without a
+// RecoveryIdentity returns the identity of acl.tokens.agent_recovery, which works without a
 // server.
-func Recovery(node string) Identity {
+func RecoveryIdentity(node string) Identity {
 	s := &Ruleset{From: "acl.tokens.agent_recovery", byLabel: map[Label]*Rule{}}
 	s.add(Label{Agent, false, node}, Write)
 	s.add(Label{Node, true, ""}, Read)

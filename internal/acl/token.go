@@ -35,8 +35,8 @@ type Token struct {
 	Stamp
 }
 
-// Management returns a token with all permissions.
-func Management(accessor, secret, description string, now time.Time) *Token {
+// NewManagementToken returns a token with all permissions.
+func NewManagementToken(accessor, secret, description string, now time.Time) *Token {
 	return &Token{AccessorID: accessor, SecretID: secret, Description: description, CreateTime: now,
 		Grants: Grants{Policies: []Link{{ID: ManagementID}}}}
 }
@@ -96,9 +96,9 @@ func (t *Token) validateNew(s *State) error {
 	switch {
 	case isBuiltIn(t.AccessorID) || isBuiltIn(t.SecretID):
 		return fmt.Errorf("Invalid Token: UUIDs with the prefix %q are reserved", reservedPrefix)
-	case s.BySecret(t.SecretID, nil) != nil || Get[*Token](s, t.SecretID, nil) != nil || strings.EqualFold(t.SecretID, t.AccessorID):
+	case s.TokenBySecret(t.SecretID, nil) != nil || Get[*Token](s, t.SecretID, nil) != nil || strings.EqualFold(t.SecretID, t.AccessorID):
 		return errors.New("Invalid Token: SecretID is already in use")
-	case s.BySecret(t.AccessorID, nil) != nil:
+	case s.TokenBySecret(t.AccessorID, nil) != nil:
 		return errors.New("Invalid Token: AccessorID is already in use")
 	case t.AuthMethod != "" && Get[*AuthMethod](s, t.AuthMethod, nil) == nil:
 		return fmt.Errorf("Invalid Token: the auth method %q was deleted", t.AuthMethod)

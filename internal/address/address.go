@@ -41,14 +41,14 @@ var (
 // OfNode returns the addresses of a node, given its registered and tagged addresses.
 // wan is true if the client uses WAN addresses.
 func OfNode(registered string, tagged map[string]string, wan bool) Set {
-	return choose(catalog.ServiceAddress{Address: registered}, wan, func(tag string) catalog.ServiceAddress {
+	return selectAddresses(catalog.ServiceAddress{Address: registered}, wan, func(tag string) catalog.ServiceAddress {
 		return catalog.ServiceAddress{Address: tagged[tag]}
 	})
 }
 
 // OfService is like OfNode but for a service. It ignores the service's node.
 func OfService(registered string, port int, tagged map[string]catalog.ServiceAddress, wan bool) Set {
-	return choose(catalog.ServiceAddress{Address: registered, Port: port}, wan, func(tag string) catalog.ServiceAddress {
+	return selectAddresses(catalog.ServiceAddress{Address: registered, Port: port}, wan, func(tag string) catalog.ServiceAddress {
 		// Agents copy the registered address into the family tags, and some do so even
 		// if the service has a "wan" address. Such a copy must not override the "wan"
 		// address.
@@ -74,8 +74,8 @@ func (s Set) OnNode(node Set) Set {
 	return s
 }
 
-// choose implements the selection described in the package comment.
-func choose(registered catalog.ServiceAddress, wan bool, tagged func(string) catalog.ServiceAddress) Set {
+// selectAddresses implements the selection described in the package comment.
+func selectAddresses(registered catalog.ServiceAddress, wan bool, tagged func(string) catalog.ServiceAddress) Set {
 	base := registered
 	if wan {
 		a := tagged("wan")

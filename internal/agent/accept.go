@@ -16,15 +16,15 @@ import (
 
 var _ api.DatacenterBindings = (*datacenters)(nil)
 
-// namesTimeout is how long a request for the datacenter list waits for this server to
+// datacenterListTimeout is how long a request for the datacenter list waits for this server to
 // join the WAN pool.
-const namesTimeout = 2 * time.Second
+const datacenterListTimeout = 2 * time.Second
 
 // AwaitNames implements api.DatacenterBindings. It fails only if there is evidence that
 // other servers know of more datacenters, because a new datacenter must work before it
 // has contacted any other.
 func (d *datacenters) AwaitNames(ctx context.Context) error {
-	if d.Await(ctx, namesTimeout, func(dir *wan.Directory) bool { return !dir.Joining }) {
+	if d.Await(ctx, datacenterListTimeout, func(dir *wan.Directory) bool { return !dir.Joining }) {
 		return nil
 	}
 	if d.binder.needsFirstSync() || d.binder.hadPeers && len(d.pool.Members()) == 1 {
@@ -38,7 +38,7 @@ func (d *datacenters) Bindings(ctx context.Context) ([]api.DatacenterBinding, er
 	if d.binder == nil {
 		return nil, errNoWAN
 	}
-	d.binder.collect(ctx)
+	d.binder.collectBindings(ctx)
 	all := []api.DatacenterBinding{}
 	d.View(func(dir *wan.Directory) {
 		for _, l := range dir.List() {
@@ -64,9 +64,9 @@ func apiCluster(id roster.Identity, servers []wan.Server) api.DatacenterCluster 
 	return c
 }
 
-// collect gathers the bindings and candidates of all servers. It runs a second round if
+// collectBindings gathers the bindings and candidates of all servers. It runs a second round if
 // the first one revealed peers that only other servers knew about.
-func (b *binder) collect(ctx context.Context) {
+func (b *binder) collectBindings(ctx context.Context) {
 	var before, after []wan.Peer
 	b.datacenters.View(func(d *wan.Directory) { before = d.Peers(true) })
 	b.runRound(ctx, true)
@@ -87,19 +87,19 @@ func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.A
 	case b.federation.left.Load():
 		return r, api.Invalidf("This datacenter has left the WAN pool: use a server in another datacenter, or run 'praetor join -wan ADDRESS' first")
 	}
-	b.collect(ctx)
-	l := wan.Listing{Binding: wan.Binding{Name: name}}
+	b.collectBindings(ctx)
+	listing := wan.Listing{Binding: wan.Binding{Name: name}}
 	d.View(func(dir *wan.Directory) {
 		all := dir.List()
-		if i := slices.IndexFunc(all, func(l wan.Listing) bool { return strings.EqualFold(l.Name, name) }); i >= 0 {
-			l = all[i]
+		if i := slices.IndexFunc(all, func(listing wan.Listing) bool { return strings.EqualFold(listing.Name, name) }); i >= 0 {
+			listing = all[i]
 		}
 	})
-	running := d.runningServers(ctx, l.Binding)
-	chosen := wan.Candidate{Identity: l.Identity, Servers: l.Servers}
+	running := d.runningServers(ctx, listing.Binding)
+	chosen := wan.Candidate{Identity: listing.Identity, Servers: listing.Servers}
 	// Repeating the command only reports which servers still lack the change.
-	if repeated := l.Version > 0 && len(running) > 0 && (cluster == formatClusterID(l.Cluster) || cluster == "" && len(l.Candidates) == 0); !repeated {
-		if chosen, err = chooseCandidate(l, cluster, running); err != nil {
+	if repeated := listing.Version > 0 && len(running) > 0 && (cluster == formatClusterID(listing.Cluster) || cluster == "" && len(listing.Candidates) == 0); !repeated {
+		if chosen, err = chooseCandidate(listing, cluster, running); err != nil {
 			return r, err
 		}
 		b.update(func(dir *wan.Directory) { dir.Accept(name, chosen, time.Now().UnixMilli()) })
@@ -131,7 +131,7 @@ func (d *datacenters) runningServers(ctx context.Context, b wan.Binding) []strin
 	var probes sync.WaitGroup
 	for i, s := range b.Servers {
 		probes.Go(func() {
-			if d.Reach(ctx, s.Addr, b.Identity) == nil {
+			if d.Ping(ctx, s.Addr, b.Identity) == nil {
 				names[i] = fmt.Sprintf("%s at %v", s.Name, s.Addr)
 			}
 		})
@@ -142,24 +142,24 @@ func (d *datacenters) runningServers(ctx context.Context, b wan.Binding) []strin
 
 // chooseCandidate returns the candidate to accept, or an error that tells the operator
 // what to do first.
-func chooseCandidate(l wan.Listing, cluster string, running []string) (none wan.Candidate, err error) {
+func chooseCandidate(listing wan.Listing, cluster string, running []string) (none wan.Candidate, err error) {
 	var descriptions []string
-	for _, k := range l.Candidates {
-		descriptions = append(descriptions, fmt.Sprintf("%s (%s)", formatClusterID(k.Cluster), strings.Join(apiCluster(k.Identity, k.Servers).Servers, ", ")))
+	for _, candidate := range listing.Candidates {
+		descriptions = append(descriptions, fmt.Sprintf("%s (%s)", formatClusterID(candidate.Cluster), strings.Join(apiCluster(candidate.Identity, candidate.Servers).Servers, ", ")))
 	}
-	i := slices.IndexFunc(l.Candidates, func(k wan.Candidate) bool {
-		return cluster == "" || strings.EqualFold(cluster, formatClusterID(k.Cluster))
+	i := slices.IndexFunc(listing.Candidates, func(candidate wan.Candidate) bool {
+		return cluster == "" || strings.EqualFold(cluster, formatClusterID(candidate.Cluster))
 	})
 	switch {
 	case len(running) > 0:
 		return none, api.Invalidf("Datacenter %q belongs to cluster %s, which is still running: %s. To replace it, stop these servers first",
-			l.Name, formatClusterID(l.Cluster), strings.Join(running, ", "))
-	case len(l.Candidates) == 0:
-		return none, api.Invalidf("No cluster is waiting to be accepted as %q. Wait until the new cluster has a leader, run 'praetor join -wan ADDRESS' here with the address of one of its servers, and then repeat this command", l.Name)
-	case i < 0, cluster == "" && len(l.Candidates) > 1:
-		return none, api.Invalidf("These clusters are waiting to be accepted as %q: %s. Select one with -cluster (?cluster= in the HTTP API)", l.Name, strings.Join(descriptions, "; "))
-	case l.Candidates[i].Cluster == l.Cluster:
-		return none, api.Invalidf("Datacenter %q was not rebuilt: %v", l.Name, wan.ErrMissedRecovery)
+			listing.Name, formatClusterID(listing.Cluster), strings.Join(running, ", "))
+	case len(listing.Candidates) == 0:
+		return none, api.Invalidf("No cluster is waiting to be accepted as %q. Wait until the new cluster has a leader, run 'praetor join -wan ADDRESS' here with the address of one of its servers, and then repeat this command", listing.Name)
+	case i < 0, cluster == "" && len(listing.Candidates) > 1:
+		return none, api.Invalidf("These clusters are waiting to be accepted as %q: %s. Select one with -cluster (?cluster= in the HTTP API)", listing.Name, strings.Join(descriptions, "; "))
+	case listing.Candidates[i].Cluster == listing.Cluster:
+		return none, api.Invalidf("Datacenter %q was not rebuilt: %v", listing.Name, wan.ErrMissedRecovery)
 	}
-	return l.Candidates[i], nil
+	return listing.Candidates[i], nil
 }

@@ -27,27 +27,27 @@ func (a *Agent) buildAccess() error {
 	if !c.Enabled && !a.adoptsACLs() {
 		return nil
 	}
-	g := access.Config{
+	guardCfg := access.Config{
 		Node: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter, Primary: c.Primary,
-		AllowByDefault: c.DefaultPolicy == "allow", Trust: acl.Trust{TTL: c.TTL, Down: acl.DownPolicy(c.DownPolicy)},
-		KeyList: c.KeyList, CopyTokens: c.CopyTokens, Tokens: a.tokens, Dir: a.data.file(), Now: time.Now, Log: a.log,
-		Network: a.opts.Network, Rand: a.opts.Rand, Deny: a.serversDeny,
+		AllowByDefault: c.DefaultPolicy == "allow", CachePolicy: acl.CachePolicy{TTL: c.TokenTTL, Down: acl.DownPolicy(c.DownPolicy)},
+		EnforceKeyList: c.KeyListPolicy, ReplicateTokens: c.ReplicateTokens, Tokens: a.tokens, Dir: a.data.file(), Now: time.Now, Log: a.log,
+		Network: a.opts.Network, Rand: a.opts.Rand, ForceDeny: a.serversDeny,
 	}
 	if a.server == nil {
 		if a.aclTag() == "deny" {
-			a.client.remote.RequireACLs()
+			a.client.servers.RequireACLs()
 		}
-		g.Send = a.client.remote.RoundTrip
-		a.access = access.New(g)
+		guardCfg.Send = a.client.servers.RoundTrip
+		a.aclGuard = access.New(guardCfg)
 		return nil
 	}
-	g.Store, g.Leading = a.server.driver, func() bool { return a.server.driver.core.Status().Leading }
-	g.Send = func(r *http.Request) (*http.Response, error) { return a.server.datacenters.Do(c.Primary, r) }
+	guardCfg.Store, guardCfg.IsLeader = a.server.driver, func() bool { return a.server.driver.core.Status().Leading }
+	guardCfg.Send = func(r *http.Request) (*http.Response, error) { return a.server.datacenters.Do(c.Primary, r) }
 	if c.Secure {
-		g.SaveFirstToken = a.saveBootstrapToken
+		guardCfg.SaveBootstrapToken = a.saveBootstrapToken
 	}
-	a.access = access.New(g)
-	a.cluster = guardedCluster{a.cluster, a.access}
+	a.aclGuard = access.New(guardCfg)
+	a.cluster = guardedCluster{a.cluster, a.aclGuard}
 	return nil
 }
 
@@ -56,7 +56,7 @@ func (a *Agent) buildAccess() error {
 func (a *Agent) checkGossipKey() error {
 	const problem = "without a gossip key, anyone who can reach the gossip and server ports can become a server and read all tokens; start every agent with the same -encrypt=$(praetor keygen)"
 	switch {
-	case a.guard.Encrypts() || !a.cfg.ACL.Enabled:
+	case a.gossipGuard.Encrypts() || !a.cfg.ACL.Enabled:
 	case a.cfg.ACL.Secure && !a.cfg.Addresses.Bind.IsLoopback():
 		return errors.New("-secure: " + problem)
 	default:
@@ -67,7 +67,7 @@ func (a *Agent) checkGossipKey() error {
 
 func (a *Agent) loadTokens() error {
 	a.tokens = &access.Tokens{Node: a.cfg.Node.Name}
-	if path := a.data.file(fileTokens); a.cfg.ACL.KeepTokens && path != "" {
+	if path := a.data.file(fileTokens); a.cfg.ACL.PersistTokens && path != "" {
 		a.tokens.Persist = func(b []byte) error { return durable.Replace(path, b) }
 		saved, err := os.ReadFile(path)
 		if err == nil {
@@ -83,7 +83,7 @@ func (a *Agent) loadTokens() error {
 			a.log.Warn("acl: a token set through the HTTP API overrides the configured token", "token", purpose, "file", a.data.file(fileTokens))
 		}
 	}
-	a.tokens.Changed = func() { a.services.SyncNow() }
+	a.tokens.OnChange = func() { a.services.SyncNow() }
 	return err
 }
 
@@ -106,25 +106,25 @@ func (a *Agent) saveBootstrapToken(secret string) error {
 // agentToken returns the token that this agent uses to sync its node to the catalog. A
 // server already holds the whole catalog, so it needs no configured token.
 func (a *Agent) agentToken() access.Credential {
-	if a.server != nil && a.access != nil {
-		return access.Credential{Secret: a.access.InternalSecret}
+	if a.server != nil && a.aclGuard != nil {
+		return access.Credential{Secret: a.aclGuard.InternalSecret}
 	}
 	return a.tokens.For(access.Agent)
 }
 
 // InternalToken returns a secret that allows this process to read the agent's metrics.
 func (a *Agent) InternalToken() string {
-	if a.access == nil {
+	if a.aclGuard == nil {
 		return ""
 	}
-	return a.access.InternalSecret
+	return a.aclGuard.InternalSecret
 }
 
 // withUserTokens wraps h with the token handling for the user-facing HTTP ports.
 func (a *Agent) withUserTokens(h http.Handler) http.Handler {
-	return a.tokens.ForUsers(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return a.tokens.WithDefaultToken(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if a.checksTokens() {
-			w.Header().Set("X-Consul-Default-Acl-Policy", a.access.DefaultPolicy())
+			w.Header().Set("X-Consul-Default-Acl-Policy", a.aclGuard.DefaultPolicy())
 		}
 		h.ServeHTTP(w, r)
 	}))
@@ -135,7 +135,7 @@ func (a *Agent) authorizeProfile(r *http.Request) error {
 	if !a.checksTokens() {
 		return nil
 	}
-	caller, err := a.access.LocalCaller(r.Context(), access.CredentialOf(r))
+	caller, err := a.aclGuard.LocalCaller(r.Context(), access.CredentialOf(r))
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ func (g guardedCluster) writeCaller(ctx context.Context) (*acl.Caller, error) {
 	if acl.DigestOf(access.FromContext(ctx).Secret) == acl.DigestOf(g.guard.InternalSecret) {
 		return nil, nil
 	}
-	if err := g.guard.Confirm(ctx); err != nil {
+	if err := g.guard.CatchUp(ctx); err != nil {
 		return nil, err
 	}
 	return g.readCaller(ctx)
@@ -85,29 +85,29 @@ func authorizeCommand(caller *acl.Caller, cat *catalog.State, cmd []byte) error 
 // mayForceLeave reports whether the node has failed and the caller may force it to
 // leave.
 func mayForceLeave(caller *acl.Caller, cat *catalog.State, node string) bool {
-	h := cat.Check(node, catalog.SerfHealth)
-	return h != nil && h.Status == catalog.Critical && caller.May(acl.Operator.Write(""))
+	health := cat.Check(node, catalog.SerfHealth)
+	return health != nil && health.Status == catalog.Critical && caller.May(acl.Operator.Write(""))
 }
 
-func (g guardedCluster) Registered(ctx context.Context, node string) (local.View, error) {
+func (g guardedCluster) NodeEntries(ctx context.Context, node string) (local.View, error) {
 	caller, err := g.writeCaller(ctx)
 	if err != nil {
 		return local.View{}, err
 	}
-	v, err := g.inner.Registered(ctx, node)
+	v, err := g.inner.NodeEntries(ctx, node)
 	switch {
 	case err != nil:
 		return local.View{}, err
 	case caller.May(acl.Node.Read(node)):
-		services := filterVisible(v.Services, caller.SeesService)
-		return local.View{Node: v.Node, Services: services, Checks: filterVisible(v.Checks, caller.SeesCheck), Partial: len(services) < len(v.Services)}, nil
+		services := filterVisible(v.Services, caller.MayReadService)
+		return local.View{Node: v.Node, Services: services, Checks: filterVisible(v.Checks, caller.MayReadCheck), Partial: len(services) < len(v.Services)}, nil
 	case mayForceLeave(caller, g.guard.Store.View().Catalog, node):
-		return local.View{Node: &catalog.Node{Node: node}, Checks: filterVisible(v.Checks, func(k *catalog.Check) bool { return k.CheckID == catalog.SerfHealth })}, nil
+		return local.View{Node: &catalog.Node{Node: node}, Checks: filterVisible(v.Checks, func(check *catalog.Check) bool { return check.CheckID == catalog.SerfHealth })}, nil
 	}
 	return local.View{Partial: true}, nil
 }
 
-func (g guardedCluster) Locate(ctx context.Context, node string, coord coordinate.Coordinate) error {
+func (g guardedCluster) UpdateCoordinate(ctx context.Context, node string, coord coordinate.Coordinate) error {
 	caller, err := g.writeCaller(ctx)
 	if err == nil {
 		err = caller.Require(acl.Node.Write(node))
@@ -115,7 +115,7 @@ func (g guardedCluster) Locate(ctx context.Context, node string, coord coordinat
 	if err != nil {
 		return err
 	}
-	return g.inner.Locate(ctx, node, coord)
+	return g.inner.UpdateCoordinate(ctx, node, coord)
 }
 
 func (g guardedCluster) Node(ctx context.Context, dc, name string) (*catalog.Node, error) {
@@ -131,7 +131,7 @@ func (g guardedCluster) Service(ctx context.Context, dc, name string) ([]catalog
 		return nil, err
 	}
 	all, err := g.inner.Service(ctx, dc, name)
-	return filterVisible(all, caller.SeesInstance), err
+	return filterVisible(all, caller.MayReadInstance), err
 }
 
 func (g guardedCluster) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.Holders, error) {
@@ -140,11 +140,11 @@ func (g guardedCluster) ByAddress(ctx context.Context, dc string, ip netip.Addr)
 		return dns.Holders{}, err
 	}
 	h, err := g.inner.ByAddress(ctx, dc, ip)
-	return dns.Holders{Nodes: filterVisible(h.Nodes, caller.SeesNode), Services: filterVisible(h.Services, func(name string) bool {
+	return dns.Holders{Nodes: filterVisible(h.Nodes, caller.MayReadNode), Services: filterVisible(h.Services, func(name string) bool {
 		all, _ := g.inner.Service(ctx, dc, name)
 		return slices.ContainsFunc(all, func(i catalog.Instance) bool {
 			addr, _ := netip.ParseAddr(i.Service.Address)
-			return addr.Unmap() == ip.Unmap() && caller.SeesInstance(i)
+			return addr.Unmap() == ip.Unmap() && caller.MayReadInstance(i)
 		})
 	})}, err
 }
@@ -156,11 +156,11 @@ func (g guardedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name stri
 	if err != nil {
 		return nil, err
 	}
-	a, err := g.inner.Query(ctx, rng, dc, name, source)
-	if a != nil && a.Execution.Datacenter == "" { // a remote datacenter applies its own rules
-		a.Execution.Instances = filterVisible(a.Execution.Instances, caller.SeesInstance)
+	result, err := g.inner.Query(ctx, rng, dc, name, source)
+	if result != nil && result.Execution.Datacenter == "" { // a remote datacenter applies its own rules
+		result.Execution.Instances = filterVisible(result.Execution.Instances, caller.MayReadInstance)
 	}
-	return a, err
+	return result, err
 }
 
 // dnsWithToken attaches the agent's DNS token to every lookup.

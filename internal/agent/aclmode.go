@@ -53,19 +53,19 @@ func (a *Agent) aclTag() string {
 }
 
 // serversDeny reports whether another server has default_policy deny.
-func (a *Agent) serversDeny() bool { return a.peers.get().ACL == aclDeny }
+func (a *Agent) serversDeny() bool { return a.peerSecurity.get().ACL == aclDeny }
 
 // adoptsACLs reports whether this is a client agent that takes its ACL mode from the
 // servers, because its configuration neither enables nor disables ACLs.
 func (a *Agent) adoptsACLs() bool {
-	return !a.cfg.Server.Enabled && !a.cfg.ACL.Enabled && !a.cfg.ACL.Off
+	return !a.cfg.Server.Enabled && !a.cfg.ACL.Enabled && !a.cfg.ACL.ExplicitlyDisabled
 }
 
 // checksTokens reports whether the agent's own endpoints currently require tokens.
 func (a *Agent) checksTokens() bool { return a.cfg.ACL.Enabled || a.adoptsACLs() && a.serversDeny() }
 
 var (
-	errWeakerServer = errors.New("this server rejects all requests because it has ACLs disabled while other servers have default_policy deny; start it with -secure or with the same acl settings as the other servers")
+	errACLsDisabled = errors.New("this server rejects all requests because it has ACLs disabled while other servers have default_policy deny; start it with -secure or with the same acl settings as the other servers")
 	errACLsUnset    = errors.New("this server rejects all requests because it was started without access control in a cluster that checks tokens; start it with -secure or acl.enabled = true, or set acl.enabled = false if you intend to disable ACLs")
 )
 
@@ -77,10 +77,10 @@ func (a *Agent) checkACLMode() error {
 	switch {
 	case a.server == nil || a.cfg.ACL.Enabled:
 		return nil
-	case !a.cfg.ACL.Off && (a.aclMode.inUse.Load() || a.peersMayCheckTokens() && a.server.driver.View().ACL.Used()):
+	case !a.cfg.ACL.ExplicitlyDisabled && (a.aclMode.inUse.Load() || a.peersMayCheckTokens() && a.server.driver.View().ACL.WasModified()):
 		return errACLsUnset
 	case a.serversDeny():
-		return errWeakerServer
+		return errACLsDisabled
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func (a *Agent) checkACLMode() error {
 // assumes that they check tokens, while a server that was upgraded in place relies on
 // its existing settings.
 func (a *Agent) peersMayCheckTokens() bool {
-	mode := a.peers.get().ACL
+	mode := a.peerSecurity.get().ACL
 	return mode >= aclAllow || mode == aclUnknown && a.aclMode.startedEmpty
 }
 
@@ -100,7 +100,7 @@ func (a *Agent) loadACLInUse() error {
 	if a.data == nil || !a.cfg.Server.Enabled {
 		return nil
 	}
-	if a.cfg.ACL.Off {
+	if a.cfg.ACL.ExplicitlyDisabled {
 		return a.storeACLInUse(false)
 	}
 	text, err := os.ReadFile(a.data.file(fileACLInUse))
@@ -124,9 +124,9 @@ func (a *Agent) storeACLInUse(inUse bool) error {
 // before.
 func (a *serverAgent) watchACLs(ctx context.Context) {
 	var lastLogged time.Time
-	for recorded := a.cfg.ACL.Off; ; {
+	for recorded := a.cfg.ACL.ExplicitlyDisabled; ; {
 		mayCheck := a.cfg.ACL.Enabled || a.peersMayCheckTokens()
-		if !recorded && mayCheck && (a.driver.View().ACL.Used() || a.serversDeny() || a.aclTag() == "deny") {
+		if !recorded && mayCheck && (a.driver.View().ACL.WasModified() || a.serversDeny() || a.aclTag() == "deny") {
 			if err := a.storeACLInUse(true); err != nil {
 				a.log.Warn("acl: cannot record that the cluster checks tokens", "error", err)
 			}
@@ -161,6 +161,6 @@ type aclModeStore struct {
 }
 
 // Barrier implements state.Replica.
-func (u aclModeStore) Barrier(ctx context.Context, mode state.ReadMode) error {
-	return cmp.Or(u.driver.Barrier(ctx, mode), u.checkACLMode()) // order matters: catching up may add tokens
+func (s aclModeStore) Barrier(ctx context.Context, mode state.ReadMode) error {
+	return cmp.Or(s.driver.Barrier(ctx, mode), s.checkACLMode()) // order matters: catching up may add tokens
 }

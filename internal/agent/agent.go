@@ -37,10 +37,10 @@ type Options struct {
 	// Reload rereads the configuration, for SIGHUP and /v1/agent/reload. It is nil if
 	// the agent has no configuration files.
 	Reload func() (*config.Config, []string, error)
-	// Reloaded, if not nil, is called with the effective configuration after each
+	// OnReload, if not nil, is called with the effective configuration after each
 	// accepted reload. It applies settings that the agent does not own, such as the log
 	// level.
-	Reloaded func(*config.Config)
+	OnReload func(*config.Config)
 	// Listener, if not nil, is an additional listener for the HTTP API.
 	Listener net.Listener
 
@@ -64,18 +64,18 @@ type Agent struct {
 	server *serverAgent
 	client *clientAgent
 
-	cfg       *config.Config // the startup configuration; see currentConfig
-	opts      Options
-	log       *slog.Logger
-	logStream *telemetry.LogStream // streams the log to HTTP clients
-	id        string
-	data      *dataDir      // nil if nothing is stored on disk
-	guard     *gossip.Guard // encrypts gossip
-	trust     *trust.Policy // encrypts everything else
-	lan       *gossip.Pool
-	services  *services.Registry
-	http      []*http.Server
-	dns       []*dns.Server
+	cfg         *config.Config // the startup configuration; see currentConfig
+	opts        Options
+	log         *slog.Logger
+	logStream   *telemetry.LogStream // streams the log to HTTP clients
+	nodeID      string
+	data        *dataDir      // nil if nothing is stored on disk
+	gossipGuard *gossip.Guard // encrypts gossip
+	trust       *trust.Policy // encrypts everything else
+	lan         *gossip.Pool
+	services    *services.Registry
+	http        []*http.Server
+	dns         []*dns.Server
 
 	events  *telemetry.EventLog
 	cluster transport.Cluster
@@ -84,13 +84,13 @@ type Agent struct {
 	routes  *api.API       // wrapped by api
 	fatal   chan error     // receives the error that stops the agent
 
-	tokens  *access.Tokens
-	access  *access.Guard // nil if the agent never checks tokens
-	aclMode aclMode
-	peers   peerSettings
+	tokens       *access.Tokens
+	aclGuard     *access.Guard // nil if the agent never checks tokens
+	aclMode      aclMode
+	peerSecurity peerSettings
 
-	reloading slowlock.Mutex                // held while the configuration changes
-	reloaded  atomic.Pointer[config.Config] // nil until the first reload
+	reloadMu    slowlock.Mutex                // held while the configuration changes
+	reloadedCfg atomic.Pointer[config.Config] // nil until the first reload
 
 	leaving   chan struct{} // closed after a leave requested over HTTP
 	leaveOnce sync.Once
@@ -141,7 +141,7 @@ func Start(opts Options) (_ *Agent, err error) {
 			a.closeFiles()
 		}
 	}()
-	if !a.cfg.Storage.Memory {
+	if !a.cfg.Storage.InMemory {
 		if a.data, err = openDataDir(a.cfg.Storage.Dir, opts.LogDisk); err != nil {
 			return nil, err
 		}
@@ -180,7 +180,7 @@ func (a *Agent) build(ctx context.Context, ls *listeners) error {
 		a.cluster = gatedCluster{a.cluster, aclModeStore{a.server.driver, a.checkACLMode}} // outermost, because the ACL checks read the state too
 	}
 	a.lookups = lookup.New(a.lookupConfig(), a.cluster, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.api.ServeHTTP(w, r) }))
-	if err := a.newDNS(len(ls.dns)); err != nil {
+	if err := a.buildDNSServers(len(ls.dns)); err != nil {
 		return err
 	}
 	return a.buildServices(ctx, c)
@@ -193,7 +193,7 @@ func (a *Agent) buildServices(ctx context.Context, c loop.Clock) (err error) {
 			Node: a.catalogNode(), OutputDelay: checks.OutputDelay,
 			OutputMax: checks.OutputMax, DiscardOutput: checks.DiscardOutput, Rand: a.opts.Rand.NewRand(),
 		},
-		Scripts: checks.Scripts, LocalScripts: checks.LocalScripts, TLS: a.trust.ForChecks,
+		Scripts: checks.Scripts, LocalScripts: checks.LocalScripts, TLS: a.trust.HealthCheckConfig,
 		Network: a.opts.Network, Rand: a.opts.Rand,
 		Dir: a.data.file(), Servers: a.cluster, Tokens: a.tokens, AgentToken: a.agentToken, Log: a.log,
 	}, a.cfg.Definitions.Services, a.cfg.Definitions.Checks)
@@ -211,7 +211,7 @@ func (a *Agent) serve(ctx context.Context, ls *listeners) {
 		a.spawn(func() { a.sendCoordinates(ctx) })
 	}
 	a.spawn(func() {
-		if err := a.lan.JoinCluster(ctx, a.releaseBootstrap); err != nil {
+		if err := a.lan.JoinCluster(ctx, a.allowBootstrap); err != nil {
 			a.fail(err)
 		}
 	})
@@ -229,7 +229,7 @@ func (a *Agent) spawn(f func()) {
 // buildAPI creates the HTTP API. A client agent that adopts its servers' ACL mode needs
 // two instances, one with an ACL guard and one without.
 func (a *Agent) buildAPI(ctx context.Context) {
-	a.routes = a.newAPI(ctx, a.access)
+	a.routes = a.newAPI(ctx, a.aclGuard)
 	a.api = a.routes
 	if a.adoptsACLs() {
 		unguarded := a.newAPI(ctx, nil)
@@ -246,20 +246,20 @@ func (a *Agent) buildAPI(ctx context.Context) {
 func (a *Agent) newAPI(ctx context.Context, guard *access.Guard) *api.API {
 	c := api.Config{
 		Datacenter: a.cfg.Node.Datacenter, Agent: agentAPI{a, a.services},
-		MaxWaiting: a.cfg.Limits.Blocking, MaxValue: a.cfg.Limits.KVValue, MaxTxn: max(a.cfg.Limits.TxnBody, a.cfg.Limits.KVValue),
+		MaxWaiting: a.cfg.Limits.BlockingQueries, MaxValue: a.cfg.Limits.KVValueBytes, MaxTxn: max(a.cfg.Limits.TxnBodyBytes, a.cfg.Limits.KVValueBytes),
 		SessionTTLMin:     a.cfg.Limits.SessionTTLMin,
 		Rates:             rateLimits(a.cfg.Limits.Rate),
 		DiscoveryMaxStale: a.cfg.HTTP.DiscoveryMaxStale, NoCache: !a.cfg.HTTP.UseCache, Context: ctx,
 		Gossip: a.gossipMembers, Access: guard, Jitter: a.opts.Rand.Duration, Seed: a.opts.Rand.Seed,
 	}
-	if !a.cfg.Statsd.NoHost {
+	if !a.cfg.Statsd.NoHostname {
 		c.MetricsHost, _ = os.Hostname()
 	}
 	if a.server != nil {
 		c.Store, c.Datacenters, c.Elsewhere = aclModeStore{a.server.driver, a.checkACLMode}, a.server.datacenters, a.server.failoverTargets
 		c.AskDatacenter = a.server.datacenters.Do
 	} else {
-		c.Forward = a.client.remote.Proxy()
+		c.Forward = a.client.servers.Proxy()
 	}
 	return api.New(c)
 }
@@ -353,4 +353,4 @@ func (a *Agent) closeFiles() {
 }
 
 // ID returns the node's ID, a UUID.
-func (a *Agent) ID() string { return a.id }
+func (a *Agent) ID() string { return a.nodeID }

@@ -27,13 +27,13 @@ type agentAPI struct {
 var _ api.Agent = agentAPI{}
 
 // Members implements api.Pool.
-func (h agentAPI) Members(wan bool) []api.Member {
+func (a agentAPI) Members(wan bool) []api.Member {
 	var ms []swim.Member
 	switch {
 	case !wan:
-		ms = h.lan.Members()
-	case h.inWAN(): // otherwise the list is empty, as in Consul
-		ms = h.server.datacenters.withAbsent(h.server.wan.Members())
+		ms = a.lan.Members()
+	case a.inWAN(): // otherwise the list is empty, as in Consul
+		ms = a.server.datacenters.withAbsentServers(a.server.wan.Members())
 	}
 	out := make([]api.Member, len(ms))
 	for i, m := range ms {
@@ -54,13 +54,13 @@ func apiMember(m swim.Member) api.Member {
 		tags[roster.TagBuild] = build + ":"
 	}
 	return api.Member{
-		Name: m.Name, Addr: m.Addr.Addr().String(), Port: m.Addr.Port(), Tags: tags, Status: statusOf(m.State),
+		Name: m.Name, Addr: m.Addr.Addr().String(), Port: m.Addr.Port(), Tags: tags, Status: apiMemberStatus(m.State),
 		ProtocolMin: m.Protocols.Min, ProtocolMax: m.Protocols.Max, ProtocolCur: swim.MinProtocol,
 		DelegateMin: 2, DelegateMax: 5, DelegateCur: 4,
 	}
 }
 
-func statusOf(s swim.State) api.MemberStatus {
+func apiMemberStatus(s swim.State) api.MemberStatus {
 	switch s {
 	case swim.Left:
 		return api.MemberLeft
@@ -74,53 +74,53 @@ func statusOf(s swim.State) api.MemberStatus {
 var errNoWAN = errors.New("WAN Federation is disabled: ports.serf_wan is -1 on this server")
 
 // checkWAN returns an error if this agent is not in the WAN pool.
-func (h agentAPI) checkWAN() error {
+func (a agentAPI) checkWAN() error {
 	switch {
-	case h.inWAN():
+	case a.inWAN():
 		return nil
-	case h.cfg.Server.Enabled:
+	case a.cfg.Server.Enabled:
 		return errNoWAN
 	}
 	return errors.New("only servers are in the WAN pool, and this agent is a client; use -http-addr to select a server")
 }
 
 // Join implements api.Pool.
-func (h agentAPI) Join(ctx context.Context, addr string, wan bool) error {
+func (a agentAPI) Join(ctx context.Context, addr string, wan bool) error {
 	if !wan {
-		return h.lan.JoinOne(ctx, addr)
+		return a.lan.JoinOne(ctx, addr)
 	}
-	if err := h.checkWAN(); err != nil {
+	if err := a.checkWAN(); err != nil {
 		return err
 	}
-	return h.server.federation.join(context.WithoutCancel(ctx), addr)
+	return a.server.federation.join(context.WithoutCancel(ctx), addr)
 }
 
 // LeaveWAN implements api.WANPool.
-func (h agentAPI) LeaveWAN(ctx context.Context) error {
-	if err := h.checkWAN(); err != nil {
+func (a agentAPI) LeaveWAN(ctx context.Context) error {
+	if err := a.checkWAN(); err != nil {
 		return err
 	}
-	return h.server.federation.leave(context.WithoutCancel(ctx))
+	return a.server.federation.leave(context.WithoutCancel(ctx))
 }
 
 // Leave implements api.Pool. It runs to completion even if the client disconnects,
 // because an interrupted leave is worse than either leaving or staying.
-func (h agentAPI) Leave(ctx context.Context) error {
+func (a agentAPI) Leave(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
-	if err := h.LeaveRaft(ctx, server.LeaveTimeout); err != nil {
-		h.log.Warn("agent: cannot leave the cluster", "error", err)
+	if err := a.LeaveRaft(ctx, server.LeaveTimeout); err != nil {
+		a.log.Warn("agent: cannot leave the cluster", "error", err)
 		return err
 	}
-	err := h.Agent.Leave(ctx)
-	h.leaveOnce.Do(func() { close(h.leaving) })
+	err := a.Agent.Leave(ctx)
+	a.leaveOnce.Do(func() { close(a.leaving) })
 	return err
 }
 
 // ForceLeave implements api.Pool.
-func (h agentAPI) ForceLeave(ctx context.Context, name string, prune bool) error {
-	switch err := h.forceLeave(ctx, name, prune); {
+func (a agentAPI) ForceLeave(ctx context.Context, name string, prune bool) error {
+	switch err := a.forceLeave(ctx, name, prune); {
 	case errors.Is(err, swim.ErrNoMember):
-		return h.deregisterUnknownNode(ctx, name)
+		return a.deregisterUnknownNode(ctx, name)
 	case errors.Is(err, swim.ErrLive):
 		return api.ErrAlive
 	default:
@@ -130,39 +130,39 @@ func (h agentAPI) ForceLeave(ctx context.Context, name string, prune bool) error
 
 // deregisterUnknownNode removes a failed node that gossip does not know from the
 // catalog. Such a node disappeared before any of the current agents started.
-func (h agentAPI) deregisterUnknownNode(ctx context.Context, name string) error {
-	v, err := h.cluster.Registered(ctx, name)
+func (a agentAPI) deregisterUnknownNode(ctx context.Context, name string) error {
+	v, err := a.cluster.NodeEntries(ctx, name)
 	if err != nil {
 		return err
 	}
 	failed := slices.ContainsFunc(v.Checks, func(c *catalog.Check) bool { return c.CheckID == catalog.SerfHealth && c.Status == catalog.Critical })
 	if v.Node == nil || !failed {
-		if !h.inWAN() && strings.Contains(name, ".") {
+		if !a.inWAN() && strings.Contains(name, ".") {
 			return api.Missingf("no member named %q is known to this agent; to remove a server in another datacenter, use -http-addr to select a server", name)
 		}
 		return api.Missingf("no member named %q is known", name)
 	}
-	h.log.Info("agent: removing node from the catalog after force-leave", "node", v.Node.Node)
-	return services.ResultError(h.cluster.Write(ctx, state.DeregisterCommand(catalog.Deregistration{Node: v.Node.Node})))
+	a.log.Info("agent: removing node from the catalog after force-leave", "node", v.Node.Node)
+	return services.ResultError(a.cluster.Write(ctx, state.DeregisterCommand(catalog.Deregistration{Node: v.Node.Node})))
 }
 
 // ReloadAndReport implements api.ReloadReporter. A client that disconnects must not
 // leave the reload half applied.
-func (h agentAPI) ReloadAndReport(ctx context.Context) ([]string, error) {
-	return h.reload(context.WithoutCancel(ctx), false)
+func (a agentAPI) ReloadAndReport(ctx context.Context) ([]string, error) {
+	return a.reload(context.WithoutCancel(ctx), false)
 }
 
 // Monitor implements api.Agent.
-func (h agentAPI) Monitor(ctx context.Context, level slog.Level, asJSON bool, write func([]byte) error) {
-	h.logStream.Listen(ctx, level, asJSON, write)
+func (a agentAPI) Monitor(ctx context.Context, level slog.Level, asJSON bool, write func([]byte) error) {
+	a.logStream.Listen(ctx, level, asJSON, write)
 }
 
 // Host implements api.Agent.
-func (h agentAPI) Host() api.Host { return telemetry.Host(h.cfg.Storage.Dir) }
+func (a agentAPI) Host() api.Host { return telemetry.Host(a.cfg.Storage.Dir) }
 
 // Fire implements api.Events.
-func (h agentAPI) Fire(ctx context.Context, e api.UserEvent) (fired api.UserEvent, err error) {
-	u, err := h.lan.Fire(ctx, swim.UserEvent{
+func (a agentAPI) Fire(ctx context.Context, e api.UserEvent) (fired api.UserEvent, err error) {
+	u, err := a.lan.Fire(ctx, swim.UserEvent{
 		Name: e.Name, Payload: e.Payload,
 		Filter: swim.EventFilter{Node: e.NodeFilter, Service: e.ServiceFilter, Tag: e.TagFilter},
 	})
@@ -173,7 +173,7 @@ func (h agentAPI) Fire(ctx context.Context, e api.UserEvent) (fired api.UserEven
 }
 
 // Events implements api.Events.
-func (h agentAPI) Events() ([]api.UserEvent, <-chan struct{}) { return h.events.Newest() }
+func (a agentAPI) Events() ([]api.UserEvent, <-chan struct{}) { return a.events.Events() }
 
 // onUserEvent is called on the pool's loop for each user event in the pool. Whether an
 // event targets this agent depends on its services, so the filter runs on the services
@@ -182,7 +182,7 @@ func (h agentAPI) Events() ([]api.UserEvent, <-chan struct{}) { return h.events.
 func (a *Agent) onUserEvent(u swim.UserEvent) {
 	e := telemetry.UserEvent(u)
 	queued := a.services.TryServices(func(services []*catalog.Service) {
-		if telemetry.ForNode(e, a.cfg.Node.Name, services) {
+		if telemetry.MatchesNode(e, a.cfg.Node.Name, services) {
 			a.events.Add(e)
 			a.log.Debug("event: received", "event", e.Name, "id", e.ID)
 		}

@@ -11,7 +11,7 @@ import (
 // autopilot configuration, and returns once the cluster has one. It uses check-and-set
 // with index 0 so that it cannot overwrite an operator's concurrent change.
 func (a *serverAgent) initAutopilot(ctx context.Context) {
-	initial := a.cfg.Autopilot.Stored()
+	initial := a.cfg.Autopilot.StateConfig()
 	for {
 		if stored := a.driver.View().Autopilot; stored.ModifyIndex > 0 {
 			if stored.Config != initial {

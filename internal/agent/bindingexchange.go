@@ -17,7 +17,7 @@ import (
 // run exchanges bindings in rounds until ctx is canceled.
 func (b *binder) run(ctx context.Context) {
 	for b.datacenters.Self().Cluster == 0 {
-		if !sleep(ctx, clusterPoll) {
+		if !sleep(ctx, clusterPollInterval) {
 			return
 		}
 	}
@@ -25,25 +25,25 @@ func (b *binder) run(ctx context.Context) {
 	unboundSince := map[string]time.Time{}
 	for {
 		var unbound []string // read first, so that the round covers these names
-		b.datacenters.View(func(d *wan.Directory) { unbound = d.Unbound() })
+		b.datacenters.View(func(d *wan.Directory) { unbound = d.UnboundNames() })
 		r := b.runRound(ctx, false)
-		next := roundInterval
+		delay := roundInterval
 		b.update(func(d *wan.Directory) {
 			for _, name := range unbound {
 				if unboundSince[name].IsZero() {
 					unboundSince[name] = time.Now()
 				}
-				if r.hasQuorum && (!r.otherUnreachable(name) || time.Since(unboundSince[name]) > bindTimeout) {
+				if r.hasQuorum && (!r.anyUnreachableExcept(name) || time.Since(unboundSince[name]) > bindTimeout) {
 					d.Bind(name, time.Now().UnixMilli())
 				}
 			}
 			contacted := len(d.Names()) > 1 || b.targetsResponded.Load() && len(b.missingNeighbors()) == 0
-			d.Joining = d.Joining && !r.peerJoined && !(r.hasQuorum && contacted) && time.Since(start) < joinTimeout
-			d.Expire(time.Since(start)+1, b.cfg.Join.ForgetWAN)
+			d.Joining = d.Joining && !r.neighborSynced && !(r.hasQuorum && contacted) && time.Since(start) < joinTimeout
+			d.ExpireAbsent(time.Since(start)+1, b.cfg.Join.ReapAfterWAN)
 			if d.Joining {
-				next = compareDelay
-			} else if len(r.unreachable)+len(d.Unbound())+len(d.Absent()) > 0 {
-				next = roundRetry
+				delay = compareDelay
+			} else if len(r.unreachable)+len(d.UnboundNames())+len(d.AbsentServers()) > 0 {
+				delay = roundRetryDelay
 			}
 		})
 		b.ready.Store(true)
@@ -51,11 +51,11 @@ func (b *binder) run(ctx context.Context) {
 			lastJoin = time.Now()
 		}
 		select {
-		case <-time.After(next):
-		case <-b.changed:
+		case <-time.After(delay):
+		case <-b.roundRequested:
 		case <-ctx.Done():
 		}
-		if !sleep(ctx, roundGap) {
+		if !sleep(ctx, minRoundGap) {
 			return
 		}
 	}
@@ -64,7 +64,7 @@ func (b *binder) run(ctx context.Context) {
 // joinAbsent starts joining the servers that are known only from bindings. It reports
 // whether there are any.
 func (b *binder) joinAbsent(ctx context.Context) bool {
-	absent := b.datacenters.members((*wan.Directory).Absent)
+	absent := b.datacenters.selectMembers((*wan.Directory).AbsentServers)
 	for _, m := range absent {
 		b.spawn(func() {
 			if err := b.wan.JoinOne(ctx, m.Addr.String()); err != nil {
@@ -77,16 +77,16 @@ func (b *binder) joinAbsent(ctx context.Context) bool {
 
 // roundResult is the outcome of one exchange with each server.
 type roundResult struct {
-	hasQuorum   bool            // at least half of the cluster's other voters responded
-	peerJoined  bool            // a server in this cluster knows all datacenters
-	responded   map[string]bool // whether any server responded, by datacenter name
-	unreachable []wan.Peer      // servers that did not respond
-	legacy      []wan.Peer      // servers that do not support bindings
+	hasQuorum      bool            // at least half of the cluster's other voters responded
+	neighborSynced bool            // a server in this cluster knows all datacenters
+	responded      map[string]bool // whether any server responded, by datacenter name
+	unreachable    []wan.Peer      // servers that did not respond
+	legacy         []wan.Peer      // servers that do not support bindings
 }
 
-// otherUnreachable reports whether any datacenter other than the named one failed to
+// anyUnreachableExcept reports whether any datacenter other than the named one failed to
 // respond.
-func (r roundResult) otherUnreachable(name string) bool {
+func (r roundResult) anyUnreachableExcept(name string) bool {
 	for dc, responded := range r.responded {
 		if !responded && !strings.EqualFold(dc, name) {
 			return true
@@ -113,29 +113,29 @@ func (b *binder) runRound(ctx context.Context, includeFailed bool) roundResult {
 		if !includeFailed && !n.State.Live() {
 			continue
 		}
-		p := wan.Peer{Datacenter: msg.Datacenter, Identity: msg.Identity, Server: wan.Server{Name: n.Name + "." + msg.Datacenter, Addr: roster.AgentOf(n).Addr}}
+		p := wan.Peer{Datacenter: msg.Datacenter, Identity: msg.Identity, Server: wan.Server{Name: n.Name + "." + msg.Datacenter, Addr: roster.ParseAgent(n).Addr}}
 		exchanges.Go(func() {
-			m, err := b.dialer(b.trust.HandshakeLAN).Exchange(ctx, p.Addr, msg)
+			reply, err := b.dialer(b.trust.HandshakeLAN).ExchangeBindings(ctx, p.Addr, msg)
 			b.update(func(d *wan.Directory) {
-				if r.recordOutcome(p, err) && (err != nil || d.Receive(m)) {
+				if r.recordOutcome(p, err) && (err != nil || d.Receive(reply)) {
 					responded++
-					r.peerJoined = r.peerJoined || err == nil && !m.Joining
+					r.neighborSynced = r.neighborSynced || err == nil && !reply.Joining
 				}
 			})
 		})
 	}
 	for _, p := range peers {
 		exchanges.Go(func() {
-			m, err := b.dialer(b.trust.HandshakeWAN).Exchange(ctx, p.Addr, msg)
+			reply, err := b.dialer(b.trust.HandshakeWAN).ExchangeBindings(ctx, p.Addr, msg)
 			if errors.Is(err, transport.ErrNoBindings) {
 				p.Identity = b.datacenters.Identify(ctx, p.Addr)
 			}
-			b.update(func(d *wan.Directory) { r.applyRemote(d, p, m, err) })
+			b.update(func(d *wan.Directory) { r.applyRemote(d, p, reply, err) })
 		})
 	}
 	exchanges.Wait()
 	voters := b.driver.core.Status().Config.Voters
-	otherVoters := len(slices.DeleteFunc(slices.Clone(voters), func(p raft.Peer) bool { return string(p.ID) == b.id }))
+	otherVoters := len(slices.DeleteFunc(slices.Clone(voters), func(p raft.Peer) bool { return string(p.ID) == b.nodeID }))
 	r.hasQuorum = len(voters) > 0 && 2*responded >= otherVoters
 	return r
 }
@@ -154,7 +154,7 @@ func (r *roundResult) recordOutcome(p wan.Peer, err error) bool {
 
 // applyRemote applies the outcome of an exchange with a server in another datacenter to
 // d.
-func (r *roundResult) applyRemote(d *wan.Directory, p wan.Peer, m wan.Message, err error) {
+func (r *roundResult) applyRemote(d *wan.Directory, p wan.Peer, reply wan.Message, err error) {
 	running := r.recordOutcome(p, err)
 	r.responded[p.Datacenter] = r.responded[p.Datacenter] || running
 	if !running {
@@ -162,10 +162,10 @@ func (r *roundResult) applyRemote(d *wan.Directory, p wan.Peer, m wan.Message, e
 		return
 	}
 	if err == nil {
-		d.Receive(m)
-		p.Datacenter, p.Identity = m.Datacenter, m.Identity
-		if i := slices.IndexFunc(m.Servers, func(s wan.Server) bool { return s.Addr == p.Addr }); i >= 0 {
-			p.Server = m.Servers[i]
+		d.Receive(reply)
+		p.Datacenter, p.Identity = reply.Datacenter, reply.Identity
+		if i := slices.IndexFunc(reply.Servers, func(s wan.Server) bool { return s.Addr == p.Addr }); i >= 0 {
+			p.Server = reply.Servers[i]
 		}
 	}
 	d.RecordResponse(p)

@@ -27,7 +27,7 @@ import (
 // with all other servers in rounds. Package wan defines the rules.
 type binder struct {
 	*serverAgent
-	changed          chan struct{} // signals that a round is due
+	roundRequested   chan struct{} // signals that a round is due
 	targetsResponded atomic.Bool   // all WAN join targets have responded
 	ready            atomic.Bool   // the bindings were loaded, or the first round has finished
 	hadPeers         bool          // the server had WAN peers before it restarted
@@ -52,8 +52,8 @@ const bindingsFormat = 1
 const (
 	exchangeTimeout = 3 * time.Second
 	roundInterval   = time.Minute
-	roundRetry      = 5 * time.Second        // delay after a round that left work unfinished
-	roundGap        = 100 * time.Millisecond // minimum time between rounds
+	roundRetryDelay = 5 * time.Second        // delay after a round that left work unfinished
+	minRoundGap     = 100 * time.Millisecond // minimum time between rounds
 
 	// bindTimeout is how long binding a new name waits for an unresponsive third
 	// datacenter. joinTimeout is how long a server without a bindings file waits to
@@ -62,8 +62,8 @@ const (
 	joinTimeout = 30 * time.Second
 )
 
-func (a *serverAgent) newBinder(left bool) (*binder, error) {
-	b := &binder{serverAgent: a, changed: make(chan struct{}, 1), hadPeers: gossip.HasKnownMembers(a.data.file(fileWAN))}
+func (a *serverAgent) newBinder(leftWAN bool) (*binder, error) {
+	b := &binder{serverAgent: a, roundRequested: make(chan struct{}, 1), hadPeers: gossip.HasKnownMembers(a.data.file(fileWAN))}
 	if a.data != nil {
 		var f bindingsFile
 		text, err := os.ReadFile(a.data.file(fileBindings))
@@ -81,7 +81,7 @@ func (a *serverAgent) newBinder(left bool) (*binder, error) {
 	a.datacenters.Change(func(d *wan.Directory) {
 		d.Load(b.stored)
 		d.Joining = !b.hasFile
-		d.SetLeftPool(left)
+		d.SetLeftPool(leftWAN)
 	})
 	return b, nil
 }
@@ -104,7 +104,7 @@ func (b *binder) serve(port *transport.Port) {
 // requestRound schedules a round without blocking.
 func (b *binder) requestRound() {
 	select {
-	case b.changed <- struct{}{}:
+	case b.roundRequested <- struct{}{}:
 	default:
 	}
 }
@@ -117,12 +117,12 @@ func (b *binder) onTargetsResponded() {
 // needsFirstSync reports whether this server has yet to fetch the bindings from an
 // existing cluster.
 func (b *binder) needsFirstSync() bool {
-	return !b.ready.Load() && slices.ContainsFunc(b.lan.Members(), func(m swim.Member) bool { return m.ID != b.id && roster.AgentOf(m).Cluster != 0 })
+	return !b.ready.Load() && slices.ContainsFunc(b.lan.Members(), func(m swim.Member) bool { return m.ID != b.nodeID && roster.ParseAgent(m).Cluster != 0 })
 }
 
 // checkAdmission is the WAN pool's swim.Config.Refuse callback.
 func (b *binder) checkAdmission(joining, members []swim.Member) (err error) {
-	if b.needsFirstSync() && !strings.EqualFold(roster.AgentOf(joining[0]).Datacenter, b.cfg.Node.Datacenter) {
+	if b.needsFirstSync() && !strings.EqualFold(roster.ParseAgent(joining[0]).Datacenter, b.cfg.Node.Datacenter) {
 		return errors.New("this server has not yet learned which cluster owns each datacenter name")
 	}
 	b.datacenters.View(func(d *wan.Directory) {
@@ -146,7 +146,7 @@ func (b *binder) onConflict(joining, holder swim.Member) {
 // side rejects this cluster, if it gives one. That reason arrives with the remote
 // side's next round.
 func (b *binder) explainJoinError(ctx context.Context, joinErr error) (reason error) {
-	b.datacenters.Await(ctx, 5*roundGap, func(d *wan.Directory) bool {
+	b.datacenters.Await(ctx, 5*minRoundGap, func(d *wan.Directory) bool {
 		reason = d.Rejection()
 		return reason != nil
 	})
@@ -155,7 +155,7 @@ func (b *binder) explainJoinError(ctx context.Context, joinErr error) (reason er
 
 // forget removes a server that is known only from a binding.
 func (b *binder) forget(server string) (found bool) {
-	if b.update(func(d *wan.Directory) { found = d.Forget(server) }); found {
+	if b.update(func(d *wan.Directory) { found = d.ForgetServer(server) }); found {
 		b.requestRound()
 	}
 	return found
@@ -208,8 +208,8 @@ func describeConflicts(d *wan.Directory) (messages []string) {
 		messages = append(messages, "the other datacenters reject this cluster: "+err.Error())
 	}
 	for _, l := range d.List() {
-		for _, k := range l.Candidates {
-			if err := d.CheckCaller(l.Name, k.Cluster); err != nil {
+		for _, candidate := range l.Candidates {
+			if err := d.CheckCaller(l.Name, candidate.Cluster); err != nil {
 				messages = append(messages, "rejected a cluster from the WAN pool: "+err.Error())
 			}
 		}
@@ -227,12 +227,12 @@ func (b *binder) logChanges(bindings []wan.Binding, conflicts []string) (rebound
 		}
 	}
 	b.logged = logged
-	for _, n := range bindings {
-		i := slices.IndexFunc(b.stored, func(old wan.Binding) bool { return strings.EqualFold(old.Name, n.Name) })
-		if i >= 0 && b.stored[i].Cluster != n.Cluster {
-			b.log.Warn("agent: datacenter name now belongs to another cluster", "datacenter", n.Name, "was", formatClusterID(b.stored[i].Cluster), "now", formatClusterID(n.Cluster))
+	for _, binding := range bindings {
+		i := slices.IndexFunc(b.stored, func(old wan.Binding) bool { return strings.EqualFold(old.Name, binding.Name) })
+		if i >= 0 && b.stored[i].Cluster != binding.Cluster {
+			b.log.Warn("agent: datacenter name now belongs to another cluster", "datacenter", binding.Name, "was", formatClusterID(b.stored[i].Cluster), "now", formatClusterID(binding.Cluster))
 		}
-		rebound = rebound || i < 0 || b.stored[i].Cluster != n.Cluster
+		rebound = rebound || i < 0 || b.stored[i].Cluster != binding.Cluster
 	}
 	return rebound
 }

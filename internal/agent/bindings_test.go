@@ -24,10 +24,10 @@ import (
 // restarts.
 type multiDC struct {
 	*memCluster
-	dirs   map[int]string
-	args   map[int][]string
-	starts int
-	logs   sync.Map // server number to *syncLog
+	dirs       map[int]string
+	args       map[int][]string
+	startCount int
+	logs       sync.Map // server number to *syncLog
 }
 
 type syncLog struct {
@@ -43,20 +43,20 @@ func (l *syncLog) Write(b []byte) (int, error) {
 
 // runMultiDC runs f as a subtest with two datacenters: server 1 (node a) in dc1, and
 // server 2 (node b) in dc2.
-func runMultiDC(t *testing.T, name string, f func(s *multiDC), flags ...string) {
+func runMultiDC(t *testing.T, name string, f func(m *multiDC), flags ...string) {
 	testdepth.SkipIfShort(t, "runs several datacenters of whole agents")
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := &memCluster{t: t, net: memnet.New(1), hosts: map[int]*memnet.Host{}, agents: map[int]*Agent{}, flags: flags}
-			c.user = c.net.Boot(memAddr(100))
+			c.userHost = c.net.Boot(memAddr(100))
 			defer c.stop()
-			s := &multiDC{memCluster: c, dirs: map[int]string{}, args: map[int][]string{}}
-			s.startFresh(1, "a", "dc1", "-bootstrap")
-			s.startFresh(2, "b", "dc2", "-bootstrap", joinDC1)
-			s.retry(1, "PUT", "/v1/kv/a?dc=dc2", "real")
-			s.retry(2, "PUT", "/v1/kv/a?dc=dc1", "real")
+			m := &multiDC{memCluster: c, dirs: map[int]string{}, args: map[int][]string{}}
+			m.startFresh(1, "a", "dc1", "-bootstrap")
+			m.startFresh(2, "b", "dc2", "-bootstrap", joinDC1)
+			m.retry(1, "PUT", "/v1/kv/a?dc=dc2", "real")
+			m.retry(2, "PUT", "/v1/kv/a?dc=dc1", "real")
 			time.Sleep(5 * time.Second)
-			f(s)
+			f(m)
 		})
 	})
 }
@@ -67,60 +67,60 @@ const (
 )
 
 // startFresh starts a server with an empty data directory.
-func (s *multiDC) startFresh(n int, node, dc string, flags ...string) {
-	s.dirs[n], s.args[n] = s.t.TempDir(), append(flags, "-node="+node, "-datacenter="+dc)
-	s.boot(n)
+func (m *multiDC) startFresh(n int, node, dc string, flags ...string) {
+	m.dirs[n], m.args[n] = m.t.TempDir(), append(flags, "-node="+node, "-datacenter="+dc)
+	m.boot(n)
 }
 
-func (s *multiDC) boot(n int) {
+func (m *multiDC) boot(n int) {
 	ip := memAddr(n).String()
-	args := append([]string{"-server", "-bind=" + ip, "-client=" + ip, "-data-dir=" + s.dirs[n]}, s.args[n]...)
-	cfg, _, err := config.Load(append(args, s.flags...), config.OS())
-	s.must(err)
+	args := append([]string{"-server", "-bind=" + ip, "-client=" + ip, "-data-dir=" + m.dirs[n]}, m.args[n]...)
+	cfg, _, err := config.Load(append(args, m.flags...), config.OS())
+	m.must(err)
 	log := new(syncLog)
-	s.logs.Store(n, log)
-	s.starts++
-	s.hosts[n] = s.net.Boot(memAddr(n))
-	s.agents[n], err = Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.NewTextHandler(log, nil)), Network: s.hosts[n], Rand: entropy.Seeded(fmt.Sprint(s.starts))})
-	s.must(err)
+	m.logs.Store(n, log)
+	m.startCount++
+	m.hosts[n] = m.net.Boot(memAddr(n))
+	m.agents[n], err = Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.NewTextHandler(log, nil)), Network: m.hosts[n], Rand: entropy.Seeded(fmt.Sprint(m.startCount))})
+	m.must(err)
 }
 
-func (s *multiDC) kill(n int) {
-	s.hosts[n].Kill()
-	s.agents[n].Abort()
-	delete(s.agents, n)
+func (m *multiDC) kill(n int) {
+	m.hosts[n].Kill()
+	m.agents[n].Abort()
+	delete(m.agents, n)
 }
 
 // expectResponse sends a request to server n and checks that the response, formatted as
 // "STATUS BODY", contains want.
-func (s *multiDC) expectResponse(n int, method, target, want string) {
-	s.t.Helper()
+func (m *multiDC) expectResponse(n int, method, target, want string) {
+	m.t.Helper()
 	req, _ := http.NewRequest(method, "http://"+memAddr(n).String()+":8500"+target, nil)
-	resp, err := (&http.Transport{DialContext: s.user.DialContext, DisableKeepAlives: true}).RoundTrip(req)
-	s.must(err)
+	resp, err := (&http.Transport{DialContext: m.userHost.DialContext, DisableKeepAlives: true}).RoundTrip(req)
+	m.must(err)
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(resp.Body)
 	if got := fmt.Sprint(resp.StatusCode, " ", string(body)); !strings.Contains(got, want) {
-		s.t.Errorf("%s %s on server %d = %s, want %s", method, target, n, got, want)
+		m.t.Errorf("%s %s on server %d = %s, want %s", method, target, n, got, want)
 	}
 }
 
-func (s *multiDC) expectLog(n int, want string) {
-	s.t.Helper()
-	v, _ := s.logs.Load(n)
+func (m *multiDC) expectLog(n int, want string) {
+	m.t.Helper()
+	v, _ := m.logs.Load(n)
 	log := v.(*syncLog)
 	log.mu.Lock()
 	defer log.mu.Unlock()
 	if !strings.Contains(log.String(), want) {
-		s.t.Errorf("log of server %d does not contain %q:\n%s", n, want, log.String())
+		m.t.Errorf("log of server %d does not contain %q:\n%s", n, want, log.String())
 	}
 }
 
 func TestDuplicateClusterNeverReceivesRequests(t *testing.T) {
-	outages := map[string]func(s *multiDC){
-		"down":   func(s *multiDC) { s.kill(2) },
-		"reaped": func(s *multiDC) { s.kill(2); time.Sleep(8 * time.Minute) },
-		"left":   func(s *multiDC) { s.must(s.agents[2].server.wan.Leave(context.Background())); s.kill(2) },
+	outages := map[string]func(m *multiDC){
+		"down":   func(m *multiDC) { m.kill(2) },
+		"reaped": func(m *multiDC) { m.kill(2); time.Sleep(8 * time.Minute) },
+		"left":   func(m *multiDC) { m.must(m.agents[2].server.wan.Leave(context.Background())); m.kill(2) },
 	}
 	duplicates := map[string]struct {
 		n    int
@@ -128,28 +128,28 @@ func TestDuplicateClusterNeverReceivesRequests(t *testing.T) {
 	}{"other name": {3, "c"}, "same name": {3, "b"}, "same name and address": {2, "b"}}
 	for outage, startOutage := range outages {
 		for kind, dup := range duplicates {
-			runMultiDC(t, outage+"/"+kind, func(s *multiDC) {
-				dir, args := s.dirs[2], s.args[2]
-				startOutage(s)
-				s.startFresh(dup.n, dup.node, "dc2", "-bootstrap", joinDC1, "-retry-interval-wan=1s")
+			runMultiDC(t, outage+"/"+kind, func(m *multiDC) {
+				dir, args := m.dirs[2], m.args[2]
+				startOutage(m)
+				m.startFresh(dup.n, dup.node, "dc2", "-bootstrap", joinDC1, "-retry-interval-wan=1s")
 				time.Sleep(10 * time.Second)
-				s.expectResponse(1, "PUT", "/v1/kv/a?dc=dc2", "500 ")
-				s.kill(1)
-				s.boot(1)
-				s.startFresh(4, "d", "dc1", "-retry-join=127.0.0.1")
-				s.startFresh(5, "e", "dc3", "-bootstrap", joinDC1)
+				m.expectResponse(1, "PUT", "/v1/kv/a?dc=dc2", "500 ")
+				m.kill(1)
+				m.boot(1)
+				m.startFresh(4, "d", "dc1", "-retry-join=127.0.0.1")
+				m.startFresh(5, "e", "dc3", "-bootstrap", joinDC1)
 				time.Sleep(20 * time.Second)
 				for _, n := range []int{1, 4, 5} {
-					s.expectResponse(n, "PUT", "/v1/kv/a?dc=dc2", "500 ")
+					m.expectResponse(n, "PUT", "/v1/kv/a?dc=dc2", "500 ")
 				}
-				s.expectResponse(dup.n, "PUT", "/v1/kv/a?dc=dc1", "500 ")
+				m.expectResponse(dup.n, "PUT", "/v1/kv/a?dc=dc1", "500 ")
 				if dup.n == 2 {
-					s.kill(2)
+					m.kill(2)
 				}
-				s.dirs[2], s.args[2] = dir, args
-				s.boot(2)
+				m.dirs[2], m.args[2] = dir, args
+				m.boot(2)
 				for _, n := range []int{1, 4, 5} {
-					s.retry(n, "GET", "/v1/kv/a?dc=dc2", "") // only the real cluster has the key
+					m.retry(n, "GET", "/v1/kv/a?dc=dc2", "") // only the real cluster has the key
 				}
 			}, "-hcl", `reconnect_timeout_wan = "5m"`)
 		}
@@ -157,137 +157,137 @@ func TestDuplicateClusterNeverReceivesRequests(t *testing.T) {
 }
 
 func TestBothSidesLogRejectedCluster(t *testing.T) {
-	runMultiDC(t, "duplicate", func(s *multiDC) {
-		s.startFresh(3, "c", "dc2", "-bootstrap", joinDC1)
+	runMultiDC(t, "duplicate", func(m *multiDC) {
+		m.startFresh(3, "c", "dc2", "-bootstrap", joinDC1)
 		time.Sleep(5 * time.Second)
-		s.expectLog(1, "rejected a cluster from the WAN pool")
-		s.expectLog(3, "the other datacenters reject this cluster")
-		s.expectResponse(3, "PUT", "/v1/agent/join/127.0.0.1?wan=1", "operator datacenter accept dc2")
-		s.expectResponse(1, "PUT", acceptDC2, "still running: b.dc2")
-		s.expectResponse(1, "GET", "/v1/operator/datacenters", `"Servers":["c.dc2"]}]`)
+		m.expectLog(1, "rejected a cluster from the WAN pool")
+		m.expectLog(3, "the other datacenters reject this cluster")
+		m.expectResponse(3, "PUT", "/v1/agent/join/127.0.0.1?wan=1", "operator datacenter accept dc2")
+		m.expectResponse(1, "PUT", acceptDC2, "still running: b.dc2")
+		m.expectResponse(1, "GET", "/v1/operator/datacenters", `"Servers":["c.dc2"]}]`)
 	})
 }
 
 func TestBindingToDuplicateClusterIsCorrected(t *testing.T) {
-	runMultiDC(t, "duplicate", func(s *multiDC) {
-		s.kill(2)
+	runMultiDC(t, "duplicate", func(m *multiDC) {
+		m.kill(2)
 		time.Sleep(2 * time.Minute)
-		s.startFresh(3, "c", "dc2", "-bootstrap")
-		s.startFresh(5, "e", "dc3", "-bootstrap", "-retry-join-wan=127.0.0.3")
-		s.retry(5, "PUT", "/v1/kv/b?dc=dc2", "")
-		s.retry(5, "PUT", "/v1/agent/join/127.0.0.1?wan=1", "")
+		m.startFresh(3, "c", "dc2", "-bootstrap")
+		m.startFresh(5, "e", "dc3", "-bootstrap", "-retry-join-wan=127.0.0.3")
+		m.retry(5, "PUT", "/v1/kv/b?dc=dc2", "")
+		m.retry(5, "PUT", "/v1/agent/join/127.0.0.1?wan=1", "")
 		time.Sleep(5 * time.Second)
-		s.expectResponse(5, "PUT", "/v1/kv/b?dc=dc2", "500 ")
-		s.boot(2)
-		s.retry(5, "GET", "/v1/kv/a?dc=dc2", "")
-		s.retry(1, "GET", "/v1/kv/a?dc=dc2", "")
+		m.expectResponse(5, "PUT", "/v1/kv/b?dc=dc2", "500 ")
+		m.boot(2)
+		m.retry(5, "GET", "/v1/kv/a?dc=dc2", "")
+		m.retry(1, "GET", "/v1/kv/a?dc=dc2", "")
 	})
 }
 
 func TestRebuiltDatacenterWorksAfterAccept(t *testing.T) {
 	for name, n := range map[string]int{"same address": 2, "new name": 3, "new address": 4} {
-		runMultiDC(t, name, func(s *multiDC) {
-			s.startFresh(5, "e", "dc3", "-bootstrap", joinDC1)
-			s.startFresh(6, "f", "dc4", "-bootstrap", joinDC1)
-			s.retry(6, "GET", "/v1/kv/a?dc=dc2", "")
+		runMultiDC(t, name, func(m *multiDC) {
+			m.startFresh(5, "e", "dc3", "-bootstrap", joinDC1)
+			m.startFresh(6, "f", "dc4", "-bootstrap", joinDC1)
+			m.retry(6, "GET", "/v1/kv/a?dc=dc2", "")
 			time.Sleep(5 * time.Second)
-			oldDir, oldArgs := s.dirs[2], s.args[2]
-			s.kill(2)
-			s.kill(6)
-			s.expectResponse(5, "PUT", acceptDC2, "No cluster is waiting")
-			s.startFresh(n, map[int]string{2: "b", 3: "c", 4: "b"}[n], "dc2", "-bootstrap", joinDC1)
+			oldDir, oldArgs := m.dirs[2], m.args[2]
+			m.kill(2)
+			m.kill(6)
+			m.expectResponse(5, "PUT", acceptDC2, "No cluster is waiting")
+			m.startFresh(n, map[int]string{2: "b", 3: "c", 4: "b"}[n], "dc2", "-bootstrap", joinDC1)
 			time.Sleep(5 * time.Second)
-			s.expectResponse(1, "PUT", "/v1/kv/new?dc=dc2", "praetor operator datacenter accept dc2")
-			s.expectResponse(5, "PUT", acceptDC2, `"Unreached":["f.dc4"]`)
-			s.expectResponse(1, "PUT", "/v1/kv/new?dc=dc2", "200 true")
-			s.expectResponse(n, "PUT", "/v1/kv/new?dc=dc3", "200 true")
-			s.expectResponse(1, "PUT", acceptDC2, "200 ")
+			m.expectResponse(1, "PUT", "/v1/kv/new?dc=dc2", "praetor operator datacenter accept dc2")
+			m.expectResponse(5, "PUT", acceptDC2, `"Unreached":["f.dc4"]`)
+			m.expectResponse(1, "PUT", "/v1/kv/new?dc=dc2", "200 true")
+			m.expectResponse(n, "PUT", "/v1/kv/new?dc=dc3", "200 true")
+			m.expectResponse(1, "PUT", acceptDC2, "200 ")
 
-			s.dirs[7], s.args[7] = oldDir, oldArgs // the old cluster returns
-			s.boot(7)
-			s.boot(6)
+			m.dirs[7], m.args[7] = oldDir, oldArgs // the old cluster returns
+			m.boot(7)
+			m.boot(6)
 			time.Sleep(10 * time.Second)
 			for _, caller := range []int{1, 5, 6} {
-				s.expectResponse(caller, "GET", "/v1/kv/new?dc=dc2", "200 ")
+				m.expectResponse(caller, "GET", "/v1/kv/new?dc=dc2", "200 ")
 			}
-			s.expectResponse(7, "PUT", "/v1/kv/old?dc=dc1", "two clusters are called")
-			s.kill(7)
+			m.expectResponse(7, "PUT", "/v1/kv/old?dc=dc1", "two clusters are called")
+			m.kill(7)
 			time.Sleep(3 * time.Minute) // until gossip frees the old server's name
-			s.expectResponse(1, "GET", "/v1/agent/members?wan=1", fmt.Sprintf(`"id":%q`, s.agents[n].id))
+			m.expectResponse(1, "GET", "/v1/agent/members?wan=1", fmt.Sprintf(`"id":%q`, m.agents[n].nodeID))
 		}, "-encrypt=pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=")
 	}
 }
 
 func TestAcceptRequiresChoiceAmongCandidates(t *testing.T) {
-	runMultiDC(t, "two candidates", func(s *multiDC) {
-		s.kill(2)
-		s.startFresh(3, "c", "dc2", "-bootstrap", joinDC1)
-		s.startFresh(4, "d", "dc2", "-bootstrap", joinDC1)
+	runMultiDC(t, "two candidates", func(m *multiDC) {
+		m.kill(2)
+		m.startFresh(3, "c", "dc2", "-bootstrap", joinDC1)
+		m.startFresh(4, "d", "dc2", "-bootstrap", joinDC1)
 		time.Sleep(5 * time.Second)
-		s.expectResponse(1, "PUT", acceptDC2, "Select one with -cluster")
-		s.expectResponse(3, "PUT", acceptDC2, "cannot accept itself")
-		s.expectResponse(1, "PUT", acceptDC2+"?cluster="+formatClusterID(s.agents[4].server.datacenters.Self().Cluster), `200 `)
-		s.expectResponse(1, "PUT", "/v1/kv/new?dc=dc2", "200 true")
-		s.expectResponse(4, "GET", "/v1/kv/new", "200 ")
+		m.expectResponse(1, "PUT", acceptDC2, "Select one with -cluster")
+		m.expectResponse(3, "PUT", acceptDC2, "cannot accept itself")
+		m.expectResponse(1, "PUT", acceptDC2+"?cluster="+formatClusterID(m.agents[4].server.datacenters.Self().Cluster), `200 `)
+		m.expectResponse(1, "PUT", "/v1/kv/new?dc=dc2", "200 true")
+		m.expectResponse(4, "GET", "/v1/kv/new", "200 ")
 	})
 }
 
 func TestSecondaryAcceptsRebuiltPrimaryWithRecoveryToken(t *testing.T) {
-	runMultiDC(t, "deny", func(s *multiDC) {
-		s.kill(1)
-		s.kill(2)
-		s.flags = []string{"-hcl", `primary_datacenter = "dc1"
+	runMultiDC(t, "deny", func(m *multiDC) {
+		m.kill(1)
+		m.kill(2)
+		m.flags = []string{"-hcl", `primary_datacenter = "dc1"
 			acl { enabled = true, default_policy = "deny", down_policy = "deny", tokens { agent_recovery = "rescue" } }`}
-		s.boot(2)
-		s.startFresh(1, "a", "dc1", "-bootstrap")
+		m.boot(2)
+		m.startFresh(1, "a", "dc1", "-bootstrap")
 		time.Sleep(5 * time.Second)
-		s.expectResponse(2, "PUT", "/v1/operator/datacenter/accept/dc1", "403 ")
-		s.expectResponse(2, "PUT", "/v1/operator/datacenter/accept/dc1?token=rescue", "200 ")
-		s.expectResponse(2, "PUT", "/v1/operator/datacenter/accept/dc1", "lacks permission")
+		m.expectResponse(2, "PUT", "/v1/operator/datacenter/accept/dc1", "403 ")
+		m.expectResponse(2, "PUT", "/v1/operator/datacenter/accept/dc1?token=rescue", "200 ")
+		m.expectResponse(2, "PUT", "/v1/operator/datacenter/accept/dc1", "lacks permission")
 	})
 }
 
 func TestRestartedServerRemembersDatacenters(t *testing.T) {
-	expectServfail := func(s *multiDC) {
-		s.t.Helper()
-		if err := s.do(1, "DNS", "consul.service.dc2.consul.", ""); err == nil || !strings.Contains(err.Error(), "SERVFAIL") {
-			s.t.Errorf("DNS lookup error = %v, want SERVFAIL", err)
+	expectServfail := func(m *multiDC) {
+		m.t.Helper()
+		if err := m.do(1, "DNS", "consul.service.dc2.consul.", ""); err == nil || !strings.Contains(err.Error(), "SERVFAIL") {
+			m.t.Errorf("DNS lookup error = %v, want SERVFAIL", err)
 		}
 	}
-	runMultiDC(t, "with bindings file", func(s *multiDC) {
-		s.kill(1)
-		s.kill(2)
-		s.boot(1)
-		s.expectResponse(1, "GET", "/v1/catalog/datacenters", `["dc1","dc2"]`)
-		expectServfail(s)
-		s.expectResponse(1, "PUT", "/v1/agent/force-leave/b.dc2", "200 ")
-		s.expectResponse(1, "GET", "/v1/catalog/datacenters", `["dc1"]`)
-		s.kill(1)
-		s.boot(1)
-		s.expectResponse(1, "GET", "/v1/kv/a?dc=dc2", "No path to datacenter")
+	runMultiDC(t, "with bindings file", func(m *multiDC) {
+		m.kill(1)
+		m.kill(2)
+		m.boot(1)
+		m.expectResponse(1, "GET", "/v1/catalog/datacenters", `["dc1","dc2"]`)
+		expectServfail(m)
+		m.expectResponse(1, "PUT", "/v1/agent/force-leave/b.dc2", "200 ")
+		m.expectResponse(1, "GET", "/v1/catalog/datacenters", `["dc1"]`)
+		m.kill(1)
+		m.boot(1)
+		m.expectResponse(1, "GET", "/v1/kv/a?dc=dc2", "No path to datacenter")
 	})
-	runMultiDC(t, "after an upgrade", func(s *multiDC) {
-		s.must(s.do(1, "POST", "/v1/query", `{"Name": "q", "Service": {"Service": "db", "Failover": {"Datacenters": ["dc2"]}}}`))
-		s.kill(1)
-		s.kill(2)
-		s.must(os.Remove(filepath.Join(s.dirs[1], fileBindings)))
-		s.boot(1)
-		s.expectResponse(1, "GET", "/v1/catalog/datacenters", "500 ")
-		expectServfail(s)
-		if err := s.do(1, "DNS", "q.query.consul.", ""); err == nil || !strings.Contains(err.Error(), "SERVFAIL") {
-			s.t.Errorf("failover query error = %v, want SERVFAIL", err)
+	runMultiDC(t, "after an upgrade", func(m *multiDC) {
+		m.must(m.do(1, "POST", "/v1/query", `{"Name": "q", "Service": {"Service": "db", "Failover": {"Datacenters": ["dc2"]}}}`))
+		m.kill(1)
+		m.kill(2)
+		m.must(os.Remove(filepath.Join(m.dirs[1], fileBindings)))
+		m.boot(1)
+		m.expectResponse(1, "GET", "/v1/catalog/datacenters", "500 ")
+		expectServfail(m)
+		if err := m.do(1, "DNS", "q.query.consul.", ""); err == nil || !strings.Contains(err.Error(), "SERVFAIL") {
+			m.t.Errorf("failover query error = %v, want SERVFAIL", err)
 		}
-		s.boot(2)
-		s.retry(1, "GET", "/v1/kv/a?dc=dc2", "")
+		m.boot(2)
+		m.retry(1, "GET", "/v1/kv/a?dc=dc2", "")
 	})
 }
 
 func TestRenamedDatacenterNeedsNoAccept(t *testing.T) {
-	runMultiDC(t, "dc5", func(s *multiDC) {
-		s.kill(2)
-		s.args[2] = []string{"-bootstrap", joinDC1, "-node=b", "-datacenter=dc5"}
-		s.boot(2)
-		s.retry(1, "GET", "/v1/kv/a?dc=dc5", "")
-		s.expectResponse(1, "PUT", "/v1/kv/a?dc=dc2", "500 ")
+	runMultiDC(t, "dc5", func(m *multiDC) {
+		m.kill(2)
+		m.args[2] = []string{"-bootstrap", joinDC1, "-node=b", "-datacenter=dc5"}
+		m.boot(2)
+		m.retry(1, "GET", "/v1/kv/a?dc=dc5", "")
+		m.expectResponse(1, "PUT", "/v1/kv/a?dc=dc2", "500 ")
 	})
 }

@@ -19,10 +19,10 @@ const (
 	waitLogInterval = time.Minute     // thereafter
 )
 
-// bootstrapAfter is how long a server with -bootstrap-expect=1 waits for its join
+// soloBootstrapDelay is how long a server with -bootstrap-expect=1 waits for its join
 // targets. If none has responded by then, it bootstraps a new cluster. The delay is
 // long enough for machines that lost power together to come back up.
-const bootstrapAfter = 10 * time.Minute
+const soloBootstrapDelay = 10 * time.Minute
 
 // recoveryDocs points operators to the recovery instructions, for when waiting will not
 // help.
@@ -40,7 +40,7 @@ func (a *serverAgent) reportWaiting(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		expect, members := a.cfg.Server.Expect, a.lan.Members()
+		expect, members := a.cfg.Server.BootstrapExpect, a.lan.Members()
 		if st := a.driver.core.Status(); len(st.Config.Voters) > 0 {
 			if (leaderless || st.BlockedReason != "") && st.Leader == "" {
 				a.log.Warn("agent: " + cmp.Or(st.BlockedReason, leaderlessReason(st.Config, members)))
@@ -48,12 +48,12 @@ func (a *serverAgent) reportWaiting(ctx context.Context) {
 			leaderless = st.Leader == ""
 			continue
 		}
-		if expect == 1 && time.Since(start) > bootstrapAfter && isAlone(a.id, members) {
+		if expect == 1 && time.Since(start) > soloBootstrapDelay && isAlone(a.nodeID, members) {
 			a.log.Error("agent: no join target has responded, so this server is bootstrapping a new, empty cluster; if other servers have the data, stop this server, wipe its data directory and start it without -bootstrap-expect")
-			a.releaseBootstrap()
+			a.allowBootstrap()
 			continue
 		}
-		a.log.Warn("agent: this server is not in a cluster yet: " + waitingReason(expect, a.id, members))
+		a.log.Warn("agent: this server is not in a cluster yet: " + waitingReason(expect, a.nodeID, members))
 	}
 }
 
@@ -62,7 +62,7 @@ func leaderlessReason(c raft.Configuration, members []swim.Member) string {
 	reachable, needed := 0, len(c.Voters)/2+1
 	var wiped []string
 	for _, m := range members {
-		a := roster.AgentOf(m)
+		a := roster.ParseAgent(m)
 		switch {
 		case m.State != swim.Alive || !c.IsVoter(raft.NodeID(m.ID)):
 		case a.HasClusterTag && a.Cluster == 0:
@@ -85,22 +85,22 @@ func leaderlessReason(c raft.Configuration, members []swim.Member) string {
 }
 
 // isAlone reports whether no other server is alive.
-func isAlone(self string, members []swim.Member) bool {
+func isAlone(selfID string, members []swim.Member) bool {
 	return !slices.ContainsFunc(members, func(m swim.Member) bool {
-		return m.ID != self && m.State == swim.Alive && roster.AgentOf(m).Server
+		return m.ID != selfID && m.State == swim.Alive && roster.ParseAgent(m).Server
 	})
 }
 
 // waitingReason explains what a server that knows the given members is waiting for.
 // expect is the value of -bootstrap-expect, or 0 if that flag is not set.
-func waitingReason(expect int, self string, members []swim.Member) string {
+func waitingReason(expect int, selfID string, members []swim.Member) string {
 	servers, mismatched := 0, 0
 	for _, m := range members {
-		tags := roster.AgentOf(m)
+		tags := roster.ParseAgent(m)
 		if m.State != swim.Alive || !tags.Server {
 			continue
 		}
-		if tags.Cluster != 0 && m.ID != self {
+		if tags.Cluster != 0 && m.ID != selfID {
 			return fmt.Sprintf("waiting for the leader of %s's cluster to add it; if that cluster has permanently lost its quorum, read %s", m.Name, recoveryDocs)
 		}
 		servers++
@@ -112,7 +112,7 @@ func waitingReason(expect int, self string, members []swim.Member) string {
 	case expect == 0:
 		return "join one with -retry-join=ADDRESS, or bootstrap one with -bootstrap-expect=N"
 	case expect == 1:
-		return fmt.Sprintf("none of its join targets responds, and they may hold the cluster's data; start one of them, or if this is the first server, restart it without join targets; otherwise it will bootstrap a new, empty cluster %v after startup", bootstrapAfter)
+		return fmt.Sprintf("none of its join targets responds, and they may hold the cluster's data; start one of them, or if this is the first server, restart it without join targets; otherwise it will bootstrap a new, empty cluster %v after startup", soloBootstrapDelay)
 	case mismatched > 0:
 		return fmt.Sprintf("%d of the %d known servers have a -bootstrap-expect value other than %d", mismatched, servers, expect)
 	}

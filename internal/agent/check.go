@@ -18,10 +18,10 @@ import (
 // agent's identity, keys, certificates and tokens. Start and Check both call it, so all
 // configuration validation belongs here or in package config.
 func (a *Agent) prepare() (err error) {
-	if a.id, err = a.data.nodeID(a.cfg.Node.ID, a.cfg.Server.Enabled, a.opts.Rand); err != nil {
+	if a.nodeID, err = a.data.nodeID(a.cfg.Node.ID, a.cfg.Server.Enabled, a.opts.Rand); err != nil {
 		return err
 	}
-	if a.guard, err = gossip.NewGuard(a.encryption(a.cfg.Node.Datacenter, gossip.RingLAN), a.log); err != nil {
+	if a.gossipGuard, err = gossip.NewGuard(a.encryptionConfig(a.cfg.Node.Datacenter, gossip.RingLAN), a.log); err != nil {
 		return err
 	}
 	if a.trust, err = a.newTrust(); err != nil {
@@ -56,7 +56,7 @@ func (a *Agent) checkSockets() error {
 func Check(cfg *config.Config, log *slog.Logger) (err error) {
 	a := &Agent{cfg: cfg, log: log}
 	a.opts.setDefaults()
-	if dir := cfg.Storage.Dir; !cfg.Storage.Memory && dir != config.UnknownDir {
+	if dir := cfg.Storage.Dir; !cfg.Storage.InMemory && dir != config.UnknownDir {
 		switch a.data, err = inspectDataDir(dir); {
 		case errors.Is(err, fs.ErrPermission): // the agent may run as another user
 			log.Warn("agent: skipped checking the data directory because this user cannot access it; the agent must run as a user who can", "error", err)
@@ -70,7 +70,7 @@ func Check(cfg *config.Config, log *slog.Logger) (err error) {
 		}
 	}
 	if err = a.prepare(); err == nil && cfg.Server.Enabled && cfg.Ports.SerfWAN > 0 {
-		_, err = a.guard.NewTwin(a.encryption(labelWAN, gossip.RingWAN), log)
+		_, err = a.gossipGuard.NewTwin(a.encryptionConfig(labelWAN, gossip.RingWAN), log)
 	}
 	return err
 }

@@ -13,30 +13,30 @@ import (
 // replicated state: it finds the servers through gossip and forwards requests to them.
 type clientAgent struct {
 	*Agent
-	remote *transport.Servers
+	servers *transport.Servers
 }
 
 func (a *clientAgent) serveRole(ctx context.Context, _ *listeners) {
-	a.spawn(func() { a.remote.Run(ctx, a.id) })
+	a.spawn(func() { a.servers.Run(ctx, a.nodeID) })
 }
 
 func (a *clientAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners) error {
-	a.remote = transport.NewServers(ctx, a.dialer(a.trust.HandshakeLAN), a.cfg.Node.Datacenter, a.cfg.Raft.LeaderWait, a.log)
-	a.cluster = a.remote
-	if err := a.remote.PersistCluster(a.data.file(transport.FileCluster)); err != nil {
+	a.servers = transport.NewServers(ctx, a.dialer(a.trust.HandshakeLAN), a.cfg.Node.Datacenter, a.cfg.Raft.LeaderWait, a.log)
+	a.cluster = a.servers
+	if err := a.servers.PersistCluster(a.data.file(transport.FileCluster)); err != nil {
 		return err
 	}
 	g := a.gossipConfig()
-	g.Name, g.ID, g.Rand = a.cfg.Node.Name, a.id, a.opts.Rand.NewRand()
-	cluster, _ := a.remote.Servers()
+	g.Name, g.ID, g.Rand = a.cfg.Node.Name, a.nodeID, a.opts.Rand.NewRand()
+	cluster, _ := a.servers.Servers()
 	g.Tags = a.clientTags(cluster)
-	a.remote.Recovered = func(cluster roster.Identity) { _ = a.lan.SetTags(ctx, a.clientTags(cluster)) } // fails only during shutdown
+	a.servers.OnNewEpoch = func(cluster roster.Identity) { _ = a.lan.SetTags(ctx, a.clientTags(cluster)) } // fails only during shutdown
 	core, err := swim.New(c.Now(), g)
 	if err != nil {
 		return err
 	}
 	a.lan = a.newLAN(c, core, ls.gossip)
-	a.remote.SetMembers(a.lan.Members())
+	a.servers.SetMembers(a.lan.Members())
 	return nil
 }
 

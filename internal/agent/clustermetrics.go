@@ -9,22 +9,22 @@ import (
 	"praetor/swim"
 )
 
-// healthTimeout limits how long metrics collection waits for the leader's loop.
-const healthTimeout = time.Second
+// serverHealthTimeout limits how long metrics collection waits for the leader's loop.
+const serverHealthTimeout = time.Second
 
-// clusterMetrics adds the cluster-wide metrics that Consul dashboards and alerts rely
+// addClusterMetrics adds the cluster-wide metrics that Consul dashboards and alerts rely
 // on, under Consul's names. Every server reports them, except for server health, which
 // only the leader knows.
-func (h agentAPI) clusterMetrics(m *api.Metrics) {
-	labels := map[string]string{"datacenter": h.cfg.Node.Datacenter}
+func (a agentAPI) addClusterMetrics(m *api.Metrics) {
+	labels := map[string]string{"datacenter": a.cfg.Node.Datacenter}
 	gauge := func(name string, v int) {
 		m.Gauges = append(m.Gauges, api.Gauge{Name: name, Value: float64(v), Labels: labels})
 	}
 	servers, clients := 0, 0
-	for _, member := range h.lan.Members() {
+	for _, member := range a.lan.Members() {
 		switch {
 		case member.State != swim.Alive && member.State != swim.Suspect:
-		case roster.AgentOf(member).Server:
+		case roster.ParseAgent(member).Server:
 			servers++
 		default:
 			clients++
@@ -33,8 +33,8 @@ func (h agentAPI) clusterMetrics(m *api.Metrics) {
 	gauge("consul.members.servers", servers)
 	gauge("consul.members.clients", clients)
 
-	if h.server.driver.caughtUp() { // zeros would look like lost data
-		v := h.server.driver.core.View()
+	if a.server.driver.caughtUp() { // zeros would look like lost data
+		v := a.server.driver.core.View()
 		u := v.Catalog.Usage()
 		gauge("consul.state.nodes", u.Nodes)
 		gauge("consul.state.services", u.Services)
@@ -42,12 +42,12 @@ func (h agentAPI) clusterMetrics(m *api.Metrics) {
 		gauge("consul.state.kv_entries", v.KV.Len())
 	}
 
-	if !h.server.driver.core.Status().Leading {
+	if !a.server.driver.core.Status().Leading {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), serverHealthTimeout)
 	defer cancel()
-	health, err := h.server.driver.ServerHealth(ctx)
+	health, err := a.server.driver.ServerHealth(ctx)
 	if err != nil {
 		return // no longer the leader
 	}
@@ -56,12 +56,12 @@ func (h agentAPI) clusterMetrics(m *api.Metrics) {
 		api.Gauge{Name: "consul.autopilot.failure_tolerance", Value: float64(health.FailureTolerance)})
 }
 
-// forwardMetrics adds the number of requests that the agent has forwarded to servers.
+// addForwardingMetrics adds the number of requests that the agent has forwarded to servers.
 // It is always zero on a server.
-func (h agentAPI) forwardMetrics(m *api.Metrics) {
+func (a agentAPI) addForwardingMetrics(m *api.Metrics) {
 	var sent, failed uint64
-	if h.client != nil {
-		sent, failed = h.client.remote.Requests()
+	if a.client != nil {
+		sent, failed = a.client.servers.Requests()
 	}
 	m.Counters = append(m.Counters, api.Count("consul.client.rpc", sent, nil), api.Count("consul.client.rpc.failed", failed, nil))
 }

@@ -13,22 +13,22 @@ import (
 	"praetor/raft/wal"
 )
 
-// fileMark is stored next to the log and holds a server.Mark, the last known commit
+// fileCommitMark is stored next to the log and holds a server.Mark, the last known commit
 // position. It is only a hint: if it is missing, torn or from another log, the server
 // waits for a leader before it serves reads. The integers are big-endian, and the
 // timestamp is when the state was last known to be current.
 //
 //	| format u8 = 1 | cluster u64 | index u64 | term u64 | Unix nanoseconds u64 | CRC-32 |
 const (
-	fileMark   = "committed"
-	markFormat = 1
-	markSize   = 37
+	fileCommitMark = "committed"
+	markFormat     = 1
+	markSize       = 37
 )
 
 // markInterval is how often a new mark is stored. Writes do not wait for it.
 const markInterval = 500 * time.Millisecond
 
-func encodeMark(m server.Mark, now time.Time) []byte {
+func encodeMark(m server.CommitMark, now time.Time) []byte {
 	b := []byte{markFormat}
 	for _, v := range []uint64{uint64(m.Cluster), uint64(m.Index), uint64(m.Term), uint64(now.Add(-m.Age).UnixNano())} {
 		b = binary.BigEndian.AppendUint64(b, v)
@@ -37,22 +37,22 @@ func encodeMark(m server.Mark, now time.Time) []byte {
 }
 
 // decodeMark returns the zero Mark unless b is valid.
-func decodeMark(b []byte, now time.Time) server.Mark {
+func decodeMark(b []byte, now time.Time) server.CommitMark {
 	if len(b) != markSize || b[0] != markFormat || crc32.ChecksumIEEE(b[:markSize-4]) != binary.BigEndian.Uint32(b[markSize-4:]) {
-		return server.Mark{}
+		return server.CommitMark{}
 	}
 	field := func(i int) uint64 { return binary.BigEndian.Uint64(b[1+8*i:]) }
-	return server.Mark{
+	return server.CommitMark{
 		Cluster:  raft.ClusterID(field(0)),
 		Position: raft.Position{Index: raft.Index(field(1)), Term: raft.Term(field(2))},
 		Age:      now.Sub(time.Unix(0, int64(field(3)))),
 	}
 }
 
-func readMark(d wal.Disk) server.Mark {
-	f, err := d.Open(fileMark)
+func readMark(d wal.Disk) server.CommitMark {
+	f, err := d.Open(fileCommitMark)
 	if err != nil {
-		return server.Mark{}
+		return server.CommitMark{}
 	}
 	defer f.Close()
 	b := make([]byte, markSize)
@@ -60,10 +60,10 @@ func readMark(d wal.Disk) server.Mark {
 	return decodeMark(b[:n], time.Now())
 }
 
-func writeMark(d wal.Disk, m server.Mark) error {
-	f, err := d.Open(fileMark)
+func writeMark(d wal.Disk, m server.CommitMark) error {
+	f, err := d.Open(fileCommitMark)
 	if errors.Is(err, fs.ErrNotExist) {
-		if f, err = d.Create(fileMark); err == nil {
+		if f, err = d.Create(fileCommitMark); err == nil {
 			defer d.SyncDir() // if this fails, the hint may be lost
 		}
 	}
@@ -74,9 +74,9 @@ func writeMark(d wal.Disk, m server.Mark) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// storeMarks stores the server's mark whenever it has advanced, and one last time when
+// storeCommitMarks stores the server's mark whenever it has advanced, and one last time when
 // ctx is canceled.
-func (a *serverAgent) storeMarks(ctx context.Context) {
+func (a *serverAgent) storeCommitMarks(ctx context.Context) {
 	var stored raft.Position
 	ticker := time.NewTicker(markInterval)
 	defer ticker.Stop()
@@ -85,7 +85,7 @@ func (a *serverAgent) storeMarks(ctx context.Context) {
 		case <-ticker.C:
 		case <-ctx.Done():
 		}
-		m := a.driver.core.Mark(a.driver.Now())
+		m := a.driver.core.CommitMark(a.driver.Now())
 		if m.Index <= stored.Index {
 			continue
 		}

@@ -9,9 +9,9 @@ import (
 	"praetor/raft"
 )
 
-var sampleMark = server.Mark{Cluster: 7, Position: raft.Position{Index: 9, Term: 2}, Age: time.Second}
+var sampleMark = server.CommitMark{Cluster: 7, Position: raft.Position{Index: 9, Term: 2}, Age: time.Second}
 
-func TestMarkAgesOnDiskAndIsIgnoredIfCorrupt(t *testing.T) {
+func TestCommitMarkAgingAndCorruption(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	b, want := encodeMark(sampleMark, now), sampleMark
 	want.Age += time.Hour
@@ -21,7 +21,7 @@ func TestMarkAgesOnDiskAndIsIgnoredIfCorrupt(t *testing.T) {
 	for i := range b {
 		corrupt := bytes.Clone(b)
 		corrupt[i] ^= 1
-		if decodeMark(corrupt, now) != (server.Mark{}) || decodeMark(b[:i], now) != (server.Mark{}) {
+		if decodeMark(corrupt, now) != (server.CommitMark{}) || decodeMark(b[:i], now) != (server.CommitMark{}) {
 			t.Errorf("decodeMark accepted a mark corrupted or truncated at byte %d", i)
 		}
 	}
@@ -31,7 +31,7 @@ func FuzzDecodeMark(f *testing.F) {
 	now := time.Unix(0, 0)
 	f.Add(encodeMark(sampleMark, now))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if m := decodeMark(b, now); m != (server.Mark{}) && decodeMark(encodeMark(m, now), now) != m {
+		if m := decodeMark(b, now); m != (server.CommitMark{}) && decodeMark(encodeMark(m, now), now) != m {
 			t.Errorf("%+v does not round-trip", m)
 		}
 	})

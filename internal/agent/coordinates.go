@@ -53,5 +53,5 @@ func (a *Agent) sendCoordinate(ctx context.Context, coord coordinate.Coordinate)
 	ctx, cancel := context.WithTimeout(ctx, services.CallTimeout)
 	defer cancel()
 	a.cluster.Await(ctx)
-	return a.cluster.Locate(a.agentToken().NewContext(ctx), a.cfg.Node.Name, coord)
+	return a.cluster.UpdateCoordinate(a.agentToken().NewContext(ctx), a.cfg.Node.Name, coord)
 }

@@ -20,36 +20,36 @@ import (
 // pool. Its Do method sends a request to another datacenter.
 type datacenters struct {
 	*transport.Datacenters
-	self   string       // this server's name in the WAN pool
-	pool   *gossip.Pool // nil if the server is not in the WAN pool
-	binder *binder      // nil if pool is nil
+	selfName string       // this server's name in the WAN pool
+	pool     *gossip.Pool // nil if the server is not in the WAN pool
+	binder   *binder      // nil if pool is nil
 
 	network network.Network
 }
 
 func (a *serverAgent) newDatacenters(ctx context.Context) *datacenters {
-	d := transport.NewDatacenters(ctx, a.dialer(a.trust.HandshakeWAN), a.cfg.Node.Datacenter, a.id, a.cfg.Raft.LeaderWait, a.log)
+	d := transport.NewDatacenters(ctx, a.dialer(a.trust.HandshakeWAN), a.cfg.Node.Datacenter, a.nodeID, a.cfg.Raft.LeaderWait, a.log)
 	d.Self = func() roster.Identity { return a.driver.core.Status().Identity }
-	return &datacenters{Datacenters: d, network: a.opts.Network, self: a.cfg.Node.Name + "." + a.cfg.Node.Datacenter}
+	return &datacenters{Datacenters: d, network: a.opts.Network, selfName: a.cfg.Node.Name + "." + a.cfg.Node.Datacenter}
 }
 
-// members calls list on the directory and returns the servers it selects.
-func (d *datacenters) members(list func(*wan.Directory) []swim.Member) (ms []swim.Member) {
+// selectMembers calls list on the directory and returns the servers it selects.
+func (d *datacenters) selectMembers(list func(*wan.Directory) []swim.Member) (ms []swim.Member) {
 	d.View(func(dir *wan.Directory) { ms = list(dir) })
 	return ms
 }
 
-// withAbsent extends the WAN pool's members with the servers that are known only from
+// withAbsentServers extends the WAN pool's members with the servers that are known only from
 // bindings, so that an operator can see and remove them.
-func (d *datacenters) withAbsent(ms []swim.Member) []swim.Member {
-	return slices.Concat(ms, slices.DeleteFunc(d.members((*wan.Directory).Absent), func(absent swim.Member) bool {
+func (d *datacenters) withAbsentServers(ms []swim.Member) []swim.Member {
+	return slices.Concat(ms, slices.DeleteFunc(d.selectMembers((*wan.Directory).AbsentServers), func(absent swim.Member) bool {
 		return slices.ContainsFunc(ms, func(m swim.Member) bool { return m.Name == absent.Name })
 	}))
 }
 
-// nearest returns the other datacenters sorted by distance, and whether the list may be
+// othersByDistance returns the other datacenters sorted by distance, and whether the list may be
 // incomplete.
-func (d *datacenters) nearest() (names []string, incomplete bool) {
+func (d *datacenters) othersByDistance() (names []string, incomplete bool) {
 	d.View(func(dir *wan.Directory) { names, incomplete = dir.Names()[1:], dir.Joining })
 	return names, incomplete
 }
@@ -82,7 +82,7 @@ func (d *datacenters) Coordinates() []api.DatacenterCoordinates {
 		all[i] = api.DatacenterCoordinates{Datacenter: name, AreaID: "wan", Coordinates: []api.Coordinate{}}
 	}
 	for _, m := range d.pool.Members() {
-		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, roster.AgentOf(m).Datacenter) })
+		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, roster.ParseAgent(m).Datacenter) })
 		if coord, ok := coords[m.Name]; ok && i >= 0 {
 			node := strings.TrimSuffix(m.Name, "."+names[i])
 			all[i].Coordinates = append(all[i].Coordinates, api.Coordinate{Node: node, Coord: coord})

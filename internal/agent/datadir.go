@@ -136,7 +136,7 @@ var uuidPattern = regexp.MustCompile(`^[0-9a-f]{8}-([0-9a-f]{4}-){3}[0-9a-f]{12}
 // stored in the data directory, otherwise a new one. It stores the result in the
 // directory. A server that has a log must keep the ID under which the log was written,
 // because its votes and its membership are tied to that ID.
-func (d *dataDir) nodeID(configured string, server bool, random entropy.Source) (string, error) {
+func (d *dataDir) nodeID(configured string, isServer bool, random entropy.Source) (string, error) {
 	id := strings.ToLower(configured)
 	if d == nil {
 		if id == "" {
@@ -153,7 +153,7 @@ func (d *dataDir) nodeID(configured string, server bool, random entropy.Source) 
 		return id, nil
 	case err == nil && id == strings.TrimSpace(string(stored)):
 		return id, nil
-	case server && d.hasLog():
+	case isServer && d.hasLog():
 		return "", fmt.Errorf("node ID: the log in %s was written under an ID that does not match %s; restore that file (run 'praetor members -detailed' on another agent to find the ID), or wipe the data directory to start as a new node", d.file("raft"), d.file("node-id"))
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return "", fmt.Errorf("node ID: %w", err)

@@ -13,7 +13,7 @@ import (
 
 // Several clients register the same service concurrently. The file on disk must end up
 // with the same definition as the agent.
-func TestConcurrentServiceRegistrationsMatchFile(t *testing.T) {
+func TestConcurrentRegisterAndDeregister(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -34,12 +34,12 @@ type disk struct {
 type diskCallbacks interface {
 	persisted(raft.WriteID) // called after every fsync
 	snapshotSaved(raft.SnapshotMeta, error) (first raft.Index)
-	snapshotData(r raft.SnapshotRead, data []byte, last bool, err error)
-	load(*server.LoadTask, io.ReadCloser)
+	snapshotChunkRead(r raft.SnapshotRead, data []byte, last bool, err error)
+	loadSnapshot(*server.LoadTask, io.ReadCloser)
 }
 
-func newDisk(l *wal.WAL, space diskSpace, m *telemetry.ServerMetrics, callbacks diskCallbacks, failed func(error)) *disk {
-	d := &disk{diskCallbacks: callbacks, log: l, onFailure: failed, metrics: m, space: space, wake: make(chan struct{}, 1)}
+func newDisk(l *wal.WAL, space diskSpace, m *telemetry.ServerMetrics, callbacks diskCallbacks, onFailure func(error)) *disk {
+	d := &disk{diskCallbacks: callbacks, log: l, onFailure: onFailure, metrics: m, space: space, wake: make(chan struct{}, 1)}
 	d.queue = diskqueue.New(l, d)
 	return d
 }
@@ -69,10 +69,10 @@ func (d *disk) Saved(meta raft.SnapshotMeta, err error, then func(raft.Index)) {
 }
 
 func (d *disk) Read(r raft.SnapshotRead, data []byte, last bool, err error) {
-	d.snapshotData(r, data, last, err)
+	d.snapshotChunkRead(r, data, last, err)
 }
 
-func (d *disk) Load(t *server.LoadTask, src io.ReadCloser, _ int64) { go d.load(t, src) }
+func (d *disk) Load(t *server.LoadTask, src io.ReadCloser, _ int64) { go d.loadSnapshot(t, src) }
 
 func (d *disk) takeJobs() []diskqueue.Job {
 	d.mu.Lock()
@@ -101,15 +101,15 @@ func (d *disk) run(stop <-chan struct{}) {
 func (d *disk) runBatch(jobs []diskqueue.Job) error {
 	start := time.Now()
 	batch, err := d.queue.Run(jobs) // appends each write to the log
-	if err != nil || batch.Last == 0 {
+	if err != nil || batch.LastWrite == 0 {
 		return err
 	}
 	d.metrics.Entries.Add(uint64(batch.Entries))
 	if err := d.log.Sync(); err != nil {
 		return err
 	}
-	d.metrics.AppendTime.Since(start)
-	d.persisted(batch.Last)
+	d.metrics.AppendTime.AddSince(start)
+	d.persisted(batch.LastWrite)
 	return nil
 }
 

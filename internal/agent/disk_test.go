@@ -49,7 +49,7 @@ type fakeCallbacks struct {
 }
 
 func (fakeCallbacks) persisted(raft.WriteID)                              {}
-func (k fakeCallbacks) snapshotSaved(raft.SnapshotMeta, error) raft.Index { return k.first }
+func (f fakeCallbacks) snapshotSaved(raft.SnapshotMeta, error) raft.Index { return f.first }
 
 // step waits for jobs and runs them.
 func (d testDisk) step() {
@@ -67,9 +67,9 @@ func (d testDisk) append(i raft.Index) {
 	d.step()
 }
 
-// save takes a snapshot at the given index, while the server still needs the entries
+// saveSnapshot takes a snapshot at the given index, while the server still needs the entries
 // from first onward.
-func (d testDisk) save(index, first raft.Index) raft.SnapshotMeta {
+func (d testDisk) saveSnapshot(index, first raft.Index) raft.SnapshotMeta {
 	d.t.Helper()
 	meta := raft.SnapshotMeta{Index: index, Term: 1, Config: raft.Configuration{Voters: []raft.Peer{{ID: "n1"}}}}
 	d.diskCallbacks = fakeCallbacks{first: first}
@@ -88,7 +88,7 @@ func (d testDisk) save(index, first raft.Index) raft.SnapshotMeta {
 func TestLogIsCompactedOnlyUpToSavedSnapshot(t *testing.T) {
 	d := newTestDisk(t)
 	d.append(1)
-	d.save(1, 201)
+	d.saveSnapshot(1, 201)
 }
 
 // When space is low, the older snapshot must be removed before the next one is written,
@@ -101,12 +101,12 @@ func TestSnapshotIsWrittenOnlyIfItFits(t *testing.T) {
 	}
 	for i := range raft.Index(2) {
 		d.append(i + 1)
-		d.save(i+1, 1)
+		d.saveSnapshot(i+1, 1)
 	}
 	if snapshots() != 2 {
 		t.Fatalf("got %d snapshots, want 2", snapshots())
 	}
-	*d.free = logReserve
+	*d.free = logReserveBytes
 	if err := d.space.makeRoom(d.log); err != nil || snapshots() != 1 {
 		t.Errorf("makeRoom left %d snapshots and returned %v, want 1 and nil", snapshots(), err)
 	}

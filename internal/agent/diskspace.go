@@ -15,15 +15,15 @@ import (
 //
 //	more than 3                      none
 //	less than 3                      log a warning
-//	less than 1.25 plus logReserve   remove the older of the two snapshots first
+//	less than 1.25 plus logReserveBytes   remove the older of the two snapshots first
 //	still less than 1.25             skip the snapshot and keep all log entries
 type diskSpace struct {
 	log  *slog.Logger
 	free func() (bytes uint64, known bool)
 }
 
-// logReserve is how many bytes the log may need while a snapshot is written.
-const logReserve = 128 << 20
+// logReserveBytes is how many bytes the log may need while a snapshot is written.
+const logReserveBytes = 128 << 20
 
 // makeRoom frees space for another snapshot as large as the last one. It returns
 // diskqueue.ErrNoRoom if it cannot. Only the goroutine that writes the log may call it.
@@ -41,7 +41,7 @@ func (s diskSpace) makeRoom(w *wal.WAL) error {
 		return nil
 	}
 	need := size + size/4
-	if free < need+logReserve {
+	if free < need+logReserveBytes {
 		if err := w.RemoveOlderSnapshot(); err != nil {
 			return err
 		}
@@ -50,7 +50,7 @@ func (s diskSpace) makeRoom(w *wal.WAL) error {
 	if free < need {
 		return fmt.Errorf("%w: %d MB are free, and a snapshot needs about %d MB", diskqueue.ErrNoRoom, free>>20, need>>20+1)
 	}
-	if free < 3*size+logReserve {
+	if free < 3*size+logReserveBytes {
 		s.log.Warn("log: disk is almost full; free up space, or the server will stop when it cannot write the log", "free_mb", free>>20, "snapshot_mb", size>>20)
 	}
 	return nil

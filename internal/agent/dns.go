@@ -14,35 +14,35 @@ import (
 )
 
 // dnsConfig converts the agent's DNS settings to a dns.Config.
-func (a *Agent) dnsConfig(from config.DNS) dns.Config {
+func (a *Agent) dnsConfig(settings config.DNS) dns.Config {
 	c := dns.DefaultConfig()
-	c.Domain, c.AltDomain = from.Domain, from.AltDomain
+	c.Domain, c.AltDomain = settings.Domain, settings.AltDomain
 	c.Datacenter, c.NodeName = a.cfg.Node.Datacenter, a.cfg.Node.Name
-	c.TTL = dns.TTL{Node: from.NodeTTL, Service: from.ServiceTTL}
+	c.TTL = dns.TTL{Node: settings.NodeTTL, Service: settings.ServiceTTL}
 	c.SOA = dns.SOA{
-		Refresh: seconds(from.SOA.Refresh), Retry: seconds(from.SOA.Retry),
-		Expire: seconds(from.SOA.Expire), MinTTL: seconds(from.SOA.MinTTL),
+		Refresh: seconds(settings.SOA.Refresh), Retry: seconds(settings.SOA.Retry),
+		Expire: seconds(settings.SOA.Expire), MinTTL: seconds(settings.SOA.MinTTL),
 	}
-	c.Instances = dns.Instances{OnlyPassing: from.OnlyPassing, NodeMetaTXT: from.NodeMetaTXT, MostAddresses: from.MaxAddresses,
+	c.Instances = dns.Instances{OnlyPassing: settings.OnlyPassing, NodeMetaTXT: settings.NodeMetaTXT, MostAddresses: settings.MaxAddresses,
 		TranslateWAN: a.cfg.Addresses.TranslateWAN}
-	c.UDP = dns.UDPLimits{AnswerLimit: from.UDPLimit, Truncate: from.Truncate, OfferTCP: from.OfferTCP}
-	if from.UDPLimit == 0 {
+	c.UDP = dns.UDPLimits{AnswerLimit: settings.UDPLimit, Truncate: settings.Truncate, OfferTCP: settings.OfferTCP}
+	if settings.UDPLimit == 0 {
 		c.UDP.AnswerLimit = math.MaxInt
 	}
-	for _, addr := range from.Recursors.Addrs {
+	for _, addr := range settings.Recursors.Addrs {
 		c.Recursion.Servers = append(c.Recursion.Servers, addr.String())
 	}
-	c.Recursion.Timeout, c.Recursion.Dial = from.Recursors.Timeout, a.opts.Network.DialContext
-	if from.Recursors.Random {
+	c.Recursion.Timeout, c.Recursion.Dial = settings.Recursors.Timeout, a.opts.Network.DialContext
+	if settings.Recursors.Random {
 		c.Recursion.Strategy = dns.Random
 	}
 	return c
 }
 
-// newDNS creates one DNS server for each address. The servers share nothing.
-func (a *Agent) newDNS(count int) error {
+// buildDNSServers creates one DNS server for each address. The servers share nothing.
+func (a *Agent) buildDNSServers(count int) error {
 	limits := dns.DefaultLimits()
-	limits.Connections = limit.SystemFiles().DNS(count, limits.Connections)
+	limits.Connections = limit.SystemFiles().DNSConns(count, limits.Connections)
 	for range count {
 		s, err := dns.NewServer(a.dnsConfig(a.cfg.DNS), dnsWithToken{a.lookups, a.tokens}, limits, a.opts.Rand.NewRand(), a.log)
 		if err != nil {
@@ -73,10 +73,10 @@ func (a *Agent) serveDNS(ls *listeners) {
 
 // lookupConfig returns the settings that control how DNS lookups read the catalog.
 func (a *Agent) lookupConfig() lookup.Config {
-	from := a.currentConfig().DNS
-	c := lookup.Config{Datacenter: a.cfg.Node.Datacenter, Cache: from.UseCache, MaxAge: from.CacheMaxAge}
-	if from.AllowStale {
-		c.MaxStale = from.MaxStale
+	settings := a.currentConfig().DNS
+	c := lookup.Config{Datacenter: a.cfg.Node.Datacenter, Cache: settings.UseCache, MaxAge: settings.CacheMaxAge}
+	if settings.AllowStale {
+		c.MaxStale = settings.MaxStale
 	}
 	return c
 }
@@ -84,21 +84,21 @@ func (a *Agent) lookupConfig() lookup.Config {
 // failoverTargets returns the other datacenters that a prepared query on this server
 // can fail over to, and the means to query them.
 func (a *serverAgent) failoverTargets(ctx context.Context) catalog.Elsewhere {
-	names, incomplete := a.datacenters.nearest()
+	names, incomplete := a.datacenters.othersByDistance()
 	e := a.lookups.Elsewhere(ctx, names)
 	e.Incomplete = incomplete
 	return e
 }
 
-// distanceInterval is how often a server re-sorts the other datacenters by distance for
+// distanceRefreshInterval is how often a server re-sorts the other datacenters by distance for
 // prepared query failover. Distances can change even when membership does not.
-const distanceInterval = time.Minute
+const distanceRefreshInterval = time.Minute
 
 func (a *serverAgent) refreshDistances(ctx context.Context) {
 	for ctx.Err() == nil {
 		a.datacenters.Names()
 		select {
-		case <-time.After(distanceInterval):
+		case <-time.After(distanceRefreshInterval):
 		case <-ctx.Done():
 		}
 	}

@@ -31,8 +31,8 @@ type driver struct {
 	metrics *telemetry.ServerMetrics
 	suspend suspendDetector
 
-	fail      func(error)                  // called if the server cannot continue
-	recovered func(server.RecoveryOutcome) // called once, if a recovery was requested
+	onFatal        func(error)                  // called if the server cannot continue
+	onRecoveryDone func(server.RecoveryOutcome) // called once, if a recovery was requested
 
 	// Pending requests. Only the loop accesses these fields.
 	nextID          server.RequestID
@@ -42,7 +42,7 @@ type driver struct {
 
 func newDriver(s *server.Server, lan *gossip.Pool, fail func(error), log *slog.Logger) *driver {
 	d := &driver{
-		Loop: lan.Loop, core: s, lan: lan, fail: fail, log: log,
+		Loop: lan.Loop, core: s, lan: lan, onFatal: fail, log: log,
 		pending: map[server.RequestID]chan server.Response{},
 		loading: make(chan struct{}, 1),
 		metrics: new(telemetry.ServerMetrics),
@@ -63,10 +63,10 @@ func (d *driver) applyEffects(now time.Duration) {
 		d.lan.ApplyEffects(e.Effects)
 		d.deliverResponses(e)
 		if e.Fatal != nil {
-			d.fail(e.Fatal)
+			d.onFatal(e.Fatal)
 		}
 		if e.Recovery != 0 {
-			d.recovered(e.Recovery)
+			d.onRecoveryDone(e.Recovery)
 		}
 		for _, wake := range e.Wake {
 			go wake()
@@ -77,7 +77,7 @@ func (d *driver) applyEffects(now time.Duration) {
 		}
 		d.memory.applyEffects(now, d.core, &e)
 		for _, t := range e.Loads {
-			go d.load(t, io.NopCloser(t.Source))
+			go d.loadSnapshot(t, io.NopCloser(t.Source))
 		}
 		if len(e.Writes) == 0 {
 			return
@@ -117,10 +117,10 @@ func (d *driver) snapshotSaved(meta raft.SnapshotMeta, err error) (first raft.In
 	return first
 }
 
-// load reads a snapshot and passes the state to the core. Loads are serialized, so that
+// loadSnapshot reads a snapshot and passes the state to the core. Loads are serialized, so that
 // at most two states are in memory at once. Blocking queries on the replaced state are
 // woken outside the loop.
-func (d *driver) load(t *server.LoadTask, src io.ReadCloser) {
+func (d *driver) loadSnapshot(t *server.LoadTask, src io.ReadCloser) {
 	defer src.Close()
 	d.loading <- struct{}{}
 	defer func() { <-d.loading }()
@@ -132,13 +132,13 @@ func (d *driver) load(t *server.LoadTask, src io.ReadCloser) {
 	}
 }
 
-func (d *driver) snapshotData(r raft.SnapshotRead, b []byte, last bool, err error) {
+func (d *driver) snapshotChunkRead(r raft.SnapshotRead, b []byte, last bool, err error) {
 	d.Post(context.Background(), func(now time.Duration) { d.core.SnapshotData(now, r, b, last, err) })
 }
 
-// request calls submit on the loop with a new request ID and waits for the core's
+// submitRequest calls submit on the loop with a new request ID and waits for the core's
 // response.
-func (d *driver) request(ctx context.Context, submit func(now time.Duration, id server.RequestID)) (server.Response, error) {
+func (d *driver) submitRequest(ctx context.Context, submit func(now time.Duration, id server.RequestID)) (server.Response, error) {
 	if transport.Leaderless(ctx) {
 		return server.Response{}, state.ErrNoLeader
 	}
@@ -164,7 +164,7 @@ func (d *driver) request(ctx context.Context, submit func(now time.Duration, id 
 // leaveCluster asks the leader to remove this server from the cluster. If that is not
 // possible, the error explains why.
 func (d *driver) leaveCluster(ctx context.Context, timeout time.Duration) error {
-	resp, err := d.request(ctx, func(now time.Duration, id server.RequestID) { d.core.LeaveCluster(now, id, timeout) })
+	resp, err := d.submitRequest(ctx, func(now time.Duration, id server.RequestID) { d.core.LeaveCluster(now, id, timeout) })
 	return services.ResultError(resp.Result, err)
 }
 

@@ -33,18 +33,18 @@ const failoverLimit = 2 * time.Second
 // memCluster runs complete agents on an in-memory network, in virtual time. Agent n has
 // the address 127.0.0.n. Agents 1 to 3 are the servers of dc1.
 type memCluster struct {
-	t      *testing.T
-	seed   int
-	net    *memnet.Net
-	user   *memnet.Host
-	flags  []string
-	hosts  map[int]*memnet.Host
-	agents map[int]*Agent
+	t        *testing.T
+	seed     int
+	net      *memnet.Net
+	userHost *memnet.Host
+	flags    []string
+	hosts    map[int]*memnet.Host
+	agents   map[int]*Agent
 }
 
 const (
-	memClient = 4 // a client agent of dc1
-	memRemote = 5 // the only server of dc2
+	clientAgentNum  = 4 // a client agent of dc1
+	remoteServerNum = 5 // the only server of dc2
 )
 
 func memAddr(n int) netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, byte(n)}) }
@@ -60,7 +60,7 @@ func runMemCluster(t *testing.T, name string, f func(c *memCluster)) {
 		t.Run(fmt.Sprintf("%s/seed %d", name, seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := &memCluster{t: t, seed: seed, net: memnet.New(uint64(seed)), hosts: map[int]*memnet.Host{}, agents: map[int]*Agent{}}
-				c.user = c.net.Boot(memAddr(100))
+				c.userHost = c.net.Boot(memAddr(100))
 				defer c.stop()
 				if seed%2 == 0 {
 					c.useTLS()
@@ -104,7 +104,7 @@ func (c *memCluster) start(n int, flags ...string) {
 	flags = append(flags, fmt.Sprint("-node=n", n), "-bind="+ip, "-client="+ip, "-retry-interval=1s", "-data-dir="+c.t.TempDir())
 	cfg, _, err := config.Load(append(flags, c.flags...), config.OS())
 	c.must(err)
-	cfg.Storage.Memory = true
+	cfg.Storage.InMemory = true
 	c.hosts[n] = c.net.Boot(memAddr(n))
 	a, err := Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.DiscardHandler), Network: c.hosts[n], Rand: entropy.Seeded(fmt.Sprint(c.seed, ip))})
 	c.must(err)
@@ -117,30 +117,30 @@ func (c *memCluster) stop() {
 		c.hosts[n].Kill()
 		a.Abort()
 	}
-	c.user.Kill()
+	c.userHost.Kill()
 	time.Sleep(time.Minute) // lets dials and retransmissions time out
 }
 
-// startVia starts agent n, which is the client agent or the dc2 server, and makes it
+// startForwarder starts agent n, which is the client agent or the dc2 server, and makes it
 // forward to the given dc1 server by temporarily blocking the other two.
-func (c *memCluster) startVia(n, server int) {
+func (c *memCluster) startForwarder(n, server int) {
 	for other := 1; other <= 3; other++ {
 		if other != server {
-			defer c.net.Add(memnet.Rule{From: memAddr(n), To: memAddr(other), Port: 8300, Loss: 1})()
+			defer c.net.AddRule(memnet.Rule{From: memAddr(n), To: memAddr(other), Port: 8300, Loss: 1})()
 		}
 	}
-	if n == memClient {
+	if n == clientAgentNum {
 		c.start(n, "-retry-join=127.0.0.1")
 	} else {
 		c.start(n, "-server", "-bootstrap", "-datacenter=dc2", "-retry-join-wan=127.0.0.1")
 	}
 	time.Sleep(10 * time.Second)
 	c.retry(n, "PUT", "/v1/kv/a?dc=dc1", "0")
-	c.retry(n, "PUT", "/v1/txn?dc=dc1", memTxn)
+	c.retry(n, "PUT", "/v1/txn?dc=dc1", sampleTxn)
 	time.Sleep(3 * time.Second)
 }
 
-const memTxn = `[{"KV":{"Verb":"set","Key":"a","Value":"MQ=="}}]`
+const sampleTxn = `[{"KV":{"Verb":"set","Key":"a","Value":"MQ=="}}]`
 
 // leaderAndFollower returns the numbers of the leader and of one follower.
 func (c *memCluster) leaderAndFollower() (leader, follower int) {
@@ -156,7 +156,7 @@ func (c *memCluster) leaderAndFollower() (leader, follower int) {
 // drop drops the packets from one agent to others.
 func (c *memCluster) drop(from int, to ...int) {
 	for _, n := range to {
-		c.net.Add(memnet.Rule{From: memAddr(from), To: memAddr(n), Loss: 1})
+		c.net.AddRule(memnet.Rule{From: memAddr(from), To: memAddr(n), Loss: 1})
 	}
 }
 
@@ -171,7 +171,7 @@ func (c *memCluster) partition(n int, others ...int) {
 // do sends one request to agent n. The pseudo-method "DNS" looks up target as a name.
 func (c *memCluster) do(n int, method, target, body string) error {
 	if method == "DNS" {
-		conn, err := c.user.DialContext(context.Background(), "tcp", memAddr(n).String()+":8600")
+		conn, err := c.userHost.DialContext(context.Background(), "tcp", memAddr(n).String()+":8600")
 		if err != nil {
 			return err
 		}
@@ -183,7 +183,7 @@ func (c *memCluster) do(n int, method, target, body string) error {
 		return err
 	}
 	req, _ := http.NewRequest(method, "http://"+memAddr(n).String()+":8500"+target, strings.NewReader(body))
-	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{DialContext: c.user.DialContext, DisableKeepAlives: true}}
+	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{DialContext: c.userHost.DialContext, DisableKeepAlives: true}}
 	resp, err := client.Do(req)
 	if err != nil {
 		return err
@@ -222,11 +222,11 @@ func (c *memCluster) expectSuccessWithin(limit time.Duration, maxErrors, n int, 
 }
 
 var leaderFaults = map[string]func(c *memCluster, leader int){
-	"isolated":                 func(c *memCluster, l int) { c.partition(l, 1, 2, 3, memClient, memRemote) },
+	"isolated":                 func(c *memCluster, l int) { c.partition(l, 1, 2, 3, clientAgentNum, remoteServerNum) },
 	"partitioned from servers": func(c *memCluster, l int) { c.partition(l, 1, 2, 3) },
-	"cannot send":              func(c *memCluster, l int) { c.drop(l, 1, 2, 3, memClient, memRemote) },
+	"cannot send":              func(c *memCluster, l int) { c.drop(l, 1, 2, 3, clientAgentNum, remoteServerNum) },
 	"cannot receive": func(c *memCluster, l int) {
-		for n := 1; n <= memRemote; n++ {
+		for n := 1; n <= remoteServerNum; n++ {
 			c.drop(n, l)
 		}
 	},
@@ -239,7 +239,7 @@ func TestFailoverAfterLeaderFault(t *testing.T) {
 		maxErrors                  int
 	}{
 		{"write", "PUT", "/v1/kv/a?dc=dc1", "1", 2},
-		{"txn", "PUT", "/v1/txn?dc=dc1", memTxn, 2},
+		{"txn", "PUT", "/v1/txn?dc=dc1", sampleTxn, 2},
 		{"read", "GET", "/v1/kv/a?consistent&dc=dc1", "", 0},
 		{"dns", "DNS", "n1.node.dc1.consul.", "", 0},
 	}
@@ -255,14 +255,14 @@ func TestFailoverAfterLeaderFault(t *testing.T) {
 					leader, via := c.leaderAndFollower()
 					switch follower := via; path {
 					case "client-leader":
-						via = memClient
-						c.startVia(via, leader)
+						via = clientAgentNum
+						c.startForwarder(via, leader)
 					case "client-follower":
-						via = memClient
-						c.startVia(via, follower)
+						via = clientAgentNum
+						c.startForwarder(via, follower)
 					case "dc2-leader":
-						via = memRemote
-						c.startVia(via, leader)
+						via = remoteServerNum
+						c.startForwarder(via, leader)
 					}
 					fault(c, leader)
 					c.expectSuccessWithin(failoverLimit, r.maxErrors, via, r.method, r.target, r.body)
@@ -276,14 +276,14 @@ func TestFailoverMovesBlockingQuery(t *testing.T) {
 	for name, fault := range leaderFaults {
 		runMemCluster(t, name, func(c *memCluster) {
 			leader, follower := c.leaderAndFollower()
-			c.startVia(memClient, leader)
+			c.startForwarder(clientAgentNum, leader)
 			index := c.agents[leader].server.driver.View().Index
 			time.AfterFunc(5*time.Second, func() {
 				fault(c, leader)
 				time.Sleep(time.Second)
 				_ = c.do(follower, "PUT", "/v1/kv/a", "changed") // if this fails, the query times out
 			})
-			c.expectSuccessWithin((5+4)*time.Second, 0, memClient, "GET", fmt.Sprintf("/v1/kv/a?index=%d&wait=30s", index), "")
+			c.expectSuccessWithin((5+4)*time.Second, 0, clientAgentNum, "GET", fmt.Sprintf("/v1/kv/a?index=%d&wait=30s", index), "")
 		})
 	}
 }
@@ -291,11 +291,11 @@ func TestFailoverMovesBlockingQuery(t *testing.T) {
 // A server that has lost its leader rejects a write without applying it, so the write
 // is retried on another server.
 func TestFailoverSkipsServerWithoutLeader(t *testing.T) {
-	for name, via := range map[string]int{"client": memClient, "dc2": memRemote} {
-		for target, body := range map[string]string{"kv/a": "1", "txn": memTxn} {
+	for name, via := range map[string]int{"client": clientAgentNum, "dc2": remoteServerNum} {
+		for target, body := range map[string]string{"kv/a": "1", "txn": sampleTxn} {
 			runMemCluster(t, name+"/"+target, func(c *memCluster) {
 				_, follower := c.leaderAndFollower()
-				c.startVia(via, follower)
+				c.startForwarder(via, follower)
 				c.partition(follower, 1, 2, 3)
 				time.Sleep(time.Second)
 				c.expectSuccessWithin(time.Second, 0, via, "PUT", "/v1/"+target+"?dc=dc1", body)
@@ -309,35 +309,35 @@ func TestFailoverSkipsServerWithoutLeader(t *testing.T) {
 func TestFailoverQuerySkipsFirewalledServer(t *testing.T) {
 	runMemCluster(t, "dc2", func(c *memCluster) {
 		_, follower := c.leaderAndFollower()
-		c.startVia(memRemote, follower)
+		c.startForwarder(remoteServerNum, follower)
 		c.retry(1, "PUT", "/v1/catalog/register", `{"Node":"db1","Address":"10.2.0.5","Service":{"Service":"db"}}`)
-		c.retry(memRemote, "POST", "/v1/query", `{"Name":"db","Service":{"Service":"db","Failover":{"Datacenters":["dc1"]}}}`)
-		c.net.Add(memnet.Rule{From: memAddr(memRemote), To: memAddr(follower), Port: 8300, Loss: 1})
+		c.retry(remoteServerNum, "POST", "/v1/query", `{"Name":"db","Service":{"Service":"db","Failover":{"Datacenters":["dc1"]}}}`)
+		c.net.AddRule(memnet.Rule{From: memAddr(remoteServerNum), To: memAddr(follower), Port: 8300, Loss: 1})
 		time.Sleep(15 * time.Second)
-		c.expectSuccessWithin(failoverLimit, 0, memRemote, "DNS", "db.query.consul.", "")
+		c.expectSuccessWithin(failoverLimit, 0, remoteServerNum, "DNS", "db.query.consul.", "")
 	})
 }
 
 func TestFailoverToleratesSlowServer(t *testing.T) {
 	for name, slow := range map[string]func(c *memCluster, server int){
 		"slow links": func(c *memCluster, _ int) {
-			c.net.Add(memnet.Rule{From: memAddr(memClient), Delay: 300 * time.Millisecond, Jitter: 300 * time.Millisecond})
+			c.net.AddRule(memnet.Rule{From: memAddr(clientAgentNum), Delay: 300 * time.Millisecond, Jitter: 300 * time.Millisecond})
 		},
 		"one slow link": func(c *memCluster, n int) {
-			c.net.Add(memnet.Rule{From: memAddr(n), To: memAddr(memClient), Delay: 2 * time.Second})
+			c.net.AddRule(memnet.Rule{From: memAddr(n), To: memAddr(clientAgentNum), Delay: 2 * time.Second})
 		},
 		"pause": func(c *memCluster, n int) {
-			time.AfterFunc(3*time.Second, c.net.Add(memnet.Rule{From: memAddr(n), Delay: 3 * time.Second}))
+			time.AfterFunc(3*time.Second, c.net.AddRule(memnet.Rule{From: memAddr(n), Delay: 3 * time.Second}))
 		},
 	} {
 		runMemCluster(t, name, func(c *memCluster) {
 			_, follower := c.leaderAndFollower()
-			c.startVia(memClient, follower)
+			c.startForwarder(clientAgentNum, follower)
 			slow(c, follower)
 			for range 5 {
-				c.must(c.do(memClient, "PUT", "/v1/kv/a", "1"))
-				c.must(c.do(memClient, "PUT", "/v1/kv/a", strings.Repeat("x", 400<<10)))
-				c.must(c.do(memClient, "GET", "/v1/kv/a", ""))
+				c.must(c.do(clientAgentNum, "PUT", "/v1/kv/a", "1"))
+				c.must(c.do(clientAgentNum, "PUT", "/v1/kv/a", strings.Repeat("x", 400<<10)))
+				c.must(c.do(clientAgentNum, "GET", "/v1/kv/a", ""))
 			}
 		})
 	}
@@ -348,39 +348,39 @@ func TestFailoverToleratesSlowServer(t *testing.T) {
 func TestFailoverAfterFollowerFault(t *testing.T) {
 	runMemCluster(t, "power failure", func(c *memCluster) {
 		_, follower := c.leaderAndFollower()
-		c.startVia(memClient, follower)
+		c.startForwarder(clientAgentNum, follower)
 		c.hosts[follower].PowerOff()
-		c.expectSuccessWithin(5*time.Second, 1, memClient, "PUT", "/v1/kv/a", "1")
+		c.expectSuccessWithin(5*time.Second, 1, clientAgentNum, "PUT", "/v1/kv/a", "1")
 	})
 }
 
 func TestFailoverHoldsRequestsWithoutLeader(t *testing.T) {
 	runMemCluster(t, "client", func(c *memCluster) {
 		leader, follower := c.leaderAndFollower()
-		c.startVia(memClient, follower)
+		c.startForwarder(clientAgentNum, follower)
 		c.partition(leader, 1, 2, 3)
 		c.partition(follower, 1, 2, 3)
 		time.Sleep(time.Second)
 		for _, method := range []string{"PUT", "GET"} {
 			start := time.Now()
-			err := c.do(memClient, method, "/v1/kv/a", "")
+			err := c.do(clientAgentNum, method, "/v1/kv/a", "")
 			if took := time.Since(start); err == nil || !strings.Contains(err.Error(), ": No cluster leader") || took.Round(time.Second) != 7*time.Second {
 				c.t.Errorf("%s returned after %v with error %v, want No cluster leader after 7s", method, took, err)
 			}
 		}
-		c.expectSuccessWithin(100*time.Millisecond, 0, memClient, "GET", "/v1/kv/a?stale", "")
+		c.expectSuccessWithin(100*time.Millisecond, 0, clientAgentNum, "GET", "/v1/kv/a?stale", "")
 	})
 }
 
 // Gossip is slow to notice that a partition has healed. Requests must not wait for it.
 func TestFailoverUsesServersMarkedFailed(t *testing.T) {
 	runMemCluster(t, "client", func(c *memCluster) {
-		c.startVia(memClient, 1)
-		healInbound := c.net.Add(memnet.Rule{To: memAddr(memClient), Loss: 1})
-		healOutbound := c.net.Add(memnet.Rule{From: memAddr(memClient), Loss: 1})
+		c.startForwarder(clientAgentNum, 1)
+		healInbound := c.net.AddRule(memnet.Rule{To: memAddr(clientAgentNum), Loss: 1})
+		healOutbound := c.net.AddRule(memnet.Rule{From: memAddr(clientAgentNum), Loss: 1})
 		time.Sleep(2 * time.Minute)
 		healInbound()
 		healOutbound()
-		c.expectSuccessWithin(failoverLimit, 0, memClient, "PUT", "/v1/kv/a", "1")
+		c.expectSuccessWithin(failoverLimit, 0, clientAgentNum, "PUT", "/v1/kv/a", "1")
 	})
 }

@@ -27,7 +27,7 @@ import (
 // servers that are missing from the WAN pool and joins them, and they do the same.
 //
 // When an operator removes the datacenter from the WAN pool, one server leaves and
-// announces this in the LAN pool through roster.TagTurn. The other servers follow,
+// announces this in the LAN pool through roster.TagWANToggles. The other servers follow,
 // including any that were down at the time. Until an operator joins again, the servers
 // form a private pool instead. Its messages carry a different label, so other
 // datacenters cannot pull the servers back in.
@@ -36,7 +36,7 @@ type federation struct {
 	changed chan struct{} // signals a membership change in either pool
 
 	mu         slowlock.Mutex // held while this server leaves or rejoins
-	generation uint64         // see roster.TagTurn
+	generation uint64         // see roster.TagWANToggles
 	left       atomic.Bool    // this server has left the WAN pool
 }
 
@@ -47,9 +47,9 @@ const fileGeneration = "wan.json"
 // comparison after a short delay, which batches the frequent changes in a large
 // datacenter.
 const (
-	compareInterval = time.Minute
-	compareDelay    = time.Second
-	clusterPoll     = 100 * time.Millisecond // while the server is not in a cluster
+	compareInterval     = time.Minute
+	compareDelay        = time.Second
+	clusterPollInterval = 100 * time.Millisecond // while the server is not in a cluster
 )
 
 // hasLeftWAN reports whether the datacenter is outside the WAN pool in the given
@@ -86,7 +86,7 @@ func (a *serverAgent) refreshTags(ctx context.Context) {
 		generation = f.generation
 	}
 	a.driver.Post(ctx, func(now time.Duration) {
-		if tags := a.neighborTags(generation); tags[trust.TagDemands] != a.driver.core.Self().Tags[trust.TagDemands] {
+		if tags := a.neighborTags(generation); tags[trust.TagRequirements] != a.driver.core.Self().Tags[trust.TagRequirements] {
 			a.driver.core.SetTags(now, tags)
 		}
 	})
@@ -95,15 +95,15 @@ func (a *serverAgent) refreshTags(ctx context.Context) {
 // neighborTags returns the tags that the other servers of the datacenter need.
 func (a *serverAgent) neighborTags(generation uint64) map[string]string {
 	tags := a.withTLSTag(map[string]string{tagACL: a.aclTag()})
-	if requirements := a.trust.Demands(); requirements != "" {
-		tags[trust.TagDemands] = requirements
+	if requirements := a.trust.Requirements(); requirements != "" {
+		tags[trust.TagRequirements] = requirements
 	}
 	if a.cfg.Ports.SerfWAN <= 0 {
 		return tags
 	}
 	tags[roster.TagPortWAN] = strconv.Itoa(a.cfg.Ports.SerfWAN)
 	if generation > 0 {
-		tags[roster.TagTurn] = strconv.FormatUint(generation, 10)
+		tags[roster.TagWANToggles] = strconv.FormatUint(generation, 10)
 	}
 	return tags
 }
@@ -125,27 +125,27 @@ func (f *federation) notifyChanged() {
 
 // run maintains this server's WAN membership until ctx is canceled.
 func (f *federation) run(ctx context.Context) {
-	stop := func() {} // cancels joinRemote
-	defer func() { stop() }()
+	cancelJoin := func() {} // cancels joinRemote
+	defer func() { cancelJoin() }()
 	joining := false
 	for ctx.Err() == nil {
 		// Until this server belongs to a cluster, others cannot verify that it owns its
 		// datacenter's name. Until it has the bindings, it cannot verify theirs.
-		formed := f.datacenters.Self().Cluster != 0 && f.datacenters.binder.ready.Load()
-		stayOut := f.followNeighbors(ctx) || !formed
+		ready := f.datacenters.Self().Cluster != 0 && f.datacenters.binder.ready.Load()
+		stayOut := f.followNeighbors(ctx) || !ready
 		if joining && stayOut {
-			stop()
+			cancelJoin()
 		} else if !joining && !stayOut {
 			joinCtx, cancel := context.WithCancel(ctx)
-			stop = cancel
+			cancelJoin = cancel
 			f.spawn(func() { f.joinRemote(joinCtx) })
 		}
 		joining = !stayOut
-		if formed {
+		if ready {
 			f.joinNeighbors(ctx)
-			f.wait(ctx)
+			f.waitForChange(ctx)
 		} else {
-			sleep(ctx, clusterPoll)
+			sleep(ctx, clusterPollInterval)
 		}
 	}
 }
@@ -160,8 +160,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// wait returns when it is time to compare the pools.
-func (f *federation) wait(ctx context.Context) {
+// waitForChange returns when it is time to compare the pools.
+func (f *federation) waitForChange(ctx context.Context) {
 	select {
 	case <-time.After(compareInterval):
 	case <-f.changed:
@@ -185,8 +185,8 @@ func (f *federation) followNeighbors(ctx context.Context) (left bool) {
 	defer f.mu.Unlock()
 	generation := f.generation
 	for _, m := range f.lan.Members() {
-		if a := roster.AgentOf(m); a.Server && a.Datacenter == f.cfg.Node.Datacenter {
-			generation = max(generation, a.Turn)
+		if a := roster.ParseAgent(m); a.Server && a.Datacenter == f.cfg.Node.Datacenter {
+			generation = max(generation, a.WANToggles)
 		}
 	}
 	if generation != f.generation {
@@ -235,15 +235,15 @@ func (f *federation) joinNeighbors(ctx context.Context) {
 
 // missingNeighbors returns the servers of this cluster that are not in the WAN pool.
 func (a *serverAgent) missingNeighbors() map[string]netip.AddrPort {
-	return wan.Missing(a.cfg.Node.Datacenter, a.neighbors(), a.wan.Members(), uint16(a.cfg.Ports.SerfWAN))
+	return wan.MissingServers(a.cfg.Node.Datacenter, a.neighbors(), a.wan.Members(), uint16(a.cfg.Ports.SerfWAN))
 }
 
 // neighbors returns the other servers of this cluster in the LAN pool.
 func (a *serverAgent) neighbors() []swim.Member {
 	cluster := a.datacenters.Self().Cluster
 	return slices.DeleteFunc(slices.Clone(a.lan.Members()), func(m swim.Member) bool {
-		s := roster.AgentOf(m)
-		return !s.Server || m.ID == a.id || m.State.Gone() || s.HasClusterTag && s.Cluster != cluster
+		s := roster.ParseAgent(m)
+		return !s.Server || m.ID == a.nodeID || m.State.Gone() || s.HasClusterTag && s.Cluster != cluster
 	})
 }
 

@@ -16,9 +16,9 @@ import (
 // wanFixture runs servers of several datacenters in this process, on loopback
 // addresses.
 type wanFixture struct {
-	t    *testing.T
-	net  string
-	dirs map[int]string
+	t          *testing.T
+	addrPrefix string
+	dirs       map[int]string
 }
 
 // start starts server sN at the address that ends in N. The server keeps its data
@@ -28,7 +28,7 @@ func (w *wanFixture) start(n int, flags ...string) agentAPI {
 	if w.dirs[n] == "" {
 		w.dirs[n] = w.t.TempDir()
 	}
-	ip := w.net + fmt.Sprint(n)
+	ip := w.addrPrefix + fmt.Sprint(n)
 	args := append([]string{"-server", "-node=s" + fmt.Sprint(n), "-bind=" + ip, "-client=" + ip, "-data-dir=" + w.dirs[n]}, flags...)
 	cfg, _, err := config.Load(args, config.OS())
 	if err != nil {
@@ -72,11 +72,11 @@ func TestServersJoinAndLeaveWANTogether(t *testing.T) {
 	testdepth.SkipIfShort(t, "runs several datacenters of whole agents")
 	w := wanFixture{t, loopback.Net(t), map[int]string{}}
 	s1 := w.start(1, "-bootstrap")
-	s2 := w.start(2, "-serf-wan-port=9302", "-retry-join="+w.net+"1")
+	s2 := w.start(2, "-serf-wan-port=9302", "-retry-join="+w.addrPrefix+"1")
 	s4 := w.start(4, "-bootstrap", "-datacenter=dc2")
 	defer func() { s1.Stop(); s2.Stop(); s4.Stop() }()
 	w.waitForMembers(s1, "s1.dc1 s2.dc1")
-	w.must(s4.Join(t.Context(), w.net+"1", true))
+	w.must(s4.Join(t.Context(), w.addrPrefix+"1", true))
 	for _, a := range []agentAPI{s1, s2, s4} {
 		w.waitForMembers(a, "s1.dc1 s2.dc1 s4.dc2")
 	}
@@ -85,18 +85,18 @@ func TestServersJoinAndLeaveWANTogether(t *testing.T) {
 	w.waitForMembers(s1, "s1.dc1 s2.dc1")
 	w.waitForMembers(s2, "s1.dc1 s2.dc1")
 	w.waitForMembers(s4, "s4.dc2")
-	if err := s4.Join(t.Context(), w.net+"1", true); err == nil {
+	if err := s4.Join(t.Context(), w.addrPrefix+"1", true); err == nil {
 		t.Error("dc2 joined dc1 after dc1 left the WAN pool, want an error")
 	}
 	s1.Stop()
-	s1 = w.start(1, "-retry-join="+w.net+"2", "-retry-join-wan="+w.net+"4")
+	s1 = w.start(1, "-retry-join="+w.addrPrefix+"2", "-retry-join-wan="+w.addrPrefix+"4")
 	w.waitForMembers(s1, "s1.dc1 s2.dc1")
 
-	if err := s1.Join(t.Context(), w.net+"9", true); err == nil {
+	if err := s1.Join(t.Context(), w.addrPrefix+"9", true); err == nil {
 		t.Error("Join to an unused address succeeded, want an error")
 	}
 	w.waitForMembers(s1, "s1.dc1 s2.dc1")
-	w.must(s1.Join(t.Context(), w.net+"4", true))
+	w.must(s1.Join(t.Context(), w.addrPrefix+"4", true))
 	for _, a := range []agentAPI{s1, s2, s4} {
 		w.waitForMembers(a, "s1.dc1 s2.dc1 s4.dc2")
 	}
@@ -112,7 +112,7 @@ func TestClustersWithSameNameCannotJoin(t *testing.T) {
 			return m.Tags["cluster"] != "0"
 		})
 	}
-	err := s1.Join(t.Context(), w.net+"9", true)
+	err := s1.Join(t.Context(), w.addrPrefix+"9", true)
 	if err == nil || !strings.Contains(err.Error(), "-datacenter") {
 		t.Errorf("Join() = %v, want an error that mentions -datacenter", err)
 	}

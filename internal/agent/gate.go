@@ -18,7 +18,7 @@ type gatedCluster struct {
 	replica state.Replica
 }
 
-func (g gatedCluster) admit(ctx context.Context) error {
+func (g gatedCluster) checkStaleness(ctx context.Context) error {
 	mode := state.Stale // older agents send no limit
 	maxStale, hasLimit := state.MaxStale(ctx)
 	if hasLimit && maxStale == 0 {
@@ -38,7 +38,7 @@ func (g gatedCluster) confirmAbsence(found bool, err error) error {
 }
 
 func (g gatedCluster) Node(ctx context.Context, dc, name string) (*catalog.Node, error) {
-	if err := g.admit(ctx); err != nil {
+	if err := g.checkStaleness(ctx); err != nil {
 		return nil, err
 	}
 	n, err := g.Cluster.Node(ctx, dc, name)
@@ -46,7 +46,7 @@ func (g gatedCluster) Node(ctx context.Context, dc, name string) (*catalog.Node,
 }
 
 func (g gatedCluster) Service(ctx context.Context, dc, name string) ([]catalog.Instance, error) {
-	if err := g.admit(ctx); err != nil {
+	if err := g.checkStaleness(ctx); err != nil {
 		return nil, err
 	}
 	all, err := g.Cluster.Service(ctx, dc, name)
@@ -54,7 +54,7 @@ func (g gatedCluster) Service(ctx context.Context, dc, name string) ([]catalog.I
 }
 
 func (g gatedCluster) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.Holders, error) {
-	if err := g.admit(ctx); err != nil {
+	if err := g.checkStaleness(ctx); err != nil {
 		return dns.Holders{}, err
 	}
 	h, err := g.Cluster.ByAddress(ctx, dc, ip)
@@ -62,9 +62,9 @@ func (g gatedCluster) ByAddress(ctx context.Context, dc string, ip netip.Addr) (
 }
 
 func (g gatedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.Asker) (*dns.QueryAnswer, error) {
-	if err := g.admit(ctx); err != nil {
+	if err := g.checkStaleness(ctx); err != nil {
 		return nil, err
 	}
-	a, err := g.Cluster.Query(ctx, rng, dc, name, source)
-	return a, g.confirmAbsence(a != nil && len(a.Execution.Instances) > 0, err)
+	result, err := g.Cluster.Query(ctx, rng, dc, name, source)
+	return result, g.confirmAbsence(result != nil && len(result.Execution.Instances) > 0, err)
 }

@@ -23,14 +23,14 @@ const (
 // joinConfig returns the settings for discovering and joining a pool's members.
 func (a *Agent) joinConfig(file string, port int, targets []string) gossip.Join {
 	return gossip.Join{
-		Targets: targets, Port: port, File: a.data.file(file), Enough: join.RequiredJoins(a.cfg.Server.Enabled),
-		Every: a.cfg.Join.Interval, Attempts: a.cfg.Join.Max, Rejoin: a.cfg.Join.Rejoin, Rand: a.opts.Rand,
+		Targets: targets, Port: port, File: a.data.file(file), RequiredPeers: join.RequiredJoins(a.cfg.Server.Enabled),
+		MaxInterval: a.cfg.Join.Interval, MaxAttempts: a.cfg.Join.MaxAttempts, Rejoin: a.cfg.Join.Rejoin, Rand: a.opts.Rand,
 	}
 }
 
 // newLAN creates the agent's LAN gossip pool.
 func (a *Agent) newLAN(c loop.Clock, core *swim.Pool, port *gossip.Port) *gossip.Pool {
-	events := gossip.Events{Changed: a.onMembersChanged, Returned: a.onRejoined, UserEvent: a.onUserEvent}
+	events := gossip.Events{OnChange: a.onMembersChanged, OnReturn: a.onRejoined, OnUserEvent: a.onUserEvent}
 	return gossip.NewPool(c, core, port, a.joinConfig(fileLAN, a.cfg.Ports.SerfLAN, a.cfg.Join.LAN), events, a.log)
 }
 
@@ -47,23 +47,23 @@ func (a *serverAgent) buildWAN(c loop.Clock, port *gossip.Port) error {
 	if hasLeftWAN(generation) {
 		a.log.Info("agent: this datacenter has left the WAN pool; run 'praetor join -wan ADDRESS' to rejoin", "pool", "wan")
 	}
-	j := a.joinConfig(fileWAN, a.cfg.Ports.SerfWAN, a.cfg.Join.WAN)
-	j.Every = a.cfg.Join.IntervalWAN
-	j.Attempts = 0 // a datacenter works without the others
+	joinCfg := a.joinConfig(fileWAN, a.cfg.Ports.SerfWAN, a.cfg.Join.WAN)
+	joinCfg.MaxInterval = a.cfg.Join.IntervalWAN
+	joinCfg.MaxAttempts = 0 // a datacenter works without the others
 	f := &federation{serverAgent: a, changed: make(chan struct{}, 1), generation: generation}
 	f.left.Store(hasLeftWAN(generation))
 	if a.datacenters.binder, err = a.newBinder(hasLeftWAN(generation)); err != nil {
 		return err
 	}
 	events := gossip.Events{
-		Changed: func(ms []swim.Member) {
+		OnChange: func(ms []swim.Member) {
 			a.datacenters.onMembersChanged(ms)
 			a.datacenters.binder.requestRound()
 			f.notifyChanged()
 		},
-		Conflict: a.datacenters.binder.onConflict,
+		OnConflict: a.datacenters.binder.onConflict,
 	}
-	a.wan = gossip.NewPool(c, core, port, j, events, a.log.With("pool", "wan"))
+	a.wan = gossip.NewPool(c, core, port, joinCfg, events, a.log.With("pool", "wan"))
 	a.datacenters.pool, a.federation = a.wan, f
 	return nil
 }
@@ -79,29 +79,29 @@ const (
 // newWANCore creates the SWIM core for the WAN pool or, if left is true, for this
 // datacenter's private pool.
 func (a *serverAgent) newWANCore(now time.Duration, left bool, guard *gossip.Guard) (*swim.Pool, error) {
-	g := swim.DefaultWAN()
-	a.cfg.GossipWAN.Apply(&g)
-	g.Name, g.ID, g.Rand = a.cfg.Node.Name+"."+a.cfg.Node.Datacenter, a.id, a.opts.Rand.NewRand()
-	g.Label = labelWAN
+	cfg := swim.DefaultWAN()
+	a.cfg.GossipWAN.Apply(&cfg)
+	cfg.Name, cfg.ID, cfg.Rand = a.cfg.Node.Name+"."+a.cfg.Node.Datacenter, a.nodeID, a.opts.Rand.NewRand()
+	cfg.Label = labelWAN
 	if left {
-		g.Label = labelLeft + a.cfg.Node.Datacenter
+		cfg.Label = labelLeft + a.cfg.Node.Datacenter
 	}
-	g.Addr = netip.AddrPortFrom(a.cfg.Addresses.AdvertiseWAN, uint16(a.cfg.Ports.SerfWAN))
-	g.PacketSize = guard.MaxPlaintext(g.PacketSize)
-	g.Tags = a.wanTags()
-	g.ReapAfter = a.cfg.Join.ForgetWAN
-	g.Refuse = func(joining, members []swim.Member) error {
+	cfg.Addr = netip.AddrPortFrom(a.cfg.Addresses.AdvertiseWAN, uint16(a.cfg.Ports.SerfWAN))
+	cfg.PacketSize = guard.MaxPlaintext(cfg.PacketSize)
+	cfg.Tags = a.wanTags()
+	cfg.ReapAfter = a.cfg.Join.ReapAfterWAN
+	cfg.Refuse = func(joining, members []swim.Member) error {
 		return a.datacenters.binder.checkAdmission(joining, members)
 	}
 	if checkCIDRs := cidrFilter("serf_wan_allowed_cidrs", a.cfg.Join.AllowedWAN); checkCIDRs != nil {
-		g.Refuse = func(joining, members []swim.Member) error {
+		cfg.Refuse = func(joining, members []swim.Member) error {
 			if err := checkCIDRs(joining, members); err != nil {
 				return err
 			}
 			return a.datacenters.binder.checkAdmission(joining, members)
 		}
 	}
-	return swim.New(now, g)
+	return swim.New(now, cfg)
 }
 
 // serveWAN starts the WAN pool's goroutines, which run until ctx is canceled.
@@ -113,54 +113,54 @@ func (a *serverAgent) serveWAN(ctx context.Context) {
 }
 
 func (a *Agent) gossipConfig() swim.Config {
-	g := swim.DefaultLAN()
-	a.cfg.GossipLAN.Apply(&g)
-	g.Label = a.cfg.Node.Datacenter // excludes agents from other datacenters
-	g.Addr = netip.AddrPortFrom(a.cfg.Addresses.Advertise, uint16(a.cfg.Ports.SerfLAN))
-	g.PacketSize = a.guard.MaxPlaintext(g.PacketSize)
-	g.Disable.Coordinates = a.cfg.Node.NoCoordinates
-	g.ReapAfter = a.cfg.Join.ForgetLAN
-	g.Refuse = cidrFilter("serf_lan_allowed_cidrs", a.cfg.Join.AllowedLAN)
-	return g
+	cfg := swim.DefaultLAN()
+	a.cfg.GossipLAN.Apply(&cfg)
+	cfg.Label = a.cfg.Node.Datacenter // excludes agents from other datacenters
+	cfg.Addr = netip.AddrPortFrom(a.cfg.Addresses.Advertise, uint16(a.cfg.Ports.SerfLAN))
+	cfg.PacketSize = a.gossipGuard.MaxPlaintext(cfg.PacketSize)
+	cfg.Disable.Coordinates = a.cfg.Node.NoCoordinates
+	cfg.ReapAfter = a.cfg.Join.ReapAfterLAN
+	cfg.Refuse = cidrFilter("serf_lan_allowed_cidrs", a.cfg.Join.AllowedLAN)
+	return cfg
 }
 
 // cidrFilter returns a swim.Config.Refuse callback that rejects members whose addresses
 // are outside networks, or nil if networks is empty. key names the setting in the
 // error.
-func cidrFilter(key string, networks []netip.Prefix) func(joining, members []swim.Member) error {
+func cidrFilter(settingName string, networks []netip.Prefix) func(joining, members []swim.Member) error {
 	if len(networks) == 0 {
 		return nil
 	}
 	return func(joining, _ []swim.Member) error {
 		for _, m := range joining {
 			if !slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(m.Addr.Addr()) }) {
-				return fmt.Errorf("%s at %v is outside of %s", m.Name, m.Addr, key)
+				return fmt.Errorf("%s at %v is outside of %s", m.Name, m.Addr, settingName)
 			}
 		}
 		return nil
 	}
 }
 
-// encryption returns the encryption settings for the pool with the given label. Its
+// encryptionConfig returns the encryption settings for the pool with the given label. Its
 // keys are stored in the given file in the data directory.
-func (a *Agent) encryption(label, file string) gossip.Encryption {
+func (a *Agent) encryptionConfig(label, file string) gossip.Encryption {
 	e := gossip.Encryption{
 		Label: label, Key: a.cfg.Encrypt.Key, File: a.data.file(file), HistoryFile: a.data.file(file + gossip.HistorySuffix), Rand: a.opts.Rand,
-		SendClear: !a.cfg.Encrypt.Outgoing, AcceptClear: !a.cfg.Encrypt.Incoming, ReadOnly: !a.data.writable(),
+		SendPlaintext: !a.cfg.Encrypt.VerifyOutgoing, AcceptPlaintext: !a.cfg.Encrypt.VerifyIncoming, ReadOnly: !a.data.writable(),
 	}
-	if a.cfg.Encrypt.NoFile {
+	if a.cfg.Encrypt.NoKeyringFile {
 		e.File = ""
 	}
 	return e
 }
 
 // Encrypted reports whether the agent's gossip is encrypted.
-func (a *Agent) Encrypted() bool { return a.guard.Encrypts() }
+func (a *Agent) Encrypted() bool { return a.gossipGuard.Encrypts() }
 
-// nameOf returns the name of the member with this ID, or the ID itself if the member is
+// memberName returns the name of the member with this ID, or the ID itself if the member is
 // unknown. The core calls it on the driver's loop, and also before the driver exists.
-func (a *serverAgent) nameOf(id string) string {
-	if id == a.id {
+func (a *serverAgent) memberName(id string) string {
+	if id == a.nodeID {
 		return a.cfg.Node.Name
 	}
 	if a.driver != nil {
@@ -175,7 +175,7 @@ func (a *serverAgent) nameOf(id string) string {
 func (a *Agent) onMembersChanged(ms []swim.Member) {
 	a.updatePeerSettings(ms)
 	if a.client != nil {
-		a.client.remote.SetMembers(ms)
+		a.client.servers.SetMembers(ms)
 	}
 	if a.inWAN() {
 		a.server.federation.notifyChanged()
@@ -200,9 +200,9 @@ func (a *Agent) hasJoinTargets() bool {
 	return len(a.cfg.Join.LAN) > 0 || gossip.HasKnownMembers(a.data.file(fileLAN))
 }
 
-// releaseBootstrap allows a server to bootstrap a new cluster, if it is configured to
+// allowBootstrap allows a server to bootstrap a new cluster, if it is configured to
 // do so.
-func (a *Agent) releaseBootstrap() {
+func (a *Agent) allowBootstrap() {
 	if a.server != nil {
 		a.server.driver.Post(context.Background(), a.server.driver.core.ReleaseBootstrap)
 	}

@@ -23,17 +23,17 @@ type httpAccess struct {
 }
 
 // ServeHTTP implements http.Handler.
-func (f httpAccess) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	for name, value := range f.cfg.Headers {
+func (h httpAccess) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	for name, value := range h.cfg.Headers {
 		w.Header().Set(name, value)
 	}
-	for _, prefix := range f.cfg.Blocked {
-		if hasBlockedPrefix(prefix, r.URL.Path) || hasBlockedPrefix(prefix, f.resolve(r)) {
+	for _, prefix := range h.cfg.BlockedEndpoints {
+		if hasBlockedPrefix(prefix, r.URL.Path) || hasBlockedPrefix(prefix, h.resolve(r)) {
 			early.Reject(w, r, "Endpoint is blocked by agent configuration", http.StatusForbidden)
 			return
 		}
 	}
-	if !f.allowsWrite(r) {
+	if !h.allowsWrite(r) {
 		early.Reject(w, r, fmt.Sprintf("Access is restricted: this agent does not accept %s requests from %s (http_config.allow_write_http_from)",
 			r.Method, r.RemoteAddr), http.StatusForbidden)
 		return
@@ -45,32 +45,32 @@ func (f httpAccess) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			break
 		}
 	}
-	f.next.ServeHTTP(w, r)
+	h.next.ServeHTTP(w, r)
 }
 
 // hasBlockedPrefix reports whether path starts with prefix. It ignores repeated
 // slashes. It also ignores case, as the catalog does for names, except in KV paths.
 func hasBlockedPrefix(prefix, path string) bool {
-	prefix, path = slashes.ReplaceAllString(prefix, "/"), slashes.ReplaceAllString(path, "/")
+	prefix, path = repeatedSlashes.ReplaceAllString(prefix, "/"), repeatedSlashes.ReplaceAllString(path, "/")
 	if !strings.HasPrefix(path, "/v1/kv/") {
 		prefix, path = strings.ToLower(prefix), strings.ToLower(path)
 	}
 	return strings.HasPrefix(path, prefix)
 }
 
-var slashes = regexp.MustCompile(`//+`)
+var repeatedSlashes = regexp.MustCompile(`//+`)
 
 // allowsWrite reports whether r is a read or comes from a network that is allowed to
 // write.
-func (f httpAccess) allowsWrite(r *http.Request) bool {
+func (h httpAccess) allowsWrite(r *http.Request) bool {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions:
 		return true
 	}
-	if len(f.cfg.WriteFrom) == 0 {
+	if len(h.cfg.AllowWriteFrom) == 0 {
 		return true
 	}
-	for _, p := range f.cfg.WriteFrom {
+	for _, p := range h.cfg.AllowWriteFrom {
 		for _, a := range sourceAddrs(r.RemoteAddr) {
 			if p.Contains(a) {
 				return true

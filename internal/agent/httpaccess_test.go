@@ -28,30 +28,30 @@ func TestHTTPAccess(t *testing.T) {
 		status             int
 	}{
 		{"PUT", "/v1/kv/a", "10.9.9.9:1", config.HTTP{}, 200},
-		{"PUT", "/v1/kv/a", "127.0.0.1:1", config.HTTP{WriteFrom: local}, 200},
-		{"PUT", "/v1/kv/a", "[::1]:1", config.HTTP{WriteFrom: local}, 200},
-		{"PUT", "/v1/kv/a", "[::ffff:127.0.0.1]:1", config.HTTP{WriteFrom: local}, 200},
-		{"PUT", "/v1/kv/a", "@", config.HTTP{WriteFrom: local}, 200}, // a unix socket
-		{"PUT", "/v1/kv/a", "10.9.9.9:1", config.HTTP{WriteFrom: local}, 403},
-		{"DELETE", "/v1/kv/a", "10.9.9.9:1", config.HTTP{WriteFrom: local}, 403},
-		{"POST", "/v1/query", "10.9.9.9:1", config.HTTP{WriteFrom: local}, 403},
-		{"PATCH", "/v1/kv/a", "10.9.9.9:1", config.HTTP{WriteFrom: local}, 403},
-		{"GET", "/v1/kv/a", "10.9.9.9:1", config.HTTP{WriteFrom: local}, 200},
-		{"HEAD", "/v1/kv/a", "10.9.9.9:1", config.HTTP{WriteFrom: local}, 200},
-		{"OPTIONS", "/v1/kv/a", "10.9.9.9:1", config.HTTP{WriteFrom: local}, 200},
-		{"PUT", "/v1/kv/a", "127.0.0.1:1", config.HTTP{WriteFrom: nobody}, 403},
-		{"PUT", "/v1/kv/a", "@", config.HTTP{WriteFrom: nobody}, 403},
-		{"PUT", "/v1/kv/a", "", config.HTTP{WriteFrom: nobody}, 403},
+		{"PUT", "/v1/kv/a", "127.0.0.1:1", config.HTTP{AllowWriteFrom: local}, 200},
+		{"PUT", "/v1/kv/a", "[::1]:1", config.HTTP{AllowWriteFrom: local}, 200},
+		{"PUT", "/v1/kv/a", "[::ffff:127.0.0.1]:1", config.HTTP{AllowWriteFrom: local}, 200},
+		{"PUT", "/v1/kv/a", "@", config.HTTP{AllowWriteFrom: local}, 200}, // a unix socket
+		{"PUT", "/v1/kv/a", "10.9.9.9:1", config.HTTP{AllowWriteFrom: local}, 403},
+		{"DELETE", "/v1/kv/a", "10.9.9.9:1", config.HTTP{AllowWriteFrom: local}, 403},
+		{"POST", "/v1/query", "10.9.9.9:1", config.HTTP{AllowWriteFrom: local}, 403},
+		{"PATCH", "/v1/kv/a", "10.9.9.9:1", config.HTTP{AllowWriteFrom: local}, 403},
+		{"GET", "/v1/kv/a", "10.9.9.9:1", config.HTTP{AllowWriteFrom: local}, 200},
+		{"HEAD", "/v1/kv/a", "10.9.9.9:1", config.HTTP{AllowWriteFrom: local}, 200},
+		{"OPTIONS", "/v1/kv/a", "10.9.9.9:1", config.HTTP{AllowWriteFrom: local}, 200},
+		{"PUT", "/v1/kv/a", "127.0.0.1:1", config.HTTP{AllowWriteFrom: nobody}, 403},
+		{"PUT", "/v1/kv/a", "@", config.HTTP{AllowWriteFrom: nobody}, 403},
+		{"PUT", "/v1/kv/a", "", config.HTTP{AllowWriteFrom: nobody}, 403},
 
-		{"GET", "/v1/kv/secret/a", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/acl", "/v1/kv/secret/"}}, 403},
-		{"GET", "/v1/kv/%73ecret/a", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/kv/secret/"}}, 403},
-		{"GET", "//v1///kv/secret/a", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/kv/secret/"}}, 403},
-		{"OPTIONS", "/v1/acl/tokens", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/acl"}}, 403},
-		{"GET", "/v1/kv?recurse", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/kv/"}}, 403},
-		{"GET", "//v1//kv?recurse", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/kv/"}}, 403},
-		{"GET", "/v1/health/service//DB", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/health/service/db"}}, 403},
-		{"GET", "/v1/kv/Secret/a", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/kv/secret/"}}, 200},
-		{"GET", "/v1/kv/secrets", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/kv/secret/"}}, 200},
+		{"GET", "/v1/kv/secret/a", "127.0.0.1:1", config.HTTP{BlockedEndpoints: []string{"/v1/acl", "/v1/kv/secret/"}}, 403},
+		{"GET", "/v1/kv/%73ecret/a", "127.0.0.1:1", config.HTTP{BlockedEndpoints: []string{"/v1/kv/secret/"}}, 403},
+		{"GET", "//v1///kv/secret/a", "127.0.0.1:1", config.HTTP{BlockedEndpoints: []string{"/v1/kv/secret/"}}, 403},
+		{"OPTIONS", "/v1/acl/tokens", "127.0.0.1:1", config.HTTP{BlockedEndpoints: []string{"/v1/acl"}}, 403},
+		{"GET", "/v1/kv?recurse", "127.0.0.1:1", config.HTTP{BlockedEndpoints: []string{"/v1/kv/"}}, 403},
+		{"GET", "//v1//kv?recurse", "127.0.0.1:1", config.HTTP{BlockedEndpoints: []string{"/v1/kv/"}}, 403},
+		{"GET", "/v1/health/service//DB", "127.0.0.1:1", config.HTTP{BlockedEndpoints: []string{"/v1/health/service/db"}}, 403},
+		{"GET", "/v1/kv/Secret/a", "127.0.0.1:1", config.HTTP{BlockedEndpoints: []string{"/v1/kv/secret/"}}, 200},
+		{"GET", "/v1/kv/secrets", "127.0.0.1:1", config.HTTP{BlockedEndpoints: []string{"/v1/kv/secret/"}}, 200},
 	} {
 		test.cfg.Headers = map[string]string{"Access-Control-Allow-Origin": "*"}
 		reached := false
@@ -73,7 +73,7 @@ func TestHTTPAccess(t *testing.T) {
 // server does not check a forwarded request again.
 func TestForwardedWriteSkipsAddressCheck(t *testing.T) {
 	a, err := startServer(t, t.TempDir(), func(c *config.Config) {
-		c.HTTP.WriteFrom = []netip.Prefix{netip.MustParsePrefix("255.255.255.255/32")}
+		c.HTTP.AllowWriteFrom = []netip.Prefix{netip.MustParsePrefix("255.255.255.255/32")}
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -96,7 +96,7 @@ func TestForwardedWriteSkipsAddressCheck(t *testing.T) {
 // The HTTP API must apply the limits in the agent's configuration.
 func TestAPIEnforcesConfiguredLimits(t *testing.T) {
 	a, err := startServer(t, t.TempDir(), func(c *config.Config) {
-		c.Limits.Blocking, c.Limits.KVValue = 1, kv.MaxValue
+		c.Limits.BlockingQueries, c.Limits.KVValueBytes = 1, kv.MaxValue
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -34,7 +34,7 @@ type keyResponse struct {
 }
 
 // keyPools returns the pools that this agent is in.
-func (h agentAPI) keyPools(localOnly bool) []keyPool {
+func (a agentAPI) keyPools(localOnly bool) []keyPool {
 	newKeyPool := func(p *gossip.Pool, wan bool) keyPool {
 		k := keyPool{wan: wan, guard: p.Guard}
 		for _, m := range p.Members() {
@@ -47,9 +47,9 @@ func (h agentAPI) keyPools(localOnly bool) []keyPool {
 		}
 		return k
 	}
-	pools := []keyPool{newKeyPool(h.lan, false)}
-	if h.inWAN() && !localOnly {
-		pools = append(pools, newKeyPool(h.server.wan, true))
+	pools := []keyPool{newKeyPool(a.lan, false)}
+	if a.inWAN() && !localOnly {
+		pools = append(pools, newKeyPool(a.server.wan, true))
 	}
 	return pools
 }
@@ -61,15 +61,15 @@ func (h agentAPI) keyPools(localOnly bool) []keyPool {
 // No key is made primary or removed in any pool unless all live members responded in
 // the first round and can apply the change. Otherwise the change could isolate members
 // that lack the new primary key or that would lose the key they are using.
-func (h agentAPI) Keyring(ctx context.Context, req keyring.Request, localOnly bool) ([]api.Keyring, error) {
-	if !h.guard.HasKeys() {
+func (a agentAPI) Keyring(ctx context.Context, req keyring.Request, localOnly bool) ([]api.Keyring, error) {
+	if !a.gossipGuard.HasKeys() {
 		return nil, api.Invalidf("%v", gossip.ErrNoRing)
 	}
-	pools := h.keyPools(localOnly)
+	pools := a.keyPools(localOnly)
 	out, rejected := make([]api.Keyring, len(pools)), false
 	for i, p := range pools {
-		responses := h.queryAll(ctx, p, keyring.Request{Op: keyring.List})
-		out[i] = p.tally(h.cfg.Node.Datacenter, responses)
+		responses := a.queryAll(ctx, p, keyring.Request{Op: keyring.List})
+		out[i] = p.tally(a.cfg.Node.Datacenter, responses)
 		if req.Op != keyring.List {
 			validateKeyChange(&out[i], req, responses)
 			rejected = rejected || out[i].Error != ""
@@ -79,8 +79,8 @@ func (h agentAPI) Keyring(ctx context.Context, req keyring.Request, localOnly bo
 		return out, nil
 	}
 	for i, p := range pools {
-		h.log.Info("agent: sending keyring change to all members", "operation", req.Op.String(), "wan", p.wan, "members", len(p.members))
-		out[i] = p.tally(h.cfg.Node.Datacenter, h.queryAll(ctx, p, req))
+		a.log.Info("agent: sending keyring change to all members", "operation", req.Op.String(), "wan", p.wan, "members", len(p.members))
+		out[i] = p.tally(a.cfg.Node.Datacenter, a.queryAll(ctx, p, req))
 	}
 	return out, nil
 }
@@ -110,7 +110,7 @@ func validateKeyChange(out *api.Keyring, req keyring.Request, responses []keyRes
 
 // queryAll sends req concurrently to all members, including this one. It returns their
 // responses in member order.
-func (h agentAPI) queryAll(ctx context.Context, p keyPool, req keyring.Request) []keyResponse {
+func (a agentAPI) queryAll(ctx context.Context, p keyPool, req keyring.Request) []keyResponse {
 	responses := make([]keyResponse, len(p.members))
 	slots := make(chan struct{}, keyringConcurrency)
 	var wg sync.WaitGroup
@@ -118,20 +118,20 @@ func (h agentAPI) queryAll(ctx context.Context, p keyPool, req keyring.Request) 
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			responses[i] = keyResponse{m.Name, h.queryMember(ctx, p, m, req)}
+			responses[i] = keyResponse{m.Name, a.queryMember(ctx, p, m, req)}
 		})
 	}
 	wg.Wait()
 	return responses
 }
 
-func (h agentAPI) queryMember(ctx context.Context, p keyPool, m swim.Member, req keyring.Request) keyring.Reply {
-	if m.ID == h.id {
+func (a agentAPI) queryMember(ctx context.Context, p keyPool, m swim.Member, req keyring.Request) keyring.Reply {
+	if m.ID == a.nodeID {
 		return p.guard.Do(req)
 	}
 	ctx, cancel := context.WithTimeout(ctx, keyringTimeout)
 	defer cancel()
-	reply, err := p.guard.SendRequest(ctx, h.opts.Network, m.Addr, req)
+	reply, err := p.guard.SendRequest(ctx, a.opts.Network, m.Addr, req)
 	if err != nil {
 		reply = keyring.Reply{Err: "no response: " + err.Error()}
 	}

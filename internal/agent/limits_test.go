@@ -19,7 +19,7 @@ import (
 func TestListenerEnforcesLimits(t *testing.T) {
 	const maxConns, maxHeader, maxValue = 3, 8 << 10, 1000
 	a, err := startServer(t, t.TempDir(), func(c *config.Config) {
-		c.Limits.HTTPConns, c.HTTP.MaxHeader, c.Limits.KVValue = maxConns, maxHeader, maxValue
+		c.Limits.HTTPConns, c.HTTP.MaxHeaderBytes, c.Limits.KVValueBytes = maxConns, maxHeader, maxValue
 		c.Limits.Rate = config.Rate{Mode: "enforcing", Read: -1, Write: 0.001}
 		c.HTTP.Headers = map[string]string{"X-Ours": "yes"}
 	})

@@ -49,26 +49,26 @@ func (a *Agent) listen() (*listeners, error) {
 }
 
 func (ls *listeners) open(a *Agent) (err error) {
-	bind := func(port int) netip.AddrPort { return netip.AddrPortFrom(a.cfg.Addresses.Bind, uint16(port)) }
-	serf := func(ip netip.Addr, port int) netip.AddrPort {
+	bindAddr := func(port int) netip.AddrPort { return netip.AddrPortFrom(a.cfg.Addresses.Bind, uint16(port)) }
+	gossipAddr := func(ip netip.Addr, port int) netip.AddrPort {
 		return netip.AddrPortFrom(cmp.Or(ip, a.cfg.Addresses.Bind), uint16(port))
 	}
-	addr := serf(a.cfg.Addresses.SerfLAN, a.cfg.Ports.SerfLAN)
-	if ls.gossip, err = gossip.Listen(a.opts.Network, addr, a.guard, a.log); err != nil {
+	addr := gossipAddr(a.cfg.Addresses.SerfLAN, a.cfg.Ports.SerfLAN)
+	if ls.gossip, err = gossip.Listen(a.opts.Network, addr, a.gossipGuard, a.log); err != nil {
 		return listenError("gossip", addr, "-serf-lan-port", err)
 	}
 	if a.cfg.Server.Enabled && a.cfg.Ports.SerfWAN > 0 {
-		guard, err := a.guard.NewTwin(a.encryption(labelWAN, gossip.RingWAN), a.log)
+		guard, err := a.gossipGuard.NewTwin(a.encryptionConfig(labelWAN, gossip.RingWAN), a.log)
 		if err != nil {
 			return err
 		}
-		addr := serf(a.cfg.Addresses.SerfWAN, a.cfg.Ports.SerfWAN)
+		addr := gossipAddr(a.cfg.Addresses.SerfWAN, a.cfg.Ports.SerfWAN)
 		if ls.wan, err = gossip.Listen(a.opts.Network, addr, guard, a.log.With("pool", "wan")); err != nil {
 			return listenError("WAN gossip", addr, "-serf-wan-port", err)
 		}
 	}
 	if a.cfg.Server.Enabled {
-		addr := bind(a.cfg.Ports.Server)
+		addr := bindAddr(a.cfg.Ports.Server)
 		if ls.server, err = a.opts.Network.Listen("tcp", addr.String()); err != nil {
 			return listenError("server", addr, "-server-port", err)
 		}
@@ -81,8 +81,8 @@ func (ls *listeners) open(a *Agent) (err error) {
 
 func (ls *listeners) openHTTP(a *Agent) error {
 	files := limit.SystemFiles()
-	slots := make(chan struct{}, files.HTTP(a.cfg.Server.Enabled))
-	if files < limit.FewFiles {
+	slots := make(chan struct{}, files.HTTPConns(a.cfg.Server.Enabled))
+	if files < limit.LowFileLimit {
 		a.log.Warn("agent: the open file limit is low, which restricts the number of connections; raise it with ulimit -n or LimitNOFILE=",
 			"files", int(files), "http_connections", cap(slots))
 	}
@@ -91,14 +91,14 @@ func (ls *listeners) openHTTP(a *Agent) error {
 		if err != nil {
 			return listenError("HTTP", addr, "-http-port", err)
 		}
-		ls.http = append(ls.http, a.trust.HTTP(limit.PerClient(l, a.connsPerClient, slots, a.log.Warn)))
+		ls.http = append(ls.http, a.trust.HTTPListener(limit.PerClient(l, a.connsPerClient, slots, a.log.Warn)))
 	}
 	for _, addr := range a.cfg.HTTPSListen() {
 		l, err := a.opts.Network.Listen("tcp", addr.String())
 		if err != nil {
 			return listenError("HTTPS", addr, "-https-port", err)
 		}
-		ls.http = append(ls.http, a.trust.HTTPS(limit.PerClient(l, a.connsPerClient, slots, a.log.Warn)))
+		ls.http = append(ls.http, a.trust.HTTPSListener(limit.PerClient(l, a.connsPerClient, slots, a.log.Warn)))
 	}
 	for _, path := range a.cfg.Sockets.HTTP {
 		l, err := listenUnix(a.opts.Network, path, a.cfg.Sockets)
@@ -166,7 +166,7 @@ func (a *Agent) serveHTTP(ctx context.Context, ls *listeners, h http.Handler) {
 	h = a.withACLModeCheck(a.withUserTokens(withProfiles(func() bool { return a.currentConfig().HTTP.Debug }, a.authorizeProfile, h)))
 	for _, l := range ls.http {
 		s := api.NewServer(ctx, ui.New(a.uiConfig(), httpAccess{a.cfg.HTTP, a.routes.Resolve, h}))
-		s.MaxHeaderBytes = a.cfg.HTTP.MaxHeader
+		s.MaxHeaderBytes = a.cfg.HTTP.MaxHeaderBytes
 		s.ErrorLog = a.trust.ErrorLog()
 		a.http = append(a.http, s)
 		a.spawn(func() {

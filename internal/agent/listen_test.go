@@ -11,15 +11,15 @@ import (
 	"praetor/internal/agent/limit"
 )
 
-// fullListener fails with EMFILE until the given time.
-type fullListener struct {
+// emfileListener fails with EMFILE until the given time.
+type emfileListener struct {
 	net.Listener
 	until    time.Time
 	attempts int
 }
 
 // Accept implements net.Listener.
-func (l *fullListener) Accept() (net.Conn, error) {
+func (l *emfileListener) Accept() (net.Conn, error) {
 	l.attempts++
 	if time.Now().Before(l.until) {
 		return nil, syscall.EMFILE
@@ -32,7 +32,7 @@ func (l *fullListener) Accept() (net.Conn, error) {
 // to be closed.
 func TestAcceptBacksOffOnEMFILE(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &fullListener{until: time.Now().Add(time.Minute)}
+		l := &emfileListener{until: time.Now().Add(time.Minute)}
 		if c := limit.Accept(t.Context(), l, slog.New(slog.DiscardHandler)); c == nil || l.attempts > 1000 {
 			t.Errorf("Accept() = %v after %d attempts, want a connection after at most 1000", c, l.attempts)
 		}

@@ -51,29 +51,29 @@ type secureServer struct {
 	ca      *tls.Certificate
 }
 
-func (f *secureServer) must(err error) {
-	f.Helper()
+func (s *secureServer) must(err error) {
+	s.Helper()
 	if err != nil {
-		f.Fatal(err)
+		s.Fatal(err)
 	}
 }
 
-func (f *secureServer) writeCert(name string, pair *tls.Certificate) (cert, key string) {
+func (s *secureServer) writeCert(name string, pair *tls.Certificate) (cert, key string) {
 	certPEM, keyPEM, err := pki.Encode(pair)
-	cert, key = filepath.Join(f.dir, name+".pem"), filepath.Join(f.dir, name+".key")
-	f.must(errors.Join(err, os.WriteFile(cert, certPEM, 0o600), os.WriteFile(key, keyPEM, 0o600)))
+	cert, key = filepath.Join(s.dir, name+".pem"), filepath.Join(s.dir, name+".key")
+	s.must(errors.Join(err, os.WriteFile(cert, certPEM, 0o600), os.WriteFile(key, keyPEM, 0o600)))
 	return cert, key
 }
 
 // tlsConfig returns the HCL TLS settings for a machine with a certificate for name, or
 // with no certificate if name is empty.
-func (f *secureServer) tlsConfig(name string) string {
-	ca, _ := f.writeCert("ca", f.ca)
+func (s *secureServer) tlsConfig(name string) string {
+	ca, _ := s.writeCert("ca", s.ca)
 	text := fmt.Sprintf("ca_file = %q, verify_outgoing = true", ca)
 	if name != "" {
-		pair, err := pki.Issue(f.ca, pki.Request{Name: name, Lifetime: time.Hour})
-		f.must(err)
-		cert, key := f.writeCert(name, pair)
+		pair, err := pki.Issue(s.ca, pki.Request{Name: name, Lifetime: time.Hour})
+		s.must(err)
+		cert, key := s.writeCert(name, pair)
 		text += fmt.Sprintf(", cert_file = %q, key_file = %q", cert, key)
 	}
 	return "tls { defaults { " + text + " } }"
@@ -81,34 +81,34 @@ func (f *secureServer) tlsConfig(name string) string {
 
 func newSecureServer(t *testing.T) *secureServer {
 	dir, err := os.MkdirTemp("", "") // short enough for a socket path
-	f := &secureServer{T: t, ip: loopback.Net(t) + "1", dir: dir}
-	f.must(err)
+	s := &secureServer{T: t, ip: loopback.Net(t) + "1", dir: dir}
+	s.must(err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	f.ca, err = pki.NewCA(pki.Request{Name: "ca", Lifetime: time.Hour})
-	f.must(err)
-	cfg, _, err := config.Load([]string{"-server", "-bootstrap", "-node=private-node", "-bind=" + f.ip, "-client=" + f.ip, "-data-dir=" + dir, "-secure", "-encrypt=" + gossipKey,
-		"-hcl", f.tlsConfig("server.dc1.consul"), "-hcl", fmt.Sprintf(`
+	s.ca, err = pki.NewCA(pki.Request{Name: "ca", Lifetime: time.Hour})
+	s.must(err)
+	cfg, _, err := config.Load([]string{"-server", "-bootstrap", "-node=private-node", "-bind=" + s.ip, "-client=" + s.ip, "-data-dir=" + dir, "-secure", "-encrypt=" + gossipKey,
+		"-hcl", s.tlsConfig("server.dc1.consul"), "-hcl", fmt.Sprintf(`
 			tls { internal_rpc { verify_incoming = true, verify_server_hostname = true } }
 			auto_encrypt { allow_tls = true }
 			ports { https = 8501 }
 			addresses { http = "%s unix://%s/http" }
-			acl { tokens { initial_management = %q } }`, f.ip, dir, rootToken)}, config.OS())
-	f.must(err)
-	f.agent, err = Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.DiscardHandler)})
-	f.must(err)
-	t.Cleanup(f.agent.Stop)
+			acl { tokens { initial_management = %q } }`, s.ip, dir, rootToken)}, config.OS())
+	s.must(err)
+	s.agent, err = Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.DiscardHandler)})
+	s.must(err)
+	t.Cleanup(s.agent.Stop)
 	for path, body := range map[string]string{"/v1/kv/private-key": "x", "/v1/acl/token": `{"SecretID": "` + unprivilegedToken + `"}`} {
-		if status, text := f.send(f.userListeners()["HTTP"], "PUT", path, rootToken, body); status != 200 {
+		if status, text := s.send(s.userListeners()["HTTP"], "PUT", path, rootToken, body); status != 200 {
 			t.Fatalf("PUT %s: %d %s", path, status, text)
 		}
 	}
-	return f
+	return s
 }
 
 // send sends a request through via. It returns status 0 if there is no response.
-func (f *secureServer) send(via http.RoundTripper, method, path, token, body string) (status int, text string) {
-	r, err := http.NewRequestWithContext(f.Context(), method, "http://"+f.ip+":8300"+path, strings.NewReader(body))
-	f.must(err)
+func (s *secureServer) send(via http.RoundTripper, method, path, token, body string) (status int, text string) {
+	r, err := http.NewRequestWithContext(s.Context(), method, "http://"+s.ip+":8300"+path, strings.NewReader(body))
+	s.must(err)
 	if token != "" {
 		r.Header.Set("X-Consul-Token", token)
 	}
@@ -121,16 +121,16 @@ func (f *secureServer) send(via http.RoundTripper, method, path, token, body str
 	return resp.StatusCode, string(b)
 }
 
-func (f *secureServer) userListeners() map[string]http.RoundTripper {
+func (s *secureServer) userListeners() map[string]http.RoundTripper {
 	newTransport := func(dial func() (net.Conn, error)) http.RoundTripper {
 		t := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return dial() }}
-		f.Cleanup(t.CloseIdleConnections)
+		s.Cleanup(t.CloseIdleConnections)
 		return t
 	}
 	return map[string]http.RoundTripper{
-		"HTTP":        newTransport(func() (net.Conn, error) { return net.Dial("tcp", f.ip+":8500") }),
-		"HTTPS":       newTransport(func() (net.Conn, error) { return tls.Dial("tcp", f.ip+":8501", &tls.Config{InsecureSkipVerify: true}) }),
-		"Unix socket": newTransport(func() (net.Conn, error) { return net.Dial("unix", f.dir+"/http") }),
+		"HTTP":        newTransport(func() (net.Conn, error) { return net.Dial("tcp", s.ip+":8500") }),
+		"HTTPS":       newTransport(func() (net.Conn, error) { return tls.Dial("tcp", s.ip+":8501", &tls.Config{InsecureSkipVerify: true}) }),
+		"Unix socket": newTransport(func() (net.Conn, error) { return net.Dial("unix", s.dir+"/http") }),
 	}
 }
 
@@ -140,45 +140,45 @@ type machine struct {
 	settings  string // TLS settings, in HCL
 	hasKey    bool
 	protocols string // protocols that it may use
-	foreign   bool
+	inOtherDC bool
 }
 
-func (f *secureServer) machines() []machine {
+func (s *secureServer) machines() []machine {
 	return []machine{
 		{name: "no credentials"},
-		{name: "no credentials, with TLS", settings: f.tlsConfig("")},
-		{"the gossip key", f.tlsConfig(""), true, "FH", false},
-		{"a client's certificate", f.tlsConfig("client.dc1.consul"), true, "FH", false},
-		{"a server's certificate", f.tlsConfig("server.dc1.consul"), true, "FHBP", false},
-		{"a server in another datacenter", f.tlsConfig("server.dc2.consul"), true, "FHB", true},
+		{name: "no credentials, with TLS", settings: s.tlsConfig("")},
+		{"the gossip key", s.tlsConfig(""), true, "FH", false},
+		{"a client's certificate", s.tlsConfig("client.dc1.consul"), true, "FH", false},
+		{"a server's certificate", s.tlsConfig("server.dc1.consul"), true, "FHBP", false},
+		{"a server in another datacenter", s.tlsConfig("server.dc2.consul"), true, "FHB", true},
 	}
 }
 
-func (f *secureServer) dial(m machine, protocol byte) (net.Conn, error) {
-	cfg, _, err := config.Load([]string{"-bind=" + f.ip, "-data-dir=" + f.dir, "-hcl", m.settings + "\nnode_name = \"caller\""}, config.OS())
-	f.must(err)
+func (s *secureServer) dial(m machine, protocol byte) (net.Conn, error) {
+	cfg, _, err := config.Load([]string{"-bind=" + s.ip, "-data-dir=" + s.dir, "-hcl", m.settings + "\nnode_name = \"caller\""}, config.OS())
+	s.must(err)
 	pool := trust.Pool{Keys: func() []keyring.Key { return nil }, Members: func() []swim.Member { return nil }}
 	if m.hasKey {
-		pool.Keys = f.agent.guard.Keys
+		pool.Keys = s.agent.gossipGuard.Keys
 	}
 	policy, err := trust.New(cfg, pool, pool, slog.New(slog.DiscardHandler))
-	f.must(err)
-	c, err := net.Dial("tcp", f.agent.serverAddr().String())
-	f.must(err)
-	f.Cleanup(func() { c.Close() })
-	secure, err := policy.HandshakeLAN(c, f.agent.serverAddr(), protocol)
+	s.must(err)
+	c, err := net.Dial("tcp", s.agent.serverAddr().String())
+	s.must(err)
+	s.Cleanup(func() { c.Close() })
+	secure, err := policy.HandshakeLAN(c, s.agent.serverAddr(), protocol)
 	if err == nil && m.settings == "" { // without TLS, a rejection just closes the connection
 		_, err = c.Read(make([]byte, 1))
 	}
 	return secure, err
 }
 
-func (f *secureServer) serverPortTransports(m machine) map[string]http.RoundTripper {
+func (s *secureServer) serverPortTransports(m machine) map[string]http.RoundTripper {
 	var http2 http.Protocols
 	http2.SetUnencryptedHTTP2(true)
 	return map[string]http.RoundTripper{
-		"frames": mux.NewClient(f.Context(), func(context.Context, string) (net.Conn, error) { return f.dial(m, 'F') }),
-		"HTTP/2": &http.Transport{Protocols: &http2, DialContext: func(context.Context, string, string) (net.Conn, error) { return f.dial(m, 'H') }},
+		"frames": mux.NewClient(s.Context(), func(context.Context, string) (net.Conn, error) { return s.dial(m, 'F') }),
+		"HTTP/2": &http.Transport{Protocols: &http2, DialContext: func(context.Context, string, string) (net.Conn, error) { return s.dial(m, 'H') }},
 	}
 }
 
@@ -186,14 +186,14 @@ func (f *secureServer) serverPortTransports(m machine) map[string]http.RoundTrip
 // Its expectations are written out here rather than derived from the route table.
 func TestEveryRouteOnEveryListener(t *testing.T) {
 	testdepth.SkipIfShort(t, "sends thousands of requests")
-	f := newSecureServer(t)
-	for name, via := range f.userListeners() {
-		f.checkRoutes(name, via, nil)
+	s := newSecureServer(t)
+	for name, via := range s.userListeners() {
+		s.checkRoutes(name, via, nil)
 	}
 	agentLocal := []string{"/v1/agent/", "/v1/event/list"}
-	for _, m := range f.machines() {
+	for _, m := range s.machines() {
 		for _, protocol := range []byte("FHBP") {
-			if _, err := f.dial(m, protocol); (err == nil) != strings.Contains(m.protocols, string(protocol)) {
+			if _, err := s.dial(m, protocol); (err == nil) != strings.Contains(m.protocols, string(protocol)) {
 				t.Errorf("%s: dial with protocol %c = %v, want success only for %q", m.name, protocol, err, m.protocols)
 			}
 		}
@@ -201,14 +201,14 @@ func TestEveryRouteOnEveryListener(t *testing.T) {
 			continue
 		}
 		hidden := agentLocal
-		if m.foreign {
+		if m.inOtherDC {
 			hidden = append(hidden, "/v1/catalog/datacenters", "/v1/coordinate/datacenters", "/internal/")
 		}
-		for name, via := range f.serverPortTransports(m) {
-			f.checkRoutes(m.name+", "+name, via, append(hidden, "/ui/", "/debug/"))
+		for name, via := range s.serverPortTransports(m) {
+			s.checkRoutes(m.name+", "+name, via, append(hidden, "/ui/", "/debug/"))
 		}
 	}
-	if status, text := f.send(f.userListeners()["HTTP"], "GET", "/v1/kv/?keys", rootToken, ""); strings.TrimSpace(text) != `["private-key"]` {
+	if status, text := s.send(s.userListeners()["HTTP"], "GET", "/v1/kv/?keys", rootToken, ""); strings.TrimSpace(text) != `["private-key"]` {
 		t.Errorf("keys after all requests = %d %s, want only private-key", status, text)
 	}
 }
@@ -216,8 +216,8 @@ func TestEveryRouteOnEveryListener(t *testing.T) {
 // checkRoutes requests every route with every method and token. Routes under the hidden
 // prefixes must not exist, even for the management token. All other routes must exist,
 // and must neither reveal nor change anything for a token without permissions.
-func (f *secureServer) checkRoutes(listener string, via http.RoundTripper, hidden []string) {
-	routes := f.agent.routes.Routes()
+func (s *secureServer) checkRoutes(listener string, via http.RoundTripper, hidden []string) {
+	routes := s.agent.routes.Routes()
 	for _, path := range []string{"/internal/registered/", "/internal/node/", "/internal/service/", "/ui/", "/debug/pprof/"} {
 		routes = append(routes, api.Route{Path: path, Methods: []api.Method{{Name: "GET"}}})
 	}
@@ -228,8 +228,8 @@ func (f *secureServer) checkRoutes(listener string, via http.RoundTripper, hidde
 		tokens := []string{"", unprivilegedToken, unknownToken}
 		if absent {
 			tokens = append(tokens, rootToken)
-		} else if status, text := f.send(via, "OPTIONS", route.Path, "", ""); isAPI && status != 200 {
-			f.Errorf("%s: OPTIONS %s: %d %s", listener, route.Path, status, text)
+		} else if status, text := s.send(via, "OPTIONS", route.Path, "", ""); isAPI && status != 200 {
+			s.Errorf("%s: OPTIONS %s: %d %s", listener, route.Path, status, text)
 		}
 		path := route.Path
 		if strings.HasSuffix(path, "/") {
@@ -240,7 +240,7 @@ func (f *secureServer) checkRoutes(listener string, via http.RoundTripper, hidde
 				if route.Path == "/v1/acl/logout" || route.Path == "/v1/acl/token/self" && token == unprivilegedToken {
 					continue // a token may read and delete itself
 				}
-				status, text := f.send(via, method.Name, path, token, "")
+				status, text := s.send(via, method.Name, path, token, "")
 				leaks := strings.Contains(text, "private-") || strings.Contains(text, gossipKey) || strings.Contains(text, rootToken)
 				switch {
 				case absent && status != 404, status == 0:
@@ -248,7 +248,7 @@ func (f *secureServer) checkRoutes(listener string, via http.RoundTripper, hidde
 				default:
 					continue
 				}
-				f.Errorf("%s: %s %s with token %q: unexpected response %d %.100s", listener, method.Name, path, token, status, text)
+				s.Errorf("%s: %s %s with token %q: unexpected response %d %.100s", listener, method.Name, path, token, status, text)
 			}
 		}
 	}

@@ -66,7 +66,7 @@ func TestDroppedGossipIsCountedByReason(t *testing.T) {
 
 // foreignPacket returns a datagram addressed to to from a member of a pool with a
 // different label.
-func foreignPacket(t *testing.T, to netip.AddrPort) []byte {
+func foreignPacket(t *testing.T, dest netip.AddrPort) []byte {
 	cfg := swim.DefaultLAN()
 	cfg.Name, cfg.ID, cfg.Label, cfg.Rand = "stranger", "id", "another", entropy.Source{}.NewRand()
 	cfg.Addr = netip.MustParseAddrPort("127.0.0.1:1")
@@ -74,12 +74,12 @@ func foreignPacket(t *testing.T, to netip.AddrPort) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Name, cfg.Addr, cfg.Rand = "target", to, entropy.Source{}.NewRand()
+	cfg.Name, cfg.Addr, cfg.Rand = "target", dest, entropy.Source{}.NewRand()
 	b, err := swim.New(0, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.Join(0, to)
+	a.Join(0, dest)
 	for range 2 {
 		for _, s := range a.Effects().Streams {
 			reply, err := b.StreamRequest(0, cfg.Addr, s.Data)

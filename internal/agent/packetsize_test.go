@@ -21,7 +21,7 @@ func TestPacketSizeAllowsForEncryptionOverhead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return (&Agent{cfg: new(config.Config), guard: guard}).gossipConfig().PacketSize
+		return (&Agent{cfg: new(config.Config), gossipGuard: guard}).gossipConfig().PacketSize
 	}
 	if plain, encrypted := size(keyring.Key{}), size(key); plain-encrypted != keyring.Overhead {
 		t.Errorf("PacketSize = %d without encryption and %d with it, want a difference of %d", plain, encrypted, keyring.Overhead)

@@ -22,21 +22,21 @@ import (
 // agent persists them, because it may not hear from any server for some time after a
 // restart.
 type securitySettings struct {
-	ACL     strictness
-	Demands string // see trust.TagDemands
+	ACL     aclStrictness
+	Demands string // see trust.TagRequirements
 }
 
-// strictness orders the values of tagACL. The numeric values are stored on disk.
-type strictness int
+// aclStrictness orders the values of tagACL. The numeric values are stored on disk.
+type aclStrictness int
 
 const (
-	aclOff     strictness = iota
-	aclUnknown            // the server runs an older release, which has no tag
+	aclOff     aclStrictness = iota
+	aclUnknown               // the server runs an older release, which has no tag
 	aclAllow
 	aclDeny
 )
 
-var strictnessOf = map[string]strictness{"off": aclOff, "": aclUnknown, "allow": aclAllow, "deny": aclDeny}
+var strictnessByTag = map[string]aclStrictness{"off": aclOff, "": aclUnknown, "allow": aclAllow, "deny": aclDeny}
 
 // filePeerSettings is the file in the data directory that stores the securitySettings.
 const filePeerSettings = "server-settings.json"
@@ -54,15 +54,15 @@ func (p *peerSettings) get() securitySettings {
 }
 
 func (a *Agent) readPeerSettings() error {
-	a.peers.changed = make(chan struct{}, 1)
+	a.peerSecurity.changed = make(chan struct{}, 1)
 	text, err := os.ReadFile(a.data.file(filePeerSettings))
 	if err == nil {
-		err = json.Unmarshal(text, &a.peers.stored)
+		err = json.Unmarshal(text, &a.peerSecurity.stored)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read the servers' security settings from %s: %w; remove the file to let the agent learn them again", a.data.file(filePeerSettings), err)
 	}
-	a.applyPeerSettings(a.peers.stored)
+	a.applyPeerSettings(a.peerSecurity.stored)
 	return nil
 }
 
@@ -72,15 +72,15 @@ func (a *Agent) readPeerSettings() error {
 func (a *Agent) updatePeerSettings(members []swim.Member) {
 	var s securitySettings
 	var requirements []byte
-	known := false
+	foundServer := false
 	for _, m := range members {
-		if m.Tags[roster.TagRole] == roster.RoleServer && m.ID != a.id && !m.State.Gone() && m.Tags[tagACL] != aclUnset {
-			known, s.ACL = true, max(s.ACL, strictnessOf[m.Tags[tagACL]])
-			requirements = append(requirements, m.Tags[trust.TagDemands]...)
+		if m.Tags[roster.TagRole] == roster.RoleServer && m.ID != a.nodeID && !m.State.Gone() && m.Tags[tagACL] != aclUnset {
+			foundServer, s.ACL = true, max(s.ACL, strictnessByTag[m.Tags[tagACL]])
+			requirements = append(requirements, m.Tags[trust.TagRequirements]...)
 		}
 	}
 	slices.Sort(requirements)
-	if s.Demands = string(slices.Compact(requirements)); s != a.peers.get() && (known || a.isOnlyServer()) {
+	if s.Demands = string(slices.Compact(requirements)); s != a.peerSecurity.get() && (foundServer || a.isOnlyServer()) {
 		a.applyPeerSettings(s)
 	}
 }
@@ -90,21 +90,21 @@ func (a *Agent) isOnlyServer() bool {
 		return false
 	}
 	c := a.server.driver.core.Status().Config
-	return len(c.Voters)+len(c.Learners) == 1 && c.IsVoter(raft.NodeID(a.id))
+	return len(c.Voters)+len(c.Learners) == 1 && c.IsVoter(raft.NodeID(a.nodeID))
 }
 
 func (a *Agent) applyPeerSettings(s securitySettings) {
 	if s.ACL == aclDeny && !a.serversDeny() && a.aclTag() != "deny" && (a.cfg.ACL.Enabled || a.adoptsACLs()) {
 		a.log.Warn("acl: a server has default_policy deny, so this agent also denies by default; start it with the same acl settings or with -secure")
 	}
-	if old := a.peers.get(); old.ACL == aclDeny && s.ACL != aclDeny || strings.Trim(old.Demands, s.Demands) != "" {
+	if old := a.peerSecurity.get(); old.ACL == aclDeny && s.ACL != aclDeny || strings.Trim(old.Demands, s.Demands) != "" {
 		a.log.Warn("agent: the other servers' security settings have become weaker; if this is unintended, check their acl, tls and encrypt settings")
 	}
-	a.peers.current.Store(s)
-	a.trust.SetPeerDemands(s.Demands)
-	a.guard.RejectClear(a.trust.PeersDemandKey())
+	a.peerSecurity.current.Store(s)
+	a.trust.SetPeerRequirements(s.Demands)
+	a.gossipGuard.SetRejectPlaintext(a.trust.PeersRequireKey())
 	select {
-	case a.peers.changed <- struct{}{}:
+	case a.peerSecurity.changed <- struct{}{}:
 	default:
 	}
 }
@@ -114,17 +114,17 @@ func (a *Agent) applyPeerSettings(s securitySettings) {
 func (a *Agent) storePeerSettings(ctx context.Context) {
 	for a.data != nil {
 		select {
-		case <-a.peers.changed:
+		case <-a.peerSecurity.changed:
 		case <-ctx.Done():
 			return
 		}
-		if s := a.peers.get(); s != a.peers.stored {
+		if s := a.peerSecurity.get(); s != a.peerSecurity.stored {
 			text, _ := json.Marshal(s) // cannot fail for a number and a string
 			if err := durable.Replace(a.data.file(filePeerSettings), text); err != nil {
 				a.log.Warn("agent: cannot store the servers' security settings", "error", err)
 				continue
 			}
-			a.peers.stored = s
+			a.peerSecurity.stored = s
 		}
 	}
 }

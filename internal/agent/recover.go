@@ -126,12 +126,12 @@ func (a *serverAgent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 	old, configErr := raft.StoredConfiguration(s)
 	if err == nil && errors.Is(configErr, raft.ErrNoConfiguration) { // a new server to which the file was copied
 		a.log.Warn("agent: this server has no log to recover; ignoring " + path)
-		a.retirePeersFile(server.RecoveryIgnored)
+		a.renamePeersFile(server.RecoveryIgnored)
 		return nil, nil
 	}
 	var members raft.Configuration
 	if err = cmp.Or(err, configErr); err == nil {
-		members, err = parsePeers(b, raft.Peer{ID: raft.NodeID(a.id), Addr: a.serverAddr().String()}, old)
+		members, err = parsePeers(b, raft.Peer{ID: raft.NodeID(a.nodeID), Addr: a.serverAddr().String()}, old)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("recover the cluster with %s: %w; correct the file, or remove it to start normally", path, err)
@@ -140,8 +140,8 @@ func (a *serverAgent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 	return &server.Recovery{Members: members, Unix: time.Now().Unix()}, nil
 }
 
-// retirePeersFile renames the operator's file, so that the next start ignores it.
-func (a *serverAgent) retirePeersFile(outcome server.RecoveryOutcome) {
+// renamePeersFile renames the operator's file, so that the next start ignores it.
+func (a *serverAgent) renamePeersFile(outcome server.RecoveryOutcome) {
 	path, suffix := a.data.file("raft", filePeers), ".applied"
 	if outcome == server.RecoveryIgnored {
 		suffix = ".ignored"
@@ -165,7 +165,7 @@ func (a *serverAgent) recordDivergence(err error) error {
 	if !errors.Is(err, raft.ErrDiverged) || a.data == nil {
 		return err
 	}
-	reason := telemetry.WithNames(err.Error(), a.nameOf)
+	reason := telemetry.WithNames(err.Error(), a.memberName)
 	if err := errors.Join(os.MkdirAll(a.data.file("raft"), 0o700), durable.Replace(a.data.file("raft", fileDiverged), []byte(reason+"\n"))); err != nil {
 		a.log.Error("agent: cannot record that this server has diverged and must not restart", "error", err)
 	}

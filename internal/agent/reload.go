@@ -16,7 +16,7 @@ import (
 // catalogNode returns the catalog entry that this node should have.
 func (a *Agent) catalogNode() catalog.Node {
 	return catalog.Node{
-		ID: a.id, Node: a.cfg.Node.Name, Address: a.cfg.Addresses.Advertise.String(), Datacenter: a.cfg.Node.Datacenter,
+		ID: a.nodeID, Node: a.cfg.Node.Name, Address: a.cfg.Addresses.Advertise.String(), Datacenter: a.cfg.Node.Datacenter,
 		TaggedAddresses: a.cfg.Addresses.Tagged(),
 		Meta:            a.nodeMeta(),
 	}
@@ -36,7 +36,7 @@ func (a *Agent) nodeMeta() map[string]string {
 
 // currentConfig returns the configuration in effect. Read reloadable settings from it,
 // because a.cfg never changes after startup.
-func (a *Agent) currentConfig() *config.Config { return cmp.Or(a.reloaded.Load(), a.cfg) }
+func (a *Agent) currentConfig() *config.Config { return cmp.Or(a.reloadedCfg.Load(), a.cfg) }
 
 func (a *Agent) connsPerClient() int { return a.currentConfig().Limits.HTTPConns }
 
@@ -60,8 +60,8 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 	if a.opts.Reload == nil {
 		return nil, errors.New("this agent was started without configuration files, so there is nothing to reload")
 	}
-	a.reloading.Lock()
-	defer a.reloading.Unlock()
+	a.reloadMu.Lock()
+	defer a.reloadMu.Unlock()
 	next, warnings, err := a.opts.Reload()
 	if err == nil {
 		err = a.checkDNS(next.DNS)
@@ -81,20 +81,20 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 	for _, w := range append(warnings, mergeWarnings...) {
 		a.log.Warn("agent: " + w)
 	}
-	a.reloaded.Store(merged)
-	unusable, err := a.applyConfig(ctx, merged)
+	a.reloadedCfg.Store(merged)
+	definitionErrs, err := a.applyConfig(ctx, merged)
 	if err != nil {
 		a.log.Error("agent: reload was only partially applied", "error", err)
 		return nil, err
 	}
 	a.log.Info("agent: configuration reloaded", "services", len(next.Definitions.Services), "checks", len(next.Definitions.Checks))
-	if keys := config.NeedRestart(merged, next); len(keys) > 0 {
+	if keys := config.KeysRequiringRestart(merged, next); len(keys) > 0 {
 		report = append(report, "these changed keys need a restart: "+strings.Join(keys, ", "))
 	}
 	if next.Autopilot != merged.Autopilot {
 		report = append(report, "the autopilot block sets only the initial configuration; to change it, use 'praetor operator autopilot set-config'")
 	}
-	for _, err := range unusable {
+	for _, err := range definitionErrs {
 		report = append(report, "a definition cannot be used: "+redact.Text(err.Error()))
 	}
 	return report, nil
@@ -102,7 +102,7 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 
 // applyConfig passes the reloadable settings to the components that hold a copy of
 // them. An error in one component does not prevent the others from being updated.
-func (a *Agent) applyConfig(ctx context.Context, next *config.Config) (unusable []error, err error) {
+func (a *Agent) applyConfig(ctx context.Context, next *config.Config) (definitionErrs []error, err error) {
 	errs := []error{a.tokens.Configure(next.ACL.Tokens)}
 	if a.server != nil {
 		a.server.refreshTags(ctx)
@@ -118,9 +118,9 @@ func (a *Agent) applyConfig(ctx context.Context, next *config.Config) (unusable 
 		errs = append(errs, s.Configure(a.dnsConfig(next.DNS)))
 	}
 	errs = append(errs, a.services.SetDiscardOutput(ctx, next.Checks.DiscardOutput))
-	unusable, err = a.services.Redefine(ctx, a.catalogNode(), next.Definitions.Services, next.Definitions.Checks)
-	if a.opts.Reloaded != nil {
-		a.opts.Reloaded(next)
+	definitionErrs, err = a.services.Reload(ctx, a.catalogNode(), next.Definitions.Services, next.Definitions.Checks)
+	if a.opts.OnReload != nil {
+		a.opts.OnReload(next)
 	}
-	return unusable, errors.Join(append(errs, err)...)
+	return definitionErrs, errors.Join(append(errs, err)...)
 }

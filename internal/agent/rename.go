@@ -9,23 +9,23 @@ import (
 	"praetor/internal/state"
 )
 
-// adoptExternalNodes updates external nodes that carry a different datacenter name, as
+// migrateExternalNodes updates external nodes that carry a different datacenter name, as
 // they do after the datacenter is renamed. Agents update their own nodes, but external
 // nodes have no agent. A rename requires a restart, so one successful pass is enough.
-func (a *serverAgent) adoptExternalNodes(ctx context.Context) {
+func (a *serverAgent) migrateExternalNodes(ctx context.Context) {
 	for {
 		select {
 		case <-time.After(time.Second):
 		case <-ctx.Done():
 			return
 		}
-		if known, _ := a.driver.Contact(); known && a.driver.Barrier(ctx, state.Default) == nil && a.relabelNodes(ctx) {
+		if hasLeader, _ := a.driver.Contact(); hasLeader && a.driver.Barrier(ctx, state.Default) == nil && a.relabelNodes(ctx) {
 			return
 		}
 	}
 }
 
-// relabelNodes makes one pass for adoptExternalNodes and reports whether it succeeded.
+// relabelNodes makes one pass for migrateExternalNodes and reports whether it succeeded.
 // It uses check-and-set so that it cannot undo a concurrent registration.
 func (a *serverAgent) relabelNodes(ctx context.Context) bool {
 	s, dc := a.driver.View().Catalog, a.cfg.Node.Datacenter

@@ -22,9 +22,9 @@ import (
 	"praetor/internal/local"
 )
 
-// testNetwork returns the address prefix for the servers that this process starts. It
+// testAddrPrefix returns the address prefix for the servers that this process starts. It
 // never changes, so a test fails if a stopped server has left a port open.
-var testNetwork = sync.OnceValues(func() (string, error) {
+var testAddrPrefix = sync.OnceValues(func() (string, error) {
 	prefix, _, err := loopback.Acquire()
 	return prefix, err
 })
@@ -32,11 +32,11 @@ var testNetwork = sync.OnceValues(func() (string, error) {
 // startServer starts a server in this process.
 func startServer(t *testing.T, dir string, options ...func(*config.Config)) (*Agent, error) {
 	t.Helper()
-	network, err := testNetwork()
+	prefix, err := testAddrPrefix()
 	if err != nil {
 		t.Fatal(err)
 	}
-	ip := network + "1"
+	ip := prefix + "1"
 	cfg, _, err := config.Load([]string{"-server", "-bootstrap", "-node=again", "-bind=" + ip, "-client=" + ip, "-data-dir=" + dir}, config.OS())
 	if err != nil {
 		t.Fatal(err)

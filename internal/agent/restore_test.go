@@ -23,7 +23,7 @@ func TestImportedFailedNodeStaysUnhealthyUntilAgentJoins(t *testing.T) {
 			c.t.Fatal("DNS returned the failed node, want no records")
 		}
 		c.flags = append(c.flags, "-node=web1")
-		c.start(memClient, "-retry-join=127.0.0.1", "-hcl", `service { name = "web", port = 80 }`)
+		c.start(clientAgentNum, "-retry-join=127.0.0.1", "-hcl", `service { name = "web", port = 80 }`)
 		if took, _ := c.retry(1, "DNS", "web.service.consul.", ""); took > 10*time.Second {
 			c.t.Errorf("the node became healthy %v after its agent started, want at most 10s", took)
 		}

@@ -20,41 +20,41 @@ import (
 )
 
 // Metrics implements api.Agent.
-func (h agentAPI) Metrics() api.Metrics {
+func (a agentAPI) Metrics() api.Metrics {
 	m := api.Metrics{Gauges: telemetry.RuntimeGauges()}
 	gauge := func(name string, v float64) { m.Gauges = append(m.Gauges, api.Gauge{Name: name, Value: v}) }
-	gauge("consul.members", float64(len(h.lan.Members())))
-	gauge("consul.monitor.listeners", float64(len(h.logStream.All())))
-	m.Gauges = append(m.Gauges, poolGauges(h.lan, "lan")...)
-	if h.inWAN() {
-		m.Gauges = append(m.Gauges, poolGauges(h.server.wan, "wan")...)
+	gauge("consul.members", float64(len(a.lan.Members())))
+	gauge("consul.monitor.listeners", float64(len(a.logStream.Listeners())))
+	m.Gauges = append(m.Gauges, poolGauges(a.lan, "lan")...)
+	if a.inWAN() {
+		m.Gauges = append(m.Gauges, poolGauges(a.server.wan, "wan")...)
 	}
-	for i, s := range h.dns {
-		labels := map[string]string{"address": h.cfg.DNSListen()[i].String()}
+	for i, s := range a.dns {
+		labels := map[string]string{"address": a.cfg.DNSListen()[i].String()}
 		m.Samples = append(m.Samples, api.Times("consul.dns.domain_query", s.Times(), labels))
 		m.Counters = append(m.Counters, api.Count("consul.dns.shed", s.Shed(), labels))
 	}
-	h.forwardMetrics(&m)
-	h.tlsMetrics(&m)
-	if h.server == nil {
+	a.addForwardingMetrics(&m)
+	a.addTLSMetrics(&m)
+	if a.server == nil {
 		return m
 	}
-	h.clusterMetrics(&m)
-	gauge("consul.datacenters", float64(len(h.server.datacenters.Names())))
-	st := h.server.driver.core.Status()
+	a.addClusterMetrics(&m)
+	gauge("consul.datacenters", float64(len(a.server.datacenters.Names())))
+	st := a.server.driver.core.Status()
 	gauge("consul.raft.term", float64(st.Term))
 	gauge("consul.raft.commit_index", float64(st.Commit))
 	gauge("consul.raft.applied_index", float64(st.Applied))
 	gauge("consul.raft.last_index", float64(st.Last))
 	gauge("consul.raft.peers", float64(len(st.Config.Voters)))
 	gauge("consul.server.isLeader", map[bool]float64{true: 1}[st.Leading])
-	gauge("consul.raft.leader.lastContact", float64(h.server.driver.core.LastContact(h.server.driver.Now()).Milliseconds()))
-	kv := h.server.driver.core.View().KV
+	gauge("consul.raft.leader.lastContact", float64(a.server.driver.core.LastContact(a.server.driver.Now()).Milliseconds()))
+	kv := a.server.driver.core.View().KV
 	sessions, _ := kv.Sessions(nil)
 	gauge("consul.session_ttl.active", float64(len(sessions)))
 	gauge("consul.kvs.tombstones", float64(kv.Tombstones()))
-	h.server.driver.metrics.Report(&m)
-	h.server.datacenters.addMetrics(&m)
+	a.server.driver.metrics.Report(&m)
+	a.server.datacenters.addMetrics(&m)
 	return m
 }
 
@@ -71,21 +71,21 @@ func poolGauges(p *gossip.Pool, name string) []api.Gauge {
 }
 
 // Self implements api.Agent.
-func (h agentAPI) Self() api.Self {
-	c := h.currentConfig()
+func (a agentAPI) Self() api.Self {
+	c := a.currentConfig()
 	self := api.Self{
 		Config: api.SelfConfig{
-			Datacenter: c.Node.Datacenter, PrimaryDatacenter: c.ACL.Primary, NodeName: c.Node.Name, NodeID: h.id,
-			Server: c.Server.Enabled, Version: h.opts.Version,
+			Datacenter: c.Node.Datacenter, PrimaryDatacenter: c.ACL.Primary, NodeName: c.Node.Name, NodeID: a.nodeID,
+			Server: c.Server.Enabled, Version: a.opts.Version,
 		},
 		DebugConfig: debugConfig(c),
-		Stats:       h.stats(),
+		Stats:       a.stats(),
 	}
 	self.Meta = c.Node.Meta
-	if coord, ok, err := h.lan.Coordinate(context.Background()); ok && err == nil {
+	if coord, ok, err := a.lan.Coordinate(context.Background()); ok && err == nil {
 		self.Coord = &coord
 	}
-	for _, m := range h.lan.Members() {
+	for _, m := range a.lan.Members() {
 		if m.Name == c.Node.Name {
 			self.Member = apiMember(m)
 		}
@@ -99,25 +99,25 @@ func debugConfig(c *config.Config) map[string]any {
 	return map[string]any{
 		"SerfAdvertiseAddrLAN": "tcp://" + netip.AddrPortFrom(c.Addresses.Advertise, uint16(c.Ports.SerfLAN)).String(),
 		"AdvertiseAddrLAN":     c.Addresses.Advertise.String(), "AdvertiseAddrWAN": c.Addresses.AdvertiseWAN.String(),
-		"ACLsEnabled": c.ACL.Enabled, "ACLEnableKeyListPolicy": c.ACL.KeyList, "ACLTokenReplication": c.ACL.CopyTokens,
-		"ACLResolverSettings": map[string]any{"ACLDefaultPolicy": c.ACL.DefaultPolicy, "ACLDownPolicy": c.ACL.DownPolicy, "ACLTokenTTL": c.ACL.TTL.String()},
-		"AllowWriteHTTPFrom":  c.HTTP.WriteFrom, "BindAddr": c.Addresses.Bind.String(),
-		"BootstrapExpect": c.Server.Expect, "CheckOutputMaxSize": c.Checks.OutputMax,
+		"ACLsEnabled": c.ACL.Enabled, "ACLEnableKeyListPolicy": c.ACL.KeyListPolicy, "ACLTokenReplication": c.ACL.ReplicateTokens,
+		"ACLResolverSettings": map[string]any{"ACLDefaultPolicy": c.ACL.DefaultPolicy, "ACLDownPolicy": c.ACL.DownPolicy, "ACLTokenTTL": c.ACL.TokenTTL.String()},
+		"AllowWriteHTTPFrom":  c.HTTP.AllowWriteFrom, "BindAddr": c.Addresses.Bind.String(),
+		"BootstrapExpect": c.Server.BootstrapExpect, "CheckOutputMaxSize": c.Checks.OutputMax,
 		"CheckUpdateInterval": c.Checks.OutputDelay.String(),
 		"DNSAddrs":            c.DNSListen(), "DNSDomain": c.DNS.Domain, "DNSAltDomain": c.DNS.AltDomain,
 		"DNSOnlyPassing": c.DNS.OnlyPassing, "DNSPort": c.Ports.DNS, "DNSUDPAnswerLimit": c.DNS.UDPLimit,
-		"DataDir": c.Storage.Dir, "Datacenter": c.Node.Datacenter, "DevMode": c.Storage.Memory,
+		"DataDir": c.Storage.Dir, "Datacenter": c.Node.Datacenter, "DevMode": c.Storage.InMemory,
 		"EnableDebug": c.HTTP.Debug, "EnableLocalScriptChecks": c.Checks.LocalScripts, "EnableRemoteScriptChecks": c.Checks.Scripts,
-		"EncryptVerifyIncoming": c.Encrypt.Incoming, "EncryptVerifyOutgoing": c.Encrypt.Outgoing,
-		"HTTPAddrs": c.HTTPListen(), "HTTPBlockEndpoints": c.HTTP.Blocked, "HTTPMaxBlockingQueries": c.Limits.Blocking, "HTTPMaxConnsPerClient": c.Limits.HTTPConns,
-		"HTTPMaxHeaderBytes": c.HTTP.MaxHeader, "HTTPPort": c.Ports.HTTP, "HTTPResponseHeaders": redactedHeaders(c.HTTP.Headers),
+		"EncryptVerifyIncoming": c.Encrypt.VerifyIncoming, "EncryptVerifyOutgoing": c.Encrypt.VerifyOutgoing,
+		"HTTPAddrs": c.HTTPListen(), "HTTPBlockEndpoints": c.HTTP.BlockedEndpoints, "HTTPMaxBlockingQueries": c.Limits.BlockingQueries, "HTTPMaxConnsPerClient": c.Limits.HTTPConns,
+		"HTTPMaxHeaderBytes": c.HTTP.MaxHeaderBytes, "HTTPPort": c.Ports.HTTP, "HTTPResponseHeaders": redactedHeaders(c.HTTP.Headers),
 		"HTTPSAddrs": c.HTTPSListen(), "HTTPSPort": c.Ports.HTTPS, "HTTPSockets": c.Sockets.HTTP, "HTTPUseCache": c.HTTP.UseCache,
-		"KVMaxValueSize": c.Limits.KVValue, "LeaveOnTerm": c.Leave.OnTerminate, "LogLevel": c.Log.Level.String(), "LogJSON": c.Log.JSON,
+		"KVMaxValueSize": c.Limits.KVValueBytes, "LeaveOnTerm": c.Leave.OnTerminate, "LogLevel": c.Log.Level.String(), "LogJSON": c.Log.JSON,
 		"NodeMeta": c.Node.Meta, "NodeName": c.Node.Name, "PidFile": c.Storage.PIDFile,
 		"RPCHoldTimeout": c.Raft.LeaderWait.String(), "RaftElectionTimeout": c.Raft.ElectionMin.String(), "RaftHeartbeatTimeout": c.Raft.Heartbeat.String(),
 		"RequestLimitsMode": c.Limits.Rate.Mode, "RequestLimitsReadRate": c.Limits.Rate.Read, "RequestLimitsWriteRate": c.Limits.Rate.Write,
 		"RetryJoinLAN": redactedList(c.Join.LAN), "RetryJoinWAN": redactedList(c.Join.WAN), "SerfPortLAN": c.Ports.SerfLAN, "SerfPortWAN": c.Ports.SerfWAN,
-		"ServerMode": c.Server.Enabled, "ServerPort": c.Ports.Server, "SkipLeaveOnInt": !c.Leave.OnInterrupt, "TxnMaxReqLen": c.Limits.TxnBody,
+		"ServerMode": c.Server.Enabled, "ServerPort": c.Ports.Server, "SkipLeaveOnInt": !c.Leave.OnInterrupt, "TxnMaxReqLen": c.Limits.TxnBodyBytes,
 		"ConnectEnabled": false, "GRPCPort": -1, "GRPCTLSPort": -1, // Nomad warns if these are missing
 	}
 }
@@ -140,40 +140,40 @@ func redactedHeaders(headers map[string]string) map[string]string {
 }
 
 // stats returns the sections that `praetor info` prints.
-func (h agentAPI) stats() map[string]map[string]string {
+func (a agentAPI) stats() map[string]map[string]string {
 	sections := map[string]map[string]string{
-		"build":    {"version": h.opts.Version, "revision": ""},
-		"agent":    {"services": strconv.Itoa(len(h.Services())), "checks": strconv.Itoa(len(h.Checks()))},
-		"serf_lan": poolStats(h.lan),
+		"build":    {"version": a.opts.Version, "revision": ""},
+		"agent":    {"services": strconv.Itoa(len(a.Services())), "checks": strconv.Itoa(len(a.Checks()))},
+		"serf_lan": poolStats(a.lan),
 		"runtime": {
 			"arch": runtime.GOARCH, "os": runtime.GOOS, "cpu_count": strconv.Itoa(runtime.NumCPU()),
 			"goroutines": strconv.Itoa(runtime.NumGoroutine()), "version": runtime.Version(),
 		},
-		"consul": {"server": strconv.FormatBool(h.cfg.Server.Enabled), "acl": "disabled"},
+		"consul": {"server": strconv.FormatBool(a.cfg.Server.Enabled), "acl": "disabled"},
 	}
-	if h.cfg.ACL.Enabled {
+	if a.cfg.ACL.Enabled {
 		sections["consul"]["acl"] = "enabled"
 	}
-	if h.server == nil {
-		_, servers := h.client.remote.Servers()
+	if a.server == nil {
+		_, servers := a.client.servers.Servers()
 		sections["consul"]["known_servers"] = strconv.Itoa(len(servers))
 		return sections
 	}
-	sections["consul"]["bootstrap"] = strconv.FormatBool(h.cfg.Server.Expect == 1)
-	if h.inWAN() {
-		sections["serf_wan"] = poolStats(h.server.wan)
-		sections["serf_wan"]["datacenter_left"] = strconv.FormatBool(h.server.federation.left.Load()) // set by 'praetor leave -wan'
+	sections["consul"]["bootstrap"] = strconv.FormatBool(a.cfg.Server.BootstrapExpect == 1)
+	if a.inWAN() {
+		sections["serf_wan"] = poolStats(a.server.wan)
+		sections["serf_wan"]["datacenter_left"] = strconv.FormatBool(a.server.federation.left.Load()) // set by 'praetor leave -wan'
 	}
-	st := h.server.driver.core.Status()
+	st := a.server.driver.core.Status()
 	sections["consul"]["leader"] = strconv.FormatBool(st.Leading)
 	sections["consul"]["leader_addr"] = st.Address
-	sections["consul"]["known_datacenters"] = strconv.Itoa(len(h.server.datacenters.Names()))
-	sections["wan_requests"] = h.server.datacenters.requestStats()
+	sections["consul"]["known_datacenters"] = strconv.Itoa(len(a.server.datacenters.Names()))
+	sections["wan_requests"] = a.server.datacenters.requestStats()
 	sections["raft"] = map[string]string{
 		"state": raftState(st.Role), "term": fmt.Sprint(st.Term), "applied_index": fmt.Sprint(st.Applied),
 		"commit_index": fmt.Sprint(st.Commit), "last_log_index": fmt.Sprint(st.Last),
 		"num_peers":    strconv.Itoa(max(0, len(st.Config.Voters)-1)),
-		"last_contact": formatLastContact(h.server.driver.core.LastContact(h.server.driver.Now())),
+		"last_contact": formatLastContact(a.server.driver.core.LastContact(a.server.driver.Now())),
 	}
 	return sections
 }

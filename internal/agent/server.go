@@ -57,11 +57,11 @@ func (a *serverAgent) buildServer(ctx context.Context, c loop.Clock, ls *listene
 	}
 	a.lan = a.newLAN(c, core.Pool, ls.gossip)
 	d := newDriver(core, a.lan, func(err error) { a.fail(a.recordDivergence(err)) }, a.log)
-	d.recovered = a.retirePeersFile
+	d.onRecoveryDone = a.renamePeersFile
 	a.driver = d
 	a.datacenters = a.newDatacenters(ctx)
 	a.cluster = localCluster{&dns.Snapshot{State: d.catalog, Datacenter: a.cfg.Node.Datacenter, Elsewhere: a.failoverTargets}, d}
-	d.links = transport.NewLinks(ctx, a.dialer(a.trust.HandshakeLAN), raft.NodeID(a.id),
+	d.links = transport.NewLinks(ctx, a.dialer(a.trust.HandshakeLAN), raft.NodeID(a.nodeID),
 		func(m server.PeerMessage) {
 			d.TryPost(func(now time.Duration) { d.core.Undelivered(now, m) })
 		},
@@ -81,31 +81,31 @@ func (a *serverAgent) buildServer(ctx context.Context, c loop.Clock, ls *listene
 // canceled.
 func (a *serverAgent) serveServerPort(ctx context.Context, l net.Listener) {
 	handler := transport.Handler(http.HandlerFunc(a.routes.ServeForwarded), a.cluster, a.cfg.Node.Datacenter, a.opts.Rand)
-	if a.access != nil {
-		handler = a.access.ForAgents(handler)
-		a.spawn(func() { a.access.Run(ctx) })
+	if a.aclGuard != nil {
+		handler = a.aclGuard.InternalHandler(handler)
+		a.spawn(func() { a.aclGuard.Run(ctx) })
 	}
 	a.spawn(func() { a.watchACLs(ctx) })
-	a.spawn(func() { a.adoptExternalNodes(ctx) })
-	if a.cfg.Autopilot.Given {
+	a.spawn(func() { a.migrateExternalNodes(ctx) })
+	if a.cfg.Autopilot.Configured {
 		a.spawn(func() { a.initAutopilot(ctx) })
 	}
 	handler = transport.ReportLeader(func() (string, time.Duration) {
 		st := a.driver.core.Status()
 		return st.Address, a.driver.Now() - st.LeaderSince
 	}, handler)
-	if a.access == nil {
+	if a.aclGuard == nil {
 		handler = transport.WithoutACLs(a.checkACLMode, handler)
 	}
-	handler = transport.OnlyOwnCluster(a.driver.core.Status, a.datacenters.OnlyAccepted(handler))
-	port := transport.NewPort(l, limit.SystemFiles().Port(transport.PortConns+transport.PortReserve), handler, a.driver.receive, a.log)
-	port.Secure(a.trust)
+	handler = transport.RequireOwnCluster(a.driver.core.Status, a.datacenters.RequireAcceptedCluster(handler))
+	port := transport.NewPort(l, limit.SystemFiles().ServerPortConns(transport.MaxAgentConns+transport.ReservedConns), handler, a.driver.receive, a.log)
+	port.SetGate(a.trust)
 	a.datacenters.binder.serve(port)
 	a.spawn(func() { port.Run(ctx) })
 	a.spawn(func() { a.reportWaiting(ctx) })
 	if a.driver.disk != nil {
 		a.spawn(func() { a.driver.disk.run(ctx.Done()) })
-		a.spawn(func() { a.storeMarks(ctx) })
+		a.spawn(func() { a.storeCommitMarks(ctx) })
 	}
 }
 
@@ -114,7 +114,7 @@ func (a *serverAgent) newServer(now time.Duration) (*server.Server, error) {
 	var stored raft.Stored
 	var snapshot *state.View
 	cfg := a.serverConfig()
-	if !a.cfg.Storage.Memory {
+	if !a.cfg.Storage.InMemory {
 		var err error
 		if a.wal, stored, err = a.data.openLog(); err != nil {
 			return nil, err
@@ -131,7 +131,7 @@ func (a *serverAgent) newServer(now time.Duration) (*server.Server, error) {
 		if err = a.checkDivergence(cfg.Recovery != nil); err != nil {
 			return nil, err
 		}
-		cfg.Mark = readMark(a.data.log.Disk)
+		cfg.CommitMark = readMark(a.data.log.Disk)
 	}
 	a.aclMode.startedEmpty = stored.Hard.Cluster == 0
 	return server.New(now, cfg, stored, snapshot)
@@ -159,20 +159,20 @@ func reloadableConfig(c config.Raft) server.Config {
 }
 
 func (a *serverAgent) serverConfig() server.Config {
-	t := reloadableConfig(a.cfg.Raft)
-	r := t.Raft
-	r.HeartbeatInterval = a.cfg.Raft.Heartbeat
+	reloadable := reloadableConfig(a.cfg.Raft)
+	raftCfg := reloadable.Raft
+	raftCfg.HeartbeatInterval = a.cfg.Raft.Heartbeat
 	return server.Config{
-		ID: raft.NodeID(a.id), Name: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter,
+		ID: raft.NodeID(a.nodeID), Name: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter,
 		Addr:  a.serverAddr(),
 		Build: a.opts.Version, Tags: a.neighborTags(a.readGeneration()),
-		Bootstrap: a.cfg.Server.Expect == 1, Expect: a.expect(), HoldBootstrap: a.hasJoinTargets(),
-		Raft: r, Gossip: a.gossipConfig(),
-		DiscoveryTimeout: 3 * join.Stagger, // long enough to skip two unresponsive join targets
+		Bootstrap: a.cfg.Server.BootstrapExpect == 1, Expect: a.expectedServers(), HoldBootstrap: a.hasJoinTargets(),
+		Raft: raftCfg, Gossip: a.gossipConfig(),
+		DiscoveryTimeout: 3 * join.StaggerDelay, // long enough to skip two unresponsive join targets
 		HoldTimeout:      a.cfg.Raft.LeaderWait,
-		SnapshotEntries:  t.SnapshotEntries, SnapshotInterval: t.SnapshotInterval,
+		SnapshotEntries:  reloadable.SnapshotEntries, SnapshotInterval: reloadable.SnapshotInterval,
 		Rand:  a.opts.Rand.NewRand(),
-		Trace: telemetry.NewRaftLog(a.log, a.nameOf).Log,
+		Trace: telemetry.NewRaftLog(a.log, a.memberName).Log,
 	}
 }
 
@@ -181,9 +181,9 @@ func (a *Agent) serverAddr() netip.AddrPort {
 	return netip.AddrPortFrom(a.cfg.Addresses.Advertise, uint16(a.cfg.Ports.Server))
 }
 
-func (a *serverAgent) expect() int {
-	if a.cfg.Server.Expect > 1 {
-		return a.cfg.Server.Expect
+func (a *serverAgent) expectedServers() int {
+	if a.cfg.Server.BootstrapExpect > 1 {
+		return a.cfg.Server.BootstrapExpect
 	}
 	return 0
 }

@@ -32,7 +32,7 @@ func TestServiceFieldsRoundTrip(t *testing.T) {
 	c := fieldClient{t, "http://" + a.cfg.HTTPListen()[0].String() + "/v1/"}
 
 	for _, f := range fields {
-		if !f.mesh {
+		if !f.isMesh {
 			c.checkLocal("file-"+f.name, f)
 		}
 
@@ -59,9 +59,9 @@ func TestServiceFieldsRoundTrip(t *testing.T) {
 
 // serviceField is a field of a service, with a sample value as decoded from JSON.
 type serviceField struct {
-	name  string
-	value any
-	mesh  bool // configuration files ignore service mesh fields
+	name   string
+	value  any
+	isMesh bool // configuration files ignore service mesh fields
 }
 
 func serviceFields() (fields []serviceField) {
@@ -100,7 +100,7 @@ func sampleJSON(t reflect.Type) any {
 func loadServiceFile(t *testing.T, fields []serviceField) *config.Config {
 	var services []any
 	for _, f := range fields {
-		if f.mesh {
+		if f.isMesh {
 			continue
 		}
 		services = append(services, map[string]any{"name": "file-" + f.name, f.name: f.value})

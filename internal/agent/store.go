@@ -28,7 +28,7 @@ func (d *driver) Barrier(ctx context.Context, mode state.ReadMode) error {
 	if mode == state.Stale && d.caughtUp() || mode == state.Default && d.hasLease() {
 		return nil
 	}
-	_, err := d.request(ctx, func(now time.Duration, id server.RequestID) { d.core.Barrier(now, id, mode) })
+	_, err := d.submitRequest(ctx, func(now time.Duration, id server.RequestID) { d.core.Barrier(now, id, mode) })
 	return err
 }
 
@@ -41,7 +41,7 @@ func (d *driver) Resumed() bool { return d.core.Resumed() }
 // Write implements api.Store.
 func (d *driver) Write(ctx context.Context, cmd []byte) (state.Result, error) {
 	start := time.Now()
-	resp, err := d.request(ctx, func(now time.Duration, id server.RequestID) { d.core.Submit(now, id, cmd) })
+	resp, err := d.submitRequest(ctx, func(now time.Duration, id server.RequestID) { d.core.Submit(now, id, cmd) })
 	if err == nil {
 		d.metrics.RecordWrite(cmd, start, d.core.Status().Leading)
 	}
@@ -135,8 +135,8 @@ type localCluster struct {
 // is always available.
 func (d *driver) Await(context.Context) {}
 
-// Registered implements transport.Cluster.
-func (d *driver) Registered(ctx context.Context, node string) (local.View, error) {
+// NodeEntries implements transport.Cluster.
+func (d *driver) NodeEntries(ctx context.Context, node string) (local.View, error) {
 	if err := d.Barrier(ctx, state.Default); err != nil {
 		return local.View{}, err
 	}
@@ -146,7 +146,7 @@ func (d *driver) Registered(ctx context.Context, node string) (local.View, error
 	return local.View{Node: n, Services: services, Checks: checks}, nil
 }
 
-// Locate implements transport.Cluster.
-func (d *driver) Locate(ctx context.Context, node string, coord coordinate.Coordinate) error {
-	return d.Post(ctx, func(now time.Duration) { d.core.Locate(now, node, coord) })
+// UpdateCoordinate implements transport.Cluster.
+func (d *driver) UpdateCoordinate(ctx context.Context, node string, coord coordinate.Coordinate) error {
+	return d.Post(ctx, func(now time.Duration) { d.core.UpdateCoordinate(now, node, coord) })
 }

@@ -15,7 +15,7 @@ import (
 // newTrust loads the agent's certificates. The gossip pools do not exist yet, but they
 // will before the first connection.
 func (a *Agent) newTrust() (*trust.Policy, error) {
-	lan := trust.Pool{Keys: a.guard.Keys, Members: func() []swim.Member { return a.lan.Members() }}
+	lan := trust.Pool{Keys: a.gossipGuard.Keys, Members: func() []swim.Member { return a.lan.Members() }}
 	wanPool := trust.Pool{
 		Keys: func() []keyring.Key {
 			if !a.inWAN() {
@@ -27,7 +27,7 @@ func (a *Agent) newTrust() (*trust.Policy, error) {
 			if !a.inWAN() {
 				return nil
 			}
-			return slices.Concat(a.server.wan.Members(), a.server.datacenters.members((*wan.Directory).ServersOutsidePool))
+			return slices.Concat(a.server.wan.Members(), a.server.datacenters.selectMembers((*wan.Directory).ServersOutsidePool))
 		},
 	}
 	return trust.New(a.cfg, lan, wanPool, a.log)
@@ -41,15 +41,15 @@ func (a *Agent) dialer(handshake transport.Handshaker) transport.Dialer {
 // withTLSTag adds the gossip tag that advertises that the agent can prove possession of
 // the gossip key, if it has one.
 func (a *Agent) withTLSTag(tags map[string]string) map[string]string {
-	if a.guard.HasKeys() {
+	if a.gossipGuard.HasKeys() {
 		tags[trust.Tag] = "1"
 	}
 	return tags
 }
 
-// tlsMetrics adds the seconds until the certificates expire, and whether the server
+// addTLSMetrics adds the seconds until the certificates expire, and whether the server
 // port accepts unauthenticated peers. The first metric has the same name as in Consul.
-func (a *Agent) tlsMetrics(m *api.Metrics) {
+func (a *Agent) addTLSMetrics(m *api.Metrics) {
 	gauge := func(name string, v float64) { m.Gauges = append(m.Gauges, api.Gauge{Name: name, Value: v}) }
 	cert, ca := a.trust.Expiry()
 	if !cert.IsZero() {

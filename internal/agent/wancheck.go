@@ -28,15 +28,15 @@ func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, wanCheckTimeout, errNoResponse)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(d.pool.Members()), func(m swim.Member) bool {
-		return m.State.Gone() || m.Name == d.self
+		return m.State.Gone() || m.Name == d.selfName
 	})
 	servers := make([]api.ServerReach, len(others))
 	var checks sync.WaitGroup
 	for i, m := range others {
-		a := roster.AgentOf(m)
+		a := roster.ParseAgent(m)
 		serverAddr := a.Addr.String()
 		servers[i] = api.ServerReach{
-			Node: m.Name, Datacenter: a.Datacenter, Status: statusOf(m.State).String(),
+			Node: m.Name, Datacenter: a.Datacenter, Status: apiMemberStatus(m.State).String(),
 			Paths: []api.Path{
 				{For: "gossip", Network: "udp", Address: m.Addr.String()},
 				{For: "gossip", Network: "tcp", Address: m.Addr.String()},
@@ -46,7 +46,7 @@ func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
 		for n, probe := range []func() error{
 			func() error { return d.pool.Ping(ctx, m.Name) },
 			func() error { return d.probeTCP(ctx, m.Addr.String()) },
-			func() error { return d.Reach(ctx, a.Addr, roster.Identity{}) },
+			func() error { return d.Ping(ctx, a.Addr, roster.Identity{}) },
 		} {
 			checks.Go(func() { checkPath(ctx, &servers[i].Paths[n], probe) })
 		}

@@ -34,7 +34,7 @@ func DecodeFields(b []byte, v any, extra ...Fields) error {
 	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
 		return fmt.Errorf("expected an object, got %.20s", redact.Strict(string(b)))
 	}
-	o := object{reflect.ValueOf(v).Elem(), extra}
+	dst := decodeTarget{reflect.ValueOf(v).Elem(), extra}
 	for dec.More() {
 		token, err := dec.Token()
 		if err != nil {
@@ -45,13 +45,13 @@ func DecodeFields(b []byte, v any, extra ...Fields) error {
 			return err
 		}
 		name := token.(string) // the tokenizer returns names as strings
-		target, known := o.find(name)
-		switch ignored := o.ignoredFields(); {
+		target, known := dst.find(name)
+		switch ignored := dst.ignoredFields(); {
 		case !known && ignored != nil:
-			*ignored = append(*ignored, o.unknownFieldError(name).Error())
+			*ignored = append(*ignored, dst.unknownFieldError(name).Error())
 			continue
 		case !known:
-			return o.unknownFieldError(name)
+			return dst.unknownFieldError(name)
 		case target == Absent && ignored != nil && Absent.UnmarshalJSON(value) != nil:
 			*ignored = append(*ignored, fmt.Sprintf("unsupported field %.40q", name))
 			continue
@@ -75,8 +75,8 @@ type Fields map[string]any
 // unsupported fields. It collects a description of each.
 type IgnoredFields []string
 
-func (o object) ignoredFields() *IgnoredFields {
-	for _, f := range o.extra {
+func (d decodeTarget) ignoredFields() *IgnoredFields {
+	for _, f := range d.extra {
 		if ignored, ok := f["*"].(*IgnoredFields); ok {
 			return ignored
 		}
@@ -90,22 +90,22 @@ var commonFields = Fields{
 	"Token": nil, "WriteRequest": nil, // accepted like ?token
 }
 
-// object is the destination of a decoded JSON object.
-type object struct {
+// decodeTarget is the destination of a decoded JSON object.
+type decodeTarget struct {
 	v     reflect.Value
 	extra []Fields // take precedence over the struct's own fields
 }
 
 // find returns the decoding target for a field name in any accepted spelling.
-func (o object) find(name string) (target any, known bool) {
-	for _, f := range o.extra {
+func (d decodeTarget) find(name string) (target any, known bool) {
+	for _, f := range d.extra {
 		if n, ok := matchKey(f, name); ok && n != "*" {
 			return f[n], true
 		}
 	}
-	fields := fieldsOf(o.v.Type())
+	fields := fieldsOf(d.v.Type())
 	if n, ok := matchKey(fields, name); ok {
-		return o.v.FieldByIndex(fields[n]).Addr().Interface(), true
+		return d.v.FieldByIndex(fields[n]).Addr().Interface(), true
 	}
 	n, ok := matchKey(commonFields, name)
 	return commonFields[n], ok
@@ -146,12 +146,12 @@ func fieldsOf(t reflect.Type) map[string][]int {
 
 // unknownFieldError returns the error for an unknown field. It suggests the most
 // similar field name or, if none is close, lists all supported fields.
-func (o object) unknownFieldError(name string) error {
+func (d decodeTarget) unknownFieldError(name string) error {
 	known := map[string]bool{}
-	for n := range fieldsOf(o.v.Type()) {
+	for n := range fieldsOf(d.v.Type()) {
 		known[n] = true
 	}
-	for _, f := range o.extra {
+	for _, f := range d.extra {
 		for n, target := range f {
 			known[n] = target != nil && target != Absent && n != "*"
 		}
@@ -258,16 +258,16 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// unsupported is the decoding target for a field of a feature that Praetor does not
+// unsupportedField is the decoding target for a field of a feature that Praetor does not
 // implement. An empty value is accepted, since ignoring it loses nothing. Any other
 // value is an error, so that the client finds out.
-type unsupported struct{ _ byte }
+type unsupportedField struct{ _ byte }
 
 // Absent is the decoding target for all unsupported fields.
-var Absent = new(unsupported)
+var Absent = new(unsupportedField)
 
 // UnmarshalJSON accepts only empty values, as defined by isEmpty.
-func (*unsupported) UnmarshalJSON(b []byte) error {
+func (*unsupportedField) UnmarshalJSON(b []byte) error {
 	var v any
 	if err := json.Unmarshal(b, &v); err != nil {
 		return err

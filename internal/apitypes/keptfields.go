@@ -88,12 +88,12 @@ func (f *metaField) UnmarshalJSON(b []byte) error {
 // FromMeta splits stored metadata into the user's own pairs and the kept fields.
 // A pair whose name is unknown or whose value has the wrong type stays in own.
 // FromMeta does not modify meta, and allocates only if it finds a kept field.
-func FromMeta(meta map[string]string) (own map[string]string, kept KeptFields) {
+func FromMeta(meta map[string]string) (userMeta map[string]string, kept KeptFields) {
 	return splitMeta[KeptFields](meta)
 }
 
 // splitMeta is FromMeta for the fields of any struct T.
-func splitMeta[T any](meta map[string]string) (own map[string]string, kept T) {
+func splitMeta[T any](meta map[string]string) (userMeta map[string]string, kept T) {
 	var found *T
 	for key, value := range meta {
 		name, ok := strings.CutPrefix(key, catalog.KeptField)
@@ -105,17 +105,17 @@ func splitMeta[T any](meta map[string]string) (own map[string]string, kept T) {
 			continue
 		}
 		if found == nil {
-			found, own = new(T), maps.Clone(meta)
+			found, userMeta = new(T), maps.Clone(meta)
 		}
 		field := reflect.ValueOf(found).Elem().FieldByIndex(index)
 		if json.Unmarshal([]byte(value), field.Addr().Interface()) != nil {
 			field.SetZero()
 			continue
 		}
-		delete(own, key)
+		delete(userMeta, key)
 	}
 	if found == nil {
 		return meta, kept
 	}
-	return own, *found
+	return userMeta, *found
 }

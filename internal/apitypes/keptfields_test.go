@@ -27,8 +27,8 @@ func TestTypedFieldsRoundTripThroughMetadata(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := sampleFields{"default", 7, true, []string{"a", "b"}}
-	if own, got := splitMeta[sampleFields](meta); len(own) != 0 || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v and metadata %v, want %+v and none", got, own, want)
+	if userMeta, got := splitMeta[sampleFields](meta); len(userMeta) != 0 || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v and metadata %v, want %+v and none", got, userMeta, want)
 	}
 	if len(meta) != 4 {
 		t.Errorf("splitMeta modified its argument: %v", meta)
@@ -49,10 +49,10 @@ func TestValueOfWrongTypeIsRejected(t *testing.T) {
 }
 
 // A newer release may have stored a field that this one does not know.
-func TestUnknownAndMistypedPairsStayInMetadata(t *testing.T) {
+func TestUnknownAndMistypedFieldsStayInMetadata(t *testing.T) {
 	meta := map[string]string{"Text": `"own"`, catalog.KeptField + "Future": "1", catalog.KeptField + "List": `["a",1]`}
-	if own, got := splitMeta[sampleFields](meta); !maps.Equal(own, meta) || !reflect.ValueOf(got).IsZero() {
-		t.Errorf("got %+v and metadata %v, want no fields and %v", got, own, meta)
+	if userMeta, got := splitMeta[sampleFields](meta); !maps.Equal(userMeta, meta) || !reflect.ValueOf(got).IsZero() {
+		t.Errorf("got %+v and metadata %v, want no fields and %v", got, userMeta, meta)
 	}
 }
 

@@ -160,9 +160,9 @@ type Thresholds struct {
 // missing from b unchanged, because services in configuration files are decoded one
 // field at a time.
 func (d *ServiceDefinition) UnmarshalJSON(b []byte) error {
-	var first []CheckDefinition
+	var singleCheck []CheckDefinition
 	err := DecodeFields(b, d, keptFieldTargets(&d.Meta), Fields{
-		"Check": (*checkList)(&first), "Checks": (*checkList)(&d.Checks),
+		"Check": (*checkList)(&singleCheck), "Checks": (*checkList)(&d.Checks),
 		"Port": &lenientValue{&d.Port}, "Meta": &lenientValue{&d.Meta}, "TaggedAddresses": &lenientValue{&d.TaggedAddresses},
 		"Weights":        &lenientValue{&d.Weights},
 		"ServiceWeights": &lenientValue{&d.Weights}, // the spelling that Java clients use
@@ -171,7 +171,7 @@ func (d *ServiceDefinition) UnmarshalJSON(b []byte) error {
 		"ProxyDestination": nil, "Native": nil, // from early versions of the service mesh
 	})
 	// Some clients send an empty check for a service without checks.
-	d.Checks = slices.DeleteFunc(append(first, d.Checks...), func(c CheckDefinition) bool { return reflect.ValueOf(c).IsZero() })
+	d.Checks = slices.DeleteFunc(append(singleCheck, d.Checks...), func(c CheckDefinition) bool { return reflect.ValueOf(c).IsZero() })
 	return err
 }
 
@@ -277,9 +277,9 @@ func (d *externalDefinition) UnmarshalJSON(b []byte) error {
 		return fmt.Errorf("expected an object, got %.40s", redact.Strict(string(b)))
 	}
 	var typed externalFields
-	o := object{v: reflect.ValueOf(&typed).Elem()}
+	dst := decodeTarget{v: reflect.ValueOf(&typed).Elem()}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		target, known := o.find(strings.TrimSuffix(name, "Duration")) // "IntervalDuration" is "Interval"
+		target, known := dst.find(strings.TrimSuffix(name, "Duration")) // "IntervalDuration" is "Interval"
 		if !known {
 			continue
 		}

@@ -82,7 +82,7 @@ func (r *reader) readPolicy(f fields) {
 	}
 	if _, err := acl.Parse("", p.Rules); err != nil { // dropping the policy could give its tokens more access
 		r.note(p.Name, "ACL policy denies everything until its rules are fixed: %v", err)
-		p.Rules = acl.Everything(acl.Deny) + "# " + strings.ReplaceAll(p.Rules, "\n", "\n# ")
+		p.Rules = acl.RulesForAllResources(acl.Deny) + "# " + strings.ReplaceAll(p.Rules, "\n", "\n# ")
 	}
 	r.storeRow(op, p)
 }
@@ -99,7 +99,7 @@ func (r *reader) readMethod(f fields) {
 	if ttl := f.duration("MaxTokenTTL"); ttl > 0 {
 		m.MaxTokenTTL = ttl.String()
 	}
-	login.FromConsul(f.nested("Config"))
+	login.ConvertConsulLeeways(f.nested("Config"))
 	if f.decodeInto(m); m.Type != "jwt" && m.Type != "kubernetes" {
 		r.note(m.Name, "ACL auth method left out: only the types jwt and kubernetes are supported")
 		return
@@ -125,7 +125,7 @@ func (r *reader) checkBinding(b *acl.BindingRule) {
 	if err != nil {
 		return // readMethod has reported it
 	}
-	if _, err := login.Selects(method, b.Selector, method.Example()); err != nil {
+	if _, err := login.MatchesSelector(method, b.Selector, method.Example()); err != nil {
 		r.note(b.ID, "ACL binding rule cannot be evaluated, so every login with %s is denied until it is updated: %v", m.Name, err)
 	} else if err := b.Bind(new(acl.Token), r.state.ACL, "dc1", method.Example().Values); err != nil { // any datacenter will do
 		r.note(b.ID, "ACL binding rule cannot be evaluated, so the logins with %s that it selects are denied until it is updated: %v", m.Name, err)

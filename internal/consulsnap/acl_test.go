@@ -24,7 +24,7 @@ func TestImportedTokensMatchConsulAPI(t *testing.T) {
 	}
 	opts := cmp.Options{cmpopts.IgnoreTypes(acl.Stamp{}), cmpopts.IgnoreUnexported(acl.Grants{}), cmpopts.EquateEmpty()}
 	for _, token := range want.Tokens {
-		if d := cmp.Diff(token, s.ACL.BySecret(token.SecretID, nil), opts); d != "" && token.AccessorID != acl.AnonymousID {
+		if d := cmp.Diff(token, s.ACL.TokenBySecret(token.SecretID, nil), opts); d != "" && token.AccessorID != acl.AnonymousID {
 			t.Error(d)
 		}
 	}

@@ -58,7 +58,7 @@ func (r *reader) readNode(n *node, f fields) {
 		if meta == nil {
 			meta = map[string]string{}
 		}
-		meta[Imported] = "consul"
+		meta[ImportedMetaKey] = "consul"
 		r.note(n.name, "node of an agent that has not migrated yet: its services keep their last state until it does")
 	}
 	r.register("node", n.name, catalog.Registration{Node: catalog.Node{
@@ -104,7 +104,7 @@ func (r *reader) readCheck(n *node, f fields) {
 	case c == nil, id == catalog.SerfHealth && c.str("Status") == catalog.Passing:
 		return
 	case id == catalog.SerfHealth:
-		id = FailedCheck
+		id = FailedCheckID
 		r.note(n.name, "node had failed: it stays unhealthy until its agent joins")
 	}
 	r.register("check", id, catalog.Registration{Node: catalog.Node{Node: n.name}, SkipNodeUpdate: true, Checks: []catalog.Check{{

@@ -9,9 +9,9 @@ import (
 	"praetor/internal/state"
 )
 
-// maxState limits the size of a state in bytes, because the whole state is held in
+// maxStateSize limits the size of a state in bytes, because the whole state is held in
 // memory.
-const maxState = 1 << 30
+const maxStateSize = 1 << 30
 
 // Convert returns a saved state in the format that Praetor servers load, and its size.
 // A Consul state is read in full and converted, and is also returned as a State. Any
@@ -21,8 +21,8 @@ func Convert(saved io.Reader, size int64) (io.Reader, int64, *State, error) {
 	if head, _ := buf.Peek(len(magic)); !IsConsulState(head) {
 		return buf, size, nil, nil
 	}
-	if size > maxState {
-		return nil, 0, nil, fmt.Errorf("consul: the state is %d bytes, but the import limit is %d", size, maxState)
+	if size > maxStateSize {
+		return nil, 0, nil, fmt.Errorf("consul: the state is %d bytes, but the import limit is %d", size, maxStateSize)
 	}
 	b, err := io.ReadAll(buf)
 	if err != nil {

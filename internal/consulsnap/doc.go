@@ -24,7 +24,7 @@
 //     then, their registrations remain discoverable with their last known state. Their
 //     nodes lose the serfHealth check, which only gossip can maintain, and gain the
 //     metadata key [Imported]. A node that had failed gets the critical check
-//     [FailedCheck].
+//     [FailedCheckID].
 //   - Sessions are invalidated, as in every restore, and their locks are released.
 //     Holders must acquire their locks again from the new cluster.
 //   - Tokens are imported with their secrets, policies, roles and auth methods.

@@ -10,12 +10,12 @@ import (
 	"praetor/internal/state"
 )
 
-func aclReader() *reader {
+func newACLReader() *reader {
 	return &reader{index: 1, notes: state.Report{}, state: State{ACL: acl.New()}}
 }
 
 func TestBootstrapTokenIsOldestNonExpiringManagementToken(t *testing.T) {
-	r := aclReader()
+	r := newACLReader()
 	if r.chooseBootstrapToken(); !strings.Contains(fmt.Sprint(r.notes), "no management token") {
 		t.Errorf("notes = %v, want one about the missing management token", r.notes)
 	}
@@ -25,7 +25,7 @@ func TestBootstrapTokenIsOldestNonExpiringManagementToken(t *testing.T) {
 		func(token *acl.Token) { token.Local = true },
 		func(*acl.Token) {}, func(*acl.Token) {},
 	} {
-		token := acl.Management(fmt.Sprint("id", 9-i), fmt.Sprint("secret", i), "", time.Unix(int64(i), 0))
+		token := acl.NewManagementToken(fmt.Sprint("id", 9-i), fmt.Sprint("secret", i), "", time.Unix(int64(i), 0))
 		if edit(token); !r.storeRow(acl.OpCreate, token) {
 			t.Fatal(r.notes)
 		}
@@ -44,7 +44,7 @@ func TestUnusableAuthMethodIsReported(t *testing.T) {
 		{"ClockSkewLeeway", 1.5e11, "150000000000", ""}, {"ClockSkewLeeway", uint64(300), `"300ns"`, ""},
 		{"ExpirationLeeway", 1e15, "", "at most 24h"}, {"Unknown", true, "", "unknown field"},
 	} {
-		r := aclReader()
+		r := newACLReader()
 		r.readMethod(fields{"Name": "m", "Type": "jwt", "Config": map[string]any{"JWKSURL": "https://issuer.test", c.key: c.value}})
 		m := acl.Get[*acl.AuthMethod](r.state.ACL, "m", nil)
 		if m == nil || !strings.Contains(string(m.Config), c.stored) || !strings.Contains(fmt.Sprint(r.notes), c.note) || c.note == "" && len(r.notes) > 0 {
@@ -60,7 +60,7 @@ func TestInvalidBindingRuleIsReported(t *testing.T) {
 		{`value.nomad_service ==`, "web", "every login with m is denied"},
 		{"", "${value.team}", "no value for ${value.team}"},
 	} {
-		r := aclReader()
+		r := newACLReader()
 		r.readMethod(fields{"Name": "m", "Type": "jwt", "Config": map[string]any{
 			"JWKSURL": "https://issuer.test", "ClaimMappings": map[string]any{"s": "nomad_service"},
 		}})

@@ -12,14 +12,14 @@ import (
 	"praetor/kv"
 )
 
-// Imported is the node metadata key that marks a node whose agent has not migrated yet.
+// ImportedMetaKey is the node metadata key that marks a node whose agent has not migrated yet.
 // An agent that joins under the node's name takes over the node and clears the key.
-const Imported = "imported-from"
+const ImportedMetaKey = "imported-from"
 
-// FailedCheck is the ID of a critical check on a node that had failed in the old
+// FailedCheckID is the ID of a critical check on a node that had failed in the old
 // cluster. It cannot be serfHealth, which marks the nodes that gossip knows. The node's
 // agent removes it when it returns, like every check that it does not define.
-const FailedCheck = "imported-serfHealth"
+const FailedCheckID = "imported-serfHealth"
 
 // State is the data imported from a Consul snapshot.
 type State struct {
@@ -44,7 +44,7 @@ type reader struct {
 // Read converts a state saved by Consul. It fails only if the state is corrupt or was
 // not written by Consul.
 func Read(saved []byte) (*State, error) {
-	index, records, err := split(saved)
+	index, records, err := splitRecords(saved)
 	if err != nil {
 		return nil, err
 	}

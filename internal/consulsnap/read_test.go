@@ -19,9 +19,9 @@ import (
 	"praetor/kv"
 )
 
-// samples are snapshots of a real Consul, and what its HTTP API said of the same
+// samplesDir are snapshots of a real Consul, and what its HTTP API said of the same
 // state. testdata/README.md describes how they were made.
-const samples = "testdata"
+const samplesDir = "testdata"
 
 // apiResponses holds the responses of Consul's HTTP API.
 type apiResponses struct {
@@ -40,7 +40,7 @@ type check struct {
 // loadSample returns the state in a sample snapshot and the API responses for it.
 func loadSample(t testing.TB, name string) ([]byte, apiResponses) {
 	t.Helper()
-	file, err := os.Open(filepath.Join(samples, name+".snap"))
+	file, err := os.Open(filepath.Join(samplesDir, name+".snap"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func loadSample(t testing.TB, name string) ([]byte, apiResponses) {
 // decodeResponses decodes the recorded API responses of a sample into v.
 func decodeResponses(t testing.TB, name string, v any) {
 	t.Helper()
-	file, err := os.Open(filepath.Join(samples, name+".json.gz"))
+	file, err := os.Open(filepath.Join(samplesDir, name+".json.gz"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +136,7 @@ func compareCatalog(t *testing.T, s *State, want apiResponses) {
 	}
 	for _, n := range want.Nodes {
 		got, services, _ := s.Catalog.NodeServices(n.Node, nil)
-		if got == nil || got.Address != n.Address || got.ID != n.ID || agents[n.Node] != (got.Meta[Imported] != "") {
+		if got == nil || got.Address != n.Address || got.ID != n.ID || agents[n.Node] != (got.Meta[ImportedMetaKey] != "") {
 			t.Errorf("node %s = %+v, want Consul's ID and address and imported = %v", n.Node, got, agents[n.Node])
 		}
 		expected := slices.DeleteFunc(want.Services[n.Node], func(s *catalog.Service) bool { return s.ID == "consul" })

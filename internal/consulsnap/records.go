@@ -21,7 +21,7 @@ const (
 	bindingKind   kind = 25
 	methodKind    kind = 27
 
-	lastKind kind = 29 // in-progress writes, none of which were acknowledged
+	finalKind kind = 29 // in-progress writes, none of which were acknowledged
 )
 
 // importedKinds lists the imported kinds as a string of bytes.
@@ -64,13 +64,13 @@ func IsConsulState(state []byte) bool {
 	return strings.HasPrefix(string(state[:min(len(state), len(magic))]), magic)
 }
 
-// ErrForeign is returned for a state that was not written by Consul.
-var ErrForeign = errors.New("consul: the state was not saved by Consul")
+// ErrNotConsulState is returned for a state that was not written by Consul.
+var ErrNotConsulState = errors.New("consul: the state was not saved by Consul")
 
-// split splits a state into its records, grouped by kind and in their original order.
-func split(state []byte) (index uint64, records map[kind][][]byte, err error) {
+// splitRecords splits a state into its records, grouped by kind and in their original order.
+func splitRecords(state []byte) (index uint64, records map[kind][][]byte, err error) {
 	if !IsConsulState(state) {
-		return 0, nil, ErrForeign
+		return 0, nil, ErrNotConsulState
 	}
 	m := msgpack{b: state}
 	header, _ := m.value(0).(map[string]any)
@@ -82,7 +82,7 @@ func split(state []byte) (index uint64, records map[kind][][]byte, err error) {
 		m.value(0)
 		records[k] = append(records[k], start[:len(start)-len(m.b)])
 	}
-	if m.err == nil && k != lastKind {
+	if m.err == nil && k != finalKind {
 		m.err = errShort
 	}
 	if m.err != nil {

@@ -37,22 +37,26 @@ func externalNodes(u *user) {
 	s := u.uniqueName("db")
 	u.registerInstances(s)
 	reads := shuffled(u.rng, []func(){
-		func() { u.get("catalog/service/"+s+"?tag=x&tag=Y").has("*.ServicePort", 1) },
-		func() { u.get("catalog/service/"+s+"?node-meta=rack:a").has("*.ServiceMeta.n", 1, 2) },
-		func() { u.get("catalog/service/"+s+"?filter=ServicePort!=2").has("*.Node", s+"1", s+"3") },
-		func() { u.get("catalog/services?node-meta=of:"+s+"&node-meta=rack:b").has("@", s).has("*.*", "y") },
-		func() { u.get("catalog/nodes?node-meta=of:"+s+"&node-meta=rack:a").has("*.Node", s+"1", s+"2") },
-		func() { u.get("catalog/node/"+s+"2").has("Services.*.Port", 2).has("Node.Address", "192.0.2.2") },
-		func() { u.get("catalog/node-services/"+s+"3").has("Services.*.Weights.Warning", 2) },
-		func() { u.get("health/service/"+s+"?passing").has("*.Service.Port", 1) },
+		func() { u.get("catalog/service/"+s+"?tag=x&tag=Y").wantField("*.ServicePort", 1) },
+		func() { u.get("catalog/service/"+s+"?node-meta=rack:a").wantField("*.ServiceMeta.n", 1, 2) },
+		func() { u.get("catalog/service/"+s+"?filter=ServicePort!=2").wantField("*.Node", s+"1", s+"3") },
 		func() {
-			u.get("health/service/"+s+"?passing=false&tag=y").has("*.Checks.*.Status", "passing", "critical")
+			u.get("catalog/services?node-meta=of:"+s+"&node-meta=rack:b").wantField("@", s).wantField("*.*", "y")
 		},
-		func() { u.get("health/service/"+s+"?tag=x&tag=y&node-meta=rack:a").has("*.Service.Port", 1) },
-		func() { u.get("health/checks/"+s+"?node-meta=rack:b").has("*.Status", "critical") },
-		func() { u.get("health/state/warning?node-meta=of:"+s).has("*.Node", s+"2") },
-		func() { u.get("health/state/any?filter=ServiceName==`"+s+"`").has("#", 3) },
-		func() { u.get("health/node/"+s+"1").has("*.ServiceName", s) },
+		func() { u.get("catalog/nodes?node-meta=of:"+s+"&node-meta=rack:a").wantField("*.Node", s+"1", s+"2") },
+		func() {
+			u.get("catalog/node/"+s+"2").wantField("Services.*.Port", 2).wantField("Node.Address", "192.0.2.2")
+		},
+		func() { u.get("catalog/node-services/"+s+"3").wantField("Services.*.Weights.Warning", 2) },
+		func() { u.get("health/service/"+s+"?passing").wantField("*.Service.Port", 1) },
+		func() {
+			u.get("health/service/"+s+"?passing=false&tag=y").wantField("*.Checks.*.Status", "passing", "critical")
+		},
+		func() { u.get("health/service/"+s+"?tag=x&tag=y&node-meta=rack:a").wantField("*.Service.Port", 1) },
+		func() { u.get("health/checks/"+s+"?node-meta=rack:b").wantField("*.Status", "critical") },
+		func() { u.get("health/state/warning?node-meta=of:"+s).wantField("*.Node", s+"2") },
+		func() { u.get("health/state/any?filter=ServiceName==`"+s+"`").wantField("#", 3) },
+		func() { u.get("health/node/"+s+"1").wantField("*.ServiceName", s) },
 	})
 	for _, read := range reads[:7] {
 		read()
@@ -62,7 +66,7 @@ func externalNodes(u *user) {
 		u.dig("y."+s+".service", dns.TypeSRV).wantBody(fmt.Sprintf("1 5 1 %s1.node.%s.consul.", s, u.dc.name))
 		u.dig(s+"3.node", dns.TypeA).wantBody("192.0.2.3")
 	})
-	u.watch("health/service/"+s+"?passing", func() { u.setCheck(s+"3", s, "passing") }).has("*.Node.Address", "192.0.2.1", "192.0.2.3")
+	u.watch("health/service/"+s+"?passing", func() { u.setCheck(s+"3", s, "passing") }).wantField("*.Node.Address", "192.0.2.1", "192.0.2.3")
 	u.watch(pick(u.rng, "health/checks/"+s, "health/node/"+s+"2", "health/service/"+s), func() {
 		u.put("catalog/deregister", object{"Node": s + "2", "CheckID": "c"})
 	})
@@ -71,8 +75,8 @@ func externalNodes(u *user) {
 	})
 	u.put("catalog/deregister", object{"Node": s + "3"})
 	u.asserting(durable).addPostcondition(nil, func(u *user) {
-		u.get("catalog/nodes?node-meta=of:"+s).has("*.Node", s+"1", s+"2")
-		u.get("health/service/"+s).has("*.Service.Port", 2).has("*.Checks.#", 0)
+		u.get("catalog/nodes?node-meta=of:"+s).wantField("*.Node", s+"1", s+"2")
+		u.get("health/service/"+s).wantField("*.Service.Port", 2).wantField("*.Checks.#", 0)
 	})
 }
 
@@ -84,12 +88,12 @@ func preparedQuery(u *user) {
 		return object{"Name": name, "Service": service}
 	}
 	id := u.do("POST", "query", query(object{"Tags": []string{"!y"}})).field("ID")
-	u.get("query/"+name+"/execute").has("Nodes.*.Service.Port", 2).has("Datacenter", u.dc.name)
+	u.get("query/"+name+"/execute").wantField("Nodes.*.Service.Port", 2).wantField("Datacenter", u.dc.name)
 	u.do("POST", "query", query(object{})).wantStatus(400)
 	restricted := pick(u.rng, object{"OnlyPassing": true}, object{"ServiceMeta": object{"n": "1"}}, object{"Tags": []string{"y"}},
 		object{"IgnoreCheckIDs": []string{"c"}, "NodeMeta": object{"rack": "a"}, "Tags": []string{"y"}})
 	u.watch("query/"+id, func() { u.put("query/"+id, query(restricted)) })
-	u.get("query/"+id+"/execute").has("Nodes.*.Service.Port", 1)
+	u.get("query/"+id+"/execute").wantField("Nodes.*.Service.Port", 1)
 	u.eventually(propagationTimeout, func() { u.dig(name+".query", dns.TypeA).wantBody("192.0.2.1") })
 	u.delete("query/" + id)
 	u.get("query/" + name + "/execute").wantStatus(404)
@@ -97,9 +101,9 @@ func preparedQuery(u *user) {
 
 	session := u.externalSession(object{})
 	u.do("POST", "query", object{"Name": name + "-", "Session": session, "Template": object{"Type": "name_prefix_match"},
-		"Service": object{"Service": "${name.suffix}"}}).ok()
-	u.get("query/"+name+"-"+s+"/execute").has("Nodes.#", 2)
-	u.get("query/"+name+"-"+s+"/execute?limit=1").has("Nodes.#", 1)
+		"Service": object{"Service": "${name.suffix}"}}).wantOK()
+	u.get("query/"+name+"-"+s+"/execute").wantField("Nodes.#", 2)
+	u.get("query/"+name+"-"+s+"/execute?limit=1").wantField("Nodes.#", 1)
 	u.put("session/destroy/"+session, nil)
 	u.get("query/" + name + "-" + s + "/explain").wantStatus(404)
 }
@@ -109,23 +113,23 @@ func preparedQuery(u *user) {
 func cachedReads(u *user) {
 	s := u.uniqueName("cached")
 	u.registerInstances(s)
-	v := u.at(u.pickRunning(u.dc.nodes))
-	u.abandonOnRestart(v.via)
+	reader := u.viaAgent(u.pickRunning(u.dc.nodes))
+	u.abandonOnRestart(reader.via)
 	path := "health/service/" + s + "?cached"
-	v.get(path+"&passing").has("*.Service.Port", 1).hasHeader("X-Cache", "MISS")
-	v.get(path+"&passing").has("*.Service.Port", 1).hasHeader("X-Cache", "HIT")
-	v.get(path+"&tag=y").has("*.Service.Port", 1, 3)
+	reader.get(path+"&passing").wantField("*.Service.Port", 1).wantHeader("X-Cache", "MISS")
+	reader.get(path+"&passing").wantField("*.Service.Port", 1).wantHeader("X-Cache", "HIT")
+	reader.get(path+"&tag=y").wantField("*.Service.Port", 1, 3)
 	if other := u.otherDC(); other != u.dc {
-		v.copyWith(func(v *user) { v.dc = other }).get(path + "&passing").wantBody("[]")
+		reader.copyWith(func(reader *user) { reader.dc = other }).get(path + "&passing").wantBody("[]")
 	}
 	u.setCheck(s+"2", s, "passing")
 	if u.rng.IntN(2) == 0 {
-		v.withHeader("Cache-Control", pick(u.rng, "must-revalidate", "max-age=0")).get(path+"&passing").has("*.Service.Port", 1, 2)
+		reader.withHeader("Cache-Control", pick(u.rng, "must-revalidate", "max-age=0")).get(path+"&passing").wantField("*.Service.Port", 1, 2)
 	}
-	u.eventually(time.Minute, func() { v.get(path+"&passing").has("*.Service.Port", 1, 2) })
-	u.sleep(between(u.rng, 0, 20*time.Second))
+	u.eventually(time.Minute, func() { reader.get(path+"&passing").wantField("*.Service.Port", 1, 2) })
+	u.sleep(randomDuration(u.rng, 0, 20*time.Second))
 	u.setCheck(s+"1", s, "critical")
-	u.eventually(time.Minute, func() { v.get(path+"&passing").has("*.Service.Port", 2).hasHeader("X-Cache", "HIT") })
+	u.eventually(time.Minute, func() { reader.get(path+"&passing").wantField("*.Service.Port", 2).wantHeader("X-Cache", "HIT") })
 }
 
 // cacheAge updates a service repeatedly. It checks that a cached response is not much
@@ -133,25 +137,25 @@ func cachedReads(u *user) {
 func cacheAge(u *user) {
 	const detectionDelay = 20 * time.Second // time for an agent to detect a dead connection
 	s := u.uniqueName("aging")
-	v := u.at(u.pickRunning(u.dc.nodes)).withoutDelay().asserting(boundedStale)
+	reader := u.viaAgent(u.pickRunning(u.dc.nodes)).withoutThinkTime().asserting(boundedStale)
 	var ackTimes []time.Time // when each registration was acknowledged
 	for port := 1; port <= 8; port++ {
-		u.withoutDelay().eventually(0, func() {
+		u.withoutThinkTime().eventually(0, func() {
 			u.put("catalog/register", object{"Node": s, "Address": "192.0.2.4", "Service": object{"ID": fmt.Sprint(port), "Service": s}})
 		})
 		ackTimes = append(ackTimes, time.Now())
 		u.sleep(4 * time.Second)
 		directive := pick(u.rng, "", "max-age=2", "max-age=1 stale-if-error=2")
-		r := v.withHeader("Cache-Control", directive).send("GET", "catalog/service/"+s+"?cached", nil)
+		r := reader.withHeader("Cache-Control", directive).send("GET", "catalog/service/"+s+"?cached", nil)
 		if r.outcomeUnknown() {
 			continue
 		}
 		age, _ := strconv.Atoi(r.header.Get("Age"))
 		if r.header.Get("X-Cache") == "HIT" && directive != "" && age > 2 {
-			v.failf("%v with Age %d; want an age that %q allows", r, age, directive)
+			reader.failf("%v with Age %d; want an age that %q allows", r, age, directive)
 		}
 		if n := int(r.number("#")); n < port && r.sent.Sub(ackTimes[n]) > time.Duration(age)*time.Second+detectionDelay {
-			v.failf("%v with Age %d; missing a write acknowledged %v earlier", r, age, r.sent.Sub(ackTimes[n]))
+			reader.failf("%v with Age %d; missing a write acknowledged %v earlier", r, age, r.sent.Sub(ackTimes[n]))
 		}
 	}
 }
@@ -159,22 +163,22 @@ func cacheAge(u *user) {
 // remoteDiscovery checks that a service in the other datacenter resolves to its WAN
 // address.
 func remoteDiscovery(u *user) {
-	s, remote := u.uniqueName("remote"), u.in(u.otherDC()).locally()
-	local := u.locally()
+	s, remote := u.uniqueName("remote"), u.inDC(u.otherDC()).withLocalAgents()
+	local := u.withLocalAgents()
 	remote.put("catalog/register", object{"Node": s, "Address": "192.0.2.5", "TaggedAddresses": object{"wan": "198.51.100.5"},
 		"Service": object{"Service": s, "Port": 80, "Tags": []string{"x"}, "TaggedAddresses": object{"wan": object{"Address": "198.51.100.5", "Port": 81}}},
 		"Check":   object{"CheckID": "c", "ServiceID": s, "Status": "passing"}})
-	remote.get("catalog/service/"+s).has("*.Address", "192.0.2.5")
+	remote.get("catalog/service/"+s).wantField("*.Address", "192.0.2.5")
 	local.get("catalog/service/" + s).wantBody("[]")
-	local.get("catalog/service/"+s+"?dc="+remote.dc.name).has("*.Address", "198.51.100.5").has("*.ServicePort", 81)
-	local.get("health/service/"+s+"?dc="+remote.dc.name).has("*.Node.Address", "198.51.100.5").has("*.Service.Port", 81)
+	local.get("catalog/service/"+s+"?dc="+remote.dc.name).wantField("*.Address", "198.51.100.5").wantField("*.ServicePort", 81)
+	local.get("health/service/"+s+"?dc="+remote.dc.name).wantField("*.Node.Address", "198.51.100.5").wantField("*.Service.Port", 81)
 	if r := local.send("PUT", "kv/"+s+"?dc=nowhere", ""); r.status == 200 {
 		u.failf("%v; want an error for an unknown datacenter", r)
 	}
 	failover := pick(u.rng, object{"NearestN": 1}, object{"Datacenters": []string{"nowhere", remote.dc.name}})
-	local.do("POST", "query", object{"Name": s, "Token": u.secret, "Service": object{"Service": s, "Tags": []string{"x"}, "Failover": failover}}).ok()
+	local.do("POST", "query", object{"Name": s, "Token": u.secret, "Service": object{"Service": s, "Tags": []string{"x"}, "Failover": failover}}).wantOK()
 	u.eventually(propagationTimeout, func() {
-		local.as("").get("query/"+s+"/execute").has("Datacenter", remote.dc.name).has("Nodes.*.Node.Address", "198.51.100.5")
+		local.withToken("").get("query/"+s+"/execute").wantField("Datacenter", remote.dc.name).wantField("Nodes.*.Node.Address", "198.51.100.5")
 		local.dig(s+".query", dns.TypeA).wantBody("198.51.100.5")
 		local.dig(s+".service."+remote.dc.name+".consul.", dns.TypeA).wantBody("198.51.100.5")
 		local.dig(s+".node."+remote.dc.name+".consul.", dns.TypeA).wantBody("198.51.100.5")
@@ -182,18 +186,18 @@ func remoteDiscovery(u *user) {
 	})
 	translated := pick(u.rng, [2]string{"catalog/nodes?filter=Node==`" + s + "`&", "*.Address"}, [2]string{"catalog/node/" + s + "?", "Node.Address"},
 		[2]string{"catalog/node-services/" + s + "?", "Node.Address"}, [2]string{"health/service/" + s + "?cached&", "*.Node.Address"})
-	local.get(translated[0]+"dc="+remote.dc.name).has(translated[1], "198.51.100.5")
+	local.get(translated[0]+"dc="+remote.dc.name).wantField(translated[1], "198.51.100.5")
 	remoteSession(local, remote.dc)
 	remote.setCheck(s, s, "critical")
-	local.do("POST", "query", object{"Name": s + "-any", "Service": object{"Service": s, "OnlyPassing": true, "IgnoreCheckIDs": []string{"c"}, "Failover": failover}}).ok()
-	u.eventually(time.Minute, func() { local.get("query/"+s+"-any/execute").has("Nodes.#", 1) })
+	local.do("POST", "query", object{"Name": s + "-any", "Service": object{"Service": s, "OnlyPassing": true, "IgnoreCheckIDs": []string{"c"}, "Failover": failover}}).wantOK()
+	u.eventually(time.Minute, func() { local.get("query/"+s+"-any/execute").wantField("Nodes.#", 1) })
 	u.eventually(time.Minute, func() {
 		local.dig(s+".service."+remote.dc.name+".consul.", dns.TypeA).wantStatus(404)
-		local.get("query/"+s+"/execute").has("Nodes.#", 0)
+		local.get("query/"+s+"/execute").wantField("Nodes.#", 0)
 	})
 	remote.setCheck(s, s, "passing")
 	local.put("catalog/register", object{"Node": s, "Address": "192.0.2.6", "Service": object{"Service": s, "Tags": []string{"x"}}})
-	local.get("query/"+s+"/execute").has("Nodes.*.Node.Address", "192.0.2.6").has("Failovers", 0)
+	local.get("query/"+s+"/execute").wantField("Nodes.*.Node.Address", "192.0.2.6").wantField("Failovers", 0)
 }
 
 // userEvent fires an event that targets one node. The event may be lost during a fault,
@@ -204,8 +208,8 @@ func userEvent(u *user) {
 	u.put("event/fire/"+name+"?node=^"+nodes[0].name+"$", "payload")
 	u.put("event/fire/"+name+"?service=^absent$", "never")
 	u.sleep(3 * time.Second)
-	u.at(nodes[1]).get("event/list?name=" + name).wantBody("[]")
-	if r := u.at(nodes[0]).get("event/list?name=" + name); u.stableFrom(start) || r.number("#") > 0 {
-		r.has("*.Payload", encode("payload"))
+	u.viaAgent(nodes[1]).get("event/list?name=" + name).wantBody("[]")
+	if r := u.viaAgent(nodes[0]).get("event/list?name=" + name); u.isStableSince(start) || r.number("#") > 0 {
+		r.wantField("*.Payload", encodeBase64("payload"))
 	}
 }

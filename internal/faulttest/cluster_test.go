@@ -19,14 +19,14 @@ import (
 
 // A layout describes the cluster that a run uses.
 type layout struct {
-	Servers        []int  // number of servers in each datacenter
-	Encryption     string // "none", "key" (a gossip key) or "certificates" (with a key, and HTTPS)
-	DownPolicy     string // acl.down_policy; "" turns ACLs off
-	CopyTokens     bool   // acl.enable_token_replication
-	CacheDNS       bool   // dns_config.use_cache
-	DefaultToken   bool   // agents have acl.tokens.default
-	StaleDiscovery bool   // agents have discovery_max_stale
-	LAN, WAN       time.Duration
+	Servers            []int  // number of servers in each datacenter
+	Encryption         string // "none", "key" (a gossip key) or "certificates" (with a key, and HTTPS)
+	DownPolicy         string // acl.down_policy; "" turns ACLs off
+	CopyTokens         bool   // acl.enable_token_replication
+	CacheDNS           bool   // dns_config.use_cache
+	DefaultToken       bool   // agents have acl.tokens.default
+	StaleDiscovery     bool   // agents have discovery_max_stale
+	LANDelay, WANDelay time.Duration
 }
 
 func randomLayout(rng *rand.Rand) layout {
@@ -38,12 +38,12 @@ func randomLayout(rng *rand.Rand) layout {
 		CacheDNS:       rng.IntN(4) == 0,
 		DefaultToken:   rng.IntN(2) == 0,
 		StaleDiscovery: rng.IntN(5) == 0,
-		LAN:            pick(rng, 0, time.Millisecond, 3*time.Millisecond),
-		WAN:            pick(rng, 5*time.Millisecond, 40*time.Millisecond),
+		LANDelay:       pick(rng, 0, time.Millisecond, 3*time.Millisecond),
+		WANDelay:       pick(rng, 5*time.Millisecond, 40*time.Millisecond),
 	}
 }
 
-func (l layout) acl() bool { return l.DownPolicy != "" }
+func (l layout) hasACLs() bool { return l.DownPolicy != "" }
 
 // tokenTTL is the value of acl.token_ttl, the documented limit on how long a revoked
 // token remains usable.
@@ -56,13 +56,13 @@ type cluster struct {
 	dcs   []*datacenter // the first is the primary
 	nodes []*node
 
-	users *memnet.Host // source of all user requests; unaffected by faults
-	app   *app         // the target of health checks
+	userHost *memnet.Host  // source of all user requests; unaffected by faults
+	external *externalHost // the target of health checks
 
-	random entropy.Source
-	root   string            // the management token
-	tokens map[string]string // the agents' current tokens, by node name or purpose
-	key    string            // the current gossip key
+	random    entropy.Source
+	rootToken string            // the management token
+	tokens    map[string]string // the agents' current tokens, by node name or purpose
+	gossipKey string            // the current gossip key
 
 	pkiMu    sync.Mutex
 	cas      []*tls.Certificate // trusted CAs; the last one issues certificates
@@ -83,8 +83,8 @@ func address(subnet, host int) netip.Addr {
 func newCluster(r *run) *cluster {
 	l := r.layout
 	c := &cluster{run: r, net: memnet.New(r.seed), random: entropy.Seeded(fmt.Sprint(r.seed)), tokens: map[string]string{}}
-	c.users, c.app = c.net.Boot(address(9, 1)), startApp(c.net, address(9, 2))
-	c.root, c.key = c.random.UUID(), c.newKey()
+	c.userHost, c.external = c.net.Boot(address(9, 1)), startExternalHost(c.net, address(9, 2))
+	c.rootToken, c.gossipKey = c.random.UUID(), c.newGossipKey()
 	if l.Encryption == "certificates" {
 		c.addCA()
 	}
@@ -112,25 +112,25 @@ func (c *cluster) newNode(dc *datacenter, name string, addr netip.Addr, server b
 func (c *cluster) addLatency() {
 	for _, a := range c.nodes {
 		for _, b := range c.nodes {
-			delay := c.LAN
+			delay := c.LANDelay
 			if a.dc != b.dc {
-				delay = c.WAN
+				delay = c.WANDelay
 			}
 			if delay > 0 {
-				c.net.Add(memnet.Rule{From: a.addr, To: b.addr, Delay: delay / 2, Jitter: delay})
+				c.net.AddRule(memnet.Rule{From: a.addr, To: b.addr, Delay: delay / 2, Jitter: delay})
 			}
 		}
 	}
 }
 
-func (c *cluster) newKey() string {
+func (c *cluster) newGossipKey() string {
 	key := c.random.Seed()
 	return base64.StdEncoding.EncodeToString(key[:])
 }
 
-// token returns the current secret of the agent token for purpose, generating one if
+// agentSecret returns the current secret of the agent token for purpose, generating one if
 // needed.
-func (c *cluster) token(purpose string) string {
+func (c *cluster) agentSecret(purpose string) string {
 	if c.tokens[purpose] == "" {
 		c.tokens[purpose] = c.random.UUID()
 	}
@@ -143,7 +143,7 @@ func (n *node) configure() {
 		"node_name": n.name, "datacenter": n.dc.name, "data_dir": n.path("data"),
 		"bind_addr": n.addr, "client_addr": n.addr, "translate_wan_addrs": true,
 		"retry_join": []string{n.dc.name + ".test"}, "retry_interval": "3s",
-		"dns_config": object{"use_cache": n.CacheDNS}, "recursors": []string{n.app.addr.String()},
+		"dns_config": object{"use_cache": n.CacheDNS}, "recursors": []string{n.external.addr.String()},
 		"http_config": object{"block_endpoints": []string{"/v1/kv/blocked"}},
 	}
 	if n.StaleDiscovery {
@@ -158,34 +158,34 @@ func (n *node) configure() {
 		}
 	}
 	if n.Encryption != "none" {
-		n.config["encrypt"] = n.key
+		n.config["encrypt"] = n.gossipKey
 	}
 	if n.Encryption == "certificates" {
 		n.installCertificates()
 	}
-	if n.acl() {
+	if n.hasACLs() {
 		n.configureACL()
 	}
 }
 
 func (n *node) configureACL() {
-	tokens := object{"dns": n.token("dns"), "config_file_service_registration": n.token("files")}
+	tokens := object{"dns": n.agentSecret("dns"), "config_file_service_registration": n.agentSecret("files")}
 	if n.hasRecoveryToken() {
 		tokens["agent_recovery"] = "recover-" + n.name
 	}
 	if n.DefaultToken {
-		tokens["default"] = n.token("default")
+		tokens["default"] = n.agentSecret("default")
 		if n.seed%2 == 0 {
 			delete(tokens, "dns") // DNS falls back to the default token
 		}
 	}
 	switch {
 	case !n.server:
-		tokens["agent"] = n.token(n.name)
+		tokens["agent"] = n.agentSecret(n.name)
 	case n.dc == n.dcs[0]:
-		tokens["initial_management"] = n.root
+		tokens["initial_management"] = n.rootToken
 	default:
-		tokens["replication"] = n.token("replication")
+		tokens["replication"] = n.agentSecret("replication")
 	}
 	n.config["primary_datacenter"] = n.dcs[0].name
 	n.config["acl"] = object{
@@ -220,7 +220,7 @@ func (n *node) installCertificates() {
 		name = pki.ServerName(n.dc.name, "consul")
 	}
 	cert, key, err := pki.Encode(issueCert(n.cas[len(n.cas)-1], name, n.addr.AsSlice()))
-	check(err)
+	panicOnError(err)
 	file := fmt.Sprint("cert", len(n.cas)*int(n.seed%2)) // a renewal overwrites the files or uses new names
 	n.config["ports"] = object{"http": -1, "https": 8501}
 	n.config["tls"] = object{
@@ -236,7 +236,7 @@ func (n *node) installCAs() (path string) {
 	var bundle []byte
 	for _, ca := range n.cas {
 		cert, _, err := pki.Encode(ca)
-		check(err)
+		panicOnError(err)
 		bundle = append(bundle, cert...)
 	}
 	return n.writeFile(bundle, "ca.pem")
@@ -253,7 +253,7 @@ func (n *node) url() string {
 // userTransport returns the HTTP transport with which users connect to an agent.
 func (c *cluster) userTransport() *http.Transport {
 	return &http.Transport{
-		DialContext: c.users.DialContext, MaxIdleConnsPerHost: 16, DisableCompression: true, ForceAttemptHTTP2: true,
+		DialContext: c.userHost.DialContext, MaxIdleConnsPerHost: 16, DisableCompression: true, ForceAttemptHTTP2: true,
 		IdleConnTimeout: 90 * time.Second, // as in http.DefaultTransport; shorter than the agent's idle timeout
 		TLSClientConfig: &tls.Config{
 			InsecureSkipVerify: true, // the CA changes; rotateCertificates verifies agent certificates

@@ -20,13 +20,13 @@ import (
 // three.
 func (u *user) pauseBefore(request int) {
 	if request >= 3 {
-		u.sleep(between(u.rng, 0, 1500*time.Millisecond))
+		u.sleep(randomDuration(u.rng, 0, 1500*time.Millisecond))
 	}
 }
 
-func encode(value string) string { return base64.StdEncoding.EncodeToString([]byte(value)) }
+func encodeBase64(value string) string { return base64.StdEncoding.EncodeToString([]byte(value)) }
 
-func decode(value string) string {
+func decodeBase64(value string) string {
 	b, _ := base64.StdEncoding.DecodeString(value)
 	return string(b)
 }
@@ -34,7 +34,7 @@ func decode(value string) string {
 // kvOp returns a KV operation for a transaction. extra holds alternating field names
 // and values.
 func kvOp(verb, key, value string, extra ...any) object {
-	op := object{"Verb": verb, "Key": key, "Value": encode(value)}
+	op := object{"Verb": verb, "Key": key, "Value": encodeBase64(value)}
 	for i := 0; i < len(extra); i += 2 {
 		op[extra[i].(string)] = extra[i+1]
 	}
@@ -44,7 +44,7 @@ func kvOp(verb, key, value string, extra ...any) object {
 // linearizableRegister has several clients read and write one key, and checks that the
 // history is linearizable.
 func linearizableRegister(u *user) {
-	u = u.withoutDelay().asserting(linearizable)
+	u = u.withoutThinkTime().asserting(linearizable)
 	var mu sync.Mutex
 	var history []linear.Op
 	u.concurrently(4, func(u *user, client int) {
@@ -97,19 +97,19 @@ func (u *user) perform(op *linear.Op) {
 	case op.Kind == linear.Get && rejected:
 		op.Value = ""
 	case op.Kind == linear.Get:
-		op.Value, op.Index = decode(r.field(entry+".Value")), r.number(entry+".ModifyIndex")
+		op.Value, op.Index = decodeBase64(r.field(entry+".Value")), r.number(entry+".ModifyIndex")
 	case op.Kind == linear.CAS:
-		op.Failed = rejected || strings.TrimSpace(r.ok().body) == "false"
+		op.Failed = rejected || strings.TrimSpace(r.wantOK().body) == "false"
 	default:
-		r.ok()
+		r.wantOK()
 	}
 }
 
 // outcomeUnknown reports whether a fault prevented the request from getting a definite
 // response.
 func (r *response) outcomeUnknown() bool {
-	if r.stableFrom(r.sent) {
-		r.definite()
+	if r.isStableSince(r.sent) {
+		r.requireDefinite()
 		return false
 	}
 	return r.failed() || r.status == 403
@@ -119,7 +119,7 @@ func (r *response) outcomeUnknown() bool {
 // sends a write twice, the second attempt fails because the key exists. Every
 // acknowledged key must persist for the rest of the run.
 func insertOnce(u *user) {
-	u = u.withoutDelay().asserting(appliedOnce)
+	u = u.withoutThinkTime().asserting(appliedOnce)
 	u.concurrently(3, func(u *user, client int) {
 		prefix := fmt.Sprint(u.uniqueName("once"), client, "/")
 		var acknowledged []string
@@ -134,7 +134,7 @@ func insertOnce(u *user) {
 		u.asserting(durable).addPostcondition(nil, func(u *user) {
 			r := u.get("kv/" + prefix + "?keys")
 			for _, key := range acknowledged {
-				if r.status == 404 || !strings.Contains(r.ok().body, `"`+key+`"`) {
+				if r.status == 404 || !strings.Contains(r.wantOK().body, `"`+key+`"`) {
 					u.failf("%v; want acknowledged key %s", r, key)
 				}
 			}
@@ -148,7 +148,7 @@ func (u *user) insert(key, value string) (r *response) {
 	} else {
 		r = u.send("PUT", "kv/"+key+"?cas=0", value)
 	}
-	if !r.outcomeUnknown() && (r.status == 409 || strings.TrimSpace(r.ok().body) == "false") {
+	if !r.outcomeUnknown() && (r.status == 409 || strings.TrimSpace(r.wantOK().body) == "false") {
 		u.failf("%v; the key already exists, but only this request could have created it", r)
 	}
 	return r
@@ -156,11 +156,11 @@ func (u *user) insert(key, value string) (r *response) {
 
 // deleteOnce checks that a key stays deleted once its deletion has been acknowledged.
 func deleteOnce(u *user) {
-	u = u.withoutDelay().asserting(durable)
+	u = u.withoutThinkTime().asserting(durable)
 	u.concurrently(3, func(u *user, client int) {
 		key := fmt.Sprint("kv/", u.uniqueName("deleted"), client)
 		u.put(key, "")
-		u.sleep(between(u.rng, 0, 2*time.Second))
+		u.sleep(randomDuration(u.rng, 0, 2*time.Second))
 		u.delete(key + pick(u.rng, "", "?recurse"))
 		u.addPostcondition(nil, func(u *user) { u.get(key).wantStatus(404) })
 	})
@@ -173,15 +173,15 @@ const sessionTTL = 10 * time.Second
 // through TTL expiry, so each client knows a time until which it is guaranteed to hold
 // the lock.
 func lockContention(u *user) {
-	u = u.withoutDelay().asserting(oneHolder)
+	u = u.withoutThinkTime().asserting(singleLockHolder)
 	key := "kv/" + u.uniqueName("lock")
 	var mu sync.Mutex
 	var holder string
 	var heldUntil time.Time
 	u.concurrently(3, func(u *user, _ int) {
-		u = u.at(u.pickRunning(u.dc.nodes))
+		u = u.viaAgent(u.pickRunning(u.dc.nodes))
 		created := u.send("PUT", "session/create", object{"TTL": sessionTTL.String(), "NodeChecks": []string{}, "LockDelay": "0s"})
-		session, expires := created.definite().field("ID"), created.sent.Add(sessionTTL)
+		session, expires := created.requireDefinite().field("ID"), created.sent.Add(sessionTTL)
 		for range 4 {
 			if r := u.send("PUT", "session/renew/"+session, nil); r.status == 200 {
 				expires = r.sent.Add(sessionTTL)
@@ -190,7 +190,7 @@ func lockContention(u *user) {
 			}
 			r := u.send("PUT", key+"?acquire="+session, session)
 			if r.status != 200 || strings.TrimSpace(r.body) != "true" || r.received.After(expires) {
-				u.sleep(between(u.rng, 0, 4*time.Second))
+				u.sleep(randomDuration(u.rng, 0, 4*time.Second))
 				continue
 			}
 			mu.Lock()
@@ -200,7 +200,7 @@ func lockContention(u *user) {
 			if held {
 				u.failf("%v; session %s still holds the lock", r, prevHolder)
 			}
-			u.sleep(between(u.rng, 0, 5*time.Second))
+			u.sleep(randomDuration(u.rng, 0, 5*time.Second))
 			mu.Lock()
 			if holder == session {
 				heldUntil = time.Time{}
@@ -218,7 +218,7 @@ func (u *user) writeMarkers(name string) (paths []string) {
 		kvOp("set", name, ""), {"Node": object{"Verb": "set", "Node": object{"Node": name, "Address": "192.0.2.4"}}},
 		{"Service": object{"Verb": "set", "Node": name, "Service": object{"ID": name, "Service": name}}},
 	})
-	u.do("POST", "query", object{"Name": name, "Service": object{"Service": name}}).ok()
+	u.do("POST", "query", object{"Name": name, "Service": object{"Service": name}}).wantOK()
 	u.put("session/create", object{"Node": name, "NodeChecks": []string{}})
 	return []string{
 		"kv/" + name, "kv/" + name + "?keys", "catalog/node/" + name, "catalog/service/" + name, "health/service/" + name,
@@ -236,7 +236,7 @@ func (u *user) checkMarkers(delay time.Duration, modes ...string) {
 			u.sleep(delay)
 			u.concurrently(4, func(u *user, _ int) {
 				r := u.send("GET", withQuery(pick(u.rng, paths...), pick(u.rng, modes...)), nil)
-				if !r.outcomeUnknown() && !strings.Contains(r.ok().body, name) {
+				if !r.outcomeUnknown() && !strings.Contains(r.wantOK().body, name) {
 					u.failf("%v; missing a previously acknowledged write", r)
 				}
 			})
@@ -248,10 +248,10 @@ func (u *user) checkMarkers(delay time.Duration, modes ...string) {
 
 // freshReads checks that every kind of read observes all preceding writes.
 func freshReads(u *user) {
-	u = u.withoutDelay().asserting(linearizable)
+	u = u.withoutThinkTime().asserting(linearizable)
 	u.checkMarkers(0, "leader", "leader", "consistent")
 	index := u.put("txn", []object{kvOp("set", u.uniqueName("saved"), "")}).number("Results.0.KV.ModifyIndex")
-	if r := u.get("snapshot"); r.ok().index() < index {
+	if r := u.get("snapshot"); r.wantOK().index() < index {
 		u.failf("snapshot from %s has index %d, want at least %d", r.node, r.index(), index)
 	}
 }
@@ -261,7 +261,7 @@ func freshReads(u *user) {
 func maxStaleReads(u *user) {
 	const maxStale, networkDelay = time.Second, 2 * time.Second
 	u.preconditions = append(u.preconditions, func() bool { return !u.hasInjected("degrade the network") })
-	u.withoutDelay().asserting(boundedStale).checkMarkers(maxStale+networkDelay, fmt.Sprint("max_stale=", maxStale))
+	u.withoutThinkTime().asserting(boundedStale).checkMarkers(maxStale+networkDelay, fmt.Sprint("max_stale=", maxStale))
 }
 
 // The baseline is data that every datacenter has from the start of the run.
@@ -274,8 +274,8 @@ func writeBaseline(u *user) {
 	u.put("kv/"+baselineKey, u.dc.name)
 	u.put("catalog/register", object{"Node": "baseline", "Address": baselineAddress, "Service": object{"Service": "baseline", "Port": 80}})
 	u.put("catalog/register", object{"Node": "baseline", "SkipNodeUpdate": true, "Service": object{"Service": "only-" + u.dc.name}})
-	u.do("POST", "query", object{"Name": "baseline", "Service": object{"Service": "baseline"}}).ok()
-	u.do("POST", "query", object{"Name": "failover", "Service": object{"Service": "only-" + u.otherDC().name, "Failover": object{"NearestN": 1}}}).ok()
+	u.do("POST", "query", object{"Name": "baseline", "Service": object{"Service": "baseline"}}).wantOK()
+	u.do("POST", "query", object{"Name": "failover", "Service": object{"Service": "only-" + u.otherDC().name, "Failover": object{"NearestN": 1}}}).wantOK()
 }
 
 // otherDC returns the other datacenter, or the user's own if there is only one.
@@ -289,21 +289,25 @@ func (u *user) otherDC() *datacenter {
 // readBaseline reads the baseline data through requests that allow stale results. A
 // read may fail, but it must not report that the data does not exist.
 func readBaseline(u *user) {
-	u = u.withoutDelay().asserting(neverAbsent)
-	u.direct = u.hasInjected("leave and rejoin the WAN") // other datacenters may then legitimately be unknown
+	u = u.withoutThinkTime().asserting(neverAbsent)
+	u.localDCOnly = u.hasInjected("leave and rejoin the WAN") // other datacenters may then legitimately be unknown
 	reads := []func(*user){
 		func(u *user) { u.do("GET", "kv/"+baselineKey+"?raw&stale", nil).wantBody(u.dc.name) },
-		func(u *user) { u.do("GET", "kv/baseline/?keys&max_stale=1h", nil).has("*", baselineKey) },
-		func(u *user) { u.do("PUT", "txn?stale", []object{kvOp("get", baselineKey, "")}).ok() },
-		func(u *user) { u.do("GET", "catalog/service/baseline?stale", nil).has("*.Address", baselineAddress) },
-		func(u *user) { u.do("GET", "health/service/baseline?cached&stale", nil).has("*.Service.Port", 80) },
-		func(u *user) { u.do("GET", "query/baseline/execute?stale", nil).has("Nodes.#", 1) },
-		func(u *user) { u.do("GET", "internal/ui/nodes?stale&filter=Node==baseline", nil).has("#", 1) },
-		func(u *user) { u.sendDNS("baseline.service", dns.TypeA).definite().wantBody(baselineAddress) },
-		func(u *user) { u.sendDNS("baseline.node", dns.TypeA).definite().wantBody(baselineAddress) },
-		func(u *user) { u.sendDNS("baseline.query", dns.TypeA).definite().wantBody(baselineAddress) },
+		func(u *user) { u.do("GET", "kv/baseline/?keys&max_stale=1h", nil).wantField("*", baselineKey) },
+		func(u *user) { u.do("PUT", "txn?stale", []object{kvOp("get", baselineKey, "")}).wantOK() },
 		func(u *user) {
-			if r := u.sendDNS("failover.query", dns.TypeA).definite(); !u.hasInjected("leave and rejoin the WAN") {
+			u.do("GET", "catalog/service/baseline?stale", nil).wantField("*.Address", baselineAddress)
+		},
+		func(u *user) {
+			u.do("GET", "health/service/baseline?cached&stale", nil).wantField("*.Service.Port", 80)
+		},
+		func(u *user) { u.do("GET", "query/baseline/execute?stale", nil).wantField("Nodes.#", 1) },
+		func(u *user) { u.do("GET", "internal/ui/nodes?stale&filter=Node==baseline", nil).wantField("#", 1) },
+		func(u *user) { u.sendDNS("baseline.service", dns.TypeA).requireDefinite().wantBody(baselineAddress) },
+		func(u *user) { u.sendDNS("baseline.node", dns.TypeA).requireDefinite().wantBody(baselineAddress) },
+		func(u *user) { u.sendDNS("baseline.query", dns.TypeA).requireDefinite().wantBody(baselineAddress) },
+		func(u *user) {
+			if r := u.sendDNS("failover.query", dns.TypeA).requireDefinite(); !u.hasInjected("leave and rejoin the WAN") {
 				r.wantBody(baselineAddress)
 			}
 		},

@@ -10,7 +10,7 @@ import (
 func (in *incident) expectNoWrites(dc *datacenter) {
 	callers := running(in.dcs[0].servers)
 	in.concurrently(len(callers), func(u *user, i int) {
-		u = u.at(callers[i]).copyWith(func(v *user) { v.dc = dc })
+		u = u.viaAgent(callers[i]).copyWith(func(v *user) { v.dc = dc })
 		if r := u.send("PUT", "kv/misdirected", ""); r.status == 200 {
 			u.failf("%v; the accepted cluster of %s is down, so a different cluster acknowledged this write", r, dc.name)
 		}
@@ -20,14 +20,14 @@ func (in *incident) expectNoWrites(dc *datacenter) {
 // rebuildDatacenter replaces the second datacenter with a new cluster on the same machines,
 // restores its backup, and accepts it.
 func rebuildDatacenter(in *incident) {
-	in.user = in.in(in.dcs[1])
-	operator, accept := in.at(in.pickRunning(in.dcs[0].nodes)), "operator/datacenter/accept/"+in.dc.name
+	in.user = in.inDC(in.dcs[1])
+	operator, accept := in.viaAgent(in.pickRunning(in.dcs[0].nodes)), "operator/datacenter/accept/"+in.dc.name
 	operator.do("PUT", accept+"?cluster=1", nil).wantStatus(400) // the old cluster is still running
 	in.allowRollback(func() {
 		in.sleep(time.Second) // let in-flight writes finish
-		backup := in.get("snapshot").ok().body
+		backup := in.get("snapshot").wantOK().body
 		in.powerOff(in.dc.nodes...)
-		in.note("  wipe %v", in.dc.nodes)
+		in.logAction("  wipe %v", in.dc.nodes)
 		for _, n := range in.dc.nodes {
 			n.wipe()
 		}
@@ -39,13 +39,13 @@ func rebuildDatacenter(in *incident) {
 		if r := operator.copyWith(func(v *user) { v.dc = in.dc }).send("GET", "kv/ready", nil); !strings.Contains(r.body, "operator datacenter accept") {
 			in.failf("%v; want an error that suggests the accept command", r)
 		}
-		in.note("  accept at %s", operator.via)
-		in.retry(func() { operator.do("PUT", accept, nil).ok().has("Unreached.#", 0) })
+		in.logAction("  accept at %s", operator.via)
+		in.retry(func() { operator.do("PUT", accept, nil).wantOK().wantField("Unreached.#", 0) })
 		for _, n := range in.dcs[0].servers {
-			u := in.at(n).copyWith(func(v *user) { v.dc = in.dc }).asserting(recovers)
+			u := in.viaAgent(n).copyWith(func(v *user) { v.dc = in.dc }).asserting(recovers)
 			u.within(15*time.Second, func() { u.put("kv/ready", "") })
 		}
-		in.retry(func() { in.at(in.dc.servers[0]).put("snapshot", backup) })
+		in.retry(func() { in.viaAgent(in.dc.servers[0]).put("snapshot", backup) })
 		in.sleep(2 * time.Second) // wait for tokens to be replicated again
 	})
 }

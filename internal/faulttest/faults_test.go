@@ -43,12 +43,12 @@ var procedures = []fault{
 	{"recover from quorum loss", recoverQuorum, nil},
 	{"restart one server after a power failure", restartAlone, nil},
 	{"rotate the gossip key", rotateKey, usesEncryption},
-	{"rotate the agents' tokens", rotateTokens, layout.acl},
+	{"rotate the agents' tokens", rotateTokens, layout.hasACLs},
 	{"rotate the CA", rotateCertificates, usesTLS},
 	{"rotate the gossip key while an agent is down", rotateKeyWithAgentDown, usesEncryption},
 	{"remove a CA with open connections", removeCAInUse, usesTLS},
 	{"let a certificate expire with open connections", expireCertificateInUse, usesTLS},
-	{"delete a token after an outage", deleteTokenAfterOutage, layout.acl},
+	{"delete a token after an outage", deleteTokenAfterOutage, layout.hasACLs},
 	{"leave and rejoin the WAN", leaveWAN, hasTwoDatacenters},
 	{"rebuild a datacenter and accept it", rebuildDatacenter, hasTwoDatacenters},
 }
@@ -59,10 +59,10 @@ var mistakes = []fault{
 	{"start the old servers after a recovery", reviveOldServers, nil},
 	{"recover a server of a healthy cluster", recoverNeedlessly, nil},
 	{"recover the survivor with the older log", recoverLaggard, nil},
-	{"give peers.json to one server", peersFileOnOne, nil},
+	{"give peers.json to one server", peersFileOnOneServer, nil},
 	{"start a second cluster with a copied configuration", copyDatacenter, hasTwoDatacenters},
 	{"remove a server that the quorum needs", removeNeededServer, nil},
-	{"start an agent with weaker ACL settings", startWeakerAgent, layout.acl},
+	{"start an agent with weaker ACL settings", startWeakerAgent, layout.hasACLs},
 	{"start an agent without credentials", startUnauthorizedAgent, usesEncryption},
 }
 
@@ -80,7 +80,7 @@ func randomPlan(rng *rand.Rand, l layout) (plan []episode) {
 	pickFault := func(candidates []fault) fault {
 		return pick(rng, slices.DeleteFunc(slices.Clone(candidates), func(f fault) bool { return f.requires != nil && !f.requires(l) })...)
 	}
-	for range episodes {
+	for range episodesPerRun {
 		e := episode{duration: pick(rng, time.Second, 4*time.Second, 10*time.Second, 20*time.Second)}
 		switch n := rng.IntN(10); {
 		case n < 3:
@@ -106,7 +106,7 @@ func (in *incident) impair(from, to []*node, rule memnet.Rule) (heal func()) {
 	for _, a := range from {
 		for _, b := range to {
 			rule.From, rule.To = a.addr, b.addr
-			removers = append(removers, in.net.Add(rule))
+			removers = append(removers, in.net.AddRule(rule))
 		}
 	}
 	heal = func() {
@@ -114,14 +114,14 @@ func (in *incident) impair(from, to []*node, rule memnet.Rule) (heal func()) {
 			remove()
 		}
 	}
-	in.heals = append(in.heals, heal)
+	in.healFuncs = append(in.healFuncs, heal)
 	return heal
 }
 
 // partition drops packets between a and b in both directions. It affects only the given
 // port, or all ports if port is 0.
 func (in *incident) partition(a, b []*node, port uint16) (heal func()) {
-	in.note("  drop packets between %v and %v%s", a, b, portSuffix(port))
+	in.logAction("  drop packets between %v and %v%s", a, b, portSuffix(port))
 	healForward, healReverse := in.impair(a, b, memnet.Rule{Port: port, Loss: 1}), in.impair(b, a, memnet.Rule{Port: port, Loss: 1})
 	return func() { healForward(); healReverse() }
 }
@@ -134,7 +134,7 @@ func (in *incident) partitionRandomly(a, b []*node, port uint16) {
 		a, b = b, a
 		fallthrough
 	case 1:
-		in.note("  drop packets from %v to %v%s", a, b, portSuffix(port))
+		in.logAction("  drop packets from %v to %v%s", a, b, portSuffix(port))
 		in.impair(a, b, memnet.Rule{Port: port, Loss: 1})
 	default:
 		in.partition(a, b, port)
@@ -175,7 +175,7 @@ func blockPort(in *incident) {
 func degradeNetwork(in *incident) {
 	nodes := pick(in.rng, in.nodes, []*node{in.pickVictim(in.dc.nodes)})
 	rule := memnet.Rule{Loss: pick(in.rng, 0, 0.05, 0.25), Jitter: pick(in.rng, 10*time.Millisecond, 100*time.Millisecond, time.Second)}
-	in.note("  packets to %v: loss %v, jitter %v", nodes, rule.Loss, rule.Jitter)
+	in.logAction("  packets to %v: loss %v, jitter %v", nodes, rule.Loss, rule.Jitter)
 	in.impair(in.nodes, nodes, rule)
 }
 
@@ -184,20 +184,20 @@ func partitionWAN(in *incident) { in.partitionRandomly(in.dcs[0].nodes, in.dcs[1
 // crash stops an agent abruptly, by either killing it or powering off its machine.
 func (in *incident) crash(n *node) {
 	if in.rng.IntN(2) == 0 {
-		in.note("  kill %s", n)
+		in.logAction("  kill %s", n)
 		n.kill()
 	} else {
 		in.powerOff(n)
 	}
-	in.heals = append(in.heals, func() {})
+	in.healFuncs = append(in.healFuncs, func() {})
 }
 
 func (in *incident) powerOff(nodes ...*node) {
-	in.note("  power off %v", nodes)
+	in.logAction("  power off %v", nodes)
 	for _, n := range nodes {
 		n.powerOff(in.rng)
 	}
-	in.heals = append(in.heals, func() {})
+	in.healFuncs = append(in.healFuncs, func() {})
 }
 
 func crashNode(in *incident) {
@@ -208,7 +208,7 @@ func crashNode(in *incident) {
 
 func restartNode(in *incident) {
 	n := in.pickVictim(in.dc.nodes)
-	in.note("  stop %s", n)
+	in.logAction("  stop %s", n)
 	n.stop()
 	in.expectAvailable(n)
 	in.operator.restart(n)
@@ -219,12 +219,12 @@ func powerOffDatacenter(in *incident) { in.powerOff(pick(in.rng, in.dc.servers, 
 func degradeDisk(in *incident) {
 	n := in.pickVictim(in.dc.servers)
 	delay, failing := pick(in.rng, 30*time.Millisecond, 2*time.Second), in.rng.IntN(3) == 0
-	in.note("  syncs on %s take %v; failing: %t", n, delay, failing)
+	in.logAction("  syncs on %s take %v; failing: %t", n, delay, failing)
 	if failing {
 		n.mayExit.Store(true)
 	}
 	n.drive.degrade(delay, failing)
-	in.heals = append(in.heals, func() {
+	in.healFuncs = append(in.healFuncs, func() {
 		n.drive.degrade(normalSyncDelay, false)
 		if failing {
 			n.powerOff(in.rng) // data lost by the failed sync is still in the page cache

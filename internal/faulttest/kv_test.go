@@ -14,13 +14,13 @@ func singleKey(u *user) {
 	u.get(key).wantStatus(404)
 	flags := pick[uint64](u.rng, 7, math.MaxUint64)
 	r := u.watch(key, func() { u.put(fmt.Sprint(key, "?cas=0&flags=", flags), "one").wantBody("true") })
-	index := r.has("0.Value", encode("one")).has("0.Flags", flags).number("0.ModifyIndex")
+	index := r.wantField("0.Value", encodeBase64("one")).wantField("0.Flags", flags).number("0.ModifyIndex")
 	u.put(key+"?cas=0", "two").wantBody("false")
 	u.put(fmt.Sprint(key, "?cas=", index+1), "two").wantBody("false")
 	u.put(fmt.Sprint(key, "?cas=", index), "two").wantBody("true")
 	u.delete(fmt.Sprint(key, "?cas=", index)).wantBody("false")
 	u.delete(key + "?cas=0").wantBody("false")
-	r = u.get(key+"?consistent").has("0.CreateIndex", index).has("0.Flags", 0).hasHeader("X-Consul-Effective-Consistency", "consistent")
+	r = u.get(key+"?consistent").wantField("0.CreateIndex", index).wantField("0.Flags", 0).wantHeader("X-Consul-Effective-Consistency", "consistent")
 	u.put(key+"-sibling", "kept")
 	u.watch(key, func() { u.delete(fmt.Sprint(key, "?cas=", r.number("0.ModifyIndex"))).wantBody("true") }).wantStatus(404)
 	u.delete(key).wantBody("true")
@@ -31,26 +31,26 @@ func singleKey(u *user) {
 }
 
 func keyTree(u *user) {
-	p := u.uniqueName("tree") + "/"
+	prefix := u.uniqueName("tree") + "/"
 	for _, key := range []string{"a", "b/1", "b/2", "bb"} {
-		u.put("kv/"+p+key, key)
+		u.put("kv/"+prefix+key, key)
 	}
-	u.get("kv/"+p+"?keys&separator=/").has("*", p+"a", p+"b/", p+"bb")
-	since := u.get("kv/"+p+"b?recurse").has("*.Value", encode("b/1"), encode("b/2"), encode("bb")).index()
-	u.do("DELETE", "kv/"+p+"?recurse&cas=1", nil).wantStatus(400)
-	u.watch("kv/"+p+"?recurse", func() { u.delete("kv/" + p + "b/?recurse") }).has("*.Key", p+"a", p+"bb")
-	u.watch("kv/"+p+"?keys", func() { u.put("kv/"+p+"c", "") }).has("*", p+"a", p+"bb", p+"c")
-	u.put("kv/"+p+"a", "changed")
-	r := u.get(fmt.Sprint("kv/", p, "?recurse&changes&wait=1s&index=", since))
+	u.get("kv/"+prefix+"?keys&separator=/").wantField("*", prefix+"a", prefix+"b/", prefix+"bb")
+	since := u.get("kv/"+prefix+"b?recurse").wantField("*.Value", encodeBase64("b/1"), encodeBase64("b/2"), encodeBase64("bb")).index()
+	u.do("DELETE", "kv/"+prefix+"?recurse&cas=1", nil).wantStatus(400)
+	u.watch("kv/"+prefix+"?recurse", func() { u.delete("kv/" + prefix + "b/?recurse") }).wantField("*.Key", prefix+"a", prefix+"bb")
+	u.watch("kv/"+prefix+"?keys", func() { u.put("kv/"+prefix+"c", "") }).wantField("*", prefix+"a", prefix+"bb", prefix+"c")
+	u.put("kv/"+prefix+"a", "changed")
+	r := u.get(fmt.Sprint("kv/", prefix, "?recurse&changes&wait=1s&index=", since))
 	if r.field("Complete") == "true" {
-		r.has("Added.*.Key", p+"c").has("Updated.*.Key", p+"a").has("Deleted.*.Key", p+"b/1", p+"b/2")
+		r.wantField("Added.*.Key", prefix+"c").wantField("Updated.*.Key", prefix+"a").wantField("Deleted.*.Key", prefix+"b/1", prefix+"b/2")
 	}
-	index := u.get("kv/" + p + "?keys").index()
-	r = u.get(fmt.Sprint("kv/", p, "?keys&wait=2s&index=", index)).ok()
-	if elapsed := r.received.Sub(r.sent); u.stableFrom(r.sent) && (elapsed < 2*time.Second || elapsed > 3*time.Second || r.index() != index) {
+	index := u.get("kv/" + prefix + "?keys").index()
+	r = u.get(fmt.Sprint("kv/", prefix, "?keys&wait=2s&index=", index)).wantOK()
+	if elapsed := r.received.Sub(r.sent); u.isStableSince(r.sent) && (elapsed < 2*time.Second || elapsed > 3*time.Second || r.index() != index) {
 		u.failf("%v; want the same index after 2 s", r)
 	}
-	u.asserting(durable).addPostcondition(nil, func(u *user) { u.get("kv/"+p+"?keys").has("*", p+"a", p+"bb", p+"c") })
+	u.asserting(durable).addPostcondition(nil, func(u *user) { u.get("kv/"+prefix+"?keys").wantField("*", prefix+"a", prefix+"bb", prefix+"c") })
 }
 
 // longWait sends blocking queries through several agents. They wait longer than any
@@ -60,12 +60,12 @@ func longWait(u *user) {
 	key := "kv/" + u.uniqueName("idle")
 	u.put(key, "")
 	index := u.get(key).index()
-	u.withoutDelay().concurrently(4, func(u *user, _ int) {
+	u.withoutThinkTime().concurrently(4, func(u *user, _ int) {
 		r := u.send("GET", fmt.Sprint(key, "?index=", index, "&wait=", wait), nil)
 		if r.status == 200 && r.received.Sub(r.sent) < wait && r.index() == index {
 			u.failf("%v; want it to block for %v", r, wait)
 		}
-		r.definite().ok()
+		r.requireDefinite().wantOK()
 	})
 }
 
@@ -78,10 +78,10 @@ func largeValues(u *user) {
 		u.do("PUT", key, strings.Repeat("x", 512<<10+1)).wantStatus(413)
 	}
 	u.get(key + "?raw").wantBody(value)
-	u.get(key+"?recurse").has("0.Value", encode(value))
+	u.get(key+"?recurse").wantField("0.Value", encodeBase64(value))
 	if len(value) > 400_000 { // the two values together exceed one frame
 		u.put(key+"2", value)
-		u.at(u.dc.nodes[len(u.dc.nodes)-1]).get(key+"?recurse").has("1.Value", encode(value))
+		u.viaAgent(u.dc.nodes[len(u.dc.nodes)-1]).get(key+"?recurse").wantField("1.Value", encodeBase64(value))
 	}
 	u.delete(key + "?recurse")
 }
@@ -90,15 +90,15 @@ func transaction(u *user) {
 	a, b, c := u.uniqueName("txn")+"/a", u.uniqueName("txn")+"/b", u.uniqueName("txn")+"/c/1"
 	txn := func(ops ...object) *response { return u.do("PUT", "txn", ops) }
 	r := txn(kvOp("set", a, "1", "Flags", 5), kvOp("cas", b, "2", "Index", 0), kvOp("set", c, ""), kvOp("get", a, ""))
-	index := r.ok().has("Results.3.KV.Value", encode("1")).has("Results.3.KV.Flags", 5).number("Results.0.KV.ModifyIndex")
+	index := r.wantOK().wantField("Results.3.KV.Value", encodeBase64("1")).wantField("Results.3.KV.Flags", 5).number("Results.0.KV.ModifyIndex")
 	failing := pick(u.rng,
 		kvOp("check-index", b, "", "Index", index+1), kvOp("check-not-exists", b, ""), kvOp("cas", b, "", "Index", index-1),
 		kvOp("delete-cas", b, "", "Index", index-1), kvOp("get", a+"-missing", ""), kvOp("check-session", b, "", "Session", "nobody"))
-	txn(kvOp("delete", a, ""), failing).wantStatus(409).has("Errors.*.OpIndex", 1)
-	txn(kvOp("get-tree", u.uniqueName("txn"), "")).ok().has("Results.*.KV.ModifyIndex", index, index, index)
-	txn(kvOp("check-index", a, "", "Index", index), kvOp("delete-cas", b, "", "Index", index), kvOp("delete-tree", u.uniqueName("txn")+"/c", "")).ok()
-	txn(kvOp("get-or-empty", b, ""), kvOp("check-not-exists", c, "")).ok()
-	u.asserting(durable).addPostcondition(nil, func(u *user) { u.get("kv/"+u.uniqueName("txn")+"?recurse").has("*.Key", a) })
+	txn(kvOp("delete", a, ""), failing).wantStatus(409).wantField("Errors.*.OpIndex", 1)
+	txn(kvOp("get-tree", u.uniqueName("txn"), "")).wantOK().wantField("Results.*.KV.ModifyIndex", index, index, index)
+	txn(kvOp("check-index", a, "", "Index", index), kvOp("delete-cas", b, "", "Index", index), kvOp("delete-tree", u.uniqueName("txn")+"/c", "")).wantOK()
+	txn(kvOp("get-or-empty", b, ""), kvOp("check-not-exists", c, "")).wantOK()
+	u.asserting(durable).addPostcondition(nil, func(u *user) { u.get("kv/"+u.uniqueName("txn")+"?recurse").wantField("*.Key", a) })
 }
 
 func catalogTransaction(u *user) {
@@ -119,7 +119,7 @@ func catalogTransaction(u *user) {
 	u.do("PUT", "txn", []object{kvOp("set", node, ""), stale}).wantStatus(409)
 	u.get("kv/" + node).wantStatus(404)
 	u.put("txn", []object{serviceOp("cas", 2, index), checkOp("cas", "warning", index), nodeOp("cas", "192.0.2.8", index)})
-	u.get("health/service/"+service).has("0.Service.Port", 2).has("0.Checks.*.Status", "warning").has("0.Node.Address", "192.0.2.8")
+	u.get("health/service/"+service).wantField("0.Service.Port", 2).wantField("0.Checks.*.Status", "warning").wantField("0.Node.Address", "192.0.2.8")
 	u.put("txn", []object{nodeOp("delete", "", 0)})
 	u.eventually(5*time.Second, func() { u.dig(service+".service", dns.TypeA).wantStatus(404) })
 }
@@ -135,8 +135,8 @@ func sessionLocks(u *user) {
 	key := u.uniqueName("mutex")
 	first := u.externalSession(object{"Name": "first", "LockDelay": "0s"})
 	second := u.externalSession(object{"Behavior": "delete", "LockDelay": "0s"})
-	u.get("session/info/"+first).has("*.Name", "first").has("*.Behavior", "release").has("*.LockDelay", 0)
-	u.get("session/node/"+u.uniqueName("holder")).has("#", 2)
+	u.get("session/info/"+first).wantField("*.Name", "first").wantField("*.Behavior", "release").wantField("*.LockDelay", 0)
+	u.get("session/node/"+u.uniqueName("holder")).wantField("#", 2)
 	u.put("catalog/register", object{"Node": key, "Address": "192.0.2.2", "Checks": []object{{"CheckID": "serfHealth", "Status": "passing"}, {"CheckID": "up", "Status": "passing"}}})
 	if r := u.send("PUT", "session/create", object{"Node": key, "Checks": []string{"up"}}); r.status == 200 {
 		if r = u.get("session/info/" + r.field("ID")); r.field("#") == "1" && !strings.Contains(r.field("0.NodeChecks.*"), "serfHealth") {
@@ -145,16 +145,16 @@ func sessionLocks(u *user) {
 	}
 	u.put("catalog/deregister", object{"Node": key})
 	u.put("kv/"+key+"?acquire="+first, "1").wantBody("true")
-	u.asserting(oneHolder).put("kv/"+key+"?acquire="+second, "2").wantBody("false")
-	u.asserting(oneHolder).put("kv/"+key+"?release="+second, "2").wantBody("false")
-	u.asserting(oneHolder).do("PUT", "txn", []object{kvOp(pick(u.rng, "lock", "unlock", "check-session"), key, "2", "Session", second)}).wantStatus(409)
-	u.get("kv/"+key).has("0.Session", first).has("0.Value", encode("1")).has("0.LockIndex", 1)
+	u.asserting(singleLockHolder).put("kv/"+key+"?acquire="+second, "2").wantBody("false")
+	u.asserting(singleLockHolder).put("kv/"+key+"?release="+second, "2").wantBody("false")
+	u.asserting(singleLockHolder).do("PUT", "txn", []object{kvOp(pick(u.rng, "lock", "unlock", "check-session"), key, "2", "Session", second)}).wantStatus(409)
+	u.get("kv/"+key).wantField("0.Session", first).wantField("0.Value", encodeBase64("1")).wantField("0.LockIndex", 1)
 	u.watch("kv/"+key, pick(u.rng,
 		func() { u.put("kv/"+key+"?release="+first, "1").wantBody("true") },
 		func() { u.put("txn", []object{kvOp("unlock", key, "1", "Session", first)}) },
 		func() { u.put("session/destroy/"+first, nil) },
-	)).has("0.Session")
-	u.put("txn", []object{kvOp("lock", key, "2", "Session", second)}).has("Results.0.KV.LockIndex", 2)
+	)).wantField("0.Session")
+	u.put("txn", []object{kvOp("lock", key, "2", "Session", second)}).wantField("Results.0.KV.LockIndex", 2)
 	u.watch(pick(u.rng, "session/info/"+second, "session/node/"+u.uniqueName("holder")), func() { u.put("session/destroy/"+second, nil) })
 	u.get("session/info/" + second).wantBody("[]")
 	u.get("kv/" + key).wantStatus(404)
@@ -177,8 +177,8 @@ func sessionChecks(u *user) {
 	u.put("catalog/register", object{"Node": node, "SkipNodeUpdate": true, "Check": object{"CheckID": "up", "Status": "critical"}})
 	u.get("session/info/" + holder).wantBody("[]")
 	next := u.externalSession(object{})
-	u.sleep(between(u.rng, 0, 10*time.Second))
-	if r := u.asserting(oneHolder).put(key+"?acquire="+next, ""); r.received.Before(invalidated.Add(15 * time.Second)) {
+	u.sleep(randomDuration(u.rng, 0, 10*time.Second))
+	if r := u.asserting(singleLockHolder).put(key+"?acquire="+next, ""); r.received.Before(invalidated.Add(15 * time.Second)) {
 		r.wantBody("false")
 	}
 	u.sleep(time.Until(invalidated.Add(15 * time.Second)))
@@ -188,9 +188,9 @@ func sessionChecks(u *user) {
 // sessionExpiry keeps a session alive by renewing it, and then lets it expire.
 func sessionExpiry(u *user) {
 	n := u.pickRunning(u.dc.nodes)
-	created := u.at(n).put("session/create", object{"TTL": sessionTTL.String(), "NodeChecks": []string{}})
+	created := u.viaAgent(n).put("session/create", object{"TTL": sessionTTL.String(), "NodeChecks": []string{}})
 	session, renewed := created.field("ID"), created.sent
-	u.get("session/info/"+session).has("*.Node", n.name)
+	u.get("session/info/"+session).wantField("*.Node", n.name)
 	for range 6 {
 		u.sleep(sessionTTL / 2)
 		r := u.send("PUT", "session/renew/"+session, nil)
@@ -198,7 +198,7 @@ func sessionExpiry(u *user) {
 			continue
 		}
 		if r.received.Before(renewed.Add(sessionTTL)) {
-			r.has("*.ID", session)
+			r.wantField("*.ID", session)
 		}
 		if r.status == 200 {
 			renewed = r.sent

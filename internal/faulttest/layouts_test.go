@@ -12,9 +12,9 @@ import (
 // random tests may not select.
 func TestProceduresInChosenLayouts(t *testing.T) {
 	testdepth.SkipIfShort(t, "each case runs a cluster of whole agents")
-	twoDCs := layout{Servers: []int{3, 1}, Encryption: "key", WAN: 5 * time.Millisecond}
-	secure := layout{Servers: []int{3, 1}, Encryption: "certificates", DownPolicy: "deny", WAN: 5 * time.Millisecond}
-	threeServers := layout{Servers: []int{3}, Encryption: "none", LAN: time.Millisecond}
+	twoDCs := layout{Servers: []int{3, 1}, Encryption: "key", WANDelay: 5 * time.Millisecond}
+	secure := layout{Servers: []int{3, 1}, Encryption: "certificates", DownPolicy: "deny", WANDelay: 5 * time.Millisecond}
+	threeServers := layout{Servers: []int{3}, Encryption: "none", LANDelay: time.Millisecond}
 	fiveServers := layout{Servers: []int{5}, Encryption: "certificates", DownPolicy: "deny"}
 	for _, c := range []struct {
 		name   string
@@ -41,9 +41,9 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 		{"recover twice in a partition", threeServers, 2, recoverTwicePartitioned},
 		{"recover a healthy cluster", threeServers, 2, recoverNeedlessly},
 		{"recover a lagging server", threeServers, 2, recoverLaggard},
-		{"peers.json on one server", threeServers, 2, peersFileOnOne},
+		{"peers.json on one server", threeServers, 2, peersFileOnOneServer},
 		{"peers.json with a lagging server", fiveServers, 2, peersFileWithLaggard},
-		{"peers.json with wiped servers", threeServers, 1, peersFileWithWiped},
+		{"peers.json with wiped servers", threeServers, 1, peersFileWithWipedServers},
 		{"old servers return", threeServers, 3, reviveOldServers},
 		{"old servers have diverged", threeServers, 2, divergeOldServers},
 		{"old servers contact a restarted client", threeServers, 1, func(in *incident) { reviveWithWitness(in, in.dc.nodes[3:]) }},
@@ -60,7 +60,7 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 					o.setUp()
 					o.markUnstable()
 					o.locked(func() { o.injected = append(o.injected, c.name) })
-					in := &incident{operator: o, user: o.in(o.dcs[0])}
+					in := &incident{operator: o, user: o.inDC(o.dcs[0])}
 					in.leader = in.findLeader()
 					c.inject(in)
 				})

@@ -19,9 +19,9 @@ func (in *incident) allowExits() {
 func (in *incident) runWorkloads() {
 	for range 3 {
 		for _, fn := range []func(*user){linearizableRegister, insertOnce, lockContention} {
-			in.operator.launch(func(u *user) { fn(u.in(in.dc)) })
+			in.operator.launch(func(u *user) { fn(u.inDC(in.dc)) })
 		}
-		in.sleep(between(in.rng, time.Second, 6*time.Second))
+		in.sleep(randomDuration(in.rng, time.Second, 6*time.Second))
 	}
 }
 
@@ -30,7 +30,7 @@ func (in *incident) runWorkloads() {
 // servers. While they are down, a server of the first datacenter restarts and may lose
 // its disk.
 func copyDatacenter(in *incident) {
-	in.user = in.in(in.dcs[1])
+	in.user = in.inDC(in.dcs[1])
 	var copies []*node
 	for range in.dc.servers {
 		copies = append(copies, in.startGuest(in.dc, true, func(n *node) {
@@ -41,7 +41,7 @@ func copyDatacenter(in *incident) {
 	in.powerOff(in.dc.servers...)
 	caller := pick(in.rng, in.dcs[0].servers...)
 	if in.crash(caller); in.rng.IntN(2) == 0 {
-		in.replace(caller)
+		in.replaceServers(caller)
 	}
 	in.operator.restart(caller)
 	in.runWorkloads()
@@ -61,11 +61,11 @@ func removeNeededServer(in *incident) {
 	servers := shuffled(in.rng, in.dc.servers)
 	in.crash(servers[0])
 	in.sleep(2 * time.Second)
-	in.note("  remove %s", servers[1])
+	in.logAction("  remove %s", servers[1])
 	if in.rng.IntN(2) == 0 {
-		in.at(servers[1]).send("PUT", "agent/leave", nil)
+		in.viaAgent(servers[1]).send("PUT", "agent/leave", nil)
 	} else {
-		in.at(servers[2]).send("DELETE", "operator/raft/peer?id="+servers[1].id(), nil)
+		in.viaAgent(servers[2]).send("DELETE", "operator/raft/peer?id="+servers[1].nodeID(), nil)
 	}
 	in.awaitLeader(servers[2])
 }

@@ -30,11 +30,11 @@ type node struct {
 	config object // the contents of its configuration file
 	drive  *drive // holds the Raft log; all other files are real
 
-	process   atomic.Pointer[process] // nil while the agent is down
-	starts    atomic.Int64
-	wipes     atomic.Int64
-	mayExit   atomic.Bool  // whether a fault permits the agent to exit on its own
-	exitError atomic.Value // error text of the last such exit
+	process    atomic.Pointer[process] // nil while the agent is down
+	startCount atomic.Int64
+	wipeCount  atomic.Int64
+	mayExit    atomic.Bool  // whether a fault permits the agent to exit on its own
+	exitError  atomic.Value // error text of the last such exit
 }
 
 // A process is one run of an agent.
@@ -63,8 +63,8 @@ func (n *node) path(elem ...string) string {
 
 func (n *node) writeFile(data []byte, elem ...string) string {
 	path := n.path(elem...)
-	check(os.MkdirAll(filepath.Dir(path), 0o700))
-	check(os.WriteFile(path, data, 0o600))
+	panicOnError(os.MkdirAll(filepath.Dir(path), 0o700))
+	panicOnError(os.WriteFile(path, data, 0o600))
 	return path
 }
 
@@ -88,11 +88,11 @@ func (n *node) start() {
 	}
 	n.saveConfig()
 	cfg, _, err := n.loadConfig()
-	check(err)
+	panicOnError(err)
 	p := &process{host: n.net.Boot(n.addr), http: n.userTransport(), done: make(chan struct{})}
 	p.agent, err = agent.Start(agent.Options{
 		Config: cfg, Version: "test", Log: n.logger(n.name), Reload: n.loadConfig,
-		Network: p.host, LogDisk: n.logDisk(), Rand: entropy.Seeded(fmt.Sprint(n.seed, n.addr, n.starts.Add(1))),
+		Network: p.host, LogDisk: n.logDisk(), Rand: entropy.Seeded(fmt.Sprint(n.seed, n.addr, n.startCount.Add(1))),
 	})
 	if err != nil {
 		p.host.Kill()
@@ -120,7 +120,7 @@ func (n *node) supervise(p *process) {
 }
 
 func (n *node) recordExit(err error) {
-	n.note("%s exited: %v", n, err)
+	n.logAction("%s exited: %v", n, err)
 	n.exitError.Store(err.Error())
 	if !n.mayExit.Load() {
 		n.report(violation{staysUp, fmt.Sprintf("%s exited: %v", n, err)}, nil)
@@ -175,8 +175,8 @@ func (n *node) powerOff(rng *rand.Rand) {
 
 // wipe erases the disks of a stopped node and resets its configuration.
 func (n *node) wipe() {
-	n.wipes.Add(1)
-	check(os.RemoveAll(n.path("data")))
+	n.wipeCount.Add(1)
+	panicOnError(os.RemoveAll(n.path("data")))
 	n.drive = newDrive()
 	n.configure()
 }

@@ -23,30 +23,30 @@ func sortedNames(nodes []*node) (result []any) {
 // inspectCluster checks the endpoints that operators and dashboards use. Its assertions
 // apply only while the cluster is stable.
 func inspectCluster(u *user) {
-	u = u.withoutDelay()
+	u = u.withoutThinkTime()
 	start, n := time.Now(), u.pickRunning(u.dc.nodes)
-	u.preconditions = append(u.preconditions, func() bool { return u.stableFrom(start) })
+	u.preconditions = append(u.preconditions, func() bool { return u.isStableSince(start) })
 	servers := len(u.dc.servers)
-	leader := strings.Trim(u.get("status/leader").ok().body, "\"\n")
-	u.get("status/peers").has("#", servers)
-	r := u.get("operator/raft/configuration").has("Servers.*.Voter", repeat("true", servers))
+	leader := strings.Trim(u.get("status/leader").wantOK().body, "\"\n")
+	u.get("status/peers").wantField("#", servers)
+	r := u.get("operator/raft/configuration").wantField("Servers.*.Voter", repeatWord("true", servers))
 	if i := slices.Index(strings.Fields(r.field("Servers.*.Leader")), "true"); i < 0 || strings.Fields(r.field("Servers.*.Address"))[i] != leader {
 		u.failf("%v; want %s as the leader", r, leader)
 	}
-	u.get("operator/autopilot/state").has("Voters.#", servers).has("FailureTolerance", (servers-1)/2).has("Healthy", true)
-	u.get("operator/autopilot/configuration").has("ServerStabilizationTime", "2s")
+	u.get("operator/autopilot/state").wantField("Voters.#", servers).wantField("FailureTolerance", (servers-1)/2).wantField("Healthy", true)
+	u.get("operator/autopilot/configuration").wantField("ServerStabilizationTime", "2s")
 	u.put("operator/autopilot/configuration?cas=1", object{}).wantBody("false")
-	u.get("operator/usage").has("Usage.@", u.dc.name)
-	u.get("catalog/service/consul").has("*.Node", sortedNames(u.dc.servers)...)
-	u.locally().get("catalog/datacenters").has("0", u.dc.name).has("#", len(u.dcs))
-	u.at(n).get("agent/self").has("Config.NodeName", n.name).has("Config.Datacenter", n.dc.name).has("Config.Server", n.server)
-	u.at(n).get("agent/members").has("*.Name", sortedNames(u.dc.nodes)...)
-	if r := u.at(n).send("PUT", fmt.Sprint("agent/join/", u.app.addr), nil); r.status == 200 {
+	u.get("operator/usage").wantField("Usage.@", u.dc.name)
+	u.get("catalog/service/consul").wantField("*.Node", sortedNames(u.dc.servers)...)
+	u.withLocalAgents().get("catalog/datacenters").wantField("0", u.dc.name).wantField("#", len(u.dcs))
+	u.viaAgent(n).get("agent/self").wantField("Config.NodeName", n.name).wantField("Config.Datacenter", n.dc.name).wantField("Config.Server", n.server)
+	u.viaAgent(n).get("agent/members").wantField("*.Name", sortedNames(u.dc.nodes)...)
+	if r := u.viaAgent(n).send("PUT", fmt.Sprint("agent/join/", u.external.addr), nil); r.status == 200 {
 		u.failf("%v; want an error because no agent runs at that address", r)
 	}
-	u.get("catalog/node/"+n.name).has("Node.Address", n.addr).has("Node.Datacenter", n.dc.name)
-	u.locally().dig(must(dns.ReverseAddr(n.addr.String())), dns.TypePTR).wantBody(fmt.Sprintf("%s.node.%s.consul.", n.name, n.dc.name))
-	if r := u.at(u.pickRunning(u.dc.servers)).get("agent/members?wan"); !strings.Contains(r.ok().body, u.otherDC().servers[0].name+"."+u.otherDC().name) {
+	u.get("catalog/node/"+n.name).wantField("Node.Address", n.addr).wantField("Node.Datacenter", n.dc.name)
+	u.withLocalAgents().dig(must(dns.ReverseAddr(n.addr.String())), dns.TypePTR).wantBody(fmt.Sprintf("%s.node.%s.consul.", n.name, n.dc.name))
+	if r := u.viaAgent(u.pickRunning(u.dc.servers)).get("agent/members?wan"); !strings.Contains(r.wantOK().body, u.otherDC().servers[0].name+"."+u.otherDC().name) {
 		u.failf("%v; want the servers of all datacenters", r)
 	}
 }
@@ -59,19 +59,19 @@ func coordinates(u *user) {
 		u.put("coordinate/update", object{"Node": fmt.Sprint(s, i+1), "Coord": object{"Vec": []float64{x, 0, 0, 0, 0, 0, 0, 0}, "Error": 1, "Height": 0.0001}})
 	}
 	start := time.Now()
-	u.preconditions = append(u.preconditions, func() bool { return u.stableFrom(start.Add(-time.Second)) }) // a new leader drops pending updates
+	u.preconditions = append(u.preconditions, func() bool { return u.isStableSince(start.Add(-time.Second)) }) // a new leader drops pending updates
 	u.eventually(syncTimeout, func() {
-		u.get("coordinate/node/"+s+"2").has("*.Coord.Vec.0", 0.05)
-		u.get("catalog/service/"+s+"?near="+s+"2").has("*.ServicePort", 2, 3, 1)
-		u.get("health/service/"+s+"?near="+s+"1").has("*.Service.Port", 1, 3, 2)
-		u.get("health/checks/"+s+"?near="+s+"2").has("*.Node", s+"2", s+"3", s+"1")
-		u.get("catalog/nodes?node-meta=of:"+s+"&near="+s+"3").has("*.Node", s+"3", s+"1", s+"2")
+		u.get("coordinate/node/"+s+"2").wantField("*.Coord.Vec.0", 0.05)
+		u.get("catalog/service/"+s+"?near="+s+"2").wantField("*.ServicePort", 2, 3, 1)
+		u.get("health/service/"+s+"?near="+s+"1").wantField("*.Service.Port", 1, 3, 2)
+		u.get("health/checks/"+s+"?near="+s+"2").wantField("*.Node", s+"2", s+"3", s+"1")
+		u.get("catalog/nodes?node-meta=of:"+s+"&near="+s+"3").wantField("*.Node", s+"3", s+"1", s+"2")
 	})
 }
 
 // httpDetails checks filters, encodings and the agent's HTTP restrictions.
 func httpDetails(u *user) {
-	u = u.withoutDelay()
+	u = u.withoutThinkTime()
 	s := u.uniqueName("http")
 	u.registerInstances(s)
 	for filter, ports := range map[string][]any{
@@ -79,19 +79,19 @@ func httpDetails(u *user) {
 		"y+not+in+Service.Tags": {2}, "Checks.Status!=passing": {2, 3}, "Node.Meta.rack+matches+`^b`": {3},
 		"rack+in+Node.Meta": {1, 2, 3}, "Service.Address+is+not+empty": {}, "all+Checks+as+c+%7Bc.Status==passing%7D": {1},
 	} {
-		u.get("health/service/"+s+"?pretty&filter="+filter).has("*.Service.Port", ports...)
+		u.get("health/service/"+s+"?pretty&filter="+filter).wantField("*.Service.Port", ports...)
 	}
-	u.get("health/service/"+s).has("*.Service.Weights.Passing", 5, 5, 5).has("*.Node.Meta.rack", "a", "a", "b").has("2.Checks.0.ServiceTags.*", "y")
-	u.get("internal/ui/services?filter=Service.Service==`"+s+"`").has("*.Name", s)
+	u.get("health/service/"+s).wantField("*.Service.Weights.Passing", 5, 5, 5).wantField("*.Node.Meta.rack", "a", "a", "b").wantField("2.Checks.0.ServiceTags.*", "y")
+	u.get("internal/ui/services?filter=Service.Service==`"+s+"`").wantField("*.Name", s)
 	u.get("kv/" + s + "?stale&consistent").wantStatus(400)
 	u.do("PUT", "catalog/deregister", object{"Node": s + "1", "ServiceName": s}).wantStatus(400)
 	u.do("PUT", "kv/"+s+"?cas=x", "").wantStatus(400)
 	u.do("PUT", "session/create", object{"Node": s + "1", "NodeChecks": []string{}, "TTL": "1s"}).wantStatus(400)
-	u.locally().do("PUT", "kv/blocked/"+s, "").wantStatus(403)
+	u.withLocalAgents().do("PUT", "kv/blocked/"+s, "").wantStatus(403)
 
 	value := strings.Repeat(s, 400)
 	u.put("kv/"+s, value)
-	r := u.withHeader("Accept-Encoding", "gzip").get("kv/" + s + "?raw").ok()
+	r := u.withHeader("Accept-Encoding", "gzip").get("kv/" + s + "?raw").wantOK()
 	if z, err := gzip.NewReader(strings.NewReader(r.body)); err == nil && r.header.Get("Content-Encoding") == "gzip" {
 		b, _ := io.ReadAll(z)
 		r.body = string(b)
@@ -110,35 +110,35 @@ func watchMetadata(u *user) {
 	path := pick(u.rng, "health/checks/"+s, "health/service/"+s, "catalog/service/"+s)
 	u.watch(path+"?node-meta=rack:a", func() {
 		u.put("catalog/register", object{"Node": s + "1", "Address": "192.0.2.1", "NodeMeta": object{"rack": "c"}})
-	}).has("#", 1)
+	}).wantField("#", 1)
 }
 
 // watchEvents checks that a blocking query returns when a second event fires. With
 // ACLs, the watcher's token may be revoked first, in which case it must not see the
 // event.
 func watchEvents(u *user) {
-	u = u.withoutDelay().at(u.pickRunning(u.dc.nodes))
+	u = u.withoutThinkTime().viaAgent(u.pickRunning(u.dc.nodes))
 	u.abandonOnRestart(u.via)
-	name, watcher, revoke := u.uniqueName("release"), u, u.acl() && u.rng.IntN(2) == 0
+	name, watcher, revoke := u.uniqueName("release"), u, u.hasACLs() && u.rng.IntN(2) == 0
 	if revoke {
-		watcher = u.as(u.createToken(rule("event:" + name + ":read")))
+		watcher = u.withToken(u.createToken(aclRule("event:" + name + ":read")))
 	}
 	u.put("event/fire/"+name, "first")
-	first := u.get("event/list?name="+name).has("#", 1)
+	first := u.get("event/list?name="+name).wantField("#", 1)
 	u.concurrently(2, func(v *user, i int) {
 		if i == 0 {
 			if revoke {
 				v.sleep(time.Second)
 				v.delete("acl/token/" + accessorOf(watcher.secret))
-				v.sleep(tokenTTL + revocationSlack)
+				v.sleep(tokenTTL + revocationGracePeriod)
 			}
 			v.sleep(time.Second)
 			v.put("event/fire/"+name, "second")
 			return
 		}
-		r := v.as(watcher.secret).send("GET", fmt.Sprint("event/list?name=", name, "&wait=20s&index=", first.index()), nil)
-		switch sawEvent := strings.Contains(r.body, encode("second")); {
-		case !u.stableFrom(first.sent):
+		r := v.withToken(watcher.secret).send("GET", fmt.Sprint("event/list?name=", name, "&wait=20s&index=", first.index()), nil)
+		switch sawEvent := strings.Contains(r.body, encodeBase64("second")); {
+		case !u.isStableSince(first.sent):
 		case revoke && sawEvent && u.DownPolicy != "async-cache":
 			v.asserting(revoked).failf("%v; the token was deleted before that event", r)
 		case !revoke && (!sawEvent || r.received.Sub(r.sent) > 5*time.Second):
@@ -149,51 +149,51 @@ func watchEvents(u *user) {
 
 // aclObjects creates roles, templated policies and links, and reads them back.
 func aclObjects(u *user) {
-	u = u.in(u.dcs[0]).locally().withoutDelay().asserting(authorized)
+	u = u.inDC(u.dcs[0]).withLocalAgents().withoutThinkTime().asserting(authorized)
 	name := u.uniqueName("objects")
-	policy := u.createPolicy(name, rule("key:"+name+":read"))
+	policy := u.createPolicy(name, aclRule("key:"+name+":read"))
 	role := u.put("acl/role", object{"Name": name, "Policies": policy, "NodeIdentities": []object{{"NodeName": name, "Datacenter": "dc1"}}}).field("ID")
 	token := u.put("acl/token", object{"Roles": []object{{"Name": name}},
 		"TemplatedPolicies": []object{{"TemplateName": "builtin/service", "TemplateVariables": object{"Name": name}}}})
 	secret, accessor := token.field("SecretID"), token.field("AccessorID")
-	u.get(fmt.Sprint("acl/roles?policy=", policy[0]["ID"])).has("*.ID", role).has("*.Policies.*.Name", name)
-	u.get("acl/role/name/"+name).has("NodeIdentities.*.NodeName", name)
-	u.get("acl/tokens?role="+role).has("*.AccessorID", accessor)
-	u.get("acl/token/"+accessor+"?expanded").has("ExpandedRoles.*.Name", name)
+	u.get(fmt.Sprint("acl/roles?policy=", policy[0]["ID"])).wantField("*.ID", role).wantField("*.Policies.*.Name", name)
+	u.get("acl/role/name/"+name).wantField("NodeIdentities.*.NodeName", name)
+	u.get("acl/tokens?role="+role).wantField("*.AccessorID", accessor)
+	u.get("acl/token/"+accessor+"?expanded").wantField("ExpandedRoles.*.Name", name)
 	authzRequest := func(resource, access string) object {
 		return object{"Resource": resource, "Segment": name, "Access": access}
 	}
-	u.as(secret).do("POST", "internal/acl/authorize", []object{authzRequest("key", "read"), authzRequest("key", "write"), authzRequest("node", "write"), authzRequest("service", "write")}).
-		has("*.Allow", true, false, true, true)
-	u.as(secret).get("acl/explain?resource=key&access=write&name="+name).has("Allow", false)
+	u.withToken(secret).do("POST", "internal/acl/authorize", []object{authzRequest("key", "read"), authzRequest("key", "write"), authzRequest("node", "write"), authzRequest("service", "write")}).
+		wantField("*.Allow", true, false, true, true)
+	u.withToken(secret).get("acl/explain?resource=key&access=write&name="+name).wantField("Allow", false)
 	for _, r := range []*response{
 		u.send("PUT", "acl/token/"+accessor, object{"SecretID": u.random.UUID()}), u.send("PUT", "acl/token/"+accessor, object{"Local": true}),
 		u.send("PUT", "acl/token", object{"SecretID": secret}), u.send("PUT", "acl/policy", object{"Name": name}),
 		u.send("PUT", "acl/token", object{"Policies": []object{{"Name": name + "-absent"}}}),
 	} {
-		if r.status == 200 || r.status == 0 && u.stableFrom(r.sent) {
+		if r.status == 200 || r.status == 0 && u.isStableSince(r.sent) {
 			u.failf("%v; want a rejection", r)
 		}
 	}
 
 	// If a policy change makes a key visible, ?changes must report the key.
 	u.put("kv/"+name+"/key", "")
-	u.put(fmt.Sprint("acl/policy/", policy[0]["ID"]), object{"Name": name, "Rules": rule("key_prefix:"+name+":list") + rule("key:"+name+"/key:deny")})
-	index := u.as(secret).get("kv/"+name+"?recurse&changes").has("Added.#", 0).index()
-	u.put(fmt.Sprint("acl/policy/", policy[0]["ID"]), object{"Name": name, "Rules": rule("key_prefix:" + name + ":list")})
-	u.as(secret).get(fmt.Sprint("kv/", name, "?recurse&changes&wait=1s&index=", index)).has("Added.*.Key", name+"/key")
+	u.put(fmt.Sprint("acl/policy/", policy[0]["ID"]), object{"Name": name, "Rules": aclRule("key_prefix:"+name+":list") + aclRule("key:"+name+"/key:deny")})
+	index := u.withToken(secret).get("kv/"+name+"?recurse&changes").wantField("Added.#", 0).index()
+	u.put(fmt.Sprint("acl/policy/", policy[0]["ID"]), object{"Name": name, "Rules": aclRule("key_prefix:" + name + ":list")})
+	u.withToken(secret).get(fmt.Sprint("kv/", name, "?recurse&changes&wait=1s&index=", index)).wantField("Added.*.Key", name+"/key")
 }
 
 // unreplicatedToken uses and deletes a token in the secondary datacenter before the
 // token can have been replicated there.
 func unreplicatedToken(u *user) {
-	primary, secondary := u.in(u.dcs[0]).locally().withoutDelay(), u.in(u.dcs[1]).locally().withoutDelay().asserting(authorized)
+	primary, secondary := u.inDC(u.dcs[0]).withLocalAgents().withoutThinkTime(), u.inDC(u.dcs[1]).withLocalAgents().withoutThinkTime().asserting(authorized)
 	for range 2 {
 		token := primary.put("acl/token", object{"Policies": []object{{"Name": "global-management"}}})
-		secondary.as(token.field("SecretID")).get("kv/" + baselineKey).ok()
-		if r := secondary.do("DELETE", "acl/token/"+token.field("AccessorID"), nil); u.stableFrom(token.sent) || r.status == 200 {
-			r.ok()
-			primary.asserting(revoked).as(token.field("SecretID")).get("kv/" + baselineKey).wantStatus(403)
+		secondary.withToken(token.field("SecretID")).get("kv/" + baselineKey).wantOK()
+		if r := secondary.do("DELETE", "acl/token/"+token.field("AccessorID"), nil); u.isStableSince(token.sent) || r.status == 200 {
+			r.wantOK()
+			primary.asserting(revoked).withToken(token.field("SecretID")).get("kv/" + baselineKey).wantStatus(403)
 		}
 	}
 }

@@ -19,8 +19,8 @@ type operator struct {
 	guests      []*node // agents that are not part of the cluster
 }
 
-// episodes is the number of random episodes in a run, excluding the extra procedure.
-const episodes = 3
+// episodesPerRun is the number of random episodes in a run, excluding the extra procedure.
+const episodesPerRun = 3
 
 // runPlan executes a complete run: setup, the episodes in plan, and the final audit.
 func (o *operator) runPlan(plan []episode) {
@@ -29,15 +29,15 @@ func (o *operator) runPlan(plan []episode) {
 	launcher := o.fork()
 	o.activeUsers.Go(func() { launcher.runWorkload(func(u *user) { o.launchWorkloads(u, done) }) })
 	for _, e := range plan {
-		o.sleep(between(o.rng, 3*time.Second, 6*time.Second))
+		o.sleep(randomDuration(o.rng, 3*time.Second, 6*time.Second))
 		o.runEpisode(e)
 	}
 	o.sleep(5 * time.Second)
 	close(done)
 	o.activeUsers.Wait()
-	o.note("all workloads have finished; verifying %d postconditions", len(o.postconditions))
-	for _, f := range o.postconditions {
-		o.audit(f)
+	o.logAction("all workloads have finished; verifying %d postconditions", len(o.postconditions))
+	for _, p := range o.postconditions {
+		o.audit(p)
 	}
 }
 
@@ -54,16 +54,16 @@ func (o *operator) launch(fn func(*user)) {
 // workloads start only in the first round, so that they do not prolong the run.
 func (o *operator) launchWorkloads(u *user, done chan struct{}) {
 	for round := 0; ; round++ {
-		for _, s := range shuffled(u.rng, workloads) {
-			if s.requires != nil && !s.requires(o.layout) || s.slow && (round > 0 || u.rng.IntN(2) == 0) {
+		for _, w := range shuffled(u.rng, workloads) {
+			if w.requires != nil && !w.requires(o.layout) || w.slow && (round > 0 || u.rng.IntN(2) == 0) {
 				continue
 			}
-			o.launch(s.fn)
+			o.launch(w.fn)
 			select {
 			case <-done:
 				return
 			default:
-				u.sleep(between(u.rng, 0, min(time.Duration(round)*4*time.Second+300*time.Millisecond, 4*time.Second)))
+				u.sleep(randomDuration(u.rng, 0, min(time.Duration(round)*4*time.Second+300*time.Millisecond, 4*time.Second)))
 			}
 		}
 	}
@@ -73,29 +73,29 @@ func (o *operator) launchWorkloads(u *user, done chan struct{}) {
 func (o *operator) setUp() {
 	for _, n := range shuffled(o.rng, o.nodes) {
 		n.start()
-		o.sleep(between(o.rng, time.Millisecond, 200*time.Millisecond))
+		o.sleep(randomDuration(o.rng, time.Millisecond, 200*time.Millisecond))
 	}
 	for _, n := range o.dcs[0].nodes {
-		u := o.at(n).asserting(recovers)
+		u := o.viaAgent(n).asserting(recovers)
 		u.within(30*time.Second, func() { u.put("kv/ready", "") })
 	}
-	if o.acl() {
+	if o.hasACLs() {
 		for _, purpose := range []string{"default", "dns", "files", "replication"} {
-			o.createAgentToken(purpose, o.token(purpose))
+			o.createAgentToken(purpose, o.agentSecret(purpose))
 		}
 		for _, n := range o.nodes {
 			if !n.server {
-				o.createAgentToken(n.name, o.token(n.name))
+				o.createAgentToken(n.name, o.agentSecret(n.name))
 			}
 		}
 	}
 	for _, dc := range o.dcs {
-		u := o.in(dc).asserting(recovers)
+		u := o.inDC(dc).asserting(recovers)
 		u.within(30*time.Second, func() { u.put("operator/autopilot/configuration", object{"ServerStabilizationTime": "2s"}) })
 	}
 	o.awaitHealth()
 	for _, dc := range o.dcs {
-		writeBaseline(o.in(dc))
+		writeBaseline(o.inDC(dc))
 	}
 	o.sleep(time.Second)
 	o.markStable()
@@ -111,7 +111,7 @@ const (
 // createAgentToken creates an agent token with the given secret. purpose is either a
 // kind of token or a node name.
 func (o *operator) createAgentToken(purpose, secret string) {
-	u := o.in(o.dcs[0])
+	u := o.inDC(o.dcs[0])
 	token := object{"AccessorID": accessorOf(secret), "SecretID": secret}
 	switch i := slices.IndexFunc(o.nodes, func(n *node) bool { return n.name == purpose }); {
 	case i >= 0:
@@ -143,27 +143,27 @@ func (o *operator) runEpisode(e episode) {
 		if o.rng.IntN(3) == 0 {
 			dc = o.dcs[len(o.dcs)-1]
 		}
-		inc := &incident{operator: o, user: o.in(dc), onlyFault: len(e.faults) == 1}
+		inc := &incident{operator: o, user: o.inDC(dc), onlyFault: len(e.faults) == 1}
 		inc.leader = inc.findLeader()
 		fns := []func(*user){linearizableRegister, insertOnce, freshReads, deleteOnce}
 		if i == 0 && e.duration > 0 {
 			fns = append(fns, lockContention, maxStaleReads, cacheAge, flappingCheck)
-			if o.acl() {
+			if o.hasACLs() {
 				fns = append(fns, revocation)
 			}
 		}
 		for _, fn := range fns {
-			o.launch(func(u *user) { fn(u.in(dc)) })
+			o.launch(func(u *user) { fn(u.inDC(dc)) })
 		}
-		o.sleep(between(o.rng, 0, 3*time.Millisecond+8*o.LAN))
-		o.note("%s in %s:", f.name, dc.name)
+		o.sleep(randomDuration(o.rng, 0, 3*time.Millisecond+8*o.LANDelay))
+		o.logAction("%s in %s:", f.name, dc.name)
 		f.inject(inc)
-		heals = append(heals, inc.heals...)
+		heals = append(heals, inc.healFuncs...)
 		o.launch(readBaseline)
 		o.sleep(e.duration / time.Duration(len(e.faults)))
 	}
 	if len(heals) > 0 {
-		o.note("heal")
+		o.logAction("heal")
 	}
 	for _, heal := range shuffled(o.rng, heals) {
 		heal()
@@ -172,14 +172,14 @@ func (o *operator) runEpisode(e episode) {
 	o.restartAll()
 	o.awaitHealth()
 	if len(heals) > 0 {
-		o.sleep(time.Until(healedAt.Add(staleConnWindow)))
+		o.sleep(time.Until(healedAt.Add(brokenConnWindow)))
 	}
 	o.markStable()
 }
 
-// staleConnWindow is how long after a fault an agent may still try to use a connection
+// brokenConnWindow is how long after a fault an agent may still try to use a connection
 // that the fault broke.
-const staleConnWindow = 11 * time.Second
+const brokenConnWindow = 11 * time.Second
 
 // restartAll starts all stopped agents, with random delays between them.
 func (o *operator) restartAll() {
@@ -194,14 +194,14 @@ func (o *operator) restartAll() {
 // restart starts an agent and immediately launches workloads that read from the
 // cluster.
 func (o *operator) restart(n *node) {
-	o.note("start %s", n)
+	o.logAction("start %s", n)
 	n.start()
-	o.launch(func(u *user) { readBaseline(u.at(n)) })
-	o.launch(auditSome)
+	o.launch(func(u *user) { readBaseline(u.viaAgent(n)) })
+	o.launch(auditRandomPostconditions)
 }
 
 func (o *operator) markStable() {
-	o.note("the cluster is healthy")
+	o.logAction("the cluster is healthy")
 	o.locked(func() { o.stableSince = time.Now() })
 	for _, n := range o.nodes {
 		n.mayExit.Store(false)
@@ -220,21 +220,23 @@ func (o *operator) awaitHealth() {
 	await := func(f func()) { u.within(max(time.Until(deadline), 20*time.Second), f) }
 	for _, dc := range o.dcs {
 		await(func() {
-			r := u.in(dc).do("GET", "operator/autopilot/health", nil)
-			r.has("Servers.*.Voter", repeat("true", len(dc.servers)))
+			r := u.inDC(dc).do("GET", "operator/autopilot/health", nil)
+			r.wantField("Servers.*.Voter", repeatWord("true", len(dc.servers)))
 		})
 		for _, n := range dc.nodes {
-			await(func() { u.at(n).do("GET", "agent/members", nil).has("*.Status", repeat("1", len(dc.nodes))) })
+			await(func() {
+				u.viaAgent(n).do("GET", "agent/members", nil).wantField("*.Status", repeatWord("1", len(dc.nodes)))
+			})
 		}
 		await(func() {
-			r := u.in(dc).do("GET", "health/state/passing?filter=CheckID==serfHealth+and+Node+matches+`^[cs][0-9]`", nil)
-			r.has("#", len(dc.nodes))
+			r := u.inDC(dc).do("GET", "health/state/passing?filter=CheckID==serfHealth+and+Node+matches+`^[cs][0-9]`", nil)
+			r.wantField("#", len(dc.nodes))
 		})
 	}
 	for _, n := range o.nodes {
-		if o.acl() && n.server && n.dc != o.dcs[0] {
+		if o.hasACLs() && n.server && n.dc != o.dcs[0] {
 			await(func() {
-				r := u.at(n).do("GET", "acl/replication", nil)
+				r := u.viaAgent(n).do("GET", "acl/replication", nil)
 				if lastSuccess, _ := time.Parse(time.RFC3339, r.field("LastSuccess")); time.Since(lastSuccess) > tokenTTL/2 {
 					u.failf("%v; want a recent LastSuccess", r)
 				}
@@ -242,13 +244,13 @@ func (o *operator) awaitHealth() {
 		}
 		for _, dc := range o.dcs {
 			await(func() {
-				u.at(n).copyWith(func(v *user) { v.dc = dc }).do("GET", "operator/raft/configuration", nil).ok()
+				u.viaAgent(n).copyWith(func(v *user) { v.dc = dc }).do("GET", "operator/raft/configuration", nil).wantOK()
 			})
 		}
 	}
 }
 
-func repeat(word string, n int) string { return strings.TrimSpace(strings.Repeat(word+" ", n)) }
+func repeatWord(word string, n int) string { return strings.TrimSpace(strings.Repeat(word+" ", n)) }
 
 // An incident is one fault in one datacenter.
 type incident struct {
@@ -256,12 +258,12 @@ type incident struct {
 	operator  *operator
 	leader    *node // leader when the fault began, or a random server if there was none
 	onlyFault bool  // the cluster was healthy, and no other fault overlaps this one
-	heals     []func()
+	healFuncs []func()
 }
 
 func (in *incident) findLeader() *node {
 	for _, n := range running(in.dc.servers) {
-		if r := in.at(n).send("GET", "status/leader", nil); strings.Contains(r.body, n.addr.String()+":") {
+		if r := in.viaAgent(n).send("GET", "status/leader", nil); strings.Contains(r.body, n.addr.String()+":") {
 			return n
 		}
 	}
@@ -277,8 +279,8 @@ func (in *incident) pickVictim(candidates []*node) *node {
 // for an unresponsive follower than for a replaced leader, because the follower may
 // only be paused.
 const (
-	leaderFailover = 2 * time.Second
-	otherFailover  = 6 * time.Second
+	leaderFailoverTimeout    = 2 * time.Second
+	nonLeaderFailoverTimeout = 6 * time.Second
 )
 
 // expectAvailable checks that the other agents can still use the datacenter during a
@@ -290,25 +292,25 @@ func (in *incident) expectAvailable(affected *node) {
 	agents := without(in.nodes, affected)
 	in.asserting(available).concurrently(len(agents), func(u *user, i int) {
 		u.via = agents[i]
-		timeout, key := otherFailover, fmt.Sprint("kv/probe/", u.via)
+		timeout, key := nonLeaderFailoverTimeout, fmt.Sprint("kv/probe/", u.via)
 		if affected == in.leader && u.via.dc == u.dc {
-			timeout = leaderFailover
+			timeout = leaderFailoverTimeout
 		}
 		u.within(timeout, func() { u.put(key, u.now().String()) })
-		u.within(timeout, func() { u.do("GET", key, nil).ok() })
-		u.within(timeout, func() { u.sendDNS("baseline.service", dns.TypeA).definite().ok() })
+		u.within(timeout, func() { u.do("GET", key, nil).wantOK() })
+		u.within(timeout, func() { u.sendDNS("baseline.service", dns.TypeA).requireDefinite().wantOK() })
 	})
 }
 
 // expectStaleReads checks that a server without a leader still serves stale reads.
 func (in *incident) expectStaleReads(n *node) {
-	if !in.onlyFault || !n.server || in.DownPolicy == "deny" || in.acl() && in.dc != in.dcs[0] {
+	if !in.onlyFault || !n.server || in.DownPolicy == "deny" || in.hasACLs() && in.dc != in.dcs[0] {
 		return
 	}
-	u := in.at(n).asserting(available)
-	u.within(otherFailover, func() {
+	u := in.viaAgent(n).asserting(available)
+	u.within(nonLeaderFailoverTimeout, func() {
 		u.do("GET", "kv/"+baselineKey+"?raw&stale", nil).wantBody(in.dc.name)
-		u.do("GET", "health/service/baseline?stale", nil).has("#", 1)
-		u.sendDNS("baseline.service", dns.TypeA).definite().wantBody(baselineAddress)
+		u.do("GET", "health/service/baseline?stale", nil).wantField("#", 1)
+		u.sendDNS("baseline.service", dns.TypeA).requireDefinite().wantBody(baselineAddress)
 	})
 }

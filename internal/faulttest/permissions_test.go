@@ -35,121 +35,121 @@ func (u *user) awaitReplication() {
 // request; SESSION, QUERY and TOKEN for IDs; and SECRET for that token's secret. TOKEN
 // is also the ID of the external node.
 type operation struct {
-	needs       string // such as "key:NAME:read operator::write"
+	required    string // such as "key:NAME:read operator::write"
 	alternative string // another permission that also suffices
 	request     string // method, path and body
 	wantText    string // for filtered reads: text that appears only with the permissions
 }
 
 var operations = []operation{
-	{needs: "key:NAME:read", request: "GET kv/NAME"},
-	{needs: "key:NAME:read", request: "GET kv/NAME?raw&stale"},
-	{needs: "key_prefix:NAME:list", request: "GET kv/NAME?keys"},
-	{needs: "key_prefix:NAME:list key:NAME/sub:read", request: "GET kv/NAME?recurse", wantText: "NAME/sub"},
-	{needs: "key_prefix:NAME:list key:NAME/sub:read", request: "GET kv/NAME?keys", wantText: "NAME/sub"},
-	{needs: "key_prefix:NAME:list key:NAME/sub:read", request: "GET kv/NAME?recurse&changes", wantText: "NAME/sub"},
-	{needs: "key:NAME:write", request: "PUT kv/NAME?acquire=SESSION v"},
-	{needs: "key:NAME/new:write", request: "DELETE kv/NAME/new"},
-	{needs: "key_prefix:NAME/t:write key:NAME/tree/leaf:write", request: "DELETE kv/NAME/t?recurse"},
-	{needs: "key:NAME:read", request: `PUT txn [{"KV":{"Verb":"get","Key":"NAME"}}]`, wantText: `"Value"`},
-	{needs: "key:NAME:read", request: `PUT txn [{"KV":{"Verb":"get-or-empty","Key":"NAME"}}]`, wantText: `"Value"`},
-	{needs: "key:NAME/new:write", request: `PUT txn [{"KV":{"Verb":"check-not-exists","Key":"NAME/new"}}]`},
-	{needs: "key_prefix:NAME:list key:NAME/sub:read", request: `PUT txn [{"KV":{"Verb":"get-tree","Key":"NAME"}}]`, wantText: "NAME/sub"},
-	{needs: "key:NAME:write key:NAME/sub:write", request: `PUT txn [{"KV":{"Verb":"set","Key":"NAME"}},{"KV":{"Verb":"lock","Key":"NAME/sub","Session":"SESSION"}}]`},
-	{needs: "key_prefix:NAME/t:write key:NAME/tree/leaf:write", request: `PUT txn [{"KV":{"Verb":"delete-tree","Key":"NAME/t"}}]`},
-	{needs: "node:NAME:write", request: `PUT txn [{"Node":{"Verb":"set","Node":{"Node":"NAME","Address":"192.0.2.9"}}}]`},
-	{needs: "service:NAME:write service:NAME2:write", request: `PUT txn [{"Service":{"Verb":"set","Node":"NAME","Service":{"ID":"id","Service":"NAME2"}}}]`},
-	{needs: "service:NAME:write", alternative: "node:NAME:write", request: `PUT txn [{"Service":{"Verb":"delete","Node":"NAME","Service":{"ID":"id"}}}]`},
-	{needs: "service:NAME:write", alternative: "node:NAME:write", request: `PUT txn [{"Check":{"Verb":"delete","Check":{"Node":"NAME","CheckID":"of-service"}}}]`},
-	{needs: "node:NAME:write", request: `PUT txn [{"Node":{"Verb":"delete","Node":{"ID":"TOKEN","Node":"NAME2"}}}]`},
-	{needs: "node:NAME:read", request: `PUT txn [{"Node":{"Verb":"get","Node":{"Node":"NAME"}}}]`, wantText: "192.0.2"},
-	{needs: "service:NAME:read", request: `PUT txn [{"Service":{"Verb":"get","Node":"NAME","Service":{"ID":"id"}}}]`, wantText: `"Port"`},
-	{needs: "service:NAME:read", request: `PUT txn [{"Check":{"Verb":"get","Check":{"Node":"NAME","CheckID":"of-service"}}}]`, wantText: `"Status"`},
+	{required: "key:NAME:read", request: "GET kv/NAME"},
+	{required: "key:NAME:read", request: "GET kv/NAME?raw&stale"},
+	{required: "key_prefix:NAME:list", request: "GET kv/NAME?keys"},
+	{required: "key_prefix:NAME:list key:NAME/sub:read", request: "GET kv/NAME?recurse", wantText: "NAME/sub"},
+	{required: "key_prefix:NAME:list key:NAME/sub:read", request: "GET kv/NAME?keys", wantText: "NAME/sub"},
+	{required: "key_prefix:NAME:list key:NAME/sub:read", request: "GET kv/NAME?recurse&changes", wantText: "NAME/sub"},
+	{required: "key:NAME:write", request: "PUT kv/NAME?acquire=SESSION v"},
+	{required: "key:NAME/new:write", request: "DELETE kv/NAME/new"},
+	{required: "key_prefix:NAME/t:write key:NAME/tree/leaf:write", request: "DELETE kv/NAME/t?recurse"},
+	{required: "key:NAME:read", request: `PUT txn [{"KV":{"Verb":"get","Key":"NAME"}}]`, wantText: `"Value"`},
+	{required: "key:NAME:read", request: `PUT txn [{"KV":{"Verb":"get-or-empty","Key":"NAME"}}]`, wantText: `"Value"`},
+	{required: "key:NAME/new:write", request: `PUT txn [{"KV":{"Verb":"check-not-exists","Key":"NAME/new"}}]`},
+	{required: "key_prefix:NAME:list key:NAME/sub:read", request: `PUT txn [{"KV":{"Verb":"get-tree","Key":"NAME"}}]`, wantText: "NAME/sub"},
+	{required: "key:NAME:write key:NAME/sub:write", request: `PUT txn [{"KV":{"Verb":"set","Key":"NAME"}},{"KV":{"Verb":"lock","Key":"NAME/sub","Session":"SESSION"}}]`},
+	{required: "key_prefix:NAME/t:write key:NAME/tree/leaf:write", request: `PUT txn [{"KV":{"Verb":"delete-tree","Key":"NAME/t"}}]`},
+	{required: "node:NAME:write", request: `PUT txn [{"Node":{"Verb":"set","Node":{"Node":"NAME","Address":"192.0.2.9"}}}]`},
+	{required: "service:NAME:write service:NAME2:write", request: `PUT txn [{"Service":{"Verb":"set","Node":"NAME","Service":{"ID":"id","Service":"NAME2"}}}]`},
+	{required: "service:NAME:write", alternative: "node:NAME:write", request: `PUT txn [{"Service":{"Verb":"delete","Node":"NAME","Service":{"ID":"id"}}}]`},
+	{required: "service:NAME:write", alternative: "node:NAME:write", request: `PUT txn [{"Check":{"Verb":"delete","Check":{"Node":"NAME","CheckID":"of-service"}}}]`},
+	{required: "node:NAME:write", request: `PUT txn [{"Node":{"Verb":"delete","Node":{"ID":"TOKEN","Node":"NAME2"}}}]`},
+	{required: "node:NAME:read", request: `PUT txn [{"Node":{"Verb":"get","Node":{"Node":"NAME"}}}]`, wantText: "192.0.2"},
+	{required: "service:NAME:read", request: `PUT txn [{"Service":{"Verb":"get","Node":"NAME","Service":{"ID":"id"}}}]`, wantText: `"Port"`},
+	{required: "service:NAME:read", request: `PUT txn [{"Check":{"Verb":"get","Check":{"Node":"NAME","CheckID":"of-service"}}}]`, wantText: `"Status"`},
 
-	{needs: "session:NAME:write", request: `PUT session/create {"Node":"NAME","NodeChecks":[]}`},
-	{needs: "session:NAME:write", request: "PUT session/renew/SESSION"},
-	{needs: "session:NAME:write", request: "PUT session/destroy/SESSION"},
-	{needs: "session:NAME:read", request: "GET session/info/SESSION", wantText: "SESSION"},
-	{needs: "session:NAME:read", request: "GET session/node/NAME", wantText: "SESSION"},
-	{needs: "session:NAME:read", request: "GET session/list", wantText: "SESSION"},
+	{required: "session:NAME:write", request: `PUT session/create {"Node":"NAME","NodeChecks":[]}`},
+	{required: "session:NAME:write", request: "PUT session/renew/SESSION"},
+	{required: "session:NAME:write", request: "PUT session/destroy/SESSION"},
+	{required: "session:NAME:read", request: "GET session/info/SESSION", wantText: "SESSION"},
+	{required: "session:NAME:read", request: "GET session/node/NAME", wantText: "SESSION"},
+	{required: "session:NAME:read", request: "GET session/list", wantText: "SESSION"},
 
-	{needs: "node:NAME:write", request: `PUT catalog/register {"Node":"NAME","Address":"192.0.2.10"}`},
-	{needs: "service:NAME:write service:NAME2:write", request: `PUT catalog/register {"Node":"NAME","SkipNodeUpdate":true,"Service":{"ID":"id","Service":"NAME2"}}`},
-	{needs: "service:NAME:write", request: `PUT catalog/register {"Node":"NAME","SkipNodeUpdate":true,"Check":{"CheckID":"new","ServiceID":"id"}}`},
-	{needs: "node:NAME:write", request: `PUT catalog/register {"Node":"NAME","SkipNodeUpdate":true,"Check":{"CheckID":"new"}}`},
-	{needs: "node:NAME2:write", request: `PUT catalog/register {"Node":"NAME2","Address":"192.0.2.10","SkipNodeUpdate":true}`},
-	{needs: "node:NAME:write", request: `PUT catalog/deregister {"Node":"NAME"}`},
-	{needs: "node:NAME:write", request: `PUT catalog/deregister {"Node":"NAME","CheckID":"of-node"}`},
-	{needs: "service:NAME:write", alternative: "node:NAME:write", request: `PUT catalog/deregister {"Node":"NAME","ServiceID":"id"}`},
-	{needs: "node:NAME:read", request: "GET catalog/nodes", wantText: `"NAME"`},
-	{needs: "service:NAME:read", request: "GET catalog/services", wantText: `"NAME"`},
-	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/services?filter=Node==`NAME`", wantText: `"NAME"`},
-	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/service/NAME", wantText: "NAME"},
-	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/node/NAME", wantText: `"id"`},
-	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/node-services/NAME", wantText: `"id"`},
-	{needs: "node:NAME:read service:NAME:read", request: "GET health/service/NAME", wantText: "NAME"},
-	{needs: "node:NAME:read service:NAME:read", request: "GET health/service/NAME?cached", wantText: "NAME"},
-	{needs: "node:NAME:read service:NAME:read", request: "GET health/node/NAME", wantText: "of-service"},
-	{needs: "node:NAME:read service:NAME:read", request: "GET health/checks/NAME", wantText: "of-service"},
-	{needs: "node:NAME:read service:NAME:read", request: "GET health/state/passing?filter=Node==`NAME`", wantText: "of-service"},
-	{needs: "node:NAME:write", request: `PUT coordinate/update {"Node":"NAME","Coord":{"Vec":[0,0,0,0,0,0,0,0],"Error":1,"Height":0.001}}`},
+	{required: "node:NAME:write", request: `PUT catalog/register {"Node":"NAME","Address":"192.0.2.10"}`},
+	{required: "service:NAME:write service:NAME2:write", request: `PUT catalog/register {"Node":"NAME","SkipNodeUpdate":true,"Service":{"ID":"id","Service":"NAME2"}}`},
+	{required: "service:NAME:write", request: `PUT catalog/register {"Node":"NAME","SkipNodeUpdate":true,"Check":{"CheckID":"new","ServiceID":"id"}}`},
+	{required: "node:NAME:write", request: `PUT catalog/register {"Node":"NAME","SkipNodeUpdate":true,"Check":{"CheckID":"new"}}`},
+	{required: "node:NAME2:write", request: `PUT catalog/register {"Node":"NAME2","Address":"192.0.2.10","SkipNodeUpdate":true}`},
+	{required: "node:NAME:write", request: `PUT catalog/deregister {"Node":"NAME"}`},
+	{required: "node:NAME:write", request: `PUT catalog/deregister {"Node":"NAME","CheckID":"of-node"}`},
+	{required: "service:NAME:write", alternative: "node:NAME:write", request: `PUT catalog/deregister {"Node":"NAME","ServiceID":"id"}`},
+	{required: "node:NAME:read", request: "GET catalog/nodes", wantText: `"NAME"`},
+	{required: "service:NAME:read", request: "GET catalog/services", wantText: `"NAME"`},
+	{required: "node:NAME:read service:NAME:read", request: "GET catalog/services?filter=Node==`NAME`", wantText: `"NAME"`},
+	{required: "node:NAME:read service:NAME:read", request: "GET catalog/service/NAME", wantText: "NAME"},
+	{required: "node:NAME:read service:NAME:read", request: "GET catalog/node/NAME", wantText: `"id"`},
+	{required: "node:NAME:read service:NAME:read", request: "GET catalog/node-services/NAME", wantText: `"id"`},
+	{required: "node:NAME:read service:NAME:read", request: "GET health/service/NAME", wantText: "NAME"},
+	{required: "node:NAME:read service:NAME:read", request: "GET health/service/NAME?cached", wantText: "NAME"},
+	{required: "node:NAME:read service:NAME:read", request: "GET health/node/NAME", wantText: "of-service"},
+	{required: "node:NAME:read service:NAME:read", request: "GET health/checks/NAME", wantText: "of-service"},
+	{required: "node:NAME:read service:NAME:read", request: "GET health/state/passing?filter=Node==`NAME`", wantText: "of-service"},
+	{required: "node:NAME:write", request: `PUT coordinate/update {"Node":"NAME","Coord":{"Vec":[0,0,0,0,0,0,0,0],"Error":1,"Height":0.001}}`},
 
-	{needs: "query:NAME2:write", request: `POST query {"Name":"NAME2","Service":{"Service":"s"}}`},
-	{needs: "query:NAME:write query:NAME3:write", request: `PUT query/QUERY {"Name":"NAME3","Service":{"Service":"s"}}`},
-	{needs: "query:NAME:write", request: "DELETE query/QUERY"},
-	{needs: "query:NAME:read", request: "GET query/QUERY"},
-	{needs: "query:NAME:read", request: "GET query/NAME/explain"},
-	{needs: "query:NAME:read", alternative: "acl::write", request: "GET query", wantText: "QUERY"},
-	{needs: "node:NAME:read service:NAME:read", request: "GET query/NAME/execute", wantText: `"id"`},
+	{required: "query:NAME2:write", request: `POST query {"Name":"NAME2","Service":{"Service":"s"}}`},
+	{required: "query:NAME:write query:NAME3:write", request: `PUT query/QUERY {"Name":"NAME3","Service":{"Service":"s"}}`},
+	{required: "query:NAME:write", request: "DELETE query/QUERY"},
+	{required: "query:NAME:read", request: "GET query/QUERY"},
+	{required: "query:NAME:read", request: "GET query/NAME/explain"},
+	{required: "query:NAME:read", alternative: "acl::write", request: "GET query", wantText: "QUERY"},
+	{required: "node:NAME:read service:NAME:read", request: "GET query/NAME/execute", wantText: `"id"`},
 
-	{needs: "agent:AGENT:read", request: "GET agent/self"},
-	{needs: "node:AGENT:read", request: "GET agent/members", wantText: `"AGENT"`},
-	{needs: "node:AGENT:write", request: "PUT agent/check/register " + `{"Name":"NAME2","TTL":"1h","Status":"passing"}`},
-	{needs: "service:NAME-local:read", request: "GET agent/services", wantText: "NAME-local"},
-	{needs: "service:NAME-local:read", request: "GET agent/checks", wantText: "NAME-local"},
-	{needs: "service:NAME-local:read", request: "GET agent/service/NAME-id"},
-	{needs: "service:NAME-local:write service:NAME2:write", request: `PUT agent/service/register {"ID":"NAME-id","Name":"NAME2"}`},
-	{needs: "service:NAME-local:write", request: "PUT agent/service/deregister/NAME-id"},
-	{needs: "service:NAME-local:write", request: "PUT agent/service/maintenance/NAME-id?enable=true"},
-	{needs: "service:NAME-local:write", request: "PUT agent/check/pass/service:NAME-id"},
-	{needs: "service:NAME-local:write", request: `PUT agent/check/update/service:NAME-id {"Status":"warning"}`},
-	{needs: "service:NAME-local:write", request: "PUT agent/check/deregister/service:NAME-id"},
-	{needs: "service:NAME-local:write", request: `PUT agent/check/register {"Name":"NAME3","ServiceID":"NAME-id","TTL":"1h"}`},
-	{needs: "event:NAME:write", request: "PUT event/fire/NAME"},
+	{required: "agent:AGENT:read", request: "GET agent/self"},
+	{required: "node:AGENT:read", request: "GET agent/members", wantText: `"AGENT"`},
+	{required: "node:AGENT:write", request: "PUT agent/check/register " + `{"Name":"NAME2","TTL":"1h","Status":"passing"}`},
+	{required: "service:NAME-local:read", request: "GET agent/services", wantText: "NAME-local"},
+	{required: "service:NAME-local:read", request: "GET agent/checks", wantText: "NAME-local"},
+	{required: "service:NAME-local:read", request: "GET agent/service/NAME-id"},
+	{required: "service:NAME-local:write service:NAME2:write", request: `PUT agent/service/register {"ID":"NAME-id","Name":"NAME2"}`},
+	{required: "service:NAME-local:write", request: "PUT agent/service/deregister/NAME-id"},
+	{required: "service:NAME-local:write", request: "PUT agent/service/maintenance/NAME-id?enable=true"},
+	{required: "service:NAME-local:write", request: "PUT agent/check/pass/service:NAME-id"},
+	{required: "service:NAME-local:write", request: `PUT agent/check/update/service:NAME-id {"Status":"warning"}`},
+	{required: "service:NAME-local:write", request: "PUT agent/check/deregister/service:NAME-id"},
+	{required: "service:NAME-local:write", request: `PUT agent/check/register {"Name":"NAME3","ServiceID":"NAME-id","TTL":"1h"}`},
+	{required: "event:NAME:write", request: "PUT event/fire/NAME"},
 
-	{needs: "operator::read", request: "GET operator/raft/configuration"},
-	{needs: "operator::read", request: "GET operator/autopilot/configuration"},
-	{needs: "operator::write", request: `PUT operator/autopilot/configuration?cas=1 {}`},
-	{needs: "acl::read", request: "GET acl/policies"},
-	{needs: "acl::write", request: "GET acl/token/TOKEN", wantText: "SECRET"},
-	{needs: "acl::write", request: "GET acl/tokens", wantText: "SECRET"},
-	{needs: "acl::write", request: "PUT acl/token {}"},
-	{needs: "acl::write", request: "PUT acl/token/TOKEN/clone {}"},
-	{needs: "acl::write", request: `PUT acl/role {"Name":"NAME"}`},
-	{needs: "acl::write", request: "GET snapshot"},
+	{required: "operator::read", request: "GET operator/raft/configuration"},
+	{required: "operator::read", request: "GET operator/autopilot/configuration"},
+	{required: "operator::write", request: `PUT operator/autopilot/configuration?cas=1 {}`},
+	{required: "acl::read", request: "GET acl/policies"},
+	{required: "acl::write", request: "GET acl/token/TOKEN", wantText: "SECRET"},
+	{required: "acl::write", request: "GET acl/tokens", wantText: "SECRET"},
+	{required: "acl::write", request: "PUT acl/token {}"},
+	{required: "acl::write", request: "PUT acl/token/TOKEN/clone {}"},
+	{required: "acl::write", request: `PUT acl/role {"Name":"NAME"}`},
+	{required: "acl::write", request: "GET snapshot"},
 }
 
 // disruptiveOperations would disturb the run if they succeeded, so only their rejection
 // is tested.
 var disruptiveOperations = []operation{
-	{needs: "agent:AGENT:write", request: "PUT agent/leave"},
-	{needs: "agent:AGENT:write", request: "PUT agent/reload"},
-	{needs: "agent:AGENT:write", request: `PUT agent/token/agent_recovery {"Token":"TOKEN"}`},
-	{needs: "agent:AGENT:write", request: "PUT agent/join/dc1.test"},
-	{needs: "node:AGENT:write", request: "PUT agent/maintenance?enable=true"},
-	{needs: "operator::write", request: "PUT agent/force-leave/AGENT"},
-	{needs: "operator::write", request: "DELETE operator/raft/peer?id=nobody"},
-	{needs: "operator::write", request: "PUT operator/raft/transfer-leader"},
-	{needs: "keyring::read", request: "GET operator/keyring"},
-	{needs: "keyring::write", request: `DELETE operator/keyring {"Key":"AAECAwQFBgcICQoLDA0ODw=="}`},
-	{needs: "acl::write", request: "PUT snapshot nonsense"},
-	{needs: "acl::write", request: "DELETE acl/token/TOKEN"},
+	{required: "agent:AGENT:write", request: "PUT agent/leave"},
+	{required: "agent:AGENT:write", request: "PUT agent/reload"},
+	{required: "agent:AGENT:write", request: `PUT agent/token/agent_recovery {"Token":"TOKEN"}`},
+	{required: "agent:AGENT:write", request: "PUT agent/join/dc1.test"},
+	{required: "node:AGENT:write", request: "PUT agent/maintenance?enable=true"},
+	{required: "operator::write", request: "PUT agent/force-leave/AGENT"},
+	{required: "operator::write", request: "DELETE operator/raft/peer?id=nobody"},
+	{required: "operator::write", request: "PUT operator/raft/transfer-leader"},
+	{required: "keyring::read", request: "GET operator/keyring"},
+	{required: "keyring::write", request: `DELETE operator/keyring {"Key":"AAECAwQFBgcICQoLDA0ODw=="}`},
+	{required: "acl::write", request: "PUT snapshot nonsense"},
+	{required: "acl::write", request: "DELETE acl/token/TOKEN"},
 }
 
 // permissions tries operations first with a token that has everything except one
 // required permission, and then with a token that has only the required permissions.
 func permissions(u *user) {
-	u = u.withoutDelay().pinToAgent().asserting(authorized)
+	u = u.withoutThinkTime().pinToAgent().asserting(authorized)
 	name, secret := u.uniqueName("guarded"), u.random.UUID()
 	u.put("txn", []object{kvOp("set", name, "v"), kvOp("set", name+"/sub", "v")})
 	u.put("catalog/register", object{"Node": name, "ID": accessorOf(secret), "Address": "192.0.2.9", "Service": object{"ID": "id", "Service": name}, "Checks": []object{
@@ -167,10 +167,10 @@ func permissions(u *user) {
 	}
 	for _, op := range ops {
 		var rules string
-		for need := range strings.FieldsSeq(expand(op.needs)) {
-			rules += rule(need)
+		for need := range strings.FieldsSeq(expand(op.required)) {
+			rules += aclRule(need)
 		}
-		if r := u.as(u.createToken(rules)).sendOperation(op, expand).ok(); !strings.Contains(r.body, expand(op.wantText)) {
+		if r := u.withToken(u.createToken(rules)).sendOperation(op, expand).wantOK(); !strings.Contains(r.body, expand(op.wantText)) {
 			u.failf("%v; with rules %s, want the body to contain %q", r, rules, expand(op.wantText))
 		}
 		if !strings.HasPrefix(op.request, "GET") {
@@ -187,25 +187,25 @@ func (u *user) sendOperation(op operation, expand func(string) string) *response
 // expectDenied checks that op is denied if one of its required permissions is missing.
 func (u *user) expectDenied(op operation, expand func(string) string) {
 	var rules string
-	missing := strings.Fields(expand(pick(u.rng, strings.Fields(op.needs)...) + " " + op.alternative))
+	missing := strings.Fields(expand(pick(u.rng, strings.Fields(op.required)...) + " " + op.alternative))
 	for _, permission := range missing {
 		downgrade := strings.NewReplacer(":write", ":read", ":list", ":read", ":read", ":deny")
-		rules += rule(downgrade.Replace(permission))
+		rules += aclRule(downgrade.Replace(permission))
 	}
 	for _, resource := range []string{"key_prefix", "node_prefix", "service_prefix", "session_prefix", "query_prefix", "agent_prefix", "event_prefix", "operator", "keyring", "acl"} {
 		if !strings.Contains(rules, resource+" =") {
-			rules += rule(resource + "::write")
+			rules += aclRule(resource + "::write")
 		}
 	}
-	r := u.as(u.createToken(rules)).sendOperation(op, expand)
+	r := u.withToken(u.createToken(rules)).sendOperation(op, expand)
 	hidden := op.wantText != "" && !strings.Contains(r.body, expand(op.wantText))
 	if denied := r.status == 403 || r.status == 409 && strings.Contains(r.body, "Permission denied"); !denied && !hidden {
 		u.failf("%v; the token lacks %s", r, missing)
 	}
 }
 
-// rule returns the ACL rule for a permission such as "key:a:read".
-func rule(permission string) string {
+// aclRule returns the ACL rule for a permission such as "key:a:read".
+func aclRule(permission string) string {
 	parts := strings.Split(permission, ":")
 	if slices.Contains([]string{"operator", "keyring", "acl"}, parts[0]) {
 		return fmt.Sprintf("%s = %q\n", parts[0], parts[2])

@@ -31,18 +31,18 @@ func (in *incident) pickExpendable() *node {
 	return in.pickVictim(in.dc.nodes)
 }
 
-func (n *node) id() string {
+func (n *node) nodeID() string {
 	return strings.TrimSpace(string(must(os.ReadFile(n.path("data", "node-id")))))
 }
 
 func replaceDisk(in *incident) {
 	n := in.pickExpendable()
-	id := n.id()
+	id := n.nodeID()
 	in.crash(n)
 	in.expectAvailable(n)
 	n.wipe()
 	keepID := in.rng.IntN(2) == 0
-	in.note("  wipe %s; keep its node ID: %t", n, keepID)
+	in.logAction("  wipe %s; keep its node ID: %t", n, keepID)
 	if keepID {
 		n.config["node_id"] = id
 	}
@@ -51,15 +51,15 @@ func replaceDisk(in *incident) {
 
 func leaveAndRejoin(in *incident) {
 	n := in.pickExpendable()
-	in.note("  %s leaves", n)
-	n.wipes.Add(1) // leaving deregisters its services, which workloads do not expect
-	in.at(n).put("agent/leave", nil)
+	in.logAction("  %s leaves", n)
+	n.wipeCount.Add(1) // leaving deregisters its services, which workloads do not expect
+	in.viaAgent(n).put("agent/leave", nil)
 	n.stop()
-	remaining := in.at(in.pickRunning(in.dc.nodes))
+	remaining := in.viaAgent(in.pickRunning(in.dc.nodes))
 	in.retry(func() {
-		remaining.get("health/node/"+n.name+"?filter=Status==passing+and+CheckID==serfHealth").has("#", 0)
+		remaining.get("health/node/"+n.name+"?filter=Status==passing+and+CheckID==serfHealth").wantField("#", 0)
 	})
-	in.retry(func() { remaining.get("status/peers").has("#", len(without(in.dc.servers, n))) })
+	in.retry(func() { remaining.get("status/peers").wantField("#", len(without(in.dc.servers, n))) })
 	in.expectAvailable(n)
 }
 
@@ -68,8 +68,8 @@ func transferLeadership(in *incident) {
 		return
 	}
 	target := pick(in.rng, without(in.dc.servers, in.leader)...)
-	in.note("  from %s to %s", in.leader, target)
-	in.put("operator/raft/transfer-leader?id="+target.id(), nil)
+	in.logAction("  from %s to %s", in.leader, target)
+	in.put("operator/raft/transfer-leader?id="+target.nodeID(), nil)
 	in.retry(func() { in.get("status/leader").wantBody(fmt.Sprintf(`"%v:8300"`, target.addr)) })
 }
 
@@ -77,10 +77,10 @@ func transferLeadership(in *incident) {
 // across a restart.
 func nodeMaintenance(in *incident) {
 	n, service := in.pickRunning(in.dc.nodes), "maintained-"+in.random.UUID()
-	u := in.at(n)
+	u := in.viaAgent(n)
 	u.put("agent/service/register", object{"Name": service})
-	in.retry(func() { in.get("health/service/"+service+"?passing").has("#", 1) })
-	in.note("  %s", n)
+	in.retry(func() { in.get("health/service/"+service+"?passing").wantField("#", 1) })
+	in.logAction("  %s", n)
 	u.put("agent/maintenance?enable=true", nil)
 	if in.rng.IntN(2) == 0 {
 		in.crash(n)
@@ -98,32 +98,32 @@ func nodeMaintenance(in *incident) {
 
 func (in *incident) reload(n *node) {
 	n.saveConfig()
-	in.retry(func() { in.at(n).put("agent/reload", nil) })
+	in.retry(func() { in.viaAgent(n).put("agent/reload", nil) })
 }
 
 // reloadConfiguration adds, changes and removes a service in an agent's configuration
 // file.
 func reloadConfiguration(in *incident) {
 	n, service := in.pickRunning(in.dc.nodes), "file-"+in.random.UUID()
-	in.note("  %s", n)
+	in.logAction("  %s", n)
 	for port := 1; port <= 2; port++ {
 		n.config["service"] = object{"name": service, "port": port, "check": object{"ttl": "10m"}}
 		n.config["node_meta"] = object{"version": fmt.Sprint(service, port)}
 		in.reload(n)
 		in.retry(func() {
 			r := in.get("health/service/" + service)
-			r.has("*.Service.Port", port).has("*.Node.Meta.version", fmt.Sprint(service, port))
+			r.wantField("*.Service.Port", port).wantField("*.Node.Meta.version", fmt.Sprint(service, port))
 		})
 	}
 	n.writeFile([]byte("{broken"), "agent.json")
-	if r := in.at(n).send("PUT", "agent/reload", nil); r.status == 200 {
+	if r := in.viaAgent(n).send("PUT", "agent/reload", nil); r.status == 200 {
 		in.failf("%v; want an error for an invalid configuration file", r)
 	}
-	in.at(n).get("agent/service/"+service).has("Port", 2)
+	in.viaAgent(n).get("agent/service/"+service).wantField("Port", 2)
 	delete(n.config, "service")
 	in.reload(n)
-	in.retry(func() { in.get("catalog/service/"+service).has("#", 0) })
-	in.at(n).get("agent/checks?filter=ServiceID==`"+service+"`").has("#", 0)
+	in.retry(func() { in.get("catalog/service/"+service).wantField("#", 0) })
+	in.viaAgent(n).get("agent/checks?filter=ServiceID==`"+service+"`").wantField("#", 0)
 }
 
 // restoreBackup saves a snapshot, changes the state, and restores the snapshot.
@@ -133,7 +133,7 @@ func restoreBackup(in *incident) {
 	in.put(key+"-leader", "former holder")
 	in.allowRollback(func() {
 		in.sleep(time.Second) // let in-flight writes finish
-		backup := in.get("snapshot" + pick(in.rng, "", "?stale")).ok().body
+		backup := in.get("snapshot" + pick(in.rng, "", "?stale")).wantOK().body
 		in.put(key, "new")
 		in.put(key+"/added", "")
 		index := in.get(key).index()
@@ -157,17 +157,17 @@ func restoreBackup(in *incident) {
 			attempt(func() { watchResult <- watcher.send("GET", fmt.Sprint(key, "?raw&wait=30s&index=", index), nil) })
 		}()
 		in.sleep(time.Second)
-		in.note("  restore")
+		in.logAction("  restore")
 		in.put("snapshot", backup)
 		restored := time.Now()
 		in.get(key + "?raw").wantBody("old")
 		in.get(key + "/added").wantStatus(404)
 		for _, lock := range locks {
-			in.get(lock).has("0.Session", holder)
+			in.get(lock).wantField("0.Session", holder)
 			in.get(lock + "?raw").wantBody("holder")
 		}
 		in.put("session/destroy/"+holder, nil)
-		if r := <-watchResult; r != nil && (r.definite().wantBody("old").index() <= index || r.received.After(restored.Add(5*time.Second))) {
+		if r := <-watchResult; r != nil && (r.requireDefinite().wantBody("old").index() <= index || r.received.After(restored.Add(5*time.Second))) {
 			in.failf("%v; want a prompt response with an index above %d", r, index)
 		}
 		in.sleep(2 * time.Second) // wait for the other datacenter to replicate the tokens
@@ -184,9 +184,9 @@ func (in *incident) loseQuorum() []*node {
 	return shuffled(in.rng, in.dc.servers)
 }
 
-// recoverAlone runs the equivalent of 'praetor operator raft recover' on n.
-func (in *incident) recoverAlone(n *node) {
-	in.note("  run 'operator raft recover' on %s", n)
+// recoverAsSoleVoter runs the equivalent of 'praetor operator raft recover' on n.
+func (in *incident) recoverAsSoleVoter(n *node) {
+	in.logAction("  run 'operator raft recover' on %s", n)
 	r, err := agent.OpenRecovery(n.path("data"), n.logDisk())
 	if err == nil {
 		defer r.Close()
@@ -198,24 +198,24 @@ func (in *incident) recoverAlone(n *node) {
 }
 
 func (in *incident) writePeersFile(n *node, peers []*node) {
-	in.note("  give %s a peers.json with %v", n, peers)
+	in.logAction("  give %s a peers.json with %v", n, peers)
 	var list []object
 	for _, p := range peers {
-		list = append(list, object{"id": p.id(), "address": p.addr.String() + ":8300"})
+		list = append(list, object{"id": p.nodeID(), "address": p.addr.String() + ":8300"})
 	}
 	n.writeFile(must(json.Marshal(list)), "data", "raft", "peers.json")
 }
 
 // awaitLeader waits until the datacenter accepts writes through n.
 func (in *incident) awaitLeader(n *node) {
-	u := in.at(n).asserting(recovers)
+	u := in.viaAgent(n).asserting(recovers)
 	u.within(recoveryTimeout, func() { u.put("kv/ready", in.now().String()) })
 }
 
-// replace stops and wipes servers, so that they join as new servers when they next
+// replaceServers stops and wipes servers, so that they join as new servers when they next
 // start.
-func (in *incident) replace(servers ...*node) {
-	in.note("  wipe %v", servers)
+func (in *incident) replaceServers(servers ...*node) {
+	in.logAction("  wipe %v", servers)
 	for _, n := range servers {
 		n.stop()
 		n.wipe()
@@ -231,7 +231,7 @@ func recoverQuorum(in *incident) {
 	}
 	servers, survivors := in.loseQuorum(), 1
 	if in.rng.IntN(2) == 0 {
-		in.recoverAlone(servers[0])
+		in.recoverAsSoleVoter(servers[0])
 	} else {
 		survivors += in.rng.IntN(2)
 		for _, n := range servers[:survivors] {
@@ -242,26 +242,28 @@ func recoverQuorum(in *incident) {
 		in.operator.restart(n)
 	}
 	in.awaitLeader(servers[0])
-	in.replace(servers[survivors:]...)
+	in.replaceServers(servers[survivors:]...)
 }
 
 func leaveWAN(in *incident) {
-	if in.acl() && in.dc != in.dcs[0] { // without the primary, the operator's token may stop working
-		in.user = in.in(in.dcs[0])
+	if in.hasACLs() && in.dc != in.dcs[0] { // without the primary, the operator's token may stop working
+		in.user = in.inDC(in.dcs[0])
 	}
 	n, other := in.pickRunning(in.dc.servers), in.otherDC()
-	in.note("  at %s", n)
-	in.at(n).put("agent/leave-wan", nil)
+	in.logAction("  at %s", n)
+	in.viaAgent(n).put("agent/leave-wan", nil)
 	for _, s := range in.dc.servers {
-		in.within(time.Minute, func() { in.at(s).get("catalog/datacenters").has("*", in.dc.name) })
+		in.within(time.Minute, func() { in.viaAgent(s).get("catalog/datacenters").wantField("*", in.dc.name) })
 	}
 	if n = in.pickRunning(in.dc.servers); in.rng.IntN(2) == 0 {
 		in.crash(n)
 		in.operator.restart(n)
 		in.awaitLeader(n)
 		in.sleep(5 * time.Second)
-		in.at(n).get("catalog/datacenters").has("*", in.dc.name)
+		in.viaAgent(n).get("catalog/datacenters").wantField("*", in.dc.name)
 	}
-	in.note("  rejoin at %s", n)
-	in.retry(func() { in.at(n).put(fmt.Sprintf("agent/join/%v?wan=true", in.pickRunning(other.servers).addr), nil) })
+	in.logAction("  rejoin at %s", n)
+	in.retry(func() {
+		in.viaAgent(n).put(fmt.Sprintf("agent/join/%v?wan=true", in.pickRunning(other.servers).addr), nil)
+	})
 }

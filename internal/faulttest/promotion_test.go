@@ -5,7 +5,7 @@ import "time"
 // promoteUnreplicated promotes a secondary datacenter to primary before it has
 // replicated any ACL data.
 func promoteUnreplicated(in *incident) {
-	in.user = in.in(in.dcs[1])
+	in.user = in.inDC(in.dcs[1])
 	n := in.dc.servers[0]
 	in.allowRollback(func() {
 		in.powerOff(in.dc.nodes...)
@@ -19,10 +19,10 @@ func promoteUnreplicated(in *incident) {
 		n.saveConfig()
 		n.start()
 		in.sleep(10 * time.Second)
-		anonymous := in.at(n).as("").asserting(authorized)
+		anonymous := in.viaAgent(n).withToken("").asserting(authorized)
 		anonymous.send("PUT", "acl/bootstrap", nil).wantStatus(403)
 		n.writeFile([]byte("1\n"), "data", "acl-bootstrap-reset")
-		anonymous.send("PUT", "acl/bootstrap", nil).ok()
+		anonymous.send("PUT", "acl/bootstrap", nil).wantOK()
 		anonymous.send("PUT", "acl/bootstrap", nil).wantStatus(403)
 	})
 }

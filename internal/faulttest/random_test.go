@@ -68,14 +68,14 @@ func planMatching(t *testing.T, rng *rand.Rand, l layout, substr string) []episo
 	if f.requires != nil && !f.requires(l) {
 		t.Skipf("fault %q does not apply to this seed's layout", f.name)
 	}
-	return []episode{{[]fault{f}, between(rng, 0, 20*time.Second)}}
+	return []episode{{[]fault{f}, randomDuration(rng, 0, 20*time.Second)}}
 }
 
 // sleep waits in virtual time.
 func sleep(d time.Duration) { time.Sleep(d) }
 
 // simulate creates a cluster in a synctest bubble and calls act with its operator.
-func simulate(t *testing.T, seed uint64, l layout, act func(*operator)) *run {
+func simulate(t *testing.T, seed uint64, l layout, scenario func(*operator)) *run {
 	r := &run{layout: l, seed: seed, dir: scratchDir()}
 	defer os.RemoveAll(r.dir)
 	if *logsFlag {
@@ -93,10 +93,10 @@ func simulate(t *testing.T, seed uint64, l layout, act func(*operator)) *run {
 			r.startTime = time.Now()
 			r.ctx, r.abort = context.WithCancel(context.Background())
 			c := newCluster(r)
-			o := &operator{user: c.newUser(0).withoutDelay().locally()}
+			o := &operator{user: c.newUser(0).withoutThinkTime().withLocalAgents()}
 			defer o.tearDown()
 			o.runWorkload(func(*user) {
-				if v, finished := attempt(func() { act(o) }); v != nil {
+				if v, finished := attempt(func() { scenario(o) }); v != nil {
 					panic(*v)
 				} else if !finished {
 					o.asserting(available).failf("an operator request failed, and no fault explains the failure")
@@ -115,7 +115,7 @@ func (o *operator) tearDown() {
 		n.kill()
 	}
 	o.activeUsers.Wait()
-	o.app.stop()
-	o.users.Kill()
+	o.external.stop()
+	o.userHost.Kill()
 	sleep(time.Minute) // let pending timeouts expire
 }

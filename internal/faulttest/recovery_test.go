@@ -22,7 +22,7 @@ func recoverTwice(in *incident) {
 	}
 	servers := in.loseQuorum()
 	for _, n := range servers[:2] {
-		in.recoverAlone(n)
+		in.recoverAsSoleVoter(n)
 	}
 	for _, n := range servers[:2] {
 		in.operator.restart(n)
@@ -30,7 +30,7 @@ func recoverTwice(in *incident) {
 	}
 	in.runWorkloads()
 	in.expectOneHistory(servers[:2]...)
-	in.replace(servers[2:]...)
+	in.replaceServers(servers[2:]...)
 }
 
 // expectOneHistory checks that each server sees the writes made through the others.
@@ -39,22 +39,22 @@ func (in *incident) expectOneHistory(servers ...*node) {
 		in.awaitLeader(writer)
 		key := "kv/history-" + in.random.UUID()
 		u := in.asserting(linearizable)
-		u.at(writer).within(recoveryTimeout, func() { u.at(writer).put(key, "x") })
+		u.viaAgent(writer).within(recoveryTimeout, func() { u.viaAgent(writer).put(key, "x") })
 		for _, n := range servers {
-			u.at(n).get(key + "?raw&consistent").wantBody("x")
+			u.viaAgent(n).get(key + "?raw&consistent").wantBody("x")
 		}
 	}
 }
 
-// peersFileOnOne gives a crashed server an unnecessary peers.json that lists all
+// peersFileOnOneServer gives a crashed server an unnecessary peers.json that lists all
 // servers.
-func peersFileOnOne(in *incident) {
+func peersFileOnOneServer(in *incident) {
 	in.applyNeedlessRepair(func(n *node) { in.writePeersFile(n, in.dc.servers) })
 }
 
 // recoverNeedlessly runs the recovery command on a server whose peers still have a
 // leader.
-func recoverNeedlessly(in *incident) { in.applyNeedlessRepair(in.recoverAlone) }
+func recoverNeedlessly(in *incident) { in.applyNeedlessRepair(in.recoverAsSoleVoter) }
 
 func (in *incident) applyNeedlessRepair(repair func(*node)) {
 	if !in.toleratesFailure() {
@@ -85,7 +85,7 @@ func (in *incident) loseQuorumWithLaggard(writes int) (servers []*node, key stri
 	laggard, key := in.pickVictim(in.dc.servers), "kv/late-"+in.random.UUID()
 	in.crash(laggard)
 	for range writes {
-		in.asserting(recovers).within(recoveryTimeout, func() { in.withoutDelay().put(key, "x") })
+		in.asserting(recovers).within(recoveryTimeout, func() { in.withoutThinkTime().put(key, "x") })
 	}
 	return append([]*node{laggard}, without(in.loseQuorum(), laggard)...), key
 }
@@ -97,22 +97,22 @@ func recoverLaggard(in *incident) {
 		return
 	}
 	servers, key := in.loseQuorumWithLaggard(1)
-	in.recoverAlone(servers[0])
+	in.recoverAsSoleVoter(servers[0])
 	servers[1].start()
 	servers[0].start()
 	in.sleep(20 * time.Second)
 	if len(servers) > 3 { // in a three-server cluster, these two would be a majority
-		if r := in.at(servers[0]).send("GET", "status/leader", nil); r.body != `""`+"\n" && r.body != `""` {
+		if r := in.viaAgent(servers[0]).send("GET", "status/leader", nil); r.body != `""`+"\n" && r.body != `""` {
 			in.asserting(durable).failf("%v; want no leader because %s has a newer log", r, servers[1])
 		}
 		servers[1].stop()
 		in.sleep(30 * time.Second)
-		in.recoverAlone(servers[1])
+		in.recoverAsSoleVoter(servers[1])
 		servers[1].start()
 	}
 	in.expectOneHistory(servers[:2]...)
-	in.at(servers[0]).asserting(durable).get(key + "?raw").wantBody("x")
-	in.replace(servers[2:]...)
+	in.viaAgent(servers[0]).asserting(durable).get(key + "?raw").wantBody("x")
+	in.replaceServers(servers[2:]...)
 }
 
 // peersFileWithLaggard follows Consul's peers.json procedure. One survivor lags so far
@@ -125,14 +125,14 @@ func peersFileWithLaggard(in *incident) {
 		in.sleep(pick(in.rng, 0, 30*time.Second))
 	}
 	in.expectOneHistory(servers[:2]...)
-	in.at(servers[0]).asserting(durable).get(key + "?raw").wantBody("x")
+	in.viaAgent(servers[0]).asserting(durable).get(key + "?raw").wantBody("x")
 	in.expectFile(servers[0], "peers.json.applied")
 	in.expectFile(servers[1], "peers.json.applied")
 }
 
-// peersFileWithWiped writes a peers.json that lists all servers, although two of them
+// peersFileWithWipedServers writes a peers.json that lists all servers, although two of them
 // have lost their logs.
-func peersFileWithWiped(in *incident) {
+func peersFileWithWipedServers(in *incident) {
 	servers := in.loseQuorum()
 	in.writePeersFile(servers[0], servers)
 	for _, n := range servers[1:] {
@@ -151,7 +151,7 @@ func reviveOldServers(in *incident) {
 	}
 	in.allowExits()
 	servers := in.loseQuorum()
-	in.recoverAlone(servers[0])
+	in.recoverAsSoleVoter(servers[0])
 	in.operator.restart(servers[0])
 	in.awaitLeader(servers[0])
 	in.runWorkloads()
@@ -163,14 +163,14 @@ func reviveOldServers(in *incident) {
 	heal()
 	in.runWorkloads()
 	in.sleep(45 * time.Second) // let gossip reconnect, so that each old server rejoins or exits
-	in.replace(without(servers, running(servers)...)...)
+	in.replaceServers(without(servers, running(servers)...)...)
 }
 
 // divergeOldServers lets the old servers accept writes while they are partitioned from
 // all other nodes. That cannot be prevented, but the writes must not be lost silently.
 func divergeOldServers(in *incident) {
 	servers := in.loseQuorum()
-	in.recoverAlone(servers[0])
+	in.recoverAsSoleVoter(servers[0])
 	servers[0].start()
 	in.awaitLeader(servers[0])
 	heal := in.partition(servers[1:], without(in.nodes, servers[1:]...), 0)
@@ -186,7 +186,7 @@ func recoverTwicePartitioned(in *incident) {
 	servers := in.loseQuorum()
 	heal := in.partition(servers[1:2], without(in.nodes, servers[1]), 0)
 	for _, n := range []*node{servers[1], servers[0]} {
-		in.recoverAlone(n)
+		in.recoverAsSoleVoter(n)
 		n.start()
 		in.awaitLeader(n)
 	}
@@ -199,9 +199,9 @@ func recoverTwicePartitioned(in *incident) {
 func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) {
 	in.allowExits()
 	in.awaitLeader(losers[0])
-	in.at(winner).put("kv/side", "winner")
+	in.viaAgent(winner).put("kv/side", "winner")
 	for i := range 20 { // the longer log must not win
-		in.at(losers[0]).put("kv/side", fmt.Sprint("loser-", i))
+		in.viaAgent(losers[0]).put("kv/side", fmt.Sprint("loser-", i))
 	}
 	heal()
 	u := in.asserting(durable)
@@ -213,7 +213,7 @@ func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) 
 		})
 		r := must(agent.OpenRecovery(n.path("data"), n.logDisk()))
 		var saved bytes.Buffer
-		check(r.Save(&saved))
+		panicOnError(r.Save(&saved))
 		r.Close()
 		if !bytes.Contains(gunzip(saved.Bytes()), []byte("loser-19")) {
 			u.failf("the data saved from %s lacks its last write", n)
@@ -225,16 +225,16 @@ func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) 
 	}
 	in.sleep(5 * time.Second)
 	for _, mode := range []string{"stale", "consistent"} {
-		if r := u.at(losers[0]).send("GET", "kv/side?raw&"+mode, nil); !r.failed() {
+		if r := u.viaAgent(losers[0]).send("GET", "kv/side?raw&"+mode, nil); !r.failed() {
 			u.failf("%v; want an error from a server that missed a recovery", r)
 		}
 	}
 	heal()
-	in.replace(without(in.dc.servers, winner)...)
+	in.replaceServers(without(in.dc.servers, winner)...)
 	in.operator.restartAll()
 	in.operator.awaitHealth()
 	for _, n := range in.dc.nodes {
-		u.at(n).get("kv/side?raw").wantBody("winner")
+		u.viaAgent(n).get("kv/side?raw").wantBody("winner")
 	}
 }
 
@@ -244,7 +244,7 @@ func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) 
 func reviveWithWitness(in *incident, witnesses []*node) {
 	in.allowExits()
 	servers := in.loseQuorum()
-	in.recoverAlone(servers[0])
+	in.recoverAsSoleVoter(servers[0])
 	servers[0].start()
 	in.awaitLeader(servers[0])
 	in.sleep(2 * time.Second)
@@ -252,9 +252,9 @@ func reviveWithWitness(in *incident, witnesses []*node) {
 	for _, n := range slices.Concat(witnesses, servers[1:]) {
 		n.start()
 	}
-	u := in.asserting(oneHolder)
+	u := in.asserting(singleLockHolder)
 	for _, n := range []*node{servers[1], witnesses[0], servers[2]} {
-		if r := u.at(n).copyWith(func(v *user) { v.dc = in.dc }).send("PUT", "kv/lock", "old"); !r.failed() {
+		if r := u.viaAgent(n).copyWith(func(v *user) { v.dc = in.dc }).send("PUT", "kv/lock", "old"); !r.failed() {
 			u.failf("%v; want an error from servers that missed a recovery", r)
 		}
 	}
@@ -262,7 +262,7 @@ func reviveWithWitness(in *incident, witnesses []*node) {
 	in.writePeersFile(servers[1], servers[1:])
 	servers[1].start()
 	in.awaitLeader(servers[1])
-	in.at(servers[1]).put("kv/side", "second")
+	in.viaAgent(servers[1]).put("kv/side", "second")
 	servers[0].start()
 	u = u.asserting(durable)
 	u.within(recoveryTimeout, func() {
@@ -272,7 +272,7 @@ func reviveWithWitness(in *incident, witnesses []*node) {
 	})
 	for _, n := range slices.Concat(witnesses, servers[1:]) {
 		u.within(time.Minute, func() {
-			u.at(n).copyWith(func(v *user) { v.dc = in.dc }).do("GET", "kv/side?raw", nil).wantBody("second")
+			u.viaAgent(n).copyWith(func(v *user) { v.dc = in.dc }).do("GET", "kv/side?raw", nil).wantBody("second")
 		})
 	}
 }

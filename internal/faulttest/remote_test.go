@@ -13,9 +13,9 @@ func remoteSession(u *user, remote *datacenter) {
 	u.do("PUT", "session/create"+dc, object{"TTL": "1m", "NodeChecks": []string{"serfHealth"}}).wantStatus(400)
 	start := time.Now()
 	id := u.put("session/create"+dc, object{"TTL": "10m", "LockDelay": "3s"}).field("ID")
-	r := u.get("session/info/"+id+dc).has("0.NodeChecks.#", 0).has("0.LockDelay", "3000000000")
-	if u.stableFrom(start) { // a newly started leader may not know its peers' versions yet
-		r.has("0.Node", "")
+	r := u.get("session/info/"+id+dc).wantField("0.NodeChecks.#", 0).wantField("0.LockDelay", "3000000000")
+	if u.isStableSince(start) { // a newly started leader may not know its peers' versions yet
+		r.wantField("0.Node", "")
 	}
 	u.put("session/renew/"+id+dc, nil)
 	u.put("session/destroy/"+id+dc, nil)
@@ -26,23 +26,23 @@ func remoteSession(u *user, remote *datacenter) {
 func (in *incident) expectKeyUseRejected(old, next string) {
 	other := in.otherDC()
 	expectRejected := func(u *user, heal func()) {
-		r := u.at(in.leader).send("PUT", "operator/keyring", object{"Key": next})
+		r := u.viaAgent(in.leader).send("PUT", "operator/keyring", object{"Key": next})
 		if r.status == 200 || !strings.Contains(r.body, other.name) {
 			in.failf("%v; want an error that names %s", r, other.name)
 		}
 		heal()
 		in.operator.awaitHealth()
 		for _, dc := range in.dcs {
-			in.retry(func() { in.in(dc).get("operator/keyring?local-only").has("*.PrimaryKeys.@", old) })
+			in.retry(func() { in.inDC(dc).get("operator/keyring?local-only").wantField("*.PrimaryKeys.@", old) })
 		}
 	}
-	in.retry(func() { in.get("operator/keyring").has("#", len(in.dcs)+1) })
-	if in.acl() {
-		primary, secret := in.in(in.dcs[0]), in.random.UUID()
+	in.retry(func() { in.get("operator/keyring").wantField("#", len(in.dcs)+1) })
+	if in.hasACLs() {
+		primary, secret := in.inDC(in.dcs[0]), in.random.UUID()
 		writePolicy := primary.put("acl/policy", object{"Name": "w" + secret, "Rules": `keyring = "write"`, "Datacenters": []string{in.dc.name}}).field("ID")
 		primary.put("acl/token", object{"SecretID": secret, "Policies": append(primary.createPolicy(secret, `keyring = "read"`), object{"ID": writePolicy})})
-		in.retry(func() { in.as(secret).get("operator/keyring").ok() })
-		expectRejected(in.as(secret), func() {})
+		in.retry(func() { in.withToken(secret).get("operator/keyring").wantOK() })
+		expectRejected(in.withToken(secret), func() {})
 	}
 	// An unreachable client agent in the other datacenter is not visible in the WAN
 	// pool.

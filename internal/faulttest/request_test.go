@@ -43,14 +43,14 @@ func (u *user) agentFor(local bool) *node {
 	switch {
 	case u.via != nil:
 		return u.via
-	case !local && !u.direct && u.rng.IntN(3) == 0:
+	case !local && !u.localDCOnly && u.rng.IntN(3) == 0:
 		return u.pickRunning(u.nodes)
 	}
 	return u.pickRunning(u.dc.nodes)
 }
 
-// exchange calls do to send a request to the agent on n, and records the outcome.
-func (u *user) exchange(n *node, request string, do func(context.Context, *process, *response) error) *response {
+// roundTrip calls do to send a request to the agent on n, and records the outcome.
+func (u *user) roundTrip(n *node, request string, do func(context.Context, *process, *response) error) *response {
 	r := &response{user: u, request: request, node: n, sent: time.Now(), body: "the agent is down"}
 	if p := n.process.Load(); p != nil {
 		ctx, cancel := context.WithTimeout(p.ctx, requestTimeout)
@@ -72,7 +72,7 @@ var (
 // send sends one HTTP request to a path under /v1/. A body that is not a string is
 // encoded as JSON.
 func (u *user) send(method, path string, body any) *response {
-	u.sleep(between(u.rng, 0, u.maxDelay))
+	u.sleep(randomDuration(u.rng, 0, u.maxThinkTime))
 	n := u.agentFor(strings.HasPrefix(path, "agent/") || strings.HasPrefix(path, "event/"))
 	if n.dc != u.dc {
 		path = withQuery(path, "dc="+u.dc.name)
@@ -97,7 +97,7 @@ func (u *user) send(method, path string, body any) *response {
 	for pair := range slices.Chunk(u.header, 2) {
 		req.Header.Set(pair[0], pair[1])
 	}
-	return u.exchange(n, fmt.Sprintf("%s /v1/%s %.200s", method, path, printable(data)), func(ctx context.Context, p *process, r *response) error {
+	return u.roundTrip(n, fmt.Sprintf("%s /v1/%s %.200s", method, path, printable(data)), func(ctx context.Context, p *process, r *response) error {
 		resp, err := p.http.RoundTrip(req.WithContext(ctx))
 		if err != nil {
 			return err
@@ -122,7 +122,7 @@ func withQuery(path, param string) string {
 // datacenter. The response's status is 200, 404 for NXDOMAIN, or 500, and its body
 // holds the sorted record data.
 func (u *user) sendDNS(name string, qtype uint16) *response {
-	u.sleep(between(u.rng, 0, u.maxDelay))
+	u.sleep(randomDuration(u.rng, 0, u.maxThinkTime))
 	n, transport := u.agentFor(dns.IsFqdn(name)), pick(u.rng, "udp", "udp", "tcp")
 	if !dns.IsFqdn(name) {
 		if n.dc != u.dc || u.rng.IntN(4) == 0 {
@@ -131,8 +131,8 @@ func (u *user) sendDNS(name string, qtype uint16) *response {
 		name += ".consul."
 	}
 	query := new(dns.Msg).SetQuestion(name, qtype).SetEdns0(1232, false)
-	return u.exchange(n, fmt.Sprint("DNS ", name, " ", dns.TypeToString[qtype]), func(ctx context.Context, _ *process, r *response) error {
-		conn, err := u.users.DialContext(ctx, transport, n.addr.String()+":8600")
+	return u.roundTrip(n, fmt.Sprint("DNS ", name, " ", dns.TypeToString[qtype]), func(ctx context.Context, _ *process, r *response) error {
+		conn, err := u.userHost.DialContext(ctx, transport, n.addr.String()+":8600")
 		if err != nil {
 			return err
 		}
@@ -160,13 +160,13 @@ func (r *response) failed() bool {
 	return r.status == 0 || r.status == 500 || tokenUnverifiable
 }
 
-// definite returns r if the request did not fail. A failure is a violation if the
+// requireDefinite returns r if the request did not fail. A failure is a violation if the
 // cluster is stable, and abandons the workload otherwise.
-func (r *response) definite() *response {
+func (r *response) requireDefinite() *response {
 	if !r.failed() {
 		return r
 	}
-	if r.stableFrom(r.sent) {
+	if r.isStableSince(r.sent) {
 		r.asserting(available).failf("%v", r)
 	}
 	panic(abandoned{})
@@ -176,8 +176,8 @@ func (r *response) definite() *response {
 // a definite response.
 func (u *user) retryRead(read func() *response) *response {
 	for try := 1; ; try++ {
-		if r := read(); !r.failed() || r.stableFrom(r.sent) || try == 5 {
-			return r.definite()
+		if r := read(); !r.failed() || r.isStableSince(r.sent) || try == 5 {
+			return r.requireDefinite()
 		}
 		u.sleep(time.Duration(try) * 500 * time.Millisecond)
 	}
@@ -192,36 +192,36 @@ func (u *user) dig(name string, qtype uint16) *response {
 }
 
 func (u *user) do(method, path string, body any) *response {
-	return u.send(method, path, body).definite()
+	return u.send(method, path, body).requireDefinite()
 }
 
-func (u *user) put(path string, body any) *response { return u.do("PUT", path, body).ok() }
-func (u *user) delete(path string) *response        { return u.do("DELETE", path, nil).ok() }
+func (u *user) put(path string, body any) *response { return u.do("PUT", path, body).wantOK() }
+func (u *user) delete(path string) *response        { return u.do("DELETE", path, nil).wantOK() }
 
 // wantStatus asserts that the response has the given status code.
 func (r *response) wantStatus(want int) *response {
 	if r.status == want {
 		return r
 	}
-	if r.status == 403 && !r.stableFrom(r.sent) && (r.secret != r.root || r.node.dc != r.dcs[0] || r.dc != r.dcs[0]) {
+	if r.status == 403 && !r.isStableSince(r.sent) && (r.secret != r.rootToken || r.node.dc != r.dcs[0] || r.dc != r.dcs[0]) {
 		panic(abandoned{}) // a partitioned agent may not have the token or its policy yet
 	}
 	r.failf("%v; want status %d", r, want)
 	return nil
 }
 
-func (r *response) ok() *response { return r.wantStatus(200) }
+func (r *response) wantOK() *response { return r.wantStatus(200) }
 
 // wantBody asserts that the request succeeded with the given body.
 func (r *response) wantBody(want string) *response {
-	if strings.TrimSpace(r.ok().body) != want {
+	if strings.TrimSpace(r.wantOK().body) != want {
 		r.failf("%v; want %.300q", r, want)
 	}
 	return r
 }
 
-// has asserts the values at a path of the JSON body; see field.
-func (r *response) has(path string, want ...any) *response {
+// wantField asserts the values at a path of the JSON body; see field.
+func (r *response) wantField(path string, want ...any) *response {
 	if got, want := r.field(path), strings.TrimSpace(fmt.Sprintln(want...)); got != want {
 		r.failf("%v; %s is %q, want %q", r, path, got, want)
 	}
@@ -233,7 +233,7 @@ func (r *response) has(path string, want ...any) *response {
 // number of elements, and "@" the keys of an object.
 func (r *response) field(path string) string {
 	if r.status != 409 { // a transaction that was rolled back has a body, too
-		r.ok()
+		r.wantOK()
 	}
 	var root any
 	d := json.NewDecoder(strings.NewReader(r.body))
@@ -245,14 +245,14 @@ func (r *response) field(path string) string {
 	for step := range strings.SplitSeq(path, ".") {
 		var next []any
 		for _, v := range values {
-			next = append(next, children(v, step)...)
+			next = append(next, selectChildren(v, step)...)
 		}
 		values = slices.DeleteFunc(next, func(v any) bool { return v == nil })
 	}
 	return strings.TrimSpace(fmt.Sprintln(values...))
 }
 
-func children(v any, step string) (result []any) {
+func selectChildren(v any, step string) (result []any) {
 	list, _ := v.([]any)
 	fields, _ := v.(object)
 	var keys []any
@@ -284,14 +284,14 @@ func (r *response) number(path string) uint64 {
 func (r *response) index() uint64 {
 	n, err := strconv.ParseUint(r.header.Get("X-Consul-Index"), 10, 64)
 	if err != nil || n == 0 {
-		r.ok()
+		r.wantOK()
 		r.failf("%v; X-Consul-Index is %q", r, r.header.Get("X-Consul-Index"))
 	}
 	return n
 }
 
-// hasHeader asserts a response header.
-func (r *response) hasHeader(name, want string) *response {
+// wantHeader asserts a response header.
+func (r *response) wantHeader(name, want string) *response {
 	if got := r.header.Get(name); got != want {
 		r.failf("%v; %s is %q, want %q", r, name, got, want)
 	}
@@ -308,12 +308,12 @@ func (u *user) watch(path string, change func()) *response {
 	}
 	before := u.get(path)
 	blocking := withQuery(path, fmt.Sprintf("index=%d&wait=20s&%s", before.index(), pick(u.rng, modes...)))
-	watcher, watchResult := u.fork().withoutDelay(), make(chan *response, 1)
+	watcher, watchResult := u.fork().withoutThinkTime(), make(chan *response, 1)
 	go func() {
 		defer close(watchResult)
 		attempt(func() { watchResult <- watcher.send("GET", blocking, nil) })
 	}()
-	u.sleep(between(u.rng, 300*time.Millisecond, 2*time.Second))
+	u.sleep(randomDuration(u.rng, 300*time.Millisecond, 2*time.Second))
 	changeStart := time.Now()
 	change()
 	changeEnd := time.Now()
@@ -321,9 +321,9 @@ func (u *user) watch(path string, change func()) *response {
 	switch {
 	case r == nil:
 		panic(abandoned{})
-	case !u.stableFrom(before.sent):
+	case !u.isStableSince(before.sent):
 		return u.get(path)
-	case r.definite().received.Before(changeStart):
+	case r.requireDefinite().received.Before(changeStart):
 		u.failf("%v; the blocking query returned before the change", r)
 	case r.index() <= before.index() || r.received.After(changeEnd.Add(2*time.Second)):
 		u.failf("%v with index %d; want a prompt response with an index above %d", r, r.index(), before.index())

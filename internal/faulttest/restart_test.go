@@ -18,18 +18,18 @@ import (
 // stale reads, but it must not report an acknowledged write as absent.
 func restartAlone(in *incident) {
 	key, n := "kv/last-"+in.random.UUID(), in.leader
-	in.retry(func() { in.at(n).put(key, "last-write") })
-	in.at(n).get(key) // ensures that n has applied the write
+	in.retry(func() { in.viaAgent(n).put(key, "last-write") })
+	in.viaAgent(n).get(key) // ensures that n has applied the write
 	in.sleep(pick(in.rng, time.Millisecond, 2*time.Second))
 	in.powerOff(in.dc.servers...)
 	in.sleep(time.Minute)
 	n.start()
 	for _, via := range running(in.dc.nodes) {
-		u := in.at(via).asserting(neverAbsent)
+		u := in.viaAgent(via).asserting(neverAbsent)
 		if r := u.send("GET", key+"?raw&stale", nil); !r.failed() {
 			r.wantBody("last-write")
 		}
-		if r := u.send("GET", "snapshot?stale", nil); !r.failed() && !bytes.Contains(gunzip([]byte(r.ok().body)), []byte("last-write")) {
+		if r := u.send("GET", "snapshot?stale", nil); !r.failed() && !bytes.Contains(gunzip([]byte(r.wantOK().body)), []byte("last-write")) {
 			u.failf("the backup from %s lacks the last write", via)
 		}
 		if r := u.send("GET", key+"?max_stale=50s", nil); !r.failed() && in.toleratesFailure() {
@@ -44,19 +44,19 @@ func gunzip(b []byte) []byte { return must(io.ReadAll(must(gzip.NewReader(bytes.
 // its entire log is committed, so it serves stale reads. The second time that record is
 // missing, so every read of the replicated state must fail.
 func readBeforeCatchUp(in *incident) {
-	n, u := in.leader, in.at(in.leader).asserting(neverAbsent)
+	n, u := in.leader, in.viaAgent(in.leader).asserting(neverAbsent)
 	in.sleep(time.Second)
 	in.powerOff(in.dc.servers...)
 	in.sleep(time.Minute)
 	n.start()
-	r := u.send("GET", "kv/"+baselineKey+"?raw&stale", nil).wantBody(in.dc.name).hasHeader("X-Consul-KnownLeader", "false")
+	r := u.send("GET", "kv/"+baselineKey+"?raw&stale", nil).wantBody(in.dc.name).wantHeader("X-Consul-KnownLeader", "false")
 	if age, _ := time.ParseDuration(r.header.Get("X-Consul-LastContact") + "ms"); age < time.Minute || age > 2*time.Minute {
 		u.failf("X-Consul-LastContact = %v, want a little over a minute", age)
 	}
 	u.sendDNS("baseline.service", dns.TypeA).wantBody(baselineAddress)
 
 	n.stop()
-	check(n.drive.mount().Remove("committed"))
+	panicOnError(n.drive.mount().Remove("committed"))
 	n.start()
 	in.sleep(10 * time.Second)
 	// These routes describe the agent or the Raft configuration, not the replicated
@@ -71,18 +71,18 @@ func readBeforeCatchUp(in *incident) {
 			path += "11111111-1111-4111-8111-111111111111"
 		}
 		for _, query := range []string{"?stale", "?stale&cached", "?stale&index=1&wait=1s"} {
-			if r := u.withoutDelay().send("GET", path+query, nil); r.status == 200 || r.status == 404 {
+			if r := u.withoutThinkTime().send("GET", path+query, nil); r.status == 200 || r.status == 404 {
 				u.failf("%v; want an error", r)
 			}
 		}
 	}
 	for _, via := range running(in.dc.nodes) {
-		u.at(via).send("PUT", "txn?stale", []object{kvOp("get", baselineKey, "")}).wantStatus(500)
+		u.viaAgent(via).send("PUT", "txn?stale", []object{kvOp("get", baselineKey, "")}).wantStatus(500)
 		for _, name := range []string{"baseline.service", "baseline.node", "baseline.query", "1.2.0.192.in-addr.arpa."} {
-			u.at(via).sendDNS(name, map[bool]uint16{false: dns.TypeA, true: dns.TypePTR}[strings.HasSuffix(name, ".")]).wantStatus(500)
+			u.viaAgent(via).sendDNS(name, map[bool]uint16{false: dns.TypeA, true: dns.TypePTR}[strings.HasSuffix(name, ".")]).wantStatus(500)
 		}
 	}
-	u.send("GET", "operator/raft/configuration?stale", nil).has("Servers.#", len(in.dc.servers))
+	u.send("GET", "operator/raft/configuration?stale", nil).wantField("Servers.#", len(in.dc.servers))
 }
 
 // dnsStalenessLimits checks dns_config.allow_stale and max_stale on a server, on a
@@ -106,7 +106,7 @@ func dnsStalenessLimits(in *incident) {
 		in.operator.awaitHealth()
 		for _, status := range []int{200, c.status} {
 			for _, n := range agents {
-				u := in.at(n).asserting(boundedStale)
+				u := in.viaAgent(n).asserting(boundedStale)
 				u.within(5*time.Second, func() { u.sendDNS("baseline.service.dc1.consul.", dns.TypeA).wantStatus(status) })
 				u.within(5*time.Second, func() { u.sendDNS("baseline.query.dc1.consul.", dns.TypeA).wantStatus(status) })
 			}
@@ -122,15 +122,15 @@ func restartLaggard(in *incident) {
 	n := without(in.dc.servers, in.leader)[0]
 	in.sleep(time.Second)
 	n.stop()
-	writer := in.at(in.leader)
+	writer := in.viaAgent(in.leader)
 	writer.put("kv/late/key", "x")
 	writer.put("catalog/register", object{"Node": "late", "Address": "192.0.2.2", "Service": object{"Service": "late"}})
-	writer.do("POST", "query", object{"Name": "late", "Service": object{"Service": "late"}}).ok()
+	writer.do("POST", "query", object{"Name": "late", "Service": object{"Service": "late"}}).wantOK()
 	in.powerOff(running(in.dc.servers)...)
 	n.start()
 	in.sleep(5 * time.Second)
 	for _, via := range running(in.dc.nodes) {
-		u := in.at(via).asserting(neverAbsent)
+		u := in.viaAgent(via).asserting(neverAbsent)
 		u.within(10*time.Second, func() { u.send("GET", "kv/"+baselineKey+"?raw&stale", nil).wantBody(in.dc.name) })
 		for _, path := range []string{"kv/late/key?", "kv/late/?keys&", "kv/late/?recurse&", "health/service/late?", "health/node/late?",
 			"catalog/service/late?cached&", "catalog/node/late?", "catalog/node-services/late?", "query/late/execute?"} {
@@ -143,5 +143,5 @@ func restartLaggard(in *incident) {
 	}
 	in.operator.restartAll()
 	in.operator.awaitHealth()
-	in.at(n).get("kv/never-written?stale").wantStatus(404)
+	in.viaAgent(n).get("kv/never-written?stale").wantStatus(404)
 }

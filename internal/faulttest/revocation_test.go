@@ -19,39 +19,39 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// closeTimeout is the documented time within which an agent closes a connection whose
+// connCloseTimeout is the documented time within which an agent closes a connection whose
 // key or certificate is no longer valid.
-const closeTimeout = 2 * time.Second
+const connCloseTimeout = 2 * time.Second
 
 func TestRevocation(t *testing.T) {
 	testdepth.SkipIfShort(t, "each case runs a cluster of whole agents")
-	keyed := layout{Servers: []int{3}, Encryption: "key", LAN: time.Millisecond}
-	twoDCs := layout{Servers: []int{3, 1}, Encryption: "key", WAN: 5 * time.Millisecond}
-	certs := layout{Servers: []int{3}, Encryption: "certificates"}
-	tokens := layout{Servers: []int{3}, Encryption: "none", DownPolicy: "extend-cache"}
+	withKey := layout{Servers: []int{3}, Encryption: "key", LANDelay: time.Millisecond}
+	twoDCs := layout{Servers: []int{3, 1}, Encryption: "key", WANDelay: 5 * time.Millisecond}
+	withCerts := layout{Servers: []int{3}, Encryption: "certificates"}
+	withACLs := layout{Servers: []int{3}, Encryption: "none", DownPolicy: "extend-cache"}
 	for _, c := range []struct {
 		name   string
 		layout layout
 		seeds  uint64
 		inject func(*incident)
 	}{
-		{"key rotated while an agent is down", keyed, 6, rotateKeyWithAgentDown},
+		{"key rotated while an agent is down", withKey, 6, rotateKeyWithAgentDown},
 		{"key rotated with two datacenters", twoDCs, 2, rotateKeyWithAgentDown},
-		{"key rotated with a closed WAN port", keyed, 1, rotateKeyWithoutWAN},
-		{"key removed with open connections", keyed, 1, removeKeyInUse},
-		{"key rotated under load", keyed, 1, rotateKeyUnderLoad},
-		{"key reinstalled", keyed, 1, reinstallKey},
-		{"key removed without a keyring file", keyed, 1, removeKeyWithoutFile},
-		{"CA removed", certs, 1, removeCAInUse},
-		{"certificate expires", certs, 1, expireCertificateInUse},
-		{"token deleted after an outage", tokens, 1, deleteTokenAfterOutage},
+		{"key rotated with a closed WAN port", withKey, 1, rotateKeyWithoutWAN},
+		{"key removed with open connections", withKey, 1, removeKeyInUse},
+		{"key rotated under load", withKey, 1, rotateKeyUnderLoad},
+		{"key reinstalled", withKey, 1, reinstallKey},
+		{"key removed without a keyring file", withKey, 1, removeKeyWithoutFile},
+		{"CA removed", withCerts, 1, removeCAInUse},
+		{"certificate expires", withCerts, 1, expireCertificateInUse},
+		{"token deleted after an outage", withACLs, 1, deleteTokenAfterOutage},
 	} {
 		for seed := range testdepth.Pick(1, 1, c.seeds) {
 			t.Run(fmt.Sprint(c.name, "/", seed), func(t *testing.T) {
 				r := simulate(t, seed, c.layout, func(o *operator) {
 					o.setUp()
 					o.markUnstable()
-					in := &incident{operator: o, user: o.in(o.dcs[0])}
+					in := &incident{operator: o, user: o.inDC(o.dcs[0])}
 					in.leader = in.findLeader()
 					c.inject(in)
 				})
@@ -65,15 +65,15 @@ func TestRevocation(t *testing.T) {
 
 // changeKey installs (POST), uses (PUT) or removes (DELETE) a gossip key.
 func (in *incident) changeKey(method, key string) {
-	in.retry(func() { in.send(method, "operator/keyring", object{"Key": key}).ok() })
+	in.retry(func() { in.send(method, "operator/keyring", object{"Key": key}).wantOK() })
 }
 
 // replaceKey performs a complete gossip key rotation.
 func (in *incident) replaceKey(next string) {
 	in.changeKey("POST", next)
 	in.changeKey("PUT", next)
-	in.changeKey("DELETE", in.key)
-	in.key = next
+	in.changeKey("DELETE", in.gossipKey)
+	in.gossipKey = next
 }
 
 // awaitFailure waits until all running agents that share a pool with n list it as failed.
@@ -81,10 +81,10 @@ func (in *incident) awaitFailure(n *node) {
 	for _, other := range running(in.nodes) {
 		in.within(recoveryTimeout, func() {
 			if other.dc == n.dc {
-				in.at(other).get("agent/members?filter=Name=="+n.name).has("*.Status", 4)
+				in.viaAgent(other).get("agent/members?filter=Name=="+n.name).wantField("*.Status", 4)
 			}
 			if n.server && other.server {
-				in.at(other).get("agent/members?wan=1&filter=Name==`"+n.name+"."+n.dc.name+"`").has("*.Status", 4)
+				in.viaAgent(other).get("agent/members?wan=1&filter=Name==`"+n.name+"."+n.dc.name+"`").wantField("*.Status", 4)
 			}
 		})
 	}
@@ -103,7 +103,7 @@ func (in *incident) expectKeyRemoved(n *node, key string) {
 // or three steps. It then restarts the datacenter with the old key in every
 // configuration file.
 func rotateKeyWithAgentDown(in *incident) {
-	old, next, offline, firstMissed := in.key, in.newKey(), in.pickExpendable(), int(in.seed%3)
+	old, next, offline, firstMissed := in.gossipKey, in.newGossipKey(), in.pickExpendable(), int(in.seed%3)
 	for step, method := range []string{"POST", "PUT", "DELETE"} {
 		if step == firstMissed {
 			in.crash(offline)
@@ -119,7 +119,7 @@ func rotateKeyWithAgentDown(in *incident) {
 			in.asserting(revoked).failf("%v; want an error that names %s, which still has the key", r, offline)
 		}
 	})
-	in.key = next
+	in.gossipKey = next
 	others := without(in.dc.nodes, offline)
 	for _, n := range others {
 		n.kill()
@@ -127,7 +127,7 @@ func rotateKeyWithAgentDown(in *incident) {
 	offline.config["encrypt"] = old
 	for _, n := range slices.Insert(shuffled(in.rng, others), pick(in.rng, 0, 0, in.rng.IntN(len(others))), offline) {
 		n.config["encrypt"] = old
-		in.note("  start %s", n)
+		in.logAction("  start %s", n)
 		n.start()
 		in.sleep(pick(in.rng, 50*time.Millisecond, 4*time.Second))
 	}
@@ -153,28 +153,28 @@ func rotateKeyWithAgentDown(in *incident) {
 // still has open connections to the servers.
 func removeKeyInUse(in *incident) {
 	n := in.dc.nodes[len(in.dc.nodes)-1]
-	in.at(n).put("kv/a", "")
+	in.viaAgent(n).put("kv/a", "")
 	in.partition([]*node{n}, without(in.nodes, n), 8301)
-	in.user = in.at(in.leader)
-	in.within(recoveryTimeout, func() { in.get("agent/members?filter=Name=="+n.name).has("*.Status", 4) })
+	in.user = in.viaAgent(in.leader)
+	in.within(recoveryTimeout, func() { in.get("agent/members?filter=Name=="+n.name).wantField("*.Status", 4) })
 	in.put("agent/force-leave/"+n.name, nil)
-	in.replaceKey(in.newKey())
-	in.sleep(closeTimeout)
+	in.replaceKey(in.newGossipKey())
+	in.sleep(connCloseTimeout)
 	in.expectLockedOut(n)
 }
 
 // rotateKeyUnderLoad checks that no write fails when connections that use the old key
 // are closed.
 func rotateKeyUnderLoad(in *incident) {
-	end := time.Now().Add(2 * closeTimeout)
-	in.withoutDelay().concurrently(len(in.nodes)+1, func(u *user, i int) {
+	end := time.Now().Add(2 * connCloseTimeout)
+	in.withoutThinkTime().concurrently(len(in.nodes)+1, func(u *user, i int) {
 		if i == len(in.nodes) {
 			u.sleep(time.Second)
-			(&incident{user: u}).replaceKey(u.newKey())
+			(&incident{user: u}).replaceKey(u.newGossipKey())
 			return
 		}
 		for time.Now().Before(end) {
-			u.at(in.nodes[i]).asserting(available).send("PUT", "kv/load", "").ok()
+			u.viaAgent(in.nodes[i]).asserting(available).send("PUT", "kv/load", "").wantOK()
 		}
 	})
 }
@@ -182,7 +182,7 @@ func rotateKeyUnderLoad(in *incident) {
 // reinstallKey reinstalls a removed key. An agent that saw only the removal must not
 // remove the key again.
 func reinstallKey(in *incident) {
-	first, second, offline := in.key, in.newKey(), in.pickExpendable()
+	first, second, offline := in.gossipKey, in.newGossipKey(), in.pickExpendable()
 	in.replaceKey(second)
 	in.crash(offline)
 	in.awaitFailure(offline)
@@ -194,7 +194,7 @@ func reinstallKey(in *incident) {
 	in.powerOff(in.nodes...)
 	in.operator.restartAll()
 	in.operator.awaitHealth()
-	in.get("operator/keyring").has("*.Keys.@", first, first)
+	in.get("operator/keyring").wantField("*.Keys.@", first, first)
 }
 
 // removeKeyWithoutFile checks that an agent with disable_keyring_file does not start with
@@ -205,20 +205,20 @@ func removeKeyWithoutFile(in *incident) {
 	n.config["disable_keyring_file"] = true
 	n.start()
 	in.operator.awaitHealth()
-	in.replaceKey(in.newKey())
+	in.replaceKey(in.newGossipKey())
 	n.kill()
 	n.mayExit.Store(true)
 	if n.start(); n.isRunning() {
 		in.asserting(revoked).failf("%s started with the removed key", n)
 	}
-	n.config["encrypt"] = in.key
+	n.config["encrypt"] = in.gossipKey
 	n.start()
 	in.operator.awaitHealth()
 }
 
 // expectLockedOut checks that the servers reject requests from the client agent n.
 func (in *incident) expectLockedOut(n *node) {
-	for _, r := range []*response{in.at(n).send("PUT", "kv/shut-out", ""), in.at(n).send("GET", "kv/ready?stale&index=1", nil)} {
+	for _, r := range []*response{in.viaAgent(n).send("PUT", "kv/shut-out", ""), in.viaAgent(n).send("GET", "kv/ready?stale&index=1", nil)} {
 		if r.status == 200 {
 			in.asserting(revoked).failf("%v; the credentials of %s are no longer valid", r, n)
 		}
@@ -229,17 +229,17 @@ func (in *incident) expectLockedOut(n *node) {
 // connection.
 func (in *incident) connectedClient() *node {
 	n := in.dc.nodes[len(in.dc.nodes)-1]
-	in.retry(func() { in.at(n).put("kv/ready", "") })
-	in.retry(func() { in.at(n).get("kv/ready?index=1").ok() })
+	in.retry(func() { in.viaAgent(n).put("kv/ready", "") })
+	in.retry(func() { in.viaAgent(n).get("kv/ready?index=1").wantOK() })
 	return n
 }
 
-// keepAlive opens an HTTPS connection with a client certificate and sends one request.
+// openKeepAliveConn opens an HTTPS connection with a client certificate and sends one request.
 // The returned function checks that the agent has since closed the connection.
-func (in *incident) keepAlive(n *node, cert *tls.Certificate) (expectClosed func()) {
+func (in *incident) openKeepAliveConn(n *node, cert *tls.Certificate) (expectClosed func()) {
 	ctx, cancel := context.WithTimeout(in.ctx, time.Second)
 	defer cancel()
-	conn, err := network.DialTLS(ctx, in.users, n.addr.String()+":8501", &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{*cert}})
+	conn, err := network.DialTLS(ctx, in.userHost, n.addr.String()+":8501", &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{*cert}})
 	if err == nil {
 		err = requestOn(conn)
 	}
@@ -278,7 +278,7 @@ func removeCAInUse(in *incident) {
 		n.installCertificates()
 		in.reload(n)
 	}
-	expectClosed := in.keepAlive(in.pickRunning(others), in.userCert)
+	expectClosed := in.openKeepAliveConn(in.pickRunning(others), in.userCert)
 	in.pkiMu.Lock()
 	in.cas = in.cas[len(in.cas)-1:]
 	in.userCert = issueCert(in.cas[0], "user")
@@ -287,12 +287,12 @@ func removeCAInUse(in *incident) {
 		n.installCAs()
 		in.reload(n)
 	}
-	in.sleep(closeTimeout)
+	in.sleep(connCloseTimeout)
 	expectClosed()
 	in.expectLockedOut(outdated)
 	outdated.installCertificates()
 	in.reload(outdated)
-	in.sleep(closeTimeout)
+	in.sleep(connCloseTimeout)
 }
 
 // expireCertificateInUse lets the certificates of a client agent and of a user expire.
@@ -300,13 +300,13 @@ func expireCertificateInUse(in *incident) {
 	n, lifetime := in.dc.nodes[len(in.dc.nodes)-1], 15*time.Second
 	shortLived := must(pki.Issue(in.cas[len(in.cas)-1], pki.Request{Name: "client." + in.dc.name + ".consul", Lifetime: lifetime}))
 	cert, key, err := pki.Encode(shortLived)
-	check(err)
+	panicOnError(err)
 	files := n.config["tls"].(object)["defaults"].(object)
 	files["cert_file"], files["key_file"] = n.writeFile(cert, "brief.pem"), n.writeFile(key, "brief-key.pem")
 	in.reload(n)
 	in.connectedClient()
-	expectClosed := in.keepAlive(in.pickRunning(in.dc.servers), shortLived)
-	in.sleep(time.Until(shortLived.Leaf.NotAfter) + closeTimeout)
+	expectClosed := in.openKeepAliveConn(in.pickRunning(in.dc.servers), shortLived)
+	in.sleep(time.Until(shortLived.Leaf.NotAfter) + connCloseTimeout)
 	expectClosed()
 	in.expectLockedOut(n)
 	n.kill() // a reload would need a server to resolve the token
@@ -318,15 +318,15 @@ func expireCertificateInUse(in *incident) {
 // agent's most recent token lookup has failed.
 func deleteTokenAfterOutage(in *incident) {
 	const agentProbe = 2 // index of the probe that the agent itself authorizes
-	n, primary := in.dc.nodes[len(in.dc.nodes)-1], in.in(in.dcs[0]).locally()
+	n, primary := in.dc.nodes[len(in.dc.nodes)-1], in.inDC(in.dcs[0]).withLocalAgents()
 	secret := primary.createToken(readAllRules)
-	holder := in.at(n).as(secret)
-	in.retry(func() { holder.get(tokenProbes[agentProbe].path).ok() })
+	holder := in.viaAgent(n).withToken(secret)
+	in.retry(func() { holder.get(tokenProbes[agentProbe].path).wantOK() })
 	heal := in.partition([]*node{n}, in.dc.servers, 8300)
-	in.at(n).as(in.random.UUID()).probeToken(agentProbe)
+	in.viaAgent(n).withToken(in.random.UUID()).probeToken(agentProbe)
 	heal()
 	in.retry(func() { primary.delete("acl/token/" + accessorOf(secret)) })
-	in.sleep(staleConnWindow + tokenTTL + revocationSlack)
+	in.sleep(brokenConnWindow + tokenTTL + revocationGracePeriod)
 	if r, accepted := holder.probeToken(agentProbe); accepted && in.DownPolicy != "async-cache" {
 		in.asserting(revoked).failf("%v; the token was deleted more than acl.token_ttl ago", r)
 	}
@@ -336,7 +336,7 @@ func deleteTokenAfterOutage(in *incident) {
 // reach any other member of the WAN pool. This matters because the server port also
 // accepts the WAN pool's keys.
 func rotateKeyWithoutWAN(in *incident) {
-	old, next, offline := in.key, in.newKey(), without(in.dc.servers, in.leader)[0]
+	old, next, offline := in.gossipKey, in.newGossipKey(), without(in.dc.servers, in.leader)[0]
 	in.changeKey("POST", next)
 	in.changeKey("PUT", next)
 	in.crash(offline)

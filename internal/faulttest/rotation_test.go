@@ -15,7 +15,7 @@ import (
 
 // rotateKey rotates the gossip key. Afterward, an agent can join only with the new key.
 func rotateKey(in *incident) {
-	old, next := in.key, in.newKey()
+	old, next := in.gossipKey, in.newGossipKey()
 	keyring := func(method, key string) *response {
 		return in.send(method, "operator/keyring", object{"Key": key})
 	}
@@ -28,25 +28,25 @@ func rotateKey(in *incident) {
 	if in.rng.IntN(2) == 0 { // partition an agent that gossip still lists as alive
 		n := in.dc.nodes[len(in.dc.nodes)-1]
 		heal := in.partition([]*node{n}, in.dc.servers, 8301)
-		if r := in.at(in.leader).send("POST", "operator/keyring", object{"Key": next}); r.status == 200 {
+		if r := in.viaAgent(in.leader).send("POST", "operator/keyring", object{"Key": next}); r.status == 200 {
 			in.failf("%v; want an error because %s does not have the key", r, n)
 		}
 		heal()
 		in.operator.awaitHealth()
 	}
-	in.retry(func() { keyring("POST", next).ok() })
+	in.retry(func() { keyring("POST", next).wantOK() })
 	if hasTwoDatacenters(in.layout) {
 		in.expectKeyUseRejected(old, next)
 	}
 	expectRejected(keyring("DELETE", old))
-	in.retry(func() { keyring("PUT", next).ok() })
+	in.retry(func() { keyring("PUT", next).wantOK() })
 	if n := in.pickRunning(in.dc.nodes); in.rng.IntN(2) == 0 {
 		in.crash(n)
 		in.operator.restart(n)
 		in.operator.awaitHealth()
 	}
-	in.retry(func() { keyring("DELETE", old).ok() })
-	in.key = next
+	in.retry(func() { keyring("DELETE", old).wantOK() })
+	in.gossipKey = next
 	if n := in.pickRunning(in.nodes); in.rng.IntN(2) == 0 { // its configuration still has the old key
 		in.crash(n)
 		in.operator.restart(n)
@@ -54,7 +54,7 @@ func rotateKey(in *incident) {
 	}
 	for _, dc := range in.dcs {
 		in.asserting(revoked).expectExcluded(in.startGuest(dc, false, func(n *node) { n.config["encrypt"] = old }), true)
-		in.retry(func() { in.in(dc).get("operator/keyring?local-only").has("*.Keys.@", next) })
+		in.retry(func() { in.inDC(dc).get("operator/keyring?local-only").wantField("*.Keys.@", next) })
 	}
 }
 
@@ -67,7 +67,7 @@ func (in *incident) startGuest(dc *datacenter, server bool, change func(*node)) 
 	n.configure()
 	change(n)
 	n.mayExit.Store(true)
-	in.note("  start %s at %v in %s", n, n.addr, dc.name)
+	in.logAction("  start %s at %v in %s", n, n.addr, dc.name)
 	n.start()
 	return n
 }
@@ -76,18 +76,18 @@ func (in *incident) startGuest(dc *datacenter, server bool, change func(*node)) 
 // key, cannot join.
 func (u *user) expectExcluded(guest *node, lacksKey bool) {
 	u.sleep(3 * time.Second)
-	if r := u.at(guest).send("GET", "kv/"+baselineKey+"?stale", nil); r.status == 200 {
+	if r := u.viaAgent(guest).send("GET", "kv/"+baselineKey+"?stale", nil); r.status == 200 {
 		u.failf("%v; that agent must have no access", r)
 	}
-	u.within(syncTimeout, func() { u.in(guest.dc).get("agent/members").ok() })
-	if r := u.in(guest.dc).get("agent/members"); lacksKey && strings.Contains(r.body, guest.name) {
+	u.within(syncTimeout, func() { u.inDC(guest.dc).get("agent/members").wantOK() })
+	if r := u.inDC(guest.dc).get("agent/members"); lacksKey && strings.Contains(r.body, guest.name) {
 		u.failf("%v; %s must not be able to join", r, guest)
 	}
 	guest.kill()
 	if !lacksKey {
 		u.within(recoveryTimeout, func() {
-			u.in(guest.dc).send("PUT", "agent/force-leave/"+guest.name+"?prune", nil)
-			u.in(guest.dc).get("agent/members").has("#", len(guest.dc.nodes))
+			u.inDC(guest.dc).send("PUT", "agent/force-leave/"+guest.name+"?prune", nil)
+			u.inDC(guest.dc).get("agent/members").wantField("#", len(guest.dc.nodes))
 		})
 	}
 }
@@ -98,7 +98,7 @@ func startUnauthorizedAgent(in *incident) {
 	u := in.asserting(authorized)
 	if !usesTLS(in.layout) || in.rng.IntN(3) == 0 {
 		u.expectExcluded(in.startGuest(in.dc, false, func(n *node) {
-			if n.config["encrypt"] = in.newKey(); in.rng.IntN(2) == 0 {
+			if n.config["encrypt"] = in.newGossipKey(); in.rng.IntN(2) == 0 {
 				delete(n.config, "encrypt")
 			}
 		}), true)
@@ -129,11 +129,11 @@ func rotateTokens(in *incident) {
 	} else if n.dc != in.dcs[0] {
 		purpose, kind, nodes = "replication", "replication", n.dc.servers
 	}
-	in.note("  the %s token of %v", kind, nodes)
-	old, next := in.token(purpose), in.random.UUID()
+	in.logAction("  the %s token of %v", kind, nodes)
+	old, next := in.agentSecret(purpose), in.random.UUID()
 	n, service := pick(in.rng, nodes...), "public-"+next
 	if kind == "default" {
-		in.at(n).as("").put("agent/service/register", object{"Name": service, "Check": object{"TTL": "1h"}})
+		in.viaAgent(n).withToken("").put("agent/service/register", object{"Name": service, "Check": object{"TTL": "1h"}})
 	}
 	in.operator.createAgentToken(purpose, next)
 	in.tokens[purpose] = next
@@ -143,19 +143,19 @@ func rotateTokens(in *incident) {
 			tokens[kind] = next
 			in.reload(n)
 		} else {
-			in.at(n).put("agent/token/"+kind, object{"Token": next})
+			in.viaAgent(n).put("agent/token/"+kind, object{"Token": next})
 		}
 	}
 	in.sleep(time.Second) // let in-flight requests finish
-	in.in(in.dcs[0]).delete("acl/token/" + accessorOf(old))
+	in.inDC(in.dcs[0]).delete("acl/token/" + accessorOf(old))
 	if in.reload(n); in.rng.IntN(2) == 0 {
 		in.crash(n)
 		in.operator.restart(n)
 	}
-	in.within(time.Minute, func() { in.at(n).get("acl/explain?as="+kind).has("AccessorID", accessorOf(next)) })
+	in.within(time.Minute, func() { in.viaAgent(n).get("acl/explain?as="+kind).wantField("AccessorID", accessorOf(next)) })
 	if kind == "default" { // the service has no token of its own, so it uses the default token
-		in.at(n).put("agent/check/warn/service:"+service, nil)
-		in.within(fullSyncTimeout, func() { in.at(n).get("health/checks/"+service).has("*.Status", "warning") })
+		in.viaAgent(n).put("agent/check/warn/service:"+service, nil)
+		in.within(fullSyncTimeout, func() { in.viaAgent(n).get("health/checks/"+service).wantField("*.Status", "warning") })
 	}
 }
 
@@ -176,7 +176,7 @@ func rotateCertificates(in *incident) {
 	in.userCert = issueCert(in.cas[0], "user")
 	in.pkiMu.Unlock()
 	installOnAll(func(n *node) { n.installCAs() })
-	in.sleep(closeTimeout) // until the connections with old certificates are closed
+	in.sleep(connCloseTimeout) // until the connections with old certificates are closed
 
 	n := in.pickRunning(in.nodes)
 	tlsConfigFor := func(cert *tls.Certificate) *tls.Config {
@@ -199,7 +199,7 @@ func rotateCertificates(in *incident) {
 func (u *user) tryHTTPS(n *node, config *tls.Config) error {
 	ctx, cancel := context.WithTimeout(u.ctx, time.Second)
 	defer cancel()
-	conn, err := network.DialTLS(ctx, u.users, n.addr.String()+":8501", config)
+	conn, err := network.DialTLS(ctx, u.userHost, n.addr.String()+":8501", config)
 	if err != nil {
 		return err
 	}

@@ -17,18 +17,18 @@ import (
 type invariant string
 
 const (
-	linearizable invariant = "histories are linearizable"
-	durable      invariant = "no acknowledged write is lost"
-	appliedOnce  invariant = "no write is applied twice"
-	oneHolder    invariant = "a lock never has two holders"
-	neverAbsent  invariant = "no read reports long-committed data as absent"
-	boundedStale invariant = "a stale read is no older than its staleness limit"
-	revoked      invariant = "a revoked credential stops working within the documented time"
-	authorized   invariant = "a credential grants exactly its permissions"
-	available    invariant = "a request succeeds if a healthy server is reachable"
-	recovers     invariant = "the cluster becomes healthy after the faults end"
-	staysUp      invariant = "an agent does not exit unexpectedly"
-	documented   invariant = "the API behaves as documented"
+	linearizable     invariant = "histories are linearizable"
+	durable          invariant = "no acknowledged write is lost"
+	appliedOnce      invariant = "no write is applied twice"
+	singleLockHolder invariant = "a lock never has two holders"
+	neverAbsent      invariant = "no read reports long-committed data as absent"
+	boundedStale     invariant = "a stale read is no older than its staleness limit"
+	revoked          invariant = "a revoked credential stops working within the documented time"
+	authorized       invariant = "a credential grants exactly its permissions"
+	available        invariant = "a request succeeds if a healthy server is reachable"
+	recovers         invariant = "the cluster becomes healthy after the faults end"
+	staysUp          invariant = "an agent does not exit unexpectedly"
+	documented       invariant = "the API behaves as documented"
 )
 
 // A violation is evidence that an invariant does not hold.
@@ -52,7 +52,7 @@ type run struct {
 	schedule       []string  // log of the operator's actions
 	injected       []string  // names of the faults injected so far
 	stableSince    time.Time // when the cluster last became healthy; zero during a fault
-	rollbacks      int       // odd while a restore or a recovery may discard writes
+	rollbackSeq    int       // odd while a restore or a recovery may discard writes
 	postconditions []*postcondition
 	failure        *failure
 }
@@ -71,8 +71,8 @@ func (r *run) formatLine(format string, args ...any) string {
 	return fmt.Sprintf("%8.3fs  ", r.now().Seconds()) + fmt.Sprintf(format, args...)
 }
 
-// note adds a line to the fault schedule.
-func (r *run) note(format string, args ...any) {
+// logAction adds a line to the fault schedule.
+func (r *run) logAction(format string, args ...any) {
 	line := r.formatLine(format, args...)
 	r.locked(func() {
 		if r.ctx.Err() == nil {
@@ -103,9 +103,9 @@ func (r *run) report(v violation, trace []string) {
 	})
 }
 
-// stableFrom reports whether the cluster has been healthy and free of faults from time
+// isStableSince reports whether the cluster has been healthy and free of faults from time
 // t until now.
-func (r *run) stableFrom(t time.Time) (stable bool) {
+func (r *run) isStableSince(t time.Time) (stable bool) {
 	r.locked(func() { stable = !r.stableSince.IsZero() && !r.stableSince.After(t) })
 	return stable
 }
@@ -122,8 +122,8 @@ func (r *run) markUnstable() { r.locked(func() { r.stableSince = time.Time{} }) 
 // allowRollback runs f, which may legitimately discard recent writes. Workloads that
 // overlap f are not checked, but earlier postconditions must still hold.
 func (r *run) allowRollback(f func()) {
-	r.locked(func() { r.rollbacks++ })
-	defer r.locked(func() { r.rollbacks++ })
+	r.locked(func() { r.rollbackSeq++ })
+	defer r.locked(func() { r.rollbackSeq++ })
 	f()
 }
 
@@ -170,14 +170,14 @@ func scratchDir() string {
 	return must(os.MkdirTemp("", "praetor-"))
 }
 
-func check(err error) {
+func panicOnError(err error) {
 	if err != nil {
 		panic(err)
 	}
 }
 
 func must[T any](v T, err error) T {
-	check(err)
+	panicOnError(err)
 	return v
 }
 
@@ -189,7 +189,7 @@ func shuffled[T any](rng *rand.Rand, list []T) []T {
 	return list
 }
 
-func between(rng *rand.Rand, lo, hi time.Duration) time.Duration {
+func randomDuration(rng *rand.Rand, lo, hi time.Duration) time.Duration {
 	return lo + time.Duration(rng.Int64N(int64(hi-lo)+1))
 }
 

@@ -16,7 +16,7 @@ const fullSyncTimeout = 150 * time.Second
 // pinToAgent returns a copy of u that sends all requests to one random agent, which
 // will own the workload's services.
 func (u *user) pinToAgent() *user {
-	v := u.at(u.pickRunning(u.dc.nodes))
+	v := u.viaAgent(u.pickRunning(u.dc.nodes))
 	u.abandonOnWipe(v.via)
 	return v
 }
@@ -27,12 +27,14 @@ func agentService(u *user) {
 	agent, s := u.pinToAgent(), u.uniqueName("web")
 	agent.put("agent/service/register", object{"ID": s + "1", "Name": s, "Port": 1, "Tags": []string{"old"}})
 	agent.put("agent/service/register", object{"ID": s + "2", "Name": s, "Port": 2, "Check": object{"TTL": "1h", "Status": "passing"}})
-	u.eventually(syncTimeout, func() { u.get("health/service/"+s).has("*.Service.Port", 1, 2).has("0.Node.Node", agent.via.name) })
+	u.eventually(syncTimeout, func() {
+		u.get("health/service/"+s).wantField("*.Service.Port", 1, 2).wantField("0.Node.Node", agent.via.name)
+	})
 
-	hash := agent.get("agent/service/"+s+"1").has("Tags.*", "old").field("ContentHash")
+	hash := agent.get("agent/service/"+s+"1").wantField("Tags.*", "old").field("ContentHash")
 	u.concurrently(2, func(u *user, i int) {
-		if u = u.at(agent.via).withoutDelay(); i == 0 {
-			u.do("GET", "agent/service/"+s+"1?wait=30s&hash="+hash, nil).ok()
+		if u = u.viaAgent(agent.via).withoutThinkTime(); i == 0 {
+			u.do("GET", "agent/service/"+s+"1?wait=30s&hash="+hash, nil).wantOK()
 			return
 		}
 		u.sleep(time.Second)
@@ -45,10 +47,10 @@ func agentService(u *user) {
 	agent.put("agent/service/deregister/"+s+"2", nil)
 	agent.do("PUT", "agent/service/deregister/"+s+"2", nil).wantStatus(404)
 	verify := func(u *user) {
-		u.at(agent.via).get("agent/services?filter=Service==`"+s+"`").has("*.Port", 3).has("*.Meta.k", "v").has("*.Tags.*", "new")
-		u.at(agent.via).get("agent/checks?filter=ServiceName==`" + s + "`").wantBody("{}")
+		u.viaAgent(agent.via).get("agent/services?filter=Service==`"+s+"`").wantField("*.Port", 3).wantField("*.Meta.k", "v").wantField("*.Tags.*", "new")
+		u.viaAgent(agent.via).get("agent/checks?filter=ServiceName==`" + s + "`").wantBody("{}")
 		u.eventually(syncTimeout, func() {
-			u.get("catalog/service/"+s).has("*.ServiceTags.*", "new").has("*.ServiceWeights.Passing", 4).has("*.ServiceMeta.k", "v")
+			u.get("catalog/service/"+s).wantField("*.ServiceTags.*", "new").wantField("*.ServiceWeights.Passing", 4).wantField("*.ServiceMeta.k", "v")
 			u.dig("new."+s+".service", dns.TypeA).wantBody("192.0.2.3")
 		})
 	}
@@ -60,7 +62,7 @@ func agentService(u *user) {
 func serviceChecks(u *user) {
 	agent, s := u.pinToAgent(), u.uniqueName("api")
 	expectChecks := func(u *user, want ...any) {
-		u.eventually(syncTimeout, func() { u.get("health/checks/"+s).has("*.CheckID", want...) })
+		u.eventually(syncTimeout, func() { u.get("health/checks/"+s).wantField("*.CheckID", want...) })
 	}
 	ttl := func(id string) object { return object{"CheckID": s + id, "TTL": "1h"} }
 	agent.put("agent/service/register", object{"Name": s, "Checks": []object{ttl("a"), ttl("b")}})
@@ -82,7 +84,7 @@ func serviceChecks(u *user) {
 		want = want[1:]
 	}
 	u.asserting(durable).addPostcondition(agent.via, func(u *user) {
-		u.at(agent.via).get("agent/checks?filter=ServiceName==`"+s+"`").has("@", want...)
+		u.viaAgent(agent.via).get("agent/checks?filter=ServiceName==`"+s+"`").wantField("@", want...)
 		expectChecks(u, want...)
 	})
 }
@@ -99,25 +101,25 @@ func expiringCheck(u *user) {
 		reported = agent.put("agent/check/"+report[0]+"/service:"+s+"?note=said", object{"Status": report[1], "Output": "said"})
 		u.eventually(syncTimeout, func() {
 			if r := u.get("health/checks/" + s); r.received.Before(reported.sent.Add(ttl)) {
-				r.has("*.Status", report[1])
+				r.wantField("*.Status", report[1])
 			}
 		})
 	}
-	starts := agent.via.starts.Load()
-	agent.withoutDelay().put("agent/check/fail/service:"+s, nil) // still being synced during the next update
-	reported = agent.withoutDelay().put("agent/check/pass/service:"+s+"?note=fine", nil)
+	starts := agent.via.startCount.Load()
+	agent.withoutThinkTime().put("agent/check/fail/service:"+s, nil) // still being synced during the next update
+	reported = agent.withoutThinkTime().put("agent/check/pass/service:"+s+"?note=fine", nil)
 	u.eventually(propagationTimeout, func() {
-		if r := u.get("health/checks/" + s); r.received.Before(reported.sent.Add(ttl)) && u.stableFrom(start) {
-			r.has("*.Status", "passing")
+		if r := u.get("health/checks/" + s); r.received.Before(reported.sent.Add(ttl)) && u.isStableSince(start) {
+			r.wantField("*.Status", "passing")
 		}
 	})
-	u.sleep(between(u.rng, 2*time.Second, ttl-2*time.Second))
-	if r := agent.get("agent/checks?filter=ServiceName+matches+`" + s + "`"); r.received.Before(reported.sent.Add(ttl)) && agent.via.starts.Load() == starts {
-		r.has("*.Status", "passing", "passing").has("0.Output", "fine")
+	u.sleep(randomDuration(u.rng, 2*time.Second, ttl-2*time.Second))
+	if r := agent.get("agent/checks?filter=ServiceName+matches+`" + s + "`"); r.received.Before(reported.sent.Add(ttl)) && agent.via.startCount.Load() == starts {
+		r.wantField("*.Status", "passing", "passing").wantField("0.Output", "fine")
 	}
 	u.sleep(time.Until(reported.received.Add(ttl + time.Second)))
-	if r := agent.get("agent/checks?filter=ServiceName+matches+`" + s + "`"); agent.via.starts.Load() == starts {
-		r.has("*.Status", "critical", "critical")
+	if r := agent.get("agent/checks?filter=ServiceName+matches+`" + s + "`"); agent.via.startCount.Load() == starts {
+		r.wantField("*.Status", "critical", "critical")
 	}
 	u.eventually(ttl+syncTimeout, func() { u.dig(s+".service", dns.TypeA).wantStatus(404) })
 }
@@ -125,35 +127,35 @@ func expiringCheck(u *user) {
 // probedService has an agent probe a web server and a TCP port.
 func probedService(u *user) {
 	agent, s := u.pinToAgent(), u.uniqueName("probed")
-	url := u.app.serve(s, http.StatusOK, "")
+	url := u.external.setPage(s, http.StatusOK, "")
 	expectStatuses := func(want ...any) {
-		u.eventually(syncTimeout, func() { u.get("health/checks/"+s).has("*.Status", want...) })
+		u.eventually(syncTimeout, func() { u.get("health/checks/"+s).wantField("*.Status", want...) })
 	}
 	agent.put("agent/service/register", object{"Name": s, "Checks": []object{
 		{"HTTP": url, "Interval": "2s", "FailuresBeforeCritical": 3},
-		{"TCP": fmt.Sprint(u.app.addr, ":80"), "Interval": "20s"},
-		{"TCP": fmt.Sprint(u.app.addr, ":81"), "Interval": "20s", "Status": "passing"},
+		{"TCP": fmt.Sprint(u.external.addr, ":80"), "Interval": "20s"},
+		{"TCP": fmt.Sprint(u.external.addr, ":81"), "Interval": "20s", "Status": "passing"},
 	}})
 	expectStatuses("passing", "passing", "critical")
-	starts, brokenAt := agent.via.starts.Load(), time.Now()
-	u.app.serve(s, pick(u.rng, 500, 404, 304), "")
+	starts, brokenAt := agent.via.startCount.Load(), time.Now()
+	u.external.setPage(s, pick(u.rng, 500, 404, 304), "")
 	u.sleep(3 * time.Second)
-	if r := agent.get("agent/checks?filter=ServiceName==`" + s + "`"); u.stableFrom(brokenAt.Add(-5*time.Second)) && agent.via.starts.Load() == starts && time.Since(brokenAt) < 4*time.Second {
-		r.has("0.Status", "passing") // at most two probes have failed
+	if r := agent.get("agent/checks?filter=ServiceName==`" + s + "`"); u.isStableSince(brokenAt.Add(-5*time.Second)) && agent.via.startCount.Load() == starts && time.Since(brokenAt) < 4*time.Second {
+		r.wantField("0.Status", "passing") // at most two probes have failed
 	}
 	expectStatuses("critical", "passing", "critical")
-	u.app.serve(s, http.StatusOK, "")
+	u.external.setPage(s, http.StatusOK, "")
 	expectStatuses("passing", "passing", "critical")
 
 	// The new definition replaces the old probe.
-	url = pick(u.rng, "http", "https") + strings.TrimPrefix(u.app.serve(s+"/new", http.StatusTooManyRequests, ""), "http")
+	url = pick(u.rng, "http", "https") + strings.TrimPrefix(u.external.setPage(s+"/new", http.StatusTooManyRequests, ""), "http")
 	agent.put("agent/service/register?replace-existing-checks", object{"Name": s, "Checks": []object{
 		{"CheckID": "service:" + s + ":1", "HTTP": url, "TLSSkipVerify": true, "Interval": "10s"},
 	}})
 	agent.do("PUT", "agent/check/pass/service:"+s+":1", nil).wantStatus(400)
 	expectStatuses("warning")
 	u.asserting(durable).addPostcondition(agent.via, func(u *user) {
-		u.eventually(syncTimeout, func() { u.get("health/checks/"+s).has("*.Status", "warning") })
+		u.eventually(syncTimeout, func() { u.get("health/checks/"+s).wantField("*.Status", "warning") })
 	})
 }
 
@@ -167,7 +169,7 @@ func antiEntropy(u *user) {
 		agent.put("agent/service/register", object{"ID": s + id, "Name": s, "Port": 1, "Tags": []string{"own"},
 			"EnableTagOverride": id == "tagged", "Check": object{"TTL": "1h"}})
 	}
-	u.eventually(syncTimeout, func() { u.get("health/checks/"+s).has("#", 3) })
+	u.eventually(syncTimeout, func() { u.get("health/checks/"+s).wantField("#", 3) })
 	overwrite := func(service object) {
 		service["Service"] = s
 		u.put("catalog/register", object{"Node": node, "SkipNodeUpdate": true, "Service": service})
@@ -180,12 +182,12 @@ func antiEntropy(u *user) {
 	start := time.Now()
 	overwrite(object{"ID": s + "tagged", "Port": 1, "Tags": []string{"external"}, "EnableTagOverride": true})
 	u.eventually(fullSyncTimeout, func() {
-		r := u.get("catalog/service/"+s).has("*.ServiceID", s+"changed", s+"removed", s+"tagged").has("*.ServicePort", 1, 1, 1)
-		r.has("0.ServiceTags.*", "own")
-		u.get("health/checks/"+s).has("*.Status", "critical", "critical", "critical")
+		r := u.get("catalog/service/"+s).wantField("*.ServiceID", s+"changed", s+"removed", s+"tagged").wantField("*.ServicePort", 1, 1, 1)
+		r.wantField("0.ServiceTags.*", "own")
+		u.get("health/checks/"+s).wantField("*.Status", "critical", "critical", "critical")
 	})
-	if u.stableFrom(start) {
-		u.get("catalog/service/"+s).has("2.ServiceTags.*", "external")
+	if u.isStableSince(start) {
+		u.get("catalog/service/"+s).wantField("2.ServiceTags.*", "external")
 	}
 }
 
@@ -199,21 +201,21 @@ func criticalService(u *user) {
 	}
 	u.sleep(time.Until(start.Add(40 * time.Second)))
 	if r := agent.get("agent/services?filter=Service==`" + s + "`"); r.received.Before(start.Add(time.Minute)) {
-		r.has("#", 2)
+		r.wantField("#", 2)
 	}
 	if agent.send("PUT", "agent/check/"+pick(u.rng, "pass", "warn")+"/service:"+s+"revived", nil).status != 200 {
 		return
 	}
 	u.abandonOnRestart(agent.via)
 	u.sleep(time.Until(start.Add(65 * time.Second)))
-	u.eventually(time.Minute+syncTimeout, func() { u.get("catalog/service/"+s).has("*.ServiceID", s+"revived") })
-	u.asserting(durable).addPostcondition(agent.via, func(u *user) { u.at(agent.via).get("agent/service/" + s + "dead").wantStatus(404) })
+	u.eventually(time.Minute+syncTimeout, func() { u.get("catalog/service/"+s).wantField("*.ServiceID", s+"revived") })
+	u.asserting(durable).addPostcondition(agent.via, func(u *user) { u.viaAgent(agent.via).get("agent/service/" + s + "dead").wantStatus(404) })
 }
 
 // aggregateHealth checks that an agent reports the worst status among a service's
 // instances.
 func aggregateHealth(u *user) {
-	agent, s := u.pinToAgent().withoutDelay(), u.uniqueName("balanced")
+	agent, s := u.pinToAgent().withoutThinkTime(), u.uniqueName("balanced")
 	u.abandonOnRestart(agent.via)
 	u.preconditions = append(u.preconditions, func() bool { return !u.hasInjected("put a node into maintenance") })
 	for i, status := range shuffled(u.rng, []string{"passing", "warning", "passing"}) {
@@ -221,28 +223,28 @@ func aggregateHealth(u *user) {
 	}
 	agent.get("agent/health/service/name/" + s).wantStatus(429)
 	agent.put("agent/check/pass/service:"+s+"0", nil)
-	agent.get("agent/health/service/id/"+s+"0").has("AggregatedStatus", "passing").has("Service.ID", s+"0")
+	agent.get("agent/health/service/id/"+s+"0").wantField("AggregatedStatus", "passing").wantField("Service.ID", s+"0")
 }
 
 // flappingCheck changes a check's status repeatedly while catalog writes may fail. It
 // also fails every second probe of another check, which must never reach that check's
 // failure threshold.
 func flappingCheck(u *user) {
-	agent, s := u.pinToAgent().withoutDelay(), u.uniqueName("flapping")
+	agent, s := u.pinToAgent().withoutThinkTime(), u.uniqueName("flapping")
 	u.abandonOnRestart(agent.via)
 	agent.put("agent/service/register", object{"Name": s, "Checks": []object{
-		{"TTL": "1h"}, {"HTTP": u.app.serve(s, http.StatusOK, ""), "Interval": "1s", "Status": "passing", "FailuresBeforeCritical": 3},
+		{"TTL": "1h"}, {"HTTP": u.external.setPage(s, http.StatusOK, ""), "Interval": "1s", "Status": "passing", "FailuresBeforeCritical": 3},
 	}})
 	for i := range 7 {
-		u.app.serve(s, []int{http.StatusOK, http.StatusInternalServerError}[i%2], "")
+		u.external.setPage(s, []int{http.StatusOK, http.StatusInternalServerError}[i%2], "")
 		agent.put("agent/check/update/service:"+s+":1", object{"Status": []string{"passing", "warning"}[i%2]})
 		u.sleep(1200 * time.Millisecond)
-		if r := agent.send("GET", "agent/checks?filter=ServiceName==`"+s+"`", nil); r.status == 200 && u.stableFrom(r.sent.Add(-5*time.Second)) {
-			r.has("1.Status", "passing")
+		if r := agent.send("GET", "agent/checks?filter=ServiceName==`"+s+"`", nil); r.status == 200 && u.isStableSince(r.sent.Add(-5*time.Second)) {
+			r.wantField("1.Status", "passing")
 		}
 	}
 	agent.put("agent/check/deregister/service:"+s+":2", nil)
-	u.eventually(fullSyncTimeout, func() { u.get("health/checks/"+s).has("*.Status", "passing") })
+	u.eventually(fullSyncTimeout, func() { u.get("health/checks/"+s).wantField("*.Status", "passing") })
 }
 
 // remoteAlias checks that an alias check tracks a service on another node, including
@@ -251,7 +253,7 @@ func remoteAlias(u *user) {
 	agent, s := u.pinToAgent(), u.uniqueName("followed")
 	register := func(status string) {
 		u.put("catalog/register", object{"Node": s, "Address": "192.0.2.12", "Service": object{"Service": s}, "Check": object{"CheckID": "node", "Status": status}})
-		u.eventually(syncTimeout, func() { agent.get("agent/checks?filter=ServiceName==`"+s+"-alias`").has("*.Status", status) })
+		u.eventually(syncTimeout, func() { agent.get("agent/checks?filter=ServiceName==`"+s+"-alias`").wantField("*.Status", status) })
 	}
 	agent.put("agent/service/register", object{"Name": s + "-alias", "Check": object{"AliasNode": s, "AliasService": s}})
 	register("passing")

@@ -12,8 +12,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// revocationSlack is the allowance for in-flight requests, added to acl.token_ttl.
-const revocationSlack = 2 * time.Second
+// revocationGracePeriod is the allowance for in-flight requests, added to acl.token_ttl.
+const revocationGracePeriod = 2 * time.Second
 
 // readAllRules are ACL rules that permit all requests in tokenProbes.
 const readAllRules = `key_prefix "" { policy = "read" } node_prefix "" { policy = "read" }
@@ -42,12 +42,12 @@ func (u *user) expectRevoked(revokedAt time.Time) {
 	for probe := range tokenProbes {
 		r, accepted := u.probeToken(probe)
 		immediate := probe == 0 && u.dc == u.dcs[0]
-		overdue := r.sent.Sub(revokedAt) > tokenTTL+revocationSlack
-		limitApplies := u.DownPolicy == "deny" || u.stableFrom(r.sent.Add(-tokenTTL-revocationSlack))
+		overdue := r.sent.Sub(revokedAt) > tokenTTL+revocationGracePeriod
+		limitApplies := u.DownPolicy == "deny" || u.isStableSince(r.sent.Add(-tokenTTL-revocationGracePeriod))
 		if accepted && !immediate && overdue && limitApplies && u.DownPolicy == "async-cache" { // the first use only triggers the refresh
 			u.sleep(time.Second)
 			r, accepted = u.probeToken(probe)
-			limitApplies = u.stableFrom(r.sent.Add(-tokenTTL - revocationSlack))
+			limitApplies = u.isStableSince(r.sent.Add(-tokenTTL - revocationGracePeriod))
 		}
 		if accepted && (immediate || overdue && limitApplies) {
 			u.asserting(revoked).failf("%v; the token was revoked %v earlier", r, r.sent.Sub(revokedAt))
@@ -57,7 +57,7 @@ func (u *user) expectRevoked(revokedAt time.Time) {
 
 // revocation revokes a token's permissions after agents have cached the token.
 func revocation(u *user) {
-	u = u.in(u.dcs[0]).locally().withoutDelay()
+	u = u.inDC(u.dcs[0]).withLocalAgents().withoutThinkTime()
 	name := u.uniqueName("revoked")
 	policy := u.createPolicy(name, readAllRules)
 	role := u.put("acl/role", object{"Name": name, "Policies": policy}).field("ID")
@@ -65,17 +65,17 @@ func revocation(u *user) {
 	secret, accessor := token.field("SecretID"), token.field("AccessorID")
 	agents := shuffled(u.rng, u.nodes)[:3]
 	atEach := func(u *user, f func(*user)) {
-		u.concurrently(len(agents), func(u *user, i int) { f(u.at(agents[i]).as(secret)) })
+		u.concurrently(len(agents), func(u *user, i int) { f(u.viaAgent(agents[i]).withToken(secret)) })
 	}
 	u.sleep(2 * time.Second)
 	atEach(u, func(u *user) {
 		for probe := range tokenProbes {
-			if r, accepted := u.probeToken(probe); !accepted && u.stableFrom(token.sent) {
+			if r, accepted := u.probeToken(probe); !accepted && u.isStableSince(token.sent) {
 				u.asserting(authorized).failf("%v; the token should permit this request", r)
 			}
 		}
 	})
-	u.sleep(between(u.rng, 0, tokenTTL))
+	u.sleep(randomDuration(u.rng, 0, tokenTTL))
 	pick(u.rng,
 		func() { u.delete("acl/token/" + accessor) },
 		func() { u.delete("acl/token/" + accessor) },
@@ -89,17 +89,17 @@ func revocation(u *user) {
 	atEach(u, func(u *user) {
 		for range 2 {
 			u.expectRevoked(revokedAt)
-			u.sleep(tokenTTL/2 + revocationSlack)
+			u.sleep(tokenTTL/2 + revocationGracePeriod)
 		}
 		u.expectRevoked(revokedAt)
 	})
-	u.addPostcondition(nil, func(u *user) { u.at(u.pickRunning(u.nodes)).as(secret).expectRevoked(revokedAt) })
+	u.addPostcondition(nil, func(u *user) { u.viaAgent(u.pickRunning(u.nodes)).withToken(secret).expectRevoked(revokedAt) })
 }
 
 // revokeWatcher deletes a token that a blocking query is using. The query must not see
 // writes made after the revocation time limit.
 func revokeWatcher(u *user) {
-	u = u.in(u.dcs[0]).locally().withoutDelay().asserting(revoked)
+	u = u.inDC(u.dcs[0]).withLocalAgents().withoutThinkTime().asserting(revoked)
 	s, secret := u.uniqueName("watched"), u.createToken(readAllRules)
 	write := func(value string) {
 		u.put("kv/"+s, value)
@@ -112,46 +112,46 @@ func revokeWatcher(u *user) {
 		if i == 1 {
 			u.sleep(time.Second)
 			u.delete("acl/token/" + accessorOf(secret))
-			u.sleep(tokenTTL + revocationSlack)
+			u.sleep(tokenTTL + revocationGracePeriod)
 			write("secret")
 			return
 		}
-		r := v.as(secret).send("GET", fmt.Sprint(path, "&wait=20s&index=", before.index()), nil)
-		if strings.Contains(r.body, "secret") && r.status == 200 && (u.DownPolicy == "deny" || u.stableFrom(before.sent) && u.DownPolicy != "async-cache") {
+		r := v.withToken(secret).send("GET", fmt.Sprint(path, "&wait=20s&index=", before.index()), nil)
+		if strings.Contains(r.body, "secret") && r.status == 200 && (u.DownPolicy == "deny" || u.isStableSince(before.sent) && u.DownPolicy != "async-cache") {
 			v.failf("%v; the token was deleted before this value was written", r)
 		}
 	})
 }
 
 func tokenLifecycle(u *user) {
-	u = u.in(u.dcs[0]).locally().asserting(authorized)
+	u = u.inDC(u.dcs[0]).withLocalAgents().asserting(authorized)
 	name := u.uniqueName("lifecycle")
-	policy := u.createPolicy(name, rule("key:"+name+":write"))
+	policy := u.createPolicy(name, aclRule("key:"+name+":write"))
 	token := u.put("acl/token", object{"Policies": policy, "ServiceIdentities": []object{{"ServiceName": name}}})
 	secret, accessor := token.field("SecretID"), token.field("AccessorID")
-	u.as(secret).get("acl/token/self").has("AccessorID", accessor)
-	u.as(secret).put("kv/"+name, "")
-	u.as("").get("kv/" + name).wantStatus(403)
-	u.as("").get("kv/" + name + "?token=" + secret).ok()
-	u.as(secret).get("kv/" + name + "?token=" + accessor).wantStatus(403)
+	u.withToken(secret).get("acl/token/self").wantField("AccessorID", accessor)
+	u.withToken(secret).put("kv/"+name, "")
+	u.withToken("").get("kv/" + name).wantStatus(403)
+	u.withToken("").get("kv/" + name + "?token=" + secret).wantOK()
+	u.withToken(secret).get("kv/" + name + "?token=" + accessor).wantStatus(403)
 	u.do("PUT", "acl/bootstrap", nil).wantStatus(403)
 
 	clone := u.put("acl/token/"+accessor+"/clone", object{}).field("SecretID")
-	u.put("acl/token/"+accessor, object{"Description": "emptied"}).has("SecretID", secret)
-	u.as(secret).get("kv/" + name).wantStatus(403)
-	u.as(clone).do("POST", "acl/logout", nil).wantStatus(403)
-	u.get(fmt.Sprint("acl/tokens?policy=", policy[0]["ID"])).has("*.SecretID", clone)
-	u.as(clone).put("catalog/register", object{"Node": "baseline", "SkipNodeUpdate": true, "Service": object{"Service": name}})
-	u.asserting(durable).addPostcondition(nil, func(u *user) { u.as(clone).get("kv/" + name).ok() })
+	u.put("acl/token/"+accessor, object{"Description": "emptied"}).wantField("SecretID", secret)
+	u.withToken(secret).get("kv/" + name).wantStatus(403)
+	u.withToken(clone).do("POST", "acl/logout", nil).wantStatus(403)
+	u.get(fmt.Sprint("acl/tokens?policy=", policy[0]["ID"])).wantField("*.SecretID", clone)
+	u.withToken(clone).put("catalog/register", object{"Node": "baseline", "SkipNodeUpdate": true, "Service": object{"Service": name}})
+	u.asserting(durable).addPostcondition(nil, func(u *user) { u.withToken(clone).get("kv/" + name).wantOK() })
 }
 
 func tokenExpiry(u *user) {
-	u = u.in(u.dcs[0]).locally().withoutDelay().asserting(revoked)
+	u = u.inDC(u.dcs[0]).withLocalAgents().withoutThinkTime().asserting(revoked)
 	token := u.put("acl/token", object{"Policies": u.createPolicy(u.uniqueName("expiring"), readAllRules), "ExpirationTTL": "1m"})
 	secrets := []string{token.field("SecretID"), u.put("acl/token/"+token.field("AccessorID")+"/clone", object{}).field("SecretID")}
 	agents := shuffled(u.rng, u.nodes)[:3]
 	u.concurrently(len(agents), func(u *user, i int) {
-		u = u.at(agents[i]).as(pick(u.rng, secrets...))
+		u = u.viaAgent(agents[i]).withToken(pick(u.rng, secrets...))
 		probe := u.rng.IntN(len(tokenProbes))
 		u.sleep(time.Until(token.sent.Add(58 * time.Second)))
 		u.probeToken(probe) // fills the caches
@@ -166,16 +166,16 @@ func tokenExpiry(u *user) {
 // agent.
 func agentTokens(u *user) {
 	nodes := shuffled(u.rng, u.dc.nodes)
-	u = u.at(nodes[0]).asserting(authorized)
-	recovery := u.as("recover-" + nodes[0].name)
+	u = u.viaAgent(nodes[0]).asserting(authorized)
+	recovery := u.withToken("recover-" + nodes[0].name)
 	if r := recovery.send("GET", "agent/members", nil); nodes[0].hasRecoveryToken() && r.status != 0 && r.status != 200 {
 		u.failf("%v; the recovery token should work without a server", r)
 	}
 	for _, r := range []*response{
-		recovery.send("GET", "kv/"+baselineKey, nil), recovery.at(nodes[1]).send("GET", "agent/self", nil),
+		recovery.send("GET", "kv/"+baselineKey, nil), recovery.viaAgent(nodes[1]).send("GET", "agent/self", nil),
 		recovery.send("PUT", "agent/service/register", object{"Name": u.uniqueName("intruder")}),
-		u.as("").send("GET", "agent/self", nil), u.as(u.random.UUID()).send("GET", "agent/self", nil),
-		u.as("").send("PUT", "kv/"+u.uniqueName("anonymous"), ""), u.as(u.random.UUID()).send("GET", "kv/"+baselineKey+"?stale", nil),
+		u.withToken("").send("GET", "agent/self", nil), u.withToken(u.random.UUID()).send("GET", "agent/self", nil),
+		u.withToken("").send("PUT", "kv/"+u.uniqueName("anonymous"), ""), u.withToken(u.random.UUID()).send("GET", "kv/"+baselineKey+"?stale", nil),
 	} {
 		if r.status == 200 {
 			u.failf("%v; the token should not permit this request", r)
@@ -188,11 +188,11 @@ func agentTokens(u *user) {
 // read the service.
 func privateService(u *user) {
 	agent, s := u.pinToAgent().asserting(authorized), u.uniqueName("private")
-	secret := agent.createToken(rule("service:" + s + ":write"))
-	agent.as(secret).put("agent/service/register", object{"Name": s, "Check": object{"TTL": "1h", "Status": "passing"}})
-	u.do("POST", "query", object{"Name": s, "Service": object{"Service": s}}).ok()
-	u.do("POST", "query", object{"Name": s + "-open", "Token": u.root, "Service": object{"Service": s}}).ok()
-	u.eventually(fullSyncTimeout, func() { u.get("health/service/"+s+"?passing").has("#", 1) })
+	secret := agent.createToken(aclRule("service:" + s + ":write"))
+	agent.withToken(secret).put("agent/service/register", object{"Name": s, "Check": object{"TTL": "1h", "Status": "passing"}})
+	u.do("POST", "query", object{"Name": s, "Service": object{"Service": s}}).wantOK()
+	u.do("POST", "query", object{"Name": s + "-open", "Token": u.rootToken, "Service": object{"Service": s}}).wantOK()
+	u.eventually(fullSyncTimeout, func() { u.get("health/service/"+s+"?passing").wantField("#", 1) })
 	u.asserting(authorized).dig(s+".service", dns.TypeA).wantStatus(404)
 	u.asserting(authorized).dig(s+".query", dns.TypeA).wantStatus(404)
 	u.put("catalog/register", object{"Node": s, "Address": "192.0.2.11", "Service": object{"Service": "on-" + s}})
@@ -201,15 +201,15 @@ func privateService(u *user) {
 	if r := agent.sendDNS("11.2.0.192.in-addr.arpa.", dns.TypePTR); strings.Contains(r.body, "private") {
 		agent.failf("%v; the DNS token cannot read that node", r)
 	}
-	u.eventually(propagationTimeout, func() { u.locally().dig(s+"-open.query", dns.TypeA).ok() })
-	if r := agent.as(agent.createToken(`query_prefix "" { policy = "write" }`)).get("query"); strings.Contains(r.body, u.root) {
+	u.eventually(propagationTimeout, func() { u.withLocalAgents().dig(s+"-open.query", dns.TypeA).wantOK() })
+	if r := agent.withToken(agent.createToken(`query_prefix "" { policy = "write" }`)).get("query"); strings.Contains(r.body, u.rootToken) {
 		agent.failf("%v; the response reveals a query's token", r)
 	}
-	u.eventually(syncTimeout, func() { agent.as("").get("query/"+s+"-open/execute").has("Nodes.#", 1) })
+	u.eventually(syncTimeout, func() { agent.withToken("").get("query/"+s+"-open/execute").wantField("Nodes.#", 1) })
 	u.addPostcondition(agent.via, func(u *user) {
 		id := u.random.UUID()
-		u.at(agent.via).as(secret).put("agent/check/register", object{"Name": id, "ServiceID": s, "TTL": "1h", "Status": "passing"})
-		u.eventually(fullSyncTimeout, func() { u.get("health/checks/"+s+"?filter=CheckID==`"+id+"`").has("#", 1) })
+		u.viaAgent(agent.via).withToken(secret).put("agent/check/register", object{"Name": id, "ServiceID": s, "TTL": "1h", "Status": "passing"})
+		u.eventually(fullSyncTimeout, func() { u.get("health/checks/"+s+"?filter=CheckID==`"+id+"`").wantField("#", 1) })
 	})
 }
 
@@ -217,77 +217,77 @@ func privateService(u *user) {
 // token.
 func defaultToken(u *user) {
 	agent, s := u.pinToAgent().asserting(authorized), u.uniqueName("public")
-	agent.as("").put("kv/"+s, "")
-	agent.as(agent.createToken("")).get("kv/" + s).wantStatus(403)
-	agent.as("").put("agent/service/register", object{"Name": s})
-	u.eventually(fullSyncTimeout, func() { u.get("catalog/service/"+s).has("#", 1) })
+	agent.withToken("").put("kv/"+s, "")
+	agent.withToken(agent.createToken("")).get("kv/" + s).wantStatus(403)
+	agent.withToken("").put("agent/service/register", object{"Name": s})
+	u.eventually(fullSyncTimeout, func() { u.get("catalog/service/"+s).wantField("#", 1) })
 }
 
 // hiddenDeletions checks that ?changes reports only deletions of keys that the token can read.
 func hiddenDeletions(u *user) {
 	p := u.uniqueName("changes") + "/"
-	secret := u.createToken(rule("key_prefix:"+p+":list") + rule("key:"+p+"hidden:deny"))
+	secret := u.createToken(aclRule("key_prefix:"+p+":list") + aclRule("key:"+p+"hidden:deny"))
 	index := u.put("txn", []object{kvOp("set", p+"hidden", ""), kvOp("set", p+"shown", "")}).field("Results.0.KV.ModifyIndex")
 	u.put("txn", []object{kvOp("delete", p+"hidden", ""), kvOp("delete", p+"shown", "")})
-	if r := u.as(secret).get("kv/" + p + "?recurse&changes&wait=1s&index=" + index); strings.Contains(r.body, "hidden") {
+	if r := u.withToken(secret).get("kv/" + p + "?recurse&changes&wait=1s&index=" + index); strings.Contains(r.body, "hidden") {
 		u.asserting(authorized).failf("%v; the token cannot read that key", r)
 	}
 }
 
 // tokenScope checks local tokens, and policies that are limited to one datacenter.
 func tokenScope(u *user) {
-	primary, secondary := u.in(u.dcs[0]).locally().asserting(authorized), u.in(u.dcs[1]).locally().asserting(authorized)
+	primary, secondary := u.inDC(u.dcs[0]).withLocalAgents().asserting(authorized), u.inDC(u.dcs[1]).withLocalAgents().asserting(authorized)
 	name, key := u.uniqueName("scoped"), "kv/"+baselineKey
 	everywhere := secondary.createPolicy(name, readAllRules) // stored in the primary
-	primary.get("acl/policy/name/" + name).ok()
+	primary.get("acl/policy/name/" + name).wantOK()
 	limited := primary.put("acl/policy", object{"Name": name + "2", "Rules": readAllRules, "Datacenters": []string{"dc2"}}).field("ID")
 	global := primary.put("acl/token", object{"Policies": []object{{"ID": limited}}}).field("SecretID")
 	local := primary.put("acl/token", object{"Policies": everywhere, "Local": true}).field("SecretID")
 	secondary.awaitReplication()
-	primary.as(global).get(key).wantStatus(403)
-	u.eventually(syncTimeout, func() { secondary.as(global).get(key).ok() })
-	primary.as(local).get(key).ok()
-	secondary.as(local).get(key).wantStatus(403)
-	primary.as(local).get(key + "?dc=dc2").wantStatus(403)
+	primary.withToken(global).get(key).wantStatus(403)
+	u.eventually(syncTimeout, func() { secondary.withToken(global).get(key).wantOK() })
+	primary.withToken(local).get(key).wantOK()
+	secondary.withToken(local).get(key).wantStatus(403)
+	primary.withToken(local).get(key + "?dc=dc2").wantStatus(403)
 	if !u.CopyTokens {
 		return
 	}
-	u.eventually(syncTimeout, func() { secondary.get("acl/policy/name/" + name).ok() })
+	u.eventually(syncTimeout, func() { secondary.get("acl/policy/name/" + name).wantOK() })
 	local = secondary.put("acl/token", object{"Policies": everywhere, "Local": true}).field("SecretID")
-	primary.as(local).get(key).wantStatus(403)
-	secondary.asserting(durable).addPostcondition(nil, func(u *user) { u.as(local).get(key).ok() })
+	primary.withToken(local).get(key).wantStatus(403)
+	secondary.asserting(durable).addPostcondition(nil, func(u *user) { u.withToken(local).get(key).wantOK() })
 }
 
 // login exchanges JWTs for tokens.
 func login(u *user) {
-	u = u.in(u.dcs[0]).locally().asserting(authorized)
+	u = u.inDC(u.dcs[0]).withLocalAgents().asserting(authorized)
 	name, seed := u.uniqueName("method"), u.random.Seed()
 	key, b64 := ed25519.NewKeyFromSeed(seed[:]), base64.RawURLEncoding.EncodeToString
 	jwks := must(json.Marshal(object{"keys": []object{{"kty": "OKP", "crv": "Ed25519", "x": b64(key[32:])}}}))
 	method := func(issuer string) object {
 		return object{"Name": name, "Type": "jwt", "MaxTokenTTL": "1h", "Config": object{
-			"JWKSURL": u.app.serve(name, http.StatusOK, string(jwks)), "BoundIssuer": issuer, "ClaimMappings": object{"sub": "name"}}}
+			"JWKSURL": u.external.setPage(name, http.StatusOK, string(jwks)), "BoundIssuer": issuer, "ClaimMappings": object{"sub": "name"}}}
 	}
 	logIn := func(issuer, subject string) *response {
 		claims := must(json.Marshal(object{"iss": issuer, "sub": subject, "exp": time.Now().Add(time.Hour).Unix()}))
 		signed := b64([]byte(`{"alg":"EdDSA"}`)) + "." + b64(claims)
-		return u.as("").do("POST", "acl/login", object{"AuthMethod": name, "BearerToken": signed + "." + b64(ed25519.Sign(key, []byte(signed)))})
+		return u.withToken("").do("POST", "acl/login", object{"AuthMethod": name, "BearerToken": signed + "." + b64(ed25519.Sign(key, []byte(signed)))})
 	}
 	u.put("acl/auth-method", method("first"))
 	u.put("acl/binding-rule", object{"AuthMethod": name, "Selector": "value.name != root", "BindType": "service", "BindName": "${value.name}"})
 	logIn("first", "root").wantStatus(403)
-	token := logIn("first", name).has("ServiceIdentities.*.ServiceName", name).has("Local", true)
+	token := logIn("first", name).wantField("ServiceIdentities.*.ServiceName", name).wantField("Local", true)
 	if token.field("ExpirationTime") == "" {
 		u.failf("%v; want an expiration time", token)
 	}
-	u.as(token.field("SecretID")).get("catalog/service/baseline").has("#", 1)
+	u.withToken(token.field("SecretID")).get("catalog/service/baseline").wantField("#", 1)
 	u.put("acl/auth-method/"+name, method("second"))
 	for range 2 {
 		logIn("first", name).wantStatus(403)
 	}
 	pick(u.rng,
-		func() { u.as(token.field("SecretID")).do("POST", "acl/logout", nil).ok() },
+		func() { u.withToken(token.field("SecretID")).do("POST", "acl/logout", nil).wantOK() },
 		func() { u.delete("acl/auth-method/" + name) },
 	)()
-	u.asserting(revoked).addPostcondition(nil, func(u *user) { u.as(token.field("SecretID")).get("acl/token/self").wantStatus(403) })
+	u.asserting(revoked).addPostcondition(nil, func(u *user) { u.withToken(token.field("SecretID")).get("acl/token/self").wantStatus(403) })
 }

@@ -24,20 +24,20 @@ type workload struct {
 // A user runs a workload. Its assertions panic with either a violation or abandoned.
 type user struct {
 	*cluster
-	*thread
+	*workloadState
 	rng       *rand.Rand
 	invariant invariant // reported as violated when an assertion fails
 
-	dc       *datacenter // target datacenter of requests
-	via      *node       // agent that receives requests; nil picks a random one each time
-	direct   bool        // never go through an agent of another datacenter
-	secret   string      // ACL token
-	header   []string    // extra request headers, as name-value pairs
-	maxDelay time.Duration
+	dc           *datacenter // target datacenter of requests
+	via          *node       // agent that receives requests; nil picks a random one each time
+	localDCOnly  bool        // never go through an agent of another datacenter
+	secret       string      // ACL token
+	header       []string    // extra request headers, as name-value pairs
+	maxThinkTime time.Duration
 }
 
-// A thread holds the state shared by all users of one workload.
-type thread struct {
+// A workloadState holds the state shared by all users of one workload.
+type workloadState struct {
 	id            int
 	preconditions []func() bool // violations count only while all of these hold
 
@@ -51,11 +51,11 @@ type abandoned struct{}
 func (c *cluster) newUser(id int) *user {
 	rng := rand.New(rand.NewPCG(c.seed, uint64(id)))
 	u := &user{
-		cluster: c, thread: &thread{id: id}, rng: rng, invariant: documented,
-		dc: c.dcs[rng.IntN(3)/2%len(c.dcs)], maxDelay: pick(rng, 0, 0, 100*time.Millisecond, 600*time.Millisecond),
+		cluster: c, workloadState: &workloadState{id: id}, rng: rng, invariant: documented,
+		dc: c.dcs[rng.IntN(3)/2%len(c.dcs)], maxThinkTime: pick(rng, 0, 0, 100*time.Millisecond, 600*time.Millisecond),
 	}
-	if c.acl() {
-		u.secret = c.root
+	if c.hasACLs() {
+		u.secret = c.rootToken
 	}
 	return u
 }
@@ -86,14 +86,14 @@ func attempt(f func()) (v *violation, finished bool) {
 	return nil, true
 }
 
-func (t *thread) preconditionsHold() bool {
-	return !slices.ContainsFunc(t.preconditions, func(holds func() bool) bool { return !holds() })
+func (s *workloadState) preconditionsHold() bool {
+	return !slices.ContainsFunc(s.preconditions, func(holds func() bool) bool { return !holds() })
 }
 
 // abandonOnRollback abandons the workload if it overlaps a restore or a recovery.
 func (u *user) abandonOnRollback() {
 	count := func() (n int) {
-		u.locked(func() { n = u.rollbacks })
+		u.locked(func() { n = u.rollbackSeq })
 		return n
 	}
 	before := count()
@@ -108,8 +108,8 @@ func (u *user) abandonOnRestart(n *node) {
 
 // abandonOnWipe abandons the workload if n loses its data directory.
 func (u *user) abandonOnWipe(n *node) {
-	before := n.wipes.Load()
-	u.preconditions = append(u.preconditions, func() bool { return n.wipes.Load() == before })
+	before := n.wipeCount.Load()
+	u.preconditions = append(u.preconditions, func() bool { return n.wipeCount.Load() == before })
 }
 
 // uniqueName returns a name that no other workload uses.
@@ -123,15 +123,15 @@ func (u *user) copyWith(f func(*user)) *user {
 
 // Each of these methods returns a copy of the user with one setting changed.
 
-func (u *user) as(secret string) *user  { return u.copyWith(func(v *user) { v.secret = secret }) }
-func (u *user) at(n *node) *user        { return u.copyWith(func(v *user) { v.via, v.dc = n, n.dc }) }
-func (u *user) in(dc *datacenter) *user { return u.copyWith(func(v *user) { v.via, v.dc = nil, dc }) }
+func (u *user) withToken(secret string) *user { return u.copyWith(func(v *user) { v.secret = secret }) }
+func (u *user) viaAgent(n *node) *user        { return u.copyWith(func(v *user) { v.via, v.dc = n, n.dc }) }
+func (u *user) inDC(dc *datacenter) *user     { return u.copyWith(func(v *user) { v.via, v.dc = nil, dc }) }
 func (u *user) withHeader(header ...string) *user {
 	return u.copyWith(func(v *user) { v.header = header })
 }
 func (u *user) asserting(i invariant) *user { return u.copyWith(func(v *user) { v.invariant = i }) }
-func (u *user) locally() *user              { return u.copyWith(func(v *user) { v.direct = true }) }
-func (u *user) withoutDelay() *user         { return u.copyWith(func(v *user) { v.maxDelay = 0 }) }
+func (u *user) withLocalAgents() *user      { return u.copyWith(func(v *user) { v.localDCOnly = true }) }
+func (u *user) withoutThinkTime() *user     { return u.copyWith(func(v *user) { v.maxThinkTime = 0 }) }
 
 // fork returns a copy of u that is safe to use in another goroutine.
 func (u *user) fork() *user {
@@ -193,7 +193,7 @@ func (u *user) eventually(timeout time.Duration, f func()) {
 		if finished {
 			return
 		}
-		if v != nil && start.Before(since) && u.stableFrom(since) {
+		if v != nil && start.Before(since) && u.isStableSince(since) {
 			v.detail = fmt.Sprintf("after %v without faults: %s", timeout, v.detail)
 			panic(*v)
 		}
@@ -233,8 +233,8 @@ func (u *user) addPostcondition(owner *node, verify func(*user)) {
 	if !u.preconditionsHold() {
 		return
 	}
-	v := u.fork().withoutDelay()
-	v.thread = &thread{id: u.id}
+	v := u.fork().withoutThinkTime()
+	v.workloadState = &workloadState{id: u.id}
 	if owner != nil {
 		v.abandonOnWipe(owner)
 	}
@@ -242,17 +242,17 @@ func (u *user) addPostcondition(owner *node, verify func(*user)) {
 }
 
 // audit verifies a postcondition.
-func (u *user) audit(f *postcondition) {
-	v := f.user.copyWith(func(v *user) { v.rng, v.preconditions = u.rng, slices.Clone(v.preconditions) })
+func (u *user) audit(p *postcondition) {
+	v := p.user.copyWith(func(v *user) { v.rng, v.preconditions = u.rng, slices.Clone(v.preconditions) })
 	v.abandonOnRollback() // a datacenter that is being rebuilt is empty
-	v.runWorkload(f.verify)
+	v.runWorkload(p.verify)
 }
 
-// auditSome verifies a few random postconditions.
-func auditSome(u *user) {
+// auditRandomPostconditions verifies a few random postconditions.
+func auditRandomPostconditions(u *user) {
 	var candidates []*postcondition
 	u.locked(func() { candidates = shuffled(u.rng, u.postconditions) })
-	for _, f := range candidates[:min(4, len(candidates))] {
-		u.audit(f)
+	for _, p := range candidates[:min(4, len(candidates))] {
+		u.audit(p)
 	}
 }

@@ -24,24 +24,24 @@ func startWeakerAgent(in *incident) {
 	})
 	u := in.asserting(authorized)
 	u.within(recoveryTimeout, func() {
-		if r := u.in(in.dc).get("agent/members"); !strings.Contains(r.body, guest.name) {
+		if r := u.inDC(in.dc).get("agent/members"); !strings.Contains(r.body, guest.name) {
 			u.failf("%v; want %s", r, guest)
 		}
 	})
 	in.sleep(5 * time.Second)
 	for _, n := range append(running(in.dc.nodes), guest) {
-		u.at(n).expectTokenRequired()
+		u.viaAgent(n).expectTokenRequired()
 	}
 	in.runWorkloads()
 	guest.kill()
 	heal := in.partition([]*node{guest}, in.nodes, 0) // the guest must have persisted the cluster's ACL settings
 	guest.start()
-	u.at(guest).expectTokenRequired()
+	u.viaAgent(guest).expectTokenRequired()
 	guest.kill()
 	heal()
 	u.within(recoveryTimeout, func() {
-		u.in(in.dc).send("PUT", "agent/force-leave/"+guest.name+"?prune", nil)
-		u.in(in.dc).get("agent/members").has("#", len(in.dc.nodes))
+		u.inDC(in.dc).send("PUT", "agent/force-leave/"+guest.name+"?prune", nil)
+		u.inDC(in.dc).get("agent/members").wantField("#", len(in.dc.nodes))
 	})
 }
 
@@ -50,7 +50,7 @@ func (u *user) expectTokenRequired() {
 	for _, request := range []string{"GET kv/" + baselineKey + "?stale", "PUT kv/open", "GET snapshot?stale", "GET operator/keyring",
 		"GET agent/self", "PUT event/fire/open", "PUT agent/maintenance?enable=false"} {
 		method, path, _ := strings.Cut(request, " ")
-		if r := u.as("").send(method, path, nil); r.status == 200 {
+		if r := u.withToken("").send(method, path, nil); r.status == 200 {
 			u.failf("%v; this request should require a token", r)
 		}
 	}
@@ -78,19 +78,19 @@ func dropACLSettings(in *incident) {
 	misconfigured.start()
 	in.sleep(5 * time.Second)
 	for _, n := range in.dc.nodes {
-		u.at(n).expectTokenRequired()
-		u.at(n).sendDNS("baseline.service", dns.TypeA).wantStatus(500)
+		u.viaAgent(n).expectTokenRequired()
+		u.viaAgent(n).sendDNS("baseline.service", dns.TypeA).wantStatus(500)
 	}
-	if r := u.at(in.leader).send("GET", "kv/"+baselineKey, nil); !strings.Contains(r.body, "acl.enabled = false if you intend to disable ACLs") {
+	if r := u.viaAgent(in.leader).send("GET", "kv/"+baselineKey, nil); !strings.Contains(r.body, "acl.enabled = false if you intend to disable ACLs") {
 		u.failf("%v; want an error that explains how to disable ACLs", r)
 	}
 
 	restart(func(config object) { config["acl"] = object{"enabled": false} })
-	u.at(in.leader).as("").send("GET", "kv/"+baselineKey, nil).ok()
-	u.at(client).expectTokenRequired()
+	u.viaAgent(in.leader).withToken("").send("GET", "kv/"+baselineKey, nil).wantOK()
+	u.viaAgent(client).expectTokenRequired()
 
 	restart(func(config object) { delete(config, "acl") })
-	u.at(in.leader).as("").send("GET", "kv/"+baselineKey, nil).ok()
+	u.viaAgent(in.leader).withToken("").send("GET", "kv/"+baselineKey, nil).wantOK()
 }
 
 // disableVerification restarts agents with verification of incoming gossip and RPC
@@ -109,7 +109,7 @@ func disableVerification(in *incident) {
 			g.config["retry_join"] = []any{n.addr}
 		})
 		in.sleep(3 * time.Second)
-		if r := in.at(n).get("agent/members"); strings.Contains(r.body, guest.name) {
+		if r := in.viaAgent(n).get("agent/members"); strings.Contains(r.body, guest.name) {
 			in.asserting(authorized).failf("%v; %s has no key", r, guest)
 		}
 		guest.kill()

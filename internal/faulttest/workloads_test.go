@@ -2,7 +2,7 @@ package faulttest
 
 // workloads lists everything that users do during a run.
 var workloads = []workload{
-	{fn: linearizableRegister}, {fn: freshReads}, {fn: lockContention}, {fn: maxStaleReads}, {fn: readBaseline}, {fn: auditSome},
+	{fn: linearizableRegister}, {fn: freshReads}, {fn: lockContention}, {fn: maxStaleReads}, {fn: readBaseline}, {fn: auditRandomPostconditions},
 
 	{fn: singleKey}, {fn: keyTree}, {fn: largeValues}, {fn: transaction}, {fn: catalogTransaction},
 	{fn: longWait, slow: true}, {fn: sessionLocks}, {fn: sessionChecks}, {fn: sessionExpiry, slow: true},
@@ -11,14 +11,14 @@ var workloads = []workload{
 	{fn: remoteDiscovery, requires: hasTwoDatacenters},
 	{fn: inspectCluster}, {fn: coordinates}, {fn: httpDetails}, {fn: watchMetadata}, {fn: watchEvents},
 	{fn: aggregateHealth}, {fn: flappingCheck}, {fn: remoteAlias},
-	{fn: aclObjects, requires: layout.acl}, {fn: unreplicatedToken, requires: func(l layout) bool { return l.acl() && hasTwoDatacenters(l) }},
+	{fn: aclObjects, requires: layout.hasACLs}, {fn: unreplicatedToken, requires: func(l layout) bool { return l.hasACLs() && hasTwoDatacenters(l) }},
 	{fn: agentService}, {fn: serviceChecks}, {fn: probedService}, {fn: expiringCheck},
 	{fn: antiEntropy, slow: true}, {fn: criticalService, slow: true},
 
-	{fn: permissions, requires: layout.acl}, {fn: permissions, requires: layout.acl}, {fn: permissions, requires: layout.acl},
-	{fn: revocation, requires: layout.acl}, {fn: revocation, requires: layout.acl}, {fn: revokeWatcher, requires: layout.acl},
-	{fn: tokenLifecycle, requires: layout.acl}, {fn: agentTokens, requires: layout.acl}, {fn: privateService, requires: layout.acl},
-	{fn: login, requires: layout.acl}, {fn: tokenScope, requires: func(l layout) bool { return l.acl() && hasTwoDatacenters(l) }},
-	{fn: defaultToken, requires: func(l layout) bool { return l.acl() && l.DefaultToken }},
-	{fn: hiddenDeletions, requires: layout.acl}, {fn: tokenExpiry, requires: layout.acl, slow: true},
+	{fn: permissions, requires: layout.hasACLs}, {fn: permissions, requires: layout.hasACLs}, {fn: permissions, requires: layout.hasACLs},
+	{fn: revocation, requires: layout.hasACLs}, {fn: revocation, requires: layout.hasACLs}, {fn: revokeWatcher, requires: layout.hasACLs},
+	{fn: tokenLifecycle, requires: layout.hasACLs}, {fn: agentTokens, requires: layout.hasACLs}, {fn: privateService, requires: layout.hasACLs},
+	{fn: login, requires: layout.hasACLs}, {fn: tokenScope, requires: func(l layout) bool { return l.hasACLs() && hasTwoDatacenters(l) }},
+	{fn: defaultToken, requires: func(l layout) bool { return l.hasACLs() && l.DefaultToken }},
+	{fn: hiddenDeletions, requires: layout.hasACLs}, {fn: tokenExpiry, requires: layout.hasACLs, slow: true},
 }

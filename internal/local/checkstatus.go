@@ -37,8 +37,8 @@ func (s *State) SetCheck(now time.Duration, id, status, output string) error {
 	return nil
 }
 
-// Report is like SetCheck but for a report over HTTP, which only TTL checks accept.
-func (s *State) Report(now time.Duration, id, status, output string) error {
+// ReportTTL is like SetCheck but for a report over HTTP, which only TTL checks accept.
+func (s *State) ReportTTL(now time.Duration, id, status, output string) error {
 	if c := s.liveCheck(id); c != nil && c.def.Probe.Kind != KindTTL {
 		return fmt.Errorf("CheckID %q does not have associated TTL", id)
 	}
@@ -48,7 +48,7 @@ func (s *State) Report(now time.Duration, id, status, output string) error {
 // applyThresholds counts a result and returns the new status. It returns false if no
 // threshold has been reached and the check keeps its status.
 func (c *check) applyThresholds(result string) (string, bool) {
-	p, r := &c.def.Policy, &c.run
+	p, r := &c.def.Policy, &c.results
 	if result != catalog.Critical {
 		r.successes, r.failures = r.successes+1, 0
 		return result, r.successes >= p.SuccessBeforePassing
@@ -67,22 +67,22 @@ func (c *check) applyThresholds(result string) (string, bool) {
 // written immediately, because it explains why a new check is critical.
 func (s *State) setStatus(now time.Duration, c *check, status, output string) {
 	output = tail(output, min(c.def.Policy.OutputMax, s.cfg.OutputMax))
-	changed, first := status != c.status, !c.run.hasResult
-	c.run.hasResult = true
-	if !changed && output == c.output {
+	statusChanged, firstResult := status != c.status, !c.results.hasResult
+	c.results.hasResult = true
+	if !statusChanged && output == c.output {
 		return
 	}
-	if changed {
+	if statusChanged {
 		s.emitStatusChange(c, status)
 	}
 	s.invalidateAliases(c)
 	c.status, c.output = status, output
 	switch {
-	case changed:
+	case statusChanged:
 		c.markDirty()
 		s.updateReapTimer(now, c)
 	case s.cfg.DiscardOutput:
-	case s.cfg.OutputDelay == 0 || first:
+	case s.cfg.OutputDelay == 0 || firstResult:
 		c.markDirty()
 	case c.timers.flush == never:
 		c.timers.flush = now + s.cfg.OutputDelay/2 + s.randomUpTo(s.cfg.OutputDelay)
@@ -98,7 +98,7 @@ func (s *State) SetDiscardOutput(discard bool) {
 	}
 	s.cfg.DiscardOutput = discard
 	for _, id := range sortedKeys(s.checks) {
-		if c := s.checks[id]; !c.gone && c.output != "" {
+		if c := s.checks[id]; !c.removed && c.output != "" {
 			c.markDirty()
 			s.indexCheck(c)
 		}
@@ -107,9 +107,9 @@ func (s *State) SetDiscardOutput(discard bool) {
 
 // emitStatusChange reports a change in a check's status to the driver.
 func (s *State) emitStatusChange(c *check, status string) {
-	kind := Failing
+	kind := CheckFailing
 	if status == catalog.Passing {
-		kind = Recovered
+		kind = CheckRecovered
 	}
 	s.emitEvent(kind, c.def.ID, "check %s is now %s (was %s)", c.def.ID, status, c.status)
 }
@@ -135,9 +135,9 @@ func (s *State) updateReapTimer(now time.Duration, c *check) {
 // it is "", a default is used. To preserve maintenance mode across agent restarts, as
 // Consul does, the caller stores the check and adds it again.
 func MaintenanceCheck(serviceID, reason string) Check {
-	def, subject := Check{ID: maintenanceNode, Name: "Node Maintenance Mode"}, "node"
+	def, subject := Check{ID: nodeMaintenanceID, Name: "Node Maintenance Mode"}, "node"
 	if serviceID != "" {
-		def = Check{ID: maintenancePrefix + serviceID, Name: "Service Maintenance Mode", ServiceID: serviceID}
+		def = Check{ID: serviceMaintenancePrefix + serviceID, Name: "Service Maintenance Mode", ServiceID: serviceID}
 		subject = "service"
 	}
 	if reason == "" {
@@ -152,7 +152,7 @@ func MaintenanceCheck(serviceID, reason string) Check {
 // MaintenanceServiceID returns the ID of the service that a maintenance check applies
 // to. ok is false if checkID is not a service maintenance check.
 func MaintenanceServiceID(checkID string) (serviceID string, ok bool) {
-	return strings.CutPrefix(checkID, maintenancePrefix)
+	return strings.CutPrefix(checkID, serviceMaintenancePrefix)
 }
 
 // SetMaintenance enables or disables maintenance mode for a service, or for the node if
@@ -176,7 +176,7 @@ func (s *State) SetMaintenance(now time.Duration, serviceID string, enable bool,
 // the worst status of its target's checks. It ignores other aliases, so cycles are
 // impossible.
 func (s *State) updateAliases(now time.Duration) {
-	for _, c := range s.indexes.staleAliases() {
+	for _, c := range s.indexes.takeStaleAliases() {
 		status, output := s.aliasStatus(c.def.Probe.Target)
 		s.setStatus(now, c, status, output)
 	}
@@ -191,12 +191,12 @@ func (s *State) aliasStatus(serviceID string) (status, output string) {
 	worst, count := catalog.Passing, 0
 	var reasons []string
 	for _, c := range s.healthChecks(serviceID) {
-		if c.gone || c.def.Probe.Kind == KindAlias {
+		if c.removed || c.def.Probe.Kind == KindAlias {
 			continue
 		}
 		count++
 		if c.status != catalog.Passing {
-			worst = Worse(worst, c.status)
+			worst = WorseStatus(worst, c.status)
 			reasons = append(reasons, fmt.Sprintf("%s is %s", c.def.ID, c.status))
 		}
 	}
@@ -209,8 +209,8 @@ func (s *State) aliasStatus(serviceID string) (status, output string) {
 	return worst, strings.Join(reasons, "; ")
 }
 
-// Worse returns the worse of two statuses.
-func Worse(a, b string) string {
+// WorseStatus returns the worse of two statuses.
+func WorseStatus(a, b string) string {
 	order := []string{catalog.Passing, catalog.Warning, catalog.Critical}
 	return order[max(slices.Index(order, a), slices.Index(order, b))]
 }

@@ -8,7 +8,7 @@ import (
 	"praetor/catalog"
 )
 
-// Fetched handles the result of a Fetch call. It compares the catalog's entries with
+// FetchDone handles the result of a Fetch call. It compares the catalog's entries with
 // the desired state and marks every difference for writing. It ignores the result of a
 // call that is not in flight.
 //
@@ -16,13 +16,13 @@ import (
 // made since it started. The view is compared with the current state rather than the
 // state when the call began, so services registered during the call are not mistaken
 // for foreign ones and removed.
-func (s *State) Fetched(now time.Duration, id CallID, v View, err error) {
-	w := s.sync.finish(id, true)
-	if w == nil {
+func (s *State) FetchDone(now time.Duration, id CallID, v View, err error) {
+	call := s.sync.takePending(id, true)
+	if call == nil {
 		return
 	}
 	if err != nil {
-		s.handleFailure(now, w, err)
+		s.handleFailure(now, call, err)
 		return
 	}
 	s.node.synced = v.Node != nil && sameNode(v.Node, &s.cfg.Node)
@@ -41,11 +41,11 @@ func (s *State) Fetched(now time.Duration, id CallID, v View, err error) {
 	}
 	s.compareServices(v.Services)
 	s.compareChecks(v.Checks)
-	interval := s.cfg.SyncInterval * time.Duration(s.sync.scale)
-	s.sync.nextFull = min(now+interval/2+s.randomUpTo(interval), s.sync.requestedAt)
+	interval := s.cfg.SyncInterval * time.Duration(s.sync.intervalScale)
+	s.sync.nextFullSync = min(now+interval/2+s.randomUpTo(interval), s.sync.requestedSyncAt)
 	if s.sync.lateWriteUntil > now {
 		traceResyncAfterFailure.Hit()
-		s.sync.nextFull = min(s.sync.nextFull, s.sync.lateWriteUntil)
+		s.sync.nextFullSync = min(s.sync.nextFullSync, s.sync.lateWriteUntil)
 	}
 	s.sync.fetched = true
 	if s.indexes.unsynced.Len() == 0 {
@@ -63,11 +63,11 @@ func (s *State) compareServices(remote []*catalog.Service) {
 		case svc == nil && s.cfg.Unreadable(entry.ID):
 		case svc == nil:
 			traceForeignService.Hit()
-			svc = &service{record: foreignRecord, spec: *entry}
+			svc = &service{syncStatus: foreignRecord, spec: *entry}
 			s.services[entry.ID] = svc
 			s.indexService(svc)
-			s.emitEvent(Foreign, entry.ID, "service %s is in the catalog but not registered with this agent; removing it (register it with the agent on its node instead)", entry.ID)
-		case svc.gone:
+			s.emitEvent(ForeignItem, entry.ID, "service %s is in the catalog but not registered with this agent; removing it (register it with the agent on its node instead)", entry.ID)
+		case svc.removed:
 			traceRepeatedRemoval.Hit()
 			svc.synced = false
 			s.indexService(svc)
@@ -85,7 +85,7 @@ func (s *State) compareServices(remote []*catalog.Service) {
 		svc := s.services[id]
 		svc.synced = false
 		s.indexService(svc)
-		if svc.gone {
+		if svc.removed {
 			s.deleteService(svc)
 		}
 	}
@@ -101,11 +101,11 @@ func (s *State) compareChecks(remote []*catalog.Check) {
 		case c == nil && (s.cfg.Unreadable(entry.CheckID) || s.cfg.Unreadable(entry.ServiceID)):
 		case c == nil:
 			traceForeignCheck.Hit()
-			c = &check{record: foreignRecord, def: Check{ID: entry.CheckID, ServiceID: entry.ServiceID}, timers: timers{never, never, never}}
+			c = &check{syncStatus: foreignRecord, def: Check{ID: entry.CheckID, ServiceID: entry.ServiceID}, timers: timers{never, never, never}}
 			s.checks[entry.CheckID] = c
 			s.indexCheck(c)
-			s.emitEvent(Foreign, entry.CheckID, "check %s is in the catalog but not registered with this agent; removing it (register it with the agent on its node instead)", entry.CheckID)
-		case c.gone:
+			s.emitEvent(ForeignItem, entry.CheckID, "check %s is in the catalog but not registered with this agent; removing it (register it with the agent on its node instead)", entry.CheckID)
+		case c.removed:
 			c.synced, c.moved = false, entry.ServiceID != c.def.ServiceID
 			s.indexCheck(c)
 		default:
@@ -117,14 +117,14 @@ func (s *State) compareChecks(remote []*catalog.Check) {
 		c := s.checks[id]
 		c.synced = false
 		s.indexCheck(c)
-		if c.gone {
+		if c.removed {
 			s.deleteCheck(c)
 		}
 	}
 }
 
 // foreignRecord is the initial record of an item that exists only in the catalog.
-var foreignRecord = record{gen: 1, gone: true}
+var foreignRecord = syncStatus{gen: 1, removed: true}
 
 // adoptStatuses copies the catalog's status to checks that have no result yet. It runs
 // in the first sync after startup. Without it, every agent restart would remove the
@@ -132,7 +132,7 @@ var foreignRecord = record{gen: 1, gone: true}
 func (s *State) adoptStatuses(now time.Duration, remote []*catalog.Check) {
 	for _, entry := range remote {
 		c := s.liveCheck(entry.CheckID)
-		if c == nil || c.run.hasResult || c.keepStatus || c.def.Probe.Kind == KindMaintenance || !validStatus(entry.Status) {
+		if c == nil || c.results.hasResult || c.keepStatus || c.def.Probe.Kind == KindMaintenance || !validStatus(entry.Status) {
 			continue
 		}
 		traceStatusAdopted.Hit()
@@ -140,7 +140,7 @@ func (s *State) adoptStatuses(now time.Duration, remote []*catalog.Check) {
 			s.setInitial(c, false)
 		}
 		c.status, c.output = entry.Status, tail(entry.Output, min(c.def.Policy.OutputMax, s.cfg.OutputMax))
-		c.run.hasResult = true
+		c.results.hasResult = true
 		s.updateReapTimer(now, c)
 		s.invalidateAliases(c)
 		s.indexCheck(c)

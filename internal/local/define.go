@@ -50,9 +50,9 @@ const (
 	KindUnusable    Kind = "unusable"    // always critical; a placeholder for an invalid definition
 )
 
-// Active reports whether package probe runs checks of this kind periodically. This
+// RunsPeriodically reports whether package probe runs checks of this kind periodically. This
 // package determines the status of all other checks.
-func (k Kind) Active() bool {
+func (k Kind) RunsPeriodically() bool {
 	switch k {
 	case KindScript, KindDocker, KindHTTP, KindTCP, KindUDP, KindGRPC, KindH2Ping, KindNodeAlias:
 		return true

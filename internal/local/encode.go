@@ -16,9 +16,9 @@ type definitionFile struct {
 	Check   *Check   `json:",omitempty"`
 }
 
-// MaxStored is the size in bytes of the largest file that DecodeService and
+// MaxFileSize is the size in bytes of the largest file that DecodeService and
 // DecodeCheck accept.
-const MaxStored = 1 << 20
+const MaxFileSize = 1 << 20
 
 // EncodeService encodes a service definition as JSON for storage on disk.
 func EncodeService(d Service) ([]byte, error) { return encode(definitionFile{Service: &d}) }
@@ -29,8 +29,8 @@ func EncodeCheck(d Check) ([]byte, error) { return encode(definitionFile{Check: 
 func encode(v definitionFile) ([]byte, error) {
 	v.Version = fileVersion
 	b, err := json.MarshalIndent(v, "", "\t")
-	if err == nil && len(b) > MaxStored {
-		err = fmt.Errorf("encoded definition is %d bytes, limit is %d", len(b), MaxStored)
+	if err == nil && len(b) > MaxFileSize {
+		err = fmt.Errorf("encoded definition is %d bytes, limit is %d", len(b), MaxFileSize)
 	}
 	return b, err
 }
@@ -65,8 +65,8 @@ func DecodeCheck(b []byte) (Check, error) {
 
 func decode(b []byte) (definitionFile, error) {
 	var v definitionFile
-	if len(b) > MaxStored {
-		return v, fmt.Errorf("file is %d bytes, limit is %d", len(b), MaxStored)
+	if len(b) > MaxFileSize {
+		return v, fmt.Errorf("file is %d bytes, limit is %d", len(b), MaxFileSize)
 	}
 	// Unknown fields are fine: a newer release may have written them.
 	if err := json.Unmarshal(b, &v); err != nil {

@@ -34,7 +34,7 @@ func Example() {
 			switch call := e.Calls[0]; call.Kind {
 			case local.Fetch:
 				fmt.Println(now, "fetch: the catalog does not know this node")
-				s.Fetched(now, call.ID, local.View{}, nil)
+				s.FetchDone(now, call.ID, local.View{}, nil)
 			case local.Register:
 				fmt.Print(now, " register")
 				if call.Registration.Service != nil {
@@ -44,13 +44,13 @@ func Example() {
 					fmt.Printf(" %s: %s", c.CheckID, c.Status)
 				}
 				fmt.Println()
-				s.Done(now, call.ID, nil)
+				s.WriteDone(now, call.ID, nil)
 			}
 		}
 	}
 	applyEffects()
 	now = 10 * time.Second
-	s.Report(now, "service:web", catalog.Passing, "alive")
+	s.ReportTTL(now, "service:web", catalog.Passing, "alive")
 	applyEffects()
 	now = s.Deadline() // no further report arrives
 	s.Tick(now)

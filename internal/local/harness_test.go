@@ -75,21 +75,21 @@ func (f *fakeCatalog) deregister(d catalog.Deregistration) {
 
 // harness runs a State against a fakeCatalog in virtual time and logs its activity.
 type harness struct {
-	now     time.Duration
-	state   *State
-	catalog fakeCatalog
-	pending []Call        // calls awaiting a response
-	hold    bool          // whether to withhold responses
-	fail    func() bool   // whether the next call fails
-	lost    func() bool   // whether a failing call takes effect and only its response is lost
-	latency time.Duration // duration of each call
-	due     time.Duration // when the pending calls complete, unless hold is set
-	running map[string]bool
-	log     strings.Builder
+	now           time.Duration
+	state         *State
+	catalog       fakeCatalog
+	pending       []Call        // calls awaiting a response
+	holdResponses bool          // whether to withhold responses
+	shouldFail    func() bool   // whether the next call fails
+	loseResponse  func() bool   // whether a failing call takes effect and only its response is lost
+	latency       time.Duration // duration of each call
+	completeAt    time.Duration // when the pending calls complete, unless hold is set
+	running       map[string]bool
+	log           strings.Builder
 }
 
 func newHarness(c Config) *harness {
-	h := &harness{fail: func() bool { return false }, lost: func() bool { return false }, running: map[string]bool{}}
+	h := &harness{shouldFail: func() bool { return false }, loseResponse: func() bool { return false }, running: map[string]bool{}}
 	h.catalog.wipe()
 	h.start(c)
 	return h
@@ -135,12 +135,12 @@ func (h *harness) applyEffects() {
 			if h.pending != nil {
 				panic("new calls issued while others are in flight")
 			}
-			h.pending, h.due = e.Calls, h.now+h.latency
+			h.pending, h.completeAt = e.Calls, h.now+h.latency
 			for _, c := range e.Calls {
-				h.logf("%s", describe(c))
+				h.logf("%s", describeCall(c))
 			}
 		}
-		if h.pending == nil || h.hold || h.due > h.now {
+		if h.pending == nil || h.holdResponses || h.completeAt > h.now {
 			return
 		}
 		h.completeCall()
@@ -154,10 +154,10 @@ func (h *harness) completeCall() {
 		h.pending = nil
 	}
 	err := error(nil)
-	if h.fail() {
+	if h.shouldFail() {
 		err = errors.New("No cluster leader")
 	}
-	if err != nil && !h.lost() {
+	if err != nil && !h.loseResponse() {
 		h.logf("  failed")
 	} else if c.Kind == Register {
 		if e := h.catalog.register(c.Registration); e != nil {
@@ -167,9 +167,9 @@ func (h *harness) completeCall() {
 		h.catalog.deregister(c.Deregistration)
 	}
 	if c.Kind == Fetch {
-		h.state.Fetched(h.now, c.ID, h.catalog.view(), err)
+		h.state.FetchDone(h.now, c.ID, h.catalog.view(), err)
 	} else {
-		h.state.Done(h.now, c.ID, err)
+		h.state.WriteDone(h.now, c.ID, err)
 	}
 }
 
@@ -177,8 +177,8 @@ func (h *harness) completeCall() {
 func (h *harness) run(until time.Duration) {
 	for h.applyEffects(); ; h.applyEffects() {
 		next := h.state.Deadline()
-		if h.pending != nil && !h.hold {
-			next = min(next, h.due)
+		if h.pending != nil && !h.holdResponses {
+			next = min(next, h.completeAt)
 		}
 		if next > until {
 			break
@@ -189,7 +189,7 @@ func (h *harness) run(until time.Duration) {
 	h.now = until
 }
 
-func describe(c Call) string {
+func describeCall(c Call) string {
 	switch c.Kind {
 	case Fetch:
 		return "-> fetch"

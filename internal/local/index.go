@@ -18,47 +18,47 @@ import (
 // An item's key, called its row, has two parts. The first is the service ID, or "" for
 // the node. The second is the check ID, or "" for the service or node itself.
 type indexes struct {
-	byOwner  radix.Tree[*check]   // all checks
-	unsynced radix.Tree[struct{}] // the items that are not synced
-	aliases  radix.Tree[*check]   // alias checks, keyed by target service, or "" for the node
-	touched  map[string]bool      // services ("" for the node) whose aliases need updating
-	timers   timerHeap
+	byOwner           radix.Tree[*check]   // all checks
+	unsynced          radix.Tree[struct{}] // the items that are not synced
+	aliases           radix.Tree[*check]   // alias checks, keyed by target service, or "" for the node
+	staleAliasTargets map[string]bool      // services ("" for the node) whose aliases need updating
+	timers            timerHeap
 }
 
 func newIndexes() indexes {
 	return indexes{
 		byOwner: radix.New[*check](), unsynced: radix.New[struct{}](), aliases: radix.New[*check](),
-		touched: map[string]bool{},
+		staleAliasTargets: map[string]bool{},
 	}
 }
 
-// position records a check's location in the indexes.
-type position struct {
-	row       string        // key in byOwner
-	alias     string        // key in aliases, or "" if absent
-	due       time.Duration // earliest timer, or never if the check is not in the heap
+// indexPosition records a check's location in the indexes.
+type indexPosition struct {
+	key       string        // key in byOwner
+	aliasKey  string        // key in aliases, or "" if absent
+	deadline  time.Duration // earliest timer, or never if the check is not in the heap
 	heapIndex int           // index in the timer heap
 }
 
 // indexCheck updates the indexes for a check that is new or has changed.
 func (s *State) indexCheck(c *check) {
 	x := &s.indexes
-	if row := radix.Key(c.def.ServiceID, c.def.ID); c.position.row != row {
+	if key := radix.Key(c.def.ServiceID, c.def.ID); c.indexPosition.key != key {
 		s.unindex(c)
-		c.position = position{row: row, due: never}
-		insert(&x.byOwner, row, c)
+		c.indexPosition = indexPosition{key: key, deadline: never}
+		insert(&x.byOwner, key, c)
 	}
 	alias := ""
-	if c.def.Probe.Kind == KindAlias && !c.gone {
+	if c.def.Probe.Kind == KindAlias && !c.removed {
 		alias = radix.Key(c.def.Probe.Target, c.def.ID)
 	}
-	if alias != c.position.alias {
-		remove(&x.aliases, c.position.alias)
-		if c.position.alias = alias; alias != "" {
+	if alias != c.indexPosition.aliasKey {
+		remove(&x.aliases, c.indexPosition.aliasKey)
+		if c.indexPosition.aliasKey = alias; alias != "" {
 			insert(&x.aliases, alias, c)
 		}
 	}
-	x.indexSync(c.position.row, c.synced)
+	x.setSynced(c.indexPosition.key, c.synced)
 	x.timers.set(c, min(c.timers.expire, c.timers.reap, c.timers.flush))
 }
 
@@ -71,36 +71,36 @@ func (s *State) deleteCheck(c *check) {
 // deleteService deletes the record of a service that was removed.
 func (s *State) deleteService(svc *service) {
 	delete(s.services, svc.spec.ID)
-	s.indexes.indexSync(radix.Key(svc.spec.ID, ""), true)
+	s.indexes.setSynced(radix.Key(svc.spec.ID, ""), true)
 }
 
 // unindex removes a check from the indexes.
 func (s *State) unindex(c *check) {
-	if c.position.row == "" {
+	if c.indexPosition.key == "" {
 		return
 	}
 	x := &s.indexes
-	remove(&x.byOwner, c.position.row)
-	remove(&x.aliases, c.position.alias)
-	remove(&x.unsynced, c.position.row)
+	remove(&x.byOwner, c.indexPosition.key)
+	remove(&x.aliases, c.indexPosition.aliasKey)
+	remove(&x.unsynced, c.indexPosition.key)
 	x.timers.set(c, never)
-	c.position.row, c.position.alias = "", ""
+	c.indexPosition.key, c.indexPosition.aliasKey = "", ""
 }
 
 func (s *State) indexService(svc *service) {
-	s.indexes.indexSync(radix.Key(svc.spec.ID, ""), svc.synced)
+	s.indexes.setSynced(radix.Key(svc.spec.ID, ""), svc.synced)
 }
 
-func (s *State) indexNode() { s.indexes.indexSync(radix.Key("", ""), s.node.synced) }
+func (s *State) indexNode() { s.indexes.setSynced(radix.Key("", ""), s.node.synced) }
 
-func (x *indexes) indexSync(row string, synced bool) {
-	if _, ok := x.unsynced.Get(row, nil); ok != synced {
+func (x *indexes) setSynced(key string, synced bool) {
+	if _, ok := x.unsynced.Get(key, nil); ok != synced {
 		return
 	}
 	if synced {
-		remove(&x.unsynced, row)
+		remove(&x.unsynced, key)
 	} else {
-		insert(&x.unsynced, row, struct{}{})
+		insert(&x.unsynced, key, struct{}{})
 	}
 }
 
@@ -108,37 +108,37 @@ func (x *indexes) indexSync(row string, synced bool) {
 // the aliases that depend on c, or c itself if it is an alias.
 func (s *State) invalidateAliases(c *check) {
 	if c.def.Probe.Kind == KindAlias {
-		s.indexes.touched[c.def.Probe.Target] = true
+		s.indexes.staleAliasTargets[c.def.Probe.Target] = true
 	} else {
-		s.indexes.touched[c.def.ServiceID] = true
+		s.indexes.staleAliasTargets[c.def.ServiceID] = true
 	}
 }
 
-// staleAliases returns the aliases that must be updated, ordered by ID.
-func (x *indexes) staleAliases() (all []*check) {
+// takeStaleAliases returns the aliases that must be updated, ordered by ID.
+func (x *indexes) takeStaleAliases() (all []*check) {
 	collect := func(prefix string) {
 		for _, c := range x.aliases.All(prefix, nil) {
 			all = append(all, c)
 		}
 	}
-	if x.touched[""] {
+	if x.staleAliasTargets[""] {
 		collect("") // node checks affect every service
 	} else {
-		for id := range x.touched { // unordered: the result is sorted below
+		for id := range x.staleAliasTargets { // unordered: the result is sorted below
 			collect(radix.Key(id, ""))
 		}
 	}
-	clear(x.touched)
+	clear(x.staleAliasTargets)
 	slices.SortFunc(all, byID)
 	return all
 }
 
-// nextGroup returns the first group at or after the row from that has an unsynced item,
+// nextUnsyncedGroup returns the first group at or after the row from that has an unsynced item,
 // wrapping around to the beginning if necessary.
-func (x *indexes) nextGroup(from string) (group string, ok bool) {
+func (x *indexes) nextUnsyncedGroup(from string) (group string, ok bool) {
 	for _, from := range []string{from, ""} {
-		for row := range x.unsynced.Range(from, "") {
-			group, _, _ = strings.Cut(row, radix.Separator)
+		for key := range x.unsynced.Range(from, "") {
+			group, _, _ = strings.Cut(key, radix.Separator)
 			return group, true
 		}
 	}
@@ -149,10 +149,10 @@ func (x *indexes) nextGroup(from string) (group string, ok bool) {
 // reflect changes made after the call.
 func (x *indexes) unsyncedChecks(group string) iter.Seq[string] {
 	prefix := radix.Key(group, "")
-	rows := x.unsynced.All(prefix, nil)
+	keys := x.unsynced.All(prefix, nil)
 	return func(yield func(string) bool) {
-		for row := range rows {
-			if id := row[len(prefix):]; id != "" && !yield(id) {
+		for key := range keys {
+			if id := key[len(prefix):]; id != "" && !yield(id) {
 				return
 			}
 		}
@@ -198,18 +198,18 @@ func remove[V any](t *radix.Tree[V], key string) {
 type timerHeap []*check
 
 // set updates the earliest deadline of c.
-func (h *timerHeap) set(c *check, due time.Duration) {
-	prev := c.position.due
-	if c.position.due = due; prev == due {
+func (h *timerHeap) set(c *check, deadline time.Duration) {
+	prev := c.indexPosition.deadline
+	if c.indexPosition.deadline = deadline; prev == deadline {
 		return
 	}
 	switch {
 	case prev == never:
 		heap.Push(h, c)
-	case due == never:
-		heap.Remove(h, c.position.heapIndex)
+	case deadline == never:
+		heap.Remove(h, c.indexPosition.heapIndex)
 	default:
-		heap.Fix(h, c.position.heapIndex)
+		heap.Fix(h, c.indexPosition.heapIndex)
 	}
 }
 
@@ -218,7 +218,7 @@ func (h timerHeap) next() time.Duration {
 	if len(h) == 0 {
 		return never
 	}
-	return h[0].position.due
+	return h[0].indexPosition.deadline
 }
 
 // dueBy returns the checks with a timer that is due by now, ordered by ID.
@@ -226,7 +226,7 @@ func (h timerHeap) dueBy(now time.Duration) (due []*check) {
 	for stack := []int{0}; len(stack) > 0; {
 		i := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
-		if i < len(h) && h[i].position.due <= now {
+		if i < len(h) && h[i].indexPosition.deadline <= now {
 			due = append(due, h[i])
 			stack = append(stack, 2*i+1, 2*i+2)
 		}
@@ -235,18 +235,20 @@ func (h timerHeap) dueBy(now time.Duration) (due []*check) {
 	return due
 }
 
-func (h timerHeap) Len() int           { return len(h) }
-func (h timerHeap) Less(i, j int) bool { return h[i].position.due < h[j].position.due }
+func (h timerHeap) Len() int { return len(h) }
+func (h timerHeap) Less(i, j int) bool {
+	return h[i].indexPosition.deadline < h[j].indexPosition.deadline
+}
 
 func (h timerHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].position.heapIndex, h[j].position.heapIndex = i, j
+	h[i].indexPosition.heapIndex, h[j].indexPosition.heapIndex = i, j
 }
 
 // Push implements heap.Interface.
 func (h *timerHeap) Push(x any) {
 	c := x.(*check)
-	c.position.heapIndex = len(*h)
+	c.indexPosition.heapIndex = len(*h)
 	*h = append(*h, c)
 }
 

@@ -19,7 +19,7 @@ func (s *State) checkInvariants() error {
 		switch {
 		case svc.spec.ID != id:
 			return fmt.Errorf("service %s is stored under key %s", svc.spec.ID, id)
-		case svc.gone && svc.synced:
+		case svc.removed && svc.synced:
 			return fmt.Errorf("service %s was removed from the catalog but is still tracked", id)
 		}
 	}
@@ -28,18 +28,18 @@ func (s *State) checkInvariants() error {
 		switch {
 		case c.def.ID != id:
 			return fmt.Errorf("check %s is stored under key %s", c.def.ID, id)
-		case c.gone && c.synced:
+		case c.removed && c.synced:
 			return fmt.Errorf("check %s was removed from the catalog but is still tracked", id)
-		case c.gone && c.timers != timers{never, never, never}:
+		case c.removed && c.timers != timers{never, never, never}:
 			return fmt.Errorf("check %s was removed but has running timers", id)
-		case !c.gone && c.def.ServiceID != "" && s.liveService(c.def.ServiceID) == nil:
+		case !c.removed && c.def.ServiceID != "" && s.liveService(c.def.ServiceID) == nil:
 			return fmt.Errorf("check %s exists without its service %s", id, c.def.ServiceID)
-		case !c.gone && !validStatus(c.status):
+		case !c.removed && !validStatus(c.status):
 			return fmt.Errorf("check %s has status %q", id, c.status)
 		}
 	}
 	for i, p := range s.sync.pending {
-		if len(s.sync.pending) > 1 && (p.kind != Register || p.service == 0 && len(p.checks) == 0 || p.group == "" || p.node > 0) {
+		if len(s.sync.pending) > 1 && (p.kind != Register || p.serviceGen == 0 && len(p.checkGens) == 0 || p.group == "" || p.nodeGen > 0) {
 			return fmt.Errorf("call %d, %+v, must not run concurrently with other calls", p.id, p)
 		}
 		if i > 0 && p.id <= s.sync.pending[i-1].id || p.id > s.sync.lastID {
@@ -52,7 +52,7 @@ func (s *State) checkInvariants() error {
 // checkIndexes compares the indexes with the items that they are derived from.
 func (s *State) checkIndexes() error {
 	var owned, aliases, unsynced []string
-	due := map[string]time.Duration{}
+	wantTimers := map[string]time.Duration{}
 	if !s.node.synced {
 		unsynced = append(unsynced, radix.Key("", ""))
 	}
@@ -67,9 +67,9 @@ func (s *State) checkIndexes() error {
 			unsynced = append(unsynced, radix.Key(c.def.ServiceID, id))
 		}
 		if t := min(c.timers.expire, c.timers.reap, c.timers.flush); t != never {
-			due[id] = t
+			wantTimers[id] = t
 		}
-		if !c.gone && c.def.Probe.Kind == KindAlias {
+		if !c.removed && c.def.Probe.Kind == KindAlias {
 			aliases = append(aliases, radix.Key(c.def.Probe.Target, id))
 			if status, _ := s.aliasStatus(c.def.Probe.Target); c.status != status {
 				return fmt.Errorf("alias %s is %s, but its target is %s", id, c.status, status)
@@ -78,23 +78,23 @@ func (s *State) checkIndexes() error {
 	}
 	timers, next := map[string]time.Duration{}, never
 	for i, c := range s.indexes.timers {
-		timers[c.def.ID], next = c.position.due, min(next, c.position.due)
-		if s.checks[c.def.ID] != c || c.position.heapIndex != i {
-			return fmt.Errorf("the timer of check %s is at heap index %d with recorded index %d, or belongs to a replaced check", c.def.ID, i, c.position.heapIndex)
+		timers[c.def.ID], next = c.indexPosition.deadline, min(next, c.indexPosition.deadline)
+		if s.checks[c.def.ID] != c || c.indexPosition.heapIndex != i {
+			return fmt.Errorf("the timer of check %s is at heap index %d with recorded index %d, or belongs to a replaced check", c.def.ID, i, c.indexPosition.heapIndex)
 		}
 	}
-	if !maps.Equal(timers, due) || next != s.indexes.timers.next() {
-		return fmt.Errorf("checks have timers %v, but the heap has root %v and entries %v", due, s.indexes.timers.next(), timers)
+	if !maps.Equal(timers, wantTimers) || next != s.indexes.timers.next() {
+		return fmt.Errorf("checks have timers %v, but the heap has root %v and entries %v", wantTimers, s.indexes.timers.next(), timers)
 	}
-	return cmp.Or(checkRows("byOwner", s.indexes.byOwner, owned), checkRows("aliases", s.indexes.aliases, aliases),
-		checkRows("unsynced", s.indexes.unsynced, unsynced))
+	return cmp.Or(checkKeys("byOwner", s.indexes.byOwner, owned), checkKeys("aliases", s.indexes.aliases, aliases),
+		checkKeys("unsynced", s.indexes.unsynced, unsynced))
 }
 
-// checkRows returns an error unless the index has exactly the keys in want.
-func checkRows[V any](name string, index radix.Tree[V], want []string) error {
+// checkKeys returns an error unless the index has exactly the keys in want.
+func checkKeys[V any](name string, index radix.Tree[V], want []string) error {
 	var got []string
-	for row := range index.All("", nil) {
-		got = append(got, row)
+	for key := range index.All("", nil) {
+		got = append(got, key)
 	}
 	if slices.Sort(want); !slices.Equal(got, want) {
 		return fmt.Errorf("%s has %q, want %q", name, strings.Join(got, " "), strings.Join(want, " "))

@@ -16,9 +16,9 @@ import (
 
 // IDs with a special meaning.
 const (
-	reservedService   = "consul"                // used by the leader to register servers; never written by an agent
-	maintenanceNode   = "_node_maintenance"     // the node's maintenance check
-	maintenancePrefix = "_service_maintenance:" // the prefix of a service's maintenance check
+	reservedService          = "consul"                // used by the leader to register servers; never written by an agent
+	nodeMaintenanceID        = "_node_maintenance"     // the node's maintenance check
+	serviceMaintenancePrefix = "_service_maintenance:" // the prefix of a service's maintenance check
 )
 
 // Normalized returns the definition with defaults filled in. The ID defaults to the
@@ -61,8 +61,8 @@ func (d Service) Normalized() (Service, []string, error) {
 	return d, warnings, nil
 }
 
-// Family returns "ipv4" or "ipv6".
-func Family(ip netip.Addr) string {
+// IPFamily returns "ipv4" or "ipv6".
+func IPFamily(ip netip.Addr) string {
 	if ip.Unmap().Is4() {
 		return "ipv4"
 	}
@@ -78,13 +78,13 @@ func withFamilyTags(s *catalog.Service) map[string]catalog.ServiceAddress {
 	if err != nil || len(s.TaggedAddresses)+2 > catalog.MaxMeta {
 		return s.TaggedAddresses
 	}
-	own := catalog.ServiceAddress{Address: s.Address, Port: s.Port}
-	all := map[string]catalog.ServiceAddress{"lan_" + Family(ip): own, "wan_" + Family(ip): own}
+	serviceAddr := catalog.ServiceAddress{Address: s.Address, Port: s.Port}
+	all := map[string]catalog.ServiceAddress{"lan_" + IPFamily(ip): serviceAddr, "wan_" + IPFamily(ip): serviceAddr}
 	if wan, ok := s.TaggedAddresses["wan"]; ok {
-		delete(all, "wan_"+Family(ip))
+		delete(all, "wan_"+IPFamily(ip))
 		wan = catalog.ServiceAddress{Address: cmp.Or(wan.Address, s.Address), Port: cmp.Or(wan.Port, s.Port)}
 		if ip, err := netip.ParseAddr(wan.Address); err == nil {
-			all["wan_"+Family(ip)] = wan
+			all["wan_"+IPFamily(ip)] = wan
 		}
 	}
 	maps.Copy(all, s.TaggedAddresses)
@@ -163,7 +163,7 @@ func (c Check) Normalized() (Check, []string, error) {
 		c.Name = c.ID
 	}
 	var warnings []string
-	raise := func(field string, d *time.Duration, minimum time.Duration) {
+	raiseToMinimum := func(field string, d *time.Duration, minimum time.Duration) {
 		if *d > 0 && *d < minimum {
 			warnings = append(warnings, fmt.Sprintf("check %q: %s of %v is raised to the minimum, %v", c.ID, field, *d, minimum))
 			*d = minimum
@@ -172,11 +172,11 @@ func (c Check) Normalized() (Check, []string, error) {
 	if c.Probe.Kind == KindNodeAlias && c.Probe.Interval == 0 {
 		c.Probe.Interval = NodeAliasInterval
 	}
-	if c.Probe.Kind.Active() {
-		raise("interval", &c.Probe.Interval, MinInterval)
+	if c.Probe.Kind.RunsPeriodically() {
+		raiseToMinimum("interval", &c.Probe.Interval, MinInterval)
 	}
-	raise("deregister_critical_service_after", &c.Policy.DeregisterAfter, MinDeregisterAfter)
-	if c.Probe.Timeout == 0 && c.Probe.Kind.Active() {
+	raiseToMinimum("deregister_critical_service_after", &c.Policy.DeregisterAfter, MinDeregisterAfter)
+	if c.Probe.Timeout == 0 && c.Probe.Kind.RunsPeriodically() {
 		c.Probe.Timeout = NetworkTimeout
 		if c.Probe.Kind.RunsCommand() {
 			c.Probe.Timeout = ScriptTimeout
@@ -225,9 +225,9 @@ func (c *Check) validate() error {
 
 func (p *Probe) validate() error {
 	switch {
-	case p.Kind.Active() && p.Interval <= 0:
+	case p.Kind.RunsPeriodically() && p.Interval <= 0:
 		return fmt.Errorf("a check of kind %s needs an interval, such as \"10s\"", p.Kind)
-	case p.Kind.Active() && p.Timeout < 0:
+	case p.Kind.RunsPeriodically() && p.Timeout < 0:
 		return fmt.Errorf("timeout cannot be negative")
 	case p.Kind == KindTTL && p.TTL <= 0:
 		return fmt.Errorf("ttl must be positive, such as \"30s\"")

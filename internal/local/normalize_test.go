@@ -11,7 +11,7 @@ import (
 
 // The test compares isHostPort with net.SplitHostPort, which a core package may not
 // import.
-func TestHostPortAgreesWithTheStandardLibrary(t *testing.T) {
+func TestIsHostPortMatchesSplitHostPort(t *testing.T) {
 	for _, s := range []string{
 		"localhost:80", "10.0.0.1:80", "[::1]:80", "[fe80::1%eth0]:80", ":80", "a.b:65535",
 		"", "localhost", "localhost:", "::1:80", "[::1]80", "[::1:80", "::1]:80", "a:b:80", "[[::1]]:80",
@@ -31,7 +31,7 @@ func TestHostPortAgreesWithTheStandardLibrary(t *testing.T) {
 	}
 }
 
-func TestMetaKeysHaveUpTo128BytesAndValuesUpTo512(t *testing.T) {
+func TestMetaSizeLimits(t *testing.T) {
 	for _, c := range []struct {
 		key, value int // bytes
 		valid      bool

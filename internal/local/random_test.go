@@ -17,16 +17,16 @@ import (
 // exactly.
 func TestCatalogConvergesAfterFaults(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](5, 30, 120) {
-		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { runRandom(t, seed) })
+		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { runRandomWorkload(t, seed) })
 	}
 }
 
-func runRandom(t *testing.T, seed uint64) {
+func runRandomWorkload(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	h := newHarness(Config{Rand: rng, OutputDelay: time.Duration(rng.IntN(2)) * time.Minute})
 	injectFaults := true
-	h.fail = func() bool { return injectFaults && rng.IntN(4) == 0 }
-	h.lost = func() bool { return rng.IntN(2) == 0 }
+	h.shouldFail = func() bool { return injectFaults && rng.IntN(4) == 0 }
+	h.loseResponse = func() bool { return rng.IntN(2) == 0 }
 	for step := range 200 {
 		h.latency = time.Duration(rng.IntN(3)) * 500 * time.Millisecond
 		randomStep(h, rng)
@@ -53,7 +53,7 @@ func runRandom(t *testing.T, seed uint64) {
 	h.output()
 	for range 50 {
 		h.latency = time.Duration(rng.IntN(3)) * 500 * time.Millisecond
-		randomStepOf(h, rng, rng.IntN(12))
+		randomStepOfKind(h, rng, rng.IntN(12))
 		h.run(h.now + time.Duration(rng.Int64N(int64(2*time.Second))))
 	}
 	h.run(h.now + 2*time.Minute) // long enough to deregister all critical services
@@ -72,11 +72,11 @@ func runRandom(t *testing.T, seed uint64) {
 
 // randomStep performs one random action. It uses no TTL checks, because they would
 // expire and change the state again.
-func randomStep(h *harness, rng *rand.Rand) { randomStepOf(h, rng, rng.IntN(16)) }
+func randomStep(h *harness, rng *rand.Rand) { randomStepOfKind(h, rng, rng.IntN(16)) }
 
-// randomStepOf performs a random action of the given kind. Kinds 0 to 11 are the
+// randomStepOfKind performs a random action of the given kind. Kinds 0 to 11 are the
 // agent's own operations.
-func randomStepOf(h *harness, rng *rand.Rand, kind int) {
+func randomStepOfKind(h *harness, rng *rand.Rand, kind int) {
 	svc := fmt.Sprint("s", rng.IntN(4))
 	chk := fmt.Sprint("c", rng.IntN(6))
 	status := []string{catalog.Passing, catalog.Warning, catalog.Critical}[rng.IntN(3)]
@@ -104,7 +104,7 @@ func randomStepOf(h *harness, rng *rand.Rand, kind int) {
 	case 10:
 		h.state.SetMaintenance(h.now, []string{"", svc}[rng.IntN(2)], rng.IntN(2) == 0, "")
 	case 11:
-		h.state.Replace(h.now, []Service{{Spec: catalog.Service{ID: svc, Service: svc}}}, []Check{randomCheck(chk, rng)})
+		h.state.ReplaceFileDefinitions(h.now, []Service{{Spec: catalog.Service{ID: svc, Service: svc}}}, []Check{randomCheck(chk, rng)})
 	case 12:
 		h.catalog.services[svc] = catalog.Service{ID: svc, Service: svc, Tags: []string{"foreign"}}
 	case 13:
@@ -119,7 +119,7 @@ func randomStepOf(h *harness, rng *rand.Rand, kind int) {
 			h.running = map[string]bool{}
 			h.start(h.state.cfg)
 			for range rng.IntN(6) { // before the first full sync
-				randomStepOf(h, rng, rng.IntN(5))
+				randomStepOfKind(h, rng, rng.IntN(5))
 			}
 		}
 	}
@@ -138,7 +138,7 @@ func randomCheck(id string, rng *rand.Rand) Check {
 // checkRunning verifies that the running checks are exactly the active ones.
 func checkRunning(t *testing.T, h *harness) {
 	t.Helper()
-	want := matchingKeys(h.state.checks, func(c *check) bool { return !c.gone && c.def.Probe.Kind.Active() })
+	want := matchingKeys(h.state.checks, func(c *check) bool { return !c.removed && c.def.Probe.Kind.RunsPeriodically() })
 	if got := sortedKeys(h.running); !slices.Equal(got, want) {
 		t.Fatalf("running checks = %v, want %v", got, want)
 	}

@@ -12,9 +12,9 @@ func TestReloadRestartsOnlyChangedTTLs(t *testing.T) {
 		return Check{ID: id, Status: catalog.Passing, Probe: Probe{Kind: KindTTL, TTL: d}}
 	}
 	s := New(0, Config{})
-	load := func(now, changed time.Duration) {
+	load := func(now, changedTTL time.Duration) {
 		web := Service{Spec: catalog.Service{Service: "web"}, Checks: []Check{ttl("inside", time.Minute)}}
-		if errs := s.Replace(now, []Service{web}, []Check{ttl("same", time.Minute), ttl("changed", changed)}); errs != nil {
+		if errs := s.ReplaceFileDefinitions(now, []Service{web}, []Check{ttl("same", time.Minute), ttl("changed", changedTTL)}); errs != nil {
 			t.Fatal(errs)
 		}
 	}

@@ -17,26 +17,26 @@ type Report struct {
 // still has its initial status.
 func (s *State) Reports(now time.Duration) (list []Report) {
 	for _, id := range sortedKeys(s.checks) {
-		if c := s.checks[id]; !c.gone && c.def.Probe.Kind == KindTTL && (c.run.hasResult || c.initial) {
-			list = append(list, Report{id, c.status, c.output, c.timers.expire == never, c.timers.expire - now, c.initial})
+		if c := s.checks[id]; !c.removed && c.def.Probe.Kind == KindTTL && (c.results.hasResult || c.hasInitialStatus) {
+			list = append(list, Report{id, c.status, c.output, c.timers.expire == never, c.timers.expire - now, c.hasInitialStatus})
 		}
 	}
 	return list
 }
 
-// TakeReportsDue reports whether any TTL check has entered or left its initial status
+// TakeReportsChanged reports whether any TTL check has entered or left its initial status
 // since the last call. If so, the caller should persist Reports immediately, because
 // nothing else records when that status expires.
-func (s *State) TakeReportsDue() bool {
-	due := s.reportsDue
-	s.reportsDue = false
-	return due
+func (s *State) TakeReportsChanged() bool {
+	changed := s.reportsChanged
+	s.reportsChanged = false
+	return changed
 }
 
 // setInitial records whether a TTL check has its initial status.
 func (s *State) setInitial(c *check, initial bool) {
-	s.reportsDue = s.reportsDue || c.initial || initial
-	c.initial = initial
+	s.reportsChanged = s.reportsChanged || c.hasInitialStatus || initial
+	c.hasInitialStatus = initial
 }
 
 // RestoreReports restores the state that TTL checks had before a restart. A check whose
@@ -48,7 +48,7 @@ func (s *State) RestoreReports(now time.Duration, list []Report) {
 			continue
 		}
 		s.setStatus(now, c, r.Status, r.Output)
-		c.initial, c.run.hasResult = r.Initial, !r.Initial // the catalog may have a report that was lost locally in a crash
+		c.hasInitialStatus, c.results.hasResult = r.Initial, !r.Initial // the catalog may have a report that was lost locally in a crash
 		c.timers.expire = never
 		if !r.Expired {
 			// Tick would treat a past deadline as a sign that the agent was paused, and

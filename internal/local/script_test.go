@@ -73,7 +73,7 @@ var verbs = map[string]func(*harness, script.Command) error{
 	},
 	"report": func(h *harness, c script.Command) error {
 		defer h.applyEffects()
-		return h.state.Report(h.now, c.Arg(0), c.Arg(1), c.Arg(2))
+		return h.state.ReportTTL(h.now, c.Arg(0), c.Arg(1), c.Arg(2))
 	},
 	"maintenance": func(h *harness, c script.Command) error {
 		defer h.applyEffects()
@@ -87,11 +87,11 @@ var verbs = map[string]func(*harness, script.Command) error{
 	"fail": func(h *harness, c script.Command) error {
 		n := 0
 		fmt.Sscan(c.Arg(0), &n)
-		h.fail = func() bool { n--; return n >= 0 }
+		h.shouldFail = func() bool { n--; return n >= 0 }
 		return nil
 	},
-	"hold":    func(h *harness, c script.Command) error { h.hold = true; return nil },
-	"release": func(h *harness, c script.Command) error { h.hold = false; h.applyEffects(); return nil },
+	"hold":    func(h *harness, c script.Command) error { h.holdResponses = true; return nil },
+	"release": func(h *harness, c script.Command) error { h.holdResponses = false; h.applyEffects(); return nil },
 	"answer": func(h *harness, c script.Command) error {
 		h.completeCall()
 		h.applyEffects()
@@ -145,7 +145,7 @@ func parseService(c script.Command) Service {
 	}
 	for line := range strings.SplitSeq(c.Input, "\n") {
 		if line != "" {
-			def.Checks = append(def.Checks, parseCheck(parseCommand(line)))
+			def.Checks = append(def.Checks, parseCheck(parseInputLine(line)))
 		}
 	}
 	if c.Named["from"] == "file" {
@@ -159,8 +159,8 @@ func addService(h *harness, c script.Command, replace bool) error {
 	return h.state.AddService(h.now, parseService(c), replace)
 }
 
-// parseCommand parses an input line as the arguments of a "check" command.
-func parseCommand(line string) script.Command {
+// parseInputLine parses an input line as the arguments of a "check" command.
+func parseInputLine(line string) script.Command {
 	c := script.Command{Named: map[string]string{}}
 	for _, word := range strings.Fields(line) {
 		if k, v, ok := strings.Cut(word, "="); ok {
@@ -198,12 +198,12 @@ func reload(h *harness, c script.Command) error {
 	var checks []Check
 	for line := range strings.SplitSeq(c.Input, "\n") {
 		if rest, ok := strings.CutPrefix(line, "check "); ok {
-			checks = append(checks, parseCheck(parseCommand(rest)))
+			checks = append(checks, parseCheck(parseInputLine(rest)))
 		} else if line != "" {
-			services = append(services, parseService(parseCommand(line)))
+			services = append(services, parseService(parseInputLine(line)))
 		}
 	}
-	for _, err := range h.state.Replace(h.now, services, checks) {
+	for _, err := range h.state.ReplaceFileDefinitions(h.now, services, checks) {
 		h.logf("%v", err)
 	}
 	h.applyEffects()

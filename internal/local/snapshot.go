@@ -17,7 +17,7 @@ type ServiceState struct {
 // Services returns copies of the services, ordered by ID.
 func (s *State) Services() []ServiceState {
 	var out []ServiceState
-	for _, id := range matchingKeys(s.services, func(svc *service) bool { return !svc.gone }) {
+	for _, id := range matchingKeys(s.services, func(svc *service) bool { return !svc.removed }) {
 		svc := s.services[id]
 		out = append(out, ServiceState{cloneService(svc.spec), svc.source, svc.synced})
 	}
@@ -34,7 +34,7 @@ type CheckState struct {
 // Checks returns copies of the checks, ordered by ID.
 func (s *State) Checks() []CheckState {
 	var out []CheckState
-	for _, id := range matchingKeys(s.checks, func(c *check) bool { return !c.gone }) {
+	for _, id := range matchingKeys(s.checks, func(c *check) bool { return !c.removed }) {
 		c := s.checks[id]
 		out = append(out, CheckState{s.catalogCheck(c), c.def.clone(), c.synced})
 	}
@@ -45,16 +45,16 @@ func (s *State) Checks() []CheckState {
 // changes, ignoring the Synced field.
 func (s *State) ServicesVersion() uint64 { return s.servicesVersion }
 
-// RemovedChecks returns the IDs of checks that were removed since the last call and
+// TakeRemovedChecks returns the IDs of checks that were removed since the last call and
 // have not been added again. The caller should delete their stored definitions.
-func (s *State) RemovedChecks() []string {
+func (s *State) TakeRemovedChecks() []string {
 	var ids []string
-	for id := range s.removed {
+	for id := range s.removedChecks {
 		if s.liveCheck(id) == nil {
 			ids = append(ids, id)
 		}
 	}
-	clear(s.removed)
+	clear(s.removedChecks)
 	slices.Sort(ids)
 	return ids
 }
@@ -66,11 +66,11 @@ func (s *State) Health(serviceID string) string {
 	worst := catalog.Passing
 	for _, c := range s.healthChecks(serviceID) {
 		switch {
-		case c.gone:
+		case c.removed:
 		case c.def.Probe.Kind == KindMaintenance:
 			return string(KindMaintenance)
 		default:
-			worst = Worse(worst, c.status)
+			worst = WorseStatus(worst, c.status)
 		}
 	}
 	return worst

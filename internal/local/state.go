@@ -35,46 +35,46 @@ type State struct {
 	cfg             Config
 	services        map[string]*service
 	checks          map[string]*check
-	node            record
+	node            syncStatus
 	indexes         indexes
 	servicesVersion uint64          // see ServicesVersion
-	removed         map[string]bool // IDs of checks; see RemovedChecks
+	removedChecks   map[string]bool // IDs of checks; see TakeRemovedChecks
 	sync            syncState
 	out             Effects
 
-	reportsDue bool // see TakeReportsDue
+	reportsChanged bool // see TakeReportsChanged
 }
 
-// record tracks the sync status of one item: the node, a service or a check. An item
+// syncStatus tracks the sync status of one item: the node, a service or a check. An item
 // that is not synced is called dirty.
-type record struct {
-	gen    uint64 // incremented on each change, to detect results of outdated writes
-	synced bool   // the catalog matched this item in its last response
-	gone   bool   // removed locally; retained until the catalog has removed it too
+type syncStatus struct {
+	gen     uint64 // incremented on each change, to detect results of outdated writes
+	synced  bool   // the catalog matched this item in its last response
+	removed bool   // removed locally; retained until the catalog has removed it too
 }
 
-func (r *record) markDirty() { r.gen++; r.synced = false }
+func (s *syncStatus) markDirty() { s.gen++; s.synced = false }
 
 type service struct {
-	record
+	syncStatus
 	spec   catalog.Service
 	source Source
 	token  string
 }
 
 type check struct {
-	record
-	position
-	moved         bool // the catalog may list the check under another service
-	keepStatus    bool // keep the definition's status instead of adopting the catalog's
-	initial       bool // a TTL check is passing or warning only because of its initial status
-	def           Check
-	status        string // status after applying the policy's thresholds
-	output        string
-	run           resultCounts
-	timers        timers
-	criticalSince time.Duration // when the check became critical, or never
-	startPending  bool          // the Start effect has not been returned yet
+	syncStatus
+	indexPosition
+	moved            bool // the catalog may list the check under another service
+	keepStatus       bool // keep the definition's status instead of adopting the catalog's
+	hasInitialStatus bool // a TTL check is passing or warning only because of its initial status
+	def              Check
+	status           string // status after applying the policy's thresholds
+	output           string
+	results          resultCounts
+	timers           timers
+	criticalSince    time.Duration // when the check became critical, or never
+	startPending     bool          // the Start effect has not been returned yet
 }
 
 // resultCounts summarizes the results so far.
@@ -102,13 +102,13 @@ func New(now time.Duration, c Config) *State {
 		c.OutputMax = catalog.MaxOutput
 	}
 	s := &State{
-		cfg:      c,
-		services: map[string]*service{},
-		checks:   map[string]*check{},
-		node:     record{gen: 1},
-		indexes:  newIndexes(),
-		removed:  map[string]bool{},
-		sync:     syncState{nextFull: now, requestedAt: never, retryAt: now, scale: 1},
+		cfg:           c,
+		services:      map[string]*service{},
+		checks:        map[string]*check{},
+		node:          syncStatus{gen: 1},
+		indexes:       newIndexes(),
+		removedChecks: map[string]bool{},
+		sync:          syncState{nextFullSync: now, requestedSyncAt: never, retryAt: now, intervalScale: 1},
 	}
 	if c.Unreadable == nil {
 		s.cfg.Unreadable = func(string) bool { return false }
@@ -129,12 +129,12 @@ type Effects struct {
 type EventKind uint8
 
 const (
-	Reaped    EventKind = iota // service ID was deregistered after staying critical too long; delete its file
-	Foreign                    // item ID is in the catalog but unknown to this agent, and will be removed
-	SyncError                  // a call failed and will be retried
-	SyncOK                     // a call has succeeded after a SyncError
-	Failing                    // check ID became warning or critical
-	Recovered                  // check ID became passing
+	ServiceReaped  EventKind = iota // service ID was deregistered after staying critical too long; delete its file
+	ForeignItem                     // item ID is in the catalog but unknown to this agent, and will be removed
+	SyncError                       // a call failed and will be retried
+	SyncOK                          // a call has succeeded after a SyncError
+	CheckFailing                    // check ID became warning or critical
+	CheckRecovered                  // check ID became passing
 )
 
 // Event is a change or error that the driver must log.
@@ -204,16 +204,16 @@ func (s *State) AddService(now time.Duration, def Service, replaceChecks bool) e
 		svc = &service{}
 		s.services[id] = svc
 	}
-	if svc.gen == 0 || svc.gone || !sameService(&svc.spec, &def.Spec) {
+	if svc.gen == 0 || svc.removed || !sameService(&svc.spec, &def.Spec) {
 		svc.markDirty()
 		s.servicesVersion++
-		s.indexes.touched[id] = true
+		s.indexes.staleAliasTargets[id] = true
 	}
 	if svc.token != def.Token { // the old token may have been rejected
 		svc.token = def.Token
 		svc.markDirty()
 	}
-	svc.spec, svc.source, svc.gone = cloneService(def.Spec), def.Source, false
+	svc.spec, svc.source, svc.removed = cloneService(def.Spec), def.Source, false
 	s.indexService(svc)
 	if replaceChecks {
 		s.removeOtherChecks(id, def.Checks)
@@ -250,9 +250,9 @@ func (s *State) RemoveService(now time.Duration, id string) error {
 		return &UnknownError{What: "service", ID: id}
 	}
 	svc.markDirty()
-	svc.gone = true
+	svc.removed = true
 	s.servicesVersion++
-	s.indexes.touched[id] = true
+	s.indexes.staleAliasTargets[id] = true
 	s.indexService(svc)
 	for _, c := range s.checksOf(id) {
 		s.dropCheck(c)
@@ -313,7 +313,7 @@ func (s *State) RemoveCheck(now time.Duration, id string) error {
 // putCheck adds or updates a check. def must be valid.
 func (s *State) putCheck(now time.Duration, def Check) {
 	c := s.checks[def.ID]
-	exists := c != nil && !c.gone && (c.def.Probe.Kind != KindUnusable || def.Probe.Kind == KindUnusable) // a repaired check is treated as new
+	exists := c != nil && !c.removed && (c.def.Probe.Kind != KindUnusable || def.Probe.Kind == KindUnusable) // a repaired check is treated as new
 	if !exists {
 		old := c
 		c = &check{status: catalog.Critical, criticalSince: never, timers: timers{never, never, never}}
@@ -339,7 +339,7 @@ func (s *State) putCheck(now time.Duration, def Check) {
 	default:
 		c.timers.expire = now + def.Probe.TTL
 	}
-	s.setInitial(c, def.Probe.Kind == KindTTL && c.status != catalog.Critical && (!exists || c.initial))
+	s.setInitial(c, def.Probe.Kind == KindTTL && c.status != catalog.Critical && (!exists || c.hasInitialStatus))
 	if !unchanged {
 		s.setDefinition(now, c, def, exists)
 	}
@@ -358,7 +358,7 @@ func (s *State) setDefinition(now time.Duration, c *check, def Check, exists boo
 	if exists && !sameProbe {
 		s.stopProbe(c)
 	}
-	if def.Probe.Kind.Active() && !sameProbe {
+	if def.Probe.Kind.RunsPeriodically() && !sameProbe {
 		s.out.Start, c.startPending = append(s.out.Start, def), true
 	}
 	c.moved = c.moved || c.gen > 1 && c.def.ServiceID != def.ServiceID
@@ -370,22 +370,22 @@ func (s *State) setDefinition(now time.Duration, c *check, def Check, exists boo
 
 // dropCheck marks a check as removed.
 func (s *State) dropCheck(c *check) {
-	if c.gone {
+	if c.removed {
 		return
 	}
 	s.invalidateAliases(c)
 	c.markDirty()
-	c.gone = true
+	c.removed = true
 	c.timers = timers{never, never, never}
 	s.stopProbe(c)
-	s.removed[c.def.ID] = true
+	s.removedChecks[c.def.ID] = true
 	s.indexCheck(c)
 }
 
 // stopProbe tells the driver to stop running a check, and cancels its Start effect if
 // that is still pending.
 func (s *State) stopProbe(c *check) {
-	if c.def.Probe.Kind.Active() {
+	if c.def.Probe.Kind.RunsPeriodically() {
 		if c.startPending {
 			s.out.Start = slices.DeleteFunc(s.out.Start, func(d Check) bool { return d.ID == c.def.ID })
 			c.startPending = false
@@ -394,12 +394,12 @@ func (s *State) stopProbe(c *check) {
 	}
 }
 
-// Replace replaces all definitions that came from files. Definitions from the API are
+// ReplaceFileDefinitions replaces all definitions that came from files. Definitions from the API are
 // kept unless a file defines the same ID. Checks that exist both before and after keep
 // their status. Replace skips invalid definitions and returns an error for each. It
 // also returns an error for each placeholder (see [Service.Unusable]); a placeholder
 // never replaces a working definition.
-func (s *State) Replace(now time.Duration, services []Service, checks []Check) []error {
+func (s *State) ReplaceFileDefinitions(now time.Duration, services []Service, checks []Check) []error {
 	inFiles := map[string]bool{}
 	var errs []error
 	for _, def := range services {
@@ -438,12 +438,12 @@ func (s *State) Replace(now time.Duration, services []Service, checks []Check) [
 		inFiles["check "+def.ID] = true
 	}
 	for _, id := range sortedKeys(s.services) {
-		if svc := s.services[id]; svc.source == FromFile && !svc.gone && !inFiles["service "+id] {
+		if svc := s.services[id]; svc.source == FromFile && !svc.removed && !inFiles["service "+id] {
 			s.RemoveService(now, id)
 		}
 	}
 	for _, id := range sortedKeys(s.checks) {
-		if c := s.checks[id]; c.def.Source == FromFile && !c.gone && !inFiles["check "+id] {
+		if c := s.checks[id]; c.def.Source == FromFile && !c.removed && !inFiles["check "+id] {
 			s.dropCheck(c)
 		}
 	}
@@ -463,14 +463,14 @@ func (e *UnknownError) Error() string {
 }
 
 func (s *State) liveService(id string) *service {
-	if svc := s.services[id]; svc != nil && !svc.gone {
+	if svc := s.services[id]; svc != nil && !svc.removed {
 		return svc
 	}
 	return nil
 }
 
 func (s *State) liveCheck(id string) *check {
-	if c := s.checks[id]; c != nil && !c.gone {
+	if c := s.checks[id]; c != nil && !c.removed {
 		return c
 	}
 	return nil

@@ -41,10 +41,10 @@ type View struct {
 }
 
 const (
-	retryFirst = time.Second      // the delay after the first failure
-	retryMax   = 15 * time.Second // the longest delay after a failure
-	maxBatch   = 64               // maximum checks per call
-	maxCalls   = 16               // maximum concurrent calls
+	firstRetryDelay    = time.Second      // the delay after the first failure
+	maxRetryDelay      = 15 * time.Second // the longest delay after a failure
+	maxChecksPerCall   = 64               // maximum checks per call
+	maxConcurrentCalls = 16               // maximum concurrent calls
 )
 
 // lateWriteWindow is how long a failed write may still take effect, because its
@@ -54,44 +54,44 @@ const lateWriteWindow = 20 * time.Second
 
 // syncState tracks synchronization with the catalog.
 type syncState struct {
-	lastID         CallID
-	pending        []*pendingCall // calls in flight
-	fetched        bool           // a full sync has succeeded
-	nameTaken      bool           // the catalog has another node under this name, which owns the entries
-	nextFull       time.Duration  // when the next full sync is due
-	requestedAt    time.Duration  // time requested by SyncSoon, or never; an earlier sync does not satisfy it
-	retryAt        time.Duration  // make no call before this time
-	failures       int            // consecutive failures
-	lateWriteUntil time.Duration  // a failed write may still take effect until this time
-	cursor         string         // the row at which writing resumes after a failure
-	scale          int            // multiplier for the full sync interval
+	lastID          CallID
+	pending         []*pendingCall // calls in flight
+	fetched         bool           // a full sync has succeeded
+	nameTaken       bool           // the catalog has another node under this name, which owns the entries
+	nextFullSync    time.Duration  // when the next full sync is due
+	requestedSyncAt time.Duration  // time requested by SyncSoon, or never; an earlier sync does not satisfy it
+	retryAt         time.Duration  // make no call before this time
+	failures        int            // consecutive failures
+	lateWriteUntil  time.Duration  // a failed write may still take effect until this time
+	cursor          string         // the row at which writing resumes after a failure
+	intervalScale   int            // multiplier for the full sync interval
 }
 
 // pendingCall records the items that a call carries and their generations when it was
 // made.
 type pendingCall struct {
-	id      CallID
-	kind    CallKind
-	group   string
-	node    uint64 // the node's generation, or 0 if not included
-	service uint64 // the service's generation, or 0 if not included
-	checks  map[string]uint64
+	id         CallID
+	kind       CallKind
+	group      string
+	nodeGen    uint64 // the node's generation, or 0 if not included
+	serviceGen uint64 // the service's generation, or 0 if not included
+	checkGens  map[string]uint64
 }
 
 // SetClusterSize adapts the interval between full syncs to the number of nodes,
 // so that large clusters do not overload their servers. The factor is 1 up to
 // 128 nodes, 2 up to 256, 3 up to 512 and so on.
 func (s *State) SetClusterSize(nodes int) {
-	s.sync.scale = 1 + bits.Len(uint(max(nodes-1, 0)/128))
+	s.sync.intervalScale = 1 + bits.Len(uint(max(nodes-1, 0)/128))
 }
 
 // SyncSoon schedules a full sync at a random time within the given duration. Call it
 // after the other members have considered this node gone, because the catalog may have
 // dropped its entries. See [RejoinSyncWindow].
 func (s *State) SyncSoon(now, within time.Duration) {
-	p := &s.sync
-	p.requestedAt = min(p.requestedAt, now+s.randomUpTo(within))
-	p.nextFull = min(p.nextFull, p.requestedAt)
+	st := &s.sync
+	st.requestedSyncAt = min(st.requestedSyncAt, now+s.randomUpTo(within))
+	st.nextFullSync = min(st.nextFullSync, st.requestedSyncAt)
 }
 
 // Syncing reports whether a service or its checks have unsynced changes and no call has
@@ -115,17 +115,17 @@ const RejoinSyncWindow = 10 * time.Second
 // call covers one group. After a failure, syncing resumes with the group after the
 // failed one, so that a registration that the servers reject does not block the others.
 func (s *State) nextCalls(now time.Duration) []Call {
-	p := &s.sync
-	if len(p.pending) > 0 || now < p.retryAt {
+	st := &s.sync
+	if len(st.pending) > 0 || now < st.retryAt {
 		return nil
 	}
-	if now >= p.nextFull {
-		if now >= p.requestedAt {
-			p.requestedAt = never
+	if now >= st.nextFullSync {
+		if now >= st.requestedSyncAt {
+			st.requestedSyncAt = never
 		}
 		return []Call{s.startCall(Call{Kind: Fetch}, pendingCall{kind: Fetch})}
 	}
-	if p.nameTaken {
+	if st.nameTaken {
 		s.purgeRemoved()
 	}
 	return s.nextWrites()
@@ -136,18 +136,18 @@ func (s *State) nextCalls(now time.Duration) []Call {
 // written before its services. A deregistration runs alone, because the catalog may
 // list the removed check under another service.
 func (s *State) nextWrites() (calls []Call) {
-	p := &s.sync
-	for from := p.cursor; len(calls) < maxCalls; {
-		group, ok := s.indexes.nextGroup(from)
-		if !ok || len(calls) > 0 && (group == "" || p.hasPending(group)) {
+	st := &s.sync
+	for from := st.cursor; len(calls) < maxConcurrentCalls; {
+		group, ok := s.indexes.nextUnsyncedGroup(from)
+		if !ok || len(calls) > 0 && (group == "" || st.hasPending(group)) {
 			break
 		}
-		c, w := s.buildCall(group)
-		exclusive := group == "" || w.node > 0 || w.kind == Deregister
+		c, pending := s.buildCall(group)
+		exclusive := group == "" || pending.nodeGen > 0 || pending.kind == Deregister
 		if exclusive && len(calls) > 0 {
 			break
 		}
-		calls = append(calls, s.startCall(c, w))
+		calls = append(calls, s.startCall(c, pending))
 		if exclusive {
 			break
 		}
@@ -160,37 +160,37 @@ func (s *State) nextWrites() (calls []Call) {
 func afterGroup(group string) string { return group + "\x01" }
 
 // hasPending reports whether a call for the group is in flight.
-func (p *syncState) hasPending(group string) bool {
-	return slices.ContainsFunc(p.pending, func(w *pendingCall) bool { return w.group == group })
+func (st *syncState) hasPending(group string) bool {
+	return slices.ContainsFunc(st.pending, func(call *pendingCall) bool { return call.group == group })
 }
 
-// finish removes and returns the pending call with the given ID, or returns nil if
+// takePending removes and returns the pending call with the given ID, or returns nil if
 // there is none.
-func (p *syncState) finish(id CallID, fetch bool) *pendingCall {
-	i := slices.IndexFunc(p.pending, func(w *pendingCall) bool { return w.id == id && (w.kind == Fetch) == fetch })
+func (st *syncState) takePending(id CallID, isFetch bool) *pendingCall {
+	i := slices.IndexFunc(st.pending, func(call *pendingCall) bool { return call.id == id && (call.kind == Fetch) == isFetch })
 	if i < 0 {
 		return nil
 	}
-	w := p.pending[i]
-	p.pending = slices.Delete(p.pending, i, i+1)
-	return w
+	call := st.pending[i]
+	st.pending = slices.Delete(st.pending, i, i+1)
+	return call
 }
 
-func (s *State) startCall(c Call, w pendingCall) Call {
+func (s *State) startCall(c Call, pending pendingCall) Call {
 	s.sync.lastID++
-	c.ID, w.id = s.sync.lastID, s.sync.lastID
-	s.sync.pending = append(s.sync.pending, &w)
+	c.ID, pending.id = s.sync.lastID, s.sync.lastID
+	s.sync.pending = append(s.sync.pending, &pending)
 	return c
 }
 
 // purgeRemoved deletes the records of removed items without a write. It is used when
 // the catalog has no entries for this node.
 func (s *State) purgeRemoved() {
-	for row := range s.indexes.unsynced.All("", nil) { // removed items are always unsynced
-		service, id, _ := strings.Cut(row, radix.Separator)
-		if c := s.checks[id]; c != nil && c.gone {
+	for key := range s.indexes.unsynced.All("", nil) { // removed items are always unsynced
+		service, id, _ := strings.Cut(key, radix.Separator)
+		if c := s.checks[id]; c != nil && c.removed {
 			s.deleteCheck(c)
-		} else if svc := s.services[service]; id == "" && svc != nil && svc.gone {
+		} else if svc := s.services[service]; id == "" && svc != nil && svc.removed {
 			s.deleteService(svc)
 		}
 	}
@@ -200,80 +200,80 @@ func (s *State) purgeRemoved() {
 // by one registration with everything else.
 func (s *State) buildCall(group string) (Call, pendingCall) {
 	svc := s.services[group]
-	w := pendingCall{kind: Deregister, group: group, checks: map[string]uint64{}}
+	pending := pendingCall{kind: Deregister, group: group, checkGens: map[string]uint64{}}
 	unsynced := s.indexes.unsyncedChecks(group)
-	if svc != nil && svc.gone {
-		w.service = svc.gen
+	if svc != nil && svc.removed {
+		pending.serviceGen = svc.gen
 		for id := range unsynced {
 			if c := s.checks[id]; !c.moved { // the catalog removes a service together with its checks
-				w.checks[id] = c.gen
+				pending.checkGens[id] = c.gen
 			}
 		}
-		return Call{Kind: Deregister, Deregistration: catalog.Deregistration{Node: s.cfg.Node.Node, ServiceID: group}}, w
+		return Call{Kind: Deregister, Deregistration: catalog.Deregistration{Node: s.cfg.Node.Node, ServiceID: group}}, pending
 	}
 	for id := range unsynced {
-		if c := s.checks[id]; c.gone {
-			w.checks[id] = c.gen
-			return Call{Kind: Deregister, Deregistration: catalog.Deregistration{Node: s.cfg.Node.Node, CheckID: id}}, w
+		if c := s.checks[id]; c.removed {
+			pending.checkGens[id] = c.gen
+			return Call{Kind: Deregister, Deregistration: catalog.Deregistration{Node: s.cfg.Node.Node, CheckID: id}}, pending
 		}
 	}
 
-	w.kind = Register
+	pending.kind = Register
 	reg := catalog.Registration{Node: s.cfg.Node, SkipNodeUpdate: s.node.synced}
 	if !s.node.synced {
-		w.node = s.node.gen
+		pending.nodeGen = s.node.gen
 	}
 	if svc != nil && !svc.synced {
 		spec := cloneService(svc.spec)
-		reg.Service, w.service = &spec, svc.gen
+		reg.Service, pending.serviceGen = &spec, svc.gen
 	}
 	for id := range unsynced {
-		if len(reg.Checks) == maxBatch {
+		if len(reg.Checks) == maxChecksPerCall {
 			break
 		}
 		c := s.checks[id]
 		c.timers.flush = never
 		s.indexCheck(c)
-		w.checks[id] = c.gen
+		pending.checkGens[id] = c.gen
 		reg.Checks = append(reg.Checks, s.catalogCheck(c))
 	}
-	return Call{Kind: Register, Registration: reg}, w
+	return Call{Kind: Register, Registration: reg}, pending
 }
 
-// Done handles the result of a Register or Deregister call. It ignores the result of a
+// WriteDone handles the result of a Register or Deregister call. It ignores the result of a
 // call that is not in flight.
-func (s *State) Done(now time.Duration, id CallID, err error) {
-	w := s.sync.finish(id, false)
-	if w == nil {
+func (s *State) WriteDone(now time.Duration, id CallID, err error) {
+	call := s.sync.takePending(id, false)
+	if call == nil {
 		return
 	}
 	if err != nil {
-		s.handleFailure(now, w, err)
+		s.handleFailure(now, call, err)
 		return
 	}
 	if now >= s.sync.retryAt { // no concurrent call has failed
 		s.resetFailures()
 		s.sync.cursor = ""
 	}
-	if w.node == s.node.gen {
+	if call.nodeGen == s.node.gen {
 		s.node.synced = true
 		s.indexNode()
 		if s.sync.nameTaken { // this node has taken over the name, and with it the other node's entries
-			s.sync.nameTaken, s.sync.nextFull = false, now
+			s.sync.nameTaken, s.sync.nextFullSync = false, now
 		}
 	}
-	if svc := s.services[w.group]; svc != nil && w.service == svc.gen {
+	if svc := s.services[call.group]; svc != nil && call.serviceGen == svc.gen {
 		svc.synced = true
 		s.indexService(svc)
-		if svc.gone {
+		if svc.removed {
 			s.deleteService(svc)
 		}
 	}
-	for _, id := range sortedKeys(w.checks) {
-		if c := s.checks[id]; c != nil && c.gen == w.checks[id] {
+	for _, id := range sortedKeys(call.checkGens) {
+		if c := s.checks[id]; c != nil && c.gen == call.checkGens[id] {
 			c.synced, c.moved = true, false
 			s.indexCheck(c)
-			if c.gone {
+			if c.removed {
 				s.deleteCheck(c)
 			}
 		}
@@ -284,29 +284,29 @@ func (s *State) Done(now time.Duration, id CallID, err error) {
 // the catalog may have fewer entries than this agent believes, and because a failed
 // write may have been applied anyway. If several concurrent calls fail, only the first
 // failure counts.
-func (s *State) handleFailure(now time.Duration, w *pendingCall, err error) {
-	p := &s.sync
-	if w.kind != Fetch {
-		p.lateWriteUntil = now + lateWriteWindow
+func (s *State) handleFailure(now time.Duration, call *pendingCall, err error) {
+	st := &s.sync
+	if call.kind != Fetch {
+		st.lateWriteUntil = now + lateWriteWindow
 	}
-	if now < p.retryAt {
+	if now < st.retryAt {
 		return
 	}
-	delay := min(retryFirst<<min(p.failures, 10), retryMax)
-	p.failures++
-	p.retryAt = now + delay/2 + s.randomUpTo(delay/2)
-	p.nextFull = min(p.nextFull, p.retryAt)
+	delay := min(firstRetryDelay<<min(st.failures, 10), maxRetryDelay)
+	st.failures++
+	st.retryAt = now + delay/2 + s.randomUpTo(delay/2)
+	st.nextFullSync = min(st.nextFullSync, st.retryAt)
 	traceSyncFailed.Hit()
 	action := "read this node's registrations"
-	switch w.kind {
+	switch call.kind {
 	case Register, Deregister:
-		p.cursor = afterGroup(w.group)
-		action = "sync service " + w.group
-		if w.group == "" {
+		st.cursor = afterGroup(call.group)
+		action = "sync service " + call.group
+		if call.group == "" {
 			action = "sync the node and its checks"
 		}
 	}
-	s.emitEvent(SyncError, w.group, "could not %s: %v; next attempt in %v", action, err, (p.retryAt - now).Round(time.Millisecond))
+	s.emitEvent(SyncError, call.group, "could not %s: %v; next attempt in %v", action, err, (st.retryAt - now).Round(time.Millisecond))
 }
 
 // resetFailures clears the failure count and reports that syncing has recovered.

@@ -9,14 +9,14 @@ import (
 
 // Deadline returns when Tick must be called next. The time may be in the past.
 func (s *State) Deadline() time.Duration {
-	due := never
-	if p := &s.sync; len(p.pending) == 0 {
-		due = max(p.nextFull, p.retryAt)
+	deadline := never
+	if st := &s.sync; len(st.pending) == 0 {
+		deadline = max(st.nextFullSync, st.retryAt)
 		if s.indexes.unsynced.Len() > 0 {
-			due = p.retryAt
+			deadline = st.retryAt
 		}
 	}
-	return min(due, s.indexes.timers.next())
+	return min(deadline, s.indexes.timers.next())
 }
 
 // pauseThreshold is how late a timer must be for the agent to conclude that its process
@@ -51,12 +51,12 @@ func (s *State) Tick(now time.Duration) {
 		s.indexCheck(c)
 	}
 	for _, c := range due {
-		if c.gone || c.timers.reap > now {
+		if c.removed || c.timers.reap > now {
 			continue // not due, or already removed by an earlier check of the same service
 		}
 		traceCriticalDeregistered.Hit()
 		svc := c.def.ServiceID
-		s.emitEvent(Reaped, svc, "deregistered service %s because its check %s was critical for %v", svc, c.def.ID, c.def.Policy.DeregisterAfter)
+		s.emitEvent(ServiceReaped, svc, "deregistered service %s because its check %s was critical for %v", svc, c.def.ID, c.def.Policy.DeregisterAfter)
 		s.RemoveService(now, svc)
 	}
 	s.updateAliases(now)

@@ -19,16 +19,16 @@ func (s *State) Token(serviceID, checkID string) (secret string, source Source) 
 	return secret, source
 }
 
-// Denied handles the result of a write whose token lacks permission. An immediate retry
+// WriteDenied handles the result of a write whose token lacks permission. An immediate retry
 // would fail too, and backing off would delay the other services, so the write is
 // treated as done until the next full sync finds the difference.
-func (s *State) Denied(now time.Duration, id CallID, err error) {
+func (s *State) WriteDenied(now time.Duration, id CallID, err error) {
 	if s.sync.nameTaken { // treating it as a success would imply that this node owns the name
-		s.Done(now, id, err)
+		s.WriteDone(now, id, err)
 		return
 	}
 	s.emitEvent(SyncError, "", "the catalog rejected a change because the token lacks permission: %v", err)
-	s.Done(now, id, nil)
+	s.WriteDone(now, id, nil)
 }
 
 // withRemoved adds the locally removed items to a partial view. Their absence from the
@@ -36,10 +36,10 @@ func (s *State) Denied(now time.Duration, id CallID, err error) {
 // written.
 func (s *State) withRemoved(v View) View {
 	all := View{Node: v.Node}
-	for _, id := range matchingKeys(s.services, func(svc *service) bool { return svc.gone }) {
+	for _, id := range matchingKeys(s.services, func(svc *service) bool { return svc.removed }) {
 		all.Services = append(all.Services, &catalog.Service{ID: id})
 	}
-	for _, id := range matchingKeys(s.checks, func(c *check) bool { return c.gone }) {
+	for _, id := range matchingKeys(s.checks, func(c *check) bool { return c.removed }) {
 		all.Checks = append(all.Checks, &catalog.Check{CheckID: id, ServiceID: s.checks[id].def.ServiceID})
 	}
 	all.Services, all.Checks = append(all.Services, v.Services...), append(all.Checks, v.Checks...)

@@ -13,7 +13,7 @@ func TestRemovalIsWrittenAfterPartialFetch(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.RemoveService(0, "web")
-	s.Fetched(0, s.Effects(0).Calls[0].ID, View{Node: &s.cfg.Node, Partial: true}, nil)
+	s.FetchDone(0, s.Effects(0).Calls[0].ID, View{Node: &s.cfg.Node, Partial: true}, nil)
 	if calls := s.Effects(0).Calls; len(calls) != 1 || calls[0].Deregistration.ServiceID != "web" {
 		t.Errorf("calls = %+v, want one deregistration of web", calls)
 	}

@@ -10,14 +10,14 @@ import (
 	"praetor/catalog"
 )
 
-// Unusable returns a placeholder for a service whose definition is invalid. The
+// Placeholder returns a placeholder for a service whose definition is invalid. The
 // placeholder has the same ID and one critical check whose output is reason. Omitting
 // the service instead would hide the problem from the catalog, and would lose its
 // maintenance mode and any checks added through the API. If the service has no valid
 // ID, the placeholder's ID is "" and it is not registered.
-func (d Service) Unusable(reason string) Service {
+func (d Service) Placeholder(reason string) Service {
 	id := cmp.Or(d.Spec.ID, d.Spec.Service)
-	d.Checks = []Check{Check{ID: "service:" + id + ":unusable", Source: d.Source}.Unusable(reason)}
+	d.Checks = []Check{Check{ID: "service:" + id + ":unusable", Source: d.Source}.Placeholder(reason)}
 	for _, d.Spec = range []catalog.Service{d.Spec, {ID: id, Service: d.Spec.Service}, {Service: id}} {
 		if valid, _, err := d.Normalized(); err == nil {
 			return valid
@@ -27,9 +27,9 @@ func (d Service) Unusable(reason string) Service {
 	return d
 }
 
-// Unusable returns a placeholder for a check whose definition is invalid. The
+// Placeholder returns a placeholder for a check whose definition is invalid. The
 // placeholder is critical and has reason as its output.
-func (c Check) Unusable(reason string) Check {
+func (c Check) Placeholder(reason string) Check {
 	p := Check{
 		ID: c.ID, Name: c.Name, ServiceID: c.ServiceID, Source: c.Source, Token: c.Token,
 		Probe: Probe{Kind: KindUnusable, Target: strings.ToValidUTF8(reason, "")},

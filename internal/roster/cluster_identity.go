@@ -40,8 +40,8 @@ type KnownServer struct {
 }
 
 // Equal reports whether h and other have the same identity and servers.
-func (h ClusterIdentity) Equal(other ClusterIdentity) bool {
-	return h.Identity == other.Identity && slices.Equal(h.Servers, other.Servers)
+func (ci ClusterIdentity) Equal(other ClusterIdentity) bool {
+	return ci.Identity == other.Identity && slices.Equal(ci.Servers, other.Servers)
 }
 
 // gossipServer is a server's gossip entry together with its parsed tags.
@@ -55,23 +55,23 @@ func (s gossipServer) isLive() bool { return s.State.Live() && s.Agent.Addr.IsVa
 
 // update selects a cluster from the servers in gossip if the agent needs a new one,
 // follows any newer recovery, and records the cluster's servers.
-func (h *ClusterIdentity) update(servers []gossipServer) {
-	if !slices.ContainsFunc(servers, h.isLiveMember) && (h.Cluster == 0 || h.allServersGone(servers)) {
+func (ci *ClusterIdentity) update(servers []gossipServer) {
+	if !slices.ContainsFunc(servers, ci.isOwnLiveServer) && (ci.Cluster == 0 || ci.allServersGone(servers)) {
 		if c := largestCluster(servers); c != 0 {
-			*h = ClusterIdentity{Identity: Identity{Cluster: c}}
+			*ci = ClusterIdentity{Identity: Identity{Cluster: c}}
 		}
 	}
 	for _, s := range servers {
-		if h.isLiveMember(s) && s.Epoch > h.Epoch {
-			*h = ClusterIdentity{Identity: s.Identity}
+		if ci.isOwnLiveServer(s) && s.Epoch > ci.Epoch {
+			*ci = ClusterIdentity{Identity: s.Identity}
 		}
 	}
-	h.recordServers(servers)
+	ci.recordServers(servers)
 }
 
-// isLiveMember reports whether s is live and belongs to the agent's cluster.
-func (h *ClusterIdentity) isLiveMember(s gossipServer) bool {
-	return s.isLive() && h.Cluster != 0 && h.Accepts(s.Identity)
+// isOwnLiveServer reports whether s is live and belongs to the agent's cluster.
+func (ci *ClusterIdentity) isOwnLiveServer(s gossipServer) bool {
+	return s.isLive() && ci.Cluster != 0 && ci.Accepts(s.Identity)
 }
 
 // largestCluster returns the cluster with the most live servers, or 0 if there is none.
@@ -92,16 +92,16 @@ func largestCluster(servers []gossipServer) raft.ClusterID {
 }
 
 // allServersGone reports whether all of the cluster's servers are permanently gone.
-func (h *ClusterIdentity) allServersGone(servers []gossipServer) bool {
-	return len(h.Servers) > 0 && !slices.ContainsFunc(h.Servers, func(old KnownServer) bool {
-		return !slices.ContainsFunc(servers, func(s gossipServer) bool { return h.provesGone(old, s) })
+func (ci *ClusterIdentity) allServersGone(servers []gossipServer) bool {
+	return len(ci.Servers) > 0 && !slices.ContainsFunc(ci.Servers, func(old KnownServer) bool {
+		return !slices.ContainsFunc(servers, func(s gossipServer) bool { return ci.provesGone(old, s) })
 	})
 }
 
 // provesGone reports whether the gossip entry s shows that old is permanently gone.
-func (h *ClusterIdentity) provesGone(old KnownServer, s gossipServer) bool {
+func (ci *ClusterIdentity) provesGone(old KnownServer, s gossipServer) bool {
 	if s.ID == old.ID {
-		return s.State.Gone() || s.isLive() && s.HasClusterTag && !h.Accepts(s.Identity)
+		return s.State.Gone() || s.isLive() && s.HasClusterTag && !ci.Accepts(s.Identity)
 	}
 	return s.isLive() && (s.Name == old.Name || s.Member.Addr == old.Addr)
 }
@@ -109,19 +109,19 @@ func (h *ClusterIdentity) provesGone(old KnownServer, s gossipServer) bool {
 // recordServers updates the list of the cluster's servers. While at most half as many
 // servers are live as were recorded, for example just after a full restart, it removes
 // none.
-func (h *ClusterIdentity) recordServers(servers []gossipServer) {
+func (ci *ClusterIdentity) recordServers(servers []gossipServer) {
 	var current []KnownServer
 	live := 0
 	for _, s := range servers {
-		if h.Cluster != 0 && h.Accepts(s.Identity) && !s.State.Gone() {
+		if ci.Cluster != 0 && ci.Accepts(s.Identity) && !s.State.Gone() {
 			current = append(current, KnownServer{s.ID, s.Name, s.Member.Addr})
 		}
-		if h.isLiveMember(s) {
+		if ci.isOwnLiveServer(s) {
 			live++
 		}
 	}
-	if live <= len(h.Servers)/2 {
-		for _, old := range h.Servers {
+	if live <= len(ci.Servers)/2 {
+		for _, old := range ci.Servers {
 			if !slices.ContainsFunc(current, func(s KnownServer) bool { return s.ID == old.ID }) {
 				current = append(current, old)
 			}
@@ -130,26 +130,26 @@ func (h *ClusterIdentity) recordServers(servers []gossipServer) {
 	slices.SortFunc(current, func(a, b KnownServer) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 	})
-	h.Servers = current[:min(len(current), maxKnownServers)]
+	ci.Servers = current[:min(len(current), maxKnownServers)]
 }
 
 // maxKnownServers limits the number of servers that an agent records.
 const maxKnownServers = 64
 
 // foreignWarning returns the message for ServerList.ForeignWarning.
-func (h *ClusterIdentity) foreignWarning(servers []gossipServer) string {
-	i := slices.IndexFunc(servers, func(s gossipServer) bool { return s.isLive() && s.Cluster != 0 && s.Cluster != h.Cluster })
-	if h.Cluster == 0 || i < 0 {
+func (ci *ClusterIdentity) foreignWarning(servers []gossipServer) string {
+	i := slices.IndexFunc(servers, func(s gossipServer) bool { return s.isLive() && s.Cluster != 0 && s.Cluster != ci.Cluster })
+	if ci.Cluster == 0 || i < 0 {
 		return ""
 	}
 	msg := fmt.Sprintf("%s at %v belongs to another cluster (%x, not this agent's %x) and will not be used",
-		servers[i].Name, servers[i].Member.Addr, uint64(servers[i].Cluster), uint64(h.Cluster))
-	if slices.ContainsFunc(servers, h.isLiveMember) {
+		servers[i].Name, servers[i].Member.Addr, uint64(servers[i].Cluster), uint64(ci.Cluster))
+	if slices.ContainsFunc(servers, ci.isOwnLiveServer) {
 		return msg
 	}
 	var names []string
-	for _, old := range h.Servers {
-		if !slices.ContainsFunc(servers, func(s gossipServer) bool { return h.provesGone(old, s) }) {
+	for _, old := range ci.Servers {
+		if !slices.ContainsFunc(servers, func(s gossipServer) bool { return ci.provesGone(old, s) }) {
 			names = append(names, old.Name)
 		}
 	}

@@ -104,7 +104,7 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 // it uses.
 func summarize(l *ServerList) string {
 	text := strings.TrimSuffix(fmt.Sprintf("%x.%x", uint64(l.OwnCluster.Cluster), uint64(l.OwnCluster.Epoch)), ".0") + ":"
-	if l.Forming() {
+	if l.ClusterForming() {
 		text += " forming"
 	}
 	for _, a := range l.Addrs() {

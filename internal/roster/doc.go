@@ -1,7 +1,7 @@
 // Package roster uses gossip to determine which agents are servers, and which servers a
 // client agent should use.
 //
-// Every agent gossips tags about itself, which [AgentOf] parses:
+// Every agent gossips tags about itself, which [ParseAgent] parses:
 //
 //	a server   role=consul  dc=dc1  port=8300  build=1.2.0  level=2  cluster=9f3c0a
 //	a client   role=node    dc=dc1             build=1.2.0

@@ -14,10 +14,10 @@ import (
 type ServerList struct {
 	OwnCluster ClusterIdentity // persist this, and restore it before the first Update
 
-	addrs          []netip.AddrPort
-	servers        []forward.Server
-	forming        bool
-	foreignWarning string
+	addrs                []netip.AddrPort
+	servers              []forward.Server
+	hasUnclusteredServer bool
+	foreignWarning       string
 }
 
 // Update rebuilds the list from the members of the gossip pool. The order depends on
@@ -31,21 +31,21 @@ type ServerList struct {
 func (l *ServerList) Update(members []swim.Member, datacenter, clientID string) {
 	var servers []gossipServer
 	for _, m := range members {
-		if a := AgentOf(m); a.Server && a.Datacenter == datacenter {
+		if a := ParseAgent(m); a.Server && a.Datacenter == datacenter {
 			servers = append(servers, gossipServer{m, a})
 		}
 	}
 	l.OwnCluster.update(servers)
 	var own, fallback, failed []netip.AddrPort
-	l.forming = false
+	l.hasUnclusteredServer = false
 	for _, s := range servers {
 		switch {
-		case l.OwnCluster.isLiveMember(s):
+		case l.OwnCluster.isOwnLiveServer(s):
 			own = append(own, s.Agent.Addr)
 		case s.isLive() && (!s.HasClusterTag || s.Cluster != 0 && s.Cluster == l.OwnCluster.Cluster):
 			fallback = append(fallback, s.Agent.Addr)
 		case s.isLive() && s.Cluster == 0:
-			l.forming = true
+			l.hasUnclusteredServer = true
 		case s.State == swim.Dead && s.Agent.Addr.IsValid() && s.Cluster == l.OwnCluster.Cluster && (s.Cluster != 0 || !s.HasClusterTag):
 			failed = append(failed, s.Agent.Addr)
 		}
@@ -71,9 +71,9 @@ func (l *ServerList) Addrs() []netip.AddrPort { return l.addrs }
 // Servers returns all servers, for [forward.Pool.Update].
 func (l *ServerList) Servers() []forward.Server { return l.servers }
 
-// Forming reports whether no server is usable yet but some servers are about to
+// ClusterForming reports whether no server is usable yet but some servers are about to
 // bootstrap or join a cluster.
-func (l *ServerList) Forming() bool { return len(l.addrs) == 0 && l.forming }
+func (l *ServerList) ClusterForming() bool { return len(l.addrs) == 0 && l.hasUnclusteredServer }
 
 // ForeignWarning returns a message for operators about servers that are ignored because
 // they belong to another cluster, or "" if there are none.

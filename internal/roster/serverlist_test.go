@@ -35,7 +35,7 @@ func TestClientListsFailedServersLast(t *testing.T) {
 	}
 }
 
-func TestClientsSpreadOverTheServers(t *testing.T) {
+func TestClientsSpreadAcrossServers(t *testing.T) {
 	members := []swim.Member{
 		serverMember("n1", "10.0.0.1", swim.Alive), serverMember("n2", "10.0.0.2", swim.Alive), serverMember("n3", "10.0.0.3", swim.Alive),
 	}

@@ -23,10 +23,10 @@ const (
 	TagEpoch      = "epoch"     // after a recovery: the raft.Epoch in hexadecimal; clients then set TagCluster too
 	// TagPortWAN is a server's gossip port in the WAN pool.
 	TagPortWAN = "wan_join_port"
-	// TagTurn counts the times that a datacenter's servers have left or rejoined the
+	// TagWANToggles counts the times that a datacenter's servers have left or rejoined the
 	// WAN pool. An odd value means that they are out of the pool. Each server adopts
 	// the highest value that it sees.
-	TagTurn = "wan_turn"
+	TagWANToggles = "wan_turn"
 
 	RoleServer = "consul"
 	RoleClient = "node"
@@ -39,7 +39,7 @@ type Agent struct {
 	Addr       netip.AddrPort // address of the server port; zero for a client
 	Build      string
 	PortWAN    uint16 // servers: gossip port in the WAN pool
-	Turn       uint64 // servers: see TagTurn
+	WANToggles uint64 // servers: see TagWANToggles
 	Level      state.Level
 	Expect     int
 	Bootstrap  bool
@@ -50,8 +50,8 @@ type Agent struct {
 	HasClusterTag bool
 }
 
-// AgentOf parses a member's tags. A missing or malformed tag yields a zero value.
-func AgentOf(m swim.Member) Agent {
+// ParseAgent parses a member's tags. A missing or malformed tag yields a zero value.
+func ParseAgent(m swim.Member) Agent {
 	a := Agent{
 		Server:     m.Tags[TagRole] == RoleServer,
 		Datacenter: m.Tags[TagDatacenter],
@@ -65,7 +65,7 @@ func AgentOf(m swim.Member) Agent {
 	if port, err := strconv.ParseUint(m.Tags[TagPortWAN], 10, 16); err == nil {
 		a.PortWAN = uint16(port)
 	}
-	a.Turn, _ = strconv.ParseUint(m.Tags[TagTurn], 10, 64)
+	a.WANToggles, _ = strconv.ParseUint(m.Tags[TagWANToggles], 10, 64)
 	a.Expect, _ = strconv.Atoi(m.Tags[TagExpect])
 	if c, err := strconv.ParseUint(m.Tags[TagCluster], 16, 64); err == nil {
 		a.Cluster, a.HasClusterTag = raft.ClusterID(c), true

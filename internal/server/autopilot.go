@@ -16,18 +16,18 @@ import (
 type autopilotState struct {
 	healthRecords   map[raft.NodeID]*healthRecord
 	nextHealthCheck time.Duration
-	// removed holds the servers that were removed while alive, each with the time
+	// readdAfter holds the servers that were removed while alive, each with the time
 	// before which it must not be added again.
-	removed map[raft.NodeID]time.Duration
+	readdAfter map[raft.NodeID]time.Duration
 
-	pendingStep  string        // description of the pending configuration change; "" if none
-	pendingSince time.Duration // when that change first became necessary
+	pendingConfigChange string        // description of the pending configuration change; "" if none
+	pendingSince        time.Duration // when that change first became necessary
 }
 
-func (c *autopilotState) reset(now time.Duration) {
-	clear(c.healthRecords)
-	clear(c.removed)
-	c.nextHealthCheck, c.pendingStep = now, ""
+func (a *autopilotState) reset(now time.Duration) {
+	clear(a.healthRecords)
+	clear(a.readdAfter)
+	a.nextHealthCheck, a.pendingConfigChange = now, ""
 }
 
 // leaveGracePeriod is how long a server that requested its own removal has to leave the
@@ -56,7 +56,7 @@ func (s *Server) reconcileVoters(now time.Duration) {
 		s.checkIsolation(now)
 		s.transferIfIsolated(now)
 		d.requeueDeferred()
-		maps.DeleteFunc(d.removed, func(_ raft.NodeID, until time.Duration) bool {
+		maps.DeleteFunc(d.readdAfter, func(_ raft.NodeID, until time.Duration) bool {
 			d.serversChanged = d.serversChanged || until <= now
 			return until <= now
 		})
@@ -68,8 +68,8 @@ func (s *Server) reconcileVoters(now time.Duration) {
 		d.serversChanged = false
 		next, description = s.nextConfigFromGossip(now)
 	}
-	if description != d.pendingStep {
-		d.pendingStep, d.pendingSince = description, now
+	if description != d.pendingConfigChange {
+		d.pendingConfigChange, d.pendingSince = description, now
 	}
 	if description == "" {
 		return
@@ -78,7 +78,7 @@ func (s *Server) reconcileVoters(now time.Duration) {
 	if _, _, err := s.changeConfig(now, next, d.pendingSince); err != nil {
 		return // too few servers are responsive, or another change is in progress
 	}
-	d.pendingStep = ""
+	d.pendingConfigChange = ""
 	s.trace(now, "cluster: %s", description)
 }
 
@@ -118,7 +118,7 @@ func (s *Server) nextConfigFromHealth(now time.Duration) (raft.Configuration, st
 // longer.
 func (s *Server) promotable(h Health, sh ServerHealth) bool {
 	wait := s.machine.View.AutopilotConfig().ServerStabilizationTime
-	if h.voters() < 3 {
+	if h.numVoters() < 3 {
 		wait = 0
 	}
 	return !sh.Voter && sh.Healthy && sh.StableFor >= wait
@@ -137,19 +137,19 @@ func (s *Server) removalReason(now time.Duration, h Health, sh ServerHealth) str
 	switch {
 	case known && m.State.Gone():
 		return "has left"
-	case known && m.State.Live() && !roster.AgentOf(m).Server:
+	case known && m.State.Live() && !roster.ParseAgent(m).Server:
 		return "is no longer a server"
 	}
-	c, w := s.machine.View.AutopilotConfig(), s.duties.healthRecords[sh.ID]
-	replaced := sh.Voter && s.hasSurplus(h) || h.isReplaced(sh)
-	removable := w.deadSince > 0 && (replaced || now-w.deadSince >= deadServerTimeout)
-	if c.CleanupDeadServers && removable && (!sh.Voter || uint64(h.healthyVoters()) >= c.MinQuorum) {
+	cfg, record := s.machine.View.AutopilotConfig(), s.duties.healthRecords[sh.ID]
+	replaced := sh.Voter && s.hasSurplusVoters(h) || h.isReplaced(sh)
+	removable := record.deadSince > 0 && (replaced || now-record.deadSince >= deadServerTimeout)
+	if cfg.CleanupDeadServers && removable && (!sh.Voter || uint64(h.numHealthyVoters()) >= cfg.MinQuorum) {
 		return "has failed"
 	}
 	return ""
 }
 
-// hasSurplus reports whether the cluster would tolerate more failures without
+// hasSurplusVoters reports whether the cluster would tolerate more failures without
 // its dead voters: the quorum would be smaller, and at least three voters would
 // remain. The rule needs no history, so it holds across leader changes, and
 // whether the replacement joins before or after the old server dies.
@@ -164,8 +164,8 @@ func (s *Server) removalReason(now time.Duration, h Health, sh ServerHealth) str
 // If the number of voters is odd and equals Expect, the cluster has the size that the
 // operator chose, so no voter counts as a replacement. A cluster of five keeps all its
 // servers while a zone with two of them reboots.
-func (s *Server) hasSurplus(h Health) bool {
-	voters, live := h.voters(), 0
+func (s *Server) hasSurplusVoters(h Health) bool {
+	voters, live := h.numVoters(), 0
 	if voters%2 == 1 && voters == s.cfg.Expect {
 		return false
 	}
@@ -184,7 +184,7 @@ func (s *Server) hasSurplus(h Health) bool {
 func (s *Server) nextConfigFromGossip(now time.Duration) (raft.Configuration, string) {
 	c := s.raft.Config()
 	for _, m := range s.Pool.Members() {
-		a := roster.AgentOf(m)
+		a := roster.ParseAgent(m)
 		if !a.Server || a.Datacenter != s.cfg.Datacenter || !m.State.Live() {
 			continue
 		}
@@ -200,7 +200,7 @@ func (s *Server) nextConfigFromGossip(now time.Duration) (raft.Configuration, st
 		case updateAddress(&c, id, a.Addr):
 			addressUpdated.Hit()
 			return c, m.Name + " has moved to " + a.Addr.String()
-		case c.Contains(id) || !a.Addr.IsValid() || now < s.duties.removed[id]:
+		case c.Contains(id) || !a.Addr.IsValid() || now < s.duties.readdAfter[id]:
 		case foreign:
 			s.warnRejected(now, m, "cannot be added because it belongs to another cluster (%x, not %x); to move it to this cluster, stop it and wipe its data directory", uint64(a.Cluster), uint64(s.raft.Cluster()))
 		case s.tooOldToJoin(a):

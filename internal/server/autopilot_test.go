@@ -14,7 +14,7 @@ import (
 
 // setAutopilot applies change to the default autopilot configuration and stores the
 // result.
-func (g *testGroup) setAutopilot(change func(*state.AutopilotConfig)) {
+func (g *serverGroup) setAutopilot(change func(*state.AutopilotConfig)) {
 	g.t.Helper()
 	c := state.DefaultAutopilot
 	change(&c)
@@ -22,7 +22,7 @@ func (g *testGroup) setAutopilot(change func(*state.AutopilotConfig)) {
 }
 
 // health requests the leader's health report through n.
-func (g *testGroup) health(n *node) Health {
+func (g *serverGroup) health(n *node) Health {
 	g.t.Helper()
 	h, err := DecodeHealth(g.mustApply(n, HealthCommand()).Data)
 	if err != nil {
@@ -31,8 +31,8 @@ func (g *testGroup) health(n *node) Health {
 	return h
 }
 
-// of returns the report's entry for n.
-func (h Health) of(n *node) ServerHealth {
+// entryFor returns the report's entry for n.
+func (h Health) entryFor(n *node) ServerHealth {
 	for _, s := range h.Servers {
 		if s.ID == n.cfg.ID {
 			return s
@@ -50,10 +50,10 @@ func TestFirstThreeVotersSkipStabilizationTime(t *testing.T) {
 }
 
 func TestFourthServerIsPromotedAfterStabilizationTime(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	n := g.join(3)
-	g.waitUntil("the new server is healthy", 2*time.Second, func() bool { return g.health(l).of(n).Healthy })
+	g.waitUntil("the new server is healthy", 2*time.Second, func() bool { return g.health(l).entryFor(n).Healthy })
 	g.advance(9 * time.Second)
 	if l.raft.Config().IsVoter(n.cfg.ID) {
 		t.Fatal("server was promoted before the stabilization time elapsed")
@@ -69,7 +69,7 @@ func TestFourthServerIsPromotedAfterStabilizationTime(t *testing.T) {
 }
 
 func TestDeadServerIsRemovedOnceReplaced(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	g.leader()
 	dead := g.follower()
 	dead.up = false
@@ -93,7 +93,7 @@ func TestDeadServerIsRemovedOnceReplaced(t *testing.T) {
 // The configuration must have current addresses, because a restarted cluster uses it
 // until gossip is available.
 func TestConfigurationTracksAddressChange(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	f := g.follower()
 	f.up = false
 	g.advance(time.Second)
@@ -117,7 +117,7 @@ func TestConfigurationTracksAddressChange(t *testing.T) {
 
 // One new server replaces one dead server, not two.
 func TestNewServerReplacesOnlyOneDeadServer(t *testing.T) {
-	g := newGroup(t, 5, expecting(5))
+	g := newGroup(t, 5, withExpect(5))
 	l := g.leader()
 	g.advance(time.Second)
 	for n, dead := 0, 0; dead < 2; n++ {
@@ -137,7 +137,7 @@ func TestNewServerReplacesOnlyOneDeadServer(t *testing.T) {
 	}
 }
 
-func TestDeadVotersAreRemovedWhenThatShrinksTheQuorum(t *testing.T) {
+func TestDeadVotersAreRemovedIfQuorumShrinks(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates many minutes")
 	for name, c := range map[string]struct {
 		initial, added, dead int
@@ -159,7 +159,7 @@ func TestDeadVotersAreRemovedWhenThatShrinksTheQuorum(t *testing.T) {
 		"MinQuorum forbids it":   {initial: 3, added: 1, dead: 1, want: 4, settings: func(c *state.AutopilotConfig) { c.MinQuorum = 4 }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			g := newGroup(t, c.initial, expecting(c.initial))
+			g := newGroup(t, c.initial, withExpect(c.initial))
 			l := g.leader()
 			if c.settings != nil {
 				g.setAutopilot(c.settings)
@@ -189,7 +189,7 @@ func TestDeadVotersAreRemovedWhenThatShrinksTheQuorum(t *testing.T) {
 }
 
 func TestDeadServerIsRemovedAfterTimeout(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	g.leader()
 	dead := g.follower()
 	dead.up = false
@@ -206,7 +206,7 @@ func TestAutopilotSettingsPreventDeadServerRemoval(t *testing.T) {
 		"if cleanup is off":                        func(c *state.AutopilotConfig) { c.CleanupDeadServers = false },
 		"if fewer than MinQuorum would be healthy": func(c *state.AutopilotConfig) { c.MinQuorum = 3 },
 	} {
-		g := newGroup(t, 3, expecting(3))
+		g := newGroup(t, 3, withExpect(3))
 		g.setAutopilot(change)
 		dead := g.follower()
 		dead.up = false
@@ -219,9 +219,9 @@ func TestAutopilotSettingsPreventDeadServerRemoval(t *testing.T) {
 
 // With only two of four voters responsive, the cluster could not commit the change or
 // any other entry.
-func TestDeadServersAreRemovedOneAtATimeWithoutLosingQuorum(t *testing.T) {
+func TestDeadServersAreRemovedSinglyWithoutLosingQuorum(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates many minutes")
-	g := newGroup(t, 5, expecting(5))
+	g := newGroup(t, 5, withExpect(5))
 	l := g.leader()
 	g.advance(time.Second)
 	var dead []*node
@@ -246,7 +246,7 @@ func TestDeadServersAreRemovedOneAtATimeWithoutLosingQuorum(t *testing.T) {
 }
 
 func TestHealthReportsEveryServer(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.advance(time.Second)
 	f := g.follower()
@@ -258,30 +258,30 @@ func TestHealthReportsEveryServer(t *testing.T) {
 		ID: f.cfg.ID, Name: f.cfg.Name, Address: f.cfg.Addr.String(), Gossip: "alive", Version: "test",
 		Voter: true, Healthy: true, LastTerm: l.raft.Term(), LastIndex: l.raft.LastIndex(),
 	}
-	got := h.of(f)
+	got := h.entryFor(f)
 	got.StableFor, got.LastContact = 0, 0
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
 	}
-	if lh := h.of(l); !lh.Leader || lh.LastContact != 0 {
+	if lh := h.entryFor(l); !lh.Leader || lh.LastContact != 0 {
 		t.Errorf("leader's health = %+v, want Leader set and LastContact 0", lh)
 	}
 	f.partitioned = true
 	g.advance(300 * time.Millisecond)
-	if h := g.health(l); h.Healthy || h.of(f).Healthy || h.FailureTolerance != 0 || h.of(f).LastContact < 200*time.Millisecond {
+	if h := g.health(l); h.Healthy || h.entryFor(f).Healthy || h.FailureTolerance != 0 || h.entryFor(f).LastContact < 200*time.Millisecond {
 		t.Errorf("health with a partitioned server = %+v, want unhealthy with a failure tolerance of 0", h)
 	}
 	f.partitioned = false
 	f.up = false
-	g.waitUntil("gossip reports the follower as failed", time.Minute, func() bool { return g.health(l).of(f).Gossip == "failed" })
+	g.waitUntil("gossip reports the follower as failed", time.Minute, func() bool { return g.health(l).entryFor(f).Gossip == "failed" })
 	g.advance(5 * time.Second)
-	if sh := g.health(l).of(f); sh.StableFor < 5*time.Second {
+	if sh := g.health(l).entryFor(f); sh.StableFor < 5*time.Second {
 		t.Errorf("StableFor = %v, want at least 5s", sh.StableFor)
 	}
 }
 
 func TestLaggingServerIsUnhealthy(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.setAutopilot(func(c *state.AutopilotConfig) { c.MaxTrailingLogs = 5 })
 	c := l.machine.View.AutopilotConfig()
@@ -294,7 +294,7 @@ func TestLaggingServerIsUnhealthy(t *testing.T) {
 }
 
 func TestAutopilotConfigIsReplicatedAndSupportsCAS(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	if d := cmp.Diff(state.DefaultAutopilot, l.View().AutopilotConfig()); d != "" {
 		t.Error(d)
@@ -332,7 +332,7 @@ func FuzzDecodeHealth(f *testing.F) {
 // The leader remembers which entries the server acknowledged before it lost its log,
 // and must not assume that it still has them.
 func TestServerThatLostItsLogIsUnhealthyUntilCaughtUp(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l, f := g.leader(), g.follower()
 	g.put(l, "a", "x")
 	i := int(f.cfg.ID[3] - '1')
@@ -347,13 +347,13 @@ func TestServerThatLostItsLogIsUnhealthyUntilCaughtUp(t *testing.T) {
 	n := restartEmpty(true) // its disk never persists an entry
 	g.advance(time.Second)
 	for range 20 {
-		if h := g.health(l); h.of(n).Healthy || h.Healthy || h.FailureTolerance > 0 {
+		if h := g.health(l); h.entryFor(n).Healthy || h.Healthy || h.FailureTolerance > 0 {
 			t.Fatalf("health while the server has no log = %+v, want unhealthy", h)
 		}
 		g.advance(100 * time.Millisecond)
 	}
 	n = restartEmpty(false)
-	g.waitUntil("the server is healthy again", 2*time.Second, func() bool { return g.health(l).of(n).Healthy })
+	g.waitUntil("the server is healthy again", 2*time.Second, func() bool { return g.health(l).entryFor(n).Healthy })
 	if l != g.leader() || n.raft.LastIndex() < l.raft.LastIndex() {
 		t.Errorf("LastIndex() = %d, want %d and an unchanged leader", n.raft.LastIndex(), l.raft.LastIndex())
 	}

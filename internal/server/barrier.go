@@ -14,9 +14,9 @@ import (
 // the number of round trips, not on the number of readers. A read only joins a round
 // that starts after the read arrived, which makes it linearizable (thesis 6.4).
 type barriers struct {
-	modes  [3]readQueue // indexed by ReadMode: Default, Consistent, renewalMode
-	rounds map[raft.ReadID]*round
-	ready  []*round // confirmed by the leader, but the read index is not applied yet
+	queues [3]readQueue // indexed by ReadMode: Default, Consistent, renewalMode
+	rounds map[raft.ReadID]*readRound
+	ready  []*readRound // confirmed by the leader, but the read index is not applied yet
 	nextID raft.ReadID
 }
 
@@ -32,7 +32,7 @@ const (
 // readQueue holds the pending reads of one mode.
 type readQueue struct {
 	next      []pendingRead // reads waiting for the next round
-	current   *round        // the round in progress, or nil
+	current   *readRound    // the round in progress, or nil
 	notBefore time.Duration // earliest start of the next round
 }
 
@@ -43,8 +43,8 @@ type pendingRead struct {
 	renewal  *renewal // non-nil for a session renewal
 }
 
-// A round is a single read index request to the leader on behalf of many reads.
-type round struct {
+// A readRound is a single read index request to the leader on behalf of many reads.
+type readRound struct {
 	mode    state.ReadMode
 	readers []pendingRead
 	started time.Duration
@@ -63,7 +63,7 @@ func (s *Server) Barrier(now time.Duration, id RequestID, mode state.ReadMode) {
 		staleReadWaits.Hit()
 		mode = state.Default
 	}
-	q := &s.barriers.modes[mode]
+	q := &s.barriers.queues[mode]
 	if len(q.next) >= s.cfg.MaxRequests {
 		s.respond(Response{ID: id, Err: state.ErrBusy})
 		return
@@ -71,10 +71,10 @@ func (s *Server) Barrier(now time.Duration, id RequestID, mode state.ReadMode) {
 	q.next = append(q.next, pendingRead{id: id, deadline: now + s.cfg.HoldTimeout, stale: stale})
 }
 
-// releaseStale completes the stale reads that are waiting for a leader. It is called
+// releaseStaleReads completes the stale reads that are waiting for a leader. It is called
 // when the age of the View becomes known.
-func (s *Server) releaseStale() {
-	q := &s.barriers.modes[state.Default]
+func (s *Server) releaseStaleReads() {
+	q := &s.barriers.queues[state.Default]
 	q.next = slices.DeleteFunc(q.next, func(p pendingRead) bool {
 		if p.stale {
 			s.respond(Response{ID: p.id})
@@ -90,8 +90,8 @@ func (s *Server) startRounds(now time.Duration) {
 		return
 	}
 	b := &s.barriers
-	for mode := range b.modes {
-		q := &b.modes[mode]
+	for mode := range b.queues {
+		q := &b.queues[mode]
 		if q.current != nil || len(q.next) == 0 || now < q.notBefore {
 			continue
 		}
@@ -99,7 +99,7 @@ func (s *Server) startRounds(now time.Duration) {
 			q.notBefore = now + renewalRoundInterval
 		}
 		b.nextID++
-		rd := &round{mode: state.ReadMode(mode), readers: q.next, started: now}
+		rd := &readRound{mode: state.ReadMode(mode), readers: q.next, started: now}
 		if err := s.raft.Read(now, b.nextID, raftMode(rd.mode)); err != nil {
 			continue // the leader is unknown or busy, so the reads stay queued
 		}
@@ -115,16 +115,16 @@ func raftMode(m state.ReadMode) raft.ReadMode {
 	return raft.ReadQuorum
 }
 
-// roundDone handles the leader's response to a round. A failed round is retried without
+// finishRound handles the leader's response to a round. A failed round is retried without
 // notifying the callers, which is safe because reads have no side effects.
-func (s *Server) roundDone(r raft.ReadResult) {
+func (s *Server) finishRound(r raft.ReadResult) {
 	b := &s.barriers
 	rd, ok := b.rounds[r.ID]
 	if !ok {
 		return
 	}
 	delete(b.rounds, r.ID)
-	q := &b.modes[rd.mode]
+	q := &b.queues[rd.mode]
 	q.current = nil
 	if r.Err != nil {
 		readRoundFailed.Hit()
@@ -138,12 +138,12 @@ func (s *Server) roundDone(r raft.ReadResult) {
 // releaseReads completes the rounds whose read index has been applied.
 func (s *Server) releaseReads(now time.Duration) {
 	applied := s.machine.View.Index
-	s.barriers.ready = slices.DeleteFunc(s.barriers.ready, func(rd *round) bool {
+	s.barriers.ready = slices.DeleteFunc(s.barriers.ready, func(rd *readRound) bool {
 		if rd.index > applied {
 			readWaitsForApply.Hit()
 			return false
 		}
-		s.contact.currentAt.CompareAndSwap(never, int64(rd.started))
+		s.freshness.currentAt.CompareAndSwap(never, int64(rd.started))
 		for _, p := range rd.readers {
 			if p.renewal != nil {
 				s.finishRenewal(now, p.renewal)
@@ -171,8 +171,8 @@ func (s *Server) expireReads(now time.Duration) {
 			return true
 		})
 	}
-	for mode := range s.barriers.modes {
-		q := &s.barriers.modes[mode]
+	for mode := range s.barriers.queues {
+		q := &s.barriers.queues[mode]
 		q.next = expire(q.next)
 		if q.current != nil {
 			q.current.readers = expire(q.current.readers)
@@ -192,9 +192,9 @@ func (b *barriers) nextExpiry() (at time.Duration, ok bool) {
 			at, ok = list[0].deadline, true
 		}
 	}
-	for mode := range b.modes {
-		consider(b.modes[mode].next)
-		if rd := b.modes[mode].current; rd != nil {
+	for mode := range b.queues {
+		consider(b.queues[mode].next)
+		if rd := b.queues[mode].current; rd != nil {
 			consider(rd.readers)
 		}
 	}
@@ -206,6 +206,6 @@ func (b *barriers) nextExpiry() (at time.Duration, ok bool) {
 
 // nextRound returns when the queued renewals can start a round.
 func (b *barriers) nextRound() (at time.Duration, ok bool) {
-	q := &b.modes[renewalMode]
+	q := &b.queues[renewalMode]
 	return q.notBefore, len(q.next) > 0 && q.current == nil
 }

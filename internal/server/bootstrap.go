@@ -27,40 +27,40 @@ import (
 // configurations succeeds (see raft.Bootstrap). The other server withdraws once gossip
 // reaches it. The cluster's random ID permanently keeps out servers of other clusters.
 type bootstrap struct {
-	enabled    bool            // this server may still bootstrap a cluster
-	held       bool            // it must not bootstrap alone until ReleaseBootstrap
-	dirty      bool            // membership has changed since the last check
-	advertised roster.Identity // the identity in this server's gossip tags
-	cluster    raft.ClusterID
-	peers      []raft.Peer // the initial configuration, while this server is a candidate
+	enabled        bool            // this server may still bootstrap a cluster
+	onHold         bool            // it must not bootstrap alone until ReleaseBootstrap
+	membersChanged bool            // membership has changed since the last check
+	advertised     roster.Identity // the identity in this server's gossip tags
+	cluster        raft.ClusterID
+	peers          []raft.Peer // the initial configuration, while this server is a candidate
 }
 
 func (s *Server) newBootstrap() bootstrap {
 	fresh := !s.inCluster() && s.raft.LastIndex() == 0
 	return bootstrap{
-		enabled:    fresh && (s.cfg.Bootstrap || s.cfg.Expect > 0),
-		held:       s.cfg.HoldBootstrap,
-		dirty:      true,
-		advertised: s.identity(),
-		cluster:    raft.ClusterID(s.cfg.Rand.Uint64() | 1),
+		enabled:        fresh && (s.cfg.Bootstrap || s.cfg.Expect > 0),
+		onHold:         s.cfg.HoldBootstrap,
+		membersChanged: true,
+		advertised:     s.identity(),
+		cluster:        raft.ClusterID(s.cfg.Rand.Uint64() | 1),
 	}
 }
 
 // ReleaseBootstrap allows this server to bootstrap alone. The driver calls it once no
 // other server can already have a cluster.
-func (s *Server) ReleaseBootstrap(time.Duration) { s.boot.held, s.boot.dirty = false, true }
+func (s *Server) ReleaseBootstrap(time.Duration) { s.boot.onHold, s.boot.membersChanged = false, true }
 
 // runBootstrap bootstraps the cluster once the conditions for that are met.
 func (s *Server) runBootstrap(now time.Duration) {
 	b := &s.boot
-	if id := s.identity(); id != b.advertised {
-		b.enabled, b.advertised = b.enabled && id.Cluster == 0, id
+	if identity := s.identity(); identity != b.advertised {
+		b.enabled, b.advertised = b.enabled && identity.Cluster == 0, identity
 		s.Pool.SetTags(now, s.tags())
 	}
-	if !b.enabled || !b.dirty || s.raft.LastIndex() > 0 {
+	if !b.enabled || !b.membersChanged || s.raft.LastIndex() > 0 {
 		return
 	}
-	b.dirty = false
+	b.membersChanged = false
 	peers, existingMember := s.initialVoters()
 	if existingMember != "" && s.cfg.Bootstrap {
 		s.trace(now, "bootstrap: %s already belongs to a cluster; waiting to be added to it instead of bootstrapping", existingMember)
@@ -86,21 +86,21 @@ func (s *Server) runBootstrap(now time.Duration) {
 // initialVoters returns the voters of the cluster that this server should bootstrap
 // now, or nil if it should not. If another server already belongs to a cluster, member
 // is its name, and that cluster's leader will add this server.
-func (s *Server) initialVoters() (_ []raft.Peer, member string) {
+func (s *Server) initialVoters() (_ []raft.Peer, existingMember string) {
 	expect := s.cfg.Expect
 	if s.cfg.Bootstrap {
 		expect = 1
 	}
-	var expecting, others []raft.Peer // servers with the same Expect, and servers without one
+	var sameExpect, noExpect []raft.Peer // servers with the same Expect, and servers without one
 	for _, m := range s.Pool.Members() {
-		a := roster.AgentOf(m)
+		a := roster.ParseAgent(m)
 		if m.State.Gone() || !a.Server || a.Datacenter != s.cfg.Datacenter {
 			continue
 		}
 		p := raft.Peer{ID: raft.NodeID(m.ID), Addr: a.Addr.String()}
 		switch {
 		case p.ID == s.cfg.ID:
-			expecting = append(expecting, p)
+			sameExpect = append(sameExpect, p)
 		case a.Cluster != 0:
 			bootstrapFoundCluster.Hit()
 			return nil, m.Name
@@ -108,19 +108,19 @@ func (s *Server) initialVoters() (_ []raft.Peer, member string) {
 			return nil, "" // that server is about to bootstrap
 		case m.State != swim.Alive:
 		case a.Bootstrap == s.cfg.Bootstrap && a.Expect == s.cfg.Expect:
-			expecting = append(expecting, p)
+			sameExpect = append(sameExpect, p)
 		case a.Expect == 0 && a.HasClusterTag:
-			others = append(others, p)
+			noExpect = append(noExpect, p)
 		}
 	}
-	if n := len(expecting) + len(others); n < expect || n == 1 && s.boot.held {
+	if n := len(sameExpect) + len(noExpect); n < expect || n == 1 && s.boot.onHold {
 		return nil, ""
 	}
 	byID := func(a, b raft.Peer) int { return cmp.Compare(a.ID, b.ID) }
-	slices.SortFunc(expecting, byID)
-	slices.SortFunc(others, byID)
-	if expecting[0].ID != s.cfg.ID {
+	slices.SortFunc(sameExpect, byID)
+	slices.SortFunc(noExpect, byID)
+	if sameExpect[0].ID != s.cfg.ID {
 		return nil, ""
 	}
-	return append(expecting, others...)[:expect], ""
+	return append(sameExpect, noExpect...)[:expect], ""
 }

@@ -31,15 +31,15 @@ func (s *Server) cleanUp(now time.Duration) {
 		return
 	}
 	s.machine.Tidy()
-	s.published.Store(s.machine.View)
+	s.view.Store(s.machine.View)
 }
 
 // uploadTimeout is how long the leader waits for the next chunk of a restore before
 // aborting the restore.
 const uploadTimeout = time.Minute
 
-// idleUpload records the restore that was in progress at the leader's last check.
-type idleUpload struct {
+// restoreProgress records the restore that was in progress at the leader's last check.
+type restoreProgress struct {
 	upload *state.Upload
 	backup *state.Backup
 	since  time.Duration
@@ -48,16 +48,16 @@ type idleUpload struct {
 // abortIdleRestore aborts a restore whose client has stopped sending. The abort goes
 // through the log, so that all replicas discard the restore at the same index.
 func (s *Server) abortIdleRestore(now time.Duration) {
-	idle, u, b := &s.duties.idle, s.machine.View.Upload, s.machine.View.Backup
-	isLoading := b != nil && b.Checksum != nil && s.machine.Loaded.Backup != b
-	if u == nil && b == nil || u != idle.upload || b != idle.backup || isLoading {
-		*idle = idleUpload{upload: u, backup: b, since: now}
+	progress, u, b := &s.duties.restore, s.machine.View.Upload, s.machine.View.Backup
+	isLoading := b != nil && b.Checksum != nil && s.machine.LoadedBackup.Backup != b
+	if u == nil && b == nil || u != progress.upload || b != progress.backup || isLoading {
+		*progress = restoreProgress{upload: u, backup: b, since: now}
 		return
 	}
-	if now-idle.since < uploadTimeout {
+	if now-progress.since < uploadTimeout {
 		return
 	}
-	idle.since = now
+	progress.since = now
 	s.trace(now, "restore: aborted because no data has arrived for %v", uploadTimeout)
 	if u != nil {
 		s.proposeCommands(now, state.AbortRestoreCommand(u.ID))

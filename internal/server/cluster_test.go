@@ -15,10 +15,10 @@ import (
 	"praetor/swim"
 )
 
-// A testGroup is a single-threaded cluster in which messages arrive instantly, fsync
+// A serverGroup is a single-threaded cluster in which messages arrive instantly, fsync
 // takes no time, and only advance moves the clock. It is meant for testing individual
 // guarantees of this package. Package sim provides a more hostile environment.
-type testGroup struct {
+type serverGroup struct {
 	t            *testing.T
 	now          time.Duration
 	nodes        []*node
@@ -42,19 +42,19 @@ type node struct {
 	manualLoads bool          // loads complete only when the test calls finishLoad
 	loads       []pendingLoad // pending loads
 
-	readyToStop bool
-	log         diskLog
-	trace       []string
-	fatal       error
-	tasks       []*SnapshotTask
-	events      []swim.Event
+	readyToStop   bool
+	log           diskLog
+	trace         []string
+	fatal         error
+	snapshotTasks []*SnapshotTask
+	events        []swim.Event
 }
 
 // diskLog is a node's durable state.
 type diskLog struct {
-	stored   raft.Stored
-	snapshot *state.View
-	incoming bytes.Buffer
+	stored           raft.Stored
+	snapshot         *state.View
+	incomingSnapshot bytes.Buffer
 }
 
 // A pendingLoad is a LoadTask together with the result of reading its data.
@@ -65,7 +65,7 @@ type pendingLoad struct {
 }
 
 // finishLoad completes the oldest pending LoadTask of n.
-func (g *testGroup) finishLoad(n *node) {
+func (g *serverGroup) finishLoad(n *node) {
 	l := n.loads[0]
 	n.loads = n.loads[1:]
 	if old := n.Loaded(g.now, l.task, l.view, l.err); old != nil {
@@ -83,7 +83,7 @@ func (d *diskLog) write(w raft.Write) {
 		d.stored.Hard = *w.Hard
 	}
 	if w.Snapshot != nil {
-		v, err := state.LoadView(bytes.NewReader(d.incoming.Bytes()))
+		v, err := state.LoadView(bytes.NewReader(d.incomingSnapshot.Bytes()))
 		if err != nil {
 			panic(err)
 		}
@@ -98,8 +98,8 @@ func (d *diskLog) write(w raft.Write) {
 	}
 }
 
-func newGroup(t *testing.T, n int, configure func(i int, c *Config)) *testGroup {
-	g := &testGroup{t: t, responses: map[RequestID][]Response{}}
+func newGroup(t *testing.T, n int, configure func(i int, c *Config)) *serverGroup {
+	g := &serverGroup{t: t, responses: map[RequestID][]Response{}}
 	for i := range n {
 		g.start(i, configure, diskLog{})
 	}
@@ -111,7 +111,7 @@ func newGroup(t *testing.T, n int, configure func(i int, c *Config)) *testGroup 
 }
 
 // start starts or restarts node i with the disk contents d.
-func (g *testGroup) start(i int, configure func(i int, c *Config), d diskLog) *node {
+func (g *serverGroup) start(i int, configure func(i int, c *Config), d diskLog) *node {
 	ip := netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)})
 	gossip := swim.DefaultLAN()
 	gossip.Addr = netip.AddrPortFrom(ip, 8301)
@@ -138,7 +138,7 @@ func (g *testGroup) start(i int, configure func(i int, c *Config), d diskLog) *n
 	return n
 }
 
-func (g *testGroup) find(match func(*node) bool) *node {
+func (g *serverGroup) find(match func(*node) bool) *node {
 	for _, n := range g.nodes {
 		if n.up && match(n) {
 			return n
@@ -148,7 +148,7 @@ func (g *testGroup) find(match func(*node) bool) *node {
 }
 
 // drain applies effects until no node has any left.
-func (g *testGroup) drain() {
+func (g *serverGroup) drain() {
 	for progress := true; progress; {
 		progress = false
 		for _, n := range g.nodes {
@@ -159,13 +159,13 @@ func (g *testGroup) drain() {
 	}
 }
 
-func (g *testGroup) applyEffects(n *node) (progress bool) {
+func (g *serverGroup) applyEffects(n *node) (progress bool) {
 	e := n.Effects(g.now)
 	for _, p := range e.SnapshotParts {
 		if p.Offset == 0 {
-			n.log.incoming.Reset()
+			n.log.incomingSnapshot.Reset()
 		}
-		n.log.incoming.Write(p.Data)
+		n.log.incomingSnapshot.Write(p.Data)
 	}
 	for _, w := range e.Writes {
 		if n.diskHung = n.diskHung || n.diskHangs && len(w.Entries) > 0; n.diskHung {
@@ -197,7 +197,7 @@ func (g *testGroup) applyEffects(n *node) (progress bool) {
 		}
 	}
 	for _, s := range e.Streams {
-		g.exchange(n, s)
+		g.deliverStream(n, s)
 		progress = true
 	}
 	for _, r := range e.SnapshotReads {
@@ -208,7 +208,7 @@ func (g *testGroup) applyEffects(n *node) (progress bool) {
 		g.responses[resp.ID] = append(g.responses[resp.ID], resp)
 	}
 	if e.Snapshot != nil {
-		n.tasks = append(n.tasks, e.Snapshot)
+		n.snapshotTasks = append(n.snapshotTasks, e.Snapshot)
 	}
 	for _, wake := range e.Wake {
 		wake()
@@ -227,7 +227,7 @@ func (g *testGroup) applyEffects(n *node) (progress bool) {
 }
 
 // deliver encodes and decodes a message, then passes it to its recipient.
-func (g *testGroup) deliver(from *node, m PeerMessage) {
+func (g *serverGroup) deliver(from *node, m PeerMessage) {
 	to := g.find(func(n *node) bool { return n.cfg.ID == m.To })
 	if to == nil || to.partitioned || from.partitioned || to.noServerPort || from.noServerPort {
 		from.Undelivered(g.now, m)
@@ -240,11 +240,11 @@ func (g *testGroup) deliver(from *node, m PeerMessage) {
 	to.ReceivePeer(g.now, from.cfg.ID, body)
 }
 
-func (g *testGroup) nodeAt(addr netip.AddrPort) *node {
+func (g *serverGroup) nodeAt(addr netip.AddrPort) *node {
 	return g.find(func(n *node) bool { return n.cfg.Gossip.Addr == addr && !n.partitioned && !n.noGossip })
 }
 
-func (g *testGroup) exchange(n *node, s swim.Stream) {
+func (g *serverGroup) deliverStream(n *node, s swim.Stream) {
 	to := g.nodeAt(s.To)
 	if to == nil || n.partitioned || n.noGossip {
 		n.StreamReply(g.now, s.ID, nil, fmt.Errorf("no node at %v", s.To))
@@ -254,7 +254,7 @@ func (g *testGroup) exchange(n *node, s swim.Stream) {
 	n.StreamReply(g.now, s.ID, b, err)
 }
 
-func (g *testGroup) readSnapshot(n *node, r raft.SnapshotRead) {
+func (g *serverGroup) readSnapshot(n *node, r raft.SnapshotRead) {
 	var buf bytes.Buffer
 	if err := state.SaveView(&buf, n.log.snapshot); err != nil {
 		g.t.Fatal(err)
@@ -265,7 +265,7 @@ func (g *testGroup) readSnapshot(n *node, r raft.SnapshotRead) {
 }
 
 // advance moves the clock forward by d, stopping at each deadline on the way.
-func (g *testGroup) advance(d time.Duration) {
+func (g *serverGroup) advance(d time.Duration) {
 	end := g.now + d
 	for {
 		next := end
@@ -289,7 +289,7 @@ func (g *testGroup) advance(d time.Duration) {
 
 // waitUntil advances the clock until cond returns true, and fails the test after
 // timeout.
-func (g *testGroup) waitUntil(description string, timeout time.Duration, cond func() bool) {
+func (g *serverGroup) waitUntil(description string, timeout time.Duration, cond func() bool) {
 	g.t.Helper()
 	for end := g.now + timeout; !cond(); g.advance(10 * time.Millisecond) {
 		if g.now > end {
@@ -299,7 +299,7 @@ func (g *testGroup) waitUntil(description string, timeout time.Duration, cond fu
 }
 
 // leader waits for a leader with a valid lease and returns it.
-func (g *testGroup) leader() *node {
+func (g *serverGroup) leader() *node {
 	g.t.Helper()
 	var l *node
 	g.waitUntil("there is a leader", 10*time.Second, func() bool {
@@ -309,13 +309,13 @@ func (g *testGroup) leader() *node {
 	return l
 }
 
-func (g *testGroup) follower() *node {
+func (g *serverGroup) follower() *node {
 	g.leader()
 	return g.find(func(n *node) bool { return !n.isLeader() && n.raft.Leader() != "" })
 }
 
 // submit submits a write to n without waiting for the response.
-func (g *testGroup) submit(n *node, key, value string) RequestID {
+func (g *serverGroup) submit(n *node, key, value string) RequestID {
 	g.nextID++
 	n.Submit(g.now, g.nextID, state.KVCommand(kv.Command{Op: kv.OpSet, Key: key, Value: []byte(value)}))
 	g.drain()
@@ -323,13 +323,13 @@ func (g *testGroup) submit(n *node, key, value string) RequestID {
 }
 
 // put writes a key through n and waits for the response.
-func (g *testGroup) put(n *node, key, value string) Response {
+func (g *serverGroup) put(n *node, key, value string) Response {
 	g.t.Helper()
 	return g.wait(g.submit(n, key, value))
 }
 
 // wait waits for the response to a request and checks that there is exactly one.
-func (g *testGroup) wait(id RequestID) Response {
+func (g *serverGroup) wait(id RequestID) Response {
 	g.t.Helper()
 	g.waitUntil("a response arrives", 20*time.Second, func() bool { return len(g.responses[id]) > 0 })
 	if n := len(g.responses[id]); n != 1 {
@@ -339,7 +339,7 @@ func (g *testGroup) wait(id RequestID) Response {
 }
 
 // read waits for a barrier on n and then reads key from n's View.
-func (g *testGroup) read(n *node, key string, mode state.ReadMode) (string, error) {
+func (g *serverGroup) read(n *node, key string, mode state.ReadMode) (string, error) {
 	g.t.Helper()
 	g.nextID++
 	id := g.nextID
@@ -355,4 +355,4 @@ func (g *testGroup) read(n *node, key string, mode state.ReadMode) (string, erro
 	return string(e.Value), nil
 }
 
-func expecting(n int) func(int, *Config) { return func(_ int, c *Config) { c.Expect = n } }
+func withExpect(n int) func(int, *Config) { return func(_ int, c *Config) { c.Expect = n } }

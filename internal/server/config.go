@@ -33,8 +33,8 @@ type Config struct {
 	// server was down.
 	DiscoveryTimeout time.Duration
 
-	Recovery *Recovery // non-nil if an operator has requested a recovery
-	Mark     Mark      // the last result of Server.Mark before the restart, if any
+	Recovery   *Recovery  // non-nil if an operator has requested a recovery
+	CommitMark CommitMark // the last result of Server.Mark before the restart, if any
 
 	Raft   raft.Config // ID, Rand and Trace are filled in
 	Gossip swim.Config // Name, ID, Tags, Rand and Trace are filled in

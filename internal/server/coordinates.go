@@ -18,41 +18,41 @@ const (
 	maxPendingCoordinates   = 5 * coordinateBatchSize // further nodes are ignored until the next write
 )
 
-// coordinates buffers the coordinates that have not been written yet.
-type coordinates struct {
-	waiting map[string]coordinate.Coordinate // by node name
-	due     time.Duration                    // earliest time of the next write
+// coordinateBuffer buffers the coordinates that have not been written yet.
+type coordinateBuffer struct {
+	pending   map[string]coordinate.Coordinate // by node name
+	nextWrite time.Duration                    // earliest time of the next write
 }
 
-// Locate queues an update of a node's coordinate, which must be Valid. The update
+// UpdateCoordinate queues an update of a node's coordinate, which must be Valid. The update
 // reaches the catalog within a few seconds or is dropped. Dropping it is harmless,
 // because the node's agent soon sends another.
-func (s *Server) Locate(now time.Duration, node string, c coordinate.Coordinate) {
-	p := &s.coordinates
-	if _, known := p.waiting[node]; known || len(p.waiting) < maxPendingCoordinates {
-		p.waiting[node] = c
+func (s *Server) UpdateCoordinate(now time.Duration, node string, c coordinate.Coordinate) {
+	buf := &s.coordinates
+	if _, known := buf.pending[node]; known || len(buf.pending) < maxPendingCoordinates {
+		buf.pending[node] = c
 	}
 	s.writeCoordinates(now)
 }
 
 // writeCoordinates writes the buffered coordinates if a write is due.
 func (s *Server) writeCoordinates(now time.Duration) {
-	p := &s.coordinates
-	if len(p.waiting) == 0 || p.due > now {
+	buf := &s.coordinates
+	if len(buf.pending) == 0 || buf.nextWrite > now {
 		return
 	}
-	p.due = now + coordinateWriteInterval
+	buf.nextWrite = now + coordinateWriteInterval
 	var all []catalog.Coordinate
-	for _, node := range slices.Sorted(maps.Keys(p.waiting)) {
-		all = append(all, catalog.Coordinate{Node: node, Coord: p.waiting[node]})
+	for _, node := range slices.Sorted(maps.Keys(buf.pending)) {
+		all = append(all, catalog.Coordinate{Node: node, Coord: buf.pending[node]})
 	}
-	clear(p.waiting)
+	clear(buf.pending)
 	for batch := range slices.Chunk(all, coordinateBatchSize) {
-		if s.writes.pending >= s.cfg.MaxRequests {
+		if s.writes.numPending >= s.cfg.MaxRequests {
 			return
 		}
 		s.addWrite(now, &write{
-			internal: new(Response), deadline: now + s.cfg.HoldTimeout,
+			localResponse: new(Response), deadline: now + s.cfg.HoldTimeout,
 			cmd: state.CatalogCommand(catalog.Command{Op: catalog.OpLocate, Coordinates: batch}),
 		})
 	}
@@ -60,4 +60,4 @@ func (s *Server) writeCoordinates(now time.Duration) {
 
 // deadline returns when writeCoordinates is next due, and whether any coordinates are
 // buffered.
-func (p *coordinates) deadline() (time.Duration, bool) { return p.due, len(p.waiting) > 0 }
+func (b *coordinateBuffer) deadline() (time.Duration, bool) { return b.nextWrite, len(b.pending) > 0 }

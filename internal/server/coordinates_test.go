@@ -29,7 +29,7 @@ func (n *node) coordinateStats(name string) (count int, x float64) {
 // The first coordinate is written immediately, and later ones in batches of 128 per
 // entry. Coordinates sent to a follower reach all servers.
 func TestCoordinatesAreWrittenInBatches(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	follower := g.follower()
 	const nodes = 300
 	for i := range nodes {
@@ -40,7 +40,7 @@ func TestCoordinatesAreWrittenInBatches(t *testing.T) {
 	before := follower.View().Index
 	for round := range 2 {
 		for i := range nodes {
-			follower.Locate(g.now, fmt.Sprint("web-", i), coordinateAt(float64(round+1)))
+			follower.UpdateCoordinate(g.now, fmt.Sprint("web-", i), coordinateAt(float64(round+1)))
 			g.drain()
 		}
 	}
@@ -63,17 +63,17 @@ func TestCoordinatesAreWrittenInBatches(t *testing.T) {
 func TestPendingCoordinatesAreLimited(t *testing.T) {
 	g := newGroup(t, 1, nil) // no cluster, no leader
 	n := g.nodes[0]
-	n.Locate(g.now, "first", coordinateAt(1))
+	n.UpdateCoordinate(g.now, "first", coordinateAt(1))
 	for i := range 3 * maxPendingCoordinates {
-		n.Locate(g.now, fmt.Sprint(i), coordinateAt(1))
+		n.UpdateCoordinate(g.now, fmt.Sprint(i), coordinateAt(1))
 	}
-	if len(n.coordinates.waiting) != maxPendingCoordinates {
-		t.Errorf("%d coordinates are pending, want the buffer to be exactly full", len(n.coordinates.waiting))
+	if len(n.coordinates.pending) != maxPendingCoordinates {
+		t.Errorf("%d coordinates are pending, want the buffer to be exactly full", len(n.coordinates.pending))
 	}
 	for range 10 {
 		g.advance(coordinateWriteInterval + time.Second)
 	}
-	if n.writes.pending != 0 || len(g.responses) != 0 {
-		t.Errorf("after a minute: %d pending writes and %d responses, want none", n.writes.pending, len(g.responses))
+	if n.writes.numPending != 0 || len(g.responses) != 0 {
+		t.Errorf("after a minute: %d pending writes and %d responses, want none", n.writes.numPending, len(g.responses))
 	}
 }

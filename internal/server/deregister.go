@@ -57,7 +57,7 @@ func (s *Server) isDeferred(node *catalog.Node) bool {
 }
 
 // requeueDeferred queues the deferred nodes to be reconciled again.
-func (d *duties) requeueDeferred() {
+func (d *leaderDuties) requeueDeferred() {
 	maps.Copy(d.dirty, d.deferred)
 	clear(d.deferred)
 }
@@ -78,7 +78,7 @@ func (s *Server) rewriteCommand(kind state.CommandKind, cmd []byte) [][]byte {
 	if kind != state.KindCatalog || !keys.HasSessions() {
 		return [][]byte{cmd}
 	}
-	c, _ := catalog.DecodeCommand(cmd[state.CommandHeader:]) // propose has checked that it decodes
+	c, _ := catalog.DecodeCommand(cmd[state.CommandHeaderSize:]) // propose has checked that it decodes
 	switch d, r := c.Deregistration, c.Registration; {
 	case c.Op == catalog.OpDeregister && d.ServiceID == "" && d.CheckID == "" && hasTimedSession(keys, d.Node):
 		node, _ := s.machine.View.Catalog.Node(d.Node, nil)

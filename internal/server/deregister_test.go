@@ -18,24 +18,24 @@ func timedSession(node string) kv.Session {
 // However a failed node is removed from the catalog, its lock is not released until the
 // holder knows that its session has expired. This also holds across a leader change.
 func TestNodeRemovalWaitsForTimedSessions(t *testing.T) {
-	for name, removeNode := range map[string]func(g *testGroup, node string){
-		"force-leave": func(g *testGroup, node string) {
+	for name, removeNode := range map[string]func(g *serverGroup, node string){
+		"force-leave": func(g *serverGroup, node string) {
 			if err := g.leader().ForceLeave(g.now, node, false); err != nil {
 				g.t.Error(err)
 			}
 		},
-		"prune": func(g *testGroup, node string) {
+		"prune": func(g *serverGroup, node string) {
 			if err := g.leader().ForceLeave(g.now, node, true); err != nil {
 				g.t.Error(err)
 			}
 		},
-		"deregister": func(g *testGroup, node string) {
+		"deregister": func(g *serverGroup, node string) {
 			g.mustApply(g.leader(), state.DeregisterCommand(catalog.Deregistration{Node: node}))
 		},
 	} {
 		for _, changeLeader := range []bool{false, true} {
 			t.Run(name, func(t *testing.T) {
-				g := newGroup(t, 5, expecting(5))
+				g := newGroup(t, 5, withExpect(5))
 				f := g.follower()
 				g.createSession(g.leader(), timedSession(f.cfg.Name))
 				if !g.acquire(g.leader(), "job", "timed") {
@@ -51,8 +51,8 @@ func TestNodeRemovalWaitsForTimedSessions(t *testing.T) {
 					g.leader().up = false
 				}
 				g.waitUntil("the session ends", 2*sessionTTL+10*time.Second, func() bool { return !g.sessionExists("timed") })
-				if lived := g.now - renewed; lived < sessionTTL {
-					t.Errorf("session expired %v after its renewal, want at least %v", lived, sessionTTL)
+				if lifetime := g.now - renewed; lifetime < sessionTTL {
+					t.Errorf("session expired %v after its renewal, want at least %v", lifetime, sessionTTL)
 				}
 				g.waitUntil("the node is deregistered", time.Second, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == "absent" })
 			})
@@ -61,7 +61,7 @@ func TestNodeRemovalWaitsForTimedSessions(t *testing.T) {
 }
 
 func TestNodeWithTimedSessionCannotBeRenamed(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	register := func(name string) []byte {
 		return state.RegisterCommand(catalog.Registration{Node: catalog.Node{ID: "4f1c", Node: name, Address: "192.0.2.7"}})
 	}

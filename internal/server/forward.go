@@ -33,36 +33,36 @@ const (
 	codeOK replyCode = iota
 	codeNotLeader
 	codeBusy
-	codeLost
+	codeLeadershipLost
 	codeTimeout
 	codeNoLeader
 	codeTooLarge
-	codeEnd // number of codes
+	numCodes // number of codes
 )
 
 // errNotLeader tells the forwarding server to look for the leader again. Users
 // never see it.
 var errNotLeader = fmt.Errorf("not the leader")
 
-var codeErrors = [codeEnd]error{
-	codeOK:        nil,
-	codeNotLeader: errNotLeader,
-	codeBusy:      state.ErrBusy,
-	codeLost:      state.ErrLeadershipLost,
-	codeTimeout:   state.ErrTimeout,
-	codeNoLeader:  state.ErrNoLeader,
-	codeTooLarge:  state.ErrTooLarge,
+var codeErrors = [numCodes]error{
+	codeOK:             nil,
+	codeNotLeader:      errNotLeader,
+	codeBusy:           state.ErrBusy,
+	codeLeadershipLost: state.ErrLeadershipLost,
+	codeTimeout:        state.ErrTimeout,
+	codeNoLeader:       state.ErrNoLeader,
+	codeTooLarge:       state.ErrTooLarge,
 }
 
 // codeOf is the inverse of codeErrors. An error that is not in the table maps to
-// codeLost, which means that the outcome is unknown.
+// codeLeadershipLost, which means that the outcome is unknown.
 func codeOf(err error) replyCode {
 	for c, e := range codeErrors {
 		if e == err {
 			return replyCode(c)
 		}
 	}
-	return codeLost
+	return codeLeadershipLost
 }
 
 // receiveForward handles a write forwarded by a server that believes this one is the
@@ -70,9 +70,9 @@ func codeOf(err error) replyCode {
 func (s *Server) receiveForward(now time.Duration, from raft.NodeID, f *Forward) {
 	w := &write{id: RequestID(f.ID), from: from, cmd: f.Cmd, deadline: now + s.cfg.HoldTimeout}
 	switch {
-	case len(f.Cmd) > state.MaxCommand:
+	case len(f.Cmd) > state.MaxCommandSize:
 		s.send(from, PeerBody{Reply: &Reply{ID: f.ID, Code: codeTooLarge}})
-	case s.writes.pending >= s.cfg.MaxRequests:
+	case s.writes.numPending >= s.cfg.MaxRequests:
 		s.send(from, PeerBody{Reply: &Reply{ID: f.ID, Code: codeBusy}})
 	default:
 		s.addWrite(now, w)
@@ -86,12 +86,12 @@ func (s *Server) receiveReply(now time.Duration, from raft.NodeID, r *Reply) {
 	if !ok || w.to != from {
 		return
 	}
-	if s.writes.orphansAt > 0 && from != s.raft.Leader() {
+	if s.writes.oldLeaderDeadline > 0 && from != s.raft.Leader() {
 		s.awaitOldLeader(now) // the former leader is still replying
 	}
 	if r.Code == codeNotLeader || r.Code == codeNoLeader {
 		forwardHitNonLeader.Hit()
-		s.retryLater(w)
+		s.retryForwarded(w)
 		if l := s.raft.Leader(); l != "" && l != from {
 			s.redispatch(now) // the new leader is already known
 		}
@@ -100,39 +100,39 @@ func (s *Server) receiveReply(now time.Duration, from raft.NodeID, r *Reply) {
 	s.finish(w, r.Result, codeErrors[r.Code])
 }
 
-// orphanHeartbeats is how many heartbeat intervals a former leader has to reply to the
+// oldLeaderHeartbeats is how many heartbeat intervals a former leader has to reply to the
 // writes that were forwarded to it. If it is still connected, it replies as soon as it
 // receives a message from the new leader.
-const orphanHeartbeats = 10
+const oldLeaderHeartbeats = 10
 
 // awaitOldLeader starts the timeout for replies from a former leader. It is called when
 // a new leader becomes known.
 func (s *Server) awaitOldLeader(now time.Duration) {
 	if len(s.writes.forwarded) > 0 {
-		s.writes.orphansAt = now + orphanHeartbeats*s.heartbeatInterval()
+		s.writes.oldLeaderDeadline = now + oldLeaderHeartbeats*s.heartbeatInterval()
 	}
 }
 
 // expireForwards fails the writes that a former leader has not replied to. They may
 // be in its log, so they cannot be sent to the new leader.
 func (s *Server) expireForwards(now time.Duration) {
-	if s.writes.orphansAt == 0 || now < s.writes.orphansAt {
+	if s.writes.oldLeaderDeadline == 0 || now < s.writes.oldLeaderDeadline {
 		return
 	}
-	s.writes.orphansAt = 0
+	s.writes.oldLeaderDeadline = 0
 	leader := s.raft.Leader()
 	for _, w := range s.writes.all { // in order of arrival
-		if w.stage == forwarded && leader != "" && w.to != leader {
+		if w.stage == stageForwarded && leader != "" && w.to != leader {
 			s.finish(w, state.Result{}, state.ErrTimeout)
 		}
 	}
 }
 
-// retryLater requeues a forwarded write that the other server is known not to have
+// retryForwarded requeues a forwarded write that the other server is known not to have
 // proposed.
-func (s *Server) retryLater(w *write) {
+func (s *Server) retryForwarded(w *write) {
 	delete(s.writes.forwarded, w.forward)
-	w.stage = waiting
+	w.stage = stageWaiting
 	s.writes.waiting = append(s.writes.waiting, w)
 	s.retryAt = 0 // set by runUntilIdle
 }
@@ -145,7 +145,7 @@ func (s *Server) Undelivered(now time.Duration, m PeerMessage) {
 	}
 	if w, ok := s.writes.forwarded[m.Body.Forward.ID]; ok {
 		forwardUndelivered.Hit()
-		s.retryLater(w)
+		s.retryForwarded(w)
 	}
 }
 
@@ -153,7 +153,7 @@ func (s *Server) Undelivered(now time.Duration, m PeerMessage) {
 // forwarded over it may or may not take effect.
 func (s *Server) PeerLost(now time.Duration, id raft.NodeID) {
 	for _, w := range s.writes.all { // in order of arrival
-		if w.stage == forwarded && w.to == id {
+		if w.stage == stageForwarded && w.to == id {
 			forwardConnectionLost.Hit()
 			s.finish(w, state.Result{}, state.ErrLeadershipLost)
 		}

@@ -21,19 +21,19 @@ import (
 type isolation struct {
 	since        time.Duration // when the isolation started; 0 if not isolated
 	graceUntil   time.Duration // end of the time allowed to rediscover members after a long isolation
-	traced       bool          // a suppressed node failure has been logged
-	lastPacket   time.Duration // when a gossip packet was last seen to have arrived
-	packets      uint64        // packet count at lastPacket
+	logged       bool          // a suppressed node failure has been logged
+	lastPacketAt time.Duration // when a gossip packet was last seen to have arrived
+	packetCount  uint64        // packet count at lastPacketAt
 	lastTransfer time.Duration // last leadership transfer due to isolation; 0 if none
 }
 
 const (
-	// silentPeriods is how many gossip protocol periods may pass without a packet
+	// maxSilentPeriods is how many gossip protocol periods may pass without a packet
 	// before the leader counts as isolated. The suspicion timeout is longer, so the
 	// leader detects its isolation before it marks a healthy node as failed. A
 	// connected member may occasionally go this long without a packet, which is
 	// harmless.
-	silentPeriods = 3
+	maxSilentPeriods = 3
 	// isolationTimeout is how long a leader may be isolated before it transfers
 	// leadership. A leader that has just started is isolated until it joins the pool.
 	isolationTimeout = 10 * time.Second
@@ -44,7 +44,7 @@ const (
 
 // reset is called when this server becomes the leader.
 func (i *isolation) reset(now time.Duration) {
-	*i = isolation{lastPacket: now, lastTransfer: i.lastTransfer}
+	*i = isolation{lastPacketAt: now, lastTransfer: i.lastTransfer}
 }
 
 // suppressesFailures reports whether the leader must not mark any node as failed.
@@ -55,26 +55,26 @@ func (i *isolation) suppressesFailures(now time.Duration) bool {
 // checkIsolation updates the leader's isolation state.
 func (s *Server) checkIsolation(now time.Duration) {
 	i := &s.duties.isolation
-	if n := s.Pool.Stats().Traffic.PacketsIn; n != i.packets {
-		i.packets, i.lastPacket = n, now
+	if n := s.Pool.Stats().Traffic.PacketsIn; n != i.packetCount {
+		i.packetCount, i.lastPacketAt = n, now
 	}
-	responsive, unseen := s.countUnseen()
-	silent := responsive > 0 && now-i.lastPacket > silentPeriods*s.cfg.Gossip.ProbeInterval
-	switch isolated := silent || 2*unseen > responsive; {
+	responsive, notAlive := s.countResponsiveVoters()
+	silent := responsive > 0 && now-i.lastPacketAt > maxSilentPeriods*s.cfg.Gossip.ProbeInterval
+	switch isolated := silent || 2*notAlive > responsive; {
 	case isolated && i.since == 0:
 		i.since = max(now, 1)
 	case !isolated && i.since > 0:
 		if now-i.since >= isolationTimeout {
 			i.graceUntil = now + StartupGrace
 		}
-		i.since, i.traced = 0, false
+		i.since, i.logged = 0, false
 		s.duties.nextFullReconcile = max(now, i.graceUntil) // reconcile the nodes whose failures were suppressed
 	}
 }
 
-// countUnseen returns how many other voters respond to this leader over Raft, and how
+// countResponsiveVoters returns how many other voters respond to this leader over Raft, and how
 // many of them are not alive according to gossip.
-func (s *Server) countUnseen() (responsive, unseen int) {
+func (s *Server) countResponsiveVoters() (responsive, notAlive int) {
 	c := s.raft.Config()
 	for _, p := range s.raft.Peers() {
 		if !c.IsVoter(p.ID) || p.Silent >= responsiveHeartbeats*s.heartbeatInterval() {
@@ -82,17 +82,17 @@ func (s *Server) countUnseen() (responsive, unseen int) {
 		}
 		responsive++
 		if m, ok := s.memberOf(p.ID); !ok || m.State != swim.Alive {
-			unseen++
+			notAlive++
 		}
 	}
-	return responsive, unseen
+	return responsive, notAlive
 }
 
 // traceIsolation logs, once per isolation, that a node was not marked as failed because
 // the leader is isolated.
 func (s *Server) traceIsolation(now time.Duration, name string) {
-	if i := &s.duties.isolation; !i.traced {
-		i.traced = true
+	if i := &s.duties.isolation; !i.logged {
+		i.logged = true
 		failureSuppressed.Hit()
 		s.trace(now, "catalog: not marking %s as failed because this server is isolated from gossip: other servers respond over Raft but not over gossip", name)
 	}

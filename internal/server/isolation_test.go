@@ -8,7 +8,7 @@ import (
 )
 
 // waitAllPassing waits until every node is passing in l's catalog.
-func (g *testGroup) waitAllPassing(l *node) {
+func (g *serverGroup) waitAllPassing(l *node) {
 	g.t.Helper()
 	for _, n := range g.nodes {
 		g.waitUntil(n.cfg.Name+" is passing", 5*time.Second, func() bool { return nodeStatus(l, n.cfg.Name) == catalog.Passing })
@@ -18,7 +18,7 @@ func (g *testGroup) waitAllPassing(l *node) {
 // A leader that receives no gossip sees every node fail. Its followers still respond
 // over Raft, so it can tell that it is the isolated one.
 func TestIsolatedLeaderMarksNoNodeFailed(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	client := g.start(3, func(_ int, c *Config) { c.Expect = 3 }, diskLog{})
 	client.noServerPort = true // it still takes part in gossip
 	client.Join(g.now, g.nodes[0].cfg.Gossip.Addr)
@@ -42,8 +42,8 @@ func TestIsolatedLeaderMarksNoNodeFailed(t *testing.T) {
 }
 
 // If gossip is broken on all servers, one of them still remains the leader.
-func TestServersWithoutGossipKeepALeader(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+func TestServersWithoutGossipKeepLeader(t *testing.T) {
+	g := newGroup(t, 3, withExpect(3))
 	g.waitAllPassing(g.leader())
 	for _, n := range g.nodes {
 		n.noGossip = true

@@ -9,12 +9,12 @@ import (
 	"praetor/raft"
 )
 
-// duties is the state for the work that a leader does besides replication: reconciling
+// leaderDuties is the state for the work that a leader does besides replication: reconciling
 // the catalog with gossip (reconcile.go), adding and removing servers (autopilot.go),
 // expiring sessions and lock-delays (timers.go), and collecting garbage (cleanup.go).
 // Every server maintains this state, so that a new leader can start immediately, but
 // only the leader acts on it.
-type duties struct {
+type leaderDuties struct {
 	addrs             map[raft.NodeID]netip.AddrPort // server port addresses, according to gossip
 	dirty             map[string]bool                // names of members and nodes to reconcile
 	reaped            map[string]string              // name -> ID of catalog nodes that gossip has reaped
@@ -27,8 +27,8 @@ type duties struct {
 	rejected      map[string]string // ID -> why the server was not added
 	indexSamples  []indexSample     // used to find old tombstones
 	nextSample    time.Duration
-	idle          idleUpload
-	ready         bool        // an entry of this leader's term has been applied, so the View is current
+	restore       restoreProgress
+	viewCurrent   bool        // an entry of this leader's term has been applied, so the View is current
 	proposedLevel state.Level // the highest command level that this leader has proposed
 
 	timers    timers    // session TTLs and lock-delays
@@ -44,8 +44,8 @@ type pendingChange struct {
 	command []byte
 }
 
-func newDuties() duties {
-	return duties{
+func newDuties() leaderDuties {
+	return leaderDuties{
 		addrs:  map[raft.NodeID]netip.AddrPort{},
 		dirty:  map[string]bool{},
 		reaped: map[string]string{},
@@ -55,13 +55,13 @@ func newDuties() duties {
 		unknownSince: map[string]time.Duration{},
 
 		rejected:       map[string]string{},
-		autopilotState: autopilotState{healthRecords: map[raft.NodeID]*healthRecord{}, removed: map[raft.NodeID]time.Duration{}},
+		autopilotState: autopilotState{healthRecords: map[raft.NodeID]*healthRecord{}, readdAfter: map[raft.NodeID]time.Duration{}},
 	}
 }
 
 // reset is called when this server becomes the leader.
-func (d *duties) reset(now time.Duration) {
-	d.nextFullReconcile, d.serversChanged, d.ready, d.proposedLevel = now, true, false, 0
+func (d *leaderDuties) reset(now time.Duration) {
+	d.nextFullReconcile, d.serversChanged, d.viewCurrent, d.proposedLevel = now, true, false, 0
 	clear(d.pending)
 	clear(d.unknownSince)
 	d.isolation.reset(now)
@@ -69,8 +69,8 @@ func (d *duties) reset(now time.Duration) {
 }
 
 // deadline returns when the next periodic leader duty is due.
-func (d *duties) deadline(leading bool) time.Duration {
-	if !leading || !d.ready {
+func (d *leaderDuties) deadline(leading bool) time.Duration {
+	if !leading || !d.viewCurrent {
 		return math.MaxInt64
 	}
 	return min(d.nextFullReconcile, d.nextSample, d.nextHealthCheck, d.timers.deadline())
@@ -83,17 +83,17 @@ func (s *Server) runDuties(now time.Duration) {
 	d := &s.duties
 	s.sampleIndex(now)
 	if !s.isLeader() {
-		d.ready, d.timers = false, timers{}
+		d.viewCurrent, d.timers = false, timers{}
 		return
 	}
-	if !d.ready {
+	if !d.viewCurrent {
 		// A lease proves that an entry of this term is committed. The entry must also
 		// be applied: an outdated View might happen to match gossip, and the difference
 		// that appears later would not be reconciled.
 		if s.raft.LeaseUntil() == 0 || raft.Index(s.machine.View.Index) < s.raft.Committed() {
 			return
 		}
-		d.ready = true
+		d.viewCurrent = true
 		d.nextFullReconcile = now
 		d.timers = newTimers()
 		d.timers.start(now, s.machine.View.KV.Timers())

@@ -25,7 +25,7 @@ import (
 // A rejected command is retried until the deadline, because gossip takes a few seconds
 // to detect a failed server and a restarting server returns quickly.
 type leaveState struct {
-	ids         []RequestID // the requests to respond to
+	requests    []RequestID // the requests to respond to
 	giveUpAt    time.Duration
 	retryAt     time.Duration // earliest time to send the next command
 	target      raft.NodeID   // the server to remove next; "" means request the Health
@@ -56,7 +56,7 @@ func (s *Server) LeaveCluster(now time.Duration, id RequestID, timeout time.Dura
 	if s.leaving == nil {
 		s.leaving = &leaveState{giveUpAt: now + timeout, lastErr: errNoMajority}
 	}
-	s.leaving.ids = append(s.leaving.ids, id)
+	s.leaving.requests = append(s.leaving.requests, id)
 	s.leaving.giveUpAt = min(s.leaving.giveUpAt, now+timeout)
 }
 
@@ -72,9 +72,9 @@ func (l *leaveState) deadline() time.Duration {
 func (s *Server) advanceLeave(now time.Duration) {
 	for s.leaving != nil {
 		l := s.leaving
-		responded := l.command != nil && l.command.stage == done
+		responded := l.command != nil && l.command.stage == stageDone
 		switch {
-		case s.isAlone() || responded && s.handleLeaveResponse(now, l) && !s.readmitted(l):
+		case s.isAlone() || responded && s.handleLeaveResponse(now, l) && !s.wasReadmitted(l):
 			s.finishLeave(state.Result{OK: true})
 		case now >= l.giveUpAt:
 			s.finishLeave(state.Result{Err: fmt.Sprintf("%s cannot leave now and will keep running: %v", s.cfg.Name, l.lastErr)})
@@ -88,7 +88,7 @@ func (s *Server) advanceLeave(now time.Duration) {
 			if l.target == s.cfg.ID {
 				cmd = RemovePeerCommand(l.target, "")
 			}
-			l.command = &write{internal: &l.response, tryAnyServer: true, cmd: cmd, deadline: now + s.cfg.HoldTimeout}
+			l.command = &write{localResponse: &l.response, tryAnyServer: true, cmd: cmd, deadline: now + s.cfg.HoldTimeout}
 			l.configIndex = s.raft.ConfigIndex()
 			s.addWrite(now, l.command)
 		}
@@ -96,7 +96,7 @@ func (s *Server) advanceLeave(now time.Duration) {
 }
 
 func (s *Server) finishLeave(r state.Result) {
-	for _, id := range s.leaving.ids {
+	for _, id := range s.leaving.requests {
 		s.respond(Response{ID: id, Result: r})
 	}
 	s.leaving = nil
@@ -135,10 +135,10 @@ func (s *Server) handleLeaveResponse(now time.Duration, l *leaveState) bool {
 	return false
 }
 
-// readmitted reports whether a configuration with this server as a voter has arrived
+// wasReadmitted reports whether a configuration with this server as a voter has arrived
 // since the command was sent. A delayed response may then be out of date: a new leader
 // adds every live server again.
-func (s *Server) readmitted(l *leaveState) bool {
+func (s *Server) wasReadmitted(l *leaveState) bool {
 	return s.raft.ConfigIndex() > l.configIndex && slices.ContainsFunc(s.raft.Config().Voters, func(p raft.Peer) bool { return p.ID == s.cfg.ID })
 }
 
@@ -157,7 +157,7 @@ func (s *Server) nextToRemove(h Health) raft.NodeID {
 			failed = append(failed, sh.ID)
 		}
 	}
-	remaining := h.voters() - 1
+	remaining := h.numVoters() - 1
 	if h.Servers[self].Voter && 2*(remaining-len(failed)) <= remaining && len(failed) > 0 && s.machine.View.AutopilotConfig().CleanupDeadServers {
 		return failed[0]
 	}
@@ -170,7 +170,7 @@ func (s *Server) nextToRemove(h Health) raft.NodeID {
 func (s *Server) anyServer() raft.NodeID {
 	var ids []raft.NodeID
 	for _, m := range s.Pool.Members() {
-		if a := roster.AgentOf(m); a.Server && m.State.Live() && a.Cluster == s.raft.Cluster() && m.ID != string(s.cfg.ID) {
+		if a := roster.ParseAgent(m); a.Server && m.State.Live() && a.Cluster == s.raft.Cluster() && m.ID != string(s.cfg.ID) {
 			ids = append(ids, raft.NodeID(m.ID))
 		}
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // requestLeave calls LeaveCluster on n and waits for the response.
-func (g *testGroup) requestLeave(n *node) state.Result {
+func (g *serverGroup) requestLeave(n *node) state.Result {
 	g.t.Helper()
 	g.nextID++
 	n.LeaveCluster(g.now, g.nextID, LeaveTimeout)
@@ -21,7 +21,7 @@ func (g *testGroup) requestLeave(n *node) state.Result {
 }
 
 // leave makes n leave the cluster permanently, as a driver would.
-func (g *testGroup) leave(n *node) {
+func (g *serverGroup) leave(n *node) {
 	g.t.Helper()
 	if r := g.requestLeave(n); !r.OK {
 		g.t.Fatalf("LeaveCluster on %s: %s", n.cfg.Name, r.Err)
@@ -35,7 +35,7 @@ func (g *testGroup) leave(n *node) {
 // because the failed server is removed first.
 func TestServerLeavesWhileAnotherIsDead(t *testing.T) {
 	for _, leaderLeaves := range []bool{false, true} {
-		g := newGroup(t, 3, expecting(3))
+		g := newGroup(t, 3, withExpect(3))
 		l, down := g.leader(), g.follower()
 		other := g.find(func(n *node) bool { return n != l && n != down })
 		down.up = false
@@ -52,7 +52,7 @@ func TestServerLeavesWhileAnotherIsDead(t *testing.T) {
 }
 
 func TestLeaveIsRejectedWithReasonIfQuorumNeedsServer(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	g.setAutopilot(func(c *state.AutopilotConfig) { c.CleanupDeadServers = false }) // only an operator may remove the failed server
 	l, down := g.leader(), g.follower()
 	other := g.find(func(n *node) bool { return n != l && n != down })
@@ -72,8 +72,8 @@ func TestLeaveIsRejectedWithReasonIfQuorumNeedsServer(t *testing.T) {
 	}
 }
 
-func TestServerInAMinorityCannotLeave(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+func TestMinorityServerCannotLeave(t *testing.T) {
+	g := newGroup(t, 3, withExpect(3))
 	n := g.leader()
 	for _, o := range g.nodes {
 		o.up = o == n
@@ -85,7 +85,7 @@ func TestServerInAMinorityCannotLeave(t *testing.T) {
 }
 
 func TestAllServersLeaveAndRejoin(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	if resp := g.put(g.leader(), "a", "1"); resp.Err != nil {
 		t.Fatal(resp.Err)
 	}
@@ -112,7 +112,7 @@ func TestAllServersLeaveAndRejoin(t *testing.T) {
 // A removed server no longer receives messages from the leader, and its own log does
 // not contain the removal.
 func TestRemovedServerCanLeave(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	f := g.follower()
 	g.mustApply(g.leader(), RemovePeerCommand(f.cfg.ID, ""))
 	g.advance(5 * time.Second)
@@ -126,7 +126,7 @@ func TestRemovedServerCanLeave(t *testing.T) {
 // An uncommitted removal may be rolled back, in which case the cluster needs the server
 // again.
 func TestServerStaysWhileItsRemovalIsNotCommitted(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l, leaver := g.leader(), g.follower()
 	g.waitAllPassing(l)
 	g.find(func(n *node) bool { return n != l && n != leaver }).diskHangs = true
@@ -143,12 +143,12 @@ func TestServerStaysWhileItsRemovalIsNotCommitted(t *testing.T) {
 // The leader reported that this server is not a member, but the response was delayed,
 // and the server has since become a voter again.
 func TestLeaveIgnoresResponseOlderThanReadmission(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	g.leader()
 	g.advance(time.Second)
 	f := g.follower()
 	f.leaving = &leaveState{
-		giveUpAt: g.now + LeaveTimeout, configIndex: f.raft.ConfigIndex() - 1, command: &write{stage: done},
+		giveUpAt: g.now + LeaveTimeout, configIndex: f.raft.ConfigIndex() - 1, command: &write{stage: stageDone},
 		response: Response{Result: state.Result{OK: true, Data: appendHealth(nil, Health{})}},
 	}
 	if f.advanceLeave(g.now); f.leaving == nil || f.leaving.command == nil {

@@ -44,10 +44,10 @@ func (s *Server) Loaded(now time.Duration, t *LoadTask, v *state.View, err error
 	return t.onLoaded(now, v, err)
 }
 
-// loading tracks the load of a state that will replace the View.
-type loading struct {
+// loadState tracks the load of a state that will replace the View.
+type loadState struct {
 	task    *LoadTask    // nil if no load is in progress
-	waiting []raft.Entry // committed entries to apply after the load, or in later loop iterations
+	backlog []raft.Entry // committed entries to apply after the load, or in later loop iterations
 }
 
 // maxApplyBatch is the most entries applied in one iteration of the event loop. After a
@@ -56,14 +56,14 @@ type loading struct {
 const maxApplyBatch = 2048
 
 // hasBacklog reports whether any buffered entries are ready to be applied.
-func (s *Server) hasBacklog() bool { return s.loading.task == nil && len(s.loading.waiting) > 0 }
+func (s *Server) hasBacklog() bool { return s.loading.task == nil && len(s.loading.backlog) > 0 }
 
 // applyBacklog applies one batch of buffered entries.
 func (s *Server) applyBacklog(now time.Duration) {
 	if s.hasBacklog() {
-		waiting := s.loading.waiting
-		s.loading = loading{}
-		s.apply(now, waiting)
+		backlog := s.loading.backlog
+		s.loading = loadState{}
+		s.apply(now, backlog)
 		s.releaseReads(now)
 	}
 }
@@ -85,7 +85,7 @@ func (s *Server) installSnapshot(now time.Duration, meta *raft.SnapshotMeta) {
 		}
 		return s.replaceView(now, v)
 	}
-	s.loading = loading{task: t}
+	s.loading = loadState{task: t}
 	s.updateAbstention(now)
 	s.out.Loads = append(s.out.Loads, t)
 	s.failWritesThrough(meta.Index)
@@ -95,12 +95,12 @@ func (s *Server) installSnapshot(now time.Duration, meta *raft.SnapshotMeta) {
 // replaceView makes v the current View. The entries buffered during the load are
 // applied next.
 func (s *Server) replaceView(now time.Duration, v *state.View) (replaced *state.View) {
-	replaced, waiting := s.machine.View, s.loading.waiting
-	s.machine.View, s.loading = v, loading{waiting: waiting}
+	replaced, backlog := s.machine.View, s.loading.backlog
+	s.machine.View, s.loading = v, loadState{backlog: backlog}
 	s.updateAbstention(now)
-	s.snapshots = snapshots{last: v.Index, writing: s.snapshots.writing}
-	s.published.Store(v)
-	s.trace(now, "snapshot: installed the leader's snapshot at index %d; %d entries left to apply", v.Index, len(waiting))
+	s.snapshots = snapshotSchedule{lastIndex: v.Index, writing: s.snapshots.writing}
+	s.view.Store(v)
+	s.trace(now, "snapshot: installed the leader's snapshot at index %d; %d entries left to apply", v.Index, len(backlog))
 	s.releaseReads(now)
 	return replaced
 }
@@ -114,7 +114,7 @@ func (s *Server) loadBackup(now time.Duration) {
 	t := &LoadTask{Source: b.NewReader(), Size: int64(b.Size), backup: b}
 	t.onLoaded = func(now time.Duration, v *state.View, err error) *state.View {
 		if s.machine.View.Backup == b {
-			s.machine.Loaded = state.LoadedBackup{Backup: b, View: v, Err: err}
+			s.machine.LoadedBackup = state.LoadedBackup{Backup: b, View: v, Err: err}
 			s.trace(now, "restore: finished reading the backup")
 		}
 		if s.loading.task == t { // the restore is already waiting for this load
@@ -131,5 +131,5 @@ func (s *Server) loadBackup(now time.Duration) {
 // because this server is still reading the backup.
 func (s *Server) mustWaitForBackup(kind state.CommandKind, payload []byte) bool {
 	b := s.machine.View.Backup
-	return b != nil && b.Checksum != nil && s.machine.Loaded.Backup != b && b.IsRestoredBy(kind, payload)
+	return b != nil && b.Checksum != nil && s.machine.LoadedBackup.Backup != b && b.IsRestoredBy(kind, payload)
 }

@@ -11,7 +11,7 @@ import (
 // newLoadingGroup returns a group whose leader has sent a snapshot to the follower
 // loader, which has not finished loading it. The key a is "old" on loader and "new" on
 // the other servers.
-func newLoadingGroup(t *testing.T) (g *testGroup, leader, loader *node) {
+func newLoadingGroup(t *testing.T) (g *serverGroup, leader, loader *node) {
 	g = newGroup(t, 3, func(_ int, c *Config) {
 		c.Expect, c.SnapshotEntries, c.SnapshotInterval, c.Raft.KeepEntries, c.Raft.CatchUpBytes = 3, 50, -1, -1, -1
 	})
@@ -28,8 +28,8 @@ func newLoadingGroup(t *testing.T) (g *testGroup, leader, loader *node) {
 }
 
 // writeUntilSnapshot writes until the leader has taken another snapshot.
-func (g *testGroup) writeUntilSnapshot(leader *node) {
-	for previous := leader.snapshots.last; leader.snapshots.last == previous; g.saveSnapshots(leader) {
+func (g *serverGroup) writeUntilSnapshot(leader *node) {
+	for previous := leader.snapshots.lastIndex; leader.snapshots.lastIndex == previous; g.saveSnapshots(leader) {
 		g.put(leader, "b", fmt.Sprint(g.nextID))
 	}
 }
@@ -112,7 +112,7 @@ func TestLoadingServerDoesNotBecomeLeader(t *testing.T) {
 
 // If the last chunk of one snapshot and the first chunk of the next arrive in the same
 // driver iteration, they are treated as separate snapshots.
-func TestTwoSnapshotsInOneBurst(t *testing.T) {
+func TestBackToBackSnapshotsStaySeparate(t *testing.T) {
 	g := newGroup(t, 0, nil)
 	n := g.start(0, nil, diskLog{stored: raft.Stored{Hard: raft.HardState{Cluster: 7, Term: 1}}}) // with an empty disk it would query its peers first
 	sendChunk := func(index raft.Index, offset uint64, last bool) {

@@ -74,7 +74,7 @@ func (s *Server) drainGossip() bool {
 	for _, ev := range e.Events {
 		s.memberChanged(ev)
 	}
-	s.boot.dirty = s.boot.dirty || len(e.Events) > 0
+	s.boot.membersChanged = s.boot.membersChanged || len(e.Events) > 0
 	return true
 }
 
@@ -119,18 +119,18 @@ func (s *Server) memberChanged(e swim.Event) {
 	d.dirty[e.Member.Name] = true
 	s.recordReaped(e)
 	s.membersChanged = true
-	if max(roster.AgentOf(e.Member).Epoch, s.gossipEpoch) > s.raft.Epoch() {
+	if max(roster.ParseAgent(e.Member).Epoch, s.gossipEpoch) > s.raft.Epoch() {
 		s.updateGossipEpoch()
 	}
-	if a := roster.AgentOf(e.Member); a.Server && a.Addr.IsValid() {
+	if a := roster.ParseAgent(e.Member); a.Server && a.Addr.IsValid() {
 		id := raft.NodeID(e.Member.ID)
 		d.serversChanged = true
 		if m, ok := s.memberOf(id); ok { // e may refer to the old name of a renamed server
-			a = roster.AgentOf(m)
+			a = roster.ParseAgent(m)
 		}
 		d.addrs[id] = a.Addr
 		if e.Kind == swim.Failed || e.Kind == swim.Departed {
-			delete(d.removed, id) // add it again if it returns
+			delete(d.readdAfter, id) // add it again if it returns
 		}
 	}
 }

@@ -48,21 +48,21 @@ var errNoQuorum = errors.New("no quorum")
 // The check misses a server that fails within a round trip of responding. Any cluster
 // that has just shrunk runs that risk.
 func (s *Server) checkQuorum(now time.Duration, next raft.Configuration, since time.Duration) error {
-	var silent []string
+	var unresponsive []string
 	for _, p := range next.Voters {
 		if !s.isResponsive(now, p.ID, since) {
-			silent = append(silent, s.nameOf(p.ID))
+			unresponsive = append(unresponsive, s.nameOf(p.ID))
 		}
 	}
 	n := len(next.Voters)
-	responsive := n - len(silent)
+	responsive := n - len(unresponsive)
 	switch {
 	case n == 0:
 		return fmt.Errorf("%w: no voters would remain", errNoQuorum)
 	case responsive > n/2 || sameVoters(next, s.raft.Config()):
 		return nil
 	}
-	return fmt.Errorf("only %d of the %d remaining voters would be reachable (%w); restart or remove %s first", responsive, n, errNoQuorum, strings.Join(silent, " and "))
+	return fmt.Errorf("only %d of the %d remaining voters would be reachable (%w); restart or remove %s first", responsive, n, errNoQuorum, strings.Join(unresponsive, " and "))
 }
 
 // isResponsive reports whether a server is this leader itself, or has responded
@@ -95,11 +95,11 @@ func (s *Server) removePeer(now time.Duration, w *write, a adminCommand) {
 	c := s.raft.Config()
 	p, ok := s.findPeer(c, a)
 	if !ok {
-		s.reject(w, "remove peer: no server in the Raft configuration has the %s; run 'praetor operator raft list-peers' to list the servers", a.subject())
+		s.reject(w, "remove peer: no server in the Raft configuration has the %s; run 'praetor operator raft list-peers' to list the servers", a.describeTarget())
 		return
 	}
 	name := s.nameOf(p.ID)
-	if a.addr == ifFailed && !s.hasFailed(now, p.ID) {
+	if a.addr == addrIfFailed && !s.hasFailed(now, p.ID) {
 		s.reject(w, "remove peer %s: the server has not failed", name)
 		return
 	}
@@ -112,7 +112,7 @@ func (s *Server) removePeer(now time.Duration, w *write, a adminCommand) {
 	since := w.deadline - s.cfg.HoldTimeout // when the command arrived
 	if err := s.checkQuorum(now, c, since); err != nil {
 		if now-since < s.electionTimeout() {
-			s.hold(w)
+			s.queueForRetry(w)
 			return
 		}
 		s.reject(w, "remove peer %s: %v", name, err)
@@ -122,7 +122,7 @@ func (s *Server) removePeer(now time.Duration, w *write, a adminCommand) {
 		if to, ok := s.successor(); ok {
 			_ = s.raft.Transfer(now, to) // the next attempt shows whether it succeeded
 		}
-		s.hold(w)
+		s.queueForRetry(w)
 		return
 	}
 	index, term, err := s.changeConfig(now, c, since)
@@ -134,13 +134,13 @@ func (s *Server) removePeer(now time.Duration, w *write, a adminCommand) {
 		}
 		s.trace(now, "cluster: removing %s at the request of %s", name, requester)
 		if m, ok := s.memberOf(p.ID); ok && m.State.Live() { // a failed server is added again as soon as it returns
-			s.duties.removed[p.ID] = now + readdDelay
+			s.duties.readdAfter[p.ID] = now + readdDelay
 		}
 		s.markProposed(w, index, term)
 	case errors.Is(err, raft.ErrConfiguration):
 		s.reject(w, "remove peer %s: %v", name, err)
 	default:
-		s.hold(w) // a change or transfer is in progress, or leadership was lost
+		s.queueForRetry(w) // a change or transfer is in progress, or leadership was lost
 	}
 }
 
@@ -166,8 +166,8 @@ func (s *Server) findPeer(c raft.Configuration, a adminCommand) (raft.Peer, bool
 	return raft.Peer{}, false
 }
 
-// subject describes the command's target server for use in error messages.
-func (a adminCommand) subject() string {
+// describeTarget describes the command's target server for use in error messages.
+func (a adminCommand) describeTarget() string {
 	if a.id != "" {
 		return fmt.Sprintf("ID %q", a.id)
 	}

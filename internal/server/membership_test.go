@@ -15,11 +15,11 @@ import (
 // a voter can be removed only if a majority of the remaining voters is responsive.
 func TestVoterRemovalRequiresResponsiveQuorum(t *testing.T) {
 	for voters := 2; voters <= 6; voters++ {
-		for silent := 0; 2*(voters-silent) > voters; silent++ {
-			g := newGroup(t, voters, expecting(voters))
+		for unresponsive := 0; 2*(voters-unresponsive) > voters; unresponsive++ {
+			g := newGroup(t, voters, withExpect(voters))
 			l, down := g.leader(), 0
 			for _, n := range g.nodes {
-				if n != l && down < silent {
+				if n != l && down < unresponsive {
 					n.partitioned = true
 					down++
 				}
@@ -28,13 +28,13 @@ func TestVoterRemovalRequiresResponsiveQuorum(t *testing.T) {
 			for _, n := range g.nodes {
 				c := l.raft.Config()
 				deletePeer(&c.Voters, n.cfg.ID)
-				responsive := voters - silent
+				responsive := voters - unresponsive
 				if !n.partitioned {
 					responsive--
 				}
 				err := l.checkQuorum(g.now, c, 0)
 				if want := 2*responsive > voters-1; (err == nil) != want {
-					t.Errorf("%d of %d voters unresponsive: wrong result for removing %s (unresponsive = %v): checkQuorum() = %v", silent, voters, n.cfg.Name, n.partitioned, err)
+					t.Errorf("%d of %d voters unresponsive: wrong result for removing %s (unresponsive = %v): checkQuorum() = %v", unresponsive, voters, n.cfg.Name, n.partitioned, err)
 				}
 			}
 		}
@@ -67,7 +67,7 @@ func TestChangeMembersHasOneCaller(t *testing.T) {
 // force-leave has the same effect. While another voter is down, the quorum still needs
 // that server.
 func TestDepartedVoterStaysWhileQuorumNeedsIt(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.advance(time.Second)
 	down := g.follower()
@@ -83,7 +83,7 @@ func TestDepartedVoterStaysWhileQuorumNeedsIt(t *testing.T) {
 	if c := l.raft.Config(); !l.isLeader() || !c.IsVoter(gone.cfg.ID) {
 		t.Fatalf("leader stepped down or removed a needed voter; configuration = %v", c)
 	}
-	if h := g.health(l); h.of(gone).Healthy || h.of(gone).Gossip != "left" || h.FailureTolerance != 0 {
+	if h := g.health(l); h.entryFor(gone).Healthy || h.entryFor(gone).Gossip != "left" || h.FailureTolerance != 0 {
 		t.Errorf("health = %+v, want the departed voter unhealthy and a failure tolerance of 0", h)
 	}
 	g.restart(down)
@@ -94,7 +94,7 @@ func TestDepartedVoterStaysWhileQuorumNeedsIt(t *testing.T) {
 }
 
 // restart restarts a node from its disk contents and rejoins it to the group.
-func (g *testGroup) restart(n *node, configure ...func(*Config)) *node {
+func (g *serverGroup) restart(n *node, configure ...func(*Config)) *node {
 	g.t.Helper()
 	i := int(n.cfg.ID[3] - '1')
 	n.up = false
@@ -112,7 +112,7 @@ func (g *testGroup) restart(n *node, configure ...func(*Config)) *node {
 // The server keeps its disk and therefore its ID. Gossip lists its old name as having
 // left for three days.
 func TestRenamedServerIsAddedOnlyOnce(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l, f := g.leader(), g.follower()
 	g.advance(time.Second)
 	f.Pool.Leave(g.now)
@@ -130,7 +130,7 @@ func TestRenamedServerIsAddedOnlyOnce(t *testing.T) {
 
 // The ID is still alive in gossip, but it no longer belongs to a server.
 func TestServerTurnedClientIsRemovedAndCanRejoin(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.advance(time.Second)
 	f := g.follower()

@@ -102,7 +102,7 @@ func DecodePeer(b []byte) (PeerBody, error) {
 		return PeerBody{Raft: &m}, nil
 	case peerForward:
 		f := &Forward{ID: forwardID(r.Uvarint())}
-		f.Cmd = r.Take(r.Len())
+		f.Cmd = r.Next(r.Len())
 		return PeerBody{Forward: f}, r.Close()
 	case peerReply:
 		p := &Reply{ID: forwardID(r.Uvarint()), Code: replyCode(r.Byte())}
@@ -110,7 +110,7 @@ func DecodePeer(b []byte) (PeerBody, error) {
 		if data := r.Bytes(state.MaxResultData); len(data) > 0 {
 			p.Result.Data = data
 		}
-		if p.Code >= codeEnd {
+		if p.Code >= numCodes {
 			r.Fail(fmt.Errorf("%w: reply code %d", wire.ErrNewer, p.Code))
 		}
 		return PeerBody{Reply: p}, r.Close()
@@ -133,7 +133,7 @@ func (b PeerBody) isOptional() bool {
 
 // send queues a message for another server.
 func (s *Server) send(to raft.NodeID, b PeerBody) {
-	if b.isOptional() && s.isOlder(to, state.FirstLevel+1) {
+	if b.isOptional() && s.isBelowLevel(to, state.FirstLevel+1) {
 		return // the first release closes the connection on an unknown message
 	}
 	s.out.Peers = append(s.out.Peers, PeerMessage{To: to, Addr: s.addrOf(to), Body: b})

@@ -35,12 +35,12 @@ func TestPeerBodyRoundTrip(t *testing.T) {
 }
 
 func TestReplyCodeRoundTrip(t *testing.T) {
-	for c := range codeEnd {
+	for c := range numCodes {
 		if got := codeOf(codeErrors[c]); got != c {
 			t.Errorf("round trip of code %d = %d", c, got)
 		}
 	}
-	if got := codeOf(errors.New("another")); got != codeLost {
+	if got := codeOf(errors.New("another")); got != codeLeadershipLost {
 		t.Errorf("codeOf(unknown error) = %d, want codeLost", got)
 	}
 }
@@ -65,7 +65,7 @@ func FuzzDecodePeer(f *testing.F) {
 }
 
 func TestLeaderRejectsUnsupportedCommands(t *testing.T) {
-	g := newGroup(t, 1, expecting(1))
+	g := newGroup(t, 1, withExpect(1))
 	for _, cmd := range [][]byte{{byte(state.NewestLevel) + 1, 1, 0}, {1, 99, 0}, {1, 1, 1, 99}} {
 		before := g.leader().View().Index
 		resp := g.request(g.leader(), cmd)

@@ -41,53 +41,53 @@ const (
 
 // Maximum lengths of the ID and address in an admin command, in bytes.
 const (
-	maxAdminID   = 255
-	maxAdminAddr = 512
+	maxAdminIDLen   = 255
+	maxAdminAddrLen = 512
 )
 
 // TransferCommand encodes a command that transfers leadership to a voter. If to is "",
 // the leader chooses the responsive voter with the longest log.
 func TransferCommand(to raft.NodeID) []byte {
-	return appendAdmin(adminCommand{op: adminTransfer, id: to})
+	return encodeAdmin(adminCommand{op: adminTransfer, id: to})
 }
 
 // RemovePeerCommand encodes a command that removes a server from the Raft
 // configuration. The server is identified by id, or by addr if id is "".
 func RemovePeerCommand(id raft.NodeID, addr string) []byte {
-	return appendAdmin(adminCommand{op: adminRemove, id: id, addr: addr})
+	return encodeAdmin(adminCommand{op: adminRemove, id: id, addr: addr})
 }
 
 // removeFailedCommand encodes a command that removes a server only if it is still
 // failed.
 func removeFailedCommand(id raft.NodeID) []byte {
-	return appendAdmin(adminCommand{op: adminRemove, id: id, addr: ifFailed})
+	return encodeAdmin(adminCommand{op: adminRemove, id: id, addr: addrIfFailed})
 }
 
-// ifFailed is sent in the address field to make a removal by ID conditional. The first
+// addrIfFailed is sent in the address field to make a removal by ID conditional. The first
 // release ignores it and removes the server even if it has recovered.
-const ifFailed = "if failed"
+const addrIfFailed = "if failed"
 
 // HealthCommand encodes a request for the leader's Health report. Use DecodeHealth to
 // decode the Data of the Result.
-func HealthCommand() []byte { return appendAdmin(adminCommand{op: adminHealth}) }
+func HealthCommand() []byte { return encodeAdmin(adminCommand{op: adminHealth}) }
 
 // RenewCommand encodes a command that restarts the TTL of a session. The Result is not
 // OK if the session does not exist. Otherwise, use kv.DecodeSession to decode its Data.
 func RenewCommand(session string) []byte {
-	return appendAdmin(adminCommand{op: adminRenew, id: raft.NodeID(session)})
+	return encodeAdmin(adminCommand{op: adminRenew, id: raft.NodeID(session)})
 }
 
-// appendAdmin encodes an admin command, including the command header:
+// encodeAdmin encodes an admin command, including the command header:
 //
 //	| level | KindAdmin | op byte | id str | address str |
-func appendAdmin(a adminCommand) []byte {
+func encodeAdmin(a adminCommand) []byte {
 	b := append(state.NewCommandHeader(state.KindAdmin, 64, a.op), byte(a.op))
 	return wire.AppendString(wire.AppendString(b, string(a.id)), a.addr)
 }
 
 func decodeAdmin(b []byte) (adminCommand, error) {
 	r := wire.NewReader(b)
-	a := adminCommand{op: adminOp(r.Byte()), id: raft.NodeID(r.String(maxAdminID)), addr: r.String(maxAdminAddr)}
+	a := adminCommand{op: adminOp(r.Byte()), id: raft.NodeID(r.String(maxAdminIDLen)), addr: r.String(maxAdminAddrLen)}
 	if a.op < adminTransfer || a.op > adminRenew {
 		r.Fail(wire.ErrValue)
 	}
@@ -105,7 +105,7 @@ func (s *Server) executeAdmin(now time.Duration, w *write, payload []byte) {
 	case a.op == adminRemove:
 		s.removePeer(now, w, a)
 	case a.op == adminHealth && s.raft.Committed() < s.raft.ConfigIndex():
-		s.hold(w) // a server missing from the report would assume that it may leave
+		s.queueForRetry(w) // a server missing from the report would assume that it may leave
 	case a.op == adminHealth:
 		s.finish(w, state.Result{OK: true, Data: appendHealth(nil, s.health(now))}, nil)
 	case a.op == adminRenew:
@@ -118,5 +118,5 @@ func (s *Server) reject(w *write, format string, args ...any) {
 	s.finish(w, state.Result{Err: fmt.Sprintf(format, args...)}, nil)
 }
 
-// hold queues a write to be retried later.
-func (s *Server) hold(w *write) { s.writes.waiting = append(s.writes.waiting, w) }
+// queueForRetry queues a write to be retried later.
+func (s *Server) queueForRetry(w *write) { s.writes.waiting = append(s.writes.waiting, w) }

@@ -11,7 +11,7 @@ import (
 )
 
 // request submits a command to n and waits for the response.
-func (g *testGroup) request(n *node, cmd []byte) Response {
+func (g *serverGroup) request(n *node, cmd []byte) Response {
 	g.t.Helper()
 	g.nextID++
 	n.Submit(g.now, g.nextID, cmd)
@@ -20,7 +20,7 @@ func (g *testGroup) request(n *node, cmd []byte) Response {
 }
 
 // mustApply is like request, but fails the test unless the command succeeds.
-func (g *testGroup) mustApply(n *node, cmd []byte) state.Result {
+func (g *serverGroup) mustApply(n *node, cmd []byte) state.Result {
 	g.t.Helper()
 	resp := g.request(n, cmd)
 	if resp.Err != nil || !resp.Result.OK {
@@ -31,7 +31,7 @@ func (g *testGroup) mustApply(n *node, cmd []byte) state.Result {
 
 // wantRejected checks that a command is rejected with an error that contains all the
 // given substrings.
-func (g *testGroup) wantRejected(n *node, cmd []byte, substrings ...string) {
+func (g *serverGroup) wantRejected(n *node, cmd []byte, substrings ...string) {
 	g.t.Helper()
 	resp := g.request(n, cmd)
 	if resp.Err != nil || resp.Result.OK || resp.Result.Err == "" {
@@ -46,7 +46,7 @@ func (g *testGroup) wantRejected(n *node, cmd []byte, substrings ...string) {
 }
 
 // join starts server i and joins it to the group.
-func (g *testGroup) join(i int) *node {
+func (g *serverGroup) join(i int) *node {
 	n := g.start(i, nil, diskLog{})
 	n.Join(g.now, g.nodes[0].cfg.Gossip.Addr)
 	g.drain()
@@ -55,7 +55,7 @@ func (g *testGroup) join(i int) *node {
 
 // waitVoter waits until n is a voter in the leader's configuration or, if want is
 // false, until n is not in the configuration at all.
-func (g *testGroup) waitVoter(n *node, want bool, timeout time.Duration) {
+func (g *serverGroup) waitVoter(n *node, want bool, timeout time.Duration) {
 	g.t.Helper()
 	description := n.cfg.Name + " is a voter"
 	if !want {
@@ -75,7 +75,7 @@ func (g *testGroup) waitVoter(n *node, want bool, timeout time.Duration) {
 }
 
 func TestTransferToNamedServer(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	for range 5 {
 		f, via := g.follower(), g.nodes[g.nextID%3]
 		g.mustApply(via, TransferCommand(f.cfg.ID))
@@ -87,7 +87,7 @@ func TestTransferToNamedServer(t *testing.T) {
 }
 
 func TestTransferWithoutTargetChoosesResponsiveVoter(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	old := g.leader()
 	down := g.follower()
 	down.up = false
@@ -99,7 +99,7 @@ func TestTransferWithoutTargetChoosesResponsiveVoter(t *testing.T) {
 }
 
 func TestImpossibleTransferIsRejectedWithAdvice(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.wantRejected(l, TransferCommand("id-9"), `"id-9"`, "list-peers")
 	f := g.follower()
@@ -113,8 +113,8 @@ func TestImpossibleTransferIsRejectedWithAdvice(t *testing.T) {
 	g.wantRejected(g.leader(), TransferCommand(""), "no other voter")
 }
 
-func TestWritesDuringATransferWaitAndGoToTheNewLeader(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+func TestWritesDuringTransferGoToNewLeader(t *testing.T) {
+	g := newGroup(t, 3, withExpect(3))
 	old, f := g.leader(), g.follower()
 	other := g.find(func(n *node) bool { return n != old && n != f })
 	g.holdMessages = true // the transfer stays in progress while messages are held
@@ -144,7 +144,7 @@ func TestWritesDuringATransferWaitAndGoToTheNewLeader(t *testing.T) {
 
 func TestRemovePeerRespondsAfterCommit(t *testing.T) {
 	for _, by := range []string{"id", "address"} {
-		g := newGroup(t, 3, expecting(3))
+		g := newGroup(t, 3, withExpect(3))
 		f := g.follower()
 		f.up = false
 		cmd := RemovePeerCommand(f.cfg.ID, "")
@@ -162,7 +162,7 @@ func TestRemovePeerRespondsAfterCommit(t *testing.T) {
 // A suspect has not failed. Refuting a suspicion produces no event, so a server that
 // was skipped as a suspect would not be added until the next full reconciliation.
 func TestSuspectIsAddedAsLearner(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l, f := g.leader(), g.follower()
 	g.mustApply(l, RemovePeerCommand(f.cfg.ID, ""))
 	f.partitioned = true
@@ -170,14 +170,14 @@ func TestSuspectIsAddedAsLearner(t *testing.T) {
 		m, _ := l.memberOf(f.cfg.ID)
 		return m.State == swim.Suspect
 	})
-	delete(l.duties.removed, f.cfg.ID) // skip the delay before it can be added again
+	delete(l.duties.readdAfter, f.cfg.ID) // skip the delay before it can be added again
 	if c, description := l.nextConfigFromGossip(g.now); !containsPeer(c.Learners, f.cfg.ID) {
 		t.Errorf("next change = %q, want the suspect added as a learner", description)
 	}
 }
 
 func TestRemovingLeaderTransfersLeadershipFirst(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	old := g.leader()
 	g.mustApply(old, RemovePeerCommand(old.cfg.ID, ""))
 	l := g.leader()
@@ -187,7 +187,7 @@ func TestRemovingLeaderTransfersLeadershipFirst(t *testing.T) {
 }
 
 func TestRemovalThatWouldLoseQuorumIsRejected(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l, down := g.leader(), g.follower()
 	down.up = false
 	g.advance(2 * time.Second)
@@ -201,7 +201,7 @@ func TestRemovalThatWouldLoseQuorumIsRejected(t *testing.T) {
 }
 
 func TestRemovedServerRejoinsAfterRestart(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	f := g.follower()
 	g.mustApply(f, RemovePeerCommand(f.cfg.ID, ""))
 	g.advance(10 * time.Second)
@@ -217,8 +217,8 @@ func TestRemovedServerRejoinsAfterRestart(t *testing.T) {
 	g.waitVoter(restarted, true, 20*time.Second) // sooner than the one-minute delay for a server that stays alive
 }
 
-func TestUnknownCommandsStayOutOfTheLog(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+func TestUnknownCommandsAreNotAppended(t *testing.T) {
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	for _, cmd := range [][]byte{nil, {1}, {9, 1, 0}, {1, 99, 0}, {1, byte(state.KindAdmin)}, {1, byte(state.KindAdmin), 9, 0, 0}} {
 		before := l.raft.LastIndex()
@@ -235,7 +235,7 @@ func TestUnknownCommandsStayOutOfTheLog(t *testing.T) {
 
 func TestAdminCommandRoundTrip(t *testing.T) {
 	for _, want := range []adminCommand{{op: adminTransfer, id: "a"}, {op: adminRemove, addr: "10.0.0.1:8300"}, {op: adminHealth}} {
-		_, payload, err := state.SplitCommand(appendAdmin(want), state.NewestLevel)
+		_, payload, err := state.SplitCommand(encodeAdmin(want), state.NewestLevel)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -246,13 +246,13 @@ func TestAdminCommandRoundTrip(t *testing.T) {
 }
 
 func FuzzDecodeAdmin(f *testing.F) {
-	f.Add(RemovePeerCommand("a", "b")[state.CommandHeader:])
+	f.Add(RemovePeerCommand("a", "b")[state.CommandHeaderSize:])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		a, err := decodeAdmin(b)
 		if err != nil {
 			return
 		}
-		if decoded, err := decodeAdmin(appendAdmin(a)[state.CommandHeader:]); err != nil || decoded != a {
+		if decoded, err := decodeAdmin(encodeAdmin(a)[state.CommandHeaderSize:]); err != nil || decoded != a {
 			t.Fatalf("round trip of %+v = %+v, %v", a, decoded, err)
 		}
 	})
@@ -260,7 +260,7 @@ func FuzzDecodeAdmin(f *testing.F) {
 
 // A graceful shutdown does not cost an election timeout.
 func TestLeaderTransfersLeadershipBeforeShutdown(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	old := g.leader()
 	g.holdMessages = true
 	id := g.submit(old, "a", "1") // still pending when the shutdown starts
@@ -286,7 +286,7 @@ func TestLeaderTransfersLeadershipBeforeShutdown(t *testing.T) {
 
 // A write that reaches the old leader after the transfer gets a definite reply.
 func TestFormerLeaderLingersAfterTransfer(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	old, f := g.leader(), g.follower()
 	late := &Forward{ID: 99, Cmd: state.KVCommand(kv.Command{Op: kv.OpSet, Key: "a"})}
 	old.PrepareShutdown(g.now)
@@ -303,7 +303,7 @@ func TestFormerLeaderLingersAfterTransfer(t *testing.T) {
 }
 
 func TestPrepareShutdownAlwaysFinishes(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	old := g.leader()
 	old.partitioned = true
 	g.submit(old, "a", "1")
@@ -323,7 +323,7 @@ func TestPrepareShutdownAlwaysFinishes(t *testing.T) {
 }
 
 func TestFollowerShutdownWaitsForPendingWrites(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	f := g.follower()
 	g.holdMessages = true
 	g.submit(f, "a", "1")

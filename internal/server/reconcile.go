@@ -168,7 +168,7 @@ func (s *Server) reconcileAlive(now time.Duration, m swim.Member, node *catalog.
 			return cmd
 		}
 	}
-	a := roster.AgentOf(m)
+	a := roster.ParseAgent(m)
 	want := catalog.Registration{
 		Node: catalog.Node{
 			ID: m.ID, Node: m.Name, Address: m.Addr.Addr().String(), Datacenter: s.cfg.Datacenter,

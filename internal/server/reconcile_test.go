@@ -24,7 +24,7 @@ func nodeStatus(n *node, name string) string {
 }
 
 func TestCatalogFollowsGossip(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	for _, n := range g.nodes {
 		g.waitUntil(n.cfg.Name+" is passing", 5*time.Second, func() bool { return nodeStatus(l, n.cfg.Name) == catalog.Passing })
@@ -41,7 +41,7 @@ func TestCatalogFollowsGossip(t *testing.T) {
 }
 
 // A failed member is removed from the catalog when gossip reaps it.
-func TestReapedMemberLeavesTheCatalog(t *testing.T) {
+func TestReapedMemberIsDeregistered(t *testing.T) {
 	g := newGroup(t, 3, func(_ int, c *Config) { c.Expect, c.Gossip.ReapAfter = 3, time.Minute })
 	f := g.follower()
 	g.waitUntil("the node is passing", 5*time.Second, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == catalog.Passing })
@@ -51,7 +51,7 @@ func TestReapedMemberLeavesTheCatalog(t *testing.T) {
 }
 
 func TestCatalogFollowsGossipAcrossLeaderChange(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	old := g.leader()
 	g.advance(time.Second)
 	old.up = false
@@ -76,7 +76,7 @@ func TestManuallyRegisteredNodeIsNotReconciled(t *testing.T) {
 
 func TestReconcilingIdleClusterWritesNothing(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates many minutes")
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.advance(time.Second)
 	before := l.raft.LastIndex()
@@ -176,7 +176,7 @@ func TestWriteCoveredBySnapshotHasUnknownOutcome(t *testing.T) {
 	g.waitUntil("a new leader is elected", 5*time.Second, func() bool {
 		return g.find(func(n *node) bool { return n != old && n.isLeader() }) != nil
 	})
-	for l := g.leader(); l.snapshots.last == 0; g.saveSnapshots(l) {
+	for l := g.leader(); l.snapshots.lastIndex == 0; g.saveSnapshots(l) {
 		g.put(l, "b", "1")
 	}
 	old.partitioned = false
@@ -189,19 +189,19 @@ func TestWriteCoveredBySnapshotHasUnknownOutcome(t *testing.T) {
 }
 
 // saveSnapshots completes a node's pending snapshot tasks.
-func (g *testGroup) saveSnapshots(n *node) {
-	for _, task := range n.tasks {
+func (g *serverGroup) saveSnapshots(n *node) {
+	for _, task := range n.snapshotTasks {
 		n.log.snapshot, n.log.stored.Snapshot = task.View, task.Meta
 		n.SnapshotSaved(g.now, task.Meta, nil)
 	}
-	n.tasks = nil
+	n.snapshotTasks = nil
 	g.drain()
 }
 
 // If the catalog rejects an update because another live node has the same ID, the
 // leader does not propose it over and over.
 func TestRejectedReconciliationDoesNotFloodLog(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l, f := g.leader(), g.follower()
 	g.waitUntil("the node is passing", 5*time.Second, func() bool { return nodeStatus(l, f.cfg.Name) == catalog.Passing })
 	apply := func(cmd []byte) {

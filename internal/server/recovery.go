@@ -59,11 +59,11 @@ type Report struct {
 	LostLog    bool // the sender has lost its log and cannot vote
 }
 
-func (p *Report) append(dst []byte) []byte {
-	for _, v := range []uint64{uint64(p.Cluster), uint64(p.Term), uint64(p.Last.Index), uint64(p.Last.Term)} {
+func (r *Report) append(dst []byte) []byte {
+	for _, v := range []uint64{uint64(r.Cluster), uint64(r.Term), uint64(r.Last.Index), uint64(r.Last.Term)} {
 		dst = wire.AppendUvarint(dst, v)
 	}
-	return wire.AppendBool(wire.AppendBool(wire.AppendBool(dst, p.Recovering), p.HasLeader), p.LostLog)
+	return wire.AppendBool(wire.AppendBool(wire.AppendBool(dst, r.Recovering), r.HasLeader), r.LostLog)
 }
 
 func readReport(r *wire.Reader) *Report {
@@ -79,7 +79,7 @@ type recovery struct {
 	epoch      raft.Epoch // the log's epoch at startup
 	reports    map[raft.NodeID]receivedReport
 	nextSurvey time.Duration
-	since      time.Duration // when recovery was last blocked
+	blockedAt  time.Duration // when recovery was last blocked
 	blockedBy  string
 	applied    bool // raft.Recover was called, and its entry is not committed yet
 }
@@ -91,47 +91,47 @@ type receivedReport struct {
 
 const (
 	surveyInterval = 200 * time.Millisecond
-	// aloneWait is how long a recovery waits while the gossip pool has no other
+	// emptyPoolWait is how long a recovery waits while the gossip pool has no other
 	// members. All servers in this log may have been replaced, and the join procedure
 	// tries only one of them per second.
-	aloneWait = 6 * time.Second
+	emptyPoolWait = 6 * time.Second
 	// stragglerWait is how long a recovery waits for an unresponsive server that the
 	// operator has listed or that is alive in gossip.
 	stragglerWait = 10 * time.Second
 )
 
-// leaderWait returns how long a newly started server waits for the others to respond
+// startupElectionWait returns how long a newly started server waits for the others to respond
 // and elect a leader.
-func (s *Server) leaderWait() time.Duration { return 4 * s.electionTimeout() }
+func (s *Server) startupElectionWait() time.Duration { return 4 * s.electionTimeout() }
 
 func (s *Server) startRecovery(now time.Duration) {
 	if s.inCluster() && s.cfg.DiscoveryTimeout > 0 {
 		s.discoveryDeadline = now + s.cfg.DiscoveryTimeout
 	}
 	if s.cfg.Recovery != nil {
-		s.recovery = &recovery{epoch: s.raft.Epoch(), reports: map[raft.NodeID]receivedReport{}, nextSurvey: now, since: now}
+		s.recovery = &recovery{epoch: s.raft.Epoch(), reports: map[raft.NodeID]receivedReport{}, nextSurvey: now, blockedAt: now}
 	}
 }
 
-// surveying reports whether this server may still call raft.Recover.
-func (s *Server) surveying() bool {
+// isSurveying reports whether this server may still call raft.Recover.
+func (s *Server) isSurveying() bool {
 	return s.recovery != nil && !s.recovery.applied && s.cfg.Recovery.Members.IsVoter(s.cfg.ID)
 }
 
 func (s *Server) reportMessage() PeerBody {
 	return PeerBody{Report: &Report{
 		Cluster: s.identity().Cluster, Term: s.raft.Term(), Last: s.raft.Last(),
-		Recovering: s.surveying(), HasLeader: s.raft.Leader() != "", LostLog: s.raft.Newcomer(),
+		Recovering: s.isSurveying(), HasLeader: s.raft.Leader() != "", LostLog: s.raft.Newcomer(),
 	}}
 }
 
-func (s *Server) receiveReport(now time.Duration, from raft.NodeID, p *Report) {
-	if s.surveying() {
-		if p.Cluster != s.raft.Cluster() { // the sender has no data from this cluster
-			p = &Report{LostLog: true}
+func (s *Server) receiveReport(now time.Duration, from raft.NodeID, report *Report) {
+	if s.isSurveying() {
+		if report.Cluster != s.raft.Cluster() { // the sender has no data from this cluster
+			report = &Report{LostLog: true}
 		}
-		s.recovery.reports[from] = receivedReport{*p, now}
-	} else if p.Recovering {
+		s.recovery.reports[from] = receivedReport{*report, now}
+	} else if report.Recovering {
 		s.send(from, s.reportMessage())
 	}
 }
@@ -149,19 +149,19 @@ func (s *Server) runRecovery(now time.Duration) {
 	switch {
 	case r.applied:
 		return
-	case s.raft.Leader() != "" || !s.surveying():
+	case s.raft.Leader() != "" || !s.isSurveying():
 		s.dropRecovery(now, s.raft.Term())
 		return
 	}
 	others := s.serversToSurvey()
 	for _, id := range others {
-		if p := r.reports[id]; p.HasLeader {
-			s.dropRecovery(now, p.Term)
+		if report := r.reports[id]; report.HasLeader {
+			s.dropRecovery(now, report.Term)
 			return
 		}
 		s.send(id, s.reportMessage())
 	}
-	if now > r.since { // the first survey has no responses yet
+	if now > r.blockedAt { // the first survey has no responses yet
 		s.decideRecovery(now, others)
 	}
 }
@@ -174,7 +174,7 @@ func (s *Server) serversToSurvey() (ids []raft.NodeID) {
 		ids = append(ids, p.ID)
 	}
 	for _, m := range s.Pool.Members() {
-		if a := roster.AgentOf(m); a.Server && a.Cluster == s.raft.Cluster() {
+		if a := roster.ParseAgent(m); a.Server && a.Cluster == s.raft.Cluster() {
 			ids = append(ids, raft.NodeID(m.ID))
 		}
 	}
@@ -188,28 +188,28 @@ func (s *Server) serversToSurvey() (ids []raft.NodeID) {
 // decideRecovery calls raft.Recover once nothing has blocked the recovery for the
 // required waiting time.
 func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
-	r, members := s.recovery, s.survivors()
+	r, members := s.recovery, s.recoveryConfig()
 	blocker := s.recoveryBlocker(now, others, members)
 	if blocker != "" {
 		if blocker != r.blockedBy {
 			s.warn(now, "recovery: %s", blocker)
 		}
-		r.blockedBy, r.since = blocker, now
+		r.blockedBy, r.blockedAt = blocker, now
 		return
 	}
 	r.blockedBy = ""
-	wait, maxEpoch := s.leaderWait(), s.knownEpoch()
+	wait, maxEpoch := s.startupElectionWait(), s.knownEpoch()
 	if len(s.Pool.Members()) == 1 {
-		wait = max(wait, aloneWait)
+		wait = max(wait, emptyPoolWait)
 	}
 	for _, id := range others {
-		p, responded := r.reports[id]
+		report, responded := r.reports[id]
 		if !responded && (members.IsVoter(id) || s.isLive(id)) {
 			wait = max(wait, stragglerWait)
 		}
-		maxEpoch = max(maxEpoch, p.Term.Epoch())
+		maxEpoch = max(maxEpoch, report.Term.Epoch())
 	}
-	if now-r.since < wait {
+	if now-r.blockedAt < wait {
 		return
 	}
 	if old := s.raft.Config(); sameVoters(members, old) && !old.Joint() && !s.raft.Newcomer() && maxEpoch <= s.raft.Epoch() {
@@ -223,9 +223,9 @@ func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
 	}
 }
 
-// survivors returns the requested configuration. Servers that have lost their log
+// recoveryConfig returns the requested configuration. Servers that have lost their log
 // cannot vote, so they start as learners.
-func (s *Server) survivors() raft.Configuration {
+func (s *Server) recoveryConfig() raft.Configuration {
 	c := s.cfg.Recovery.Members.Clone()
 	for _, p := range s.cfg.Recovery.Members.Voters {
 		if s.recovery.reports[p.ID].LostLog {
@@ -240,26 +240,26 @@ func (s *Server) survivors() raft.Configuration {
 // there is none. A newer log keeps blocking the recovery after its server stops,
 // because the operator may have stopped that server to run the recovery there.
 func (s *Server) recoveryBlocker(now time.Duration, others []raft.NodeID, members raft.Configuration) string {
-	present := 1
+	running := 1
 	for _, id := range others {
-		p, responded := s.recovery.reports[id]
-		name, order := s.nameOf(id), p.Last.Compare(s.raft.Last())
-		recovering := p.Recovering && now-p.at < s.leaderWait()
+		report, responded := s.recovery.reports[id]
+		name, order := s.nameOf(id), report.Last.Compare(s.raft.Last())
+		recovering := report.Recovering && now-report.at < s.startupElectionWait()
 		switch {
 		case recovering && (order > 0 || order == 0 && id < s.cfg.ID):
 			return fmt.Sprintf("waiting for %s, which was also asked to recover and whose log is at least as new", name)
 		case order > 0:
 			return fmt.Sprintf("refused, because %s has a newer log (%v; this server has %v) and acknowledged writes could be lost. Recover on %[1]s instead, and this server will follow it. To discard those writes, stop %[1]s and restart this server",
-				name, p.Last, s.raft.Last())
+				name, report.Last, s.raft.Last())
 		case members.IsVoter(id) && (responded || s.isLive(id)):
-			present++
+			running++
 		}
 	}
 	if names := s.recoveredServers(); len(names) > 0 {
 		return fmt.Sprintf("refused, because the cluster was already recovered (epoch %v) and this server lacks what was written since. Start %s; if it is lost too, run 'praetor force-leave' for it",
 			s.knownEpoch(), strings.Join(names, ", "))
 	}
-	if need := len(members.Voters)/2 + 1; present < need {
+	if need := len(members.Voters)/2 + 1; running < need {
 		return fmt.Sprintf("waiting for %d of the %d listed voters to be running", need, len(members.Voters))
 	}
 	return ""
@@ -279,7 +279,7 @@ func (s *Server) dropRecovery(now time.Duration, term raft.Term) {
 		return
 	}
 	reason := "the cluster has a leader"
-	if !s.surveying() {
+	if !s.isSurveying() {
 		reason = "the request does not list it as a voter"
 	}
 	s.warn(now, "recovery: not needed on this server, because %s; nothing was changed", reason)
@@ -294,7 +294,7 @@ func (s *Server) endRecovery(outcome RecoveryOutcome) { s.recovery, s.out.Recove
 func (s *Server) updateGossipEpoch() {
 	s.gossipEpoch = 0
 	for _, m := range s.Pool.Members() {
-		if a := roster.AgentOf(m); a.Cluster == s.raft.Cluster() && (m.State.Live() || a.Server && m.State != swim.Pruned) {
+		if a := roster.ParseAgent(m); a.Cluster == s.raft.Cluster() && (m.State.Live() || a.Server && m.State != swim.Pruned) {
 			s.gossipEpoch = max(s.gossipEpoch, a.Epoch)
 		}
 	}
@@ -313,7 +313,7 @@ func (s *Server) knownEpoch() raft.Epoch {
 // return.
 func (s *Server) recoveredServers() (names []string) {
 	for _, m := range s.Pool.Members() {
-		if a := roster.AgentOf(m); a.Server && a.Cluster == s.raft.Cluster() && a.Epoch > s.raft.Epoch() && !m.State.Gone() {
+		if a := roster.ParseAgent(m); a.Server && a.Cluster == s.raft.Cluster() && a.Epoch > s.raft.Epoch() && !m.State.Gone() {
 			names = append(names, m.Name)
 		}
 	}
@@ -335,15 +335,15 @@ func (s *Server) usableLeader() raft.NodeID {
 	return s.raft.Leader()
 }
 
-// epochLevel is the first level whose servers are fenced by a recovery.
-const epochLevel state.Level = 4
+// epochAwareLevel is the first level whose servers are fenced by a recovery.
+const epochAwareLevel state.Level = 4
 
-// isUnfenced reports whether a message would let servers of an older release depose
+// threatensRecoveredLeader reports whether a message would let servers of an older release depose
 // the leader of a recovered cluster. They adopt its term and then campaign with the
 // old history.
-func (s *Server) isUnfenced(m *raft.Message) bool {
+func (s *Server) threatensRecoveredLeader(m *raft.Message) bool {
 	return m.Term > s.raft.Term() && s.isLeader() && s.raft.Epoch() > 0 && m.Term.Epoch() == s.raft.Epoch() &&
-		s.levelOfServer(m.From) < epochLevel && !s.raft.Config().IsVoter(m.From)
+		s.levelOfServer(m.From) < epochAwareLevel && !s.raft.Config().IsVoter(m.From)
 }
 
 // updateAbstention prevents this server from leading while another server should lead
@@ -354,7 +354,7 @@ func (s *Server) updateAbstention(now time.Duration) {
 		s.discoveryDeadline = 0
 	}
 	missed := s.missedRecovery()
-	s.raft.Abstain(missed || s.discoveryDeadline > 0 || s.surveying() || s.loading.task != nil && s.loading.task != s.backupLoad)
+	s.raft.Abstain(missed || s.discoveryDeadline > 0 || s.isSurveying() || s.loading.task != nil && s.loading.task != s.backupLoad)
 	if missed {
 		s.raft.StepDown(now)
 	}
@@ -363,7 +363,7 @@ func (s *Server) updateAbstention(now time.Duration) {
 // blockedReason returns the value for Status.BlockedReason.
 func (s *Server) blockedReason() string {
 	switch {
-	case s.surveying() && s.recovery.blockedBy != "":
+	case s.isSurveying() && s.recovery.blockedBy != "":
 		return "recovery: " + s.recovery.blockedBy
 	case s.missedRecovery():
 		return fmt.Sprintf("the cluster was recovered without this server (epoch %v); start the recovered servers, and check that they can reach this one. If they are lost too, recover again",

@@ -26,7 +26,7 @@ func Replay(stored raft.Stored, snapshot *state.View) (*state.View, error) {
 		}
 		b := m.View.Backup // the next entry restores this backup
 		v, err := b.Load(b.NewReader())
-		m.Loaded = state.LoadedBackup{Backup: b, View: v, Err: err}
+		m.LoadedBackup = state.LoadedBackup{Backup: b, View: v, Err: err}
 	}
 }
 

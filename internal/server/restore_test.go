@@ -13,7 +13,7 @@ import (
 )
 
 func TestLegacyRestoreIsAtomicOnEveryServer(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.put(l, "same", "1")
 	g.put(l, "gone", "1")
@@ -63,7 +63,7 @@ func TestLegacyRestoreIsAtomicOnEveryServer(t *testing.T) {
 }
 
 func TestIdleLegacyRestoreIsAborted(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.mustApply(l, state.BeginRestoreCommand(7, 100))
 	g.advance(uploadTimeout / 2)
@@ -81,10 +81,10 @@ func TestIdleLegacyRestoreIsAborted(t *testing.T) {
 }
 
 func TestMembersAreReconciledAfterRestore(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
-	state := savedState(t, state.NewMachine().View) // a backup with an empty catalog
-	for _, cmd := range legacyRestoreCommands(state) {
+	saved := savedState(t, state.NewMachine().View) // a backup with an empty catalog
+	for _, cmd := range legacyRestoreCommands(saved) {
 		g.mustApply(l, cmd)
 	}
 	g.advance(100 * time.Millisecond)
@@ -96,7 +96,7 @@ func TestMembersAreReconciledAfterRestore(t *testing.T) {
 }
 
 func TestRestoreIsAtomicOnEveryServer(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.put(l, "same", "1")
 	g.put(l, "gone", "1")
@@ -133,7 +133,7 @@ func TestRestoreIsAtomicOnEveryServer(t *testing.T) {
 // continue until then. A follower that loads more slowly stops applying entries until
 // it has loaded the backup too.
 func TestWritesContinueWhileBackupLoads(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.put(l, "a", "then")
 	saved := savedState(t, l.View())
@@ -171,7 +171,7 @@ func TestWritesContinueWhileBackupLoads(t *testing.T) {
 }
 
 func TestIdleRestoreIsAborted(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.mustApply(l, state.BackupChunkCommand(7, 0, []byte("x")))
 	g.advance(uploadTimeout / 2)

@@ -44,25 +44,25 @@ type Server struct {
 	raft     *raft.Raft
 	machine  state.Machine
 	entryBuf []state.Entry // reused by stateEntries
-	writes   writes
+	writes   writeTable
 	barriers barriers
-	duties   duties
+	duties   leaderDuties
 	boot     bootstrap
 	recovery *recovery // nil unless Config.Recovery is in progress
 
-	snapshots   snapshots
-	loading     loading
+	snapshots   snapshotSchedule
+	loading     loadState
 	backupLoad  *LoadTask // the most recent task that loads a backup
-	coordinates coordinates
-	contact     contact
+	coordinates coordinateBuffer
+	freshness   freshness
 	shutdown    *shutdownState // nil unless PrepareShutdown was called
 	leaving     *leaveState    // nil unless LeaveCluster was called
 
-	out       Effects
-	lastPeers []PeerMessage // returned by the last call to Effects; retained for reuse
-	fatal     error         // once set, Effects returns only this error
-	lastSeen  leadership    // as of the last runUntilIdle
-	retryAt   time.Duration // when waiting writes are retried; 0 if there are none
+	out            Effects
+	lastPeers      []PeerMessage // returned by the last call to Effects; retained for reuse
+	fatal          error         // once set, Effects returns only this error
+	lastLeadership leadership    // as of the last runUntilIdle
+	retryAt        time.Duration // when waiting writes are retried; 0 if there are none
 
 	nextCleanup time.Duration // when the next cleanup step is due
 
@@ -71,9 +71,9 @@ type Server struct {
 	gossipEpoch       raft.Epoch    // this cluster's highest epoch in gossip
 	remoteEpoch       raft.Epoch    // see SetRemoteEpoch
 
-	published atomic.Pointer[state.View]
-	lease     atomic.Int64 // lease expiry in nanoseconds; the View is current until then
-	status    atomic.Pointer[Status]
+	view       atomic.Pointer[state.View]
+	leaseUntil atomic.Int64 // lease expiry in nanoseconds; the View is current until then
+	status     atomic.Pointer[Status]
 }
 
 // leadership is the part of Raft's state that writes and duties depend on.
@@ -104,17 +104,17 @@ func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View
 		machine:     state.NewMachine(),
 		backupLoad:  new(LoadTask),
 		writes:      newWrites(forwardID(cfg.Rand.Uint64() >> 1)),
-		barriers:    barriers{rounds: map[raft.ReadID]*round{}},
+		barriers:    barriers{rounds: map[raft.ReadID]*readRound{}},
 		duties:      newDuties(),
-		coordinates: coordinates{waiting: map[string]coordinate.Coordinate{}},
+		coordinates: coordinateBuffer{pending: map[string]coordinate.Coordinate{}},
 	}
 	s.machine.Level = cfg.Level
-	s.contact.currentAt.Store(never)
+	s.freshness.currentAt.Store(never)
 	if snapshot != nil {
 		s.machine.View = snapshot
-		s.snapshots.last = snapshot.Index
+		s.snapshots.lastIndex = snapshot.Index
 	}
-	if err := s.restore(now, stored); err != nil {
+	if err := s.startRaft(now, stored); err != nil {
 		return nil, err
 	}
 	pool, err := swim.New(now, s.gossipConfig())
@@ -126,15 +126,15 @@ func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View
 	return s, nil
 }
 
-func (s *Server) restore(now time.Duration, stored raft.Stored) (err error) {
-	s.published.Store(s.machine.View)
+func (s *Server) startRaft(now time.Duration, stored raft.Stored) (err error) {
+	s.view.Store(s.machine.View)
 	s.raft, err = raft.New(now, s.raftConfig(), stored)
 	if err != nil {
 		return fmt.Errorf("server: raft: %w", err)
 	}
 	s.boot = s.newBootstrap()
 	s.startRecovery(now)
-	s.resume(now, stored)
+	s.resumeFromDisk(now, stored)
 	return nil
 }
 
@@ -175,8 +175,8 @@ func (s *Server) Deadline() time.Duration {
 	if at, ok := s.coordinates.deadline(); ok {
 		d = min(d, at)
 	}
-	if s.writes.orphansAt > 0 {
-		d = min(d, s.writes.orphansAt)
+	if s.writes.oldLeaderDeadline > 0 {
+		d = min(d, s.writes.oldLeaderDeadline)
 	}
 	if s.retryAt > 0 {
 		d = min(d, s.retryAt)
@@ -190,8 +190,8 @@ func (s *Server) Deadline() time.Duration {
 	if s.recovery != nil {
 		d = min(d, s.recovery.nextSurvey)
 	}
-	if s.contact.resumeAt > 0 {
-		d = min(d, s.contact.resumeAt)
+	if s.freshness.resumeAt > 0 {
+		d = min(d, s.freshness.resumeAt)
 	}
 	if s.leaving != nil {
 		d = min(d, s.leaving.deadline())
@@ -202,12 +202,12 @@ func (s *Server) Deadline() time.Duration {
 // ReceivePeer handles a message from another server.
 func (s *Server) ReceivePeer(now time.Duration, from raft.NodeID, b PeerBody) {
 	switch {
-	case b.Raft != nil && s.isUnfenced(b.Raft):
+	case b.Raft != nil && s.threatensRecoveredLeader(b.Raft):
 		s.warnRejected(now, swim.Member{ID: string(from), Name: s.nameOf(from), Addr: s.addrOf(from)}, "runs an older release and has a log from before the recovery; stop it and remove its raft directory")
 	case b.Raft != nil:
 		s.raft.Receive(now, *b.Raft)
 		if s.raft.Leader() == from {
-			s.contact.observe(now, s.raft.Term(), b.Raft.Body)
+			s.freshness.observe(now, s.raft.Term(), b.Raft.Body)
 		}
 	case b.Forward != nil:
 		s.receiveForward(now, from, b.Forward)
@@ -287,7 +287,7 @@ func (s *Server) drainRaft(now time.Duration) bool {
 		s.apply(now, e.Committed)
 	}
 	for _, r := range e.Reads {
-		s.roundDone(r)
+		s.finishRound(r)
 	}
 	s.releaseReads(now)
 	s.maybeSnapshot(now)
@@ -299,38 +299,38 @@ func (s *Server) drainRaft(now time.Duration) bool {
 // backup is loading, the entries are buffered. Entries beyond maxApplyBatch are left
 // for later iterations of the event loop.
 func (s *Server) apply(now time.Duration, entries []raft.Entry) {
-	if s.loading.task != nil || len(s.loading.waiting) > 0 {
-		s.loading.waiting = append(s.loading.waiting, entries...)
+	if s.loading.task != nil || len(s.loading.backlog) > 0 {
+		s.loading.backlog = append(s.loading.backlog, entries...)
 		return
 	}
-	before := s.machine.View.Level
+	oldLevel := s.machine.View.Level
 	batch := entries[:min(len(entries), maxApplyBatch)]
 	results, notify, err := s.machine.Apply(s.stateEntries(batch))
 	if err != nil {
 		s.out.Fatal = err
 		return
 	}
-	if l := s.machine.View.Level; l > before {
+	if l := s.machine.View.Level; l > oldLevel {
 		s.trace(now, "cluster: the log now contains commands of level %d; downgrading to an older level is no longer possible", l)
 	}
-	s.published.Store(s.machine.View)
+	s.view.Store(s.machine.View)
 	notify()
 	for i, result := range results {
 		s.snapshots.bytes += len(entries[i].Data)
 		s.resolveWrite(now, entries[i], result)
 	}
-	if s.duties.ready {
+	if s.duties.viewCurrent {
 		s.duties.timers.start(now, s.machine.StartedTimers)
 	}
 	s.machine.StartedTimers = nil
-	for _, old := range s.machine.Replaced {
+	for _, old := range s.machine.ReplacedKV {
 		s.out.Wake = append(s.out.Wake, old.AbandonKeys)
 	}
-	s.machine.Replaced = nil
+	s.machine.ReplacedKV = nil
 	s.loadBackup(now)
-	s.loading.waiting = entries[len(results):]
+	s.loading.backlog = entries[len(results):]
 	if len(results) < len(batch) {
-		s.trace(now, "restore: %d entries are waiting for the backup to load", len(s.loading.waiting))
+		s.trace(now, "restore: %d entries are waiting for the backup to load", len(s.loading.backlog))
 		s.loading.task = s.backupLoad
 	}
 	if s.machine.Restored { // the restored catalog may not match the current members
@@ -351,15 +351,15 @@ func (s *Server) stateEntries(entries []raft.Entry) []state.Entry {
 // checkLeadership handles a change of role or leader, and retries waiting writes.
 func (s *Server) checkLeadership(now time.Duration) {
 	l := leadership{s.raft.Role(), s.raft.Leader(), s.raft.Term()}
-	if l != s.lastSeen {
-		if l.leader != "" && (l.leader != s.lastSeen.leader || l.role != s.lastSeen.role) {
+	if l != s.lastLeadership {
+		if l.leader != "" && (l.leader != s.lastLeadership.leader || l.role != s.lastLeadership.role) {
 			s.awaitOldLeader(now)
 			s.redispatch(now)
 		}
-		if l.role == raft.Leader && s.lastSeen.role != raft.Leader {
+		if l.role == raft.Leader && s.lastLeadership.role != raft.Leader {
 			s.duties.reset(now)
 		}
-		s.lastSeen = l
+		s.lastLeadership = l
 	}
 	if len(s.writes.waiting) == 0 {
 		s.retryAt = 0
@@ -380,14 +380,14 @@ func (s *Server) respond(resp Response) { s.out.Responses = append(s.out.Respons
 
 // publishFreshness publishes how current the View is, for readers on other goroutines.
 func (s *Server) publishFreshness(now time.Duration) {
-	s.contact.advance(s.machine.View)
+	s.freshness.advance(s.machine.View)
 	lease := s.raft.LeaseUntil()
 	if s.machine.View.Term < uint64(s.raft.Term()) {
 		lease = 0 // entries acknowledged by earlier leaders may not be applied yet
 	}
-	s.lease.Store(int64(lease))
+	s.leaseUntil.Store(int64(lease))
 	if s.Current(now) {
-		s.contact.currentAt.Store(int64(now))
+		s.freshness.currentAt.Store(int64(now))
 	}
 	s.updateViewAge(now)
 	s.publishStatus(now)

@@ -17,7 +17,7 @@ import (
 )
 
 func TestExpectedServersBootstrapOneCluster(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	for _, n := range g.nodes {
 		if c := n.raft.Config(); len(c.Voters) != 3 {
@@ -30,7 +30,7 @@ func TestExpectedServersBootstrapOneCluster(t *testing.T) {
 }
 
 func TestFewerServersThanExpectedWait(t *testing.T) {
-	g := newGroup(t, 2, expecting(3))
+	g := newGroup(t, 2, withExpect(3))
 	g.advance(time.Minute)
 	for _, n := range g.nodes {
 		if n.inCluster() {
@@ -43,9 +43,9 @@ func TestFewerServersThanExpectedWait(t *testing.T) {
 // with an empty log, it generates a different ID, but it must still bootstrap the
 // cluster because no other server will.
 func TestBootstrapSurvivesRestartBeforeElection(t *testing.T) {
-	g := &testGroup{t: t, responses: map[RequestID][]Response{}, holdMessages: true}
+	g := &serverGroup{t: t, responses: map[RequestID][]Response{}, holdMessages: true}
 	for i := range 3 {
-		g.start(i, expecting(3), diskLog{})
+		g.start(i, withExpect(3), diskLog{})
 		g.nodes[i].Join(g.now, g.nodes[0].cfg.Gossip.Addr)
 		g.drain()
 	}
@@ -66,7 +66,7 @@ func TestBootstrapSurvivesRestartBeforeElection(t *testing.T) {
 // data.
 func TestHeldBootstrapJoinsExistingCluster(t *testing.T) {
 	holdBootstrap := func(_ int, c *Config) { c.Bootstrap, c.HoldBootstrap = true, true }
-	g := &testGroup{t: t, responses: map[RequestID][]Response{}}
+	g := &serverGroup{t: t, responses: map[RequestID][]Response{}}
 	second := g.start(0, holdBootstrap, diskLog{})
 	g.advance(time.Minute)
 	if second.raft.LastIndex() > 0 {
@@ -83,7 +83,7 @@ func TestHeldBootstrapJoinsExistingCluster(t *testing.T) {
 
 func TestTwoHeldBootstrapServersFormOneCluster(t *testing.T) {
 	holdBootstrap := func(_ int, c *Config) { c.Bootstrap, c.HoldBootstrap = true, true }
-	g := &testGroup{t: t, responses: map[RequestID][]Response{}}
+	g := &serverGroup{t: t, responses: map[RequestID][]Response{}}
 	a, b := g.start(0, holdBootstrap, diskLog{}), g.start(1, holdBootstrap, diskLog{})
 	a.Join(g.now, b.cfg.Gossip.Addr)
 	g.drain()
@@ -94,7 +94,7 @@ func TestTwoHeldBootstrapServersFormOneCluster(t *testing.T) {
 
 // Expect only has to be set on one server.
 func TestExpectOnOneServerIsEnough(t *testing.T) {
-	g := &testGroup{t: t, responses: map[RequestID][]Response{}}
+	g := &serverGroup{t: t, responses: map[RequestID][]Response{}}
 	for i := range 3 {
 		g.start(i, func(i int, c *Config) {
 			if i == 1 {
@@ -122,7 +122,7 @@ func TestServerOfAnotherClusterIsNotAdded(t *testing.T) {
 	}
 }
 
-func TestNewServerBecomesALearnerAndThenAVoter(t *testing.T) {
+func TestNewServerBecomesLearnerThenVoter(t *testing.T) {
 	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap = true })
 	first := g.leader()
 	g.put(first, "a", "1")
@@ -138,7 +138,7 @@ func TestNewServerBecomesALearnerAndThenAVoter(t *testing.T) {
 }
 
 func TestServerThatLeftIsRemoved(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	gone := g.follower()
 	gone.Leave(g.now)
 	g.advance(2 * time.Second)
@@ -151,7 +151,7 @@ func TestServerThatLeftIsRemoved(t *testing.T) {
 }
 
 func TestWriteAtAnyServerIsAppliedOnAll(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	g.leader()
 	for i, n := range g.nodes {
 		if resp := g.put(n, fmt.Sprint("k", i), n.cfg.Name); resp.Err != nil || !resp.Result.OK || resp.Result.Index == 0 {
@@ -168,7 +168,7 @@ func TestWriteAtAnyServerIsAppliedOnAll(t *testing.T) {
 }
 
 func TestWriteWithoutLeaderTimesOut(t *testing.T) {
-	g := newGroup(t, 2, expecting(3))
+	g := newGroup(t, 2, withExpect(3))
 	id := g.submit(g.nodes[0], "a", "1")
 	g.advance(DefaultHoldTimeout - time.Second)
 	if len(g.responses[id]) > 0 {
@@ -180,17 +180,17 @@ func TestWriteWithoutLeaderTimesOut(t *testing.T) {
 }
 
 func TestWaitingWriteSucceedsOnceLeaderIsElected(t *testing.T) {
-	g := newGroup(t, 2, expecting(3))
+	g := newGroup(t, 2, withExpect(3))
 	id := g.submit(g.nodes[0], "a", "1")
-	n := g.start(2, expecting(3), diskLog{})
+	n := g.start(2, withExpect(3), diskLog{})
 	n.Join(g.now, g.nodes[0].cfg.Gossip.Addr)
 	if resp := g.wait(id); resp.Err != nil || !resp.Result.OK {
 		t.Errorf("got %+v, want OK", resp)
 	}
 }
 
-func TestWriteInAMinorityIsNotAcknowledged(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+func TestMinorityWriteIsNotAcknowledged(t *testing.T) {
+	g := newGroup(t, 3, withExpect(3))
 	old := g.leader()
 	old.partitioned = true
 	id := g.submit(old, "a", "minority")
@@ -215,7 +215,7 @@ func TestWriteInAMinorityIsNotAcknowledged(t *testing.T) {
 }
 
 func TestWriteOnLostConnectionHasUnknownOutcome(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	f := g.follower()
 	l := g.leader()
 	g.holdMessages = true
@@ -228,7 +228,7 @@ func TestWriteOnLostConnectionHasUnknownOutcome(t *testing.T) {
 }
 
 func TestUndeliveredWriteIsRetried(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	f, l := g.follower(), g.leader()
 	l.partitioned = true
 	id := g.submit(f, "a", "1")
@@ -243,7 +243,7 @@ func TestUndeliveredWriteIsRetried(t *testing.T) {
 }
 
 func TestProposedWriteThatTimesOutHasUnknownOutcome(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	old := g.leader()
 	old.partitioned = true
 	if resp := g.wait(g.submit(old, "a", "1")); resp.Err != state.ErrTimeout {
@@ -252,7 +252,7 @@ func TestProposedWriteThatTimesOutHasUnknownOutcome(t *testing.T) {
 }
 
 func TestStrayRepliesAreIgnored(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	f, l := g.follower(), g.leader()
 	other := g.find(func(n *node) bool { return n != f && n != l })
 	g.holdMessages = true
@@ -269,7 +269,7 @@ func TestStrayRepliesAreIgnored(t *testing.T) {
 	}
 }
 
-func TestWritesOverTheLimitsAreRejected(t *testing.T) {
+func TestWritesOverLimitsAreRejected(t *testing.T) {
 	g := newGroup(t, 2, func(_ int, c *Config) { c.Expect, c.MaxRequests = 3, 2 })
 	g.submit(g.nodes[0], "a", "1")
 	g.submit(g.nodes[0], "b", "1")
@@ -277,7 +277,7 @@ func TestWritesOverTheLimitsAreRejected(t *testing.T) {
 		t.Errorf("got %v, want ErrBusy", resp.Err)
 	}
 	g.nextID++
-	g.nodes[0].Submit(g.now, g.nextID, make([]byte, state.MaxCommand+1))
+	g.nodes[0].Submit(g.now, g.nextID, make([]byte, state.MaxCommandSize+1))
 	g.drain()
 	if resp := g.wait(g.nextID); resp.Err != state.ErrTooLarge {
 		t.Errorf("got %v, want ErrTooLarge", resp.Err)
@@ -300,7 +300,7 @@ func TestFailedCASChangesNothing(t *testing.T) {
 
 // An error too long for a reply would break the connection between the two servers.
 func TestLongErrorIsTruncatedInReply(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	name := strings.Repeat("\u00ad", catalog.MaxName/2) // unprintable, so %q triples its size
 	g.nextID++
 	g.follower().Submit(g.now, g.nextID, state.RegisterCommand(catalog.Registration{
@@ -315,7 +315,7 @@ func TestLongErrorIsTruncatedInReply(t *testing.T) {
 
 // "Followers [...] all waiting reads share one round" (thesis 6.4).
 func TestReadsShareRounds(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	f := g.follower()
 	g.holdMessages = true
 	for range 1000 {
@@ -337,8 +337,8 @@ func TestReadsShareRounds(t *testing.T) {
 	}
 }
 
-func TestOnlyStaleReadsSucceedInAMinority(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+func TestMinorityServesOnlyStaleReads(t *testing.T) {
+	g := newGroup(t, 3, withExpect(3))
 	old := g.leader()
 	old.partitioned = true
 	g.waitUntil("the lease expires", 5*time.Second, func() bool { return !old.Current(g.now) })
@@ -355,7 +355,7 @@ func TestOnlyStaleReadsSucceedInAMinority(t *testing.T) {
 // Hanging disks do not make a leader step down, but they keep a new leader from
 // committing anything.
 func TestReadTimesOutOnLeaderThatCannotCommit(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	old := g.leader()
 	for _, n := range g.nodes {
 		n.partitioned, n.diskHangs = n == old, n != old
@@ -373,7 +373,7 @@ func TestReadTimesOutOnLeaderThatCannotCommit(t *testing.T) {
 }
 
 func TestReadSeesAcknowledgedWrites(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	for i := range 50 {
 		writer, reader := g.nodes[i%3], g.nodes[(i+1)%3]
 		g.leader()
@@ -395,13 +395,13 @@ func TestReadSeesAcknowledgedWrites(t *testing.T) {
 }
 
 func TestDataSurvivesClusterRestart(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	for i := range 20 {
 		g.put(g.leader(), fmt.Sprint("k", i), "v")
 	}
 	for i, n := range g.nodes {
 		n.up = false
-		g.start(i, expecting(3), n.log)
+		g.start(i, withExpect(3), n.log)
 	}
 	l := g.leader() // works without gossip, because the configuration has the addresses
 	if got := l.View().KV.Len(); got != 20 {
@@ -411,8 +411,8 @@ func TestDataSurvivesClusterRestart(t *testing.T) {
 
 // A recreated container has a new name and address but the same disk. A few seconds
 // later, gossip reports the old name as failed.
-func TestServerWithANewNameAndAddressIsStillFound(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+func TestServerIsFoundAfterNameAndAddressChange(t *testing.T) {
+	g := newGroup(t, 3, withExpect(3))
 	g.leader()
 	old := g.follower()
 	i := slices.Index(g.nodes, old)
@@ -438,7 +438,7 @@ func TestServerWithANewNameAndAddressIsStillFound(t *testing.T) {
 // A transaction is forwarded like any other write, and its results are returned to the
 // server that forwarded it.
 func TestTransactionOnFollowerIsAppliedOnAll(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	g.leader()
 	resp := g.request(g.follower(), state.TxnCommand([]state.Operation{setKey("a", "1"), nodeOperation(state.VerbSet, "x"), keyOperation(state.VerbGet, "a")}))
 	out, err := state.DecodeOutcome(resp.Result.Data)

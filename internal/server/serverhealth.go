@@ -40,7 +40,7 @@ type Health struct {
 	Servers          []ServerHealth
 }
 
-func (h Health) voters() (n int) {
+func (h Health) numVoters() (n int) {
 	for _, s := range h.Servers {
 		if s.Voter {
 			n++
@@ -49,7 +49,7 @@ func (h Health) voters() (n int) {
 	return n
 }
 
-func (h Health) healthyVoters() (n int) {
+func (h Health) numHealthyVoters() (n int) {
 	for _, s := range h.Servers {
 		if s.Voter && s.Healthy {
 			n++
@@ -103,7 +103,7 @@ func (s *Server) health(now time.Duration) Health {
 		h.Servers = append(h.Servers, sh)
 	}
 	maps.DeleteFunc(s.duties.healthRecords, func(id raft.NodeID, _ *healthRecord) bool { return !c.Contains(id) })
-	h.FailureTolerance = max(0, h.healthyVoters()-(h.voters()/2+1))
+	h.FailureTolerance = max(0, h.numHealthyVoters()-(h.numVoters()/2+1))
 	slices.SortFunc(h.Servers, func(a, b ServerHealth) int { return cmp.Compare(a.ID, b.ID) })
 	return h
 }
@@ -132,8 +132,8 @@ func (s *Server) recordHealth(now time.Duration, h ServerHealth) *healthRecord {
 	}
 	// Gossip drops a member when another node takes over its name. However, a member
 	// that is unknown only because this server has just started is not dead.
-	lost := h.Gossip == "failed" || h.Gossip == "none" && (rec.deadSince > 0 || now >= StartupGrace)
-	switch dead := lost && h.LastContact > s.electionTimeout(); {
+	gossipDead := h.Gossip == "failed" || h.Gossip == "none" && (rec.deadSince > 0 || now >= StartupGrace)
+	switch dead := gossipDead && h.LastContact > s.electionTimeout(); {
 	case !dead:
 		rec.deadSince = 0
 	case rec.deadSince == 0:
@@ -149,12 +149,12 @@ func (s *Server) gossipHealth(p raft.Peer) ServerHealth {
 	if !ok {
 		return h
 	}
-	h.Name, h.Version = m.Name, roster.AgentOf(m).Build
+	h.Name, h.Version = m.Name, roster.ParseAgent(m).Build
 	if a := s.addrOf(p.ID); a.IsValid() {
 		h.Address = a.String()
 	}
 	switch {
-	case m.State.Gone(), m.State.Live() && !roster.AgentOf(m).Server: // a server that became a client counts as having left
+	case m.State.Gone(), m.State.Live() && !roster.ParseAgent(m).Server: // a server that became a client counts as having left
 		h.Gossip = "left"
 	case m.State == swim.Dead:
 		h.Gossip = "failed"
@@ -166,8 +166,8 @@ func (s *Server) gossipHealth(p raft.Peer) ServerHealth {
 
 // Limits on an encoded Health.
 const (
-	maxHealthServers = 1024
-	maxHealthText    = 512
+	maxHealthServers   = 1024
+	maxHealthStringLen = 512
 )
 
 // appendHealth appends the encoding of h to dst:
@@ -208,7 +208,7 @@ func DecodeHealth(b []byte) (Health, error) {
 		if r.Err() != nil {
 			break
 		}
-		readString := func() string { return r.String(maxHealthText) }
+		readString := func() string { return r.String(maxHealthStringLen) }
 		h.Servers = append(h.Servers, ServerHealth{
 			ID: raft.NodeID(readString()), Name: readString(), Address: readString(), Gossip: readString(), Version: readString(),
 			Leader: r.Bool(), Voter: r.Bool(), Healthy: r.Bool(),

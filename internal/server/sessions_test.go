@@ -13,13 +13,13 @@ import (
 )
 
 // requestKV submits a KV command to n and waits for the response.
-func (g *testGroup) requestKV(n *node, c kv.Command) Response {
+func (g *serverGroup) requestKV(n *node, c kv.Command) Response {
 	g.t.Helper()
 	return g.request(n, state.KVCommand(c))
 }
 
 // send submits a command to n without waiting for the response.
-func (g *testGroup) send(n *node, cmd []byte) RequestID {
+func (g *serverGroup) send(n *node, cmd []byte) RequestID {
 	g.nextID++
 	n.Submit(g.now, g.nextID, cmd)
 	g.drain()
@@ -27,7 +27,7 @@ func (g *testGroup) send(n *node, cmd []byte) RequestID {
 }
 
 // createSession creates a session through n. Its node defaults to the first server.
-func (g *testGroup) createSession(n *node, sess kv.Session) {
+func (g *serverGroup) createSession(n *node, sess kv.Session) {
 	g.t.Helper()
 	if sess.Node == "" {
 		sess.Node = "n1"
@@ -45,13 +45,13 @@ func (g *testGroup) createSession(n *node, sess kv.Session) {
 }
 
 // sessionExists reports whether the session exists on the leader.
-func (g *testGroup) sessionExists(id string) bool {
+func (g *serverGroup) sessionExists(id string) bool {
 	sess, _ := g.leader().View().KV.Session(id, nil)
 	return sess != nil
 }
 
 // renew renews a session through n and reports whether the session exists.
-func (g *testGroup) renew(n *node, id string) bool {
+func (g *serverGroup) renew(n *node, id string) bool {
 	g.t.Helper()
 	resp := g.request(n, RenewCommand(id))
 	if resp.Err != nil || resp.Result.Err != "" {
@@ -66,7 +66,7 @@ func (g *testGroup) renew(n *node, id string) bool {
 }
 
 // acquire tries to acquire a lock and reports whether it succeeded.
-func (g *testGroup) acquire(n *node, key, session string) bool {
+func (g *serverGroup) acquire(n *node, key, session string) bool {
 	g.t.Helper()
 	resp := g.requestKV(n, kv.Command{Op: kv.OpAcquire, Key: key, Value: []byte(session), Session: session})
 	if resp.Err != nil || resp.Result.Err != "" {
@@ -78,7 +78,7 @@ func (g *testGroup) acquire(n *node, key, session string) bool {
 const sessionTTL = 10 * time.Second
 
 func TestSessionExpiresBetweenOneAndTwoTTLs(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	g.createSession(g.leader(), kv.Session{ID: "s", TTL: sessionTTL})
 	for range 5 { // the follower forwards each renewal to the leader
 		g.advance(9 * time.Second)
@@ -88,8 +88,8 @@ func TestSessionExpiresBetweenOneAndTwoTTLs(t *testing.T) {
 	}
 	renewed := g.now
 	g.waitUntil("the session expires", 2*sessionTTL, func() bool { return !g.sessionExists("s") })
-	if lived := g.now - renewed; lived < sessionTTL || lived > 2*sessionTTL {
-		t.Errorf("session expired %v after its renewal, want between one and two TTLs", lived)
+	if lifetime := g.now - renewed; lifetime < sessionTTL || lifetime > 2*sessionTTL {
+		t.Errorf("session expired %v after its renewal, want between one and two TTLs", lifetime)
 	}
 	if g.renew(g.follower(), "s") {
 		t.Error("renew of an expired session = true, want false")
@@ -97,7 +97,7 @@ func TestSessionExpiresBetweenOneAndTwoTTLs(t *testing.T) {
 }
 
 func TestSessionWithoutTTLCanBeRenewed(t *testing.T) {
-	g := newGroup(t, 1, expecting(1))
+	g := newGroup(t, 1, withExpect(1))
 	g.createSession(g.leader(), kv.Session{ID: "s"})
 	g.advance(time.Minute)
 	if !g.renew(g.leader(), "s") {
@@ -106,20 +106,20 @@ func TestSessionWithoutTTLCanBeRenewed(t *testing.T) {
 }
 
 func TestNewLeaderRestartsTTLs(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	g.createSession(g.leader(), kv.Session{ID: "s", Node: "n2", TTL: sessionTTL})
 	g.advance(14 * time.Second)
 	g.leader().up = false
 	l := g.leader()
 	elected := g.now
 	g.waitUntil("the session expires", 2*sessionTTL, func() bool { return !g.sessionExists("s") })
-	if lived := g.now - elected; lived < sessionTTL {
-		t.Errorf("%s expired the session %v after its election, want at least one TTL", l.cfg.Name, lived)
+	if lifetime := g.now - elected; lifetime < sessionTTL {
+		t.Errorf("%s expired the session %v after its election, want at least one TTL", l.cfg.Name, lifetime)
 	}
 }
 
 func TestDeposedLeaderRenewsNothing(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	old := g.leader()
 	g.createSession(old, kv.Session{ID: "s", Node: "n2", TTL: sessionTTL})
 	if !g.renew(old, "s") {
@@ -139,10 +139,10 @@ func TestDeposedLeaderRenewsNothing(t *testing.T) {
 // A renewal guarantees one more TTL. That is impossible once the session's expiry has
 // been proposed.
 func TestSessionIsNotRenewedOnceExpiryIsProposed(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.createSession(l, kv.Session{ID: "s", TTL: sessionTTL})
-	for !l.duties.timers.ttls["s"].expiring {
+	for !l.duties.timers.bySession["s"].expiring {
 		g.holdMessages = l.duties.timers.deadline()-g.now <= 20*time.Millisecond // hold messages while the expiry is proposed
 		g.advance(10 * time.Millisecond)
 	}
@@ -159,7 +159,7 @@ func TestSessionIsNotRenewedOnceExpiryIsProposed(t *testing.T) {
 		}
 		g.drain()
 	}
-	if l.barriers.modes[renewalMode].current != nil || !g.sessionExists("s") {
+	if l.barriers.queues[renewalMode].current != nil || !g.sessionExists("s") {
 		t.Fatal("test setup: want a completed renewal round and an uncommitted expiry")
 	}
 	if len(g.responses[id]) > 0 {
@@ -185,8 +185,8 @@ func isHeartbeat(m PeerMessage) bool {
 	return false
 }
 
-func TestSessionEndsInTheSameEntryThatFailsItsCheck(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+func TestFailedCheckEndsSessionAtSameIndex(t *testing.T) {
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	failed := g.follower()
 	g.createSession(l, kv.Session{ID: "s", Node: failed.cfg.Name, NodeChecks: []string{catalog.SerfHealth}, LockDelay: 15 * time.Second})
@@ -212,7 +212,7 @@ func TestSessionEndsInTheSameEntryThatFailsItsCheck(t *testing.T) {
 }
 
 func TestSessionDependsOnItsNodeAndChecks(t *testing.T) {
-	g := newGroup(t, 1, expecting(1))
+	g := newGroup(t, 1, withExpect(1))
 	l := g.leader()
 	register := func(checks ...catalog.Check) {
 		t.Helper()
@@ -262,7 +262,7 @@ func TestSessionDependsOnItsNodeAndChecks(t *testing.T) {
 }
 
 func TestSessionWithMissingOrCriticalDependencyIsRejected(t *testing.T) {
-	g := newGroup(t, 1, expecting(1))
+	g := newGroup(t, 1, withExpect(1))
 	l := g.leader()
 	g.request(l, state.RegisterCommand(catalog.Registration{Node: catalog.Node{Node: "web1", Address: "10.1.0.1"},
 		Checks: []catalog.Check{{CheckID: "disk", Name: "disk", Status: catalog.Critical}}}))
@@ -283,9 +283,9 @@ func TestSessionWithMissingOrCriticalDependencyIsRejected(t *testing.T) {
 }
 
 // A lock-delay lasts at least its configured time, even across a leader change.
-func TestLockDelayIsNotShorterUnderANewLeader(t *testing.T) {
+func TestLeaderChangeDoesNotShortenLockDelay(t *testing.T) {
 	const delay = 10 * time.Second
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.createSession(l, kv.Session{ID: "s1", LockDelay: delay})
 	g.createSession(l, kv.Session{ID: "s2", Node: "n2"})
@@ -303,7 +303,7 @@ func TestLockDelayIsNotShorterUnderANewLeader(t *testing.T) {
 }
 
 func TestTimersResumeAfterRestartFromSnapshot(t *testing.T) {
-	g := newGroup(t, 1, expecting(1))
+	g := newGroup(t, 1, withExpect(1))
 	n := g.leader()
 	g.createSession(n, kv.Session{ID: "s1", LockDelay: 5 * time.Second, TTL: sessionTTL})
 	g.createSession(n, kv.Session{ID: "s2", TTL: sessionTTL})
@@ -316,7 +316,7 @@ func TestTimersResumeAfterRestartFromSnapshot(t *testing.T) {
 	d := n.log
 	d.snapshot, d.stored.Snapshot, d.stored.Entries = n.View(), meta, nil
 	n.up = false
-	n = g.start(0, expecting(1), d)
+	n = g.start(0, withExpect(1), d)
 	g.leader()
 	start := g.now
 	if g.acquire(n, "a", "s2") {
@@ -330,7 +330,7 @@ func TestTimersResumeAfterRestartFromSnapshot(t *testing.T) {
 }
 
 func TestManySessionsExpireTogether(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	const numSessions = 3*maxExpiryBatch + 1
 	for i := range numSessions {
@@ -339,13 +339,13 @@ func TestManySessionsExpireTogether(t *testing.T) {
 	l.up = false // the new leader restarts all TTLs at the same time
 	l = g.leader()
 	g.waitUntil("all sessions expire", 2*sessionTTL, func() bool { return !l.View().KV.HasSessions() })
-	if ts := &l.duties.timers; len(ts.heap)+len(ts.ttls)+len(ts.expiring) > 0 {
-		t.Errorf("the leader still has %d timers, %d TTLs and %d pending expirations, want none", len(ts.heap), len(ts.ttls), len(ts.expiring))
+	if ts := &l.duties.timers; len(ts.heap)+len(ts.bySession)+len(ts.expiring) > 0 {
+		t.Errorf("the leader still has %d timers, %d TTLs and %d pending expirations, want none", len(ts.heap), len(ts.bySession), len(ts.expiring))
 	}
 }
 
 func TestQueriesEndWithTheirSession(t *testing.T) {
-	g := newGroup(t, 1, expecting(1))
+	g := newGroup(t, 1, withExpect(1))
 	l := g.leader()
 	query := func(op catalog.Op, id, session string) state.Result {
 		q := &catalog.Query{ID: id, Name: id, Session: session, Service: catalog.ServiceQuery{Service: "web"}}

@@ -36,31 +36,31 @@ func (s *Server) PrepareShutdown(now time.Duration) {
 // advanceShutdown sets Effects.ReadyToStop once a shutdown has nothing left to wait
 // for.
 func (s *Server) advanceShutdown(now time.Duration) {
-	if s.shutdown == nil || now < s.shutdown.deadline && s.awaitHandover(now) {
+	if s.shutdown == nil || now < s.shutdown.deadline && s.awaitTransfer(now) {
 		return
 	}
 	s.shutdown = nil
 	s.out.ReadyToStop = true
 }
 
-// awaitHandover starts the leadership transfer if necessary, and reports whether the
+// awaitTransfer starts the leadership transfer if necessary, and reports whether the
 // shutdown must keep waiting for the transfer, its outcome, or pending writes.
-func (s *Server) awaitHandover(now time.Duration) bool {
-	r := s.shutdown
+func (s *Server) awaitTransfer(now time.Duration) bool {
+	sd := s.shutdown
 	if !s.isLeader() {
-		if !r.transferTried {
-			return s.writes.pending > 0
+		if !sd.transferTried {
+			return s.writes.numPending > 0
 		}
-		if !r.lingering && s.writes.pending == 0 && s.raft.Leader() != "" {
+		if !sd.lingering && s.writes.numPending == 0 && s.raft.Leader() != "" {
 			lingeredAfterTransfer.Hit()
-			r.lingering, r.deadline = true, min(r.deadline, now+s.heartbeatInterval())
+			sd.lingering, sd.deadline = true, min(sd.deadline, now+s.heartbeatInterval())
 		}
 		return true
 	}
-	if r.transferTried {
+	if sd.transferTried {
 		return s.raft.Status().Transfer != ""
 	}
-	r.transferTried = true
+	sd.transferTried = true
 	to, ok := s.successor()
 	if !ok {
 		return false

@@ -15,15 +15,15 @@ type SnapshotTask struct {
 	View *state.View
 }
 
-// snapshots is the state that decides when to take a snapshot. An entry threshold
+// snapshotSchedule is the state that decides when to take a snapshot. An entry threshold
 // limits restart time, and a byte threshold limits memory and disk use. All servers
 // apply the same entries, so each adds random jitter to keep them from writing
 // snapshots at the same time.
-type snapshots struct {
-	last    uint64        // the index of the newest snapshot
-	bytes   int           // size of the commands applied since then
-	writing bool          // a SnapshotTask is in progress
-	retryAt time.Duration // earliest retry after a failure
+type snapshotSchedule struct {
+	lastIndex uint64        // the index of the newest snapshot
+	bytes     int           // size of the commands applied since then
+	writing   bool          // a SnapshotTask is in progress
+	retryAt   time.Duration // earliest retry after a failure
 
 	nextAt        time.Duration // randomized time of the next snapshot; 0 until there are enough entries
 	byteThreshold int           // randomized; 0 until bytes approaches SnapshotBytes
@@ -35,7 +35,7 @@ const snapshotRetryInterval = 10 * time.Second
 // snapshotDue reports whether enough has been applied since the last snapshot.
 func (s *Server) snapshotDue(now time.Duration) bool {
 	sn, c := &s.snapshots, &s.cfg
-	if sn.nextAt == 0 && s.machine.View.Index >= sn.last+c.SnapshotEntries {
+	if sn.nextAt == 0 && s.machine.View.Index >= sn.lastIndex+c.SnapshotEntries {
 		sn.nextAt = max(now, 1)
 		if c.SnapshotInterval > 0 {
 			sn.nextAt += c.SnapshotInterval/2 + time.Duration(c.Rand.Int64N(int64(c.SnapshotInterval)))
@@ -73,7 +73,7 @@ func (s *Server) SnapshotSaved(now time.Duration, meta raft.SnapshotMeta, err er
 		sn.retryAt = now + snapshotRetryInterval
 		return s.raft.FirstIndex()
 	}
-	sn.last = uint64(meta.Index)
+	sn.lastIndex = uint64(meta.Index)
 	s.raft.Compact(now, meta)
 	return s.raft.FirstIndex()
 }

@@ -15,7 +15,7 @@ import (
 // server does not serve reads.
 const UnknownAge time.Duration = math.MaxInt64
 
-// contact tracks when this server's View was last as current as the leader's.
+// freshness tracks when this server's View was last as current as the leader's.
 //
 // A follower derives that time from a message that carries the leader's commit index.
 // The message's arrival time takes effect once the follower has applied up to that
@@ -30,7 +30,7 @@ const UnknownAge time.Duration = math.MaxInt64
 //	 2 s   heartbeat, commit 950       950     never: still waiting for 1000
 //	 3 s                              1000     1 s
 //	 4 s   heartbeat, commit 1000     1000     4 s
-type contact struct {
+type freshness struct {
 	currentAt atomic.Int64 // nanoseconds, or never
 	resumed   atomic.Bool  // currentAt is diskCurrentAt
 	ageKnown  bool         // currentAt was known at the last updateViewAge
@@ -51,7 +51,7 @@ type contact struct {
 const never = math.MinInt64
 
 // observe records a message from the leader of the given term.
-func (c *contact) observe(now time.Duration, term raft.Term, m raft.Body) {
+func (f *freshness) observe(now time.Duration, term raft.Term, m raft.Body) {
 	var commit raft.Index
 	switch m := m.(type) {
 	case raft.AppendRequest:
@@ -59,88 +59,88 @@ func (c *contact) observe(now time.Duration, term raft.Term, m raft.Body) {
 	case raft.Heartbeat:
 		commit = m.Commit
 	}
-	if commit > 0 && (c.commit == 0 || c.term != term) {
-		c.receivedAt, c.commit, c.term = now, commit, term
+	if commit > 0 && (f.commit == 0 || f.term != term) {
+		f.receivedAt, f.commit, f.term = now, commit, term
 	}
 }
 
 // advance updates currentAt if v has reached the awaited commit index.
-func (c *contact) advance(v *state.View) {
-	if c.commit > 0 && v.Index >= uint64(c.commit) && v.Term >= uint64(c.term) {
-		c.currentAt.Store(int64(c.receivedAt))
-		c.commit = 0
+func (f *freshness) advance(v *state.View) {
+	if f.commit > 0 && v.Index >= uint64(f.commit) && v.Term >= uint64(f.term) {
+		f.currentAt.Store(int64(f.receivedAt))
+		f.commit = 0
 	}
 }
 
 // age returns the time since the View was current.
-func (c *contact) age(now time.Duration) time.Duration {
-	at := c.currentAt.Load()
+func (f *freshness) age(now time.Duration) time.Duration {
+	at := f.currentAt.Load()
 	if at == never {
 		return UnknownAge
 	}
 	return max(0, now-time.Duration(at))
 }
 
-// A Mark records that an entry is committed. Raft does not persist its commit index, so
+// A CommitMark records that an entry is committed. Raft does not persist its commit index, so
 // without a mark a restarted server could not apply any entries until it had a leader.
-type Mark struct {
+type CommitMark struct {
 	Cluster raft.ClusterID
 	raft.Position
 	Age time.Duration // how long ago the state at this entry was current; negative if unknown
 }
 
-// Mark returns the latest mark, or the zero Mark if there is none. The driver may
+// CommitMark returns the latest mark, or the zero Mark if there is none. The driver may
 // persist it periodically. Mark may be called from any goroutine.
-func (s *Server) Mark(now time.Duration) Mark {
+func (s *Server) CommitMark(now time.Duration) CommitMark {
 	age, v, st := s.LastContact(now), s.View(), s.Status() // in this order, the View is no older than age
 	if age == UnknownAge || v.Term != uint64(st.Term) {
-		return Mark{}
+		return CommitMark{}
 	}
-	return Mark{st.Cluster, raft.Position{Index: raft.Index(v.Index), Term: st.Term}, age}
+	return CommitMark{st.Cluster, raft.Position{Index: raft.Index(v.Index), Term: st.Term}, age}
 }
 
-// resume applies the log up to Config.Mark. If no command follows the mark, the
+// resumeFromDisk applies the log up to Config.Mark. If no command follows the mark, the
 // resulting state contains every write that this server ever acknowledged, so the
 // server may serve stale reads from it. Otherwise a read could miss an acknowledged
 // write that is on this server's disk.
 //
 // The server first waits for a leader to appear, because a leader has newer data.
-func (s *Server) resume(now time.Duration, stored raft.Stored) {
-	m := s.cfg.Mark
+func (s *Server) resumeFromDisk(now time.Duration, stored raft.Stored) {
+	m := s.cfg.CommitMark
 	if m.Cluster != stored.Hard.Cluster || m.Index == 0 || !s.raft.RestoreCommit(m.Position) {
 		return
 	}
 	hasLaterCommands := slices.ContainsFunc(stored.Entries, func(e raft.Entry) bool { return e.Index > m.Index && e.Kind == raft.EntryCommand })
 	if !hasLaterCommands && m.Age >= 0 && m.Index >= stored.Snapshot.Index && !stored.Hard.Newcomer() {
-		s.contact.diskIndex, s.contact.diskCurrentAt, s.contact.resumeAt = m.Index, now-m.Age, now+s.leaderWait()
+		s.freshness.diskIndex, s.freshness.diskCurrentAt, s.freshness.resumeAt = m.Index, now-m.Age, now+s.startupElectionWait()
 	}
 }
 
 // Resumed reports whether the server is serving the View restored from disk; see
 // state.ConfirmAbsence. It may be called from any goroutine.
-func (s *Server) Resumed() bool { return s.contact.resumed.Load() }
+func (s *Server) Resumed() bool { return s.freshness.resumed.Load() }
 
 // updateViewAge determines whether the age of the View is known, which every read
 // requires.
 func (s *Server) updateViewAge(now time.Duration) {
-	c := &s.contact
-	if now >= c.resumeAt {
-		c.resumeAt = 0
+	f := &s.freshness
+	if now >= f.resumeAt {
+		f.resumeAt = 0
 	}
 	switch {
 	case s.missedRecovery():
-		c.currentAt.Store(never)
-	case c.currentAt.Load() != never:
-		c.diskIndex = 0
-		c.resumed.CompareAndSwap(true, c.currentAt.Load() == int64(c.diskCurrentAt))
-	case c.diskIndex > 0 && c.resumeAt == 0 && s.raft.Leader() == "" && s.machine.View.Index >= uint64(c.diskIndex):
-		c.resumed.Store(true)
-		c.currentAt.Store(int64(c.diskCurrentAt))
-		s.trace(now, "start: no leader found; serving stale reads from disk up to index %d", c.diskIndex)
+		f.currentAt.Store(never)
+	case f.currentAt.Load() != never:
+		f.diskIndex = 0
+		f.resumed.CompareAndSwap(true, f.currentAt.Load() == int64(f.diskCurrentAt))
+	case f.diskIndex > 0 && f.resumeAt == 0 && s.raft.Leader() == "" && s.machine.View.Index >= uint64(f.diskIndex):
+		f.resumed.Store(true)
+		f.currentAt.Store(int64(f.diskCurrentAt))
+		s.trace(now, "start: no leader found; serving stale reads from disk up to index %d", f.diskIndex)
 	}
-	known := c.currentAt.Load() != never
-	if known && !c.ageKnown {
-		s.releaseStale()
+	known := f.currentAt.Load() != never
+	if known && !f.ageKnown {
+		s.releaseStaleReads()
 	}
-	c.ageKnown = known
+	f.ageKnown = known
 }

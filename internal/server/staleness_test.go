@@ -11,7 +11,7 @@ import (
 // This test runs the example in the doc comment of contact, followed by other kinds of
 // messages.
 func TestViewAgeFollowsAppliedCommitIndex(t *testing.T) {
-	var c contact
+	var c freshness
 	c.currentAt.Store(never)
 	for _, step := range []struct {
 		now     time.Duration
@@ -48,7 +48,7 @@ func TestViewAgeFollowsAppliedCommitIndex(t *testing.T) {
 // A restarted server does not know the age of its data, however recently it started. On
 // a leader that has lost its quorum, the age keeps growing.
 func TestLastContactReportsDataAge(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	g.put(l, "a", "1")
 	g.advance(time.Second)

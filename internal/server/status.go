@@ -11,12 +11,12 @@ import (
 
 // View returns the newest state that this server has applied. It may be called
 // from any goroutine.
-func (s *Server) View() *state.View { return s.published.Load() }
+func (s *Server) View() *state.View { return s.view.Load() }
 
 // Current reports whether this server is the leader and holds a valid lease at time
 // now. If so, a View loaded after the call contains every write acknowledged before
 // now, so reading from it is linearizable. Current may be called from any goroutine.
-func (s *Server) Current(now time.Duration) bool { return int64(now) < s.lease.Load() }
+func (s *Server) Current(now time.Duration) bool { return int64(now) < s.leaseUntil.Load() }
 
 // LastContact returns how long ago this server's View was last as current as the
 // leader's. It returns 0 on a leader with a lease, and UnknownAge if the View has not
@@ -25,7 +25,7 @@ func (s *Server) LastContact(now time.Duration) time.Duration {
 	if s.Current(now) {
 		return 0
 	}
-	return s.contact.age(now)
+	return s.freshness.age(now)
 }
 
 // Status describes a server.
@@ -99,7 +99,7 @@ func (s *Server) publishStatus(now time.Duration) {
 	if sameConfig && sameMembers {
 		st.Level = max(old.Level, s.machine.View.Level)
 	} else {
-		st.Level = s.level()
+		st.Level = s.clusterLevel()
 	}
 	if sameConfig && sameMembers && leader == old.Leader {
 		st.Address = old.Address

@@ -34,16 +34,16 @@ import (
 // clock drift and for renewals delayed by an election, the other for committing the
 // expiry.
 type timers struct {
-	heap     timerHeap
-	ttls     map[string]*timer // session ID -> its timer
-	expiring []*timer          // expiry proposed but not yet applied, in log order
-	sweepAt  int               // heap size that triggers the next sweep
+	heap      timerHeap
+	bySession map[string]*timer // session ID -> its timer
+	expiring  []*timer          // expiry proposed but not yet applied, in log order
+	sweepSize int               // heap size that triggers the next sweep
 }
 
 // A timer is a kv.Timer that is running on this leader.
 type timer struct {
 	kv.Timer
-	due       time.Duration
+	deadline  time.Duration
 	heapIndex int  // -1 if not in the heap
 	expiring  bool // its expiry has been proposed
 }
@@ -52,29 +52,29 @@ type timer struct {
 // timers may all be due at the same time; the remainder go in later batches.
 const maxExpiryBatch = 256
 
-// minSweep is the smallest heap size that triggers a sweep.
-const minSweep = 1024
+// minSweepSize is the smallest heap size that triggers a sweep.
+const minSweepSize = 1024
 
-func newTimers() timers { return timers{ttls: map[string]*timer{}, sweepAt: minSweep} }
+func newTimers() timers { return timers{bySession: map[string]*timer{}, sweepSize: minSweepSize} }
 
 // start starts or restarts the given timers.
 func (ts *timers) start(now time.Duration, started []kv.Timer) {
 	for _, k := range started {
-		if t := ts.ttls[k.Session]; t != nil && t.Timer == k {
+		if t := ts.bySession[k.Session]; t != nil && t.Timer == k {
 			ts.restart(now, t)
 			continue
 		}
-		t := &timer{Timer: k, due: now + duration(k)}
+		t := &timer{Timer: k, deadline: now + timerDuration(k)}
 		if k.Session != "" {
-			ts.ttls[k.Session] = t
+			ts.bySession[k.Session] = t
 		}
 		heap.Push(&ts.heap, t)
 	}
 }
 
-// duration returns how long a timer runs: the configured time for a lock-delay, and 1.5
+// timerDuration returns how long a timer runs: the configured time for a lock-delay, and 1.5
 // times the TTL for a session.
-func duration(k kv.Timer) time.Duration {
+func timerDuration(k kv.Timer) time.Duration {
 	if k.Session != "" {
 		return k.After + k.After/2
 	}
@@ -84,7 +84,7 @@ func duration(k kv.Timer) time.Duration {
 // restart restarts a timer unless its expiry has already been proposed.
 func (ts *timers) restart(now time.Duration, t *timer) {
 	if !t.expiring {
-		t.due = now + duration(t.Timer)
+		t.deadline = now + timerDuration(t.Timer)
 		heap.Fix(&ts.heap, t.heapIndex)
 	}
 }
@@ -94,26 +94,26 @@ func (ts *timers) deadline() time.Duration {
 	if len(ts.heap) == 0 {
 		return math.MaxInt64
 	}
-	return ts.heap[0].due
+	return ts.heap[0].deadline
 }
 
 // popExpired removes due timers from the heap and returns up to maxExpiryBatch of them,
 // skipping any that have already ended for another reason.
-func (ts *timers) popExpired(now time.Duration, state *kv.State) (due []*timer) {
-	for len(due) < maxExpiryBatch && ts.deadline() <= now {
+func (ts *timers) popExpired(now time.Duration, state *kv.State) (expired []*timer) {
+	for len(expired) < maxExpiryBatch && ts.deadline() <= now {
 		if t := heap.Pop(&ts.heap).(*timer); state.Running(t.Timer) {
-			due = append(due, t)
+			expired = append(expired, t)
 		} else {
 			ts.forget(t)
 		}
 	}
-	return due
+	return expired
 }
 
 // forget drops a timer that has ended and is no longer in the heap.
 func (ts *timers) forget(t *timer) {
-	if ts.ttls[t.Session] == t {
-		delete(ts.ttls, t.Session)
+	if ts.bySession[t.Session] == t {
+		delete(ts.bySession, t.Session)
 	}
 }
 
@@ -125,7 +125,7 @@ func (ts *timers) sweep(state *kv.State) {
 		ts.forget(ts.expiring[0])
 		ts.expiring = ts.expiring[1:]
 	}
-	if len(ts.heap) < ts.sweepAt {
+	if len(ts.heap) < ts.sweepSize {
 		return
 	}
 	var kept timerHeap
@@ -138,7 +138,7 @@ func (ts *timers) sweep(state *kv.State) {
 		}
 	}
 	heap.Init(&kept)
-	ts.heap, ts.sweepAt = kept, max(minSweep, 2*len(kept))
+	ts.heap, ts.sweepSize = kept, max(minSweepSize, 2*len(kept))
 }
 
 // expireTimers proposes the expiry of all due timers. This server must be the leader,
@@ -146,28 +146,28 @@ func (ts *timers) sweep(state *kv.State) {
 func (s *Server) expireTimers(now time.Duration) {
 	ts := &s.duties.timers
 	ts.sweep(s.machine.View.KV)
-	due := ts.popExpired(now, s.machine.View.KV)
-	if len(due) == 0 {
+	expired := ts.popExpired(now, s.machine.View.KV)
+	if len(expired) == 0 {
 		return
 	}
-	cmds := make([][]byte, len(due))
-	for i, t := range due {
+	cmds := make([][]byte, len(expired))
+	for i, t := range expired {
 		cmds[i] = state.KVCommand(t.End())
 	}
 	if _, _, err := s.proposeCommands(now, cmds...); err != nil { // busy, or transferring leadership
-		for _, t := range due {
-			t.due = now + retryInterval
+		for _, t := range expired {
+			t.deadline = now + retryInterval
 			heap.Push(&ts.heap, t)
 		}
 		return
 	}
-	for _, t := range due {
+	for _, t := range expired {
 		t.expiring = true
 		if t.Session != "" {
-			s.trace(now, "session: %s expired after %v without a renewal", t.Session, duration(t.Timer))
+			s.trace(now, "session: %s expired after %v without a renewal", t.Session, timerDuration(t.Timer))
 		}
 	}
-	ts.expiring = append(ts.expiring, due...)
+	ts.expiring = append(ts.expiring, expired...)
 }
 
 // A renewal is a session renewal that is waiting for a round of heartbeats.
@@ -179,20 +179,20 @@ type renewal struct {
 // renew queues a renewal. The session's TTL restarts once the next round of heartbeats
 // has confirmed that this server is still the leader.
 func (s *Server) renew(w *write, id string) {
-	q := &s.barriers.modes[renewalMode]
+	q := &s.barriers.queues[renewalMode]
 	q.next = append(q.next, pendingRead{renewal: &renewal{w, id}, deadline: w.deadline})
 }
 
 // finishRenewal completes a renewal after its round. At this point the View contains
 // everything that was committed when the round started.
 func (s *Server) finishRenewal(now time.Duration, r *renewal) {
-	if !s.isLeader() || !s.duties.ready {
+	if !s.isLeader() || !s.duties.viewCurrent {
 		renewalDeferred.Hit()
-		s.hold(r.write) // the new leader owns the timer
+		s.queueForRetry(r.write) // the new leader owns the timer
 		return
 	}
 	session, _ := s.machine.View.KV.Session(r.session, nil)
-	t := s.duties.timers.ttls[r.session]
+	t := s.duties.timers.bySession[r.session]
 	switch {
 	case session == nil:
 		s.finish(r.write, state.Result{}, nil)
@@ -200,7 +200,7 @@ func (s *Server) finishRenewal(now time.Duration, r *renewal) {
 	case t == nil: // the session has no TTL
 	case t.expiring:
 		renewalWhileExpiring.Hit()
-		s.hold(r.write) // retry once the session has expired
+		s.queueForRetry(r.write) // retry once the session has expired
 		return
 	default:
 		s.duties.timers.restart(now, t)
@@ -212,7 +212,7 @@ func (s *Server) finishRenewal(now time.Duration, r *renewal) {
 type timerHeap []*timer
 
 func (h timerHeap) Len() int           { return len(h) }
-func (h timerHeap) Less(i, j int) bool { return h[i].due < h[j].due }
+func (h timerHeap) Less(i, j int) bool { return h[i].deadline < h[j].deadline }
 
 func (h timerHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]

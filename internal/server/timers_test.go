@@ -12,11 +12,11 @@ import (
 	"praetor/kv"
 )
 
-// TestTimersAgreeWithAMap compares timers with a simple model that stores the deadlines
+// TestTimersMatchReferenceModel compares timers with a simple model that stores the deadlines
 // in a map and scans all of them at every step.
-func TestTimersAgreeWithAMap(t *testing.T) {
+func TestTimersMatchReferenceModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
-	ts, due := newTimers(), map[string]time.Duration{}
+	ts, deadlines := newTimers(), map[string]time.Duration{}
 	state, now := kv.New(), time.Duration(0)
 	for index := uint64(1); index < testdepth.Pick[uint64](1000, 5000, 20_000); index++ {
 		now += time.Duration(rng.IntN(50)) * time.Millisecond
@@ -27,42 +27,42 @@ func TestTimersAgreeWithAMap(t *testing.T) {
 		case sess == nil:
 			ttl := time.Duration(1+rng.IntN(20)) * time.Second
 			cmd = kv.Command{Op: kv.OpSessionCreate, Create: &kv.Session{ID: id, Node: "n", TTL: ttl, Behavior: kv.BehaviorRelease}}
-			due[id] = now + ttl + ttl/2
+			deadlines[id] = now + ttl + ttl/2
 		case roll < 8:
-			ts.restart(now, ts.ttls[id])
-			due[id] = now + sess.TTL + sess.TTL/2
+			ts.restart(now, ts.bySession[id])
+			deadlines[id] = now + sess.TTL + sess.TTL/2
 			cmd = kv.Command{Op: kv.OpReap}
 		default:
-			delete(due, id)
+			delete(deadlines, id)
 		}
-		state = applyTo(t, state, index, cmd, func(started []kv.Timer) { ts.start(now, started) })
+		state = applyKVCommand(t, state, index, cmd, func(started []kv.Timer) { ts.start(now, started) })
 		ts.sweep(state)
 
 		var want, got []string
-		for _, id := range slices.Sorted(maps.Keys(due)) {
-			if due[id] <= now {
+		for _, id := range slices.Sorted(maps.Keys(deadlines)) {
+			if deadlines[id] <= now {
 				want = append(want, id)
-				delete(due, id)
+				delete(deadlines, id)
 			}
 		}
 		for _, e := range ts.popExpired(now, state) {
 			got = append(got, e.Session)
 			e.expiring = true
 			ts.expiring = append(ts.expiring, e)
-			state = applyTo(t, state, index, kv.Command{Op: kv.OpSessionDestroy, Session: e.Session}, func([]kv.Timer) {})
+			state = applyKVCommand(t, state, index, kv.Command{Op: kv.OpSessionDestroy, Session: e.Session}, func([]kv.Timer) {})
 		}
 		ts.sweep(state)
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Fatalf("at %v: expired sessions = %v, want %v", now, got, want)
 		}
-		if len(ts.heap) > minSweep || len(ts.ttls) > len(ts.heap) {
-			t.Fatalf("timers are leaking: %d timers and %d TTLs for %d sessions", len(ts.heap), len(ts.ttls), len(due))
+		if len(ts.heap) > minSweepSize || len(ts.bySession) > len(ts.heap) {
+			t.Fatalf("timers are leaking: %d timers and %d TTLs for %d sessions", len(ts.heap), len(ts.bySession), len(deadlines))
 		}
 	}
 }
 
-// applyTo applies one command to s and passes the timers that it starts to onStart.
-func applyTo(t *testing.T, s *kv.State, index uint64, c kv.Command, onStart func([]kv.Timer)) *kv.State {
+// applyKVCommand applies one command to s and passes the timers that it starts to onStart.
+func applyKVCommand(t *testing.T, s *kv.State, index uint64, c kv.Command, onStart func([]kv.Timer)) *kv.State {
 	t.Helper()
 	txn := s.Txn()
 	if _, err := txn.Apply(index, c); err != nil {
@@ -83,6 +83,6 @@ func BenchmarkRenewal(b *testing.B) {
 	rng, now := rand.New(rand.NewPCG(1, 1)), time.Duration(0)
 	for b.Loop() {
 		now += 100 * time.Microsecond // 10,000 a second
-		ts.restart(now, ts.ttls[started[rng.IntN(sessions)].Session])
+		ts.restart(now, ts.bySession[started[rng.IntN(sessions)].Session])
 	}
 }

@@ -24,14 +24,14 @@ func (s *Server) startTransfer(now time.Duration, w *write, to raft.NodeID) {
 	case err == nil && to == s.cfg.ID:
 		s.finish(w, state.Result{OK: true}, nil) // this server is already the leader
 	case err == nil:
-		w.stage, w.to = transferring, to
+		w.stage, w.to = stageTransferring, to
 		s.writes.transfers = append(s.writes.transfers, w)
 	case errors.Is(err, raft.ErrNotVoter):
 		s.reject(w, "transfer leadership: no voter has the ID %q; run 'praetor operator raft list-peers' to list the voters", to)
 	case errors.Is(err, raft.ErrTransferring):
 		s.reject(w, "transfer leadership to %s: a transfer to %s is in progress; try again in a second", s.nameOf(to), s.nameOf(s.raft.Status().Transfer))
 	default:
-		s.hold(w) // no longer the leader; retry on the next one
+		s.queueForRetry(w) // no longer the leader; retry on the next one
 	}
 }
 
@@ -40,7 +40,7 @@ func (s *Server) finishTransfers() {
 	leader := s.raft.Leader()
 	s.writes.transfers = slices.DeleteFunc(s.writes.transfers, func(w *write) bool {
 		switch {
-		case w.stage == done: // expireWrites has already responded
+		case w.stage == stageDone: // expireWrites has already responded
 		case leader == w.to:
 			s.finish(w, state.Result{OK: true}, nil)
 		case s.isLeader() && s.raft.Status().Transfer == "":

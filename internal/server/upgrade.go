@@ -17,50 +17,50 @@ func (s *Server) levelOfServer(id raft.NodeID) state.Level {
 		return s.cfg.Level
 	}
 	if m, ok := s.memberOf(id); ok {
-		return roster.AgentOf(m).Level
+		return roster.ParseAgent(m).Level
 	}
 	return state.FirstLevel
 }
 
-// isOlder reports whether a server advertises a level below the given one in gossip.
-func (s *Server) isOlder(id raft.NodeID, level state.Level) bool {
+// isBelowLevel reports whether a server advertises a level below the given one in gossip.
+func (s *Server) isBelowLevel(id raft.NodeID, level state.Level) bool {
 	m, known := s.memberOf(id)
-	return known && roster.AgentOf(m).Level < level
+	return known && roster.ParseAgent(m).Level < level
 }
 
-// oldest returns the server in the configuration with the lowest level.
-func (s *Server) oldest() (oldest raft.NodeID, level state.Level) {
-	oldest, level = s.cfg.ID, s.cfg.Level
+// lowestLevelServer returns the server in the configuration with the lowest level.
+func (s *Server) lowestLevelServer() (id raft.NodeID, level state.Level) {
+	id, level = s.cfg.ID, s.cfg.Level
 	c := s.raft.Config()
 	for _, p := range slices.Concat(c.Voters, c.Learners, c.Outgoing) {
 		if l := s.levelOfServer(p.ID); l < level {
-			oldest, level = p.ID, l
+			id, level = p.ID, l
 		}
 	}
-	return oldest, level
+	return id, level
 }
 
-// level returns the highest command level that may be proposed: the oldest server's
+// clusterLevel returns the highest command level that may be proposed: the oldest server's
 // level, or the level of the commands already in the log if that is higher. All servers
 // supported those commands, and gossip may not have discovered every server yet.
-func (s *Server) level() state.Level {
-	_, level := s.oldest()
+func (s *Server) clusterLevel() state.Level {
+	_, level := s.lowestLevelServer()
 	return max(level, s.machine.View.Level)
 }
 
 // checkLevel returns nil if all servers support the commands. Otherwise the error names
 // a server that would have to stop if they were committed.
 func (s *Server) checkLevel(cmds ...[]byte) error {
-	need := state.LevelOf(cmds)
-	if need <= max(state.FirstLevel, s.machine.View.Level) || need <= s.level() {
+	need := state.RequiredLevel(cmds)
+	if need <= max(state.FirstLevel, s.machine.View.Level) || need <= s.clusterLevel() {
 		return nil
 	}
-	id, level := s.oldest()
+	id, level := s.lowestLevelServer()
 	m, known := s.memberOf(id)
 	if !known {
 		return fmt.Errorf("this command requires all servers to support level %d, but server %s is in the Raft configuration and not in the gossip pool: start it, or remove it with 'praetor operator raft remove-peer -id=%s'", need, id, id)
 	}
-	return fmt.Errorf("this command requires all servers to support level %d, but %s runs version %s, which supports only level %d: upgrade it and try again", need, m.Name, roster.AgentOf(m).Build, level)
+	return fmt.Errorf("this command requires all servers to support level %d, but %s runs version %s, which supports only level %d: upgrade it and try again", need, m.Name, roster.ParseAgent(m).Build, level)
 }
 
 // proposeCommands proposes either all of the commands or none. Every command that this
@@ -72,7 +72,7 @@ func (s *Server) proposeCommands(now time.Duration, cmds ...[]byte) (raft.Index,
 	}
 	index, term, err := s.raft.Propose(now, cmds)
 	if err == nil {
-		s.duties.proposedLevel = max(s.duties.proposedLevel, state.LevelOf(cmds))
+		s.duties.proposedLevel = max(s.duties.proposedLevel, state.RequiredLevel(cmds))
 	}
 	return index, term, err
 }

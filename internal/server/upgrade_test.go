@@ -26,7 +26,7 @@ func withLevels(levels ...state.Level) func(int, *Config) {
 }
 
 // allHaveKey reports whether every live server has the key.
-func (g *testGroup) allHaveKey(key string) bool {
+func (g *serverGroup) allHaveKey(key string) bool {
 	return g.find(func(n *node) bool { e, _ := n.View().KV.Get(key, nil); return e == nil }) == nil
 }
 
@@ -75,7 +75,7 @@ func TestNewCommandsAreRejectedUntilAllServersAreUpgraded(t *testing.T) {
 }
 
 func TestServerUnknownToGossipCountsAsOld(t *testing.T) {
-	g := newGroup(t, 1, expecting(1))
+	g := newGroup(t, 1, withExpect(1))
 	l := g.leader()
 	c := l.raft.Config()
 	c.Learners = append(c.Learners, raft.Peer{ID: "id-9", Addr: "10.0.0.9:8300"})
@@ -97,12 +97,12 @@ func TestLeaderProposalsRespectClusterLevel(t *testing.T) {
 }
 
 func TestOldServerIsNotAddedOnceLogHasNewerCommands(t *testing.T) {
-	for _, used := range []state.Level{1, 2} {
-		g := newGroup(t, 3, expecting(3))
-		g.mustApply(g.leader(), setCommandAtLevel(used, "a"))
+	for _, levelInLog := range []state.Level{1, 2} {
+		g := newGroup(t, 3, withExpect(3))
+		g.mustApply(g.leader(), setCommandAtLevel(levelInLog, "a"))
 		n := g.start(3, func(_ int, c *Config) { c.Level = 1 }, diskLog{})
 		n.Join(g.now, g.nodes[0].cfg.Gossip.Addr)
-		if used == 1 {
+		if levelInLog == 1 {
 			g.waitVoter(n, true, time.Minute)
 			g.wantRejected(g.leader(), setCommandAtLevel(2, "b"), "n4 runs version test")
 			continue
@@ -120,7 +120,7 @@ func TestOldServerIsNotAddedOnceLogHasNewerCommands(t *testing.T) {
 
 // An uncommitted entry counts too, because it may still be applied.
 func TestOldServerIsNotAddedWhileNewerCommandIsUncommitted(t *testing.T) {
-	g := newGroup(t, 3, expecting(3))
+	g := newGroup(t, 3, withExpect(3))
 	l := g.leader()
 	if _, _, err := l.proposeCommands(g.now, setCommandAtLevel(2, "a")); err != nil {
 		t.Fatal(err)

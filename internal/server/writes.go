@@ -19,50 +19,50 @@ type Response struct {
 	Err    error
 }
 
-// A stage describes the progress of a write.
-type stage uint8
+// A writeStage describes the progress of a write.
+type writeStage uint8
 
 const (
-	waiting      stage = iota // waiting for a leader; the write is not in any log
-	forwarded                 // sent to the leader, no reply yet
-	proposed                  // in this server's log at (index, term), not known to be committed
-	transferring              // a leadership transfer that is still in progress
-	done
+	stageWaiting      writeStage = iota // waiting for a leader; the write is not in any log
+	stageForwarded                      // sent to the leader, no reply yet
+	stageProposed                       // in this server's log at (index, term), not known to be committed
+	stageTransferring                   // a leadership transfer that is still in progress
+	stageDone
 )
 
 // A write is a submitted command that has not necessarily completed yet.
 type write struct {
-	id           RequestID   // the driver's request ID, or another server's forwardID
-	from         raft.NodeID // the server that forwarded it; "" if submitted locally
-	cmd          []byte
-	deadline     time.Duration
-	stage        stage
-	to           raft.NodeID // set when forwarded or transferring
-	forward      forwardID   // set when forwarded
-	index        raft.Index  // set when proposed
-	term         raft.Term   // set when proposed
-	older        *write      // a write proposed at the same index in another term
-	internal     *Response   // if non-nil, the server issued the write itself and the response is stored here
-	tryAnyServer bool        // if no leader is known, forward to any server, which may be the leader
+	id            RequestID   // the driver's request ID, or another server's forwardID
+	from          raft.NodeID // the server that forwarded it; "" if submitted locally
+	cmd           []byte
+	deadline      time.Duration
+	stage         writeStage
+	to            raft.NodeID // set when forwarded or transferring
+	forward       forwardID   // set when forwarded
+	index         raft.Index  // set when proposed
+	term          raft.Term   // set when proposed
+	sameIndex     *write      // a write proposed at the same index in another term
+	localResponse *Response   // if non-nil, the server issued the write itself and the response is stored here
+	tryAnyServer  bool        // if no leader is known, forward to any server, which may be the leader
 }
 
-// writes is the table of pending writes. Each write gets exactly one response. An error
+// writeTable is the table of pending writes. Each write gets exactly one response. An error
 // other than ErrLeadershipLost and ErrTimeout guarantees that the write has not taken
 // effect and never will.
-type writes struct {
-	all       []*write // in arrival order, which is deadline order; finished writes are removed lazily
-	pending   int      // the number of unfinished writes in all
-	waiting   []*write
-	transfers []*write
-	forwarded map[forwardID]*write
-	proposed  map[raft.Index]*write
-	byRequest map[RequestID]*write // writes submitted by the driver
-	nextID    forwardID
-	orphansAt time.Duration // when writes forwarded to a former leader fail; 0 means never
+type writeTable struct {
+	all               []*write // in arrival order, which is deadline order; finished writes are removed lazily
+	numPending        int      // the number of unfinished writes in all
+	waiting           []*write
+	transfers         []*write
+	forwarded         map[forwardID]*write
+	proposed          map[raft.Index]*write
+	byRequest         map[RequestID]*write // writes submitted by the driver
+	nextID            forwardID
+	oldLeaderDeadline time.Duration // when writes forwarded to a former leader fail; 0 means never
 }
 
-func newWrites(firstID forwardID) writes {
-	return writes{
+func newWrites(firstID forwardID) writeTable {
+	return writeTable{
 		forwarded: map[forwardID]*write{},
 		proposed:  map[raft.Index]*write{},
 		byRequest: map[RequestID]*write{},
@@ -75,9 +75,9 @@ func newWrites(firstID forwardID) writes {
 func (s *Server) Submit(now time.Duration, id RequestID, cmd []byte) {
 	w := &write{id: id, cmd: cmd, deadline: now + s.cfg.HoldTimeout}
 	switch {
-	case len(cmd) > state.MaxCommand:
+	case len(cmd) > state.MaxCommandSize:
 		s.respond(Response{ID: id, Err: state.ErrTooLarge})
-	case s.writes.pending >= s.cfg.MaxRequests:
+	case s.writes.numPending >= s.cfg.MaxRequests:
 		s.respond(Response{ID: id, Err: state.ErrBusy})
 	default:
 		s.writes.byRequest[id] = w
@@ -88,7 +88,7 @@ func (s *Server) Submit(now time.Duration, id RequestID, cmd []byte) {
 // addWrite adds a write to the table and dispatches it.
 func (s *Server) addWrite(now time.Duration, w *write) {
 	s.writes.all = append(s.writes.all, w)
-	s.writes.pending++
+	s.writes.numPending++
 	s.dispatch(now, w)
 }
 
@@ -97,7 +97,7 @@ func (s *Server) addWrite(now time.Duration, w *write) {
 // waiting. A write that was forwarded to this server is never forwarded again; the
 // originating server finds the leader itself.
 func (s *Server) dispatch(now time.Duration, w *write) {
-	w.stage = waiting
+	w.stage = stageWaiting
 	if s.raft.Role() == raft.Leader {
 		s.propose(now, w)
 		return
@@ -110,9 +110,9 @@ func (s *Server) dispatch(now time.Duration, w *write) {
 	case w.from != "":
 		s.finish(w, state.Result{}, errNotLeader)
 	case leader == "":
-		s.hold(w)
+		s.queueForRetry(w)
 	default:
-		w.stage, w.to, w.forward = forwarded, leader, s.writes.nextID
+		w.stage, w.to, w.forward = stageForwarded, leader, s.writes.nextID
 		s.writes.nextID++
 		s.writes.forwarded[w.forward] = w
 		s.send(leader, PeerBody{Forward: &Forward{ID: w.forward, Cmd: w.cmd}})
@@ -137,7 +137,7 @@ func (s *Server) propose(now time.Duration, w *write) {
 		err = s.checkRegistration(kind, payload)
 	}
 	switch {
-	case state.IsNewer(err):
+	case state.IsNewerVersionError(err):
 		s.reject(w, "the leader does not support this command; upgrade it: %v", err)
 		return
 	case err != nil:
@@ -159,30 +159,30 @@ func (s *Server) propose(now time.Duration, w *write) {
 	case raft.ErrBusy:
 		s.finish(w, state.Result{}, state.ErrBusy)
 	default: // leadership is lost or being transferred; wait for the next leader
-		s.hold(w)
+		s.queueForRetry(w)
 	}
 }
 
 // markProposed records the index and term at which a write was appended to the log.
 func (s *Server) markProposed(w *write, index raft.Index, term raft.Term) {
-	w.stage, w.index, w.term = proposed, index, term
-	w.older = s.writes.proposed[index]
+	w.stage, w.index, w.term = stageProposed, index, term
+	w.sameIndex = s.writes.proposed[index]
 	s.writes.proposed[index] = w
 }
 
 // finish completes a write and delivers its response.
 func (s *Server) finish(w *write, res state.Result, err error) {
-	if w.stage == done {
+	if w.stage == stageDone {
 		return
 	}
-	if w.stage == forwarded {
+	if w.stage == stageForwarded {
 		delete(s.writes.forwarded, w.forward)
 	}
-	w.stage = done
-	s.writes.pending--
+	w.stage = stageDone
+	s.writes.numPending--
 	w.cmd = nil
-	if w.internal != nil {
-		*w.internal = Response{Result: res, Err: err}
+	if w.localResponse != nil {
+		*w.localResponse = Response{Result: res, Err: err}
 		return
 	}
 	if w.from != "" {
@@ -205,10 +205,10 @@ func (s *Server) resolveWrite(now time.Duration, e raft.Entry, result state.Resu
 	}
 	delete(s.writes.proposed, e.Index)
 	for next := w; next != nil; {
-		w, next = next, next.older
-		w.older = nil // dispatch may link it into the list for another index
+		w, next = next, next.sameIndex
+		w.sameIndex = nil // dispatch may link it into the list for another index
 		switch {
-		case w.stage != proposed:
+		case w.stage != stageProposed:
 		case w.term == e.Term:
 			s.finish(w, result, nil)
 		default:
@@ -221,7 +221,7 @@ func (s *Server) resolveWrite(now time.Duration, e raft.Entry, result state.Resu
 // has replaced those entries, so the outcome of the writes is unknown.
 func (s *Server) failWritesThrough(last raft.Index) {
 	for _, w := range s.writes.all { // in order of arrival
-		if w.stage == proposed && w.index <= last {
+		if w.stage == stageProposed && w.index <= last {
 			s.finish(w, state.Result{}, state.ErrLeadershipLost)
 		}
 	}
@@ -233,7 +233,7 @@ func (s *Server) redispatch(now time.Duration) {
 	list := s.writes.waiting
 	s.writes.waiting = nil
 	for _, w := range list {
-		if w.stage == waiting {
+		if w.stage == stageWaiting {
 			s.dispatch(now, w)
 		}
 	}
@@ -244,28 +244,28 @@ func (s *Server) redispatch(now time.Duration) {
 func (s *Server) expireWrites(now time.Duration) {
 	for len(s.writes.all) > 0 {
 		w := s.writes.all[0]
-		if w.stage != done && w.deadline > now {
+		if w.stage != stageDone && w.deadline > now {
 			return
 		}
 		s.writes.all[0] = nil
 		s.writes.all = s.writes.all[1:]
 		switch w.stage {
-		case waiting:
+		case stageWaiting:
 			s.finish(w, state.Result{}, state.ErrNoLeader)
-		case forwarded, proposed, transferring:
+		case stageForwarded, stageProposed, stageTransferring:
 			s.finish(w, state.Result{}, state.ErrTimeout)
 		}
 	}
 }
 
 // nextExpiry returns the deadline of the oldest pending write.
-func (w *writes) nextExpiry() (time.Duration, bool) {
-	for len(w.all) > 0 && w.all[0].stage == done {
-		w.all[0] = nil
-		w.all = w.all[1:]
+func (t *writeTable) nextExpiry() (time.Duration, bool) {
+	for len(t.all) > 0 && t.all[0].stage == stageDone {
+		t.all[0] = nil
+		t.all = t.all[1:]
 	}
-	if len(w.all) == 0 {
+	if len(t.all) == 0 {
 		return 0, false
 	}
-	return w.all[0].deadline, true
+	return t.all[0].deadline, true
 }

@@ -52,7 +52,7 @@ func (b *batch) applyACL(index uint64, payload []byte) (data []byte, err error) 
 // replaceACL installs restored tokens and policies.
 func (b *batch) replaceACL(next *acl.State, notifier acl.Notifier) {
 	b.acl, b.committed = next, append(b.committed, notifier)
-	if next.Used() {
+	if next.WasModified() {
 		b.level = max(b.level, ACLLevel)
 	}
 }

@@ -119,11 +119,11 @@ func (b *Backup) apply(index uint64, c restoreCommand) (*Backup, error) {
 		next.Size, next.last = b.Size+uint64(len(c.data)), &backupChunk{prev: b.last, data: c.data}
 		return &next, nil
 	}
-	head, _, err := readViewHead(b.NewReader())
+	header, _, err := readViewHeader(b.NewReader())
 	if err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
 	}
-	next.Checksum, next.restoreIndex = c.data, max(index, head.ClientIndex())+restoreHeadroom
+	next.Checksum, next.restoreIndex = c.data, max(index, header.ClientIndex())+restoreHeadroom
 	return &next, nil
 }
 
@@ -160,7 +160,7 @@ func (b *Backup) Load(src io.Reader) (*View, error) {
 
 // needsLoadedBackup reports whether a backup must be loaded before e can be applied.
 func (b *batch) needsLoadedBackup(e Entry) bool {
-	if b.backup == nil || b.backup.Checksum == nil || b.loaded.Backup == b.backup || e.Command == nil {
+	if b.backup == nil || b.backup.Checksum == nil || b.loadedBackup.Backup == b.backup || e.Command == nil {
 		return false
 	}
 	kind, payload, err := SplitCommand(e.Command, b.maxLevel)
@@ -198,19 +198,19 @@ func (b *batch) applyBackup(index uint64, payload []byte) (notes []byte, err err
 	}
 	b.backup = nil // discarded even if the restore fails
 	switch {
-	case b.loaded.Err != nil:
-		return nil, b.loaded.Err
+	case b.loadedBackup.Err != nil:
+		return nil, b.loadedBackup.Err
 	case index > backup.restoreIndex:
 		return nil, fmt.Errorf("restore: more than %d writes were applied while the backup was loading; start the restore again", restoreHeadroom)
 	case c.op == backupRestore:
-		return nil, b.restoreBackup(index, backup.restoreIndex, b.loaded.View)
+		return nil, b.restoreBackup(index, backup.restoreIndex, b.loadedBackup.View)
 	}
-	return b.mergeBackup(index, backup.restoreIndex, b.loaded.View, Target{Datacenter: string(c.data), Secondary: c.number == 1})
+	return b.mergeBackup(index, backup.restoreIndex, b.loadedBackup.View, RestoreTarget{Datacenter: string(c.data), Secondary: c.number == 1})
 }
 
 // replaceKeys installs restored keys.
 func (b *batch) replaceKeys(keys *kv.State) {
-	b.replaced, b.keys = append(b.replaced, b.keys), keys
+	b.replacedKV, b.kvState = append(b.replacedKV, b.kvState), keys
 }
 
 // finishRestore restores the autopilot configuration and advances the client-visible
@@ -232,7 +232,7 @@ func (b *batch) restoreBackup(index, restoreIndex uint64, saved *View) error {
 		return fmt.Errorf("restore: %w", err)
 	}
 	b.commit()
-	keys, timers := b.keys.Restore(restoreIndex, saved.KV)
+	keys, timers := b.kvState.Restore(restoreIndex, saved.KV)
 	b.replaceKeys(keys)
 	b.startedTimers = append(b.startedTimers, timers...)
 	b.replaceACL(b.acl.Restore(restoreIndex, saved.ACL))
@@ -243,7 +243,7 @@ func (b *batch) restoreBackup(index, restoreIndex uint64, saved *View) error {
 // restoreNodes replaces the external nodes with those of a saved catalog. The sessions
 // of a removed node end as if the node had been deregistered.
 func (b *batch) restoreNodes(index uint64, saved *catalog.State) error {
-	current := b.nodes
+	current := b.catalogState
 	agents := nodeSet{}
 	nodes, _ := current.Nodes(nil)
 	for _, n := range nodes {
@@ -271,7 +271,7 @@ func isExternal(s *catalog.State, n *catalog.Node) bool {
 // for queries whose session has ended.
 func (b *batch) restoreQueries(index uint64, saved *catalog.State) error {
 	isLive := func(q *catalog.Query) bool { return q.Session == "" || b.kvTxn().HasSession(q.Session) }
-	for _, c := range queryChanges(b.nodes, saved, func(*catalog.Query) bool { return true }, isLive) {
+	for _, c := range queryChanges(b.catalogState, saved, func(*catalog.Query) bool { return true }, isLive) {
 		if err := b.applyCatalog(index, c); err != nil {
 			return err
 		}

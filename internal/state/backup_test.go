@@ -25,8 +25,8 @@ func backupCommands(id uint64, state []byte, chunkSize int) (cmds [][]byte) {
 	return append(cmds, CompleteBackupCommand(id, uint64(len(state)), sha256.Sum256(state)), RestoreBackupCommand(id))
 }
 
-// runAll applies commands to a View and fails the test if any is rejected.
-func runAll(t *testing.T, v *View, cmds ...[]byte) *View {
+// mustApply applies commands to a View and fails the test if any is rejected.
+func mustApply(t *testing.T, v *View, cmds ...[]byte) *View {
 	t.Helper()
 	for _, cmd := range cmds {
 		next, res, notify, err := v.Apply(cmd)
@@ -53,7 +53,7 @@ func TestRestoreBackupRestoresCatalogAndAutopilot(t *testing.T) {
 		if backup.Autopilot.ModifyIndex == 0 {
 			current.Autopilot = Autopilot{} // a backup without a configuration keeps the current one
 		}
-		v := runAll(t, current, backupCommands(7, saveState(t, backup), 100)...)
+		v := mustApply(t, current, backupCommands(7, saveState(t, backup), 100)...)
 		checkSessions(t, v)
 		skipped := []string{"k", "session", "timer", "query"} // package kv tests keys and locks
 		if d := gocmp.Diff(withoutPrefixes(describeView(backup), skipped...), withoutPrefixes(describeView(v), skipped...)); d != "" {
@@ -77,11 +77,11 @@ func TestRestoreBackupRestoresCatalogAndAutopilot(t *testing.T) {
 func TestRestoreNeverDecreasesIndexes(t *testing.T) {
 	old := NewMachine().View
 	for i := range 500 {
-		old = runAll(t, old, KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: fmt.Append(nil, i)}))
+		old = mustApply(t, old, KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: fmt.Append(nil, i)}))
 	}
 	original, _ := old.KV.Get("a", nil)
-	fresh := runAll(t, NewMachine().View, KVCommand(kv.Command{Op: kv.OpSet, Key: "b"}))
-	v := runAll(t, fresh, backupCommands(7, saveState(t, old), 1000)...)
+	fresh := mustApply(t, NewMachine().View, KVCommand(kv.Command{Op: kv.OpSet, Key: "b"}))
+	v := mustApply(t, fresh, backupCommands(7, saveState(t, old), 1000)...)
 	e, _ := v.KV.Get("a", nil)
 	if string(e.Value) != "499" || e.ModifyIndex <= original.ModifyIndex || e.ModifyIndex != v.ClientIndex() {
 		t.Fatalf("restored entry = %+v, original = %+v; want the same value at the higher index %d", e, original, v.ClientIndex())
@@ -94,7 +94,7 @@ func TestRestoreNeverDecreasesIndexes(t *testing.T) {
 	if err != nil || loaded.ClientIndex() != next.ClientIndex() {
 		t.Errorf("ClientIndex() of a reloaded backup = %d, %v; want %d", loaded.ClientIndex(), err, next.ClientIndex())
 	}
-	if v := runAll(t, next, backupCommands(8, saveState(t, next), 1000)...); v.ClientIndex() <= next.ClientIndex() || v.ClientIndex() != v.Index+v.IndexOffset {
+	if v := mustApply(t, next, backupCommands(8, saveState(t, next), 1000)...); v.ClientIndex() <= next.ClientIndex() || v.ClientIndex() != v.Index+v.IndexOffset {
 		t.Errorf("after a second restore: ClientIndex() = %d, IndexOffset = %d; want a higher index", v.ClientIndex(), v.IndexOffset)
 	}
 }
@@ -110,9 +110,9 @@ func TestRestorePreservesAgentNodes(t *testing.T) {
 	external := func(name, address string) []byte {
 		return RegisterCommand(catalog.Registration{Node: catalog.Node{Node: name, Address: address}})
 	}
-	backup := runAll(t, NewMachine().View, agent("left", "10.0.0.1", 1), agent("n1", "10.0.0.2", 1), external("db", "10.0.0.3"), external("N2", "10.0.0.4"))
-	current := runAll(t, NewMachine().View, agent("n1", "10.0.0.5", 2), agent("n2", "10.0.0.6", 2), external("new", "10.0.0.7"))
-	v := runAll(t, current, backupCommands(7, saveState(t, backup), 100)...)
+	backup := mustApply(t, NewMachine().View, agent("left", "10.0.0.1", 1), agent("n1", "10.0.0.2", 1), external("db", "10.0.0.3"), external("N2", "10.0.0.4"))
+	current := mustApply(t, NewMachine().View, agent("n1", "10.0.0.5", 2), agent("n2", "10.0.0.6", 2), external("new", "10.0.0.7"))
+	v := mustApply(t, current, backupCommands(7, saveState(t, backup), 100)...)
 	want := slices.Sorted(slices.Values([]string{"db 10.0.0.3", "n1 10.0.0.5", "n2 10.0.0.6"}))
 	var got []string
 	nodes, _ := v.Catalog.Nodes(nil)
@@ -128,27 +128,27 @@ func TestRestorePreservesAgentNodes(t *testing.T) {
 }
 
 func TestInvalidBackupChangesNothing(t *testing.T) {
-	state := saveState(t, runAll(t, NewMachine().View, KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("then")})))
+	state := saveState(t, mustApply(t, NewMachine().View, KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("then")})))
 	good := backupCommands(7, state, 20)
 	last := len(good) - 1
-	with := func(list [][]byte, more ...[]byte) [][]byte { return append(slices.Clone(list), more...) }
+	concat := func(list [][]byte, more ...[]byte) [][]byte { return append(slices.Clone(list), more...) }
 	for name, test := range map[string]struct {
 		cmds    [][]byte
 		wantErr string // substring of the first rejection
 	}{
 		"first chunk missing":    {good[1:], "aborted or superseded"},
-		"middle chunk missing":   {with(good[:1], good[2:]...), "received data for offset 40, but have 20 bytes"},
-		"last chunk missing":     {with(good[:last-2], good[last-1:]...), "but have"},
-		"not marked complete":    {with(good[:last-1], good[last]), "backup is incomplete"},
-		"superseded":             {with(good[:last], BackupChunkCommand(8, 0, []byte("x")), good[last]), "superseded by another"},
-		"aborted":                {with(good[:last], AbortBackupCommand(7), good[last]), "was aborted"},
-		"chunk after the end":    {with(good[:last], BackupChunkCommand(7, uint64(len(state)), []byte("x"))), "start the restore again"},
-		"wrong checksum":         {with(good[:last-1], CompleteBackupCommand(7, uint64(len(state)), sha256.Sum256(nil)), good[last]), "checksum mismatch"},
+		"middle chunk missing":   {concat(good[:1], good[2:]...), "received data for offset 40, but have 20 bytes"},
+		"last chunk missing":     {concat(good[:last-2], good[last-1:]...), "but have"},
+		"not marked complete":    {concat(good[:last-1], good[last]), "backup is incomplete"},
+		"superseded":             {concat(good[:last], BackupChunkCommand(8, 0, []byte("x")), good[last]), "superseded by another"},
+		"aborted":                {concat(good[:last], AbortBackupCommand(7), good[last]), "was aborted"},
+		"chunk after the end":    {concat(good[:last], BackupChunkCommand(7, uint64(len(state)), []byte("x"))), "start the restore again"},
+		"wrong checksum":         {concat(good[:last-1], CompleteBackupCommand(7, uint64(len(state)), sha256.Sum256(nil)), good[last]), "checksum mismatch"},
 		"not a saved state":      {backupCommands(7, []byte("this is no state"), 20), "restore: "},
 		"truncated state":        {backupCommands(7, state[:len(state)-5], 20), "load"},
-		"restored a second time": {with(nil, RestoreBackupCommand(7)), "aborted or superseded"},
+		"restored a second time": {concat(nil, RestoreBackupCommand(7)), "aborted or superseded"},
 	} {
-		before := runAll(t, NewMachine().View, KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("now")}))
+		before := mustApply(t, NewMachine().View, KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("now")}))
 		v, firstErr := before, ""
 		for _, cmd := range test.cmds {
 			next, res, _, err := v.Apply(cmd)

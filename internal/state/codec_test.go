@@ -9,7 +9,7 @@ import (
 	"praetor/kv"
 )
 
-func deletion(key string) kv.Command { return kv.Command{Op: kv.OpDelete, Key: key} }
+func deleteKeyCommand(key string) kv.Command { return kv.Command{Op: kv.OpDelete, Key: key} }
 
 func FuzzApply(f *testing.F) {
 	f.Add(KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("b")}))
@@ -18,13 +18,13 @@ func FuzzApply(f *testing.F) {
 	f.Add(SetAutopilotCommand(DefaultAutopilot))
 	f.Add(BeginRestoreCommand(7, 100))
 	f.Add(NewCommandHeader(KindAdmin, 0))
-	f.Add(TxnCommand(someOperations))
+	f.Add(TxnCommand(sampleOperations))
 	f.Fuzz(func(t *testing.T, cmd []byte) {
 		m := NewMachine()
 		entry := Entry{Index: 1, Term: 1, Command: cmd}
 		results, notify, err := m.Apply([]Entry{entry})
 		if err != nil {
-			if !IsNewer(err) || m.View.Index != 0 {
+			if !IsNewerVersionError(err) || m.View.Index != 0 {
 				t.Fatalf("Apply() = %v with the view at index %d, want a newer-version error at index 0", err, m.View.Index)
 			}
 			return
@@ -52,7 +52,7 @@ var commandsFromNewerRelease = [][]byte{
 func TestCommandFromNewerReleaseStopsServer(t *testing.T) {
 	for _, cmd := range commandsFromNewerRelease {
 		m := NewMachine()
-		if _, _, err := m.Apply([]Entry{{Index: 1, Term: 1, Command: cmd}}); !IsNewer(err) || m.View.Index != 0 {
+		if _, _, err := m.Apply([]Entry{{Index: 1, Term: 1, Command: cmd}}); !IsNewerVersionError(err) || m.View.Index != 0 {
 			t.Errorf("% x: got %v at %d, want to stop before it", cmd, err, m.View.Index)
 		}
 	}
@@ -78,7 +78,7 @@ func TestRestoringNewerStateStopsServer(t *testing.T) {
 		for i, cmd := range restoreCommands(7, state, MaxRestoreChunk) {
 			_, _, err = m.Apply([]Entry{{Index: uint64(i + 1), Term: 1, Command: cmd}})
 		}
-		if !IsNewer(err) || m.View.Index != 2 {
+		if !IsNewerVersionError(err) || m.View.Index != 2 {
 			t.Errorf("version 99 of %q: got %v at %d, want to stop before entry 3", magic, err, m.View.Index)
 		}
 	}

@@ -45,7 +45,7 @@ func CommandName(cmd []byte) string {
 	return "other"
 }
 
-// CommandHeader is the length of the header before a command's payload:
+// CommandHeaderSize is the length of the header before a command's payload:
 //
 //	 0         1         2
 //	+---------+---------+--------- ... ---+
@@ -54,11 +54,11 @@ func CommandName(cmd []byte) string {
 //
 // A server stops when it encounters a level above its own, because skipping the command
 // would make the replicas diverge.
-const CommandHeader = 2
+const CommandHeaderSize = 2
 
-// MaxCommand is the size limit for a command in the log, in bytes. It accommodates the
+// MaxCommandSize is the size limit for a command in the log, in bytes. It accommodates the
 // largest value with its key, and the largest registration.
-const MaxCommand = 2 << 20
+const MaxCommandSize = 2 << 20
 
 // KVCommand encodes a change to keys, locks or sessions.
 func KVCommand(c kv.Command) []byte {
@@ -92,16 +92,18 @@ func DeregisterCommand(d catalog.Deregistration) []byte {
 // of about size bytes. features lists anything in the command that may require a higher
 // level than its kind does, such as the operation.
 func NewCommandHeader(k CommandKind, size int, features ...any) []byte {
-	level := max(levelOf(k), levelOf(features...))
-	return append(make([]byte, 0, CommandHeader+size), byte(level), byte(k))
+	level := max(featureLevel(k), featureLevel(features...))
+	return append(make([]byte, 0, CommandHeaderSize+size), byte(level), byte(k))
 }
 
-// errVersion is fatal: this server is older than the log.
-var errVersion = errors.New("command was written by a newer version of Praetor; upgrade this server")
+// errNewerCommand is fatal: this server is older than the log.
+var errNewerCommand = errors.New("command was written by a newer version of Praetor; upgrade this server")
 
-// IsNewer reports whether decoding a command failed because a newer server wrote it.
+// IsNewerVersionError reports whether decoding a command failed because a newer server wrote it.
 // Newer replicas apply such a command, so this one must stop rather than reject it.
-func IsNewer(err error) bool { return errors.Is(err, errVersion) || errors.Is(err, wire.ErrNewer) }
+func IsNewerVersionError(err error) bool {
+	return errors.Is(err, errNewerCommand) || errors.Is(err, wire.ErrNewer)
+}
 
 // CheckCommand returns an error if this server cannot decode a command. The leader
 // calls it before appending the command to the log, because an undecodable entry would
@@ -121,7 +123,7 @@ func CheckCommand(kind CommandKind, payload []byte) (err error) {
 	case kindACL:
 		_, err = acl.DecodeCommand(payload)
 	default:
-		err = fmt.Errorf("command kind %d: %w", kind, errVersion)
+		err = fmt.Errorf("command kind %d: %w", kind, errNewerCommand)
 	}
 	return err
 }
@@ -129,11 +131,11 @@ func CheckCommand(kind CommandKind, payload []byte) (err error) {
 // SplitCommand splits a command into its kind and payload. It returns an error if a
 // server at the given level cannot understand the command.
 func SplitCommand(b []byte, level Level) (CommandKind, []byte, error) {
-	if len(b) < CommandHeader {
+	if len(b) < CommandHeaderSize {
 		return 0, nil, fmt.Errorf("command of %d bytes has no header", len(b))
 	}
 	if l := commandLevel(b); l < FirstLevel || l > level {
-		return 0, nil, fmt.Errorf("level %d: %w", l, errVersion)
+		return 0, nil, fmt.Errorf("level %d: %w", l, errNewerCommand)
 	}
-	return CommandKind(b[1]), b[CommandHeader:], nil
+	return CommandKind(b[1]), b[CommandHeaderSize:], nil
 }

@@ -27,8 +27,8 @@ const (
 // typed operation constant.
 var introducedAt = map[any]Level{kindBackup: BackupLevel, kindACL: ACLLevel, backupMerge: MergeLevel}
 
-// levelOf returns the lowest level that supports all the given command features.
-func levelOf(features ...any) Level {
+// featureLevel returns the lowest level that supports all the given command features.
+func featureLevel(features ...any) Level {
 	required := FirstLevel
 	for _, f := range features {
 		required = max(required, introducedAt[f])
@@ -40,8 +40,8 @@ func levelOf(features ...any) Level {
 // header.
 func commandLevel(cmd []byte) Level { return Level(cmd[0]) }
 
-// LevelOf returns the lowest level that supports all the given commands.
-func LevelOf(cmds [][]byte) Level {
+// RequiredLevel returns the lowest level that supports all the given commands.
+func RequiredLevel(cmds [][]byte) Level {
 	required := FirstLevel
 	for _, cmd := range cmds {
 		required = max(required, commandLevel(cmd))

@@ -16,29 +16,29 @@ import (
 // of records. A server's main loop is blocked for as long as such an entry takes to
 // apply.
 func BenchmarkLargeEntries(b *testing.B) {
-	const many = 100_000
+	const count = 100_000
 	for _, test := range []struct {
 		name  string
 		state func() *View
 		cmd   []byte
 	}{
-		{"delete 1000000 keys", func() *View { return manyKeys(1_000_000) }, deleteTree("app/")},
+		{"delete 1000000 keys", func() *View { return manyKeys(1_000_000) }, deleteTreeCommand("app/")},
 		{"reap 1000000 deletions", func() *View {
-			return applyBatch(manyKeys(1_000_000), deleteTree("app/"))
+			return applyBatch(manyKeys(1_000_000), deleteTreeCommand("app/"))
 		}, KVCommand(kv.Command{Op: kv.OpReap, CAS: 1 << 40})},
 		{"reap 1000000 deletions of re-created keys", func() *View {
-			return setKeys(applyBatch(manyKeys(1_000_000), deleteTree("app/")), 1_000_000)
+			return setKeys(applyBatch(manyKeys(1_000_000), deleteTreeCommand("app/")), 1_000_000)
 		}, KVCommand(kv.Command{Op: kv.OpReap, CAS: 1 << 40})},
 		{"reap 100000 single deletions", func() *View {
-			return deleteKeys(manyKeys(many), many)
+			return deleteKeys(manyKeys(count), count)
 		}, KVCommand(kv.Command{Op: kv.OpReap, CAS: 1 << 40})},
 		{"end a session with 100000 locks", func() *View {
-			return manyLocks(kv.BehaviorRelease, many)
+			return manyLocks(kv.BehaviorRelease, count)
 		}, KVCommand(kv.Command{Op: kv.OpSessionDestroy, Session: "s"})},
 		{"end a session with 100000 ephemeral keys", func() *View {
-			return manyLocks(kv.BehaviorDelete, many)
+			return manyLocks(kv.BehaviorDelete, count)
 		}, KVCommand(kv.Command{Op: kv.OpSessionDestroy, Session: "s"})},
-		{"delete 100000 locked keys", func() *View { return manyLocks(kv.BehaviorRelease, many) }, deleteTree("app/")},
+		{"delete 100000 locked keys", func() *View { return manyLocks(kv.BehaviorRelease, count) }, deleteTreeCommand("app/")},
 		{"fail a node with 65536 sessions", func() *View { return manySessions(kv.MaxNodeSessions) }, CatalogCommand(catalog.Command{
 			Op: catalog.OpRegister, Registration: catalog.Registration{Node: benchNode, Checks: []catalog.Check{{CheckID: catalog.SerfHealth, Status: catalog.Critical}}},
 		})},
@@ -81,7 +81,7 @@ func threadTime() time.Duration {
 
 var benchNode = catalog.Node{Node: "n", ID: "00000000-0000-0000-0000-000000000001", Address: "127.0.0.1"}
 
-func deleteTree(prefix string) []byte {
+func deleteTreeCommand(prefix string) []byte {
 	return KVCommand(kv.Command{Op: kv.OpDeleteTree, Key: prefix})
 }
 
@@ -169,14 +169,14 @@ func manyServices(n int) *View {
 	})
 }
 
-// BenchmarkChores runs the background work that follows a large deletion, and reports
+// BenchmarkCleanupAfterLargeDeletion runs the background work that follows a large deletion, and reports
 // how long each slice of it blocks the main loop.
-func BenchmarkChores(b *testing.B) {
+func BenchmarkCleanupAfterLargeDeletion(b *testing.B) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	for b.Loop() {
 		m := &Machine{View: manyKeys(300_000), Level: NewestLevel}
-		_, notify, err := m.Apply([]Entry{{Index: m.View.Index + 1, Term: 1, Command: deleteTree("app/")}})
+		_, notify, err := m.Apply([]Entry{{Index: m.View.Index + 1, Term: 1, Command: deleteTreeCommand("app/")}})
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -12,16 +12,16 @@ import (
 // proportional to the size of the state.
 func (v *View) Hash() uint64 {
 	h := fnv.New64a()
-	head := wire.AppendUvarint(wire.AppendUvarint(nil, v.Index), v.IndexOffset)
-	head = wire.AppendUvarint(head, v.Term)
-	head = wire.AppendUvarint(head, v.Autopilot.CreateIndex)
-	head = wire.AppendUvarint(head, v.Autopilot.ModifyIndex)
-	head = appendAutopilotConfig(head, v.Autopilot.Config)
-	head = binary.BigEndian.AppendUint64(head, v.KV.Hash())
-	head = binary.BigEndian.AppendUint64(head, v.Catalog.Hash())
-	h.Write(head)
+	buf := wire.AppendUvarint(wire.AppendUvarint(nil, v.Index), v.IndexOffset)
+	buf = wire.AppendUvarint(buf, v.Term)
+	buf = wire.AppendUvarint(buf, v.Autopilot.CreateIndex)
+	buf = wire.AppendUvarint(buf, v.Autopilot.ModifyIndex)
+	buf = appendAutopilotConfig(buf, v.Autopilot.Config)
+	buf = binary.BigEndian.AppendUint64(buf, v.KV.Hash())
+	buf = binary.BigEndian.AppendUint64(buf, v.Catalog.Hash())
+	h.Write(buf)
 	v.Upload.save(h) // writes to a hash never fail
-	if v.ACL.Used() {
+	if v.ACL.WasModified() {
 		v.ACL.Save(h)
 	}
 	return h.Sum64()

@@ -12,15 +12,15 @@ import (
 // Machine is the replicated state machine. Apply advances it from one View to the next,
 // in log order.
 type Machine struct {
-	View   *View
-	Level  Level // highest command level that the machine understands
-	Loaded LoadedBackup
+	View         *View
+	Level        Level // highest command level that the machine understands
+	LoadedBackup LoadedBackup
 
 	// These fields accumulate the effects of Apply until the caller consumes and resets
 	// them.
 	Restored      bool        // a saved state was restored
 	StartedTimers []kv.Timer  // session TTLs and lock-delays that started
-	Replaced      []*kv.State // call AbandonKeys on each, on another goroutine
+	ReplacedKV    []*kv.State // call AbandonKeys on each, on another goroutine
 
 	PendingWakeups []*kv.Txn // large deletions whose waiters have not all been woken
 	batch          batch     // the last batch, retained to reuse its memory
@@ -41,25 +41,25 @@ type Entry struct {
 // whole batch or none of it.
 type batch struct {
 	stores
-	maxLevel    Level // highest level that this server understands
-	level       Level // highest level of any command applied so far
-	autopilot   Autopilot
-	acl         *acl.State
-	upload      *Upload
-	backup      *Backup
-	loaded      LoadedBackup
-	indexOffset uint64
-	replaced    []*kv.State
-	restored    bool
-	results     []Result
+	maxLevel     Level // highest level that this server understands
+	level        Level // highest level of any command applied so far
+	autopilot    Autopilot
+	acl          *acl.State
+	upload       *Upload
+	backup       *Backup
+	loadedBackup LoadedBackup
+	indexOffset  uint64
+	replacedKV   []*kv.State
+	restored     bool
+	results      []Result
 }
 
 // stores holds the KV store and the catalog while a batch modifies them. Each store's
 // transaction starts with the first command for that store, so an unmodified store
 // costs nothing.
 type stores struct {
-	keys          *kv.State // state before the open transaction
-	nodes         *catalog.State
+	kvState       *kv.State // state before the open transaction
+	catalogState  *catalog.State
 	kv            *kv.Txn // the open transaction, or nil
 	catalog       *catalog.Txn
 	committed     notifiers
@@ -72,7 +72,7 @@ type notifiers []interface{ Notify() }
 // kvTxn returns the open KV transaction, starting one if necessary.
 func (s *stores) kvTxn() *kv.Txn {
 	if s.kv == nil {
-		s.kv = s.keys.Txn()
+		s.kv = s.kvState.Txn()
 	}
 	return s.kv
 }
@@ -80,7 +80,7 @@ func (s *stores) kvTxn() *kv.Txn {
 // catalogTxn returns the open catalog transaction, starting one if necessary.
 func (s *stores) catalogTxn() *catalog.Txn {
 	if s.catalog == nil {
-		s.catalog = s.nodes.Txn()
+		s.catalog = s.catalogState.Txn()
 	}
 	return s.catalog
 }
@@ -88,11 +88,11 @@ func (s *stores) catalogTxn() *catalog.Txn {
 // commit commits the open transactions. A later rollback does not undo them.
 func (s *stores) commit() {
 	if s.kv != nil {
-		s.keys, s.committed = s.kv.Commit(), append(s.committed, s.kv)
+		s.kvState, s.committed = s.kv.Commit(), append(s.committed, s.kv)
 		s.startedTimers = append(s.startedTimers, s.kv.Begun()...)
 	}
 	if s.catalog != nil {
-		s.nodes, s.committed = s.catalog.Commit(), append(s.committed, s.catalog)
+		s.catalogState, s.committed = s.catalog.Commit(), append(s.committed, s.catalog)
 	}
 	s.rollback()
 }
@@ -113,9 +113,9 @@ func (s *stores) rollback() { s.kv, s.catalog = nil, nil }
 func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err error) {
 	b := &m.batch
 	*b = batch{
-		stores:   stores{keys: m.View.KV, nodes: m.View.Catalog, committed: b.committed[:0]},
+		stores:   stores{kvState: m.View.KV, catalogState: m.View.Catalog, committed: b.committed[:0]},
 		maxLevel: m.Level, level: m.View.Level, acl: m.View.ACL,
-		autopilot: m.View.Autopilot, upload: m.View.Upload, backup: m.View.Backup, loaded: m.Loaded, indexOffset: m.View.IndexOffset,
+		autopilot: m.View.Autopilot, upload: m.View.Upload, backup: m.View.Backup, loadedBackup: m.LoadedBackup, indexOffset: m.View.IndexOffset,
 		results: b.results[:0],
 	}
 	index, term := m.View.Index, m.View.Term
@@ -130,7 +130,7 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 		res := Result{OK: true}
 		if e.Command != nil {
 			ok, data, err := b.apply(index+b.indexOffset, e.Command)
-			if IsNewer(err) {
+			if IsNewerVersionError(err) {
 				return nil, nil, fmt.Errorf("server: apply log entry %d: %w", index, err)
 			}
 			res.OK, res.Data = ok && err == nil, data
@@ -143,14 +143,14 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 	}
 	b.commit()
 	m.View = &View{
-		Index: index, IndexOffset: b.indexOffset, Term: term, Level: b.level, KV: b.keys, Catalog: b.nodes, Autopilot: b.autopilot,
+		Index: index, IndexOffset: b.indexOffset, Term: term, Level: b.level, KV: b.kvState, Catalog: b.catalogState, Autopilot: b.autopilot,
 		ACL: b.acl, Upload: b.upload, Backup: b.backup,
 	}
-	if b.backup != m.Loaded.Backup {
-		m.Loaded = LoadedBackup{}
+	if b.backup != m.LoadedBackup.Backup {
+		m.LoadedBackup = LoadedBackup{}
 	}
 	m.Restored = m.Restored || b.restored
-	m.Replaced = append(m.Replaced, b.replaced...)
+	m.ReplacedKV = append(m.ReplacedKV, b.replacedKV...)
 	m.StartedTimers = append(m.StartedTimers, b.startedTimers...)
 	return b.results, m.notify, nil
 }
@@ -217,7 +217,7 @@ func (b *batch) applyWithoutData(index uint64, kind CommandKind, payload []byte)
 		}
 		return true, b.restore(index, c)
 	}
-	return false, fmt.Errorf("command kind %d: %w", kind, errVersion)
+	return false, fmt.Errorf("command kind %d: %w", kind, errNewerCommand)
 }
 
 // Apply returns the View that results from applying cmd as the next log entry. It also
@@ -229,8 +229,8 @@ func (v *View) Apply(cmd []byte) (next *View, res Result, notify func(), err err
 	entry := []Entry{{Index: v.Index + 1, Term: v.Term, Command: cmd}}
 	results, _, err := m.Apply(entry)
 	if err == nil && len(results) == 0 {
-		m.Loaded = LoadedBackup{Backup: v.Backup}
-		m.Loaded.View, m.Loaded.Err = v.Backup.Load(v.Backup.NewReader())
+		m.LoadedBackup = LoadedBackup{Backup: v.Backup}
+		m.LoadedBackup.View, m.LoadedBackup.Err = v.Backup.Load(v.Backup.NewReader())
 		results, _, err = m.Apply(entry)
 	}
 	if err != nil {
@@ -240,7 +240,7 @@ func (v *View) Apply(cmd []byte) (next *View, res Result, notify func(), err err
 		for m.notify(); len(m.PendingWakeups) > 0; {
 			m.WakeSome()
 		}
-		for _, s := range m.Replaced {
+		for _, s := range m.ReplacedKV {
 			s.AbandonKeys()
 		}
 	}, nil
@@ -256,10 +256,10 @@ const (
 // leaves some of them for WakeSome.
 func (m *Machine) notify() {
 	for _, txn := range m.batch.committed {
-		if keys, ok := txn.(*kv.Txn); !ok {
+		if kvTxn, ok := txn.(*kv.Txn); !ok {
 			txn.Notify()
-		} else if !keys.NotifySome(WakeBatchSize) {
-			m.PendingWakeups = append(m.PendingWakeups, keys)
+		} else if !kvTxn.NotifySome(WakeBatchSize) {
+			m.PendingWakeups = append(m.PendingWakeups, kvTxn)
 		}
 	}
 }

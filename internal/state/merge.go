@@ -16,9 +16,9 @@ import (
 // MergeLevel is the level of servers that understand MergeBackupCommand.
 const MergeLevel Level = 4
 
-// A Target is the datacenter into which a backup is restored. It is part of the
+// A RestoreTarget is the datacenter into which a backup is restored. It is part of the
 // command, because applying an entry must not depend on a server's configuration.
-type Target struct {
+type RestoreTarget struct {
 	Datacenter string
 	Secondary  bool // another datacenter owns policies, roles and global tokens
 }
@@ -37,7 +37,7 @@ type Target struct {
 //
 // Data in the backup that belonged to an owner that no longer exists, or to another
 // datacenter, is skipped. The notes list both preserved and skipped data.
-func MergeBackupCommand(id uint64, target Target) []byte {
+func MergeBackupCommand(id uint64, target RestoreTarget) []byte {
 	c := restoreCommand{op: backupMerge, id: id, data: []byte(target.Datacenter)}
 	if target.Secondary {
 		c.number = 1
@@ -45,19 +45,19 @@ func MergeBackupCommand(id uint64, target Target) []byte {
 	return encodeRestore(kindBackup, c)
 }
 
-// A merge holds the state of a MergeBackupCommand that is being applied.
-type merge struct {
+// A backupMerger holds the state of a MergeBackupCommand that is being applied.
+type backupMerger struct {
 	*batch
 	restoreIndex uint64 // index of the restored state
 	saved        *View
-	target       Target
+	target       RestoreTarget
 	report       Report
 }
 
 // mergeBackup applies a MergeBackupCommand at index. The restored state gets the index
 // restoreIndex.
-func (b *batch) mergeBackup(index, restoreIndex uint64, saved *View, target Target) (notes []byte, err error) {
-	m := merge{b, restoreIndex, saved, target, Report{}}
+func (b *batch) mergeBackup(index, restoreIndex uint64, saved *View, target RestoreTarget) (notes []byte, err error) {
+	m := backupMerger{b, restoreIndex, saved, target, Report{}}
 	b.commit() // so that a rollback spares the earlier commands of this batch
 	if err := errors.Join(m.mergeQueries(), m.mergeNodes()); err != nil {
 		b.rollback()
@@ -65,13 +65,13 @@ func (b *batch) mergeBackup(index, restoreIndex uint64, saved *View, target Targ
 	}
 	b.commit()
 	m.reportSessions()
-	b.replaceKeys(b.keys.Merge(restoreIndex, saved.KV, m.report.Add))
+	b.replaceKeys(b.kvState.Merge(restoreIndex, saved.KV, m.report.Add))
 	if saved.Autopilot.ModifyIndex == 0 && b.autopilot.ModifyIndex > 0 {
 		m.report.Add("", "autopilot configuration kept: the backup has none")
 	}
 	sourceDC := datacenterOf(saved.Catalog)
-	place := acl.RestoreTarget{Secondary: target.Secondary, Moved: sourceDC != "" && !strings.EqualFold(sourceDC, target.Datacenter)}
-	b.replaceACL(b.acl.Merge(restoreIndex, saved.ACL, place, m.report.Add))
+	aclTarget := acl.RestoreTarget{Secondary: target.Secondary, Renamed: sourceDC != "" && !strings.EqualFold(sourceDC, target.Datacenter)}
+	b.replaceACL(b.acl.Merge(restoreIndex, saved.ACL, aclTarget, m.report.Add))
 	b.finishRestore(index, restoreIndex, saved)
 	return json.Marshal(m.report.Notes())
 }
@@ -93,7 +93,7 @@ func datacenterOf(s *catalog.State) (name string) {
 }
 
 // reportSessions reports the sessions that exist in only one of the two states.
-func (m *merge) reportSessions() {
+func (m *backupMerger) reportSessions() {
 	reportMissing := func(from, to *kv.State, reason string) {
 		all, _ := from.Sessions(nil)
 		for _, sess := range all {
@@ -102,22 +102,22 @@ func (m *merge) reportSessions() {
 			}
 		}
 	}
-	reportMissing(m.saved.KV, m.keys, "session left out: it has ended, or belongs to another cluster")
-	reportMissing(m.keys, m.saved.KV, "session kept: it is live, and not in the backup")
+	reportMissing(m.saved.KV, m.kvState, "session left out: it has ended, or belongs to another cluster")
+	reportMissing(m.kvState, m.saved.KV, "session kept: it is live, and not in the backup")
 }
 
 // mergeQueries restores the prepared queries, except for those owned by sessions.
-func (m *merge) mergeQueries() error {
-	current, backup := m.nodes, m.saved.Catalog
+func (m *backupMerger) mergeQueries() error {
+	current, backup := m.catalogState, m.saved.Catalog
 	name := func(q *catalog.Query) string {
 		if q.Name == "" {
 			return q.ID
 		}
 		return q.Name
 	}
-	present, _ := current.Queries(nil)
-	for _, q := range present {
-		if old, _ := backup.Query(q.ID, nil); q.Session != "" && (old == nil || !sameQuery(*old, *q)) {
+	currentQueries, _ := current.Queries(nil)
+	for _, q := range currentQueries {
+		if savedQuery, _ := backup.Query(q.ID, nil); q.Session != "" && (savedQuery == nil || !sameQuery(*savedQuery, *q)) {
 			m.report.Add(name(q), "prepared query kept: a live session owns it")
 		}
 	}
@@ -144,17 +144,17 @@ func (m *merge) mergeQueries() error {
 }
 
 // mergeNodes restores the external nodes without ending any session.
-func (m *merge) mergeNodes() error {
-	current, backup := m.nodes, m.saved.Catalog
+func (m *backupMerger) mergeNodes() error {
+	current, backup := m.catalogState, m.saved.Catalog
 	kept := nodeSet{}
-	present, _ := current.Nodes(nil)
-	for _, n := range present {
+	currentNodes, _ := current.Nodes(nil)
+	for _, n := range currentNodes {
 		switch {
 		case !isExternal(current, n):
 			if kept.add(n); !sameServices(current, backup, n.Node) {
 				m.report.Add(n.Node, "node kept with its present services: its agent owns it")
 			}
-		case m.endsSession(n):
+		case m.wouldEndSession(n):
 			kept.add(n)
 			m.report.Add(n.Node, "external node kept with its services and checks: a live session depends on it")
 		}
@@ -181,17 +181,17 @@ func (m *merge) mergeNodes() error {
 	return nil
 }
 
-// endsSession reports whether restoring an external node would end one of its sessions.
-func (m *merge) endsSession(n *catalog.Node) bool {
+// wouldEndSession reports whether restoring an external node would end one of its sessions.
+func (m *backupMerger) wouldEndSession(n *catalog.Node) bool {
 	backup := m.saved.Catalog
-	old, _ := backup.Node(n.Node, nil)
+	savedNode, _ := backup.Node(n.Node, nil)
 	wouldInvalidate := func(id string) bool {
 		c := backup.Check(n.Node, id)
-		return c == nil || c.Status == catalog.Critical || c.ServiceID != m.nodes.Check(n.Node, id).ServiceID
+		return c == nil || c.Status == catalog.Critical || c.ServiceID != m.catalogState.Check(n.Node, id).ServiceID
 	}
-	sessions, _ := m.keys.NodeSessions(n.Node, nil)
+	sessions, _ := m.kvState.NodeSessions(n.Node, nil)
 	return slices.ContainsFunc(sessions, func(sess *kv.Session) bool {
-		return old == nil || old.ID != n.ID || !isExternal(backup, old) || slices.ContainsFunc(sess.Checks(), wouldInvalidate)
+		return savedNode == nil || savedNode.ID != n.ID || !isExternal(backup, savedNode) || slices.ContainsFunc(sess.Checks(), wouldInvalidate)
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 func restoreWithMerge(t *testing.T, current, backup *View) (v *View, report []string) {
 	t.Helper()
 	cmds := backupCommands(7, saveState(t, backup), 100)
-	v, res, _, err := runAll(t, current, cmds[:len(cmds)-1]...).Apply(MergeBackupCommand(7, Target{Datacenter: "here"}))
+	v, res, _, err := mustApply(t, current, cmds[:len(cmds)-1]...).Apply(MergeBackupCommand(7, RestoreTarget{Datacenter: "here"}))
 	var notes []Note
 	if err != nil || !res.OK || json.Unmarshal(res.Data, &notes) != nil || v.Level != MergeLevel {
 		t.Fatalf("Apply() = %+v, %v, want OK with notes at MergeLevel", res, err)
@@ -47,11 +47,11 @@ func TestMergeKeepsAndReportsDataUsedBySessions(t *testing.T) {
 		q := &catalog.Query{ID: "00000000-0000-0000-0000-00000000000" + id, Name: name, Session: session, Service: catalog.ServiceQuery{Service: "db"}}
 		return CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: q})
 	}
-	backup := runAll(t, NewMachine().View,
+	backup := mustApply(t, NewMachine().View,
 		node("gone", catalog.SerfHealth, catalog.Passing), node("ext", "up", catalog.Passing), node("db", "up", catalog.Critical),
 		session("old", "ext"), lock("leader", "old"), lock("free", "old"), set("sem/.lock", "old"), set("idle/.lock", "old"),
 		query("1", "of-old", "old"), query("2", "primary", ""))
-	current := runAll(t, NewMachine().View,
+	current := mustApply(t, NewMachine().View,
 		node("agent", catalog.SerfHealth, catalog.Passing), node("db", "up", catalog.Passing),
 		session("new", "db"), lock("leader", "new"), lock("sem/new", "new"), set("sem/.lock", "new"), set("idle/.lock", "new"),
 		query("3", "primary", "new"))

@@ -15,8 +15,8 @@ type Note struct {
 	Names []string // the first few, quoted, if the items have names
 }
 
-// maxNames is the maximum number of names in a Note.
-const maxNames = 10
+// maxNoteNames is the maximum number of names in a Note.
+const maxNoteNames = 10
 
 // String formats the note as a single line for operators.
 func (n Note) String() string {
@@ -40,7 +40,7 @@ type Report map[string]Note
 // Add counts one item. name is "" for an item without a name.
 func (r Report) Add(name, what string) {
 	n := r[what]
-	if n.What, n.Count = what, n.Count+1; name != "" && len(n.Names) < maxNames {
+	if n.What, n.Count = what, n.Count+1; name != "" && len(n.Names) < maxNoteNames {
 		n.Names = append(n.Names, fmt.Sprintf("%.64q", name))
 	}
 	r[what] = n

@@ -54,7 +54,7 @@ const (
 // final entry blocks a server for about a second per 100 MB, so a large restore may
 // trigger an election, but nothing worse.
 const (
-	MaxRestore      = 256 << 20 // the whole saved state
+	MaxRestoreSize  = 256 << 20 // the whole saved state
 	MaxRestoreChunk = 1 << 20   // one chunk
 )
 
@@ -115,8 +115,8 @@ type Upload struct {
 // batch.restore.
 func (u *Upload) apply(c restoreCommand) (*Upload, error) {
 	if c.op == restoreBegin {
-		if c.number > MaxRestore {
-			return u, fmt.Errorf("restore: the state has %d bytes, limit is %d", c.number, MaxRestore)
+		if c.number > MaxRestoreSize {
+			return u, fmt.Errorf("restore: the state has %d bytes, limit is %d", c.number, MaxRestoreSize)
 		}
 		return &Upload{ID: c.id, size: c.number}, nil
 	}
@@ -169,7 +169,7 @@ func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 	// can be rolled back on its own.
 	b.commit()
 	allNodes, allQueries := func(*catalog.Node) bool { return true }, func(*catalog.Query) bool { return true }
-	for _, c := range append(catalogChanges(b.nodes, saved.Catalog, allNodes, allNodes), queryChanges(b.nodes, saved.Catalog, allQueries, allQueries)...) {
+	for _, c := range append(catalogChanges(b.catalogState, saved.Catalog, allNodes, allNodes), queryChanges(b.catalogState, saved.Catalog, allQueries, allQueries)...) {
 		if err := b.catalogTxn().Apply(index, c); err != nil {
 			b.rollback()
 			return fmt.Errorf("restore: %w", err)
@@ -194,26 +194,26 @@ func catalogChanges(current, backup *catalog.State, shouldRemove, shouldRestore 
 	remove := func(d catalog.Deregistration) {
 		cmds = append(cmds, catalog.Command{Op: catalog.OpDeregister, Deregistration: d})
 	}
-	present, _ := current.Nodes(nil)
-	for _, n := range present {
+	currentNodes, _ := current.Nodes(nil)
+	for _, n := range currentNodes {
 		if !shouldRemove(n) {
 			continue
 		}
-		old, services, _ := backup.NodeServices(n.Node, nil)
-		if old == nil || old.ID != n.ID || !shouldRestore(old) {
+		savedNode, savedServices, _ := backup.NodeServices(n.Node, nil)
+		if savedNode == nil || savedNode.ID != n.ID || !shouldRestore(savedNode) {
 			remove(catalog.Deregistration{Node: n.Node})
 			continue
 		}
-		oldChecks, _ := backup.NodeChecks(n.Node, nil)
+		savedChecks, _ := backup.NodeChecks(n.Node, nil)
 		_, currentServices, _ := current.NodeServices(n.Node, nil)
 		for _, s := range currentServices {
-			if !slices.ContainsFunc(services, func(o *catalog.Service) bool { return o.ID == s.ID }) {
+			if !slices.ContainsFunc(savedServices, func(o *catalog.Service) bool { return o.ID == s.ID }) {
 				remove(catalog.Deregistration{Node: n.Node, ServiceID: s.ID})
 			}
 		}
 		checks, _ := current.NodeChecks(n.Node, nil)
 		for _, c := range checks {
-			if !slices.ContainsFunc(oldChecks, func(o *catalog.Check) bool { return o.CheckID == c.CheckID }) {
+			if !slices.ContainsFunc(savedChecks, func(o *catalog.Check) bool { return o.CheckID == c.CheckID }) {
 				remove(catalog.Deregistration{Node: n.Node, CheckID: c.CheckID})
 			}
 		}
@@ -221,7 +221,7 @@ func catalogChanges(current, backup *catalog.State, shouldRemove, shouldRestore 
 	saved, _ := backup.Nodes(nil)
 	for _, n := range saved {
 		if shouldRestore(n) {
-			cmds = append(cmds, registrations(backup, n)...)
+			cmds = append(cmds, registerNodeCommands(backup, n)...)
 		}
 	}
 	return cmds
@@ -233,9 +233,9 @@ func catalogChanges(current, backup *catalog.State, shouldRemove, shouldRestore 
 // conflicts with a new one.
 func queryChanges(current, backup *catalog.State, shouldRemove, shouldRestore func(*catalog.Query) bool) (cmds []catalog.Command) {
 	kept := map[string]bool{} // by ID; never iterated
-	present, _ := current.Queries(nil)
-	for _, q := range present {
-		if old, _ := backup.Query(q.ID, nil); old != nil && shouldRestore(old) && old.ID == q.ID && old.Name == q.Name && old.Template.Type == q.Template.Type {
+	currentQueries, _ := current.Queries(nil)
+	for _, q := range currentQueries {
+		if savedQuery, _ := backup.Query(q.ID, nil); savedQuery != nil && shouldRestore(savedQuery) && savedQuery.ID == q.ID && savedQuery.Name == q.Name && savedQuery.Template.Type == q.Template.Type {
 			kept[q.ID] = true
 		} else if shouldRemove(q) {
 			cmds = append(cmds, catalog.Command{Op: catalog.OpDeleteQuery, QueryID: q.ID})
@@ -255,9 +255,9 @@ func queryChanges(current, backup *catalog.State, shouldRemove, shouldRestore fu
 	return cmds
 }
 
-// registrations returns the commands that register a node with all its services
+// registerNodeCommands returns the commands that register a node with all its services
 // and checks.
-func registrations(s *catalog.State, n *catalog.Node) (cmds []catalog.Command) {
+func registerNodeCommands(s *catalog.State, n *catalog.Node) (cmds []catalog.Command) {
 	register := func(r catalog.Registration) {
 		cmds = append(cmds, catalog.Command{Op: catalog.OpRegister, Registration: r})
 	}

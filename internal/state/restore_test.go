@@ -71,9 +71,9 @@ func describeView(v *View) (lines []string) {
 	return append(lines, fmt.Sprintf("autopilot %+v", v.AutopilotConfig()))
 }
 
-// randomQuery returns a command that creates, updates or deletes a prepared query.
+// randomQueryCommand returns a command that creates, updates or deletes a prepared query.
 // Names move between queries, and some of the commands are rejected.
-func randomQuery(r *rand.Rand) catalog.Command {
+func randomQueryCommand(r *rand.Rand) catalog.Command {
 	q := &catalog.Query{ID: fmt.Sprint("Q", r.IntN(3)), Name: []string{"", "a", "ab"}[r.IntN(3)]}
 	q.Service.Service = fmt.Sprint("web", r.IntN(2))
 	if r.IntN(2) == 0 {
@@ -103,11 +103,11 @@ func randomView(t *testing.T, r *rand.Rand) *View {
 		var cmd []byte
 		switch r.IntN(10) {
 		case 8, 9:
-			cmd = CatalogCommand(randomQuery(r))
+			cmd = CatalogCommand(randomQueryCommand(r))
 		case 0, 1:
 			cmd = KVCommand(kv.Command{Op: kv.OpSet, Key: fmt.Sprint("k", r.IntN(9)), Value: []byte{byte('a' + r.IntN(3))}, Flags: r.Uint64N(2)})
 		case 2:
-			cmd = KVCommand(deletion(fmt.Sprint("k", r.IntN(9))))
+			cmd = KVCommand(deleteKeyCommand(fmt.Sprint("k", r.IntN(9))))
 		case 3:
 			cmd = RegisterCommand(catalog.Registration{Node: node, Service: &service})
 		case 4:
@@ -167,20 +167,20 @@ func TestInvalidRestoreChangesNothing(t *testing.T) {
 	corrupted := bytes.Clone(state)
 	corrupted[len(corrupted)-1] ^= 1
 	garbage := []byte("this is no state")
-	with := func(list [][]byte, more ...[]byte) [][]byte { return append(slices.Clone(list), more...) }
+	concat := func(list [][]byte, more ...[]byte) [][]byte { return append(slices.Clone(list), more...) }
 	for name, test := range map[string]struct {
 		cmds    [][]byte
 		wantErr string // substring of the first rejection
 	}{
 		"begin missing":           {good[1:], "aborted or superseded"},
-		"middle chunk missing":    {with(good[:2], good[3:]...), "a chunk of 20 bytes at offset 40, but have 20 of"},
-		"last chunk missing":      {with(good[:last-1], good[last]), "bytes received"},
-		"superseded":              {with(good[:last], BeginRestoreCommand(8, 5), good[last]), "superseded by another"},
+		"middle chunk missing":    {concat(good[:2], good[3:]...), "a chunk of 20 bytes at offset 40, but have 20 of"},
+		"last chunk missing":      {concat(good[:last-1], good[last]), "bytes received"},
+		"superseded":              {concat(good[:last], BeginRestoreCommand(8, 5), good[last]), "superseded by another"},
 		"chunk of another upload": {[][]byte{BeginRestoreCommand(8, 50), RestoreChunkCommand(7, 0, []byte("x"))}, "superseded by another"},
-		"aborted":                 {with(good[:last], AbortRestoreCommand(7), good[last]), "was aborted"},
-		"wrong checksum":          {with(good[:last], CommitRestoreCommand(7, sha256.Sum256(corrupted))), "checksum mismatch"},
+		"aborted":                 {concat(good[:last], AbortRestoreCommand(7), good[last]), "was aborted"},
+		"wrong checksum":          {concat(good[:last], CommitRestoreCommand(7, sha256.Sum256(corrupted))), "checksum mismatch"},
 		"not a saved state":       {restoreCommands(7, garbage, 20), "load snapshot"},
-		"too large":               {[][]byte{BeginRestoreCommand(7, MaxRestore+1)}, "limit is"},
+		"too large":               {[][]byte{BeginRestoreCommand(7, MaxRestoreSize+1)}, "limit is"},
 		"more than announced":     {[][]byte{BeginRestoreCommand(7, 5), RestoreChunkCommand(7, 0, []byte("123456"))}, "have 0 of 5 bytes"},
 		"empty chunk":             {[][]byte{BeginRestoreCommand(7, 5), RestoreChunkCommand(7, 0, nil)}, "a chunk of 0 bytes"},
 	} {
@@ -230,14 +230,14 @@ func TestUploadSurvivesSnapshot(t *testing.T) {
 }
 
 func FuzzDecodeRestore(f *testing.F) {
-	f.Add(RestoreChunkCommand(7, 5, []byte("x"))[CommandHeader:])
-	f.Add(CommitRestoreCommand(7, sha256.Sum256(nil))[CommandHeader:])
+	f.Add(RestoreChunkCommand(7, 5, []byte("x"))[CommandHeaderSize:])
+	f.Add(CommitRestoreCommand(7, sha256.Sum256(nil))[CommandHeaderSize:])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := decodeRestore(kindRestore, b)
 		if err != nil {
 			return
 		}
-		decoded, err := decodeRestore(kindRestore, encodeRestore(kindRestore, c)[CommandHeader:])
+		decoded, err := decodeRestore(kindRestore, encodeRestore(kindRestore, c)[CommandHeaderSize:])
 		if err != nil || !gocmp.Equal(c, decoded, gocmp.AllowUnexported(restoreCommand{})) {
 			t.Fatalf("round trip of %+v = %+v, %v", c, decoded, err)
 		}

@@ -65,7 +65,7 @@ func (s *stores) applyCatalog(index uint64, c catalog.Command) error {
 // just ended.
 func (s *stores) removeQueriesOfEndedSessions(index uint64) {
 	for _, id := range s.kvTxn().TakeEnded() {
-		if s.catalog != nil || s.nodes.HasBoundQueries() {
+		if s.catalog != nil || s.catalogState.HasBoundQueries() {
 			s.catalogTxn().EndSession(index, id)
 		}
 	}
@@ -81,7 +81,7 @@ func (s *stores) admitQuery(c catalog.Command) error {
 
 // mayHaveSessions reports whether any session might exist. If none does, a catalog
 // change need not open a KV transaction.
-func (s *stores) mayHaveSessions() bool { return s.kv != nil || s.keys.HasSessions() }
+func (s *stores) mayHaveSessions() bool { return s.kv != nil || s.kvState.HasSessions() }
 
 // admitSession rejects a session if its node is not registered, or if one of its checks
 // is missing or critical. The error texts match Consul's. It also normalizes the node

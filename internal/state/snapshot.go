@@ -28,36 +28,36 @@ import (
 // every state that they understand. Version 4 adds tokens and policies at the end, and
 // is written only if there are any.
 const (
-	viewMagic     = "praetor"
-	viewVersion   = 2
-	viewWithLevel = 3
-	viewWithACL   = 4
-	maxViewHead   = 128
+	viewMagic            = "praetor"
+	viewVersion          = 2
+	viewVersionWithLevel = 3
+	viewVersionWithACL   = 4
+	maxViewHeaderSize    = 128
 )
 
 // SaveView writes v to w.
 func SaveView(w io.Writer, v *View) error {
 	version := byte(viewVersion)
 	if v.Level > FirstLevel {
-		version = viewWithLevel
+		version = viewVersionWithLevel
 	}
-	if v.ACL.Used() {
-		version = viewWithACL
+	if v.ACL.WasModified() {
+		version = viewVersionWithACL
 	}
-	head := append([]byte(viewMagic), version)
-	head = wire.AppendUvarint(head, v.Index)
-	head = wire.AppendUvarint(head, v.Term)
-	head = wire.AppendUvarint(head, v.Autopilot.CreateIndex)
-	head = wire.AppendUvarint(head, v.Autopilot.ModifyIndex)
-	head = appendAutopilotConfig(head, v.Autopilot.Config)
-	if version >= viewWithLevel {
-		head = wire.AppendUvarint(append(head, byte(v.Level)), v.IndexOffset)
+	header := append([]byte(viewMagic), version)
+	header = wire.AppendUvarint(header, v.Index)
+	header = wire.AppendUvarint(header, v.Term)
+	header = wire.AppendUvarint(header, v.Autopilot.CreateIndex)
+	header = wire.AppendUvarint(header, v.Autopilot.ModifyIndex)
+	header = appendAutopilotConfig(header, v.Autopilot.Config)
+	if version >= viewVersionWithLevel {
+		header = wire.AppendUvarint(append(header, byte(v.Level)), v.IndexOffset)
 	}
-	if _, err := w.Write(wire.AppendFrame(nil, head)); err != nil {
+	if _, err := w.Write(wire.AppendFrame(nil, header)); err != nil {
 		return fmt.Errorf("server: save snapshot at %d: %w", v.Index, err)
 	}
 	err := errors.Join(v.KV.Save(w), v.Catalog.Save(w), v.Upload.save(w))
-	if err == nil && version >= viewWithACL {
+	if err == nil && version >= viewVersionWithACL {
 		err = v.ACL.Save(w)
 	}
 	return err
@@ -78,8 +78,8 @@ func (u *Upload) save(w io.Writer) error {
 	if u == nil {
 		u = &Upload{}
 	}
-	head := wire.AppendUvarint(wire.AppendUvarint(nil, u.ID), u.size)
-	_, err := w.Write(wire.AppendFrame(nil, wire.AppendUvarint(head, uint64(len(u.chunks)))))
+	header := wire.AppendUvarint(wire.AppendUvarint(nil, u.ID), u.size)
+	_, err := w.Write(wire.AppendFrame(nil, wire.AppendUvarint(header, uint64(len(u.chunks)))))
 	for _, chunk := range u.chunks {
 		if err == nil {
 			_, err = w.Write(wire.AppendFrame(nil, chunk))
@@ -93,11 +93,11 @@ func (u *Upload) save(w io.Writer) error {
 
 // loadUpload reads an upload written by save. It returns nil for an empty upload.
 func loadUpload(src io.Reader) (*Upload, error) {
-	head, err := wire.ReadFrame(src, nil, maxViewHead)
+	header, err := wire.ReadFrame(src, nil, maxViewHeaderSize)
 	if err != nil {
 		return nil, err
 	}
-	r := wire.NewReader(head)
+	r := wire.NewReader(header)
 	u := &Upload{ID: r.Uvarint(), size: r.Uvarint()}
 	numChunks := r.Uvarint()
 	if err := r.Close(); err != nil || u.ID == 0 {
@@ -109,7 +109,7 @@ func loadUpload(src io.Reader) (*Upload, error) {
 			return nil, err
 		}
 		u.chunks, u.received = append(u.chunks, b), u.received+uint64(len(b))
-		if u.received > u.size || u.size > MaxRestore {
+		if u.received > u.size || u.size > MaxRestoreSize {
 			return nil, wire.ErrTooLong
 		}
 	}
@@ -123,7 +123,7 @@ func LoadView(r io.Reader) (*View, error) { return loadView(r, 0) }
 // key; see kv.LoadKeys.
 func loadView(r io.Reader, keyIndex uint64) (*View, error) {
 	src := bufio.NewReader(r)
-	v, version, err := readViewHead(src)
+	v, version, err := readViewHeader(src)
 	if err != nil {
 		return nil, fmt.Errorf("server: load snapshot: %w", err)
 	}
@@ -138,7 +138,7 @@ func loadView(r io.Reader, keyIndex uint64) (*View, error) {
 			return nil, fmt.Errorf("server: load the upload in the snapshot: %w", err)
 		}
 	}
-	if version < viewWithACL {
+	if version < viewVersionWithACL {
 		v.ACL = acl.New()
 	} else if v.ACL, err = acl.Load(src); err != nil {
 		return nil, err
@@ -157,8 +157,8 @@ func CheckState(state io.Reader) error { return CheckStateFor(state, NewestLevel
 // CheckStateFor is like CheckState for a cluster whose oldest server is at the given
 // level.
 func CheckStateFor(state io.Reader, level Level) error {
-	_, version, err := readViewHead(state)
-	if err == nil && version >= viewWithACL && level < ACLLevel {
+	_, version, err := readViewHeader(state)
+	if err == nil && version >= viewVersionWithACL && level < ACLLevel {
 		return errors.New("the snapshot contains tokens and policies, which one of the servers is too old to support; upgrade that server first")
 	}
 	return err
@@ -167,26 +167,26 @@ func CheckStateFor(state io.Reader, level Level) error {
 // errUnknownFormat is returned for data that was not written by SaveView.
 var errUnknownFormat = errors.New("not a Praetor or Consul snapshot")
 
-// readViewHead reads the first frame, and returns a View without the stores.
-func readViewHead(src io.Reader) (v *View, version byte, err error) {
-	head, err := wire.ReadFrame(src, nil, maxViewHead)
+// readViewHeader reads the first frame, and returns a View without the stores.
+func readViewHeader(src io.Reader) (v *View, version byte, err error) {
+	header, err := wire.ReadFrame(src, nil, maxViewHeaderSize)
 	switch {
-	case errors.Is(err, wire.ErrTooLong), err == nil && !bytes.HasPrefix(head, []byte(viewMagic)):
+	case errors.Is(err, wire.ErrTooLong), err == nil && !bytes.HasPrefix(header, []byte(viewMagic)):
 		return nil, 0, errUnknownFormat
 	case err != nil:
 		return nil, 0, err
 	}
-	r := wire.NewReader(head[len(viewMagic):])
+	r := wire.NewReader(header[len(viewMagic):])
 	version = r.Byte()
-	if version < 1 || version > viewWithACL {
-		return nil, 0, fmt.Errorf("%w: snapshot version is %d, but this server supports 1 to %d; upgrade the server", wire.ErrNewer, version, viewWithACL)
+	if version < 1 || version > viewVersionWithACL {
+		return nil, 0, fmt.Errorf("%w: snapshot version is %d, but this server supports 1 to %d; upgrade the server", wire.ErrNewer, version, viewVersionWithACL)
 	}
 	v = &View{Index: r.Uvarint()}
 	if version >= 2 {
 		v.Term = r.Uvarint()
 		v.Autopilot = Autopilot{CreateIndex: r.Uvarint(), ModifyIndex: r.Uvarint(), Config: readAutopilotConfig(r)}
 	}
-	if version >= viewWithLevel {
+	if version >= viewVersionWithLevel {
 		v.Level, v.IndexOffset = Level(r.Byte()), r.Uvarint()
 	}
 	if v.Level > NewestLevel {

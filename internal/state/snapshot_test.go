@@ -33,7 +33,7 @@ func TestAutopilotAcrossSnapshotVersions(t *testing.T) {
 }
 
 func FuzzDecodeAutopilot(f *testing.F) {
-	f.Add(CASAutopilotCommand(DefaultAutopilot, 7)[CommandHeader:])
+	f.Add(CASAutopilotCommand(DefaultAutopilot, 7)[CommandHeaderSize:])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := decodeAutopilot(b)
 		if err != nil {

@@ -73,8 +73,8 @@ func ParseVerb(name string, forKey bool) (Verb, bool) {
 	return 0, false
 }
 
-// Writes reports whether operations with the verb can change anything.
-func (v Verb) Writes() bool {
+// IsWrite reports whether operations with the verb can change anything.
+func (v Verb) IsWrite() bool {
 	switch v {
 	case VerbGet, VerbGetOrEmpty, VerbGetTree, VerbCheckIndex, VerbCheckSession, VerbCheckNotExists:
 		return false
@@ -96,8 +96,8 @@ type Operation struct {
 // Limits on a transaction.
 const (
 	MaxOperations = 128
-	// maxReadTxn limits the size of a read-only transaction's results, in bytes.
-	maxReadTxn = 64 << 20
+	// maxReadTxnBytes limits the size of a read-only transaction's results, in bytes.
+	maxReadTxnBytes = 64 << 20
 )
 
 // Outcome is the result of a transaction. If Errors is not empty, nothing changed.
@@ -121,8 +121,8 @@ type OpError struct {
 
 // ReadTxn runs read-only operations without going through the log.
 func (v *View) ReadTxn(ops []Operation) Outcome {
-	s := stores{keys: v.KV, nodes: v.Catalog}
-	return s.runOps(v.ClientIndex(), ops, maxReadTxn)
+	s := stores{kvState: v.KV, catalogState: v.Catalog}
+	return s.runOps(v.ClientIndex(), ops, maxReadTxnBytes)
 }
 
 // applyTxn atomically applies ops as the log entry at index.
@@ -163,7 +163,7 @@ func (o *opRunner) run(op Operation) error {
 	switch {
 	case op.Entry == nil:
 		return o.runRow(op)
-	case op.Verb.Writes():
+	case op.Verb.IsWrite():
 		return o.writeKey(op)
 	case op.Verb == VerbGetTree:
 		for _, e := range o.kvTxn().All(op.Entry.Key) {
@@ -278,7 +278,7 @@ func (o *opRunner) writeKey(op Operation) error {
 // runRow runs an operation on a catalog row.
 func (o *opRunner) runRow(op Operation) error {
 	reg := op.Row.Normalize()
-	row, exists := o.find(reg)
+	row, exists := o.findRow(reg)
 	name := rowName(reg)
 	stale := exists && row.ModifyIndex() != op.Index
 	switch op.Verb {
@@ -313,8 +313,8 @@ func (o *opRunner) addRow(row catalog.Row) error {
 	return o.addResult(OpResult{Row: row}, 1+len(catalog.AppendRow(nil, row)))
 }
 
-// find returns the row that an operation refers to.
-func (o *opRunner) find(reg catalog.Registration) (row catalog.Row, exists bool) {
+// findRow returns the row that an operation refers to.
+func (o *opRunner) findRow(reg catalog.Registration) (row catalog.Row, exists bool) {
 	t, node := o.catalogTxn(), reg.Node
 	switch {
 	case reg.Service != nil:
@@ -349,7 +349,7 @@ func (o *opRunner) register(reg catalog.Registration) error {
 	if err := o.applyCatalog(o.index, catalog.Command{Op: catalog.OpRegister, Registration: reg}); err != nil {
 		return err
 	}
-	row, _ := o.find(reg)
+	row, _ := o.findRow(reg)
 	return o.addRow(row)
 }
 

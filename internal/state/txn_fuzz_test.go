@@ -6,20 +6,20 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var someOperations = []Operation{
+var sampleOperations = []Operation{
 	keyOp(VerbSet, "a", "1", 0), keyOp(VerbDeleteCAS, "a", "", 7), keyOp(VerbGetTree, "", "", 0),
 	rowOp(VerbSet, nodeReg("n"), 0), rowOp(VerbCAS, serviceReg("n", "web"), 9), rowOp(VerbDelete, checkReg("n", "c", "web", ""), 0),
 }
 
 func FuzzDecodeTxn(f *testing.F) {
-	f.Add(TxnCommand(nil)[CommandHeader:])
-	f.Add(TxnCommand(someOperations)[CommandHeader:])
+	f.Add(TxnCommand(nil)[CommandHeaderSize:])
+	f.Add(TxnCommand(sampleOperations)[CommandHeaderSize:])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		ops, err := DecodeTxn(b)
 		if err != nil {
 			return
 		}
-		decoded, err := DecodeTxn(TxnCommand(ops)[CommandHeader:])
+		decoded, err := DecodeTxn(TxnCommand(ops)[CommandHeaderSize:])
 		if err != nil {
 			t.Fatalf("round trip: %v", err)
 		}
@@ -33,10 +33,10 @@ func FuzzDecodeTxn(f *testing.F) {
 
 func FuzzDecodeOutcome(f *testing.F) {
 	m := NewMachine()
-	s := stores{keys: m.View.KV, nodes: m.View.Catalog}
-	f.Add(AppendOutcome(nil, s.applyTxn(1, someOperations)))
-	f.Add(AppendOutcome(nil, s.applyTxn(2, someOperations[:1])))
-	f.Add(AppendOutcome(nil, s.applyTxn(3, someOperations[3:4])))
+	s := stores{kvState: m.View.KV, catalogState: m.View.Catalog}
+	f.Add(AppendOutcome(nil, s.applyTxn(1, sampleOperations)))
+	f.Add(AppendOutcome(nil, s.applyTxn(2, sampleOperations[:1])))
+	f.Add(AppendOutcome(nil, s.applyTxn(3, sampleOperations[3:4])))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		out, err := DecodeOutcome(b)
 		if err != nil {

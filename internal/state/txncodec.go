@@ -37,7 +37,7 @@ func TxnCommand(ops []Operation) []byte {
 		}
 		b = wire.AppendUvarint(append(b, target, byte(op.Verb)), op.Index)
 		b = wire.AppendBytes(b, payload)
-		raiseLevel(b, levelOf(op.Verb))
+		raiseLevel(b, featureLevel(op.Verb))
 	}
 	return b
 }
@@ -62,7 +62,7 @@ func DecodeTxn(b []byte) ([]Operation, error) {
 
 func decodeOperation(r *wire.Reader) Operation {
 	target, op := r.Byte(), Operation{Verb: Verb(r.Byte()), Index: r.Uvarint()}
-	payload := r.Bytes(MaxCommand)
+	payload := r.Bytes(MaxCommandSize)
 	switch {
 	case r.Err() != nil:
 	case op.Verb == 0 || op.Verb >= verbEnd:

@@ -19,8 +19,8 @@ import (
 // real cluster.
 func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error) {
 	for i, n := range newMembers {
-		a := roster.AgentOf(n)
-		c := d.datacenters[strings.ToLower(a.Datacenter)]
+		a := roster.ParseAgent(n)
+		dc := d.datacenters[strings.ToLower(a.Datacenter)]
 		holder := findRivalMember(a, members)
 		var cause error
 		switch {
@@ -29,17 +29,17 @@ func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error
 				continue
 			}
 			cause, holder = &NameTakenError{d.localDC, d.localDC, d.Self.Cluster, a.Cluster}, nil
-			if i > 0 && c.Cluster != d.Self.Cluster {
-				d.rejection = &NameTakenError{d.localDC, roster.AgentOf(newMembers[0]).Datacenter, a.Cluster, d.Self.Cluster}
+			if i > 0 && dc.Cluster != d.Self.Cluster {
+				d.rejection = &NameTakenError{d.localDC, roster.ParseAgent(newMembers[0]).Datacenter, a.Cluster, d.Self.Cluster}
 			}
 		case !a.HasClusterTag: // a server running the first release
 			continue
-		case c != nil && c.Cluster != 0 && a.Cluster == 0:
-			cause, holder = fmt.Errorf("it must first join the cluster of datacenter %q", c.Name), nil
-		case c != nil && c.Cluster != 0:
+		case dc != nil && dc.Cluster != 0 && a.Cluster == 0:
+			cause, holder = fmt.Errorf("it must first join the cluster of datacenter %q", dc.Name), nil
+		case dc != nil && dc.Cluster != 0:
 			cause = d.CheckCaller(a.Datacenter, a.Cluster)
 		case holder != nil && a.Cluster != 0:
-			cause = &NameTakenError{a.Datacenter, d.localDC, roster.AgentOf(*holder).Cluster, a.Cluster}
+			cause = &NameTakenError{a.Datacenter, d.localDC, roster.ParseAgent(*holder).Cluster, a.Cluster}
 		}
 		if cause == nil {
 			continue
@@ -57,7 +57,7 @@ func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error
 // A NameTakenError reports that a datacenter name belongs to another cluster.
 type NameTakenError struct {
 	Datacenter       string
-	In               string // the datacenter that reports the conflict
+	ReportedBy       string // the datacenter that reports the conflict
 	Holder, Claimant raft.ClusterID
 }
 
@@ -66,7 +66,7 @@ type NameTakenError struct {
 func (e *NameTakenError) Error() string {
 	return fmt.Sprintf("two clusters are called %q: in %s the name belongs to cluster %x, not to cluster %x. "+
 		"Start the second cluster with a different -datacenter or, if it replaces the first, stop the old servers and run 'praetor operator datacenter accept %s' in another datacenter",
-		e.Datacenter, e.In, uint64(e.Holder), uint64(e.Claimant), e.Datacenter)
+		e.Datacenter, e.ReportedBy, uint64(e.Holder), uint64(e.Claimant), e.Datacenter)
 }
 
 // findRivalMember returns a live member of a's datacenter that belongs to another
@@ -74,7 +74,7 @@ func (e *NameTakenError) Error() string {
 // member.
 func findRivalMember(a roster.Agent, members []swim.Member) (found *swim.Member) {
 	for i, m := range members {
-		b := roster.AgentOf(m)
+		b := roster.ParseAgent(m)
 		switch {
 		case !m.State.Live() || b.Cluster == 0 || !strings.EqualFold(a.Datacenter, b.Datacenter):
 		case b.Cluster == a.Cluster:

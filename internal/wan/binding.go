@@ -31,7 +31,7 @@ type Server struct {
 	Addr   netip.AddrPort // address of the server port
 }
 
-func serverOf(m swim.Member) Server { return Server{m.Name, m.Addr, roster.AgentOf(m).Addr} }
+func serverOf(m swim.Member) Server { return Server{m.Name, m.Addr, roster.ParseAgent(m).Addr} }
 
 // supersedes reports whether b takes precedence over another binding for the same name.
 func (b Binding) supersedes(other Binding) bool {
@@ -40,9 +40,9 @@ func (b Binding) supersedes(other Binding) bool {
 
 // Bindings returns all bindings, sorted by name.
 func (d *Directory) Bindings() (all []Binding) {
-	for _, c := range d.sorted() {
-		if c.Cluster != 0 {
-			all = append(all, c.Binding)
+	for _, dc := range d.sortedDatacenters() {
+		if dc.Cluster != 0 {
+			all = append(all, dc.Binding)
 		}
 	}
 	return all
@@ -59,7 +59,7 @@ func (d *Directory) Load(stored []Binding) {
 // write.
 func (d *Directory) MarkStored(bindings []Binding) {
 	for _, b := range bindings {
-		d.getOrAdd(b.Name).stored = b.Cluster
+		d.getOrAdd(b.Name).persistedCluster = b.Cluster
 	}
 }
 
@@ -68,34 +68,34 @@ func (d *Directory) merge(bindings []Binding) {
 		if b.Cluster == 0 || b.Name == "" {
 			continue
 		}
-		switch c := d.getOrAdd(b.Name); {
-		case b.Cluster == c.Cluster && b.Version == c.Version:
-			c.Since, c.Epoch = min(c.Since, b.Since), max(c.Epoch, b.Epoch)
-			if !c.inGossip && b.Revision > c.Revision {
-				c.Servers = b.Servers
+		switch dc := d.getOrAdd(b.Name); {
+		case b.Cluster == dc.Cluster && b.Version == dc.Version:
+			dc.Since, dc.Epoch = min(dc.Since, b.Since), max(dc.Epoch, b.Epoch)
+			if !dc.inGossip && b.Revision > dc.Revision {
+				dc.Servers = b.Servers
 			}
-			c.Revision = max(c.Revision, b.Revision)
-		case b.supersedes(c.Binding):
-			c.rebind(b)
+			dc.Revision = max(dc.Revision, b.Revision)
+		case b.supersedes(dc.Binding):
+			dc.rebind(b)
 		}
 	}
 	d.refresh()
 }
 
-func (c *datacenter) rebind(b Binding) { c.Binding, c.inGossip, c.absentSince = b, false, 0 }
+func (dc *datacenter) rebind(b Binding) { dc.Binding, dc.inGossip, dc.absentSince = b, false, 0 }
 
-func (c *datacenter) setServers(servers []Server) {
-	if !slices.Equal(servers, c.Servers) {
-		c.Servers = servers
-		c.Revision++
+func (dc *datacenter) setServers(servers []Server) {
+	if !slices.Equal(servers, dc.Servers) {
+		dc.Servers = servers
+		dc.Revision++
 	}
 }
 
-// Unbound returns the names in the WAN pool that are waiting for [Directory.Bind].
-func (d *Directory) Unbound() (names []string) {
-	for _, c := range d.sorted() {
-		if c.unbound {
-			names = append(names, c.Name)
+// UnboundNames returns the names in the WAN pool that are waiting for [Directory.Bind].
+func (d *Directory) UnboundNames() (names []string) {
+	for _, dc := range d.sortedDatacenters() {
+		if dc.unbound {
+			names = append(names, dc.Name)
 		}
 	}
 	return names
@@ -105,24 +105,24 @@ func (d *Directory) Unbound() (names []string) {
 // first fetch the other servers' bindings. If several clusters claim the name, it stays
 // free until an operator accepts one.
 func (d *Directory) Bind(name string, unixMilli int64) {
-	c := d.getOrAdd(name)
+	dc := d.getOrAdd(name)
 	var found roster.Identity
 	for _, m := range d.members {
-		if a := roster.AgentOf(m); c.hasName(a.Datacenter) && a.Cluster != 0 && !m.State.Gone() && (found.Cluster == 0 || m.State.Live()) {
+		if a := roster.ParseAgent(m); dc.hasName(a.Datacenter) && a.Cluster != 0 && !m.State.Gone() && (found.Cluster == 0 || m.State.Live()) {
 			found = a.Identity
 		}
 	}
 	isRival := func(k Candidate) bool { return k.Cluster != found.Cluster }
-	if c.Cluster == 0 && found.Cluster != 0 && !slices.ContainsFunc(d.Candidates(name), isRival) {
-		c.rebind(Binding{Name: c.Name, Identity: roster.Identity{Cluster: found.Cluster}, Since: unixMilli})
+	if dc.Cluster == 0 && found.Cluster != 0 && !slices.ContainsFunc(d.Candidates(name), isRival) {
+		dc.rebind(Binding{Name: dc.Name, Identity: roster.Identity{Cluster: found.Cluster}, Since: unixMilli})
 		d.refresh()
 	}
 }
 
 // Accept reassigns a name from its current cluster to a candidate.
 func (d *Directory) Accept(name string, candidate Candidate, unixMilli int64) {
-	c := d.getOrAdd(name)
-	c.rebind(Binding{Name: c.Name, Identity: candidate.Identity, Version: c.Version + 1, Since: unixMilli, Servers: candidate.Servers})
+	dc := d.getOrAdd(name)
+	dc.rebind(Binding{Name: dc.Name, Identity: candidate.Identity, Version: dc.Version + 1, Since: unixMilli, Servers: candidate.Servers})
 	d.refresh()
 }
 
@@ -131,24 +131,24 @@ func (d *Directory) Accept(name string, candidate Candidate, unixMilli int64) {
 // binding does.
 func (d *Directory) Identity(name string) *roster.Identity { return &d.getOrAdd(name).Identity }
 
-// Absent returns the stored servers of datacenters that are missing from gossip, for
+// AbsentServers returns the stored servers of datacenters that are missing from gossip, for
 // example after a restart. They are returned as failed members.
-func (d *Directory) Absent() (members []swim.Member) {
-	for _, c := range d.sorted() {
-		if !c.inGossip {
-			for _, s := range c.Servers {
-				members = append(members, Peer{c.Name, c.Identity, s}.toFailedMember())
+func (d *Directory) AbsentServers() (members []swim.Member) {
+	for _, dc := range d.sortedDatacenters() {
+		if !dc.inGossip {
+			for _, s := range dc.Servers {
+				members = append(members, Peer{dc.Name, dc.Identity, s}.toFailedMember())
 			}
 		}
 	}
 	return members
 }
 
-// Forget removes the absent server with the given name and reports whether it existed.
-func (d *Directory) Forget(server string) (found bool) {
-	for _, c := range d.sorted() {
-		if i := slices.IndexFunc(c.Servers, func(s Server) bool { return strings.EqualFold(s.Name, server) }); i >= 0 && !c.inGossip {
-			c.setServers(slices.Delete(slices.Clone(c.Servers), i, i+1))
+// ForgetServer removes the absent server with the given name and reports whether it existed.
+func (d *Directory) ForgetServer(server string) (found bool) {
+	for _, dc := range d.sortedDatacenters() {
+		if i := slices.IndexFunc(dc.Servers, func(s Server) bool { return strings.EqualFold(s.Name, server) }); i >= 0 && !dc.inGossip {
+			dc.setServers(slices.Delete(slices.Clone(dc.Servers), i, i+1))
 			found = true
 		}
 	}
@@ -156,17 +156,17 @@ func (d *Directory) Forget(server string) (found bool) {
 	return found
 }
 
-// Expire removes servers that have been absent for at least timeout, just as gossip
+// ExpireAbsent removes servers that have been absent for at least timeout, just as gossip
 // reaps failed members. now must be positive.
-func (d *Directory) Expire(now, timeout time.Duration) {
-	for _, c := range d.sorted() {
+func (d *Directory) ExpireAbsent(now, timeout time.Duration) {
+	for _, dc := range d.sortedDatacenters() {
 		switch {
-		case c.inGossip || len(c.Servers) == 0:
-			c.absentSince = 0
-		case c.absentSince == 0:
-			c.absentSince = now
-		case now-c.absentSince >= timeout:
-			c.setServers(nil)
+		case dc.inGossip || len(dc.Servers) == 0:
+			dc.absentSince = 0
+		case dc.absentSince == 0:
+			dc.absentSince = now
+		case now-dc.absentSince >= timeout:
+			dc.setServers(nil)
 		}
 	}
 	d.refresh()
@@ -175,8 +175,8 @@ func (d *Directory) Expire(now, timeout time.Duration) {
 // CheckCaller returns an error if a request comes from a cluster other than the one
 // bound to the caller's datacenter name. cluster is 0 if the caller does not send it.
 func (d *Directory) CheckCaller(datacenter string, cluster raft.ClusterID) error {
-	if c := d.datacenters[strings.ToLower(datacenter)]; c != nil && c.Cluster != 0 && cluster != 0 && cluster != c.Cluster {
-		return &NameTakenError{c.Name, d.localDC, c.Cluster, cluster}
+	if dc := d.datacenters[strings.ToLower(datacenter)]; dc != nil && dc.Cluster != 0 && cluster != 0 && cluster != dc.Cluster {
+		return &NameTakenError{dc.Name, d.localDC, dc.Cluster, cluster}
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ type Directory struct {
 	Joining bool
 
 	localDC     string
-	id          string
+	serverID    string
 	leftPool    bool                   // whether the local datacenter has left the WAN pool
 	members     []swim.Member          // servers in the WAN pool, sorted by rank
 	datacenters map[string]*datacenter // keyed by lowercase name
@@ -39,19 +39,19 @@ type Directory struct {
 type datacenter struct {
 	Binding // Cluster is 0 while the name is free
 
-	stored      raft.ClusterID // the cluster in the persisted binding
-	unbound     bool           // the name is free, and its servers have or are forming a cluster
-	inGossip    bool           // the WAN pool has a member of the bound cluster, in any state
-	absentSince time.Duration  // see Expire
+	persistedCluster raft.ClusterID // the cluster in the persisted binding
+	unbound          bool           // the name is free, and its servers have or are forming a cluster
+	inGossip         bool           // the WAN pool has a member of the bound cluster, in any state
+	absentSince      time.Duration  // see Expire
 
 	pool     *forward.Pool
 	distance time.Duration // the median round-trip time to its servers
 }
 
-func (c *datacenter) hasName(name string) bool { return strings.EqualFold(c.Name, name) }
+func (dc *datacenter) hasName(name string) bool { return strings.EqualFold(dc.Name, name) }
 
 // hasServers reports whether the datacenter has servers.
-func (c *datacenter) hasServers() bool { return c.unbound || len(c.pool.Addrs()) > 0 }
+func (dc *datacenter) hasServers() bool { return dc.unbound || len(dc.pool.Addrs()) > 0 }
 
 // unknownDistance stands for an unmeasured distance. It is greater than any measured
 // one.
@@ -60,8 +60,8 @@ const unknownDistance = time.Duration(math.MaxInt64)
 // New returns a directory that contains only the local datacenter. id is the server's
 // ID. It determines the order in which this server tries remote servers, so that the
 // servers of a datacenter spread their load.
-func New(localDC, id string) *Directory {
-	d := &Directory{localDC: localDC, id: id, datacenters: map[string]*datacenter{}}
+func New(localDC, serverID string) *Directory {
+	d := &Directory{localDC: localDC, serverID: serverID, datacenters: map[string]*datacenter{}}
 	d.getOrAdd(localDC).distance = 0
 	return d
 }
@@ -77,7 +77,7 @@ func (d *Directory) getOrAdd(name string) *datacenter {
 	return d.datacenters[key]
 }
 
-func (d *Directory) sorted() (all []*datacenter) {
+func (d *Directory) sortedDatacenters() (all []*datacenter) {
 	for _, key := range slices.Sorted(maps.Keys(d.datacenters)) {
 		all = append(all, d.datacenters[key])
 	}
@@ -88,25 +88,27 @@ func (d *Directory) sorted() (all []*datacenter) {
 // round-trip time to a member, or 0 if it has not been measured.
 func (d *Directory) Update(members []swim.Member, rtt func(member string) time.Duration) {
 	d.members = slices.DeleteFunc(slices.Clone(members), func(m swim.Member) bool {
-		a := roster.AgentOf(m)
+		a := roster.ParseAgent(m)
 		return !a.Server || a.Datacenter == ""
 	})
 	slices.SortStableFunc(d.members, func(a, b swim.Member) int { return cmp.Compare(d.rank(a.Name), d.rank(b.Name)) })
 	rtts := map[*datacenter][]time.Duration{}
 	for _, m := range d.members {
-		c := d.getOrAdd(roster.AgentOf(m).Datacenter)
+		dc := d.getOrAdd(roster.ParseAgent(m).Datacenter)
 		if t := rtt(m.Name); t > 0 && !m.State.Gone() {
-			rtts[c] = append(rtts[c], t)
+			rtts[dc] = append(rtts[dc], t)
 		}
 	}
-	for _, c := range d.sorted() {
-		c.distance = median(rtts[c])
+	for _, dc := range d.sortedDatacenters() {
+		dc.distance = median(rtts[dc])
 	}
 	d.getOrAdd(d.localDC).distance = 0
 	d.refresh()
 }
 
-func (d *Directory) rank(server string) uint32 { return crc32.ChecksumIEEE([]byte(d.id + server)) }
+func (d *Directory) rank(server string) uint32 {
+	return crc32.ChecksumIEEE([]byte(d.serverID + server))
+}
 
 // SetLeftPool records whether the local datacenter has left the WAN pool. While it is
 // out of the pool, other datacenters have no servers, but their names stay bound.
@@ -119,72 +121,72 @@ func (d *Directory) SetLeftPool(left bool) {
 func (d *Directory) refresh() {
 	members := map[*datacenter][]swim.Member{}
 	for _, m := range d.members {
-		c := d.getOrAdd(roster.AgentOf(m).Datacenter)
-		members[c] = append(members[c], m)
+		dc := d.getOrAdd(roster.ParseAgent(m).Datacenter)
+		members[dc] = append(members[dc], m)
 	}
-	for _, c := range d.sorted() {
-		if d.isLocal(c.Name) || d.leftPool {
-			c.Servers, c.unbound = nil, false
-			c.pool.Update(nil)
+	for _, dc := range d.sortedDatacenters() {
+		if d.isLocal(dc.Name) || d.leftPool {
+			dc.Servers, dc.unbound = nil, false
+			dc.pool.Update(nil)
 		} else {
-			d.refreshOne(c, members[c])
+			d.refreshDatacenter(dc, members[dc])
 		}
 	}
 	d.sightings = slices.DeleteFunc(d.sightings, func(s sighting) bool { return d.leftPool || d.accepts(s.Datacenter, s.Identity) })
 }
 
-// refreshOne selects a remote datacenter's servers from the members that use its name.
+// refreshDatacenter selects a remote datacenter's servers from the members that use its name.
 // It falls back to the stored servers until the bound cluster appears in gossip.
-func (d *Directory) refreshOne(c *datacenter, members []swim.Member) {
+func (d *Directory) refreshDatacenter(dc *datacenter, members []swim.Member) {
 	var servers []Server
 	var usable []forward.Server
 	inGossip := false
-	c.unbound = false
+	dc.unbound = false
 	for _, m := range members {
-		a := roster.AgentOf(m)
-		bound := c.Cluster != 0 && a.Cluster == c.Cluster || !a.HasClusterTag && c.Version == 0
+		a := roster.ParseAgent(m)
+		bound := dc.Cluster != 0 && a.Cluster == dc.Cluster || !a.HasClusterTag && dc.Version == 0
 		inGossip = inGossip || bound
 		switch {
 		case m.State.Gone():
 		case bound:
 			servers = append(servers, serverOf(m))
-			usable = append(usable, forward.Server{Addr: a.Addr, Avoid: m.State == swim.Dead || a.Epoch < c.Epoch})
-		case c.Cluster == 0:
-			c.unbound = true
+			usable = append(usable, forward.Server{Addr: a.Addr, Avoid: m.State == swim.Dead || a.Epoch < dc.Epoch})
+		case dc.Cluster == 0:
+			dc.unbound = true
 		}
 	}
-	renamed := c.Cluster != 0 && c.Cluster == d.Self.Cluster
-	if inGossip || c.inGossip || renamed { // a cluster that has disappeared from gossip was reaped
+	renamed := dc.Cluster != 0 && dc.Cluster == d.Self.Cluster
+	if inGossip || dc.inGossip || renamed { // a cluster that has disappeared from gossip was reaped
 		slices.SortFunc(servers, func(a, b Server) int { return cmp.Compare(a.Name, b.Name) })
-		c.setServers(servers)
+		dc.setServers(servers)
 	} else {
-		for _, s := range slices.SortedFunc(slices.Values(c.Servers), func(a, b Server) int { return cmp.Compare(d.rank(a.Name), d.rank(b.Name)) }) {
+		for _, s := range slices.SortedFunc(slices.Values(dc.Servers), func(a, b Server) int { return cmp.Compare(d.rank(a.Name), d.rank(b.Name)) }) {
 			usable = append(usable, forward.Server{Addr: s.Addr})
 		}
 	}
-	c.inGossip = inGossip
-	c.pool.Update(usable)
+	dc.inGossip = inGossip
+	dc.pool.Update(usable)
 }
 
 // median returns the median of all, or unknownDistance if all is empty.
-func median(all []time.Duration) time.Duration {
-	if len(all) == 0 {
+func median(rtts []time.Duration) time.Duration {
+	if len(rtts) == 0 {
 		return unknownDistance
 	}
-	slices.Sort(all)
-	return all[len(all)/2]
+	slices.Sort(rtts)
+	return rtts[len(rtts)/2]
 }
 
 // Names returns the names of all known datacenters, starting with the local one and
 // ordered by distance and then by name.
 func (d *Directory) Names() []string {
-	all := slices.DeleteFunc(d.sorted(), func(c *datacenter) bool { return !c.hasServers() && !d.isLocal(c.Name) })
+	all := slices.DeleteFunc(d.sortedDatacenters(), func(dc *datacenter) bool { return !dc.hasServers() && !d.isLocal(dc.Name) })
 	slices.SortFunc(all, func(a, b *datacenter) int {
 		return cmp.Or(cmp.Compare(a.distance, b.distance), cmp.Compare(a.Name, b.Name))
 	})
 	names := make([]string, len(all))
-	for i, c := range all {
-		names[i] = c.Name
+	for i, dc := range all {
+		names[i] = dc.Name
 	}
 	return names
 }
@@ -201,14 +203,14 @@ func (e *NoPathError) Error() string {
 		e.Datacenter, strings.Join(e.Known, ", "))
 }
 
-// Missing returns the join addresses of a datacenter's servers that are not yet in the
+// MissingServers returns the join addresses of a datacenter's servers that are not yet in the
 // WAN pool, keyed by their WAN member names. This lets one server that has joined bring
 // in the others. port is the default for servers that do not advertise a WAN port.
-func Missing(datacenter string, lan, wan []swim.Member, port uint16) map[string]netip.AddrPort {
+func MissingServers(datacenter string, lan, wan []swim.Member, defaultPort uint16) map[string]netip.AddrPort {
 	missing := map[string]netip.AddrPort{}
 	for _, m := range lan {
-		if a := roster.AgentOf(m); a.Server && m.State == swim.Alive {
-			missing[m.Name+"."+datacenter] = netip.AddrPortFrom(m.Addr.Addr(), cmp.Or(a.PortWAN, port))
+		if a := roster.ParseAgent(m); a.Server && m.State == swim.Alive {
+			missing[m.Name+"."+datacenter] = netip.AddrPortFrom(m.Addr.Addr(), cmp.Or(a.PortWAN, defaultPort))
 		}
 	}
 	for _, m := range wan {

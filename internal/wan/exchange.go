@@ -29,7 +29,7 @@ type Peer struct {
 }
 
 func peerOf(m swim.Member) Peer {
-	a := roster.AgentOf(m)
+	a := roster.ParseAgent(m)
 	return Peer{a.Datacenter, a.Identity, serverOf(m)}
 }
 
@@ -61,8 +61,8 @@ type Candidate struct {
 
 // accepts reports whether the binding for name accepts id.
 func (d *Directory) accepts(name string, id roster.Identity) bool {
-	c := d.datacenters[strings.ToLower(name)]
-	return c != nil && c.Cluster != 0 && c.Accepts(id)
+	dc := d.datacenters[strings.ToLower(name)]
+	return dc != nil && dc.Cluster != 0 && dc.Accepts(id)
 }
 
 // addSighting adds a server to the next round of exchanges, unless it is already
@@ -94,8 +94,8 @@ func (d *Directory) TakeNewCandidate() (found bool) {
 	return found
 }
 
-// Claimed reports whether an unaccepted cluster appears to be using name.
-func (d *Directory) Claimed(name string) bool {
+// HasUnacceptedClaim reports whether an unaccepted cluster appears to be using name.
+func (d *Directory) HasUnacceptedClaim(name string) bool {
 	return slices.ContainsFunc(d.sightings, func(s sighting) bool { return strings.EqualFold(s.Datacenter, name) })
 }
 
@@ -120,7 +120,7 @@ func (d *Directory) Candidates(name string) (all []Candidate) {
 // ServersOutsidePool returns the known servers that are not in the WAN pool, as failed
 // members.
 func (d *Directory) ServersOutsidePool() []swim.Member {
-	members := d.Absent()
+	members := d.AbsentServers()
 	for _, s := range d.sightings {
 		members = append(members, s.toFailedMember())
 	}
@@ -193,10 +193,10 @@ func (d *Directory) Receive(m Message) bool {
 		}
 	}
 	d.merge(m.Bindings)
-	if c := d.datacenters[strings.ToLower(m.Datacenter)]; !fromLocal && c != nil && c.Cluster == m.Cluster {
-		c.Epoch = max(c.Epoch, m.Epoch) // following a recovery needs no operator approval
-		if !c.inGossip && len(m.Servers) > 0 {
-			c.setServers(m.Servers)
+	if dc := d.datacenters[strings.ToLower(m.Datacenter)]; !fromLocal && dc != nil && dc.Cluster == m.Cluster {
+		dc.Epoch = max(dc.Epoch, m.Epoch) // following a recovery needs no operator approval
+		if !dc.inGossip && len(m.Servers) > 0 {
+			dc.setServers(m.Servers)
 		}
 	}
 	for _, p := range m.Candidates {
@@ -222,12 +222,12 @@ type Listing struct {
 
 // List returns every name that is bound or claimed, in alphabetical order.
 func (d *Directory) List() (all []Listing) {
-	for _, c := range d.sorted() {
-		l := Listing{c.Binding, d.Candidates(c.Name)}
-		if d.isLocal(c.Name) {
+	for _, dc := range d.sortedDatacenters() {
+		l := Listing{dc.Binding, d.Candidates(dc.Name)}
+		if d.isLocal(dc.Name) {
 			l.Identity, l.Servers = d.Self, d.Message().Servers
 		}
-		if l.Cluster != 0 || c.hasServers() || len(l.Candidates) > 0 {
+		if l.Cluster != 0 || dc.hasServers() || len(l.Candidates) > 0 {
 			all = append(all, l)
 		}
 	}

@@ -12,39 +12,39 @@ import (
 // Route returns the servers of a datacenter. from is the datacenter that forwarded the
 // request here, if any. To prevent loops, such a request is not forwarded again, and
 // Route returns a [LoopError]. It returns a [NoPathError] if the datacenter is unknown,
-// and an error that wraps [ErrWait] if the route is not known yet.
+// and an error that wraps [ErrOwnerUnknown] if the route is not known yet.
 func (d *Directory) Route(datacenter, from string) (*forward.Pool, error) {
 	if from != "" {
 		return nil, &LoopError{from, d.localDC, datacenter}
 	}
-	c := d.datacenters[strings.ToLower(datacenter)]
-	if err := d.checkDecided(c, datacenter); err != nil {
+	dc := d.datacenters[strings.ToLower(datacenter)]
+	if err := d.checkOwnerKnown(dc, datacenter); err != nil {
 		return nil, err
 	}
-	if c == nil || !c.hasServers() {
+	if dc == nil || !dc.hasServers() {
 		return nil, &NoPathError{datacenter, d.Names()}
 	}
-	return c.pool, nil
+	return dc.pool, nil
 }
 
-// ErrWait indicates that this server does not yet know which cluster, if any, owns a
+// ErrOwnerUnknown indicates that this server does not yet know which cluster, if any, owns a
 // name.
-var ErrWait = errors.New("this server does not yet know which cluster owns that name; try again")
+var ErrOwnerUnknown = errors.New("this server does not yet know which cluster owns that name; try again")
 
-// checkDecided returns an error if the datacenter c, which may be nil, can be neither
+// checkOwnerKnown returns an error if the datacenter c, which may be nil, can be neither
 // used nor reported as unknown.
-func (d *Directory) checkDecided(c *datacenter, name string) error {
-	hasServers := c != nil && c.hasServers()
-	if hasServers && !c.unbound && c.stored == c.Cluster {
+func (d *Directory) checkOwnerKnown(dc *datacenter, name string) error {
+	hasServers := dc != nil && dc.hasServers()
+	if hasServers && !dc.unbound && dc.persistedCluster == dc.Cluster {
 		return nil
 	}
 	// Clients match on the prefix of these errors.
 	const format = "Remote DC has no server currently reachable: datacenter %q: %w"
 	switch {
-	case len(d.Candidates(name)) > 1 && hasServers && c.unbound, !hasServers && c != nil && c.Cluster != 0 && d.Claimed(name):
+	case len(d.Candidates(name)) > 1 && hasServers && dc.unbound, !hasServers && dc != nil && dc.Cluster != 0 && d.HasUnacceptedClaim(name):
 		return fmt.Errorf(format, name, d.UnacceptedReason(name))
 	case hasServers || d.Joining:
-		return fmt.Errorf(format, name, ErrWait)
+		return fmt.Errorf(format, name, ErrOwnerUnknown)
 	}
 	return nil
 }
@@ -56,19 +56,19 @@ var ErrMissedRecovery = errors.New("its running servers have missed a recovery; 
 // UnacceptedReason returns an error that explains why the servers that use a
 // datacenter's name receive no requests.
 func (d *Directory) UnacceptedReason(name string) error {
-	c := d.getOrAdd(name)
-	if c.Epoch > 0 && !slices.ContainsFunc(d.sightings, func(s sighting) bool { return c.hasName(s.Datacenter) && s.Cluster != c.Cluster }) {
+	dc := d.getOrAdd(name)
+	if dc.Epoch > 0 && !slices.ContainsFunc(d.sightings, func(s sighting) bool { return dc.hasName(s.Datacenter) && s.Cluster != dc.Cluster }) {
 		return ErrMissedRecovery
 	}
-	return &RebuiltError{name}
+	return &UnacceptedClusterError{name}
 }
 
-// A RebuiltError reports that a cluster is waiting to be accepted for a datacenter
+// A UnacceptedClusterError reports that a cluster is waiting to be accepted for a datacenter
 // name.
-type RebuiltError struct{ Datacenter string }
+type UnacceptedClusterError struct{ Datacenter string }
 
 // Error names the command that accepts the cluster.
-func (e *RebuiltError) Error() string {
+func (e *UnacceptedClusterError) Error() string {
 	return fmt.Sprintf("this name is used by a cluster that has not been accepted; if the datacenter was rebuilt, run 'praetor operator datacenter accept %s'", e.Datacenter)
 }
 

@@ -13,7 +13,7 @@ import (
 // payload is the data of each entry in the benchmarks: a small key and value.
 var payload = bytes.Repeat([]byte("k"), 128)
 
-func batch(from raft.Index, n int) []raft.Entry {
+func benchEntries(from raft.Index, n int) []raft.Entry {
 	es := make([]raft.Entry, n)
 	for i := range es {
 		es[i] = raft.Entry{Index: from + raft.Index(i), Term: 1, Data: payload}
@@ -31,7 +31,7 @@ func BenchmarkAppendSync(b *testing.B) {
 				b.Fatal(err)
 			}
 			b.ReportAllocs()
-			es, next := batch(1, n), raft.Index(1)
+			es, next := benchEntries(1, n), raft.Index(1)
 			for b.Loop() {
 				for i := range es {
 					es[i].Index = next
@@ -64,7 +64,7 @@ func BenchmarkRestart(b *testing.B) {
 		b.Fatal(err)
 	}
 	for i := 0; i < million; i += 50 {
-		if err := w.Append(raft.Write{Entries: batch(raft.Index(i+1), 50)}); err != nil {
+		if err := w.Append(raft.Write{Entries: benchEntries(raft.Index(i+1), 50)}); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -15,14 +15,14 @@ import (
 // another owns the log. Each sync covers all writes that arrived during the previous
 // sync.
 type node struct {
-	core   *raft.Raft
-	start  time.Time
-	peers  map[raft.NodeID]*node
-	events chan func(now time.Duration) // inputs to the core
-	writes chan raft.Write
-	stop   chan struct{}
-	done   *sync.WaitGroup
-	commit func(entries []raft.Entry) // called on the core's goroutine
+	core     *raft.Raft
+	start    time.Time
+	peers    map[raft.NodeID]*node
+	events   chan func(now time.Duration) // inputs to the core
+	writes   chan raft.Write
+	stop     chan struct{}
+	done     *sync.WaitGroup
+	onCommit func(entries []raft.Entry) // called on the core's goroutine
 }
 
 // run is the core's event loop. It handles all queued events in one step, so that their
@@ -56,7 +56,7 @@ func (n *node) applyEffects() {
 			n.writes <- *e.Write
 		}
 		if len(e.Committed) > 0 {
-			n.commit(e.Committed)
+			n.onCommit(e.Committed)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func (n *node) writeLoop(b *testing.B, w *wal.WAL) {
 
 // startCluster starts three members, each with a log on the real disk, and
 // returns the leader. It calls commit for the entries that the leader commits.
-func startCluster(b *testing.B, commit func([]raft.Entry)) *node {
+func startCluster(b *testing.B, onCommit func([]raft.Entry)) *node {
 	ids := []raft.NodeID{"n1", "n2", "n3"}
 	nodes, stop, done := map[raft.NodeID]*node{}, make(chan struct{}), &sync.WaitGroup{}
 	var c raft.Configuration
@@ -116,14 +116,14 @@ func startCluster(b *testing.B, commit func([]raft.Entry)) *node {
 			b.Fatal(err)
 		}
 		n := &node{core: core, start: time.Now(), peers: nodes, stop: stop, done: done,
-			events: make(chan func(time.Duration), 4096), writes: make(chan raft.Write, 4096), commit: func([]raft.Entry) {}}
+			events: make(chan func(time.Duration), 4096), writes: make(chan raft.Write, 4096), onCommit: func([]raft.Entry) {}}
 		nodes[id] = n
 		c.Voters = append(c.Voters, raft.Peer{ID: id})
 		done.Add(1)
 		go n.writeLoop(b, w)
 	}
 	leader := nodes["n1"]
-	leader.commit = commit
+	leader.onCommit = onCommit
 	if err := leader.core.Bootstrap(0, 1, c); err != nil {
 		b.Fatal(err)
 	}
@@ -216,7 +216,7 @@ func BenchmarkConcurrentWriters(b *testing.B) {
 // notifies all the requesters. It returns the number of syncs.
 func groupCommit(b *testing.B, w *wal.WAL, requests <-chan chan struct{}) (syncs int) {
 	var waiting []chan struct{}
-	entry := batch(0, 1)
+	entry := benchEntries(0, 1)
 	add := func(r chan struct{}) {
 		entry[0].Index++
 		if err := w.Append(raft.Write{Entries: entry}); err != nil {

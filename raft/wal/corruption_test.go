@@ -23,12 +23,12 @@ func populatedLog(t testing.TB) *rig {
 	hard := raft.HardState{Cluster: 9, Term: 4, Vote: "n1"}
 	r.must(r.append(raft.Write{Hard: &hard, Entries: entries(1, 4, 4)}))
 	r.must(r.sync())
-	r.must(r.save(2))
+	r.must(r.saveSnapshot(2))
 	for i := raft.Index(5); i < 17; i++ {
 		r.must(r.append(raft.Write{Entries: entries(i, 1, 4)}))
 		r.must(r.sync())
 	}
-	r.must(r.save(12))
+	r.must(r.saveSnapshot(12))
 	r.must(r.append(raft.Write{Entries: entries(17, 2, 4)}))
 	r.must(r.sync())
 	return r
@@ -42,11 +42,11 @@ const latestSnapshot = "snap-00000000000000000012-0000000004.snap"
 func reopen(t testing.TB, files map[string][]byte) (*wal.WAL, raft.Stored, error) {
 	t.Helper()
 	d := diskOf(t, files)
-	effects := 0
-	d.Trace = func(disk.Op) { effects++ }
+	diskOps := 0
+	d.Trace = func(disk.Op) { diskOps++ }
 	w, stored, err := wal.Open(d, wal.Options{SegmentSize: 512})
-	if err != nil && effects > 0 {
-		t.Errorf("Open failed after making %d changes to the disk: %v", effects, err)
+	if err != nil && diskOps > 0 {
+		t.Errorf("Open failed after making %d changes to the disk: %v", diskOps, err)
 	}
 	return w, stored, err
 }
@@ -106,7 +106,7 @@ func sameWithOlderSnapshot(got, want raft.Stored) bool {
 func TestBitFlipAfterEndLosesNothing(t *testing.T) {
 	r := populatedLog(t)
 	files := r.files()
-	name := segments(files)[len(segments(files))-1]
+	name := segmentNames(files)[len(segmentNames(files))-1]
 	for i := usedLen(files[name]); i < len(files[name]); i++ {
 		files[name][i] ^= 4
 		_, stored, err := reopen(t, files)
@@ -119,8 +119,8 @@ func TestBitFlipAfterEndLosesNothing(t *testing.T) {
 	}
 }
 
-// segments returns the names of the segments, oldest first.
-func segments(files map[string][]byte) []string {
+// segmentNames returns the names of the segments, oldest first.
+func segmentNames(files map[string][]byte) []string {
 	var out []string
 	for name := range files {
 		if strings.HasSuffix(name, ".wal") {
@@ -134,10 +134,10 @@ func segments(files map[string][]byte) []string {
 // Open reports a truncated snapshot, and a sealed segment that is shorter than its
 // successor records. For the last segment, see
 // TestTruncatedLastSegmentKeepsCompleteRecords.
-func TestATruncatedFileIsReported(t *testing.T) {
+func TestTruncatedFileIsReported(t *testing.T) {
 	r := populatedLog(t)
 	files := r.files()
-	names := segments(files)
+	names := segmentNames(files)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if name == names[len(names)-1] {
 			continue
@@ -146,7 +146,7 @@ func TestATruncatedFileIsReported(t *testing.T) {
 		for n := range original {
 			files[name] = original[:n]
 			_, stored, err := reopen(t, files)
-			mustFail := strings.HasSuffix(name, ".wal") && n < aligned(usedLen(original))-sealSize
+			mustFail := strings.HasSuffix(name, ".wal") && n < alignUp(usedLen(original))-sealSize
 			switch {
 			case err != nil:
 				checkCorrupt(t, err, name, int64(n))
@@ -161,9 +161,9 @@ func TestATruncatedFileIsReported(t *testing.T) {
 // sealSize is the size of the record that ends a sealed segment.
 const sealSize = 64
 
-func TestAMissingFileIsReported(t *testing.T) {
+func TestMissingFileIsReported(t *testing.T) {
 	r := populatedLog(t)
-	names := segments(r.files())
+	names := segmentNames(r.files())
 	if len(names) < 3 {
 		t.Fatalf("got %d segments, want at least 3", len(names))
 	}
@@ -192,7 +192,7 @@ func TestAMissingFileIsReported(t *testing.T) {
 
 func TestSnapshotsWithoutLogAreRejected(t *testing.T) {
 	files := populatedLog(t).files()
-	for _, name := range segments(files) {
+	for _, name := range segmentNames(files) {
 		delete(files, name)
 	}
 	_, _, err := reopen(t, files)
@@ -202,10 +202,10 @@ func TestSnapshotsWithoutLogAreRejected(t *testing.T) {
 // Zeroing the latest synced batch is indistinguishable from a crash; see the discussion
 // after rule 5 in the package comment. Once anything has been written after the batch,
 // Open reports corruption.
-func TestZerosAreReportedExceptInTheNewestBatch(t *testing.T) {
+func TestZeroedRecordIsReportedUnlessNewest(t *testing.T) {
 	openZeroed := func(r *rig, offset, n int) (raft.Stored, error) {
 		files := r.files()
-		names := segments(files)
+		names := segmentNames(files)
 		b := files[names[len(names)-1]]
 		copy(b[offset:offset+n], make([]byte, n))
 		w, stored, err := reopen(t, files)
@@ -246,8 +246,8 @@ func TestZerosAreReportedExceptInTheNewestBatch(t *testing.T) {
 // endOffset returns the offset at which the last segment's records end.
 func (r *rig) endOffset() int {
 	files := r.files()
-	names := segments(files)
-	return aligned(usedLen(files[names[len(names)-1]]))
+	names := segmentNames(files)
+	return alignUp(usedLen(files[names[len(names)-1]]))
 }
 
 func TestCorruptSnapshotFallsBackToPrevious(t *testing.T) {
@@ -268,7 +268,7 @@ func TestCorruptSnapshotFallsBackToPrevious(t *testing.T) {
 	r.model.markDurable()
 	r.loseUnsynced()
 	r.open()
-	r.must(r.save(12))
+	r.must(r.saveSnapshot(12))
 	r.loseUnsynced()
 	r.open()
 }
@@ -288,10 +288,10 @@ func TestInconsistentBaseIsRejected(t *testing.T) {
 	r := newRig(t, 512)
 	r.open()
 	for i := raft.Index(1); i < 3; i++ {
-		r.must(r.append(raft.Write{Entries: batch(i, 1)}))
+		r.must(r.append(raft.Write{Entries: benchEntries(i, 1)}))
 	}
 	files := r.files()
-	names := segments(files)
+	names := segmentNames(files)
 	if len(names) != 2 {
 		t.Fatalf("got %d segments, want 2", len(names))
 	}
@@ -313,7 +313,7 @@ func TestSegmentFromAnotherLogIsRejected(t *testing.T) {
 		return r.files()
 	}
 	files, other := buildLog(1), buildLog(2)
-	names := segments(files)
+	names := segmentNames(files)
 	files[names[0]] = other[names[0]]
 	_, _, err := reopen(t, files)
 	checkCorrupt(t, err, names[1], 0)
@@ -321,7 +321,7 @@ func TestSegmentFromAnotherLogIsRejected(t *testing.T) {
 
 func TestOversizedSegmentHeaderIsRejected(t *testing.T) {
 	files := populatedLog(t).files()
-	name := segments(files)[0]
+	name := segmentNames(files)[0]
 	files[name][16] = 0x7f // the first byte of its size
 	wal.FixChecksums(files[name])
 	_, _, err := reopen(t, files)
@@ -338,7 +338,7 @@ func TestEmptySegmentIsRejectedAndTempSegmentIsRemoved(t *testing.T) {
 	}
 	// A segment gets its final name only after its header is written, so an empty one
 	// is corrupt.
-	names := segments(files)
+	names := segmentNames(files)
 	files[names[len(names)-1]] = nil
 	_, _, err = reopen(t, files)
 	checkCorrupt(t, err, names[len(names)-1], 0)
@@ -349,11 +349,11 @@ func TestEmptySegmentIsRejectedAndTempSegmentIsRemoved(t *testing.T) {
 func TestNewerFormatIsNotReportedAsCorrupt(t *testing.T) {
 	for name, change := range map[string]func(files map[string][]byte){
 		"a segment": func(files map[string][]byte) {
-			name := segments(files)[0]
+			name := segmentNames(files)[0]
 			files[name] = withVersion(files[name], 2)
 		},
 		"a record kind": func(files map[string][]byte) {
-			b := files[segments(files)[0]]
+			b := files[segmentNames(files)[0]]
 			b[32+64+7] = 99 // kind of the second record
 			wal.FixChecksums(b)
 		},
@@ -369,7 +369,7 @@ func TestNewerFormatIsNotReportedAsCorrupt(t *testing.T) {
 		r := newRig(t, 4096)
 		r.open()
 		r.must(r.append(raft.Write{Entries: entries(1, 4, 4)}))
-		r.must(r.save(2))
+		r.must(r.saveSnapshot(2))
 		files := r.files()
 		change(files)
 		_, _, err := reopen(t, files)

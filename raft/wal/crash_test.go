@@ -31,14 +31,14 @@ func shortHistory(r *rig) []func() error {
 		func() error { return r.append(raft.Write{Entries: entries(4, 2, 1)}) },
 		r.syncStep,
 		func() error { return r.append(raft.Write{Hard: hard(2, ""), Entries: entries(4, 1, 2)}) }, // a conflict
-		func() error { return r.save(3) },
+		func() error { return r.saveSnapshot(3) },
 		func() error { return r.append(raft.Write{Entries: []raft.Entry{large}}) },
 		func() error { return r.append(raft.Write{Hard: hard(3, "n2")}) },
 		r.syncStep,
 		func() error { return r.append(raft.Write{Entries: entries(6, 2, 2)}) },
-		func() error { return r.save(5) },
+		func() error { return r.saveSnapshot(5) },
 		func() error { return r.wal.Compact(6) },
-		func() error { return r.receive(received) },
+		func() error { return r.receiveSnapshot(received) },
 		func() error { return r.append(raft.Write{Snapshot: &received, Entries: entries(21, 1, 3)}) },
 		func() error { return r.append(raft.Write{Entries: entries(22, 3, 3)}) },
 		r.syncStep,
@@ -53,7 +53,7 @@ func (r *rig) syncStep() error { return r.sync() }
 
 // Open must accept every state that a crash can leave before any disk operation. It
 // must return everything that was synced and nothing that was never written.
-func TestEveryCrashStateOfAShortHistoryRecovers(t *testing.T) {
+func TestShortHistoryRecoversFromEveryCrash(t *testing.T) {
 	testdepth.SkipIfShort(t, "it recovers from every crash state")
 	seen := recoverEveryCrashState(t, 1024, shortHistory)
 	for _, repair := range []string{
@@ -86,7 +86,7 @@ func growthHistory(r *rig) []func() error {
 
 // A crash between growing a segment and the next sync may preserve the new size, the
 // records, or both.
-func TestEveryCrashStateOfAGrowingSegmentRecovers(t *testing.T) {
+func TestGrowingSegmentRecoversFromEveryCrash(t *testing.T) {
 	testdepth.SkipIfShort(t, "it recovers from every crash state")
 	seen := recoverEveryCrashState(t, 1<<20, growthHistory)
 	for _, repair := range []string{
@@ -110,7 +110,7 @@ func recoverEveryCrashState(t *testing.T, size int64, history func(*rig) []func(
 	r.disk.Fault = func(disk.Op) disk.Fault {
 		for d := range r.disk.CrashStates() {
 			states++
-			recovered := &rig{t: t, disk: d, size: r.size, model: r.model}
+			recovered := &rig{t: t, disk: d, segmentSize: r.segmentSize, model: r.model}
 			// Some restarts are interrupted by a second crash.
 			if states%7 == 0 {
 				recovered.crashWhileOpening(rng)
@@ -147,14 +147,14 @@ func (r *rig) checkAppendable() {
 func (r *rig) crashWhileOpening(rng *rand.Rand) {
 	r.t.Helper()
 	n := rng.IntN(8)
-	stop := func(op disk.Op) disk.Fault {
+	failNthOp := func(op disk.Op) disk.Fault {
 		if n--; n < 0 {
 			return disk.Fault{Kind: faultFor(op.Kind)}
 		}
 		return disk.Fault{}
 	}
-	r.disk.Fault = stop
-	if w, _, err := wal.Open(r.disk, wal.Options{SegmentSize: r.size}); err == nil {
+	r.disk.Fault = failNthOp
+	if w, _, err := wal.Open(r.disk, wal.Options{SegmentSize: r.segmentSize}); err == nil {
 		w.Close()
 	}
 	r.disk.Fault = nil
@@ -204,17 +204,17 @@ func TestOpenReturnsDurableStateAfterFailedSync(t *testing.T) {
 
 // If the process stops after creating a segment but before syncing the directory, the
 // next Open continues in that segment and must make its name durable.
-func TestOpenMakesTheNameOfTheLastSegmentDurable(t *testing.T) {
+func TestOpenMakesLastSegmentNameDurable(t *testing.T) {
 	r := newRig(t, 512)
 	r.open()
-	r.must(r.append(raft.Write{Entries: batch(1, 2)}))
+	r.must(r.append(raft.Write{Entries: benchEntries(1, 2)}))
 	r.disk.Fault = func(op disk.Op) disk.Fault { return disk.Fault{Kind: syncDirFault(op.Kind)} }
-	if r.append(raft.Write{Entries: batch(3, 2)}) == nil {
+	if r.append(raft.Write{Entries: benchEntries(3, 2)}) == nil {
 		t.Fatal("Append succeeded, want it to fail syncing the directory for a new segment")
 	}
 	r.disk.Fault = nil
 	r.open()
-	r.must(r.append(raft.Write{Entries: batch(3, 1)}))
+	r.must(r.append(raft.Write{Entries: benchEntries(3, 1)}))
 	r.must(r.sync())
 	r.loseUnsynced()
 	r.open()
@@ -230,7 +230,7 @@ func syncDirFault(k disk.OpKind) disk.FaultKind {
 
 // The log must match the model under random appends, conflicts, snapshots and
 // compactions, combined with process crashes, power failures and disk faults.
-func TestRandomHistoriesAgreeWithTheModel(t *testing.T) {
+func TestRandomHistoriesMatchModel(t *testing.T) {
 	total := disk.Stats{}
 	for seed := range testdepth.Pick[uint64](12, 36, 150) {
 		r := newRig(t, 512<<(seed%6)) // segments larger than 1024 bytes grow
@@ -280,12 +280,12 @@ func (r *rig) randomStep(rng *rand.Rand) error {
 	case n < 16:
 		return r.sync()
 	case n < 17 && end > snap:
-		return r.save(snap + 1 + raft.Index(rng.IntN(int(end-snap))))
+		return r.saveSnapshot(snap + 1 + raft.Index(rng.IntN(int(end-snap))))
 	case n < 18:
 		return r.wal.Compact(snap + 1)
 	case n < 19:
 		meta := raft.SnapshotMeta{Index: snap + 1 + raft.Index(rng.IntN(10)), Term: current.Hard.Term}
-		if err := r.receive(meta); err != nil {
+		if err := r.receiveSnapshot(meta); err != nil {
 			return err
 		}
 		return r.append(raft.Write{Snapshot: &meta, Entries: entries(meta.Index+1, rng.IntN(3), current.Hard.Term)})

@@ -39,7 +39,7 @@ func FuzzSegment(f *testing.F) {
 		if fix {
 			wal.FixChecksums(b)
 		}
-		r := &rig{t: t, disk: diskOf(t, map[string][]byte{name: b}), size: 512}
+		r := &rig{t: t, disk: diskOf(t, map[string][]byte{name: b}), segmentSize: 512}
 		w, stored, err := wal.Open(r.disk, wal.Options{SegmentSize: 512})
 		var c *wal.CorruptError
 		switch {
@@ -60,7 +60,7 @@ func FuzzSnapshot(f *testing.F) {
 	r := newRig(f, 4096)
 	r.open()
 	r.must(r.append(raft.Write{Entries: entries(1, 4, 4)}))
-	r.must(r.save(2))
+	r.must(r.saveSnapshot(2))
 	files := r.files()
 	const name = "snap-00000000000000000002-0000000004.snap"
 	f.Add(files[name], false)

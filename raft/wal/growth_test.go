@@ -20,11 +20,11 @@ func TestSegmentIsAtLeastHalfFull(t *testing.T) {
 			growths++
 		}
 	}
-	for i := raft.Index(1); len(segments(r.files())) == 1; i++ {
+	for i := raft.Index(1); len(segmentNames(r.files())) == 1; i++ {
 		e := raft.Entry{Index: i, Term: 1, Data: bytes.Repeat([]byte("x"), 1+int(i)*37%300)}
 		r.must(r.append(raft.Write{Entries: []raft.Entry{e}}))
 		r.must(r.sync())
-		b := r.files()[segments(r.files())[0]]
+		b := r.files()[segmentNames(r.files())[0]]
 		if used := usedLen(b); len(b) > 1024 && used <= len(b)/2 || len(b) > 100_000 {
 			t.Fatalf("%d of %d bytes are used, want more than half and a file within the segment size", used, len(b))
 		}
@@ -37,7 +37,7 @@ func TestSegmentIsAtLeastHalfFull(t *testing.T) {
 }
 
 // A record larger than the segment size gets its own oversized segment.
-func TestALargeRecordMakesItsSegmentLarger(t *testing.T) {
+func TestLargeRecordGetsOversizedSegment(t *testing.T) {
 	r := newRig(t, 8192)
 	r.open()
 	large := raft.Entry{Index: 1, Term: 1, Data: bytes.Repeat([]byte("x"), 20_000)}
@@ -47,7 +47,7 @@ func TestALargeRecordMakesItsSegmentLarger(t *testing.T) {
 	r.must(r.append(raft.Write{Entries: entries(3, 1, 1)}))
 	r.must(r.sync())
 	var sizes []int
-	for _, name := range segments(r.files()) {
+	for _, name := range segmentNames(r.files()) {
 		sizes = append(sizes, len(r.files()[name]))
 	}
 	// The second segment holds 96 bytes of header and base record, the large record,

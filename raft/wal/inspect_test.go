@@ -11,7 +11,7 @@ import (
 	"praetor/sim/disk"
 )
 
-func TestInspectReadsTheLogWithoutWriting(t *testing.T) {
+func TestInspectDoesNotWrite(t *testing.T) {
 	d := disk.New()
 	w, _, err := wal.Open(d, wal.Options{SegmentSize: 4096})
 	if err != nil {

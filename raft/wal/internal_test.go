@@ -15,7 +15,7 @@ func TestChangeRoundTrip(t *testing.T) {
 	for _, c := range []change{
 		{},
 		{hard: &raft.HardState{Cluster: 1, Term: 1 << 63, Vote: "n1"}},
-		{snap: &snapshotChange{snap: position{7, 2}, keep: true}},
+		{snap: &snapshotChange{snap: position{7, 2}, keepEntries: true}},
 		{entries: []raft.Entry{{Index: 5, Term: 1, Kind: raft.EntryNoop}, {Index: 6, Term: 2, Kind: raft.EntryConfig, Data: []byte("x")}}},
 		{hard: &raft.HardState{}, snap: &snapshotChange{}, entries: []raft.Entry{{Index: 1}}},
 	} {
@@ -36,8 +36,8 @@ func tornOracle(payload []byte, start int64) bool {
 		return true
 	}
 	for i := 0; i < len(payload); {
-		next := min(i+int(sector-(start+int64(i))%sector), len(payload))
-		ownSector := (start+int64(i))/sector != (start-1)/sector
+		next := min(i+int(sectorSize-(start+int64(i))%sectorSize), len(payload))
+		ownSector := (start+int64(i))/sectorSize != (start-1)/sectorSize
 		if ownSector && missing(i, next) {
 			return true
 		}
@@ -46,11 +46,11 @@ func tornOracle(payload []byte, start int64) bool {
 	return false
 }
 
-func TestIsTornAgreesWithASlowSearch(t *testing.T) {
+func TestIsTornMatchesReference(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	torn := 0
 	for range 5000 {
-		start := int64(align * (1 + rng.IntN(40)))
+		start := int64(recordAlign * (1 + rng.IntN(40)))
 		payload := bytes.Repeat([]byte{1}, 1+rng.IntN(2000))
 		for range rng.IntN(3) {
 			from := rng.IntN(len(payload))
@@ -70,7 +70,7 @@ func TestIsTornAgreesWithASlowSearch(t *testing.T) {
 }
 
 // A prefix of a record is classified as torn, never as corrupt or valid.
-func TestEveryPrefixOfARecordIsTorn(t *testing.T) {
+func TestRecordPrefixIsTorn(t *testing.T) {
 	c := change{entries: []raft.Entry{{Index: 1, Term: 1, Data: bytes.Repeat([]byte("data"), 300)}}}
 	b, _ := finishRecord(c.append(append([]byte(nil), blankHeader[:]...)), kindWrite, location{seed: 1, prev: 2, offset: 96})
 	segment := make([]byte, 4096)
@@ -112,7 +112,7 @@ func TestMisplacedRecordIsCorrupt(t *testing.T) {
 	}
 }
 
-func TestAWriteThatIsTooLargeChangesNothing(t *testing.T) {
+func TestOversizedWriteChangesNothing(t *testing.T) {
 	d, err := OSDisk(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -123,7 +123,7 @@ func TestAWriteThatIsTooLargeChangesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := w.state
-	huge := make([]byte, maxPayload/2)
+	huge := make([]byte, maxPayloadBytes/2)
 	if err := w.Append(raft.Write{Entries: []raft.Entry{{Index: 1, Data: huge}, {Index: 2, Data: huge}}}); err == nil || w.err != nil {
 		t.Errorf("Append() = %v, w.err = %v; want an error that leaves the WAL usable", err, w.err)
 	}
@@ -135,10 +135,10 @@ func TestAWriteThatIsTooLargeChangesNothing(t *testing.T) {
 	}
 }
 
-func TestNoChangeExceedsItsMaxSize(t *testing.T) {
+func TestChangeMaxSizeIsUpperBound(t *testing.T) {
 	largest := raft.Entry{Index: math.MaxUint64 - 1, Term: math.MaxUint64, Kind: 255, Data: make([]byte, 1<<14)}
 	c := change{
-		hard:    &raft.HardState{Cluster: math.MaxUint64, Term: math.MaxUint64, Vote: raft.NodeID(make([]byte, maxName))},
+		hard:    &raft.HardState{Cluster: math.MaxUint64, Term: math.MaxUint64, Vote: raft.NodeID(make([]byte, maxNameBytes))},
 		snap:    &snapshotChange{snap: position{math.MaxUint64, math.MaxUint64}},
 		entries: []raft.Entry{largest, largest},
 	}
@@ -198,15 +198,15 @@ func fixChecksums(b []byte) {
 
 // fixSnapshotChecksums recomputes the checksums of a snapshot's header and trailer.
 func fixSnapshotChecksums(b []byte) {
-	if len(b) < snapshotHead+checksumSize+snapshotTrailer {
+	if len(b) < snapshotHeaderSize+checksumSize+snapshotTrailerSize {
 		return
 	}
 	n := int(binary.BigEndian.Uint32(b[8:]))
-	trailer := b[len(b)-snapshotTrailer:]
-	if n < 0 || n > len(b)-snapshotHead-checksumSize-snapshotTrailer {
+	trailer := b[len(b)-snapshotTrailerSize:]
+	if n < 0 || n > len(b)-snapshotHeaderSize-checksumSize-snapshotTrailerSize {
 		return
 	}
-	seed := updateChecksum(0, b[:snapshotHead+n])
-	binary.BigEndian.PutUint32(b[snapshotHead+n:], uint32(seed))
+	seed := updateChecksum(0, b[:snapshotHeaderSize+n])
+	binary.BigEndian.PutUint32(b[snapshotHeaderSize+n:], uint32(seed))
 	binary.BigEndian.PutUint32(trailer[8:], uint32(updateChecksum(seed, trailer[:8])))
 }

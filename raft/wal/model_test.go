@@ -99,9 +99,9 @@ func sameMeta(a, b raft.SnapshotMeta) bool {
 		slices.Equal(a.Config.Outgoing, b.Config.Outgoing)
 }
 
-// find returns the recoverable state that matches got, and fails the test if there is
+// mustMatch returns the recoverable state that matches got, and fails the test if there is
 // none.
-func (m *model) find(t testing.TB, got raft.Stored) raft.Stored {
+func (m *model) mustMatch(t testing.TB, got raft.Stored) raft.Stored {
 	t.Helper()
 	for _, s := range m.recoverable {
 		if sameState(got, s) {
@@ -138,15 +138,15 @@ func describeAll(states []raft.Stored) string {
 
 // rig pairs a WAL on a simulated disk with its model.
 type rig struct {
-	t     testing.TB
-	disk  *disk.Disk
-	wal   *wal.WAL
-	model model
-	size  int64 // segment size
+	t           testing.TB
+	disk        *disk.Disk
+	wal         *wal.WAL
+	model       model
+	segmentSize int64 // segment size
 }
 
 func newRig(t testing.TB, segmentSize int64) *rig {
-	r := &rig{t: t, disk: disk.New(), size: segmentSize}
+	r := &rig{t: t, disk: disk.New(), segmentSize: segmentSize}
 	r.model.markDurable()
 	return r
 }
@@ -167,10 +167,10 @@ func openWAL(d wal.Disk, segmentSize int64) (*wal.WAL, raft.Stored, error) {
 // state as durable.
 func (r *rig) open() {
 	r.t.Helper()
-	w, stored, err := openWAL(r.disk, r.size)
+	w, stored, err := openWAL(r.disk, r.segmentSize)
 	r.must(err)
 	r.wal = w
-	r.model.current = r.model.find(r.t, stored)
+	r.model.current = r.model.mustMatch(r.t, stored)
 	r.model.markDurable()
 	r.checkSnapshot()
 }
@@ -211,8 +211,8 @@ func (r *rig) sync() error {
 	return err
 }
 
-// save saves a snapshot of the log's own entries.
-func (r *rig) save(index raft.Index) error {
+// saveSnapshot saves a snapshot of the log's own entries.
+func (r *rig) saveSnapshot(index raft.Index) error {
 	meta := r.meta(index)
 	r.model.snapshot(meta)
 	err := r.wal.SaveSnapshot(meta, strings.NewReader(snapshotBody(index)))
@@ -233,9 +233,9 @@ func (r *rig) meta(index raft.Index) raft.SnapshotMeta {
 	return meta
 }
 
-// receive writes and commits a snapshot from a leader without making it the log's
+// receiveSnapshot writes and commits a snapshot from a leader without making it the log's
 // current snapshot.
-func (r *rig) receive(meta raft.SnapshotMeta) error {
+func (r *rig) receiveSnapshot(meta raft.SnapshotMeta) error {
 	s, err := r.wal.NewSnapshot(meta)
 	if err != nil {
 		return err

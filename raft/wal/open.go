@@ -35,7 +35,7 @@ func Open(d Disk, o Options) (*WAL, raft.Stored, error) {
 func (w *WAL) openEmpty(l listing) (*WAL, raft.Stored, error) {
 	if n := len(l.snapshots); n > 0 {
 		name := snapshotName(l.snapshots[n-1])
-		return nil, raft.Stored{}, corrupt(name, 0, "snapshot exists, but all log segments are missing")
+		return nil, raft.Stored{}, corruptError(name, 0, "snapshot exists, but all log segments are missing")
 	}
 	if err := w.removeTemps(l.temps); err != nil {
 		return nil, raft.Stored{}, err
@@ -75,7 +75,7 @@ func (w *WAL) repair(r *replay, e logEnd, meta raft.SnapshotMeta, temps []string
 	w.tail = tail{file: f, name: last.name, seq: last.header.seq, size: last.header.size, loc: e.loc}
 	err = runSteps(
 		w.syncDir,
-		func() error { return w.rewriteTail(e.unproven) },
+		func() error { return w.rewriteTail(e.maybeUnsynced) },
 		func() error { return w.removeTemps(temps) },
 		func() error {
 			if e.needsNewSegment {
@@ -108,11 +108,11 @@ func (w *WAL) syncDir() error {
 // rewriteTail rewrites and syncs the trailing bytes of the log that are not known to be
 // durable. A sync alone is not enough: after a failed fsync, the kernel may consider
 // pages clean that never reached the disk.
-func (w *WAL) rewriteTail(unproven []byte) error {
+func (w *WAL) rewriteTail(maybeUnsynced []byte) error {
 	t := &w.tail
-	if len(unproven) > 0 {
+	if len(maybeUnsynced) > 0 {
 		rewritesEnd.Hit()
-		if _, err := t.file.WriteAt(unproven, t.loc.durable); err != nil {
+		if _, err := t.file.WriteAt(maybeUnsynced, t.loc.durable); err != nil {
 			return fmt.Errorf("wal: rewrite the end of the log: %w", err)
 		}
 	}

@@ -9,12 +9,12 @@ import (
 // datasync calls fdatasync, which persists the file's size but not its timestamps,
 // saving a second disk write.
 func datasync(f *os.File) error {
-	return control(f, "fdatasync", syscall.Fdatasync)
+	return runSyscall(f, "fdatasync", syscall.Fdatasync)
 }
 
 // allocate extends the file by n zero bytes at the offset.
 func allocate(f *os.File, offset, n int64) error {
-	err := control(f, "fallocate", func(fd int) error { return syscall.Fallocate(fd, 0, offset, n) })
+	err := runSyscall(f, "fallocate", func(fd int) error { return syscall.Fallocate(fd, 0, offset, n) })
 	if errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.ENOSYS) {
 		return writeZeros(f, offset, n)
 	}
@@ -23,12 +23,12 @@ func allocate(f *os.File, offset, n int64) error {
 
 // lock takes an exclusive lock on the directory, held until dir is closed.
 func lock(dir *os.File) error {
-	return control(dir, "flock", func(fd int) error { return syscall.Flock(fd, syscall.LOCK_EX|syscall.LOCK_NB) })
+	return runSyscall(dir, "flock", func(fd int) error { return syscall.Flock(fd, syscall.LOCK_EX|syscall.LOCK_NB) })
 }
 
-// control runs a system call on an open file, retrying if it is interrupted by a
+// runSyscall runs a system call on an open file, retrying if it is interrupted by a
 // signal.
-func control(f *os.File, name string, call func(fd int) error) error {
+func runSyscall(f *os.File, name string, call func(fd int) error) error {
 	conn, err := f.SyscallConn()
 	if err != nil {
 		return err

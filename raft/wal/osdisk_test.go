@@ -23,7 +23,7 @@ func TestOSDiskConforms(t *testing.T) {
 	disktest.Test(t, func(t *testing.T) wal.Disk { return osDisk(t) })
 }
 
-func TestADirectoryCannotBeOpenedTwice(t *testing.T) {
+func TestDirectoryCannotBeOpenedTwice(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("directory locking is implemented only on Linux")
 	}

@@ -32,22 +32,22 @@ func NewOutgoing(w *WAL) *Outgoing {
 // the snapshot has been replaced by a newer one and its transfer either has not started
 // or was closed by Rest.
 func (o *Outgoing) Read(r raft.SnapshotRead) (b []byte, last bool, err error) {
-	s := o.transfers[r.To]
-	if s == nil || s.index != r.Meta.Index {
-		if s, err = o.startTransfer(r); err != nil {
+	t := o.transfers[r.To]
+	if t == nil || t.index != r.Meta.Index {
+		if t, err = o.startTransfer(r); err != nil {
 			return nil, false, err
 		}
 	}
-	remaining := uint64(s.src.Size()) - min(r.Offset, uint64(s.src.Size()))
+	remaining := uint64(t.src.Size()) - min(r.Offset, uint64(t.src.Size()))
 	if remaining == 0 {
 		return nil, false, fmt.Errorf("wal: read snapshot %d: offset %d is past the end", r.Meta.Index, r.Offset)
 	}
 	b = make([]byte, min(uint64(r.Max), remaining))
-	if _, err := s.src.ReadAt(b, int64(r.Offset)); err != nil && err != io.EOF {
+	if _, err := t.src.ReadAt(b, int64(r.Offset)); err != nil && err != io.EOF {
 		return nil, false, err
 	}
 	last = uint64(len(b)) == remaining
-	s.idle = last
+	t.idle = last
 	return b, last, nil
 }
 
@@ -61,14 +61,14 @@ func (o *Outgoing) startTransfer(r raft.SnapshotRead) (*transfer, error) {
 		src.Close()
 		return nil, fmt.Errorf("wal: snapshot %d has been replaced by snapshot %d", r.Meta.Index, meta.Index)
 	}
-	s := &transfer{index: meta.Index, src: src}
-	o.transfers[r.To] = s
-	return s, nil
+	t := &transfer{index: meta.Index, src: src}
+	o.transfers[r.To] = t
+	return t, nil
 }
 
 func (o *Outgoing) closeTransfer(to raft.NodeID) {
-	if s := o.transfers[to]; s != nil {
-		s.src.Close()
+	if t := o.transfers[to]; t != nil {
+		t.src.Close()
 		delete(o.transfers, to)
 	}
 }
@@ -77,11 +77,11 @@ func (o *Outgoing) closeTransfer(to raft.NodeID) {
 // because it is complete, the follower is gone, or leadership has changed. Call it
 // after each new snapshot, because a removed file occupies disk space while it is open.
 func (o *Outgoing) Rest() {
-	for to, s := range o.transfers {
-		if s.idle {
+	for to, t := range o.transfers {
+		if t.idle {
 			o.closeTransfer(to)
 			continue
 		}
-		s.idle = true
+		t.idle = true
 	}
 }

@@ -17,7 +17,7 @@ func TestTransferOutlivesReplacedSnapshot(t *testing.T) {
 	out := wal.NewOutgoing(r.wal)
 	save := func(index raft.Index) {
 		t.Helper()
-		r.must(r.save(index))
+		r.must(r.saveSnapshot(index))
 		out.Rest()
 	}
 	read := func(to raft.NodeID, offset uint64) (string, bool, error) {

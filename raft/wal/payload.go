@@ -8,11 +8,11 @@ import (
 	"praetor/raft"
 )
 
-// maxName is the maximum length of a node ID or address, in bytes.
-const maxName = 255
+// maxNameBytes is the maximum length of a node ID or address, in bytes.
+const maxNameBytes = 255
 
-// minEntry is the size of the smallest encoded entry, in bytes.
-const minEntry = 3
+// minEntryBytes is the size of the smallest encoded entry, in bytes.
+const minEntryBytes = 3
 
 // position identifies an entry by its index and term. The zero position is
 // before the first entry.
@@ -57,13 +57,13 @@ type change struct {
 // the snapshot came from a leader, and the log restarts after it (raft figure 13, step
 // 7).
 type snapshotChange struct {
-	snap position
-	keep bool
+	snap        position
+	keepEntries bool
 }
 
 // maxSize returns an upper bound for the size of the encoded change, in bytes.
 func (c change) maxSize() int {
-	n := 2*maxName + 2*binary.MaxVarintLen64
+	n := 2*maxNameBytes + 2*binary.MaxVarintLen64
 	for _, e := range c.entries {
 		n += len(e.Data) + 2*binary.MaxVarintLen64 + 1
 	}
@@ -79,7 +79,7 @@ func (c change) append(dst []byte) []byte {
 	}
 	dst = wire.AppendBool(dst, c.snap != nil)
 	if c.snap != nil {
-		dst = wire.AppendBool(appendPosition(dst, c.snap.snap), c.snap.keep)
+		dst = wire.AppendBool(appendPosition(dst, c.snap.snap), c.snap.keepEntries)
 	}
 	dst = wire.AppendUvarint(dst, uint64(len(c.entries)))
 	if len(c.entries) > 0 {
@@ -102,9 +102,9 @@ func decodeChange(p []byte) (change, error) {
 		c.hard = &h
 	}
 	if r.Bool() {
-		c.snap = &snapshotChange{snap: readPosition(r), keep: r.Bool()}
+		c.snap = &snapshotChange{snap: readPosition(r), keepEntries: r.Bool()}
 	}
-	if n := r.Count(minEntry); n > 0 {
+	if n := r.Count(minEntryBytes); n > 0 {
 		first := raft.Index(r.Uvarint())
 		if first == 0 || first+raft.Index(n) < first {
 			r.Fail(fmt.Errorf("%w: entries begin at index %d", wire.ErrValue, first))
@@ -119,7 +119,7 @@ func decodeChange(p []byte) (change, error) {
 
 func readEntry(r *wire.Reader, index raft.Index) raft.Entry {
 	e := raft.Entry{Index: index, Term: raft.Term(r.Uvarint()), Kind: raft.EntryKind(r.Byte())}
-	if data := r.Bytes(maxPayload); len(data) > 0 {
+	if data := r.Bytes(maxPayloadBytes); len(data) > 0 {
 		e.Data = data
 	}
 	return e
@@ -135,7 +135,7 @@ func readHard(r *wire.Reader) raft.HardState {
 	return raft.HardState{
 		Cluster: raft.ClusterID(r.Uvarint()),
 		Term:    raft.Term(r.Uvarint()),
-		Vote:    raft.NodeID(r.String(maxName)),
+		Vote:    raft.NodeID(r.String(maxNameBytes)),
 	}
 }
 
@@ -167,17 +167,17 @@ func decodeMeta(p []byte) (raft.SnapshotMeta, error) {
 	m := raft.SnapshotMeta{Index: pos.Index, Term: pos.Term}
 	for _, peers := range []*[]raft.Peer{&m.Config.Voters, &m.Config.Learners, &m.Config.Outgoing} {
 		for range r.Count(2) {
-			*peers = append(*peers, raft.Peer{ID: raft.NodeID(r.String(maxName)), Addr: r.String(maxName)})
+			*peers = append(*peers, raft.Peer{ID: raft.NodeID(r.String(maxNameBytes)), Addr: r.String(maxNameBytes)})
 		}
 	}
 	return m, r.Close()
 }
 
-// checkNames returns an error for a name that the decoders would not accept.
-func checkNames(names ...string) error {
+// checkNameLengths returns an error for a name that the decoders would not accept.
+func checkNameLengths(names ...string) error {
 	for _, n := range names {
-		if len(n) > maxName {
-			return fmt.Errorf("name is %d bytes long, limit is %d: %.40q…", len(n), maxName, n)
+		if len(n) > maxNameBytes {
+			return fmt.Errorf("name is %d bytes long, limit is %d: %.40q…", len(n), maxNameBytes, n)
 		}
 	}
 	return nil

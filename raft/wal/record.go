@@ -8,11 +8,11 @@ import (
 
 // Record sizes and limits, in bytes.
 const (
-	sector     = 512       // unit of atomic disk writes
-	headerSize = 32        // size of a record or segment header
-	align      = 32        // record alignment; keeps headers from crossing a sector
-	maxPayload = 256 << 20 // including the end mark
-	endMark    = 0xA5      // last byte of a header or payload; zero means unwritten
+	sectorSize      = 512       // unit of atomic disk writes
+	headerSize      = 32        // size of a record or segment header
+	recordAlign     = 32        // record alignment; keeps headers from crossing a sector
+	maxPayloadBytes = 256 << 20 // including the end mark
+	endMark         = 0xA5      // last byte of a header or payload; zero means unwritten
 )
 
 // checksum is a CRC-32C (Castagnoli).
@@ -73,7 +73,7 @@ func recordSize(n int) int64 {
 }
 
 // padding returns the number of bytes from n to the next multiple of align.
-func padding(n int) int { return -n & (align - 1) }
+func padding(n int) int { return -n & (recordAlign - 1) }
 
 // verdict classifies the bytes at an offset where a record may start.
 type verdict uint8
@@ -146,7 +146,7 @@ func parseHeader(seg []byte, seed, prev checksum, offset int64) (header, parseRe
 		return header{}, parseResult{verdict: recordCorrupt, reason: "record belongs at a different offset"}
 	case h.durable > offset:
 		return header{}, parseResult{verdict: recordCorrupt, reason: "record's durable offset exceeds its own offset"}
-	case h.length < 1 || h.length > maxPayload:
+	case h.length < 1 || h.length > maxPayloadBytes:
 		return header{}, parseResult{verdict: recordCorrupt, reason: "record length is out of range"}
 	}
 	return h, parseResult{verdict: recordValid}
@@ -192,8 +192,8 @@ func isTorn(payload []byte, start int64) bool {
 	if payload[len(payload)-1] == 0 {
 		return true
 	}
-	for i := (sector - start%sector) % sector; i < int64(len(payload)); i += sector {
-		if isZero(payload[i:min(i+sector, int64(len(payload)))]) {
+	for i := (sectorSize - start%sectorSize) % sectorSize; i < int64(len(payload)); i += sectorSize {
+		if isZero(payload[i:min(i+sectorSize, int64(len(payload)))]) {
 			return true
 		}
 	}
@@ -218,7 +218,7 @@ func isZero(b []byte) bool {
 // Such a record proves that the data at offset was durable. A valid header is
 // sufficient, because its checksum ties it to its location.
 func findDurabilityProof(seg []byte, seed checksum, offset int64) (int64, bool) {
-	for o := offset + align; o+headerSize <= int64(len(seg)); o += align {
+	for o := offset + recordAlign; o+headerSize <= int64(len(seg)); o += recordAlign {
 		if seg[o+headerSize-1] != endMark {
 			continue
 		}

@@ -31,21 +31,21 @@ type segment struct {
 type logEnd struct {
 	loc             location // location of the next record
 	needsNewSegment bool     // the rest of the file is not part of the log
-	unproven        []byte   // trailing bytes that may exist only in the page cache
+	maybeUnsynced   []byte   // trailing bytes that may exist only in the page cache
 }
 
-// corrupt returns a *CorruptError with a formatted reason.
-func corrupt(file string, offset int64, format string, args ...any) error {
+// corruptError returns a *CorruptError with a formatted reason.
+func corruptError(file string, offset int64, format string, args ...any) error {
 	return &CorruptError{File: file, Offset: offset, Reason: fmt.Sprintf(format, args...)}
 }
 
-// unreadable returns the error for data that could not be decoded: a *CorruptError,
+// decodeError returns the error for data that could not be decoded: a *CorruptError,
 // unless reason is ErrNewer.
-func unreadable(file string, offset int64, reason error) error {
+func decodeError(file string, offset int64, reason error) error {
 	if errors.Is(reason, ErrNewer) {
 		return fmt.Errorf("%w (in %s at offset %d)", reason, file, offset)
 	}
-	return corrupt(file, offset, "%v", reason)
+	return corruptError(file, offset, "%v", reason)
 }
 
 // readHeaders reads the headers of all segments, and checks that no segment is
@@ -58,14 +58,14 @@ func (r *replay) readHeaders(names []string) error {
 		}
 		h, seed, err := decodeSegmentHeader(b)
 		if err != nil {
-			return unreadable(name, 0, err)
+			return decodeError(name, 0, err)
 		}
 		seq, _, _ := parseSegmentName(name)
 		switch {
 		case h.seq != seq:
-			return corrupt(name, 0, "header has sequence number %d, but the file name has %d", h.seq, seq)
+			return corruptError(name, 0, "header has sequence number %d, but the file name has %d", h.seq, seq)
 		case i > 0 && seq != r.segments[i-1].header.seq+1:
-			return corrupt(name, 0, "preceding segment %d is missing", seq-1)
+			return corruptError(name, 0, "preceding segment %d is missing", seq-1)
 		}
 		r.segments = append(r.segments, segment{name: name, header: h, seed: seed})
 	}
@@ -78,7 +78,7 @@ func (r *replay) readSegments() (logEnd, error) {
 	var e logEnd
 	for i := range r.segments {
 		s := &r.segments[i]
-		data, err := readFile(r.disk, s.name, maxSegmentSize+maxPayload+2*headerSize)
+		data, err := readFile(r.disk, s.name, maxSegmentSize+maxPayloadBytes+2*headerSize)
 		if err != nil {
 			return logEnd{}, err
 		}
@@ -98,19 +98,19 @@ func (r *replay) readSegments() (logEnd, error) {
 // segment was fully durable, so any invalid record is corruption.
 func (r *replay) readSealed(s *segment, data []byte, next segment) error {
 	if int64(len(data)) < next.header.prevEnd {
-		return corrupt(s.name, int64(len(data)), "file is truncated: according to %s, it extends to offset %d", next.name, next.header.prevEnd)
+		return corruptError(s.name, int64(len(data)), "file is truncated: according to %s, it extends to offset %d", next.name, next.header.prevEnd)
 	}
 	loc := location{seed: s.seed, offset: headerSize}
 	for loc.offset < next.header.prevEnd {
 		res := parseRecord(data, loc.seed, loc.prev, loc.offset)
 		switch res.verdict {
 		case recordEmpty:
-			return corrupt(s.name, loc.offset, "records are missing: according to %s, the segment extends to offset %d", next.name, next.header.prevEnd)
+			return corruptError(s.name, loc.offset, "records are missing: according to %s, the segment extends to offset %d", next.name, next.header.prevEnd)
 		case recordTorn, recordForeign, recordCorrupt:
-			return corrupt(s.name, loc.offset, "%s", res.reason)
+			return corruptError(s.name, loc.offset, "%s", res.reason)
 		}
 		if res.record.hasDirtyPadding(data) {
-			return corruptPadding(s, res.record)
+			return paddingError(s, res.record)
 		}
 		if err := r.apply(s, res.record); err != nil {
 			return err
@@ -118,7 +118,7 @@ func (r *replay) readSealed(s *segment, data []byte, next segment) error {
 		loc = res.record.nextLocation()
 	}
 	if loc.offset != next.header.prevEnd || loc.prev != next.header.prevCRC {
-		return corrupt(next.name, 0, "segment does not follow %s, which ends at offset %d", s.name, loc.offset)
+		return corruptError(next.name, 0, "segment does not follow %s, which ends at offset %d", s.name, loc.offset)
 	}
 	return nil
 }
@@ -134,10 +134,10 @@ func (r *replay) readLast(s *segment, data []byte) (logEnd, error) {
 			return r.checkTail(s, data, last, res)
 		}
 		if last.hasDirtyPadding(data) {
-			return logEnd{}, corruptPadding(s, last)
+			return logEnd{}, paddingError(s, last)
 		}
 		if res.record.kind == kindSeal {
-			return logEnd{}, corrupt(s.name, loc.offset, "the log continues in segment %d, which is missing", s.header.seq+1)
+			return logEnd{}, corruptError(s.name, loc.offset, "the log continues in segment %d, which is missing", s.header.seq+1)
 		}
 		if err := r.apply(s, res.record); err != nil {
 			return logEnd{}, err
@@ -146,9 +146,9 @@ func (r *replay) readLast(s *segment, data []byte) (logEnd, error) {
 	}
 }
 
-// corruptPadding returns the error for a record whose padding is not zero.
-func corruptPadding(s *segment, rec record) error {
-	return corrupt(s.name, rec.loc.offset, "bytes between this record and the next, at offset %d, are not zero", rec.next)
+// paddingError returns the error for a record whose padding is not zero.
+func paddingError(s *segment, rec record) error {
+	return corruptError(s.name, rec.loc.offset, "bytes between this record and the next, at offset %d, are not zero", rec.next)
 }
 
 // nextLocation returns the location after rec. Data that was durable when rec was
@@ -162,13 +162,13 @@ func (rec record) nextLocation() location {
 func (r *replay) checkTail(s *segment, data []byte, last record, res parseResult) (logEnd, error) {
 	loc := last.nextLocation()
 	if res.verdict == recordCorrupt {
-		return logEnd{}, corrupt(s.name, loc.offset, "%s", res.reason)
+		return logEnd{}, corruptError(s.name, loc.offset, "%s", res.reason)
 	}
 	if loc.offset == headerSize {
-		return logEnd{}, corrupt(s.name, loc.offset, "the first record of the segment is missing")
+		return logEnd{}, corruptError(s.name, loc.offset, "the first record of the segment is missing")
 	}
 	if proof, ok := findDurabilityProof(data, loc.seed, loc.offset); ok {
-		return logEnd{}, corrupt(s.name, loc.offset, "record is missing, although the record at offset %d shows that it was durable", proof)
+		return logEnd{}, corruptError(s.name, loc.offset, "record is missing, although the record at offset %d shows that it was durable", proof)
 	}
 	return r.endAfter(s, data, last, res), nil
 }
@@ -183,7 +183,7 @@ func (r *replay) endAfter(s *segment, data []byte, last record, res parseResult)
 		data = append(data, make([]byte, loc.offset-size)...)
 	}
 	clear(data[last.end:last.next])
-	e := logEnd{loc: loc, unproven: data[loc.durable:loc.offset]}
+	e := logEnd{loc: loc, maybeUnsynced: data[loc.durable:loc.offset]}
 	switch wantSize := fileSizeFor(max(size, loc.offset), s.header.size); {
 	case dirty:
 		e.needsNewSegment = true
@@ -199,7 +199,7 @@ func (r *replay) endAfter(s *segment, data []byte, last record, res parseResult)
 		r.noteRepair(s.name, loc.offset, "discarded a torn write (%s)", reason)
 	case size < wantSize:
 		e.needsNewSegment = true
-		extendsFile.Hit()
+		findsShortSegment.Hit()
 		r.noteRepair(s.name, size, "file ends before the %d bytes that were preallocated; the log ends at offset %d", wantSize, loc.offset)
 	}
 	return e
@@ -227,7 +227,7 @@ func (r *replay) apply(s *segment, rec record) error {
 		err = fmt.Errorf("%w: unknown record kind %d", ErrNewer, rec.kind)
 	}
 	if err != nil {
-		return unreadable(s.name, rec.loc.offset, err)
+		return decodeError(s.name, rec.loc.offset, err)
 	}
 	return nil
 }
@@ -256,7 +256,7 @@ func (r *replay) applyWrite(s *segment, payload []byte) error {
 	if err != nil {
 		return err
 	}
-	if c.snap != nil && !c.snap.keep {
+	if c.snap != nil && !c.snap.keepEntries {
 		r.entries = nil
 	}
 	if len(c.entries) > 0 {
@@ -272,13 +272,13 @@ func (r *replay) applyWrite(s *segment, payload []byte) error {
 func (r *replay) chooseSnapshot(available []position) (raft.SnapshotMeta, error) {
 	snap, first := r.state.snap, r.state.first
 	if first > snap.Index+1 {
-		return raft.SnapshotMeta{}, corrupt(r.segments[0].name, 0, "log begins at index %d, but the snapshot ends at %d", first, snap.Index)
+		return raft.SnapshotMeta{}, corruptError(r.segments[0].name, 0, "log begins at index %d, but the snapshot ends at %d", first, snap.Index)
 	}
 	if snap == (position{}) {
 		return raft.SnapshotMeta{}, nil
 	}
 	if !slices.Contains(available, snap) {
-		return raft.SnapshotMeta{}, corrupt(snapshotName(snap), 0, "the log's snapshot is missing")
+		return raft.SnapshotMeta{}, corruptError(snapshotName(snap), 0, "the log's snapshot is missing")
 	}
 	meta, err := verifySnapshot(r.disk, snap)
 	if i := slices.Index(available, snap) - 1; err != nil && i >= 0 && available[i].Index+1 >= first {

@@ -18,9 +18,9 @@ import (
 // order, followed by its result. The methods below implement the commands.
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
-		p := &scriptRunner{rig: newRig(t, 512)}
-		p.trace()
-		return p.run
+		s := &scriptRunner{rig: newRig(t, 512)}
+		s.trace()
+		return s.run
 	})
 }
 
@@ -31,23 +31,23 @@ type scriptRunner struct {
 }
 
 // trace adds every disk operation to the output.
-func (p *scriptRunner) trace() {
-	p.disk.Trace = func(op disk.Op) { p.printf("%s", op) }
+func (s *scriptRunner) trace() {
+	s.disk.Trace = func(op disk.Op) { s.printf("%s", op) }
 }
 
-func (p *scriptRunner) printf(format string, args ...any) {
-	p.out = append(p.out, fmt.Sprintf(format, args...))
+func (s *scriptRunner) printf(format string, args ...any) {
+	s.out = append(s.out, fmt.Sprintf(format, args...))
 }
 
-func (p *scriptRunner) run(c script.Command) string {
+func (s *scriptRunner) run(c script.Command) string {
 	verb, ok := map[string]func(*scriptRunner, script.Command) error{
 		"open":    (*scriptRunner).cmdOpen,
 		"append":  (*scriptRunner).cmdAppend,
-		"sync":    func(p *scriptRunner, _ script.Command) error { return p.sync() },
-		"save":    func(p *scriptRunner, c script.Command) error { return p.save(parseIndex(c.Arg(0))) },
+		"sync":    func(s *scriptRunner, _ script.Command) error { return s.sync() },
+		"save":    func(s *scriptRunner, c script.Command) error { return s.saveSnapshot(parseIndex(c.Arg(0))) },
 		"receive": (*scriptRunner).cmdReceive,
-		"compact": func(p *scriptRunner, c script.Command) error { return p.wal.Compact(parseIndex(c.Arg(0))) },
-		"close":   func(p *scriptRunner, _ script.Command) error { return p.wal.Close() },
+		"compact": func(s *scriptRunner, c script.Command) error { return s.wal.Compact(parseIndex(c.Arg(0))) },
+		"close":   func(s *scriptRunner, _ script.Command) error { return s.wal.Close() },
 		"crash":   (*scriptRunner).cmdCrash,
 		"fail":    (*scriptRunner).cmdFail,
 		"list":    (*scriptRunner).cmdList,
@@ -61,11 +61,11 @@ func (p *scriptRunner) run(c script.Command) string {
 	if !ok {
 		return "no such verb: " + c.Verb
 	}
-	p.out = nil
-	if err := verb(p, c); err != nil {
-		p.printf("error: %v", err)
+	s.out = nil
+	if err := verb(s, c); err != nil {
+		s.printf("error: %v", err)
 	}
-	return strings.Join(p.out, "\n")
+	return strings.Join(s.out, "\n")
 }
 
 // parseIndex parses a decimal index and panics on error.
@@ -91,25 +91,25 @@ func parsePosition(s string) raft.SnapshotMeta {
 
 // cmdOpen implements "open [size=BYTES]", which opens the log and prints its contents
 // and any repairs. Without a preceding crash, it simulates a process restart.
-func (p *scriptRunner) cmdOpen(c script.Command) error {
-	p.size = int64(c.Int("size", int(p.size)))
-	w, stored, err := openWAL(p.disk, p.size)
+func (s *scriptRunner) cmdOpen(c script.Command) error {
+	s.segmentSize = int64(c.Int("size", int(s.segmentSize)))
+	w, stored, err := openWAL(s.disk, s.segmentSize)
 	if err != nil {
 		return err
 	}
-	p.wal = w
-	p.model.current = stored
-	p.model.markDurable()
+	s.wal = w
+	s.model.current = stored
+	s.model.markDurable()
 	for _, r := range w.Repairs() {
-		p.printf("repaired %s", r)
+		s.printf("repaired %s", r)
 	}
-	p.printf("%s", describe(stored))
+	s.printf("%s", describe(stored))
 	return nil
 }
 
 // cmdAppend implements "append [hard=TERM/VOTE] [snapshot=INDEX/TERM]
 // [entries=FIRST-LAST term=TERM [bytes=N]]", which appends one write.
-func (p *scriptRunner) cmdAppend(c script.Command) error {
+func (s *scriptRunner) cmdAppend(c script.Command) error {
 	var w raft.Write
 	if c.Has("hard") {
 		term, vote := parsePair(c.Named["hard"])
@@ -128,46 +128,48 @@ func (p *scriptRunner) cmdAppend(c script.Command) error {
 			}
 		}
 	}
-	return p.append(w)
+	return s.append(w)
 }
 
 // cmdReceive implements "receive INDEX/TERM", which writes and commits a snapshot from
 // a leader.
-func (p *scriptRunner) cmdReceive(c script.Command) error { return p.receive(parsePosition(c.Arg(0))) }
+func (s *scriptRunner) cmdReceive(c script.Command) error {
+	return s.receiveSnapshot(parsePosition(c.Arg(0)))
+}
 
 // cmdCrash implements "crash", a power failure that loses all unsynced data.
-func (p *scriptRunner) cmdCrash(script.Command) error {
-	p.loseUnsynced()
-	p.trace()
+func (s *scriptRunner) cmdCrash(script.Command) error {
+	s.loseUnsynced()
+	s.trace()
 	return nil
 }
 
 // cmdFail implements "fail OPERATION", which makes the next matching disk operation
 // fail.
-func (p *scriptRunner) cmdFail(c script.Command) error {
-	p.disk.Fault = func(op disk.Op) disk.Fault {
+func (s *scriptRunner) cmdFail(c script.Command) error {
+	s.disk.Fault = func(op disk.Op) disk.Fault {
 		if !strings.HasPrefix(op.String(), strings.ReplaceAll(c.Arg(0), "-", " ")) {
 			return disk.Fault{}
 		}
-		p.disk.Fault = nil
-		p.printf("FAILS: %s", op)
+		s.disk.Fault = nil
+		s.printf("FAILS: %s", op)
 		return disk.Fault{Kind: faultFor(op.Kind)}
 	}
 	return nil
 }
 
 // cmdList implements "list", which prints the file names.
-func (p *scriptRunner) cmdList(script.Command) error {
-	names, err := p.disk.List()
-	p.out = append(p.out, names...)
+func (s *scriptRunner) cmdList(script.Command) error {
+	names, err := s.disk.List()
+	s.out = append(s.out, names...)
 	return err
 }
 
 // resolveName expands a short file name such as "log-3" (the third segment) to the full
 // name.
-func (p *scriptRunner) resolveName(short string) string {
-	names, err := p.disk.List()
-	p.must(err)
+func (s *scriptRunner) resolveName(short string) string {
+	names, err := s.disk.List()
+	s.must(err)
 	prefix, number, _ := strings.Cut(short, "-")
 	i := slices.IndexFunc(names, func(n string) bool {
 		rest, ok := strings.CutPrefix(n, prefix+"-")
@@ -182,41 +184,41 @@ func (p *scriptRunner) resolveName(short string) string {
 
 // cmdDump implements "dump FILE", which prints a file's bytes without its trailing
 // zeros.
-func (p *scriptRunner) cmdDump(c script.Command) error {
-	b := p.files()[p.resolveName(c.Arg(0))]
-	p.printf("%s", strings.TrimSpace(hex.Dump(b[:(usedLen(b)+15)&^15])))
+func (s *scriptRunner) cmdDump(c script.Command) error {
+	b := s.files()[s.resolveName(c.Arg(0))]
+	s.printf("%s", strings.TrimSpace(hex.Dump(b[:(usedLen(b)+15)&^15])))
 	return nil
 }
 
 // edit durably modifies a file, bypassing the log.
-func (p *scriptRunner) edit(name string, change func(b []byte) []byte) error {
-	files := p.files()
-	name = p.resolveName(name)
+func (s *scriptRunner) edit(name string, change func(b []byte) []byte) error {
+	files := s.files()
+	name = s.resolveName(name)
 	files[name] = change(files[name])
-	p.disk = diskOf(p.t, files)
-	p.trace()
+	s.disk = diskOf(s.t, files)
+	s.trace()
 	return nil
 }
 
 // cmdFlip implements "flip FILE OFFSET", which flips one bit.
-func (p *scriptRunner) cmdFlip(c script.Command) error {
-	return p.edit(c.Arg(0), func(b []byte) []byte { b[parseIndex(c.Arg(1))] ^= 1; return b })
+func (s *scriptRunner) cmdFlip(c script.Command) error {
+	return s.edit(c.Arg(0), func(b []byte) []byte { b[parseIndex(c.Arg(1))] ^= 1; return b })
 }
 
 // cmdZero implements "zero FILE FROM TO", which zeroes a range of bytes.
-func (p *scriptRunner) cmdZero(c script.Command) error {
-	return p.edit(c.Arg(0), func(b []byte) []byte { clear(b[parseIndex(c.Arg(1)):parseIndex(c.Arg(2))]); return b })
+func (s *scriptRunner) cmdZero(c script.Command) error {
+	return s.edit(c.Arg(0), func(b []byte) []byte { clear(b[parseIndex(c.Arg(1)):parseIndex(c.Arg(2))]); return b })
 }
 
 // cmdCut implements "cut FILE SIZE", which truncates a file.
-func (p *scriptRunner) cmdCut(c script.Command) error {
-	return p.edit(c.Arg(0), func(b []byte) []byte { return b[:parseIndex(c.Arg(1))] })
+func (s *scriptRunner) cmdCut(c script.Command) error {
+	return s.edit(c.Arg(0), func(b []byte) []byte { return b[:parseIndex(c.Arg(1))] })
 }
 
 // cmdGarbage implements "garbage FILE OFFSET LENGTH", which overwrites a range with the
 // letter G, extending the file if necessary.
-func (p *scriptRunner) cmdGarbage(c script.Command) error {
-	return p.edit(c.Arg(0), func(b []byte) []byte {
+func (s *scriptRunner) cmdGarbage(c script.Command) error {
+	return s.edit(c.Arg(0), func(b []byte) []byte {
 		offset, n := int(parseIndex(c.Arg(1))), int(parseIndex(c.Arg(2)))
 		b = append(b, make([]byte, max(0, offset+n-len(b)))...)
 		copy(b[offset:], bytes.Repeat([]byte("G"), n))
@@ -225,10 +227,10 @@ func (p *scriptRunner) cmdGarbage(c script.Command) error {
 }
 
 // cmdRemove implements "remove FILE", which removes a file.
-func (p *scriptRunner) cmdRemove(c script.Command) error {
-	files := p.files()
-	delete(files, p.resolveName(c.Arg(0)))
-	p.disk = diskOf(p.t, files)
-	p.trace()
+func (s *scriptRunner) cmdRemove(c script.Command) error {
+	files := s.files()
+	delete(files, s.resolveName(c.Arg(0)))
+	s.disk = diskOf(s.t, files)
+	s.trace()
 	return nil
 }

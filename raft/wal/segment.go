@@ -141,12 +141,12 @@ func listFiles(d Disk) (listing, error) {
 
 // tail is the segment being written and the location of its next record.
 type tail struct {
-	file  File
-	name  string
-	seq   uint64
-	size  int64 // see segmentHeader
-	fresh bool  // contains only its base record
-	loc   location
+	file     File
+	name     string
+	seq      uint64
+	size     int64 // see segmentHeader
+	onlyBase bool  // contains only its base record
+	loc      location
 }
 
 // fileSizeFor returns the file length of a segment whose last record ends at end. The
@@ -198,7 +198,7 @@ func createSegment(d Disk, h segmentHeader, b base) (tail, error) {
 		f.Close()
 		return tail{}, fmt.Errorf("wal: create a segment: %w", err)
 	}
-	return tail{file: f, name: name, seq: h.seq, size: h.size, fresh: true,
+	return tail{file: f, name: name, seq: h.seq, size: h.size, onlyBase: true,
 		loc: location{seed: seed, prev: crc, offset: end, durable: end}}, nil
 }
 

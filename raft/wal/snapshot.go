@@ -11,11 +11,11 @@ import (
 
 // Sizes within a snapshot file, in bytes; see the package comment.
 const (
-	snapshotHead    = 12 // magic, version, length of the metadata
-	snapshotTrailer = 12 // length of the body, checksum
-	checksumSize    = 4
-	blockSize       = 64 << 10
-	maxMeta         = 1 << 20 // encoded metadata
+	snapshotHeaderSize  = 12 // magic, version, length of the metadata
+	snapshotTrailerSize = 12 // length of the body, checksum
+	checksumSize        = 4
+	blockSize           = 64 << 10
+	maxMetaBytes        = 1 << 20 // encoded metadata
 )
 
 // A SnapshotWriter writes one snapshot to disk. The log does not use the snapshot until
@@ -34,7 +34,7 @@ type SnapshotWriter struct {
 
 // NewSnapshot starts writing a snapshot. The caller must finish with Commit or Abort.
 func (w *WAL) NewSnapshot(meta raft.SnapshotMeta) (*SnapshotWriter, error) {
-	head, seed, err := appendSnapshotHead(nil, meta)
+	head, seed, err := appendSnapshotHeader(nil, meta)
 	if err != nil {
 		return nil, err
 	}
@@ -48,19 +48,19 @@ func (w *WAL) NewSnapshot(meta raft.SnapshotMeta) (*SnapshotWriter, error) {
 	return s, nil
 }
 
-// appendSnapshotHead appends the header of a snapshot file to dst and also returns its
+// appendSnapshotHeader appends the header of a snapshot file to dst and also returns its
 // checksum.
-func appendSnapshotHead(dst []byte, meta raft.SnapshotMeta) ([]byte, checksum, error) {
+func appendSnapshotHeader(dst []byte, meta raft.SnapshotMeta) ([]byte, checksum, error) {
 	for _, peers := range [][]raft.Peer{meta.Config.Voters, meta.Config.Learners, meta.Config.Outgoing} {
 		for _, p := range peers {
-			if err := checkNames(string(p.ID), p.Addr); err != nil {
+			if err := checkNameLengths(string(p.ID), p.Addr); err != nil {
 				return nil, 0, fmt.Errorf("wal: create a snapshot up to %d: %w", meta.Index, err)
 			}
 		}
 	}
 	m := appendMeta(nil, meta)
-	if len(m) > maxMeta {
-		return nil, 0, fmt.Errorf("wal: create a snapshot up to %d: configuration is %d bytes, limit is %d", meta.Index, len(m), maxMeta)
+	if len(m) > maxMetaBytes {
+		return nil, 0, fmt.Errorf("wal: create a snapshot up to %d: configuration is %d bytes, limit is %d", meta.Index, len(m), maxMetaBytes)
 	}
 	dst = append(dst, snapshotMagic...)
 	dst = binary.BigEndian.AppendUint32(dst, formatVersion)
@@ -173,7 +173,7 @@ func (w *WAL) checkSnapshot(meta raft.SnapshotMeta) error {
 
 // setSnapshot durably makes p the log's current snapshot.
 func (w *WAL) setSnapshot(p position) error {
-	if err := w.append(change{snap: &snapshotChange{snap: p, keep: true}}); err != nil {
+	if err := w.append(change{snap: &snapshotChange{snap: p, keepEntries: true}}); err != nil {
 		return err
 	}
 	return w.Sync()

@@ -47,12 +47,12 @@ func openSnapshot(d Disk, p position) (raft.SnapshotMeta, *SnapshotReader, error
 		return raft.SnapshotMeta{}, nil, fmt.Errorf("wal: read a snapshot: %w", err)
 	}
 	r := &SnapshotReader{file: f, name: name, blockIndex: -1}
-	meta, err := r.readHead()
+	meta, err := r.readHeader()
 	if err == nil {
 		err = r.readTrailer()
 	}
 	if err == nil && (position{meta.Index, meta.Term}) != p {
-		err = corrupt(name, 0, "snapshot has index %d and term %d, which do not match its file name", meta.Index, meta.Term)
+		err = corruptError(name, 0, "snapshot has index %d and term %d, which do not match its file name", meta.Index, meta.Term)
 	}
 	if err != nil {
 		f.Close()
@@ -61,35 +61,35 @@ func openSnapshot(d Disk, p position) (raft.SnapshotMeta, *SnapshotReader, error
 	return meta, r, nil
 }
 
-// readHead reads and verifies the snapshot header.
-func (r *SnapshotReader) readHead() (raft.SnapshotMeta, error) {
-	head := make([]byte, snapshotHead)
+// readHeader reads and verifies the snapshot header.
+func (r *SnapshotReader) readHeader() (raft.SnapshotMeta, error) {
+	head := make([]byte, snapshotHeaderSize)
 	if err := r.read(head, 0); err != nil {
 		return raft.SnapshotMeta{}, err
 	}
 	n := int64(binary.BigEndian.Uint32(head[8:]))
 	switch {
 	case string(head[:4]) != snapshotMagic:
-		return raft.SnapshotMeta{}, corrupt(r.name, 0, "not a snapshot: magic number is %q, want %q", head[:4], snapshotMagic)
-	case n > maxMeta:
-		return raft.SnapshotMeta{}, corrupt(r.name, 8, "snapshot metadata length is out of range")
+		return raft.SnapshotMeta{}, corruptError(r.name, 0, "not a snapshot: magic number is %q, want %q", head[:4], snapshotMagic)
+	case n > maxMetaBytes:
+		return raft.SnapshotMeta{}, corruptError(r.name, 8, "snapshot metadata length is out of range")
 	}
-	r.start = snapshotHead + n + checksumSize
+	r.start = snapshotHeaderSize + n + checksumSize
 	head = make([]byte, r.start)
 	if err := r.read(head, 0); err != nil {
 		return raft.SnapshotMeta{}, err
 	}
-	head, crc := head[:snapshotHead+n], binary.BigEndian.Uint32(head[snapshotHead+n:])
+	head, crc := head[:snapshotHeaderSize+n], binary.BigEndian.Uint32(head[snapshotHeaderSize+n:])
 	r.seed = updateChecksum(0, head)
 	if checksum(crc) != r.seed {
-		return raft.SnapshotMeta{}, corrupt(r.name, 0, "snapshot metadata checksum mismatch")
+		return raft.SnapshotMeta{}, corruptError(r.name, 0, "snapshot metadata checksum mismatch")
 	}
 	if version := binary.BigEndian.Uint32(head[4:]); version != formatVersion {
-		return raft.SnapshotMeta{}, unreadable(r.name, 4, fmt.Errorf("%w: format version %d, this program reads version %d", ErrNewer, version, formatVersion))
+		return raft.SnapshotMeta{}, decodeError(r.name, 4, fmt.Errorf("%w: format version %d, this program reads version %d", ErrNewer, version, formatVersion))
 	}
-	meta, err := decodeMeta(head[snapshotHead:])
+	meta, err := decodeMeta(head[snapshotHeaderSize:])
 	if err != nil {
-		err = corrupt(r.name, snapshotHead, "%v", err)
+		err = corruptError(r.name, snapshotHeaderSize, "%v", err)
 	}
 	return meta, err
 }
@@ -100,20 +100,20 @@ func (r *SnapshotReader) readTrailer() error {
 	if err != nil {
 		return fmt.Errorf("wal: read a snapshot: %w", err)
 	}
-	if end < r.start+snapshotTrailer {
-		return corrupt(r.name, end, "snapshot is truncated")
+	if end < r.start+snapshotTrailerSize {
+		return corruptError(r.name, end, "snapshot is truncated")
 	}
-	trailer := make([]byte, snapshotTrailer)
-	if err := r.read(trailer, end-snapshotTrailer); err != nil {
+	trailer := make([]byte, snapshotTrailerSize)
+	if err := r.read(trailer, end-snapshotTrailerSize); err != nil {
 		return err
 	}
 	if checksum(binary.BigEndian.Uint32(trailer[8:])) != updateChecksum(r.seed, trailer[:8]) {
-		return corrupt(r.name, end-snapshotTrailer, "snapshot trailer checksum mismatch")
+		return corruptError(r.name, end-snapshotTrailerSize, "snapshot trailer checksum mismatch")
 	}
 	r.size = int64(binary.BigEndian.Uint64(trailer))
 	blocks := (r.size + blockSize - 1) / blockSize
-	if r.size < 0 || r.size > end || r.start+r.size+blocks*checksumSize+snapshotTrailer != end {
-		return corrupt(r.name, end-snapshotTrailer, "snapshot body does not match its recorded length of %d bytes", r.size)
+	if r.size < 0 || r.size > end || r.start+r.size+blocks*checksumSize+snapshotTrailerSize != end {
+		return corruptError(r.name, end-snapshotTrailerSize, "snapshot body does not match its recorded length of %d bytes", r.size)
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func (r *SnapshotReader) read(b []byte, offset int64) error {
 	case n == len(b):
 		return nil
 	case err == io.EOF:
-		return corrupt(r.name, offset+int64(n), "snapshot is truncated")
+		return corruptError(r.name, offset+int64(n), "snapshot is truncated")
 	default:
 		return fmt.Errorf("wal: read a snapshot: %w", err)
 	}
@@ -178,7 +178,7 @@ func (r *SnapshotReader) loadBlock(index int64) error {
 		return err
 	}
 	if blockChecksum(r.seed, uint64(index), r.block[:n]) != checksum(binary.BigEndian.Uint32(r.block[n:])) {
-		return corrupt(r.name, offset, "snapshot block checksum mismatch")
+		return corruptError(r.name, offset, "snapshot block checksum mismatch")
 	}
 	r.blockIndex = index
 	return nil

@@ -30,7 +30,7 @@ func stateAfter(b base) state {
 // next returns the state after applying c, or an error if c is out of order.
 func (s state) next(c change) (state, error) {
 	if c.hard != nil {
-		if err := checkNames(string(c.hard.Vote)); err != nil {
+		if err := checkNameLengths(string(c.hard.Vote)); err != nil {
 			return s, err
 		}
 		s.hard = *c.hard
@@ -44,18 +44,18 @@ func (s state) next(c change) (state, error) {
 	return s.withEntries(c.entries)
 }
 
-func (s state) withSnapshot(m snapshotChange) (state, error) {
+func (s state) withSnapshot(c snapshotChange) (state, error) {
 	switch {
-	case m.snap.Index == 0:
+	case c.snap.Index == 0:
 		return s, errors.New("snapshot at index 0")
-	case m.keep && m.snap.Index > s.last: // an index before s.first is fine; see withEntries
-		return s, fmt.Errorf("snapshot up to %d, but the log ends at %d", m.snap.Index, s.last)
-	case !m.keep && m.snap.Index <= s.snap.Index:
-		return s, fmt.Errorf("snapshot up to %d, but the current snapshot is at %d", m.snap.Index, s.snap.Index)
-	case !m.keep:
-		s.first, s.last = m.snap.Index+1, m.snap.Index
+	case c.keepEntries && c.snap.Index > s.last: // an index before s.first is fine; see withEntries
+		return s, fmt.Errorf("snapshot up to %d, but the log ends at %d", c.snap.Index, s.last)
+	case !c.keepEntries && c.snap.Index <= s.snap.Index:
+		return s, fmt.Errorf("snapshot up to %d, but the current snapshot is at %d", c.snap.Index, s.snap.Index)
+	case !c.keepEntries:
+		s.first, s.last = c.snap.Index+1, c.snap.Index
 	}
-	s.snap = m.snap
+	s.snap = c.snap
 	return s, nil
 }
 

@@ -30,7 +30,7 @@ func newSegmentFixture(t *testing.T) segmentFixture {
 	var s segmentFixture
 	recordState := func() {
 		s.files = r.files()
-		s.name = segments(s.files)[0]
+		s.name = segmentNames(s.files)[0]
 		s.ends = append(s.ends, usedLen(s.files[s.name]))
 		s.states = append(s.states, r.model.current)
 	}
@@ -47,8 +47,8 @@ func newSegmentFixture(t *testing.T) segmentFixture {
 	return s
 }
 
-// aligned rounds offset up to the next record boundary.
-func aligned(offset int) int { return (offset + 31) &^ 31 }
+// alignUp rounds offset up to the next record boundary.
+func alignUp(offset int) int { return (offset + 31) &^ 31 }
 
 // open opens the log with the segment replaced by content, and checks that it can be
 // appended to.
@@ -59,7 +59,7 @@ func (s segmentFixture) open(t *testing.T, content []byte) (raft.Stored, []wal.R
 	if err != nil {
 		return stored, nil, err
 	}
-	r := &rig{t: t, disk: diskOf(t, files), size: 1 << 20}
+	r := &rig{t: t, disk: diskOf(t, files), segmentSize: 1 << 20}
 	r.model.recoverable = []raft.Stored{stored}
 	r.open()
 	r.checkAppendable()
@@ -88,7 +88,7 @@ func TestTruncatedLastSegmentKeepsCompleteRecords(t *testing.T) {
 		// If a record exactly filled the file's previous size, truncating to that size
 		// looks as if the file never grew.
 		want := 1
-		if n == 4096 && aligned(s.ends[lastComplete]) == n {
+		if n == 4096 && alignUp(s.ends[lastComplete]) == n {
 			want = 0
 		}
 		if len(repairs) != want || want == 1 && repairs[0].File != s.name {
@@ -109,7 +109,7 @@ func TestGarbageAfterLastRecordIsDiscarded(t *testing.T) {
 		random[i] = byte(1 + rng.IntN(255))
 	}
 	for _, pattern := range [][]byte{random, bytes.Repeat([]byte{0xa5}, 5000), bytes.Repeat([]byte{0xff}, 5000), original[:4200]} {
-		for _, offset := range []int{end, aligned(end), aligned(end) + 1, aligned(end) + 64, 8191, 8192} {
+		for _, offset := range []int{end, alignUp(end), alignUp(end) + 1, alignUp(end) + 64, 8191, 8192} {
 			for _, n := range []int{1, 31, 32, 37, 64, 100, len(pattern)} {
 				garbage := pattern[:n]
 				atEnd := slices.Concat(original[:offset], garbage) // the file ends with the garbage
@@ -135,7 +135,7 @@ func TestChangedPaddingBetweenRecordsIsReported(t *testing.T) {
 	s := newSegmentFixture(t)
 	sealed := populatedLog(t)
 	files := sealed.files()
-	first := segments(files)[0]
+	first := segmentNames(files)[0]
 	records := 0
 	for _, c := range []struct {
 		name  string
@@ -143,7 +143,7 @@ func TestChangedPaddingBetweenRecordsIsReported(t *testing.T) {
 		end   int // check records that end before this offset
 	}{
 		{s.name, s.files, s.ends[len(s.ends)-2]}, // all but the last record
-		{first, files, aligned(usedLen(files[first])) - sealSize},
+		{first, files, alignUp(usedLen(files[first])) - sealSize},
 	} {
 		data := c.files[c.name]
 		for _, from := range recordEnds(data) {
@@ -151,7 +151,7 @@ func TestChangedPaddingBetweenRecordsIsReported(t *testing.T) {
 				break
 			}
 			records++
-			for offset := from; offset < aligned(from); offset++ {
+			for offset := from; offset < alignUp(from); offset++ {
 				data[offset] = 1
 				_, _, err := reopen(t, c.files)
 				data[offset] = 0
@@ -175,17 +175,17 @@ func recordEnds(segment []byte) (out []int) {
 			break
 		}
 		out = append(out, at+32+n)
-		at = aligned(at + 32 + n)
+		at = alignUp(at + 32 + n)
 	}
 	return out
 }
 
 // Open detects any overwrite of data that was durable when the latest record was
 // written, whether by zeros, garbage, or bytes from elsewhere in the log.
-func TestOverwrittenPartsAreReported(t *testing.T) {
+func TestOverwrittenDataIsReported(t *testing.T) {
 	s := newSegmentFixture(t)
 	original := s.files[s.name]
-	newest := aligned(s.ends[len(s.ends)-2])
+	newest := alignUp(s.ends[len(s.ends)-2])
 	rng := rand.New(rand.NewPCG(2, 2))
 	for range 2000 {
 		n := 1 + rng.IntN(1<<rng.IntN(10))
@@ -219,7 +219,7 @@ func TestOverwrittenPartsAreReported(t *testing.T) {
 // or its prev crc is still correct.
 func TestCorruptHeaderIsNotMistakenForGarbage(t *testing.T) {
 	s := newSegmentFixture(t)
-	newest, durable := aligned(s.ends[len(s.ends)-2]), aligned(s.ends[len(s.ends)-3])
+	newest, durable := alignUp(s.ends[len(s.ends)-2]), alignUp(s.ends[len(s.ends)-3])
 	for _, c := range []struct {
 		name        string
 		offset      int
@@ -249,7 +249,7 @@ func TestCorruptHeaderIsNotMistakenForGarbage(t *testing.T) {
 
 // A crash may interrupt a repair at any point. The next Open repeats or resumes the
 // repair and returns the same records.
-func TestAnInterruptedRepairIsRepeated(t *testing.T) {
+func TestInterruptedRepairIsRepeated(t *testing.T) {
 	testdepth.SkipIfShort(t, "it recovers from every crash state")
 	s := newSegmentFixture(t)
 	original := s.files[s.name]
@@ -260,14 +260,14 @@ func TestAnInterruptedRepairIsRepeated(t *testing.T) {
 		"all padding is truncated":      original[:end],
 		"garbage in the padding":        slices.Concat(original[:end], []byte("G"), make([]byte, 8192-end-1)),
 		"garbage after the last record": slices.Concat(original[:end], bytes.Repeat([]byte("G"), 600)),
-		"garbage after the padding":     slices.Concat(original[:aligned(end)], bytes.Repeat([]byte("G"), 600)),
+		"garbage after the padding":     slices.Concat(original[:alignUp(end)], bytes.Repeat([]byte("G"), 600)),
 	} {
 		d := diskOf(t, map[string][]byte{s.name: content})
 		states := 0
 		d.Fault = func(disk.Op) disk.Fault {
 			for crashed := range d.CrashStates() {
 				states++
-				r := &rig{t: t, disk: crashed, size: 1 << 20}
+				r := &rig{t: t, disk: crashed, segmentSize: 1 << 20}
 				r.model.recoverable = []raft.Stored{last}
 				r.open()
 				r.checkAppendable()

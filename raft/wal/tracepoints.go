@@ -6,7 +6,7 @@ import "praetor/internal/lib/tracepoint"
 var (
 	discardsTornTail  = tracepoint.New("wal: discards a torn record")
 	discardsGarbage   = tracepoint.New("wal: discards garbage after the end of the log")
-	extendsFile       = tracepoint.New("wal: finds a segment that has lost its preallocated space")
+	findsShortSegment = tracepoint.New("wal: finds a segment that has lost its preallocated space")
 	rewritesEnd       = tracepoint.New("wal: rewrites the end of the log")
 	removesTemp       = tracepoint.New("wal: removes an unfinished file")
 	usesOlderSnapshot = tracepoint.New("wal: falls back to an older snapshot because the latest is corrupt")

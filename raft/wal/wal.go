@@ -36,7 +36,7 @@ type WAL struct {
 	repairs  []Repair
 	err      error // once set, returned by every call
 
-	newSnapshot bool // the next Sync may remove snapshots
+	snapshotChanged bool // the next Sync may remove snapshots
 }
 
 // Append adds rw to the log in a single disk write, which the next Sync makes durable.
@@ -73,14 +73,14 @@ func (w *WAL) append(c change) error {
 		}
 		f.Close()
 	}
-	if n := c.maxSize(); n > maxPayload {
-		return fmt.Errorf("%w: %d bytes, limit is %d", ErrTooLarge, n, maxPayload)
+	if n := c.maxSize(); n > maxPayloadBytes {
+		return fmt.Errorf("%w: %d bytes, limit is %d", ErrTooLarge, n, maxPayloadBytes)
 	}
 	if err := w.appendRecord(kindWrite, c.append(w.newRecordBuffer())); err != nil {
 		return err
 	}
 	w.state = next
-	w.newSnapshot = w.newSnapshot || c.snap != nil
+	w.snapshotChanged = w.snapshotChanged || c.snap != nil
 	if len(c.entries) > 0 {
 		s := &w.segments[len(w.segments)-1]
 		s.maxIndex = max(s.maxIndex, next.last)
@@ -97,7 +97,7 @@ func (w *WAL) newRecordBuffer() []byte { return append(w.buf[:0], blankHeader[:]
 func (w *WAL) appendRecord(k kind, b []byte) error {
 	t := &w.tail
 	end := t.loc.offset + recordSize(len(b)-headerSize)
-	if end+recordSize(0) > t.size && !t.fresh {
+	if end+recordSize(0) > t.size && !t.onlyBase {
 		if err := w.roll(); err != nil {
 			return err
 		}
@@ -109,7 +109,7 @@ func (w *WAL) appendRecord(k kind, b []byte) error {
 	}
 	t.loc.offset += int64(len(b))
 	t.loc.prev = crc
-	t.fresh = false
+	t.onlyBase = false
 	return nil
 }
 
@@ -124,8 +124,8 @@ func (w *WAL) Sync() error {
 		return w.poison(fmt.Errorf("wal: sync: %w", err))
 	}
 	t.loc.durable = t.loc.offset
-	if w.newSnapshot {
-		w.newSnapshot = false
+	if w.snapshotChanged {
+		w.snapshotChanged = false
 		return w.removeSnapshots(false)
 	}
 	return nil

@@ -13,9 +13,9 @@ import (
 	"praetor/sim/disk"
 )
 
-// TestOnTheRealDisk appends, syncs and restarts on the operating system's disk,
+// TestRealDisk appends, syncs and restarts on the operating system's disk,
 // while another goroutine writes a snapshot.
-func TestOnTheRealDisk(t *testing.T) {
+func TestRealDisk(t *testing.T) {
 	d := osDisk(t)
 	w, stored, err := wal.Open(d, wal.Options{})
 	if err != nil || lastIndex(stored) != 0 {
@@ -56,7 +56,7 @@ func TestOnTheRealDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.markDurable()
-	m.find(t, stored)
+	m.mustMatch(t, stored)
 }
 
 // checkBody verifies the snapshot body through both Read and ReadAt.

@@ -26,8 +26,8 @@ func areAgentBugs(all []Bug) (bool, error) {
 }
 
 // searchAgents runs the fault tests until a seed fails.
-func (w *builder) searchAgents(ctx context.Context, p program, from, seeds uint64) (searchResult, error) {
-	out, err := w.run(ctx, p, "-test.run=^TestRandomFaults$", "-test.v", "-test.failfast", fmt.Sprint("-from=", from), fmt.Sprint("-seeds=", seeds))
+func (b *builder) searchAgents(ctx context.Context, p program, from, seeds uint64) (searchResult, error) {
+	out, err := b.run(ctx, p, "-test.run=^TestRandomFaults$", "-test.v", "-test.failfast", fmt.Sprint("-from=", from), fmt.Sprint("-seeds=", seeds))
 	if err != nil && !errors.Is(err, errPanic) {
 		return searchResult{}, err
 	}
@@ -42,17 +42,17 @@ var (
 
 // parseAgentTests extracts the first failure from the tests' verbose output. A panic is
 // attributed to the last seed that started.
-func parseAgentTests(out []byte, panicked bool) (f searchResult) {
+func parseAgentTests(out []byte, panicked bool) (result searchResult) {
 	number := func(digits []byte) uint64 {
 		n, _ := strconv.ParseUint(string(digits), 10, 64)
 		return n
 	}
 	started := seedStartLine.FindAllSubmatch(out, -1)
-	f.Seeds = len(started)
+	result.Seeds = len(started)
 	if m := violationLine.FindSubmatch(out); m != nil {
-		f.Failures = []failure{{Seed: number(m[1]), Rule: string(m[2]), Detail: string(m[3])}}
+		result.Failures = []failure{{Seed: number(m[1]), Rule: string(m[2]), Detail: string(m[3])}}
 	} else if panicked && len(started) > 0 {
-		f.Failures = []failure{{Seed: number(started[len(started)-1][1]), Rule: "no agent panics or hangs"}}
+		result.Failures = []failure{{Seed: number(started[len(started)-1][1]), Rule: "no agent panics or hangs"}}
 	}
-	return f
+	return result
 }

@@ -64,7 +64,7 @@ func TestEveryBugStillApplies(t *testing.T) {
 func TestEveryBugCompiles(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it type-checks a package for each bug")
 	all := allWithExtras(t)
-	c := newCompiler(t, all)
+	c := newTypeChecker(t, all)
 	for _, b := range all {
 		planted, err := b.Plant(readModule)
 		if err != nil {
@@ -83,15 +83,15 @@ func TestEveryBugCompiles(t *testing.T) {
 	}
 }
 
-// compiler type-checks packages of the module.
-type compiler struct {
+// typeChecker type-checks packages of the module.
+type typeChecker struct {
 	fset  *token.FileSet
 	types types.Config
 	files map[string][]string  // file names by package directory
 	ast   map[string]*ast.File // cache of parsed, unmodified files
 }
 
-func newCompiler(t *testing.T, all []Bug) *compiler {
+func newTypeChecker(t *testing.T, all []Bug) *typeChecker {
 	t.Helper()
 	testdepth.SkipIfShort(t, "it runs the go command")
 	var dirs []string
@@ -107,7 +107,7 @@ func newCompiler(t *testing.T, all []Bug) *compiler {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &compiler{fset: token.NewFileSet(), files: map[string][]string{}, ast: map[string]*ast.File{}}
+	c := &typeChecker{fset: token.NewFileSet(), files: map[string][]string{}, ast: map[string]*ast.File{}}
 	exports := map[string]string{}
 	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
 		var p struct {
@@ -127,7 +127,7 @@ func newCompiler(t *testing.T, all []Bug) *compiler {
 }
 
 // check type-checks a package with the planted files replacing the originals.
-func (c *compiler) check(dir string, planted map[string]string) error {
+func (c *typeChecker) check(dir string, planted map[string]string) error {
 	var files []*ast.File
 	for _, name := range c.files[dir] {
 		file := path.Join(dir, name)
@@ -142,7 +142,7 @@ func (c *compiler) check(dir string, planted map[string]string) error {
 }
 
 // parse parses text, or the file on disk if text is empty.
-func (c *compiler) parse(file, text string) (*ast.File, error) {
+func (c *typeChecker) parse(file, text string) (*ast.File, error) {
 	if text != "" {
 		return parser.ParseFile(c.fset, file, text, 0)
 	}
@@ -168,7 +168,7 @@ func TestMostBugsCanBeMerged(t *testing.T) {
 	if len(unmerged) > len(all)/10 {
 		t.Errorf("%d of %d bugs need their own build, want at most a tenth", len(unmerged), len(all))
 	}
-	c := newCompiler(t, all)
+	c := newTypeChecker(t, all)
 	for file := range files {
 		if path.Base(file) == "planted_bug.go" {
 			c.files[path.Dir(file)] = append(c.files[path.Dir(file)], path.Base(file))
@@ -277,7 +277,7 @@ func TestKillMatrixListsAllBugs(t *testing.T) {
 }
 
 // A story that fails without its bug demonstrates nothing.
-func TestEveryStoryPassesWithoutItsBug(t *testing.T) {
+func TestStoriesPassWithoutBugs(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs a scenario for each bug")
 	for _, b := range mustAll(t) {
 		if b.Story == "" {

@@ -19,7 +19,7 @@ type builder struct {
 	dir     string        // temporary directory for build output
 	cpuTime time.Duration // total CPU time of the programs run
 
-	agents bool // build and run the fault tests of whole agents instead of the simulator
+	agentTests bool // build and run the fault tests of whole agents instead of the simulator
 }
 
 // newBuilder locates the current module and creates a temporary directory.
@@ -42,19 +42,19 @@ func newBuilder(ctx context.Context) (*builder, error) {
 	return &builder{root: root, dir: dir}, nil
 }
 
-func (w *builder) close() { os.RemoveAll(w.dir) }
+func (b *builder) close() { os.RemoveAll(b.dir) }
 
 // read reads a file of the module.
-func (w *builder) read(file string) ([]byte, error) {
-	return os.ReadFile(filepath.Join(w.root, filepath.FromSlash(file)))
+func (b *builder) read(file string) ([]byte, error) {
+	return os.ReadFile(filepath.Join(b.root, filepath.FromSlash(file)))
 }
 
 // build builds a simulator in which the given files replace the project's.
-func (w *builder) build(ctx context.Context, name string, files map[string]string) (program, error) {
-	if w.agents {
-		return w.buildTo(ctx, filepath.Join(w.dir, name), files, faultTests)
+func (b *builder) build(ctx context.Context, name string, files map[string]string) (program, error) {
+	if b.agentTests {
+		return b.buildTo(ctx, filepath.Join(b.dir, name), files, faultTests)
 	}
-	return w.buildTo(ctx, filepath.Join(w.dir, name), files, native)
+	return b.buildTo(ctx, filepath.Join(b.dir, name), files, nativeTarget)
 }
 
 // A target is a main package and the settings that the go command needs to build it.
@@ -64,13 +64,13 @@ type target struct {
 	test bool // build the package's tests instead
 }
 
-// native is the simulator for this machine.
-var native = target{pkg: "./cmd/sim"}
+// nativeTarget is the simulator for this machine.
+var nativeTarget = target{pkg: "./cmd/sim"}
 
 // buildTo is like build, but takes the output path and the target.
-func (w *builder) buildTo(ctx context.Context, file string, files map[string]string, t target) (program, error) {
+func (b *builder) buildTo(ctx context.Context, file string, files map[string]string, t target) (program, error) {
 	p := program{file: file}
-	overlay, err := writeOverlay(w.dir, w.root, files)
+	overlay, err := writeOverlay(b.dir, b.root, files)
 	if err != nil {
 		return p, err
 	}
@@ -79,7 +79,7 @@ func (w *builder) buildTo(ctx context.Context, file string, files map[string]str
 		args = []string{"test", "-c", "-vet=off"}
 	}
 	cmd := exec.CommandContext(ctx, "go", append(args, "-overlay", overlay, "-o", p.file, t.pkg)...)
-	cmd.Dir, cmd.Env = w.root, append(os.Environ(), t.env...)
+	cmd.Dir, cmd.Env = b.root, append(os.Environ(), t.env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return p, fmt.Errorf("bugs: build: %w\n%s", err, out)
 	}
@@ -106,17 +106,17 @@ func panicked(stderr string) bool {
 // run runs the program and returns its output. Exit status 1 is not an error; it means
 // that an invariant was violated. The error is either errPanic or the reason that the
 // program could not run.
-func (w *builder) run(ctx context.Context, p program, args ...string) ([]byte, error) {
+func (b *builder) run(ctx context.Context, p program, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, p.file, args...)
-	cmd.Dir = w.root
+	cmd.Dir = b.root
 	cmd.Env = append(os.Environ(), Switch+"="+p.bug)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if st := cmd.ProcessState; st != nil {
-		w.cpuTime += st.UserTime() + st.SystemTime()
+		b.cpuTime += st.UserTime() + st.SystemTime()
 	}
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == 1 && stderr.Len() == 0 {
@@ -151,35 +151,35 @@ type searchResult struct {
 	Failures   []failure `json:"failures"`
 }
 
-// first returns the failure with the lowest seed, or nil.
-func (f *searchResult) first() *failure {
+// firstFailure returns the failure with the lowest seed, or nil.
+func (r *searchResult) firstFailure() *failure {
 	var lowest *failure
-	for i := range f.Failures {
-		if lowest == nil || f.Failures[i].Seed < lowest.Seed {
-			lowest = &f.Failures[i]
+	for i := range r.Failures {
+		if lowest == nil || r.Failures[i].Seed < lowest.Seed {
+			lowest = &r.Failures[i]
 		}
 	}
 	return lowest
 }
 
 // search runs random scenarios until one fails.
-func (w *builder) search(ctx context.Context, p program, scope string, from, seeds uint64) (searchResult, error) {
-	if w.agents {
-		return w.searchAgents(ctx, p, from, seeds)
+func (b *builder) search(ctx context.Context, p program, scope string, from, seeds uint64) (searchResult, error) {
+	if b.agentTests {
+		return b.searchAgents(ctx, p, from, seeds)
 	}
 	args := []string{"search", "-json", "-from", fmt.Sprint(from), "-seeds", fmt.Sprint(seeds)}
 	if only := searchFocus(scope); only != "" {
 		args = append(args, "-only", only)
 	}
-	var f searchResult
-	out, err := w.run(ctx, p, args...)
+	var result searchResult
+	out, err := b.run(ctx, p, args...)
 	if err != nil {
-		return f, err
+		return result, err
 	}
-	if err := json.Unmarshal(out, &f); err != nil {
-		return f, fmt.Errorf("bugs: parse the search result: %w", err)
+	if err := json.Unmarshal(out, &result); err != nil {
+		return result, fmt.Errorf("bugs: parse the search result: %w", err)
 	}
-	return f, nil
+	return result, nil
 }
 
 // searchFocus returns the search's -only value for a scope, or "" to search all areas.
@@ -194,8 +194,8 @@ func searchFocus(scope string) string {
 }
 
 // listScenarios returns the names of the built-in scenarios.
-func (w *builder) listScenarios(ctx context.Context, p program) ([]string, error) {
-	out, err := w.run(ctx, p, "list")
+func (b *builder) listScenarios(ctx context.Context, p program) ([]string, error) {
+	out, err := b.run(ctx, p, "list")
 	if err != nil {
 		return nil, err
 	}
@@ -210,8 +210,8 @@ func (w *builder) listScenarios(ctx context.Context, p program) ([]string, error
 
 // runScenario runs a scenario and returns the name of the invariant that it violated,
 // or "".
-func (w *builder) runScenario(ctx context.Context, p program, name string, seed uint64) (string, error) {
-	out, err := w.run(ctx, p, "run", name, "-seed", fmt.Sprint(seed))
+func (b *builder) runScenario(ctx context.Context, p program, name string, seed uint64) (string, error) {
+	out, err := b.run(ctx, p, "run", name, "-seed", fmt.Sprint(seed))
 	if err != nil {
 		return "", err
 	}
@@ -219,9 +219,9 @@ func (w *builder) runScenario(ctx context.Context, p program, name string, seed 
 	if !ok {
 		return "", nil
 	}
-	rule, _, _ := strings.Cut(rest, ": violated at ")
-	if i := strings.LastIndex(rule, " ("); i > 0 {
-		rule = rule[:i] // strip the section
+	invariant, _, _ := strings.Cut(rest, ": violated at ")
+	if i := strings.LastIndex(invariant, " ("); i > 0 {
+		invariant = invariant[:i] // strip the section
 	}
-	return rule, nil
+	return invariant, nil
 }

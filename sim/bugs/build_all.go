@@ -16,7 +16,7 @@ import (
 // Build returns the names of the bugs that it left out: those that change more than
 // function bodies, and those that no longer apply.
 func Build(ctx context.Context, out string) (missing []string, err error) {
-	return buildAll(ctx, "", out, native)
+	return buildAll(ctx, "", out, nativeTarget)
 }
 
 // BuildWasm is like [Build], but compiles the main package pkg for a browser.
@@ -29,19 +29,19 @@ func buildAll(ctx context.Context, dir, out string, t target) (missing []string,
 	if err != nil {
 		return nil, err
 	}
-	w, err := newBuilder(ctx)
+	bld, err := newBuilder(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer w.close()
+	defer bld.close()
 	all = slices.DeleteFunc(all, func(b Bug) bool {
-		_, err := b.Plant(w.read)
+		_, err := b.Plant(bld.read)
 		if err != nil {
 			missing = append(missing, b.Name)
 		}
 		return err != nil
 	})
-	files, unmerged, err := merge(all, w.read)
+	files, unmerged, err := merge(all, bld.read)
 	if err != nil {
 		return nil, err
 	}
@@ -51,6 +51,6 @@ func buildAll(ctx context.Context, dir, out string, t target) (missing []string,
 	if out, err = filepath.Abs(out); err != nil {
 		return nil, fmt.Errorf("bugs: %w", err)
 	}
-	_, err = w.buildTo(ctx, out, files, t)
+	_, err = bld.buildTo(ctx, out, files, t)
 	return missing, err
 }

@@ -12,7 +12,7 @@ import (
 // Only a panic counts as catching a bug. A program that fails to run has caught
 // nothing.
 func TestOnlyPanicCountsAsCaught(t *testing.T) {
-	w := builder{root: t.TempDir()}
+	b := builder{root: t.TempDir()}
 	for name, c := range map[string]struct {
 		script string
 		panics bool
@@ -22,15 +22,15 @@ func TestOnlyPanicCountsAsCaught(t *testing.T) {
 		"is killed":      {"kill -9 $$", false},
 		"is misused":     {"echo 'sim: no such flag' >&2; exit 1", false},
 	} {
-		file := filepath.Join(w.root, strings.ReplaceAll(name, " ", "-"))
+		file := filepath.Join(b.root, strings.ReplaceAll(name, " ", "-"))
 		if c.script != "" {
 			if err := os.WriteFile(file, []byte("#!/bin/sh\n"+c.script+"\n"), 0o700); err != nil {
 				t.Fatal(err)
 			}
 		}
 		var k Kill
-		err := (&hunter{builder: &w}).searchSeeds(context.Background(), program{file: file}, 10, &k)
-		if caught := k.Rule == crashed; caught != c.panics || (err == nil) != c.panics || errors.Is(err, errPanic) {
+		err := (&bugTester{builder: &b}).searchSeeds(context.Background(), program{file: file}, 10, &k)
+		if caught := k.Rule == simulatorCrashed; caught != c.panics || (err == nil) != c.panics || errors.Is(err, errPanic) {
 			t.Errorf("a program that %s: caught %v, error %v", name, caught, err)
 		}
 	}
@@ -39,8 +39,8 @@ func TestOnlyPanicCountsAsCaught(t *testing.T) {
 // A story targets one invariant. It is invalid if another invariant catches the bug
 // first, or if it fails without the bug.
 func TestStoryMustViolateExpectedInvariant(t *testing.T) {
-	w := builder{root: t.TempDir(), dir: t.TempDir()}
-	file := filepath.Join(w.root, "sim")
+	b := builder{root: t.TempDir(), dir: t.TempDir()}
+	file := filepath.Join(b.root, "sim")
 	script := "#!/bin/sh\n[ -z \"$" + Switch + "\" ] || printf '\\nFAILED the rule (a paper, 4.2): violated at 1s\\n'\n"
 	if err := os.WriteFile(file, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func TestStoryMustViolateExpectedInvariant(t *testing.T) {
 		{"the rule", "a bug", "without a bug"},
 	} {
 		k := Kill{Bug: Bug{Name: "b", Checker: c.checker, Story: "wait 1s\n"}}
-		h := &hunter{builder: &w, clean: program{file, c.clean}}
+		h := &bugTester{builder: &b, clean: program{file, c.clean}}
 		err := h.runStory(context.Background(), program{file, "b"}, &k)
 		if c.want == "" && (err != nil || k.ScenarioRule != "the rule") || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("case %+v: error %v, invariant %q", c, err, k.ScenarioRule)

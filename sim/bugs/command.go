@@ -51,14 +51,14 @@ func (c Command) Run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if all = choose(all, *only); len(all) == 0 {
+	if all = selectBugs(all, *only); len(all) == 0 {
 		return fmt.Errorf("bugs: no bug or scope matches %q", *only)
 	}
 	if *shrink {
 		return c.shrink(ctx, all, *seeds, time.Duration(*seconds*float64(time.Second)), *asJSON)
 	}
 	m := Matrix{Limit: *seeds}
-	if err := c.fillMatrix(ctx, all, &m, hunter{skipScenarios: !*scenarios, stopAtFirst: *strict}, *asJSON); err != nil {
+	if err := c.fillMatrix(ctx, all, &m, bugTester{skipScenarios: !*scenarios, stopAtFirst: *strict}, *asJSON); err != nil {
 		return err
 	}
 	if *md != "" {
@@ -91,7 +91,7 @@ func load(dir string) ([]Bug, error) {
 
 // buildOnly builds a simulator that contains the bugs, for manual use.
 func (c Command) buildOnly(ctx context.Context, dir, file string) error {
-	missing, err := buildAll(ctx, dir, file, native)
+	missing, err := buildAll(ctx, dir, file, nativeTarget)
 	if err != nil {
 		return err
 	}
@@ -103,9 +103,9 @@ func (c Command) buildOnly(ctx context.Context, dir, file string) error {
 	return nil
 }
 
-// choose returns the bugs whose name or scope is in the comma-separated list only. An
+// selectBugs returns the bugs whose name or scope is in the comma-separated list only. An
 // empty list selects all bugs.
-func choose(all []Bug, only string) []Bug {
+func selectBugs(all []Bug, only string) []Bug {
 	words := strings.Split(only, ",")
 	var chosen []Bug
 	for _, b := range all {
@@ -117,19 +117,19 @@ func choose(all []Bug, only string) []Bug {
 }
 
 // fillMatrix tests the bugs one at a time and adds the results to m.
-func (c Command) fillMatrix(ctx context.Context, all []Bug, m *Matrix, h hunter, quiet bool) error {
-	w, err := newBuilder(ctx)
+func (c Command) fillMatrix(ctx context.Context, all []Bug, m *Matrix, tester bugTester, quiet bool) error {
+	bld, err := newBuilder(ctx)
 	if err != nil {
 		return err
 	}
-	defer w.close()
-	h.builder = w
-	if w.agents, err = areAgentBugs(all); err != nil {
+	defer bld.close()
+	tester.builder = bld
+	if bld.agentTests, err = areAgentBugs(all); err != nil {
 		return err
 	}
-	h.skipScenarios = h.skipScenarios || w.agents
+	tester.skipScenarios = tester.skipScenarios || bld.agentTests
 	c.progress("testing the code without a bug")
-	if err := h.prepare(ctx, all); err != nil {
+	if err := tester.prepare(ctx, all); err != nil {
 		return err
 	}
 	if !quiet {
@@ -138,7 +138,7 @@ func (c Command) fillMatrix(ctx context.Context, all []Bug, m *Matrix, h hunter,
 	for i, b := range all {
 		c.progress("%d of %d: %s", i+1, len(all), b.Name)
 		start := c.Now()
-		k, err := h.testBug(ctx, b, m.Limit)
+		k, err := tester.testBug(ctx, b, m.Limit)
 		if err != nil {
 			return fmt.Errorf("%s: %w", b.Name, err)
 		}

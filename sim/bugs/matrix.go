@@ -67,20 +67,20 @@ const tableHeader = "bug                               section                  
 
 // text returns the bug's row in the text table.
 func (k Kill) text() string {
-	seeds, by := "-", "nothing"
+	seeds, caughtBy := "-", "nothing"
 	if k.Virtual == 0 && k.Bug.Scope != agentScope {
-		by = "not searched"
+		caughtBy = "not searched"
 	}
 	if k.Seeds > 0 {
-		seeds, by = fmt.Sprint(k.Seeds), k.Rule
+		seeds, caughtBy = fmt.Sprint(k.Seeds), k.Rule
 		if k.Bug.Checker != "" && k.Rule != k.Bug.Checker {
-			by += fmt.Sprintf(" (expected: %s)", k.Bug.Checker)
+			caughtBy += fmt.Sprintf(" (expected: %s)", k.Bug.Checker)
 		}
 	}
 	if len(k.Alike) > 0 {
-		by += fmt.Sprintf(" (seeds %v also fail without the bug)", k.Alike)
+		caughtBy += fmt.Sprintf(" (seeds %v also fail without the bug)", k.Alike)
 	}
-	return fmt.Sprintf("%-33s %-29s %5s %10.0f %7.1fs  %s; %s\n", k.Bug.Name, k.Bug.Section, seeds, k.Virtual, k.Wall.Seconds(), by, k.byScenario())
+	return fmt.Sprintf("%-33s %-29s %5s %10.0f %7.1fs  %s; %s\n", k.Bug.Name, k.Bug.Section, seeds, k.Virtual, k.Wall.Seconds(), caughtBy, k.byScenario())
 }
 
 // byScenario returns the name of the scenario that caught the bug, or a placeholder.
@@ -94,28 +94,28 @@ func (k Kill) byScenario() string {
 	return k.Scenario
 }
 
-// bugsByRule maps each invariant to the bugs that it detected first, whether in the
+// bugsByInvariant maps each invariant to the bugs that it detected first, whether in the
 // search, in a scenario, or in the bug's own story.
-func (m Matrix) bugsByRule() map[string][]string {
-	by := map[string][]string{}
+func (m Matrix) bugsByInvariant() map[string][]string {
+	caught := map[string][]string{}
 	for _, k := range m.Kills {
 		if k.Seeds > 0 {
-			by[k.Rule] = append(by[k.Rule], k.Bug.Name)
+			caught[k.Rule] = append(caught[k.Rule], k.Bug.Name)
 		}
 		if k.Scenario != "" && (k.Seeds == 0 || k.ScenarioRule != k.Rule) {
-			by[k.ScenarioRule] = append(by[k.ScenarioRule], k.Bug.Name)
+			caught[k.ScenarioRule] = append(caught[k.ScenarioRule], k.Bug.Name)
 		}
 	}
-	return by
+	return caught
 }
 
 // Checkers lists each invariant with the bugs that it caught.
 func (m Matrix) Checkers() string {
 	var b strings.Builder
 	b.WriteString("\ninvariant: bugs caught\n")
-	by := m.bugsByRule()
-	for _, rule := range slices.Sorted(maps.Keys(by)) {
-		fmt.Fprintf(&b, "%s: %s\n", rule, strings.Join(by[rule], ", "))
+	caught := m.bugsByInvariant()
+	for _, rule := range slices.Sorted(maps.Keys(caught)) {
+		fmt.Fprintf(&b, "%s: %s\n", rule, strings.Join(caught[rule], ", "))
 	}
 	return b.String()
 }
@@ -150,13 +150,13 @@ Of %d known bugs, random search caught %d within %d seeds; the median number of 
 		}
 	}
 	b.WriteString("\n## What each checker caught\n\n| rule | bugs |\n|---|---|\n")
-	by := m.bugsByRule()
-	for _, rule := range slices.Sorted(maps.Keys(by)) {
-		fmt.Fprintf(&b, "| %s | %s |\n", rule, strings.Join(by[rule], ", "))
+	caught := m.bugsByInvariant()
+	for _, rule := range slices.Sorted(maps.Keys(caught)) {
+		fmt.Fprintf(&b, "| %s | %s |\n", rule, strings.Join(caught[rule], ", "))
 	}
 	intro := "\nThese invariants caught nothing in this run, so it does not show that they work:\n\n"
 	for _, r := range sim.Rules() {
-		if by[r.Name] == nil {
+		if caught[r.Name] == nil {
 			fmt.Fprintf(&b, "%s- %s (%s)\n", intro, r.Name, r.File)
 			intro = ""
 		}

@@ -91,23 +91,23 @@ func (m *merger) add(number int, b Bug) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		p, err := parseSource(file, text)
-		if err != nil || p.skeleton != s.skeleton {
+		plantedSrc, err := parseSource(file, text)
+		if err != nil || plantedSrc.skeleton != s.skeleton {
 			return false, nil
 		}
 		for name, f := range s.funcs {
-			g := p.funcs[name]
-			if s.text[f.start:f.end] == p.text[g.start:g.end] {
+			plantedFunc := plantedSrc.funcs[name]
+			if s.text[f.start:f.end] == plantedSrc.text[plantedFunc.start:plantedFunc.end] {
 				continue
 			}
 			suffix := fmt.Sprintf("_bug%d", number)
 			call, ok := f.call(suffix)
-			if !ok || f.signature(s) != g.signature(p) {
+			if !ok || f.signature(s) != plantedFunc.signature(plantedSrc) {
 				return false, nil
 			}
 			pending[s] = append(pending[s],
 				change{f.bodyStart, fmt.Sprintf("\n\tif planted == %q {\n\t\t%s\n\t}\n", b.Name, call)},
-				change{len(s.text), "\n" + p.text[g.start:g.nameEnd] + suffix + p.text[g.nameEnd:g.end] + "\n"})
+				change{len(s.text), "\n" + plantedSrc.text[plantedFunc.start:plantedFunc.nameEnd] + suffix + plantedSrc.text[plantedFunc.nameEnd:plantedFunc.end] + "\n"})
 		}
 	}
 	for s, changes := range pending {
@@ -138,17 +138,17 @@ func parseSource(file, text string) (*source, error) {
 		return nil, fmt.Errorf("bugs: %w", err)
 	}
 	s := &source{text: text, pkg: tree.Name.Name, funcs: map[string]function{}}
-	at := func(p token.Pos) int { return fset.Position(p).Offset }
+	offset := func(p token.Pos) int { return fset.Position(p).Offset }
 	last := 0
 	for _, d := range tree.Decls {
 		f, ok := d.(*ast.FuncDecl)
 		if !ok || f.Body == nil {
 			continue
 		}
-		g := function{decl: f, start: at(f.Pos()), end: at(f.End()), nameEnd: at(f.Name.End()), bodyStart: at(f.Body.Lbrace) + 1}
-		s.funcs[text[g.start:g.nameEnd]] = g // the key includes the receiver
-		s.skeleton += text[last:g.start] + text[g.start:g.nameEnd]
-		last = g.end
+		fn := function{decl: f, start: offset(f.Pos()), end: offset(f.End()), nameEnd: offset(f.Name.End()), bodyStart: offset(f.Body.Lbrace) + 1}
+		s.funcs[text[fn.start:fn.nameEnd]] = fn // the key includes the receiver
+		s.skeleton += text[last:fn.start] + text[fn.start:fn.nameEnd]
+		last = fn.end
 	}
 	s.skeleton += text[last:]
 	return s, nil

@@ -36,9 +36,9 @@ type Shrunk struct {
 
 // exceeded returns the names of the limits that s does not meet.
 func (s Shrunk) exceeded() (names []string) {
-	for _, b := range shrinkLimits {
-		if b.value(s) > b.limit {
-			names = append(names, b.unit)
+	for _, l := range shrinkLimits {
+		if l.value(s) > l.limit {
+			names = append(names, l.unit)
 		}
 	}
 	if s.Alike {
@@ -57,36 +57,36 @@ func (s Shrunk) text() string {
 
 // shrink finds the first seed that fails with the bug, and shrinks that run. It returns
 // nil if no seed fails or if the simulator crashes.
-func (h *hunter) shrink(ctx context.Context, b Bug, limit uint64, timeout time.Duration) (*Shrunk, error) {
-	program, err := h.programWith(ctx, b)
+func (t *bugTester) shrink(ctx context.Context, b Bug, limit uint64, timeout time.Duration) (*Shrunk, error) {
+	program, err := t.programWith(ctx, b)
 	if err != nil {
 		return nil, err
 	}
 	k := Kill{Bug: b}
-	if err := h.searchSeeds(ctx, program, limit, &k); err != nil || k.Seeds == 0 || k.Rule == crashed {
+	if err := t.searchSeeds(ctx, program, limit, &k); err != nil || k.Seeds == 0 || k.Rule == simulatorCrashed {
 		return nil, err
 	}
 	args := []string{"shrink", "-json", "-seed", fmt.Sprint(k.Seeds), "-seconds", fmt.Sprint(timeout.Seconds())}
 	if only := searchFocus(b.Scope); only != "" {
 		args = append(args, "-only", only)
 	}
-	before := h.cpuTime
-	out, err := h.run(ctx, program, args...)
+	before := t.cpuTime
+	out, err := t.run(ctx, program, args...)
 	if errors.Is(err, errPanic) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	s := &Shrunk{Bug: b.Name, CPUS: (h.cpuTime - before).Seconds()}
+	s := &Shrunk{Bug: b.Name, CPUS: (t.cpuTime - before).Seconds()}
 	if err := json.Unmarshal(out, s); err != nil {
 		return nil, fmt.Errorf("bugs: parse the shrink result: %w", err)
 	}
-	file := filepath.Join(h.dir, b.Name+".txt")
+	file := filepath.Join(t.dir, b.Name+".txt")
 	if err := os.WriteFile(file, []byte(s.Scenario), 0o600); err != nil {
 		return nil, fmt.Errorf("bugs: write the shrunk scenario: %w", err)
 	}
-	rule, err := h.runScenario(ctx, h.clean, file, s.Seed)
+	rule, err := t.runScenario(ctx, t.clean, file, s.Seed)
 	s.Alike = strings.HasPrefix(rule, s.Rule)
 	return s, err
 }
@@ -95,8 +95,8 @@ func (h *hunter) shrink(ctx context.Context, b Bug, limit uint64, timeout time.D
 // medians.
 func shrinkSummary(all []Shrunk) string {
 	var limits []string
-	for _, b := range shrinkLimits {
-		limits = append(limits, fmt.Sprintf("%v %s", b.limit, b.unit))
+	for _, l := range shrinkLimits {
+		limits = append(limits, fmt.Sprintf("%v %s", l.limit, l.unit))
 	}
 	n := 0
 	for _, s := range all {
@@ -122,14 +122,14 @@ func shrinkSummary(all []Shrunk) string {
 
 // shrink shrinks each bug's failure in turn and prints the results.
 func (c Command) shrink(ctx context.Context, all []Bug, limit uint64, timeout time.Duration, asJSON bool) error {
-	w, err := newBuilder(ctx)
+	bld, err := newBuilder(ctx)
 	if err != nil {
 		return err
 	}
-	defer w.close()
-	h := hunter{builder: w}
+	defer bld.close()
+	tester := bugTester{builder: bld}
 	c.progress("building")
-	if err := h.buildPrograms(ctx, all); err != nil {
+	if err := tester.buildPrograms(ctx, all); err != nil {
 		return err
 	}
 	if !asJSON {
@@ -138,7 +138,7 @@ func (c Command) shrink(ctx context.Context, all []Bug, limit uint64, timeout ti
 	list := []Shrunk{}
 	for i, b := range all {
 		c.progress("%d of %d: %s", i+1, len(all), b.Name)
-		s, err := h.shrink(ctx, b, limit, timeout)
+		s, err := tester.shrink(ctx, b, limit, timeout)
 		if err != nil {
 			return fmt.Errorf("%s: %w", b.Name, err)
 		}

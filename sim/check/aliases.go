@@ -10,11 +10,11 @@ import (
 var ruleAlias = NewRule("an alias check mirrors its target", "Consul, alias checks",
 	"An alias check has the worst status among the checks of its target and of the node, and is critical if the target does not exist.")
 
-// aliases compares each agent's alias checks with the checks that they mirror.
-type aliases struct{ World }
+// aliasChecker compares each agent's alias checks with the checks that they mirror.
+type aliasChecker struct{ World }
 
 // Sampled verifies all alias checks of an agent.
-func (c *aliases) Sampled(a Agent) {
+func (c *aliasChecker) Sampled(a Agent) {
 	checks := a.Checks()
 	for _, chk := range checks {
 		if !isAlias(chk) {
@@ -35,16 +35,16 @@ func (c *aliases) Sampled(a Agent) {
 	}
 }
 
-func isAlias(k local.CheckState) bool { return k.Definition.Probe.Kind == local.KindAlias }
+func isAlias(chk local.CheckState) bool { return chk.Definition.Probe.Kind == local.KindAlias }
 
 // affectsInstance reports whether a check contributes to the health of an instance.
-func affectsInstance(k local.CheckState, instance string) bool {
-	return k.Check.ServiceID == "" || k.Check.ServiceID == instance
+func affectsInstance(chk local.CheckState, instance string) bool {
+	return chk.Check.ServiceID == "" || chk.Check.ServiceID == instance
 }
 
 // hasAliasCheck reports whether an alias check contributes to the instance's health. If
 // so, the instance may be reported critical even though it is healthy itself.
 func (i *Instance) hasAliasCheck() bool {
 	a := i.Host.Agent()
-	return a != nil && slices.ContainsFunc(a.Checks(), func(k local.CheckState) bool { return isAlias(k) && affectsInstance(k, i.Definition.Spec.ID) })
+	return a != nil && slices.ContainsFunc(a.Checks(), func(chk local.CheckState) bool { return isAlias(chk) && affectsInstance(chk, i.Definition.Spec.ID) })
 }

@@ -48,10 +48,10 @@ const (
 	// boundRetry limits the wait before an agent retries a call, which is at most 15 s.
 	boundRetry = 20 * time.Second
 
-	// boundCall limits the propagation of a local change. An agent writes it
+	// boundPropagation limits the propagation of a local change. An agent writes it
 	// immediately after the few calls in flight, and every server applies it one
 	// heartbeat later.
-	boundCall = 3 * time.Second
+	boundPropagation = 3 * time.Second
 
 	// boundReconcile limits how long a stable leader takes to write a gossip update to
 	// the catalog: one commit, queued behind the previous one.

@@ -20,21 +20,21 @@ var (
 		"The leader immediately records a member's failure in the catalog.")
 )
 
-// nodes compares the nodes in the catalog with gossip and with the hosts' actual state.
-type nodes struct {
+// nodeChecker compares the nodes in the catalog with gossip and with the hosts' actual state.
+type nodeChecker struct {
 	World
-	listed []bool // by host number: has appeared in a catalog
+	wasInCatalog []bool // by host number: has appeared in a catalog
 }
 
 // Applied records which hosts have appeared in a catalog.
-func (c *nodes) Applied(_ Agent, v *state.View) {
+func (c *nodeChecker) Applied(_ Agent, v *state.View) {
 	for i, h := range c.Hosts() {
-		if i == len(c.listed) {
-			c.listed = append(c.listed, false)
+		if i == len(c.wasInCatalog) {
+			c.wasInCatalog = append(c.wasInCatalog, false)
 		}
-		if !c.listed[i] {
+		if !c.wasInCatalog[i] {
 			n, _ := v.Catalog.Node(h.Name(), nil)
-			c.listed[i] = n != nil
+			c.wasInCatalog[i] = n != nil
 		}
 	}
 }
@@ -42,7 +42,7 @@ func (c *nodes) Applied(_ Agent, v *state.View) {
 // Committed checks that a node is deregistered only if it has left or an operator
 // requested it. A failed node may come back, so it stays in the catalog as critical,
 // along with its services.
-func (c *nodes) Committed(a Agent, e raft.Entry, _ *state.View) {
+func (c *nodeChecker) Committed(a Agent, e raft.Entry, _ *state.View) {
 	const catalogStore = 2 // as defined in package server
 	if e.Kind != raft.EntryCommand || len(e.Data) < commandHeader+2 || e.Data[1] != catalogStore || e.Data[commandHeader+1] != byte(catalog.OpDeregister) {
 		return
@@ -60,19 +60,19 @@ func (c *nodes) Committed(a Agent, e raft.Entry, _ *state.View) {
 // mayBeReaped reports whether a host has been down long enough for gossip to have
 // reaped it.
 func mayBeReaped(w World, h Host) bool {
-	return h.Agent() == nil && slices.ContainsFunc(servers(w), func(a Agent) bool { return w.Now()-h.Changed() > a.Gossip().ReapAfter*7/8 })
+	return h.Agent() == nil && slices.ContainsFunc(runningServers(w), func(a Agent) bool { return w.Now()-h.Changed() > a.Gossip().ReapAfter*7/8 })
 }
 
 // rejoinedRecently reports whether an agent recently came back after leaving, in which
 // case its deregistration may still be in flight.
-func (c *nodes) rejoinedRecently(h Host) bool {
+func (c *nodeChecker) rejoinedRecently(h Host) bool {
 	return h.Returned() > 0 && c.Now()-h.Returned() < BoundCatalog
 }
 
 // News checks that a leader marks a member critical soon after gossip reports it
 // failed, unless a fault intervenes. The deadline is extended while the leader is
 // isolated.
-func (c *nodes) News(a Agent, subject Host, e swim.Event) {
+func (c *nodeChecker) News(a Agent, subject Host, e swim.Event) {
 	if e.Kind != swim.Failed || a.Server() == nil || !a.Server().Status().Leading {
 		return
 	}
@@ -85,12 +85,12 @@ func (c *nodes) News(a Agent, subject Host, e swim.Event) {
 			return
 		}
 		if c.isolated(a) {
-			deadline = c.Now() + pollIsolation + server.StartupGrace + boundReconcile
+			deadline = c.Now() + isolationPollInterval + server.StartupGrace + boundReconcile
 		}
 		switch got := Health(a.Server().View(), subject.Name()); {
 		case got != catalog.Passing:
 		case c.Now() < deadline:
-			a.Later(pollIsolation, poll)
+			a.Later(isolationPollInterval, poll)
 		default:
 			c.Fail(ruleFailedIsCritical, hostNames(a.Host(), subject),
 				"%s learned at %.6fs that %s failed, but its catalog still shows it as %s", a.Host().Name(), notifiedAt.Seconds(), subject.Name(), got)
@@ -99,15 +99,15 @@ func (c *nodes) News(a Agent, subject Host, e swim.Event) {
 	poll()
 }
 
-// pollIsolation is the interval for rechecking a leader that has not yet recorded a
+// isolationPollInterval is the interval for rechecking a leader that has not yet recorded a
 // failure.
-const pollIsolation = time.Second
+const isolationPollInterval = time.Second
 
 // isolated reports whether a leader's gossip fails to show most of the other running
 // voters as alive. Such a leader must not trust gossip about any node until gossip has
 // recovered, and for at most server.StartupGrace after that.
-func (c *nodes) isolated(a Agent) bool {
-	running, unseen := 0, 0
+func (c *nodeChecker) isolated(a Agent) bool {
+	running, notAlive := 0, 0
 	for _, p := range a.Server().Status().Config.Voters {
 		h := hostByID(c, p.ID)
 		if h == nil || h == a.Host() || h.Agent() == nil {
@@ -115,16 +115,16 @@ func (c *nodes) isolated(a Agent) bool {
 		}
 		running++
 		if m, known := a.Member(h.Name()); !known || m.State != swim.Alive {
-			unseen++
+			notAlive++
 		}
 	}
-	return 2*unseen > running
+	return 2*notAlive > running
 }
 
 // Quiet checks that the leader's catalog shows the actual state of every node in its
 // pool: passing if running, critical if failed, and absent if it has left.
-func (c *nodes) Quiet() {
-	for _, a := range servers(c) {
+func (c *nodeChecker) Quiet() {
+	for _, a := range runningServers(c) {
 		h := a.Host()
 		if !a.Server().Status().Leading {
 			continue
@@ -136,8 +136,8 @@ func (c *nodes) Quiet() {
 			if _, known := a.Member(other.Name()); !known && a.Now() < server.StartupGrace+time.Second {
 				continue // gossip may not have discovered it yet
 			}
-			listed := i < len(c.listed) && c.listed[i] && !mayBeReaped(c, other) && !other.Leaving()
-			if got := Health(a.Server().View(), other.Name()); !validStatus(other, got, listed) && !c.Early(ruleCatalogMatchesGossip, boundRejoin) {
+			wasInCatalog := i < len(c.wasInCatalog) && c.wasInCatalog[i] && !mayBeReaped(c, other) && !other.Leaving()
+			if got := Health(a.Server().View(), other.Name()); !validStatus(other, got, wasInCatalog) && !c.Early(ruleCatalogMatchesGossip, boundRejoin) {
 				c.Fail(ruleCatalogMatchesGossip, hostNames(h, other), "serfHealth of %s is %s, which does not match the host's actual state", other.Name(), got)
 			}
 		}
@@ -147,12 +147,12 @@ func (c *nodes) Quiet() {
 // validStatus reports whether status is a valid serfHealth status for a host. A host
 // that left gracefully is absent, or critical if no member received its leave message.
 // A host that failed before any leader discovered it is absent.
-func validStatus(h Host, status string, listed bool) bool {
+func validStatus(h Host, status string, wasInCatalog bool) bool {
 	switch {
 	case h.Left():
 		return status == Absent || status == catalog.Critical
 	case h.Agent() == nil:
-		return status == catalog.Critical || status == Absent && !listed
+		return status == catalog.Critical || status == Absent && !wasInCatalog
 	}
 	return status == catalog.Passing
 }

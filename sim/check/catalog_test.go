@@ -38,9 +38,9 @@ func (h *fakeHost) Agent() Agent    { return h.agent }
 // fakeLeader is n3. Its gossip lists n2 as dead, and n1 as dead until n1Alive.
 type fakeLeader struct {
 	Agent
-	world   *fakeWorld
-	server  fakeServer
-	n1Alive time.Duration
+	world     *fakeWorld
+	server    fakeServer
+	n1AliveAt time.Duration
 }
 
 func (a *fakeLeader) Host() Host                       { return a.world.hosts[2] }
@@ -48,7 +48,7 @@ func (a *fakeLeader) Server() Server                   { return a.server }
 func (a *fakeLeader) Later(d time.Duration, do func()) { a.world.queue.Add(a.world.now+d, do) }
 
 func (a *fakeLeader) Member(name string) (swim.Member, bool) {
-	if name == "n1" && a.world.now >= a.n1Alive {
+	if name == "n1" && a.world.now >= a.n1AliveAt {
 		return swim.Member{State: swim.Alive}, true
 	}
 	return swim.Member{State: swim.Dead}, true
@@ -82,9 +82,9 @@ func TestLeaderIsolationExtendsReconcileDeadline(t *testing.T) {
 		8 * time.Second: 8*time.Second + server.StartupGrace + boundReconcile,
 	} {
 		w := new(fakeWorld)
-		leader := &fakeLeader{world: w, server: fakeServer{view: m.View}, n1Alive: isolation}
+		leader := &fakeLeader{world: w, server: fakeServer{view: m.View}, n1AliveAt: isolation}
 		w.hosts = []Host{&fakeHost{name: "n1", agent: new(fakeLeader)}, &fakeHost{name: "n2"}, &fakeHost{name: "n3", agent: leader}}
-		(&nodes{World: w}).News(leader, w.hosts[1], swim.Event{Kind: swim.Failed})
+		(&nodeChecker{World: w}).News(leader, w.hosts[1], swim.Event{Kind: swim.Failed})
 		for _, ok := w.queue.Next(); ok; _, ok = w.queue.Next() {
 			e := w.queue.Take()
 			w.now = e.At

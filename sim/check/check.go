@@ -35,7 +35,7 @@ type observers struct {
 		Sends(a Agent, m server.PeerMessage)
 	}
 	// A server that belongs to a cluster has handled an event.
-	after []interface {
+	afterEvent []interface {
 		After(a Agent, st *server.Status)
 	}
 	// A server's state machine has advanced.
@@ -53,7 +53,7 @@ type observers struct {
 	memberEvent []interface {
 		News(a Agent, subject Host, e swim.Event)
 	}
-	// An agent has processed its timers, and sampleEvery has passed since its last
+	// An agent has processed its timers, and sampleInterval has passed since its last
 	// sample. Use this for checks that are too expensive to run after every event.
 	sampled []interface{ Sampled(a Agent) }
 	// A client starts an operation.
@@ -61,7 +61,7 @@ type observers struct {
 	// A server has responded to a client. Failed reads are not reported.
 	answered []interface{ Answered(op *history.Op, a Agent) }
 	// The faults have ended and enough time has passed for everything to converge.
-	quiet []interface{ Quiet() }
+	converged []interface{ Quiet() }
 }
 
 // add subscribes a checker to the events for which it has methods.
@@ -71,7 +71,7 @@ func (o *observers) add(checker any) {
 	subscribe(&o.writes, checker)
 	subscribe(&o.saves, checker)
 	subscribe(&o.sends, checker)
-	subscribe(&o.after, checker)
+	subscribe(&o.afterEvent, checker)
 	subscribe(&o.applied, checker)
 	subscribe(&o.committed, checker)
 	subscribe(&o.gossiped, checker)
@@ -79,7 +79,7 @@ func (o *observers) add(checker any) {
 	subscribe(&o.sampled, checker)
 	subscribe(&o.begun, checker)
 	subscribe(&o.answered, checker)
-	subscribe(&o.quiet, checker)
+	subscribe(&o.converged, checker)
 }
 
 func subscribe[T any](list *[]T, checker any) {
@@ -96,90 +96,90 @@ type Checkers struct {
 	World   World
 	History history.History
 
-	Registry     *registry // nil unless strict; its methods accept a nil receiver
-	Stores       *stores
-	Watches      *watches
-	Transactions *transactions
-	Answers      *responses
-	Sessions     *sessions
-	UserEvents   *userEvents
-	Services     *services
-	Discovery    *discovery
-	Homes        *clientClusters
-	Liveness     *liveness
-	Datacenters  *datacenters
+	Registry     *registryChecker // nil unless strict; its methods accept a nil receiver
+	Stores       *storeChecker
+	Watches      *watchChecker
+	Transactions *transactionChecker
+	Answers      *responseChecker
+	Sessions     *sessionChecker
+	UserEvents   *userEventChecker
+	Services     *serviceChecker
+	Discovery    *discoveryChecker
+	Homes        *clientClusterChecker
+	Liveness     *livenessChecker
+	Datacenters  *datacenterChecker
 
-	disks           *disks
-	log             *log
-	writes          *writes
-	contacts        *contacts
-	stale           *stale
-	gossip          *gossip
-	probes          *probes
-	deaths          *deaths
-	claims          *claims // this and the next two are nil unless strict
-	periods         *periods
-	barriers        *barriers
-	updates         *updates
-	samples         perAgent[time.Duration] // when each agent's next sample is due
-	linearizability *linearizability
+	disks           *diskChecker
+	log             *logChecker
+	writes          *writeChecker
+	contacts        *contactChecker
+	stale           *staleReadChecker
+	gossip          *gossipChecker
+	probes          *probeChecker
+	deaths          *deathChecker
+	claims          *claimChecker // this and the next two are nil unless strict
+	periods         *probeTimingChecker
+	barriers        *barrierChecker
+	updates         *updateChecker
+	nextSampleAt    perAgent[time.Duration] // when each agent's next sample is due
+	linearizability *linearizabilityChecker
 	views           perAgent[*state.View] // each server's latest view
-	lockKeys        []string
+	lockedKeys      []string
 	lockReads       []*history.Op
 }
 
 // New returns the checkers for w.
 func New(w World) *Checkers {
 	c := &Checkers{World: w}
-	c.disks = &disks{World: w}
-	c.log = &log{World: w, disks: c.disks, observers: &c.observers}
+	c.disks = &diskChecker{World: w}
+	c.log = &logChecker{World: w, disks: c.disks, observers: &c.observers}
 	c.Sessions = newSessions(w, c.disks)
-	c.Stores = &stores{World: w, log: c.log, locks: &locks{w, c.Sessions}}
+	c.Stores = &storeChecker{World: w, log: c.log, locks: &lockChecker{w, c.Sessions}}
 	c.Sessions.stores = c.Stores
-	c.writes = &writes{World: w, history: &c.History, disks: c.disks, stores: c.Stores}
-	c.contacts = &contacts{World: w}
-	c.stale = &stale{World: w, writes: c.writes}
-	c.gossip = &gossip{World: w}
-	c.Liveness = &liveness{World: w, gossip: c.gossip}
-	c.deaths = &deaths{World: w, gossip: c.gossip}
-	c.probes = &probes{World: w, deaths: c.deaths}
-	c.updates = &updates{World: w}
-	c.linearizability = &linearizability{World: w, history: &c.History}
-	c.Watches = &watches{World: w, log: c.log, writes: c.writes}
-	c.Transactions = &transactions{w}
-	c.Answers = &responses{World: w}
-	c.UserEvents = &userEvents{World: w}
-	c.Services = &services{World: w}
-	c.Discovery = &discovery{w}
-	c.Homes = &clientClusters{World: w, disks: c.disks}
-	c.Datacenters = &datacenters{w}
-	leaders := &leaders{World: w, disks: c.disks}
+	c.writes = &writeChecker{World: w, history: &c.History, disks: c.disks, stores: c.Stores}
+	c.contacts = &contactChecker{World: w}
+	c.stale = &staleReadChecker{World: w, writes: c.writes}
+	c.gossip = &gossipChecker{World: w}
+	c.Liveness = &livenessChecker{World: w, gossip: c.gossip}
+	c.deaths = &deathChecker{World: w, gossip: c.gossip}
+	c.probes = &probeChecker{World: w, deaths: c.deaths}
+	c.updates = &updateChecker{World: w}
+	c.linearizability = &linearizabilityChecker{World: w, history: &c.History}
+	c.Watches = &watchChecker{World: w, log: c.log, writes: c.writes}
+	c.Transactions = &transactionChecker{w}
+	c.Answers = &responseChecker{World: w}
+	c.UserEvents = &userEventChecker{World: w}
+	c.Services = &serviceChecker{World: w}
+	c.Discovery = &discoveryChecker{w}
+	c.Homes = &clientClusterChecker{World: w, disks: c.disks}
+	c.Datacenters = &datacenterChecker{w}
+	leaders := &leaderChecker{World: w, disks: c.disks}
 
 	// Checkers receive each event in this order, and the first violation ends the run.
 	// The checkers closest to a root cause therefore come first.
 	for _, checker := range []any{
-		&overwrites{w, c.disks},
+		&truncationChecker{w, c.disks},
 		c.disks,
-		&durability{w, c.disks},
+		&durabilityChecker{w, c.disks},
 		leaders,
-		&commits{World: w, disks: c.disks, leaders: leaders, log: c.log},
-		&members{World: w, disks: c.disks},
-		&votes{World: w, disks: c.disks},
-		&transfers{World: w, disks: c.disks},
+		&commitChecker{World: w, disks: c.disks, leaders: leaders, log: c.log},
+		&configChecker{World: w, disks: c.disks},
+		&voteChecker{World: w, disks: c.disks},
+		&transferChecker{World: w, disks: c.disks},
 		c.contacts,
-		&voters{World: w, contacts: c.contacts},
+		&voterChecker{World: w, contacts: c.contacts},
 		c.log,
 		c.writes,
 		c.gossip,
 		c.Liveness,
-		&nodes{World: w},
+		&nodeChecker{World: w},
 		c.Services,
-		&states{World: w, disks: c.disks},
+		&stateHashChecker{World: w, disks: c.disks},
 		c.Sessions,
 		c.Watches,
 		c.Stores,
-		&order{World: w},
-		&lists{w, c.writes},
+		&orderChecker{World: w},
+		&listChecker{w, c.writes},
 		c.stale,
 		c.probes,
 		c.deaths,
@@ -187,9 +187,9 @@ func New(w World) *Checkers {
 		c.Discovery,
 		c.Datacenters,
 		c.updates,
-		&summaries{w},
-		&aliases{w},
-		&delays{World: w},
+		&statusChecker{w},
+		&aliasChecker{w},
+		&latencyChecker{World: w},
 	} {
 		c.add(checker)
 	}
@@ -202,15 +202,15 @@ func New(w World) *Checkers {
 // before the first agent starts.
 func (c *Checkers) Strict() {
 	w := c.World
-	c.claims, c.periods, c.barriers = &claims{World: w, gossip: c.gossip}, &periods{World: w}, &barriers{w, c.log}
-	c.Registry = &registry{World: w}
+	c.claims, c.periods, c.barriers = &claimChecker{World: w, gossip: c.gossip}, &probeTimingChecker{World: w}, &barrierChecker{w, c.log}
+	c.Registry = &registryChecker{World: w}
 	for _, checker := range []any{
 		c.claims,
 		c.periods,
 		c.Registry,
-		&messages{World: w, disks: c.disks, log: c.log},
-		&leases{World: w},
-		&maintenance{World: w, disks: c.disks},
+		&messageChecker{World: w, disks: c.disks, log: c.log},
+		&leaseChecker{World: w},
+		&maintenanceChecker{World: w, disks: c.disks},
 	} {
 		c.add(checker)
 	}
@@ -227,12 +227,12 @@ func (c *Checkers) Started(a Agent, stored raft.Stored, view *state.View) {
 }
 
 // Stops is called when an agent is about to stop.
-func (c *Checkers) Stops(a Agent) { c.gossip.incarnation(a.Host()) }
+func (c *Checkers) Stops(a Agent) { c.gossip.highestIncarnation(a.Host()) }
 
 // MayStart reports whether stored is a valid disk state for h after a crash at this
 // moment.
 func (c *Checkers) MayStart(h Host, stored raft.Stored) bool {
-	l := c.disks.host(h)
+	l := c.disks.forHost(h)
 	return l == nil || l.allows(imageOf(stored))
 }
 
@@ -268,7 +268,7 @@ func (c *Checkers) Wiped(h Host) { c.disks.wiped(h) }
 
 // Disk returns the expected contents of a server's disk after all pending writes
 // complete.
-func (c *Checkers) Disk(a Agent) *Image { return &c.disks.agent(a).written }
+func (c *Checkers) Disk(a Agent) *Image { return &c.disks.forAgent(a).written }
 
 // Received is called when a server is about to receive a message from a peer.
 func (c *Checkers) Received(a Agent, from Host, body server.PeerBody) {
@@ -284,7 +284,7 @@ func (c *Checkers) Wrote(a Agent, e *server.Effects) {
 			o.Writes(a, w)
 		}
 	}
-	if e.Snapshot != nil && c.disks.cluster(a) != 0 {
+	if e.Snapshot != nil && c.disks.clusterOf(a) != 0 {
 		for _, o := range c.saves {
 			o.Saves(a, e.Snapshot)
 		}
@@ -304,12 +304,12 @@ func (c *Checkers) Sends(a Agent, m server.PeerMessage) {
 // After is called when a server has handled an event.
 func (c *Checkers) After(a Agent) {
 	s := a.Server()
-	if c.disks.cluster(a) == 0 {
+	if c.disks.clusterOf(a) == 0 {
 		c.stale.After(a, s.Status())
 		return
 	}
 	st := s.Status()
-	for _, o := range c.after {
+	for _, o := range c.afterEvent {
 		o.After(a, st)
 	}
 	if last, v := c.views.of(a), s.View(); v != *last {
@@ -360,8 +360,8 @@ func (c *Checkers) Ticked(a Agent, now time.Duration) {
 	if a.Host().Agent() != a {
 		return // the agent has stopped
 	}
-	if due := c.samples.of(a); c.World.Now() >= *due {
-		*due = c.World.Now() + sampleEvery
+	if next := c.nextSampleAt.of(a); c.World.Now() >= *next {
+		*next = c.World.Now() + sampleInterval
 		for _, o := range c.sampled {
 			o.Sampled(a)
 		}
@@ -379,11 +379,11 @@ func (c *Checkers) Traced(h Host, e *swim.TraceEvent) {
 // Locks is called when a scenario step acquires or releases a key. The history does not
 // record that as a write, so the key is checked by the lock invariants but not by the
 // read invariants.
-func (c *Checkers) Locks(key string) { c.lockKeys = append(c.lockKeys, key) }
+func (c *Checkers) Locks(key string) { c.lockedKeys = append(c.lockedKeys, key) }
 
 // Begun is called when a client starts an operation.
 func (c *Checkers) Begun(op *history.Op) {
-	if !op.Kind.Writes() && op.Past == 0 && slices.ContainsFunc(c.lockKeys, func(key string) bool {
+	if !op.Kind.Writes() && op.Past == 0 && slices.ContainsFunc(c.lockedKeys, func(key string) bool {
 		return key == op.Key || op.Kind == history.List && strings.HasPrefix(key, op.Key)
 	}) {
 		c.lockReads = append(c.lockReads, op)
@@ -411,7 +411,7 @@ func (c *Checkers) Restores(ops []*history.Op, command []byte) { c.writes.expect
 
 // Quiet is called when the faults have ended and the cluster has had time to converge.
 func (c *Checkers) Quiet() {
-	for _, o := range c.quiet {
+	for _, o := range c.converged {
 		o.Quiet()
 	}
 }
@@ -428,34 +428,34 @@ func (c *Checkers) End() {
 type perAgent[T any] struct{ list []agentSlot[T] } // by host number
 
 type agentSlot[T any] struct {
-	life  int
-	value *T
+	startCount int
+	value      *T
 }
 
 // of returns the state for an agent, which is initially the zero value.
-func (m *perAgent[T]) of(a Agent) *T {
+func (p *perAgent[T]) of(a Agent) *T {
 	n := a.Host().Num()
-	for len(m.list) <= n {
-		m.list = append(m.list, agentSlot[T]{})
+	for len(p.list) <= n {
+		p.list = append(p.list, agentSlot[T]{})
 	}
-	if l := &m.list[n]; l.value == nil || l.life != a.Life() {
-		*l = agentSlot[T]{a.Life(), new(T)}
+	if slot := &p.list[n]; slot.value == nil || slot.startCount != a.Life() {
+		*slot = agentSlot[T]{a.Life(), new(T)}
 	}
-	return m.list[n].value
+	return p.list[n].value
 }
 
 // perCluster holds a checker's state for each cluster.
 type perCluster[T any] map[raft.ClusterID]*T
 
 // of returns the state for a cluster, which is initially the zero value.
-func (m *perCluster[T]) of(id raft.ClusterID) *T {
-	value := (*m)[id]
+func (p *perCluster[T]) of(id raft.ClusterID) *T {
+	value := (*p)[id]
 	if value == nil {
-		if *m == nil {
-			*m = perCluster[T]{}
+		if *p == nil {
+			*p = perCluster[T]{}
 		}
 		value = new(T)
-		(*m)[id] = value
+		(*p)[id] = value
 	}
 	return value
 }

@@ -20,20 +20,20 @@ var (
 		"A member that failed or left stays in the member lists for the configured time and no longer.")
 )
 
-// claims is a simple reference implementation of how an agent must process claims, the
+// claimChecker is a simple reference implementation of how an agent must process claims, the
 // gossip updates that assert a member's state. It computes the expected member list
 // after each message.
-type claims struct {
+type claimChecker struct {
 	World
-	gossip *gossip
-	agents perAgent[expectations]
+	gossip *gossipChecker
+	agents perAgent[gossipExpectations]
 }
 
-// expectations holds the expected behavior of one agent.
-type expectations struct {
-	expected       []memberView // after the current event
-	exchange       bool         // the current event is a push/pull exchange
-	merges         uint64       // push/pull merges before the current event
+// gossipExpectations holds the expected behavior of one agent.
+type gossipExpectations struct {
+	members        []memberView // after the current event
+	isPushPull     bool         // the current event is a push/pull exchange
+	pushPulls      uint64       // push/pull merges before the current event
 	incarnation    swim.Incarnation
 	minIncarnation swim.Incarnation // minimum incarnation needed to refute
 	broadcasts     []pendingBroadcast
@@ -53,7 +53,7 @@ type memberView struct {
 type pendingBroadcast struct {
 	memberView
 	transmits, rounds int
-	round             time.Duration // latest time at which the last gossip round was due
+	lastRoundAt       time.Duration // latest time at which the last gossip round was due
 }
 
 func viewOf(a Agent, name string) memberView {
@@ -62,16 +62,16 @@ func viewOf(a Agent, name string) memberView {
 }
 
 // apply applies a claim.
-func (b *memberView) apply(state swim.State, s swim.Said) {
-	incarnation := s.Incarnation
-	if state == swim.Dead && b.state.Live() {
+func (v *memberView) apply(state swim.State, claim swim.Said) {
+	incarnation := claim.Incarnation
+	if state == swim.Dead && v.state.Live() {
 		state = swim.Suspect // another member's report only starts a suspicion
 	}
-	higher := incarnation > b.incarnation || incarnation == b.incarnation && state > b.state
-	if !b.known && state == swim.Alive || b.known && higher && (state != swim.Suspect || b.state.Live()) {
-		*b = memberView{b.name, true, state, incarnation, b.addr, true}
+	supersedes := incarnation > v.incarnation || incarnation == v.incarnation && state > v.state
+	if !v.known && state == swim.Alive || v.known && supersedes && (state != swim.Suspect || v.state.Live()) {
+		*v = memberView{v.name, true, state, incarnation, v.addr, true}
 		if state == swim.Alive {
-			b.addr = s.Addr
+			v.addr = claim.Addr
 		}
 	}
 }
@@ -88,10 +88,10 @@ func claimedState(s swim.Said) (swim.State, bool) {
 
 // onMessage computes the expected effect of a message that an agent is about to
 // receive.
-func (c *claims) onMessage(a Agent, cause Cause, message []byte) {
+func (c *claimChecker) onMessage(a Agent, cause Cause, message []byte) {
 	exp, sections := c.agents.of(a), swim.Inspect(message)
-	exp.exchange, exp.merges = cause == Exchange, a.GossipStats().PushPulls
-	if exp.exchange {
+	exp.isPushPull, exp.pushPulls = cause == Exchange, a.GossipStats().PushPulls
+	if exp.isPushPull {
 		sections = swim.InspectState(message)
 	}
 	for s := range sections {
@@ -103,30 +103,30 @@ func (c *claims) onMessage(a Agent, cause Cause, message []byte) {
 			if state != swim.Alive && s.Incarnation >= a.Self().Incarnation {
 				exp.minIncarnation = max(exp.minIncarnation, s.Incarnation+1)
 			}
-		case exp.exchange && !state.Live() && !viewOf(a, h.Name()).known: // the outcome depends on the record's age
+		case exp.isPushPull && !state.Live() && !viewOf(a, h.Name()).known: // the outcome depends on the record's age
 		default:
-			i := slices.IndexFunc(exp.expected, func(b memberView) bool { return b.name == h.Name() })
+			i := slices.IndexFunc(exp.members, func(v memberView) bool { return v.name == h.Name() })
 			if i < 0 {
-				i, exp.expected = len(exp.expected), append(exp.expected, viewOf(a, h.Name()))
+				i, exp.members = len(exp.members), append(exp.members, viewOf(a, h.Name()))
 			}
-			if exp.exchange && (state == swim.Suspect || state == swim.Dead && exp.expected[i].state.Live()) {
-				exp.expected[i].apply(swim.Alive, s) // a record also carries the member's address
+			if exp.isPushPull && (state == swim.Suspect || state == swim.Dead && exp.members[i].state.Live()) {
+				exp.members[i].apply(swim.Alive, s) // a record also carries the member's address
 			}
-			exp.expected[i].apply(state, s)
+			exp.members[i].apply(state, s)
 		}
 	}
 }
 
 // Gossiped compares the agent's member list with the expected list.
-func (c *claims) Gossiped(a Agent, packets []swim.Packet) {
+func (c *claimChecker) Gossiped(a Agent, packets []swim.Packet) {
 	exp, name := c.agents.of(a), a.Host().Name()
-	expected, minIncarnation := exp.expected, exp.minIncarnation
-	exp.expected, exp.minIncarnation = exp.expected[:0], 0
+	expected, minIncarnation := exp.members, exp.minIncarnation
+	exp.members, exp.minIncarnation = exp.members[:0], 0
 	if a.Host().Leaving() {
 		return
 	}
 	self := a.Self()
-	if exp.exchange && a.GossipStats().PushPulls == exp.merges {
+	if exp.isPushPull && a.GossipStats().PushPulls == exp.pushPulls {
 		expected, minIncarnation = nil, 0 // the reply was too late, or a join has not accepted it yet
 	}
 	if self.Incarnation < minIncarnation {
@@ -138,13 +138,13 @@ func (c *claims) Gossiped(a Agent, packets []swim.Packet) {
 			c.Fail(rulePrecedence, []string{name, want.name}, "%s lists %s as %v at incarnation %d and address %v, want %v at incarnation %d and address %v",
 				name, want.name, got.state, got.incarnation, got.addr, want.state, want.incarnation, want.addr)
 		}
-		if want.changed && !exp.exchange {
-			exp.broadcasts = append(exp.broadcasts, pendingBroadcast{memberView: got, round: a.Now()})
+		if want.changed && !exp.isPushPull {
+			exp.broadcasts = append(exp.broadcasts, pendingBroadcast{memberView: got, lastRoundAt: a.Now()})
 		}
 	}
 	if self.Incarnation > exp.incarnation {
 		exp.incarnation = self.Incarnation
-		exp.broadcasts = append(exp.broadcasts, pendingBroadcast{memberView: viewOf(a, name), round: a.Now()})
+		exp.broadcasts = append(exp.broadcasts, pendingBroadcast{memberView: viewOf(a, name), lastRoundAt: a.Now()})
 	}
 	if len(exp.broadcasts) > 0 {
 		c.checkRetransmits(a, exp, packets)
@@ -154,7 +154,7 @@ func (c *claims) Gossiped(a Agent, packets []swim.Packet) {
 // checkRetransmits counts how often the agent transmits each update. Every gossip round
 // has room for all updates, and even in the smallest pool an update is sent
 // RetransmitMult times.
-func (c *claims) checkRetransmits(a Agent, exp *expectations, packets []swim.Packet) {
+func (c *claimChecker) checkRetransmits(a Agent, exp *gossipExpectations, packets []swim.Packet) {
 	for _, p := range packets {
 		for s := range swim.Inspect(p.Data) {
 			for i := range exp.broadcasts {
@@ -166,8 +166,8 @@ func (c *claims) checkRetransmits(a Agent, exp *expectations, packets []swim.Pac
 	}
 	cfg := a.Gossip()
 	for i := range exp.broadcasts {
-		if u := &exp.broadcasts[i]; a.Ticks() && a.Now()-u.round >= cfg.GossipInterval {
-			u.rounds, u.round = u.rounds+1, a.Now()
+		if u := &exp.broadcasts[i]; a.Ticks() && a.Now()-u.lastRoundAt >= cfg.GossipInterval {
+			u.rounds, u.lastRoundAt = u.rounds+1, a.Now()
 		}
 	}
 	exp.broadcasts = slices.DeleteFunc(exp.broadcasts, func(u pendingBroadcast) bool {
@@ -184,14 +184,14 @@ func (c *claims) checkRetransmits(a Agent, exp *expectations, packets []swim.Pac
 }
 
 // checkReply checks the state that an agent sends in reply to a push/pull exchange.
-func (c *claims) checkReply(a Agent, reply []byte) {
+func (c *claimChecker) checkReply(a Agent, reply []byte) {
 	var sent []memberView
 	for s := range swim.InspectState(reply) {
 		state, _ := claimedState(s)
 		sent = append(sent, memberView{name: string(s.Name), known: true, state: state, incarnation: s.Incarnation, addr: s.Addr})
 	}
 	for _, m := range a.Members() {
-		if b := viewOf(a, m.Name); len(sent) > 0 && len(c.Hosts()) < 100 && !slices.Contains(sent, b) { // large pools send a joining member partial state
+		if view := viewOf(a, m.Name); len(sent) > 0 && len(c.Hosts()) < 100 && !slices.Contains(sent, view) { // large pools send a joining member partial state
 			c.Fail(ruleMemberList, hostNames(a.Host()), "%s lists %s as %v at incarnation %d, but its push/pull state does not", a.Host().Name(), m.Name, m.State, m.Incarnation)
 		}
 	}
@@ -199,13 +199,13 @@ func (c *claims) checkReply(a Agent, reply []byte) {
 
 // Sampled compares an agent's member list with the events that it has reported and with
 // each member's own record.
-func (c *claims) Sampled(a Agent) {
+func (c *claimChecker) Sampled(a Agent) {
 	for _, m := range a.Members() {
 		h := hostNamed(c, m.Name)
 		if h == nil || h == a.Host() || m.State == swim.Pruned {
 			continue
 		}
-		last, known := c.gossip.last(a, m.Name)
+		last, known := c.gossip.lastReport(a, m.Name)
 		if !known || last.reaped || last.state != m.State && !(last.state.Live() && m.State.Live()) || m.State.Live() && !sameMetadata(last.member, m) {
 			c.Fail(ruleMemberList, hostNames(a.Host(), h), "%s lists %+v, but its last event reported %+v", a.Host().Name(), m, last.member)
 		}
@@ -225,8 +225,8 @@ func (c *claims) Sampled(a Agent) {
 
 // News checks the events in which an agent reaps a member, relearns a reaped member, or
 // reassigns a member's name to another machine.
-func (c *claims) News(a Agent, subject Host, e swim.Event) {
-	prev, known := c.gossip.last(a, subject.Name())
+func (c *claimChecker) News(a Agent, subject Host, e swim.Event) {
+	prev, known := c.gossip.lastReport(a, subject.Name())
 	reapAfter := a.Gossip().ReapAfter
 	if e.Kind == swim.Reaped && (prev.state.Live() || c.Now()-prev.at < reapAfter/2-reapAfter/8) { // it may have learned of the departure halfway through
 		c.Fail(ruleReaped, hostNames(a.Host(), subject), "%s reaps %s, which it has listed as %v for only %v", a.Host().Name(), subject.Name(), prev.state, c.Now()-prev.at)
@@ -240,9 +240,9 @@ func (c *claims) News(a Agent, subject Host, e swim.Event) {
 }
 
 // Quiet checks that every agent has the current address and tags of every other agent.
-func (c *claims) Quiet() {
-	for _, a := range agents(c) {
-		for _, other := range agents(c) {
+func (c *claimChecker) Quiet() {
+	for _, a := range runningAgents(c) {
+		for _, other := range runningAgents(c) {
 			self := other.Self()
 			if m, known := a.Member(self.Name); known && m.State == swim.Alive && m.Incarnation == self.Incarnation && m.ID == self.ID && !sameMetadata(m, self) && !c.Early(ruleMemberList, boundRejoin) {
 				c.Fail(ruleMemberList, hostNames(a.Host(), other.Host()), "%s lists %+v, but that member's own record is %+v", a.Host().Name(), m, self)

@@ -15,31 +15,31 @@ var (
 		"An entry is committed only once it is durable on a majority of the voters.")
 )
 
-// commits checks how servers advance their commit index.
-type commits struct {
+// commitChecker checks how servers advance their commit index.
+type commitChecker struct {
 	World
-	disks   *disks
-	leaders *leaders
-	log     *log
+	disks   *diskChecker
+	leaders *leaderChecker
+	log     *logChecker
 	agents  perAgent[commitState]
 }
 
 // commitState is a server's commit index and configuration after its previous event.
 type commitState struct {
-	index   raft.Index
-	members raft.Configuration
+	index  raft.Index
+	config raft.Configuration
 }
 
 // Started treats the server's snapshot as committed, because a sole voter becomes
 // leader before it reports a commit index.
-func (c *commits) Started(a Agent, stored raft.Stored, _ *state.View) {
+func (c *commitChecker) Started(a Agent, stored raft.Stored, _ *state.View) {
 	c.agents.of(a).index = stored.Snapshot.Index
 }
 
 // After checks that a running server's commit index and applied index never decrease,
 // that it applies only committed entries, and that it commits only entries in its log
 // (raft figure 2).
-func (c *commits) After(a Agent, st *server.Status) {
+func (c *commitChecker) After(a Agent, st *server.Status) {
 	prev, applied := c.agents.of(a), c.log.applied(a)
 	switch {
 	case st.Commit < prev.index:
@@ -51,19 +51,19 @@ func (c *commits) After(a Agent, st *server.Status) {
 	case st.Commit > st.Last:
 		c.Fail(ruleCommitMonotonic, hostNames(a.Host()), "commit index is %d, but the log ends at %d", st.Commit, st.Last)
 	}
-	if *c.leaders.led.of(a) == st.Term && st.Commit > prev.index { // is leader, or stepped down in the event that committed
-		c.checkLeaderCommit(a, st, prev.members)
+	if *c.leaders.lastLeaderTerm.of(a) == st.Term && st.Commit > prev.index { // is leader, or stepped down in the event that committed
+		c.checkLeaderCommit(a, st, prev.config)
 	}
-	prev.index, prev.members = st.Commit, st.Config
+	prev.index, prev.config = st.Commit, st.Config
 }
 
 // checkLeaderCommit checks the entry at a leader's new commit index. It must be from
 // the leader's own term, because "Raft never commits log entries from previous terms by
 // counting replicas" (raft 5.4.2, figure 8), and it must be durable on a majority (raft
 // 5.3).
-func (c *commits) checkLeaderCommit(a Agent, st *server.Status, prevConfig raft.Configuration) {
+func (c *commitChecker) checkLeaderCommit(a Agent, st *server.Status, prevConfig raft.Configuration) {
 	h := a.Host()
-	e, ok := c.disks.agent(a).written.entry(st.Commit)
+	e, ok := c.disks.forAgent(a).written.entry(st.Commit)
 	if !ok {
 		return // compacted into a snapshot
 	}
@@ -79,11 +79,11 @@ func (c *commits) checkLeaderCommit(a Agent, st *server.Status, prevConfig raft.
 // durable reports whether the entry, or a snapshot that covers it, is confirmed durable
 // on a majority of each voter set. A voter whose machine was replaced counts as having
 // it, because its last acknowledgments can arrive after its disk is gone.
-func (c *commits) durable(e raft.Entry, config raft.Configuration) bool {
+func (c *commitChecker) durable(e raft.Entry, config raft.Configuration) bool {
 	majority := func(peers []raft.Peer) bool {
 		n := 0
 		for _, peer := range peers {
-			if l := c.disks.host(hostByID(c, peer.ID)); l == nil || l.durable.holds(e) {
+			if l := c.disks.forHost(hostByID(c, peer.ID)); l == nil || l.durable.contains(e) {
 				n++
 			}
 		}

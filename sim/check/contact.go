@@ -10,19 +10,19 @@ import (
 var ruleStepDown = NewRule("a leader without a majority steps down", "thesis 6.2",
 	"A leader steps down if it receives no responses from a majority for an election timeout.")
 
-// contacts tracks when leaders last heard from their voters. It checks that "a leader
+// contactChecker tracks when leaders last heard from their voters. It checks that "a leader
 // in Raft steps down if an election timeout elapses without a successful round of
 // heartbeats to a majority of its cluster" (thesis 6.2), so that clients do not wait
 // for a leader that cannot make progress.
-type contacts struct {
+type contactChecker struct {
 	World
-	agents perAgent[contact]
+	agents perAgent[leaderContact]
 }
 
-// contact records when a leader last heard from each voter.
-type contact struct {
+// leaderContact records when a leader last heard from each voter.
+type leaderContact struct {
 	term         raft.Term       // in which the server is leader
-	since        time.Duration   // when it became leader
+	electedAt    time.Duration   // when it became leader
 	lastResponse []time.Duration // by host number: time of the last response
 	lastCheck    time.Duration   // when the invariant was last checked
 	quorumLostAt time.Duration   // when it lost its quorum; 0 if it has one
@@ -38,7 +38,7 @@ const (
 
 // Received records a host's response to its leader. A vote request does not count,
 // because the leader's messages may not be reaching the candidate.
-func (c *contacts) Received(a Agent, from Host, body server.PeerBody) {
+func (c *contactChecker) Received(a Agent, from Host, body server.PeerBody) {
 	if body.Raft == nil {
 		return
 	}
@@ -47,39 +47,39 @@ func (c *contacts) Received(a Agent, from Host, body server.PeerBody) {
 	default:
 		return
 	}
-	l, n := c.agents.of(a), from.Num()
-	for len(l.lastResponse) <= n {
-		l.lastResponse = append(l.lastResponse, 0)
+	contact, n := c.agents.of(a), from.Num()
+	for len(contact.lastResponse) <= n {
+		contact.lastResponse = append(contact.lastResponse, 0)
 	}
-	l.lastResponse[n] = c.Now()
+	contact.lastResponse[n] = c.Now()
 }
 
 // resumed restarts the leader's grace period, because it could not notice anything
 // while paused.
-func (c *contacts) resumed(a Agent) { c.agents.of(a).quorumLostAt = 0 }
+func (c *contactChecker) resumed(a Agent) { c.agents.of(a).quorumLostAt = 0 }
 
 // After periodically checks whether a leader should have stepped down.
-func (c *contacts) After(a Agent, st *server.Status) {
-	l := c.agents.of(a)
+func (c *contactChecker) After(a Agent, st *server.Status) {
+	contact := c.agents.of(a)
 	if !st.Leading {
-		l.term, l.quorumLostAt = 0, 0
+		contact.term, contact.quorumLostAt = 0, 0
 		return
 	}
-	if l.term != st.Term {
-		l.term, l.since = st.Term, c.Now()
+	if contact.term != st.Term {
+		contact.term, contact.electedAt = st.Term, c.Now()
 	}
-	if c.Now()-l.lastCheck < contactCheckInterval {
+	if c.Now()-contact.lastCheck < contactCheckInterval {
 		return
 	}
-	l.lastCheck = c.Now()
-	if c.Now()-l.since < quorumTimeout || c.majorityResponded(a, st.Config.Voters, quorumTimeout) {
-		l.quorumLostAt = 0
+	contact.lastCheck = c.Now()
+	if c.Now()-contact.electedAt < quorumTimeout || c.majorityResponded(a, st.Config.Voters, quorumTimeout) {
+		contact.quorumLostAt = 0
 		return
 	}
-	if l.quorumLostAt == 0 {
-		l.quorumLostAt = c.Now()
+	if contact.quorumLostAt == 0 {
+		contact.quorumLostAt = c.Now()
 	}
-	if c.Now()-l.quorumLostAt > stepDownGrace {
+	if c.Now()-contact.quorumLostAt > stepDownGrace {
 		c.Fail(ruleStepDown, hostNames(a.Host()),
 			"%s is leader in term %d, but has not heard from a majority of the %s for %v", a.Host().Name(), st.Term, st.Config, quorumTimeout+stepDownGrace)
 	}
@@ -87,7 +87,7 @@ func (c *contacts) After(a Agent, st *server.Status) {
 
 // majorityResponded reports whether a majority of voters responded to a leader within
 // the given duration.
-func (c *contacts) majorityResponded(a Agent, voters []raft.Peer, within time.Duration) bool {
+func (c *contactChecker) majorityResponded(a Agent, voters []raft.Peer, within time.Duration) bool {
 	n, lastResponse := 0, c.agents.of(a).lastResponse
 	for _, v := range voters {
 		h := hostByID(c, v.ID)
@@ -100,7 +100,7 @@ func (c *contacts) majorityResponded(a Agent, voters []raft.Peer, within time.Du
 
 // respondedRecently reports whether a voter responded within the last few heartbeats,
 // excluding the current instant.
-func (c *contacts) respondedRecently(a Agent, id raft.NodeID) bool {
+func (c *contactChecker) respondedRecently(a Agent, id raft.NodeID) bool {
 	h, lastResponse := hostByID(c, id), c.agents.of(a).lastResponse
 	return h != nil && h.Num() < len(lastResponse) && lastResponse[h.Num()] < c.Now() && c.Now()-lastResponse[h.Num()] < contactCheckInterval
 }

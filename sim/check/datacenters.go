@@ -20,14 +20,14 @@ var (
 		"Writes within a healthy datacenter are not slowed by failures of other datacenters or of the links to them.")
 )
 
-// datacenters checks forwarding and isolation between datacenters.
-type datacenters struct{ World }
+// datacenterChecker checks forwarding and isolation between datacenters.
+type datacenterChecker struct{ World }
 
 // Trip tracks a request that is forwarded from one datacenter to another.
 type Trip struct {
 	World
-	from []string // the datacenters that forwarded it, in order
-	done bool
+	forwardedBy []string // the datacenters that forwarded it, in order
+	done        bool
 }
 
 // deadlineSlack is how long after its deadline a request may finish, because the agent
@@ -38,12 +38,12 @@ const deadlineSlack = time.Second
 // must finish within timeout. prev is the Trip that brought the request to this
 // datacenter, or nil if it originated here. The caller must call Arrives and Ends on
 // the result.
-func (c *datacenters) Leaves(a Agent, prev *Trip, timeout time.Duration) *Trip {
+func (c *datacenterChecker) Leaves(a Agent, prev *Trip, timeout time.Duration) *Trip {
 	t, start := &Trip{World: c.World}, c.Now()
 	if prev != nil {
-		t.from = prev.from
+		t.forwardedBy = prev.forwardedBy
 	}
-	t.from = append(slices.Clip(t.from), a.Host().Datacenter())
+	t.forwardedBy = append(slices.Clip(t.forwardedBy), a.Host().Datacenter())
 	a.Later(timeout+deadlineSlack, func() {
 		if !t.done {
 			c.Fail(ruleRemoteDeadline, hostNames(a.Host()), "%s forwarded a request at %.6fs that has not finished after %v", a.Host().Name(), start.Seconds(), timeout+deadlineSlack)
@@ -55,8 +55,8 @@ func (c *datacenters) Leaves(a Agent, prev *Trip, timeout time.Duration) *Trip {
 // Arrives is called when a server receives the request. A request arrives more than
 // once if it is retried because the first server did not respond.
 func (t *Trip) Arrives(a Agent) {
-	if len(t.from) > 1 {
-		t.Fail(ruleSingleHop, hostNames(a.Host()), "a request was forwarded from %s to %s", strings.Join(t.from, " to "), a.Host().Datacenter())
+	if len(t.forwardedBy) > 1 {
+		t.Fail(ruleSingleHop, hostNames(a.Host()), "a request was forwarded from %s to %s", strings.Join(t.forwardedBy, " to "), a.Host().Datacenter())
 	}
 }
 
@@ -71,7 +71,7 @@ const (
 )
 
 // Answered checks the latency of a client's write to its own datacenter.
-func (c *datacenters) Answered(op *history.Op, a Agent) {
+func (c *datacenterChecker) Answered(op *history.Op, a Agent) {
 	done := op.Outcome == history.Acked || op.Outcome == history.Unmet
 	if a == nil || a.Host().Datacenter() == "" || !op.Kind.Writes() || op.Datacenter != "" || done && op.End-op.Begin < localWriteLimit {
 		return
@@ -93,9 +93,9 @@ const boundReconnect = 5 * time.Minute
 
 // Quiet checks that all running servers see each other once they have been connected
 // for long enough.
-func (c *datacenters) Quiet() {
-	for _, a := range servers(c) {
-		for _, b := range servers(c) {
+func (c *datacenterChecker) Quiet() {
+	for _, a := range runningServers(c) {
+		for _, b := range runningServers(c) {
 			h, other := a.Host(), b.Host()
 			since := max(h.Changed(), other.Changed(), c.Disturbed())
 			if h.Datacenter() == other.Datacenter() || c.Now()-since < boundReconnect {

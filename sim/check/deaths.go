@@ -18,10 +18,10 @@ var (
 		"An agent declares a running member dead only if one of the two was recently partitioned, paused, slow or just started, and never because of a third member's faults.")
 )
 
-// deaths checks when agents declare members dead and whether they then gossip it.
-type deaths struct {
+// deathChecker checks when agents declare members dead and whether they then gossip it.
+type deathChecker struct {
 	World
-	gossip     *gossip
+	gossip     *gossipChecker
 	causes     perAgent[Cause]             // trigger of the current event
 	unreported perAgent[[]detectedFailure] // detected but not yet gossiped
 }
@@ -41,7 +41,7 @@ const (
 type detectedFailure struct {
 	name        string
 	incarnation swim.Incarnation
-	packets     int // how many more may be sent without this update
+	packetsLeft int // how many more may be sent without this update
 }
 
 // gossipWithinPackets is the number of packets within which a failure must be gossiped.
@@ -52,11 +52,11 @@ const gossipWithinPackets = 10
 // News checks that an agent marks a member failed only when a suspicion expires.
 // Another member's report, by gossip or push/pull, only starts a suspicion, which gives
 // the member time to refute. A member that left gracefully has not failed.
-func (c *deaths) News(a Agent, subject Host, e swim.Event) {
+func (c *deathChecker) News(a Agent, subject Host, e swim.Event) {
 	if e.Kind != swim.Failed {
 		return
 	}
-	prev, known := c.gossip.last(a, subject.Name())
+	prev, known := c.gossip.lastReport(a, subject.Name())
 	switch *c.causes.of(a) {
 	case Time:
 		// A joining agent also learns of dead members this way, and need not gossip
@@ -84,7 +84,7 @@ const falsePositiveWindow = 15 * time.Second
 // the two recently had a fault, or the network is worse than in random runs. A third
 // member's faults are no justification. False positives matter because a node that the
 // leader declares dead loses its sessions.
-func (c *deaths) checkFalsePositive(a Agent, subject Host) {
+func (c *deathChecker) checkFalsePositive(a Agent, subject Host) {
 	if subject.Agent() == nil {
 		return
 	}
@@ -97,22 +97,22 @@ func (c *deaths) checkFalsePositive(a Agent, subject Host) {
 
 // Gossiped checks that an agent gossips the failures that it detects: "the failure
 // detector ... notifies the dissemination component of the failure" (swim 3.2).
-func (c *deaths) Gossiped(a Agent, packets []swim.Packet) {
+func (c *deathChecker) Gossiped(a Agent, packets []swim.Packet) {
 	unreported := c.unreported.of(a)
 	if len(*unreported) == 0 {
 		return
 	}
-	for _, m := range packets {
-		*unreported = slices.DeleteFunc(*unreported, func(n detectedFailure) bool { return containsUpdate(m.Data, swim.Dead, n.name) })
+	for _, p := range packets {
+		*unreported = slices.DeleteFunc(*unreported, func(f detectedFailure) bool { return containsUpdate(p.Data, swim.Dead, f.name) })
 		for i := range *unreported {
-			(*unreported)[i].packets--
+			(*unreported)[i].packetsLeft--
 		}
 	}
-	*unreported = slices.DeleteFunc(*unreported, func(n detectedFailure) bool {
-		m, _ := a.Member(n.name)
-		stillDead := m.State == swim.Dead && m.Incarnation == n.incarnation
-		if stillDead && n.packets <= 0 {
-			c.Fail(ruleFailureGossiped, []string{a.Host().Name(), n.name}, "%s declared %s dead, then sent %d packets without that update", a.Host().Name(), n.name, gossipWithinPackets)
+	*unreported = slices.DeleteFunc(*unreported, func(f detectedFailure) bool {
+		p, _ := a.Member(f.name)
+		stillDead := p.State == swim.Dead && p.Incarnation == f.incarnation
+		if stillDead && f.packetsLeft <= 0 {
+			c.Fail(ruleFailureGossiped, []string{a.Host().Name(), f.name}, "%s declared %s dead, then sent %d packets without that update", a.Host().Name(), f.name, gossipWithinPackets)
 		}
 		return !stillDead
 	})
@@ -132,7 +132,7 @@ func containsUpdate(message []byte, state swim.State, name string) bool {
 // traced checks that "only independent suspicions" shorten the time to refute
 // (lifeguard IV-B). The trace event for a failed member lists its accusers, which must
 // be distinct.
-func (c *deaths) traced(h Host, e *swim.TraceEvent) {
+func (c *deathChecker) traced(h Host, e *swim.TraceEvent) {
 	for i, name := range e.Accusers {
 		if name != "" && slices.Contains(e.Accusers[:i], name) {
 			c.Fail(ruleAccuser, hostNames(h), "%s reports: %s", h.Name(), e.What)

@@ -18,12 +18,12 @@ var (
 		"In a healthy cluster, an agent syncs each change to its services and checks immediately, without waiting for its next full sync.")
 )
 
-// delays detects results that are eventually correct but arrive much too late. A
+// latencyChecker detects results that are eventually correct but arrive much too late. A
 // timeout or a periodic repair hides such bugs from all other invariants.
-type delays struct {
+type latencyChecker struct {
 	World
-	writes  perAgent[[]directWrite]
-	changes perAgent[syncProgress]
+	writes perAgent[[]directWrite]
+	syncs  perAgent[syncProgress]
 }
 
 // directWrite is a write that a client sent directly to a leader.
@@ -41,10 +41,12 @@ type syncProgress struct {
 }
 
 // faultFree is like Calm, but also requires a network without any faults.
-func (c *delays) faultFree() bool { return c.Now()-c.Disturbed() > BoundCalm && c.Clear() && c.Calm() }
+func (c *latencyChecker) faultFree() bool {
+	return c.Now()-c.Disturbed() > BoundCalm && c.Clear() && c.Calm()
+}
 
 // Begun records a write that is sent directly to a leader.
-func (c *delays) Begun(op *history.Op) {
+func (c *latencyChecker) Begun(op *history.Op) {
 	h := hostNamed(c, op.Via)
 	if !op.Kind.Writes() || h == nil || h.Datacenter() != "" {
 		return
@@ -56,8 +58,8 @@ func (c *delays) Begun(op *history.Op) {
 }
 
 // Answered checks the staleness that a stale read reports.
-func (c *delays) Answered(op *history.Op, a Agent) {
-	if op.Kind.Writes() || op.Mode != state.Stale || !op.Known || op.Age <= boundCall {
+func (c *latencyChecker) Answered(op *history.Op, a Agent) {
+	if op.Kind.Writes() || op.Mode != state.Stale || !op.Known || op.Age <= boundPropagation {
 		return
 	}
 	if h := a.Host(); c.faultFree() && h.Well(c.Now()-BoundCalm) && a.Server().Status().Config.IsVoter(h.ID()) {
@@ -66,27 +68,27 @@ func (c *delays) Answered(op *history.Op, a Agent) {
 }
 
 // Sampled checks for work that was due at the previous sample and is still not done.
-func (c *delays) Sampled(a Agent) {
+func (c *latencyChecker) Sampled(a Agent) {
 	c.checkResponses(a)
 	c.checkSynced(a)
 }
 
-func (c *delays) checkResponses(a Agent) {
+func (c *latencyChecker) checkResponses(a Agent) {
 	list := c.writes.of(a)
 	*list = slices.DeleteFunc(*list, func(w directWrite) bool {
 		return w.op.Outcome != history.Pending || a.Server().Status().Term != w.term
 	})
 	for i, w := range *list {
 		if w.applied {
-			c.Fail(rulePromptResponse, hostNames(a.Host()), "%s was applied at index %d at least %v ago, but has no response", w.op.Request(), raft.Index(w.op.At), sampleEvery)
+			c.Fail(rulePromptResponse, hostNames(a.Host()), "%s was applied at index %d at least %v ago, but has no response", w.op.Request(), raft.Index(w.op.At), sampleInterval)
 		}
 		(*list)[i].applied = w.op.At != 0 && w.op.At <= a.Server().View().ClientIndex()
 	}
 }
 
-func (c *delays) checkSynced(a Agent) {
-	h, prev := a.Host(), c.changes.of(a)
-	all := servers(c)
+func (c *latencyChecker) checkSynced(a Agent) {
+	h, prev := a.Host(), c.syncs.of(a)
+	all := runningServers(c)
 	i := slices.IndexFunc(all, func(l Agent) bool { return l.Server().Status().Leading && l.Host().Group() == h.Group() })
 	if i < 0 || h.Leaving() || !c.faultFree() {
 		*prev = syncProgress{}
@@ -96,7 +98,7 @@ func (c *delays) checkSynced(a Agent) {
 	mismatched, changed := difference(inAgent, inCatalog), difference(inAgent, prev.previous)
 	for _, text := range without(prev.unsynced, changed) {
 		if slices.Contains(mismatched, text) && prev.samples > 1 {
-			c.Fail(rulePromptSync, hostNames(h, all[i].Host()), "%s was added or removed at least %v ago; the agent has %s, the catalog has %s", text, sampleEvery, formatList(inAgent), formatList(inCatalog))
+			c.Fail(rulePromptSync, hostNames(h, all[i].Host()), "%s was added or removed at least %v ago; the agent has %s, the catalog has %s", text, sampleInterval, formatList(inAgent), formatList(inCatalog))
 		}
 	}
 	*prev = syncProgress{samples: prev.samples + 1, previous: inAgent, unsynced: without(changed, without(changed, mismatched))}
@@ -105,9 +107,9 @@ func (c *delays) checkSynced(a Agent) {
 // difference returns the strings that are in exactly one of a and b.
 func difference(a, b []string) []string { return append(without(a, b), without(b, a)...) }
 
-// sampleEvery is the minimum interval between two samples of an agent. Work in progress
+// sampleInterval is the minimum interval between two samples of an agent. Work in progress
 // at one sample must be done by the next.
-const sampleEvery time.Duration = boundCall
+const sampleInterval time.Duration = boundPropagation
 
 // without returns the strings in a that are not in b.
 func without(a, b []string) []string {

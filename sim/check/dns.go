@@ -32,11 +32,11 @@ var (
 		"A prepared query that is bound to a session is deleted by the log entry that invalidates the session.")
 )
 
-// discovery checks the results of DNS lookups and prepared queries in two ways. It
+// discoveryChecker checks the results of DNS lookups and prepared queries in two ways. It
 // always compares a result with the responding server's catalog. Once the cluster has
 // been healthy long enough to converge, it also compares the result with the actual
 // state of the instances.
-type discovery struct{ World }
+type discoveryChecker struct{ World }
 
 // Answer is the result of a service lookup.
 type Answer struct {
@@ -66,7 +66,7 @@ func ComparePlaces(a, b dns.Place) int {
 
 // LookedUp checks the result of a DNS query that was sent to host h at time start. The
 // agent may have stopped since then.
-func (c *discovery) LookedUp(h Host, service string, start time.Duration, got Answer) {
+func (c *discoveryChecker) LookedUp(h Host, service string, start time.Duration, got Answer) {
 	if a := h.Agent(); a.Server() != nil && got.Err == nil {
 		if want := Usable(a.Server().View().Catalog, service); !slices.Equal(want, got.Places) {
 			c.Fail(RuleDNSCatalog, hostNames(h), "%s: got %v, but the catalog has %v", service, got, Answer{Places: want})
@@ -85,7 +85,7 @@ func (c *discovery) LookedUp(h Host, service string, start time.Duration, got An
 }
 
 // instances returns the instances of a service in h's gossip pool.
-func (c *discovery) instances(h Host, service string) (list []Instance) {
+func (c *discoveryChecker) instances(h Host, service string) (list []Instance) {
 	for _, other := range c.Hosts() {
 		if other.Pool() != h.Pool() {
 			continue
@@ -100,23 +100,23 @@ func (c *discovery) instances(h Host, service string) (list []Instance) {
 }
 
 // checkInstance compares a lookup result with the actual state of one instance.
-func (c *discovery) checkInstance(h Host, i Instance, start time.Duration, got Answer) {
+func (c *discoveryChecker) checkInstance(h Host, i Instance, start time.Duration, got Answer) {
 	since, usable, detectWithin := c.usable(i)
-	if slices.Contains(got.Places, i.place()) == usable || start <= since+detectWithin+boundCall || usable && i.hasAliasCheck() {
+	if slices.Contains(got.Places, i.endpoint()) == usable || start <= since+detectWithin+boundPropagation || usable && i.hasAliasCheck() {
 		return
 	}
 	hosts, id, node := hostNames(h, i.Host), i.Definition.Spec.ID, i.Host.Name()
 	if usable {
 		c.Fail(ruleDNSHealthy, hosts, "%s on %s has been healthy since %.6fs, which should be visible within %v; got %v",
-			id, node, since.Seconds(), detectWithin+boundCall, got)
+			id, node, since.Seconds(), detectWithin+boundPropagation, got)
 		return
 	}
 	c.Fail(ruleDNSCritical, hosts, "%s on %s has been unusable since %.6fs, which should be visible within %v; got %v",
-		id, node, since.Seconds(), detectWithin+boundCall, got)
+		id, node, since.Seconds(), detectWithin+boundPropagation, got)
 }
 
 // Executed checks the result of a prepared query that was executed on v.
-func (c *discovery) Executed(h Host, v *state.View, q *catalog.Query, start time.Duration, got Answer) {
+func (c *discoveryChecker) Executed(h Host, v *state.View, q *catalog.Query, start time.Duration, got Answer) {
 	if q.Template.Type != "" {
 		return // created by a random user and checked by the model
 	}
@@ -129,19 +129,19 @@ func (c *discovery) Executed(h Host, v *state.View, q *catalog.Query, start time
 		return
 	}
 	for _, i := range c.instances(h, service) {
-		if !slices.Contains(got.Places, i.place()) {
+		if !slices.Contains(got.Places, i.endpoint()) {
 			continue
 		}
-		if since, usable, detectWithin := c.usable(i); !usable && start > since+detectWithin+boundCall {
+		if since, usable, detectWithin := c.usable(i); !usable && start > since+detectWithin+boundPropagation {
 			c.Fail(ruleQueryCritical, hostNames(h, i.Host), "%s: %s on %s has been unusable since %.6fs, which should be visible within %v; got %v",
-				q.Name, i.Definition.Spec.ID, i.Host.Name(), since.Seconds(), detectWithin+boundCall, got)
+				q.Name, i.Definition.Spec.ID, i.Host.Name(), since.Seconds(), detectWithin+boundPropagation, got)
 		}
 	}
 }
 
 // Bound checks that the session of every session-bound query in v exists, because a
 // single log entry deletes both.
-func (c *discovery) Bound(h Host, v *state.View) {
+func (c *discoveryChecker) Bound(h Host, v *state.View) {
 	queries, _ := v.Catalog.Queries(nil)
 	for _, q := range queries {
 		if sess, _ := v.KV.Session(q.Session, nil); q.Session != "" && sess == nil {
@@ -151,8 +151,8 @@ func (c *discovery) Bound(h Host, v *state.View) {
 }
 
 // Quiet checks the prepared queries on every server.
-func (c *discovery) Quiet() {
-	for _, a := range servers(c) {
+func (c *discoveryChecker) Quiet() {
+	for _, a := range runningServers(c) {
 		c.Bound(a.Host(), a.Server().View())
 	}
 }
@@ -166,8 +166,8 @@ func Usable(c *catalog.State, service string) []dns.Place {
 		_, services, _ := c.NodeServices(n.Node, nil)
 		checks, _ := c.NodeChecks(n.Node, nil)
 		for _, s := range services {
-			critical := slices.ContainsFunc(checks, func(k *catalog.Check) bool {
-				return k.Status == catalog.Critical && (k.ServiceID == "" || k.ServiceID == s.ID)
+			critical := slices.ContainsFunc(checks, func(chk *catalog.Check) bool {
+				return chk.Status == catalog.Critical && (chk.ServiceID == "" || chk.ServiceID == s.ID)
 			})
 			if s.Service == service && !critical {
 				places = append(places, dns.Place{Node: n.Node, Port: uint16(s.Port)})
@@ -178,7 +178,7 @@ func Usable(c *catalog.State, service string) []dns.Place {
 	return slices.Compact(places)
 }
 
-func (i *Instance) place() dns.Place {
+func (i *Instance) endpoint() dns.Place {
 	return dns.Place{Node: i.Host.Name(), Port: uint16(i.Definition.Spec.Port)}
 }
 
@@ -187,25 +187,25 @@ const FirstRun = time.Second
 
 // usable reports whether lookups may return an instance, since when that has been so,
 // and how long its agent or gossip may take to detect it.
-func (c *discovery) usable(i Instance) (since time.Duration, usable bool, detectWithin time.Duration) {
+func (c *discoveryChecker) usable(i Instance) (since time.Duration, availability bool, detectWithin time.Duration) {
 	h := i.Host
 	since = max(i.Since, i.Registered, h.Changed())
-	switch k := i.check(); {
+	switch chk := i.healthCheck(); {
 	case h.Agent() == nil:
-		return h.Changed(), false, boundDead(len(c.Hosts()))
+		return h.Changed(), false, boundDetectCrash(len(c.Hosts()))
 	case i.Registered == 0:
 		return i.Since, false, 0
 	case i.Maintained:
 		return max(i.Since, h.Changed()), false, 0
-	case k == nil:
+	case chk == nil:
 		return since, true, 0
-	case k.Probe.Kind == local.KindTTL && i.Silent:
-		return since, false, k.Probe.TTL
-	case k.Probe.Kind == local.KindTTL:
-		return since, i.Status != catalog.Critical, k.Probe.TTL / 2
+	case chk.Probe.Kind == local.KindTTL && i.Silent:
+		return since, false, chk.Probe.TTL
+	case chk.Probe.Kind == local.KindTTL:
+		return since, i.Status != catalog.Critical, chk.Probe.TTL / 2
 	case i.Status != catalog.Critical:
-		return since, true, FirstRun + time.Duration(max(1, k.Policy.SuccessBeforePassing))*k.Probe.Interval
+		return since, true, FirstRun + time.Duration(max(1, chk.Policy.SuccessBeforePassing))*chk.Probe.Interval
 	default:
-		return since, false, FirstRun + time.Duration(max(1, k.Policy.FailuresBeforeCritical))*k.Probe.Interval
+		return since, false, FirstRun + time.Duration(max(1, chk.Policy.FailuresBeforeCritical))*chk.Probe.Interval
 	}
 }

@@ -13,16 +13,16 @@ var (
 		"A member that was dead or had left rejoins with a higher incarnation, and a reaped member reappears only if it is running.")
 )
 
-// gossip checks the membership events that agents receive. Updates may be late, out of
+// gossipChecker checks the membership events that agents receive. Updates may be late, out of
 // order, or wrong about which members are alive, but they are never fabricated.
-type gossip struct {
+type gossipChecker struct {
 	World
-	highest []swim.Incarnation          // by host number: highest incarnation observed
-	agents  perAgent[map[string]report] // by member name
+	highest []swim.Incarnation                // by host number: highest incarnation observed
+	agents  perAgent[map[string]memberReport] // by member name
 }
 
-// report is the latest event that an agent received about a member.
-type report struct {
+// memberReport is the latest event that an agent received about a member.
+type memberReport struct {
 	id          string
 	state       swim.State
 	incarnation swim.Incarnation
@@ -31,14 +31,14 @@ type report struct {
 	member      swim.Member
 }
 
-// last returns the last report about a member, if there is one.
-func (c *gossip) last(a Agent, member string) (report, bool) {
+// lastReport returns the last report about a member, if there is one.
+func (c *gossipChecker) lastReport(a Agent, member string) (memberReport, bool) {
 	r, known := (*c.agents.of(a))[member]
 	return r, known
 }
 
-// incarnation returns the highest incarnation that any agent on the host has had.
-func (c *gossip) incarnation(h Host) swim.Incarnation {
+// highestIncarnation returns the highest incarnation that any agent on the host has had.
+func (c *gossipChecker) highestIncarnation(h Host) swim.Incarnation {
 	for len(c.highest) <= h.Num() {
 		c.highest = append(c.highest, 0)
 	}
@@ -49,7 +49,7 @@ func (c *gossip) incarnation(h Host) swim.Incarnation {
 }
 
 // News checks a membership event.
-func (c *gossip) News(a Agent, subject Host, e swim.Event) {
+func (c *gossipChecker) News(a Agent, subject Host, e swim.Event) {
 	c.checkIncarnation(a, subject, e.Member)
 	c.checkRejoin(a, subject, e)
 }
@@ -57,8 +57,8 @@ func (c *gossip) News(a Agent, subject Host, e swim.Event) {
 // checkIncarnation checks that no agent sees an incarnation that the member never had:
 // "the incarnation number of a member is only incremented by the member itself" (swim
 // 4.2).
-func (c *gossip) checkIncarnation(a Agent, subject Host, m swim.Member) {
-	if highest := c.incarnation(subject); m.Incarnation > highest {
+func (c *gossipChecker) checkIncarnation(a Agent, subject Host, m swim.Member) {
+	if highest := c.highestIncarnation(subject); m.Incarnation > highest {
 		c.Fail(ruleIncarnation, hostNames(a.Host(), subject),
 			"%s sees %s at incarnation %d, but that member has only reached %d", a.Host().Name(), subject.Name(), m.Incarnation, highest)
 	}
@@ -67,8 +67,8 @@ func (c *gossip) checkIncarnation(a Agent, subject Host, m swim.Member) {
 // checkRejoin checks that a member that died or left rejoins only with a higher
 // incarnation (swim 4.2). A reaped member may rejoin with the same incarnation, but
 // only if it is running; otherwise an outdated member list has resurrected it.
-func (c *gossip) checkRejoin(a Agent, subject Host, e swim.Event) {
-	prev, known := c.last(a, subject.Name())
+func (c *gossipChecker) checkRejoin(a Agent, subject Host, e swim.Event) {
+	prev, known := c.lastReport(a, subject.Name())
 	if e.Kind != swim.Joined || !known || prev.id != e.Member.ID || prev.state != swim.Dead && prev.state != swim.Left {
 		return
 	}
@@ -80,10 +80,10 @@ func (c *gossip) checkRejoin(a Agent, subject Host, e swim.Event) {
 
 // record stores an event as the latest report. It must run after all checkers that
 // compare the event with the previous report.
-func (c *gossip) record(a Agent, e swim.Event) {
+func (c *gossipChecker) record(a Agent, e swim.Event) {
 	reports := c.agents.of(a)
 	if *reports == nil {
-		*reports = map[string]report{}
+		*reports = map[string]memberReport{}
 	}
-	(*reports)[e.Member.Name] = report{e.Member.ID, e.Member.State, e.Member.Incarnation, e.Kind == swim.Reaped, c.Now(), e.Member}
+	(*reports)[e.Member.Name] = memberReport{e.Member.ID, e.Member.State, e.Member.Incarnation, e.Kind == swim.Reaped, c.Now(), e.Member}
 }

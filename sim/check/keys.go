@@ -8,41 +8,41 @@ import (
 	"praetor/sim/history"
 )
 
-// keys holds every version of every key, derived from the committed log. It is a
+// keyVersions holds every version of every key, derived from the committed log. It is a
 // minimal reference key/value store that the checkers compare server responses with.
-type keys struct {
-	byName      map[string]*timeline
-	list        []*timeline // in creation order
-	indexOffset uint64      // offset from log indexes to client-visible indexes
+type keyVersions struct {
+	byName      map[string]*keyTimeline
+	list        []*keyTimeline // in creation order
+	indexOffset uint64         // offset from log indexes to client-visible indexes
 }
 
-// timeline is the version history of a key.
-type timeline struct {
+// keyTimeline is the version history of a key.
+type keyTimeline struct {
 	key      string
-	versions []version
+	versions []keyVersion
 }
 
-// version is the state of a key starting at some index.
-type version struct {
-	index  uint64
-	since  time.Duration // when a server first applied it
-	exists bool
+// keyVersion is the state of a key starting at some index.
+type keyVersion struct {
+	index     uint64
+	appliedAt time.Duration // when a server first applied it
+	exists    bool
 }
 
 // apply applies a command. It reports whether the command changed anything and whether
 // its condition, if any, was met.
-func (k *keys) apply(now time.Duration, index uint64, c kv.Command) (changed, met bool) {
+func (k *keyVersions) apply(now time.Duration, index uint64, c kv.Command) (changed, conditionHeld bool) {
 	if c.Op == kv.OpDeleteTree {
-		for _, l := range k.list {
-			if strings.HasPrefix(l.key, c.Key) && l.at(index).exists {
-				l.versions = append(l.versions, version{index, now, false})
+		for _, t := range k.list {
+			if strings.HasPrefix(t.key, c.Key) && t.at(index).exists {
+				t.versions = append(t.versions, keyVersion{index, now, false})
 				changed = true
 			}
 		}
 		return changed, true
 	}
-	l := k.timeline(c.Key)
-	old := l.at(index)
+	t := k.timeline(c.Key)
+	old := t.at(index)
 	switch c.Op {
 	case kv.OpSet:
 	case kv.OpCAS:
@@ -59,53 +59,53 @@ func (k *keys) apply(now time.Duration, index uint64, c kv.Command) (changed, me
 	default:
 		return false, false // the recorded clients send no other commands
 	}
-	l.versions = append(l.versions, version{index, now, c.Op == kv.OpSet || c.Op == kv.OpCAS})
+	t.versions = append(t.versions, keyVersion{index, now, c.Op == kv.OpSet || c.Op == kv.OpCAS})
 	return true, true
 }
 
 // timeline returns the timeline of a key.
-func (k *keys) timeline(key string) *timeline {
-	l := k.byName[key]
-	if l == nil {
-		l = &timeline{key: key}
+func (k *keyVersions) timeline(key string) *keyTimeline {
+	t := k.byName[key]
+	if t == nil {
+		t = &keyTimeline{key: key}
 		if k.byName == nil {
-			k.byName = map[string]*timeline{}
+			k.byName = map[string]*keyTimeline{}
 		}
-		k.byName[key] = l
-		k.list = append(k.list, l)
+		k.byName[key] = t
+		k.list = append(k.list, t)
 	}
-	return l
+	return t
 }
 
-// read returns the timelines that an operation reads.
-func (k *keys) read(op *history.Op) []*timeline {
+// readBy returns the timelines that an operation reads.
+func (k *keyVersions) readBy(op *history.Op) []*keyTimeline {
 	if op.Kind != history.List {
-		return []*timeline{k.timeline(op.Key)}
+		return []*keyTimeline{k.timeline(op.Key)}
 	}
-	var ls []*timeline
-	for _, l := range k.list {
-		if strings.HasPrefix(l.key, op.Key) {
-			ls = append(ls, l)
+	var timelines []*keyTimeline
+	for _, t := range k.list {
+		if strings.HasPrefix(t.key, op.Key) {
+			timelines = append(timelines, t)
 		}
 	}
-	return ls
+	return timelines
 }
 
 // at returns the version in effect at an index. Before its first version, a key is
 // absent as of index 0.
-func (l *timeline) at(index uint64) version {
-	for i := len(l.versions) - 1; i >= 0; i-- {
-		if l.versions[i].index <= index {
-			return l.versions[i]
+func (t *keyTimeline) at(index uint64) keyVersion {
+	for i := len(t.versions) - 1; i >= 0; i-- {
+		if t.versions[i].index <= index {
+			return t.versions[i]
 		}
 	}
-	return version{}
+	return keyVersion{}
 }
 
 // next returns the version that follows an index, if there is one.
-func (l *timeline) next(index uint64) (v version, ok bool) {
-	for i := len(l.versions) - 1; i >= 0 && l.versions[i].index > index; i-- {
-		v, ok = l.versions[i], true
+func (t *keyTimeline) next(index uint64) (v keyVersion, ok bool) {
+	for i := len(t.versions) - 1; i >= 0 && t.versions[i].index > index; i-- {
+		v, ok = t.versions[i], true
 	}
 	return v, ok
 }

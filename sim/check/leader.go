@@ -12,46 +12,46 @@ var (
 		"After a heartbeat, a follower votes for no other server for an election timeout, so no new leader can be elected before the lease expires.")
 )
 
-// leaders tracks and checks the leader of each term.
-type leaders struct {
+// leaderChecker tracks and checks the leader of each term.
+type leaderChecker struct {
 	World
-	disks    *disks
-	clusters perCluster[terms]
-	led      perAgent[raft.Term] // the last term in which each server was leader
+	disks          *diskChecker
+	clusters       perCluster[termLeaders]
+	lastLeaderTerm perAgent[raft.Term] // the last term in which each server was leader
 }
 
-// terms records the leaders of one cluster.
-type terms struct {
-	leaders map[raft.Term]leader
-	newest  raft.Term // highest term in leaders
+// termLeaders records the leaders of one cluster.
+type termLeaders struct {
+	leaders     map[raft.Term]leaderProcess
+	highestTerm raft.Term // highest term in leaders
 }
 
-// leader identifies the server that was leader in a term.
-type leader struct {
-	host Host
-	life int // a restarted server must win a new term
+// leaderProcess identifies the server that was leader in a term.
+type leaderProcess struct {
+	host       Host
+	startCount int // a restarted server must win a new term
 }
 
 // After checks that "at most one leader can be elected in a given term" (raft 5.2).
-func (c *leaders) After(a Agent, st *server.Status) {
+func (c *leaderChecker) After(a Agent, st *server.Status) {
 	if !st.Leading {
 		return
 	}
-	id := c.disks.cluster(a)
-	t, led := c.clusters.of(id), c.led.of(a)
-	if st.Term < t.newest {
+	id := c.disks.clusterOf(a)
+	t, lastLeaderTerm := c.clusters.of(id), c.lastLeaderTerm.of(a)
+	if st.Term < t.highestTerm {
 		c.checkLease(t, a, st)
 	}
-	if st.Term == *led || len(st.Config.Voters) == 1 && c.disks.agent(a).durable.Hard.Term < st.Term {
+	if st.Term == *lastLeaderTerm || len(st.Config.Voters) == 1 && c.disks.forAgent(a).durable.Hard.Term < st.Term {
 		// A sole voter becomes leader before its vote is durable, and may win the same
 		// term again after a crash. That is safe, because its messages are withheld
 		// until the vote is durable.
 		return
 	}
-	*led = st.Term
-	c.elected(t, st.Term, leader{a.Host(), a.Life()})
-	for _, other := range servers(c) {
-		if old := other.Server().Status(); other.Host() != a.Host() && old.Leading && c.disks.cluster(other) == id {
+	*lastLeaderTerm = st.Term
+	c.recordLeader(t, st.Term, leaderProcess{a.Host(), a.Life()})
+	for _, other := range runningServers(c) {
+		if old := other.Server().Status(); other.Host() != a.Host() && old.Leading && c.disks.clusterOf(other) == id {
 			c.checkLease(t, other, old)
 		}
 	}
@@ -59,24 +59,24 @@ func (c *leaders) After(a Agent, st *server.Status) {
 
 // checkLease checks that no new leader is elected while an old leader's lease is valid.
 // Otherwise lease-based reads could be stale (thesis 6.4.1).
-func (c *leaders) checkLease(t *terms, a Agent, st *server.Status) {
+func (c *leaderChecker) checkLease(t *termLeaders, a Agent, st *server.Status) {
 	if a.Asleep() {
 		return // a suspended server serves no reads
 	}
-	if st.Term < t.newest && a.Server().Current(a.Now()) {
-		newLeader := t.leaders[t.newest].host
-		c.Fail(ruleLease, hostNames(a.Host(), newLeader), "%s holds a lease from term %d, but %s is leader in term %d", a.Host().Name(), st.Term, newLeader.Name(), t.newest)
+	if st.Term < t.highestTerm && a.Server().Current(a.Now()) {
+		newLeader := t.leaders[t.highestTerm].host
+		c.Fail(ruleLease, hostNames(a.Host(), newLeader), "%s holds a lease from term %d, but %s is leader in term %d", a.Host().Name(), st.Term, newLeader.Name(), t.highestTerm)
 	}
 }
 
-// elected records the leader of a term and checks that the term has no other leader.
-func (c *leaders) elected(t *terms, term raft.Term, l leader) {
+// recordLeader records the leader of a term and checks that the term has no other leader.
+func (c *leaderChecker) recordLeader(t *termLeaders, term raft.Term, l leaderProcess) {
 	old, known := t.leaders[term]
 	if !known {
 		if t.leaders == nil {
-			t.leaders = map[raft.Term]leader{}
+			t.leaders = map[raft.Term]leaderProcess{}
 		}
-		t.leaders[term], t.newest = l, max(t.newest, term)
+		t.leaders[term], t.highestTerm = l, max(t.highestTerm, term)
 		return
 	}
 	if old != l {

@@ -22,21 +22,21 @@ const (
 	leaseMargin        = minElectionTimeout / 10
 )
 
-// leases checks the leader's and the follower's side of a lease, each on the server's
+// leaseChecker checks the leader's and the follower's side of a lease, each on the server's
 // own clock. A bug on one side alone would produce overlapping leaders only under rare
 // schedules.
-type leases struct {
+type leaseChecker struct {
 	World
-	agents perAgent[lease]
+	agents perAgent[leaseState]
 }
 
-// lease is one server's lease state in a term.
-type lease struct {
-	term         raft.Term
-	acked        map[raft.NodeID]time.Duration // leader: send time of each peer's latest acked heartbeat
-	transferred  bool
-	leaseEnd     time.Duration // follower: end of the leader's lease
-	earlyRequest voteRequest   // request that just arrived during the lease
+// leaseState is one server's lease state in a term.
+type leaseState struct {
+	term               raft.Term
+	acked              map[raft.NodeID]time.Duration // leader: send time of each peer's latest acked heartbeat
+	transferred        bool
+	leaseEnd           time.Duration // follower: end of the leader's lease
+	requestDuringLease voteRequest   // request that just arrived during the lease
 }
 
 // voteRequest identifies a vote request. A response to an earlier request from the same
@@ -47,22 +47,22 @@ type voteRequest struct {
 	pre  bool
 }
 
-func (c *leases) of(a Agent, term raft.Term) *lease {
+func (c *leaseChecker) stateFor(a Agent, term raft.Term) *leaseState {
 	l := c.agents.of(a)
 	if l.acked == nil || term > l.term {
-		*l = lease{term: term, acked: map[raft.NodeID]time.Duration{}}
+		*l = leaseState{term: term, acked: map[raft.NodeID]time.Duration{}}
 	}
 	return l
 }
 
 // Received records the messages that start, extend or challenge a lease.
-func (c *leases) Received(a Agent, _ Host, body server.PeerBody) {
+func (c *leaseChecker) Received(a Agent, _ Host, body server.PeerBody) {
 	m, st := body.Raft, a.Server().Status()
 	if m == nil || m.Cluster != st.Cluster {
 		return
 	}
-	l := c.of(a, st.Term)
-	l.earlyRequest = voteRequest{}
+	l := c.stateFor(a, st.Term)
+	l.requestDuringLease = voteRequest{}
 	switch b := m.Body.(type) {
 	case raft.HeartbeatAck:
 		if m.Term == st.Term {
@@ -74,35 +74,35 @@ func (c *leases) Received(a Agent, _ Host, body server.PeerBody) {
 		}
 	case raft.VoteRequest:
 		if !b.Transfer && a.Now() < l.leaseEnd && st.Leader != "" {
-			l.earlyRequest = voteRequest{m.From, m.Term, b.Pre}
+			l.requestDuringLease = voteRequest{m.From, m.Term, b.Pre}
 		}
 	}
 }
 
 // Sends checks that a follower neither campaigns nor votes during its leader's lease.
-func (c *leases) Sends(a Agent, m server.PeerMessage) {
+func (c *leaseChecker) Sends(a Agent, m server.PeerMessage) {
 	if m.Body.Raft == nil {
 		return
 	}
 	l := c.agents.of(a)
 	switch b := m.Body.Raft.Body.(type) {
 	case raft.TimeoutNow:
-		c.of(a, m.Body.Raft.Term).transferred = true
+		c.stateFor(a, m.Body.Raft.Term).transferred = true
 	case raft.VoteRequest:
 		if b.Pre && m.Body.Raft.Term == l.term+1 && a.Now() < l.leaseEnd && a.Server().Status().Role == raft.PreCandidate {
 			c.Fail(ruleHonorLease, hostNames(a.Host()), "%s requests pre-votes only %v after a heartbeat", a.Host().Name(), a.Now()-l.leaseEnd+minElectionTimeout)
 		}
 	case raft.VoteResponse:
-		if b.Granted && l.earlyRequest == (voteRequest{m.To, m.Body.Raft.Term, b.Pre}) {
+		if b.Granted && l.requestDuringLease == (voteRequest{m.To, m.Body.Raft.Term, b.Pre}) {
 			c.Fail(ruleHonorLease, []string{a.Host().Name(), string(m.To)}, "%s grants %s a vote, although it has just heard from its leader", a.Host().Name(), m.To)
 		}
 	}
 }
 
 // After checks that a leader's lease expires in time.
-func (c *leases) After(a Agent, st *server.Status) {
-	l := c.of(a, st.Term)
-	if l.earlyRequest = (voteRequest{}); !a.Server().Current(a.Now()) {
+func (c *leaseChecker) After(a Agent, st *server.Status) {
+	l := c.stateFor(a, st.Term)
+	if l.requestDuringLease = (voteRequest{}); !a.Server().Current(a.Now()) {
 		return
 	}
 	var buf [8]time.Duration
@@ -127,16 +127,16 @@ func (c *leases) After(a Agent, st *server.Status) {
 var ruleBarrier = NewRule("a read sees all previously applied entries", "thesis 6.4",
 	"A server serves a non-stale read only from a state that includes every entry that any server had applied when the read started.")
 
-// barriers checks the read barrier of every read, whether or not its key has changed.
-type barriers struct {
+// barrierChecker checks the read barrier of every read, whether or not its key has changed.
+type barrierChecker struct {
 	World
-	log *log
+	log *logChecker
 }
 
 // startRead records the index that a read must see and returns a function that checks
 // it.
-func (c *barriers) startRead(a Agent, mode state.ReadMode) func(error) {
-	applied := uint64(len(*c.log.clusters.of(c.log.disks.cluster(a))))
+func (c *barrierChecker) startRead(a Agent, mode state.ReadMode) func(error) {
+	applied := uint64(len(*c.log.clusters.of(c.log.disks.clusterOf(a))))
 	return func(err error) {
 		if err == nil && mode != state.Stale && a.Server().View().Index < applied {
 			c.Fail(ruleBarrier, hostNames(a.Host()), "%s reads at index %d, but a server had applied %d when the read started", a.Host().Name(), raft.Index(a.Server().View().Index), raft.Index(applied))

@@ -13,16 +13,16 @@ import (
 var ruleLinear = NewRule("each key is linearizable", "raft 8",
 	"The operations on a key can be ordered, each at a point between its start and its end, so that the order explains every response that clients received.")
 
-// linearizability runs the linearizability checker on the client history, key by key.
+// linearizabilityChecker runs the linearizability checker on the client history, key by key.
 // It runs once, at the end of a run, and knows nothing about servers or logs. It skips
 // stale reads, which guarantee no order, and rejected writes, which had no effect.
-type linearizability struct {
+type linearizabilityChecker struct {
 	World
 	history *history.History
 }
 
 // check checks the complete history of a run.
-func (c *linearizability) check() {
+func (c *linearizabilityChecker) check() {
 	if v := linear.Check(linearOps(c.history.Ops)); v != nil {
 		c.Fail(ruleLinear, nil, "%v", v)
 	}

@@ -13,27 +13,27 @@ var (
 		"Every live member detects a crash; without faults, this takes at most one probe cycle, one suspicion timeout and the time to gossip the update.")
 )
 
-// liveness compares the agents' views of each other with their actual state.
-type liveness struct {
+// livenessChecker compares the agents' views of each other with their actual state.
+type livenessChecker struct {
 	World
-	gossip *gossip
+	gossip *gossipChecker
 }
 
 // Changed is called when a host's agent has just started or stopped. It schedules a
 // check that all agents know this once gossip has had time to converge. A fault in the
 // meantime restarts the wait.
-func (c *liveness) Changed(h Host) {
+func (c *livenessChecker) Changed(h Host) {
 	changed, bound := h.Changed(), BoundGossip
 	if h.Agent() == nil {
-		bound = boundDead(len(c.Hosts()))
+		bound = boundDetectCrash(len(c.Hosts()))
 	}
 	var verify func()
 	verify = func() {
-		due := max(c.Disturbed(), changed) + bound
+		deadline := max(c.Disturbed(), changed) + bound
 		switch {
 		case h.Changed() != changed || h.Left() || !c.Clear():
-		case due > c.Now():
-			c.At(due, verify)
+		case deadline > c.Now():
+			c.At(deadline, verify)
 		default:
 			c.Seen(h, c.Now()-bound)
 		}
@@ -43,18 +43,18 @@ func (c *liveness) Changed(h Host) {
 
 // Seen checks that every agent that has been running since the given time knows whether
 // h's agent is running.
-func (c *liveness) Seen(h Host, since time.Duration) {
-	for _, a := range agents(c) {
+func (c *livenessChecker) Seen(h Host, since time.Duration) {
+	for _, a := range runningAgents(c) {
 		observer := a.Host()
 		if observer.Pool() != h.Pool() || observer.Changed() > since {
 			continue
 		}
 		state := stateOf(a, h)
-		seen := state == swim.Alive.String() || state == swim.Suspect.String()
+		listedAsLive := state == swim.Alive.String() || state == swim.Suspect.String()
 		switch {
-		case h.Agent() != nil && !seen:
+		case h.Agent() != nil && !listedAsLive:
 			c.Fail(ruleAlive, hostNames(observer, h), "%s has been running since %.6fs, but %s lists it as %s", h.Name(), h.Changed().Seconds(), observer.Name(), state)
-		case h.Agent() == nil && seen:
+		case h.Agent() == nil && listedAsLive:
 			c.Fail(ruleDead, hostNames(observer, h), "%s has been down since %.6fs, but %s lists it as %s", h.Name(), h.Changed().Seconds(), observer.Name(), state)
 		}
 	}
@@ -64,13 +64,13 @@ func (c *liveness) Seen(h Host, since time.Duration) {
 // admitted no member of another pool. An old suspicion may have only just expired, and
 // the other members do not gossip a correction, so Quiet allows time for a push/pull
 // exchange.
-func (c *liveness) Quiet() {
-	for _, a := range agents(c) {
+func (c *livenessChecker) Quiet() {
+	for _, a := range runningAgents(c) {
 		h := a.Host()
 		for _, other := range c.Hosts() {
 			state, up := stateOf(a, other), other.Agent() != nil
 			switch {
-			case state == swim.Suspect.String() && c.Now()-c.Disturbed() < longestSuspicion(len(c.Hosts()))*11/10:
+			case state == swim.Suspect.String() && c.Now()-c.Disturbed() < maxSuspicionTimeout(len(c.Hosts()))*11/10:
 				// The suspicion may have started during the faults, and the agent's
 				// clock may be slow.
 			case up && state != swim.Alive.String() && h.Pool() == other.Pool() && !c.recentlyDeclaredDead(a, other) && !c.Early(ruleAlive, boundRejoin):
@@ -83,8 +83,8 @@ func (c *liveness) Quiet() {
 }
 
 // recentlyDeclaredDead reports whether an agent recently declared another host dead.
-func (c *liveness) recentlyDeclaredDead(a Agent, other Host) bool {
-	last, known := c.gossip.last(a, other.Name())
+func (c *livenessChecker) recentlyDeclaredDead(a Agent, other Host) bool {
+	last, known := c.gossip.lastReport(a, other.Name())
 	return known && last.state == swim.Dead && c.Now()-last.at < swim.DefaultLAN().PushPullInterval+10*time.Second
 }
 
@@ -100,13 +100,13 @@ func stateOf(a Agent, h Host) string {
 	return m.State.String()
 }
 
-// boundDead returns how long a pool of n members may take until all members know of a
+// boundDetectCrash returns how long a pool of n members may take until all members know of a
 // crash. Some member probes the crashed one within 2n-1 periods (swim 4.3), each
 // stretched by at most the maximum local health multiplier. Then the suspicion lasts
 // for its maximum timeout (lifeguard IV-B), and the update takes a few gossip rounds to
 // spread.
-func boundDead(n int) time.Duration {
+func boundDetectCrash(n int) time.Duration {
 	c := swim.DefaultLAN()
 	probeCycle := time.Duration(2*n-1) * c.ProbeInterval * time.Duration(1+c.AwarenessMax)
-	return probeCycle + longestSuspicion(n) + 20*c.GossipInterval
+	return probeCycle + maxSuspicionTimeout(n) + 20*c.GossipInterval
 }

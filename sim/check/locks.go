@@ -27,18 +27,18 @@ var (
 		"After a session is invalidated, no session acquires its locks until a log entry ends the lock-delay.")
 )
 
-// locks checks the effect of each committed log entry on sessions and locks. The states
+// lockChecker checks the effect of each committed log entry on sessions and locks. The states
 // before and after an entry are computed by the servers' own code; this checker decides
 // whether the transition is valid. The sessions type checks the invariants that depend
 // on time.
-type locks struct {
+type lockChecker struct {
 	World
-	sessions *sessions
+	sessions *sessionChecker
 }
 
 // checkEntry checks the effect of one entry in a cluster's log.
-func (c *locks) checkEntry(id raft.ClusterID, command []byte, prev, next *state.View) {
-	s := lockStep{locks: c, prev: prev, next: next, cmd: keyCommand(command), tenure: c.sessions.tenures.of(id)}
+func (c *lockChecker) checkEntry(id raft.ClusterID, command []byte, prev, next *state.View) {
+	s := lockStep{lockChecker: c, prev: prev, next: next, cmd: decodeKVCommand(command), tenure: c.sessions.tenures.of(id)}
 	s.checkSessions()
 	if next.IndexOffset == prev.IndexOffset {
 		s.checkHolders()
@@ -62,9 +62,9 @@ func keysOf(v *state.View) []*kv.Entry {
 	return slices.DeleteFunc(all, func(e *kv.Entry) bool { return model.Owns(e.Key) })
 }
 
-// keyCommand decodes the KV command in a log entry. For any other entry it returns the
+// decodeKVCommand decodes the KV command in a log entry. For any other entry it returns the
 // zero Command, which sets the key "".
-func keyCommand(data []byte) kv.Command {
+func decodeKVCommand(data []byte) kv.Command {
 	const kvStore = 1 // as defined in package server
 	if len(data) < commandHeader || data[1] != kvStore {
 		return kv.Command{}
@@ -75,10 +75,10 @@ func keyCommand(data []byte) kv.Command {
 
 // lockStep is the state transition caused by one log entry.
 type lockStep struct {
-	*locks
+	*lockChecker
 	prev, next *state.View
 	cmd        kv.Command
-	tenure     *tenure
+	tenure     *leaderTenure
 }
 
 // index returns the index of the entry.
@@ -119,8 +119,8 @@ func (s *lockStep) checkLostLock(sess *kv.Session, key string) {
 	if delayed != (sess.LockDelay > 0) || delayed && (d.For != sess.LockDelay || d.Index != s.next.ClientIndex()) {
 		s.Fail(ruleDelayStarts, nil, "session %s with a lock-delay of %v was invalidated at index %d, but %s has the delay %+v", sess.ID, sess.LockDelay, s.index(), key, d)
 	}
-	s.sessions.delays[key] = s.Now()
-	s.sessions.lostBy[key] = sess
+	s.sessions.delayStartedAt[key] = s.Now()
+	s.sessions.lastHolder[key] = sess
 }
 
 // checkRestore checks that a restore leaves every locked key unchanged.
@@ -136,7 +136,7 @@ func (s *lockStep) checkRestore() {
 }
 
 // recordDelete records the deletion of a key that may have been locked.
-func (s *lockStep) recordDelete(key string) { s.sessions.deleted[key] = s.next.ClientIndex() }
+func (s *lockStep) recordDelete(key string) { s.sessions.deletedIndex[key] = s.next.ClientIndex() }
 
 // checkHolders checks the lock holder of every key.
 func (s *lockStep) checkHolders() {

@@ -15,34 +15,34 @@ var (
 		"A server applies the entries of its log up to its commit index, and nothing else.")
 )
 
-// log reconstructs each cluster's committed log from the entries that its servers
+// logChecker reconstructs each cluster's committed log from the entries that its servers
 // apply, and notifies the other checkers of each new entry.
-type log struct {
+type logChecker struct {
 	World
-	disks     *disks
+	disks     *diskChecker
 	observers *observers
 	clusters  perCluster[[]committedEntry]
-	agents    perAgent[progress]
+	agents    perAgent[applyProgress]
 }
 
 // committedEntry is an entry that some server has applied.
 type committedEntry struct {
 	raft.Entry
-	by Host // the first server to apply it
+	appliedBy Host // the first server to apply it
 }
 
-// progress tracks how far a server has applied its log.
-type progress struct {
+// applyProgress tracks how far a server has applied its log.
+type applyProgress struct {
 	applied     uint64
 	indexOffset uint64 // copied from its View
 	replacedAt  uint64 // index at which a snapshot or backup replaced its state
 }
 
 // applied returns the index up to which a server has applied its log.
-func (c *log) applied(a Agent) uint64 { return c.agents.of(a).applied }
+func (c *logChecker) applied(a Agent) uint64 { return c.agents.of(a).applied }
 
 // Started initializes the applied index from the server's snapshot.
-func (c *log) Started(a Agent, _ raft.Stored, view *state.View) {
+func (c *logChecker) Started(a Agent, _ raft.Stored, view *state.View) {
 	if view != nil {
 		c.agents.of(a).applied = view.Index
 	}
@@ -52,8 +52,8 @@ func (c *log) Started(a Agent, _ raft.Stored, view *state.View) {
 // log entry at a given index to its state machine, no other server will ever apply a
 // different log entry for the same index" (raft 5.4.3). This also detects the loss of
 // an acknowledged entry as soon as another entry replaces it.
-func (c *log) Applied(a Agent, v *state.View) {
-	p, disk := c.agents.of(a), &c.disks.agent(a).written
+func (c *logChecker) Applied(a Agent, v *state.View) {
+	p, disk := c.agents.of(a), &c.disks.forAgent(a).written
 	if base := uint64(disk.base); base > p.applied {
 		p.applied, p.replacedAt = base, v.ClientIndex() // the leader's snapshot replaced these entries
 	}
@@ -74,8 +74,8 @@ func (c *log) Applied(a Agent, v *state.View) {
 // recordApplied records that a server has applied an entry, and compares it with what
 // other servers applied. Servers apply in order, so the entry is at most one past the
 // known entries.
-func (c *log) recordApplied(a Agent, e raft.Entry, v *state.View) {
-	known := c.clusters.of(c.disks.cluster(a))
+func (c *logChecker) recordApplied(a Agent, e raft.Entry, v *state.View) {
+	known := c.clusters.of(c.disks.clusterOf(a))
 	if int(e.Index) > len(*known) {
 		*known = append(*known, committedEntry{e, a.Host()})
 		for _, o := range c.observers.committed {
@@ -85,8 +85,8 @@ func (c *log) recordApplied(a Agent, e raft.Entry, v *state.View) {
 	}
 	old := (*known)[e.Index-1]
 	if old.Term != e.Term || old.Kind != e.Kind || !bytes.Equal(old.Data, e.Data) {
-		c.Fail(ruleSafety, hostNames(old.by, a.Host()),
-			"at index %d, %s applied an entry from term %d, but %s applied a different entry from term %d", e.Index, old.by.Name(), old.Term, a.Host().Name(), e.Term)
+		c.Fail(ruleSafety, hostNames(old.appliedBy, a.Host()),
+			"at index %d, %s applied an entry from term %d, but %s applied a different entry from term %d", e.Index, old.appliedBy.Name(), old.Term, a.Host().Name(), e.Term)
 	}
 }
 
@@ -97,11 +97,11 @@ var (
 		"The leader retries until every follower has its log, so all servers reach the same index once the faults end.")
 )
 
-// states compares the servers' states by hash. The state machine is deterministic, so
+// stateHashChecker compares the servers' states by hash. The state machine is deterministic, so
 // two servers that applied the same log up to the same index must have the same state.
-type states struct {
+type stateHashChecker struct {
 	World
-	disks    *disks
+	disks    *diskChecker
 	clusters perCluster[map[uint64]stateHash] // by index
 }
 
@@ -111,12 +111,12 @@ type stateHash struct {
 	host Host
 }
 
-// hashEvery is the number of entries between state comparisons. Hashing takes time
+// entriesPerHash is the number of entries between state comparisons. Hashing takes time
 // proportional to the size of the state.
-const hashEvery = 8
+const entriesPerHash = 8
 
 // Started checks the state that a server recovered from its disk.
-func (c *states) Started(a Agent, _ raft.Stored, view *state.View) {
+func (c *stateHashChecker) Started(a Agent, _ raft.Stored, view *state.View) {
 	if view != nil {
 		c.compare(a, view)
 	}
@@ -124,17 +124,17 @@ func (c *states) Started(a Agent, _ raft.Stored, view *state.View) {
 
 // Saves records and checks the state in a snapshot, so that servers that install it are
 // compared with it too.
-func (c *states) Saves(a Agent, t *server.SnapshotTask) { c.compare(a, t.View) }
+func (c *stateHashChecker) Saves(a Agent, t *server.SnapshotTask) { c.compare(a, t.View) }
 
-// Applied checks the state every hashEvery entries and after a snapshot is installed.
-func (c *states) Applied(a Agent, v *state.View) {
-	if v.Index%hashEvery == 0 || v.Index == uint64(c.disks.agent(a).written.base) {
+// Applied checks the state every entriesPerHash entries and after a snapshot is installed.
+func (c *stateHashChecker) Applied(a Agent, v *state.View) {
+	if v.Index%entriesPerHash == 0 || v.Index == uint64(c.disks.forAgent(a).written.base) {
 		c.compare(a, v)
 	}
 }
 
-func (c *states) compare(a Agent, v *state.View) {
-	known := c.clusters.of(c.disks.cluster(a))
+func (c *stateHashChecker) compare(a Agent, v *state.View) {
+	known := c.clusters.of(c.disks.clusterOf(a))
 	if *known == nil {
 		*known = map[uint64]stateHash{}
 	}
@@ -150,10 +150,10 @@ func (c *states) compare(a Agent, v *state.View) {
 }
 
 // Quiet checks that all servers of a cluster have reached the same index and state.
-func (c *states) Quiet() {
+func (c *stateHashChecker) Quiet() {
 	last := map[raft.ClusterID]Agent{}
-	for _, a := range servers(c) {
-		id := c.disks.cluster(a)
+	for _, a := range runningServers(c) {
+		id := c.disks.clusterOf(a)
 		if id == 0 {
 			continue
 		}

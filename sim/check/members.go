@@ -14,10 +14,10 @@ var (
 		"A snapshot includes the latest configuration in the log as of its last index.")
 )
 
-// members checks the servers' Raft configurations.
-type members struct {
+// configChecker checks the servers' Raft configurations.
+type configChecker struct {
 	World
-	disks  *disks
+	disks  *diskChecker
 	agents perAgent[configState]
 }
 
@@ -33,8 +33,8 @@ type configState struct {
 // change is in progress (raft 6, thesis 4.1) and after it has committed an entry of its
 // own term. Otherwise, changes by two leaders could commit with majorities that do not
 // overlap (Ongaro, raft-dev, 10 July 2015).
-func (c *members) After(a Agent, st *server.Status) {
-	h, prev, log := a.Host(), c.agents.of(a), &c.disks.agent(a).written
+func (c *configChecker) After(a Agent, st *server.Status) {
+	h, prev, log := a.Host(), c.agents.of(a), &c.disks.forAgent(a).written
 	prevIndex := prev.index
 	e, ok := log.entry(st.ConfigIndex)
 	if st.ConfigIndex != prevIndex || ok && e.Kind == raft.EntryConfig && e.Term != prev.term {
@@ -63,7 +63,7 @@ func (c *members) After(a Agent, st *server.Status) {
 }
 
 // checkReported checks that the configuration in a server's status matches its log.
-func (c *members) checkReported(a Agent, st *server.Status, e raft.Entry) {
+func (c *configChecker) checkReported(a Agent, st *server.Status, e raft.Entry) {
 	if e.Kind != raft.EntryConfig {
 		return // the configuration comes from a snapshot
 	}
@@ -74,12 +74,12 @@ func (c *members) checkReported(a Agent, st *server.Status, e raft.Entry) {
 
 // Saves checks that a snapshot contains "the latest configuration in the log as of last
 // included index" (raft 7), and not a later one, which could still be truncated.
-func (c *members) Saves(a Agent, t *server.SnapshotTask) {
+func (c *configChecker) Saves(a Agent, t *server.SnapshotTask) {
 	meta, last := t.Meta, c.agents.of(a).snapshot
 	c.agents.of(a).snapshot = meta
 	want, at := last.Config, last.Index
 	for i := meta.Index; i > last.Index; i-- {
-		e, ok := c.disks.agent(a).written.entry(i)
+		e, ok := c.disks.forAgent(a).written.entry(i)
 		if !ok {
 			return // the configuration is in a snapshot from before the last restart
 		}
@@ -117,17 +117,17 @@ func includes(a, b raft.Configuration) bool {
 var ruleSameCluster = NewRule("a client agent stays with its cluster", "praetor, client agents",
 	"A client agent is served by the servers of a single cluster as long as that cluster exists, even if gossip shows it other servers.")
 
-// clientClusters checks that a client agent uses the servers of a single cluster as
+// clientClusterChecker checks that a client agent uses the servers of a single cluster as
 // long as that cluster exists. A cluster exists while some disk holds its log, whether
 // the server is up or down.
-type clientClusters struct {
+type clientClusterChecker struct {
 	World
-	disks    *disks
+	disks    *diskChecker
 	byClient map[Host]raft.ClusterID // the cluster that last served each client agent
 }
 
 // Served is called when a server is about to respond to a client agent.
-func (c *clientClusters) Served(client Host, srv Agent) {
+func (c *clientClusterChecker) Served(client Host, srv Agent) {
 	previous, cluster := c.byClient[client], srv.Server().Status().Cluster
 	switch {
 	case cluster == 0:
@@ -143,13 +143,13 @@ func (c *clientClusters) Served(client Host, srv Agent) {
 }
 
 // Forgot records that a client agent has lost its cluster identity.
-func (c *clientClusters) Forgot(client Host) { delete(c.byClient, client) }
+func (c *clientClusterChecker) Forgot(client Host) { delete(c.byClient, client) }
 
 // clusterExists reports whether some server that has not left still has the cluster's
 // log.
-func (c *clientClusters) clusterExists(id raft.ClusterID) bool {
+func (c *clientClusterChecker) clusterExists(id raft.ClusterID) bool {
 	for _, h := range c.Hosts() {
-		if l := c.disks.host(h); l != nil && !h.Left() && l.durable.Hard.Cluster == id && l.durable.Last() > 0 {
+		if l := c.disks.forHost(h); l != nil && !h.Left() && l.durable.Hard.Cluster == id && l.durable.Last() > 0 {
 			return true
 		}
 	}

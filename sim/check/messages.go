@@ -15,20 +15,20 @@ var (
 		"A server's term never decreases, its vote never changes within a term, and after losing its disk it votes only once it has recovered the log.")
 )
 
-// messages compares servers' messages and disk writes with their logs. Incorrect
+// messageChecker compares servers' messages and disk writes with their logs. Incorrect
 // messages are common long before one causes visible harm.
-type messages struct {
+type messageChecker struct {
 	World
-	disks         *disks
-	log           *log
+	disks         *diskChecker
+	log           *logChecker
 	commitAtStart perAgent[map[raft.ClusterID]raft.Index] // each cluster's commit index when the server started
-	hard          perAgent[raft.HardState]                // last written by each server
-	seen          perAgent[[2]uint64]                     // term and configuration index at the last check
+	hardStates    perAgent[raft.HardState]                // last written by each server
+	lastChecked   perAgent[[2]uint64]                     // term and configuration index at the last check
 }
 
 // Started records how much of the log a server that lost its disk must recover before
 // it may vote.
-func (c *messages) Started(a Agent, _ raft.Stored, _ *state.View) {
+func (c *messageChecker) Started(a Agent, _ raft.Stored, _ *state.View) {
 	commitIndexes := map[raft.ClusterID]raft.Index{}
 	for id, log := range c.log.clusters {
 		commitIndexes[id] = raft.Index(len(*log))
@@ -37,15 +37,15 @@ func (c *messages) Started(a Agent, _ raft.Stored, _ *state.View) {
 }
 
 // After runs Raft's self-check whenever the term or the configuration has changed.
-func (c *messages) After(a Agent, st *server.Status) {
-	if current, seen := [2]uint64{uint64(st.Term), uint64(st.ConfigIndex)}, c.seen.of(a); current != *seen {
-		*seen = current
+func (c *messageChecker) After(a Agent, st *server.Status) {
+	if current, lastChecked := [2]uint64{uint64(st.Term), uint64(st.ConfigIndex)}, c.lastChecked.of(a); current != *lastChecked {
+		*lastChecked = current
 		c.Sampled(a)
 	}
 }
 
 // Sampled runs Raft's self-check.
-func (c *messages) Sampled(a Agent) {
+func (c *messageChecker) Sampled(a Agent) {
 	if s := a.Server(); s != nil {
 		if err := s.Check(); err != nil {
 			c.Fail(ruleInvariants, hostNames(a.Host()), "%v", err)
@@ -55,14 +55,14 @@ func (c *messages) Sampled(a Agent) {
 
 // Writes checks a new term or vote. A server that has lost its log does not know how it
 // voted.
-func (c *messages) Writes(a Agent, w raft.Write) {
+func (c *messageChecker) Writes(a Agent, w raft.Write) {
 	if w.Hard == nil {
 		return
 	}
-	prev, next := *c.hard.of(a), *w.Hard
-	*c.hard.of(a) = next
+	prev, next := *c.hardStates.of(a), *w.Hard
+	*c.hardStates.of(a) = next
 	voteChanged := next.Term == prev.Term && prev.Vote != "" && next.Vote != prev.Vote && !prev.Newcomer() && !next.Newcomer()
-	if last := c.disks.agent(a).written.Last(); prev.Newcomer() && next.Vote == "" && last < (*c.commitAtStart.of(a))[next.Cluster] {
+	if last := c.disks.forAgent(a).written.Last(); prev.Newcomer() && next.Vote == "" && last < (*c.commitAtStart.of(a))[next.Cluster] {
 		c.Fail(ruleOneVote, hostNames(a.Host()), "%s lost its disk and is allowed to vote again, but its log ends at %d and lacks committed entries", a.Host().Name(), last)
 	}
 	if next.Term < prev.Term || voteChanged {
@@ -72,38 +72,38 @@ func (c *messages) Writes(a Agent, w raft.Write) {
 
 // Sends checks a message against the sender's log. It skips messages that were waiting
 // for the disk while the server's term or role changed.
-func (c *messages) Sends(a Agent, m server.PeerMessage) {
+func (c *messageChecker) Sends(a Agent, m server.PeerMessage) {
 	if m.Body.Raft == nil {
 		return
 	}
-	st, disk := a.Server().Status(), c.disks.agent(a)
+	st, disk := a.Server().Status(), c.disks.forAgent(a)
 	if !c.matchesLog(st, disk, m.Body.Raft) {
 		c.Fail(ruleMessagesMatchLog, []string{a.Host().Name(), string(m.To)}, "%s sends %.120s; its log ends at index %d in term %d, and its commit index is %d",
 			a.Host().Name(), m.Body.Raft, disk.written.Last(), disk.written.lastTerm(), st.Commit)
 	}
 }
 
-func (c *messages) matchesLog(st *server.Status, disk *diskLog, m *raft.Message) bool {
+func (c *messageChecker) matchesLog(st *server.Status, disk *expectedDisk, m *raft.Message) bool {
 	log, current := &disk.written, m.Term == st.Term
 	switch b := m.Body.(type) {
 	case raft.VoteRequest:
 		campaigning := b.Pre && st.Role == raft.PreCandidate && m.Term == st.Term+1 && len(disk.pending) == 0 || !b.Pre && st.Role == raft.Candidate && current
 		return !campaigning || b.LastIndex == log.Last() && b.LastTerm == log.lastTerm()
 	case raft.AppendRequest:
-		inLog := b.PrevIndex == 0 || log.holds(raft.Entry{Index: b.PrevIndex, Term: b.PrevTerm})
+		inLog := b.PrevIndex == 0 || log.contains(raft.Entry{Index: b.PrevIndex, Term: b.PrevTerm})
 		for i, e := range b.Entries {
-			inLog = inLog && e.Index == b.PrevIndex+raft.Index(i+1) && log.holds(e)
+			inLog = inLog && e.Index == b.PrevIndex+raft.Index(i+1) && log.contains(e)
 		}
 		return !current || inLog && b.Commit <= st.Commit
 	case raft.Heartbeat:
 		return !current || b.Commit <= st.Commit
 	case raft.AppendAccept:
-		leader := c.disks.host(hostByID(c, m.To))
+		leader := c.disks.forHost(hostByID(c, m.To))
 		if !current || leader == nil || leader.written.Hard.Term != m.Term {
 			return true
 		}
 		e, known := leader.written.entry(b.Match)
-		return !known || disk.durable.holds(e)
+		return !known || disk.durable.contains(e)
 	}
 	return true
 }

@@ -18,22 +18,22 @@ var (
 		"The suspicion timeout is determined by the number of live members and of accusers, and is never restarted.")
 )
 
-// periods tracks every direct probe, indirect ping and suspicion, and checks their
+// probeTimingChecker tracks every direct probe, indirect ping and suspicion, and checks their
 // timing against the agent's configuration.
-type periods struct {
+type probeTimingChecker struct {
 	World
-	agents perAgent[period]
+	agents perAgent[probeTiming]
 }
 
-// period is the state of one agent's failure detector. Times are on the agent's clock.
-type period struct {
+// probeTiming is the state of one agent's failure detector. Times are on the agent's clock.
+type probeTiming struct {
 	stats      swim.Stats // before the current event
 	target     string     // of the unacked probe, or ""
 	seq        uint32
 	indirectAt time.Duration // when ping-reqs are due; 0 once they are sent
-	end        time.Duration // of the protocol period
+	periodEnd  time.Duration // of the protocol period
 
-	from         netip.AddrPort
+	receivedFrom netip.AddrPort
 	received     swim.Said // the ping, ack or ping-req just received
 	relays       []relay
 	suspicions   map[string]*suspicionTimer
@@ -49,11 +49,11 @@ type relay struct {
 
 // suspicionTimer tracks one suspicion.
 type suspicionTimer struct {
-	incarnation swim.Incarnation
-	since       time.Duration
-	at          time.Duration // start time on the world's clock
-	accusedAt   time.Duration // when the last accusation arrived
-	live        int           // live members at the start
+	incarnation    swim.Incarnation
+	startedAt      time.Duration
+	startedAtWorld time.Duration // start time on the world's clock
+	accusedAt      time.Duration // when the last accusation arrived
+	liveMembers    int           // live members at the start
 }
 
 // controlSection returns the ping, ack, nack or ping-req at the start of a message.
@@ -68,14 +68,14 @@ func controlSection(message []byte) swim.Said {
 }
 
 // onMessage records a message that an agent is about to receive.
-func (c *periods) onMessage(a Agent, cause Cause, from netip.AddrPort, message []byte) {
+func (c *probeTimingChecker) onMessage(a Agent, cause Cause, from netip.AddrPort, message []byte) {
 	p := c.agents.of(a)
 	s := controlSection(message)
 	if s.Kind == "ack" && s.Seq == p.seq {
 		p.target = ""
 	}
 	if cause == Packet {
-		p.from, p.received = from, s
+		p.receivedFrom, p.received = from, s
 	}
 	for s := range swim.InspectState(message) {
 		p.recordAccusation(a, string(s.Name))
@@ -93,9 +93,9 @@ func (c *periods) onMessage(a Agent, cause Cause, from netip.AddrPort, message [
 
 // recordAccusation records that the member's suspicion, if any, may have just been
 // shortened.
-func (p *period) recordAccusation(a Agent, member string) {
-	if d := p.suspicions[member]; d != nil {
-		d.accusedAt = a.Now()
+func (p *probeTiming) recordAccusation(a Agent, member string) {
+	if timer := p.suspicions[member]; timer != nil {
+		timer.accusedAt = a.Now()
 	}
 }
 
@@ -106,7 +106,7 @@ type sentControl struct {
 }
 
 // Gossiped checks the packets that an agent sends after an event.
-func (c *periods) Gossiped(a Agent, packets []swim.Packet) {
+func (c *probeTimingChecker) Gossiped(a Agent, packets []swim.Packet) {
 	p := c.agents.of(a)
 	received := p.received
 	if p.received = (swim.Said{}); a.Host().Leaving() || received.Kind == "" && !a.Ticks() {
@@ -129,11 +129,11 @@ func hasReply(out []sentControl, kind string, req pingID) bool {
 }
 
 // checkResponse checks how an agent responds to a ping, a ping-req or an ack.
-func (c *periods) checkResponse(a Agent, p *period, received swim.Said, out []sentControl) {
-	self, req := a.Self(), pingID{p.from, received.Seq}
+func (c *probeTimingChecker) checkResponse(a Agent, p *probeTiming, received swim.Said, out []sentControl) {
+	self, req := a.Self(), pingID{p.receivedFrom, received.Seq}
 	switch received.Kind {
 	case "ping":
-		if isTarget := string(received.Name) == self.Name; hasReply(out, "ack", req) != isTarget && p.from != self.Addr {
+		if isTarget := string(received.Name) == self.Name; hasReply(out, "ack", req) != isTarget && p.receivedFrom != self.Addr {
 			c.Fail(rulePingResponse, hostNames(a.Host()), "%s receives a ping for %s and responds incorrectly (acked: %v)", self.Name, received.Name, !isTarget)
 		}
 	case "ping-req":
@@ -154,7 +154,7 @@ func (c *periods) checkResponse(a Agent, p *period, received swim.Said, out []se
 }
 
 // checkNacks checks that an agent sends the nacks that are due.
-func (c *periods) checkNacks(a Agent, p *period, out []sentControl) {
+func (c *probeTimingChecker) checkNacks(a Agent, p *probeTiming, out []sentControl) {
 	p.relays = slices.DeleteFunc(p.relays, func(r relay) bool {
 		due := r.nackAt <= a.Now()
 		if due && !hasReply(out, "nack", r.request) {
@@ -165,7 +165,7 @@ func (c *periods) checkNacks(a Agent, p *period, out []sentControl) {
 }
 
 // checkProbe checks the steps of the agent's own probe.
-func (c *periods) checkProbe(a Agent, p *period, out []sentControl) {
+func (c *probeTimingChecker) checkProbe(a Agent, p *probeTiming, out []sentControl) {
 	name, stats, prev := a.Host().Name(), a.GossipStats(), p.stats
 	p.stats = stats
 	var helpers []netip.AddrPort
@@ -182,9 +182,9 @@ func (c *periods) checkProbe(a Agent, p *period, out []sentControl) {
 	if (stats.Probes.Streams > prev.Probes.Streams) != timedOut {
 		c.Fail(rulePeriod, hostNames(a.Host()), "%s sent a stream ping: %v, but its probe has just timed out: %v", name, !timedOut, timedOut)
 	}
-	shouldFail := p.target != "" && a.Now() >= p.end
+	shouldFail := p.target != "" && a.Now() >= p.periodEnd
 	if (stats.Probes.Failed > prev.Probes.Failed) != shouldFail {
-		c.Fail(rulePeriod, hostNames(a.Host()), "the probe by %s failed: %v, but its period ends at %v and the time is %v", name, !shouldFail, p.end, a.Now())
+		c.Fail(rulePeriod, hostNames(a.Host()), "the probe by %s failed: %v, but its period ends at %v and the time is %v", name, !shouldFail, p.periodEnd, a.Now())
 	}
 	if shouldFail {
 		p.recordAccusation(a, p.target)
@@ -193,22 +193,22 @@ func (c *periods) checkProbe(a Agent, p *period, out []sentControl) {
 		}
 		p.target = ""
 	}
-	if started := stats.Probes.Sent > prev.Probes.Sent; started && a.Now() < p.end {
-		c.Fail(rulePeriod, hostNames(a.Host()), "%s starts a probe %v before its period ends", name, p.end-a.Now())
+	if started := stats.Probes.Sent > prev.Probes.Sent; started && a.Now() < p.periodEnd {
+		c.Fail(rulePeriod, hostNames(a.Host()), "%s starts a probe %v before its period ends", name, p.periodEnd-a.Now())
 	} else if started {
 		c.startProbe(a, p, out)
-	} else if a.Now() >= p.end && p.end > 0 && a.LiveMembers() > 1 {
+	} else if a.Now() >= p.periodEnd && p.periodEnd > 0 && a.LiveMembers() > 1 {
 		c.Fail(rulePeriod, hostNames(a.Host()), "the period of %s has ended, but it starts no probe", name)
-	} else if a.Now() >= p.end {
-		p.end = 0 // no other members, so the next period's end is unknown
+	} else if a.Now() >= p.periodEnd {
+		p.periodEnd = 0 // no other members, so the next period's end is unknown
 	}
 }
 
 // startProbe records a new probe. A ping to a suspect must carry the suspicion
 // (lifeguard IV-C).
-func (c *periods) startProbe(a Agent, p *period, out []sentControl) {
+func (c *probeTimingChecker) startProbe(a Agent, p *probeTiming, out []sentControl) {
 	cfg, multiplier := a.Gossip(), time.Duration(p.stats.Health+1)
-	p.indirectAt, p.end = a.Now()+multiplier*cfg.ProbeTimeout, a.Now()+multiplier*cfg.ProbeInterval
+	p.indirectAt, p.periodEnd = a.Now()+multiplier*cfg.ProbeTimeout, a.Now()+multiplier*cfg.ProbeInterval
 	for _, s := range out {
 		if s.Kind != "ping" {
 			continue
@@ -222,7 +222,7 @@ func (c *periods) startProbe(a Agent, p *period, out []sentControl) {
 
 // checkHelpers checks the members that an agent sends a ping-req to. They must be other
 // live members, and there may be at most IndirectChecks of them.
-func (c *periods) checkHelpers(a Agent, p *period, helpers []netip.AddrPort) {
+func (c *probeTimingChecker) checkHelpers(a Agent, p *probeTiming, helpers []netip.AddrPort) {
 	eligible := slices.DeleteFunc(a.Members(), func(m swim.Member) bool {
 		return m.State != swim.Alive || m.Name == p.target || m.Name == a.Host().Name()
 	})
@@ -233,13 +233,13 @@ func (c *periods) checkHelpers(a Agent, p *period, helpers []netip.AddrPort) {
 }
 
 // traced checks the start and the end of a suspicion.
-func (c *periods) traced(a Agent, e *swim.TraceEvent) {
+func (c *probeTimingChecker) traced(a Agent, e *swim.TraceEvent) {
 	p := c.agents.of(a)
 	m, _ := a.Member(e.Member)
-	d := p.suspicions[e.Member]
+	timer := p.suspicions[e.Member]
 	switch e.Step {
 	case swim.StepSuspected:
-		if h := hostNamed(c, m.Name); d != nil && d.incarnation == m.Incarnation && string(h.ID()) == m.Name {
+		if h := hostNamed(c, m.Name); timer != nil && timer.incarnation == m.Incarnation && string(h.ID()) == m.Name {
 			c.Fail(ruleTimeToRefute, hostNames(a.Host(), h), "%s starts a second suspicion of %s at incarnation %d", a.Host().Name(), m.Name, m.Incarnation)
 		}
 		if p.suspicions == nil {
@@ -248,14 +248,14 @@ func (c *periods) traced(a Agent, e *swim.TraceEvent) {
 		p.suspicions[m.Name] = &suspicionTimer{m.Incarnation, a.Now(), c.Now(), a.Now(), a.LiveMembers()}
 	case swim.StepFailed:
 		delete(p.suspicions, m.Name)
-		if d != nil {
-			c.checkTimeout(a, d, e)
+		if timer != nil {
+			c.checkTimeout(a, timer, e)
 		}
 	}
 }
 
 // News discards the timer of a member that is no longer suspected.
-func (c *periods) News(a Agent, subject Host, e swim.Event) {
+func (c *probeTimingChecker) News(a Agent, subject Host, e swim.Event) {
 	if m, _ := a.Member(subject.Name()); m.State != swim.Suspect {
 		delete(c.agents.of(a).suspicions, subject.Name())
 	}
@@ -263,23 +263,23 @@ func (c *periods) News(a Agent, subject Host, e swim.Event) {
 
 // checkTimeout compares the duration of a suspicion with the formula. If another member
 // has declared the suspect dead, the timeout drops to nine tenths of the minimum.
-func (c *periods) checkTimeout(a Agent, d *suspicionTimer, e *swim.TraceEvent) {
+func (c *probeTimingChecker) checkTimeout(a Agent, timer *suspicionTimer, e *swim.TraceEvent) {
 	cfg := a.Gossip()
-	minTimeout := time.Duration(float64(cfg.SuspicionMult) * max(1, math.Log10(float64(d.live))) * float64(cfg.ProbeInterval))
+	minTimeout := time.Duration(float64(cfg.SuspicionMult) * max(1, math.Log10(float64(timer.liveMembers))) * float64(cfg.ProbeInterval))
 	timeout := minTimeout
-	if d.live >= 5 { // smaller pools have too few members to confirm
+	if timer.liveMembers >= 5 { // smaller pools have too few members to confirm
 		accusers := len(slices.DeleteFunc(slices.Clone(e.Accusers[:]), func(name string) bool { return name == "" }))
 		maxTimeout := minTimeout * time.Duration(cfg.SuspicionMaxMult)
 		timeout = maxTimeout - time.Duration(math.Log(float64(accusers))/math.Log(4)*float64(maxTimeout-minTimeout))
 	}
-	p, elapsed := c.agents.of(a), a.Now()-d.since
+	p, elapsed := c.agents.of(a), a.Now()-timer.startedAt
 	// A late accusation ends the suspicion immediately, or after a final warning to the
 	// suspect.
-	late := elapsed > max(timeout, d.accusedAt-d.since+cfg.ProbeTimeout)+10*time.Millisecond && p.target != e.Member && a.Host().Well(d.at)
-	if dead, ok := p.declaredDead[e.Member]; ok && dead >= d.incarnation {
+	late := elapsed > max(timeout, timer.accusedAt-timer.startedAt+cfg.ProbeTimeout)+10*time.Millisecond && p.target != e.Member && a.Host().Well(timer.startedAtWorld)
+	if dead, ok := p.declaredDead[e.Member]; ok && dead >= timer.incarnation {
 		timeout = minTimeout * 9 / 10
 	}
 	if elapsed < timeout-time.Millisecond || late {
-		c.Fail(ruleTimeToRefute, []string{a.Host().Name(), e.Member}, "%s reports: %s; with %d live members the timeout should be %v", a.Host().Name(), e.What, d.live, timeout)
+		c.Fail(ruleTimeToRefute, []string{a.Host().Name(), e.Member}, "%s reports: %s; with %d live members the timeout should be %v", a.Host().Name(), e.What, timer.liveMembers, timeout)
 	}
 }

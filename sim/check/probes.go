@@ -22,16 +22,16 @@ var (
 		"A suspect that does not refute is declared dead within the maximum suspicion timeout.")
 )
 
-// probes observes the agents' failure detectors from outside, through their packets and
+// probeChecker observes the agents' failure detectors from outside, through their packets and
 // counters.
-type probes struct {
+type probeChecker struct {
 	World
-	deaths *deaths
-	agents perAgent[detector]
+	deaths *deathChecker
+	agents perAgent[detectorState]
 }
 
-// detector is the observed state of one agent's failure detector.
-type detector struct {
+// detectorState is the observed state of one agent's failure detector.
+type detectorState struct {
 	seq           uint32 // sequence number of its latest probe
 	inFlight      bool   // that probe has neither succeeded nor failed
 	acked         bool   // the current message acked it
@@ -39,10 +39,10 @@ type detector struct {
 	priorPingReqs uint64 // total ping-reqs sent before that probe
 	prevStats     swim.Stats
 
-	requests    [128]pingID // ring buffer of received pings and ping-reqs
-	numRequests int         // total number received
-	sinceProbed []int       // by host number: periods since it was last probed
-	suspects    []suspicion // by host number
+	requests          [128]pingID // ring buffer of received pings and ping-reqs
+	numRequests       int         // total number received
+	periodsSinceProbe []int       // by host number: periods since it was last probed
+	suspects          []suspicion // by host number
 }
 
 // pingID identifies a ping or a ping-req.
@@ -59,7 +59,7 @@ type suspicion struct {
 }
 
 // onMessage records a gossip message that an agent is about to receive.
-func (c *probes) onMessage(a Agent, from netip.AddrPort, message []byte) {
+func (c *probeChecker) onMessage(a Agent, from netip.AddrPort, message []byte) {
 	for s := range swim.Inspect(message) {
 		d := c.agents.of(a)
 		switch s.Kind {
@@ -80,7 +80,7 @@ func (c *probes) onMessage(a Agent, from netip.AddrPort, message []byte) {
 }
 
 // Gossiped checks how an agent's failure detector handled an event.
-func (c *probes) Gossiped(a Agent, packets []swim.Packet) {
+func (c *probeChecker) Gossiped(a Agent, packets []swim.Packet) {
 	if *c.deaths.causes.of(a) == Other {
 		return
 	}
@@ -110,8 +110,8 @@ func (c *probes) Gossiped(a Agent, packets []swim.Packet) {
 	}
 	d.inFlight, d.nacks = true, 0
 	var target string
-	for _, m := range packets {
-		for s := range swim.Inspect(m.Data) {
+	for _, p := range packets {
+		for s := range swim.Inspect(p.Data) {
 			if s.Kind == "ping" {
 				d.seq, target = s.Seq, string(s.Name)
 			}
@@ -124,11 +124,11 @@ func (c *probes) Gossiped(a Agent, packets []swim.Packet) {
 // checkReplies checks that every ack or nack that an agent sends carries the sequence
 // number of a request from its recipient. For an indirect ping, that is the number in
 // the ping-req (swim 3.1).
-func (c *probes) checkReplies(a Agent, d *detector, packets []swim.Packet) {
-	for _, m := range packets {
-		for s := range swim.Inspect(m.Data) {
-			if (s.Kind == "ack" || s.Kind == "nack") && !slices.Contains(d.requests[:], pingID{m.To, s.Seq}) {
-				c.Fail(ruleSequenceNumber, hostNames(a.Host()), "%s sends %v an unsolicited %s with sequence number %d", a.Host().Name(), m.To, s.Kind, s.Seq)
+func (c *probeChecker) checkReplies(a Agent, d *detectorState, packets []swim.Packet) {
+	for _, p := range packets {
+		for s := range swim.Inspect(p.Data) {
+			if (s.Kind == "ack" || s.Kind == "nack") && !slices.Contains(d.requests[:], pingID{p.To, s.Seq}) {
+				c.Fail(ruleSequenceNumber, hostNames(a.Host()), "%s sends %v an unsolicited %s with sequence number %d", a.Host().Name(), p.To, s.Kind, s.Seq)
 			}
 			break
 		}
@@ -138,7 +138,7 @@ func (c *probes) checkReplies(a Agent, d *detector, packets []swim.Packet) {
 // checkHealth checks the local health multiplier (lifeguard IV-A). It increases with
 // each failed probe, once more if a ping-req got no nack, and with each refuted
 // suspicion. It decreases with each acked probe.
-func (c *probes) checkHealth(a Agent, d *detector, stats, prev swim.Stats, acked, failed bool) {
+func (c *probeChecker) checkHealth(a Agent, d *detectorState, stats, prev swim.Stats, acked, failed bool) {
 	change := int(stats.Refuted - prev.Refuted)
 	switch {
 	case acked && change > 0:
@@ -163,10 +163,10 @@ func (c *probes) checkHealth(a Agent, d *detector, stats, prev swim.Stats, acked
 // checkRoundRobin checks that each member is probed at least once in 2n-1 protocol
 // periods (swim 4.3), where n is based on all hosts in the world. It also checks that
 // each suspicion ends within the maximum timeout (lifeguard IV-B).
-func (c *probes) checkRoundRobin(a Agent, d *detector, target string) {
+func (c *probeChecker) checkRoundRobin(a Agent, d *detectorState, target string) {
 	hosts := c.Hosts()
-	for len(d.sinceProbed) < len(hosts) {
-		d.sinceProbed, d.suspects = append(d.sinceProbed, 0), append(d.suspects, suspicion{})
+	for len(d.periodsSinceProbe) < len(hosts) {
+		d.periodsSinceProbe, d.suspects = append(d.periodsSinceProbe, 0), append(d.suspects, suspicion{})
 	}
 	for i, h := range hosts {
 		if h == a.Host() {
@@ -174,11 +174,11 @@ func (c *probes) checkRoundRobin(a Agent, d *detector, target string) {
 		}
 		m, known := a.Member(h.Name())
 		live := known && (m.State == swim.Alive || m.State == swim.Suspect)
-		if d.sinceProbed[i]++; !live || h.Name() == target {
-			d.sinceProbed[i] = 0
+		if d.periodsSinceProbe[i]++; !live || h.Name() == target {
+			d.periodsSinceProbe[i] = 0
 		}
-		if n := len(hosts) - 1; d.sinceProbed[i] > 2*n-1 {
-			c.Fail(ruleRoundRobin, hostNames(a.Host(), h), "%s has not probed %s for %d periods", a.Host().Name(), h.Name(), d.sinceProbed[i])
+		if n := len(hosts) - 1; d.periodsSinceProbe[i] > 2*n-1 {
+			c.Fail(ruleRoundRobin, hostNames(a.Host(), h), "%s has not probed %s for %d periods", a.Host().Name(), h.Name(), d.periodsSinceProbe[i])
 		}
 		c.checkSuspicion(a, &d.suspects[i], h, m)
 	}
@@ -186,27 +186,27 @@ func (c *probes) checkRoundRobin(a Agent, d *detector, target string) {
 
 // News resets the probe counter of a member that is no longer live. If the member comes
 // back, it may have missed its turn in the current pass.
-func (c *probes) News(a Agent, subject Host, e swim.Event) {
+func (c *probeChecker) News(a Agent, subject Host, e swim.Event) {
 	d, n := c.agents.of(a), subject.Num()
-	if s := e.Member.State; s != swim.Alive && s != swim.Suspect && n < len(d.sinceProbed) {
-		d.sinceProbed[n] = 0
+	if s := e.Member.State; s != swim.Alive && s != swim.Suspect && n < len(d.periodsSinceProbe) {
+		d.periodsSinceProbe[n] = 0
 	}
 }
 
-func (c *probes) checkSuspicion(a Agent, s *suspicion, h Host, m swim.Member) {
+func (c *probeChecker) checkSuspicion(a Agent, s *suspicion, h Host, m swim.Member) {
 	now := a.Now()
 	if m.State != swim.Suspect || !s.active || s.incarnation != m.Incarnation {
 		*s = suspicion{now, m.Incarnation, m.State == swim.Suspect}
 		return
 	}
-	if now-s.since > longestSuspicion(len(c.Hosts())) {
+	if now-s.since > maxSuspicionTimeout(len(c.Hosts())) {
 		c.Fail(ruleSuspicion, hostNames(a.Host(), h), "%s has suspected %s at incarnation %d for %v", a.Host().Name(), h.Name(), m.Incarnation, now-s.since)
 	}
 }
 
-// longestSuspicion returns the timeout of an unconfirmed suspicion in a pool of n
+// maxSuspicionTimeout returns the timeout of an unconfirmed suspicion in a pool of n
 // members (lifeguard IV-B).
-func longestSuspicion(n int) time.Duration {
+func maxSuspicionTimeout(n int) time.Duration {
 	c := swim.DefaultLAN()
 	scale := max(1, math.Log10(float64(n)))
 	return time.Duration(float64(c.SuspicionMult*c.SuspicionMaxMult) * scale * float64(c.ProbeInterval))

@@ -14,13 +14,13 @@ var (
 		"A non-stale read is at least as recent as every response that any client received before the read started.")
 )
 
-// order checks online that the reads and writes of each key are linearizable. The log
+// orderChecker checks online that the reads and writes of each key are linearizable. The log
 // gives every version of a key an index, so the order is known, and it is mostly enough
 // to compare each operation with those that completed before it started: a read must
 // not return an older version than they saw or wrote, and a write must get a higher
 // index. This stops a run at the first violation; the linearizability type finds the
 // remaining violations at the end.
-type order struct {
+type orderChecker struct {
 	World
 	groups map[int]*floors
 }
@@ -32,7 +32,7 @@ type floors struct {
 	all      []history.Floor
 }
 
-func (c *order) group(n int) *floors {
+func (c *orderChecker) floorsOf(n int) *floors {
 	f := c.groups[n]
 	if f == nil {
 		if c.groups == nil {
@@ -72,10 +72,10 @@ func (f *floors) raise(key string, index uint64) {
 }
 
 // Begun records the minimum indexes that an operation must observe.
-func (c *order) Begun(op *history.Op) { op.Floor = c.group(op.Group).forOp(op) }
+func (c *orderChecker) Begun(op *history.Op) { op.Floor = c.floorsOf(op.Group).forOp(op) }
 
 // Answered compares an operation's result with the floors at its start.
-func (c *order) Answered(op *history.Op, _ Agent) {
+func (c *orderChecker) Answered(op *history.Op, _ Agent) {
 	switch {
 	case op.Kind.Writes():
 		c.checkWrite(op)
@@ -85,7 +85,7 @@ func (c *order) Answered(op *history.Op, _ Agent) {
 }
 
 // checkWrite checks that a write's index is above its floors.
-func (c *order) checkWrite(op *history.Op) {
+func (c *orderChecker) checkWrite(op *history.Op) {
 	if op.Outcome != history.Acked && op.Outcome != history.Unmet {
 		return
 	}
@@ -95,18 +95,18 @@ func (c *order) checkWrite(op *history.Op) {
 		}
 	}
 	if op.Told() {
-		c.group(op.Group).raise(op.Key, op.Index)
+		c.floorsOf(op.Group).raise(op.Key, op.Index)
 	}
 }
 
 // checkRead checks that a read is at least as recent as every earlier response.
-func (c *order) checkRead(op *history.Op) {
+func (c *orderChecker) checkRead(op *history.Op) {
 	for _, f := range op.Floor {
 		if index := op.IndexOf(f.Key); index < f.Index {
 			c.Fail(ruleReadsOrder, []string{op.Via}, "%v, but %s was already at index %d when the read started at %.6fs", op, f.Key, f.Index, op.Begin.Seconds())
 		}
 	}
-	group := c.group(op.Group)
+	group := c.floorsOf(op.Group)
 	for _, f := range op.Found {
 		group.raise(f.Key, f.Index)
 	}
@@ -118,32 +118,32 @@ func (c *order) checkRead(op *history.Op) {
 var ruleListSnapshot = NewRule("a list is a consistent snapshot", "Consul, KV store, recurse",
 	"A list returns exactly the keys under its prefix, as they were at a single log index.")
 
-// lists checks that a list is a consistent snapshot of the store: at some log index,
+// listChecker checks that a list is a consistent snapshot of the store: at some log index,
 // exactly the listed keys existed, with the listed versions.
-type lists struct {
+type listChecker struct {
 	World
-	writes *writes
+	writes *writeChecker
 }
 
 // Answered checks the result of a list.
-func (c *lists) Answered(op *history.Op, a Agent) {
+func (c *listChecker) Answered(op *history.Op, a Agent) {
 	if op.Kind != history.List {
 		return
 	}
 	var from uint64      // the snapshot is at or after this index
 	before := ^uint64(0) // and before this index
 	oldest, newest := "", ""
-	for _, l := range c.writes.keys(a).read(op) {
-		v, ok := l.seenBy(op)
+	for _, t := range c.writes.versionsOf(a).readBy(op) {
+		v, ok := t.seenBy(op)
 		if !ok {
-			c.Fail(ruleListSnapshot, []string{op.Via}, "%v, but %s never had that version", op, l.key)
+			c.Fail(ruleListSnapshot, []string{op.Via}, "%v, but %s never had that version", op, t.key)
 			return
 		}
 		if v.index > from {
-			from, newest = v.index, l.key
+			from, newest = v.index, t.key
 		}
-		if n, ok := l.next(v.index); ok && n.index < before {
-			before, oldest = n.index, l.key
+		if n, ok := t.next(v.index); ok && n.index < before {
+			before, oldest = n.index, t.key
 		}
 	}
 	if from >= before {
@@ -158,17 +158,17 @@ func (c *lists) Answered(op *history.Op, a Agent) {
 
 // seenBy returns the version of the key that a list observed. If the key is not in the
 // list, that is its latest deletion at or before the list's index.
-func (l *timeline) seenBy(op *history.Op) (version, bool) {
+func (t *keyTimeline) seenBy(op *history.Op) (keyVersion, bool) {
 	for _, f := range op.Found {
-		if f.Key == l.key {
-			v := l.at(f.Index)
+		if f.Key == t.key {
+			v := t.at(f.Index)
 			return v, v.exists && v.index == f.Index
 		}
 	}
-	for i := len(l.versions) - 1; i >= 0; i-- {
-		if v := l.versions[i]; !v.exists && v.index <= op.Index {
+	for i := len(t.versions) - 1; i >= 0; i-- {
+		if v := t.versions[i]; !v.exists && v.index <= op.Index {
 			return v, true
 		}
 	}
-	return version{}, true
+	return keyVersion{}, true
 }

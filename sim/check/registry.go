@@ -14,37 +14,37 @@ var (
 		"A check's status changes only when its results reach the threshold or its TTL expires, and a service that stays critical is deregistered if it is configured that way.")
 )
 
-// registry tracks every result of each agent's checks, and the catalog state that the
+// registryChecker tracks every result of each agent's checks, and the catalog state that the
 // servers have reported to the agent.
-type registry struct {
+type registryChecker struct {
 	World
 	agents perAgent[registryState]
 }
 
 // registryState is the tracked state of one agent.
 type registryState struct {
-	checks    map[string]*results // by ID
-	inCatalog map[string]string   // entries returned or acknowledged, by "service ID" or "check ID"
+	checks    map[string]*checkResults // by ID
+	inCatalog map[string]string        // entries returned or acknowledged, by "service ID" or "check ID"
 }
 
-// results summarizes the results of one check. Times are on the agent's clock.
-type results struct {
+// checkResults summarizes the results of one check. Times are on the agent's clock.
+type checkResults struct {
 	status              string // "" until a threshold is reached
 	successes, failures int    // consecutive results
 	updatedAt           time.Duration
 	criticalSince       time.Duration // 0 if not critical
 }
 
-func (c *registry) of(a Agent) *registryState {
+func (c *registryChecker) stateFor(a Agent) *registryState {
 	r := c.agents.of(a)
 	if r.checks == nil {
-		r.checks, r.inCatalog = map[string]*results{}, map[string]string{}
+		r.checks, r.inCatalog = map[string]*checkResults{}, map[string]string{}
 	}
 	return r
 }
 
 // Result records a check result that an agent is about to receive.
-func (c *registry) Result(a Agent, id, status string) {
+func (c *registryChecker) Result(a Agent, id, status string) {
 	if c == nil {
 		return
 	}
@@ -52,10 +52,10 @@ func (c *registry) Result(a Agent, id, status string) {
 		if chk.Definition.ID != id {
 			continue
 		}
-		r, policy := c.of(a).checks[id], chk.Definition.Policy
+		r, policy := c.stateFor(a).checks[id], chk.Definition.Policy
 		if r == nil {
-			r = &results{}
-			c.of(a).checks[id] = r
+			r = &checkResults{}
+			c.stateFor(a).checks[id] = r
 		}
 		if r.updatedAt = a.Now(); status == catalog.Critical {
 			r.successes, r.failures = 0, r.failures+1
@@ -73,23 +73,23 @@ func (c *registry) Result(a Agent, id, status string) {
 
 // Registers records that a service is about to be registered, which resets the TTLs of
 // its checks.
-func (c *registry) Registers(a Agent, def local.Service) {
+func (c *registryChecker) Registers(a Agent, def local.Service) {
 	if c == nil {
 		return
 	}
 	for _, chk := range def.Checks {
-		if r := c.of(a).checks[chk.ID]; r != nil {
+		if r := c.stateFor(a).checks[chk.ID]; r != nil {
 			r.updatedAt = a.Now()
 		}
 	}
 }
 
 // Answered records the servers' response to a call, before the agent receives it.
-func (c *registry) Answered(a Agent, call local.Call, v local.View, err error) {
+func (c *registryChecker) Answered(a Agent, call local.Call, v local.View, err error) {
 	if c == nil {
 		return
 	}
-	inCatalog := c.of(a).inCatalog
+	inCatalog := c.stateFor(a).inCatalog
 	switch {
 	case err != nil:
 		return
@@ -108,17 +108,17 @@ func (c *registry) Answered(a Agent, call local.Call, v local.View, err error) {
 	for _, s := range v.Services {
 		inCatalog["service "+s.ID] = describeService(s)
 	}
-	for _, k := range v.Checks {
-		inCatalog["check "+k.CheckID] = describeCheck(k)
+	for _, chk := range v.Checks {
+		inCatalog["check "+chk.CheckID] = describeCheck(chk)
 	}
 }
 
 // Changed checks an agent's services and checks after an event.
-func (c *registry) Changed(a Agent) {
+func (c *registryChecker) Changed(a Agent) {
 	if c == nil {
 		return
 	}
-	r, exists := c.of(a), map[string]bool{}
+	r, exists := c.stateFor(a), map[string]bool{}
 	checkSynced := func(key, text string) {
 		if r.inCatalog[key] != text {
 			c.Fail(ruleInSync, hostNames(a.Host()), "%s considers %s synced, but the catalog reported: %s", a.Host().Name(), text, r.inCatalog[key])
@@ -141,7 +141,7 @@ func (c *registry) Changed(a Agent) {
 			c.checkStatus(a, res, chk)
 		}
 	}
-	(&aliases{c.World}).Sampled(a)
+	(&aliasChecker{c.World}).Sampled(a)
 	for id := range r.checks {
 		if !exists[id] {
 			delete(r.checks, id)
@@ -150,12 +150,12 @@ func (c *registry) Changed(a Agent) {
 }
 
 // checkStatus compares a check's status with its results.
-func (c *registry) checkStatus(a Agent, r *results, chk local.CheckState) {
+func (c *registryChecker) checkStatus(a Agent, r *checkResults, chk local.CheckState) {
 	h, ttl := a.Host(), chk.Definition.Probe.TTL
-	late := func(due time.Duration) bool { // a paused agent extends its checks' deadlines
-		return a.Now() > due+time.Second && h.Well(c.Now()-(a.Now()-r.updatedAt)*9/8-ttl-chk.Definition.Policy.DeregisterAfter)
+	overdue := func(deadline time.Duration) bool { // a paused agent extends its checks' deadlines
+		return a.Now() > deadline+time.Second && h.Well(c.Now()-(a.Now()-r.updatedAt)*9/8-ttl-chk.Definition.Policy.DeregisterAfter)
 	}
-	if ttl > 0 && (a.Now() >= r.updatedAt+ttl && chk.Check.Status == catalog.Critical || late(r.updatedAt+ttl)) {
+	if ttl > 0 && (a.Now() >= r.updatedAt+ttl && chk.Check.Status == catalog.Critical || overdue(r.updatedAt+ttl)) {
 		r.status = catalog.Critical
 	}
 	if chk.Check.Status != r.status {
@@ -166,10 +166,10 @@ func (c *registry) checkStatus(a Agent, r *results, chk local.CheckState) {
 		r.criticalSince = 0
 	case r.criticalSince == 0:
 		r.criticalSince = a.Now()
-	case after > 0 && late(r.criticalSince+after):
+	case after > 0 && overdue(r.criticalSince+after):
 		c.Fail(ruleResults, hostNames(h), "%s has been critical for %v, but its service is still registered", chk.Definition.ID, a.Now()-r.criticalSince)
 	}
 }
 
 // Sampled checks for overdue status changes and deregistrations.
-func (c *registry) Sampled(a Agent) { c.Changed(a) }
+func (c *registryChecker) Sampled(a Agent) { c.Changed(a) }

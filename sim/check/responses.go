@@ -11,9 +11,9 @@ import (
 var RuleOneAnswer = NewRule("every request gets exactly one response", "praetor, answers to clients",
 	"Every request gets exactly one response, and a write gets it by its deadline.")
 
-// responses checks that a server responds to each write within HoldTimeout. A later
+// responseChecker checks that a server responds to each write within HoldTimeout. A later
 // response would be useless, because the client has given up.
-type responses struct {
+type responseChecker struct {
 	World
 	agents perAgent[[]submittedWrite] // oldest first; removed after the response
 }
@@ -25,14 +25,14 @@ type submittedWrite struct {
 }
 
 // Submitted records a write that is about to be submitted to a server.
-func (c *responses) Submitted(a Agent, id server.RequestID) {
+func (c *responseChecker) Submitted(a Agent, id server.RequestID) {
 	list := c.agents.of(a)
 	*list = append(*list, submittedWrite{id, a.Now()})
 }
 
 // Ticked checks, after a server has processed its timers, that it has responded to
 // every write whose deadline has passed.
-func (c *responses) Ticked(a Agent, now time.Duration) {
+func (c *responseChecker) Ticked(a Agent, now time.Duration) {
 	pending := c.agents.of(a)
 	oldest := slices.IndexFunc(*pending, func(s submittedWrite) bool { return a.Waits(s.id) })
 	if oldest < 0 {

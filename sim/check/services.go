@@ -22,9 +22,9 @@ var (
 		"An agent removes a service from the catalog only after the service has been deregistered from the agent.")
 )
 
-// services compares the services in the agents and in the catalog with the actual
+// serviceChecker compares the services in the agents and in the catalog with the actual
 // instances.
-type services struct {
+type serviceChecker struct {
 	World
 	calls perAgent[int] // number of calls to the servers
 }
@@ -32,13 +32,13 @@ type services struct {
 // Quiet checks that the leader's catalog matches every running agent, and that each
 // agent matches the actual instances on its host. The agent is the source of truth; see
 // package local.
-func (c *services) Quiet() {
-	for _, leader := range servers(c) {
+func (c *serviceChecker) Quiet() {
+	for _, leader := range runningServers(c) {
 		if !leader.Server().Status().Leading {
 			continue
 		}
 		l := leader.Host()
-		for _, a := range agents(c) {
+		for _, a := range runningAgents(c) {
 			if h := a.Host(); h.Pool() == l.Pool() && h.Group() == l.Group() && !c.Failed() {
 				c.checkAgent(a)
 				c.checkCatalog(leader, a)
@@ -49,7 +49,7 @@ func (c *services) Quiet() {
 
 // checkAgent checks that an agent has the registered instances of its host, with the
 // correct health.
-func (c *services) checkAgent(a Agent) {
+func (c *serviceChecker) checkAgent(a Agent) {
 	h, checks, agentServices := a.Host(), a.Checks(), a.Services()
 	for _, i := range h.Instances() {
 		id := i.Definition.Spec.ID
@@ -58,9 +58,9 @@ func (c *services) checkAgent(a Agent) {
 			c.Fail(ruleRegistered, hostNames(h), "%s should be registered: %v, but the agent has it: %v", id, i.Registered > 0, found)
 			return
 		}
-		if k := i.check(); k != nil && found {
-			n := slices.IndexFunc(checks, func(s local.CheckState) bool { return s.Definition.ID == k.ID })
-			if n < 0 || checks[n].Check.Status != i.wantStatus() && !c.Early(ruleStatus, boundStatus(k)) {
+		if chk := i.healthCheck(); chk != nil && found {
+			n := slices.IndexFunc(checks, func(s local.CheckState) bool { return s.Definition.ID == chk.ID })
+			if n < 0 || checks[n].Check.Status != i.wantStatus() && !c.Early(ruleStatus, boundStatus(chk)) {
 				c.Fail(ruleStatus, hostNames(h), "%s is %s, but the agent has %v", id, i.wantStatus(), describeChecks(checks))
 				return
 			}
@@ -70,7 +70,7 @@ func (c *services) checkAgent(a Agent) {
 
 // checkCatalog compares a node's entries in the leader's catalog with those of its
 // agent.
-func (c *services) checkCatalog(leader, a Agent) {
+func (c *serviceChecker) checkCatalog(leader, a Agent) {
 	h := a.Host()
 	got, want := describeCatalog(leader.Server().View().Catalog, h.Name()), describeAgent(a)
 	if !slices.Equal(got, want) && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
@@ -80,16 +80,16 @@ func (c *services) checkCatalog(leader, a Agent) {
 	if n, _ := nodes.Node(h.Name(), nil); n != nil && (n.ID != a.Self().ID || n.Address != a.Self().Addr.Addr().String()) && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
 		c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the agent is %s at %v, but the catalog has %s at %s", a.Self().ID, a.Self().Addr, n.ID, n.Address)
 	}
-	for _, k := range a.Checks() {
-		if inCatalog := nodes.Check(h.Name(), k.Check.CheckID); inCatalog != nil && inCatalog.Output != k.Check.Output && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
-			c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the output of %s is %q in the agent, but %q in the catalog", inCatalog.CheckID, k.Check.Output, inCatalog.Output)
+	for _, chk := range a.Checks() {
+		if inCatalog := nodes.Check(h.Name(), chk.Check.CheckID); inCatalog != nil && inCatalog.Output != chk.Check.Output && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
+			c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the output of %s is %q in the agent, but %q in the catalog", inCatalog.CheckID, chk.Check.Output, inCatalog.Output)
 		}
 	}
 }
 
 // Reloads is called before an agent reloads configuration files that define the given
 // number of services. The returned function checks the outcome.
-func (c *services) Reloads(a Agent, services int) func() {
+func (c *serviceChecker) Reloads(a Agent, services int) func() {
 	split := func() (fromAPI []string, fromFiles int) {
 		for _, s := range a.Services() {
 			if s.Source == local.FromFile {
@@ -98,9 +98,9 @@ func (c *services) Reloads(a Agent, services int) func() {
 				fromAPI = append(fromAPI, s.Service.ID)
 			}
 		}
-		for _, k := range a.Checks() {
-			if k.Definition.Source == local.FromAPI {
-				fromAPI = append(fromAPI, k.Definition.ID)
+		for _, chk := range a.Checks() {
+			if chk.Definition.Source == local.FromAPI {
+				fromAPI = append(fromAPI, chk.Definition.ID)
 			}
 		}
 		return fromAPI, fromFiles
@@ -118,7 +118,7 @@ func (c *services) Reloads(a Agent, services int) func() {
 // health change never causes that, except through deregister_critical_service_after.
 // The service may be registered again before the call is sent, in which case another
 // call follows.
-func (c *services) Calls(a Agent, call local.Call) {
+func (c *serviceChecker) Calls(a Agent, call local.Call) {
 	*c.calls.of(a)++
 	d := call.Deregistration
 	if call.Kind != local.Deregister || d.ServiceID == "" {
@@ -134,7 +134,7 @@ func (c *services) Calls(a Agent, call local.Call) {
 
 // Called checks that an agent promptly retries a failed catalog write, instead of
 // waiting a minute or two for the next full sync.
-func (c *services) Called(a Agent, call local.Call, err error) {
+func (c *serviceChecker) Called(a Agent, call local.Call, err error) {
 	h, calls := a.Host(), *c.calls.of(a)
 	if call.Kind == local.Fetch || h.Leaving() {
 		return
@@ -158,9 +158,9 @@ func describeCatalog(nodes *catalog.State, node string) (descs []string) {
 			descs = append(descs, describeService(s))
 		}
 	}
-	for _, k := range checks {
-		if k.CheckID != catalog.SerfHealth {
-			descs = append(descs, describeCheck(k))
+	for _, chk := range checks {
+		if chk.CheckID != catalog.SerfHealth {
+			descs = append(descs, describeCheck(chk))
 		}
 	}
 	slices.Sort(descs)

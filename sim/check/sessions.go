@@ -23,69 +23,69 @@ var (
 		"While a client renews its session in time and the session's node and checks are healthy, no other client is granted its lock.")
 )
 
-// sessions checks session lifetimes and lock-delays against the world's clock. The
+// sessionChecker checks session lifetimes and lock-delays against the world's clock. The
 // servers use their own clocks, which drift.
-type sessions struct {
+type sessionChecker struct {
 	World
-	disks   *disks
-	stores  *stores
-	tenures perCluster[tenure]
+	disks   *diskChecker
+	stores  *storeChecker
+	tenures perCluster[leaderTenure]
 
-	destroyed   map[string]bool          // sessions that a client asked to destroy
-	invalidated map[string]bool          // sessions invalidated by a failed node or check
-	renewedAt   map[string]time.Duration // by session: start of the last successful renewal
-	attemptedAt map[string]time.Duration // by session: end of the last renewal attempt
-	delays      map[string]time.Duration // by key: start of its lock-delay
-	deleted     map[string]uint64        // by key: index of its last deletion
-	lostBy      map[string]*kv.Session   // by key: the last session invalidated while holding the lock
+	destroyed      map[string]bool          // sessions that a client asked to destroy
+	invalidated    map[string]bool          // sessions invalidated by a failed node or check
+	renewedAt      map[string]time.Duration // by session: start of the last successful renewal
+	attemptedAt    map[string]time.Duration // by session: end of the last renewal attempt
+	delayStartedAt map[string]time.Duration // by key: start of its lock-delay
+	deletedIndex   map[string]uint64        // by key: index of its last deletion
+	lastHolder     map[string]*kv.Session   // by key: the last session invalidated while holding the lock
 }
 
-func newSessions(w World, d *disks) *sessions {
-	return &sessions{
+func newSessions(w World, d *diskChecker) *sessionChecker {
+	return &sessionChecker{
 		World: w, disks: d, destroyed: map[string]bool{}, invalidated: map[string]bool{},
-		renewedAt: map[string]time.Duration{}, attemptedAt: map[string]time.Duration{}, delays: map[string]time.Duration{},
-		deleted: map[string]uint64{}, lostBy: map[string]*kv.Session{},
+		renewedAt: map[string]time.Duration{}, attemptedAt: map[string]time.Duration{}, delayStartedAt: map[string]time.Duration{},
+		deletedIndex: map[string]uint64{}, lastHolder: map[string]*kv.Session{},
 	}
 }
 
 // Use enables the session and lock checks, which are off by default.
-func (c *sessions) Use() { c.stores.enabled = true }
+func (c *sessionChecker) Use() { c.stores.enabled = true }
 
 // Destroys is called when a client asks to destroy a session.
-func (c *sessions) Destroys(session string) { c.destroyed[session] = true }
+func (c *sessionChecker) Destroys(session string) { c.destroyed[session] = true }
 
 // Renewed is called with the outcome of a request that creates or renews a session,
 // whether or not the client is still waiting for the response.
-func (c *sessions) Renewed(session string, start time.Duration, succeeded bool) {
+func (c *sessionChecker) Renewed(session string, start time.Duration, succeeded bool) {
 	c.attemptedAt[session] = c.Now() // even a failed request may have renewed it
 	if succeeded {
 		c.renewedAt[session] = max(c.renewedAt[session], start)
 	}
 }
 
-// tenure is a period in which one leader holds its lease without interruption.
+// leaderTenure is a period in which one leader holds its lease without interruption.
 // Reelection starts a new tenure and resets the session timers.
-type tenure struct {
-	host        Host
-	life        int
-	term        raft.Term
-	since, last time.Duration
+type leaderTenure struct {
+	host            Host
+	startCount      int
+	term            raft.Term
+	since, lastSeen time.Duration
 }
 
-// leaseGap is the longest apparent gap in a leader's lease that does not end its
+// maxLeaseGap is the longest apparent gap in a leader's lease that does not end its
 // tenure.
-const leaseGap = 500 * time.Millisecond
+const maxLeaseGap = 500 * time.Millisecond
 
 // After tracks the leader's tenure.
-func (c *sessions) After(a Agent, st *server.Status) {
+func (c *sessionChecker) After(a Agent, st *server.Status) {
 	if !a.Server().Current(a.Now()) {
 		return
 	}
-	t := c.tenures.of(c.disks.cluster(a))
-	if t.host != a.Host() || t.life != a.Life() || t.term != st.Term || c.Now()-t.last > leaseGap {
-		*t = tenure{host: a.Host(), life: a.Life(), term: st.Term, since: c.Now()}
+	t := c.tenures.of(c.disks.clusterOf(a))
+	if t.host != a.Host() || t.startCount != a.Life() || t.term != st.Term || c.Now()-t.lastSeen > maxLeaseGap {
+		*t = leaderTenure{host: a.Host(), startCount: a.Life(), term: st.Term, since: c.Now()}
 	}
-	t.last = c.Now()
+	t.lastSeen = c.Now()
 }
 
 // boundExpiry limits how long a session's expiry may take to commit, allowing for slow
@@ -94,7 +94,7 @@ const boundExpiry = 5 * time.Second
 
 // checkExpiry checks when a session expired. Consul guarantees that a session lasts for
 // at least its TTL after the last renewal.
-func (c *sessions) checkExpiry(t *tenure, sess *kv.Session, cmd kv.Command, index raft.Index) {
+func (c *sessionChecker) checkExpiry(t *leaderTenure, sess *kv.Session, cmd kv.Command, index raft.Index) {
 	if cmd.Op != kv.OpSessionDestroy || cmd.Session != sess.ID || c.destroyed[sess.ID] {
 		return
 	}
@@ -102,7 +102,7 @@ func (c *sessions) checkExpiry(t *tenure, sess *kv.Session, cmd kv.Command, inde
 	if lived := c.Now() - since; ok && lived < sess.TTL {
 		c.Fail(ruleTTL, nil, "session %s with a TTL of %v expired at index %d, only %v after a client started renewing it", sess.ID, sess.TTL, index, lived)
 	}
-	timerStart, stableLeader := max(c.attemptedAt[sess.ID], c.Disturbed(), t.since), c.Now()-t.last < leaseGap
+	timerStart, stableLeader := max(c.attemptedAt[sess.ID], c.Disturbed(), t.since), c.Now()-t.lastSeen < maxLeaseGap
 	if elapsed := c.Now() - timerStart; ok && stableLeader && elapsed > 2*sess.TTL+boundExpiry {
 		c.Fail(ruleTwiceTTL, nil, "session %s with a TTL of %v expired at index %d, %v after the last renewal, with no leader change", sess.ID, sess.TTL, index, elapsed)
 	}
@@ -111,15 +111,15 @@ func (c *sessions) checkExpiry(t *tenure, sess *kv.Session, cmd kv.Command, inde
 // A lock-delay may be shortened by a fraction because the leader's clock runs fast, and
 // by a fixed amount because the clock jumps.
 const (
-	delayDrift = 10 // one tenth
-	delayJump  = 100 * time.Millisecond
+	driftDivisor = 10 // one tenth
+	maxClockJump = 100 * time.Millisecond
 )
 
 // checkDelayLength checks that a lock-delay lasted as long as the session that held the
 // lock had requested.
-func (c *sessions) checkDelayLength(d kv.Delay, index raft.Index) {
-	elapsed := c.Now() - c.delays[d.Key]
-	if elapsed < d.For-d.For/delayDrift-delayJump {
+func (c *sessionChecker) checkDelayLength(d kv.Delay, index raft.Index) {
+	elapsed := c.Now() - c.delayStartedAt[d.Key]
+	if elapsed < d.For-d.For/driftDivisor-maxClockJump {
 		c.Fail(ruleDelay, nil, "the lock-delay on %s lasted %v, want %v (index %d to %d)", d.Key, elapsed, d.For, raft.Index(d.Index), index)
 	}
 }
@@ -128,9 +128,9 @@ func (c *sessions) checkDelayLength(d kv.Delay, index raft.Index) {
 // rely on it. Unless a client destroyed the session, the holder can go only by elapsed
 // time, whatever invalidated the session. Lease in praetor/api/client depends on this
 // guarantee.
-func (c *sessions) checkNewHolder(e *kv.Entry) {
-	prevHolder := c.lostBy[e.Key]
-	delete(c.lostBy, e.Key)
+func (c *sessionChecker) checkNewHolder(e *kv.Entry) {
+	prevHolder := c.lastHolder[e.Key]
+	delete(c.lastHolder, e.Key)
 	if prevHolder == nil || prevHolder.TTL == 0 || c.destroyed[prevHolder.ID] {
 		return
 	}
@@ -139,7 +139,7 @@ func (c *sessions) checkNewHolder(e *kv.Entry) {
 		validFor = min(prevHolder.TTL, prevHolder.LockDelay)
 	}
 	since, ok := c.renewedAt[prevHolder.ID]
-	if elapsed := c.Now() - since; ok && elapsed < validFor-validFor/delayDrift-delayJump {
+	if elapsed := c.Now() - since; ok && elapsed < validFor-validFor/driftDivisor-maxClockJump {
 		c.Fail(ruleLeaseOverlap, nil, "session %s acquires the lock on %s only %v after the last renewal of session %s, whose holder relies on it for %v", e.Session, e.Key, elapsed, prevHolder.ID, validFor)
 	}
 }
@@ -159,12 +159,12 @@ type Holding struct {
 // holds its locks exclusively, unless its node or a check invalidated the session or
 // the key was deleted. A delayed response may describe an earlier grant; a client whose
 // TTL has elapsed since then does not rely on it.
-func (c *sessions) Holds(via string, granted Holding, resp any, others []Holding) {
+func (c *sessionChecker) Holds(via string, granted Holding, resp any, others []Holding) {
 	for _, other := range others {
 		if other.Key != granted.Key || !other.Trusts || c.invalidated[other.Session] {
 			continue
 		}
-		superseded := granted.Index < other.Index && !granted.Trusts || c.deleted[other.Key] > min(granted.Index, other.Index)
+		superseded := granted.Index < other.Index && !granted.Trusts || c.deletedIndex[other.Key] > min(granted.Index, other.Index)
 		if !superseded {
 			c.Fail(ruleHeldLock, []string{via}, "%v: but %s holds it with session %s, which it started renewing %v ago", resp, other.Client, other.Session, c.Now()-other.Since)
 		}
@@ -173,8 +173,8 @@ func (c *sessions) Holds(via string, granted Holding, resp any, others []Holding
 
 // Quiet checks that no session with a TTL and no lock-delay remains now that renewals
 // have stopped.
-func (c *sessions) Quiet() {
-	for _, a := range servers(c) {
+func (c *sessionChecker) Quiet() {
+	for _, a := range runningServers(c) {
 		if !c.stores.enabled || !a.Server().Status().Leading {
 			continue
 		}

@@ -18,52 +18,52 @@ var (
 		"While a server is running, it never returns older data than it has returned before.")
 )
 
-// stale checks stale reads. A stale read reports how long ago its server was last up to
+// staleReadChecker checks stale reads. A stale read reports how long ago its server was last up to
 // date with the leader. The report must not understate that time: the server must have
 // heard from the leader since then, and every entry that it lacks must be more recent,
 // allowing for the delay of the leader's message.
-type stale struct {
+type staleReadChecker struct {
 	World
-	writes *writes
-	agents perAgent[follower]
+	writes *writeChecker
+	agents perAgent[followerState]
 }
 
-// follower tracks the messages that a server received and the indexes that it returned
+// followerState tracks the messages that a server received and the indexes that it returned
 // to clients.
-type follower struct {
-	arrivals   []time.Duration   // by host number: arrival of the last message
-	leaderless time.Duration     // when it last had no known leader
-	returned   map[string]uint64 // by key: the highest index returned
+type followerState struct {
+	lastMessageAt []time.Duration   // by host number: arrival of the last message
+	leaderlessAt  time.Duration     // when it last had no known leader
+	returned      map[string]uint64 // by key: the highest index returned
 }
 
-// staleSlack is how far a server in contact with a leader may lag. A message may be
+// maxFollowerLag is how far a server in contact with a leader may lag. A message may be
 // queued for as long as its connection survives a partition, and the entries that it
 // announces may still need to be fetched and synced.
-const staleSlack = 15 * time.Second
+const maxFollowerLag = 15 * time.Second
 
 // Started records that the server has no known leader yet.
-func (c *stale) Started(a Agent, _ raft.Stored, _ *state.View) {
-	c.agents.of(a).leaderless = c.Now()
+func (c *staleReadChecker) Started(a Agent, _ raft.Stored, _ *state.View) {
+	c.agents.of(a).leaderlessAt = c.Now()
 }
 
 // After records whether the server has a known leader.
-func (c *stale) After(a Agent, st *server.Status) {
+func (c *staleReadChecker) After(a Agent, st *server.Status) {
 	if st.Leader == "" {
-		c.agents.of(a).leaderless = c.Now()
+		c.agents.of(a).leaderlessAt = c.Now()
 	}
 }
 
 // Received records the arrival of a message from a host.
-func (c *stale) Received(a Agent, from Host, _ server.PeerBody) {
+func (c *staleReadChecker) Received(a Agent, from Host, _ server.PeerBody) {
 	f := c.agents.of(a)
-	for len(f.arrivals) <= from.Num() {
-		f.arrivals = append(f.arrivals, 0)
+	for len(f.lastMessageAt) <= from.Num() {
+		f.lastMessageAt = append(f.lastMessageAt, 0)
 	}
-	f.arrivals[from.Num()] = c.Now()
+	f.lastMessageAt[from.Num()] = c.Now()
 }
 
 // Answered checks a stale read, and records the indexes that any read returned.
-func (c *stale) Answered(op *history.Op, a Agent) {
+func (c *staleReadChecker) Answered(op *history.Op, a Agent) {
 	if op.Kind.Writes() {
 		return
 	}
@@ -83,35 +83,35 @@ func (c *stale) Answered(op *history.Op, a Agent) {
 }
 
 // checkRead compares a stale read with the log. A server that has had a leader for
-// staleSlack must keep up with it, and a running server's reads must be monotonic.
-func (c *stale) checkRead(op *history.Op, a Agent, f *follower) {
-	sinceContact := c.sinceLeader(a, f)
+// maxFollowerLag must keep up with it, and a running server's reads must be monotonic.
+func (c *staleReadChecker) checkRead(op *history.Op, a Agent, f *followerState) {
+	sinceContact := c.sinceLeaderContact(a, f)
 	if op.Known && sinceContact-sinceContact/8-time.Millisecond > op.Age { // the server's clock may be slow
 		c.Fail(ruleAge, []string{op.Via}, "%v: reports a staleness of %v, but last heard from the leader %v ago", op, op.Age, sinceContact)
 	}
-	connected := op.Known && c.Now()-f.leaderless > staleSlack
-	for _, l := range c.writes.keys(a).read(op) {
-		index := op.IndexOf(l.key)
-		v, ok := l.next(index)
-		lag := c.Now() - v.since
-		if ok && connected && lag > sinceContact+staleSlack {
-			c.Fail(ruleKeepsUp, []string{op.Via}, "%v, but %s was changed at index %d, %v ago", op, l.key, v.index, lag)
+	connected := op.Known && c.Now()-f.leaderlessAt > maxFollowerLag
+	for _, t := range c.writes.versionsOf(a).readBy(op) {
+		index := op.IndexOf(t.key)
+		v, ok := t.next(index)
+		lag := c.Now() - v.appliedAt
+		if ok && connected && lag > sinceContact+maxFollowerLag {
+			c.Fail(ruleKeepsUp, []string{op.Via}, "%v, but %s was changed at index %d, %v ago", op, t.key, v.index, lag)
 		}
-		if ok && lag-lag/8-staleSlack > op.Age {
-			c.Fail(ruleAge, []string{op.Via}, "%v: reports a staleness of %v, but %s was changed at index %d, %v ago", op, op.Age, l.key, v.index, lag)
+		if ok && lag-lag/8-maxFollowerLag > op.Age {
+			c.Fail(ruleAge, []string{op.Via}, "%v: reports a staleness of %v, but %s was changed at index %d, %v ago", op, op.Age, t.key, v.index, lag)
 		}
-		if before := f.returned[l.key]; index < before {
-			c.Fail(ruleMonotonicReads, []string{op.Via}, "%v, but the server previously returned index %d for %s", op, before, l.key)
+		if before := f.returned[t.key]; index < before {
+			c.Fail(ruleMonotonicReads, []string{op.Via}, "%v, but the server previously returned index %d for %s", op, before, t.key)
 		}
 	}
 }
 
-// sinceLeader returns the time since the server last received a message from its known
+// sinceLeaderContact returns the time since the server last received a message from its known
 // leader. It returns 0 for the leader itself.
-func (c *stale) sinceLeader(a Agent, f *follower) time.Duration {
+func (c *staleReadChecker) sinceLeaderContact(a Agent, f *followerState) time.Duration {
 	h := hostByID(c, a.Server().Status().Leader)
 	if h == nil || h == a.Host() {
 		return 0
 	}
-	return c.Now() - f.arrivals[h.Num()]
+	return c.Now() - f.lastMessageAt[h.Num()]
 }

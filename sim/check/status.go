@@ -13,11 +13,11 @@ var (
 		"The status that a server publishes has the applied index of its state and the live members of its gossip pool.")
 )
 
-// summaries compares an agent's cached summaries with the underlying data.
-type summaries struct{ World }
+// statusChecker compares an agent's cached summaries with the underlying data.
+type statusChecker struct{ World }
 
 // Sampled checks the live member count and the server's status.
-func (c *summaries) Sampled(a Agent) {
+func (c *statusChecker) Sampled(a Agent) {
 	live := liveNames(a.Members())
 	if a.LiveMembers() != len(live) && !a.Host().Leaving() {
 		c.Fail(ruleCount, hostNames(a.Host()), "counts %d live members, but lists %v", a.LiveMembers(), live)

@@ -15,13 +15,13 @@ var (
 		"A server responds as if it had applied its log one entry at a time, regardless of batching, snapshots and restarts.")
 )
 
-// stores replays the committed log one entry at a time, using the servers' own code,
+// storeChecker replays the committed log one entry at a time, using the servers' own code,
 // and checks the lock invariants at each step. If the run has random users, it also
 // checks each step against package model and compares the servers with the replay.
-type stores struct {
+type storeChecker struct {
 	World
-	log      *log
-	locks    *locks
+	log      *logChecker
+	locks    *lockChecker
 	enabled  bool // the run uses sessions or locks
 	useModel bool // the run has random users
 	clusters perCluster[replay]
@@ -36,14 +36,14 @@ type replay struct {
 }
 
 // Model enables checking against the model. It is called when random users start.
-func (c *stores) Model() { c.enabled, c.useModel = true, true }
+func (c *storeChecker) Model() { c.enabled, c.useModel = true, true }
 
 // Committed replays the newly committed entries.
-func (c *stores) Committed(a Agent, _ raft.Entry, _ *state.View) {
+func (c *storeChecker) Committed(a Agent, _ raft.Entry, _ *state.View) {
 	if !c.enabled {
 		return
 	}
-	id := c.log.disks.cluster(a)
+	id := c.log.disks.clusterOf(a)
 	r, log := c.clusters.of(id), *c.log.clusters.of(id)
 	if r.views == nil {
 		r.views, r.results = []*state.View{state.NewMachine().View}, []state.Result{{}}
@@ -75,30 +75,30 @@ func (c *stores) Committed(a Agent, _ raft.Entry, _ *state.View) {
 
 // report fails the run if p is not nil. contentRule is the invariant that a wrong
 // command result or read result violates.
-func (c *stores) report(contentRule *Rule, hosts []string, index raft.Index, p *model.Problem) {
+func (c *storeChecker) report(contentRule *Rule, hosts []string, index raft.Index, p *model.Problem) {
 	if p != nil {
-		rule := [...]*Rule{model.WrongOutcome: contentRule, model.WrongAnswer: contentRule, model.WrongIndex: ruleIndex, model.NotWoken: ruleWakes, model.WokenInVain: ruleNoSpuriousWake}[p.Kind]
+		rule := [...]*Rule{model.WrongOutcome: contentRule, model.WrongAnswer: contentRule, model.WrongIndex: ruleIndexMonotonic, model.NotWoken: ruleWatchSeesChange, model.WokenInVain: ruleNoSpuriousWake}[p.Kind]
 		c.Fail(rule, hosts, "at index %d: %s", index, p.Text)
 	}
 }
 
 // Started checks the state that a server recovered from its disk.
-func (c *stores) Started(a Agent, _ raft.Stored, v *state.View) {
+func (c *storeChecker) Started(a Agent, _ raft.Stored, v *state.View) {
 	if c.useModel && v != nil {
 		c.compare(a, v)
 	}
 }
 
-// compareEvery is the number of entries between comparisons of all query results.
-const compareEvery = 64
+// entriesPerComparison is the number of entries between comparisons of all query results.
+const entriesPerComparison = 64
 
 // Applied checks a server's blocking queries, and periodically all of its query
 // results.
-func (c *stores) Applied(a Agent, v *state.View) {
+func (c *storeChecker) Applied(a Agent, v *state.View) {
 	if !c.useModel {
 		return
 	}
-	if v.Index%compareEvery == 0 || v.Index == uint64(c.log.disks.agent(a).written.base) {
+	if v.Index%entriesPerComparison == 0 || v.Index == uint64(c.log.disks.forAgent(a).written.base) {
 		c.compare(a, v)
 	}
 	// Checking watches is expensive, so skip the leader: servers that lag or restart
@@ -111,26 +111,28 @@ func (c *stores) Applied(a Agent, v *state.View) {
 }
 
 // Quiet compares every server with the replay.
-func (c *stores) Quiet() {
-	for _, a := range servers(c) {
+func (c *storeChecker) Quiet() {
+	for _, a := range runningServers(c) {
 		if c.useModel {
 			c.compare(a, a.Server().View())
 		}
 	}
 }
 
-func (c *stores) compare(a Agent, v *state.View) {
-	if r := c.clusters.of(c.log.disks.cluster(a)); v.Index < uint64(len(r.views)) {
+func (c *storeChecker) compare(a Agent, v *state.View) {
+	if r := c.clusters.of(c.log.disks.clusterOf(a)); v.Index < uint64(len(r.views)) {
 		c.report(ruleMatchesReplay, hostNames(a.Host()), raft.Index(v.Index), model.Compare(v, r.views[v.Index]))
 	}
 }
 
 // Submits checks the encoding of a random user's command.
-func (c *stores) Submits(command model.Command) { c.report(ruleModel, nil, 0, model.Lost(command)) }
+func (c *storeChecker) Submits(command model.Command) {
+	c.report(ruleModel, nil, 0, model.Lost(command))
+}
 
 // Result checks that a random user receives the result of its own log entry.
-func (c *stores) Result(a Agent, command []byte, got state.Result) {
-	id := c.log.disks.cluster(a)
+func (c *storeChecker) Result(a Agent, command []byte, got state.Result) {
+	id := c.log.disks.clusterOf(a)
 	r, log := c.clusters.of(id), *c.log.clusters.of(id)
 	for i := len(r.results) - 1; i > 0 && r.results[i].Index >= got.Index; i-- {
 		want := r.results[i]

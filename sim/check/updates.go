@@ -15,9 +15,9 @@ var (
 		"Each independent accuser shortens a suspicion, and three confirmations reduce it to the minimum timeout.")
 )
 
-// updates inspects packets to track the gossip that agents receive and send about other
+// updateChecker inspects packets to track the gossip that agents receive and send about other
 // members.
-type updates struct {
+type updateChecker struct {
 	World
 	agents perAgent[map[string]*updateState] // by member name
 }
@@ -25,53 +25,53 @@ type updates struct {
 // updateState tracks the gossip that an agent has received and sent about one
 // incarnation of a member.
 type updateState struct {
-	incarnation swim.Incarnation
-	sent        int           // alive updates sent
-	accusers    []string      // received while it suspected the member
-	since       time.Duration // arrival of the first accusation, on the agent's clock
-	overdue     bool          // the suspicion was overdue at the previous sample
+	incarnation    swim.Incarnation
+	sent           int           // alive updates sent
+	accusers       []string      // received while it suspected the member
+	firstAccusedAt time.Duration // arrival of the first accusation, on the agent's clock
+	overdue        bool          // the suspicion was overdue at the previous sample
 }
 
 // stateFor returns the updateState for the member and incarnation in s.
-func (c *updates) stateFor(a Agent, s swim.Said) *updateState {
+func (c *updateChecker) stateFor(a Agent, s swim.Said) *updateState {
 	all := c.agents.of(a)
 	if *all == nil {
 		*all = map[string]*updateState{}
 	}
-	r := (*all)[string(s.Name)]
-	if r == nil || r.incarnation != s.Incarnation {
-		r = &updateState{incarnation: s.Incarnation}
-		(*all)[string(s.Name)] = r
+	u := (*all)[string(s.Name)]
+	if u == nil || u.incarnation != s.Incarnation {
+		u = &updateState{incarnation: s.Incarnation}
+		(*all)[string(s.Name)] = u
 	}
-	return r
+	return u
 }
 
 // News discards the state of a member that has departed or changed. Another machine may
 // take its name and reuse the same incarnations.
-func (c *updates) News(a Agent, subject Host, _ swim.Event) {
+func (c *updateChecker) News(a Agent, subject Host, _ swim.Event) {
 	delete(*c.agents.of(a), subject.Name())
 }
 
 // Gossiped counts the alive updates that an agent sends about other members.
 // Accusations are not counted, because an agent repeats them to the accused member and
 // for each new accuser.
-func (c *updates) Gossiped(a Agent, packets []swim.Packet) {
+func (c *updateChecker) Gossiped(a Agent, packets []swim.Packet) {
 	for _, p := range packets {
 		for s := range swim.Inspect(p.Data) {
 			if s.Kind != swim.Alive.String() || string(s.Name) == a.Host().Name() {
 				continue
 			}
-			r := c.stateFor(a, s)
+			u := c.stateFor(a, s)
 			limit := swim.DefaultLAN().RetransmitMult * int(math.Ceil(math.Log10(float64(len(c.Hosts())+1))))
-			if r.sent++; r.sent > 2*limit { // doubled, so that other bugs trip their own invariants first
-				c.Fail(ruleRetransmitLimit, hostNames(a.Host()), "%s has sent %d updates saying that %s is alive at incarnation %d", a.Host().Name(), r.sent, s.Name, s.Incarnation)
+			if u.sent++; u.sent > 2*limit { // doubled, so that other bugs trip their own invariants first
+				c.Fail(ruleRetransmitLimit, hostNames(a.Host()), "%s has sent %d updates saying that %s is alive at incarnation %d", a.Host().Name(), u.sent, s.Name, s.Incarnation)
 			}
 		}
 	}
 }
 
 // onMessage records the accusers in a message that an agent is about to receive.
-func (c *updates) onMessage(a Agent, message []byte) {
+func (c *updateChecker) onMessage(a Agent, message []byte) {
 	for s := range swim.Inspect(message) {
 		if s.Kind != swim.Suspect.String() {
 			continue
@@ -79,12 +79,12 @@ func (c *updates) onMessage(a Agent, message []byte) {
 		if m, _ := a.Member(string(s.Name)); m.State != swim.Suspect || m.Incarnation != s.Incarnation {
 			continue
 		}
-		r := c.stateFor(a, s)
-		if len(r.accusers) == 0 {
-			r.since = a.Now()
+		u := c.stateFor(a, s)
+		if len(u.accusers) == 0 {
+			u.firstAccusedAt = a.Now()
 		}
-		if !slices.Contains(r.accusers, string(s.Accuser)) {
-			r.accusers = append(r.accusers, string(s.Accuser))
+		if !slices.Contains(u.accusers, string(s.Accuser)) {
+			u.accusers = append(u.accusers, string(s.Accuser))
 		}
 	}
 }
@@ -92,20 +92,20 @@ func (c *updates) onMessage(a Agent, message []byte) {
 // Sampled checks for suspicions that were overdue at the previous sample and are still
 // active. The interval between samples leaves time for the final warning to the
 // suspect.
-func (c *updates) Sampled(a Agent) {
+func (c *updateChecker) Sampled(a Agent) {
 	for _, h := range c.Hosts() {
-		r := (*c.agents.of(a))[h.Name()]
+		u := (*c.agents.of(a))[h.Name()]
 		replaced := string(h.ID()) != h.Name() // an accusation may refer to the previous machine
-		if r == nil || len(r.accusers) < 2 || replaced {
+		if u == nil || len(u.accusers) < 2 || replaced {
 			continue
 		}
 		m, _ := a.Member(h.Name())
-		elapsed, limit := a.Now()-r.since, suspicionTimeout(len(c.Hosts()), len(r.accusers)-1)
-		overdue := m.State == swim.Suspect && m.Incarnation == r.incarnation && elapsed > limit
-		if overdue && r.overdue {
-			c.Fail(ruleShortened, hostNames(a.Host(), h), "%s has suspected %s for %v; with accusers %v, the limit is %v", a.Host().Name(), h.Name(), elapsed, r.accusers, limit)
+		elapsed, limit := a.Now()-u.firstAccusedAt, suspicionTimeout(len(c.Hosts()), len(u.accusers)-1)
+		overdue := m.State == swim.Suspect && m.Incarnation == u.incarnation && elapsed > limit
+		if overdue && u.overdue {
+			c.Fail(ruleShortened, hostNames(a.Host(), h), "%s has suspected %s for %v; with accusers %v, the limit is %v", a.Host().Name(), h.Name(), elapsed, u.accusers, limit)
 		}
-		r.overdue = overdue
+		u.overdue = overdue
 	}
 }
 
@@ -113,7 +113,7 @@ func (c *updates) Sampled(a Agent) {
 // number of confirmations (lifeguard IV-B).
 func suspicionTimeout(n, confirmations int) time.Duration {
 	const maxConfirmations = 3
-	maxTimeout := longestSuspicion(n)
+	maxTimeout := maxSuspicionTimeout(n)
 	minTimeout := maxTimeout / time.Duration(swim.DefaultLAN().SuspicionMaxMult)
 	fraction := math.Log(float64(min(confirmations, maxConfirmations)+1)) / math.Log(maxConfirmations+1)
 	return maxTimeout - time.Duration(fraction*float64(maxTimeout-minTimeout))

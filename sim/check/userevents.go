@@ -15,8 +15,8 @@ var (
 		"Without faults, gossip spreads a user event to all members within a few rounds.")
 )
 
-// userEvents tracks the user events of a run.
-type userEvents struct {
+// userEventChecker tracks the user events of a run.
+type userEventChecker struct {
 	World
 	fired     []firedEvent
 	delivered perAgent[[]swim.EventID]
@@ -25,17 +25,17 @@ type userEvents struct {
 // firedEvent is a user event that an agent has fired.
 type firedEvent struct {
 	swim.UserEvent
-	by Host
-	to []Host // hosts that knew the sender and were known to it
-	at time.Duration
+	sender     Host
+	recipients []Host // hosts that knew the sender and were known to it
+	at         time.Duration
 }
 
 // Fired records that an agent has fired a user event.
-func (c *userEvents) Fired(a Agent, e swim.UserEvent) {
-	f := firedEvent{UserEvent: e, by: a.Host(), at: c.Now()}
-	for _, to := range agents(c) {
-		if to.Host() == a.Host() || knows(a, to) && knows(to, a) {
-			f.to = append(f.to, to.Host())
+func (c *userEventChecker) Fired(a Agent, e swim.UserEvent) {
+	f := firedEvent{UserEvent: e, sender: a.Host(), at: c.Now()}
+	for _, other := range runningAgents(c) {
+		if other.Host() == a.Host() || knows(a, other) && knows(other, a) {
+			f.recipients = append(f.recipients, other.Host())
 		}
 	}
 	c.fired = append(c.fired, f)
@@ -51,7 +51,7 @@ func knows(a, other Agent) bool {
 
 // Took checks the user events that an agent delivers. Each must have been fired, and
 // must not have been delivered since the agent started.
-func (c *userEvents) Took(a Agent, events []swim.UserEvent) {
+func (c *userEventChecker) Took(a Agent, events []swim.UserEvent) {
 	delivered := c.delivered.of(a)
 	for _, e := range events {
 		if slices.Contains(*delivered, e.ID) {
@@ -70,7 +70,7 @@ const boundEvent = 10 * time.Second
 
 // Quiet checks the events whose scheduled check, one push/pull interval later, has not
 // run yet.
-func (c *userEvents) Quiet() {
+func (c *userEventChecker) Quiet() {
 	for _, f := range c.fired {
 		if c.Now()-f.at >= boundEvent {
 			c.checkDelivered(f)
@@ -82,13 +82,13 @@ func (c *userEvents) Quiet() {
 // running member that knew the sender and was known to it. Other members may discard
 // the event as older than their join, because its timestamp comes from the sender's
 // view of the clock.
-func (c *userEvents) checkDelivered(f firedEvent) {
-	if c.Disturbed() > f.at || !c.Clear() || f.by.Agent() == nil || f.by.Changed() > f.at || f.by.Leaving() {
+func (c *userEventChecker) checkDelivered(f firedEvent) {
+	if c.Disturbed() > f.at || !c.Clear() || f.sender.Agent() == nil || f.sender.Changed() > f.at || f.sender.Leaving() {
 		return
 	}
-	for _, h := range f.to {
+	for _, h := range f.recipients {
 		if a := h.Agent(); a != nil && h.Changed() < f.at && !h.Leaving() && !slices.Contains(*c.delivered.of(a), f.ID) {
-			c.Fail(ruleEventReaches, hostNames(f.by, h), "%s, fired by %s at %.6fs, has not reached %s", f.Name, f.by.Name(), f.at.Seconds(), h.Name())
+			c.Fail(ruleEventReaches, hostNames(f.sender, h), "%s, fired by %s at %.6fs, has not reached %s", f.Name, f.sender.Name(), f.at.Seconds(), h.Name())
 		}
 	}
 }

@@ -114,8 +114,8 @@ type Instance struct {
 	Maintained bool          // it or its host is in maintenance mode
 }
 
-// check returns the definition of the instance's health check, or nil.
-func (i *Instance) check() *local.Check {
+// healthCheck returns the definition of the instance's health check, or nil.
+func (i *Instance) healthCheck() *local.Check {
 	if len(i.Definition.Checks) == 0 {
 		return nil
 	}
@@ -124,7 +124,7 @@ func (i *Instance) check() *local.Check {
 
 // wantStatus returns the status that the instance's health check must converge to.
 func (i *Instance) wantStatus() string {
-	c := i.check()
+	c := i.healthCheck()
 	switch {
 	case c == nil:
 		return catalog.Passing
@@ -134,8 +134,8 @@ func (i *Instance) wantStatus() string {
 	return i.Status
 }
 
-// agents returns all running agents, both servers and clients.
-func agents(w World) []Agent {
+// runningAgents returns all running agents, both servers and clients.
+func runningAgents(w World) []Agent {
 	hosts := w.Hosts()
 	list := make([]Agent, 0, len(hosts))
 	for _, h := range hosts {
@@ -146,9 +146,9 @@ func agents(w World) []Agent {
 	return list
 }
 
-// servers returns the running server agents.
-func servers(w World) []Agent {
-	list := agents(w)
+// runningServers returns the running server agents.
+func runningServers(w World) []Agent {
+	list := runningAgents(w)
 	n := 0
 	for _, a := range list {
 		if a.Server() != nil {

@@ -14,14 +14,14 @@ var (
 		"A leader removes a server from the configuration only if it has left or gossip has declared it dead.")
 	ruleKeepsQuorum = NewRule("a configuration change preserves a quorum", "thesis 4.1",
 		"A leader changes the voters only if a majority of the new voters is responding, because the new configuration takes effect immediately.")
-	ruleSurplus = NewRule("a dead surplus voter is removed", "praetor, voters",
+	ruleSurplusVoterRemoved = NewRule("a dead surplus voter is removed", "praetor, voters",
 		"With an even number of voters, four or more, a dead one only enlarges the quorum. The leader removes it, so that the others tolerate one more failure.")
 )
 
-// voters compares the Raft configuration with the gossip state of the same machines.
-type voters struct {
+// voterChecker compares the Raft configuration with the gossip state of the same machines.
+type voterChecker struct {
 	World
-	contacts *contacts
+	contacts *contactChecker
 	agents   perAgent[voterConfig]
 }
 
@@ -34,7 +34,7 @@ type voterConfig struct {
 
 // After checks that a leader removes a server from the configuration only if the server
 // has left, or is both dead in gossip and unresponsive in Raft.
-func (c *voters) After(a Agent, st *server.Status) {
+func (c *voterChecker) After(a Agent, st *server.Status) {
 	last := c.agents.of(a)
 	if st.ConfigIndex == last.index {
 		return
@@ -66,7 +66,7 @@ func (c *voters) After(a Agent, st *server.Status) {
 // checkQuorum checks that a leader can still make progress after changing the voters,
 // because a majority of the new voters is responding. The new configuration takes
 // effect immediately, so without a quorum it could never be reverted.
-func (c *voters) checkQuorum(a Agent, old raft.Configuration, st *server.Status) {
+func (c *voterChecker) checkQuorum(a Agent, old raft.Configuration, st *server.Status) {
 	newVoters := st.Config.Voters
 	unchanged := len(newVoters) == len(old.Voters) && !slices.ContainsFunc(newVoters, func(v raft.Peer) bool { return !old.IsVoter(v.ID) })
 	if unchanged || c.contacts.majorityResponded(a, newVoters, boundResponse) {
@@ -77,8 +77,8 @@ func (c *voters) checkQuorum(a Agent, old raft.Configuration, st *server.Status)
 }
 
 // Quiet checks that no leader keeps a dead voter that only enlarges its quorum.
-func (c *voters) Quiet() {
-	for _, a := range servers(c) {
+func (c *voterChecker) Quiet() {
+	for _, a := range runningServers(c) {
 		st, settings := a.Server().Status(), a.Server().View().AutopilotConfig()
 		var dead []string
 		for _, v := range st.Config.Voters {
@@ -88,8 +88,8 @@ func (c *voters) Quiet() {
 		}
 		n := len(st.Config.Voters)
 		removable := settings.CleanupDeadServers && uint64(n-len(dead)) >= max(3, settings.MinQuorum)
-		if st.Leading && n%2 == 0 && len(dead) > 0 && removable && !c.Early(ruleSurplus, boundRejoin) {
-			c.Fail(ruleSurplus, append(hostNames(a.Host()), dead...), "%s keeps %d voters, of which %v are down", a.Host().Name(), n, dead)
+		if st.Leading && n%2 == 0 && len(dead) > 0 && removable && !c.Early(ruleSurplusVoterRemoved, boundRejoin) {
+			c.Fail(ruleSurplusVoterRemoved, append(hostNames(a.Host()), dead...), "%s keeps %d voters, of which %v are down", a.Host().Name(), n, dead)
 		}
 	}
 }

@@ -14,17 +14,17 @@ var (
 		"A candidate increments its term only after a majority has granted it a pre-vote, or its leader has told it to campaign.")
 )
 
-// votes checks when servers grant votes and when they become candidates.
-type votes struct {
+// voteChecker checks when servers grant votes and when they become candidates.
+type voteChecker struct {
 	World
-	disks  *disks
+	disks  *diskChecker
 	agents perAgent[electionState]
 }
 
 // electionState tracks the election messages that a server has received.
 type electionState struct {
 	requests       map[raft.NodeID]receivedRequest // by candidate: its latest vote request
-	preTerm        raft.Term                       // the term that preVotes are for
+	preVoteTerm    raft.Term                       // the term that preVotes are for
 	preVotes       []raft.NodeID                   // servers that granted a pre-vote
 	timeoutNowTerm raft.Term                       // term of the latest TimeoutNow; the next term needs no pre-vote
 	leaderTerm     raft.Term                       // last term as leader
@@ -39,14 +39,14 @@ type receivedRequest struct {
 }
 
 // Received records an election message that a server is about to receive.
-func (c *votes) Received(a Agent, _ Host, body server.PeerBody) {
+func (c *voteChecker) Received(a Agent, _ Host, body server.PeerBody) {
 	m := body.Raft
 	if m == nil {
 		return
 	}
 	switch b := m.Body.(type) {
 	case raft.VoteRequest:
-		v, log := c.agents.of(a), &c.disks.agent(a).written
+		v, log := c.agents.of(a), &c.disks.forAgent(a).written
 		if v.requests == nil {
 			v.requests = map[raft.NodeID]receivedRequest{}
 		}
@@ -57,10 +57,10 @@ func (c *votes) Received(a Agent, _ Host, body server.PeerBody) {
 		v.requests[m.From] = receivedRequest{term: m.Term, pre: b.Pre, grantable: grantable}
 	case raft.VoteResponse:
 		v := c.agents.of(a)
-		if m.Term > v.preTerm {
-			v.preTerm, v.preVotes = m.Term, nil
+		if m.Term > v.preVoteTerm {
+			v.preVoteTerm, v.preVotes = m.Term, nil
 		}
-		if b.Pre && b.Granted && m.Term == v.preTerm {
+		if b.Pre && b.Granted && m.Term == v.preVoteTerm {
 			v.preVotes = append(v.preVotes, m.From)
 		}
 	case raft.TimeoutNow:
@@ -72,7 +72,7 @@ func (c *votes) Received(a Agent, _ Host, body server.PeerBody) {
 // Sends checks a granted vote: "the voter denies its vote if its own log is more
 // up-to-date than that of the candidate" (raft 5.4.1). The same applies to pre-votes
 // (thesis 9.6).
-func (c *votes) Sends(a Agent, m server.PeerMessage) {
+func (c *voteChecker) Sends(a Agent, m server.PeerMessage) {
 	if m.Body.Raft == nil {
 		return
 	}
@@ -82,7 +82,7 @@ func (c *votes) Sends(a Agent, m server.PeerMessage) {
 	}
 	req, requested := c.agents.of(a).requests[m.To]
 	if requested && req.term == m.Body.Raft.Term && req.pre == b.Pre && !req.grantable {
-		log := &c.disks.agent(a).written
+		log := &c.disks.forAgent(a).written
 		c.Fail(ruleUpToDate, []string{a.Host().Name(), string(m.To)},
 			"%s grants %s a vote in term %d, although its own log is more up-to-date (index %d, term %d)", a.Host().Name(), m.To, req.term, log.Last(), log.lastTerm())
 	}
@@ -92,7 +92,7 @@ func (c *votes) Sends(a Agent, m server.PeerMessage) {
 // majority of the cluster that they would be willing to grant the candidate their
 // votes" (thesis 9.6). The exceptions are the target of a leadership transfer (thesis
 // 3.10) and a former leader whose transfer target did not campaign.
-func (c *votes) After(a Agent, st *server.Status) {
+func (c *voteChecker) After(a Agent, st *server.Status) {
 	if st.Role != raft.Candidate && st.Role != raft.Leader && !st.Leading {
 		return
 	}
@@ -110,7 +110,7 @@ func (c *votes) After(a Agent, st *server.Status) {
 	hasMajority := func(peers []raft.Peer) bool {
 		n := 0
 		for _, peer := range peers {
-			if peer.ID == a.Host().ID() || v.preTerm == st.Term && slices.Contains(v.preVotes, peer.ID) {
+			if peer.ID == a.Host().ID() || v.preVoteTerm == st.Term && slices.Contains(v.preVotes, peer.ID) {
 				n++
 			}
 		}
@@ -118,6 +118,6 @@ func (c *votes) After(a Agent, st *server.Status) {
 	}
 	if !hasMajority(st.Config.Voters) || !hasMajority(st.Config.Outgoing) {
 		c.Fail(rulePreVote, hostNames(a.Host()),
-			"%s becomes a candidate in term %d, but its pre-votes for term %d came only from %v out of the %s", a.Host().Name(), st.Term, v.preTerm, v.preVotes, st.Config)
+			"%s becomes a candidate in term %d, but its pre-votes for term %d came only from %v out of the %s", a.Host().Name(), st.Term, v.preVoteTerm, v.preVotes, st.Config)
 	}
 }

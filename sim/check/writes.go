@@ -10,48 +10,48 @@ import (
 )
 
 var (
-	ruleCommitted = NewRule("acknowledged writes are committed", "raft 5.3",
+	ruleAckedIsCommitted = NewRule("acknowledged writes are committed", "raft 5.3",
 		"The leader acknowledges a write only after its entry is committed, and returns that entry's index.")
-	ruleLost = NewRule("acknowledged writes are never lost", "raft 5.4",
+	ruleAckedNeverLost = NewRule("acknowledged writes are never lost", "raft 5.4",
 		"A committed entry is in the log of every later leader, so an acknowledged write is permanent.")
-	ruleOnce = NewRule("a write takes effect at most once", "raft 8",
+	ruleAtMostOnce = NewRule("a write takes effect at most once", "raft 8",
 		"A request appears in the log at most once, even if its sender is unsure whether it arrived.")
-	ruleRejected = NewRule("a rejected write has no effect", "praetor, answers to clients",
+	ruleRejectedHasNoEffect = NewRule("a rejected write has no effect", "praetor, answers to clients",
 		"A server rejects a request only if it is not in the log and never will be.")
-	ruleCondition = NewRule("check-and-set compares the current index", "Consul, KV store, cas",
+	ruleCASCondition = NewRule("check-and-set compares the current index", "Consul, KV store, cas",
 		"A check-and-set succeeds if and only if the key has the expected index when the entry is applied.")
-	ruleWritten = NewRule("reads return only written values", "raft 8",
+	ruleReadsWrittenValue = NewRule("reads return only written values", "raft 8",
 		"Every value that a read returns was written to that key by some client.")
 )
 
-// writes compares the responses to clients' writes with the log:
+// writeChecker compares the responses to clients' writes with the log:
 //
 //   - An acknowledged write is in the log permanently, at the returned index.
 //   - A rejected write is never in the log.
 //   - No write is in the log twice.
-type writes struct {
+type writeChecker struct {
 	World
-	history  *history.History
-	disks    *disks
-	stores   *stores
-	clusters perCluster[keys]       // key versions derived from each log
-	txns     map[string]*history.Op // transactions, by encoded command
-	last     []*history.Op          // for each key, the acknowledged write with the highest index
-	restores []restore
+	history   *history.History
+	disks     *diskChecker
+	stores    *storeChecker
+	clusters  perCluster[keyVersions] // key versions derived from each log
+	txns      map[string]*history.Op  // transactions, by encoded command
+	lastAcked []*history.Op           // for each key, the acknowledged write with the highest index
+	restores  []restore
 }
 
 // restore is a backup that an operator restores. To clients it looks as if one writer
 // had deleted every key and written the backup's keys, all at one index.
 type restore struct {
-	ops  []*history.Op
-	last []byte // the command that completes the restore
+	ops          []*history.Op
+	finalCommand []byte // the command that completes the restore
 }
 
-// keys returns the key versions of a server's cluster.
-func (c *writes) keys(a Agent) *keys { return c.clusters.of(c.disks.cluster(a)) }
+// versionsOf returns the key versions of a server's cluster.
+func (c *writeChecker) versionsOf(a Agent) *keyVersions { return c.clusters.of(c.disks.clusterOf(a)) }
 
 // Begun records a transaction by its command, which does not contain the write's ID.
-func (c *writes) Begun(op *history.Op) {
+func (c *writeChecker) Begun(op *history.Op) {
 	if op.Kind == history.Txn {
 		if c.txns == nil {
 			c.txns = map[string]*history.Op{}
@@ -62,27 +62,27 @@ func (c *writes) Begun(op *history.Op) {
 
 // expectRestore records that a command will restore a backup, with the same effect as
 // the writes in ops.
-func (c *writes) expectRestore(ops []*history.Op, command []byte) {
+func (c *writeChecker) expectRestore(ops []*history.Op, command []byte) {
 	c.restores = append(c.restores, restore{ops, command})
 }
 
 // Committed applies a newly committed entry to the key versions.
-func (c *writes) Committed(a Agent, e raft.Entry, v *state.View) {
+func (c *writeChecker) Committed(a Agent, e raft.Entry, v *state.View) {
 	if e.Kind != raft.EntryCommand {
 		return
 	}
-	k := c.keys(a)
+	k := c.versionsOf(a)
 	c.applyRestore(k, e, v)
 	index := uint64(e.Index) + k.indexOffset
-	op, cmd := c.find(e.Data)
+	op, cmd := c.findOp(e.Data)
 	switch {
 	case op == nil:
 	case op.At != 0 && op.Repeats > 0:
 		op.Repeats-- // the key already has the value, so nothing changes
 	case op.At != 0:
-		c.Fail(ruleOnce, []string{op.Via}, "%v: it is in the log at both index %d and index %d", op, op.At, raft.Index(index))
+		c.Fail(ruleAtMostOnce, []string{op.Via}, "%v: it is in the log at both index %d and index %d", op, op.At, raft.Index(index))
 	case op.Outcome == history.Refused:
-		c.Fail(ruleRejected, []string{op.Via}, "%v: but it was later committed at index %d", op, raft.Index(index))
+		c.Fail(ruleRejectedHasNoEffect, []string{op.Via}, "%v: but it was later committed at index %d", op, raft.Index(index))
 	default:
 		op.At = index
 		op.Changed, op.Met = k.apply(c.Now(), index, cmd)
@@ -91,9 +91,9 @@ func (c *writes) Committed(a Agent, e raft.Entry, v *state.View) {
 
 // applyRestore applies a restore to k, if e completes one and the server with state v
 // has restored the backup.
-func (c *writes) applyRestore(k *keys, e raft.Entry, v *state.View) {
+func (c *writeChecker) applyRestore(k *keyVersions, e raft.Entry, v *state.View) {
 	for _, r := range c.restores {
-		if v.IndexOffset == k.indexOffset || !bytes.Equal(e.Data, r.last) {
+		if v.IndexOffset == k.indexOffset || !bytes.Equal(e.Data, r.finalCommand) {
 			continue
 		}
 		k.indexOffset = v.IndexOffset
@@ -109,9 +109,9 @@ func (c *writes) applyRestore(k *keys, e raft.Entry, v *state.View) {
 // command in a log entry.
 const commandHeader = 2
 
-// find returns the client operation that produced a command in the log, and the decoded
+// findOp returns the client operation that produced a command in the log, and the decoded
 // command.
-func (c *writes) find(data []byte) (*history.Op, kv.Command) {
+func (c *writeChecker) findOp(data []byte) (*history.Op, kv.Command) {
 	if len(data) < commandHeader {
 		return nil, kv.Command{}
 	}
@@ -130,7 +130,7 @@ func (c *writes) find(data []byte) (*history.Op, kv.Command) {
 }
 
 // Answered checks the response that a client received.
-func (c *writes) Answered(op *history.Op, _ Agent) {
+func (c *writeChecker) Answered(op *history.Op, _ Agent) {
 	if !op.Kind.Writes() {
 		c.checkRead(op)
 		return
@@ -138,70 +138,70 @@ func (c *writes) Answered(op *history.Op, _ Agent) {
 	switch op.Outcome {
 	case history.Acked, history.Unmet:
 		if op.At != op.Index {
-			c.Fail(ruleCommitted, []string{op.Via}, "%v: but the log has it at index %d", op, op.At)
+			c.Fail(ruleAckedIsCommitted, []string{op.Via}, "%v: but the log has it at index %d", op, op.At)
 		}
 		if op.Kind.Conditional() && op.Met != (op.Outcome == history.Acked) {
-			c.Fail(ruleCondition, []string{op.Via}, "%v: but replaying the log gives the opposite outcome", op)
+			c.Fail(ruleCASCondition, []string{op.Via}, "%v: but replaying the log gives the opposite outcome", op)
 		}
 		if op.Told() {
 			c.recordAcked(op)
 		}
 	case history.Refused:
 		if op.At != 0 {
-			c.Fail(ruleRejected, []string{op.Via}, "%v: but it is committed at index %d", op, op.At)
+			c.Fail(ruleRejectedHasNoEffect, []string{op.Via}, "%v: but it is committed at index %d", op, op.At)
 		}
 	}
 }
 
 // checkRead checks that some client wrote each value that a read returned.
-func (c *writes) checkRead(op *history.Op) {
+func (c *writeChecker) checkRead(op *history.Op) {
 	for _, f := range op.Found {
 		w := c.history.Write(f.ID)
 		if w == nil || w.At != f.Index || w.Key != f.Key || w.Value != f.Value {
-			c.Fail(ruleWritten, []string{op.Via}, "%v, which no client wrote to that key", op)
+			c.Fail(ruleReadsWrittenValue, []string{op.Via}, "%v, which no client wrote to that key", op)
 		}
 	}
 }
 
-func (c *writes) recordAcked(op *history.Op) {
-	for i, old := range c.last {
+func (c *writeChecker) recordAcked(op *history.Op) {
+	for i, old := range c.lastAcked {
 		if old.Key == op.Key && old.Group == op.Group {
 			if op.Index > old.Index {
-				c.last[i] = op
+				c.lastAcked[i] = op
 			}
 			return
 		}
 	}
-	c.last = append(c.last, op)
+	c.lastAcked = append(c.lastAcked, op)
 }
 
 // Quiet checks the latest acknowledged write of each key. Some server must have reached
 // its index, and every such server must have that write or a newer one. A separate
 // invariant requires all servers to catch up. A missing key must have been deleted by a
 // command; a high index alone is not enough.
-func (c *writes) Quiet() {
-	for _, op := range c.last {
+func (c *writeChecker) Quiet() {
+	for _, op := range c.lastAcked {
 		reached := false
-		for _, a := range servers(c) {
+		for _, a := range runningServers(c) {
 			if a.Host().Group() == op.Group && a.Server().View().ClientIndex() >= op.Index {
 				reached = true
 				c.checkPresent(op, a)
 			}
 		}
 		if !reached {
-			c.Fail(ruleLost, []string{op.Via}, "%v, but no server has reached that index", op)
+			c.Fail(ruleAckedNeverLost, []string{op.Via}, "%v, but no server has reached that index", op)
 		}
 	}
 }
 
-func (c *writes) checkPresent(op *history.Op, a Agent) {
+func (c *writeChecker) checkPresent(op *history.Op, a Agent) {
 	v, deleted := a.Server().View(), true
 	if !c.stores.enabled { // otherwise a session's invalidation may have deleted it
-		deleted = !c.keys(a).timeline(op.Key).at(v.ClientIndex()).exists
+		deleted = !c.versionsOf(a).timeline(op.Key).at(v.ClientIndex()).exists
 	}
 	for _, key := range op.Keys() {
 		if e, index := v.KV.Get(key, nil); index < op.Index || e == nil && !deleted {
-			c.Fail(ruleLost, []string{op.Via, a.Host().Name()}, "%v, but %s, at index %d, has %s", op, a.Host().Name(), v.ClientIndex(), describeEntry(e))
+			c.Fail(ruleAckedNeverLost, []string{op.Via, a.Host().Name()}, "%v, but %s, at index %d, has %s", op, a.Host().Name(), v.ClientIndex(), describeEntry(e))
 		}
 	}
 }
@@ -220,14 +220,14 @@ var (
 		"The operations of a transaction run in order, and each sees the effects of the earlier ones.")
 )
 
-// transactions checks transactions that write and read a pair of keys. As long as both
+// transactionChecker checks transactions that write and read a pair of keys. As long as both
 // keys have the same value and index, the other invariants treat the pair as one key.
 // If a client sees them differ, a transaction was not atomic.
-type transactions struct{ World }
+type transactionChecker struct{ World }
 
 // Wrote checks the results of a successful transaction. The first two results belong to
 // its writes, and the last two read those writes back.
-func (c *transactions) Wrote(op *history.Op, results []state.OpResult, index uint64) {
+func (c *transactionChecker) Wrote(op *history.Op, results []state.OpResult, index uint64) {
 	if len(results) != 4 {
 		c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s: got %d results, want 4", op.Request(), len(results))
 		return
@@ -241,7 +241,7 @@ func (c *transactions) Wrote(op *history.Op, results []state.OpResult, index uin
 
 // Read checks a transaction that read a pair of keys, and reports whether it returned
 // two results.
-func (c *transactions) Read(op *history.Op, out state.Outcome) bool {
+func (c *transactionChecker) Read(op *history.Op, out state.Outcome) bool {
 	if len(out.Results) != 2 {
 		c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s: got %d results, want 2: %v", op.Request(), len(out.Results), out.Errors)
 		return false

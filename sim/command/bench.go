@@ -10,8 +10,8 @@ import (
 	"praetor/sim/world"
 )
 
-// underLoad is a scenario with three servers, three clients, and no faults.
-const underLoad = "servers 3 expect=3\nexpect leader within 5s\nclients 3 think=10ms\nwait 60s\nquiet 10s\n"
+// benchScenario is a scenario with three servers, three clients, and no faults.
+const benchScenario = "servers 3 expect=3\nexpect leader within 5s\nclients 3 think=10ms\nwait 60s\nquiet 10s\n"
 
 // bench measures the simulator's speed, first with servers and clients under load and
 // all invariants checked, and then with gossip-only pools.
@@ -22,7 +22,7 @@ func (c Command) bench(args []string) error {
 	if err := ParseOptions(fs, args); err != nil {
 		return err
 	}
-	s, err := scenario.Parse("bench", underLoad)
+	s, err := scenario.Parse("bench", benchScenario)
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 
 // BenchmarkUnderLoad runs the same scenario as "sim bench".
 func BenchmarkUnderLoad(b *testing.B) {
-	s, err := scenario.Parse("bench", underLoad)
+	s, err := scenario.Parse("bench", benchScenario)
 	if err != nil {
 		b.Fatal(err)
 	}

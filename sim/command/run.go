@@ -52,11 +52,11 @@ func (c Command) parseRunFlags(args []string) (name string, f runFlags, err erro
 	if name == "" {
 		return "", f, errors.New("sim run: missing scenario name; run \"sim list\" for a list")
 	}
-	return name, f, f.checkDrawing()
+	return name, f, f.checkDiagramFlags()
 }
 
-// checkDrawing rejects diagram flags that would have no effect.
-func (f *runFlags) checkDrawing() error {
+// checkDiagramFlags rejects diagram flags that would have no effect.
+func (f *runFlags) checkDiagramFlags() error {
 	switch w := f.window; {
 	case !f.wantsDiagram() && (w.From != 0 || w.To != 0 || f.details):
 		return errors.New("sim run: -from, -to and -details apply only to diagrams; add -svg FILE or -html FILE")
@@ -88,7 +88,7 @@ func (c Command) run(args []string) error {
 		return err
 	}
 	wall := time.Since(start)
-	if err := c.finish(s, f, r); err != nil {
+	if err := c.explainAndDraw(s, f, r); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.Out, "%d events, %.3f virtual s, %d messages, %d packets, %d syncs, %d crashes, %d writes, %d reads, %d lookups, %d false deaths\n",
@@ -103,8 +103,8 @@ func (c Command) run(args []string) error {
 	return nil
 }
 
-// finish explains a failure, if any, and writes the requested diagrams.
-func (c Command) finish(s *scenario.Scenario, f runFlags, r world.Result) error {
+// explainAndDraw explains a failure, if any, and writes the requested diagrams.
+func (c Command) explainAndDraw(s *scenario.Scenario, f runFlags, r world.Result) error {
 	var x *story.Explanation
 	if r.Failure != nil {
 		explanation, rerun, err := world.ExplainRun(s, world.Options{Program: c.Program, Seed: f.seed}, r)

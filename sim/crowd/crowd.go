@@ -47,10 +47,10 @@ type Member struct {
 	Pool   *swim.Pool
 	Up     bool
 
-	addr     netip.AddrPort
-	nextTick time.Duration // time of the next scheduled tick
-	stall    Stall
-	inbox    int // datagrams queued during a stall
+	addr          netip.AddrPort
+	nextTick      time.Duration // time of the next scheduled tick
+	stall         Stall
+	queuedPackets int // datagrams queued during a stall
 }
 
 // Stall describes a slow member. From Since to Until, the member is alternately blocked
@@ -63,9 +63,9 @@ type Stall struct {
 	Messages bool
 }
 
-// socketBuffer is the number of datagrams that can be queued for a stalled member.
+// socketBufferPackets is the number of datagrams that can be queued for a stalled member.
 // Linux's default buffer of 212,992 bytes holds about that many small ones.
-const socketBuffer = 256
+const socketBufferPackets = 256
 
 // resumeTime returns when the member next runs, which is now if it is not blocked.
 func (s *Stall) resumeTime(now time.Duration) time.Duration {
@@ -161,32 +161,32 @@ func (c *Crowd) RunUntil(end time.Duration, condition func() bool) bool {
 func (c *Crowd) handle(e *event) {
 	m := e.to
 	if !m.Up {
-		if e.kind == request {
-			c.schedule(e.from, event{at: c.now + c.latency(), kind: reply, id: e.id})
+		if e.kind == eventRequest {
+			c.schedule(e.from, event{at: c.now + c.latency(), kind: eventReply, id: e.id})
 		}
 		return
 	}
-	if e.kind == tick && e.at != m.nextTick {
+	if e.kind == eventTick && e.at != m.nextTick {
 		return // superseded by a rescheduled tick
 	}
-	if at := m.stall.resumeTime(c.now); at > c.now && !(e.kind == tick && m.stall.Messages) {
+	if at := m.stall.resumeTime(c.now); at > c.now && !(e.kind == eventTick && m.stall.Messages) {
 		c.postpone(m, e, at)
 		return
 	}
 	c.events++
 	switch e.kind {
-	case tick:
+	case eventTick:
 		m.nextTick = swim.Never
 		m.Pool.Tick(c.now)
-	case packet:
+	case eventPacket:
 		if e.postponed {
-			m.inbox--
+			m.queuedPackets--
 		}
 		m.Pool.Packet(c.now, e.from.addr, e.data)
-	case request:
+	case eventRequest:
 		resp, _ := m.Pool.StreamRequest(c.now, e.from.addr, e.data)
-		c.schedule(e.from, event{at: c.now + c.latency(), kind: reply, id: e.id, data: resp})
-	case reply:
+		c.schedule(e.from, event{at: c.now + c.latency(), kind: eventReply, id: e.id, data: resp})
+	case eventReply:
 		var err error
 		if e.data == nil {
 			err = errRefused
@@ -201,13 +201,13 @@ var errRefused = errors.New("connection refused")
 // postpone requeues an event for the time when its stalled member resumes.
 func (c *Crowd) postpone(m *Member, e *event, at time.Duration) {
 	switch {
-	case e.kind == tick:
+	case e.kind == eventTick:
 		m.nextTick = at
-	case e.kind == packet && !e.postponed:
-		if m.inbox >= socketBuffer {
+	case e.kind == eventPacket && !e.postponed:
+		if m.queuedPackets >= socketBufferPackets {
 			return
 		}
-		m.inbox++
+		m.queuedPackets++
 	}
 	e.at, e.postponed = at, true
 	c.queue.add(*e)
@@ -222,7 +222,7 @@ func (c *Crowd) applyEffects(m *Member) {
 		}
 		for _, s := range e.Streams {
 			if to := c.memberAt(s.To); to != nil {
-				c.schedule(to, event{at: m.stall.resumeTime(c.now) + 2*c.latency(), kind: request, from: m, id: s.ID, data: s.Data})
+				c.schedule(to, event{at: m.stall.resumeTime(c.now) + 2*c.latency(), kind: eventRequest, from: m, id: s.ID, data: s.Data})
 			}
 		}
 		if c.OnEvent != nil {
@@ -238,7 +238,7 @@ func (c *Crowd) applyEffects(m *Member) {
 func (c *Crowd) send(from *Member, p *swim.Packet) {
 	latency, lost := c.latency(), c.rand.Float64() < c.cfg.Loss
 	if to := c.memberAt(p.To); to != nil && !lost {
-		c.schedule(to, event{at: from.stall.resumeTime(c.now) + latency, kind: packet, from: from, data: p.Data})
+		c.schedule(to, event{at: from.stall.resumeTime(c.now) + latency, kind: eventPacket, from: from, data: p.Data})
 	}
 }
 
@@ -265,8 +265,8 @@ func (c *Crowd) latency() time.Duration {
 
 // scheduleTick ensures that a tick is queued for the member's next deadline.
 func (c *Crowd) scheduleTick(m *Member) {
-	if due := m.Pool.Deadline(); due < m.nextTick {
-		m.nextTick = max(due, c.now)
-		c.schedule(m, event{at: m.nextTick, kind: tick})
+	if deadline := m.Pool.Deadline(); deadline < m.nextTick {
+		m.nextTick = max(deadline, c.now)
+		c.schedule(m, event{at: m.nextTick, kind: eventTick})
 	}
 }

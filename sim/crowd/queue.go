@@ -6,14 +6,14 @@ import (
 	"praetor/swim"
 )
 
-// kind is the type of an event.
-type kind uint8
+// eventKind is the type of an event.
+type eventKind uint8
 
 const (
-	tick    kind = iota // a member's timer
-	packet              // a datagram arrives
-	request             // a stream request arrives
-	reply               // a stream response arrives; nil data means it failed
+	eventTick    eventKind = iota // a member's timer
+	eventPacket                   // a datagram arrives
+	eventRequest                  // a stream request arrives
+	eventReply                    // a stream response arrives; nil data means it failed
 )
 
 // event is something that happens to a member.
@@ -23,11 +23,13 @@ type event struct {
 	to, from  *Member
 	data      []byte
 	id        swim.StreamID
-	kind      kind
+	kind      eventKind
 	postponed bool // postponed because the member was stalled
 }
 
-func (e *event) before(f *event) bool { return e.at < f.at || e.at == f.at && e.seq < f.seq }
+func (e *event) before(other *event) bool {
+	return e.at < other.at || e.at == other.at && e.seq < other.seq
+}
 
 // queue is a 4-ary heap of future events, which is shallower than a binary heap. The
 // children of heap[i] are heap[4*i+1] to heap[4*i+4].

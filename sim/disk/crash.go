@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// sector is the unit of atomic writes, in bytes.
-const sector = 512
+// sectorSize is the unit of atomic writes, in bytes.
+const sectorSize = 512
 
 // Leaves specifies what happens to unsynced data in a crash.
 type Leaves uint8
@@ -34,7 +34,7 @@ func (d *Disk) CrashLeaving(mode Leaves, rng *rand.Rand) {
 	after := d.afterCrash(
 		func(int) bool {
 			keep := mode.keeps(rng)
-			d.count(keep)
+			d.countOutcome(keep)
 			return keep
 		},
 		func(_, _ int, w write) []write {
@@ -58,7 +58,7 @@ func (d *Disk) Copy() *Disk {
 	for _, name := range slices.Sorted(maps.Keys(d.durable)) {
 		b := d.durable[name].durable
 		c.lastID++
-		node := &inode{id: c.lastID, name: name, view: slices.Clone(b), durable: slices.Clone(b)}
+		node := &inode{id: c.lastID, name: name, contents: slices.Clone(b), durable: slices.Clone(b)}
 		c.names[name], c.durable[name] = node, node
 	}
 	return c
@@ -90,8 +90,8 @@ func (d *Disk) flipBit(name string, rng *rand.Rand) string {
 	at := rng.IntN(len(node.durable))
 	bit := byte(1) << rng.IntN(8)
 	node.durable[at] ^= bit
-	if at < len(node.view) {
-		node.view[at] ^= bit
+	if at < len(node.contents) {
+		node.contents[at] ^= bit
 	}
 	d.stats.Faults[Rot]++
 	return node.name
@@ -107,12 +107,12 @@ func (d *Disk) Litter(rng *rand.Rand) string {
 		node := d.durable[name]
 		end := len(bytes.TrimRight(node.durable, "\x00"))
 		at := (end + align - 1) / align * align
-		if end == 0 || at+size > min(len(node.durable), len(node.view)) {
+		if end == 0 || at+size > min(len(node.durable), len(node.contents)) {
 			continue
 		}
 		for i := at; i < at+size; i++ {
 			node.durable[i] = byte(1 + rng.IntN(255))
-			node.view[i] = node.durable[i]
+			node.contents[i] = node.durable[i]
 		}
 		d.stats.Faults[Rot]++
 		return node.name
@@ -195,14 +195,14 @@ func sectors(w write) []write {
 	}
 	var out []write
 	for len(w.data) > 0 {
-		n := min(len(w.data), int(sector-w.offset%sector))
+		n := min(len(w.data), int(sectorSize-w.offset%sectorSize))
 		out = append(out, prefix(w, n))
 		w = write{offset: w.offset + int64(n), data: w.data[n:]}
 	}
 	return out
 }
 
-func (d *Disk) count(kept bool) {
+func (d *Disk) countOutcome(kept bool) {
 	if kept {
 		d.stats.Kept++
 	} else {
@@ -212,14 +212,14 @@ func (d *Disk) count(kept bool) {
 
 func (d *Disk) countWrite(w write, surviving []write) {
 	n := 0
-	for _, l := range surviving {
-		n += len(l.data)
+	for _, part := range surviving {
+		n += len(part.data)
 	}
 	if n > 0 && n < len(w.data) {
 		d.stats.Torn++
 		return
 	}
-	d.count(len(surviving) > 0)
+	d.countOutcome(len(surviving) > 0)
 }
 
 // afterCrash returns a new disk in the state after a crash of d, without modifying d.
@@ -242,7 +242,7 @@ func (d *Disk) afterCrash(keep func(i int) bool, survivors func(f, i int, w writ
 				b = part.apply(b)
 			}
 		}
-		copies[node] = &inode{id: node.id, view: b, durable: slices.Clone(b)}
+		copies[node] = &inode{id: node.id, contents: b, durable: slices.Clone(b)}
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		node := copies[names[name]]
@@ -262,8 +262,8 @@ func (d *Disk) inodes() []*inode {
 		}
 	}
 	for _, c := range d.changes {
-		if c.to != nil {
-			seen[c.to] = true
+		if c.node != nil {
+			seen[c.node] = true
 		}
 	}
 	return slices.SortedFunc(maps.Keys(seen), func(a, b *inode) int { return cmp.Compare(a.id, b.id) })
@@ -308,7 +308,7 @@ func (d *Disk) CrashStates() iter.Seq[*Disk] {
 				if subset>>(changes+i)&1 == 0 {
 					continue
 				}
-				for _, parts := range tears(w) {
+				for _, parts := range possibleTears(w) {
 					if !yield(state(subset, i, parts)) {
 						return
 					}
@@ -318,9 +318,9 @@ func (d *Disk) CrashStates() iter.Seq[*Disk] {
 	}
 }
 
-// tears returns the ways in which a write can be torn: every proper prefix and, if it
+// possibleTears returns the ways in which a write can be torn: every proper prefix and, if it
 // spans several sectors, each sector alone and all sectors but one.
-func tears(w write) [][]write {
+func possibleTears(w write) [][]write {
 	var out [][]write
 	for n := 1; n < len(w.data); n++ {
 		out = append(out, []write{prefix(w, n)})

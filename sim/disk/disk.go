@@ -21,7 +21,7 @@ type Disk struct {
 
 	names      map[string]*inode // the directory as programs see it
 	durable    map[string]*inode // the directory as of the last SyncDir
-	changes    []change          // since the last SyncDir
+	changes    []dirChange       // since the last SyncDir
 	lastID     int               // of the newest inode
 	generation int               // incremented by each crash, which invalidates open files
 	stats      Stats
@@ -29,19 +29,19 @@ type Disk struct {
 
 var _ wal.Disk = (*Disk)(nil)
 
-// change is one directory change. It removes a name, adds a name, or both.
-type change struct {
-	del string // name to remove, or ""
-	add string // name to add, or ""
-	to  *inode // the file that add refers to
+// dirChange is one directory change. It removes a name, adds a name, or both.
+type dirChange struct {
+	del  string // name to remove, or ""
+	add  string // name to add, or ""
+	node *inode // the file that add refers to
 }
 
-func (c change) apply(names map[string]*inode) {
+func (c dirChange) apply(names map[string]*inode) {
 	if c.del != "" {
 		delete(names, c.del)
 	}
 	if c.add != "" {
-		names[c.add] = c.to
+		names[c.add] = c.node
 	}
 }
 
@@ -63,7 +63,7 @@ func (d *Disk) Create(name string) (wal.File, error) {
 	}
 	d.lastID++
 	node := &inode{id: d.lastID, name: name}
-	if err := d.applyChange(Op{Kind: OpCreate, File: name}, change{add: name, to: node}); err != nil {
+	if err := d.applyChange(Op{Kind: OpCreate, File: name}, dirChange{add: name, node: node}); err != nil {
 		return nil, err
 	}
 	return d.newHandle(node), nil
@@ -75,7 +75,7 @@ func (d *Disk) Open(name string) (wal.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := d.begin(Op{Kind: OpOpen, File: name}); err != nil {
+	if _, err := d.beginOp(Op{Kind: OpOpen, File: name}); err != nil {
 		return nil, err
 	}
 	return d.newHandle(node), nil
@@ -98,7 +98,7 @@ func (d *Disk) Rename(from, to string) error {
 	if err != nil {
 		return err
 	}
-	if err := d.applyChange(Op{Kind: OpRename, File: from, To: to}, change{del: from, add: to, to: node}); err != nil {
+	if err := d.applyChange(Op{Kind: OpRename, File: from, To: to}, dirChange{del: from, add: to, node: node}); err != nil {
 		return err
 	}
 	node.name = to
@@ -110,12 +110,12 @@ func (d *Disk) Remove(name string) error {
 	if _, err := d.lookup("remove", name); err != nil {
 		return err
 	}
-	return d.applyChange(Op{Kind: OpRemove, File: name}, change{del: name})
+	return d.applyChange(Op{Kind: OpRemove, File: name}, dirChange{del: name})
 }
 
 // applyChange applies a directory change without making it durable.
-func (d *Disk) applyChange(op Op, c change) error {
-	if _, err := d.begin(op); err != nil {
+func (d *Disk) applyChange(op Op, c dirChange) error {
+	if _, err := d.beginOp(op); err != nil {
 		return err
 	}
 	c.apply(d.names)
@@ -126,7 +126,7 @@ func (d *Disk) applyChange(op Op, c change) error {
 
 // List returns the names of all files, sorted.
 func (d *Disk) List() ([]string, error) {
-	if _, err := d.begin(Op{Kind: OpList}); err != nil {
+	if _, err := d.beginOp(Op{Kind: OpList}); err != nil {
 		return nil, err
 	}
 	return slices.Sorted(maps.Keys(d.names)), nil
@@ -136,7 +136,7 @@ func (d *Disk) List() ([]string, error) {
 // can be retried, because file systems journal directory changes.
 func (d *Disk) SyncDir() error {
 	op := Op{Kind: OpSyncDir}
-	if _, err := d.begin(op); err != nil {
+	if _, err := d.beginOp(op); err != nil {
 		return err
 	}
 	for _, c := range d.changes {
@@ -147,9 +147,9 @@ func (d *Disk) SyncDir() error {
 	return nil
 }
 
-// begin counts an operation and calls the Fault hook. If the error is nil, the
+// beginOp counts an operation and calls the Fault hook. If the error is nil, the
 // operation proceeds, and the returned fault is a nonfatal one.
-func (d *Disk) begin(op Op) (Fault, error) {
+func (d *Disk) beginOp(op Op) (Fault, error) {
 	d.stats.Ops[op.Kind]++
 	if d.Fault == nil {
 		return Fault{}, nil

@@ -22,11 +22,11 @@ func TestConformance(t *testing.T) {
 func dump(t *testing.T, d *disk.Disk) string {
 	t.Helper()
 	names, err := d.List()
-	check(t, err)
+	must(t, err)
 	var out []string
 	for _, name := range names {
 		f, err := d.Open(name)
-		check(t, err)
+		must(t, err)
 		size, _ := f.Size()
 		b := make([]byte, size)
 		f.ReadAt(b, 0)
@@ -35,7 +35,7 @@ func dump(t *testing.T, d *disk.Disk) string {
 	return strings.Join(out, " ")
 }
 
-func check(t *testing.T, err error) {
+func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -58,10 +58,10 @@ func newSyncedDisk(t *testing.T, content string) (*disk.Disk, wal.File) {
 	t.Helper()
 	d := disk.New()
 	f, err := d.Create("a")
-	check(t, err)
+	must(t, err)
 	write(t, f, content, 0)
-	check(t, f.Sync())
-	check(t, d.SyncDir())
+	must(t, f.Sync())
+	must(t, d.SyncDir())
 	return d, f
 }
 
@@ -111,32 +111,32 @@ func TestWriteCanTearAtSectorBoundary(t *testing.T) {
 
 func TestNamesAreDurableOnlyAfterSyncDir(t *testing.T) {
 	d, _ := newSyncedDisk(t, "x")
-	check(t, d.Rename("a", "b"))
+	must(t, d.Rename("a", "b"))
 	checkEqual(t, crashStates(t, d), []string{"a=x", "b=x"})
 	_, err := d.Create("c")
-	check(t, err)
+	must(t, err)
 	checkEqual(t, crashStates(t, d), []string{"a=x", "a=x c=", "b=x", "b=x c="})
-	check(t, d.SyncDir())
+	must(t, d.SyncDir())
 	checkEqual(t, crashStates(t, d), []string{"b=x c="})
-	check(t, d.Remove("c"))
+	must(t, d.Remove("c"))
 	checkEqual(t, crashStates(t, d), []string{"b=x", "b=x c="})
 }
 
 func TestFileCanSurviveWithoutItsData(t *testing.T) {
 	d := disk.New()
 	f, err := d.Create("a")
-	check(t, err)
+	must(t, err)
 	write(t, f, "x", 0)
-	check(t, d.SyncDir())
+	must(t, d.SyncDir())
 	checkEqual(t, crashStates(t, d), []string{"a=", "a=x"})
 }
 
 func TestSyncedFileCanBeLostWithoutSyncDir(t *testing.T) {
 	d := disk.New()
 	f, err := d.Create("a")
-	check(t, err)
+	must(t, err)
 	write(t, f, "x", 0)
-	check(t, f.Sync())
+	must(t, f.Sync())
 	checkEqual(t, crashStates(t, d), []string{"", "a=x"})
 }
 
@@ -146,7 +146,7 @@ func TestCrashMatchesCrashStates(t *testing.T) {
 	setup := func() *disk.Disk {
 		d, f := newSyncedDisk(t, "AA")
 		write(t, f, "BBB", 1)
-		check(t, d.Rename("a", "b"))
+		must(t, d.Rename("a", "b"))
 		return d
 	}
 	want := crashStates(t, setup())
@@ -170,7 +170,7 @@ func TestCrashLeavingHonorsMode(t *testing.T) {
 		for i := range 50 {
 			write(t, f, strings.Repeat("x", 600), int64(i*600))
 		}
-		check(t, d.Rename("a", "b"))
+		must(t, d.Rename("a", "b"))
 		d.CrashLeaving(c.mode, rand.New(rand.NewPCG(3, 4)))
 		s := d.Stats()
 		if c.mode == disk.Parts { // the rename is kept or lost at random
@@ -231,26 +231,26 @@ func TestRetriedSyncDoesNotPersistFailedWrites(t *testing.T) {
 		t.Fatalf("Sync() = %v, want ErrIO", err)
 	}
 	d.Fault = nil
-	check(t, f.Sync())
+	must(t, f.Sync())
 	if got := dump(t, d); got != "a=B" {
 		t.Errorf("contents = %s, want a=B", got)
 	}
 	checkEqual(t, crashStates(t, d), []string{"a=A"})
 	write(t, f, "B", 0) // only rewriting the data makes it durable
-	check(t, f.Sync())
+	must(t, f.Sync())
 	checkEqual(t, crashStates(t, d), []string{"a=B"})
 }
 
 func TestFailedSyncDirCanBeRetried(t *testing.T) {
 	d, _ := newSyncedDisk(t, "x")
-	check(t, d.Rename("a", "b"))
+	must(t, d.Rename("a", "b"))
 	d.Fault = injectOn(disk.OpSyncDir, disk.Fault{Kind: disk.FailedSync})
 	if err := d.SyncDir(); !errors.Is(err, disk.ErrIO) {
 		t.Fatalf("SyncDir() = %v, want ErrIO", err)
 	}
 	d.Fault = nil
 	checkEqual(t, crashStates(t, d), []string{"a=x", "b=x"})
-	check(t, d.SyncDir())
+	must(t, d.SyncDir())
 	checkEqual(t, crashStates(t, d), []string{"b=x"})
 }
 
@@ -315,13 +315,13 @@ func TestTraceReportsOperationsInOrder(t *testing.T) {
 	var got []string
 	d.Trace = func(op disk.Op) { got = append(got, op.String()) }
 	f, err := d.Create("a")
-	check(t, err)
-	check(t, f.Preallocate(10))
+	must(t, err)
+	must(t, f.Preallocate(10))
 	write(t, f, "abc", 2)
-	check(t, f.Sync())
-	check(t, d.Rename("a", "b"))
-	check(t, d.SyncDir())
-	check(t, d.Remove("b"))
+	must(t, f.Sync())
+	must(t, d.Rename("a", "b"))
+	must(t, d.SyncDir())
+	must(t, d.Remove("b"))
 	checkEqual(t, got, []string{
 		"create a", "preallocate a: 10 bytes", "write a: 3 bytes at 2", "sync a",
 		"rename a -> b", "sync directory", "remove b",

@@ -29,10 +29,10 @@ const (
 	OpList
 	OpSyncDir
 	OpClose
-	opKinds
+	numOpKinds
 )
 
-var opNames = [opKinds]string{
+var opNames = [numOpKinds]string{
 	"create", "open", "read", "write", "preallocate", "sync", "rename", "remove", "list", "sync", "close",
 }
 
@@ -74,10 +74,10 @@ const (
 	FailedSync           // a sync fails, and the writes that it should have made durable are lost
 	Rot                  // a read finds one bit permanently flipped
 	Slow                 // the operation takes Delay, which is added to Stats
-	faultKinds
+	numFaultKinds
 )
 
-var faultNames = [faultKinds]string{"none", "EIO", "full", "failed sync", "rot", "slow"}
+var faultNames = [numFaultKinds]string{"none", "EIO", "full", "failed sync", "rot", "slow"}
 
 // String returns the fault's name.
 func (k FaultKind) String() string { return faultNames[k] }
@@ -109,9 +109,9 @@ func (k FaultKind) AppliesTo(op OpKind) bool {
 
 // Stats holds a disk's counters.
 type Stats struct {
-	Ops     [opKinds]int    // by OpKind, including failed operations
-	Faults  [faultKinds]int // by FaultKind
-	Delay   time.Duration   // total of all Slow faults; a driver uses the increase
+	Ops     [numOpKinds]int    // by OpKind, including failed operations
+	Faults  [numFaultKinds]int // by FaultKind
+	Delay   time.Duration      // total of all Slow faults; a driver uses the increase
 	Crashes int
 	Lost    int // unsynced writes and directory changes lost in crashes
 	Torn    int // unsynced writes torn in crashes
@@ -129,10 +129,10 @@ type Rates struct {
 // consumes the same amount of randomness, so an extra fault of one kind does not shift
 // later faults.
 func Random(rng *rand.Rand, r Rates) func(Op) Fault {
-	rates := [faultKinds]float64{EIO: r.EIO, Full: r.Full, FailedSync: r.FailedSync, Rot: r.Rot, Slow: r.Slow}
+	rates := [numFaultKinds]float64{EIO: r.EIO, Full: r.Full, FailedSync: r.FailedSync, Rot: r.Rot, Slow: r.Slow}
 	return func(op Op) Fault {
 		f := Fault{Bit: rng.Uint64(), Delay: time.Duration(rng.Float64() * float64(r.Delay))}
-		for k := EIO; k < faultKinds; k++ {
+		for k := EIO; k < numFaultKinds; k++ {
 			if rng.Float64() < rates[k] && f.Kind == NoFault && k.AppliesTo(op.Kind) {
 				f.Kind = k
 			}

@@ -10,11 +10,11 @@ import (
 
 // inode is a file, independent of its name.
 type inode struct {
-	id      int
-	name    string  // most recent name, retained after removal
-	view    []byte  // contents as programs see them
-	durable []byte  // contents as of the last Sync
-	pending []write // since the last Sync
+	id       int
+	name     string  // most recent name, retained after removal
+	contents []byte  // contents as programs see them
+	durable  []byte  // contents as of the last Sync
+	pending  []write // since the last Sync
 }
 
 // write is a write that is not yet durable. A write without data is a preallocation,
@@ -51,27 +51,27 @@ func (f *file) checkOpen(k OpKind) error {
 	return nil
 }
 
-// begin checks that the file is open and then calls the disk's fault hook.
-func (f *file) begin(op Op) (Fault, error) {
+// beginOp checks that the file is open and then calls the disk's fault hook.
+func (f *file) beginOp(op Op) (Fault, error) {
 	if err := f.checkOpen(op.Kind); err != nil {
 		return Fault{}, err
 	}
-	return f.disk.begin(op)
+	return f.disk.beginOp(op)
 }
 
 // ReadAt reads the file's contents, including unsynced writes.
 func (f *file) ReadAt(b []byte, offset int64) (int, error) {
-	fault, err := f.begin(Op{Kind: OpRead, File: f.node.name, Offset: offset, Length: int64(len(b))})
+	fault, err := f.beginOp(Op{Kind: OpRead, File: f.node.name, Offset: offset, Length: int64(len(b))})
 	if err != nil {
 		return 0, err
 	}
-	if offset >= int64(len(f.node.view)) {
+	if offset >= int64(len(f.node.contents)) {
 		return 0, io.EOF
 	}
 	if fault.Kind == Rot {
 		f.rot(offset, int64(len(b)), fault.Bit)
 	}
-	n := copy(b, f.node.view[offset:])
+	n := copy(b, f.node.contents[offset:])
 	if n < len(b) {
 		return n, io.EOF
 	}
@@ -80,12 +80,12 @@ func (f *file) ReadAt(b []byte, offset int64) (int, error) {
 
 // rot permanently flips one bit in the range that is being read.
 func (f *file) rot(offset, length int64, bit uint64) {
-	length = min(length, int64(len(f.node.view))-offset)
+	length = min(length, int64(len(f.node.contents))-offset)
 	if length <= 0 {
 		return
 	}
 	at := offset + int64(bit/8%uint64(length))
-	f.node.view[at] ^= 1 << (bit % 8)
+	f.node.contents[at] ^= 1 << (bit % 8)
 	if at < int64(len(f.node.durable)) {
 		f.node.durable[at] ^= 1 << (bit % 8)
 	}
@@ -94,7 +94,7 @@ func (f *file) rot(offset, length int64, bit uint64) {
 // WriteAt writes b at offset. The data is durable after the next Sync.
 func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 	op := Op{Kind: OpWrite, File: f.node.name, Offset: offset, Length: int64(len(b))}
-	if _, err := f.begin(op); err != nil {
+	if _, err := f.beginOp(op); err != nil {
 		return 0, err
 	}
 	f.write(write{offset: offset, data: slices.Clone(b)})
@@ -103,14 +103,14 @@ func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 }
 
 func (f *file) write(w write) {
-	f.node.view = w.apply(f.node.view)
+	f.node.contents = w.apply(f.node.contents)
 	f.node.pending = append(f.node.pending, w)
 }
 
 // Preallocate makes the file at least size bytes long.
 func (f *file) Preallocate(size int64) error {
 	op := Op{Kind: OpPreallocate, File: f.node.name, Length: size}
-	if _, err := f.begin(op); err != nil {
+	if _, err := f.beginOp(op); err != nil {
 		return err
 	}
 	f.write(write{offset: size})
@@ -123,7 +123,7 @@ func (f *file) Size() (int64, error) {
 	if err := f.checkOpen(OpRead); err != nil {
 		return 0, err
 	}
-	return int64(len(f.node.view)), nil
+	return int64(len(f.node.contents)), nil
 }
 
 // Sync makes all earlier writes durable. If it fails, the writes remain readable but
@@ -133,7 +133,7 @@ func (f *file) Sync() error {
 	if err := f.checkOpen(op.Kind); err != nil {
 		return err
 	}
-	if _, err := f.disk.begin(op); err != nil {
+	if _, err := f.disk.beginOp(op); err != nil {
 		f.node.pending = nil
 		return err
 	}

@@ -13,12 +13,12 @@ import (
 // servers. Its leader, n1, sends a final heartbeat and crashes. The other servers are
 // bare Raft cores with random network and disk delays.
 type election struct {
-	low, high      time.Duration // the range of the election timeouts
-	failed         int           // number of servers that are down, including n1
-	behind         int           // number of survivors whose log is missing the last entry
-	network, disk  delay
-	delayHeartbeat bool          // apply the network delay to the final heartbeat
-	crash          time.Duration // maximum time from n1's final heartbeat to its crash
+	minTimeout, maxTimeout time.Duration // the range of the election timeouts
+	failed                 int           // number of servers that are down, including n1
+	behind                 int           // number of survivors whose log is missing the last entry
+	network, disk          delay
+	delayHeartbeat         bool          // apply the network delay to the final heartbeat
+	maxCrashDelay          time.Duration // maximum time from n1's final heartbeat to its crash
 }
 
 // A delay is a uniformly distributed duration.
@@ -28,9 +28,9 @@ func (d delay) sample(rnd *rand.Rand) time.Duration { return kernel.Uniform(rnd,
 
 // A result is the outcome of one trial. Times are relative to the crash.
 type result struct {
-	won     time.Duration // when a new leader was elected
-	allKnow time.Duration // when all survivors knew the new leader
-	terms   int           // number of elections needed
+	electedAt time.Duration // when a new leader was elected
+	allKnowAt time.Duration // when all survivors knew the new leader
+	terms     int           // number of elections needed
 }
 
 // trialTimeout ends a trial that has not elected a leader.
@@ -39,17 +39,17 @@ const trialTimeout = 10 * time.Second
 // A trial is one election in progress.
 type trial struct {
 	election
-	rnd     *rand.Rand
-	queue   kernel.Queue
-	now     time.Duration
-	servers map[raft.NodeID]*candidate
-	order   []raft.NodeID // IDs of the survivors
-	won     time.Duration
-	leader  *candidate // the latest winner, or nil
+	rnd       *rand.Rand
+	queue     kernel.Queue
+	now       time.Duration
+	servers   map[raft.NodeID]*survivor
+	order     []raft.NodeID // IDs of the survivors
+	electedAt time.Duration
+	leader    *survivor // the latest winner, or nil
 }
 
-// A candidate is a surviving server.
-type candidate struct {
+// A survivor is a surviving server.
+type survivor struct {
 	id         raft.NodeID
 	core       *raft.Raft
 	diskFreeAt time.Duration // when its last write finishes
@@ -57,8 +57,8 @@ type candidate struct {
 
 // run runs one trial.
 func (e election) run(rnd *rand.Rand) result {
-	t := &trial{election: e, rnd: rnd, servers: map[raft.NodeID]*candidate{}}
-	crash := kernel.Uniform(rnd, 0, e.crash)
+	t := &trial{election: e, rnd: rnd, servers: map[raft.NodeID]*survivor{}}
+	crashAt := kernel.Uniform(rnd, 0, e.maxCrashDelay)
 	for i := e.failed; i < 5; i++ {
 		t.startServer(i, i >= 5-e.behind)
 	}
@@ -67,24 +67,24 @@ func (e election) run(rnd *rand.Rand) result {
 		t.now = ev.At
 		ev.Do()
 		if t.allKnowLeader() {
-			return result{won: t.won - crash, allKnow: t.now - crash, terms: int(t.leader.core.Term()) - 1}
+			return result{electedAt: t.electedAt - crashAt, allKnowAt: t.now - crashAt, terms: int(t.leader.core.Term()) - 1}
 		}
 	}
-	return result{won: trialTimeout, allKnow: trialTimeout}
+	return result{electedAt: trialTimeout, allKnowAt: trialTimeout}
 }
 
 // startServer starts server n<i+1> and delivers n1's final heartbeat to it.
 func (t *trial) startServer(i int, behind bool) {
 	id := raft.NodeID(fmt.Sprintf("n%d", i+1))
-	c := &candidate{id: id, core: t.newCore(id, behind)}
-	t.servers[id], t.order = c, append(t.order, id)
+	s := &survivor{id: id, core: t.newCore(id, behind)}
+	t.servers[id], t.order = s, append(t.order, id)
 	var latency time.Duration
 	if t.delayHeartbeat {
 		latency = t.network.sample(t.rnd)
 	}
 	t.queue.Add(latency, func() {
-		c.core.Receive(t.now, raft.Message{From: "n1", To: id, Cluster: 1, Term: 1, Body: raft.Heartbeat{Round: 1}})
-		t.applyEffects(c)
+		s.core.Receive(t.now, raft.Message{From: "n1", To: id, Cluster: 1, Term: 1, Body: raft.Heartbeat{Round: 1}})
+		t.applyEffects(s)
 	})
 }
 
@@ -99,9 +99,9 @@ func (t *trial) newCore(id raft.NodeID, behind bool) *raft.Raft {
 	}
 	core, err := raft.New(0, raft.Config{
 		ID:                 id,
-		ElectionTimeoutMin: t.low,
-		ElectionTimeoutMax: t.high,
-		HeartbeatInterval:  t.low / 2,
+		ElectionTimeoutMin: t.minTimeout,
+		ElectionTimeoutMax: t.maxTimeout,
+		HeartbeatInterval:  t.minTimeout / 2,
 		DisablePreVote:     true,
 		DisableCheckQuorum: true,
 		Rand:               rand.New(rand.NewPCG(t.rnd.Uint64(), t.rnd.Uint64())),
@@ -115,9 +115,9 @@ func (t *trial) newCore(id raft.NodeID, behind bool) *raft.Raft {
 var fiveServers = raft.Configuration{Voters: []raft.Peer{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4"}, {ID: "n5"}}}
 
 // applyEffects applies a server's pending effects and schedules its next tick.
-func (t *trial) applyEffects(c *candidate) {
-	for c.core.HasEffects() {
-		e := c.core.Effects()
+func (t *trial) applyEffects(s *survivor) {
+	for s.core.HasEffects() {
+		e := s.core.Effects()
 		for _, m := range e.Messages {
 			to, ok := t.servers[m.To]
 			if !ok {
@@ -129,27 +129,27 @@ func (t *trial) applyEffects(c *candidate) {
 			})
 		}
 		if e.Write != nil {
-			t.write(c, e.Write.ID)
+			t.write(s, e.Write.ID)
 		}
 	}
-	if c.core.Role() == raft.Leader && t.leader != c {
-		t.leader, t.won = c, t.now
+	if s.core.Role() == raft.Leader && t.leader != s {
+		t.leader, t.electedAt = s, t.now
 	}
-	t.queue.Add(max(t.now, c.core.Deadline()), func() {
-		if t.now >= c.core.Deadline() {
-			c.core.Tick(t.now)
-			t.applyEffects(c)
+	t.queue.Add(max(t.now, s.core.Deadline()), func() {
+		if t.now >= s.core.Deadline() {
+			s.core.Tick(t.now)
+			t.applyEffects(s)
 		}
 	})
 }
 
 // write reports a write as durable once the disk has finished it and all earlier
 // writes.
-func (t *trial) write(c *candidate, id raft.WriteID) {
-	c.diskFreeAt = max(t.now, c.diskFreeAt) + t.disk.sample(t.rnd)
-	t.queue.Add(c.diskFreeAt, func() {
-		c.core.Persisted(t.now, id)
-		t.applyEffects(c)
+func (t *trial) write(s *survivor, id raft.WriteID) {
+	s.diskFreeAt = max(t.now, s.diskFreeAt) + t.disk.sample(t.rnd)
+	t.queue.Add(s.diskFreeAt, func() {
+		s.core.Persisted(t.now, id)
+		t.applyEffects(s)
 	})
 }
 

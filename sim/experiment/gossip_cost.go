@@ -27,19 +27,19 @@ func GossipCost(w io.Writer, sizes []int, now func() time.Duration) {
 		before := heapInUse()
 		cfg := fastNetwork(n, 1, swim.DefaultLAN())
 		cfg.Loss, cfg.Tags = .01, agentTags
-		g := crowd.New(cfg)
+		pool := crowd.New(cfg)
 		start := now()
-		g.Run(time.Minute)
+		pool.Run(time.Minute)
 		wall := now() - start
 		used := heapInUse() - before
 		var packets, bytes float64
-		for _, m := range g.Members() {
+		for _, m := range pool.Members() {
 			t := m.Pool.Stats().Traffic
 			packets += float64(t.PacketsOut)
 			bytes += float64(t.BytesOut)
 		}
 		memberSeconds := float64(n) * 60
-		fmt.Fprintf(w, "%8d%10d%9.2f%12.2f%14.1f%15.0f\n", n, g.Events(), wall.Seconds(),
+		fmt.Fprintf(w, "%8d%10d%9.2f%12.2f%14.1f%15.0f\n", n, pool.Events(), wall.Seconds(),
 			packets/memberSeconds, bytes/memberSeconds, float64(used)/float64(n)/float64(n))
 	}
 }

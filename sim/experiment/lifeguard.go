@@ -12,19 +12,19 @@ import (
 
 // A variant is one of the paper's configurations.
 type variant struct {
-	name     string
-	disable  swim.Disable
-	figures  measured // published: false positives, those at healthy members, millions of messages, GiB
-	messages uint64
+	name      string
+	disable   swim.Disable
+	published measurements // published: false positives, those at healthy members, millions of messages, GiB
+	messages  uint64
 }
 
 // variants lists the configurations in the Lifeguard paper's table of totals.
 var variants = []variant{
-	{"SWIM", swim.Disable{Health: true, Suspicion: true, Buddy: true}, measured{339002, 1326, 435, 149}, 0},
-	{"LHA-Probe", swim.Disable{Suspicion: true, Buddy: true}, measured{229574, 436, 429, 134}, 0},
-	{"LHA-Suspicion", swim.Disable{Health: true, Buddy: true}, measured{10174, 89, 485, 159}, 0},
-	{"Buddy", swim.Disable{Health: true, Suspicion: true}, measured{318935, 591, 436, 148}, 0},
-	{"Lifeguard", swim.Disable{}, measured{5193, 25, 481, 146}, 0},
+	{"SWIM", swim.Disable{Health: true, Suspicion: true, Buddy: true}, measurements{339002, 1326, 435, 149}, 0},
+	{"LHA-Probe", swim.Disable{Suspicion: true, Buddy: true}, measurements{229574, 436, 429, 134}, 0},
+	{"LHA-Suspicion", swim.Disable{Health: true, Buddy: true}, measurements{10174, 89, 485, 159}, 0},
+	{"Buddy", swim.Disable{Health: true, Suspicion: true}, measurements{318935, 591, 436, 148}, 0},
+	{"Lifeguard", swim.Disable{}, measurements{5193, 25, 481, 146}, 0},
 }
 
 // poolSize is the number of members in the Lifeguard paper's experiments.
@@ -33,7 +33,7 @@ const poolSize = 128
 // lifeguard writes the number of false positives for each variant when some members are
 // slow, and how long the variants take to detect a real failure.
 func lifeguard(w io.Writer, trials int) {
-	writeHeader(w, fmt.Sprintf("False positives, %d members, some of them slow (lifeguard V), %d s for each of %d conditions", poolSize, int(slowFor.Seconds()), len(conditions)*trials),
+	writeHeader(w, fmt.Sprintf("False positives, %d members, some of them slow (lifeguard V), %d s for each of %d conditions", poolSize, int(slowDuration.Seconds()), len(conditions)*trials),
 		"published", "% of SWIM", "ours", "% of SWIM", "healthy", "% of SWIM", "ours", "% of SWIM", "messages", "bytes")
 	var base slowResult
 	for i, v := range variants {
@@ -41,10 +41,10 @@ func lifeguard(w io.Writer, trials int) {
 		if i == 0 {
 			base = sum
 		}
-		p, q := v.figures, variants[0].figures
+		published, publishedSWIM := v.published, variants[0].published
 		fmt.Fprintf(w, "%-22s%9.0f%9.1f%9d%9.1f%9.0f%9.1f%9d%9.1f%9.2f%9.2f\n", v.name,
-			p[0], 100*p[0]/q[0], sum.all, percentOf(sum.all, base.all),
-			p[1], 100*p[1]/q[1], sum.healthy, percentOf(sum.healthy, base.healthy),
+			published[0], 100*published[0]/publishedSWIM[0], sum.falsePositives, percentOf(sum.falsePositives, base.falsePositives),
+			published[1], 100*published[1]/publishedSWIM[1], sum.atHealthy, percentOf(sum.atHealthy, base.atHealthy),
 			float64(sum.messages)/float64(base.messages), float64(sum.bytes)/float64(base.bytes))
 	}
 	lifeguardLatency(w, 10*trials)
@@ -73,15 +73,15 @@ var conditions = func() (all []slowCondition) {
 	return all
 }()
 
-// slowFor is how long a condition lasts.
-const slowFor = 2 * time.Minute
+// slowDuration is how long a condition lasts.
+const slowDuration = 2 * time.Minute
 
 // slowResult holds the totals of a run with slow members.
 type slowResult struct {
-	all      int // healthy members that were declared failed
-	healthy  int // the subset that a healthy member declared failed
-	messages uint64
-	bytes    uint64
+	falsePositives int // healthy members that were declared failed
+	atHealthy      int // the subset that a healthy member declared failed
+	messages       uint64
+	bytes          uint64
 }
 
 // runAll runs the variant under all conditions.
@@ -89,8 +89,8 @@ func (v variant) runAll(trials int) (sum slowResult) {
 	for _, c := range conditions {
 		for trial := range trials {
 			result := v.run(c, poolSize, uint64(trial+1))
-			sum.all += result.all
-			sum.healthy += result.healthy
+			sum.falsePositives += result.falsePositives
+			sum.atHealthy += result.atHealthy
 			sum.messages += result.messages
 			sum.bytes += result.bytes
 		}
@@ -103,23 +103,23 @@ func (v variant) runAll(trials int) (sum slowResult) {
 // at the members that learn of it through gossip.
 func (v variant) run(cond slowCondition, members int, seed uint64) (s slowResult) {
 	slow := make(map[string]bool)
-	g := v.config(5)
-	g.Trace = func(e swim.TraceEvent) {
+	cfg := v.config(5)
+	cfg.Trace = func(e swim.TraceEvent) {
 		if e.Step != swim.StepFailed || slow[e.Member] {
 			return
 		}
-		s.all++
+		s.falsePositives++
 		if !slow[e.Node] {
-			s.healthy++
+			s.atHealthy++
 		}
 	}
-	c := crowd.New(fastNetwork(members, seed, g))
+	c := crowd.New(fastNetwork(members, seed, cfg))
 	const warmup = 10 * time.Second
 	for i := range cond.slow {
-		c.Stall(i, crowd.Stall{Blocked: cond.blocked, Awake: cond.awake, Since: warmup, Until: warmup + slowFor, Messages: true})
+		c.Stall(i, crowd.Stall{Blocked: cond.blocked, Awake: cond.awake, Since: warmup, Until: warmup + slowDuration, Messages: true})
 		slow[c.Members()[i].Name] = true
 	}
-	c.Run(warmup + slowFor)
+	c.Run(warmup + slowDuration)
 	for _, m := range c.Members() {
 		t := m.Pool.Stats().Traffic
 		s.messages += t.PacketsOut
@@ -131,11 +131,11 @@ func (v variant) run(cond slowCondition, members int, seed uint64) (s slowResult
 // config returns the variant's settings: the LAN defaults, with alpha as the multiplier
 // for the minimum suspicion timeout.
 func (v variant) config(alpha int) swim.Config {
-	g := swim.DefaultLAN()
-	g.Disable = v.disable
-	g.Disable.StreamProbe = true
-	g.SuspicionMult = alpha
-	return g
+	cfg := swim.DefaultLAN()
+	cfg.Disable = v.disable
+	cfg.Disable.StreamProbe = true
+	cfg.SuspicionMult = alpha
+	return cfg
 }
 
 // lifeguardLatency writes how long it takes for the first member, and for all members,
@@ -162,7 +162,7 @@ func lifeguardLatency(w io.Writer, trials int) {
 // latency returns the median times until the first and the last of the other members
 // declare a stopped member failed.
 func (v variant) latency(alpha, trials int) (first, all time.Duration) {
-	var firsts, alls []time.Duration
+	var firstTimes, allTimes []time.Duration
 	for trial := range trials {
 		c := crowd.New(fastNetwork(poolSize, uint64(trial+1), v.config(alpha)))
 		notified := 0
@@ -174,13 +174,13 @@ func (v variant) latency(alpha, trials int) (first, all time.Duration) {
 				}
 			}
 		}
-		stop := 5*time.Second + time.Duration(trial%10)*100*time.Millisecond
-		c.Run(stop)
+		stopAt := 5*time.Second + time.Duration(trial%10)*100*time.Millisecond
+		c.Run(stopAt)
 		c.Kill(trial % poolSize)
-		c.RunUntil(stop+2*time.Minute, func() bool { return notified == poolSize-1 })
-		firsts, alls = append(firsts, firstAt-stop), append(alls, c.Now()-stop)
+		c.RunUntil(stopAt+2*time.Minute, func() bool { return notified == poolSize-1 })
+		firstTimes, allTimes = append(firstTimes, firstAt-stopAt), append(allTimes, c.Now()-stopAt)
 	}
-	return median(firsts), median(alls)
+	return median(firstTimes), median(allTimes)
 }
 
 func median(times []time.Duration) time.Duration {

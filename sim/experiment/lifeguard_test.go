@@ -14,11 +14,11 @@ func TestLifeguardEliminatesMostFalsePositives(t *testing.T) {
 	var results []slowResult
 	for _, v := range variants {
 		result := v.run(cond, 32, 1)
-		t.Logf("%-14s %d false positives, %d at healthy members, %d messages", v.name, result.all, result.healthy, result.messages)
+		t.Logf("%-14s %d false positives, %d at healthy members, %d messages", v.name, result.falsePositives, result.atHealthy, result.messages)
 		results = append(results, result)
 	}
 	plain, full := results[0], results[len(results)-1]
-	if plain.all < 100 || full.all*20 > plain.all {
-		t.Errorf("false positives: SWIM %d, Lifeguard %d; want less than a twentieth", plain.all, full.all)
+	if plain.falsePositives < 100 || full.falsePositives*20 > plain.falsePositives {
+		t.Errorf("false positives: SWIM %d, Lifeguard %d; want less than a twentieth", plain.falsePositives, full.falsePositives)
 	}
 }

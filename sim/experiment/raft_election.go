@@ -9,15 +9,15 @@ import (
 	"praetor/sim/kernel"
 )
 
-// measured holds the figures in one table row. Times are in milliseconds.
-type measured []float64
+// measurements holds the figures in one table row. Times are in milliseconds.
+type measurements []float64
 
 // percentiles sorts times in place and returns the given percentiles, where 1 is the
 // maximum.
-func percentiles(times []time.Duration, at ...float64) measured {
+func percentiles(times []time.Duration, fractions ...float64) measurements {
 	slices.Sort(times)
-	var m measured
-	for _, p := range at {
+	var m measurements
+	for _, p := range fractions {
 		i := min(int(p*float64(len(times))), len(times)-1)
 		m = append(m, ms(times[i]))
 	}
@@ -34,9 +34,9 @@ func mean(times []time.Duration) float64 {
 
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// compare writes one row each for the published figures, ours, and their ratio.
-func compare(w io.Writer, label string, published, ours measured) {
-	ratio := make(measured, len(ours))
+// writeComparison writes one row each for the published figures, ours, and their ratio.
+func writeComparison(w io.Writer, label string, published, ours measurements) {
+	ratio := make(measurements, len(ours))
 	for i := range ours {
 		ratio[i] = ours[i] / published[i]
 	}
@@ -46,7 +46,7 @@ func compare(w io.Writer, label string, published, ours measured) {
 }
 
 // writeRow writes the figures as one table row.
-func (m measured) writeRow(w io.Writer, label, source, format string) {
+func (m measurements) writeRow(w io.Writer, label, source, format string) {
 	fmt.Fprintf(w, "%-12s %-9s", label, source)
 	for _, f := range m {
 		fmt.Fprintf(w, format, f)
@@ -77,29 +77,29 @@ func figure16(w io.Writer, trials int) {
 	writeHeader(w, fmt.Sprintf("Time without a leader, ms (raft figure 16), %d trials per row", trials), "p50", "p90", "p99", "max", "mean")
 	for _, row := range []struct {
 		low, high int
-		published measured
+		published measurements
 	}{
-		{150, 151, measured{1199, 3132, 5982, 8232, 1537}},
-		{150, 155, measured{287, 609, 1224, 2143, 345}},
-		{150, 175, measured{141, 291, 462, 610, 164}},
-		{150, 200, measured{147, 194, 345, 513, 156}},
-		{150, 300, measured{171, 244, 405, 603, 181}},
-		{12, 24, measured{30, 53, 87, 152, 35}},
-		{50, 100, measured{67, 96, 168, 253, 71}},
+		{150, 151, measurements{1199, 3132, 5982, 8232, 1537}},
+		{150, 155, measurements{287, 609, 1224, 2143, 345}},
+		{150, 175, measurements{141, 291, 462, 610, 164}},
+		{150, 200, measurements{147, 194, 345, 513, 156}},
+		{150, 300, measurements{171, 244, 405, 603, 181}},
+		{12, 24, measurements{30, 53, 87, 152, 35}},
+		{50, 100, measurements{67, 96, 168, 253, 71}},
 	} {
 		label := fmt.Sprintf("%d-%d", row.low, row.high)
 		e := paperElection(row.low, row.high)
-		compare(w, label, row.published, e.downtime(label, trials))
+		writeComparison(w, label, row.published, e.downtime(label, trials))
 		e.disk = diskDelay
 		e.downtime(label, trials).writeRow(w, "", "with disk", "%9.0f")
 	}
-	rnd, e, ties := kernel.Stream(16, "150-150"), paperElection(150, 150), 0
+	rnd, e, timeouts := kernel.Stream(16, "150-150"), paperElection(150, 150), 0
 	for range trials / 10 {
-		if e.run(rnd).won == trialTimeout {
-			ties++
+		if e.run(rnd).electedAt == trialTimeout {
+			timeouts++
 		}
 	}
-	fmt.Fprintf(w, "%-12s published over 10 s\n%12s ours      over 10 s in %d of %d trials\n", "150-150", "", ties, trials/10)
+	fmt.Fprintf(w, "%-12s published over 10 s\n%12s ours      over 10 s in %d of %d trials\n", "150-150", "", timeouts, trials/10)
 	fmt.Fprintf(w, "A trial that elects no leader ends after %v.\n", trialTimeout)
 }
 
@@ -107,17 +107,17 @@ func figure16(w io.Writer, trials int) {
 func paperElection(low, high int) election {
 	minTimeout := time.Duration(low) * time.Millisecond
 	return election{
-		low: minTimeout, high: time.Duration(high) * time.Millisecond,
-		failed: 1, behind: 2, delayHeartbeat: true, crash: minTimeout / 2, network: paperNetwork,
+		minTimeout: minTimeout, maxTimeout: time.Duration(high) * time.Millisecond,
+		failed: 1, behind: 2, delayHeartbeat: true, maxCrashDelay: minTimeout / 2, network: paperNetwork,
 	}
 }
 
 // downtime measures the time without a leader.
-func (e election) downtime(name string, trials int) measured {
+func (e election) downtime(name string, trials int) measurements {
 	rnd := kernel.Stream(16, name)
 	var times []time.Duration
 	for range trials {
-		times = append(times, e.run(rnd).allKnow)
+		times = append(times, e.run(rnd).allKnowAt)
 	}
 	return append(percentiles(times, .5, .9, .99, 1), mean(times))
 }
@@ -135,19 +135,19 @@ func wanElections(w io.Writer, trials int) {
 	writeHeader(w, fmt.Sprintf("Time to elect a leader on a WAN, ms (thesis 9.3), %d elections per row", trials), "p50", "p99.9")
 	for _, row := range []struct {
 		failed    int
-		published measured
-	}{{1, measured{423, 1385}}, {2, measured{469, 2853}}} {
+		published measurements
+	}{{1, measurements{423, 1385}}, {2, measurements{469, 2853}}} {
 		e := election{
-			low: 300 * time.Millisecond, high: 600 * time.Millisecond, failed: row.failed,
+			minTimeout: 300 * time.Millisecond, maxTimeout: 600 * time.Millisecond, failed: row.failed,
 			network: delay{30 * time.Millisecond, 40 * time.Millisecond},
 		}
 		label := fmt.Sprintf("%d failed", row.failed)
 		rnd := kernel.Stream(9, label)
 		var times []time.Duration
 		for range trials {
-			times = append(times, e.run(rnd).won)
+			times = append(times, e.run(rnd).electedAt)
 		}
-		compare(w, label, row.published, percentiles(times, .5, .999))
+		writeComparison(w, label, row.published, percentiles(times, .5, .999))
 	}
 }
 
@@ -157,10 +157,10 @@ func wanElections(w io.Writer, trials int) {
 // give any of them a majority.
 func splitVotes(w io.Writer, trials int) {
 	writeHeader(w, fmt.Sprintf("First elections that are split, %% (thesis 9.3), %d elections per row", trials), "published", "ours", "ratio", "exact")
-	const width = 100 * time.Millisecond
+	const timeoutRange = 100 * time.Millisecond
 	for _, row := range []struct{ l, published float64 }{{.01, .06}, {.1, 5.2}, {.2, 18.1}} {
-		latency := time.Duration(row.l * float64(width))
-		e := election{low: width, high: 2 * width, failed: 1, network: delay{latency, latency}}
+		latency := time.Duration(row.l * float64(timeoutRange))
+		e := election{minTimeout: timeoutRange, maxTimeout: 2 * timeoutRange, failed: 1, network: delay{latency, latency}}
 		rnd := kernel.Stream(9, fmt.Sprint("latency ", row.l))
 		split := 0
 		for range trials {

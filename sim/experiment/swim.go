@@ -14,17 +14,17 @@ import (
 // plainSWIM returns the settings of the 2002 paper: no Lifeguard, no TCP probes, no
 // push-pull, and updates piggybacked only on pings and acks.
 func plainSWIM(k int) swim.Config {
-	g := swim.DefaultLAN()
-	g.Disable = swim.Disable{Health: true, Suspicion: true, Buddy: true, StreamProbe: true}
-	g.IndirectChecks = k
-	g.GossipInterval, g.PushPullInterval, g.ReconnectInterval = 0, 0, 0
-	return g
+	cfg := swim.DefaultLAN()
+	cfg.Disable = swim.Disable{Health: true, Suspicion: true, Buddy: true, StreamProbe: true}
+	cfg.IndirectChecks = k
+	cfg.GossipInterval, cfg.PushPullInterval, cfg.ReconnectInterval = 0, 0, 0
+	return cfg
 }
 
 // fastNetwork returns the configuration for n members on a network with negligible
 // delay.
-func fastNetwork(n int, seed uint64, g swim.Config) crowd.Config {
-	return crowd.Config{Members: n, Seed: seed, Gossip: g, Delay: time.Millisecond, Jitter: time.Millisecond}
+func fastNetwork(n int, seed uint64, gossip swim.Config) crowd.Config {
+	return crowd.Config{Members: n, Seed: seed, Gossip: gossip, Delay: time.Millisecond, Jitter: time.Millisecond}
 }
 
 // swimDetection writes the time from a failure to its first detection (swim 3.1).
@@ -32,7 +32,7 @@ func swimDetection(w io.Writer, trials int) {
 	published := math.E / (math.E - 1)
 	writeHeader(w, fmt.Sprintf("Periods to the first detection of a failure (swim 3.1), %d failures per row", trials), "published", "ours", "ratio", "p99", "exact")
 	for n := 8; n <= 1024; n *= 2 {
-		times := detections(n, trials)
+		times := detectionTimes(n, trials)
 		p99 := percentiles(times, .99)[0] / ms(period)
 		ours := mean(times) / ms(period)
 		fmt.Fprintf(w, "%4d members          %9.3f%9.3f%9.2f%9.0f%9.3f\n", n, published, ours, ours/published, p99, expectedFirstProbe(n-1))
@@ -51,38 +51,38 @@ const period = time.Second
 func expectedFirstProbe(n int) float64 {
 	expected, size := 0.0, float64(n)
 	for p := 0.0; p < 2*size; p++ {
-		none := 0.0
-		for left := 1.0; left <= size; left++ {
-			first, second := math.Min(p, left), math.Max(p-left, 0)
-			none += (1 - first/size) * math.Max(1-second/size, 0) / size
+		pNotProbed := 0.0
+		for r := 1.0; r <= size; r++ {
+			first, second := math.Min(p, r), math.Max(p-r, 0)
+			pNotProbed += (1 - first/size) * math.Max(1-second/size, 0) / size
 		}
-		if none < 1e-9 {
+		if pNotProbed < 1e-9 {
 			break
 		}
-		expected += math.Pow(none, size)
+		expected += math.Pow(pNotProbed, size)
 	}
 	return expected
 }
 
-// detections stops a few members at a time at the start of a period, and returns how
+// detectionTimes stops a few members at a time at the start of a period, and returns how
 // long it took for each to be suspected.
-func detections(n, trials int) []time.Duration {
+func detectionTimes(n, trials int) []time.Duration {
 	const down, up = 8 * period, 5 * period
 	var times []time.Duration
 	failed := map[string]time.Duration{} // member name to time of failure
 	// Only the first detection is measured. These settings keep suspected members from
 	// being declared dead, and let them refute quickly when they resume.
-	g := plainSWIM(3)
-	g.SuspicionMult = 1000
-	g.Disable.Buddy = false
-	g.GossipInterval = period
-	g.Trace = func(e swim.TraceEvent) {
+	gossip := plainSWIM(3)
+	gossip.SuspicionMult = 1000
+	gossip.Disable.Buddy = false
+	gossip.GossipInterval = period
+	gossip.Trace = func(e swim.TraceEvent) {
 		if since, ok := failed[e.Member]; ok && e.Step == swim.StepSuspected {
 			times = append(times, e.At-since)
 			delete(failed, e.Member)
 		}
 	}
-	cfg := fastNetwork(n, uint64(n), g)
+	cfg := fastNetwork(n, uint64(n), gossip)
 	cfg.InStep = true
 	c := crowd.New(cfg)
 	pick := kernel.Stream(uint64(n), "who fails")
@@ -109,9 +109,9 @@ func swimFalsePositives(w io.Writer, trials int) {
 	}{{.95, 1}, {.95, 3}, {.90, 1}, {.90, 3}} {
 		direct, indirect := row.q*row.q, math.Pow(row.q, 4)
 		published := (1 - direct) * math.Pow(1-indirect, float64(row.k)) * math.E / (math.E - 1)
-		g := plainSWIM(row.k)
-		g.SuspicionMult = 1000 // count suspicions without letting them expire
-		cfg := fastNetwork(members, 1, g)
+		gossip := plainSWIM(row.k)
+		gossip.SuspicionMult = 1000 // count suspicions without letting them expire
+		cfg := fastNetwork(members, 1, gossip)
 		cfg.Loss = 1 - row.q
 		c := crowd.New(cfg)
 		c.Run(time.Duration(trials) * period)
@@ -137,9 +137,9 @@ func swimLoad(w io.Writer, trials int) {
 	for n := 8; n <= 1024; n *= 2 {
 		defaults := swim.DefaultLAN()
 		defaults.PushPullInterval = 0
-		piggybacked, lost := disseminationTime(n, trials, plainSWIM(3))
-		gossiped, missed := disseminationTime(n, trials, defaults)
-		fmt.Fprintf(w, "%4d members          %9.2f%9.2f%9d%9.2f%9d\n", n, piggybacked, piggybacked/math.Log2(float64(n)), lost, gossiped, missed)
+		piggybacked, piggybackMissed := disseminationTime(n, trials, plainSWIM(3))
+		gossiped, gossipMissed := disseminationTime(n, trials, defaults)
+		fmt.Fprintf(w, "%4d members          %9.2f%9.2f%9d%9.2f%9d\n", n, piggybacked, piggybacked/math.Log2(float64(n)), piggybackMissed, gossiped, gossipMissed)
 	}
 	lossyPool(w, max(trials/5, 1))
 	fmt.Fprint(w, swimLoadNotes)
@@ -161,8 +161,8 @@ func traffic(n int) (sent, received float64) {
 // disseminationTime returns the mean number of periods until one member's new tags
 // reach all others. It also returns the number of trials in which some member never
 // received them, because each update is transmitted a limited number of times.
-func disseminationTime(n, trials int, g swim.Config) (periods float64, missed int) {
-	c := crowd.New(fastNetwork(n, uint64(n), g))
+func disseminationTime(n, trials int, gossip swim.Config) (periods float64, missed int) {
+	c := crowd.New(fastNetwork(n, uint64(n), gossip))
 	received := 0
 	c.OnEvent = func(_ *crowd.Member, e swim.Event) {
 		if e.Kind == swim.Updated {
@@ -222,36 +222,36 @@ var sampleTimes = []time.Duration{time.Minute, 2 * time.Minute, 5 * time.Minute,
 
 // survivors returns how many of 17 members have never been declared failed, at each of
 // sampleTimes. Without suspicion, the first failed probe removes a member.
-func survivors(seed uint64, suspicion int) (left []int) {
-	g := plainSWIM(1)
-	g.ProbeInterval, g.ProbeTimeout = 2*time.Second, time.Second
-	g.SuspicionMult = max(suspicion, 1)
-	gone := map[string]bool{}
-	if suspicion == 0 {
-		g.Trace = func(e swim.TraceEvent) {
+func survivors(seed uint64, suspicionMult int) (remaining []int) {
+	gossip := plainSWIM(1)
+	gossip.ProbeInterval, gossip.ProbeTimeout = 2*time.Second, time.Second
+	gossip.SuspicionMult = max(suspicionMult, 1)
+	removed := map[string]bool{}
+	if suspicionMult == 0 {
+		gossip.Trace = func(e swim.TraceEvent) {
 			if e.Step == swim.StepSuspected {
-				gone[e.Member] = true
+				removed[e.Member] = true
 			}
 		}
 	}
-	cfg := fastNetwork(17, seed, g)
+	cfg := fastNetwork(17, seed, gossip)
 	cfg.Loss = .1
 	c := crowd.New(cfg)
 	c.OnEvent = func(_ *crowd.Member, e swim.Event) {
 		if e.Kind == swim.Failed {
-			gone[e.Member.Name] = true
+			removed[e.Member.Name] = true
 		}
 	}
 	for _, after := range sampleTimes {
 		for c.Now() < after {
 			c.Run(c.Now() + 100*time.Millisecond)
 			for i, m := range c.Members() {
-				if gone[m.Name] {
+				if removed[m.Name] {
 					c.Kill(i)
 				}
 			}
 		}
-		left = append(left, 17-len(gone))
+		remaining = append(remaining, 17-len(removed))
 	}
-	return left
+	return remaining
 }

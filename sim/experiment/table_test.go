@@ -32,7 +32,7 @@ func TestTables(t *testing.T) {
 
 // With the published setup, our medians are within 15% of the published ones.
 func TestMediansMatchPublished(t *testing.T) {
-	wan := election{low: 300 * time.Millisecond, high: 600 * time.Millisecond, network: delay{30 * time.Millisecond, 40 * time.Millisecond}}
+	wan := election{minTimeout: 300 * time.Millisecond, maxTimeout: 600 * time.Millisecond, network: delay{30 * time.Millisecond, 40 * time.Millisecond}}
 	for _, c := range []struct {
 		failed    int
 		published float64
@@ -41,7 +41,7 @@ func TestMediansMatchPublished(t *testing.T) {
 		rnd := kernel.Stream(1, "medians")
 		var times []time.Duration
 		for range 1000 {
-			times = append(times, wan.run(rnd).won)
+			times = append(times, wan.run(rnd).electedAt)
 		}
 		if p50 := percentiles(times, .5)[0]; p50 < .85*c.published || p50 > 1.15*c.published {
 			t.Errorf("%d failed: median = %.0f ms, want about %.0f", c.failed, p50, c.published)
@@ -51,7 +51,7 @@ func TestMediansMatchPublished(t *testing.T) {
 
 // On every topology, the medians of the mean and worst errors are within the published
 // bounds.
-func TestCoordinatesAreAsAccurateAsPublished(t *testing.T) {
+func TestCoordinateErrorWithinPublishedBounds(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs many trials for each topology")
 	for _, topo := range topologies() {
 		ours := topo.medians(1000)
@@ -63,13 +63,13 @@ func TestCoordinatesAreAsAccurateAsPublished(t *testing.T) {
 }
 
 // Three of five servers elect a leader; two of five never do.
-func TestElectionNeedsAMajority(t *testing.T) {
-	e := election{low: 100 * time.Millisecond, high: 200 * time.Millisecond, failed: 2, behind: 3}
-	if r := e.run(kernel.Stream(1, "all alike")); r.won == trialTimeout {
+func TestElectionRequiresMajority(t *testing.T) {
+	e := election{minTimeout: 100 * time.Millisecond, maxTimeout: 200 * time.Millisecond, failed: 2, behind: 3}
+	if r := e.run(kernel.Stream(1, "all alike")); r.electedAt == trialTimeout {
 		t.Error("three servers with equal logs elected no leader")
 	}
 	e.failed, e.behind = 3, 1
-	if r := e.run(kernel.Stream(1, "a minority")); r.won != trialTimeout {
-		t.Errorf("two of five elected a leader after %v", r.won)
+	if r := e.run(kernel.Stream(1, "a minority")); r.electedAt != trialTimeout {
+		t.Errorf("two of five elected a leader after %v", r.electedAt)
 	}
 }

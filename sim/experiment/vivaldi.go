@@ -54,19 +54,19 @@ func topologies() []topology {
 	}
 }
 
-// runs is the number of times each topology is simulated, with different seeds.
-const runs = 11
+// runsPerTopology is the number of times each topology is simulated, with different seeds.
+const runsPerTopology = 11
 
 // medians simulates the topology several times and returns the median of each figure.
 func (t topology) medians(cycles int) accuracy {
 	var means, worsts []float64
-	for run := range runs {
+	for run := range runsPerTopology {
 		a := t.evaluate(t.simulate(uint64(run), cycles))
 		means, worsts = append(means, a.mean), append(worsts, a.worst)
 	}
 	slices.Sort(means)
 	slices.Sort(worsts)
-	return accuracy{means[runs/2], worsts[runs/2]}
+	return accuracy{means[runsPerTopology/2], worsts[runsPerTopology/2]}
 }
 
 // simulate has every member measure one random other member in each cycle.

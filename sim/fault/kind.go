@@ -106,7 +106,7 @@ const (
 // description describes a fault.
 type description struct {
 	name        string
-	rate        bool // fires with a probability instead of from a step
+	isRate      bool // fires with a probability instead of from a step
 	needsEffect bool // must have an effect once fired (for a rate, once fired many times)
 	effect      string
 }
@@ -190,10 +190,10 @@ var descriptions = [Kinds]description{
 }
 
 // String returns the kind's name.
-func (f Kind) String() string { return descriptions[f].name }
+func (k Kind) String() string { return descriptions[k].name }
 
 // IsRate reports whether the kind fires with a probability.
-func (f Kind) IsRate() bool { return descriptions[f].rate }
+func (k Kind) IsRate() bool { return descriptions[k].isRate }
 
 // PPM is a number of parts per million: a probability, or the drift of a clock.
 type PPM int64

@@ -10,16 +10,16 @@ import (
 // did. If a configured fault never fires, the run has not tested what it claims to
 // test, and only the ledger reveals that.
 type Ledger struct {
-	counts   [Kinds]count
+	counts   [Kinds]counters
 	canceled int64 // faults and triggers canceled before they could fire
 }
 
-// count holds the counters for one kind of fault.
-type count struct {
-	chances   int64 // rates only: opportunities to fire
-	expected  int64 // for a rate, the sum of the probabilities in PPM; otherwise requests by steps
-	fired     int64
-	effective int64
+// counters holds the counters for one kind of fault.
+type counters struct {
+	opportunities int64 // rates only: opportunities to fire
+	expected      int64 // for a rate, the sum of the probabilities in PPM; otherwise requests by steps
+	fired         int64
+	effective     int64
 }
 
 // Count is one row of a ledger, for display.
@@ -31,9 +31,9 @@ type Count struct {
 }
 
 // Chance records one opportunity for a rate to fire, and whether it did.
-func (l *Ledger) Chance(f Kind, p PPM, fired bool) {
-	c := &l.counts[f]
-	c.chances++
+func (l *Ledger) Chance(k Kind, p PPM, fired bool) {
+	c := &l.counts[k]
+	c.opportunities++
 	c.expected += int64(p)
 	if fired {
 		c.fired++
@@ -41,23 +41,23 @@ func (l *Ledger) Chance(f Kind, p PPM, fired bool) {
 }
 
 // Ask records that a step requested a fault.
-func (l *Ledger) Ask(f Kind) { l.counts[f].expected++ }
+func (l *Ledger) Ask(k Kind) { l.counts[k].expected++ }
 
 // Fire records that a requested fault found its target.
-func (l *Ledger) Fire(f Kind) { l.counts[f].fired++ }
+func (l *Ledger) Fire(k Kind) { l.counts[k].fired++ }
 
 // Effect records that a fault had an effect.
-func (l *Ledger) Effect(f Kind) { l.counts[f].effective++ }
+func (l *Ledger) Effect(k Kind) { l.counts[k].effective++ }
 
 // CallOff records that n faults were canceled.
 func (l *Ledger) CallOff(n int) { l.canceled += int64(n) }
 
 // Add adds the counts of another run.
-func (l *Ledger) Add(o Ledger) {
-	l.canceled += o.canceled
-	for f := range l.counts {
-		c, d := &l.counts[f], o.counts[f]
-		c.chances += d.chances
+func (l *Ledger) Add(other Ledger) {
+	l.canceled += other.canceled
+	for k := range l.counts {
+		c, d := &l.counts[k], other.counts[k]
+		c.opportunities += d.opportunities
 		c.expected += d.expected
 		c.fired += d.fired
 		c.effective += d.effective
@@ -65,19 +65,19 @@ func (l *Ledger) Add(o Ledger) {
 }
 
 // configured returns how often a fault should have fired.
-func (l *Ledger) configured(f Kind) float64 {
-	if descriptions[f].rate {
-		return float64(l.counts[f].expected) / Million
+func (l *Ledger) configured(k Kind) float64 {
+	if descriptions[k].isRate {
+		return float64(l.counts[k].expected) / Million
 	}
-	return float64(l.counts[f].expected)
+	return float64(l.counts[k].expected)
 }
 
 // Rows returns a row for each kind, whether or not it was configured.
 func (l *Ledger) Rows() []Count {
 	rows := make([]Count, Kinds)
-	for f := range Kinds {
-		c := l.counts[f]
-		rows[f] = Count{f.String(), l.configured(f), c.fired, c.effective}
+	for k := range Kinds {
+		c := l.counts[k]
+		rows[k] = Count{k.String(), l.configured(k), c.fired, c.effective}
 	}
 	return rows
 }
@@ -86,9 +86,9 @@ func (l *Ledger) Rows() []Count {
 func (l *Ledger) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-16s %12s %9s %9s\n", "fault", "configured", "fired", "effective")
-	for f := range Kinds {
-		if c := l.counts[f]; c != (count{}) {
-			fmt.Fprintf(&b, "%-16s %12.1f %9d %9d\n", f, l.configured(f), c.fired, c.effective)
+	for k := range Kinds {
+		if c := l.counts[k]; c != (counters{}) {
+			fmt.Fprintf(&b, "%-16s %12.1f %9d %9d\n", k, l.configured(k), c.fired, c.effective)
 		}
 	}
 	if l.canceled > 0 {
@@ -97,9 +97,9 @@ func (l *Ledger) String() string {
 	return b.String()
 }
 
-// maxSurprise sets the probability below which a count is not attributed to chance:
-// e^-maxSurprise, or about one in 10^13.
-const maxSurprise = 30
+// maxChernoffExponent sets the probability below which a count is not attributed to chance:
+// e^-maxChernoffExponent, or about one in 10^13.
+const maxChernoffExponent = 30
 
 // minSamples is the number of firings after which a fault must have had an effect, and
 // the number of requests after which it must have found a target.
@@ -114,15 +114,15 @@ const minSamples = 100
 // The first test uses the Chernoff bound. If m firings are expected, the probability of
 // k or fewer (or of k or more, if k > m) is at most exp(-(k ln(k/m) - k + m)).
 func (l *Ledger) Verdict() error {
-	for f := range Kinds {
-		c, want := l.counts[f], l.configured(f)
-		switch kind := descriptions[f]; {
-		case kind.rate && surprise(float64(c.fired), want) > maxSurprise:
-			return fmt.Errorf("%s: fired %d times in %d opportunities, want about %.0f", f, c.fired, c.chances, want)
-		case kind.needsEffect && c.effective == 0 && (c.fired > minSamples || c.fired > 0 && !kind.rate):
-			return fmt.Errorf("%s: fired %d times, but never had an effect", f, c.fired)
-		case !kind.rate && c.fired == 0 && c.expected > minSamples:
-			return fmt.Errorf("%s: requested %d times, but never fired", f, c.expected)
+	for k := range Kinds {
+		c, want := l.counts[k], l.configured(k)
+		switch desc := descriptions[k]; {
+		case desc.isRate && chernoffExponent(float64(c.fired), want) > maxChernoffExponent:
+			return fmt.Errorf("%s: fired %d times in %d opportunities, want about %.0f", k, c.fired, c.opportunities, want)
+		case desc.needsEffect && c.effective == 0 && (c.fired > minSamples || c.fired > 0 && !desc.isRate):
+			return fmt.Errorf("%s: fired %d times, but never had an effect", k, c.fired)
+		case !desc.isRate && c.fired == 0 && c.expected > minSamples:
+			return fmt.Errorf("%s: requested %d times, but never fired", k, c.expected)
 		}
 	}
 	return nil
@@ -131,17 +131,17 @@ func (l *Ledger) Verdict() error {
 // Idle returns the kinds of faults that steps requested but that never found a target.
 // That is not an error in a random run.
 func (l *Ledger) Idle() (kinds []string) {
-	for f := range Kinds {
-		if c := l.counts[f]; !descriptions[f].rate && c.expected > 0 && c.fired == 0 {
-			kinds = append(kinds, f.String())
+	for k := range Kinds {
+		if c := l.counts[k]; !descriptions[k].isRate && c.expected > 0 && c.fired == 0 {
+			kinds = append(kinds, k.String())
 		}
 	}
 	return kinds
 }
 
-// surprise returns the exponent of the Chernoff bound for k firings when m are
+// chernoffExponent returns the exponent of the Chernoff bound for k firings when m are
 // expected.
-func surprise(k, m float64) float64 {
+func chernoffExponent(k, m float64) float64 {
 	switch {
 	case m == 0 && k == 0:
 		return 0

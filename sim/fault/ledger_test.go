@@ -11,7 +11,7 @@ func TestVerdictRequiresEffectFromFrequentRate(t *testing.T) {
 		ok        bool
 	}{{0, false}, {1, true}} {
 		var l Ledger
-		l.counts[Duplicate] = count{chances: 1000, expected: 150 * Million, fired: 150, effective: c.effective}
+		l.counts[Duplicate] = counters{opportunities: 1000, expected: 150 * Million, fired: 150, effective: c.effective}
 		if err := l.Verdict(); (err == nil) != c.ok {
 			t.Errorf("150 duplicates fired and %d arrived: unexpected Verdict() = %v", c.effective, err)
 		}
@@ -26,7 +26,7 @@ func TestVerdictRejectsImprobableCounts(t *testing.T) {
 		ok    bool
 	}{{0, false}, {1, false}, {30, false}, {75, true}, {100, true}, {130, true}, {250, false}} {
 		var l Ledger
-		l.counts[Loss] = count{chances: 1000, expected: 100 * Million, fired: c.fired, effective: 1}
+		l.counts[Loss] = counters{opportunities: 1000, expected: 100 * Million, fired: c.fired, effective: 1}
 		if err := l.Verdict(); (err == nil) != c.ok {
 			t.Errorf("%d losses with 100 expected: unexpected Verdict() = %v", c.fired, err)
 		}
@@ -35,7 +35,7 @@ func TestVerdictRejectsImprobableCounts(t *testing.T) {
 
 func TestVerdictNamesRateWithoutEffect(t *testing.T) {
 	var l Ledger
-	l.counts[Duplicate] = count{chances: 2000, expected: 200 * Million, fired: 200}
+	l.counts[Duplicate] = counters{opportunities: 2000, expected: 200 * Million, fired: 200}
 	if err := l.Verdict(); err == nil || !strings.Contains(err.Error(), "duplicate") {
 		t.Errorf("200 duplicates fired and none arrived: Verdict() = %v, want an error that names the fault", err)
 	}
@@ -43,7 +43,7 @@ func TestVerdictNamesRateWithoutEffect(t *testing.T) {
 
 func TestVerdictAcceptsSmallSamples(t *testing.T) {
 	var l Ledger
-	l.counts[Loss] = count{chances: 100, expected: 20 * Million}
+	l.counts[Loss] = counters{opportunities: 100, expected: 20 * Million}
 	if err := l.Verdict(); err != nil {
 		t.Errorf("0 losses with 20 expected: Verdict() = %v, want nil", err)
 	}

@@ -16,7 +16,7 @@ func (h *History) Begin(op *Op) {
 	h.Ops = append(h.Ops, op)
 	op.ID = len(h.Ops)
 	if op.Kind.Writes() {
-		op.Command = op.command()
+		op.Command = op.encodeCommand()
 	}
 }
 

@@ -66,10 +66,10 @@ func (o *Op) Keys() []string {
 	return []string{o.Key}
 }
 
-// command encodes the operation as a log command. A key's flags are opaque to the
+// encodeCommand encodes the operation as a log command. A key's flags are opaque to the
 // server, so the simulated clients store the operation's ID there to recognize their
 // writes.
-func (o *Op) command() []byte {
+func (o *Op) encodeCommand() []byte {
 	c := kv.Command{Op: kv.OpSet, Key: o.Key, Value: []byte(o.Value), Flags: uint64(o.ID), CAS: o.Want}
 	switch o.Kind {
 	case CAS:
@@ -81,15 +81,15 @@ func (o *Op) command() []byte {
 	case DeleteTree:
 		c.Op = kv.OpDeleteTree
 	case Txn:
-		return o.transaction()
+		return o.encodeTransaction()
 	}
 	return state.KVCommand(c)
 }
 
-// transaction encodes a transaction that writes both keys of a pair and then reads them
+// encodeTransaction encodes a transaction that writes both keys of a pair and then reads them
 // back. It sets x unconditionally, and then sets y only if y has the expected index, so
 // a failing transaction has a partial write to roll back.
-func (o *Op) transaction() []byte {
+func (o *Op) encodeTransaction() []byte {
 	keys := o.Keys()
 	entry := func(i int) *kv.Entry {
 		return &kv.Entry{Key: keys[i], Value: []byte(o.Value), Flags: uint64(o.ID)}

@@ -37,15 +37,15 @@ func (c checker) checkScripts(ctx context.Context) error {
 	program := filepath.Join(c.tmp, "scripts.exe") // Windows needs the suffix; other systems ignore it
 	if out, err := run(ctx, buildTimeout, c.dir, "go", "test", "-c", "-vet=off", "-o", program, "./"+c.pkg); err != nil {
 		title := "the code does not compile"
-		if strings.Contains(out, "go: downloading") && strings.Contains(out, "[setup failed]") && !labFrame.MatchString(out) {
+		if strings.Contains(out, "go: downloading") && strings.Contains(out, "[setup failed]") && !labStackFrame.MatchString(out) {
 			title = "Go could not download a module that the tests need; your code was not tested"
 		}
 		return c.report(err, title, out, "go vet ./"+c.pkg)
 	}
-	try := func(title, pattern string, timeout time.Duration) error {
+	runScripts := func(title, pattern string, timeout time.Duration) error {
 		out, err := run(ctx, timeout, filepath.Join(c.dir, c.pkg), program, "-test.run", pattern, "-test.failfast")
 		problem := c.firstProblem(out)
-		if m := failedScript.FindStringSubmatch(out); m != nil {
+		if m := failedScriptLine.FindStringSubmatch(out); m != nil {
 			pattern = "TestScripts/^" + m[1] + "$"
 			script := relPath(filepath.Join(c.dir, c.pkg, "testdata", m[1]+".txt"))
 			problem = fmt.Sprintf("%s\n\nThe first comment in %s explains the case.", strings.TrimSpace(problem), script)
@@ -54,11 +54,11 @@ func (c checker) checkScripts(ctx context.Context) error {
 	}
 	for i, name := range c.scripts {
 		title := fmt.Sprintf("script %d of %d: %s/testdata/%s.txt", i+1, len(c.scripts), c.pkg, name)
-		if err := try(title, "TestScripts/^"+name+"$", scriptTimeout); err != nil {
+		if err := runScripts(title, "TestScripts/^"+name+"$", scriptTimeout); err != nil {
 			return err
 		}
 	}
-	return try("all scripts in "+c.pkg+"/testdata", "TestScripts", 10*scriptTimeout)
+	return runScripts("all scripts in "+c.pkg+"/testdata", "TestScripts", 10*scriptTimeout)
 }
 
 // checkSimulator builds the simulator and runs the lab's scenarios and random runs.
@@ -68,16 +68,16 @@ func (c checker) checkSimulator(ctx context.Context, seeds uint) error {
 	if out, err := run(ctx, buildTimeout, c.dir, "go", "build", "-buildvcs=false", "-o", program, "./cmd/sim"); err != nil {
 		return c.report(err, "the simulator does not compile", out, "go vet ./cmd/sim")
 	}
-	try := func(title string, runs uint, args ...string) error {
+	runSim := func(title string, runs uint, args ...string) error {
 		out, err := run(ctx, time.Duration(runs)*runTimeout, c.dir, program, args...)
 		return c.report(err, title, failureReport(out), "go run ./cmd/sim "+strings.Join(args, " "))
 	}
 	for _, name := range c.scenarios {
-		if err := try("scenario "+name, 1, "run", name); err != nil {
+		if err := runSim("scenario "+name, 1, "run", name); err != nil {
 			return err
 		}
 	}
-	return try(fmt.Sprintf("%d runs with random faults", seeds), seeds, "search", "-only", c.pkg, "-seeds", fmt.Sprint(seeds))
+	return runSim(fmt.Sprintf("%d runs with random faults", seeds), seeds, "search", "-only", c.pkg, "-seeds", fmt.Sprint(seeds))
 }
 
 // run runs a program in dir and returns its output.
@@ -110,11 +110,11 @@ func (c checker) report(err error, title, problem, repeatCmd string) error {
 }
 
 var (
-	testMessage  = regexp.MustCompile(`(?m)^ +\w+\.go:\d+: `)
-	testEnd      = regexp.MustCompile(`(?m)^(FAIL|panic: | *--- FAIL)`)
-	panicked     = regexp.MustCompile(`(?m)^panic: (.*?)(?: \[recovered.*)?$`)
-	failedScript = regexp.MustCompile(`--- FAIL: TestScripts/(\S+)`)
-	labFrame     = regexp.MustCompile(`lab\.go:\d+`)
+	testMessage      = regexp.MustCompile(`(?m)^ +\w+\.go:\d+: `)
+	testEnd          = regexp.MustCompile(`(?m)^(FAIL|panic: | *--- FAIL)`)
+	panicLine        = regexp.MustCompile(`(?m)^panic: (.*?)(?: \[recovered.*)?$`)
+	failedScriptLine = regexp.MustCompile(`--- FAIL: TestScripts/(\S+)`)
+	labStackFrame    = regexp.MustCompile(`lab\.go:\d+`)
 )
 
 // firstProblem reduces a script's output to its first difference or its panic. Later
@@ -123,7 +123,7 @@ func (c checker) firstProblem(out string) string {
 	if messages := testMessage.Split(out, 3); len(messages) > 1 {
 		return strings.ReplaceAll(testEnd.Split(messages[1], 2)[0], "\n            ", "\n")
 	}
-	if m, frame := panicked.FindStringSubmatch(out), labFrame.FindString(out); m != nil && frame != "" {
+	if m, frame := panicLine.FindStringSubmatch(out), labStackFrame.FindString(out); m != nil && frame != "" {
 		return fmt.Sprintf("%s/%s: panic: %s", c.pkg, frame, m[1])
 	}
 	return out

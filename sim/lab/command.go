@@ -23,7 +23,7 @@ const maxSeeds = 1_000_000
 func Run(ctx context.Context, out io.Writer, args []string) error {
 	if len(args) == 0 {
 		for _, l := range labs {
-			fmt.Fprintf(out, "%-12s %s (%s)\n", l.name, l.about, l.chapters)
+			fmt.Fprintf(out, "%-12s %s (%s)\n", l.name, l.description, l.chapters)
 		}
 		return nil
 	}
@@ -81,7 +81,7 @@ func (l lab) setUpOrTest(ctx context.Context, out io.Writer, seeds uint) error {
 
 // printInstructions prints the instructions for a lab that was just set up.
 func (l lab) printInstructions(out io.Writer, dir string) error {
-	text, err := l.handout()
+	text, err := l.stubs()
 	if err != nil {
 		return err
 	}

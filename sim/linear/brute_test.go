@@ -15,9 +15,9 @@ func bruteForce(ops []Op) bool {
 
 // register is the key's value and its position in the log.
 type register struct {
-	present bool
-	value   string
-	last    uint64 // the highest index of a write so far
+	present   bool
+	value     string
+	lastIndex uint64 // the highest index of a write so far
 }
 
 type bruteSearch struct {
@@ -25,22 +25,22 @@ type bruteSearch struct {
 	done []bool
 }
 
-func (a *bruteSearch) explore(r register) bool {
+func (s *bruteSearch) explore(r register) bool {
 	finished := true
-	for i, op := range a.ops {
-		if a.done[i] {
+	for i, op := range s.ops {
+		if s.done[i] {
 			continue
 		}
 		finished = finished && op.Unknown && op.Index == 0
-		if a.mustWait(op) {
+		if s.mustWait(op) {
 			continue
 		}
-		if next, ok := a.apply(r, op); ok {
-			a.done[i] = true
-			if a.explore(next) {
+		if next, ok := s.apply(r, op); ok {
+			s.done[i] = true
+			if s.explore(next) {
 				return true
 			}
-			a.done[i] = false
+			s.done[i] = false
 		}
 	}
 	return finished
@@ -48,9 +48,9 @@ func (a *bruteSearch) explore(r register) bool {
 
 // mustWait reports whether an operation that is not yet linearized returned before op
 // was called.
-func (a *bruteSearch) mustWait(op Op) bool {
-	for i, other := range a.ops {
-		if !a.done[i] && !other.Unknown && other.Return < op.Call {
+func (s *bruteSearch) mustWait(op Op) bool {
+	for i, other := range s.ops {
+		if !s.done[i] && !other.Unknown && other.Return < op.Call {
 			return true
 		}
 	}
@@ -58,13 +58,13 @@ func (a *bruteSearch) mustWait(op Op) bool {
 }
 
 // indexOf returns the index of a value according to the history, or 0 if it is unknown.
-func (a *bruteSearch) indexOf(value string) uint64 {
-	for _, op := range a.ops {
+func (s *bruteSearch) indexOf(value string) uint64 {
+	for _, op := range s.ops {
 		if (op.Kind == Put || op.Kind == CAS) && !op.Failed && op.Value == value && op.Index > 0 {
 			return op.Index
 		}
 	}
-	for _, op := range a.ops {
+	for _, op := range s.ops {
 		if op.Kind == Get && !op.Unknown && op.Index > 0 && op.Value == value {
 			return op.Index
 		}
@@ -72,8 +72,8 @@ func (a *bruteSearch) indexOf(value string) uint64 {
 	return 0
 }
 
-func (a *bruteSearch) apply(r register, op Op) (register, bool) {
-	holds := op.assumeMet || op.Want == 0 && !r.present || op.Want > 0 && r.present && a.indexOf(r.value) == op.Want
+func (s *bruteSearch) apply(r register, op Op) (register, bool) {
+	holds := op.assumeConditionHolds || op.Want == 0 && !r.present || op.Want > 0 && r.present && s.indexOf(r.value) == op.Want
 	switch op.Kind {
 	case Get:
 		if op.Unknown {
@@ -82,7 +82,7 @@ func (a *bruteSearch) apply(r register, op Op) (register, bool) {
 		if !r.present || op.Index == 0 {
 			return r, !r.present && op.Index == 0
 		}
-		return r, r.value == op.Value && a.indexOf(r.value) == op.Index
+		return r, r.value == op.Value && s.indexOf(r.value) == op.Index
 	case CAS:
 		if op.Unknown && op.Index == 0 && !holds {
 			return r, true
@@ -96,12 +96,12 @@ func (a *bruteSearch) apply(r register, op Op) (register, bool) {
 	}
 	index := op.Index
 	if op.Kind != Delete && index == 0 {
-		index = a.indexOf(op.Value)
+		index = s.indexOf(op.Value)
 	}
-	if index > 0 && index <= r.last {
+	if index > 0 && index <= r.lastIndex {
 		return r, false
 	}
-	return register{op.Kind != Delete, op.Value, max(r.last, index)}, true
+	return register{op.Kind != Delete, op.Value, max(r.lastIndex, index)}, true
 }
 
 // smallHistory generates a valid history of up to n operations on one key, and then
@@ -140,31 +140,31 @@ func mutate(r *rand.Rand, ops []Op) {
 // validHistory generates the history of a correct register, in which each operation
 // takes effect at a random time between its call and its return. If indexes is false,
 // responses to writes do not include the index.
-func validHistory(r *rand.Rand, n, clients int, indexes bool, unknown float64) []Op {
-	free := make([]time.Duration, clients) // when each client is free again
-	at := make([]time.Duration, n)         // when each operation takes effect; -1: never
+func validHistory(r *rand.Rand, n, clients int, withIndexes bool, unknownRate float64) []Op {
+	freeAt := make([]time.Duration, clients) // when each client is free again
+	at := make([]time.Duration, n)           // when each operation takes effect; -1: never
 	ops := make([]Op, n)
 	for i := range ops {
 		c := r.IntN(clients)
-		op := Op{Key: "k", Client: string(rune('a' + c)), Kind: Kind(r.IntN(4)), Call: free[c] + time.Duration(r.IntN(10))}
+		op := Op{Key: "k", Client: string(rune('a' + c)), Kind: Kind(r.IntN(4)), Call: freeAt[c] + time.Duration(r.IntN(10))}
 		op.Return = op.Call + 1 + time.Duration(r.IntN(20))
 		at[i] = op.Call + time.Duration(r.Int64N(int64(op.Return-op.Call)+1))
-		if op.Unknown = r.Float64() < unknown; op.Unknown {
+		if op.Unknown = r.Float64() < unknownRate; op.Unknown {
 			at[i] += time.Duration(r.IntN(30))
 			if r.IntN(2) == 0 {
 				at[i] = -1
 			}
 		}
-		free[c] = op.Return + time.Duration(1+r.IntN(5))
+		freeAt[c] = op.Return + time.Duration(1+r.IntN(5))
 		ops[i] = op
 	}
-	execute(r, ops, at, indexes)
+	execute(r, ops, at, withIndexes)
 	return ops
 }
 
 // execute runs the operations in the order of the times in at and fills in their
 // results.
-func execute(r *rand.Rand, ops []Op, at []time.Duration, indexes bool) {
+func execute(r *rand.Rand, ops []Op, at []time.Duration, withIndexes bool) {
 	order := make([]int, len(ops))
 	for i := range order {
 		order[i] = i
@@ -199,7 +199,7 @@ func execute(r *rand.Rand, ops []Op, at []time.Duration, indexes bool) {
 			if op.Kind == Delete {
 				keyIndex = 0
 			}
-			if indexes && !op.Unknown {
+			if withIndexes && !op.Unknown {
 				op.Index = lastIndex
 				if op.Kind != Delete {
 					knownIndexes = append(knownIndexes, lastIndex)
@@ -212,7 +212,7 @@ func execute(r *rand.Rand, ops []Op, at []time.Duration, indexes bool) {
 // TestCheckAgreesWithBruteForce uses bruteForce as an oracle for this package.
 func TestCheckAgreesWithBruteForce(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	good, unknowns := 0, 0
+	numLinearizable, numWithUnknown := 0, 0
 	const histories = 10_000
 	for n := range histories {
 		ops := byKey(smallHistory(r, 8))[0]
@@ -223,21 +223,21 @@ func TestCheckAgreesWithBruteForce(t *testing.T) {
 			t.Fatalf("history %d: the counterexample is linearizable:\n%s\nfull history:\n%s", n, draw(v.Ops), draw(ops))
 		}
 		if want {
-			good++
+			numLinearizable++
 		}
 		if slices.ContainsFunc(ops, func(op Op) bool { return op.Unknown }) {
-			unknowns++
+			numWithUnknown++
 		}
 	}
-	if good < histories/10 || good > histories*9/10 || unknowns < histories/5 {
-		t.Errorf("of %d histories, %d are linearizable and %d have unknown operations; want a more balanced mix", histories, good, unknowns)
+	if numLinearizable < histories/10 || numLinearizable > histories*9/10 || numWithUnknown < histories/5 {
+		t.Errorf("of %d histories, %d are linearizable and %d have unknown operations; want a more balanced mix", histories, numLinearizable, numWithUnknown)
 	}
-	t.Logf("%d of %d are linearizable, %d have unknown operations", good, histories, unknowns)
+	t.Logf("%d of %d are linearizable, %d have unknown operations", numLinearizable, histories, numWithUnknown)
 }
 
-// TestWithoutPreservesLinearizability checks that no subhistory that shrink may try
+// TestRemoveOpsPreservesLinearizability checks that no subhistory that shrink may try
 // turns a linearizable history into a violation.
-func TestWithoutPreservesLinearizability(t *testing.T) {
+func TestRemoveOpsPreservesLinearizability(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	tried := 0
 	for range 5000 {
@@ -250,7 +250,7 @@ func TestWithoutPreservesLinearizability(t *testing.T) {
 			drop[i] = r.IntN(3) == 0
 		}
 		marked := slices.Clone(drop)
-		rest, ok := without(ops, drop)
+		rest, ok := removeOps(ops, drop)
 		if !ok {
 			continue
 		}

@@ -41,7 +41,7 @@ func draw(ops []Op) string {
 
 // columnsOf assigns a column to each call and return time.
 func columnsOf(ops []Op) map[time.Duration]int {
-	const step = 4
+	const columnsPerStep = 4
 	var times []time.Duration
 	for _, op := range ops {
 		times = append(times, op.Call)
@@ -51,8 +51,8 @@ func columnsOf(ops []Op) map[time.Duration]int {
 	}
 	slices.Sort(times)
 	columns := map[time.Duration]int{}
-	for i, m := range slices.Compact(times) {
-		columns[m] = i * step
+	for i, t := range slices.Compact(times) {
+		columns[t] = i * columnsPerStep
 	}
 	return columns
 }

@@ -36,9 +36,9 @@ type Op struct {
 	// Unknown is set if no response arrived. Return, Index and Failed are then ignored.
 	Unknown bool
 
-	// assumeMet marks a CAS whose condition is assumed to hold. It is set when
+	// assumeConditionHolds marks a CAS whose condition is assumed to hold. It is set when
 	// shrinking removes the write that satisfied the condition.
-	assumeMet bool
+	assumeConditionHolds bool
 }
 
 // String describes the operation and its result.

@@ -11,13 +11,13 @@ import (
 // holds every configuration that is consistent with the events so far.
 type search struct {
 	history
-	configs []config
-	open    []int // in-flight operations by slot; -1 marks a free slot
-	slot    []int // slot of each in-flight operation
+	configs  []config
+	inFlight []int // in-flight operations by slot; -1 marks a free slot
+	slotOf   []int // slot of each in-flight operation
 
-	spares      spareCounts     // spare operations called so far
-	conditional map[uint64]bool // indexes expected by spare compare-and-sets
-	maxConfigs  int             // peak number of configurations
+	spares          spareCounts     // spare operations called so far
+	spareCASIndexes map[uint64]bool // indexes expected by spare compare-and-sets
+	maxConfigs      int             // peak number of configurations
 
 	seen    map[config]bool // visited by the current extension
 	scratch []config        // buffer reused by the next extension
@@ -25,8 +25,8 @@ type search struct {
 
 func newSearch(h history) *search {
 	return &search{
-		history: h, configs: []config{{version: absent}},
-		slot: make([]int, len(h.ops)), conditional: map[uint64]bool{}, seen: map[config]bool{},
+		history: h, configs: []config{{version: versionAbsent}},
+		slotOf: make([]int, len(h.ops)), spareCASIndexes: map[uint64]bool{}, seen: map[config]bool{},
 	}
 }
 
@@ -41,17 +41,17 @@ type phase uint8
 
 // At equal times calls sort first, so operations that share an endpoint overlap.
 const (
-	call phase = iota
-	end
+	phaseCall phase = iota
+	phaseReturn
 )
 
 // events returns the calls and returns in time order.
 func (s *search) events() []event {
 	es := make([]event, 0, 2*len(s.ops))
 	for i, op := range s.ops {
-		es = append(es, event{op.Call, i, call})
+		es = append(es, event{op.Call, i, phaseCall})
 		if !s.spare[i] {
-			es = append(es, event{op.Return, i, end})
+			es = append(es, event{op.Return, i, phaseReturn})
 		}
 	}
 	slices.SortFunc(es, func(a, b event) int {
@@ -65,7 +65,7 @@ func (s *search) events() []event {
 func (s *search) run() (ok bool, at time.Duration) {
 	for _, e := range s.events() {
 		switch {
-		case e.phase == end:
+		case e.phase == phaseReturn:
 			s.onReturn(e.op)
 		case s.spare[e.op]:
 			s.addSpare(&s.ops[e.op])
@@ -90,18 +90,18 @@ func (s *search) addSpare(op *Op) {
 	case op.Want == 0:
 		s.spares.creates++
 	default:
-		s.conditional[op.Want] = true
+		s.spareCASIndexes[op.Want] = true
 	}
 }
 
 // onCall handles the call of an operation that will return.
 func (s *search) onCall(i int) {
-	slot := slices.Index(s.open, -1)
+	slot := slices.Index(s.inFlight, -1)
 	if slot < 0 {
-		slot = len(s.open)
-		s.open = append(s.open, -1)
+		slot = len(s.inFlight)
+		s.inFlight = append(s.inFlight, -1)
 	}
-	s.open[slot], s.slot[i] = i, slot
+	s.inFlight[slot], s.slotOf[i] = i, slot
 	if s.ops[i].modifies() {
 		return
 	}
@@ -115,13 +115,13 @@ func (s *search) onCall(i int) {
 // onReturn handles the return of an operation, which must be linearized at this point
 // or earlier.
 func (s *search) onReturn(i int) {
-	x := extension{search: s, slot: s.slot[i], found: s.scratch[:0]}
+	e := extension{search: s, slot: s.slotOf[i], found: s.scratch[:0]}
 	clear(s.seen)
 	for _, c := range s.configs {
-		x.explore(c)
+		e.explore(c)
 	}
-	s.open[x.slot] = -1
-	s.configs, s.scratch = pruneDominated(x.found), s.configs
+	s.inFlight[e.slot] = -1
+	s.configs, s.scratch = pruneDominated(e.found), s.configs
 }
 
 // extension finds the configurations in which the operation in slot is the last one
@@ -133,27 +133,27 @@ type extension struct {
 }
 
 // explore tries every order of the in-flight operations, starting from c.
-func (x *extension) explore(c config) {
-	if c.done.has(x.slot) {
-		c.done = c.done.without(x.slot)
-		x.found = append(x.found, c)
+func (e *extension) explore(c config) {
+	if c.done.has(e.slot) {
+		c.done = c.done.without(e.slot)
+		e.found = append(e.found, c)
 		return
 	}
-	if x.seen[c] {
+	if e.seen[c] {
 		return
 	}
-	x.seen[c] = true
-	for slot, i := range x.open {
+	e.seen[c] = true
+	for slot, i := range e.inFlight {
 		if i < 0 || c.done.has(slot) {
 			continue
 		}
-		if after, ok := x.apply(c, i); ok {
-			x.explore(x.markDone(after, slot))
+		if after, ok := e.apply(c, i); ok {
+			e.explore(e.markDone(after, slot))
 			continue
 		}
-		for _, withSpare := range x.withSpares(c, i) {
-			if after, ok := x.apply(withSpare, i); ok {
-				x.explore(x.markDone(after, slot))
+		for _, withSpare := range e.withSpares(c, i) {
+			if after, ok := e.apply(withSpare, i); ok {
+				e.explore(e.markDone(after, slot))
 			}
 		}
 	}
@@ -164,7 +164,7 @@ func (x *extension) explore(c config) {
 // those immediately cannot rule out any later order.
 func (s *search) markDone(c config, slot int) config {
 	c.done = c.done.with(slot)
-	for other, i := range s.open {
+	for other, i := range s.inFlight {
 		if i < 0 || c.done.has(other) || s.ops[i].modifies() {
 			continue
 		}
@@ -202,21 +202,21 @@ func (c config) dominatedBy(d config) bool {
 	return c.floor >= d.floor && c.used.puts >= d.used.puts && c.used.deletes >= d.used.deletes && c.used.creates >= d.used.creates
 }
 
-// bits is a set of small integers, eight per byte. It has no trailing zero bytes, so
+// bitSet is a set of small integers, eight per byte. It has no trailing zero bytes, so
 // equal sets are equal strings.
-type bits string
+type bitSet string
 
-func (b bits) has(n int) bool { return n/8 < len(b) && b[n/8]&(1<<(n%8)) != 0 }
+func (b bitSet) has(n int) bool { return n/8 < len(b) && b[n/8]&(1<<(n%8)) != 0 }
 
-func (b bits) with(n int) bits {
+func (b bitSet) with(n int) bitSet {
 	c := make([]byte, max(len(b), n/8+1))
 	copy(c, b)
 	c[n/8] |= 1 << (n % 8)
-	return bits(c)
+	return bitSet(c)
 }
 
-func (b bits) without(n int) bits {
+func (b bitSet) without(n int) bitSet {
 	c := []byte(b)
 	c[n/8] &^= 1 << (n % 8)
-	return bits(strings.TrimRight(string(c), "\x00"))
+	return bitSet(strings.TrimRight(string(c), "\x00"))
 }

@@ -39,7 +39,7 @@ func fillIndexes(ops []Op) []Op {
 // minimize removes as many of the eligible operations as possible.
 func minimize(ops []Op, eligible func(Op) bool) []Op {
 	for size := len(ops); size > 0; {
-		smaller := removeRuns(ops, size, eligible)
+		smaller := removeChunks(ops, size, eligible)
 		if size > 1 || len(smaller) == len(ops) {
 			size /= 2
 		}
@@ -48,8 +48,8 @@ func minimize(ops []Op, eligible func(Op) bool) []Op {
 	return ops
 }
 
-// removeRuns tries to remove each run of size eligible operations.
-func removeRuns(ops []Op, size int, eligible func(Op) bool) []Op {
+// removeChunks tries to remove each run of size eligible operations.
+func removeChunks(ops []Op, size int, eligible func(Op) bool) []Op {
 	for at := 0; at < len(ops); {
 		drop := make([]bool, len(ops))
 		n, next := 0, at
@@ -62,7 +62,7 @@ func removeRuns(ops []Op, size int, eligible func(Op) bool) []Op {
 		if n == 0 {
 			break
 		}
-		rest, ok := without(ops, drop)
+		rest, ok := removeOps(ops, drop)
 		if ok && !linearizable(rest) {
 			ops = rest
 		} else {
@@ -72,10 +72,10 @@ func removeRuns(ops []Op, size int, eligible func(Op) bool) []Op {
 	return ops
 }
 
-// without removes the operations marked in drop. Removing a write also removes the
+// removeOps removes the operations marked in drop. Removing a write also removes the
 // reads that saw it, and waives the condition of any compare-and-set that saw it. ok is
 // false if the removal itself could make the remaining history nonlinearizable.
-func without(ops []Op, drop []bool) (rest []Op, ok bool) {
+func removeOps(ops []Op, drop []bool) (rest []Op, ok bool) {
 	h := resolve(ops)
 	values, indexes := map[string]bool{}, map[uint64]bool{} // of the removed writes; index 0 stands for a delete
 	for i, op := range ops {
@@ -94,12 +94,12 @@ func without(ops []Op, drop []bool) (rest []Op, ok bool) {
 			drop[i] = true
 		}
 		if !drop[i] {
-			op.assumeMet = op.assumeMet || wantsRemoved && !op.Failed && !h.spare[i]
+			op.assumeConditionHolds = op.assumeConditionHolds || wantsRemoved && !op.Failed && !h.spare[i]
 			rest = append(rest, op)
 		}
 	}
 	for _, r := range rest {
-		from, to, needed := h.mayNeed(r)
+		from, to, needed := h.implicitDependency(r)
 		for i, w := range ops {
 			if drop[i] && w.modifies() && (needed == anyWrite || needed == w.Kind) && w.Return >= from && w.Call <= to {
 				return nil, false
@@ -109,21 +109,21 @@ func without(ops []Op, drop []bool) (rest []Op, ok bool) {
 	return rest, true
 }
 
-// Additional Kind values that mayNeed can return.
+// Additional Kind values that implicitDependency can return.
 const (
-	none Kind = 1<<8 - 1 - iota
+	noWrite Kind = 1<<8 - 1 - iota
 	anyWrite
 )
 
-// mayNeed returns the kind and time range of the writes that r may depend on without
+// implicitDependency returns the kind and time range of the writes that r may depend on without
 // having observed them: a delete if r found nothing, or any intervening write if r's
 // condition failed.
-func (h *history) mayNeed(r Op) (from, to time.Duration, kind Kind) {
+func (h *history) implicitDependency(r Op) (from, to time.Duration, kind Kind) {
 	switch {
 	case r.Kind == Get && r.Index == 0:
 		return 0, r.Return, Delete
 	case r.Kind != CAS || !r.Failed:
-		return 0, 0, none
+		return 0, 0, noWrite
 	}
 	for i, n := range h.index {
 		if n == r.Want && n > 0 {

@@ -2,14 +2,14 @@ package linear
 
 // Special versions that do not refer to a write in the history.
 const (
-	absent = -1 // the key has no value
-	hidden = -2 // an unobserved write with an unknown index
+	versionAbsent     = -1 // the key has no value
+	versionUnobserved = -2 // an unobserved write with an unknown index
 )
 
 // config is a search configuration: a set of linearized operations and the resulting
 // state. Equal configurations have the same continuations.
 type config struct {
-	done    bits        // the in-flight operations already linearized
+	done    bitSet      // the in-flight operations already linearized
 	version int         // the write of the current value, or absent or hidden
 	floor   uint64      // the highest index of a write so far
 	used    spareCounts // spares consumed
@@ -26,7 +26,7 @@ type spareCounts struct {
 // hasIndex reports whether the key's index is want, where 0 means absent.
 func (s *search) hasIndex(c config, want uint64) bool {
 	if want == 0 {
-		return c.version == absent
+		return c.version == versionAbsent
 	}
 	return c.version >= 0 && s.index[c.version] == want
 }
@@ -38,11 +38,11 @@ func (s *search) apply(c config, i int) (config, bool) {
 	switch op.Kind {
 	case Get:
 		if op.Index == 0 {
-			return c, c.version == absent
+			return c, c.version == versionAbsent
 		}
 		return c, s.hasIndex(c, op.Index) && s.ops[c.version].Value == op.Value
 	case CAS:
-		if op.assumeMet {
+		if op.assumeConditionHolds {
 			break
 		}
 		if op.Failed || !s.hasIndex(c, op.Want) {
@@ -51,10 +51,10 @@ func (s *search) apply(c config, i int) (config, bool) {
 	}
 	c.version = i
 	if op.Kind == Delete {
-		c.version = absent
+		c.version = versionAbsent
 	}
 	if index := s.index[i]; index > 0 {
-		if index <= c.floor || s.overtakes(c, index) {
+		if index <= c.floor || s.skipsLowerIndex(c, index) {
 			return c, false
 		}
 		c.floor = index
@@ -62,10 +62,10 @@ func (s *search) apply(c config, i int) (config, bool) {
 	return c, true
 }
 
-// overtakes reports whether an in-flight operation that is not yet linearized has a
+// skipsLowerIndex reports whether an in-flight operation that is not yet linearized has a
 // lower index. That operation could never be linearized after this one.
-func (s *search) overtakes(c config, index uint64) bool {
-	for slot, i := range s.open {
+func (s *search) skipsLowerIndex(c config, index uint64) bool {
+	for slot, i := range s.inFlight {
 		if i >= 0 && s.index[i] > 0 && s.index[i] < index && !c.done.has(slot) {
 			return true
 		}
@@ -82,13 +82,13 @@ func (s *search) withSpares(c config, i int) []config {
 	op := &s.ops[i]
 	var configs []config
 	switch {
-	case op.Kind == Get && op.Index == 0, op.Kind == CAS && !op.Failed && op.Want == 0 && !op.assumeMet:
-		if c.version != absent {
+	case op.Kind == Get && op.Index == 0, op.Kind == CAS && !op.Failed && op.Want == 0 && !op.assumeConditionHolds:
+		if c.version != versionAbsent {
 			configs = s.appendDelete(configs, c)
 		}
 	case op.Kind == CAS && op.Failed && s.hasIndex(c, op.Want):
 		configs = s.appendOverwrite(configs, c)
-		if c.version != absent {
+		if c.version != versionAbsent {
 			configs = s.appendDelete(configs, c)
 		}
 	}
@@ -101,7 +101,7 @@ func (s *search) appendDelete(configs []config, c config) []config {
 		return configs
 	}
 	c.used.deletes++
-	c.version = absent
+	c.version = versionAbsent
 	return append(configs, c)
 }
 
@@ -111,14 +111,14 @@ func (s *search) appendDelete(configs []config, c config) []config {
 // never recurs.
 func (s *search) appendOverwrite(configs []config, c config) []config {
 	switch {
-	case c.version >= 0 && s.conditional[s.index[c.version]]:
-	case c.version == absent && c.used.creates < s.spares.creates:
+	case c.version >= 0 && s.spareCASIndexes[s.index[c.version]]:
+	case c.version == versionAbsent && c.used.creates < s.spares.creates:
 		c.used.creates++
 	case c.used.puts < s.spares.puts:
 		c.used.puts++
 	default:
 		return configs
 	}
-	c.version = hidden
+	c.version = versionUnobserved
 	return append(configs, c)
 }

@@ -22,16 +22,16 @@ func (s *State) applyCatalog(c catalog.Command) Status {
 	case catalog.OpCreateQuery, catalog.OpUpdateQuery:
 		return s.setQuery(c.Op, *c.Query)
 	case catalog.OpDeleteQuery:
-		defer delete(s.queries, fold(c.QueryID))
-		return doneIf(s.queries[fold(c.QueryID)] != nil)
+		defer delete(s.queries, foldCase(c.QueryID))
+		return doneIf(s.queries[foldCase(c.QueryID)] != nil)
 	}
 	return Done
 }
 
 func (s *State) register(r catalog.Registration) Status {
-	node := fold(r.Node.Node)
+	node := foldCase(r.Node.Node)
 	lacksService := func(c catalog.Check) bool {
-		return c.ServiceID != "" && s.services[refTo(node, c.ServiceID)] == nil && (r.Service == nil || r.Service.ID != c.ServiceID)
+		return c.ServiceID != "" && s.services[newRowKey(node, c.ServiceID)] == nil && (r.Service == nil || r.Service.ID != c.ServiceID)
 	}
 	if r.Validate() != nil || slices.ContainsFunc(r.Checks, lacksService) {
 		return Refused
@@ -40,10 +40,10 @@ func (s *State) register(r catalog.Registration) Status {
 		return Refused
 	}
 	if r.Service != nil {
-		v, key := *r.Service, refTo(node, r.Service.ID)
+		v, key := *r.Service, newRowKey(node, r.Service.ID)
 		old := cmp.Or(s.services[key], &catalog.Service{})
 		v.CreateIndex, v.ModifyIndex = old.CreateIndex, old.ModifyIndex
-		put(s, s.services, key, &v, &v.CreateIndex, &v.ModifyIndex)
+		putRow(s, s.services, key, &v, &v.CreateIndex, &v.ModifyIndex)
 	}
 	for _, c := range r.Checks {
 		s.putCheck(node, c)
@@ -57,14 +57,14 @@ func (s *State) register(r catalog.Registration) Status {
 // putNode stores n if the rules for node names and IDs allow it, and reports whether it
 // did.
 func (s *State) putNode(n catalog.Node) bool {
-	sameName := cmp.Or(s.nodes[fold(n.Node)], &catalog.Node{Node: n.Node})
+	sameName := cmp.Or(s.nodes[foldCase(n.Node)], &catalog.Node{Node: n.Node})
 	n.Node, n.ID, n.CreateIndex, n.ModifyIndex = sameName.Node, cmp.Or(n.ID, sameName.ID), sameName.CreateIndex, sameName.ModifyIndex
 	sameID := s.nodeWithID(n.ID)
 	renamed := sameID != nil && sameID != sameName
 	switch {
 	case n.Address == "":
 		return false
-	case fold(sameName.ID) != fold(n.ID) && (sameName.ID != "" || renamed) && s.alive(sameName):
+	case foldCase(sameName.ID) != foldCase(n.ID) && (sameName.ID != "" || renamed) && s.alive(sameName):
 		return false // the name is taken
 	case renamed && s.alive(sameID) && sameID.Address != n.Address:
 		return false // a clone of a live machine
@@ -72,13 +72,13 @@ func (s *State) putNode(n catalog.Node) bool {
 		n.CreateIndex = sameID.CreateIndex
 		s.deregister(catalog.Deregistration{Node: sameID.Node})
 	}
-	put(s, s.nodes, fold(n.Node), &n, &n.CreateIndex, &n.ModifyIndex)
+	putRow(s, s.nodes, foldCase(n.Node), &n, &n.CreateIndex, &n.ModifyIndex)
 	return true
 }
 
 func (s *State) nodeWithID(id string) *catalog.Node {
-	for _, n := range where(s.nodes, nil) {
-		if id != "" && fold(n.ID) == fold(id) {
+	for _, n := range selectRows(s.nodes, nil) {
+		if id != "" && foldCase(n.ID) == foldCase(id) {
 			return n
 		}
 	}
@@ -86,47 +86,47 @@ func (s *State) nodeWithID(id string) *catalog.Node {
 }
 
 func (s *State) alive(n *catalog.Node) bool {
-	c := s.checks[refTo(n.Node, catalog.SerfHealth)]
+	c := s.checks[newRowKey(n.Node, catalog.SerfHealth)]
 	return c != nil && c.Status != catalog.Critical
 }
 
 func (s *State) putCheck(node string, c catalog.Check) {
-	key := refTo(node, c.CheckID)
-	old, service := cmp.Or(s.checks[key], &catalog.Check{}), cmp.Or(s.services[refTo(node, c.ServiceID)], &catalog.Service{})
+	key := newRowKey(node, c.CheckID)
+	old, service := cmp.Or(s.checks[key], &catalog.Check{}), cmp.Or(s.services[newRowKey(node, c.ServiceID)], &catalog.Service{})
 	c.Node, c.ServiceName, c.ServiceTags = s.nodes[node].Node, service.Service, service.Tags
 	c.CreateIndex, c.ModifyIndex = old.CreateIndex, old.ModifyIndex
-	put(s, s.checks, key, &c, &c.CreateIndex, &c.ModifyIndex)
+	putRow(s, s.checks, key, &c, &c.CreateIndex, &c.ModifyIndex)
 }
 
 func (s *State) checksOn(node string) []*catalog.Check {
-	return where(s.checks, func(r ref, _ *catalog.Check) bool { return r.node() == fold(node) })
+	return selectRows(s.checks, func(r rowKey, _ *catalog.Check) bool { return r.node() == foldCase(node) })
 }
 
 func (s *State) servicesOn(node string) []*catalog.Service {
-	return where(s.services, func(r ref, _ *catalog.Service) bool { return r.node() == fold(node) })
+	return selectRows(s.services, func(r rowKey, _ *catalog.Service) bool { return r.node() == foldCase(node) })
 }
 
 func (s *State) deregister(d catalog.Deregistration) {
-	node := fold(d.Node)
+	node := foldCase(d.Node)
 	switch {
 	case d.ServiceID != "":
-		delete(s.services, refTo(node, d.ServiceID))
-		maps.DeleteFunc(s.checks, func(r ref, c *catalog.Check) bool { return r.node() == node && c.ServiceID == d.ServiceID })
+		delete(s.services, newRowKey(node, d.ServiceID))
+		maps.DeleteFunc(s.checks, func(r rowKey, c *catalog.Check) bool { return r.node() == node && c.ServiceID == d.ServiceID })
 	case d.CheckID != "":
-		delete(s.checks, refTo(node, d.CheckID))
+		delete(s.checks, newRowKey(node, d.CheckID))
 	default:
 		delete(s.nodes, node)
 		delete(s.coordinates, node)
-		maps.DeleteFunc(s.services, func(r ref, _ *catalog.Service) bool { return r.node() == node })
-		maps.DeleteFunc(s.checks, func(r ref, _ *catalog.Check) bool { return r.node() == node })
+		maps.DeleteFunc(s.services, func(r rowKey, _ *catalog.Service) bool { return r.node() == node })
+		maps.DeleteFunc(s.checks, func(r rowKey, _ *catalog.Check) bool { return r.node() == node })
 	}
 }
 
 func (s *State) setCoordinates(list []catalog.Coordinate) Status {
 	status := Refused
 	for _, c := range list {
-		if n := s.nodes[fold(c.Node)]; n != nil {
-			s.coordinates[fold(c.Node)], status = &catalog.Coordinate{Node: n.Node, Coord: c.Coord}, Done
+		if n := s.nodes[foldCase(c.Node)]; n != nil {
+			s.coordinates[foldCase(c.Node)], status = &catalog.Coordinate{Node: n.Node, Coord: c.Coord}, Done
 		}
 	}
 	return status
@@ -150,41 +150,41 @@ func (s *State) instances(service string) (all []catalog.Instance) {
 
 // setQuery creates or updates a prepared query.
 func (s *State) setQuery(op catalog.Op, q catalog.Query) Status {
-	id := fold(q.ID)
+	id := foldCase(q.ID)
 	old := s.queries[id]
 	collides := func(other string, o *catalog.Query) bool {
-		sameName := fold(o.Name) == fold(q.Name) && (q.Name != "" || q.Template.Type != "" && o.Template.Type != "")
-		return other != id && (sameName || fold(q.Name) == other || old == nil && fold(o.Name) == id)
+		sameName := foldCase(o.Name) == foldCase(q.Name) && (q.Name != "" || q.Template.Type != "" && o.Template.Type != "")
+		return other != id && (sameName || foldCase(q.Name) == other || old == nil && foldCase(o.Name) == id)
 	}
 	switch {
 	case q.Session != "" && s.sessions[q.Session] == nil:
 		return Refused
 	case op == catalog.OpUpdateQuery && old == nil:
 		return Unmet
-	case op == catalog.OpCreateQuery && old != nil, q.Validate() != nil, len(where(s.queries, collides)) > 0:
+	case op == catalog.OpCreateQuery && old != nil, q.Validate() != nil, len(selectRows(s.queries, collides)) > 0:
 		return Refused
 	case old != nil:
 		q.ID, q.CreateIndex, q.ModifyIndex = old.ID, old.CreateIndex, old.ModifyIndex
 	}
-	put(s, s.queries, id, &q, &q.CreateIndex, &q.ModifyIndex)
+	putRow(s, s.queries, id, &q, &q.CreateIndex, &q.ModifyIndex)
 	return Done
 }
 
 // resolve returns the query with the given ID or name, with any template expanded, or
 // nil.
 func (s *State) resolve(idOrName string) *catalog.Query {
-	if q := s.queries[fold(idOrName)]; q != nil {
+	if q := s.queries[foldCase(idOrName)]; q != nil {
 		if q.Template.Type != "" {
 			return nil
 		}
 		return q
 	}
 	var best *catalog.Query
-	for _, q := range where(s.queries, nil) {
+	for _, q := range selectRows(s.queries, nil) {
 		switch template := q.Template.Type != ""; {
-		case !template && fold(q.Name) == fold(idOrName):
+		case !template && foldCase(q.Name) == foldCase(idOrName):
 			return q
-		case template && strings.HasPrefix(fold(idOrName), fold(q.Name)) && (best == nil || len(q.Name) > len(best.Name)):
+		case template && strings.HasPrefix(foldCase(idOrName), foldCase(q.Name)) && (best == nil || len(q.Name) > len(best.Name)):
 			best = q
 		}
 	}
@@ -192,7 +192,7 @@ func (s *State) resolve(idOrName string) *catalog.Query {
 		return nil
 	}
 	group := ""
-	if best.Template.Regexp == afterHyphen {
+	if best.Template.Regexp == afterHyphenRegexp {
 		_, group, _ = strings.Cut(idOrName, "-")
 	}
 	expand := strings.NewReplacer("${name.full}", idOrName, "${name.prefix}", best.Name, "${name.suffix}", idOrName[len(best.Name):], "${match(1)}", group).Replace
@@ -206,8 +206,8 @@ func (s *State) resolve(idOrName string) *catalog.Query {
 	return &q
 }
 
-// afterHyphen is the only template regular expression that the model supports.
-const afterHyphen = "-(.*)"
+// afterHyphenRegexp is the only template regular expression that the model supports.
+const afterHyphenRegexp = "-(.*)"
 
 // selectInstances returns the instances that match a query.
 func (s *State) selectInstances(q catalog.ServiceQuery) []catalog.Instance {
@@ -216,7 +216,7 @@ func (s *State) selectInstances(q catalog.ServiceQuery) []catalog.Instance {
 			return (c.Status == catalog.Critical || c.Status == catalog.Warning && q.OnlyPassing) && !slices.Contains(q.IgnoreCheckIDs, c.CheckID)
 		}
 		has := func(tag string) bool {
-			return slices.ContainsFunc(i.Service.Tags, func(t string) bool { return fold(t) == fold(tag) })
+			return slices.ContainsFunc(i.Service.Tags, func(t string) bool { return foldCase(t) == foldCase(tag) })
 		}
 		violatesTag := func(tag string) bool {
 			if unwanted, negated := strings.CutPrefix(tag, "!"); negated {
@@ -225,14 +225,14 @@ func (s *State) selectInstances(q catalog.ServiceQuery) []catalog.Instance {
 			return !has(tag)
 		}
 		return !slices.ContainsFunc(i.Checks, fails) && !slices.ContainsFunc(q.Tags, violatesTag) &&
-			hasPairs(i.Node.Meta, q.NodeMeta) && hasPairs(i.Service.Meta, q.ServiceMeta)
+			containsMeta(i.Node.Meta, q.NodeMeta) && containsMeta(i.Service.Meta, q.ServiceMeta)
 	})
 }
 
-func hasPairs(meta, pairs map[string]string) bool {
-	return !slices.ContainsFunc(sortedKeys(pairs), func(key string) bool {
+func containsMeta(meta, want map[string]string) bool {
+	return !slices.ContainsFunc(sortedKeys(want), func(key string) bool {
 		value, has := meta[key]
-		return !has || value != pairs[key]
+		return !has || value != want[key]
 	})
 }
 

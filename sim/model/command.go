@@ -51,8 +51,8 @@ func Decode(b []byte) (c Command, ok bool) {
 }
 
 var (
-	keyOps     = []string{"set", "cas", "delete", "delete-cas", "delete-tree", "reap", "acquire", "release", "create session", "destroy session", "end lock-delay"}
-	catalogOps = []string{"register", "deregister", "reap", "locate", "create query", "update query", "delete query"}
+	kvOpNames      = []string{"set", "cas", "delete", "delete-cas", "delete-tree", "reap", "acquire", "release", "create session", "destroy session", "end lock-delay"}
+	catalogOpNames = []string{"register", "deregister", "reap", "locate", "create query", "update query", "delete query"}
 )
 
 // String returns the operation and all fields that are set.
@@ -61,11 +61,11 @@ func (c Command) String() string {
 	case c.KV != nil:
 		fields := *c.KV
 		fields.Op = 0
-		return keyOps[c.KV.Op] + " " + formatValue(fields)
+		return kvOpNames[c.KV.Op] + " " + formatValue(fields)
 	case c.Catalog != nil:
 		fields := *c.Catalog
 		fields.Op = 0
-		return catalogOps[c.Catalog.Op] + " " + formatValue(fields)
+		return catalogOpNames[c.Catalog.Op] + " " + formatValue(fields)
 	}
 	var ops []string
 	for _, op := range c.Txn {
@@ -126,5 +126,5 @@ func Restore(id uint64, backup []byte, chunkSize int) (commands [][]byte) {
 	for offset := 0; offset < len(backup); offset += chunkSize {
 		commands = append(commands, state.BackupChunkCommand(id, uint64(offset), backup[offset:min(offset+chunkSize, len(backup))]))
 	}
-	return append(commands, state.CompleteBackupCommand(id, uint64(len(backup)), sha256.Sum256(backup)), state.MergeBackupCommand(id, state.Target{}))
+	return append(commands, state.CompleteBackupCommand(id, uint64(len(backup)), sha256.Sum256(backup)), state.MergeBackupCommand(id, state.RestoreTarget{}))
 }

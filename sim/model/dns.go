@@ -18,47 +18,47 @@ import (
 // dnsQuestions returns reads that go through the real DNS handler. Each result is the
 // response code followed by the sorted records.
 func dnsQuestions() []Question {
-	q := &readList{store: Catalog}
-	query := func(kind uint16, suffix string) func(view, string, waiter) ([]string, uint64) {
-		return func(v view, name string, _ waiter) ([]string, uint64) { return dig(v.Catalog, name+suffix, kind), 0 }
+	reads := &readList{store: Catalog}
+	query := func(qtype uint16, suffix string) func(view, string, waiter) ([]string, uint64) {
+		return func(v view, name string, _ waiter) ([]string, uint64) { return dig(v.Catalog, name+suffix, qtype), 0 }
 	}
 	services := []string{"api", "Blue.API", "cache"}
-	for _, kind := range []uint16{wire.TypeA, wire.TypeAAAA, wire.TypeSRV} {
-		label := "DNS, " + wire.TypeToString[kind]
-		add(q, label+" of the service", Never, services, query(kind, ".service.consul."), func(s *State, name string) []string {
+	for _, qtype := range []uint16{wire.TypeA, wire.TypeAAAA, wire.TypeSRV} {
+		label := "DNS, " + wire.TypeToString[qtype]
+		addReads(reads, label+" of the service", Never, services, query(qtype, ".service.consul."), func(s *State, name string) []string {
 			wanted := catalog.ServiceQuery{Service: name}
 			if tag, service, ok := strings.Cut(name, "."); ok {
 				wanted = catalog.ServiceQuery{Service: service, Tags: []string{tag}}
 			}
-			return records(kind, s.selectInstances(wanted))
+			return serviceResponse(qtype, s.selectInstances(wanted))
 		})
-		add(q, label+" of the node", Never, nodeNames[:1], query(kind, ".node.consul."), func(s *State, name string) []string {
-			if n := s.nodes[fold(name)]; n != nil {
-				return noError(addressRecords(kind, n.Address))
+		addReads(reads, label+" of the node", Never, nodeNames[:1], query(qtype, ".node.consul."), func(s *State, name string) []string {
+			if n := s.nodes[foldCase(name)]; n != nil {
+				return noErrorResponse(addressRecords(qtype, n.Address))
 			}
 			return nxdomain
 		})
 	}
-	add(q, "DNS, SRV of", Never, []string{"_api._tcp.service", "_api._blue.service.dc1", "api.service.dc1"}, query(wire.TypeSRV, ".consul."), func(s *State, name string) []string {
+	addReads(reads, "DNS, SRV of", Never, []string{"_api._tcp.service", "_api._blue.service.dc1", "api.service.dc1"}, query(wire.TypeSRV, ".consul."), func(s *State, name string) []string {
 		wanted := catalog.ServiceQuery{Service: "api"}
 		if strings.Contains(name, "blue") {
 			wanted.Tags = []string{"blue"}
 		}
-		return records(wire.TypeSRV, s.selectInstances(wanted))
+		return serviceResponse(wire.TypeSRV, s.selectInstances(wanted))
 	})
-	add(q, "DNS, TXT of the node", Never, nodeNames[:1], query(wire.TypeTXT, ".node.dc1.consul."), func(s *State, name string) []string {
-		if n := s.nodes[fold(name)]; n != nil {
-			return noError(mapSlice(sortedKeys(n.Meta), func(key string) string { return fmt.Sprintf("%q", key+"="+n.Meta[key]) }))
+	addReads(reads, "DNS, TXT of the node", Never, nodeNames[:1], query(wire.TypeTXT, ".node.dc1.consul."), func(s *State, name string) []string {
+		if n := s.nodes[foldCase(name)]; n != nil {
+			return noErrorResponse(mapSlice(sortedKeys(n.Meta), func(key string) string { return fmt.Sprintf("%q", key+"="+n.Meta[key]) }))
 		}
 		return nxdomain
 	})
-	add(q, "DNS, SRV of the query", Never, []string{"geo", "geo-api"}, query(wire.TypeSRV, ".query.consul."), func(s *State, name string) []string {
+	addReads(reads, "DNS, SRV of the query", Never, []string{"geo", "geo-api"}, query(wire.TypeSRV, ".query.consul."), func(s *State, name string) []string {
 		if found := s.resolve(name); found != nil {
-			return records(wire.TypeSRV, s.selectInstances(found.Service))
+			return serviceResponse(wire.TypeSRV, s.selectInstances(found.Service))
 		}
 		return nxdomain
 	})
-	add(q, "DNS, PTR of", Never, addresses,
+	addReads(reads, "DNS, PTR of", Never, addresses,
 		func(v view, ip string, _ waiter) ([]string, uint64) {
 			name, _ := wire.ReverseAddr(ip)
 			return dig(v.Catalog, name, wire.TypePTR), 0
@@ -71,19 +71,19 @@ func dnsQuestions() []Question {
 			if len(names) == 0 {
 				return nxdomain
 			}
-			return noError(names)
+			return noErrorResponse(names)
 		})
-	return q.all
+	return reads.all
 }
 
 var nxdomain = []string{"NXDOMAIN"}
 
-func noError(records []string) []string {
-	return append([]string{"NOERROR"}, sortedSet(mapSlice(records, fold))...)
+func noErrorResponse(records []string) []string {
+	return append([]string{"NOERROR"}, sortedSet(mapSlice(records, foldCase))...)
 }
 
-// records returns the expected DNS response for a list of healthy instances.
-func records(kind uint16, instances []catalog.Instance) []string {
+// serviceResponse returns the expected DNS response for a list of healthy instances.
+func serviceResponse(qtype uint16, instances []catalog.Instance) []string {
 	if len(instances) == 0 {
 		return nxdomain
 	}
@@ -94,16 +94,16 @@ func records(kind uint16, instances []catalog.Instance) []string {
 		if slices.Contains(checkStatuses, catalog.Warning) && !slices.Contains(checkStatuses, catalog.Critical) { // a query may ignore a check
 			weight = i.Service.Weights.Warning
 		}
-		if kind == wire.TypeSRV {
+		if qtype == wire.TypeSRV {
 			found = append(found, fmt.Sprintf("%s port %d weight %d", ip, i.Service.Port, weight))
 		}
-		found = append(found, addressRecords(kind, ip)...)
+		found = append(found, addressRecords(qtype, ip)...)
 	}
-	return noError(found)
+	return noErrorResponse(found)
 }
 
-func addressRecords(kind uint16, ip string) []string {
-	if v6 := strings.Contains(ip, ":"); kind == wire.TypeA && !v6 || kind == wire.TypeAAAA && v6 {
+func addressRecords(qtype uint16, ip string) []string {
+	if v6 := strings.Contains(ip, ":"); qtype == wire.TypeA && !v6 || qtype == wire.TypeAAAA && v6 {
 		return []string{ip}
 	}
 	return nil
@@ -111,13 +111,13 @@ func addressRecords(kind uint16, ip string) []string {
 
 // dig sends a DNS query as if over TCP. It replaces the target of each SRV record with
 // its address.
-func dig(c *catalog.State, name string, kind uint16) []string {
-	h, err := dns.NewHandler(dns.DefaultConfig(), source{c})
+func dig(c *catalog.State, name string, qtype uint16) []string {
+	h, err := dns.NewHandler(dns.DefaultConfig(), dnsSource{c})
 	if err != nil {
 		panic(err) // the default configuration is valid
 	}
-	q := &wire.Msg{Question: []wire.Question{{Name: name, Qtype: kind, Qclass: wire.ClassINET}}}
-	m := h.Reply(context.Background(), shuffler(), q, dns.TCP)
+	q := &wire.Msg{Question: []wire.Question{{Name: name, Qtype: qtype, Qclass: wire.ClassINET}}}
+	m := h.Reply(context.Background(), newFixedRand(), q, dns.TCP)
 	data := func(rr wire.RR) string { return strings.TrimPrefix(rr.String(), rr.Header().String()) }
 	found := mapSlice(m.Answer, func(rr wire.RR) string {
 		srv, ok := rr.(*wire.SRV)
@@ -127,30 +127,30 @@ func dig(c *catalog.State, name string, kind uint16) []string {
 		glue := filter(m.Extra, func(rr wire.RR) bool { return rr.Header().Name == srv.Target && rr.Header().Rrtype != wire.TypeTXT })
 		return fmt.Sprintf("%s port %d weight %d", strings.Join(mapSlice(glue, data), ","), srv.Port, srv.Weight)
 	})
-	return append([]string{wire.RcodeToString[m.Rcode]}, noError(found)[1:]...)
+	return append([]string{wire.RcodeToString[m.Rcode]}, noErrorResponse(found)[1:]...)
 }
 
-// source adapts a catalog to dns.Source.
-type source struct{ *catalog.State }
+// dnsSource adapts a catalog to dns.Source.
+type dnsSource struct{ *catalog.State }
 
-func (s source) Node(_ context.Context, _, name string) (*catalog.Node, error) {
+func (s dnsSource) Node(_ context.Context, _, name string) (*catalog.Node, error) {
 	return first(s.State.Node(name, nil)), nil
 }
 
-func (s source) Service(_ context.Context, _, name string) ([]catalog.Instance, error) {
+func (s dnsSource) Service(_ context.Context, _, name string) ([]catalog.Instance, error) {
 	return first(s.Instances(name, nil)), nil
 }
 
-func (s source) ByAddress(_ context.Context, _ string, ip netip.Addr) (dns.Holders, error) {
+func (s dnsSource) ByAddress(_ context.Context, _ string, ip netip.Addr) (dns.Holders, error) {
 	return dns.Holders{Nodes: first(s.NodesByAddress(ip, nil)), Services: s.ServicesByAddress(ip)}, nil
 }
 
-func (s source) Query(_ context.Context, rng *rand.Rand, _, name string, asker catalog.Asker) (*dns.QueryAnswer, error) {
+func (s dnsSource) Query(_ context.Context, rng *rand.Rand, _, name string, origin catalog.Asker) (*dns.QueryAnswer, error) {
 	q, _, err := s.Resolve(name, nil)
 	if err != nil {
 		return nil, nil // there is no such query
 	}
-	return &dns.QueryAnswer{Service: q.Service.Service, DNS: q.DNS, Execution: s.Execute(q, asker, catalog.Elsewhere{}, rng)}, nil
+	return &dns.QueryAnswer{Service: q.Service.Service, DNS: q.DNS, Execution: s.Execute(q, origin, catalog.Elsewhere{}, rng)}, nil
 }
 
-func (source) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }
+func (dnsSource) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }

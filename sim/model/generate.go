@@ -53,7 +53,7 @@ func Draw(r *rand.Rand, v *state.View) Command {
 	}
 	ops := make([]state.Operation, 1+r.IntN(3))
 	for i := range ops {
-		ops[i] = g.operation()
+		ops[i] = g.txnOperation()
 	}
 	return Command{Txn: ops}
 }
@@ -222,7 +222,7 @@ func (g generator) service(node string) *catalog.Service {
 		v = *all[i]
 	}
 	// No two instances share a port, because DNS would return only one of them.
-	port := 1000*(1+slices.Index(nodeNames, fold(node))) + 10*idIndex
+	port := 1000*(1+slices.Index(nodeNames, foldCase(node))) + 10*idIndex
 	v.Port, v.CreateIndex, v.ModifyIndex = max(v.Port, port), 0, 0
 	g.edit(i >= 0,
 		func() { v.Service = pick(g, serviceNames...) },
@@ -250,8 +250,8 @@ func (g generator) check(node string) catalog.Check {
 		c = *old
 	}
 	c.Node, c.ServiceName, c.ServiceTags, c.CreateIndex, c.ModifyIndex = "", "", nil, 0, 0
-	status, owner := func() { c.Status = pick(g, statuses...) }, func() { c.ServiceID = pick(g, "", "i1", pick(g, serviceIDs...)) }
-	g.edit(old != nil, status, status, status, owner, owner,
+	setStatus, setService := func() { c.Status = pick(g, statuses...) }, func() { c.ServiceID = pick(g, "", "i1", pick(g, serviceIDs...)) }
+	g.edit(old != nil, setStatus, setStatus, setStatus, setService, setService,
 		func() { c.Name = pick(g, "disk", "load") },
 		func() { c.Notes = pick(g, "", "see the wiki") },
 		func() { c.Output = pick(g, "200 OK", "timeout") },
@@ -279,7 +279,7 @@ func (g generator) queryCommand() *catalog.Command {
 		func() { q.Session = maybe(g, 2, pick(g, sessionIDs...)) },
 		func() { q.Token, q.DNS.TTL = maybe(g, 2, "secret"), maybe(g, 2, "10s") },
 		func() {
-			q.Template = catalog.QueryTemplate{Type: catalog.NamePrefixMatch, Regexp: maybe(g, 2, afterHyphen), RemoveEmptyTags: g.IntN(2) == 0}
+			q.Template = catalog.QueryTemplate{Type: catalog.NamePrefixMatch, Regexp: maybe(g, 2, afterHyphenRegexp), RemoveEmptyTags: g.IntN(2) == 0}
 			s.Service, s.Tags = pick(g, "${name.suffix}", "${match(1)}", "${name.full}", "api"), maybe(g, 3, []string{pick(g, "${match(1)}", "!${name.prefix}")})
 		},
 		func() { q.Template, s.Service = catalog.QueryTemplate{}, pick(g, serviceNames...) },
@@ -295,8 +295,8 @@ func (g generator) queryCommand() *catalog.Command {
 	return &catalog.Command{Op: op, Query: &q}
 }
 
-// operation returns a random transaction operation.
-func (g generator) operation() state.Operation {
+// txnOperation returns a random transaction operation.
+func (g generator) txnOperation() state.Operation {
 	if g.IntN(2) == 0 {
 		c := g.keyCommand()
 		op := state.Operation{Verb: state.Verb(1 + g.IntN(int(state.VerbCheckNotExists))), Entry: &kv.Entry{
@@ -324,8 +324,8 @@ func (g generator) operation() state.Operation {
 // Lost reports a problem if a command changes when it is encoded and decoded, and
 // otherwise returns nil.
 func Lost(c Command) *Problem {
-	if decoded, _ := Decode(c.Encode()); !same(c, decoded) {
-		return problem(WrongOutcome, "%v is decoded as %v", c, decoded)
+	if decoded, _ := Decode(c.Encode()); !equivalent(c, decoded) {
+		return newProblem(WrongOutcome, "%v is decoded as %v", c, decoded)
 	}
 	return nil
 }

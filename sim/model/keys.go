@@ -43,7 +43,7 @@ func (s *State) applyKV(c kv.Command) Status {
 		return s.applyWithoutValue(c, e)
 	}
 	e.Key, e.Flags, e.Value = c.Key, c.Flags, append([]byte(nil), c.Value...)
-	put(s, s.keys, c.Key, &e, &e.CreateIndex, &e.ModifyIndex)
+	putRow(s, s.keys, c.Key, &e, &e.CreateIndex, &e.ModifyIndex)
 	return Done
 }
 
@@ -63,7 +63,7 @@ func (s *State) applyWithoutValue(c kv.Command, e kv.Entry) Status {
 		if s.sessions[sess.ID] != nil || !s.dependenciesHealthy(&sess) {
 			return Refused
 		}
-		sess.Node, sess.CreateIndex, sess.ModifyIndex = s.nodes[fold(sess.Node)].Node, s.index, s.index
+		sess.Node, sess.CreateIndex, sess.ModifyIndex = s.nodes[foldCase(sess.Node)].Node, s.index, s.index
 		s.sessions[sess.ID] = &sess
 	case kv.OpSessionDestroy:
 		s.invalidate(s.sessions[c.Session])
@@ -83,8 +83,8 @@ func (s *State) dependenciesHealthy(sess *kv.Session) bool {
 	for _, c := range sess.ServiceChecks {
 		ids = append(ids, c.ID)
 	}
-	return s.nodes[fold(sess.Node)] != nil && !slices.ContainsFunc(ids, func(id string) bool {
-		c := s.checks[refTo(sess.Node, id)]
+	return s.nodes[foldCase(sess.Node)] != nil && !slices.ContainsFunc(ids, func(id string) bool {
+		c := s.checks[newRowKey(sess.Node, id)]
 		return c == nil || c.Status == catalog.Critical
 	})
 }
@@ -92,7 +92,7 @@ func (s *State) dependenciesHealthy(sess *kv.Session) bool {
 // invalidateUnhealthy invalidates the sessions whose node or checks are missing or
 // critical.
 func (s *State) invalidateUnhealthy() {
-	for _, sess := range where(s.sessions, func(_ string, sess *kv.Session) bool { return !s.dependenciesHealthy(sess) }) {
+	for _, sess := range selectRows(s.sessions, func(_ string, sess *kv.Session) bool { return !s.dependenciesHealthy(sess) }) {
 		s.invalidate(sess)
 	}
 }
@@ -123,19 +123,19 @@ func (s *State) startLockDelay(key string, sess *kv.Session) {
 }
 
 func (s *State) heldBy(session string) []*kv.Entry {
-	return where(s.keys, func(_ string, e *kv.Entry) bool { return e.Session == session })
+	return selectRows(s.keys, func(_ string, e *kv.Entry) bool { return e.Session == session })
 }
 
 func (s *State) withPrefix(prefix string) []*kv.Entry {
-	return where(s.keys, func(key string, _ *kv.Entry) bool { return strings.HasPrefix(key, prefix) })
+	return selectRows(s.keys, func(key string, _ *kv.Entry) bool { return strings.HasPrefix(key, prefix) })
 }
 
 // timers returns the TTLs and lock-delays that the leader must track.
 func (s *State) timers() (all []kv.Timer) {
-	for _, sess := range where(s.sessions, func(_ string, sess *kv.Session) bool { return sess.TTL > 0 }) {
+	for _, sess := range selectRows(s.sessions, func(_ string, sess *kv.Session) bool { return sess.TTL > 0 }) {
 		all = append(all, kv.Timer{Session: sess.ID, Index: sess.CreateIndex, After: sess.TTL})
 	}
-	for _, d := range where(s.delays, nil) {
+	for _, d := range selectRows(s.delays, nil) {
 		all = append(all, kv.Timer{Key: d.Key, Index: d.Index, After: d.For})
 	}
 	return all
@@ -146,14 +146,14 @@ func (s *State) timers() (all []kv.Timer) {
 func (s *State) restoreKeys(saved *State) {
 	current := s.keys
 	s.keys = map[string]*kv.Entry{}
-	for _, savedEntry := range where(saved.keys, nil) {
+	for _, savedEntry := range selectRows(saved.keys, nil) {
 		if sess := saved.sessions[savedEntry.Session]; sess == nil || sess.Behavior != kv.BehaviorDelete {
 			e := *savedEntry
 			e.Session, e.ModifyIndex = "", s.index
 			s.keys[e.Key] = &e
 		}
 	}
-	for _, e := range where(current, func(_ string, e *kv.Entry) bool { return e.Session != "" }) {
+	for _, e := range selectRows(current, func(_ string, e *kv.Entry) bool { return e.Session != "" }) {
 		s.keys[e.Key] = e
 		if prefix, ok := strings.CutSuffix(e.Key, e.Session); ok && current[prefix+".lock"] != nil {
 			s.keys[prefix+".lock"] = current[prefix+".lock"]

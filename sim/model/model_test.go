@@ -12,8 +12,8 @@ import (
 	"praetor/kv"
 )
 
-// run applies commands to a real state and to the model.
-type run struct {
+// harness applies commands to a real state and to the model.
+type harness struct {
 	*testing.T
 	*Replay
 	rng     *rand.Rand
@@ -21,33 +21,33 @@ type run struct {
 	results []state.Result
 }
 
-func newRun(t *testing.T, seed uint64) *run {
-	return &run{t, NewReplay(state.NewMachine().View), rand.New(rand.NewPCG(seed, 1)), nil, nil}
+func newHarness(t *testing.T, seed uint64) *harness {
+	return &harness{t, NewReplay(state.NewMachine().View), rand.New(rand.NewPCG(seed, 1)), nil, nil}
 }
 
-func (r *run) must(p *Problem) {
-	r.Helper()
+func (h *harness) requireNoProblem(p *Problem) {
+	h.Helper()
 	if p != nil {
-		r.Fatalf("index %d: %s", r.view.Index, p.Text)
+		h.Fatalf("index %d: %s", h.view.Index, p.Text)
 	}
 }
 
-func (r *run) apply(command []byte) state.Result {
-	r.Helper()
-	v, result, wake, err := r.view.Apply(command)
+func (h *harness) apply(command []byte) state.Result {
+	h.Helper()
+	v, result, wake, err := h.view.Apply(command)
 	if err != nil {
-		r.Fatal(err)
+		h.Fatal(err)
 	}
 	wake()
-	r.log, r.results = append(r.log, state.Entry{Index: v.Index, Command: command}), append(r.results, result)
-	r.must(r.Step(command, v, result))
+	h.log, h.results = append(h.log, state.Entry{Index: v.Index, Command: command}), append(h.results, result)
+	h.requireNoProblem(h.Step(command, v, result))
 	return result
 }
 
-func (r *run) save(write func(*bytes.Buffer) error) []byte {
+func (h *harness) save(write func(*bytes.Buffer) error) []byte {
 	var b bytes.Buffer
 	if err := write(&b); err != nil {
-		r.Fatal(err)
+		h.Fatal(err)
 	}
 	return b.Bytes()
 }
@@ -56,24 +56,24 @@ func TestStoresMatchModel(t *testing.T) {
 	outcomes := map[Status]int{}
 	seeds := testdepth.Pick(1, 4, 20)
 	for seed := range uint64(seeds) {
-		r := newRun(t, seed)
+		h := newHarness(t, seed)
 		var backup []byte
 		for n := 1; n <= 600; n++ {
-			c := Draw(r.rng, r.view)
-			r.must(Lost(c))
-			outcomes[OutcomeOf(r.apply(c.Encode())).Status]++
+			c := Draw(h.rng, h.view)
+			h.requireNoProblem(Lost(c))
+			outcomes[OutcomeOf(h.apply(c.Encode())).Status]++
 			switch n % 100 {
 			case 0:
-				loaded, err := state.LoadView(bytes.NewReader(r.save(func(b *bytes.Buffer) error { return state.SaveView(b, r.view) })))
+				loaded, err := state.LoadView(bytes.NewReader(h.save(func(b *bytes.Buffer) error { return state.SaveView(b, h.view) })))
 				if err != nil {
 					t.Fatal(err)
 				}
-				r.must(Compare(loaded, r.view))
+				h.requireNoProblem(Compare(loaded, h.view))
 			case 40:
-				backup = r.save(func(b *bytes.Buffer) error { return state.SaveState(b, r.view) })
+				backup = h.save(func(b *bytes.Buffer) error { return state.SaveState(b, h.view) })
 			case 60:
 				for _, command := range Restore(uint64(n), backup, 1000) {
-					if result := r.apply(command); !result.OK {
+					if result := h.apply(command); !result.OK {
 						t.Fatalf("seed %d: restore: %+v", seed, result)
 					}
 				}
@@ -87,20 +87,20 @@ func TestStoresMatchModel(t *testing.T) {
 
 func TestBatchingDoesNotChangeResults(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](1, 3, 10) {
-		r := newRun(t, seed)
+		h := newHarness(t, seed)
 		for range 400 {
-			r.apply(Draw(r.rng, r.view).Encode())
+			h.apply(Draw(h.rng, h.view).Encode())
 		}
 		m := state.NewMachine()
-		for start := 0; start < len(r.log); {
-			batch := r.log[start:min(start+1+r.rng.IntN(8), len(r.log))]
+		for start := 0; start < len(h.log); {
+			batch := h.log[start:min(start+1+h.rng.IntN(8), len(h.log))]
 			results, _, err := m.Apply(batch)
-			if want := r.results[start : start+len(batch)]; err != nil || !same(results, want) {
+			if want := h.results[start : start+len(batch)]; err != nil || !equivalent(results, want) {
 				t.Fatalf("seed %d, batch at index %d: got %+v, %v; want %+v", seed, start+1, results, err, want)
 			}
 			start += len(batch)
 		}
-		r.must(Compare(m.View, r.view))
+		h.requireNoProblem(Compare(m.View, h.view))
 	}
 }
 
@@ -118,14 +118,14 @@ func TestReplayDetectsEachProblemKind(t *testing.T) {
 		{node, state.DeregisterCommand(catalog.Deregistration{Node: "x2"}), true, WrongAnswer, "x1"},
 		{set("1"), set("1"), false, NotWoken, "the key u/a"},
 	} {
-		r := newRun(t, 1)
-		v, result, wake, _ := r.view.Apply(c.applied)
+		h := newHarness(t, 1)
+		v, result, wake, _ := h.view.Apply(c.applied)
 		if c.wakes {
 			wake()
 		}
-		p := r.Step(c.logged, v, result)
-		for turn := uint64(0); p == nil && turn < readStride; turn++ {
-			p = r.compareReads(turn)
+		p := h.Step(c.logged, v, result)
+		for index := uint64(0); p == nil && index < readStride; index++ {
+			p = h.compareReads(index)
 		}
 		if p == nil || p.Kind != c.want || !strings.Contains(p.Text, c.text) {
 			t.Errorf("got %+v, want kind %d with %q", p, c.want, c.text)

@@ -56,8 +56,8 @@ type readList struct {
 	all   []Question
 }
 
-// add adds one read for each name.
-func add[A any](list *readList, label string, waits Waits, names []string, read func(*state.View, string, *radix.Waiter) (A, uint64), want func(*State, string) A) {
+// addReads adds one read for each name.
+func addReads[A any](list *readList, label string, waits Waits, names []string, read func(*state.View, string, *radix.Waiter) (A, uint64), want func(*State, string) A) {
 	for _, name := range names {
 		list.all = append(list.all, Question{
 			Name: strings.TrimSpace(label + " " + name), Store: list.store, Waits: waits,
@@ -76,14 +76,14 @@ type (
 )
 
 func keyQuestions() []Question {
-	q := &readList{store: Keys}
-	add(q, "the key", Exactly, keyNames,
+	reads := &readList{store: Keys}
+	addReads(reads, "the key", Exactly, keyNames,
 		func(v view, key string, w waiter) (*kv.Entry, uint64) { return v.KV.Get(key, w) },
 		func(s *State, key string) *kv.Entry { return s.keys[key] })
-	add(q, "the keys under", Exactly, append(noArgs, prefixes...),
+	addReads(reads, "the keys under", Exactly, append(noArgs, prefixes...),
 		func(v view, prefix string, w waiter) ([]*kv.Entry, uint64) { return v.KV.List(prefix, w) },
 		(*State).withPrefix)
-	add(q, "the directory", Roughly, prefixes,
+	addReads(reads, "the directory", Roughly, prefixes,
 		func(v view, prefix string, w waiter) ([]string, uint64) { return v.KV.Keys(prefix, "/", w) },
 		func(s *State, prefix string) (names []string) {
 			for _, e := range s.withPrefix(prefix) {
@@ -91,105 +91,105 @@ func keyQuestions() []Question {
 			}
 			return slices.Compact(names)
 		})
-	add(q, "the session", Exactly, sessionIDs,
+	addReads(reads, "the session", Exactly, sessionIDs,
 		func(v view, id string, w waiter) (*kv.Session, uint64) { return v.KV.Session(id, w) },
 		func(s *State, id string) *kv.Session { return s.sessions[id] })
-	add(q, "the sessions", Exactly, noArgs,
+	addReads(reads, "the sessions", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]*kv.Session, uint64) { return v.KV.Sessions(w) },
-		func(s *State, _ string) []*kv.Session { return where(s.sessions, nil) })
-	add(q, "the sessions of", Exactly, nodeNames,
+		func(s *State, _ string) []*kv.Session { return selectRows(s.sessions, nil) })
+	addReads(reads, "the sessions of", Exactly, nodeNames,
 		func(v view, node string, w waiter) ([]*kv.Session, uint64) { return v.KV.NodeSessions(node, w) },
 		func(s *State, node string) []*kv.Session {
-			return where(s.sessions, func(_ string, sess *kv.Session) bool { return fold(sess.Node) == fold(node) })
+			return selectRows(s.sessions, func(_ string, sess *kv.Session) bool { return foldCase(sess.Node) == foldCase(node) })
 		})
-	add(q, "the locks of", Never, sessionIDs,
+	addReads(reads, "the locks of", Never, sessionIDs,
 		func(v view, id string, _ waiter) ([]string, uint64) { return v.KV.Held(id), 0 },
 		func(s *State, id string) []string {
 			return mapSlice(s.heldBy(id), func(e *kv.Entry) string { return e.Key })
 		})
-	add(q, "the TTLs and lock-delays", Never, noArgs,
+	addReads(reads, "the TTLs and lock-delays", Never, noArgs,
 		func(v view, _ string, _ waiter) ([]kv.Timer, uint64) { return v.KV.Timers(), 0 },
 		func(s *State, _ string) []kv.Timer { return s.timers() })
-	return q.all
+	return reads.all
 }
 
 func nodeQuestions() []Question {
-	q := &readList{store: Catalog}
-	add(q, "the nodes", Exactly, noArgs,
+	reads := &readList{store: Catalog}
+	addReads(reads, "the nodes", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]*catalog.Node, uint64) { return v.Catalog.Nodes(w) },
-		func(s *State, _ string) []*catalog.Node { return where(s.nodes, nil) })
-	add(q, "the node", Exactly, nodeNames,
+		func(s *State, _ string) []*catalog.Node { return selectRows(s.nodes, nil) })
+	addReads(reads, "the node", Exactly, nodeNames,
 		func(v view, name string, w waiter) (*catalog.Node, uint64) { return v.Catalog.Node(name, w) },
-		func(s *State, name string) *catalog.Node { return s.nodes[fold(name)] })
-	add(q, "the node with the ID", Exactly, nodeIDs,
+		func(s *State, name string) *catalog.Node { return s.nodes[foldCase(name)] })
+	addReads(reads, "the node with the ID", Exactly, nodeIDs,
 		func(v view, id string, w waiter) (*catalog.Node, uint64) { return v.Catalog.NodeByID(id, w) },
 		(*State).nodeWithID)
-	add(q, "the node whose ID starts with", Roughly, []string{"ID-"},
+	addReads(reads, "the node whose ID starts with", Roughly, []string{"ID-"},
 		func(v view, prefix string, w waiter) (*catalog.Node, uint64) {
 			return v.Catalog.NodeByIDPrefix(prefix, w)
 		},
 		func(s *State, prefix string) *catalog.Node {
-			if found := where(s.nodes, func(_ string, n *catalog.Node) bool { return strings.HasPrefix(fold(n.ID), fold(prefix)) }); len(found) == 1 {
+			if found := selectRows(s.nodes, func(_ string, n *catalog.Node) bool { return strings.HasPrefix(foldCase(n.ID), foldCase(prefix)) }); len(found) == 1 {
 				return found[0]
 			}
 			return nil
 		})
-	add(q, "the nodes at", Exactly, addresses,
+	addReads(reads, "the nodes at", Exactly, addresses,
 		func(v view, ip string, w waiter) ([]*catalog.Node, uint64) {
 			return v.Catalog.NodesByAddress(netip.MustParseAddr(ip), w)
 		},
 		(*State).nodesAt)
-	add(q, "the checks on", Exactly, nodeNames,
+	addReads(reads, "the checks on", Exactly, nodeNames,
 		func(v view, node string, w waiter) ([]*catalog.Check, uint64) { return v.Catalog.NodeChecks(node, w) },
 		(*State).checksOn)
-	add(q, "the checks that are", Exactly, append([]string{catalog.AnyState}, statuses...),
+	addReads(reads, "the checks that are", Exactly, append([]string{catalog.AnyState}, statuses...),
 		func(v view, status string, w waiter) ([]*catalog.Check, uint64) {
 			return v.Catalog.ChecksInState(status, w)
 		},
 		func(s *State, status string) []*catalog.Check {
-			return where(s.checks, func(_ ref, c *catalog.Check) bool { return status == catalog.AnyState || c.Status == status })
+			return selectRows(s.checks, func(_ rowKey, c *catalog.Check) bool { return status == catalog.AnyState || c.Status == status })
 		})
-	add(q, "the coordinates", Exactly, noArgs,
+	addReads(reads, "the coordinates", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]*catalog.Coordinate, uint64) { return v.Catalog.Coordinates(w) },
-		func(s *State, _ string) []*catalog.Coordinate { return where(s.coordinates, nil) })
-	add(q, "the coordinate of", Exactly, nodeNames[:2],
+		func(s *State, _ string) []*catalog.Coordinate { return selectRows(s.coordinates, nil) })
+	addReads(reads, "the coordinate of", Exactly, nodeNames[:2],
 		func(v view, node string, w waiter) (*catalog.Coordinate, uint64) {
 			return v.Catalog.Coordinate(node, w)
 		},
-		func(s *State, node string) *catalog.Coordinate { return s.coordinates[fold(node)] })
-	return q.all
+		func(s *State, node string) *catalog.Coordinate { return s.coordinates[foldCase(node)] })
+	return reads.all
 }
 
 func serviceQuestions() []Question {
-	q := &readList{store: Catalog}
-	add(q, "the services on", Exactly, nodeNames,
+	reads := &readList{store: Catalog}
+	addReads(reads, "the services on", Exactly, nodeNames,
 		func(v view, node string, w waiter) ([]any, uint64) {
 			n, services, index := v.Catalog.NodeServices(node, w)
 			return []any{n, services}, index
 		},
-		func(s *State, node string) []any { return []any{s.nodes[fold(node)], s.servicesOn(node)} })
-	add(q, "the services with their tags", Exactly, noArgs,
+		func(s *State, node string) []any { return []any{s.nodes[foldCase(node)], s.servicesOn(node)} })
+	addReads(reads, "the services with their tags", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([][]string, uint64) {
 			tags, index := v.Catalog.Services(w)
 			return mapSlice(sortedKeys(tags), func(name string) []string { return append([]string{name}, tags[name]...) }), index
 		},
 		func(s *State, _ string) [][]string {
 			tags := map[string][]string{}
-			for _, v := range where(s.services, nil) {
+			for _, v := range selectRows(s.services, nil) {
 				tags[v.Service] = append(tags[v.Service], v.Tags...)
 			}
 			return mapSlice(sortedKeys(tags), func(name string) []string { return append([]string{name}, sortedSet(tags[name])...) })
 		})
-	add(q, "the instances of", Exactly, serviceNames,
+	addReads(reads, "the instances of", Exactly, serviceNames,
 		func(v view, name string, w waiter) ([]catalog.Instance, uint64) { return v.Catalog.Instances(name, w) },
 		(*State).instances)
-	add(q, "all instances", Exactly, noArgs,
+	addReads(reads, "all instances", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]catalog.Instance, uint64) { return v.Catalog.AllInstances(w) },
 		func(s *State, _ string) []catalog.Instance {
-			names := mapSlice(where(s.services, nil), func(v *catalog.Service) string { return fold(v.Service) })
+			names := mapSlice(selectRows(s.services, nil), func(v *catalog.Service) string { return foldCase(v.Service) })
 			return slices.Concat(mapSlice(sortedSet(names), s.instances)...)
 		})
-	add(q, "the checks of the service", Exactly, serviceNames,
+	addReads(reads, "the checks of the service", Exactly, serviceNames,
 		func(v view, name string, w waiter) ([]*catalog.Check, uint64) {
 			return v.Catalog.ServiceChecks(name, w)
 		},
@@ -198,56 +198,56 @@ func serviceQuestions() []Question {
 				return filter(i.Checks, func(c *catalog.Check) bool { return c.ServiceID != "" })
 			})...)
 		})
-	add(q, "the services at", Never, addresses,
+	addReads(reads, "the services at", Never, addresses,
 		func(v view, ip string, _ waiter) ([]string, uint64) {
 			return v.Catalog.ServicesByAddress(netip.MustParseAddr(ip)), 0
 		},
 		(*State).servicesAt)
-	return q.all
+	return reads.all
 }
 
 func queryQuestions() []Question {
-	q := &readList{store: Catalog}
-	add(q, "the prepared queries", Exactly, noArgs,
+	reads := &readList{store: Catalog}
+	addReads(reads, "the prepared queries", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]*catalog.Query, uint64) { return v.Catalog.Queries(w) },
-		func(s *State, _ string) []*catalog.Query { return where(s.queries, nil) })
-	add(q, "the prepared query", Exactly, queryIDs,
+		func(s *State, _ string) []*catalog.Query { return selectRows(s.queries, nil) })
+	addReads(reads, "the prepared query", Exactly, queryIDs,
 		func(v view, id string, w waiter) (*catalog.Query, uint64) { return v.Catalog.Query(id, w) },
-		func(s *State, id string) *catalog.Query { return s.queries[fold(id)] })
-	add(q, "the query resolved from", Roughly, lookupNames,
+		func(s *State, id string) *catalog.Query { return s.queries[foldCase(id)] })
+	addReads(reads, "the query resolved from", Roughly, lookupNames,
 		func(v view, name string, w waiter) (*catalog.Query, uint64) {
 			found, index, _ := v.Catalog.Resolve(name, w)
 			return found, index
 		},
 		(*State).resolve)
-	add(q, "the result of the query", Never, lookupNames,
+	addReads(reads, "the result of the query", Never, lookupNames,
 		func(v view, name string, _ waiter) ([]string, uint64) {
 			found, _, err := v.Catalog.Resolve(name, nil)
 			if err != nil {
 				return nil, 0
 			}
-			return From(v).ranked(found, v.Catalog.Execute(found, catalog.Asker{}, catalog.Elsewhere{}, shuffler()).Instances, false), 0
+			return From(v).describeRanking(found, v.Catalog.Execute(found, catalog.Asker{}, catalog.Elsewhere{}, newFixedRand()).Instances, false), 0
 		},
 		func(s *State, name string) []string {
 			found := s.resolve(name)
 			if found == nil {
 				return nil
 			}
-			return s.ranked(found, s.selectInstances(found.Service), true)
+			return s.describeRanking(found, s.selectInstances(found.Service), true)
 		})
-	return q.all
+	return reads.all
 }
 
-// ranked returns the sorted instance names, followed by their distances from the
+// describeRanking returns the sorted instance names, followed by their distances from the
 // query's Near node. The distances are in list order unless sorted is set.
-func (s *State) ranked(q *catalog.Query, list []catalog.Instance, sorted bool) []string {
+func (s *State) describeRanking(q *catalog.Query, list []catalog.Instance, sorted bool) []string {
 	names := sortedSet(mapSlice(list, func(i catalog.Instance) string { return i.Node.Node + "/" + i.Service.ID }))
-	from := s.coordinates[fold(q.Service.Near)]
+	from := s.coordinates[foldCase(q.Service.Near)]
 	if from == nil {
 		return names
 	}
 	distances := mapSlice(list, func(i catalog.Instance) int64 {
-		switch to := s.coordinates[fold(i.Node.Node)]; to {
+		switch to := s.coordinates[foldCase(i.Node.Node)]; to {
 		case from:
 			return 0
 		case nil:
@@ -263,16 +263,16 @@ func (s *State) ranked(q *catalog.Query, list []catalog.Instance, sorted bool) [
 }
 
 func (s *State) nodesAt(ip string) []*catalog.Node {
-	return where(s.nodes, func(_ string, n *catalog.Node) bool { return n.Address == ip })
+	return selectRows(s.nodes, func(_ string, n *catalog.Node) bool { return n.Address == ip })
 }
 
 func (s *State) servicesAt(ip string) []string {
-	at := where(s.services, func(_ ref, v *catalog.Service) bool { return v.Address == ip })
+	at := selectRows(s.services, func(_ rowKey, v *catalog.Service) bool { return v.Address == ip })
 	return sortedSet(mapSlice(at, func(v *catalog.Service) string { return v.Service }))
 }
 
-// shuffler returns a random number generator for results whose order does not matter.
-func shuffler() *rand.Rand { return rand.New(rand.NewPCG(1, 1)) }
+// newFixedRand returns a random number generator for results whose order does not matter.
+func newFixedRand() *rand.Rand { return rand.New(rand.NewPCG(1, 1)) }
 
 func mapSlice[A, B any](list []A, f func(A) B) (mapped []B) {
 	for _, a := range list {

@@ -14,7 +14,7 @@ type Replay struct {
 	model  *State
 	view   *state.View
 	watch  Watch
-	mirror mirror
+	mirror keyMirror
 }
 
 // NewReplay starts a replay from a real state, which it assumes to be correct.
@@ -40,8 +40,8 @@ func (r *Replay) Step(command []byte, v *state.View, result state.Result) *Probl
 	case !known:
 		return r.watch.See(v, true)
 	}
-	if got, want := OutcomeOf(result), r.model.Apply(v.ClientIndex(), c); !same(got, want) {
-		return problem(WrongOutcome, "%v: outcome = %s, want %s", c, summarize(got), summarize(want))
+	if got, want := OutcomeOf(result), r.model.Apply(v.ClientIndex(), c); !equivalent(got, want) {
+		return newProblem(WrongOutcome, "%v: outcome = %s, want %s", c, summarize(got), summarize(want))
 	}
 	// A transaction may undo its own change, and a reap raises the indexes of empty
 	// results.
@@ -54,11 +54,11 @@ func (r *Replay) Step(command []byte, v *state.View, result state.Result) *Probl
 }
 
 // compareReads compares the subset of the reads that is scheduled for this turn.
-func (r *Replay) compareReads(turn uint64) *Problem {
-	for i := int(turn % readStride); i < len(Questions); i += readStride {
+func (r *Replay) compareReads(index uint64) *Problem {
+	for i := int(index % readStride); i < len(Questions); i += readStride {
 		q := Questions[i]
-		if got, want := first(q.Ask(r.view, nil)), q.Want(r.model); !same(got, want) {
-			return problem(WrongAnswer, "%s: got %s, want %s", q.Name, summarize(got), summarize(want))
+		if got, want := first(q.Ask(r.view, nil)), q.Want(r.model); !equivalent(got, want) {
+			return newProblem(WrongAnswer, "%s: got %s, want %s", q.Name, summarize(got), summarize(want))
 		}
 	}
 	return nil
@@ -70,15 +70,15 @@ func (r *Replay) compareReads(turn uint64) *Problem {
 func (r *Replay) checkRestore(before *state.View) *Problem {
 	loaded, err := state.LoadView(before.Backup.NewReader())
 	if err != nil {
-		return problem(WrongOutcome, "restored a backup that cannot be read: %v", err)
+		return newProblem(WrongOutcome, "restored a backup that cannot be read: %v", err)
 	}
 	want, got := r.model, From(r.view)
 	want.index = r.view.ClientIndex()
 	want.restore(From(loaded))
 	r.model = got
-	for i, table := range got.content() {
-		if wanted := want.content()[i]; !same(table, wanted) {
-			return problem(WrongOutcome, "after a restore: got %s, want %s", summarize(table), summarize(wanted))
+	for i, table := range got.restoredTables() {
+		if wanted := want.restoredTables()[i]; !equivalent(table, wanted) {
+			return newProblem(WrongOutcome, "after a restore: got %s, want %s", summarize(table), summarize(wanted))
 		}
 	}
 	return nil
@@ -88,25 +88,25 @@ func (r *Replay) checkRestore(before *state.View) *Problem {
 // It preserves everything that sessions own or depend on.
 func (s *State) restore(saved *State) {
 	maps.DeleteFunc(s.queries, func(_ string, q *catalog.Query) bool { return q.Session == "" })
-	for _, q := range where(saved.queries, nil) {
+	for _, q := range selectRows(saved.queries, nil) {
 		s.restoreQuery(q)
 	}
-	for _, n := range where(s.nodes, s.isExternal) {
+	for _, n := range selectRows(s.nodes, s.isExternal) {
 		if s.neededBySession(n, saved) {
 			continue
 		}
 		s.deregister(catalog.Deregistration{Node: n.Node})
 	}
-	for _, n := range where(saved.nodes, saved.isExternal) {
-		if s.nodes[fold(n.Node)] != nil || s.nodeWithID(n.ID) != nil {
+	for _, n := range selectRows(saved.nodes, saved.isExternal) {
+		if s.nodes[foldCase(n.Node)] != nil || s.nodeWithID(n.ID) != nil {
 			continue // a preserved node has the same name or ID
 		}
-		s.nodes[fold(n.Node)] = n
+		s.nodes[foldCase(n.Node)] = n
 		for _, v := range saved.servicesOn(n.Node) {
-			s.services[refTo(n.Node, v.ID)] = v
+			s.services[newRowKey(n.Node, v.ID)] = v
 		}
 		for _, c := range saved.checksOn(n.Node) {
-			s.checks[refTo(n.Node, c.CheckID)] = c
+			s.checks[newRowKey(n.Node, c.CheckID)] = c
 		}
 	}
 	s.restoreKeys(saved)
@@ -118,24 +118,24 @@ func (s *State) restoreQuery(q *catalog.Query) {
 	if q.Session != "" && s.sessions[q.Session] == nil {
 		return
 	}
-	for _, other := range where(s.queries, nil) {
+	for _, other := range selectRows(s.queries, nil) {
 		catchAll := q.Name == "" && q.Template.Type != "" && other.Name == "" && other.Template.Type != ""
-		if catchAll || fold(other.ID) == fold(q.ID) || q.Name != "" && fold(other.Name) == fold(q.Name) {
+		if catchAll || foldCase(other.ID) == foldCase(q.ID) || q.Name != "" && foldCase(other.Name) == foldCase(q.Name) {
 			return
 		}
 	}
-	s.queries[fold(q.ID)] = q
+	s.queries[foldCase(q.ID)] = q
 }
 
 // neededBySession reports whether a session on n would be invalid on the backup's
 // version of that node, where a check may belong to another machine or service.
 func (s *State) neededBySession(n *catalog.Node, saved *State) bool {
-	for _, sess := range where(s.sessions, func(_ string, sess *kv.Session) bool { return fold(sess.Node) == fold(n.Node) }) {
-		if !saved.dependenciesHealthy(sess) || !saved.isExternal(n.Node, nil) || saved.nodes[fold(n.Node)].ID != n.ID {
+	for _, sess := range selectRows(s.sessions, func(_ string, sess *kv.Session) bool { return foldCase(sess.Node) == foldCase(n.Node) }) {
+		if !saved.dependenciesHealthy(sess) || !saved.isExternal(n.Node, nil) || saved.nodes[foldCase(n.Node)].ID != n.ID {
 			return true
 		}
 		for _, id := range sess.Checks() {
-			if saved.checks[refTo(n.Node, id)].ServiceID != s.checks[refTo(n.Node, id)].ServiceID {
+			if saved.checks[newRowKey(n.Node, id)].ServiceID != s.checks[newRowKey(n.Node, id)].ServiceID {
 				return true
 			}
 		}
@@ -144,42 +144,42 @@ func (s *State) neededBySession(n *catalog.Node, saved *State) bool {
 }
 
 func (s *State) isExternal(node string, _ *catalog.Node) bool {
-	return s.checks[refTo(node, catalog.SerfHealth)] == nil
+	return s.checks[newRowKey(node, catalog.SerfHealth)] == nil
 }
 
-// content returns the tables that a restore replaces, without indexes.
-func (s *State) content() []any {
+// restoredTables returns the tables that a restore replaces, without indexes.
+func (s *State) restoredTables() []any {
 	return []any{
-		mapSlice(where(s.nodes, nil), func(p *catalog.Node) catalog.Node {
+		mapSlice(selectRows(s.nodes, nil), func(p *catalog.Node) catalog.Node {
 			n := *p
-			n.Node, n.CreateIndex, n.ModifyIndex = fold(n.Node), 0, 0
+			n.Node, n.CreateIndex, n.ModifyIndex = foldCase(n.Node), 0, 0
 			return n
 		}),
-		mapSlice(where(s.services, nil), func(p *catalog.Service) catalog.Service { v := *p; v.CreateIndex, v.ModifyIndex = 0, 0; return v }),
-		mapSlice(where(s.checks, nil), func(p *catalog.Check) catalog.Check {
+		mapSlice(selectRows(s.services, nil), func(p *catalog.Service) catalog.Service { v := *p; v.CreateIndex, v.ModifyIndex = 0, 0; return v }),
+		mapSlice(selectRows(s.checks, nil), func(p *catalog.Check) catalog.Check {
 			c := *p
-			c.Node, c.CreateIndex, c.ModifyIndex = fold(c.Node), 0, 0
+			c.Node, c.CreateIndex, c.ModifyIndex = foldCase(c.Node), 0, 0
 			return c
 		}),
-		where(s.sessions, nil),
-		mapSlice(where(s.queries, nil), func(p *catalog.Query) catalog.Query {
+		selectRows(s.sessions, nil),
+		mapSlice(selectRows(s.queries, nil), func(p *catalog.Query) catalog.Query {
 			q := *p
-			q.ID, q.CreateIndex, q.ModifyIndex = fold(q.ID), 0, 0
+			q.ID, q.CreateIndex, q.ModifyIndex = foldCase(q.ID), 0, 0
 			return q
 		}),
-		mapSlice(where(s.keys, nil), func(p *kv.Entry) kv.Entry { e := *p; e.CreateIndex = 0; return e }),
+		mapSlice(selectRows(s.keys, nil), func(p *kv.Entry) kv.Entry { e := *p; e.CreateIndex = 0; return e }),
 		s.timers(),
 	}
 }
 
-// mirror is a client that maintains a copy of some keys by fetching only the changes.
-type mirror struct {
+// keyMirror is a client that maintains a copy of some keys by fetching only the changes.
+type keyMirror struct {
 	keys  map[string]*kv.Entry
 	index uint64
 }
 
 // sync periodically updates the copy and compares it with the actual keys.
-func (m *mirror) sync(v *state.View) *Problem {
+func (m *keyMirror) sync(v *state.View) *Problem {
 	if v.Index%7 > 1 { // yields updates of both one entry and several entries
 		return nil
 	}
@@ -192,13 +192,13 @@ func (m *mirror) sync(v *state.View) *Problem {
 		delete(m.keys, d.Key)
 	}
 	for _, e := range append(changes.Added, changes.Updated...) {
-		if same(m.keys[e.Key], e) {
-			return problem(WrongAnswer, "the changes since index %d include %s, which has not changed", since, summarize(e))
+		if equivalent(m.keys[e.Key], e) {
+			return newProblem(WrongAnswer, "the changes since index %d include %s, which has not changed", since, summarize(e))
 		}
 		m.keys[e.Key] = e
 	}
-	if got, want := where(m.keys, nil), first(v.KV.List(prefix, nil)); !same(got, want) {
-		return problem(WrongAnswer, "applying the changes since index %d gives %s, want %s", since, summarize(got), summarize(want))
+	if got, want := selectRows(m.keys, nil), first(v.KV.List(prefix, nil)); !equivalent(got, want) {
+		return newProblem(WrongAnswer, "applying the changes since index %d gives %s, want %s", since, summarize(got), summarize(want))
 	}
 	return nil
 }

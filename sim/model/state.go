@@ -22,26 +22,26 @@ type State struct {
 
 	// Node names and query IDs are lowercased in these map keys.
 	nodes       map[string]*catalog.Node
-	services    map[ref]*catalog.Service
-	checks      map[ref]*catalog.Check
+	services    map[rowKey]*catalog.Service
+	checks      map[rowKey]*catalog.Check
 	coordinates map[string]*catalog.Coordinate
 	queries     map[string]*catalog.Query
 }
 
-// ref identifies a service or a check: the node name, a zero byte, and the ID.
-type ref string
+// rowKey identifies a service or a check: the node name, a zero byte, and the ID.
+type rowKey string
 
-func refTo(node, id string) ref { return ref(fold(node) + "\x00" + id) }
+func newRowKey(node, id string) rowKey { return rowKey(foldCase(node) + "\x00" + id) }
 
-func (r ref) node() string { return string(r[:strings.IndexByte(string(r), 0)]) }
+func (k rowKey) node() string { return string(k[:strings.IndexByte(string(k), 0)]) }
 
-func fold(name string) string { return strings.ToLower(name) }
+func foldCase(name string) string { return strings.ToLower(name) }
 
 // From returns a model with the contents of a real state.
 func From(v *state.View) *State {
 	s := &State{
 		keys: map[string]*kv.Entry{}, sessions: map[string]*kv.Session{}, delays: map[string]kv.Delay{},
-		nodes: map[string]*catalog.Node{}, services: map[ref]*catalog.Service{}, checks: map[ref]*catalog.Check{},
+		nodes: map[string]*catalog.Node{}, services: map[rowKey]*catalog.Service{}, checks: map[rowKey]*catalog.Check{},
 		coordinates: map[string]*catalog.Coordinate{}, queries: map[string]*catalog.Query{},
 	}
 	for _, e := range first(v.KV.List("", nil)) {
@@ -56,19 +56,19 @@ func From(v *state.View) *State {
 		}
 	}
 	for _, n := range first(v.Catalog.Nodes(nil)) {
-		s.nodes[fold(n.Node)] = n
+		s.nodes[foldCase(n.Node)] = n
 	}
 	for _, i := range first(v.Catalog.AllInstances(nil)) {
-		s.services[refTo(i.Node.Node, i.Service.ID)] = i.Service
+		s.services[newRowKey(i.Node.Node, i.Service.ID)] = i.Service
 	}
 	for _, c := range first(v.Catalog.ChecksInState(catalog.AnyState, nil)) {
-		s.checks[refTo(c.Node, c.CheckID)] = c
+		s.checks[newRowKey(c.Node, c.CheckID)] = c
 	}
 	for _, c := range first(v.Catalog.Coordinates(nil)) {
-		s.coordinates[fold(c.Node)] = c
+		s.coordinates[foldCase(c.Node)] = c
 	}
 	for _, q := range first(v.Catalog.Queries(nil)) {
-		s.queries[fold(q.ID)] = q
+		s.queries[foldCase(q.ID)] = q
 	}
 	return s
 }
@@ -230,13 +230,13 @@ func (s *State) applyRowOp(op state.Operation) (results []state.OpResult, ok boo
 func (s *State) row(r catalog.Registration) (row catalog.Row, index uint64) {
 	switch {
 	case r.Service != nil:
-		row.Service = s.services[refTo(r.Node.Node, r.Service.ID)]
+		row.Service = s.services[newRowKey(r.Node.Node, r.Service.ID)]
 	case len(r.Checks) > 0:
-		row.Check = s.checks[refTo(r.Node.Node, r.Checks[0].CheckID)]
+		row.Check = s.checks[newRowKey(r.Node.Node, r.Checks[0].CheckID)]
 	case r.Node.ID != "":
 		row.Node = s.nodeWithID(r.Node.ID)
 	default:
-		row.Node = s.nodes[fold(r.Node.Node)]
+		row.Node = s.nodes[foldCase(r.Node.Node)]
 	}
 	if row == (catalog.Row{}) {
 		return row, 0
@@ -244,22 +244,22 @@ func (s *State) row(r catalog.Registration) (row catalog.Row, index uint64) {
 	return row, row.ModifyIndex()
 }
 
-// put stores a row. On entry, the row's indexes must be those of the previous row, or
+// putRow stores a row. On entry, the row's indexes must be those of the previous row, or
 // 0. They are updated only if another field has changed.
-func put[K comparable, V any](s *State, table map[K]*V, key K, row *V, create, modify *uint64) {
-	if old := table[key]; old == nil || !same(old, row) {
-		*create, *modify = cmp.Or(*create, s.index), s.index
+func putRow[K comparable, V any](s *State, table map[K]*V, key K, row *V, createIndex, modifyIndex *uint64) {
+	if old := table[key]; old == nil || !equivalent(old, row) {
+		*createIndex, *modifyIndex = cmp.Or(*createIndex, s.index), s.index
 		table[key] = row
 	}
 }
 
-// same is like reflect.DeepEqual, but treats nil and empty as equal, as a client does.
-func same(a, b any) bool { return equal(reflect.ValueOf(a), reflect.ValueOf(b)) }
+// equivalent is like reflect.DeepEqual, but treats nil and empty as equal, as a client does.
+func equivalent(a, b any) bool { return equivalentValues(reflect.ValueOf(a), reflect.ValueOf(b)) }
 
-func equal(a, b reflect.Value) bool {
+func equivalentValues(a, b reflect.Value) bool {
 	all := func(n int, part func(reflect.Value, int) reflect.Value) bool {
 		for i := range n {
-			if !equal(part(a, i), part(b, i)) {
+			if !equivalentValues(part(a, i), part(b, i)) {
 				return false
 			}
 		}
@@ -267,7 +267,7 @@ func equal(a, b reflect.Value) bool {
 	}
 	switch a.Kind() {
 	case reflect.Pointer, reflect.Interface:
-		return a.Kind() == reflect.Pointer && a.Equal(b) || equal(a.Elem(), b.Elem())
+		return a.Kind() == reflect.Pointer && a.Equal(b) || equivalentValues(a.Elem(), b.Elem())
 	case reflect.Struct:
 		return b.IsValid() && all(a.NumField(), reflect.Value.Field)
 	case reflect.Slice:
@@ -282,9 +282,9 @@ func first[A, B any](a A, _ B) A { return a }
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
 
-// where returns the rows of a table that satisfy keep, in key order. A nil keep selects
+// selectRows returns the rows of a table that satisfy keep, in key order. A nil keep selects
 // all rows.
-func where[K cmp.Ordered, V any](table map[K]V, keep func(K, V) bool) (rows []V) {
+func selectRows[K cmp.Ordered, V any](table map[K]V, keep func(K, V) bool) (rows []V) {
 	for _, key := range sortedKeys(table) {
 		if keep == nil || keep(key, table[key]) {
 			rows = append(rows, table[key])

@@ -26,7 +26,7 @@ const (
 	WokenInVain
 )
 
-func problem(kind Kind, format string, args ...any) *Problem {
+func newProblem(kind Kind, format string, args ...any) *Problem {
 	return &Problem{kind, fmt.Sprintf(format, args...)}
 }
 
@@ -70,14 +70,14 @@ func (w *Watch) See(v *state.View, single bool) *Problem {
 		if woken {
 			prev.waiter.Stop()
 		}
-		changed, strict := !same(prev.result, cur.result), single && q.Waits == Exactly
+		changed, strict := !equivalent(prev.result, cur.result), single && q.Waits == Exactly
 		switch {
 		case changed && !woken:
-			return problem(NotWoken, "%s: the result changed from %s to %s, but the query was not woken", q.Name, summarize(prev.result), summarize(cur.result))
+			return newProblem(NotWoken, "%s: the result changed from %s to %s, but the query was not woken", q.Name, summarize(prev.result), summarize(cur.result))
 		case changed && cur.index <= before.ClientIndex(), cur.index < prev.index, cur.index > v.ClientIndex(), strict && !changed && cur.index != prev.index:
-			return problem(WrongIndex, "%s: the index went from %d to %d, and the result from %s to %s", q.Name, prev.index, cur.index, summarize(prev.result), summarize(cur.result))
+			return newProblem(WrongIndex, "%s: the index went from %d to %d, and the result from %s to %s", q.Name, prev.index, cur.index, summarize(prev.result), summarize(cur.result))
 		case strict && !changed && woken:
-			return problem(WokenInVain, "%s: the query was woken, but the result is still %s", q.Name, summarize(cur.result))
+			return newProblem(WokenInVain, "%s: the query was woken, but the result is still %s", q.Name, summarize(cur.result))
 		}
 	}
 	return nil
@@ -89,15 +89,15 @@ func Compare(got, want *state.View) *Problem {
 	for _, q := range Questions {
 		a, i := q.Ask(got, nil)
 		b, j := q.Ask(want, nil)
-		if !same(a, b) {
-			return problem(WrongAnswer, "%s: got %s, want %s", q.Name, summarize(a), summarize(b))
+		if !equivalent(a, b) {
+			return newProblem(WrongAnswer, "%s: got %s, want %s", q.Name, summarize(a), summarize(b))
 		}
 		if i != j {
-			return problem(WrongIndex, "%s: index = %d, want %d", q.Name, i, j)
+			return newProblem(WrongIndex, "%s: index = %d, want %d", q.Name, i, j)
 		}
 	}
 	if !reflect.DeepEqual(got.Catalog.Usage(), want.Catalog.Usage()) || got.Autopilot != want.Autopilot {
-		return problem(WrongAnswer, "the catalog usage or the autopilot settings differ")
+		return newProblem(WrongAnswer, "the catalog usage or the autopilot settings differ")
 	}
 	return nil
 }

@@ -8,14 +8,14 @@ import (
 	"praetor/sim/kernel"
 )
 
-// services adds service instances on all hosts, clients that look them up, and faults
+// addServices adds service instances on all hosts, clients that look them up, and faults
 // of the client agents. It uses its own random stream.
-func (r *randomScenario) services(rng *rand.Rand) {
+func (r *randomScenario) addServices(rng *rand.Rand) {
 	if r.focus != Catalog && (r.focus != All && r.focus != Locks || rng.IntN(4) > 0) {
 		return
 	}
-	flip := []time.Duration{200, 1000, 5000}[rng.IntN(3)] * time.Millisecond
-	r.line("services %d names=%d flip=%v", 1+rng.IntN(12), 1+rng.IntN(3), flip)
+	flipInterval := []time.Duration{200, 1000, 5000}[rng.IntN(3)] * time.Millisecond
+	r.line("services %d names=%d flip=%v", 1+rng.IntN(12), 1+rng.IntN(3), flipInterval)
 	sessions := r.focus == Locks // queries can be bound to the lockers' sessions
 	if rng.IntN(2) == 0 || sessions {
 		n, think := 1+rng.IntN(3), []time.Duration{100, 1000}[rng.IntN(2)]*time.Millisecond
@@ -38,8 +38,8 @@ func (r *randomScenario) services(rng *rand.Rand) {
 	}
 }
 
-// events adds user events. It uses its own random stream.
-func (r *randomScenario) events(rng *rand.Rand) {
+// addUserEvents adds user events. It uses its own random stream.
+func (r *randomScenario) addUserEvents(rng *rand.Rand) {
 	if r.focus != SWIM && (r.focus != All || rng.IntN(4) > 0) {
 		return
 	}
@@ -48,8 +48,8 @@ func (r *randomScenario) events(rng *rand.Rand) {
 	}
 }
 
-// locks adds clients that hold locks, and faults that affect them.
-func (r *randomScenario) locks(rng, faultRNG *rand.Rand) {
+// addLockClients adds clients that hold locks, and faults that affect them.
+func (r *randomScenario) addLockClients(rng, faultRNG *rand.Rand) {
 	if r.focus != Locks && (r.focus != All || rng.IntN(4) > 0) {
 		return
 	}
@@ -57,14 +57,14 @@ func (r *randomScenario) locks(rng, faultRNG *rand.Rand) {
 	ttl := []int{1, 3, 6}[rng.IntN(3)]
 	delay := []int{0, 1, 3}[rng.IntN(3)]
 	n, keys := 2+rng.IntN(4), 1+rng.IntN(3)
-	r.line("lockers %d keys=%d think=%dms ttl=%ds delay=%ds%s", n, keys, think, ttl, delay, r.lockFaults(faultRNG))
+	r.line("lockers %d keys=%d think=%dms ttl=%ds delay=%ds%s", n, keys, think, ttl, delay, r.addLockFaults(faultRNG))
 }
 
-// longFault adds an unusually long fault to some runs. It lasts until all members have
+// addLongFault adds an unusually long fault to some runs. It lasts until all members have
 // declared each other failed and stopped gossiping to each other, until another server
-// has replaced a failed one, or until tombstones are reaped. longFault returns the time
+// has replaced a failed one, or until tombstones are reaped. addLongFault returns the time
 // at which the faults end.
-func (r *randomScenario) longFault(rng *rand.Rand) time.Duration {
+func (r *randomScenario) addLongFault(rng *rand.Rand) time.Duration {
 	duration := kernel.Uniform(rng, 60*time.Second, 60*time.Second)
 	switch choice := rng.IntN(8); {
 	case choice == 0 && r.focus == SWIM:
@@ -72,7 +72,7 @@ func (r *randomScenario) longFault(rng *rand.Rand) time.Duration {
 		// If only the links within a quorum healed, reconnecting would depend on one of
 		// many members picking the right one of many peers.
 		r.line("at %v heal", faultsEnd+duration)
-	case choice == 0 && r.focus == Catalog && r.changes == 0:
+	case choice == 0 && r.focus == Catalog && r.membershipChanges == 0:
 		r.line("at %v heal", faultsEnd)
 		r.line("restart all")
 		r.line("binary n%d speaks=older", 1+rng.IntN(r.servers))
@@ -91,10 +91,10 @@ func (r *randomScenario) longFault(rng *rand.Rand) time.Duration {
 	return faultsEnd + duration
 }
 
-// calmPhase adds a final phase without other faults to some runs. Either services
+// addCalmPhase adds a final phase without other faults to some runs. Either services
 // change while no fault can justify a wrong result, or a single agent fails with
 // nothing to mask the failure.
-func (r *randomScenario) calmPhase(rng *rand.Rand) {
+func (r *randomScenario) addCalmPhase(rng *rand.Rand) {
 	choice := rng.IntN(10)
 	switch {
 	case choice == 0 && (r.focus == Catalog || r.focus == All && r.agents > 0):
@@ -112,18 +112,18 @@ func (r *randomScenario) calmPhase(rng *rand.Rand) {
 	r.line("quiet 30s")
 }
 
-// shortTimeouts gives one agent shorter gossip timeouts than the others in some runs.
+// addShortTimeouts gives one agent shorter gossip timeouts than the others in some runs.
 // That must not cause any other agent to be declared failed.
-func (r *randomScenario) shortTimeouts(rng *rand.Rand) {
+func (r *randomScenario) addShortTimeouts(rng *rand.Rand) {
 	if r.agents > 0 && rng.IntN(6) == 0 {
 		r.line("timing a%d gossip=%d", 1+rng.IntN(r.agents), 2+rng.IntN(3))
 	}
 }
 
-// agentOutage isolates one agent in some runs, while all others are healthy. The agent
+// addAgentOutage isolates one agent in some runs, while all others are healthy. The agent
 // may return before or after it is declared failed. In other runs, all client agents
 // lose power at the same time. A returning agent must not harm the agents that stayed.
-func (r *randomScenario) agentOutage(rng *rand.Rand) {
+func (r *randomScenario) addAgentOutage(rng *rand.Rand) {
 	if r.agents == 0 || rng.IntN(4) > 0 {
 		return
 	}

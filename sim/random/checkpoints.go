@@ -12,11 +12,11 @@ import (
 // checkpoint is the part of a built-in scenario up to a mark. It sets up a state that
 // random faults would take a long time to reach.
 type checkpoint struct {
-	name    string // of the scenario and the mark
-	lines   []string
-	servers int
-	changed bool // a server joined or left before the mark
-	agents  bool // there are client agents
+	name              string // of the scenario and the mark
+	lines             []string
+	servers           int
+	membershipChanged bool // a server joined or left before the mark
+	hasAgents         bool // there are client agents
 }
 
 // checkpoints returns all checkpoints in scenario order.
@@ -36,25 +36,25 @@ var checkpoints = sync.OnceValue(func() (all []checkpoint) {
 			if st.Verb == "servers" && st.Named["expect"] != "" {
 				fmt.Sscan(st.Args[0], &prefix.servers)
 			}
-			prefix.changed = prefix.changed || st.Verb == "server" || st.Verb == "leave"
-			prefix.agents = prefix.agents || st.Verb == "agents" || st.Verb == "agent"
+			prefix.membershipChanged = prefix.membershipChanged || st.Verb == "server" || st.Verb == "leave"
+			prefix.hasAgents = prefix.hasAgents || st.Verb == "agents" || st.Verb == "agent"
 			prefix.lines = append(prefix.lines, st.Text)
 		}
 	}
 	return all
 })
 
-// startAtMark starts a random scenario from a checkpoint instead of a new cluster.
-func (r *randomScenario) startAtMark() {
+// startFromCheckpoint starts a random scenario from a checkpoint instead of a new cluster.
+func (r *randomScenario) startFromCheckpoint() {
 	all := checkpoints()
 	if r.focus == Raft { // client agents take no part in Raft
-		all = slices.DeleteFunc(slices.Clone(all), func(s checkpoint) bool { return s.agents })
+		all = slices.DeleteFunc(slices.Clone(all), func(cp checkpoint) bool { return cp.hasAgents })
 	}
-	s := pick(r, all...)
-	r.servers = s.servers
-	if s.changed {
-		r.changes = 2
+	cp := pick(r, all...)
+	r.servers = cp.servers
+	if cp.membershipChanged {
+		r.membershipChanges = 2
 	}
-	r.line("# It starts as %s.", s.name)
-	r.line("%s", strings.Join(s.lines, "\n"))
+	r.line("# It starts as %s.", cp.name)
+	r.line("%s", strings.Join(cp.lines, "\n"))
 }

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// churn generates a pool whose agents leave, fail, are forced to leave, return at
+// churnRun generates a pool whose agents leave, fail, are forced to leave, return at
 // another address or as another machine, and are reaped. An agent that is partitioned
 // at the time must learn about these changes later, from a push/pull exchange.
-func (r *randomScenario) churn() {
+func (r *randomScenario) churnRun() {
 	const reap = 90 * time.Second
 	r.servers, r.agents = 3, 4+r.rand.IntN(10)
 	r.line("servers 3")
@@ -24,11 +24,11 @@ func (r *randomScenario) churn() {
 		}
 		verb := pick(r, "leave", "crash", "kill")
 		r.line("%s %s", verb, a)
-		r.line("wait %v", r.between(time.Second, 15*time.Second).Round(time.Millisecond))
+		r.line("wait %v", r.randomDuration(time.Second, 15*time.Second).Round(time.Millisecond))
 		if partitioned {
 			r.line("heal")
 		}
-		if r.coin() {
+		if r.coinFlip() {
 			r.line("force-leave %s%s", a, pick(r, "", " prune=1"))
 		}
 		r.line("fire e%d", n+1)

@@ -10,14 +10,14 @@ import (
 	"praetor/sim/kernel"
 )
 
-// serverFault adds a disk or software fault on one server to one run in six: a flipped
+// addServerFault adds a disk or software fault on one server to one run in six: a flipped
 // bit, a replaced machine, a power failure during a critical operation, or an old
 // binary.
 //
 // Random noise must not destroy disks, because Raft survives a lost disk only while all
 // other servers retain their state. So at most one server per run loses its disk, it
 // gets a new ID, and no other server leaves.
-func (r *randomScenario) serverFault(rng *rand.Rand) {
+func (r *randomScenario) addServerFault(rng *rand.Rand) {
 	if r.focus != All && r.focus != Raft || rng.IntN(6) > 0 {
 		return
 	}
@@ -25,7 +25,7 @@ func (r *randomScenario) serverFault(rng *rand.Rand) {
 	start := kernel.Uniform(rng, faultsBegin, 8*time.Second)
 	end := start + kernel.Uniform(rng, 2*time.Second, 6*time.Second)
 	choice := rng.IntN(5)
-	if choice < 2 && r.changes > 0 {
+	if choice < 2 && r.membershipChanges > 0 {
 		choice = 2 // too many disks might be lost
 	}
 	switch choice {
@@ -37,7 +37,7 @@ func (r *randomScenario) serverFault(rng *rand.Rand) {
 		r.at(start, "crash %s", n)
 		r.at(end, "crash %s", n)
 		r.at(end, "replace %s", n)
-		if rng.IntN(2) == 0 && !slices.ContainsFunc(r.timed, func(l timedLine) bool { return strings.HasPrefix(l.text, "move") }) {
+		if rng.IntN(2) == 0 && !slices.ContainsFunc(r.timedLines, func(l timedLine) bool { return strings.HasPrefix(l.text, "move") }) {
 			r.at(end, "move %s", n) // two machines share the name until the old one is detected as failed
 		}
 		r.at(end, "restart %s", n)

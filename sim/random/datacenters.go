@@ -13,11 +13,11 @@ import (
 // so the faults continue for minutes.
 const wanFaultsStart = 15 * time.Second
 
-// datacenters generates a scenario with three datacenters, whose clients send both
+// datacenterRun generates a scenario with three datacenters, whose clients send both
 // local and remote requests. For two or ten minutes, links between datacenters are
 // partitioned, whole datacenters go dark, and servers crash. Then all faults heal, and
 // the system must fully recover.
-func (r *randomScenario) datacenters() {
+func (r *randomScenario) datacenterRun() {
 	r.line("datacenters 3 servers=%d", pick(r, 1, 3, 3))
 	for _, pair := range datacenterPairs {
 		r.line("link %s delay=%dms jitter=%dms loss=%d%%", pair, 5+r.rand.IntN(95), 1+r.rand.IntN(10), pick(r, 0, 0, 1, 5))
@@ -29,17 +29,17 @@ func (r *randomScenario) datacenters() {
 		r.line("expect datacenters 3 in %s within 120s", dc)
 		r.line("query shop shop failover=dc1,dc2,dc3 in %s", dc)
 	}
-	r.line("register a1.%s,a1.%s shop every=2s", r.datacenter(), r.datacenter())
+	r.line("register a1.%s,a1.%s shop every=2s", r.randomDatacenter(), r.randomDatacenter())
 	r.line("mark federated")
-	r.line("clients 1 keys=2 think=500ms in %s", r.datacenter())
-	r.line("clients %d keys=2 think=500ms dc=any in %s", 1+r.rand.IntN(3), r.datacenter())
-	r.line("clients 1 keys=2 think=1s dc=%s in %s", r.datacenter(), r.datacenter())
+	r.line("clients 1 keys=2 think=500ms in %s", r.randomDatacenter())
+	r.line("clients %d keys=2 think=500ms dc=any in %s", 1+r.rand.IntN(3), r.randomDatacenter())
+	r.line("clients 1 keys=2 think=1s dc=%s in %s", r.randomDatacenter(), r.randomDatacenter())
 	end := pick(r, 2, 2, 2, 10) * int(time.Minute)
 	for range 2 + r.rand.IntN(8) {
-		r.wanFault(time.Duration(end))
+		r.addWANFault(time.Duration(end))
 	}
-	slices.SortStableFunc(r.timed, func(a, b timedLine) int { return cmp.Compare(a.at, b.at) })
-	for _, l := range r.timed {
+	slices.SortStableFunc(r.timedLines, func(a, b timedLine) int { return cmp.Compare(a.at, b.at) })
+	for _, l := range r.timedLines {
 		r.line("at %v %s", l.at, l.text)
 	}
 	r.line("at %v heal", time.Duration(end))
@@ -51,7 +51,7 @@ func (r *randomScenario) datacenters() {
 		r.line("recover all in %s", dc)
 		r.line("progress in %s", dc)
 	}
-	r.line("execute shop via a1.%s", r.datacenter())
+	r.line("execute shop via a1.%s", r.randomDatacenter())
 	r.line("quiet 6m")
 }
 
@@ -60,13 +60,13 @@ var (
 	datacenterPairs = []string{"dc1 dc2", "dc1 dc3", "dc2 dc3"}
 )
 
-func (r *randomScenario) datacenter() string { return pick(r, datacenterNames...) }
+func (r *randomScenario) randomDatacenter() string { return pick(r, datacenterNames...) }
 
-// wanFault adds a fault that ends no later than deadline.
-func (r *randomScenario) wanFault(deadline time.Duration) {
+// addWANFault adds a fault that ends no later than deadline.
+func (r *randomScenario) addWANFault(deadline time.Duration) {
 	start := kernel.Uniform(r.rand, wanFaultsStart, deadline-wanFaultsStart).Round(time.Millisecond)
-	end := min(start+r.between(time.Second, deadline), deadline).Round(time.Millisecond)
-	dc, pair, arrow := r.datacenter(), pick(r, datacenterPairs...), pick(r, " ", " -> ")
+	end := min(start+r.randomDuration(time.Second, deadline), deadline).Round(time.Millisecond)
+	dc, pair, arrow := r.randomDatacenter(), pick(r, datacenterPairs...), pick(r, " ", " -> ")
 	link := pair[:3] + arrow + pair[4:]
 	fault := pick(r,
 		[2]string{"dark " + dc, "heal " + dc},
@@ -76,5 +76,5 @@ func (r *randomScenario) wanFault(deadline time.Duration) {
 		[2]string{"pause servers in " + dc, "resume servers in " + dc},
 		[2]string{fmt.Sprintf("crash %s in %s", pick(r, "leader", "servers", "all"), dc), "restart all in " + dc},
 	)
-	r.timed = append(r.timed, timedLine{start, fault[0]}, timedLine{end, fault[1]})
+	r.timedLines = append(r.timedLines, timedLine{start, fault[0]}, timedLine{end, fault[1]})
 }

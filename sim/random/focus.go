@@ -27,10 +27,10 @@ const (
 // Focuses lists the name of each Focus, in order.
 var Focuses = []string{"all", "raft", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "stores", "routine"}
 
-// mix is the cycle of 25 focuses that consecutive seeds use when the search has no
+// focusCycle is the cycle of 25 focuses that consecutive seeds use when the search has no
 // focus, so that even a short search covers everything. The expensive focuses are rare
 // and come last.
-var mix = [...]Focus{
+var focusCycle = [...]Focus{
 	Long, All, All, Raft, Stores, SWIM, Catalog, Routine, KV, Locks, Raft, All, Catalog,
 	Routine, SWIM, Stores, Raft, Locks, Routine, Catalog, All, SWIM, Raft, Routine, Access,
 }
@@ -43,7 +43,7 @@ func (f Focus) forSeed(seed uint64) Focus {
 	case seed%50 == 49:
 		return Datacenters
 	}
-	return mix[seed%uint64(len(mix))]
+	return focusCycle[seed%uint64(len(focusCycle))]
 }
 
 // FocusNames is a comma-separated list of the focuses, for messages.

@@ -8,16 +8,16 @@ import (
 	"praetor/sim/kernel"
 )
 
-// lockFaults adds events that disrupt lock holders: their node is deregistered or
+// addLockFaults adds events that disrupt lock holders: their node is deregistered or
 // paused, other clients write or delete the locked keys, or a backup is restored. The
 // node ext has no agent. The result is the "lockers" argument that sets how many
 // requests write or delete a key without holding its lock.
-func (r *randomScenario) lockFaults(rng *rand.Rand) (strays string) {
+func (r *randomScenario) addLockFaults(rng *rand.Rand) (straysArg string) {
 	if rng.IntN(3) == 0 {
 		return ""
 	}
 	if rng.IntN(2) == 0 {
-		strays = fmt.Sprintf(" strays=%d", 1+rng.IntN(20))
+		straysArg = fmt.Sprintf(" strays=%d", 1+rng.IntN(20))
 	}
 	if r.agents == 0 {
 		r.agents = 2
@@ -47,5 +47,5 @@ func (r *randomScenario) lockFaults(rng *rand.Rand) (strays string) {
 			}
 		}
 	}
-	return strays
+	return straysArg
 }

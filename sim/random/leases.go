@@ -14,38 +14,38 @@ import (
 func (r *randomScenario) voteAtLeaseExpiry(t time.Duration) time.Duration {
 	r.at(t, "stop") // otherwise the candidate's log would be too old
 	for range 3 + r.rand.IntN(4) {
-		n := r.rand.Perm(r.servers)
-		if r.drifts {
-			slices.SortStableFunc(n, func(a, b int) int { return r.drift[a] - r.drift[b] })
-			last := len(n) - 1 // the server with the fastest clock is a voter
+		order := r.rand.Perm(r.servers)
+		if r.hasClockDrift {
+			slices.SortStableFunc(order, func(a, b int) int { return r.driftPPM[a] - r.driftPPM[b] })
+			last := len(order) - 1 // the server with the fastest clock is a voter
 			candidateIndex := 1 + r.rand.IntN(last-1)
-			n[1], n[candidateIndex] = n[candidateIndex], n[1]
+			order[1], order[candidateIndex] = order[candidateIndex], order[1]
 		}
-		leader, candidate, voters := n[0]+1, n[1]+1, n[2:]
+		leader, candidate, voters := order[0]+1, order[1]+1, order[2:]
 		r.at(t, "transfer n%d", leader)
-		t += r.between(200*time.Millisecond, 500*time.Millisecond)
+		t += r.randomDuration(200*time.Millisecond, 500*time.Millisecond)
 		r.at(t, "cut n%d n%d", leader, candidate)
-		t += r.between(600*time.Millisecond, time.Second)
+		t += r.randomDuration(600*time.Millisecond, time.Second)
 		delay := kernel.Uniform(r.rand, 200*time.Millisecond, 60*time.Millisecond)
 		for _, v := range voters {
 			r.at(t, "delay n%d -> n%d pre-vote? by %v", candidate, v+1, delay.Round(time.Millisecond))
 		}
 		r.at(t, `when n%d says "asks for pre-votes": isolate n%d`, candidate, leader)
-		t += r.between(700*time.Millisecond, 1500*time.Millisecond)
+		t += r.randomDuration(700*time.Millisecond, 1500*time.Millisecond)
 		r.at(t, "heal")
-		t += r.between(100*time.Millisecond, 500*time.Millisecond)
+		t += r.randomDuration(100*time.Millisecond, 500*time.Millisecond)
 	}
 	r.at(t, "clients 3 keys=1 think=5ms")
 	return t
 }
 
-// clocks gives each clock a random drift of up to 5%. Two clocks may then differ by
+// addClockDrift gives each clock a random drift of up to 5%. Two clocks may then differ by
 // 10%, which is the lease margin.
-func (r *randomScenario) clocks() {
-	r.drifts = true
+func (r *randomScenario) addClockDrift() {
+	r.hasClockDrift = true
 	for n := range r.servers {
 		ppm := pick(r, -45_000, r.rand.IntN(80_000)-40_000, 45_000)
-		r.drift = append(r.drift, ppm)
+		r.driftPPM = append(r.driftPPM, ppm)
 		r.line("clock n%d drift=%d", n+1, ppm)
 	}
 }

@@ -7,46 +7,46 @@ import (
 	"praetor/sim/kernel"
 )
 
-// noise adds faults of the enabled kinds at random times.
-func (r *randomScenario) noise() {
-	kinds := r.kinds()
+// addNoise adds faults of the enabled kinds at random times.
+func (r *randomScenario) addNoise() {
+	kinds := r.pickFaultKinds()
 	if len(kinds) == 0 {
 		return
 	}
-	pause := pick(r, 100, 1000, 5000) * int(time.Millisecond)
-	for t := faultsBegin; t < faultsEnd; t += kernel.Uniform(r.rand, time.Millisecond, time.Duration(pause)) {
+	maxGap := pick(r, 100, 1000, 5000) * int(time.Millisecond)
+	for t := faultsBegin; t < faultsEnd; t += kernel.Uniform(r.rand, time.Millisecond, time.Duration(maxGap)) {
 		r.at(t, "%s", kinds[r.rand.IntN(len(kinds))]())
 	}
 }
 
-// kinds enables a random subset of the fault kinds. It returns functions that each
+// pickFaultKinds enables a random subset of the fault kinds. It returns functions that each
 // generate a step that starts or ends such a fault.
-func (r *randomScenario) kinds() []func() string {
+func (r *randomScenario) pickFaultKinds() []func() string {
 	all := [][]func() string{
 		{
-			func() string { return "crash " + r.host() },
+			func() string { return "crash " + r.randomTarget() },
 			func() string { return "restart all" },
 		},
 		{
-			func() string { return "kill " + r.host() },
-			func() string { return "restart " + r.host() },
+			func() string { return "kill " + r.randomTarget() },
+			func() string { return "restart " + r.randomTarget() },
 		},
 		{
-			func() string { return "isolate " + r.host() },
+			func() string { return "isolate " + r.randomTarget() },
 			func() string { return "heal" },
 		},
 		{
-			func() string { return fmt.Sprintf("cut %s %s oneway=1", r.host(), r.host()) },
-			func() string { return fmt.Sprintf("cut %s %s", r.host(), r.host()) },
+			func() string { return fmt.Sprintf("cut %s %s oneway=1", r.randomTarget(), r.randomTarget()) },
+			func() string { return fmt.Sprintf("cut %s %s", r.randomTarget(), r.randomTarget()) },
 			func() string { return "heal" },
-			func() string { return fmt.Sprintf("heal %s %s", r.host(), r.host()) },
+			func() string { return fmt.Sprintf("heal %s %s", r.randomTarget(), r.randomTarget()) },
 		},
 		{
-			func() string { return fmt.Sprintf("disk %s sync=%dms", r.host(), r.rand.IntN(400)) },
+			func() string { return fmt.Sprintf("disk %s sync=%dms", r.randomTarget(), r.rand.IntN(400)) },
 			func() string { return "disk all sync=200us jitter=300us" },
 		},
 		{
-			func() string { return fmt.Sprintf("disk %s fail=sync", r.host()) },
+			func() string { return fmt.Sprintf("disk %s fail=sync", r.randomTarget()) },
 			func() string { return "restart all" },
 		},
 		{
@@ -55,22 +55,22 @@ func (r *randomScenario) kinds() []func() string {
 		},
 		{
 			func() string {
-				return fmt.Sprintf("clog %s -> %s for %v", r.host(), r.host(), r.between(10*time.Millisecond, 4*time.Second))
+				return fmt.Sprintf("clog %s -> %s for %v", r.randomTarget(), r.randomTarget(), r.randomDuration(10*time.Millisecond, 4*time.Second))
 			},
 		},
 		{
 			func() string {
-				return fmt.Sprintf("pause %s for %v", r.host(), r.between(10*time.Millisecond, 4*time.Second))
+				return fmt.Sprintf("pause %s for %v", r.randomTarget(), r.randomDuration(10*time.Millisecond, 4*time.Second))
 			},
 		},
 		{
 			func() string {
-				return fmt.Sprintf("cpu %s cost=%v", r.host(), r.between(50*time.Microsecond, 2*time.Millisecond))
+				return fmt.Sprintf("cpu %s cost=%v", r.randomTarget(), r.randomDuration(50*time.Microsecond, 2*time.Millisecond))
 			},
 			func() string { return "cpu all cost=0s" },
 		},
 		{
-			func() string { return "bounce " + r.host() },
+			func() string { return "bounce " + r.randomTarget() },
 		},
 		{
 			r.triggeredFault,
@@ -80,58 +80,58 @@ func (r *randomScenario) kinds() []func() string {
 			func() string { return r.membershipChange() },
 		},
 		{
-			func() string { return "resign " + r.host() },
+			func() string { return "resign " + r.randomTarget() },
 			func() string { return "restart all" },
 		},
 	}
 	var enabled []func() string
-	for _, k := range append(all, r.machineKinds()...) {
-		if r.coin() {
+	for _, k := range append(all, r.machineFaultKinds()...) {
+		if r.coinFlip() {
 			enabled = append(enabled, k...)
 		}
 	}
 	return enabled
 }
 
-// machineKinds returns the fault kinds for disks, addresses, binaries and clocks.
-func (r *randomScenario) machineKinds() [][]func() string {
+// machineFaultKinds returns the fault kinds for disks, addresses, binaries and clocks.
+func (r *randomScenario) machineFaultKinds() [][]func() string {
 	return [][]func() string{
 		{
 			func() string {
-				return fmt.Sprintf("disk %s %s=%d%%", r.host(), pick(r, "eio", "full", "fsync", "stall"), 1+r.rand.IntN(5))
+				return fmt.Sprintf("disk %s %s=%d%%", r.randomTarget(), pick(r, "eio", "full", "fsync", "stall"), 1+r.rand.IntN(5))
 			},
 			func() string { return "disk all fail=none" },
 			func() string { return "restart all" },
 		},
 		{
 			func() string {
-				return fmt.Sprintf("doom %s at=%s", r.host(), pick(r, "open", "save", "compact"))
+				return fmt.Sprintf("doom %s at=%s", r.randomTarget(), pick(r, "open", "save", "compact"))
 			},
-			func() string { return "bounce " + r.host() },
+			func() string { return "bounce " + r.randomTarget() },
 			func() string { return "restart all" },
 		},
 		{
-			func() string { return "kill " + r.host() },
+			func() string { return "kill " + r.randomTarget() },
 			// Move only one host. If all hosts moved at once, none could find the
 			// others.
 			func() string { return "move n1" },
 			func() string { return "restart all" },
 		},
 		{
-			func() string { return fmt.Sprintf("binary %s speaks=newer", r.host()) },
+			func() string { return fmt.Sprintf("binary %s speaks=newer", r.randomTarget()) },
 		},
-		r.jumps(),
+		r.clockJumpKind(),
 	}
 }
 
-// jumps returns a fault that moves a clock forward by less than the lease margin. It
+// clockJumpKind returns a fault that moves a clock forward by less than the lease margin. It
 // returns nil if clocks drift, because the drift already uses up the margin.
-func (r *randomScenario) jumps() []func() string {
-	if r.drifts {
+func (r *randomScenario) clockJumpKind() []func() string {
+	if r.hasClockDrift {
 		return nil
 	}
 	return []func() string{func() string {
-		return fmt.Sprintf("clock %s jump=%v", r.host(), r.between(time.Millisecond, 5*time.Millisecond))
+		return fmt.Sprintf("clock %s jump=%v", r.randomTarget(), r.randomDuration(time.Millisecond, 5*time.Millisecond))
 	}}
 }
 
@@ -147,12 +147,12 @@ func (r *randomScenario) triggeredFault() string {
 // membershipChange first adds a new server and later makes one leave. All other calls
 // only restart servers that are down.
 func (r *randomScenario) membershipChange() string {
-	r.changes++
-	switch r.changes {
+	r.membershipChanges++
+	switch r.membershipChanges {
 	case 1:
 		return fmt.Sprintf("server n%d joins all%s", r.servers+1, r.serverArgs)
 	case 5:
-		return "leave " + r.host()
+		return "leave " + r.randomTarget()
 	}
 	return "restart all"
 }

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// routine generates a series of maintenance tasks on a healthy cluster. No other fault
+// routineRun generates a series of maintenance tasks on a healthy cluster. No other fault
 // can justify a delay, so each task states its exact expected outcome.
-func (r *randomScenario) routine() {
+func (r *randomScenario) routineRun() {
 	n := pick(r, 1, 3, 3, 3, 4, 5)
-	c := &cluster{randomScenario: r}
+	c := &routineCluster{randomScenario: r}
 	for i := range n {
 		c.names, c.ids = append(c.names, fmt.Sprintf("n%d", i+1)), append(c.ids, fmt.Sprintf("n%d", i+1))
 	}
@@ -31,8 +31,8 @@ func (r *randomScenario) routine() {
 		if len(c.names) < 3 {
 			c.grow()
 		} else {
-			pick(r, c.transferLeadership, c.rollingRestart, c.move, c.loseDisk, c.replace, c.grow, c.shrink, c.shrinkAfterLoss, c.removeManually,
-				c.hangDisk, c.suspend, c.blackout, c.agentLeaves, c.fireEvents)()
+			pick(r, c.transferLeadership, c.rollingRestart, c.moveServer, c.loseDisk, c.replaceServer, c.grow, c.shrink, c.shrinkAfterLoss, c.removeManually,
+				c.hangDisk, c.suspendLeader, c.blackout, c.agentLeaves, c.fireEvents)()
 		}
 		r.line("expect voters %s within 90s", strings.Join(slices.Sorted(slices.Values(c.ids)), ","))
 		r.line("expect members %d alive within 90s", len(c.names)+2)
@@ -43,8 +43,8 @@ func (r *randomScenario) routine() {
 	r.line("quiet 90s")
 }
 
-// cluster tracks the voting servers between maintenance tasks.
-type cluster struct {
+// routineCluster tracks the voting servers between maintenance tasks.
+type routineCluster struct {
 	*randomScenario
 	names, ids []string
 	task       int    // number of the task being generated
@@ -52,46 +52,46 @@ type cluster struct {
 	workload   string // the step that starts the other workload
 }
 
-func (c *cluster) startWorkloads() { c.line("%s\n%s", c.clients, c.workload) }
+func (c *routineCluster) startWorkloads() { c.line("%s\n%s", c.clients, c.workload) }
 
-func (c *cluster) anyServer() string { return pick(c.randomScenario, c.names...) }
+func (c *routineCluster) anyServer() string { return pick(c.randomScenario, c.names...) }
 
 // otherServer returns a random server other than except.
-func (c *cluster) otherServer(except string) string {
+func (c *routineCluster) otherServer(except string) string {
 	return pick(c.randomScenario, slices.DeleteFunc(slices.Clone(c.names), func(n string) bool { return n == except })...)
 }
 
 // transferToRandom transfers leadership to a random server and returns its name.
-func (c *cluster) transferToRandom() string {
+func (c *routineCluster) transferToRandom() string {
 	n := c.anyServer()
 	c.line("transfer %s", n)
 	c.line("expect leader %s within 2s", n)
 	return n
 }
 
-func (c *cluster) drop(name string) {
+func (c *routineCluster) removeServer(name string) {
 	i := slices.Index(c.names, name)
 	c.names, c.ids = slices.Delete(c.names, i, i+1), slices.Delete(c.ids, i, i+1)
 }
 
-func (c *cluster) pause(maxDuration time.Duration) {
-	c.line("wait %v", c.between(10*time.Millisecond, maxDuration))
+func (c *routineCluster) waitUpTo(maxDuration time.Duration) {
+	c.line("wait %v", c.randomDuration(10*time.Millisecond, maxDuration))
 }
 
 // transferLeadership transfers leadership while writes arrive. None of the writes may
 // be dropped.
-func (c *cluster) transferLeadership() {
+func (c *routineCluster) transferLeadership() {
 	from := c.transferToRandom()
 	c.line("transfer %s", c.otherServer(from))
 	for i := range 4 {
-		c.line("wait %v", c.between(100*time.Microsecond, 2*time.Millisecond))
+		c.line("wait %v", c.randomDuration(100*time.Microsecond, 2*time.Millisecond))
 		c.line("put during %d.%d via %s outcome=any nowait=1", c.task, i, pick(c.randomScenario, from, c.anyServer()))
 	}
 	c.line("expect leader other within 2s")
 	c.line("wait 8s")
 }
 
-func (c *cluster) rollingRestart() {
+func (c *routineCluster) rollingRestart() {
 	for _, n := range c.names {
 		c.line("resign %s", n)
 		c.line("restart %s", n)
@@ -100,10 +100,10 @@ func (c *cluster) rollingRestart() {
 	}
 }
 
-func (c *cluster) move() {
+func (c *routineCluster) moveServer() {
 	n := c.anyServer()
 	c.line("kill %s", n)
-	c.pause(15 * time.Second)
+	c.waitUpTo(15 * time.Second)
 	c.line("move %s", n)
 	c.line("restart %s", n)
 	c.line("expect members %d alive within 60s", len(c.names)+2)
@@ -112,7 +112,7 @@ func (c *cluster) move() {
 
 // loseDisk restarts a server with an empty or outdated disk, and lets other servers
 // campaign before it has recovered its log.
-func (c *cluster) loseDisk() {
+func (c *routineCluster) loseDisk() {
 	leader := c.transferToRandom()
 	n := c.otherServer(leader)
 	c.line("backup %s", n)
@@ -120,13 +120,13 @@ func (c *cluster) loseDisk() {
 	c.line("crash %s", n)
 	c.line("%s %s", pick(c.randomScenario, "wipe", "wipe", "rewind"), n)
 	c.line("restart %s", n)
-	if c.coin() {
-		c.line(`when %s follows, after %v: bounce %s`, n, c.between(100*time.Microsecond, 5*time.Millisecond), pick(c.randomScenario, n, leader))
+	if c.coinFlip() {
+		c.line(`when %s follows, after %v: bounce %s`, n, c.randomDuration(100*time.Microsecond, 5*time.Millisecond), pick(c.randomScenario, n, leader))
 	}
 	c.line("wait 5s")
 }
 
-func (c *cluster) replace() {
+func (c *routineCluster) replaceServer() {
 	n := c.anyServer()
 	i := slices.Index(c.names, n)
 	if c.ids[i] != n {
@@ -134,31 +134,31 @@ func (c *cluster) replace() {
 	}
 	c.line("crash %s", n)
 	c.line("replace %s", n)
-	if c.coin() {
+	if c.coinFlip() {
 		c.line("move %s", n)
 	}
-	c.pause(15 * time.Second)
+	c.waitUpTo(15 * time.Second)
 	c.line("restart %s", n)
 	c.ids[i] = n + "-1"
 }
 
-func (c *cluster) grow() {
+func (c *routineCluster) grow() {
 	c.servers++
 	n := fmt.Sprintf("n%d", c.servers)
 	c.line("server %s joins %s%s", n, strings.Join(c.names, ","), c.serverArgs)
 	c.names, c.ids = append(c.names, n), append(c.ids, n)
 }
 
-func (c *cluster) shrink() {
+func (c *routineCluster) shrink() {
 	n := c.anyServer()
 	c.line("leave %s", n)
 	c.line("expect down %s within 20s", n)
-	c.drop(n)
+	c.removeServer(n)
 }
 
 // shrinkAfterLoss makes a server leave while another has failed. If the remaining
 // servers are not a quorum without those two, the failed server must be removed first.
-func (c *cluster) shrinkAfterLoss() {
+func (c *routineCluster) shrinkAfterLoss() {
 	failed := c.anyServer()
 	n := c.otherServer(failed)
 	c.line("crash %s", failed)
@@ -167,12 +167,12 @@ func (c *cluster) shrinkAfterLoss() {
 	c.line("expect down %s within 20s", n)
 	c.line("put lost %d via %s", c.task, pick(c.randomScenario, "a1", "a2"))
 	c.line("restart %s", failed)
-	c.drop(n)
+	c.removeServer(n)
 }
 
 // removeManually removes a running server from the cluster. The server stays out for
 // some time.
-func (c *cluster) removeManually() {
+func (c *routineCluster) removeManually() {
 	n := c.anyServer()
 	remaining := slices.Delete(slices.Clone(c.ids), slices.Index(c.names, n), slices.Index(c.names, n)+1)
 	slices.Sort(remaining)
@@ -181,7 +181,7 @@ func (c *cluster) removeManually() {
 	c.line("expect voters %s for 10s", strings.Join(remaining, ","))
 }
 
-func (c *cluster) hangDisk() {
+func (c *routineCluster) hangDisk() {
 	n := c.transferToRandom()
 	c.line("disk %s sync=8s", n)
 	c.line("put hangs %d via %s outcome=any nowait=1", c.task, n)
@@ -190,7 +190,7 @@ func (c *cluster) hangDisk() {
 	c.line("wait 17s")
 }
 
-func (c *cluster) suspend() {
+func (c *routineCluster) suspendLeader() {
 	n := c.transferToRandom()
 	c.line("pause %s for 3s clock=set", n)
 	c.line("expect leader other within 2s")
@@ -200,10 +200,10 @@ func (c *cluster) suspend() {
 // blackout crashes all hosts. One agent stays down, and its node must remain in the
 // catalog. A restarted server passes through old states while it replays its log, so
 // the catalog is checked only after every server has applied a new write.
-func (c *cluster) blackout() {
+func (c *routineCluster) blackout() {
 	all := strings.Join(c.names, ",")
 	c.line("crash %s,a1,a2", all)
-	c.pause(5 * time.Second)
+	c.waitUpTo(5 * time.Second)
 	c.line("restart %s,a2", all)
 	c.line("expect leader within 60s")
 	c.line("put replayed %d", c.task)
@@ -218,7 +218,7 @@ func (c *cluster) blackout() {
 // end. The node remains as long as any such session exists. Lockers create and renew
 // such sessions on every node, so they must stop before the node can be expected to
 // disappear.
-func (c *cluster) agentLeaves() {
+func (c *routineCluster) agentLeaves() {
 	c.line("session held%d on=a1 ttl=10s checks=none via %s", c.task, c.anyServer())
 	c.line("leave a1")
 	c.line("wait 1s")
@@ -236,7 +236,7 @@ func (c *cluster) agentLeaves() {
 }
 
 // fireEvents fires user events on several agents at the same time.
-func (c *cluster) fireEvents() {
+func (c *routineCluster) fireEvents() {
 	for i := range 4 {
 		c.line("fire e%d.%d", c.task, i)
 	}

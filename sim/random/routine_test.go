@@ -10,9 +10,9 @@ import (
 )
 
 // runRoutine runs the steps that generate adds on a healthy cluster with a workload.
-func runRoutine(t *testing.T, workload string, generate func(*cluster)) {
+func runRoutine(t *testing.T, workload string, generate func(*routineCluster)) {
 	t.Helper()
-	c := &cluster{
+	c := &routineCluster{
 		randomScenario: &randomScenario{rand: kernel.Stream(1, "routine test")},
 		names:          []string{"n1", "n2", "n3"},
 		clients:        "clients 1 think=500ms", workload: workload,
@@ -32,7 +32,7 @@ func runRoutine(t *testing.T, workload string, generate func(*cluster)) {
 // With this many lockers, some always keep a session alive on the node that leaves.
 func TestAgentLeavesWhileLockersRenewSessionsOnItsNode(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates 120 lockers")
-	runRoutine(t, "lockers 120 think=1s ttl=6s", func(c *cluster) {
+	runRoutine(t, "lockers 120 think=1s ttl=6s", func(c *routineCluster) {
 		c.line("wait 2s")
 		c.agentLeaves()
 	})
@@ -41,7 +41,7 @@ func TestAgentLeavesWhileLockersRenewSessionsOnItsNode(t *testing.T) {
 // The log is replayed in batches, and the first batch of this one ends while a1 is
 // critical. The leader exposes that state before its followers have applied anything.
 func TestBlackoutWaitsForLogReplay(t *testing.T) {
-	runRoutine(t, "kill a1", func(c *cluster) {
+	runRoutine(t, "kill a1", func(c *routineCluster) {
 		c.line("expect health a1 critical within 20s")
 		c.line("clients 4 think=10ms mix=put:1\nwait 5s\nstop")
 		c.line("restart a1\nexpect health a1 passing within 60s")

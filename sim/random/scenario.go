@@ -19,8 +19,8 @@ const (
 	faultsEnd   = 25 * time.Second
 )
 
-// bursts lists the maximum burst lengths from which each run picks one.
-var bursts = []time.Duration{0, 500 * time.Microsecond, 3 * time.Millisecond, 10 * time.Millisecond}
+// burstDurations lists the maximum burst lengths from which each run picks one.
+var burstDurations = []time.Duration{0, 500 * time.Microsecond, 3 * time.Millisecond, 10 * time.Millisecond}
 
 // Scenario generates a scenario from a seed. It starts a cluster with clients and
 // injects faults for twenty seconds. Then a quorum recovers, and later all servers.
@@ -35,22 +35,22 @@ func Scenario(focus Focus, seed uint64) *scenario.Scenario {
 	r := &randomScenario{rand: kernel.Stream(seed, "scenario "+focus.forSeed(seed).String()), focus: focus.forSeed(seed)}
 	r.line("# Random faults of seed %d, aimed at %s.", seed, r.focus)
 	r.line("strict")
-	if d := bursts[kernel.Stream(seed, "bursts "+r.focus.String()).IntN(len(bursts))]; d > 0 {
+	if d := burstDurations[kernel.Stream(seed, "bursts "+r.focus.String()).IntN(len(burstDurations))]; d > 0 {
 		r.line("bursts %v", d)
 	}
 	switch variant := kernel.Stream(seed, "calm "+r.focus.String()).IntN(3); {
 	case r.focus == Access:
-		r.access()
+		r.tokenRun()
 	case r.focus == Datacenters:
-		r.datacenters()
+		r.datacenterRun()
 	case r.focus == Routine:
-		r.routine()
+		r.routineRun()
 	case r.focus == Long:
 		r.longRun()
 	case r.focus == Catalog && variant == 0:
-		r.edits()
+		r.editRun()
 	case r.focus == SWIM && variant == 0:
-		r.churn()
+		r.churnRun()
 	case r.focus == Raft && kernel.Stream(seed, "overtaken").IntN(16) == 0:
 		r.racingSnapshots()
 	default:
@@ -68,40 +68,40 @@ func Scenario(focus Focus, seed uint64) *scenario.Scenario {
 func (r *randomScenario) standardRun(seed uint64) {
 	focus := r.focus
 	if (focus == All || focus == Raft) && r.rand.IntN(8) == 0 {
-		r.startAtMark()
+		r.startFromCheckpoint()
 	} else {
-		r.cluster(kernel.Stream(seed, "founders "+focus.String()))
-		r.shortTimeouts(kernel.Stream(seed, "hasty "+focus.String()))
+		r.addCluster(kernel.Stream(seed, "founders "+focus.String()))
+		r.addShortTimeouts(kernel.Stream(seed, "hasty "+focus.String()))
 	}
-	r.environment()
+	r.addEnvironment()
 	r.line("expect leader within 60s")
-	r.networkFaults()
-	if r.users(kernel.Stream(seed, "users "+focus.String())) {
-		r.clients(seed)
+	r.addNetworkFaults()
+	if r.addRandomWorkload(kernel.Stream(seed, "users "+focus.String())) {
+		r.addClients(seed)
 	}
-	r.deletions(kernel.Stream(seed, "deletions "+focus.String()))
-	r.transactions(kernel.Stream(seed, "transactions "+focus.String()))
-	r.watchers(kernel.Stream(seed, "watchers "+focus.String()))
-	r.services(kernel.Stream(seed, "services "+focus.String()))
-	r.events(kernel.Stream(seed, "events "+focus.String()))
-	r.locks(kernel.Stream(seed, "locks "+focus.String()), kernel.Stream(seed, "holders "+focus.String()))
-	r.faults(seed)
-	r.recovery(seed)
+	r.addDeleteClient(kernel.Stream(seed, "deletions "+focus.String()))
+	r.addTxnClients(kernel.Stream(seed, "transactions "+focus.String()))
+	r.addWatchClients(kernel.Stream(seed, "watchers "+focus.String()))
+	r.addServices(kernel.Stream(seed, "services "+focus.String()))
+	r.addUserEvents(kernel.Stream(seed, "events "+focus.String()))
+	r.addLockClients(kernel.Stream(seed, "locks "+focus.String()), kernel.Stream(seed, "holders "+focus.String()))
+	r.addFaults(seed)
+	r.addRecovery(seed)
 }
 
 // randomScenario is a scenario that is being generated.
 type randomScenario struct {
-	rand       *rand.Rand
-	focus      Focus
-	servers    int
-	agents     int
-	changes    int    // membership changes so far
-	usersOnly  bool   // users restore backups, so there are no other clients
-	drifts     bool   // clocks run at different speeds
-	drift      []int  // the drift of each server's clock in ppm, if drifts is set
-	serverArgs string // arguments of the servers step, except expect
-	timed      []timedLine
-	text       strings.Builder
+	rand              *rand.Rand
+	focus             Focus
+	servers           int
+	agents            int
+	membershipChanges int    // membership changes so far
+	restoresBackups   bool   // users restore backups, so there are no other clients
+	hasClockDrift     bool   // clocks run at different speeds
+	driftPPM          []int  // the drift of each server's clock in ppm, if drifts is set
+	serverArgs        string // arguments of the servers step, except expect
+	timedLines        []timedLine
+	text              strings.Builder
 }
 
 // timedLine is a step with the time at which it runs.
@@ -116,49 +116,49 @@ func (r *randomScenario) line(format string, args ...any) {
 
 // at adds a step at time t, unless t is past the fault period.
 func (r *randomScenario) at(t time.Duration, format string, args ...any) {
-	if t < faultsEnd && !(r.usersOnly && strings.HasPrefix(format, "clients")) {
-		r.timed = append(r.timed, timedLine{t.Round(time.Microsecond), fmt.Sprintf(format, args...)})
+	if t < faultsEnd && !(r.restoresBackups && strings.HasPrefix(format, "clients")) {
+		r.timedLines = append(r.timedLines, timedLine{t.Round(time.Microsecond), fmt.Sprintf(format, args...)})
 	}
 }
 
-func (r *randomScenario) coin() bool { return r.rand.IntN(2) == 0 }
+func (r *randomScenario) coinFlip() bool { return r.rand.IntN(2) == 0 }
 
 // pick returns one of the given values at random.
 func pick[T any](r *randomScenario, choices ...T) T { return choices[r.rand.IntN(len(choices))] }
 
-// between returns a random, roughly log-uniform duration, so short durations are as
+// randomDuration returns a random, roughly log-uniform duration, so short durations are as
 // likely as long ones.
-func (r *randomScenario) between(low, high time.Duration) time.Duration {
-	for 2*low < high && r.coin() {
+func (r *randomScenario) randomDuration(low, high time.Duration) time.Duration {
+	for 2*low < high && r.coinFlip() {
 		low *= 2
 	}
 	return kernel.Uniform(r.rand, low, min(low, high-low)).Round(time.Microsecond)
 }
 
-// host returns the name of a random server, or "leader".
-func (r *randomScenario) host() string {
+// randomTarget returns the name of a random server, or "leader".
+func (r *randomScenario) randomTarget() string {
 	if n := r.rand.IntN(r.servers + 1); n > 0 {
 		return fmt.Sprintf("n%d", n)
 	}
 	return "leader"
 }
 
-// server returns the name of a random server.
-func (r *randomScenario) server() string { return fmt.Sprintf("n%d", 1+r.rand.IntN(r.servers)) }
+// randomServer returns the name of a random server.
+func (r *randomScenario) randomServer() string { return fmt.Sprintf("n%d", 1+r.rand.IntN(r.servers)) }
 
-// cluster picks the number of servers and their settings. Frequent snapshots and one
+// addCluster picks the number of servers and their settings. Frequent snapshots and one
 // entry per message make rare situations common. Sometimes more servers start than
 // expected, so that several try to bootstrap the cluster; that choice comes from rng.
-func (r *randomScenario) cluster(rng *rand.Rand) {
+func (r *randomScenario) addCluster(rng *rand.Rand) {
 	r.servers = pick(r, 3, 3, 5)
-	if r.coin() || r.focus == Stores {
+	if r.coinFlip() || r.focus == Stores {
 		every := 5 + r.rand.IntN(100)
 		if every%3 == 0 && r.focus == Raft {
 			every = 2 + every/20 // so that snapshots overlap with everything else
 		}
 		r.serverArgs += fmt.Sprintf(" snapshot=%d", every)
 	}
-	if r.coin() || r.focus == Raft {
+	if r.coinFlip() || r.focus == Raft {
 		r.serverArgs += fmt.Sprintf(" append=%d", pick(r, 1, 1, 1, 512))
 	}
 	if r.rand.IntN(8) == 0 {
@@ -175,8 +175,8 @@ func (r *randomScenario) cluster(rng *rand.Rand) {
 	}
 }
 
-// clients picks the number of clients and their request rate.
-func (r *randomScenario) clients(seed uint64) {
+// addClients picks the number of clients and their request rate.
+func (r *randomScenario) addClients(seed uint64) {
 	think := pick(r, 10, 20, 100, 100, 500, 500) * int(time.Millisecond)
 	if r.focus == KV {
 		think = pick(r, 5, 10, 20) * int(time.Millisecond)
@@ -192,13 +192,13 @@ func (r *randomScenario) clients(seed uint64) {
 	r.line("clients %d keys=%d think=%v%s", 1+r.rand.IntN(3), keys, time.Duration(think), size)
 }
 
-// users adds programs that send commands of every kind. It reports whether other
+// addRandomWorkload adds programs that send commands of every kind. It reports whether other
 // clients may be added; restoring the users' backups would confuse them.
-func (r *randomScenario) users(rng *rand.Rand) (allowClients bool) {
+func (r *randomScenario) addRandomWorkload(rng *rand.Rand) (allowClients bool) {
 	switch {
 	case r.focus == Stores && rng.IntN(2) == 0:
 		r.line("users 2 think=300ms restores=1")
-		r.usersOnly = true
+		r.restoresBackups = true
 	case r.focus == Stores:
 		r.line("users %d think=%dms", 1+rng.IntN(3), 200*(1+rng.IntN(2)))
 		if rng.IntN(2) == 0 {
@@ -208,35 +208,35 @@ func (r *randomScenario) users(rng *rand.Rand) (allowClients bool) {
 	case r.focus != SWIM && rng.IntN(6) == 0:
 		r.line("users 1 think=500ms")
 	}
-	return !r.usersOnly
+	return !r.restoresBackups
 }
 
-// deletions adds a client that does tree deletes and conditional deletes.
-func (r *randomScenario) deletions(rng *rand.Rand) {
+// addDeleteClient adds a client that does tree deletes and conditional deletes.
+func (r *randomScenario) addDeleteClient(rng *rand.Rand) {
 	if (r.focus == All || r.focus == KV) && rng.IntN(4) == 0 {
 		r.line("clients 1 keys=3 think=50ms mix=put:3,delete-cas:3,delete-tree:1,watch-list:1,list:1")
 	}
 }
 
-// transactions adds clients that write and read two keys in one transaction.
-func (r *randomScenario) transactions(rng *rand.Rand) {
+// addTxnClients adds clients that write and read two keys in one transaction.
+func (r *randomScenario) addTxnClients(rng *rand.Rand) {
 	if (r.focus == All || r.focus == KV) && rng.IntN(4) == 0 {
 		think := []int{10, 50, 200}[rng.IntN(3)]
 		r.line("clients %d keys=%d think=%dms mix=txn:6,txn-get:2,txn-consistent:2,txn-stale:1", 1+rng.IntN(3), 1+rng.IntN(2), think)
 	}
 }
 
-// watchers adds clients that run blocking queries. Each stays with one server, whatever
+// addWatchClients adds clients that run blocking queries. Each stays with one server, whatever
 // happens to that server.
-func (r *randomScenario) watchers(rng *rand.Rand) {
+func (r *randomScenario) addWatchClients(rng *rand.Rand) {
 	if r.focus == All && rng.IntN(6) == 0 || r.focus == KV && rng.IntN(3) == 0 {
 		r.line("clients %d keys=2 think=20ms mix=stale-watch:8,put:1 stick=1", r.servers)
 	}
 }
 
-// networkFaults picks the network fault rates, which apply once the cluster has a
+// addNetworkFaults picks the network fault rates, which apply once the cluster has a
 // leader.
-func (r *randomScenario) networkFaults() {
+func (r *randomScenario) addNetworkFaults() {
 	for _, rate := range fault.NetworkLimits {
 		if r.rand.IntN(rate.OneIn) == 0 {
 			r.line("network %v=%d%%", rate.Kind, 1+r.rand.IntN(rate.Percent))
@@ -247,37 +247,37 @@ func (r *randomScenario) networkFaults() {
 	}
 }
 
-// environment picks the network delay and the clock speeds, which are constant during
+// addEnvironment picks the network delay and the clock speeds, which are constant during
 // the run.
-func (r *randomScenario) environment() {
-	if r.coin() {
+func (r *randomScenario) addEnvironment() {
+	if r.coinFlip() {
 		r.line("network delay=%dms jitter=%dms", r.rand.IntN(10), 1+r.rand.IntN(40))
 	}
-	if r.coin() {
-		r.clocks()
+	if r.coinFlip() {
+		r.addClockDrift()
 	}
 }
 
-// faults adds twenty seconds of noise, targeted sequences, or both.
-func (r *randomScenario) faults(seed uint64) {
+// addFaults adds twenty seconds of noise, targeted sequences, or both.
+func (r *randomScenario) addFaults(seed uint64) {
 	choice := r.rand.IntN(4)
 	if choice < 2 {
-		r.noise()
+		r.addNoise()
 	}
 	if choice > 0 {
-		r.sequences()
+		r.addSequences()
 	}
-	r.serverFault(kernel.Stream(seed, "damage "+r.focus.String()))
-	slices.SortStableFunc(r.timed, func(a, b timedLine) int { return cmp.Compare(a.at, b.at) })
-	for _, l := range r.timed {
+	r.addServerFault(kernel.Stream(seed, "damage "+r.focus.String()))
+	slices.SortStableFunc(r.timedLines, func(a, b timedLine) int { return cmp.Compare(a.at, b.at) })
+	for _, l := range r.timedLines {
 		r.line("at %v %s", l.at, l.text)
 	}
 }
 
-// recovery ends the faults, first for a quorum and then for all. Each time the
+// addRecovery ends the faults, first for a quorum and then for all. Each time the
 // cluster must make progress.
-func (r *randomScenario) recovery(seed uint64) {
-	r.line("at %v recover quorum", r.longFault(kernel.Stream(seed, "long trouble "+r.focus.String()))+time.Second)
+func (r *randomScenario) addRecovery(seed uint64) {
+	r.line("at %v recover quorum", r.addLongFault(kernel.Stream(seed, "long trouble "+r.focus.String()))+time.Second)
 	r.line("progress")
 	r.line("recover all")
 	r.line("progress")
@@ -292,6 +292,6 @@ func (r *randomScenario) recovery(seed uint64) {
 	} else {
 		r.line("quiet 30s")
 	}
-	r.calmPhase(kernel.Stream(seed, "peace "+r.focus.String()))
-	r.agentOutage(kernel.Stream(seed, "absence "+r.focus.String()))
+	r.addCalmPhase(kernel.Stream(seed, "peace "+r.focus.String()))
+	r.addAgentOutage(kernel.Stream(seed, "absence "+r.focus.String()))
 }

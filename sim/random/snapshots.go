@@ -12,10 +12,10 @@ import (
 // lagFollower isolates a follower until it needs a snapshot, and injects a fault while
 // the snapshot is being sent.
 func (r *randomScenario) lagFollower(t time.Duration) time.Duration {
-	n := r.server()
+	n := r.randomServer()
 	r.at(t, pick(r, "isolate %s", "crash %s"), n)
-	t += r.between(500*time.Millisecond, 4*time.Second)
-	delay := r.between(50*time.Microsecond, 50*time.Millisecond)
+	t += r.randomDuration(500*time.Millisecond, 4*time.Second)
+	delay := r.randomDuration(50*time.Microsecond, 50*time.Millisecond)
 	switch r.rand.IntN(12) {
 	case 0:
 		r.at(t, `when any says "sends snapshot", after %v: crash it`, delay)
@@ -37,7 +37,7 @@ func (r *randomScenario) lagFollower(t time.Duration) time.Duration {
 	}
 	r.at(t, "heal")
 	r.at(t, "restart all")
-	t += r.between(100*time.Millisecond, 2*time.Second)
+	t += r.randomDuration(100*time.Millisecond, 2*time.Second)
 	r.at(t, "restart all")
 	return t
 }
@@ -45,14 +45,14 @@ func (r *randomScenario) lagFollower(t time.Duration) time.Duration {
 // duplicateChunks delays the chunks of a snapshot until they are retransmitted, and
 // then delivers all copies.
 func (r *randomScenario) duplicateChunks(t time.Duration) time.Duration {
-	n := r.server()
+	n := r.randomServer()
 	r.at(t, "clients 2 keys=8 think=20ms size=2000 mix=put:1")
 	r.at(t, "isolate %s", n)
 	r.at(t, `when any says "sends snapshot", after %v: clog it -> %s for %v`,
-		r.between(50*time.Microsecond, 5*time.Millisecond), n, r.between(500*time.Millisecond, 3*time.Second))
-	t += r.between(time.Second, 4*time.Second)
+		r.randomDuration(50*time.Microsecond, 5*time.Millisecond), n, r.randomDuration(500*time.Millisecond, 3*time.Second))
+	t += r.randomDuration(time.Second, 4*time.Second)
 	r.at(t, "heal")
-	return t + r.between(time.Second, 4*time.Second)
+	return t + r.randomDuration(time.Second, 4*time.Second)
 }
 
 // racingSnapshots generates a run in which a follower repeatedly receives the leader's
@@ -67,7 +67,7 @@ func (r *randomScenario) racingSnapshots() {
 	r.line("clients 3 via n1,n2 keys=2 think=20ms mix=put:3,get:1")
 	for i := range 50 {
 		r.line("clog n%d -> n3 for 200ms", 1+i%2)
-		r.line("wait %v", r.between(60*time.Millisecond, 120*time.Millisecond))
+		r.line("wait %v", r.randomDuration(60*time.Millisecond, 120*time.Millisecond))
 		r.line("transfer n%d", 2-i%2)
 		r.line("wait 250ms")
 	}

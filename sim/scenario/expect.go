@@ -8,41 +8,41 @@ import (
 	"praetor/internal/lib/spelling"
 )
 
-// condition is a condition that an expect step can wait for.
-type condition struct {
-	usage string
-	about string
+// expectation is a condition that an expect step can wait for.
+type expectation struct {
+	usage       string
+	description string
 	syntax
 }
 
 // expectOptions are the options common to all expectations.
 const expectOptions = "[within D] [for D] [on HOSTS|majority]"
 
-var conditions = []condition{
-	{usage: "leader [HOST|other]", about: "known to a majority; other: not the previous one"},
-	{usage: "no leader", about: "no server is leader"},
-	{usage: "members N alive", about: "N members are alive or suspect"},
-	{usage: "voters IDS", about: "the running voters report exactly these voters"},
-	{usage: "key KEY VALUE", about: "the key has the value"},
+var expectations = []expectation{
+	{usage: "leader [HOST|other]", description: "known to a majority; other: not the previous one"},
+	{usage: "no leader", description: "no server is leader"},
+	{usage: "members N alive", description: "N members are alive or suspect"},
+	{usage: "voters IDS", description: "the running voters report exactly these voters"},
+	{usage: "key KEY VALUE", description: "the key has the value"},
 	{usage: "no key KEY"},
-	{usage: "health HOST STATUS", about: "the host's status in the leader's catalog"},
-	{usage: "session ID", about: "the session exists"},
+	{usage: "health HOST STATUS", description: "the host's status in the leader's catalog"},
+	{usage: "session ID", description: "the session exists"},
 	{usage: "no session ID"},
-	{usage: "lock KEY ID|free", about: "the session holds the lock, or the lock is free"},
-	{usage: "agreement", about: "all servers have applied the same entries"},
-	{usage: "down HOST", about: "the host's agent is not running"},
-	{usage: "service NAME N", about: "N instances are healthy enough to use"},
-	{usage: "registered NAME N", about: "N instances exist, healthy or not"},
-	{usage: "node NAME", about: "the catalog has the node"},
+	{usage: "lock KEY ID|free", description: "the session holds the lock, or the lock is free"},
+	{usage: "agreement", description: "all servers have applied the same entries"},
+	{usage: "down HOST", description: "the host's agent is not running"},
+	{usage: "service NAME N", description: "N instances are healthy enough to use"},
+	{usage: "registered NAME N", description: "N instances exist, healthy or not"},
+	{usage: "node NAME", description: "the catalog has the node"},
 	{usage: "no node NAME"},
-	{usage: "status HOST ID STATUS", about: "the status of an instance's check"},
-	{usage: "queues N", about: "at most N updates are queued for gossip"},
-	{usage: "datacenters N", about: "N datacenters are visible, counting the local one"},
+	{usage: "status HOST ID STATUS", description: "the status of an instance's check"},
+	{usage: "queues N", description: "at most N updates are queued for gossip"},
+	{usage: "datacenters N", description: "N datacenters are visible, counting the local one"},
 }
 
 func init() {
-	for i := range conditions {
-		conditions[i].syntax = parseSyntax(conditions[i].usage + " " + expectOptions)
+	for i := range expectations {
+		expectations[i].syntax = parseSyntax(expectations[i].usage + " " + expectOptions)
 	}
 }
 
@@ -53,19 +53,19 @@ func ExpectUsage() string {
 		"      Waits up to 10s, or the time given by within. With for, the condition\n" +
 		"      must hold throughout. It must hold on all running servers (members,\n" +
 		"      queues: all agents), or on those selected by on. WHAT is one of\n")
-	for _, c := range conditions {
-		s.WriteString(strings.TrimRight(fmt.Sprintf("        %-22s %s", c.usage, c.about), " ") + "\n")
+	for _, c := range expectations {
+		s.WriteString(strings.TrimRight(fmt.Sprintf("        %-22s %s", c.usage, c.description), " ") + "\n")
 	}
 	return strings.TrimSuffix(s.String(), "\n")
 }
 
-// findCondition returns the condition named by the words after "expect".
-func findCondition(words []string) (*condition, error) {
+// findExpectation returns the condition named by the words after "expect".
+func findExpectation(words []string) (*expectation, error) {
 	var names []string
-	for i := range conditions {
-		name := conditions[i].name()
+	for i := range expectations {
+		name := expectations[i].name()
 		if n := len(name); len(words) >= n && slices.Equal(words[:n], name) {
-			return &conditions[i], nil
+			return &expectations[i], nil
 		}
 		names = append(names, strings.Join(name, " "))
 	}
@@ -77,8 +77,8 @@ func findCondition(words []string) (*condition, error) {
 }
 
 // name returns the leading words that identify the condition.
-func (c *condition) name() []string {
-	words := strings.Fields(c.usage)
+func (e *expectation) name() []string {
+	words := strings.Fields(e.usage)
 	if words[0] == "no" {
 		return words[:2]
 	}

@@ -9,13 +9,13 @@ import (
 	"praetor/internal/lib/spelling"
 )
 
-// roles are the host selectors that are not host names. Package world resolves them.
-var roles = []string{"all", "servers", "agents", "leader", "follower", "followers", "longest", "it", "zone1", "zone2", "zone3"}
+// hostSelectors are the host selectors that are not host names. Package world resolves them.
+var hostSelectors = []string{"all", "servers", "agents", "leader", "follower", "followers", "longest", "it", "zone1", "zone2", "zone3"}
 
 // checkHosts returns an error for the first step that refers to a host that no step
 // starts. This catches a misspelled name before the run starts.
 func (s *Scenario) checkHosts() error {
-	known := append(slices.Clone(roles), s.hostNames()...)
+	known := append(slices.Clone(hostSelectors), s.hostNames()...)
 	for _, st := range s.Steps {
 		if err := st.checkHosts(known); err != nil {
 			return fmt.Errorf("sim: %s, line %d: %q: %w", s.Name, st.Line, st.Text, err)
@@ -88,13 +88,13 @@ func (st Step) checkHosts(known []string) error {
 }
 
 // checkHosts validates word if this value refers to hosts.
-func (v value) checkHosts(word string, known []string) error {
+func (a allowedValues) checkHosts(word string, known []string) error {
 	isHost := func(k string) bool { return k == "HOST" || k == "HOSTS" || k == "IDS" || k == "DATACENTER" }
-	if !slices.ContainsFunc(v, isHost) || slices.Contains(v, word) {
+	if !slices.ContainsFunc(a, isHost) || slices.Contains(a, word) {
 		return nil
 	}
 	for name := range strings.SplitSeq(word, ",") {
-		if v[0] == "IDS" { // a replaced n3 has the ID n3-1
+		if a[0] == "IDS" { // a replaced n3 has the ID n3-1
 			name, _, _ = strings.Cut(name, "-")
 		}
 		if err := checkHost(name, known); err != nil {

@@ -18,13 +18,13 @@ func TestReferenceIsComplete(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := string(text)
-	for _, v := range table {
+	for _, v := range verbTable {
 		if !strings.Contains(page, "\n"+v.help()) {
 			t.Errorf(`%s lacks the syntax of %s: name it in a "sim steps" there, and refresh the page`, file, v.name())
 		}
 	}
 	missing := Verbs()
-	for _, c := range conditions {
+	for _, c := range expectations {
 		missing = append(missing, "expect "+c.usage)
 	}
 	for _, kind := range KindNames {
@@ -46,15 +46,15 @@ func TestReferenceIsComplete(t *testing.T) {
 
 // featuresOf returns the language features that a step uses.
 func featuresOf(st Step) []string {
-	parts := []string{st.Verb}
+	features := []string{st.Verb}
 	switch st.Verb {
 	case "expect":
-		c, _ := findCondition(st.Args)
-		parts = append(parts, "expect "+c.usage)
+		c, _ := findExpectation(st.Args)
+		features = append(features, "expect "+c.usage)
 	case "when":
 		for _, c := range st.Trap.Conditions {
-			parts = append(parts, "when "+KindNames[c.Kind])
+			features = append(features, "when "+KindNames[c.Kind])
 		}
 	}
-	return parts
+	return features
 }

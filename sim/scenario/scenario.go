@@ -131,7 +131,7 @@ func (st Step) parse(words []string) (Step, error) {
 	}
 	syntax, usage := syntaxes[st.Verb], v.usage
 	if st.Verb == "expect" {
-		c, err := findCondition(words)
+		c, err := findExpectation(words)
 		if err != nil {
 			return st, err
 		}
@@ -150,7 +150,7 @@ func (st Step) parse(words []string) (Step, error) {
 // syntax returns the syntax of the step.
 func (st Step) syntax() *syntax {
 	if st.Verb == "expect" {
-		c, _ := findCondition(st.Args) // already validated by parse
+		c, _ := findExpectation(st.Args) // already validated by parse
 		return &c.syntax
 	}
 	return syntaxes[st.Verb]
@@ -206,7 +206,7 @@ func (st Step) Number(name string) (int, error) {
 func (st Step) Usage() string { return verbs[st.Verb].usage }
 
 // Waits reports whether the step blocks. A trigger cannot run such a step.
-func (st Step) Waits() bool { return verbs[st.Verb].mode == waits }
+func (st Step) Waits() bool { return verbs[st.Verb].mode == modeBlocking }
 
 // Shown reports whether the trace shows the step.
-func (st Step) Shown() bool { return verbs[st.Verb].mode == shown }
+func (st Step) Shown() bool { return verbs[st.Verb].mode == modeTraced }

@@ -19,15 +19,15 @@ import (
 // has one argument, a mode option with three values, and a via option that is written
 // as two words. An uppercase word is a placeholder for a value; see placeholders.
 type syntax struct {
-	args     []value
-	minArgs  int // number of required arguments
-	options  map[string]value
-	arrow    bool // "->" may appear between two hosts
-	variadic bool // the last argument may have several words
+	args        []allowedValues
+	minArgs     int // number of required arguments
+	options     map[string]allowedValues
+	allowsArrow bool // "->" may appear between two hosts
+	variadic    bool // the last argument may have several words
 }
 
-// value lists the literal words and placeholders that are allowed in one position.
-type value []string
+// allowedValues lists the literal words and placeholders that are allowed in one position.
+type allowedValues []string
 
 // placeholders defines the placeholders that are validated before a run starts. All
 // other placeholders accept any string.
@@ -61,7 +61,7 @@ var keywords = []string{"via", "within", "for", "by", "joins", "in", "on"}
 
 // parseSyntax parses a usage string without its verb.
 func parseSyntax(usage string) syntax {
-	s := syntax{options: map[string]value{"in": {"DATACENTER"}}}
+	s := syntax{options: map[string]allowedValues{"in": {"DATACENTER"}}}
 	optional := false
 	words := strings.Fields(usage)
 	for i := 0; i < len(words); i++ {
@@ -70,7 +70,7 @@ func parseSyntax(usage string) syntax {
 		names, kind, named := strings.Cut(w, "=")
 		switch {
 		case w == "->":
-			s.arrow = true
+			s.allowsArrow = true
 		case named:
 			for name := range strings.SplitSeq(names, "|") {
 				s.options[name] = strings.Split(kind, "|")
@@ -103,7 +103,7 @@ func (s *syntax) parse(words []string) (args []string, named map[string]string, 
 		key, text, hasEquals := strings.Cut(w, "=")
 		_, known := s.options[w]
 		switch {
-		case w == "->" && s.arrow, w == "oneway=1" && s.arrow:
+		case w == "->" && s.allowsArrow, w == "oneway=1" && s.allowsArrow:
 			named["oneway"] = "1"
 			continue
 		case known && slices.Contains(keywords, w) && len(words) > 1:
@@ -154,9 +154,9 @@ func (s *syntax) checkArgs(args []string) error {
 func (s *syntax) optionNames() []string { return slices.Sorted(maps.Keys(s.options)) }
 
 // check returns an error if word is not allowed in this position.
-func (v value) check(word string) error {
+func (a allowedValues) check(word string) error {
 	var words, kinds []string
-	for _, k := range v {
+	for _, k := range a {
 		p, checked := placeholders[k]
 		switch {
 		case k != strings.ToUpper(k) || k == "1":

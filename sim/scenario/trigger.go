@@ -32,30 +32,30 @@ type Condition struct {
 func (st Step) parseTrigger() (*Trap, error) {
 	_, text, _ := strings.Cut(st.Text, "when ")
 	parts := splitUnquoted(text, ':')
-	head, body := parts[0], strings.TrimSpace(strings.TrimPrefix(text, parts[0]+":"))
+	conditionText, stepText := parts[0], strings.TrimSpace(strings.TrimPrefix(text, parts[0]+":"))
 	if len(parts) == 1 {
 		if st.Args[1] != KindNames[Says] || len(st.Args) < 4 {
 			return nil, fmt.Errorf("usage: %s", whenUsage)
 		}
-		head = fmt.Sprintf(`%s says "%s"`, st.Args[0], st.Args[2])
-		body = strings.Join(st.Args[3:], " ")
+		conditionText = fmt.Sprintf(`%s says "%s"`, st.Args[0], st.Args[2])
+		stepText = strings.Join(st.Args[3:], " ")
 	}
-	words, err := splitWords(body)
+	words, err := splitWords(stepText)
 	if err != nil || len(words) == 0 {
 		return nil, fmt.Errorf("there is no step after the colon")
 	}
 	t := &Trap{}
-	if t.Step, err = (Step{Line: st.Line, Text: body}).parse(words); err != nil {
+	if t.Step, err = (Step{Line: st.Line, Text: stepText}).parse(words); err != nil {
 		return nil, err
 	}
 	if t.Step.Verb == "when" || t.Step.Waits() && t.Step.Named["nowait"] != "1" {
 		return nil, fmt.Errorf("a trigger cannot run %s", t.Step.Verb)
 	}
-	if at, err := time.ParseDuration(head); err == nil && at >= 0 {
+	if at, err := time.ParseDuration(conditionText); err == nil && at >= 0 {
 		t.Delay = at
 		return t, nil
 	}
-	return t, t.parseConditions(splitUnquoted(head, ','))
+	return t, t.parseConditions(splitUnquoted(conditionText, ','))
 }
 
 func (t *Trap) parseConditions(clauses []string) error {

@@ -23,12 +23,12 @@ func InOrder(workers int, run func(i int) func() bool) {
 	defer running.Wait()
 	stop := make(chan struct{})
 	defer close(stop)
-	numbers := make(chan int, len(results)-1)
+	jobs := make(chan int, len(results)-1)
 	for range workers {
 		running.Go(func() {
 			for {
 				select {
-				case i := <-numbers:
+				case i := <-jobs:
 					results[i%len(results)] <- run(i)
 				case <-stop:
 					return
@@ -37,15 +37,15 @@ func InOrder(workers int, run func(i int) func() bool) {
 		})
 	}
 	next := 0
-	for ; next < cap(numbers); next++ {
-		numbers <- next
+	for ; next < cap(jobs); next++ {
+		jobs <- next
 	}
 	for i := 0; ; i++ {
 		handle := <-results[i%len(results)]
 		if handle == nil || !handle() {
 			return
 		}
-		numbers <- next
+		jobs <- next
 		next++
 	}
 }

@@ -25,9 +25,9 @@ func (s *Search) Report(w io.Writer) error {
 	if missed := tracepoint.Missed(); len(missed) > 0 {
 		fmt.Fprintf(w, "never reached: %s\n", strings.Join(missed, "; "))
 	}
-	virtual := s.virtual.Seconds()
+	virtual := s.virtualTime.Seconds()
 	_, err := fmt.Fprintf(w, "%d seeds, %d events, %.0f virtual s in %.1f wall s (%.0fx), %d mismatches, %d failures\n",
-		s.runs, s.counts.Events, virtual, s.wall.Seconds(), virtual/max(s.wall.Seconds(), 1e-9), s.mismatches, len(s.failures))
+		s.runs, s.counts.Events, virtual, s.wallTime.Seconds(), virtual/max(s.wallTime.Seconds(), 1e-9), s.mismatches, len(s.failures))
 	return err
 }
 
@@ -58,7 +58,7 @@ type failureReport struct {
 // ReportJSON writes the results as a single-line JSON object.
 func (s *Search) ReportJSON(w io.Writer) error {
 	r := searchReport{
-		Seeds: s.runs, Events: s.counts.Events, Virtual: s.virtual.Seconds(), Wall: s.wall.Seconds(),
+		Seeds: s.runs, Events: s.counts.Events, Virtual: s.virtualTime.Seconds(), Wall: s.wallTime.Seconds(),
 		Mismatches: s.mismatches, Failures: []failureReport{}, Faults: s.ledger.Rows(), Missed: append([]string{}, tracepoint.Missed()...),
 	}
 	for _, f := range s.failures {

@@ -24,13 +24,13 @@ type Search struct {
 	Program     string        // see world.Options
 	Progress    io.Writer     // receives progress updates; may be nil
 
-	runs       int // completed so far
-	wall       time.Duration
-	virtual    time.Duration
-	counts     world.Counts
-	ledger     fault.Ledger // the faults of all runs
-	mismatches int
-	failures   []*world.Failure
+	runs        int // completed so far
+	wallTime    time.Duration
+	virtualTime time.Duration
+	counts      world.Counts
+	ledger      fault.Ledger // the faults of all runs
+	mismatches  int
+	failures    []*world.Failure
 }
 
 // Run runs random scenarios until one fails or a limit is reached.
@@ -52,7 +52,7 @@ func (s *Search) Run() {
 	if s.Progress != nil {
 		fmt.Fprintln(s.Progress)
 	}
-	s.wall = time.Since(start)
+	s.wallTime = time.Since(start)
 	if err := s.ledger.Verdict(); err != nil && len(s.failures) == 0 {
 		s.failures = append(s.failures, &world.Failure{Rule: "faults fire as configured", Detail: "across all runs: " + err.Error()})
 	}
@@ -89,7 +89,7 @@ func (s *Search) runSeed(seed uint64) seedResult {
 // addResult adds the result of one run to the totals.
 func (s *Search) addResult(res seedResult) {
 	s.runs++
-	s.virtual += res.result.Virtual
+	s.virtualTime += res.result.Virtual
 	s.counts.Add(res.result.Counts)
 	s.ledger.Add(res.result.Ledger)
 	if res.result.Failure != nil {

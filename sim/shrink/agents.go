@@ -16,17 +16,17 @@ var agentName = regexp.MustCompile(`\ba(\d+)\b`)
 // fewerAgents tries smaller numbers of client agents, starting with none. Steps that
 // refer to a removed agent are either dropped or redirected to a remaining one.
 func (s *shrinker) fewerAgents() {
-	at := slices.IndexFunc(s.lines, agentsLine.MatchString)
-	if at < 0 {
+	lineIndex := slices.IndexFunc(s.lines, agentsLine.MatchString)
+	if lineIndex < 0 {
 		return
 	}
-	m := agentsLine.FindStringSubmatch(s.lines[at])
+	m := agentsLine.FindStringSubmatch(s.lines[lineIndex])
 	count, _ := strconv.Atoi(m[1])
 	var candidates [][]string
 	for n := range count {
-		candidates = append(candidates, s.withAgents(at, n, m[2], false))
+		candidates = append(candidates, s.withAgents(lineIndex, n, m[2], false))
 		if n > 0 {
-			candidates = append(candidates, s.withAgents(at, n, m[2], true))
+			candidates = append(candidates, s.withAgents(lineIndex, n, m[2], true))
 		}
 	}
 	s.keepFirstFailing(len(candidates), s.seedsFor(len(candidates)), func(i int) []string { return candidates[i] })
@@ -34,11 +34,11 @@ func (s *shrinker) fewerAgents() {
 
 // withAgents returns the scenario with only the first n agents. Steps that refer to
 // other agents are redirected to those n if renumber is set, and dropped otherwise.
-func (s *shrinker) withAgents(at, n int, joins string, renumber bool) (lines []string) {
+func (s *shrinker) withAgents(lineIndex, n int, options string, renumber bool) (lines []string) {
 	for i, line := range s.lines {
-		drop := i == at && n == 0
-		if i == at {
-			line = fmt.Sprintf("agents %d%s", n, joins)
+		drop := i == lineIndex && n == 0
+		if i == lineIndex {
+			line = fmt.Sprintf("agents %d%s", n, options)
 		} else {
 			line = agentName.ReplaceAllStringFunc(line, func(name string) string {
 				k, _ := strconv.Atoi(name[1:])

@@ -38,44 +38,44 @@ func withTime(line string, at time.Duration) string {
 // serversLine matches the line that starts servers n1 to nN.
 var serversLine = regexp.MustCompile(`^servers (\d+) expect=\d+(.*)$`)
 
-// hostName matches the name of one of those servers.
-var hostName = regexp.MustCompile(`\bn(\d+)\b`)
+// serverName matches the name of one of those servers.
+var serverName = regexp.MustCompile(`\bn(\d+)\b`)
 
 // fewerServers tries smaller clusters. Steps that refer to a removed server are either
 // dropped or redirected to a remaining one.
 func (s *shrinker) fewerServers() {
-	at := slices.IndexFunc(s.lines, serversLine.MatchString)
-	if at < 0 {
+	lineIndex := slices.IndexFunc(s.lines, serversLine.MatchString)
+	if lineIndex < 0 {
 		return
 	}
-	m := serversLine.FindStringSubmatch(s.lines[at])
+	m := serversLine.FindStringSubmatch(s.lines[lineIndex])
 	count, _ := strconv.Atoi(m[1])
 	var candidates [][]string
 	for n := 1; n < count; n++ {
-		for shift := range count - n + 1 {
-			candidates = append(candidates, s.keepServers(at, n, count, shift, m[2]))
+		for skip := range count - n + 1 {
+			candidates = append(candidates, s.keepServers(lineIndex, n, count, skip, m[2]))
 		}
-		candidates = append(candidates, s.foldServers(at, n, m[2]))
+		candidates = append(candidates, s.mergeServers(lineIndex, n, m[2]))
 	}
 	s.keepFirstFailing(len(candidates), s.seedsFor(len(candidates)), func(i int) []string { return candidates[i] })
 }
 
 // keepServers returns the scenario with only n of its count servers, skipping the first
 // shift. It renames them to n1 and up, and drops the steps that refer to the others.
-func (s *shrinker) keepServers(at, n, count, shift int, options string) []string {
+func (s *shrinker) keepServers(lineIndex, n, count, skip int, options string) []string {
 	var lines []string
 	for i, line := range s.lines {
-		if i == at {
+		if i == lineIndex {
 			lines = append(lines, fmt.Sprintf("servers %d expect=%d%s", n, n, options))
 			continue
 		}
 		drop := false
-		line = hostName.ReplaceAllStringFunc(line, func(name string) string {
+		line = serverName.ReplaceAllStringFunc(line, func(name string) string {
 			k, _ := strconv.Atoi(name[1:])
 			if k > count {
 				return fmt.Sprintf("n%d", k-count+n) // a server that joins later
 			}
-			k -= shift
+			k -= skip
 			drop = drop || k < 1 || k > n
 			return fmt.Sprintf("n%d", k)
 		})
@@ -86,13 +86,13 @@ func (s *shrinker) keepServers(at, n, count, shift int, options string) []string
 	return lines
 }
 
-// foldServers returns the scenario with n servers, redirecting the steps for the
+// mergeServers returns the scenario with n servers, redirecting the steps for the
 // removed servers to the remaining ones.
-func (s *shrinker) foldServers(at, n int, options string) []string {
+func (s *shrinker) mergeServers(lineIndex, n int, options string) []string {
 	lines := slices.Clone(s.lines)
-	lines[at] = fmt.Sprintf("servers %d expect=%d%s", n, n, options)
+	lines[lineIndex] = fmt.Sprintf("servers %d expect=%d%s", n, n, options)
 	for i, line := range lines {
-		lines[i] = hostName.ReplaceAllStringFunc(line, func(name string) string {
+		lines[i] = serverName.ReplaceAllStringFunc(line, func(name string) string {
 			k, _ := strconv.Atoi(name[1:])
 			return fmt.Sprintf("n%d", (k-1)%n+1)
 		})
@@ -150,14 +150,14 @@ func (s *shrinker) removeIdleTime(minGap time.Duration) {
 	}
 }
 
-// amount matches a duration, or a number after an equals sign.
-var amount = regexp.MustCompile(`\b\d+(\.\d+)?(s|ms|us|µs|ns)\b|\b\d+m\d+(\.\d+)?s\b|=-?\d+\b`)
+// numericValue matches a duration, or a number after an equals sign.
+var numericValue = regexp.MustCompile(`\b\d+(\.\d+)?(s|ms|us|µs|ns)\b|\b\d+m\d+(\.\d+)?s\b|=-?\d+\b`)
 
 // roundValues replaces numbers with rounder ones.
 func (s *shrinker) roundValues() {
 	for i := 0; i < len(s.lines); i++ {
 		for nth := 0; !s.expired(); nth++ {
-			matches := amount.FindAllStringIndex(s.lines[i], -1)
+			matches := numericValue.FindAllStringIndex(s.lines[i], -1)
 			if nth >= len(matches) {
 				break
 			}
@@ -176,9 +176,9 @@ func (s *shrinker) roundValues() {
 // mustStayExact reports whether the number that follows the text before must not
 // change. Servers with a lower bootstrap expect would form separate clusters, and a
 // shorter timeout could expire; either would violate invariants without any bug.
-func mustStayExact(before string) bool {
-	verb, _, _ := strings.Cut(stepOf(before), " ")
-	return strings.HasSuffix(before, "expect") || verb == "expect" || verb == "quiet" || strings.HasSuffix(before, "within ")
+func mustStayExact(prefix string) bool {
+	verb, _, _ := strings.Cut(stepOf(prefix), " ")
+	return strings.HasSuffix(prefix, "expect") || verb == "expect" || verb == "quiet" || strings.HasSuffix(prefix, "within ")
 }
 
 // simplerThan returns simpler alternatives to value, simplest first.
@@ -201,7 +201,7 @@ func simplerThan(value string) (simpler []string) {
 	}
 	for unit := 10 * time.Second; unit >= time.Microsecond; unit /= 10 {
 		for _, to := range []time.Duration{d.Truncate(unit), d.Truncate(unit) + unit} {
-			if to > 0 && to <= 2*d && digits(to) < digits(d) && !slices.Contains(simpler, to.String()) {
+			if to > 0 && to <= 2*d && significantDigits(to) < significantDigits(d) && !slices.Contains(simpler, to.String()) {
 				simpler = append(simpler, to.String())
 			}
 		}
@@ -209,5 +209,5 @@ func simplerThan(value string) (simpler []string) {
 	return simpler
 }
 
-// digits returns the number of significant digits in a duration.
-func digits(d time.Duration) int { return len(strings.TrimRight(strconv.Itoa(int(d)), "0")) }
+// significantDigits returns the number of significant digits in a duration.
+func significantDigits(d time.Duration) int { return len(strings.TrimRight(strconv.Itoa(int(d)), "0")) }

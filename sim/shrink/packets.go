@@ -21,13 +21,13 @@ func (s *shrinker) namePackets() {
 	if s.keepRates || !slices.ContainsFunc(s.lines, hasRate) {
 		return
 	}
-	lines, fail := s.lines, s.fail
+	lines, fail := s.lines, s.failure
 	if !s.try(s.withNamedPackets()) {
 		return
 	}
 	s.dropLines()
-	if namedPackets(s.lines)-namedPackets(lines) > maxNamedPackets {
-		s.lines, s.fail, s.seed, s.keepRates = lines, fail, fail.Seed, true
+	if countNamedPackets(s.lines)-countNamedPackets(lines) > maxNamedPackets {
+		s.lines, s.failure, s.seed, s.keepRates = lines, fail, fail.Seed, true
 	}
 }
 
@@ -40,8 +40,8 @@ var emptyProfile = regexp.MustCompile(`^(network|link \S+( ->)? \S+)$`)
 
 func hasRate(line string) bool { return rateArgument.MatchString(line) }
 
-// namedPackets returns the number of lines that name a packet.
-func namedPackets(lines []string) (n int) {
+// countNamedPackets returns the number of lines that name a packet.
+func countNamedPackets(lines []string) (n int) {
 	for _, line := range lines {
 		if st, err := scenario.ParseStep(line); err == nil && slices.Contains([]string{"lose", "double", "delay"}, st.Verb) {
 			n++
@@ -57,8 +57,8 @@ func (s *shrinker) withNamedPackets() []string {
 	if err != nil {
 		return nil
 	}
-	f := &world.PacketLog{}
-	if _, err := world.Play(sc, world.Options{Seed: s.seed, Tamper: s.tamper, Packets: f}); err != nil {
+	packets := &world.PacketLog{}
+	if _, err := world.Play(sc, world.Options{Seed: s.seed, Tamper: s.tamper, Packets: packets}); err != nil {
 		return nil
 	}
 	var withoutRates []string
@@ -68,5 +68,5 @@ func (s *shrinker) withNamedPackets() []string {
 		}
 	}
 	setup := withoutRates[:setupLenOf(withoutRates)]
-	return slices.Concat(setup, f.Steps(setup), withoutRates[len(setup):])
+	return slices.Concat(setup, packets.Steps(setup), withoutRates[len(setup):])
 }

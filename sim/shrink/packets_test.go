@@ -38,7 +38,7 @@ func TestNamedPacketsReproduceRates(t *testing.T) {
 	}
 	named := s.withNamedPackets()
 	want, got := messages(s.lines), messages(named)
-	if n := namedPackets(named); n < 100 || slices.ContainsFunc(named, hasRate) || !slices.Equal(got, want) {
+	if n := countNamedPackets(named); n < 100 || slices.ContainsFunc(named, hasRate) || !slices.Equal(got, want) {
 		for i := range want {
 			if i < len(got) && want[i] != got[i] {
 				t.Logf("%s%s", want[i], got[i])
@@ -54,17 +54,17 @@ func TestNamedPacketsReproduceRates(t *testing.T) {
 // loss, and the shrunk scenario must name the lost packet.
 func TestLossDependentFailureShrinksToNamedPacket(t *testing.T) {
 	bug := func() world.Tamper {
-		last, confused := map[string]time.Duration{}, map[string]bool{}
+		lastHeartbeat, corrupting := map[string]time.Duration{}, map[string]bool{}
 		return func(to string, now time.Duration, b *server.PeerBody) {
 			if b.Raft == nil {
 				return
 			}
 			switch m := b.Raft.Body.(type) {
 			case raft.Heartbeat:
-				confused[to] = confused[to] || last[to] == now
-				last[to] = now
+				corrupting[to] = corrupting[to] || lastHeartbeat[to] == now
+				lastHeartbeat[to] = now
 			case raft.AppendRequest:
-				if confused[to] && len(m.Entries) > 0 && m.Entries[0].Kind == raft.EntryCommand {
+				if corrupting[to] && len(m.Entries) > 0 && m.Entries[0].Kind == raft.EntryCommand {
 					m.Entries[0].Data[len(m.Entries[0].Data)-1] ^= 1
 				}
 			}
@@ -79,7 +79,7 @@ func TestLossDependentFailureShrinksToNamedPacket(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.shrink()
-	if n := namedPackets(s.lines); n == 0 || n > 2 || slices.ContainsFunc(s.lines, hasRate) {
-		t.Errorf("named %d packets after %d runs, want 1 or 2 and no rates:\n%s", n, s.tries, strings.Join(s.lines, "\n"))
+	if n := countNamedPackets(s.lines); n == 0 || n > 2 || slices.ContainsFunc(s.lines, hasRate) {
+		t.Errorf("named %d packets after %d runs, want 1 or 2 and no rates:\n%s", n, s.runs, strings.Join(s.lines, "\n"))
 	}
 }

@@ -21,16 +21,16 @@ func (s *shrinker) shrink() {
 		if best.excess == 0 && i > 0 {
 			break
 		}
-		s.lines, s.fail, s.seed, s.keepRates = original.lines, original.fail, original.seed, false
+		s.lines, s.failure, s.seed, s.keepRates = original.lines, original.fail, original.seed, false
 		s.minSeeds = 1
 		s.stopBefore(end, remaining-time.Duration(i+1)*remaining/4)
 		s.repeat(passes, 0.2)
 		s.repeatFine(0.2)
-		if f := s.checkpoint(); f.excess < best.excess || i == 0 {
-			best = f
+		if current := s.checkpoint(); current.excess < best.excess || i == 0 {
+			best = current
 		}
 	}
-	s.lines, s.fail, s.seed = best.lines, best.fail, best.seed
+	s.lines, s.failure, s.seed = best.lines, best.fail, best.seed
 	s.stopBefore(end, remaining/8)
 	for s.minSeeds = 4; s.minSeeds <= maxMinSeeds && !s.size().Small() && !s.expired(); s.minSeeds *= 4 {
 		s.repeat(orders[1], 0.2)
@@ -61,25 +61,25 @@ type checkpoint struct {
 }
 
 func (s *shrinker) checkpoint() checkpoint {
-	return checkpoint{s.lines, s.fail, s.seed, s.size().excess()}
+	return checkpoint{s.lines, s.failure, s.seed, s.size().excess()}
 }
 
 // passOrders returns the coarse passes in two orders. The order matters because a
 // smaller cluster may need lines that a larger one does not.
 func (s *shrinker) passOrders() [2][]pass {
-	end := pass{"truncate", s.truncate}
-	lines := pass{"drop lines", s.dropLines}
+	truncate := pass{"truncate", s.truncate}
+	dropLines := pass{"drop lines", s.dropLines}
 	hosts := []pass{{"fewer servers", s.fewerServers}, {"fewer agents", s.fewerAgents}}
 	expand := []pass{
-		{"remove idle time", func() { s.removeIdleTime(s.fail.At / 10) }},
+		{"remove idle time", func() { s.removeIdleTime(s.failure.At / 10) }},
 		{"name packets", s.namePackets},
 		{"name requests", s.nameRequests},
-		lines,
+		dropLines,
 	}
-	drop := []pass{{"drop workloads", s.dropWorkloads}, {"drop at random", s.dropAtRandom}, lines}
+	drop := []pass{{"drop workloads", s.dropWorkloads}, {"drop at random", s.dropAtRandom}, dropLines}
 	return [2][]pass{
-		slices.Concat([]pass{end, lines}, hosts, expand),
-		slices.Concat([]pass{end}, hosts, drop, expand),
+		slices.Concat([]pass{truncate, dropLines}, hosts, expand),
+		slices.Concat([]pass{truncate}, hosts, drop, expand),
 	}
 }
 
@@ -107,7 +107,7 @@ func (s *shrinker) repeatFine(minGain float64) {
 // used only when candidates get several seeds.
 func (s *shrinker) dropAtRandom() {
 	rng := kernel.Stream(s.seed, "drop at random")
-	for more := s.minSeeds > 1; more; {
+	for progressed := s.minSeeds > 1; progressed; {
 		setup := s.setupLen()
 		candidates := make([][]string, s.minSeeds*seedBudget)
 		for i := range candidates {
@@ -119,7 +119,7 @@ func (s *shrinker) dropAtRandom() {
 			}
 		}
 		count := len(s.lines)
-		_, more = s.keepFirstFailing(len(candidates), seedsPerSample, func(i int) []string {
+		_, progressed = s.keepFirstFailing(len(candidates), seedsPerSample, func(i int) []string {
 			if len(candidates[i]) == count {
 				return nil // identical to the current scenario
 			}

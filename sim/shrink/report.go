@@ -69,8 +69,8 @@ func (s *shrinker) size() (n Size) {
 		_, joins := st.Named["joins"]
 		switch {
 		case st.Verb == "servers", st.Verb == "agents":
-			if more, err := strconv.Atoi(st.Args[0]); err == nil {
-				n.Nodes += more
+			if count, err := strconv.Atoi(st.Args[0]); err == nil {
+				n.Nodes += count
 			}
 		case st.Verb == "server", st.Verb == "agent":
 			n.Nodes++
@@ -81,7 +81,7 @@ func (s *shrinker) size() (n Size) {
 			n.Faults++
 		case slices.Contains(requestSteps, st.Verb):
 			n.Requests++
-		case slices.Contains(workloads, st.Verb):
+		case slices.Contains(workloadVerbs, st.Verb):
 			hasWorkload = true
 		}
 	}
@@ -96,17 +96,17 @@ func (s *shrinker) size() (n Size) {
 // describes the violation and how reliably it reproduces.
 func (s *shrinker) scenario() string {
 	s.deadline = time.Time{} // the runs quoted in the comment must happen even after the deadline
-	rule := s.fail.Law()
+	rule := s.failure.Law()
 	var b strings.Builder
 	comment := func(format string, args ...any) {
 		for _, line := range strings.Split(fmt.Sprintf(format, args...), "\n") {
 			b.WriteString(strings.TrimRight("# "+line, " ") + "\n")
 		}
 	}
-	comment("A run that violates the invariant %q.", s.rule)
+	comment("A run that violates the invariant %q.", s.invariant)
 	comment("")
 	comment("%s: %s", rule.Section, rule.Says)
-	comment("%s", s.fail.Detail)
+	comment("%s", s.failure.Detail)
 	comment("")
 	comment("Shrunk from a random run to %s. It fails with seed %d,", s.size(), s.seed)
 	comment("with %d of %d other seeds, and with %d of %d slightly different latencies.",
@@ -132,11 +132,11 @@ type Shrunk struct {
 
 // report returns the result, without the elapsed time.
 func (s *shrinker) report() Shrunk {
-	r := Shrunk{Seed: s.seed, Rule: s.rule, Size: s.size(), Scenario: s.scenario()}
+	r := Shrunk{Seed: s.seed, Rule: s.invariant, Size: s.size(), Scenario: s.scenario()}
 	if x, _, err := s.explain(); err == nil {
 		r.Story, r.Past = len(x.Lines), x.Past
 	}
-	r.Runs = s.tries
+	r.Runs = s.runs
 	return r
 }
 

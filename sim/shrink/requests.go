@@ -16,12 +16,12 @@ import (
 // service operators, or applications that look up services. Each of those requests can
 // be written as a step of its own.
 
-// workloads lists the verbs that start a workload.
-var workloads = []string{"clients", "lockers", "services", "lookups", "users"}
+// workloadVerbs lists the verbs that start a workload.
+var workloadVerbs = []string{"clients", "lockers", "services", "lookups", "users"}
 
 // workloadOf returns the workload that a line starts, or "".
 func workloadOf(line string) string {
-	if verb, _, _ := strings.Cut(stepOf(line), " "); slices.Contains(workloads, verb) {
+	if verb, _, _ := strings.Cut(stepOf(line), " "); slices.Contains(workloadVerbs, verb) {
 		return verb
 	}
 	return ""
@@ -43,7 +43,7 @@ func (s *shrinker) dropWorkloads() {
 
 // workloadLine matches a line that starts a workload, and captures its number of
 // workers.
-var workloadLine = regexp.MustCompile(`^((?:at \S+ )?(?:` + strings.Join(workloads, "|") + `) )(\d+)(.*)$`)
+var workloadLine = regexp.MustCompile(`^((?:at \S+ )?(?:` + strings.Join(workloadVerbs, "|") + `) )(\d+)(.*)$`)
 
 // fewerClients tries smaller numbers of workers for each workload.
 func (s *shrinker) fewerClients() {
@@ -63,7 +63,7 @@ func (s *shrinker) nameRequests() {
 	if s.try(s.withNamedRequests("")) {
 		return
 	}
-	for _, w := range workloads {
+	for _, w := range workloadVerbs {
 		s.try(s.withNamedRequests(w))
 	}
 }
@@ -78,20 +78,20 @@ func (s *shrinker) withNamedRequests(workload string) []string {
 	if !slices.ContainsFunc(s.lines, selected) {
 		return nil
 	}
-	all, done := s.requests(s.lines)
+	all, finishTimes := s.requests(s.lines)
 	requests := slices.DeleteFunc(all, func(line string) bool {
-		return workload != "" && workload != workloadFor(line)
+		return workload != "" && workload != workloadForRequest(line)
 	})
 	var lines []string
 	for i, line := range s.lines {
 		// A request made while a line was waiting must go before that line, or it would
 		// run late. A "wait" is rewritten to end at its original time for the same
 		// reason.
-		for len(requests) > 0 && (i >= len(done) || timeOf(requests[0]) <= done[i]) {
+		for len(requests) > 0 && (i >= len(finishTimes) || timeOf(requests[0]) <= finishTimes[i]) {
 			lines, requests = append(lines, requests[0]), requests[1:]
 		}
-		if strings.HasPrefix(stepOf(line), "wait ") && i < len(done)-1 {
-			line = withTime("wait 1ms", max(done[i]-time.Millisecond, 1))
+		if strings.HasPrefix(stepOf(line), "wait ") && i < len(finishTimes)-1 {
+			line = withTime("wait 1ms", max(finishTimes[i]-time.Millisecond, 1))
 		}
 		if !selected(line) {
 			lines = append(lines, line)
@@ -100,8 +100,8 @@ func (s *shrinker) withNamedRequests(workload string) []string {
 	return append(lines, requests...)
 }
 
-// workloadFor returns the workload that makes the given kind of request.
-func workloadFor(request string) string {
+// workloadForRequest returns the workload that makes the given kind of request.
+func workloadForRequest(request string) string {
 	switch verb, _, _ := strings.Cut(stepOf(request), " "); verb {
 	case "session", "renew", "destroy", "acquire", "release":
 		return "lockers"
@@ -115,9 +115,9 @@ func workloadFor(request string) string {
 
 // requests runs a scenario and returns the requests that its workloads made and the
 // time at which each line finished.
-func (s *shrinker) requests(lines []string) (requests []string, done []time.Duration) {
+func (s *shrinker) requests(lines []string) (requests []string, finishTimes []time.Duration) {
 	if sc, err := scenario.Parse("shrunk", strings.Join(lines, "\n")); err == nil {
-		world.Play(sc, world.Options{Seed: s.seed, Tamper: s.tamper, Requests: &requests, Done: &done})
+		world.Play(sc, world.Options{Seed: s.seed, Tamper: s.tamper, Requests: &requests, Done: &finishTimes})
 	}
-	return requests, done
+	return requests, finishTimes
 }

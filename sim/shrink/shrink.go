@@ -40,15 +40,15 @@ import (
 
 // A shrinker holds a scenario that is being shrunk.
 type shrinker struct {
-	seed  uint64
-	rule  string // the invariant that a candidate must violate
-	lines []string
-	fail  *world.Failure // the failure that lines produces
+	seed      uint64
+	invariant string // the invariant that a candidate must violate
+	lines     []string
+	failure   *world.Failure // the failure that lines produces
 
 	mustBeSound bool                // the original scenario is sound; see isSound
 	keepRates   bool                // the network's rates cannot be replaced with named packets
 	minSeeds    int                 // minimum number of seeds per candidate in the coarse passes
-	tries       int                 // number of runs so far
+	runs        int                 // number of runs so far
 	deadline    time.Time           // zero means no limit
 	progress    io.Writer           // receives progress messages; may be nil
 	tamper      func() world.Tamper // plants a bug, for tests; may be nil
@@ -79,7 +79,7 @@ func (s *shrinker) load(scenario *scenario.Scenario) error {
 	if r.Failure == nil {
 		return fmt.Errorf("sim shrink: %s with seed %d violates no invariant", scenario.Name, s.seed)
 	}
-	s.rule, s.fail = r.Failure.Rule, r.Failure
+	s.invariant, s.failure = r.Failure.Rule, r.Failure
 	var origin time.Duration // time of the latest mark
 	marks := r.Marks
 	for i, line := range strings.Split(scenario.Text, "\n") {
@@ -147,7 +147,7 @@ func innerStep(st scenario.Step) scenario.Step {
 // A pass is one way of making a scenario smaller.
 type pass struct {
 	name string
-	do   func()
+	run  func()
 }
 
 // repeat runs the passes until a round reduces the weight by no more than the fraction
@@ -156,9 +156,9 @@ func (s *shrinker) repeat(passes []pass, minGain float64) {
 	for before := 0.0; math.Abs(s.weight()-before) > minGain*before && !s.expired(); {
 		before = s.weight()
 		for _, p := range passes {
-			p.do()
+			p.run()
 			if s.progress != nil {
-				fmt.Fprintf(s.progress, "%-16s %s after %d runs\n", p.name, s.size(), s.tries)
+				fmt.Fprintf(s.progress, "%-16s %s after %d runs\n", p.name, s.size(), s.runs)
 			}
 		}
 	}
@@ -202,12 +202,12 @@ func (s *shrinker) runSeed(lines []string, seed uint64, slack int) *world.Failur
 		return nil
 	}
 	o := world.Options{Seed: seed, Tamper: s.tamper}
-	if f := s.fail; f != nil {
+	if f := s.failure; f != nil {
 		o.Until = time.Duration(slack) * (f.At + f.At/4 + 2*time.Second)
 		o.MaxEvents = slack * (2*f.Events + 10_000)
 	}
 	r, err := world.Play(sc, o)
-	if err != nil || r.Failure == nil || r.Failure.Rule != s.rule {
+	if err != nil || r.Failure == nil || r.Failure.Rule != s.invariant {
 		return nil
 	}
 	return r.Failure
@@ -222,19 +222,19 @@ func (s *shrinker) keepFirstFailing(n, seeds int, candidate func(i int) []string
 		if i >= n || s.expired() {
 			return nil
 		}
-		tried := candidate(i)
+		candidateLines := candidate(i)
 		var f *world.Failure
-		if tried != nil {
-			f = s.findFailure(tried, seeds)
+		if candidateLines != nil {
+			f = s.findFailure(candidateLines, seeds)
 		}
 		return func() bool {
-			s.tries++
-			kept, lines, fail = i, tried, f
+			s.runs++
+			kept, lines, fail = i, candidateLines, f
 			return f == nil
 		}
 	})
 	if fail != nil {
-		s.lines, s.fail, s.seed = lines, fail, fail.Seed
+		s.lines, s.failure, s.seed = lines, fail, fail.Seed
 	}
 	return kept, fail != nil
 }
@@ -261,10 +261,10 @@ func (s *shrinker) truncate() {
 	for end > 0 && timeOf(s.lines[end-1]) == 0 {
 		end--
 	}
-	for end > 0 && timeOf(s.lines[end-1]) > s.fail.At {
+	for end > 0 && timeOf(s.lines[end-1]) > s.failure.At {
 		end--
 	}
-	s.try(append(slices.Clone(s.lines[:end]), fmt.Sprintf("at %v wait 1s", s.fail.At.Truncate(time.Millisecond)+time.Second)))
+	s.try(append(slices.Clone(s.lines[:end]), fmt.Sprintf("at %v wait 1s", s.failure.At.Truncate(time.Millisecond)+time.Second)))
 }
 
 // dropLines drops as many lines as possible, trying halves, then quarters, and so on

@@ -39,22 +39,22 @@ func TestShrinkKeepsViolation(t *testing.T) {
 			s.shrink()
 			text := s.scenario()
 			if n := s.size(); n.Faults > c.want.Faults || n.Nodes > c.want.Nodes || n.Requests > c.want.Requests {
-				t.Errorf("shrunk to %s, want at most %s, after %d runs:\n%s", n, c.want, s.tries, text)
+				t.Errorf("shrunk to %s, want at most %s, after %d runs:\n%s", n, c.want, s.runs, text)
 			}
 			sc, err := scenario.Parse("shrunk", text)
 			if err != nil {
 				t.Fatal(err)
 			}
 			r, err := world.Play(sc, world.Options{Seed: s.seed, Tamper: func() world.Tamper { return c.tamper }})
-			if err != nil || r.Failure == nil || r.Failure.Rule != s.rule {
-				t.Errorf("error %v, failure %v; want a violation of %q:\n%s", err, r.Failure, s.rule, text)
+			if err != nil || r.Failure == nil || r.Failure.Rule != s.invariant {
+				t.Errorf("error %v, failure %v; want a violation of %q:\n%s", err, r.Failure, s.invariant, text)
 			}
 			for _, edit := range []string{"agents 1", "network delay=300us"} { // unrelated edits
 				if s.runSeed(slices.Insert(slices.Clone(s.lines), s.setupLen(), edit), s.seed, 2) == nil {
 					t.Errorf("after adding %q, the scenario no longer fails:\n%s", edit, text)
 				}
 			}
-			if !strings.Contains(text, `# A run that violates the invariant "`+s.rule) || !strings.Contains(text, "of 20 other seeds") {
+			if !strings.Contains(text, `# A run that violates the invariant "`+s.invariant) || !strings.Contains(text, "of 20 other seeds") {
 				t.Errorf("the scenario lacks its explanatory comment:\n%s", text)
 			}
 		})
@@ -181,9 +181,9 @@ func TestTimePrefix(t *testing.T) {
 // Shrinking must not lower expect=N, or the run could fail merely because several
 // clusters were bootstrapped.
 func TestRoundValuesKeepsBootstrapExpect(t *testing.T) {
-	s := &shrinker{seed: 1, rule: "scenario expectations hold", lines: []string{"servers 3 expect=3", "at 1.234s expect no leader"}}
-	s.fail = s.findFailure(s.lines, 1)
-	if s.fail == nil {
+	s := &shrinker{seed: 1, invariant: "scenario expectations hold", lines: []string{"servers 3 expect=3", "at 1.234s expect no leader"}}
+	s.failure = s.findFailure(s.lines, 1)
+	if s.failure == nil {
 		t.Fatal("the scenario passed, want it to fail because a leader was elected")
 	}
 	s.roundValues()
@@ -194,10 +194,10 @@ func TestRoundValuesKeepsBootstrapExpect(t *testing.T) {
 
 // Steps that refer to removed agents are dropped or redirected to other agents.
 func TestFewerAgents(t *testing.T) {
-	s := &shrinker{seed: 1, rule: "scenario expectations hold", lines: []string{
+	s := &shrinker{seed: 1, invariant: "scenario expectations hold", lines: []string{
 		"servers 1 expect=1", "agents 16", "at 3s crash a9", "at 4s kill a2", "at 5s expect down n1"}}
-	s.fail = s.findFailure(s.lines, 1)
-	if s.fail == nil {
+	s.failure = s.findFailure(s.lines, 1)
+	if s.failure == nil {
 		t.Fatal("the scenario passed, want it to fail because n1 is up")
 	}
 	if s.fewerAgents(); slices.ContainsFunc(s.lines, agentName.MatchString) || len(s.lines) != 2 {
@@ -215,8 +215,8 @@ func TestFewerAgents(t *testing.T) {
 // The runs quoted in the scenario's comment take place even if shrinking used all the
 // time.
 func TestRobustnessRunsIgnoreDeadline(t *testing.T) {
-	s := &shrinker{seed: 1, rule: "scenario expectations hold", lines: []string{"servers 1 expect=1", "at 2s expect no leader"}}
-	s.fail = s.findFailure(s.lines, 1)
+	s := &shrinker{seed: 1, invariant: "scenario expectations hold", lines: []string{"servers 1 expect=1", "at 2s expect no leader"}}
+	s.failure = s.findFailure(s.lines, 1)
 	s.deadline = time.Unix(0, 0)
 	if text := s.scenario(); !strings.Contains(text, "# with 20 of 20 other seeds, and with 20 of 20 slightly") {
 		t.Errorf("the comment does not report 20 of 20 failures:\n%s", text)
@@ -225,7 +225,7 @@ func TestRobustnessRunsIgnoreDeadline(t *testing.T) {
 
 // The fewer lines remain, the more a failure depends on the seed.
 func TestCandidateAdoptsFailingSeed(t *testing.T) {
-	s := &shrinker{rule: "scenario expectations hold", lines: []string{"servers 3 expect=3", "at 2s crash n1", "at 5s expect leader n2 within 1s"}}
+	s := &shrinker{invariant: "scenario expectations hold", lines: []string{"servers 3 expect=3", "at 2s crash n1", "at 5s expect leader n2 within 1s"}}
 	fails := func(seed uint64) bool { return s.runSeed(s.lines, seed, 1) != nil }
 	for s.seed = 1; fails(s.seed) || !fails(s.seed+1); s.seed++ {
 	}
@@ -259,7 +259,7 @@ func TestIsSound(t *testing.T) {
 			t.Errorf("isSound(%s) = %v, want the opposite", text, got)
 		}
 	}
-	s := &shrinker{seed: 1, rule: "all servers catch up", mustBeSound: true}
+	s := &shrinker{seed: 1, invariant: "all servers catch up", mustBeSound: true}
 	if s.findFailure([]string{"servers 3 expect=3", "at 2s crash follower", "at 3s quiet 1s"}, 1) != nil {
 		t.Error("an unsound candidate was accepted as failing")
 	}

@@ -16,15 +16,15 @@ import (
 // it keeps the one that fails with the most other seeds, because that one best explains
 // why the step matters.
 func (s *shrinker) useTriggers() {
-	best := s.countSeedFailures(s.lines, trialSeeds)
+	mostFailures := s.countSeedFailures(s.lines, trialSeeds)
 	for i := 0; i < len(s.lines) && !s.expired(); i++ {
 		if timeOf(s.lines[i]) == 0 || !canTrigger(stepOf(s.lines[i])) {
 			continue
 		}
 		var kept []string
 		for _, lines := range s.filterFailing(s.triggerVariants(i)) {
-			if n := s.countSeedFailures(lines, trialSeeds); n > best || n == best && kept == nil {
-				best, kept = n, lines
+			if n := s.countSeedFailures(lines, trialSeeds); n > mostFailures || n == mostFailures && kept == nil {
+				mostFailures, kept = n, lines
 			}
 		}
 		if kept != nil {
@@ -57,7 +57,7 @@ func (s *shrinker) filterFailing(candidates [][]string) (kept [][]string) {
 		}
 		f := s.findFailure(candidates[i], 1)
 		return func() bool {
-			s.tries++
+			s.runs++
 			if f != nil {
 				kept = append(kept, candidates[i])
 			}
@@ -75,7 +75,7 @@ func (s *shrinker) countFailures(n int, run func(i int) *world.Failure) (failure
 		}
 		f := run(i)
 		return func() bool {
-			s.tries++
+			s.runs++
 			if f != nil {
 				failures++
 			}
@@ -97,14 +97,14 @@ func (s *shrinker) triggerVariants(i int) (variants [][]string) {
 		return nil
 	}
 	at, step := timeOf(s.lines[i]), stepOf(s.lines[i])
-	for _, m := range lastEvents(r.Record, at) {
-		for _, after := range []time.Duration{0, (at - m.at).Round(time.Millisecond), at - m.at} {
+	for _, event := range lastEvents(r.Record, at) {
+		for _, after := range []time.Duration{0, (at - event.at).Round(time.Millisecond), at - event.at} {
 			wait := ""
 			if after > 0 {
 				wait = fmt.Sprintf(", after %v", after)
 			}
 			lines := slices.Delete(slices.Clone(s.lines), i, i+1)
-			trigger := fmt.Sprintf("when %s%s: %s", m.condition, wait, m.step(step))
+			trigger := fmt.Sprintf("when %s%s: %s", event.condition, wait, event.step(step))
 			variants = append(variants, slices.Insert(lines, s.setupLen(), trigger))
 		}
 	}
@@ -125,28 +125,28 @@ func setupLenOf(lines []string) int {
 	return n
 }
 
-// A waypoint is an event of a run, expressed as a trigger condition.
-type waypoint struct {
+// A triggerEvent is an event of a run, expressed as a trigger condition.
+type triggerEvent struct {
 	at        time.Duration
 	host      string
 	condition string
-	any       bool // the condition matches any host
+	anyHost   bool // the condition matches any host
 }
 
 // step returns the step for the trigger to run. If the condition matches any host, "it"
 // replaces the host's name.
-func (m waypoint) step(step string) string {
-	if m.any {
-		return strings.ReplaceAll(step, m.host, "it")
+func (e triggerEvent) step(step string) string {
+	if e.anyHost {
+		return strings.ReplaceAll(step, e.host, "it")
 	}
 	return step
 }
 
 // lastEvents returns the last event of each kind and host up to the given time. It
 // returns at most ten, latest first.
-func lastEvents(r *story.Record, until time.Duration) (out []waypoint) {
+func lastEvents(r *story.Record, until time.Duration) (out []triggerEvent) {
 	counts := map[string]int{}
-	latest := map[string]waypoint{}
+	latest := map[string]triggerEvent{}
 	var order []string
 	for _, e := range r.Events {
 		if e.At > until {
@@ -160,13 +160,13 @@ func lastEvents(r *story.Record, until time.Duration) (out []waypoint) {
 		for _, selector := range []string{name, "any"} {
 			key := selector + " " + verb
 			counts[key]++
-			w := waypoint{at: e.At, host: name, condition: key, any: selector == "any"}
+			event := triggerEvent{at: e.At, host: name, condition: key, anyHost: selector == "any"}
 			if e.Kind == story.Append || e.Kind == story.Commit {
-				w.condition = fmt.Sprintf("%s %d", key, e.About.Last)
+				event.condition = fmt.Sprintf("%s %d", key, e.About.Last)
 			} else if counts[key] > 1 {
-				w.condition = fmt.Sprintf("%s #%d", key, counts[key])
+				event.condition = fmt.Sprintf("%s #%d", key, counts[key])
 			}
-			latest[key] = w
+			latest[key] = event
 			order = append(slices.DeleteFunc(order, func(k string) bool { return k == key }), key)
 		}
 	}

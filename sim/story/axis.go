@@ -11,20 +11,20 @@ import (
 type axis struct {
 	times  []time.Duration // sorted times whose positions are in xs
 	xs     []float64
-	breaks []gap
+	breaks []axisGap
 }
 
-// A gap is a break in the axis.
-type gap struct {
+// A axisGap is a break in the axis.
+type axisGap struct {
 	from, to time.Duration
 	x        float64 // position of its center
 }
 
 const (
-	axisStart   = 18.0 // margin before the first event
-	axisLatency = 72.0 // width of a typical message latency
-	axisMinStep = 5.0  // minimum distance between events at different times
-	axisBreak   = 64.0 // width of a break
+	axisMargin      = 18.0 // margin before the first event
+	latencyWidth    = 72.0 // width of a typical message latency
+	minEventSpacing = 5.0  // minimum distance between events at different times
+	breakWidth      = 64.0 // width of a break
 )
 
 // newAxis returns an axis with a position for each of the times. A gap longer than
@@ -32,15 +32,15 @@ const (
 func newAxis(times []time.Duration, latency time.Duration) *axis {
 	slices.Sort(times)
 	a := &axis{times: slices.Compact(times)}
-	x := axisStart
+	x := axisMargin
 	for i, t := range a.times {
 		if i > 0 {
 			switch d := t - a.times[i-1]; {
 			case d > 3*latency:
-				a.breaks = append(a.breaks, gap{a.times[i-1], t, x + axisBreak/2})
-				x += axisBreak
+				a.breaks = append(a.breaks, axisGap{a.times[i-1], t, x + breakWidth/2})
+				x += breakWidth
 			default:
-				x += max(axisMinStep, axisLatency*float64(d)/float64(latency))
+				x += max(minEventSpacing, latencyWidth*float64(d)/float64(latency))
 			}
 		}
 		a.xs = append(a.xs, x)
@@ -55,10 +55,10 @@ const axisFullWidth = 1180.0
 // scale stretches or shrinks the axis.
 func (a *axis) scale(factor float64) {
 	for i := range a.xs {
-		a.xs[i] = axisStart + (a.xs[i]-axisStart)*factor
+		a.xs[i] = axisMargin + (a.xs[i]-axisMargin)*factor
 	}
 	for i := range a.breaks {
-		a.breaks[i].x = axisStart + (a.breaks[i].x-axisStart)*factor
+		a.breaks[i].x = axisMargin + (a.breaks[i].x-axisMargin)*factor
 	}
 }
 
@@ -69,7 +69,7 @@ func (a *axis) x(t time.Duration) float64 {
 	case ok:
 		return a.xs[i]
 	case len(a.times) == 0:
-		return axisStart
+		return axisMargin
 	case i == 0:
 		return a.xs[0]
 	case i == len(a.times):
@@ -81,13 +81,13 @@ func (a *axis) x(t time.Duration) float64 {
 
 // hasBreak reports whether there is a break between two times.
 func (a *axis) hasBreak(from, to time.Duration) bool {
-	return slices.ContainsFunc(a.breaks, func(b gap) bool { return from <= b.from && b.to <= to })
+	return slices.ContainsFunc(a.breaks, func(b axisGap) bool { return from <= b.from && b.to <= to })
 }
 
 // width returns the position of the axis's right end.
 func (a *axis) width() float64 {
 	if len(a.xs) == 0 {
-		return axisStart
+		return axisMargin
 	}
 	return a.xs[len(a.xs)-1]
 }

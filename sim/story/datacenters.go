@@ -17,13 +17,13 @@ func (r *Record) multiDatacenter() bool { return len(r.Datacenters) > 0 && r.Dat
 // multi-datacenter diagram shows. The remaining events get the kind Other, so that
 // event IDs do not change.
 func (r *Record) crossDatacenter() *Record {
-	b := &Record{Hosts: r.Hosts, Datacenters: r.Datacenters, Events: slices.Clone(r.Events)}
-	for i := range b.Events {
-		if e := &b.Events[i]; !r.isCrossDatacenter(e) {
+	filtered := &Record{Hosts: r.Hosts, Datacenters: r.Datacenters, Events: slices.Clone(r.Events)}
+	for i := range filtered.Events {
+		if e := &filtered.Events[i]; !r.isCrossDatacenter(e) {
 			e.Kind = Other
 		}
 	}
-	return b
+	return filtered
 }
 
 func (r *Record) isCrossDatacenter(e *Event) bool {
@@ -50,23 +50,23 @@ func isUserMessage(sent *Event) bool {
 	return (direction == "request" || direction == "response") && !slices.Contains([]string{"write", "registrations", "node", "instances"}, name)
 }
 
-// A site is the area of a diagram that belongs to one datacenter.
-type site struct {
+// A datacenterBox is the area of a diagram that belongs to one datacenter.
+type datacenterBox struct {
 	name       string
 	first, end int // its range of lanes
 	isolated   []timeRange
 }
 
-// sites groups the lanes by datacenter and finds when each datacenter was isolated from
+// datacenterBoxes groups the lanes by datacenter and finds when each datacenter was isolated from
 // all others.
-func (p *picture) sites() (list []site) {
+func (p *picture) datacenterBoxes() (list []datacenterBox) {
 	if !p.record.multiDatacenter() {
 		return nil
 	}
 	for lane, h := range p.lanes {
 		name := p.record.Datacenters[h]
 		if n := len(list); n == 0 || list[n-1].name != name {
-			list = append(list, site{name: name, first: lane})
+			list = append(list, datacenterBox{name: name, first: lane})
 		}
 		list[len(list)-1].end = lane + 1
 	}
@@ -85,41 +85,41 @@ func (r *Record) isolationPeriods(name string, from, to time.Duration) (list []t
 			inside++
 		}
 	}
-	all, cut, since := 2*inside*(len(r.Hosts)-inside), 0, time.Duration(-1)
+	totalLinks, cutLinks, isolatedSince := 2*inside*(len(r.Hosts)-inside), 0, time.Duration(-1)
 	for i := range r.Events {
 		e := &r.Events[i]
 		if e.Kind != Cut && e.Kind != Heal || (r.Datacenters[e.Host] == name) == (r.Datacenters[e.Peer] == name) {
 			continue
 		}
 		if e.Kind == Cut {
-			cut++
+			cutLinks++
 		} else {
-			cut--
+			cutLinks--
 		}
 		switch {
-		case cut == all:
-			since = e.At
-		case since >= 0:
-			list, since = append(list, timeRange{max(since, from), min(e.At, to)}), -1
+		case cutLinks == totalLinks:
+			isolatedSince = e.At
+		case isolatedSince >= 0:
+			list, isolatedSince = append(list, timeRange{max(isolatedSince, from), min(e.At, to)}), -1
 		}
 	}
-	if since >= 0 {
-		list = append(list, timeRange{max(since, from), to})
+	if isolatedSince >= 0 {
+		list = append(list, timeRange{max(isolatedSince, from), to})
 	}
 	return slices.DeleteFunc(list, func(s timeRange) bool { return s.from >= s.to })
 }
 
-// drawSites draws a box around each datacenter's lanes and shades it while the
+// drawDatacenters draws a box around each datacenter's lanes and shades it while the
 // datacenter is isolated.
-func (c *canvas) drawSites() {
-	for _, s := range c.siteBoxes {
-		top, bottom := c.laneY[s.first]-26, c.laneY[s.end-1]+18
+func (c *canvas) drawDatacenters() {
+	for _, box := range c.datacenters {
+		top, bottom := c.laneY[box.first]-26, c.laneY[box.end-1]+18
 		c.printf(`<g class="site"><rect x="4" y="%.1f" width="%.1f" height="%.1f" rx="8"/><text x="%.1f" y="%.1f">%s</text></g>`+"\n",
-			top, c.width-16, bottom-top, gutter, top+15, s.name)
-		for _, d := range s.isolated {
-			x0, x1 := c.x(d.from), c.endX(d.to)
+			top, c.width-16, bottom-top, leftMargin, top+15, box.name)
+		for _, period := range box.isolated {
+			x0, x1 := c.x(period.from), c.endX(period.to)
 			c.printf(`<g class="dark"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></g>`+"\n", x0, top, x1-x0, bottom-top)
-			c.captions = append(c.captions, caption{"dark", s.name + " is isolated", x0, x1, top + 15})
+			c.captions = append(c.captions, caption{"dark", box.name + " is isolated", x0, x1, top + 15})
 		}
 	}
 }

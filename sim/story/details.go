@@ -13,7 +13,7 @@ import (
 var detailsStyle string
 
 // maxTimeRanges limits a diagram of gossip, whose messages do not count toward
-// maxDrawn.
+// maxDrawnEvents.
 const maxTimeRanges = 40
 
 // style returns the style sheet for a diagram of the record.
@@ -24,9 +24,9 @@ func (r *Record) style() string {
 	return pictureStyle
 }
 
-// detailInterest is like interest, but for the extra events in a detailed record.
+// detailInterestScore is like interest, but for the extra events in a detailed record.
 // Probes are interesting only in a run without elections.
-func (r *Record) detailInterest(e *Event, hasElections bool) int {
+func (r *Record) detailInterestScore(e *Event, hasElections bool) int {
 	switch {
 	case !r.Detailed:
 		return 0
@@ -46,8 +46,8 @@ func (r *Record) detailInterest(e *Event, hasElections bool) int {
 	return 0
 }
 
-// sayClass returns the CSS class of the marker for a trace line.
-func sayClass(e *Event) string {
+// traceLineClass returns the CSS class of the marker for a trace line.
+func traceLineClass(e *Event) string {
 	if e.About.Failed {
 		return "say bad"
 	}

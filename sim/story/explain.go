@@ -48,8 +48,8 @@ const maxLines = 30
 
 // Explain returns an explanation of how the violation b came about.
 func Explain(r *Record, b Breach) *Explanation {
-	s := &explainer{record: r, breach: b, past: causalPast(r, b)}
-	x := &Explanation{Breach: b, Lines: s.lines(s.choose(maxLines)), Past: s.past.size}
+	ex := &explainer{record: r, breach: b, past: causalPast(r, b)}
+	x := &Explanation{Breach: b, Lines: ex.lines(ex.selectEvents(maxLines)), Past: ex.past.size}
 	for _, h := range b.Hosts {
 		x.Hosts = append(x.Hosts, r.HostName(h))
 	}
@@ -62,10 +62,10 @@ type eventSet struct {
 	size int
 }
 
-func (c *eventSet) add(id int) {
-	if id > 0 && !c.has[id] {
-		c.has[id] = true
-		c.size++
+func (s *eventSet) add(id int) {
+	if id > 0 && !s.has[id] {
+		s.has[id] = true
+		s.size++
 	}
 }
 
@@ -74,22 +74,22 @@ func (c *eventSet) add(id int) {
 // each event in the set, it adds that event's cause and the previous event on the same
 // host ("happened before", Lamport 1978).
 func causalPast(r *Record, b Breach) *eventSet {
-	c := &eventSet{has: make([]bool, len(r.Events)+1)}
-	c.add(b.Event)
+	past := &eventSet{has: make([]bool, len(r.Events)+1)}
+	past.add(b.Event)
 	order := newHostOrder(r, b.Event)
 	for _, h := range b.Hosts {
-		c.add(order.last[h])
+		past.add(order.last[h])
 	}
 	for id := b.Event; id > 0; id-- {
 		if b.concernsResponse(r.Event(id)) {
-			c.add(id)
+			past.add(id)
 		}
-		if c.has[id] {
-			c.add(r.Event(id).Cause)
-			c.add(order.prev[id])
+		if past.has[id] {
+			past.add(r.Event(id).Cause)
+			past.add(order.prev[id])
 		}
 	}
-	return c
+	return past
 }
 
 // hostOrder records the order of events on each host.
@@ -117,27 +117,27 @@ type explainer struct {
 
 // root returns the event that the host was handling when event id occurred: a message
 // arrival, a tick, a sync, or a request. If there is none, it returns id.
-func (s *explainer) root(id int) int {
+func (ex *explainer) root(id int) int {
 	for {
-		e := s.record.Event(id)
+		e := ex.record.Event(id)
 		switch e.Kind {
 		case Receive, Drop, Stall, Tick, Sync, Ask, Step, Crash, Start, Stop, Broken:
 			return id
 		}
-		if e.Cause == 0 || s.record.Event(e.Cause).Host != e.Host {
+		if e.Cause == 0 || ex.record.Event(e.Cause).Host != e.Host {
 			return id
 		}
 		id = e.Cause
 	}
 }
 
-// choose returns the IDs of the events to show, in order. It picks events by descending
+// selectEvents returns the IDs of the events to show, in order. It picks events by descending
 // weight, preferring later events on a tie, until they fill the given number of lines.
-func (s *explainer) choose(lines int) []int {
+func (ex *explainer) selectEvents(lineLimit int) []int {
 	type weighted struct{ id, weight int }
 	var all []weighted
-	for id := 1; id <= s.breach.Event; id++ {
-		if w := s.weight(s.record.Event(id)); w > 0 {
+	for id := 1; id <= ex.breach.Event; id++ {
+		if w := ex.weight(ex.record.Event(id)); w > 0 {
 			all = append(all, weighted{id, w})
 		}
 	}
@@ -147,8 +147,8 @@ func (s *explainer) choose(lines int) []int {
 	shown := map[int]bool{}
 	var chosen []int
 	for _, c := range all {
-		root := s.root(c.id)
-		if !shown[root] && (len(shown) == lines || c.weight <= weightFaint && len(shown) >= lines/2) {
+		root := ex.root(c.id)
+		if !shown[root] && (len(shown) == lineLimit || c.weight <= weightFiller && len(shown) >= lineLimit/2) {
 			continue
 		}
 		shown[root] = true
@@ -159,56 +159,56 @@ func (s *explainer) choose(lines int) []int {
 }
 
 // lines groups events that have the same root into one line each.
-func (s *explainer) lines(chosen []int) []Line {
+func (ex *explainer) lines(chosen []int) []Line {
 	var lines []Line
 	lineOf := map[int]int{} // root event ID to line index
 	for _, id := range chosen {
-		root := s.root(id)
+		root := ex.root(id)
 		n, ok := lineOf[root]
 		if !ok {
 			n = len(lines)
 			lineOf[root] = n
-			e := s.record.Event(id)
-			lines = append(lines, Line{At: e.At, Host: s.record.HostName(e.Host), Follows: s.causeLines(root, lineOf)})
-			if s.record.Event(root).Kind == Receive && root != id {
+			e := ex.record.Event(id)
+			lines = append(lines, Line{At: e.At, Host: ex.record.HostName(e.Host), Follows: ex.causeLines(root, lineOf)})
+			if ex.record.Event(root).Kind == Receive && root != id {
 				lines[n].Events = append(lines[n].Events, root)
 			}
 		}
-		if e := s.record.Event(id); e.Kind == Lead {
-			lines[n].Follows = s.addVoteLines(lines[n].Follows, e, chosen, lineOf)
+		if e := ex.record.Event(id); e.Kind == Lead {
+			lines[n].Follows = ex.addVoteLines(lines[n].Follows, e, chosen, lineOf)
 		}
 		lines[n].Events = append(lines[n].Events, id)
 	}
 	for i := range lines {
-		lines[i].Text = s.text(lines[i].Events)
+		lines[i].Text = ex.text(lines[i].Events)
 	}
 	return lines
 }
 
 // causeLines returns the nearest line in the causal chain of a root event. A message
 // blocked by a cut link is attributed to the event that cut the link.
-func (s *explainer) causeLines(root int, lineOf map[int]int) []int {
-	e := s.record.Event(root)
+func (ex *explainer) causeLines(root int, lineOf map[int]int) []int {
+	e := ex.record.Event(root)
 	if e.Kind == Drop || e.Kind == Stall {
-		if cut := s.findCut(e); cut != nil {
+		if cut := ex.findCut(e); cut != nil {
 			e = cut
 		}
 	}
 	for e.Cause != 0 {
-		r := s.root(e.Cause)
+		r := ex.root(e.Cause)
 		if n, ok := lineOf[r]; ok {
 			return []int{n}
 		}
-		e = s.record.Event(r)
+		e = ex.record.Event(r)
 	}
 	return nil
 }
 
 // findCut returns the event that cut the link of an undelivered message, or nil if the
 // link is not cut.
-func (s *explainer) findCut(lost *Event) *Event {
+func (ex *explainer) findCut(lost *Event) *Event {
 	for id := lost.ID; id > 0; id-- {
-		switch e := s.record.Event(id); {
+		switch e := ex.record.Event(id); {
 		case e.Host != lost.Host || e.Peer != lost.Peer:
 		case e.Kind == Cut:
 			return e
@@ -220,12 +220,12 @@ func (s *explainer) findCut(lost *Event) *Event {
 }
 
 // addVoteLines adds to lines the lines of the votes that elected a leader.
-func (s *explainer) addVoteLines(lines []int, lead *Event, chosen []int, lineOf map[int]int) []int {
-	name := " " + s.record.HostName(lead.Host) + " "
+func (ex *explainer) addVoteLines(lines []int, lead *Event, chosen []int, lineOf map[int]int) []int {
+	name := " " + ex.record.HostName(lead.Host) + " "
 	for _, id := range chosen {
-		e := s.record.Event(id)
+		e := ex.record.Event(id)
 		if id < lead.ID && e.Kind == Vote && e.About.Term == lead.About.Term && strings.Contains(e.Text, name) {
-			if n := lineOf[s.root(id)]; !slices.Contains(lines, n) {
+			if n := lineOf[ex.root(id)]; !slices.Contains(lines, n) {
 				lines = append(lines, n)
 			}
 		}

@@ -22,8 +22,8 @@ func newFigure(r *Record, x *Explanation, w Window) *picture {
 		r = r.withJoinLabels()
 	}
 	p := newPicture(r, x, w)
-	const room = figureWidth - gutter - axisStart - rightPad
-	if need := p.axis.width() - axisStart; need > 0 && room/need >= minScale {
+	const room = figureWidth - leftMargin - axisMargin - rightMargin
+	if need := p.axis.width() - axisMargin; need > 0 && room/need >= minScale {
 		p.axis.scale(min(room/need, maxScale))
 		p.bars = nil
 		p.layoutBars() // the rows of the bars depend on the axis
@@ -37,27 +37,27 @@ func (r *Record) withJoinLabels() *Record {
 	if slices.ContainsFunc(r.Events, func(e Event) bool { return e.State.Term > 0 }) {
 		return r
 	}
-	l := *r
-	l.Events = slices.Clone(r.Events)
-	for i := range l.Events {
-		e := &l.Events[i]
+	labeled := *r
+	labeled.Events = slices.Clone(r.Events)
+	for i := range labeled.Events {
+		e := &labeled.Events[i]
 		if member, _, joined := strings.Cut(strings.TrimPrefix(e.Text, "swim: "), " joined at "); joined && e.Kind == Say {
 			e.About.Label = "knows " + member
 		}
 	}
-	return &l
+	return &labeled
 }
 
 // gossipLatency returns the time scale for a run without messages between servers: the
 // latency of its first gossip packet, but at least that of a local network.
 func (r *Record) gossipLatency() time.Duration {
-	const local = 500 * time.Microsecond
+	const lanLatency = 500 * time.Microsecond
 	for i := range r.Events {
 		if e := &r.Events[i]; e.Kind == Receive && e.About.Topic == "gossip" {
-			return max(local, e.At-r.Event(e.Cause).At)
+			return max(lanLatency, e.At-r.Event(e.Cause).At)
 		}
 	}
-	return local
+	return lanLatency
 }
 
 // gossipClass returns the CSS class that colors a gossip packet by the most severe

@@ -19,7 +19,7 @@ type interval struct {
 // intervals is a chronological sequence of intervals. The last one may be open.
 type intervals []interval
 
-const forever = time.Duration(math.MaxInt64)
+const endOfTime = time.Duration(math.MaxInt64)
 
 // end ends the last interval no later than the given time.
 func (list *intervals) end(at time.Duration) {
@@ -32,7 +32,7 @@ func (list *intervals) end(at time.Duration) {
 func (list *intervals) begin(at time.Duration, class, label string) {
 	if list.at(at).label != label {
 		list.end(at)
-		*list = append(*list, interval{timeRange{at, forever}, class, label})
+		*list = append(*list, interval{timeRange{at, endOfTime}, class, label})
 	}
 }
 
@@ -67,26 +67,26 @@ func (r *Record) gossipStates() []intervals {
 		if e.Kind != Say || e.About.Label == "" {
 			continue
 		}
-		name, verdict, _ := strings.Cut(e.About.Label, " ")
+		name, status, _ := strings.Cut(e.About.Label, " ")
 		if name == "suspects" {
-			name, verdict = verdict, "is suspected"
+			name, status = status, "is suspected"
 		}
 		switch h := slices.Index(r.Hosts, name); {
 		case h < 0:
-		case verdict == "is suspected" && all[h].at(e.At).class != "dead":
+		case status == "is suspected" && all[h].at(e.At).class != "dead":
 			all[h].begin(e.At, "suspected", "suspected")
-		case verdict == "is dead":
+		case status == "is dead":
 			all[h].begin(e.At, "dead", "declared dead")
-		case verdict == "is alive", verdict == "left":
+		case status == "is alive", status == "left":
 			all[h].end(e.At)
 		}
 	}
 	return all
 }
 
-// drawConditions draws pauses as strips above the lifelines, and gossip states as
+// drawHostStates draws pauses as strips above the lifelines, and gossip states as
 // strips below them.
-func (c *canvas) drawConditions() {
+func (c *canvas) drawHostStates() {
 	states := c.record.gossipStates()
 	for lane, h := range c.lanes {
 		c.drawIntervals(c.pauses[h], c.laneY[lane]-intervalHeight-2)

@@ -42,7 +42,7 @@ func messageLabel(e *Event) string {
 	word, rest, _ := strings.Cut(text, " ")
 	switch {
 	case word == "append" && a.First > 0:
-		return "append " + span(a.First, a.Last)
+		return "append " + formatIndexRange(a.First, a.Last)
 	case word == "append":
 		_, commit, _ := strings.Cut(text, "commit ")
 		return "commit " + commit
@@ -57,8 +57,8 @@ func messageLabel(e *Event) string {
 	return word
 }
 
-// span returns "5" or "5-7".
-func span(first, last uint64) string {
+// formatIndexRange returns "5" or "5-7".
+func formatIndexRange(first, last uint64) string {
 	if first >= last {
 		return fmt.Sprint(last)
 	}

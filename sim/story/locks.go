@@ -37,29 +37,29 @@ const maxLocks = 3
 // lockRows returns the history of each lock that is held during the diagram's time
 // range.
 func (p *picture) lockRows() (rows []intervals) {
-	l := lockTracker{map[string]session{}, map[string]*lock{}}
+	t := lockTracker{map[string]session{}, map[string]*lock{}}
 	for i := range p.record.Events {
-		l.observe(&p.record.Events[i])
+		t.observe(&p.record.Events[i])
 	}
-	for _, key := range slices.Sorted(maps.Keys(l.keys)) {
-		if row := p.visible(l.keys[key].history); len(row) > 0 && len(rows) < maxLocks {
+	for _, key := range slices.Sorted(maps.Keys(t.keys)) {
+		if row := p.visible(t.keys[key].history); len(row) > 0 && len(rows) < maxLocks {
 			rows = append(rows, row)
 		}
 	}
 	return rows
 }
 
-func (l *lockTracker) observe(e *Event) {
+func (t *lockTracker) observe(e *Event) {
 	switch {
 	case e.Kind == Step:
 		if words := e.words(); len(words) > 1 && words[0] == "session" {
-			l.sessions[words[1]] = newSession(words[2:])
+			t.sessions[words[1]] = newSession(words[2:])
 		}
 	case e.Kind == Answer && !e.About.Failed:
-		l.onSuccess(e.At, strings.Fields(e.Text))
+		t.onSuccess(e.At, strings.Fields(e.Text))
 	case e.Kind == Say && e.About.Label != "":
-		l.releaseEnded(e.At, func(id string) bool {
-			return e.About.Label == "session "+id+" ends" || e.About.Label == l.sessions[id].node+" is critical"
+		t.releaseEnded(e.At, func(id string) bool {
+			return e.About.Label == "session "+id+" ends" || e.About.Label == t.sessions[id].node+" is critical"
 		})
 	}
 }
@@ -78,47 +78,47 @@ func newSession(words []string) (s session) {
 }
 
 // onSuccess handles a successful request, such as "acquire job for ann via n1".
-func (l *lockTracker) onSuccess(at time.Duration, words []string) {
+func (t *lockTracker) onSuccess(at time.Duration, words []string) {
 	if len(words) < 4 {
 		return
 	}
-	verb, name, id := words[0], words[1], words[3]
-	_, known := l.sessions[id]
-	switch k := l.keys[name]; {
+	verb, name, sessionID := words[0], words[1], words[3]
+	_, known := t.sessions[sessionID]
+	switch keyLock := t.keys[name]; {
 	case verb == "acquire" && known:
-		k = cmp.Or(k, &lock{})
-		l.keys[name], k.holder = k, id
-		k.history.begin(at, "held", id+" holds "+name)
-	case k != nil && (verb == "acquire" || verb == "release" || verb == "delete"):
-		k.holder = ""
-		k.history.end(at)
+		keyLock = cmp.Or(keyLock, &lock{})
+		t.keys[name], keyLock.holder = keyLock, sessionID
+		keyLock.history.begin(at, "held", sessionID+" holds "+name)
+	case keyLock != nil && (verb == "acquire" || verb == "release" || verb == "delete"):
+		keyLock.holder = ""
+		keyLock.history.end(at)
 	case verb == "destroy":
-		l.releaseEnded(at, func(id string) bool { return id == name })
+		t.releaseEnded(at, func(sessionID string) bool { return sessionID == name })
 	}
 }
 
 // releaseEnded releases the locks of the sessions that have ended, and records their
 // lock-delay.
-func (l *lockTracker) releaseEnded(at time.Duration, ended func(id string) bool) {
-	for _, key := range slices.Sorted(maps.Keys(l.keys)) {
-		k := l.keys[key]
-		if k.holder == "" || !ended(k.holder) {
+func (t *lockTracker) releaseEnded(at time.Duration, ended func(id string) bool) {
+	for _, key := range slices.Sorted(maps.Keys(t.keys)) {
+		keyLock := t.keys[key]
+		if keyLock.holder == "" || !ended(keyLock.holder) {
 			continue
 		}
-		delay := l.sessions[k.holder].delay
+		delay := t.sessions[keyLock.holder].delay
 		if delay > 0 {
-			k.history.begin(at, "delayed", "lock-delay of "+key)
+			keyLock.history.begin(at, "delayed", "lock-delay of "+key)
 		}
-		k.history.end(at + delay)
-		k.holder = ""
+		keyLock.history.end(at + delay)
+		keyLock.holder = ""
 	}
 }
 
 // drawLocks draws a row for each lock below the requests. It is empty while the lock is free.
 func (c *canvas) drawLocks() {
 	for i, row := range c.locks {
-		top := c.lockTop + float64(i)*barRow
-		c.printf(`<text class="name" x="%.1f" y="%.1f">lock</text>`, gutter-14, top+13)
+		top := c.lockTop + float64(i)*barRowHeight
+		c.printf(`<text class="name" x="%.1f" y="%.1f">lock</text>`, leftMargin-14, top+13)
 		c.drawIntervals(row, top)
 	}
 }

@@ -52,8 +52,8 @@ func newPicture(r *Record, x *Explanation, w Window) *picture {
 	}
 	p := &picture{record: r, shown: make([]bool, len(r.Events)+1), arrivals: make([][]int, len(r.Events)+1)}
 	p.pauses = r.pauses()
-	list := r.timeRanges(x, w)
-	p.choose(list)
+	ranges := r.timeRanges(x, w)
+	p.selectEvents(ranges)
 	if x != nil {
 		p.shown[x.Breach.Event] = true
 	}
@@ -66,23 +66,23 @@ func newPicture(r *Record, x *Explanation, w Window) *picture {
 	return p
 }
 
-// choose marks the events in the time ranges as shown.
-func (p *picture) choose(list []timeRange) {
+// selectEvents marks the events in the time ranges as shown.
+func (p *picture) selectEvents(ranges []timeRange) {
 	total := 0
 	for i := range p.record.Events {
 		if p.record.Events[i].drawable() && !p.record.Events[i].isGossip() {
 			total++
 		}
 	}
-	p.omitted = total - p.record.count(list)
-	gossip := 0
-	for _, s := range list {
+	p.omitted = total - p.record.countDrawable(ranges)
+	gossipEvents := 0
+	for _, s := range ranges {
 		for i := p.record.firstIndexAt(s.from); i < len(p.record.Events) && p.record.Events[i].At <= s.to; i++ {
 			e := &p.record.Events[i]
 			if e.isGossip() {
-				gossip++
+				gossipEvents++
 			}
-			p.shown[e.ID] = e.drawable() && (!e.isGossip() || gossip <= maxGossipEvents)
+			p.shown[e.ID] = e.drawable() && (!e.isGossip() || gossipEvents <= maxGossipEvents)
 		}
 	}
 }
@@ -217,7 +217,7 @@ func (p *picture) layoutBars() {
 			responses[e.About.Asked] = e
 		}
 	}
-	var ends [maxRows]float64
+	var ends [maxBarRows]float64
 	for i := range p.record.Events {
 		e := &p.record.Events[i]
 		if e.Kind != Ask || !p.shown[e.ID] || p.laneOf[e.Host] < 0 {
@@ -234,8 +234,8 @@ func (p *picture) layoutBars() {
 	}
 }
 
-// maxRows is the maximum number of concurrent requests in a diagram.
-const maxRows = 4
+// maxBarRows is the maximum number of concurrent requests in a diagram.
+const maxBarRows = 4
 
 // barEnds returns the horizontal extent of a bar, including its label.
 func (p *picture) barEnds(b bar) (from, to float64) {
@@ -251,8 +251,8 @@ func (p *picture) barEnds(b bar) (from, to float64) {
 // label would run past the edge of the diagram.
 func (p *picture) barLabelX(b bar) float64 {
 	from, width := p.axis.x(b.request.At), textWidth(barLabel(b))
-	if from+width+12 > p.axis.width()+rightPad {
-		return max(-gutter, from-width-5)
+	if from+width+12 > p.axis.width()+rightMargin {
+		return max(-leftMargin, from-width-5)
 	}
 	return from + 7
 }
@@ -264,9 +264,9 @@ func (p *picture) layoutBands() {
 	}
 	type link struct{ from, to int }
 	cut := map[link]bool{}
-	since := make([]band, len(p.lanes)-1) // to is 0 while the link is intact
+	openBands := make([]band, len(p.lanes)-1) // to is 0 while the link is intact
 	flush := func(lane int, at time.Duration) {
-		if b := since[lane]; b.to > 0 && at > p.from && b.from < p.to && at > b.from {
+		if b := openBands[lane]; b.to > 0 && at > p.from && b.from < p.to && at > b.from {
 			p.bands = append(p.bands, band{lane, max(b.from, p.from), min(at, p.to), b.oneWay})
 		}
 	}
@@ -276,19 +276,19 @@ func (p *picture) layoutBands() {
 			continue
 		}
 		cut[link{e.Host, e.Peer}] = e.Kind == Cut
-		for lane := range since {
-			down, up := cut[link{p.lanes[lane], p.lanes[lane+1]}], cut[link{p.lanes[lane+1], p.lanes[lane]}]
-			next, prev := band{lane: lane, from: e.At, oneWay: down != up}, since[lane]
-			if down || up {
+		for lane := range openBands {
+			cutDownward, cutUpward := cut[link{p.lanes[lane], p.lanes[lane+1]}], cut[link{p.lanes[lane+1], p.lanes[lane]}]
+			next, prev := band{lane: lane, from: e.At, oneWay: cutDownward != cutUpward}, openBands[lane]
+			if cutDownward || cutUpward {
 				next.to = 1
 			}
 			if next.to != prev.to || next.oneWay != prev.oneWay {
 				flush(lane, e.At)
-				since[lane] = next
+				openBands[lane] = next
 			}
 		}
 	}
-	for lane := range since {
+	for lane := range openBands {
 		flush(lane, p.to+1)
 	}
 }

@@ -59,9 +59,9 @@ func (s *sheet) addLine(from, to point) {
 	}
 }
 
-// under yields the cells that a label covers. It yields nil for cells outside the
+// cellsUnder yields the cells that a label covers. It yields nil for cells outside the
 // diagram.
-func (s *sheet) under(at spot, width float64) func(yield func(*cell) bool) {
+func (s *sheet) cellsUnder(at spot, width float64) func(yield func(*cell) bool) {
 	sin, cos := math.Sincos(at.angle)
 	return func(yield func(*cell) bool) {
 		for along := -1.0; along <= width+1; along += cellSize {
@@ -76,16 +76,16 @@ func (s *sheet) under(at spot, width float64) func(yield func(*cell) bool) {
 
 // reserve marks an area as unavailable to labels.
 func (s *sheet) reserve(at spot, width float64) {
-	for c := range s.under(at, width) {
+	for c := range s.cellsUnder(at, width) {
 		if c != nil {
 			*c = cellTaken
 		}
 	}
 }
 
-// covered returns how many line cells a label would cover, and whether the label fits.
-func (s *sheet) covered(at spot, width float64) (n int, fits bool) {
-	for c := range s.under(at, width) {
+// countCovered returns how many line cells a label would cover, and whether the label fits.
+func (s *sheet) countCovered(at spot, width float64) (n int, fits bool) {
+	for c := range s.cellsUnder(at, width) {
 		switch {
 		case c == nil || *c == cellTaken:
 			return 0, false
@@ -100,7 +100,7 @@ func (s *sheet) covered(at spot, width float64) (n int, fits bool) {
 // It finds none if every spot is taken or covers more than limit cells.
 func (s *sheet) choose(spots []spot, width float64, limit int) (best spot, found bool) {
 	for _, at := range spots {
-		if n, fits := s.covered(at, width); fits && n <= limit {
+		if n, fits := s.countCovered(at, width); fits && n <= limit {
 			best, found, limit = at, true, n-1
 		}
 		if limit < 0 {
@@ -113,9 +113,9 @@ func (s *sheet) choose(spots []spot, width float64, limit int) (best spot, found
 	return best, found
 }
 
-// write draws a horizontal label at the best of the spots, and reports whether one was
+// drawLabel draws a horizontal label at the best of the spots, and reports whether one was
 // free.
-func (c *canvas) write(label string, spots ...spot) bool {
+func (c *canvas) drawLabel(label string, spots ...spot) bool {
 	at, found := c.sheet.choose(spots, textWidth(label), math.MaxInt)
 	if found {
 		c.printf(`<text x="%.1f" y="%.1f">%s</text>`, at.x, at.y, html.EscapeString(label))
@@ -141,7 +141,7 @@ func (c *canvas) drawCaptions() {
 				spots = append(spots, horizontal(x, t.y))
 			}
 			if from == t.from || len(spots) > 1 {
-				c.write(t.label, spots...)
+				c.drawLabel(t.label, spots...)
 			}
 		}
 		c.printf("</g>\n")

@@ -43,14 +43,14 @@ func checkWellFormed(t *testing.T, b []byte) {
 	}
 }
 
-var external = regexp.MustCompile(`(?i)(src|href)\s*=|url\(|@import|https?://`)
+var externalReference = regexp.MustCompile(`(?i)(src|href)\s*=|url\(|@import|https?://`)
 
 // checkSelfContained fails the test if the document references an external resource.
 // The SVG namespace URI is not a reference.
 func checkSelfContained(t *testing.T, b []byte) {
 	t.Helper()
 	b = bytes.ReplaceAll(b, []byte("http://www.w3.org/2000/svg"), nil)
-	if at := external.FindIndex(b); at != nil {
+	if at := externalReference.FindIndex(b); at != nil {
 		t.Errorf("the document references an external resource: ...%s...", b[max(0, at[0]-40):min(len(b), at[1]+40)])
 	}
 }
@@ -180,7 +180,7 @@ func TestEmptyRecordDoesNotPanic(t *testing.T) {
 
 // Gossip gets space on the axis only if there is no other traffic, which it would
 // otherwise crowd out.
-func TestGossipIsOnAxisOnlyWithoutOtherTraffic(t *testing.T) {
+func TestGossipOnAxisOnlyWithoutOtherTraffic(t *testing.T) {
 	const gossipOnlyClass = `class="story gossips"`
 	r := recordRun(t, "detour")
 	picture := string(story.SVG(r, nil, story.Window{From: 2400 * time.Millisecond, To: 3100 * time.Millisecond}))

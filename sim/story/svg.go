@@ -16,11 +16,11 @@ var pictureStyle string
 
 // Diagram dimensions, in pixels.
 const (
-	gutter     = 58.0 // left of the axis, for host names
-	rightPad   = 60.0
-	stepRow    = 16.0
-	barRow     = 21.0
-	boxPadding = 7.0 // width of an index box in addition to its text
+	leftMargin    = 58.0 // left of the axis, for host names
+	rightMargin   = 60.0
+	stepRowHeight = 16.0
+	barRowHeight  = 21.0
+	boxPadding    = 7.0 // width of an index box in addition to its text
 )
 
 // A canvas draws a picture as SVG. Each event is drawn in its own group, tagged with
@@ -28,17 +28,17 @@ const (
 type canvas struct {
 	bytes.Buffer
 	*picture
-	laneY     []float64
-	barTop    float64
-	lockTop   float64
-	axisY     float64
-	width     float64
-	stepRows  int
-	stepAt    []int // the row of each step, or -1 if there is no room
-	siteBoxes []site
-	sheet     sheet
-	arrows    []arrow   // arrows whose labels are not yet drawn
-	captions  []caption // captions not yet drawn
+	laneY       []float64
+	barTop      float64
+	lockTop     float64
+	axisY       float64
+	width       float64
+	stepRows    int
+	stepRowOf   []int // the row of each step, or -1 if there is no room
+	datacenters []datacenterBox
+	sheet       sheet
+	arrows      []arrow   // arrows whose labels are not yet drawn
+	captions    []caption // captions not yet drawn
 }
 
 type point struct{ x, y float64 }
@@ -54,16 +54,16 @@ func SVG(r *Record, x *Explanation, w Window) []byte {
 
 func newCanvas(p *picture) *canvas {
 	c := &canvas{picture: p}
-	c.width = gutter + p.axis.width() + rightPad
+	c.width = leftMargin + p.axis.width() + rightMargin
 	c.layoutSteps()
 	spacing := min(112, max(56, 480/float64(max(len(p.lanes), 1))))
-	y := 26 + float64(c.stepRows)*stepRow + 34
-	c.siteBoxes = p.sites()
-	if len(c.siteBoxes) > 0 {
+	y := 26 + float64(c.stepRows)*stepRowHeight + 34
+	c.datacenters = p.datacenterBoxes()
+	if len(c.datacenters) > 0 {
 		spacing = 36
 	}
 	for lane := range p.lanes {
-		if slices.ContainsFunc(c.siteBoxes, func(s site) bool { return s.first == lane && lane > 0 }) {
+		if slices.ContainsFunc(c.datacenters, func(s datacenterBox) bool { return s.first == lane && lane > 0 }) {
 			y += 24
 		}
 		c.laneY = append(c.laneY, y)
@@ -71,14 +71,14 @@ func newCanvas(p *picture) *canvas {
 	}
 	c.barTop = y - spacing + 50
 	if slices.ContainsFunc(p.record.Events, func(e Event) bool { return e.Kind == Broken && p.shown[e.ID] }) {
-		c.barTop += barRow // room for the invariant's name
+		c.barTop += barRowHeight // room for the invariant's name
 	}
 	rows := 0
 	for _, b := range p.bars {
 		rows = max(rows, b.row+1)
 	}
-	c.lockTop = c.barTop + float64(rows)*barRow + 4
-	c.axisY = c.lockTop + float64(len(p.locks))*barRow + 14
+	c.lockTop = c.barTop + float64(rows)*barRowHeight + 4
+	c.axisY = c.lockTop + float64(len(p.locks))*barRowHeight + 14
 	return c
 }
 
@@ -88,7 +88,7 @@ func (c *canvas) layoutSteps() {
 	for _, e := range c.steps {
 		x := c.clampLabel(c.x(e.At)+4, stepLabel(e))
 		row := slices.IndexFunc(ends[:], func(end float64) bool { return end <= x })
-		c.stepAt = append(c.stepAt, row)
+		c.stepRowOf = append(c.stepRowOf, row)
 		if row >= 0 {
 			ends[row] = x + textWidth(stepLabel(e)) + 14
 			c.stepRows = max(c.stepRows, row+1)
@@ -98,13 +98,13 @@ func (c *canvas) layoutSteps() {
 
 func stepLabel(e *Event) string { return truncate(strings.Join(e.words(), " "), 48) }
 
-func (c *canvas) x(t time.Duration) float64 { return gutter + c.axis.x(t) }
+func (c *canvas) x(t time.Duration) float64 { return leftMargin + c.axis.x(t) }
 
 // endX returns the position at which something ends. Anything that lasts to the end of
 // the diagram extends slightly past it.
 func (c *canvas) endX(t time.Duration) float64 {
 	if t >= c.to {
-		return c.width - rightPad + 20
+		return c.width - rightMargin + 20
 	}
 	return c.x(t)
 }
@@ -124,11 +124,11 @@ func (c *canvas) draw(standalone bool) []byte {
 		c.printf("<style>\n%s</style>\n", c.record.style())
 	}
 	c.printf(`<rect class="ground" width="%.0f" height="%.0f"/>`+"\n", c.width, height)
-	c.drawSites()
+	c.drawDatacenters()
 	c.drawBands()
 	c.drawAxis()
 	c.drawSteps()
-	c.drawConditions()
+	c.drawHostStates()
 	c.drawLocks()
 	c.drawLifelines()
 	c.drawBars()
@@ -170,20 +170,20 @@ func (c *canvas) drawBands() {
 // drawAxis draws the time axis, with its breaks.
 func (c *canvas) drawAxis() {
 	for _, b := range c.axis.breaks {
-		x, top := gutter+b.x, c.laneY[0]-30
+		x, top := leftMargin+b.x, c.laneY[0]-30
 		c.printf(`<g class="break"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/>`, x-12, top, 24.0, c.axisY-top-8)
 		c.printf(`<path d="M%.1f %.1fl4 -5l4 10l4 -10l4 5"/>`, x-8, c.axisY)
 		label := formatDuration(b.to - b.from)
 		x -= textWidth(label) / 2
-		c.write(label, horizontal(x, c.axisY+32), horizontal(x, c.axisY-9))
+		c.drawLabel(label, horizontal(x, c.axisY+32), horizontal(x, c.axisY-9))
 		c.printf("</g>\n")
 	}
-	x := gutter + axisStart
+	x := leftMargin + axisMargin
 	for _, b := range c.axis.breaks {
-		c.printf(`<path class="axis" d="M%.1f %.1fH%.1f"/>`, x, c.axisY, gutter+b.x-8)
-		x = gutter + b.x + 8
+		c.printf(`<path class="axis" d="M%.1f %.1fH%.1f"/>`, x, c.axisY, leftMargin+b.x-8)
+		x = leftMargin + b.x + 8
 	}
-	c.printf(`<path class="axis" d="M%.1f %.1fH%.1f"/>`+"\n", x, c.axisY, c.width-rightPad)
+	c.printf(`<path class="axis" d="M%.1f %.1fH%.1f"/>`+"\n", x, c.axisY, c.width-rightMargin)
 	c.drawTicks()
 }
 
@@ -192,18 +192,18 @@ func (c *canvas) drawAxis() {
 func (c *canvas) drawTicks() {
 	last := math.Inf(-1)
 	for i, t := range c.axis.times {
-		x := gutter + c.axis.xs[i]
-		startsRange := i == 0 || slices.ContainsFunc(c.axis.breaks, func(b gap) bool { return b.to == t })
-		if x-last < textWidth(seconds(t))+10 || !startsRange && x-last < 110 {
+		x := leftMargin + c.axis.xs[i]
+		startsRange := i == 0 || slices.ContainsFunc(c.axis.breaks, func(b axisGap) bool { return b.to == t })
+		if x-last < textWidth(formatTime(t))+10 || !startsRange && x-last < 110 {
 			continue
 		}
 		last = x
-		c.printf(`<path class="tick" d="M%.1f %.1fv4"/><text class="tick" x="%.1f" y="%.1f">%s</text>`+"\n", x, c.axisY, c.clampLabel(x-4, seconds(t)), c.axisY+17, seconds(t))
+		c.printf(`<path class="tick" d="M%.1f %.1fv4"/><text class="tick" x="%.1f" y="%.1f">%s</text>`+"\n", x, c.axisY, c.clampLabel(x-4, formatTime(t)), c.axisY+17, formatTime(t))
 	}
 }
 
-// seconds formats a time with enough digits to distinguish it from its neighbors.
-func seconds(t time.Duration) string {
+// formatTime formats a time with enough digits to distinguish it from its neighbors.
+func formatTime(t time.Duration) string {
 	return fmt.Sprintf("%.4f s", t.Seconds())
 }
 
@@ -226,9 +226,9 @@ func (c *canvas) drawSteps() {
 	for i, e := range c.steps {
 		x := c.x(e.At)
 		c.openGroup(e, "step")
-		c.printf(`<path d="M%.1f %.1fV%.1f"/>`, x, 18+float64(max(c.stepAt[i], 0))*stepRow, end)
-		if row := c.stepAt[i]; row >= 0 {
-			c.printf(`<text x="%.1f" y="%.1f">%s</text>`, c.clampLabel(x+4, stepLabel(e)), 22+float64(row)*stepRow, html.EscapeString(stepLabel(e)))
+		c.printf(`<path d="M%.1f %.1fV%.1f"/>`, x, 18+float64(max(c.stepRowOf[i], 0))*stepRowHeight, end)
+		if row := c.stepRowOf[i]; row >= 0 {
+			c.printf(`<text x="%.1f" y="%.1f">%s</text>`, c.clampLabel(x+4, stepLabel(e)), 22+float64(row)*stepRowHeight, html.EscapeString(stepLabel(e)))
 		}
 		c.printf("</g>\n")
 	}
@@ -239,10 +239,10 @@ func (c *canvas) drawSteps() {
 func (c *canvas) drawLifelines() {
 	for lane, h := range c.lanes {
 		y := c.laneY[lane]
-		c.printf(`<path class="down" d="M%.1f %.1fH%.1f"/>`, gutter, y, c.endX(c.to))
-		c.sheet.addLine(point{gutter, y}, point{c.width, y})
-		c.sheet.reserve(horizontal(0, y+5), gutter-14)
-		c.printf(`<text class="name" x="%.1f" y="%.1f">%s</text>`+"\n", gutter-14, y+5, html.EscapeString(c.laneName(h)))
+		c.printf(`<path class="down" d="M%.1f %.1fH%.1f"/>`, leftMargin, y, c.endX(c.to))
+		c.sheet.addLine(point{leftMargin, y}, point{c.width, y})
+		c.sheet.reserve(horizontal(0, y+5), leftMargin-14)
+		c.printf(`<text class="name" x="%.1f" y="%.1f">%s</text>`+"\n", leftMargin-14, y+5, html.EscapeString(c.laneName(h)))
 	}
 	for _, s := range c.segments {
 		c.printf(`<path class="life %s %s" d="M%.1f %.1fH%.1f"><title>%s in term %d</title></path>`+"\n",

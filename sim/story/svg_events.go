@@ -15,8 +15,8 @@ func (c *canvas) drawMessages() {
 		if len(arrivals) == 0 {
 			continue
 		}
-		s := c.record.Event(id)
-		if c.laneOf[s.Host] < 0 || c.laneOf[s.Peer] < 0 {
+		sent := c.record.Event(id)
+		if c.laneOf[sent.Host] < 0 || c.laneOf[sent.Peer] < 0 {
 			continue
 		}
 		copies := 0
@@ -25,30 +25,30 @@ func (c *canvas) drawMessages() {
 			if e.Kind == Receive {
 				copies++
 			}
-			c.drawMessage(s, e, copies > 1)
+			c.drawMessage(sent, e, copies > 1)
 		}
 	}
 }
 
-func (c *canvas) drawMessage(s, e *Event, duplicate bool) {
-	from, to := c.ends(s, e)
-	class := "msg " + s.About.Topic + " " + termClass(s.About.Term) + gossipClass(s)
+func (c *canvas) drawMessage(sent, arrival *Event, duplicate bool) {
+	from, to := c.arrowEnds(sent, arrival)
+	class := "msg " + sent.About.Topic + " " + termClass(sent.About.Term) + gossipClass(sent)
 	if duplicate {
 		class += " again"
 	}
-	if s.About.Topic != "raft" && s.About.Topic != "heartbeat" {
-		class = strings.Replace(class, termClass(s.About.Term), "tx", 1)
+	if sent.About.Topic != "raft" && sent.About.Topic != "heartbeat" {
+		class = strings.Replace(class, termClass(sent.About.Term), "tx", 1)
 	}
-	a := arrow{from: from, to: to, sent: s, group: fmt.Sprintf(`<g class="ev %s" data-id="%d" data-from="%d">`, class, e.ID, s.ID)}
-	c.printf(`%s<title>%s</title>`, a.group, html.EscapeString(c.messageTitle(s, e, duplicate)))
-	slow := e.Kind == Receive && c.axis.hasBreak(s.At, e.At) && !c.delayedByPause(e)
-	switch e.Kind {
+	a := arrow{from: from, to: to, sent: sent, group: fmt.Sprintf(`<g class="ev %s" data-id="%d" data-from="%d">`, class, arrival.ID, sent.ID)}
+	c.printf(`%s<title>%s</title>`, a.group, html.EscapeString(c.messageTitle(sent, arrival, duplicate)))
+	crossesBreak := arrival.Kind == Receive && c.axis.hasBreak(sent.At, arrival.At) && !c.delayedByPause(arrival)
+	switch arrival.Kind {
 	case Receive:
-		if slow { // draw only the two ends
-			c.printf(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/>`, from.x, from.y, from.x+stub, from.y+stub*sign(to.y-from.y))
-			a.from = point{to.x - stub, to.y - stub*sign(to.y-from.y)}
+		if crossesBreak { // draw only the two ends
+			c.printf(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/>`, from.x, from.y, from.x+stubLength, from.y+stubLength*sign(to.y-from.y))
+			a.from = point{to.x - stubLength, to.y - stubLength*sign(to.y-from.y)}
 		}
-		c.arrowhead(a.from, to)
+		c.drawArrowhead(a.from, to)
 	case Drop:
 		a.to = interpolate(from, to, 0.7)
 		c.printf(`<path class="lost" d="M%.1f %.1fl8 8m0 -8l-8 8"/>`, a.to.x-4, a.to.y-4)
@@ -57,11 +57,11 @@ func (c *canvas) drawMessage(s, e *Event, duplicate bool) {
 		c.printf(`<path class="lost" d="M%.1f %.1fh12"/>`, a.to.x-6, a.to.y)
 	}
 	c.printf(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/></g>`+"\n", a.from.x, a.from.y, a.to.x, a.to.y)
-	if !c.hidden(s) {
+	if !c.hidden(sent) {
 		c.sheet.addLine(a.from, a.to)
 		c.sheet.reserve(horizontal(a.to.x-4, a.to.y+4), 8)
 	}
-	if !duplicate && !slow {
+	if !duplicate && !crossesBreak {
 		c.arrows = append(c.arrows, a)
 	}
 }
@@ -76,23 +76,23 @@ type arrow struct {
 // hidden reports whether a message is displayed only when the reader turns on gossip.
 func (p *picture) hidden(e *Event) bool { return e.isGossip() && !p.gossipOnly }
 
-// stub is the horizontal and vertical length of each end of an arrow that crosses a
+// stubLength is the horizontal and vertical length of each end of an arrow that crosses a
 // break.
-const stub = 18.0
+const stubLength = 18.0
 
 func sign(f float64) float64 { return math.Copysign(1, f) }
 
-// ends returns the start of an arrow and the point where it would end if delivered.
-func (c *canvas) ends(s, e *Event) (from, to point) {
-	down := 1.0
-	if c.laneOf[s.Peer] < c.laneOf[s.Host] {
-		down = -1
+// arrowEnds returns the start of an arrow and the point where it would end if delivered.
+func (c *canvas) arrowEnds(sent, arrival *Event) (from, to point) {
+	direction := 1.0
+	if c.laneOf[sent.Peer] < c.laneOf[sent.Host] {
+		direction = -1
 	}
-	from = point{c.x(s.At), c.laneY[c.laneOf[s.Host]] + 4*down}
-	to = point{c.x(e.At), c.laneY[c.laneOf[s.Peer]] - 5*down}
-	lost := e.Kind != Receive
-	if lost && (to.x-from.x < axisLatency/2 || c.axis.hasBreak(s.At, e.At) || !c.shown[e.ID]) || c.delayedByPause(e) {
-		to.x = from.x + axisLatency/2
+	from = point{c.x(sent.At), c.laneY[c.laneOf[sent.Host]] + 4*direction}
+	to = point{c.x(arrival.At), c.laneY[c.laneOf[sent.Peer]] - 5*direction}
+	lost := arrival.Kind != Receive
+	if lost && (to.x-from.x < latencyWidth/2 || c.axis.hasBreak(sent.At, arrival.At) || !c.shown[arrival.ID]) || c.delayedByPause(arrival) {
+		to.x = from.x + latencyWidth/2
 	}
 	return from, to
 }
@@ -101,21 +101,21 @@ func interpolate(a, b point, fraction float64) point {
 	return point{a.x + (b.x-a.x)*fraction, a.y + (b.y-a.y)*fraction}
 }
 
-func (c *canvas) messageTitle(s, e *Event, duplicate bool) string {
-	t := fmt.Sprintf("%s to %s: %s\nsent %.6f s", c.record.HostName(s.Host), c.record.HostName(s.Peer), brief(c.record, s), s.At.Seconds())
+func (c *canvas) messageTitle(sent, arrival *Event, duplicate bool) string {
+	t := fmt.Sprintf("%s to %s: %s\nsent %.6f s", c.record.HostName(sent.Host), c.record.HostName(sent.Peer), messageSummary(c.record, sent), sent.At.Seconds())
 	switch {
-	case e.Kind == Drop:
-		return t + fmt.Sprintf(", lost %.6f s: %s", e.At.Seconds(), e.Text)
-	case e.Kind == Stall:
-		return t + fmt.Sprintf(", stalled at %.6f s: %s", e.At.Seconds(), e.Text)
+	case arrival.Kind == Drop:
+		return t + fmt.Sprintf(", lost %.6f s: %s", arrival.At.Seconds(), arrival.Text)
+	case arrival.Kind == Stall:
+		return t + fmt.Sprintf(", stalled at %.6f s: %s", arrival.At.Seconds(), arrival.Text)
 	case duplicate:
-		return t + fmt.Sprintf(", arrives again %.6f s", e.At.Seconds())
+		return t + fmt.Sprintf(", arrives again %.6f s", arrival.At.Seconds())
 	}
-	return t + fmt.Sprintf(", arrives %.6f s", e.At.Seconds())
+	return t + fmt.Sprintf(", arrives %.6f s", arrival.At.Seconds())
 }
 
-// arrowhead draws the head of an arrow.
-func (c *canvas) arrowhead(from, to point) {
+// drawArrowhead draws the head of an arrow.
+func (c *canvas) drawArrowhead(from, to point) {
 	a := math.Atan2(to.y-from.y, to.x-from.x)
 	const length, spread = 7.0, 0.42
 	l := point{to.x - length*math.Cos(a-spread), to.y - length*math.Sin(a-spread)}
@@ -142,15 +142,15 @@ func (c *canvas) labelArrows() {
 			continue
 		}
 		width := textWidth(label)
-		if at, found := c.sheet.choose(a.spots(width), width, maxCovered); found {
+		if at, found := c.sheet.choose(a.spots(width), width, maxCoveredCells); found {
 			c.printf(`%s<text transform="translate(%.1f %.1f)rotate(%.1f)">%s</text></g>`+"\n", a.group, at.x, at.y, at.angle*180/math.Pi, html.EscapeString(label))
 		}
 	}
 }
 
-// maxCovered is the number of line cells that a message label may cover, which is about
+// maxCoveredCells is the number of line cells that a message label may cover, which is about
 // three crossing lines. With more, it would be unclear which line the label belongs to.
-const maxCovered = 26
+const maxCoveredCells = 26
 
 // spots returns candidate positions for a label along an arrow, from the middle
 // outward, first above the arrow and then below it.
@@ -205,7 +205,7 @@ func (c *canvas) drawMarker(e *Event, lane int) {
 		c.printf(`<path d="M%.1f %.1fl3 5h-6z"/></g>`+"\n", x, y+5)
 		return
 	case Say:
-		c.openGroup(e, sayClass(e))
+		c.openGroup(e, traceLineClass(e))
 	case Crash, Stop, Start, Stand, Vote, Lead, Yield, Truncate, Snapshot:
 		c.openGroup(e, class)
 	default:
@@ -227,8 +227,8 @@ func (c *canvas) drawMarker(e *Event, lane int) {
 		if e.Kind == Lead { // may move along the thick line, clear of the first messages
 			near = append(near, horizontal(x+34, y+24))
 		}
-		if !c.write(label, near...) {
-			c.write(label, horizontal(right, y-27), horizontal(left, y-27))
+		if !c.drawLabel(label, near...) {
+			c.drawLabel(label, horizontal(right, y-27), horizontal(left, y-27))
 		}
 	}
 	c.printf("</g>\n")
@@ -237,7 +237,7 @@ func (c *canvas) drawMarker(e *Event, lane int) {
 // drawBox draws a range of log indexes in a box below the lifeline: hollow if they were
 // appended, filled if they were committed.
 func (c *canvas) drawBox(e *Event, lane int) {
-	label := span(e.About.First, e.About.Last)
+	label := formatIndexRange(e.About.First, e.About.Last)
 	width := textWidth(label) + boxPadding
 	x, y := c.x(e.At)-2, c.laneY[lane]+24
 	for _, spots := range [][]spot{{horizontal(x, y)}, {horizontal(x, y+17)}, {horizontal(x+10, y), horizontal(x+10, y+17)}} {
@@ -265,7 +265,7 @@ func (c *canvas) drawViolation(e *Event) {
 func (c *canvas) drawBars() {
 	for _, b := range slices.SortedStableFunc(slices.Values(c.bars), func(a, b bar) int { return b.row - a.row }) {
 		from := c.x(b.request.At)
-		to, class := c.width-rightPad, "bar open"
+		to, class := c.width-rightMargin, "bar open"
 		id := b.request.ID
 		if b.response != nil {
 			to, class, id = c.x(b.response.At), "bar ok", b.response.ID
@@ -273,14 +273,14 @@ func (c *canvas) drawBars() {
 				class = "bar failed"
 			}
 		}
-		y := c.barTop + float64(b.row)*barRow
+		y := c.barTop + float64(b.row)*barRowHeight
 		c.printf(`<g class="ev %s" data-id="%d" data-from="%d"><title>%s</title>`, class, id, b.request.ID, html.EscapeString(c.barTitle(b)))
 		c.printf(`<path class="thread" d="M%.1f %.1fV%.1f"/>`, from, c.laneY[c.laneOf[b.request.Host]]+8, y)
 		if b.response != nil {
 			c.printf(`<path class="thread" d="M%.1f %.1fV%.1f"/>`, to, c.laneY[c.laneOf[b.request.Host]]+8, y)
 		}
 		c.printf(`<rect x="%.1f" y="%.1f" width="%.1f" height="17" rx="3"/>`, from, y, max(to-from, 4))
-		c.printf(`<text x="%.1f" y="%.1f">%s</text></g>`+"\n", gutter+c.barLabelX(b), y+13, html.EscapeString(barLabel(b)))
+		c.printf(`<text x="%.1f" y="%.1f">%s</text></g>`+"\n", leftMargin+c.barLabelX(b), y+13, html.EscapeString(barLabel(b)))
 	}
 }
 

@@ -7,10 +7,10 @@ import (
 )
 
 // text describes the events of one line.
-func (s *explainer) text(events []int) string {
+func (ex *explainer) text(events []int) string {
 	var parts []string
 	for _, id := range events {
-		parts = append(parts, eventText(s.record, s.record.Event(id)))
+		parts = append(parts, eventText(ex.record, ex.record.Event(id)))
 	}
 	return strings.Join(parts, "; ")
 }
@@ -19,11 +19,11 @@ func (s *explainer) text(events []int) string {
 func eventText(r *Record, e *Event) string {
 	switch e.Kind {
 	case Send:
-		return fmt.Sprintf("sends %q to %s", brief(r, e), r.HostName(e.Peer))
+		return fmt.Sprintf("sends %q to %s", messageSummary(r, e), r.HostName(e.Peer))
 	case Receive:
-		return fmt.Sprintf("receives %q from %s", brief(r, e), r.HostName(e.Peer))
+		return fmt.Sprintf("receives %q from %s", messageSummary(r, e), r.HostName(e.Peer))
 	case Drop, Stall:
-		return fmt.Sprintf("%q to %s does not arrive: %s", brief(r, r.Event(e.Cause)), r.HostName(e.Peer), e.Text)
+		return fmt.Sprintf("%q to %s does not arrive: %s", messageSummary(r, r.Event(e.Cause)), r.HostName(e.Peer), e.Text)
 	case Broken:
 		return "invariant violated: " + e.Text
 	case Ask:
@@ -34,8 +34,8 @@ func eventText(r *Record, e *Event) string {
 	return e.Text
 }
 
-// brief returns the start of a message's text, without the sender and receiver.
-func brief(r *Record, e *Event) string {
+// messageSummary returns the start of a message's text, without the sender and receiver.
+func messageSummary(r *Record, e *Event) string {
 	from, to := r.HostName(e.Host), r.HostName(e.Peer)
 	if e.Kind == Receive {
 		from, to = to, from

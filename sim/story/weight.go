@@ -5,62 +5,62 @@ import (
 	"strings"
 )
 
-// Weights of events in an explanation. Events at or below weightFaint are shown only if
+// Weights of events in an explanation. Events at or below weightFiller are shown only if
 // there is room, and events with weight 0 are never shown.
 const (
 	weightEssential = 100 // directly concerns the violation
-	weightStrong    = 80  // changed the leader or the stored data
+	weightHigh      = 80  // changed the leader or the stored data
 	weightFault     = 70  // a fault that the scenario injected
-	weightWeak      = 40
-	weightFaint     = 10
+	weightLow       = 40
+	weightFiller    = 10
 )
 
 // weight returns how relevant an event is to the violation. Events outside its causal
 // past cannot have caused it and get weight 0, except for lost messages that would have
 // been in the causal past had they arrived.
-func (s *explainer) weight(e *Event) int {
+func (ex *explainer) weight(e *Event) int {
 	switch {
-	case e.ID == s.breach.Event || slices.Contains(s.breach.Asked, e.ID):
+	case e.ID == ex.breach.Event || slices.Contains(ex.breach.Asked, e.ID):
 		return 2 * weightEssential
 	case e.Kind == Drop || e.Kind == Stall:
-		return s.lossWeight(e)
-	case s.breach.concernsResponse(e):
+		return ex.lossWeight(e)
+	case ex.breach.concernsResponse(e):
 		return weightEssential
-	case !s.past.has[e.ID]:
+	case !ex.past.has[e.ID]:
 		return 0
 	}
 	switch e.Kind {
 	case Ask, Answer:
-		return s.requestWeight(e)
+		return ex.requestWeight(e)
 	case Truncate, Append, Commit, Apply, Snapshot:
-		return s.logWeight(e)
+		return ex.logWeight(e)
 	case Stand, Vote, Lead, Yield:
-		return s.electionWeight(e)
+		return ex.electionWeight(e)
 	case Crash, Stop, Start:
-		return s.lifecycleWeight(e)
+		return ex.lifecycleWeight(e)
 	case Step:
-		return s.stepWeight(e)
+		return ex.stepWeight(e)
 	case Say:
-		return s.traceLineWeight(e)
+		return ex.traceLineWeight(e)
 	case Receive:
-		return s.messageWeight(e)
+		return ex.messageWeight(e)
 	}
 	return 0
 }
 
 // involved reports whether the violation concerns the host.
-func (s *explainer) involved(host int) bool { return slices.Contains(s.breach.Hosts, host) }
+func (ex *explainer) involved(host int) bool { return slices.Contains(ex.breach.Hosts, host) }
 
 // requestWeight returns the weight of a client request or response.
-func (s *explainer) requestWeight(e *Event) int {
-	b := &s.breach
+func (ex *explainer) requestWeight(e *Event) int {
+	b := &ex.breach
 	switch {
 	case slices.Contains(b.Asked, e.About.Asked):
 		return 2 * weightEssential
 	case !slices.Contains(b.Keys, e.About.Key):
 		return 0
 	}
-	return weightFaint
+	return weightFiller
 }
 
 // concernsResponse reports whether e is a client response for a key and index involved
@@ -72,17 +72,17 @@ func (b *Breach) concernsResponse(e *Event) bool {
 
 // logWeight returns the weight of a log change, based on whether it affects an index
 // involved in the violation.
-func (s *explainer) logWeight(e *Event) int {
-	for _, i := range s.breach.Indexes {
+func (ex *explainer) logWeight(e *Event) int {
+	for _, i := range ex.breach.Indexes {
 		switch {
 		case e.Kind == Truncate && i >= e.About.First:
 			return weightEssential
 		case e.Kind == Snapshot && i <= e.About.Last:
-			return weightWeak
-		case e.About.First <= i && i <= e.About.Last && s.involved(e.Host):
+			return weightLow
+		case e.About.First <= i && i <= e.About.Last && ex.involved(e.Host):
 			return weightEssential
 		case e.About.First <= i && i <= e.About.Last:
-			return weightStrong - 1
+			return weightHigh - 1
 		}
 	}
 	return 0
@@ -90,38 +90,38 @@ func (s *explainer) logWeight(e *Event) int {
 
 // electionWeight returns the weight of an election event, based on whether its term is
 // involved in the violation.
-func (s *explainer) electionWeight(e *Event) int {
-	b := &s.breach
+func (ex *explainer) electionWeight(e *Event) int {
+	b := &ex.breach
 	termInvolved := slices.Contains(b.Terms, e.About.Term)
 	switch {
-	case termInvolved && (e.Kind == Lead || s.involved(e.Host)):
+	case termInvolved && (e.Kind == Lead || ex.involved(e.Host)):
 		return weightEssential
 	case termInvolved:
-		return weightStrong
+		return weightHigh
 	case len(b.Terms) > 0 && e.About.Term > slices.Max(b.Terms) || e.Kind == Stand || e.Kind == Vote:
 		return 0
-	case !s.aboutRaft(), len(b.Terms) > 0: // other terms are rarely relevant
-		return weightFaint
+	case !ex.aboutRaft(), len(b.Terms) > 0: // other terms are rarely relevant
+		return weightFiller
 	case e.Kind == Lead:
-		return weightStrong
+		return weightHigh
 	}
 	return weightFault
 }
 
-func (s *explainer) aboutRaft() bool {
-	return !strings.HasPrefix(s.breach.Section, "swim") && !strings.Contains(s.breach.Section, "reconciliation")
+func (ex *explainer) aboutRaft() bool {
+	return !strings.HasPrefix(ex.breach.Section, "swim") && !strings.Contains(ex.breach.Section, "reconciliation")
 }
 
 // lifecycleWeight returns the weight of a crash, stop, or start. A host's first start
 // is unremarkable.
-func (s *explainer) lifecycleWeight(e *Event) int {
+func (ex *explainer) lifecycleWeight(e *Event) int {
 	switch {
 	case e.Kind == Start && strings.HasSuffix(e.Text, "the disk is empty") && e.State.Term == 0:
 		return 0
-	case s.involved(e.Host):
-		return weightStrong + 1
-	case len(s.breach.Terms) > 0:
-		return weightFaint
+	case ex.involved(e.Host):
+		return weightHigh + 1
+	case len(ex.breach.Terms) > 0:
+		return weightFiller
 	}
 	return weightFault
 }
@@ -149,16 +149,16 @@ func (e *Event) actsOnServers() bool {
 var environmentVerbs = []string{"network", "link", "clock", "disk", "cpu", "topology"}
 
 // stepWeight returns the weight of a scenario step.
-func (s *explainer) stepWeight(e *Event) int {
+func (ex *explainer) stepWeight(e *Event) int {
 	switch {
 	case !e.actsOnServers():
 		return 0
 	case slices.Contains(environmentVerbs, e.words()[0]):
-		return weightFaint
+		return weightFiller
 	}
 	for _, w := range e.words()[1:] {
 		for _, name := range strings.Split(w, ",") {
-			if h := slices.Index(s.record.Hosts, name); h >= 0 && s.involved(h) {
+			if h := slices.Index(ex.record.Hosts, name); h >= 0 && ex.involved(h) {
 				return weightFault + 1
 			}
 		}
@@ -168,22 +168,22 @@ func (s *explainer) stepWeight(e *Event) int {
 
 // traceLineWeight returns the weight of a trace line. Lines about elections and logs
 // are omitted, because those have their own events.
-func (s *explainer) traceLineWeight(e *Event) int {
+func (ex *explainer) traceLineWeight(e *Event) int {
 	if strings.HasPrefix(e.Text, "raft: ") {
 		switch {
 		case strings.Contains(e.Text, "configuration at index 1:"): // the initial configuration
 			return 0
 		case strings.Contains(e.Text, "configuration"), strings.Contains(e.Text, "majority"):
-			return weightWeak
+			return weightLow
 		}
 		return 0
 	}
-	for _, h := range s.breach.Hosts {
-		if h != e.Host && s.involved(e.Host) && strings.Contains(e.Text, s.record.HostName(h)+" ") {
-			if s.aboutRaft() {
+	for _, h := range ex.breach.Hosts {
+		if h != e.Host && ex.involved(e.Host) && strings.Contains(e.Text, ex.record.HostName(h)+" ") {
+			if ex.aboutRaft() {
 				return 0
 			}
-			return weightStrong
+			return weightHigh
 		}
 	}
 	return 0
@@ -191,39 +191,39 @@ func (s *explainer) traceLineWeight(e *Event) int {
 
 // messageWeight returns the weight of a delivered message. Only vote responses count;
 // other messages appear on the lines of the events that they caused.
-func (s *explainer) messageWeight(e *Event) int {
-	if e.About.Topic != "raft" || !slices.Contains(s.breach.Terms, e.About.Term) || len(s.breach.Indexes) > 0 {
+func (ex *explainer) messageWeight(e *Event) int {
+	if e.About.Topic != "raft" || !slices.Contains(ex.breach.Terms, e.About.Term) || len(ex.breach.Indexes) > 0 {
 		return 0
 	}
-	if strings.Contains(e.Text, " vote ") && s.involved(e.Host) {
-		return weightStrong
+	if strings.Contains(e.Text, " vote ") && ex.involved(e.Host) {
+		return weightHigh
 	}
 	return 0
 }
 
 // lossWeight returns the weight of an undelivered message. Messages to a host that is
 // down are omitted, because their loss is obvious.
-func (s *explainer) lossWeight(e *Event) int {
-	if !s.involved(e.Host) && !s.involved(e.Peer) || !s.past.has[e.Cause] || !s.wasUp(e.Peer, e.ID) {
+func (ex *explainer) lossWeight(e *Event) int {
+	if !ex.involved(e.Host) && !ex.involved(e.Peer) || !ex.past.has[e.Cause] || !ex.wasUp(e.Peer, e.ID) {
 		return 0
 	}
-	b, about := &s.breach, e.About
+	b, about := &ex.breach, e.About
 	carries := func(i uint64) bool { return about.First <= i && i <= about.Last }
 	switch {
-	case about.Topic != "raft" || !s.aboutRaft():
+	case about.Topic != "raft" || !ex.aboutRaft():
 		return 0
 	case len(b.Terms) > 0 && !slices.Contains(b.Terms, about.Term):
 		return 0
 	case len(b.Indexes) > 0 && (about.First == 0 || !slices.ContainsFunc(b.Indexes, carries)):
 		return 0
 	}
-	return weightWeak
+	return weightLow
 }
 
 // wasUp reports whether a host was running when event id occurred.
-func (s *explainer) wasUp(host, id int) bool {
+func (ex *explainer) wasUp(host, id int) bool {
 	for id--; id > 0; id-- {
-		if e := s.record.Event(id); e.Host == host && e.Kind != Drop && e.Kind != Stall {
+		if e := ex.record.Event(id); e.Host == host && e.Kind != Drop && e.Kind != Stall {
 			return e.State.Up
 		}
 	}

@@ -11,9 +11,9 @@ type Window struct {
 	From, To time.Duration // in virtual time; if both are 0, the most interesting parts are drawn
 }
 
-// maxDrawn is the maximum number of non-gossip events in a diagram. Further events are
+// maxDrawnEvents is the maximum number of non-gossip events in a diagram. Further events are
 // omitted, and the diagram says so.
-const maxDrawn = 600
+const maxDrawnEvents = 600
 
 // A timeRange is a period to draw, including both ends.
 type timeRange struct{ from, to time.Duration }
@@ -42,7 +42,7 @@ func (r *Record) latency() time.Duration {
 // explanation, around as many of the most interesting events as fit.
 func (r *Record) timeRanges(x *Explanation, w Window) []timeRange {
 	if w.To > 0 {
-		return []timeRange{r.fit(timeRange{w.From, w.To})}
+		return []timeRange{r.limitRange(timeRange{w.From, w.To})}
 	}
 	type moment struct {
 		at     time.Duration
@@ -50,8 +50,8 @@ func (r *Record) timeRanges(x *Explanation, w Window) []timeRange {
 	}
 	var all []moment
 	if x != nil {
-		for _, l := range x.Lines {
-			all = append(all, moment{l.At, 1})
+		for _, latency := range x.Lines {
+			all = append(all, moment{latency.At, 1})
 		}
 	} else {
 		hasElections := slices.ContainsFunc(r.Events, func(e Event) bool { return e.Kind == Stand })
@@ -59,17 +59,17 @@ func (r *Record) timeRanges(x *Explanation, w Window) []timeRange {
 			all = append(all, moment{at, 8})
 		}
 		for i := range r.Events {
-			if n := max(r.interest(&r.Events[i]), r.detailInterest(&r.Events[i], hasElections)); n > 0 {
+			if n := max(r.interestScore(&r.Events[i]), r.detailInterestScore(&r.Events[i], hasElections)); n > 0 {
 				all = append(all, moment{r.Events[i].At, n})
 			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b moment) int { return cmp.Compare(b.weight, a.weight) })
-	l := r.latency()
+	latency := r.latency()
 	var list []timeRange
 	for _, m := range all {
-		extended := union(list, timeRange{m.at - 2*l, m.at + 3*l})
-		if r.count(extended) > maxDrawn || r.Detailed && len(extended) > maxTimeRanges {
+		extended := union(list, timeRange{m.at - 2*latency, m.at + 3*latency})
+		if r.countDrawable(extended) > maxDrawnEvents || r.Detailed && len(extended) > maxTimeRanges {
 			break
 		}
 		list = extended
@@ -92,8 +92,8 @@ func (r *Record) catchUpTimes() (times []time.Duration) {
 	return times
 }
 
-// interest rates how interesting an event is in a run without a failure, from 0 upward.
-func (r *Record) interest(e *Event) int {
+// interestScore rates how interesting an event is in a run without a failure, from 0 upward.
+func (r *Record) interestScore(e *Event) int {
 	switch e.Kind {
 	case Crash, Stop, Lead:
 		return 9
@@ -137,9 +137,9 @@ func (r *Record) firstIndexAt(at time.Duration) int {
 	return i
 }
 
-// count returns the number of drawable non-gossip events in the ranges.
-func (r *Record) count(list []timeRange) (n int) {
-	for _, s := range list {
+// countDrawable returns the number of drawable non-gossip events in the ranges.
+func (r *Record) countDrawable(ranges []timeRange) (n int) {
+	for _, s := range ranges {
 		for i := r.firstIndexAt(s.from); i < len(r.Events) && r.Events[i].At <= s.to; i++ {
 			if r.Events[i].drawable() && !r.Events[i].isGossip() {
 				n++
@@ -149,12 +149,12 @@ func (r *Record) count(list []timeRange) (n int) {
 	return n
 }
 
-// fit shortens a range so that it has at most maxDrawn events.
-func (r *Record) fit(s timeRange) timeRange {
+// limitRange shortens a range so that it has at most maxDrawnEvents events.
+func (r *Record) limitRange(s timeRange) timeRange {
 	n := 0
 	for i := r.firstIndexAt(s.from); i < len(r.Events) && r.Events[i].At <= s.to; i++ {
 		if e := &r.Events[i]; e.drawable() && !e.isGossip() {
-			if n++; n > maxDrawn {
+			if n++; n > maxDrawnEvents {
 				return timeRange{s.from, e.At - 1}
 			}
 		}

@@ -30,12 +30,12 @@ var assets = []string{
 	"sim/story/*.js", "sim/story/*.css", "ui/page/vendor/*", "ui/page/icon.svg",
 }
 
-// welcome is the start page's scenario. It has no expectations, so any fault can be
+// welcomeScenario is the start page's scenario. It has no expectations, so any fault can be
 // added to it. It is run at build time, so the first diagram does not have to wait for
 // the WebAssembly program.
 //
 //go:embed welcome.txt
-var welcome string
+var welcomeScenario string
 
 // build builds the site.
 func build(ctx context.Context, out io.Writer) (site, error) {
@@ -145,7 +145,7 @@ func (s site) addContents(missingBugs []string) error {
 	s["contents.json"], err = json.Marshal(map[string]any{
 		"scenarios": names,
 		"bugs":      slices.DeleteFunc(planted, func(b bugs.Bug) bool { return slices.Contains(missingBugs, b.Name) }),
-		"welcome":   play.Run(play.Request{Text: welcome, Seed: "1"}),
+		"welcome":   play.Run(play.Request{Text: welcomeScenario, Seed: "1"}),
 		"steps":     scenario.Usage(),
 		"files":     slices.Sorted(maps.Keys(s)),
 	})

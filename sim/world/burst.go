@@ -69,11 +69,11 @@ func (p *process) randomBurstTime() time.Duration {
 }
 
 // setBursts sets the maximum burst duration for all servers.
-func (p *runner) setBursts(st scenario.Step) error {
+func (r *runner) setBursts(st scenario.Step) error {
 	d, err := time.ParseDuration(st.Args[0])
 	if err != nil || d < 0 || d > maxBurstTime {
 		return fmt.Errorf("%q is not a duration from 0s to %v", st.Args[0], maxBurstTime)
 	}
-	p.maxBurst = d
+	r.maxBurst = d
 	return nil
 }

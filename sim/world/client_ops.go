@@ -17,15 +17,15 @@ import (
 
 // startOp executes a client operation through a running agent, as the real agent's API
 // does. It calls done once, with the completed operation.
-func (w *world) startOp(client string, via *host, a history.Ask, done func(*history.Op)) *history.Op {
+func (w *world) startOp(client string, via *host, req history.Ask, done func(*history.Op)) *history.Op {
 	if f, ok := via.proc.registry.servers.(*forwarder); ok {
-		return w.forwardOp(client, f, a, done)
+		return w.forwardOp(client, f, req, done)
 	}
-	op := &history.Op{Ask: a, Client: client, Via: via.name, Group: via.group, Begin: w.now}
+	op := &history.Op{Ask: req, Client: client, Via: via.name, Group: via.group, Begin: w.now}
 	if w.requests != nil && client != "client" { // "client" requests are already scenario steps
 		w.logRequest(requestStep(op))
 	}
-	if a.Datacenter != "" && a.Datacenter != via.datacenter() {
+	if req.Datacenter != "" && req.Datacenter != via.datacenter() {
 		w.forwardToDatacenter(op, via, done)
 		return op
 	}
@@ -38,7 +38,7 @@ func (w *world) startOp(client string, via *host, a history.Ask, done func(*hist
 func (w *world) serveOp(op *history.Op, target *host, done func(*history.Op)) {
 	w.recordOpRequest(op, target)
 	if op.Kind.Writes() {
-		w.submit(target, op, done)
+		w.submitOp(target, op, done)
 		return
 	}
 	p := target.proc
@@ -47,13 +47,13 @@ func (w *world) serveOp(op *history.Op, target *host, done func(*history.Op)) {
 			w.finishOp(op, target, history.Reply{Outcome: history.Refused, Err: resp.Err}, done)
 			return
 		}
-		p.watch(op, done)
+		p.startWatch(op, done)
 	})
 }
 
 // forwardOp executes an operation through a client agent. The history records the
 // operation only once it reaches a server.
-func (w *world) forwardOp(client string, f *forwarder, a history.Ask, done func(*history.Op)) *history.Op {
+func (w *world) forwardOp(client string, f *forwarder, req history.Ask, done func(*history.Op)) *history.Op {
 	h, finished := f.proc.host, false
 	finish := func(op *history.Op) {
 		if !finished {
@@ -61,10 +61,10 @@ func (w *world) forwardOp(client string, f *forwarder, a history.Ask, done func(
 			done(op)
 		}
 	}
-	op := &history.Op{Ask: a, Client: client, Via: h.name, Group: h.group, Begin: w.now}
-	needsLeader := (a.Kind.Writes() || a.Mode != state.Stale) && (a.Datacenter == "" || a.Datacenter == h.datacenter())
-	f.send(request{name: op.Request(), readOnly: !a.Kind.Writes(), needsLeader: needsLeader, wait: a.Wait, data: []byte(a.Value), serve: func(at *process, reply func(any, error)) {
-		w.startOp(client, at.host, a, func(op *history.Op) {
+	op := &history.Op{Ask: req, Client: client, Via: h.name, Group: h.group, Begin: w.now}
+	needsLeader := (req.Kind.Writes() || req.Mode != state.Stale) && (req.Datacenter == "" || req.Datacenter == h.datacenter())
+	f.send(request{name: op.Request(), readOnly: !req.Kind.Writes(), needsLeader: needsLeader, wait: req.Wait, data: []byte(req.Value), serve: func(at *process, reply func(any, error)) {
+		w.startOp(client, at.host, req, func(op *history.Op) {
 			finish(op)
 			reply(op.Index, nil)
 		})
@@ -87,21 +87,21 @@ func (w *world) put(via *host, key, value string, done func(*history.Op)) {
 	w.startOp("client", via, history.Ask{Kind: history.Put, Key: key, Value: value}, done)
 }
 
-// submit makes one attempt at a write.
-func (w *world) submit(via *host, op *history.Op, done func(*history.Op)) {
+// submitOp makes one attempt at a write.
+func (w *world) submitOp(via *host, op *history.Op, done func(*history.Op)) {
 	via.proc.submit(op.Command, func(resp server.Response) {
-		r := history.Reply{Outcome: outcomeOf(op.Kind, resp), Index: resp.Result.Index, Err: resp.Err}
-		if op.Kind == history.Txn && r.Outcome == history.Acked {
+		reply := history.Reply{Outcome: outcomeOf(op.Kind, resp), Index: resp.Result.Index, Err: resp.Err}
+		if op.Kind == history.Txn && reply.Outcome == history.Acked {
 			out, _ := state.DecodeOutcome(resp.Result.Data) // a corrupt outcome has no results
-			w.check.Transactions.Wrote(op, out.Results, r.Index)
+			w.check.Transactions.Wrote(op, out.Results, reply.Index)
 		}
-		w.finishOp(op, via, r, done)
+		w.finishOp(op, via, reply, done)
 	})
 }
 
 // finishOp completes an operation and reports it to the checkers.
-func (w *world) finishOp(op *history.Op, via *host, r history.Reply, done func(*history.Op)) {
-	op.Reply, op.End = r, w.now
+func (w *world) finishOp(op *history.Op, via *host, reply history.Reply, done func(*history.Op)) {
+	op.Reply, op.End = reply, w.now
 	w.recordOpResponse(op, via)
 	switch {
 	case op.Kind.Writes() && (op.Outcome == history.Acked || op.Outcome == history.Unmet):
@@ -142,34 +142,34 @@ type watch struct {
 	done      func(*history.Op)
 }
 
-// watch evaluates a read on the latest View. If the read is a blocking query, it is
+// startWatch evaluates a read on the latest View. If the read is a blocking query, it is
 // evaluated again whenever the data that it read changes.
-func (p *process) watch(op *history.Op, done func(*history.Op)) {
-	t := &watch{op: op, proc: p, query: blocking.Query{Index: op.Past}, done: done}
-	p.watches = append(p.watches, t)
-	t.perform(t.query.Begin(op.Mode, p.server.View()))
+func (p *process) startWatch(op *history.Op, done func(*history.Op)) {
+	wt := &watch{op: op, proc: p, query: blocking.Query{Index: op.Past}, done: done}
+	p.watches = append(p.watches, wt)
+	wt.perform(wt.query.Begin(op.Mode, p.server.View()))
 }
 
 // perform executes an action that the query requested.
-func (t *watch) perform(action blocking.Action) {
-	p := t.proc
+func (wt *watch) perform(action blocking.Action) {
+	p := wt.proc
 	respond := func() {
-		if !t.finished {
-			t.respond(t.evaluate(p.server.View()))
+		if !wt.finished {
+			wt.respond(wt.evaluate(p.server.View()))
 		}
 	}
 	switch action {
 	case blocking.Respond:
 		respond()
 	case blocking.Wait:
-		p.after(t.op.Wait, respond)
-		t.poll()
+		p.after(wt.op.Wait, respond)
+		wt.poll()
 	case blocking.AskLeader:
 		pending := true
 		onConfirm := func(resp server.Response) {
 			if pending && p.alive() {
 				pending = false
-				t.perform(t.query.Confirmed(resp.Err, p.server.View()))
+				wt.perform(wt.query.AfterLeaderCheck(resp.Err, p.server.View()))
 			}
 		}
 		p.after(blocking.LeaderTimeout, func() { onConfirm(server.Response{Err: errTimeout}) })
@@ -178,43 +178,43 @@ func (t *watch) perform(action blocking.Action) {
 }
 
 // poll evaluates the read, and then either responds or waits for a change.
-func (t *watch) poll() {
-	p := t.proc
-	t.waiter = radix.NewWaiter(func() {
-		p.host.world.check.Watches.Wakes(t.op, p, t.lastIndex)
-		p.after(0, t.wake)
+func (wt *watch) poll() {
+	p := wt.proc
+	wt.waiter = radix.NewWaiter(func() {
+		p.host.world.check.Watches.Wakes(wt.op, p, wt.lastIndex)
+		p.after(0, wt.wake)
 	})
 	view := p.server.View()
-	if found, index := t.evaluate(view); t.query.Changed(view, found, index, false) {
-		t.respond(found, index)
+	if found, index := wt.evaluate(view); wt.query.Changed(view, found, index, false) {
+		wt.respond(found, index)
 	}
 }
 
 // wake polls again after the watched data has changed.
-func (t *watch) wake() {
-	if t.finished {
+func (wt *watch) wake() {
+	if wt.finished {
 		return // already responded
 	}
-	t.waiter.Stop()
-	t.proc.host.world.check.Watches.Woken(t.op, t.proc, t.lastIndex)
-	t.poll()
+	wt.waiter.Stop()
+	wt.proc.host.world.check.Watches.Woken(wt.op, wt.proc, wt.lastIndex)
+	wt.poll()
 }
 
 // evaluate reads from v. For a blocking query, it also registers the waiter on the data
 // that it reads.
-func (t *watch) evaluate(v *state.View) (rows []history.Row, index uint64) {
-	t.lastIndex = v.ClientIndex()
-	if t.op.Kind == history.TxnGet {
-		return t.readPair(v)
+func (wt *watch) evaluate(v *state.View) (rows []history.Row, index uint64) {
+	wt.lastIndex = v.ClientIndex()
+	if wt.op.Kind == history.TxnGet {
+		return wt.readTxnKeys(v)
 	}
-	if t.op.Kind == history.List {
-		entries, index := v.KV.List(t.op.Key, t.waiter)
+	if wt.op.Kind == history.List {
+		entries, index := v.KV.List(wt.op.Key, wt.waiter)
 		for _, e := range entries {
 			rows = append(rows, rowOf(e))
 		}
 		return rows, index
 	}
-	e, index := v.KV.Get(t.op.Key, t.waiter)
+	e, index := v.KV.Get(wt.op.Key, wt.waiter)
 	if e != nil {
 		rows = []history.Row{rowOf(e)}
 	}
@@ -226,47 +226,47 @@ func rowOf(e *kv.Entry) history.Row {
 }
 
 // respond completes the read. As in the API, the index is never 0.
-func (t *watch) respond(rows []history.Row, index uint64) {
-	p := t.proc
-	t.stop()
+func (wt *watch) respond(rows []history.Row, index uint64) {
+	p := wt.proc
+	wt.stop()
 	w := p.host.world
 	age := p.server.LastContact(p.now())
 	knownLeader := p.server.Status().Leader != ""
-	w.finishOp(t.op, p.host, history.Reply{Outcome: history.Acked, Index: max(index, 1), Found: rows, Known: knownLeader, Age: age}, t.done)
+	w.finishOp(wt.op, p.host, history.Reply{Outcome: history.Acked, Index: max(index, 1), Found: rows, Known: knownLeader, Age: age}, wt.done)
 }
 
 // failWatches fails all pending blocking queries when the process stops.
 func (p *process) failWatches() {
 	for len(p.watches) > 0 {
-		t := p.watches[0]
-		t.stop()
-		p.host.world.finishOp(t.op, p.host, history.Reply{Outcome: history.Refused, Err: errCrashed}, t.done)
+		wt := p.watches[0]
+		wt.stop()
+		p.host.world.finishOp(wt.op, p.host, history.Reply{Outcome: history.Refused, Err: errCrashed}, wt.done)
 	}
 }
 
 // stop marks the watch as finished and removes it from its process.
-func (t *watch) stop() {
-	if t.finished = true; t.waiter != nil {
-		t.waiter.Stop()
+func (wt *watch) stop() {
+	if wt.finished = true; wt.waiter != nil {
+		wt.waiter.Stop()
 	}
-	t.proc.watches = slices.DeleteFunc(t.proc.watches, func(other *watch) bool { return other == t })
+	wt.proc.watches = slices.DeleteFunc(wt.proc.watches, func(other *watch) bool { return other == wt })
 }
 
-// readPair reads a pair of keys from v in one transaction, as the API does. It returns
+// readTxnKeys reads a pair of keys from v in one transaction, as the API does. It returns
 // the pair as one row, or no rows if both keys are absent.
-func (t *watch) readPair(v *state.View) (rows []history.Row, index uint64) {
-	keys := t.op.Keys()
+func (wt *watch) readTxnKeys(v *state.View) (rows []history.Row, index uint64) {
+	keys := wt.op.Keys()
 	out := v.ReadTxn([]state.Operation{
 		{Verb: state.VerbGetOrEmpty, Entry: &kv.Entry{Key: keys[0]}},
 		{Verb: state.VerbGetOrEmpty, Entry: &kv.Entry{Key: keys[1]}},
 	})
-	if !t.proc.host.world.check.Transactions.Read(t.op, out) {
+	if !wt.proc.host.world.check.Transactions.Read(wt.op, out) {
 		return nil, 0
 	}
 	second := out.Results[1].Entry
 	if second.ModifyIndex > 0 {
 		row := rowOf(second)
-		row.Key = t.op.Key
+		row.Key = wt.op.Key
 		rows = []history.Row{row}
 	}
 	_, index = v.KV.Get(keys[1], nil) // also works for an absent key
@@ -284,28 +284,28 @@ func (w *world) logRequest(step string) {
 const anyOutcome = " outcome=any nowait=1"
 
 // requestStep returns a scenario step that makes the same request as o.
-func requestStep(o *history.Op) string {
+func requestStep(op *history.Op) string {
 	var args string
-	if o.Kind.Puts() {
-		if value := strings.TrimRight(o.Value, "."); value != o.Value {
-			args = fmt.Sprintf(" %s size=%d", value, len(o.Value))
+	if op.Kind.Puts() {
+		if value := strings.TrimRight(op.Value, "."); value != op.Value {
+			args = fmt.Sprintf(" %s size=%d", value, len(op.Value))
 		} else {
 			args = " " + value
 		}
 	}
 	switch {
-	case o.Kind.Conditional():
-		args += fmt.Sprintf(" index=%d", o.Want)
-	case !o.Kind.Writes():
-		args = " mode=" + modeNames[o.Mode]
+	case op.Kind.Conditional():
+		args += fmt.Sprintf(" index=%d", op.Want)
+	case !op.Kind.Writes():
+		args = " mode=" + modeNames[op.Mode]
 	}
-	if o.Past > 0 {
-		args += fmt.Sprintf(" index=%d wait=%v", o.Past, o.Wait)
+	if op.Past > 0 {
+		args += fmt.Sprintf(" index=%d wait=%v", op.Past, op.Wait)
 	}
-	if o.Datacenter != "" {
-		args += " dc=" + o.Datacenter
+	if op.Datacenter != "" {
+		args += " dc=" + op.Datacenter
 	}
-	return fmt.Sprintf("%s %s%s via %s", o.Kind, o.Key, args, o.Via) + anyOutcome
+	return fmt.Sprintf("%s %s%s via %s", op.Kind, op.Key, args, op.Via) + anyOutcome
 }
 
 // registerStep returns a scenario step that registers the instance.

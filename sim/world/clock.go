@@ -27,21 +27,21 @@ type skew struct {
 // to it does not overflow.
 const never = time.Duration(1 << 60)
 
-// local converts a world time to the clock's reading.
-func (c clock) local(world time.Duration) time.Duration {
+// toLocal converts a world time to the clock's reading.
+func (c clock) toLocal(world time.Duration) time.Duration {
 	d := int64(world - c.start)
 	return c.offset + time.Duration(d+d/fault.Million*int64(c.drift)+d%fault.Million*int64(c.drift)/fault.Million)
 }
 
-// world returns the earliest world time at which the clock reads at least local.
-func (c clock) world(local time.Duration) time.Duration {
+// toWorld returns the earliest world time at which the clock reads at least local.
+func (c clock) toWorld(local time.Duration) time.Duration {
 	if local >= never {
 		return never
 	}
 	rate := fault.Million + int64(c.drift)
 	d := int64(local - c.offset)
 	at := c.start + time.Duration(d/rate*fault.Million+d%rate*fault.Million/rate)
-	for c.local(at) < local { // the divisions round down
+	for c.toLocal(at) < local { // the divisions round down
 		at++
 	}
 	return at
@@ -62,8 +62,8 @@ type cpu struct {
 	packets        int           // number of datagrams in queue
 	drainScheduled bool          // a call to drain is in the world's queue
 	draining       bool          // drain is handling an event
-	slow           *injection    // the step that made it slow, or nil
-	paused         *injection    // the step that paused it, or nil
+	slowCause      *injection    // the step that made it slow, or nil
+	pauseCause     *injection    // the step that paused it, or nil
 	suspended      *suspension   // non-nil while the whole machine is suspended
 }
 
@@ -83,7 +83,7 @@ const (
 // busy reports whether a new event would have to wait.
 func (p *process) busy() bool {
 	c := p.cpu
-	return c != nil && !c.draining && (c.paused != nil || len(c.queue) > 0 || p.host.world.now < c.freeAt)
+	return c != nil && !c.draining && (c.pauseCause != nil || len(c.queue) > 0 || p.host.world.now < c.freeAt)
 }
 
 // buffersFull reports whether the operating system's buffers for the agent are full.
@@ -101,8 +101,8 @@ func (p *process) runOrEnqueue(do func()) {
 // enqueue arranges to call do after all events that are already waiting.
 func (p *process) enqueue(do func()) {
 	c := p.cpu
-	c.slow.effect()
-	c.paused.effect()
+	c.slowCause.recordEffect()
+	c.pauseCause.recordEffect()
 	c.queue = append(c.queue, do)
 	p.scheduleDrain()
 }
@@ -124,7 +124,7 @@ func (p *process) enqueuePacket(d *datagram) bool {
 
 // scheduleDrain ensures that drain is called as soon as the agent can continue.
 func (p *process) scheduleDrain() {
-	if c := p.cpu; !c.drainScheduled && c.paused == nil && len(c.queue) > 0 {
+	if c := p.cpu; !c.drainScheduled && c.pauseCause == nil && len(c.queue) > 0 {
 		c.drainScheduled = true
 		p.host.world.at(c.freeAt, p.drain)
 	}
@@ -134,7 +134,7 @@ func (p *process) scheduleDrain() {
 func (p *process) drain() {
 	c, w := p.cpu, p.host.world
 	c.drainScheduled = false
-	for len(c.queue) > 0 && p.alive() && c.paused == nil && c.freeAt <= w.now {
+	for len(c.queue) > 0 && p.alive() && c.pauseCause == nil && c.freeAt <= w.now {
 		do := c.queue[0]
 		c.queue = c.queue[1:]
 		c.draining = true
@@ -163,16 +163,16 @@ func (p *process) ensureCPU() *cpu {
 
 // pause pauses the host's agent for the given duration. If the duration is 0, the agent
 // stays paused until resume is called.
-func (h *host) pause(d *injection, duration time.Duration) {
+func (h *host) pause(inj *injection, duration time.Duration) {
 	p := h.proc
-	if p == nil || p.ensureCPU().paused != nil {
+	if p == nil || p.ensureCPU().pauseCause != nil {
 		return
 	}
 	h.world.logf(h.name, "pauses")
-	p.cpu.paused = d
+	p.cpu.pauseCause = inj
 	if duration > 0 {
 		h.world.after(duration, func() {
-			if p.alive() && p.cpu.paused == d {
+			if p.alive() && p.cpu.pauseCause == inj {
 				h.resume()
 			}
 		})
@@ -181,10 +181,10 @@ func (h *host) pause(d *injection, duration time.Duration) {
 
 // resume resumes a paused agent.
 func (h *host) resume() {
-	if p := h.proc; p != nil && p.cpu != nil && p.cpu.paused != nil {
+	if p := h.proc; p != nil && p.cpu != nil && p.cpu.pauseCause != nil {
 		h.world.logf(h.name, "resumes with %d queued events", len(p.cpu.queue))
 		h.recordImpairment()
-		p.cpu.paused = nil
+		p.cpu.pauseCause = nil
 		h.world.check.Resumed(p)
 		p.cpu.freeAt = max(p.cpu.freeAt, h.world.now)
 		p.resumeClock()
@@ -193,11 +193,11 @@ func (h *host) resume() {
 }
 
 // setEventCost sets how long the host takes to handle each event.
-func (h *host) setEventCost(cost time.Duration, d *injection) {
+func (h *host) setEventCost(cost time.Duration, inj *injection) {
 	h.recordImpairment()
-	h.load = cpuLoad{cost, d}
+	h.load = cpuLoad{cost, inj}
 	if p := h.proc; p != nil && (cost > 0 || p.cpu != nil) {
-		p.ensureCPU().cost, p.cpu.slow = cost, d
+		p.ensureCPU().cost, p.cpu.slowCause = cost, inj
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"praetor/sim/fault"
 )
 
-func TestClockWorldTimeIsEarliestMatch(t *testing.T) {
+func TestClockToWorldReturnsEarliestTime(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 100_000 {
 		c := clock{
@@ -16,12 +16,12 @@ func TestClockWorldTimeIsEarliestMatch(t *testing.T) {
 			drift: fault.PPM(r.Int64N(2*fault.Million) - fault.Million/2),
 		}
 		local := c.offset + time.Duration(r.Int64N(1e15))
-		world := c.world(local)
-		if c.local(world) < local || c.local(world-3) >= local {
-			t.Fatalf("clock %+v reads %v at %v and %v 3 ns earlier; want the earliest time at which it reads %v", c, c.local(world), world, c.local(world-3), local)
+		world := c.toWorld(local)
+		if c.toLocal(world) < local || c.toLocal(world-3) >= local {
+			t.Fatalf("clock %+v reads %v at %v and %v 3 ns earlier; want the earliest time at which it reads %v", c, c.toLocal(world), world, c.toLocal(world-3), local)
 		}
 	}
-	if (clock{drift: 500}).world(never+5) != never {
+	if (clock{drift: 500}).toWorld(never+5) != never {
 		t.Error("world(never+5) is a finite time, want never")
 	}
 }

@@ -13,10 +13,10 @@ import (
 
 // condition returns the condition that an "expect" step describes. Package scenario has
 // already validated args.
-func (p *runner) condition(args []string) (condition, error) {
-	servers := func() []*host { return p.runningServersIn(p.group) }
-	agents := func() []*host { return p.runningAgentsIn(p.group) }
-	leader := func() []*host { return listOf(p.leader()) }
+func (r *runner) condition(args []string) (condition, error) {
+	servers := func() []*host { return r.runningServersIn(r.group) }
+	agents := func() []*host { return r.runningAgentsIn(r.group) }
+	leader := func() []*host { return sliceOrNil(r.leader()) }
 	view := func(h *host) *state.View { return h.proc.server.View() }
 	// equals expects every host to report the value want.
 	equals := func(hosts func() []*host, want string, report func(*host) string) condition {
@@ -33,11 +33,11 @@ func (p *runner) condition(args []string) (condition, error) {
 	}
 	switch subject {
 	case "leader":
-		return p.leaderCondition(args[1:], wantPresent)
+		return r.leaderCondition(args[1:], wantPresent)
 	case "members":
-		return equals(agents, args[1], func(h *host) string { return strconv.Itoa(p.countAlive(h)) }), nil
+		return equals(agents, args[1], func(h *host) string { return strconv.Itoa(r.countAlive(h)) }), nil
 	case "voters":
-		return p.votersCondition(args[1]), nil
+		return r.votersCondition(args[1]), nil
 	case "key":
 		if !wantPresent {
 			return exists(func(h *host) bool { e, _ := view(h).KV.Get(args[1], nil); return e != nil }), nil
@@ -78,14 +78,14 @@ func (p *runner) condition(args []string) (condition, error) {
 			report: func(h *host) string { return fmt.Sprintf("applied %d", view(h).Index) },
 		}, nil
 	case "down":
-		down := func() bool { h := p.hostNamed(args[1]); return h != nil && h.proc == nil }
+		down := func() bool { h := r.hostNamed(args[1]); return h != nil && h.proc == nil }
 		return condition{clusterOK: down, hosts: agents, ok: func(*host) bool { return down() }, report: func(*host) string { return "running" }}, nil
 	case "queues":
 		limit, _ := strconv.Atoi(args[1])
 		queued := func(h *host) int { return h.proc.core.Stats().Queued }
 		return condition{hosts: agents, ok: func(h *host) bool { return queued(h) <= limit }, report: func(h *host) string { return strconv.Itoa(queued(h)) }}, nil
 	case "datacenters":
-		if p.datacenters == 0 {
+		if r.datacenters == 0 {
 			return condition{}, fmt.Errorf("the scenario declares no datacenters")
 		}
 		return equals(servers, args[1], func(h *host) string { return strconv.Itoa(1 + len(h.proc.wan.reachable)) }), nil
@@ -103,22 +103,22 @@ func statusWord(s string) string {
 
 // leaderCondition expects a leader that is followed by a majority of all voters,
 // including those that are down. If wantLeader is false, it expects no leader.
-func (p *runner) leaderCondition(args []string, wantLeader bool) (condition, error) {
+func (r *runner) leaderCondition(args []string, wantLeader bool) (condition, error) {
 	name := append(args, "")[0]
-	if name == "other" && p.lastLeader == nil {
+	if name == "other" && r.lastLeader == nil {
 		return condition{}, fmt.Errorf("\"expect leader other\" needs an earlier \"expect leader\" step")
 	}
 	matches := func(l *host) bool {
-		return l != nil && (name == "" || l.name == name || name == "other" && l != p.lastLeader)
+		return l != nil && (name == "" || l.name == name || name == "other" && l != r.lastLeader)
 	}
 	follows := func(h, l *host) bool { return h.proc.server.Status().Leader == l.id }
 	return condition{
-		hosts: func() []*host { return p.runningServersIn(p.group) },
+		hosts: func() []*host { return r.runningServersIn(r.group) },
 		ok: func(h *host) bool {
 			if !wantLeader {
 				return h.proc.server.Status().Leader == ""
 			}
-			l := p.leader()
+			l := r.leader()
 			return matches(l) && follows(h, l)
 		},
 		report: func(h *host) string {
@@ -126,19 +126,19 @@ func (p *runner) leaderCondition(args []string, wantLeader bool) (condition, err
 			return fmt.Sprintf("leader is %s in term %d", cmp.Or(string(st.Leader), "unknown"), st.Term)
 		},
 		clusterOK: func() bool {
-			l := p.leader()
+			l := r.leader()
 			if !wantLeader || !matches(l) {
 				return l == nil && !wantLeader
 			}
-			n := len(slices.DeleteFunc(p.runningServersIn(p.group), func(h *host) bool { return !follows(h, l) }))
+			n := len(slices.DeleteFunc(r.runningServersIn(r.group), func(h *host) bool { return !follows(h, l) }))
 			return n > len(l.proc.server.Status().Config.Voters)/2
 		},
 	}, nil
 }
 
 // countAlive returns how many members h's agent considers alive, including itself.
-func (p *runner) countAlive(h *host) (n int) {
-	for _, other := range p.hosts {
+func (r *runner) countAlive(h *host) (n int) {
+	for _, other := range r.hosts {
 		if s := h.proc.memberState(other); s == "alive" || s == "suspect" {
 			n++
 		}
@@ -148,7 +148,7 @@ func (p *runner) countAlive(h *host) (n int) {
 
 // votersCondition expects every running server in the comma-separated list to report
 // exactly that list as the voters.
-func (p *runner) votersCondition(list string) condition {
+func (r *runner) votersCondition(list string) condition {
 	want := strings.Split(list, ",")
 	slices.Sort(want)
 	report := func(h *host) string {
@@ -160,7 +160,7 @@ func (p *runner) votersCondition(list string) condition {
 		return strings.Join(voters, ",")
 	}
 	matches := func(h *host) bool { return report(h) == strings.Join(want, ",") }
-	servers := func() []*host { return p.runningServersIn(p.group) }
+	servers := func() []*host { return r.runningServersIn(r.group) }
 	return condition{hosts: servers, ok: matches, report: report, clusterOK: func() bool {
 		return !slices.ContainsFunc(servers(), func(h *host) bool { return slices.Contains(want, h.name) && !matches(h) })
 	}}

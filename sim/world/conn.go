@@ -31,16 +31,16 @@ var ruleDecode = check.NewRule("messages decode", "praetor, wire formats",
 // As with TCP, messages wait while the link is cut. If it heals in time, they all
 // arrive, late but in order.
 type conn struct {
-	from           *process
-	to             *host
-	state          connState
-	peerGeneration int                  // generation of the remote process, while open
-	queue          []server.PeerMessage // messages waiting for the dial to finish
-	inFlight       fifo[frame]          // messages sent but not yet delivered
-	pumpScheduled  bool                 // a call to pump is in the world's queue
-	pumpFunc       func()               // the method value c.pump, allocated once
-	stalledAt      time.Duration        // when the link was found to be cut, or 0
-	retry          time.Duration        // retransmission delay, while stalled
+	from              *process
+	to                *host
+	state             connState
+	peerGeneration    int                  // generation of the remote process, while open
+	queue             []server.PeerMessage // messages waiting for the dial to finish
+	inFlight          fifo[frame]          // messages sent but not yet delivered
+	deliveryScheduled bool                 // a call to pump is in the world's queue
+	deliverDueFunc    func()               // the method value c.pump, allocated once
+	stalledAt         time.Duration        // when the link was found to be cut, or 0
+	retryDelay        time.Duration        // retransmission delay, while stalled
 }
 
 type connState uint8
@@ -133,13 +133,13 @@ func (c *conn) failDial() {
 // recordUnsent records that a message could not be sent.
 func (c *conn) recordUnsent(m server.PeerMessage) {
 	w := c.world()
-	w.recordDrop(w.recordSend(c.from.host, c.to, func() (string, story.About) { return peerText(m.Body), peerAbout(m.Body) }), "no connection")
+	w.recordDrop(w.recordSend(c.from.host, c.to, func() (string, story.About) { return peerText(m.Body), peerMetadata(m.Body) }), "no connection")
 }
 
 // open sends the queued messages over the new connection.
 func (c *conn) open() {
 	queue := c.queue
-	*c = conn{from: c.from, to: c.to, pumpFunc: c.pumpFunc, state: connOpen, peerGeneration: c.to.generation}
+	*c = conn{from: c.from, to: c.to, deliverDueFunc: c.deliverDueFunc, state: connOpen, peerGeneration: c.to.generation}
 	for _, m := range queue {
 		c.transmit(m)
 	}
@@ -155,12 +155,12 @@ func (c *conn) transmit(m server.PeerMessage) {
 	if c.world().trace.isVerbose() {
 		f.text = peerText(m.Body)
 	}
-	f.sendEvent = c.world().recordSend(c.from.host, c.to, func() (string, story.About) { return peerText(m.Body), peerAbout(m.Body) })
+	f.sendEvent = c.world().recordSend(c.from.host, c.to, func() (string, story.About) { return peerText(m.Body), peerMetadata(m.Body) })
 	if n := c.inFlight.len(); n > 0 {
 		f.at = max(f.at, c.inFlight.all()[n-1].at)
 	}
 	c.inFlight.push(f)
-	c.pumpAt(f.at)
+	c.scheduleDelivery(f.at)
 	if c.outbound().roll(fault.Reset) {
 		c.world().ledger.Effect(fault.Reset)
 		c.deliverStragglers()
@@ -168,18 +168,18 @@ func (c *conn) transmit(m server.PeerMessage) {
 	}
 }
 
-// pumpAt ensures that pump is called no later than t. The call happens even if the
+// scheduleDelivery ensures that pump is called no later than t. The call happens even if the
 // sender crashes, because messages in flight still arrive.
-func (c *conn) pumpAt(t time.Duration) {
-	if !c.pumpScheduled {
-		c.pumpScheduled = true
-		c.world().at(t, c.pumpFunc)
+func (c *conn) scheduleDelivery(t time.Duration) {
+	if !c.deliveryScheduled {
+		c.deliveryScheduled = true
+		c.world().at(t, c.deliverDueFunc)
 	}
 }
 
-// pump delivers the messages whose arrival time has passed.
-func (c *conn) pump() {
-	c.pumpScheduled = false
+// deliverDue delivers the messages whose arrival time has passed.
+func (c *conn) deliverDue() {
+	c.deliveryScheduled = false
 	w := c.world()
 	for c.inFlight.len() > 0 && c.inFlight.all()[0].at <= w.now {
 		if c.outbound().blocks() {
@@ -187,7 +187,7 @@ func (c *conn) pump() {
 			return
 		}
 		if until, ok := c.outbound().clogged(); ok {
-			c.pumpAt(until)
+			c.scheduleDelivery(until)
 			return
 		}
 		p := c.to.proc
@@ -203,7 +203,7 @@ func (c *conn) pump() {
 	}
 	c.stalledAt = 0
 	if c.inFlight.len() > 0 {
-		c.pumpAt(c.inFlight.all()[0].at)
+		c.scheduleDelivery(c.inFlight.all()[0].at)
 	}
 }
 
@@ -222,15 +222,15 @@ func (c *conn) deliverOrEnqueue(p *process, f frame) {
 func (c *conn) stall() {
 	w := c.world()
 	if c.stalledAt == 0 {
-		c.stalledAt, c.retry = w.now, retransmitAfter
+		c.stalledAt, c.retryDelay = w.now, retransmitAfter
 		w.recordStall(c.inFlight.all()[0].sendEvent)
 	}
 	if w.now-c.stalledAt >= sendTimeout || !c.from.alive() {
 		c.abort()
 		return
 	}
-	c.pumpAt(w.now + c.retry)
-	c.retry = min(2*c.retry, maxRetryDelay)
+	c.scheduleDelivery(w.now + c.retryDelay)
+	c.retryDelay = min(2*c.retryDelay, maxRetryDelay)
 }
 
 // reset drops all messages in flight. It notifies the sender that the connection is
@@ -285,7 +285,7 @@ func (c *conn) drop(reason string) {
 // abort closes the connection and reports the loss to the sender.
 func (c *conn) abort() {
 	c.drop("connection lost")
-	*c = conn{from: c.from, to: c.to, pumpFunc: c.pumpFunc}
+	*c = conn{from: c.from, to: c.to, deliverDueFunc: c.deliverDueFunc}
 	if c.from.alive() {
 		c.from.server.PeerLost(c.from.now(), c.to.id)
 		c.from.afterEvent()

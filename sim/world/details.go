@@ -18,9 +18,9 @@ func (w *world) detailed() bool { return w.record != nil && w.record.record.Deta
 
 // lineLabels lists the trace lines that a diagram marks on a host's lifeline.
 var lineLabels = []struct {
-	line  *regexp.Regexp
-	label string
-	bad   bool
+	line      *regexp.Regexp
+	label     string
+	isFailure bool
 }{
 	{regexp.MustCompile(`^swim: (\S+) is suspected`), "suspects $1", true},
 	{regexp.MustCompile(`^swim: (\S+) failed`), "$1 is dead", true},
@@ -34,18 +34,18 @@ var lineLabels = []struct {
 	{regexp.MustCompile(`^resumes`), "resumes", false},
 }
 
-// lineAbout returns the label for a trace line that matches one of lineLabels.
-func lineAbout(text string) story.About {
+// describeLine returns the label for a trace line that matches one of lineLabels.
+func describeLine(text string) story.About {
 	for _, l := range lineLabels {
 		if m := l.line.FindStringSubmatchIndex(text); m != nil {
-			return story.About{Label: string(l.line.ExpandString(nil, l.label, text, m)), Failed: l.bad}
+			return story.About{Label: string(l.line.ExpandString(nil, l.label, text, m)), Failed: l.isFailure}
 		}
 	}
 	return story.About{}
 }
 
-// packetAbout describes a gossip packet. The label is the packet's first message.
-func (w *world) packetAbout(data []byte) (string, story.About) {
+// describePacket describes a gossip packet. The label is the packet's first message.
+func (w *world) describePacket(data []byte) (string, story.About) {
 	var messages []string
 	if w.detailed() {
 		for s := range swim.Inspect(data) {

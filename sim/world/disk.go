@@ -34,7 +34,7 @@ type storage struct {
 
 // openStorage recovers the log and the latest snapshot from the disk.
 func openStorage(p *process) (*storage, raft.Stored, *state.View, error) {
-	defer p.host.faults.enter(stageOpen)()
+	defer p.host.faults.enterStage(stageOpen)()
 	w, stored, err := wal.Open(p.host.disk, wal.Options{SegmentSize: segmentSize})
 	if err != nil {
 		return nil, raft.Stored{}, nil, fmt.Errorf("open the log: %w", err)
@@ -66,7 +66,7 @@ func (s *storage) Enqueue(jobs ...diskqueue.Job) {
 	for _, j := range jobs {
 		if do, at := j.Do, diskStage(j.Stage); at != "" {
 			j.Do = func() error {
-				defer s.proc.host.faults.enter(at)()
+				defer s.proc.host.faults.enterStage(at)()
 				return do()
 			}
 		}
@@ -85,7 +85,7 @@ func (s *storage) runJobs() {
 		s.spare = jobs[:0]
 		if err != nil {
 			s.fail(err)
-		} else if batch.Last > 0 {
+		} else if batch.LastWrite > 0 {
 			s.busy = true
 			s.proc.after(s.proc.host.storage.latency()+s.takeStallTime(), func() { s.sync(batch) })
 		}
@@ -103,11 +103,11 @@ func (s *storage) sync(batch diskqueue.Batch) {
 	}
 	s.busy = false
 	s.runJobs()
-	w.check.Persisted(s.proc, batch.Last)
-	if batch.Installs {
+	w.check.Persisted(s.proc, batch.LastWrite)
+	if batch.InstalledSnapshot {
 		s.proc.host.checkRecovery(2, "after acknowledging the leader's snapshot")
 	}
-	s.proc.server.Persisted(s.proc.now(), batch.Last)
+	s.proc.server.Persisted(s.proc.now(), batch.LastWrite)
 	s.proc.afterEvent()
 }
 
@@ -140,24 +140,24 @@ func (s *storage) takeStallTime() time.Duration {
 
 // latency returns a random duration for a sync.
 func (p *storageProfile) latency() time.Duration {
-	d := kernel.Uniform(p.rand, p.sync, p.jitter)
+	d := kernel.Uniform(p.rand, p.minSync, p.jitter)
 	if d > healthySync+healthyJitter {
-		p.slow.effect()
+		p.slowCause.recordEffect()
 	}
 	return d
 }
 
 // diskFaults holds the faults configured for a host's disk.
 type diskFaults struct {
-	rates       [fault.LastDiskRate + 1]fault.PPM // probability of each fault per applicable operation
-	sync        *injection                        // the step that makes the next sync fail, or nil
-	crashPoints map[diskStage]*crashPoint         // pending power failures, by stage
-	stage       diskStage                         // the disk operation in progress
-	powerLost   bool                              // power has failed, but the process has not stopped yet
-	bitRot      *injection                        // the step that flipped a bit, or nil
-	leaves      disk.Leaves                       // which unsynced writes survive a crash
-	leavesCause *injection                        // the step that set leaves, or nil
-	streams     faultStreams
+	rates          [fault.LastDiskRate + 1]fault.PPM // probability of each fault per applicable operation
+	failNextSync   *injection                        // the step that makes the next sync fail, or nil
+	crashPoints    map[diskStage]*crashPoint         // pending power failures, by stage
+	stage          diskStage                         // the disk operation in progress
+	powerLost      bool                              // power has failed, but the process has not stopped yet
+	bitRot         *injection                        // the step that flipped a bit, or nil
+	survivors      disk.Leaves                       // which unsynced writes survive a crash
+	survivorsCause *injection                        // the step that set leaves, or nil
+	streams        faultStreams
 }
 
 // A diskStage is a server operation during which a crash is especially dangerous.
@@ -170,8 +170,8 @@ const (
 	stageCompact           = diskStage(diskqueue.Compact)
 )
 
-// enter marks the disk as being in the given stage until leave is called.
-func (f *diskFaults) enter(stage diskStage) (leave func()) {
+// enterStage marks the disk as being in the given stage until leave is called.
+func (f *diskFaults) enterStage(stage diskStage) (leave func()) {
 	f.stage = stage
 	return func() { f.stage = "" }
 }
@@ -208,10 +208,10 @@ func (h *host) pickDiskFault(op disk.Op) disk.Fault {
 		}
 		return disk.Fault{Kind: disk.EIO}
 	}
-	if f.sync != nil && op.Kind == disk.OpSync {
-		f.sync.fire()
-		f.sync.effect()
-		f.sync = nil
+	if f.failNextSync != nil && op.Kind == disk.OpSync {
+		f.failNextSync.fire()
+		f.failNextSync.recordEffect()
+		f.failNextSync = nil
 		return disk.Fault{Kind: disk.FailedSync}
 	}
 	for k := fault.FirstDiskRate; k <= fault.LastDiskRate; k++ {
@@ -245,16 +245,16 @@ func (h *host) checkRecovery(oneIn int, moment any) {
 
 // powerFails reports whether power has already failed or fails before this operation.
 func (f *diskFaults) powerFails() bool {
-	d := f.crashPoints[f.stage]
-	if d == nil || f.powerLost {
+	point := f.crashPoints[f.stage]
+	if point == nil || f.powerLost {
 		return f.powerLost
 	}
-	if d.opsLeft > 0 {
-		d.opsLeft--
+	if point.opsLeft > 0 {
+		point.opsLeft--
 		return false
 	}
-	d.cause.fire()
-	d.cause.effect()
+	point.cause.fire()
+	point.cause.recordEffect()
 	delete(f.crashPoints, f.stage)
 	f.powerLost = true
 	return true
@@ -267,44 +267,44 @@ func (h *host) powerLost() bool { return h.faults.powerLost }
 func (h *host) loseUnsynced() {
 	h.faults.powerLost = false
 	before := h.disk.Stats()
-	h.disk.CrashLeaving(h.faults.leaves, kernel.Stream(h.world.seed, fmt.Sprintf("crash %s %d", h.name, h.generation)))
+	h.disk.CrashLeaving(h.faults.survivors, kernel.Stream(h.world.seed, fmt.Sprintf("crash %s %d", h.name, h.generation)))
 	after := h.disk.Stats()
 	for k, n := range map[fault.Kind]int{ // order does not matter: the counts are independent
 		fault.UnsyncedLost: after.Lost - before.Lost,
 		fault.UnsyncedTorn: after.Torn - before.Torn,
 		fault.UnsyncedKept: after.Kept - before.Kept,
 	} {
-		switch cause := h.faults.leavesCause; {
+		switch cause := h.faults.survivorsCause; {
 		case n > 0 && cause != nil && cause.kind == k:
 			cause.fire()
-			cause.effect()
+			cause.recordEffect()
 		case n > 0:
-			h.world.injectIf(true, k).effect()
+			h.world.injectIf(true, k).recordEffect()
 		}
 	}
 }
 
 // crashModes lists the values of "disk HOSTS crash=".
 var crashModes = map[string]struct {
-	leaves disk.Leaves
-	kind   fault.Kind
+	survivors disk.Leaves
+	kind      fault.Kind
 }{
 	"lost": {disk.Nothing, fault.UnsyncedLost}, "torn": {disk.Parts, fault.UnsyncedTorn}, "kept": {disk.Everything, fault.UnsyncedKept},
 }
 
 // setCrashMode sets which unsynced writes survive a crash. With "any", the outcome is
 // chosen at random for each write.
-func (h *host) setCrashMode(p *runner, mode string) error {
+func (h *host) setCrashMode(r *runner, mode string) error {
 	f := &h.faults
 	if mode == "any" {
-		f.leaves, f.leavesCause = disk.Anything, nil
+		f.survivors, f.survivorsCause = disk.Anything, nil
 		return nil
 	}
 	c, ok := crashModes[mode]
 	if !ok {
 		return fmt.Errorf("crash=%s: must be lost, torn, kept or any", mode)
 	}
-	f.leaves, f.leavesCause = c.leaves, p.inject(c.kind)
+	f.survivors, f.survivorsCause = c.survivors, r.inject(c.kind)
 	return nil
 }
 
@@ -317,24 +317,24 @@ func (h *host) isExpectedCorruption(err error) bool {
 
 // corruptDisk flips a bit on the disk of a stopped server. The flip function chooses
 // the bit.
-func (h *host) corruptDisk(d *injection, flip func(*disk.Disk, *rand.Rand) string) {
+func (h *host) corruptDisk(inj *injection, flip func(*disk.Disk, *rand.Rand) string) {
 	if h.proc != nil {
 		return
 	}
 	if name := flip(h.disk, h.faults.streams.stream(h.world, fault.Rot)); name != "" {
-		d.fire()
-		h.faults.bitRot = d
+		inj.fire()
+		h.faults.bitRot = inj
 		h.world.logf(h.name, "disk: %s is now corrupt", name)
 	}
 }
 
 // addCrashPoint schedules a power failure after a random number of operations in the
 // given stage.
-func (h *host) addCrashPoint(stage diskStage, d *injection) {
-	n := map[diskStage]int{stageOpen: 12, stageSave: 8, stageInstall: 8, stageCompact: 4}[stage]
-	r := h.faults.streams.stream(h.world, d.kind)
+func (h *host) addCrashPoint(stage diskStage, inj *injection) {
+	maxOps := map[diskStage]int{stageOpen: 12, stageSave: 8, stageInstall: 8, stageCompact: 4}[stage]
+	r := h.faults.streams.stream(h.world, inj.kind)
 	if h.faults.crashPoints == nil {
 		h.faults.crashPoints = map[diskStage]*crashPoint{}
 	}
-	h.faults.crashPoints[stage] = &crashPoint{cause: d, opsLeft: r.IntN(n)}
+	h.faults.crashPoints[stage] = &crashPoint{cause: inj, opsLeft: r.IntN(maxOps)}
 }

@@ -29,12 +29,12 @@ type condition struct {
 
 // expect waits until a condition holds. With "for", the condition must instead hold for
 // the whole duration.
-func (p *runner) expect(st scenario.Step) error {
-	c, err := p.condition(st.Args)
+func (r *runner) expect(st scenario.Step) error {
+	cond, err := r.condition(st.Args)
 	if err != nil {
 		return err
 	}
-	holds, err := p.predicateFor(c, st.Named["on"])
+	holds, err := r.predicateFor(cond, st.Named["on"])
 	if err != nil {
 		return err
 	}
@@ -43,41 +43,41 @@ func (p *runner) expect(st scenario.Step) error {
 		return err
 	}
 	if duration, err := st.Duration("for", 0); duration > 0 || err != nil {
-		p.expectFor(st, duration, c, holds)
+		r.expectFor(st, duration, cond, holds)
 		return err
 	}
-	start := p.now
-	if !p.runUntil(p.now+within, holds) {
+	start := r.now
+	if !r.runUntil(r.now+within, holds) {
 		waited := ""
 		if st.Named["within"] == "" {
 			waited = fmt.Sprintf(" within %v", within)
 		}
-		p.Fail(ruleExpectations, nil, "line %d: %q did not hold%s: %s", st.Line, st.Text, waited, p.describeHosts(c))
+		r.Fail(ruleExpectations, nil, "line %d: %q did not hold%s: %s", st.Line, st.Text, waited, r.describeHosts(cond))
 		return nil
 	}
-	if l := p.leader(); l != nil && st.Args[0] == "leader" {
-		p.lastLeader = l
+	if l := r.leader(); l != nil && st.Args[0] == "leader" {
+		r.lastLeader = l
 	}
-	p.trace.line(p.now, "--", "%s: after %v", strings.Join(append([]string{"expect"}, st.Args...), " "), (p.now - start).Round(time.Millisecond))
+	r.trace.line(r.now, "--", "%s: after %v", strings.Join(append([]string{"expect"}, st.Args...), " "), (r.now - start).Round(time.Millisecond))
 	return nil
 }
 
 // expectFor checks that a condition holds continuously for the duration d.
-func (p *runner) expectFor(st scenario.Step, d time.Duration, c condition, holds func() bool) {
-	if p.runUntil(p.now+d, func() bool { return !holds() }) {
-		p.Fail(ruleExpectations, nil, "line %d: %q stopped holding: %s", st.Line, st.Text, p.describeHosts(c))
+func (r *runner) expectFor(st scenario.Step, d time.Duration, c condition, holds func() bool) {
+	if r.runUntil(r.now+d, func() bool { return !holds() }) {
+		r.Fail(ruleExpectations, nil, "line %d: %q stopped holding: %s", st.Line, st.Text, r.describeHosts(c))
 		return
 	}
-	if p.failed == nil {
-		p.trace.line(p.now, "--", "%s: held throughout", st.Text)
+	if r.failed == nil {
+		r.trace.line(r.now, "--", "%s: held throughout", st.Text)
 	}
 }
 
 // predicateFor returns a function that reports whether c holds on the hosts that a step
 // selects with "on": either all listed hosts or a majority of the group's servers.
-func (p *runner) predicateFor(c condition, on string) (func() bool, error) {
+func (r *runner) predicateFor(c condition, selector string) (func() bool, error) {
 	fails := func(h *host) bool { return !c.ok(h) }
-	switch on {
+	switch selector {
 	case "":
 		if c.clusterOK != nil {
 			return c.clusterOK, nil
@@ -88,11 +88,11 @@ func (p *runner) predicateFor(c condition, on string) (func() bool, error) {
 		}, nil
 	case "majority":
 		return func() bool {
-			all := slices.DeleteFunc(p.members(), func(h *host) bool { return h.spec.client })
-			return len(slices.DeleteFunc(p.runningServersIn(p.group), fails)) > len(all)/2
+			all := slices.DeleteFunc(r.groupHosts(), func(h *host) bool { return h.spec.client })
+			return len(slices.DeleteFunc(r.runningServersIn(r.group), fails)) > len(all)/2
 		}, nil
 	}
-	hs, err := p.hostsOf(on)
+	hs, err := r.selectHosts(selector)
 	unavailable := func(h *host) bool { return h.proc == nil || h.spec.client && !slices.Contains(c.hosts(), h) }
 	return func() bool {
 		return len(hs) > 0 && !slices.ContainsFunc(hs, func(h *host) bool { return unavailable(h) || fails(h) })
@@ -101,15 +101,15 @@ func (p *runner) predicateFor(c condition, on string) (func() bool, error) {
 
 // describeHosts summarizes what each host reports for c, grouping hosts that agree: "n1
 // (isolated): s1; n2, n3: free".
-func (p *runner) describeHosts(c condition) string {
+func (r *runner) describeHosts(c condition) string {
 	var reports, parts []string
 	hostsByReport := map[string][]string{}
-	for _, h := range p.runningAgentsIn(p.group) {
+	for _, h := range r.runningAgentsIn(r.group) {
 		if h.proc.server == nil && !slices.Contains(c.hosts(), h) {
 			continue
 		}
 		name, report := h.name, c.report(h)
-		if p.isIsolated(h) {
+		if r.isIsolated(h) {
 			name += " (isolated)"
 		}
 		if hostsByReport[report] == nil {
@@ -127,7 +127,7 @@ func (p *runner) describeHosts(c condition) string {
 }
 
 // isIsolated reports whether h cannot reach any other host.
-func (p *runner) isIsolated(h *host) bool {
-	others := slices.DeleteFunc(p.members(), func(o *host) bool { return o == h })
+func (r *runner) isIsolated(h *host) bool {
+	others := slices.DeleteFunc(r.groupHosts(), func(o *host) bool { return o == h })
 	return len(others) > 0 && !slices.ContainsFunc(others, func(o *host) bool { return h.link(o).cut == nil })
 }

@@ -12,9 +12,9 @@ import (
 	"praetor/sim/scenario"
 )
 
-// volatile matches the text that unrelated edits change: source positions, times, and
+// volatileText matches the text that unrelated edits change: source positions, times, and
 // event counts. Golden explanations replace it with N.
-var volatile = regexp.MustCompile(`(\.go:|forward |reply | of |at |-seed )[0-9.]+|( +)[0-9]+\.[0-9]{6}( )`)
+var volatileText = regexp.MustCompile(`(\.go:|forward |reply | of |at |-seed )[0-9.]+|( +)[0-9]+\.[0-9]{6}( )`)
 
 // goldenExplanations lists the tests whose explanations are compared with golden files.
 var goldenExplanations = []string{
@@ -40,7 +40,7 @@ func mustExplain(t *testing.T, s *scenario.Scenario, o Options) (lines int) {
 	}
 	if slices.Contains(goldenExplanations, t.Name()) {
 		file := filepath.Join("testdata", "explain", t.Name()+".golden")
-		script.Golden(t, file, volatile.ReplaceAllString(text, "${1}${2}N${3}"))
+		script.Golden(t, file, volatileText.ReplaceAllString(text, "${1}${2}N${3}"))
 	}
 	return len(x.Lines)
 }

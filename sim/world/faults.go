@@ -28,26 +28,26 @@ func (w *world) inject(f fault.Kind) *injection {
 }
 
 // fire records that the fault has found its target. d may be nil.
-func (d *injection) fire() {
-	if d == nil {
+func (inj *injection) fire() {
+	if inj == nil {
 		return
 	}
-	d.world.disturbedAt = d.world.now
-	if !d.fired {
-		d.fired = true
-		d.world.ledger.Fire(d.kind)
+	inj.world.disturbedAt = inj.world.now
+	if !inj.fired {
+		inj.fired = true
+		inj.world.ledger.Fire(inj.kind)
 	}
 }
 
-// effect records that the fault changed something. d may be nil.
-func (d *injection) effect() {
-	if d == nil {
+// recordEffect records that the fault changed something. d may be nil.
+func (inj *injection) recordEffect() {
+	if inj == nil {
 		return
 	}
-	d.world.disturbedAt = d.world.now
-	if !d.effective {
-		d.effective = true
-		d.world.ledger.Effect(d.kind)
+	inj.world.disturbedAt = inj.world.now
+	if !inj.effective {
+		inj.effective = true
+		inj.world.ledger.Effect(inj.kind)
 	}
 }
 
@@ -60,43 +60,43 @@ type faultStreams struct {
 }
 
 // stream returns the random stream for a fault kind.
-func (d *faultStreams) stream(w *world, f fault.Kind) *rand.Rand {
-	if d.streams == nil {
-		d.streams = new([fault.Kinds]*rand.Rand)
+func (s *faultStreams) stream(w *world, f fault.Kind) *rand.Rand {
+	if s.streams == nil {
+		s.streams = new([fault.Kinds]*rand.Rand)
 	}
-	if d.streams[f] == nil {
-		d.streams[f] = kernel.Stream(w.seed, d.name+" "+f.String())
+	if s.streams[f] == nil {
+		s.streams[f] = kernel.Stream(w.seed, s.name+" "+f.String())
 	}
-	return d.streams[f]
+	return s.streams[f]
 }
 
 // roll reports whether a fault with probability p fires now, and counts the trial in
 // the ledger.
-func (d *faultStreams) roll(w *world, f fault.Kind, p fault.PPM) bool {
+func (s *faultStreams) roll(w *world, f fault.Kind, p fault.PPM) bool {
 	if p == 0 {
 		return false
 	}
-	fired := fault.Chance(d.stream(w, f), p)
+	fired := fault.Chance(s.stream(w, f), p)
 	w.ledger.Chance(f, p, fired)
 	return fired
 }
 
-// audit compares the faults that fired with those that were configured, at the end of a
+// checkFaultCounts compares the faults that fired with those that were configured, at the end of a
 // run. In a built-in scenario, every fault and every trigger must have fired.
-func (p *runner) audit() {
-	for _, h := range p.runningServers() {
-		h.proc.checkDrift()
+func (r *runner) checkFaultCounts() {
+	for _, h := range r.runningServers() {
+		h.proc.recordDriftEffect()
 	}
-	if err := p.ledger.Verdict(); err != nil {
-		p.Fail(ruleFaults, nil, "%v", err)
+	if err := r.ledger.Verdict(); err != nil {
+		r.Fail(ruleFaults, nil, "%v", err)
 	}
-	if !p.scenario.Kept {
+	if !r.scenario.Kept {
 		return
 	}
-	if kinds := p.ledger.Idle(); len(kinds) > 0 {
-		p.Fail(ruleFaults, nil, "faults requested but never injected: %s", strings.Join(kinds, ", "))
+	if kinds := r.ledger.Idle(); len(kinds) > 0 {
+		r.Fail(ruleFaults, nil, "faults requested but never injected: %s", strings.Join(kinds, ", "))
 	}
-	if n := p.pendingTriggers(); n > 0 {
-		p.Fail(ruleFaults, nil, "%d triggers never fired", n)
+	if n := r.pendingTriggers(); n > 0 {
+		r.Fail(ruleFaults, nil, "%d triggers never fired", n)
 	}
 }

@@ -92,7 +92,7 @@ var faultScenarios = map[fault.Kind]string{
 const twoDatacenters = "datacenters 2\nexpect datacenters 2 within 60s\n"
 
 // Every fault kind fires and has an effect, and the cluster survives it.
-func TestEveryFaultKindHasAnEffect(t *testing.T) {
+func TestEveryFaultKindHasEffect(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs a scenario for each kind of fault")
 	for f := range fault.Kinds {
 		t.Run(f.String(), func(t *testing.T) {
@@ -123,7 +123,7 @@ func TestEveryFaultKindHasAnEffect(t *testing.T) {
 func TestFaultsFireAtConfiguredRate(t *testing.T) {
 	testdepth.SkipIfShort(t, "it needs many packets to measure a rate")
 	w := newWorld(1, "", nil, false)
-	d := faultStreams{name: "test"}
+	streams := faultStreams{name: "test"}
 	for f := range fault.Kinds {
 		if !f.IsRate() {
 			continue
@@ -133,7 +133,7 @@ func TestFaultsFireAtConfiguredRate(t *testing.T) {
 			n := want * fault.Million / int(p)
 			got := 0.0
 			for range n {
-				if d.roll(w, f, p) {
+				if streams.roll(w, f, p) {
 					got++
 				}
 			}

@@ -43,33 +43,33 @@ func (w *world) sendPacket(from *host, p swim.Packet) {
 	}
 	l := from.link(to)
 	d := &datagram{link: l, port: p.To.Port(), data: from.program.rewrite(p.Data)}
-	d.sendEvent = w.recordSend(from, to, func() (string, story.About) { return w.packetAbout(p.Data) })
-	l.wire.sent++
-	d.seq = l.wire.sent
+	d.sendEvent = w.recordSend(from, to, func() (string, story.About) { return w.describePacket(p.Data) })
+	l.state.sent++
+	d.seq = l.state.sent
 	if l.dropsDatagram(d) {
 		d.lose()
 		return
 	}
-	s := l.takePlanned(packetGossip)
+	faults := l.takePlanned(packetGossip)
 	duplicated := l.roll(fault.Duplicate)
-	s.duplicated, s.lost = s.duplicated || duplicated, l.rollLoss() || s.lost
+	faults.duplicated, faults.lost = faults.duplicated || duplicated, l.rollLoss() || faults.lost
 	if l.roll(fault.Flip) {
 		d.corrupt, d.data = true, l.flipBit(fault.Flip, d.data)
 	}
-	s.delay += l.tailDelay()
+	faults.delay += l.tailDelay()
 	if d.reordered = l.roll(fault.Reorder); d.reordered {
-		s.delay += l.reorderDelay(datagramReorderRange)
+		faults.delay += l.reorderDelay(datagramReorderRange)
 	}
-	l.logPacket(packetGossip, packetFault{s.lost || d.corrupt, s.duplicated && !d.corrupt, s.delay})
-	delay := l.baseLatency(l.datagramRand, len(d.data)) + s.delay
-	if s.lost || l.wire.freeAt-w.now > maxQueueDelay {
+	l.logPacket(packetGossip, packetFault{faults.lost || d.corrupt, faults.duplicated && !d.corrupt, faults.delay})
+	delay := l.baseLatency(l.datagramRand, len(d.data)) + faults.delay
+	if faults.lost || l.state.freeAt-w.now > maxQueueDelay {
 		d.lose()
 	} else {
 		w.after(delay, func() { d.deliver() })
 	}
-	if s.duplicated {
+	if faults.duplicated {
 		w.after(delay+l.baseLatency(l.datagramRand, len(d.data)), func() {
-			if d.deliver() && duplicated && !s.lost {
+			if d.deliver() && duplicated && !faults.lost {
 				w.ledger.Effect(fault.Duplicate)
 			}
 		})
@@ -124,10 +124,10 @@ func (d *datagram) deliver() bool {
 // arrive passes the datagram to the agent's core.
 func (d *datagram) arrive(p *process) {
 	l, w := d.link, d.link.world
-	if d.reordered && d.seq < l.wire.maxArrived {
+	if d.reordered && d.seq < l.state.maxArrived {
 		w.ledger.Effect(fault.Reorder)
 	}
-	l.wire.maxArrived = max(l.wire.maxArrived, d.seq)
+	l.state.maxArrived = max(l.state.maxArrived, d.seq)
 	w.counts.Packets++
 	w.recordReceive(d.sendEvent, l.from, l.to)
 	w.trace.message(w.now, l.from, l.to, d.data, func() string { return packetText(d.data) })
@@ -140,7 +140,7 @@ func (d *datagram) arrive(p *process) {
 		before := pool.Stats().Dropped
 		pool.Packet(p.now(), from, d.data)
 		if after := pool.Stats().Dropped; after.Version+after.Unknown > before.Version+before.Unknown {
-			l.from.program.cause.effect()
+			l.from.program.cause.recordEffect()
 		}
 	default:
 		p.reportGossipInput(check.Packet, from, d.port, d.data)
@@ -151,10 +151,10 @@ func (d *datagram) arrive(p *process) {
 
 // checkRejected passes a corrupt datagram to the agent and checks that the agent drops
 // it.
-func (d *datagram) checkRejected(to pool, now time.Duration, from netip.AddrPort) {
-	before := to.Stats().Dropped
-	to.Packet(now, from, d.data)
-	after := to.Stats().Dropped
+func (d *datagram) checkRejected(receiver pool, now time.Duration, from netip.AddrPort) {
+	before := receiver.Stats().Dropped
+	receiver.Packet(now, from, d.data)
+	after := receiver.Stats().Dropped
 	if after.Malformed+after.Version == before.Malformed+before.Version {
 		d.link.world.Fail(ruleCorruptRejected, hostNames([]*host{d.link.from, d.link.to}), "corrupt datagram %x was accepted", d.data)
 	}
@@ -354,13 +354,13 @@ func (l *link) keysMatch() bool {
 	if a.number == b.number {
 		return true
 	}
-	a.cause.effect()
-	b.cause.effect()
+	a.cause.recordEffect()
+	b.cause.recordEffect()
 	return false
 }
 
-func (p *runner) setGossipKey(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) setGossipKey(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
@@ -368,9 +368,9 @@ func (p *runner) setGossipKey(st scenario.Step) error {
 	if err != nil || n < 0 {
 		return fmt.Errorf("usage: %s", st.Usage())
 	}
-	p.recordImpairments()
+	r.recordImpairments()
 	for _, h := range hs {
-		h.key = gossipKey{n, p.injectIf(n > 0, fault.Key)}
+		h.key = gossipKey{n, r.injectIf(n > 0, fault.Key)}
 	}
 	return nil
 }

@@ -37,44 +37,44 @@ const (
 type host struct {
 	hostFaults
 
-	world  *world
-	num    int // zero-based; the address is 10.0.0.num+1
-	name   string
-	id     raft.NodeID
-	gossip netip.AddrPort
-	group  int // servers in the same group form a cluster
-	pool   int // hosts in the same pool must see each other in gossip
-	spec   spec
-	links  []*link // indexed by destination host number; nil until used
+	world      *world
+	num        int // zero-based; the address is 10.0.0.num+1
+	name       string
+	id         raft.NodeID
+	gossip     netip.AddrPort
+	group      int // servers in the same group form a cluster
+	gossipPool int // hosts in the same pool must see each other in gossip
+	spec       spec
+	links      []*link // indexed by destination host number; nil until used
 
-	disk             *disk.Disk
-	backup           *disk.Disk // an older copy of disk, or nil
-	storage          storageProfile
-	faults           diskFaults
-	recoveryRand     *rand.Rand             // see checkRecovery
-	proc             *process               // nil while the agent is down
-	generation       int                    // number of times the agent has started
-	left             bool                   // the agent has left; only a step restarts it
-	returnedAt       time.Duration          // when the agent last restarted after leaving
-	moves            int                    // number of address changes
-	moveCause        *injection             // the step that last changed the address, or nil
-	idChanges        int                    // number of times it got a new ID
-	timing           timing                 // election and gossip timeouts
-	load             cpuLoad                // CPU speed
-	known            []*host                // hosts that the agent last saw alive
-	wanPeers         []*host                // servers in other datacenters to join, or last seen alive
-	lastStatus       *server.Status         // the server's status when it last stopped
-	saved            registrations          // services and checks that the agent persisted
-	ownCluster       roster.ClusterIdentity // the cluster identity that a client agent persisted
-	apps             []*app                 // service instances, in the order they started
-	changedAt        time.Duration          // when the agent last started or stopped
-	impairedAt       time.Duration          // when recordImpairment last found it impaired
-	leaving          bool                   // it was asked to leave
-	autoRestart      bool                   // faults have ended; restart it if an earlier one still stops it
-	resigning        bool                   // it is shutting down gracefully
-	restartPending   bool                   // a step asked to restart it after the shutdown
-	demoted          bool                   // an operator removed it from the cluster
-	removedWhileDown bool                   // it has been down since before an operator removed it
+	disk               *disk.Disk
+	backup             *disk.Disk // an older copy of disk, or nil
+	storage            storageProfile
+	faults             diskFaults
+	recoveryRand       *rand.Rand             // see checkRecovery
+	proc               *process               // nil while the agent is down
+	generation         int                    // number of times the agent has started
+	left               bool                   // the agent has left; only a step restarts it
+	returnedAt         time.Duration          // when the agent last restarted after leaving
+	moves              int                    // number of address changes
+	moveCause          *injection             // the step that last changed the address, or nil
+	idChanges          int                    // number of times it got a new ID
+	timing             timing                 // election and gossip timeouts
+	load               cpuLoad                // CPU speed
+	knownHosts         []*host                // hosts that the agent last saw alive
+	wanPeers           []*host                // servers in other datacenters to join, or last seen alive
+	lastStatus         *server.Status         // the server's status when it last stopped
+	savedRegistrations registrations          // services and checks that the agent persisted
+	ownCluster         roster.ClusterIdentity // the cluster identity that a client agent persisted
+	apps               []*app                 // service instances, in the order they started
+	changedAt          time.Duration          // when the agent last started or stopped
+	impairedAt         time.Duration          // when recordImpairment last found it impaired
+	leaving            bool                   // it was asked to leave
+	autoRestart        bool                   // faults have ended; restart it if an earlier one still stops it
+	shuttingDown       bool                   // it is shutting down gracefully
+	restartPending     bool                   // a step asked to restart it after the shutdown
+	removedByOperator  bool                   // an operator removed it from the cluster
+	removedWhileDown   bool                   // it has been down since before an operator removed it
 
 	inMaintenance map[string]bool // by service ID; "" is the whole host
 	rand          *rand.Rand
@@ -83,19 +83,19 @@ type host struct {
 
 // spec is the configuration of a host's agent.
 type spec struct {
-	client    bool // a client agent, not a server
-	expect    int
-	bootstrap bool
-	snapshot  int     // entries between snapshots; 0 means the server's default
-	append    int     // maximum bytes of entries per message; 0 means the server's default
-	joins     []*host // hosts to join at startup
+	client          bool // a client agent, not a server
+	bootstrapExpect int
+	bootstrap       bool
+	snapshotEntries int     // entries between snapshots; 0 means the server's default
+	maxAppendBytes  int     // maximum bytes of entries per message; 0 means the server's default
+	joins           []*host // hosts to join at startup
 }
 
 // storageProfile describes the speed of a disk.
 type storageProfile struct {
-	sync, jitter time.Duration // a sync takes between sync and sync+jitter
-	rand         *rand.Rand
-	slow         *injection // the step that made it slow, or nil
+	minSync, jitter time.Duration // a sync takes between sync and sync+jitter
+	rand            *rand.Rand
+	slowCause       *injection // the step that made it slow, or nil
 }
 
 // The speed of a healthy disk.
@@ -111,16 +111,16 @@ func (w *world) addHost(name string, s spec) *host {
 		world: w, num: n, name: name, id: raft.NodeID(name), spec: s,
 		gossip: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte((n + 1) >> 8), byte(n + 1)}), portGossip),
 		storage: storageProfile{
-			sync: healthySync, jitter: healthyJitter,
+			minSync: healthySync, jitter: healthyJitter,
 			rand: kernel.Stream(w.seed, "sync "+name),
 		},
 	}
-	h.saved = newRegistrations()
+	h.savedRegistrations = newRegistrations()
 	h.faults.streams.name = "disk " + name
 	h.recoveryRand = kernel.Stream(w.seed, "rehearsals "+name)
-	h.format()
+	h.formatDisk()
 	h.rand, h.inMaintenance = kernel.Stream(w.seed, "apps "+name), map[string]bool{}
-	w.hosts, w.observed = append(w.hosts, h), append(w.observed, h)
+	w.hosts, w.checkHosts = append(w.hosts, h), append(w.checkHosts, h)
 	return h
 }
 
@@ -189,7 +189,7 @@ func (h *host) boot() {
 		h.left, h.leaving, h.returnedAt = false, false, h.world.now
 	}
 	h.generation++
-	h.removedWhileDown, h.resigning, h.restartPending = false, false, false
+	h.removedWhileDown, h.shuttingDown, h.restartPending = false, false, false
 	p, err := newProcess(h)
 	switch {
 	case h.powerLost():
@@ -199,14 +199,14 @@ func (h *host) boot() {
 	case errors.Is(err, disk.ErrIO), errors.Is(err, disk.ErrFull):
 		h.world.logf(h.name, "fails to start: %v", err)
 	case h.isExpectedCorruption(err):
-		h.faults.bitRot.effect()
+		h.faults.bitRot.recordEffect()
 		h.world.logf(h.name, "fails to start: %v", err)
 	case err != nil:
 		h.world.Fail(ruleStarts, []string{h.name}, "%v", err)
 	default:
 		h.proc, h.changedAt = p, h.world.now
-		h.moveCause.effect()
-		p.checkOffset()
+		h.moveCause.recordEffect()
+		p.recordOffsetEffect()
 		h.world.check.Liveness.Changed(h)
 		p.registry.updateMembers(p.core.Members(), nil)
 		p.joiner.start(p)
@@ -224,7 +224,7 @@ func (h *host) crash() {
 	h.world.logf(h.name, "crash: power fails")
 	h.emit(hostEvent{kind: scenario.Crashes})
 	h.loseUnsynced()
-	h.saved.crash(kernel.Stream(h.world.seed, fmt.Sprintf("crash of what is kept %s %d", h.name, h.generation)))
+	h.savedRegistrations.crash(kernel.Stream(h.world.seed, fmt.Sprintf("crash of what is kept %s %d", h.name, h.generation)))
 	h.stop()
 }
 
@@ -243,7 +243,7 @@ func (h *host) kill(reason string) {
 func (h *host) stop() {
 	p := h.proc
 	h.lastStatus, h.stoppedAt = h.status(), h.world.now
-	p.checkDrift()
+	p.recordDriftEffect()
 	h.world.check.Stops(p)
 	h.proc, h.changedAt = nil, h.world.now
 	p.failPending()
@@ -255,22 +255,22 @@ func (h *host) stop() {
 	}
 }
 
-// format gives the host an empty disk.
-func (h *host) format() {
+// formatDisk gives the host an empty disk.
+func (h *host) formatDisk() {
 	h.disk = disk.New()
 	h.disk.Fault = h.pickDiskFault
 	h.faults.bitRot = nil
 }
 
 // move gives the host a new address if its agent is down, and reports whether it did.
-func (h *host) move(d *injection) bool {
+func (h *host) move(inj *injection) bool {
 	if h.proc != nil || h.moves == 255 {
 		return false
 	}
 	h.moves++
 	b := h.gossip.Addr().As4()
 	b[1] = byte(h.moves)
-	h.gossip, h.moveCause = netip.AddrPortFrom(netip.AddrFrom4(b), portGossip), d
+	h.gossip, h.moveCause = netip.AddrPortFrom(netip.AddrFrom4(b), portGossip), inj
 	return true
 }
 
@@ -278,7 +278,7 @@ func (h *host) move(d *injection) bool {
 // it has stopped. restart reports whether the call had any effect.
 func (h *host) restart() bool {
 	prev := h.proc
-	if prev != nil && h.resigning && !h.restartPending {
+	if prev != nil && h.shuttingDown && !h.restartPending {
 		h.restartPending = true
 		return true
 	}
@@ -294,13 +294,13 @@ func (h *host) wipe() bool {
 	names, _ := h.disk.List()
 	h.world.check.Wiped(h)
 	h.clearSavedState()
-	h.format()
+	h.formatDisk()
 	return len(names) > 0
 }
 
-// rewind replaces the disk of a stopped server with its backup, and reports whether it
+// restoreDiskBackup replaces the disk of a stopped server with its backup, and reports whether it
 // did.
-func (h *host) rewind() bool {
+func (h *host) restoreDiskBackup() bool {
 	if h.backup == nil || !h.wipe() {
 		return false
 	}
@@ -331,13 +331,13 @@ type program struct {
 const (
 	gossipChecksumOffset = 1
 	gossipBodyOffset     = 5
-	futureKind           = 200
+	unknownSectionKind   = 200
 	maxExtensibleSize    = 1000 // bytes; a longer message has no room for another section
 )
 
 // rewrite returns msg as the host's binary would have encoded it.
-func (b program) rewrite(msg []byte) []byte {
-	switch b.version {
+func (p program) rewrite(msg []byte) []byte {
+	switch p.version {
 	case versionOlder:
 		msg = slices.Clone(msg)
 		msg[0] = 0
@@ -346,7 +346,7 @@ func (b program) rewrite(msg []byte) []byte {
 		if len(msg) > maxExtensibleSize {
 			return msg
 		}
-		msg = append(slices.Clone(msg), futureKind, 4, 'n', 'e', 'w', 's')
+		msg = append(slices.Clone(msg), unknownSectionKind, 4, 'n', 'e', 'w', 's')
 		updateChecksum(msg)
 	}
 	return msg
@@ -361,45 +361,45 @@ func updateChecksum(msg []byte) {
 // correspond to the settings raft_multiplier and gossip_lan, which may differ between
 // agents.
 type timing struct {
-	multiplier int           // scales the election timeout; 0 means 1
-	gossip     int           // divides the probe interval and timeout; 0 means 1
-	reap       time.Duration // time until a departed member is reaped; 0 means the default
-	cause      *injection    // the step that set it, or nil
+	raftMultiplier int           // scales the election timeout; 0 means 1
+	gossipSpeedup  int           // divides the probe interval and timeout; 0 means 1
+	reapAfter      time.Duration // time until a departed member is reaped; 0 means the default
+	cause          *injection    // the step that set it, or nil
 }
 
 // applyGossip sets an agent's gossip intervals and returns the speedup factor.
 func (t timing) applyGossip(c *swim.Config) int {
-	if t.gossip > 1 {
+	if t.gossipSpeedup > 1 {
 		t.cause.fire()
-		t.cause.effect()
-		c.ProbeInterval /= time.Duration(t.gossip)
-		c.ProbeTimeout /= time.Duration(t.gossip)
+		t.cause.recordEffect()
+		c.ProbeInterval /= time.Duration(t.gossipSpeedup)
+		c.ProbeTimeout /= time.Duration(t.gossipSpeedup)
 	}
-	return t.gossip
+	return t.gossipSpeedup
 }
 
 // applyRaft sets a server's election timeouts, as the agent does.
 func (t timing) applyRaft(c *raft.Config) {
 	t.cause.fire()
-	if m := time.Duration(t.multiplier); m > 1 {
+	if m := time.Duration(t.raftMultiplier); m > 1 {
 		c.ElectionTimeoutMin, c.ElectionTimeoutMax = m*250*time.Millisecond, m*500*time.Millisecond
-		t.cause.effect()
+		t.cause.recordEffect()
 	}
 }
 
-func (p *runner) setTiming(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) setTiming(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
-	n, err := st.Number("multiplier")
+	multiplier, err := st.Number("multiplier")
 	gossip, gossipErr := st.Number("gossip")
 	reap, reapErr := st.Duration("reap", 0)
-	if cmp.Or(err, gossipErr, reapErr) != nil || n+gossip < 1 && reap <= 0 || n < 0 || n > 10 || gossip < 0 || gossip > 10 {
+	if cmp.Or(err, gossipErr, reapErr) != nil || multiplier+gossip < 1 && reap <= 0 || multiplier < 0 || multiplier > 10 || gossip < 0 || gossip > 10 {
 		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	for _, h := range hs {
-		h.timing = timing{n, gossip, reap, p.injectIf(n > 1 || gossip > 1, fault.Timing)}
+		h.timing = timing{multiplier, gossip, reap, r.injectIf(multiplier > 1 || gossip > 1, fault.Timing)}
 	}
 	return nil
 }

@@ -35,8 +35,8 @@ var hostActions = map[string]func(*runner, scenario.Step) error{
 	"disk":   (*runner).setDisk,
 	"wipe":   (*runner).wipe,
 	"backup": (*runner).backup,
-	"rewind": eachHost(fault.Rewind, (*host).rewind),
-	"rot":    (*runner).rotDisk,
+	"rewind": eachHost(fault.Rewind, (*host).restoreDiskBackup),
+	"rot":    (*runner).flipDiskBit,
 	"doom":   (*runner).setCrashPoint,
 }
 
@@ -50,9 +50,9 @@ type hostFaults struct {
 
 // clearFaults removes all faults from a host and starts its agent.
 func (h *host) clearFaults() {
-	h.faults.leaves, h.faults.leavesCause = disk.Anything, nil
-	h.faults.sync, h.faults.crashPoints, h.faults.rates = nil, nil, [fault.LastDiskRate + 1]fault.PPM{}
-	h.storage.sync, h.storage.jitter, h.storage.slow = healthySync, healthyJitter, nil
+	h.faults.survivors, h.faults.survivorsCause = disk.Anything, nil
+	h.faults.failNextSync, h.faults.crashPoints, h.faults.rates = nil, nil, [fault.LastDiskRate + 1]fault.PPM{}
+	h.storage.minSync, h.storage.jitter, h.storage.slowCause = healthySync, healthyJitter, nil
 	h.hostFaults = hostFaults{}
 	h.resume()
 	h.setEventCost(0, nil)
@@ -60,8 +60,8 @@ func (h *host) clearFaults() {
 	h.boot()
 }
 
-func (p *runner) pause(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) pause(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
@@ -75,9 +75,9 @@ func (p *runner) pause(st scenario.Step) error {
 		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	for _, h := range hs {
-		d := p.inject(kind)
-		d.fire()
-		h.pause(d, duration)
+		inj := r.inject(kind)
+		inj.fire()
+		h.pause(inj, duration)
 		if kind == fault.Suspend {
 			h.suspend(clock == "set")
 		}
@@ -85,16 +85,16 @@ func (p *runner) pause(st scenario.Step) error {
 	return err
 }
 
-func (p *runner) resume(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) resume(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	for _, h := range hs {
 		h.resume()
 	}
 	return err
 }
 
-func (p *runner) setCPU(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) setCPU(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (p *runner) setCPU(st scenario.Step) error {
 		return fmt.Errorf("cost=%s: must be a duration of at most 1s", st.Named["cost"])
 	}
 	for _, h := range hs {
-		h.setEventCost(cost, p.injectIf(cost > 0, fault.SlowCPU))
+		h.setEventCost(cost, r.injectIf(cost > 0, fault.SlowCPU))
 	}
 	return nil
 }
@@ -117,16 +117,16 @@ func (h *host) bounce() bool {
 	return h.restart()
 }
 
-func (p *runner) move(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
-	d := p.inject(fault.Move)
+func (r *runner) move(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
+	inj := r.inject(fault.Move)
 	for _, h := range hs {
-		if h.move(d) {
-			d.fire()
+		if h.move(inj) {
+			inj.fire()
 		}
 	}
-	if err == nil && !d.fired {
-		p.logNoOp(st, hs)
+	if err == nil && !inj.fired {
+		r.logNoOp(st, hs)
 	}
 	return err
 }
@@ -140,13 +140,13 @@ func (h *host) replace() bool {
 	}
 	h.idChanges++
 	h.id = raft.NodeID(fmt.Sprintf("%s-%d", h.name, h.idChanges))
-	h.spec.expect = 0
+	h.spec.bootstrapExpect = 0
 	return true
 }
 
 // backup saves a copy of each selected host's disk.
-func (p *runner) backup(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) backup(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	for _, h := range hs {
 		h.backup = h.disk.Copy()
 	}
@@ -157,20 +157,20 @@ func (p *runner) backup(st scenario.Step) error {
 // forgotten its votes and acknowledgments. The cluster survives as long as a majority
 // still has its state. In a random scenario other servers may have lost theirs too, so
 // "if=out" wipes only servers that were removed from the cluster.
-func (p *runner) wipe(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
-	d := p.inject(fault.Wipe)
+func (r *runner) wipe(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
+	inj := r.inject(fault.Wipe)
 	for _, h := range hs {
 		if st.Named["if"] == "out" && !(h.removedWhileDown && h.safeToWipe()) {
 			continue
 		}
-		d.fire()
+		inj.fire()
 		if h.wipe() {
-			d.effect()
+			inj.recordEffect()
 		}
 	}
-	if err == nil && !d.effective {
-		p.logNoOp(st, hs)
+	if err == nil && !inj.effective {
+		r.logNoOp(st, hs)
 	}
 	return err
 }
@@ -215,8 +215,8 @@ func sameVoters(a, b raft.Configuration) bool {
 	return len(a.Voters) == len(b.Voters) && !slices.ContainsFunc(a.Voters, func(v raft.Peer) bool { return !b.IsVoter(v.ID) })
 }
 
-func (p *runner) setProgram(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) setProgram(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
@@ -228,18 +228,18 @@ func (p *runner) setProgram(st scenario.Step) error {
 	if version == versionNewer {
 		kind = fault.NewProgram
 	}
-	d := p.injectIf(version != versionCurrent, kind)
-	p.recordImpairments()
+	inj := r.injectIf(version != versionCurrent, kind)
+	r.recordImpairments()
 	for _, h := range hs {
-		h.program = program{version, d}
+		h.program = program{version, inj}
 	}
 	return nil
 }
 
 // setClock changes hosts' clocks. Drift and offset take effect when the agent next
 // starts; a jump takes effect immediately.
-func (p *runner) setClock(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) setClock(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
@@ -258,28 +258,28 @@ func (p *runner) setClock(st scenario.Step) error {
 	}
 	for _, h := range hs {
 		if hasDrift {
-			h.skew.drift, h.skew.driftCause = fault.PPM(n), p.inject(fault.Drift)
+			h.skew.drift, h.skew.driftCause = fault.PPM(n), r.inject(fault.Drift)
 		}
 		if offset != 0 {
-			h.skew.offset, h.skew.offsetCause = offset, p.inject(fault.Offset)
+			h.skew.offset, h.skew.offsetCause = offset, r.inject(fault.Offset)
 		}
 		if jump > 0 {
-			h.jump(jump, p.inject(fault.Jump))
+			h.jumpClock(jump, r.inject(fault.Jump))
 		}
 	}
 	return nil
 }
 
-// jump moves the clock of a running agent forward.
-func (h *host) jump(by time.Duration, d *injection) {
+// jumpClock moves the clock of a running agent forward.
+func (h *host) jumpClock(by time.Duration, inj *injection) {
 	if h.proc == nil {
 		return
 	}
-	d.fire()
+	inj.fire()
 	h.impairedAt = h.world.now
 	before := h.proc.now()
-	h.proc.jump(by)
+	h.proc.jumpClock(by)
 	if h.proc.now() == before+by {
-		d.effect()
+		inj.recordEffect()
 	}
 }

@@ -10,15 +10,15 @@ import (
 
 func TestFaultWithoutEffectIsReported(t *testing.T) {
 	w := newWorld(1, "", nil, false)
-	d := w.inject(fault.Drift)
+	inj := w.inject(fault.Drift)
 	if err := w.ledger.Verdict(); err != nil {
 		t.Errorf("Verdict() = %v before the fault fired, want nil", err)
 	}
-	d.fire()
+	inj.fire()
 	if err := w.ledger.Verdict(); err == nil || !strings.Contains(err.Error(), "clock-drift") {
 		t.Errorf("Verdict() = %v after the fault fired without effect, want a clock-drift error", err)
 	}
-	d.effect()
+	inj.recordEffect()
 	if err := w.ledger.Verdict(); err != nil {
 		t.Error(err)
 	}
@@ -26,12 +26,12 @@ func TestFaultWithoutEffectIsReported(t *testing.T) {
 
 func TestFaultIsCountedOnce(t *testing.T) {
 	w := newWorld(1, "", nil, false)
-	d := w.inject(fault.Cut)
+	inj := w.inject(fault.Cut)
 	for range 3 {
-		d.fire()
-		d.effect()
+		inj.fire()
+		inj.recordEffect()
 	}
-	(*injection)(nil).effect() // a link that is not cut
+	(*injection)(nil).recordEffect() // a link that is not cut
 	if got := w.ledger.Rows()[fault.Cut]; got != (fault.Count{Kind: "cut", Configured: 1, Fired: 1, Effective: 1}) {
 		t.Errorf("ledger row = %+v, want each count to be 1", got)
 	}

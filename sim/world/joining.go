@@ -20,12 +20,12 @@ import (
 // A strict run staggers the requests, as the agent does. Other runs contact all targets
 // concurrently so that their clusters form quickly.
 type joiner struct {
-	targets []*host
-	round   join.Round
-	failed  bool // a request in this round failed
-	backoff time.Duration
-	calls   int  // calls to next; a later call cancels a pending stagger
-	idle    bool // between rounds, or after the last one
+	targets   []*host
+	round     join.Round
+	failed    bool // a request in this round failed
+	backoff   time.Duration
+	nextCalls int  // calls to next; a later call cancels a pending stagger
+	idle      bool // between rounds, or after the last one
 }
 
 // maxJoinBackoff is the agent's default maximum delay between rounds.
@@ -34,7 +34,7 @@ const maxJoinBackoff = 30 * time.Second
 // start starts the first round.
 func (j *joiner) start(p *process) {
 	j.targets = slices.Clone(p.host.spec.joins)
-	for _, h := range p.host.known {
+	for _, h := range p.host.knownHosts {
 		if !slices.Contains(j.targets, h) {
 			j.targets = append(j.targets, h)
 		}
@@ -55,12 +55,12 @@ func (j *joiner) next(p *process) {
 	if j.idle {
 		return
 	}
-	j.calls++
+	j.nextCalls++
 	for i, ok := j.round.Next(); ok; i, ok = j.round.Next() {
 		p.core.Join(p.now(), j.targets[i].gossip)
-		if call := j.calls; p.host.world.check.IsStrict() {
-			p.after(join.Stagger, func() {
-				if j.calls == call && !j.idle {
+		if call := j.nextCalls; p.host.world.check.IsStrict() {
+			p.after(join.StaggerDelay, func() {
+				if j.nextCalls == call && !j.idle {
 					j.next(p)
 					p.applyEffects()
 				}
@@ -88,7 +88,7 @@ func (j *joiner) rejoinMissing(p *process) {
 	for _, h := range p.host.spec.joins {
 		addrs = append(addrs, h.gossip)
 	}
-	for _, a := range join.Missing(p.core.Members(), addrs, nil) {
+	for _, a := range join.UnjoinedAddrs(p.core.Members(), addrs, nil) {
 		p.core.Join(p.now(), a)
 	}
 	p.applyEffects()
@@ -111,13 +111,13 @@ func (j *joiner) handleResults(p *process, results []swim.JoinResult) {
 // If it sees none, the old list is kept.
 func (p *process) saveKnownHosts(ms []swim.Member) {
 	var known []*host
-	for _, addr := range join.Known(ms, p.host.name) {
+	for _, addr := range join.AddrsToPersist(ms, p.host.name) {
 		if h := p.host.world.hostAt(addr.Addr()); h != nil && h != p.host {
 			known = append(known, h)
 		}
 	}
 	if len(known) > 0 {
-		p.host.known = known
+		p.host.knownHosts = known
 	}
 }
 
@@ -129,8 +129,8 @@ type catalogClient interface {
 	hasServer() bool
 	// write submits a command to the log.
 	write(cmd []byte, done func(state.Result, error))
-	// registered returns a node's catalog entries, using a non-stale read.
-	registered(node string, done func(local.View, error))
+	// nodeEntries returns a node's catalog entries, using a non-stale read.
+	nodeEntries(node string, done func(local.View, error))
 	// node and instances perform stale reads of a server's catalog.
 	node(name string, done func(*catalog.Node, error))
 	instances(service string, done func([]catalog.Instance, error))
@@ -144,32 +144,32 @@ var (
 // localServer implements catalogClient for an agent that is itself a server.
 type localServer struct{ *process }
 
-func (o localServer) hasServer() bool { return true }
+func (s localServer) hasServer() bool { return true }
 
-func (o localServer) write(cmd []byte, done func(state.Result, error)) {
-	o.submit(cmd, func(resp server.Response) { done(resp.Result, resp.Err) })
+func (s localServer) write(cmd []byte, done func(state.Result, error)) {
+	s.submit(cmd, func(resp server.Response) { done(resp.Result, resp.Err) })
 }
 
-func (o localServer) registered(node string, done func(local.View, error)) {
-	o.read(state.Default, func(resp server.Response) {
+func (s localServer) nodeEntries(node string, done func(local.View, error)) {
+	s.read(state.Default, func(resp server.Response) {
 		if resp.Err != nil {
 			done(local.View{}, resp.Err)
 			return
 		}
-		c := o.server.View().Catalog
+		c := s.server.View().Catalog
 		n, services, _ := c.NodeServices(node, nil)
 		checks, _ := c.NodeChecks(node, nil)
 		done(local.View{Node: n, Services: services, Checks: checks}, nil)
 	})
 }
 
-func (o localServer) node(name string, done func(*catalog.Node, error)) {
-	n, _ := o.server.View().Catalog.Node(name, nil)
+func (s localServer) node(name string, done func(*catalog.Node, error)) {
+	n, _ := s.server.View().Catalog.Node(name, nil)
 	done(n, nil)
 }
 
-func (o localServer) instances(service string, done func([]catalog.Instance, error)) {
-	instances, _ := o.server.View().Catalog.Instances(service, nil)
+func (s localServer) instances(service string, done func([]catalog.Instance, error)) {
+	instances, _ := s.server.View().Catalog.Instances(service, nil)
 	done(instances, nil)
 }
 
@@ -181,9 +181,9 @@ func (f *forwarder) write(cmd []byte, done func(state.Result, error)) {
 	}}, decodeResponse(done))
 }
 
-func (f *forwarder) registered(node string, done func(local.View, error)) {
+func (f *forwarder) nodeEntries(node string, done func(local.View, error)) {
 	f.send(request{name: "registrations of " + node, readOnly: true, needsLeader: true, data: []byte(node), serve: func(at *process, reply func(any, error)) {
-		localServer{at}.registered(node, func(v local.View, err error) { reply(v, err) })
+		localServer{at}.nodeEntries(node, func(v local.View, err error) { reply(v, err) })
 	}}, decodeResponse(done))
 }
 

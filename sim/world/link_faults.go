@@ -67,7 +67,7 @@ func (l *link) clearFaults() {
 // blocks reports whether the link is cut. Call it only when a packet is about to cross
 // the link, because it counts the cut as an effective fault.
 func (l *link) blocks() bool {
-	l.cut.effect()
+	l.cut.recordEffect()
 	return l.cut != nil
 }
 
@@ -86,7 +86,7 @@ func (l *link) clogged() (until time.Duration, ok bool) {
 	if l.clog.until <= l.world.now {
 		return 0, false
 	}
-	l.clog.cause.effect()
+	l.clog.cause.recordEffect()
 	return l.clog.until, true
 }
 
@@ -96,11 +96,11 @@ func (l *link) blocksGossip() bool {
 	return l.cut != nil || l.clog.until > l.world.now || l.from.key.number != l.to.key.number || l.from.program.version == versionOlder
 }
 
-// sever cuts the link, unless it is already cut.
-func (l *link) sever(d *injection) {
-	d.fire()
+// cutIfIntact cuts the link, unless it is already cut.
+func (l *link) cutIfIntact(inj *injection) {
+	inj.fire()
 	if l.cut == nil {
-		l.setCut(d)
+		l.setCut(inj)
 	}
 }
 
@@ -112,33 +112,33 @@ func (l *link) setCut(cut *injection) {
 }
 
 // cut severs the links between two sets of hosts.
-func (p *runner) cut(st scenario.Step) error {
+func (r *runner) cut(st scenario.Step) error {
 	kind := fault.Cut
 	switch {
 	case st.Named["oneway"] == "1":
 		kind = fault.OneWay
-	case p.datacenterNamed(st.Args[0]) > 0 && p.datacenterNamed(st.Args[1]) > 0:
+	case r.datacenterNamed(st.Args[0]) > 0 && r.datacenterNamed(st.Args[1]) > 0:
 		kind = fault.Apart
 	}
-	d := p.inject(kind)
-	return p.eachLink(st, func(l *link) error { l.sever(d); return nil })
+	inj := r.inject(kind)
+	return r.eachLink(st, func(l *link) error { l.cutIfIntact(inj); return nil })
 }
 
 // isolate severs the links between some hosts and all others.
-func (p *runner) isolate(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) isolate(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
-	d := p.inject(fault.Isolate)
+	inj := r.inject(fault.Isolate)
 	inside := map[*host]bool{}
 	for _, h := range hs {
 		inside[h] = true
 	}
-	for _, a := range p.hosts {
-		for _, b := range p.hosts {
+	for _, a := range r.hosts {
+		for _, b := range r.hosts {
 			if inside[a] != inside[b] {
-				a.link(b).sever(d)
+				a.link(b).cutIfIntact(inj)
 			}
 		}
 	}
@@ -147,33 +147,33 @@ func (p *runner) isolate(st scenario.Step) error {
 
 // heal heals the links between two sets of hosts, the links around one set, or all
 // links.
-func (p *runner) heal(st scenario.Step) error {
+func (r *runner) heal(st scenario.Step) error {
 	if len(st.Args) == 0 {
-		p.healCount++
-		for _, a := range p.hosts {
-			for _, b := range p.hosts {
+		r.healCount++
+		for _, a := range r.hosts {
+			for _, b := range r.hosts {
 				a.link(b).heal()
 			}
 		}
 		return nil
 	}
 	if len(st.Args) == 1 {
-		hs, err := p.hostsOf(st.Args[0])
-		p.eachBoundaryLink(hs, func(l *link, _ *injection) { l.heal() }, nil)
+		hs, err := r.selectHosts(st.Args[0])
+		r.eachBoundaryLink(hs, func(l *link, _ *injection) { l.heal() }, nil)
 		return err
 	}
-	return p.eachLink(st, func(l *link) error { l.heal(); return nil })
+	return r.eachLink(st, func(l *link) error { l.heal(); return nil })
 }
 
 // eachLink calls do for each link from the step's first set of hosts to its second.
 // Unless the step has -> or oneway=1, it also calls do for the reverse links.
-func (p *runner) eachLink(st scenario.Step, do func(*link) error) error {
-	word := st.Args[len(st.Args)-1]
-	from, err := p.hostsOf(st.Args[0])
+func (r *runner) eachLink(st scenario.Step, do func(*link) error) error {
+	selector := st.Args[len(st.Args)-1]
+	from, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
-	to, err := p.hostsOf(word)
+	to, err := r.selectHosts(selector)
 	if err != nil {
 		return err
 	}
@@ -197,8 +197,8 @@ func (p *runner) eachLink(st scenario.Step, do func(*link) error) error {
 }
 
 // flap alternately isolates and reconnects hosts for the step's duration.
-func (p *runner) flap(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) flap(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
@@ -210,21 +210,21 @@ func (p *runner) flap(st scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	d := p.inject(fault.Isolate)
+	inj := r.inject(fault.Isolate)
 	for t := time.Duration(0); t < duration; t += 2 * interval {
-		p.after(t, func() { p.eachBoundaryLink(hs, (*link).sever, d) })
-		p.after(min(t+interval, duration), func() { p.eachBoundaryLink(hs, (*link).setCut, nil) })
+		r.after(t, func() { r.eachBoundaryLink(hs, (*link).cutIfIntact, inj) })
+		r.after(min(t+interval, duration), func() { r.eachBoundaryLink(hs, (*link).setCut, nil) })
 	}
 	return nil
 }
 
 // eachBoundaryLink calls do for every link between hs and the other hosts.
-func (p *runner) eachBoundaryLink(hs []*host, do func(*link, *injection), d *injection) {
+func (r *runner) eachBoundaryLink(hs []*host, do func(*link, *injection), inj *injection) {
 	for _, a := range hs {
-		for _, b := range p.hosts {
+		for _, b := range r.hosts {
 			if !slices.Contains(hs, b) {
-				do(a.link(b), d)
-				do(b.link(a), d)
+				do(a.link(b), inj)
+				do(b.link(a), inj)
 			}
 		}
 	}
@@ -235,9 +235,9 @@ func (p *runner) eachBoundaryLink(hs []*host, do func(*link, *injection), d *inj
 //	halves  a-b | c-d     ring  a-b     bridge  a-b-c-d-e, and c alone
 //	                            | |             reaches both halves
 //	                            d-c
-func (p *runner) partition(st scenario.Step) error {
-	hs := p.members()
-	p.stepRand("partition", st).Shuffle(len(hs), func(i, j int) { hs[i], hs[j] = hs[j], hs[i] })
+func (r *runner) partition(st scenario.Step) error {
+	hs := r.groupHosts()
+	r.stepRand("partition", st).Shuffle(len(hs), func(i, j int) { hs[i], hs[j] = hs[j], hs[i] })
 	n, half := len(hs), len(hs)/2
 	kind, separated := fault.Halves, func(i, j int) bool { return (i < half) != (j < half) }
 	switch st.Args[0] {
@@ -249,11 +249,11 @@ func (p *runner) partition(st scenario.Step) error {
 	default:
 		return fmt.Errorf("usage: %s", st.Usage())
 	}
-	d := p.inject(kind)
+	inj := r.inject(kind)
 	for i, a := range hs {
 		for j, b := range hs {
 			if i != j && separated(i, j) {
-				a.link(b).sever(d)
+				a.link(b).cutIfIntact(inj)
 			}
 		}
 	}
@@ -271,26 +271,26 @@ type clog struct {
 // delayed but not lost.
 const maxClog = 5 * time.Second
 
-func (p *runner) clog(st scenario.Step) error {
+func (r *runner) clog(st scenario.Step) error {
 	duration, err := st.Duration("for", time.Second)
 	if err != nil || duration <= 0 || duration > maxClog {
 		return fmt.Errorf("the duration must be positive and at most %v", maxClog)
 	}
-	d := p.inject(fault.Clog)
-	return p.eachLink(st, func(l *link) error {
-		d.fire()
-		l.clog = clog{p.now + duration, d}
+	inj := r.inject(fault.Clog)
+	return r.eachLink(st, func(l *link) error {
+		inj.fire()
+		l.clog = clog{r.now + duration, inj}
 		return nil
 	})
 }
 
 // isolateDatacenter partitions a datacenter from all others.
-func (p *runner) isolateDatacenter(st scenario.Step) error {
-	dc := p.datacenterNamed(st.Args[0])
+func (r *runner) isolateDatacenter(st scenario.Step) error {
+	dc := r.datacenterNamed(st.Args[0])
 	if dc == 0 {
 		return fmt.Errorf("usage: %s", st.Usage())
 	}
-	p.eachBoundaryLink(inGroup(slices.Clone(p.hosts), dc), (*link).sever, p.inject(fault.Dark))
+	r.eachBoundaryLink(inGroup(slices.Clone(r.hosts), dc), (*link).cutIfIntact, r.inject(fault.Dark))
 	return nil
 }
 
@@ -306,15 +306,15 @@ func (f *firewall) drops(port uint16) bool {
 	if f.port != port {
 		return false
 	}
-	f.cause.effect()
+	f.cause.recordEffect()
 	return true
 }
 
-func (p *runner) setFirewall(st scenario.Step) error {
+func (r *runner) setFirewall(st scenario.Step) error {
 	port, ok := map[string]uint16{"gossip": portWAN, "requests": portServer, "nothing": 0}[st.Named["drops"]]
-	if !ok || p.datacenterNamed(st.Args[0]) == 0 || p.datacenterNamed(st.Args[1]) == 0 {
+	if !ok || r.datacenterNamed(st.Args[0]) == 0 || r.datacenterNamed(st.Args[1]) == 0 {
 		return fmt.Errorf("usage: %s", st.Usage())
 	}
-	f := firewall{port, p.injectIf(port > 0, fault.Firewall)}
-	return p.eachLink(st, func(l *link) error { l.firewall = f; return nil })
+	f := firewall{port, r.injectIf(port > 0, fault.Firewall)}
+	return r.eachLink(st, func(l *link) error { l.firewall = f; return nil })
 }

@@ -16,11 +16,11 @@ import (
 	"praetor/sim/internal/workload"
 )
 
-// A resolution is one DNS query to an agent. A dns.Handler blocks on its Source, but a
+// A dnsQuery is one DNS query to an agent. A dns.Handler blocks on its Source, but a
 // simulation with one goroutine cannot block. So the first attempt fails with
 // errNotFetched, the missing data is fetched, and the handler is called again with the
 // same random numbers.
-type resolution struct {
+type dnsQuery struct {
 	proc    *process
 	seed    uint64
 	service string
@@ -45,52 +45,52 @@ var dnsTimeout = dns.DefaultLimits().Time
 // application, it uses the loopback interface, which loses nothing. It calls done once,
 // unless the agent stops first.
 func (p *process) lookUp(service string, done func(check.Answer)) {
-	r := &resolution{proc: p, seed: p.host.rand.Uint64(), service: service, fetched: map[string]fetchResult{}}
+	q := &dnsQuery{proc: p, seed: p.host.rand.Uint64(), service: service, fetched: map[string]fetchResult{}}
 	finished := false
-	r.done = func(a check.Answer) {
+	q.done = func(a check.Answer) {
 		if !finished {
 			finished = true
 			done(a)
 		}
 	}
-	p.after(dnsTimeout, func() { r.done(check.Answer{Err: dns.ErrServerFailure}) })
-	r.attempt()
+	p.after(dnsTimeout, func() { q.done(check.Answer{Err: dns.ErrServerFailure}) })
+	q.attempt()
 }
 
 // attempt responds to the query if all the data that it needs has been fetched.
-func (r *resolution) attempt() {
-	h, err := dns.NewHandler(dns.DefaultConfig(), r)
+func (q *dnsQuery) attempt() {
+	h, err := dns.NewHandler(dns.DefaultConfig(), q)
 	if err != nil {
 		panic(err) // the default configuration is valid
 	}
-	r.missing = ""
-	places, err := h.Locate(context.Background(), rand.New(rand.NewPCG(r.seed, 0)), r.service)
-	if r.missing == "" {
-		for i := range places {
-			places[i].Node = r.proc.host.world.nodeOf(places[i].Node)
+	q.missing = ""
+	instances, err := h.Locate(context.Background(), rand.New(rand.NewPCG(q.seed, 0)), q.service)
+	if q.missing == "" {
+		for i := range instances {
+			instances[i].Node = q.proc.host.world.nodeOf(instances[i].Node)
 		}
-		if f := r.fetched["service "+r.service]; f.err != nil && err == nil {
-			r.proc.host.world.Fail(check.RuleDNSCatalog, []string{r.proc.host.name}, "%s: the catalog read failed (%v), but DNS reported no error", r.service, f.err)
+		if f := q.fetched["service "+q.service]; f.err != nil && err == nil {
+			q.proc.host.world.Fail(check.RuleDNSCatalog, []string{q.proc.host.name}, "%s: the catalog read failed (%v), but DNS reported no error", q.service, f.err)
 		}
-		slices.SortFunc(places, check.ComparePlaces)
-		r.done(check.Answer{Places: places, Err: err})
+		slices.SortFunc(instances, check.ComparePlaces)
+		q.done(check.Answer{Places: instances, Err: err})
 	}
 }
 
 // getOrFetch returns the item with the given key if it has been fetched. Otherwise it
 // starts to fetch it and returns errNotFetched.
-func getOrFetch[T any](r *resolution, key string, fetch func(done func(T, error))) (value T, err error) {
-	if f, ok := r.fetched[key]; ok {
+func getOrFetch[T any](q *dnsQuery, key string, fetch func(done func(T, error))) (value T, err error) {
+	if f, ok := q.fetched[key]; ok {
 		value, _ = f.value.(T)
 		return value, f.err
 	}
-	if r.missing == "" {
-		r.missing = key
-		r.proc.after(0, func() {
+	if q.missing == "" {
+		q.missing = key
+		q.proc.after(0, func() {
 			fetch(func(v T, err error) {
-				if r.proc.alive() {
-					r.fetched[key] = fetchResult{v, err}
-					r.attempt()
+				if q.proc.alive() {
+					q.fetched[key] = fetchResult{v, err}
+					q.attempt()
 				}
 			})
 		})
@@ -98,30 +98,30 @@ func getOrFetch[T any](r *resolution, key string, fetch func(done func(T, error)
 	return value, errNotFetched
 }
 
-var _ dns.Source = (*resolution)(nil)
+var _ dns.Source = (*dnsQuery)(nil)
 
 // Node implements dns.Source.
-func (r *resolution) Node(_ context.Context, _, name string) (*catalog.Node, error) {
-	return getOrFetch(r, "node "+name, func(done func(*catalog.Node, error)) { r.proc.registry.servers.node(name, done) })
+func (q *dnsQuery) Node(_ context.Context, _, name string) (*catalog.Node, error) {
+	return getOrFetch(q, "node "+name, func(done func(*catalog.Node, error)) { q.proc.registry.servers.node(name, done) })
 }
 
 // Service implements dns.Source.
-func (r *resolution) Service(_ context.Context, _, name string) ([]catalog.Instance, error) {
-	return getOrFetch(r, "service "+name, func(done func([]catalog.Instance, error)) { r.proc.registry.servers.instances(name, done) })
+func (q *dnsQuery) Service(_ context.Context, _, name string) ([]catalog.Instance, error) {
+	return getOrFetch(q, "service "+name, func(done func([]catalog.Instance, error)) { q.proc.registry.servers.instances(name, done) })
 }
 
 // ByAddress implements dns.Source. The simulator makes no reverse lookups.
-func (r *resolution) ByAddress(context.Context, string, netip.Addr) (dns.Holders, error) {
+func (q *dnsQuery) ByAddress(context.Context, string, netip.Addr) (dns.Holders, error) {
 	return dns.Holders{}, nil
 }
 
 // Query implements dns.Source. The simulator does not run prepared queries over DNS.
-func (r *resolution) Query(context.Context, *rand.Rand, string, string, catalog.Asker) (*dns.QueryAnswer, error) {
+func (q *dnsQuery) Query(context.Context, *rand.Rand, string, string, catalog.Asker) (*dns.QueryAnswer, error) {
 	return nil, nil
 }
 
 // Datacenters implements dns.Source.
-func (r *resolution) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }
+func (q *dnsQuery) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }
 
 // serviceNames returns the sorted names of all services that were ever registered.
 func (w *world) serviceNames() []string {
@@ -143,7 +143,7 @@ type lookupResult struct {
 
 func (r lookupResult) String() string { return fmt.Sprintf("dns: %s: %v", r.service, r.Answer) }
 
-func (r lookupResult) Mix(t workload.Hash) { t.Text(r.String()) }
+func (r lookupResult) Mix(h workload.Hash) { h.Text(r.String()) }
 
 // resolve looks up a service and checks the result.
 func (w *world) resolve(h *host, service string, done func(check.Answer)) {
@@ -157,11 +157,11 @@ func (w *world) resolve(h *host, service string, done func(check.Answer)) {
 	})
 }
 
-// execute runs a prepared query on an agent, as the API does, and checks the result
+// executeQuery runs a prepared query on an agent, as the API does, and checks the result
 // against the invariants. It calls done once, unless a client agent stops first.
-func (w *world) execute(h *host, name string, rng *rand.Rand, done func(check.Answer)) {
+func (w *world) executeQuery(h *host, name string, rng *rand.Rand, done func(check.Answer)) {
 	if f, ok := h.proc.registry.servers.(*forwarder); ok {
-		f.execute(name, rng, done)
+		f.executeQuery(name, rng, done)
 		return
 	}
 	start, p := w.now, h.proc

@@ -30,12 +30,12 @@ var wanProfile = profile{delay: 20 * time.Millisecond, jitter: 2 * time.Millisec
 // SlowerLAN returns a scenario step that sets the latency of all links to the given
 // percentage of a healthy local network's latency.
 func SlowerLAN(percent int) string {
-	p := time.Duration(percent)
-	return fmt.Sprintf("network delay=%v jitter=%v", lanProfile.delay*p/100, lanProfile.jitter*p/100)
+	scale := time.Duration(percent)
+	return fmt.Sprintf("network delay=%v jitter=%v", lanProfile.delay*scale/100, lanProfile.jitter*scale/100)
 }
 
 // slowerThan reports whether a packet may take longer than with profile o.
-func (f *profile) slowerThan(o profile) bool { return f.delay+f.jitter > o.delay+o.jitter }
+func (p *profile) slowerThan(other profile) bool { return p.delay+p.jitter > other.delay+other.jitter }
 
 // network holds the settings that all links share.
 type network struct {
@@ -51,14 +51,14 @@ type link struct {
 	override     *profile        // if nil, the network's base profile applies
 	distance     time.Duration   // the delay that the topology adds
 	planned      []*plannedFault // faults for single packets that have not been sent yet
-	wire         wire
+	state        linkState
 	rand         *rand.Rand // for connection latency
 	datagramRand *rand.Rand // for datagram latency, so that an extra datagram does not affect connections
 	streams      faultStreams
 }
 
-// wire is the link state that depends on earlier packets.
-type wire struct {
+// linkState is the link state that depends on earlier packets.
+type linkState struct {
 	freeAt     time.Duration // when the packets queued for bandwidth will have been sent
 	inBurst    bool          // a loss burst is in progress
 	lost       int           // packets lost in this burst
@@ -108,7 +108,7 @@ func (l *link) baseLatency(r *rand.Rand, size int) time.Duration {
 	p := l.profile()
 	d := kernel.Uniform(r, p.delay, p.jitter)
 	if d > lanProfile.delay+lanProfile.jitter {
-		p.delayCause.effect()
+		p.delayCause.recordEffect()
 	}
 	return d + l.distance + l.bandwidthDelay(size)
 }
@@ -130,11 +130,11 @@ func (l *link) bandwidthDelay(size int) time.Duration {
 		return 0
 	}
 	now := l.world.now
-	l.wire.freeAt = max(l.wire.freeAt, now) + time.Duration(int64(size)*int64(time.Second)/p.bandwidth)
-	if l.wire.freeAt-now > time.Millisecond {
-		p.bandwidthCause.effect()
+	l.state.freeAt = max(l.state.freeAt, now) + time.Duration(int64(size)*int64(time.Second)/p.bandwidth)
+	if l.state.freeAt-now > time.Millisecond {
+		p.bandwidthCause.recordEffect()
 	}
-	return l.wire.freeAt - now
+	return l.state.freeAt - now
 }
 
 // maxLossBurst is the maximum number of packets lost in one burst. The average is a
@@ -149,18 +149,18 @@ func (l *link) rollLoss() bool {
 	if lost && l.to.proc != nil {
 		l.world.ledger.Effect(fault.Loss)
 	}
-	w := &l.wire
-	if !w.inBurst && l.roll(fault.Burst) {
-		w.inBurst, w.lost = true, 0
+	state := &l.state
+	if !state.inBurst && l.roll(fault.Burst) {
+		state.inBurst, state.lost = true, 0
 	}
-	if !w.inBurst {
+	if !state.inBurst {
 		return lost
 	}
-	if w.lost++; w.lost == 2 {
+	if state.lost++; state.lost == 2 {
 		l.world.ledger.Effect(fault.Burst)
 	}
-	if w.lost >= maxLossBurst || l.streams.stream(l.world, fault.Burst).IntN(maxLossBurst/4) == 0 {
-		w.inBurst = false
+	if state.lost >= maxLossBurst || l.streams.stream(l.world, fault.Burst).IntN(maxLossBurst/4) == 0 {
+		state.inBurst = false
 	}
 	return true
 }
@@ -173,16 +173,16 @@ const retransmitAfter = 200 * time.Millisecond
 // until it arrives intact, and its checksum detects any single flipped bit. Loss and
 // corruption therefore only delay the packet and all packets behind it.
 func (l *link) reliableLatency(kind string, size int) time.Duration {
-	s := l.takePlanned(kind)
-	if s.lost {
-		s.delay += retransmitAfter
+	faults := l.takePlanned(kind)
+	if faults.lost {
+		faults.delay += retransmitAfter
 	}
-	s = packetFault{delay: s.delay + l.tailDelay() + l.retransmitDelay()}
+	faults = packetFault{delay: faults.delay + l.tailDelay() + l.retransmitDelay()}
 	if l.roll(fault.Reorder) {
-		s.delay += l.reorderDelay(streamReorderRange)
+		faults.delay += l.reorderDelay(streamReorderRange)
 	}
-	l.logPacket(kind, s)
-	return l.baseLatency(l.rand, size) + s.delay
+	l.logPacket(kind, faults)
+	return l.baseLatency(l.rand, size) + faults.delay
 }
 
 // retransmitDelay returns a random delay caused by TCP retransmissions of a packet.

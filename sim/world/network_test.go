@@ -69,9 +69,9 @@ func TestPendingRequestFailsWhenServerIsKilled(t *testing.T) {
 // Messages on a connection stay in order even if individual packets are delayed or
 // lost.
 func TestConnectionPreservesOrder(t *testing.T) {
-	p := startCluster(t)
-	p.net.base = profile{delay: time.Millisecond, jitter: 50 * time.Millisecond, rates: [fault.NetworkRates]fault.PPM{fault.Loss: 200_000}}
-	c := p.hosts[0].proc.connTo(p.hosts[2])
+	r := startCluster(t)
+	r.net.base = profile{delay: time.Millisecond, jitter: 50 * time.Millisecond, rates: [fault.NetworkRates]fault.PPM{fault.Loss: 200_000}}
+	c := r.hosts[0].proc.connTo(r.hosts[2])
 	if c.state != connOpen {
 		t.Fatalf("connection state = %d, want connOpen", c.state)
 	}
@@ -83,7 +83,7 @@ func TestConnectionPreservesOrder(t *testing.T) {
 		if n > 1 && c.inFlight.all()[n-1].at < c.inFlight.all()[n-2].at {
 			t.Fatalf("frame %d arrives at %v, before its predecessor at %v", n, c.inFlight.all()[n-1].at, c.inFlight.all()[n-2].at)
 		}
-		overtaken = overtaken || n > 1 && p.now+latency < c.inFlight.all()[n-2].at
+		overtaken = overtaken || n > 1 && r.now+latency < c.inFlight.all()[n-2].at
 	}
 	if !overtaken {
 		t.Error("no packet would have overtaken another: the test did not exercise reordering")

@@ -23,7 +23,7 @@ var (
 )
 
 func (w *world) Now() time.Duration            { return w.now }
-func (w *world) Hosts() []check.Host           { return w.observed }
+func (w *world) Hosts() []check.Host           { return w.checkHosts }
 func (w *world) Disturbed() time.Duration      { return w.disturbedAt }
 func (w *world) Expelled(node string) bool     { return slices.Contains(w.deregistered, node) }
 func (w *world) At(t time.Duration, do func()) { w.at(t, do) }
@@ -46,14 +46,14 @@ func (h *host) Name() string            { return h.name }
 func (h *host) Num() int                { return h.num }
 func (h *host) ID() raft.NodeID         { return h.id }
 func (h *host) Group() int              { return h.group }
-func (h *host) Pool() int               { return h.pool }
-func (h *host) SnapshotEvery() int      { return h.spec.snapshot }
+func (h *host) Pool() int               { return h.gossipPool }
+func (h *host) SnapshotEvery() int      { return h.spec.snapshotEntries }
 func (h *host) Starts() int             { return h.generation }
 func (h *host) Changed() time.Duration  { return h.changedAt }
 func (h *host) Leaving() bool           { return h.leaving }
 func (h *host) Left() bool              { return h.left }
 func (h *host) Returned() time.Duration { return h.returnedAt }
-func (h *host) Demoted() bool           { return h.demoted }
+func (h *host) Demoted() bool           { return h.removedByOperator }
 
 // Datacenter implements check.Host.
 func (h *host) Datacenter() string {
@@ -66,7 +66,7 @@ func (h *host) Datacenter() string {
 // Well implements check.Host.
 func (h *host) Well(since time.Duration) bool {
 	f := &h.faults
-	return h.proc != nil && h.TroubledAt() < since && h.storage.slow == nil && f.sync == nil && f.rates == [fault.LastDiskRate + 1]fault.PPM{}
+	return h.proc != nil && h.TroubledAt() < since && h.storage.slowCause == nil && f.failNextSync == nil && f.rates == [fault.LastDiskRate + 1]fault.PPM{}
 }
 
 func (h *host) Agent() check.Agent {
@@ -121,9 +121,9 @@ func (p *process) Waits(id server.RequestID) bool {
 }
 
 func (p *process) Watches(do func(op *history.Op, seen uint64)) {
-	for _, t := range p.watches {
-		if t.waiter != nil && !t.waiter.Fired() {
-			do(t.op, t.lastIndex)
+	for _, wt := range p.watches {
+		if wt.waiter != nil && !wt.waiter.Fired() {
+			do(wt.op, wt.lastIndex)
 		}
 	}
 }
@@ -139,12 +139,12 @@ func (h *host) impaired() bool {
 	if p == nil {
 		return false
 	}
-	if p.cpu != nil && (p.cpu.paused != nil || p.cpu.cost > 0) || p.gossipSpeedup > 1 {
+	if p.cpu != nil && (p.cpu.pauseCause != nil || p.cpu.cost > 0) || p.gossipSpeedup > 1 {
 		return true
 	}
 	others, unreachable := 0, 0
 	for _, o := range h.world.runningAgents() {
-		if o == h || o.pool != h.pool {
+		if o == h || o.gossipPool != h.gossipPool {
 			continue
 		}
 		if others++; h.link(o).blocksGossip() || o.link(h).blocksGossip() {
@@ -185,20 +185,20 @@ func (w *world) everyLink(ok func(*profile) bool) bool {
 // Clear implements check.World.
 func (w *world) Clear() bool { return w.everyLink((*profile).isFaultFree) }
 
-func (f *profile) isFaultFree() bool {
-	return f.rates == [fault.NetworkRates]fault.PPM{} && f.bandwidth == 0 && f.delay+f.jitter < 100*time.Millisecond
+func (p *profile) isFaultFree() bool {
+	return p.rates == [fault.NetworkRates]fault.PPM{} && p.bandwidth == 0 && p.delay+p.jitter < 100*time.Millisecond
 }
 
 // Fair implements check.World. Gossip is designed to tolerate a fair network.
 func (w *world) Fair() bool { return w.everyLink((*profile).isFair) }
 
-func (f *profile) isFair() bool {
+func (p *profile) isFair() bool {
 	for _, r := range fault.NetworkLimits {
-		if f.rates[r.Kind] > fault.PPM(r.Percent*fault.Million/100) {
+		if p.rates[r.Kind] > fault.PPM(r.Percent*fault.Million/100) {
 			return false
 		}
 	}
-	return (f.bandwidth == 0 || f.bandwidth >= fault.LeastBandwidth) && f.delay+f.jitter < 100*time.Millisecond
+	return (p.bandwidth == 0 || p.bandwidth >= fault.LeastBandwidth) && p.delay+p.jitter < 100*time.Millisecond
 }
 
 // Calm implements check.World.
@@ -214,7 +214,7 @@ const maxCalmLoss = fault.Million / 50
 
 // isUnreliable reports whether a link is too faulty for the guarantees that apply to a
 // calm world.
-func (f *profile) isUnreliable() bool {
-	r := &f.rates
+func (p *profile) isUnreliable() bool {
+	r := &p.rates
 	return r[fault.Loss]+r[fault.Flip] > maxCalmLoss || r[fault.Burst]+r[fault.Tail]+r[fault.Garble]+r[fault.Reset] > 0
 }

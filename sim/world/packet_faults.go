@@ -97,22 +97,22 @@ type plannedFault struct {
 }
 
 // takePlanned removes and returns the faults planned for the packet being sent.
-func (l *link) takePlanned(kind string) (all packetFault) {
+func (l *link) takePlanned(kind string) (faults packetFault) {
 	for i := 0; i < len(l.planned); i++ {
-		o := l.planned[i]
-		if o.kind != kind {
+		planned := l.planned[i]
+		if planned.kind != kind {
 			continue
 		}
-		if o.count++; o.count < o.nth {
+		if planned.count++; planned.count < planned.nth {
 			continue
 		}
-		all.lost, all.duplicated, all.delay = all.lost || o.lost, all.duplicated || o.duplicated, all.delay+o.delay
-		o.cause.fire()
-		o.cause.effect()
+		faults.lost, faults.duplicated, faults.delay = faults.lost || planned.lost, faults.duplicated || planned.duplicated, faults.delay+planned.delay
+		planned.cause.fire()
+		planned.cause.recordEffect()
 		l.planned = slices.Delete(l.planned, i, i+1)
 		i--
 	}
-	return all
+	return faults
 }
 
 // A faultedPacket is a packet that a fault hit.
@@ -124,17 +124,17 @@ type faultedPacket struct {
 	packetFault
 }
 
-// lines returns the scenario steps that reproduce this packet's faults.
-func (d faultedPacket) lines() (steps []string) {
-	packet := fmt.Sprintf("%s -> %s %s #%d", d.from, d.to, d.kind, d.nth)
-	if d.duplicated {
+// steps returns the scenario steps that reproduce this packet's faults.
+func (p faultedPacket) steps() (steps []string) {
+	packet := fmt.Sprintf("%s -> %s %s #%d", p.from, p.to, p.kind, p.nth)
+	if p.duplicated {
 		steps = append(steps, "double "+packet)
 	}
-	if d.lost {
+	if p.lost {
 		steps = append(steps, "lose "+packet)
 	}
-	if d.delay > 0 {
-		steps = append(steps, fmt.Sprintf("delay %s by %v", packet, d.delay))
+	if p.delay > 0 {
+		steps = append(steps, fmt.Sprintf("delay %s by %v", packet, p.delay))
 	}
 	return steps
 }
@@ -146,42 +146,42 @@ type PacketLog struct {
 }
 
 // logPacket adds a packet to the world's PacketLog, if it has one.
-func (l *link) logPacket(kind string, s packetFault) {
-	f := l.world.packetLog
-	if f == nil {
+func (l *link) logPacket(kind string, faults packetFault) {
+	packetLog := l.world.packetLog
+	if packetLog == nil {
 		return
 	}
-	if f.counts == nil {
-		f.counts = map[[3]string]int{}
+	if packetLog.counts == nil {
+		packetLog.counts = map[[3]string]int{}
 	}
 	key := [3]string{l.from.name, l.to.name, kind}
-	f.counts[key]++
-	if s != (packetFault{}) {
-		f.packets = append(f.packets, faultedPacket{l.from.name, l.to.name, kind, f.counts[key], l.world.now, s})
+	packetLog.counts[key]++
+	if faults != (packetFault{}) {
+		packetLog.packets = append(packetLog.packets, faultedPacket{l.from.name, l.to.name, kind, packetLog.counts[key], l.world.now, faults})
 	}
 }
 
-func (p *runner) lose(st scenario.Step) error {
-	return p.planFault(st, fault.Lose, packetFault{lost: true})
+func (r *runner) lose(st scenario.Step) error {
+	return r.planFault(st, fault.Lose, packetFault{lost: true})
 }
 
-func (p *runner) double(st scenario.Step) error {
+func (r *runner) double(st scenario.Step) error {
 	if st.Args[2] != packetGossip {
 		return fmt.Errorf("usage: %s", st.Usage())
 	}
-	return p.planFault(st, fault.Double, packetFault{duplicated: true})
+	return r.planFault(st, fault.Double, packetFault{duplicated: true})
 }
 
-func (p *runner) delay(st scenario.Step) error {
+func (r *runner) delay(st scenario.Step) error {
 	by, err := st.Duration("by", 0)
 	if err != nil || by <= 0 {
 		return cmp.Or(err, fmt.Errorf("usage: %s", st.Usage()))
 	}
-	return p.planFault(st, fault.Late, packetFault{delay: by})
+	return r.planFault(st, fault.Late, packetFault{delay: by})
 }
 
 // planFault plans a fault for one packet on each of the links that a step names.
-func (p *runner) planFault(st scenario.Step, kind fault.Kind, s packetFault) error {
+func (r *runner) planFault(st scenario.Step, kind fault.Kind, faults packetFault) error {
 	if !slices.Contains(packetKinds, st.Args[2]) || st.Named["oneway"] != "1" {
 		return fmt.Errorf("usage: %s; the packet kinds are %v", st.Usage(), packetKinds)
 	}
@@ -191,20 +191,20 @@ func (p *runner) planFault(st scenario.Step, kind fault.Kind, s packetFault) err
 			return fmt.Errorf("invalid packet number %s; want #1 or higher", st.Args[3])
 		}
 	}
-	from, err := p.hostsOf(st.Args[0])
+	from, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
-	to, err := p.hostsOf(st.Args[1])
+	to, err := r.selectHosts(st.Args[1])
 	if err != nil {
 		return err
 	}
-	d := p.inject(kind)
+	inj := r.inject(kind)
 	for _, a := range from {
 		for _, b := range to {
 			if a != b {
 				l := a.link(b)
-				l.planned = append(l.planned, &plannedFault{kind: st.Args[2], nth: nth, packetFault: s, cause: d})
+				l.planned = append(l.planned, &plannedFault{kind: st.Args[2], nth: nth, packetFault: faults, cause: inj})
 			}
 		}
 	}
@@ -213,16 +213,16 @@ func (p *runner) planFault(st scenario.Step, kind fault.Kind, s packetFault) err
 
 // Steps returns scenario steps that reproduce the logged faults. It omits packets to or
 // from hosts that the given scenario lines do not create.
-func (f *PacketLog) Steps(lines []string) (steps []string) {
-	p := &runner{world: newWorld(1, "", nil, false), scenario: &scenario.Scenario{}}
+func (l *PacketLog) Steps(lines []string) (steps []string) {
+	r := &runner{world: newWorld(1, "", nil, false), scenario: &scenario.Scenario{}}
 	for _, line := range lines {
 		if st, err := scenario.ParseStep(line); err == nil {
-			p.runStep(st)
+			r.runStep(st)
 		}
 	}
-	for _, d := range f.packets {
-		if p.hostNamed(d.from) != nil && p.hostNamed(d.to) != nil {
-			steps = append(steps, d.lines()...)
+	for _, packet := range l.packets {
+		if r.hostNamed(packet.from) != nil && r.hostNamed(packet.to) != nil {
+			steps = append(steps, packet.steps()...)
 		}
 	}
 	return steps

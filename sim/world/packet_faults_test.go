@@ -11,8 +11,8 @@ import (
 func TestPlannedFaultHitsNthPacketOfKind(t *testing.T) {
 	w := newWorld(1, "", nil, false)
 	l := newLink(w.addHost("a", spec{}), w.addHost("b", spec{}))
-	d := w.inject(fault.Lose)
-	l.planned = []*plannedFault{{kind: "append", nth: 2, packetFault: packetFault{lost: true}, cause: d}}
+	inj := w.inject(fault.Lose)
+	l.planned = []*plannedFault{{kind: "append", nth: 2, packetFault: packetFault{lost: true}, cause: inj}}
 	var lost []string
 	for _, kind := range []string{"append", "match", "append", "append"} {
 		lost = append(lost, map[bool]string{true: "lost ", false: ""}[l.takePlanned(kind).lost]+kind)

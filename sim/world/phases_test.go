@@ -15,7 +15,7 @@ const stableCluster = "servers 3 expect=3\nexpect leader n1 within 5s\nexpect me
 func TestProgressChecksQuorumInvariants(t *testing.T) {
 	for _, c := range []struct{ rule, text string }{
 		{"a quorum elects a leader", "crash all\nrecover n1\nprogress\n"},
-		{"a quorum elects a leader", "crash all\nrecover n1,n2\ncut n1 n2\n" + healsLate + "progress\n"},
+		{"a quorum elects a leader", "crash all\nrecover n1,n2\ncut n1 n2\n" + lateHealStep + "progress\n"},
 		{"a quorum makes progress", "recover n3\ncut n3 n1 oneway=1\nwait 1s\nprogress\n"},
 		{"quorum members see each other alive", "recover n1,n2,n3\nisolate n3\nwait 20s\nprogress\n"},
 	} {
@@ -29,24 +29,24 @@ func TestProgressChecksQuorumInvariants(t *testing.T) {
 	}
 }
 
-// healsLate heals all links 35 s after the first pre-vote request.
-const healsLate = "when any says \"asks for pre-votes\", after 35s: heal\n"
+// lateHealStep heals all links 35 s after the first pre-vote request.
+const lateHealStep = "when any says \"asks for pre-votes\", after 35s: heal\n"
 
 // The partition lasts as long as in the test above, but n1 and n2 cannot know each
 // other's new addresses, so the election gets extra time.
 func TestProgressAllowsTimeToDiscoverMovedServers(t *testing.T) {
-	mustPass(t, stableCluster+"crash all\nmove n1\nmove n2\nrecover n1,n2\ncut n1 n2\n"+healsLate+"progress\n")
+	mustPass(t, stableCluster+"crash all\nmove n1\nmove n2\nrecover n1,n2\ncut n1 n2\n"+lateHealStep+"progress\n")
 }
 
 func TestQuorumPassingChecksCatalog(t *testing.T) {
-	p := startCluster(t)
-	p.quorum = p.members()
-	if !p.quorumPassing()() {
+	r := startCluster(t)
+	r.quorum = r.groupHosts()
+	if !r.quorumPassing()() {
 		t.Error("quorumPassing = false with all servers healthy, want true")
 	}
-	p.hosts[2].crash()
-	p.run(p.now + 20*time.Second)
-	if p.quorumPassing()() {
+	r.hosts[2].crash()
+	r.run(r.now + 20*time.Second)
+	if r.quorumPassing()() {
 		t.Error("quorumPassing = true with n3 down, want false")
 	}
 }
@@ -60,11 +60,11 @@ func TestQuorumProgressesWhileOthersStayFaulty(t *testing.T) {
 
 // A quorum is a minimal majority and excludes servers that have lost their disks.
 func TestPickQuorum(t *testing.T) {
-	p := startCluster(t)
+	r := startCluster(t)
 	seen := map[string]bool{}
 	for line := range 50 {
-		p.step.Line = line
-		hs := p.pickQuorum()
+		r.step.Line = line
+		hs := r.pickQuorum()
 		if len(hs) != 2 {
 			t.Fatalf("quorum = %s, want two of the three servers", joinNames(hs))
 		}
@@ -73,12 +73,12 @@ func TestPickQuorum(t *testing.T) {
 	if len(seen) != 3 {
 		t.Errorf("picked only %d of the three quorums: %v", len(seen), seen)
 	}
-	p.hosts[0].faults.bitRot = &injection{}
-	if hs := p.pickQuorum(); joinNames(hs) != "n2,n3" {
+	r.hosts[0].faults.bitRot = &injection{}
+	if hs := r.pickQuorum(); joinNames(hs) != "n2,n3" {
 		t.Errorf("quorum = %s after n1 lost its disk, want n2,n3", joinNames(hs))
 	}
-	p.hosts[1].faults.bitRot = &injection{}
-	if hs := p.pickQuorum(); hs != nil {
+	r.hosts[1].faults.bitRot = &injection{}
+	if hs := r.pickQuorum(); hs != nil {
 		t.Errorf("quorum = %s with only n3 left, want none", joinNames(hs))
 	}
 }

@@ -20,24 +20,24 @@ import (
 // The tests in this file check that each invariant about agents detects the violation
 // that it is meant for.
 
-// withAgent returns a world with three running servers and the client agent a1, which
+// startClusterWithAgent returns a world with three running servers and the client agent a1, which
 // has the service web registered. It also runs the extra steps.
-func withAgent(t *testing.T, extraSteps string) *runner {
+func startClusterWithAgent(t *testing.T, extraSteps string) *runner {
 	t.Helper()
 	sc, err := scenario.Parse("agent", "servers 3 expect=3\nagents 1\nexpect leader n1 within 5s\nexpect members 4 alive within 5s\n"+
 		"register a1 web every=1s\nexpect service web 1 within 5s\nwait 2s\n"+extraSteps)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &runner{world: newWorld(1, "", nil, false), scenario: sc}
-	if err := p.runSteps(); err != nil || p.failed != nil {
-		t.Fatal(err, p.failed)
+	r := &runner{world: newWorld(1, "", nil, false), scenario: sc}
+	if err := r.runSteps(); err != nil || r.failed != nil {
+		t.Fatal(err, r.failed)
 	}
-	return p
+	return r
 }
 
 // setCalmFor pretends that the last fault occurred d ago.
-func (p *runner) setCalmFor(d time.Duration) { p.disturbedAt = p.now - d }
+func (r *runner) setCalmFor(d time.Duration) { r.disturbedAt = r.now - d }
 
 var webQuery = catalog.Query{Name: "q", Service: catalog.ServiceQuery{Service: "web"}}
 
@@ -45,106 +45,106 @@ var webQuery = catalog.Query{Name: "q", Service: catalog.ServiceQuery{Service: "
 // run first, and a function that fakes behavior that correct code never shows.
 var agentViolations = []struct {
 	rule, steps string
-	plant       func(p *runner, agent *host)
+	plant       func(r *runner, agent *host)
 }{
-	{"agent and catalog agree", "catalog-register a1 stray status=passing\nwait 1s\n", func(p *runner, _ *host) { p.check.Services.Quiet() }},
-	{"an agent retains its registrations", "", func(p *runner, a *host) {
+	{"agent and catalog agree", "catalog-register a1 stray status=passing\nwait 1s\n", func(r *runner, _ *host) { r.check.Services.Quiet() }},
+	{"an agent retains its registrations", "", func(r *runner, a *host) {
 		a.app("web").registeredAt = 0
-		p.check.Services.Quiet()
+		r.check.Services.Quiet()
 	}},
-	{"check status reflects service health", "turn a1 web critical\n", func(p *runner, _ *host) { p.check.Services.Quiet() }},
-	{"an agent never deregisters a registered service", "", func(p *runner, a *host) {
-		p.check.Services.Calls(a.proc, local.Call{Kind: local.Deregister, Deregistration: catalog.Deregistration{Node: "a1", ServiceID: "web"}})
+	{"check status reflects service health", "turn a1 web critical\n", func(r *runner, _ *host) { r.check.Services.Quiet() }},
+	{"an agent never deregisters a registered service", "", func(r *runner, a *host) {
+		r.check.Services.Calls(a.proc, local.Call{Kind: local.Deregister, Deregistration: catalog.Deregistration{Node: "a1", ServiceID: "web"}})
 	}},
 	{"healthy services are not reaped", "", func(_ *runner, a *host) { a.onReaped("web") }},
 
-	{"DNS responses match the catalog", "", func(p *runner, _ *host) {
-		p.check.Discovery.LookedUp(p.hosts[0], "web", p.now, check.Answer{})
+	{"DNS responses match the catalog", "", func(r *runner, _ *host) {
+		r.check.Discovery.LookedUp(r.hosts[0], "web", r.now, check.Answer{})
 	}},
-	{"DNS stays available", "", func(p *runner, a *host) {
-		p.setCalmFor(2 * check.BoundCalm)
-		p.check.Discovery.LookedUp(a, "web", p.now, check.Answer{Err: dns.ErrServerFailure})
+	{"DNS stays available", "", func(r *runner, a *host) {
+		r.setCalmFor(2 * check.BoundCalm)
+		r.check.Discovery.LookedUp(a, "web", r.now, check.Answer{Err: dns.ErrServerFailure})
 	}},
-	{"DNS returns every healthy instance", "wait 10s\n", func(p *runner, a *host) {
-		p.setCalmFor(2 * check.BoundCalm)
-		p.check.Discovery.LookedUp(a, "web", p.now, check.Answer{})
+	{"DNS returns every healthy instance", "wait 10s\n", func(r *runner, a *host) {
+		r.setCalmFor(2 * check.BoundCalm)
+		r.check.Discovery.LookedUp(a, "web", r.now, check.Answer{})
 	}},
-	{"DNS stops returning critical instances", "turn a1 web critical\nwait 10s\n", func(p *runner, a *host) {
-		p.setCalmFor(2 * check.BoundCalm)
-		p.check.Discovery.LookedUp(a, "web", p.now, check.Answer{Places: []dns.Place{{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}}})
+	{"DNS stops returning critical instances", "turn a1 web critical\nwait 10s\n", func(r *runner, a *host) {
+		r.setCalmFor(2 * check.BoundCalm)
+		r.check.Discovery.LookedUp(a, "web", r.now, check.Answer{Places: []dns.Place{{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}}})
 	}},
 
-	{"prepared query results match the catalog", "wait 10s\n", func(p *runner, _ *host) {
-		p.check.Discovery.Executed(p.hosts[0], p.hosts[0].proc.server.View(), &webQuery, p.now, check.Answer{})
+	{"prepared query results match the catalog", "wait 10s\n", func(r *runner, _ *host) {
+		r.check.Discovery.Executed(r.hosts[0], r.hosts[0].proc.server.View(), &webQuery, r.now, check.Answer{})
 	}},
-	{"prepared queries stop returning critical instances", "wait 10s\n", func(p *runner, a *host) {
-		p.setCalmFor(2 * check.BoundCalm)
+	{"prepared queries stop returning critical instances", "wait 10s\n", func(r *runner, a *host) {
+		r.setCalmFor(2 * check.BoundCalm)
 		a.app("web").status, a.app("web").since = catalog.Critical, 0 // without the agent noticing
 		web := dns.Place{Node: "a1", Port: uint16(a.app("web").def.Spec.Port)}
-		p.check.Discovery.Executed(p.hosts[0], p.hosts[0].proc.server.View(), &webQuery, p.now+time.Hour, check.Answer{Places: []dns.Place{web}})
+		r.check.Discovery.Executed(r.hosts[0], r.hosts[0].proc.server.View(), &webQuery, r.now+time.Hour, check.Answer{Places: []dns.Place{web}})
 	}},
-	{"a prepared query is deleted with its session", "session s1\nquery q web session=s1\nwait 1s\n", func(p *runner, _ *host) {
-		v := *p.hosts[0].proc.server.View()
+	{"a prepared query is deleted with its session", "session s1\nquery q web session=s1\nwait 1s\n", func(r *runner, _ *host) {
+		v := *r.hosts[0].proc.server.View()
 		v.KV = kv.New()
-		p.check.Discovery.Bound(p.hosts[0], &v)
+		r.check.Discovery.Bound(r.hosts[0], &v)
 	}},
 
-	{"a user event is delivered at most once", "", func(p *runner, a *host) {
-		p.check.UserEvents.Took(a.proc, []swim.UserEvent{{Name: "deploy"}, {Name: "deploy"}})
+	{"a user event is delivered at most once", "", func(r *runner, a *host) {
+		r.check.UserEvents.Took(a.proc, []swim.UserEvent{{Name: "deploy"}, {Name: "deploy"}})
 	}},
-	{"a user event reaches every member", "", func(p *runner, _ *host) {
-		p.check.UserEvents.Fired(p.hosts[0].proc, swim.UserEvent{Name: "deploy"}) // but never delivered
-		p.run(p.now + 15*time.Second)
-		p.check.UserEvents.Quiet()
+	{"a user event reaches every member", "", func(r *runner, _ *host) {
+		r.check.UserEvents.Fired(r.hosts[0].proc, swim.UserEvent{Name: "deploy"}) // but never delivered
+		r.run(r.now + 15*time.Second)
+		r.check.UserEvents.Quiet()
 	}},
-	{"only a member raises its incarnation", "", func(p *runner, _ *host) {
-		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Updated, Member: swim.Member{Name: "a1", Incarnation: 99}}})
+	{"only a member raises its incarnation", "", func(r *runner, _ *host) {
+		r.check.News(r.hosts[0].proc, []swim.Event{{Kind: swim.Updated, Member: swim.Member{Name: "a1", Incarnation: 99}}})
 	}},
-	{"dead members are not resurrected", "", func(p *runner, a *host) {
-		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Updated, Member: swim.Member{Name: "a1", ID: "a1", State: swim.Dead}}})
-		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Joined, Member: swim.Member{Name: "a1", ID: "a1"}}})
+	{"dead members are not resurrected", "", func(r *runner, a *host) {
+		r.check.News(r.hosts[0].proc, []swim.Event{{Kind: swim.Updated, Member: swim.Member{Name: "a1", ID: "a1", State: swim.Dead}}})
+		r.check.News(r.hosts[0].proc, []swim.Event{{Kind: swim.Joined, Member: swim.Member{Name: "a1", ID: "a1"}}})
 	}},
-	{"dead members are not resurrected", "", func(p *runner, a *host) {
-		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Reaped, Member: swim.Member{Name: "a1", ID: "a1", State: swim.Left}}})
+	{"dead members are not resurrected", "", func(r *runner, a *host) {
+		r.check.News(r.hosts[0].proc, []swim.Event{{Kind: swim.Reaped, Member: swim.Member{Name: "a1", ID: "a1", State: swim.Left}}})
 		a.crash() // so only another member's stale list can revive it
-		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Joined, Member: swim.Member{Name: "a1", ID: "a1"}}})
+		r.check.News(r.hosts[0].proc, []swim.Event{{Kind: swim.Joined, Member: swim.Member{Name: "a1", ID: "a1"}}})
 	}},
-	{"no healthy member is declared dead", "wait 120s\n", func(p *runner, _ *host) {
-		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Failed, Member: swim.Member{Name: "a1", ID: "a1", State: swim.Dead}}})
+	{"no healthy member is declared dead", "wait 120s\n", func(r *runner, _ *host) {
+		r.check.News(r.hosts[0].proc, []swim.Event{{Kind: swim.Failed, Member: swim.Member{Name: "a1", ID: "a1", State: swim.Dead}}})
 	}},
-	{"crashed members are eventually detected", "", func(p *runner, a *host) {
+	{"crashed members are eventually detected", "", func(r *runner, a *host) {
 		a.crash()
-		p.check.Liveness.Seen(a, p.now)
+		r.check.Liveness.Seen(a, r.now)
 	}},
-	{"live members are eventually seen as alive", "isolate a1\nwait 40s\n", func(p *runner, a *host) { p.check.Liveness.Seen(a, p.now) }},
+	{"live members are eventually seen as alive", "isolate a1\nwait 40s\n", func(r *runner, a *host) { r.check.Liveness.Seen(a, r.now) }},
 
-	{"no live voter is removed", "", func(p *runner, _ *host) {
-		p.fakeStatus(p.hosts[0], func(st *server.Status) {
+	{"no live voter is removed", "", func(r *runner, _ *host) {
+		r.fakeStatus(r.hosts[0], func(st *server.Status) {
 			st.ConfigIndex++
 			st.Config = raft.Configuration{Voters: st.Config.Voters[:2]}
 		})
 	}},
-	{"a node that has not left stays in the catalog", "", func(p *runner, _ *host) {
-		p.hosts[0].proc.submit(state.DeregisterCommand(catalog.Deregistration{Node: "a1"}), func(server.Response) {})
-		p.run(p.now + time.Second)
+	{"a node that has not left stays in the catalog", "", func(r *runner, _ *host) {
+		r.hosts[0].proc.submit(state.DeregisterCommand(catalog.Deregistration{Node: "a1"}), func(server.Response) {})
+		r.run(r.now + time.Second)
 	}},
-	{"a failed member is marked critical in the catalog", "crash a1\nexpect health a1 critical within 30s\n", func(p *runner, _ *host) {
-		p.hosts[0].proc.submit(state.RegisterCommand(catalog.Registration{
+	{"a failed member is marked critical in the catalog", "crash a1\nexpect health a1 critical within 30s\n", func(r *runner, _ *host) {
+		r.hosts[0].proc.submit(state.RegisterCommand(catalog.Registration{
 			Node: catalog.Node{Node: "a1"}, SkipNodeUpdate: true,
 			Checks: []catalog.Check{{Node: "a1", CheckID: catalog.SerfHealth, Status: catalog.Passing}},
 		}), func(server.Response) {})
-		m, _ := p.hosts[0].proc.core.Member("a1")
-		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Failed, Member: m}})
-		p.run(p.now + 10*time.Second)
+		m, _ := r.hosts[0].proc.core.Member("a1")
+		r.check.News(r.hosts[0].proc, []swim.Event{{Kind: swim.Failed, Member: m}})
+		r.run(r.now + 10*time.Second)
 	}},
 }
 
 func TestAgentInvariantsDetectViolations(t *testing.T) {
 	for _, c := range agentViolations {
 		t.Run(c.rule, func(t *testing.T) {
-			p := withAgent(t, c.steps)
-			c.plant(p, p.hostNamed("a1"))
-			p.wantFailure(t, c.rule)
+			r := startClusterWithAgent(t, c.steps)
+			c.plant(r, r.hostNamed("a1"))
+			r.wantFailure(t, c.rule)
 		})
 	}
 }

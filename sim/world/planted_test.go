@@ -91,16 +91,16 @@ func corruptEntry(to string, _ time.Duration, b *server.PeerBody) {
 }
 
 func TestDetectsWriteWithoutResponse(t *testing.T) {
-	p := startCluster(t)
-	h := p.leader()
+	r := startCluster(t)
+	h := r.leader()
 	h.proc.pending[99] = func(server.Response) {}
-	p.check.Answers.Submitted(h.proc, 99)
-	p.run(p.now + server.DefaultHoldTimeout - time.Millisecond)
-	if p.failed != nil {
-		t.Fatalf("failed before the hold timeout: %v", p.failed)
+	r.check.Answers.Submitted(h.proc, 99)
+	r.run(r.now + server.DefaultHoldTimeout - time.Millisecond)
+	if r.failed != nil {
+		t.Fatalf("failed before the hold timeout: %v", r.failed)
 	}
-	p.run(p.now + time.Second)
-	p.wantFailure(t, "every request gets exactly one response")
+	r.run(r.now + time.Second)
+	r.wantFailure(t, "every request gets exactly one response")
 }
 
 func TestDetectsEndlessRun(t *testing.T) {
@@ -128,27 +128,27 @@ quiet 5s
 }
 
 func TestDetectsAcknowledgedWriteMissingFromLog(t *testing.T) {
-	p := startCluster(t)
-	p.check.Answered(&history.Op{Ask: history.Ask{Key: "a"}, Reply: history.Reply{Index: 1 << 40, Outcome: history.Acked}, At: 1 << 40, Changed: true}, nil)
-	p.check.Quiet()
-	p.wantFailure(t, "acknowledged writes are never lost")
+	r := startCluster(t)
+	r.check.Answered(&history.Op{Ask: history.Ask{Key: "a"}, Reply: history.Reply{Index: 1 << 40, Outcome: history.Acked}, At: 1 << 40, Changed: true}, nil)
+	r.check.Quiet()
+	r.wantFailure(t, "acknowledged writes are never lost")
 }
 
 func TestDetectsFalseRejection(t *testing.T) {
-	mustViolate(t, "a rejected write has no effect", busyCluster, falseRejection)
+	mustViolate(t, "a rejected write has no effect", busyCluster, fakeRejection)
 }
 
-func falseRejection(_ string, _ time.Duration, b *server.PeerBody) {
+func fakeRejection(_ string, _ time.Duration, b *server.PeerBody) {
 	if b.Reply != nil && b.Reply.Code == 0 {
 		b.Reply.Code = 2 // busy
 	}
 }
 
 func TestDetectsWrongAcknowledgedIndex(t *testing.T) {
-	mustViolate(t, "acknowledged writes are committed", busyCluster, wrongIndex)
+	mustViolate(t, "acknowledged writes are committed", busyCluster, corruptReplyIndex)
 }
 
-func wrongIndex(_ string, _ time.Duration, b *server.PeerBody) {
+func corruptReplyIndex(_ string, _ time.Duration, b *server.PeerBody) {
 	if b.Reply != nil {
 		b.Reply.Result.Index++
 	}
@@ -159,11 +159,11 @@ func TestQuietDetectsIsolatedServer(t *testing.T) {
 }
 
 func TestQuietDetectsFailedAgentSeenAlive(t *testing.T) {
-	p := startCluster(t)
-	p.hosts[1].crash()
-	p.check.Quiet()
-	if p.failed == nil || p.failed.Rule != "crashed members are eventually detected" {
-		t.Errorf("failure = %v, want the crashed agent to be reported", p.failed)
+	r := startCluster(t)
+	r.hosts[1].crash()
+	r.check.Quiet()
+	if r.failed == nil || r.failed.Rule != "crashed members are eventually detected" {
+		t.Errorf("failure = %v, want the crashed agent to be reported", r.failed)
 	}
 }
 
@@ -186,46 +186,46 @@ func startCluster(t *testing.T) *runner {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &runner{world: newWorld(1, "", nil, false), scenario: sc}
-	if err := p.runSteps(); err != nil || p.failed != nil {
-		t.Fatal(err, p.failed)
+	r := &runner{world: newWorld(1, "", nil, false), scenario: sc}
+	if err := r.runSteps(); err != nil || r.failed != nil {
+		t.Fatal(err, r.failed)
 	}
-	return p
+	return r
 }
 
-func (p *runner) wantFailure(t *testing.T, rule string) {
+func (r *runner) wantFailure(t *testing.T, rule string) {
 	t.Helper()
-	if p.failed == nil || !strings.HasPrefix(p.failed.Rule, rule) {
-		t.Errorf("failure %v, want %q", p.failed, rule)
+	if r.failed == nil || !strings.HasPrefix(r.failed.Rule, rule) {
+		t.Errorf("failure %v, want %q", r.failed, rule)
 	}
 }
 
 func TestDetectsStaleCatalog(t *testing.T) {
-	p := startCluster(t)
-	p.check.Quiet()
-	if p.failed != nil {
-		t.Fatal(p.failed)
+	r := startCluster(t)
+	r.check.Quiet()
+	if r.failed != nil {
+		t.Fatal(r.failed)
 	}
-	p.hosts[2].crash() // gossip has no time to notice
-	p.disabledRules = []string{"crashed members are eventually detected"}
-	p.check.Quiet()
-	p.wantFailure(t, "the catalog agrees with gossip")
+	r.hosts[2].crash() // gossip has no time to notice
+	r.disabledRules = []string{"crashed members are eventually detected"}
+	r.check.Quiet()
+	r.wantFailure(t, "the catalog agrees with gossip")
 }
 
 func TestDetectsDifferentStatesAtSameIndex(t *testing.T) {
-	p := startCluster(t)
-	other := *p.hosts[1].proc.server.View()
-	put(p, "n1", "a", "1")
-	v := *p.hosts[0].proc.server.View()
+	r := startCluster(t)
+	other := *r.hosts[1].proc.server.View()
+	putAndWait(r, "n1", "a", "1")
+	v := *r.hosts[0].proc.server.View()
 	v.Index = other.Index
-	p.check.Wrote(p.hosts[1].proc, &server.Effects{Snapshot: &server.SnapshotTask{View: &other}})
-	p.check.Wrote(p.hosts[0].proc, &server.Effects{Snapshot: &server.SnapshotTask{View: &v}})
-	p.wantFailure(t, "same index, same state")
+	r.check.Wrote(r.hosts[1].proc, &server.Effects{Snapshot: &server.SnapshotTask{View: &other}})
+	r.check.Wrote(r.hosts[0].proc, &server.Effects{Snapshot: &server.SnapshotTask{View: &v}})
+	r.wantFailure(t, "same index, same state")
 }
 
-func put(p *runner, via, key, value string) {
-	p.put(p.hostNamed(via), key, value, func(*history.Op) {})
-	p.run(p.now + time.Second)
+func putAndWait(r *runner, via, key, value string) {
+	r.put(r.hostNamed(via), key, value, func(*history.Op) {})
+	r.run(r.now + time.Second)
 }
 
 // fakeStatusAgent is an agent whose server reports a false status.
@@ -235,18 +235,18 @@ type fakeStatusAgent struct {
 	status         server.Status
 }
 
-func (c fakeStatusAgent) Life() int                      { return c.fakeGeneration }
-func (c fakeStatusAgent) Server() check.Server           { return c }
-func (c fakeStatusAgent) Check() error                   { return nil }
-func (c fakeStatusAgent) View() *state.View              { return c.server.View() }
-func (c fakeStatusAgent) Current(now time.Duration) bool { return c.server.Current(now) }
-func (c fakeStatusAgent) Status() *server.Status         { return &c.status }
+func (a fakeStatusAgent) Life() int                      { return a.fakeGeneration }
+func (a fakeStatusAgent) Server() check.Server           { return a }
+func (a fakeStatusAgent) Check() error                   { return nil }
+func (a fakeStatusAgent) View() *state.View              { return a.server.View() }
+func (a fakeStatusAgent) Current(now time.Duration) bool { return a.server.Current(now) }
+func (a fakeStatusAgent) Status() *server.Status         { return &a.status }
 
 // fakeStatus shows the checkers a modified status for h's server, once.
-func (p *runner) fakeStatus(h *host, modify func(*server.Status)) {
+func (r *runner) fakeStatus(h *host, modify func(*server.Status)) {
 	c := fakeStatusAgent{process: h.proc, fakeGeneration: h.generation, status: *h.proc.server.Status()}
 	modify(&c.status)
-	p.check.After(c)
+	r.check.After(c)
 }
 
 func TestDetectsInconsistentIndexes(t *testing.T) {
@@ -256,25 +256,25 @@ func TestDetectsInconsistentIndexes(t *testing.T) {
 		"but only":                     func(st *server.Status) { st.Applied++ },
 		"but the log ends at":          func(st *server.Status) { st.Last = st.Commit - 1 },
 	} {
-		p := startCluster(t)
-		p.fakeStatus(p.hosts[1], modify)
-		p.wantFailure(t, "commit and applied indexes are monotonic")
-		if p.failed != nil && !strings.Contains(p.failed.Detail, message) {
-			t.Errorf("failure = %v, want a detail containing %q", p.failed, message)
+		r := startCluster(t)
+		r.fakeStatus(r.hosts[1], modify)
+		r.wantFailure(t, "commit and applied indexes are monotonic")
+		if r.failed != nil && !strings.Contains(r.failed.Detail, message) {
+			t.Errorf("failure = %v, want a detail containing %q", r.failed, message)
 		}
 	}
 }
 
 func TestFailureReportsInvariantAndLocation(t *testing.T) {
-	p := startCluster(t)
-	l := p.leader()
-	p.check.After(fakeStatusAgent{process: l.proc, fakeGeneration: l.generation + 1, status: *l.proc.server.Status()})
-	f := p.failed
+	r := startCluster(t)
+	l := r.leader()
+	r.check.After(fakeStatusAgent{process: l.proc, fakeGeneration: l.generation + 1, status: *l.proc.server.Status()})
+	f := r.failed
 	if f == nil {
 		t.Fatal("two processes led in one term, but no invariant failed")
 	}
-	if r := f.Law(); r.Section != "raft 5.2" || r.File != "check/leader.go" {
-		t.Errorf("Law() = %+v, want raft 5.2 in check/leader.go", r)
+	if rule := f.Law(); rule.Section != "raft 5.2" || rule.File != "check/leader.go" {
+		t.Errorf("Law() = %+v, want raft 5.2 in check/leader.go", rule)
 	}
 	if !strings.HasPrefix(f.Where(), "check/leader.go:") {
 		t.Errorf("Where() = %s, want a line in check/leader.go", f.Where())
@@ -290,40 +290,40 @@ func TestDetectsImpossibleOperationOrder(t *testing.T) {
 		run  func(*runner)
 		rule string
 	}{
-		{"a write with a lower index than an earlier one", func(p *runner) {
-			p.check.Answered(&history.Op{Ask: history.Ask{Key: "a"}, Floor: []history.Floor{{Key: "a", Index: 9}}, Reply: history.Reply{Index: 8, Outcome: history.Acked}, At: 8}, nil)
+		{"a write with a lower index than an earlier one", func(r *runner) {
+			r.check.Answered(&history.Op{Ask: history.Ask{Key: "a"}, Floor: []history.Floor{{Key: "a", Index: 9}}, Reply: history.Reply{Index: 8, Outcome: history.Acked}, At: 8}, nil)
 		}, "writes are linearizable"},
-		{"a read of a value that was never written", func(p *runner) {
-			p.check.Answered(&history.Op{Ask: history.Ask{Kind: history.Get, Key: "a"}, Reply: history.Reply{Outcome: history.Acked, Found: []history.Row{{Key: "a", Value: "ghost", Index: 8, ID: 1}}}}, p.hosts[0].proc)
+		{"a read of a value that was never written", func(r *runner) {
+			r.check.Answered(&history.Op{Ask: history.Ask{Kind: history.Get, Key: "a"}, Reply: history.Reply{Outcome: history.Acked, Found: []history.Row{{Key: "a", Value: "ghost", Index: 8, ID: 1}}}}, r.hosts[0].proc)
 		}, "reads return only written values"},
-		{"an older read after a newer one", func(p *runner) {
-			put(p, "n1", "a", "1")
-			p.check.Answered(&history.Op{Ask: history.Ask{Kind: history.Get, Key: "a"}, Floor: []history.Floor{{Key: "a", Index: 9}}, Reply: history.Reply{Outcome: history.Acked, Index: 8}}, p.hosts[0].proc)
+		{"an older read after a newer one", func(r *runner) {
+			putAndWait(r, "n1", "a", "1")
+			r.check.Answered(&history.Op{Ask: history.Ask{Kind: history.Get, Key: "a"}, Floor: []history.Floor{{Key: "a", Index: 9}}, Reply: history.Reply{Outcome: history.Acked, Index: 8}}, r.hosts[0].proc)
 		}, "reads are linearizable"},
 	} {
-		p := startCluster(t)
-		c.run(p)
+		r := startCluster(t)
+		c.run(r)
 		t.Log(c.name)
-		p.wantFailure(t, c.rule)
+		r.wantFailure(t, c.rule)
 	}
 }
 
 func TestPanicFailsRunWithStackTrace(t *testing.T) {
-	p := startCluster(t)
-	p.after(time.Second, func() { panic("a broken invariant") })
-	p.run(p.now + 2*time.Second)
-	p.wantFailure(t, "no panic")
-	if !strings.Contains(p.failed.Detail, "planted_test.go") {
-		t.Errorf("the stack is missing: %v", p.failed)
+	r := startCluster(t)
+	r.after(time.Second, func() { panic("a broken invariant") })
+	r.run(r.now + 2*time.Second)
+	r.wantFailure(t, "no panic")
+	if !strings.Contains(r.failed.Detail, "planted_test.go") {
+		t.Errorf("the stack is missing: %v", r.failed)
 	}
 }
 
 func TestDetectsSpinningServer(t *testing.T) {
-	p := startCluster(t)
+	r := startCluster(t)
 	for range 1001 {
-		p.hosts[0].proc.checkNotSpinning()
+		r.hosts[0].proc.checkNotSpinning()
 	}
-	p.wantFailure(t, "deadlines advance")
+	r.wantFailure(t, "deadlines advance")
 }
 
 func TestUnmetExpectationFails(t *testing.T) {
@@ -351,9 +351,9 @@ func mustFailExpectation(t *testing.T, text string) {
 
 // fakeDiskState makes the checkers believe that a server's disk holds only the given
 // hard state.
-func (p *runner) fakeDiskState(proc *process, hard raft.HardState) {
-	p.check.Wiped(proc.host)
-	p.check.Started(proc, raft.Stored{Hard: hard}, nil)
+func (r *runner) fakeDiskState(proc *process, hard raft.HardState) {
+	r.check.Wiped(proc.host)
+	r.check.Started(proc, raft.Stored{Hard: hard}, nil)
 }
 
 func TestDetectsMessageSentBeforePersisting(t *testing.T) {
@@ -363,64 +363,64 @@ func TestDetectsMessageSentBeforePersisting(t *testing.T) {
 		"an append ack": {To: "n2", Term: 9, Body: raft.AppendAccept{Match: 1 << 20}},
 		"another vote":  {To: "n2", Term: 1, Body: raft.VoteResponse{Granted: true}},
 	} {
-		p := startCluster(t)
-		proc := p.hosts[0].proc
-		p.fakeDiskState(proc, raft.HardState{Term: 1, Vote: "n3"})
-		p.check.Sends(proc, server.PeerMessage{Body: server.PeerBody{Raft: &m}})
+		r := startCluster(t)
+		proc := r.hosts[0].proc
+		r.fakeDiskState(proc, raft.HardState{Term: 1, Vote: "n3"})
+		r.check.Sends(proc, server.PeerMessage{Body: server.PeerBody{Raft: &m}})
 		t.Log(name)
-		p.wantFailure(t, "state is persisted before it is acknowledged")
+		r.wantFailure(t, "state is persisted before it is acknowledged")
 	}
-	p := startCluster(t)
-	proc := p.hosts[0].proc
-	p.fakeDiskState(proc, raft.HardState{Term: 9, Vote: "n2"})
+	r := startCluster(t)
+	proc := r.hosts[0].proc
+	r.fakeDiskState(proc, raft.HardState{Term: 9, Vote: "n2"})
 	for _, m := range []raft.Message{
 		{To: "n2", Term: 9, Body: raft.VoteResponse{Granted: true}},
 		{To: "n3", Term: 8, Body: raft.VoteResponse{Granted: true}}, // delayed from an earlier term
 		{To: "n3", Term: 10, Body: raft.VoteResponse{Pre: true, Granted: true}},
 	} {
-		p.check.Sends(proc, server.PeerMessage{Body: server.PeerBody{Raft: &m}})
+		r.check.Sends(proc, server.PeerMessage{Body: server.PeerBody{Raft: &m}})
 	}
-	if p.failed != nil {
-		t.Error(p.failed)
+	if r.failed != nil {
+		t.Error(r.failed)
 	}
 }
 
 // TestExplanationsAreShort checks that the median explanation of a few planted bugs
 // has at most 30 lines. mustExplain limits the length of every explanation.
 func TestExplanationsAreShort(t *testing.T) {
-	explained := []int{
+	lengths := []int{
 		mustViolate(t, "state machine safety", busyCluster, corruptEntry),
-		mustViolate(t, "a rejected write has no effect", busyCluster, falseRejection),
-		mustViolate(t, "acknowledged writes are committed", busyCluster, wrongIndex),
+		mustViolate(t, "a rejected write has no effect", busyCluster, fakeRejection),
+		mustViolate(t, "acknowledged writes are committed", busyCluster, corruptReplyIndex),
 	}
-	slices.Sort(explained)
-	m := explained[len(explained)/2]
-	t.Logf("%d explanations: a median of %d lines, all %v", len(explained), m, explained)
-	if m > 30 {
-		t.Errorf("median length = %d lines, want at most 30", m)
+	slices.Sort(lengths)
+	median := lengths[len(lengths)/2]
+	t.Logf("%d explanations: a median of %d lines, all %v", len(lengths), median, lengths)
+	if median > 30 {
+		t.Errorf("median length = %d lines, want at most 30", median)
 	}
 }
 func TestDetectsSpuriousWakeup(t *testing.T) {
-	p := startCluster(t)
-	put(p, "n1", "a", "1")
-	n1 := p.hostNamed("n1")
-	op := p.startOp("c", n1, history.Ask{Kind: history.Get, Key: "a", Past: n1.proc.server.View().Index, Wait: time.Minute}, func(*history.Op) {})
-	put(p, "n1", "b", "2")
-	if p.failed != nil || op.Outcome != history.Pending {
-		t.Fatalf("failure %v, op %v; want a pending watch", p.failed, op)
+	r := startCluster(t)
+	putAndWait(r, "n1", "a", "1")
+	n1 := r.hostNamed("n1")
+	op := r.startOp("c", n1, history.Ask{Kind: history.Get, Key: "a", Past: n1.proc.server.View().Index, Wait: time.Minute}, func(*history.Op) {})
+	putAndWait(r, "n1", "b", "2")
+	if r.failed != nil || op.Outcome != history.Pending {
+		t.Fatalf("failure %v, op %v; want a pending watch", r.failed, op)
 	}
 	n1.proc.watches[0].wake()
-	p.wantFailure(t, "watches ignore unrelated writes")
+	r.wantFailure(t, "watches ignore unrelated writes")
 }
 
 // Each case fakes a response that no server could have sent.
 func TestReadResultsAreCheckedAgainstLog(t *testing.T) {
-	p := startCluster(t)
-	put(p, "n1", "a", "1")
-	put(p, "n1", "a", "2")
-	put(p, "n1", "b", "3")
+	r := startCluster(t)
+	putAndWait(r, "n1", "a", "1")
+	putAndWait(r, "n1", "a", "2")
+	putAndWait(r, "n1", "b", "3")
 	var rows []history.Row
-	for _, op := range p.check.History.Ops {
+	for _, op := range r.check.History.Ops {
 		rows = append(rows, history.Row{Key: op.Key, Value: op.Value, Index: op.At, ID: op.ID})
 	}
 	oldA, newA, b := rows[0], rows[1], rows[2]
@@ -434,55 +434,55 @@ func TestReadResultsAreCheckedAgainstLog(t *testing.T) {
 		{"an index of 0", "response indexes never decrease", history.Op{}},
 		{"an index below an earlier one", "response indexes never decrease", history.Op{Ask: history.Ask{Past: 2}, Reply: history.Reply{Index: 1}, Floor: []history.Floor{{Key: "a", Index: 2}}}},
 	} {
-		c.op.Kind, c.op.Outcome, p.failed = history.List, history.Acked, nil
-		p.check.Answered(&c.op, p.hosts[0].proc)
+		c.op.Kind, c.op.Outcome, r.failed = history.List, history.Acked, nil
+		r.check.Answered(&c.op, r.hosts[0].proc)
 		t.Log(c.name)
-		p.wantFailure(t, c.rule)
+		r.wantFailure(t, c.rule)
 	}
 }
 
 // A check-and-set that succeeds at the wrong index contradicts only the other
 // operations, so the final linearizability check must catch it.
 func TestDetectsNonLinearizableHistoryAtEnd(t *testing.T) {
-	p := startCluster(t)
-	n1 := p.hostNamed("n1")
-	put(p, "n1", "a", "1")
-	p.startOp("c1", n1, history.Ask{Kind: history.CAS, Key: "a", Value: "2", Want: 1}, func(*history.Op) {})
-	p.run(p.now + time.Second)
-	p.check.End()
-	if p.failed != nil {
-		t.Fatal(p.failed)
+	r := startCluster(t)
+	n1 := r.hostNamed("n1")
+	putAndWait(r, "n1", "a", "1")
+	r.startOp("c1", n1, history.Ask{Kind: history.CAS, Key: "a", Value: "2", Want: 1}, func(*history.Op) {})
+	r.run(r.now + time.Second)
+	r.check.End()
+	if r.failed != nil {
+		t.Fatal(r.failed)
 	}
-	for _, op := range p.check.History.Ops {
+	for _, op := range r.check.History.Ops {
 		if op.Outcome == history.Unmet {
 			op.Outcome = history.Acked
 		}
 	}
-	p.check.End()
-	p.wantFailure(t, "each key is linearizable")
+	r.check.End()
+	r.wantFailure(t, "each key is linearizable")
 }
 
 func TestDetectsCASWithFalseCondition(t *testing.T) {
-	p := startCluster(t)
-	p.check.Answered(&history.Op{Ask: history.Ask{Kind: history.CAS, Key: "a"}, Reply: history.Reply{Outcome: history.Acked, Index: 7}, At: 7}, nil)
-	p.wantFailure(t, "check-and-set compares the current index")
+	r := startCluster(t)
+	r.check.Answered(&history.Op{Ask: history.Ask{Kind: history.CAS, Key: "a"}, Reply: history.Reply{Outcome: history.Acked, Index: 7}, At: 7}, nil)
+	r.wantFailure(t, "check-and-set compares the current index")
 }
 
 // In the first case only one of a transaction's operations takes effect. In the second,
 // the response does not reflect the transaction's own writes.
 func TestDetectsPartialTransaction(t *testing.T) {
-	p := startCluster(t)
-	put(p, "n1", "p/x", "1")
-	p.startOp("c1", p.hostNamed("n1"), history.Ask{Kind: history.TxnGet, Key: "p"}, func(*history.Op) {})
-	p.wantFailure(t, "transactions are atomic")
+	r := startCluster(t)
+	putAndWait(r, "n1", "p/x", "1")
+	r.startOp("c1", r.hostNamed("n1"), history.Ask{Kind: history.TxnGet, Key: "p"}, func(*history.Op) {})
+	r.wantFailure(t, "transactions are atomic")
 
-	p = startCluster(t)
+	r = startCluster(t)
 	old := state.Outcome{Results: make([]state.OpResult, 4)}
 	for i := range old.Results {
 		old.Results[i].Entry = &kv.Entry{Key: "p/x", Value: []byte("1"), ModifyIndex: 5}
 	}
-	p.check.Transactions.Wrote(&history.Op{Ask: history.Ask{Kind: history.Txn, Key: "p", Value: "1"}}, old.Results, 6)
-	p.wantFailure(t, "a transaction reads its own writes")
+	r.check.Transactions.Wrote(&history.Op{Ask: history.Ask{Kind: history.Txn, Key: "p", Value: "1"}}, old.Results, 6)
+	r.wantFailure(t, "a transaction reads its own writes")
 }
 
 // A single server becomes leader in the same event in which it starts. The entries in

@@ -60,17 +60,17 @@ type runner struct {
 	scenario      *scenario.Scenario
 	step          scenario.Step // the current step
 	triggerHost   *host
-	group         int                       // the group that the following steps apply to
-	lastLeader    *host                     // the leader at the last "expect leader", or nil
-	quorum        []*host                   // the servers of the last "recover" step
-	quorumLost    bool                      // too many servers lost their disks to form a quorum
-	timedStepLine int                       // line of the last "when TIME" that fired, or 0
-	healCount     int                       // number of times all faults were healed
-	marks         []time.Duration           // times of the marks so far; step times are relative to the last one
-	restores      int                       // number of backups restored so far
-	known         map[string]workload.Known // what earlier steps learned about each key
-	workloadSet   *workload.Set             // created by workloads on first use
-	done          *[]time.Duration          // receives the completion time of each step; may be nil
+	group         int                             // the group that the following steps apply to
+	lastLeader    *host                           // the leader at the last "expect leader", or nil
+	quorum        []*host                         // the servers of the last "recover" step
+	quorumLost    bool                            // too many servers lost their disks to form a quorum
+	timedStepLine int                             // line of the last "when TIME" that fired, or 0
+	healCount     int                             // number of times all faults were healed
+	marks         []time.Duration                 // times of the marks so far; step times are relative to the last one
+	restores      int                             // number of backups restored so far
+	observations  map[string]workload.Observation // what earlier steps learned about each key
+	workloadSet   *workload.Set                   // created by workloads on first use
+	stepEndTimes  *[]time.Duration                // receives the completion time of each step; may be nil
 }
 
 // InRepository is the command that starts the simulator from the repository root.
@@ -83,48 +83,48 @@ func Play(s *scenario.Scenario, o Options) (Result, error) {
 		return Result{}, err
 	}
 	replay := fmt.Sprintf("%s run %s -seed %d", cmp.Or(o.Program, InRepository), s.Name, o.Seed)
-	p := &runner{world: newWorld(o.Seed, replay, o.Out, o.Verbose), scenario: s, done: o.Done}
-	p.requests = o.Requests
+	r := &runner{world: newWorld(o.Seed, replay, o.Out, o.Verbose), scenario: s, stepEndTimes: o.Done}
+	r.requests = o.Requests
 	if o.Tamper != nil {
-		p.world.tamper = o.Tamper()
+		r.world.tamper = o.Tamper()
 	}
-	p.packetLog, p.until, p.maxEvents = o.Packets, o.Until, o.MaxEvents
+	r.packetLog, r.until, r.maxEvents = o.Packets, o.Until, o.MaxEvents
 	if o.Record {
-		p.record = &recorder{record: story.Record{Detailed: o.Details}}
+		r.record = &recorder{record: story.Record{Detailed: o.Details}}
 	}
-	err := p.runSteps()
-	p.check.End()
-	p.audit()
+	err := r.runSteps()
+	r.check.End()
+	r.checkFaultCounts()
 	if err == nil {
-		p.logSkipped()
+		r.logSkipped()
 	}
-	r := Result{Hash: p.trace.sum(), Virtual: p.now, Counts: p.counts, Ledger: p.ledger, Failure: p.failed, Marks: p.marks}
+	result := Result{Hash: r.trace.sum(), Virtual: r.now, Counts: r.counts, Ledger: r.ledger, Failure: r.failed, Marks: r.marks}
 	if o.Record {
-		r.Record = &p.record.record
+		result.Record = &r.record.record
 	}
-	return r, err
+	return result, err
 }
 
-func (p *runner) runSteps() error {
-	for _, st := range p.scenario.Steps {
+func (r *runner) runSteps() error {
+	for _, st := range r.scenario.Steps {
 		if st.At > 0 {
-			p.run(p.origin() + st.At)
+			r.run(r.origin() + st.At)
 		}
-		if p.failed != nil || p.limitReached() {
+		if r.failed != nil || r.limitReached() {
 			return nil
 		}
-		err := p.runStep(st)
+		err := r.runStep(st)
 		if st.Verb == "restart" && st.At == 0 { // the next step may depend on the restart
-			p.runUntil(p.now+requestTimeout, func() bool { return !slices.ContainsFunc(p.hosts, func(h *host) bool { return h.restartPending }) })
+			r.runUntil(r.now+requestTimeout, func() bool { return !slices.ContainsFunc(r.hosts, func(h *host) bool { return h.restartPending }) })
 		}
-		if p.done != nil {
-			*p.done = append(*p.done, p.now)
+		if r.stepEndTimes != nil {
+			*r.stepEndTimes = append(*r.stepEndTimes, r.now)
 		}
-		if p.record != nil {
-			p.record.end(p.world)
+		if r.record != nil {
+			r.record.end(r.world)
 		}
 		if err != nil {
-			return fmt.Errorf("sim: %s, line %d: %q: %w", p.scenario.Name, st.Line, st.Text, err)
+			return fmt.Errorf("sim: %s, line %d: %q: %w", r.scenario.Name, st.Line, st.Text, err)
 		}
 	}
 	return nil
@@ -133,8 +133,8 @@ func (p *runner) runSteps() error {
 // stepRand returns the random stream for a step. The stream depends on the step's line
 // number or, if the step has draw=N, on N, which keeps it stable when earlier lines are
 // removed.
-func (p *runner) stepRand(purpose string, st scenario.Step) *rand.Rand {
-	return kernel.Stream(p.seed, purpose+" "+cmp.Or(st.Named["draw"], strconv.Itoa(st.Line)))
+func (r *runner) stepRand(purpose string, st scenario.Step) *rand.Rand {
+	return kernel.Stream(r.seed, purpose+" "+cmp.Or(st.Named["draw"], strconv.Itoa(st.Line)))
 }
 
 // A step that targets a role, such as "crash leader", is postponed until a server has
@@ -146,13 +146,13 @@ const (
 )
 
 // runStep runs a step, or postpones it if no server has the role that it targets.
-func (p *runner) runStep(st scenario.Step) error {
-	return p.inDatacenter(st, func() error {
-		if !st.Waits() && p.roleVacant(st) {
-			p.postpone(st, postponed{p.group, p.triggerHost, p.now + roleTimeout, p.healCount})
+func (r *runner) runStep(st scenario.Step) error {
+	return r.inDatacenter(st, func() error {
+		if !st.Waits() && r.roleVacant(st) {
+			r.postpone(st, postponed{r.group, r.triggerHost, r.now + roleTimeout, r.healCount})
 			return nil
 		}
-		return p.runStepNow(st)
+		return r.runStepNow(st)
 	})
 }
 
@@ -167,34 +167,34 @@ type postponed struct {
 // postpone runs a step as soon as a server has the role that it targets. At the
 // deadline, the step runs without a target. If all faults are healed before then, the
 // step is canceled, because its fault would come too late.
-func (p *runner) postpone(st scenario.Step, o postponed) {
-	p.after(rolePollInterval, func() {
-		if p.healCount > o.healCount {
-			p.ledger.CallOff(1)
+func (r *runner) postpone(st scenario.Step, saved postponed) {
+	r.after(rolePollInterval, func() {
+		if r.healCount > saved.healCount {
+			r.ledger.CallOff(1)
 			return
 		}
-		group, triggerHost := p.group, p.triggerHost
-		p.group, p.triggerHost = o.group, o.triggerHost
-		if p.roleVacant(st) && p.now < o.deadline {
-			p.postpone(st, o)
-		} else if err := p.runStepNow(st); err != nil {
-			p.Fail(ruleStepsValid, nil, "line %d: %q: %v", st.Line, st.Text, err)
+		group, triggerHost := r.group, r.triggerHost
+		r.group, r.triggerHost = saved.group, saved.triggerHost
+		if r.roleVacant(st) && r.now < saved.deadline {
+			r.postpone(st, saved)
+		} else if err := r.runStepNow(st); err != nil {
+			r.Fail(ruleStepsValid, nil, "line %d: %q: %v", st.Line, st.Text, err)
 		}
-		p.group, p.triggerHost = group, triggerHost
+		r.group, r.triggerHost = group, triggerHost
 	})
 }
 
 // runStepNow runs a step immediately.
-func (p *runner) runStepNow(st scenario.Step) error {
+func (r *runner) runStepNow(st scenario.Step) error {
 	if st.Shown() {
-		p.trace.line(p.now, "--", "%s", strings.TrimSpace(st.Text))
+		r.trace.line(r.now, "--", "%s", strings.TrimSpace(st.Text))
 	}
-	p.step = st
-	p.recordStep(st.Text)
+	r.step = st
+	r.recordStep(st.Text)
 	var err error
 	func() {
-		defer p.recoverPanic()
-		err = actions[st.Verb](p, st)
+		defer r.recoverPanic()
+		err = actions[st.Verb](r, st)
 	}()
 	return err
 }

@@ -39,16 +39,16 @@ type process struct {
 	wan           *wanMember      // non-nil only on a server in a world with several datacenters
 	conns         map[int]*conn   // by host number; never iterated, because map order is random
 
-	nextTick time.Duration // world time of the next scheduled tick
-	pending  map[server.RequestID]func(server.Response)
-	nextID   server.RequestID
-	watches  []*watch
-	joiner   joiner
-	burst    burst
-	tickedAt time.Duration  // world time of the last tick
-	ticking  bool           // the core is handling a deadline
-	ticks    int            // number of ticks at tickedAt
-	reported *server.Status // the status that reportChanges last saw
+	nextTick     time.Duration // world time of the next scheduled tick
+	pending      map[server.RequestID]func(server.Response)
+	nextID       server.RequestID
+	watches      []*watch
+	joiner       joiner
+	burst        burst
+	tickedAt     time.Duration  // world time of the last tick
+	ticking      bool           // the core is handling a deadline
+	ticks        int            // number of ticks at tickedAt
+	lastReported *server.Status // the status that reportChanges last saw
 }
 
 // errCrashed is the error for requests that were pending when a server crashed.
@@ -64,7 +64,7 @@ func newProcess(h *host) (*process, error) {
 		pending:  map[server.RequestID]func(server.Response){},
 	}
 	if h.load.cost > 0 {
-		p.cpu = &cpu{cost: h.load.cost, slow: h.load.cause}
+		p.cpu = &cpu{cost: h.load.cost, slowCause: h.load.cause}
 	}
 	start := p.startServer
 	if h.spec.client {
@@ -129,7 +129,7 @@ func (p *process) config() server.Config {
 	h := p.host
 	c := server.Config{
 		ID: h.id, Name: h.name, Datacenter: h.datacenter(), Addr: h.address(), Build: "sim",
-		Bootstrap: h.spec.bootstrap, Expect: h.spec.expect, HoldBootstrap: true,
+		Bootstrap: h.spec.bootstrap, Expect: h.spec.bootstrapExpect, HoldBootstrap: true,
 		Gossip: p.gossipConfig(),
 		Rand:   kernel.Stream(h.world.seed, fmt.Sprintf("server %s %d", h.name, p.generation)),
 		Trace: func(e server.TraceEvent) {
@@ -139,9 +139,9 @@ func (p *process) config() server.Config {
 			h.world.logf(h.name, "%s", e.What)
 		},
 	}
-	c.Raft.MaxAppendBytes = h.spec.append
+	c.Raft.MaxAppendBytes = h.spec.maxAppendBytes
 	h.timing.applyRaft(&c.Raft)
-	if n := h.spec.snapshot; n > 0 {
+	if n := h.spec.snapshotEntries; n > 0 {
 		c.SnapshotEntries, c.SnapshotInterval = uint64(n), -1
 		c.Raft.KeepEntries = max(1, n/4)
 		c.Raft.SnapshotPartBytes = 512
@@ -156,7 +156,7 @@ func (p *process) gossipConfig() swim.Config {
 		c.Label = p.host.datacenter()
 	}
 	p.gossipSpeedup = p.host.timing.applyGossip(&c)
-	c.ReapAfter = cmp.Or(p.host.timing.reap, c.ReapAfter)
+	c.ReapAfter = cmp.Or(p.host.timing.reapAfter, c.ReapAfter)
 	p.gossip = c
 	return c
 }
@@ -164,37 +164,37 @@ func (p *process) gossipConfig() swim.Config {
 // now returns the time on the agent's clock.
 func (p *process) now() time.Duration {
 	if p.cpu != nil && p.cpu.suspended != nil {
-		return p.clock.local(p.cpu.suspended.since)
+		return p.clock.toLocal(p.cpu.suspended.since)
 	}
-	return p.clock.local(p.host.world.now)
+	return p.clock.toLocal(p.host.world.now)
 }
 
-// checkDrift records in the ledger whether clock drift had an effect. It is called when
+// recordDriftEffect records in the ledger whether clock drift had an effect. It is called when
 // a process stops, and ignores processes that ran for a second or less.
-func (p *process) checkDrift() {
+func (p *process) recordDriftEffect() {
 	if elapsed := p.host.world.now - p.clock.start; p.clock.drift != 0 && elapsed > time.Second {
-		d := p.host.skew.driftCause
-		d.fire()
+		inj := p.host.skew.driftCause
+		inj.fire()
 		if p.now() != p.clock.offset+elapsed {
-			d.effect()
+			inj.recordEffect()
 		}
 	}
 }
 
-// checkOffset records in the ledger whether a clock offset had an effect. It is called
+// recordOffsetEffect records in the ledger whether a clock offset had an effect. It is called
 // when a process starts.
-func (p *process) checkOffset() {
-	if d := p.host.skew.offsetCause; d != nil {
-		d.fire()
+func (p *process) recordOffsetEffect() {
+	if inj := p.host.skew.offsetCause; inj != nil {
+		inj.fire()
 		if p.now() != 0 {
-			d.effect()
+			inj.recordEffect()
 		}
 	}
 }
 
-// jump moves the clock forward, as happens during the live migration of a virtual
+// jumpClock moves the clock forward, as happens during the live migration of a virtual
 // machine. A monotonic clock never goes back.
-func (p *process) jump(d time.Duration) {
+func (p *process) jumpClock(d time.Duration) {
 	p.clock.offset += d
 	if p.nextTick > 0 {
 		p.nextTick = never
@@ -263,7 +263,7 @@ func (p *process) applyEffects() {
 	case e.Left:
 		p.host.left = true
 		p.host.kill("left the cluster")
-		p.host.known = nil // on its return, it joins only the configured hosts
+		p.host.knownHosts = nil // on its return, it joins only the configured hosts
 	case e.ReadyToStop:
 		p.host.kill("graceful shutdown")
 		if p.host.autoRestart || p.host.restartPending {
@@ -293,7 +293,7 @@ func (p *process) deadline() time.Duration {
 
 // scheduleTick schedules the next tick, unless an earlier one is already scheduled.
 func (p *process) scheduleTick() {
-	if due := p.clock.world(p.deadline()); due < p.nextTick {
+	if due := p.clock.toWorld(p.deadline()); due < p.nextTick {
 		p.nextTick = max(due, p.host.world.now)
 		tickAt := p.nextTick
 		p.host.world.at(tickAt, func() {
@@ -407,7 +407,7 @@ func (p *process) connTo(to *host) *conn {
 	c := p.conns[to.num]
 	if c == nil {
 		c = &conn{from: p, to: to}
-		c.pumpFunc = c.pump
+		c.deliverDueFunc = c.deliverDue
 		p.conns[to.num] = c
 	}
 	return c

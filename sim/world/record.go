@@ -52,9 +52,9 @@ func (r *recorder) add(w *world, e story.Event) int {
 // begin adds an event and makes it the cause of the events that follow.
 func (r *recorder) begin(w *world, e story.Event) { r.current = r.add(w, e) }
 
-// chain adds a host event. If the current event is on the same host, the new event
+// addChained adds a host event. If the current event is on the same host, the new event
 // replaces it as the cause of the events that follow.
-func (r *recorder) chain(w *world, e story.Event) {
+func (r *recorder) addChained(w *world, e story.Event) {
 	id := r.add(w, e)
 	if r.current == 0 || r.record.Event(r.current).Host == e.Host {
 		r.current = id
@@ -108,23 +108,23 @@ var storyKinds = [...]story.Kind{
 }
 
 // addHostEvent adds a host event to the record.
-func (r *recorder) addHostEvent(h *host, m hostEvent) {
-	e := story.Event{Host: h.num, Peer: story.World, Kind: storyKinds[m.kind], Text: m.String()}
-	switch m.kind {
+func (r *recorder) addHostEvent(h *host, ev hostEvent) {
+	e := story.Event{Host: h.num, Peer: story.World, Kind: storyKinds[ev.kind], Text: ev.String()}
+	switch ev.kind {
 	case scenario.Says:
 		if r.record.Detailed {
-			e.About = lineAbout(m.text)
+			e.About = describeLine(ev.text)
 		}
 	case scenario.Stands, scenario.Votes, scenario.Leads, scenario.Yields, scenario.Follows:
-		e.About.Term = m.n
+		e.About.Term = ev.n
 	case scenario.Truncates:
-		e.About.First, e.About.Last = m.n, m.n
+		e.About.First, e.About.Last = ev.n, ev.n
 	case scenario.Appends, scenario.Commits, scenario.Applies:
-		e.About.First, e.About.Last = m.from, m.n
+		e.About.First, e.About.Last = ev.from, ev.n
 	case scenario.Snapshots:
-		e.About.Last = m.n
+		e.About.Last = ev.n
 	}
-	r.chain(h.world, e)
+	r.addChained(h.world, e)
 }
 
 // recordSend records that a message is sent, and calls describe to describe it. It
@@ -232,8 +232,8 @@ func (w *world) recordQuery(target *host, name string) (recordResponse func(chec
 	}
 }
 
-// peerAbout returns the record metadata for a message between servers.
-func peerAbout(b server.PeerBody) story.About {
+// peerMetadata returns the record metadata for a message between servers.
+func peerMetadata(b server.PeerBody) story.About {
 	if b.Raft == nil {
 		return story.About{Topic: "forward"}
 	}

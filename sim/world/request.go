@@ -40,16 +40,16 @@ var (
 
 // send sends a request. It calls done once, unless the process stops first.
 func (f *forwarder) send(r request, done func(resp []byte, err error)) {
-	if len(f.list.Servers()) == 0 && !f.list.Forming() {
+	if len(f.list.Servers()) == 0 && !f.list.ClusterForming() {
 		done(nil, errNoServers)
 		return
 	}
-	d := &forwarding{request: r, from: f.proc, openConns: f.openConns, pool: &f.pool, cluster: &f.list.OwnCluster.Identity, done: done}
-	d.start(forward.Options{Redial: true})
+	fwd := &forwardedRequest{request: r, from: f.proc, openConns: f.openConns, pool: &f.pool, cluster: &f.list.OwnCluster.Identity, done: done}
+	fwd.start(forward.Options{Redial: true})
 }
 
-// A forwarding drives a forward.Request, as package transport does in the agent.
-type forwarding struct {
+// A forwardedRequest drives a forward.Request, as package transport does in the agent.
+type forwardedRequest struct {
 	request
 	from      *process
 	openConns map[int]int
@@ -63,13 +63,13 @@ type forwarding struct {
 	lastErr error
 }
 
-func (f *forwarding) start(o forward.Options) {
-	o.Read, o.Wait, o.Hold = f.readOnly, f.wait, server.DefaultHoldTimeout
+func (f *forwardedRequest) start(o forward.Options) {
+	o.Read, o.Wait, o.LeaderWait = f.readOnly, f.wait, server.DefaultHoldTimeout
 	f.policy = f.pool.NewRequest(f.from.now(), o)
 	f.step(forward.Tick)
 }
 
-func (f *forwarding) step(event forward.Event) {
+func (f *forwardedRequest) step(event forward.Event) {
 	now := f.from.now()
 	e := f.policy.Step(now, event)
 	f.steps++
@@ -100,7 +100,7 @@ func (f *forwarding) step(event forward.Event) {
 }
 
 // send starts an attempt. Only its first outcome counts.
-func (f *forwarding) send(e forward.Effects) {
+func (f *forwardedRequest) send(e forward.Effects) {
 	c := &call{request: f.request, from: f.from, openConns: f.openConns, cluster: *f.cluster}
 	finish := func(event forward.Event, err error) bool {
 		if c.finished {
@@ -132,15 +132,15 @@ func (f *forwarding) send(e forward.Effects) {
 }
 
 // probe asks a server which server is the leader.
-func (f *forwarding) probe(addr netip.AddrPort) {
-	var result forward.Probe
-	failed := func() { f.pool.Probed(f.from.now(), addr, forward.Probe{}) }
+func (f *forwardedRequest) probe(addr netip.AddrPort) {
+	var result forward.ProbeResult
+	failed := func() { f.pool.RecordProbe(f.from.now(), addr, forward.ProbeResult{}) }
 	c := &call{from: f.from, openConns: f.openConns, cluster: *f.cluster, onNotSent: failed, onLost: func(error) { failed() }}
-	c.onResponse = func([]byte, error) { f.pool.Probed(f.from.now(), addr, result) }
+	c.onResponse = func([]byte, error) { f.pool.RecordProbe(f.from.now(), addr, result) }
 	c.request = request{name: "leader probe", serve: func(at *process, reply func(any, error)) {
 		st := at.server.Status()
 		leader, _ := netip.ParseAddrPort(st.Address) // invalid if there is no leader
-		result = forward.Probe{OK: true, Leader: leader, LeaderAge: at.now() - st.LeaderSince}
+		result = forward.ProbeResult{OK: true, Leader: leader, LeaderAge: at.now() - st.LeaderSince}
 		reply(nil, nil)
 	}}
 	c.connect(f.from.host.world.hostAt(addr.Addr()))
@@ -251,21 +251,21 @@ type tcpMessage struct {
 
 // transmit delivers a message and then calls arrive. If the link is cut, it retransmits
 // until sendTimeout, whether or not the caller is still waiting, and then calls lost.
-func (w *world) transmit(c tcpMessage, arrive, lost func()) {
-	l, retry := c.from.link(c.to), retransmitAfter
+func (w *world) transmit(msg tcpMessage, arrive, lost func()) {
+	l, retry := msg.from.link(msg.to), retransmitAfter
 	deadline := w.now + sendTimeout
-	sendEvent := w.recordSend(c.from, c.to, func() (string, story.About) { return c.name, story.About{Topic: "forward"} })
+	sendEvent := w.recordSend(msg.from, msg.to, func() (string, story.About) { return msg.name, story.About{Topic: "forward"} })
 	var try func()
 	try = func() {
 		switch {
-		case !l.blocks() && (c.kind != packetRequest || !l.dropsRequest(portServer)):
+		case !l.blocks() && (msg.kind != packetRequest || !l.dropsRequest(portServer)):
 			if until, ok := l.clogged(); ok {
 				w.at(until, try)
 				return
 			}
 			w.counts.Messages++
-			w.trace.message(w.now, c.from, c.to, c.data, func() string { return c.name })
-			w.recordReceive(sendEvent, c.from, c.to)
+			w.trace.message(w.now, msg.from, msg.to, msg.data, func() string { return msg.name })
+			w.recordReceive(sendEvent, msg.from, msg.to)
 			arrive()
 		case w.now >= deadline:
 			w.countLoss(l, sendEvent)
@@ -275,5 +275,5 @@ func (w *world) transmit(c tcpMessage, arrive, lost func()) {
 			retry = min(2*retry, maxRetryDelay)
 		}
 	}
-	w.after(l.reliableLatency(c.kind, len(c.data)), try)
+	w.after(l.reliableLatency(msg.kind, len(msg.data)), try)
 }

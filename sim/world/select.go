@@ -10,9 +10,9 @@ import (
 
 // leader returns the current leader, or nil. If several servers claim to be leader, it
 // returns the one with the highest term.
-func (p *runner) leader() *host {
+func (r *runner) leader() *host {
 	var best *host
-	for _, h := range p.runningServersIn(p.group) {
+	for _, h := range r.runningServersIn(r.group) {
 		st := h.proc.server.Status()
 		if st.Leading && (best == nil || st.Term > best.proc.server.Status().Term) {
 			best = h
@@ -22,10 +22,10 @@ func (p *runner) leader() *host {
 }
 
 // roleVacant reports whether a step targets a role that no server currently has.
-func (p *runner) roleVacant(st scenario.Step) bool {
+func (r *runner) roleVacant(st scenario.Step) bool {
 	for _, word := range st.Args {
 		if slices.Contains(roles, word) {
-			if hs, err := p.hostsOf(word); err == nil && len(hs) == 0 {
+			if hs, err := r.selectHosts(word); err == nil && len(hs) == 0 {
 				return true
 			}
 		}
@@ -36,7 +36,7 @@ func (p *runner) roleVacant(st scenario.Step) bool {
 // roles lists the host selectors that may match no host at times.
 var roles = []string{"leader", "follower", "followers"}
 
-// hostsOf returns the hosts that a scenario argument selects. The argument is a
+// selectHosts returns the hosts that a scenario argument selects. The argument is a
 // host name, a comma-separated list, or one of the following:
 //
 //	all        every host in the group
@@ -49,42 +49,42 @@ var roles = []string{"leader", "follower", "followers"}
 //	zone1      the group's hosts in that site; likewise zone2 and zone3
 //	dc1        every host in that datacenter; likewise dc2 and so on
 //	it         the host whose event fired the "when" trigger
-func (p *runner) hostsOf(word string) ([]*host, error) {
-	switch word {
+func (r *runner) selectHosts(selector string) ([]*host, error) {
+	switch selector {
 	case "all":
-		return p.members(), nil
+		return r.groupHosts(), nil
 	case "servers", "agents":
-		return slices.DeleteFunc(p.members(), func(h *host) bool { return h.spec.client != (word == "agents") }), nil
+		return slices.DeleteFunc(r.groupHosts(), func(h *host) bool { return h.spec.client != (selector == "agents") }), nil
 	case "it":
-		if p.triggerHost == nil {
+		if r.triggerHost == nil {
 			return nil, fmt.Errorf("\"it\" refers to no host: no trigger has fired")
 		}
-		return listOf(p.triggerHost), nil
+		return sliceOrNil(r.triggerHost), nil
 	case "zone1", "zone2", "zone3":
-		site := int(word[4] - '1')
-		return slices.DeleteFunc(p.members(), func(h *host) bool { return h.site() != site }), nil
+		site := int(selector[4] - '1')
+		return slices.DeleteFunc(r.groupHosts(), func(h *host) bool { return h.site() != site }), nil
 	case "leader":
-		return listOf(p.leader()), nil
+		return sliceOrNil(r.leader()), nil
 	case "follower", "followers":
-		l := p.leader()
-		fs := slices.DeleteFunc(p.runningServersIn(p.group), func(h *host) bool { return h == l })
-		if word == "follower" {
+		l := r.leader()
+		fs := slices.DeleteFunc(r.runningServersIn(r.group), func(h *host) bool { return h == l })
+		if selector == "follower" {
 			fs = fs[:min(1, len(fs))]
 		}
 		return fs, nil
 	case "longest":
-		return listOf(p.longestDown()), nil
+		return sliceOrNil(r.longestDown()), nil
 	}
-	if dc := p.datacenterNamed(word); dc > 0 {
-		return inGroup(slices.Clone(p.hosts), dc), nil
+	if dc := r.datacenterNamed(selector); dc > 0 {
+		return inGroup(slices.Clone(r.hosts), dc), nil
 	}
-	return p.hostsByName(word)
+	return r.hostsByName(selector)
 }
 
 // longestDown returns the host that has been down the longest.
-func (p *runner) longestDown() *host {
+func (r *runner) longestDown() *host {
 	var first *host
-	for _, h := range p.members() {
+	for _, h := range r.groupHosts() {
 		if h.proc == nil && !h.left && (first == nil || h.stoppedAt < first.stoppedAt) {
 			first = h
 		}
@@ -92,47 +92,47 @@ func (p *runner) longestDown() *host {
 	return first
 }
 
-// listOf returns a list that contains h, or an empty list if h is nil. As a result, a
+// sliceOrNil returns a list that contains h, or an empty list if h is nil. As a result, a
 // fault that targets the leader does nothing while there is no leader.
-func listOf(h *host) []*host {
+func sliceOrNil(h *host) []*host {
 	if h == nil {
 		return nil
 	}
 	return []*host{h}
 }
 
-func (p *runner) hostsByName(word string) ([]*host, error) {
-	if first, rest, isList := strings.Cut(word, ","); isList {
-		hs, err := p.hostsOf(first)
+func (r *runner) hostsByName(selector string) ([]*host, error) {
+	if first, rest, isList := strings.Cut(selector, ","); isList {
+		hs, err := r.selectHosts(first)
 		if err != nil {
 			return nil, err
 		}
-		more, err := p.hostsOf(rest)
+		more, err := r.selectHosts(rest)
 		return slices.Concat(hs, more), err
 	}
-	h := p.hostNamed(word)
+	h := r.hostNamed(selector)
 	if h == nil {
-		return nil, fmt.Errorf("unknown host %s", word)
+		return nil, fmt.Errorf("unknown host %s", selector)
 	}
 	return []*host{h}, nil
 }
 
 // oneRunningHost returns the host that word selects. It must select exactly one host,
 // whose agent must be running.
-func (p *runner) oneRunningHost(word string) (*host, error) {
-	hs, err := p.hostsOf(word)
+func (r *runner) oneRunningHost(selector string) (*host, error) {
+	hs, err := r.selectHosts(selector)
 	if err != nil {
 		return nil, err
 	}
 	if len(hs) != 1 || hs[0].proc == nil {
-		return nil, fmt.Errorf("%s must select exactly one running agent", word)
+		return nil, fmt.Errorf("%s must select exactly one running agent", selector)
 	}
 	return hs[0], nil
 }
 
-// members returns the hosts in the current group.
-func (p *runner) members() []*host {
-	return slices.DeleteFunc(slices.Clone(p.world.hosts), func(h *host) bool { return h.group != p.group })
+// groupHosts returns the hosts in the current group.
+func (r *runner) groupHosts() []*host {
+	return slices.DeleteFunc(slices.Clone(r.world.hosts), func(h *host) bool { return h.group != r.group })
 }
 
 // runningServersIn returns the hosts in a group that have a running server.

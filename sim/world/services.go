@@ -26,13 +26,13 @@ func (h *host) setMaintenance(id string, on bool) (bool, error) {
 	}
 	h.inMaintenance[id], h.changedAt = on, h.world.now
 	if !on {
-		return true, h.saved.remove(maintenanceKey(id))
+		return true, h.savedRegistrations.remove(maintenanceKey(id))
 	}
 	b, err := local.EncodeCheck(local.MaintenanceCheck(id, reason))
 	if err != nil {
 		return true, err
 	}
-	return true, h.saved.put(maintenanceKey(id), b)
+	return true, h.savedRegistrations.put(maintenanceKey(id), b)
 }
 
 // maintenanceKey returns the key under which the maintenance mode of a service or host
@@ -42,7 +42,7 @@ func maintenanceKey(id string) string { return "maintenance " + id }
 // clearSavedState deletes the saved state of a stopped agent. Its apps are no longer
 // registered.
 func (h *host) clearSavedState() {
-	h.saved, h.ownCluster = newRegistrations(), roster.ClusterIdentity{}
+	h.savedRegistrations, h.ownCluster = newRegistrations(), roster.ClusterIdentity{}
 	h.world.check.Homes.Forgot(h)
 	for _, a := range h.apps {
 		a.registeredAt, a.since = 0, h.world.now
@@ -79,21 +79,21 @@ func (a *app) registerWithRetry() {
 	}
 }
 
-var ruleFlap = check.NewRule("healthy services are not reaped", "praetor, local state",
+var ruleHealthyNotReaped = check.NewRule("healthy services are not reaped", "praetor, local state",
 	"An agent deregisters a service on its own only after its check has been critical for deregister_critical_service_after.")
 
 // An app is a service instance on a host. It holds the true state, which the checkers
 // compare with the agent and the catalog. It keeps running while the agent is down.
 type app struct {
-	host           *host
-	def            local.Service
-	status         string        // true health, as a check would observe it
-	silent         bool          // it has stopped updating its TTL check
-	since          time.Duration // when status or silent last changed
-	heartbeatEpoch int           // incremented to cancel the TTL update loop
-	healthyAt      time.Duration // when the agent last saw a non-critical result
-	statusUpdates  int           // number of times the health was set, even to the same value
-	registeredAt   time.Duration // 0 if it is not registered with the agent
+	host          *host
+	def           local.Service
+	status        string        // true health, as a check would observe it
+	silent        bool          // it has stopped updating its TTL check
+	since         time.Duration // when status or silent last changed
+	ttlEpoch      int           // incremented to cancel the TTL update loop
+	healthyAt     time.Duration // when the agent last saw a non-critical result
+	statusUpdates int           // number of times the health was set, even to the same value
+	registeredAt  time.Duration // 0 if it is not registered with the agent
 }
 
 // app returns the instance with the ID, or nil.
@@ -146,7 +146,7 @@ func (h *host) register(def local.Service) (bool, error) {
 		return s.AddService(now, def, false)
 	})
 	if err == nil {
-		err = h.saved.put("service "+def.Spec.ID, b)
+		err = h.savedRegistrations.put("service "+def.Spec.ID, b)
 	}
 	if err != nil {
 		return false, err
@@ -173,7 +173,7 @@ func (h *host) deregister(id string) (bool, error) {
 		return false, nil
 	}
 	a.registeredAt, a.since = 0, h.world.now
-	a.heartbeatEpoch++
+	a.ttlEpoch++
 	h.removeSavedService(id)
 	return true, h.proc.registry.update(func(now time.Duration, s *local.State) error { return s.RemoveService(now, id) })
 }
@@ -181,9 +181,9 @@ func (h *host) deregister(id string) (bool, error) {
 // removeSavedService deletes a service's saved definition, maintenance mode, and
 // checks.
 func (h *host) removeSavedService(id string) {
-	h.saved.remove("service " + id)
-	h.saved.remove(maintenanceKey(id))
-	h.saved.removeChecksOf(id)
+	h.savedRegistrations.remove("service " + id)
+	h.savedRegistrations.remove(maintenanceKey(id))
+	h.savedRegistrations.removeChecksOf(id)
 	delete(h.inMaintenance, id)
 }
 
@@ -197,10 +197,10 @@ func (h *host) onReaped(id string) {
 	}
 	// The agent's clock may run up to 5% fast.
 	if c := a.check(); c == nil || c.Policy.DeregisterAfter == 0 || h.world.now-a.healthyAt < c.Policy.DeregisterAfter*9/10 {
-		h.world.Fail(ruleFlap, []string{h.name}, "the agent deregistered %s, although it saw a non-critical result at %.6fs", id, a.healthyAt.Seconds())
+		h.world.Fail(ruleHealthyNotReaped, []string{h.name}, "the agent deregistered %s, although it saw a non-critical result at %.6fs", id, a.healthyAt.Seconds())
 	}
 	a.registeredAt, a.since = 0, h.world.now
-	a.heartbeatEpoch++
+	a.ttlEpoch++
 }
 
 // markObserved records that the agent is about to observe the app's health.
@@ -229,22 +229,22 @@ func (a *app) output(prefix string) string {
 // startTTLUpdates reports the instance's health to its TTL check now and then every
 // half TTL.
 func (a *app) startTTLUpdates() {
-	a.heartbeatEpoch++
+	a.ttlEpoch++
 	c := a.check()
 	if c == nil || c.Probe.Kind != local.KindTTL || a.silent || a.registeredAt == 0 {
 		return
 	}
-	epoch := a.heartbeatEpoch
+	epoch := a.ttlEpoch
 	var update func()
 	update = func() {
-		if a.heartbeatEpoch != epoch {
+		if a.ttlEpoch != epoch {
 			return
 		}
 		if p := a.host.proc; p != nil { // skip the update while the agent is down
 			a.markObserved()
 			p.registry.update(func(now time.Duration, s *local.State) error {
 				a.host.world.check.Registry.Result(p, c.ID, a.status)
-				return s.Report(now, c.ID, a.status, a.output("reported status is "))
+				return s.ReportTTL(now, c.ID, a.status, a.output("reported status is "))
 			})
 		}
 		a.host.world.after(c.Probe.TTL/2, update)

@@ -11,10 +11,10 @@ import (
 	"praetor/sim/scenario"
 )
 
-// snapshotSyncs is the time to persist a snapshot, as a multiple of the log's sync
+// snapshotLatencyFactor is the time to persist a snapshot, as a multiple of the log's sync
 // time. It is long enough for a crash, or a snapshot from the leader, to occur in
 // between.
-const snapshotSyncs = 10
+const snapshotLatencyFactor = 10
 
 // MakeRoom does nothing, because the simulated disk has unlimited space.
 func (s *storage) MakeRoom() error { return nil }
@@ -22,8 +22,8 @@ func (s *storage) MakeRoom() error { return nil }
 // Save writes a snapshot now, and commits it after a delay.
 func (s *storage) Save(write func() (commit func())) {
 	commit := write()
-	s.proc.after(snapshotSyncs*s.proc.host.storage.latency(), func() {
-		leave := s.proc.host.faults.enter(stageSave)
+	s.proc.after(snapshotLatencyFactor*s.proc.host.storage.latency(), func() {
+		leave := s.proc.host.faults.enterStage(stageSave)
 		commit()
 		leave()
 		s.runJobs()

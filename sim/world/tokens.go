@@ -12,20 +12,20 @@ import (
 
 // An authenticator resolves token secrets on the agents in a world.
 type authenticator struct {
-	trust  acl.Trust
+	trust  acl.CachePolicy
 	states map[*process]*tokenState
 }
 
 // Identify implements workload.Authenticator.
-func (t *authenticator) Identify(at check.Agent, secret string, stale bool, done func(acl.Identity, bool)) {
+func (a *authenticator) Identify(at check.Agent, secret string, stale bool, done func(acl.Identity, bool)) {
 	p := at.(*process)
-	if t.states[p] == nil {
-		t.states[p] = &tokenState{inFlight: map[string]bool{}}
+	if a.states[p] == nil {
+		a.states[p] = &tokenState{inFlight: map[string]bool{}}
 	}
 	if f, ok := p.registry.servers.(*forwarder); ok {
-		t.resolveOnClient(f, secret, done)
+		a.resolveOnClient(f, secret, done)
 	} else {
-		t.resolveOnServer(p, secret, stale, done)
+		a.resolveOnServer(p, secret, stale, done)
 	}
 }
 
@@ -45,44 +45,44 @@ func identityAt(p *process, secret string) acl.Identity {
 
 // resolveOnServer resolves a secret after a read barrier or, for a stale read, from the
 // server's current state.
-func (t *authenticator) resolveOnServer(p *process, secret string, stale bool, done func(acl.Identity, bool)) {
-	g, start, age := t.states[p], p.now(), acl.UnknownAge
-	if g.confirmed {
-		age = start - g.confirmedAt
+func (a *authenticator) resolveOnServer(p *process, secret string, stale bool, done func(acl.Identity, bool)) {
+	tokens, start, age := a.states[p], p.now(), acl.UnknownAge
+	if tokens.confirmed {
+		age = start - tokens.confirmedAt
 	}
-	if stale && t.trust.Accepts(age) {
+	if stale && a.trust.Accepts(age) {
 		done(identityAt(p, secret), false)
 		return
 	}
 	p.read(state.Default, func(resp server.Response) {
 		if resp.Err == nil {
-			g.confirmed, g.confirmedAt = true, start
+			tokens.confirmed, tokens.confirmedAt = true, start
 			done(identityAt(p, secret), true)
 		}
 	})
 }
 
 // resolveOnClient resolves a secret from the cache, or by asking a server.
-func (t *authenticator) resolveOnClient(f *forwarder, secret string, done func(acl.Identity, bool)) {
-	g, digest, start := t.states[f.proc], acl.DigestOf(secret), f.proc.now()
-	cached, age := g.cache.Get(digest, start)
-	if cached.Token != nil && age <= t.trust.TTL {
+func (a *authenticator) resolveOnClient(f *forwarder, secret string, done func(acl.Identity, bool)) {
+	tokens, digest, start := a.states[f.proc], acl.DigestOf(secret), f.proc.now()
+	cached, age := tokens.cache.Get(digest, start)
+	if cached.Token != nil && age <= a.trust.TTL {
 		done(cached, false)
 		return
 	}
-	if g.inFlight[secret] {
+	if tokens.inFlight[secret] {
 		return
 	}
-	g.inFlight[secret] = true
+	tokens.inFlight[secret] = true
 	f.send(request{name: "resolve " + secret, readOnly: true, serve: func(at *process, reply func(any, error)) {
-		at.read(state.Default, func(a server.Response) { reply(identityAt(at, secret), a.Err) })
+		at.read(state.Default, func(barrierResp server.Response) { reply(identityAt(at, secret), barrierResp.Err) })
 	}}, func(resp []byte, err error) {
-		delete(g.inFlight, secret)
+		delete(tokens.inFlight, secret)
 		var id acl.Identity
 		if err == nil && json.Unmarshal(resp, &id) == nil {
-			g.cache.Put(digest, id, start)
+			tokens.cache.Put(digest, id, start)
 			done(id, true)
-		} else if t.trust.Accepts(age) {
+		} else if a.trust.Accepts(age) {
 			done(cached, false)
 		}
 	})

@@ -62,12 +62,12 @@ func (t *trace) line(at time.Duration, source, format string, args ...any) {
 	}
 }
 
-// note adds n to the hash, and prints it if the trace is verbose.
-func (t *trace) note(at time.Duration, source string, n workload.Event) {
+// event adds n to the hash, and prints it if the trace is verbose.
+func (t *trace) event(at time.Duration, source string, e workload.Event) {
 	t.mix(uint64(at))
-	n.Mix(traceHash{t})
+	e.Mix(traceHash{t})
 	if t.isVerbose() {
-		t.out.Write(formatLine(nil, at, source, "%v", n))
+		t.out.Write(formatLine(nil, at, source, "%v", e))
 	}
 }
 

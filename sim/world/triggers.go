@@ -19,38 +19,38 @@ type hostEvent struct {
 }
 
 // String describes the event in the terms of the Raft paper.
-func (m hostEvent) String() string {
-	switch m.kind {
+func (ev hostEvent) String() string {
+	switch ev.kind {
 	case scenario.Says:
-		return m.text
+		return ev.text
 	case scenario.Starts:
-		return "starts: " + m.text
+		return "starts: " + ev.text
 	case scenario.Crashes:
 		return "crashes: power failure"
 	case scenario.Stops:
-		return "stops: " + m.text
+		return "stops: " + ev.text
 	case scenario.Stands:
-		return fmt.Sprintf("becomes a candidate in term %d", m.n)
+		return fmt.Sprintf("becomes a candidate in term %d", ev.n)
 	case scenario.Votes:
-		return fmt.Sprintf("votes for %s in term %d", m.text, m.n)
+		return fmt.Sprintf("votes for %s in term %d", ev.text, ev.n)
 	case scenario.Leads:
-		return fmt.Sprintf("leads term %d", m.n)
+		return fmt.Sprintf("leads term %d", ev.n)
 	case scenario.Yields:
-		return fmt.Sprintf("steps down as leader of term %d", m.n)
+		return fmt.Sprintf("steps down as leader of term %d", ev.n)
 	case scenario.Follows:
-		return fmt.Sprintf("follows %s in term %d", m.text, m.n)
+		return fmt.Sprintf("follows %s in term %d", ev.text, ev.n)
 	case scenario.Truncates:
-		return fmt.Sprintf("truncates its log from index %d", m.n)
+		return fmt.Sprintf("truncates its log from index %d", ev.n)
 	case scenario.Appends:
-		return fmt.Sprintf("appends %s of term %s", span(m.from, m.n), m.text)
+		return fmt.Sprintf("appends %s of term %s", formatRange(ev.from, ev.n), ev.text)
 	case scenario.Snapshots:
-		return fmt.Sprintf("has a snapshot at index %d", m.n)
+		return fmt.Sprintf("has a snapshot at index %d", ev.n)
 	}
-	return fmt.Sprintf("%s up to %d", scenario.KindNames[m.kind], m.n)
+	return fmt.Sprintf("%s up to %d", scenario.KindNames[ev.kind], ev.n)
 }
 
-// span returns "7" or "5 to 7".
-func span(from, to uint64) string {
+// formatRange returns "7" or "5 to 7".
+func formatRange(from, to uint64) string {
 	if from >= to {
 		return fmt.Sprint(to)
 	}
@@ -61,11 +61,11 @@ func span(from, to uint64) string {
 // event for each change. It compares the server's status with the previous one, and the
 // requested writes with the disk's contents. Most events change neither.
 func (p *process) reportChanges(writes []raft.Write) {
-	prev, st := p.reported, p.server.Status()
+	prev, st := p.lastReported, p.server.Status()
 	if st == prev && len(writes) == 0 {
 		return
 	}
-	p.reported = st
+	p.lastReported = st
 	if !p.host.world.hasListeners() {
 		return
 	}
@@ -149,59 +149,59 @@ func (p *process) reportIndexes(prev, st *server.Status) {
 func (w *world) hasListeners() bool { return len(w.triggers) > 0 || w.record != nil }
 
 // emit passes a host event to the recorder and the triggers.
-func (h *host) emit(m hostEvent) {
+func (h *host) emit(ev hostEvent) {
 	w := h.world
 	if w.record != nil {
-		w.record.addHostEvent(h, m)
+		w.record.addHostEvent(h, ev)
 	}
 	if len(w.triggers) > 0 {
-		w.fireTriggers(h, m)
+		w.fireTriggers(h, ev)
 	}
 }
 
 // A trigger is a "when" step that is waiting for its conditions.
 type trigger struct {
 	scenario.Trap
-	met         int   // number of conditions met so far
-	occurrences int   // number of times the next condition's event has occurred
-	host        *host // the host of the last event that met a condition
-	do          func(source *host)
-	canceled    bool // it must no longer fire
+	conditionsMet int   // number of conditions met so far
+	occurrences   int   // number of times the next condition's event has occurred
+	host          *host // the host of the last event that met a condition
+	do            func(source *host)
+	canceled      bool // it must no longer fire
 }
 
 // when adds a trigger.
-func (p *runner) when(st scenario.Step) error {
+func (r *runner) when(st scenario.Step) error {
 	if len(st.Trap.Conditions) == 0 {
-		return p.schedule(st)
+		return r.scheduleStep(st)
 	}
 	inner := st.Trap.Step
-	p.triggers = append(p.triggers, &trigger{Trap: *st.Trap, do: func(source *host) {
-		prevGroup := p.group
-		if p.datacenters > 0 {
-			p.group = source.group
+	r.triggers = append(r.triggers, &trigger{Trap: *st.Trap, do: func(source *host) {
+		prevGroup := r.group
+		if r.datacenters > 0 {
+			r.group = source.group
 		}
-		p.triggerHost = source
-		if err := p.runStep(inner); err != nil {
-			p.Fail(ruleStepsValid, nil, "line %d: %q: %v", st.Line, st.Text, err)
+		r.triggerHost = source
+		if err := r.runStep(inner); err != nil {
+			r.Fail(ruleStepsValid, nil, "line %d: %q: %v", st.Line, st.Text, err)
 		}
-		p.triggerHost, p.group = nil, prevGroup
+		r.triggerHost, r.group = nil, prevGroup
 	}})
 	return nil
 }
 
-// schedule runs the step of a "when TIME" at that time, no matter which step is then in
+// scheduleStep runs the step of a "when TIME" at that time, no matter which step is then in
 // progress. That step may be "quiet" or "progress", which assume that all faults have
 // ended, so their checks are disabled from then on. The invariants that must always
 // hold still apply.
-func (p *runner) schedule(st scenario.Step) error {
-	if st.Trap.Delay < p.now {
-		return fmt.Errorf("the run has already reached %v; move the line up", p.now)
+func (r *runner) scheduleStep(st scenario.Step) error {
+	if st.Trap.Delay < r.now {
+		return fmt.Errorf("the run has already reached %v; move the line up", r.now)
 	}
-	p.at(st.Trap.Delay, func() {
-		p.timedStepLine = st.Line
-		p.disabledRules = append(p.disabledRules, ruleElects.Name, ruleProgress.Name, ruleQuorumAlive.Name, ruleQuorumCatalog.Name)
-		if err := p.runStep(st.Trap.Step); err != nil {
-			p.Fail(ruleStepsValid, nil, "line %d: %q: %v", st.Line, st.Text, err)
+	r.at(st.Trap.Delay, func() {
+		r.timedStepLine = st.Line
+		r.disabledRules = append(r.disabledRules, ruleElects.Name, ruleProgress.Name, ruleQuorumAlive.Name, ruleQuorumCatalog.Name)
+		if err := r.runStep(st.Trap.Step); err != nil {
+			r.Fail(ruleStepsValid, nil, "line %d: %q: %v", st.Line, st.Text, err)
 		}
 	})
 	return nil
@@ -210,7 +210,7 @@ func (p *runner) schedule(st scenario.Step) error {
 // pendingTriggers returns the number of triggers that have not fired.
 func (w *world) pendingTriggers() (n int) {
 	for _, t := range w.triggers {
-		if t.met < len(t.Conditions) {
+		if t.conditionsMet < len(t.Conditions) {
 			n++
 		}
 	}
@@ -220,16 +220,16 @@ func (w *world) pendingTriggers() (n int) {
 // fireTriggers matches a host event against the next condition of each trigger. When a
 // trigger's last condition is met, its step runs after the current event or after the
 // trigger's delay.
-func (w *world) fireTriggers(h *host, m hostEvent) {
+func (w *world) fireTriggers(h *host, ev hostEvent) {
 	for _, t := range w.triggers {
-		if t.met == len(t.Conditions) || !m.meets(t.Conditions[t.met], h, t.host) {
+		if t.conditionsMet == len(t.Conditions) || !ev.meets(t.Conditions[t.conditionsMet], h, t.host) {
 			continue
 		}
-		if t.occurrences++; t.occurrences < t.Conditions[t.met].Nth {
+		if t.occurrences++; t.occurrences < t.Conditions[t.conditionsMet].Nth {
 			continue
 		}
-		t.met, t.occurrences, t.host = t.met+1, 0, h
-		if t.met == len(t.Conditions) {
+		t.conditionsMet, t.occurrences, t.host = t.conditionsMet+1, 0, h
+		if t.conditionsMet == len(t.Conditions) {
 			w.after(t.Delay, func() {
 				if !t.canceled {
 					t.do(t.host)
@@ -241,12 +241,12 @@ func (w *world) fireTriggers(h *host, m hostEvent) {
 
 // meets reports whether an event on host h meets a condition. prev is the host that met
 // the previous condition.
-func (m hostEvent) meets(c scenario.Condition, h, prev *host) bool {
-	if c.Kind != m.kind || m.n < c.Min {
+func (ev hostEvent) meets(c scenario.Condition, h, prev *host) bool {
+	if c.Kind != ev.kind || ev.n < c.Min {
 		return false
 	}
 	if c.Who != "any" && c.Who != h.name && (c.Who != "it" || h != prev) {
 		return false
 	}
-	return strings.Contains(m.text, c.Text) || m.kind == scenario.Says && strings.Contains(former.Line(m.text), c.Text)
+	return strings.Contains(ev.text, c.Text) || ev.kind == scenario.Says && strings.Contains(former.Line(ev.text), c.Text)
 }

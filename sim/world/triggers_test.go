@@ -68,11 +68,11 @@ func TestOneWayCutSyntaxes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := &runner{world: newWorld(1, "", nil, false), scenario: s}
-		if err := p.runSteps(); err != nil {
+		r := &runner{world: newWorld(1, "", nil, false), scenario: s}
+		if err := r.runSteps(); err != nil {
 			t.Fatal(err)
 		}
-		a, b := p.hosts[0], p.hosts[1]
+		a, b := r.hosts[0], r.hosts[1]
 		if a.link(b).cut == nil || b.link(a).cut != nil {
 			t.Errorf("%s: forward cut = %v, reverse cut = %v; want only the forward link cut", cut, a.link(b).cut, b.link(a).cut)
 		}
@@ -81,20 +81,20 @@ func TestOneWayCutSyntaxes(t *testing.T) {
 
 // reportChanges must not allocate when no trigger or recorder is listening.
 func TestHostEventsDoNotAllocateWithoutListeners(t *testing.T) {
-	p := startCluster(t)
-	proc := p.hosts[0].proc
+	r := startCluster(t)
+	proc := r.hosts[0].proc
 	if n := testing.AllocsPerRun(100, func() {
-		proc.reported = nil
+		proc.lastReported = nil
 		proc.reportChanges(nil)
 	}); n > 0 {
 		t.Errorf("got %v allocations, want 0", n)
 	}
-	p.run(p.now + time.Second)
+	r.run(r.now + time.Second)
 }
 
 // Using "it" outside a trigger is an error in the scenario, rather than a fault without
 // a target.
-func TestItIsValidOnlyInTriggers(t *testing.T) {
+func TestItSelectorRequiresTrigger(t *testing.T) {
 	s, err := scenario.Parse("trap", "servers 3 expect=3\ncrash it\n")
 	if err != nil {
 		t.Fatal(err)

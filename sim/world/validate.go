@@ -54,20 +54,20 @@ func checkName(kind, word string, names []string) error {
 // logSkipped lists, at the end of a successful run, the faults that the scenario set up
 // but that never fired. Otherwise its author would assume that the cluster survived
 // them.
-func (p *runner) logSkipped() {
-	if p.failed != nil || p.limitReached() {
+func (r *runner) logSkipped() {
+	if r.failed != nil || r.limitReached() {
 		return
 	}
-	if n := p.pendingTriggers(); n > 0 {
-		p.logf("--", `skipped: %d of the "when" steps did not fire before the run ended`, n)
+	if n := r.pendingTriggers(); n > 0 {
+		r.logf("--", `skipped: %d of the "when" steps did not fire before the run ended`, n)
 	}
-	for _, h := range p.hosts {
+	for _, h := range r.hosts {
 		for _, l := range h.links {
 			if l == nil {
 				continue
 			}
 			for _, f := range l.planned {
-				p.logf("--", "skipped: the fault for %s -> %s %s #%d; only %d such packets were sent", h.name, l.to.name, f.kind, f.nth, f.count)
+				r.logf("--", "skipped: the fault for %s -> %s %s #%d; only %d such packets were sent", h.name, l.to.name, f.kind, f.nth, f.count)
 			}
 		}
 	}

@@ -28,9 +28,9 @@ var actions = map[string]func(*runner, scenario.Step) error{
 	"datacenters": (*runner).startDatacenters,
 	"join":        (*runner).join,
 	"leave":       (*runner).leave,
-	"resign":      eachHost(fault.Resign, wasRunning((*host).resign)),
+	"resign":      eachHost(fault.Resign, wasRunning((*host).shutDown)),
 	"force-leave": (*runner).forceLeave,
-	"demote":      (*runner).demote,
+	"demote":      (*runner).removeServers,
 	"transfer":    (*runner).transfer,
 
 	"network":  (*runner).setNetwork,
@@ -90,8 +90,8 @@ var actions = map[string]func(*runner, scenario.Step) error{
 	"recover":  (*runner).recover,
 	"quiet":    (*runner).quiet,
 	"bursts":   (*runner).setBursts,
-	"strict":   (*runner).strict,
-	"overlook": (*runner).overlook,
+	"strict":   (*runner).enableStrict,
+	"overlook": (*runner).disableInvariant,
 
 	"wait": (*runner).wait,
 	"mark": (*runner).mark,
@@ -105,35 +105,35 @@ func init() {
 
 // workloadStep returns the action for a step that package workload implements.
 func workloadStep(do func(*workload.Set, scenario.Step) error) func(*runner, scenario.Step) error {
-	return func(p *runner, st scenario.Step) error { return do(p.workloads(), st) }
+	return func(r *runner, st scenario.Step) error { return do(r.workloads(), st) }
 }
 
 // clientRequest returns the action for a single key-value request.
 func clientRequest(kind history.Kind) func(*runner, scenario.Step) error {
-	return func(p *runner, st scenario.Step) error { return p.runOp(st, kind) }
+	return func(r *runner, st scenario.Step) error { return r.runOp(st, kind) }
 }
 
 // lockRequest returns the action for a single session or lock request.
 func lockRequest(kind workload.LockKind) func(*runner, scenario.Step) error {
-	return func(p *runner, st scenario.Step) error { return p.lockStep(st, kind) }
+	return func(r *runner, st scenario.Step) error { return r.lockStep(st, kind) }
 }
 
 // eachHost returns an action that injects a fault into each of the step's hosts. do
 // reports whether the fault had an effect.
 func eachHost(kind fault.Kind, do func(*host) bool) func(*runner, scenario.Step) error {
-	return func(p *runner, st scenario.Step) error {
-		d := p.inject(kind)
-		hs, err := p.hostsOf(st.Args[0])
-		done := false
+	return func(r *runner, st scenario.Step) error {
+		inj := r.inject(kind)
+		hs, err := r.selectHosts(st.Args[0])
+		hadEffect := false
 		for _, h := range hs {
-			d.fire()
+			inj.fire()
 			if do(h) {
-				d.effect()
-				done = true
+				inj.recordEffect()
+				hadEffect = true
 			}
 		}
-		if err == nil && !done {
-			p.logNoOp(st, hs)
+		if err == nil && !hadEffect {
+			r.logNoOp(st, hs)
 		}
 		return err
 	}
@@ -142,7 +142,7 @@ func eachHost(kind fault.Kind, do func(*host) bool) func(*runner, scenario.Step)
 // logNoOp logs that a step had no effect because its hosts were running when they had
 // to be down, or the reverse. Without this line a reader would assume that the step
 // worked. Hosts log other reasons for failure themselves.
-func (p *runner) logNoOp(st scenario.Step, hs []*host) {
+func (r *runner) logNoOp(st scenario.Step, hs []*host) {
 	needsDown := slices.Contains([]string{"restart", "replace", "rewind", "move", "wipe", "rot", "forget"}, st.Verb)
 	if slices.ContainsFunc(hs, func(h *host) bool { return (h.proc == nil) == needsDown }) {
 		return
@@ -151,7 +151,7 @@ func (p *runner) logNoOp(st scenario.Step, hs []*host) {
 	if len(hs) > 0 {
 		reason = joinNames(hs) + map[bool]string{true: " is running", false: " is down"}[needsDown]
 	}
-	p.logf("--", "%s %s does nothing: %s", st.Verb, st.Args[0], reason)
+	r.logf("--", "%s %s does nothing: %s", st.Verb, st.Args[0], reason)
 }
 
 // wasRunning returns a function that calls do and reports whether the agent was running
@@ -166,81 +166,81 @@ func wasRunning(do func(*host)) func(*host) bool {
 
 // mark makes the times of later steps relative to now. Random scenarios can start from
 // the marks in the built-in scenarios.
-func (p *runner) mark(scenario.Step) error {
-	p.marks = append(p.marks, p.now)
+func (r *runner) mark(scenario.Step) error {
+	r.marks = append(r.marks, r.now)
 	return nil
 }
 
 // progressStep runs the "progress" step, which checks only hosts that a "recover" step
 // has recovered.
-func (p *runner) progressStep(st scenario.Step) error {
+func (r *runner) progressStep(st scenario.Step) error {
 	isEarlierRecover := func(s scenario.Step) bool { return s.Verb == "recover" && s.Line < st.Line }
-	if len(p.quorum) == 0 && !slices.ContainsFunc(p.scenario.Steps, isEarlierRecover) {
-		p.logf("--", "progress does nothing: it needs an earlier recover step")
+	if len(r.quorum) == 0 && !slices.ContainsFunc(r.scenario.Steps, isEarlierRecover) {
+		r.logf("--", "progress does nothing: it needs an earlier recover step")
 	}
-	return p.progress(st)
+	return r.progress(st)
 }
 
-// strict enables the invariants that check the protocols' internal behavior.
-func (p *runner) strict(scenario.Step) error {
-	if len(p.hosts) > 0 || p.check.IsStrict() {
+// enableStrict enables the invariants that check the protocols' internal behavior.
+func (r *runner) enableStrict(scenario.Step) error {
+	if len(r.hosts) > 0 || r.check.IsStrict() {
 		return errors.New("strict must appear only once, before the first host starts")
 	}
-	p.check.Strict()
+	r.check.Strict()
 	return nil
 }
 
-// overlook disables an invariant. A bug often violates several invariants, and the
+// disableInvariant disables an invariant. A bug often violates several invariants, and the
 // first violation ends the run, but it is rarely the one that a user would notice.
-func (p *runner) overlook(st scenario.Step) error {
-	p.disabledRules = append(p.disabledRules, former.CurrentName(strings.Join(st.Args, " ")))
+func (r *runner) disableInvariant(st scenario.Step) error {
+	r.disabledRules = append(r.disabledRules, former.CurrentName(strings.Join(st.Args, " ")))
 	return nil
 }
 
 // origin returns the time that step times are relative to.
-func (p *runner) origin() time.Duration {
-	if n := len(p.marks); n > 0 {
-		return p.marks[n-1]
+func (r *runner) origin() time.Duration {
+	if n := len(r.marks); n > 0 {
+		return r.marks[n-1]
 	}
 	return 0
 }
 
 // wait lets time pass.
-func (p *runner) wait(st scenario.Step) error {
+func (r *runner) wait(st scenario.Step) error {
 	d, err := time.ParseDuration(st.Args[0])
 	if err != nil {
 		return err
 	}
-	p.run(p.now + d)
+	r.run(r.now + d)
 	return nil
 }
 
 // quiet stops the clients, lets time pass, and then checks the invariants that must
 // hold once all faults have ended.
-func (p *runner) quiet(st scenario.Step) error {
-	if err := p.stopClients(st); err != nil {
+func (r *runner) quiet(st scenario.Step) error {
+	if err := r.stopClients(st); err != nil {
 		return err
 	}
-	if err := p.wait(st); err != nil {
+	if err := r.wait(st); err != nil {
 		return err
 	}
-	if p.failed != nil {
+	if r.failed != nil {
 		return nil
 	}
-	if p.quorumLost {
-		p.trace.line(p.now, "--", "quiet: not checked, because too many disks were lost to form a quorum")
+	if r.quorumLost {
+		r.trace.line(r.now, "--", "quiet: not checked, because too many disks were lost to form a quorum")
 		return nil
 	}
-	if p.timedStepLine > 0 {
-		p.trace.line(p.now, "--", "quiet: not checked, because the fault on line %d may still be active", p.timedStepLine)
+	if r.timedStepLine > 0 {
+		r.trace.line(r.now, "--", "quiet: not checked, because the fault on line %d may still be active", r.timedStepLine)
 		return nil
 	}
-	p.quietFor, _ = time.ParseDuration(st.Args[0]) // wait has already validated it
-	p.uncheckedRules = nil
-	p.check.Quiet()
-	p.quietFor = 0
-	if p.failed == nil {
-		p.trace.line(p.now, "--", "quiet: all %schecks pass", map[bool]string{true: "other "}[len(p.uncheckedRules) > 0])
+	r.quietFor, _ = time.ParseDuration(st.Args[0]) // wait has already validated it
+	r.uncheckedRules = nil
+	r.check.Quiet()
+	r.quietFor = 0
+	if r.failed == nil {
+		r.trace.line(r.now, "--", "quiet: all %schecks pass", map[bool]string{true: "other "}[len(r.uncheckedRules) > 0])
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 
 // addCheck registers a check with the selected agents. The check is either an alias or
 // a passing TTL check whose TTL outlasts any run.
-func (p *runner) addCheck(st scenario.Step) error {
+func (r *runner) addCheck(st scenario.Step) error {
 	id := st.Args[1]
 	def := local.Check{ID: id, Name: id, ServiceID: st.Named["service"], Probe: local.Probe{Kind: local.KindTTL, TTL: 1000 * time.Hour}}
 	if target, isAlias := st.Named["alias"]; isAlias {
@@ -28,12 +28,12 @@ func (p *runner) addCheck(st scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	return p.eachAgent(st.Args[0], func(h *host) (bool, error) {
+	return r.eachAgent(st.Args[0], func(h *host) (bool, error) {
 		if h.proc == nil {
 			return false, nil
 		}
 		err := h.proc.registry.update(func(now time.Duration, s *local.State) error {
-			if h.saved.hasCheck(id) { // an agent rejects an ID that another service uses
+			if h.savedRegistrations.hasCheck(id) { // an agent rejects an ID that another service uses
 				if err := s.RemoveCheck(now, id); err != nil {
 					return err
 				}
@@ -44,26 +44,26 @@ func (p *runner) addCheck(st scenario.Step) error {
 			return false, err
 		}
 		h.markChecksChanged()
-		return true, h.saved.put("check "+id, saved)
+		return true, h.savedRegistrations.put("check "+id, saved)
 	})
 }
 
 // removeCheck deregisters a check that addCheck registered.
-func (p *runner) removeCheck(st scenario.Step) error {
+func (r *runner) removeCheck(st scenario.Step) error {
 	id := st.Args[1]
-	return p.eachAgent(st.Args[0], func(h *host) (bool, error) {
-		if h.proc == nil || !h.saved.hasCheck(id) {
+	return r.eachAgent(st.Args[0], func(h *host) (bool, error) {
+		if h.proc == nil || !h.savedRegistrations.hasCheck(id) {
 			return false, nil
 		}
 		h.markChecksChanged()
 		err := h.proc.registry.update(func(now time.Duration, s *local.State) error { return s.RemoveCheck(now, id) })
-		return true, errors.Join(err, h.saved.remove("check "+id))
+		return true, errors.Join(err, h.savedRegistrations.remove("check "+id))
 	})
 }
 
 // reload makes agents replace the services defined in their configuration files.
 // Services registered through the API must remain.
-func (p *runner) reload(st scenario.Step) error {
+func (r *runner) reload(st scenario.Step) error {
 	n, err := st.Number("services")
 	if err != nil {
 		return err
@@ -75,26 +75,28 @@ func (p *runner) reload(st scenario.Step) error {
 			Checks: []local.Check{{Status: catalog.Passing, Probe: local.Probe{Kind: local.KindTTL, TTL: 1000 * time.Hour}}},
 		})
 	}
-	return p.eachAgent(st.Args[0], func(h *host) (bool, error) {
+	return r.eachAgent(st.Args[0], func(h *host) (bool, error) {
 		if h.proc == nil {
 			return false, nil
 		}
-		defer p.check.Services.Reloads(h.proc, n)()
-		return true, h.proc.registry.update(func(now time.Duration, s *local.State) error { return errors.Join(s.Replace(now, files, nil)...) })
+		defer r.check.Services.Reloads(h.proc, n)()
+		return true, h.proc.registry.update(func(now time.Duration, s *local.State) error {
+			return errors.Join(s.ReplaceFileDefinitions(now, files, nil)...)
+		})
 	})
 }
 
 // tamper changes one field of an entry that an agent has registered in the catalog.
 // Anti-entropy must detect and revert the change.
-func (p *runner) tamper(st scenario.Step) error {
-	r := p.stepRand("tamper", st)
-	return p.eachAgent(st.Args[0], func(h *host) (bool, error) {
+func (r *runner) tamper(st scenario.Step) error {
+	rng := r.stepRand("tamper", st)
+	return r.eachAgent(st.Args[0], func(h *host) (bool, error) {
 		if h.proc == nil || len(h.proc.Checks()) == 0 {
 			return false, nil
 		}
 		checks, services := h.proc.Checks(), h.proc.Services()
-		k := checks[r.IntN(len(checks))].Check
-		reg := catalog.Registration{Node: catalog.Node{Node: h.name}, SkipNodeUpdate: true, Checks: []catalog.Check{k}}
+		original := checks[rng.IntN(len(checks))].Check
+		reg := catalog.Registration{Node: catalog.Node{Node: h.name}, SkipNodeUpdate: true, Checks: []catalog.Check{original}}
 		c := &reg.Checks[0]
 		edits := []func(){
 			func() {
@@ -104,15 +106,15 @@ func (p *runner) tamper(st scenario.Step) error {
 			func() { c.Interval = "7s" }, func() { c.CheckID += "?" }, func() { c.ServiceID = "" },
 		}
 		if len(services) > 0 {
-			s := &services[r.IntN(len(services))].Service
+			s := &services[rng.IntN(len(services))].Service
 			reg.Service = s
 			edits = append(edits,
 				func() { s.Port += 100 }, func() { s.Tags = append(s.Tags, "?") }, func() { s.Address = h.serviceAddress(9) }, func() { s.ID, s.Port = s.ID+"?", s.Port+200 },
 				func() { s.Meta = map[string]string{"by": "hand"} }, func() { s.Weights.Warning++ }, func() { s.EnableTagOverride = true })
 		}
-		edits[r.IntN(len(edits))]()
-		p.disturbedAt = p.now
-		return true, p.writeCatalog(st, state.RegisterCommand(reg))
+		edits[rng.IntN(len(edits))]()
+		r.disturbedAt = r.now
+		return true, r.writeCatalog(st, state.RegisterCommand(reg))
 	})
 }
 
@@ -124,22 +126,22 @@ func (h *host) markChecksChanged() {
 	}
 }
 
-func (k registrations) hasCheck(id string) bool {
-	_, err := k.read(fileOf("check " + id))
+func (r registrations) hasCheck(id string) bool {
+	_, err := r.read(fileName("check " + id))
 	return err == nil
 }
 
 // removeChecksOf deletes the saved checks that belong to a service.
-func (k registrations) removeChecksOf(service string) error {
-	names, err := k.disk.List()
+func (r registrations) removeChecksOf(service string) error {
+	names, err := r.disk.List()
 	if err != nil {
 		return err
 	}
-	return k.each(names, "check-", func(b []byte) error {
+	return r.eachFile(names, "check-", func(b []byte) error {
 		def, err := local.DecodeCheck(b)
 		if err != nil || def.ServiceID != service {
 			return err
 		}
-		return k.remove("check " + def.ID)
+		return r.remove("check " + def.ID)
 	})
 }

@@ -13,9 +13,9 @@ import (
 // startDatacenters starts several federated clusters. In every datacenter except dc1,
 // the first server is configured to join the first server of dc1. Later steps apply to
 // dc1 unless they name another datacenter, as in "in dc2".
-func (p *runner) startDatacenters(st scenario.Step) error {
+func (r *runner) startDatacenters(st scenario.Step) error {
 	n, err := strconv.Atoi(st.Args[0])
-	if err != nil || n < 2 || n > 9 || len(p.hosts) > 0 {
+	if err != nil || n < 2 || n > 9 || len(r.hosts) > 0 {
 		return fmt.Errorf("the number of datacenters must be 2 to 9, and the step must come before any other host is created")
 	}
 	servers, agents := 3, 1
@@ -29,31 +29,31 @@ func (p *runner) startDatacenters(st scenario.Step) error {
 	if servers < 1 {
 		return fmt.Errorf("a datacenter needs at least one server")
 	}
-	p.datacenters = n
-	for p.group = 1; p.group <= n; p.group++ {
-		p.startDatacenter(servers, agents)
+	r.datacenters = n
+	for r.group = 1; r.group <= n; r.group++ {
+		r.startDatacenter(servers, agents)
 	}
-	p.group = 1
+	r.group = 1
 	return nil
 }
 
 // startDatacenter starts the current group's cluster.
-func (p *runner) startDatacenter(servers, agents int) {
+func (r *runner) startDatacenter(servers, agents int) {
 	var hs []*host
 	for i := range servers {
-		hs = append(hs, p.newHost(fmt.Sprintf("s%d.dc%d", i+1, p.group), spec{expect: servers}))
+		hs = append(hs, r.newHost(fmt.Sprintf("s%d.dc%d", i+1, r.group), spec{bootstrapExpect: servers}))
 	}
 	for _, h := range hs {
 		h.spec.joins = slices.DeleteFunc(slices.Clone(hs), func(o *host) bool { return o == h })
 	}
-	if p.group > 1 {
-		hs[0].wanPeers = []*host{p.hosts[0]}
+	if r.group > 1 {
+		hs[0].wanPeers = []*host{r.hosts[0]}
 	}
 	for i := range agents {
-		p.newHost(fmt.Sprintf("a%d.dc%d", i+1, p.group), spec{client: true, joins: hs})
+		r.newHost(fmt.Sprintf("a%d.dc%d", i+1, r.group), spec{client: true, joins: hs})
 	}
-	for _, h := range p.members() {
-		p.after(kernel.Uniform(kernel.Stream(p.seed, "boot "+h.name), 0, bootSpread), h.boot)
+	for _, h := range r.groupHosts() {
+		r.after(kernel.Uniform(kernel.Stream(r.seed, "boot "+h.name), 0, bootSpread), h.boot)
 	}
 }
 
@@ -69,17 +69,17 @@ func (w *world) datacenterNamed(word string) int {
 
 // inDatacenter calls do with the current group set to the datacenter that the step
 // names with "in".
-func (p *runner) inDatacenter(st scenario.Step, do func() error) error {
+func (r *runner) inDatacenter(st scenario.Step, do func() error) error {
 	word, ok := st.Named["in"]
 	if !ok {
 		return do()
 	}
-	dc := p.datacenterNamed(word)
+	dc := r.datacenterNamed(word)
 	if dc == 0 {
-		return fmt.Errorf("in %s: unknown datacenter; the scenario has %d, numbered from dc1", word, p.datacenters)
+		return fmt.Errorf("in %s: unknown datacenter; the scenario has %d, numbered from dc1", word, r.datacenters)
 	}
-	prevGroup := p.group
-	p.group = dc
-	defer func() { p.group = prevGroup }()
+	prevGroup := r.group
+	r.group = dc
+	defer func() { r.group = prevGroup }()
 	return do()
 }

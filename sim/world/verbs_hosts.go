@@ -25,101 +25,101 @@ const bootSpread = 20 * time.Millisecond
 
 // addServers adds and starts a number of servers that are configured to join each
 // other.
-func (p *runner) addServers(st scenario.Step) error {
+func (r *runner) addServers(st scenario.Step) error {
 	n, err := strconv.Atoi(st.Args[0])
 	if err != nil || n < 1 || n > 100 {
 		return fmt.Errorf("%q is not a number from 1 to 100", st.Args[0])
 	}
-	s, err := specOf(st)
+	s, err := parseSpec(st)
 	if err != nil {
 		return err
 	}
 	if _, hasExpect := st.Named["expect"]; !hasExpect && !s.bootstrap {
-		s.expect = n
+		s.bootstrapExpect = n
 	}
 	var hs []*host
 	for range n {
-		hs = append(hs, p.newHost(fmt.Sprintf("n%d", len(p.hosts)+1), s))
+		hs = append(hs, r.newHost(fmt.Sprintf("n%d", len(r.hosts)+1), s))
 	}
 	for _, h := range hs {
 		h.spec.joins = slices.DeleteFunc(slices.Clone(hs), func(o *host) bool { return o == h })
-		p.after(kernel.Uniform(kernel.Stream(p.seed, "boot "+h.name), 0, bootSpread), h.boot)
+		r.after(kernel.Uniform(kernel.Stream(r.seed, "boot "+h.name), 0, bootSpread), h.boot)
 	}
 	return nil
 }
 
 // addServer adds and starts one server.
-func (p *runner) addServer(st scenario.Step) error {
-	s, err := specOf(st)
+func (r *runner) addServer(st scenario.Step) error {
+	s, err := parseSpec(st)
 	if err != nil {
 		return err
 	}
 	if word, ok := st.Named["joins"]; ok {
-		d := p.inject(fault.Join)
-		d.fire()
-		d.effect()
-		if s.joins, err = p.hostsOf(word); err != nil {
+		inj := r.inject(fault.Join)
+		inj.fire()
+		inj.recordEffect()
+		if s.joins, err = r.selectHosts(word); err != nil {
 			return err
 		}
 	}
-	if p.hostNamed(st.Args[0]) != nil {
+	if r.hostNamed(st.Args[0]) != nil {
 		return fmt.Errorf("host %s already exists", st.Args[0])
 	}
-	p.newHost(st.Args[0], s).boot()
+	r.newHost(st.Args[0], s).boot()
 	return nil
 }
 
-func (p *runner) newHost(name string, s spec) *host {
-	h := p.addHost(name, s)
-	h.group, h.pool = p.group, p.group
+func (r *runner) newHost(name string, s spec) *host {
+	h := r.addHost(name, s)
+	h.group, h.gossipPool = r.group, r.group
 	return h
 }
 
-func specOf(st scenario.Step) (s spec, err error) {
+func parseSpec(st scenario.Step) (s spec, err error) {
 	s.bootstrap = st.Named["bootstrap"] == "1"
-	if s.expect, err = st.Number("expect"); err != nil {
+	if s.bootstrapExpect, err = st.Number("expect"); err != nil {
 		return s, err
 	}
-	if s.append, err = st.Number("append"); err != nil {
+	if s.maxAppendBytes, err = st.Number("append"); err != nil {
 		return s, err
 	}
-	s.snapshot, err = st.Number("snapshot")
+	s.snapshotEntries, err = st.Number("snapshot")
 	return s, err
 }
 
 // selectGroup makes later steps apply to the given group, which is a separate cluster.
-func (p *runner) selectGroup(st scenario.Step) (err error) {
-	p.group, err = strconv.Atoi(st.Args[0])
+func (r *runner) selectGroup(st scenario.Step) (err error) {
+	r.group, err = strconv.Atoi(st.Args[0])
 	return err
 }
 
-// resign shuts a server down gracefully, transferring leadership first.
-func (h *host) resign() {
+// shutDown shuts a server down gracefully, transferring leadership first.
+func (h *host) shutDown() {
 	h.autoRestart = false
 	if h.proc != nil && h.proc.server != nil {
-		h.resigning = true
+		h.shuttingDown = true
 		h.proc.server.PrepareShutdown(h.proc.now())
 		h.proc.applyEffects()
 	}
 }
 
 // join makes one agent join another, which merges their gossip pools.
-func (p *runner) join(st scenario.Step) error {
-	a, err := p.oneRunningHost(st.Args[0])
+func (r *runner) join(st scenario.Step) error {
+	a, err := r.oneRunningHost(st.Args[0])
 	if err != nil {
 		return err
 	}
-	b, err := p.oneRunningHost(st.Args[1])
+	b, err := r.oneRunningHost(st.Args[1])
 	if err != nil {
 		return err
 	}
-	d := p.inject(fault.Join)
-	d.fire()
-	d.effect()
-	oldPool := a.pool
-	for _, h := range p.hosts {
-		if h.pool == oldPool {
-			h.pool = b.pool
+	inj := r.inject(fault.Join)
+	inj.fire()
+	inj.recordEffect()
+	oldPool := a.gossipPool
+	for _, h := range r.hosts {
+		if h.gossipPool == oldPool {
+			h.gossipPool = b.gossipPool
 		}
 	}
 	a.proc.core.Join(a.proc.now(), b.gossip)
@@ -128,24 +128,24 @@ func (p *runner) join(st scenario.Step) error {
 }
 
 // setDisk changes the speed of disks or injects faults into them.
-func (p *runner) setDisk(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) setDisk(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
 	for _, h := range hs {
-		if h.storage.sync, err = st.Duration("sync", h.storage.sync); err != nil {
+		if h.storage.minSync, err = st.Duration("sync", h.storage.minSync); err != nil {
 			return err
 		}
 		if h.storage.jitter, err = st.Duration("jitter", h.storage.jitter); err != nil {
 			return err
 		}
-		h.storage.slow = nil
-		if h.storage.sync+h.storage.jitter > healthySync+healthyJitter {
-			h.storage.slow = p.inject(fault.SlowDisk)
-			h.storage.slow.fire()
+		h.storage.slowCause = nil
+		if h.storage.minSync+h.storage.jitter > healthySync+healthyJitter {
+			h.storage.slowCause = r.inject(fault.SlowDisk)
+			h.storage.slowCause.fire()
 		}
-		if err := p.setDiskFaults(h, st); err != nil {
+		if err := r.setDiskFaults(h, st); err != nil {
 			return err
 		}
 	}
@@ -153,19 +153,19 @@ func (p *runner) setDisk(st scenario.Step) error {
 }
 
 // setDiskFaults configures the faults of a disk.
-func (p *runner) setDiskFaults(h *host, st scenario.Step) (err error) {
+func (r *runner) setDiskFaults(h *host, st scenario.Step) (err error) {
 	f := &h.faults
 	switch st.Named["fail"] {
 	case "":
 	case "none":
-		f.sync, f.crashPoints, f.rates = nil, nil, [fault.LastDiskRate + 1]fault.PPM{}
+		f.failNextSync, f.crashPoints, f.rates = nil, nil, [fault.LastDiskRate + 1]fault.PPM{}
 	case "sync":
-		f.sync = p.inject(fault.SyncFails)
+		f.failNextSync = r.inject(fault.SyncFails)
 	default:
 		return fmt.Errorf("fail=%s: unknown fault; want sync or none", st.Named["fail"])
 	}
 	if word, ok := st.Named["crash"]; ok {
-		if err := h.setCrashMode(p, word); err != nil {
+		if err := h.setCrashMode(r, word); err != nil {
 			return err
 		}
 	}
@@ -179,9 +179,9 @@ func (p *runner) setDiskFaults(h *host, st scenario.Step) (err error) {
 	return nil
 }
 
-// rotDisk flips a bit on each disk.
-func (p *runner) rotDisk(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+// flipDiskBit flips a bit on each disk.
+func (r *runner) flipDiskBit(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	flip := (*disk.Disk).Rot
 	switch st.Named["at"] {
 	case "end":
@@ -190,18 +190,18 @@ func (p *runner) rotDisk(st scenario.Step) error {
 		flip = (*disk.Disk).RotSnapshot
 	}
 	for _, h := range hs {
-		h.corruptDisk(p.inject(fault.Rot), flip)
+		h.corruptDisk(r.inject(fault.Rot), flip)
 	}
 	if err == nil {
-		p.logNoOp(st, hs)
+		r.logNoOp(st, hs)
 	}
 	return err
 }
 
 // setCrashPoint schedules a power failure during a dangerous operation, such as saving
 // a snapshot.
-func (p *runner) setCrashPoint(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) setCrashPoint(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
@@ -212,40 +212,40 @@ func (p *runner) setCrashPoint(st scenario.Step) error {
 		return fmt.Errorf("usage: %s", st.Usage())
 	}
 	for _, h := range hs {
-		h.addCrashPoint(diskStage(st.Named["at"]), p.inject(kind))
+		h.addCrashPoint(diskStage(st.Named["at"]), r.inject(kind))
 	}
 	return nil
 }
 
-// A restore is a backup restore in progress. To clients, it looks as if one writer had
+// A pendingRestore is a backup restore in progress. To clients, it looks as if one writer had
 // deleted every key and written the backup's keys, all at one index. The simulator
 // therefore builds the backup from such writes, with new values, and the checkers need
 // no special case.
-type restore struct{ writes []*history.Op }
+type pendingRestore struct{ writes []*history.Op }
 
 // restoreChunkSize is the number of backup bytes per log entry.
 const restoreChunkSize = 64
 
-// restoreRetry is the delay before a rejected restore is retried.
-const restoreRetry = 50 * time.Millisecond
+// restoreRetryDelay is the delay before a rejected restore is retried.
+const restoreRetryDelay = 50 * time.Millisecond
 
 // restore simulates an operator restoring a backup that contains the given keys.
-func (p *runner) restore(st scenario.Step) error {
-	if st.Named["via"] == "" && len(p.runningServersIn(p.group)) == 0 {
-		p.logf("operator", "cannot restore a backup: no server is running")
+func (r *runner) restore(st scenario.Step) error {
+	if st.Named["via"] == "" && len(r.runningServersIn(r.group)) == 0 {
+		r.logf("operator", "cannot restore a backup: no server is running")
 		return nil
 	}
-	via, err := p.via(st)
+	via, err := r.viaServer(st)
 	if via == nil || err != nil {
 		return err
 	}
-	p.restores++
-	number := p.restores
-	r := &restore{}
-	write := func(a history.Ask) *history.Op {
-		op := &history.Op{Ask: a, Client: "operator", Via: via.name, Group: via.group, Begin: p.now}
-		p.check.Begun(op)
-		r.writes = append(r.writes, op)
+	r.restores++
+	number := r.restores
+	pending := &pendingRestore{}
+	write := func(req history.Ask) *history.Op {
+		op := &history.Op{Ask: req, Client: "operator", Via: via.name, Group: via.group, Begin: r.now}
+		r.check.Begun(op)
+		pending.writes = append(pending.writes, op)
 		return op
 	}
 	keys := strings.Split(st.Args[0], ",")
@@ -262,37 +262,37 @@ func (p *runner) restore(st scenario.Step) error {
 		return err
 	}
 	cmds := model.Restore(uint64(number), saved.Bytes(), restoreChunkSize)
-	p.check.Restores(r.writes, cmds[len(cmds)-1])
-	p.logf("operator", "restores a backup with %s", st.Args[0])
-	p.sendRestore(via, r, cmds)
+	r.check.Restores(pending.writes, cmds[len(cmds)-1])
+	r.logf("operator", "restores a backup with %s", st.Args[0])
+	r.sendRestore(via, pending, cmds)
 	return nil
 }
 
 // sendRestore submits the commands of a restore one at a time.
-func (p *runner) sendRestore(via *host, r *restore, cmds [][]byte) {
+func (r *runner) sendRestore(via *host, pending *pendingRestore, cmds [][]byte) {
 	if via.proc == nil {
-		p.finishRestore(via, r, history.Reply{Outcome: history.Refused})
+		r.finishRestore(via, pending, history.Reply{Outcome: history.Refused})
 		return
 	}
 	via.proc.submit(cmds[0], func(resp server.Response) {
 		reply := history.Reply{Outcome: outcomeOf(history.Put, resp), Index: resp.Result.Index, Err: resp.Err}
 		switch {
 		case len(cmds) == 1 && reply.Outcome == history.Refused && resp.Err == nil && resp.Result.Err == "": // the leader is still loading the backup
-			p.after(restoreRetry, func() { p.sendRestore(via, r, cmds) })
+			r.after(restoreRetryDelay, func() { r.sendRestore(via, pending, cmds) })
 		case len(cmds) == 1:
-			p.finishRestore(via, r, reply)
+			r.finishRestore(via, pending, reply)
 		case reply.Outcome == history.Acked:
-			p.after(0, func() { p.sendRestore(via, r, cmds[1:]) })
+			r.after(0, func() { r.sendRestore(via, pending, cmds[1:]) })
 		default:
 			reply.Outcome = history.Refused // the last command was never sent
-			p.finishRestore(via, r, reply)
+			r.finishRestore(via, pending, reply)
 		}
 	})
 }
 
-func (p *runner) finishRestore(via *host, r *restore, reply history.Reply) {
-	p.logf("operator", "restore finished: %v at index %d", reply.Outcome, reply.Index)
-	for _, op := range r.writes {
-		p.finishOp(op, via, reply, func(*history.Op) {})
+func (r *runner) finishRestore(via *host, pending *pendingRestore, reply history.Reply) {
+	r.logf("operator", "restore finished: %v at index %d", reply.Outcome, reply.Index)
+	for _, op := range pending.writes {
+		r.finishOp(op, via, reply, func(*history.Op) {})
 	}
 }

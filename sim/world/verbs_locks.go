@@ -15,24 +15,24 @@ import (
 )
 
 // lockStep executes a single session or lock request.
-func (p *runner) lockStep(st scenario.Step, kind workload.LockKind) error {
-	via, err := p.via(st)
+func (r *runner) lockStep(st scenario.Step, kind workload.LockKind) error {
+	via, err := r.viaServer(st)
 	if via == nil || err != nil {
 		return err
 	}
-	p.check.Sessions.Use()
-	o := &workload.LockOp{Kind: kind, Client: "client"}
+	r.check.Sessions.Use()
+	op := &workload.LockOp{Kind: kind, Client: "client"}
 	switch kind {
 	case workload.LockCreate:
-		if o.Session, err = p.newSession(st); err != nil {
+		if op.Session, err = r.newSession(st); err != nil {
 			return err
 		}
 	case workload.LockRenew, workload.LockDestroy:
-		o.Session.ID = st.Args[0]
+		op.Session.ID = st.Args[0]
 	default:
-		o.Key, o.Session.ID = st.Args[0], st.Args[1]
-		p.check.Locks(o.Key)
-		if o.Flags, err = st.Number("flags"); err != nil {
+		op.Key, op.Session.ID = st.Args[0], st.Args[1]
+		r.check.Locks(op.Key)
+		if op.Flags, err = st.Number("flags"); err != nil {
 			return err
 		}
 	}
@@ -41,24 +41,24 @@ func (p *runner) lockStep(st scenario.Step, kind workload.LockKind) error {
 		return err
 	}
 	finished := false
-	p.lock(via, o, func(o *workload.LockOp) {
+	r.startLockOp(via, op, func(op *workload.LockOp) {
 		finished = true
-		p.logf("client", "%v", o)
-		if took := o.End - o.Begin; took > timeout {
-			p.Fail(ruleExpectations, []string{via.name}, "line %d: %v took %v", st.Line, o, took)
+		r.logf("client", "%v", op)
+		if took := op.End - op.Begin; took > timeout {
+			r.Fail(ruleExpectations, []string{via.name}, "line %d: %v took %v", st.Line, op, took)
 		}
-		if want := cmp.Or(st.Named["outcome"], "ok"); want != "any" && o.Outcome.String() != want {
-			p.Fail(ruleExpectations, []string{via.name}, "line %d: %v, want %s", st.Line, o, want)
+		if want := cmp.Or(st.Named["outcome"], "ok"); want != "any" && op.Outcome.String() != want {
+			r.Fail(ruleExpectations, []string{via.name}, "line %d: %v, want %s", st.Line, op, want)
 		}
 	})
-	if st.Named["nowait"] != "1" && !p.runUntil(p.now+requestTimeout, func() bool { return finished }) {
-		p.Fail(check.RuleOneAnswer, nil, "line %d: %q: no response within %v", st.Line, st.Text, requestTimeout)
+	if st.Named["nowait"] != "1" && !r.runUntil(r.now+requestTimeout, func() bool { return finished }) {
+		r.Fail(check.RuleOneAnswer, nil, "line %d: %q: no response within %v", st.Line, st.Text, requestTimeout)
 	}
 	return nil
 }
 
 // newSession returns the session that a step describes.
-func (p *runner) newSession(st scenario.Step) (session kv.Session, err error) {
+func (r *runner) newSession(st scenario.Step) (session kv.Session, err error) {
 	session = kv.Session{ID: st.Args[0], Behavior: kv.Behavior(cmp.Or(st.Named["behavior"], string(kv.BehaviorRelease)))}
 	if session.TTL, err = st.Duration("ttl", 0); err != nil {
 		return session, err
@@ -70,8 +70,8 @@ func (p *runner) newSession(st scenario.Step) (session kv.Session, err error) {
 		session.NodeChecks = strings.Split(s, ",")
 	}
 	node := cmp.Or(st.Named["on"], "n1")
-	if p.hostNamed(node) == nil {
-		h, err := p.oneRunningHost(node)
+	if r.hostNamed(node) == nil {
+		h, err := r.oneRunningHost(node)
 		if err != nil {
 			return session, err
 		}
@@ -81,23 +81,23 @@ func (p *runner) newSession(st scenario.Step) (session kv.Session, err error) {
 	return session, nil
 }
 
-// lock executes a session or lock request through a running server. It calls done once,
+// startLockOp executes a session or lock request through a running server. It calls done once,
 // with the completed request.
-func (w *world) lock(via *host, o *workload.LockOp, done func(*workload.LockOp)) {
-	o.Via, o.Begin = via.name, w.now
-	if o.Kind == workload.LockDestroy {
-		w.check.Sessions.Destroys(o.Session.ID)
+func (w *world) startLockOp(via *host, op *workload.LockOp, done func(*workload.LockOp)) {
+	op.Via, op.Begin = via.name, w.now
+	if op.Kind == workload.LockDestroy {
+		w.check.Sessions.Destroys(op.Session.ID)
 	}
-	done = w.recordLock(via, o, done)
-	via.proc.submit(o.Command(), func(resp server.Response) {
-		o.End, o.Outcome, o.Index, o.Err = w.now, lockOutcome(resp), resp.Result.Index, resp.Err
+	done = w.recordLock(via, op, done)
+	via.proc.submit(op.Command(), func(resp server.Response) {
+		op.End, op.Outcome, op.Index, op.Err = w.now, lockOutcome(resp), resp.Result.Index, resp.Err
 		if resp.Result.Err != "" {
-			o.Err = fmt.Errorf("%s", resp.Result.Err)
+			op.Err = fmt.Errorf("%s", resp.Result.Err)
 		}
-		if o.Kind == workload.LockCreate || o.Kind == workload.LockRenew {
-			w.check.Sessions.Renewed(o.Session.ID, o.Begin, o.Outcome == history.Acked)
+		if op.Kind == workload.LockCreate || op.Kind == workload.LockRenew {
+			w.check.Sessions.Renewed(op.Session.ID, op.Begin, op.Outcome == history.Acked)
 		}
-		done(o)
+		done(op)
 	})
 }
 

@@ -10,16 +10,16 @@ import (
 )
 
 // setNetwork changes all links that have no profile of their own.
-func (p *runner) setNetwork(st scenario.Step) (err error) {
-	p.disturbedAt = p.now
-	p.net.base, err = p.parseProfile(st, p.net.base)
+func (r *runner) setNetwork(st scenario.Step) (err error) {
+	r.disturbedAt = r.now
+	r.net.base, err = r.parseProfile(st, r.net.base)
 	return err
 }
 
 // setLink changes the links between two sets of hosts.
-func (p *runner) setLink(st scenario.Step) error {
-	return p.eachLink(st, func(l *link) error {
-		updated, err := p.parseProfile(st, *l.profile())
+func (r *runner) setLink(st scenario.Step) error {
+	return r.eachLink(st, func(l *link) error {
+		updated, err := r.parseProfile(st, *l.profile())
 		if l.leavesDatacenter() && !updated.slowerThan(wanProfile) {
 			updated.delayCause = nil // normal WAN latency is not a fault
 		}
@@ -29,7 +29,7 @@ func (p *runner) setLink(st scenario.Step) error {
 }
 
 // parseProfile returns f with the step's options applied.
-func (p *runner) parseProfile(st scenario.Step, f profile) (_ profile, err error) {
+func (r *runner) parseProfile(st scenario.Step, f profile) (_ profile, err error) {
 	if f.delay, err = st.Duration("delay", f.delay); err != nil {
 		return f, err
 	}
@@ -48,10 +48,10 @@ func (p *runner) parseProfile(st scenario.Step, f profile) (_ profile, err error
 		if err != nil {
 			return f, err
 		}
-		f.bandwidth, f.bandwidthCause = int64(n), p.injectIf(n > 0, fault.SlowLink)
+		f.bandwidth, f.bandwidthCause = int64(n), r.injectIf(n > 0, fault.SlowLink)
 	}
 	if _, ok := st.Named["delay"]; ok || st.Named["jitter"] != "" {
-		f.delayCause = p.injectIf(f.slowerThan(lanProfile), fault.Delay)
+		f.delayCause = r.injectIf(f.slowerThan(lanProfile), fault.Delay)
 	}
 	return f, nil
 }
@@ -61,22 +61,22 @@ func (w *world) injectIf(on bool, f fault.Kind) *injection {
 	if !on {
 		return nil
 	}
-	d := w.inject(f)
-	d.fire()
-	return d
+	inj := w.inject(f)
+	inj.fire()
+	return inj
 }
 
 // A topology gives the distances between three sites. Hosts are assigned to the sites
 // round-robin.
 type topology struct {
-	name  string
-	sites [3]time.Duration // one-way delay between sites 1 and 2, 2 and 3, and 3 and 1
+	name   string
+	delays [3]time.Duration // one-way delay between sites 1 and 2, 2 and 3, and 3 and 1
 }
 
 var topologies = []topology{
 	{name: "lan"},
-	{name: "zones", sites: [3]time.Duration{time.Millisecond, 1500 * time.Microsecond, 800 * time.Microsecond}},
-	{name: "wan", sites: [3]time.Duration{15 * time.Millisecond, 30 * time.Millisecond, 40 * time.Millisecond}},
+	{name: "zones", delays: [3]time.Duration{time.Millisecond, 1500 * time.Microsecond, 800 * time.Microsecond}},
+	{name: "wan", delays: [3]time.Duration{15 * time.Millisecond, 30 * time.Millisecond, 40 * time.Millisecond}},
 }
 
 // site returns the zero-based number of the host's site.
@@ -88,22 +88,22 @@ func (t topology) between(a, b *host) time.Duration {
 	case i == j:
 		return 0
 	case (i+1)%3 == j:
-		return t.sites[i]
+		return t.delays[i]
 	default:
-		return t.sites[j]
+		return t.delays[j]
 	}
 }
 
-func (p *runner) setTopology(st scenario.Step) error {
+func (r *runner) setTopology(st scenario.Step) error {
 	i := slices.IndexFunc(topologies, func(t topology) bool { return t.name == st.Args[0] })
 	if i < 0 {
 		return fmt.Errorf("usage: %s", st.Usage())
 	}
-	p.net.topology = topologies[i]
-	for _, h := range p.hosts {
+	r.net.topology = topologies[i]
+	for _, h := range r.hosts {
 		for _, l := range h.links {
 			if l != nil {
-				l.distance = p.net.topology.between(l.from, l.to)
+				l.distance = r.net.topology.between(l.from, l.to)
 			}
 		}
 	}

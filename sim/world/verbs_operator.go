@@ -11,7 +11,7 @@ import (
 
 // leave makes agents leave gracefully. A server may leave only if the cluster can do
 // without it; "unasked=1" skips that check, as the first release did.
-func (p *runner) leave(st scenario.Step) error {
+func (r *runner) leave(st scenario.Step) error {
 	do := (*process).leave
 	if st.Named["unasked"] == "1" {
 		do = (*process).leaveGossip
@@ -20,7 +20,7 @@ func (p *runner) leave(st scenario.Step) error {
 		if h.proc != nil {
 			do(h.proc)
 		}
-	}))(p, st)
+	}))(r, st)
 }
 
 // leave removes a server from the Raft configuration and, if that succeeds, leaves the
@@ -31,7 +31,7 @@ func (p *process) leave() {
 		p.leaveGossip()
 		return
 	}
-	p.host.demoted = true
+	p.host.removedByOperator = true
 	p.sendRequest(func(resp server.Response) {
 		if resp.Err != nil || !resp.Result.OK {
 			w.logf(p.host.name, "cannot leave: %s", cmp.Or(resp.Result.Err, fmt.Sprint(resp.Err)))
@@ -51,41 +51,41 @@ func (p *process) leaveGossip() {
 }
 
 // forceLeave simulates an operator declaring that failed agents have left.
-func (p *runner) forceLeave(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) forceLeave(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
-	d := p.inject(fault.ForceLeave)
+	inj := r.inject(fault.ForceLeave)
 	for _, h := range hs {
-		servers := p.runningServersIn(p.group)
+		servers := r.runningServersIn(r.group)
 		if len(servers) == 0 {
-			p.logf("operator", "cannot force %s to leave: no server is running", h.name)
+			r.logf("operator", "cannot force %s to leave: no server is running", h.name)
 			continue
 		}
-		d.fire()
+		inj.fire()
 		if err := servers[0].proc.core.ForceLeave(servers[0].proc.now(), h.name, st.Named["prune"] == "1"); err != nil {
-			p.logf("operator", "cannot force %s to leave: %v", h.name, err)
+			r.logf("operator", "cannot force %s to leave: %v", h.name, err)
 			continue
 		}
-		d.effect()
+		inj.recordEffect()
 		h.leaving = true // the catalog is expected to remove it
 		servers[0].proc.applyEffects()
 	}
 	return nil
 }
 
-// demote simulates an operator removing servers from the cluster, whether or not they
+// removeServers simulates an operator removing servers from the cluster, whether or not they
 // are running. The request goes through the group's first running server.
-func (p *runner) demote(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) removeServers(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
 	for _, h := range hs {
-		h.demoted = true
+		h.removedByOperator = true
 		wasDown, generation := h.proc == nil, h.generation
-		p.runOperatorCommand(p.inject(fault.Demote), "remove server "+h.name, server.RemovePeerCommand(h.id, ""), func() {
+		r.runOperatorCommand(r.inject(fault.Demote), "remove server "+h.name, server.RemovePeerCommand(h.id, ""), func() {
 			h.removedWhileDown = wasDown && h.generation == generation
 		})
 	}
@@ -93,35 +93,35 @@ func (p *runner) demote(st scenario.Step) error {
 }
 
 // transfer simulates an operator transferring leadership to a server.
-func (p *runner) transfer(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) transfer(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
 	for _, h := range hs {
-		p.runOperatorCommand(p.inject(fault.Transfer), "transfer leadership to "+h.name, server.TransferCommand(h.id), func() {})
+		r.runOperatorCommand(r.inject(fault.Transfer), "transfer leadership to "+h.name, server.TransferCommand(h.id), func() {})
 	}
 	return nil
 }
 
 // runOperatorCommand submits an operator's command through the first running server. It
 // calls done if the command succeeds.
-func (p *runner) runOperatorCommand(d *injection, action string, cmd []byte, done func()) {
-	servers := p.runningServersIn(p.group)
+func (r *runner) runOperatorCommand(inj *injection, action string, cmd []byte, done func()) {
+	servers := r.runningServersIn(r.group)
 	if len(servers) == 0 {
-		p.logf("operator", "cannot %s: no server is running", action)
+		r.logf("operator", "cannot %s: no server is running", action)
 		return
 	}
-	d.fire()
+	inj.fire()
 	servers[0].proc.submit(cmd, func(resp server.Response) {
 		switch {
 		case resp.Err != nil:
-			p.logf("operator", "%s: outcome unknown: %v", action, resp.Err)
+			r.logf("operator", "%s: outcome unknown: %v", action, resp.Err)
 		case !resp.Result.OK:
-			p.logf("operator", "cannot %s: %s", action, resp.Result.Err)
+			r.logf("operator", "cannot %s: %s", action, resp.Result.Err)
 		default:
-			d.effect()
-			p.logf("operator", "%s: ok", action)
+			inj.recordEffect()
+			r.logf("operator", "%s: ok", action)
 			done()
 		}
 	})

@@ -33,20 +33,20 @@ var (
 
 // recover clears the faults of the selected hosts and of the links between them. The
 // faults of all other hosts remain.
-func (p *runner) recover(st scenario.Step) error {
-	hs, err := p.hostsToRecover(st.Args[0])
+func (r *runner) recover(st scenario.Step) error {
+	hs, err := r.hostsToRecover(st.Args[0])
 	if err != nil {
 		return err
 	}
 	hs = slices.DeleteFunc(hs, func(h *host) bool { return h.proc == nil && h.faults.bitRot != nil })
-	p.quorum = hs
-	p.cancelTriggers()
-	p.healCount++
+	r.quorum = hs
+	r.cancelTriggers()
+	r.healCount++
 	if len(hs) == 0 {
-		p.logf("--", "no quorum is left")
+		r.logf("--", "no quorum is left")
 		return nil
 	}
-	p.recordImpairments()
+	r.recordImpairments()
 	for _, h := range hs {
 		h.clearFaults()
 		for _, other := range hs {
@@ -55,10 +55,10 @@ func (p *runner) recover(st scenario.Step) error {
 			}
 		}
 	}
-	p.logf("--", "recovered: %s", joinNames(hs))
-	if st.Args[0] == "all" && !p.canElect(hs) {
-		p.quorum, p.quorumLost = nil, true
-		p.logf("--", "too many disks were lost to form a quorum")
+	r.logf("--", "recovered: %s", joinNames(hs))
+	if st.Args[0] == "all" && !r.canElect(hs) {
+		r.quorum, r.quorumLost = nil, true
+		r.logf("--", "too many disks were lost to form a quorum")
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func (p *runner) recover(st scenario.Step) error {
 // canElect reports whether the hosts form a majority of the latest configuration that
 // they know. A server can be missing only because it lost its disk, since servers that
 // left have been restarted.
-func (p *runner) canElect(hs []*host) bool {
+func (r *runner) canElect(hs []*host) bool {
 	var latest server.Status
 	for _, h := range hs {
 		if st := h.status(); st != nil && st.ConfigIndex > latest.ConfigIndex {
@@ -78,19 +78,19 @@ func (p *runner) canElect(hs []*host) bool {
 
 // cancelTriggers cancels all triggers that have not run, whether they are waiting for a
 // condition or for their delay.
-func (p *runner) cancelTriggers() {
-	p.ledger.CallOff(p.pendingTriggers())
-	for _, t := range p.triggers {
+func (r *runner) cancelTriggers() {
+	r.ledger.CallOff(r.pendingTriggers())
+	for _, t := range r.triggers {
 		t.canceled = true
 	}
-	p.triggers = nil
+	r.triggers = nil
 }
 
-func (p *runner) hostsToRecover(word string) ([]*host, error) {
-	if word == "quorum" {
-		return p.pickQuorum(), nil
+func (r *runner) hostsToRecover(selector string) ([]*host, error) {
+	if selector == "quorum" {
+		return r.pickQuorum(), nil
 	}
-	return p.hostsOf(word)
+	return r.selectHosts(selector)
 }
 
 func joinNames(hs []*host) string {
@@ -109,13 +109,13 @@ func joinNames(hs []*host) string {
 //
 // The result is empty if too many servers have lost their disks, or if nothing has been
 // committed yet, because bootstrapping requires all servers.
-func (p *runner) pickQuorum() []*host {
-	if !slices.ContainsFunc(p.members(), func(h *host) bool { st := h.status(); return st != nil && st.Commit > 0 }) {
+func (r *runner) pickQuorum() []*host {
+	if !slices.ContainsFunc(r.groupHosts(), func(h *host) bool { st := h.status(); return st != nil && st.Commit > 0 }) {
 		return nil
 	}
 	var configs []raft.Configuration
 	var hs []*host
-	for _, h := range p.members() {
+	for _, h := range r.groupHosts() {
 		if st := h.status(); st != nil && len(st.Config.Voters) > 0 {
 			configs = append(configs, st.Config)
 		}
@@ -123,7 +123,7 @@ func (p *runner) pickQuorum() []*host {
 			hs = append(hs, h)
 		}
 	}
-	rng := p.stepRand("quorum", p.step)
+	rng := r.stepRand("quorum", r.step)
 	rng.Shuffle(len(hs), func(i, j int) { hs[i], hs[j] = hs[j], hs[i] })
 	isQuorum := func(hs []*host) bool {
 		return isMajority(configs, hs) && slices.ContainsFunc(hs, func(h *host) bool {
@@ -163,42 +163,42 @@ func isMajority(configs []raft.Configuration, hs []*host) bool {
 
 // progress checks that the recovered quorum works again: it has a leader, it accepts a
 // write, its servers see each other alive, and the catalog lists them as healthy.
-func (p *runner) progress(scenario.Step) error {
-	if len(p.quorum) == 0 {
+func (r *runner) progress(scenario.Step) error {
+	if len(r.quorum) == 0 {
 		return nil
 	}
-	p.workloads().StopClients()
-	p.runUntil(p.now+check.BoundFound, func() bool { p.restartQuorum(); return p.quorumHasLeader() || p.quorumKnowsAddresses() })
+	r.workloads().StopClients()
+	r.runUntil(r.now+check.BoundFound, func() bool { r.restartQuorum(); return r.quorumHasLeader() || r.quorumKnowsAddresses() })
 	for _, stage := range []struct {
 		rule    *check.Rule
 		timeout time.Duration
 		holds   func() bool
 	}{
-		{ruleElects, check.BoundLeader, p.quorumHasLeader},
-		{ruleProgress, check.BoundProgress, p.quorumWriter()},
-		{ruleQuorumAlive, check.BoundGossip, p.quorumAlive()},
-		{ruleQuorumCatalog, check.BoundCatalog, p.quorumPassing()},
+		{ruleElects, check.BoundLeader, r.quorumHasLeader},
+		{ruleProgress, check.BoundProgress, r.quorumWriter()},
+		{ruleQuorumAlive, check.BoundGossip, r.quorumAlive()},
+		{ruleQuorumCatalog, check.BoundCatalog, r.quorumPassing()},
 	} {
-		start := p.now
-		holds := func() bool { p.restartQuorum(); return stage.holds() }
-		ok := p.runUntil(p.now+stage.timeout, holds)
+		start := r.now
+		holds := func() bool { r.restartQuorum(); return stage.holds() }
+		ok := r.runUntil(r.now+stage.timeout, holds)
 		if !ok && stage.timeout == check.BoundGossip { // each reconnect attempt picks one dead member at random
-			ok = p.runUntil(p.now+time.Duration(p.maxDeadMembers()-1)*check.BoundGossip, holds)
+			ok = r.runUntil(r.now+time.Duration(r.maxDeadMembers()-1)*check.BoundGossip, holds)
 		}
 		if !ok {
-			p.Fail(stage.rule, hostNames(p.quorum), "did not happen within %v", (p.now - start).Round(time.Second))
+			r.Fail(stage.rule, hostNames(r.quorum), "did not happen within %v", (r.now - start).Round(time.Second))
 			return nil
 		}
-		p.trace.line(p.now, "--", "%s: after %v", stage.rule.Name, (p.now - start).Round(time.Millisecond))
+		r.trace.line(r.now, "--", "%s: after %v", stage.rule.Name, (r.now - start).Round(time.Millisecond))
 	}
-	p.progressPassed = true
+	r.progressPassed = true
 	return nil
 }
 
 // restartQuorum restarts the quorum's servers that were still shutting down or leaving
 // when the quorum recovered.
-func (p *runner) restartQuorum() {
-	for _, h := range p.quorum {
+func (r *runner) restartQuorum() {
+	for _, h := range r.quorum {
 		h.boot() // no-op if it is running
 	}
 }
@@ -207,18 +207,18 @@ func hostNames(hs []*host) []string { return strings.Split(joinNames(hs), ",") }
 
 // quorumHasLeader reports whether there is a leader that at least one server in the
 // quorum knows about.
-func (p *runner) quorumHasLeader() bool {
-	l := p.leader()
-	return l != nil && slices.ContainsFunc(p.quorum, func(h *host) bool {
+func (r *runner) quorumHasLeader() bool {
+	l := r.leader()
+	return l != nil && slices.ContainsFunc(r.quorum, func(h *host) bool {
 		return h.proc != nil && h.proc.server != nil && h.proc.server.Status().Leader == l.id
 	})
 }
 
 // quorumKnowsAddresses reports whether each server in the quorum knows the addresses of
 // the quorum's other voters. Until then, an election may have to wait for gossip.
-func (p *runner) quorumKnowsAddresses() bool {
-	for _, h := range p.quorum {
-		for _, other := range p.quorum {
+func (r *runner) quorumKnowsAddresses() bool {
+	for _, h := range r.quorum {
+		for _, other := range r.quorum {
 			if h != other && h.proc != nil && h.proc.server != nil && other.proc != nil && !h.proc.knowsAddressOf(other) {
 				return false
 			}
@@ -245,20 +245,20 @@ func (p *process) knowsAddressOf(other *host) bool {
 // quorumWriter returns a condition that writes a key through each of the quorum's
 // servers in turn until a write succeeds. A leader outside the quorum may be
 // unreachable for some of them, but never for all.
-func (p *runner) quorumWriter() func() bool {
+func (r *runner) quorumWriter() func() bool {
 	attempts, busy, done := 0, false, false
 	return func() bool {
-		if len(p.quorum) == 0 {
+		if len(r.quorum) == 0 {
 			return true
 		}
-		via := p.quorum[attempts%len(p.quorum)]
+		via := r.quorum[attempts%len(r.quorum)]
 		if !busy && via.spec.client {
 			attempts++
 		} else if !busy && via.proc != nil {
 			busy = true
-			p.put(via, "progress", fmt.Sprintf("progress.%d.%d", p.step.Line, attempts), func(op *history.Op) {
+			r.put(via, "progress", fmt.Sprintf("progress.%d.%d", r.step.Line, attempts), func(op *history.Op) {
 				done = done || op.Outcome == history.Acked
-				p.after(100*time.Millisecond, func() { busy = false })
+				r.after(100*time.Millisecond, func() { busy = false })
 			})
 			attempts++
 		}
@@ -271,17 +271,17 @@ func (p *runner) quorumWriter() func() bool {
 // quorum may be able to send but not receive. It then keeps declaring a quorum server
 // dead, and that server can only refute each time. The catalog follows gossip, so it
 // flaps in the same way.
-func (p *runner) quorumAlive() func() bool {
-	return p.everyPairOnce(func(h, other *host) bool { return h.proc != nil && h.proc.seesAlive(other) })
+func (r *runner) quorumAlive() func() bool {
+	return r.everyPairOnce(func(h, other *host) bool { return h.proc != nil && h.proc.seesAlive(other) })
 }
 
 // maxDeadMembers returns the largest number of members that any server in the quorum
 // considers dead, or 1 if that is larger.
-func (p *runner) maxDeadMembers() int {
+func (r *runner) maxDeadMembers() int {
 	highest := 1
-	for _, h := range p.quorum {
+	for _, h := range r.quorum {
 		dead := 0
-		for _, other := range p.hosts {
+		for _, other := range r.hosts {
 			if h.proc != nil && h.proc.memberState(other) == "dead" {
 				dead++
 			}
@@ -293,17 +293,17 @@ func (p *runner) maxDeadMembers() int {
 
 // everyPairOnce returns a condition that holds once pred has been true at least once
 // for each pair of servers in the quorum.
-func (p *runner) everyPairOnce(pred func(h, other *host) bool) func() bool {
+func (r *runner) everyPairOnce(pred func(h, other *host) bool) func() bool {
 	type pair struct{ h, other *host }
 	var missing []pair
-	for _, h := range p.quorum {
-		for _, other := range p.quorum {
+	for _, h := range r.quorum {
+		for _, other := range r.quorum {
 			missing = append(missing, pair{h, other})
 		}
 	}
 	return func() bool {
 		missing = slices.DeleteFunc(missing, func(m pair) bool {
-			inQuorum := slices.Contains(p.quorum, m.h) && slices.Contains(p.quorum, m.other)
+			inQuorum := slices.Contains(r.quorum, m.h) && slices.Contains(r.quorum, m.other)
 			return !inQuorum || pred(m.h, m.other)
 		})
 		return len(missing) == 0
@@ -319,10 +319,10 @@ func (p *process) seesAlive(other *host) bool {
 // quorumPassing returns a condition that holds once the leader's catalog has listed
 // each server in the quorum as healthy. A leader outside the quorum is exempt, because
 // it may not be able to reach them.
-func (p *runner) quorumPassing() func() bool {
-	return p.everyPairOnce(func(_, other *host) bool {
-		l := p.leader()
-		return l != nil && (!slices.Contains(p.quorum, l) || check.Health(l.proc.server.View(), other.name) == catalog.Passing)
+func (r *runner) quorumPassing() func() bool {
+	return r.everyPairOnce(func(_, other *host) bool {
+		l := r.leader()
+		return l != nil && (!slices.Contains(r.quorum, l) || check.Health(l.proc.server.View(), other.name) == catalog.Passing)
 	})
 }
 

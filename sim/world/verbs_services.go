@@ -19,8 +19,8 @@ import (
 )
 
 // registerService registers an instance with the agent of a host.
-func (p *runner) registerService(st scenario.Step) error {
-	def, err := serviceOf(st, st.Args[1])
+func (r *runner) registerService(st scenario.Step) error {
+	def, err := parseService(st, st.Args[1])
 	if err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func (p *runner) registerService(st scenario.Step) error {
 	if err != nil || address > 255 {
 		return fmt.Errorf("address=%s: must be a number up to 255", st.Named["address"])
 	}
-	return p.eachAgent(st.Args[0], func(h *host) (bool, error) {
+	return r.eachAgent(st.Args[0], func(h *host) (bool, error) {
 		if address > 0 {
 			def.Spec.Address = h.serviceAddress(byte(address))
 		}
@@ -36,10 +36,10 @@ func (p *runner) registerService(st scenario.Step) error {
 	})
 }
 
-// serviceOf returns the service definition that a step describes. The port is set only
+// parseService returns the service definition that a step describes. The port is set only
 // if the step gives one. Unless the step has check=none, the service gets an HTTP or
 // TTL check.
-func serviceOf(st scenario.Step, name string) (d local.Service, err error) {
+func parseService(st scenario.Step, name string) (d local.Service, err error) {
 	d.Spec = catalog.Service{Service: name, ID: cmp.Or(st.Named["id"], name)}
 	if d.Spec.Port, err = st.Number("port"); err != nil {
 		return d, err
@@ -85,14 +85,14 @@ func serviceOf(st scenario.Step, name string) (d local.Service, err error) {
 }
 
 // deregisterService deregisters an instance from a host's agent.
-func (p *runner) deregisterService(st scenario.Step) error {
-	return p.eachAgent(st.Args[0], func(h *host) (bool, error) { return h.deregister(st.Args[1]) })
+func (r *runner) deregisterService(st scenario.Step) error {
+	return r.eachAgent(st.Args[0], func(h *host) (bool, error) { return h.deregister(st.Args[1]) })
 }
 
 // eachAgent calls do for each selected host, and logs a line for each host where do
 // reports that it could not act.
-func (p *runner) eachAgent(word string, do func(*host) (bool, error)) error {
-	hs, err := p.hostsOf(word)
+func (r *runner) eachAgent(selector string, do func(*host) (bool, error)) error {
+	hs, err := r.selectHosts(selector)
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (p *runner) eachAgent(word string, do func(*host) (bool, error)) error {
 		case err != nil:
 			return err
 		case !done:
-			p.logf(h.name, "agent: step skipped: the agent is down or has no such registration")
+			r.logf(h.name, "agent: step skipped: the agent is down or has no such registration")
 		}
 	}
 	return nil
@@ -109,12 +109,12 @@ func (p *runner) eachAgent(word string, do func(*host) (bool, error)) error {
 
 // setServiceStatus sets the health of the instances with the given ID on the selected
 // hosts.
-func (p *runner) setServiceStatus(st scenario.Step) error {
+func (r *runner) setServiceStatus(st scenario.Step) error {
 	status := st.Args[2]
 	if !slices.Contains([]string{catalog.Passing, catalog.Warning, catalog.Critical, workload.Silent}, status) {
 		return fmt.Errorf("invalid status %s; want passing, warning, critical or silent", status)
 	}
-	hs, err := p.hostsOf(st.Args[0])
+	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (p *runner) setServiceStatus(st scenario.Step) error {
 }
 
 // maintenance enables or disables maintenance mode for a host or one of its services.
-func (p *runner) maintenance(st scenario.Step) error {
+func (r *runner) maintenance(st scenario.Step) error {
 	id, mode := "", st.Args[len(st.Args)-1]
 	if len(st.Args) == 3 {
 		id = st.Args[1]
@@ -137,73 +137,73 @@ func (p *runner) maintenance(st scenario.Step) error {
 	if mode != "on" && mode != "off" {
 		return fmt.Errorf("%s is neither on nor off", mode)
 	}
-	return p.eachAgent(st.Args[0], func(h *host) (bool, error) { return h.setMaintenance(id, mode == "on") })
+	return r.eachAgent(st.Args[0], func(h *host) (bool, error) { return h.setMaintenance(id, mode == "on") })
 }
 
 // forget deletes the saved registrations of the selected agents, which must be down.
-func (p *runner) forget(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
+func (r *runner) forget(st scenario.Step) error {
+	hs, err := r.selectHosts(st.Args[0])
 	for _, h := range hs {
 		if h.proc == nil {
 			h.clearSavedState()
 		}
 	}
 	if err == nil {
-		p.logNoOp(st, hs)
+		r.logNoOp(st, hs)
 	}
 	return err
 }
 
 // catalogRegister writes an instance directly into the catalog, bypassing the agents.
 // It includes the node and, if the step gives a status, a check.
-func (p *runner) catalogRegister(st scenario.Step) error {
+func (r *runner) catalogRegister(st scenario.Step) error {
 	node, def := st.Args[0], catalog.Service{ID: cmp.Or(st.Named["id"], st.Args[1]), Service: st.Args[1]}
 	def.Weights = catalog.Weights{Passing: 1, Warning: 1}
 	reg := catalog.Registration{
 		Node:    catalog.Node{ID: st.Named["node-id"], Node: node, Address: cmp.Or(st.Named["address"], "192.0.2.1"), Datacenter: "dc1"},
 		Service: &def,
 	}
-	if h := p.hostNamed(node); h != nil {
+	if h := r.hostNamed(node); h != nil {
 		reg.SkipNodeUpdate = true
 	}
 	if status, ok := st.Named["status"]; ok {
 		reg.Checks = []catalog.Check{{Node: node, CheckID: "outside:" + def.ID, Name: "Manual check", Status: status, ServiceID: def.ID}}
 	}
-	return p.writeCatalog(st, state.RegisterCommand(reg))
+	return r.writeCatalog(st, state.RegisterCommand(reg))
 }
 
 // catalogDeregister removes a node or one of its services directly from the catalog,
 // bypassing its agent.
-func (p *runner) catalogDeregister(st scenario.Step) error {
+func (r *runner) catalogDeregister(st scenario.Step) error {
 	d := catalog.Deregistration{Node: st.Args[0]}
 	if len(st.Args) == 2 {
 		d.ServiceID = st.Args[1]
 	} else {
-		p.deregistered = append(p.deregistered, d.Node)
+		r.deregistered = append(r.deregistered, d.Node)
 	}
-	return p.writeCatalog(st, state.DeregisterCommand(d))
+	return r.writeCatalog(st, state.DeregisterCommand(d))
 }
 
-func (p *runner) writeCatalog(st scenario.Step, cmd []byte) error {
-	if len(p.runningServersIn(p.group)) == 0 {
-		p.logf("outside", "catalog: cannot write: no server is running")
+func (r *runner) writeCatalog(st scenario.Step, cmd []byte) error {
+	if len(r.runningServersIn(r.group)) == 0 {
+		r.logf("outside", "catalog: cannot write: no server is running")
 		return nil
 	}
-	via, err := p.via(st)
+	via, err := r.viaServer(st)
 	if err != nil {
 		return err
 	}
 	via.proc.submit(cmd, func(resp server.Response) {
 		if resp.Err != nil {
-			p.logf(via.name, "catalog: a direct write failed: %v", resp.Err)
+			r.logf(via.name, "catalog: a direct write failed: %v", resp.Err)
 		}
 	})
 	return nil
 }
 
 // lookupStep looks up a service and waits for the response.
-func (p *runner) lookupStep(st scenario.Step) error {
-	hs, err := p.hostsOf(cmp.Or(st.Named["via"], "all"))
+func (r *runner) lookupStep(st scenario.Step) error {
+	hs, err := r.selectHosts(cmp.Or(st.Named["via"], "all"))
 	if err != nil {
 		return err
 	}
@@ -222,77 +222,77 @@ func (p *runner) lookupStep(st scenario.Step) error {
 		}
 	}
 	via, finished := hs[0], false
-	p.resolve(via, st.Args[0], func(a check.Answer) {
+	r.resolve(via, st.Args[0], func(a check.Answer) {
 		finished = true
-		p.logf("client", "dns: %s via %s: %v", st.Args[0], via.name, a)
+		r.logf("client", "dns: %s via %s: %v", st.Args[0], via.name, a)
 		if want >= 0 && len(a.Places) != want {
-			p.Fail(ruleExpectations, []string{via.name}, "line %d: %q: %v, want %d instances", st.Line, st.Text, a, want)
+			r.Fail(ruleExpectations, []string{via.name}, "line %d: %q: %v, want %d instances", st.Line, st.Text, a, want)
 		}
 	})
-	if !nowait && !p.runUntil(p.now+requestTimeout, func() bool { return finished }) {
-		p.Fail(check.RuleOneAnswer, []string{via.name}, "line %d: %q: no response within %v", st.Line, st.Text, requestTimeout)
+	if !nowait && !r.runUntil(r.now+requestTimeout, func() bool { return finished }) {
+		r.Fail(check.RuleOneAnswer, []string{via.name}, "line %d: %q: no response within %v", st.Line, st.Text, requestTimeout)
 	}
 	return nil
 }
 
 // addAgents adds and starts a number of client agents, named a1, a2, and so on. They
 // join the group's servers, or the hosts that the step names.
-func (p *runner) addAgents(st scenario.Step) error {
+func (r *runner) addAgents(st scenario.Step) error {
 	n, err := strconv.Atoi(st.Args[0])
 	if err != nil || n < 1 || n > 1000 {
 		return fmt.Errorf("%q is not a number from 1 to 1000", st.Args[0])
 	}
-	s, err := p.agentSpec(st)
+	s, err := r.agentSpec(st)
 	if err != nil {
 		return err
 	}
-	existing := len(slices.DeleteFunc(slices.Clone(p.hosts), func(h *host) bool { return !h.spec.client }))
+	existing := len(slices.DeleteFunc(slices.Clone(r.hosts), func(h *host) bool { return !h.spec.client }))
 	for i := range n {
-		h := p.newHost(fmt.Sprintf("a%d", existing+i+1), s)
-		p.after(kernel.Uniform(kernel.Stream(p.seed, "boot "+h.name), 0, bootSpread), h.boot)
+		h := r.newHost(fmt.Sprintf("a%d", existing+i+1), s)
+		r.after(kernel.Uniform(kernel.Stream(r.seed, "boot "+h.name), 0, bootSpread), h.boot)
 	}
 	return nil
 }
 
 // addAgent adds and starts one client agent.
-func (p *runner) addAgent(st scenario.Step) error {
-	if p.hostNamed(st.Args[0]) != nil {
+func (r *runner) addAgent(st scenario.Step) error {
+	if r.hostNamed(st.Args[0]) != nil {
 		return fmt.Errorf("host %s already exists", st.Args[0])
 	}
-	s, err := p.agentSpec(st)
+	s, err := r.agentSpec(st)
 	if err != nil {
 		return err
 	}
-	p.newHost(st.Args[0], s).boot()
+	r.newHost(st.Args[0], s).boot()
 	return nil
 }
 
-func (p *runner) agentSpec(st scenario.Step) (s spec, err error) {
-	word := "servers"
+func (r *runner) agentSpec(st scenario.Step) (s spec, err error) {
+	selector := "servers"
 	if w, ok := st.Named["joins"]; ok {
-		word = w
+		selector = w
 	}
 	s.client = true
-	s.joins, err = p.hostsOf(word)
+	s.joins, err = r.selectHosts(selector)
 	return s, err
 }
 
 // fireEvent fires a user event on the agent that the step names, or on a random running
 // agent.
-func (p *runner) fireEvent(st scenario.Step) error {
-	hs, err := p.hostsOf(cmp.Or(st.Named["via"], "all"))
+func (r *runner) fireEvent(st scenario.Step) error {
+	hs, err := r.selectHosts(cmp.Or(st.Named["via"], "all"))
 	hs = slices.DeleteFunc(hs, func(h *host) bool { return h.proc == nil || h.leaving })
 	if err != nil || len(hs) == 0 {
 		return err // no agent is running
 	}
-	h := hs[p.stepRand("fire", st).IntN(len(hs))]
+	h := hs[r.stepRand("fire", st).IntN(len(hs))]
 	e, err := h.proc.core.Fire(h.proc.now(), swim.UserEvent{
 		Name: st.Args[0], Payload: []byte(h.name), Filter: swim.EventFilter{Node: "n", Service: "s", Tag: "t"},
 	})
 	if err != nil {
 		return err
 	}
-	p.check.UserEvents.Fired(h.proc, e)
+	r.check.UserEvents.Fired(h.proc, e)
 	h.proc.applyEffects()
 	return nil
 }

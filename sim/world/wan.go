@@ -114,8 +114,8 @@ func (m *wanMember) onMembersChanged() {
 
 // seesAlive reports whether the server considers a server in another datacenter alive.
 func (m *wanMember) seesAlive(other *host) bool {
-	f, known := m.core.Member(other.name)
-	return known && f.ID == string(other.id) && f.State.Live()
+	member, known := m.core.Member(other.name)
+	return known && member.ID == string(other.id) && member.State.Live()
 }
 
 // rejoin joins any servers that are missing from the pool, and schedules its next call.
@@ -139,7 +139,7 @@ func (m *wanMember) joinLocalServers() {
 	for i := range local {
 		local[i].Name = strings.TrimSuffix(local[i].Name, suffix) // simulated host names already include the suffix
 	}
-	missing := wan.Missing(m.proc.host.datacenter(), local, m.core.Members(), portWAN)
+	missing := wan.MissingServers(m.proc.host.datacenter(), local, m.core.Members(), portWAN)
 	for _, name := range slices.Sorted(maps.Keys(missing)) {
 		m.core.Join(m.proc.now(), missing[name])
 	}

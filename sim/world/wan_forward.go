@@ -40,7 +40,7 @@ func (m *wanMember) send(to, from string, r request, prevTrip *check.Trip, done 
 		// The request reached the wrong datacenter.
 		at.wan.send(to, h.datacenter(), r, trip, func(b []byte, err error) { reply(json.RawMessage(b), err) })
 	}
-	f := &forwarding{request: r, from: m.proc, openConns: m.openConns, pool: pool, cluster: new(roster.Identity)}
+	f := &forwardedRequest{request: r, from: m.proc, openConns: m.openConns, pool: pool, cluster: new(roster.Identity)}
 	f.done = func(resp []byte, err error) {
 		trip.Ends()
 		done(resp, err)
@@ -150,11 +150,11 @@ func (m *wanMember) query(to string, q *catalog.Query, seed uint64, timeout time
 	m.send(to, "", request{name: "query " + q.Name, readOnly: true, data: []byte(q.Name), serve: serve, timeout: timeout}, nil, decodeResponse(done))
 }
 
-// execute executes a prepared query on a server.
-func (f *forwarder) execute(name string, rng *rand.Rand, done func(check.Answer)) {
+// executeQuery executes a prepared query on a server.
+func (f *forwarder) executeQuery(name string, rng *rand.Rand, done func(check.Answer)) {
 	var result check.Answer
 	f.send(request{name: "query " + name, readOnly: true, data: []byte(name), serve: func(at *process, reply func(any, error)) {
-		at.host.world.execute(at.host, name, rng, func(a check.Answer) {
+		at.host.world.executeQuery(at.host, name, rng, func(a check.Answer) {
 			result = a
 			reply(nil, nil)
 		})

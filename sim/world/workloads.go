@@ -15,11 +15,11 @@ import (
 )
 
 // workloads returns the simulated users of the run.
-func (p *runner) workloads() *workload.Set {
-	if p.workloadSet == nil {
-		p.workloadSet = workload.NewSet(workloadWorld{p}, p.seed, p.check, &p.ledger)
+func (r *runner) workloads() *workload.Set {
+	if r.workloadSet == nil {
+		r.workloadSet = workload.NewSet(workloadWorld{r}, r.seed, r.check, &r.ledger)
 	}
-	return p.workloadSet
+	return r.workloadSet
 }
 
 // workloadWorld implements workload.World, where its methods are documented. If
@@ -35,8 +35,8 @@ func (w workloadWorld) ServiceNames() []string                 { return w.servic
 func (w workloadWorld) Say(source, format string, args ...any) { w.logf(source, format, args...) }
 func (w workloadWorld) Note(source string, e workload.Event)   { w.logVerbose(source, e) }
 
-func (w workloadWorld) Select(word string) ([]check.Host, error) {
-	hs, err := w.hostsOf(word)
+func (w workloadWorld) Select(selector string) ([]check.Host, error) {
+	hs, err := w.selectHosts(selector)
 	selected := make([]check.Host, len(hs))
 	for i, h := range hs {
 		selected[i] = h
@@ -44,8 +44,8 @@ func (w workloadWorld) Select(word string) ([]check.Host, error) {
 	return selected, err
 }
 
-func (w workloadWorld) Ask(client string, via check.Host, a history.Ask, done func(*history.Op)) {
-	w.startOp(client, via.(*host), a, done)
+func (w workloadWorld) Ask(client string, via check.Host, req history.Ask, done func(*history.Op)) {
+	w.startOp(client, via.(*host), req, done)
 }
 
 func (w workloadWorld) Submit(at check.Agent, command []byte, done func(server.Response)) {
@@ -55,9 +55,9 @@ func (w workloadWorld) Submit(at check.Agent, command []byte, done func(server.R
 func (w workloadWorld) Lock(via check.Host, o *workload.LockOp, done func(*workload.LockOp)) {
 	if w.requests != nil {
 		o.Via = via.Name()
-		w.logRequest(o.Line() + anyOutcome)
+		w.logRequest(o.Step() + anyOutcome)
 	}
-	w.lock(via.(*host), o, done)
+	w.startLockOp(via.(*host), o, done)
 }
 
 func (w workloadWorld) LookUp(via check.Host, service string) {
@@ -68,22 +68,22 @@ func (w workloadWorld) LookUp(via check.Host, service string) {
 }
 
 func (w workloadWorld) Execute(via check.Host, query string, rng *rand.Rand, done func(check.Answer)) {
-	w.execute(via.(*host), query, rng, done)
+	w.executeQuery(via.(*host), query, rng, done)
 }
 
 func (w workloadWorld) Restore(client string, at check.Host, backup []byte) {
-	p, via := w.runner, at.(*host)
-	p.restores++
-	commands := model.Restore(uint64(p.restores), backup, 4096)
+	r, via := w.runner, at.(*host)
+	r.restores++
+	commands := model.Restore(uint64(r.restores), backup, 4096)
 	// For the client invariants, a restore counts as deleting all keys.
-	op := &history.Op{Ask: history.Ask{Kind: history.DeleteTree}, Client: client, Via: via.name, Group: via.group, Begin: p.now}
-	p.check.Begun(op)
-	p.check.Restores([]*history.Op{op}, commands[len(commands)-1])
-	p.logf(client, "restores its backup")
-	p.sendRestore(via, &restore{writes: []*history.Op{op}}, commands)
+	op := &history.Op{Ask: history.Ask{Kind: history.DeleteTree}, Client: client, Via: via.name, Group: via.group, Begin: r.now}
+	r.check.Begun(op)
+	r.check.Restores([]*history.Op{op}, commands[len(commands)-1])
+	r.logf(client, "restores its backup")
+	r.sendRestore(via, &pendingRestore{writes: []*history.Op{op}}, commands)
 }
 
-func (w workloadWorld) NewAuthenticator(trust acl.Trust) workload.Authenticator {
+func (w workloadWorld) NewAuthenticator(trust acl.CachePolicy) workload.Authenticator {
 	return &authenticator{trust: trust, states: map[*process]*tokenState{}}
 }
 
@@ -98,25 +98,25 @@ func (w workloadWorld) Install(on check.Host, def local.Service) (workload.Servi
 // workloadService implements workload.Service.
 type workloadService struct{ *app }
 
-func (a workloadService) Host() check.Host { return a.host }
-func (a workloadService) Registered() bool { return a.registeredAt > 0 }
-func (a workloadService) Register()        { a.registerWithRetry() }
+func (s workloadService) Host() check.Host { return s.host }
+func (s workloadService) Registered() bool { return s.registeredAt > 0 }
+func (s workloadService) Register()        { s.registerWithRetry() }
 
-func (a workloadService) Retag(tag string) {
-	a.def.Spec.Tags = []string{tag}
-	a.registerWithRetry()
+func (s workloadService) Retag(tag string) {
+	s.def.Spec.Tags = []string{tag}
+	s.registerWithRetry()
 }
 
-func (a workloadService) Deregister() {
-	if w := a.host.world; w.requests != nil {
-		w.logRequest(fmt.Sprintf("deregister %s %s", a.host.name, a.def.Spec.ID))
+func (s workloadService) Deregister() {
+	if w := s.host.world; w.requests != nil {
+		w.logRequest(fmt.Sprintf("deregister %s %s", s.host.name, s.def.Spec.ID))
 	}
-	a.host.deregister(a.def.Spec.ID)
+	s.host.deregister(s.def.Spec.ID)
 }
 
-func (a workloadService) SetStatus(status string) {
-	if w := a.host.world; w.requests != nil {
-		w.logRequest(fmt.Sprintf("turn %s %s %s", a.host.name, a.def.Spec.ID, status))
+func (s workloadService) SetStatus(status string) {
+	if w := s.host.world; w.requests != nil {
+		w.logRequest(fmt.Sprintf("turn %s %s %s", s.host.name, s.def.Spec.ID, status))
 	}
-	a.setStatus(status)
+	s.setStatus(status)
 }

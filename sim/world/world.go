@@ -33,18 +33,18 @@ type world struct {
 
 	datacenters int // groups 1 to n are dc1 to dcn; 0 if the scenario declares none
 
-	hosts     []*host
-	observed  []check.Host // the same hosts, for the checkers
-	net       network
-	triggers  []*trigger
-	record    *recorder // nil if the run is not recorded
-	check     *check.Checkers
-	tamper    Tamper        // may be nil
-	requests  *[]string     // receives client and operator requests as steps; may be nil
-	scratch   []byte        // reusable buffer for encoding messages
-	packetLog *PacketLog    // receives the faults of single packets; may be nil
-	until     time.Duration // time limit; 0 means none
-	maxEvents int           // event limit; 0 means none
+	hosts      []*host
+	checkHosts []check.Host // the same hosts, for the checkers
+	net        network
+	triggers   []*trigger
+	record     *recorder // nil if the run is not recorded
+	check      *check.Checkers
+	tamper     Tamper        // may be nil
+	requests   *[]string     // receives client and operator requests as steps; may be nil
+	scratch    []byte        // reusable buffer for encoding messages
+	packetLog  *PacketLog    // receives the faults of single packets; may be nil
+	until      time.Duration // time limit; 0 means none
+	maxEvents  int           // event limit; 0 means none
 
 	maxBurst time.Duration // 0 means effects are applied after each event
 
@@ -180,4 +180,4 @@ func (w *world) logf(source, format string, args ...any) {
 }
 
 // logVerbose adds a line that only a verbose trace prints.
-func (w *world) logVerbose(source string, n workload.Event) { w.trace.note(w.now, source, n) }
+func (w *world) logVerbose(source string, e workload.Event) { w.trace.event(w.now, source, e) }

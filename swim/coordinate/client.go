@@ -11,11 +11,11 @@ import (
 
 // The parameters have the same values as in Serf.
 const (
-	ce               = 0.25 // how much one measurement changes the error (vivaldi 3.4)
-	cc               = 0.25 // how far the member moves along the spring (vivaldi 3.4)
+	errorGain        = 0.25 // how much one measurement changes the error (vivaldi 3.4)
+	stepGain         = 0.25 // how far the member moves along the spring (vivaldi 3.4)
 	adjustmentWindow = 20   // number of measurements averaged into the adjustment
 	medianFilterSize = 3    // number of RTT samples per peer in the median filter
-	rho              = 150  // the radius, in seconds, at which gravity is strong
+	gravityRho       = 150  // the radius, in seconds, at which gravity is strong
 	maxRTT           = 10 * time.Second
 )
 
@@ -31,9 +31,9 @@ type Client struct {
 	rand  *rand.Rand
 	peers map[string]peer // samples by peer name; never iterated
 
-	residuals [adjustmentWindow]float64 // the latest residual errors, in seconds
-	next      int                       // index of the next residual to overwrite
-	resets    uint64
+	residuals    [adjustmentWindow]float64 // the latest residual errors, in seconds
+	nextResidual int                       // index of the next residual to overwrite
+	resets       uint64
 }
 
 // peer holds the latest measurements for another member.
@@ -119,9 +119,9 @@ func (c *Client) updateVivaldi(other *Coordinate, rtt float64) {
 	distance := c.coord.DistanceTo(*other).Seconds()
 	sampleError := math.Abs(distance-rtt) / rtt
 	weight := c.coord.Error / max(c.coord.Error+other.Error, zeroThreshold)
-	alpha := float64(ce * weight)
+	alpha := float64(errorGain * weight)
 	c.coord.Error = min(float64(alpha*sampleError)+float64(c.coord.Error*(1-alpha)), ErrorMax)
-	c.applyForce(other, float64(cc*weight)*(rtt-distance))
+	c.applyForce(other, float64(stepGain*weight)*(rtt-distance))
 }
 
 // applyForce moves the coordinate force seconds away from other, or toward it if force
@@ -159,8 +159,8 @@ func (c *Client) randomUnitVector() (v [Dimensions]float64) {
 // updateAdjustment updates the mean of the residuals that the space cannot model. Each
 // of two members contributes half of its mean to a prediction (Lee 2010).
 func (c *Client) updateAdjustment(other *Coordinate, rtt float64) {
-	c.residuals[c.next] = rtt - c.coord.rawDistance(other)
-	c.next = (c.next + 1) % adjustmentWindow
+	c.residuals[c.nextResidual] = rtt - c.coord.rawDistance(other)
+	c.nextResidual = (c.nextResidual + 1) % adjustmentWindow
 	sum := 0.0
 	for _, r := range c.residuals {
 		sum += r
@@ -172,6 +172,6 @@ func (c *Client) updateAdjustment(other *Coordinate, rtt float64) {
 // distance, so that the members do not collectively drift away (Ledlie 2007, 4.2).
 func (c *Client) applyGravity() {
 	origin := Origin()
-	d := c.coord.DistanceTo(origin).Seconds() / rho
+	d := c.coord.DistanceTo(origin).Seconds() / gravityRho
 	c.applyForce(&origin, -float64(d*d))
 }

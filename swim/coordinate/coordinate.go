@@ -100,7 +100,7 @@ func appendFloat(dst []byte, v float64) []byte {
 // Decode decodes a coordinate written by Append. It fails r if the coordinate is not
 // Valid.
 func Decode(r *wire.Reader) Coordinate {
-	b := r.Take(Size)
+	b := r.Next(Size)
 	if r.Err() != nil {
 		return Coordinate{}
 	}

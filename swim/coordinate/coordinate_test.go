@@ -32,7 +32,7 @@ func constantRTT(d time.Duration) func(int) time.Duration {
 
 // Two members that start at the same point move apart until the prediction
 // equals the measurement.
-func TestTwoMembersFindTheirDistance(t *testing.T) {
+func TestPredictionConvergesToMeasuredRTT(t *testing.T) {
 	for _, rtt := range []time.Duration{0, 100 * time.Microsecond, 20 * time.Millisecond, 900 * time.Millisecond, maxRTT} {
 		a, b := trainPair(t, constantRTT(rtt), 400)
 		got := a.DistanceTo(b.Coordinate())
@@ -63,7 +63,7 @@ func TestSingleSlowResponseIsIgnored(t *testing.T) {
 }
 
 // vivaldi 3.4: the weight of a step is w = ei/(ei+ej).
-func TestMemberWithTheSmallerErrorMovesLess(t *testing.T) {
+func TestSmallerErrorMovesLess(t *testing.T) {
 	a, _ := trainPair(t, constantRTT(10*time.Millisecond), 200)
 	before, fresh := a.Coordinate(), NewClient(rand.New(rand.NewPCG(3, 4)))
 	freshBefore := fresh.Coordinate()
@@ -109,16 +109,16 @@ func TestRejectedUpdateChangesNothing(t *testing.T) {
 // A member's coordinate stays valid for any valid coordinates and RTTs that peers
 // report. An update that would move it out of bounds resets it, and the reset is
 // counted.
-func TestFalseReportsCannotMoveAMemberOutOfBounds(t *testing.T) {
+func TestCoordinateStaysValidUnderFalseReports(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	c := NewClient(rng)
 	for range 20000 {
-		var liar Coordinate
-		for i := range liar.Vec {
-			liar.Vec[i] = maxComponent * (2*rng.Float64() - 1)
+		var bogus Coordinate
+		for i := range bogus.Vec {
+			bogus.Vec[i] = maxComponent * (2*rng.Float64() - 1)
 		}
-		liar.Height, liar.Adjustment = maxComponent*rng.Float64(), maxComponent*(2*rng.Float64()-1)
-		if err := c.Update("liar", liar, time.Duration(rng.Int64N(int64(maxRTT)))); err != nil {
+		bogus.Height, bogus.Adjustment = maxComponent*rng.Float64(), maxComponent*(2*rng.Float64()-1)
+		if err := c.Update("liar", bogus, time.Duration(rng.Int64N(int64(maxRTT)))); err != nil {
 			t.Fatal(err)
 		}
 		if !c.Coordinate().Valid() {
@@ -142,7 +142,7 @@ func TestForgetDropsPeerSamples(t *testing.T) {
 
 // Members far from the origin move toward it even if the distances between them are
 // already accurate.
-func TestGravityPullsTowardsTheOrigin(t *testing.T) {
+func TestGravityPullsTowardOrigin(t *testing.T) {
 	a, b := trainPair(t, constantRTT(500*time.Millisecond), 500)
 	const drift = 20.0
 	a.coord.Vec[0] += drift
@@ -180,7 +180,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestRTTIsTheMedianOfTheLastPings(t *testing.T) {
+func TestRTTIsMedianOfRecentSamples(t *testing.T) {
 	c := NewClient(rand.New(rand.NewPCG(1, 1)))
 	if got := c.RTT("b"); got != 0 {
 		t.Errorf("RTT of an unmeasured peer = %v, want 0", got)

@@ -17,8 +17,8 @@ import (
 type History struct{ records []record } // least recently changed first
 
 type record struct {
-	digest digest
-	count  uint64
+	digest  digest
+	changes uint64
 }
 
 // A digest identifies a key. Keys are random, so a digest does not help to guess one.
@@ -39,10 +39,10 @@ func (k Key) digest() digest {
 	return digest(sum[:len(digest{})])
 }
 
-func (h History) count(d digest) uint64 {
+func (h History) changeCount(d digest) uint64 {
 	for _, r := range h.records {
 		if r.digest == d {
-			return r.count
+			return r.changes
 		}
 	}
 	return 0
@@ -54,7 +54,7 @@ func (h History) withRecord(r record) History {
 }
 
 // Removed reports whether k has been removed and not reinstalled since.
-func (h History) Removed(k Key) bool { return h.count(k.digest())%2 == 1 }
+func (h History) Removed(k Key) bool { return h.changeCount(k.digest())%2 == 1 }
 
 // Equal reports whether two histories have the same records in the same order.
 func (h History) Equal(other History) bool { return slices.Equal(h.records, other.records) }
@@ -63,7 +63,7 @@ func (h History) Equal(other History) bool { return slices.Equal(h.records, othe
 func (h History) After(req Request) History {
 	if removed := h.Removed(req.Key); req.Op == Remove && !removed || req.Op == Install && removed {
 		d := req.Key.digest()
-		return h.withRecord(record{d, h.count(d) + 1})
+		return h.withRecord(record{d, h.changeCount(d) + 1})
 	}
 	return h
 }
@@ -75,11 +75,11 @@ func (h History) After(req Request) History {
 func (r *Ring) CatchUp(local History, peerKeys []Key, peer History) (*Ring, History) {
 	merged := local
 	for _, rec := range peer.records {
-		known := merged.count(rec.digest)
+		localCount := merged.changeCount(rec.digest)
 		// Two full histories must not keep displacing each other's records.
-		fits := known > 0 || len(merged.records) < maxRecords ||
+		canAdd := localCount > 0 || len(merged.records) < maxRecords ||
 			slices.ContainsFunc(r.keys, func(s sealer) bool { return s.key.digest() == rec.digest })
-		if rec.count > known && fits {
+		if rec.changes > localCount && canAdd {
 			merged = merged.withRecord(rec)
 		}
 	}
@@ -109,7 +109,7 @@ func (r *Ring) CatchUp(local History, peerKeys []Key, peer History) (*Ring, Hist
 func AppendHistory(dst []byte, h History) []byte {
 	dst = wire.AppendUvarint(append(dst, historyVersion), uint64(len(h.records)))
 	for _, r := range h.records {
-		dst = wire.AppendUvarint(wire.AppendString(dst, string(r.digest[:])), r.count)
+		dst = wire.AppendUvarint(wire.AppendString(dst, string(r.digest[:])), r.changes)
 	}
 	return dst
 }
@@ -129,7 +129,7 @@ func DecodeHistory(b []byte) (h History, err error) {
 		if got := copy(rec.digest[:], r.Bytes(len(rec.digest))); got != len(rec.digest) {
 			r.Fail(fmt.Errorf("%w: %d-byte digest", wire.ErrValue, got))
 		}
-		rec.count = r.Uvarint()
+		rec.changes = r.Uvarint()
 		h.records = append(h.records, rec)
 	}
 	if err := r.Close(); err != nil {

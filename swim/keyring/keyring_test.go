@@ -30,24 +30,24 @@ func newTestRing(t testing.TB, keys ...Key) *Ring {
 }
 
 var (
-	a, b, c     = newTestKey(16, 1), newTestKey(24, 2), newTestKey(32, 3)
-	testContext = Context{Label: "dc1", Kind: Datagram}
+	keyA, keyB, keyC = newTestKey(16, 1), newTestKey(24, 2), newTestKey(32, 3)
+	testContext      = Context{Label: "dc1", Kind: Datagram}
 )
 
 // The test covers every key size.
 func TestPrimaryEncryptsAndAllKeysDecrypt(t *testing.T) {
-	for i, primary := range []Key{a, b, c} {
+	for i, primary := range []Key{keyA, keyB, keyC} {
 		n, plain := Nonce{byte(i)}, []byte("hello")
 		sealed := newTestRing(t, primary).Seal([]byte("before"), testContext, n, plain)
 		sealed = sealed[len("before"):]
 		if len(sealed) != len(plain)+Overhead {
 			t.Errorf("Seal of %d bytes returned %d bytes, want Overhead more", len(plain), len(sealed))
 		}
-		got, nonce, err := newTestRing(t, a, b, c).Open(testContext, sealed)
+		got, nonce, err := newTestRing(t, keyA, keyB, keyC).Open(testContext, sealed)
 		if err != nil || string(got) != "hello" || nonce != n {
 			t.Errorf("Open() = %q, %v, %v; want the original message and nonce", got, nonce, err)
 		}
-		otherKeys := slices.DeleteFunc([]Key{a, b, c}, func(k Key) bool { return k == primary })
+		otherKeys := slices.DeleteFunc([]Key{keyA, keyB, keyC}, func(k Key) bool { return k == primary })
 		if _, _, err := newTestRing(t, otherKeys...).Open(testContext, sealed); !errors.Is(err, ErrKey) {
 			t.Errorf("Open without the sealing key = %v, want ErrKey", err)
 		}
@@ -56,7 +56,7 @@ func TestPrimaryEncryptsAndAllKeysDecrypt(t *testing.T) {
 
 // Open detects a flipped bit in the header, nonce, ciphertext or tag.
 func TestFlippedBitIsDetected(t *testing.T) {
-	r := newTestRing(t, a, b)
+	r := newTestRing(t, keyA, keyB)
 	sealed := r.Seal(nil, testContext, Nonce{7}, []byte("who is alive"))
 	for i := range sealed {
 		for bit := range 8 {
@@ -76,8 +76,8 @@ func TestFlippedBitIsDetected(t *testing.T) {
 
 // A message cannot be opened in another cluster with the same key, as another kind, or
 // as a response to another message.
-func TestMessageOpensOnlyInItsContext(t *testing.T) {
-	r := newTestRing(t, a)
+func TestOpenRequiresMatchingContext(t *testing.T) {
+	r := newTestRing(t, keyA)
 	sealed := r.Seal(nil, testContext, Nonce{7}, []byte("x"))
 	for name, other := range map[string]Context{
 		"another label":        {Label: "dc2", Kind: Datagram},
@@ -98,7 +98,7 @@ func TestMessageOpensOnlyInItsContext(t *testing.T) {
 
 // Callers use the error to decide how to handle the message.
 func TestOpenErrorIdentifiesCause(t *testing.T) {
-	r := newTestRing(t, a)
+	r := newTestRing(t, keyA)
 	for in, want := range map[string]error{
 		"":                                ErrClear,
 		"\x01gossip":                      ErrClear,
@@ -138,25 +138,25 @@ func (n *naiveRing) do(req Request) error {
 }
 
 // Random requests have the same effect on a Ring as on the reference model.
-func TestRingMatchesANaiveModel(t *testing.T) {
+func TestRingMatchesReferenceModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
-	r, n := newTestRing(t, newTestKey(16, 0)), &naiveRing{map[Key]bool{newTestKey(16, 0): true}, newTestKey(16, 0)}
+	r, model := newTestRing(t, newTestKey(16, 0)), &naiveRing{map[Key]bool{newTestKey(16, 0): true}, newTestKey(16, 0)}
 	for range 5000 {
 		req := Request{Op(rng.IntN(4)), newTestKey(16, byte(rng.IntN(12)))}
 		before := r.Keys()
 		next, err := r.Do(req)
-		if want := n.do(req); !errors.Is(err, want) {
+		if want := model.do(req); !errors.Is(err, want) {
 			t.Fatalf("Do(%v) = %v, want %v", req.Op, err, want)
 		}
 		if !slices.Equal(before, r.Keys()) {
 			t.Fatalf("%v changed the ring in place", req.Op)
 		}
 		r = next
-		if r.Primary() != n.primary || len(r.Keys()) != len(n.keys) || r.Keys()[0] != n.primary {
-			t.Fatalf("after %v: %d keys, want %d", req.Op, len(r.Keys()), len(n.keys))
+		if r.Primary() != model.primary || len(r.Keys()) != len(model.keys) || r.Keys()[0] != model.primary {
+			t.Fatalf("after %v: %d keys, want %d", req.Op, len(r.Keys()), len(model.keys))
 		}
 		for _, k := range r.Keys() {
-			if !n.keys[k] {
+			if !model.keys[k] {
 				t.Fatalf("after %v: ring has a key that the model lacks", req.Op)
 			}
 		}
@@ -208,9 +208,9 @@ func TestReplayIsDetected(t *testing.T) {
 
 // Open never panics and accepts only genuine messages.
 func FuzzOpen(f *testing.F) {
-	r := newTestRing(f, a, b, c)
+	r := newTestRing(f, keyA, keyB, keyC)
 	n := Nonce{9}
-	genuine := newTestRing(f, c).Seal(nil, testContext, n, []byte("genuine"))
+	genuine := newTestRing(f, keyC).Seal(nil, testContext, n, []byte("genuine"))
 	f.Add(genuine)
 	f.Add([]byte{version, byte(Datagram)})
 	f.Fuzz(func(t *testing.T, in []byte) {
@@ -224,7 +224,7 @@ func FuzzOpen(f *testing.F) {
 // round-trip.
 func FuzzRequest(f *testing.F) {
 	f.Add(AppendRequest(nil, Request{Op: List}))
-	f.Add(AppendRequest(nil, Request{Install, b}))
+	f.Add(AppendRequest(nil, Request{Install, keyB}))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		req, err := DecodeRequest(in)
 		if err != nil {
@@ -237,7 +237,7 @@ func FuzzRequest(f *testing.F) {
 }
 
 func FuzzReply(f *testing.F) {
-	f.Add(AppendReply(nil, Reply{Keys: []Key{a, b, c}}))
+	f.Add(AppendReply(nil, Reply{Keys: []Key{keyA, keyB, keyC}}))
 	f.Add(AppendReply(nil, Reply{Err: "no"}))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		reply, err := DecodeReply(in)

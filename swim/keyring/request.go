@@ -44,12 +44,12 @@ type Reply struct {
 	Err  string
 }
 
-// Size limits in bytes: MaxControl for a Request or Reply, maxErr for the error in a
-// reply, and maxSecret for a key.
+// Size limits in bytes: MaxControl for a Request or Reply, maxErrLen for the error in a
+// reply, and maxSecretLen for a key.
 const (
-	MaxControl = 2048
-	maxErr     = 1024
-	maxSecret  = 32
+	MaxControl   = 2048
+	maxErrLen    = 1024
+	maxSecretLen = 32
 )
 
 // AppendRequest appends the encoded form of a request.
@@ -61,7 +61,7 @@ func AppendRequest(dst []byte, req Request) []byte {
 func DecodeRequest(b []byte) (Request, error) {
 	r := wire.NewReader(b)
 	req := Request{Op: Op(r.Byte())}
-	secret := r.Bytes(maxSecret)
+	secret := r.Bytes(maxSecretLen)
 	if req.Op > Remove || req.Op == List && len(secret) > 0 {
 		r.Fail(fmt.Errorf("%w: %v with a key of %d bytes", wire.ErrValue, req.Op, len(secret)))
 	}
@@ -76,7 +76,7 @@ func DecodeRequest(b []byte) (Request, error) {
 
 // AppendReply appends the encoded form of a reply, truncating a long error.
 func AppendReply(dst []byte, reply Reply) []byte {
-	dst = wire.AppendString(dst, reply.Err[:min(len(reply.Err), maxErr)])
+	dst = wire.AppendString(dst, reply.Err[:min(len(reply.Err), maxErrLen)])
 	dst = wire.AppendUvarint(dst, uint64(len(reply.Keys)))
 	for _, k := range reply.Keys {
 		dst = wire.AppendString(dst, k.secret)
@@ -87,13 +87,13 @@ func AppendReply(dst []byte, reply Reply) []byte {
 // DecodeReply is the inverse of AppendReply.
 func DecodeReply(b []byte) (Reply, error) {
 	r := wire.NewReader(b)
-	reply := Reply{Err: r.String(maxErr)}
+	reply := Reply{Err: r.String(maxErrLen)}
 	n := r.Count(1 + 16)
 	if n > MaxKeys {
 		r.Fail(fmt.Errorf("%w: %d keys, limit is %d", wire.ErrTooLong, n, MaxKeys))
 	}
 	for i := 0; i < n && r.Err() == nil; i++ {
-		reply.Keys = append(reply.Keys, decodeKey(r, r.Bytes(maxSecret)))
+		reply.Keys = append(reply.Keys, decodeKey(r, r.Bytes(maxSecretLen)))
 	}
 	if err := r.Close(); err != nil {
 		return Reply{}, fmt.Errorf("keyring: decode reply: %w", err)

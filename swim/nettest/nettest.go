@@ -77,15 +77,15 @@ type reply struct {
 }
 
 func newRecorder(t *testing.T, n Network) *recorder {
-	b := &recorder{replies: map[swim.StreamID][]reply{}}
-	b.edge = n.Open(t, Handler{
-		Packet: func(from netip.AddrPort, data []byte) { b.packets = append(b.packets, packet{from, data}) },
-		Stream: func(_ netip.AddrPort, data []byte) ([]byte, error) { return b.serve(data) },
+	rec := &recorder{replies: map[swim.StreamID][]reply{}}
+	rec.edge = n.Open(t, Handler{
+		Packet: func(from netip.AddrPort, data []byte) { rec.packets = append(rec.packets, packet{from, data}) },
+		Stream: func(_ netip.AddrPort, data []byte) ([]byte, error) { return rec.serve(data) },
 		Reply: func(id swim.StreamID, data []byte, err error) {
-			b.replies[id] = append(b.replies[id], reply{data, err})
+			rec.replies[id] = append(rec.replies[id], reply{data, err})
 		},
 	})
-	return b
+	return rec
 }
 
 // pattern returns n bytes that depend on the seed and on their position.
@@ -174,10 +174,10 @@ func testExchangeWithClosedEdge(t *testing.T, n Network) {
 
 // waitForFailure waits for an exchange to complete and checks that it failed exactly
 // once.
-func (b *recorder) waitForFailure(t *testing.T, n Network, id swim.StreamID) {
+func (rec *recorder) waitForFailure(t *testing.T, n Network, id swim.StreamID) {
 	t.Helper()
-	n.Until(t, "the exchange completes", func() bool { return len(b.replies) > 0 })
-	if r := b.replies[id]; len(r) != 1 || r[0].err == nil {
+	n.Until(t, "the exchange completes", func() bool { return len(rec.replies) > 0 })
+	if r := rec.replies[id]; len(r) != 1 || r[0].err == nil {
 		t.Errorf("exchange results = %+v, want one error", r)
 	}
 }

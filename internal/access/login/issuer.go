@@ -24,13 +24,13 @@ type issuer struct {
 	name, discoveryURL string
 
 	// Only the running fetch uses these.
-	keysURL    string
-	discovered time.Time
+	keysURL      string
+	discoveredAt time.Time
 
-	mu      sync.Mutex
-	keys    keySet // from the last successful fetch
-	fetched time.Time
-	last    *fetchAttempt // nil before the first fetch
+	mu        sync.Mutex
+	keys      keySet // from the last successful fetch
+	fetchedAt time.Time
+	last      *fetchAttempt // nil before the first fetch
 }
 
 // A fetchAttempt is a single fetch of the issuer's keys.
@@ -51,19 +51,19 @@ func (a *fetchAttempt) finished() bool {
 }
 
 // verify returns nil if one of the issuer's keys has signed t.
-func (s *issuer) verify(ctx context.Context, t signedToken, now time.Time) error {
-	keys, age := s.cached(now)
-	known := keys.signed(t)
-	if known && age < refreshAfter {
+func (iss *issuer) verify(ctx context.Context, t signedToken, now time.Time) error {
+	keys, age := iss.cached(now)
+	signedByCachedKey := keys.verifies(t)
+	if signedByCachedKey && age < refreshAfter {
 		return nil
 	}
 	gap := minFetchGap
-	if known {
+	if signedByCachedKey {
 		gap = refreshAfter
 	}
-	a := s.refresh(ctx, now, gap)
+	a := iss.refresh(ctx, now, gap)
 	var wait <-chan struct{} = a.done
-	if known {
+	if signedByCachedKey {
 		wait = a.doneOrSlow
 	}
 	select {
@@ -71,8 +71,8 @@ func (s *issuer) verify(ctx context.Context, t signedToken, now time.Time) error
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	switch keys, _ = s.cached(now); {
-	case keys.signed(t):
+	switch keys, _ = iss.cached(now); {
+	case keys.verifies(t):
 		return nil
 	case a.finished() && a.err != nil:
 		return fmt.Errorf("get the issuer's keys: %w", a.err)
@@ -81,36 +81,36 @@ func (s *issuer) verify(ctx context.Context, t signedToken, now time.Time) error
 }
 
 // cached returns the keys that may still be used, and their age.
-func (s *issuer) cached(now time.Time) (keySet, time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	age := now.Sub(s.fetched)
+func (iss *issuer) cached(now time.Time) (keySet, time.Duration) {
+	iss.mu.Lock()
+	defer iss.mu.Unlock()
+	age := now.Sub(iss.fetchedAt)
 	if age >= maxCacheAge {
 		return nil, age
 	}
-	return s.keys, age
+	return iss.keys, age
 }
 
 // refresh starts a fetch, unless one is running or started less than gap ago. It
 // returns the latest attempt.
-func (s *issuer) refresh(ctx context.Context, now time.Time, gap time.Duration) *fetchAttempt {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if a := s.last; a != nil && (!a.finished() || now.Sub(a.started) < gap) {
+func (iss *issuer) refresh(ctx context.Context, now time.Time, gap time.Duration) *fetchAttempt {
+	iss.mu.Lock()
+	defer iss.mu.Unlock()
+	if a := iss.last; a != nil && (!a.finished() || now.Sub(a.started) < gap) {
 		return a
 	}
 	ctx = context.WithoutCancel(ctx) // other logins wait for it too
 	waitCtx, cancel := context.WithTimeout(ctx, refreshWait)
 	a := &fetchAttempt{started: now, done: make(chan struct{}), doneOrSlow: waitCtx.Done()}
-	s.last = a
+	iss.last = a
 	go func() {
 		defer cancel()
 		defer close(a.done)
-		keys, err := s.fetchKeys(ctx, now)
-		s.mu.Lock()
-		defer s.mu.Unlock()
+		keys, err := iss.fetchKeys(ctx, now)
+		iss.mu.Lock()
+		defer iss.mu.Unlock()
 		if a.err = err; err == nil {
-			s.keys, s.fetched = keys, now
+			iss.keys, iss.fetchedAt = keys, now
 		}
 	}()
 	return a
@@ -118,15 +118,15 @@ func (s *issuer) refresh(ctx context.Context, now time.Time, gap time.Duration) 
 
 // fetchKeys returns the published keys. A set without a usable key is not an error. It
 // means that the issuer has withdrawn all keys.
-func (s *issuer) fetchKeys(ctx context.Context, now time.Time) (keySet, error) {
-	if s.discoveryURL != "" {
-		if url, err := s.discover(ctx); err == nil {
-			s.keysURL, s.discovered = url, now
-		} else if now.Sub(s.discovered) >= maxCacheAge {
+func (iss *issuer) fetchKeys(ctx context.Context, now time.Time) (keySet, error) {
+	if iss.discoveryURL != "" {
+		if url, err := iss.discover(ctx); err == nil {
+			iss.keysURL, iss.discoveredAt = url, now
+		} else if now.Sub(iss.discoveredAt) >= maxCacheAge {
 			return nil, err
 		}
 	}
-	set, err := s.get(ctx, s.keysURL)
+	set, err := iss.get(ctx, iss.keysURL)
 	if err != nil {
 		return nil, err
 	}
@@ -138,14 +138,14 @@ func (s *issuer) fetchKeys(ctx context.Context, now time.Time) (keySet, error) {
 }
 
 // discover finds the URL of the keys through OpenID Connect Discovery.
-func (s *issuer) discover(ctx context.Context) (string, error) {
-	base := strings.TrimSuffix(s.discoveryURL, "/")
-	doc, err := s.get(ctx, base+"/.well-known/openid-configuration")
+func (iss *issuer) discover(ctx context.Context) (string, error) {
+	base := strings.TrimSuffix(iss.discoveryURL, "/")
+	doc, err := iss.get(ctx, base+"/.well-known/openid-configuration")
 	url, _ := doc["jwks_uri"].(string)
 	switch name := doc["issuer"]; {
 	case err != nil:
 		return "", err
-	case name != nil && name != s.name && name != base && name != base+"/":
+	case name != nil && name != iss.name && name != base && name != base+"/":
 		return "", errors.New("the discovery document names a different issuer")
 	case url == "":
 		return "", errors.New("the discovery document has no jwks_uri")
@@ -155,10 +155,10 @@ func (s *issuer) discover(ctx context.Context) (string, error) {
 	return url, nil
 }
 
-func (s *issuer) get(ctx context.Context, url string) (o object, err error) {
+func (iss *issuer) get(ctx context.Context, url string) (o object, err error) {
 	req, err := newRequest(ctx, http.MethodGet, url, nil)
 	if err == nil {
-		err = fetch(s.client, req, &o)
+		err = fetch(iss.client, req, &o)
 	}
 	return o, err
 }

@@ -68,8 +68,8 @@ func (f *fakeIssuer) checkLoginAfter(d time.Duration, kid string, want bool) {
 }
 
 const (
-	byURL       = `{"JWKSURL": "https://issuer.test/keys?token=SECRET"}`
-	byDiscovery = `{"OIDCDiscoveryURL": "https://issuer.test"}`
+	jwksConfig      = `{"JWKSURL": "https://issuer.test/keys?token=SECRET"}`
+	discoveryConfig = `{"OIDCDiscoveryURL": "https://issuer.test"}`
 )
 
 func withIssuer(t *testing.T, config string, test func(*fakeIssuer)) {
@@ -85,7 +85,7 @@ func withIssuer(t *testing.T, config string, test func(*fakeIssuer)) {
 
 func TestCachedKeysSurviveOneHourOutage(t *testing.T) {
 	for _, broken := range []string{"", "<html>", `{"error": "x"}`, `{"keys": null}`} {
-		withIssuer(t, byURL, func(f *fakeIssuer) {
+		withIssuer(t, jwksConfig, func(f *fakeIssuer) {
 			f.checkLoginAfter(0, "1", true)
 			if f.bodies.Store("/keys", broken); broken == "" {
 				f.bodies.Clear()
@@ -102,7 +102,7 @@ func TestCachedKeysSurviveOneHourOutage(t *testing.T) {
 }
 
 func TestCachedDiscoveryDocumentSurvivesOneHourOutage(t *testing.T) {
-	withIssuer(t, byDiscovery, func(f *fakeIssuer) {
+	withIssuer(t, discoveryConfig, func(f *fakeIssuer) {
 		f.checkLoginAfter(0, "1", true)
 		f.bodies.Delete(discoveryPath)
 		f.publish(jwkOf("2", ""))
@@ -114,7 +114,7 @@ func TestCachedDiscoveryDocumentSurvivesOneHourOutage(t *testing.T) {
 
 func TestDiscoveryRejectsOtherIssuerAndPlainHTTP(t *testing.T) {
 	for _, doc := range []string{`{"jwks_uri": "http://issuer.test/keys"}`, `{"issuer": "https://other.test", "jwks_uri": "https://issuer.test/keys"}`} {
-		withIssuer(t, byDiscovery, func(f *fakeIssuer) {
+		withIssuer(t, discoveryConfig, func(f *fakeIssuer) {
 			f.bodies.Store(discoveryPath, doc)
 			f.checkLoginAfter(0, "1", false)
 		})
@@ -123,7 +123,7 @@ func TestDiscoveryRejectsOtherIssuerAndPlainHTTP(t *testing.T) {
 
 func TestWithdrawnKeyStopsWorkingWithinTenSeconds(t *testing.T) {
 	for _, remaining := range []string{"", jwkOf("2", "")} {
-		withIssuer(t, byURL, func(f *fakeIssuer) {
+		withIssuer(t, jwksConfig, func(f *fakeIssuer) {
 			f.checkLoginAfter(0, "1", true)
 			f.publish(remaining)
 			f.checkLoginAfter(10*time.Second, "1", false)
@@ -132,7 +132,7 @@ func TestWithdrawnKeyStopsWorkingWithinTenSeconds(t *testing.T) {
 }
 
 func TestUnknownKeyTriggersAtMostOneFetchPerSecond(t *testing.T) {
-	withIssuer(t, byURL, func(f *fakeIssuer) {
+	withIssuer(t, jwksConfig, func(f *fakeIssuer) {
 		f.checkLoginAfter(0, "1", true)
 		f.publish(jwkOf("1", ""), jwkOf("2", ""))
 		f.checkLoginAfter(time.Second, "2", true)
@@ -147,7 +147,7 @@ func TestUnknownKeyTriggersAtMostOneFetchPerSecond(t *testing.T) {
 }
 
 func TestHangingIssuerDelaysKnownKeyForThreeSeconds(t *testing.T) {
-	withIssuer(t, byURL, func(f *fakeIssuer) {
+	withIssuer(t, jwksConfig, func(f *fakeIssuer) {
 		f.checkLoginAfter(0, "1", true)
 		f.hangs = true
 		start := <-time.After(time.Minute)
@@ -165,7 +165,7 @@ func TestJWKUsageRestrictionsAreEnforced(t *testing.T) {
 		`,"use":"enc"`: false, `,"use":"other"`: false, `,"key_ops":["sign"]`: false, `,"key_ops":[]`: false, `,"key_ops":"verify"`: false,
 		`,"alg":"ES256"`: false, `,"kid":"2"`: false, `,"kty":"EC"`: false, `,"d":"AA"`: false,
 	} {
-		withIssuer(t, byURL, func(f *fakeIssuer) {
+		withIssuer(t, jwksConfig, func(f *fakeIssuer) {
 			f.publish(`7`, `null`, `{"kty":"RSA","n":5,"e":"AQAB"}`, `{"kty":"oct","k":"AA"}`, `{"kty":"EC","crv":"P-256"}`, jwkOf("1", extra), jwkOf("2", ""))
 			if err := f.login("1"); (err == nil) != want {
 				f.t.Errorf("JWK with %s: unexpected login result: %v", extra, err)

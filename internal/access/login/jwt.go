@@ -102,7 +102,7 @@ func (j *jwt) Verify(ctx context.Context, bearer string, now time.Time) (Claims,
 		err = invalidToken(fmt.Sprintf("the algorithm %.20q is not allowed", t.alg))
 	case j.issuer != nil:
 		err = j.issuer.verify(ctx, t, now)
-	case !j.keys.signed(t):
+	case !j.keys.verifies(t):
 		err = errSignature
 	}
 	if err != nil {
@@ -112,14 +112,14 @@ func (j *jwt) Verify(ctx context.Context, bearer string, now time.Time) (Claims,
 	if claims == nil {
 		return Claims{}, invalidToken("its claims are not a JSON object with unique names")
 	}
-	if err := cmp.Or(checkTypes(claims, "claim", claimTypes), j.check(claims, float64(now.UnixMilli())/1000)); err != nil {
+	if err := cmp.Or(checkTypes(claims, "claim", claimTypes), j.checkClaims(claims, float64(now.UnixMilli())/1000)); err != nil {
 		return Claims{}, err
 	}
 	return j.mapClaims(claims)
 }
 
-// check verifies the times, the issuer and the audience of the token.
-func (j *jwt) check(claims object, now float64) error {
+// checkClaims verifies the times, the issuer and the audience of the token.
+func (j *jwt) checkClaims(claims object, now float64) error {
 	notBefore, _ := numericDate(claims["nbf"])
 	issued, _ := numericDate(claims["iat"])
 	validFrom := max(notBefore, issued)

@@ -34,8 +34,8 @@ type key struct {
 
 type keySet []key
 
-// signed reports whether one of the keys has signed t, whose alg is one of algorithms.
-func (s keySet) signed(t signedToken) bool {
+// verifies reports whether one of the keys has signed t, whose alg is one of algorithms.
+func (s keySet) verifies(t signedToken) bool {
 	return slices.ContainsFunc(s, func(k key) bool {
 		return (k.kid == "" || t.kid == "" || k.kid == t.kid) && k.supports(t.alg) && k.verifies(t)
 	})
@@ -61,11 +61,11 @@ func (k key) supports(alg string) bool {
 // t's algorithm.
 func (k key) verifies(t signedToken) bool {
 	if public, ok := k.public.(ed25519.PublicKey); ok {
-		return ed25519.Verify(public, t.input, t.signature)
+		return ed25519.Verify(public, t.signingInput, t.signature)
 	}
 	hash := map[string]crypto.Hash{"256": crypto.SHA256, "384": crypto.SHA384, "512": crypto.SHA512}[t.alg[2:]]
 	h := hash.New()
-	h.Write(t.input)
+	h.Write(t.signingInput)
 	switch public := k.public.(type) {
 	case *rsa.PublicKey:
 		if t.alg[0] == 'P' {

@@ -46,9 +46,9 @@ func (l *leeway) UnmarshalJSON(b []byte) error {
 
 func (l leeway) seconds() float64 { return float64(min(max(0, l), maxLeeway)) }
 
-// FromConsul rewrites the leeways in a Consul auth method Config that would otherwise
+// ConvertConsulLeeways rewrites the leeways in a Consul auth method Config that would otherwise
 // be misread as seconds.
-func FromConsul(config map[string]any) {
+func ConvertConsulLeeways(config map[string]any) {
 	for key, v := range config { // unordered: each entry is changed independently
 		n, err := strconv.ParseFloat(fmt.Sprint(v), 64)
 		if strings.HasSuffix(strings.ToLower(key), "leeway") && err == nil && n > 0 && n < minNanoseconds {

@@ -55,7 +55,7 @@ func newMethod(t testing.TB, kind, format string, args ...any) Method {
 	return m
 }
 
-func withFixedKey(t testing.TB) Method {
+func newFixedKeyMethod(t testing.TB) Method {
 	der, _ := x509.MarshalPKIXPublicKey(edKey.Public())
 	return newMethod(t, "jwt", `{"JWTValidationPubKeys": [%q], "BoundIssuer": "ci", "BoundAudiences": ["praetor"],
 		"ClaimMappings": {"/kubernetes.io/namespace": "ns"}, "ListClaimMappings": {"groups": "groups"}}`, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
@@ -64,7 +64,7 @@ func withFixedKey(t testing.TB) Method {
 const validClaims = `{"iss":"ci","aud":["x","praetor"],"exp":2000100,"kubernetes.io":{"namespace":"shop"},"groups":["a",12345678901]}`
 
 func TestOnlyValidJWTIsAccepted(t *testing.T) {
-	m := withFixedKey(t)
+	m := newFixedKeyMethod(t)
 	if c, err := m.Verify(t.Context(), sign(edKey, "EdDSA", validClaims), now); err != nil || fmt.Sprint(c) != "{map[value.ns:shop] map[list.groups:[a 12345678901]]}" {
 		t.Fatal(c, err)
 	}
@@ -124,7 +124,7 @@ func TestKubernetesTokenReview(t *testing.T) {
 }
 
 func FuzzVerify(f *testing.F) {
-	m := withFixedKey(f)
+	m := newFixedKeyMethod(f)
 	f.Add("e30.e30.", validClaims)
 	f.Fuzz(func(t *testing.T, bearer, claims string) {
 		if _, err := m.Verify(t.Context(), bearer, now); err == nil {

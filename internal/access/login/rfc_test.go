@@ -37,7 +37,7 @@ func wantInvalid(t *testing.T, m Method, bearer, description string) {
 
 // Reference: RFC 7515, sections 4 and 5.2.
 func TestMalformedJWSIsRejected(t *testing.T) {
-	m := withFixedKey(t)
+	m := newFixedKeyMethod(t)
 	for _, header := range []string{
 		`{"ALG":"EdDSA"}`, `{"alg":"none","alg":"EdDSA"}`, `{"alg":["EdDSA"]}`, `{"alg":"EdDSA"}{}`, `null`, `[]`,
 		`{"alg":"EdDSA","crit":[]}`, `{"alg":"EdDSA","crit":null}`, `{"alg":"EdDSA","crit":["b64"],"b64":false}`,

@@ -7,13 +7,13 @@ import (
 	"praetor/api/filter"
 )
 
-// Selects reports whether the claims that m returned match the selector of a binding
+// MatchesSelector reports whether the claims that m returned match the selector of a binding
 // rule. An empty selector matches all claims.
 //
 //	value.team == ops           a missing claim is treated as empty
 //	"nomad_service" in value    the token has that claim
 //	value.taem == ops           an error: m does not map any claim to that name
-func Selects(m Method, selector string, claims Claims) (bool, error) {
+func MatchesSelector(m Method, selector string, claims Claims) (bool, error) {
 	if selector == "" {
 		return true, nil
 	}

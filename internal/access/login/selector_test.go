@@ -3,7 +3,7 @@ package login
 import "testing"
 
 func TestSelectorsDistinguishMissingAndEmptyClaims(t *testing.T) {
-	m := withFixedKey(t)
+	m := newFixedKeyMethod(t)
 	const common = `{"iss":"ci","aud":"praetor","exp":2000100`
 	tokens := []string{
 		validClaims,
@@ -23,7 +23,7 @@ func TestSelectorsDistinguishMissingAndEmptyClaims(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			switch ok, err := Selects(m, selector, claims); {
+			switch ok, err := MatchesSelector(m, selector, claims); {
 			case err != nil:
 				got += "e"
 			case ok:

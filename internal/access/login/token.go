@@ -16,8 +16,8 @@ type object = map[string]any
 
 // signedToken is a JWS in compact serialization whose signature is not verified yet.
 type signedToken struct {
-	alg, kid                  string
-	input, payload, signature []byte
+	alg, kid                         string
+	signingInput, payload, signature []byte
 }
 
 // parseToken follows RFC 7515, 5.2. It ignores keys and key URLs in the header,
@@ -39,7 +39,7 @@ func parseToken(bearer string) (t signedToken, err error) {
 	}
 	t.alg, _ = header["alg"].(string)
 	t.kid, _ = header["kid"].(string)
-	t.input, t.payload, t.signature = []byte(parts[0]+"."+parts[1]), decodeBase64(parts[1]), decodeBase64(parts[2])
+	t.signingInput, t.payload, t.signature = []byte(parts[0]+"."+parts[1]), decodeBase64(parts[1]), decodeBase64(parts[2])
 	return t, nil
 }
 

@@ -10,18 +10,18 @@ import (
 )
 
 // finishTemplates expands the address templates.
-func (c *builder) finishTemplates(env Environment) (warnings []string, err error) {
+func (b *builder) finishTemplates(env Environment) (warnings []string, err error) {
 	for _, a := range []struct {
 		key  string
 		text *string
 	}{
-		{"bind_addr", &c.bind}, {"advertise_addr", &c.advertise}, {"advertise_addr_wan", &c.advertiseWAN},
-		{"advertise_addr_ipv4", &c.families.lan4}, {"advertise_addr_ipv6", &c.families.lan6},
-		{"advertise_addr_wan_ipv4", &c.families.wan4}, {"advertise_addr_wan_ipv6", &c.families.wan6},
-		{"serf_lan", &c.serfLAN}, {"serf_wan", &c.serfWAN},
-		{"client_addr", &c.client}, {"addresses.http", &c.httpAddr}, {"addresses.dns", &c.dnsAddr},
+		{"bind_addr", &b.bind}, {"advertise_addr", &b.advertise}, {"advertise_addr_wan", &b.advertiseWAN},
+		{"advertise_addr_ipv4", &b.families.lan4}, {"advertise_addr_ipv6", &b.families.lan6},
+		{"advertise_addr_wan_ipv4", &b.families.wan4}, {"advertise_addr_wan_ipv6", &b.families.wan6},
+		{"serf_lan", &b.serfLAN}, {"serf_wan", &b.serfWAN},
+		{"client_addr", &b.clientAddr}, {"addresses.http", &b.httpAddr}, {"addresses.dns", &b.dnsAddr},
 	} {
-		*a.text, err = expand(*a.text, env)
+		*a.text, err = expandAddress(*a.text, env)
 		if errors.Is(err, errNoMatch) && strings.HasPrefix(a.key, "advertise_") {
 			warnings = append(warnings, fmt.Sprintf("%s is ignored: %v", a.key, err))
 		} else if err != nil {
@@ -31,10 +31,10 @@ func (c *builder) finishTemplates(env Environment) (warnings []string, err error
 	for _, a := range []struct {
 		key  string
 		list *[]string
-	}{{"retry_join", &c.Join.LAN}, {"retry_join_wan", &c.Join.WAN}, {"recursors", &c.recursors}} {
+	}{{"retry_join", &b.Join.LAN}, {"retry_join_wan", &b.Join.WAN}, {"recursors", &b.recursors}} {
 		var out []string
 		for _, s := range *a.list {
-			text, err := expand(s, env)
+			text, err := expandAddress(s, env)
 			if errors.Is(err, errNoMatch) {
 				warnings = append(warnings, fmt.Sprintf("an entry of %s is ignored: %v", a.key, err))
 			} else if err != nil {
@@ -51,15 +51,15 @@ func (c *builder) finishTemplates(env Environment) (warnings []string, err error
 	return warnings, nil
 }
 
-func (c *builder) finishAddresses(env Environment) (warnings []string, err error) {
-	a := &c.Addresses
-	if a.Bind, err = parseAddr(c.bind); err != nil {
+func (b *builder) finishAddresses(env Environment) (warnings []string, err error) {
+	a := &b.Addresses
+	if a.Bind, err = parseAddr(b.bind); err != nil {
 		return nil, fmt.Errorf("bind_addr: %w", err)
 	}
 	a.Advertise = a.Bind
 	switch {
-	case c.advertise != "":
-		if a.Advertise, err = parseAddr(c.advertise); err != nil {
+	case b.advertise != "":
+		if a.Advertise, err = parseAddr(b.advertise); err != nil {
 			return nil, fmt.Errorf("advertise_addr: %w", err)
 		}
 	case a.Bind.IsUnspecified():
@@ -71,40 +71,40 @@ func (c *builder) finishAddresses(env Environment) (warnings []string, err error
 		return nil, fmt.Errorf("advertise_addr: %v is not an address that other agents can reach", a.Advertise)
 	}
 	a.AdvertiseWAN = a.Advertise
-	if c.advertiseWAN != "" {
-		if a.AdvertiseWAN, err = parseAddr(c.advertiseWAN); err != nil {
+	if b.advertiseWAN != "" {
+		if a.AdvertiseWAN, err = parseAddr(b.advertiseWAN); err != nil {
 			return nil, fmt.Errorf("advertise_addr_wan: %w", err)
 		}
 	}
-	if err := c.finishFamilies(); err != nil {
+	if err := b.finishFamilies(); err != nil {
 		return nil, err
 	}
-	if err := c.finishSerf(); err != nil {
+	if err := b.finishSerf(); err != nil {
 		return nil, err
 	}
-	ips := c.extractSockets()
-	if a.HTTP, err = parseAddrs("addresses.http", ips, c.client); err != nil {
+	ips := b.extractSockets()
+	if a.HTTP, err = parseAddrs("addresses.http", ips, b.clientAddr); err != nil {
 		return nil, err
 	}
-	if ips == "" && len(c.Sockets.HTTP) > 0 {
+	if ips == "" && len(b.Sockets.HTTP) > 0 {
 		a.HTTP = nil // only unix sockets
 	}
-	for _, path := range c.Sockets.HTTP {
+	for _, path := range b.Sockets.HTTP {
 		if path == "" || len(path) > maxSocketPath {
 			return nil, fmt.Errorf("addresses.http: \"unix://%s\" is invalid: use a path of at most %d bytes", path, maxSocketPath)
 		}
 	}
-	a.DNS, err = parseAddrs("addresses.dns", c.dnsAddr, c.client)
+	a.DNS, err = parseAddrs("addresses.dns", b.dnsAddr, b.clientAddr)
 	for _, h := range a.HTTP {
-		if err == nil && !h.IsLoopback() && !c.aclEnabled() {
+		if err == nil && !h.IsLoopback() && !b.aclEnabled() {
 			warnings = append(warnings, fmt.Sprintf("HTTP listens on %v with ACLs disabled: anyone who can reach the port has full read and write access", h))
 		}
 	}
 	return warnings, err
 }
 
-func (c *builder) finishFamilies() (err error) {
-	a, text := &c.Addresses, &c.families
+func (b *builder) finishFamilies() (err error) {
+	a, text := &b.Addresses, &b.families
 	for _, f := range []struct {
 		key, text string
 		addr      *netip.Addr
@@ -156,11 +156,11 @@ const maxSocketPath = 103
 
 // extractSockets moves the Unix sockets in addresses.http to c.Sockets and returns the
 // remaining addresses.
-func (c *builder) extractSockets() string {
+func (b *builder) extractSockets() string {
 	var ips []string
-	for _, s := range strings.Fields(c.httpAddr) {
+	for _, s := range strings.Fields(b.httpAddr) {
 		if path, ok := strings.CutPrefix(s, "unix://"); ok {
-			c.Sockets.HTTP = append(c.Sockets.HTTP, path)
+			b.Sockets.HTTP = append(b.Sockets.HTTP, path)
 		} else {
 			ips = append(ips, s)
 		}
@@ -194,9 +194,9 @@ func parseAddrs(key, value, clientAddr string) ([]netip.Addr, error) {
 	return out, nil
 }
 
-// sharedSpace is the shared address space of RFC 6598, which many container clusters
+// sharedAddressSpace is the shared address space of RFC 6598, which many container clusters
 // use as their private network.
-var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
+var sharedAddressSpace = netip.MustParsePrefix("100.64.0.0/10")
 
 // detectAdvertiseAddr returns the address to advertise when the agent listens on all
 // addresses: the host's only private IPv4 address, or its only public IPv6 address.
@@ -213,7 +213,7 @@ func detectAdvertiseAddr(env Environment, v4 bool) (netip.Addr, []string, error)
 			loopback = append(loopback, a)
 		case v4 && a.IsPrivate(), !v4 && a.IsGlobalUnicast() && !a.IsPrivate():
 			candidates = append(candidates, a)
-		case sharedSpace.Contains(a):
+		case sharedAddressSpace.Contains(a):
 			shared = append(shared, a)
 		}
 	}

@@ -22,7 +22,7 @@ type Interface struct {
 	Default bool // the default route uses this interface
 }
 
-// expand expands the templates in an address, which lets many machines share one
+// expandAddress expands the templates in an address, which lets many machines share one
 // configuration file:
 //
 //	{{ GetPrivateIP }}
@@ -33,7 +33,7 @@ type Interface struct {
 // lists the host's interfaces.
 //
 // Source: the documentation of github.com/hashicorp/go-sockaddr/template.
-func expand(s string, env Environment) (string, error) {
+func expandAddress(s string, env Environment) (string, error) {
 	if !strings.Contains(s, "{{") {
 		return s, nil
 	}
@@ -95,21 +95,21 @@ func templateFuncs(all interfaces) template.FuncMap {
 	bySize := slices.Clone(usable)
 	bySize.sort("type,size")
 	first := func(list interfaces) string { return attr("address", limit(1, list)) }
-	every := func(list interfaces) string { return join("address", " ", list) }
+	joinAll := func(list interfaces) string { return join("address", " ", list) }
 	return template.FuncMap{
 		"GetAllInterfaces":     func() interfaces { return all },
 		"GetDefaultInterfaces": func() interfaces { return all.filter(func(i Interface) bool { return i.Default }) },
 		"GetPrivateInterfaces": func() interfaces { return usable.filter(private) },
 		"GetPublicInterfaces":  func() interfaces { return usable.filter(public) },
 		"GetPrivateIP":         func() string { return first(usable.filter(private)) },
-		"GetPrivateIPs":        func() string { return every(bySize.filter(private)) },
+		"GetPrivateIPs":        func() string { return joinAll(bySize.filter(private)) },
 		"GetPublicIP":          func() string { return first(usable.filter(public)) },
-		"GetPublicIPs":         func() string { return every(bySize.filter(public)) },
+		"GetPublicIPs":         func() string { return joinAll(bySize.filter(public)) },
 		"GetInterfaceIP": func(name string) (string, error) {
 			l, err := all.named(name)
 			return first(l.preferring("forwardable")), err
 		},
-		"GetInterfaceIPs": func(name string) (string, error) { l, err := all.named(name); return every(l), err },
+		"GetInterfaceIPs": func(name string) (string, error) { l, err := all.named(name); return joinAll(l), err },
 
 		"include": include,
 		"exclude": func(attribute, value string, list interfaces) (interfaces, error) {
@@ -179,14 +179,14 @@ func addressMath(target, value string, list interfaces) (interfaces, error) {
 	list = slices.Clone(list)
 	for k, i := range list {
 		base, bits := i.Address.Addr(), i.Address.Addr().BitLen()
-		step := new(big.Int).Set(n)
+		sum := new(big.Int).Set(n)
 		if target == "network" {
 			base = i.Address.Masked().Addr()
-			step.Mod(step, new(big.Int).Lsh(big.NewInt(1), uint(bits-i.Address.Bits())))
+			sum.Mod(sum, new(big.Int).Lsh(big.NewInt(1), uint(bits-i.Address.Bits())))
 		}
-		step.Add(step, new(big.Int).SetBytes(base.AsSlice()))
-		step.Mod(step, new(big.Int).Lsh(big.NewInt(1), uint(bits)))
-		addr, _ := netip.AddrFromSlice(step.FillBytes(make([]byte, bits/8)))
+		sum.Add(sum, new(big.Int).SetBytes(base.AsSlice()))
+		sum.Mod(sum, new(big.Int).Lsh(big.NewInt(1), uint(bits)))
+		addr, _ := netip.AddrFromSlice(sum.FillBytes(make([]byte, bits/8)))
 		list[k].Address = netip.PrefixFrom(addr, i.Address.Bits())
 	}
 	return list, nil

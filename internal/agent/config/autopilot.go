@@ -10,40 +10,40 @@ import (
 // Autopilot is the initial autopilot configuration, used until the cluster has stored
 // one.
 type Autopilot struct {
-	Given           bool // a file has an autopilot block
-	Cleanup         bool
-	LastContact     time.Duration
-	Stabilization   time.Duration
-	MaxTrailingLogs int
-	MinQuorum       int
+	Configured         bool // a file has an autopilot block
+	CleanupDeadServers bool
+	LastContact        time.Duration
+	Stabilization      time.Duration
+	MaxTrailingLogs    int
+	MinQuorum          int
 }
 
 func defaultAutopilot() Autopilot {
 	d := state.DefaultAutopilot
 	return Autopilot{
-		Cleanup: d.CleanupDeadServers, LastContact: d.LastContactThreshold, Stabilization: d.ServerStabilizationTime,
+		CleanupDeadServers: d.CleanupDeadServers, LastContact: d.LastContactThreshold, Stabilization: d.ServerStabilizationTime,
 		MaxTrailingLogs: int(d.MaxTrailingLogs), MinQuorum: int(d.MinQuorum),
 	}
 }
 
-// Stored converts a to the type used in the replicated state.
-func (a Autopilot) Stored() state.AutopilotConfig {
+// StateConfig converts a to the type used in the replicated state.
+func (a Autopilot) StateConfig() state.AutopilotConfig {
 	return state.AutopilotConfig{
-		CleanupDeadServers: a.Cleanup, LastContactThreshold: a.LastContact, ServerStabilizationTime: a.Stabilization,
+		CleanupDeadServers: a.CleanupDeadServers, LastContactThreshold: a.LastContact, ServerStabilizationTime: a.Stabilization,
 		MaxTrailingLogs: uint64(a.MaxTrailingLogs), MinQuorum: uint64(a.MinQuorum),
 	}
 }
 
 // autopilot returns the setting for the autopilot block. Consul starts with any
 // duration, so a duration that the cluster would reject is only a warning.
-func (c *builder) autopilot() setting {
-	a := &c.Autopilot
+func (b *builder) autopilot() setting {
+	a := &b.Autopilot
 	validatedDuration := func(p *time.Duration) setting {
 		s := duration(p)
 		s.set = func(d *decoder, v *hcl.Value) {
 			before := *p
 			duration(p).set(d, v)
-			if err := a.Stored().Validate(); err != nil {
+			if err := a.StateConfig().Validate(); err != nil {
 				*p = before
 				d.warn(v.Offset, "%v; using %v", err, before)
 			}
@@ -52,7 +52,7 @@ func (c *builder) autopilot() setting {
 	}
 	enterprise := unsupported("this is a feature of Consul Enterprise")
 	block := object(table{
-		"cleanup_dead_servers":      boolean(&a.Cleanup),
+		"cleanup_dead_servers":      boolean(&a.CleanupDeadServers),
 		"last_contact_threshold":    validatedDuration(&a.LastContact),
 		"server_stabilization_time": validatedDuration(&a.Stabilization),
 		"max_trailing_logs":         number(&a.MaxTrailingLogs, 1, 1<<31-1),
@@ -62,7 +62,7 @@ func (c *builder) autopilot() setting {
 	})
 	read := block.set
 	block.set = func(d *decoder, v *hcl.Value) {
-		a.Given = true
+		a.Configured = true
 		read(d, v)
 	}
 	return block

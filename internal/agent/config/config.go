@@ -52,15 +52,15 @@ type Node struct {
 
 // Server specifies whether this agent is a server, and how the cluster is bootstrapped.
 type Server struct {
-	Enabled bool `key:"server"`
-	Expect  int  `key:"bootstrap_expect"` // servers needed for the first election; 0 means join only
+	Enabled         bool `key:"server"`
+	BootstrapExpect int  `key:"bootstrap_expect"` // servers needed for the first election; 0 means join only
 }
 
 // Storage specifies where the agent stores its data.
 type Storage struct {
-	Dir     string `key:"data_dir"` // "" if Memory is set
-	Memory  bool   `key:"-dev"`     // write nothing to disk (-dev)
-	PIDFile string `key:"pid_file"` // "" for none
+	Dir      string `key:"data_dir"` // "" if Memory is set
+	InMemory bool   `key:"-dev"`     // write nothing to disk (-dev)
+	PIDFile  string `key:"pid_file"` // "" for none
 }
 
 // Addresses holds the addresses that the agent listens on and advertises.
@@ -102,11 +102,11 @@ type Ports struct {
 // Join lists the agents to join at startup. The agent retries until one of them
 // responds.
 type Join struct {
-	LAN      []string      `key:"retry_join"` // host or host:port
-	WAN      []string      `key:"retry_join_wan"`
-	Interval time.Duration `key:"retry_interval"`     // between attempts
-	Max      int           `key:"retry_max"`          // attempts; 0 means no limit
-	Rejoin   bool          `key:"rejoin_after_leave"` // rejoin previously known members even after a leave
+	LAN         []string      `key:"retry_join"` // host or host:port
+	WAN         []string      `key:"retry_join_wan"`
+	Interval    time.Duration `key:"retry_interval"`     // between attempts
+	MaxAttempts int           `key:"retry_max"`          // attempts; 0 means no limit
+	Rejoin      bool          `key:"rejoin_after_leave"` // rejoin previously known members even after a leave
 
 	IntervalWAN time.Duration `key:"retry_interval_wan"` // like Interval, for the WAN pool
 
@@ -114,17 +114,17 @@ type Join struct {
 	AllowedLAN []netip.Prefix `key:"serf_lan_allowed_cidrs"`
 	AllowedWAN []netip.Prefix `key:"serf_wan_allowed_cidrs"`
 	// How long failed or departed members are remembered.
-	ForgetLAN time.Duration `key:"reconnect_timeout"`
-	ForgetWAN time.Duration `key:"reconnect_timeout_wan"`
+	ReapAfterLAN time.Duration `key:"reconnect_timeout"`
+	ReapAfterWAN time.Duration `key:"reconnect_timeout_wan"`
 }
 
 // Encrypt configures gossip encryption. Incoming and Outgoing allow encryption to be
 // enabled in stages in a running cluster.
 type Encrypt struct {
-	Key      keyring.Key `key:"encrypt"`                 // if zero, gossip is encrypted only if the data directory has a keyring
-	Incoming bool        `key:"encrypt_verify_incoming"` // accept only encrypted gossip
-	Outgoing bool        `key:"encrypt_verify_outgoing"` // send only encrypted gossip
-	NoFile   bool        `key:"disable_keyring_file"`    // do not store the keyring in the data directory
+	Key            keyring.Key `key:"encrypt"`                 // if zero, gossip is encrypted only if the data directory has a keyring
+	VerifyIncoming bool        `key:"encrypt_verify_incoming"` // accept only encrypted gossip
+	VerifyOutgoing bool        `key:"encrypt_verify_outgoing"` // send only encrypted gossip
+	NoKeyringFile  bool        `key:"disable_keyring_file"`    // do not store the keyring in the data directory
 }
 
 // Gossip holds the timing parameters of a gossip pool, which should be the same on all
@@ -210,13 +210,13 @@ type Recursors struct {
 
 // HTTP configures the HTTP server.
 type HTTP struct {
-	UI        UI                `key:"ui_config."`
-	Headers   map[string]string `key:"http_config.response_headers"`      // sent with every response
-	Blocked   []string          `key:"http_config.block_endpoints"`       // path prefixes that return 403
-	WriteFrom []netip.Prefix    `key:"http_config.allow_write_http_from"` // clients that may write; nil means all
-	UseCache  bool              `key:"http_config.use_cache"`             // if false, ?cached is ignored
-	MaxHeader int               `key:"http_config.max_header_bytes"`      // for the request line and all headers
-	Debug     bool              `key:"enable_debug"`                      // serve profiles at /debug/pprof/
+	UI               UI                `key:"ui_config."`
+	Headers          map[string]string `key:"http_config.response_headers"`      // sent with every response
+	BlockedEndpoints []string          `key:"http_config.block_endpoints"`       // path prefixes that return 403
+	AllowWriteFrom   []netip.Prefix    `key:"http_config.allow_write_http_from"` // clients that may write; nil means all
+	UseCache         bool              `key:"http_config.use_cache"`             // if false, ?cached is ignored
+	MaxHeaderBytes   int               `key:"http_config.max_header_bytes"`      // for the request line and all headers
+	Debug            bool              `key:"enable_debug"`                      // serve profiles at /debug/pprof/
 
 	// DiscoveryMaxStale lets any server serve catalog and health reads if its state is
 	// at most this old. If it is 0, only the leader serves them.
@@ -232,11 +232,11 @@ type UI struct {
 
 // Limits holds the limits on the requests that an agent accepts.
 type Limits struct {
-	HTTPConns int  `key:"limits.http_max_conns_per_client"` // connections from one client address; 0 means no limit
-	Blocking  int  `key:"limits.http_max_blocking_queries"` // concurrent blocking queries
-	KVValue   int  `key:"limits.kv_max_value_size"`         // bytes
-	TxnBody   int  `key:"limits.txn_max_req_len"`           // bytes
-	Rate      Rate `key:"limits.request_limits."`
+	HTTPConns       int  `key:"limits.http_max_conns_per_client"` // connections from one client address; 0 means no limit
+	BlockingQueries int  `key:"limits.http_max_blocking_queries"` // concurrent blocking queries
+	KVValueBytes    int  `key:"limits.kv_max_value_size"`         // bytes
+	TxnBodyBytes    int  `key:"limits.txn_max_req_len"`           // bytes
+	Rate            Rate `key:"limits.request_limits."`
 
 	SessionTTLMin time.Duration `key:"session_ttl_min"` // for sessions with a TTL
 }
@@ -275,10 +275,10 @@ const LevelTrace = slog.LevelDebug - 4
 
 // Statsd configures sending metrics to statsd.
 type Statsd struct {
-	Address string `key:"statsd_address"`   // UDP host:port; "" disables statsd
-	Tags    bool   `key:"dogstatsd_addr"`   // the server is DogStatsD and accepts tags
-	Prefix  string `key:"metrics_prefix"`   // prepended to all metric names
-	NoHost  bool   `key:"disable_hostname"` // omit the node name from gauge names
+	Address    string `key:"statsd_address"`   // UDP host:port; "" disables statsd
+	Tags       bool   `key:"dogstatsd_addr"`   // the server is DogStatsD and accepts tags
+	Prefix     string `key:"metrics_prefix"`   // prepended to all metric names
+	NoHostname bool   `key:"disable_hostname"` // omit the node name from gauge names
 }
 
 // Definitions holds the services and checks defined in files.

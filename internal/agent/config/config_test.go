@@ -105,7 +105,7 @@ func TestScripts(t *testing.T) {
 				if err != nil {
 					return "error: " + err.Error()
 				}
-				return fmt.Sprint(errors.Join(local.New(0, local.Config{}).Replace(0, next.Definitions.Services, next.Definitions.Checks)...))
+				return fmt.Sprint(errors.Join(local.New(0, local.Config{}).ReplaceFileDefinitions(0, next.Definitions.Services, next.Definitions.Checks)...))
 			case "usage":
 				var b strings.Builder
 				Usage(&b)

@@ -19,7 +19,7 @@ var stateFiles = []string{
 // The name alone is not enough, because gossip.json is also a common name for the file
 // that holds the encryption key. Since data_dir may not be known yet, a data directory
 // is recognized by its node-id file.
-func (c *builder) isStateFile(name string, env Environment) bool {
+func (b *builder) isStateFile(name string, env Environment) bool {
 	if !slices.Contains(stateFiles, filepath.Base(name)) {
 		return false
 	}
@@ -34,7 +34,7 @@ func (c *builder) isStateFile(name string, env Environment) bool {
 	if json.Unmarshal(text, &members) != nil {
 		return json.Valid(text) // a syntax error must be reported
 	}
-	keys := c.keys()
+	keys := b.keys()
 	for key := range members {
 		if _, ok := keys[key]; ok { // not keys.find: state has keys such as "Datacenter"
 			return false
@@ -43,17 +43,17 @@ func (c *builder) isStateFile(name string, env Environment) bool {
 	return true
 }
 
-func (c *builder) finishDataDir(Environment) (warnings []string, err error) {
-	s := &c.Storage
+func (b *builder) finishDataDir(Environment) (warnings []string, err error) {
+	s := &b.Storage
 	switch {
-	case s.Memory && s.Dir != "":
+	case s.InMemory && s.Dir != "":
 		s.Dir = ""
 		return []string{"data_dir has no effect with -dev: all data is lost when the agent stops"}, nil
-	case !s.Memory && s.Dir == "":
+	case !s.InMemory && s.Dir == "":
 		return nil, errors.New("data_dir is required: set it with -data-dir or in a configuration file, or use -dev to run in memory")
 	}
-	for _, name := range c.stateNameClashes {
-		if !s.Memory && filepath.Dir(name) == filepath.Clean(s.Dir) {
+	for _, name := range b.stateNameClashes {
+		if !s.InMemory && filepath.Dir(name) == filepath.Clean(s.Dir) {
 			return nil, fmt.Errorf("%s is in data_dir, where the agent would overwrite it with its own state: rename the file", name)
 		}
 	}

@@ -298,9 +298,9 @@ func listOf(item setting) setting {
 	}}
 }
 
-// pairs returns a setting that calls set for each member of an object with arbitrary
+// mapSetting returns a setting that calls set for each member of an object with arbitrary
 // keys.
-func pairs(form string, set func(d *decoder, key string, v *hcl.Value)) setting {
+func mapSetting(form string, set func(d *decoder, key string, v *hcl.Value)) setting {
 	return setting{form: form, set: func(d *decoder, v *hcl.Value) {
 		if v = mergeBlocks(v); !d.expectKind(v, hcl.Object) {
 			return
@@ -312,7 +312,7 @@ func pairs(form string, set func(d *decoder, key string, v *hcl.Value)) setting 
 }
 
 func stringMap(p *map[string]string) setting {
-	return pairs("pairs of strings", func(d *decoder, key string, v *hcl.Value) {
+	return mapSetting("pairs of strings", func(d *decoder, key string, v *hcl.Value) {
 		if isNull(v) || d.expectKind(v, hcl.String) {
 			if *p == nil {
 				*p = map[string]string{}

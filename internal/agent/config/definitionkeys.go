@@ -33,17 +33,17 @@ type parsedCheck struct {
 	err   error // why the check is unusable
 }
 
-// describeAs adds the space-separated keys to t, all with setting s. Keys without a
+// withKeys adds the space-separated keys to t, all with setting s. Keys without a
 // setter are parsed by package api, and are listed only for the manual, spelling
 // suggestions and secret masking.
-func (t table) describeAs(s setting, keys string) table {
+func (t table) withKeys(s setting, keys string) table {
 	for key := range strings.FieldsSeq(keys) {
 		t[key] = s
 	}
 	return t
 }
 
-func serviceKeys(r *parsedService) table {
+func serviceKeys(service *parsedService) table {
 	appendTo := func(list *[]parsedCheck) setting {
 		return setting{form: "object", set: func(d *decoder, v *hcl.Value) {
 			if v.Kind == hcl.Object && isBlank(v) || isNull(v) {
@@ -57,38 +57,38 @@ func serviceKeys(r *parsedService) table {
 		"tags":                {form: "list of strings"},
 		"port":                {form: "integer"},
 		"meta":                {form: "pairs of strings"},
-		"weights":             {form: "object", keys: table{}.describeAs(setting{form: "integer"}, "passing warning")},
+		"weights":             {form: "object", keys: table{}.withKeys(setting{form: "integer"}, "passing warning")},
 		"tagged_addresses":    {form: "pairs of addresses"},
 		"enable_tag_override": {form: "boolean"},
-		"check":               oneOrMore(appendTo(&r.checks)),
-		"checks":              listOf(appendTo(&r.extraChecks)),
-		"token":               secret(text(&r.token)),
+		"check":               oneOrMore(appendTo(&service.checks)),
+		"checks":              listOf(appendTo(&service.extraChecks)),
+		"token":               secret(text(&service.token)),
 		"socket_path":         unsupported("services support only an address and a port"),
 		"ports":               unsupported("a service can have only one port"),
-	}.describeAs(setting{form: "string"}, "id name address kind").
-		describeAs(unsupported(noTenant), "namespace partition locality").
-		describeAs(unsupported(noMesh), "connect proxy proxy_destination native")
+	}.withKeys(setting{form: "string"}, "id name address kind").
+		withKeys(unsupported(noTenant), "namespace partition locality").
+		withKeys(unsupported(noMesh), "connect proxy proxy_destination native")
 }
 
-func checkKeys(r *parsedCheck) table {
+func checkKeys(check *parsedCheck) table {
 	const noOSService = "os_service checks are not supported: use args with a command that queries the service manager"
 	return table{
 		"header":     secret(setting{form: "pairs of lists"}),
-		"token":      secret(text(&r.token)),
+		"token":      secret(text(&check.token)),
 		"proxy_http": unsupported(noMesh),
 		"os_service": {ignoredBecause: noOSService, set: func(_ *decoder, v *hcl.Value) {
 			if v.True || v.Kind != hcl.Bool && !isBlank(v) { // some clients send every key
-				r.err = errors.New(noOSService)
+				check.err = errors.New(noOSService)
 			}
 		}},
-	}.describeAs(setting{form: "string"}, `id check_id name notes service_id status http tcp udp grpc h2ping
+	}.withKeys(setting{form: "string"}, `id check_id name notes service_id status http tcp udp grpc h2ping
 			alias_service alias_node method tls_server_name docker_container_id shell`).
-		describeAs(secret(setting{form: "string"}), "script body").
-		describeAs(secret(setting{form: "list of strings"}), "args script_args").
-		describeAs(setting{form: "boolean"}, "tls_skip_verify grpc_use_tls h2ping_use_tls tcp_use_tls disable_redirects").
-		describeAs(setting{form: "duration"}, "ttl interval timeout deregister_critical_service_after").
-		describeAs(setting{form: "integer"}, "success_before_passing failures_before_warning failures_before_critical output_max_size").
-		describeAs(unsupported(noTenant), "namespace partition")
+		withKeys(secret(setting{form: "string"}), "script body").
+		withKeys(secret(setting{form: "list of strings"}), "args script_args").
+		withKeys(setting{form: "boolean"}, "tls_skip_verify grpc_use_tls h2ping_use_tls tcp_use_tls disable_redirects").
+		withKeys(setting{form: "duration"}, "ttl interval timeout deregister_critical_service_after").
+		withKeys(setting{form: "integer"}, "success_before_passing failures_before_warning failures_before_critical output_max_size").
+		withKeys(unsupported(noTenant), "namespace partition")
 }
 
 func readService(d *decoder, v *hcl.Value) (r parsedService, ok bool) {
@@ -185,7 +185,7 @@ func ReadServices(name string) (services []api.ServiceDefinition, hasChecks bool
 	}})
 	for _, m := range mergeBlocks(tree).Members {
 		key := foldKey(m.Key)
-		switch suggestion := spelling.Within(2, key, []string{"service", "services"}, nil); {
+		switch suggestion := spelling.NearestWithin(2, key, []string{"service", "services"}, nil); {
 		case isNull(m.Value):
 		case key == "service" || key == "services":
 			d.withKey(m.Key, func() { read.set(d, m.Value) })

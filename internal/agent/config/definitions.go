@@ -13,7 +13,7 @@ import (
 // service decodes the value of "service" or one element of "services". A value that
 // does not match the schema is an error. A value that matches but is unusable is
 // replaced by a placeholder, so that the agent can start and report the problem.
-func (c *builder) service(d *decoder, v *hcl.Value) {
+func (b *builder) service(d *decoder, v *hcl.Value) {
 	r, ok := readService(d, v)
 	if !ok {
 		return
@@ -27,29 +27,29 @@ func (c *builder) service(d *decoder, v *hcl.Value) {
 		d.warn(v.Offset, "%s", w)
 	}
 	def.Token = r.token
-	for i, k := range r.checks {
-		if err = cmp.Or(k.err, err); err == nil {
-			def.Checks[i].Token = k.token
+	for i, check := range r.checks {
+		if err = cmp.Or(check.err, err); err == nil {
+			def.Checks[i].Token = check.token
 		}
 	}
 	if err != nil {
-		def = def.Unusable(redact.Text(d.formatWarning(v.Offset, "%v", err)))
+		def = def.Placeholder(redact.Text(d.formatWarning(v.Offset, "%v", err)))
 	}
-	for i, o := range c.Definitions.Services {
-		if o.Spec.ID == def.Spec.ID && o.Spec.ID != "" {
+	for i, earlier := range b.Definitions.Services {
+		if earlier.Spec.ID == def.Spec.ID && earlier.Spec.ID != "" {
 			d.warn(v.Offset, "service %q overrides an earlier definition; use different ids to keep both", def.Spec.ID)
-			c.Definitions.Services = slices.Delete(c.Definitions.Services, i, i+1)
+			b.Definitions.Services = slices.Delete(b.Definitions.Services, i, i+1)
 			break
 		}
 	}
-	for _, k := range def.Checks {
-		c.dropCheck(d, v, k.ID)
+	for _, check := range def.Checks {
+		b.dropCheck(d, v, check.ID)
 	}
-	c.Definitions.Services = append(c.Definitions.Services, def)
+	b.Definitions.Services = append(b.Definitions.Services, def)
 }
 
 // check decodes the value of "check" or one element of "checks".
-func (c *builder) check(d *decoder, v *hcl.Value) {
+func (b *builder) check(d *decoder, v *hcl.Value) {
 	r, ok := readCheck(d, v)
 	if !ok {
 		return
@@ -60,12 +60,12 @@ func (c *builder) check(d *decoder, v *hcl.Value) {
 	}
 	def.Token = r.token
 	if err = cmp.Or(r.err, err); err != nil {
-		def = def.Unusable(redact.Text(d.formatWarning(v.Offset, "%v", err)))
+		def = def.Placeholder(redact.Text(d.formatWarning(v.Offset, "%v", err)))
 	}
-	c.dropCheck(d, v, def.ID)
-	c.Definitions.Checks = append(c.Definitions.Checks, def)
+	b.dropCheck(d, v, def.ID)
+	b.Definitions.Checks = append(b.Definitions.Checks, def)
 	if def.ServiceID != "" {
-		c.serviceRefs = append(c.serviceRefs, serviceRef{def.ServiceID, d.formatWarning(v.Offset,
+		b.serviceRefs = append(b.serviceRefs, serviceRef{def.ServiceID, d.formatWarning(v.Offset,
 			"check %q refers to service %q, which no file defines: the check is ignored unless that service is registered over HTTP", def.ID, def.ServiceID)})
 	}
 }
@@ -77,11 +77,11 @@ type serviceRef struct{ service, warning string }
 
 // missingServiceWarnings returns a warning for each check whose service is not defined
 // in any file.
-func (c *builder) missingServiceWarnings() []string {
+func (b *builder) missingServiceWarnings() []string {
 	var out []string
-	for _, n := range c.serviceRefs {
-		if !slices.ContainsFunc(c.Definitions.Services, func(s local.Service) bool { return s.Spec.ID == n.service }) {
-			out = append(out, n.warning)
+	for _, ref := range b.serviceRefs {
+		if !slices.ContainsFunc(b.Definitions.Services, func(s local.Service) bool { return s.Spec.ID == ref.service }) {
+			out = append(out, ref.warning)
 		}
 	}
 	return out
@@ -89,18 +89,18 @@ func (c *builder) missingServiceWarnings() []string {
 
 // dropCheck removes any earlier definition of the check id, whether standalone or
 // nested in a service, and warns that it is overridden.
-func (c *builder) dropCheck(d *decoder, v *hcl.Value, id string) {
+func (b *builder) dropCheck(d *decoder, v *hcl.Value, id string) {
 	drop := func(list []local.Check) []local.Check {
-		i := slices.IndexFunc(list, func(k local.Check) bool { return k.ID == id })
+		i := slices.IndexFunc(list, func(check local.Check) bool { return check.ID == id })
 		if i < 0 {
 			return list
 		}
 		d.warn(v.Offset, "check %q overrides an earlier definition; use different ids to keep both", id)
 		return slices.Delete(list, i, i+1)
 	}
-	c.Definitions.Checks = drop(c.Definitions.Checks)
-	for i := range c.Definitions.Services {
-		s := &c.Definitions.Services[i]
+	b.Definitions.Checks = drop(b.Definitions.Checks)
+	for i := range b.Definitions.Services {
+		s := &b.Definitions.Services[i]
 		s.Checks = drop(s.Checks)
 	}
 }

@@ -26,13 +26,13 @@ type builder struct {
 	families                      struct{ lan4, lan6, wan4, wan6 string } // advertised addresses by family
 	serfLAN, serfWAN              string
 	allowedLAN, allowedWAN        []string
-	client                        string
+	clientAddr                    string
 	httpAddr, dnsAddr             string
 	tls                           tlsBuilder
 	recursors                     []string
 	encrypt                       string // parsed later, because a decoding error would print it
 	bootstrap                     bool
-	multiplier                    int   // scales the Raft election timeouts
+	raftMultiplier                int   // scales the Raft election timeouts
 	leaveOnTerminate              *bool // nil if unset
 	skipLeaveOnInterrupt          *bool
 	serviceRefs                   []serviceRef // services that standalone checks refer to
@@ -41,87 +41,87 @@ type builder struct {
 	allowUnprotected              bool         // start even though default_policy deny has no effect
 	syslog                        bool
 	uiKeysSet                     []string // ui_config keys that a file has set
-	facility                      string
+	syslogFacility                string
 	acl                           aclBuilder
 }
 
 // keys returns the schema of a configuration file.
-func (c *builder) keys() table {
+func (b *builder) keys() table {
 	t := table{
-		"node_name":  text(&c.Node.Name),
-		"node_id":    text(&c.Node.ID),
-		"node_meta":  stringMap(&c.Node.Meta),
-		"datacenter": text(&c.Node.Datacenter),
+		"node_name":  text(&b.Node.Name),
+		"node_id":    text(&b.Node.ID),
+		"node_meta":  stringMap(&b.Node.Meta),
+		"datacenter": text(&b.Node.Datacenter),
 
-		"disable_coordinates": boolean(&c.Node.NoCoordinates),
+		"disable_coordinates": boolean(&b.Node.NoCoordinates),
 
-		"data_dir":         text(&c.Storage.Dir),
-		"pid_file":         text(&c.Storage.PIDFile),
-		"server":           boolean(&c.Server.Enabled),
-		"bootstrap":        boolean(&c.bootstrap),
-		"bootstrap_expect": strictNumber(&c.Server.Expect, 0, 99),
+		"data_dir":         text(&b.Storage.Dir),
+		"pid_file":         text(&b.Storage.PIDFile),
+		"server":           boolean(&b.Server.Enabled),
+		"bootstrap":        boolean(&b.bootstrap),
+		"bootstrap_expect": strictNumber(&b.Server.BootstrapExpect, 0, 99),
 
-		"bind_addr":               text(&c.bind),
-		"advertise_addr":          text(&c.advertise),
-		"advertise_addr_wan":      text(&c.advertiseWAN),
-		"advertise_addr_ipv4":     text(&c.families.lan4),
-		"advertise_addr_ipv6":     text(&c.families.lan6),
-		"advertise_addr_wan_ipv4": text(&c.families.wan4),
-		"advertise_addr_wan_ipv6": text(&c.families.wan6),
-		"translate_wan_addrs":     boolean(&c.Addresses.TranslateWAN),
-		"client_addr":             text(&c.client),
-		"addresses":               object(c.addressKeys()),
-		"unix_sockets":            object(c.socketKeys()),
-		"ports":                   object(c.portKeys()),
+		"bind_addr":               text(&b.bind),
+		"advertise_addr":          text(&b.advertise),
+		"advertise_addr_wan":      text(&b.advertiseWAN),
+		"advertise_addr_ipv4":     text(&b.families.lan4),
+		"advertise_addr_ipv6":     text(&b.families.lan6),
+		"advertise_addr_wan_ipv4": text(&b.families.wan4),
+		"advertise_addr_wan_ipv6": text(&b.families.wan6),
+		"translate_wan_addrs":     boolean(&b.Addresses.TranslateWAN),
+		"client_addr":             text(&b.clientAddr),
+		"addresses":               object(b.addressKeys()),
+		"unix_sockets":            object(b.socketKeys()),
+		"ports":                   object(b.portKeys()),
 
-		"encrypt":                 secret(text(&c.encrypt)),
-		"encrypt_verify_incoming": boolean(&c.Encrypt.Incoming),
-		"encrypt_verify_outgoing": boolean(&c.Encrypt.Outgoing),
-		"disable_keyring_file":    boolean(&c.Encrypt.NoFile),
+		"encrypt":                 secret(text(&b.encrypt)),
+		"encrypt_verify_incoming": boolean(&b.Encrypt.VerifyIncoming),
+		"encrypt_verify_outgoing": boolean(&b.Encrypt.VerifyOutgoing),
+		"disable_keyring_file":    boolean(&b.Encrypt.NoKeyringFile),
 
-		"leave_on_terminate":      optionalBool(&c.leaveOnTerminate),
-		"skip_leave_on_interrupt": optionalBool(&c.skipLeaveOnInterrupt),
+		"leave_on_terminate":      optionalBool(&b.leaveOnTerminate),
+		"skip_leave_on_interrupt": optionalBool(&b.skipLeaveOnInterrupt),
 
-		"gossip_lan": object(gossipKeys(&c.GossipLAN)),
-		"gossip_wan": object(gossipKeys(&c.GossipWAN)),
+		"gossip_lan": object(gossipKeys(&b.GossipLAN)),
+		"gossip_wan": object(gossipKeys(&b.GossipWAN)),
 
-		"raft_snapshot_threshold": number(&c.Raft.SnapshotThreshold, 1, 1<<31-1),
-		"raft_snapshot_interval":  duration(&c.Raft.SnapshotInterval),
-		"raft_trailing_logs":      number(&c.Raft.TrailingLogs, 1, 1<<31-1),
+		"raft_snapshot_threshold": number(&b.Raft.SnapshotThreshold, 1, 1<<31-1),
+		"raft_snapshot_interval":  duration(&b.Raft.SnapshotInterval),
+		"raft_trailing_logs":      number(&b.Raft.TrailingLogs, 1, 1<<31-1),
 
-		"autopilot":          c.autopilot(),
-		"auto_reload_config": boolean(&c.AutoReload),
+		"autopilot":          b.autopilot(),
+		"auto_reload_config": boolean(&b.AutoReload),
 
-		"performance":     object(c.performanceKeys()),
-		"limits":          object(c.limitKeys()),
-		"session_ttl_min": duration(&c.Limits.SessionTTLMin),
-		"telemetry":       object(c.telemetryKeys()),
-		"ui":              c.legacyUI("enabled"),
-		"ui_dir":          c.legacyUI("dir"), "ui_content_path": c.legacyUI("content_path"),
-		"ui_config":           object(c.uiKeys()),
-		"http_config":         object(c.httpKeys()),
-		"enable_debug":        boolean(&c.HTTP.Debug),
-		"discovery_max_stale": duration(&c.HTTP.DiscoveryMaxStale),
+		"performance":     object(b.performanceKeys()),
+		"limits":          object(b.limitKeys()),
+		"session_ttl_min": duration(&b.Limits.SessionTTLMin),
+		"telemetry":       object(b.telemetryKeys()),
+		"ui":              b.legacyUI("enabled"),
+		"ui_dir":          b.legacyUI("dir"), "ui_content_path": b.legacyUI("content_path"),
+		"ui_config":           object(b.uiKeys()),
+		"http_config":         object(b.httpKeys()),
+		"enable_debug":        boolean(&b.HTTP.Debug),
+		"discovery_max_stale": duration(&b.HTTP.DiscoveryMaxStale),
 
-		"domain":     text(&c.DNS.Domain),
-		"alt_domain": text(&c.DNS.AltDomain),
-		"recursor":   parsed(nil, func(s string) error { c.recursors = append(c.recursors, s); return nil }),
-		"recursors":  stringList(&c.recursors),
-		"dns_config": object(c.dnsKeys()),
+		"domain":     text(&b.DNS.Domain),
+		"alt_domain": text(&b.DNS.AltDomain),
+		"recursor":   parsed(nil, func(s string) error { b.recursors = append(b.recursors, s); return nil }),
+		"recursors":  stringList(&b.recursors),
+		"dns_config": object(b.dnsKeys()),
 
-		"allow_unprotected": boolean(&c.allowUnprotected),
+		"allow_unprotected": boolean(&b.allowUnprotected),
 
-		"enable_script_checks":       boolean(&c.Checks.Scripts),
-		"enable_local_script_checks": boolean(&c.Checks.LocalScripts),
-		"check_update_interval":      duration(&c.Checks.OutputDelay),
-		"check_output_max_size":      number(&c.Checks.OutputMax, 1, catalog.MaxOutput),
-		"discard_check_output":       boolean(&c.Checks.DiscardOutput),
+		"enable_script_checks":       boolean(&b.Checks.Scripts),
+		"enable_local_script_checks": boolean(&b.Checks.LocalScripts),
+		"check_update_interval":      duration(&b.Checks.OutputDelay),
+		"check_output_max_size":      number(&b.Checks.OutputMax, 1, catalog.MaxOutput),
+		"discard_check_output":       boolean(&b.Checks.DiscardOutput),
 	}
-	maps.Copy(t, c.definitionKeys())
-	maps.Copy(t, c.tlsKeys())
-	maps.Copy(t, c.aclKeys())
-	maps.Copy(t, c.joinKeys())
-	maps.Copy(t, c.logKeys())
+	maps.Copy(t, b.definitionKeys())
+	maps.Copy(t, b.tlsKeys())
+	maps.Copy(t, b.aclKeys())
+	maps.Copy(t, b.joinKeys())
+	maps.Copy(t, b.logKeys())
 	t.addUnsupported()
 	return t
 }
@@ -129,16 +129,16 @@ func (c *builder) keys() table {
 // definitionKeys returns the keys for services, checks and watches, which a file may
 // define many times. Each definition is decoded separately, so the nested keys are
 // listed here only for [Keys].
-func (c *builder) definitionKeys() table {
-	check := setting{form: "object", keys: checkKeys(new(parsedCheck)), set: c.check}
-	service := setting{form: "object", keys: serviceKeys(new(parsedService)), set: c.service}
+func (b *builder) definitionKeys() table {
+	check := setting{form: "object", keys: checkKeys(new(parsedCheck)), set: b.check}
+	service := setting{form: "object", keys: serviceKeys(new(parsedService)), set: b.service}
 	watch := newWatch()
 	return table{
 		"service":  oneOrMore(service),
 		"services": listOf(service),
 		"check":    oneOrMore(check),
 		"checks":   listOf(check),
-		"watches":  listOf(setting{form: "object", keys: watchKeys(&watch), set: c.watch}),
+		"watches":  listOf(setting{form: "object", keys: watchKeys(&watch), set: b.watch}),
 	}
 }
 
@@ -152,52 +152,52 @@ func (t table) addUnsupported() {
 	}
 }
 
-func (c *builder) joinKeys() table {
+func (b *builder) joinKeys() table {
 	return table{
-		"start_join":         stringList(&c.Join.LAN),
-		"retry_join":         stringList(&c.Join.LAN),
-		"start_join_wan":     stringList(&c.Join.WAN),
-		"retry_join_wan":     stringList(&c.Join.WAN),
-		"retry_interval":     duration(&c.Join.Interval),
-		"retry_max":          number(&c.Join.Max, 0, 1<<31-1),
-		"retry_interval_wan": duration(&c.Join.IntervalWAN),
-		"rejoin_after_leave": boolean(&c.Join.Rejoin),
+		"start_join":         stringList(&b.Join.LAN),
+		"retry_join":         stringList(&b.Join.LAN),
+		"start_join_wan":     stringList(&b.Join.WAN),
+		"retry_join_wan":     stringList(&b.Join.WAN),
+		"retry_interval":     duration(&b.Join.Interval),
+		"retry_max":          number(&b.Join.MaxAttempts, 0, 1<<31-1),
+		"retry_interval_wan": duration(&b.Join.IntervalWAN),
+		"rejoin_after_leave": boolean(&b.Join.Rejoin),
 
-		"serf_lan":               text(&c.serfLAN),
-		"serf_wan":               text(&c.serfWAN),
-		"serf_lan_allowed_cidrs": stringList(&c.allowedLAN),
-		"serf_wan_allowed_cidrs": stringList(&c.allowedWAN),
-		"reconnect_timeout":      duration(&c.Join.ForgetLAN),
-		"reconnect_timeout_wan":  duration(&c.Join.ForgetWAN),
+		"serf_lan":               text(&b.serfLAN),
+		"serf_wan":               text(&b.serfWAN),
+		"serf_lan_allowed_cidrs": stringList(&b.allowedLAN),
+		"serf_wan_allowed_cidrs": stringList(&b.allowedWAN),
+		"reconnect_timeout":      duration(&b.Join.ReapAfterLAN),
+		"reconnect_timeout_wan":  duration(&b.Join.ReapAfterWAN),
 	}
 }
 
-func (c *builder) logKeys() table {
+func (b *builder) logKeys() table {
 	return table{
-		"log_level": unlessBlank(parsed(&c.Log.Level, c.setLogLevel)),
-		"log_json":  boolean(&c.Log.JSON),
-		"log_file":  text(&c.Log.File),
+		"log_level": unlessBlank(parsed(&b.Log.Level, b.setLogLevel)),
+		"log_json":  boolean(&b.Log.JSON),
+		"log_file":  text(&b.Log.File),
 
-		"log_rotate_bytes":     number(&c.Log.MaxBytes, 0, math.MaxInt),
-		"log_rotate_duration":  duration(&c.Log.MaxAge),
-		"log_rotate_max_files": number(&c.Log.MaxFiles, -1, 1<<20),
+		"log_rotate_bytes":     number(&b.Log.MaxBytes, 0, math.MaxInt),
+		"log_rotate_duration":  duration(&b.Log.MaxAge),
+		"log_rotate_max_files": number(&b.Log.MaxFiles, -1, 1<<20),
 
-		"enable_syslog":   boolean(&c.syslog),
-		"syslog_facility": unlessBlank(parsed(&c.facility, c.setFacility)),
+		"enable_syslog":   boolean(&b.syslog),
+		"syslog_facility": unlessBlank(parsed(&b.syslogFacility, b.setFacility)),
 	}
 }
 
-func (c *builder) addressKeys() table {
+func (b *builder) addressKeys() table {
 	return table{
-		"http": text(&c.httpAddr), "dns": text(&c.dnsAddr),
-		"https": text(&c.tls.address), "grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC), "rpc": unsupported("the legacy RPC protocol is not supported; use HTTP"),
+		"http": text(&b.httpAddr), "dns": text(&b.dnsAddr),
+		"https": text(&b.tls.address), "grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC), "rpc": unsupported("the legacy RPC protocol is not supported; use HTTP"),
 	}
 }
 
-func (c *builder) portKeys() table {
+func (b *builder) portKeys() table {
 	return table{
-		"server": strictNumber(&c.Ports.Server, -1, 65535), "serf_lan": strictNumber(&c.Ports.SerfLAN, -1, 65535), "serf_wan": port(&c.Ports.SerfWAN),
-		"http": port(&c.Ports.HTTP), "https": port(&c.Ports.HTTPS), "dns": port(&c.Ports.DNS),
+		"server": strictNumber(&b.Ports.Server, -1, 65535), "serf_lan": strictNumber(&b.Ports.SerfLAN, -1, 65535), "serf_wan": port(&b.Ports.SerfWAN),
+		"http": port(&b.Ports.HTTP), "https": port(&b.Ports.HTTPS), "dns": port(&b.Ports.DNS),
 		"grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC), "rpc": unsupported("the legacy RPC protocol is not supported; use HTTP"),
 		"sidecar_min_port": unsupported(noMesh), "sidecar_max_port": unsupported(noMesh),
 		"expose_min_port": unsupported(noMesh), "expose_max_port": unsupported(noMesh),
@@ -213,26 +213,26 @@ func gossipKeys(g *Gossip) table {
 	}
 }
 
-func (c *builder) performanceKeys() table {
+func (b *builder) performanceKeys() table {
 	return table{
-		"raft_multiplier":         number(&c.multiplier, 1, 10),
-		"rpc_hold_timeout":        duration(&c.Raft.LeaderWait),
+		"raft_multiplier":         number(&b.raftMultiplier, 1, 10),
+		"rpc_hold_timeout":        duration(&b.Raft.LeaderWait),
 		"leave_drain_time":        unsupported("a leaving server transfers leadership immediately"),
 		"grpc_keepalive_interval": unsupported(noGRPC), "grpc_keepalive_timeout": unsupported(noGRPC),
 		"enable_xds_load_balancing": unsupported(noMesh),
 	}
 }
 
-func (c *builder) limitKeys() table {
+func (b *builder) limitKeys() table {
 	t := table{
-		"http_max_conns_per_client": number(&c.Limits.HTTPConns, 0, 1<<20),
-		"http_max_blocking_queries": number(&c.Limits.Blocking, 1, 1<<20),
-		"kv_max_value_size":         number(&c.Limits.KVValue, 1, kv.MaxValue),
-		"txn_max_req_len":           number(&c.Limits.TxnBody, 1, maxTxnBody),
+		"http_max_conns_per_client": number(&b.Limits.HTTPConns, 0, 1<<20),
+		"http_max_blocking_queries": number(&b.Limits.BlockingQueries, 1, 1<<20),
+		"kv_max_value_size":         number(&b.Limits.KVValueBytes, 1, kv.MaxValue),
+		"txn_max_req_len":           number(&b.Limits.TxnBodyBytes, 1, maxTxnBody),
 		"request_limits": object(table{
-			"mode":       unlessBlank(parsed(&c.Limits.Rate.Mode, c.setRateMode)),
-			"read_rate":  rate(&c.Limits.Rate.Read),
-			"write_rate": rate(&c.Limits.Rate.Write),
+			"mode":       unlessBlank(parsed(&b.Limits.Rate.Mode, b.setRateMode)),
+			"read_rate":  rate(&b.Limits.Rate.Read),
+			"write_rate": rate(&b.Limits.Rate.Write),
 		}),
 	}
 	for _, key := range []string{
@@ -248,35 +248,35 @@ func (c *builder) limitKeys() table {
 // entry.
 const maxTxnBody = 1 << 20
 
-func (c *builder) setRateMode(s string) error {
+func (b *builder) setRateMode(s string) error {
 	switch s {
 	case "disabled", "permissive", "enforcing":
-		c.Limits.Rate.Mode = s
+		b.Limits.Rate.Mode = s
 		return nil
 	}
 	return fmt.Errorf("%q is not one of \"disabled\", \"permissive\" or \"enforcing\"", s)
 }
 
-func (c *builder) socketKeys() table {
+func (b *builder) socketKeys() table {
 	return table{
-		"user": text(&c.Sockets.User), "group": text(&c.Sockets.Group),
+		"user": text(&b.Sockets.User), "group": text(&b.Sockets.Group),
 		"mode": unlessBlank(parsed(nil, func(s string) error {
 			n, err := strconv.ParseUint(s, 8, 32)
 			if err != nil || n&0o777 == 0 || n > 0o7777 {
 				return fmt.Errorf("%q is not an octal file mode such as \"0770\"", s)
 			}
-			c.Sockets.Mode = fs.FileMode(n).Perm()
+			b.Sockets.Mode = fs.FileMode(n).Perm()
 			return nil
 		})),
 	}
 }
 
-func (c *builder) telemetryKeys() table {
+func (b *builder) telemetryKeys() table {
 	t := table{
-		"statsd_address":   text(&c.Statsd.Address),
-		"dogstatsd_addr":   parsed(nil, func(s string) error { c.Statsd.Address, c.Statsd.Tags = s, s != ""; return nil }),
-		"metrics_prefix":   text(&c.Statsd.Prefix),
-		"disable_hostname": boolean(&c.Statsd.NoHost),
+		"statsd_address":   text(&b.Statsd.Address),
+		"dogstatsd_addr":   parsed(nil, func(s string) error { b.Statsd.Address, b.Statsd.Tags = s, s != ""; return nil }),
+		"metrics_prefix":   text(&b.Statsd.Prefix),
+		"disable_hostname": boolean(&b.Statsd.NoHostname),
 	}
 	for _, key := range []string{
 		"dogstatsd_tags", "statsite_address", "prefix_filter", "filter_default", "disable_compat_1.9", "disable_per_tenancy_usage_metrics",
@@ -292,30 +292,30 @@ func (c *builder) telemetryKeys() table {
 }
 
 // aliasedUIKeys returns the ui_config keys that also have a legacy top-level name.
-func (c *builder) aliasedUIKeys() table {
-	return table{"enabled": boolean(&c.HTTP.UI.Enabled), "dir": unlessBlank(parsed(&c.HTTP.UI.Dir, c.setUIDir)), "content_path": unlessBlank(parsed(&c.HTTP.UI.Path, c.setUIPath))}
+func (b *builder) aliasedUIKeys() table {
+	return table{"enabled": boolean(&b.HTTP.UI.Enabled), "dir": unlessBlank(parsed(&b.HTTP.UI.Dir, b.setUIDir)), "content_path": unlessBlank(parsed(&b.HTTP.UI.Path, b.setUIPath))}
 }
 
 // legacyUI returns the setting for the legacy name of a ui_config key. The new name
 // takes precedence, regardless of order.
-func (c *builder) legacyUI(key string) setting {
-	s := c.aliasedUIKeys()[key]
+func (b *builder) legacyUI(key string) setting {
+	s := b.aliasedUIKeys()[key]
 	set := s.set
 	s.set = func(d *decoder, v *hcl.Value) {
-		if !slices.Contains(c.uiKeysSet, key) {
+		if !slices.Contains(b.uiKeysSet, key) {
 			set(d, v)
 		}
 	}
 	return s
 }
 
-func (c *builder) uiKeys() table {
+func (b *builder) uiKeys() table {
 	t := table{}
-	for key, s := range c.aliasedUIKeys() {
+	for key, s := range b.aliasedUIKeys() {
 		set := s.set
 		s.set = func(d *decoder, v *hcl.Value) {
 			if !isBlank(v) {
-				c.uiKeysSet = append(c.uiKeysSet, key)
+				b.uiKeysSet = append(b.uiKeysSet, key)
 			}
 			set(d, v)
 		}
@@ -328,72 +328,72 @@ func (c *builder) uiKeys() table {
 }
 
 // setUIDir sets the UI directory. Naming a directory implies that the UI is enabled.
-func (c *builder) setUIDir(dir string) error {
-	c.HTTP.UI.Dir, c.HTTP.UI.Enabled = dir, true
+func (b *builder) setUIDir(dir string) error {
+	b.HTTP.UI.Dir, b.HTTP.UI.Enabled = dir, true
 	return nil
 }
 
-// uiPath matches the UI paths that Consul allows.
-var uiPath = regexp.MustCompile(`^[-A-Za-z0-9_/]+$`)
+// uiPathPattern matches the UI paths that Consul allows.
+var uiPathPattern = regexp.MustCompile(`^[-A-Za-z0-9_/]+$`)
 
-func (c *builder) setUIPath(path string) error {
-	if !uiPath.MatchString(path) {
+func (b *builder) setUIPath(path string) error {
+	if !uiPathPattern.MatchString(path) {
 		return fmt.Errorf("%q may contain only letters, digits, '-', '_' and '/'", path)
 	}
 	path = strings.TrimSuffix("/"+strings.Trim(path, "/"), "/") + "/"
 	if strings.HasPrefix(path, "/v1/") {
 		return fmt.Errorf("%q conflicts with the API path /v1/", path)
 	}
-	c.HTTP.UI.Path = path
+	b.HTTP.UI.Path = path
 	return nil
 }
 
-func (c *builder) httpKeys() table {
+func (b *builder) httpKeys() table {
 	return table{
-		"response_headers":      secret(stringMap(&c.HTTP.Headers)),
-		"block_endpoints":       listOf(parsed(nil, c.addBlocked)),
-		"allow_write_http_from": listOf(parsed(nil, c.addWriteNetwork)),
-		"use_cache":             boolean(&c.HTTP.UseCache),
-		"max_header_bytes":      number(&c.HTTP.MaxHeader, 4<<10, 16<<20),
+		"response_headers":      secret(stringMap(&b.HTTP.Headers)),
+		"block_endpoints":       listOf(parsed(nil, b.addBlockedEndpoint)),
+		"allow_write_http_from": listOf(parsed(nil, b.addWriteNetwork)),
+		"use_cache":             boolean(&b.HTTP.UseCache),
+		"max_header_bytes":      number(&b.HTTP.MaxHeaderBytes, 4<<10, 16<<20),
 
 		"read_timeout": unsupported(notConfigurable), "read_header_timeout": unsupported(notConfigurable),
 		"write_timeout": unsupported(notConfigurable), "idle_timeout": unsupported(notConfigurable),
 	}
 }
 
-func (c *builder) addBlocked(s string) error {
+func (b *builder) addBlockedEndpoint(s string) error {
 	if s != "" && strings.HasPrefix("/v1/", s) {
 		s = "/v1/"
 	}
 	if !strings.HasPrefix(s, "/v1/") {
 		return fmt.Errorf("%q does not start with \"/v1/\", so it would block nothing", s)
 	}
-	c.HTTP.Blocked = append(c.HTTP.Blocked, s)
+	b.HTTP.BlockedEndpoints = append(b.HTTP.BlockedEndpoints, s)
 	return nil
 }
 
-func (c *builder) addWriteNetwork(s string) error {
+func (b *builder) addWriteNetwork(s string) error {
 	p, err := netip.ParsePrefix(strings.TrimSpace(s))
 	if err != nil {
 		return fmt.Errorf("%q is not a network such as \"10.0.0.0/8\"", s)
 	}
-	c.HTTP.WriteFrom = append(c.HTTP.WriteFrom, p.Masked())
+	b.HTTP.AllowWriteFrom = append(b.HTTP.AllowWriteFrom, p.Masked())
 	return nil
 }
 
-func (c *builder) dnsKeys() table {
-	d := &c.DNS
+func (b *builder) dnsKeys() table {
+	d := &b.DNS
 	return table{
 		"node_ttl":                        duration(&d.NodeTTL),
-		"service_ttl":                     pairs("pairs of durations", c.serviceTTL),
+		"service_ttl":                     mapSetting("pairs of durations", b.setServiceTTL),
 		"only_passing":                    boolean(&d.OnlyPassing),
 		"allow_stale":                     boolean(&d.AllowStale),
 		"max_stale":                       duration(&d.MaxStale),
-		"enable_truncate":                 truncate(d),
+		"enable_truncate":                 truncateSetting(d),
 		"udp_answer_limit":                number(&d.UDPLimit, 0, 1<<31-1),
 		"a_record_limit":                  number(&d.MaxAddresses, 0, 1<<31-1),
 		"enable_additional_node_meta_txt": boolean(&d.NodeMetaTXT),
-		"recursor_strategy":               unlessBlank(parsed(nil, c.setStrategy)),
+		"recursor_strategy":               unlessBlank(parsed(nil, b.setRecursorStrategy)),
 		"recursor_timeout":                duration(&d.Recursors.Timeout),
 		"soa":                             object(table{"refresh": seconds(&d.SOA.Refresh), "retry": seconds(&d.SOA.Retry), "expire": seconds(&d.SOA.Expire), "min_ttl": seconds(&d.SOA.MinTTL)}),
 		"disable_compression":             unsupported("messages are compressed only when necessary"),
@@ -403,9 +403,9 @@ func (c *builder) dnsKeys() table {
 	}
 }
 
-// truncate returns the setting that enables or disables the TC bit for all clients. By
+// truncateSetting returns the setting that enables or disables the TC bit for all clients. By
 // default, the bit is set only for clients that can use TCP.
-func truncate(c *DNS) setting {
+func truncateSetting(c *DNS) setting {
 	return setting{form: "boolean", set: func(d *decoder, v *hcl.Value) {
 		if d.expectKind(v, hcl.Bool) {
 			c.Truncate, c.OfferTCP = v.True, false
@@ -413,20 +413,20 @@ func truncate(c *DNS) setting {
 	}}
 }
 
-func (c *builder) serviceTTL(d *decoder, name string, v *hcl.Value) {
+func (b *builder) setServiceTTL(d *decoder, name string, v *hcl.Value) {
 	var ttl time.Duration
 	duration(&ttl).set(d, v)
-	if c.DNS.ServiceTTL == nil {
-		c.DNS.ServiceTTL = map[string]time.Duration{}
+	if b.DNS.ServiceTTL == nil {
+		b.DNS.ServiceTTL = map[string]time.Duration{}
 	}
-	c.DNS.ServiceTTL[name] = ttl
+	b.DNS.ServiceTTL[name] = ttl
 }
 
-func (c *builder) setStrategy(s string) error {
+func (b *builder) setRecursorStrategy(s string) error {
 	if s != "sequential" && s != "random" {
 		return fmt.Errorf("%q is neither \"sequential\" nor \"random\"", s)
 	}
-	c.DNS.Recursors.Random = s == "random"
+	b.DNS.Recursors.Random = s == "random"
 	return nil
 }
 
@@ -436,22 +436,22 @@ var levels = map[string]slog.Level{
 	"WARN": slog.LevelWarn, "WARNING": slog.LevelWarn, "ERR": slog.LevelError, "ERROR": slog.LevelError,
 }
 
-// facilities matches the facility names of syslog(3).
-var facilities = regexp.MustCompile(`^(AUTH|AUTHPRIV|CRON|DAEMON|FTP|KERN|LPR|MAIL|NEWS|SYSLOG|USER|UUCP|LOCAL[0-7])$`)
+// facilityPattern matches the facility names of syslog(3).
+var facilityPattern = regexp.MustCompile(`^(AUTH|AUTHPRIV|CRON|DAEMON|FTP|KERN|LPR|MAIL|NEWS|SYSLOG|USER|UUCP|LOCAL[0-7])$`)
 
-func (c *builder) setFacility(s string) error {
-	c.facility = strings.ToUpper(s)
-	if !facilities.MatchString(c.facility) {
+func (b *builder) setFacility(s string) error {
+	b.syslogFacility = strings.ToUpper(s)
+	if !facilityPattern.MatchString(b.syslogFacility) {
 		return fmt.Errorf("%q is not a syslog facility such as DAEMON or LOCAL0 to LOCAL7", s)
 	}
 	return nil
 }
 
-func (c *builder) setLogLevel(s string) error {
+func (b *builder) setLogLevel(s string) error {
 	l, ok := levels[strings.ToUpper(s)]
 	if !ok {
 		return fmt.Errorf("log level %q is not one of trace, debug, info, warn or error", s)
 	}
-	c.Log.Level = l
+	b.Log.Level = l
 	return nil
 }

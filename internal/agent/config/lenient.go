@@ -56,12 +56,12 @@ func items(v *hcl.Value) []*hcl.Value {
 
 // oneOrMore adapts s to a block that may be repeated, such as a service.
 func oneOrMore(s setting) setting {
-	one, more := s.set, listOf(s).set
+	setOne, setList := s.set, listOf(s).set
 	s.set = func(d *decoder, v *hcl.Value) {
 		if v.Kind == hcl.List {
-			more(d, v)
+			setList(d, v)
 		} else {
-			one(d, v)
+			setOne(d, v)
 		}
 	}
 	return s

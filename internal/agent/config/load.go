@@ -28,7 +28,7 @@ type Environment struct {
 	Interfaces   func() ([]Interface, error)
 	LookupHost   func(name string) ([]string, error) // nil to accept only IP addresses
 	OtherMachine bool                                // the configuration is for another machine, whose interfaces are unknown
-	ReadFile     func(name string) ([]byte, error)   // at most the first maxFile+1 bytes
+	ReadFile     func(name string) ([]byte, error)   // at most the first maxFileSize+1 bytes
 	ReadDir      func(name string) ([]string, error) // sorted names of the files in a directory
 }
 
@@ -48,7 +48,7 @@ func readFile(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, maxFile+1))
+	return io.ReadAll(io.LimitReader(f, maxFileSize+1))
 }
 
 func readDir(name string) ([]string, error) {
@@ -113,7 +113,7 @@ func load(args []string, env Environment) (*Config, []string, error) {
 	if err := c.applyFlags(a.beforeFiles); err != nil {
 		return nil, a.warnings, err
 	}
-	warnings, err := c.readFiles(a.files, a.hcl, env)
+	warnings, err := c.readFiles(a.files, a.defaultHCL, env)
 	warnings = append(a.warnings, warnings...)
 	if err != nil {
 		return nil, warnings, err
@@ -135,9 +135,9 @@ func load(args []string, env Environment) (*Config, []string, error) {
 	return &c.Config, append(warnings, more...), err
 }
 
-func (c *builder) applyFlags(flags []func(*builder) error) error {
+func (b *builder) applyFlags(flags []func(*builder) error) error {
 	for _, set := range flags {
-		if err := set(c); err != nil {
+		if err := set(b); err != nil {
 			return fmt.Errorf("command line: %w", err)
 		}
 	}
@@ -152,17 +152,17 @@ func defaults() *builder {
 			Ports: Ports{Server: 8300, SerfLAN: 8301, SerfWAN: 8302, HTTP: 8500, HTTPS: -1, DNS: 8600},
 			Join: Join{
 				Interval: 30 * time.Second, IntervalWAN: 30 * time.Second,
-				ForgetLAN: swim.DefaultLAN().ReapAfter, ForgetWAN: swim.DefaultWAN().ReapAfter,
+				ReapAfterLAN: swim.DefaultLAN().ReapAfter, ReapAfterWAN: swim.DefaultWAN().ReapAfter,
 			},
 			Autopilot: defaultAutopilot(),
-			Encrypt:   Encrypt{Incoming: true, Outgoing: true},
+			Encrypt:   Encrypt{VerifyIncoming: true, VerifyOutgoing: true},
 			GossipLAN: gossipOf(swim.DefaultLAN()), GossipWAN: gossipOf(swim.DefaultWAN()),
 			Raft: Raft{
 				Heartbeat: 50 * time.Millisecond, ElectionMin: 250 * time.Millisecond, ElectionMax: 500 * time.Millisecond, LeaderWait: 7 * time.Second,
 				SnapshotThreshold: 16384, SnapshotInterval: 30 * time.Second, TrailingLogs: 10000,
 			},
-			Limits: Limits{HTTPConns: 200, Blocking: 50000, KVValue: kv.DefaultMaxValue, TxnBody: kv.DefaultMaxValue, Rate: Rate{Mode: "disabled", Read: -1, Write: -1}, SessionTTLMin: 10 * time.Second},
-			HTTP:   HTTP{UseCache: true, MaxHeader: 64 << 10},
+			Limits: Limits{HTTPConns: 200, BlockingQueries: 50000, KVValueBytes: kv.DefaultMaxValue, TxnBodyBytes: kv.DefaultMaxValue, Rate: Rate{Mode: "disabled", Read: -1, Write: -1}, SessionTTLMin: 10 * time.Second},
+			HTTP:   HTTP{UseCache: true, MaxHeaderBytes: 64 << 10},
 			Checks: Checks{OutputDelay: 5 * time.Minute, OutputMax: catalog.MaxOutput},
 			Log:    Log{Level: slog.LevelInfo},
 			Statsd: Statsd{Prefix: "consul"},
@@ -171,29 +171,29 @@ func defaults() *builder {
 				SOA: SOA{Refresh: 3600, Retry: 600, Expire: 86400}, Recursors: Recursors{Timeout: 2 * time.Second},
 			},
 		},
-		bind: "0.0.0.0", client: "127.0.0.1", multiplier: 1, facility: "LOCAL0",
+		bind: "0.0.0.0", clientAddr: "127.0.0.1", raftMultiplier: 1, syslogFacility: "LOCAL0",
 	}
 }
 
 // applyDevDefaults sets the defaults for -dev. Files and flags override them.
-func (c *builder) applyDevDefaults() {
-	c.Storage.Memory = true
-	c.Server.Enabled, c.bootstrap = true, true
-	c.bind, c.client = "127.0.0.1", "127.0.0.1"
-	c.Log.Level = slog.LevelDebug
-	c.HTTP.UI.Enabled = true
+func (b *builder) applyDevDefaults() {
+	b.Storage.InMemory = true
+	b.Server.Enabled, b.bootstrap = true, true
+	b.bind, b.clientAddr = "127.0.0.1", "127.0.0.1"
+	b.Log.Level = slog.LevelDebug
+	b.HTTP.UI.Enabled = true
 }
 
 // readFiles merges the files in command-line order.
-func (c *builder) readFiles(paths []configPath, isHCL bool, env Environment) (warnings []string, err error) {
+func (b *builder) readFiles(paths []configPath, isHCL bool, env Environment) (warnings []string, err error) {
 	for _, p := range paths {
 		var w []string
 		switch {
 		case p.isDir:
-			w, err = c.readDir(p.name, isHCL, env)
+			w, err = b.readDir(p.name, isHCL, env)
 		default:
-			if w, err = c.readFile(p.name, isHCL, env); errors.Is(err, syscall.EISDIR) {
-				w, err = c.readDir(p.name, isHCL, env)
+			if w, err = b.readFile(p.name, isHCL, env); errors.Is(err, syscall.EISDIR) {
+				w, err = b.readDir(p.name, isHCL, env)
 			}
 		}
 		warnings = append(warnings, w...)
@@ -206,23 +206,23 @@ func (c *builder) readFiles(paths []configPath, isHCL bool, env Environment) (wa
 
 // readDir merges the files in a directory. As in Consul, -config-dir may name a file,
 // and -config-file a directory.
-func (c *builder) readDir(dir string, isHCL bool, env Environment) (warnings []string, err error) {
+func (b *builder) readDir(dir string, isHCL bool, env Environment) (warnings []string, err error) {
 	names, err := configNames(dir, env)
 	if errors.Is(err, syscall.ENOTDIR) {
-		return c.readFile(dir, isHCL, env)
+		return b.readFile(dir, isHCL, env)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("-config-dir: %w", err)
 	}
 	for _, name := range names {
-		if c.isStateFile(name, env) {
+		if b.isStateFile(name, env) {
 			continue
 		}
 		if filepath.Ext(name) != extension(name) {
 			warnings = append(warnings, fmt.Sprintf("%s is ignored, as in Consul: its name must end in %s", name, extension(name)))
 			continue
 		}
-		w, err := c.readFile(name, isHCL, env)
+		w, err := b.readFile(name, isHCL, env)
 		warnings = append(warnings, w...)
 		if err != nil {
 			return warnings, err
@@ -248,20 +248,20 @@ func configNames(dir string, env Environment) ([]string, error) {
 	return names, nil
 }
 
-func (c *builder) readFile(name string, isHCL bool, env Environment) ([]string, error) {
+func (b *builder) readFile(name string, isHCL bool, env Environment) ([]string, error) {
 	text, err := env.ReadFile(name)
 	if err != nil {
 		return nil, fmt.Errorf("-config-file: %w", err)
 	}
 	if slices.Contains(stateFiles, filepath.Base(name)) {
-		c.stateNameClashes = append(c.stateNameClashes, name)
+		b.stateNameClashes = append(b.stateNameClashes, name)
 	}
-	return c.merge(name, isHCL || extension(name) == ".hcl", text)
+	return b.merge(name, isHCL || extension(name) == ".hcl", text)
 }
 
 // merge adds the settings of one file.
-func (c *builder) merge(name string, isHCL bool, text []byte) ([]string, error) {
-	text, err := textfile.UTF8(text)
+func (b *builder) merge(name string, isHCL bool, text []byte) ([]string, error) {
+	text, err := textfile.ToUTF8(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -274,6 +274,6 @@ func (c *builder) merge(name string, isHCL bool, text []byte) ([]string, error) 
 		return nil, err
 	}
 	d := decoder{source: src}
-	d.object(v, c.keys())
+	d.object(v, b.keys())
 	return d.warnings, errors.Join(d.errs...)
 }

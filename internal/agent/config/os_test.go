@@ -37,7 +37,7 @@ func TestLoadFromRealFileSystem(t *testing.T) {
 	}
 
 	huge := filepath.Join(dir, "huge.json")
-	if err := os.WriteFile(huge, make([]byte, maxFile+1), 0o600); err != nil {
+	if err := os.WriteFile(huge, make([]byte, maxFileSize+1), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	_, _, err = Load([]string{"-dev", "-config-file", huge}, OS())

@@ -29,19 +29,19 @@ func port(p *int) setting {
 // portFlag returns the setter for a port flag. Unlike [port], it treats 0 as a request
 // for a system-assigned port, because existing Praetor command lines rely on that.
 func portFlag(field func(*builder) *int) func(*builder, string) error {
-	return func(c *builder, s string) error {
+	return func(b *builder, s string) error {
 		n, err := strconv.Atoi(s)
 		if err != nil || n > math.MaxUint16 {
 			return fmt.Errorf("%q is not an integer from -1 to 65535", s)
 		}
-		*field(c) = max(n, -1)
+		*field(b) = max(n, -1)
 		return nil
 	}
 }
 
 // finishPorts checks that no two listeners have the same address and port.
-func (c *builder) finishPorts(Environment) (warnings []string, err error) {
-	p, a := &c.Ports, &c.Addresses
+func (b *builder) finishPorts(Environment) (warnings []string, err error) {
+	p, a := &b.Ports, &b.Addresses
 	type listener struct {
 		key  string
 		addr netip.AddrPort
@@ -59,7 +59,7 @@ func (c *builder) finishPorts(Environment) (warnings []string, err error) {
 		p.SerfWAN = -1
 	}
 	add("ports.serf_lan", p.SerfLAN, cmp.Or(a.SerfLAN, a.Bind))
-	if c.Server.Enabled {
+	if b.Server.Enabled {
 		add("ports.server", p.Server, a.Bind)
 		add("ports.serf_wan", p.SerfWAN, cmp.Or(a.SerfWAN, a.Bind))
 	}
@@ -76,7 +76,7 @@ func (c *builder) finishPorts(Environment) (warnings []string, err error) {
 	switch {
 	case p.SerfLAN < 0:
 		return nil, errors.New("ports.serf_lan cannot be disabled: other agents use it to discover this agent")
-	case p.Server < 0 && c.Server.Enabled:
+	case p.Server < 0 && b.Server.Enabled:
 		return nil, errors.New("ports.server cannot be disabled on a server: other agents send their requests to it")
 	}
 	return warnings, nil

@@ -47,9 +47,9 @@ func Reload(running, next *Config) (*Config, []string) {
 	return &c, warnings
 }
 
-// NeedRestart returns the sorted keys that differ between running and next and take
+// KeysRequiringRestart returns the sorted keys that differ between running and next and take
 // effect only after a restart.
-func NeedRestart(running, next *Config) (keys []string) {
+func KeysRequiringRestart(running, next *Config) (keys []string) {
 	forEachDiff("", reflect.ValueOf(*running), reflect.ValueOf(*next), func(key string, _, _ reflect.Value) {
 		if key == "leave on interrupt" {
 			key = "skip_leave_on_interrupt"

@@ -35,34 +35,34 @@ func (t table) publicKeys(public map[string]bool) map[string]bool {
 // public caches the schema's publicKeys. It is initialized lazily to avoid an
 // initialization cycle: the schema's setters report errors, which use it.
 var (
-	schemaOnce sync.Once
-	public     map[string]bool
+	schemaOnce     sync.Once
+	publicKeyCache map[string]bool
 )
 
-const quoted = `"(?:[^"\\]|\\.)*"`
+const quotedPattern = `"(?:[^"\\]|\\.)*"`
 
 var (
 	// lexeme splits a possibly invalid line into strings, a comment, punctuation and
 	// bare words.
-	lexeme      = regexp.MustCompile(quoted + `|".*|(?:#|//|/\*).*|[{}\[\],=:]|[^\s{}\[\],=:"]+`)
+	lexeme      = regexp.MustCompile(quotedPattern + `|".*|(?:#|//|/\*).*|[{}\[\],=:]|[^\s{}\[\],=:"]+`)
 	keyName     = regexp.MustCompile(`^["']?[\pL_][\pL\d_.-]*["']?$`)
 	smallScalar = regexp.MustCompile(`^(?:true|false|null|-?\d{1,5}(?:\.\d{1,3})?|"\d{1,4}(?:ms|s|m|h)")$`)
-	quotedInput = regexp.MustCompile(quoted + `|the number [-+.e\d]+`)
+	quotedInput = regexp.MustCompile(quotedPattern + `|the number [-+.e\d]+`)
 )
 
 // maskLine replaces each character of any possible secret in line with an asterisk. It
 // preserves keys, punctuation, and the harmless values of public keys. Everything else
 // is masked, including comments and the values of unknown and ignored keys.
 func maskLine(line string) string {
-	schemaOnce.Do(func() { public = defaults().keys().publicKeys(map[string]bool{}) })
+	schemaOnce.Do(func() { publicKeyCache = defaults().keys().publicKeys(map[string]bool{}) })
 	var b strings.Builder
 	key, previous := "", "" // the current key and the previous lexeme
-	done, inList := 0, false
+	copied, inList := 0, false
 	for _, span := range lexeme.FindAllStringIndex(line, -1) {
 		word, rest := line[span[0]:span[1]], strings.TrimLeft(line[span[1]:], " \t")
 		text := strings.Trim(word, `"'`)
 		isValue := previous == "=" || previous == ":"
-		_, known := public[foldKey(text)]
+		_, known := publicKeyCache[foldKey(text)]
 		show := false
 		switch {
 		case len(word) == 1 && strings.Contains("{}[],=:", word):
@@ -70,19 +70,19 @@ func maskLine(line string) string {
 		case !isValue && (!inList || known) && keyName.MatchString(word) && (known || strings.IndexAny(rest, "=:{") == 0 && isHarmless(text)):
 			show, key, inList = true, text, false
 		case isValue || inList:
-			show = public[foldKey(key)] && isHarmless(text) && !strings.HasPrefix(word, "#") && !strings.HasPrefix(word, "/") ||
+			show = publicKeyCache[foldKey(key)] && isHarmless(text) && !strings.HasPrefix(word, "#") && !strings.HasPrefix(word, "/") ||
 				smallScalar.MatchString(word) && !redact.IsSecretName(key)
 			if !inList {
 				key = ""
 			}
 		}
-		b.WriteString(line[done:span[0]])
-		if done, previous = span[1], word; !show {
+		b.WriteString(line[copied:span[0]])
+		if copied, previous = span[1], word; !show {
 			word = maskLexeme(word)
 		}
 		b.WriteString(word)
 	}
-	return b.String() + line[done:]
+	return b.String() + line[copied:]
 }
 
 // isHarmless reports whether text shows no sign of containing a secret. It treats '@',
@@ -115,7 +115,7 @@ func (s source) syntaxError(offset int, problem string) *Error {
 	return e
 }
 
-var provider = regexp.MustCompile(`\bprovider=[\w-]+`)
+var providerPattern = regexp.MustCompile(`\bprovider=[\w-]+`)
 
 // redactJoin returns a retry_join entry in a form that is safe for messages. A cloud
 // auto-join string contains credentials, so only its provider is kept.
@@ -123,5 +123,5 @@ func redactJoin(s string) string {
 	if !strings.Contains(s, "=") {
 		return s
 	}
-	return strings.TrimSpace(provider.FindString(s) + " " + redact.Mask)
+	return strings.TrimSpace(providerPattern.FindString(s) + " " + redact.Mask)
 }

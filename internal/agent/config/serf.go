@@ -7,15 +7,15 @@ import (
 )
 
 // finishSerf parses the gossip bind addresses and the allowed networks.
-func (c *builder) finishSerf() (err error) {
+func (b *builder) finishSerf() (err error) {
 	for _, s := range []struct {
 		key, bind string
 		addr      *netip.Addr
 		networks  []string
 		allowed   *[]netip.Prefix
 	}{
-		{"serf_lan", c.serfLAN, &c.Addresses.SerfLAN, c.allowedLAN, &c.Join.AllowedLAN},
-		{"serf_wan", c.serfWAN, &c.Addresses.SerfWAN, c.allowedWAN, &c.Join.AllowedWAN},
+		{"serf_lan", b.serfLAN, &b.Addresses.SerfLAN, b.allowedLAN, &b.Join.AllowedLAN},
+		{"serf_wan", b.serfWAN, &b.Addresses.SerfWAN, b.allowedWAN, &b.Join.AllowedWAN},
 	} {
 		if s.bind != "" {
 			if *s.addr, err = parseAddr(s.bind); err != nil {

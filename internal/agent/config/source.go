@@ -12,8 +12,8 @@ import (
 	"praetor/internal/lib/hcl"
 )
 
-// maxFile is the maximum size of a configuration file, in bytes.
-const maxFile = 8 << 20
+// maxFileSize is the maximum size of a configuration file, in bytes.
+const maxFileSize = 8 << 20
 
 // source holds the name and contents of a file.
 type source struct {
@@ -63,15 +63,15 @@ func (s source) errorAt(offset int, path, problem string) *Error {
 // excerpt returns line with a caret under byte i, shortened to fit a terminal. Tabs are
 // replaced with spaces to keep the caret aligned.
 func excerpt(line string, i int) string {
-	const before, after = 60, 60
+	const maxBefore, maxAfter = 60, 60
 	line = strings.TrimSuffix(line, "\r")
 	i = min(i, len(line))
 	left, right := line[:i], line[i:]
-	if len(left) > before {
-		left = "..." + strings.ToValidUTF8(left[len(left)-before:], "")
+	if len(left) > maxBefore {
+		left = "..." + strings.ToValidUTF8(left[len(left)-maxBefore:], "")
 	}
-	if len(right) > after {
-		right = strings.ToValidUTF8(right[:after], "") + "..."
+	if len(right) > maxAfter {
+		right = strings.ToValidUTF8(right[:maxAfter], "") + "..."
 	}
 	left = strings.TrimLeft(strings.ReplaceAll(left, "\t", " "), " ")
 	return "    " + left + right + "\n    " + strings.Repeat(" ", utf8.RuneCountInString(left)) + "^"
@@ -82,8 +82,8 @@ func extension(name string) string { return strings.ToLower(filepath.Ext(name)) 
 // parse parses the whole file. It parses HCL if isHCL is set and the text does not
 // start like JSON, and JSON otherwise. JSON is validated by the standard library.
 func (s source) parse(isHCL bool) (*hcl.Value, error) {
-	if len(s.text) > maxFile {
-		return nil, fmt.Errorf("%s: file is larger than %d bytes", s.name, maxFile)
+	if len(s.text) > maxFileSize {
+		return nil, fmt.Errorf("%s: file is larger than %d bytes", s.name, maxFileSize)
 	}
 	read := hcl.Parse
 	isJSON := !isHCL || bytes.HasPrefix(bytes.TrimSpace(s.text), []byte("{"))
@@ -111,19 +111,19 @@ func (s source) jsonError(err error) error {
 	if !errors.As(err, &se) {
 		return fmt.Errorf("%s: %w", s.name, err)
 	}
-	at := int(se.Offset) - 1
+	offset := int(se.Offset) - 1
 	if strings.HasPrefix(se.Error(), "unexpected end") {
-		at = len(bytes.TrimRight(s.text, " \t\r\n"))
+		offset = len(bytes.TrimRight(s.text, " \t\r\n"))
 	}
 	problem := "invalid JSON: " + se.Error()
-	if at >= 0 && at < len(s.text) {
-		problem += hint(s.text[at], se.Error())
+	if offset >= 0 && offset < len(s.text) {
+		problem += syntaxHint(s.text[offset], se.Error())
 	}
-	return s.errorAt(at, "", problem)
+	return s.errorAt(offset, "", problem)
 }
 
-// hint guesses the cause of a syntax error at the character c.
-func hint(c byte, message string) string {
+// syntaxHint guesses the cause of a syntax error at the character c.
+func syntaxHint(c byte, message string) string {
 	switch {
 	case c == '/' || c == '#':
 		return " (JSON does not allow comments)"

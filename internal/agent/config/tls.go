@@ -41,24 +41,24 @@ func (c *Config) HTTPSListen() []netip.AddrPort { return listenAddrs(c.Addresses
 
 // tlsBuilder holds the TLS settings, grouped by where they appear in the configuration.
 type tlsBuilder struct {
-	flat, flatHTTPS, flatRPC tlsLayer // outside of the tls block
-	defaults, https, rpc     tlsLayer
-	address, serverName      string
-	autoClient, autoServer   bool
+	topLevel, topLevelHTTPS, topLevelRPC tlsLayer // outside of the tls block
+	defaults, https, rpc                 tlsLayer
+	address, serverName                  string
+	autoEncryptClient, autoEncryptServer bool
 }
 
 // tlsLayer holds the TLS settings from one part of the configuration. A zero value
 // means unset.
 type tlsLayer struct {
 	TLSPort
-	incoming, outgoing, hostname *bool
+	verifyIncoming, verifyOutgoing, verifyHostname *bool
 }
 
 func (l *tlsLayer) keys() table {
 	return table{
 		"ca_file": text(&l.CAFile), "ca_path": text(&l.CAPath), "cert_file": text(&l.CertFile), "key_file": text(&l.KeyFile),
 		"tls_min_version": parsed(nil, l.setMinVersion), "tls_cipher_suites": parsed(nil, l.setCiphers),
-		"verify_incoming": optionalBool(&l.incoming), "verify_outgoing": optionalBool(&l.outgoing),
+		"verify_incoming": optionalBool(&l.verifyIncoming), "verify_outgoing": optionalBool(&l.verifyOutgoing),
 	}
 }
 
@@ -72,31 +72,31 @@ func (l tlsLayer) withDefaults(base tlsLayer) tlsLayer {
 	}
 	l.CertFile, l.KeyFile = cmp.Or(l.CertFile, base.CertFile), cmp.Or(l.KeyFile, base.KeyFile)
 	l.MinVersion = cmp.Or(l.MinVersion, base.MinVersion)
-	l.incoming, l.outgoing, l.hostname = cmp.Or(l.incoming, base.incoming), cmp.Or(l.outgoing, base.outgoing), cmp.Or(l.hostname, base.hostname)
-	l.VerifyIncoming = isTrue(l.incoming)
+	l.verifyIncoming, l.verifyOutgoing, l.verifyHostname = cmp.Or(l.verifyIncoming, base.verifyIncoming), cmp.Or(l.verifyOutgoing, base.verifyOutgoing), cmp.Or(l.verifyHostname, base.verifyHostname)
+	l.VerifyIncoming = isTrue(l.verifyIncoming)
 	return l
 }
 
 func isTrue(b *bool) bool { return b != nil && *b }
 
-func (c *builder) tlsKeys() table {
+func (b *builder) tlsKeys() table {
 	const noIssuing = "servers do not issue certificates; clients authenticate with the gossip key"
-	d := &c.tls
-	t, defaults, https, rpc := d.flat.keys(), d.defaults.keys(), d.https.keys(), d.rpc.keys()
-	defaults["verify_server_hostname"] = optionalBool(&d.defaults.hostname)
-	rpc["verify_server_hostname"] = optionalBool(&d.rpc.hostname)
+	layers := &b.tls
+	t, defaults, https, rpc := layers.topLevel.keys(), layers.defaults.keys(), layers.https.keys(), layers.rpc.keys()
+	defaults["verify_server_hostname"] = optionalBool(&layers.defaults.verifyHostname)
+	rpc["verify_server_hostname"] = optionalBool(&layers.rpc.verifyHostname)
 	https["verify_outgoing"] = ignored // an agent calls its own API in process
 	maps.Copy(t, table{
 		"tls": object(table{"defaults": object(defaults), "https": object(https), "internal_rpc": object(rpc), "grpc": unsupported(noGRPC)}),
 		"auto_encrypt": object(table{
-			"tls": boolean(&d.autoClient), "allow_tls": boolean(&d.autoServer),
+			"tls": boolean(&layers.autoEncryptClient), "allow_tls": boolean(&layers.autoEncryptServer),
 			"dns_san": unsupported(noIssuing), "ip_san": unsupported(noIssuing),
 		}),
-		"verify_incoming_https":           optionalBool(&d.flatHTTPS.incoming),
-		"verify_incoming_rpc":             optionalBool(&d.flatRPC.incoming),
-		"verify_server_hostname":          optionalBool(&d.flat.hostname),
-		"server_name":                     text(&d.serverName),
-		"enable_agent_tls_for_checks":     boolean(&c.TLS.ForChecks),
+		"verify_incoming_https":           optionalBool(&layers.topLevelHTTPS.verifyIncoming),
+		"verify_incoming_rpc":             optionalBool(&layers.topLevelRPC.verifyIncoming),
+		"verify_server_hostname":          optionalBool(&layers.topLevel.verifyHostname),
+		"server_name":                     text(&layers.serverName),
+		"enable_agent_tls_for_checks":     boolean(&b.TLS.ForChecks),
 		"tls_prefer_server_cipher_suites": unsupported(notConfigurable),
 	})
 	return t
@@ -133,49 +133,49 @@ func (l *tlsLayer) setCiphers(s string) error {
 // finishTLS merges the layers. A port-specific setting overrides a shared one; at equal
 // specificity, the tls block overrides the top-level keys. It does not read the
 // certificates.
-func (c *builder) finishTLS(Environment) (warnings []string, err error) {
-	d, t, server := &c.tls, &c.TLS, c.Server.Enabled
-	both := d.defaults.withDefaults(d.flat)
-	rpc := d.rpc.withDefaults(d.flatRPC).withDefaults(both)
-	t.RPC, t.HTTPS = rpc.TLSPort, d.https.withDefaults(d.flatHTTPS).withDefaults(both).TLSPort
-	t.AutoEncrypt = d.autoClient || d.autoServer
-	t.VerifyServerName = isTrue(rpc.hostname)
-	t.VerifyOutgoing = isTrue(rpc.outgoing) || t.VerifyServerName || d.autoClient && rpc.hasCA()
+func (b *builder) finishTLS(Environment) (warnings []string, err error) {
+	layers, t, isServer := &b.tls, &b.TLS, b.Server.Enabled
+	shared := layers.defaults.withDefaults(layers.topLevel)
+	rpc := layers.rpc.withDefaults(layers.topLevelRPC).withDefaults(shared)
+	t.RPC, t.HTTPS = rpc.TLSPort, layers.https.withDefaults(layers.topLevelHTTPS).withDefaults(shared).TLSPort
+	t.AutoEncrypt = layers.autoEncryptClient || layers.autoEncryptServer
+	t.VerifyServerName = isTrue(rpc.verifyHostname)
+	t.VerifyOutgoing = isTrue(rpc.verifyOutgoing) || t.VerifyServerName || layers.autoEncryptClient && rpc.hasCA()
 	if t.ForChecks {
-		t.CheckName = cmp.Or(d.serverName, c.Node.Name)
+		t.CheckName = cmp.Or(layers.serverName, b.Node.Name)
 	}
 	switch {
-	case d.autoClient && server:
+	case layers.autoEncryptClient && isServer:
 		return nil, errors.New("auto_encrypt.tls is for clients: on a server, set auto_encrypt.allow_tls")
-	case d.autoServer && !server:
+	case layers.autoEncryptServer && !isServer:
 		return nil, errors.New("auto_encrypt.allow_tls is for servers: on a client, set auto_encrypt.tls")
 	case t.VerifyOutgoing && !rpc.hasCA():
 		return nil, errors.New("verify_outgoing and verify_server_hostname require ca_file or ca_path to verify server certificates; create a CA with 'praetor tls ca create'")
-	case server && rpc.VerifyIncoming && !rpc.hasCA():
+	case isServer && rpc.VerifyIncoming && !rpc.hasCA():
 		return nil, errors.New("verify_incoming requires ca_file or ca_path to verify client certificates; create a CA with 'praetor tls ca create'")
-	case server && (rpc.VerifyIncoming || t.VerifyOutgoing) && !rpc.HasCertificate():
+	case isServer && (rpc.VerifyIncoming || t.VerifyOutgoing) && !rpc.HasCertificate():
 		return nil, errors.New("a server with verify_incoming or verify_outgoing requires cert_file and key_file; create them with 'praetor tls cert create -server'")
 	case (rpc.CertFile == "") != (rpc.KeyFile == ""):
 		warnings = append(warnings, "cert_file and key_file have no effect unless both are set")
-	case server && rpc.VerifyIncoming && !t.VerifyServerName:
+	case isServer && rpc.VerifyIncoming && !t.VerifyServerName:
 		warnings = append(warnings, "verify_server_hostname is not set: any certificate signed by the CA, including a client's, can be used to impersonate a server")
-	case rpc.HasCertificate() && !t.VerifyOutgoing && !t.ForChecks && c.Ports.HTTPS < 0:
+	case rpc.HasCertificate() && !t.VerifyOutgoing && !t.ForChecks && b.Ports.HTTPS < 0:
 		warnings = append(warnings, "cert_file alone does not enable TLS: set verify_outgoing and verify_incoming, or ports.https")
 	}
 	return warnings, nil
 }
 
 // finishHTTPS sets the addresses for HTTPS, if the agent can serve it.
-func (c *builder) finishHTTPS(env Environment) (warnings []string, err error) {
-	p := c.TLS.HTTPS
+func (b *builder) finishHTTPS(env Environment) (warnings []string, err error) {
+	p := b.TLS.HTTPS
 	missing := "ports.https requires cert_file and key_file"
-	if c.tls.autoClient {
+	if b.tls.autoEncryptClient {
 		missing += ", because auto_encrypt does not issue certificates in Praetor"
 	}
 	switch {
-	case c.Ports.HTTPS < 0:
+	case b.Ports.HTTPS < 0:
 		return nil, nil
-	case !p.HasCertificate() && (p.VerifyIncoming || c.tls.autoClient || c.Ports.HTTP < 0 && len(c.Sockets.HTTP) == 0):
+	case !p.HasCertificate() && (p.VerifyIncoming || b.tls.autoEncryptClient || b.Ports.HTTP < 0 && len(b.Sockets.HTTP) == 0):
 		return nil, errors.New(missing + "; create them with 'praetor tls cert create'")
 	case !p.HasCertificate():
 		return []string{missing + "; HTTPS is disabled"}, nil
@@ -183,13 +183,13 @@ func (c *builder) finishHTTPS(env Environment) (warnings []string, err error) {
 		return nil, errors.New("verify_incoming for HTTPS requires ca_file or ca_path to verify client certificates")
 	case p.MinVersion == tls.VersionTLS13 && p.Ciphers != nil:
 		return nil, errors.New("tls_cipher_suites cannot be enforced with tls_min_version TLSv1_3, whose suites are fixed: remove one of the two settings")
-	case p.VerifyIncoming && slices.ContainsFunc(c.HTTPListen(), func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }):
+	case p.VerifyIncoming && slices.ContainsFunc(b.HTTPListen(), func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }):
 		warnings = append(warnings, "HTTPS requires a client certificate, but other machines can use plain HTTP without one: set ports.http to -1")
 	}
-	address, err := expand(c.tls.address, env)
+	address, err := expandAddress(b.tls.address, env)
 	if err != nil {
 		return nil, fmt.Errorf("addresses.https: %w", err)
 	}
-	c.Addresses.HTTPS, err = parseAddrs("addresses.https", address, c.client)
+	b.Addresses.HTTPS, err = parseAddrs("addresses.https", address, b.clientAddr)
 	return warnings, err
 }

@@ -37,15 +37,15 @@ type WatchRequest struct {
 	SkipVerify bool // accept any certificate
 }
 
-// meshWatches lists the Consul watch types that Praetor does not support.
-var meshWatches = []string{"connect_roots", "connect_leaf", "agent_service"}
+// meshWatchTypes lists the Consul watch types that Praetor does not support.
+var meshWatchTypes = []string{"connect_roots", "connect_leaf", "agent_service"}
 
 func newWatch() Watch {
 	return Watch{HTTP: WatchRequest{Method: "POST", Timeout: 10 * time.Second, Header: http.Header{}}}
 }
 
 // watch decodes one element of "watches".
-func (c *builder) watch(d *decoder, v *hcl.Value) {
+func (b *builder) watch(d *decoder, v *hcl.Value) {
 	w := newWatch()
 	before := len(d.errs)
 	d.object(v, watchKeys(&w))
@@ -53,7 +53,7 @@ func (c *builder) watch(d *decoder, v *hcl.Value) {
 	value, known := requiredArg[w.Type]
 	switch {
 	case len(d.errs) > before:
-	case slices.Contains(meshWatches, w.Type):
+	case slices.Contains(meshWatchTypes, w.Type):
 		d.warn(v.Offset, "has no effect: watch type %q is not supported", w.Type)
 	case !known:
 		d.warn(v.Offset, "has no effect: type %q is not one of key, keyprefix, services, nodes, service, checks or event", w.Type)
@@ -64,7 +64,7 @@ func (c *builder) watch(d *decoder, v *hcl.Value) {
 	case len(w.Args) == 0 && w.Shell == "" && w.HTTP.URL == "":
 		d.warn(v.Offset, "has no effect: a watch requires args (the command to run) or http_handler_config")
 	default:
-		c.Watches = append(c.Watches, w)
+		b.Watches = append(b.Watches, w)
 	}
 }
 
@@ -105,7 +105,7 @@ func watchKeys(w *Watch) table {
 		"http_handler_config": object(table{
 			"path": secret(text(&w.HTTP.URL)), "method": text(&w.HTTP.Method), "timeout": duration(&w.HTTP.Timeout),
 			"tls_skip_verify": boolean(&w.HTTP.SkipVerify),
-			"header":          secret(pairs("pairs of lists", header)),
+			"header":          secret(mapSetting("pairs of lists", header)),
 		}),
 	}
 }

@@ -144,8 +144,8 @@ func (g *Guard) replacePrimary(ctx context.Context, n network.Network, to netip.
 			break
 		}
 	}
-	if late := g.lateSpare; late != nil && g.ring.Load() == rejected && time.Now().Before(g.lateUntil) && !rejected.Has(late.Primary()) && !g.wasRemoved(late.Primary()) {
-		_ = g.catchUp(ctx, n, to, late) // the caller reports the rejection
+	if spare := g.retainedSpare; spare != nil && g.ring.Load() == rejected && time.Now().Before(g.retainedUntil) && !rejected.Has(spare.Primary()) && !g.wasRemoved(spare.Primary()) {
+		_ = g.catchUp(ctx, n, to, spare) // the caller reports the rejection
 	}
 	return g.ring.Load().Primary() != rejected.Primary()
 }

@@ -11,7 +11,7 @@ import (
 
 // Two agents missed a key rotation and were then configured with the new key. They must
 // switch to it even though they can still talk to each other with the old key.
-func TestAgentsThatMissedTheSameRotationCatchUp(t *testing.T) {
+func TestCatchUpAfterSharedMissedRotation(t *testing.T) {
 	old, next := testKey(t, 1), testKey(t, 2)
 	member, _ := testGuard(t, "dc1", next, old)
 	member.Do(keyring.Request{Op: keyring.Remove, Key: old})

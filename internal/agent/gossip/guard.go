@@ -31,21 +31,21 @@ type Guard struct {
 	// failure, agents with an outdated configuration could form a pool using a removed
 	// key.
 	spare atomic.Pointer[keyring.Ring]
-	// lateSpare is a copy of spare that remains usable until lateUntil. Agents that
+	// retainedSpare is a copy of spare that remains usable until retainedUntil. Agents that
 	// missed the same rotation may find each other first and discard their spares. With
-	// lateSpare, they still switch to the configured key when a peer's history shows
+	// retainedSpare, they still switch to the configured key when a peer's history shows
 	// that their key was removed.
-	lateSpare *keyring.Ring
-	lateUntil time.Time
-	// sendClear and acceptClear allow encryption to be enabled in stages in a running
-	// cluster. First, all agents get a key with both options set. Then sendClear is
-	// turned off on all agents, and finally acceptClear.
-	sendClear, acceptClear bool
-	rejectClear            atomic.Bool               // overrides acceptClear
-	twin                   *Guard                    // the other pool's guard, which mirrors key changes; may be nil
-	save                   func(*keyring.Ring) error // writes a new ring to disk; nil if in memory only
-	random                 entropy.Source
-	log                    *slog.Logger
+	retainedSpare *keyring.Ring
+	retainedUntil time.Time
+	// sendPlaintext and acceptPlaintext allow encryption to be enabled in stages in a running
+	// cluster. First, all agents get a key with both options set. Then sendPlaintext is
+	// turned off on all agents, and finally acceptPlaintext.
+	sendPlaintext, acceptPlaintext bool
+	rejectPlaintext                atomic.Bool               // overrides acceptPlaintext
+	twin                           *Guard                    // the other pool's guard, which mirrors key changes; may be nil
+	save                           func(*keyring.Ring) error // writes a new ring to disk; nil if in memory only
+	random                         entropy.Source
+	log                            *slog.Logger
 
 	mu     sync.Mutex
 	recent keyring.Recent // the nonces of recent datagrams
@@ -66,44 +66,44 @@ type dropCounter struct {
 
 // Reasons for dropping a message, as they appear in metrics.
 const (
-	dropClear     = "unencrypted"
-	dropNoKey     = "no_key"
-	dropKey       = "undecryptable"
-	dropMalformed = "malformed"
-	dropOversized = "oversized"
-	dropReplay    = "replayed"
-	dropBusy      = "busy" // too many concurrent exchanges
+	dropUnencrypted   = "unencrypted"
+	dropNoKey         = "no_key"
+	dropUndecryptable = "undecryptable"
+	dropMalformed     = "malformed"
+	dropOversized     = "oversized"
+	dropReplay        = "replayed"
+	dropBusy          = "busy" // too many concurrent exchanges
 )
 
-var dropReasons = []string{dropClear, dropNoKey, dropKey, dropMalformed, dropOversized, dropReplay, dropBusy}
+var dropReasons = []string{dropUnencrypted, dropNoKey, dropUndecryptable, dropMalformed, dropOversized, dropReplay, dropBusy}
 
 // Encryption configures how a pool's gossip is encrypted.
 type Encryption struct {
-	Label                  string         // pool name; messages from other pools fail to decrypt
-	Key                    keyring.Key    // if zero, use the keys in File, or do not encrypt
-	File                   string         // stores the keys; "" means no file
-	HistoryFile            string         // records which keys were removed; "" means no file
-	SendClear, AcceptClear bool           // send or accept unencrypted messages; see Guard
-	Rand                   entropy.Source // provides the nonces
-	ReadOnly               bool           // never write File
+	Label                          string         // pool name; messages from other pools fail to decrypt
+	Key                            keyring.Key    // if zero, use the keys in File, or do not encrypt
+	File                           string         // stores the keys; "" means no file
+	HistoryFile                    string         // records which keys were removed; "" means no file
+	SendPlaintext, AcceptPlaintext bool           // send or accept unencrypted messages; see Guard
+	Rand                           entropy.Source // provides the nonces
+	ReadOnly                       bool           // never write File
 }
 
 // NewGuard returns a guard for one pool.
 func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 	g := newGuard(e.Label, log)
 	g.readOnly = e.ReadOnly
-	g.sendClear, g.acceptClear, g.random = e.SendClear, e.AcceptClear, e.Rand
+	g.sendPlaintext, g.acceptPlaintext, g.random = e.SendPlaintext, e.AcceptPlaintext, e.Rand
 	if err := g.loadHistory(e.HistoryFile); err != nil {
 		return nil, err
 	}
 	return g, g.loadRing(e.File, e.Key)
 }
 
-// RejectClear sets whether both pools reject unencrypted messages regardless of
-// Encryption.AcceptClear.
-func (g *Guard) RejectClear(reject bool) {
-	if g.rejectClear.Store(reject); g.twin != nil {
-		g.twin.rejectClear.Store(reject)
+// SetRejectPlaintext sets whether both pools reject unencrypted messages regardless of
+// Encryption.AcceptPlaintext.
+func (g *Guard) SetRejectPlaintext(reject bool) {
+	if g.rejectPlaintext.Store(reject); g.twin != nil {
+		g.twin.rejectPlaintext.Store(reject)
 	}
 }
 
@@ -114,7 +114,7 @@ func (g *Guard) NewTwin(e Encryption, log *slog.Logger) (_ *Guard, err error) {
 		e.Key = r.Primary()
 	}
 	g.twin, err = NewGuard(e, log)
-	g.RejectClear(g.rejectClear.Load())
+	g.SetRejectPlaintext(g.rejectPlaintext.Load())
 	return g.twin, err
 }
 
@@ -130,7 +130,7 @@ func (g *Guard) Keys() []keyring.Key {
 }
 
 // Encrypts reports whether all outgoing messages are encrypted.
-func (g *Guard) Encrypts() bool { return g.HasKeys() && !g.sendClear }
+func (g *Guard) Encrypts() bool { return g.HasKeys() && !g.sendPlaintext }
 
 func newGuard(label string, log *slog.Logger) *Guard {
 	return &Guard{label: label, log: log, drops: map[string]*dropCounter{}}
@@ -157,7 +157,7 @@ func (g *Guard) seal(kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byt
 }
 
 func (g *Guard) sealWith(r *keyring.Ring, kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byte, keyring.Nonce) {
-	if r == nil || g.sendClear && kind != keyring.Control {
+	if r == nil || g.sendPlaintext && kind != keyring.Control {
 		return b, keyring.Nonce{}
 	}
 	var n keyring.Nonce
@@ -165,8 +165,8 @@ func (g *Guard) sealWith(r *keyring.Ring, kind keyring.Kind, previous keyring.No
 	return r.Seal(nil, g.context(kind, previous), n, b), n
 }
 
-// adopt replaces the ring with spare, after a peer has accepted spare's primary key.
-func (g *Guard) adopt(spare *keyring.Ring) {
+// adoptSpare replaces the ring with spare, after a peer has accepted spare's primary key.
+func (g *Guard) adoptSpare(spare *keyring.Ring) {
 	g.ringMu.Lock()
 	defer g.ringMu.Unlock()
 	if !g.spare.CompareAndSwap(spare, nil) {
@@ -200,17 +200,17 @@ func (g *Guard) open(kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byt
 func (g *Guard) openWith(r *keyring.Ring, kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byte, keyring.Nonce, error) {
 	_, sealed := keyring.IsSealed(b)
 	switch {
-	case !sealed && kind != keyring.Control && (r == nil || g.acceptClear && !g.rejectClear.Load()):
+	case !sealed && kind != keyring.Control && (r == nil || g.acceptPlaintext && !g.rejectPlaintext.Load()):
 		return b, keyring.Nonce{}, nil
 	case r == nil && sealed:
 		return nil, keyring.Nonce{}, &dropError{dropNoKey, "message is encrypted, but this agent has no key: start this agent with -encrypt"}
 	case !sealed:
-		return nil, keyring.Nonce{}, &dropError{dropClear, "message is not encrypted, but this agent requires encryption: start the other agent with -encrypt"}
+		return nil, keyring.Nonce{}, &dropError{dropUnencrypted, "message is not encrypted, but this agent requires encryption: start the other agent with -encrypt"}
 	}
 	plain, n, err := r.Open(g.context(kind, previous), b)
 	switch {
 	case errors.Is(err, keyring.ErrKey):
-		return nil, n, &dropError{dropKey, "message cannot be decrypted: the sender may have a different -encrypt key or datacenter"}
+		return nil, n, &dropError{dropUndecryptable, "message cannot be decrypted: the sender may have a different -encrypt key or datacenter"}
 	case err != nil:
 		return nil, n, &dropError{dropMalformed, err.Error()}
 	}
@@ -228,14 +228,14 @@ func (g *Guard) openDatagram(from netip.AddrPort, b []byte) (plain []byte, ok bo
 		g.recordDrop(from, err)
 		return nil, false
 	}
-	if n != (keyring.Nonce{}) && !g.isNew(n) {
+	if n != (keyring.Nonce{}) && !g.recordNonce(n) {
 		g.recordDrop(from, &dropError{dropReplay, "message is a duplicate"})
 		return nil, false
 	}
 	return plain, true
 }
 
-func (g *Guard) isNew(n keyring.Nonce) bool {
+func (g *Guard) recordNonce(n keyring.Nonce) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.recent.Add(n)

@@ -49,34 +49,34 @@ var peerAddr = netip.MustParseAddrPort("10.0.0.7:8301")
 // datagrams must be counted under the right reason.
 func TestDatagramsBetweenAgents(t *testing.T) {
 	k1, k2 := testKey(t, 1), testKey(t, 2)
-	acceptingClear := func(g *Guard) *Guard { g.acceptClear = true; return g }
-	sendingClear := func(g *Guard) *Guard { g.sendClear = true; return g }
+	acceptingPlaintext := func(g *Guard) *Guard { g.acceptPlaintext = true; return g }
+	sendingPlaintext := func(g *Guard) *Guard { g.sendPlaintext = true; return g }
 	guard := func(label string, keys ...keyring.Key) *Guard { g, _ := testGuard(t, label, keys...); return g }
 	for _, c := range []struct {
-		name     string
-		from, to *Guard
-		dropped  string
+		name           string
+		from, to       *Guard
+		wantDropReason string
 	}{
 		{"both unencrypted", guard("dc1"), guard("dc1"), ""},
 		{"the same key", guard("dc1", k1), guard("dc1", k1), ""},
 		{"an older key", guard("dc1", k1), guard("dc1", k2, k1), ""},
-		{"different key", guard("dc1", k1), guard("dc1", k2), dropKey},
-		{"different datacenter", guard("dc1", k1), guard("dc2", k1), dropKey},
+		{"different key", guard("dc1", k1), guard("dc1", k2), dropUndecryptable},
+		{"different datacenter", guard("dc1", k1), guard("dc2", k1), dropUndecryptable},
 		{"receiver has no key", guard("dc1", k1), guard("dc1"), dropNoKey},
-		{"sender has no key", guard("dc1"), guard("dc1", k1), dropClear},
-		{"upgrade, first step: key set, verification off", sendingClear(guard("dc1", k1)), guard("dc1"), ""},
-		{"upgrade, first step, reverse direction", guard("dc1"), acceptingClear(guard("dc1", k1)), ""},
-		{"upgrade, second step: outgoing on", guard("dc1", k1), acceptingClear(sendingClear(guard("dc1", k1))), ""},
+		{"sender has no key", guard("dc1"), guard("dc1", k1), dropUnencrypted},
+		{"upgrade, first step: key set, verification off", sendingPlaintext(guard("dc1", k1)), guard("dc1"), ""},
+		{"upgrade, first step, reverse direction", guard("dc1"), acceptingPlaintext(guard("dc1", k1)), ""},
+		{"upgrade, second step: outgoing on", guard("dc1", k1), acceptingPlaintext(sendingPlaintext(guard("dc1", k1))), ""},
 		{"upgrade, third step: incoming on", guard("dc1", k1), guard("dc1", k1), ""},
-		{"upgrade, incoming on too early", sendingClear(guard("dc1", k1)), guard("dc1", k1), dropClear},
+		{"upgrade, incoming on too early", sendingPlaintext(guard("dc1", k1)), guard("dc1", k1), dropUnencrypted},
 	} {
 		b, _ := c.from.seal(keyring.Datagram, keyring.Nonce{}, []byte("\x01gossip"))
 		for range 3 {
 			got, ok := c.to.openDatagram(peerAddr, bytes.Clone(b))
-			if c.dropped == "" && (!ok || string(got) != "\x01gossip") {
+			if c.wantDropReason == "" && (!ok || string(got) != "\x01gossip") {
 				t.Errorf("%s: got %q", c.name, got)
 			}
-			if c.dropped == "" {
+			if c.wantDropReason == "" {
 				break
 			}
 			if ok {
@@ -85,7 +85,7 @@ func TestDatagramsBetweenAgents(t *testing.T) {
 		}
 		for _, reason := range dropReasons {
 			want := uint64(0)
-			if reason == c.dropped {
+			if reason == c.wantDropReason {
 				want = 3
 			}
 			if n := c.to.Dropped()[reason]; n != want {
@@ -134,7 +134,7 @@ func TestReplayedAndOversizedDatagramsAreDropped(t *testing.T) {
 }
 
 // A datagram must still fit the size limit after encryption.
-func TestGossipFitsOnTheWire(t *testing.T) {
+func TestSealedDatagramFitsSizeLimit(t *testing.T) {
 	g, _ := testGuard(t, "dc1", testKey(t, 1))
 	b, _ := g.seal(keyring.Datagram, keyring.Nonce{}, make([]byte, g.MaxPlaintext(1400)))
 	if len(b) != 1400 {
@@ -173,7 +173,7 @@ func TestReplayedKeyChangeHasNoEffect(t *testing.T) {
 		b, n := operator.seal(keyring.Control, previous, keyring.AppendRequest(nil, req))
 		recorded[i] = b
 		c.Write(wire.AppendFrame(nil, b))
-		reply, err := wire.ReadFrame(c, nil, maxControl)
+		reply, err := wire.ReadFrame(c, nil, maxKeyringFrame)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -194,7 +194,7 @@ func TestReplayedKeyChangeHasNoEffect(t *testing.T) {
 	for i, b := range recorded {
 		attacker.Write(wire.AppendFrame(nil, b))
 		attacker.SetReadDeadline(time.Now().Add(streamTimeout))
-		_, err := wire.ReadFrame(attacker, nil, maxControl)
+		_, err := wire.ReadFrame(attacker, nil, maxKeyringFrame)
 		if (err == nil) != (i == 0) {
 			t.Errorf("replay of frame %d: err = %v; want a reply only to frame 0", i, err)
 		}
@@ -206,7 +206,7 @@ func TestReplayedKeyChangeHasNoEffect(t *testing.T) {
 	}
 	defer secondOnly.Close()
 	secondOnly.Write(wire.AppendFrame(nil, recorded[1]))
-	if _, err := wire.ReadFrame(secondOnly, nil, maxControl); err == nil {
+	if _, err := wire.ReadFrame(secondOnly, nil, maxKeyringFrame); err == nil {
 		t.Error("got a reply to the replayed change request")
 	}
 	if member.ring.Load().Primary() != k1 {
@@ -237,7 +237,7 @@ func TestKeyChangeRequiresPrecedingList(t *testing.T) {
 // messages without encryption.
 func TestKeysAreAlwaysSentEncrypted(t *testing.T) {
 	g, _ := testGuard(t, "dc1", testKey(t, 1))
-	g.sendClear, g.acceptClear = true, true
+	g.sendPlaintext, g.acceptPlaintext = true, true
 	secret := keyring.AppendReply(nil, keyring.Reply{Keys: []keyring.Key{testKey(t, 'S')}})
 	if _, _, err := g.open(keyring.Control, keyring.Nonce{}, secret); err == nil {
 		t.Error("an unencrypted reply was accepted")
@@ -285,7 +285,7 @@ func TestKeyringFilePersistsKeys(t *testing.T) {
 }
 
 // The error must say what to do, and must not contain a key.
-func TestBadKeyringFileIsAnError(t *testing.T) {
+func TestLoadRingRejectsInvalidFile(t *testing.T) {
 	for text, want := range map[string]string{
 		`["c2VjcmV0"`:            "not a JSON list",
 		`["c2VjcmV0"]`:           "16, 24 or 32 bytes",
@@ -393,8 +393,8 @@ func TestFallsBackToConfiguredKeyWhenRingIsRejected(t *testing.T) {
 // No datagram may cause a panic. With a key, only datagrams that were sealed
 // with it are accepted.
 func FuzzGuard(f *testing.F) {
-	sealing, _ := testGuard(f, "dc1", testKey(f, 1))
-	b := sealing.ring.Load().Seal(nil, sealing.context(keyring.Datagram, keyring.Nonce{}), keyring.Nonce{9}, []byte("genuine")) // the same in each worker
+	sender, _ := testGuard(f, "dc1", testKey(f, 1))
+	b := sender.ring.Load().Seal(nil, sender.context(keyring.Datagram, keyring.Nonce{}), keyring.Nonce{9}, []byte("genuine")) // the same in each worker
 	f.Add(b)
 	f.Add([]byte("\x01clear"))
 	f.Fuzz(func(t *testing.T, in []byte) {
@@ -402,7 +402,7 @@ func FuzzGuard(f *testing.F) {
 		if got, ok := encrypted.openDatagram(peerAddr, in); ok && !bytes.Equal(in, b) {
 			t.Fatalf("%x was accepted as %q", in, got)
 		}
-		clear, _ := testGuard(t, "dc1")
-		clear.openDatagram(peerAddr, in)
+		unencrypted, _ := testGuard(t, "dc1")
+		unencrypted.openDatagram(peerAddr, in)
 	})
 }

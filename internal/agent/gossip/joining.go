@@ -53,7 +53,7 @@ func (p *Pool) persistMembers(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		k := knownMembers{Addrs: join.Known(p.Members(), p.self.Name)}
+		k := knownMembers{Addrs: join.AddrsToPersist(p.Members(), p.self.Name)}
 		if len(k.Addrs) == 0 || slices.Equal(k.Addrs, last.Addrs) {
 			continue // without other members, the old file is more useful than an empty one
 		}
@@ -119,15 +119,15 @@ func (p *Pool) JoinCluster(ctx context.Context, onContacted func()) error {
 		var conflict *swim.ConflictError
 		if errors.As(err, &conflict) {
 			msg = "agent: join was rejected; retrying"
-			err = fmt.Errorf("%w; %s", err, remedy(conflict))
+			err = fmt.Errorf("%w; %s", err, conflictAdvice(conflict))
 			if conflict.ID == p.self.ID { // another agent runs on a copy of this data directory
 				return err
 			}
 		}
-		if p.join.Attempts > 0 && attempt >= p.join.Attempts {
+		if p.join.MaxAttempts > 0 && attempt >= p.join.MaxAttempts {
 			return fmt.Errorf("join: gave up after %d attempts: %w", attempt, err)
 		}
-		wait = join.Backoff(wait, p.join.Every)
+		wait = join.Backoff(wait, p.join.MaxInterval)
 		pause := p.jitter(wait)
 		p.log.Warn(msg, "in", pause.Round(time.Millisecond), "error", err)
 		select {
@@ -140,8 +140,8 @@ func (p *Pool) JoinCluster(ctx context.Context, onContacted func()) error {
 	return nil
 }
 
-// remedy returns advice for the operator on resolving a name conflict.
-func remedy(e *swim.ConflictError) string {
+// conflictAdvice returns advice for the operator on resolving a name conflict.
+func conflictAdvice(e *swim.ConflictError) string {
 	if !strings.EqualFold(e.Holder, e.Name) {
 		return "two agents must not run on copies of the same data directory: start this agent with an empty data directory"
 	}
@@ -161,7 +161,7 @@ func (p *Pool) mergeSplitPools(ctx context.Context, initial []string) {
 	aliases := map[netip.AddrPort]bool{} // addresses of members that are known under a different address
 	for {
 		select {
-		case <-time.After(p.jitter(p.join.Every)):
+		case <-time.After(p.jitter(p.join.MaxInterval)):
 		case <-ctx.Done():
 			return
 		}
@@ -182,7 +182,7 @@ func (p *Pool) missingAddrs(ctx context.Context, targets []string, aliases map[n
 		addrs, _ := p.resolve(ctx, t)
 		list = append(list, addrs...)
 	}
-	list = join.Missing(p.Members(), list, aliases)
+	list = join.UnjoinedAddrs(p.Members(), list, aliases)
 	p.join.Rand.NewRand().Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	return list[:min(len(list), join.MaxConcurrent)]
 }
@@ -194,12 +194,12 @@ func (p *Pool) joinAny(ctx context.Context, targets []string) (n int, err error)
 	defer cancel()
 	results := make(chan error, len(targets))
 	var errs []error
-	round := join.Round{Targets: len(targets), Required: p.join.Enough}
+	round := join.Round{Targets: len(targets), Required: p.join.RequiredPeers}
 	for !round.Done() {
 		var stagger <-chan time.Time
 		if i, ok := round.Next(); ok {
 			go func() { results <- p.joinOne(ctx, targets[i]) }()
-			stagger = time.After(join.Stagger)
+			stagger = time.After(join.StaggerDelay)
 		}
 		select {
 		case err := <-results:

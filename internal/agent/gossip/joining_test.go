@@ -71,16 +71,16 @@ func TestLeftFlagSurvivesMembershipChanges(t *testing.T) {
 // A name may have several addresses. The first may belong to a machine that is
 // down, or be an IPv6 address on which no agent listens.
 func TestJoinTriesAllAddressesOfHost(t *testing.T) {
-	network := loopback.Net(t)
+	prefix := loopback.Net(t)
 	log := slog.New(slog.DiscardHandler)
-	startMember(t, network, 1, log)
-	p := startMember(t, network, 2, log)
+	startMember(t, prefix, 1, log)
+	p := startMember(t, prefix, 2, log)
 	p.lookup = func(_ context.Context, _, host string) ([]netip.Addr, error) {
 		switch host {
 		case "servers":
-			return []netip.Addr{netip.MustParseAddr(network + "9"), netip.MustParseAddr(network + "1")}, nil
+			return []netip.Addr{netip.MustParseAddr(prefix + "9"), netip.MustParseAddr(prefix + "1")}, nil
 		case "itself":
-			return []netip.Addr{netip.MustParseAddr(network + "2")}, nil
+			return []netip.Addr{netip.MustParseAddr(prefix + "2")}, nil
 		}
 		return nil, errors.New("no such host")
 	}

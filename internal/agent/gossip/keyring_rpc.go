@@ -29,8 +29,8 @@ import (
 // first reply, which is different on every connection. Replaying recorded
 // requests therefore has no effect.
 
-// maxControl is the maximum size of a keyring RPC frame, in bytes.
-const maxControl = keyring.MaxControl + keyring.Overhead
+// maxKeyringFrame is the maximum size of a keyring RPC frame, in bytes.
+const maxKeyringFrame = keyring.MaxControl + keyring.Overhead
 
 var (
 	errFirstNotList = errors.New("the first keyring request on a connection must be a list request")
@@ -70,7 +70,7 @@ func (g *Guard) serveKeyringRPC(c net.Conn, b []byte) {
 			}
 			return
 		}
-		if b, err = wire.ReadFrame(c, nil, maxControl); err != nil {
+		if b, err = wire.ReadFrame(c, nil, maxKeyringFrame); err != nil {
 			return // the client wanted only the list
 		}
 	}
@@ -138,7 +138,7 @@ func (g *Guard) roundTripWith(r *keyring.Ring, c net.Conn, previous keyring.Nonc
 	if _, err := c.Write(wire.AppendFrame(nil, b)); err != nil {
 		return keyring.Reply{}, n, err
 	}
-	b, err := wire.ReadFrame(c, nil, maxControl)
+	b, err := wire.ReadFrame(c, nil, maxKeyringFrame)
 	if err != nil {
 		return keyring.Reply{}, n, fmt.Errorf("no response to keyring request (see the member's log for the reason): %w", err)
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 func TestPingReportsReachability(t *testing.T) {
-	log, network := slog.New(slog.DiscardHandler), loopback.Net(t)
-	a, b := startMember(t, network, 1, log), startMember(t, network, 2, log)
+	log, prefix := slog.New(slog.DiscardHandler), loopback.Net(t)
+	a, b := startMember(t, prefix, 1, log), startMember(t, prefix, 2, log)
 	if err := a.JoinOne(t.Context(), b.self.Addr.String()); err != nil {
 		t.Fatal(err)
 	}

@@ -56,22 +56,22 @@ type Pool struct {
 
 // Events holds callbacks that run on the pool's loop. Any of them may be nil.
 type Events struct {
-	Changed   func([]swim.Member)              // the members have changed; the list includes pruned ones
-	Returned  func()                           // other members had marked this agent as failed or left
-	UserEvent func(swim.UserEvent)             // a user event has arrived
-	Conflict  func(joiner, holder swim.Member) // a node was rejected because its name is taken
+	OnChange    func([]swim.Member)              // the members have changed; the list includes pruned ones
+	OnReturn    func()                           // other members had marked this agent as failed or left
+	OnUserEvent func(swim.UserEvent)             // a user event has arrived
+	OnConflict  func(joiner, holder swim.Member) // a node was rejected because its name is taken
 }
 
 // Join configures how an agent finds the other members.
 type Join struct {
-	Targets  []string       // members to contact: "host", "host:port" or an IP address
-	Port     int            // for targets without a port
-	File     string         // stores the members for the next start; "" means no file
-	Every    time.Duration  // maximum time between attempts
-	Attempts int            // maximum number of attempts; 0 means no limit
-	Enough   int            // stop once this many members have responded
-	Rejoin   bool           // rejoin former members even if the agent had left
-	Rand     entropy.Source // randomizes retry times and target order
+	Targets       []string       // members to contact: "host", "host:port" or an IP address
+	Port          int            // for targets without a port
+	File          string         // stores the members for the next start; "" means no file
+	MaxInterval   time.Duration  // maximum time between attempts
+	MaxAttempts   int            // maximum number of attempts; 0 means no limit
+	RequiredPeers int            // stop once this many members have responded
+	Rejoin        bool           // rejoin former members even if the agent had left
+	Rand          entropy.Source // randomizes retry times and target order
 }
 
 // NewPool returns a Pool that drives core over port.
@@ -104,9 +104,9 @@ func (p *Pool) Run(ctx context.Context) {
 // Members returns this agent's view of the members, excluding pruned ones.
 func (p *Pool) Members() []swim.Member { return *p.members.Load() }
 
-// Suspicions is like Members, but returns the latest state of each member, including
+// LatestMembers is like Members, but returns the latest state of each member, including
 // whether it is suspected.
-func (p *Pool) Suspicions(ctx context.Context) (ms []swim.Member, err error) {
+func (p *Pool) LatestMembers(ctx context.Context) (ms []swim.Member, err error) {
 	err = p.Loop.Call(ctx, func(time.Duration) { ms = slices.Clone(p.core.Members()) })
 	return ms, err
 }
@@ -180,8 +180,8 @@ func (p *Pool) ApplyEffects(e swim.Effects) {
 	}
 	p.handleEvents(e.Events)
 	for _, u := range e.UserEvents {
-		if p.events.UserEvent != nil {
-			p.events.UserEvent(u)
+		if p.events.OnUserEvent != nil {
+			p.events.OnUserEvent(u)
 		}
 	}
 }
@@ -202,16 +202,16 @@ func (p *Pool) handleEvents(events []swim.Event) {
 			p.log.Debug("gossip: member updated", "member", m.Name, "addr", m.Addr)
 		case swim.Returned:
 			p.log.Info("gossip: other members marked this agent as failed or left; announcing that it is alive")
-			if p.events.Returned != nil {
-				p.events.Returned()
+			if p.events.OnReturn != nil {
+				p.events.OnReturn()
 			}
 		case swim.Reaped:
 			p.log.Info("gossip: member reaped", "member", m.Name)
 		case swim.Conflict:
 			p.log.Error("gossip: two live nodes have the same name; rejecting the joining node until one of them is renamed with -node",
 				"name", m.Name, "joiner", m.Addr, "joiner_id", m.ID, "holder", ev.Other.Addr, "holder_id", ev.Other.ID)
-			if p.events.Conflict != nil {
-				p.events.Conflict(m, ev.Other)
+			if p.events.OnConflict != nil {
+				p.events.OnConflict(m, ev.Other)
 			}
 		}
 	}
@@ -224,8 +224,8 @@ func (p *Pool) publishMembers() {
 	all := p.core.Members()
 	listed := slices.DeleteFunc(slices.Clone(all), func(m swim.Member) bool { return m.State == swim.Pruned })
 	p.members.Store(&listed)
-	if p.events.Changed != nil {
-		p.events.Changed(all)
+	if p.events.OnChange != nil {
+		p.events.OnChange(all)
 	}
 	select {
 	case p.changed <- struct{}{}: // wakes persistMembers
@@ -254,7 +254,7 @@ func (p *Pool) handleStreamReply(id swim.StreamID, b []byte, err error) {
 // agent has left.
 func (p *Pool) Leave(ctx context.Context) error {
 	if p.join.File != "" {
-		k := knownMembers{Left: true, Addrs: join.Known(p.Members(), p.self.Name)}
+		k := knownMembers{Left: true, Addrs: join.AddrsToPersist(p.Members(), p.self.Name)}
 		if err := p.saveMembers(k); err != nil {
 			p.log.Warn("agent: failed to record that this agent has left", "error", err)
 		}

@@ -41,7 +41,7 @@ func startMember(t *testing.T, prefix string, i int, log *slog.Logger) *socketMe
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := NewPool(c, core, port, Join{Port: 8301, Enough: 1}, Events{}, log)
+	p := NewPool(c, core, port, Join{Port: 8301, RequiredPeers: 1}, Events{}, log)
 	ctx, cancel := context.WithCancel(t.Context())
 	m := &socketMember{Pool: p, name: cfg.Name, stop: cancel, done: make(chan struct{})}
 	go p.Loop.Run(ctx)

@@ -44,7 +44,7 @@ const (
 	streamTimeout      = 10 * time.Second
 	maxInboundStreams  = 128
 	maxOutboundStreams = 128
-	serveWait          = 100 * time.Millisecond
+	inboundSlotWait    = 100 * time.Millisecond
 	// In a pool of thousands of members, a full-state exchange keeps the loop busy for
 	// milliseconds. On a server, the same loop also sends Raft heartbeats.
 	maxActiveStateSyncs = 4
@@ -66,42 +66,42 @@ func Listen(n network.Network, addr netip.AddrPort, guard *Guard, log *slog.Logg
 	udp.SetReadBuffer(2 << 20)
 	return &Port{
 		net: n, udp: udp, tcp: tcp, Guard: guard, log: log,
-		inbound:    make(chan struct{}, limit.SystemFiles().Gossip(maxInboundStreams)),
+		inbound:    make(chan struct{}, limit.SystemFiles().GossipConns(maxInboundStreams)),
 		stateQueue: limit.NewQueue(maxActiveStateSyncs, maxQueuedStateSyncs),
 		outbound:   make(chan struct{}, maxOutboundStreams),
 	}, nil
 }
 
 // Close closes both sockets. Use it for a port whose Run method has not been called.
-func (g *Port) Close() {
-	g.udp.Close()
-	g.tcp.Close()
+func (port *Port) Close() {
+	port.udp.Close()
+	port.tcp.Close()
 }
 
 // Run serves both sockets until ctx is done.
-func (g *Port) Run(ctx context.Context) {
-	stop := context.AfterFunc(ctx, g.Close)
+func (port *Port) Run(ctx context.Context) {
+	stop := context.AfterFunc(ctx, port.Close)
 	defer stop()
-	go g.readPackets(ctx)
+	go port.readPackets(ctx)
 	for {
-		c := limit.Accept(ctx, g.tcp, g.log.With("port", "gossip"))
+		c := limit.Accept(ctx, port.tcp, port.log.With("port", "gossip"))
 		if c == nil {
 			return
 		}
 		select {
-		case g.inbound <- struct{}{}:
-			go g.serve(ctx, c)
-		case <-time.After(serveWait):
-			g.Guard.recordDrop(remoteAddr(c), errBusy)
+		case port.inbound <- struct{}{}:
+			go port.serve(ctx, c)
+		case <-time.After(inboundSlotWait):
+			port.Guard.recordDrop(remoteAddr(c), errBusy)
 			c.Close() // the peer retries or tries another member
 		}
 	}
 }
 
-func (g *Port) readPackets(ctx context.Context) {
+func (port *Port) readPackets(ctx context.Context) {
 	buf := make([]byte, maxPacket)
 	for {
-		n, from, err := g.udp.ReadFromUDPAddrPort(buf)
+		n, from, err := port.udp.ReadFromUDPAddrPort(buf)
 		if err != nil {
 			if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
@@ -109,49 +109,49 @@ func (g *Port) readPackets(ctx context.Context) {
 			continue // for example, a member that we wrote to has closed its port
 		}
 		from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
-		if b, ok := g.Guard.openDatagram(from, slices.Clone(buf[:n])); ok {
-			g.Packet(from, b)
+		if b, ok := port.Guard.openDatagram(from, slices.Clone(buf[:n])); ok {
+			port.Packet(from, b)
 		}
 	}
 }
 
 // serve handles one exchange started by another member.
-func (g *Port) serve(ctx context.Context, c net.Conn) {
-	defer func() { <-g.inbound }()
+func (port *Port) serve(ctx context.Context, c net.Conn) {
+	defer func() { <-port.inbound }()
 	defer c.Close()
 	c.SetDeadline(time.Now().Add(streamTimeout))
 	b, err := wire.ReadFrame(c, nil, maxFrame)
 	if errors.Is(err, wire.ErrTooLong) {
-		g.Guard.recordDrop(remoteAddr(c), &dropError{dropOversized, "invalid exchange: " + err.Error() + "; the sender appears to be another program, such as a Consul agent, which cannot join a Praetor cluster"})
+		port.Guard.recordDrop(remoteAddr(c), &dropError{dropOversized, "invalid exchange: " + err.Error() + "; the sender appears to be another program, such as a Consul agent, which cannot join a Praetor cluster"})
 		return
 	}
 	if err != nil {
-		g.log.Debug("gossip: exchange rejected", "from", c.RemoteAddr(), "reason", err)
+		port.log.Debug("gossip: exchange rejected", "from", c.RemoteAddr(), "reason", err)
 		return
 	}
 	if kind, sealed := keyring.IsSealed(b); sealed && kind == keyring.Control {
-		g.Guard.serveKeyringRPC(c, b)
+		port.Guard.serveKeyringRPC(c, b)
 		return
 	}
 	from := remoteAddr(c)
-	b, nonce, err := g.Guard.open(keyring.Exchange, keyring.Nonce{}, b)
+	b, nonce, err := port.Guard.open(keyring.Exchange, keyring.Nonce{}, b)
 	if err != nil {
-		g.Guard.recordDrop(from, err)
+		port.Guard.recordDrop(from, err)
 		return
 	}
 	if swim.IsState(b) {
-		if !g.stateQueue.Enter(stateSyncWait) {
-			g.Guard.recordDrop(from, errBusy)
+		if !port.stateQueue.Enter(stateSyncWait) {
+			port.Guard.recordDrop(from, errBusy)
 			return // the peer retries or tries another member
 		}
-		defer g.stateQueue.Leave()
+		defer port.stateQueue.Leave()
 	}
-	reply, err := g.Stream(ctx, from, b)
+	reply, err := port.Stream(ctx, from, b)
 	if err != nil {
-		g.log.Info("gossip: exchange rejected", "from", c.RemoteAddr(), "reason", err)
+		port.log.Info("gossip: exchange rejected", "from", c.RemoteAddr(), "reason", err)
 		return
 	}
-	reply, _ = g.Guard.seal(keyring.Exchange, nonce, reply)
+	reply, _ = port.Guard.seal(keyring.Exchange, nonce, reply)
 	c.Write(wire.AppendFrame(nil, reply))
 }
 
@@ -163,10 +163,10 @@ func remoteAddr(c net.Conn) netip.AddrPort { return c.RemoteAddr().(*net.TCPAddr
 
 // Send sends datagrams. They are dropped if the socket buffer is full, as can happen
 // anywhere in the network.
-func (g *Port) Send(ps []swim.Packet) {
+func (port *Port) Send(ps []swim.Packet) {
 	for _, p := range ps {
-		b, _ := g.Guard.seal(keyring.Datagram, keyring.Nonce{}, p.Data)
-		g.udp.WriteToUDPAddrPort(b, p.To)
+		b, _ := port.Guard.seal(keyring.Datagram, keyring.Nonce{}, p.Data)
+		port.udp.WriteToUDPAddrPort(b, p.To)
 	}
 }
 
@@ -174,16 +174,16 @@ var errTooManyStreams = errors.New("too many concurrent exchanges")
 
 // StartStreams starts the exchanges that the core requested, and calls reply with the
 // result of each.
-func (g *Port) StartStreams(ctx context.Context, ss []swim.Stream, reply func(swim.StreamID, []byte, error)) {
+func (port *Port) StartStreams(ctx context.Context, ss []swim.Stream, reply func(swim.StreamID, []byte, error)) {
 	for _, s := range ss {
 		select {
-		case g.outbound <- struct{}{}:
+		case port.outbound <- struct{}{}:
 			go func() {
-				defer func() { <-g.outbound }()
-				b, err := g.exchange(ctx, s)
+				defer func() { <-port.outbound }()
+				b, err := port.exchange(ctx, s)
 				reply(s.ID, b, err)
-				if err == nil && swim.IsState(s.Data) && g.Guard.Encrypts() {
-					_ = g.Guard.catchUp(ctx, g.net, s.To, g.Guard.ring.Load()) // the next exchange tries again
+				if err == nil && swim.IsState(s.Data) && port.Guard.Encrypts() {
+					_ = port.Guard.catchUp(ctx, port.net, s.To, port.Guard.ring.Load()) // the next exchange tries again
 				}
 			}()
 		default:
@@ -193,15 +193,15 @@ func (g *Port) StartStreams(ctx context.Context, ss []swim.Stream, reply func(sw
 }
 
 // exchange performs one exchange with another member.
-func (g *Port) exchange(ctx context.Context, s swim.Stream) ([]byte, error) {
-	ring := g.Guard.ring.Load()
-	b, err := g.exchangeWith(ctx, s, ring)
-	if errors.Is(err, errRejected) && g.Guard.Encrypts() && g.Guard.replacePrimary(ctx, g.net, s.To, ring) {
-		return g.exchangeWith(ctx, s, g.Guard.ring.Load())
+func (port *Port) exchange(ctx context.Context, s swim.Stream) ([]byte, error) {
+	ring := port.Guard.ring.Load()
+	b, err := port.exchangeWith(ctx, s, ring)
+	if errors.Is(err, errRejected) && port.Guard.Encrypts() && port.Guard.replacePrimary(ctx, port.net, s.To, ring) {
+		return port.exchangeWith(ctx, s, port.Guard.ring.Load())
 	}
-	if spare := g.Guard.spare.Load(); spare != nil && errors.Is(err, errRejected) {
-		if b, err := g.exchangeWith(ctx, s, spare); err == nil {
-			g.Guard.adopt(spare)
+	if spare := port.Guard.spare.Load(); spare != nil && errors.Is(err, errRejected) {
+		if b, err := port.exchangeWith(ctx, s, spare); err == nil {
+			port.Guard.adoptSpare(spare)
 			return b, nil
 		}
 	}
@@ -209,13 +209,13 @@ func (g *Port) exchange(ctx context.Context, s swim.Stream) ([]byte, error) {
 }
 
 // exchangeWith performs one exchange, encrypted with the primary key of ring.
-func (g *Port) exchangeWith(ctx context.Context, s swim.Stream, ring *keyring.Ring) ([]byte, error) {
-	c, err := dialGossip(ctx, g.net, s.To)
+func (port *Port) exchangeWith(ctx context.Context, s swim.Stream, ring *keyring.Ring) ([]byte, error) {
+	c, err := dialGossip(ctx, port.net, s.To)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	request, nonce := g.Guard.sealWith(ring, keyring.Exchange, keyring.Nonce{}, s.Data)
+	request, nonce := port.Guard.sealWith(ring, keyring.Exchange, keyring.Nonce{}, s.Data)
 	if _, err := c.Write(wire.AppendFrame(nil, request)); err != nil {
 		return nil, err
 	}
@@ -226,9 +226,9 @@ func (g *Port) exchangeWith(ctx context.Context, s swim.Stream, ring *keyring.Ri
 	if err != nil {
 		return nil, err
 	}
-	b, _, err = g.Guard.openWith(ring, keyring.Exchange, nonce, b)
+	b, _, err = port.Guard.openWith(ring, keyring.Exchange, nonce, b)
 	if err != nil {
-		g.Guard.recordDrop(s.To, err)
+		port.Guard.recordDrop(s.To, err)
 	}
 	return b, err
 }

@@ -24,8 +24,8 @@ const (
 // maxRingFile is the maximum size of a keyring file, in bytes.
 const maxRingFile = 4096
 
-// lateSpareTTL is how long after startup Guard.lateSpare remains usable.
-const lateSpareTTL = 10 * time.Minute
+// retainedSpareTTL is how long after startup Guard.retainedSpare remains usable.
+const retainedSpareTTL = 10 * time.Minute
 
 // loadRing loads the guard's keys. Keys in the file take precedence over the configured
 // key, because the cluster may have rotated its keys since the agent was configured. If
@@ -59,7 +59,7 @@ func (g *Guard) loadRing(path string, configured keyring.Key) error {
 					return err
 				}
 				g.spare.Store(spare)
-				g.lateSpare, g.lateUntil = spare, time.Now().Add(lateSpareTTL)
+				g.retainedSpare, g.retainedUntil = spare, time.Now().Add(retainedSpareTTL)
 			}
 			g.ring.Store(r)
 			return nil

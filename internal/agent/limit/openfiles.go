@@ -15,8 +15,8 @@ type OpenFiles int
 
 const (
 	reservedFiles = 100
-	FewFiles      = 4096    // the agent warns if the limit is below this
-	manyFiles     = 1 << 20 // assumed if the limit is unknown
+	LowFileLimit  = 4096    // the agent warns if the limit is below this
+	maxFileLimit  = 1 << 20 // assumed if the limit is unknown
 )
 
 // share returns the fraction num/denom of the unreserved files, capped at limit.
@@ -24,20 +24,20 @@ func (n OpenFiles) share(num, denom, limit int) int {
 	return max(1, min(limit, (int(n)-reservedFiles)*num/denom))
 }
 
-// HTTP returns the maximum number of HTTP connections.
-func (n OpenFiles) HTTP(server bool) int {
-	if server {
-		return n.share(1, 2, manyFiles)
+// HTTPConns returns the maximum number of HTTP connections.
+func (n OpenFiles) HTTPConns(isServer bool) int {
+	if isServer {
+		return n.share(1, 2, maxFileLimit)
 	}
-	return n.share(3, 4, manyFiles)
+	return n.share(3, 4, maxFileLimit)
 }
 
-// Port returns the maximum number of connections to the server port.
-func (n OpenFiles) Port(limit int) int { return n.share(1, 4, limit) }
+// ServerPortConns returns the maximum number of connections to the server port.
+func (n OpenFiles) ServerPortConns(limit int) int { return n.share(1, 4, limit) }
 
-// Gossip returns the maximum number of incoming connections to one gossip port.
-func (n OpenFiles) Gossip(limit int) int { return n.share(1, 16, limit) }
+// GossipConns returns the maximum number of incoming connections to one gossip port.
+func (n OpenFiles) GossipConns(limit int) int { return n.share(1, 16, limit) }
 
-// DNS returns the maximum number of TCP connections for each DNS address, given the
+// DNSConns returns the maximum number of TCP connections for each DNS address, given the
 // number of addresses.
-func (n OpenFiles) DNS(addresses, limit int) int { return n.share(1, 8*max(1, addresses), limit) }
+func (n OpenFiles) DNSConns(addresses, limit int) int { return n.share(1, 8*max(1, addresses), limit) }

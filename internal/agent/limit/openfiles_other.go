@@ -2,4 +2,4 @@
 
 package limit
 
-func SystemFiles() OpenFiles { return manyFiles }
+func SystemFiles() OpenFiles { return maxFileLimit }

@@ -8,7 +8,7 @@ import "syscall"
 func SystemFiles() OpenFiles {
 	var r syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
-		return manyFiles
+		return maxFileLimit
 	}
-	return OpenFiles(min(uint64(r.Cur), manyFiles))
+	return OpenFiles(min(uint64(r.Cur), maxFileLimit))
 }

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// perClient limits the open connections from each client address, so that a program
+// perClientListener limits the open connections from each client address, so that a program
 // that leaks connections cannot lock out other clients. It also limits the total, so
 // that the agent has enough file descriptors left for itself. A connection over either
 // limit is sent an error response, without reading its request, and closed.
-type perClient struct {
+type perClientListener struct {
 	net.Listener
 	limit                       func() int    // 0 means no limit
 	slots                       chan struct{} // one token per connection; shared with other listeners
@@ -26,11 +26,11 @@ type perClient struct {
 // each new connection; 0 means no limit. Each connection also occupies one element of
 // slots until it is closed. warn has the same parameters as slog.Logger.Warn.
 func PerClient(l net.Listener, limit func() int, slots chan struct{}, warn func(msg string, args ...any)) net.Listener {
-	return &perClient{Listener: l, limit: limit, slots: slots, warn: warn, open: map[string]int{}}
+	return &perClientListener{Listener: l, limit: limit, slots: slots, warn: warn, open: map[string]int{}}
 }
 
 // Accept implements net.Listener.
-func (p *perClient) Accept() (net.Conn, error) {
+func (p *perClientListener) Accept() (net.Conn, error) {
 	for {
 		c, err := p.Listener.Accept()
 		if err != nil {
@@ -50,7 +50,7 @@ func (p *perClient) Accept() (net.Conn, error) {
 		}
 		select {
 		case p.slots <- struct{}{}:
-			return &countedConn{Conn: c, done: func() { <-p.slots; p.release(host) }}, nil
+			return &countedConn{Conn: c, onClose: func() { <-p.slots; p.release(host) }}, nil
 		default:
 		}
 		p.release(host)
@@ -80,7 +80,7 @@ func reject(c net.Conn, response string) {
 	c.Close()
 }
 
-func (p *perClient) acquire(host string) bool {
+func (p *perClientListener) acquire(host string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if limit := p.limit(); limit > 0 && p.open[host] >= limit {
@@ -90,7 +90,7 @@ func (p *perClient) acquire(host string) bool {
 	return true
 }
 
-func (p *perClient) release(host string) {
+func (p *perClientListener) release(host string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open[host]--; p.open[host] == 0 {
@@ -101,12 +101,12 @@ func (p *perClient) release(host string) {
 // countedConn is a connection that calls done when it is closed.
 type countedConn struct {
 	net.Conn
-	once sync.Once
-	done func()
+	once    sync.Once
+	onClose func()
 }
 
 // Close implements net.Conn.
 func (c *countedConn) Close() error {
-	c.once.Do(c.done)
+	c.once.Do(c.onClose)
 	return c.Conn.Close()
 }

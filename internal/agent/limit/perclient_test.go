@@ -19,16 +19,16 @@ import (
 // fakeListener accepts the connections that the test sends on it.
 type fakeListener chan net.Conn
 
-func (d fakeListener) Accept() (net.Conn, error) {
-	c, ok := <-d
+func (l fakeListener) Accept() (net.Conn, error) {
+	c, ok := <-l
 	if !ok {
 		return nil, net.ErrClosed
 	}
 	return c, nil
 }
 
-func (d fakeListener) Close() error   { close(d); return nil }
-func (d fakeListener) Addr() net.Addr { return &net.TCPAddr{} }
+func (l fakeListener) Close() error   { close(l); return nil }
+func (l fakeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 // fakeConn is a connection from host that counts calls to Close and records what is
 // written to it.
@@ -50,8 +50,8 @@ func (f fakeConn) Close() error         { *f.closed++; return nil }
 func TestClientOverLimitIsRejectedAndLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var warnings []string
-		d := make(fakeListener)
-		l := PerClient(d, func() int { return 2 }, make(chan struct{}, 100), func(_ string, args ...any) { warnings = append(warnings, fmt.Sprint(args...)) })
+		inner := make(fakeListener)
+		l := PerClient(inner, func() int { return 2 }, make(chan struct{}, 100), func(_ string, args ...any) { warnings = append(warnings, fmt.Sprint(args...)) })
 		accepted := make(chan net.Conn, 100)
 		go func() {
 			for {
@@ -64,7 +64,7 @@ func TestClientOverLimitIsRejectedAndLogged(t *testing.T) {
 		}()
 		closed, written := 0, new(strings.Builder)
 		dial := func(host string) {
-			d <- fakeConn{host: host, closed: &closed, written: written}
+			inner <- fakeConn{host: host, closed: &closed, written: written}
 			synctest.Wait()
 		}
 		for range 5 {
@@ -97,8 +97,8 @@ func TestClientOverLimitIsRejectedAndLogged(t *testing.T) {
 // itself.
 func TestTotalConnectionLimit(t *testing.T) {
 	var warnings []string
-	d, slots := make(fakeListener, 10), make(chan struct{}, 3)
-	first := PerClient(d, func() int { return 0 }, slots, func(_ string, args ...any) { warnings = append(warnings, fmt.Sprint(args...)) })
+	inner, slots := make(fakeListener, 10), make(chan struct{}, 3)
+	first := PerClient(inner, func() int { return 0 }, slots, func(_ string, args ...any) { warnings = append(warnings, fmt.Sprint(args...)) })
 	other := make(fakeListener, 10)
 	second := PerClient(other, func() int { return 0 }, slots, nil)
 	closed, written := 0, new(strings.Builder)
@@ -111,10 +111,10 @@ func TestTotalConnectionLimit(t *testing.T) {
 		return c
 	}
 	accept(second, other, "10.0.0.1")
-	accept(first, d, "10.0.0.1")
-	last := accept(first, d, "10.0.0.2")
-	d <- fakeConn{host: "10.0.0.3", closed: &closed, written: written}
-	close(d)
+	accept(first, inner, "10.0.0.1")
+	last := accept(first, inner, "10.0.0.2")
+	inner <- fakeConn{host: "10.0.0.3", closed: &closed, written: written}
+	close(inner)
 	if c, err := first.Accept(); err == nil {
 		t.Errorf("Accept() = %v for a fourth connection, want an error", c)
 	}
@@ -129,9 +129,9 @@ func TestTotalConnectionLimit(t *testing.T) {
 // descriptors for its log.
 func TestConnectionLimitsLeaveReservedFiles(t *testing.T) {
 	for _, n := range []OpenFiles{256, 1024, 4096, 1 << 20} {
-		conns := n.HTTP(true) + n.Port(4352) + 2*n.DNS(2, 512) + 2*n.Gossip(128)
-		if remaining := int(n) - conns; remaining < reservedFiles || n.HTTP(true) < 64 || n.HTTP(false) <= n.HTTP(true) {
-			t.Errorf("limit of %d files leaves %d for the agent and %d for HTTP, which is too few", n, remaining, n.HTTP(true))
+		conns := n.HTTPConns(true) + n.ServerPortConns(4352) + 2*n.DNSConns(2, 512) + 2*n.GossipConns(128)
+		if remaining := int(n) - conns; remaining < reservedFiles || n.HTTPConns(true) < 64 || n.HTTPConns(false) <= n.HTTPConns(true) {
+			t.Errorf("limit of %d files leaves %d for the agent and %d for HTTP, which is too few", n, remaining, n.HTTPConns(true))
 		}
 	}
 }
@@ -140,8 +140,8 @@ func TestConnectionLimitsLeaveReservedFiles(t *testing.T) {
 // response includes the headers from http_config.
 func TestBlockingQueryHoldsItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := make(fakeListener)
-		l := PerClient(d, func() int { return 1 }, make(chan struct{}, 100), func(string, ...any) {})
+		inner := make(fakeListener)
+		l := PerClient(inner, func() int { return 1 }, make(chan struct{}, 100), func(string, ...any) {})
 		store := apitest.NewStore()
 		store.Put("a", "x")
 		h := api.New(api.Config{Store: store, Agent: &apitest.Agent{}})
@@ -153,13 +153,13 @@ func TestBlockingQueryHoldsItsConnection(t *testing.T) {
 		defer srv.Close()
 		open := func() map[string]int {
 			synctest.Wait()
-			p := l.(*perClient)
+			p := l.(*perClientListener)
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			return maps.Clone(p.open)
 		}
 		client, server := net.Pipe()
-		d <- server
+		inner <- server
 		go func() { _, _ = io.WriteString(client, "GET /v1/kv/a?index=11 HTTP/1.0\r\n\r\n") }()
 		time.Sleep(5 * time.Second) // virtual time
 		if got := open(); got[""] != 1 {

@@ -39,7 +39,7 @@ func (s *Source) Elsewhere(ctx context.Context, nearest []string) catalog.Elsewh
 	}
 	return catalog.Elsewhere{Nearest: nearest, Ask: func(dc string, q *catalog.Query) ([]catalog.Instance, error) {
 		timeout := time.Until(deadline) / 2
-		failedAt, ok := s.timedOut.Load(dc)
+		failedAt, ok := s.lastTimeout.Load(dc)
 		penalized := ok && time.Since(failedAt.(time.Time)) < penaltyPeriod
 		if penalized {
 			timeout = min(timeout, penaltyTimeout)
@@ -49,9 +49,9 @@ func (s *Source) Elsewhere(ctx context.Context, nearest []string) catalog.Elsewh
 		found, err := s.selectRemote(ctx, dc, &q.Service)
 		switch {
 		case err == nil:
-			s.timedOut.Delete(dc)
+			s.lastTimeout.Delete(dc)
 		case !penalized && errors.Is(err, context.DeadlineExceeded):
-			s.timedOut.Store(dc, time.Now())
+			s.lastTimeout.Store(dc, time.Now())
 		}
 		return found, err
 	}}

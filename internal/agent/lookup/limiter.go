@@ -13,8 +13,8 @@ const (
 	maxPendingTotal  = 512
 )
 
-// errBusy is returned for a lookup that would exceed a limit.
-var errBusy = errors.New("too many pending lookups for the same datacenter or query; try again later")
+// errTooManyLookups is returned for a lookup that would exceed a limit.
+var errTooManyLookups = errors.New("too many pending lookups for the same datacenter or query; try again later")
 
 // limiter limits the number of pending lookups. The zero value is ready to use.
 type limiter struct {

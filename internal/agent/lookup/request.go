@@ -17,8 +17,8 @@ import (
 	"praetor/internal/access"
 )
 
-// maxResponse is the maximum response size, in bytes.
-const maxResponse = 64 << 20
+// maxResponseBytes is the maximum response size, in bytes.
+const maxResponseBytes = 64 << 20
 
 // get sends a request to the agent's HTTP API and decodes the response into dst. If the
 // datacenter is unknown, the error wraps dns.ErrUnknownDatacenter.
@@ -84,9 +84,9 @@ func (w *responseBuffer) WriteHeader(status int) { w.status = status }
 
 // Write implements http.ResponseWriter.
 func (w *responseBuffer) Write(b []byte) (int, error) {
-	if w.body.Len()+len(b) > maxResponse {
+	if w.body.Len()+len(b) > maxResponseBytes {
 		w.status = http.StatusInternalServerError
-		return 0, fmt.Errorf("response exceeds %d bytes", maxResponse)
+		return 0, fmt.Errorf("response exceeds %d bytes", maxResponseBytes)
 	}
 	return w.body.Write(b)
 }

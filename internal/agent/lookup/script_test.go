@@ -45,83 +45,83 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	w := &fixture{t: t, servers: map[string]*api.API{}, links: map[string]string{}}
+	f := &fixture{t: t, servers: map[string]*api.API{}, links: map[string]string{}}
 	for _, dc := range []string{"dc2", "dc3"} {
-		w.servers[dc] = api.New(api.Config{Datacenter: dc, Agent: &apitest.Agent{}, Store: apitest.NewStore()})
+		f.servers[dc] = api.New(api.Config{Datacenter: dc, Agent: &apitest.Agent{}, Store: apitest.NewStore()})
 	}
 	cfg := lookup.Config{Datacenter: "dc1", MaxStale: time.Hour}
 	store := apitest.NewStore()
 	var source *lookup.Source
-	elsewhere := func(ctx context.Context) catalog.Elsewhere { return source.Elsewhere(ctx, w.Names()[1:]) }
-	server := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store, Datacenters: w, Elsewhere: elsewhere})
-	w.servers["dc1"] = server
+	elsewhere := func(ctx context.Context) catalog.Elsewhere { return source.Elsewhere(ctx, f.Names()[1:]) }
+	server := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store, Datacenters: f, Elsewhere: elsewhere})
+	f.servers["dc1"] = server
 	local := &dns.Snapshot{State: func() *catalog.State { return store.View().Catalog }, Datacenter: "dc1", Elsewhere: elsewhere}
 	source = lookup.New(cfg, local, server)
-	w.client = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Forward: server})
-	for _, src := range []dns.Source{source, lookup.New(cfg, local, w.client)} {
+	f.client = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Forward: server})
+	for _, src := range []dns.Source{source, lookup.New(cfg, local, f.client)} {
 		h, err := dns.NewHandler(dns.DefaultConfig(), src)
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.dns = append(w.dns, h)
+		f.dns = append(f.dns, h)
 	}
-	return w
+	return f
 }
 
 // Names implements api.Datacenters.
-func (w *fixture) Names() []string { return []string{"dc1", "dc3", "dc2"} }
+func (f *fixture) Names() []string { return []string{"dc1", "dc3", "dc2"} }
 
 // Coordinates implements api.Datacenters.
-func (w *fixture) Coordinates() []api.DatacenterCoordinates { return nil }
+func (f *fixture) Coordinates() []api.DatacenterCoordinates { return nil }
 
 // Check implements api.Datacenters.
-func (w *fixture) Check(context.Context) ([]api.ServerReach, error) { return nil, nil }
+func (f *fixture) Check(context.Context) ([]api.ServerReach, error) { return nil, nil }
 
 // Forward implements api.Datacenters.
-func (w *fixture) Forward(dc string) (http.Handler, error) {
-	if !slices.Contains(w.Names(), dc) {
+func (f *fixture) Forward(dc string) (http.Handler, error) {
+	if !slices.Contains(f.Names(), dc) {
 		return nil, errors.New("No path to datacenter \"" + dc + "\"")
 	}
 	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		switch w.links[dc] {
+		switch f.links[dc] {
 		case "down":
 			http.Error(out, "Remote DC has no server currently reachable", http.StatusInternalServerError)
 		case "silent":
 			<-r.Context().Done()
 			http.Error(out, "timeout", http.StatusInternalServerError)
 		default:
-			w.servers[dc].ServeHTTP(out, r)
+			f.servers[dc].ServeHTTP(out, r)
 		}
 	}), nil
 }
 
-func (w *fixture) run(c script.Command) string {
+func (f *fixture) run(c script.Command) string {
 	switch c.Verb {
 	case "PUT", "POST":
 		out := httptest.NewRecorder()
-		w.servers[c.Arg(0)].ServeHTTP(out, httptest.NewRequest(c.Verb, c.Arg(1), strings.NewReader(c.Input)))
+		f.servers[c.Arg(0)].ServeHTTP(out, httptest.NewRequest(c.Verb, c.Arg(1), strings.NewReader(c.Input)))
 		if out.Code == http.StatusOK {
 			return ""
 		}
 		return out.Body.String()
 	case "link":
-		w.links[c.Arg(0)] = c.Arg(1)
+		f.links[c.Arg(0)] = c.Arg(1)
 		return ""
 	case "dig", "execute":
 		var server, client string
-		synctest.Test(w.t, func(t *testing.T) { // timeouts elapse in virtual time
+		synctest.Test(f.t, func(t *testing.T) { // timeouts elapse in virtual time
 			if c.Verb == "dig" {
-				server, client = dig(t, w.dns[0], c), dig(t, w.dns[1], c)
+				server, client = dig(t, f.dns[0], c), dig(t, f.dns[1], c)
 			} else {
-				server, client = execute(w.servers["dc1"], c), execute(w.client, c)
+				server, client = execute(f.servers["dc1"], c), execute(f.client, c)
 			}
 		})
 		if server != client {
-			w.t.Errorf("%s: the client agent returned\n%s\nbut the server returned\n%s", c.Pos, client, server)
+			f.t.Errorf("%s: the client agent returned\n%s\nbut the server returned\n%s", c.Pos, client, server)
 		}
 		return server
 	}
-	w.t.Fatalf("%s: unknown command %s", c.Pos, c.Verb)
+	f.t.Fatalf("%s: unknown command %s", c.Pos, c.Verb)
 	return ""
 }
 

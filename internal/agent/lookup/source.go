@@ -33,11 +33,11 @@ type Config struct {
 
 // A Source is a dns.Source that serves lookups in any datacenter.
 type Source struct {
-	dns.Source // serves the local datacenter
-	cfg        atomic.Pointer[Config]
-	api        http.Handler
-	limiter    limiter
-	timedOut   sync.Map // when each datacenter last timed out, by name
+	dns.Source  // serves the local datacenter
+	cfg         atomic.Pointer[Config]
+	api         http.Handler
+	limiter     limiter
+	lastTimeout sync.Map // when each datacenter last timed out, by name
 }
 
 // New returns a Source that uses local for the agent's own datacenter and the agent's
@@ -107,7 +107,7 @@ func (s *Source) Query(ctx context.Context, rng *rand.Rand, dc, name string, sou
 			defer release()
 			return s.Source.Query(s.withMaxStale(ctx), rng, dc, name, source)
 		}
-		return nil, errBusy
+		return nil, errTooManyLookups
 	}
 	var found api.QueryExecution
 	switch err := s.getRemote(ctx, dc, "/v1/query/"+name+"/execute", &found); {
@@ -132,7 +132,7 @@ func (s *Source) Datacenters(ctx context.Context) (names []string, err error) {
 func (s *Source) getRemote(ctx context.Context, dc, path string, dst any) error {
 	release, ok := s.limiter.acquire(dc)
 	if !ok {
-		return errBusy
+		return errTooManyLookups
 	}
 	defer release()
 	q := remoteReadParams(dc, s.cfg.Load().MaxStale)

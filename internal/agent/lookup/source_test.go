@@ -39,7 +39,7 @@ func TestConfigControlsStalenessAndCaching(t *testing.T) {
 // A response that is not valid JSON, or is too long, must yield an error rather than an
 // empty service.
 func TestMalformedResponseIsAnError(t *testing.T) {
-	for _, body := range []string{"", "<html>", `[{"Node"`, strings.Repeat(" ", maxResponse+1)} {
+	for _, body := range []string{"", "<html>", `[{"Node"`, strings.Repeat(" ", maxResponseBytes+1)} {
 		s := New(Config{}, nil, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }))
 		if found, err := s.Service(t.Context(), "dc2", "web"); err == nil {
 			t.Errorf("Service() with a malformed %d-byte response = %v, want an error", len(body), found)
@@ -66,7 +66,7 @@ func TestPendingLookupsAreLimitedPerDatacenter(t *testing.T) {
 		go func() { done <- query("stalled") }()
 		<-arrived
 	}
-	if err := query("stalled"); !errors.Is(err, errBusy) {
+	if err := query("stalled"); !errors.Is(err, errTooManyLookups) {
 		t.Errorf("lookup over the limit = %v, want errBusy", err)
 	}
 	if err := query("dc2"); err != nil {

@@ -60,12 +60,12 @@ func TestChainWithIntermediate(t *testing.T) {
 func TestCheckExpiry(t *testing.T) {
 	issued := time.Unix(0, 0)
 	for _, c := range []struct {
-		life, age time.Duration
-		want      string
+		lifetimeDays, ageDays time.Duration
+		want                  string
 	}{{365, 334, "<nil>"}, {365, 336, "soon"}, {365, 366, "expired"}, {8, 5, "<nil>"}, {8, 7, "soon"}} {
-		err := CheckExpiry(&x509.Certificate{NotBefore: issued, NotAfter: issued.Add(c.life * day)}, issued.Add(c.age*day))
+		err := CheckExpiry(&x509.Certificate{NotBefore: issued, NotAfter: issued.Add(c.lifetimeDays * day)}, issued.Add(c.ageDays*day))
 		if !strings.Contains(fmt.Sprint(err), c.want) {
-			t.Errorf("day %d of %d: got %v, want %q", c.age, c.life, err, c.want)
+			t.Errorf("day %d of %d: got %v, want %q", c.ageDays, c.lifetimeDays, err, c.want)
 		}
 	}
 }

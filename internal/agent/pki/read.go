@@ -19,9 +19,9 @@ const maxFileSize = 4 << 20
 
 var errNoCertificate = errors.New("no PEM certificate found")
 
-// boundary matches the start of a PEM block's first or last line, even if that line is
+// pemBoundary matches the start of a PEM block's first or last line, even if that line is
 // truncated.
-var boundary = regexp.MustCompile(`(?m)^-----[BE]`)
+var pemBoundary = regexp.MustCompile(`(?m)^-----[BE]`)
 
 func readFile(name string) ([]byte, error) {
 	f, err := os.Open(name)
@@ -39,7 +39,7 @@ func readFile(name string) ([]byte, error) {
 // parse returns the certificates in PEM data, of which there must be at least one.
 // Unlike pem.Decode, it treats a corrupt block as an error.
 func parse(data []byte) (certs []*x509.Certificate, err error) {
-	unmatched := len(boundary.FindAllIndex(data, -1))
+	unmatched := len(pemBoundary.FindAllIndex(data, -1))
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		unmatched -= 2
 		if block.Type != "CERTIFICATE" {

@@ -58,10 +58,10 @@ func VerifyAgent(c Chain, cas *x509.CertPool, now time.Time) error {
 // shorter.
 func CheckExpiry(c *x509.Certificate, now time.Time) error {
 	expiry := c.NotAfter.UTC().Format(time.RFC3339)
-	switch left := c.NotAfter.Sub(now); {
-	case left < 0:
+	switch remaining := c.NotAfter.Sub(now); {
+	case remaining < 0:
 		return fmt.Errorf("the certificate %q expired at %s", c.Subject.CommonName, expiry)
-	case left < min(30*24*time.Hour, c.NotAfter.Sub(c.NotBefore)/4):
+	case remaining < min(30*24*time.Hour, c.NotAfter.Sub(c.NotBefore)/4):
 		return fmt.Errorf("the certificate %q expires soon, at %s", c.Subject.CommonName, expiry)
 	}
 	return nil

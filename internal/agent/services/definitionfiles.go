@@ -19,17 +19,17 @@ import (
 // directory, and registered again when the agent starts. Each definition has its own
 // file, named after a hash of its ID.
 const (
-	serviceFiles = "services"
-	checkFiles   = "checks"
+	servicesDir = "services"
+	checksDir   = "checks"
 
-	maintenanceFiles = "maintenance"
+	maintenanceDir = "maintenance"
 )
 
 // replaceFileDefinitions replaces the definitions that came from configuration files.
 // It applies the usable ones, and logs and returns an error for each of the others.
 func (r *Registry) replaceFileDefinitions(now time.Duration, services []local.Service, checks []local.Check) (unusable []error) {
 	before := r.services()
-	unusable = r.state.Replace(now, services, checks)
+	unusable = r.state.ReplaceFileDefinitions(now, services, checks)
 	for _, err := range unusable {
 		r.log.Error("agent: unusable definition in the configuration files", "error", err)
 	}
@@ -41,13 +41,13 @@ func (r *Registry) replaceFileDefinitions(now time.Duration, services []local.Se
 		// The service may have been registered over HTTP before a file defined
 		// it. Its old definition must not come back after a restart.
 		if !remaining[s.ID] {
-			r.removeFiles(serviceFiles, s.ID)
+			r.removeFiles(servicesDir, s.ID)
 		}
 	}
-	for _, id := range r.state.RemovedChecks() { // their services are no longer defined
-		r.removeFiles(checkFiles, id)
+	for _, id := range r.state.TakeRemovedChecks() { // their services are no longer defined
+		r.removeFiles(checksDir, id)
 		if service, ok := local.MaintenanceServiceID(id); ok {
-			r.removeFiles(maintenanceFiles, service)
+			r.removeFiles(maintenanceDir, service)
 		}
 	}
 	return unusable
@@ -55,7 +55,7 @@ func (r *Registry) replaceFileDefinitions(now time.Duration, services []local.Se
 
 // restoreServices re-registers the services that were registered over HTTP.
 func (r *Registry) restoreServices(now time.Duration) error {
-	return r.eachFile(serviceFiles, func(b []byte) error {
+	return r.eachFile(servicesDir, func(b []byte) error {
 		d, err := local.DecodeService(b)
 		if err != nil {
 			return err
@@ -73,7 +73,7 @@ func (r *Registry) restoreChecks(now time.Duration) error {
 	for _, c := range r.state.Checks() {
 		defined[c.Check.CheckID] = c.Definition.Source == local.FromFile
 	}
-	return r.eachFile(checkFiles, func(b []byte) error {
+	return r.eachFile(checksDir, func(b []byte) error {
 		d, err := local.DecodeCheck(b)
 		if err != nil || defined[d.ID] {
 			return err
@@ -86,7 +86,7 @@ func (r *Registry) restoreChecks(now time.Duration) error {
 // restoreMaintenance restores maintenance mode after a restart, including for services
 // defined in configuration files.
 func (r *Registry) restoreMaintenance(now time.Duration) error {
-	return r.eachFile(maintenanceFiles, func(b []byte) error {
+	return r.eachFile(maintenanceDir, func(b []byte) error {
 		d, err := local.DecodeCheck(b)
 		if err != nil {
 			return err
@@ -94,7 +94,7 @@ func (r *Registry) restoreMaintenance(now time.Duration) error {
 		err = r.state.AddCheck(now, d)
 		var unknown *local.UnknownError
 		if errors.As(err, &unknown) && !r.unusable.has(d.ServiceID) {
-			r.removeFiles(maintenanceFiles, d.ServiceID) // the service was removed while the agent was down
+			r.removeFiles(maintenanceDir, d.ServiceID) // the service was removed while the agent was down
 			return nil
 		}
 		return err
@@ -135,7 +135,7 @@ func (r *Registry) eachFile(dir string, f func(b []byte) error) error {
 	if r.dir == "" {
 		return nil
 	}
-	files, err := os.ReadDir(r.file(dir))
+	files, err := os.ReadDir(r.path(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -145,7 +145,7 @@ func (r *Registry) eachFile(dir string, f func(b []byte) error) error {
 		if filepath.Ext(file.Name()) == ".tmp" {
 			continue // left by a crash
 		}
-		path := r.file(dir, file.Name())
+		path := r.path(dir, file.Name())
 		b, err := os.ReadFile(path)
 		if err == nil {
 			err = f(b)
@@ -164,11 +164,11 @@ func (r *Registry) saveFiles(defs ...definitionFile) error {
 		return nil
 	}
 	var files []durable.File
-	for _, k := range defs {
-		if err := os.MkdirAll(r.file(k.dir), 0o700); err != nil {
+	for _, def := range defs {
+		if err := os.MkdirAll(r.path(def.dir), 0o700); err != nil {
 			return fmt.Errorf("save definition: %w", err)
 		}
-		files = append(files, durable.File{Path: r.file(k.dir, fileName(k.id)), Data: k.b})
+		files = append(files, durable.File{Path: r.path(def.dir, fileName(def.id)), Data: def.data})
 	}
 	if err := durable.ReplaceAll(files...); err != nil {
 		return fmt.Errorf("save definition: %w", err)
@@ -179,7 +179,7 @@ func (r *Registry) saveFiles(defs ...definitionFile) error {
 // definitionFile is an encoded definition for saveFiles to write.
 type definitionFile struct {
 	dir, id string
-	b       []byte
+	data    []byte
 }
 
 // encodeServiceFiles returns the files that store a service. Each check has its own
@@ -191,11 +191,11 @@ func encodeServiceFiles(d local.Service) (files []definitionFile, err error) {
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, definitionFile{checkFiles, c.ID, b})
+		files = append(files, definitionFile{checksDir, c.ID, b})
 	}
 	d.Checks = nil
 	b, err := local.EncodeService(d)
-	return append(files, definitionFile{serviceFiles, d.Spec.ID, b}), err
+	return append(files, definitionFile{servicesDir, d.Spec.ID, b}), err
 }
 
 func fileName(id string) string {
@@ -214,7 +214,7 @@ func (r *Registry) removeFiles(dir string, ids ...string) {
 	found := false
 	for _, id := range ids {
 		r.unusable.set(fileName(id), false)
-		err := os.Remove(r.file(dir, fileName(id)))
+		err := os.Remove(r.path(dir, fileName(id)))
 		if !errors.Is(err, fs.ErrNotExist) {
 			found = true
 			errs = append(errs, err)
@@ -223,7 +223,7 @@ func (r *Registry) removeFiles(dir string, ids ...string) {
 	if !found {
 		return
 	}
-	if err := errors.Join(append(errs, durable.SyncDir(r.file(dir)))...); err != nil {
+	if err := errors.Join(append(errs, durable.SyncDir(r.path(dir)))...); err != nil {
 		r.log.Warn("agent: failed to remove a stored definition; it will reappear after a restart", "error", err)
 	}
 }
@@ -231,7 +231,7 @@ func (r *Registry) removeFiles(dir string, ids ...string) {
 // removeServiceFiles removes the files for a service, its checks and its maintenance
 // mode.
 func (r *Registry) removeServiceFiles(id string, checks []string) {
-	r.removeFiles(serviceFiles, id)
-	r.removeFiles(checkFiles, checks...)
-	r.removeFiles(maintenanceFiles, id)
+	r.removeFiles(servicesDir, id)
+	r.removeFiles(checksDir, checks...)
+	r.removeFiles(maintenanceDir, id)
 }

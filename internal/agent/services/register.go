@@ -75,12 +75,12 @@ func (r *Registry) RegisterService(ctx context.Context, def api.ServiceDefinitio
 		return api.Invalidf("%v", err)
 	}
 	defer r.awaitCatalog(ctx, cmp.Or(def.ID, def.Name)) // after the lock is released
-	r.defineMu.Lock()
-	defer r.defineMu.Unlock()
+	r.definitionMu.Lock()
+	defer r.definitionMu.Unlock()
 	var removed []string
 	err = r.runOnLoop(ctx, func(now time.Duration) error {
 		err := r.state.AddService(now, d, replaceChecks)
-		removed = r.state.RemovedChecks()
+		removed = r.state.TakeRemovedChecks()
 		return err
 	})
 	if err != nil {
@@ -90,19 +90,19 @@ func (r *Registry) RegisterService(ctx context.Context, def api.ServiceDefinitio
 		r.log.Warn("agent: " + w)
 	}
 	r.log.Debug("agent: registered a service", "service", cmp.Or(def.ID, def.Name))
-	r.removeFiles(checkFiles, removed...)
+	r.removeFiles(checksDir, removed...)
 	return r.saveFiles(files...)
 }
 
 // DeregisterService implements api.Registry.
 func (r *Registry) DeregisterService(ctx context.Context, id string) error {
 	defer r.awaitCatalog(ctx, id)
-	r.defineMu.Lock()
-	defer r.defineMu.Unlock()
+	r.definitionMu.Lock()
+	defer r.definitionMu.Unlock()
 	var removed []string
 	err := r.runOnLoop(ctx, func(now time.Duration) error {
 		err := r.state.RemoveService(now, id)
-		removed = r.state.RemovedChecks()
+		removed = r.state.TakeRemovedChecks()
 		return err
 	})
 	if err == nil {
@@ -126,19 +126,19 @@ func (r *Registry) RegisterCheck(ctx context.Context, def api.CheckDefinition) e
 		return api.Invalidf("%v", err)
 	}
 	defer r.awaitCatalog(ctx, d.ServiceID)
-	r.defineMu.Lock()
-	defer r.defineMu.Unlock()
+	r.definitionMu.Lock()
+	defer r.definitionMu.Unlock()
 	if err := r.runOnLoop(ctx, func(now time.Duration) error { return r.state.AddCheck(now, d) }); err != nil {
 		return apiErr(err)
 	}
-	return r.saveFiles(definitionFile{checkFiles, d.ID, b})
+	return r.saveFiles(definitionFile{checksDir, d.ID, b})
 }
 
 // checkScriptsAllowed rejects script checks registered over HTTP unless the
 // configuration allows them. Otherwise anyone who can reach the port could run
 // arbitrary commands (Consul issues 3087 and 4711).
 func (r *Registry) checkScriptsAllowed(checks ...local.Check) error {
-	if slices.ContainsFunc(checks, func(c local.Check) bool { return c.Probe.Kind.RunsCommand() }) && !r.scripts {
+	if slices.ContainsFunc(checks, func(c local.Check) bool { return c.Probe.Kind.RunsCommand() }) && !r.allowScripts {
 		return api.Invalidf("script checks over HTTP are disabled on this agent: start it with -enable-script-checks, or define the check in a file")
 	}
 	return nil
@@ -146,23 +146,23 @@ func (r *Registry) checkScriptsAllowed(checks ...local.Check) error {
 
 // DeregisterCheck implements api.Registry.
 func (r *Registry) DeregisterCheck(ctx context.Context, id string) error {
-	r.defineMu.Lock()
-	defer r.defineMu.Unlock()
+	r.definitionMu.Lock()
+	defer r.definitionMu.Unlock()
 	var removed []string
 	err := r.runOnLoop(ctx, func(now time.Duration) error {
 		err := r.state.RemoveCheck(now, id)
-		removed = r.state.RemovedChecks()
+		removed = r.state.TakeRemovedChecks()
 		return err
 	})
 	if err == nil {
-		r.removeFiles(checkFiles, removed...)
+		r.removeFiles(checksDir, removed...)
 	}
 	return apiErr(err)
 }
 
 // UpdateTTL implements api.Registry.
 func (r *Registry) UpdateTTL(ctx context.Context, id, status, output string) error {
-	return apiErr(r.runOnLoop(ctx, func(now time.Duration) error { return r.state.Report(now, id, status, output) }))
+	return apiErr(r.runOnLoop(ctx, func(now time.Duration) error { return r.state.ReportTTL(now, id, status, output) }))
 }
 
 // Maintenance implements api.Registry.
@@ -174,8 +174,8 @@ func (r *Registry) Maintenance(ctx context.Context, service string, on bool, rea
 		return api.Invalidf("%v", err)
 	}
 	defer r.awaitCatalog(ctx, service)
-	r.defineMu.Lock()
-	defer r.defineMu.Unlock()
+	r.definitionMu.Lock()
+	defer r.definitionMu.Unlock()
 	err = r.runOnLoop(ctx, func(now time.Duration) error {
 		if err := r.state.SetMaintenance(now, service, on, reason); err != nil || !on {
 			return err
@@ -187,10 +187,10 @@ func (r *Registry) Maintenance(ctx context.Context, service string, on bool, rea
 	}
 	r.log.Info("agent: maintenance mode changed", "on", on, "service", cmp.Or(service, "(the whole node)"), "reason", reason)
 	if !on {
-		r.removeFiles(maintenanceFiles, service)
+		r.removeFiles(maintenanceDir, service)
 		return nil
 	}
-	return r.saveFiles(definitionFile{maintenanceFiles, service, b})
+	return r.saveFiles(definitionFile{maintenanceDir, service, b})
 }
 
 // services returns the services as they should appear in the catalog.

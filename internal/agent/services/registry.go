@@ -41,34 +41,34 @@ type Servers interface {
 	Await(ctx context.Context)
 	// Write appends a command to the replicated log.
 	Write(ctx context.Context, cmd []byte) (state.Result, error)
-	// Registered returns a node's entries in the catalog. The result is never stale.
-	Registered(ctx context.Context, node string) (local.View, error)
+	// NodeEntries returns a node's entries in the catalog. The result is never stale.
+	NodeEntries(ctx context.Context, node string) (local.View, error)
 }
 
 // Registry holds the services and checks of this agent. It connects the pure core that
 // makes the decisions (package local), the runner that executes the checks (package
 // probe), and the server calls that keep the catalog in sync.
 type Registry struct {
-	loop    *loop.Loop
-	ctx     context.Context
-	state   *local.State
-	runner  *probe.Runner
-	scripts bool
-	servers Servers
-	node    string
-	log     *slog.Logger
-	watch   *serviceWatch // nil if no caller is waiting
-	waiters syncWaiters
+	loop         *loop.Loop
+	ctx          context.Context
+	state        *local.State
+	runner       *probe.Runner
+	allowScripts bool
+	servers      Servers
+	node         string
+	log          *slog.Logger
+	watch        *serviceWatch // nil if no caller is waiting
+	waiters      syncWaiters
 
 	tokens     *access.Tokens
 	agentToken func() access.Credential
 
-	// defineMu is held while a definition is changed and its file is written. Without
+	// definitionMu is held while a definition is changed and its file is written. Without
 	// it, two concurrent changes could leave the file with an older definition than the
 	// agent has.
-	defineMu sync.Mutex
-	dir      string
-	unusable unusableFiles
+	definitionMu sync.Mutex
+	dir          string
+	unusable     unusableFiles
 
 	reportsDue chan struct{} // wakes persistReports
 
@@ -86,7 +86,7 @@ const CallTimeout = 15 * time.Second
 // files, plus those registered over HTTP before the agent restarted.
 func New(ctx context.Context, c loop.Clock, o Options, services []local.Service, checks []local.Check) (*Registry, error) {
 	r := &Registry{
-		loop: loop.New(c), ctx: ctx, servers: o.Servers, node: o.Local.Node.Node, log: o.Log, scripts: o.Scripts, dir: o.Dir,
+		loop: loop.New(c), ctx: ctx, servers: o.Servers, node: o.Local.Node.Node, log: o.Log, allowScripts: o.Scripts, dir: o.Dir,
 		tokens: o.Tokens, agentToken: o.AgentToken, reportsDue: make(chan struct{}, 1),
 	}
 	r.callCtx, r.cancelCalls = context.WithCancel(ctx)
@@ -95,7 +95,7 @@ func New(ctx context.Context, c loop.Clock, o Options, services []local.Service,
 	r.loop.Tick, r.loop.Deadline, r.loop.Flush = r.state.Tick, r.state.Deadline, r.applyEffects
 	r.runner = probe.New(probe.Options{
 		Scripts: o.Scripts, LocalScripts: o.LocalScripts, TLS: o.TLS, Network: o.Network, Rand: o.Rand,
-		Report: r.report, Aliased: r.fetchAliasedNode,
+		Report: r.report, FetchAliasedNode: r.fetchAliasedNode,
 	})
 	// The order matters. Services from HTTP come first, because a check from a
 	// file may belong to one, and because a file's definition replaces one with
@@ -115,8 +115,8 @@ func New(ctx context.Context, c loop.Clock, o Options, services []local.Service,
 	return r, nil
 }
 
-// file returns the path of a file in the data directory.
-func (r *Registry) file(elem ...string) string {
+// path returns the path of a file in the data directory.
+func (r *Registry) path(elem ...string) string {
 	return filepath.Join(append([]string{r.dir}, elem...)...)
 }
 
@@ -132,9 +132,9 @@ func (r *Registry) Run(ctx context.Context) {
 // Close stops all checks.
 func (r *Registry) Close() { r.runner.Close() }
 
-// Redefine replaces the node's metadata and the definitions from the configuration
+// Reload replaces the node's metadata and the definitions from the configuration
 // files. It returns one error for each unusable definition.
-func (r *Registry) Redefine(ctx context.Context, node catalog.Node, services []local.Service, checks []local.Check) (unusable []error, err error) {
+func (r *Registry) Reload(ctx context.Context, node catalog.Node, services []local.Service, checks []local.Check) (unusable []error, err error) {
 	var found []error // the loop may still write this after Call fails
 	err = r.loop.Call(ctx, func(now time.Duration) {
 		r.state.SetNode(node)
@@ -191,14 +191,14 @@ func (r *Registry) fetchAliasedNode(ctx context.Context, c local.Check) (local.V
 		return local.View{}, err
 	}
 	r.servers.Await(ctx)
-	return r.servers.Registered((<-token).NewContext(ctx), c.Probe.Node)
+	return r.servers.NodeEntries((<-token).NewContext(ctx), c.Probe.Node)
 }
 
 // applyEffects applies the effects that the core produced.
 func (r *Registry) applyEffects(now time.Duration) {
 	r.wakeWatchers()
 	r.releaseWaiters()
-	if r.state.TakeReportsDue() {
+	if r.state.TakeReportsChanged() {
 		select {
 		case r.reportsDue <- struct{}{}:
 		default:
@@ -220,19 +220,19 @@ func (r *Registry) applyEffects(now time.Duration) {
 		}
 	}
 	for _, ev := range e.Events {
-		r.logEvent(ev)
+		r.handleEvent(ev)
 	}
 }
 
-// logEvent logs an event from the core.
-func (r *Registry) logEvent(ev local.Event) {
+// handleEvent logs an event from the core.
+func (r *Registry) handleEvent(ev local.Event) {
 	switch ev.Kind {
-	case local.Reaped:
+	case local.ServiceReaped:
 		r.log.Warn("agent: "+ev.Text, "service", ev.ID)
-		r.removeServiceFiles(ev.ID, r.state.RemovedChecks())
-	case local.Failing:
+		r.removeServiceFiles(ev.ID, r.state.TakeRemovedChecks())
+	case local.CheckFailing:
 		r.log.Warn("agent: "+ev.Text, "check", ev.ID)
-	case local.Recovered:
+	case local.CheckRecovered:
 		r.log.Info("agent: "+ev.Text, "check", ev.ID)
 	case local.SyncError:
 		r.log.Warn("agent: anti-entropy: " + ev.Text)
@@ -262,16 +262,16 @@ func (r *Registry) callServers(c local.Call, write func(context.Context) error) 
 	defer cancel()
 	r.servers.Await(ctx)
 	if c.Kind == local.Fetch {
-		v, err := r.servers.Registered(r.agentToken().NewContext(ctx), r.node)
+		v, err := r.servers.NodeEntries(r.agentToken().NewContext(ctx), r.node)
 		if acl.IsForbidden(err) { // services with their own tokens still sync; the node write reports the error
 			v, err = local.View{Partial: true}, nil
 		}
-		r.loop.Post(r.ctx, func(now time.Duration) { r.state.Fetched(now, c.ID, v, err) })
+		r.loop.Post(r.ctx, func(now time.Duration) { r.state.FetchDone(now, c.ID, v, err) })
 		return
 	}
-	err, complete := write(ctx), r.state.Done
+	err, complete := write(ctx), r.state.WriteDone
 	if acl.IsForbidden(err) {
-		complete = r.state.Denied
+		complete = r.state.WriteDenied
 	}
 	r.loop.Post(r.ctx, func(now time.Duration) {
 		r.waiters.timedOut = false

@@ -30,7 +30,7 @@ func (r *Registry) tokenOf(serviceID, checkID string) access.Credential {
 	case secret != "":
 		return access.Credential{Secret: secret, Origin: "the one supplied at registration"}
 	case source == local.FromFile:
-		return r.tokens.For(access.Files)
+		return r.tokens.For(access.ServiceRegistration)
 	}
 	return r.tokens.For(access.Default)
 }
@@ -43,28 +43,28 @@ type tokenRegistration struct {
 
 // splitByToken splits a registration by token. The node, the service and each check may
 // have different tokens. Without tokens, there is a single part.
-func (r *Registry) parts(reg catalog.Registration) (splitByToken []*tokenRegistration) {
+func (r *Registry) splitByToken(reg catalog.Registration) (parts []*tokenRegistration) {
 	partFor := func(token access.Credential) *tokenRegistration {
-		i := slices.IndexFunc(splitByToken, func(p *tokenRegistration) bool { return p.token == token })
+		i := slices.IndexFunc(parts, func(p *tokenRegistration) bool { return p.token == token })
 		if i < 0 {
-			i, splitByToken = len(splitByToken), append(splitByToken, &tokenRegistration{token, catalog.Registration{Node: reg.Node, SkipNodeUpdate: true}})
+			i, parts = len(parts), append(parts, &tokenRegistration{token, catalog.Registration{Node: reg.Node, SkipNodeUpdate: true}})
 		}
-		return splitByToken[i]
+		return parts[i]
 	}
 	if reg.Service != nil {
 		partFor(r.tokenOf(reg.Service.ID, "")).Service = reg.Service
 	}
-	for _, k := range reg.Checks {
-		p := partFor(r.tokenOf(k.ServiceID, k.CheckID))
-		p.Checks = append(p.Checks, k)
+	for _, check := range reg.Checks {
+		p := partFor(r.tokenOf(check.ServiceID, check.CheckID))
+		p.Checks = append(p.Checks, check)
 	}
 	if !reg.SkipNodeUpdate {
-		if node := r.agentToken(); len(splitByToken) == 0 || node != splitByToken[0].token || node.Secret != "" {
-			splitByToken = slices.Insert(splitByToken, 0, &tokenRegistration{node, catalog.Registration{Node: reg.Node}})
+		if nodeToken := r.agentToken(); len(parts) == 0 || nodeToken != parts[0].token || nodeToken.Secret != "" {
+			parts = slices.Insert(parts, 0, &tokenRegistration{nodeToken, catalog.Registration{Node: reg.Node}})
 		}
-		splitByToken[0].SkipNodeUpdate = false
+		parts[0].SkipNodeUpdate = false
 	}
-	return splitByToken
+	return parts
 }
 
 // writeFunc returns a function that performs the writes for c. writeFunc itself must be
@@ -85,7 +85,7 @@ func (r *Registry) writeFunc(c local.Call) func(context.Context) error {
 			return err
 		}
 	}
-	parts := r.parts(c.Registration)
+	parts := r.splitByToken(c.Registration)
 	return func(ctx context.Context) (denied error) {
 		for _, p := range parts {
 			switch err := write(ctx, p.token, state.RegisterCommand(p.Registration)); {

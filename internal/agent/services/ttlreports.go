@@ -12,15 +12,15 @@ import (
 	"praetor/internal/local"
 )
 
-// fileReports is the file in the data directory that stores the state of the TTL
+// reportsFile is the file in the data directory that stores the state of the TTL
 // checks.
-const fileReports = "reports.json"
+const reportsFile = "reports.json"
 
 // reportsInterval is how often the file is written while the agent runs. A crash loses
 // the reports since the last write, so after a crash each TTL is extended by this much.
 const reportsInterval = 10 * time.Second
 
-// savedReports is the contents of fileReports.
+// savedReports is the contents of reportsFile.
 type savedReports struct {
 	At     time.Time
 	Whole  bool // the agent stopped cleanly, so no report is missing
@@ -32,7 +32,7 @@ func (r *Registry) restoreReports(now time.Duration) {
 	if r.dir == "" {
 		return
 	}
-	path := r.file(fileReports)
+	path := r.path(reportsFile)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
@@ -63,17 +63,17 @@ func (r *Registry) persistReports(ctx context.Context) {
 	}
 	ticker := time.NewTicker(reportsInterval)
 	defer ticker.Stop()
-	for written := 0; ; {
-		var k savedReports
-		if err := r.loop.Call(ctx, func(now time.Duration) { k.Checks = r.state.Reports(now) }); err != nil {
+	for lastCount := 0; ; {
+		var saved savedReports
+		if err := r.loop.Call(ctx, func(now time.Duration) { saved.Checks = r.state.Reports(now) }); err != nil {
 			<-r.loop.Done // the loop has exited, so the state is safe to access
-			k = savedReports{Whole: true, Checks: r.state.Reports(r.loop.Now())}
+			saved = savedReports{Whole: true, Checks: r.state.Reports(r.loop.Now())}
 		}
-		if len(k.Checks) > 0 || written > 0 {
-			k.At, written = time.Now(), len(k.Checks)
-			r.writeReports(k)
+		if len(saved.Checks) > 0 || lastCount > 0 {
+			saved.At, lastCount = time.Now(), len(saved.Checks)
+			r.writeReports(saved)
 		}
-		if k.Whole {
+		if saved.Whole {
 			return
 		}
 		select {
@@ -84,10 +84,10 @@ func (r *Registry) persistReports(ctx context.Context) {
 	}
 }
 
-func (r *Registry) writeReports(k savedReports) {
-	b, err := json.Marshal(k)
+func (r *Registry) writeReports(saved savedReports) {
+	b, err := json.Marshal(saved)
 	if err == nil {
-		err = durable.Replace(r.file(fileReports), b)
+		err = durable.Replace(r.path(reportsFile), b)
 	}
 	if err != nil {
 		r.log.Warn("agent: failed to save the state of TTL checks for the next start", "error", err)

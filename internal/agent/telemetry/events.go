@@ -35,9 +35,9 @@ func (l *EventLog) Add(e api.UserEvent) {
 	l.added = make(chan struct{})
 }
 
-// Newest returns the retained events, and a channel that is closed when the next event
+// Events returns the retained events, and a channel that is closed when the next event
 // arrives.
-func (l *EventLog) Newest() ([]api.UserEvent, <-chan struct{}) {
+func (l *EventLog) Events() ([]api.UserEvent, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.list), l.added
@@ -51,10 +51,10 @@ func UserEvent(u swim.UserEvent) api.UserEvent {
 	}
 }
 
-// ForNode reports whether an event's filters match a node with these services.
+// MatchesNode reports whether an event's filters match a node with these services.
 // The node's name must match, and so must the name of one service. If there is
 // a tag filter, one of that service's tags must match as well.
-func ForNode(e api.UserEvent, node string, services []*catalog.Service) bool {
+func MatchesNode(e api.UserEvent, node string, services []*catalog.Service) bool {
 	if !matches(e.NodeFilter, node) {
 		return false
 	}

@@ -29,20 +29,20 @@ func TestEventFilters(t *testing.T) {
 		{"[", "", "", false}, // invalid filter from a less strict agent
 	} {
 		e := api.UserEvent{NodeFilter: c.node, ServiceFilter: c.service, TagFilter: c.tag}
-		if got := ForNode(e, "n1", services); got != c.want {
+		if got := MatchesNode(e, "n1", services); got != c.want {
 			t.Errorf("ForNode(node %q, service %q, tag %q) = %v, want the opposite", c.node, c.service, c.tag, got)
 		}
 	}
 }
 
 // An agent retains the newest 256 events and wakes waiting clients.
-func TestEventLogKeepsTheNewest(t *testing.T) {
+func TestEventLogKeepsNewestEvents(t *testing.T) {
 	l := NewEventLog()
-	_, added := l.Newest()
+	_, added := l.Events()
 	for i := range 300 {
 		l.Add(api.UserEvent{Name: fmt.Sprint(i)})
 	}
-	list, _ := l.Newest()
+	list, _ := l.Events()
 	if len(list) != 256 || list[0].Name != "44" || list[255].Name != "299" {
 		t.Errorf("got %d events from %s to %s, want 256 from 44 to 299", len(list), list[0].Name, list[len(list)-1].Name)
 	}

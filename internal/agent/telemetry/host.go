@@ -13,25 +13,25 @@ import (
 // Host describes the machine and the disk that holds dir. All data comes from system
 // files. On a system without /proc, most fields are empty and Errors explains why.
 func Host(dir string) api.Host {
-	p := proc{read: os.ReadFile}
+	h := hostReader{read: os.ReadFile}
 	host := api.Host{
-		Memory: p.memory(), CPU: p.cpus(), Host: p.info(),
-		Disk: p.disk(dir), CollectionTime: time.Now().UnixNano(),
+		Memory: h.memory(), CPU: h.cpus(), Host: h.info(),
+		Disk: h.disk(dir), CollectionTime: time.Now().UnixNano(),
 	}
-	host.Errors = p.errs
+	host.Errors = h.errs
 	return host
 }
 
-// proc reads the Linux files that describe the machine, and collects any errors.
-type proc struct {
+// hostReader reads the Linux files that describe the machine, and collects any errors.
+type hostReader struct {
 	read func(name string) ([]byte, error)
 	errs []string
 }
 
-func (p *proc) readString(name string) string {
-	b, err := p.read(name)
+func (h *hostReader) readString(name string) string {
+	b, err := h.read(name)
 	if err != nil {
-		p.errs = append(p.errs, err.Error())
+		h.errs = append(h.errs, err.Error())
 	}
 	return strings.TrimSpace(string(b))
 }
@@ -49,13 +49,13 @@ func forEachPair(text, separator string, f func(key, value string)) {
 // memory reads /proc/meminfo:
 //
 //	MemTotal:        8048844 kB
-func (p *proc) memory() (m api.HostMemory) {
+func (h *hostReader) memory() (m api.HostMemory) {
 	fields := map[string]*uint64{
 		"MemTotal": &m.Total, "MemAvailable": &m.Available, "MemFree": &m.Free, "Active": &m.Active, "Inactive": &m.Inactive,
 		"Buffers": &m.Buffers, "Cached": &m.Cached, "Dirty": &m.Dirty, "Shmem": &m.Shared, "Slab": &m.Slab,
 		"PageTables": &m.PageTables, "SwapTotal": &m.SwapTotal, "SwapFree": &m.SwapFree, "Mapped": &m.Mapped,
 	}
-	forEachPair(p.readString("/proc/meminfo"), ":", func(key, value string) {
+	forEachPair(h.readString("/proc/meminfo"), ":", func(key, value string) {
 		if f := fields[key]; f != nil {
 			n, _ := strconv.ParseUint(strings.TrimSuffix(value, " kB"), 10, 64)
 			*f = n * 1024
@@ -70,9 +70,9 @@ func (p *proc) memory() (m api.HostMemory) {
 //
 //	processor	: 0
 //	model name	: AMD EPYC
-func (p *proc) cpus() []api.HostCPU {
+func (h *hostReader) cpus() []api.HostCPU {
 	cpus := []api.HostCPU{}
-	forEachPair(p.readString("/proc/cpuinfo"), ":", func(key, value string) {
+	forEachPair(h.readString("/proc/cpuinfo"), ":", func(key, value string) {
 		if key == "processor" {
 			cpus = append(cpus, api.HostCPU{Flags: []string{}, Cores: 1})
 		}
@@ -111,29 +111,29 @@ func (p *proc) cpus() []api.HostCPU {
 }
 
 // info reads the hostname and operating system details.
-func (p *proc) info() api.HostInfo {
+func (h *hostReader) info() api.HostInfo {
 	i := api.HostInfo{OS: runtime.GOOS, KernelArch: kernelArch[runtime.GOARCH]}
 	if i.KernelArch == "" {
 		i.KernelArch = runtime.GOARCH
 	}
 	var err error
 	if i.Hostname, err = os.Hostname(); err != nil {
-		p.errs = append(p.errs, err.Error())
+		h.errs = append(h.errs, err.Error())
 	}
-	i.KernelVersion = p.readString("/proc/sys/kernel/osrelease")
-	uptime, _, _ := strings.Cut(p.readString("/proc/uptime"), ".")
+	i.KernelVersion = h.readString("/proc/sys/kernel/osrelease")
+	uptime, _, _ := strings.Cut(h.readString("/proc/uptime"), ".")
 	i.Uptime, _ = strconv.ParseUint(uptime, 10, 64)
-	forEachPair(p.readString("/proc/stat"), " ", func(key, value string) {
+	forEachPair(h.readString("/proc/stat"), " ", func(key, value string) {
 		if key == "btime" {
 			i.BootTime, _ = strconv.ParseUint(value, 10, 64)
 		}
 	})
 	// The fourth field is running/total processes, such as 2/95.
-	if load := strings.Fields(p.readString("/proc/loadavg")); len(load) > 3 {
+	if load := strings.Fields(h.readString("/proc/loadavg")); len(load) > 3 {
 		_, all, _ := strings.Cut(load[3], "/")
 		i.Procs, _ = strconv.ParseUint(all, 10, 64)
 	}
-	forEachPair(p.readString("/etc/os-release"), "=", func(key, value string) {
+	forEachPair(h.readString("/etc/os-release"), "=", func(key, value string) {
 		value = strings.Trim(value, `"`)
 		switch key {
 		case "ID":
@@ -144,7 +144,7 @@ func (p *proc) info() api.HostInfo {
 			i.PlatformVersion = value
 		}
 	})
-	if b, err := p.read("/etc/machine-id"); err == nil { // many containers have no such file
+	if b, err := h.read("/etc/machine-id"); err == nil { // many containers have no such file
 		i.HostID = strings.TrimSpace(string(b))
 	}
 	return i
@@ -162,7 +162,7 @@ func percent(part, whole uint64) float64 {
 
 // FreeSpace returns the free space on the disk that holds dir.
 func FreeSpace(dir string) (bytes uint64, known bool) {
-	var p proc
-	d := p.disk(dir)
-	return d.Free, len(p.errs) == 0
+	var h hostReader
+	d := h.disk(dir)
+	return d.Free, len(h.errs) == 0
 }

@@ -24,30 +24,30 @@ func TestHostParsesSystemFiles(t *testing.T) {
 		}
 		return nil, errors.New("no " + name)
 	}
-	p := proc{read: read}
-	if m := p.memory(); m.Total != 8000<<10 || m.Used != 2000<<10 || m.UsedPercent != 25 || m.Free != 1000<<10 || m.Buffers != 3<<10 {
+	h := hostReader{read: read}
+	if m := h.memory(); m.Total != 8000<<10 || m.Used != 2000<<10 || m.UsedPercent != 25 || m.Free != 1000<<10 || m.Buffers != 3<<10 {
 		t.Errorf("unexpected memory() = %+v", m)
 	}
-	if c := p.cpus(); len(c) != 2 || c[0].ModelName != "AMD EPYC" || c[0].Model != "1" || c[0].Family != "25" || c[0].MHz != 2445.4 ||
+	if c := h.cpus(); len(c) != 2 || c[0].ModelName != "AMD EPYC" || c[0].Model != "1" || c[0].Family != "25" || c[0].MHz != 2445.4 ||
 		c[0].CacheSize != 512 || strings.Join(c[0].Flags, ",") != "fpu,vme" || c[1].CPU != 1 || c[1].VendorID != "AuthenticAMD" {
 		t.Errorf("unexpected cpus() = %+v", c)
 	}
-	if i := p.info(); i.KernelVersion != "6.1.0" || i.Uptime != 1234 || i.BootTime != 1700000000 || i.Procs != 95 ||
+	if i := h.info(); i.KernelVersion != "6.1.0" || i.Uptime != 1234 || i.BootTime != 1700000000 || i.Procs != 95 ||
 		i.Platform != "ubuntu" || i.PlatformFamily != "debian" || i.PlatformVersion != "24.04" {
 		t.Errorf("unexpected info() = %+v", i)
 	}
-	if len(p.errs) != 0 {
-		t.Errorf("errors = %q, want none", p.errs)
+	if len(h.errs) != 0 {
+		t.Errorf("errors = %q, want none", h.errs)
 	}
-	if d := p.disk(t.TempDir()); d.Total > 0 && (d.Used > d.Total || d.UsedPercent < 0 || d.UsedPercent > 100) {
+	if d := h.disk(t.TempDir()); d.Total > 0 && (d.Used > d.Total || d.UsedPercent < 0 || d.UsedPercent > 100) {
 		t.Errorf("inconsistent disk() = %+v", d)
 	}
 	clear(files)
-	if m, c, i := p.memory(), p.cpus(), p.info(); m.UsedPercent != 0 || len(c) != 0 || i.Uptime != 0 || len(p.errs) != 7 {
-		t.Errorf("without files: %+v, %+v, %+v, errors %q", m, c, i, p.errs)
+	if m, c, i := h.memory(), h.cpus(), h.info(); m.UsedPercent != 0 || len(c) != 0 || i.Uptime != 0 || len(h.errs) != 7 {
+		t.Errorf("without files: %+v, %+v, %+v, errors %q", m, c, i, h.errs)
 	}
-	p.disk("/no/such/directory")
-	if len(p.errs) != 8 {
-		t.Errorf("errors = %q, want 8", p.errs)
+	h.disk("/no/such/directory")
+	if len(h.errs) != 8 {
+		t.Errorf("errors = %q, want 8", h.errs)
 	}
 }

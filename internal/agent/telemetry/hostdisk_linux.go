@@ -8,11 +8,11 @@ import (
 )
 
 // disk describes the file system that holds dir, or the root file system if dir is "".
-func (p *proc) disk(dir string) api.HostDisk {
+func (h *hostReader) disk(dir string) api.HostDisk {
 	d := api.HostDisk{Path: cmp.Or(dir, "/")}
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(d.Path, &st); err != nil {
-		p.errs = append(p.errs, "statfs "+d.Path+": "+err.Error())
+		h.errs = append(h.errs, "statfs "+d.Path+": "+err.Error())
 		return d
 	}
 	block := uint64(st.Bsize)

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// logTime is the timestamp format for JSON logs. It matches hclog, Consul's logger.
-const logTime = "2006-01-02T15:04:05.000000Z07:00"
+// logTimeFormat is the timestamp format for JSON logs. It matches hclog, Consul's logger.
+const logTimeFormat = "2006-01-02T15:04:05.000000Z07:00"
 
 // NewLogJSON returns a handler that writes each record as JSON. It uses Consul's keys,
 // so that log collectors configured for Consul work unchanged:
@@ -34,7 +34,7 @@ func consulKey(groups []string, a slog.Attr) slog.Attr {
 		}
 	default:
 		if a.Key == slog.TimeKey && a.Value.Kind() == slog.KindTime {
-			return slog.String("@timestamp", a.Value.Time().Format(logTime))
+			return slog.String("@timestamp", a.Value.Time().Format(logTimeFormat))
 		}
 	}
 	return a

@@ -34,54 +34,54 @@ const (
 
 // Wrap returns a handler that redacts each record and passes it to base and to all
 // listeners.
-func (t *LogStream) Wrap(base slog.Handler) slog.Handler {
-	return redact.Handler(&streamHandler{stream: t, base: base, with: func(h slog.Handler) slog.Handler { return h }})
+func (s *LogStream) Wrap(base slog.Handler) slog.Handler {
+	return redact.Handler(&streamHandler{stream: s, base: base, withContext: func(h slog.Handler) slog.Handler { return h }})
 }
 
-// All returns the current listeners.
-func (t *LogStream) All() []*listener {
-	if ls := t.listeners.Load(); ls != nil {
+// Listeners returns the current listeners.
+func (s *LogStream) Listeners() []*listener {
+	if ls := s.listeners.Load(); ls != nil {
 		return *ls
 	}
 	return nil
 }
 
 // add adds a listener. It returns false if there are too many already.
-func (t *LogStream) add(l *listener) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if len(t.All()) >= maxLogListeners {
+func (s *LogStream) add(l *listener) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.Listeners()) >= maxLogListeners {
 		return false
 	}
-	ls := append(slices.Clone(t.All()), l)
-	t.listeners.Store(&ls)
+	ls := append(slices.Clone(s.Listeners()), l)
+	s.listeners.Store(&ls)
 	return true
 }
 
-func (t *LogStream) remove(l *listener) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	ls := slices.DeleteFunc(slices.Clone(t.All()), func(other *listener) bool { return other == l })
-	t.listeners.Store(&ls)
+func (s *LogStream) remove(l *listener) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ls := slices.DeleteFunc(slices.Clone(s.Listeners()), func(other *listener) bool { return other == l })
+	s.listeners.Store(&ls)
 }
 
 // streamHandler is a slog.Handler that also sends records to the listeners. It
 // remembers the attributes and groups added to it.
 type streamHandler struct {
-	stream *LogStream
-	base   slog.Handler
-	with   func(slog.Handler) slog.Handler // adds the attributes and groups of base to a new handler
+	stream      *LogStream
+	base        slog.Handler
+	withContext func(slog.Handler) slog.Handler // adds the attributes and groups of base to a new handler
 }
 
 // Enabled implements slog.Handler.
 func (h *streamHandler) Enabled(ctx context.Context, level slog.Level) bool {
 	return h.base.Enabled(ctx, level) ||
-		slices.ContainsFunc(h.stream.All(), func(l *listener) bool { return level >= l.level })
+		slices.ContainsFunc(h.stream.Listeners(), func(l *listener) bool { return level >= l.level })
 }
 
 // Handle implements slog.Handler.
 func (h *streamHandler) Handle(ctx context.Context, r slog.Record) error {
-	for _, l := range h.stream.All() {
+	for _, l := range h.stream.Listeners() {
 		if r.Level >= l.level {
 			l.queue(h.render(ctx, r, l.asJSON))
 		}
@@ -101,18 +101,18 @@ func (h *streamHandler) render(ctx context.Context, r slog.Record, asJSON bool) 
 	} else {
 		b.WriteString("[" + r.Level.String() + "] ") // tools that read Consul's log expect this prefix
 	}
-	_ = h.with(out).Handle(ctx, r) // writing to a buffer never fails
+	_ = h.withContext(out).Handle(ctx, r) // writing to a buffer never fails
 	return b.Bytes()
 }
 
 // WithAttrs implements slog.Handler.
 func (h *streamHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &streamHandler{h.stream, h.base.WithAttrs(attrs), func(out slog.Handler) slog.Handler { return h.with(out).WithAttrs(attrs) }}
+	return &streamHandler{h.stream, h.base.WithAttrs(attrs), func(out slog.Handler) slog.Handler { return h.withContext(out).WithAttrs(attrs) }}
 }
 
 // WithGroup implements slog.Handler.
 func (h *streamHandler) WithGroup(name string) slog.Handler {
-	return &streamHandler{h.stream, h.base.WithGroup(name), func(out slog.Handler) slog.Handler { return h.with(out).WithGroup(name) }}
+	return &streamHandler{h.stream, h.base.WithGroup(name), func(out slog.Handler) slog.Handler { return h.withContext(out).WithGroup(name) }}
 }
 
 func (l *listener) queue(line []byte) {
@@ -125,13 +125,13 @@ func (l *listener) queue(line []byte) {
 
 // Listen calls write with each log line until ctx is done or write fails. The first
 // call passes nil to signal that streaming has started.
-func (t *LogStream) Listen(ctx context.Context, level slog.Level, asJSON bool, write func([]byte) error) {
+func (s *LogStream) Listen(ctx context.Context, level slog.Level, asJSON bool, write func([]byte) error) {
 	l := &listener{level: level, asJSON: asJSON, lines: make(chan []byte, logQueueSize)}
-	if !t.add(l) {
+	if !s.add(l) {
 		_ = write(l.formatNotice("agent: too many clients are already streaming the log", "limit", maxLogListeners))
 		return
 	}
-	defer t.remove(l)
+	defer s.remove(l)
 	if write(nil) != nil { // sends the HTTP header, so the client knows streaming has started
 		return
 	}

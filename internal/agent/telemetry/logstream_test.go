@@ -62,7 +62,7 @@ func TestListenersReceiveRequestedLevels(t *testing.T) {
 				t.Errorf("listener got a line logged while it was not listening: %s", b.String())
 			}
 		}
-		if n := len(stream.All()); n != 0 {
+		if n := len(stream.Listeners()); n != 0 {
 			t.Errorf("%d listeners remain, want 0", n)
 		}
 	})
@@ -162,7 +162,7 @@ func TestListenersAreRemovedAndLimited(t *testing.T) {
 		synctest.Wait()
 		log.Info("is anybody there?")
 		synctest.Wait()
-		if n := len(stream.All()); n != 0 {
+		if n := len(stream.Listeners()); n != 0 {
 			t.Errorf("%d listeners remain, want 0", n)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -176,8 +176,8 @@ func TestListenersAreRemovedAndLimited(t *testing.T) {
 			})
 			synctest.Wait()
 		}
-		if rejected != 3 || len(stream.All()) != maxLogListeners {
-			t.Errorf("%d rejected and %d listening, want 3 and %d", rejected, len(stream.All()), maxLogListeners)
+		if rejected != 3 || len(stream.Listeners()) != maxLogListeners {
+			t.Errorf("%d rejected and %d listening, want 3 and %d", rejected, len(stream.Listeners()), maxLogListeners)
 		}
 		cancel()
 		synctest.Wait()

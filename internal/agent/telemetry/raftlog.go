@@ -29,23 +29,23 @@ var (
 // Log logs one event. Gossip events are logged at debug level, because the pool logs
 // their outcome. So are repeated messages, such as the pre-votes of a partitioned
 // server.
-func (s *RaftLog) Log(e server.TraceEvent) {
+func (l *RaftLog) Log(e server.TraceEvent) {
 	level := slog.LevelInfo
 	pattern := numbers.ReplaceAllString(e.What, " ")
 	if e.Gossip != nil {
 		level = slog.LevelDebug
 	} else if e.Warn {
 		level = slog.LevelWarn
-	} else if pattern == s.last {
+	} else if pattern == l.last {
 		level = slog.LevelDebug
 	} else {
-		s.last = pattern
+		l.last = pattern
 	}
 	var attrs []slog.Attr
 	if e.Term > 0 {
 		attrs = append(attrs, slog.Uint64("term", uint64(e.Term)))
 	}
-	s.log.LogAttrs(context.Background(), level, WithNames(e.What, s.name), attrs...)
+	l.log.LogAttrs(context.Background(), level, WithNames(e.What, l.name), attrs...)
 }
 
 // WithNames replaces the node IDs in text with node names.

@@ -14,16 +14,16 @@ import (
 	"praetor/internal/wan"
 )
 
-const maxBindings = 4 << 20 // bytes in a wan.Message
+const maxBindingsSize = 4 << 20 // bytes in a wan.Message
 
 // ErrNoBindings means that a server accepted the connection and closed it without
 // responding, as older releases do.
 var ErrNoBindings = errors.New("the server does not exchange bindings; it may run an older release")
 
-// Exchange sends this server's bindings to another server and returns the other
+// ExchangeBindings sends this server's bindings to another server and returns the other
 // server's bindings. Each exchange uses a new connection, so the response comes from
 // whichever server currently has the address.
-func (d Dialer) Exchange(ctx context.Context, server netip.AddrPort, m wan.Message) (wan.Message, error) {
+func (d Dialer) ExchangeBindings(ctx context.Context, server netip.AddrPort, m wan.Message) (wan.Message, error) {
 	c, err := d.forProtocol(portBindings)(ctx, server.String())
 	if err != nil {
 		return wan.Message{}, dialCause(err)
@@ -32,7 +32,7 @@ func (d Dialer) Exchange(ctx context.Context, server netip.AddrPort, m wan.Messa
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	var frame []byte
 	if err = writeBindings(c, m); err == nil {
-		frame, err = wire.ReadFrame(c, nil, maxBindings)
+		frame, err = wire.ReadFrame(c, nil, maxBindingsSize)
 	}
 	switch {
 	case err == nil:
@@ -48,7 +48,7 @@ func (d Dialer) Exchange(ctx context.Context, server netip.AddrPort, m wan.Messa
 func (p *Port) ServeBindings(f func(wan.Message) wan.Message) { p.bindings = f }
 
 func (p *Port) serveBindings(c net.Conn, r io.Reader) error {
-	frame, err := wire.ReadFrame(r, nil, maxBindings)
+	frame, err := wire.ReadFrame(r, nil, maxBindingsSize)
 	if err != nil {
 		return err
 	}

@@ -55,12 +55,12 @@ type reusableBody struct {
 func (*reusableBody) Close() error { return nil }
 
 // Read implements io.Reader.
-func (k *reusableBody) Read(p []byte) (int, error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	n, err := k.Reader.Read(p)
+func (b *reusableBody) Read(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	n, err := b.Reader.Read(p)
 	if err != nil && err != io.EOF {
-		k.readErr = &bodyReadError{err}
+		b.readErr = &bodyReadError{err}
 		err = bodyReadError{err}
 	}
 	return n, err
@@ -71,18 +71,18 @@ func (k *reusableBody) Read(p []byte) (int, error) {
 // clientGone means that the client's connection is broken. In that case, the request's
 // context is canceled shortly before the read fails, so bodyError waits for the read.
 func bodyError(body io.ReadCloser, clientGone bool, err error) error {
-	k, ok := body.(*reusableBody)
+	b, ok := body.(*reusableBody)
 	switch {
 	case !ok:
 		return err
 	case clientGone:
-		k.mu.Lock()
-	case !k.mu.TryLock(): // the body is still being read
+		b.mu.Lock()
+	case !b.mu.TryLock(): // the body is still being read
 		return err
 	}
-	defer k.mu.Unlock()
-	if k.readErr != nil {
-		return *k.readErr
+	defer b.mu.Unlock()
+	if b.readErr != nil {
+		return *b.readErr
 	}
 	return err
 }

@@ -24,9 +24,9 @@ import (
 // handles them like requests from one of its own client agents.
 type Datacenters struct {
 	*sender
-	hold    time.Duration // how long a request waits for a server that has a leader
-	localDC string
-	traffic traffic
+	leaderWait time.Duration // how long a request waits for a server that has a leader
+	localDC    string
+	traffic    traffic
 
 	// Self returns the identity of this server's cluster. Set it before first use.
 	Self func() roster.Identity
@@ -38,10 +38,10 @@ type Datacenters struct {
 
 // NewDatacenters returns a Datacenters that initially knows only localDC. id is this
 // server's ID.
-func NewDatacenters(ctx context.Context, d Dialer, localDC, id string, hold time.Duration, log *slog.Logger) *Datacenters {
+func NewDatacenters(ctx context.Context, d Dialer, localDC, serverID string, leaderWait time.Duration, log *slog.Logger) *Datacenters {
 	return &Datacenters{
-		sender: newSender(ctx, d, log), hold: hold, localDC: localDC, Self: func() roster.Identity { return roster.Identity{} },
-		directory: wan.New(localDC, id), changed: make(chan struct{}),
+		sender: newSender(ctx, d, log), leaderWait: leaderWait, localDC: localDC, Self: func() roster.Identity { return roster.Identity{} },
+		directory: wan.New(localDC, serverID), changed: make(chan struct{}),
 	}
 }
 
@@ -100,7 +100,7 @@ func (d *Datacenters) Names() (names []string) {
 // servers is known, the error is a [wan.NoPathError].
 func (d *Datacenters) Forward(datacenter string) (_ http.Handler, err error) {
 	d.View(func(dir *wan.Directory) { _, err = dir.Route(datacenter, "") })
-	if err != nil && !errors.Is(err, wan.ErrWait) {
+	if err != nil && !errors.Is(err, wan.ErrOwnerUnknown) {
 		return nil, err
 	}
 	return d.proxy(datacenterTransport{d, datacenter}), nil
@@ -119,8 +119,8 @@ func (t datacenterTransport) RoundTrip(req *http.Request) (*http.Response, error
 
 // These headers identify the origin of a forwarded request.
 const (
-	headerFrom        = "X-Praetor-Datacenter"
-	headerFromCluster = "X-Praetor-From-Cluster" // in hexadecimal; older releases do not send it
+	headerFromDatacenter = "X-Praetor-Datacenter"
+	headerFromCluster    = "X-Praetor-From-Cluster" // in hexadecimal; older releases do not send it
 )
 
 // Do sends an HTTP request to another datacenter and returns the response. Only the
@@ -131,7 +131,7 @@ const (
 // If no server responds, the error lists the servers that were tried. A request that
 // may have changed state is never sent twice.
 func (d *Datacenters) Do(datacenter string, req *http.Request) (*http.Response, error) {
-	pool, id, err := d.route(req.Context(), datacenter, req.Header.Get(headerFrom))
+	pool, id, err := d.route(req.Context(), datacenter, req.Header.Get(headerFromDatacenter))
 	if err != nil {
 		return nil, err
 	}
@@ -151,9 +151,9 @@ func (d *Datacenters) send(pool *forward.Pool, id *roster.Identity, datacenter s
 		return nil, err
 	}
 	req = req.Clone(req.Context())
-	req.Header.Set(headerFrom, d.localDC)
+	req.Header.Set(headerFromDatacenter, d.localDC)
 	req.Header.Set(headerFromCluster, strconv.FormatUint(uint64(d.Self().Cluster), 16))
-	resp, err := d.forward(req, pool, id, forward.Options{Hold: d.hold, Timeout: requestTimeout(req)})
+	resp, err := d.forward(req, pool, id, forward.Options{LeaderWait: d.leaderWait, Timeout: requestTimeout(req)})
 	fwdErr, ok := err.(*forwardError)
 	if !ok {
 		return resp, err
@@ -169,7 +169,7 @@ func (d *Datacenters) send(pool *forward.Pool, id *roster.Identity, datacenter s
 		tried = append(tried, "the write may have been applied there")
 	}
 	d.View(func(dir *wan.Directory) {
-		if errors.Is(fwdErr, errOtherCluster) || dir.Claimed(datacenter) {
+		if errors.Is(fwdErr, errOtherCluster) || dir.HasUnacceptedClaim(datacenter) {
 			tried = append(tried, dir.UnacceptedReason(datacenter).Error())
 		}
 	})
@@ -177,9 +177,9 @@ func (d *Datacenters) send(pool *forward.Pool, id *roster.Identity, datacenter s
 	return nil, fmt.Errorf("Remote DC has no server currently reachable: datacenter %q, tried %s", datacenter, strings.Join(tried, "; "))
 }
 
-// Reach sends a small request to one server to test whether it is reachable. If id is
+// Ping sends a small request to one server to test whether it is reachable. If id is
 // nonzero, Reach also fails if the server has a different identity.
-func (d *Datacenters) Reach(ctx context.Context, server netip.AddrPort, id roster.Identity) error {
+func (d *Datacenters) Ping(ctx context.Context, server netip.AddrPort, id roster.Identity) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, pathProbe, nil)
 	if err != nil {
 		return err
@@ -216,18 +216,20 @@ func (d *Datacenters) route(ctx context.Context, datacenter, from string) (pool 
 		if pool, err = dir.Route(datacenter, from); err == nil {
 			id = dir.Identity(datacenter)
 		}
-		return !errors.Is(err, wan.ErrWait)
+		return !errors.Is(err, wan.ErrOwnerUnknown)
 	})
 	return pool, id, err
 }
 
-// OnlyAccepted wraps h to reject requests from a cluster whose datacenter name is bound
+// RequireAcceptedCluster wraps h to reject requests from a cluster whose datacenter name is bound
 // to a different cluster.
-func (d *Datacenters) OnlyAccepted(h http.Handler) http.Handler {
+func (d *Datacenters) RequireAcceptedCluster(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var err error
 		if cluster, _ := strconv.ParseUint(r.Header.Get(headerFromCluster), 16, 64); cluster != 0 {
-			d.View(func(dir *wan.Directory) { err = dir.CheckCaller(r.Header.Get(headerFrom), raft.ClusterID(cluster)) })
+			d.View(func(dir *wan.Directory) {
+				err = dir.CheckCaller(r.Header.Get(headerFromDatacenter), raft.ClusterID(cluster))
+			})
 		}
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)

@@ -15,9 +15,9 @@ import (
 	"praetor/swim"
 )
 
-// newDC2 returns a Datacenters that knows the given servers in dc2, and tries them in
+// newDatacentersWithDC2 returns a Datacenters that knows the given servers in dc2, and tries them in
 // that order.
-func newDC2(t *testing.T, servers ...*fakeServer) *Datacenters {
+func newDatacentersWithDC2(t *testing.T, servers ...*fakeServer) *Datacenters {
 	t.Helper()
 	d := NewDatacenters(t.Context(), plainDialer, "dc1", "a server", 0, slog.New(slog.DiscardHandler))
 	var members []swim.Member
@@ -36,19 +36,19 @@ func TestRemoteWriteIsNotSentTwice(t *testing.T) {
 	succeed := func(w http.ResponseWriter) { _, _ = io.WriteString(w, "true") }
 	abort := func(http.ResponseWriter) { panic(http.ErrAbortHandler) }
 	for _, test := range []struct {
-		name, method  string
-		closed        bool // close the first server's port
-		first, second int32
-		status        int
-		text          string
+		name, method          string
+		closed                bool // close the first server's port
+		wantFirst, wantSecond int32
+		status                int
+		text                  string
 	}{
-		{name: "a write that was not sent", method: "PUT", closed: true, second: 1, status: 200, text: "true"},
-		{name: "a write that was sent", method: "PUT", first: 1, status: 500, text: "the write may have been applied there"},
-		{name: "a read", method: "GET", first: 1, second: 1, status: 200, text: "true"},
+		{name: "a write that was not sent", method: "PUT", closed: true, wantSecond: 1, status: 200, text: "true"},
+		{name: "a write that was sent", method: "PUT", wantFirst: 1, status: 500, text: "the write may have been applied there"},
+		{name: "a read", method: "GET", wantFirst: 1, wantSecond: 1, status: 200, text: "true"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			first, second := newFakeServer(t, abort), newFakeServer(t, succeed)
-			d := newDC2(t, first, second)
+			d := newDatacentersWithDC2(t, first, second)
 			if test.closed {
 				first.Close()
 			}
@@ -61,8 +61,8 @@ func TestRemoteWriteIsNotSentTwice(t *testing.T) {
 			if w.Code != test.status || !strings.Contains(w.Body.String(), test.text) {
 				t.Errorf("unexpected response %d %q", w.Code, w.Body)
 			}
-			if a, b := first.requests.Load(), second.requests.Load(); a != test.first || b != test.second {
-				t.Errorf("the servers got %d and %d requests, want %d and %d", a, b, test.first, test.second)
+			if a, b := first.requests.Load(), second.requests.Load(); a != test.wantFirst || b != test.wantSecond {
+				t.Errorf("the servers got %d and %d requests, want %d and %d", a, b, test.wantFirst, test.wantSecond)
 			}
 		})
 	}
@@ -71,7 +71,7 @@ func TestRemoteWriteIsNotSentTwice(t *testing.T) {
 // The error must list each server with its port and the reason it was unreachable.
 func TestUnreachableDatacenterErrorListsServers(t *testing.T) {
 	first, second := newFakeServer(t, nil), newFakeServer(t, nil)
-	d := newDC2(t, first, second)
+	d := newDatacentersWithDC2(t, first, second)
 	first.Close()
 	second.Close()
 	req, _ := http.NewRequest("PUT", "/v1/kv/a", nil)
@@ -91,14 +91,14 @@ func TestUnreachableDatacenterErrorListsServers(t *testing.T) {
 func TestForwardedRequestIdentifiesOrigin(t *testing.T) {
 	var got http.Header
 	s := newFakeServer(t, func(http.ResponseWriter) {})
-	s.read = func(r *http.Request) { got = r.Header }
-	d := newDC2(t, s)
+	s.onRequest = func(r *http.Request) { got = r.Header }
+	d := newDatacentersWithDC2(t, s)
 	req, _ := http.NewRequest("GET", "/v1/kv/a", nil)
 	req.Header.Set(headerCluster, "c83de47a02c8fed7") // as set by a client agent in this datacenter
-	if _, err := d.Do("dc2", req); err != nil || got.Get(headerCluster) != "" || got.Get(headerFrom) != "dc1" {
+	if _, err := d.Do("dc2", req); err != nil || got.Get(headerCluster) != "" || got.Get(headerFromDatacenter) != "dc1" {
 		t.Errorf("Do() = %v with headers %v, want origin dc1 and no cluster header", err, got)
 	}
-	req.Header.Set(headerFrom, "dc3")
+	req.Header.Set(headerFromDatacenter, "dc3")
 	if _, err := d.Do("dc2", req); !errors.As(err, new(*wan.LoopError)) || s.requests.Load() != 1 {
 		t.Errorf("Do() on an already forwarded request = %v, want a CircleError", err)
 	}

@@ -14,8 +14,8 @@ import (
 	"praetor/internal/roster"
 )
 
-// forwarding drives one forward.Request.
-type forwarding struct {
+// forwarder drives one forward.Request.
+type forwarder struct {
 	*sender
 	pool *forward.Pool
 
@@ -57,7 +57,7 @@ func (e *forwardError) Unwrap() (errs []error) {
 func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *roster.Identity, o forward.Options) (*http.Response, error) {
 	o.Read, o.Stream, o.Wait = isRead(req), isStream(req), blockingWait(req)
 	start := s.now()
-	f := &forwarding{sender: s, pool: pool, identity: identity, request: pool.NewRequest(start, o)}
+	f := &forwarder{sender: s, pool: pool, identity: identity, request: pool.NewRequest(start, o)}
 	var tried []attemptError
 	e := f.step(forward.Tick)
 	for e.Fail == 0 {
@@ -102,7 +102,7 @@ func eventOf(req *http.Request, resp *http.Response, err error) forward.Event {
 		return forward.Responded
 	case req.Context().Err() != nil:
 		return forward.Canceled
-	case err == errRejected:
+	case err == errLeaderless:
 		return forward.Rejected
 	case isDialError(err):
 		return forward.NotSent
@@ -110,13 +110,13 @@ func eventOf(req *http.Request, resp *http.Response, err error) forward.Event {
 	return forward.Lost
 }
 
-func (f *forwarding) step(event forward.Event) forward.Effects {
+func (f *forwarder) step(event forward.Event) forward.Effects {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.stepLocked(event)
 }
 
-func (f *forwarding) stepLocked(event forward.Event) forward.Effects {
+func (f *forwarder) stepLocked(event forward.Event) forward.Effects {
 	e := f.request.Step(f.now(), event)
 	for _, server := range e.Probe {
 		identity := *f.identity
@@ -124,7 +124,7 @@ func (f *forwarding) stepLocked(event forward.Event) forward.Effects {
 			result := f.probe(identity, server)
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			f.pool.Probed(f.now(), server, result)
+			f.pool.RecordProbe(f.now(), server, result)
 		}()
 	}
 	return e
@@ -132,7 +132,7 @@ func (f *forwarding) stepLocked(event forward.Event) forward.Effects {
 
 // try makes one attempt. A timer sends Tick events to the request until the response
 // starts.
-func (f *forwarding) try(req *http.Request, e forward.Effects) (*http.Response, error) {
+func (f *forwarder) try(req *http.Request, e forward.Effects) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(req.Context())
 	a := &watchedAttempt{cancel: cancel, uploading: isStream(req) && req.ProtoMajor == 2}
 	f.mu.Lock()
@@ -165,7 +165,7 @@ func (f *forwarding) try(req *http.Request, e forward.Effects) (*http.Response, 
 		err = a.abandoned
 	case a.abandoned != nil && isDialError(err):
 		err = dialError(a.abandoned)
-	case a.abandoned != nil && err != errRejected:
+	case a.abandoned != nil && err != errLeaderless:
 		err = a.abandoned
 	}
 	cancel()

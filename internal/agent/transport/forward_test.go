@@ -20,9 +20,9 @@ import (
 // fakeServer is a server that counts forwarded requests and calls respond for each.
 type fakeServer struct {
 	net.Listener
-	requests atomic.Int32
-	read     func(r *http.Request) // optional; the remaining body is discarded
-	respond  func(w http.ResponseWriter)
+	requests  atomic.Int32
+	onRequest func(r *http.Request) // optional; the remaining body is discarded
+	respond   func(w http.ResponseWriter)
 }
 
 func newFakeServer(t *testing.T, respond func(http.ResponseWriter)) *fakeServer {
@@ -31,24 +31,24 @@ func newFakeServer(t *testing.T, respond func(http.ResponseWriter)) *fakeServer 
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &fakeServer{Listener: l, respond: respond}
-	go NewPort(l, 100, p, nil, slog.New(slog.DiscardHandler)).Run(t.Context())
-	return p
+	s := &fakeServer{Listener: l, respond: respond}
+	go NewPort(l, 100, s, nil, slog.New(slog.DiscardHandler)).Run(t.Context())
+	return s
 }
 
 // ServeHTTP implements http.Handler.
-func (p *fakeServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if p.read != nil {
-		p.read(r)
+func (s *fakeServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if s.onRequest != nil {
+		s.onRequest(r)
 	}
 	_, _ = io.Copy(io.Discard, r.Body)
-	p.requests.Add(1)
-	p.respond(w)
+	s.requests.Add(1)
+	s.respond(w)
 }
 
 // member returns the server as a member of the gossip pool.
-func (p *fakeServer) member(name string) swim.Member {
-	addr := netip.MustParseAddrPort(p.Addr().String())
+func (s *fakeServer) member(name string) swim.Member {
+	addr := netip.MustParseAddrPort(s.Addr().String())
 	return swim.Member{Name: name, Addr: addr, State: swim.Alive, Tags: map[string]string{
 		roster.TagRole: roster.RoleServer, roster.TagDatacenter: "dc1", roster.TagPort: fmt.Sprint(addr.Port())}}
 }
@@ -59,15 +59,15 @@ func TestPossiblyAppliedWriteIsNotResent(t *testing.T) {
 	succeed := func(w http.ResponseWriter) { _, _ = io.WriteString(w, "true") }
 	abort := func(http.ResponseWriter) { panic(http.ErrAbortHandler) }
 	for _, test := range []struct {
-		method               string
-		closed, wantResponse bool  // closed: close the first server's port
-		first, second        int32 // requests expected on each server
+		method                string
+		closed, wantResponse  bool  // closed: close the first server's port
+		wantFirst, wantSecond int32 // requests expected on each server
 	}{
-		{method: http.MethodPut, closed: true, wantResponse: true, second: 1},
-		{method: http.MethodPut, first: 1},
-		{method: http.MethodDelete, first: 1},
-		{method: http.MethodPost, first: 1},
-		{method: http.MethodGet, wantResponse: true, first: 1, second: 1},
+		{method: http.MethodPut, closed: true, wantResponse: true, wantSecond: 1},
+		{method: http.MethodPut, wantFirst: 1},
+		{method: http.MethodDelete, wantFirst: 1},
+		{method: http.MethodPost, wantFirst: 1},
+		{method: http.MethodGet, wantResponse: true, wantFirst: 1, wantSecond: 1},
 	} {
 		t.Run(fmt.Sprintf("%s, closed %t", test.method, test.closed), func(t *testing.T) {
 			first, second := newFakeServer(t, abort), newFakeServer(t, succeed)
@@ -88,8 +88,8 @@ func TestPossiblyAppliedWriteIsNotResent(t *testing.T) {
 			if (err == nil) != test.wantResponse {
 				t.Errorf("got a response: %t, want %t (%v)", err == nil, test.wantResponse, err)
 			}
-			if a, b := first.requests.Load(), second.requests.Load(); a != test.first || b != test.second {
-				t.Errorf("the servers got %d and %d requests, want %d and %d", a, b, test.first, test.second)
+			if a, b := first.requests.Load(), second.requests.Load(); a != test.wantFirst || b != test.wantSecond {
+				t.Errorf("the servers got %d and %d requests, want %d and %d", a, b, test.wantFirst, test.wantSecond)
 			}
 		})
 	}
@@ -116,7 +116,7 @@ func TestRequestsOfAnyLengthArrive(t *testing.T) {
 			var got []byte
 			s := newFakeServer(t, nil)
 			s.respond = func(w http.ResponseWriter) { _, _ = io.WriteString(w, test.response) }
-			s.read = func(r *http.Request) { got, _ = io.ReadAll(r.Body) }
+			s.onRequest = func(r *http.Request) { got, _ = io.ReadAll(r.Body) }
 			r := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
 			r.update([]swim.Member{s.member("n1")}, "a client")
 			w := httptest.NewRecorder()
@@ -137,7 +137,7 @@ func TestRetrySendsWholeBody(t *testing.T) {
 	first, second := newFakeServer(t, nil), newFakeServer(t, func(http.ResponseWriter) {})
 	first.Close()
 	var got []byte
-	second.read = func(r *http.Request) { got, _ = io.ReadAll(r.Body) }
+	second.onRequest = func(r *http.Request) { got, _ = io.ReadAll(r.Body) }
 	r := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
 	r.update([]swim.Member{first.member("n1")}, "a client")
 	r.update([]swim.Member{first.member("n1"), second.member("n2")}, "a client")

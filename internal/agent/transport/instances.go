@@ -25,14 +25,14 @@ func appendInstances(b []byte, instances []catalog.Instance) []byte {
 }
 
 const (
-	minRow      = 9            // bytes in the shortest row
-	minInstance = 2*minRow + 1 // bytes in the shortest instance
+	minRowSize      = 9                // bytes in the shortest row
+	minInstanceSize = 2*minRowSize + 1 // bytes in the shortest instance
 )
 
 // decodeInstances is the inverse of appendInstances.
 func decodeInstances(b []byte) ([]catalog.Instance, error) {
 	r := wire.NewReader(b)
-	n := r.Count(minInstance)
+	n := r.Count(minInstanceSize)
 	instances := make([]catalog.Instance, 0, n)
 	for range n {
 		instances = append(instances, decodeInstance(r))
@@ -46,7 +46,7 @@ func decodeInstances(b []byte) ([]catalog.Instance, error) {
 func decodeInstance(r *wire.Reader) catalog.Instance {
 	i := catalog.Instance{Node: catalog.DecodeRow(r).Node, Service: catalog.DecodeRow(r).Service}
 	valid := i.Node != nil && i.Service != nil
-	n := r.Count(minRow)
+	n := r.Count(minRowSize)
 	i.Checks = make([]*catalog.Check, 0, n)
 	for range n {
 		c := catalog.DecodeRow(r).Check

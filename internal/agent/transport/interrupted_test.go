@@ -66,49 +66,49 @@ func listen(t *testing.T, h http.Handler) (addr string, stop func()) {
 }
 
 func newRequestPath(t *testing.T, viaClient bool, row interruption) *requestPath {
-	w := &requestPath{T: t, store: apitest.NewStore(), canceled: make(chan struct{})}
+	p := &requestPath{T: t, store: apitest.NewStore(), canceled: make(chan struct{})}
 	inject := func(ctx context.Context) error {
 		if row.fault == nil {
 			return nil
 		}
-		return row.fault(w, ctx)
+		return row.fault(p, ctx)
 	}
-	var h http.Handler = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: faultyStore{w.store, inject}})
+	var h http.Handler = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: faultyStore{p.store, inject}})
 	if row.handler != nil {
 		h = row.handler
 	}
 	if !viaClient {
-		w.addr, w.stop = listen(t, h)
-		return w
+		p.addr, p.stop = listen(t, h)
+		return p
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	w.stopServer = cancel
+	p.stopServer = cancel
 	go NewPort(l, 100, h, nil, slog.New(slog.DiscardHandler)).Run(ctx)
 	r := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
 	r.update([]swim.Member{(&fakeServer{Listener: l}).member("n1")}, "a client")
-	w.addr, w.stop = listen(t, api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Forward: r.Proxy()}))
-	return w
+	p.addr, p.stop = listen(t, api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Forward: r.Proxy()}))
+	return p
 }
 
 // send sends a raw request and returns the outcome: a status code, "nothing" or
 // "partial".
-func (w *requestPath) send(request string) string {
+func (p *requestPath) send(request string) string {
 	var err error
-	if w.conn, err = net.Dial("tcp", w.addr); err != nil {
-		w.Fatal(err)
+	if p.conn, err = net.Dial("tcp", p.addr); err != nil {
+		p.Fatal(err)
 	}
-	defer w.conn.Close()
-	if _, err := io.WriteString(w.conn, request); err != nil {
-		w.Fatal(err)
+	defer p.conn.Close()
+	if _, err := io.WriteString(p.conn, request); err != nil {
+		p.Fatal(err)
 	}
 	if strings.HasSuffix(request, "half") {
-		_ = w.conn.(*net.TCPConn).CloseWrite()
+		_ = p.conn.(*net.TCPConn).CloseWrite()
 	}
-	resp, err := http.ReadResponse(bufio.NewReader(w.conn), nil)
+	resp, err := http.ReadResponse(bufio.NewReader(p.conn), nil)
 	if err != nil {
 		return "nothing"
 	}
@@ -120,9 +120,9 @@ func (w *requestPath) send(request string) string {
 
 // interruption is one row of the table in the documentation of package api.
 type interruption struct {
-	name           string
-	server, client string // outcome on a server and through a client agent; "-" skips the case
-	written        string // whether a write may have been applied
+	name                        string
+	wantOnServer, wantViaClient string // outcome on a server and through a client agent; "-" skips the case
+	written                     string // whether a write may have been applied
 
 	requests   []string
 	fault      func(w *requestPath, ctx context.Context) error // the fault to inject in the store
@@ -142,11 +142,11 @@ const (
 
 // blockAfter returns a fault that calls action and then blocks until the request is
 // canceled.
-func blockAfter(action func(w *requestPath)) func(*requestPath, context.Context) error {
-	return func(w *requestPath, ctx context.Context) error {
-		action(w)
+func blockAfter(action func(p *requestPath)) func(*requestPath, context.Context) error {
+	return func(p *requestPath, ctx context.Context) error {
+		action(p)
 		<-ctx.Done()
-		close(w.canceled)
+		close(p.canceled)
 		return ctx.Err()
 	}
 }
@@ -156,30 +156,30 @@ func failWith(err error) func(*requestPath, context.Context) error {
 }
 
 var interruptions = []interruption{
-	{name: "client disconnects while waiting", server: "nothing", client: "nothing", written: "",
+	{name: "client disconnects while waiting", wantOnServer: "nothing", wantViaClient: "nothing", written: "",
 		requests: []string{blockingRequest, blockingRequestWithBody}, fault: blockAfter(func(w *requestPath) { w.conn.Close() }), wantCancel: true},
-	{name: "client disconnects during a write", server: "nothing", client: "nothing", written: "maybe",
+	{name: "client disconnects during a write", wantOnServer: "nothing", wantViaClient: "nothing", written: "maybe",
 		requests: []string{writeRequest, txnRequest}, fault: func(w *requestPath, _ context.Context) error { return w.conn.Close() }},
-	{name: "agent stops", server: "500", client: "500", written: "maybe",
+	{name: "agent stops", wantOnServer: "500", wantViaClient: "500", written: "maybe",
 		requests: []string{readRequest, blockingRequest, blockingRequestWithBody, writeRequest, txnRequest}, fault: blockAfter(func(w *requestPath) { w.stop() })},
-	{name: "upstream server stops", server: "-", client: "500", written: "maybe",
+	{name: "upstream server stops", wantOnServer: "-", wantViaClient: "500", written: "maybe",
 		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: blockAfter(func(w *requestPath) { w.stopServer() })},
-	{name: "request body is truncated", server: "400", client: "400", written: "no", requests: []string{
+	{name: "request body is truncated", wantOnServer: "400", wantViaClient: "400", written: "no", requests: []string{
 		"PUT /v1/kv/a HTTP/1.1\r\n" + truncatedBody, "PUT /v1/txn HTTP/1.1\r\n" + truncatedBody, "PUT /v1/snapshot HTTP/1.1\r\n" + truncatedBody,
 		"PUT /v1/catalog/register HTTP/1.1\r\n" + truncatedBody, "GET /v1/kv/a?index=7 HTTP/1.1\r\n" + truncatedBody,
 		"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhalf"}},
-	{name: "request body is too large", server: "413", client: "413", written: "no", requests: []string{
+	{name: "request body is too large", wantOnServer: "413", wantViaClient: "413", written: "no", requests: []string{
 		"PUT /v1/kv/a HTTP/1.1\r\n" + oversizedBody, "PUT /v1/txn HTTP/1.1\r\n" + oversizedBody, "PUT /v1/catalog/register HTTP/1.1\r\n" + oversizedBody,
 		"PUT /v1/kv/a HTTP/1.1\r\n" + oversizedBody + strings.Repeat("x", 2000000)}},
-	{name: "no leader", server: "500", client: "500", written: "no",
+	{name: "no leader", wantOnServer: "500", wantViaClient: "500", written: "no",
 		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: failWith(state.ErrNoLeader)},
-	{name: "leader changes", server: "500", client: "500", written: "maybe",
+	{name: "leader changes", wantOnServer: "500", wantViaClient: "500", written: "maybe",
 		requests: []string{writeRequest, txnRequest}, fault: failWith(state.ErrLeadershipLost)},
-	{name: "too many pending requests", server: "429", client: "429", written: "no",
+	{name: "too many pending requests", wantOnServer: "429", wantViaClient: "429", written: "no",
 		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: failWith(state.ErrBusy)},
-	{name: "handler panics", server: "nothing", client: "500", written: "maybe",
+	{name: "handler panics", wantOnServer: "nothing", wantViaClient: "500", written: "maybe",
 		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: func(*requestPath, context.Context) error { panic("injected panic") }},
-	{name: "response is truncated", server: "partial", client: "partial or 500", written: "maybe",
+	{name: "response is truncated", wantOnServer: "partial", wantViaClient: "partial or 500", written: "maybe",
 		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, handler: func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, strings.Repeat("x", 100_000))
 			_ = http.NewResponseController(w).Flush()
@@ -193,24 +193,24 @@ func TestInterruptedRequestsMatchDocumentation(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, row := range interruptions {
-		line := strings.TrimRight(fmt.Sprintf("//\t%-35s %-10s %-16s %s", row.name, row.server, row.client, row.written), " ") + "\n"
+		line := strings.TrimRight(fmt.Sprintf("//\t%-35s %-10s %-16s %s", row.name, row.wantOnServer, row.wantViaClient, row.written), " ") + "\n"
 		if !strings.Contains(string(doc), line) {
 			t.Errorf("the documentation of package api lacks the line\n%s", line)
 		}
 		for i, request := range row.requests {
-			for viaClient, want := range map[bool]string{false: row.server, true: row.client} {
+			for viaClient, want := range map[bool]string{false: row.wantOnServer, true: row.wantViaClient} {
 				if want == "-" {
 					continue
 				}
 				t.Run(fmt.Sprintf("%s/%d/%t", row.name, i, viaClient), func(t *testing.T) {
-					w := newRequestPath(t, viaClient, row)
-					if got := w.send(request); !slices.Contains(strings.Split(want, " or "), got) {
+					p := newRequestPath(t, viaClient, row)
+					if got := p.send(request); !slices.Contains(strings.Split(want, " or "), got) {
 						t.Errorf("got %s, want %s for %.50q", got, want, request)
 					}
 					if row.wantCancel {
-						<-w.canceled
+						<-p.canceled
 					}
-					if row.written == "no" && w.store.View().Index != apitest.NewStore().View().Index {
+					if row.written == "no" && p.store.View().Index != apitest.NewStore().View().Index {
 						t.Error("the store was modified, want no write")
 					}
 				})

@@ -24,16 +24,16 @@ const (
 )
 
 const (
-	pathProbe    = "/v1/status/leader" // every release serves it, without a token
-	probeTimeout = 10 * time.Second
-	maxProbe     = 1 << 10 // bytes read from a probe response or a rejection
+	pathProbe        = "/v1/status/leader" // every release serves it, without a token
+	probeTimeout     = 10 * time.Second
+	maxProbeResponse = 1 << 10 // bytes read from a probe response or a rejection
 )
 
-// noHold is the value of headerNoHold in a forwarded request.
-var noHold = []string{"1"}
+// headerTrue is the value of headerNoHold in a forwarded request.
+var headerTrue = []string{"1"}
 
-// errRejected means that a server rejected an attempt because it has no leader.
-var errRejected = errors.New("the server has no leader")
+// errLeaderless means that a server rejected an attempt because it has no leader.
+var errLeaderless = errors.New("the server has no leader")
 
 type leaderlessKey struct{}
 
@@ -67,7 +67,7 @@ func isRejection(resp *http.Response) bool {
 	if resp.StatusCode != http.StatusInternalServerError || resp.Header[headerLeaderless] == nil {
 		return false
 	}
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxProbe)) // a read error recurs on the next read
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxProbeResponse)) // a read error recurs on the next read
 	resp.Body = struct {
 		io.Reader
 		io.Closer
@@ -76,24 +76,24 @@ func isRejection(resp *http.Response) bool {
 }
 
 // probe queries a server for its current leader.
-func (s *sender) probe(identity roster.Identity, server netip.AddrPort) forward.Probe {
+func (s *sender) probe(identity roster.Identity, server netip.AddrPort) forward.ProbeResult {
 	ctx, cancel := context.WithTimeout(s.ctx, probeTimeout)
 	defer cancel()
 	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil) // the URL is valid
 	req.Header.Set(headerNoHold, "probe")
 	setCluster(req.Header, identity)
 	if s.needsACL {
-		req.Header[headerNeedsACL] = noHold
+		req.Header[headerNeedsACL] = headerTrue
 	}
 	resp, err := s.transport.RoundTrip(req)
 	if err != nil {
-		return forward.Probe{}
+		return forward.ProbeResult{}
 	}
 	defer resp.Body.Close()
-	var result forward.Probe
-	result.OK = json.NewDecoder(io.LimitReader(resp.Body, maxProbe)).Decode(&result.Leader) == nil
+	var result forward.ProbeResult
+	result.OK = json.NewDecoder(io.LimitReader(resp.Body, maxProbeResponse)).Decode(&result.Leader) == nil
 	if resp.StatusCode == http.StatusTooManyRequests { // an older server that is busy, not dead
-		result = forward.Probe{OK: true, Leader: server}
+		result = forward.ProbeResult{OK: true, Leader: server}
 	}
 	if result.LeaderAge, err = time.ParseDuration(resp.Header.Get(headerLeaderAge)); err != nil {
 		result.LeaderAge = -1

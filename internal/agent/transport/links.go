@@ -22,8 +22,8 @@ type Links struct {
 	self   raft.NodeID
 	dialer Dialer
 
-	undelivered func(server.PeerMessage) // called for a message that definitely did not arrive
-	lost        func(raft.NodeID)        // called when the latest messages to a server may not have arrived
+	onUndelivered func(server.PeerMessage) // called for a message that definitely did not arrive
+	onLost        func(raft.NodeID)        // called when the latest messages to a server may not have arrived
 
 	mu   sync.Mutex
 	byID map[raft.NodeID]*link
@@ -32,20 +32,20 @@ type Links struct {
 // Limits of a link. Limiting the number of queued messages also limits their total
 // size, because raft.Config limits the bytes in flight to a follower.
 const (
-	linkQueue       = 4096
-	dialTimeout     = 2 * time.Second        // when an agent connects to a server
-	linkDialTimeout = 500 * time.Millisecond // between servers; short, to detect a healed partition quickly
-	sendTimeout     = 10 * time.Second
-	redialAfter     = 50 * time.Millisecond
-	linkIdle        = 10 * time.Minute // a link closes after being idle this long
-	maxRetransmits  = 4                // reconnect after this many unacknowledged retransmissions
-	retransmitCheck = 500 * time.Millisecond
+	linkQueueLength         = 4096
+	dialTimeout             = 2 * time.Second        // when an agent connects to a server
+	linkDialTimeout         = 500 * time.Millisecond // between servers; short, to detect a healed partition quickly
+	sendTimeout             = 10 * time.Second
+	redialAfter             = 50 * time.Millisecond
+	linkIdleTimeout         = 10 * time.Minute // a link closes after being idle this long
+	maxRetransmits          = 4                // reconnect after this many unacknowledged retransmissions
+	retransmitCheckInterval = 500 * time.Millisecond
 )
 
 // NewLinks returns the Links for the server with ID self. Each link is created by the
 // first Send to its server.
-func NewLinks(ctx context.Context, d Dialer, self raft.NodeID, undelivered func(server.PeerMessage), lost func(raft.NodeID)) *Links {
-	return &Links{ctx: ctx, self: self, dialer: d, undelivered: undelivered, lost: lost, byID: map[raft.NodeID]*link{}}
+func NewLinks(ctx context.Context, d Dialer, self raft.NodeID, onUndelivered func(server.PeerMessage), onLost func(raft.NodeID)) *Links {
+	return &Links{ctx: ctx, self: self, dialer: d, onUndelivered: onUndelivered, onLost: onLost, byID: map[raft.NodeID]*link{}}
 }
 
 // link is the connection to one server.
@@ -60,7 +60,7 @@ func (ls *Links) Send(m server.PeerMessage) {
 	ls.mu.Lock()
 	l, ok := ls.byID[m.To]
 	if !ok {
-		l = &link{links: ls, to: m.To, queue: make(chan server.PeerMessage, linkQueue)}
+		l = &link{links: ls, to: m.To, queue: make(chan server.PeerMessage, linkQueueLength)}
 		ls.byID[m.To] = l
 		go l.run()
 	}
@@ -72,20 +72,20 @@ func (ls *Links) Send(m server.PeerMessage) {
 	}
 	ls.mu.Unlock()
 	if full {
-		ls.undelivered(m)
+		ls.onUndelivered(m)
 	}
 }
 
 // run connects and sends until the agent stops or the link has been idle for
-// linkIdle.
+// linkIdleTimeout.
 func (l *link) run() {
 	for {
-		idle := time.NewTimer(linkIdle)
+		idle := time.NewTimer(linkIdleTimeout)
 		select {
 		case m := <-l.queue:
 			idle.Stop()
 			for next := &m; next != nil; {
-				next = l.session(*next)
+				next = l.connectAndSend(*next)
 			}
 		case <-idle.C:
 			if l.retire() {
@@ -109,10 +109,10 @@ func (l *link) retire() bool {
 	return true
 }
 
-// session opens a connection and sends first, followed by further messages until the
+// connectAndSend opens a connection and sends first, followed by further messages until the
 // connection breaks or goes idle. If this server's credentials change, it returns the
 // next message, to be sent on a new connection.
-func (l *link) session(first server.PeerMessage) (next *server.PeerMessage) {
+func (l *link) connectAndSend(first server.PeerMessage) (next *server.PeerMessage) {
 	credentials := l.links.dialer.credentials()
 	ctx, cancel := context.WithTimeout(l.links.ctx, linkDialTimeout)
 	raw, err := l.links.dialer.Network.DialContext(ctx, "tcp", first.Addr.String())
@@ -130,14 +130,14 @@ func (l *link) session(first server.PeerMessage) (next *server.PeerMessage) {
 	defer conn.Close()
 	defer func() {
 		if next == nil {
-			l.links.lost(l.to)
+			l.links.onLost(l.to)
 		}
 	}()
 	closed := watchClose(conn)
 	go closeIfUnacknowledged(raw, closed)
 	w := bufio.NewWriterSize(conn, 64<<10)
 	w.Write(wire.AppendFrame(nil, []byte(l.links.self)))
-	idle := time.NewTimer(linkIdle)
+	idle := time.NewTimer(linkIdleTimeout)
 	defer idle.Stop()
 	for m := first; ; {
 		if m.Addr.IsValid() && m.Addr != first.Addr {
@@ -186,13 +186,13 @@ func (l *link) write(w *bufio.Writer, m server.PeerMessage) error {
 // drop reports m and all queued messages as undelivered. It keeps doing so for
 // redialAfter, to delay the next connection attempt.
 func (l *link) drop(m server.PeerMessage) {
-	l.links.undelivered(m)
+	l.links.onUndelivered(m)
 	wait := time.NewTimer(redialAfter)
 	defer wait.Stop()
 	for {
 		select {
 		case m := <-l.queue:
-			l.links.undelivered(m)
+			l.links.onUndelivered(m)
 		case <-wait.C:
 			return
 		case <-l.links.ctx.Done():
@@ -217,7 +217,7 @@ func watchClose(conn net.Conn) <-chan struct{} {
 // exponential backoff would keep the link silent long after a partition has healed. It
 // returns when done is closed.
 func closeIfUnacknowledged(conn net.Conn, done <-chan struct{}) {
-	ticker := time.NewTicker(retransmitCheck)
+	ticker := time.NewTicker(retransmitCheckInterval)
 	defer ticker.Stop()
 	for {
 		select {

@@ -19,7 +19,7 @@ var errNoACL = errors.New("this agent has default_policy deny, but the server do
 
 // RequireACLs makes the agent use only servers that check tokens. Call it before the
 // first request.
-func (r *Servers) RequireACLs() { r.needsACL = true }
+func (s *Servers) RequireACLs() { s.needsACL = true }
 
 // WithoutACLs wraps the handler of a server that does not check tokens. It rejects
 // agents that require ACLs, and rejects all agents while check returns an error.

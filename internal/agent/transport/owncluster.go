@@ -50,11 +50,11 @@ func readClusterFile(path string) (roster.ClusterIdentity, error) {
 	return roster.ClusterIdentity{Identity: roster.Identity{Cluster: raft.ClusterID(cluster), Epoch: file.Epoch}, Servers: file.Servers}, nil
 }
 
-func writeClusterFile(path string, h roster.ClusterIdentity) error {
+func writeClusterFile(path string, identity roster.ClusterIdentity) error {
 	if path == "" {
 		return nil
 	}
-	b, err := json.Marshal(clusterFile{strconv.FormatUint(uint64(h.Cluster), 16), h.Epoch, h.Servers})
+	b, err := json.Marshal(clusterFile{strconv.FormatUint(uint64(identity.Cluster), 16), identity.Epoch, identity.Servers})
 	if err != nil {
 		return err
 	}
@@ -63,9 +63,9 @@ func writeClusterFile(path string, h roster.ClusterIdentity) error {
 
 // PersistCluster makes the agent store its cluster identity in the file at path, and
 // loads the file if it exists. If path is "", it does neither.
-func (r *Servers) PersistCluster(path string) (err error) {
-	r.file = path
-	r.list.OwnCluster, err = readClusterFile(path)
+func (s *Servers) PersistCluster(path string) (err error) {
+	s.file = path
+	s.list.OwnCluster, err = readClusterFile(path)
 	return err
 }
 
@@ -113,8 +113,8 @@ func misdirectedError(req *http.Request, resp *http.Response) error {
 	return dialError(err)
 }
 
-// OnlyOwnCluster wraps h to reject requests from agents that belong to another cluster.
-func OnlyOwnCluster(status func() *server.Status, h http.Handler) http.Handler {
+// RequireOwnCluster wraps h to reject requests from agents that belong to another cluster.
+func RequireOwnCluster(status func() *server.Status, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		st := status()
 		if want, err := clusterOf(r.Header); err != nil || !want.Accepts(st.Identity) {

@@ -64,7 +64,7 @@ func TestServerRejectsAgentsOfAnotherCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := &fakeServer{Listener: l, respond: respond}
-		h := OnlyOwnCluster(func() *server.Status { return &server.Status{Identity: roster.Identity{Cluster: cluster}} }, p)
+		h := RequireOwnCluster(func() *server.Status { return &server.Status{Identity: roster.Identity{Cluster: cluster}} }, p)
 		go NewPort(l, 100, h, nil, slog.New(slog.DiscardHandler)).Run(t.Context())
 		return p
 	}

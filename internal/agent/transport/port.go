@@ -34,61 +34,61 @@ import (
 // The byte 'T' starts TLS, and one of the bytes above follows inside the TLS session
 // (package trust). A connection that starts with any other byte is closed.
 const (
-	portPeer     = trust.Raft
+	portPeer     = trust.ProtocolRaft
 	portMux      = 'F'
 	portHTTP     = 'H'
-	portBindings = trust.Bindings
+	portBindings = trust.ProtocolBindings
 )
 
 // Limits of the server port.
 const (
-	PortConns         = 4096             // open connections over which agents forward requests
-	PortReserve       = 256              // reserved for other servers and new connections; at most a quarter of the total
+	MaxAgentConns     = 4096             // open connections over which agents forward requests
+	ReservedConns     = 256              // reserved for other servers and new connections; at most a quarter of the total
 	helloTimeout      = 10 * time.Second // for the first message of a protocol
-	maxHello          = 256              // bytes in a server's ID
+	maxHelloSize      = 256              // bytes in a server's ID
 	maxForwardStreams = 16384            // concurrent requests on one forwarding connection
 )
 
 // Port accepts connections from other agents.
 type Port struct {
-	listener net.Listener
-	gate     Gate
-	receive  func(ctx context.Context, from raft.NodeID, b server.PeerBody) error
-	bindings func(wan.Message) wan.Message // nil without a WAN pool
-	requests *http.Server
-	log      *slog.Logger
+	listener   net.Listener
+	gate       Gate
+	receive    func(ctx context.Context, from raft.NodeID, b server.PeerBody) error
+	bindings   func(wan.Message) wan.Message // nil without a WAN pool
+	httpServer *http.Server
+	log        *slog.Logger
 
-	forwarded *handoffListener
-	slots     chan struct{} // semaphore for all connections
-	agents    chan struct{} // semaphore for connections that forward requests
+	forwarded  *handoffListener
+	slots      chan struct{} // semaphore for all connections
+	agentSlots chan struct{} // semaphore for connections that forward requests
 
-	mu    sync.Mutex
-	conns map[net.Conn]struct{}
-	full  limit.Warning
+	mu          sync.Mutex
+	conns       map[net.Conn]struct{}
+	fullWarning limit.Warning
 }
 
 // NewPort returns a Port that accepts connections from l. conns limits the number of
-// concurrent connections, and is at most PortConns+PortReserve.
+// concurrent connections, and is at most MaxAgentConns+ReservedConns.
 func NewPort(l net.Listener, conns int, h http.Handler, receive func(context.Context, raft.NodeID, server.PeerBody) error, log *slog.Logger) *Port {
 	var protocols http.Protocols
 	protocols.SetUnencryptedHTTP2(true)
 	return &Port{
 		listener: l, gate: openGate{}, receive: receive, log: log,
-		requests: &http.Server{
+		httpServer: &http.Server{
 			Handler: markForeign(h), ConnContext: withCaller, Protocols: &protocols, ReadHeaderTimeout: helloTimeout,
 			HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: maxForwardStreams},
 			ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		},
-		forwarded: newHandoffListener(l.Addr()),
-		slots:     make(chan struct{}, conns),
-		agents:    make(chan struct{}, conns-min(PortReserve, conns/4)),
-		conns:     map[net.Conn]struct{}{},
+		forwarded:  newHandoffListener(l.Addr()),
+		slots:      make(chan struct{}, conns),
+		agentSlots: make(chan struct{}, conns-min(ReservedConns, conns/4)),
+		conns:      map[net.Conn]struct{}{},
 	}
 }
 
 // Run accepts connections until ctx is done.
 func (p *Port) Run(ctx context.Context) {
-	go p.requests.Serve(p.forwarded)
+	go p.httpServer.Serve(p.forwarded)
 	context.AfterFunc(ctx, p.close) // even if the listener fails first
 	for {
 		c := limit.Accept(ctx, p.listener, p.log.With("port", "server"))
@@ -107,16 +107,16 @@ func (p *Port) Run(ctx context.Context) {
 
 func (p *Port) warnFull(c net.Conn) {
 	p.mu.Lock()
-	times := p.full.Count()
+	times := p.fullWarning.Count()
 	p.mu.Unlock()
 	if times > 0 {
-		p.log.Warn("server port: too many connections, closing the newest", "limit", cap(p.agents), "from", c.RemoteAddr(), "times", times)
+		p.log.Warn("server port: too many connections, closing the newest", "limit", cap(p.agentSlots), "from", c.RemoteAddr(), "times", times)
 	}
 }
 
 func (p *Port) close() {
 	p.listener.Close()
-	p.requests.Close()
+	p.httpServer.Close()
 	p.forwarded.Close()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -143,8 +143,8 @@ func (p *Port) track(c net.Conn) (untrack func()) {
 // messages however many agents connect.
 func (p *Port) admit(c net.Conn) (release func(), err error) {
 	select {
-	case p.agents <- struct{}{}:
-		return func() { <-p.agents }, nil
+	case p.agentSlots <- struct{}{}:
+		return func() { <-p.agentSlots }, nil
 	default:
 		p.warnFull(c)
 		return func() {}, errors.New("too many agents are connected")
@@ -177,7 +177,7 @@ func (p *Port) serve(ctx context.Context, raw net.Conn) {
 		err = p.serveBindings(c, r)
 	case kind == portMux:
 		c.SetReadDeadline(time.Time{})
-		err = mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign), c, r, p.requests.Handler, p.log)
+		err = mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign), c, r, p.httpServer.Handler, p.log)
 	case kind == portHTTP:
 		c.SetReadDeadline(time.Time{})
 		p.forwarded.handOff(&handoffConn{Conn: c, r: r, onClose: untrack, foreign: caller.Foreign})
@@ -194,7 +194,7 @@ func (p *Port) serve(ctx context.Context, raw net.Conn) {
 
 // servePeer receives another server's messages.
 func (p *Port) servePeer(ctx context.Context, c net.Conn, r *bufio.Reader) error {
-	hello, err := wire.ReadFrame(r, nil, maxHello)
+	hello, err := wire.ReadFrame(r, nil, maxHelloSize)
 	if err != nil {
 		return err
 	}
@@ -232,8 +232,8 @@ func withCaller(ctx context.Context, c net.Conn) context.Context {
 // even if their headers do not say so.
 func markForeign(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Context().Value(foreignKey{}) == true && r.Header.Get(headerFrom) == "" {
-			r.Header.Set(headerFrom, "unknown")
+		if r.Context().Value(foreignKey{}) == true && r.Header.Get(headerFromDatacenter) == "" {
+			r.Header.Set(headerFromDatacenter, "unknown")
 		}
 		h.ServeHTTP(w, r)
 	})

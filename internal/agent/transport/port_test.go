@@ -21,13 +21,13 @@ func TestFullPortStillAcceptsLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	received := make(chan raft.NodeID, 1)
-	p := NewPort(l, PortConns+PortReserve, http.NotFoundHandler(), func(_ context.Context, from raft.NodeID, _ server.PeerBody) error {
+	p := NewPort(l, MaxAgentConns+ReservedConns, http.NotFoundHandler(), func(_ context.Context, from raft.NodeID, _ server.PeerBody) error {
 		received <- from
 		return nil
 	}, slog.New(slog.DiscardHandler))
-	for range PortConns {
+	for range MaxAgentConns {
 		p.slots <- struct{}{}
-		p.agents <- struct{}{}
+		p.agentSlots <- struct{}{}
 	}
 	go p.Run(t.Context())
 

@@ -26,9 +26,9 @@ type protocols struct {
 	frames *mux.Client
 	http2  *http.Transport
 
-	credentials trust.Credentials // used to open the connections
-	short       sync.WaitGroup    // counts the requests that may use frames
-	closeFrames context.CancelFunc
+	credentials   trust.Credentials // used to open the connections
+	shortRequests sync.WaitGroup    // counts the requests that may use frames
+	closeFrames   context.CancelFunc
 }
 
 // connections sends requests using the agent's current credentials. When the
@@ -42,11 +42,11 @@ type connections struct {
 	current *protocols
 }
 
-// Blocking queries can keep an old HTTP/2 connection busy for up to drainTime. The
-// connection is closed within drainCheck after the last query ends.
+// Blocking queries can keep an old HTTP/2 connection busy for up to maxDrainTime. The
+// connection is closed within drainCheckInterval after the last query ends.
 const (
-	drainTime  = 15 * time.Minute
-	drainCheck = 5 * time.Second
+	maxDrainTime       = 15 * time.Minute
+	drainCheckInterval = 5 * time.Second
 )
 
 func newConnections(ctx context.Context, d Dialer) *connections {
@@ -65,8 +65,8 @@ func (c *connections) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	p := c.current
 	if short {
-		p.short.Add(1)
-		defer p.short.Done()
+		p.shortRequests.Add(1)
+		defer p.shortRequests.Done()
 	}
 	c.mu.Unlock()
 	if short {
@@ -77,12 +77,12 @@ func (c *connections) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // drain closes the connections once their requests have finished.
 func (p *protocols) drain(ctx context.Context) {
-	p.short.Wait()
+	p.shortRequests.Wait()
 	p.closeFrames()
-	for range drainTime / drainCheck {
+	for range maxDrainTime / drainCheckInterval {
 		p.http2.CloseIdleConnections()
 		select {
-		case <-time.After(drainCheck):
+		case <-time.After(drainCheckInterval):
 		case <-ctx.Done():
 			return
 		}

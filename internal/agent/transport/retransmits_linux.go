@@ -18,11 +18,11 @@ func retransmits(conn net.Conn) int {
 	if err != nil {
 		return 0 // the connection is closed
 	}
-	var head [4]byte // start of struct tcp_info: state, congestion state, retransmits, probes
+	var info [4]byte // start of struct tcp_info: state, congestion state, retransmits, probes
 	_ = raw.Control(func(fd uintptr) {
 		if v, err := syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_INFO); err == nil {
-			binary.NativeEndian.PutUint32(head[:], uint32(v))
+			binary.NativeEndian.PutUint32(info[:], uint32(v))
 		}
 	})
-	return int(head[2])
+	return int(info[2])
 }

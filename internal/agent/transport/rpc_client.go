@@ -26,7 +26,7 @@ import (
 const maxResponse = 64 << 20
 
 // fetch sends an internal request and returns the response body.
-func (r *Servers) fetch(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+func (s *Servers) fetch(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://server"+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func (r *Servers) fetch(ctx context.Context, method, path string, body []byte) (
 	if age, ok := state.MaxStale(ctx); ok {
 		req.Header.Set(headerMaxStale, age.String())
 	}
-	resp, err := r.RoundTrip(req)
+	resp, err := s.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
@@ -45,14 +45,14 @@ func (r *Servers) fetch(ctx context.Context, method, path string, body []byte) (
 		return nil, fmt.Errorf("read response from %s: %w", path, err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, access.ErrorOf(resp.StatusCode, string(b))
+		return nil, access.ErrorFromResponse(resp.StatusCode, string(b))
 	}
 	return b, nil
 }
 
 // do is like fetch, but decodes the JSON response into result.
-func (r *Servers) do(ctx context.Context, method, path string, body []byte, result any) error {
-	b, err := r.fetch(ctx, method, path, body)
+func (s *Servers) do(ctx context.Context, method, path string, body []byte, result any) error {
+	b, err := s.fetch(ctx, method, path, body)
 	if err != nil {
 		return err
 	}
@@ -60,29 +60,29 @@ func (r *Servers) do(ctx context.Context, method, path string, body []byte, resu
 }
 
 // Write implements Cluster.
-func (r *Servers) Write(ctx context.Context, cmd []byte) (res state.Result, err error) {
-	err = r.do(ctx, http.MethodPost, pathWrite, cmd, &res)
+func (s *Servers) Write(ctx context.Context, cmd []byte) (res state.Result, err error) {
+	err = s.do(ctx, http.MethodPost, pathWrite, cmd, &res)
 	return res, err
 }
 
-// Registered implements Cluster.
-func (r *Servers) Registered(ctx context.Context, node string) (v local.View, err error) {
-	err = r.do(ctx, http.MethodGet, pathRegistered+url.PathEscape(node), nil, &v)
+// NodeEntries implements Cluster.
+func (s *Servers) NodeEntries(ctx context.Context, node string) (v local.View, err error) {
+	err = s.do(ctx, http.MethodGet, pathNodeEntries+url.PathEscape(node), nil, &v)
 	return v, err
 }
 
 // Node implements dns.Source.
-func (r *Servers) Node(ctx context.Context, dc, name string) (n *catalog.Node, err error) {
-	err = r.lookup(ctx, dc, pathNode+url.PathEscape(name), &n)
+func (s *Servers) Node(ctx context.Context, dc, name string) (n *catalog.Node, err error) {
+	err = s.lookup(ctx, dc, pathNode+url.PathEscape(name), &n)
 	return n, err
 }
 
 // Service implements dns.Source.
-func (r *Servers) Service(ctx context.Context, dc, name string) ([]catalog.Instance, error) {
-	if err := r.checkDatacenter(dc); err != nil {
+func (s *Servers) Service(ctx context.Context, dc, name string) ([]catalog.Instance, error) {
+	if err := s.checkDatacenter(dc); err != nil {
 		return nil, err
 	}
-	b, err := r.fetch(ctx, http.MethodGet, pathService+url.PathEscape(name), nil)
+	b, err := s.fetch(ctx, http.MethodGet, pathService+url.PathEscape(name), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -90,42 +90,42 @@ func (r *Servers) Service(ctx context.Context, dc, name string) ([]catalog.Insta
 }
 
 // ByAddress implements dns.Source.
-func (r *Servers) ByAddress(ctx context.Context, dc string, ip netip.Addr) (found dns.Holders, err error) {
-	err = r.lookup(ctx, dc, pathAddress+ip.String(), &found)
+func (s *Servers) ByAddress(ctx context.Context, dc string, ip netip.Addr) (found dns.Holders, err error) {
+	err = s.lookup(ctx, dc, pathAddress+ip.String(), &found)
 	return found, err
 }
 
 // Query implements dns.Source.
-func (r *Servers) Query(ctx context.Context, _ *rand.Rand, dc, name string, asker catalog.Asker) (a *dns.QueryAnswer, err error) {
+func (s *Servers) Query(ctx context.Context, _ *rand.Rand, dc, name string, asker catalog.Asker) (a *dns.QueryAnswer, err error) {
 	v := url.Values{"name": {name}, "agent": {asker.Node}, "client": {asker.Addr.String()}}
-	err = r.lookup(ctx, dc, pathQuery+"?"+v.Encode(), &a)
+	err = s.lookup(ctx, dc, pathQuery+"?"+v.Encode(), &a)
 	return a, err
 }
 
 // Datacenters implements dns.Source.
-func (r *Servers) Datacenters(context.Context) ([]string, error) {
-	return []string{strings.ToLower(r.datacenter)}, nil
+func (s *Servers) Datacenters(context.Context) ([]string, error) {
+	return []string{strings.ToLower(s.datacenter)}, nil
 }
 
 // lookup sends a GET request to a server in dc, which must be the agent's own
 // datacenter.
-func (r *Servers) lookup(ctx context.Context, dc, path string, result any) error {
-	if err := r.checkDatacenter(dc); err != nil {
+func (s *Servers) lookup(ctx context.Context, dc, path string, result any) error {
+	if err := s.checkDatacenter(dc); err != nil {
 		return err
 	}
-	return r.do(ctx, http.MethodGet, path, nil, result)
+	return s.do(ctx, http.MethodGet, path, nil, result)
 }
 
 // checkDatacenter returns an error unless dc is the agent's datacenter.
-func (r *Servers) checkDatacenter(dc string) error {
-	if !strings.EqualFold(dc, r.datacenter) {
+func (s *Servers) checkDatacenter(dc string) error {
+	if !strings.EqualFold(dc, s.datacenter) {
 		return dns.ErrUnknownDatacenter
 	}
 	return nil
 }
 
-// Locate implements Cluster.
-func (r *Servers) Locate(ctx context.Context, node string, coord coordinate.Coordinate) error {
+// UpdateCoordinate implements Cluster.
+func (s *Servers) UpdateCoordinate(ctx context.Context, node string, coord coordinate.Coordinate) error {
 	var ok bool
-	return r.do(ctx, http.MethodPost, pathLocate, coordinate.Append(wire.AppendString(nil, node), coord), &ok)
+	return s.do(ctx, http.MethodPost, pathCoordinate, coordinate.Append(wire.AppendString(nil, node), coord), &ok)
 }

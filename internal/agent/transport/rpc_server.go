@@ -21,13 +21,13 @@ import (
 
 // Paths of the agents' internal requests, which only the server port serves.
 const (
-	pathWrite      = "/internal/write"       // POST a command; returns a state.Result
-	pathLocate     = "/internal/locate"      // POST a node's name and coordinate; returns true
-	pathRegistered = "/internal/registered/" // GET a node's local.View
-	pathNode       = "/internal/node/"       // GET a node, for DNS
-	pathService    = "/internal/service/"    // GET a service's instances, for DNS; see appendInstances
-	pathQuery      = "/internal/query"       // GET the result of a prepared query, for DNS
-	pathAddress    = "/internal/address/"    // GET the nodes at an address, for DNS
+	pathWrite       = "/internal/write"       // POST a command; returns a state.Result
+	pathCoordinate  = "/internal/locate"      // POST a node's name and coordinate; returns true
+	pathNodeEntries = "/internal/registered/" // GET a node's local.View
+	pathNode        = "/internal/node/"       // GET a node, for DNS
+	pathService     = "/internal/service/"    // GET a service's instances, for DNS; see appendInstances
+	pathQuery       = "/internal/query"       // GET the result of a prepared query, for DNS
+	pathAddress     = "/internal/address/"    // GET the nodes at an address, for DNS
 )
 
 // headerMaxStale carries the limit set by state.WithMaxStale. Older releases ignore it.
@@ -38,21 +38,21 @@ const headerMaxStale = "X-Praetor-Max-Stale"
 func Handler(apiHandler http.Handler, cluster Cluster, datacenter string, random entropy.Source) http.Handler {
 	routes := http.NewServeMux()
 	routes.HandleFunc("POST "+pathWrite, func(w http.ResponseWriter, r *http.Request) {
-		cmd, err := io.ReadAll(http.MaxBytesReader(w, r.Body, state.MaxCommand))
+		cmd, err := io.ReadAll(http.MaxBytesReader(w, r.Body, state.MaxCommandSize))
 		var res state.Result
 		if err == nil {
 			res, err = cluster.Write(r.Context(), cmd)
 		}
 		writeJSON(w, res, err)
 	})
-	routes.HandleFunc("POST "+pathLocate, serveLocate(cluster))
+	routes.HandleFunc("POST "+pathCoordinate, coordinateHandler(cluster))
 	get := func(path string, f func(ctx context.Context, arg string) (any, error)) {
 		routes.HandleFunc("GET "+path+"{arg...}", func(w http.ResponseWriter, r *http.Request) {
 			v, err := f(r.Context(), r.PathValue("arg"))
 			writeJSON(w, v, err)
 		})
 	}
-	get(pathRegistered, func(ctx context.Context, arg string) (any, error) { return cluster.Registered(ctx, arg) })
+	get(pathNodeEntries, func(ctx context.Context, arg string) (any, error) { return cluster.NodeEntries(ctx, arg) })
 	get(pathNode, func(ctx context.Context, arg string) (any, error) { return cluster.Node(ctx, datacenter, arg) })
 	routes.HandleFunc("GET "+pathService+"{arg...}", func(w http.ResponseWriter, r *http.Request) {
 		instances, err := cluster.Service(r.Context(), datacenter, r.PathValue("arg"))
@@ -83,7 +83,7 @@ func Handler(apiHandler http.Handler, cluster Cluster, datacenter string, random
 			apiHandler.ServeHTTP(w, r)
 			return
 		}
-		if r.Header[headerFrom] != nil { // other datacenters use only the HTTP API
+		if r.Header[headerFromDatacenter] != nil { // other datacenters use only the HTTP API
 			http.NotFound(w, r)
 			return
 		}
@@ -115,18 +115,18 @@ func writeError(w http.ResponseWriter, err error) {
 	http.Error(w, err.Error(), status)
 }
 
-// maxNode is the maximum length in bytes of the node name in a pathLocate request.
-const maxNode = 512
+// maxNodeName is the maximum length in bytes of the node name in a pathCoordinate request.
+const maxNodeName = 512
 
-// serveLocate returns the handler for requests from Servers.Locate.
-func serveLocate(cluster Cluster) http.HandlerFunc {
+// coordinateHandler returns the handler for requests from Servers.Locate.
+func coordinateHandler(cluster Cluster) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
-		b, err := io.ReadAll(http.MaxBytesReader(w, req.Body, maxNode+coordinate.Size+8))
+		b, err := io.ReadAll(http.MaxBytesReader(w, req.Body, maxNodeName+coordinate.Size+8))
 		if err == nil {
 			r := wire.NewReader(b)
-			node, coord := r.String(maxNode), coordinate.Decode(r)
+			node, coord := r.String(maxNodeName), coordinate.Decode(r)
 			if err = r.Close(); err == nil {
-				err = cluster.Locate(req.Context(), node, coord)
+				err = cluster.UpdateCoordinate(req.Context(), node, coord)
 			} else {
 				err = fmt.Errorf("decode coordinate: %w", err)
 			}

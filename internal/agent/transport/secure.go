@@ -66,5 +66,5 @@ func (openGate) Accept(c net.Conn) (net.Conn, trust.Caller, error) {
 	return c, trust.Caller{Protocol: first[0]}, err
 }
 
-// Secure routes all connections through g. Call it before Run.
-func (p *Port) Secure(g Gate) { p.gate = g }
+// SetGate routes all connections through g. Call it before Run.
+func (p *Port) SetGate(g Gate) { p.gate = g }

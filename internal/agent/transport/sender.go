@@ -24,17 +24,17 @@ type sender struct {
 	ctx       context.Context // canceled when the agent stops
 	transport http.RoundTripper
 	log       *slog.Logger
-	epoch     time.Time
+	start     time.Time
 	needsACL  bool // see Servers.RequireACLs
 
 	mu sync.Mutex // guards the server lists and the state of requests to them
 }
 
 func newSender(ctx context.Context, d Dialer, log *slog.Logger) *sender {
-	return &sender{ctx: ctx, transport: newConnections(ctx, d), log: log, epoch: time.Now()}
+	return &sender{ctx: ctx, transport: newConnections(ctx, d), log: log, start: time.Now()}
 }
 
-func (s *sender) now() time.Duration { return time.Since(s.epoch) }
+func (s *sender) now() time.Duration { return time.Since(s.start) }
 
 // attempt sends req to one server, and gives up when ctx is done. identity is the
 // cluster that the server must belong to; zero means any. For mayReject, see
@@ -48,15 +48,15 @@ func (s *sender) attempt(ctx context.Context, req *http.Request, identity roster
 	delete(attempt.Header, headerNoHold) // the previous hop may have set it
 	delete(attempt.Header, headerNeedsACL)
 	if s.needsACL {
-		attempt.Header[headerNeedsACL] = noHold
+		attempt.Header[headerNeedsACL] = headerTrue
 	}
 	if mayReject {
-		attempt.Header[headerNoHold] = noHold
+		attempt.Header[headerNoHold] = headerTrue
 	}
 	resp, err := s.transport.RoundTrip(attempt)
 	if err == nil && mayReject && isRejection(resp) {
 		resp.Body.Close()
-		return nil, errRejected
+		return nil, errLeaderless
 	}
 	if err == nil && resp.StatusCode == http.StatusMisdirectedRequest && resp.Header.Get(headerCluster) != "" {
 		resp.Body.Close()

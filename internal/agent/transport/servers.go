@@ -28,18 +28,18 @@ type Cluster interface {
 	Await(ctx context.Context)
 	// Write appends a command to the replicated log.
 	Write(ctx context.Context, cmd []byte) (state.Result, error)
-	// Registered returns a node's entries in the catalog. The result is never stale.
-	Registered(ctx context.Context, node string) (local.View, error)
-	// Locate reports the network coordinate of a node. The report may be lost.
-	Locate(ctx context.Context, node string, coord coordinate.Coordinate) error
+	// NodeEntries returns a node's entries in the catalog. The result is never stale.
+	NodeEntries(ctx context.Context, node string) (local.View, error)
+	// UpdateCoordinate reports the network coordinate of a node. The report may be lost.
+	UpdateCoordinate(ctx context.Context, node string, coord coordinate.Coordinate) error
 }
 
 var _ Cluster = (*Servers)(nil)
 
 // Errors returned by a client agent that has no usable server.
 var (
-	errNoServers = errors.New("No known Consul servers: this agent has not discovered any server through gossip; start it with -join=ADDRESS, or run 'praetor join ADDRESS'")
-	errForming   = fmt.Errorf("%w: the known servers have not formed a cluster yet; see their logs for what they are waiting for", state.ErrNoLeader)
+	errNoServers        = errors.New("No known Consul servers: this agent has not discovered any server through gossip; start it with -join=ADDRESS, or run 'praetor join ADDRESS'")
+	errClusterNotFormed = fmt.Errorf("%w: the known servers have not formed a cluster yet; see their logs for what they are waiting for", state.ErrNoLeader)
 )
 
 // Servers is a client agent's view of the cluster. It sends requests to one server, and
@@ -47,13 +47,13 @@ var (
 type Servers struct {
 	*sender
 	datacenter string
-	hold       time.Duration // how long a request waits for a server that has a leader
+	leaderWait time.Duration // how long a request waits for a server that has a leader
 
 	file    string             // stores the cluster identity; "" means no file
 	changed chan []swim.Member // the latest members, until Run receives them
 
-	// Recovered, if set before Run, is called when the agent's cluster has a new epoch.
-	Recovered func(roster.Identity)
+	// OnNewEpoch, if set before Run, is called when the agent's cluster has a new epoch.
+	OnNewEpoch func(roster.Identity)
 
 	sent, failed atomic.Uint64 // request counters
 
@@ -64,51 +64,51 @@ type Servers struct {
 }
 
 // NewServers returns a Servers that does not know any servers yet.
-func NewServers(ctx context.Context, d Dialer, datacenter string, hold time.Duration, log *slog.Logger) *Servers {
+func NewServers(ctx context.Context, d Dialer, datacenter string, leaderWait time.Duration, log *slog.Logger) *Servers {
 	return &Servers{
 		sender:     newSender(ctx, d, log),
 		datacenter: datacenter,
-		hold:       hold,
+		leaderWait: leaderWait,
 		changed:    make(chan []swim.Member, 1),
 		known:      make(chan struct{}),
 	}
 }
 
 // Await implements services.Servers.
-func (r *Servers) Await(ctx context.Context) {
+func (s *Servers) Await(ctx context.Context) {
 	select {
-	case <-r.known:
+	case <-s.known:
 	case <-ctx.Done():
 	}
 }
 
 // Servers returns the live servers, and the cluster that they must belong to.
-func (r *Servers) Servers() (identity roster.Identity, addrs []netip.AddrPort) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.list.OwnCluster.Identity, r.list.Addrs()
+func (s *Servers) Servers() (identity roster.Identity, addrs []netip.AddrPort) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.list.OwnCluster.Identity, s.list.Addrs()
 }
 
 // RoundTrip implements http.RoundTripper. It sends the request to a server, and to
 // others if that is necessary and safe.
-func (r *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) {
-	r.sent.Add(1)
+func (s *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) {
+	s.sent.Add(1)
 	defer func() {
 		if err != nil {
-			r.failed.Add(1)
+			s.failed.Add(1)
 		}
 	}()
 	if req, err = bufferBody(req); err != nil {
 		return nil, err
 	}
-	r.mu.Lock()
-	list := r.list
-	r.mu.Unlock()
+	s.mu.Lock()
+	list := s.list
+	s.mu.Unlock()
 	// If only servers of other clusters are alive, try the servers that gossip has
 	// marked failed, once each.
 	onlyForeign := len(list.Addrs()) == 0 && list.ForeignWarning() != ""
-	redial := !onlyForeign && (len(list.Servers()) > 0 || list.Forming())
-	resp, err = r.forward(req, &r.pool, &r.list.OwnCluster.Identity, forward.Options{Hold: r.hold, Redial: redial})
+	redial := !onlyForeign && (len(list.Servers()) > 0 || list.ClusterForming())
+	resp, err = s.forward(req, &s.pool, &s.list.OwnCluster.Identity, forward.Options{LeaderWait: s.leaderWait, Redial: redial})
 	fwdErr, ok := err.(*forwardError)
 	switch {
 	case !ok, fwdErr.Failure == forward.Unknown && isRead(req):
@@ -119,8 +119,8 @@ func (r *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) 
 		return nil, state.ErrNoLeader
 	case onlyForeign:
 		return nil, fmt.Errorf("No known Consul servers: %s", list.ForeignWarning())
-	case list.Forming():
-		return nil, errForming
+	case list.ClusterForming():
+		return nil, errClusterNotFormed
 	case len(fwdErr.tried) == 0:
 		return nil, errNoServers
 	}
@@ -129,28 +129,28 @@ func (r *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) 
 
 // Proxy returns a handler that forwards user requests to a server and streams the
 // responses back.
-func (r *Servers) Proxy() http.Handler { return r.proxy(r) }
+func (s *Servers) Proxy() http.Handler { return s.proxy(s) }
 
 // Requests returns the number of requests sent to servers, and how many of them got no
 // response.
-func (r *Servers) Requests() (sent, failed uint64) { return r.sent.Load(), r.failed.Load() }
+func (s *Servers) Requests() (sent, failed uint64) { return s.sent.Load(), s.failed.Load() }
 
 // SetMembers passes the latest members to Run. It does not block.
-func (r *Servers) SetMembers(ms []swim.Member) {
+func (s *Servers) SetMembers(members []swim.Member) {
 	select {
-	case <-r.changed: // discard an update that Run has not received yet
+	case <-s.changed: // discard an update that Run has not received yet
 	default:
 	}
-	r.changed <- ms
+	s.changed <- members
 }
 
 // Run updates the server list whenever the members change, until ctx is done. It writes
 // to disk, so it must not run on the gossip pool's loop.
-func (r *Servers) Run(ctx context.Context, id string) {
+func (s *Servers) Run(ctx context.Context, selfID string) {
 	for {
 		select {
-		case ms := <-r.changed:
-			r.update(ms, id)
+		case ms := <-s.changed:
+			s.update(ms, selfID)
 		case <-ctx.Done():
 			return
 		}
@@ -160,39 +160,39 @@ func (r *Servers) Run(ctx context.Context, id string) {
 // update selects the live servers of the agent's cluster from the gossip members. When
 // the agent joins a cluster, the cluster's identity is written to disk before any
 // request is sent to its servers.
-func (r *Servers) update(ms []swim.Member, id string) {
-	r.mu.Lock()
-	next := r.list
-	r.mu.Unlock()
+func (s *Servers) update(members []swim.Member, selfID string) {
+	s.mu.Lock()
+	next := s.list
+	s.mu.Unlock()
 	old, oldWarning := next.OwnCluster, next.ForeignWarning()
-	next.Update(ms, r.datacenter, id)
+	next.Update(members, s.datacenter, selfID)
 	if !next.OwnCluster.Equal(old) {
-		if err := writeClusterFile(r.file, next.OwnCluster); err != nil {
-			r.log.Warn("agent: failed to save the cluster identity", "error", err)
+		if err := writeClusterFile(s.file, next.OwnCluster); err != nil {
+			s.log.Warn("agent: failed to save the cluster identity", "error", err)
 		}
 	}
 	if old.Cluster != 0 && next.OwnCluster.Cluster != old.Cluster {
-		r.log.Warn("agent: this agent's cluster is permanently gone; switching to the servers of another cluster",
+		s.log.Warn("agent: this agent's cluster is permanently gone; switching to the servers of another cluster",
 			"was", fmt.Sprintf("%x", uint64(old.Cluster)), "now", fmt.Sprintf("%x", uint64(next.OwnCluster.Cluster)))
 	}
 	if old.Cluster == next.OwnCluster.Cluster && old.Epoch < next.OwnCluster.Epoch {
-		r.log.Warn("agent: the cluster was recovered; servers that missed the recovery are no longer used", "epoch", next.OwnCluster.Epoch.String())
+		s.log.Warn("agent: the cluster was recovered; servers that missed the recovery are no longer used", "epoch", next.OwnCluster.Epoch.String())
 	}
-	if old.Epoch != next.OwnCluster.Epoch && r.Recovered != nil {
-		r.Recovered(next.OwnCluster.Identity)
+	if old.Epoch != next.OwnCluster.Epoch && s.OnNewEpoch != nil {
+		s.OnNewEpoch(next.OwnCluster.Identity)
 	}
 	if warning := next.ForeignWarning(); warning != "" && warning != oldWarning {
-		r.log.Warn("agent: " + warning)
+		s.log.Warn("agent: " + warning)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.list = next
-	r.pool.Update(next.Servers())
-	if len(r.list.Addrs()) > 0 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = next
+	s.pool.Update(next.Servers())
+	if len(s.list.Addrs()) > 0 {
 		select {
-		case <-r.known:
+		case <-s.known:
 		default:
-			close(r.known)
+			close(s.known)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func (f roundTripFunc) RoundTrip(req *http.Request) (*http.Response, error) { re
 // request but never respond. requests counts the requests, excluding probes.
 func newUnresponsiveDC2(t *testing.T) (d *Datacenters, requests *atomic.Int32) {
 	requests = new(atomic.Int32)
-	d = newDC2(t)
+	d = newDatacentersWithDC2(t)
 	d.transport = roundTripFunc(func(req *http.Request) (*http.Response, error) {
 		if req.URL.Path != pathProbe {
 			requests.Add(1)

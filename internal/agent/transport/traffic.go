@@ -59,28 +59,28 @@ type trackedRequest struct {
 
 // begin records the start of a request. It returns an error if too many are in flight.
 func (t *traffic) begin(datacenter string, blocking bool) (trackedRequest, error) {
-	p := trackedRequest{t.get(datacenter), time.Now(), blocking}
-	p.Requests.Add(1)
-	if !blocking && p.inFlight.Add(1) > maxInFlight {
-		p.inFlight.Add(-1)
-		p.Errors.Add(1)
-		return p, fmt.Errorf("datacenter %q: %w", datacenter, state.ErrBusy)
+	req := trackedRequest{t.get(datacenter), time.Now(), blocking}
+	req.Requests.Add(1)
+	if !blocking && req.inFlight.Add(1) > maxInFlight {
+		req.inFlight.Add(-1)
+		req.Errors.Add(1)
+		return req, fmt.Errorf("datacenter %q: %w", datacenter, state.ErrBusy)
 	}
-	return p, nil
+	return req, nil
 }
 
 // end records the outcome of the request. A request that the client canceled does not
 // count as an error.
-func (p trackedRequest) end(err error, canceled bool) {
-	if !p.blocking {
-		p.inFlight.Add(-1)
+func (r trackedRequest) end(err error, canceled bool) {
+	if !r.blocking {
+		r.inFlight.Add(-1)
 	}
 	switch {
 	case canceled:
 	case err != nil:
-		p.Errors.Add(1)
-	case !p.blocking:
-		p.Latency.Since(p.start)
+		r.Errors.Add(1)
+	case !r.blocking:
+		r.Latency.AddSince(r.start)
 	}
 }
 

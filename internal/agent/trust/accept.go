@@ -33,7 +33,7 @@ const (
 // cert_file. TLS requires a certificate, but no peer trusts this one.
 const placeholderName = "Praetor server without a certificate"
 
-var placeholder = sync.OnceValues(func() (*tls.Certificate, error) {
+var placeholderCert = sync.OnceValues(func() (*tls.Certificate, error) {
 	return pki.NewCA(pki.Request{Name: placeholderName})
 })
 
@@ -42,7 +42,7 @@ var placeholder = sync.OnceValues(func() (*tls.Certificate, error) {
 // must eventually be closed; [Policy.Run] closes it if the caller would no longer be
 // admitted. Accept logs the reason when it rejects a caller.
 func (p *Policy) Accept(raw net.Conn) (net.Conn, Caller, error) {
-	w := p.open.wrap(raw)
+	w := p.openConns.wrap(raw)
 	c, caller, err := p.accept(w)
 	if err == nil {
 		latest := caller
@@ -92,7 +92,7 @@ func (p *Policy) serverConfig() *tls.Config {
 		ClientAuth: tls.RequestClientCert, SessionTicketsDisabled: true,
 	}
 	if c.Certificates == nil {
-		c.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return placeholder() }
+		c.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return placeholderCert() }
 	}
 	return c
 }

@@ -29,14 +29,14 @@ func (p Pool) primary() (k keyring.Key) {
 	return k
 }
 
-// needsPlain reports whether m is live and cannot prove possession of the key.
-func needsPlain(m swim.Member) bool { return m.State.Live() && m.Tags[Tag] == "" }
+// needsPlaintext reports whether m is live and cannot prove possession of the key.
+func needsPlaintext(m swim.Member) bool { return m.State.Live() && m.Tags[Tag] == "" }
 
 // serverAt returns the member whose server port is at addr. It prefers a live member,
 // which may have taken over the address.
 func (p Pool) serverAt(addr netip.AddrPort) (found swim.Member, ok bool) {
 	for _, m := range p.Members() {
-		if m.Addr.Addr() == addr.Addr() && roster.AgentOf(m).Addr == addr && (!ok || m.State.Live()) {
+		if m.Addr.Addr() == addr.Addr() && roster.ParseAgent(m).Addr == addr && (!ok || m.State.Live()) {
 			found, ok = m, true
 		}
 	}
@@ -52,22 +52,22 @@ const (
 	serverLabel = "praetor server port 1: server"
 )
 
-// binding is a secret that only the two ends of one TLS session know.
-type binding []byte
+// channelBinding is a secret that only the two ends of one TLS session know.
+type channelBinding []byte
 
-func bindingOf(c *tls.Conn) (binding, error) {
+func bindingOf(c *tls.Conn) (channelBinding, error) {
 	state := c.ConnectionState()
 	return state.ExportKeyingMaterial("EXPORTER-praetor-gossip-key", nil, sha256.Size)
 }
 
 // prove returns the proof for the end with the given label. The inner HMAC derives a
 // key that is used for nothing else.
-func (b binding) prove(label string, k keyring.Key) proof {
+func (b channelBinding) prove(label string, k keyring.Key) proof {
 	return proof(mac(mac([]byte(label), []byte(k.Encode())), b))
 }
 
 // keyOf returns the key in keys that produced the proof got, if there is one.
-func (b binding) keyOf(label string, got proof, keys []keyring.Key) (keyring.Key, bool) {
+func (b channelBinding) keyOf(label string, got proof, keys []keyring.Key) (keyring.Key, bool) {
 	for _, k := range keys {
 		if want := b.prove(label, k); hmac.Equal(got[:], want[:]) {
 			return k, true

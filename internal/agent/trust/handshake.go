@@ -24,7 +24,7 @@ import (
 // trusted.
 func (p *Policy) HandshakeLAN(c net.Conn, addr netip.AddrPort, protocol byte) (net.Conn, error) {
 	m, known := p.lan.serverAt(addr)
-	return p.handshake(c, protocol, callee{p.serverName(), p.lan.Keys, known && needsPlain(m)})
+	return p.handshake(c, protocol, callee{p.serverName(), p.lan.Keys, known && needsPlaintext(m)})
 }
 
 // HandshakeWAN is like HandshakeLAN, for a server in the WAN pool.
@@ -33,29 +33,29 @@ func (p *Policy) HandshakeWAN(c net.Conn, addr netip.AddrPort, protocol byte) (n
 	if !known {
 		return nil, errors.New("the server has left the WAN pool")
 	}
-	return p.handshake(c, protocol, callee{pki.ServerName(roster.AgentOf(m).Datacenter, p.cfg.DNS.Domain), p.wan.Keys, needsPlain(m)})
+	return p.handshake(c, protocol, callee{pki.ServerName(roster.ParseAgent(m).Datacenter, p.cfg.DNS.Domain), p.wan.Keys, needsPlaintext(m)})
 }
 
 // callee describes the server that a caller is connecting to.
 type callee struct {
-	name  string               // the name required in its certificate
-	keys  func() []keyring.Key // keys of the shared pool
-	plain bool                 // it supports only plaintext
+	name          string               // the name required in its certificate
+	keys          func() []keyring.Key // keys of the shared pool
+	plaintextOnly bool                 // it supports only plaintext
 }
 
-// allowsPlain reports whether the connection to the server may use plaintext.
-func (s *settings) allowsPlain(to callee) bool {
-	return !s.VerifyOutgoing && (len(to.keys()) == 0 || to.plain && !s.AutoEncrypt)
+// allowsPlaintext reports whether the connection to the server may use plaintext.
+func (s *settings) allowsPlaintext(to callee) bool {
+	return !s.VerifyOutgoing && (len(to.keys()) == 0 || to.plaintextOnly && !s.AutoEncrypt)
 }
 
 func (p *Policy) handshake(raw net.Conn, protocol byte, to callee) (net.Conn, error) {
-	s, c := p.current.Load(), p.open.wrap(raw)
-	if s.allowsPlain(to) {
+	s, c := p.current.Load(), p.openConns.wrap(raw)
+	if s.allowsPlaintext(to) {
 		if _, err := c.Write([]byte{protocol}); err != nil {
 			return nil, err
 		}
 		c.watch(func(Rule) error {
-			if !p.current.Load().allowsPlain(to) {
+			if !p.current.Load().allowsPlaintext(to) {
 				return errors.New("the connection uses plaintext, but this agent now requires TLS")
 			}
 			return nil

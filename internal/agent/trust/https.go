@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// HTTPS returns a listener that serves TLS on l and offers HTTP/2. Each connection uses
+// HTTPSListener returns a listener that serves TLS on l and offers HTTP/2. Each connection uses
 // the settings from the latest reload. [Policy.Run] closes a connection, including its
 // streams and blocking queries, once its client would no longer be admitted.
-func (p *Policy) HTTPS(l net.Listener) net.Listener {
-	l = wrappingListener{l, func(c net.Conn) net.Conn { return &lingeringConn{watchedConn: p.open.wrap(c)} }}
+func (p *Policy) HTTPSListener(l net.Listener) net.Listener {
+	l = wrappingListener{l, func(c net.Conn) net.Conn { return &lingeringConn{watchedConn: p.openConns.wrap(c)} }}
 	return tls.NewListener(l, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		s := p.current.Load()
 		c := &tls.Config{
@@ -64,8 +64,8 @@ func (c *lingeringConn) Close() error {
 	return nil
 }
 
-// HTTP wraps l to log a warning when a client attempts TLS on it.
-func (p *Policy) HTTP(l net.Listener) net.Listener {
+// HTTPListener wraps l to log a warning when a client attempts TLS on it.
+func (p *Policy) HTTPListener(l net.Listener) net.Listener {
 	return wrappingListener{l, func(c net.Conn) net.Conn { return &plainConn{Conn: c, policy: p} }}
 }
 

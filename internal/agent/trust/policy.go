@@ -21,13 +21,13 @@ import (
 // Policy holds the credentials that an agent presents and its requirements for peers.
 // Its methods are safe for concurrent use.
 type Policy struct {
-	cfg      *config.Config // for the settings that a reload does not change
-	lan, wan Pool
-	log      *slog.Logger
-	current  atomic.Pointer[settings]
-	open     watchList
+	cfg       *config.Config // for the settings that a reload does not change
+	lan, wan  Pool
+	log       *slog.Logger
+	current   atomic.Pointer[settings]
+	openConns watchList
 
-	peerDemands atomic.Value // a string; see SetPeerDemands
+	peerRequirements atomic.Value // a string; see SetPeerRequirements
 
 	mu       sync.Mutex
 	warnings map[string]*limit.Warning // by message
@@ -53,7 +53,7 @@ type portCerts struct {
 // agent cannot enforce the configuration.
 func New(cfg *config.Config, lan, wan Pool, log *slog.Logger) (*Policy, error) {
 	p := &Policy{cfg: cfg, lan: lan, wan: wan, log: log, warnings: map[string]*limit.Warning{}}
-	p.open.conns = map[*watchedConn]struct{}{}
+	p.openConns.conns = map[*watchedConn]struct{}{}
 	t := cfg.TLS
 	err := p.Reload(t)
 	if err != nil && !t.RPC.VerifyIncoming && !t.VerifyOutgoing && !t.AutoEncrypt && !t.ForChecks && len(cfg.HTTPSListen()) == 0 {
@@ -100,44 +100,44 @@ func (p *Policy) Reload(t config.TLS) (err error) {
 // port, it assumes that peers have the same CAs. HTTPS clients may trust any CA, so for
 // that port it checks only the validity period.
 func (p *Policy) verifyOwnCerts(s *settings, now time.Time) {
-	if f := &s.rpc; f.own != nil && f.cas != nil {
+	if certs := &s.rpc; certs.own != nil && certs.cas != nil {
 		switch server := p.cfg.Server.Enabled; {
 		case server && s.RPC.VerifyIncoming:
-			f.ownErr = pki.VerifyAgent(f.chain, f.pool, now)
+			certs.ownErr = pki.VerifyAgent(certs.chain, certs.pool, now)
 		case server:
-			f.ownErr = pki.Verify(f.chain, f.pool, x509.ExtKeyUsageServerAuth, now)
+			certs.ownErr = pki.Verify(certs.chain, certs.pool, x509.ExtKeyUsageServerAuth, now)
 		case s.VerifyOutgoing:
-			f.ownErr = pki.Verify(f.chain, f.pool, x509.ExtKeyUsageClientAuth, now)
+			certs.ownErr = pki.Verify(certs.chain, certs.pool, x509.ExtKeyUsageClientAuth, now)
 		}
 	}
-	if f := &s.https; f.own != nil {
-		f.ownErr = pki.Verify(f.chain, pki.Pool(f.chain[0]), x509.ExtKeyUsageAny, now)
+	if certs := &s.https; certs.own != nil {
+		certs.ownErr = pki.Verify(certs.chain, pki.Pool(certs.chain[0]), x509.ExtKeyUsageAny, now)
 	}
 }
 
 // checkRegression returns an error if f's certificate fails verification and old's did
 // not. An agent that started with such a certificate may still work, and must be able
 // to reload.
-func (f portCerts) checkRegression(old portCerts, c config.TLSPort) error {
-	if f.ownErr == nil || old.ownErr != nil {
+func (certs portCerts) checkRegression(old portCerts, c config.TLSPort) error {
+	if certs.ownErr == nil || old.ownErr != nil {
 		return nil
 	}
-	return fmt.Errorf("tls: other agents would reject the certificate %s: %w; replace it, or add its CA to ca_file", c.CertFile, f.ownErr)
+	return fmt.Errorf("tls: other agents would reject the certificate %s: %w; replace it, or add its CA to ca_file", c.CertFile, certs.ownErr)
 }
 
-func loadPortCerts(c config.TLSPort) (f portCerts, err error) {
-	if f.cas, err = pki.ReadCAs(c.CAFile, c.CAPath); err != nil {
-		return f, fmt.Errorf("tls: ca_file or ca_path: %w", err)
+func loadPortCerts(c config.TLSPort) (certs portCerts, err error) {
+	if certs.cas, err = pki.ReadCAs(c.CAFile, c.CAPath); err != nil {
+		return certs, fmt.Errorf("tls: ca_file or ca_path: %w", err)
 	}
-	f.pool = pki.Pool(f.cas...)
+	certs.pool = pki.Pool(certs.cas...)
 	if c.HasCertificate() {
 		pair, chain, err := pki.ReadPair(c.CertFile, c.KeyFile)
 		if err != nil {
-			return f, fmt.Errorf("tls: cert_file and key_file: %w", err)
+			return certs, fmt.Errorf("tls: cert_file and key_file: %w", err)
 		}
-		f.own, f.chain = []tls.Certificate{*pair}, chain
+		certs.own, certs.chain = []tls.Certificate{*pair}, chain
 	}
-	return f, nil
+	return certs, nil
 }
 
 // checkEnforceable performs the validation that package config cannot, because it needs
@@ -164,8 +164,8 @@ func (p *Policy) HasKey() bool { return len(p.lan.Keys()) > 0 }
 
 func (p *Policy) serverName() string { return pki.ServerName(p.cfg.Node.Datacenter, p.cfg.DNS.Domain) }
 
-// ForChecks returns the TLS configuration for health checks. The caller may modify it.
-func (p *Policy) ForChecks() *tls.Config {
+// HealthCheckConfig returns the TLS configuration for health checks. The caller may modify it.
+func (p *Policy) HealthCheckConfig() *tls.Config {
 	s := p.current.Load()
 	if !s.ForChecks {
 		return &tls.Config{}

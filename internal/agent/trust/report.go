@@ -16,7 +16,7 @@ const expiryCheckInterval = 12 * time.Hour
 // certificates, until ctx is done. It also logs the effective settings at startup and
 // after each change.
 func (p *Policy) Run(ctx context.Context) {
-	review, expiry := time.Tick(recheckInterval), time.Tick(expiryCheckInterval)
+	recheck, expiry := time.Tick(recheckInterval), time.Tick(expiryCheckInterval)
 	var logged []any
 	for {
 		if attrs := p.effectiveSettings(); !slices.Equal(attrs, logged) {
@@ -24,7 +24,7 @@ func (p *Policy) Run(ctx context.Context) {
 			logged = attrs
 		}
 		select {
-		case <-review:
+		case <-recheck:
 			p.recheckConns()
 		case attrs := <-expiry:
 			p.warnAboutExpiry(attrs)
@@ -37,22 +37,22 @@ func (p *Policy) Run(ctx context.Context) {
 // effectiveSettings returns the attributes of the summary line that Run logs.
 func (p *Policy) effectiveSettings() []any {
 	s := p.current.Load()
-	line := []any{"to_servers", p.describeOutgoing(s)}
+	attrs := []any{"to_servers", p.describeOutgoing(s)}
 	if p.cfg.Server.Enabled {
-		line = append(line, "server_port", p.describeIncoming())
+		attrs = append(attrs, "server_port", p.describeIncoming())
 	}
 	switch {
 	case s.https.own == nil:
-		line = append(line, "https", "off")
+		attrs = append(attrs, "https", "off")
 	case s.HTTPS.VerifyIncoming:
-		line = append(line, "https", "needs a certificate")
+		attrs = append(attrs, "https", "needs a certificate")
 	default:
-		line = append(line, "https", "on")
+		attrs = append(attrs, "https", "on")
 	}
 	if own, _ := p.Expiry(); !own.IsZero() {
-		line = append(line, "certificate_until", own.UTC().Format(time.RFC3339))
+		attrs = append(attrs, "certificate_until", own.UTC().Format(time.RFC3339))
 	}
-	return line
+	return attrs
 }
 
 func (p *Policy) describeOutgoing(s *settings) string {
@@ -63,7 +63,7 @@ func (p *Policy) describeOutgoing(s *settings) string {
 		return "TLS, checks the CA"
 	case !p.HasKey():
 		return "plaintext"
-	case !s.AutoEncrypt && p.whyOpen() != "":
+	case !s.AutoEncrypt && p.keyNotRequiredReason() != "":
 		return "TLS with servers that can prove the gossip key"
 	}
 	return "TLS, checks the gossip key"
@@ -78,7 +78,7 @@ func (p *Policy) describeIncoming() string {
 	case r.requireKey:
 		return "needs the gossip key"
 	}
-	return "open to all: " + p.whyOpen()
+	return "open to all: " + p.keyNotRequiredReason()
 }
 
 // Expiry returns the earliest expiry time of the agent's own certificates, and that of

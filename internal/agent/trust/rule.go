@@ -21,10 +21,10 @@ type Caller struct {
 	presented peerChain
 
 	// The result of evaluating those credentials; see Policy.assess.
-	lanKey, wanKey bool  // key belongs to that pool
-	certErr        error // why the certificate is not valid for the CA
-	nameErr        error // why the certificate is not for a server in this datacenter
-	anyServer      bool  // the certificate is for a server in any datacenter
+	hasLANKey, hasWANKey bool  // key belongs to that pool
+	certErr              error // why the certificate is not valid for the CA
+	nameErr              error // why the certificate is not for a server in this datacenter
+	isServerCert         bool  // the certificate is for a server in any datacenter
 }
 
 // assess evaluates a caller's credentials against the current keys, CAs and time.
@@ -32,23 +32,23 @@ func (p *Policy) assess(caller *Caller) {
 	if !caller.tls {
 		return
 	}
-	caller.lanKey, caller.wanKey = slices.Contains(p.lan.Keys(), caller.key), slices.Contains(p.wan.Keys(), caller.key)
+	caller.hasLANKey, caller.hasWANKey = slices.Contains(p.lan.Keys(), caller.key), slices.Contains(p.wan.Keys(), caller.key)
 	if caller.certErr = caller.presented.verify(&p.current.Load().rpc); caller.certErr != nil {
 		return
 	}
 	leaf := caller.presented.chain[0]
 	caller.nameErr = leaf.VerifyHostname(p.serverName())
-	caller.anyServer = caller.nameErr == nil || slices.ContainsFunc(leaf.DNSNames, func(name string) bool {
+	caller.isServerCert = caller.nameErr == nil || slices.ContainsFunc(leaf.DNSNames, func(name string) bool {
 		labels := strings.Split(name, ".")
 		return len(labels) > 2 && strings.EqualFold(name, pki.ServerName(labels[1], p.cfg.DNS.Domain))
 	})
 }
 
-// Raft identifies the protocol that only servers in the same datacenter may use.
-const Raft = 'P'
+// ProtocolRaft identifies the protocol that only servers in the same datacenter may use.
+const ProtocolRaft = 'P'
 
-// Bindings identifies the protocol that only servers, in any datacenter, may use.
-const Bindings = 'B'
+// ProtocolBindings identifies the protocol that only servers, in any datacenter, may use.
+const ProtocolBindings = 'B'
 
 // Rule specifies which callers the server port admits. The zero value admits all
 // callers.
@@ -62,28 +62,28 @@ type Rule struct {
 // Rule returns the current rule, which depends on the latest reload and on the members.
 func (p *Policy) Rule() Rule {
 	s := p.current.Load()
-	serverName := s.VerifyServerName || p.peersDemand(demandsName)
+	serverName := s.VerifyServerName || p.peersRequire(requiresServerName)
 	switch {
 	case s.RPC.VerifyIncoming:
 		return Rule{requireCert: true, requireServerName: serverName, allowKeyInstead: s.AutoEncrypt}
-	case p.peersDemand(demandsCertificate) && len(s.rpc.cas) > 0:
-		return Rule{requireCert: true, requireServerName: serverName, allowKeyInstead: s.AutoEncrypt || p.peersDemand(acceptsKeyInstead)}
+	case p.peersRequire(requiresCertificate) && len(s.rpc.cas) > 0:
+		return Rule{requireCert: true, requireServerName: serverName, allowKeyInstead: s.AutoEncrypt || p.peersRequire(acceptsKeyInstead)}
 	}
-	return Rule{requireKey: p.whyOpen() == ""}
+	return Rule{requireKey: p.keyNotRequiredReason() == ""}
 }
 
-// whyOpen returns the reason that the server cannot require the gossip key, or "" if it
+// keyNotRequiredReason returns the reason that the server cannot require the gossip key, or "" if it
 // can.
-func (p *Policy) whyOpen() string {
+func (p *Policy) keyNotRequiredReason() string {
 	switch {
 	case !p.HasKey():
 		return "neither encrypt nor verify_incoming is set"
-	case !p.cfg.Encrypt.Incoming && !p.PeersDemandKey():
+	case !p.cfg.Encrypt.VerifyIncoming && !p.PeersRequireKey():
 		return "encrypt_verify_incoming is false"
 	}
 	for _, pool := range []Pool{p.lan, p.wan} {
 		members := pool.Members()
-		if i := slices.IndexFunc(members, needsPlain); i >= 0 {
+		if i := slices.IndexFunc(members, needsPlaintext); i >= 0 {
 			return fmt.Sprintf("member %s supports only plaintext until it is upgraded", members[i].Name)
 		}
 	}
@@ -92,23 +92,23 @@ func (p *Policy) whyOpen() string {
 
 // Check returns the reason for rejecting c, or nil if c is admitted.
 func (r Rule) Check(c Caller) error {
-	isRaft := c.Protocol == Raft
+	isRaft := c.Protocol == ProtocolRaft
 	switch {
 	case r.requireKey && !c.tls:
 		return errors.New("the caller uses plaintext, but the server accepts only TLS from agents with the gossip key")
-	case r.requireKey && !c.lanKey && (isRaft || !c.wanKey):
+	case r.requireKey && !c.hasLANKey && (isRaft || !c.hasWANKey):
 		return errors.New("the caller has none of the server's gossip keys")
 	case !r.requireCert:
 		return nil
 	case !c.tls:
 		return errors.New("the caller uses plaintext, but the server has verify_incoming: the caller needs verify_outgoing and a certificate")
-	case r.allowKeyInstead && c.lanKey && !isRaft && c.Protocol != Bindings:
+	case r.allowKeyInstead && c.hasLANKey && !isRaft && c.Protocol != ProtocolBindings:
 		return nil
 	case c.certErr != nil:
 		return fmt.Errorf("the server has verify_incoming, so the caller needs a cert_file from the server's CA: %w", c.certErr)
 	case isRaft && r.requireServerName && c.nameErr != nil:
 		return fmt.Errorf("only a server of this datacenter may speak Raft: %w", c.nameErr)
-	case c.Protocol == Bindings && r.requireServerName && !c.anyServer:
+	case c.Protocol == ProtocolBindings && r.requireServerName && !c.isServerCert:
 		return errors.New("only a server may exchange datacenter bindings")
 	}
 	return nil
@@ -117,8 +117,8 @@ func (r Rule) Check(c Caller) error {
 // isForeign computes Caller.Foreign. The name in a certificate is considered only if
 // names are verified.
 func (r Rule) isForeign(c Caller) bool {
-	if r.requireServerName && c.anyServer {
+	if r.requireServerName && c.isServerCert {
 		return c.nameErr != nil
 	}
-	return c.wanKey && !c.lanKey
+	return c.hasWANKey && !c.hasLANKey
 }

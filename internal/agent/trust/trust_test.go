@@ -59,7 +59,7 @@ var serverAddr = netip.MustParseAddrPort("127.0.0.1:8300")
 //	in, out, name    verify_incoming, verify_outgoing, verify_server_hostname
 //	auto, lax        auto_encrypt; encrypt_verify_incoming = false
 //	old, dead        the only other member has no Tag; it has failed
-//	peer=kc          the other member's TagDemands
+//	peer=kc          the other member's TagRequirements
 //	server           this agent verifies its own certificate as a server does
 func newTestPolicy(dir, spec string) (*Policy, error) {
 	opts := map[string]string{}
@@ -69,7 +69,7 @@ func newTestPolicy(dir, spec string) (*Policy, error) {
 	}
 	has := func(k string) bool { _, ok := opts[k]; return ok }
 	c := &config.Config{TLS: config.TLS{VerifyOutgoing: has("out") || has("name"), VerifyServerName: has("name"), AutoEncrypt: has("auto")}}
-	c.Node.Datacenter, c.DNS.Domain, c.Encrypt.Incoming, c.Server.Enabled = "dc1", "consul.", !has("lax"), has("server")
+	c.Node.Datacenter, c.DNS.Domain, c.Encrypt.VerifyIncoming, c.Server.Enabled = "dc1", "consul.", !has("lax"), has("server")
 	c.TLS.RPC = config.TLSPort{CAFile: filepath.Join(dir, cmp.Or(opts["ca"], "ca")), VerifyIncoming: has("in")}
 	if has("cert") {
 		c.TLS.RPC.CertFile, c.TLS.RPC.KeyFile = filepath.Join(dir, opts["cert"]), filepath.Join(dir, opts["cert"])
@@ -90,7 +90,7 @@ func newTestPolicy(dir, spec string) (*Policy, error) {
 	}
 	p, err := New(c, pool(opts["lan"]), pool(opts["wan"]), slog.New(slog.DiscardHandler))
 	if err == nil {
-		p.SetPeerDemands(opts["peer"])
+		p.SetPeerRequirements(opts["peer"])
 	}
 	return p, err
 }
@@ -103,7 +103,7 @@ func connect(caller, server *Policy, kind string) string {
 	defer near.Close()
 	handshake, protocol := caller.HandshakeLAN, byte('F')
 	if kind == "raft" {
-		protocol = Raft
+		protocol = ProtocolRaft
 	} else if kind == "wan" {
 		handshake = caller.HandshakeWAN
 	}

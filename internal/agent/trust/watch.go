@@ -54,9 +54,9 @@ func (c *watchedConn) Close() error {
 
 // recheckConns closes the connections whose peer is no longer trusted.
 func (p *Policy) recheckConns() {
-	p.open.mu.Lock()
-	conns := slices.Collect(maps.Keys(p.open.conns))
-	p.open.mu.Unlock()
+	p.openConns.mu.Lock()
+	conns := slices.Collect(maps.Keys(p.openConns.conns))
+	p.openConns.mu.Unlock()
 	rule := p.Rule() // computed once, because it scans every member
 	for _, c := range conns {
 		err := c.check(rule)
@@ -80,13 +80,13 @@ type peerChain struct {
 }
 
 // verify returns an error unless the chain currently leads to one of the CAs in f.
-func (c *peerChain) verify(f *portCerts) error {
+func (c *peerChain) verify(certs *portCerts) error {
 	now := time.Now()
-	if c.cachedFor == f && (c.until.IsZero() || now.Before(c.until)) {
+	if c.cachedFor == certs && (c.until.IsZero() || now.Before(c.until)) {
 		return c.err
 	}
-	c.err, c.cachedFor, c.until = pki.Verify(c.chain, f.pool, c.usage, now), f, time.Time{}
-	for _, cert := range slices.Concat(c.chain, f.cas) {
+	c.err, c.cachedFor, c.until = pki.Verify(c.chain, certs.pool, c.usage, now), certs, time.Time{}
+	for _, cert := range slices.Concat(c.chain, certs.cas) {
 		for _, t := range []time.Time{cert.NotBefore, cert.NotAfter} {
 			if !t.Before(now) && (c.until.IsZero() || t.Before(c.until)) {
 				c.until = t

@@ -44,10 +44,10 @@ func TestOpenConnectionsAreRechecked(t *testing.T) {
 			dir := writeCertificates(t)
 			caller, server := must(newTestPolicy(dir, c.caller)), must(newTestPolicy(dir, c.server))
 			p := map[string]*Policy{"caller": caller, "server": server}[c.changedEnd]
-			var state atomic.Pointer[Policy] // the policy whose keys p uses
-			state.Store(&Policy{lan: p.lan, wan: p.wan})
-			p.lan.Keys = func() []keyring.Key { return state.Load().lan.Keys() }
-			p.wan.Keys = func() []keyring.Key { return state.Load().wan.Keys() }
+			var keySource atomic.Pointer[Policy] // the policy whose keys p uses
+			keySource.Store(&Policy{lan: p.lan, wan: p.wan})
+			p.lan.Keys = func() []keyring.Key { return keySource.Load().lan.Keys() }
+			p.wan.Keys = func() []keyring.Key { return keySource.Load().wan.Keys() }
 			go p.Run(t.Context())
 
 			near, far := net.Pipe()
@@ -65,7 +65,7 @@ func TestOpenConnectionsAreRechecked(t *testing.T) {
 			}
 			if time.Sleep(time.Second); c.newSpec != "" {
 				next := must(newTestPolicy(dir, c.newSpec))
-				state.Store(next)
+				keySource.Store(next)
 				p.current.Store(next.current.Load())
 			}
 			if time.Sleep(2 * time.Second); closed.Load() != c.closed {

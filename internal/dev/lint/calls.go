@@ -12,11 +12,11 @@ var clockFuncs = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc"
 // seededRand lists the names in math/rand/v2 that do not use the global generator.
 var seededRand = []string{"New", "NewPCG", "NewChaCha8", "NewZipf", "Rand", "Source", "PCG", "ChaCha8", "Zipf"}
 
-// Calls checks that cores and the simulator do not read the clock, use global
+// CheckCalls checks that cores and the simulator do not read the clock, use global
 // randomness or start goroutines, that cores do not use channels, and that tests do not
 // sleep. Files that import testing/synctest may sleep, because sleeping takes no real
 // time inside a synctest bubble.
-func Calls(s *Source) []Finding {
+func CheckCalls(s *Source) []Finding {
 	c := callChecker{Source: s, importsByName: s.imports()}
 	if s.IsTest() {
 		ast.Inspect(s.AST, c.visitTest)
@@ -40,7 +40,7 @@ type callChecker struct {
 	findings      []Finding
 }
 
-func (c *callChecker) add(p token.Pos, remedy, rule string) {
+func (c *callChecker) report(p token.Pos, remedy, rule string) {
 	c.findings = append(c.findings, c.newFinding(p, remedy, "%s", rule))
 }
 
@@ -60,7 +60,7 @@ func (c *callChecker) resolveSelector(n ast.Node) (pkg, name string) {
 
 func (c *callChecker) visitTest(n ast.Node) bool {
 	if pkg, name := c.resolveSelector(n); pkg == "time" && name == "Sleep" && !slices.Contains(c.importPaths(), "testing/synctest") {
-		c.add(n.Pos(), "wait for an event, or use a virtual clock or testing/synctest", "test calls time.Sleep")
+		c.report(n.Pos(), "wait for an event, or use a virtual clock or testing/synctest", "test calls time.Sleep")
 	}
 	return true
 }
@@ -76,12 +76,12 @@ func (c *callChecker) importPaths() []string {
 func (c *callChecker) visitCore(n ast.Node) bool {
 	switch pkg, name := c.resolveSelector(n); {
 	case pkg == "time" && slices.Contains(clockFuncs, name):
-		c.add(n.Pos(), "take the current time as a time.Duration argument", c.kind+" calls time."+name)
+		c.report(n.Pos(), "take the current time as a time.Duration argument", c.kind+" calls time."+name)
 	case pkg == "math/rand/v2" && !slices.Contains(seededRand, name), pkg == "math/rand":
-		c.add(n.Pos(), "use a *rand.Rand that the caller passes in", c.kind+" uses the global generator: rand."+name)
+		c.report(n.Pos(), "use a *rand.Rand that the caller passes in", c.kind+" uses the global generator: rand."+name)
 	}
 	if g, ok := n.(*ast.GoStmt); ok {
-		c.add(g.Pos(), "let the driver own concurrency", c.kind+" starts a goroutine")
+		c.report(g.Pos(), "let the driver own concurrency", c.kind+" starts a goroutine")
 	}
 	if c.kind == "core" {
 		c.checkChannels(n)
@@ -93,14 +93,14 @@ func (c *callChecker) checkChannels(n ast.Node) {
 	const remedy = "return an effect, and let the driver do the waiting"
 	switch n := n.(type) {
 	case *ast.SelectStmt:
-		c.add(n.Pos(), remedy, "core uses select")
+		c.report(n.Pos(), remedy, "core uses select")
 	case *ast.SendStmt:
-		c.add(n.Pos(), remedy, "core sends on a channel")
+		c.report(n.Pos(), remedy, "core sends on a channel")
 	case *ast.ChanType:
-		c.add(n.Pos(), remedy, "core has a channel")
+		c.report(n.Pos(), remedy, "core has a channel")
 	case *ast.UnaryExpr:
 		if n.Op == token.ARROW {
-			c.add(n.Pos(), remedy, "core receives from a channel")
+			c.report(n.Pos(), remedy, "core receives from a channel")
 		}
 	}
 }

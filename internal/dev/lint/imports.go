@@ -72,9 +72,9 @@ var thirdParty = []struct {
 	{"github.com/google/go-cmp", nil, []string{""}},
 }
 
-// impure maps the standard packages that perform I/O or are nondeterministic to the
+// impureRemedies maps the standard packages that perform I/O or are nondeterministic to the
 // remedy for importing them. Cores may not import them.
-var impure = map[string]string{
+var impureRemedies = map[string]string{
 	"net":         "take addresses as strings or net/netip values, and let the driver do the I/O",
 	"os":          "take a small interface, and let the driver open files",
 	"syscall":     "let the driver make system calls",
@@ -82,9 +82,9 @@ var impure = map[string]string{
 	"math/rand":   "take a *rand.Rand from math/rand/v2",
 }
 
-// pure lists the subpackages of impure packages that have no side effects, which cores
+// pureSubpackages lists the subpackages of impure packages that have no side effects, which cores
 // may import.
-var pure = []string{"net/netip", "net/url", "math/rand/v2"}
+var pureSubpackages = []string{"net/netip", "net/url", "math/rand/v2"}
 
 // within reports whether dir is name or a subdirectory of it. Every directory is within
 // "".
@@ -107,10 +107,10 @@ func layerKey(dir string) string {
 	return ""
 }
 
-// Imports checks that every import of a file points down. Tests may also import
+// CheckImports checks that every import of a file points down. Tests may also import
 // internal/dev/script, internal/dev/testdepth, go-cmp, what is beneath their own
 // folder, and the few in allowedTestImports.
-func Imports(s *Source) []Finding {
+func CheckImports(s *Source) []Finding {
 	var out []Finding
 	for _, spec := range s.AST.Imports {
 		p := importPath(spec)
@@ -131,18 +131,18 @@ func Imports(s *Source) []Finding {
 // strings if the import is allowed.
 func checkModuleImport(s *Source, to string) (rule, remedy string) {
 	from := s.Dir()
-	a, b := layerKey(from), layerKey(to)
+	fromKey, toKey := layerKey(from), layerKey(to)
 	switch {
 	case slices.Contains(allowedImports[from], to):
 		return "", ""
 	case s.IsTest() && (to == "internal/dev/script" || to == "internal/dev/testdepth" || within(to, from) || slices.Contains(allowedTestImports[from], to)):
 		return "", ""
-	case a == "" || b == "":
+	case fromKey == "" || toKey == "":
 		return "package " + from + " imports " + to + ", and one of them is not in any layer",
 			"move it to a known directory, or add it to internal/dev/lint/layers.txt"
 	case to == "internal/dev/script" && !within(from, "sim") && !within(from, "cmd/sim"):
 		return "package " + from + " imports internal/dev/script outside of a test", "only tests and the simulator read scripts"
-	case a != b && ranks[b] >= ranks[a]:
+	case fromKey != toKey && ranks[toKey] >= ranks[fromKey]:
 		return "package " + from + " imports " + to + ", which is not below it",
 			"move the shared type down, or take a small interface or a function"
 	case isCore(from) && !isCore(to) && !s.IsTest():
@@ -156,12 +156,12 @@ func checkExternalImport(s *Source, p string) (rule, remedy string) {
 	if first, _, _ := strings.Cut(p, "/"); strings.Contains(first, ".") {
 		return checkThirdParty(s, p)
 	}
-	if !isCore(s.Dir()) || s.IsTest() || withinAny(p, pure) {
+	if !isCore(s.Dir()) || s.IsTest() || withinAny(p, pureSubpackages) {
 		return "", ""
 	}
 	for _, e := range []string{"net", "os", "syscall", "crypto/rand", "math/rand"} {
 		if within(p, e) {
-			return "core imports " + p, impure[e]
+			return "core imports " + p, impureRemedies[e]
 		}
 	}
 	return "", ""

@@ -18,7 +18,7 @@ func TestModuleHasNoFindings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	findings, err := TopLevelDirs(root)
+	findings, err := CheckTopLevelDirs(root)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,8 +27,8 @@ func TestModuleHasNoFindings(t *testing.T) {
 	}
 }
 
-// check lints src and returns its findings as "line: rule".
-func check(t *testing.T, name, src string) []string {
+// lintSource lints src and returns its findings as "line: rule".
+func lintSource(t *testing.T, name, src string) []string {
 	t.Helper()
 	s, err := Parse(token.NewFileSet(), name, []byte(src))
 	if err != nil {
@@ -77,7 +77,7 @@ func checkWants(t *testing.T, name, src string) {
 			wants = append(wants, fmt.Sprintf("%d: %s", i+1, want))
 		}
 	}
-	got := check(t, name, src)
+	got := lintSource(t, name, src)
 	for i := range max(len(got), len(wants)) {
 		var g, w string
 		if i < len(got) {
@@ -93,19 +93,19 @@ func checkWants(t *testing.T, name, src string) {
 	}
 }
 
-func TestLengths(t *testing.T) {
-	const head = "// Package kv is a stub.\npackage kv\n"
+func TestLengthLimits(t *testing.T) {
+	const header = "// Package kv is a stub.\npackage kv\n"
 	lines := func(n int) string { return strings.Repeat("\t_ = 0\n", n) }
 	for _, c := range []struct {
 		name, src string
 		want      int
 	}{
-		{"a file of 600 lines", head + strings.Repeat("\n", 597) + "var x int\n", 0},
-		{"a file of 601 lines", head + strings.Repeat("\n", 598) + "var x int\n", 1},
-		{"a function of 80 lines", head + "func f() {\n" + lines(78) + "}\n", 0},
-		{"a function of 81 lines", head + "func f() {\n" + lines(79) + "}\n", 1},
+		{"a file of 600 lines", header + strings.Repeat("\n", 597) + "var x int\n", 0},
+		{"a file of 601 lines", header + strings.Repeat("\n", 598) + "var x int\n", 1},
+		{"a function of 80 lines", header + "func f() {\n" + lines(78) + "}\n", 0},
+		{"a function of 81 lines", header + "func f() {\n" + lines(79) + "}\n", 1},
 	} {
-		if got := check(t, "kv/x.go", c.src); len(got) != c.want {
+		if got := lintSource(t, "kv/x.go", c.src); len(got) != c.want {
 			t.Errorf("%s: got %q, want %d findings", c.name, got, c.want)
 		}
 	}
@@ -114,7 +114,7 @@ func TestLengths(t *testing.T) {
 func TestUnfinishedWorkMarkers(t *testing.T) {
 	for _, marker := range []string{"TO" + "DO", "FIX" + "ME", "XX" + "X"} {
 		src := "// Package kv is a stub.\npackage kv\n\n// " + marker + ": more\n"
-		if got := check(t, "kv/x.go", src); len(got) != 1 || got[0] != "4: comment contains "+marker {
+		if got := lintSource(t, "kv/x.go", src); len(got) != 1 || got[0] != "4: comment contains "+marker {
 			t.Errorf("%s: got %q, want one finding on line 4", marker, got)
 		}
 	}
@@ -127,7 +127,7 @@ func TestTopLevelDirs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	got, err := TopLevelDirs(root)
+	got, err := CheckTopLevelDirs(root)
 	if err != nil || len(got) != 1 || got[0].File != "utils" {
 		t.Errorf("got %v, %v; want one finding for utils", got, err)
 	}

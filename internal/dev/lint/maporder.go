@@ -16,18 +16,18 @@ import (
 const orderRemedy = "sort the keys first, or explain why the order does not matter " +
 	"in an // unordered: or // ordered: comment on the loop"
 
-// explanation matches a comment that justifies a loop over a map.
-var explanation = regexp.MustCompile(`^// ?(un)?ordered: \w`)
+// orderComment matches a comment that justifies a loop over a map.
+var orderComment = regexp.MustCompile(`^// ?(un)?ordered: \w`)
 
-// MapOrder checks, as far as is statically possible, that no loop in a core depends on
+// CheckMapOrder checks, as far as is statically possible, that no loop in a core depends on
 // map iteration order. Each loop over a map must either have a comment that explains
 // why the order does not matter, or only collect keys that are then sorted. The
 // iterators from package maps must be passed directly to a sort.
 //
-// MapOrder type-checks the cores. A package with compile errors is checked as far as
+// CheckMapOrder type-checks the cores. A package with compile errors is checked as far as
 // possible.
-func MapOrder(sources []*Source) []Finding {
-	l := &loader{files: make(map[string][]*Source), done: make(map[string]*types.Package), info: make(map[string]*types.Info)}
+func CheckMapOrder(sources []*Source) []Finding {
+	l := &loader{files: make(map[string][]*Source), loaded: make(map[string]*types.Package), info: make(map[string]*types.Info)}
 	for _, s := range sources {
 		if !s.IsTest() {
 			l.fset = s.fset
@@ -51,16 +51,16 @@ func MapOrder(sources []*Source) []Finding {
 
 // loader type-checks packages of the module from their parsed sources.
 type loader struct {
-	fset  *token.FileSet
-	files map[string][]*Source // by directory
-	done  map[string]*types.Package
-	info  map[string]*types.Info // by directory
-	std   types.Importer
+	fset   *token.FileSet
+	files  map[string][]*Source // by directory
+	loaded map[string]*types.Package
+	info   map[string]*types.Info // by directory
+	std    types.Importer
 }
 
 // Import implements types.Importer. It ignores type errors.
 func (l *loader) Import(p string) (*types.Package, error) {
-	if pkg := l.done[p]; pkg != nil {
+	if pkg := l.loaded[p]; pkg != nil {
 		return pkg, nil
 	}
 	dir, inModule := strings.CutPrefix(p, module+"/")
@@ -74,7 +74,7 @@ func (l *loader) Import(p string) (*types.Package, error) {
 		files = append(files, s.AST)
 	}
 	pkg, _ := conf.Check(p, l.fset, files, info)
-	l.done[p], l.info[dir] = pkg, info
+	l.loaded[p], l.info[dir] = pkg, info
 	return pkg, nil
 }
 
@@ -97,7 +97,7 @@ func (l *loader) importStd(p string) (*types.Package, error) {
 	}
 	pkg := types.NewPackage(p, path.Base(strings.TrimSuffix(p, "/v2")))
 	pkg.MarkComplete()
-	l.done[p] = pkg
+	l.loaded[p] = pkg
 	return pkg, nil
 }
 
@@ -119,7 +119,7 @@ func (m *mapChecker) visit(n ast.Node) bool {
 	case *ast.CaseClause:
 		m.checkStatements(n.Body)
 	case *ast.CallExpr:
-		m.call(n)
+		m.checkCall(n)
 	}
 	return true
 }
@@ -156,7 +156,7 @@ func (m *mapChecker) isExplained(p token.Pos) bool {
 			continue
 		}
 		for _, c := range g.List {
-			if explanation.MatchString(c.Text) {
+			if orderComment.MatchString(c.Text) {
 				return true
 			}
 		}
@@ -214,14 +214,14 @@ func (m *mapChecker) callee(call *ast.CallExpr) (pkg, name string) {
 
 // checkCall checks that an iterator from package maps is passed to a sort or to a
 // function that builds another map, unless a comment explains it.
-func (m *mapChecker) call(checkCall *ast.CallExpr) {
-	pkg, name := m.callee(checkCall)
+func (m *mapChecker) checkCall(call *ast.CallExpr) {
+	pkg, name := m.callee(call)
 	if pkg == "slices" && strings.HasPrefix(name, "Sorted") || pkg == "maps" && (name == "Collect" || name == "Insert") {
-		for _, arg := range checkCall.Args {
+		for _, arg := range call.Args {
 			m.sorted[arg] = true
 		}
 	}
-	if pkg == "maps" && slices.Contains([]string{"Keys", "Values", "All"}, name) && !m.sorted[checkCall] && !m.isExplained(checkCall.Pos()) {
-		m.findings = append(m.findings, m.newFinding(checkCall.Pos(), orderRemedy, "core depends on the order of maps.%s", name))
+	if pkg == "maps" && slices.Contains([]string{"Keys", "Values", "All"}, name) && !m.sorted[call] && !m.isExplained(call.Pos()) {
+		m.findings = append(m.findings, m.newFinding(call.Pos(), orderRemedy, "core depends on the order of maps.%s", name))
 	}
 }

@@ -121,9 +121,9 @@ func isModule(dir string) bool {
 func Check(sources []*Source) []Finding {
 	var out []Finding
 	for _, s := range sources {
-		out = slices.Concat(out, Imports(s), Calls(s), Seam(s), Shape(s))
+		out = slices.Concat(out, CheckImports(s), CheckCalls(s), CheckInjection(s), CheckStyle(s))
 	}
-	out = slices.Concat(out, MapOrder(sources), PackageComments(sources))
+	out = slices.Concat(out, CheckMapOrder(sources), CheckPackageComments(sources))
 	slices.SortFunc(out, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Rule, b.Rule))
 	})

@@ -20,7 +20,7 @@ import (
 // reserved for the examples in the docs, which need short addresses.
 const firstOctet, numNets = 16, 200 * 250
 
-var next atomic.Int64
+var attempts atomic.Int64
 
 // Net returns the first three octets of a network. No other test on this machine gets
 // the same network until this test ends.
@@ -39,7 +39,7 @@ func Net(t testing.TB) string {
 // the process dies.
 func Acquire() (prefix string, release func(), err error) {
 	for range numNets {
-		i := (int64(os.Getpid())*250 + next.Add(1)) % numNets // avoids reusing a network that was just released
+		i := (int64(os.Getpid())*250 + attempts.Add(1)) % numNets // avoids reusing a network that was just released
 		prefix = fmt.Sprintf("127.%d.%d.", firstOctet+i/250, i%250)
 		l, err := net.Listen("tcp", prefix+"254:8500")
 		if err == nil {

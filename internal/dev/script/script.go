@@ -141,7 +141,7 @@ func Execute(name, src string, run func(Command) string) (refreshed string, fail
 		if err != nil {
 			return "", nil, err
 		}
-		head := strings.Join(p.lines[first:p.pos], "\n")
+		commandText := strings.Join(p.lines[first:p.pos], "\n")
 		want, err := p.parseOutput()
 		if err != nil {
 			return "", nil, err
@@ -150,7 +150,7 @@ func Execute(name, src string, run func(Command) string) (refreshed string, fail
 		if got != want {
 			failures = append(failures, fmt.Sprintf("%s: %s\ngot:\n%s\nwant:\n%s", cmd.Pos, cmd.Verb, cmp.Or(got, noOutput), cmp.Or(want, noOutput)))
 		}
-		out.WriteString(head + "\n" + formatOutput(got))
+		out.WriteString(commandText + "\n" + formatOutput(got))
 	}
 	return out.String(), failures, nil
 }
@@ -182,7 +182,7 @@ func (p *parser) next() string { p.pos++; return p.lines[p.pos-1] }
 // parseCommand reads a command line and its input.
 func (p *parser) parseCommand() (Command, error) {
 	c := Command{Pos: fmt.Sprintf("%s:%d", p.name, p.pos+1), Named: map[string]string{}}
-	words, err := split(p.next())
+	words, err := splitWords(p.next())
 	if err != nil {
 		return c, fmt.Errorf("%s: %w", c.Pos, err)
 	}
@@ -229,30 +229,30 @@ func (p *parser) parseOutput() (string, error) {
 	return strings.Join(lines, "\n"), nil
 }
 
-// split splits a line at spaces outside of double quotes.
-func split(line string) ([]string, error) {
+// splitWords splits a line at spaces outside of double quotes.
+func splitWords(line string) ([]string, error) {
 	var words []string
 	var w strings.Builder
-	quoted, started := false, false
+	quoted, inWord := false, false
 	for _, c := range line {
 		switch {
 		case c == '"':
-			quoted, started = !quoted, true
+			quoted, inWord = !quoted, true
 		case c == ' ' && !quoted:
-			if started {
+			if inWord {
 				words = append(words, w.String())
 				w.Reset()
-				started = false
+				inWord = false
 			}
 		default:
 			w.WriteRune(c)
-			started = true
+			inWord = true
 		}
 	}
 	if quoted {
 		return nil, fmt.Errorf("unclosed quote in %q", line)
 	}
-	if started {
+	if inWord {
 		words = append(words, w.String())
 	}
 	if len(words) == 0 {

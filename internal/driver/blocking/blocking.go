@@ -27,8 +27,8 @@ const LeaderTimeout = 200 * time.Millisecond
 type Query struct {
 	Index uint64 // index of the client's current result; 0 means do not wait
 
-	clientHasLast bool // whether the client is known to have last
-	last          any
+	clientHasLastResult bool // whether the client is known to have last
+	lastResult          any
 }
 
 // Begin returns the first action, given the view after the read's barrier.
@@ -48,9 +48,9 @@ func (q *Query) Begin(mode state.ReadMode, v *state.View) Action {
 	return Respond
 }
 
-// Confirmed returns the action that follows AskLeader, given the barrier's error and
+// AfterLeaderCheck returns the action that follows AskLeader, given the barrier's error and
 // the view after the barrier. If there is no leader, the client waits.
-func (q *Query) Confirmed(err error, v *state.View) Action {
+func (q *Query) AfterLeaderCheck(err error, v *state.View) Action {
 	if err == nil && q.isAheadOf(v) {
 		return Respond
 	}
@@ -62,9 +62,9 @@ func (q *Query) Confirmed(err error, v *state.View) Action {
 // may hide the change. Conversely, if the caller's permissions have changed, the result
 // may differ at the same index.
 func (q *Query) Changed(v *state.View, result any, index uint64, permissionsChanged bool) bool {
-	newer := index > q.Index || q.clientHasLast && permissionsChanged
-	changed := newer && !(q.clientHasLast && reflect.DeepEqual(q.last, result))
-	q.clientHasLast, q.last = !q.isAheadOf(v), result // a lagging server cannot know the client's result
+	newer := index > q.Index || q.clientHasLastResult && permissionsChanged
+	changed := newer && !(q.clientHasLastResult && reflect.DeepEqual(q.lastResult, result))
+	q.clientHasLastResult, q.lastResult = !q.isAheadOf(v), result // a lagging server cannot know the client's result
 	return changed
 }
 

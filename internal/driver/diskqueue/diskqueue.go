@@ -76,7 +76,7 @@ func New(log *wal.WAL, d Driver) *Queue {
 func (q *Queue) Submit(e *server.Effects) {
 	var jobs []Job
 	for _, p := range e.SnapshotParts {
-		jobs = append(jobs, Job{Stage: Install, Do: func() error { return q.receive(p) }})
+		jobs = append(jobs, Job{Stage: Install, Do: func() error { return q.receiveChunk(p) }})
 	}
 	for i := range e.Writes {
 		jobs = append(jobs, Job{Write: &e.Writes[i]})
@@ -105,9 +105,9 @@ func (q *Queue) Submit(e *server.Effects) {
 
 // Batch summarizes the log writes made by one call to Run.
 type Batch struct {
-	Last     raft.WriteID // 0 if there was no write
-	Entries  int
-	Installs bool // whether a write switched to the leader's snapshot
+	LastWrite         raft.WriteID // 0 if there was no write
+	Entries           int
+	InstalledSnapshot bool // whether a write switched to the leader's snapshot
 }
 
 // Run executes jobs. If they include writes, the driver must then sync the log
@@ -117,7 +117,7 @@ func (q *Queue) Run(jobs []Job) (b Batch, err error) {
 	for _, j := range jobs {
 		if w := j.Write; w != nil {
 			err = q.log.Append(*w)
-			b = Batch{w.ID, b.Entries + len(w.Entries), b.Installs || w.Snapshot != nil}
+			b = Batch{w.ID, b.Entries + len(w.Entries), b.InstalledSnapshot || w.Snapshot != nil}
 		} else {
 			err = j.Do()
 		}
@@ -128,9 +128,9 @@ func (q *Queue) Run(jobs []Job) (b Batch, err error) {
 	return b, nil
 }
 
-// receive stores a chunk of the leader's snapshot. The raft.Write that follows the last
+// receiveChunk stores a chunk of the leader's snapshot. The raft.Write that follows the last
 // chunk switches the log to the snapshot.
-func (q *Queue) receive(p raft.SnapshotPart) (err error) {
+func (q *Queue) receiveChunk(p raft.SnapshotPart) (err error) {
 	if p.Offset == 0 {
 		if q.incoming != nil {
 			q.incoming.Abort()
@@ -163,7 +163,7 @@ func (q *Queue) load(t *server.LoadTask) error {
 // save starts a snapshot of the server's state.
 func (q *Queue) save(t *server.SnapshotTask) error {
 	if err := q.driver.MakeRoom(); errors.Is(err, ErrNoRoom) {
-		q.abandon(t.Meta, err)
+		q.reportSaveFailure(t.Meta, err)
 		return nil
 	} else if err != nil {
 		return err
@@ -180,7 +180,7 @@ func (q *Queue) save(t *server.SnapshotTask) error {
 				err = w.Commit()
 			}
 			if err != nil {
-				q.abandon(t.Meta, err)
+				q.reportSaveFailure(t.Meta, err)
 				return
 			}
 			q.driver.Enqueue(Job{Stage: Save, Do: func() error { return q.useSnapshot(t.Meta) }})
@@ -189,15 +189,15 @@ func (q *Queue) save(t *server.SnapshotTask) error {
 	return nil
 }
 
-// abandon reports a failed snapshot to the server, which retries later.
-func (q *Queue) abandon(meta raft.SnapshotMeta, err error) {
+// reportSaveFailure reports a failed snapshot to the server, which retries later.
+func (q *Queue) reportSaveFailure(meta raft.SnapshotMeta, err error) {
 	q.driver.Saved(meta, err, func(raft.Index) {})
 }
 
 // useSnapshot switches the log to a committed snapshot and then compacts the log.
 func (q *Queue) useSnapshot(meta raft.SnapshotMeta) error {
 	if err := q.log.UseSnapshot(meta); errors.Is(err, wal.ErrOrder) {
-		q.abandon(meta, err) // the leader has since sent a newer snapshot
+		q.reportSaveFailure(meta, err) // the leader has since sent a newer snapshot
 		return nil
 	} else if err != nil {
 		return err

@@ -21,15 +21,15 @@ type member struct {
 	avoided bool // Avoid is set, and the server has not responded since
 
 	probing         bool
-	probeSent       optionalTime
+	probeSentAt     optionalTime
 	silentSince     optionalTime // send time of the oldest probe not followed by any response
 	leaderlessSince optionalTime // when the server was first seen without a leader
 
 	// The last successful probe.
-	probedAt  optionalTime
-	rtt       time.Duration
-	leader    netip.AddrPort
-	electedAt time.Duration // when the server learned of that leader
+	probeRespondedAt optionalTime
+	rtt              time.Duration
+	leader           netip.AddrPort
+	leaderKnownAt    time.Duration // when the server learned of that leader
 }
 
 // optionalTime is a time that may be unset.
@@ -39,13 +39,13 @@ type optionalTime struct {
 }
 
 // setIfUnset sets the time unless it is already set.
-func (m *optionalTime) setIfUnset(now time.Duration) {
-	if !m.set {
-		*m = optionalTime{now, true}
+func (o *optionalTime) setIfUnset(now time.Duration) {
+	if !o.set {
+		*o = optionalTime{now, true}
 	}
 }
 
-func (m optionalTime) atOrAfter(t time.Duration) bool { return m.set && m.at >= t }
+func (o optionalTime) atOrAfter(t time.Duration) bool { return o.set && o.at >= t }
 
 // Update replaces the server list. Existing servers keep their order, and new ones are
 // appended in the order given.
@@ -108,16 +108,16 @@ func (p *Pool) recordResponse(m *member) {
 	}
 }
 
-// Probe is the result of querying a server for its leader.
-type Probe struct {
+// ProbeResult is the result of querying a server for its leader.
+type ProbeResult struct {
 	OK        bool           // the server responded
 	Leader    netip.AddrPort // zero if the server has no leader
 	LeaderAge time.Duration  // how long the server has known that leader; negative if not reported
 }
 
-// Probed reports the result of a probe. The driver calls it once for each address
+// RecordProbe reports the result of a probe. The driver calls it once for each address
 // in Effects.Probe, even if the request has ended.
-func (p *Pool) Probed(now time.Duration, addr netip.AddrPort, result Probe) {
+func (p *Pool) RecordProbe(now time.Duration, addr netip.AddrPort, result ProbeResult) {
 	m := p.find(addr)
 	if m == nil || !m.probing {
 		return
@@ -129,32 +129,32 @@ func (p *Pool) Probed(now time.Duration, addr netip.AddrPort, result Probe) {
 	}
 	p.recordResponse(m)
 	if result.LeaderAge >= 0 {
-		m.electedAt = now - result.LeaderAge
+		m.leaderKnownAt = now - result.LeaderAge
 	} else if result.Leader != m.leader {
-		m.electedAt = now
+		m.leaderKnownAt = now
 	}
-	m.probedAt, m.rtt, m.leader = optionalTime{now, true}, now-m.probeSent.at, result.Leader
+	m.probeRespondedAt, m.rtt, m.leader = optionalTime{now, true}, now-m.probeSentAt.at, result.Leader
 	if !m.leader.IsValid() {
 		m.leaderlessSince.setIfUnset(now)
 		return
 	}
 	m.leaderlessSince = optionalTime{}
-	if first := p.members[0]; first.leaderlessSince.set || first.overdue(now) {
+	if first := p.members[0]; first.leaderlessSince.set || first.probeOverdue(now) {
 		p.reorder(m, promote)
 	}
 }
 
-// overdue reports whether the response to a probe is overdue.
-func (m *member) overdue(now time.Duration) bool {
+// probeOverdue reports whether the response to a probe is overdue.
+func (m *member) probeOverdue(now time.Duration) bool {
 	return m.silentSince.set && now-m.silentSince.at >= probeInterval+min(m.rtt, probeInterval)
 }
 
 // probe adds m to e.Probe, unless m was probed within the interval.
 func (m *member) probe(now, interval time.Duration, e *Effects) {
-	if m.probing || m.probeSent.set && now-m.probeSent.at < interval {
+	if m.probing || m.probeSentAt.set && now-m.probeSentAt.at < interval {
 		return
 	}
-	m.probing, m.probeSent = true, optionalTime{now, true}
+	m.probing, m.probeSentAt = true, optionalTime{now, true}
 	m.silentSince.setIfUnset(now)
 	e.Probe = append(e.Probe, m.Addr)
 }
@@ -170,7 +170,7 @@ func (p *Pool) probeAll(now time.Duration, e *Effects) {
 // a leader.
 func (p *Pool) findResponsive(now, since time.Duration, except *member, needLeader bool) *member {
 	for _, m := range p.members {
-		if m != except && m.probedAt.atOrAfter(max(since, now-probeValidity-m.rtt)) && !(needLeader && m.leaderlessSince.set) {
+		if m != except && m.probeRespondedAt.atOrAfter(max(since, now-probeValidity-m.rtt)) && !(needLeader && m.leaderlessSince.set) {
 			return m
 		}
 	}

@@ -25,19 +25,19 @@ const (
 	electionGrace = 600 * time.Millisecond
 	writeGrace    = 4 * time.Second
 
-	recentElection = 15 * time.Second       // longer than a connection to a dead server survives
-	electionSpread = 250 * time.Millisecond // time for all servers to learn of a new leader
-	maxAbandons    = 4                      // maximum abandoned attempts per request
+	recentElectionWindow   = 15 * time.Second       // longer than a connection to a dead server survives
+	leaderPropagationDelay = 250 * time.Millisecond // time for all servers to learn of a new leader
+	maxAbandons            = 4                      // maximum abandoned attempts per request
 )
 
 // Options describes a request.
 type Options struct {
-	Read    bool          // the request has no side effects and may be resent
-	Stream  bool          // the body can be sent only once
-	Redial  bool          // also hold the request while no server is reachable
-	Hold    time.Duration // how long to hold the request while no server has a leader
-	Wait    time.Duration // wait time of a blocking query; otherwise 0
-	Timeout time.Duration // total for all attempts, in addition to Wait; 0 means none
+	Read       bool          // the request has no side effects and may be resent
+	Stream     bool          // the body can be sent only once
+	Redial     bool          // also hold the request while no server is reachable
+	LeaderWait time.Duration // how long to hold the request while no server has a leader
+	Wait       time.Duration // wait time of a blocking query; otherwise 0
+	Timeout    time.Duration // total for all attempts, in addition to Wait; 0 means none
 }
 
 // Event is an input to [Request.Step]. Every event except Tick ends an attempt.
@@ -76,13 +76,13 @@ type Effects struct {
 
 // Request is the state of one forwarded request.
 type Request struct {
-	pool      *Pool
-	opts      Options
-	deadline  optionalTime
-	holdUntil time.Duration
+	pool            *Pool
+	opts            Options
+	deadline        optionalTime
+	leaderWaitUntil time.Duration
 
 	server     *member       // target of the current attempt, or nil
-	sent       time.Duration // when that attempt started
+	sentAt     time.Duration // when that attempt started
 	tried      []*member     // servers tried in this round
 	rejectedAt optionalTime  // when a server last rejected the request
 	abandons   int
@@ -91,7 +91,7 @@ type Request struct {
 // NewRequest returns a request to a server of the pool. A Tick starts it.
 func (p *Pool) NewRequest(now time.Duration, o Options) Request {
 	deadline := optionalTime{now + o.Timeout + o.Wait, o.Timeout > 0}
-	return Request{pool: p, opts: o, deadline: deadline, holdUntil: now + o.Hold}
+	return Request{pool: p, opts: o, deadline: deadline, leaderWaitUntil: now + o.LeaderWait}
 }
 
 // Step advances the request.
@@ -131,7 +131,7 @@ func (r *Request) endAttempt(now time.Duration, event Event, e *Effects) {
 		m.leaderlessSince.setIfUnset(now)
 		r.rejectedAt, e.Wake = optionalTime{now, true}, now+checkInterval
 	case Canceled:
-		if m.overdue(now) {
+		if m.probeOverdue(now) {
 			p.reorder(m, demote)
 		} else if r.opts.Wait == 0 && len(p.members) > 1 {
 			m.probe(now, probeInterval, e) // demotes the server if it fails
@@ -168,12 +168,12 @@ func (r *Request) firstUntried() *member {
 // dispatch starts an attempt, holds the request, or fails it.
 func (r *Request) dispatch(now time.Duration, e *Effects) {
 	m := r.firstUntried()
-	canHold := now < r.holdUntil && !r.expired(now)
+	canWait := now < r.leaderWaitUntil && !r.expired(now)
 	if r.rejectedAt.set {
 		// An election may be in progress, and the next server may be the dead leader. A
 		// write sent there would fail with an unknown outcome.
 		m = r.pool.findResponsive(now, r.rejectedAt.at, nil, true)
-		if !canHold {
+		if !canWait {
 			e.Fail = NoLeader
 			return
 		}
@@ -185,12 +185,12 @@ func (r *Request) dispatch(now time.Duration, e *Effects) {
 	}
 	switch {
 	case m != nil && !r.expired(now):
-		r.server, r.sent = m, now
+		r.server, r.sentAt = m, now
 		e.Send, e.MayReject, e.Wake = m.Addr, !r.opts.Stream && len(r.pool.members) > 1, now+probeAfter
 		if r.opts.Wait > 0 {
 			e.Wake = now + blockingProbeInterval
 		}
-	case canHold && r.opts.Redial:
+	case canWait && r.opts.Redial:
 		r.tried, e.Wake = nil, now+redialPause
 	default:
 		e.Fail = Unreachable
@@ -210,17 +210,17 @@ func (r *Request) monitorAttempt(now time.Duration, e *Effects) {
 	switch {
 	case r.expired(now):
 		e.Abandon, e.Wake = true, 0
-	case hasOthers && (m.overdue(now) || m.leaderlessSince.set):
+	case hasOthers && (m.probeOverdue(now) || m.leaderlessSince.set):
 		p.probeAll(now, e)
 		if other := r.findReplacement(now); other != nil && r.abandons < maxAbandons {
 			p.reorder(other, promote)
 			r.abandons++
-			r.tried, r.rejectedAt, r.holdUntil = nil, optionalTime{}, now+r.opts.Hold
+			r.tried, r.rejectedAt, r.leaderWaitUntil = nil, optionalTime{}, now+r.opts.LeaderWait
 			e.Abandon, e.Wake = true, 0
 		}
 	case hasOthers:
 		if m.probe(now, probeEvery, e); !m.probing {
-			e.Wake = max(e.Wake, m.probeSent.at+probeEvery)
+			e.Wake = max(e.Wake, m.probeSentAt.at+probeEvery)
 		}
 	default:
 		e.Wake = now + blockingProbeInterval // another server may join
@@ -232,27 +232,27 @@ func (r *Request) monitorAttempt(now time.Duration, e *Effects) {
 func (r *Request) findReplacement(now time.Duration) *member {
 	m := r.server
 	var unhealthyFor time.Duration // how long the server has been unresponsive or leaderless
-	if m.overdue(now) {
-		unhealthyFor = now - max(m.silentSince.at, r.sent)
+	if m.probeOverdue(now) {
+		unhealthyFor = now - max(m.silentSince.at, r.sentAt)
 	}
-	if m.leaderlessSince.set && m.probedAt.atOrAfter(r.sent) {
-		unhealthyFor = max(unhealthyFor, m.probedAt.at-max(m.leaderlessSince.at, r.sent))
+	if m.leaderlessSince.set && m.probeRespondedAt.atOrAfter(r.sentAt) {
+		unhealthyFor = max(unhealthyFor, m.probeRespondedAt.at-max(m.leaderlessSince.at, r.sentAt))
 	}
 	repeatable := r.opts.Read && !r.opts.Stream
-	other := r.pool.findResponsive(now, r.sent, m, true)
-	if other == nil && repeatable && m.overdue(now) {
-		other = r.pool.findResponsive(now, r.sent, m, false) // it can serve a stale read
+	other := r.pool.findResponsive(now, r.sentAt, m, true)
+	if other == nil && repeatable && m.probeOverdue(now) {
+		other = r.pool.findResponsive(now, r.sentAt, m, false) // it can serve a stale read
 	}
 	if other == nil {
 		return nil
 	}
-	grace, age := writeGrace, now-other.electedAt
+	grace, leaderAge := writeGrace, now-other.leaderKnownAt
 	switch {
 	case repeatable:
 		grace = readGrace
-	case age < electionSpread:
+	case leaderAge < leaderPropagationDelay:
 		return nil
-	case age < recentElection && other.leader != m.Addr:
+	case leaderAge < recentElectionWindow && other.leader != m.Addr:
 		grace = electionGrace
 	case r.opts.Stream:
 		return nil // the upload itself may be delaying the probes

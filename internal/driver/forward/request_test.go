@@ -25,25 +25,25 @@ func poolOrder(p *Pool) (s string) {
 
 // fakeServer describes the behavior of a simulated server.
 type fakeServer struct {
-	outcome Event         // result of an attempt; Tick means that the attempt never ends
-	after   time.Duration // delay before the outcome
-	silent  bool          // probes get no response
-	rtt     time.Duration // round-trip time of a probe
-	leader  int           // the leader's server number; 0 means none
-	age     time.Duration // the leader's age at time 0
+	outcome   Event         // result of an attempt; Tick means that the attempt never ends
+	after     time.Duration // delay before the outcome
+	silent    bool          // probes get no response
+	rtt       time.Duration // round-trip time of a probe
+	leader    int           // the leader's server number; 0 means none
+	leaderAge time.Duration // the leader's age at time 0
 }
 
 var (
-	healthy      = fakeServer{outcome: Responded, leader: 3, age: time.Hour}
-	newlyElected = fakeServer{outcome: Responded, leader: 3, age: -300 * ms}
+	healthy      = fakeServer{outcome: Responded, leader: 3, leaderAge: time.Hour}
+	newlyElected = fakeServer{outcome: Responded, leader: 3, leaderAge: -300 * ms}
 	dead         = fakeServer{silent: true}
 	unreachable  = fakeServer{outcome: NotSent, silent: true}
 	leaderless   = fakeServer{outcome: Rejected}
 )
 
-// run drives one request for up to 20 s and returns a trace of its attempts and
+// simulateRequest drives one request for up to 20 s and returns a trace of its attempts and
 // outcome.
-func run(o Options, servers []fakeServer) (trace string, pool *Pool, probes int) {
+func simulateRequest(o Options, servers []fakeServer) (trace string, pool *Pool, probes int) {
 	pool = new(Pool)
 	var all []Server
 	for i := range servers {
@@ -54,14 +54,14 @@ func run(o Options, servers []fakeServer) (trace string, pool *Pool, probes int)
 	var steps []string
 	var wake, attemptEnd time.Duration
 	var outcome Event
-	due := map[time.Duration][]int{}
+	probeRepliesAt := map[time.Duration][]int{}
 	for now := time.Duration(0); now < 20*time.Second; now += ms {
-		for _, n := range due[now] {
-			s, result := servers[n-1], Probe{OK: true}
-			if result.LeaderAge = now + s.age; s.leader != 0 && result.LeaderAge >= 0 {
+		for _, n := range probeRepliesAt[now] {
+			s, result := servers[n-1], ProbeResult{OK: true}
+			if result.LeaderAge = now + s.leaderAge; s.leader != 0 && result.LeaderAge >= 0 {
 				result.Leader = addr(s.leader)
 			}
-			pool.Probed(now, addr(n), result)
+			pool.RecordProbe(now, addr(n), result)
 		}
 		event := Tick
 		if outcome != Tick && now >= attemptEnd {
@@ -73,7 +73,7 @@ func run(o Options, servers []fakeServer) (trace string, pool *Pool, probes int)
 		wake, probes = e.Wake, probes+len(e.Probe)
 		for _, a := range e.Probe {
 			if s := servers[serverNumber(a)-1]; !s.silent {
-				due[now+ms+s.rtt] = append(due[now+ms+s.rtt], serverNumber(a))
+				probeRepliesAt[now+ms+s.rtt] = append(probeRepliesAt[now+ms+s.rtt], serverNumber(a))
 			}
 		}
 		end := []string{"", "unreachable", "no leader", "unknown"}[e.Fail]
@@ -95,8 +95,8 @@ func run(o Options, servers []fakeServer) (trace string, pool *Pool, probes int)
 	return strings.Join(steps, " ") + ": waits", pool, probes
 }
 
-func TestPolicy(t *testing.T) {
-	write, read := Options{Hold: 7 * time.Second}, Options{Read: true, Hold: 7 * time.Second}
+func TestRetryAndFailoverPolicy(t *testing.T) {
+	write, read := Options{LeaderWait: 7 * time.Second}, Options{Read: true, LeaderWait: 7 * time.Second}
 	slow, distant := healthy, newlyElected
 	slow.after, distant.rtt = 15*time.Second, 300*ms
 	for _, c := range []struct {
@@ -112,7 +112,7 @@ func TestPolicy(t *testing.T) {
 		{"rejected write skips a dead server", write, []fakeServer{leaderless, dead, healthy}, "1 3: ok at 100ms", "312"},
 		{"held without a leader", write, []fakeServer{leaderless, leaderless, dead}, "1: no leader at 7s", "123"},
 		{"no server reachable", write, []fakeServer{unreachable, unreachable}, "1 2: unreachable at 0s", "12"},
-		{"redial", Options{Redial: true, Hold: 300 * ms}, []fakeServer{unreachable}, "1 1 1: unreachable at 400ms", "1"},
+		{"redial", Options{Redial: true, LeaderWait: 300 * ms}, []fakeServer{unreachable}, "1 1 1: unreachable at 400ms", "1"},
 		{"read abandons a dead server", read, []fakeServer{dead, dead, healthy}, "1 3: ok at 600ms", "321"},
 		{"stale read needs no leader", read, []fakeServer{dead, {outcome: RespondedLeaderless}}, "1 2: ok at 600ms", "21"},
 		{"blocking query abandons a dead server", Options{Read: true, Wait: time.Minute}, []fakeServer{dead, healthy}, "1 2: ok at 3s", "21"},
@@ -128,17 +128,17 @@ func TestPolicy(t *testing.T) {
 		{"caller gives up on a dead server", read, []fakeServer{{outcome: Canceled, after: 500 * ms, silent: true}, dead}, "1: canceled at 500ms", "21"},
 		{"caller gives up on a healthy server", read, []fakeServer{{outcome: Canceled, after: 500 * ms, leader: 1}, healthy}, "1: canceled at 500ms", "12"},
 	} {
-		if trace, pool, _ := run(c.options, c.servers); trace != c.trace || poolOrder(pool) != c.order {
+		if trace, pool, _ := simulateRequest(c.options, c.servers); trace != c.trace || poolOrder(pool) != c.order {
 			t.Errorf("%s: got trace %q, order %s; want %q, %s", c.name, trace, poolOrder(pool), c.trace, c.order)
 		}
 	}
 }
 
 func TestProbesAreRare(t *testing.T) {
-	if _, _, n := run(Options{}, []fakeServer{healthy, healthy}); n != 0 {
+	if _, _, n := simulateRequest(Options{}, []fakeServer{healthy, healthy}); n != 0 {
 		t.Errorf("a fast request sent %d probes", n)
 	}
-	if _, _, n := run(Options{Read: true, Wait: time.Minute}, []fakeServer{{leader: 1}, healthy}); n != 9 {
+	if _, _, n := simulateRequest(Options{Read: true, Wait: time.Minute}, []fakeServer{{leader: 1}, healthy}); n != 9 {
 		t.Errorf("a blocking query sent %d probes in 20 s, want one every 2 s", n)
 	}
 }

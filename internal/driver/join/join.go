@@ -17,13 +17,13 @@ import (
 const (
 	// MaxConcurrent is the maximum number of join requests in flight.
 	MaxConcurrent = 8
-	// Stagger is how long to wait for a response before also contacting the next
+	// StaggerDelay is how long to wait for a response before also contacting the next
 	// target. If only one of 64 known members is reachable, the agent finds it within
 	// two minutes.
-	Stagger = time.Second
+	StaggerDelay = time.Second
 
-	firstRetry = 500 * time.Millisecond // short, because agents are often started together
-	maxKnown   = 64                     // maximum number of members to persist
+	firstRetryDelay     = 500 * time.Millisecond // short, because agents are often started together
+	maxPersistedMembers = 64                     // maximum number of members to persist
 )
 
 // RequiredJoins returns the number of members that an agent joins through. One is
@@ -73,16 +73,16 @@ func (r *Round) Done() bool {
 // Backoff returns the delay after a failed round, given the previous delay or 0.
 func Backoff(previous, longest time.Duration) time.Duration {
 	if previous == 0 {
-		return firstRetry
+		return firstRetryDelay
 	}
 	return min(2*previous, longest)
 }
 
-// Missing returns the addresses that have no known member, or only members that have
+// UnjoinedAddrs returns the addresses that have no known member, or only members that have
 // left. Joining through them merges pools that are unaware of each other. It omits the
 // addresses of failed members, which gossip retries by itself, and aliases, which are
 // addresses that led to a member known under another address.
-func Missing(members []swim.Member, addrs []netip.AddrPort, aliases map[netip.AddrPort]bool) (missing []netip.AddrPort) {
+func UnjoinedAddrs(members []swim.Member, addrs []netip.AddrPort, aliases map[netip.AddrPort]bool) (missing []netip.AddrPort) {
 	gone := map[netip.AddrPort]bool{} // whether all members at the address have left
 	for _, m := range members {
 		allGone, known := gone[m.Addr]
@@ -96,15 +96,15 @@ func Missing(members []swim.Member, addrs []netip.AddrPort, aliases map[netip.Ad
 	return missing
 }
 
-// Known selects the members to persist for the next start: live members, with servers
+// AddrsToPersist selects the members to persist for the next start: live members, with servers
 // first. Each agent selects a different set, so that they do not all contact the same
 // members after a power failure.
-func Known(members []swim.Member, self string) (addrs []netip.AddrPort) {
+func AddrsToPersist(members []swim.Member, self string) (addrs []netip.AddrPort) {
 	var servers, clients []swim.Member
 	for _, m := range members {
 		switch {
 		case m.Name == self || m.State != swim.Alive:
-		case roster.AgentOf(m).Server:
+		case roster.ParseAgent(m).Server:
 			servers = append(servers, m)
 		default:
 			clients = append(clients, m)
@@ -112,7 +112,7 @@ func Known(members []swim.Member, self string) (addrs []netip.AddrPort) {
 	}
 	for _, group := range [][]swim.Member{servers, clients} {
 		slices.SortFunc(group, func(a, b swim.Member) int { return cmp.Compare(pairHash(self, a.Name), pairHash(self, b.Name)) })
-		for _, m := range group[:min(len(group), maxKnown-len(addrs))] {
+		for _, m := range group[:min(len(group), maxPersistedMembers-len(addrs))] {
 			addrs = append(addrs, m.Addr)
 		}
 	}

@@ -15,9 +15,9 @@ import (
 // drainTimeout is how long a client may keep sending after the response.
 const drainTimeout = 5 * time.Second
 
-// MayBeLong reports whether a request's body may exceed the amount of unread body that
+// MayHaveLargeBody reports whether a request's body may exceed the amount of unread body that
 // net/http drains automatically.
-func MayBeLong(r *http.Request) bool { return r.ContentLength < 0 || r.ContentLength > 256<<10 }
+func MayHaveLargeBody(r *http.Request) bool { return r.ContentLength < 0 || r.ContentLength > 256<<10 }
 
 // Respond calls respond, flushes the response, and then discards the remaining request
 // body for up to drainTimeout.
@@ -35,7 +35,7 @@ func Respond(w http.ResponseWriter, r *http.Request, respond func()) {
 
 // Reject is http.Error for a request whose body may still be arriving.
 func Reject(w http.ResponseWriter, r *http.Request, text string, status int) {
-	if !MayBeLong(r) && status != http.StatusRequestEntityTooLarge {
+	if !MayHaveLargeBody(r) && status != http.StatusRequestEntityTooLarge {
 		Error(w, text, status)
 		return
 	}

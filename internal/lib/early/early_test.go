@@ -11,7 +11,7 @@ import (
 )
 
 // Some clients read the response before they finish the body, and others afterward.
-func TestARejectionReachesAClientThatIsStillSending(t *testing.T) {
+func TestRejectReachesClientStillSending(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		Reject(w, r, "no", http.StatusForbidden)
 	}))

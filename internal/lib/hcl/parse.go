@@ -11,7 +11,7 @@ func Parse(text []byte) (*Value, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.is("{") {
+	if p.atPunct("{") {
 		return ParseJSON(text)
 	}
 	v := &Value{Kind: Object}
@@ -64,8 +64,8 @@ func (p *parser) advance() (err error) {
 	return err
 }
 
-// is reports whether the next token is the punctuation s.
-func (p *parser) is(s string) bool { return p.token.kind == tokenPunct && p.token.text == s }
+// atPunct reports whether the next token is the punctuation s.
+func (p *parser) atPunct(s string) bool { return p.token.kind == tokenPunct && p.token.text == s }
 
 // parseObject parses the members of v up to the closing delimiter, or to the end of the
 // input if closing is "".
@@ -76,13 +76,13 @@ func (p *parser) parseObject(v *Value, closing string, depth int) error {
 			return nil
 		case p.token.kind == tokenEOF:
 			return errorAt(p.token.offset, "missing %s: the last block is not closed", closing)
-		case closing != "" && p.is(closing):
+		case closing != "" && p.atPunct(closing):
 			return p.advance()
 		}
 		if err := p.parseMember(v, depth); err != nil {
 			return err
 		}
-		if p.is(",") {
+		if p.atPunct(",") {
 			if err := p.advance(); err != nil {
 				return err
 			}
@@ -102,7 +102,7 @@ func (p *parser) parseMember(v *Value, depth int) error {
 	switch {
 	case len(keys) == 0:
 		return errorAt(p.token.offset, "expected a key, found %v", p.token)
-	case p.is("{"):
+	case p.atPunct("{"):
 		offset := p.token.offset
 		if err := p.checkDepth(offset, depth+len(keys)); err != nil {
 			return err
@@ -113,7 +113,7 @@ func (p *parser) parseMember(v *Value, depth int) error {
 		block := &Value{Kind: Object, Offset: offset, Block: true}
 		p.addBlock(v, keys, block)
 		return p.parseObject(block, "}", depth+len(keys))
-	case len(keys) == 1 && (p.is("=") || p.is(":")):
+	case len(keys) == 1 && (p.atPunct("=") || p.atPunct(":")):
 		if err := p.advance(); err != nil {
 			return err
 		}
@@ -176,7 +176,7 @@ func (p *parser) parseValue(depth int) (*Value, error) {
 		v.Text = ""
 	case t.kind == tokenWord:
 		return nil, errorAt(t.offset, "strings must be in double quotes: %q", t.text)
-	case p.is("{"), p.is("["):
+	case p.atPunct("{"), p.atPunct("["):
 		return p.parseComposite(depth)
 	default:
 		return nil, errorAt(t.offset, "expected a value, found %v", t)
@@ -190,7 +190,7 @@ func (p *parser) parseComposite(depth int) (*Value, error) {
 	if err := p.checkDepth(v.Offset, depth); err != nil {
 		return nil, err
 	}
-	isList := p.is("[")
+	isList := p.atPunct("[")
 	if err := p.advance(); err != nil {
 		return nil, err
 	}
@@ -198,16 +198,16 @@ func (p *parser) parseComposite(depth int) (*Value, error) {
 		return v, p.parseObject(v, "}", depth)
 	}
 	v.Kind = List
-	for !p.is("]") {
+	for !p.atPunct("]") {
 		item, err := p.parseValue(depth + 1)
 		if err != nil {
 			return nil, err
 		}
 		v.Items = append(v.Items, item)
-		if p.is("]") {
+		if p.atPunct("]") {
 			break
 		}
-		if !p.is(",") {
+		if !p.atPunct(",") {
 			return nil, errorAt(p.token.offset, "expected a comma or ] in the list, found %v", p.token)
 		}
 		if err := p.advance(); err != nil {

@@ -184,15 +184,15 @@ func hexRune(s string, length int) (rune, bool) {
 func (s *scanner) scanHeredoc() (string, error) {
 	start := s.pos
 	first, rest, ok := strings.Cut(s.text[s.pos+2:], "\n")
-	anchor, indented := strings.CutPrefix(strings.TrimSpace(first), "-")
-	if !ok || anchor == "" || strings.TrimLeftFunc(anchor, isWordRune) != "" {
+	delimiter, indented := strings.CutPrefix(strings.TrimSpace(first), "-")
+	if !ok || delimiter == "" || strings.TrimLeftFunc(delimiter, isWordRune) != "" {
 		return "", errorAt(start, "<< must be followed by a word and a newline; the same word on its own line ends the heredoc")
 	}
 	var lines []string
 	for pos := len(s.text) - len(rest); pos < len(s.text); {
 		line, _, _ := strings.Cut(s.text[pos:], "\n")
 		trimmed := strings.TrimSuffix(line, "\r")
-		if indent, ok := strings.CutSuffix(strings.TrimRight(trimmed, " \t"), anchor); ok && strings.Trim(indent, " \t") == "" {
+		if indent, ok := strings.CutSuffix(strings.TrimRight(trimmed, " \t"), delimiter); ok && strings.Trim(indent, " \t") == "" {
 			s.pos = pos + len(line)
 			if indented {
 				unindent(lines, indent)
@@ -202,7 +202,7 @@ func (s *scanner) scanHeredoc() (string, error) {
 		lines = append(lines, trimmed+"\n")
 		pos += len(line) + 1
 	}
-	return "", errorAt(start, "unterminated heredoc: expected a line containing only %s", anchor)
+	return "", errorAt(start, "unterminated heredoc: expected a line containing only %s", delimiter)
 }
 
 // unindent removes indent from every line, provided that all nonblank lines start with

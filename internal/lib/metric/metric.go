@@ -23,31 +23,31 @@ import (
 //	from (ns)  0    1  ...  127  128  129 ... 255   256       258     ...
 //	row        0                 1                  2
 const (
-	widthBits = 7
-	width     = 1 << widthBits // buckets in a row
-	rows      = 63 - widthBits + 1
+	rowBits       = 7
+	bucketsPerRow = 1 << rowBits // buckets in a row
+	numRows       = 63 - rowBits + 1
 )
 
 // row holds the counters of one row of buckets.
-type row [width]atomic.Uint64
+type row [bucketsPerRow]atomic.Uint64
 
 // Distribution is a histogram of durations. The zero value is empty. It must not be
 // copied. Each nonempty row uses 1 KiB.
 type Distribution struct {
-	rows     [rows]atomic.Pointer[row] // allocated on first use
-	sum      atomic.Int64              // nanoseconds
-	min, max atomic.Int64              // nanoseconds; min is stored plus one, so 0 means unset
+	rows     [numRows]atomic.Pointer[row] // allocated on first use
+	sum      atomic.Int64                 // nanoseconds
+	min, max atomic.Int64                 // nanoseconds; min is stored plus one, so 0 means unset
 }
 
-// Since records the time elapsed since start.
-func (d *Distribution) Since(start time.Time) { d.Add(time.Since(start)) }
+// AddSince records the time elapsed since start.
+func (d *Distribution) AddSince(start time.Time) { d.Add(time.Since(start)) }
 
 // Add records a duration. A negative duration, which a clock adjustment can cause,
 // counts as 0.
 func (d *Distribution) Add(t time.Duration) {
 	t = max(t, 0)
 	bucket := bucketOf(t)
-	d.row(bucket / width)[bucket%width].Add(1)
+	d.row(bucket / bucketsPerRow)[bucket%bucketsPerRow].Add(1)
 	d.sum.Add(int64(t))
 	for {
 		old := d.min.Load()
@@ -74,20 +74,20 @@ func (d *Distribution) row(i int) *row {
 
 // bucketOf returns the index of the bucket that holds t.
 func bucketOf(t time.Duration) int {
-	if t < width {
+	if t < bucketsPerRow {
 		return int(t)
 	}
-	shift := bits.Len64(uint64(t)) - 1 - widthBits // puts t>>shift in [width, 2*width)
-	return shift*width + int(t>>shift)
+	shift := bits.Len64(uint64(t)) - 1 - rowBits // puts t>>shift in [width, 2*width)
+	return shift*bucketsPerRow + int(t>>shift)
 }
 
 // upperBound returns the longest duration in a bucket.
 func upperBound(bucket int) time.Duration {
-	if bucket < width {
+	if bucket < bucketsPerRow {
 		return time.Duration(bucket)
 	}
-	shift := bucket/width - 1
-	return time.Duration(uint64(bucket-shift*width+1)<<shift - 1)
+	shift := bucket/bucketsPerRow - 1
+	return time.Duration(uint64(bucket-shift*bucketsPerRow+1)<<shift - 1)
 }
 
 // Summary is a snapshot of a Distribution.
@@ -116,7 +116,7 @@ func (d *Distribution) Summary() *Summary {
 		}
 		for j := range r {
 			if n := r[j].Load(); n > 0 {
-				s.counts = append(s.counts, bucketCount{min(upperBound(i*width+j), s.Max), n})
+				s.counts = append(s.counts, bucketCount{min(upperBound(i*bucketsPerRow+j), s.Max), n})
 				s.Count += n
 			}
 		}

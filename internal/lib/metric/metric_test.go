@@ -9,7 +9,7 @@ import (
 )
 
 // The reference implementation stores every sample and sorts them.
-func TestQuantilesAgreeWithASortedList(t *testing.T) {
+func TestQuantilesMatchSortedSamples(t *testing.T) {
 	for seed := range uint64(100) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		var d Distribution
@@ -29,7 +29,7 @@ func TestQuantilesAgreeWithASortedList(t *testing.T) {
 		}
 		for _, q := range []float64{0, 0.01, 0.5, 0.9, 0.99, 1} {
 			want := all[max(int(math.Ceil(q*float64(len(all)))), 1)-1]
-			if got := s.Quantile(q); got < want || got > want+want/width {
+			if got := s.Quantile(q); got < want || got > want+want/bucketsPerRow {
 				t.Errorf("seed %d: Quantile(%v) = %v, want %v", seed, q, got, want)
 			}
 		}
@@ -38,13 +38,13 @@ func TestQuantilesAgreeWithASortedList(t *testing.T) {
 			squares += math.Pow(float64(v-s.Mean()), 2)
 		}
 		want := math.Sqrt(squares / float64(len(all)))
-		if got := float64(s.Stddev()); math.Abs(got-want) > want/width+float64(s.Mean())/width+1 {
+		if got := float64(s.Stddev()); math.Abs(got-want) > want/bucketsPerRow+float64(s.Mean())/bucketsPerRow+1 {
 			t.Errorf("seed %d: Stddev() = %v, want %v", seed, s.Stddev(), time.Duration(want))
 		}
 	}
 }
 
-func TestAnEmptyDistributionIsZero(t *testing.T) {
+func TestEmptyDistributionIsZero(t *testing.T) {
 	s := new(Distribution).Summary()
 	if s.Count != 0 || s.Mean() != 0 || s.Stddev() != 0 || s.Quantile(0.5) != 0 || s.Min != 0 || s.Max != 0 {
 		t.Errorf("Summary() = %+v, want all zeros", s)
@@ -52,7 +52,7 @@ func TestAnEmptyDistributionIsZero(t *testing.T) {
 }
 
 func TestBucketsAreContiguous(t *testing.T) {
-	const buckets = rows * width
+	const buckets = numRows * bucketsPerRow
 	for b := range buckets - 1 {
 		if last := upperBound(b); bucketOf(last) != b || bucketOf(last+1) != b+1 {
 			t.Fatalf("%d ns is in bucket %d and the next duration in %d, want %d and %d", last, bucketOf(last), bucketOf(last+1), b, b+1)

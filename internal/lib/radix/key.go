@@ -10,8 +10,8 @@ const Separator = "\x00"
 // same names are adjacent in the tree.
 func Key(names ...string) string { return strings.Join(names, Separator) }
 
-// Under returns the prefix of all keys whose first name is exactly name.
-func Under(name string) string {
+// KeyPrefix returns the prefix of all keys whose first name is exactly name.
+func KeyPrefix(name string) string {
 	if strings.Contains(name, Separator) {
 		return Separator + Separator // invalid name from a client; match no key
 	}

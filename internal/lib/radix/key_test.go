@@ -4,7 +4,7 @@ import "testing"
 
 // A client may look up a name that contains the separator. The lookup must match
 // nothing, not even a key made of the two names on either side.
-func TestUnderMatchesOnlyTheWholeFirstName(t *testing.T) {
+func TestKeyPrefixMatchesWholeFirstName(t *testing.T) {
 	txn := New[int]().Txn()
 	for i, key := range []string{Key("web", "1"), Key("web", "2"), Key("web2", "1"), Key("web")} {
 		txn.Insert(key, i)
@@ -12,7 +12,7 @@ func TestUnderMatchesOnlyTheWholeFirstName(t *testing.T) {
 	tree := txn.Commit()
 	for name, want := range map[string]int{"web": 2, "web2": 1, "we": 0, "": 0, "web\x001": 0, "web\x00": 0, "\x00": 0} {
 		got := 0
-		for range tree.All(Under(name), nil) {
+		for range tree.All(KeyPrefix(name), nil) {
 			got++
 		}
 		if got != want {

@@ -105,8 +105,8 @@ func TestWithoutKeepsOtherEntries(t *testing.T) {
 
 func has(o oracle, key string) bool { _, ok := o[key]; return ok }
 
-// compare checks every kind of query on the tree against the oracle.
-func compare(t *testing.T, k keyspace, tree Tree[int], o oracle) {
+// checkAgainstOracle checks every kind of query on the tree against the oracle.
+func checkAgainstOracle(t *testing.T, k keyspace, tree Tree[int], o oracle) {
 	tree.check(t)
 	if tree.Len() != len(o) {
 		t.Fatalf("Len = %d, want %d", tree.Len(), len(o))
@@ -157,7 +157,7 @@ func longFactor(tb testing.TB) int {
 	return n
 }
 
-func TestTreeAgreesWithASortedMap(t *testing.T) {
+func TestTreeMatchesReferenceModel(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		alphabet string
@@ -180,7 +180,7 @@ func TestTreeAgreesWithASortedMap(t *testing.T) {
 			for i := range tc.txns * longFactor(t) / testdepth.Pick(25, 4, 1) {
 				if i%100 == 0 {
 					if keptOracle != nil {
-						compare(t, k, kept, keptOracle)
+						checkAgainstOracle(t, k, kept, keptOracle)
 						checkIter(t, "old version", kept.All("", nil), keptOracle.keys(func(string) bool { return true }), keptOracle)
 					}
 					kept, keptOracle = tree, maps.Clone(o)
@@ -191,7 +191,7 @@ func TestTreeAgreesWithASortedMap(t *testing.T) {
 				}
 				tree = txn.Commit()
 				if i%10 == 0 {
-					compare(t, k, tree, o)
+					checkAgainstOracle(t, k, tree, o)
 				}
 			}
 		})
@@ -210,11 +210,11 @@ func TestAbortedTransactionHasNoEffect(t *testing.T) {
 		for range 50 {
 			applyRandomOp(t, k, &aborted, scratch)
 		}
-		compare(t, k, tree, o)
+		checkAgainstOracle(t, k, tree, o)
 	}
 }
 
-func TestTransactionCopiesANodeAtMostOnce(t *testing.T) {
+func TestTransactionCopiesNodeAtMostOnce(t *testing.T) {
 	txn := New[int]().Txn()
 	for _, key := range []string{"a", "ab", "abc", "abcd", "b"} {
 		txn.Insert(key, 0)
@@ -224,7 +224,7 @@ func TestTransactionCopiesANodeAtMostOnce(t *testing.T) {
 	for i := range 100 {
 		txn.Insert("abcd", i)
 	}
-	if got, path := len(txn.nodes), 5; got != path { // the root and a, b, c, d
+	if got, path := len(txn.replacedNodes), 5; got != path { // the root and a, b, c, d
 		t.Errorf("100 writes to one key copied %d nodes, want %d", got, path)
 	}
 }

@@ -11,8 +11,8 @@ import (
 
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
-		p := &scriptRunner{t: t, tree: New[int]()}
-		return p.run
+		s := &scriptRunner{t: t, tree: New[int]()}
+		return s.run
 	})
 }
 
@@ -29,21 +29,21 @@ type namedWaiter struct {
 	w    *Waiter
 }
 
-func (p *scriptRunner) run(c script.Command) string {
+func (s *scriptRunner) run(c script.Command) string {
 	switch c.Verb {
 	case "txn":
-		return p.txn(c.Args)
+		return s.txn(c.Args)
 	case "get", "all":
 		w := NewWaiter(nil)
-		p.waiters = append(p.waiters, namedWaiter{c.Verb + " " + c.Arg(0), w})
+		s.waiters = append(s.waiters, namedWaiter{c.Verb + " " + c.Arg(0), w})
 		if c.Verb == "get" {
-			p.tree.Get(c.Arg(0), w)
+			s.tree.Get(c.Arg(0), w)
 		} else {
-			p.tree.All(c.Arg(0), w)
+			s.tree.All(c.Arg(0), w)
 		}
 		return ""
 	case "where":
-		return p.describeWaiters()
+		return s.describeWaiters()
 	}
 	return "unknown verb " + c.Verb
 }
@@ -51,12 +51,12 @@ func (p *scriptRunner) run(c script.Command) string {
 // txn applies changes ("+key", "-key" or "*prefix") in one transaction. It prints the
 // next version, with a star after each node not shared with the previous version,
 // followed by the waiters that fired.
-func (p *scriptRunner) txn(changes []string) string {
-	old := p.tree
-	p.tree = commit(old, changes...)
-	p.tree.check(p.t)
-	out := p.tree.draw(old)
-	p.waiters = slices.DeleteFunc(p.waiters, func(n namedWaiter) bool {
+func (s *scriptRunner) txn(changes []string) string {
+	old := s.tree
+	s.tree = commit(old, changes...)
+	s.tree.check(s.t)
+	out := s.tree.draw(old)
+	s.waiters = slices.DeleteFunc(s.waiters, func(n namedWaiter) bool {
 		if n.w.Fired() {
 			out += "wakes " + n.name + "\n"
 			n.w.Stop()
@@ -67,7 +67,7 @@ func (p *scriptRunner) txn(changes []string) string {
 }
 
 // describeWaiters prints each node that has waiters, and the list they are on.
-func (p *scriptRunner) describeWaiters() string {
+func (s *scriptRunner) describeWaiters() string {
 	var b strings.Builder
 	show := func(path, listName string, l *waitList) {
 		if l != nil && len(l.regs) > 0 {
@@ -92,6 +92,6 @@ func (p *scriptRunner) describeWaiters() string {
 			visit(e.node, path)
 		}
 	}
-	visit(p.tree.root, "")
+	visit(s.tree.root, "")
 	return b.String()
 }

@@ -25,9 +25,9 @@ type changes[V any] struct {
 	owner *owner
 
 	// Parts of the old version that are absent from the next version.
-	nodes    []*node[V]
-	leaves   []*leaf[V]
-	subtrees []*node[V] // roots of removed subtrees
+	replacedNodes   []*node[V]
+	replacedLeaves  []*leaf[V]
+	removedSubtrees []*node[V] // roots of removed subtrees
 
 	transient []string // keys created and then deleted; sorted by Commit
 }
@@ -42,7 +42,7 @@ func (*noCopy) Unlock() {}
 // initChanges allocates t.changes before the first change.
 func (t *Txn[V]) initChanges() {
 	if t.changes == nil {
-		t.changes = &changes[V]{base: t.next, owner: &owner{timestamp: noTimestamp}, nodes: make([]*node[V], 0, typicalDepth)}
+		t.changes = &changes[V]{base: t.next, owner: &owner{timestamp: noTimestamp}, replacedNodes: make([]*node[V], 0, typicalDepth)}
 	}
 }
 
@@ -146,7 +146,7 @@ func (t *Txn[V]) writable(n *node[V]) *node[V] {
 	if n.owner == t.owner {
 		return n
 	}
-	t.nodes = append(t.nodes, n)
+	t.replacedNodes = append(t.replacedNodes, n)
 	return &node[V]{prefix: n.prefix, leaf: n.leaf, children: slices.Clone(n.children), owner: t.owner}
 }
 
@@ -158,7 +158,7 @@ func (t *Txn[V]) insert(n *node[V], rest string, l *leaf[V]) (*node[V], *leaf[V]
 		prev := n.leaf
 		if prev != nil {
 			l.key = prev.key // reuse the string that the node prefixes already share
-			t.leaves = append(t.leaves, prev)
+			t.replacedLeaves = append(t.replacedLeaves, prev)
 		}
 		n.leaf = l
 		return n, prev
@@ -230,7 +230,7 @@ func (t *Txn[V]) removeAll(n *node[V], rest string) *node[V] {
 // n is enough.
 func (t *Txn[V]) recordRemovedSubtree(n *node[V]) {
 	if n.owner != t.owner {
-		t.subtrees = append(t.subtrees, n)
+		t.removedSubtrees = append(t.removedSubtrees, n)
 		return
 	}
 	if n.leaf != nil {
@@ -244,7 +244,7 @@ func (t *Txn[V]) recordRemovedSubtree(n *node[V]) {
 // recordRemovedLeaf records the removal of a leaf, and whether its key existed only
 // within this transaction.
 func (t *Txn[V]) recordRemovedLeaf(l *leaf[V]) {
-	t.leaves = append(t.leaves, l)
+	t.replacedLeaves = append(t.replacedLeaves, l)
 	if _, ok := t.base.Get(l.key, nil); !ok {
 		t.transient = append(t.transient, l.key)
 	}

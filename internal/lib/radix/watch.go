@@ -101,15 +101,15 @@ func listFor[V any](root *node[V], key string, s scope) *waitList {
 	}
 	if s == anyWithPrefix {
 		if top := n.subtree(rest); top != nil {
-			return &top.watchers().under
+			return &top.ensureWatch().under
 		}
 	}
 	path := key[:len(key)-len(rest)]
-	return loadOrStore(&n.watchers().gap, func() *waitList { return &waitList{path: path} })
+	return loadOrStore(&n.ensureWatch().gap, func() *waitList { return &waitList{path: path} })
 }
 
-// watchers returns n's watch, creating it if necessary.
-func (n *node[V]) watchers() *watch {
+// ensureWatch returns n's watch, creating it if necessary.
+func (n *node[V]) ensureWatch() *watch {
 	return loadOrStore(&n.watch, func() *watch { return new(watch) })
 }
 
@@ -139,25 +139,25 @@ func (t *Txn[V]) NotifySome(limit int) (done bool) {
 	if t.changes == nil {
 		return true
 	}
-	for _, l := range t.leaves {
+	for _, l := range t.replacedLeaves {
 		l.markReplaced()
 	}
-	for _, n := range t.nodes {
+	for _, n := range t.replacedNodes {
 		t.markReplaced(n)
 	}
-	t.leaves, t.nodes = nil, nil
-	for ; len(t.subtrees) > 0; limit-- {
+	t.replacedLeaves, t.replacedNodes = nil, nil
+	for ; len(t.removedSubtrees) > 0; limit-- {
 		if limit == 0 {
 			return false
 		}
-		n := t.subtrees[len(t.subtrees)-1]
-		t.subtrees = t.subtrees[:len(t.subtrees)-1]
+		n := t.removedSubtrees[len(t.removedSubtrees)-1]
+		t.removedSubtrees = t.removedSubtrees[:len(t.removedSubtrees)-1]
 		if n.leaf != nil {
 			n.leaf.markReplaced()
 		}
 		t.markReplaced(n)
 		for _, c := range n.children {
-			t.subtrees = append(t.subtrees, c.node)
+			t.removedSubtrees = append(t.removedSubtrees, c.node)
 		}
 	}
 	t.changes = nil
@@ -204,7 +204,7 @@ func (t *Txn[V]) notifyPrefixWaiters(n *node[V], regs []*registration) {
 func (t *Txn[V]) notifyGapWaiters(n *node[V], gap *waitList) {
 	m, rest := t.next.root.descend(gap.path)
 	unchanged := rest == "" && sameShape(n, m) && !t.wasTransient(gap.path, anyWithPrefix)
-	if unchanged && m.watchers().gap.CompareAndSwap(nil, gap) {
+	if unchanged && m.ensureWatch().gap.CompareAndSwap(nil, gap) {
 		return
 	}
 	for _, r := range gap.close() {

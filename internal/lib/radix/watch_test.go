@@ -161,15 +161,15 @@ type query struct {
 	prefix bool
 }
 
-func (r query) covers(key string) bool {
-	return r.key == key || r.prefix && strings.HasPrefix(key, r.key)
+func (q query) covers(key string) bool {
+	return q.key == key || q.prefix && strings.HasPrefix(key, q.key)
 }
 
 // shouldFire reports whether a waiter on r must fire, given the keys that were written
 // or deleted.
-func (r query) shouldFire(touched map[string]bool) bool {
+func (q query) shouldFire(touched map[string]bool) bool {
 	for key := range touched {
-		if r.covers(key) {
+		if q.covers(key) {
 			return true
 		}
 	}
@@ -187,13 +187,13 @@ func TestWaitersFireExactlyForTheirKeys(t *testing.T) {
 			for len(waiters) < 40 {
 				w := NewWaiter(nil)
 				for range 1 + rng.IntN(2) {
-					r := query{key: k.key(), prefix: rng.IntN(2) == 0}
-					waiters[w] = append(waiters[w], r)
+					q := query{key: k.key(), prefix: rng.IntN(2) == 0}
+					waiters[w] = append(waiters[w], q)
 					register := tree.watchPrefix
-					if !r.prefix {
+					if !q.prefix {
 						register = func(key string, w *Waiter) *node[int] { tree.Get(key, w); return nil }
 					}
-					register(r.key, w)
+					register(q.key, w)
 				}
 			}
 			touched := map[string]bool{}
@@ -205,7 +205,7 @@ func TestWaitersFireExactlyForTheirKeys(t *testing.T) {
 			for !txn.NotifySome(rng.IntN(4)) {
 			}
 			for w, queries := range waiters {
-				want := slices.ContainsFunc(queries, func(r query) bool { return r.shouldFire(touched) })
+				want := slices.ContainsFunc(queries, func(q query) bool { return q.shouldFire(touched) })
 				if w.Fired() != want {
 					t.Fatalf("waiter on %v: Fired() = %v after changes to %v", queries, w.Fired(), touched)
 				}
@@ -238,11 +238,11 @@ func TestNoWakeupIsLostInDelayedBatch(t *testing.T) {
 	delayed, spurious := 0, 0
 	for range 5000 * longFactor(t) {
 		for range 20 {
-			w, r := NewWaiter(nil), query{key: k.key(), prefix: k.rng.IntN(2) == 0}
-			if waiters[w] = r; r.prefix {
-				tree.All(r.key, w)
+			w, q := NewWaiter(nil), query{key: k.key(), prefix: k.rng.IntN(2) == 0}
+			if waiters[w] = q; q.prefix {
+				tree.All(q.key, w)
 			} else {
-				tree.Get(r.key, w)
+				tree.Get(q.key, w)
 			}
 		}
 		touched := map[string]bool{}
@@ -256,8 +256,8 @@ func TestNoWakeupIsLostInDelayedBatch(t *testing.T) {
 				unfinished = append(unfinished, &txn)
 			}
 		}
-		for w, r := range waiters {
-			if r.shouldFire(touched) && !w.Fired() {
+		for w, q := range waiters {
+			if q.shouldFire(touched) && !w.Fired() {
 				delayed++
 			}
 		}
@@ -266,11 +266,11 @@ func TestNoWakeupIsLostInDelayedBatch(t *testing.T) {
 			txn.Notify()
 		}
 		unfinished = unfinished[:0]
-		for w, r := range waiters {
-			if r.shouldFire(touched) && !w.Fired() {
-				t.Fatalf("waiter on %v did not fire after changes to %v", r, touched)
+		for w, q := range waiters {
+			if q.shouldFire(touched) && !w.Fired() {
+				t.Fatalf("waiter on %v did not fire after changes to %v", q, touched)
 			}
-			if w.Fired() && !r.shouldFire(touched) {
+			if w.Fired() && !q.shouldFire(touched) {
 				spurious++ // it was in a removed subtree, and its new node was also replaced
 			}
 			w.Stop()
@@ -308,7 +308,7 @@ func applyRandomChange(k keyspace, txn *Txn[int], o oracle, touched map[string]b
 	}
 }
 
-func TestNoWakeUpIsLostBetweenReadingAndWaiting(t *testing.T) {
+func TestNoWakeupIsLostBetweenReadAndWait(t *testing.T) {
 	// Each reader watches a key until it sees the last value. A lost wakeup would block
 	// a reader forever, which synctest reports as a deadlock.
 	const readers, last = 64, 2000

@@ -13,7 +13,7 @@ func (t Tree[V]) Without(remove func(key string, value V) bool) Tree[V] {
 func (n *node[V]) without(remove func(key string, value V) bool) (l *leaf[V], kept []edge[V], unchanged bool) {
 	l, kept, unchanged = n.leaf, n.children, true
 	for i, e := range n.children {
-		remaining := e.node.remainder(remove)
+		remaining := e.node.withoutNode(remove)
 		if unchanged && remaining == e.node {
 			continue
 		}
@@ -30,10 +30,10 @@ func (n *node[V]) without(remove func(key string, value V) bool) (l *leaf[V], ke
 	return l, kept, unchanged
 }
 
-// remainder returns the node that replaces n: n itself if nothing under it was removed,
+// withoutNode returns the node that replaces n: n itself if nothing under it was removed,
 // or nil if everything was. A new node keeps n's timestamp, because nothing was
 // written.
-func (n *node[V]) remainder(remove func(key string, value V) bool) *node[V] {
+func (n *node[V]) withoutNode(remove func(key string, value V) bool) *node[V] {
 	l, children, unchanged := n.without(remove)
 	switch {
 	case unchanged:

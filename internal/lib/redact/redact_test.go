@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-const id = "5f423562-aca1-43c3-a121-cb0eb2ea1cd3"
+const sampleUUID = "5f423562-aca1-43c3-a121-cb0eb2ea1cd3"
 
 func TestTextHidesSecretsByPattern(t *testing.T) {
 	for in, want := range map[string]string{
@@ -34,7 +34,7 @@ func TestTextHidesSecretsByPattern(t *testing.T) {
 
 func TestTextKeepsOrdinaryMessages(t *testing.T) {
 	for _, s := range []string{
-		"token with AccessorID '" + id + "' lacks permission 'key:read'", "/v1/kv/a?acquire=" + id,
+		"token with AccessorID '" + sampleUUID + "' lacks permission 'key:read'", "/v1/kv/a?acquire=" + sampleUUID,
 		"http://db:80/@scope/a?mail=a@b", "http://[::1]:80/a@b", "check service:web@host1 is critical",
 		"give each agent -encrypt=$(praetor keygen)", "invalid token: it has expired", `key = "read"`,
 		"ACL system must be bootstrapped before making any requests that require authorization: ACL not found",
@@ -43,7 +43,7 @@ func TestTextKeepsOrdinaryMessages(t *testing.T) {
 			t.Errorf("Text(%s) = %s, want it unchanged", s, got)
 		}
 	}
-	if got := Strict("found " + id + " in deregister_critical_service_after"); got != "found *** in deregister_critical_service_after" {
+	if got := Strict("found " + sampleUUID + " in deregister_critical_service_after"); got != "found *** in deregister_critical_service_after" {
 		t.Errorf("Strict: got %s", got)
 	}
 }
@@ -62,13 +62,13 @@ func TestHideTruncatedMasksPartialSecrets(t *testing.T) {
 	}
 }
 
-func TestHandlerRedactsEveryPartOfARecord(t *testing.T) {
+func TestHandlerRedactsWholeRecord(t *testing.T) {
 	const address = "http://me:sesame@db/"
 	u, _ := url.Parse(address)
 	var b bytes.Buffer
 	log := slog.New(Handler(slog.NewJSONHandler(&b, nil))).With("a", address).WithGroup("g")
-	log.Info(address, "error", errors.New(address), slog.Group("h", "url", u, "list", []string{address}), "ports", []int{80}, "node", id)
-	if got := b.String(); strings.Contains(got, "sesame") || !strings.Contains(got, `"ports":[80],"node":"`+id) {
+	log.Info(address, "error", errors.New(address), slog.Group("h", "url", u, "list", []string{address}), "ports", []int{80}, "node", sampleUUID)
+	if got := b.String(); strings.Contains(got, "sesame") || !strings.Contains(got, `"ports":[80],"node":"`+sampleUUID) {
 		t.Error(got)
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// minSecret is the minimum length of a value to hide. Shorter values would match
+// minSecretLen is the minimum length of a value to hide. Shorter values would match
 // ordinary text.
-const minSecret = 4
+const minSecretLen = 4
 
 // Secrets holds the secret values in a check or watch definition, which the server or
 // command that receives them may echo in its output. The zero value is empty.
@@ -21,7 +21,7 @@ type Secrets struct{ values []string }
 
 // Add adds a value, along with the encodings in which a server might echo it.
 func (s *Secrets) Add(value string) {
-	if len(value) < minSecret || value == "true" || value == "false" || value == "null" {
+	if len(value) < minSecretLen || value == "true" || value == "false" || value == "null" {
 		return
 	}
 	quoted, _ := json.Marshal(value) // a string always encodes
@@ -157,7 +157,7 @@ func (s *Secrets) HideTruncated(output string) string {
 	parts := strings.SplitN(s.Hide(output), "\n", 2)
 	last := &parts[len(parts)-1]
 	for _, v := range s.values {
-		for n := min(len(v), len(output)); n >= minSecret; n-- {
+		for n := min(len(v), len(output)); n >= minSecretLen; n-- {
 			if rest, ok := strings.CutSuffix(*last, v[:n]); ok {
 				*last = rest + Mask
 			}

@@ -16,11 +16,11 @@ func DidYouMean(word string, names []string, normalize func(string) string) stri
 // Nearest returns the name most similar to word, or "" if none is similar. If normalize
 // is not nil, it is applied to each name before comparing.
 func Nearest(word string, names []string, normalize func(string) string) string {
-	return Within(min(max(2, len(word)/3), len(word)-1), word, names, normalize)
+	return NearestWithin(min(max(2, len(word)/3), len(word)-1), word, names, normalize)
 }
 
-// Within is like Nearest but only considers names within maxDistance edits of word.
-func Within(maxDistance int, word string, names []string, normalize func(string) string) string {
+// NearestWithin is like Nearest but only considers names within maxDistance edits of word.
+func NearestWithin(maxDistance int, word string, names []string, normalize func(string) string) string {
 	best, bestDistance := "", maxDistance+1
 	for _, name := range names {
 		normalized := name

@@ -3,7 +3,7 @@ package spelling
 import "testing"
 
 // The reference implementation is the recursive definition of edit distance.
-func TestDistanceAgreesWithItsDefinition(t *testing.T) {
+func TestDistanceMatchesReference(t *testing.T) {
 	var slow func(a, b string) int
 	slow = func(a, b string) int {
 		switch {

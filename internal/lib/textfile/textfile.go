@@ -13,12 +13,12 @@ import (
 
 var errOddLength = errors.New("UTF-16 text ends in the middle of a character")
 
-// UTF8 converts b to UTF-8 without a byte order mark. It accepts UTF-8 and UTF-16 as
+// ToUTF8 converts b to UTF-8 without a byte order mark. It accepts UTF-8 and UTF-16 as
 // written by Windows, detected by a byte order mark or a zero byte in the first
 // character. Any other encoding is an error that reports the position, because guessing
 // wrong would silently change characters. If all lines end in a bare carriage return,
 // the line endings are converted to line feeds.
-func UTF8(b []byte) ([]byte, error) {
+func ToUTF8(b []byte) ([]byte, error) {
 	b, err := decode(b)
 	if !bytes.Contains(b, []byte("\n")) && bytes.Contains(b, []byte("\r")) {
 		b = bytes.ReplaceAll(b, []byte("\r"), []byte("\n"))
@@ -32,7 +32,7 @@ func Read(name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b, err = UTF8(b); err != nil {
+	if b, err = ToUTF8(b); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return b, nil
@@ -41,10 +41,10 @@ func Read(name string) ([]byte, error) {
 // ErrEmpty is returned by [Secret] for empty input.
 var ErrEmpty = errors.New("the file or input that should contain the secret is empty")
 
-// Secret converts b with [UTF8] and trims surrounding white space. An empty result is
+// ParseSecret converts b with [UTF8] and trims surrounding white space. An empty result is
 // an error, because the command that should have written the secret probably failed.
-func Secret(b []byte) (string, error) {
-	b, err := UTF8(b)
+func ParseSecret(b []byte) (string, error) {
+	b, err := ToUTF8(b)
 	if b = bytes.TrimSpace(b); err == nil && len(b) == 0 {
 		err = ErrEmpty
 	}
@@ -57,7 +57,7 @@ func ReadSecret(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	secret, err := Secret(b)
+	secret, err := ParseSecret(b)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", name, err)
 	}

@@ -2,7 +2,7 @@ package textfile
 
 import "testing"
 
-func TestUTF8(t *testing.T) {
+func TestToUTF8(t *testing.T) {
 	const text = "{\"a\":\n\"ß€😀\"}"
 	for name, in := range map[string]string{
 		"plain":                  text,
@@ -12,7 +12,7 @@ func TestUTF8(t *testing.T) {
 		"UTF-16, big":            "\xfe\xff\x00{\x00\"\x00a\x00\"\x00:\x00\n\x00\"\x00\xdf\x20\xac\xd8\x3d\xde\x00\x00\"\x00}",
 		"UTF-16, little, no BOM": "{\x00\"\x00a\x00\"\x00:\x00\n\x00\"\x00\xdf\x00\xac\x20\x3d\xd8\x00\xde\"\x00}\x00",
 	} {
-		if got, err := UTF8([]byte(in)); string(got) != text || err != nil {
+		if got, err := ToUTF8([]byte(in)); string(got) != text || err != nil {
 			t.Errorf("%s: UTF8() = %q, %v; want the original text", name, got, err)
 		}
 	}
@@ -20,7 +20,7 @@ func TestUTF8(t *testing.T) {
 		"{\"a\":\n\"\xdf\"}": "line 2 is not UTF-8 at column 2: save the file as UTF-8",
 		"\xff\xfe{\x00\"":    errOddLength.Error(),
 	} {
-		if got, err := UTF8([]byte(in)); err == nil || err.Error() != want {
+		if got, err := ToUTF8([]byte(in)); err == nil || err.Error() != want {
 			t.Errorf("UTF8(%q) = %q, %v; want error %s", in, got, err, want)
 		}
 	}

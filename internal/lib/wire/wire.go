@@ -177,9 +177,9 @@ func (r *Reader) Bytes(limit int) []byte {
 // String reads a length-prefixed string of at most limit bytes.
 func (r *Reader) String(limit int) string { return string(r.Bytes(limit)) }
 
-// Take reads exactly n bytes, without a length prefix. They share memory with
+// Next reads exactly n bytes, without a length prefix. They share memory with
 // the message.
-func (r *Reader) Take(n int) []byte {
+func (r *Reader) Next(n int) []byte {
 	if n < 0 || n > len(r.b) {
 		r.Fail(ErrShort)
 		return nil
@@ -189,8 +189,8 @@ func (r *Reader) Take(n int) []byte {
 	return b
 }
 
-// frameHeader is the size of a frame's length prefix.
-const frameHeader = 4
+// frameHeaderSize is the size of a frame's length prefix.
+const frameHeaderSize = 4
 
 // AppendFrame appends payload as one frame.
 func AppendFrame(dst, payload []byte) []byte {
@@ -201,7 +201,7 @@ func AppendFrame(dst, payload []byte) []byte {
 // if it is large enough. The error is io.EOF only if the stream ends at a frame
 // boundary.
 func ReadFrame(src io.Reader, buf []byte, limit int) ([]byte, error) {
-	var head [frameHeader]byte
+	var head [frameHeaderSize]byte
 	if _, err := io.ReadFull(src, head[:]); err != nil {
 		return nil, err
 	}

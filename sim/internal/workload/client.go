@@ -25,32 +25,32 @@ import (
 type client struct {
 	clientSpec
 	*Set
-	name    string
-	num     int // zero-based
-	group   int
-	rand    *rand.Rand // generates requests
-	faults  clientFaults
-	known   map[string][]Known // observations of each key or prefix, oldest first
-	writes  int                // number of writes so far, used to make values unique
-	retry   *history.Ask       // a write with an unknown outcome, to be retried
-	stopped bool
+	name         string
+	num          int // zero-based
+	group        int
+	rand         *rand.Rand // generates requests
+	faults       clientFaults
+	observations map[string][]Observation // observations of each key or prefix, oldest first
+	writes       int                      // number of writes so far, used to make values unique
+	retry        *history.Ask             // a write with an unknown outcome, to be retried
+	stopped      bool
 }
 
-// Known is a client's knowledge of a key, which it needs for conditional writes and
+// Observation is a client's knowledge of a key, which it needs for conditional writes and
 // watches.
-type Known struct {
-	Written       uint64 // index at which the key was written; 0 if it is absent
+type Observation struct {
+	ModifyIndex   uint64 // index at which the key was written; 0 if it is absent
 	ResponseIndex uint64 // index of the response that reported this
 }
 
 // clientSpec configures a client.
 type clientSpec struct {
-	keys   int                 // number of keys, named k1, k2, and so on
-	think  time.Duration       // maximum pause between requests
-	via    func() []check.Host // the running servers that it may use
-	mix    mix
-	sticky bool // always use the same server, even while it is down
-	size   int  // minimum value length, in bytes
+	keys     int                 // number of keys, named k1, k2, and so on
+	maxPause time.Duration       // maximum pause between requests
+	via      func() []check.Host // the running servers that it may use
+	mix      mix
+	sticky   bool // always use the same server, even while it is down
+	size     int  // minimum value length, in bytes
 
 	datacenter string // target datacenter; "any" picks one at random for each request
 }
@@ -98,7 +98,7 @@ func (s *Set) StartClients(st scenario.Step) error {
 			return slices.DeleteFunc(slices.Clone(hs), func(h check.Host) bool { return !runsServer(h) })
 		}
 	}
-	spec := clientSpec{keys: keys, think: think, via: via, mix: defaultMix, sticky: st.Named["stick"] == "1", datacenter: st.Named["dc"]}
+	spec := clientSpec{keys: keys, maxPause: think, via: via, mix: defaultMix, sticky: st.Named["stick"] == "1", datacenter: st.Named["dc"]}
 	if dc := spec.datacenter; dc != "" && (s.world.Datacenters() == 0 || dc != "any" && s.world.DatacenterNamed(dc) == 0) {
 		return fmt.Errorf("dc=%s: unknown datacenter", dc)
 	}
@@ -141,24 +141,24 @@ func (c *client) roll(f fault.Kind, r *rand.Rand, rate fault.PPM) bool {
 // resetState simulates a client crash. The last request stays in flight, but its
 // response is ignored.
 func (c *client) resetState() {
-	c.known, c.retry = map[string][]Known{}, nil
+	c.observations, c.retry = map[string][]Observation{}, nil
 }
 
 // scheduleNext schedules the next request after a random pause.
-func (c *client) scheduleNext() { c.world.After(kernel.Uniform(c.rand, 0, c.think), c.next) }
+func (c *client) scheduleNext() { c.world.After(kernel.Uniform(c.rand, 0, c.maxPause), c.next) }
 
 // next makes one request.
 func (c *client) next() {
 	if c.stopped {
 		return
 	}
-	a := c.newRequest()
+	req := c.newRequest()
 	via := c.pickServer()
 	if via == nil {
 		c.scheduleNext() // the connection was refused
 		return
 	}
-	c.request(via, a)
+	c.request(via, req)
 }
 
 // pickServer picks the server for the next request. It returns nil if that server is
@@ -167,7 +167,7 @@ func (c *client) pickServer() check.Host {
 	pick := c.rand.Uint64()
 	servers := c.via()
 	if c.sticky {
-		all := c.members(c.group)
+		all := c.groupHosts(c.group)
 		if len(all) == 0 {
 			return nil
 		}
@@ -195,41 +195,41 @@ type pendingRequest struct {
 // timeout expires.
 func (c *client) request(via check.Host, a history.Ask) {
 	timeout := clientTimeout + a.Wait
-	t := &pendingRequest{Ask: a, client: c, shortTimeout: c.roll(fault.GiveUp, c.faults.giveUp, giveUpRate)}
-	if t.shortTimeout {
+	req := &pendingRequest{Ask: a, client: c, shortTimeout: c.roll(fault.GiveUp, c.faults.giveUp, giveUpRate)}
+	if req.shortTimeout {
 		timeout /= 10
 	}
-	c.world.After(timeout, t.onTimeout)
-	c.world.Ask(c.name, via, a, t.onResponse)
+	c.world.After(timeout, req.onTimeout)
+	c.world.Ask(c.name, via, a, req.onResponse)
 }
 
 // onTimeout stops waiting if no response has arrived yet.
-func (t *pendingRequest) onTimeout() {
-	if !t.finished && t.shortTimeout {
-		t.client.ledger.Effect(fault.GiveUp)
+func (req *pendingRequest) onTimeout() {
+	if !req.finished && req.shortTimeout {
+		req.client.ledger.Effect(fault.GiveUp)
 	}
-	t.finish(history.Unknown)
+	req.finish(history.Unknown)
 }
 
 // onResponse handles the response, which may arrive after the timeout.
-func (t *pendingRequest) onResponse(op *history.Op) {
-	t.client.world.Note(t.client.name, opResult{op})
-	if !t.finished {
-		t.client.updateKnown(op)
+func (req *pendingRequest) onResponse(op *history.Op) {
+	req.client.world.Note(req.client.name, opResult{op})
+	if !req.finished {
+		req.client.recordObservations(op)
 	}
-	t.finish(op.Outcome)
+	req.finish(op.Outcome)
 }
 
 // finish moves the client on to its next request, unless it has already moved on.
-func (t *pendingRequest) finish(o history.Outcome) {
-	if t.finished {
+func (req *pendingRequest) finish(outcome history.Outcome) {
+	if req.finished {
 		return
 	}
-	t.finished = true
-	c := t.client
+	req.finished = true
+	c := req.client
 	retry := c.roll(fault.Retry, c.faults.retry, retryRate)
-	if o == history.Unknown && t.Kind.Writes() && retry {
-		c.retry = &t.Ask
+	if outcome == history.Unknown && req.Kind.Writes() && retry {
+		c.retry = &req.Ask
 		c.ledger.Effect(fault.Retry)
 	}
 	if c.roll(fault.ClientCrash, c.faults.crash, crashRate) {
@@ -239,44 +239,44 @@ func (t *pendingRequest) finish(o history.Outcome) {
 	c.scheduleNext()
 }
 
-// updateKnown records what a response revealed. It ignores stale reads, which may be
+// recordObservations records what a response revealed. It ignores stale reads, which may be
 // older than what the client already knows, unless the client always uses the same
 // server.
-func (c *client) updateKnown(op *history.Op) {
+func (c *client) recordObservations(op *history.Op) {
 	if op.Outcome != history.Acked || !op.Kind.Writes() && op.Mode == state.Stale && !c.sticky {
 		return
 	}
 	for key, k := range Observations(op) {
-		if old := c.known[key]; len(old) == 0 || old[len(old)-1] != k {
-			c.known[key] = append(old, k)
+		if old := c.observations[key]; len(old) == 0 || old[len(old)-1] != k {
+			c.observations[key] = append(old, k)
 		}
 	}
 }
 
 // Observations returns what a completed operation revealed about each key.
-func Observations(o *history.Op) iter.Seq2[string, Known] {
-	return func(yield func(string, Known) bool) {
-		for _, f := range o.Found {
-			if !yield(f.Key, Known{f.Index, f.Index}) {
+func Observations(op *history.Op) iter.Seq2[string, Observation] {
+	return func(yield func(string, Observation) bool) {
+		for _, f := range op.Found {
+			if !yield(f.Key, Observation{f.Index, f.Index}) {
 				return
 			}
 		}
 		switch {
-		case o.Kind.Puts():
-			yield(o.Key, Known{o.Index, o.Index})
-		case o.Kind.Writes() || o.Kind == history.List || len(o.Found) == 0:
-			yield(o.Key, Known{0, o.Index})
+		case op.Kind.Puts():
+			yield(op.Key, Observation{op.Index, op.Index})
+		case op.Kind.Writes() || op.Kind == history.List || len(op.Found) == 0:
+			yield(op.Key, Observation{0, op.Index})
 		}
 	}
 }
 
-// pickKnown returns the client's latest observation of a key or, occasionally, an
+// pickObservation returns the client's latest observation of a key or, occasionally, an
 // earlier one.
-func (c *client) pickKnown(key string) Known {
-	all, n := c.known[key], c.faults.oldIndex.Uint64()
+func (c *client) pickObservation(key string) Observation {
+	all, n := c.observations[key], c.faults.oldIndex.Uint64()
 	useOld := c.roll(fault.OldIndex, c.faults.oldIndex, oldIndexRate)
 	if len(all) == 0 {
-		return Known{}
+		return Observation{}
 	}
 	last := all[len(all)-1]
 	if !useOld {
@@ -292,33 +292,33 @@ func (c *client) pickKnown(key string) Known {
 // newRequest generates a random request. If a write is due to be retried, it returns
 // that write with a new value instead.
 func (c *client) newRequest() history.Ask {
-	a := history.Ask{Key: "k" + strconv.Itoa(1+c.rand.IntN(c.keys))}
-	task := c.mix.pick(c.rand)
+	req := history.Ask{Key: "k" + strconv.Itoa(1+c.rand.IntN(c.keys))}
+	typ := c.mix.pick(c.rand)
 	if c.retry != nil {
-		a, c.retry = *c.retry, nil
-		a.Value = c.newValue()
-		return a
+		req, c.retry = *c.retry, nil
+		req.Value = c.newValue()
+		return req
 	}
-	a.Kind, a.Mode, a.Datacenter = task.kind, task.mode, c.datacenter
+	req.Kind, req.Mode, req.Datacenter = typ.kind, typ.mode, c.datacenter
 	if c.datacenter == "any" {
-		a.Datacenter = fmt.Sprintf("dc%d", 1+c.rand.IntN(c.world.Datacenters()))
+		req.Datacenter = fmt.Sprintf("dc%d", 1+c.rand.IntN(c.world.Datacenters()))
 	}
-	if a.Kind.Puts() {
-		a.Value = c.newValue()
+	if req.Kind.Puts() {
+		req.Value = c.newValue()
 	}
-	switch a.Kind {
+	switch req.Kind {
 	case history.List:
-		a.Key = "k"
+		req.Key = "k"
 	case history.Txn, history.TxnGet:
-		a.Key = "p" + a.Key[1:]
+		req.Key = "p" + req.Key[1:]
 	}
-	if a.Kind.Conditional() {
-		a.Want = c.pickKnown(a.Key).Written
+	if req.Kind.Conditional() {
+		req.Want = c.pickObservation(req.Key).ModifyIndex
 	}
-	if task.blocking {
-		a.Past, a.Wait = c.pickKnown(a.Key).ResponseIndex, kernel.Uniform(c.rand, 0, maxWatchWait)
+	if typ.blocking {
+		req.Past, req.Wait = c.pickObservation(req.Key).ResponseIndex, kernel.Uniform(c.rand, 0, maxWatchWait)
 	}
-	return a
+	return req
 }
 
 // newValue returns a value that is unique within the run.
@@ -332,24 +332,24 @@ func (c *client) newValue() string {
 type opResult struct{ *history.Op }
 
 // Mix adds the operation's result to the trace hash.
-func (o opResult) Mix(t Hash) {
-	t.Mix(uint64(o.ID)<<16 | uint64(o.Kind)<<8 | uint64(o.Outcome))
-	t.Mix(o.Index)
+func (o opResult) Mix(h Hash) {
+	h.Mix(uint64(o.ID)<<16 | uint64(o.Kind)<<8 | uint64(o.Outcome))
+	h.Mix(o.Index)
 	for _, f := range o.Found {
-		t.Mix(f.Index)
-		t.Mix(uint64(f.ID))
+		h.Mix(f.Index)
+		h.Mix(uint64(f.ID))
 	}
 }
 
-// A task is a kind of client request.
-type task struct {
+// A requestType is a kind of client request.
+type requestType struct {
 	name     string
 	kind     history.Kind
 	mode     state.ReadMode
 	blocking bool // it is a blocking query
 }
 
-var tasks = []task{
+var requestTypes = []requestType{
 	{name: "put", kind: history.Put},
 	{name: "cas", kind: history.CAS},
 	{name: "delete", kind: history.Delete},
@@ -376,7 +376,7 @@ type mix []int
 var defaultMix = mix{8, 4, 2, 4, 4, 2, 2, 1, 1, 1}
 
 // pick picks a random task according to the weights.
-func (m mix) pick(r *rand.Rand) task {
+func (m mix) pick(r *rand.Rand) requestType {
 	sum := 0
 	for _, w := range m {
 		sum += w
@@ -384,7 +384,7 @@ func (m mix) pick(r *rand.Rand) task {
 	n := r.IntN(sum)
 	for i, w := range m {
 		if n -= w; n < 0 {
-			return tasks[i]
+			return requestTypes[i]
 		}
 	}
 	panic("sim: the mix has no weights")
@@ -398,15 +398,15 @@ func CheckMix(s string) error {
 
 // parseMix parses a mix such as put:2,get:1. Tasks that it omits get weight 0.
 func parseMix(s string) (mix, error) {
-	m, sum := make(mix, len(tasks)), 0
+	m, sum := make(mix, len(requestTypes)), 0
 	for part := range strings.SplitSeq(s, ",") {
 		name, weight, _ := strings.Cut(part, ":")
-		i := slices.IndexFunc(tasks, func(j task) bool { return j.name == name })
+		i := slices.IndexFunc(requestTypes, func(typ requestType) bool { return typ.name == name })
 		var n int
 		if _, err := fmt.Sscanf(weight, "%d", &n); i < 0 || err != nil || n < 0 || n > 1000 {
 			var names []string
-			for _, j := range tasks {
-				names = append(names, j.name)
+			for _, typ := range requestTypes {
+				names = append(names, typ.name)
 			}
 			return nil, fmt.Errorf("mix=%s: %q is not KIND:WEIGHT; the kinds are %s", s, part, strings.Join(names, ", "))
 		}

@@ -39,21 +39,21 @@ type locker struct {
 
 // lockerSpec configures a locker.
 type lockerSpec struct {
-	keys  int           // number of keys, named lock1, lock2, and so on
-	think time.Duration // maximum pause between requests
-	ttl   time.Duration // maximum session TTL; the minimum is a third of this
-	delay time.Duration // maximum lock-delay
+	keys     int           // number of keys, named lock1, lock2, and so on
+	maxPause time.Duration // maximum pause between requests
+	ttl      time.Duration // maximum session TTL; the minimum is a third of this
+	delay    time.Duration // maximum lock-delay
 
-	strays int  // percentage of requests that write or delete a lock's key without a session
-	cas    bool // make half of the stray writes check-and-set
-	flags  bool // acquire with flags, so that some writes change only the flags
+	strayPercent int  // percentage of requests that write or delete a lock's key without a session
+	cas          bool // make half of the stray writes check-and-set
+	flags        bool // acquire with flags, so that some writes change only the flags
 }
 
 // A sessionLease is a locker's view of its session.
 type sessionLease struct {
-	session kv.Session
-	since   time.Duration // start of the last request that confirmed the session is alive
-	locks   []heldLock    // the locks that it holds
+	session     kv.Session
+	confirmedAt time.Duration // start of the last request that confirmed the session is alive
+	locks       []heldLock    // the locks that it holds
 }
 
 // A heldLock is an acquired lock and the log index at which it was acquired.
@@ -63,11 +63,11 @@ type heldLock struct {
 }
 
 func (l *sessionLease) holds(key string) bool {
-	return slices.ContainsFunc(l.locks, func(t heldLock) bool { return t.key == key })
+	return slices.ContainsFunc(l.locks, func(lock heldLock) bool { return lock.key == key })
 }
 
 // valid reports whether the session's TTL is certain not to have expired.
-func (l *sessionLease) valid(now time.Duration) bool { return now < l.since+l.session.TTL }
+func (l *sessionLease) valid(now time.Duration) bool { return now < l.confirmedAt+l.session.TTL }
 
 // StartLockers runs the "lockers" step, which starts clients that acquire locks.
 func (s *Set) StartLockers(st scenario.Step) (err error) {
@@ -80,7 +80,7 @@ func (s *Set) StartLockers(st scenario.Step) (err error) {
 		return err
 	}
 	spec.keys = cmp.Or(spec.keys, 2)
-	if spec.think, err = st.Duration("think", 200*time.Millisecond); err != nil {
+	if spec.maxPause, err = st.Duration("think", 200*time.Millisecond); err != nil {
 		return err
 	}
 	if spec.ttl, err = st.Duration("ttl", 3*time.Second); err != nil {
@@ -89,7 +89,7 @@ func (s *Set) StartLockers(st scenario.Step) (err error) {
 	if spec.delay, err = st.Duration("delay", time.Second); err != nil {
 		return err
 	}
-	if spec.strays, err = st.Number("strays"); err != nil || spec.strays > 100 {
+	if spec.strayPercent, err = st.Number("strays"); err != nil || spec.strayPercent > 100 {
 		return fmt.Errorf("strays=%s: must be a number up to 100", st.Named["strays"])
 	}
 	for range n {
@@ -107,7 +107,7 @@ func (s *Set) addLocker(group int, spec lockerSpec) {
 	l.scheduleNext()
 }
 
-func (l *locker) scheduleNext() { l.world.After(kernel.Uniform(l.rand, 0, l.think), l.next) }
+func (l *locker) scheduleNext() { l.world.After(kernel.Uniform(l.rand, 0, l.maxPause), l.next) }
 
 // next makes one request.
 func (l *locker) next() {
@@ -124,54 +124,54 @@ func (l *locker) next() {
 		return
 	}
 	via := servers[pick%uint64(len(servers))]
-	o := l.newRequest(via)
-	if o == nil {
+	op := l.newRequest(via)
+	if op == nil {
 		l.scheduleNext()
 		return
 	}
-	l.request(via, o)
+	l.request(via, op)
 }
 
 // newRequest generates a random request. It returns nil to skip this turn.
 func (l *locker) newRequest(via check.Host) *LockOp {
-	o := &LockOp{Client: l.name}
-	if l.strays > 0 && l.strayRand.IntN(100) < l.strays {
+	op := &LockOp{Client: l.name}
+	if l.strayPercent > 0 && l.strayRand.IntN(100) < l.strayPercent {
 		l.writes++
-		o.Kind = []LockKind{LockWrite, LockWrite, LockDelete, LockDeleteTree}[l.strayRand.IntN(4)]
-		o.Key, o.Value = fmt.Sprintf("lock%d", 1+l.strayRand.IntN(l.keys)), fmt.Sprintf("%s-%d", l.name, l.writes)
-		if e, _ := view(via).KV.Get(o.Key, nil); l.cas && e != nil && o.Kind == LockWrite && l.strayRand.IntN(2) == 0 {
-			o.Kind, o.Want = LockCAS, e.ModifyIndex
+		op.Kind = []LockKind{LockWrite, LockWrite, LockDelete, LockDeleteTree}[l.strayRand.IntN(4)]
+		op.Key, op.Value = fmt.Sprintf("lock%d", 1+l.strayRand.IntN(l.keys)), fmt.Sprintf("%s-%d", l.name, l.writes)
+		if e, _ := view(via).KV.Get(op.Key, nil); l.cas && e != nil && op.Kind == LockWrite && l.strayRand.IntN(2) == 0 {
+			op.Kind, op.CASIndex = LockCAS, e.ModifyIndex
 		}
-		return o
+		return op
 	}
 	if l.lease == nil {
-		o.Kind, o.Session = LockCreate, l.newSession(via)
-		return o
+		op.Kind, op.Session = LockCreate, l.newSession(via)
+		return op
 	}
-	o.Session = l.lease.session
+	op.Session = l.lease.session
 	key := fmt.Sprintf("lock%d", 1+l.rand.IntN(l.keys))
 	holdsLock := len(l.lease.locks) > 0
 	switch roll := l.rand.IntN(100); {
 	case roll < 40 || !l.lease.valid(l.world.Now()): // the session may still be alive
-		o.Kind = LockRenew
+		op.Kind = LockRenew
 	case roll < 75:
-		o.Kind, o.Key = LockAcquire, key
+		op.Kind, op.Key = LockAcquire, key
 		if l.flags {
-			o.Flags = l.strayRand.IntN(3)
+			op.Flags = l.strayRand.IntN(3)
 		}
 	case roll < 88 && holdsLock:
-		o.Kind, o.Key = LockRelease, l.lease.locks[0].key
+		op.Kind, op.Key = LockRelease, l.lease.locks[0].key
 	case roll < 90:
-		o.Kind = LockDestroy
+		op.Kind = LockDestroy
 	case roll < 93:
-		o.Kind, o.Key = LockRelease, key // another session may hold it
+		op.Kind, op.Key = LockRelease, key // another session may hold it
 	case roll < 95:
 		l.lease = nil // crash; a new locker takes over
 		return nil
 	default:
 		return nil
 	}
-	return o
+	return op
 }
 
 // newSession generates a session on a random node, tied to a random subset of that
@@ -197,9 +197,9 @@ func (l *locker) newSession(via check.Host) kv.Session {
 	}
 	session.Node = nodes[l.rand.IntN(len(nodes))].Node
 	checks, _ := c.NodeChecks(session.Node, nil)
-	for _, k := range checks {
+	for _, chk := range checks {
 		if l.rand.IntN(2) == 0 {
-			session.NodeChecks = append(session.NodeChecks, k.CheckID)
+			session.NodeChecks = append(session.NodeChecks, chk.CheckID)
 		}
 	}
 	return session
@@ -207,11 +207,11 @@ func (l *locker) newSession(via check.Host) kv.Session {
 
 // request sends a request. The locker continues when the response arrives or the
 // timeout expires.
-func (l *locker) request(via check.Host, o *LockOp) {
+func (l *locker) request(via check.Host, op *LockOp) {
 	lease, waiting := l.lease, true
-	switch o.Kind { // stop trusting a lock before giving it up
+	switch op.Kind { // stop trusting a lock before giving it up
 	case LockRelease:
-		lease.locks = slices.DeleteFunc(lease.locks, func(t heldLock) bool { return t.key == o.Key })
+		lease.locks = slices.DeleteFunc(lease.locks, func(lock heldLock) bool { return lock.key == op.Key })
 	case LockDestroy:
 		lease.locks = nil
 	}
@@ -221,38 +221,38 @@ func (l *locker) request(via check.Host, o *LockOp) {
 			l.scheduleNext()
 		}
 	})
-	l.world.Lock(via, o, func(o *LockOp) {
-		l.world.Note(l.name, o)
+	l.world.Lock(via, op, func(op *LockOp) {
+		l.world.Note(l.name, op)
 		if waiting {
 			waiting = false
-			l.handleResponse(lease, o)
+			l.handleResponse(lease, op)
 			l.scheduleNext()
 		}
 	})
 }
 
 // handleResponse updates the lease from a completed request.
-func (l *locker) handleResponse(lease *sessionLease, o *LockOp) {
+func (l *locker) handleResponse(lease *sessionLease, op *LockOp) {
 	switch {
-	case o.Outcome == history.Unknown, o.Outcome == history.Refused && o.Kind != LockCreate, o.Kind == LockDestroy:
+	case op.Outcome == history.Unknown, op.Outcome == history.Refused && op.Kind != LockCreate, op.Kind == LockDestroy:
 		l.lease = nil
-	case o.Kind == LockCreate && o.Outcome == history.Acked:
-		l.lease = &sessionLease{session: o.Session, since: o.Begin}
-	case o.Kind == LockRenew && o.Outcome == history.Acked:
-		lease.since = o.Begin
-	case o.Kind == LockRenew && o.Outcome == history.Unmet:
+	case op.Kind == LockCreate && op.Outcome == history.Acked:
+		l.lease = &sessionLease{session: op.Session, confirmedAt: op.Begin}
+	case op.Kind == LockRenew && op.Outcome == history.Acked:
+		lease.confirmedAt = op.Begin
+	case op.Kind == LockRenew && op.Outcome == history.Unmet:
 		l.lease = nil // the session has ended
-	case o.Kind == LockAcquire && o.Outcome == history.Acked && !lease.holds(o.Key):
-		lease.locks = append(lease.locks, heldLock{o.Key, o.Index})
-		l.check.Sessions.Holds(o.Via, l.holding(heldLock{o.Key, o.Index}), o, l.otherHoldings())
+	case op.Kind == LockAcquire && op.Outcome == history.Acked && !lease.holds(op.Key):
+		lease.locks = append(lease.locks, heldLock{op.Key, op.Index})
+		l.check.Sessions.Holds(op.Via, l.holding(heldLock{op.Key, op.Index}), op, l.otherHoldings())
 	}
 }
 
 // holding describes one of the locker's locks to the checkers.
-func (l *locker) holding(t heldLock) check.Holding {
+func (l *locker) holding(lock heldLock) check.Holding {
 	return check.Holding{
-		Client: l.name, Session: l.lease.session.ID, Key: t.key, Index: t.index,
-		Since: l.lease.since, Trusts: l.lease.valid(l.world.Now()),
+		Client: l.name, Session: l.lease.session.ID, Key: lock.key, Index: lock.index,
+		Since: l.lease.confirmedAt, Trusts: l.lease.valid(l.world.Now()),
 	}
 }
 
@@ -262,8 +262,8 @@ func (l *locker) otherHoldings() (list []check.Holding) {
 		if other == l || other.group != l.group || other.lease == nil {
 			continue
 		}
-		for _, t := range other.lease.locks {
-			list = append(list, other.holding(t))
+		for _, lock := range other.lease.locks {
+			list = append(list, other.holding(lock))
 		}
 	}
 	return list

@@ -36,12 +36,12 @@ var lockKindNames = [...]string{
 
 // A LockOp is a session or lock request together with its result.
 type LockOp struct {
-	Kind    LockKind
-	Session kv.Session // only ID is used, except by LockCreate
-	Key     string     // the lock's key
-	Value   string     // for LockWrite and LockCAS
-	Want    uint64     // expected index, for LockCAS
-	Flags   int        // for LockAcquire
+	Kind     LockKind
+	Session  kv.Session // only ID is used, except by LockCreate
+	Key      string     // the lock's key
+	Value    string     // for LockWrite and LockCAS
+	CASIndex uint64     // expected index, for LockCAS
+	Flags    int        // for LockAcquire
 
 	Client, Via string
 	Begin, End  time.Duration
@@ -66,7 +66,7 @@ func (o *LockOp) Command() []byte {
 		return state.KVCommand(kv.Command{Op: kv.OpRelease, Key: o.Key, Value: []byte(id), Session: id})
 	}
 	op := map[LockKind]kv.Op{LockDelete: kv.OpDelete, LockDeleteTree: kv.OpDeleteTree, LockWrite: kv.OpSet, LockCAS: kv.OpCAS}[o.Kind]
-	return state.KVCommand(kv.Command{Op: op, Key: o.Key, Value: []byte(o.Value), CAS: o.Want})
+	return state.KVCommand(kv.Command{Op: op, Key: o.Key, Value: []byte(o.Value), CAS: o.CASIndex})
 }
 
 // String describes the request and its outcome.
@@ -90,10 +90,10 @@ func (o *LockOp) String() string {
 }
 
 // Mix adds the request's outcome to the trace hash.
-func (o *LockOp) Mix(t Hash) { t.Mix(uint64(o.Kind)<<8 | uint64(o.Outcome)) }
+func (o *LockOp) Mix(h Hash) { h.Mix(uint64(o.Kind)<<8 | uint64(o.Outcome)) }
 
-// Line returns a scenario step that makes the same request.
-func (o *LockOp) Line() string {
+// Step returns a scenario step that makes the same request.
+func (o *LockOp) Step() string {
 	via := fmt.Sprintf(" via %s", o.Via)
 	switch o.Kind {
 	case LockCreate:
@@ -108,7 +108,7 @@ func (o *LockOp) Line() string {
 		}
 		return "acquire " + o.Key + " " + o.Session.ID + via
 	case LockCAS:
-		return fmt.Sprintf("cas %s %s index=%d", o.Key, o.Value, o.Want) + via
+		return fmt.Sprintf("cas %s %s index=%d", o.Key, o.Value, o.CASIndex) + via
 	case LockWrite:
 		return "put " + o.Key + " " + o.Value + via
 	case LockDelete:

@@ -16,11 +16,11 @@ import (
 // its health, or deregisters it and registers it again.
 type operator struct {
 	*Set
-	rand    *rand.Rand
-	flip    time.Duration // mean time between changes
-	apps    []Service
-	tags    int // number of tags assigned so far
-	stopped bool
+	rand           *rand.Rand
+	changeInterval time.Duration // mean time between changes
+	apps           []Service
+	tags           int // number of tags assigned so far
+	stopped        bool
 }
 
 // StartServices runs the "services" step. It spreads instances of a few services across
@@ -36,20 +36,20 @@ func (s *Set) StartServices(st scenario.Step) error {
 			return fmt.Errorf("names=%s: not a positive number", st.Named["names"])
 		}
 	}
-	flip, err := st.Duration("flip", 0)
+	changeInterval, err := st.Duration("flip", 0)
 	if err != nil {
 		return err
 	}
-	return s.addServices(n, names, flip)
+	return s.addServices(n, names, changeInterval)
 }
 
 // addServices registers n instances of the services s1, s2, and so on, round-robin
 // across the group's hosts.
-func (s *Set) addServices(n, names int, flip time.Duration) error {
-	hs := s.members(s.world.Group())
-	o := &operator{Set: s, rand: kernel.Stream(s.seed, fmt.Sprintf("services %d", len(s.operators))), flip: flip}
+func (s *Set) addServices(n, numNames int, changeInterval time.Duration) error {
+	hs := s.groupHosts(s.world.Group())
+	o := &operator{Set: s, rand: kernel.Stream(s.seed, fmt.Sprintf("services %d", len(s.operators))), changeInterval: changeInterval}
 	for i := range n {
-		h, name := hs[i%len(hs)], fmt.Sprintf("s%d", 1+i%names)
+		h, name := hs[i%len(hs)], fmt.Sprintf("s%d", 1+i%numNames)
 		a, err := s.world.Install(h, randomService(o.rand, name, fmt.Sprintf("%s-%d", name, len(h.Instances())+1)))
 		if err != nil {
 			return err
@@ -57,7 +57,7 @@ func (s *Set) addServices(n, names int, flip time.Duration) error {
 		o.apps = append(o.apps, a)
 	}
 	s.operators = append(s.operators, o)
-	if flip > 0 {
+	if changeInterval > 0 {
 		o.scheduleNext()
 	}
 	return nil
@@ -81,7 +81,7 @@ func randomService(r *rand.Rand, name, id string) local.Service {
 
 func (o *operator) scheduleNext() {
 	if !o.stopped {
-		o.world.After(kernel.Uniform(o.rand, 0, 2*o.flip), o.act)
+		o.world.After(kernel.Uniform(o.rand, 0, 2*o.changeInterval), o.changeInstance)
 	}
 }
 
@@ -98,9 +98,9 @@ func (o *operator) retag(a Service) {
 	o.world.After(kernel.Uniform(o.rand, 0, 50*time.Millisecond), next)
 }
 
-// act changes one instance: usually its health, and sometimes whether it is
+// changeInstance changes one instance: usually its health, and sometimes whether it is
 // registered.
-func (o *operator) act() {
+func (o *operator) changeInstance() {
 	a := o.apps[o.rand.IntN(len(o.apps))]
 	roll := o.rand.IntN(8)
 	switch {

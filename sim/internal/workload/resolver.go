@@ -19,8 +19,8 @@ import (
 type resolver struct {
 	*Set
 	rand           *rand.Rand
-	think          time.Duration // maximum pause between lookups
-	queries        bool          // also use prepared queries
+	maxPause       time.Duration // maximum pause between lookups
+	useQueries     bool          // also use prepared queries
 	queriesCreated int           // number of prepared queries created so far
 	stopped        bool
 }
@@ -37,7 +37,7 @@ func (s *Set) StartLookups(st scenario.Step) error {
 		return err
 	}
 	for range n {
-		r := &resolver{Set: s, rand: kernel.Stream(s.seed, fmt.Sprintf("resolver %d", len(s.resolvers)+1)), think: think, queries: st.Named["queries"] == "1"}
+		r := &resolver{Set: s, rand: kernel.Stream(s.seed, fmt.Sprintf("resolver %d", len(s.resolvers)+1)), maxPause: think, useQueries: st.Named["queries"] == "1"}
 		s.resolvers = append(s.resolvers, r)
 		s.world.After(kernel.Uniform(r.rand, 0, think), r.next)
 	}
@@ -49,14 +49,14 @@ func (r *resolver) next() {
 	if r.stopped {
 		return
 	}
-	r.world.After(kernel.Uniform(r.rand, 0, r.think), r.next)
+	r.world.After(kernel.Uniform(r.rand, 0, r.maxPause), r.next)
 	hs, names := r.runningAgentsIn(r.world.Group()), r.world.ServiceNames()
 	hostPick, namePick := r.rand.Uint64(), r.rand.Uint64()
 	if len(hs) == 0 || len(names) == 0 {
 		return
 	}
 	h, name := hs[hostPick%uint64(len(hs))], names[namePick%uint64(len(names))]
-	if r.queries && runsServer(h) && r.rand.IntN(2) == 0 {
+	if r.useQueries && runsServer(h) && r.rand.IntN(2) == 0 {
 		r.query(h, name)
 		return
 	}

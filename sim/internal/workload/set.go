@@ -65,8 +65,8 @@ func (s *Set) hostsIn(group int, keep func(check.Host) bool) []check.Host {
 	return hs
 }
 
-// members returns all hosts of a group.
-func (s *Set) members(group int) []check.Host {
+// groupHosts returns all hosts of a group.
+func (s *Set) groupHosts(group int) []check.Host {
 	return s.hostsIn(group, func(check.Host) bool { return true })
 }
 

@@ -21,7 +21,7 @@ type tokenWorkload struct {
 	*Set
 	group   int
 	rand    *rand.Rand
-	trust   acl.Trust
+	trust   acl.CachePolicy
 	created int
 	issued  []*check.Token // tokens whose creation was acknowledged
 	auth    Authenticator
@@ -31,8 +31,8 @@ type tokenWorkload struct {
 const (
 	maxTokenInterval = time.Second            // between creating two tokens
 	maxTokenLifetime = 6 * time.Second        // until a token is revoked
-	maxTokenThink    = 100 * time.Millisecond // between two requests of one program
-	tokensUsed       = 24                     // programs use only this many recent tokens
+	maxTokenPause    = 100 * time.Millisecond // between two requests of one program
+	maxRecentTokens  = 24                     // programs use only this many recent tokens
 )
 
 // ruleNames is a small set of names with shared prefixes, so that ACL rules overlap.
@@ -49,7 +49,7 @@ func (s *Set) StartTokens(st scenario.Step) error {
 		return err
 	}
 	t := &tokenWorkload{Set: s, group: s.world.Group(), rand: kernel.Stream(s.seed, "tokens"),
-		trust: acl.Trust{TTL: ttl, Down: acl.DownPolicy(cmp.Or(st.Named["down"], "deny"))}}
+		trust: acl.CachePolicy{TTL: ttl, Down: acl.DownPolicy(cmp.Or(st.Named["down"], "deny"))}}
 	t.auth = s.world.NewAuthenticator(t.trust)
 	if s.tokens != nil {
 		s.tokens.stopped, t.created = true, s.tokens.created
@@ -57,7 +57,7 @@ func (s *Set) StartTokens(st scenario.Step) error {
 	s.tokens = t
 	t.repeat(maxTokenInterval, t.create)
 	for range n {
-		t.repeat(maxTokenThink, t.use)
+		t.repeat(maxTokenPause, t.use)
 	}
 	return nil
 }
@@ -71,8 +71,8 @@ func (t *tokenWorkload) repeat(maxInterval time.Duration, do func()) {
 	})
 }
 
-// anyAgent returns a random running agent, or nil.
-func (t *tokenWorkload) anyAgent() check.Agent {
+// randomAgent returns a random running agent, or nil.
+func (t *tokenWorkload) randomAgent() check.Agent {
 	if hs := t.runningAgentsIn(t.group); len(hs) > 0 {
 		return hs[t.rand.IntN(len(hs))].Agent()
 	}
@@ -81,13 +81,13 @@ func (t *tokenWorkload) anyAgent() check.Agent {
 
 // write submits commands to a server one at a time. It calls done if all of them are
 // acknowledged.
-func (t *tokenWorkload) write(p check.Agent, done func(), commands ...acl.Command) {
+func (t *tokenWorkload) write(agent check.Agent, done func(), commands ...acl.Command) {
 	if len(commands) == 0 {
 		done()
-	} else if cmd, err := state.ACLCommand(commands[0]); err == nil && p != nil && p.Host().Agent() == p && p.Server() != nil {
-		t.world.Submit(p, cmd, func(resp server.Response) {
+	} else if cmd, err := state.ACLCommand(commands[0]); err == nil && agent != nil && agent.Host().Agent() == agent && agent.Server() != nil {
+		t.world.Submit(agent, cmd, func(resp server.Response) {
 			if resp.Err == nil && resp.Result.OK {
-				t.world.After(0, func() { t.write(p, done, commands[1:]...) })
+				t.world.After(0, func() { t.write(agent, done, commands[1:]...) })
 			}
 		})
 	}
@@ -103,29 +103,29 @@ func (t *tokenWorkload) create() {
 	for _, id := range []string{name + "a", name + "b"} {
 		policy := &acl.Policy{ID: id, Name: id}
 		for range 3 {
-			r := acl.Rule{Label: acl.Label{Resource: acl.Key, Prefix: t.rand.IntN(4) > 0, Name: t.anyName()}, Access: acl.Access(t.rand.IntN(4)), From: id}
+			r := acl.Rule{Label: acl.Label{Resource: acl.Key, Prefix: t.rand.IntN(4) > 0, Name: t.randomName()}, Access: acl.Access(t.rand.IntN(4)), From: id}
 			expected.Rules = append(expected.Rules, r)
 			policy.Rules += fmt.Sprintf("%s %q { policy = %q }\n", map[bool]string{false: "key", true: "key_prefix"}[r.Prefix], r.Name, r.Access)
 		}
 		role.Policies, commands = append(role.Policies, acl.Link{ID: id}), append(commands, acl.Put(acl.OpCreate, policy))
 	}
 	toDelete := []acl.Ref{acl.RefOf(token), acl.RefOf(role)}[t.rand.IntN(2)]
-	t.write(t.anyAgent(), func() {
+	t.write(t.randomAgent(), func() {
 		t.issued = append(t.issued, expected)
 		t.revoke(expected, toDelete)
 	}, append(commands, acl.Put(acl.OpCreate, role), acl.Put(acl.OpCreate, token))...)
 }
 
-func (t *tokenWorkload) anyName() string { return ruleNames[t.rand.IntN(len(ruleNames))] }
+func (t *tokenWorkload) randomName() string { return ruleNames[t.rand.IntN(len(ruleNames))] }
 
 // revoke deletes a token or its role after a random delay, retrying until the deletion
 // is acknowledged.
-func (t *tokenWorkload) revoke(expected *check.Token, row acl.Ref) {
+func (t *tokenWorkload) revoke(expected *check.Token, toDelete acl.Ref) {
 	t.world.After(kernel.Uniform(t.rand, 0, maxTokenLifetime), func() {
 		if expected.Revoked == 0 && !t.stopped {
 			expected.Revoking = true
-			t.write(t.anyAgent(), func() { expected.Revoked = cmp.Or(expected.Revoked, t.world.Now()) }, acl.Command{Op: acl.OpDelete, Delete: []acl.Ref{row}})
-			t.revoke(expected, row)
+			t.write(t.randomAgent(), func() { expected.Revoked = cmp.Or(expected.Revoked, t.world.Now()) }, acl.Command{Op: acl.OpDelete, Delete: []acl.Ref{toDelete}})
+			t.revoke(expected, toDelete)
 		}
 	})
 }
@@ -133,26 +133,26 @@ func (t *tokenWorkload) revoke(expected *check.Token, row acl.Ref) {
 // use makes one request with a token. An agent that cannot resolve the token rejects
 // the request, which violates no invariant.
 func (t *tokenWorkload) use() {
-	p := t.anyAgent()
-	if p == nil || len(t.issued) == 0 {
+	agent := t.randomAgent()
+	if agent == nil || len(t.issued) == 0 {
 		return
 	}
-	u := check.Use{Token: t.issued[len(t.issued)-1-t.rand.IntN(min(len(t.issued), tokensUsed))], Begin: t.world.Now(), Trust: t.trust}
-	u.Request = acl.Request{Resource: acl.Key, Access: acl.Access(1 + t.rand.IntN(3)), Name: t.anyName(), Tree: t.rand.IntN(4) == 0}
+	u := check.Use{Token: t.issued[len(t.issued)-1-t.rand.IntN(min(len(t.issued), maxRecentTokens))], Begin: t.world.Now(), Trust: t.trust}
+	u.Request = acl.Request{Resource: acl.Key, Access: acl.Access(1 + t.rand.IntN(3)), Name: t.randomName(), Tree: t.rand.IntN(4) == 0}
 	authorize := func(id acl.Identity, current bool) {
 		u.Current, u.Known, u.Allowed = current, len(id.Rules) > 0, acl.Decide(id.Rules, false, u.Request).Allow
-		t.world.Note(p.Host().Name(), aclDecision(u))
-		t.check.Used(p.Host(), u)
+		t.world.Note(agent.Host().Name(), aclDecision(u))
+		t.check.Used(agent.Host(), u)
 	}
-	stale := p.Server() != nil && t.rand.IntN(2) == 0
-	t.auth.Identify(p, u.Secret, stale, authorize)
+	stale := agent.Server() != nil && t.rand.IntN(2) == 0
+	t.auth.Identify(agent, u.Secret, stale, authorize)
 }
 
 // aclDecision is the trace event for an authorization decision.
 type aclDecision check.Use
 
-func (j aclDecision) String() string {
-	return fmt.Sprintf("acl: %s requests %v: allowed=%v", j.Secret, j.Request, j.Allowed)
+func (d aclDecision) String() string {
+	return fmt.Sprintf("acl: %s requests %v: allowed=%v", d.Secret, d.Request, d.Allowed)
 }
 
-func (j aclDecision) Mix(t Hash) { t.Text(j.String()) }
+func (d aclDecision) Mix(h Hash) { h.Text(d.String()) }

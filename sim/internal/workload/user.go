@@ -19,13 +19,13 @@ import (
 // neither waits for responses nor interprets them; package model checks them.
 type user struct {
 	*Set
-	name     string
-	group    int
-	rand     *rand.Rand
-	think    time.Duration // maximum pause between bursts of commands
-	restores bool
-	backup   []byte // saved but not yet restored
-	stopped  bool
+	name         string
+	group        int
+	rand         *rand.Rand
+	maxPause     time.Duration // maximum pause between bursts of commands
+	doesRestores bool
+	backup       []byte // saved but not yet restored
+	stopped      bool
 }
 
 // StartUsers runs the "users" step, which starts clients that submit random commands.
@@ -41,7 +41,7 @@ func (s *Set) StartUsers(st scenario.Step) error {
 	s.check.Stores.Model()
 	for range n {
 		name := fmt.Sprintf("u%d", len(s.users)+1)
-		u := &user{Set: s, name: name, group: s.world.Group(), rand: kernel.Stream(s.seed, "user "+name), think: think, restores: st.Named["restores"] == "1"}
+		u := &user{Set: s, name: name, group: s.world.Group(), rand: kernel.Stream(s.seed, "user "+name), maxPause: think, doesRestores: st.Named["restores"] == "1"}
 		s.users = append(s.users, u)
 		u.next()
 	}
@@ -53,13 +53,13 @@ func (u *user) next() {
 	if u.stopped {
 		return
 	}
-	u.world.After(kernel.Uniform(u.rand, time.Millisecond, u.think), u.next)
+	u.world.After(kernel.Uniform(u.rand, time.Millisecond, u.maxPause), u.next)
 	servers := u.runningServersIn(u.group)
 	if len(servers) == 0 {
 		return
 	}
 	via := servers[u.rand.IntN(len(servers))]
-	if u.restores && u.rand.IntN(20) == 0 {
+	if u.doesRestores && u.rand.IntN(20) == 0 {
 		u.saveOrRestore(via)
 		return
 	}
@@ -69,14 +69,14 @@ func (u *user) next() {
 		u.world.Submit(via.Agent(), state.CASAutopilotCommand(config, v.Autopilot.ModifyIndex), func(server.Response) {})
 	}
 	for n := 1 + u.rand.IntN(4); n > 0 && via.Agent() != nil; n-- {
-		p := via.Agent()
-		c := model.Draw(u.rand, p.Server().View())
+		agent := via.Agent()
+		c := model.Draw(u.rand, agent.Server().View())
 		u.check.Stores.Submits(c)
 		command := c.Encode()
-		u.world.Submit(p, command, func(resp server.Response) {
+		u.world.Submit(agent, command, func(resp server.Response) {
 			u.world.Note(u.name, commandResult{c, resp})
 			if resp.Err == nil {
-				u.check.Stores.Result(p, command, resp.Result)
+				u.check.Stores.Result(agent, command, resp.Result)
 			}
 		})
 	}
@@ -124,4 +124,4 @@ func (c commandResult) String() string {
 	return fmt.Sprintf("%v: %s at index %d", c.command, model.OutcomeOf(c.resp.Result).Status, c.resp.Result.Index)
 }
 
-func (c commandResult) Mix(t Hash) { t.Mix(c.resp.Result.Index) }
+func (c commandResult) Mix(h Hash) { h.Mix(c.resp.Result.Index) }

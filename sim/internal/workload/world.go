@@ -29,7 +29,7 @@ type Simulator interface {
 	// Hosts returns all hosts. The caller must not modify the slice.
 	Hosts() []check.Host
 	// Select returns the hosts that a scenario argument names, such as "n1,n2".
-	Select(word string) ([]check.Host, error)
+	Select(selector string) ([]check.Host, error)
 	// Group returns the number of the cluster that scenario steps currently address.
 	Group() int
 	// Datacenters returns the number of datacenters, or 0 if the scenario declares none.
@@ -64,7 +64,7 @@ type Cluster interface {
 	// host's agent is running.
 	Install(on check.Host, def local.Service) (Service, error)
 	// NewAuthenticator returns an Authenticator whose token caches are empty.
-	NewAuthenticator(trust acl.Trust) Authenticator
+	NewAuthenticator(trust acl.CachePolicy) Authenticator
 }
 
 // Service is a service instance on a host. It keeps running while the agent is down.

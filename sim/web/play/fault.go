@@ -25,16 +25,16 @@ const minTimeAfterFault = 10 * time.Second
 // new line takes no time and earlier steps keep the line numbers that seed their random
 // choices.
 func (f Fault) addTo(s *scenario.Scenario, seed uint64) (*scenario.Scenario, error) {
-	var done []time.Duration
+	var finishTimes []time.Duration
 	// Ignore errors here; the run with the fault will report an invalid step.
-	r, _ := world.Play(s, world.Options{Seed: seed, Done: &done, Until: f.At + minTimeAfterFault, MaxEvents: maxEvents})
+	r, _ := world.Play(s, world.Options{Seed: seed, Done: &finishTimes, Until: f.At + minTimeAfterFault, MaxEvents: maxEvents})
 	lines := strings.Split(strings.TrimRight(s.Text, "\n"), "\n")
 	pos := len(lines)
-	if i, _ := slices.BinarySearch(done, f.At); i < len(s.Steps) {
+	if i, _ := slices.BinarySearch(finishTimes, f.At); i < len(s.Steps) {
 		pos = s.Steps[i].Line - 1
 	}
 	lines = slices.Insert(lines, pos, fmt.Sprintf("when %v: %s", f.At, f.Step))
-	if len(done) == len(s.Steps) && r.Virtual < f.At+minTimeAfterFault {
+	if len(finishTimes) == len(s.Steps) && r.Virtual < f.At+minTimeAfterFault {
 		lines = append(lines, fmt.Sprintf("wait %v", minTimeAfterFault))
 	}
 	return scenario.Parse(s.Name, strings.Join(lines, "\n")+"\n")

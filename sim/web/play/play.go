@@ -45,33 +45,33 @@ const maxEvents = 400_000
 const previewEvents = 1000
 
 // Run runs the scenario that q describes.
-func Run(q Request) Reply {
-	r := Reply{Text: q.Text}
-	if err := r.run(q); err != nil {
+func Run(req Request) Reply {
+	r := Reply{Text: req.Text}
+	if err := r.run(req); err != nil {
 		r.Error = strings.TrimPrefix(err.Error(), "sim: ")
 	}
 	return r
 }
 
-func (r *Reply) run(q Request) error {
-	seed, err := strconv.ParseUint(q.Seed, 10, 64)
+func (r *Reply) run(req Request) error {
+	seed, err := strconv.ParseUint(req.Seed, 10, 64)
 	if err != nil {
-		return fmt.Errorf("the seed %q is not a non-negative integer", q.Seed)
+		return fmt.Errorf("the seed %q is not a non-negative integer", req.Seed)
 	}
-	window, err := q.window()
+	window, err := req.window()
 	if err != nil {
 		return err
 	}
-	s, err := q.scenario(seed)
-	if err == nil && q.Fault != nil {
-		s, err = q.Fault.addTo(s, seed)
+	s, err := req.scenario(seed)
+	if err == nil && req.Fault != nil {
+		s, err = req.Fault.addTo(s, seed)
 	}
 	if err != nil {
 		return err
 	}
 	var trace strings.Builder
 	o := world.Options{Seed: seed, Out: &trace, Record: true, Details: true, MaxEvents: maxEvents}
-	if q.Preview {
+	if req.Preview {
 		o.MaxEvents = previewEvents
 	}
 	result, stepErr := world.Play(s, o)
@@ -79,7 +79,7 @@ func (r *Reply) run(q Request) error {
 	if strings.HasPrefix(s.Text, "#") {
 		r.Title = s.Title()
 	}
-	if q.Preview && result.Counts.Events >= previewEvents {
+	if req.Preview && result.Counts.Events >= previewEvents {
 		r.Partial, r.View = true, new(story.NewView(result.Record, nil, story.Window{}))
 		return nil
 	}
@@ -103,19 +103,19 @@ func (r *Reply) run(q Request) error {
 	return stepErr
 }
 
-func (q Request) window() (w story.Window, err error) {
-	if w.From, err = time.ParseDuration(cmp.Or(q.From, "0")); err == nil {
-		w.To, err = time.ParseDuration(cmp.Or(q.To, "0"))
+func (r Request) window() (w story.Window, err error) {
+	if w.From, err = time.ParseDuration(cmp.Or(r.From, "0")); err == nil {
+		w.To, err = time.ParseDuration(cmp.Or(r.To, "0"))
 	}
 	return w, err
 }
 
-func (q Request) scenario(seed uint64) (*scenario.Scenario, error) {
-	if q.Text != "" {
-		return scenario.Parse(q.Name, q.Text)
+func (r Request) scenario(seed uint64) (*scenario.Scenario, error) {
+	if r.Text != "" {
+		return scenario.Parse(r.Name, r.Text)
 	}
-	if focus, ok := random.Named(q.Name); ok {
+	if focus, ok := random.Named(r.Name); ok {
 		return random.Scenario(focus, seed), nil
 	}
-	return scenario.Load(q.Name)
+	return scenario.Load(r.Name)
 }

@@ -12,7 +12,7 @@ import (
 	"praetor/sim/world"
 )
 
-func TestDetailsAreDrawnAndDoNotChangeTheRun(t *testing.T) {
+func TestDetailsAreDrawnWithoutChangingRun(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs whole scenarios")
 	for name, labels := range map[string][]string{
 		"detour":             {">ping<", ">ping-req a", ">ack<"},
@@ -43,10 +43,10 @@ func TestPreviewTruncatesOnlyLongRuns(t *testing.T) {
 	if !r.Partial || r.Error != "" || r.Hash != "" || r.Title == "" || !strings.Contains(r.View.SVG, "leads term 1") {
 		t.Errorf("a long run: partial %v, error %q, hash %q, title %q", r.Partial, r.Error, r.Hash, r.Title)
 	}
-	q := Request{Text: "servers 3\nexpect leader\nput a 1\n", Seed: "1"}
-	full := Run(q)
-	q.Preview = true
-	if !reflect.DeepEqual(Run(q), full) {
+	req := Request{Text: "servers 3\nexpect leader\nput a 1\n", Seed: "1"}
+	full := Run(req)
+	req.Preview = true
+	if !reflect.DeepEqual(Run(req), full) {
 		t.Error("the preview of a short run differs from the run")
 	}
 }
@@ -82,7 +82,7 @@ func TestAddedFaultViolatesNoProtocolInvariant(t *testing.T) {
 }
 
 func TestInvalidRequestReturnsError(t *testing.T) {
-	for want, q := range map[string]Request{
+	for want, req := range map[string]Request{
 		`the seed "-1"`:    {Name: "first-light", Seed: "-1"},
 		"no scenario":      {Name: "last-light", Seed: "1"},
 		"invalid duration": {Name: "first-light", Seed: "1", From: "soon"},
@@ -90,8 +90,8 @@ func TestInvalidRequestReturnsError(t *testing.T) {
 		"no host n7":       {Text: "servers 3", Seed: "1", Fault: &Fault{time.Second, "crash n7"}},
 		"move the line up": {Text: "servers 3\nwait 2s\nwhen 1s: crash n1", Seed: "1"},
 	} {
-		if r := Run(q); !strings.Contains(r.Error, want) {
-			t.Errorf("Run(%+v).Error = %q, want it to contain %q", q, r.Error, want)
+		if r := Run(req); !strings.Contains(r.Error, want) {
+			t.Errorf("Run(%+v).Error = %q, want it to contain %q", req, r.Error, want)
 		}
 	}
 }

@@ -54,9 +54,9 @@ func (w *warnings) clamp(field string, n, lo, hi int) int {
 	return used
 }
 
-// optional returns the value of an optional duration. As in Consul, a negative duration
+// optionalDuration returns the value of an optional duration. As in Consul, a negative duration
 // is treated as unset.
-func (w *warnings) optional(field string, d time.Duration) time.Duration {
+func (w *warnings) optionalDuration(field string, d time.Duration) time.Duration {
 	if d < 0 {
 		*w = append(*w, fmt.Sprintf("%s: %v is negative, so it is ignored", field, d))
 	}
@@ -66,7 +66,7 @@ func (w *warnings) optional(field string, d time.Duration) time.Duration {
 func checkFrom(d api.CheckDefinition, from local.Source, w *warnings) (local.Check, error) {
 	const maxValue = 1 << 30
 	p, err := probeFrom(d)
-	p.Timeout = w.optional("timeout", p.Timeout)
+	p.Timeout = w.optionalDuration("timeout", p.Timeout)
 	return local.Check{
 		ID: d.ID, Name: d.Name, Notes: d.Notes, ServiceID: d.ServiceID, Status: strings.ToLower(d.Status),
 		Probe: p,
@@ -74,7 +74,7 @@ func checkFrom(d api.CheckDefinition, from local.Source, w *warnings) (local.Che
 			SuccessBeforePassing:   w.clamp("success_before_passing", d.SuccessBeforePassing, 0, maxValue),
 			FailuresBeforeWarning:  w.clamp("failures_before_warning", d.FailuresBeforeWarning, 0, maxValue),
 			FailuresBeforeCritical: w.clamp("failures_before_critical", d.FailuresBeforeCritical, 0, maxValue),
-			DeregisterAfter:        w.optional("deregister_critical_service_after", time.Duration(d.DeregisterCriticalServiceAfter)),
+			DeregisterAfter:        w.optionalDuration("deregister_critical_service_after", time.Duration(d.DeregisterCriticalServiceAfter)),
 			OutputMax:              w.clamp("output_max_size", d.OutputMaxSize, 0, maxValue),
 		},
 		Source: from,

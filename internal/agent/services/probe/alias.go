@@ -15,7 +15,7 @@ import (
 // would stay critical forever.
 func (r *Runner) nodeAlias(ctx context.Context, def local.Check) (status, output string) {
 	p := &def.Probe
-	v, err := r.opt.Aliased(ctx, def)
+	v, err := r.opt.FetchAliasedNode(ctx, def)
 	switch {
 	case err != nil:
 		return catalog.Critical, fmt.Sprintf("Node %s could not be looked up: %v", p.Node, err)
@@ -28,7 +28,7 @@ func (r *Runner) nodeAlias(ctx context.Context, def local.Check) (status, output
 	var reasons []string
 	for _, c := range v.Checks {
 		if (c.ServiceID == "" || c.ServiceID == p.Target) && c.Type != string(local.KindAlias) && c.Status != catalog.Passing {
-			status = local.Worse(status, c.Status)
+			status = local.WorseStatus(status, c.Status)
 			reasons = append(reasons, c.CheckID+" is "+c.Status)
 		}
 	}

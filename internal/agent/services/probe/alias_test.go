@@ -9,8 +9,8 @@ import (
 	"praetor/internal/local"
 )
 
-func TestAliasFollowsAnotherNode(t *testing.T) {
-	r := New(Options{Aliased: func(_ context.Context, c local.Check) (local.View, error) {
+func TestAliasFollowsRemoteNode(t *testing.T) {
+	r := New(Options{FetchAliasedNode: func(_ context.Context, c local.Check) (local.View, error) {
 		switch c.Probe.Node {
 		case "far":
 			return local.View{}, errors.New("no leader")

@@ -56,17 +56,17 @@ func dockerHost() string {
 	return cmp.Or(os.Getenv("DOCKER_HOST"), "unix:///var/run/docker.sock")
 }
 
-// docker is a client for one Docker daemon.
-type docker struct {
+// dockerClient is a client for one Docker daemon.
+type dockerClient struct {
 	client  http.Client
 	version string // API version prefix for paths, such as "/v1.47"
 }
 
-func (pr prober) newDocker(host string) *docker {
+func (pr prober) newDocker(host string) *dockerClient {
 	network, addr, _ := strings.Cut(host, "://")
-	return &docker{client: http.Client{Transport: &http.Transport{
+	return &dockerClient{client: http.Client{Transport: &http.Transport{
 		DisableKeepAlives:      true,
-		MaxResponseHeaderBytes: maxHeaders,
+		MaxResponseHeaderBytes: maxHeaderBytes,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return pr.net.DialContext(ctx, network, addr)
 		},
@@ -75,7 +75,7 @@ func (pr prober) newDocker(host string) *docker {
 
 // run runs the command to completion, writes its output to w, and returns its exit
 // code.
-func (d *docker) run(ctx context.Context, p *local.Probe, w io.Writer) (code int, err error) {
+func (d *dockerClient) run(ctx context.Context, p *local.Probe, w io.Writer) (code int, err error) {
 	d.detectVersion(ctx)
 	var created struct{ ID string }
 	command := map[string]any{"Cmd": p.Args, "AttachStdout": true, "AttachStderr": true}
@@ -105,7 +105,7 @@ const maxDockerResponse = 1 << 20
 // detectVersion queries the newest API version that the daemon supports, because
 // daemons will stop accepting unversioned paths and old versions. If the query fails,
 // for example because a proxy allows only some paths, unversioned paths are used.
-func (d *docker) detectVersion(ctx context.Context) {
+func (d *dockerClient) detectVersion(ctx context.Context) {
 	_ = d.do(ctx, http.MethodGet, "/_ping", nil, func(r *http.Response) error {
 		if v := r.Header.Get("Api-Version"); v != "" {
 			d.version = "/v" + url.PathEscape(v)
@@ -116,7 +116,7 @@ func (d *docker) detectVersion(ctx context.Context) {
 
 // do sends a request and calls read with the response, unless the response has an error
 // status.
-func (d *docker) do(ctx context.Context, method, path string, body any, read func(*http.Response) error) error {
+func (d *dockerClient) do(ctx context.Context, method, path string, body any, read func(*http.Response) error) error {
 	b, err := json.Marshal(body)
 	if err != nil {
 		return err
@@ -146,14 +146,14 @@ func decodeTo(v any) func(*http.Response) error {
 
 // demultiplex writes the payloads of all frames to w.
 func demultiplex(w io.Writer, r io.Reader) error {
-	var head [8]byte
+	var header [8]byte
 	for {
-		if _, err := io.ReadFull(r, head[:]); err == io.EOF {
+		if _, err := io.ReadFull(r, header[:]); err == io.EOF {
 			return nil
 		} else if err != nil {
 			return err
 		}
-		if _, err := io.CopyN(w, r, int64(binary.BigEndian.Uint32(head[4:]))); err != nil {
+		if _, err := io.CopyN(w, r, int64(binary.BigEndian.Uint32(header[4:]))); err != nil {
 			return err
 		}
 	}

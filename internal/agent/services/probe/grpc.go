@@ -52,7 +52,7 @@ func (pr prober) grpcCheck(ctx context.Context, p *local.Probe) (status, output 
 	defer conn.Close()
 
 	url := scheme + "://" + addr + "/grpc.health.v1.Health/Check"
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(healthRequest(service)))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(encodeHealthRequest(service)))
 	if err != nil {
 		return fail(err)
 	}
@@ -63,14 +63,14 @@ func (pr prober) grpcCheck(ctx context.Context, p *local.Probe) (status, output 
 		return fail(err)
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxHealth+1))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxHealthResponse+1))
 	if err != nil {
 		return fail(err)
 	}
 	if err := grpcStatus(resp); err != nil {
 		return fail(err)
 	}
-	state, err := healthResponse(body)
+	state, err := parseHealthResponse(body)
 	switch {
 	case err != nil:
 		return fail(err)
@@ -80,8 +80,8 @@ func (pr prober) grpcCheck(ctx context.Context, p *local.Probe) (status, output 
 	return catalog.Passing, fmt.Sprintf("gRPC check %s: success", p.Target)
 }
 
-// maxHealth is the maximum size of a health response, in bytes.
-const maxHealth = 4 << 10
+// maxHealthResponse is the maximum size of a health response, in bytes.
+const maxHealthResponse = 4 << 10
 
 // grpcStatus returns the error that resp reports, or nil. The status is in the trailer,
 // or in the header if the response has no body.
@@ -99,7 +99,7 @@ func grpcStatus(resp *http.Response) error {
 	return nil
 }
 
-func healthRequest(service string) []byte {
+func encodeHealthRequest(service string) []byte {
 	var message []byte
 	if service != "" {
 		message = wire.AppendString([]byte{0x0a}, service)
@@ -107,9 +107,9 @@ func healthRequest(service string) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)
 }
 
-// healthResponse returns the state in a framed HealthCheckResponse. If the
+// parseHealthResponse returns the state in a framed HealthCheckResponse. If the
 // field is absent, the state is 0, which means UNKNOWN.
-func healthResponse(b []byte) (uint64, error) {
+func parseHealthResponse(b []byte) (uint64, error) {
 	if len(b) < 5 || b[0] != 0 || uint64(binary.BigEndian.Uint32(b[1:])) != uint64(len(b)-5) {
 		return 0, fmt.Errorf("response of %d bytes is not a single uncompressed message", len(b))
 	}

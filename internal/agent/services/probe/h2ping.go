@@ -45,8 +45,8 @@ const (
 const pingData = "praetor?"
 
 const (
-	maxFrame  = 16 << 10 // default maximum frame size in bytes (section 4.2)
-	maxFrames = 100      // frames that may arrive before the echo
+	maxFrameSize        = 16 << 10 // default maximum frame size in bytes (section 4.2)
+	maxFramesBeforeEcho = 100      // frames that may arrive before the echo
 )
 
 func (pr prober) h2ping(ctx context.Context, p *local.Probe) error {
@@ -92,16 +92,16 @@ func appendFrame(b []byte, kind byte, payload string) []byte {
 // awaitEcho reads frames until the echo of the ping arrives. It ignores all other
 // frames except GOAWAY, which means that the server is closing the connection.
 func awaitEcho(r io.Reader) error {
-	var head [9]byte
-	var payload [maxFrame]byte
-	for range maxFrames {
-		if _, err := io.ReadFull(r, head[:]); err != nil {
+	var header [9]byte
+	var payload [maxFrameSize]byte
+	for range maxFramesBeforeEcho {
+		if _, err := io.ReadFull(r, header[:]); err != nil {
 			return err
 		}
-		first := binary.BigEndian.Uint32(head[:4])
-		length, kind, flags := first>>8, byte(first), head[4]
-		if length > maxFrame {
-			return fmt.Errorf("response is not HTTP/2: it starts with %q", head[:])
+		first := binary.BigEndian.Uint32(header[:4])
+		length, kind, flags := first>>8, byte(first), header[4]
+		if length > maxFrameSize {
+			return fmt.Errorf("response is not HTTP/2: it starts with %q", header[:])
 		}
 		body := payload[:length]
 		if _, err := io.ReadFull(r, body); err != nil {
@@ -114,5 +114,5 @@ func awaitEcho(r io.Reader) error {
 			return errors.New("the server closed the connection (GOAWAY)")
 		}
 	}
-	return fmt.Errorf("received %d frames without a PING acknowledgment", maxFrames)
+	return fmt.Errorf("received %d frames without a PING acknowledgment", maxFramesBeforeEcho)
 }

@@ -72,7 +72,7 @@ func TestAwaitEchoAcceptsOnlyMatchingAck(t *testing.T) {
 		"EOF":             frames(settings, ping, other),
 		"GOAWAY":          frames(settings, appendFrame(nil, h2GoAway, "12345678"), echo),
 		"oversized frame": frames([]byte{1, 0, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 1<<16), echo),
-		"too many frames": frames(bytes.Repeat(settings, maxFrames), echo),
+		"too many frames": frames(bytes.Repeat(settings, maxFramesBeforeEcho), echo),
 		"HTTP/1":          strings.NewReader("HTTP/1.1 400 Bad Request\r\n\r\n"),
 		"partial header":  frames(echo[:5]),
 	} {

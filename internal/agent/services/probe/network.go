@@ -20,8 +20,8 @@ import (
 	"praetor/internal/local"
 )
 
-// maxHeaders is the maximum size of a response header, in bytes.
-const maxHeaders = 64 << 10
+// maxHeaderBytes is the maximum size of a response header, in bytes.
+const maxHeaderBytes = 64 << 10
 
 // httpCheck sends the request and maps the response code to a check status. It follows
 // up to ten redirects, unless the definition disables them.
@@ -78,7 +78,7 @@ func (pr prober) transport(t local.TLS) *http.Transport {
 		Proxy:                  http.ProxyFromEnvironment,
 		DialContext:            pr.net.DialContext,
 		DisableKeepAlives:      true,
-		MaxResponseHeaderBytes: maxHeaders,
+		MaxResponseHeaderBytes: maxHeaderBytes,
 		TLSClientConfig:        pr.tlsConfig(t),
 	}
 }

@@ -282,7 +282,7 @@ func FuzzHealthResponse(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 0, 0})
 	f.Add([]byte{1, 0, 0, 0, 9, 0x0a})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if state, err := healthResponse(b); err != nil && state != 0 {
+		if state, err := parseHealthResponse(b); err != nil && state != 0 {
 			t.Errorf("state %d with error %v", state, err)
 		}
 	})

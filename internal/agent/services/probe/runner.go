@@ -15,8 +15,8 @@ import (
 	"praetor/internal/local"
 )
 
-// Disabled is the output of a script check that is not allowed to run.
-const Disabled = "script checks are disabled on this agent: start it with -enable-local-script-checks (definitions from files) or -enable-script-checks (also over HTTP)"
+// DisabledOutput is the output of a script check that is not allowed to run.
+const DisabledOutput = "script checks are disabled on this agent: start it with -enable-local-script-checks (definitions from files) or -enable-script-checks (also over HTTP)"
 
 const (
 	maxInitialDelay = time.Second // a check's first run starts at a random time within this
@@ -35,17 +35,17 @@ type Options struct {
 	// Report receives each result. It is called from many goroutines. A check does not
 	// run again until Report returns.
 	Report func(id, status, output string)
-	// Aliased returns the catalog entries of the node that an alias check follows.
-	Aliased func(context.Context, local.Check) (local.View, error)
+	// FetchAliasedNode returns the catalog entries of the node that an alias check follows.
+	FetchAliasedNode func(context.Context, local.Check) (local.View, error)
 }
 
 // Runner runs checks. Its methods may be called from any goroutine, but not
 // from within Report.
 type Runner struct {
-	opt     Options
-	probe   func(context.Context, local.Check) (status, output string) // replaced by tests
-	scripts chan struct{}                                              // semaphore for running scripts
-	wg      sync.WaitGroup
+	opt         Options
+	probe       func(context.Context, local.Check) (status, output string) // replaced by tests
+	scriptSlots chan struct{}                                              // semaphore for running scripts
+	wg          sync.WaitGroup
 
 	mu   sync.Mutex
 	runs map[string]context.CancelFunc // by check ID; nil after Close
@@ -53,7 +53,7 @@ type Runner struct {
 
 // New returns a Runner with no checks.
 func New(opt Options) *Runner {
-	return &Runner{opt: opt, probe: prober{opt.Network, opt.TLS}.probe, scripts: make(chan struct{}, maxScripts), runs: map[string]context.CancelFunc{}}
+	return &Runner{opt: opt, probe: prober{opt.Network, opt.TLS}.probe, scriptSlots: make(chan struct{}, maxScripts), runs: map[string]context.CancelFunc{}}
 }
 
 // Start starts running the check, replacing any check with the same ID. It ignores
@@ -61,7 +61,7 @@ func New(opt Options) *Runner {
 // allowed to run, Start reports a status once (see disabledStatus) and returns a
 // warning. Otherwise it returns "".
 func (r *Runner) Start(def local.Check) (warning string) {
-	if !def.Probe.Kind.Active() {
+	if !def.Probe.Kind.RunsPeriodically() {
 		return ""
 	}
 	r.mu.Lock()
@@ -76,8 +76,8 @@ func (r *Runner) Start(def local.Check) (warning string) {
 	r.runs[def.ID] = cancel
 	if !r.allowed(def) {
 		status := disabledStatus(def)
-		r.wg.Go(func() { r.opt.Report(def.ID, status, Disabled) })
-		return "check " + def.ID + ": " + Disabled
+		r.wg.Go(func() { r.opt.Report(def.ID, status, DisabledOutput) })
+		return "check " + def.ID + ": " + DisabledOutput
 	}
 	r.wg.Go(func() { r.loop(ctx, def) })
 	return ""
@@ -152,7 +152,7 @@ const overdueAfter = 3 * killGrace
 func (r *Runner) run(ctx context.Context, def local.Check) bool {
 	if def.Probe.Kind == local.KindScript {
 		select {
-		case r.scripts <- struct{}{}:
+		case r.scriptSlots <- struct{}{}:
 		case <-ctx.Done():
 			return false
 		}
@@ -172,7 +172,7 @@ func (r *Runner) run(ctx context.Context, def local.Check) bool {
 	}()
 	inTime := finishesInTime(runCtx, done)
 	if def.Probe.Kind == local.KindScript {
-		<-r.scripts
+		<-r.scriptSlots
 	}
 	switch {
 	case ctx.Err() != nil:

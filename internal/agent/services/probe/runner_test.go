@@ -136,8 +136,8 @@ func TestUnkillableRunIsCritical(t *testing.T) {
 		if rec.count() != maxScripts || runs.Load() != maxScripts || !strings.Contains(rec.last, "critical Timed out (1m0s)") {
 			t.Errorf("got %d reports from %d runs, last %q; want one run and one critical report per check", rec.count(), runs.Load(), rec.last)
 		}
-		if len(r.scripts) > 0 {
-			t.Errorf("%d scripts still count as running", len(r.scripts))
+		if len(r.scriptSlots) > 0 {
+			t.Errorf("%d scripts still count as running", len(r.scriptSlots))
 		}
 		before := time.Now()
 		r.Close()
@@ -220,9 +220,9 @@ func TestScriptsRunOnlyIfAllowed(t *testing.T) {
 	dockerDef := file
 	dockerDef.Probe.Kind = local.KindDocker
 	for _, c := range []struct {
-		opt  Options
-		def  local.Check
-		runs bool
+		opt     Options
+		def     local.Check
+		wantRun bool
 	}{
 		{Options{}, file, false},
 		{Options{}, api, false},
@@ -240,10 +240,10 @@ func TestScriptsRunOnlyIfAllowed(t *testing.T) {
 			time.Sleep(time.Minute)
 			r.Close()
 			want := "c passing ok"
-			if !c.runs {
-				want = "c warning " + Disabled // a node check; see disabledStatus
+			if !c.wantRun {
+				want = "c warning " + DisabledOutput // a node check; see disabledStatus
 			}
-			if rec.last != want || rec.count() != 1 || (warning == "") != c.runs {
+			if rec.last != want || rec.count() != 1 || (warning == "") != c.wantRun {
 				t.Errorf("%+v, from %v: got %q and warning %q, want %q", c.opt, c.def.Source, rec.last, warning, want)
 			}
 		})
@@ -257,7 +257,7 @@ func TestDisabledServiceScriptIsCritical(t *testing.T) {
 		r.Start(local.Check{ID: "c", ServiceID: "web", Probe: local.Probe{Kind: local.KindScript, Interval: time.Second}})
 		synctest.Wait()
 		r.Close()
-		if want := "c critical " + Disabled; rec.last != want {
+		if want := "c critical " + DisabledOutput; rec.last != want {
 			t.Errorf("got %q, want %q", rec.last, want)
 		}
 	})

@@ -39,7 +39,7 @@ func TestExitCodeDeterminesStatus(t *testing.T) {
 	}
 }
 
-func TestArgsAreNotInterpretedByAShell(t *testing.T) {
+func TestArgsBypassShell(t *testing.T) {
 	p := &local.Probe{Args: []string{"/bin/echo", "$HOME; exit 2"}}
 	if status, output := runScript(t.Context(), p, 100); status != catalog.Passing || output != "$HOME; exit 2\n" {
 		t.Errorf("got %s %q", status, output)
@@ -71,7 +71,7 @@ func TestTimeoutIsReportedAsCritical(t *testing.T) {
 
 // The script's child holds a pipe open, so the reader sees EOF only after the child has
 // died too.
-func TestKillingAScriptKillsItsChildren(t *testing.T) {
+func TestScriptCancellationKillsChildren(t *testing.T) {
 	fifo := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
 		t.Fatal(err)
@@ -135,7 +135,7 @@ func waitForEOF(t *testing.T, pipe io.Reader) {
 	}
 }
 
-func TestTailKeepsTheLastBytes(t *testing.T) {
+func TestTailKeepsLastBytes(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 200 {
 		limit := 1 + rng.IntN(20)

@@ -113,7 +113,7 @@ func (c *Client) run(l *link, addr string) {
 		defer stop()
 		close(l.up)
 		go func() {
-			_ = pump(conn, l.queue, l.down) // receive returns the reason
+			_ = writeLoop(conn, l.queue, l.down) // receive returns the reason
 			conn.Close()
 		}()
 		err = l.receive(conn)
@@ -158,7 +158,7 @@ type link struct {
 	err   error         // the reason; valid once down is closed
 
 	mu      sync.Mutex
-	last    uint64                 // ID of the last request
+	lastID  uint64                 // ID of the last request
 	waiting map[uint64]chan []byte // response channels, by request ID
 }
 
@@ -170,8 +170,8 @@ func (l *link) roundTrip(req *http.Request, body []byte) (payload []byte, sent b
 	}
 	c := make(chan []byte, 1)
 	l.mu.Lock()
-	l.last++
-	id := l.last
+	l.lastID++
+	id := l.lastID
 	l.waiting[id] = c
 	l.mu.Unlock()
 	defer l.unregister(id)

@@ -14,10 +14,10 @@ import (
 
 // Size limits for requests and responses.
 const (
-	MaxBody     = 64 << 10 // bytes in a request body
-	MaxResponse = 1 << 20  // bytes in a response, including its headers
-	maxHead     = 64 << 10 // bytes in a request without its body
-	maxHeaders  = 256
+	MaxBody        = 64 << 10 // bytes in a request body
+	MaxResponse    = 1 << 20  // bytes in a response, including its headers
+	maxRequestHead = 64 << 10 // bytes in a request without its body
+	maxHeaderCount = 256
 )
 
 // Fits reports whether a request can be sent as a frame. Its length must be
@@ -35,7 +35,7 @@ func Fits(req *http.Request) bool {
 			size += lengthOverhead + len(name) + len(v)
 		}
 	}
-	return n <= maxHeaders && size <= maxHead
+	return n <= maxHeaderCount && size <= maxRequestHead
 }
 
 // outcome describes how a request ended.
@@ -47,8 +47,8 @@ const (
 	aborted           // the handler panicked
 )
 
-// frameHead is the size of a frame's length prefix, which endFrame fills in.
-const frameHead = 4
+// lengthPrefixSize is the size of a frame's length prefix, which endFrame fills in.
+const lengthPrefixSize = 4
 
 // beginFrame starts a frame whose payload begins with the request's ID.
 func beginFrame(dst []byte, id uint64) []byte {
@@ -57,18 +57,18 @@ func beginFrame(dst []byte, id uint64) []byte {
 
 // endFrame completes a frame by setting its length.
 func endFrame(frame []byte) []byte {
-	binary.BigEndian.PutUint32(frame, uint32(len(frame)-frameHead))
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-lengthPrefixSize))
 	return frame
 }
 
 // frameBuffered reports whether the next frame is fully buffered, so that reading it
 // will not block.
 func frameBuffered(r *bufio.Reader) bool {
-	if r.Buffered() < frameHead {
+	if r.Buffered() < lengthPrefixSize {
 		return false
 	}
-	b, _ := r.Peek(frameHead) // cannot fail: these bytes are buffered
-	return uint64(r.Buffered()) >= frameHead+uint64(binary.BigEndian.Uint32(b))
+	b, _ := r.Peek(lengthPrefixSize) // cannot fail: these bytes are buffered
+	return uint64(r.Buffered()) >= lengthPrefixSize+uint64(binary.BigEndian.Uint32(b))
 }
 
 // splitID splits a payload into the request's ID and the rest.
@@ -92,11 +92,11 @@ func appendRequest(b []byte, req *http.Request) []byte {
 func decodeRequest(b []byte) (*http.Request, error) {
 	r := wire.NewReader(b)
 	req := &http.Request{
-		Method: r.String(maxHead), RequestURI: r.String(maxHead), Host: r.String(maxHead),
+		Method: r.String(maxRequestHead), RequestURI: r.String(maxRequestHead), Host: r.String(maxRequestHead),
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
 	}
 	req.Header = readHeaders(r)
-	body := r.Take(r.Len())
+	body := r.Next(r.Len())
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("mux: decode request: %w", err)
 	}
@@ -130,7 +130,7 @@ func decodeResponse(b []byte, req *http.Request) (*http.Response, error) {
 		r.Fail(fmt.Errorf("%w: status %d", wire.ErrValue, status))
 	}
 	h := readHeaders(r)
-	body := r.Take(r.Len())
+	body := r.Next(r.Len())
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("mux: decode response: %w", err)
 	}
@@ -158,15 +158,15 @@ func appendHeaders(b []byte, h http.Header) []byte {
 
 func readHeaders(r *wire.Reader) http.Header {
 	n := r.Count(2)
-	if n > maxHeaders {
-		r.Fail(fmt.Errorf("%w: %d headers, the limit is %d", wire.ErrTooLong, n, maxHeaders))
+	if n > maxHeaderCount {
+		r.Fail(fmt.Errorf("%w: %d headers, the limit is %d", wire.ErrTooLong, n, maxHeaderCount))
 		return nil
 	}
 	h := make(http.Header, n)
 	values := make([]string, n) // one allocation for all values
 	for i := range n {
-		name := r.String(maxHead)
-		values[i] = r.String(maxHead)
+		name := r.String(maxRequestHead)
+		values[i] = r.String(maxRequestHead)
 		if h[name] == nil {
 			h[name] = values[i : i+1 : i+1]
 		} else {

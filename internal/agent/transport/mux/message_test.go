@@ -22,11 +22,11 @@ func TestFits(t *testing.T) {
 		{name: "body at the limit", body: body(MaxBody), want: true},
 		{name: "body over the limit", body: body(MaxBody + 1)},
 		{name: "a body of unknown length", body: io.MultiReader(body(1))},
-		{name: "headers at the limit", change: func(r *http.Request) { r.Header["X"] = make([]string, maxHeaders) }, want: true},
-		{name: "headers over the limit", change: func(r *http.Request) { r.Header["X"] = make([]string, maxHeaders+1) }},
-		{name: "a long header", change: func(r *http.Request) { r.Header.Set("X", strings.Repeat("x", maxHead)) }},
-		{name: "a long path", change: func(r *http.Request) { r.URL.Path = strings.Repeat("\n", maxHead/3) }},
-		{name: "a long query", change: func(r *http.Request) { r.URL.RawQuery = strings.Repeat("x", maxHead) }},
+		{name: "headers at the limit", change: func(r *http.Request) { r.Header["X"] = make([]string, maxHeaderCount) }, want: true},
+		{name: "headers over the limit", change: func(r *http.Request) { r.Header["X"] = make([]string, maxHeaderCount+1) }},
+		{name: "a long header", change: func(r *http.Request) { r.Header.Set("X", strings.Repeat("x", maxRequestHead)) }},
+		{name: "a long path", change: func(r *http.Request) { r.URL.Path = strings.Repeat("\n", maxRequestHead/3) }},
+		{name: "a long query", change: func(r *http.Request) { r.URL.RawQuery = strings.Repeat("x", maxRequestHead) }},
 	} {
 		req, err := http.NewRequest("PUT", "http://server/", test.body)
 		if err != nil {
@@ -38,7 +38,7 @@ func TestFits(t *testing.T) {
 		if got := Fits(req); got != test.want {
 			t.Errorf("%s: Fits() = %t, want %t", test.name, got, test.want)
 		}
-		if head := appendRequest(nil, req); test.want && len(head) > maxHead {
+		if head := appendRequest(nil, req); test.want && len(head) > maxRequestHead {
 			t.Errorf("%s: Fits() = true, but the head is %d bytes", test.name, len(head))
 		} else if _, err := decodeRequest(head); test.want && err != nil {
 			t.Errorf("%s: %v", test.name, err)

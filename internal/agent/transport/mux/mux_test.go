@@ -29,11 +29,11 @@ func newPipeServer(h http.HandlerFunc) *pipeServer {
 	return &pipeServer{Handler: h, conns: make(chan net.Conn, 8), serveErrs: make(chan error, 8)}
 }
 
-func (h *pipeServer) dial(ctx context.Context, _ string) (net.Conn, error) {
-	h.dials.Add(1)
+func (s *pipeServer) dial(ctx context.Context, _ string) (net.Conn, error) {
+	s.dials.Add(1)
 	a, b := net.Pipe()
-	h.conns <- b
-	go func() { h.serveErrs <- Serve(ctx, b, bufio.NewReader(b), h, slog.New(slog.DiscardHandler)) }()
+	s.conns <- b
+	go func() { s.serveErrs <- Serve(ctx, b, bufio.NewReader(b), s, slog.New(slog.DiscardHandler)) }()
 	return a, nil
 }
 

@@ -30,7 +30,7 @@ func Serve(ctx context.Context, conn net.Conn, r *bufio.Reader, h http.Handler, 
 	s := &serverConn{ctx: ctx, handler: h, log: log, remote: conn.RemoteAddr().String(), queue: make(chan []byte, queueLength)}
 	stop := context.AfterFunc(ctx, func() { conn.Close() }) // stops pump and receive
 	defer stop()
-	s.running.Go(func() { cancel(pump(conn, s.queue, ctx.Done())) })
+	s.running.Go(func() { cancel(writeLoop(conn, s.queue, ctx.Done())) })
 	s.send([]byte{version})
 	err := s.receive(conn, r)
 	cancel(err)
@@ -63,7 +63,7 @@ func (s *serverConn) receive(conn net.Conn, r *bufio.Reader) error {
 		if !frameBuffered(r) {
 			_ = conn.SetReadDeadline(time.Now().Add(idleTimeout))
 		}
-		payload, err := wire.ReadFrame(r, nil, maxHead+MaxBody)
+		payload, err := wire.ReadFrame(r, nil, maxRequestHead+MaxBody)
 		if err != nil {
 			return err
 		}
@@ -141,7 +141,7 @@ var errResponseTooLong = fmt.Errorf("%w: more than %d bytes", ErrTooLong, MaxRes
 // Write implements http.ResponseWriter.
 func (w *responseWriter) Write(b []byte) (int, error) {
 	w.WriteHeader(http.StatusOK)
-	if len(w.frame)-frameHead+len(b) > MaxResponse {
+	if len(w.frame)-lengthPrefixSize+len(b) > MaxResponse {
 		w.outcome = tooLong
 		return 0, errResponseTooLong
 	}
@@ -157,8 +157,8 @@ func (w *responseWriter) SetWriteDeadline(time.Time) error { return nil }
 // finish returns the complete frame.
 func (w *responseWriter) finish() []byte {
 	w.WriteHeader(http.StatusOK)
-	if w.outcome == completed && len(w.frame)-frameHead <= MaxResponse {
+	if w.outcome == completed && len(w.frame)-lengthPrefixSize <= MaxResponse {
 		return endFrame(w.frame)
 	}
-	return endFrame(append(w.frame[:frameHead+8], byte(max(w.outcome, tooLong))))
+	return endFrame(append(w.frame[:lengthPrefixSize+8], byte(max(w.outcome, tooLong))))
 }

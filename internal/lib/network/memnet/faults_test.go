@@ -15,17 +15,17 @@ import (
 
 var addrA, addrB = netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("127.0.0.2")
 
-// pair is two hosts and a connection from a to port 1 of b.
-type pair struct {
+// hostPair is two hosts and a connection from a to port 1 of b.
+type hostPair struct {
 	*Net
 	a, b           *Host
 	client, server net.Conn
 }
 
-func withPair(t *testing.T, test func(*testing.T, pair)) {
+func withHostPair(t *testing.T, test func(*testing.T, hostPair)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New(1)
-		p := pair{Net: n, a: n.Boot(addrA), b: n.Boot(addrB)}
+		p := hostPair{Net: n, a: n.Boot(addrA), b: n.Boot(addrB)}
 		l, _ := p.b.Listen("tcp", "127.0.0.2:1")
 		p.b.Listen("tcp", "127.0.0.2:2")
 		p.client, _ = p.a.DialContext(t.Context(), "tcp", "127.0.0.2:1")
@@ -48,7 +48,7 @@ func wantRead(t *testing.T, c net.Conn, d time.Duration, want string, wantErr er
 	}
 }
 
-func (p pair) dial(address string) error {
+func (p hostPair) dial(address string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	_, err := p.a.DialContext(ctx, "tcp", address)
@@ -56,8 +56,8 @@ func (p pair) dial(address string) error {
 }
 
 func TestOneWayPartitionDropsOnlyResponses(t *testing.T) {
-	withPair(t, func(t *testing.T, p pair) {
-		heal := p.Add(Rule{From: addrB, To: addrA, Loss: 1})
+	withHostPair(t, func(t *testing.T, p hostPair) {
+		heal := p.AddRule(Rule{From: addrB, To: addrA, Loss: 1})
 		p.client.Write([]byte("request"))
 		p.client.Write([]byte("next"))
 		wantRead(t, p.server, time.Second, "request", os.ErrDeadlineExceeded)
@@ -73,8 +73,8 @@ func TestOneWayPartitionDropsOnlyResponses(t *testing.T) {
 }
 
 func TestOneTimeoutRetransmitsAllLostSegments(t *testing.T) {
-	withPair(t, func(t *testing.T, p pair) {
-		heal := p.Add(Rule{Loss: 1})
+	withHostPair(t, func(t *testing.T, p hostPair) {
+		heal := p.AddRule(Rule{Loss: 1})
 		for _, b := range []byte("abcdef") {
 			p.client.Write([]byte{b})
 		}
@@ -84,8 +84,8 @@ func TestOneTimeoutRetransmitsAllLostSegments(t *testing.T) {
 }
 
 func TestPortPartitionDoesNotAffectOtherPorts(t *testing.T) {
-	withPair(t, func(t *testing.T, p pair) {
-		p.Add(Rule{To: addrB, Port: 1, Loss: 1})
+	withHostPair(t, func(t *testing.T, p hostPair) {
+		p.AddRule(Rule{To: addrB, Port: 1, Loss: 1})
 		if err := p.dial("127.0.0.2:1"); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("dial of the blocked port = %v, want a timeout", err)
 		}
@@ -98,8 +98,8 @@ func TestPortPartitionDoesNotAffectOtherPorts(t *testing.T) {
 }
 
 func TestLossDropsDatagramsButOnlyDelaysStreams(t *testing.T) {
-	withPair(t, func(t *testing.T, p pair) {
-		p.Add(Rule{Loss: 0.2, Delay: time.Second})
+	withHostPair(t, func(t *testing.T, p hostPair) {
+		p.AddRule(Rule{Loss: 0.2, Delay: time.Second})
 		in, _ := p.b.ListenUDP(netip.AddrPortFrom(addrB, 3))
 		out, _ := p.a.DialContext(t.Context(), "udp", "127.0.0.2:3")
 		var want []byte
@@ -118,7 +118,7 @@ func TestLossDropsDatagramsButOnlyDelaysStreams(t *testing.T) {
 }
 
 func TestPeersNoticeKilledProcessImmediately(t *testing.T) {
-	withPair(t, func(t *testing.T, p pair) {
+	withHostPair(t, func(t *testing.T, p hostPair) {
 		p.server.Write([]byte("last"))
 		p.b.Kill()
 		wantRead(t, p.client, time.Millisecond, "last", nil)
@@ -129,7 +129,7 @@ func TestPeersNoticeKilledProcessImmediately(t *testing.T) {
 }
 
 func TestPoweredOffHostIsUnresponsiveUntilBoot(t *testing.T) {
-	withPair(t, func(t *testing.T, p pair) {
+	withHostPair(t, func(t *testing.T, p hostPair) {
 		p.server.Write([]byte("never sent"))
 		p.b.PowerOff()
 		p.client.Write([]byte("x"))

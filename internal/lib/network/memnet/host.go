@@ -126,9 +126,9 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (c net.
 	return c, nil
 }
 
-// firstEphemeral is the lowest port assigned to a socket that does not request a
+// firstEphemeralPort is the lowest port assigned to a socket that does not request a
 // specific one.
-const firstEphemeral = 32768
+const firstEphemeralPort = 32768
 
 // bind returns the local address for a new socket. The caller holds the mutex.
 func (h *Host) bind(want netip.AddrPort, inUse func(port uint16) bool) (netip.AddrPort, error) {
@@ -142,8 +142,8 @@ func (h *Host) bind(want netip.AddrPort, inUse func(port uint16) bool) (netip.Ad
 		return want, os.NewSyscallError("bind", syscall.EADDRINUSE)
 	}
 	for port == 0 || inUse(port) {
-		h.net.port = max(h.net.port+1, firstEphemeral)
-		port = h.net.port
+		h.net.lastPort = max(h.net.lastPort+1, firstEphemeralPort)
+		port = h.net.lastPort
 	}
 	return netip.AddrPortFrom(h.addr, port), nil
 }

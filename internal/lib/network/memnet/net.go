@@ -13,12 +13,12 @@ import (
 type Net struct {
 	seed uint64
 
-	mu    sync.Mutex           // guards the network and all its hosts and sockets
-	hosts map[netip.Addr]*Host // machines that are powered on
-	names map[string][]netip.Addr
-	rules []*Rule
-	paths map[[2]netip.Addr]*rand.Rand
-	port  uint16 // the last ephemeral port that was assigned
+	mu        sync.Mutex           // guards the network and all its hosts and sockets
+	hosts     map[netip.Addr]*Host // machines that are powered on
+	names     map[string][]netip.Addr
+	rules     []*Rule
+	pathRands map[[2]netip.Addr]*rand.Rand
+	lastPort  uint16 // the last ephemeral port that was assigned
 }
 
 // A Rule delays or drops the packets that match it. The effects of several rules add up.
@@ -41,12 +41,12 @@ const (
 func New(seed uint64) *Net {
 	return &Net{
 		seed: seed, hosts: map[netip.Addr]*Host{}, names: map[string][]netip.Addr{},
-		paths: map[[2]netip.Addr]*rand.Rand{},
+		pathRands: map[[2]netip.Addr]*rand.Rand{},
 	}
 }
 
-// Add applies a rule until remove is called. Packets in flight are not affected.
-func (n *Net) Add(r Rule) (remove func()) {
+// AddRule applies a rule until remove is called. Packets in flight are not affected.
+func (n *Net) AddRule(r Rule) (remove func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.rules = append(n.rules, &r)
@@ -86,12 +86,12 @@ func (r *Rule) matches(from netip.Addr, to netip.AddrPort) bool {
 // has its own, so that an extra packet on one path does not affect the others.
 func (n *Net) pathRand(from, to netip.Addr) *rand.Rand {
 	key := [2]netip.Addr{from, to}
-	if n.paths[key] == nil {
+	if n.pathRands[key] == nil {
 		h := fnv.New64a()
 		h.Write(append(from.AsSlice(), to.AsSlice()...))
-		n.paths[key] = rand.New(rand.NewPCG(n.seed, h.Sum64()))
+		n.pathRands[key] = rand.New(rand.NewPCG(n.seed, h.Sum64()))
 	}
-	return n.paths[key]
+	return n.pathRands[key]
 }
 
 // after calls f with n.mu held once d has passed.

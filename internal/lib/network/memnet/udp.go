@@ -12,8 +12,8 @@ import (
 
 // The limits of a UDP socket.
 const (
-	maxDatagram = 65507 // bytes; the largest payload over IPv4
-	maxQueued   = 1024  // datagrams waiting to be read; any more are dropped
+	maxDatagramBytes = 65507 // bytes; the largest payload over IPv4
+	maxQueued        = 1024  // datagrams waiting to be read; any more are dropped
 )
 
 // packetConn is a UDP socket.
@@ -56,7 +56,7 @@ func (p *packetConn) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	err := p.checkUsable(p.writeDeadline)
-	if err == nil && len(b) > maxDatagram {
+	if err == nil && len(b) > maxDatagramBytes {
 		err = os.NewSyscallError("sendto", syscall.EMSGSIZE)
 	}
 	if err != nil {

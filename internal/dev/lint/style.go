@@ -16,12 +16,12 @@ const (
 	maxFunctionLines = 80
 )
 
-// unfinished matches the markers for deferred work.
-var unfinished = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
+// unfinishedMarker matches the markers for deferred work.
+var unfinishedMarker = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 
-// Shape checks the length of a file and its functions, and that no comment marks
+// CheckStyle checks the length of a file and its functions, and that no comment marks
 // unfinished work.
-func Shape(s *Source) []Finding {
+func CheckStyle(s *Source) []Finding {
 	var out []Finding
 	if n := s.line(s.AST.FileEnd - 1); n > maxFileLines {
 		out = append(out, s.newFinding(s.AST.FileEnd-1, "split it by topic", "file has %d lines, limit is %d", n, maxFileLines))
@@ -37,7 +37,7 @@ func Shape(s *Source) []Finding {
 	}
 	for _, g := range s.AST.Comments {
 		for _, c := range g.List {
-			if m := unfinished.FindString(c.Text); m != "" {
+			if m := unfinishedMarker.FindString(c.Text); m != "" {
 				out = append(out, s.newFinding(c.Pos(), "finish the work, or explain in docs why it is not done", "comment contains %s", m))
 			}
 		}
@@ -45,8 +45,8 @@ func Shape(s *Source) []Finding {
 	return out
 }
 
-// PackageComments checks that every package has a doc comment.
-func PackageComments(sources []*Source) []Finding {
+// CheckPackageComments checks that every package has a doc comment.
+func CheckPackageComments(sources []*Source) []Finding {
 	first := make(map[string]*Source)
 	documented := make(map[string]bool)
 	var dirs []string
@@ -75,8 +75,8 @@ var topLevelDirs = []string{
 	"bin", "data",
 }
 
-// TopLevelDirs checks that the module root contains only known directories.
-func TopLevelDirs(root string) ([]Finding, error) {
+// CheckTopLevelDirs checks that the module root contains only known directories.
+func CheckTopLevelDirs(root string) ([]Finding, error) {
 	entries, err := os.ReadDir(filepath.Clean(root))
 	if err != nil {
 		return nil, err

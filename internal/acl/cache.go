@@ -18,8 +18,8 @@ const (
 	DownAllow  DownPolicy = "allow"        // like DownExtend, and allow unknown tokens everything except ACL changes
 )
 
-// Trust determines how long an agent relies on cached token permissions.
-type Trust struct {
+// CachePolicy determines how long an agent relies on cached token permissions.
+type CachePolicy struct {
 	TTL  time.Duration
 	Down DownPolicy
 }
@@ -31,21 +31,21 @@ const UnknownAge time.Duration = math.MaxInt64
 // Accepts reports whether token data of the given age may be used when nothing newer is
 // available. It is always false for UnknownAge: a restarted server starts from its last
 // snapshot, which may contain tokens that the same server has already rejected.
-func (t Trust) Accepts(age time.Duration) bool {
+func (p CachePolicy) Accepts(age time.Duration) bool {
 	if age == UnknownAge {
 		return false
 	}
-	return age <= t.TTL || t.Down != DownDeny
+	return age <= p.TTL || p.Down != DownDeny
 }
 
 // AllowsUnknown returns the default policy for a token that cannot be resolved and is
 // not cached.
-func (t Trust) AllowsUnknown(allowByDefault bool) bool {
-	return t.Down == DownAllow || t.Down != DownDeny && allowByDefault
+func (p CachePolicy) AllowsUnknown(allowByDefault bool) bool {
+	return p.Down == DownAllow || p.Down != DownDeny && allowByDefault
 }
 
-// MaxCached is the capacity of a Cache. The least recently used token is evicted first.
-const MaxCached = 8192
+// MaxCachedTokens is the capacity of a Cache. The least recently used token is evicted first.
+const MaxCachedTokens = 8192
 
 // A Cache stores tokens that servers have resolved. The zero value is an empty cache.
 type Cache struct {
@@ -54,9 +54,9 @@ type Cache struct {
 }
 
 type cacheEntry struct {
-	secret  Digest
-	id      Identity
-	validAt time.Duration
+	secret   Digest
+	identity Identity
+	validAt  time.Duration
 }
 
 // Put stores the result of resolving a secret. at is a time when the result was known
@@ -68,7 +68,7 @@ type cacheEntry struct {
 func (c *Cache) Put(secret Digest, id Identity, at time.Duration) {
 	if e := c.entries[secret]; e != nil {
 		if old := e.Value.(*cacheEntry); at >= old.validAt || id.Token == nil {
-			old.id, old.validAt = id, max(at, old.validAt)
+			old.identity, old.validAt = id, max(at, old.validAt)
 		}
 		return
 	}
@@ -78,7 +78,7 @@ func (c *Cache) Put(secret Digest, id Identity, at time.Duration) {
 	if c.entries == nil {
 		c.entries = map[Digest]*list.Element{}
 	}
-	if len(c.entries) == MaxCached {
+	if len(c.entries) == MaxCachedTokens {
 		delete(c.entries, c.order.Remove(c.order.Back()).(*cacheEntry).secret)
 	}
 	c.entries[secret] = c.order.PushFront(&cacheEntry{secret, id, at})
@@ -93,5 +93,5 @@ func (c *Cache) Get(secret Digest, now time.Duration) (Identity, time.Duration) 
 	}
 	c.order.MoveToFront(e)
 	entry := e.Value.(*cacheEntry)
-	return entry.id, now - entry.validAt
+	return entry.identity, now - entry.validAt
 }

@@ -10,12 +10,12 @@ import (
 // included.
 var agentCode = []string{"api", "dns", "ui", "internal/access", "internal/agent", "internal/local"}
 
-// outsideAgents lists the subpackages of agentCode that only other programs use.
-var outsideAgents = []string{"api/apitest", "api/client", "api/conformance", "internal/agent/pki"}
+// nonAgentCode lists the subpackages of agentCode that only other programs use.
+var nonAgentCode = []string{"api/apitest", "api/client", "api/conformance", "internal/agent/pki"}
 
-// seamDefaults lists, by file, the names that are allowed even though they bypass
+// allowedBypasses lists, by file, the names that are allowed even though they bypass
 // agent.Options.
-var seamDefaults = map[string][]string{
+var allowedBypasses = map[string][]string{
 	"internal/agent/agent.go":       {"network.System"},                                   // the default of Options.Network
 	"internal/agent/config/load.go": {"net.LookupHost"},                                   // the default of config.Environment
 	"api/api.go":                    {"entropy.Source{}"},                                 // the defaults of api.Config
@@ -33,24 +33,24 @@ var bypasses = map[string][]string{
 	"praetor/internal/lib/network": {"System"},
 }
 
-// harmless lists the names that match a prefix in bypasses but do not use the network.
-var harmless = []string{"net.Listener", "http.Header"}
+// falseMatches lists the names that match a prefix in bypasses but do not use the network.
+var falseMatches = []string{"net.Listener", "http.Header"}
 
 // needsField maps a type to the field that its literals must set to avoid using the
 // system's network.
 var needsField = map[string]string{"http.Transport": "DialContext", "http.Client": "Transport"}
 
-// Seam checks that an agent gets every socket, name lookup and random number through
+// CheckInjection checks that an agent gets every socket, name lookup and random number through
 // agent.Options. Anything obtained another way would be outside the fault tests'
 // control.
-func Seam(s *Source) []Finding {
-	if s.IsTest() || isCore(s.Dir()) || !withinAny(s.Dir(), agentCode) || withinAny(s.Dir(), outsideAgents) {
+func CheckInjection(s *Source) []Finding {
+	if s.IsTest() || isCore(s.Dir()) || !withinAny(s.Dir(), agentCode) || withinAny(s.Dir(), nonAgentCode) {
 		return nil
 	}
 	c := callChecker{Source: s, importsByName: s.imports()}
 	ast.Inspect(s.AST, func(n ast.Node) bool {
-		if expr := c.describeBypass(n); expr != "" && !slices.Contains(seamDefaults[s.Path], expr) {
-			c.add(n.Pos(), "use Options.Network or Options.Rand", "agent bypasses agent.Options with "+expr)
+		if expr := c.describeBypass(n); expr != "" && !slices.Contains(allowedBypasses[s.Path], expr) {
+			c.report(n.Pos(), "use Options.Network or Options.Rand", "agent bypasses agent.Options with "+expr)
 		}
 		return true
 	})
@@ -73,7 +73,7 @@ func (c *callChecker) describeBypass(n ast.Node) string {
 	pkg, name := c.resolveSelector(n)
 	random := pkg == "crypto/rand" || pkg == "math/rand" || pkg == "math/rand/v2" && !slices.Contains(seededRand, name)
 	socket := slices.ContainsFunc(bypasses[pkg], func(prefix string) bool { return strings.HasPrefix(name, prefix) })
-	if expr := qualified(pkg, name); (random || socket) && !slices.Contains(harmless, expr) {
+	if expr := qualified(pkg, name); (random || socket) && !slices.Contains(falseMatches, expr) {
 		return expr
 	}
 	return ""

@@ -17,9 +17,9 @@ const (
 	idleTimeout      = 30 * time.Second // idle time before a server closes the connection
 )
 
-// pump sends queued frames until done is closed or a write fails. It batches the
+// writeLoop sends queued frames until done is closed or a write fails. It batches the
 // waiting frames into one write.
-func pump(c net.Conn, queue <-chan []byte, done <-chan struct{}) error {
+func writeLoop(c net.Conn, queue <-chan []byte, done <-chan struct{}) error {
 	var burst []byte
 	for {
 		select {

@@ -9,7 +9,7 @@ import (
 
 func TestSessionsPerNodeAreLimited(t *testing.T) {
 	txn := New().Txn()
-	txn.sessions().counts.Insert("n1", MaxNodeSessions-1)
+	txn.sessions().countByNode.Insert("n1", MaxNodeSessions-1)
 	create := func(id, node string) error {
 		_, err := txn.Apply(1, Command{Op: OpSessionCreate, Create: &Session{ID: id, Node: node, Behavior: BehaviorRelease}})
 		return err

@@ -8,7 +8,7 @@ import (
 )
 
 // Every client operation can be written as a scenario step.
-func TestEachOperationHasAStep(t *testing.T) {
+func TestClientOperationsAsSteps(t *testing.T) {
 	const text = `
 servers 3 expect=3
 expect leader n1 within 5s
@@ -50,12 +50,12 @@ func TestDefaultMixCoversAllOperations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &runner{world: newWorld(1, "", nil, false), scenario: sc}
-	if err := p.runSteps(); err != nil || p.failed != nil {
-		t.Fatal(err, p.failed)
+	r := &runner{world: newWorld(1, "", nil, false), scenario: sc}
+	if err := r.runSteps(); err != nil || r.failed != nil {
+		t.Fatal(err, r.failed)
 	}
 	seen := map[string]int{}
-	for _, op := range p.check.History.Ops {
+	for _, op := range r.check.History.Ops {
 		seen[op.Kind.String()+" "+op.Outcome.String()]++
 		if op.Past > 0 {
 			seen["watch"]++

@@ -12,30 +12,32 @@ import (
 	"praetor/swim/nettest"
 )
 
-// edgeCore replaces an agent's gossip core with a nettest.Handler.
-type edgeCore struct {
+// handlerCore replaces an agent's gossip core with a nettest.Handler.
+type handlerCore struct {
 	core
 	nettest.Handler
 	out server.Effects
 }
 
-func (c *edgeCore) Tick(time.Duration)                 {}
-func (c *edgeCore) Deadline() time.Duration            { return never }
-func (c *edgeCore) Join(time.Duration, netip.AddrPort) {}
+func (c *handlerCore) Tick(time.Duration)                 {}
+func (c *handlerCore) Deadline() time.Duration            { return never }
+func (c *handlerCore) Join(time.Duration, netip.AddrPort) {}
 
-func (c *edgeCore) Effects(time.Duration) server.Effects {
+func (c *handlerCore) Effects(time.Duration) server.Effects {
 	e := c.out
 	c.out = server.Effects{}
 	return e
 }
 
-func (c *edgeCore) Packet(_ time.Duration, from netip.AddrPort, b []byte) { c.Handler.Packet(from, b) }
+func (c *handlerCore) Packet(_ time.Duration, from netip.AddrPort, b []byte) {
+	c.Handler.Packet(from, b)
+}
 
-func (c *edgeCore) StreamRequest(_ time.Duration, from netip.AddrPort, b []byte) ([]byte, error) {
+func (c *handlerCore) StreamRequest(_ time.Duration, from netip.AddrPort, b []byte) ([]byte, error) {
 	return c.Stream(from, b)
 }
 
-func (c *edgeCore) StreamReply(_ time.Duration, id swim.StreamID, b []byte, err error) {
+func (c *handlerCore) StreamReply(_ time.Duration, id swim.StreamID, b []byte, err error) {
 	c.Reply(id, b, err)
 }
 
@@ -50,7 +52,7 @@ func TestNetworkConformance(t *testing.T) {
 				if h.proc == nil {
 					t.Fatal("the host failed to start")
 				}
-				c := &edgeCore{core: h.proc.core, Handler: handler}
+				c := &handlerCore{core: h.proc.core, Handler: handler}
 				h.proc.core = c
 				return nettest.Edge{
 					Addr: h.gossip,

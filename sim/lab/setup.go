@@ -27,7 +27,7 @@ func (l lab) setUp(root, dir string) error {
 	if err := copyModule(root, tmp); err != nil {
 		return err
 	}
-	text, err := l.handout()
+	text, err := l.stubs()
 	if err != nil {
 		return err
 	}
