@@ -12,8 +12,9 @@ import (
 	"praetor/internal/state"
 )
 
-// aclRoutes returns the ACL routes. As in Consul, the status is 500 if the store
-// rejects a row (a token, policy, role, auth method or binding rule).
+// aclRoutes returns the ACL routes. In this package, an ACL row is a stored token,
+// policy, role, auth method or binding rule. As in Consul, the status is 500 if the
+// store rejects a row.
 func (a *API) aclRoutes() []route {
 	// crudRoute returns the route for one kind of row. A PUT without an ID creates a
 	// row.
@@ -116,7 +117,8 @@ type aclRow interface {
 	acl.Row
 }
 
-// readRow returns a handler that responds with the row named in the path.
+// readRow returns a handler that responds with the row named in the path. find looks
+// the row up, and convert prepares it for the response.
 func readRow[R aclRow](a *API, find func(*acl.State, string, *radix.Waiter) R, convert func(*call, *acl.State, R) R) handler {
 	return func(c *call) (any, error) {
 		var zero R
@@ -132,6 +134,7 @@ func readRow[R aclRow](a *API, find func(*acl.State, string, *radix.Waiter) R, c
 	}
 }
 
+// returnAsStored is the convert function of readRow for rows that need no conversion.
 func returnAsStored[R acl.Row](_ *call, _ *acl.State, r R) R { return r }
 
 // deleteRow returns a handler that deletes the row named in the path.
@@ -154,8 +157,8 @@ func (a *API) deleteACLRow(c *call, r acl.Row) (any, error) {
 	return responseForWrite(true, err)
 }
 
-// putACLRow stores a row and returns the stored version. It warns the client if one
-// rule now shadows another.
+// putACLRow stores a row and returns the stored version. It warns the client if one ACL
+// rule now shadows (takes precedence over) another.
 func (a *API) putACLRow(c *call, op acl.Op, r acl.Row) (any, error) {
 	stored, err := a.cfg.Access.Write(c.r.Context(), acl.Put(op, r))
 	if err != nil {
@@ -200,7 +203,7 @@ func (a *API) newID() string {
 	return entropy.UUID([16]byte(seed[:]))
 }
 
-// aclBody decodes a request body into v with apitypes.DecodeFields.
+// aclBody decodes a request body into dst with apitypes.DecodeFields.
 type aclBody struct {
 	dst         any
 	extraFields apitypes.Fields
@@ -227,6 +230,8 @@ func (l *strictList[T]) UnmarshalJSON(b []byte) error {
 	return err
 }
 
+// grantFields returns strict decoders for the identities and templated policies of a
+// token or role.
 func grantFields(g *acl.Grants) apitypes.Fields {
 	return apitypes.Fields{
 		"ServiceIdentities": &strictList[acl.ServiceIdentity]{&g.ServiceIdentities},

@@ -127,13 +127,15 @@ type loginState struct {
 	byName map[string]cachedVerifier
 }
 
-// A cachedVerifier is tied to one version of an auth method, so updating the method discards
-// the cached keys.
+// A cachedVerifier is tied to one version of an auth method, so updating the method
+// discards the cached keys.
 type cachedVerifier struct {
 	login.Method
 	version acl.Stamp
 }
 
+// verifier returns the cached verifier for m, or creates one if m is new or has
+// changed.
 func (l *loginState) verifier(n network.Network, m *acl.AuthMethod) (login.Method, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

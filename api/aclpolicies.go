@@ -42,6 +42,8 @@ func (a *API) policyPut(c *call) (any, error) {
 	return a.putWithID(c, p, &p.ID)
 }
 
+// withCurrentLinks returns a copy of a role whose policy links have the policies'
+// current names. Links to deleted policies are omitted.
 func withCurrentLinks(_ *call, s *acl.State, stored *acl.Role) *acl.Role {
 	r := *stored
 	r.Policies = acl.CurrentLinks[*acl.Policy](s, r.Policies)

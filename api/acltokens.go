@@ -65,6 +65,8 @@ func (a *API) ownedByPrimary(t *acl.Token) bool {
 	return a.cfg.Access.IsSecondary() && (t == nil || !t.Local)
 }
 
+// toAPIToken returns a copy of a token for a response, with its links brought up to
+// date. The secret is redacted unless withSecret is set.
 func toAPIToken(s *acl.State, stored *acl.Token, withSecret bool) *acl.Token {
 	t := *stored
 	t.Policies, t.Roles = acl.CurrentLinks[*acl.Policy](s, t.Policies), acl.CurrentLinks[*acl.Role](s, t.Roles)

@@ -94,8 +94,9 @@ func (a *API) agentServiceDeregister(c *call) (any, error) {
 	if c.pathArg == "" {
 		return nil, Invalidf("Missing service ID: the path is /v1/agent/service/deregister/ID")
 	}
-	// An unknown ID may belong to a persisted service file that the agent cannot read.
-	// A caller with write permission on the node may delete it.
+	// reauthorize fails for an unknown ID, but the ID may belong to a persisted service
+	// file that the agent cannot read. A caller with write permission on the node may
+	// delete that file.
 	if err := a.reauthorize(c, "service"); err != nil && (acl.IsForbidden(err) || !c.caller.May(acl.Node.Write(a.cfg.Access.Node))) {
 		return nil, err
 	}
@@ -230,11 +231,12 @@ func (a *API) agentHealthRoutes() []route {
 	}
 }
 
-// statusMaintenance is the status of a service or node in maintenance mode. It is worse than
-// critical.
+// statusMaintenance is the status of a service or node in maintenance mode. It is worse
+// than critical.
 const statusMaintenance = "maintenance"
 
-// healthStatuses lists each health status with its HTTP status code, from best to worst.
+// healthStatuses lists each health status with its HTTP status code, from best to
+// worst.
 var healthStatuses = []struct {
 	name string
 	code int

@@ -57,12 +57,12 @@ type Config struct {
 	Seed func() [32]byte
 	// Datacenters forwards requests to other datacenters. It is nil if there are none.
 	Datacenters Datacenters
-	// AskDatacenter sends a request that originates at this server to another
-	// datacenter. If nil, keyring operations cover only the pools that Agent belongs
-	// to.
+	// AskDatacenter is an HTTP round tripper for requests that this server itself sends
+	// to another datacenter. If nil, keyring operations cover only the gossip pools
+	// that Agent belongs to.
 	AskDatacenter func(datacenter string, r *http.Request) (*http.Response, error)
-	// Elsewhere returns the means by which a prepared query fails over to other
-	// datacenters. It is nil if there are none.
+	// Elsewhere returns the failover datacenters for prepared queries, along with a
+	// function that queries them. It is nil if there are no other datacenters.
 	Elsewhere func(context.Context) catalog.Elsewhere
 	// Gossip returns the current members of the local gossip pool. If nil, no members
 	// are reported.
@@ -75,8 +75,8 @@ type Config struct {
 }
 
 // DefaultMaxWaiting is the default limit on an agent's blocking queries. Each query
-// costs a connection, two net/http goroutines and about 20 KiB, so together they use at
-// most 1 GiB. The system's open file limit may be reached first.
+// costs a connection, two net/http goroutines and about 20 KiB, so this many queries
+// use about 1 GiB. The system's open file limit may be reached first.
 const DefaultMaxWaiting = 50000
 
 // API is the HTTP API of an agent. It is an http.Handler.
@@ -125,7 +125,7 @@ func New(cfg Config) *API {
 	return a
 }
 
-// serveAudience serves a request from the given kind of caller.
+// serveAudience serves a request if its route is available to the given kind of caller.
 func (a *API) serveAudience(from audience, w http.ResponseWriter, r *http.Request) {
 	start := a.cfg.Now()
 	setBodyDeadline(w, r)
@@ -246,10 +246,15 @@ func checkTenant(h http.Header) error {
 	return nil
 }
 
-// addAgentInfo replaces ?near=_agent with this agent's node name, because a server
-// that receives the forwarded request would resolve _agent to itself. It also adds the
-// name to prepared query requests, whose definition may contain _agent, and to session
-// creation requests, because a new session belongs to the agent's node.
+// addAgentInfo returns r with the information that a server would lack if the request
+// were forwarded to it:
+//
+//   - Prepared query and session creation requests get this agent's node name in a
+//     header. A query's definition may refer to _agent, and a new session belongs to
+//     the agent's node.
+//   - On a client agent, discovery reads get this agent's DiscoveryMaxStale.
+//   - ?near=_agent is replaced with this agent's node name, because the server would
+//     resolve _agent to itself.
 func (a *API) addAgentInfo(r *http.Request) *http.Request {
 	if strings.HasPrefix(r.URL.Path, queryPath) || r.URL.Path == sessionCreatePath {
 		r = a.addOriginHeaders(r)
@@ -294,7 +299,7 @@ func (a *API) addMaxStale(r *http.Request) *http.Request {
 const (
 	headerTimeout  = 10 * time.Second
 	idleTimeout    = 2 * time.Minute
-	maxHeaderBytes = 64 * 1024 // bytes: the request line and all headers
+	maxHeaderBytes = 64 * 1024 // for the request line and all headers together
 )
 
 // NewServer returns an HTTP server for h that limits the time and memory a client can

@@ -44,8 +44,8 @@ func (a *API) checkPermissionAfterBarrier(c *call) error {
 }
 
 // checkPermission sets c.caller and checks the route's permission. Handlers call it
-// again after waiting, because the token may have lost permissions during the wait. w
-// may be nil.
+// again after waiting, because the token may have lost permissions during the wait. If
+// w is not nil, it is registered on the ACL state that the check reads.
 func (a *API) checkPermission(c *call, w *radix.Waiter) (err error) {
 	if c.permission == nil {
 		return nil
@@ -82,9 +82,9 @@ func (a *API) withAuthorization(c *call, eval readFunc) readFunc {
 	}
 }
 
-// authorizedStream wraps a stream so that it ends when the token loses permission. It
-// checks at most once per second, because the check itself may write to the log that is
-// being streamed.
+// authorizedStream wraps a stream so that it ends when the token loses permission. The
+// token is checked at most once per second, because a check may itself write to the
+// agent's log, which may be the stream's source.
 func (a *API) authorizedStream(c *call, run stream) stream {
 	return func(ctx context.Context, write func([]byte) error) {
 		lastCheck := a.cfg.Now()
@@ -109,9 +109,9 @@ func sameRules(a, b *acl.Caller) bool { return a == nil || b == nil || slices.Eq
 
 const headerFiltered = "X-Consul-Results-Filtered-By-Acls"
 
-// filterByACL returns the elements that the caller may read. Call it before applying
-// ?filter. Otherwise, the header that it sets would reveal whether a guess matches a
-// hidden element.
+// filterByACL returns the elements that the caller may read, and sets headerFiltered if
+// it omits any. Call it before applying ?filter. Otherwise, a caller could learn from
+// the header whether a filter matches a hidden element.
 func filterByACL[T any](c *call, list []T, canRead func(T) bool) []T {
 	if c.caller == nil {
 		return list
@@ -132,9 +132,9 @@ func (c *call) canReadKey(key string) bool   { return c.caller.May(acl.Key.Read(
 func (c *call) canReadNode(name string) bool { return c.caller.May(acl.Node.Read(name)) }
 func (c *call) canReadSecrets() bool         { return c.caller.May(acl.ACL.Write("")) }
 
-// withoutLocalToken removes a local token from a request that is bound for another
-// datacenter. The secret never leaves this datacenter, and the request is anonymous in
-// the other one.
+// withoutLocalToken removes the token from a request for another datacenter if the
+// token is valid only in this one. Its secret therefore never leaves this datacenter,
+// and the request is anonymous in the other one.
 func (a *API) withoutLocalToken(r *http.Request) *http.Request {
 	if a.cfg.Access != nil {
 		if t := a.cfg.Store.View().ACL.TokenBySecret(access.CredentialOf(r).Secret, nil); t != nil && t.Local {

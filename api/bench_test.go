@@ -16,14 +16,14 @@ import (
 	"praetor/internal/state"
 )
 
-// discardWriter is a ResponseWriter with no overhead.
+// discardWriter is a ResponseWriter that discards the response.
 type discardWriter struct{ h http.Header }
 
 func (d discardWriter) Header() http.Header         { return d.h }
 func (d discardWriter) Write(b []byte) (int, error) { return len(b), nil }
 func (d discardWriter) WriteHeader(int)             {}
 
-// SetWriteDeadline makes discard support deadlines, like a real connection.
+// SetWriteDeadline makes discardWriter support deadlines, like a real connection.
 func (d discardWriter) SetWriteDeadline(time.Time) error { return nil }
 
 // BenchmarkGetKey measures a single-key read through every layer above the store. As a

@@ -7,8 +7,9 @@ import (
 	"praetor/internal/acl"
 )
 
-// DatacenterBindings is implemented by a [Datacenters] that binds each datacenter's name
-// to one cluster.
+// DatacenterBindings is implemented by a [Datacenters] that binds each datacenter's
+// name to one cluster. Another cluster that uses the same name only claims it, and
+// remains pending until an operator accepts it.
 type DatacenterBindings interface {
 	// AwaitNames waits briefly for the result of Names to be complete. It returns an
 	// error if datacenters are probably still missing.

@@ -13,7 +13,7 @@ import (
 // Limits on an agent's cache. Each entry costs memory for its body, a goroutine, and a
 // blocking query on a server.
 const (
-	maxCacheEntries   = 1024             // entries; the least recently used one is evicted first
+	maxCacheEntries   = 1024             // the least recently used entry is evicted first
 	maxCachedBody     = 8 << 20          // bytes; larger responses are not cached
 	cacheIdleTimeout  = 20 * time.Minute // an entry is removed this long after its last use
 	refreshWait       = time.Minute      // wait time of the blocking query that refreshes an entry
@@ -172,6 +172,10 @@ func (c *cache) refresh(ctx context.Context, key string, e *cacheEntry, r *http.
 
 // recordRefresh records the response to a background query that waited for a change
 // after index. It reports whether the entry remains in the cache.
+//
+// A response that is older than the cached one is discarded, because the entry was
+// refetched while the query was waiting. The exception is a response that is even older
+// than index, which means that the cluster was rebuilt and its indexes were reset.
 func (c *cache) recordRefresh(key string, e *cacheEntry, resp *bufferedResponse, index uint64) (retained bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -188,7 +192,7 @@ func (c *cache) recordRefresh(key string, e *cacheEntry, resp *bufferedResponse,
 			e.failingSince = time.Now()
 		}
 	case resp.index >= e.resp.index || resp.index < index:
-		c.replace(e, resp) // skipped if the entry was refetched during the query
+		c.replace(e, resp)
 	default:
 		e.failingSince = time.Time{}
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // clientAgent is a caching client agent and the server it forwards to, running in
-// virtual time. While broken is set, forwarded requests fail with 500.
+// virtual time. While serverDown is set, forwarded requests fail with 500.
 type clientAgent struct {
 	t          *testing.T
 	store      *apitest.Store

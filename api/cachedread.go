@@ -108,9 +108,9 @@ func (r relayedResponse) send(c *call) int {
 	return r.status
 }
 
-// fetch sends a request, bypassing the cache. It is canceled along with ctx but does
-// not derive its context from ctx: under an HTTP server's context, a reverse proxy
-// panics when the client disconnects.
+// fetch sends a request, bypassing the cache. The request is canceled when ctx is
+// canceled, but its context is not derived from ctx. If it were, a reverse proxy would
+// detect the HTTP server in the context and panic when the client disconnects.
 func (a *API) fetch(ctx context.Context, r *http.Request) *bufferedResponse {
 	fetchCtx, cancel := context.WithCancel(a.cache.ctx)
 	defer cancel()
@@ -118,8 +118,8 @@ func (a *API) fetch(ctx context.Context, r *http.Request) *bufferedResponse {
 	return a.cache.do(fetchCtx, r)
 }
 
-// entryAge returns how long e's refreshes have been failing or, on a server, the age of the
-// server's state if that is greater.
+// entryAge returns how long e's refreshes have been failing or, on a server, the age of
+// the server's state if that is greater.
 func (a *API) entryAge(e *cacheEntry) time.Duration {
 	_, failingSince, _ := a.cache.load(e)
 	var age time.Duration

@@ -21,7 +21,7 @@ import (
 type call struct {
 	w       http.ResponseWriter
 	r       *http.Request
-	pathArg string // the path after the route's prefix
+	pathArg string // the path after the route's prefix, such as a key or an ID
 	params  query
 
 	isDiscovery bool   // the route concerns nodes, services or checks
@@ -38,18 +38,18 @@ type call struct {
 
 	permission    *permission // nil if no token is checked
 	caller        *acl.Caller // nil if no token is checked
-	agentLocal    bool        // the token is resolved for an agent-local request
-	passedBarrier bool        // a default-mode read barrier has completed
+	agentLocal    bool        // the token is resolved with Guard.LocalCaller
+	passedBarrier bool        // the ACL check has already waited for a default-mode read barrier
 }
 
 // Handler results that are not encoded as plain JSON.
 type (
 	// notFound is sent as a 404 with an empty body.
 	notFound struct{}
-	// rawValue is a value that a client stored. It is sent as plain text, with headers that
-	// prevent a browser from rendering it as a page from this agent.
+	// rawValue is a value that a client stored. It is sent as plain text, with headers
+	// that prevent a browser from rendering it as a page from this agent.
 	rawValue []byte
-	// plainText is sent as plain text.
+	// plainText is sent as text/plain.
 	plainText []byte
 	// prometheusText holds metrics in the Prometheus text format.
 	prometheusText []byte
@@ -85,6 +85,8 @@ func (c *call) warn(text string) {
 	}
 }
 
+// warningHeader formats a Warning header. Code 299 is a miscellaneous persistent
+// warning (RFC 7234 section 5.5).
 func warningHeader(text string) string { return "299 praetor " + strconv.QuoteToASCII(text) }
 
 // respond writes a handler's result and returns the status code. A nil result produces
@@ -191,7 +193,7 @@ func writeError(w http.ResponseWriter, r *http.Request, err error) int {
 		w.Header().Set("Allow", m.allow)
 	}
 	msg := err.Error()
-	if errors.Is(err, context.Canceled) { // the agent is stopping; a client that canceled would not see this
+	if errors.Is(err, context.Canceled) { // the agent is stopping (a client that disconnected sees no response)
 		msg = stoppingMessage
 	}
 	early.Reject(w, r, elideLongWords(redact.Text(msg)), status)

@@ -12,7 +12,7 @@ import (
 	"praetor/internal/lib/textfile"
 )
 
-// maxJSONBytes limits the length of a JSON body, in bytes.
+// maxJSONBytes limits the length of a JSON request body.
 const maxJSONBytes = 1 << 20
 
 // decode decodes the request body into v, whose UnmarshalJSON method uses
@@ -51,7 +51,7 @@ func unmarshal(b []byte, v json.Unmarshaler) error {
 
 // Registered data must not contain control characters, because notes and outputs are
 // displayed on terminals and addresses appear in DNS responses. The check is here
-// rather than in the stores, which may hold values that earlier releases accepted.
+// rather than in the catalog, which may hold values that earlier releases accepted.
 
 // checkSingleLine rejects text that contains control characters.
 func checkSingleLine(field, text string) error {
@@ -66,7 +66,7 @@ func checkMultiline(field, text string) error {
 	return checkSingleLine(field, strings.NewReplacer("\r", "", "\n", "", "\t", "").Replace(text))
 }
 
-// checkMeta rejects control characters in metadata values. The stores validate the
+// checkMeta rejects control characters in metadata values. The catalog validates the
 // keys.
 func checkMeta(meta map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(meta)) {

@@ -71,11 +71,11 @@
 //
 // # Reads
 //
-// A read is a function of an immutable view (readFunc), so a blocking query is a
-// repeated read: if the result's index is not greater than ?index, the query waits
-// until the data it read changes and then runs again. Unrelated writes do not wake it.
-// See (*API).read. When one write affects thousands of queries, they are woken in small
-// batches so that they do not delay later writes.
+// A read is a function of an immutable view of the state (readFunc), so a blocking
+// query is a repeated read. If the result's index is not greater than ?index, the query
+// waits until the data it read changes and then runs again. Unrelated writes do not
+// wake the query. See (*API).read. When one write affects thousands of queries, they
+// are woken in small batches so that they do not delay later writes.
 //
 // ?filter= selects list elements using the language of package api/filter. It does not
 // affect the index.
@@ -88,8 +88,8 @@
 // stale-if-error=SECONDS.
 //
 // X-Consul-Lastcontact is the time since the server's state was last known to be
-// current, not the time since the last message from the leader. A server that has not
-// caught up since it started does not know this age and serves no reads.
+// current, not the time since the last message from the leader. After a restart, a
+// server serves no reads until it knows how old its state is.
 //
 // ?changes on a key prefix returns only the changes since ?index (kv.go), so a client
 // that watches a large prefix does not download all of it each time.

@@ -42,8 +42,9 @@ func (c *call) encode(status int, v any) int {
 }
 
 // canDetectEnd reports whether the client can distinguish the end of a response from a
-// broken connection when there is no Content-Length. HTTP/1.0, which some proxies use,
-// cannot. A client agent reports its own client's protocol version in the Via header.
+// broken connection when there is no Content-Length. An HTTP/1.0 client, such as some
+// proxies, cannot. When a client agent forwards a request, the Via header holds the
+// original request's protocol version.
 func canDetectEnd(r *http.Request) bool {
 	return r.ProtoAtLeast(1, 1) && !strings.HasPrefix(r.Header.Get("Via"), "1.0 ")
 }
@@ -118,12 +119,12 @@ func indentJSON(b []byte) []byte {
 	return out.Bytes()
 }
 
-// bufferPool is a pool of buffers for encoding responses. A buffer can be reused once
-// Write has returned.
+// bufferPool holds buffers for encoding responses. A buffer can be reused once Write
+// has returned.
 var bufferPool = sync.Pool{New: func() any { return new([]byte) }}
 
-// maxPooledBufferBytes is the capacity of the largest buffer that is returned to the pool, so
-// that one large response does not pin its memory forever.
+// maxPooledBufferBytes is the capacity of the largest buffer that is returned to the
+// pool, so that one large response does not pin its memory forever.
 const maxPooledBufferBytes = 64 << 10
 
 func releaseBuffer(buf *[]byte) {

@@ -12,8 +12,8 @@ import (
 	"praetor/kv"
 )
 
-// countingElement encodes to 100 bytes of JSON and increments a shared counter each time it is
-// encoded.
+// countingElement encodes to 100 bytes of JSON and increments a shared counter each
+// time it is encoded.
 type countingElement struct{ encoded *int }
 
 func (e countingElement) MarshalJSON() ([]byte, error) {

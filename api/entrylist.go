@@ -69,7 +69,7 @@ func appendService(b []byte, s *catalog.Service) []byte {
 	b = strconv.AppendInt(append(b, `,"Weights":{"Passing":`...), int64(s.Weights.Passing), 10)
 	b = strconv.AppendInt(append(b, `,"Warning":`...), int64(s.Weights.Warning), 10)
 	b = strconv.AppendBool(append(b, `},"EnableTagOverride":`...), s.EnableTagOverride)
-	if len(meta) == len(s.Meta) { // no pass-through fields
+	if len(meta) == len(s.Meta) { // the service has no apitypes.KeptFields
 		b = append(b, `,"Proxy":{},"Connect":{}`...)
 	} else {
 		b = appendKeptFields(b, kept)

@@ -79,7 +79,8 @@ func statusOf(err error) int {
 // errTooManyWaiting rejects a blocking query that would exceed Config.MaxWaiting.
 var errTooManyWaiting = &Error{kindBusy, "Too many blocking queries are waiting on this agent, try again later"}
 
-// errNoPathToDatacenter is returned for an unknown ?dc=. Its status is 500, as in Consul.
+// errNoPathToDatacenter is returned for an unknown ?dc=. Its status is 500, as in
+// Consul.
 var errNoPathToDatacenter = errors.New("No path to datacenter")
 
 // A methodError produces a 405 response with an Allow header.
@@ -115,8 +116,8 @@ var unsupportedPaths = []struct{ prefix, feature string }{
 	{"/v1/partition", "admin partitions are"},
 }
 
-// errACLDisabled is returned for ACL paths when ACLs are disabled. Clients recognize its
-// status and message and continue without tokens.
+// errACLDisabled is returned for ACL paths when ACLs are disabled. Clients recognize
+// its status and message and continue without tokens.
 var errACLDisabled = &Error{kindDisabled, "ACL support disabled"}
 
 // noRouteError returns the error for a path that has no route.
@@ -129,8 +130,8 @@ func noRouteError(path string) error {
 	return Missingf("Invalid URL path: %q is not an HTTP API endpoint", path)
 }
 
-// In error messages, a word longer than maxWordBytes bytes is reduced to its first wordHeadBytes
-// and last wordTailBytes bytes, which is enough to recognize it.
+// In error messages, a word longer than maxWordBytes is reduced to its first
+// wordHeadBytes and last wordTailBytes, which is enough to recognize it.
 const (
 	maxWordBytes  = 256
 	wordHeadBytes = 100

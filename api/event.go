@@ -19,7 +19,7 @@ type Events interface {
 	// Fire broadcasts an event to all members and returns it with its ID set.
 	Fire(ctx context.Context, e UserEvent) (UserEvent, error)
 	// Events returns the most recent events addressed to this agent (at most 256),
-	// oldest first. more is closed when another event arrives.
+	// oldest first. changed is closed when another event arrives.
 	Events() (list []UserEvent, changed <-chan struct{})
 }
 
@@ -63,8 +63,8 @@ func (a *API) eventFire(c *call) (any, error) {
 }
 
 // eventList returns the events that this agent has received, oldest first. The index is
-// not monotonic: it is a hash of the newest event, and a blocking query waits until it
-// changes.
+// not monotonic: it is a hash of the newest event's ID. A blocking query waits until
+// the index changes.
 func (a *API) eventList(c *call) (any, error) {
 	knownIndex := c.params.number("index")
 	list, index, _ := a.matchingEvents(c)
@@ -82,8 +82,9 @@ func (a *API) eventList(c *call) (any, error) {
 	return list, nil
 }
 
-// matchingEvents returns the agent's events whose name and filters match the query parameters,
-// along with the list's index.
+// matchingEvents returns the agent's events whose name and filters match the query
+// parameters, along with the list's index. changed is closed when another event
+// arrives.
 func (a *API) matchingEvents(c *call) (list []UserEvent, index uint64, changed <-chan struct{}) {
 	all, changed := a.cfg.Agent.Events()
 	q := c.params

@@ -51,7 +51,7 @@ type workload struct {
 	t            *testing.T
 	rng          *rand.Rand
 	ids          []string // session and query IDs, which may no longer exist
-	exactIndexes bool     // no reaps, restores, or keys set and deleted in one transaction
+	exactIndexes bool     // true until the workload starts reaps, restores and set-then-delete transactions
 	snapshot     []byte   // an earlier snapshot
 }
 
@@ -67,7 +67,8 @@ func (wl *workload) send(method, target, body string) *httptest.ResponseRecorder
 
 func (wl *workload) pick(list ...string) string { return list[wl.rng.IntN(len(list))] }
 
-// trySend sends a request that is allowed to fail, and returns a description of it.
+// trySend sends a request that is allowed to fail, and returns a description of it. It
+// records the ID of any session or query that the request creates.
 func (wl *workload) trySend(method, target, body string) string {
 	w := httptest.NewRecorder()
 	wl.api.ServeHTTP(w, httptest.NewRequest(method, target, strings.NewReader(body)))

@@ -28,8 +28,9 @@ type Store interface {
 	// Renew resets a session's TTL on the leader. It returns the session, or nil if the
 	// session does not exist.
 	Renew(ctx context.Context, session string) (*kv.Session, error)
-	// Level returns the highest command level that all servers support. Handlers must
-	// not use commands from a higher level.
+	// Level returns the highest command level that all servers support. The level is
+	// the version of the command set in the Raft log; it increases when a release adds
+	// commands. Handlers must not use commands from a higher level.
 	Level() state.Level
 	// Contact reports whether a leader is known and how long ago this server's state
 	// was current. lastContact is 0 on the leader.
@@ -80,8 +81,7 @@ type Agent interface {
 	// Monitor calls write for each new log line at or above level. It returns when ctx
 	// is canceled, the agent stops or write fails. If write is too slow, lines are
 	// dropped and a later line reports how many. The first call is write(nil), which
-	// signals that the subscription is active and that the client can be told that the
-	// stream has started.
+	// signals that the subscription is active, so the response headers can be sent.
 	Monitor(ctx context.Context, level slog.Level, asJSON bool, write func(line []byte) error)
 }
 

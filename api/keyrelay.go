@@ -47,8 +47,8 @@ func (a *API) newKeyRelay(c *call, localOnly bool) keyRelay {
 	return keyRelay{c.r.Context(), others, access.CredentialOf(a.withoutLocalToken(c.r)), a.cfg.AskDatacenter}
 }
 
-// forEachDatacenter runs step concurrently for every datacenter and returns one result per
-// datacenter.
+// forEachDatacenter runs step concurrently for every datacenter and returns one result
+// per datacenter.
 func (k keyRelay) forEachDatacenter(req keyring.Request, step func(dc string, req keyring.Request) (Keyring, error)) []Keyring {
 	rings := make([]Keyring, len(k.datacenters))
 	var wg sync.WaitGroup
@@ -78,11 +78,12 @@ func (k keyRelay) list(dc string, _ keyring.Request) (Keyring, error) {
 	return rings[0], nil
 }
 
-// precheck verifies, without changing anything, that a datacenter can use or remove a key.
+// precheck verifies, without changing anything, that a datacenter can use or remove a
+// key.
 func (k keyRelay) precheck(dc string, req keyring.Request) (Keyring, error) {
-	// A policy may grant write permission in only some datacenters. Test for it by
-	// sending a request without a key, which is authorized first and then rejected as
-	// invalid.
+	// A policy may grant write permission in only some datacenters. Test the permission
+	// by sending a request without a key. The datacenter authorizes that request first
+	// and only then rejects it as invalid.
 	if _, err := k.send(dc, "POST", "", []byte("{}"), http.StatusBadRequest); err != nil {
 		return Keyring{}, err
 	}
@@ -111,8 +112,8 @@ func (k keyRelay) change(dc string, req keyring.Request) (Keyring, error) {
 	return Keyring{}, err
 }
 
-// send makes one request and returns the body of the response. Any status other
-// than want is an error.
+// send makes one request and returns the body of the response. Any status other than
+// wantStatus is an error.
 func (k keyRelay) send(dc, method, query string, body []byte, wantStatus int) ([]byte, error) {
 	r, err := http.NewRequestWithContext(k.ctx, method, "http://server"+keyringPath+query, bytes.NewReader(body))
 	if err != nil {

@@ -99,7 +99,8 @@ func (a *API) runKeyringOp(c *call, req keyring.Request) ([]Keyring, error) {
 	return rings, joinPoolErrors(rings)
 }
 
-// reportFailedMembers sets r.Error if a key removal did not reach the failed members.
+// reportFailedMembers sets r.Error if the pool has failed members, which a key removal
+// cannot reach.
 func reportFailedMembers(r *Keyring) {
 	if len(r.Failed) == 0 || r.Error != "" {
 		return

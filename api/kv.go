@@ -85,7 +85,7 @@ func (a *API) kvRead(c *call) (any, error) {
 func (c *call) canReadEntry(e *kv.Entry) bool { return c.canReadKey(e.Key) }
 
 // canReadListed reports whether the caller may see a name in a ?keys response. A folder
-// is visible if any key in it is.
+// (a name that ends in the separator) is visible if any key in it is.
 func (c *call) canReadListed(v *state.View, name, prefix, separator string) bool {
 	if separator == "" || !strings.HasSuffix(name[len(prefix):], separator) {
 		return c.canReadKey(name)
@@ -186,7 +186,8 @@ func checkKey(key string) error {
 	return nil
 }
 
-// responseForWrite converts the result of a write to a handler result.
+// responseForWrite converts the result of a write to a handler result. The response
+// body is ok, which is false if the write's condition did not hold.
 func responseForWrite(ok bool, err error) (any, error) {
 	if err != nil {
 		return nil, err
@@ -194,8 +195,8 @@ func responseForWrite(ok bool, err error) (any, error) {
 	return ok, nil
 }
 
-// changesResponse is the response to ?changes. It lists the changes under a prefix since the
-// client's index. The client passes Index in its next request.
+// changesResponse is the response to ?changes. It lists the changes under a prefix
+// since the client's index. The client passes Index in its next request.
 //
 //	{"Index":20,"Since":12,"Complete":true,"Added":[],"Updated":[{...}],"Deleted":[{"Key":"a/x","ModifyIndex":17}]}
 //
@@ -208,8 +209,9 @@ type changesResponse struct {
 }
 
 // responseIndex returns the index of the state that was read, rather than that of the
-// last change under the prefix. This keeps a client that watches an idle prefix from
-// falling behind the retained tombstones.
+// last change under the prefix. Otherwise, the index of a client that watches an idle
+// prefix would become older than the oldest tombstone, and the client would have to
+// download all keys again.
 func (c changesResponse) responseIndex() uint64 { return c.index }
 
 // appendJSON appends the changes as JSON. The first response may contain every key, so

@@ -19,7 +19,8 @@ import (
 // quantiles lists the quantiles reported in the Prometheus format.
 var quantiles = []float64{0.5, 0.9, 0.99}
 
-// Count returns the sample for a counter with value n.
+// Count returns the sample for a counter with value n. Each of the n events has the
+// value 1.
 func Count(name string, n uint64, labels map[string]string) Sample {
 	eventValue := float64(min(n, 1))
 	return Sample{Name: name, Count: n, Sum: float64(n), Min: eventValue, Max: eventValue, Mean: eventValue, Labels: labels}
@@ -65,8 +66,8 @@ func (a *API) agentMetrics(c *call) (any, error) {
 	}
 }
 
-// withHostGauges adds copies of the runtime gauges under the names that Consul's JSON uses,
-// such as consul.HOST.runtime.alloc_bytes.
+// withHostGauges adds copies of the runtime gauges under the names that Consul's JSON
+// uses, such as consul.HOST.runtime.alloc_bytes.
 func withHostGauges(m Metrics, host string) Metrics {
 	for _, g := range m.Gauges {
 		if name, ok := strings.CutPrefix(g.Name, "consul.runtime."); ok && host != "" {

@@ -13,7 +13,7 @@ import (
 // TransferResult is the response to /v1/operator/raft/transfer-leader.
 type TransferResult struct{ Success bool }
 
-// raftProtocolVersion is the ProtocolVersion of every server.
+// raftProtocolVersion is the ProtocolVersion that every server reports.
 const raftProtocolVersion = "3"
 
 // operatorRoutes returns the routes for managing Raft.

@@ -130,7 +130,7 @@ func (a *API) nodeOverview(c *call) (any, error) {
 	})
 }
 
-// countCheck increments the counter for k's status.
+// countCheck increments the counter for the check's status.
 func countCheck(check *catalog.Check, passing, warning, critical *int) {
 	switch check.Status {
 	case catalog.Passing:

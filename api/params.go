@@ -31,8 +31,8 @@ const (
 	defaultOnly           // "default" or empty; no other value is supported
 )
 
-// knownParams lists all query parameters of Consul's API, plus Praetor's ?changes. As in
-// Consul, other parameters are ignored, unless they look like misspellings.
+// knownParams lists all query parameters of Consul's API, plus Praetor's ?changes. As
+// in Consul, other parameters are ignored, unless they look like misspellings.
 var knownParams = map[string]paramType{
 	"acquire": text, "address": text, "cas": number, "changes": flag, "cluster": text, "connect": flag, "enable": boolean, "filter": text, "flags": number,
 	"format": text, "global": flag, "hash": text, "id": text, "keys": flag, "limit": number, "local-only": flag,
@@ -53,12 +53,13 @@ var knownParams = map[string]paramType{
 	"token": text, "wait": duration,
 }
 
+// commonParams lists the parameters that every method of every route accepts.
 const commonParams = "cached consistent datacenter dc index leader max_stale ns partition peer pretty stale token wait"
 
-// blankAllowedParams lists the numeric and duration parameters for which an empty value is the
-// same as omitting the parameter. For example, a script that stores the last index in a
-// variable sends an empty index the first time. ?cas is not listed: a write with an
-// empty ?cas is rejected.
+// blankAllowedParams lists the numeric and duration parameters for which an empty value
+// is the same as omitting the parameter. For example, a script that stores the last
+// index in a variable sends an empty index the first time. ?cas is not listed: a write
+// with an empty ?cas is rejected.
 const blankAllowedParams = "index limit max_stale relay-factor wait"
 
 // ignorableOnDelete lists the parameters that a delete can safely ignore, because they

@@ -13,7 +13,9 @@ import (
 )
 
 // A permission describes what a token must be allowed to do in order to call one method
-// of a route. The table in the manual is generated from the text fields.
+// of a route. The permission table in the manual is generated from the text field. In
+// that text, "rows:" introduces the permission that each element of a list response
+// requires; other elements are omitted.
 type permission struct {
 	text string
 	// requests returns the ACL requests implied by the path and query parameters. The
@@ -45,8 +47,8 @@ var (
 	operatorRead, operatorWrite = fixedPermission(acl.Operator.Read("")), fixedPermission(acl.Operator.Write(""))
 	keyringRead, keyringWrite   = fixedPermission(acl.Keyring.Read("")), fixedPermission(acl.Keyring.Write(""))
 
-	// A secondary datacenter may be unable to resolve any other token until it has
-	// accepted its rebuilt primary.
+	// After its primary datacenter is rebuilt, a secondary datacenter may be unable to
+	// resolve any token except agent_recovery until it has accepted the new primary.
 	operatorOrRecovery = &permission{text: "operator write, or the server's `agent_recovery` token"}
 
 	agentRead      = agentPermission("agent read", acl.Agent.Read)
@@ -133,8 +135,9 @@ func (a *API) localCheckRequests(id string) []acl.Request {
 }
 
 // reauthorize checks the permission for the service or check in the path again, just
-// before the agent acts. The router checks nothing for an unknown ID, and the ID may
-// have been registered since then.
+// before the agent acts. This is needed because the router checks nothing for an
+// unknown ID, and the ID may have been registered in the meantime. kind is "service" or
+// "check".
 func (a *API) reauthorize(c *call, kind string) error {
 	if c.caller == nil {
 		return nil
@@ -264,7 +267,7 @@ func (a *API) authorizeKeyOp(c *call, op *state.Operation) error {
 	return nil
 }
 
-// authorizeCatalogOp authorizes a catalog operation. before holds the transaction's
+// authorizeCatalogOp authorizes a catalog operation. earlierOps holds the transaction's
 // preceding operations.
 func authorizeCatalogOp(caller *acl.Caller, cat *catalog.State, earlierOps []state.Operation, op state.Operation) error {
 	reg := op.Row.Normalize()

@@ -70,6 +70,8 @@ func (w *world) send(secret, request string) *httptest.ResponseRecorder {
 	return rec
 }
 
+// mustSend sends each request with the management token and fails the test unless it
+// succeeds.
 func (w *world) mustSend(t *testing.T, requests ...string) {
 	t.Helper()
 	for _, r := range requests {
@@ -94,9 +96,10 @@ var setupRequests = []string{
 }
 
 // requestsByPermission maps each minimal set of permissions to the requests that it
-// allows. A permission has the form RESOURCE:ACCESS:NAME. For list requests, the text
-// after "=>" must appear in the response if the request is allowed, and must be omitted
-// without an error if it is not.
+// allows. A permission has the form RESOURCE:ACCESS:NAME. The key "nothing" marks
+// requests whose token is ignored, and "" marks requests that any valid token may make.
+// For list requests, the text after "=>" must appear in the response if the request is
+// allowed, and must be omitted without an error if it is not.
 var requestsByPermission = map[string][]string{
 	"nothing": {"GET agent/version", "GET status/leader", "GET status/peers", "GET catalog/datacenters", "GET coordinate/datacenters",
 		"GET acl/replication", "PUT acl/bootstrap", "POST acl/login []"},
@@ -182,6 +185,9 @@ func TestEveryRouteRequiresExactPermissions(t *testing.T) {
 	}
 }
 
+// tryWithAllTokens sends a request with the management token, a token that has exactly
+// the required permissions, no token, tokens that each lack one of the permissions, and
+// an unknown token. It checks that only the authorized requests succeed.
 func tryWithAllTokens(t *testing.T, request, required string, defaultAllow bool) {
 	request, wantText, isList := strings.Cut(request, " => ")
 	perms := strings.Fields(strings.TrimPrefix(required, "nothing"))
@@ -287,7 +293,8 @@ func TestFilteredListMatchesClusterWithoutHiddenObjects(t *testing.T) {
 	}
 }
 
-// sequenceNumbers matches the values that depend on the number of earlier writes.
+// sequenceNumbers matches the indexes and IDs, which depend on the number of earlier
+// writes.
 var sequenceNumbers = regexp.MustCompile(`(Index|LTime)":\d+|-0000000000\w\w`)
 
 func TestBlockingQueryFailsWhenTokenIsDeleted(t *testing.T) {
@@ -370,7 +377,7 @@ func TestEachBootstrapTokenIsSavedOnce(t *testing.T) {
 func BenchmarkACLCheck(b *testing.B) {
 	withACLs := newACLWorld(b.Context(), false, false)
 	withACLs.grant("own", `key_prefix "app/" { policy = "read" }`)
-	for name, w := range map[string]*world{"open": newWorld(), "checked": withACLs} {
+	for name, w := range map[string]*world{"without ACLs": newWorld(), "with ACLs": withACLs} {
 		w.store.Put("app/x", "1")
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

@@ -89,8 +89,8 @@ func checkQueryID(c *call) error {
 	return nil
 }
 
-// checkQueryIDForWrite is like checkQueryID, but for writes. With ACLs enabled, it also
-// rejects a nonexistent query: no permission was checked for it, so the request must
+// checkQueryIDForWrite is like checkQueryID, but with ACLs enabled it also rejects a
+// nonexistent query. No permission was checked for such a query, so the request must
 // not reach the Raft log.
 func (a *API) checkQueryIDForWrite(c *call) error {
 	if q, _ := a.cfg.Store.View().Catalog.Query(c.pathArg, nil); q == nil && c.caller != nil {
@@ -216,8 +216,9 @@ const (
 )
 
 // addOriginHeaders returns r with headerAgent and headerClient set, unless another
-// agent has already set them. A request from another datacenter is left unchanged: it
-// has no local agent, and the receiving server must not act as one.
+// agent has already set them. A request from another datacenter is left unchanged,
+// because its originating agent is not a node in this datacenter and the receiving
+// server must not be mistaken for that agent.
 func (a *API) addOriginHeaders(r *http.Request) *http.Request {
 	if fromOtherDatacenter(r) {
 		return r

@@ -35,7 +35,7 @@ func TestQueryNearUsesOriginatingAgentAndClient(t *testing.T) {
 			t.Fatalf("%s: %d %s", path, w.Code, w.Body)
 		}
 	}
-	for i := 1; i <= 3; i++ { // node n<i> has a height of i ms; n1 is the server
+	for i := 1; i <= 3; i++ { // the coordinate of node n<i> has a height of i ms; n1 is the server
 		send("PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node": "n%d", "Address": "10.0.0.%d", "Service": {"Service": "web"}}`, i, i))
 		send("PUT", "/v1/coordinate/update", fmt.Sprintf(`{"Node": "n%d", "Coord": {"Vec": [0,0,0,0,0,0,0,0], "Error": 1.5, "Height": 0.00%d}}`, i, i))
 	}
@@ -58,7 +58,7 @@ func TestQueryNearUsesOriginatingAgentAndClient(t *testing.T) {
 		{client, "agent/execute?near=_ip", "10.0.0.2:4711", "", "n2 n1 n3"},
 		{server.api, "ip/execute", "[::ffff:10.0.0.3]:4711", "", "n3 n1 n2"},
 	} {
-		for range 3 { // random order would pass 1 time in 216
+		for range 3 { // repeat, so that a random order passes with a probability of only 1/216
 			r := httptest.NewRequest("GET", "/v1/query/"+test.path, nil)
 			r.RemoteAddr = test.remote
 			if test.proxy != "" {

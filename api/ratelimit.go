@@ -11,7 +11,7 @@ import (
 // replicated state. Zero means no limit.
 type Rates struct {
 	Read, Write float64
-	Count       bool // count requests over the limit, but serve them anyway
+	Count       bool // permissive mode: count requests over the limit, but serve them
 }
 
 // burstSeconds is the burst size after an idle period, in seconds' worth of requests.
@@ -91,6 +91,7 @@ func newBucket(rate float64) *bucket {
 	return &bucket{rate: rate, burst: burst, tokens: burst}
 }
 
+// take removes one token and reports whether one was available.
 func (b *bucket) take(now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -76,13 +76,13 @@ func isEmpty(v reflect.Value) bool {
 	return v.IsZero()
 }
 
-// indexedResult is implemented by results that supply their own index, from which the client
-// must continue. That index is at least the index of the last change to the data that
-// was read.
+// indexedResult is implemented by results that supply the index for the client's next
+// request. That index is at least the index of the last change to the data that was
+// read.
 type indexedResult interface{ responseIndex() uint64 }
 
-// viewForRead waits for state.AdmitRead and returns the state to read. It sets c.mode to the
-// mode in which the read is served.
+// viewForRead waits until this server may serve the read (see state.AdmitRead) and
+// returns the state to read. It sets c.mode to the mode in which the read is served.
 func (a *API) viewForRead(c *call) (_ *state.View, err error) {
 	mode, maxStale := a.readMode(c)
 	if c.passedBarrier && mode == state.Default { // the ACL check has already waited for this barrier
@@ -122,9 +122,9 @@ func isDiscoveryPath(path string) bool {
 	return strings.HasPrefix(path, "/v1/catalog/") || strings.HasPrefix(path, "/v1/health/") || strings.HasPrefix(path, queryPath)
 }
 
-// evalBlocking runs eval on the latest view, and again whenever the data that it read changes.
-// It returns when the index exceeds ?index and the result differs from the client's, or
-// when ?wait expires.
+// evalBlocking runs eval on the latest view, and again whenever the data that eval read
+// changes. It returns when the index exceeds ?index and the result differs from the
+// client's, or when ?wait expires.
 //
 // A single barrier before the first evaluation ensures that the first view is at least
 // as recent as the request. Every later view is newer and was the cluster's latest
@@ -150,7 +150,7 @@ func (a *API) evalBlocking(c *call, eval readFunc) (any, uint64, error) {
 		return w.changed, changed
 	})
 	if err == nil && !changed {
-		err = a.cfg.Store.Barrier(c.r.Context(), state.Stale) // the server may have missed a recovery during the wait
+		err = a.cfg.Store.Barrier(c.r.Context(), state.Stale) // the cluster may have been recovered without this server during the wait
 	}
 	if err == nil && !changed {
 		value, index = eval(a.cfg.Store.View(), nil) // the same result may now have a higher index

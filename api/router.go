@@ -13,7 +13,7 @@ type handler func(*call) (any, error)
 
 // method describes one HTTP method of a route.
 type method struct {
-	name       string // "GET", "PUT" or "DELETE"
+	name       string // "GET", "PUT", "POST" or "DELETE"
 	params     string // accepted query parameters, separated by spaces
 	permission *permission
 	handle     handler
@@ -26,7 +26,7 @@ type route struct {
 	local      bool     // served by every agent; other routes need the Store
 	global     bool     // the response covers all datacenters, so ?dc= has no effect
 	crossDC    bool     // a local route that ?dc= still forwards to another datacenter
-	putDeletes bool     // PUT deletes data, so it is as strict as DELETE
+	putDeletes bool     // PUT deletes data, so it is validated as strictly as DELETE
 	leaderless bool     // works without a leader, even without ?stale
 	methods    []method
 	stats      *routeStats // request metrics

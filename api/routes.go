@@ -15,11 +15,12 @@ type Method struct {
 	Parameters []Parameter // in addition to those returned by Everywhere
 }
 
-// Parameter describes a query parameter.
+// Parameter describes a query parameter. Form is the type of its value, such as "flag"
+// or "duration".
 type Parameter struct{ Name, Form string }
 
-// paramTypeNames holds a short name for each parameter type. See expected for longer
-// descriptions.
+// paramTypeNames holds a short name for each parameter type. See paramTypeHints for
+// longer descriptions.
 var paramTypeNames = map[paramType]string{
 	text: "text", flag: "flag", boolean: "boolean", number: "number", duration: "duration", pair: "key:value", defaultOnly: "default",
 }
@@ -33,7 +34,8 @@ func (a *API) Routes() []Route {
 	})
 }
 
-// Everywhere returns the parameters that every method of every path accepts.
+// Everywhere returns the common query parameters, which every method of every path
+// accepts.
 func Everywhere() []Parameter { return describeParams(commonParams) }
 
 // describeParams returns a Parameter for each of the space-separated names.

@@ -117,8 +117,9 @@ func (w *world) run(c script.Command) string {
 	return serveAndRender(w.api, r)
 }
 
-// requestTarget returns the request's path and query, which is argument i. The script parser
-// treats an argument that contains "=" as a named argument, so target reassembles it.
+// requestTarget returns the request's path and query, which is argument i. The script
+// parser treats an argument that contains "=" as a named argument, so requestTarget
+// reassembles it.
 func requestTarget(c script.Command, i int) string {
 	for k, v := range c.Named {
 		if strings.HasPrefix(k, "/") {
@@ -219,6 +220,7 @@ func elementNames(resp any) []string {
 	return names
 }
 
+// runStore implements the script command "store", which configures the fake store.
 func runStore(s *apitest.Store, c script.Command) string {
 	if c.Has("known") {
 		s.Known = c.Named["known"] == "true"
@@ -231,6 +233,7 @@ func runStore(s *apitest.Store, c script.Command) string {
 	return ""
 }
 
+// runModes returns the modes of the read barriers requested since the last call.
 func runModes(s *apitest.Store) string {
 	names := map[state.ReadMode]string{state.Default: "default", state.Stale: "stale", state.Consistent: "consistent"}
 	var list []string
@@ -252,6 +255,8 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// runUpload sends a PUT request with a body of the given size. It returns the response
+// and the number of bytes that the handler read.
 func runUpload(h http.Handler, c script.Command) string {
 	size := c.Int("bytes", 0)
 	body := &countingReader{Reader: strings.NewReader(strings.Repeat("x", size))}

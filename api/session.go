@@ -133,7 +133,7 @@ func (s *sessionCheck) UnmarshalJSON(b []byte) error {
 // interpreted as seconds, since a delay of a few nanoseconds would be useless.
 type lockDelay time.Duration
 
-// minLockDelayNanos is the smallest number that is interpreted as nanoseconds.
+// minLockDelayNanos is the smallest LockDelay that is interpreted as nanoseconds.
 const minLockDelayNanos = 1000
 
 // UnmarshalJSON treats "15s", 15 and 15000000000 as equivalent.
@@ -162,8 +162,8 @@ func (d *lockDelay) UnmarshalJSON(b []byte) error {
 }
 
 // sessionCreate creates a session and returns its ID. By default, the session belongs
-// to this agent's node and is invalidated when the node fails. See detach for requests
-// from another datacenter.
+// to this agent's node and is invalidated when the node fails. See makeNodeless for
+// requests from another datacenter.
 func (a *API) sessionCreate(c *call) (any, error) {
 	req, err := c.decodeSession()
 	if err != nil {
@@ -225,10 +225,10 @@ func (a *API) newSession(c *call, req sessionRequest) (*kv.Session, error) {
 	return session, nil
 }
 
-// makeNodeless adapts a request that has no Node and is bound for another datacenter. The
-// caller's agent is not a node there, and the health of whichever server responds says
-// nothing about the caller. Only a TTL can therefore invalidate the session when its
-// holder dies.
+// makeNodeless adapts a request that names no Node and creates a session in another
+// datacenter. The caller's agent is not a node there, and the health of whichever
+// server responds says nothing about the caller. The session must therefore have no
+// checks, and needs a TTL so that it expires when its holder dies.
 func (s *sessionRequest) makeNodeless(datacenter string) error {
 	if s.NodeChecks == nil {
 		s.NodeChecks = []string{} // suppress the default check
@@ -242,8 +242,8 @@ func (s *sessionRequest) makeNodeless(datacenter string) error {
 	return nil
 }
 
-// makeOutgoingSessionNodeless applies detach before a request is forwarded, because the other
-// datacenter may run an older release that does not.
+// makeOutgoingSessionNodeless applies makeNodeless to a request before it is forwarded,
+// because the other datacenter may run an older release that does not do so.
 func makeOutgoingSessionNodeless(c *call, datacenter string) error {
 	req, err := c.decodeSession()
 	if err != nil || req.Node != "" {

@@ -47,8 +47,9 @@ func TestSessionBelongsToOriginatingAgent(t *testing.T) {
 	}
 }
 
-// The request may come from a datacenter that runs an older release and forwards it
-// unchanged.
+// A session created from another datacenter must not depend on the health of the server
+// that handles the request. That server enforces this itself, because a datacenter that
+// runs an older release forwards the request unchanged.
 func TestRemoteSessionIsIndependentOfServerHealth(t *testing.T) {
 	for _, tc := range []struct {
 		body         string

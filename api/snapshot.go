@@ -43,7 +43,7 @@ func (a *API) snapshotSave(c *call) (any, error) {
 	switch format := c.params.text("format"); {
 	case format != "" && format != "1":
 		return nil, Invalidf("Invalid format %q: use 1 for the first release's format, or omit the parameter", format)
-	case format == "" && a.cfg.Store.Level() > state.FirstLevel: // every server can restore it
+	case format == "" && a.cfg.Store.Level() > state.FirstLevel: // all servers support the newer archive format
 		meta.Version = archive.OwnVersion
 	}
 	for _, s := range servers {
@@ -59,8 +59,9 @@ func (a *API) snapshotSave(c *call) (any, error) {
 	}), nil
 }
 
-// archiveUploadTimeout limits how long a client may take to upload an archive. restoreLoadTimeout
-// limits how long the servers may take to load the state in it.
+// archiveUploadTimeout limits how long a client may take to upload an archive.
+// restoreLoadTimeout limits how long the servers may take to load the state in it.
+// While they are loading, the final write is retried every restoreRetryInterval.
 const (
 	archiveUploadTimeout = 30 * time.Minute
 	restoreLoadTimeout   = 10 * time.Minute
@@ -68,10 +69,10 @@ const (
 )
 
 // snapshotRestore replaces the state with the one in the uploaded archive. The archive
-// may be of any size and may have been saved by Consul. It is written to the log in
-// chunks as it arrives. Once it is complete and verified, a final write restores it. If
-// snapshotRestore returns an error, nothing has changed, unless the outcome of that
-// final write is unknown.
+// may be of any size and may have been saved by Consul. Its state is written to the
+// Raft log in chunks as it arrives. Once the archive is complete and verified, a final
+// write performs the restore. If snapshotRestore returns an error, nothing has changed,
+// unless the outcome of that final write is unknown.
 func (a *API) snapshotRestore(c *call) (any, error) {
 	target := state.RestoreTarget{Datacenter: a.cfg.Datacenter, Secondary: a.cfg.Access != nil && a.cfg.Access.IsSecondary()}
 	u := newUpload(a.cfg.Store.Level(), target, a.cfg.Seed())
@@ -113,7 +114,8 @@ func (a *API) snapshotRestore(c *call) (any, error) {
 	return nil, restoreErr
 }
 
-// upload tracks a saved state while it is being written to the log.
+// upload tracks the state from an archive while it is being written to the Raft log.
+// Its function fields build the log commands for each step.
 type upload struct {
 	id, size uint64 // size is the number of bytes sent so far
 	checksum hash.Hash
@@ -206,9 +208,9 @@ func (a *API) restore(c *call, u *upload) error {
 	}
 }
 
-// restoreNotes returns the report of a successful restore. Commands from older levels
-// produce no report, so for those it derives the known shortcomings from the state
-// before the restore.
+// restoreNotes returns the report of a successful restore. The restore commands of
+// older releases produce no report, so in that case the notes describe their known
+// limitations, based on the state before the restore.
 func restoreNotes(res state.Result, level state.Level, before *state.View) (notes []state.Note) {
 	if level >= state.MergeLevel {
 		if err := json.Unmarshal(res.Data, &notes); err != nil {
@@ -241,12 +243,13 @@ func (a *API) aclDisabledNotes(c *call) []state.Note {
 	return []state.Note{{What: "the state contains tokens, but ACLs are disabled on this server: anyone can read all data and get the token secrets from a snapshot. Enable ACLs"}}
 }
 
-// maxRestoreNotes limits the number of headers in the response to a restore. Only a Consul
-// backup with many different kinds of invalid records produces more notes.
+// maxRestoreNotes limits the number of headers in the response to a restore. Only a
+// Consul backup with many different kinds of invalid records produces more notes.
 const maxRestoreNotes = 64
 
 // reportRestore sends each note as a Warning header, because clients expect an empty
-// body. The count header lets clients confirm that there was nothing to report.
+// body. X-Praetor-Restore-Notes holds the number of notes, so clients can confirm that
+// there was nothing to report.
 func (c *call) reportRestore(notes []state.Note) {
 	h := c.w.Header()
 	h.Set("X-Praetor-Restore-Notes", strconv.Itoa(len(notes)))

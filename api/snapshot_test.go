@@ -87,19 +87,20 @@ func (s *slowLoadingStore) Write(ctx context.Context, cmd []byte) (state.Result,
 func TestRestoreWaitsUntilLeaderHasLoadedState(t *testing.T) {
 	store := &slowLoadingStore{apitest.NewStore(), 2}
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store})
-	store.Put("k", "then")
+	store.Put("k", "old")
 	w := httptest.NewRecorder()
 	a.ServeHTTP(w, httptest.NewRequest("GET", "/v1/snapshot", nil))
-	store.Put("k", "now")
+	store.Put("k", "new")
 	if w := putSnapshot(a, w.Body.Bytes()); w.Code != 200 {
 		t.Fatalf("%d %s", w.Code, w.Body)
 	}
-	if e, _ := store.View().KV.Get("k", nil); string(e.Value) != "then" || store.retriesLeft > 0 {
+	if e, _ := store.View().KV.Get("k", nil); string(e.Value) != "old" || store.retriesLeft > 0 {
 		t.Errorf("got value %s with %d retries left, want the backup's value and 0", e.Value, store.retriesLeft)
 	}
 }
 
-// mixedVersionStore is a store in a cluster where one server runs Praetor's second release.
+// mixedVersionStore is a store in a cluster where one server runs Praetor's second
+// release.
 type mixedVersionStore struct{ *apitest.Store }
 
 func (mixedVersionStore) Level() state.Level { return state.ACLLevel }

@@ -13,8 +13,8 @@ import (
 )
 
 // TestRouteTable runs testdata/table/*.txt, which exercise every method of every route
-// in every consistency mode. Each file covers a group of routes on its own cluster.
-// In addition to the commands of TestScripts, the files can use these:
+// in every consistency mode. Each file covers a group of routes on its own cluster. In
+// addition to the commands of TestScripts, the files can use these:
 //
 //	good METHOD TARGET      the request succeeds; a read is repeated in each mode,
 //	                        and the differences from the default response are printed
@@ -39,7 +39,8 @@ func TestRouteTable(t *testing.T) {
 	}
 }
 
-// routeCoverage records which cases the files cover.
+// routeCoverage records which cases the files cover. A row is one case: a command,
+// usually a method, and a route.
 type routeCoverage struct {
 	t    *testing.T
 	api  *api.API
@@ -50,7 +51,7 @@ type routeCoverage struct {
 func (rc *routeCoverage) newRunner(t *testing.T) func(script.Command) string {
 	w := newWorld()
 	rc.api = w.api
-	lastDownload := "" // the body of the last download
+	lastDownload := ""
 	return func(c script.Command) string {
 		method, target := c.Arg(0), requestTarget(c, 1)
 		if c.Input == "(the download)" {
@@ -72,6 +73,7 @@ func (rc *routeCoverage) newRunner(t *testing.T) func(script.Command) string {
 	}
 }
 
+// runRow runs a "good", "missing" or "bad" command and returns its output.
 func (rc *routeCoverage) runRow(t *testing.T, w *world, c script.Command, method, target string, route api.Route, lastDownload *string) string {
 	send := func(target string) (*httptest.ResponseRecorder, string) {
 		w.store.Modes() // discard the barriers of earlier requests
@@ -120,7 +122,7 @@ func withParam(target, parameter string) string {
 	return target + "?" + parameter
 }
 
-// addedLines returns the lines of b that are not in a.
+// addedLines returns the lines of b that are not in a, or "the same" if there are none.
 func addedLines(a, b string) string {
 	known := strings.Split(strings.TrimSuffix(a, "\n"), "\n")
 	var added []string

@@ -21,7 +21,7 @@ func (a *API) txnRoutes() []route {
 	return []route{{path: txnPath, audience: anyone, putDeletes: true, methods: []method{{"PUT", "", perOperation, a.txn}}}}
 }
 
-// defaultMaxTxnBytes is the default of Config.MaxTxn, in bytes. Consul has the same limit.
+// defaultMaxTxnBytes is the default of Config.MaxTxn. Consul has the same limit.
 const defaultMaxTxnBytes = 512 * 1024
 
 // txnResponse is the response to /v1/txn. One of its two fields is null.
@@ -53,7 +53,7 @@ func (a *API) txn(c *call) (any, error) {
 		return nil, err
 	}
 	writes := slices.ContainsFunc(ops, func(op state.Operation) bool { return op.Verb.IsWrite() })
-	if writes { // even with ?stale
+	if writes { // a write needs current ACLs, even with ?stale
 		if err := a.checkPermissionAfterBarrier(c); err != nil {
 			return nil, err
 		}
@@ -145,7 +145,7 @@ func (c *call) txnOutcomeResponse(out state.Outcome) any {
 }
 
 // parseOperations decodes and validates the operations in the request body. It rejects
-// input that the stores would always reject, before it reaches the Raft log.
+// input that the state machine would always reject, before it reaches the Raft log.
 func (a *API) parseOperations(c *call) ([]state.Operation, error) {
 	b, err := c.body(int64(a.cfg.MaxTxn))
 	if err != nil {
@@ -221,8 +221,9 @@ func (k *txnKV) toOperation(maxValue int) (state.Operation, error) {
 	return op, nil
 }
 
-// registration returns, for a catalog operation, the registration that would write its
-// row, the row's ModifyIndex, and the verb.
+// registration converts an operation on a node, service or check to the equivalent
+// catalog registration. It also returns the object's ModifyIndex and the operation's
+// verb.
 func (op *txnOp) registration() (reg CatalogRegistration, index uint64, verb string) {
 	switch {
 	case op.Node != nil:
@@ -239,8 +240,8 @@ func (op *txnOp) registration() (reg CatalogRegistration, index uint64, verb str
 	return CatalogRegistration{Node: c.Node, SkipNodeUpdate: true, Checks: []CatalogCheckBody{c}}, c.ModifyIndex, op.Check.Verb
 }
 
-// rowKey validates an operation that only identifies a row, such as a delete, and
-// returns the identifying fields.
+// rowKey validates an operation that only identifies a node, service or check, such as
+// a delete, and returns the identifying fields.
 func (op *txnOp) rowKey(reg CatalogRegistration) (catalog.Registration, error) {
 	row := catalog.Registration{Node: catalog.Node{Node: reg.Node, ID: reg.ID}}
 	id := reg.Node + reg.ID

@@ -40,7 +40,8 @@ func TestWakerWakesEveryWatchOnce(t *testing.T) {
 	})
 }
 
-// The goroutine that applies a write leaves it to the waker to wake blocking queries.
+// The goroutine that applies a write does not wake blocking queries itself. It only
+// queues them for the waker.
 func TestWriteQueuesWatchInWaker(t *testing.T) {
 	w := waker{running: true} // prevents the waker from starting its goroutine
 	wt := newWatch(&w)

@@ -49,7 +49,7 @@ func TestBatchWakesWaitersWhoseIndexChanged(t *testing.T) {
 		allWaiter.Stop()
 	}
 	if woken < commands/3 {
-		t.Errorf("only %d waiters woke, want at least 1000 for adequate coverage", woken)
+		t.Errorf("only %d waiters woke, too few for adequate coverage", woken)
 	}
 }
 

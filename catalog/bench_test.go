@@ -29,8 +29,8 @@ func registerWithStatus(node int, status string) Command {
 	}}
 }
 
-// BenchmarkCheckStatusChange flips a check between critical and passing. The cost must not grow with
-// the size of the cluster.
+// BenchmarkCheckStatusChange toggles a check between critical and passing. The cost
+// must not grow with the size of the cluster.
 func BenchmarkCheckStatusChange(b *testing.B) {
 	for _, nodes := range []int{100, 10_000} {
 		b.Run(fmt.Sprintf("nodes=%d", nodes), func(b *testing.B) {
@@ -46,8 +46,8 @@ func BenchmarkCheckStatusChange(b *testing.B) {
 	}
 }
 
-// BenchmarkRegisterOnLargeNode registers a service with a check on a node that already has
-// many services. The cost must not grow with their number.
+// BenchmarkRegisterOnLargeNode registers a service with a check on a node that already
+// has many services. The cost must not grow with the number of services.
 func BenchmarkRegisterOnLargeNode(b *testing.B) {
 	register := func(s *State, index uint64, service, port int) *State {
 		txn, id := s.Txn(), fmt.Sprint("service-", service)

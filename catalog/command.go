@@ -14,7 +14,7 @@ const (
 	OpRegister    Op = iota // apply Registration
 	OpDeregister            // apply Deregistration
 	OpReap                  // discard tombstones up to index UpTo
-	OpLocate                // store Coordinates of registered nodes
+	OpLocate                // update the network Coordinates of registered nodes
 	OpCreateQuery           // store Query as a new query
 	OpUpdateQuery           // replace the stored query that has Query's ID
 	OpDeleteQuery           // remove the query with the ID QueryID

@@ -9,8 +9,8 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// Coordinate is the position of a node in the network, as its agent last
-// reported it. Published values are never modified.
+// Coordinate is a node's network coordinate, as its agent last reported it. A
+// Coordinate stored in a State is never modified.
 type Coordinate struct {
 	Node  string // name as registered
 	Coord coordinate.Coordinate
@@ -43,7 +43,7 @@ func (t *Txn) updateCoordinates(list []Coordinate) error {
 			return fmt.Errorf("%w: the coordinate of %q is not finite or is out of range", ErrInvalid, abbreviate(c.Node))
 		}
 	}
-	seen := map[string]bool{} // never iterated
+	seen := map[string]bool{} // never iterated, so map order cannot affect the state
 	for _, c := range slices.Backward(list) {
 		node := foldName(c.Node)
 		n, ok := t.nodes.Get(node)

@@ -8,7 +8,7 @@
 //		Node:    catalog.Node{Node: "n1", Address: "10.0.0.1"},
 //		Service: &catalog.Service{Service: "web", Port: 80},
 //	}})
-//	next := txn.Commit() // publish it, then:
+//	next := txn.Commit() // make next visible to readers, then:
 //	txn.Notify()
 //	instances, index := next.Instances("web", nil) // one on n1, as of index 7
 //
@@ -23,30 +23,30 @@
 // far outnumber writes. Both are stored in radix trees, whose keys are the names listed
 // below, joined by zero bytes.
 //
-//	tables   nodes      node                     -> Node
-//	         services   node, service ID         -> Service
-//	         checks     node, check ID           -> Check
-//	         coordinates  node                   -> Coordinate
-//	         queries    query ID                 -> Query
-//	views    ids        node ID                  -> node
-//	         addresses  address, node            -> node
-//	         hosts      address, node, ID        -> service
-//	         reverse    LAN or WAN address, node -> node
-//	         instances  service, node, ID        -> Instance, as health reads return it
-//	         tags       service, tag             -> number of instances
-//	         statuses   status, node, check ID   -> Check
-//	         owned      node, service ID, check ID  -> Check; service ID "" for node checks
-//	         names      query name               -> query ID
-//	         templates  name of a query template -> the query, compiled
-//	         bound      session, query ID        -> query ID
-//	marks    live       topic, name              -> index
-//	         tombs      topic, name              -> index
+//	tables  nodes             node                        -> Node
+//	        services          node, service ID            -> Service
+//	        checks            node, check ID              -> Check
+//	        coordinates       node                        -> Coordinate
+//	        queries           query ID                    -> Query
+//	views   ids               node ID                     -> node
+//	        addresses         address, node               -> node
+//	        reverseServices   address, node, service ID   -> service
+//	        reverseNodes      LAN or WAN address, node    -> node
+//	        instances         service, node, service ID   -> Instance, as health reads return it
+//	        tags              service, tag                -> number of instances
+//	        statuses          status, node, check ID      -> Check
+//	        checksByService   node, service ID, check ID  -> Check; service ID "" for node checks
+//	        names             query name                  -> query ID
+//	        templates         name of a query template    -> the query, compiled
+//	        queriesBySession  session, query ID           -> query ID
+//	marks   live              topic, name                 -> index
+//	        tombs             topic, name                 -> index
 //
-// Every read is identified by a topic and a name, such as "the instances of web". The
-// read's mark is the index at which its result last changed, and a blocking query waits
-// only on that mark. A command updates the marks of the reads whose results it changed.
-// An unrelated write therefore wakes no waiters, and a registration that changes
-// nothing updates no marks.
+// Every read is identified by a topic, such as "the instances of a service", and a
+// name, such as "web". The read's mark is the index at which its result last changed,
+// and a blocking query waits only on that mark. A command updates the marks of the
+// reads whose results it changed. An unrelated write therefore wakes no waiters, and a
+// registration that changes nothing updates no marks.
 //
 //	a change to           updates the marks of
 //	a node                all nodes, that node, its ID, its address, its services,
@@ -60,11 +60,11 @@
 //	a coordinate          all coordinates, that node's coordinate
 //	a query               all queries, that query
 //
-// When a result becomes empty, its mark moves from live to tombs, so the index of an
-// empty result is the index at which it became empty. OpReap discards old tombstones.
-// The floor is the newest mark ever reaped, and serves as the index of any result that
-// has no mark. As a result, no index ever decreases, and removed services and nodes do
-// not use memory forever.
+// When a result becomes empty, its mark moves from live to tombs and becomes a
+// tombstone, so the index of an empty result is the index at which it became empty.
+// OpReap discards old tombstones. The floor is the newest tombstone ever discarded, and
+// serves as the index of any result that has no mark. As a result, no index ever
+// decreases, and removed services and nodes do not use memory forever.
 //
 // # Names
 //

@@ -12,8 +12,8 @@ import (
 // This file encodes nodes, services, checks and queries for both commands and
 // snapshots. The encodings omit the indexes, because a command does not have any yet.
 
-// appendFields appends a fixed sequence of strings. It omits their count, which the
-// decoder knows.
+// appendFields appends a fixed sequence of strings. It omits their count, which is
+// implied by the format.
 func appendFields(dst []byte, fields ...string) []byte {
 	for _, s := range fields {
 		dst = wire.AppendString(dst, s)

@@ -22,14 +22,16 @@ type Asker struct {
 	Addr netip.Addr // the client's address; the zero Addr means unknown
 }
 
-// Elsewhere gives a query access to other datacenters. The zero value has none.
+// Elsewhere lists the remote datacenters to which a query can fail over, and provides a
+// function to query them. The zero value lists none.
 type Elsewhere struct {
 	// Nearest lists the names of the other datacenters, nearest first.
 	Nearest []string
 	// Incomplete indicates that Nearest may be missing some datacenters.
 	Incomplete bool
-	// Ask returns the instances that q selects in another datacenter, in any order. The
-	// query need not be stored in that datacenter, and does not fail over any further.
+	// Ask queries a remote datacenter and returns the instances that q selects there,
+	// in any order. The query need not be stored in that datacenter, and does not fail
+	// over any further.
 	Ask func(datacenter string, q *Query) ([]Instance, error)
 }
 
@@ -39,7 +41,7 @@ type Execution struct {
 	Sorted     bool   // whether sorted by distance; if not, the order is random
 	Datacenter string // datacenter of the instances; "" means the local one
 	Failovers  int    // number of other datacenters queried
-	Silent     int    // number of those that failed, plus one if some are not yet known
+	Silent     int    // number of those that did not respond, plus one if Elsewhere.Incomplete may hide more
 }
 
 // Execute runs a query returned by Resolve. The result contains the matching instances
@@ -137,9 +139,9 @@ func (s *ServiceQuery) Selects(i Instance) bool {
 	return containsAll(i.Node.Meta, s.NodeMeta) && containsAll(i.Service.Meta, s.ServiceMeta)
 }
 
-// containsAll reports whether m contains every key/value pair of subset.
+// containsAll reports whether m contains every entry of subset.
 func containsAll(m, subset map[string]string) bool {
-	// unordered: every pair must match, so the order does not matter.
+	// unordered: every entry must match, so the order does not matter.
 	for k, v := range subset {
 		if got, ok := m[k]; !ok || got != v {
 			return false
@@ -149,9 +151,10 @@ func containsAll(m, subset map[string]string) bool {
 }
 
 // SortNear sorts list by the estimated distance of each element's node from the node
-// named near, which itself comes first. Nodes without a coordinate come last, and ties
-// keep their order. If near has no coordinate, SortNear returns list unchanged and
-// known is false. It takes no waiter, because distances change constantly.
+// named near. Elements on that node come first, elements on nodes without a coordinate
+// come last, and ties keep their order. If near has no coordinate, SortNear returns
+// list unchanged and known is false. It does not support blocking queries, because
+// distances change constantly.
 func SortNear[T any](s *State, near string, list []T, node func(T) string) (sorted []T, known bool) {
 	from, _ := s.Coordinate(near, nil)
 	if from == nil {
@@ -167,7 +170,7 @@ func SortNear[T any](s *State, near string, list []T, node func(T) string) (sort
 		name := node(value)
 		switch to, _ := s.Coordinate(name, nil); {
 		case name == from.Node:
-			all[i].distance = 0 // the estimate would be twice its own height
+			all[i].distance = 0 // DistanceTo is nonzero even from a node to itself
 		case to != nil:
 			all[i].distance = from.Coord.DistanceTo(to.Coord).Seconds()
 		}

@@ -12,6 +12,8 @@ import (
 // changed. A blocking query waits on the mark.
 type topic byte
 
+// The topics. Each comment names the State method that performs the read, and the name
+// that identifies its mark. A folded name is in lower case; see foldName.
 const (
 	topicNodes         topic = 'N' // Nodes
 	topicNode          topic = 'n' // Node, by folded name

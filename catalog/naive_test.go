@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// referenceCatalog is a reference implementation of the catalog that uses maps keyed by name and
-// scans everything for each read. It shares only validation and content comparison with
-// the real implementation.
+// referenceCatalog is a reference implementation of the catalog that uses maps keyed by
+// name and scans everything for each read. It shares only validation and content
+// comparison with the real implementation.
 type referenceCatalog struct {
 	nodes   map[string]*referenceNode // by name in lower case
 	queries map[string]Query          // by ID in lower case
@@ -175,7 +175,7 @@ func (n *referenceCatalog) result(q trackedRead) string {
 	return strings.Join(lines, "\n")
 }
 
-// result renders n's contribution to the result of a read.
+// result renders this node's contribution to the result of a read.
 func (n *referenceNode) result(q trackedRead) []string {
 	nameMatches := strings.EqualFold(q.name, n.Node.Node)
 	checks := sortedValues(n.checks)

@@ -286,7 +286,7 @@ func TestStateMatchesReferenceImplementation(t *testing.T) {
 		}
 	}
 	if outcomes[false] < commands/12 {
-		t.Errorf("only %d commands were rejected, want at least 1000 for adequate coverage", outcomes[false])
+		t.Errorf("only %d commands were rejected, too few for adequate coverage", outcomes[false])
 	}
 }
 
@@ -341,6 +341,7 @@ func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 	}
 }
 
+// reload saves s and returns the State loaded from that snapshot.
 func reload(t *testing.T, s *State) *State {
 	t.Helper()
 	var b bytes.Buffer
@@ -358,8 +359,8 @@ func reload(t *testing.T, s *State) *State {
 	return loaded
 }
 
-// checkMarks fails the test if a mark is misplaced. A mark must be in live if its result is
-// nonempty; otherwise it must be in tombs and above the floor.
+// checkMarks fails the test if a mark is misplaced. A mark must be in live if its
+// result is nonempty; otherwise it must be in tombs and above the floor.
 func (s *State) checkMarks(t *testing.T) {
 	t.Helper()
 	txn := s.Txn()
@@ -382,7 +383,7 @@ func ExampleState_Instances() {
 		Service: &Service{Service: "web", Port: 80},
 		Checks:  []Check{{CheckID: "ping", ServiceID: "web", Status: Passing}},
 	}})
-	next := txn.Commit() // publish next here
+	next := txn.Commit() // make next visible to readers here
 	txn.Notify()
 	instances, index := next.Instances("web", nil)
 	for _, i := range instances {

@@ -11,7 +11,8 @@ import (
 )
 
 // Query is a prepared query: a stored service lookup that can be executed by ID or by
-// name. Its JSON field names match Consul's. A published Query is never modified.
+// name. Its JSON field names match Consul's. A Query stored in a State is never
+// modified.
 type Query struct {
 	ID          string // a UUID
 	Name        string // optional; unique, ignoring case
@@ -28,8 +29,8 @@ type Query struct {
 const NamePrefixMatch = "name_prefix_match"
 
 // QueryTemplate makes a query match every name that begins with the query's own name.
-// An empty name matches everything. See expand for the syntax of variables in the
-// query's strings.
+// An empty name matches everything. The query's strings may then contain the variables
+// ${name.full}, ${name.prefix}, ${name.suffix}, ${match(N)} and ${agent.segment}.
 type QueryTemplate struct {
 	Type            string // "" or NamePrefixMatch
 	Regexp          string // RE2; matched against the requested name to capture groups
@@ -132,7 +133,7 @@ func (s *State) Query(id string, w *radix.Waiter) (*Query, uint64) {
 	return q, index
 }
 
-// HasBoundQueries reports whether any query depends on a session.
+// HasBoundQueries reports whether any prepared query is bound to a session.
 func (s *State) HasBoundQueries() bool { return s.queriesBySession.Len() > 0 }
 
 // Resolve returns the query identified by nameOrID, ready to execute. It looks for a

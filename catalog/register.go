@@ -130,8 +130,8 @@ func (t *Txn) alive(node string) bool {
 	return ok && c.Status != Critical
 }
 
-// requireCheckServices returns an error if a check belongs to a service that is
-// neither registered nor part of r.
+// requireCheckServices returns an error if a check belongs to a service that is neither
+// registered nor part of r.
 func (t *Txn) requireCheckServices(r Registration) error {
 	for _, c := range r.Checks {
 		if c.ServiceID == "" || r.Service != nil && r.Service.ID == c.ServiceID {
@@ -158,9 +158,9 @@ func (t *Txn) registerService(node string, s Service) {
 	t.putService(node, &s)
 }
 
-// relabelChecks copies the name and tags of a service, which may have changed,
-// to its checks. It runs last, because a registration may also move a check to
-// another service.
+// relabelChecks copies a service's name and tags, which may have changed, to the
+// service's checks. It must run after the checks are registered, because a registration
+// may also move a check to another service.
 func (t *Txn) relabelChecks(n *Node, service string) {
 	for _, c := range t.checksOf(foldName(n.Node), service) {
 		t.registerCheck(n, *c)

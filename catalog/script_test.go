@@ -77,13 +77,13 @@ func scriptRegistration(c script.Command) Registration {
 	return r
 }
 
-// write applies one command and reports which waiters fired.
+// write applies one command and returns the script output for it.
 func (r *scriptRunner) write(c Command) string {
 	return r.applyEntry(func(txn *Txn) error { return txn.Apply(r.index, c) })
 }
 
-// applyEntry runs apply as the next log entry and reports the result and the waiters
-// that fired.
+// applyEntry runs apply as the next log entry. It returns the script output: the result
+// and the waiters that fired.
 func (r *scriptRunner) applyEntry(apply func(*Txn) error) string {
 	r.index++
 	txn := r.state.Txn()

@@ -15,12 +15,12 @@ const (
 	snapshotVersion = 4 // version 2 added coordinates, 3 queries, 4 check definitions
 )
 
-// maxMarkKeyLen limits the length of a mark's key: a topic followed by a folded name. Some
-// letters take more bytes in lower case.
+// maxMarkKeyLen limits the length of a mark's key, in bytes: a topic followed by a name
+// in lower case. The factor of 2 allows for letters that take more bytes in lower case.
 const maxMarkKeyLen = 1 + 2*MaxName
 
-// maxFrameSize is the size limit for a snapshot frame. The largest possible frame is a
-// service with all of its maps and lists full.
+// maxFrameSize is the size limit for a snapshot frame, in bytes. The largest possible
+// frame is a service with all of its maps and lists full.
 const maxFrameSize = 16*MaxText + (MaxTags+4*MaxMeta)*MaxName + 2*MaxMeta*MaxText
 
 // Save writes the state to w. Equal states produce identical bytes. Save buffers its
@@ -34,7 +34,8 @@ func (s *State) Save(w io.Writer) error {
 	return nil
 }
 
-// write writes the whole state to w. It ignores write errors, so w must record them.
+// write writes the whole state to w. It ignores write errors, so w must either never
+// fail or retain its error, as a bufio.Writer does.
 func (s *State) write(w io.Writer) {
 	var frame []byte
 	writeFrame := func(payload []byte) []byte {

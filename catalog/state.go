@@ -139,8 +139,8 @@ func (s *State) NodesByAddress(addr netip.Addr, w *radix.Waiter) ([]*Node, uint6
 }
 
 // NodesByLANAddress is like NodesByAddress, but also matches the tagged addresses
-// lan_ipv4 and lan_ipv6. It serves reverse DNS lookups. It does not support blocking
-// queries, so it has no mark.
+// lan_ipv4 and lan_ipv6. It serves reverse DNS lookups and does not support blocking
+// queries.
 func (s *State) NodesByLANAddress(addr netip.Addr) []*Node {
 	var nodes []*Node
 	for _, node := range s.reverseNodes.All(radix.KeyPrefix(canonicalIP(addr.String())), nil) {
@@ -151,8 +151,8 @@ func (s *State) NodesByLANAddress(addr netip.Addr) []*Node {
 }
 
 // ServicesByAddress returns the sorted names of the services that have an instance with
-// addr as its own address, lan_ipv4 or lan_ipv6. It serves reverse DNS lookups. It does
-// not support blocking queries, so it has no mark.
+// addr as its own address, lan_ipv4 or lan_ipv6. It serves reverse DNS lookups and does
+// not support blocking queries.
 func (s *State) ServicesByAddress(addr netip.Addr) []string {
 	var names []string
 	for _, name := range s.reverseServices.All(radix.KeyPrefix(canonicalIP(addr.String())), nil) {
@@ -214,8 +214,8 @@ func (s *State) Instances(service string, w *radix.Waiter) ([]Instance, uint64) 
 // AllInstances returns the instances of all services, sorted by service, node
 // and ID.
 func (s *State) AllInstances(w *radix.Waiter) ([]Instance, uint64) {
-	// A removed service has no mark in live, but its removal changed the list
-	// of services.
+	// A removed service has no mark in live, so the loop below misses it. The mark of
+	// the service list covers the removal.
 	index := s.marks.index(topicServices, "", w)
 	for _, mark := range s.marks.live.All(topicInstances.key(""), w) {
 		index = max(index, mark)
@@ -235,7 +235,7 @@ func (s *State) NodeChecks(node string, w *radix.Waiter) ([]*Check, uint64) {
 }
 
 // Check returns a node's check with the given ID, or nil if there is none. The node
-// name is case-insensitive. It does not support blocking queries, so it has no mark.
+// name is case-insensitive. Check does not support blocking queries.
 func (s *State) Check(node, id string) *Check {
 	c, _ := s.checks.Get(radix.Key(foldName(node), id), nil)
 	return c

@@ -44,7 +44,7 @@ func CompileRegexp(re string) (*regexp.Regexp, error) {
 // instantiate expands the template for a name that it matches.
 func (t *template) instantiate(requested string) (*Query, error) {
 	vars := variables{full: requested, prefix: t.query.Name}
-	if len(foldName(requested)) == len(requested) { // folding preserved byte offsets
+	if len(foldName(requested)) == len(requested) { // lowercasing preserved the byte offsets
 		vars.suffix = requested[len(foldName(t.query.Name)):]
 	} else {
 		vars.suffix = foldName(requested)[len(foldName(t.query.Name)):]
@@ -78,7 +78,7 @@ func (v variables) value(name string) (string, error) {
 	case "name.suffix":
 		return v.suffix, nil
 	case "agent.segment":
-		return "", nil // the only network segment has no name
+		return "", nil // network segments are not supported; the default one has no name
 	}
 	n, ok := groupNumber(name)
 	if !ok {

@@ -8,8 +8,8 @@ import (
 )
 
 // A Txn builds the next State from any number of commands. It is not safe for
-// concurrent use. After Commit, the caller publishes the new State and then calls
-// Notify. A Txn that is never committed has no effect.
+// concurrent use. After Commit, the caller makes the new State visible to readers and
+// then calls Notify. A Txn that is never committed has no effect.
 type Txn struct {
 	tablesTxn
 	viewsTxn
@@ -25,8 +25,8 @@ type Txn struct {
 	losses []Loss // since the last TakeLosses
 }
 
-// A Loss is the failure of something that sessions may depend on: a node that was
-// removed, or a check that was removed or became critical.
+// A Loss is an event that invalidates dependent sessions: the removal of a node, or a
+// check that was removed or became critical.
 type Loss struct {
 	Node  string // name as registered, or in lower case
 	Check string // check ID; "" means the whole node
@@ -104,7 +104,7 @@ func (t *Txn) Commit() *State {
 }
 
 // Notify wakes the waiters on all results that the transaction changed. Call it once,
-// after publishing the new State.
+// after the new State is visible to readers.
 func (t *Txn) Notify() { t.marks.live.Notify() }
 
 // Apply executes c as the log entry at index, which must not be lower than any

@@ -17,8 +17,8 @@ const (
 	SerfHealthName = "Serf Health Status"
 )
 
-// Node is a registered machine. Its JSON field names match Consul's. A published Node
-// is never modified.
+// Node is a registered machine. Its JSON field names match Consul's. A Node stored in a
+// State is never modified.
 type Node struct {
 	ID              string
 	Node            string // the name; unique in the datacenter, ignoring case
@@ -108,10 +108,10 @@ type Instance struct {
 	Checks  []*Check
 }
 
-// Limits on a registration, enforced by both the decoder and the HTTP API.
+// Limits on a registration, enforced by both DecodeCommand and the HTTP API.
 const (
 	MaxName   = 512       // bytes in a node, service or check name or ID, a tag, or a metadata key
-	MaxMeta   = 64        // pairs
+	MaxMeta   = 64        // entries in a metadata or tagged-address map
 	MaxTags   = 256       // tags of a service
 	MaxChecks = 1024      // checks in one Registration
 	MaxOutput = 4 * 1024  // bytes of a check's output

@@ -29,7 +29,7 @@ func (r Registration) Normalize() Registration {
 		c.Node = cmp.Or(c.Node, r.Node.Node)
 		c.Status = cmp.Or(c.Status, Critical)
 	}
-	last := map[string]int{} // by ID; never iterated
+	last := map[string]int{} // check ID -> position of its last occurrence; never iterated
 	for i, c := range r.Checks {
 		last[c.CheckID] = i
 	}

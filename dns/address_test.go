@@ -72,7 +72,9 @@ func (c dcClient) endpoints(desc string) (found []string) {
 	return found
 }
 
-// taggedAddresses returns the tagged addresses selected by the bits of set.
+// taggedAddresses returns the tagged addresses selected by the low six bits of mask.
+// Bit 6 makes the wan address IPv6. subnet distinguishes a node's addresses from a
+// service's.
 func taggedAddresses(mask, subnet int) map[string]catalog.ServiceAddress {
 	tags := map[string]catalog.ServiceAddress{}
 	for i, tag := range []string{"lan", "lan_ipv4", "lan_ipv6", "wan", "wan_ipv4", "wan_ipv6"} {
@@ -114,7 +116,7 @@ func TestAllRecordTypesAgreeForEveryTaggedAddress(t *testing.T) {
 
 func TestOtherDatacentersGetWANAddress(t *testing.T) {
 	type tags = map[string]catalog.ServiceAddress
-	serviceAddr := catalog.ServiceAddress{Address: "10.7.0.5", Port: 80} // releases copy it into wan_ipv4
+	serviceAddr := catalog.ServiceAddress{Address: "10.7.0.5", Port: 80} // Praetor releases copy this into wan_ipv4
 	for want, tagged := range map[string]tags{
 		"198.51.100.5:443":               {"wan_ipv4": serviceAddr, "wan": {Address: "198.51.100.5", Port: 443}},
 		"[2001:db8::5]:80":               {"wan_ipv4": serviceAddr, "wan": {Address: "2001:db8::5"}},

@@ -32,8 +32,9 @@ func (l *lookup) aliasRecords(ctx context.Context, addr string, ttl uint32) []re
 	return prependAliases(alias, l.followAlias(ctx, target))
 }
 
-// prependAliases adds the aliases to the front of the first record that they resolve
-// to. The other records stay separate, so that a reply can be truncated between them.
+// prependAliases adds the CNAME records in aliases to the front of the first record in
+// found. The other records stay separate, so that a reply can be truncated between
+// them.
 func prependAliases(aliases []dns.RR, found []record) []record {
 	if len(found) == 0 && len(aliases) > 0 {
 		return []record{{answer: aliases}}
@@ -45,7 +46,8 @@ func prependAliases(aliases []dns.RR, found []record) []record {
 }
 
 // toFQDN returns a host name with a trailing dot and reports whether it is a valid DNS
-// name. A backslash at the end of the name would escape that dot.
+// name. A name that ends in a backslash is invalid, because the backslash would escape
+// the dot.
 func toFQDN(addr string) (string, bool) {
 	name := dns.Fqdn(addr)
 	_, ok := dns.IsDomainName(name)
@@ -71,7 +73,7 @@ func (l *lookup) followAlias(ctx context.Context, name string) []record {
 	if err != nil {
 		return nil
 	}
-	l.limits.answers = min(l.limits.answers, next.limits.answers) // next collected no more than this
+	l.limits.answers = min(l.limits.answers, next.limits.answers) // the alias lookup may have used a lower limit
 	return found
 }
 

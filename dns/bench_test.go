@@ -12,8 +12,8 @@ import (
 )
 
 // BenchmarkReply measures building and packing a reply for services of various sizes,
-// over UDP with and without EDNS0 and over TCP. Compare it with BenchmarkReplyBaseline, which
-// builds the same records without a catalog.
+// over UDP with and without EDNS0 and over TCP. Compare it with BenchmarkReplyBaseline,
+// which builds the same records without a catalog.
 func BenchmarkReply(b *testing.B) {
 	for _, instances := range []int{3, 100, 1000} {
 		src := newMemorySource()
@@ -58,8 +58,8 @@ func (s *fixedSource) Service(context.Context, string, string) ([]catalog.Instan
 	return s.instances, nil
 }
 
-// BenchmarkReplyBaseline measures the baseline cost of building and packing an equivalent reply
-// with miekg/dns.
+// BenchmarkReplyBaseline measures the cost of building and packing an equivalent reply
+// with miekg/dns alone.
 func BenchmarkReplyBaseline(b *testing.B) {
 	b.Run("A", func(b *testing.B) {
 		q := new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeA)

@@ -44,7 +44,7 @@ type SOA struct {
 type Instances struct {
 	OnlyPassing bool // also exclude instances with a warning
 	NodeMetaTXT bool // add TXT records with node metadata to SRV and node answers
-	// MostAddresses limits the number of addresses in an answer, even over TCP. The
+	// MostAddresses is the maximum number of addresses in an answer, even over TCP. The
 	// client is not told that there are more. Zero means no limit.
 	MostAddresses int
 	// TranslateWAN returns the WAN addresses of nodes and instances in other
@@ -153,8 +153,8 @@ func canonicalZone(key, name string) (string, error) {
 	return zone, nil
 }
 
-// forService returns how long an answer for the service may be cached. An exact match on
-// the service name takes precedence over the longest matching prefix.
+// forService returns how long an answer for the service may be cached. An exact match
+// on the service name takes precedence over the longest matching prefix.
 func (t TTL) forService(service string) time.Duration {
 	if ttl, ok := t.Service[service]; ok {
 		return ttl

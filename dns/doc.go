@@ -18,7 +18,8 @@
 //
 // The datacenter may be followed by the label "dc": web.service.dc2.dc.consul. Names
 // are case-insensitive, and a reply preserves the client's spelling. Queries for other
-// zones are forwarded to the recursors, or get REFUSED if there are none.
+// zones are forwarded to the recursors (upstream resolvers), or get REFUSED if there
+// are none.
 //
 // # Other datacenters
 //

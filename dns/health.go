@@ -52,8 +52,8 @@ func worstStatus(inst *catalog.Instance) string {
 	return worst
 }
 
-// srvWeight returns the share of requests that the instance should get, which
-// depends on its health. An instance without weights has weight 1.
+// srvWeight returns the instance's SRV weight, which depends on its health. An instance
+// without weights has weight 1.
 func srvWeight(inst *catalog.Instance) uint16 {
 	w := inst.Service.Weights
 	if w == (catalog.Weights{}) {

@@ -27,7 +27,7 @@ var ErrServerFailure = errors.New("dns: server failure")
 // ErrServerFailure or a failure to encode or decode the reply.
 func (h *Handler) Locate(ctx context.Context, rng *rand.Rand, service string) ([]Place, error) {
 	q := new(dns.Msg).SetQuestion(service+".service."+h.cfg.Domain, dns.TypeSRV)
-	q.Id = 1 // replace the library's random ID
+	q.Id = 1 // replace the library's random ID, for determinism
 	b, err := h.Reply(ctx, rng, q, TCP).Pack()
 	if err != nil {
 		return nil, fmt.Errorf("dns: pack reply for %s: %w", service, err)

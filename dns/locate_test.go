@@ -11,7 +11,8 @@ import (
 	"praetor/catalog"
 )
 
-// oneServiceSource is a Source with the service web on n1. Lookups of the service sick fail.
+// oneServiceSource is a Source with the service "web" on n1. Lookups of the service
+// "failing" return an error.
 type oneServiceSource struct{}
 
 func (oneServiceSource) Node(context.Context, string, string) (*catalog.Node, error) { return nil, nil }
@@ -25,7 +26,7 @@ func (oneServiceSource) Datacenters(context.Context) ([]string, error) { return 
 
 func (oneServiceSource) Service(_ context.Context, _, name string) ([]catalog.Instance, error) {
 	switch name {
-	case "sick":
+	case "failing":
 		return nil, errors.New("temporarily unavailable")
 	case "web":
 		return []catalog.Instance{{
@@ -45,9 +46,9 @@ func TestLocateDistinguishesMissingServiceFromFailure(t *testing.T) {
 		places []Place
 		err    error
 	}{
-		"web":  {[]Place{{"n1", 80}}, nil},
-		"none": {nil, nil},
-		"sick": {nil, ErrServerFailure},
+		"web":     {[]Place{{"n1", 80}}, nil},
+		"none":    {nil, nil},
+		"failing": {nil, ErrServerFailure},
 	} {
 		got, err := h.Locate(t.Context(), rand.New(rand.NewPCG(1, 1)), service)
 		if !slices.Equal(got, want.places) || err != want.err {

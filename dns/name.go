@@ -28,7 +28,7 @@ const (
 // kind.
 var keywords = map[string]kind{"node": kindNode, "service": kindService, "query": kindQuery, "addr": kindHexAddr}
 
-// A parsedName is a parsed name in the local zone.
+// A parsedName is a name in the local zone, split into its parts.
 type parsedName struct {
 	kind      kind
 	dc        string     // "" for the local datacenter

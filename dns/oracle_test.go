@@ -60,9 +60,9 @@ func randomService(rng *rand.Rand, src *memorySource, onlyPassing bool) (a, srv 
 	return slices.Compact(a), srv
 }
 
-// checkAnswers queries over TCP, where the answer must contain all of want, and
-// over UDP, where it may be partial. For a client with EDNS0, a partial answer must
-// have the TC bit.
+// checkAnswers queries over TCP, where the answer must contain all of want, and over
+// UDP, where it may be partial. For a client with EDNS0, a partial answer must have the
+// TC bit.
 func checkAnswers(t *testing.T, rng *rand.Rand, h *Handler, qtype uint16, want []string) {
 	t.Helper()
 	q := new(dns.Msg).SetQuestion("web.service.consul.", qtype)

@@ -49,16 +49,15 @@ func (l *lookup) ipRecords(addr netip.Addr, ttl uint32) []record {
 	return []record{{answer: rrs}}
 }
 
-// Limits on the metadata in one answer. Pairs that exceed them are omitted.
+// Limits on the node metadata in one answer. Entries that exceed them are omitted.
 const (
-	maxMetaEntries  = 64   // pairs per node
-	maxMetaEntryLen = 1024 // bytes per pair
+	maxMetaEntries  = 64   // per node
+	maxMetaEntryLen = 1024 // bytes of key and value
 	maxTXTStringLen = 255  // bytes per string in a TXT record (RFC 1035, section 3.3)
 )
 
-// metaRRs returns a TXT record k=v for each pair of the node's metadata (RFC
-// 1464), sorted by key. If the key begins with "rfc1035-", the record has only
-// the value.
+// metaRRs returns a TXT record k=v for each entry of the node's metadata (RFC 1464),
+// sorted by key. If the key begins with "rfc1035-", the record has only the value.
 func metaRRs(owner string, n *catalog.Node, ttl uint32) []dns.RR {
 	if len(n.Meta) == 0 {
 		return nil

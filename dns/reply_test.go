@@ -46,15 +46,15 @@ func TestWrongQuestionOrOPTCountIsFormatError(t *testing.T) {
 	two := newQuery("n1.node.consul.", dns.TypeA)
 	two.Question = append(two.Question, two.Question[0])
 	twoOPT := newQuery("n1.node.consul.", dns.TypeA).SetEdns0(1232, false).SetEdns0(1232, false)
-	for name, q := range map[string]*dns.Msg{"none": none, "two": two, "two OPT": twoOPT} {
+	for name, q := range map[string]*dns.Msg{"no question": none, "two questions": two, "two OPT records": twoOPT} {
 		if r := mustReply(t, DefaultConfig(), sampleSource(), q); r.Rcode != dns.RcodeFormatError {
 			t.Errorf("%s: rcode = %s, want FORMERR", name, dns.RcodeToString[r.Rcode])
 		}
 	}
 }
 
-// sourceWithInstances returns a Source with count instances of web, each on its own node with
-// metadata.
+// sourceWithInstances returns a Source with count instances of web, each on its own
+// node with metadata.
 func sourceWithInstances(t *testing.T, count int) Source {
 	src := newMemorySource()
 	for i := range count {
@@ -171,7 +171,7 @@ func TestMetadataIsBounded(t *testing.T) {
 		t.Errorf("%d records, want %d", len(rrs), maxMetaEntries)
 	}
 	for _, rr := range metaRRs("n1.node.consul.", &catalog.Node{Meta: map[string]string{"too-long": meta["too-long"]}}, 0) {
-		t.Errorf("a pair of more than %d bytes is in the answer: %s", maxMetaEntryLen, rr)
+		t.Errorf("a metadata entry of more than %d bytes is in the answer: %s", maxMetaEntryLen, rr)
 	}
 }
 
@@ -383,7 +383,7 @@ func TestAliasFollowingIsLimited(t *testing.T) {
 func TestTTLSecondsClampsToRange(t *testing.T) {
 	for _, test := range []struct{ hours, want int }{{-1, 0}, {1, 3600}, {1 << 20, 1<<31 - 1}} {
 		if got := ttlSeconds(time.Duration(test.hours) * time.Hour); int(got) != test.want {
-			t.Errorf("seconds(%d h) = %d, want %d", test.hours, got, test.want)
+			t.Errorf("ttlSeconds(%d h) = %d, want %d", test.hours, got, test.want)
 		}
 	}
 }

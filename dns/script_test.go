@@ -256,7 +256,7 @@ func formatReply(r *dns.Msg, size int) string {
 	var b strings.Builder
 	rcode := dns.RcodeToString[r.Rcode]
 	if r.Rcode == dns.RcodeBadVers {
-		rcode = "BADVERS" // the library has two names for 16
+		rcode = "BADVERS" // miekg/dns has two names for rcode 16
 	}
 	b.WriteString(rcode)
 	for _, f := range []struct {

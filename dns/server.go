@@ -49,8 +49,9 @@ type Server struct {
 	connSlots      semaphore // TCP connections
 	asyncSlots     semaphore // TCP queries for other zones, served concurrently
 	offers         offerSet  // TCP retries offered to UDP clients
-	shed           atomic.Uint64
-	latencies      metric.Distribution
+	// Statistics; see Shed and Times.
+	shed      atomic.Uint64
+	latencies metric.Distribution
 
 	udp     *dns.Server
 	tcp     net.Listener
@@ -160,7 +161,7 @@ func (s *Server) Start(addr string) error {
 // Serve is like Start but uses already open sockets, of which the server takes
 // ownership. It returns once both are being served.
 func (s *Server) Serve(packets net.PacketConn, listener net.Listener) error {
-	started := make(chan error, 2) // receives when the UDP server starts or stops
+	started := make(chan error, 2) // receives once when the UDP server starts and once when it stops
 	s.tcp = listener
 	s.udp = &dns.Server{PacketConn: packets, Handler: dns.HandlerFunc(s.serveUDP), UDPSize: udpReceiveSize,
 		NotifyStartedFunc: func() { started <- nil }}
@@ -180,7 +181,7 @@ func (s *Server) Addr() netip.AddrPort {
 	return s.udp.PacketConn.LocalAddr().(*net.UDPAddr).AddrPort()
 }
 
-// Shed returns the number of queries rejected because of the Limits.
+// Shed returns the number of queries rejected because of the Limits (load shedding).
 func (s *Server) Shed() uint64 { return s.shed.Load() }
 
 // Shutdown stops listening and waits until the queries in progress finish or ctx is

@@ -116,9 +116,9 @@ func (s *slowSource) Node(ctx context.Context, dc, name string) (*catalog.Node, 
 	return s.Source.Node(ctx, dc, name)
 }
 
-// Under overload, every reply from Consul arrived too late (Consul issues 534 and
-// 1535). Here, queries over the limit are rejected immediately and the others are
-// served.
+// Queries over the limit are rejected immediately, and the others are served. Consul
+// queued them instead, so under overload every reply arrived too late (Consul issues
+// 534 and 1535).
 func TestQueriesOverLimitAreRejectedImmediately(t *testing.T) {
 	slow := &slowSource{Source: sampleSource(), arrived: make(chan struct{}, 16), release: make(chan struct{})}
 	s := startServer(t, slow, func(_ *Config, l *Limits) { l.Queries = 2 })

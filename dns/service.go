@@ -20,8 +20,8 @@ func (l *lookup) serviceRecords(ctx context.Context, dc string, t parsedName) ([
 	if err != nil {
 		return nil, err
 	}
-	// Unhealthy instances count here, so that clients do not get the TCP ports when the
-	// last UDP instance fails.
+	// Unhealthy instances count here. Otherwise, when the last instance tagged udp
+	// failed, clients would get the ports of the TCP instances.
 	if t.preferUDP && slices.ContainsFunc(all, func(inst catalog.Instance) bool { return hasTag(&inst, "udp") }) {
 		tag = "udp"
 	}

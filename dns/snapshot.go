@@ -11,9 +11,10 @@ import (
 	"praetor/catalog"
 )
 
-// A Snapshot is the Source used on a server. It reads the catalog that State returns at
-// query time and knows only its own datacenter. It does not contact the leader, so DNS
-// works without one, but results may be as stale as the server's own state.
+// A Snapshot is the Source used on a server. For each query it reads the catalog
+// returned by its State function, and it knows only its own datacenter. It does not
+// contact the leader, so DNS works without a leader, but results may be as stale as the
+// server's own state.
 type Snapshot struct {
 	State      func() *catalog.State
 	Datacenter string
@@ -52,7 +53,9 @@ func (s *Snapshot) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holde
 	}
 	state := s.State()
 	h := Holders{state.NodesByLANAddress(ip), state.ServicesByAddress(ip)}
-	if len(h.Nodes)+len(h.Services) == 0 { // WAN last: nodes behind a gateway share its address, but it should name the gateway
+	// Try WAN addresses last. Nodes behind a gateway share the gateway's address as
+	// their WAN address, and a lookup of that address should return the gateway.
+	if len(h.Nodes)+len(h.Services) == 0 {
 		h.Nodes, h.Services = state.ByWANAddress(ip)
 	}
 	return h, nil

@@ -34,7 +34,7 @@ type Source interface {
 // Holders lists the nodes and services that have a given address.
 type Holders struct {
 	Nodes    []*catalog.Node
-	Services []string // services with an instance that has the address itself, not through its node
+	Services []string // services with an instance registered at the address; node addresses do not count
 }
 
 // ErrUnknownDatacenter is returned by a Source for a datacenter that it does not know.

@@ -79,8 +79,8 @@ func (s *Server) serveConn(conn net.Conn) {
 	}
 }
 
-// serveTCPQuery handles one query over TCP. It closes the connection if the client does not
-// read the reply in time, because a few such clients could otherwise occupy all
+// serveTCPQuery handles one query over TCP. It closes the connection if the client does
+// not read the reply in time, because a few such clients could otherwise occupy all
 // connections.
 func (s *Server) serveTCPQuery(q *dns.Msg, client *dns.Conn) {
 	from := addrOf(client.RemoteAddr())

@@ -126,7 +126,8 @@ func TestBook(t *testing.T) {
 	}
 }
 
-// checkTally logs how the blocks were checked and limits those that never run.
+// checkTally logs how many blocks were checked in each way. It fails the test if too
+// many blocks are shown but never run.
 func checkTally(t *testing.T, tally map[string][]string) {
 	for _, category := range slices.Sorted(maps.Keys(tally)) {
 		t.Logf("%d blocks: %s", len(tally[category]), category)

@@ -18,7 +18,7 @@ type checker struct {
 	t           testing.TB
 	root        string                            // directory that excerpt paths are relative to
 	rewrite     bool                              // update pages instead of reporting differences
-	staticOnly  bool                              // check only what needs no program: excerpts, captions and links
+	staticOnly  bool                              // check only excerpts, captions and links; run no programs
 	pollTimeout time.Duration                     // how long to wait for output to match the page
 	bin         func() (map[string]string, error) // builds the programs that pages run
 	tally       map[string][]string               // block positions by category

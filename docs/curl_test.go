@@ -11,7 +11,8 @@ import (
 	"strings"
 )
 
-// maxBodyBytes limits how much of a response curl reads. Pages show only small responses.
+// maxBodyBytes limits how much of a response curl reads. Pages show only small
+// responses.
 const maxBodyBytes = 1 << 20
 
 // A curlRequest holds the parsed arguments of a curl command.

@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// maxExcerptLines is the maximum number of lines in an excerpt, chosen so that it can be
-// read at a glance.
+// maxExcerptLines is the maximum number of lines in an excerpt, chosen so that it can
+// be read at a glance.
 const maxExcerptLines = 25
 
 // Ellipsis lines, which mark omitted lines in a block.
@@ -90,7 +90,8 @@ func findDefinition(root, file, name string, withDoc bool) ([]string, error) {
 	return nil, fmt.Errorf("%s does not define %s; it defines %s", file, name, strings.Join(names, ", "))
 }
 
-// A definition is a definition together with the names that an excerpt can use to refer to it.
+// A definition is a declaration together with the names that an excerpt can use to
+// refer to it.
 type definition struct {
 	names []string
 	node  ast.Node

@@ -73,8 +73,8 @@ func TestStaleFigureIsDetectedAndRegenerated(t *testing.T) {
 	}
 }
 
-// TestFigureRequiresCommand checks that a figure and its command must appear
-// together and in the expected format. Otherwise the figure would go unchecked.
+// TestFigureRequiresCommand checks that a figure and its command must appear together
+// and in the expected format. Otherwise the figure would go unchecked.
 func TestFigureRequiresCommand(t *testing.T) {
 	for _, test := range []struct{ old, new, want string }{
 		{"first-light.svg -->", "other.svg -->", "p.md:4: figure figures/first-light.svg must be preceded by"},

@@ -76,9 +76,9 @@ func equalLines(a, b []string, same func(a, b string) bool) bool {
 
 func identical(a, b string) bool { return a == b }
 
-// volatileValues lists the values that vary between runs. Two lines are equivalent if they
-// are equal after these values are replaced. The page keeps the values from the run
-// that generated it.
+// volatileValues lists the values that vary between runs. Two lines are equivalent if
+// they are equal after these values are replaced. The page keeps the values from the
+// run that generated it.
 var volatileValues = []struct {
 	description string
 	pattern     *regexp.Regexp

@@ -32,8 +32,8 @@ var buildPlantedSim = sync.OnceValues(func() (string, error) {
 // plantedBugEnv captures the name of the planted bug in a command line.
 var plantedBugEnv = regexp.MustCompile(`\bPRAETOR_PLANTED=(\S+)`)
 
-// errPlantedBugsSkipped means that a command or figure goes unchecked at this test depth,
-// because it needs a second build of the simulator.
+// errPlantedBugsSkipped means that a command or figure goes unchecked at this test
+// depth, because it needs a second build of the simulator.
 var errPlantedBugsSkipped = errors.New("planted bugs need PRAETOR_TEST=full or -rewrite")
 
 // preparePlantedBug builds the simulator that contains bug, unless bug is "". Call it

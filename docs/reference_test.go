@@ -68,8 +68,8 @@ func parseSections(p *page) (list []*section, err error) {
 }
 
 // parseRow records line in s if it is a table row. Tables are identified by their first
-// header cell, and table identifies the table of the previous line. parseRow returns
-// the table that line belongs to, or "" if there is none.
+// header cell. The argument table is the table that the previous line belonged to, and
+// the result is the table that line belongs to, or "" if there is none.
 func (s *section) parseRow(table, line string) string {
 	m := tableRow.FindStringSubmatch(line)
 	switch {
@@ -307,8 +307,8 @@ func TestReferenceDescribesResponseFields(t *testing.T) {
 	}
 }
 
-// TestReferenceListsEveryCommand compares the reference with the commands in
-// praetor's help output.
+// TestReferenceListsEveryCommand compares the reference with the commands in praetor's
+// help output.
 func TestReferenceListsEveryCommand(t *testing.T) {
 	testdepth.SkipIfShort(t, "builds and runs the praetor binary")
 	bin, err := programs()

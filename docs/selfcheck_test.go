@@ -60,8 +60,8 @@ func TestValidSamplePagesPass(t *testing.T) {
 // error.
 type mutation struct{ page, old, new, want string }
 
-// skipIfSlow leaves the cases that start an agent to full depth, except for one
-// with wrong output.
+// skipIfSlow skips the cases that start an agent unless the tests run at full depth.
+// One case with wrong output always runs.
 func (m mutation) skipIfSlow(t *testing.T) {
 	if m.page == "agent.md" && !strings.HasPrefix(m.new, "good night") {
 		testdepth.SkipUnlessFull(t, "replays a whole page with an agent")

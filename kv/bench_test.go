@@ -53,8 +53,8 @@ func BenchmarkChanges(b *testing.B) {
 	since := index
 	write(10, func(i int) string { return key(i * 99_991) })
 	for name, query := range map[string]func() (Changes, uint64){
-		"since":      func() (Changes, uint64) { return s.Changes("app/", since, nil) },
-		"everything": func() (Changes, uint64) { return changesByFullScan(s, "app/", since) },
+		"incremental": func() (Changes, uint64) { return s.Changes("app/", since, nil) },
+		"full scan":   func() (Changes, uint64) { return changesByFullScan(s, "app/", since) },
 	} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
@@ -67,9 +67,9 @@ func BenchmarkChanges(b *testing.B) {
 	}
 }
 
-// newQueueStore returns a store that models a job queue with three pending jobs and
-// done finished jobs, each deleted individually. The oldest third of the finished jobs
-// were in a different queue.
+// newQueueStore returns a store that models a job queue with three pending jobs and the
+// given number of finished jobs, each deleted individually. The oldest third of the
+// finished jobs were in a different queue.
 func newQueueStore(b *testing.B, finished int) *State {
 	s, index := New(), uint64(0)
 	apply := func(op Op, key string) {

@@ -8,7 +8,8 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// checkInvariants fails the test if s violates an invariant listed in the package comment.
+// checkInvariants fails the test if s violates an invariant listed in the package
+// comment.
 func (s *State) checkInvariants(t *testing.T) {
 	t.Helper()
 	sess := s.sessions
@@ -56,8 +57,8 @@ func (s *State) checkLocks(t *testing.T) {
 	}
 }
 
-// checkSessionIndexes fails the test unless the byNode and byCheck indexes are consistent with
-// the sessions.
+// checkSessionIndexes fails the test unless byNode, byCheck and countByNode are
+// consistent with byID.
 func (s *State) checkSessionIndexes(t *testing.T) {
 	t.Helper()
 	trees, nodes, checks := s.sessions, map[string]int{}, 0
@@ -71,7 +72,7 @@ func (s *State) checkSessionIndexes(t *testing.T) {
 		}
 	}
 	if trees.byCheck.Len() != checks || trees.byNode.Len() != trees.byID.Len() || trees.countByNode.Len() != len(nodes) {
-		t.Fatalf("byID has %d rows, byNode %d; counts has %d, want %d; byCheck has %d, want %d",
+		t.Fatalf("byID has %d rows, byNode %d; countByNode has %d, want %d; byCheck has %d, want %d",
 			trees.byID.Len(), trees.byNode.Len(), trees.countByNode.Len(), len(nodes), trees.byCheck.Len(), checks)
 	}
 	for node, n := range nodes {

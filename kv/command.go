@@ -56,7 +56,7 @@ type Command struct {
 	Create  *Session // its indexes are ignored
 }
 
-// Size limits for a Command, enforced by the decoder and the HTTP API.
+// Size limits for a Command, enforced by DecodeCommand and the HTTP API.
 const (
 	MaxKey   = 2048    // bytes
 	MaxValue = 1 << 20 // bytes; a value and its key fit into one log entry
@@ -153,8 +153,8 @@ func AppendCommand(dst []byte, c Command) []byte {
 	return dst
 }
 
-// DecodeCommand is the inverse of AppendCommand. The command's Value shares
-// memory with b. DecodeCommand checks only bounds; Apply checks the rest.
+// DecodeCommand is the inverse of AppendCommand. The command's Value shares memory with
+// b. DecodeCommand checks only size limits; Apply checks everything else.
 func DecodeCommand(b []byte) (Command, error) {
 	r := wire.NewReader(b)
 	if v := r.Byte(); v != commandVersion {

@@ -5,7 +5,7 @@
 //	s := kv.New()
 //	txn := s.Txn()
 //	ok, err := txn.Apply(7, kv.Command{Op: kv.OpSet, Key: "app/port", Value: []byte("80")})
-//	next := txn.Commit() // publish it, then:
+//	next := txn.Commit() // make next visible to readers, then:
 //	txn.Notify()
 //	entry, index := next.Get("app/port", nil) // entry.ModifyIndex and index are 7
 //
@@ -20,9 +20,10 @@
 // ModifyIndex. Deleting a key leaves a tombstone that records the index of the
 // deletion. The index of an absent key or of a prefix is the highest index among its
 // entries and tombstones. The index therefore advances whenever the result changes,
-// including by deletion, and is unaffected by other writes. The leader proposes OpReap
-// to discard old tombstones. They are replaced by the floor, which is the highest index
-// of any reaped tombstone.
+// including by deletion, and is unaffected by other writes. To reap (discard) old
+// tombstones, the leader proposes OpReap. The store then remembers only the floor: the
+// highest index of any reaped tombstone. No absent key or prefix has an index below the
+// floor.
 //
 //	index  command          Get("a/x")  List("a/")  List("b/")
 //	  3    set a/x               3           3           0
@@ -32,12 +33,13 @@
 //	  7    reap up to 5          5           5           6
 //	  8    delete b/z            5           5           8
 //
-// Servers may batch different numbers of commands into each published State. If an
-// absent key is created and deleted between two published States, its index still
-// advances and its waiters still wake, as if every intermediate State had been
-// published. A reap raises the indexes of absent keys and of prefixes to the floor but
-// wakes no waiters: no result has changed, and waking them would wake every client at
-// the same time.
+// A blocking query waits on a radix.Waiter, which a read registers and Txn.Notify
+// wakes. A server publishes a State by making it visible to readers, and may batch any
+// number of commands into it. If an absent key is created and deleted between two
+// published States, its index still advances and its waiters still wake, as if every
+// intermediate State had been published. A reap raises the indexes of absent keys and
+// of prefixes to the floor, but wakes no waiters, because no result has changed and
+// every client would wake at the same time.
 //
 // A client that has a copy of a prefix as of some index can request the Changes since
 // that index. Unchanged keys are not visited, because the trees record when each branch

@@ -2,8 +2,9 @@ package kv
 
 import "fmt"
 
-// Import returns a state that contains entries taken from another program. The entries
-// must not be locked, because sessions do not carry over between clusters.
+// Import returns a state that contains entries exported from another store, such as
+// Consul. The entries must not be locked, because sessions do not carry over between
+// clusters.
 func Import(entries []*Entry) (*State, error) {
 	t := New().Txn()
 	for _, e := range entries {

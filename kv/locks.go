@@ -106,7 +106,7 @@ func (t *sessionsTxn) add(sess *Session) {
 	for _, check := range sess.Checks() {
 		t.byCheck.Insert(radix.Key(node, check, sess.ID), sess)
 	}
-	t.ended.tombs.Delete(sess.ID) // the session's ModifyIndex is newer
+	t.ended.tombs.Delete(sess.ID) // the session's ModifyIndex supersedes the tombstone
 	if sess.TTL > 0 {
 		t.startedTimers = append(t.startedTimers, sess.timer())
 	}
@@ -231,8 +231,8 @@ func (t *Txn) endLockDelay(c Command) bool {
 	return true
 }
 
-// Begun returns the timers started in this transaction, in order. Some may already have
-// ended within the same transaction; see State.Running.
+// Begun returns the timers that this transaction started, in order. Some may already
+// have ended within the same transaction; see State.Running.
 func (t *Txn) Begun() []Timer {
 	if t.sessionChanges == nil {
 		return nil

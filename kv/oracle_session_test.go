@@ -25,6 +25,8 @@ type referenceLocks struct {
 	floors   map[string]uint64 // "session/" or "node/" -> highest reaped index
 }
 
+// apply applies c. ok is false if Txn.Apply must return false, and rejected is true if
+// it must return an error.
 func (n *referenceLocks) apply(index uint64, c Command) (ok, rejected bool) {
 	e, exists := n.keys[c.Key]
 	_, sessionExists := n.sessions[c.Session]

@@ -14,8 +14,8 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// referenceStore is a reference implementation of the store that uses maps and scans them for
-// every query.
+// referenceStore is a reference implementation of the store that uses maps and scans
+// them for every query.
 type referenceStore struct {
 	entries map[string]Entry
 	tombs   map[string]uint64
@@ -230,6 +230,7 @@ func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 	}
 }
 
+// reload saves s and returns the State loaded from that snapshot.
 func reload(t *testing.T, s *State) *State {
 	t.Helper()
 	var b bytes.Buffer

@@ -17,9 +17,9 @@ type prefixTombstone struct {
 	index uint64
 	keys  radix.Tree[*Entry]
 
-	// Only the keys are still needed. Tidy drops their entries in key order.
+	// A tombstone needs only the key, so Tidy frees the entries, in key order.
 	nextToFree   string // the first key that still has its entry
-	entriesFreed bool   // all entries have been dropped
+	entriesFreed bool   // Tidy has freed all entries
 }
 
 // minPrefixTombstoneKeys is the smallest deletion that becomes a prefixTombstone. Below
@@ -42,7 +42,7 @@ func (p prefixTombstone) expand(prefix string) iter.Seq2[string, uint64] {
 	}
 }
 
-// mergeSorted merges two sequences sorted by key into one.
+// mergeSorted merges two sequences that are sorted by key.
 func mergeSorted(a, b iter.Seq2[string, uint64]) iter.Seq2[string, uint64] {
 	return func(yield func(string, uint64) bool) {
 		next, stop := iter.Pull2(b)
@@ -67,7 +67,7 @@ func mergeSorted(a, b iter.Seq2[string, uint64]) iter.Seq2[string, uint64] {
 // some of the deleted keys.
 type prefixTombstoneTxn struct {
 	prefixTombstone
-	txn radix.Txn[*Entry] // modifies keys
+	txn radix.Txn[*Entry] // the transaction on prefixTombstone.keys
 }
 
 func openPrefixTombstones(prefixes []prefixTombstone) (txns []*prefixTombstoneTxn) {
@@ -131,8 +131,9 @@ func (r *tombstoneRun) flush(t *tombstonesTxn) {
 	r.keys = r.keys[:0]
 }
 
-// releaseUnder removes all locks under prefix from the index of held locks. It takes
-// time proportional to the number of sessions that hold locks, not the number of locks.
+// releaseUnder removes all locks on keys that begin with prefix from the locks tree. It
+// takes time proportional to the number of sessions that hold locks, not the number of
+// locks.
 func (t *Txn) releaseUnder(prefix string) {
 	held := &t.sessions().locks
 	for next := ""; ; {
@@ -149,7 +150,8 @@ func (t *Txn) releaseUnder(prefix string) {
 	}
 }
 
-// Untidy reports whether s still retains entries of deleted keys in memory.
+// Untidy reports whether s still holds the entries of deleted keys in memory, as it
+// does after a large deletion. Call Tidy to free them.
 func (s *State) Untidy() bool { return s.firstUnfreed() >= 0 }
 
 // firstUnfreed returns the position of the first prefix tombstone that still has
@@ -158,9 +160,9 @@ func (s *State) firstUnfreed() int {
 	return slices.IndexFunc(s.deleted.prefixes, func(p prefixTombstone) bool { return !p.entriesFreed })
 }
 
-// Tidy returns a copy of s with up to limit entries of deleted keys dropped from
-// memory. s must be Untidy. No read result changes, so no waiters need to be notified.
-// As after a Txn, derive the next State from the returned one.
+// Tidy frees the memory of up to limit deleted entries and returns the resulting State,
+// which replaces s as the base of the next transaction. Call it only if s.Untidy() is
+// true. No read result changes, so no waiters need to be notified.
 func (s *State) Tidy(limit int) *State {
 	next, i := *s, s.firstUnfreed()
 	next.deleted.prefixes = slices.Clone(s.deleted.prefixes)
@@ -168,7 +170,8 @@ func (s *State) Tidy(limit int) *State {
 	return &next
 }
 
-// freeEntries drops up to limit entries, starting at p.next.
+// freeEntries returns a copy of p with up to limit entries freed, starting at
+// p.nextToFree.
 func (p prefixTombstone) freeEntries(limit int) prefixTombstone {
 	txn := p.keys.Txn()
 	for key := range p.keys.Range(p.nextToFree, "") {

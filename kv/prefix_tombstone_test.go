@@ -17,7 +17,8 @@ import (
 // wherever possible; the second never does.
 type replicaPair [2]*State
 
-// forEach calls f for each replica, with that replica's threshold for prefix tombstones.
+// forEach calls f for each replica, with minPrefixTombstoneKeys set to that replica's
+// threshold.
 func (p *replicaPair) forEach(t *testing.T, f func(i int)) {
 	t.Helper()
 	defer func(n int) { minPrefixTombstoneKeys = n }(minPrefixTombstoneKeys)
@@ -42,7 +43,7 @@ func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 			default:
 				c = randomCommand(rng, index, p[0])
 			case 0:
-				c = Command{Op: OpDeleteTree, Key: "k"} // locked keys
+				c = Command{Op: OpDeleteTree, Key: "k"} // the prefix of the keys that randomLockCommand locks
 			case 1, 2, 3, 4, 5, 6, 7, 8, 9:
 			}
 			batch = append(batch, c)

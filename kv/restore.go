@@ -14,7 +14,8 @@ import (
 //
 // A lock's value usually identifies its holder, so a locked key keeps its current
 // value, flags and indexes. The same goes for the holder list of a semaphore that is in
-// use. Saved locks are not restored:
+// use. Saved locks are not restored. In this example, "by s" means locked by session s,
+// and "-" means absent:
 //
 //	key        now       saved                         merged
 //	a          -         1                             1
@@ -26,9 +27,9 @@ import (
 //	member     -         6, by t, with BehaviorDelete  -
 //
 // Merge calls report for each key whose merged state differs from its saved state. The
-// new State has no record of which keys were deleted, so Changes starts over with all
-// existing keys. Merge wakes no waiters: publish the new State, then call AbandonKeys
-// on s.
+// new State has no record of which keys were deleted, so Changes returns a full listing
+// to any client with an older index. Merge wakes no waiters: make the new State visible
+// to readers, then call AbandonKeys on s.
 func (s *State) Merge(index uint64, saved *State, report func(key, reason string)) *State {
 	t := s.beginRestore(index, saved, report)
 	keep := func(e *Entry, reason string) {

@@ -23,7 +23,7 @@ type scriptRunner struct {
 	state   *State
 	index   uint64
 	waiters []namedWaiter
-	saved   *State // set by keep, used by replace
+	saved   *State // set by the keep verb, used by the replace verb
 }
 
 // A namedWaiter is a waiter registered by the script that has not fired yet.
@@ -70,7 +70,7 @@ func (r *scriptRunner) run(c script.Command) string {
 	return "unknown verb " + c.Verb
 }
 
-// write applies one command and reports the waiters that fired.
+// write applies one command and returns the script output for it.
 func (r *scriptRunner) write(c Command) string {
 	return r.applyEntry(func(txn *Txn) string {
 		ok, err := txn.Apply(r.index, c)
@@ -81,8 +81,8 @@ func (r *scriptRunner) write(c Command) string {
 	})
 }
 
-// applyEntry runs fn as the next log entry. It reports the result, the timers that
-// started and the waiters that fired.
+// applyEntry runs fn as the next log entry. It returns the script output: the result,
+// the timers that started and the waiters that fired.
 func (r *scriptRunner) applyEntry(fn func(*Txn) string) string {
 	r.index++
 	txn := r.state.Txn()

@@ -125,8 +125,8 @@ func (s *Session) Checks() []string {
 	return slices.Compact(ids)
 }
 
-// Timed reports whether only TTL expiry or OpSessionDestroy can end the session. If so,
-// the client knows how long the session is guaranteed to exist.
+// Timed reports whether the session has a TTL and no checks. The client of such a
+// session can compute how long the session is guaranteed to exist.
 func (s *Session) Timed() bool {
 	return s.TTL > 0 && len(s.NodeChecks)+len(s.ServiceChecks) == 0
 }
@@ -254,7 +254,7 @@ func AppendSession(dst []byte, s *Session) []byte {
 	return wire.AppendUvarint(dst, s.ModifyIndex)
 }
 
-// DecodeSession is the inverse of AppendSession. It checks only bounds.
+// DecodeSession is the inverse of AppendSession. It checks only size limits.
 func DecodeSession(b []byte) (*Session, error) {
 	r := wire.NewReader(b)
 	s := readSession(r)
@@ -280,7 +280,7 @@ func readSession(r *wire.Reader) *Session {
 	return s
 }
 
-// readCount reads the number of checks that follow. Each takes at least size
+// readCount reads the number of checks that follow. Each check takes at least minSize
 // bytes.
 func readCount(r *wire.Reader, minSize int) int {
 	n := r.Count(minSize)

@@ -16,8 +16,8 @@ const (
 	snapshotVersion = 2
 )
 
-// maxFrameSize is the size limit for a snapshot frame. The largest frame is an entry: a
-// key, a value, a session ID and a few integers.
+// maxFrameSize is the size limit for a snapshot frame, in bytes. The largest frame is
+// an entry: a key, a value, a session ID and a few integers.
 const maxFrameSize = MaxKey + MaxValue + MaxSessionID + 128
 
 // Save writes the state to w. Equal states produce identical bytes. Save buffers its
@@ -31,7 +31,8 @@ func (s *State) Save(w io.Writer) error {
 	return nil
 }
 
-// write writes the whole state to w. It ignores write errors, so w must record them.
+// write writes the whole state to w. It ignores write errors, so w must either never
+// fail or retain its error, as a bufio.Writer does.
 func (s *State) write(w io.Writer) {
 	var frame, payload []byte
 	writeFrame := func() {

@@ -18,15 +18,16 @@ type State struct {
 }
 
 // sessions holds the live sessions and their locks, and the lock-delays and tombstones
-// left by ended sessions. Node names in keys are lower case.
+// left by ended sessions. The comments below give each tree's key. Node names in keys
+// are in lower case.
 type sessions struct {
 	byID        radix.Tree[*Session]
-	byNode      radix.Tree[*Session] // node, ID
-	byCheck     radix.Tree[*Session] // node, check ID, ID
+	byNode      radix.Tree[*Session] // node, session ID
+	byCheck     radix.Tree[*Session] // node, check ID, session ID
 	countByNode radix.Tree[int]      // node -> number of sessions
-	locks       radix.Tree[struct{}] // ID, key; mirrors Entry.Session
+	locks       radix.Tree[struct{}] // session ID, locked key; mirrors Entry.Session
 	delays      radix.Tree[Delay]    // key
-	ended       tombstones           // IDs
+	ended       tombstones           // session ID
 	endedByNode tombstones           // node -> index at which its last session ended
 }
 

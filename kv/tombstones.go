@@ -53,8 +53,8 @@ func (ts tombstones) newest(prefix string, index uint64) uint64 {
 	return ts.tombs.Newest(prefix, index, tombstoneTimestamp)
 }
 
-// tombstoneTimestamp returns a tombstone's date in the radix tree, which is the index of the
-// deletion.
+// tombstoneTimestamp returns a tombstone's timestamp in the radix tree, which is the
+// index of the deletion.
 func tombstoneTimestamp(tomb uint64) uint64 { return tomb }
 
 // since returns the tombstones under prefix that are newer than index, in key order. It

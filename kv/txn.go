@@ -9,8 +9,8 @@ import (
 )
 
 // A Txn builds the next State from any number of commands. It is not safe for
-// concurrent use. After Commit, publish the new State and then call Notify. To abort a
-// transaction, discard the Txn without calling Commit.
+// concurrent use. After Commit, make the new State visible to readers and then call
+// Notify. To abort a transaction, discard the Txn without calling Commit.
 type Txn struct {
 	base           *State
 	entries        radix.Txn[*Entry]
@@ -41,8 +41,8 @@ func (t *Txn) Commit() *State {
 	return s
 }
 
-// Notify wakes the waiters affected by the transaction. Call it once, after publishing
-// the new State.
+// Notify wakes the waiters affected by the transaction. Call it once, after the new
+// State is visible to readers.
 func (t *Txn) Notify() {
 	t.NotifySome(math.MaxInt)
 }
@@ -131,12 +131,12 @@ func (t *Txn) put(index uint64, e *Entry) {
 	e.Value = cloneValue(e.Value) // the command's value may be part of a large message
 	t.setTimestamp(index)
 	t.entries.Insert(e.Key, e)
-	t.deleted.remove(e.Key) // the entry's ModifyIndex is newer
+	t.deleted.remove(e.Key) // the entry's ModifyIndex supersedes the tombstone
 	t.moveLock(e.Key, holder, e.Session)
 }
 
-// setTimestamp stamps subsequent changes to the trees with index, so that Changes can find
-// them.
+// setTimestamp stamps subsequent changes to the trees with index, so that Changes can
+// find them.
 func (t *Txn) setTimestamp(index uint64) {
 	t.entries.SetTimestamp(index)
 	t.deleted.tombs.SetTimestamp(index)
@@ -152,8 +152,8 @@ func sameContent(a, b *Entry) bool {
 		bytes.Equal(a.Value, b.Value)
 }
 
-// setCAS writes the key if its ModifyIndex equals the given one, or if the key is
-// absent and the given index is 0.
+// setCAS writes the key if its ModifyIndex equals c.CAS, or if the key is absent and
+// c.CAS is 0.
 func (t *Txn) setCAS(index uint64, c Command) bool {
 	var current uint64
 	if old, ok := t.entries.Get(c.Key); ok {
@@ -176,8 +176,8 @@ func (t *Txn) remove(index uint64, key string) {
 	}
 }
 
-// removeCAS deletes the key if its ModifyIndex equals the given one. An absent
-// key counts as deleted, as in Consul.
+// removeCAS deletes the key if its ModifyIndex equals c.CAS. Deleting an absent key
+// succeeds, as in Consul.
 func (t *Txn) removeCAS(index uint64, c Command) bool {
 	if old, ok := t.entries.Get(c.Key); ok && old.ModifyIndex != c.CAS {
 		rejectsDeleteCAS.Hit()
@@ -188,8 +188,8 @@ func (t *Txn) removeCAS(index uint64, c Command) bool {
 }
 
 // removeTree deletes every key that begins with prefix. Each key leaves its own
-// tombstone, so that the index of a longer prefix advances only if a key under it was
-// deleted. A large deletion leaves a prefixTombstone instead.
+// tombstone, so that a deletion advances the index only of those prefixes that lost a
+// key. A large deletion leaves an equivalent prefixTombstone instead.
 func (t *Txn) removeTree(index uint64, prefix string) {
 	t.setTimestamp(index)
 	removed := t.entries.DeletePrefix(prefix)

@@ -11,7 +11,7 @@ import (
 // codecVersion is the first byte of an encoded message or configuration.
 const codecVersion = 1
 
-// Size limits enforced by the decoder. No server sends a message longer than
+// Size limits enforced by DecodeMessage. No server sends a message longer than
 // MaxMessageBytes.
 const (
 	MaxEntryBytes   = 8 << 20 // the data of one entry
@@ -179,6 +179,7 @@ func appendAppendRequest(dst []byte, b AppendRequest) []byte {
 
 func readAppendRequest(r *wire.Reader, messageTerm Term) AppendRequest {
 	b := AppendRequest{PrevIndex: readIndex(r), PrevTerm: readTerm(r), Commit: readIndex(r)}
+	// An entry takes at least 3 bytes: kind, term delta and data length.
 	n := r.Count(3)
 	if n == 0 || r.Err() != nil {
 		return b

@@ -8,7 +8,7 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// Size limits for a configuration, enforced by Validate and the decoder.
+// Size limits for a configuration, enforced by Validate and DecodeConfiguration.
 const (
 	maxIDBytes   = 255
 	maxAddrBytes = 512
@@ -55,6 +55,7 @@ func readConfiguration(r *wire.Reader) Configuration {
 }
 
 func readPeers(r *wire.Reader) []Peer {
+	// A peer takes at least 2 bytes: the lengths of its ID and address.
 	n := r.Count(2)
 	if n > maxPeers {
 		r.Fail(fmt.Errorf("%w: %d peers, at most %d", wire.ErrTooLong, n, maxPeers))

@@ -13,9 +13,9 @@ type testServer struct {
 	now time.Duration
 }
 
-// newTestServer returns server n1 of a three-server cluster. Its log has one entry for each
-// of the given terms, the first of which holds the configuration. Its current term is
-// the last of the terms.
+// newTestServer returns server n1 of a three-server cluster. Its log has one entry for
+// each of the given terms, the first of which holds the configuration. Its current term
+// is the last of the terms.
 func newTestServer(t *testing.T, configure func(*Config, *Stored), terms ...Term) *testServer {
 	t.Helper()
 	cfg := Config{

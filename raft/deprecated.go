@@ -30,8 +30,8 @@ func ReadEntry(r *wire.Reader) Entry {
 	return e
 }
 
-// recoveryTermJump is the amount by which Recover raises terms. Failed elections never raise a
-// term that far.
+// recoveryTermJump is the amount by which Recover raises terms. Failed elections never
+// raise a term that far.
 const recoveryTermJump = 1 << 20
 
 // Recover forces a new configuration on a stopped server. Operators use it when a
@@ -45,9 +45,9 @@ const recoveryTermJump = 1 << 20
 //
 //	log on disk      (10, term 5)              s1
 //	                 (12, term 5)              s2, has all of s1's entries
-//	after Recover    (11, term 5+leap)         s1
-//	                 (13, term 5+leap)         s2, wins the election
-//	next leader      term 2*leap+1
+//	after Recover    (11, term 5+jump)         s1
+//	                 (13, term 5+jump)         s2, wins the election
+//	next leader      term 2*jump+1
 //
 // The term of the new entry depends only on the term of the last entry. Logs therefore
 // keep their order, and two different logs never get an entry with the same index and

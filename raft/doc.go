@@ -121,7 +121,7 @@
 //	  appending a command                 leader.go       Propose
 //	  sending entries                     replication.go  replicate, sendAppend
 //	  accepting or rejecting entries      replication.go  handleAppendRequest
-//	  finding where logs diverge          log.go          reject, nextIndexAfter
+//	  finding where logs diverge          log.go          buildRejection, nextIndexAfter
 //	  committing an entry                 leader.go       advanceCommit
 //	  delaying a message for the disk     effects.go      send, sendDurable
 //	  delivering committed entries        effects.go      Effects

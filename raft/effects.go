@@ -107,8 +107,8 @@ type heldMessage struct {
 	msg   Message
 }
 
-// maxHeldMessages limits the number of held messages while the disk is stalled. Beyond the
-// limit the oldest message is dropped, which the protocol treats as message loss.
+// maxHeldMessages limits the number of held messages while the disk is stalled. Beyond
+// the limit the oldest message is dropped, which the protocol treats as message loss.
 const maxHeldMessages = 1024
 
 func (d *disk) hasPending() bool {
@@ -167,8 +167,8 @@ func (d *disk) issueWrite(hard HardState, l *log) *Write {
 	return w
 }
 
-// markDurable records that all writes up to id are durable and returns the last durable
-// log index.
+// markDurable records that all writes up to id are durable. stable is the last durable
+// log index so far, and the result is its new value.
 func (d *disk) markDurable(id WriteID, stable Index) Index {
 	d.durable = max(d.durable, min(id, d.issued))
 	n := 0

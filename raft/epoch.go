@@ -39,8 +39,8 @@ func (t Term) Epoch() Epoch {
 // FirstTerm returns the lowest term of the epoch.
 func (e Epoch) FirstTerm() Term { return Term(e) << electionBits }
 
-// next returns an epoch above e for a recovery at the given Unix time. server is
-// the recovering server's position among the cluster's members.
+// next returns an epoch above e for a recovery at the given Unix time. server is the
+// position, among the cluster's members, of the server that performs the recovery.
 func (e Epoch) next(unix int64, server int) Epoch {
 	second := max(Epoch(min(max(unix, 0), maxUnixTime)), max(e, firstEpoch)>>serverBits+1)
 	return second<<serverBits | Epoch(server)%(1<<serverBits)

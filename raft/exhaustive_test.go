@@ -25,8 +25,8 @@ var scopes = []scope{
 // configuration.
 var freshDisks = [3]Stored{diskOf(1), diskOf(1), diskOf(1)}
 
-// figure8Disks holds the disks from figure 8 (c) of the paper, reduced to three servers. n1
-// was leader in term 2 and n3 in term 3, and neither replicated its entry.
+// figure8Disks holds the disks from figure 8 (c) of the paper, reduced to three
+// servers. n1 was leader in term 2 and n3 in term 3, and neither replicated its entry.
 //
 //	n1  1 2
 //	n2  1
@@ -170,9 +170,9 @@ func TestSearchFindsPlantedBugs(t *testing.T) {
 	}
 }
 
-// The table merges all histories that lead to the same state. This test follows random
-// paths with servers that keep their full history, and compares them with the states in
-// the table after each event.
+// stateTable merges all event sequences that lead to the same fingerprint. This test
+// follows random paths with live servers that are never merged, and compares them with
+// the states in the table after each event.
 func TestMergedStatesAreEquivalent(t *testing.T) {
 	for _, s := range scopes {
 		x := &explorer{scope: s, servers: newStateTable(s, bug{}), seen: map[clusterState]struct{}{}}

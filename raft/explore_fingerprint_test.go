@@ -24,7 +24,7 @@ func (a *actor) runFingerprinter() *fingerprinter {
 // fingerprint.
 var ignoredFields = map[string]string{
 	"Raft.cfg":                  "never changes",
-	"Raft.now":                  "derived from counts.Beats",
+	"Raft.now":                  "derived from counts.Heartbeats",
 	"election.deadline":         "the search fires the timer",
 	"election.lastHeard":        "CheckQuorum is off",
 	"leadership.nextHeartbeat":  "the search fires the timer",

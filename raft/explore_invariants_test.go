@@ -44,8 +44,8 @@ func electionSafety(a, b *view) error {
 	return nil
 }
 
-// leaderAppendOnly checks that "a leader never overwrites or deletes entries in its log; it
-// only appends new entries".
+// leaderAppendOnly checks that "a leader never overwrites or deletes entries in its
+// log; it only appends new entries".
 func leaderAppendOnly(id NodeID, before, after []Entry) error {
 	for i, e := range before {
 		if i >= len(after) || !equalEntries(e, after[i]) {

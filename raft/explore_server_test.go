@@ -134,8 +134,8 @@ func (a *actor) enabledEvents(lastTerm Term) []event {
 	return events
 }
 
-// waitsForDisk reports whether the server is waiting for its disk. A leader never waits,
-// because it writes in parallel with its followers (thesis 10.2.1).
+// waitsForDisk reports whether the server is waiting for its disk. A leader never
+// waits, because it writes in parallel with its followers (thesis 10.2.1).
 func (a *actor) waitsForDisk() bool { return len(a.writes) > 0 && a.leaderTerm() == 0 }
 
 // applyEffects processes effects like a driver. Writes stay queued until persist is

@@ -23,7 +23,7 @@ type serverState struct {
 	next   map[event]int32 // the next state after each event that was tried
 
 	enabled      []event // local events that can occur next
-	waitsForDisk bool    // waiting for its disk; receives no messages
+	waitsForDisk bool    // if set, it receives no messages
 	sent         []event // every message it has ever sent, sorted
 	term         Term    // durable term
 	counts       eventCounts
@@ -118,8 +118,8 @@ func (t *stateTable) internMessage(m Message) event {
 	return ev
 }
 
-// relevantMessages returns the messages that can still affect a server in the scope's last
-// term.
+// relevantMessages returns the messages in sent that can still affect a server in the
+// scope's last term.
 func (t *stateTable) relevantMessages(sent []event) []event {
 	return slices.DeleteFunc(slices.Clone(sent), func(ev event) bool {
 		m := t.messages[ev]

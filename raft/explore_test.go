@@ -28,7 +28,7 @@ import (
 // each state. To try another event in a state, it replays the events leading to that
 // state.
 
-// serverIDs lists the servers in the order in which they appear in a state.
+// serverIDs lists the servers in the order in which they appear in a clusterState.
 var serverIDs = [3]NodeID{"n1", "n2", "n3"}
 
 // scope defines the initial state and the limits of a search.
@@ -40,7 +40,7 @@ type scope struct {
 	limit     eventCounts // totals across all three servers
 }
 
-// clusterState is a cluster state: the state number of each server.
+// clusterState holds the state number of each server.
 type clusterState [3]int32
 
 // visit is a cluster state and the event that first led to it.

@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// The tests in this file check the rules in figure 2 of the Raft paper, following the
-// paper's order and wording.
+// The tests in this file check the rules in figure 2 of the Raft paper, in the paper's
+// order. The comment on each test names the rule.
 
 func expectMessages(t *testing.T, got []Message, want ...Body) {
 	t.Helper()

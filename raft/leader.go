@@ -19,7 +19,7 @@ type leadership struct {
 	nextHeartbeat   time.Duration // when the next round is due
 	reads           []pendingRead // in order; see read.go
 	transfer        *transfer     // nil unless a transfer is in progress
-	sentTimeoutNow  bool          // a TimeoutNow was sent in this term; see LeaseUntil
+	sentTimeoutNow  bool          // a TimeoutNow was sent in this term, so there is no lease; see LeaseUntil
 	leaseDroppedAt  time.Duration // heartbeats sent up to this time grant no lease; see DropLease
 	dirty           bool          // there may be messages to send
 	hasRemovedPeers bool          // peers may include removed members

@@ -198,9 +198,9 @@ func (l *log) findConflict(entries []Entry) int {
 // undelivered returns the committed entries that Effects has not returned yet.
 func (l *log) undelivered() []Entry { return l.slice(l.delivered+1, l.commit) }
 
-// buildRejection builds the response to a leader whose log differs at prev. Its hint lets the
-// leader skip an entire term of this log: "the follower can include the term of the
-// conflicting entry and the first index it stores for that term" (raft 5.3).
+// buildRejection builds the response to a leader whose log differs at prev. Its hint
+// lets the leader skip an entire term of this log: "the follower can include the term
+// of the conflicting entry and the first index it stores for that term" (raft 5.3).
 func (l *log) buildRejection(prev Index) AppendReject {
 	if prev > l.last() {
 		return AppendReject{PrevIndex: prev, HintIndex: l.last() + 1}
@@ -209,9 +209,10 @@ func (l *log) buildRejection(prev Index) AppendReject {
 	return AppendReject{PrevIndex: prev, HintTerm: term, HintIndex: max(l.firstOfTerm(term), l.commit+1)}
 }
 
-// nextIndexAfter returns the index from which the leader should resend after the rejection
-// b. If the leader has entries in the follower's conflicting term, that is the index
-// after the last of them. Otherwise it is the follower's first index in that term.
+// nextIndexAfter returns the index from which the leader should resend after the
+// rejection b. If the leader has entries in the follower's conflicting term, that is
+// the index after the last of them. Otherwise it is the follower's first index in that
+// term.
 //
 // Each rejection moves to an earlier term in the follower's log, so there is at most
 // one rejection per term: "one AppendEntries RPC will be required for each term with

@@ -93,8 +93,8 @@ func (m *membership) endBootstrapIfCommitted(commit Index) {
 	}
 }
 
-// endBootstrap switches to majority decisions when this server follows another leader,
-// which a majority has elected.
+// endBootstrap switches to majority decisions when this server starts following another
+// leader.
 func (m *membership) endBootstrap() {
 	if m.index() > 0 {
 		m.quorum.unanimous = false
@@ -210,7 +210,8 @@ func (r *Raft) advanceConfigChange() {
 	}
 }
 
-// countVoterChanges returns the number of voters added or removed between old and target.
+// countVoterChanges returns the number of voters added or removed between old and
+// target.
 func countVoterChanges(old, target Configuration) int {
 	n := 0
 	for _, p := range old.Voters {

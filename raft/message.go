@@ -115,9 +115,10 @@ type ReadResponse struct {
 // term from Message.Term (raft 5.1).
 type StaleTerm struct{}
 
-// Fork tells a follower the position of the last entry before the leader's epoch. It
-// has no response. Release c8ec05a7 ignores this message, and it must not be sent to
-// release 5b49a2a.
+// Fork tells a follower where the history forked in the latest recovery (see
+// [Raft.Recover]). Last is the last entry before the leader's epoch. Fork has no
+// response. Release c8ec05a7 ignores this message, and it must not be sent to release
+// 5b49a2a.
 type Fork struct{ Last Position }
 
 func (Fork) body()          {}

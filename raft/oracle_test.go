@@ -153,8 +153,8 @@ func TestConflictHintsNeedOneRejectionPerTerm(t *testing.T) {
 	}
 }
 
-// TestLogMatchesReferenceModel applies random appends, truncations and compactions to both a
-// log and a map, and compares them after each operation.
+// TestLogMatchesReferenceModel applies random appends, truncations and compactions to
+// both a log and a map, and compares them after each operation.
 func TestLogMatchesReferenceModel(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(4, 4))
 	for range 60 {

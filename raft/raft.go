@@ -34,8 +34,8 @@ type Raft struct {
 	catchUpIndex Index             // index a recovering server must reach, or 0 if unknown
 	incoming     *incomingSnapshot // snapshot being received, or nil
 
-	// See recover.go.
-	fork              fork   // latest known fork point
+	// State for recovery from a lost majority; see recover.go.
+	fork              fork   // latest known point where a recovery forked the history
 	ignoredBeforeFork int    // messages ignored while waiting for a Fork
 	rejoinedEpoch     Epoch  // epoch of the leader that the entire log is known to match
 	stopReason        string // why the server has stopped, or "" if it is running
@@ -177,14 +177,14 @@ func (r *Raft) shouldAccept(m Message) bool {
 		return false
 	}
 	b, ok := m.Body.(VoteRequest)
-	if !ok || m.Term.Epoch() < r.hard.Term.Epoch() { // the response will fence a candidate from an old epoch
+	if !ok || m.Term.Epoch() < r.hard.Term.Epoch() { // a candidate from an old epoch learns of the recovery from the response
 		return true
 	}
 	if !b.Transfer && r.inLeaderLease() {
 		ignoresVoteRequest.Hit()
 		return false
 	}
-	return b.LastTerm.Epoch() == m.Term.Epoch() // older releases campaign even when fenced
+	return b.LastTerm.Epoch() == m.Term.Epoch() // older releases campaign even when fenced; see Fenced
 }
 
 // isFromLeader reports whether b is a type of message that only leaders send.
@@ -300,7 +300,7 @@ func (r *Raft) Persisted(now time.Duration, id WriteID) {
 // advanceClock moves r.now forward to now. It ignores earlier times.
 func (r *Raft) advanceClock(now time.Duration) { r.now = max(r.now, now) }
 
-// trace marks a tracepoint as hit and reports it to Config.Trace.
+// trace counts a hit on the tracepoint and reports the event to Config.Trace.
 func (r *Raft) trace(point *tracepoint.Kind, args ...any) {
 	point.Hit()
 	if r.cfg.Trace != nil {

@@ -46,9 +46,8 @@ func (w *world) checkLeader(m *worldMember) {
 	}
 }
 
-// checkLogMatching checks that "if two logs contain an entry with the same index
-// and term, then the logs are identical in all entries up through the given
-// index" (log matching).
+// checkLogMatching checks that "if two logs contain an entry with the same index and
+// term, then the logs are identical in all entries up through the given index".
 func (w *world) checkLogMatching() {
 	for i, a := range w.members {
 		for _, b := range w.members[i+1:] {

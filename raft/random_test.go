@@ -50,6 +50,7 @@ type world struct {
 	completedReads int
 }
 
+// worldMember is a server in a world, with its own drifting clock.
 type worldMember struct {
 	*member
 	clockOffset     time.Duration

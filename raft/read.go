@@ -141,6 +141,7 @@ type forwardedReads struct {
 	count   int
 }
 
+// readBatch is a group of forwarded reads that share one ReadRequest.
 type readBatch struct {
 	seq      uint64
 	mode     ReadMode

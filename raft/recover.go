@@ -76,7 +76,8 @@ func (r *Raft) Recover(now time.Duration, c Configuration, e Epoch) error {
 	return nil
 }
 
-// Fenced reports whether the server knows of a recovery that is not yet in its log.
+// Fenced reports whether the server knows of a recovery that is not yet in its log. A
+// fenced server does not campaign.
 func (r *Raft) Fenced() bool { return r.log.last() > 0 && r.hard.Term.Epoch() > r.Epoch() }
 
 // recordFork finds and records the point where the log's current epoch starts. It must
@@ -98,9 +99,9 @@ func (r *Raft) sendFork(to NodeID) {
 	}
 }
 
-// maxIgnoredBeforeFork is the number of messages a fenced server ignores while waiting for a
-// Fork. A leader that has compacted its log and restarted no longer knows the fork
-// point.
+// maxIgnoredBeforeFork is the number of messages a fenced server ignores while waiting
+// for a Fork. The wait is limited because the Fork may never come: a leader that has
+// compacted its log and restarted no longer knows the fork point.
 const maxIgnoredBeforeFork = 5
 
 // mayDiscard reports whether the leader may replace this server's uncommitted entries
@@ -145,7 +146,8 @@ func (r *Raft) acceptCommitted(leader NodeID, index Index) {
 	r.sendDurable(leader, AppendAccept{Match: index})
 }
 
-// stopDiverged permanently stops the server and leaves its log unchanged.
+// stopDiverged permanently stops a server whose history has diverged from the
+// cluster's. It leaves the log unchanged.
 func (r *Raft) stopDiverged(format string, args ...any) {
 	r.stopReason = fmt.Sprintf(format, args...)
 	r.trace(diverges, r.stopReason)

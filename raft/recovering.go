@@ -121,8 +121,8 @@ func (r *Raft) mustConfirmLeader() bool {
 	return true
 }
 
-// recordLeaderConfirmed records a successful read: the leader of this term was still current,
-// and its log was committed up to index.
+// recordLeaderConfirmed records a successful read: the leader of this term was still
+// current, and its log was committed up to index.
 func (r *Raft) recordLeaderConfirmed(index Index) { r.catchUpIndex = max(r.catchUpIndex, index) }
 
 // maybeFinishRecovering lets a recovering server vote again once its log matches the

@@ -141,7 +141,7 @@ func (r *Raft) handleAppendRequest(from NodeID, b AppendRequest) {
 // sendReject tells the leader that the logs do not match at prev.
 func (r *Raft) sendReject(leader NodeID, prev Index) {
 	rejectsAppend.Hit()
-	r.catchUpIndex = max(r.catchUpIndex, prev) // the leader may have counted a recovering server up to prev
+	r.catchUpIndex = max(r.catchUpIndex, prev) // the leader may have relied on a lost acknowledgment up to prev
 	r.send(leader, r.log.buildRejection(prev))
 }
 
@@ -268,7 +268,8 @@ type progress struct {
 	ackedSentAt time.Duration // send time of the latest acknowledged heartbeat, or longAgo
 }
 
-// startProbing enters the probing state and searches for a matching index, starting at next.
+// startProbing enters the probing state, in which the leader searches for a matching
+// index. The search starts at next.
 func (p *progress) startProbing(next Index) {
 	p.state, p.next, p.probePending = probing, max(next, p.match+1), false
 	p.window, p.snapshot = window{}, nil

@@ -60,7 +60,7 @@ func TestLeaderProbesAgainAfterDelayedRejection(t *testing.T) {
 	}
 	c.deliver("n2", term, AppendReject{PrevIndex: match, HintIndex: 1})
 	if p := c.lead.peer("n2"); p.match != 0 || p.catchUpTarget != match {
-		t.Errorf("after the second rejection: match = %d, missing = %d; want 0 and the last index", p.match, p.catchUpTarget)
+		t.Errorf("after the second rejection: match = %d, catchUpTarget = %d; want 0 and the last index", p.match, p.catchUpTarget)
 	}
 }
 

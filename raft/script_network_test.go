@@ -51,9 +51,9 @@ func (c *scriptCluster) takeVotes() (votes []Message) {
 	return votes
 }
 
-// selectMessages splits the network into the messages that the command selects and all
-// others. "n1->n2" selects messages from n1 to n2, "n1->*" all messages from n1,
-// "*->n1" all messages to n1, and "n1" both. Multiple arguments select the union.
+// selectMessages splits the messages in the network into those that the command selects
+// and all others. "n1->n2" selects messages from n1 to n2, "n1->*" all messages from
+// n1, "*->n1" all messages to n1, and "n1" both. Multiple arguments select the union.
 // type=vote restricts the selection to messages whose text starts with "vote".
 func (c *scriptCluster) selectMessages(cmd script.Command) (selected, others []Message) {
 	for _, m := range c.network {
@@ -111,9 +111,9 @@ func (c *scriptCluster) duplicate(cmd script.Command) {
 	c.network = append(c.network, selected...)
 }
 
-// settle delivers messages until the network is empty. Messages selected by without=n3
-// (or without=n1->n3) are dropped instead. With hold=timeout-now, messages whose text
-// starts with that prefix remain in the network.
+// settle implements the command "settle", which delivers messages until the network is
+// empty. Messages selected by without=n3 (or without=n1->n3) are dropped instead. With
+// hold=timeout-now, messages whose text starts with that prefix remain in the network.
 func (c *scriptCluster) settle(cmd script.Command) {
 	without := script.Command{Args: strings.Split(cmd.Named["without"], ",")}
 	hold := script.Command{Named: map[string]string{"type": cmd.Named["hold"]}}
@@ -132,6 +132,8 @@ func (c *scriptCluster) settle(cmd script.Command) {
 	c.network = held
 }
 
+// settleAll processes the effects of every server, then delivers messages until the
+// network is empty.
 func (c *scriptCluster) settleAll() {
 	for _, id := range c.order {
 		c.drain(c.members[id])

@@ -12,10 +12,10 @@ import (
 
 // This file contains the remaining script commands.
 
-// addNodes implements "nodes n1 n2 ...", which adds servers. With log=1,1,2, their disks
-// hold entries with those terms; the first entry is a configuration of all the servers,
-// or of those in voters=. term=3 and vote=n2 set the hard state. Without any of these
-// options, a server starts out recovering.
+// addNodes implements "nodes n1 n2 ...", which adds servers. With log=1,1,2, their
+// disks hold entries with those terms; the first entry is a configuration of all the
+// servers, or of those in voters=. term=3 and vote=n2 set the hard state. Without any
+// of these options, a server starts out recovering.
 func (c *scriptCluster) addNodes(cmd script.Command) {
 	voters := nodeIDs(cmd.Args)
 	if cmd.Has("voters") {
@@ -108,8 +108,8 @@ func (c *scriptCluster) heartbeat(cmd script.Command) {
 	m.raft.Tick(c.clock(m))
 }
 
-// fastForwardClock implements "impatient n1", which advances only n1's clock to its next
-// deadline.
+// fastForwardClock implements "impatient n1", which advances only n1's clock to its
+// next deadline.
 func (c *scriptCluster) fastForwardClock(cmd script.Command) {
 	m := c.member(cmd)
 	c.clockOffset[m.id] += max(0, m.raft.Deadline()-c.clock(m))
@@ -125,9 +125,9 @@ func (c *scriptCluster) advance(cmd script.Command) {
 	c.now += d
 }
 
-// runFor implements "pass 300ms", which runs the cluster for the duration, firing timers
-// and delivering messages immediately. It prints nothing. without= and hold= work as in
-// settle.
+// runFor implements "pass 300ms", which runs the cluster for the duration, firing
+// timers and delivering messages immediately. It prints nothing. without= and hold=
+// work as in settle.
 func (c *scriptCluster) runFor(cmd script.Command) {
 	d, err := time.ParseDuration(cmd.Arg(0))
 	if err != nil {
@@ -162,8 +162,8 @@ func (c *scriptCluster) elect(cmd script.Command) {
 	c.printf("%s %s in term %d", m.id, m.raft.Role(), m.raft.Term())
 }
 
-// setSlowDisk implements "slow n1", which makes n1's writes wait for persist, and "slow n1
-// off", which makes them durable immediately again.
+// setSlowDisk implements "slow n1", which makes n1's writes wait for persist, and "slow
+// n1 off", which makes them durable immediately again.
 func (c *scriptCluster) setSlowDisk(cmd script.Command) { c.member(cmd).slowDisk = cmd.Arg(1) != "off" }
 
 // persist implements "persist n1", which makes all of n1's pending writes durable, or
@@ -203,7 +203,8 @@ func (c *scriptCluster) read(cmd script.Command) {
 	}
 }
 
-// changeMembers implements "change n1 voters=n1,n2 learners=n3", which changes the membership.
+// changeMembers implements "change n1 voters=n1,n2 learners=n3", which changes the
+// membership.
 func (c *scriptCluster) changeMembers(cmd script.Command) {
 	m := c.member(cmd)
 	target := configOf(nodeIDs(strings.Split(cmd.Named["voters"], ","))...)
@@ -253,7 +254,8 @@ func (c *scriptCluster) backup(cmd script.Command) {
 	m.backup, m.backupSnapshotData = m.disk, m.snapshotData
 }
 
-// restoreBackup implements "rewind n1", which restarts n1 from the copy saved by backup.
+// restoreBackup implements "rewind n1", which restarts n1 from the copy saved by
+// backup.
 func (c *scriptCluster) restoreBackup(cmd script.Command) {
 	m := c.member(cmd)
 	m.crash()
@@ -261,8 +263,8 @@ func (c *scriptCluster) restoreBackup(cmd script.Command) {
 	c.start(m)
 }
 
-// recoverOffline implements "recover n1 n1,n2", which forces a configuration of n1 and n2 on
-// the stopped server n1.
+// recoverOffline implements "recover n1 n1,n2", which forces a configuration of n1 and
+// n2 on the stopped server n1.
 func (c *scriptCluster) recoverOffline(cmd script.Command) {
 	m := c.member(cmd)
 	w, err := Recover(m.disk, configOf(nodeIDs(strings.Split(cmd.Arg(1), ","))...))
@@ -277,8 +279,8 @@ func (c *scriptCluster) recoverOffline(cmd script.Command) {
 	c.printf("appended %d entries, term is %d", len(w.Entries), m.disk.Hard.Term)
 }
 
-// recoverOnline implements "force n1 n1,n2 at=5000", which makes the running server n1 start a
-// new epoch at the given Unix time.
+// recoverOnline implements "force n1 n1,n2 at=5000", which makes the running server n1
+// start a new epoch at the given Unix time.
 func (c *scriptCluster) recoverOnline(cmd script.Command) {
 	m := c.member(cmd)
 	unix, _ := strconv.ParseInt(cmd.Named["at"], 10, 64)
@@ -299,8 +301,8 @@ func (c *scriptCluster) running(cmd script.Command) []*member {
 	return out
 }
 
-// showLogs prints the terms in each log, as in the paper's figures. A bar follows the last
-// committed entry.
+// showLogs implements "logs", which prints the terms in each log, as in the paper's
+// figures. A vertical bar follows the last committed entry.
 func (c *scriptCluster) showLogs(cmd script.Command) {
 	for _, m := range c.running(cmd) {
 		var b strings.Builder
@@ -319,7 +321,8 @@ func (c *scriptCluster) showLogs(cmd script.Command) {
 	}
 }
 
-// showRoles prints one line per server with its role, term, vote, leader and log position.
+// showRoles implements "roles", which prints one line per server with its role, term,
+// vote, leader and log position.
 func (c *scriptCluster) showRoles(cmd script.Command) {
 	for _, m := range c.running(cmd) {
 		r := m.raft
@@ -345,7 +348,8 @@ func (c *scriptCluster) lease(cmd script.Command) {
 	}
 }
 
-// showApplied prints the commands that each server has applied.
+// showApplied implements "applied", which prints the commands that each server has
+// applied.
 func (c *scriptCluster) showApplied(cmd script.Command) {
 	for _, m := range c.running(cmd) {
 		var words []string

@@ -55,8 +55,9 @@ func (r *Raft) Compact(now time.Duration, meta SnapshotMeta) {
 	r.trace(compacts, r.log.base)
 }
 
-// oldestFollowerIndex returns the index after which at least one responsive follower still
-// needs the log.
+// oldestFollowerIndex returns the index that the slowest responsive follower has
+// reached, or will reach once it loads its snapshot. That follower still needs all
+// later entries.
 //
 //	n3 is sent the snapshot up to 900            loads it, needs 901 ...
 //	leader     900 ....... 1900, snapshot ....... 2900, snapshot
@@ -136,8 +137,8 @@ func (r *Raft) SnapshotData(now time.Duration, read SnapshotRead, data []byte, l
 	r.send(p.id, SnapshotPart{Meta: p.snapshot.meta, Offset: read.Offset, Data: data, Last: last})
 }
 
-// handleSnapshotAck moves the transfer, forward or backward, to the offset that the
-// follower reports.
+// handleSnapshotAck continues sending the snapshot from the offset that the follower
+// reports, which may be earlier than the current offset.
 func (r *Raft) handleSnapshotAck(from NodeID, b SnapshotAck) {
 	p := r.recordContact(from)
 	if p == nil || p.state != sendingSnapshot || p.snapshot.meta.Index != b.Index || p.snapshot.offset == b.Received {
@@ -147,7 +148,8 @@ func (r *Raft) handleSnapshotAck(from NodeID, b SnapshotAck) {
 }
 
 // retrySnapshot resends a chunk that has gone unacknowledged for an election timeout.
-// The chunk is requested from the driver again so that the core need not keep a copy.
+// The chunk is requested from the driver again so that the leader need not keep a copy
+// in memory.
 func (r *Raft) retrySnapshot(p *progress) {
 	if p.snapshot.sent && r.now-p.sentAt >= r.cfg.ElectionTimeoutMax {
 		resendsChunk.Hit()

@@ -101,7 +101,7 @@ func TestQueuesAreBounded(t *testing.T) {
 		}
 	}
 	if err := c.Read(c.now, 1, ReadQuorum); !errors.Is(err, ErrBusy) {
-		t.Errorf("Read on a follower beyond maxReads = %v, want ErrBusy", err)
+		t.Errorf("Read on a follower beyond maxPendingReads = %v, want ErrBusy", err)
 	}
 	c.deliver("n2", 1, Heartbeat{})
 	c.timeOut()
@@ -112,7 +112,7 @@ func TestQueuesAreBounded(t *testing.T) {
 		}
 	}
 	if err := c.Read(c.now, 1, ReadQuorum); !errors.Is(err, ErrBusy) {
-		t.Errorf("Read on a leader beyond maxReads = %v, want ErrBusy", err)
+		t.Errorf("Read on a leader beyond maxPendingReads = %v, want ErrBusy", err)
 	}
 	if _, _, err := c.Propose(c.now, [][]byte{make([]byte, MaxEntryBytes+1)}); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("Propose(oversized command) error = %v, want ErrTooLarge", err)

@@ -16,7 +16,7 @@ type Status struct {
 	Log    LogStatus
 	Config Configuration
 
-	// The remaining fields are set only on a leader, except for Reads.
+	// These fields are set only on a leader, except for Reads.
 	Lease     time.Duration // the result of LeaseUntil
 	Transfer  NodeID        // target of the leadership transfer in progress, or ""
 	Unsettled int           // bytes of entries that are uncommitted or not locally durable
@@ -40,11 +40,11 @@ type PeerStatus struct {
 	ID       NodeID
 	State    string        // "probe", "replicate" or "snapshot"
 	Match    Index         // last entry known to be durable on the peer
-	Missing  Index         // leader's last index at the latest rejection; 0 once Match reaches it
+	Missing  Index         // index that the peer must reach after its latest rejection, or 0 if it has
 	Next     Index         // the next entry to send
 	InFlight int           // unacknowledged AppendRequests
 	Silent   time.Duration // time since the peer last responded
-	Sending  uint64        // bytes received so far in state "snapshot"
+	Sending  uint64        // bytes of the snapshot that the peer has received, in state "snapshot"
 }
 
 // Status returns the server's current status.

@@ -100,11 +100,12 @@
 //
 // # Faults
 //
-// A fault is either a rate, which fires with some probability at every opportunity, or
-// a step in the scenario. A step that targets the leader waits until there is a leader.
-// The [Ledger] counts how often each fault kind was configured, fired, and had an
-// effect. A run fails if its faults did not fire as configured. A built-in scenario
-// also fails if one of its faults had no effect or one of its triggers never fired.
+// A fault is either probabilistic or scripted. A probabilistic fault, called a rate,
+// may fire at every opportunity, such as every packet. A scripted fault is a step in
+// the scenario; a step that targets the leader waits until there is a leader. The
+// [Ledger] counts how often each fault kind was configured, fired, and had an effect. A
+// run fails if its faults did not fire as configured. A built-in scenario also fails if
+// one of its faults had no effect or one of its triggers never fired.
 //
 // Three faults have limitations:
 //
@@ -123,10 +124,10 @@
 // # Finding and explaining failures
 //
 // A search runs random scenarios on all cores; the result does not depend on the number
-// of cores. After twenty seconds of faults, a quorum of servers recovers. That quorum
-// must uphold every guarantee while the other servers remain faulty. Then all servers
-// recover. Other seeds inject one fault at a time; these runs last up to 30 minutes,
-// edit services and checks, or perform routine maintenance.
+// of cores. A typical run injects faults for twenty seconds and then lets a quorum of
+// servers recover. That quorum must uphold every guarantee while the other servers
+// remain faulty. Then all servers recover. Other runs inject one fault at a time: they
+// last up to 30 minutes, edit services and checks, or perform routine maintenance.
 //
 //	go run ./cmd/sim search -seeds 1000 -only raft
 //	go run ./cmd/sim shrink -seed 407 -only raft -o found.txt

@@ -1,8 +1,9 @@
 package swim
 
-// checkAdmission returns an error if Config.Refuse rejects the new members in the
+// checkAdmission returns an error if Config.Refuse rejects the new members among the
 // records that another node sent. The first record describes the sender. If the sender
-// is already a member, applyUpdate checks the records individually instead.
+// is already a member, checkAdmission returns nil, and applyUpdate later checks each
+// record individually.
 func (p *Pool) checkAdmission(records []record) error {
 	if p.cfg.Refuse == nil || len(records) == 0 || !p.isNew(records[0].claim) {
 		return nil
@@ -22,9 +23,10 @@ func (p *Pool) rejectsMember(c claim) bool {
 	return p.cfg.Refuse != nil && c.state == Alive && p.isNew(c) && p.runRefuseHook([]Member{c.toMember()}) != nil
 }
 
-// isNew reports whether c describes a node, other than this one, that is not a live
-// member with the same description. A foreign node can have the same name and address
-// as a live member.
+// isNew reports whether c describes a node that must pass the admission check: any node
+// other than this one that is unknown, is not live, or has a different description. The
+// whole description is compared because a node from another cluster can have the same
+// name and address as a live member.
 func (p *Pool) isNew(c claim) bool {
 	m := p.members.byName[string(c.Name)]
 	return m == nil || m != p.self && (!m.State.Live() || !m.matchesDescription(c))

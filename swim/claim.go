@@ -102,8 +102,9 @@ func decodeAlive(r *wire.Reader) claim {
 	return c
 }
 
-// hashID returns the short form of a node ID that accusations carry. Two nodes can have
-// the same name, and the hash keeps a claim about one from being applied to the other.
+// hashID returns the short form of a node ID, which is sent in suspect, dead, left and
+// pruned sections. Two nodes can have the same name, and the hash keeps a claim about
+// one from being applied to the other.
 func hashID(id string) uint32 { return crc32.Checksum([]byte(id), castagnoli) }
 
 // decodeAccusation reads the body of a suspect, dead, left or pruned section.
@@ -204,9 +205,9 @@ func decodeTags(b string) map[string]string {
 	return tags
 }
 
-// maxIncarnation is the largest accepted incarnation. A member adds only one per
-// refutation, so a larger value must be corrupt. The limit also ensures that a member
-// can exceed any accepted incarnation, which it must do to refute.
+// maxIncarnation is the largest accepted incarnation. An incarnation grows by only one
+// per refutation, so a larger value must be corrupt. The limit also prevents overflow
+// when a member increments an incarnation to refute a claim.
 const maxIncarnation = 1 << 48
 
 // A versionedState is a member's state at a given incarnation.

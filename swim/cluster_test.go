@@ -30,7 +30,7 @@ type cluster struct {
 	linkDown        func(from, to int) bool // reports whether a link between hosts is down; may be nil
 	datagramsOnly   bool                    // whether linkDown applies only to datagrams
 
-	datagramsSent int // number of datagrams sent
+	datagramsSent int
 	events        []string
 	logTraces     bool
 	onSent        func(from, to netip.AddrPort, b []byte)
@@ -53,9 +53,8 @@ type node struct {
 	userEvents   []UserEvent
 }
 
-// A stall describes a process that, starting at since, alternates between being paused
-// for blocked and running for awake. This is the anomaly that Lifeguard was evaluated
-// with.
+// A stall describes a process that repeatedly pauses for pauseFor and then runs for
+// runFor, beginning at start. The Lifeguard paper uses this fault in its evaluation.
 type stall struct{ pauseFor, runFor, start time.Duration }
 
 // resumeAt returns when the process can next run: now, or at the end of the current

@@ -48,8 +48,8 @@ const fixedHeaderSize = 1 + 4
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // appendHeader appends a message header with the given pool label. It uses the oldest
-// version that this member supports, because a message may reach many members and all
-// of them support that version.
+// version that this member supports, so that every member can decode the message. The
+// checksum is left zero for setChecksum to fill in.
 func appendHeader(dst []byte, label string) []byte {
 	dst = append(dst, MinProtocol, 0, 0, 0, 0)
 	return wire.AppendString(dst, label)
@@ -103,9 +103,10 @@ type section struct {
 	clock   LamportTime
 }
 
-// decodeSections decodes the sections in r and appends them to dst. It skips sections
-// of unknown kinds and returns their count. If it returns an error, the whole message
-// is invalid and none of its sections may be used.
+// decodeSections decodes the sections in r, appends them to dst, and returns the
+// extended slice. It skips sections of unknown kinds and returns their number in
+// unknown. If it returns an error, the whole message is invalid and none of its
+// sections may be used.
 func decodeSections(dst []section, r *wire.Reader) (sections []section, unknown int, err error) {
 	for r.Len() > 0 && r.Err() == nil {
 		kind := sectionKind(r.Byte())

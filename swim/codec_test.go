@@ -265,8 +265,8 @@ func FuzzStream(f *testing.F) {
 	})
 }
 
-// withValidChecksum returns a copy of b with a correct checksum, without which every
-// fuzz input would be dropped immediately.
+// withValidChecksum returns a copy of b with a correct checksum. Without it, nearly
+// every fuzz input would be dropped before it is decoded.
 func withValidChecksum(b []byte) []byte {
 	if len(b) < fixedHeaderSize {
 		return b

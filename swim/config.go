@@ -45,11 +45,11 @@ type Config struct {
 	// continues above it.
 	Incarnation Incarnation
 
-	// Refuse, if not nil, controls admission to the pool. It receives the candidates,
-	// which are all live, and the known members, and returns an error to reject the
-	// candidates. A member whose description changes becomes a candidate again. During
-	// a join, the remote node is the first candidate, and a rejection fails the join at
-	// both ends.
+	// Refuse, if not nil, is the admission hook of the pool. It receives the live nodes
+	// that are about to be added (the candidates) and the known members, and returns an
+	// error to reject the candidates. A member whose address, ID or tags change becomes
+	// a candidate again. During a join, the remote node is the first candidate, and a
+	// rejection fails the join on both nodes.
 	Refuse func(candidates, members []Member) error
 
 	Timing
@@ -98,7 +98,7 @@ type Scale struct {
 // Disable turns off parts of the protocol, so that their effect can be measured.
 // Disabling the three Lifeguard components leaves SWIM as described in the 2002 paper.
 type Disable struct {
-	Health      bool // lifeguard IV-A: nacks, and longer ack timeouts on a slow member
+	Health      bool // lifeguard IV-A: nacks and the local health multiplier
 	Suspicion   bool // lifeguard IV-B: a suspicion starts long, and confirmations shorten it
 	Buddy       bool // lifeguard IV-C: notifying a suspect in pings and before its suspicion expires
 	StreamProbe bool // memberlist's fallback probe over a stream after an unacked ping

@@ -9,10 +9,10 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// newCoordinateClient returns the client that computes this member's coordinate. The client
-// has its own random source, whose seed the Pool generates whether or not coordinates
-// are enabled. Ping latency therefore cannot affect the choice of probe and gossip
-// targets.
+// newCoordinateClient returns the client that computes this member's coordinate. The
+// client has its own random source, so that ping latency cannot affect the Pool's
+// random choice of probe and gossip targets. The Pool generates the seed whether or not
+// coordinates are enabled.
 func newCoordinateClient(seed sequence) *coordinate.Client {
 	return coordinate.NewClient(rand.New(rand.NewPCG(uint64(seed), 0)))
 }

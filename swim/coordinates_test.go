@@ -10,7 +10,8 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// rtt prints the round-trip time predicted by two members' coordinates.
+// rtt returns the round-trip time predicted by two members' coordinates, formatted for
+// the script's output.
 func (s *scriptRunner) rtt(c script.Command) string {
 	a, _ := s.cluster.node(c.Arg(0)).pool.Coordinate()
 	b, _ := s.cluster.node(c.Arg(1)).pool.Coordinate()

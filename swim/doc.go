@@ -63,9 +63,11 @@
 //
 // # Invariants
 //
-//   - Of two claims about a member, the one with the higher incarnation wins. If the
-//     incarnations are equal, the later state wins. Members that receive the same
-//     claims therefore agree, regardless of arrival order.
+//   - A claim is a statement that a member has a given state at a given incarnation. Of
+//     two claims about a member, the one with the higher incarnation wins. If the
+//     incarnations are equal, the winner is the state that comes later in the order
+//     Alive, Suspect, Dead, Left, Pruned. Members that receive the same claims
+//     therefore agree, regardless of arrival order.
 //   - Only a member itself raises its incarnation: to refute a claim, to change its
 //     tags, or to exceed the incarnation that the pool has on record for it. A
 //     restarted node can start at incarnation 0, because a join first fetches that
@@ -73,15 +75,16 @@
 //   - A name belongs to one node. While that node is alive, or failed less than
 //     ReclaimAfter ago, any other node with the same name is rejected and reported.
 //   - Two nodes can still acquire the same name during a partition. Each member then
-//     keeps the node that it knew first and reports the other as a conflict. Claims
-//     about one node are never applied to the other. When one of the two fails or
-//     leaves, the other takes over the name.
+//     keeps the node that it learned of first and reports the other as a conflict.
+//     Claims about one node are never applied to the other. When one of the two fails
+//     or leaves, the other takes over the name.
 //   - A node that returns with the same ID at a new address is treated as having moved,
 //     unless a process at the old address still acks pings for its name.
 //   - A member declares a peer dead only after its own suspicion of that peer has timed
 //     out, according to its own settings. A claim from another member that a live peer
 //     is dead only starts or shortens a suspicion.
-//   - A reaped member is not relearned from peers that reap it slightly later.
+//   - Once a member has been reaped (removed from the member list), it is not added
+//     again by peers that reap it slightly later.
 //   - All memory use is bounded: members, names, tags, queued updates, relayed pings
 //     and stream exchanges. Anything over a limit is dropped and counted in [Stats].
 //

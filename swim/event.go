@@ -142,8 +142,9 @@ func (p *Pool) receiveEvent(e UserEvent) {
 // witnessClock advances the clock to the time in a message (Lamport's rule IR2).
 //
 // Every message with membership updates carries the clock, so a member that learns of a
-// new peer also learns the time at which that peer started. Any event that the member
-// fires afterward is above the new peer's floor, and the peer accepts it.
+// new peer also learns the Lamport time at which that peer joined. Any event that the
+// member fires afterward has a later time than the new peer's eventState.floor, so the
+// peer accepts it.
 func (p *Pool) witnessClock(t LamportTime) { p.events.clock = max(p.events.clock, t) }
 
 // acceptEvent delivers a new event locally and queues it for gossip.

@@ -53,8 +53,9 @@ func TestEventIsAcceptedAtMostOnce(t *testing.T) {
 	}
 }
 
-// In Consul issues 14200 and 9927, the queue of intents and events overflowed. A member
-// that handles 10,000 events and 10,000 leaves must stay within its limits.
+// In Consul issues 14200 and 9927, the gossip queue for join, leave and user events
+// overflowed. A member that handles 10,000 events and 10,000 leaves must stay within
+// its limits.
 func TestFloodOfEventsAndLeavesStaysWithinLimits(t *testing.T) {
 	p := newTestPool(t)
 	for i := range 10_000 {

@@ -52,8 +52,8 @@ const (
 	maxEventQueue, maxEventQueueBytes = 1024, 512 << 10
 )
 
-// maxSkippedUpdates is the maximum number of updates that fill skips because they do not fit in
-// the packet.
+// maxSkippedUpdates is the number of updates that fill may skip, usually because they
+// do not fit in the packet, before it stops searching.
 const maxSkippedUpdates = 16
 
 // A queue holds updates that are waiting to be gossiped (swim 4.1). Each update is sent
@@ -76,10 +76,10 @@ type queue struct {
 	superseded int                // number of replaced updates still in the tiers
 }
 
-// maxSuperseded is how far the number of superseded updates in the tiers may exceed the
-// number of current ones before all superseded updates are swept. Without the sweep, a
-// flood of updates would grow the upper tiers without bound, because fill would never
-// reach them.
+// maxSuperseded controls when superseded updates are swept from the tiers: a sweep runs
+// when they outnumber the current updates by more than this. Without the sweep, a flood
+// of new updates would keep fill from reaching the upper tiers, which would grow
+// without bound.
 const maxSuperseded = 64
 
 func newQueue(maxLen, maxBytes int) queue {
@@ -168,15 +168,16 @@ func (q *queue) len() int            { return len(q.current) }
 // clear removes all updates.
 func (q *queue) clear() { *q = newQueue(q.maxLen, q.maxBytes) }
 
-// fill appends updates to dst, up to a total of size bytes. It prefers the
-// least-transmitted updates and, among those, the newest. Each update is sent limit
-// times in total. The update whose key is except is skipped.
+// fill appends updates to dst as long as its length stays within maxSize. It prefers
+// the least-transmitted updates and, among those, the newest. An update is removed
+// after it has been sent maxTransmissions times. The update with the key skipKey is not
+// sent.
 func (q *queue) fill(dst []byte, maxSize, maxTransmissions int, skipKey string) []byte {
 	var taken []*update
 	skipped := 0
 	for t := range q.tiers {
 		tier := q.tiers[t]
-		firstKept := len(tier) // tier[kept:] holds the updates that stay in the tier
+		firstKept := len(tier) // tier[firstKept:] holds the updates that stay in the tier
 		for i := len(tier) - 1; i >= 0; i-- {
 			u := tier[i]
 			switch {
@@ -219,7 +220,7 @@ func (q *queue) markSent(taken []*update, limit int) {
 	}
 }
 
-// ensureTier creates tier s if it does not exist.
+// ensureTier creates tier i if it does not exist.
 func (q *queue) ensureTier(i int) {
 	for len(q.tiers) <= i {
 		q.tiers = append(q.tiers, nil)

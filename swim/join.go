@@ -12,8 +12,8 @@ import (
 // maxJoins limits the number of concurrent joins.
 const maxJoins = 16
 
-// A join tracks one call to Join. It uses two exchanges so that no member learns of a
-// node that is rejected:
+// A join tracks one call to Join, which contacts an existing member (the host). It uses
+// two stream exchanges, so that no member learns of a node that is rejected:
 //
 //	joiner                          host
 //	  | join: my name, ID, address   |
@@ -33,7 +33,7 @@ const maxJoins = 16
 // start concurrently, the host sends each of them the full list only once.
 type join struct {
 	addr          netip.AddrPort
-	ackDeadline   time.Duration // deadline for the duplicate's ack, or Never if none is pending
+	ackDeadline   time.Duration // when the ping to a possible duplicate times out, or Never
 	seq           sequence      // sequence number of the ping to the duplicate
 	duplicate     ConflictError // the error to report if the duplicate acks
 	firstResponse []section     // the host's first response, held until it can be merged
@@ -136,8 +136,8 @@ func (j *join) findDuplicate(self *member) *record {
 
 func (r *record) isLiveElsewhere(self *member) bool { return r.state.Live() && r.Addr != self.Addr }
 
-// findRecord returns the first record in the host's response that satisfies match, or nil if
-// there is none.
+// findRecord returns the first record in the host's response that satisfies match, or
+// nil if there is none.
 func (j *join) findRecord(match func(*record) bool) *record {
 	for i := range j.firstResponse {
 		for k := range j.firstResponse[i].records {
@@ -178,7 +178,7 @@ func (p *Pool) tickJoins() {
 		if p.now >= j.ackDeadline {
 			j.ackDeadline = Never
 			p.pushJoinState(j)
-			return // p.joins may have changed; other expired joins remain due
+			return // p.joins may have changed; the next Tick handles any others
 		}
 	}
 }
@@ -201,8 +201,8 @@ func (p *Pool) pushJoinState(j *join) {
 	p.startJoinExchange(j, p.encodeState())
 }
 
-// largePoolSize is the size above which a pool sends the full member list to a joining
-// node only once.
+// largePoolSize is the number of peers above which the first response of a join omits
+// the full member list; see join.
 const largePoolSize = 100
 
 // handleJoinRequest returns the response to a join request from node n. If the name is

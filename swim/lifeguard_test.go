@@ -50,7 +50,7 @@ func TestConfirmationCountsOncePerAccuser(t *testing.T) {
 		}
 	}
 	if s.expiresAt() != time.Second {
-		t.Errorf("due() = %v, want the minimum timeout", s.expiresAt())
+		t.Errorf("expiresAt() = %v, want the minimum timeout", s.expiresAt())
 	}
 }
 

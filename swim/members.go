@@ -62,7 +62,7 @@ func (s *members) encodedRecords(now time.Duration) []byte {
 	return s.encoded
 }
 
-// expireCache drops the encoded ring when it is too old.
+// expireCache drops the cached encoding of the ring once it is older than encodedTTL.
 func (s *members) expireCache(now time.Duration) {
 	if now-s.encodedAt >= encodedTTL {
 		s.encoded = nil
@@ -99,8 +99,8 @@ func (s *members) nextProbeTarget(rng *rand.Rand) *member {
 	return nil
 }
 
-// pickRandom returns k distinct random members that satisfy eligible, or all such members if
-// there are fewer than k.
+// pickRandom returns k distinct random members that satisfy eligible, or all such
+// members if there are fewer than k.
 func (s *members) pickRandom(rng *rand.Rand, k int, eligible func(*member) bool) []*member {
 	var picked []*member
 	n := len(s.ring)
@@ -196,7 +196,7 @@ type description struct {
 	Addr netip.AddrPort
 	Tags map[string]string
 	Protocols
-	encodedTags string // the encoded tags
+	encodedTags string // Tags in wire format
 }
 
 func newDescription(c claim) *description {

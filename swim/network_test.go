@@ -40,7 +40,7 @@ func (cl *cluster) sendPacket(n *node, pk Packet) {
 func (cl *cluster) deliver(m *node, do func()) {
 	delay := m.receiveDelay
 	if until := m.stall.resumeAt(cl.now); until > cl.now {
-		delay += until - cl.now + time.Microsecond // its timers fire before it reads
+		delay += until - cl.now + time.Microsecond // after a pause, timers fire before messages are read
 	}
 	if delay > 0 {
 		cl.schedule(delay, func() {
@@ -87,8 +87,8 @@ func (cl *cluster) sendStream(n *node, s Stream) {
 	})
 }
 
-// countAliveClaims returns an onSent hook that counts, per host, the datagrams that carry an
-// Alive claim for name.
+// countAliveClaims returns an onSent hook that counts, per host, the datagrams that
+// carry an Alive claim for name.
 func countAliveClaims(t testing.TB, name string, counts map[int]int) func(from, to netip.AddrPort, b []byte) {
 	return func(from, _ netip.AddrPort, b []byte) {
 		r, err := openMessage(b, "")

@@ -198,7 +198,7 @@ func (p *Pool) decodeMessage(dst []section, b []byte) ([]section, error) {
 }
 
 // respond acks the ping in a datagram. It runs after the datagram's updates have been
-// applied, so that the ack can carry a refutation of them.
+// applied, so that the ack can carry a refutation if one of them accused this member.
 //
 // A datagram without a ping gets a response only if it claims that this member is not
 // alive. The sender may be the only member that believes this, in which case gossip
@@ -207,7 +207,7 @@ func (p *Pool) respond(from netip.AddrPort, sections []section) {
 	for i := range sections {
 		if s := &sections[i]; s.kind == kindPing {
 			p.handlePing(from, &s.probe)
-			return // one response per datagram: extra pings could be used to flood a forged address
+			return // ack only one ping, so that a forged source address cannot be flooded
 		}
 	}
 	if p.selfAccused {
@@ -235,10 +235,11 @@ func (p *Pool) handleSection(from netip.AddrPort, s *section) {
 	}
 }
 
-// send sends a datagram with the control section, if any, and as many updates as fit.
-// Membership updates are added first so that a flood of user events cannot delay them;
-// user events fill the remaining space. An empty datagram is not sent. Membership
-// updates are accompanied by the Lamport clock; see witnessClock.
+// send sends a datagram that contains control, an encoded section such as a ping or an
+// ack, followed by as many queued updates as fit. control may be nil. Membership
+// updates are added first so that a flood of user events cannot delay them; user events
+// fill the remaining space. An empty datagram is not sent. Membership updates are
+// accompanied by the Lamport clock; see witnessClock.
 func (p *Pool) send(to netip.AddrPort, control []byte) { p.sendExcept(to, control, "") }
 
 // sendExcept is like send but omits the queued update about the member named except,

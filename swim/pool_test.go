@@ -201,8 +201,8 @@ func TestDeadRecordInPushPullStartsSuspicion(t *testing.T) {
 	}
 }
 
-// A suspicion still has one accuser after many members have passed it on by
-// push-pull.
+// Relaying a suspicion by push-pull does not confirm it. The suspicion keeps its single
+// accuser however often it is received.
 func TestPushPullDoesNotConfirmSuspicion(t *testing.T) {
 	p := newTestPool(t)
 	suspect := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supportedProtocols, Addr: hostAddr(2)}, State: Suspect, suspicion: &suspicion{accusers: []string{"x"}}}

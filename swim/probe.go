@@ -154,9 +154,9 @@ func (p *Pool) handlePing(from netip.AddrPort, ping *probeBody) {
 	p.send(from, p.appendClaimAboutPinger(appendAck(nil, kindAck, ping.seq, p.encodedCoordinate()), from))
 }
 
-// appendClaimAboutPinger appends a claim to an ack if this member believes that the pinger
-// has failed or left, so that the pinger can refute immediately. Departed members
-// receive no gossip, so the pinger would otherwise find out much later.
+// appendClaimAboutPinger appends a claim to an ack if this member believes that the
+// pinger has failed or left, so that the pinger can refute immediately. Departed
+// members receive no gossip, so the pinger would otherwise find out much later.
 func (p *Pool) appendClaimAboutPinger(control []byte, from netip.AddrPort) []byte {
 	if p.members.live > len(p.members.ring) {
 		return control // fast path: all members are live
@@ -188,8 +188,9 @@ func (p *Pool) handleAck(seq sequence) {
 	}
 }
 
-// handleNack records that a helper responded although the target did not, which shows
-// that this member's own network is working.
+// handleNack records a nack, in which a member that was sent a ping-req reports that
+// the target did not ack. Receiving a nack shows that this member's own network is
+// working.
 func (p *Pool) handleNack(seq sequence) {
 	p.stats.Probes.Nacks++
 	if p.probe != nil && p.probe.seq == seq {

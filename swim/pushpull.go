@@ -83,7 +83,7 @@ func (p *Pool) encodeStateWith(n int, others []byte) []byte {
 	return p.events.appendState(b)
 }
 
-// encodeRecords returns the records of the members ms.
+// encodeRecords returns the concatenated push-pull records of the members in list.
 func encodeRecords(list []*member, now time.Duration) []byte {
 	// The state of a large pool is about a megabyte, so compute its size first. Growing
 	// the buffer would produce several times that much garbage.

@@ -191,7 +191,7 @@ func formatTags(tags map[string]string) string {
 	return strings.Join(pairs, ",")
 }
 
-// join starts a join and prints its result.
+// join runs a join and returns the output so far, followed by the join's result.
 func (s *scriptRunner) join(c script.Command) string {
 	n := s.cluster.node(c.Arg(0))
 	host, err := strconv.Atoi(c.Arg(1))

@@ -97,7 +97,8 @@ func (s *scriptRunner) slow(c script.Command) string {
 	return ""
 }
 
-// stall makes a node alternate between pausing for blocked and running for awake.
+// stall makes a node alternate between pausing and running. The blocked= and awake=
+// arguments give the two durations.
 func (s *scriptRunner) stall(c script.Command) string {
 	s.cluster.node(c.Arg(0)).stall = stall{c.Duration("blocked", 0), c.Duration("awake", 0), s.cluster.now}
 	return ""
@@ -149,7 +150,8 @@ func (s *scriptRunner) members(c script.Command) string {
 	return strings.Join(lines, "\n")
 }
 
-// views prints each member's view of the pool. Members with the same view share a line.
+// views returns each member's view of the pool. Members with the same view share a
+// line.
 func (s *scriptRunner) views(script.Command) string {
 	nodesByView := map[string][]string{}
 	var order []string
@@ -174,7 +176,7 @@ func (s *scriptRunner) views(script.Command) string {
 	return strings.Join(b, "\n")
 }
 
-// stats prints the nonzero counters, excluding traffic.
+// stats returns a member's nonzero counters, excluding traffic.
 func (s *scriptRunner) stats(c script.Command) string {
 	st := s.cluster.node(c.Arg(0)).pool.Stats()
 	st.Traffic = Traffic{}
@@ -191,8 +193,8 @@ func (s *scriptRunner) stats(c script.Command) string {
 // expired.
 type deathDeclaration struct{ subject, observer string }
 
-// declared prints, in start order, each member that was declared dead, how many times,
-// and by which peers.
+// declared returns a line for each member that was declared dead, in start order. The
+// line says how many times and by which peers.
 func (s *scriptRunner) declared(script.Command) string {
 	var lines []string
 	for _, n := range s.cluster.nodes {

@@ -8,20 +8,21 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// Said is one decoded statement in a message. It is for programs that observe a pool
-// from outside, such as simulators and packet analyzers.
+// Said is a decoded message section: a ping, ack, nack or ping-req, or a claim about a
+// member's state. It is for programs that observe a pool from outside, such as
+// simulators and packet analyzers.
 type Said struct {
 	Kind        string // "ping", "ack", "nack", "ping-req", or the name of a State
-	Seq         uint32 // first four kinds only: matches a response to its ping
+	Seq         uint32 // sequence number of a ping, ack, nack or ping-req
 	Name        []byte // the subject or target member; aliases the message
 	Incarnation Incarnation
 	Addr        netip.AddrPort // set for Alive and in push-pull records
 	Accuser     []byte         // the member making the claim; unset for Alive
 }
 
-// Inspect returns the statements in a datagram or stream frame. It ignores the label
-// and the checksum, and stops at the first section that it cannot read. It omits user
-// events and push-pull state.
+// Inspect returns the probe messages and membership claims in a datagram or stream
+// frame. It ignores the label and the checksum, and stops at the first section that it
+// cannot read. It omits user events and push-pull state.
 func Inspect(b []byte) iter.Seq[Said] {
 	return func(yield func(Said) bool) {
 		for kind, section := range sectionsOf(b) {
@@ -71,7 +72,8 @@ func (c *claim) toSaid() Said {
 	return Said{Kind: c.state.String(), Name: c.Name, Incarnation: c.incarnation, Addr: c.Addr, Accuser: c.accuser}
 }
 
-// inspectSection decodes one section. ok is false unless it is a probe message or a claim.
+// inspectSection decodes one section. ok is false unless it is a probe message or a
+// claim.
 func inspectSection(kind sectionKind, body *wire.Reader) (s Said, ok bool) {
 	var c claim
 	switch kind {
@@ -90,9 +92,9 @@ func inspectSection(kind sectionKind, body *wire.Reader) (s Said, ok bool) {
 
 var probeKindNames = [...]string{kindPing: "ping", kindAck: "ack", kindNack: "nack", kindPingReq: "ping-req"}
 
-// Learn adds the member behind each Pool in pools, as if the gossip pool had converged
-// long ago. It produces no events and no gossip. It is for simulations of large pools,
-// where joining would dominate the running time.
+// Learn adds the local member of each Pool in pools directly to p's member list, as if
+// the gossip pool had converged long ago. It produces no events and no gossip. It is
+// for simulations of large pools, where joining would dominate the running time.
 func (p *Pool) Learn(now time.Duration, pools []*Pool) {
 	p.setNow(now)
 	s := &p.members

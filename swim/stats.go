@@ -58,7 +58,7 @@ type EventStats struct {
 	Queued int    // gauge: events waiting to be gossiped
 }
 
-// Places counts network coordinate updates.
+// Places holds the statistics for network coordinates.
 type Places struct {
 	Updates uint64 // measurements that updated this member's coordinate
 	Refused uint64 // measurements ignored because the coordinate or RTT was out of range

@@ -32,9 +32,9 @@ const (
 type exchange struct {
 	id       StreamID
 	purpose  exchangePurpose
-	deadline time.Duration // deadline for the reply
-	seq      sequence      // forProbe
-	join     *join         // forJoin
+	deadline time.Duration // when to stop waiting for the reply
+	seq      sequence      // set for forProbe
+	join     *join         // set for forJoin
 }
 
 // startExchange asks the driver to send body over a stream. It returns false if too
@@ -130,9 +130,9 @@ func (p *Pool) decodeStream(b []byte) ([]section, error) {
 	return p.decodeMessage(nil, b)
 }
 
-// IsState reports whether a stream request is a push-pull, which carries the sender's
-// full state and requests this member's. In a large pool, a push-pull costs as much as
-// thousands of other requests, so a driver should serve only a few at a time.
+// IsState reports whether the stream request b is a push-pull, in which two members
+// exchange their full state. In a large pool, a push-pull costs as much as thousands of
+// other requests, so a driver should serve only a few at a time.
 func IsState(b []byte) bool {
 	r := wire.NewReader(b)
 	r.Next(fixedHeaderSize)

@@ -26,8 +26,8 @@ const maxConfirmations = 3
 type suspicion struct {
 	start               time.Duration
 	min, max            time.Duration
-	neededConfirmations int      // how many confirmations bring the timeout to min
-	accusers            accusers // the first accuser and the confirming ones, at most k+1
+	neededConfirmations int      // K: confirmations that bring the timeout to min
+	accusers            accusers // the first accuser and up to K that confirmed
 	declaredDead        bool     // another member has already declared the suspect dead
 
 	warnBefore time.Duration // how long before expiry to warn the suspect; 0 means never
@@ -40,9 +40,9 @@ type accusers []string
 // String lists the names.
 func (a accusers) String() string { return strings.Join(a, ", ") }
 
-// expiresAt returns when the suspicion expires. If another member has already declared the
-// suspect dead, there is no need to wait for confirmations, and the minimum timeout is
-// reduced by a tenth to allow for the time that the suspicion took to arrive.
+// expiresAt returns when the suspicion expires. If another member has already declared
+// the suspect dead, there is no need to wait for confirmations, and the minimum timeout
+// is reduced by a tenth to allow for the time that the suspicion took to arrive.
 func (s *suspicion) expiresAt() time.Duration {
 	expiry := s.start + suspicionTimeout(s.min, s.max, len(s.accusers)-1, s.neededConfirmations)
 	switch {
@@ -55,8 +55,8 @@ func (s *suspicion) expiresAt() time.Duration {
 }
 
 // nextActionAt returns when to warn the suspect or, if no warning is pending, when the
-// suspicion expires. A suspect with k confirmations is not warned, because it would not
-// respond.
+// suspicion expires. A suspect with K confirmations is not warned, because it is almost
+// certainly dead.
 func (s *suspicion) nextActionAt() time.Duration {
 	if s.warnBefore == 0 || s.warnedAt != Never || s.neededConfirmations > 0 && len(s.accusers) > s.neededConfirmations {
 		return s.expiresAt()
@@ -64,8 +64,8 @@ func (s *suspicion) nextActionAt() time.Duration {
 	return s.expiresAt() - s.warnBefore
 }
 
-// confirm adds an accuser. It reports whether the confirmation counts: the
-// accuser is new, and fewer than k have confirmed so far.
+// confirm adds an accuser. It reports whether the confirmation counts, which requires
+// that the accuser is new and that fewer than K have confirmed so far.
 func (s *suspicion) confirm(accuser string) bool {
 	if len(s.accusers) > s.neededConfirmations || slices.Contains(s.accusers, accuser) {
 		return false
@@ -99,8 +99,8 @@ func (p *Pool) newSuspicion(accuser string) *suspicion {
 	if !p.cfg.Disable.Buddy {
 		s.warnBefore = p.cfg.ProbeTimeout
 	}
-	// Wait for confirmations only if K other members can provide them. The suspect, its
-	// accuser and this member cannot.
+	// Wait for confirmations only if the pool has at least K live members besides the
+	// suspect and its first accuser.
 	if !p.cfg.Disable.Suspicion && n-2 >= maxConfirmations {
 		s.max, s.neededConfirmations = shortest*time.Duration(p.cfg.SuspicionMaxMult), maxConfirmations
 	}
@@ -125,7 +125,8 @@ func (s *suspects) remove(m *member) {
 	}
 }
 
-// updateNextAction recomputes due after a suspicion is added, removed or shortened.
+// updateNextAction recomputes nextActionAt after a suspicion is added, removed or
+// shortened.
 func (s *suspects) updateNextAction() {
 	s.nextActionAt = Never
 	for _, m := range s.list {
@@ -133,8 +134,7 @@ func (s *suspects) updateNextAction() {
 	}
 }
 
-// firstDue returns the first suspect that must be warned or declared dead now,
-// or nil.
+// firstDue returns the first suspect that must be warned or declared dead now, or nil.
 func (s *suspects) firstDue(now time.Duration) *member {
 	if now < s.nextActionAt {
 		return nil
@@ -173,20 +173,21 @@ func (p *Pool) warnSuspect(m *member) {
 	p.sendAccusation(m)
 }
 
-// sendAccusation sends m this member's view of its state, so that m can refute.
+// sendAccusation sends m the state that this member has on record for m, so that m can
+// refute it.
 func (p *Pool) sendAccusation(m *member) { p.send(m.Addr, appendClaim(nil, m, p.self.Name)) }
 
-// isolationDetector detects periods in which this member receives no messages, from its probe
-// target or any other peer. Either all peers are down or this member is partitioned. A
-// message that ends such a period shows that it was a partition.
+// isolationDetector detects periods in which this member receives no messages from any
+// peer. During such a period, either all peers are down or this member is partitioned.
+// If a message arrives later, the cause was a partition.
 type isolationDetector struct {
 	lastContact time.Duration // when the last message from a peer arrived
-	isolated    bool          // whether a later probe failed with no message received during it
+	isolated    bool          // whether a probe has failed since lastContact
 }
 
 // recordContact records that a message from a peer has arrived. If this member was
-// isolated, the peers that it accused in that time could neither receive nor refute the
-// accusations, so it resends them now.
+// isolated, the accusations that it made during the isolation never arrived and could
+// not be refuted, so recordContact resends them.
 func (p *Pool) recordContact() {
 	previousContact := p.lastContact
 	p.lastContact = p.now

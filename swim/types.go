@@ -47,7 +47,7 @@ type Member struct {
 	Name        string // unique in the pool
 	ID          string // a UUID that persists across address and name changes
 	Addr        netip.AddrPort
-	Tags        map[string]string // never modified once published
+	Tags        map[string]string // read-only; the Pool never modifies a map that it has returned
 	State       State
 	Incarnation Incarnation
 	Protocols   Protocols // supported message format versions

@@ -236,12 +236,13 @@ func (m *member) matchesClaim(c claim) bool {
 //
 //   - The process that ran here before a restart. It cannot respond, so raising the
 //     incarnation resolves the mismatch.
-//   - A second process with the same identity, for example from a cloned disk. The two
-//     processes would keep outbidding each other's incarnations forever.
+//   - A second process with the same identity, for example from a cloned disk. Each
+//     process would keep raising its incarnation above the other's forever.
 //
-// A process therefore reports a conflict when it sees the other process a second time,
-// after having exceeded the first incarnation. A joining process has already seen the
-// other once (see checkDuplicate), so it is the one that yields.
+// A process therefore raises its incarnation only the first time that it sees such a
+// claim from another address. The second time, it reports a conflict. A joining process
+// has already seen the other process once (see checkDuplicate), so the joining process
+// is the one that reports the conflict.
 func (p *Pool) applyFormerSelfClaim(c claim) {
 	if c.Addr != p.self.Addr {
 		p.duplicateSightings++

@@ -38,6 +38,7 @@ const (
 
 // update is one line of the stream: the latest result of one query.
 type update struct {
+	// Ask is the position of the query among the request's ask parameters.
 	Ask    int             `json:"ask"`
 	Status int             `json:"status"`
 	Leader bool            `json:"leader"` // the responding server knows a leader
@@ -123,8 +124,8 @@ func (p *pageHandler) watch(ctx context.Context, r *http.Request, position int, 
 				return
 			}
 		}
-		// Rate-limit by size, so that a large, frequently changing list is sent less
-		// often.
+		// Limit each query to about 2 MiB per second, so that a large, frequently
+		// changing list is sent less often.
 		pause := 50*time.Millisecond + time.Duration(len(result.Body))*time.Second/(2<<20)
 		if index = next; index == "" {
 			pause = max(pause, pollInterval-time.Since(start))

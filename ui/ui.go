@@ -36,14 +36,14 @@ const DefaultPath = "/ui/"
 
 // Config controls where the UI is served and which files it consists of.
 type Config struct {
-	On      bool              // if false, GET / explains how to enable the UI
+	On      bool              // enables the UI; if false, GET / explains how to enable it
 	Path    string            // starts and ends with a slash; "" means DefaultPath
 	Dir     string            // a directory to serve instead of the built-in UI, or ""
 	Headers map[string]string // added to every response
-	Local   bool              // only browsers on this machine may write; see guard
+	Local   bool              // only browsers on this machine may write; blocks DNS rebinding
 }
 
-// pageHandler serves the UI's files.
+// pageHandler serves the UI's files and its stream of updates.
 type pageHandler struct {
 	cfg     Config
 	files   fs.FS

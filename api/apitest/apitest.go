@@ -38,9 +38,9 @@ type Store struct {
 	calls []string
 
 	// These fields control what the methods return. Set them only between requests.
-	Known bool          // whether there is a leader
-	Age   time.Duration // how stale the state is
-	Old   bool          // whether any server runs the first release
+	Known bool          // whether a leader is known
+	Age   time.Duration // staleness of the state, as returned by Contact
+	Old   bool          // simulates a cluster in which a server runs the first release
 	Fail  error         // if not nil, returned by every method that needs a leader
 	// Health is the leader's server health report.
 	Health server.Health
@@ -192,7 +192,7 @@ func (s *Store) record(format string, args ...any) {
 	s.calls = append(s.calls, fmt.Sprintf(format, args...))
 }
 
-// Took returns the operator calls recorded since the last call to Took, one line each.
+// Took returns and clears the recorded operator calls, one line each.
 func (s *Store) Took() (calls []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -218,7 +218,7 @@ func (a *Agent) record(format string, args ...any) {
 	a.calls = append(a.calls, fmt.Sprintf(format, args...))
 }
 
-// Took returns the calls recorded since the last call to Took, one line each.
+// Took returns and clears the recorded calls, one line each.
 func (a *Agent) Took() (calls []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -53,7 +53,7 @@ func newACL(c *Client) ACL {
 // any server warnings, for example that one rule shadows another.
 type ACLTable[T any] struct {
 	c                *Client
-	singular, plural string // singular and plural paths under aclPath
+	singular, plural string // path segments under aclPath
 }
 
 const aclPath = "/v1/acl/"
@@ -205,7 +205,7 @@ func (a ACL) SetAgentToken(ctx context.Context, purpose, secret string) (warning
 	return parseWarnings(h), err
 }
 
-// Question is a query about a token's permissions. All fields are optional.
+// Question describes an access check for Explain to evaluate. All fields are optional.
 type Question struct {
 	Resource, Access, Name string // such as "key", "write", "app/config"
 	As                     string // an agent token's purpose; "" means the client's token

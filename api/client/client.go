@@ -149,8 +149,8 @@ func parseAddress(addr string) (base *url.URL, socket string, err error) {
 	return &url.URL{Scheme: u.Scheme, Host: u.Host, Path: strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "/v1")}, "", nil
 }
 
-// authHeaders returns the headers that authenticate the client: the token, and
-// the user and password in $CONSUL_HTTP_AUTH for a proxy in front of the agent.
+// authHeaders returns the headers that authenticate the client: the token, and the user
+// and password in $CONSUL_HTTP_AUTH for a proxy in front of the agent.
 func authHeaders(token string) (http.Header, error) {
 	h := http.Header{}
 	if token != "" && strings.TrimSpace(token) == "" { // the agent would use its default token
@@ -208,7 +208,7 @@ func (c *Client) open(ctx context.Context, method, path string, query url.Values
 	}
 	u := c.base
 	u.Path, u.RawQuery = u.Path+path, query.Encode()
-	u.RawPath = strings.ReplaceAll(u.EscapedPath(), "//", "/%2F") // the agent would treat "//" as a typo
+	u.RawPath = strings.ReplaceAll(u.EscapedPath(), "//", "/%2F") // escaped so that the agent does not collapse "//"
 	r, err := http.NewRequestWithContext(ctx, method, u.String(), body)
 	if err != nil {
 		return nil, err
@@ -274,8 +274,8 @@ func (c *Client) put(ctx context.Context, path string, query url.Values, v any) 
 	return err
 }
 
-// putExpectingBody is like put but treats an empty response body as an error. Agents of the
-// first release sent an empty body when they could not complete a request.
+// putExpectingBody is like put but treats an empty response body as an error. Agents of
+// the first release sent an empty body when they could not complete a request.
 func (c *Client) putExpectingBody(ctx context.Context, path string, v any) error {
 	var resp json.RawMessage
 	_, err := c.send(ctx, "PUT", path, nil, v, &resp)

@@ -24,8 +24,8 @@ func startAgent() (c *client.Client, stop func()) {
 	return c, srv.Close
 }
 
-// This example protects a job that must not run concurrently with a lock, and stops the
-// job if the lock may have been lost.
+// This example uses a lock to keep two instances of a job from running concurrently. It
+// stops the job if the lock may have been lost.
 func ExampleClient_Lock() {
 	c, stop := startAgent()
 	defer stop()

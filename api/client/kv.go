@@ -57,7 +57,7 @@ func (k KV) Keys(ctx context.Context, prefix, separator string, o QueryOptions) 
 
 // Changes lists the changes under a prefix since a given index.
 type Changes struct {
-	Complete bool // if false, Added holds every key and replaces the caller's copy
+	Complete bool // the lists are a complete diff; if false, Added holds every key and replaces the caller's copy
 	Added    []kv.Entry
 	Updated  []kv.Entry
 	Deleted  []DeletedKey

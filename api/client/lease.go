@@ -67,8 +67,8 @@ const (
 // minWindow is the shortest window that leaves time to renew a session.
 const minWindow = 100 * time.Millisecond
 
-// Keep creates a session and renews it in the background until Close is called or the
-// session is lost. ctx applies only to creating the session.
+// Keep creates a session and keeps it alive by renewing it in the background until
+// Close is called or the session is lost. ctx applies only to creating the session.
 func (s Session) Keep(ctx context.Context, spec NewSession) (*Lease, error) {
 	if spec.TTL == 0 {
 		spec.TTL = DefaultTTL
@@ -139,8 +139,8 @@ func (l *Lease) renewOnce() error {
 	return l.c.Session.Renew(ctx, l.ID)
 }
 
-// recordRenewal records that a renewal sent at the given time succeeded, and extends the
-// deadline.
+// recordRenewal records that a renewal sent at the given time succeeded, and extends
+// the deadline.
 func (l *Lease) recordRenewal(sent time.Time) {
 	l.mu.Lock()
 	l.lastRenewalSent = sent

@@ -127,7 +127,8 @@ func (c *Client) removeLock(ctx context.Context, key string) error {
 	return err
 }
 
-// acquireWithSession calls try with a new session each time until it acquires the lock.
+// acquireWithSession calls try repeatedly, each time with a new session, until try
+// acquires the lock.
 func (c *Client) acquireWithSession(ctx context.Context, key string, s NewSession, o LockOptions, try func(*Lock, context.Context) error) (*Lock, error) {
 	var retry backoff
 	for first := !o.retryUnreachable; ; first = false {
@@ -169,8 +170,8 @@ func (l *Lock) abandon(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 	defer cancel()
 	l.cancel(context.Canceled)
-	_, _ = l.release(ctx)  // if both calls fail,
-	_ = l.lease.Close(ctx) // the session expires by its TTL
+	_, _ = l.release(ctx)  // errors are ignored because
+	_ = l.lease.Close(ctx) // the session then expires by its TTL
 }
 
 // acquire waits for the lock on e.Key and acquires it for e.Session. It returns the

@@ -79,7 +79,7 @@ func TestPartitionedHolderGivesUpBeforeSessionExpires(t *testing.T) {
 			f := newFakeAgent()
 			c, link := f.connect(t)
 			l := mustLock(t, c, "k", client.LockOptions{})
-			time.Sleep(time.Minute) // sixteen renewals, the last one just now
+			time.Sleep(time.Minute) // exactly sixteen renewal intervals, so a renewal was just sent
 			partitionedAt := time.Now()
 			link.setFaults(func(r *http.Request) fault {
 				if injected == dropResponse && strings.Contains(r.URL.Path, "renew") || injected != dropResponse {

@@ -10,7 +10,7 @@ import (
 // Query creates and executes prepared queries.
 type Query struct{ c *Client }
 
-// Create creates a query and returns its ID. It ignores the ID of q.
+// Create creates a query and returns its ID. It ignores query.ID.
 func (q Query) Create(ctx context.Context, query catalog.Query) (id string, err error) {
 	query.ID = ""
 	var created struct{ ID string }
@@ -18,7 +18,7 @@ func (q Query) Create(ctx context.Context, query catalog.Query) (id string, err 
 	return created.ID, err
 }
 
-// Update replaces the query that has the ID of q.
+// Update replaces the stored query that has the same ID as query.
 func (q Query) Update(ctx context.Context, query catalog.Query) error {
 	return q.c.put(ctx, "/v1/query/"+query.ID, nil, query)
 }

@@ -17,9 +17,9 @@ const (
 	helperModule  = "github.com/hashicorp/consul/sdk@v0.16.1" // starts the agents for the library's tests
 )
 
-// TestLibrary runs the client library's own tests with praetor in the place of
-// consul, without those that leftout.txt names. Only the tests in retried.txt
-// get more than one attempt.
+// TestLibrary runs the client library's own tests against praetor instead of consul. It
+// skips the tests listed in leftout.txt. Only the tests in retried.txt get more than
+// one attempt.
 func TestLibrary(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts an agent for each of more than 100 tests")
@@ -53,7 +53,8 @@ func TestLibrary(t *testing.T) {
 	if err != nil || len(pending) < 100 {
 		t.Fatalf("found %d tests, want at least 100; err = %v\n%s", len(pending), err, list)
 	}
-	// failures runs tests in one process and returns those that did not pass.
+	// runAndListFailures runs tests in one process. It returns those that did not pass,
+	// and the output.
 	runAndListFailures := func(names ...string) ([]string, string) {
 		out, _ := run("./tests", "-test.v", "-test.parallel=8", "-test.timeout=20m", "-test.run=^("+strings.Join(names, "|")+")$")
 		return slices.DeleteFunc(names, func(name string) bool {

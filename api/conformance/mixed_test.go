@@ -14,16 +14,17 @@ import (
 )
 
 // heldLock is an acquired lock or semaphore slot. held reports whether it is definitely
-// still held. release releases it and deletes the key if it is unused, which the other
-// contenders must tolerate.
+// still held. release releases it and then deletes its key if no other client is using
+// it. The other clients must tolerate that deletion.
 type heldLock struct {
 	held    func() bool
 	release func() error
 }
 
-// TestLocksInteroperateWithConsulClient has four users of HashiCorp's library and four users of
-// Praetor's compete for one lock, and then for one semaphore, with one of each kind per
-// agent. It checks the number of concurrent holders.
+// TestLocksInteroperateWithConsulClient has four clients that use HashiCorp's library
+// and four that use Praetor's compete for one lock, and then for one semaphore. Each
+// agent serves one client of each kind. The test checks the number of concurrent
+// holders.
 func TestLocksInteroperateWithConsulClient(t *testing.T) {
 	for _, slots := range []int{1, 2} {
 		t.Run(fmt.Sprint(slots, " slots"), func(t *testing.T) {

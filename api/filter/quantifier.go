@@ -17,7 +17,7 @@ const MaxQuantifiers = 2
 //	all Meta as key, value { key matches "^x-" or value is not empty }
 type quantifier struct {
 	collection *match   // selects the collection; negated is set for "all"
-	names      []string // the element, or its index or key and its value; _ is ignored
+	names      []string // variables: the element, or its index or key and its value; _ is ignored
 	body       node
 }
 

@@ -236,7 +236,8 @@ func compileWholeMap[T, V any](m *match, get func(T) map[string]V, value Field[V
 	return func(_ *scope, v T) bool { _, exists := get(v)[m.value]; return exists != m.negated }, m.requireOp("a map", opContains, opIsEmpty)
 }
 
-// Itself returns s. Use Text(Itself) to describe the values of a Map of strings.
+// Itself is the identity function. Use Text(Itself) to describe the values of a Map of
+// strings.
 func Itself(s string) string { return s }
 
 // compileString compiles a match against a string. The caller applies any negation.

@@ -13,7 +13,8 @@ import (
 )
 
 // bareCommand is the argument that makes a child process of bench serve the bare
-// handlers.
+// handlers. These return constant responses, to show the cost of the HTTP and DNS
+// libraries alone.
 const bareCommand = "serve-bare"
 
 // startBare starts the bare handlers in their own process.

@@ -27,7 +27,7 @@ func (s *sample) rate() float64 {
 	return float64(s.latencies.Summary().Count) / s.elapsed.Seconds()
 }
 
-// An exchange sends one request and reads its response. next is the exchange's sequence
+// An exchange sends one request and reads its response. seq is the exchange's sequence
 // number on its connection.
 type exchange func(seq int) error
 

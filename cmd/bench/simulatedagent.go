@@ -58,8 +58,8 @@ func (a *simulatedAgent) restart() (err error) {
 	return err
 }
 
-// do calls f with the core, sends the core's packets, and returns all its
-// effects.
+// do calls f with the SWIM core, sends the packets that result, and returns all of the
+// core's effects.
 func (a *simulatedAgent) do(f func(p *swim.Pool, now time.Duration)) swim.Effects {
 	a.mu.Lock()
 	f(a.pool, time.Since(a.start))
@@ -127,7 +127,7 @@ func (a *simulatedAgent) joinAny(ctx context.Context, servers []netip.AddrPort) 
 // join joins through one member. send sends a message to that member and returns its
 // response.
 func (a *simulatedAgent) join(to netip.AddrPort, send func(to netip.AddrPort, b []byte) ([]byte, error)) error {
-	var firstResp []byte // the first response, which is short
+	var firstResp []byte // reused for later exchanges because it is short
 	e := a.do(func(p *swim.Pool, now time.Duration) { p.Join(now, to) })
 	for len(e.Streams) > 0 {
 		s := e.Streams[0]

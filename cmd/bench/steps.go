@@ -14,8 +14,8 @@ const (
 	memorySettleTime = 3 * time.Second  // before measuring memory
 )
 
-// stepLineFormat is the format of a report line: the step, its duration, the longest write
-// latency, the number of successful writes and the number of leader changes.
+// stepLineFormat is the format of a report line: the step, its duration, the longest
+// write latency, the number of successful writes and the number of leader changes.
 const stepLineFormat = "%-36s %10s %14s %15s %13s\n"
 
 // printStepHeader prints the report's column headings.

@@ -88,8 +88,8 @@ func (s *stormRun) startAgents() (release func(), err error) {
 	return release, nil
 }
 
-// joinAll makes all agents known to the servers: they join the first agent, which
-// then joins each server.
+// joinAll makes all agents known to the servers: they join the first agent, which then
+// joins each server.
 func (s *stormRun) joinAll(ctx context.Context) error {
 	seed := s.agents[0]
 	for _, a := range s.agents[1:] {

@@ -21,10 +21,10 @@ const holdCommand = "hold"
 // waitersPerProcess is the number of blocking queries that one child process holds.
 const waitersPerProcess = 8000
 
-// holdQueries opens many blocking queries for watchedKey. It prints a line once they have all
-// been sent, and a timestamp each time they have all returned. It exits when its
-// standard input is closed. The arguments are the agent's address, a local address, the
-// number of queries and the index.
+// holdQueries opens many blocking queries for watchedKey. It prints a line once they
+// have all been sent, and a timestamp each time they have all returned. It exits when
+// its standard input is closed. The arguments are the agent's address, a local address,
+// the number of queries and the index.
 func holdQueries(args []string) error {
 	if len(args) != 4 {
 		return errors.New("usage: hold ADDR FROM N INDEX")
@@ -60,7 +60,7 @@ func holdQueries(args []string) error {
 	}
 }
 
-// waiterProcess is a child process that holds blocking queries open.
+// A waiterProcess is a child process that holds blocking queries open.
 type waiterProcess struct {
 	cmd   *exec.Cmd
 	lines *bufio.Scanner

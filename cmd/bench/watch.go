@@ -13,8 +13,8 @@ import (
 // watchedKey is the key that all watchers wait on.
 const watchedKey = "bench/watched"
 
-// watchBufferSize is the size of a watcher's read buffer in bytes. It is just large enough
-// for a header line, because there may be many watchers.
+// watchBufferSize is the size of a watcher's read buffer in bytes. It is just large
+// enough for a header line, because there may be many watchers.
 const watchBufferSize = 512
 
 // A watcherGroup is a set of connections, each running a blocking query on the same
@@ -128,7 +128,7 @@ func writeWatchedKey(addr string) (uint64, error) {
 	return resp.index, err
 }
 
-// fanOut measures several writes and reports the median.
+// Parameters of fanOut, which measures several writes and reports the median.
 const (
 	fanOutWrites = 5
 	settleTime   = 700 * time.Millisecond // lets the watchers reissue their queries

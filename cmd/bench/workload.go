@@ -11,8 +11,8 @@ import (
 type workload struct {
 	name        string
 	description string
-	conns       int // 0 means -conns
-	bare        bool
+	conns       int  // 0 means -conns
+	bare        bool // also run against the bare handlers
 	// consul holds reference results for Consul 1.13, by target role, measured on two
 	// cores with three server processes and 64 connections.
 	consul map[string]string

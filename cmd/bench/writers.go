@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// writerGroup write small keys in the background and record the longest write latency.
+// A writerGroup writes small keys in the background and records the longest write
+// latency.
 type writerGroup struct {
 	running     sync.WaitGroup
 	done        chan struct{}
@@ -16,12 +17,12 @@ type writerGroup struct {
 	written     atomic.Int64
 }
 
-// fixedRateWriters is the number of writers for a fixed rate.
+// fixedRateWriters is the number of writers that share a fixed write rate.
 const fixedRateWriters = 64
 
 // startWriters starts one writer for each address, each of which writes again as soon
-// as it gets a response. If rate is not 0, it instead starts fixedRateWriters writers that
-// together make rate writes per second.
+// as it gets a response. If rate is not 0, it instead starts fixedRateWriters writers
+// that together make rate writes per second.
 func startWriters(addrs []string, rate int) *writerGroup {
 	w := &writerGroup{done: make(chan struct{})}
 	n, interval := len(addrs), time.Duration(0)

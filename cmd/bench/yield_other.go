@@ -2,5 +2,5 @@
 
 package main
 
-// yieldCPU does nothing: only Linux has a priority for each thread.
+// yieldCPU does nothing. Lowering the priority is implemented only on Linux.
 func yieldCPU() {}

@@ -45,7 +45,7 @@ func (p *agentProcess) awaitRcode(rcode int, name string) {
 	})
 }
 
-// newToken creates a token, authenticating with the secret root.
+// newToken creates a token from the JSON in body, authenticating with managementSecret.
 func (p *agentProcess) newToken(managementSecret, body string) (token struct{ AccessorID, SecretID string }) {
 	p.t.Helper()
 	if err := json.Unmarshal([]byte(p.awaitResponse(200, "", "PUT", withToken(managementSecret, "/v1/acl/token"), body).body), &token); err != nil {

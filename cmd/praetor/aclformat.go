@@ -15,7 +15,7 @@ type textBlock struct {
 	width        int    // label width, including the colon and padding
 	headingLabel string // label of the field used as the heading in a list, or ""
 
-	heading string // value of the title field
+	heading string // value of that field
 	lines   []string
 }
 
@@ -50,6 +50,7 @@ func (b *textBlock) addText(label, value string) {
 	}
 }
 
+// addStamp adds the object's hash and Raft indexes if meta is true.
 func (b *textBlock) addStamp(st acl.Stamp, meta bool) {
 	if meta {
 		b.addField("Hash", fmt.Sprintf("%x", st.Hash))
@@ -77,6 +78,7 @@ type aclPrinter[T any] struct {
 	asJSON, meta *bool
 }
 
+// printer defines -format and -meta, and returns a printer that follows them.
 func (k aclKind[T]) printer(fs *flag.FlagSet) aclPrinter[T] {
 	return aclPrinter[T]{k.format, formatFlag(fs), fs.Bool("meta", false, "also print the hash and Raft indexes")}
 }

@@ -38,7 +38,8 @@ func (l *listOption[T]) define(fs *flag.FlagSet, withAppend bool, name, usage st
 	}
 }
 
-// apply updates list from the flags. If none were set, list is unchanged.
+// apply updates list from the flags. If none were set, list is unchanged. If merge is
+// true, the values are added to list instead of replacing it.
 func (l *listOption[T]) apply(list *[]T, merge bool) error {
 	if l.values != nil && l.appended != nil {
 		return usageError("cannot combine an option that replaces a list with its -append- form")

@@ -22,18 +22,19 @@ type aclKind[T any] struct {
 	aliases    map[string]string // well-known names, mapped to IDs
 	filters    map[string]string // flags of the list command, mapped to query parameters
 
-	// edit defines the flags that set the object's fields.
+	// edit defines the flags that set the object's fields. update is true for the
+	// update command and false for create.
 	edit func(fs *flag.FlagSet, update bool) editFunc[T]
 	// reset returns an object with only the fields that -no-merge preserves. If reset
 	// is nil, there is no -no-merge flag.
 	reset  func(*T) *T
 	format func(v *T, meta bool) *textBlock
 
-	aboutCreate, aboutUpdate string
+	aboutCreate, aboutUpdate string // help texts
 	example                  string // example flags that identify an object
 }
 
-// An editFunc updates the fields whose flags were set.
+// An editFunc sets the fields of an object from the flags on the command line.
 type editFunc[T any] func(context.Context, *invocation, *T) error
 
 func (k aclKind[T]) commands() []command {
@@ -53,8 +54,9 @@ func (k aclKind[T]) command(verb, about string, options func(*flag.FlagSet) acti
 	return command{name: "acl " + k.subcommand + " " + verb, usage: "[options]", synopsis: verb + article + k.noun(), about: about, options: onlyOptions(options)}
 }
 
-// onlyOptions makes a command reject positional arguments. Flags that follow one would
-// be silently ignored, and an ignored flag might have restricted a permission.
+// onlyOptions makes a command reject positional arguments. Flag parsing stops at the
+// first positional argument, so any later flags would be silently ignored, even one
+// that restricts a permission.
 func onlyOptions(options func(*flag.FlagSet) action) func(*flag.FlagSet) action {
 	return func(fs *flag.FlagSet) action {
 		do := options(fs)
@@ -152,7 +154,7 @@ func (k aclKind[T]) list() command {
 }
 
 // finder defines the flags that identify an object, and returns a function that fetches
-// it.
+// the object.
 func (k aclKind[T]) finder(fs *flag.FlagSet) func(context.Context, *invocation, client.QueryOptions) (*T, error) {
 	var id, name string
 	required, usage := "-"+k.idFlag, "`ID` or unique ID prefix of the "+k.noun()
@@ -211,6 +213,7 @@ func (k aclKind[T]) resolveID(ctx context.Context, c *invocation, prefix string,
 	return "", fmt.Errorf("more than one %s matches the ID prefix %q: %s, %s", k.noun(), prefix, found[0], found[1])
 }
 
+// readOptionsFromFlags returns the query options that the -stale flag selects.
 func readOptionsFromFlags(fs *flag.FlagSet) client.QueryOptions {
 	return readOptions(fs.Lookup("stale").Value.String() == "true")
 }

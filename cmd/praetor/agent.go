@@ -64,7 +64,9 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	// log must return an error instead of killing the agent. signal.Ignore is not an
 	// option, because script checks would inherit the ignored signal.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	adoptsOrphans = false // a watch must not reap a check's child processes
+	// Disable reapOrphans. It waits for any child process, so a watch that called it
+	// could consume the exit status of a script check.
+	adoptsOrphans = false
 	apiPipe := newPipeListener()
 	watches := &watchManager{log: log, clientConfig: apiPipe.clientConfig()}
 	defer watches.update(nil)
@@ -134,7 +136,7 @@ func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *a
 			if s == syscall.SIGTERM {
 				leave = cfg.Leave.OnTerminate
 			}
-			log.Info("agent: signal received", "signal", s.String(), "leaves", leave)
+			log.Info("agent: signal received", "signal", s.String(), "graceful_leave", leave)
 			return stopAgent(a, leave, log, signals)
 		case <-ctx.Done():
 			notifier.notify(log, systemdStopping)
@@ -155,9 +157,9 @@ func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *a
 }
 
 // stopAgent stops the agent. If leave is true, the agent first tries to leave the
-// cluster, which a second signal interrupts. It stops even if leaving fails. A server
-// that is needed for quorum does not leave: it remains a member, like a failed server,
-// and can rejoin later.
+// cluster. A second signal aborts that attempt, and the agent stops even if the attempt
+// fails. A server that is needed for quorum does not leave: it remains a member, like a
+// failed server, and can rejoin later.
 func stopAgent(a *agent.Agent, leave bool, log *slog.Logger, signals <-chan os.Signal) int {
 	if leave {
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)

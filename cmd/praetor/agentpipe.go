@@ -8,11 +8,11 @@ import (
 	"praetor/api/client"
 )
 
-// pipeListener is an in-process listener. Watches and the statsd reporter use it to reach the
-// agent's API without a port or a certificate.
+// pipeListener is an in-process listener. Watches and the statsd reporter use it to
+// reach the agent's API without a port or a certificate.
 type pipeListener struct {
 	conns  chan net.Conn
-	ctx    context.Context
+	ctx    context.Context // canceled by Close
 	cancel func()
 }
 

@@ -14,7 +14,7 @@ import (
 // statsdInterval is the interval between reports to statsd, as in Consul.
 const statsdInterval = 10 * time.Second
 
-// maxStatsdPacketBytes is the maximum size of a statsd packet, in bytes. It fits within common
+// maxStatsdPacketBytes is the maximum size of a statsd packet. It fits within common
 // MTUs.
 const maxStatsdPacketBytes = 1400
 

@@ -19,8 +19,8 @@ import (
 	"praetor/internal/lib/redact"
 )
 
-// watchManager runs the watches in an agent's configuration. Like the watch command, they
-// query the agent over HTTP.
+// watchManager runs the watches in an agent's configuration. Like the watch command,
+// they query the agent over HTTP.
 type watchManager struct {
 	log          *slog.Logger
 	clientConfig client.Config // for connecting to the agent's API

@@ -23,7 +23,7 @@ const childGracePeriod = 5 * time.Second
 type child struct {
 	argv                []string
 	useShell, passStdin bool
-	ignoredSignals      []os.Signal // ignored by this process, but not to be ignored by the command
+	ignoredSignals      []os.Signal // ignored by this process, but not by the command
 	streams             streams
 }
 
@@ -33,8 +33,8 @@ type childError struct{ err error }
 func (e *childError) Error() string { return "the command failed: " + e.err.Error() }
 
 // run runs the command to completion. It terminates the command early if ctx is done
-// (this process was interrupted) or held is done (the lock was lost), and then returns
-// only after killing the command's whole process group.
+// (this process was interrupted) or lockCtx is done (the lock was lost). In either
+// case, it returns only after killing the command's whole process group.
 func (ch *child) run(ctx, lockCtx context.Context) error {
 	// The kernel kills the command when the thread that started it exits, so that
 	// thread must stay alive. If this process dies, the lock is lost and the command
@@ -78,8 +78,9 @@ func (ch *child) run(ctx, lockCtx context.Context) error {
 	return nil
 }
 
-// start starts the command. A child process inherits ignored signals, so start
-// temporarily catches and discards them instead, which is not inherited.
+// start starts the command. A child process inherits ignored signals but not signal
+// handlers. While the command starts, start therefore catches and discards the signals
+// that this process otherwise ignores.
 func (ch *child) start(cmd *exec.Cmd) error {
 	if len(ch.ignoredSignals) > 0 {
 		signal.Notify(make(chan os.Signal, 1), ch.ignoredSignals...)
@@ -117,8 +118,8 @@ func isTerminal(in io.Reader) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// remainingGrace returns how long a command may keep running after its lock is lost,
-// which is until another client can acquire the lock.
+// remainingGrace returns how long a command may keep running after its lock is lost:
+// until another client can acquire the lock, and at most childGracePeriod.
 func remainingGrace(lockCtx context.Context) time.Duration {
 	var lost *client.LostError
 	if !errors.As(context.Cause(lockCtx), &lost) {
@@ -127,8 +128,9 @@ func remainingGrace(lockCtx context.Context) time.Duration {
 	return min(childGracePeriod, time.Until(lost.Until))
 }
 
-// terminateGroup sends SIGTERM to a process group, followed by SIGKILL when the grace
-// period expires or the group's leader exits, in case other processes remain.
+// terminateGroup sends SIGTERM to a process group and waits until the group's leader
+// exits or the grace period expires. It then sends SIGKILL to kill any remaining
+// processes.
 func terminateGroup(leaderPID int, grace time.Duration, exited <-chan struct{}) {
 	if grace > 0 {
 		signalGroup(leaderPID, syscall.SIGTERM)

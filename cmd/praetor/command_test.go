@@ -105,7 +105,8 @@ func registerInCatalog(t *testing.T, url, body string) string {
 }
 
 // runScriptCommand runs a praetor command line from a script and returns its output and
-// exit code.
+// exit code. expand replaces placeholders such as $AGENT in the arguments, and
+// abbreviate restores them in the output.
 func runScriptCommand(t *testing.T, c script.Command, expand, abbreviate *strings.Replacer) string {
 	var args []string
 	for _, a := range scriptArgs(t, c) {
@@ -157,6 +158,7 @@ func trimTrailingSpaces(s string) string {
 	return strings.Join(lines, "\n")
 }
 
+// swapPairs reverses each old, new pair in the arguments for strings.NewReplacer.
 func swapPairs(pairs []string) []string {
 	var list []string
 	for i := 0; i < len(pairs); i += 2 {

@@ -16,8 +16,8 @@ import (
 	"praetor/internal/agent/pki"
 )
 
-// tlsOptions holds the flags for connecting to an agent over HTTPS. Each flag also has an
-// environment variable.
+// tlsOptions holds the flags for connecting to an agent over HTTPS. Each flag also has
+// an environment variable.
 type tlsOptions struct {
 	caFile, caPath string // CAs that sign the agent's certificate
 	cert, key      string // client certificate and key

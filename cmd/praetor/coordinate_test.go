@@ -62,7 +62,7 @@ func TestRTTEstimatesFromCoordinates(t *testing.T) {
 		return ""
 	})
 	noCoords.kill()
-	client.signal(2)
+	client.signal(2) // SIGINT, which makes a client leave
 	client.wait()
 	eventually(t, func() string {
 		if resp := servers[1].mustDo(200, "GET", "/v1/coordinate/nodes", ""); strings.Contains(resp.body, `"client"`) {

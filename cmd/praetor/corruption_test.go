@@ -63,6 +63,8 @@ func newestSegment(t *testing.T, dir string) (string, []byte) {
 // lastRecord returns the offsets at which a segment's last record starts and its
 // payload ends. See package praetor/raft/wal for the format.
 func lastRecord(b []byte) (from, to int) {
+	// The segment header and each record header take 32 bytes, and records are aligned
+	// to 32 bytes.
 	for offset := 32; offset+32 <= len(b); offset = (to + 31) &^ 31 {
 		n := int(bin.BigEndian.Uint32(b[offset:]))
 		if n == 0 {
@@ -75,8 +77,8 @@ func lastRecord(b []byte) (from, to int) {
 
 var keyNamePattern = regexp.MustCompile(`k\d\d`)
 
-// TestServerRepairsTornLogTail modifies the end of the newest segment as a crash or a
-// curious user might.
+// TestServerRepairsTornLogTail truncates or appends to the newest log segment, as a
+// crash or a manual edit might.
 func TestServerRepairsTornLogTail(t *testing.T) {
 	t.Parallel()
 	p, dir := stoppedServerWithData(t)

@@ -110,7 +110,7 @@ func (w *kvWriter) run() {
 	}
 }
 
-// gap returns the time from since until the next acknowledged write.
+// timeToNextWrite returns the time from since until the next acknowledged write.
 func (w *kvWriter) gap(t testing.TB, since time.Time) (timeToNextWrite time.Duration) {
 	t.Helper()
 	eventually(t, func() string {
@@ -187,7 +187,7 @@ func TestAllServersKilledAtOnce(t *testing.T) {
 	for range rounds(1, 5) {
 		w.awaitWrites(t, 20)
 		for _, p := range ps {
-			p.signal(9)
+			p.signal(9) // SIGKILL them all before waiting for any
 		}
 		for _, p := range ps {
 			p.kill()

@@ -43,8 +43,8 @@ var (
 	}
 )
 
-// respellKeys returns the sample with each marked key in snake_case, CamelCase or
-// upper case.
+// respellKeys returns the sample with each marked key in snake_case (style 0),
+// CamelCase (1) or upper case (2).
 func respellKeys(sample string, style int) string {
 	parts := strings.Split(sample, `"@`)
 	for i := 1; i < len(parts); i++ {

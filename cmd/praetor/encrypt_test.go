@@ -248,7 +248,8 @@ func TestServerRejoinsAfterMissingKeyRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	ps := startThreeServers(t, "-config-file="+gossip, fastWANGossip, "-encrypt="+old)
-	// A key change covers the WAN pool too, so both pools must agree on who is down.
+	// A key change covers the WAN pool too, so both pools must agree on which members
+	// are down.
 	awaitAllInWAN := func() { ps[0].awaitMembers("?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1") }
 	awaitAllInWAN()
 	offline := ps[2]

@@ -98,7 +98,7 @@ type agentProcess struct {
 	done    chan struct{} // closed when the process exits
 }
 
-// syncBuffer collects what a process prints.
+// syncBuffer collects what a process prints. It is safe for concurrent use.
 type syncBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -288,7 +288,7 @@ func eventually(t testing.TB, check func() (problem string)) {
 	}
 }
 
-// awaitReady waits until the agent responds and knows of a leader.
+// awaitReady waits until the agent responds and knows of a leader. It returns p.
 func (p *agentProcess) awaitReady() *agentProcess {
 	p.t.Helper()
 	eventually(p.t, func() string {
@@ -325,14 +325,14 @@ func (p *agentProcess) dig(name string, qtype uint16) (r *dns.Msg) {
 	return r
 }
 
-// runCLI runs a command and returns its output.
+// runCLI runs the praetor binary with args and returns its output and exit code.
 func runCLI(t testing.TB, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	return runCLIWithEnv(t, nil, args...)
 }
 
-// runCLIWithEnv is like cli but adds variables to the command's environment.
-// Unlike t.Setenv, it works in parallel tests.
+// runCLIWithEnv is like runCLI but adds variables to the command's environment. Unlike
+// t.Setenv, it works in parallel tests.
 func runCLIWithEnv(t testing.TB, env []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	var o, e bytes.Buffer
@@ -378,7 +378,7 @@ const slowElections = "-hcl=performance { raft_multiplier = 5 }"
 // fastGossip makes LAN gossip five times as fast as the default.
 const fastGossip = `{"gossip_lan": {"probe_interval": "200ms", "probe_timeout": "100ms", "gossip_interval": "40ms"}}`
 
-// lanGauge returns the value of a gauge for the agent's LAN pool.
+// lanGauge returns the value of a gauge for the agent's LAN gossip pool.
 func (p *agentProcess) lanGauge(name string) float64 {
 	p.t.Helper()
 	for _, g := range getJSON[api.Metrics](p, "/v1/agent/metrics").Gauges {

@@ -81,8 +81,8 @@ member that missed -install needs it there to rejoin.`,
 	},
 }
 
-// keyringOptions holds the flags of the keyring command. Every field except local is an
-// action, and exactly one action must be set.
+// keyringOptions holds the flags of the keyring command. Every field except localOnly
+// is an action, and exactly one action must be set.
 type keyringOptions struct {
 	list, listPrimary, localOnly bool
 	install, use, remove         string
@@ -124,7 +124,7 @@ func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
 	return err
 }
 
-// printKeyring prints the keys of a pool, with the primary keys first.
+// printKeyring prints the keys of a gossip pool, with the primary keys first.
 func printKeyring(c *invocation, r api.Keyring) {
 	pool := r.Datacenter + " (LAN)"
 	if r.WAN {

@@ -155,8 +155,9 @@ func readExports(in io.Reader, prefix string) (keys []importEntry, err error) {
 	}
 }
 
-// floatFlags matches flags written like 3.0, as spreadsheets do. Numbers with more than
-// 15 digits have lost precision by then, so they do not match and are rejected.
+// floatFlags matches a "flags" value written as a float, such as 3.0, as spreadsheets
+// do. A float with more than 15 digits may have lost precision, so it does not match
+// and is rejected.
 var floatFlags = regexp.MustCompile(`(?i)([{,]\s*"flags"\s*:\s*\d{1,15})\.0+(\s*[,}])`)
 
 func parseImportEntry(entry []byte, prefix string) (k importEntry, err error) {

@@ -119,8 +119,8 @@ func forceLeave(ctx context.Context, c *invocation, o forceLeaveOptions) error {
 	return nil
 }
 
-// serversToRemove returns a datacenter's failed servers and, with -prune, those that have
-// left. Without -force, it returns an error if any server is alive.
+// serversToRemove returns a datacenter's failed servers and, with -prune, those that
+// have left. Without -force, it returns an error if any server is alive.
 func serversToRemove(ctx context.Context, c *invocation, o forceLeaveOptions) (lost []string, err error) {
 	members, err := c.client.Agent.Members(ctx, true, "")
 	if err != nil {
@@ -146,6 +146,7 @@ func serversToRemove(ctx context.Context, c *invocation, o forceLeaveOptions) (l
 	return lost, nil
 }
 
+// isOrAre returns the names followed by the matching verb: "a is" or "a, b are".
 func isOrAre(names []string) string {
 	if len(names) == 1 {
 		return names[0] + " is"

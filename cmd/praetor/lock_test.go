@@ -146,6 +146,7 @@ func testLocksAndSessions(t *testing.T, p *agentProcess) {
 	mustRun(0, "mine", "session", "list", addrFlag)
 	mustRun(0, "serfHealth", "session", "info", addrFlag, id)
 	mustRun(0, "renewed", "session", "renew", addrFlag, id)
+	// The -flags value is the number with which Consul marks a key as a lock.
 	mustRun(0, "Lock acquired", "kv", "put", addrFlag, "-acquire", "-flags=3304740253564472344", "-session="+id, "byhand/.lock", "x")
 	mustRun(1, "is still held by another client", "lock", addrFlag, "-try=200ms", "byhand", "echo never")
 	mustRun(0, "Lock released", "kv", "put", addrFlag, "-release", "-session="+id, "byhand/.lock")

@@ -15,8 +15,8 @@ import (
 	"praetor/internal/agent/config"
 )
 
-// defaultLogName is the file name used when log_file is a directory. Existing scripts depend
-// on it.
+// defaultLogName is the file name used when log_file is a directory. Existing scripts
+// depend on it.
 const defaultLogName = "consul.log"
 
 // logFile is a rotating log file. When the file gets too large or too old, it is

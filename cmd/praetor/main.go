@@ -6,8 +6,8 @@
 //	praetor kv get greeting      read it
 //	praetor help kv get          show a command's help and examples
 //
-// The commands function lists every command. Each is implemented in the file named
-// after its first word.
+// The commands function lists every command. Most are implemented in a file named after
+// the command's first word.
 package main
 
 import (
@@ -42,8 +42,8 @@ func commands() []command {
 	}, aclCommands()...)
 }
 
-// groupSynopses holds the synopsis of each command group, keyed by the words that its commands
-// share.
+// groupSynopses holds the synopsis of each command group, keyed by the words that its
+// commands share.
 var groupSynopses = map[string]string{
 	"kv":       "read and write the key/value store",
 	"catalog":  "list datacenters, nodes and services",

@@ -92,8 +92,8 @@ func members(ctx context.Context, c *invocation, o membersOptions) error {
 	return nil
 }
 
-// memberType returns "server" or "client". Consul calls these roles "consul"
-// and "node".
+// memberType returns "server" or "client" for the role tags "consul" and "node", which
+// are Consul's names. It returns any other role unchanged.
 func memberType(m api.Member) string {
 	switch role := m.Tags["role"]; role {
 	case "consul":

@@ -9,8 +9,8 @@ import (
 	"praetor/api"
 )
 
-// checkWANServers prints which WAN servers are reachable from the server that handles the
-// request, and which ports to open for those that are not.
+// checkWANServers prints which WAN servers are reachable from the server that handles
+// the request. If any are not, it returns an error that lists the ports to open.
 func checkWANServers(ctx context.Context, c *invocation) error {
 	servers, err := c.client.Operator.WAN(ctx)
 	if err != nil {

@@ -43,11 +43,11 @@ func awaitVoters(t testing.TB, p *agentProcess, names ...string) {
 	})
 }
 
-// nodeID returns a server's ID.
+// nodeID returns an agent's node ID.
 func nodeID(p *agentProcess) string { return getJSON[api.Self](p, "/v1/agent/self").Config.NodeID }
 
-// writeIntervals returns the intervals between the writer's acknowledged writes, longest
-// first.
+// writeIntervals returns the intervals between the writer's acknowledged writes,
+// longest first.
 func (w *kvWriter) writeIntervals() (waits []time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -241,7 +241,7 @@ func TestRestartFromSnapshot(t *testing.T) {
 	ip, dir := reserveAddrs(t, 1)[0], t.TempDir()
 	p := startAgent(t, ip, "-server", "-bootstrap", "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+dir).awaitReady()
 	const writes = 20_000    // server.DefaultSnapshotEntries is 16,384
-	const valueBytes = 6_000 // fills a 64 MiB segment well before then
+	const valueBytes = 6_000 // fills a 64 MiB segment well before the snapshot
 	files := func(pattern string) []string {
 		list, _ := filepath.Glob(filepath.Join(dir, "raft", pattern))
 		slices.Sort(list)
@@ -300,6 +300,8 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 			leader.mustDo(200, "PUT", fmt.Sprintf("/v1/kv/r/%02d", i), value)
 		}
 	}
+	// The values in the snapshot start with "the", and the later ones are "now". The
+	// checks below compare the first three bytes of each value.
 	write(strings.Repeat("then", 125_000))
 	file := filepath.Join(t.TempDir(), "backup.snap")
 	if out, stderr, code := runCLI(t, "snapshot", "save", "-http-addr="+ps[0].ip+":8500", file); code != 0 {

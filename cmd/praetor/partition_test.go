@@ -22,8 +22,8 @@ type lan struct {
 	prefix string // prefix of interface and namespace names
 }
 
-// newLAN creates a network of n hosts with addresses 10.213.B.1 and up. It skips the
-// test if the process lacks permission.
+// newLAN creates a network of n hosts in an unused subnet 10.213.X.0/24 and returns it
+// with the hosts' addresses. It skips the test if the process lacks permission.
 func newLAN(t *testing.T, n int) (*lan, []string) {
 	t.Helper()
 	testdepth.SkipIfShort(t, "creates network namespaces")

@@ -12,9 +12,9 @@ func processGroupAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// monotonicTimeLine returns the MONOTONIC_USEC line that systemd uses to distinguish this
-// reload from earlier ones. It makes a system call because package time does not expose
-// the monotonic clock's value.
+// monotonicTimeLine returns the MONOTONIC_USEC line that systemd uses to distinguish
+// this reload from earlier ones. It makes a system call because package time does not
+// expose the monotonic clock's value.
 func monotonicTimeLine() string {
 	const monotonic = 1 // CLOCK_MONOTONIC
 	var t syscall.Timespec

@@ -9,5 +9,5 @@ import "syscall"
 // prevent that.
 func processGroupAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// reloadTime returns "", because there is no systemd on this system.
+// monotonicTimeLine returns "", because there is no systemd on this system.
 func monotonicTimeLine() string { return "" }

@@ -11,7 +11,8 @@ var terminalStopSignals = []syscall.Signal{syscall.SIGTSTP, syscall.SIGTTIN, sys
 func signalGroup(leader int, s syscall.Signal) { _ = syscall.Kill(-leader, s) }
 
 // reapOrphans reaps adopted orphans that have exited, which would otherwise remain
-// zombies (see wait(2)). Process 1 has no other children when this is called.
+// zombies (see wait(2)). It waits for any child, so this process must have no children
+// of its own when it is called.
 func reapOrphans() {
 	for adoptsOrphans {
 		pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil)

@@ -25,5 +25,5 @@ func signalGroup(leader int, s syscall.Signal) {
 // reapOrphans does nothing, because Windows has no zombies.
 func reapOrphans() {}
 
-// reloadTime returns "", because there is no systemd on this system.
+// monotonicTimeLine returns "", because there is no systemd on this system.
 func monotonicTimeLine() string { return "" }

@@ -204,9 +204,9 @@ func testDataCompatibility(t *testing.T, release string) {
 	}
 }
 
-// This test uses a new feature: it restores a backup in a way that the first release
-// does not support. The first release must reject the resulting log without corrupting
-// it, and must accept the backup in a new cluster.
+// This test restores a backup using a feature that the first release lacks. The first
+// release must then reject the log without corrupting it, and must accept the backup in
+// a new cluster.
 func TestDowngradeToFirstReleaseFromBackup(t *testing.T) {
 	t.Parallel()
 	oldBinary, dir, ip := releaseBinary(t, firstRelease), t.TempDir(), reserveAddrs(t, 1)[0]

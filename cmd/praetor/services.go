@@ -147,8 +147,7 @@ func (l *stringListFlag) Set(s string) error {
 	return nil
 }
 
-// keyValueFlag is a flag.Value that collects the values of a repeatable KEY=VALUE
-// flag.
+// keyValueFlag is a flag.Value that collects the values of a repeatable KEY=VALUE flag.
 type keyValueFlag map[string]string
 
 func (f *keyValueFlag) String() string { return formatPairs(*f, ",") }

@@ -51,8 +51,8 @@ writes backup-0.1.0-dc1.snap:
 	},
 }
 
-// appendFilenameParts inserts the -append-filename parts into name, before its extension. The
-// node, version and status describe the local agent.
+// appendFilenameParts inserts the -append-filename parts into name, before its
+// extension. The node, version and status describe the local agent.
 func appendFilenameParts(ctx context.Context, c *invocation, name, parts string) (string, error) {
 	if parts == "" {
 		return name, nil

@@ -72,7 +72,7 @@ With -kvdetails, also shows the bytes used by keys and values, by prefix.
 	},
 }
 
-// inspectOptions controls the breakdown of keys.
+// inspectOptions holds the -kvdetails, -kvdepth and -kvfilter flags.
 type inspectOptions struct {
 	kvDetails bool
 	depth     int

@@ -18,8 +18,8 @@ const (
 // systemdTimeout limits how long a notification may block on a full socket.
 const systemdTimeout = time.Second
 
-// systemdSocket is the name of systemd's notification socket, or "" if systemd expects no
-// notifications. A name that starts with @ is an abstract socket rather than a file;
+// systemdSocket is the name of systemd's notification socket, or "" if systemd expects
+// no notifications. A name that starts with @ is an abstract socket rather than a file;
 // see unix(7).
 type systemdSocket string
 

@@ -13,8 +13,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// startDatacenter starts three servers. Only the first is configured to join the WAN
-// address wan.
+// startDatacenter starts three servers. If wanJoinAddr is not empty, the first server
+// joins the WAN pool through that address.
 func startDatacenter(t *testing.T, name, wanJoinAddr string) []*agentProcess {
 	t.Helper()
 	ips := reserveAddrs(t, 3)
@@ -40,7 +40,7 @@ type federation struct {
 }
 
 // TestThreeDatacenters runs nine servers and a client. The only WAN configuration is
-// one address of the first datacenter in each of the other two.
+// that one server in each of dc2 and dc3 has the address of a server in dc1.
 func TestThreeDatacenters(t *testing.T) {
 	t.Parallel()
 	f := federation{dc1: startDatacenter(t, "dc1", "")}
@@ -55,7 +55,7 @@ func TestThreeDatacenters(t *testing.T) {
 		eventually(t, func() string {
 			alive := 0
 			for _, m := range getJSON[[]struct{ Status int }](p, "/v1/agent/members?wan=1") {
-				if m.Status == 1 {
+				if m.Status == 1 { // alive
 					alive++
 				}
 			}
@@ -66,11 +66,11 @@ func TestThreeDatacenters(t *testing.T) {
 		})
 	}
 
-	t.Run("names", f.testDatacenterList)
-	t.Run("keys", f.testKeys)
+	t.Run("datacenter list", f.testDatacenterList)
+	t.Run("remote reads and writes", f.testKeys)
 	t.Run("blocking query", f.testBlockingQuery)
 	t.Run("sessions and events", f.testSessionsAndEvents)
-	t.Run("commands", f.testCommands)
+	t.Run("CLI commands", f.testCommands)
 	t.Run("services and failover", f.testFailover)
 	t.Run("a remote server fails", f.testServerFailure)
 	t.Run("a datacenter fails", f.testDatacenterFailure)
@@ -81,7 +81,8 @@ func webRegistration(ip string) string {
 	return fmt.Sprintf(`{"Node": "web", "Address": %q, "Service": {"Service": "web", "Port": 80}}`, ip)
 }
 
-// testDatacenterList checks the list of datacenters.
+// testDatacenterList checks that each agent lists its own datacenter first, and that a
+// request for an unknown datacenter fails.
 func (f federation) testDatacenterList(t *testing.T) {
 	for _, p := range []*agentProcess{f.client, f.dc2[0], f.dc3[2]} {
 		localDC := getJSON[struct{ Config struct{ Datacenter string } }](p, "/v1/agent/self").Config.Datacenter

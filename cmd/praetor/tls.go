@@ -184,7 +184,8 @@ func (o *certOptions) createCert(c *invocation, role string) error {
 	}
 }
 
-// matchesServerName reports whether name matches the server name of any datacenter.
+// matchesServerName reports whether a certificate for name would be valid for
+// server.DC.DOMAIN in some datacenter.
 func (o *certOptions) matchesServerName(name string) bool {
 	first, rest, _ := strings.Cut(strings.ToLower(name), ".")
 	return (first == "server" || first == "*") && strings.HasSuffix(rest, "."+o.domain)

@@ -223,8 +223,8 @@ func TestEnableTLSInRunningCluster(t *testing.T) {
 	plainClient.awaitLog("a client attempted HTTPS")
 }
 
-// A client without a certificate writes and reads in another datacenter, over both the
-// framed protocol and HTTP/2.
+// A client without a certificate writes and reads in another datacenter. The requests
+// use both of the server port's protocols: framed RPC and HTTP/2.
 func TestTLSBetweenClientsAndDatacenters(t *testing.T) {
 	t.Parallel()
 	d := newCADir(t)

@@ -93,7 +93,8 @@ func validate(c *invocation, format string, quiet bool) error {
 	return nil
 }
 
-// warningCollector is a slog.Handler that collects the warnings of agent.Check as lines.
+// warningCollector is a slog.Handler that collects the warnings of agent.Check as
+// lines.
 type warningCollector struct{ lines *[]string }
 
 func (w warningCollector) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }

@@ -11,8 +11,8 @@ import (
 // version is Praetor's release number.
 const version = "0.2.0"
 
-// buildVersion is the version that an agent reports to other agents and programs. It starts
-// with the version of the Consul HTTP API that Praetor implements, because some
+// buildVersion is the version that an agent reports to other agents and programs. It
+// starts with the version of the Consul HTTP API that Praetor implements, because some
 // programs require a minimum: Nomad requires 1.8.0 for jobs with services, and
 // consul-esm requires 1.4.1.
 const buildVersion = "1.13.0+praetor." + version

@@ -134,7 +134,7 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 				Name   string
 				Status int
 			}](p, "/v1/agent/members?wan=1") {
-				if m.Name == fmt.Sprintf("s1.dc%d", 2-i) && m.Status == 4 {
+				if m.Name == fmt.Sprintf("s1.dc%d", 2-i) && m.Status == 4 { // failed
 					return ""
 				}
 			}

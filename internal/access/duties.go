@@ -80,9 +80,9 @@ func (g *Guard) Write(ctx context.Context, c acl.Command) (acl.Row, error) {
 	return stored.Row, err
 }
 
-// SetUp creates the initial management token, if the configuration calls for one, once
-// per startup. It calls SaveBootstrapToken again whenever a restore or a bootstrap reset
-// has changed the bootstrap token.
+// SetUp creates the initial management token if the configuration calls for one. It
+// does so at most once per startup. It calls SaveBootstrapToken again whenever a
+// restore or a bootstrap reset has changed the bootstrap token.
 func (g *Guard) SetUp(ctx context.Context) error {
 	secret := g.Tokens.For(InitialManagement).Secret
 	if g.setUpAccessor.Load() == g.Store.View().ACL.First || g.IsSecondary() || secret == "" && g.SaveBootstrapToken == nil {
@@ -122,8 +122,8 @@ func (g *Guard) SetUp(ctx context.Context) error {
 	return nil
 }
 
-// bootstrapResetFile is a file in the data directory that allows another bootstrap if it
-// contains the index of the last one.
+// bootstrapResetFile is a file in the data directory. If it contains the index of the
+// last bootstrap, one more bootstrap is allowed.
 const bootstrapResetFile = "acl-bootstrap-reset"
 
 // Bootstrap stores the initial management token. The reset file is read on the server
@@ -152,9 +152,9 @@ func (g *Guard) resetIndex(s *acl.State) uint64 {
 	return s.ResetIndex()
 }
 
-// secondaryFile is an empty file in the data directory of a server that has run in a
-// secondary datacenter. The Raft log does not show this, because nothing is written to
-// it unless replication runs.
+// secondaryFile is an empty file that marks the data directory of a server that has run
+// in a secondary datacenter. The Raft log cannot serve this purpose, because it has no
+// ACL entries unless replication has run.
 const secondaryFile = "acl-secondary"
 
 func (g *Guard) markSecondary() error {
@@ -190,7 +190,7 @@ func (g *Guard) consumeResetFile(name string, index uint64) bool {
 		return false
 	}
 	found, _ := strconv.ParseUint(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")), 10, 64)
-	g.Log.Warn("acl: found a reset file", "file", name, "index", found, "expected", index, "removed", os.Remove(path) == nil)
+	g.Log.Warn("acl: found a reset file", "file", name, "index", found, "expected_index", index, "file_removed", os.Remove(path) == nil)
 	return found == index
 }
 

@@ -61,7 +61,7 @@ type Guard struct {
 	InternalSecret string
 
 	started       time.Time
-	caughtUpAt    atomic.Int64 // clock value at the start of the last successful barrier; 0 if none
+	caughtUpAt    atomic.Int64 // uptime at the start of the last successful CatchUp; 0 if none
 	remote        remoteTokens
 	setUpAccessor atomic.Value // accessor ID of the bootstrap token when SetUp last finished
 	saveMu        sync.Mutex   // held during SaveBootstrapToken
@@ -73,7 +73,8 @@ func New(c Config) *Guard {
 	return &Guard{Config: c, InternalSecret: c.Rand.UUID(), started: c.Now(), remote: remoteTokens{inFlight: map[acl.Digest]*lookup{}}}
 }
 
-// uptime returns the time since the Guard was created. It never returns 0.
+// uptime returns the time since the Guard was created. It never returns 0, so that 0
+// can mean "never".
 func (g *Guard) uptime() time.Duration { return g.Now().Sub(g.started) + 1 }
 
 // IsSecondary reports whether this is a secondary datacenter.
@@ -114,7 +115,7 @@ func (g *Guard) CatchUp(ctx context.Context) error {
 // catchUpTimeout is how long tryCatchUp waits for the leader.
 const catchUpTimeout = time.Second
 
-// tryCatchUp is a best-effort Confirm for requests that can proceed without a leader.
+// tryCatchUp is a best-effort CatchUp for requests that can proceed without a leader.
 // It reports whether it succeeded.
 func (g *Guard) tryCatchUp(ctx context.Context) bool {
 	if known, _ := g.Store.Contact(); !known {

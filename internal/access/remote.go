@@ -19,7 +19,7 @@ import (
 // Agents request these paths on the server port.
 const (
 	pathResolve = "/internal/acl/resolve" // ?for=DATACENTER; returns a resolveResponse
-	pathExport  = "/internal/acl/export"  // returns an acl.Export; see (*Guard).export
+	pathExport  = "/internal/acl/export"  // returns an acl.Export; see (*Guard).serveExport
 )
 
 // A resolveResponse is a server's response to a request to resolve a token.
@@ -42,7 +42,7 @@ type remoteTokens struct {
 	cache    acl.Cache
 	inFlight map[acl.Digest]*lookup
 	failing  bool          // the last lookup failed
-	lastSent time.Duration // when that lookup was sent, by Guard.clock
+	lastSent time.Duration // when that lookup was sent, as Guard.uptime
 }
 
 // A lookup is an in-flight request to resolve a token, shared by all callers with that
@@ -59,8 +59,8 @@ type lookup struct {
 func (g *Guard) resolveRemote(ctx context.Context, secret string) (acl.Identity, time.Duration, error) {
 	g.remote.mu.Lock()
 	id, age := g.remote.cache.Get(acl.DigestOf(secret), g.uptime())
-	// An older failure says nothing about the servers now, and they may have
-	// deleted the token more than a TTL ago.
+	// A failure counts only if it is recent. After an older one, the servers may have
+	// returned and deleted the token more than a TTL ago.
 	down := g.remote.failing && g.uptime()-g.remote.lastSent <= g.CachePolicy.TTL
 	skipWait := down || g.CachePolicy.Down == acl.DownAsync
 	g.remote.mu.Unlock()
@@ -75,7 +75,7 @@ func (g *Guard) resolveRemote(ctx context.Context, secret string) (acl.Identity,
 			case err == nil:
 				id, age = result.Identity, result.Age
 			case errors.Is(err, acl.ErrNotFound), errors.Is(err, state.ErrBusy) && !usable, ctx.Err() != nil:
-				return acl.Identity{}, 0, err // bypass the down policy, because a client can provoke the last two
+				return acl.Identity{}, 0, err // skip the down policy: a client can provoke ErrBusy and cancellation
 			case !g.CachePolicy.Accepts(age):
 				return acl.Identity{}, 0, fmt.Errorf("%w: %v", ErrUnresolved, err)
 			}
@@ -218,9 +218,9 @@ func (g *Guard) InternalHandler(h http.Handler) http.Handler {
 	})
 }
 
-// serveResolve serves pathResolve, using only confirmed current state. Otherwise a lagging
-// server could put a token back into a cache after another server had reported it
-// deleted.
+// serveResolve serves pathResolve, but only after this server has caught up with the
+// leader. Otherwise a lagging server could put a token back into a cache after another
+// server had reported it deleted.
 func (g *Guard) serveResolve(r *http.Request) (resolveResponse, error) {
 	datacenter := r.URL.Query().Get("for")
 	foreign := !strings.EqualFold(datacenter, g.Datacenter)

@@ -24,9 +24,9 @@ type replicator struct {
 	lastSuccess, lastFailure time.Time // when the copy last matched the primary, and when it last failed
 	lastErr                  string
 
-	// compared means that the rows were compared since the last error. Until then an
-	// equal index proves nothing: a rebuilt primary may have reached the same one.
-	// Only the replicating goroutine uses it.
+	// compared means that the rows were compared since the last error. Until they are,
+	// an equal index proves nothing, because a rebuilt primary may have reached the
+	// same index. Only the replicating goroutine uses this field.
 	compared bool
 }
 
@@ -103,8 +103,8 @@ var (
 	errPrimaryRebuilt     = errors.New("replication is paused, because the primary datacenter appears to have been rebuilt")
 )
 
-// replicationResetFile is a file in the leader's data directory that allows replication to
-// discard the copy, if it contains the copy's index.
+// replicationResetFile is a file in the leader's data directory. If it contains the
+// index of the local copy, replication may discard that copy.
 const replicationResetFile = "acl-replication-reset"
 
 // checkLoss returns an error if copying e would destroy what may be the last copy of
@@ -119,7 +119,7 @@ func (g *Guard) checkLoss(s *acl.State, e acl.Export) error {
 	}
 	if loss.Deleted > loss.Remaining {
 		g.Log.Warn("acl: replication is deleting most tokens, policies and roles, because the primary datacenter does not have them",
-			"datacenter", g.Primary, "deleted", loss.Deleted, "remaining", loss.Remaining)
+			"datacenter", g.Primary, "deleted_rows", loss.Deleted, "remaining_rows", loss.Remaining)
 	}
 	return nil
 }

@@ -131,9 +131,9 @@ func (t *Tokens) For(p Purpose) Credential {
 	return Credential{}
 }
 
-// WithDefaultToken returns a handler that adds the default token to requests without a token.
-// Use it only on the agent's HTTP ports. A request forwarded by another agent has
-// already passed through it there.
+// WithDefaultToken returns a handler that adds the default token to requests without a
+// token. Use it only on the agent's HTTP ports. A request forwarded by another agent
+// already has that agent's default token.
 func (t *Tokens) WithDefaultToken(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c := t.For(Default); c.Secret != "" && CredentialOf(r).Secret == "" {

@@ -18,7 +18,7 @@ const (
 	DownAllow  DownPolicy = "allow"        // like DownExtend, and allow unknown tokens everything except ACL changes
 )
 
-// CachePolicy determines how long an agent relies on cached token permissions.
+// A CachePolicy determines how long an agent relies on cached token permissions.
 type CachePolicy struct {
 	TTL  time.Duration
 	Down DownPolicy
@@ -29,8 +29,9 @@ type CachePolicy struct {
 const UnknownAge time.Duration = math.MaxInt64
 
 // Accepts reports whether token data of the given age may be used when nothing newer is
-// available. It is always false for UnknownAge: a restarted server starts from its last
-// snapshot, which may contain tokens that the same server has already rejected.
+// available. It is always false for UnknownAge, because a restarted server starts from
+// its last snapshot. That snapshot may contain tokens that have since been deleted, and
+// that this server rejected before the restart.
 func (p CachePolicy) Accepts(age time.Duration) bool {
 	if age == UnknownAge {
 		return false

@@ -20,7 +20,7 @@ const (
 	OpUpdate                  // replace the single row in Put
 	OpDelete                  // remove the rows in Delete
 	OpBootstrap               // OpCreate for the initial management token
-	OpCopy                    // put and delete rows validated by the primary, and set Copy
+	OpCopy                    // put and delete rows replicated from the primary, and set Header.Copy
 )
 
 // A Command changes a State. It is encoded in the log as a version byte (1) followed by
@@ -30,7 +30,7 @@ type Command struct {
 	Op     Op
 	Put    []Object `json:",omitempty"`
 	Delete []Ref    `json:",omitempty"`
-	After  uint64   `json:",omitempty"` // the index of the last OpBootstrap, or of the last OpCopy
+	After  uint64   `json:",omitempty"` // expected index of the last OpBootstrap or OpCopy; a mismatch fails the command
 	Copy   Copy     `json:",omitzero"`
 }
 
@@ -93,7 +93,8 @@ func DecodeCommand(b []byte) (c Command, err error) {
 	return c, nil
 }
 
-// A Notifier wakes the watchers of a change. Call Notify after publishing the change.
+// A Notifier wakes the watchers of a change. Call Notify after the new State is visible
+// to readers.
 type Notifier interface{ Notify() }
 
 // Apply applies c as the log entry at index and returns the resulting state. It fills

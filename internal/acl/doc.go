@@ -1,5 +1,6 @@
-// Package acl implements access control decisions. It is a pure core: the same rules
-// and the same request always produce the same decision and reason.
+// Package acl implements access control decisions. It performs no I/O and reads no
+// clock: the same rules and the same request always produce the same decision and
+// reason.
 //
 //	rules, _ := acl.Parse(`policy "app"`, `key_prefix "app/" { policy = "write" }`)
 //	d := acl.Decide([]*acl.Ruleset{rules}, false, acl.Key.Write("app/color"))
@@ -22,11 +23,11 @@
 //   - token.go, policy.go, method.go, templates.go: the stored objects
 //   - state.go, command.go, snapshot.go: the store
 //   - resolve.go: resolving a secret to its rules
-//   - cache.go: staleness limits, and the token cache for agents without replicated
-//     state
+//   - cache.go: limits on the age of cached permissions, and the token cache for agents
+//     without replicated state
 //   - replicate.go: replication to secondary datacenters
 //
-// Package access connects this core to the clock, files and the network.
+// Package access connects this package to the clock, files and the network.
 //
 // Invariants:
 //

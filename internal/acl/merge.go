@@ -60,9 +60,9 @@ func (s *State) keepReasons(saved *State, target RestoreTarget) (reasons [numSco
 	return reasons
 }
 
-// Merge returns the state that replaces s when the backup saved is restored at index.
-// It calls note for each row that ends up different from the backup. It never allows
-// another bootstrap.
+// Merge restores a backup at index, and returns the state that replaces s. saved is the
+// state in the backup. Merge calls note for each row that ends up different from the
+// backup. The result never allows a second bootstrap.
 func (s *State) Merge(index uint64, saved *State, target RestoreTarget, note func(name, what string)) (*State, Notifier) {
 	if s == nil {
 		s = New()
@@ -147,9 +147,9 @@ func (t *txn) keepBootstrap(index uint64, current *State, note func(name, what s
 	note(bootstrapToken.AccessorID, "ACL token kept: it is this datacenter's bootstrap token, and the backup is from a secondary datacenter")
 }
 
-// reportBrokenLinks calls note for each token in s, the merge of current and saved,
-// that lost a policy or role because the token came from one state and the policies
-// from the other.
+// reportBrokenLinks calls note for each token in s that has lost a policy or role. s is
+// the merge of current and saved, and a link breaks if the token came from one of them
+// and the policies from the other.
 func (s *State) reportBrokenLinks(current, saved *State, note func(name, what string)) {
 	lost := func(kind Kind, links []Link) bool {
 		return slices.ContainsFunc(links, func(l Link) bool {

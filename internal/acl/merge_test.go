@@ -25,17 +25,17 @@ func TestMergeChoosesSourceOfEachRow(t *testing.T) {
 		secrets        string // the secrets that are valid afterward
 		note           string
 	}{
-		"own backup":                    {revoked, old, RestoreTarget{}, "local root s", ""},
-		"backup of another primary":     {rebuilt, old, renamed, "local root s", ""},
-		"before the first token":        {old, New(), RestoreTarget{}, "local root s", "t: ACL token kept"},
-		"secondary backup in a primary": {rebuilt, dc2, renamed, "new-root root s", "id-dc2: ACL token left out"},
-		"the same first secret":         {sameRoot, dc2, renamed, "root s", "id-dc2: ACL token left out"},
-		"without access control":        {New(), dc2, renamed, "root s", "id-dc2: ACL token left out"},
-		"without token replication":     {rebuilt, newSecondaryState(t, old, false, "dc2"), renamed, "new-root", "has no global tokens"},
-		"promoted":                      {dc2, dc2, RestoreTarget{}, "dc2 root s", ""},
-		"own backup in a secondary":     {newSecondaryState(t, revoked, true, "later"), dc2, RestoreTarget{Secondary: true}, "dc2 root", "t: ACL token left out"},
-		"rebuilt secondary":             {New(), dc2, RestoreTarget{Secondary: true}, "dc2 root s", ""},
-		"primary backup in a secondary": {newSecondaryState(t, revoked, true, "dc2"), old, RestoreTarget{Secondary: true, Renamed: true}, "dc2 root", "ci: ACL auth method left out"},
+		"own backup":                         {revoked, old, RestoreTarget{}, "local root s", ""},
+		"backup of another primary":          {rebuilt, old, renamed, "local root s", ""},
+		"backup from before the first token": {old, New(), RestoreTarget{}, "local root s", "t: ACL token kept"},
+		"secondary backup in a primary":      {rebuilt, dc2, renamed, "new-root root s", "id-dc2: ACL token left out"},
+		"same bootstrap secret in both":      {sameRoot, dc2, renamed, "root s", "id-dc2: ACL token left out"},
+		"target without access control":      {New(), dc2, renamed, "root s", "id-dc2: ACL token left out"},
+		"without token replication":          {rebuilt, newSecondaryState(t, old, false, "dc2"), renamed, "new-root", "has no global tokens"},
+		"promoted secondary":                 {dc2, dc2, RestoreTarget{}, "dc2 root s", ""},
+		"own backup in a secondary":          {newSecondaryState(t, revoked, true, "later"), dc2, RestoreTarget{Secondary: true}, "dc2 root", "t: ACL token left out"},
+		"rebuilt secondary":                  {New(), dc2, RestoreTarget{Secondary: true}, "dc2 root s", ""},
+		"primary backup in a secondary":      {newSecondaryState(t, revoked, true, "dc2"), old, RestoreTarget{Secondary: true, Renamed: true}, "dc2 root", "ci: ACL auth method left out"},
 	} {
 		var report string
 		s, _ := c.current.Merge(1000, c.saved, c.target, func(name, what string) { report += name + ": " + what + "\n" })

@@ -117,8 +117,8 @@ type TemplatedPolicy struct {
 // Variables holds the values to substitute into a Template.
 type Variables struct{ Name string }
 
-// allTemplatedPolicies returns the templated policies, including those that the identities stand
-// for.
+// allTemplatedPolicies returns the templated policies, including the ones that the
+// service and node identities are shorthand for.
 func (g *Grants) allTemplatedPolicies() []TemplatedPolicy {
 	all := slices.Clone(g.TemplatedPolicies)
 	for _, i := range g.ServiceIdentities {

@@ -8,7 +8,7 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// Copy describes what a secondary datacenter has replicated from the primary.
+// Copy describes a secondary datacenter's copy of the primary's ACL data.
 type Copy struct {
 	Index  uint64 // the primary's index; 0 if the copy is incomplete and must not be used
 	Tokens bool   // global tokens are replicated too
@@ -57,6 +57,7 @@ func (s *State) NextCopyCommand(e Export) (c Command, last bool) {
 	}
 	for _, o := range s.Export(true, nil).Rows {
 		if ref := RefOf(o.Row); !exported[ref.key()] && !isBuiltIn(ref.ID) {
+			// The 32 extra bytes allow for the kind and the JSON syntax.
 			if c.Delete, size = append(c.Delete, ref), size+len(ref.ID)+32; size > MaxRowSize {
 				return c, false
 			}
@@ -66,8 +67,8 @@ func (s *State) NextCopyCommand(e Export) (c Command, last bool) {
 	return c, true
 }
 
-// A ReplicationLoss counts the rows, other than built-in ones, that replicating an export would
-// delete and retain.
+// A ReplicationLoss counts the rows, other than built-in ones, that replicating an
+// export would delete and retain.
 type ReplicationLoss struct {
 	Deleted, Remaining int
 	// Unrelated means that the export does not continue the history replicated so far.
@@ -75,9 +76,10 @@ type ReplicationLoss struct {
 	Unrelated bool
 }
 
-// LossFromReplicating returns the Loss that replicating e would cause. Within one history, the index
-// never decreases, even after a restore, and both sets of tokens contain at least the
-// replication token.
+// LossFromReplicating returns the rows that replicating e would delete and retain. It
+// detects a rebuilt primary by two signs. First, the primary's index has decreased,
+// which does not happen even after a restore. Second, s and e have no row in common,
+// although both should contain at least the replication token.
 func (s *State) LossFromReplicating(e Export) (l ReplicationLoss) {
 	exported := map[string]bool{}
 	for _, o := range e.Rows {

@@ -98,8 +98,8 @@ func (r *Rule) String() string {
 // A Ruleset is the parsed text of one policy. It is immutable.
 type Ruleset struct {
 	From, Text string
-	// Ignored describes the parts that Consul accepts and that have no effect. Agents
-	// below level 4 cannot parse them.
+	// Ignored describes the parts of the text that Consul accepts but that have no
+	// effect. Agents below command level 4 (see state.Level) cannot parse those parts.
 	Ignored []string `json:"-"`
 
 	rules         []*Rule // in source order

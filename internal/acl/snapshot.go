@@ -55,8 +55,9 @@ func Load(src io.Reader) (*State, error) {
 	return nil, fmt.Errorf("acl: load tokens and policies: %w", err)
 }
 
-// Restore is the predecessor of [State.Merge], and applies the log entries of older
-// releases. It ignores a backup without a bootstrap, even one of a secondary datacenter.
+// Restore is the predecessor of [State.Merge], and is used to apply the log entries of
+// older releases. It ignores a backup that was never bootstrapped, even if the backup
+// is from a secondary datacenter.
 func (s *State) Restore(index uint64, saved *State) (*State, Notifier) {
 	if !saved.WasModified() || s.WasModified() && s.Bootstrap > 0 && saved.Bootstrap == 0 {
 		return s, replacedState{}

@@ -59,8 +59,9 @@ func OfService(registered string, port int, tagged map[string]catalog.ServiceAdd
 	})
 }
 
-// OnNode returns the addresses of a service on a node. A service without a main
-// address uses the node's in each family for which it has no tag.
+// OnNode returns the addresses of the service s, filled in from its node. If the
+// service has no main address, it uses the node's main address, and also the node's IP
+// address in each family for which it has none of its own.
 func (s Set) OnNode(node Set) Set {
 	if s.Main.Address != "" {
 		return s

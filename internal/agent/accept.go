@@ -20,7 +20,8 @@ var _ api.DatacenterBindings = (*datacenters)(nil)
 // join the WAN pool.
 const datacenterListTimeout = 2 * time.Second
 
-// AwaitNames implements api.DatacenterBindings. It fails only if there is evidence that
+// AwaitNames implements api.DatacenterBindings. It waits until this server knows the
+// names of all datacenters. After a timeout, it fails only if there is evidence that
 // other servers know of more datacenters, because a new datacenter must work before it
 // has contacted any other.
 func (d *datacenters) AwaitNames(ctx context.Context) error {
@@ -64,8 +65,9 @@ func apiCluster(id roster.Identity, servers []wan.Server) api.DatacenterCluster 
 	return c
 }
 
-// collectBindings gathers the bindings and candidates of all servers. It runs a second round if
-// the first one revealed peers that only other servers knew about.
+// collectBindings gathers the bindings and candidates of all servers. A candidate is a
+// cluster that claims a datacenter name that is bound to another cluster. A second
+// round runs if the first one revealed peers that only other servers knew about.
 func (b *binder) collectBindings(ctx context.Context) {
 	var before, after []wan.Peer
 	b.datacenters.View(func(d *wan.Directory) { before = d.Peers(true) })
@@ -76,7 +78,8 @@ func (b *binder) collectBindings(ctx context.Context) {
 	}
 }
 
-// Accept implements api.DatacenterBindings.
+// Accept implements api.DatacenterBindings. It binds a datacenter name to a new
+// cluster, typically after that datacenter has been rebuilt.
 func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.AcceptResult, err error) {
 	b := d.binder
 	switch {

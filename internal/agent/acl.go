@@ -51,8 +51,9 @@ func (a *Agent) buildAccess() error {
 	return nil
 }
 
-// checkGossipKey complains if ACLs are enabled without a gossip key. Raft traffic needs
-// no token, so unprotected ports would bypass the ACLs.
+// checkGossipKey logs a warning if ACLs are enabled without a gossip key. With -secure
+// and a non-loopback address, it returns an error instead. Raft traffic needs no token,
+// so unprotected ports would bypass the ACLs.
 func (a *Agent) checkGossipKey() error {
 	const problem = "without a gossip key, anyone who can reach the gossip and server ports can become a server and read all tokens; start every agent with the same -encrypt=$(praetor keygen)"
 	switch {

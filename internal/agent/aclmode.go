@@ -16,12 +16,13 @@ import (
 )
 
 // An agent started with weaker ACL settings than its cluster must not expose the
-// cluster. Servers therefore gossip their ACL mode, and the strictest mode wins:
+// cluster. Servers therefore gossip their ACL mode in the tag tagACL, and the strictest
+// mode wins:
 //
-//	this agent              a server has deny        otherwise
-//	default_policy allow    denies by default        as configured
-//	client, no ACL setting  checks tokens, denies    checks nothing
-//	server, ACLs off        serves nothing           see Agent.checkACLMode
+//	this agent's setting    if a server denies by default   otherwise
+//	default_policy allow    denies by default               allows by default
+//	client, no ACL setting  checks tokens, denies           checks nothing
+//	server, ACLs off        rejects all requests            see Agent.checkACLMode
 //
 // A failed server still counts until it is removed. Otherwise a crash could expose the
 // cluster.
@@ -119,9 +120,9 @@ func (a *Agent) storeACLInUse(inUse bool) error {
 	return durable.Replace(a.data.file(fileACLInUse), []byte(strconv.FormatBool(inUse)+"\n"))
 }
 
-// watchACLs records on disk that the cluster checks tokens, and logs an error
-// periodically while checkACLMode fails. It returns when ctx is canceled, if not
-// before.
+// watchACLs records on disk that the cluster checks tokens, and logs an error once a
+// minute while checkACLMode fails. It returns when ctx is canceled. If ACLs are enabled
+// on this server, it returns as soon as the record is written.
 func (a *serverAgent) watchACLs(ctx context.Context) {
 	var lastLogged time.Time
 	for recorded := a.cfg.ACL.ExplicitlyDisabled; ; {

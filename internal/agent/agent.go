@@ -34,8 +34,8 @@ type Options struct {
 	Config  *config.Config
 	Version string // reported to other agents and in the API
 	Log     *slog.Logger
-	// Reload rereads the configuration, for SIGHUP and /v1/agent/reload. It is nil if
-	// the agent has no configuration files.
+	// Reload rereads the configuration for SIGHUP and /v1/agent/reload, and returns it
+	// along with any warnings. It is nil if the agent has no configuration files.
 	Reload func() (*config.Config, []string, error)
 	// OnReload, if not nil, is called with the effective configuration after each
 	// accepted reload. It applies settings that the agent does not own, such as the log
@@ -71,7 +71,7 @@ type Agent struct {
 	nodeID      string
 	data        *dataDir      // nil if nothing is stored on disk
 	gossipGuard *gossip.Guard // encrypts gossip
-	trust       *trust.Policy // encrypts everything else
+	trust       *trust.Policy // authenticates and encrypts all other traffic
 	lan         *gossip.Pool
 	services    *services.Registry
 	http        []*http.Server
@@ -172,12 +172,12 @@ func (a *Agent) build(ctx context.Context, ls *listeners) error {
 	if err := a.role().buildRole(ctx, c, ls); err != nil {
 		return err
 	}
-	a.updatePeerSettings(nil) // a single-server cluster has no peers to wait for
+	a.updatePeerSettings(nil) // a server that is alone in its cluster drops any stored settings of former peers
 	if err := a.buildAccess(); err != nil {
 		return err
 	}
 	if a.server != nil {
-		a.cluster = gatedCluster{a.cluster, aclModeStore{a.server.driver, a.checkACLMode}} // outermost, because the ACL checks read the state too
+		a.cluster = gatedCluster{a.cluster, aclModeStore{a.server.driver, a.checkACLMode}} // must be the outermost wrapper, because the ACL checks also read the state
 	}
 	a.lookups = lookup.New(a.lookupConfig(), a.cluster, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.api.ServeHTTP(w, r) }))
 	if err := a.buildDNSServers(len(ls.dns)); err != nil {
@@ -221,6 +221,7 @@ func (a *Agent) serve(ctx context.Context, ls *listeners) {
 	a.serveDNS(ls)
 }
 
+// spawn runs f in a goroutine that Stop waits for.
 func (a *Agent) spawn(f func()) {
 	a.tasks.Add(1)
 	go func() { defer a.tasks.Done(); f() }()
@@ -264,6 +265,7 @@ func (a *Agent) newAPI(ctx context.Context, guard *access.Guard) *api.API {
 	return api.New(c)
 }
 
+// fail reports a fatal error on the Failed channel, unless one is already pending.
 func (a *Agent) fail(err error) {
 	select {
 	case a.fatal <- err:

@@ -128,8 +128,8 @@ func (a agentAPI) ForceLeave(ctx context.Context, name string, prune bool) error
 	}
 }
 
-// deregisterUnknownNode removes a failed node that gossip does not know from the
-// catalog. Such a node disappeared before any of the current agents started.
+// deregisterUnknownNode deregisters a failed node that is in the catalog but unknown to
+// gossip. Such a node disappeared before any of the current agents started.
 func (a agentAPI) deregisterUnknownNode(ctx context.Context, name string) error {
 	v, err := a.cluster.NodeEntries(ctx, name)
 	if err != nil {
@@ -146,8 +146,8 @@ func (a agentAPI) deregisterUnknownNode(ctx context.Context, name string) error 
 	return services.ResultError(a.cluster.Write(ctx, state.DeregisterCommand(catalog.Deregistration{Node: v.Node.Node})))
 }
 
-// ReloadAndReport implements api.ReloadReporter. A client that disconnects must not
-// leave the reload half applied.
+// ReloadAndReport implements api.ReloadReporter. It ignores cancellation, so that a
+// client that disconnects cannot leave the reload half applied.
 func (a agentAPI) ReloadAndReport(ctx context.Context) ([]string, error) {
 	return a.reload(context.WithoutCancel(ctx), false)
 }
@@ -175,10 +175,10 @@ func (a agentAPI) Fire(ctx context.Context, e api.UserEvent) (fired api.UserEven
 // Events implements api.Events.
 func (a agentAPI) Events() ([]api.UserEvent, <-chan struct{}) { return a.events.Events() }
 
-// onUserEvent is called on the pool's loop for each user event in the pool. Whether an
-// event targets this agent depends on its services, so the filter runs on the services
-// loop. If that loop's queue is full, the event is dropped. Delivery is best effort
-// anyway, since the network may also lose events.
+// onUserEvent is called on the LAN pool's event loop for each user event. Whether an
+// event targets this agent depends on the agent's services, so the filter runs on the
+// service registry's event loop. If the registry's queue is full, the event is dropped.
+// Delivery is best effort anyway, since the network may also lose events.
 func (a *Agent) onUserEvent(u swim.UserEvent) {
 	e := telemetry.UserEvent(u)
 	queued := a.services.TryServices(func(services []*catalog.Service) {

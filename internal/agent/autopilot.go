@@ -7,9 +7,10 @@ import (
 	"praetor/internal/state"
 )
 
-// initAutopilot stores the autopilot block if this server leads a cluster that has no
-// autopilot configuration, and returns once the cluster has one. It uses check-and-set
-// with index 0 so that it cannot overwrite an operator's concurrent change.
+// initAutopilot stores the autopilot settings from the agent's configuration if this
+// server leads a cluster that has none. It returns once the cluster has autopilot
+// settings. It uses check-and-set with index 0 so that it cannot overwrite an
+// operator's concurrent change.
 func (a *serverAgent) initAutopilot(ctx context.Context) {
 	initial := a.cfg.Autopilot.StateConfig()
 	for {

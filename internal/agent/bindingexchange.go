@@ -78,14 +78,14 @@ func (b *binder) joinAbsent(ctx context.Context) bool {
 // roundResult is the outcome of one exchange with each server.
 type roundResult struct {
 	hasQuorum      bool            // at least half of the cluster's other voters responded
-	neighborSynced bool            // a server in this cluster knows all datacenters
+	neighborSynced bool            // another server in this cluster already knows all datacenters
 	responded      map[string]bool // whether any server responded, by datacenter name
 	unreachable    []wan.Peer      // servers that did not respond
 	legacy         []wan.Peer      // servers that do not support bindings
 }
 
-// anyUnreachableExcept reports whether any datacenter other than the named one failed to
-// respond.
+// anyUnreachableExcept reports whether any datacenter other than the named one failed
+// to respond.
 func (r roundResult) anyUnreachableExcept(name string) bool {
 	for dc, responded := range r.responded {
 		if !responded && !strings.EqualFold(dc, name) {
@@ -108,7 +108,7 @@ func (b *binder) runRound(ctx context.Context, includeFailed bool) roundResult {
 	var peers []wan.Peer
 	b.datacenters.View(func(d *wan.Directory) { msg, peers = d.Message(), d.Peers(includeFailed) })
 	var exchanges sync.WaitGroup
-	responded := 0 // like r, guarded by b.mu
+	responded := 0 // number of local servers that responded; guarded by b.mu, as is r
 	for _, n := range b.neighbors() {
 		if !includeFailed && !n.State.Live() {
 			continue

@@ -23,8 +23,9 @@ import (
 	"praetor/swim"
 )
 
-// binder stores a server's bindings of datacenter names to clusters and exchanges them
-// with all other servers in rounds. Package wan defines the rules.
+// binder stores a server's bindings and exchanges them with all other servers in
+// rounds. A binding records which cluster owns a datacenter name. Package wan defines
+// the rules.
 type binder struct {
 	*serverAgent
 	roundRequested   chan struct{} // signals that a round is due
@@ -33,7 +34,7 @@ type binder struct {
 	hadPeers         bool          // the server had WAN peers before it restarted
 
 	mu       slowlock.Mutex // held while the directory is changed and stored
-	stored   []wan.Binding  // the contents of the file
+	stored   []wan.Binding  // the contents of fileBindings
 	hasFile  bool
 	storeErr error           // result of the last attempt to write the file
 	logged   map[string]bool // conflicts that were logged and are still unresolved
@@ -120,7 +121,8 @@ func (b *binder) needsFirstSync() bool {
 	return !b.ready.Load() && slices.ContainsFunc(b.lan.Members(), func(m swim.Member) bool { return m.ID != b.nodeID && roster.ParseAgent(m).Cluster != 0 })
 }
 
-// checkAdmission is the WAN pool's swim.Config.Refuse callback.
+// checkAdmission decides whether the joining members may enter the WAN pool. It is the
+// pool's swim.Config.Refuse callback.
 func (b *binder) checkAdmission(joining, members []swim.Member) (err error) {
 	if b.needsFirstSync() && !strings.EqualFold(roster.ParseAgent(joining[0]).Datacenter, b.cfg.Node.Datacenter) {
 		return errors.New("this server has not yet learned which cluster owns each datacenter name")
@@ -133,7 +135,8 @@ func (b *binder) checkAdmission(joining, members []swim.Member) (err error) {
 	return err
 }
 
-// onConflict is the WAN pool's gossip.Events.Conflict callback.
+// onConflict is called when a joining member uses the same name as holder, an existing
+// member of the WAN pool.
 func (b *binder) onConflict(joining, holder swim.Member) {
 	b.datacenters.View(func(d *wan.Directory) {
 		if d.RecordConflict(joining.Addr, holder); d.TakeNewCandidate() {
@@ -142,9 +145,9 @@ func (b *binder) onConflict(joining, holder swim.Member) {
 	})
 }
 
-// explainJoinError extends the error of a failed join with the reason why the remote
-// side rejects this cluster, if it gives one. That reason arrives with the remote
-// side's next round.
+// explainJoinError adds the remote datacenter's reason for rejecting this cluster, if
+// there is one, to the error of a failed join. It waits briefly, because the reason
+// arrives with the remote datacenter's next binding exchange.
 func (b *binder) explainJoinError(ctx context.Context, joinErr error) (reason error) {
 	b.datacenters.Await(ctx, 5*minRoundGap, func(d *wan.Directory) bool {
 		reason = d.Rejection()
@@ -230,7 +233,7 @@ func (b *binder) logChanges(bindings []wan.Binding, conflicts []string) (rebound
 	for _, binding := range bindings {
 		i := slices.IndexFunc(b.stored, func(old wan.Binding) bool { return strings.EqualFold(old.Name, binding.Name) })
 		if i >= 0 && b.stored[i].Cluster != binding.Cluster {
-			b.log.Warn("agent: datacenter name now belongs to another cluster", "datacenter", binding.Name, "was", formatClusterID(b.stored[i].Cluster), "now", formatClusterID(binding.Cluster))
+			b.log.Warn("agent: datacenter name now belongs to another cluster", "datacenter", binding.Name, "old_cluster", formatClusterID(b.stored[i].Cluster), "new_cluster", formatClusterID(binding.Cluster))
 		}
 		rebound = rebound || i < 0 || b.stored[i].Cluster != binding.Cluster
 	}

@@ -72,6 +72,7 @@ func (m *multiDC) startFresh(n int, node, dc string, flags ...string) {
 	m.boot(n)
 }
 
+// boot starts server n with its existing data directory and arguments.
 func (m *multiDC) boot(n int) {
 	ip := memAddr(n).String()
 	args := append([]string{"-server", "-bind=" + ip, "-client=" + ip, "-data-dir=" + m.dirs[n]}, m.args[n]...)

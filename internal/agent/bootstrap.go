@@ -13,10 +13,11 @@ import (
 	"praetor/swim"
 )
 
-// When a server that is not in a cluster logs what it is waiting for.
+// These durations control how often a server that is not in a cluster logs what it is
+// waiting for.
 const (
-	waitLogDelay    = 5 * time.Second // after startup
-	waitLogInterval = time.Minute     // thereafter
+	waitLogDelay    = 5 * time.Second // before the first message
+	waitLogInterval = time.Minute     // between later messages
 )
 
 // soloBootstrapDelay is how long a server with -bootstrap-expect=1 waits for its join

@@ -40,9 +40,9 @@ func (a *clientAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 	return nil
 }
 
-// clientTags returns a client agent's gossip tags. After a recovery they include the
-// cluster's epoch, which prevents servers that come back with the old history from
-// serving requests.
+// clientTags returns a client agent's gossip tags. After a quorum recovery, the tags
+// include the cluster's new epoch. A server that returns with the old history learns
+// from them that it missed the recovery, and does not serve requests.
 func (a *clientAgent) clientTags(cluster roster.Identity) map[string]string {
 	tags := a.withTLSTag(roster.ClientTags(a.cfg.Node.Datacenter, a.opts.Version))
 	if cluster.Epoch != 0 {

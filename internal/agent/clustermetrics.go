@@ -9,12 +9,13 @@ import (
 	"praetor/swim"
 )
 
-// serverHealthTimeout limits how long metrics collection waits for the leader's loop.
+// serverHealthTimeout limits how long metrics collection waits for the leader to report
+// server health.
 const serverHealthTimeout = time.Second
 
-// addClusterMetrics adds the cluster-wide metrics that Consul dashboards and alerts rely
-// on, under Consul's names. Every server reports them, except for server health, which
-// only the leader knows.
+// addClusterMetrics adds the cluster-wide metrics that Consul dashboards and alerts
+// rely on, under Consul's names. Every server reports them, except that only the leader
+// reports server health.
 func (a agentAPI) addClusterMetrics(m *api.Metrics) {
 	labels := map[string]string{"datacenter": a.cfg.Node.Datacenter}
 	gauge := func(name string, v int) {
@@ -56,8 +57,8 @@ func (a agentAPI) addClusterMetrics(m *api.Metrics) {
 		api.Gauge{Name: "consul.autopilot.failure_tolerance", Value: float64(health.FailureTolerance)})
 }
 
-// addForwardingMetrics adds the number of requests that the agent has forwarded to servers.
-// It is always zero on a server.
+// addForwardingMetrics adds the number of requests that the agent has forwarded to
+// servers. The number is always zero on a server.
 func (a agentAPI) addForwardingMetrics(m *api.Metrics) {
 	var sent, failed uint64
 	if a.client != nil {

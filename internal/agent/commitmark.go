@@ -13,10 +13,10 @@ import (
 	"praetor/raft/wal"
 )
 
-// fileCommitMark is stored next to the log and holds a server.Mark, the last known commit
-// position. It is only a hint: if it is missing, torn or from another log, the server
-// waits for a leader before it serves reads. The integers are big-endian, and the
-// timestamp is when the state was last known to be current.
+// fileCommitMark is the file next to the log that holds a server.CommitMark, the last known
+// commit position. It is only a hint: if it is missing, torn or from another log, the
+// server waits for a leader before it serves reads. The integers are big-endian, and
+// the timestamp is when the state was last known to be current.
 //
 //	| format u8 = 1 | cluster u64 | index u64 | term u64 | Unix nanoseconds u64 | CRC-32 |
 const (
@@ -25,7 +25,8 @@ const (
 	markSize       = 37
 )
 
-// markInterval is how often a new mark is stored. Writes do not wait for it.
+// markInterval is how often a new commit mark is stored. Client writes do not wait for
+// the mark.
 const markInterval = 500 * time.Millisecond
 
 func encodeMark(m server.CommitMark, now time.Time) []byte {
@@ -36,7 +37,7 @@ func encodeMark(m server.CommitMark, now time.Time) []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 }
 
-// decodeMark returns the zero Mark unless b is valid.
+// decodeMark returns the zero CommitMark unless b is valid.
 func decodeMark(b []byte, now time.Time) server.CommitMark {
 	if len(b) != markSize || b[0] != markFormat || crc32.ChecksumIEEE(b[:markSize-4]) != binary.BigEndian.Uint32(b[markSize-4:]) {
 		return server.CommitMark{}
@@ -74,8 +75,8 @@ func writeMark(d wal.Disk, m server.CommitMark) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// storeCommitMarks stores the server's mark whenever it has advanced, and one last time when
-// ctx is canceled.
+// storeCommitMarks periodically stores the server's commit position if it has advanced,
+// and does so one last time when ctx is canceled.
 func (a *serverAgent) storeCommitMarks(ctx context.Context) {
 	var stored raft.Position
 	ticker := time.NewTicker(markInterval)

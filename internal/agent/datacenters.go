@@ -33,22 +33,22 @@ func (a *serverAgent) newDatacenters(ctx context.Context) *datacenters {
 	return &datacenters{Datacenters: d, network: a.opts.Network, selfName: a.cfg.Node.Name + "." + a.cfg.Node.Datacenter}
 }
 
-// selectMembers calls list on the directory and returns the servers it selects.
+// selectMembers calls list on the directory and returns the servers that it selects.
 func (d *datacenters) selectMembers(list func(*wan.Directory) []swim.Member) (ms []swim.Member) {
 	d.View(func(dir *wan.Directory) { ms = list(dir) })
 	return ms
 }
 
-// withAbsentServers extends the WAN pool's members with the servers that are known only from
-// bindings, so that an operator can see and remove them.
+// withAbsentServers extends the WAN pool's members with the servers that are known only
+// from bindings, so that an operator can see and remove them.
 func (d *datacenters) withAbsentServers(ms []swim.Member) []swim.Member {
 	return slices.Concat(ms, slices.DeleteFunc(d.selectMembers((*wan.Directory).AbsentServers), func(absent swim.Member) bool {
 		return slices.ContainsFunc(ms, func(m swim.Member) bool { return m.Name == absent.Name })
 	}))
 }
 
-// othersByDistance returns the other datacenters sorted by distance, and whether the list may be
-// incomplete.
+// othersByDistance returns the other datacenters, nearest first, and whether the list
+// may be incomplete.
 func (d *datacenters) othersByDistance() (names []string, incomplete bool) {
 	d.View(func(dir *wan.Directory) { names, incomplete = dir.Names()[1:], dir.Joining })
 	return names, incomplete
@@ -56,7 +56,7 @@ func (d *datacenters) othersByDistance() (names []string, incomplete bool) {
 
 var _ api.Datacenters = (*datacenters)(nil)
 
-// onMembersChanged is called on the pool's loop when its membership changes.
+// onMembersChanged is called on the WAN pool's event loop when its membership changes.
 func (d *datacenters) onMembersChanged(ms []swim.Member) { d.Update(ms, d.pool.RTT) }
 
 // Names implements api.Datacenters. It sorts the datacenters by their current distance.

@@ -11,8 +11,8 @@ import (
 	"praetor/api"
 )
 
-// Several clients register the same service concurrently. The file on disk must end up
-// with the same definition as the agent.
+// Several clients register and deregister the same service concurrently. The updates to
+// the service's file on disk must not conflict and cause a request to fail.
 func TestConcurrentRegisterAndDeregister(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {

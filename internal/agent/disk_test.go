@@ -67,8 +67,8 @@ func (d testDisk) append(i raft.Index) {
 	d.step()
 }
 
-// saveSnapshot takes a snapshot at the given index, while the server still needs the entries
-// from first onward.
+// saveSnapshot takes a snapshot at the given index, while the server still needs the
+// entries from first onward.
 func (d testDisk) saveSnapshot(index, first raft.Index) raft.SnapshotMeta {
 	d.t.Helper()
 	meta := raft.SnapshotMeta{Index: index, Term: 1, Config: raft.Configuration{Voters: []raft.Peer{{ID: "n1"}}}}
@@ -83,8 +83,9 @@ func (d testDisk) saveSnapshot(index, first raft.Index) raft.SnapshotMeta {
 }
 
 // While the server is writing its own snapshot, the core may install a newer one from
-// the leader. The core then discards its log up to that index before the newer snapshot
-// is on disk.
+// the leader. The core then no longer needs the entries up to the newer snapshot, but
+// that snapshot is not on disk yet. The log must be compacted only up to the saved
+// snapshot; compacting further would fail.
 func TestLogIsCompactedOnlyUpToSavedSnapshot(t *testing.T) {
 	d := newTestDisk(t)
 	d.append(1)

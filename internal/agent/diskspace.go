@@ -13,8 +13,8 @@ import (
 // because a full disk would stop the log and therefore the server. The action depends
 // on the free space, in multiples of the last snapshot's size:
 //
-//	more than 3                      none
-//	less than 3                      log a warning
+//	more than 3 plus logReserveBytes      none
+//	less than 3 plus logReserveBytes      log a warning
 //	less than 1.25 plus logReserveBytes   remove the older of the two snapshots first
 //	still less than 1.25             skip the snapshot and keep all log entries
 type diskSpace struct {

@@ -39,7 +39,8 @@ func (a *Agent) dnsConfig(settings config.DNS) dns.Config {
 	return c
 }
 
-// buildDNSServers creates one DNS server for each address. The servers share nothing.
+// buildDNSServers creates count DNS servers, one for each listen address. The servers
+// share nothing.
 func (a *Agent) buildDNSServers(count int) error {
 	limits := dns.DefaultLimits()
 	limits.Connections = limit.SystemFiles().DNSConns(count, limits.Connections)
@@ -82,7 +83,7 @@ func (a *Agent) lookupConfig() lookup.Config {
 }
 
 // failoverTargets returns the other datacenters that a prepared query on this server
-// can fail over to, and the means to query them.
+// can fail over to, along with a function that queries them.
 func (a *serverAgent) failoverTargets(ctx context.Context) catalog.Elsewhere {
 	names, incomplete := a.datacenters.othersByDistance()
 	e := a.lookups.Elsewhere(ctx, names)
@@ -90,12 +91,14 @@ func (a *serverAgent) failoverTargets(ctx context.Context) catalog.Elsewhere {
 	return e
 }
 
-// distanceRefreshInterval is how often a server re-sorts the other datacenters by distance for
-// prepared query failover. Distances can change even when membership does not.
+// distanceRefreshInterval is how often a server re-sorts the other datacenters by
+// distance for prepared query failover. Distances can change even when membership does
+// not.
 const distanceRefreshInterval = time.Minute
 
 func (a *serverAgent) refreshDistances(ctx context.Context) {
 	for ctx.Err() == nil {
+		// Names re-sorts the datacenters as a side effect.
 		a.datacenters.Names()
 		select {
 		case <-time.After(distanceRefreshInterval):

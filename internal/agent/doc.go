@@ -57,7 +57,6 @@
 //     fit is dropped or reported as undelivered, so two loops cannot deadlock.
 //   - All ports are open before the agent announces itself, and the data directory is
 //     locked before it is read.
-//   - Persisted is called only after an fsync that covers the write. Once an fsync has
-//     failed, Persisted is never called again and the agent stops.
-//     has failed it is never called again, and the agent stops.
+//   - The core's Persisted method is called only after an fsync that covers the write.
+//     Once an fsync has failed, Persisted is never called again and the agent stops.
 package agent

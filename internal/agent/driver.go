@@ -17,8 +17,8 @@ import (
 	"praetor/raft"
 )
 
-// driver runs a server's core on a loop and applies its effects. The simulator does the
-// same in a simulated world.
+// driver runs a server's core on an event loop and applies the core's effects, such as
+// sending messages and writing the log. The simulator has its own equivalent.
 type driver struct {
 	*loop.Loop
 	core    *server.Server
@@ -117,9 +117,9 @@ func (d *driver) snapshotSaved(meta raft.SnapshotMeta, err error) (first raft.In
 	return first
 }
 
-// loadSnapshot reads a snapshot and passes the state to the core. Loads are serialized, so that
-// at most two states are in memory at once. Blocking queries on the replaced state are
-// woken outside the loop.
+// loadSnapshot reads a snapshot and passes the state to the core. Loads are serialized,
+// so that at most two states are in memory at once. Blocking queries on the replaced
+// state are woken outside the event loop.
 func (d *driver) loadSnapshot(t *server.LoadTask, src io.ReadCloser) {
 	defer src.Close()
 	d.loading <- struct{}{}
@@ -136,8 +136,8 @@ func (d *driver) snapshotChunkRead(r raft.SnapshotRead, b []byte, last bool, err
 	d.Post(context.Background(), func(now time.Duration) { d.core.SnapshotData(now, r, b, last, err) })
 }
 
-// submitRequest calls submit on the loop with a new request ID and waits for the core's
-// response.
+// submitRequest calls submit on the event loop with a new request ID and waits for the
+// core's response.
 func (d *driver) submitRequest(ctx context.Context, submit func(now time.Duration, id server.RequestID)) (server.Response, error) {
 	if transport.Leaderless(ctx) {
 		return server.Response{}, state.ErrNoLeader

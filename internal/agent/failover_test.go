@@ -53,7 +53,8 @@ func memAddr(n int) netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, byte(
 func runMemCluster(t *testing.T, name string, f func(c *memCluster)) {
 	testdepth.SkipIfShort(t, "runs a cluster of whole agents")
 	for seed := 1; seed <= 2; seed++ {
-		// Below full depth, each case runs with one seed, chosen by its name.
+		// Unless this is a full test run, each case uses only one seed, chosen by its
+		// name.
 		if !testdepth.Full() && int(crc32.ChecksumIEEE([]byte(t.Name()+name))%2) != seed%2 {
 			continue
 		}
@@ -121,8 +122,9 @@ func (c *memCluster) stop() {
 	time.Sleep(time.Minute) // lets dials and retransmissions time out
 }
 
-// startForwarder starts agent n, which is the client agent or the dc2 server, and makes it
-// forward to the given dc1 server by temporarily blocking the other two.
+// startForwarder starts agent n, which is either the client agent or the dc2 server. It
+// temporarily blocks the other two dc1 servers, so that the agent forwards its requests
+// to the given server.
 func (c *memCluster) startForwarder(n, server int) {
 	for other := 1; other <= 3; other++ {
 		if other != server {
@@ -153,14 +155,14 @@ func (c *memCluster) leaderAndFollower() (leader, follower int) {
 	return 0, 0
 }
 
-// drop drops the packets from one agent to others.
+// drop drops all packets that agent from sends to the given agents.
 func (c *memCluster) drop(from int, to ...int) {
 	for _, n := range to {
 		c.net.AddRule(memnet.Rule{From: memAddr(from), To: memAddr(n), Loss: 1})
 	}
 }
 
-// partition drops the packets between one agent and others.
+// partition drops all packets between agent n and the given agents, in both directions.
 func (c *memCluster) partition(n int, others ...int) {
 	for _, other := range others {
 		c.drop(n, other)
@@ -247,7 +249,8 @@ func TestFailoverAfterLeaderFault(t *testing.T) {
 		fault := leaderFaults[name]
 		for j, path := range []string{"client-leader", "client-follower", "follower", "dc2-leader"} {
 			for k, r := range requests {
-				// Below full depth, cover every pair of fault, path and request, but not every triple.
+				// Unless this is a full test run, cover every pairwise combination of
+				// fault, path and request instead of all combinations.
 				if !testdepth.Full() && (i+j)%len(requests) != k {
 					continue
 				}

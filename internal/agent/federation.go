@@ -36,7 +36,7 @@ type federation struct {
 	changed chan struct{} // signals a membership change in either pool
 
 	mu         slowlock.Mutex // held while this server leaves or rejoins
-	generation uint64         // see roster.TagWANToggles
+	generation uint64         // number of leaves and rejoins; gossiped as roster.TagWANToggles
 	left       atomic.Bool    // this server has left the WAN pool
 }
 
@@ -92,7 +92,7 @@ func (a *serverAgent) refreshTags(ctx context.Context) {
 	})
 }
 
-// neighborTags returns the tags that the other servers of the datacenter need.
+// neighborTags returns the gossip tags that the other servers of this datacenter need.
 func (a *serverAgent) neighborTags(generation uint64) map[string]string {
 	tags := a.withTLSTag(map[string]string{tagACL: a.aclTag()})
 	if requirements := a.trust.Requirements(); requirements != "" {
@@ -160,7 +160,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// waitForChange returns when it is time to compare the pools.
+// waitForChange returns shortly after a membership change, or after compareInterval at
+// the latest.
 func (f *federation) waitForChange(ctx context.Context) {
 	select {
 	case <-time.After(compareInterval):
@@ -215,7 +216,7 @@ func (f *federation) switchPool(ctx context.Context, leave bool) error {
 	}
 	f.left.Store(leave)
 	f.datacenters.binder.update(func(d *wan.Directory) { d.SetLeftPool(leave) })
-	f.log.Info("agent: an operator changed this datacenter's WAN pool membership", "pool", "wan", "in", !leave)
+	f.log.Info("agent: an operator changed this datacenter's WAN pool membership", "pool", "wan", "in_wan_pool", !leave)
 	return nil
 }
 

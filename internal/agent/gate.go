@@ -11,8 +11,9 @@ import (
 	"praetor/internal/state"
 )
 
-// gatedCluster passes DNS lookups from this server and from client agents through
-// state.AdmitRead, using the staleness limit of the agent that received the query.
+// gatedCluster checks that the state is fresh enough, using state.AdmitRead, before it
+// serves a DNS lookup from this server or from a client agent. The staleness limit
+// comes from the agent that received the DNS query.
 type gatedCluster struct {
 	transport.Cluster
 	replica state.Replica

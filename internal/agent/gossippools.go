@@ -125,8 +125,7 @@ func (a *Agent) gossipConfig() swim.Config {
 }
 
 // cidrFilter returns a swim.Config.Refuse callback that rejects members whose addresses
-// are outside networks, or nil if networks is empty. key names the setting in the
-// error.
+// are outside networks, or nil if networks is empty. settingName appears in the error.
 func cidrFilter(settingName string, networks []netip.Prefix) func(joining, members []swim.Member) error {
 	if len(networks) == 0 {
 		return nil
@@ -141,8 +140,8 @@ func cidrFilter(settingName string, networks []netip.Prefix) func(joining, membe
 	}
 }
 
-// encryptionConfig returns the encryption settings for the pool with the given label. Its
-// keys are stored in the given file in the data directory.
+// encryptionConfig returns the encryption settings for the pool with the given label.
+// The pool's keys are stored in the given file in the data directory.
 func (a *Agent) encryptionConfig(label, file string) gossip.Encryption {
 	e := gossip.Encryption{
 		Label: label, Key: a.cfg.Encrypt.Key, File: a.data.file(file), HistoryFile: a.data.file(file + gossip.HistorySuffix), Rand: a.opts.Rand,
@@ -157,8 +156,9 @@ func (a *Agent) encryptionConfig(label, file string) gossip.Encryption {
 // Encrypted reports whether the agent's gossip is encrypted.
 func (a *Agent) Encrypted() bool { return a.gossipGuard.Encrypts() }
 
-// memberName returns the name of the member with this ID, or the ID itself if the member is
-// unknown. The core calls it on the driver's loop, and also before the driver exists.
+// memberName returns the name of the member with this ID, or the ID itself if the
+// member is unknown. The core calls it on the driver's event loop, and also before the
+// driver exists.
 func (a *serverAgent) memberName(id string) string {
 	if id == a.nodeID {
 		return a.cfg.Node.Name
@@ -171,7 +171,7 @@ func (a *serverAgent) memberName(id string) string {
 	return id
 }
 
-// onMembersChanged is called on the LAN pool's loop when its membership changes.
+// onMembersChanged is called on the LAN pool's event loop when its membership changes.
 func (a *Agent) onMembersChanged(ms []swim.Member) {
 	a.updatePeerSettings(ms)
 	if a.client != nil {
@@ -185,9 +185,9 @@ func (a *Agent) onMembersChanged(ms []swim.Member) {
 	}
 }
 
-// onRejoined is called on the pool's loop when this agent learns that the other members
-// had considered it gone. Its services may have been removed from the catalog along
-// with its node.
+// onRejoined is called on the LAN pool's event loop when this agent learns that the
+// other members had declared it failed or left. It schedules a sync, because the leader
+// may have removed the node and its services from the catalog.
 func (a *Agent) onRejoined() {
 	if a.services != nil {
 		a.services.SyncSoon()
@@ -200,8 +200,9 @@ func (a *Agent) hasJoinTargets() bool {
 	return len(a.cfg.Join.LAN) > 0 || gossip.HasKnownMembers(a.data.file(fileLAN))
 }
 
-// allowBootstrap allows a server to bootstrap a new cluster, if it is configured to
-// do so.
+// allowBootstrap allows a server to bootstrap a new cluster, if it is configured to do
+// so. Until then, the server waits for its join targets, which may already have a
+// cluster.
 func (a *Agent) allowBootstrap() {
 	if a.server != nil {
 		a.server.driver.Post(context.Background(), a.server.driver.core.ReleaseBootstrap)

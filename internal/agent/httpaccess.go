@@ -48,8 +48,9 @@ func (h httpAccess) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.next.ServeHTTP(w, r)
 }
 
-// hasBlockedPrefix reports whether path starts with prefix. It ignores repeated
-// slashes. It also ignores case, as the catalog does for names, except in KV paths.
+// hasBlockedPrefix reports whether path starts with prefix, ignoring repeated slashes.
+// KV paths are case-sensitive. All other paths are compared without regard to case,
+// because catalog names are case-insensitive.
 func hasBlockedPrefix(prefix, path string) bool {
 	prefix, path = repeatedSlashes.ReplaceAllString(prefix, "/"), repeatedSlashes.ReplaceAllString(path, "/")
 	if !strings.HasPrefix(path, "/v1/kv/") {

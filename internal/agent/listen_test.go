@@ -11,7 +11,7 @@ import (
 	"praetor/internal/agent/limit"
 )
 
-// emfileListener fails with EMFILE until the given time.
+// emfileListener fails with EMFILE (too many open files) until the given time.
 type emfileListener struct {
 	net.Listener
 	until    time.Time

@@ -139,7 +139,7 @@ type machine struct {
 	name      string
 	settings  string // TLS settings, in HCL
 	hasKey    bool
-	protocols string // protocols that it may use
+	protocols string // allowed protocols: F frames, H HTTP/2, B bindings, P Raft
 	inOtherDC bool
 }
 

@@ -64,8 +64,8 @@ func TestDroppedGossipIsCountedByReason(t *testing.T) {
 	}
 }
 
-// foreignPacket returns a datagram addressed to to from a member of a pool with a
-// different label.
+// foreignPacket returns a datagram for the given address, sent by a member of a pool
+// with a different label.
 func foreignPacket(t *testing.T, dest netip.AddrPort) []byte {
 	cfg := swim.DefaultLAN()
 	cfg.Name, cfg.ID, cfg.Label, cfg.Rand = "stranger", "id", "another", entropy.Source{}.NewRand()

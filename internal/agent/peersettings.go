@@ -23,10 +23,11 @@ import (
 // restart.
 type securitySettings struct {
 	ACL     aclStrictness
-	Demands string // see trust.TagRequirements
+	Demands string // TLS and encryption requirements, one letter each; see trust.TagRequirements
 }
 
-// aclStrictness orders the values of tagACL. The numeric values are stored on disk.
+// aclStrictness orders the values of tagACL from least to most strict. The numeric
+// values are stored on disk.
 type aclStrictness int
 
 const (
@@ -66,9 +67,9 @@ func (a *Agent) readPeerSettings() error {
 	return nil
 }
 
-// updatePeerSettings is called on the pool's loop when its membership changes. If no
-// other server is among the members, the previous settings remain in effect, unless
-// this is the cluster's only server.
+// updatePeerSettings recomputes the securitySettings. It is called on the LAN pool's
+// event loop when its membership changes. If no other server is among the members, the
+// previous settings remain in effect, unless this is the cluster's only server.
 func (a *Agent) updatePeerSettings(members []swim.Member) {
 	var s securitySettings
 	var requirements []byte

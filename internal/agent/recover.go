@@ -140,7 +140,8 @@ func (a *serverAgent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 	return &server.Recovery{Members: members, Unix: time.Now().Unix()}, nil
 }
 
-// renamePeersFile renames the operator's file, so that the next start ignores it.
+// renamePeersFile adds the suffix .applied or .ignored to peers.json, so that the next
+// start does not repeat the recovery.
 func (a *serverAgent) renamePeersFile(outcome server.RecoveryOutcome) {
 	path, suffix := a.data.file("raft", filePeers), ".applied"
 	if outcome == server.RecoveryIgnored {
@@ -158,9 +159,9 @@ func (a *serverAgent) renamePeersFile(outcome server.RecoveryOutcome) {
 // with raft.ErrDiverged. While it exists, the server starts only to perform a recovery.
 const fileDiverged = "diverged.txt"
 
-// recordDivergence prevents a server that stops with raft.ErrDiverged from restarting,
-// and adds instructions for the operator to the error. It is called on the driver's
-// loop.
+// recordDivergence writes fileDiverged if err is raft.ErrDiverged, which prevents the
+// server from restarting. It returns err with instructions for the operator added. It
+// is called on the driver's event loop.
 func (a *serverAgent) recordDivergence(err error) error {
 	if !errors.Is(err, raft.ErrDiverged) || a.data == nil {
 		return err

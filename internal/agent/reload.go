@@ -23,7 +23,7 @@ func (a *Agent) catalogNode() catalog.Node {
 }
 
 // nodeMeta returns the node's metadata plus the keys that every Consul agent adds.
-// Those keys are omitted if they would exceed the limit.
+// Those keys are omitted if the total would exceed catalog.MaxMeta.
 func (a *Agent) nodeMeta() map[string]string {
 	meta := map[string]string{"consul-network-segment": "", "consul-version": a.opts.Version}
 	configured := a.currentConfig().Node.Meta
@@ -102,6 +102,8 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 
 // applyConfig passes the reloadable settings to the components that hold a copy of
 // them. An error in one component does not prevent the others from being updated.
+// definitionErrs has one error for each service or check definition that cannot be
+// used.
 func (a *Agent) applyConfig(ctx context.Context, next *config.Config) (definitionErrs []error, err error) {
 	errs := []error{a.tokens.Configure(next.ACL.Tokens)}
 	if a.server != nil {
@@ -118,7 +120,7 @@ func (a *Agent) applyConfig(ctx context.Context, next *config.Config) (definitio
 		errs = append(errs, s.Configure(a.dnsConfig(next.DNS)))
 	}
 	errs = append(errs, a.services.SetDiscardOutput(ctx, next.Checks.DiscardOutput))
-	definitionErrs, err = a.services.Reload(ctx, a.catalogNode(), next.Definitions.Services, next.Definitions.Checks)
+	definitionErrs, err = a.services.ReloadDefinitions(ctx, a.catalogNode(), next.Definitions.Services, next.Definitions.Checks)
 	if a.opts.OnReload != nil {
 		a.opts.OnReload(next)
 	}

@@ -9,9 +9,9 @@ import (
 	"praetor/internal/state"
 )
 
-// migrateExternalNodes updates external nodes that carry a different datacenter name, as
-// they do after the datacenter is renamed. Agents update their own nodes, but external
-// nodes have no agent. A rename requires a restart, so one successful pass is enough.
+// migrateExternalNodes updates the datacenter name of external nodes after the
+// datacenter has been renamed. Agents update their own nodes, but external nodes have
+// no agent. A rename requires a restart, so one successful pass is enough.
 func (a *serverAgent) migrateExternalNodes(ctx context.Context) {
 	for {
 		select {
@@ -25,8 +25,8 @@ func (a *serverAgent) migrateExternalNodes(ctx context.Context) {
 	}
 }
 
-// relabelNodes makes one pass for migrateExternalNodes and reports whether it succeeded.
-// It uses check-and-set so that it cannot undo a concurrent registration.
+// relabelNodes makes one pass for migrateExternalNodes and reports whether it
+// succeeded. It uses check-and-set so that it cannot undo a concurrent registration.
 func (a *serverAgent) relabelNodes(ctx context.Context) bool {
 	s, dc := a.driver.View().Catalog, a.cfg.Node.Datacenter
 	nodes, _ := s.Nodes(nil)

@@ -22,8 +22,8 @@ import (
 	"praetor/internal/local"
 )
 
-// testAddrPrefix returns the address prefix for the servers that this process starts. It
-// never changes, so a test fails if a stopped server has left a port open.
+// testAddrPrefix returns the address prefix for the servers that this process starts.
+// The prefix never changes, so a test fails if a stopped server has left a port open.
 var testAddrPrefix = sync.OnceValues(func() (string, error) {
 	prefix, _, err := loopback.Acquire()
 	return prefix, err
@@ -72,8 +72,8 @@ func TestServerRestartsInSameProcess(t *testing.T) {
 	}
 }
 
-// A server started in a Consul data directory would lead an empty cluster, while all
-// the keys sat unread in Consul's log next to its own.
+// A server must not start in a Consul data directory. It would ignore Consul's log and
+// lead an empty cluster, so all keys would appear to be lost.
 func TestConsulDataDirIsRejected(t *testing.T) {
 	for _, name := range []string{"raft.db", "wal"} {
 		dir := t.TempDir()

@@ -214,7 +214,7 @@ func raftState(r raft.Role) string {
 	return "Candidate"
 }
 
-// formatLastContact formats the age of a server's state.
+// formatLastContact formats the time since a server last heard from the leader.
 func formatLastContact(age time.Duration) string {
 	if age == server.UnknownAge {
 		return "never"

@@ -120,7 +120,7 @@ func (a *serverAgent) newServer(now time.Duration) (*server.Server, error) {
 			return nil, err
 		}
 		for _, r := range a.wal.Repairs() {
-			a.log.Warn("log: repaired the Raft log", "what", r.String())
+			a.log.Warn("log: repaired the Raft log", "repair", r.String())
 		}
 		if snapshot, err = loadSnapshot(a.wal); err != nil {
 			return nil, err
@@ -181,6 +181,8 @@ func (a *Agent) serverAddr() netip.AddrPort {
 	return netip.AddrPortFrom(a.cfg.Addresses.Advertise, uint16(a.cfg.Ports.Server))
 }
 
+// expectedServers returns the value for server.Config.Expect. It is 0 for
+// -bootstrap-expect=1, which sets Config.Bootstrap instead.
 func (a *serverAgent) expectedServers() int {
 	if a.cfg.Server.BootstrapExpect > 1 {
 		return a.cfg.Server.BootstrapExpect

@@ -35,7 +35,8 @@ func (d *driver) Barrier(ctx context.Context, mode state.ReadMode) error {
 // caughtUp reports whether the View has a known age, which stale reads require.
 func (d *driver) caughtUp() bool { return d.core.LastContact(d.Now()) != server.UnknownAge }
 
-// Resumed exposes the core's Resumed method to state.ConfirmAbsence.
+// Resumed reports whether the server is serving state that it restored from disk.
+// state.ConfirmAbsence calls it.
 func (d *driver) Resumed() bool { return d.core.Resumed() }
 
 // Write implements api.Store.

@@ -46,8 +46,9 @@ func (d *driver) hasLease() bool {
 	return d.core.Current(now) && !d.suspend.detected(wall, now)
 }
 
-// takeEffects returns the core's pending effects. None of them relies on a lease
-// acquired before a suspend.
+// takeEffects returns the core's pending effects. If the machine was suspended, it
+// first drops the leader lease, so that no effect relies on a lease acquired before the
+// suspend.
 func (d *driver) takeEffects(now time.Duration) server.Effects {
 	wall, monotonic := d.WallAndMonotonic()
 	if !d.suspend.detected(wall, monotonic) {

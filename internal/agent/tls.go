@@ -12,8 +12,9 @@ import (
 	"praetor/swim/keyring"
 )
 
-// newTrust loads the agent's certificates. The gossip pools do not exist yet, but they
-// will before the first connection.
+// newTrust loads the agent's certificates. The gossip pools do not exist yet, so the
+// policy accesses them through functions, which are not called until the first
+// connection.
 func (a *Agent) newTrust() (*trust.Policy, error) {
 	lan := trust.Pool{Keys: a.gossipGuard.Keys, Members: func() []swim.Member { return a.lan.Members() }}
 	wanPool := trust.Pool{
@@ -38,8 +39,8 @@ func (a *Agent) dialer(handshake transport.Handshaker) transport.Dialer {
 	return transport.Dialer{Network: a.opts.Network, Handshake: handshake, Credentials: a.trust.Credentials}
 }
 
-// withTLSTag adds the gossip tag that advertises that the agent can prove possession of
-// the gossip key, if it has one.
+// withTLSTag adds trust.Tag to tags if the agent has a gossip key. The tag tells other
+// agents that this one can prove possession of the key in a TLS handshake.
 func (a *Agent) withTLSTag(tags map[string]string) map[string]string {
 	if a.gossipGuard.HasKeys() {
 		tags[trust.Tag] = "1"

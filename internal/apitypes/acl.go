@@ -12,7 +12,8 @@ type Explanation struct {
 	Warnings      []string // rules that shadow rules from another source
 	DefaultPolicy string
 
-	// The result of checking ?resource, ?access and ?name, if they were given.
+	// The result of checking ?resource, ?access and ?name, if they were given. Question
+	// is the permission that was checked, in text form.
 	Question string   `json:",omitempty"`
 	Allow    *bool    `json:",omitempty"`
 	Reason   string   `json:",omitempty"`

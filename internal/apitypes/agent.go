@@ -45,8 +45,8 @@ func (s MemberStatus) String() string {
 	return "none"
 }
 
-// ErrAlive is returned by Pool.ForceLeave for a member that is alive. Nothing is done,
-// because the member would refute the change.
+// ErrAlive is returned by api.Pool.ForceLeave for a member that is alive. ForceLeave
+// does nothing in that case, because the member would refute the change.
 var ErrAlive = errors.New("the member is alive, so nothing was done: stop its agent first")
 
 // Self is the response to /v1/agent/self.
@@ -179,8 +179,9 @@ type Sample struct {
 	quantiles []float64 // values at the quantiles that package api reports to Prometheus
 }
 
-// WithQuantiles returns s with the given quantile values. It and Quantiles are
-// functions so that they do not become methods of the public api.Sample.
+// WithQuantiles returns s with the given quantile values. WithQuantiles and Quantiles
+// are functions rather than methods so that they do not become part of the public
+// api.Sample.
 func WithQuantiles(s Sample, values []float64) Sample {
 	s.quantiles = values
 	return s

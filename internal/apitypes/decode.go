@@ -71,8 +71,9 @@ func DecodeFields(b []byte, v any, extra ...Fields) error {
 // that they have read.
 type Fields map[string]any
 
-// IgnoredFields, when used as the target of "*", makes an object accept unknown and
-// unsupported fields. It collects a description of each.
+// IgnoredFields collects a description of each unknown or unsupported field. If a
+// Fields map has the key "*" with an *IgnoredFields value, DecodeFields records such
+// fields there instead of rejecting them.
 type IgnoredFields []string
 
 func (d decodeTarget) ignoredFields() *IgnoredFields {
@@ -181,8 +182,8 @@ func decodeValue(b []byte, target any) error {
 	return err
 }
 
-// Fold returns the canonical form of a field name, which is the same for all of its
-// spellings.
+// Fold returns the case-folded form of a field name, without underscores. It is the
+// same for all spellings of the name.
 func Fold(name string) string {
 	return strings.ToLower(strings.ReplaceAll(name, "_", ""))
 }
@@ -258,12 +259,13 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// unsupportedField is the decoding target for a field of a feature that Praetor does not
-// implement. An empty value is accepted, since ignoring it loses nothing. Any other
-// value is an error, so that the client finds out.
+// unsupportedField is the decoding target for a field of a feature that Praetor does
+// not implement. An empty value is accepted, since ignoring it loses nothing. Any other
+// value is an error, so that the client learns that the field has no effect.
 type unsupportedField struct{ _ byte }
 
-// Absent is the decoding target for all unsupported fields.
+// Absent is the decoding target for all unsupported fields. Such a field must be absent
+// or empty.
 var Absent = new(unsupportedField)
 
 // UnmarshalJSON accepts only empty values, as defined by isEmpty.

@@ -10,10 +10,10 @@ import (
 	"praetor/catalog"
 )
 
-// KeptFields are the service fields that Praetor stores and returns but does not
-// interpret. Each is stored as JSON in the service's metadata, under the key
-// catalog.KeptField plus its name. The log, snapshots and anti-entropy already
-// handle metadata, so a new field changes no format, and older servers preserve it.
+// KeptFields are pass-through service fields: Praetor stores and returns them but does
+// not interpret them. Each is stored as JSON in the service's metadata, under the key
+// catalog.KeptField plus its name. The log, snapshots and anti-entropy already handle
+// metadata, so a new field changes no format, and older servers preserve it.
 //
 // To add a field, declare it here with the tag `json:",omitempty"`, and follow
 // "Add a service field" in CONTRIBUTING.md.
@@ -85,9 +85,10 @@ func (f *metaField) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// FromMeta splits stored metadata into the user's own pairs and the kept fields.
-// A pair whose name is unknown or whose value has the wrong type stays in own.
-// FromMeta does not modify meta, and allocates only if it finds a kept field.
+// FromMeta splits stored metadata into the user's own entries and the kept fields. An
+// entry for a kept field stays in userMeta if its name is unknown or its value has the
+// wrong type. FromMeta does not modify meta, and allocates only if it finds a kept
+// field.
 func FromMeta(meta map[string]string) (userMeta map[string]string, kept KeptFields) {
 	return splitMeta[KeptFields](meta)
 }

@@ -131,10 +131,11 @@ func (r *Keyring) Note(member, text string) {
 	r.Messages[member] = text
 }
 
-// DatacenterCluster is a cluster that holds or claims a datacenter name.
+// DatacenterCluster is a cluster that is bound to a datacenter name or is a candidate
+// for it.
 type DatacenterCluster struct {
 	Cluster string   // cluster ID in hexadecimal; empty if the name is not bound yet
-	Epoch   string   // time of the latest recovery and a number; "0" if never recovered
+	Epoch   string   // time of the latest recovery, followed by a number; "0" if never recovered
 	Servers []string // names in the WAN pool, such as "n4.dc2"
 }
 
@@ -161,7 +162,7 @@ type ServerReach struct {
 
 // Path is the result of probing one address at which a server must be reachable.
 type Path struct {
-	For          string  // "gossip" or "requests"
+	For          string  // the address's purpose: "gossip" or "requests"
 	Network      string  // "udp" or "tcp"
 	Address      string  // includes the port
 	Milliseconds float64 // round-trip time

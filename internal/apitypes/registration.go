@@ -256,10 +256,10 @@ func (u *CheckUpdate) UnmarshalJSON(b []byte) error {
 }
 
 // externalDefinition is the JSON definition of a check that an external monitor runs.
-// An empty object is represented as "". The definition is stored only for the monitor,
-// but if Consul's Go client could not decode it, every response that contained it would
-// be unreadable. Fields that Consul knows must therefore have Consul's types, and are
-// rewritten in Consul's format. Other fields are stored unchanged.
+// An empty object is represented as "". Only the monitor uses the definition, but it
+// appears in responses, and Consul's Go client rejects a whole response if it cannot
+// decode one definition. Fields that Consul knows must therefore have Consul's types,
+// and are rewritten in Consul's format. Other fields are stored unchanged.
 type externalDefinition string
 
 // externalFields holds the fields of an externalDefinition that Consul knows.

@@ -64,8 +64,8 @@ func (r *reader) storeRow(op acl.Op, row acl.Row) bool {
 	return true
 }
 
-// decodeInto fills a struct whose fields have the same names as Consul's. It deletes
-// the fields that Consul encodes differently from f first.
+// decodeInto fills a struct whose fields have the same names as Consul's. It first
+// deletes from f the fields that Consul and Praetor encode differently.
 func (f fields) decodeInto(v any) {
 	for _, name := range []string{"Hash", "CreateTime", "ExpirationTime", "MaxTokenTTL"} {
 		delete(f, name)

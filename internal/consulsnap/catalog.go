@@ -10,7 +10,7 @@ import (
 	"praetor/catalog"
 )
 
-// node holds import state for a node that is not stored in the catalog.
+// node holds what the import needs to know about a node beyond its catalog row.
 type node struct {
 	name     string // spelled as in its first registration
 	wasAgent bool   // it was a gossip member of the old cluster

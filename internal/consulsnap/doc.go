@@ -23,7 +23,7 @@
 //   - The old cluster's agents are not members of the new one until they migrate. Until
 //     then, their registrations remain discoverable with their last known state. Their
 //     nodes lose the serfHealth check, which only gossip can maintain, and gain the
-//     metadata key [Imported]. A node that had failed gets the critical check
+//     metadata key [ImportedMetaKey]. A node that had failed gets the critical check
 //     [FailedCheckID].
 //   - Sessions are invalidated, as in every restore, and their locks are released.
 //     Holders must acquire their locks again from the new cluster.

@@ -17,8 +17,9 @@ import (
 const ImportedMetaKey = "imported-from"
 
 // FailedCheckID is the ID of a critical check on a node that had failed in the old
-// cluster. It cannot be serfHealth, which marks the nodes that gossip knows. The node's
-// agent removes it when it returns, like every check that it does not define.
+// cluster. The ID cannot be serfHealth, because that check marks the nodes that gossip
+// knows. When the node's agent returns, it removes this check, as it removes every
+// check that it does not define.
 const FailedCheckID = "imported-serfHealth"
 
 // State is the data imported from a Consul snapshot.

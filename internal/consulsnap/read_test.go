@@ -19,8 +19,8 @@ import (
 	"praetor/kv"
 )
 
-// samplesDir are snapshots of a real Consul, and what its HTTP API said of the same
-// state. testdata/README.md describes how they were made.
+// samplesDir holds snapshots of a real Consul cluster, and the responses of its HTTP
+// API for the same state. testdata/README.md describes how they were made.
 const samplesDir = "testdata"
 
 // apiResponses holds the responses of Consul's HTTP API.

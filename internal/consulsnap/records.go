@@ -21,7 +21,7 @@ const (
 	bindingKind   kind = 25
 	methodKind    kind = 27
 
-	finalKind kind = 29 // in-progress writes, none of which were acknowledged
+	finalKind kind = 29 // always the last record; holds unacknowledged partial writes
 )
 
 // importedKinds lists the imported kinds as a string of bytes.
@@ -50,6 +50,7 @@ func (k kind) String() string {
 
 // skipReason explains why records of an unsupported kind are skipped.
 func (k kind) skipReason() string {
+	// Kind 3 is a session.
 	if k == 3 {
 		return "its holder must create a new one"
 	}
@@ -91,7 +92,7 @@ func splitRecords(state []byte) (index uint64, records map[kind][][]byte, err er
 	return fields(header).uint("LastIndex"), records, nil
 }
 
-// decode decodes a record returned by split.
+// decode decodes a record returned by splitRecords.
 func decode(record []byte) fields {
 	m := msgpack{b: record}
 	f, _ := m.value(0).(map[string]any)

@@ -15,8 +15,9 @@ import (
 	"praetor/internal/lib/network/memnet"
 )
 
-// externalHost is a machine that hosts the external services that agents connect to: a web
-// server for health checks and an identity provider's keys, and a recursive DNS server.
+// externalHost is a machine that runs the external services that agents connect to: a
+// recursive DNS server, and a web server that serves health check targets and an
+// identity provider's keys.
 type externalHost struct {
 	addr  netip.Addr
 	host  *memnet.Host

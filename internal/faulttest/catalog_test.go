@@ -33,6 +33,8 @@ func (u *user) setCheck(node, service, status string) {
 		"Check": object{"CheckID": "c", "ServiceID": service, "Status": status}})
 }
 
+// externalNodes registers nodes without agents, and checks catalog, health and DNS
+// queries for them.
 func externalNodes(u *user) {
 	s := u.uniqueName("db")
 	u.registerInstances(s)
@@ -80,6 +82,7 @@ func externalNodes(u *user) {
 	})
 }
 
+// preparedQuery creates, updates, executes and deletes prepared queries and templates.
 func preparedQuery(u *user) {
 	s, name := u.uniqueName("pq"), u.uniqueName("find")
 	u.registerInstances(s)

@@ -91,6 +91,7 @@ func newCluster(r *run) *cluster {
 	for i, servers := range l.Servers {
 		dc := &datacenter{name: fmt.Sprint("dc", i+1)}
 		c.dcs = append(c.dcs, dc)
+		// dc1 has two client agents, and dc2 has one.
 		for j := range servers + 2 - i {
 			n := c.newNode(dc, fmt.Sprintf("%c%d%d", "cs"[toInt(j < servers)], i+1, j+1), address(i+1, j+1), j < servers)
 			c.nodes, dc.nodes = append(c.nodes, n), append(dc.nodes, n)
@@ -128,8 +129,8 @@ func (c *cluster) newGossipKey() string {
 	return base64.StdEncoding.EncodeToString(key[:])
 }
 
-// agentSecret returns the current secret of the agent token for purpose, generating one if
-// needed.
+// agentSecret returns the current secret of the agent token for purpose, generating one
+// if needed.
 func (c *cluster) agentSecret(purpose string) string {
 	if c.tokens[purpose] == "" {
 		c.tokens[purpose] = c.random.UUID()

@@ -142,6 +142,8 @@ func insertOnce(u *user) {
 	})
 }
 
+// insert creates key, which must not exist yet, using either a transaction or
+// check-and-set.
 func (u *user) insert(key, value string) (r *response) {
 	if u.rng.IntN(2) == 0 {
 		r = u.send("PUT", "txn", []object{kvOp("check-not-exists", key, ""), kvOp("set", key, value)})
@@ -211,8 +213,8 @@ func lockContention(u *user) {
 	})
 }
 
-// writeMarkers writes one entry to each table, and returns paths whose responses must
-// include those entries.
+// writeMarkers writes a key, a node, a service, a prepared query and a session that are
+// all identified by name. It returns paths whose responses must include that name.
 func (u *user) writeMarkers(name string) (paths []string) {
 	u.put("txn", []object{
 		kvOp("set", name, ""), {"Node": object{"Verb": "set", "Node": object{"Node": name, "Address": "192.0.2.4"}}},
@@ -264,7 +266,8 @@ func maxStaleReads(u *user) {
 	u.withoutThinkTime().asserting(boundedStale).checkMarkers(maxStale+networkDelay, fmt.Sprint("max_stale=", maxStale))
 }
 
-// The baseline is data that every datacenter has from the start of the run.
+// The baseline is a fixed set of keys, services and prepared queries that every
+// datacenter has from the start of the run.
 const (
 	baselineKey     = "baseline/key"
 	baselineAddress = "192.0.2.1"

@@ -6,7 +6,7 @@ import (
 )
 
 // expectNoWrites checks that writes to dc fail when sent through any server of the
-// first datacenter. The accepted cluster of dc must be down.
+// first datacenter. The cluster that owns the name of dc must be down.
 func (in *incident) expectNoWrites(dc *datacenter) {
 	callers := running(in.dcs[0].servers)
 	in.concurrently(len(callers), func(u *user, i int) {
@@ -17,8 +17,9 @@ func (in *incident) expectNoWrites(dc *datacenter) {
 	})
 }
 
-// rebuildDatacenter replaces the second datacenter with a new cluster on the same machines,
-// restores its backup, and accepts it.
+// rebuildDatacenter replaces the second datacenter with a new cluster on the same
+// machines. It then makes the first datacenter accept the new cluster, and restores a
+// backup.
 func rebuildDatacenter(in *incident) {
 	in.user = in.inDC(in.dcs[1])
 	operator, accept := in.viaAgent(in.pickRunning(in.dcs[0].nodes)), "operator/datacenter/accept/"+in.dc.name

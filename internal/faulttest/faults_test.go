@@ -189,6 +189,8 @@ func (in *incident) crash(n *node) {
 	} else {
 		in.powerOff(n)
 	}
+	// Even an empty heal function makes runEpisode wait for broken connections to time
+	// out.
 	in.healFuncs = append(in.healFuncs, func() {})
 }
 
@@ -197,6 +199,7 @@ func (in *incident) powerOff(nodes ...*node) {
 	for _, n := range nodes {
 		n.powerOff(in.rng)
 	}
+	// See crash for why the heal function is empty.
 	in.healFuncs = append(in.healFuncs, func() {})
 }
 

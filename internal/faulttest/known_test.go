@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// A knownFailure is an unfixed bug in Praetor that the random tests can trigger. A seed
+// A knownFailure is an unfixed bug in Praetor that TestRandomFaults can trigger. A seed
 // that hits one is reported as skipped rather than passed.
 type knownFailure struct {
 	name          string

@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 )
 
+// singleKey checks check-and-set, flags and blocking queries on one key.
 func singleKey(u *user) {
 	key := "kv/" + u.uniqueName("key") + pick(u.rng, "", "/a%20b", "/%C3%A4%3F", "/d/")
 	u.get(key).wantStatus(404)
@@ -30,6 +31,7 @@ func singleKey(u *user) {
 	})
 }
 
+// keyTree checks listing, watching and recursively deleting the keys under a prefix.
 func keyTree(u *user) {
 	prefix := u.uniqueName("tree") + "/"
 	for _, key := range []string{"a", "b/1", "b/2", "bb"} {
@@ -53,8 +55,8 @@ func keyTree(u *user) {
 	u.asserting(durable).addPostcondition(nil, func(u *user) { u.get("kv/"+prefix+"?keys").wantField("*", prefix+"a", prefix+"bb", prefix+"c") })
 }
 
-// longWait sends blocking queries through several agents. They wait longer than any
-// timeout between agents.
+// longWait sends blocking queries through several agents. The queries must be able to
+// block for longer than any timeout between agents.
 func longWait(u *user) {
 	const wait = 35 * time.Second
 	key := "kv/" + u.uniqueName("idle")
@@ -86,6 +88,7 @@ func largeValues(u *user) {
 	u.delete(key + "?recurse")
 }
 
+// transaction checks that KV transactions are applied atomically or not at all.
 func transaction(u *user) {
 	a, b, c := u.uniqueName("txn")+"/a", u.uniqueName("txn")+"/b", u.uniqueName("txn")+"/c/1"
 	txn := func(ops ...object) *response { return u.do("PUT", "txn", ops) }
@@ -101,6 +104,7 @@ func transaction(u *user) {
 	u.asserting(durable).addPostcondition(nil, func(u *user) { u.get("kv/"+u.uniqueName("txn")+"?recurse").wantField("*.Key", a) })
 }
 
+// catalogTransaction checks transactions on nodes, services and checks.
 func catalogTransaction(u *user) {
 	node, service := u.uniqueName("txnode"), u.uniqueName("txservice")
 	serviceOp := func(verb string, port int, index uint64) object {
@@ -131,6 +135,8 @@ func (u *user) externalSession(settings object) string {
 	return u.put("session/create", settings).field("ID")
 }
 
+// sessionLocks checks that a lock has one holder, and that releasing it or destroying
+// its session frees it.
 func sessionLocks(u *user) {
 	key := u.uniqueName("mutex")
 	first := u.externalSession(object{"Name": "first", "LockDelay": "0s"})

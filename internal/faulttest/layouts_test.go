@@ -8,8 +8,8 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// TestProceduresInChosenLayouts runs procedures that need a specific layout, which the
-// random tests may not select.
+// TestProceduresInChosenLayouts runs procedures that need a specific layout, which
+// TestRandomFaults may not select.
 func TestProceduresInChosenLayouts(t *testing.T) {
 	testdepth.SkipIfShort(t, "each case runs a cluster of whole agents")
 	twoDCs := layout{Servers: []int{3, 1}, Encryption: "key", WANDelay: 5 * time.Millisecond}

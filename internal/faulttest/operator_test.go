@@ -19,7 +19,8 @@ type operator struct {
 	guests      []*node // agents that are not part of the cluster
 }
 
-// episodesPerRun is the number of random episodes in a run, excluding the extra procedure.
+// episodesPerRun is the number of random episodes in a run, excluding the extra
+// procedure that randomPlan adds.
 const episodesPerRun = 3
 
 // runPlan executes a complete run: setup, the episodes in plan, and the final audit.
@@ -252,7 +253,7 @@ func (o *operator) awaitHealth() {
 
 func repeatWord(word string, n int) string { return strings.TrimSpace(strings.Repeat(word+" ", n)) }
 
-// An incident is one fault in one datacenter.
+// An incident is one injection of a fault into one datacenter.
 type incident struct {
 	*user
 	operator  *operator

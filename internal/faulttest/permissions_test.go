@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// createPolicy creates a policy and returns a list of links that contains only that
-// policy.
+// createPolicy creates a policy and returns a value for the Policies field of a token
+// or role that refers to it.
 func (u *user) createPolicy(name, rules string) []object {
 	return []object{{"ID": u.put("acl/policy", object{"Name": name, "Rules": rules}).field("ID")}}
 }

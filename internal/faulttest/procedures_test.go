@@ -22,8 +22,8 @@ func (in *incident) retry(f func()) { in.within(syncTimeout, f) }
 // toleratesFailure reports whether the datacenter can survive the loss of a server.
 func (in *incident) toleratesFailure() bool { return len(in.dc.servers) >= 3 }
 
-// pickExpendable returns a node that can lose its data without data loss for the
-// datacenter.
+// pickExpendable returns a node whose disk can be wiped without the datacenter losing
+// any data.
 func (in *incident) pickExpendable() *node {
 	if !in.toleratesFailure() {
 		return pick(in.rng, without(in.dc.nodes, in.dc.servers...)...)
@@ -174,8 +174,8 @@ func restoreBackup(in *incident) {
 	})
 }
 
-// loseQuorum powers off all servers and returns them in random order. Each has all
-// writes that the test verifies, so any of them can be the survivor.
+// loseQuorum powers off all servers and returns them in random order. Every server has
+// all the writes that the test verifies, so any of them can be the survivor.
 func (in *incident) loseQuorum() []*node {
 	in.allowRollback(func() {
 		in.sleep(time.Second)
@@ -212,8 +212,8 @@ func (in *incident) awaitLeader(n *node) {
 	u.within(recoveryTimeout, func() { u.put("kv/ready", in.now().String()) })
 }
 
-// replaceServers stops and wipes servers, so that they join as new servers when they next
-// start.
+// replaceServers stops and wipes servers, so that they join as new servers when they
+// next start.
 func (in *incident) replaceServers(servers ...*node) {
 	in.logAction("  wipe %v", servers)
 	for _, n := range servers {

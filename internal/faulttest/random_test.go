@@ -74,7 +74,7 @@ func planMatching(t *testing.T, rng *rand.Rand, l layout, substr string) []episo
 // sleep waits in virtual time.
 func sleep(d time.Duration) { time.Sleep(d) }
 
-// simulate creates a cluster in a synctest bubble and calls act with its operator.
+// simulate creates a cluster in a synctest bubble and calls scenario with its operator.
 func simulate(t *testing.T, seed uint64, l layout, scenario func(*operator)) *run {
 	r := &run{layout: l, seed: seed, dir: scratchDir()}
 	defer os.RemoveAll(r.dir)

@@ -14,8 +14,8 @@ import (
 // This file covers common mistakes during a quorum recovery. As long as the servers can
 // reach each other, no mistake may lose a write or stop a server.
 
-// recoverTwice runs the recovery command on each survivor, as an operator used to
-// peers.json might.
+// recoverTwice runs the recovery command on two survivors. An operator might do this by
+// analogy with peers.json, which must be written on every survivor.
 func recoverTwice(in *incident) {
 	if !in.toleratesFailure() {
 		return
@@ -130,8 +130,8 @@ func peersFileWithLaggard(in *incident) {
 	in.expectFile(servers[1], "peers.json.applied")
 }
 
-// peersFileWithWipedServers writes a peers.json that lists all servers, although two of them
-// have lost their logs.
+// peersFileWithWipedServers writes a peers.json that lists all servers, although two of
+// them have lost their logs.
 func peersFileWithWipedServers(in *incident) {
 	servers := in.loseQuorum()
 	in.writePeersFile(servers[0], servers)
@@ -238,9 +238,9 @@ func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) 
 	}
 }
 
-// reviveWithWitness starts the old servers while the recovered server is down. Only the
-// witnesses know about the recovery, which they have recorded on disk. A second
-// recovery then supersedes the first.
+// reviveWithWitness starts the old servers while the recovered server is down. The only
+// running agents that know about the recovery are the witnesses, which have recorded it
+// on disk. A second recovery then supersedes the first.
 func reviveWithWitness(in *incident, witnesses []*node) {
 	in.allowExits()
 	servers := in.loseQuorum()

@@ -160,8 +160,8 @@ func (r *response) failed() bool {
 	return r.status == 0 || r.status == 500 || tokenUnverifiable
 }
 
-// requireDefinite returns r if the request did not fail. A failure is a violation if the
-// cluster is stable, and abandons the workload otherwise.
+// requireDefinite returns r if the request did not fail. Otherwise it reports a
+// violation if the cluster is stable, or abandons the workload if it is not.
 func (r *response) requireDefinite() *response {
 	if !r.failed() {
 		return r
@@ -172,8 +172,8 @@ func (r *response) requireDefinite() *response {
 	panic(abandoned{})
 }
 
-// retryRead repeats a read that fails during a fault, up to five attempts, and returns
-// a definite response.
+// retryRead repeats a read that fails during a fault, up to five attempts. It passes
+// the last response through requireDefinite.
 func (u *user) retryRead(read func() *response) *response {
 	for try := 1; ; try++ {
 		if r := read(); !r.failed() || r.isStableSince(r.sent) || try == 5 {
@@ -220,7 +220,8 @@ func (r *response) wantBody(want string) *response {
 	return r
 }
 
-// wantField asserts the values at a path of the JSON body; see field.
+// wantField asserts the values at a path in the JSON body. See field for the path
+// syntax.
 func (r *response) wantField(path string, want ...any) *response {
 	if got, want := r.field(path), strings.TrimSpace(fmt.Sprintln(want...)); got != want {
 		r.failf("%v; %s is %q, want %q", r, path, got, want)
@@ -290,7 +291,7 @@ func (r *response) index() uint64 {
 	return n
 }
 
-// wantHeader asserts a response header.
+// wantHeader asserts the value of a response header.
 func (r *response) wantHeader(name, want string) *response {
 	if got := r.header.Get(name); got != want {
 		r.failf("%v; %s is %q, want %q", r, name, got, want)

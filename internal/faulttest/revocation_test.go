@@ -19,8 +19,8 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// connCloseTimeout is the documented time within which an agent closes a connection whose
-// key or certificate is no longer valid.
+// connCloseTimeout is the documented time within which an agent closes a connection
+// whose key or certificate is no longer valid.
 const connCloseTimeout = 2 * time.Second
 
 func TestRevocation(t *testing.T) {
@@ -225,8 +225,8 @@ func (in *incident) expectLockedOut(n *node) {
 	}
 }
 
-// connectedClient returns a client agent after making it open both kinds of server
-// connection.
+// connectedClient returns a client agent after making it open both kinds of connection
+// to the servers: one for short requests and one for blocking queries.
 func (in *incident) connectedClient() *node {
 	n := in.dc.nodes[len(in.dc.nodes)-1]
 	in.retry(func() { in.viaAgent(n).put("kv/ready", "") })
@@ -234,8 +234,8 @@ func (in *incident) connectedClient() *node {
 	return n
 }
 
-// openKeepAliveConn opens an HTTPS connection with a client certificate and sends one request.
-// The returned function checks that the agent has since closed the connection.
+// openKeepAliveConn opens an HTTPS connection with a client certificate and sends one
+// request. The returned function checks that the agent has since closed the connection.
 func (in *incident) openKeepAliveConn(n *node, cert *tls.Certificate) (expectClosed func()) {
 	ctx, cancel := context.WithTimeout(in.ctx, time.Second)
 	defer cancel()

@@ -71,7 +71,7 @@ func (r *run) formatLine(format string, args ...any) string {
 	return fmt.Sprintf("%8.3fs  ", r.now().Seconds()) + fmt.Sprintf(format, args...)
 }
 
-// logAction adds a line to the fault schedule.
+// logAction adds a line to the fault schedule that a failure report shows.
 func (r *run) logAction(format string, args ...any) {
 	line := r.formatLine(format, args...)
 	r.locked(func() {
@@ -103,8 +103,8 @@ func (r *run) report(v violation, trace []string) {
 	})
 }
 
-// isStableSince reports whether the cluster has been healthy and free of faults from time
-// t until now.
+// isStableSince reports whether the cluster has been healthy and free of faults from
+// time t until now.
 func (r *run) isStableSince(t time.Time) (stable bool) {
 	r.locked(func() { stable = !r.stableSince.IsZero() && !r.stableSince.After(t) })
 	return stable

@@ -124,7 +124,8 @@ func expiringCheck(u *user) {
 	u.eventually(ttl+syncTimeout, func() { u.dig(s+".service", dns.TypeA).wantStatus(404) })
 }
 
-// probedService has an agent probe a web server and a TCP port.
+// probedService registers a service with HTTP and TCP checks, and checks that their
+// statuses follow the state of the targets.
 func probedService(u *user) {
 	agent, s := u.pinToAgent(), u.uniqueName("probed")
 	url := u.external.setPage(s, http.StatusOK, "")
@@ -227,8 +228,8 @@ func aggregateHealth(u *user) {
 }
 
 // flappingCheck changes a check's status repeatedly while catalog writes may fail. It
-// also fails every second probe of another check, which must never reach that check's
-// failure threshold.
+// also makes every second probe of another check fail. That check must stay passing,
+// because it takes three consecutive failures to make it critical.
 func flappingCheck(u *user) {
 	agent, s := u.pinToAgent().withoutThinkTime(), u.uniqueName("flapping")
 	u.abandonOnRestart(agent.via)

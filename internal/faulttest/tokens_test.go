@@ -12,7 +12,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// revocationGracePeriod is the allowance for in-flight requests, added to acl.token_ttl.
+// revocationGracePeriod is the allowance for in-flight requests, added to
+// acl.token_ttl.
 const revocationGracePeriod = 2 * time.Second
 
 // readAllRules are ACL rules that permit all requests in tokenProbes.
@@ -123,6 +124,7 @@ func revokeWatcher(u *user) {
 	})
 }
 
+// tokenLifecycle creates, uses, clones and updates a token.
 func tokenLifecycle(u *user) {
 	u = u.inDC(u.dcs[0]).withLocalAgents().asserting(authorized)
 	name := u.uniqueName("lifecycle")
@@ -145,6 +147,8 @@ func tokenLifecycle(u *user) {
 	u.asserting(durable).addPostcondition(nil, func(u *user) { u.withToken(clone).get("kv/" + name).wantOK() })
 }
 
+// tokenExpiry checks that an expired token is rejected, even by agents that have cached
+// it.
 func tokenExpiry(u *user) {
 	u = u.inDC(u.dcs[0]).withLocalAgents().withoutThinkTime().asserting(revoked)
 	token := u.put("acl/token", object{"Policies": u.createPolicy(u.uniqueName("expiring"), readAllRules), "ExpirationTTL": "1m"})

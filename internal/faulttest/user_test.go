@@ -21,7 +21,8 @@ type workload struct {
 	slow     bool              // takes more than a minute
 }
 
-// A user runs a workload. Its assertions panic with either a violation or abandoned.
+// A user runs a workload. A failed assertion panics with a violation, and a workload
+// that cannot continue panics with the value abandoned{}.
 type user struct {
 	*cluster
 	*workloadState
@@ -248,7 +249,7 @@ func (u *user) audit(p *postcondition) {
 	v.runWorkload(p.verify)
 }
 
-// auditRandomPostconditions verifies a few random postconditions.
+// auditRandomPostconditions verifies up to four postconditions, chosen at random.
 func auditRandomPostconditions(u *user) {
 	var candidates []*postcondition
 	u.locked(func() { candidates = shuffled(u.rng, u.postconditions) })

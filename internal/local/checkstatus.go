@@ -37,7 +37,8 @@ func (s *State) SetCheck(now time.Duration, id, status, output string) error {
 	return nil
 }
 
-// ReportTTL is like SetCheck but for a report over HTTP, which only TTL checks accept.
+// ReportTTL is like SetCheck but handles a status update received over HTTP, which only
+// TTL checks accept.
 func (s *State) ReportTTL(now time.Duration, id, status, output string) error {
 	if c := s.liveCheck(id); c != nil && c.def.Probe.Kind != KindTTL {
 		return fmt.Errorf("CheckID %q does not have associated TTL", id)

@@ -12,10 +12,10 @@ import (
 // the desired state and marks every difference for writing. It ignores the result of a
 // call that is not in flight.
 //
-// A Fetch never overlaps a write, so the view reflects every write that this agent has
-// made since it started. The view is compared with the current state rather than the
-// state when the call began, so services registered during the call are not mistaken
-// for foreign ones and removed.
+// A Fetch never overlaps a write, so v reflects every write that this agent has made
+// since it started. v is compared with the current desired state, not the state when
+// the call began. Otherwise a service registered during the call would appear unknown
+// to the agent and be removed.
 func (s *State) FetchDone(now time.Duration, id CallID, v View, err error) {
 	call := s.sync.takePending(id, true)
 	if call == nil {

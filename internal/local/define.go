@@ -50,8 +50,8 @@ const (
 	KindUnusable    Kind = "unusable"    // always critical; a placeholder for an invalid definition
 )
 
-// RunsPeriodically reports whether package probe runs checks of this kind periodically. This
-// package determines the status of all other checks.
+// RunsPeriodically reports whether package probe runs checks of this kind at an
+// interval. Package local determines the status of all other checks.
 func (k Kind) RunsPeriodically() bool {
 	switch k {
 	case KindScript, KindDocker, KindHTTP, KindTCP, KindUDP, KindGRPC, KindH2Ping, KindNodeAlias:
@@ -88,8 +88,8 @@ type Probe struct {
 	//	http              a URL
 	//	tcp, udp, h2ping  host:port
 	//	grpc              host:port or host:port/service
-	//	both aliases      a service's ID, or "" for the checks of the node
-	//	unusable          the reason
+	//	alias, node-alias a service's ID, or "" for the checks of the node
+	//	unusable          why the definition is invalid
 	Target   string
 	Node     string        `json:",omitempty"` // KindNodeAlias
 	Request  Request       // KindHTTP

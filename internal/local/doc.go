@@ -13,7 +13,7 @@
 //	| State: services, checks; each with a generation and |
 //	| a flag for whether the catalog matches (synced)     |
 //	+-----------------------------------------------------+
-//	     |   items that are not in sync  ^  results: Fetched, Done
+//	     |   items that are not in sync  ^  results: FetchDone, WriteDone
 //	     v                               |
 //	  Register, Deregister, Fetch  ->  a server
 //
@@ -22,7 +22,7 @@
 //	s := local.New(now, local.Config{Node: node, Rand: rng})
 //	s.AddService(now, web, false)
 //	for _, call := range s.Effects(now).Calls {
-//		go send(call) // initially a Fetch; pass its result to s.Fetched
+//		go send(call) // initially a Fetch; pass its result to s.FetchDone
 //	}
 //	s.SetCheck(now, "service:web", catalog.Passing, "HTTP GET ...: 200 OK")
 //	// ... Effects now has a Register that carries web and its check.
@@ -53,10 +53,12 @@
 //     a single service; all other calls run alone.
 //   - An item is synced only if the catalog has returned or acknowledged its current
 //     generation.
-//   - A removed item is retained, marked as gone, until it is removed from the catalog.
+//   - A removed item is retained, marked as removed, until the catalog has removed it
+//     too.
 //   - A service check exists only while its service does.
 //   - If there are no further changes or failures, everything is synced after two calls
-//     per dirty group.
+//     per unsynced group. A group is the node with its checks, or a service with its
+//     checks.
 //
 // Source: Consul's documentation of anti-entropy and of check definitions.
 package local

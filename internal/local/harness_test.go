@@ -83,7 +83,7 @@ type harness struct {
 	shouldFail    func() bool   // whether the next call fails
 	loseResponse  func() bool   // whether a failing call takes effect and only its response is lost
 	latency       time.Duration // duration of each call
-	completeAt    time.Duration // when the pending calls complete, unless hold is set
+	completeAt    time.Duration // when the pending calls complete, unless holdResponses is set
 	running       map[string]bool
 	log           strings.Builder
 }

@@ -15,13 +15,14 @@ import (
 // all. The indexes are derived from the items: any function that changes an item
 // finishes by calling indexCheck, indexService or indexNode.
 //
-// An item's key, called its row, has two parts. The first is the service ID, or "" for
-// the node. The second is the check ID, or "" for the service or node itself.
+// An item's index key has two parts. The first is the service ID, or "" for the node.
+// The second is the check ID, or "" for the service or node itself. The items that
+// share the first part form a group.
 type indexes struct {
 	byOwner           radix.Tree[*check]   // all checks
 	unsynced          radix.Tree[struct{}] // the items that are not synced
 	aliases           radix.Tree[*check]   // alias checks, keyed by target service, or "" for the node
-	staleAliasTargets map[string]bool      // services ("" for the node) whose aliases need updating
+	staleAliasTargets map[string]bool      // service IDs, or "" for the node; see invalidateAliases
 	timers            timerHeap
 }
 
@@ -114,7 +115,8 @@ func (s *State) invalidateAliases(c *check) {
 	}
 }
 
-// takeStaleAliases returns the aliases that must be updated, ordered by ID.
+// takeStaleAliases returns the aliases that must be updated, ordered by ID, and clears
+// staleAliasTargets.
 func (x *indexes) takeStaleAliases() (all []*check) {
 	collect := func(prefix string) {
 		for _, c := range x.aliases.All(prefix, nil) {
@@ -133,8 +135,8 @@ func (x *indexes) takeStaleAliases() (all []*check) {
 	return all
 }
 
-// nextUnsyncedGroup returns the first group at or after the row from that has an unsynced item,
-// wrapping around to the beginning if necessary.
+// nextUnsyncedGroup returns the first group with an unsynced item, starting the search
+// at the given index key and wrapping around to the beginning if necessary.
 func (x *indexes) nextUnsyncedGroup(from string) (group string, ok bool) {
 	for _, from := range []string{from, ""} {
 		for key := range x.unsynced.Range(from, "") {
@@ -159,8 +161,8 @@ func (x *indexes) unsyncedChecks(group string) iter.Seq[string] {
 	}
 }
 
-// checksOf returns the checks of a service, or of the node if serviceID is "",
-// ordered by ID. It includes checks that are gone.
+// checksOf returns the checks of a service, or of the node if serviceID is "", ordered
+// by ID. It includes checks that are marked as removed.
 func (s *State) checksOf(serviceID string) (all []*check) {
 	for _, c := range s.indexes.byOwner.All(radix.Key(serviceID, ""), nil) {
 		all = append(all, c)

@@ -17,8 +17,8 @@ import (
 // IDs with a special meaning.
 const (
 	reservedService          = "consul"                // used by the leader to register servers; never written by an agent
-	nodeMaintenanceID        = "_node_maintenance"     // the node's maintenance check
-	serviceMaintenancePrefix = "_service_maintenance:" // the prefix of a service's maintenance check
+	nodeMaintenanceID        = "_node_maintenance"     // ID of the node's maintenance check
+	serviceMaintenancePrefix = "_service_maintenance:" // ID prefix of a service's maintenance check
 )
 
 // Normalized returns the definition with defaults filled in. The ID defaults to the

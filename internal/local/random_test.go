@@ -75,7 +75,7 @@ func runRandomWorkload(t *testing.T, seed uint64) {
 func randomStep(h *harness, rng *rand.Rand) { randomStepOfKind(h, rng, rng.IntN(16)) }
 
 // randomStepOfKind performs a random action of the given kind. Kinds 0 to 11 are the
-// agent's own operations.
+// agent's own operations. The others change the catalog directly or restart the agent.
 func randomStepOfKind(h *harness, rng *rand.Rand, kind int) {
 	svc := fmt.Sprint("s", rng.IntN(4))
 	chk := fmt.Sprint("c", rng.IntN(6))

@@ -2,8 +2,9 @@ package local
 
 import "time"
 
-// Report is the state of a TTL check, persisted across agent restarts. Without it, the
-// check would have to wait for the service's next report, which may come late or never.
+// Report is the state of a TTL check, persisted across agent restarts. Without it, a
+// restarted agent would not know the check's status until the service next reported,
+// which may be late or never.
 type Report struct {
 	CheckID string
 	Status  string
@@ -24,9 +25,9 @@ func (s *State) Reports(now time.Duration) (list []Report) {
 	return list
 }
 
-// TakeReportsChanged reports whether any TTL check has entered or left its initial status
-// since the last call. If so, the caller should persist Reports immediately, because
-// nothing else records when that status expires.
+// TakeReportsChanged reports whether any TTL check has entered or left its initial
+// status since the last call. If so, the caller should persist Reports immediately,
+// because nothing else records when that status expires.
 func (s *State) TakeReportsChanged() bool {
 	changed := s.reportsChanged
 	s.reportsChanged = false

@@ -159,7 +159,8 @@ func addService(h *harness, c script.Command, replace bool) error {
 	return h.state.AddService(h.now, parseService(c), replace)
 }
 
-// parseInputLine parses an input line as the arguments of a "check" command.
+// parseInputLine parses an input line as the arguments of a "check" or "service"
+// command.
 func parseInputLine(line string) script.Command {
 	c := script.Command{Named: map[string]string{}}
 	for _, word := range strings.Fields(line) {

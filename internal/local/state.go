@@ -38,15 +38,15 @@ type State struct {
 	node            syncStatus
 	indexes         indexes
 	servicesVersion uint64          // see ServicesVersion
-	removedChecks   map[string]bool // IDs of checks; see TakeRemovedChecks
+	removedChecks   map[string]bool // see TakeRemovedChecks
 	sync            syncState
 	out             Effects
 
 	reportsChanged bool // see TakeReportsChanged
 }
 
-// syncStatus tracks the sync status of one item: the node, a service or a check. An item
-// that is not synced is called dirty.
+// syncStatus tracks whether the catalog matches one item: the node, a service or a
+// check. An item that is not synced is called dirty.
 type syncStatus struct {
 	gen     uint64 // incremented on each change, to detect results of outdated writes
 	synced  bool   // the catalog matched this item in its last response
@@ -129,12 +129,12 @@ type Effects struct {
 type EventKind uint8
 
 const (
-	ServiceReaped  EventKind = iota // service ID was deregistered after staying critical too long; delete its file
-	ForeignItem                     // item ID is in the catalog but unknown to this agent, and will be removed
+	ServiceReaped  EventKind = iota // the service was critical too long and was deregistered; delete its file
+	ForeignItem                     // the catalog has an item that this agent does not know; it will be removed
 	SyncError                       // a call failed and will be retried
 	SyncOK                          // a call has succeeded after a SyncError
-	CheckFailing                    // check ID became warning or critical
-	CheckRecovered                  // check ID became passing
+	CheckFailing                    // the check became warning or critical
+	CheckRecovered                  // the check became passing
 )
 
 // Event is a change or error that the driver must log.
@@ -323,8 +323,9 @@ func (s *State) putCheck(now time.Duration, def Check) {
 		}
 		if def.Status != "" {
 			c.status = def.Status
-			// Files are read at every start, so their TTL checks adopt the catalog's
-			// status instead.
+			// Files are reread at every start. A TTL check from a file therefore adopts
+			// the catalog's status, instead of returning to its initial status on each
+			// restart.
 			c.keepStatus = def.Source != FromFile || def.Probe.Kind != KindTTL
 		}
 		s.checks[def.ID] = c
@@ -394,11 +395,11 @@ func (s *State) stopProbe(c *check) {
 	}
 }
 
-// ReplaceFileDefinitions replaces all definitions that came from files. Definitions from the API are
-// kept unless a file defines the same ID. Checks that exist both before and after keep
-// their status. Replace skips invalid definitions and returns an error for each. It
-// also returns an error for each placeholder (see [Service.Unusable]); a placeholder
-// never replaces a working definition.
+// ReplaceFileDefinitions replaces all definitions that came from files. Definitions
+// from the API are kept unless a file defines the same ID. Checks that exist both
+// before and after keep their status. Invalid definitions are skipped, and the result
+// has an error for each. It also has an error for each placeholder (see
+// [Service.Placeholder]); a placeholder never replaces a working definition.
 func (s *State) ReplaceFileDefinitions(now time.Duration, services []Service, checks []Check) []error {
 	inFiles := map[string]bool{}
 	var errs []error

@@ -17,9 +17,9 @@ type CallID uint64
 type CallKind uint8
 
 const (
-	Fetch      CallKind = iota // read this node's catalog entries; pass the result to Fetched
-	Register                   // write Registration; pass the result to Done
-	Deregister                 // write Deregistration; pass the result to Done
+	Fetch      CallKind = iota // read this node's catalog entries; pass the result to FetchDone
+	Register                   // write Registration; pass the result to WriteDone
+	Deregister                 // write Deregistration; pass the result to WriteDone
 )
 
 // Call is a request that the driver must send to a server. The driver reports the
@@ -43,13 +43,14 @@ type View struct {
 const (
 	firstRetryDelay    = time.Second      // the delay after the first failure
 	maxRetryDelay      = 15 * time.Second // the longest delay after a failure
-	maxChecksPerCall   = 64               // maximum checks per call
-	maxConcurrentCalls = 16               // maximum concurrent calls
+	maxChecksPerCall   = 64
+	maxConcurrentCalls = 16
 )
 
-// lateWriteWindow is how long a failed write may still take effect, because its
-// connection is merely slow or its server is waiting for a leader. Such a write would
-// undo later ones. The same applies to the last write before an agent restart.
+// lateWriteWindow is how long after its failure a write may still take effect. A write
+// that timed out may be on a slow connection, or its server may be waiting for a
+// leader. If it is applied late, it undoes later writes. The same applies to the last
+// write before an agent restart.
 const lateWriteWindow = 20 * time.Second
 
 // syncState tracks synchronization with the catalog.
@@ -63,7 +64,7 @@ type syncState struct {
 	retryAt         time.Duration  // make no call before this time
 	failures        int            // consecutive failures
 	lateWriteUntil  time.Duration  // a failed write may still take effect until this time
-	cursor          string         // the row at which writing resumes after a failure
+	cursor          string         // the index key at which writing resumes after a failure
 	intervalScale   int            // multiplier for the full sync interval
 }
 
@@ -156,7 +157,7 @@ func (s *State) nextWrites() (calls []Call) {
 	return calls
 }
 
-// afterGroup returns a row that sorts after all rows of the group.
+// afterGroup returns an index key that sorts after all keys of the group.
 func afterGroup(group string) string { return group + "\x01" }
 
 // hasPending reports whether a call for the group is in flight.
@@ -164,8 +165,8 @@ func (st *syncState) hasPending(group string) bool {
 	return slices.ContainsFunc(st.pending, func(call *pendingCall) bool { return call.group == group })
 }
 
-// takePending removes and returns the pending call with the given ID, or returns nil if
-// there is none.
+// takePending removes and returns the pending call with the given ID. It returns nil if
+// there is none, or if isFetch does not match the call's kind.
 func (st *syncState) takePending(id CallID, isFetch bool) *pendingCall {
 	i := slices.IndexFunc(st.pending, func(call *pendingCall) bool { return call.id == id && (call.kind == Fetch) == isFetch })
 	if i < 0 {
@@ -240,8 +241,8 @@ func (s *State) buildCall(group string) (Call, pendingCall) {
 	return Call{Kind: Register, Registration: reg}, pending
 }
 
-// WriteDone handles the result of a Register or Deregister call. It ignores the result of a
-// call that is not in flight.
+// WriteDone handles the result of a Register or Deregister call. It ignores the result
+// of a call that is not in flight.
 func (s *State) WriteDone(now time.Duration, id CallID, err error) {
 	call := s.sync.takePending(id, false)
 	if call == nil {

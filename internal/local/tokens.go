@@ -19,8 +19,8 @@ func (s *State) Token(serviceID, checkID string) (secret string, source Source) 
 	return secret, source
 }
 
-// WriteDenied handles the result of a write whose token lacks permission. An immediate retry
-// would fail too, and backing off would delay the other services, so the write is
+// WriteDenied handles the result of a write whose token lacks permission. An immediate
+// retry would fail too, and backing off would delay the other services, so the write is
 // treated as done until the next full sync finds the difference.
 func (s *State) WriteDenied(now time.Duration, id CallID, err error) {
 	if s.sync.nameTaken { // treating it as a success would imply that this node owns the name

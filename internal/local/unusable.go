@@ -10,7 +10,7 @@ import (
 	"praetor/catalog"
 )
 
-// Placeholder returns a placeholder for a service whose definition is invalid. The
+// Placeholder returns a substitute for a service whose definition is invalid. The
 // placeholder has the same ID and one critical check whose output is reason. Omitting
 // the service instead would hide the problem from the catalog, and would lose its
 // maintenance mode and any checks added through the API. If the service has no valid
@@ -27,7 +27,7 @@ func (d Service) Placeholder(reason string) Service {
 	return d
 }
 
-// Placeholder returns a placeholder for a check whose definition is invalid. The
+// Placeholder returns a substitute for a check whose definition is invalid. The
 // placeholder is critical and has reason as its output.
 func (c Check) Placeholder(reason string) Check {
 	p := Check{
@@ -62,7 +62,8 @@ func (s *State) keepService(id string, keep map[string]bool) (kept bool) {
 	return kept
 }
 
-// unusableError returns the error that Replace reports for a placeholder.
+// unusableError returns the error that ReplaceFileDefinitions reports for a
+// placeholder. kept says whether the previous definition stays in use.
 func unusableError(placeholder Check, kept bool) error {
 	if kept {
 		return fmt.Errorf("%s; the previous definition stays in use", placeholder.Probe.Target)

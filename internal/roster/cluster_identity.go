@@ -11,9 +11,9 @@ import (
 	"praetor/swim"
 )
 
-// ClusterIdentity records the cluster that a client agent belongs to: the first one
-// whose servers it used. The driver persists it across restarts. The zero value means
-// no cluster yet.
+// ClusterIdentity records the cluster that a client agent belongs to, which is the
+// first cluster whose servers the agent used. The agent persists it across restarts.
+// The zero value means that the agent has no cluster yet.
 //
 // Servers of several clusters can end up in one gossip pool, for example because an
 // operator joined the wrong agent, or because a server lost its disk and bootstrapped a
@@ -26,8 +26,9 @@ import (
 // gracefully or through 'praetor force-leave', or must have been replaced by a server
 // with the same name, ID or address, as happens when a machine is reinstalled.
 //
-// Within its cluster, a client follows the latest recovery that it has seen, so servers
-// that return with a pre-recovery history receive no requests.
+// A cluster that has lost its quorum can be recovered by an operator, which starts a
+// new epoch. A client records the newest epoch that it has seen, so that servers that
+// come back with state from before the recovery do not serve its requests.
 type ClusterIdentity struct {
 	Identity
 	Servers []KnownServer // the cluster's last known servers
@@ -39,7 +40,7 @@ type KnownServer struct {
 	Addr     netip.AddrPort // gossip address
 }
 
-// Equal reports whether h and other have the same identity and servers.
+// Equal reports whether ci and other have the same identity and servers.
 func (ci ClusterIdentity) Equal(other ClusterIdentity) bool {
 	return ci.Identity == other.Identity && slices.Equal(ci.Servers, other.Servers)
 }
@@ -53,8 +54,9 @@ type gossipServer struct {
 // isLive reports whether the server is alive and advertises a port.
 func (s gossipServer) isLive() bool { return s.State.Live() && s.Agent.Addr.IsValid() }
 
-// update selects a cluster from the servers in gossip if the agent needs a new one,
-// follows any newer recovery, and records the cluster's servers.
+// update brings ci up to date with the servers in gossip. It selects a cluster if the
+// agent has none or its own is gone, adopts any newer epoch, and records the cluster's
+// servers.
 func (ci *ClusterIdentity) update(servers []gossipServer) {
 	if !slices.ContainsFunc(servers, ci.isOwnLiveServer) && (ci.Cluster == 0 || ci.allServersGone(servers)) {
 		if c := largestCluster(servers); c != 0 {
@@ -69,7 +71,8 @@ func (ci *ClusterIdentity) update(servers []gossipServer) {
 	ci.recordServers(servers)
 }
 
-// isOwnLiveServer reports whether s is live and belongs to the agent's cluster.
+// isOwnLiveServer reports whether s is live, belongs to the agent's cluster, and has
+// not missed a recovery.
 func (ci *ClusterIdentity) isOwnLiveServer(s gossipServer) bool {
 	return s.isLive() && ci.Cluster != 0 && ci.Accepts(s.Identity)
 }
@@ -106,9 +109,9 @@ func (ci *ClusterIdentity) provesGone(old KnownServer, s gossipServer) bool {
 	return s.isLive() && (s.Name == old.Name || s.Member.Addr == old.Addr)
 }
 
-// recordServers updates the list of the cluster's servers. While at most half as many
-// servers are live as were recorded, for example just after a full restart, it removes
-// none.
+// recordServers updates the list of the cluster's servers. It removes servers from the
+// list only while more than half of the recorded number are live. This preserves the
+// list when gossip is incomplete, for example just after all servers have restarted.
 func (ci *ClusterIdentity) recordServers(servers []gossipServer) {
 	var current []KnownServer
 	live := 0

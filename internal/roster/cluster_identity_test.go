@@ -9,8 +9,9 @@ import (
 )
 
 // parseServers parses the test notation for servers. "s1=7" is alive and in cluster 7,
-// "s1=7/dead" has failed, "s1#b=9" is named s1 but has another ID, "s4@1=9" has the
-// address of s1, and "s1=?" does not advertise its cluster.
+// "s1=7.a" is in epoch a of that cluster, "s1=7/dead" has failed, "s1#b=9" is named s1
+// but has another ID, "s4@1=9" has the address of s1, and "s1=?" does not advertise its
+// cluster.
 func parseServers(t *testing.T, text string) (members []swim.Member) {
 	t.Helper()
 	for _, word := range strings.Fields(text) {

@@ -2,8 +2,9 @@ package roster
 
 import "praetor/raft"
 
-// Identity identifies a cluster and one of its histories. An agent sends the identity
-// that it expects with each request to a server. The zero value matches any server.
+// Identity identifies a cluster and its recovery epoch. With each request to a server,
+// an agent sends the identity that it expects the server to have. The zero value
+// matches any server.
 type Identity struct {
 	Cluster raft.ClusterID
 	Epoch   raft.Epoch // the latest recovery that the agent has seen

@@ -25,9 +25,10 @@ type ServerList struct {
 // considers failed are listed last rather than omitted, because a partition may just
 // have healed.
 //
-// Two kinds of live server are listed after the others: a server running the first
-// release, which does not advertise its cluster until it restarts, and a server with an
-// older epoch, which may be catching up and rejects requests until it has.
+// Two kinds of live server are listed after the others. A server that was started with
+// the first release of Praetor does not advertise its cluster until it restarts. A
+// server with an older epoch may still be catching up after a recovery, and rejects
+// requests until it has caught up.
 func (l *ServerList) Update(members []swim.Member, datacenter, clientID string) {
 	var servers []gossipServer
 	for _, m := range members {

@@ -18,14 +18,14 @@ const (
 	TagBuild      = "build"     // the version of the program
 	TagExpect     = "expect"    // servers: how many servers to wait for before bootstrapping
 	TagBootstrap  = "bootstrap" // "1" on a server that was started as the only voter
-	TagLevel      = "level"     // servers: the Level; FirstLevel if absent
+	TagLevel      = "level"     // servers: the state.Level; state.FirstLevel if absent
 	TagCluster    = "cluster"   // servers: the cluster ID in hexadecimal; 0 if none
 	TagEpoch      = "epoch"     // after a recovery: the raft.Epoch in hexadecimal; clients then set TagCluster too
 	// TagPortWAN is a server's gossip port in the WAN pool.
 	TagPortWAN = "wan_join_port"
-	// TagWANToggles counts the times that a datacenter's servers have left or rejoined the
-	// WAN pool. An odd value means that they are out of the pool. Each server adopts
-	// the highest value that it sees.
+	// TagWANToggles counts the times that a datacenter's servers have left or rejoined
+	// the WAN pool. An odd value means that they are out of the pool. Each server
+	// adopts the highest value that it sees.
 	TagWANToggles = "wan_turn"
 
 	RoleServer = "consul"
@@ -44,9 +44,9 @@ type Agent struct {
 	Expect     int
 	Bootstrap  bool
 	Identity   // servers: Cluster is 0 until the server belongs to one
-	// HasClusterTag is false for a server running the first release that has not
-	// restarted since it joined its cluster. Such a server belongs to a cluster but
-	// does not advertise it.
+	// HasClusterTag is false for a server that runs the first release of Praetor and
+	// has not restarted since it joined its cluster. Such a server belongs to a cluster
+	// but does not advertise it.
 	HasClusterTag bool
 }
 

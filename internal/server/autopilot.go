@@ -149,12 +149,12 @@ func (s *Server) removalReason(now time.Duration, h Health, sh ServerHealth) str
 	return ""
 }
 
-// hasSurplusVoters reports whether the cluster would tolerate more failures without
-// its dead voters: the quorum would be smaller, and at least three voters would
-// remain. The rule needs no history, so it holds across leader changes, and
-// whether the replacement joins before or after the old server dies.
+// hasSurplusVoters reports whether the cluster would tolerate more failures without its
+// dead voters: the quorum would be smaller, and at least three voters would remain. The
+// rule depends only on the current state. It therefore gives the same result after a
+// leader change, and whether the replacement joins before or after the old server dies.
 //
-//	voters  dead  quorum  without them
+//	voters  dead  quorum  quorum without the dead voters
 //	   3      1     2     too few remain
 //	   4      1     3     2: remove
 //	   5      1     3     3: keep, it may be rebooting

@@ -217,8 +217,8 @@ func TestAutopilotSettingsPreventDeadServerRemoval(t *testing.T) {
 	}
 }
 
-// With only two of four voters responsive, the cluster could not commit the change or
-// any other entry.
+// Two of five voters are dead. Removing them one at a time leaves a quorum of
+// responsive voters after each change.
 func TestDeadServersAreRemovedSinglyWithoutLosingQuorum(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates many minutes")
 	g := newGroup(t, 5, withExpect(5))
@@ -329,8 +329,8 @@ func FuzzDecodeHealth(f *testing.F) {
 	})
 }
 
-// The leader remembers which entries the server acknowledged before it lost its log,
-// and must not assume that it still has them.
+// A server that restarts with an empty disk has lost entries that it once acknowledged.
+// The leader must not assume that the server still has them.
 func TestServerThatLostItsLogIsUnhealthyUntilCaughtUp(t *testing.T) {
 	g := newGroup(t, 3, withExpect(3))
 	l, f := g.leader(), g.follower()

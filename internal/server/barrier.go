@@ -11,8 +11,8 @@ import (
 // barriers delays reads until this server's View is fresh enough. Reads of the same
 // mode are batched into rounds. While one round is waiting for the leader's response,
 // new reads queue for the next. The cost of reading on a follower therefore depends on
-// the number of round trips, not on the number of readers. A read only joins a round
-// that starts after the read arrived, which makes it linearizable (thesis 6.4).
+// the number of round trips, not on the number of readers. To be linearizable, a read
+// only joins a round that starts after the read arrived (thesis 6.4).
 type barriers struct {
 	queues [3]readQueue // indexed by ReadMode: Default, Consistent, renewalMode
 	rounds map[raft.ReadID]*readRound
@@ -20,10 +20,11 @@ type barriers struct {
 	nextID raft.ReadID
 }
 
-// renewalMode is the read mode of session renewals. It uses the slot of Stale, which
-// needs no rounds. A renewal needs the same guarantee as a consistent read, but is less
-// urgent. Renewal rounds start at least renewalRoundInterval apart, so that any number
-// of renewals costs no more than heartbeats do.
+// renewalMode is the read mode of session renewals. Stale reads need no rounds, so
+// renewals use their slot in barriers.queues. A renewal needs the same guarantee as a
+// consistent read, but is less urgent. Renewal rounds start at least
+// renewalRoundInterval apart, so that any number of renewals costs no more than
+// heartbeats do.
 const (
 	renewalMode          = state.Stale
 	renewalRoundInterval = 50 * time.Millisecond
@@ -204,7 +205,8 @@ func (b *barriers) nextExpiry() (at time.Duration, ok bool) {
 	return at, ok
 }
 
-// nextRound returns when the queued renewals can start a round.
+// nextRound returns when the queued renewals can start a round, and whether any
+// renewals are waiting for one.
 func (b *barriers) nextRound() (at time.Duration, ok bool) {
 	q := &b.queues[renewalMode]
 	return q.notBefore, len(q.next) > 0 && q.current == nil

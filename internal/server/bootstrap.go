@@ -10,8 +10,8 @@ import (
 	"praetor/swim"
 )
 
-// bootstrap is the state for forming a new cluster, once, from servers that do not
-// belong to one yet.
+// bootstrap is the state for forming a new cluster from servers that do not belong to
+// one yet. This happens only once in a cluster's life.
 //
 // With Config.Expect, the servers wait until that many have found each other through
 // gossip. The server with the lowest ID then becomes a candidate, with all of them as
@@ -28,8 +28,8 @@ import (
 // reaches it. The cluster's random ID permanently keeps out servers of other clusters.
 type bootstrap struct {
 	enabled        bool            // this server may still bootstrap a cluster
-	onHold         bool            // it must not bootstrap alone until ReleaseBootstrap
-	membersChanged bool            // membership has changed since the last check
+	onHold         bool            // do not bootstrap alone until ReleaseBootstrap is called
+	membersChanged bool            // since runBootstrap last ran
 	advertised     roster.Identity // the identity in this server's gossip tags
 	cluster        raft.ClusterID
 	peers          []raft.Peer // the initial configuration, while this server is a candidate
@@ -46,8 +46,8 @@ func (s *Server) newBootstrap() bootstrap {
 	}
 }
 
-// ReleaseBootstrap allows this server to bootstrap alone. The driver calls it once no
-// other server can already have a cluster.
+// ReleaseBootstrap allows this server to bootstrap alone. The driver calls it once it
+// is sure that no other server already belongs to a cluster.
 func (s *Server) ReleaseBootstrap(time.Duration) { s.boot.onHold, s.boot.membersChanged = false, true }
 
 // runBootstrap bootstraps the cluster once the conditions for that are met.
@@ -84,8 +84,8 @@ func (s *Server) runBootstrap(now time.Duration) {
 }
 
 // initialVoters returns the voters of the cluster that this server should bootstrap
-// now, or nil if it should not. If another server already belongs to a cluster, member
-// is its name, and that cluster's leader will add this server.
+// now, or nil if it should not. If another server already belongs to a cluster,
+// existingMember is its name, and that cluster's leader will add this server.
 func (s *Server) initialVoters() (_ []raft.Peer, existingMember string) {
 	expect := s.cfg.Expect
 	if s.cfg.Bootstrap {

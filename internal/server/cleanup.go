@@ -38,11 +38,12 @@ func (s *Server) cleanUp(now time.Duration) {
 // aborting the restore.
 const uploadTimeout = time.Minute
 
-// restoreProgress records the restore that was in progress at the leader's last check.
+// restoreProgress records how far a restore had advanced at the leader's last check.
 type restoreProgress struct {
 	upload *state.Upload
 	backup *state.Backup
-	since  time.Duration
+	// since is when upload or backup last changed.
+	since time.Duration
 }
 
 // abortIdleRestore aborts a restore whose client has stopped sending. The abort goes

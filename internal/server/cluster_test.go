@@ -15,9 +15,9 @@ import (
 	"praetor/swim"
 )
 
-// A serverGroup is a single-threaded cluster in which messages arrive instantly, fsync
-// takes no time, and only advance moves the clock. It is meant for testing individual
-// guarantees of this package. Package sim provides a more hostile environment.
+// A serverGroup is a single-threaded test cluster in which messages arrive instantly,
+// fsync takes no time, and only advance moves the clock. It is meant for testing
+// individual guarantees of this package. Package sim tests them under random faults.
 type serverGroup struct {
 	t            *testing.T
 	now          time.Duration

@@ -34,7 +34,7 @@ type Config struct {
 	DiscoveryTimeout time.Duration
 
 	Recovery   *Recovery  // non-nil if an operator has requested a recovery
-	CommitMark CommitMark // the last result of Server.Mark before the restart, if any
+	CommitMark CommitMark // the last result of Server.CommitMark before the restart, if any
 
 	Raft   raft.Config // ID, Rand and Trace are filled in
 	Gossip swim.Config // Name, ID, Tags, Rand and Trace are filled in
@@ -44,8 +44,8 @@ type Config struct {
 	TombstoneTTL      time.Duration // how long tombstones are retained
 	MaxRequests       int           // limit on pending reads, and separately on pending writes
 	SnapshotEntries   uint64        // take a snapshot after this many log entries
-	SnapshotInterval  time.Duration // plus a delay of about this long; negative means no delay
-	SnapshotBytes     int           // or once this many bytes of commands have been applied
+	SnapshotInterval  time.Duration // average delay before that snapshot; negative means no delay
+	SnapshotBytes     int           // also take a snapshot after this many bytes of commands
 
 	Rand  *rand.Rand
 	Trace func(TraceEvent) // may be nil
@@ -118,9 +118,9 @@ func (s *Server) raftConfig() raft.Config {
 	return c
 }
 
-// newRand returns a new random number generator for one core. Raft and gossip use
-// separate generators, so that an extra gossip packet does not change an election
-// timeout.
+// newRand returns a new random number generator seeded from Config.Rand. Raft and
+// gossip use separate generators, so that an extra gossip packet does not change an
+// election timeout.
 func (s *Server) newRand() *rand.Rand {
 	return rand.New(rand.NewPCG(s.cfg.Rand.Uint64(), s.cfg.Rand.Uint64()))
 }

@@ -18,15 +18,15 @@ const (
 	maxPendingCoordinates   = 5 * coordinateBatchSize // further nodes are ignored until the next write
 )
 
-// coordinateBuffer buffers the coordinates that have not been written yet.
+// A coordinateBuffer holds the coordinates that have not been written yet.
 type coordinateBuffer struct {
 	pending   map[string]coordinate.Coordinate // by node name
 	nextWrite time.Duration                    // earliest time of the next write
 }
 
-// UpdateCoordinate queues an update of a node's coordinate, which must be Valid. The update
-// reaches the catalog within a few seconds or is dropped. Dropping it is harmless,
-// because the node's agent soon sends another.
+// UpdateCoordinate queues an update of a node's coordinate, which must be Valid. The
+// update reaches the catalog within a few seconds or is dropped. Dropping it is
+// harmless, because the node's agent soon sends another.
 func (s *Server) UpdateCoordinate(now time.Duration, node string, c coordinate.Coordinate) {
 	buf := &s.coordinates
 	if _, known := buf.pending[node]; known || len(buf.pending) < maxPendingCoordinates {

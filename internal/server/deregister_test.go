@@ -15,8 +15,9 @@ func timedSession(node string) kv.Session {
 	return kv.Session{ID: "timed", Node: node, TTL: sessionTTL}
 }
 
-// However a failed node is removed from the catalog, its lock is not released until the
-// holder knows that its session has expired. This also holds across a leader change.
+// When a failed node is removed from the catalog by any means, its lock is not released
+// until the holder knows that its session has expired. This also holds across a leader
+// change.
 func TestNodeRemovalWaitsForTimedSessions(t *testing.T) {
 	for name, removeNode := range map[string]func(g *serverGroup, node string){
 		"force-leave": func(g *serverGroup, node string) {

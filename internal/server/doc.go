@@ -55,9 +55,10 @@
 //
 // Agents use package roster to find the servers in the gossip pool.
 //
-// A new message kind, or a new field in a message, is sent only if levelOfServer shows
-// that the receiver supports it. All releases but the first skip messages of an unknown
-// kind. [state.Level] describes how commands and formats evolve.
+// Each release supports a command level, a number that grows with the features of the
+// log and the protocol (see [state.Level]). A new message kind, or a new field in a
+// message, is sent only if levelOfServer shows that the receiver supports it. All
+// releases but the first skip messages of an unknown kind.
 //
 // Invariants:
 //
@@ -65,8 +66,8 @@
 //     write durably and that this server or the leader has applied it to its View. Any
 //     error other than ErrLeadershipLost and ErrTimeout means that the write will never
 //     take effect.
-//   - The View changes only in log order, a whole batch at a time, and is published
-//     before any watcher or writer is notified of the change.
+//   - The View changes only in log order, a whole batch at a time. Server.View returns
+//     the new View before any watcher or writer is notified of the change.
 //   - A Barrier succeeds only through a request to the leader that was sent after
 //     Barrier was called (thesis 6.4).
 //   - No Barrier succeeds, even for a stale read, while the age of the View is unknown.

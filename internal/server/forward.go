@@ -37,7 +37,7 @@ const (
 	codeTimeout
 	codeNoLeader
 	codeTooLarge
-	numCodes // number of codes
+	numCodes
 )
 
 // errNotLeader tells the forwarding server to look for the leader again. Users
@@ -134,7 +134,7 @@ func (s *Server) retryForwarded(w *write) {
 	delete(s.writes.forwarded, w.forward)
 	w.stage = stageWaiting
 	s.writes.waiting = append(s.writes.waiting, w)
-	s.retryAt = 0 // set by runUntilIdle
+	s.retryAt = 0 // checkLeadership schedules the retry
 }
 
 // Undelivered reports that a message was definitely not delivered because there was no

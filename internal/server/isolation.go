@@ -23,7 +23,7 @@ type isolation struct {
 	graceUntil   time.Duration // end of the time allowed to rediscover members after a long isolation
 	logged       bool          // a suppressed node failure has been logged
 	lastPacketAt time.Duration // when a gossip packet was last seen to have arrived
-	packetCount  uint64        // packet count at lastPacketAt
+	packetCount  uint64        // packets received as of lastPacketAt
 	lastTransfer time.Duration // last leadership transfer due to isolation; 0 if none
 }
 

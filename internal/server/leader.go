@@ -9,11 +9,11 @@ import (
 	"praetor/raft"
 )
 
-// leaderDuties is the state for the work that a leader does besides replication: reconciling
-// the catalog with gossip (reconcile.go), adding and removing servers (autopilot.go),
-// expiring sessions and lock-delays (timers.go), and collecting garbage (cleanup.go).
-// Every server maintains this state, so that a new leader can start immediately, but
-// only the leader acts on it.
+// leaderDuties is the state for the work that a leader does besides replication:
+// reconciling the catalog with gossip (reconcile.go), adding and removing servers
+// (autopilot.go), expiring sessions and lock-delays (timers.go), and collecting garbage
+// (cleanup.go). Every server maintains this state, so that a new leader can start
+// immediately, but only the leader acts on it.
 type leaderDuties struct {
 	addrs             map[raft.NodeID]netip.AddrPort // server port addresses, according to gossip
 	dirty             map[string]bool                // names of members and nodes to reconcile
@@ -28,7 +28,7 @@ type leaderDuties struct {
 	indexSamples  []indexSample     // used to find old tombstones
 	nextSample    time.Duration
 	restore       restoreProgress
-	viewCurrent   bool        // an entry of this leader's term has been applied, so the View is current
+	viewCurrent   bool        // an entry of this leader's term has been applied
 	proposedLevel state.Level // the highest command level that this leader has proposed
 
 	timers    timers    // session TTLs and lock-delays

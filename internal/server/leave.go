@@ -12,10 +12,10 @@ import (
 	"praetor/raft"
 )
 
-// leaveState tracks a server's attempt to leave the Raft configuration, which it does
-// before leaving the gossip pool. The leader either removes the server while it is
-// still responsive or explains why it cannot. The procedure uses only commands that the
-// first release supports:
+// leaveState tracks a server's attempt to leave the Raft configuration. A server does
+// this before it leaves the gossip pool. The leader either removes the server while the
+// server is still responsive, or explains why it cannot. The procedure uses only
+// commands that the first release supports:
 //
 //	LeaveCluster -> HealthCommand, to learn the members and which have failed
 //	  this server is not a member, or the only one  -> done
@@ -28,7 +28,7 @@ type leaveState struct {
 	requests    []RequestID // the requests to respond to
 	giveUpAt    time.Duration
 	retryAt     time.Duration // earliest time to send the next command
-	target      raft.NodeID   // the server to remove next; "" means request the Health
+	target      raft.NodeID   // the server to remove next; "" means send a HealthCommand
 	command     *write        // the command in flight, or nil
 	configIndex raft.Index    // this server's ConfigIndex when command was sent
 	response    Response      // the response to command
@@ -136,8 +136,8 @@ func (s *Server) handleLeaveResponse(now time.Duration, l *leaveState) bool {
 }
 
 // wasReadmitted reports whether a configuration with this server as a voter has arrived
-// since the command was sent. A delayed response may then be out of date: a new leader
-// adds every live server again.
+// since the command was sent. A delayed response may then be out of date, because a new
+// leader adds every live server again.
 func (s *Server) wasReadmitted(l *leaveState) bool {
 	return s.raft.ConfigIndex() > l.configIndex && slices.ContainsFunc(s.raft.Config().Voters, func(p raft.Peer) bool { return p.ID == s.cfg.ID })
 }
@@ -165,8 +165,8 @@ func (s *Server) nextToRemove(h Health) raft.NodeID {
 }
 
 // anyServer returns another live server of this cluster, cycling through them on
-// successive calls. A removed server no longer receives messages from the leader, but
-// can find it this way.
+// successive calls. A removed server no longer receives messages from the leader, so it
+// has to try each server in turn to find the leader.
 func (s *Server) anyServer() raft.NodeID {
 	var ids []raft.NodeID
 	for _, m := range s.Pool.Members() {

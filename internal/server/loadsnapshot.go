@@ -44,7 +44,7 @@ func (s *Server) Loaded(now time.Duration, t *LoadTask, v *state.View, err error
 	return t.onLoaded(now, v, err)
 }
 
-// loadState tracks the load of a state that will replace the View.
+// loadState tracks the load of a snapshot or backup that will replace the View.
 type loadState struct {
 	task    *LoadTask    // nil if no load is in progress
 	backlog []raft.Entry // committed entries to apply after the load, or in later loop iterations

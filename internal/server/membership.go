@@ -45,8 +45,8 @@ var errNoQuorum = errors.New("no quorum")
 //	A appends {A C}, needs C from then on, and steps down
 //	B returns, but its log is shorter than A's and A needs C's vote: no leader can be elected
 //
-// The check misses a server that fails within a round trip of responding. Any cluster
-// that has just shrunk runs that risk.
+// The check cannot detect a server that fails within one round trip after responding.
+// Any cluster that has just shrunk runs that risk.
 func (s *Server) checkQuorum(now time.Duration, next raft.Configuration, since time.Duration) error {
 	var unresponsive []string
 	for _, p := range next.Voters {
@@ -87,10 +87,10 @@ func sameVoters(a, b raft.Configuration) bool {
 }
 
 // removePeer executes an operator's command to remove a server from the configuration,
-// and responds once the change has been applied. If the server is the leader, it
-// transfers leadership first, and the next leader removes it. The quorum check can fail
-// briefly because of a late heartbeat, so the command is rejected only after an
-// election timeout.
+// and responds once the change has been applied. A leader that is asked to remove
+// itself transfers leadership first, and the next leader removes it. The quorum check
+// can fail briefly because of a late heartbeat, so the command is rejected only after
+// an election timeout.
 func (s *Server) removePeer(now time.Duration, w *write, a adminCommand) {
 	c := s.raft.Config()
 	p, ok := s.findPeer(c, a)

@@ -109,8 +109,8 @@ func (g *serverGroup) restart(n *node, configure ...func(*Config)) *node {
 	return restarted
 }
 
-// The server keeps its disk and therefore its ID. Gossip lists its old name as having
-// left for three days.
+// The server keeps its disk and therefore its ID. For three days, gossip still lists
+// its old name as a member that has left.
 func TestRenamedServerIsAddedOnlyOnce(t *testing.T) {
 	g := newGroup(t, 3, withExpect(3))
 	l, f := g.leader(), g.follower()

@@ -9,11 +9,10 @@ import (
 	"praetor/raft"
 )
 
-// An adminCommand is an operator's command. It is handled like a write, but the leader
-// executes it instead of appending it to the log. Like any write, it waits for a
-// leader, is forwarded, and gets exactly one response: when leadership has moved, when
-// the membership change is committed, or when it is certain that the command had no
-// effect.
+// An adminCommand is an operator's command that the leader executes instead of
+// appending it to the log. Like any write, it waits for a leader, is forwarded, and
+// gets exactly one response. The response is sent when leadership has moved, when the
+// membership change is committed, or when it is certain that the command had no effect.
 //
 //	praetor operator raft remove-peer -id=c, sent to a follower:
 //
@@ -57,8 +56,8 @@ func RemovePeerCommand(id raft.NodeID, addr string) []byte {
 	return encodeAdmin(adminCommand{op: adminRemove, id: id, addr: addr})
 }
 
-// removeFailedCommand encodes a command that removes a server only if it is still
-// failed.
+// removeFailedCommand encodes a command that removes a server unless it has recovered
+// from its failure.
 func removeFailedCommand(id raft.NodeID) []byte {
 	return encodeAdmin(adminCommand{op: adminRemove, id: id, addr: addrIfFailed})
 }
@@ -105,7 +104,7 @@ func (s *Server) executeAdmin(now time.Duration, w *write, payload []byte) {
 	case a.op == adminRemove:
 		s.removePeer(now, w, a)
 	case a.op == adminHealth && s.raft.Committed() < s.raft.ConfigIndex():
-		s.queueForRetry(w) // a server missing from the report would assume that it may leave
+		s.queueForRetry(w) // a server whose removal is uncommitted must not conclude that it may leave
 	case a.op == adminHealth:
 		s.finish(w, state.Result{OK: true, Data: appendHealth(nil, s.health(now))}, nil)
 	case a.op == adminRenew:

@@ -41,10 +41,10 @@ func (s *Server) markAllDirty() {
 }
 
 // reconcileMembers updates the catalog to match gossip for all dirty members. A member
-// stays dirty until its last change has been applied. If the same change is then needed
-// again, the catalog rejected it because another live node has the same ID. The member
-// then waits for the next full reconciliation, because retrying immediately would flood
-// the log.
+// stays dirty until its last change has been applied. If the same change is still
+// needed after that, the catalog must have rejected it because another live node has
+// the same ID. The member then waits for the next full reconciliation, because retrying
+// immediately would flood the log.
 func (s *Server) reconcileMembers(now time.Duration) {
 	d := &s.duties
 	if len(d.dirty) == 0 {

@@ -80,8 +80,9 @@ type recovery struct {
 	reports    map[raft.NodeID]receivedReport
 	nextSurvey time.Duration
 	blockedAt  time.Duration // when recovery was last blocked
-	blockedBy  string
-	applied    bool // raft.Recover was called, and its entry is not committed yet
+	// blockedBy is the last result of recoveryBlocker.
+	blockedBy string
+	applied   bool // raft.Recover was called, and its entry is not committed yet
 }
 
 type receivedReport struct {
@@ -92,8 +93,8 @@ type receivedReport struct {
 const (
 	surveyInterval = 200 * time.Millisecond
 	// emptyPoolWait is how long a recovery waits while the gossip pool has no other
-	// members. All servers in this log may have been replaced, and the join procedure
-	// tries only one of them per second.
+	// members. All servers named in this log may have been replaced, and the agent
+	// tries to join only one of them per second.
 	emptyPoolWait = 6 * time.Second
 	// stragglerWait is how long a recovery waits for an unresponsive server that the
 	// operator has listed or that is alive in gossip.
@@ -113,7 +114,8 @@ func (s *Server) startRecovery(now time.Duration) {
 	}
 }
 
-// isSurveying reports whether this server may still call raft.Recover.
+// isSurveying reports whether this server is collecting reports and may still call
+// raft.Recover.
 func (s *Server) isSurveying() bool {
 	return s.recovery != nil && !s.recovery.applied && s.cfg.Recovery.Members.IsVoter(s.cfg.ID)
 }
@@ -140,7 +142,7 @@ func (s *Server) receiveReport(now time.Duration, from raft.NodeID, report *Repo
 func (s *Server) runRecovery(now time.Duration) {
 	r := s.recovery
 	if r != nil && r.applied && raft.Term(s.machine.View.Term).Epoch() == s.raft.Epoch() {
-		s.endRecovery(RecoveryApplied) // until this point, the request had to survive a crash
+		s.endRecovery(RecoveryApplied) // until now, a crash would have required repeating the request
 	}
 	if s.recovery == nil || now < r.nextSurvey {
 		return
@@ -321,9 +323,9 @@ func (s *Server) recoveredServers() (names []string) {
 }
 
 // missedRecovery reports whether this server knows of an epoch later than its log's.
-// Other agents advertise that epoch even if the recovered servers are unreachable.
-// Unlike Raft's fence, this knowledge is not persisted, because any member of the
-// gossip pool could claim a later epoch.
+// Other agents advertise that epoch even if the recovered servers are unreachable. Raft
+// persists a later epoch that it learns from a peer. An epoch learned from gossip is
+// not persisted, because any member of the gossip pool could claim one.
 func (s *Server) missedRecovery() bool { return s.inCluster() && s.knownEpoch() > s.raft.Epoch() }
 
 // usableLeader returns the current leader, or "" if a recovery may have superseded that
@@ -335,19 +337,21 @@ func (s *Server) usableLeader() raft.NodeID {
 	return s.raft.Leader()
 }
 
-// epochAwareLevel is the first level whose servers are fenced by a recovery.
+// epochAwareLevel is the first command level whose servers understand epochs, and so
+// stop using their old history after a recovery.
 const epochAwareLevel state.Level = 4
 
-// threatensRecoveredLeader reports whether a message would let servers of an older release depose
-// the leader of a recovered cluster. They adopt its term and then campaign with the
-// old history.
+// threatensRecoveredLeader reports whether a message would let a server of an older
+// release depose the leader of a recovered cluster. Such a server adopts the leader's
+// term and then campaigns with the history from before the recovery.
 func (s *Server) threatensRecoveredLeader(m *raft.Message) bool {
 	return m.Term > s.raft.Term() && s.isLeader() && s.raft.Epoch() > 0 && m.Term.Epoch() == s.raft.Epoch() &&
 		s.levelOfServer(m.From) < epochAwareLevel && !s.raft.Config().IsVoter(m.From)
 }
 
-// updateAbstention prevents this server from leading while another server should lead
-// instead.
+// updateAbstention prevents this server from campaigning while it is unfit to lead: it
+// has missed a recovery, is still discovering the other voters, is surveying them for a
+// recovery, or is loading a snapshot.
 func (s *Server) updateAbstention(now time.Duration) {
 	unknown := func(p raft.Peer) bool { _, known := s.memberOf(p.ID); return !known }
 	if s.discoveryDeadline > 0 && (now >= s.discoveryDeadline || s.raft.Leader() != "" || !slices.ContainsFunc(s.raft.Config().Voters, unknown)) {

@@ -35,9 +35,9 @@ type Effects struct {
 
 // Server is the core of one server: Raft, gossip, the replicated state, and the leader
 // duties. A single goroutine drives it. For each event, the driver calls the
-// corresponding method, then calls Effects and executes the result. The methods of the
-// embedded gossip pool are event methods too. Only View, Current, LastContact,
-// Status, Mark and Resumed may be called from any goroutine.
+// corresponding method, then calls Effects and executes the result. The same applies to
+// the methods of the embedded gossip pool. Only View, Current, LastContact, Status,
+// CommitMark and Resumed may be called from any goroutine.
 type Server struct {
 	cfg Config
 	*swim.Pool
@@ -66,7 +66,7 @@ type Server struct {
 
 	nextCleanup time.Duration // when the next cleanup step is due
 
-	membersChanged    bool          // since Status was last published
+	membersChanged    bool          // since Status was last updated
 	discoveryDeadline time.Duration // see Config.DiscoveryTimeout; 0 once the wait is over
 	gossipEpoch       raft.Epoch    // this cluster's highest epoch in gossip
 	remoteEpoch       raft.Epoch    // see SetRemoteEpoch
@@ -294,10 +294,10 @@ func (s *Server) drainRaft(now time.Duration) bool {
 	return true
 }
 
-// apply applies committed entries. It publishes the new View before it wakes watchers
-// and responds to writes, so that a woken watcher sees the change. While a snapshot or
-// backup is loading, the entries are buffered. Entries beyond maxApplyBatch are left
-// for later iterations of the event loop.
+// apply applies committed entries. It makes the new View visible to readers before it
+// wakes watchers and responds to writes, so that a woken watcher sees the change. While
+// a snapshot or backup is loading, the entries are buffered. Entries beyond
+// maxApplyBatch are left for later iterations of the event loop.
 func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 	if s.loading.task != nil || len(s.loading.backlog) > 0 {
 		s.loading.backlog = append(s.loading.backlog, entries...)

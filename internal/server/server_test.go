@@ -62,8 +62,8 @@ func TestBootstrapSurvivesRestartBeforeElection(t *testing.T) {
 	g.leader()
 }
 
-// The bootstrap server restarts with an empty disk before the servers that have the
-// data.
+// The server configured with Bootstrap restarts with an empty disk. It starts before
+// the servers that still have the data.
 func TestHeldBootstrapJoinsExistingCluster(t *testing.T) {
 	holdBootstrap := func(_ int, c *Config) { c.Bootstrap, c.HoldBootstrap = true, true }
 	g := &serverGroup{t: t, responses: map[RequestID][]Response{}}
@@ -313,7 +313,8 @@ func TestLongErrorIsTruncatedInReply(t *testing.T) {
 	}
 }
 
-// "Followers [...] all waiting reads share one round" (thesis 6.4).
+// All reads that are waiting on a follower share one request to the leader (thesis
+// 6.4).
 func TestReadsShareRounds(t *testing.T) {
 	g := newGroup(t, 3, withExpect(3))
 	f := g.follower()

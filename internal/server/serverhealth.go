@@ -172,13 +172,13 @@ const (
 
 // appendHealth appends the encoding of h to dst:
 //
-//	| healthy bool | tolerance uv | count uv | servers |
+//	| healthy bool | tolerance uvarint | count uvarint | servers |
 //
 // Each server is encoded as follows, with durations in nanoseconds:
 //
 //	| id str | name str | address str | gossip str | version str |
-//	| leader bool | voter bool | healthy bool | stable uv |
-//	| contact uv | term uv | index uv |
+//	| leader bool | voter bool | healthy bool | stable uvarint |
+//	| contact uvarint | term uvarint | index uvarint |
 func appendHealth(dst []byte, h Health) []byte {
 	dst = wire.AppendUvarint(wire.AppendBool(dst, h.Healthy), uint64(h.FailureTolerance))
 	dst = wire.AppendUvarint(dst, uint64(len(h.Servers)))

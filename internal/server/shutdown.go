@@ -10,9 +10,9 @@ import "time"
 //	                      +-- no successor, or timeout ------------------------------+
 //
 // After the transfer, the former leader lingers for one heartbeat interval. Other
-// servers may have forwarded writes to it before they learned of the new leader, and it
-// replies that it is no longer the leader. Without that reply, the outcome of those
-// writes would be unknown.
+// servers may have forwarded writes to it before they learned of the new leader. It
+// replies to those writes that it is no longer the leader. Without that reply, their
+// outcome would be unknown.
 //
 // A graceful restart therefore costs only a transfer (one round trip and an fsync)
 // rather than an election timeout. Writes that arrive during the transfer wait (see

@@ -15,10 +15,10 @@ type SnapshotTask struct {
 	View *state.View
 }
 
-// snapshotSchedule is the state that decides when to take a snapshot. An entry threshold
-// limits restart time, and a byte threshold limits memory and disk use. All servers
-// apply the same entries, so each adds random jitter to keep them from writing
-// snapshots at the same time.
+// snapshotSchedule decides when to take a snapshot. An entry threshold limits restart
+// time, and a byte threshold limits memory and disk use. All servers apply the same
+// entries, so each adds random jitter to avoid writing its snapshot at the same time as
+// the others.
 type snapshotSchedule struct {
 	lastIndex uint64        // the index of the newest snapshot
 	bytes     int           // size of the commands applied since then

@@ -32,22 +32,23 @@ const UnknownAge time.Duration = math.MaxInt64
 //	 4 s   heartbeat, commit 1000     1000     4 s
 type freshness struct {
 	currentAt atomic.Int64 // nanoseconds, or never
-	resumed   atomic.Bool  // currentAt is diskCurrentAt
+	resumed   atomic.Bool  // the View restored from disk is being served
 	ageKnown  bool         // currentAt was known at the last updateViewAge
 
-	// The message whose commit index has not been applied yet. Newer messages do not
-	// replace it, because under constant writes the newest commit index is always ahead
-	// of the applied index.
+	// The next three fields describe the message whose commit index has not been
+	// applied yet. Newer messages do not replace it, because under constant writes the
+	// newest commit index is always ahead of the applied index.
 	receivedAt time.Duration
 	commit     raft.Index // 0 if there is no such message
 	term       raft.Term
 
-	// The state restored from disk; see resume.
+	// The state restored from disk; see resumeFromDisk.
 	resumeAt      time.Duration // earliest time to serve it; 0 once that has passed
 	diskIndex     raft.Index    // its last index; 0 if it cannot be served
 	diskCurrentAt time.Duration // when it was last current, which was before startup
 }
 
+// never is the value of currentAt while the age of the View is unknown.
 const never = math.MinInt64
 
 // observe records a message from the leader of the given term.
@@ -81,30 +82,32 @@ func (f *freshness) age(now time.Duration) time.Duration {
 	return max(0, now-time.Duration(at))
 }
 
-// A CommitMark records that an entry is committed. Raft does not persist its commit index, so
-// without a mark a restarted server could not apply any entries until it had a leader.
+// A CommitMark records that an entry is committed. Raft does not persist its commit
+// index, so without a mark a restarted server could not apply any entries until it had
+// a leader.
 type CommitMark struct {
 	Cluster raft.ClusterID
 	raft.Position
 	Age time.Duration // how long ago the state at this entry was current; negative if unknown
 }
 
-// CommitMark returns the latest mark, or the zero Mark if there is none. The driver may
-// persist it periodically. Mark may be called from any goroutine.
+// CommitMark returns the latest mark, or the zero value if there is none. The driver
+// may persist it periodically. CommitMark may be called from any goroutine.
 func (s *Server) CommitMark(now time.Duration) CommitMark {
-	age, v, st := s.LastContact(now), s.View(), s.Status() // in this order, the View is no older than age
+	age, v, st := s.LastContact(now), s.View(), s.Status() // read in this order, so that v is no older than age
 	if age == UnknownAge || v.Term != uint64(st.Term) {
 		return CommitMark{}
 	}
 	return CommitMark{st.Cluster, raft.Position{Index: raft.Index(v.Index), Term: st.Term}, age}
 }
 
-// resumeFromDisk applies the log up to Config.Mark. If no command follows the mark, the
-// resulting state contains every write that this server ever acknowledged, so the
-// server may serve stale reads from it. Otherwise a read could miss an acknowledged
+// resumeFromDisk applies the log up to Config.CommitMark. If no command follows the
+// mark, the resulting state contains every write that this server ever acknowledged, so
+// the server may serve stale reads from it. Otherwise a read could miss an acknowledged
 // write that is on this server's disk.
 //
-// The server first waits for a leader to appear, because a leader has newer data.
+// Before it serves that state, the server waits for a leader to appear, because a
+// leader has newer data.
 func (s *Server) resumeFromDisk(now time.Duration, stored raft.Stored) {
 	m := s.cfg.CommitMark
 	if m.Cluster != stored.Hard.Cluster || m.Index == 0 || !s.raft.RestoreCommit(m.Position) {

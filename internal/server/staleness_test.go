@@ -8,8 +8,8 @@ import (
 	"praetor/raft"
 )
 
-// This test runs the example in the doc comment of contact, followed by other kinds of
-// messages.
+// This test runs the example in the doc comment of type freshness, followed by other
+// kinds of messages.
 func TestViewAgeFollowsAppliedCommitIndex(t *testing.T) {
 	var c freshness
 	c.currentAt.Store(never)

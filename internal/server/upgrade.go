@@ -28,7 +28,8 @@ func (s *Server) isBelowLevel(id raft.NodeID, level state.Level) bool {
 	return known && roster.ParseAgent(m).Level < level
 }
 
-// lowestLevelServer returns the server in the configuration with the lowest level.
+// lowestLevelServer returns the server in the configuration with the lowest command
+// level.
 func (s *Server) lowestLevelServer() (id raft.NodeID, level state.Level) {
 	id, level = s.cfg.ID, s.cfg.Level
 	c := s.raft.Config()
@@ -40,16 +41,17 @@ func (s *Server) lowestLevelServer() (id raft.NodeID, level state.Level) {
 	return id, level
 }
 
-// clusterLevel returns the highest command level that may be proposed: the oldest server's
-// level, or the level of the commands already in the log if that is higher. All servers
-// supported those commands, and gossip may not have discovered every server yet.
+// clusterLevel returns the highest command level that may be proposed. That is the
+// lowest level of any server, or the level of the commands already in the log if that
+// is higher. The second case arises while gossip has not discovered every server: all
+// of them must have supported the commands in the log.
 func (s *Server) clusterLevel() state.Level {
 	_, level := s.lowestLevelServer()
 	return max(level, s.machine.View.Level)
 }
 
 // checkLevel returns nil if all servers support the commands. Otherwise the error names
-// a server that would have to stop if they were committed.
+// a server that would have to stop if the commands were committed.
 func (s *Server) checkLevel(cmds ...[]byte) error {
 	need := state.RequiredLevel(cmds)
 	if need <= max(state.FirstLevel, s.machine.View.Level) || need <= s.clusterLevel() {

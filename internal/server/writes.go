@@ -41,12 +41,12 @@ type write struct {
 	forward       forwardID   // set when forwarded
 	index         raft.Index  // set when proposed
 	term          raft.Term   // set when proposed
-	sameIndex     *write      // a write proposed at the same index in another term
+	sameIndex     *write      // an earlier write proposed at the same index in another term
 	localResponse *Response   // if non-nil, the server issued the write itself and the response is stored here
 	tryAnyServer  bool        // if no leader is known, forward to any server, which may be the leader
 }
 
-// writeTable is the table of pending writes. Each write gets exactly one response. An error
+// A writeTable holds the pending writes. Each write gets exactly one response. An error
 // other than ErrLeadershipLost and ErrTimeout guarantees that the write has not taken
 // effect and never will.
 type writeTable struct {

@@ -6,7 +6,7 @@ import (
 	"praetor/internal/acl"
 )
 
-// ACLLevel is the level at which servers support tokens and policies.
+// ACLLevel is the lowest Level that supports tokens and policies.
 const ACLLevel Level = 3
 
 // ACLCommand encodes a change to tokens, policies or related ACL objects. If the
@@ -21,7 +21,8 @@ func ACLCommand(c acl.Command) ([]byte, error) {
 	return acl.AppendCommand(cmd, c)
 }
 
-// PolicyLevel returns the lowest level at which servers can parse the policy's rules.
+// PolicyLevel returns the lowest Level at which servers can parse the policy's rules.
+// Rules that the parser accepts but ignores require level 4.
 func PolicyLevel(p *acl.Policy) Level {
 	if rules, err := acl.Parse("", p.Rules); err == nil && len(rules.Ignored) > 0 {
 		return 4

@@ -6,7 +6,8 @@ import (
 	"praetor/internal/acl"
 )
 
-// Older servers would fail to parse such a policy while applying it, and diverge.
+// Servers at ACLLevel cannot parse the newer rule syntax. They would reject such a
+// policy while applying it, and diverge.
 func TestPolicyWithNewSyntaxRequiresNewerLevel(t *testing.T) {
 	for rules, want := range map[string]Level{`operator = "read"`: ACLLevel, `operator = ""`: 4, `namespace "a" {}`: 4} {
 		cmd, err := ACLCommand(acl.Put(acl.OpCreate, &acl.Policy{Name: "p", Rules: rules}))

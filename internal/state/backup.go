@@ -14,8 +14,9 @@ import (
 
 // A Backup is a saved state that is being restored into the cluster. Its chunks are
 // replicated through the log, so it is as durable as any write and identical on every
-// server. Once it is complete, each server loads it on a separate goroutine, so the
-// final entry only has to install the loaded state:
+// server. Once all chunks have arrived, each server loads the backup on a separate
+// goroutine, so the final entry only has to install the loaded state. For example, for
+// a backup with ID 7:
 //
 //	index  command                           keys     pending backup
 //	  40   chunk of 7 at 0                   old      1 MiB
@@ -25,9 +26,9 @@ import (
 //	  44   set b = 1                         old, ab
 //	  45   restore 7                         new      -
 //
-// The leader appends the final entry only after it has loaded the backup itself. A
-// server that reaches the entry before it has finished loading defers that entry and
-// all later ones until it has.
+// The leader appends the final entry only after it has loaded the backup itself. If a
+// follower reaches that entry while it is still loading, it defers the entry and all
+// later ones until loading finishes.
 //
 // A restore covers the keys, external nodes, prepared queries, tokens and policies, and
 // the autopilot configuration. [MergeBackupCommand] lists the exceptions.
@@ -57,7 +58,7 @@ type backupChunk struct {
 	data []byte
 }
 
-// BackupLevel is the level of servers that understand backups.
+// BackupLevel is the lowest Level that supports backups.
 const BackupLevel Level = 2
 
 // restoreHeadroom is the number of entries allowed between the completion of a backup
@@ -226,7 +227,7 @@ func (b *batch) finishRestore(index, restoreIndex uint64, saved *View) {
 // restoreBackup applies a RestoreBackupCommand. Existing logs contain that command,
 // so its effect must not change.
 func (b *batch) restoreBackup(index, restoreIndex uint64, saved *View) error {
-	b.commit() // so that a rollback spares the earlier commands of this batch
+	b.commit() // so that a rollback does not undo the earlier commands of this batch
 	if err := errors.Join(b.restoreQueries(restoreIndex, saved.Catalog), b.restoreNodes(restoreIndex, saved.Catalog)); err != nil {
 		b.rollback()
 		return fmt.Errorf("restore: %w", err)

@@ -136,17 +136,17 @@ func TestInvalidBackupChangesNothing(t *testing.T) {
 		cmds    [][]byte
 		wantErr string // substring of the first rejection
 	}{
-		"first chunk missing":    {good[1:], "aborted or superseded"},
-		"middle chunk missing":   {concat(good[:1], good[2:]...), "received data for offset 40, but have 20 bytes"},
-		"last chunk missing":     {concat(good[:last-2], good[last-1:]...), "but have"},
-		"not marked complete":    {concat(good[:last-1], good[last]), "backup is incomplete"},
-		"superseded":             {concat(good[:last], BackupChunkCommand(8, 0, []byte("x")), good[last]), "superseded by another"},
-		"aborted":                {concat(good[:last], AbortBackupCommand(7), good[last]), "was aborted"},
-		"chunk after the end":    {concat(good[:last], BackupChunkCommand(7, uint64(len(state)), []byte("x"))), "start the restore again"},
-		"wrong checksum":         {concat(good[:last-1], CompleteBackupCommand(7, uint64(len(state)), sha256.Sum256(nil)), good[last]), "checksum mismatch"},
-		"not a saved state":      {backupCommands(7, []byte("this is no state"), 20), "restore: "},
-		"truncated state":        {backupCommands(7, state[:len(state)-5], 20), "load"},
-		"restored a second time": {concat(nil, RestoreBackupCommand(7)), "aborted or superseded"},
+		"first chunk missing":  {good[1:], "aborted or superseded"},
+		"middle chunk missing": {concat(good[:1], good[2:]...), "received data for offset 40, but have 20 bytes"},
+		"last chunk missing":   {concat(good[:last-2], good[last-1:]...), "but have"},
+		"not marked complete":  {concat(good[:last-1], good[last]), "backup is incomplete"},
+		"superseded":           {concat(good[:last], BackupChunkCommand(8, 0, []byte("x")), good[last]), "superseded by another"},
+		"aborted":              {concat(good[:last], AbortBackupCommand(7), good[last]), "was aborted"},
+		"chunk after the end":  {concat(good[:last], BackupChunkCommand(7, uint64(len(state)), []byte("x"))), "start the restore again"},
+		"wrong checksum":       {concat(good[:last-1], CompleteBackupCommand(7, uint64(len(state)), sha256.Sum256(nil)), good[last]), "checksum mismatch"},
+		"not a saved state":    {backupCommands(7, []byte("this is no state"), 20), "restore: "},
+		"truncated state":      {backupCommands(7, state[:len(state)-5], 20), "load"},
+		"no pending backup":    {concat(nil, RestoreBackupCommand(7)), "aborted or superseded"},
 	} {
 		before := mustApply(t, NewMachine().View, KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("now")}))
 		v, firstErr := before, ""

@@ -84,9 +84,9 @@ func TestRestoringNewerStateStopsServer(t *testing.T) {
 	}
 }
 
-// CheckState examines only the outer version, and a state that passes it would stop any
-// server that does not support the inner versions. So viewVersion must increase
-// whenever the KV or catalog snapshot version does.
+// CheckState examines only the version of the View's header. A state that passes the
+// check would still stop any server that does not support its KV and catalog versions.
+// So viewVersion must increase whenever the KV or catalog snapshot version does.
 func TestViewVersionCoversStoreVersions(t *testing.T) {
 	state := saveState(t, NewMachine().View)
 	got := [3]byte{*versionAt(t, state, viewMagic), *versionAt(t, state, "kv"), *versionAt(t, state, "catalog")}

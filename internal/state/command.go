@@ -56,8 +56,8 @@ func CommandName(cmd []byte) string {
 // would make the replicas diverge.
 const CommandHeaderSize = 2
 
-// MaxCommandSize is the size limit for a command in the log, in bytes. It accommodates the
-// largest value with its key, and the largest registration.
+// MaxCommandSize is the size limit for a command in the log, in bytes. It accommodates
+// the largest value with its key, and the largest registration.
 const MaxCommandSize = 2 << 20
 
 // KVCommand encodes a change to keys, locks or sessions.
@@ -73,7 +73,7 @@ func KVCommand(c kv.Command) []byte {
 func CatalogCommand(c catalog.Command) []byte {
 	cmd := catalog.AppendCommand(NewCommandHeader(KindCatalog, 256, c.Op), c)
 	if q := c.Query; q != nil && q.Template.Type == "" && q.Template.RemoveEmptyTags {
-		raiseLevel(cmd, FirstLevel+1) // the first release would reject a query that later ones store
+		raiseLevel(cmd, FirstLevel+1) // the first release rejects RemoveEmptyTags without a template
 	}
 	return cmd
 }
@@ -96,11 +96,13 @@ func NewCommandHeader(k CommandKind, size int, features ...any) []byte {
 	return append(make([]byte, 0, CommandHeaderSize+size), byte(level), byte(k))
 }
 
-// errNewerCommand is fatal: this server is older than the log.
+// errNewerCommand means that the log contains a command from a newer release. It is
+// fatal.
 var errNewerCommand = errors.New("command was written by a newer version of Praetor; upgrade this server")
 
-// IsNewerVersionError reports whether decoding a command failed because a newer server wrote it.
-// Newer replicas apply such a command, so this one must stop rather than reject it.
+// IsNewerVersionError reports whether decoding a command failed because a newer server
+// wrote it. Newer replicas apply such a command, so this one must stop rather than
+// reject it.
 func IsNewerVersionError(err error) bool {
 	return errors.Is(err, errNewerCommand) || errors.Is(err, wire.ErrNewer)
 }

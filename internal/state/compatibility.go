@@ -1,13 +1,13 @@
 package state
 
-// Level identifies the commands and formats that a server understands. It increases by
-// one with each release that adds any. Servers gossip their level; a server that does
-// not is at FirstLevel.
+// Level is a compatibility level: it identifies the commands and formats that a server
+// understands. It increases by one with each release that adds any. Servers advertise
+// their level through gossip; a server that advertises none is at FirstLevel.
 //
-// During an upgrade, the servers of a cluster are at different levels. A command that
-// requires more than the lowest of those levels must be kept out of the log, because it
-// would stop the old servers, so the leader rejects it. Code that can fall back to an
-// older command checks Status.Level first:
+// During an upgrade, the servers of a cluster are at different levels. The leader
+// rejects a command that requires more than the lowest of those levels, because the
+// command would stop the old servers. Code that can fall back to an older command
+// checks Status.Level first:
 //
 //	n1 level 2   n2 level 2   n3 level 1    Status.Level 1: old command
 //	n1 level 2   n2 level 2   n3 level 2    Status.Level 2: new command

@@ -33,6 +33,8 @@
 // changes its meaning. Decoders reject unknown numbers with wire.ErrNewer, so that an
 // old server stops rather than diverging from its peers.
 //
+// In the format diagrams of this package, "uv" means an unsigned varint.
+//
 // Invariants:
 //
 //   - The same commands in the same order produce the same state on every server.

@@ -169,8 +169,8 @@ func manyServices(n int) *View {
 	})
 }
 
-// BenchmarkCleanupAfterLargeDeletion runs the background work that follows a large deletion, and reports
-// how long each slice of it blocks the main loop.
+// BenchmarkCleanupAfterLargeDeletion runs the background work that follows a large
+// deletion, and reports how long each slice of that work blocks the main loop.
 func BenchmarkCleanupAfterLargeDeletion(b *testing.B) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -20,7 +20,7 @@ type Machine struct {
 	// them.
 	Restored      bool        // a saved state was restored
 	StartedTimers []kv.Timer  // session TTLs and lock-delays that started
-	ReplacedKV    []*kv.State // call AbandonKeys on each, on another goroutine
+	ReplacedKV    []*kv.State // KV states replaced by a restore; call AbandonKeys on each, on another goroutine
 
 	PendingWakeups []*kv.Txn // large deletions whose waiters have not all been woken
 	batch          batch     // the last batch, retained to reuse its memory
@@ -101,8 +101,8 @@ func (s *stores) commit() {
 func (s *stores) rollback() { s.kv, s.catalog = nil, nil }
 
 // Apply applies the commands of entries in order. It returns their results and a
-// function that wakes the watchers, which the caller must call after publishing the new
-// View. The results are valid until the next call.
+// function that wakes the waiters, which the caller must call after making the new View
+// visible to readers. The results are valid until the next call.
 //
 // A command that the stores reject changes nothing, and its Result gives the reason;
 // every replica rejects it in the same way. An error means that this server is too old
@@ -221,9 +221,10 @@ func (b *batch) applyWithoutData(index uint64, kind CommandKind, payload []byte)
 }
 
 // Apply returns the View that results from applying cmd as the next log entry. It also
-// returns the command's result and a function that wakes the watchers, to be called
-// once the new View is published. It is for callers that maintain a View without a log,
-// such as API tests. An error means that this release does not understand the command.
+// returns the command's result and a function that wakes the waiters, to be called once
+// the new View is visible to readers. Apply is for callers that maintain a View without
+// a log, such as API tests. An error means that this release does not understand the
+// command.
 func (v *View) Apply(cmd []byte) (next *View, res Result, notify func(), err error) {
 	m := Machine{View: v, Level: NewestLevel}
 	entry := []Entry{{Index: v.Index + 1, Term: v.Term, Command: cmd}}
@@ -248,7 +249,7 @@ func (v *View) Apply(cmd []byte) (next *View, res Result, notify func(), err err
 
 // Limits on the work done by one call to WakeSome or Tidy after a large deletion.
 const (
-	WakeBatchSize = 16384 // deleted keys whose watchers are woken
+	WakeBatchSize = 16384 // deleted keys whose waiters are woken
 	tidyBatchSize = 512   // deleted entries whose memory is released
 )
 
@@ -264,14 +265,16 @@ func (m *Machine) notify() {
 	}
 }
 
-// WakeSome wakes some of the waiters that notify deferred.
+// WakeSome wakes the waiters on up to WakeBatchSize deleted keys from PendingWakeups,
+// which must not be empty.
 func (m *Machine) WakeSome() {
 	if m.PendingWakeups[0].NotifySome(WakeBatchSize) {
 		m.PendingWakeups = m.PendingWakeups[1:]
 	}
 }
 
-// Tidy releases the memory of some deleted entries.
+// Tidy frees the memory of up to tidyBatchSize deleted entries. Call it only if
+// m.View.KV.Untidy() is true.
 func (m *Machine) Tidy() {
 	v := *m.View
 	v.KV = v.KV.Tidy(tidyBatchSize)

@@ -13,7 +13,7 @@ import (
 	"praetor/kv"
 )
 
-// MergeLevel is the level of servers that understand MergeBackupCommand.
+// MergeLevel is the lowest Level that supports MergeBackupCommand.
 const MergeLevel Level = 4
 
 // A RestoreTarget is the datacenter into which a backup is restored. It is part of the
@@ -32,7 +32,7 @@ type RestoreTarget struct {
 //	owner                    data that is preserved
 //	an agent                 its node, with services and checks
 //	a session                its locked keys and semaphores, its prepared queries,
-//	                         and its node, if the backup's version would end it
+//	                         and its node, if restoring the node would end the session
 //	the primary datacenter   a secondary's copy of policies, roles and global tokens
 //
 // Data in the backup that belonged to an owner that no longer exists, or to another
@@ -58,7 +58,7 @@ type backupMerger struct {
 // restoreIndex.
 func (b *batch) mergeBackup(index, restoreIndex uint64, saved *View, target RestoreTarget) (notes []byte, err error) {
 	m := backupMerger{b, restoreIndex, saved, target, Report{}}
-	b.commit() // so that a rollback spares the earlier commands of this batch
+	b.commit() // so that a rollback does not undo the earlier commands of this batch
 	if err := errors.Join(m.mergeQueries(), m.mergeNodes()); err != nil {
 		b.rollback()
 		return nil, fmt.Errorf("restore: %w", err)
@@ -181,7 +181,8 @@ func (m *backupMerger) mergeNodes() error {
 	return nil
 }
 
-// wouldEndSession reports whether restoring an external node would end one of its sessions.
+// wouldEndSession reports whether restoring an external node would end one of its
+// sessions.
 func (m *backupMerger) wouldEndSession(n *catalog.Node) bool {
 	backup := m.saved.Catalog
 	savedNode, _ := backup.Node(n.Node, nil)

@@ -9,9 +9,10 @@ import (
 // A Replica is a server's copy of the state.
 type Replica interface {
 	// Barrier waits until the replica is fresh enough for the read mode. While the
-	// replica's age is unknown, even a stale read waits or fails with ErrNoLeader.
+	// replica's staleness is unknown, even a stale read waits or fails with
+	// ErrNoLeader.
 	Barrier(ctx context.Context, mode ReadMode) error
-	// Contact reports whether a leader is known, and the age of the replica.
+	// Contact reports whether a leader is known, and how stale the replica may be.
 	Contact() (knownLeader bool, age time.Duration)
 }
 
@@ -33,8 +34,9 @@ func AdmitRead(ctx context.Context, r Replica, mode ReadMode, maxStale time.Dura
 var errNotCaughtUp = fmt.Errorf("%w: this server has not caught up since its start, and its disk has no such data", ErrNoLeader)
 
 // ConfirmAbsence returns an error if a read that found nothing must not report the data
-// as absent. A replica that is serving from disk after a restart can return the data
-// that it has, but missing data may have been written while it was down.
+// as absent. After a restart, a replica may serve reads from its disk before it has
+// caught up. It can return the data that it has, but data that it lacks may have been
+// written while it was down.
 func ConfirmAbsence(r Replica) error {
 	if disk, ok := r.(interface{ Resumed() bool }); ok && disk.Resumed() {
 		return errNotCaughtUp

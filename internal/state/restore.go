@@ -12,9 +12,10 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// A restoreCommand is one step of the first release's restore protocol. The saved state
-// is replicated through the log in chunks. Every server collects them alongside its
-// state, and a final entry applies them:
+// A restoreCommand is one step of the first release's restore protocol. (The commands
+// for a Backup reuse the type.) The saved state is replicated through the log in
+// chunks. Every server collects the chunks alongside its state, and a final entry
+// applies them. For example, for an upload with ID 7:
 //
 //	index  command                            state    pending upload
 //	  40   begin 7, 2.5 MiB                   old      upload 7: empty
@@ -52,7 +53,7 @@ const (
 
 // Size limits for a restore, in bytes. Every server holds the upload in memory. The
 // final entry blocks a server for about a second per 100 MB, so a large restore may
-// trigger an election, but nothing worse.
+// trigger an election.
 const (
 	MaxRestoreSize  = 256 << 20 // the whole saved state
 	MaxRestoreChunk = 1 << 20   // one chunk
@@ -175,8 +176,8 @@ func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 			return fmt.Errorf("restore: %w", err)
 		}
 	}
-	// Discard the losses. Replacing a node here must not end its sessions, because the
-	// restored sessions depend on the restored catalog.
+	// Discard the recorded node and check failures. Replacing a node here must not end
+	// its sessions, because the restored sessions depend on the restored catalog.
 	b.catalogTxn().TakeLosses()
 	b.kvTxn().Replace(index, saved.KV)
 	if a := saved.Autopilot; a.ModifyIndex > 0 && a.Config != b.autopilot.Config {

@@ -71,8 +71,8 @@ func describeView(v *View) (lines []string) {
 	return append(lines, fmt.Sprintf("autopilot %+v", v.AutopilotConfig()))
 }
 
-// randomQueryCommand returns a command that creates, updates or deletes a prepared query.
-// Names move between queries, and some of the commands are rejected.
+// randomQueryCommand returns a command that creates, updates or deletes a prepared
+// query. Names move between queries, and some of the commands are rejected.
 func randomQueryCommand(r *rand.Rand) catalog.Command {
 	q := &catalog.Query{ID: fmt.Sprint("Q", r.IntN(3)), Name: []string{"", "a", "ab"}[r.IntN(3)]}
 	q.Service.Service = fmt.Sprint("web", r.IntN(2))

@@ -46,7 +46,8 @@ var (
 	// ErrTimeout means that no quorum confirmed the write in time. The write may or may
 	// not take effect.
 	ErrTimeout = errors.New("timed out waiting for a quorum; the write may or may not take effect")
-	// ErrTooLarge means that the command is larger than MaxCommandSize. Nothing changed.
+	// ErrTooLarge means that the command is larger than MaxCommandSize. Nothing
+	// changed.
 	ErrTooLarge = errors.New("command is too large for the log")
 )
 

@@ -9,8 +9,9 @@ import (
 
 // A session depends on the catalog: it exists only while its node is registered and its
 // checks exist and are not critical. Both stores are updated by the same log, so this
-// invariant holds in every View. An entry that violates it for an existing session ends
-// that session, and an entry that would create a session that violates it is rejected.
+// invariant holds in every View. If a log entry would break the invariant for an
+// existing session, the entry also ends that session. An entry that would create a
+// session in violation of the invariant is rejected.
 //
 //	index  command                          sessions of n1
 //	  7    register n1, serfHealth passing
@@ -24,7 +25,7 @@ import (
 // A prepared query may be bound to a session. It is removed when the session
 // ends.
 
-// NodelessLevel is the level of servers that accept a session without a node.
+// NodelessLevel is the lowest Level that supports sessions without a node.
 const NodelessLevel Level = 4
 
 // applyKV applies a command to the KV store.

@@ -73,7 +73,7 @@ func ParseVerb(name string, forKey bool) (Verb, bool) {
 	return 0, false
 }
 
-// IsWrite reports whether operations with the verb can change anything.
+// IsWrite reports whether operations with the verb can change the state.
 func (v Verb) IsWrite() bool {
 	switch v {
 	case VerbGet, VerbGetOrEmpty, VerbGetTree, VerbCheckIndex, VerbCheckSession, VerbCheckNotExists:
@@ -96,7 +96,7 @@ type Operation struct {
 // Limits on a transaction.
 const (
 	MaxOperations = 128
-	// maxReadTxnBytes limits the size of a read-only transaction's results, in bytes.
+	// maxReadTxnBytes limits the size of a read-only transaction's results.
 	maxReadTxnBytes = 64 << 20
 )
 
@@ -128,6 +128,7 @@ func (v *View) ReadTxn(ops []Operation) Outcome {
 // applyTxn atomically applies ops as the log entry at index.
 func (s *stores) applyTxn(index uint64, ops []Operation) Outcome {
 	s.commit() // so that a rollback undoes only this transaction
+	// Leave 64 bytes for the element counts of the encoded outcome.
 	out := s.runOps(index, ops, MaxResultData-64)
 	if len(out.Errors) > 0 {
 		s.rollback()
@@ -178,6 +179,7 @@ func (o *opRunner) run(op Operation) error {
 
 // addEntry adds an entry, including its value, to the results.
 func (o *opRunner) addEntry(e *kv.Entry) error {
+	// 64 bytes cover the entry's integer fields and length prefixes.
 	return o.addResult(OpResult{Entry: e}, len(e.Key)+len(e.Value)+len(e.Session)+64)
 }
 

@@ -190,7 +190,7 @@ func TestOversizedOutcomeRollsBack(t *testing.T) {
 		many = append(many, keyOp(VerbGetTree, "k", "", 0))
 	}
 	if out := l.View.ReadTxn(many); len(out.Errors) == 0 {
-		t.Error("a transaction that reads far more than maxReadTxn succeeded")
+		t.Error("a transaction that reads far more than maxReadTxnBytes succeeded")
 	}
 }
 

@@ -26,7 +26,8 @@ type View struct {
 func (v *View) ClientIndex() uint64 { return v.Index + v.IndexOffset }
 
 // WakeAll wakes all waiters on v. Call it after v has been replaced wholesale by
-// another View and that View is published. It is safe to call from any goroutine.
+// another View and that View is visible to readers. It is safe to call from any
+// goroutine.
 func (v *View) WakeAll() {
 	v.KV.Abandon()
 	v.Catalog.Abandon()

@@ -13,10 +13,11 @@ import (
 // their datacenter name belongs to another cluster. It implements the Refuse hook of
 // [swim.Config].
 //
-// The first new member is the joining node. The others fail the join only if it would
-// merge two running clusters with the same name. Otherwise the pool drops them
-// individually, so that a foreign node in a third datacenter's pool cannot lock out the
-// real cluster.
+// The first new member is the joining node, and rejecting it fails the join. A conflict
+// involving any other new member fails the join only if the join would merge two
+// running clusters with the same name. Otherwise the pool drops just that member, so
+// that a stray node in a third datacenter's pool cannot lock out the cluster that owns
+// the name.
 func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error) {
 	for i, n := range newMembers {
 		a := roster.ParseAgent(n)
@@ -61,8 +62,8 @@ type NameTakenError struct {
 	Holder, Claimant raft.ClusterID
 }
 
-// Error includes advice for both likely causes: a copied configuration and a rebuilt
-// datacenter.
+// Error returns a message with advice for both likely causes: a copied configuration
+// and a rebuilt datacenter.
 func (e *NameTakenError) Error() string {
 	return fmt.Sprintf("two clusters are called %q: in %s the name belongs to cluster %x, not to cluster %x. "+
 		"Start the second cluster with a different -datacenter or, if it replaces the first, stop the old servers and run 'praetor operator datacenter accept %s' in another datacenter",

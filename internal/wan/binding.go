@@ -91,7 +91,8 @@ func (dc *datacenter) setServers(servers []Server) {
 	}
 }
 
-// UnboundNames returns the names in the WAN pool that are waiting for [Directory.Bind].
+// UnboundNames returns the datacenter names in the WAN pool that are waiting for
+// [Directory.Bind].
 func (d *Directory) UnboundNames() (names []string) {
 	for _, dc := range d.sortedDatacenters() {
 		if dc.unbound {
@@ -127,12 +128,12 @@ func (d *Directory) Accept(name string, candidate Candidate, unixMilli int64) {
 }
 
 // Identity returns the identity that a request to a datacenter must carry. It is zero
-// if the servers do not advertise their cluster. The pointed-to value changes when the
-// binding does.
+// if the servers do not advertise their cluster. The result points into the directory,
+// so it reflects later changes to the binding.
 func (d *Directory) Identity(name string) *roster.Identity { return &d.getOrAdd(name).Identity }
 
-// AbsentServers returns the stored servers of datacenters that are missing from gossip, for
-// example after a restart. They are returned as failed members.
+// AbsentServers returns the stored servers of datacenters that are missing from gossip,
+// for example after a restart. They are returned as failed members.
 func (d *Directory) AbsentServers() (members []swim.Member) {
 	for _, dc := range d.sortedDatacenters() {
 		if !dc.inGossip {
@@ -144,7 +145,8 @@ func (d *Directory) AbsentServers() (members []swim.Member) {
 	return members
 }
 
-// ForgetServer removes the absent server with the given name and reports whether it existed.
+// ForgetServer removes the named server from a datacenter that is missing from gossip.
+// It reports whether the server was found.
 func (d *Directory) ForgetServer(server string) (found bool) {
 	for _, dc := range d.sortedDatacenters() {
 		if i := slices.IndexFunc(dc.Servers, func(s Server) bool { return strings.EqualFold(s.Name, server) }); i >= 0 && !dc.inGossip {
@@ -156,8 +158,8 @@ func (d *Directory) ForgetServer(server string) (found bool) {
 	return found
 }
 
-// ExpireAbsent removes servers that have been absent for at least timeout, just as gossip
-// reaps failed members. now must be positive.
+// ExpireAbsent removes the servers of datacenters that have been missing from gossip
+// for at least timeout, just as gossip reaps failed members. now must be positive.
 func (d *Directory) ExpireAbsent(now, timeout time.Duration) {
 	for _, dc := range d.sortedDatacenters() {
 		switch {

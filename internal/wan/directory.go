@@ -42,7 +42,7 @@ type datacenter struct {
 	persistedCluster raft.ClusterID // the cluster in the persisted binding
 	unbound          bool           // the name is free, and its servers have or are forming a cluster
 	inGossip         bool           // the WAN pool has a member of the bound cluster, in any state
-	absentSince      time.Duration  // see Expire
+	absentSince      time.Duration  // when it was first found missing from gossip, or 0
 
 	pool     *forward.Pool
 	distance time.Duration // the median round-trip time to its servers
@@ -57,9 +57,9 @@ func (dc *datacenter) hasServers() bool { return dc.unbound || len(dc.pool.Addrs
 // one.
 const unknownDistance = time.Duration(math.MaxInt64)
 
-// New returns a directory that contains only the local datacenter. id is the server's
-// ID. It determines the order in which this server tries remote servers, so that the
-// servers of a datacenter spread their load.
+// New returns a directory that contains only the local datacenter. serverID determines
+// the order in which this server tries remote servers, so that different servers send
+// their requests to different remote servers.
 func New(localDC, serverID string) *Directory {
 	d := &Directory{localDC: localDC, serverID: serverID, datacenters: map[string]*datacenter{}}
 	d.getOrAdd(localDC).distance = 0
@@ -106,6 +106,8 @@ func (d *Directory) Update(members []swim.Member, rtt func(member string) time.D
 	d.refresh()
 }
 
+// rank returns the sort key for a remote server. The order is pseudorandom and differs
+// for each local server.
 func (d *Directory) rank(server string) uint32 {
 	return crc32.ChecksumIEEE([]byte(d.serverID + server))
 }
@@ -135,8 +137,8 @@ func (d *Directory) refresh() {
 	d.sightings = slices.DeleteFunc(d.sightings, func(s sighting) bool { return d.leftPool || d.accepts(s.Datacenter, s.Identity) })
 }
 
-// refreshDatacenter selects a remote datacenter's servers from the members that use its name.
-// It falls back to the stored servers until the bound cluster appears in gossip.
+// refreshDatacenter selects a remote datacenter's servers from the members that use its
+// name. It falls back to the stored servers until the bound cluster appears in gossip.
 func (d *Directory) refreshDatacenter(dc *datacenter, members []swim.Member) {
 	var servers []Server
 	var usable []forward.Server
@@ -168,7 +170,7 @@ func (d *Directory) refreshDatacenter(dc *datacenter, members []swim.Member) {
 	dc.pool.Update(usable)
 }
 
-// median returns the median of all, or unknownDistance if all is empty.
+// median returns the median of rtts, or unknownDistance if rtts is empty.
 func median(rtts []time.Duration) time.Duration {
 	if len(rtts) == 0 {
 		return unknownDistance
@@ -203,9 +205,10 @@ func (e *NoPathError) Error() string {
 		e.Datacenter, strings.Join(e.Known, ", "))
 }
 
-// MissingServers returns the join addresses of a datacenter's servers that are not yet in the
-// WAN pool, keyed by their WAN member names. This lets one server that has joined bring
-// in the others. port is the default for servers that do not advertise a WAN port.
+// MissingServers returns the join addresses of a datacenter's servers that are not yet
+// in the WAN pool, keyed by their WAN member names. This lets one server that has
+// joined bring in the others. defaultPort is used for servers that do not advertise a
+// WAN port.
 func MissingServers(datacenter string, lan, wan []swim.Member, defaultPort uint16) map[string]netip.AddrPort {
 	missing := map[string]netip.AddrPort{}
 	for _, m := range lan {

@@ -107,6 +107,6 @@ func TestMissingReturnsServersNotInWANPool(t *testing.T) {
 	missing := MissingServers("dc1", lan, []swim.Member{wanMember(1, "dc1", swim.Alive), wanMember(4, "dc2", swim.Alive)}, 8302)
 	ip := netip.AddrFrom4([4]byte{127, 0, 0, 2})
 	if len(missing) != 2 || missing["s2.dc1"] != netip.AddrPortFrom(ip, 8302) || missing["s4.dc1"] != netip.AddrPortFrom(ip, 9302) {
-		t.Errorf("Missing() = %v, want s2.dc1 on port 8302 and s4.dc1 on port 9302", missing)
+		t.Errorf("MissingServers() = %v, want s2.dc1 on port 8302 and s4.dc1 on port 9302", missing)
 	}
 }

@@ -18,16 +18,18 @@
 // datacenters at most once.
 //
 // A failure reported by gossip is only a hint, because the broken link may be between
-// two other datacenters. A failed server is therefore still tried, but last.
+// two other datacenters. A failed server is therefore still tried, after all other
+// servers.
 //
 // A datacenter name belongs to one cluster. Each server stores a [Binding] for each
 // name and routes only to servers of the bound cluster. Servers exchange their bindings
 // in a [Message]; the higher version wins, and ties go to the cluster that was seen
-// first. Gossip can only propose a cluster for a name that no other server has bound.
+// first. A cluster that appears in gossip is bound to its name only if no other server
+// already has a binding for that name.
 //
-// [Missing] ensures that all servers of a datacenter are in the pool, and
-// [Directory.CheckAdmission] keeps out a second cluster with the same name. A rejected
-// cluster is a [Candidate] until it stops or an operator accepts it.
+// [MissingServers] finds the servers of a datacenter that have yet to join the pool,
+// and [Directory.CheckAdmission] keeps out a second cluster with the same name. A
+// rejected cluster is a [Candidate] until it stops or an operator accepts it.
 //
 // Elections, writes and lookups in the local datacenter do not depend on this package.
 package wan

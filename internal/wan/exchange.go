@@ -11,7 +11,8 @@ import (
 	"praetor/swim"
 )
 
-// A Message carries one server's bindings to another.
+// A Message carries one server's bindings to another. In an exchange, two servers send
+// each other a Message.
 type Message struct {
 	Datacenter string
 	roster.Identity
@@ -86,21 +87,23 @@ func (d *Directory) RecordConflict(addr netip.AddrPort, holder swim.Member) {
 	d.newCandidate = d.addSighting(p, false) || d.newCandidate
 }
 
-// TakeNewCandidate reports whether a new candidate has appeared since the last call and
-// needs to be checked or announced. Candidates learned from other servers do not count,
-// because two servers could otherwise trigger each other forever.
+// TakeNewCandidate reports whether a new candidate has appeared since the last call, in
+// which case the driver should start a round of exchanges to verify or announce it.
+// Candidates learned from other servers do not count, because two servers could
+// otherwise trigger each other's exchanges forever.
 func (d *Directory) TakeNewCandidate() (found bool) {
 	found, d.newCandidate = d.newCandidate, false
 	return found
 }
 
-// HasUnacceptedClaim reports whether an unaccepted cluster appears to be using name.
+// HasUnacceptedClaim reports whether a cluster that has not been accepted appears to be
+// using name.
 func (d *Directory) HasUnacceptedClaim(name string) bool {
 	return slices.ContainsFunc(d.sightings, func(s sighting) bool { return strings.EqualFold(s.Datacenter, name) })
 }
 
-// Candidates returns the clusters that are waiting to be accepted for name. This
-// includes a history of the bound cluster that has missed a recovery.
+// Candidates returns the clusters that are waiting to be accepted for name. Servers of
+// the bound cluster also count as a candidate if they have missed a recovery.
 func (d *Directory) Candidates(name string) (all []Candidate) {
 	for _, s := range d.sightings {
 		if !s.responded || !strings.EqualFold(s.Datacenter, name) {

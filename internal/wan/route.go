@@ -12,7 +12,7 @@ import (
 // Route returns the servers of a datacenter. from is the datacenter that forwarded the
 // request here, if any. To prevent loops, such a request is not forwarded again, and
 // Route returns a [LoopError]. It returns a [NoPathError] if the datacenter is unknown,
-// and an error that wraps [ErrOwnerUnknown] if the route is not known yet.
+// and an error that wraps [ErrOwnerUnknown] if the name is not bound yet.
 func (d *Directory) Route(datacenter, from string) (*forward.Pool, error) {
 	if from != "" {
 		return nil, &LoopError{from, d.localDC, datacenter}
@@ -27,12 +27,13 @@ func (d *Directory) Route(datacenter, from string) (*forward.Pool, error) {
 	return dc.pool, nil
 }
 
-// ErrOwnerUnknown indicates that this server does not yet know which cluster, if any, owns a
-// name.
+// ErrOwnerUnknown indicates that this server does not yet know which cluster, if any,
+// owns a datacenter name.
 var ErrOwnerUnknown = errors.New("this server does not yet know which cluster owns that name; try again")
 
-// checkOwnerKnown returns an error if the datacenter c, which may be nil, can be neither
-// used nor reported as unknown.
+// checkOwnerKnown returns an error if it is still unclear which cluster owns name. In
+// that case a request can neither be routed nor be rejected with a NoPathError. dc may
+// be nil.
 func (d *Directory) checkOwnerKnown(dc *datacenter, name string) error {
 	hasServers := dc != nil && dc.hasServers()
 	if hasServers && !dc.unbound && dc.persistedCluster == dc.Cluster {
@@ -49,8 +50,8 @@ func (d *Directory) checkOwnerKnown(dc *datacenter, name string) error {
 	return nil
 }
 
-// ErrMissedRecovery indicates that a datacenter's running servers have an outdated
-// history.
+// ErrMissedRecovery indicates that a datacenter's running servers have state from
+// before its latest recovery.
 var ErrMissedRecovery = errors.New("its running servers have missed a recovery; start the recovered servers or, if those are lost too, run 'praetor operator raft recover' there again")
 
 // UnacceptedReason returns an error that explains why the servers that use a
@@ -63,8 +64,8 @@ func (d *Directory) UnacceptedReason(name string) error {
 	return &UnacceptedClusterError{name}
 }
 
-// A UnacceptedClusterError reports that a cluster is waiting to be accepted for a datacenter
-// name.
+// An UnacceptedClusterError reports that a cluster is waiting to be accepted for a
+// datacenter name, usually because the datacenter was rebuilt.
 type UnacceptedClusterError struct{ Datacenter string }
 
 // Error names the command that accepts the cluster.

@@ -11,9 +11,9 @@ import (
 	"praetor/raft/wal"
 )
 
-// node drives one server of an in-process cluster. One goroutine owns the core and
-// another owns the log. Each sync covers all writes that arrived during the previous
-// sync.
+// node drives one server of an in-process cluster. One goroutine owns the Raft state
+// machine (the core) and another owns the log. Each sync covers all writes that arrived
+// during the previous sync.
 type node struct {
 	core     *raft.Raft
 	start    time.Time
@@ -100,8 +100,8 @@ func (n *node) writeLoop(b *testing.B, w *wal.WAL) {
 	}
 }
 
-// startCluster starts three members, each with a log on the real disk, and
-// returns the leader. It calls commit for the entries that the leader commits.
+// startCluster starts three members, each with a log on the real disk, and returns the
+// leader. It calls onCommit for the entries that the leader commits.
 func startCluster(b *testing.B, onCommit func([]raft.Entry)) *node {
 	ids := []raft.NodeID{"n1", "n2", "n3"}
 	nodes, stop, done := map[raft.NodeID]*node{}, make(chan struct{}), &sync.WaitGroup{}

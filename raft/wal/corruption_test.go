@@ -14,9 +14,9 @@ import (
 	"praetor/sim/disk"
 )
 
-// populatedLog returns a log with two sealed segments, a last segment that has synced
-// records but was not closed, and two snapshots. The log can be recovered from either
-// snapshot.
+// populatedLog returns a log with two snapshots and three segments. The first two
+// segments are sealed; the last has synced records but was not closed. The log can be
+// recovered from either snapshot.
 func populatedLog(t testing.TB) *rig {
 	r := newRig(t, 512)
 	r.open()
@@ -131,8 +131,8 @@ func segmentNames(files map[string][]byte) []string {
 	return out
 }
 
-// Open reports a truncated snapshot, and a sealed segment that is shorter than its
-// successor records. For the last segment, see
+// Open reports a truncated snapshot. It also reports a sealed segment that is shorter
+// than the length recorded in the next segment's header. For the last segment, see
 // TestTruncatedLastSegmentKeepsCompleteRecords.
 func TestTruncatedFileIsReported(t *testing.T) {
 	r := populatedLog(t)

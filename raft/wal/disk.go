@@ -12,7 +12,7 @@ import "io"
 //   - A file's contents and size are durable when Sync returns nil.
 //   - A file's creation, renaming or removal is durable when SyncDir returns nil.
 //
-// After an earlier crash, any part of the change may be on disk.
+// If a crash occurs before that call returns, any part of the change may be on disk.
 //
 // Errors from a Disk or File must name the operation and the file, as *fs.PathError
 // does; the log does not add them.

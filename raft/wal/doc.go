@@ -116,17 +116,19 @@
 // Open reports corruption as a [*CorruptError] and leaves the disk unchanged.
 // [WAL.Repairs] lists the repairs that a successful Open made.
 //
-// One kind of corruption is indistinguishable from a crash for any single-disk log:
-// after the latest batch of writes is synced, one of its sectors or its last byte turns
-// to zeros, or both the offset and the prev crc in its header turn to garbage. (If a
-// payload itself contains a full sector of zeros, the same is true of any change to
-// that payload.) Open discards such a batch. This can happen on a disk that
-// acknowledges fdatasync and then loses the write, and no Raft implementation is safe
-// on such a disk. A single flipped bit is different: rule 3 detects it. Once one more
-// record reaches the disk, rule 2 protects the batch as well, which is why [WAL.Close]
-// writes an empty record. A missing last segment is detected by the seal on the
-// previous segment. A truncated last segment cannot be proven corrupt, so Open keeps
-// every complete record and reports the truncation.
+// One kind of corruption is indistinguishable from a crash for any single-disk log. It
+// affects the latest batch of writes after that batch is synced: one of its sectors or
+// its last byte turns to zeros, or both the offset and the prev crc in its header turn
+// to garbage. (If a payload itself contains a full sector of zeros, any change to that
+// payload has the same effect.) Open discards such a batch. This can happen on a disk
+// that acknowledges fdatasync and then loses the write, and no Raft implementation is
+// safe on such a disk. A single flipped bit is different: rule 3 detects it. Once one
+// more record reaches the disk, rule 2 protects the batch as well, which is why
+// [WAL.Close] writes an empty record.
+//
+// A missing last segment is detected by the seal on the previous segment. A truncated
+// last segment cannot be proven corrupt, so Open keeps every complete record and
+// reports the truncation.
 //
 // Sources: D. Ongaro, "Consensus: Bridging Theory and Practice", 3.8 (what must be
 // durable); R. Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage",

@@ -99,8 +99,8 @@ func sameMeta(a, b raft.SnapshotMeta) bool {
 		slices.Equal(a.Config.Outgoing, b.Config.Outgoing)
 }
 
-// mustMatch returns the recoverable state that matches got, and fails the test if there is
-// none.
+// mustMatch returns the recoverable state that matches got, and fails the test if there
+// is none.
 func (m *model) mustMatch(t testing.TB, got raft.Stored) raft.Stored {
 	t.Helper()
 	for _, s := range m.recoverable {
@@ -142,7 +142,7 @@ type rig struct {
 	disk        *disk.Disk
 	wal         *wal.WAL
 	model       model
-	segmentSize int64 // segment size
+	segmentSize int64
 }
 
 func newRig(t testing.TB, segmentSize int64) *rig {
@@ -233,8 +233,8 @@ func (r *rig) meta(index raft.Index) raft.SnapshotMeta {
 	return meta
 }
 
-// receiveSnapshot writes and commits a snapshot from a leader without making it the log's
-// current snapshot.
+// receiveSnapshot writes and commits a snapshot from a leader without making it the
+// log's current snapshot.
 func (r *rig) receiveSnapshot(meta raft.SnapshotMeta) error {
 	s, err := r.wal.NewSnapshot(meta)
 	if err != nil {

@@ -40,7 +40,8 @@ func OSDisk(path string) (*Directory, error) {
 	return &Directory{root: root, dir: dir, mode: os.O_RDWR}, nil
 }
 
-// ReadOnly makes Open open files only for reading, which is enough for [Inspect].
+// ReadOnly switches d to read-only mode, in which [Directory.Open] opens files only for
+// reading. That is enough for [Inspect].
 func (d *Directory) ReadOnly() { d.mode = os.O_RDONLY }
 
 // makeDir durably creates the directory if it does not exist.

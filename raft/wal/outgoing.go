@@ -73,9 +73,10 @@ func (o *Outgoing) closeTransfer(to raft.NodeID) {
 	}
 }
 
-// Rest closes every transfer that has made no progress since the previous call, whether
-// because it is complete, the follower is gone, or leadership has changed. Call it
-// after each new snapshot, because a removed file occupies disk space while it is open.
+// Rest closes idle transfers. A transfer is idle if it is complete, or if it has made
+// no progress since the previous call because the follower is gone or leadership has
+// changed. Call Rest after each new snapshot, because a removed file occupies disk
+// space while it is open.
 func (o *Outgoing) Rest() {
 	for to, t := range o.transfers {
 		if t.idle {

@@ -8,10 +8,10 @@ import (
 	"praetor/raft"
 )
 
-// maxNameBytes is the maximum length of a node ID or address, in bytes.
+// maxNameBytes is the maximum length of a node ID or address.
 const maxNameBytes = 255
 
-// minEntryBytes is the size of the smallest encoded entry, in bytes.
+// minEntryBytes is the size of the smallest encoded entry.
 const minEntryBytes = 3
 
 // position identifies an entry by its index and term. The zero position is
@@ -52,10 +52,10 @@ type change struct {
 	entries []raft.Entry // replace the log starting at their first index
 }
 
-// snapshotChange records that the log has a snapshot up to snap. If keep is true, the
-// server took the snapshot from its own log, and the entries are retained. Otherwise
-// the snapshot came from a leader, and the log restarts after it (raft figure 13, step
-// 7).
+// snapshotChange records that the log has a snapshot up to snap. If keepEntries is
+// true, the server took the snapshot from its own log, and the entries are retained.
+// Otherwise the snapshot came from a leader, and the log restarts after it (raft figure
+// 13, step 7).
 type snapshotChange struct {
 	snap        position
 	keepEntries bool
@@ -166,6 +166,7 @@ func decodeMeta(p []byte) (raft.SnapshotMeta, error) {
 	pos := readPosition(r)
 	m := raft.SnapshotMeta{Index: pos.Index, Term: pos.Term}
 	for _, peers := range []*[]raft.Peer{&m.Config.Voters, &m.Config.Learners, &m.Config.Outgoing} {
+		// A peer takes at least 2 bytes: the lengths of its ID and address.
 		for range r.Count(2) {
 			*peers = append(*peers, raft.Peer{ID: raft.NodeID(r.String(maxNameBytes)), Addr: r.String(maxNameBytes)})
 		}
@@ -173,7 +174,8 @@ func decodeMeta(p []byte) (raft.SnapshotMeta, error) {
 	return m, r.Close()
 }
 
-// checkNameLengths returns an error for a name that the decoders would not accept.
+// checkNameLengths returns an error for a node ID or address that is too long to be
+// read back.
 func checkNameLengths(names ...string) error {
 	for _, n := range names {
 		if len(n) > maxNameBytes {

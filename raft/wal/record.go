@@ -72,7 +72,7 @@ func recordSize(n int) int64 {
 	return int64(n + padding(n))
 }
 
-// padding returns the number of bytes from n to the next multiple of align.
+// padding returns the number of bytes from n to the next multiple of recordAlign.
 func padding(n int) int { return -n & (recordAlign - 1) }
 
 // verdict classifies the bytes at an offset where a record may start.

@@ -174,9 +174,9 @@ func (r *replay) checkTail(s *segment, data []byte, last record, res parseResult
 }
 
 // endAfter ends the log after the last record. If nonzero bytes follow, or the file is
-// shorter than its preallocated size, the log continues in a new segment. This segment
-// must then be valid as a sealed segment, so the last record's padding is rewritten
-// with zeros along with the other unproven bytes.
+// shorter than its preallocated size, the log continues in a new segment. The old
+// segment must then be valid as a sealed segment, so the last record's padding is
+// zeroed and rewritten as part of logEnd.maybeUnsynced.
 func (r *replay) endAfter(s *segment, data []byte, last record, res parseResult) logEnd {
 	loc, size, dirty := last.nextLocation(), int64(len(data)), last.hasDirtyPadding(data)
 	if size < loc.offset {

@@ -48,8 +48,8 @@ func (w *WAL) NewSnapshot(meta raft.SnapshotMeta) (*SnapshotWriter, error) {
 	return s, nil
 }
 
-// appendSnapshotHeader appends the header of a snapshot file to dst and also returns its
-// checksum.
+// appendSnapshotHeader appends the header of a snapshot file to dst and also returns
+// its checksum.
 func appendSnapshotHeader(dst []byte, meta raft.SnapshotMeta) ([]byte, checksum, error) {
 	for _, peers := range [][]raft.Peer{meta.Config.Voters, meta.Config.Learners, meta.Config.Outgoing} {
 		for _, p := range peers {

@@ -36,7 +36,7 @@ type WAL struct {
 	repairs  []Repair
 	err      error // once set, returned by every call
 
-	snapshotChanged bool // the next Sync may remove snapshots
+	snapshotChanged bool // the next Sync removes obsolete snapshots
 }
 
 // Append adds rw to the log in a single disk write, which the next Sync makes durable.

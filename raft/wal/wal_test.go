@@ -13,8 +13,8 @@ import (
 	"praetor/sim/disk"
 )
 
-// TestRealDisk appends, syncs and restarts on the operating system's disk,
-// while another goroutine writes a snapshot.
+// TestRealDisk appends, syncs and restarts on the operating system's disk, while
+// another goroutine writes a snapshot.
 func TestRealDisk(t *testing.T) {
 	d := osDisk(t)
 	w, stored, err := wal.Open(d, wal.Options{})

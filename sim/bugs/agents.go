@@ -36,7 +36,8 @@ func (b *builder) searchAgents(ctx context.Context, p program, from, seeds uint6
 
 var (
 	seedStartLine = regexp.MustCompile(`(?m)^=== RUN +TestRandomFaults/seed=(\d+)$`)
-	// A known failure has other text between the line number and the seed.
+	// violationLine does not match a known failure, which has other text between the
+	// line number and the seed.
 	violationLine = regexp.MustCompile(`(?m)^ +\w+\.go:\d+: seed (\d+) violates "([^"]+)".*\n *(.*)`)
 )
 

@@ -85,8 +85,9 @@ func In(dir fs.FS) ([]Bug, error) {
 //		expect leader within 5s
 //
 // Stories are for invariants that check end-to-end results, because under random faults
-// lower-level invariants detect the bug first. A story disables those with "overlook".
-// If it has no such step, no other invariant detects the bug in that scenario.
+// lower-level invariants detect the bug first. A story can disable those lower-level
+// invariants with the "overlook" step. A story without that step is one in which no
+// other invariant detects the bug.
 //
 // An edit is written like a diff: "-" marks a removed line, "+" an added line, and a
 // space an unchanged line.

@@ -83,7 +83,7 @@ func TestEveryBugCompiles(t *testing.T) {
 	}
 }
 
-// typeChecker type-checks packages of the module.
+// A typeChecker type-checks packages of the module.
 type typeChecker struct {
 	fset  *token.FileSet
 	types types.Config

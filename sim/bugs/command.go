@@ -103,8 +103,8 @@ func (c Command) buildOnly(ctx context.Context, dir, file string) error {
 	return nil
 }
 
-// selectBugs returns the bugs whose name or scope is in the comma-separated list only. An
-// empty list selects all bugs.
+// selectBugs returns the bugs whose name or scope is in the comma-separated list only.
+// An empty list selects all bugs.
 func selectBugs(all []Bug, only string) []Bug {
 	words := strings.Split(only, ",")
 	var chosen []Bug

@@ -36,16 +36,17 @@
 //	go run ./cmd/sim bugs -dir sim/bugs/blind -seeds 300 -scenarios=false
 //
 // Bugs with the scope "agent" are in code that the simulator does not run. For them,
-// the search uses the random fault tests of whole agents in internal/faulttest. They
-// are in the agents directory, and docs/how-it-is-built.md reports their score:
+// the search uses the random fault tests of whole agents in internal/faulttest. These
+// bugs are in the agents directory, and docs/how-it-is-built.md reports their score:
 //
 //	go run ./cmd/sim bugs -dir sim/bugs/agents -seeds 200
 //
 // Some invariants check end-to-end results, so under random faults a lower-level
-// invariant detects a bug first. A bug that is meant for such an invariant has its
-// own scenario, called its story, in which that invariant must be the first to fail;
-// otherwise planting the bug is an error. Every invariant is therefore the first to
-// detect some bug, which TestEveryInvariantCatchesSomeBugFirst verifies.
+// invariant detects a bug first. A bug that is meant for an end-to-end invariant
+// therefore comes with its own scenario, called its story. In the story, that invariant
+// must be the first to fail; otherwise planting the bug is an error. As a result, every
+// invariant is the first to detect some bug, which
+// TestEveryInvariantCatchesSomeBugFirst verifies.
 //
 // The bugs are also the benchmark for the shrinker. The command
 //
@@ -83,8 +84,8 @@
 //   - A snapshot is installed over a longer log. A leader sends a snapshot only to
 //     a server whose log ends or diverges before it, and nothing overtakes it on
 //     an ordered connection.
-//   - A joining member keeps an incarnation that the pool considers dead. It
-//     treats the response that says so as an accusation and refutes it.
+//   - A joining member keeps an incarnation that the pool considers dead. When the join
+//     response says so, the member refutes it like any other report of its death.
 //   - A snapshot is older than the commit index. No such snapshot can arrive on an
 //     ordered connection.
 //   - A leader renews sessions without a lease. It steps down after an election

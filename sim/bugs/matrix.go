@@ -10,14 +10,15 @@ import (
 	"praetor/sim"
 )
 
-// A Kill is the result of testing one bug.
+// A Kill is the result of testing one bug. As in mutation testing, a bug that is
+// detected is said to be killed.
 type Kill struct {
 	Bug Bug
 
-	Played                 bool   // the scenarios were run
+	Played                 bool   // whether the scenarios were run
 	Scenario, ScenarioRule string // the first scenario that caught the bug and the invariant it violated, or ""
 
-	Rule    string   // the invariant that the search violated, or ""
+	Rule    string   // name of the invariant that the search found violated, or ""
 	Checker string   // the file that checks that invariant
 	Seeds   uint64   // number of seeds needed; 0 if the search missed the bug
 	Alike   []uint64 // seeds that also fail without the bug, and so do not count
@@ -94,8 +95,8 @@ func (k Kill) byScenario() string {
 	return k.Scenario
 }
 
-// bugsByInvariant maps each invariant to the bugs that it detected first, whether in the
-// search, in a scenario, or in the bug's own story.
+// bugsByInvariant maps each invariant to the bugs that it detected first, whether in
+// the search, in a scenario, or in the bug's own story.
 func (m Matrix) bugsByInvariant() map[string][]string {
 	caught := map[string][]string{}
 	for _, k := range m.Kills {

@@ -9,10 +9,11 @@ import (
 	"slices"
 )
 
-// A bugTester searches for planted bugs, using a bug-free simulator as the control.
+// A bugTester finds out what catches each planted bug, using a bug-free simulator as
+// the control.
 type bugTester struct {
 	*builder
-	clean         program
+	clean         program  // contains no bugs
 	merged        program  // contains the bugs, each behind a switch
 	unmerged      []Bug    // bugs that need their own build
 	skipScenarios bool     // do not run the built-in scenarios
@@ -196,5 +197,6 @@ func (t *bugTester) programWith(ctx context.Context, b Bug) (program, error) {
 	return t.build(ctx, "sim-"+b.Name, files)
 }
 
-// simulatorCrashed is reported in place of an invariant when the simulator itself crashed.
+// simulatorCrashed is reported in place of an invariant when the simulator itself
+// crashed.
 const simulatorCrashed = "the simulator crashed"

@@ -8,12 +8,13 @@ import (
 
 // Time limits for liveness guarantees. They count from the end of the faults, and each
 // allows for the one before it. They are generous: the goal is to catch runs that never
-// converge, not runs that are slow.
+// converge, not runs that are slow. The constants maxJoinBackoff, sendTimeout and
+// callTimeout are declared in package world.
 const (
-	// BoundFound limits peer discovery. A starting server contacts its previously known
-	// peers, for up to 10 s each, and finds a host that has moved by name maxJoinBackoff
-	// later. This time is not granted if every server already knows a working address
-	// for every other server.
+	// BoundFound is the time limit for peer discovery. A starting server contacts its
+	// previously known peers, for up to 10 s each. After maxJoinBackoff, it finds a
+	// peer that has moved by looking up its name. This time is not granted if every
+	// server already knows a working address for every other server.
 	BoundFound = 60 * time.Second
 
 	// BoundLeader limits leader election. Connections broken by a partition are
@@ -32,13 +33,14 @@ const (
 	// which multiplies the time by their number.
 	BoundGossip = 240 * time.Second
 
-	// BoundCatalog limits catalog reconciliation. The leader writes gossip updates
-	// immediately and reconciles all members every minute.
+	// BoundCatalog limits catalog reconciliation. The leader writes gossip updates to
+	// the catalog immediately and reconciles all members every minute.
 	BoundCatalog = 90 * time.Second
 
-	// BoundCalm limits anti-entropy. An agent detects a failed call to the servers
-	// after callTimeout and retries within 15 s. If a delayed call overwrote a newer
-	// one, the agent's next full sync, within 90 s, repairs the catalog.
+	// BoundCalm is how long after the last fault the cluster counts as settled; see
+	// World.Calm. It allows for anti-entropy. An agent detects a failed call to the
+	// servers after callTimeout and retries within 15 s. If a delayed call overwrote a
+	// newer one, the agent's next full sync, within 90 s, repairs the catalog.
 	BoundCalm = 150 * time.Second
 
 	// boundRejoin limits reconnecting to a member that is considered dead, which is
@@ -48,9 +50,9 @@ const (
 	// boundRetry limits the wait before an agent retries a call, which is at most 15 s.
 	boundRetry = 20 * time.Second
 
-	// boundPropagation limits the propagation of a local change. An agent writes it
-	// immediately after the few calls in flight, and every server applies it one
-	// heartbeat later.
+	// boundPropagation limits how long a change to an agent's services or checks takes
+	// to reach every server. The agent sends the change as soon as its calls in flight
+	// have finished, and every server applies it one heartbeat later.
 	boundPropagation = 3 * time.Second
 
 	// boundReconcile limits how long a stable leader takes to write a gossip update to

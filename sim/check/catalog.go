@@ -58,7 +58,7 @@ func (c *nodeChecker) Committed(a Agent, e raft.Entry, _ *state.View) {
 }
 
 // mayBeReaped reports whether a host has been down long enough for gossip to have
-// reaped it.
+// reaped it, allowing for a fast clock.
 func mayBeReaped(w World, h Host) bool {
 	return h.Agent() == nil && slices.ContainsFunc(runningServers(w), func(a Agent) bool { return w.Now()-h.Changed() > a.Gossip().ReapAfter*7/8 })
 }
@@ -99,13 +99,13 @@ func (c *nodeChecker) News(a Agent, subject Host, e swim.Event) {
 	poll()
 }
 
-// isolationPollInterval is the interval for rechecking a leader that has not yet recorded a
-// failure.
+// isolationPollInterval is the interval for rechecking a leader that has not yet
+// recorded a failure.
 const isolationPollInterval = time.Second
 
-// isolated reports whether a leader's gossip fails to show most of the other running
-// voters as alive. Such a leader must not trust gossip about any node until gossip has
-// recovered, and for at most server.StartupGrace after that.
+// isolated reports whether the leader's member list shows most of the other running
+// voters as not alive. Such a leader must not act on gossip about any node. It resumes
+// at most server.StartupGrace after its gossip has recovered.
 func (c *nodeChecker) isolated(a Agent) bool {
 	running, notAlive := 0, 0
 	for _, p := range a.Server().Status().Config.Voters {

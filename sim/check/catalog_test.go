@@ -35,7 +35,7 @@ func (h *fakeHost) Name() string    { return h.name }
 func (h *fakeHost) ID() raft.NodeID { return raft.NodeID(h.name) }
 func (h *fakeHost) Agent() Agent    { return h.agent }
 
-// fakeLeader is n3. Its gossip lists n2 as dead, and n1 as dead until n1Alive.
+// fakeLeader is n3. Its gossip lists n2 as dead, and n1 as dead until n1AliveAt.
 type fakeLeader struct {
 	Agent
 	world     *fakeWorld

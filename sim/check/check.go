@@ -34,7 +34,7 @@ type observers struct {
 	sends []interface {
 		Sends(a Agent, m server.PeerMessage)
 	}
-	// A server that belongs to a cluster has handled an event.
+	// A server that belongs to a cluster has finished handling an event.
 	afterEvent []interface {
 		After(a Agent, st *server.Status)
 	}
@@ -124,8 +124,10 @@ type Checkers struct {
 	nextSampleAt    perAgent[time.Duration] // when each agent's next sample is due
 	linearizability *linearizabilityChecker
 	views           perAgent[*state.View] // each server's latest view
-	lockedKeys      []string
-	lockReads       []*history.Op
+	// Keys that scenario steps use as locks, and the reads of those keys. These reads
+	// are excluded from the history; see Locks.
+	lockedKeys []string
+	lockReads  []*history.Op
 }
 
 // New returns the checkers for w.
@@ -226,7 +228,8 @@ func (c *Checkers) Started(a Agent, stored raft.Stored, view *state.View) {
 	}
 }
 
-// Stops is called when an agent is about to stop.
+// Stops is called when an agent is about to stop. It records the agent's final
+// incarnation.
 func (c *Checkers) Stops(a Agent) { c.gossip.highestIncarnation(a.Host()) }
 
 // MayStart reports whether stored is a valid disk state for h after a crash at this
@@ -301,7 +304,7 @@ func (c *Checkers) Sends(a Agent, m server.PeerMessage) {
 	}
 }
 
-// After is called when a server has handled an event.
+// After is called after a server has handled an event.
 func (c *Checkers) After(a Agent) {
 	s := a.Server()
 	if c.disks.clusterOf(a) == 0 {
@@ -320,8 +323,8 @@ func (c *Checkers) After(a Agent) {
 	}
 }
 
-// Gossips is called when an agent is about to handle a gossip event: a timer or a
-// message.
+// Gossips is called when an agent is about to handle a gossip event: a timer, for which
+// message is nil, or a message.
 func (c *Checkers) Gossips(a Agent, cause Cause, from netip.AddrPort, message []byte) {
 	*c.deaths.causes.of(a) = cause
 	if message != nil {
@@ -405,18 +408,19 @@ func (c *Checkers) Answered(op *history.Op, a Agent) {
 	}
 }
 
-// Restores announces a command that will restore a backup, with the same effect as the
-// writes in ops.
+// Restores is called before an operator submits a command that restores a backup. The
+// command has the same effect as the writes in ops.
 func (c *Checkers) Restores(ops []*history.Op, command []byte) { c.writes.expectRestore(ops, command) }
 
-// Quiet is called when the faults have ended and the cluster has had time to converge.
+// Quiet runs the liveness checks. It is called when the faults have ended and the
+// cluster has had time to converge.
 func (c *Checkers) Quiet() {
 	for _, o := range c.converged {
 		o.Quiet()
 	}
 }
 
-// End is called when the run is over.
+// End checks the client history for linearizability. It is called when the run is over.
 func (c *Checkers) End() {
 	if !c.World.Failed() {
 		c.linearizability.check()

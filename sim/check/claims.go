@@ -31,7 +31,7 @@ type claimChecker struct {
 
 // gossipExpectations holds the expected behavior of one agent.
 type gossipExpectations struct {
-	members        []memberView // after the current event
+	members        []memberView // expected member list entries after the current event
 	isPushPull     bool         // the current event is a push/pull exchange
 	pushPulls      uint64       // push/pull merges before the current event
 	incarnation    swim.Incarnation
@@ -53,7 +53,7 @@ type memberView struct {
 type pendingBroadcast struct {
 	memberView
 	transmits, rounds int
-	lastRoundAt       time.Duration // latest time at which the last gossip round was due
+	lastRoundAt       time.Duration // when the last gossip round was counted, on the agent's clock
 }
 
 func viewOf(a Agent, name string) memberView {
@@ -61,7 +61,8 @@ func viewOf(a Agent, name string) memberView {
 	return memberView{name: name, known: known, state: m.State, incarnation: m.Incarnation, addr: m.Addr}
 }
 
-// apply applies a claim.
+// apply updates the view with a claim that the member is in the given state, unless the
+// view already has newer information.
 func (v *memberView) apply(state swim.State, claim swim.Said) {
 	incarnation := claim.Incarnation
 	if state == swim.Dead && v.state.Live() {
@@ -215,8 +216,8 @@ func (c *claimChecker) Sampled(a Agent) {
 			h.Starts() == 1 && !sameMetadata(other.Self(), m) {
 			c.Fail(ruleMemberList, hostNames(a.Host(), h), "%s lists %+v, but that member's own record is %+v", a.Host().Name(), m, other.Self())
 		}
-		// The agent's clock may be slow, and an agent that learns of the departure late
-		// starts counting then.
+		// The extra eighth allows for a slow clock. An agent that learns of the
+		// departure late starts counting only then.
 		if reapAfter := a.Gossip().ReapAfter; !m.State.Live() && c.Now()-last.at > reapAfter+reapAfter/8 && a.Host().Well(last.at) {
 			c.Fail(ruleReaped, hostNames(a.Host(), h), "%s has listed %s as %v for %v", a.Host().Name(), m.Name, m.State, c.Now()-last.at)
 		}

@@ -51,7 +51,7 @@ func (c *commitChecker) After(a Agent, st *server.Status) {
 	case st.Commit > st.Last:
 		c.Fail(ruleCommitMonotonic, hostNames(a.Host()), "commit index is %d, but the log ends at %d", st.Commit, st.Last)
 	}
-	if *c.leaders.lastLeaderTerm.of(a) == st.Term && st.Commit > prev.index { // is leader, or stepped down in the event that committed
+	if *c.leaders.lastLeaderTerm.of(a) == st.Term && st.Commit > prev.index { // it is leader, or stepped down during this event
 		c.checkLeaderCommit(a, st, prev.config)
 	}
 	prev.index, prev.config = st.Commit, st.Config

@@ -21,7 +21,7 @@ type contactChecker struct {
 
 // leaderContact records when a leader last heard from each voter.
 type leaderContact struct {
-	term         raft.Term       // in which the server is leader
+	term         raft.Term       // the term in which the server is leader
 	electedAt    time.Duration   // when it became leader
 	lastResponse []time.Duration // by host number: time of the last response
 	lastCheck    time.Duration   // when the invariant was last checked

@@ -37,7 +37,7 @@ const deadlineSlack = time.Second
 // Leaves is called when a server forwards a request to another datacenter. The request
 // must finish within timeout. prev is the Trip that brought the request to this
 // datacenter, or nil if it originated here. The caller must call Arrives and Ends on
-// the result.
+// the returned Trip.
 func (c *datacenterChecker) Leaves(a Agent, prev *Trip, timeout time.Duration) *Trip {
 	t, start := &Trip{World: c.World}, c.Now()
 	if prev != nil {

@@ -31,10 +31,10 @@ type Cause uint8
 
 // Values of Cause.
 const (
-	Other    Cause = iota
-	Time           // a timer expired
-	Packet         // a datagram
-	Exchange       // either side of a push/pull exchange
+	Other    Cause = iota // neither a timer nor a message
+	Time                  // a timer expired
+	Packet                // a datagram
+	Exchange              // either side of a push/pull exchange
 )
 
 // detectedFailure is a failure that an agent detected itself.

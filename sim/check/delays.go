@@ -18,8 +18,9 @@ var (
 		"In a healthy cluster, an agent syncs each change to its services and checks immediately, without waiting for its next full sync.")
 )
 
-// latencyChecker detects results that are eventually correct but arrive much too late. A
-// timeout or a periodic repair hides such bugs from all other invariants.
+// latencyChecker detects results that are eventually correct but arrive much too late.
+// The other invariants miss such bugs, because a timeout or a periodic repair
+// eventually produces the correct result.
 type latencyChecker struct {
 	World
 	writes perAgent[[]directWrite]

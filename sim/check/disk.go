@@ -91,8 +91,8 @@ func (c *diskChecker) persisted(a Agent, last raft.WriteID) {
 	disk.pending = slices.Delete(disk.pending, 0, n)
 }
 
-// allows reports whether m is a valid state after a crash: all confirmed writes,
-// followed by a prefix of the pending writes, each one complete.
+// allows reports whether recovered is a valid state after a crash: all confirmed
+// writes, followed by a prefix of the pending writes, each one complete.
 func (d *expectedDisk) allows(recovered Image) bool {
 	image := d.durable
 	image.entries = slices.Clone(image.entries)

@@ -65,7 +65,7 @@ func ComparePlaces(a, b dns.Place) int {
 }
 
 // LookedUp checks the result of a DNS query that was sent to host h at time start. The
-// agent may have stopped since then.
+// queried agent may have stopped since then.
 func (c *discoveryChecker) LookedUp(h Host, service string, start time.Duration, got Answer) {
 	if a := h.Agent(); a.Server() != nil && got.Err == nil {
 		if want := Usable(a.Server().View().Catalog, service); !slices.Equal(want, got.Places) {
@@ -118,7 +118,7 @@ func (c *discoveryChecker) checkInstance(h Host, i Instance, start time.Duration
 // Executed checks the result of a prepared query that was executed on v.
 func (c *discoveryChecker) Executed(h Host, v *state.View, q *catalog.Query, start time.Duration, got Answer) {
 	if q.Template.Type != "" {
-		return // created by a random user and checked by the model
+		return // created by the randomized workload and checked against package model
 	}
 	service := q.Service.Service
 	if want := Usable(v.Catalog, service); !slices.Equal(want, slices.Compact(slices.Clone(got.Places))) {
@@ -139,8 +139,8 @@ func (c *discoveryChecker) Executed(h Host, v *state.View, q *catalog.Query, sta
 	}
 }
 
-// Bound checks that the session of every session-bound query in v exists, because a
-// single log entry deletes both.
+// Bound checks the prepared queries in v that are bound to a session. Each such session
+// must exist, because a single log entry deletes both the session and its queries.
 func (c *discoveryChecker) Bound(h Host, v *state.View) {
 	queries, _ := v.Catalog.Queries(nil)
 	for _, q := range queries {
@@ -158,7 +158,7 @@ func (c *discoveryChecker) Quiet() {
 }
 
 // Usable returns the instances of a service that have no critical service check or node
-// check. It is a naive reference implementation.
+// check. It is a naive reference implementation of a DNS lookup.
 func Usable(c *catalog.State, service string) []dns.Place {
 	var places []dns.Place
 	nodes, _ := c.Nodes(nil)
@@ -185,8 +185,9 @@ func (i *Instance) endpoint() dns.Place {
 // FirstRun is the maximum delay before a check first runs.
 const FirstRun = time.Second
 
-// usable reports whether lookups may return an instance, since when that has been so,
-// and how long its agent or gossip may take to detect it.
+// availability reports whether lookups may return an instance. It also returns when
+// that last changed, and how long the instance's agent or gossip may take to detect the
+// change.
 func (c *discoveryChecker) usable(i Instance) (since time.Duration, availability bool, detectWithin time.Duration) {
 	h := i.Host
 	since = max(i.Since, i.Registered, h.Changed())

@@ -16,8 +16,9 @@
 //		"At most one leader can be elected in a term, because a majority ...")
 //
 // [Rules] lists all invariants. A checker receives an event if it has the corresponding
-// method; the observers type lists the events. A checker sees only what a server's
-// driver sees ([World], [Host], [Agent]), never the internals of a core or of the
+// method; the observers type lists the events. Through [World], [Host] and [Agent], a
+// checker sees only what a server's driver sees: the code that performs I/O for the
+// deterministic Raft and gossip cores. It never sees the internals of a core or of the
 // engine.
 //
 // To add an invariant, declare it and write a method that calls Fail when the observed
@@ -33,7 +34,7 @@
 //	leader.go   the shortest complete checker
 //	disk.go     the expected contents of each disk; most Raft invariants read these logs
 //	log.go      the committed log of each cluster
-//	keys.go     the key versions that log produces; client responses are compared with them
+//	keys.go     every version of every key, for checking client responses
 //	stores.go   replays the log and compares the result with package model
 //	bounds.go   the time limits for liveness guarantees
 package check

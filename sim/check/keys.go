@@ -30,7 +30,7 @@ type keyVersion struct {
 }
 
 // apply applies a command. It reports whether the command changed anything and whether
-// its condition, if any, was met.
+// its condition, if any, held.
 func (k *keyVersions) apply(now time.Duration, index uint64, c kv.Command) (changed, conditionHeld bool) {
 	if c.Op == kv.OpDeleteTree {
 		for _, t := range k.list {

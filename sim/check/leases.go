@@ -36,7 +36,7 @@ type leaseState struct {
 	acked              map[raft.NodeID]time.Duration // leader: send time of each peer's latest acked heartbeat
 	transferred        bool
 	leaseEnd           time.Duration // follower: end of the leader's lease
-	requestDuringLease voteRequest   // request that just arrived during the lease
+	requestDuringLease voteRequest   // follower: vote request that just arrived during the lease
 }
 
 // voteRequest identifies a vote request. A response to an earlier request from the same
@@ -47,6 +47,7 @@ type voteRequest struct {
 	pre  bool
 }
 
+// stateFor returns a server's lease state, which it resets when the term increases.
 func (c *leaseChecker) stateFor(a Agent, term raft.Term) *leaseState {
 	l := c.agents.of(a)
 	if l.acked == nil || term > l.term {
@@ -115,6 +116,7 @@ func (c *leaseChecker) After(a Agent, st *server.Status) {
 		}
 	}
 	slices.Sort(ackTimes)
+	// The lease counts from the latest heartbeat that a majority has acked.
 	end := ackTimes[(len(ackTimes)-1)/2] + minElectionTimeout - leaseMargin
 	switch {
 	case !st.Leading || l.transferred:

@@ -13,9 +13,9 @@ import (
 var ruleLinear = NewRule("each key is linearizable", "raft 8",
 	"The operations on a key can be ordered, each at a point between its start and its end, so that the order explains every response that clients received.")
 
-// linearizabilityChecker runs the linearizability checker on the client history, key by key.
-// It runs once, at the end of a run, and knows nothing about servers or logs. It skips
-// stale reads, which guarantee no order, and rejected writes, which had no effect.
+// linearizabilityChecker runs package linear on the client history, key by key. It runs
+// once, at the end of a run, and knows nothing about servers or logs. It skips stale
+// reads, which guarantee no order, and rejected writes, which had no effect.
 type linearizabilityChecker struct {
 	World
 	history *history.History
@@ -55,7 +55,7 @@ func linearOps(history []*history.Op) []linear.Op {
 type firstWrites map[string]int
 
 // uniqueValue returns a write's value, with the write's ID appended unless it is the
-// first write of that value. The linearizability checker requires unique values.
+// first write of that value. Package linear requires unique values.
 func (first firstWrites) uniqueValue(value string, id int) string {
 	if first[value] == id {
 		return value
@@ -74,9 +74,9 @@ func (first firstWrites) appendLinear(ops []linear.Op, op *history.Op, keys []st
 	return ops
 }
 
-// appendWrites appends one operation for each key that a write affects. The
-// linearizability checker has no conditional delete, so a delete whose condition failed
-// is skipped. It changed nothing, and the write invariants cover it.
+// appendWrites appends one operation for each key that a write affects. Package linear
+// has no conditional delete, so a delete whose condition failed is skipped. Such a
+// delete changed nothing, and writeChecker checks its outcome.
 func (first firstWrites) appendWrites(ops []linear.Op, op *history.Op, keys []string) []linear.Op {
 	write := func(kind linear.Kind, key string) linear.Op {
 		l := linearOp(op, kind, key)

@@ -27,10 +27,10 @@ var (
 		"After a session is invalidated, no session acquires its locks until a log entry ends the lock-delay.")
 )
 
-// lockChecker checks the effect of each committed log entry on sessions and locks. The states
-// before and after an entry are computed by the servers' own code; this checker decides
-// whether the transition is valid. The sessions type checks the invariants that depend
-// on time.
+// lockChecker checks the effect of each committed log entry on sessions and locks. The
+// states before and after an entry are computed by the servers' own code; this checker
+// decides whether the transition is valid. The invariants that depend on time are
+// checked by sessionChecker.
 type lockChecker struct {
 	World
 	sessions *sessionChecker
@@ -50,13 +50,15 @@ func (c *lockChecker) checkEntry(id raft.ClusterID, command []byte, prev, next *
 }
 
 // sessionsOf returns the sessions that these invariants cover. It excludes the sessions
-// of random users, who also change them in transactions that only the model can track.
+// of the randomized workload, which also changes them in transactions that only package
+// model can track.
 func sessionsOf(v *state.View) []*kv.Session {
 	all, _ := v.KV.Sessions(nil)
 	return slices.DeleteFunc(all, func(sess *kv.Session) bool { return model.Owns(sess.ID) })
 }
 
-// keysOf returns the keys that these invariants cover.
+// keysOf returns the keys that these invariants cover, which excludes the keys of the
+// randomized workload.
 func keysOf(v *state.View) []*kv.Entry {
 	all, _ := v.KV.List("", nil)
 	return slices.DeleteFunc(all, func(e *kv.Entry) bool { return model.Owns(e.Key) })

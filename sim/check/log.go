@@ -126,7 +126,8 @@ func (c *stateHashChecker) Started(a Agent, _ raft.Stored, view *state.View) {
 // compared with it too.
 func (c *stateHashChecker) Saves(a Agent, t *server.SnapshotTask) { c.compare(a, t.View) }
 
-// Applied checks the state every entriesPerHash entries and after a snapshot is installed.
+// Applied checks the state every entriesPerHash entries and after a snapshot is
+// installed.
 func (c *stateHashChecker) Applied(a Agent, v *state.View) {
 	if v.Index%entriesPerHash == 0 || v.Index == uint64(c.disks.forAgent(a).written.base) {
 		c.compare(a, v)

@@ -53,8 +53,8 @@ func (c *messageChecker) Sampled(a Agent) {
 	}
 }
 
-// Writes checks a new term or vote. A server that has lost its log does not know how it
-// voted.
+// Writes checks a new term or vote. A server that has lost its disk does not know how
+// it voted, so it must recover the committed log before it may vote again.
 func (c *messageChecker) Writes(a Agent, w raft.Write) {
 	if w.Hard == nil {
 		return

@@ -28,10 +28,10 @@ type probeTimingChecker struct {
 // probeTiming is the state of one agent's failure detector. Times are on the agent's clock.
 type probeTiming struct {
 	stats      swim.Stats // before the current event
-	target     string     // of the unacked probe, or ""
+	target     string     // target of the unacked probe, or ""
 	seq        uint32
 	indirectAt time.Duration // when ping-reqs are due; 0 once they are sent
-	periodEnd  time.Duration // of the protocol period
+	periodEnd  time.Duration // when the protocol period ends
 
 	receivedFrom netip.AddrPort
 	received     swim.Said // the ping, ack or ping-req just received
@@ -53,7 +53,7 @@ type suspicionTimer struct {
 	startedAt      time.Duration
 	startedAtWorld time.Duration // start time on the world's clock
 	accusedAt      time.Duration // when the last accusation arrived
-	liveMembers    int           // live members at the start
+	liveMembers    int           // when the suspicion started
 }
 
 // controlSection returns the ping, ack, nack or ping-req at the start of a message.
@@ -139,6 +139,7 @@ func (c *probeTimingChecker) checkResponse(a Agent, p *probeTiming, received swi
 	case "ping-req":
 		i := slices.IndexFunc(out, func(s sentControl) bool { return s.Kind == "ping" && string(s.Name) == string(received.Name) })
 		if i >= 0 {
+			// The nack is due after four fifths of the probe timeout.
 			p.relays = append(p.relays, relay{out[i].Seq, req, a.Now() + a.Gossip().ProbeTimeout*4/5})
 		} else if a.GossipStats().Dropped.Full == 0 {
 			c.Fail(rulePingResponse, hostNames(a.Host()), "%s receives a ping-req for %s, but sends no ping", self.Name, received.Name)

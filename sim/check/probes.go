@@ -161,8 +161,8 @@ func (c *probeChecker) checkHealth(a Agent, d *detectorState, stats, prev swim.S
 }
 
 // checkRoundRobin checks that each member is probed at least once in 2n-1 protocol
-// periods (swim 4.3), where n is based on all hosts in the world. It also checks that
-// each suspicion ends within the maximum timeout (lifeguard IV-B).
+// periods (swim 4.3), where n is the number of other hosts in the simulation. It also
+// checks that each suspicion ends within the maximum timeout (lifeguard IV-B).
 func (c *probeChecker) checkRoundRobin(a Agent, d *detectorState, target string) {
 	hosts := c.Hosts()
 	for len(d.periodsSinceProbe) < len(hosts) {

@@ -14,19 +14,19 @@ var (
 		"A non-stale read is at least as recent as every response that any client received before the read started.")
 )
 
-// orderChecker checks online that the reads and writes of each key are linearizable. The log
-// gives every version of a key an index, so the order is known, and it is mostly enough
-// to compare each operation with those that completed before it started: a read must
-// not return an older version than they saw or wrote, and a write must get a higher
-// index. This stops a run at the first violation; the linearizability type finds the
-// remaining violations at the end.
+// orderChecker checks during the run that the reads and writes of each key are
+// linearizable. The log gives every version of a key an index, so the order is known.
+// It is therefore mostly enough to compare each operation with those that completed
+// before it started: a read must not return an older version than they saw or wrote,
+// and a write must get a higher index. This stops a run at the first violation;
+// linearizabilityChecker finds the remaining violations at the end.
 type orderChecker struct {
 	World
 	groups map[int]*floors
 }
 
-// floors holds, for each key, the highest index returned to any client of a server
-// group.
+// floors holds the floor of each key: the highest index that any client of a server
+// group has received for it. Later operations must not observe a lower index.
 type floors struct {
 	position map[string]int // position of each key in all
 	all      []history.Floor

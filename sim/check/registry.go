@@ -152,7 +152,7 @@ func (c *registryChecker) Changed(a Agent) {
 // checkStatus compares a check's status with its results.
 func (c *registryChecker) checkStatus(a Agent, r *checkResults, chk local.CheckState) {
 	h, ttl := a.Host(), chk.Definition.Probe.TTL
-	overdue := func(deadline time.Duration) bool { // a paused agent extends its checks' deadlines
+	overdue := func(deadline time.Duration) bool { // requires a healthy host, because a pause extends deadlines
 		return a.Now() > deadline+time.Second && h.Well(c.Now()-(a.Now()-r.updatedAt)*9/8-ttl-chk.Definition.Policy.DeregisterAfter)
 	}
 	if ttl > 0 && (a.Now() >= r.updatedAt+ttl && chk.Check.Status == catalog.Critical || overdue(r.updatedAt+ttl)) {

@@ -14,9 +14,9 @@ var (
 
 // truncationChecker checks that a follower truncates its log only on a conflict: "if an
 // existing entry conflicts with a new one (same index but different terms), delete the
-// existing entry and all that follow it" (raft figure 2). The request may be a delayed
-// one, and the leader may be relying on later entries that the follower has already
-// acknowledged.
+// existing entry and all that follow it" (raft figure 2). Truncating without a conflict
+// is unsafe: the append request may have been delayed, and the leader may be relying on
+// later entries that the follower has already acknowledged.
 type truncationChecker struct {
 	World
 	disks *diskChecker
@@ -34,10 +34,10 @@ func (c *truncationChecker) Writes(a Agent, w raft.Write) {
 	}
 }
 
-// transferChecker checks that a leader transferring leadership "sends the log entries to the
-// target server, until the target's log matches its own" (thesis 3.10), and only then
-// tells it to campaign. A target with missing entries would lose the election for which
-// the leader has just stopped serving.
+// transferChecker checks that a leader transferring leadership "sends the log entries
+// to the target server, until the target's log matches its own" (thesis 3.10), and only
+// then tells it to campaign. A target with missing entries would lose the election, and
+// the leader would have stopped serving for nothing.
 type transferChecker struct {
 	World
 	disks     *diskChecker

@@ -11,8 +11,9 @@ import (
 var RuleOneAnswer = NewRule("every request gets exactly one response", "praetor, answers to clients",
 	"Every request gets exactly one response, and a write gets it by its deadline.")
 
-// responseChecker checks that a server responds to each write within HoldTimeout. A later
-// response would be useless, because the client has given up.
+// responseChecker checks that a server responds to each write within
+// server.DefaultHoldTimeout. A later response would be useless, because the client has
+// given up.
 type responseChecker struct {
 	World
 	agents perAgent[[]submittedWrite] // oldest first; removed after the response

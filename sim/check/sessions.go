@@ -72,8 +72,8 @@ type leaderTenure struct {
 	since, lastSeen time.Duration
 }
 
-// maxLeaseGap is the longest apparent gap in a leader's lease that does not end its
-// tenure.
+// maxLeaseGap is the longest time between two observations of a leader's lease that
+// does not end its tenure.
 const maxLeaseGap = 500 * time.Millisecond
 
 // After tracks the leader's tenure.
@@ -108,10 +108,10 @@ func (c *sessionChecker) checkExpiry(t *leaderTenure, sess *kv.Session, cmd kv.C
 	}
 }
 
-// A lock-delay may be shortened by a fraction because the leader's clock runs fast, and
-// by a fixed amount because the clock jumps.
+// A lock-delay may appear shorter on the world's clock: by a fraction if the leader's
+// clock runs fast, and by a fixed amount if that clock jumps.
 const (
-	driftDivisor = 10 // one tenth
+	driftDivisor = 10 // drift accounts for at most one tenth
 	maxClockJump = 100 * time.Millisecond
 )
 
@@ -125,9 +125,9 @@ func (c *sessionChecker) checkDelayLength(d kv.Delay, index raft.Index) {
 }
 
 // checkNewHolder checks that a lock is not acquired while its previous holder may still
-// rely on it. Unless a client destroyed the session, the holder can go only by elapsed
-// time, whatever invalidated the session. Lease in praetor/api/client depends on this
-// guarantee.
+// rely on it. The holder does not learn immediately that its session was invalidated,
+// so unless a client destroyed the session, it relies on the lock until a known time
+// has elapsed. Lease in praetor/api/client depends on this guarantee.
 func (c *sessionChecker) checkNewHolder(e *kv.Entry) {
 	prevHolder := c.lastHolder[e.Key]
 	delete(c.lastHolder, e.Key)
@@ -151,7 +151,7 @@ type Holding struct {
 	Key     string
 	Index   uint64        // of the log entry that granted the lock
 	Since   time.Duration // start of the last session renewal
-	Trusts  bool          // the session's TTL has not elapsed since then
+	Trusts  bool          // the client still relies on the lock: its TTL has not elapsed
 }
 
 // Holds checks a lock grant against the locks that other clients in the same group
@@ -171,8 +171,8 @@ func (c *sessionChecker) Holds(via string, granted Holding, resp any, others []H
 	}
 }
 
-// Quiet checks that no session with a TTL and no lock-delay remains now that renewals
-// have stopped.
+// Quiet checks that all lock-delays and all sessions with a TTL have expired, now that
+// renewals have stopped.
 func (c *sessionChecker) Quiet() {
 	for _, a := range runningServers(c) {
 		if !c.stores.enabled || !a.Server().Status().Leading {

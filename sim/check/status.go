@@ -13,7 +13,8 @@ var (
 		"The status that a server publishes has the applied index of its state and the live members of its gossip pool.")
 )
 
-// statusChecker compares an agent's cached summaries with the underlying data.
+// statusChecker compares the counts and the status that an agent caches with the
+// underlying data.
 type statusChecker struct{ World }
 
 // Sampled checks the live member count and the server's status.

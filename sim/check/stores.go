@@ -15,15 +15,16 @@ var (
 		"A server responds as if it had applied its log one entry at a time, regardless of batching, snapshots and restarts.")
 )
 
-// storeChecker replays the committed log one entry at a time, using the servers' own code,
-// and checks the lock invariants at each step. If the run has random users, it also
-// checks each step against package model and compares the servers with the replay.
+// storeChecker replays the committed log one entry at a time, using the servers' own
+// code, and checks the lock invariants at each step. If the run includes the randomized
+// workload (the "users" step), it also checks each step against package model and
+// compares the servers with the replay.
 type storeChecker struct {
 	World
 	log      *logChecker
 	locks    *lockChecker
 	enabled  bool // the run uses sessions or locks
-	useModel bool // the run has random users
+	useModel bool // the run includes the randomized workload
 	clusters perCluster[replay]
 	watches  perAgent[model.Watch]
 }
@@ -35,7 +36,8 @@ type replay struct {
 	model   *model.Replay
 }
 
-// Model enables checking against the model. It is called when random users start.
+// Model enables checking against package model. It is called when the randomized
+// workload starts.
 func (c *storeChecker) Model() { c.enabled, c.useModel = true, true }
 
 // Committed replays the newly committed entries.
@@ -73,8 +75,8 @@ func (c *storeChecker) Committed(a Agent, _ raft.Entry, _ *state.View) {
 	}
 }
 
-// report fails the run if p is not nil. contentRule is the invariant that a wrong
-// command result or read result violates.
+// report fails the run if p is not nil. If p is a wrong command result or read result,
+// the violated invariant is contentRule.
 func (c *storeChecker) report(contentRule *Rule, hosts []string, index raft.Index, p *model.Problem) {
 	if p != nil {
 		rule := [...]*Rule{model.WrongOutcome: contentRule, model.WrongAnswer: contentRule, model.WrongIndex: ruleIndexMonotonic, model.NotWoken: ruleWatchSeesChange, model.WokenInVain: ruleNoSpuriousWake}[p.Kind]
@@ -125,12 +127,14 @@ func (c *storeChecker) compare(a Agent, v *state.View) {
 	}
 }
 
-// Submits checks the encoding of a random user's command.
+// Submits checks that a command of the randomized workload is unchanged by encoding and
+// decoding.
 func (c *storeChecker) Submits(command model.Command) {
 	c.report(ruleModel, nil, 0, model.Lost(command))
 }
 
-// Result checks that a random user receives the result of its own log entry.
+// Result checks that a client of the randomized workload receives the result of its own
+// log entry.
 func (c *storeChecker) Result(a Agent, command []byte, got state.Result) {
 	id := c.log.disks.clusterOf(a)
 	r, log := c.clusters.of(id), *c.log.clusters.of(id)

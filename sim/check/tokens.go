@@ -33,11 +33,11 @@ type Use struct {
 	*Token
 	acl.Request
 	Begin   time.Duration
-	Current bool // the request waited for the leader
+	Current bool // the token was read after a read barrier, so it is up to date
 	Trust   acl.CachePolicy
 
 	Allowed bool
-	Known   bool // the agent resolved the token and its rules
+	Known   bool // the agent found the token and its rules
 }
 
 // Used checks an agent's authorization decision.
@@ -67,8 +67,9 @@ func (t *Token) formatRules() string {
 	return strings.Join(all, "; ")
 }
 
-// allows is a naive reference implementation of authorization. It relies on no rule in
-// the workload containing a "z".
+// allows is a naive reference implementation of authorization. For a request on a whole
+// tree, it tests the name in each rule and a key just below it, formed by appending
+// "z". This works because no rule in the workload contains a "z".
 func (t *Token) allows(q acl.Request) bool {
 	if !q.Tree {
 		return t.level(q.Name) >= q.Access

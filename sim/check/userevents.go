@@ -79,9 +79,9 @@ func (c *userEventChecker) Quiet() {
 }
 
 // checkDelivered checks that an event fired after the last fault has reached every
-// running member that knew the sender and was known to it. Other members may discard
-// the event as older than their join, because its timestamp comes from the sender's
-// view of the clock.
+// running member that knew the sender and was known to it. Other members are exempt:
+// the event's Lamport time comes from the sender, so they may discard the event as
+// older than their join.
 func (c *userEventChecker) checkDelivered(f firedEvent) {
 	if c.Disturbed() > f.at || !c.Clear() || f.sender.Agent() == nil || f.sender.Changed() > f.at || f.sender.Leaving() {
 		return

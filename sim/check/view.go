@@ -17,19 +17,23 @@ type World interface {
 	Now() time.Duration
 	Hosts() []Host // ordered by host number
 
-	// Disturbed returns when a fault last fired or had an effect.
+	// Disturbed returns the time of the last fault: when one last fired or had an
+	// effect.
 	Disturbed() time.Duration
-	// Calm reports whether the cluster has been healthy long enough for all guarantees
-	// to hold: no faults, little packet loss, and a leader.
+	// Calm reports whether the cluster has settled, so that all guarantees must hold:
+	// it has a leader and has had no faults and little packet loss for BoundCalm.
 	Calm() bool
-	// Clear reports whether the network is as good as a healthy LAN.
+	// Clear reports whether the network is fault-free: no link has a fault rate, a
+	// bandwidth limit or a high latency.
 	Clear() bool
-	// Fair reports whether the network is no worse than in random runs.
+	// Fair reports whether the network's faults are within the limits of random runs,
+	// which gossip is designed to tolerate.
 	Fair() bool
 	// Expelled reports whether a node was manually deregistered from the catalog.
 	Expelled(node string) bool
 
-	// At schedules do to run at time t on the world's clock.
+	// At schedules do to run at time t on the world's clock, the true time of the
+	// simulation.
 	At(t time.Duration, do func())
 	// Fail ends the run with a violation, unless one was already reported. An
 	// explanation of the failure focuses on any term, index or operation in args.
@@ -58,7 +62,7 @@ type Host interface {
 	Left() bool                    // its agent has left
 	Returned() time.Duration       // when its agent last came back after leaving
 	Demoted() bool                 // an operator removed its server from the cluster
-	TroubledAt() time.Duration     // when its agent was last unable to take part in gossip
+	TroubledAt() time.Duration     // when a fault last kept its agent from taking part in gossip
 	Well(since time.Duration) bool // machine and agent have been healthy since the given time
 
 	Instances() []Instance
@@ -68,7 +72,7 @@ type Host interface {
 // sees, never the internals of a core.
 type Agent interface {
 	Host() Host
-	Life() int          // the host's start count when this agent started
+	Life() int          // tells restarts apart: the value of Host.Starts for this agent
 	Server() Server     // nil if it is a client agent
 	Now() time.Duration // the time on the agent's clock
 	Asleep() bool       // its machine is suspended and does not respond
@@ -79,8 +83,8 @@ type Agent interface {
 	Members() []swim.Member
 	LiveMembers() int // as counted by its gossip core
 	GossipStats() swim.Stats
-	Gossip() *swim.Config
-	Ticks() bool // the current event is a timer
+	Gossip() *swim.Config // the agent's gossip settings
+	Ticks() bool          // the current event is a timer
 
 	Services() []local.ServiceState
 	Checks() []local.CheckState
@@ -98,8 +102,8 @@ type Agent interface {
 type Server interface {
 	Status() *server.Status
 	View() *state.View
-	Current(now time.Duration) bool
-	Check() error
+	Current(now time.Duration) bool // it is leader and its lease is valid at now
+	Check() error                   // verifies Raft's internal invariants
 }
 
 // Instance is the actual state of a service instance, which may differ from what its

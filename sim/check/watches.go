@@ -37,8 +37,8 @@ func (c *watchChecker) Applied(a Agent, v *state.View) {
 	})
 }
 
-// Wakes checks the timing of a wakeup: the change that caused it must already be
-// visible.
+// Wakes is called when a blocking query is being woken. It checks that the change that
+// caused the wakeup is already visible.
 func (c *watchChecker) Wakes(op *history.Op, a Agent, seen uint64) {
 	if index := a.Server().View().ClientIndex(); index <= seen {
 		c.Fail(ruleWatchSeesChange, hostNames(a.Host()), "%v: woken at index %d, before the change is visible", op, index)

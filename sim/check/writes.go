@@ -50,7 +50,8 @@ type restore struct {
 // versionsOf returns the key versions of a server's cluster.
 func (c *writeChecker) versionsOf(a Agent) *keyVersions { return c.clusters.of(c.disks.clusterOf(a)) }
 
-// Begun records a transaction by its command, which does not contain the write's ID.
+// Begun indexes a transaction by its encoded command, so that findOp can recognize it
+// in the log.
 func (c *writeChecker) Begun(op *history.Op) {
 	if op.Kind == history.Txn {
 		if c.txns == nil {
@@ -89,8 +90,8 @@ func (c *writeChecker) Committed(a Agent, e raft.Entry, v *state.View) {
 	}
 }
 
-// applyRestore applies a restore to k, if e completes one and the server with state v
-// has restored the backup.
+// applyRestore applies a restore to k if e is the entry that completes the restore and
+// the restore took effect in v, the server's resulting state.
 func (c *writeChecker) applyRestore(k *keyVersions, e raft.Entry, v *state.View) {
 	for _, r := range c.restores {
 		if v.IndexOffset == k.indexOffset || !bytes.Equal(e.Data, r.finalCommand) {
@@ -220,9 +221,10 @@ var (
 		"The operations of a transaction run in order, and each sees the effects of the earlier ones.")
 )
 
-// transactionChecker checks transactions that write and read a pair of keys. As long as both
-// keys have the same value and index, the other invariants treat the pair as one key.
-// If a client sees them differ, a transaction was not atomic.
+// transactionChecker checks the workload whose transactions always write or read two
+// keys together, called a pair. As long as both keys have the same value and index, the
+// other invariants treat the pair as one key. If a client sees them differ, a
+// transaction was not atomic.
 type transactionChecker struct{ World }
 
 // Wrote checks the results of a successful transaction. The first two results belong to

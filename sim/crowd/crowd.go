@@ -19,8 +19,8 @@ type Config struct {
 	Jitter  time.Duration // maximum additional latency
 	Loss    float64       // probability that a datagram is lost, 0 to 1
 
-	// InStep starts all protocol periods at the same time, as the paper's analysis
-	// assumes.
+	// InStep synchronizes the members: all protocol periods start at the same time, as
+	// the SWIM paper's analysis assumes.
 	InStep bool
 
 	// Tags are the tags of every member. They may be nil.
@@ -142,8 +142,8 @@ func (c *Crowd) Stall(i int, s Stall) { c.members[i].stall = s }
 // Run handles all events up to time end.
 func (c *Crowd) Run(end time.Duration) { c.RunUntil(end, func() bool { return false }) }
 
-// RunUntil advances time until condition is true or time reaches end. It reports
-// whether condition is true.
+// RunUntil advances time until condition returns true or time reaches end. It returns
+// the last result of condition.
 func (c *Crowd) RunUntil(end time.Duration, condition func() bool) bool {
 	for !condition() {
 		if len(c.queue.heap) == 0 || c.queue.heap[0].at > end {

@@ -13,7 +13,7 @@ import (
 // sectorSize is the unit of atomic writes, in bytes.
 const sectorSize = 512
 
-// Leaves specifies what happens to unsynced data in a crash.
+// Leaves is a crash mode: it specifies what a crash leaves of the unsynced data.
 type Leaves uint8
 
 // Values of Leaves.
@@ -97,10 +97,10 @@ func (d *Disk) flipBit(name string, rng *rand.Rand) string {
 	return node.name
 }
 
-// Litter writes 64 random bytes after the last nonzero byte of a file, like a file
-// system that exposes a block's previous contents. It picks the last file in name order
-// that has room, because that file holds the end of the log. It returns the file's
-// name, or "" if no file has room.
+// Litter writes garbage after the end of the log: 64 random bytes after the last
+// nonzero byte of a file, like a file system that exposes a block's previous contents.
+// It picks the last file in name order that has room, because that file holds the end
+// of the log. It returns the file's name, or "" if no file has room.
 func (d *Disk) Litter(rng *rand.Rand) string {
 	const size, align = 64, 32
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(d.durable))) {

@@ -22,7 +22,7 @@ type Disk struct {
 	names      map[string]*inode // the directory as programs see it
 	durable    map[string]*inode // the directory as of the last SyncDir
 	changes    []dirChange       // since the last SyncDir
-	lastID     int               // of the newest inode
+	lastID     int               // ID of the newest inode
 	generation int               // incremented by each crash, which invalidates open files
 	stats      Stats
 }

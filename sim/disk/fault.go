@@ -111,7 +111,7 @@ func (k FaultKind) AppliesTo(op OpKind) bool {
 type Stats struct {
 	Ops     [numOpKinds]int    // by OpKind, including failed operations
 	Faults  [numFaultKinds]int // by FaultKind
-	Delay   time.Duration      // total of all Slow faults; a driver uses the increase
+	Delay   time.Duration      // total of all Slow faults; the caller advances its clock by the increase
 	Crashes int
 	Lost    int // unsynced writes and directory changes lost in crashes
 	Torn    int // unsynced writes torn in crashes

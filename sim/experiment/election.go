@@ -48,7 +48,7 @@ type trial struct {
 	leader    *survivor // the latest winner, or nil
 }
 
-// A survivor is a surviving server.
+// A survivor is a server that is still running.
 type survivor struct {
 	id         raft.NodeID
 	core       *raft.Raft
@@ -88,7 +88,8 @@ func (t *trial) startServer(i int, behind bool) {
 	})
 }
 
-// newCore returns a Raft core in the state in which the leader of term 1 left it.
+// newCore returns a Raft core for a server that was following n1 in term 1. If behind
+// is set, its log lacks the last entry.
 func (t *trial) newCore(id raft.NodeID, behind bool) *raft.Raft {
 	stored := raft.Stored{
 		Hard:     raft.HardState{Cluster: 1, Term: 1},

@@ -14,7 +14,7 @@ import (
 type variant struct {
 	name      string
 	disable   swim.Disable
-	published measurements // published: false positives, those at healthy members, millions of messages, GiB
+	published measurements // false positives, those at healthy members, millions of messages, GiB
 	messages  uint64
 }
 

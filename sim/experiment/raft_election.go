@@ -12,8 +12,8 @@ import (
 // measurements holds the figures in one table row. Times are in milliseconds.
 type measurements []float64
 
-// percentiles sorts times in place and returns the given percentiles, where 1 is the
-// maximum.
+// percentiles sorts times in place and returns the percentiles at the given fractions,
+// in milliseconds. A fraction of 1 gives the maximum.
 func percentiles(times []time.Duration, fractions ...float64) measurements {
 	slices.Sort(times)
 	var m measurements

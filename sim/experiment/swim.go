@@ -11,8 +11,9 @@ import (
 	"praetor/swim"
 )
 
-// plainSWIM returns the settings of the 2002 paper: no Lifeguard, no TCP probes, no
-// push-pull, and updates piggybacked only on pings and acks.
+// plainSWIM returns the settings of the 2002 paper, with k indirect probes: no
+// Lifeguard, no TCP probes, no push-pull, and updates piggybacked only on pings and
+// acks.
 func plainSWIM(k int) swim.Config {
 	cfg := swim.DefaultLAN()
 	cfg.Disable = swim.Disable{Health: true, Suspicion: true, Buddy: true, StreamProbe: true}
@@ -45,9 +46,9 @@ const period = time.Second
 
 // expectedFirstProbe returns the expected number of periods until one of n members
 // first probes a failed member. Each member is at a random position in a list of n that
-// it reshuffles after each pass. For a member with left positions remaining in its
-// pass, the probability of not probing the failed member for p > left periods is (1 -
-// left/n) * (1 - (p-left)/n).
+// it reshuffles after each pass. For a member with r positions remaining in its pass,
+// the probability of not probing the failed member for p > r periods is
+// (1-r/n)(1-(p-r)/n).
 func expectedFirstProbe(n int) float64 {
 	expected, size := 0.0, float64(n)
 	for p := 0.0; p < 2*size; p++ {
@@ -64,8 +65,8 @@ func expectedFirstProbe(n int) float64 {
 	return expected
 }
 
-// detectionTimes stops a few members at a time at the start of a period, and returns how
-// long it took for each to be suspected.
+// detectionTimes stops a few members at a time at the start of a period, and returns
+// how long it took for each to be suspected.
 func detectionTimes(n, trials int) []time.Duration {
 	const down, up = 8 * period, 5 * period
 	var times []time.Duration

@@ -54,7 +54,8 @@ func topologies() []topology {
 	}
 }
 
-// runsPerTopology is the number of times each topology is simulated, with different seeds.
+// runsPerTopology is the number of times each topology is simulated, with different
+// seeds.
 const runsPerTopology = 11
 
 // medians simulates the topology several times and returns the median of each figure.
@@ -90,7 +91,8 @@ func (t topology) simulate(seed uint64, cycles int) []*coordinate.Client {
 	return clients
 }
 
-// evaluate compares the predicted round-trip times of all pairs with the true ones.
+// evaluate compares the predicted round-trip time between every two members with the
+// true one.
 func (t topology) evaluate(clients []*coordinate.Client) (a accuracy) {
 	pairs := 0
 	for i := range clients {

@@ -4,11 +4,12 @@ import (
 	"math/rand/v2"
 )
 
-// Kind is a kind of fault. A rate, such as packet loss, fires with a configured
-// probability at every opportunity. Any other fault, such as a crash, is injected by a
-// scenario step.
+// Kind is a kind of fault. A probabilistic fault, called a rate, fires with a
+// configured probability at every opportunity; packet loss is an example. Any other
+// fault, such as a crash, is injected by a scenario step.
 type Kind uint8
 
+// The fault kinds. The descriptions table below defines each one.
 const (
 	// Network rates.
 	Loss Kind = iota
@@ -91,7 +92,7 @@ const (
 	Apart
 	Firewall
 
-	Kinds
+	Kinds // the number of kinds
 )
 
 // NetworkRates is the number of network rates, which are the first kinds.

@@ -97,8 +97,8 @@ func (l *Ledger) String() string {
 	return b.String()
 }
 
-// maxChernoffExponent sets the probability below which a count is not attributed to chance:
-// e^-maxChernoffExponent, or about one in 10^13.
+// maxChernoffExponent sets the probability below which a count is not attributed to
+// chance: e^-maxChernoffExponent, or about one in 10^13.
 const maxChernoffExponent = 30
 
 // minSamples is the number of firings after which a fault must have had an effect, and

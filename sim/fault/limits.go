@@ -1,7 +1,8 @@
 package fault
 
-// NetworkLimits configures the network rates of random runs. Each rate is enabled in
-// one run out of OneIn, with a probability of at most Percent.
+// NetworkLimits configures the probabilistic network faults of random runs. Each fault
+// is enabled in one run out of OneIn, and then fires with a probability of at most
+// Percent percent.
 var NetworkLimits = []struct {
 	Kind    Kind
 	OneIn   int

@@ -56,8 +56,8 @@ type Op struct {
 	At      uint64   // for a write: its index in the committed log, or 0
 	Changed bool     // for a committed write: it modified the store
 	Met     bool     // for a committed conditional write: its condition held
-	Spares  []string // for a restore's initial delete: the keys that are written again
-	Repeats int      // for an acknowledged write: duplicates of the command still expected
+	Spares  []string // for the tree delete that models a restore: keys exempt from it
+	Repeats int      // for an acknowledged write: deliberate resends not yet seen in the log
 }
 
 // Ask is a client's request.
@@ -65,9 +65,9 @@ type Ask struct {
 	Kind  Kind
 	Key   string
 	Value string         // for a write
-	Want  uint64         // for a conditional write: the required index, or 0 for an absent key
+	Want  uint64         // for a conditional write: the expected index, or 0 for an absent key
 	Mode  state.ReadMode // for a read
-	Past  uint64         // for a read: block until the index exceeds this; 0 does not block
+	Past  uint64         // for a blocking query: wait until the index exceeds this; 0 does not block
 	Wait  time.Duration  // maximum time to block
 
 	Datacenter string // target datacenter; "" means the agent's own
@@ -78,8 +78,8 @@ type Reply struct {
 	Outcome Outcome
 	Index   uint64        // for a write, its log index; for a read, X-Consul-Index
 	Found   []Row         // for a read: the results, sorted by key
-	Known   bool          // for a read: X-Consul-Knownleader
-	Age     time.Duration // for a read: X-Consul-Lastcontact, on the server's clock
+	Known   bool          // for a read: the server knew a leader (X-Consul-KnownLeader)
+	Age     time.Duration // for a read: its staleness (X-Consul-LastContact), on the server's clock
 	Err     error
 }
 
@@ -90,7 +90,8 @@ type Row struct {
 	ID         int    // ID of that write
 }
 
-// Floor is the highest index of a key that any client has received.
+// Floor is a lower bound on a key's index: the highest index that any client has
+// received for the key.
 type Floor struct {
 	Key   string
 	Index uint64
@@ -120,8 +121,9 @@ func (o *Op) IndexOf(key string) uint64 {
 	return o.Index
 }
 
-// Told reports whether the response to a write reveals the new index of its key. The
-// response to a tree deletion does not, because it does not list the deleted keys.
+// Told reports whether the operation is an acknowledged write whose response reveals
+// the new index of its key. The response to a tree deletion does not, because it does
+// not list the deleted keys.
 func (o *Op) Told() bool {
 	return o.Changed && o.Kind != DeleteTree && (o.Outcome == Acked || o.Outcome == Unmet)
 }

@@ -17,8 +17,8 @@ const (
 	DeleteTree      // delete all keys with a prefix
 	Get             // read one key
 	List            // read all keys with a prefix
-	Txn             // put a pair of keys if they have the expected index
-	TxnGet          // read a pair of keys
+	Txn             // put two keys (a pair; see Op.Keys) if they have the expected index
+	TxnGet          // read both keys of a pair
 )
 
 // String returns the kind's name as used in scenario steps.
@@ -35,8 +35,8 @@ func (k Kind) Conditional() bool { return k == CAS || k == DeleteCAS || k == Txn
 // Puts reports whether operations of this kind store a value.
 func (k Kind) Puts() bool { return k == Put || k == CAS || k == Txn }
 
-// One reports whether operations of this kind access a single key or pair, as opposed
-// to a prefix.
+// One reports whether operations of this kind access a single key, as opposed to a
+// prefix. The two keys of a transaction count as one; see Op.Keys.
 func (k Kind) One() bool { return k != List && k != DeleteTree }
 
 // Outcome is what a client knows about the result of an operation.
@@ -56,9 +56,9 @@ func (o Outcome) String() string {
 	return [...]string{"pending", "ok", "unmet", "refused", "unknown"}[o]
 }
 
-// Keys returns the store keys that an operation accesses. A pair has two keys, PAIR/x
-// and PAIR/y, which are always written and read together in transactions. As long as
-// they are equal, the invariants treat the pair as one key.
+// Keys returns the store keys that an operation accesses. A transaction on KEY accesses
+// the pair KEY/x and KEY/y, which are always written and read together. As long as they
+// are equal, the invariants treat the pair as one key.
 func (o *Op) Keys() []string {
 	if o.Kind == Txn || o.Kind == TxnGet {
 		return []string{o.Key + "/x", o.Key + "/y"}

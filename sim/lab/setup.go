@@ -13,8 +13,8 @@ import (
 	"strings"
 )
 
-// setUp copies the module at root to dir and replaces the real functions with the
-// handout. The directory appears only once it is complete.
+// setUp copies the module at root to dir and replaces the real functions with the lab's
+// stubs. The directory appears only once it is complete.
 func (l lab) setUp(root, dir string) error {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return err

@@ -138,8 +138,9 @@ func mutate(r *rand.Rand, ops []Op) {
 }
 
 // validHistory generates the history of a correct register, in which each operation
-// takes effect at a random time between its call and its return. If indexes is false,
-// responses to writes do not include the index.
+// takes effect at a random time between its call and its return. If withIndexes is
+// false, responses to writes do not include the index. unknownRate is the probability
+// that an operation gets no response.
 func validHistory(r *rand.Rand, n, clients int, withIndexes bool, unknownRate float64) []Op {
 	freeAt := make([]time.Duration, clients) // when each client is free again
 	at := make([]time.Duration, n)           // when each operation takes effect; -1: never

@@ -36,7 +36,7 @@ type Op struct {
 	// Unknown is set if no response arrived. Return, Index and Failed are then ignored.
 	Unknown bool
 
-	// assumeConditionHolds marks a CAS whose condition is assumed to hold. It is set when
+	// assumeConditionHolds marks a CAS whose condition is not checked. It is set when
 	// shrinking removes the write that satisfied the condition.
 	assumeConditionHolds bool
 }

@@ -7,8 +7,8 @@ type history struct {
 	ops     []Op
 	index   []uint64       // index of each write, or 0 if no client learned it
 	writeOf map[string]int // position in ops of each value's write
-	// spare marks the operations that may never have taken effect and whose effect no
-	// read observed, except as an absent key.
+	// spare marks the spares: operations with an unknown outcome that may or may not
+	// have taken effect, because no read returned their value.
 	spare []bool
 }
 

@@ -7,12 +7,12 @@ import (
 
 // shrink removes as many operations as possible from a nonlinearizable history while
 // keeping it nonlinearizable. It first tries the operations that changed nothing, and
-// then all operations. Like Zeller and Hildebrandt's ddmin (2002), it removes long runs
-// first, then shorter ones, down to single operations.
+// then all operations. Like Zeller and Hildebrandt's ddmin (2002), it removes large
+// chunks of consecutive operations first, then smaller ones, down to single operations.
 //
 // Not every removal is valid. For example, removing a write would turn a correct read
 // into a contradiction. A removal must keep a linearizable history linearizable; see
-// without.
+// removeOps.
 func shrink(ops []Op) []Op {
 	_, at := newSearch(resolve(ops)).run()
 	prefix := slices.DeleteFunc(slices.Clone(ops), func(op Op) bool { return op.Call > at })
@@ -48,7 +48,8 @@ func minimize(ops []Op, eligible func(Op) bool) []Op {
 	return ops
 }
 
-// removeChunks tries to remove each run of size eligible operations.
+// removeChunks splits the eligible operations into consecutive chunks of the given size
+// and tries to remove each chunk.
 func removeChunks(ops []Op, size int, eligible func(Op) bool) []Op {
 	for at := 0; at < len(ops); {
 		drop := make([]bool, len(ops))
@@ -115,9 +116,9 @@ const (
 	anyWrite
 )
 
-// implicitDependency returns the kind and time range of the writes that r may depend on without
-// having observed them: a delete if r found nothing, or any intervening write if r's
-// condition failed.
+// implicitDependency returns the time range and kind of the writes that r may depend on
+// without having observed them: a delete if r found nothing, or any intervening write
+// if r's condition failed.
 func (h *history) implicitDependency(r Op) (from, to time.Duration, kind Kind) {
 	switch {
 	case r.Kind == Get && r.Index == 0:

@@ -10,7 +10,7 @@ const (
 // state. Equal configurations have the same continuations.
 type config struct {
 	done    bitSet      // the in-flight operations already linearized
-	version int         // the write of the current value, or absent or hidden
+	version int         // position in ops of the current value's write, or a special version
 	floor   uint64      // the highest index of a write so far
 	used    spareCounts // spares consumed
 }

@@ -109,7 +109,8 @@ func addressRecords(qtype uint16, ip string) []string {
 	return nil
 }
 
-// dig sends a DNS query as if over TCP. It replaces the target of each SRV record with
+// dig sends a DNS query to the real handler, as if over TCP, and returns the response
+// code followed by the sorted records. It replaces the target of each SRV record with
 // its address.
 func dig(c *catalog.State, name string, qtype uint16) []string {
 	h, err := dns.NewHandler(dns.DefaultConfig(), dnsSource{c})

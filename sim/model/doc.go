@@ -7,13 +7,13 @@
 //	                               └──▶ model.State ──▶ Question.Want ─┴─▶ equal?
 //
 // The simulator applies each committed entry to both the real state and the model, and
-// compares the command results and the results of all reads in [Questions]. An
-// invariant specifies a single property. The model specifies all behavior, so it also
+// compares the command results and the results of all reads in [Questions]. Whereas an
+// invariant specifies a single property, the model specifies all behavior, so it also
 // finds unanticipated bugs.
 //
 // The model shares only types and command validation with the real stores. It has no
-// tombstones and computes no response indexes; [Watch] checks those indexes against
-// whether the result changed.
+// tombstones and computes no response indexes. Instead, [Watch] checks that a real
+// response index increases whenever the result changes.
 //
 //	state.go      the tables, and how commands and transactions are applied
 //	keys.go       keys, sessions and locks

@@ -38,7 +38,7 @@ func Owns(name string) bool {
 	return strings.HasPrefix(name, "u/") || name == "u" || slices.Contains(nodeNames, name)
 }
 
-// Draw returns a random command. It consults v so that most commands can succeed.
+// Draw generates a random command. It consults v so that most commands can succeed.
 func Draw(r *rand.Rand, v *state.View) Command {
 	g := generator{r, v}
 	switch n := r.IntN(20); {
@@ -321,8 +321,8 @@ func (g generator) txnOperation() state.Operation {
 	return state.Operation{Verb: pick(g, state.VerbGet, state.VerbSet, state.VerbSet, state.VerbCAS, state.VerbDelete, state.VerbDeleteCAS), Row: &r, Index: g.nearIndex(index)}
 }
 
-// Lost reports a problem if a command changes when it is encoded and decoded, and
-// otherwise returns nil.
+// Lost checks that a command survives a round trip through Encode and Decode. It
+// returns a Problem if the command changes, and otherwise nil.
 func Lost(c Command) *Problem {
 	if decoded, _ := Decode(c.Encode()); !equivalent(c, decoded) {
 		return newProblem(WrongOutcome, "%v is decoded as %v", c, decoded)

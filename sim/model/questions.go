@@ -14,7 +14,8 @@ import (
 	"praetor/kv"
 )
 
-// A Question is a read that can be run against both the real state and the model.
+// A Question is a read request that can be run against both the real state and the
+// model.
 type Question struct {
 	Name  string
 	Store Store
@@ -42,12 +43,13 @@ type Waits uint8
 
 // Values of Waits.
 const (
-	Never   Waits = iota
-	Roughly       // may also wake when the result is unchanged
-	Exactly
+	Never   Waits = iota // does not support blocking
+	Roughly              // may also wake when the result is unchanged
+	Exactly              // wakes if and only if the result changes
 )
 
-// Questions lists reads of every kind, covering all the data that Draw writes.
+// Questions lists reads of every kind, covering all the data that the commands from
+// Draw write.
 var Questions = slices.Concat(keyQuestions(), nodeQuestions(), serviceQuestions(), queryQuestions(), dnsQuestions())
 
 // readList collects the reads of one store.
@@ -238,8 +240,9 @@ func queryQuestions() []Question {
 	return reads.all
 }
 
-// describeRanking returns the sorted instance names, followed by their distances from the
-// query's Near node. The distances are in list order unless sorted is set.
+// describeRanking returns the sorted instance names, followed by the instances'
+// distances from the query's Near node. The distances are in list order unless sorted
+// is set.
 func (s *State) describeRanking(q *catalog.Query, list []catalog.Instance, sorted bool) []string {
 	names := sortedSet(mapSlice(list, func(i catalog.Instance) string { return i.Node.Node + "/" + i.Service.ID }))
 	from := s.coordinates[foldCase(q.Service.Near)]
@@ -271,7 +274,8 @@ func (s *State) servicesAt(ip string) []string {
 	return sortedSet(mapSlice(at, func(v *catalog.Service) string { return v.Service }))
 }
 
-// newFixedRand returns a random number generator for results whose order does not matter.
+// newFixedRand returns a random number generator with a fixed seed, for shuffling
+// results whose order does not matter.
 func newFixedRand() *rand.Rand { return rand.New(rand.NewPCG(1, 1)) }
 
 func mapSlice[A, B any](list []A, f func(A) B) (mapped []B) {

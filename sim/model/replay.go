@@ -24,8 +24,9 @@ func NewReplay(v *state.View) *Replay {
 	return r
 }
 
-// readStride is the number of entries over which the reads in Questions are spread. A
-// wrong result usually persists for longer than that.
+// readStride spreads the cost of comparing reads: each log entry compares only one in
+// readStride of the reads in Questions. A wrong result usually persists for enough
+// entries to be caught.
 const readStride = 8
 
 // Step checks that applying command to the real state correctly produced v and result.
@@ -43,8 +44,8 @@ func (r *Replay) Step(command []byte, v *state.View, result state.Result) *Probl
 	if got, want := OutcomeOf(result), r.model.Apply(v.ClientIndex(), c); !equivalent(got, want) {
 		return newProblem(WrongOutcome, "%v: outcome = %s, want %s", c, summarize(got), summarize(want))
 	}
-	// A transaction may undo its own change, and a reap raises the indexes of empty
-	// results.
+	// Watch.See is strict only for a single simple command. A transaction may undo its
+	// own change, and a reap raises the indexes of empty results.
 	single := c.KV != nil && c.KV.Op != kv.OpReap || c.Catalog != nil && c.Catalog.Op != catalog.OpReap
 	p := cmp.Or(r.compareReads(v.Index), r.watch.See(v, single), r.mirror.sync(v))
 	if p != nil {
@@ -53,7 +54,8 @@ func (r *Replay) Step(command []byte, v *state.View, result state.Result) *Probl
 	return p
 }
 
-// compareReads compares the subset of the reads that is scheduled for this turn.
+// compareReads compares the subset of the reads that is scheduled for the given log
+// index.
 func (r *Replay) compareReads(index uint64) *Problem {
 	for i := int(index % readStride); i < len(Questions); i += readStride {
 		q := Questions[i]
@@ -64,9 +66,9 @@ func (r *Replay) compareReads(index uint64) *Problem {
 	return nil
 }
 
-// checkRestore checks the restore of the backup staged in before. A restore assigns new
-// indexes, so it compares everything else and then resets the model from the real
-// state.
+// checkRestore checks the restore of the backup that was uploaded into before. A
+// restore assigns new indexes, so checkRestore compares everything except the indexes
+// and then resets the model from the real state.
 func (r *Replay) checkRestore(before *state.View) *Problem {
 	loaded, err := state.LoadView(before.Backup.NewReader())
 	if err != nil {

@@ -244,8 +244,9 @@ func (s *State) row(r catalog.Registration) (row catalog.Row, index uint64) {
 	return row, row.ModifyIndex()
 }
 
-// putRow stores a row. On entry, the row's indexes must be those of the previous row, or
-// 0. They are updated only if another field has changed.
+// putRow stores a row unless it equals the existing one. createIndex and modifyIndex
+// point to the row's index fields, which must hold the indexes of the existing row, or
+// 0. They are updated only if the row is stored.
 func putRow[K comparable, V any](s *State, table map[K]*V, key K, row *V, createIndex, modifyIndex *uint64) {
 	if old := table[key]; old == nil || !equivalent(old, row) {
 		*createIndex, *modifyIndex = cmp.Or(*createIndex, s.index), s.index

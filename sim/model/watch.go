@@ -22,8 +22,8 @@ const (
 	WrongOutcome Kind = iota // a command had the wrong result
 	WrongAnswer              // a read returned the wrong data
 	WrongIndex               // a read returned the wrong index
-	NotWoken
-	WokenInVain
+	NotWoken                 // a blocking query missed a change
+	WokenInVain              // a blocking query had a spurious wakeup
 )
 
 func newProblem(kind Kind, format string, args ...any) *Problem {
@@ -44,9 +44,10 @@ type blockingQuery struct {
 	waiter *radix.Waiter
 }
 
-// See checks how the blocking queries reacted to the transition to v. Every query whose
-// result changed must be woken and get a higher index. If single is set, the transition
-// is one simple command, and all other queries must be unaffected.
+// See advances the watch to the new state v and checks how the blocking queries
+// reacted. Every query whose result changed must be woken and get a higher index. If
+// single is set, the transition is one simple command, and all other queries must be
+// unaffected.
 func (w *Watch) See(v *state.View, single bool) *Problem {
 	before := w.view
 	if w.view = v; before == nil {

@@ -16,7 +16,7 @@ func (r *randomScenario) addServices(rng *rand.Rand) {
 	}
 	flipInterval := []time.Duration{200, 1000, 5000}[rng.IntN(3)] * time.Millisecond
 	r.line("services %d names=%d flip=%v", 1+rng.IntN(12), 1+rng.IntN(3), flipInterval)
-	sessions := r.focus == Locks // queries can be bound to the lockers' sessions
+	sessions := r.focus == Locks // prepared queries can be bound to the lock clients' sessions
 	if rng.IntN(2) == 0 || sessions {
 		n, think := 1+rng.IntN(3), []time.Duration{100, 1000}[rng.IntN(2)]*time.Millisecond
 		queries := ""
@@ -60,17 +60,17 @@ func (r *randomScenario) addLockClients(rng, faultRNG *rand.Rand) {
 	r.line("lockers %d keys=%d think=%dms ttl=%ds delay=%ds%s", n, keys, think, ttl, delay, r.addLockFaults(faultRNG))
 }
 
-// addLongFault adds an unusually long fault to some runs. It lasts until all members have
-// declared each other failed and stopped gossiping to each other, until another server
-// has replaced a failed one, or until tombstones are reaped. addLongFault returns the time
-// at which the faults end.
+// addLongFault adds an unusually long fault to some runs. It lasts until all members
+// have declared each other failed and stopped gossiping to each other, until another
+// server has replaced a failed one, or until tombstones are reaped. addLongFault
+// returns the time at which the faults end.
 func (r *randomScenario) addLongFault(rng *rand.Rand) time.Duration {
 	duration := kernel.Uniform(rng, 60*time.Second, 60*time.Second)
 	switch choice := rng.IntN(8); {
 	case choice == 0 && r.focus == SWIM:
 		r.line("at %v partition halves", faultsEnd)
-		// If only the links within a quorum healed, reconnecting would depend on one of
-		// many members picking the right one of many peers.
+		// Heal all links. If only the links within a quorum healed, reconnecting would
+		// depend on one of many members picking the right one of many peers.
 		r.line("at %v heal", faultsEnd+duration)
 	case choice == 0 && r.focus == Catalog && r.membershipChanges == 0:
 		r.line("at %v heal", faultsEnd)
@@ -91,9 +91,9 @@ func (r *randomScenario) addLongFault(rng *rand.Rand) time.Duration {
 	return faultsEnd + duration
 }
 
-// addCalmPhase adds a final phase without other faults to some runs. Either services
-// change while no fault can justify a wrong result, or a single agent fails with
-// nothing to mask the failure.
+// addCalmPhase adds a final phase without other faults to some runs. In one variant
+// services change, and no fault can excuse a wrong lookup result. In the other a single
+// agent fails, and no other fault can mask a bug in detecting that.
 func (r *randomScenario) addCalmPhase(rng *rand.Rand) {
 	choice := rng.IntN(10)
 	switch {

@@ -9,8 +9,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// checkpoint is the part of a built-in scenario up to a mark. It sets up a state that
-// random faults would take a long time to reach.
+// checkpoint is the part of a built-in scenario up to a "mark" step. It sets up a state
+// that random faults would take a long time to reach.
 type checkpoint struct {
 	name              string // of the scenario and the mark
 	lines             []string

@@ -10,9 +10,9 @@ import (
 	"praetor/sim/kernel"
 )
 
-// addServerFault adds a disk or software fault on one server to one run in six: a flipped
-// bit, a replaced machine, a power failure during a critical operation, or an old
-// binary.
+// addServerFault adds a fault on a single server in one run out of six: a flipped bit,
+// a replaced machine, a power failure during a critical operation, an old binary, or a
+// wrong gossip key.
 //
 // Random noise must not destroy disks, because Raft survives a lost disk only while all
 // other servers retain their state. So at most one server per run loses its disk, it

@@ -15,8 +15,8 @@ const wanFaultsStart = 15 * time.Second
 
 // datacenterRun generates a scenario with three datacenters, whose clients send both
 // local and remote requests. For two or ten minutes, links between datacenters are
-// partitioned, whole datacenters go dark, and servers crash. Then all faults heal, and
-// the system must fully recover.
+// partitioned, whole datacenters are isolated, and servers crash. Then all faults heal,
+// and the system must fully recover.
 func (r *randomScenario) datacenterRun() {
 	r.line("datacenters 3 servers=%d", pick(r, 1, 3, 3))
 	for _, pair := range datacenterPairs {

@@ -10,8 +10,9 @@ import (
 
 // addLockFaults adds events that disrupt lock holders: their node is deregistered or
 // paused, other clients write or delete the locked keys, or a backup is restored. The
-// node ext has no agent. The result is the "lockers" argument that sets how many
-// requests write or delete a key without holding its lock.
+// node named ext is external and has no agent. addLockFaults returns an argument for
+// the "lockers" step, or "". The argument sets the percentage of requests that write or
+// delete a key without holding its lock.
 func (r *randomScenario) addLockFaults(rng *rand.Rand) (straysArg string) {
 	if rng.IntN(3) == 0 {
 		return ""

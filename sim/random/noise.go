@@ -7,7 +7,7 @@ import (
 	"praetor/sim/kernel"
 )
 
-// addNoise adds faults of the enabled kinds at random times.
+// addNoise adds independent faults of the enabled kinds at random times.
 func (r *randomScenario) addNoise() {
 	kinds := r.pickFaultKinds()
 	if len(kinds) == 0 {
@@ -144,8 +144,9 @@ func (r *randomScenario) triggeredFault() string {
 	return fmt.Sprintf("when any %s %s it", event, pick(r, "crash", "crash", "kill", "isolate"))
 }
 
-// membershipChange first adds a new server and later makes one leave. All other calls
-// only restart servers that are down.
+// membershipChange returns a step that adds a server on the first change and one that
+// makes a server leave on the fifth. Otherwise the step only restarts servers that are
+// down.
 func (r *randomScenario) membershipChange() string {
 	r.membershipChanges++
 	switch r.membershipChanges {

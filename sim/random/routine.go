@@ -157,7 +157,8 @@ func (c *routineCluster) shrink() {
 }
 
 // shrinkAfterLoss makes a server leave while another has failed. If the remaining
-// servers are not a quorum without those two, the failed server must be removed first.
+// servers are not a quorum without those two, the cluster must remove the failed server
+// first.
 func (c *routineCluster) shrinkAfterLoss() {
 	failed := c.anyServer()
 	n := c.otherServer(failed)
@@ -215,9 +216,9 @@ func (c *routineCluster) blackout() {
 }
 
 // agentLeaves makes an agent leave while its node has a session that only a TTL can
-// end. The node remains as long as any such session exists. Lockers create and renew
-// such sessions on every node, so they must stop before the node can be expected to
-// disappear.
+// end. The node stays in the catalog as long as any such session exists. The lock
+// clients ("lockers") create and renew such sessions on every node, so they must stop
+// before the node can be expected to disappear.
 func (c *routineCluster) agentLeaves() {
 	c.line("session held%d on=a1 ttl=10s checks=none via %s", c.task, c.anyServer())
 	c.line("leave a1")

@@ -9,7 +9,8 @@ import (
 	"praetor/sim/world"
 )
 
-// runRoutine runs the steps that generate adds on a healthy cluster with a workload.
+// runRoutine starts a healthy cluster with a workload, and then runs the steps that
+// generate adds.
 func runRoutine(t *testing.T, workload string, generate func(*routineCluster)) {
 	t.Helper()
 	c := &routineCluster{
@@ -29,7 +30,8 @@ func runRoutine(t *testing.T, workload string, generate func(*routineCluster)) {
 	}
 }
 
-// With this many lockers, some always keep a session alive on the node that leaves.
+// With this many lock clients, some always keep a session alive on the node that
+// leaves.
 func TestAgentLeavesWhileLockersRenewSessionsOnItsNode(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates 120 lockers")
 	runRoutine(t, "lockers 120 think=1s ttl=6s", func(c *routineCluster) {
@@ -38,8 +40,9 @@ func TestAgentLeavesWhileLockersRenewSessionsOnItsNode(t *testing.T) {
 	})
 }
 
-// The log is replayed in batches, and the first batch of this one ends while a1 is
-// critical. The leader exposes that state before its followers have applied anything.
+// A restarted server replays its log in batches, and in this test the first batch ends
+// while a1 is critical. The leader exposes that state before its followers have applied
+// anything.
 func TestBlackoutWaitsForLogReplay(t *testing.T) {
 	runRoutine(t, "kill a1", func(c *routineCluster) {
 		c.line("expect health a1 critical within 20s")

@@ -19,7 +19,8 @@ const (
 	faultsEnd   = 25 * time.Second
 )
 
-// burstDurations lists the maximum burst lengths from which each run picks one.
+// burstDurations lists the values for the "bursts" step, which sets how long a server
+// may batch events before acting on them. Each run picks one.
 var burstDurations = []time.Duration{0, 500 * time.Microsecond, 3 * time.Millisecond, 10 * time.Millisecond}
 
 // Scenario generates a scenario from a seed. It starts a cluster with clients and
@@ -96,9 +97,9 @@ type randomScenario struct {
 	servers           int
 	agents            int
 	membershipChanges int    // membership changes so far
-	restoresBackups   bool   // users restore backups, so there are no other clients
+	restoresBackups   bool   // the randomized workload restores backups, so there are no other clients
 	hasClockDrift     bool   // clocks run at different speeds
-	driftPPM          []int  // the drift of each server's clock in ppm, if drifts is set
+	driftPPM          []int  // by server; set only if hasClockDrift is set
 	serverArgs        string // arguments of the servers step, except expect
 	timedLines        []timedLine
 	text              strings.Builder
@@ -147,8 +148,9 @@ func (r *randomScenario) randomTarget() string {
 func (r *randomScenario) randomServer() string { return fmt.Sprintf("n%d", 1+r.rand.IntN(r.servers)) }
 
 // addCluster picks the number of servers and their settings. Frequent snapshots and one
-// entry per message make rare situations common. Sometimes more servers start than
-// expected, so that several try to bootstrap the cluster; that choice comes from rng.
+// entry per message make rare situations common. Sometimes more servers start than the
+// bootstrap expects, so that several try to bootstrap the cluster. Only that last
+// choice uses rng.
 func (r *randomScenario) addCluster(rng *rand.Rand) {
 	r.servers = pick(r, 3, 3, 5)
 	if r.coinFlip() || r.focus == Stores {
@@ -192,8 +194,9 @@ func (r *randomScenario) addClients(seed uint64) {
 	r.line("clients %d keys=%d think=%v%s", 1+r.rand.IntN(3), keys, time.Duration(think), size)
 }
 
-// addRandomWorkload adds programs that send commands of every kind. It reports whether other
-// clients may be added; restoring the users' backups would confuse them.
+// addRandomWorkload adds the randomized workload (the "users" step), which sends
+// commands of every kind. It reports whether other clients may be added. They may not
+// if the workload restores backups, which would overwrite their keys.
 func (r *randomScenario) addRandomWorkload(rng *rand.Rand) (allowClients bool) {
 	switch {
 	case r.focus == Stores && rng.IntN(2) == 0:
@@ -274,8 +277,8 @@ func (r *randomScenario) addFaults(seed uint64) {
 	}
 }
 
-// addRecovery ends the faults, first for a quorum and then for all. Each time the
-// cluster must make progress.
+// addRecovery ends the faults, first for a quorum and then for all hosts. After each
+// stage the cluster must make progress.
 func (r *randomScenario) addRecovery(seed uint64) {
 	r.line("at %v recover quorum", r.addLongFault(kernel.Stream(seed, "long trouble "+r.focus.String()))+time.Second)
 	r.line("progress")

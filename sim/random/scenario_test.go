@@ -27,7 +27,7 @@ func TestEverySequenceAndKindIsGenerated(t *testing.T) {
 	want[KV] = []string{"pre-vote? by"}
 	want[Catalog] = []string{"agents "}
 	want[Long] = []string{"address=", "tag=", "alias=", "uncheck", "maintenance a1 e", "at=snapshot", "servers 5", "at 29m"}
-	minSeeds := testdepth.Pick[uint64](100, 100, 2000) // seeds to draw even if nothing is missing
+	minSeeds := testdepth.Pick[uint64](100, 100, 2000) // seeds to try even if nothing is missing
 	for i := range Focuses {
 		f := Focus(i)
 		for seed := uint64(0); seed < minSeeds || seed < 2000 && len(want[f]) > 0; seed++ {

@@ -39,7 +39,7 @@ var faultSequences = []faultSequence{
 	{[]Focus{Raft, Catalog}, (*randomScenario).rejoinWithEmptyDisk, false},
 }
 
-// addSequences adds consecutive sequences until the fault period ends.
+// addSequences adds fault sequences, one after another, until the fault period ends.
 func (r *randomScenario) addSequences() {
 	var eligible []faultSequence
 	for _, seq := range faultSequences {
@@ -186,9 +186,9 @@ func (r *randomScenario) expireLeases(t time.Duration) time.Duration {
 
 // restartVotersDuringLease isolates a leader while its lease is valid. Another server,
 // long out of contact with the leader, keeps requesting votes from the servers that
-// granted the lease. They must not vote before the lease expires, even if their clocks
-// are fast or they have restarted. Clients are stopped, because otherwise the
-// candidate's log would be too old to win.
+// granted the lease. Those servers must not vote before the lease expires, even if
+// their clocks are fast or they have restarted. Clients are stopped, because otherwise
+// the candidate's log would be too old to win.
 func (r *randomScenario) restartVotersDuringLease(t time.Duration) time.Duration {
 	r.at(t, "stop")
 	for range 2 + r.rand.IntN(3) {
@@ -327,9 +327,9 @@ func (r *randomScenario) flapServer(t time.Duration) time.Duration {
 	return t
 }
 
-// divergeLogs gives a leader log entries that no other server has. When it returns, the
-// new leader has lost its connection to it and starts comparing the two logs well
-// before the point where they diverge.
+// divergeLogs gives a leader log entries that no other server has. By the time the old
+// leader returns, the new leader has lost its connection to it. The new leader
+// therefore starts comparing the two logs well before the point where they diverge.
 func (r *randomScenario) divergeLogs(t time.Duration) time.Duration {
 	r.at(t, "clients 2 keys=2 think=20ms")
 	r.at(t, "isolate leader")
@@ -357,10 +357,10 @@ func (r *randomScenario) pauseLeaders(t time.Duration) time.Duration {
 }
 
 // rejoinWithEmptyDisk wipes the disk of a server, which then returns with its old name
-// and ID, as a configuration file can specify. The server has lost its votes and log,
-// so an operator must remove it from the cluster while it is down. "wipe if=out" does
-// nothing until the removal is committed, or while a server that knows only an older
-// configuration could still return.
+// and ID, as happens if its configuration file sets them. The server has lost its votes
+// and log, so an operator must remove it from the cluster while it is down. "wipe
+// if=out" does nothing until the removal is committed, or while a server that knows
+// only an older configuration could still return.
 //
 // The operator's command may be in flight for ten seconds and wait on a server for
 // seven more. If it arrived late, it could remove a server from the recovered quorum,

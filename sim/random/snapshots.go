@@ -6,8 +6,8 @@ import (
 	"praetor/sim/kernel"
 )
 
-// The sequences in this file test the leader's snapshots. They need a cluster
-// that takes snapshots often.
+// The sequences in this file test how a leader sends snapshots to followers. They need
+// a cluster that takes snapshots often.
 
 // lagFollower isolates a follower until it needs a snapshot, and injects a fault while
 // the snapshot is being sent.
@@ -56,9 +56,10 @@ func (r *randomScenario) duplicateChunks(t time.Duration) time.Duration {
 }
 
 // racingSnapshots generates a run in which a follower repeatedly receives the leader's
-// snapshot while writing its own. Its disk is slow, so it is always writing one. It
-// then misses a few entries, and a server that has already compacted them becomes
-// leader. Occasionally both snapshots complete in the same burst of events.
+// snapshot while writing its own. The follower's disk is slow, so it is always writing
+// a snapshot. It then misses a few entries, and a server that has already compacted
+// them becomes leader. Occasionally both snapshots complete in the same batch of
+// events.
 func (r *randomScenario) racingSnapshots() {
 	r.line("bursts 10ms")
 	r.line("servers 3 snapshot=%d", 2+r.rand.IntN(3))

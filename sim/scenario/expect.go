@@ -59,7 +59,7 @@ func ExpectUsage() string {
 	return strings.TrimSuffix(s.String(), "\n")
 }
 
-// findExpectation returns the condition named by the words after "expect".
+// findExpectation returns the expectation named by the words after "expect".
 func findExpectation(words []string) (*expectation, error) {
 	var names []string
 	for i := range expectations {
@@ -76,7 +76,7 @@ func findExpectation(words []string) (*expectation, error) {
 	return nil, fmt.Errorf("unknown expectation %q%s; must be one of %s", unknown, spelling.DidYouMean(unknown, names, nil), strings.Join(names, ", "))
 }
 
-// name returns the leading words that identify the condition.
+// name returns the leading words that identify the expectation.
 func (e *expectation) name() []string {
 	words := strings.Fields(e.usage)
 	if words[0] == "no" {

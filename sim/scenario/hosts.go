@@ -9,7 +9,8 @@ import (
 	"praetor/internal/lib/spelling"
 )
 
-// hostSelectors are the host selectors that are not host names. Package world resolves them.
+// hostSelectors are the words that select hosts by role instead of by name. Package
+// world resolves them.
 var hostSelectors = []string{"all", "servers", "agents", "leader", "follower", "followers", "longest", "it", "zone1", "zone2", "zone3"}
 
 // checkHosts returns an error for the first step that refers to a host that no step
@@ -87,7 +88,8 @@ func (st Step) checkHosts(known []string) error {
 	return nil
 }
 
-// checkHosts validates word if this value refers to hosts.
+// checkHosts returns an error if this position takes host names and word has one that
+// is not known.
 func (a allowedValues) checkHosts(word string, known []string) error {
 	isHost := func(k string) bool { return k == "HOST" || k == "HOSTS" || k == "IDS" || k == "DATACENTER" }
 	if !slices.ContainsFunc(a, isHost) || slices.Contains(a, word) {

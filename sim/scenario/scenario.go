@@ -26,7 +26,7 @@ type Scenario struct {
 	Name  string
 	Text  string
 	Steps []Step
-	Kept  bool // built in, so all of its faults and triggers must fire
+	Kept  bool // a built-in scenario, so all of its faults and triggers must fire
 }
 
 // Step is one line of a scenario.
@@ -36,8 +36,8 @@ type Step struct {
 	At    time.Duration // time since the start or the last mark; 0 means after the previous step
 	Verb  string
 	Args  []string
-	Named map[string]string
-	Trap  *Trap // set for a "when" step
+	Named map[string]string // options, such as ttl=5s or via n1
+	Trap  *Trap             // the trigger of a "when" step, otherwise nil
 }
 
 // Names returns the names of the built-in scenarios.

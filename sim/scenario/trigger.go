@@ -131,20 +131,20 @@ func splitUnquoted(text string, sep byte) []string {
 type Kind uint8
 
 const (
-	Says Kind = iota // writes a line to its trace
-	Starts
-	Crashes   // loses power
-	Stops     // its process exits
-	Stands    // becomes a candidate in a term
-	Votes     // votes for another server in a term
-	Leads     // becomes leader in a term
-	Yields    // steps down in a term
-	Follows   // follows a leader
-	Truncates // truncates its log from an index
-	Appends   // appends to its log up to an index
-	Commits   // commits up to an index
-	Applies   // applies up to an index
-	Snapshots // takes a snapshot, or restores the leader's, at an index
+	Says      Kind = iota // writes a line to its trace
+	Starts                // its process starts
+	Crashes               // loses power
+	Stops                 // its process exits
+	Stands                // becomes a candidate in a term
+	Votes                 // votes for another server in a term
+	Leads                 // becomes leader in a term
+	Yields                // steps down in a term
+	Follows               // follows a leader
+	Truncates             // truncates its log from an index
+	Appends               // appends to its log up to an index
+	Commits               // commits up to an index
+	Applies               // applies up to an index
+	Snapshots             // takes a snapshot, or restores the leader's, at an index
 )
 
 // KindNames holds the scenario keyword for each Kind.

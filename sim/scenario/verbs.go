@@ -166,7 +166,7 @@ var verbTable = []verb{
 	{"mark NAME", "marks a starting point for random faults; later times are relative to it", modeSilent},
 }
 
-// verbs and syntaxes index the table by verb name.
+// verbs and syntaxes index verbTable by verb name.
 var (
 	verbs    = map[string]*verb{}
 	syntaxes = map[string]*syntax{}

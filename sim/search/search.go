@@ -15,13 +15,13 @@ import (
 // settings and its results so far. Runs execute in parallel, but their results are
 // added in seed order, so the outcome does not depend on the number of workers.
 type Search struct {
-	Seeds, From uint64
+	Seeds, From uint64 // the number of seeds, and the first seed
 	Focus       random.Focus
 	Limit       time.Duration // wall-clock time limit; 0 means none
-	Twice       bool          // run each seed twice and compare
+	Twice       bool          // run each seed twice and compare the trace hashes
 	KeepGoing   bool          // continue after a failure
 	Workers     int           // parallel runs; 0 means one per core
-	Program     string        // see world.Options
+	Program     string        // the command shown in replay instructions; see world.Options
 	Progress    io.Writer     // receives progress updates; may be nil
 
 	runs        int // completed so far

@@ -32,8 +32,9 @@ func (s *shrinker) fewerAgents() {
 	s.keepFirstFailing(len(candidates), s.seedsFor(len(candidates)), func(i int) []string { return candidates[i] })
 }
 
-// withAgents returns the scenario with only the first n agents. Steps that refer to
-// other agents are redirected to those n if renumber is set, and dropped otherwise.
+// withAgents returns the scenario with only the first n agents. lineIndex is the index
+// of the "agents" line. Steps that refer to other agents are redirected to those n if
+// renumber is set, and dropped otherwise.
 func (s *shrinker) withAgents(lineIndex, n int, options string, renumber bool) (lines []string) {
 	for i, line := range s.lines {
 		drop := i == lineIndex && n == 0

@@ -60,8 +60,9 @@ func (s *shrinker) fewerServers() {
 	s.keepFirstFailing(len(candidates), s.seedsFor(len(candidates)), func(i int) []string { return candidates[i] })
 }
 
-// keepServers returns the scenario with only n of its count servers, skipping the first
-// shift. It renames them to n1 and up, and drops the steps that refer to the others.
+// keepServers returns the scenario with only n of its count servers, namely those after
+// the first skip. It renames them to n1 and up, and drops the steps that refer to the
+// others. lineIndex is the index of the "servers" line.
 func (s *shrinker) keepServers(lineIndex, n, count, skip int, options string) []string {
 	var lines []string
 	for i, line := range s.lines {
@@ -173,9 +174,10 @@ func (s *shrinker) roundValues() {
 	}
 }
 
-// mustStayExact reports whether the number that follows the text before must not
-// change. Servers with a lower bootstrap expect would form separate clusters, and a
-// shorter timeout could expire; either would violate invariants without any bug.
+// mustStayExact reports whether a number must not be rounded, given the prefix of the
+// line up to that number. Servers with a lower bootstrap expect would form separate
+// clusters, and a shorter timeout could expire; either would violate invariants without
+// any bug.
 func mustStayExact(prefix string) bool {
 	verb, _, _ := strings.Cut(stepOf(prefix), " ")
 	return strings.HasSuffix(prefix, "expect") || verb == "expect" || verb == "quiet" || strings.HasSuffix(prefix, "within ")

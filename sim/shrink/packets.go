@@ -9,14 +9,14 @@ import (
 	"praetor/sim/world"
 )
 
-// maxNamedPackets is the maximum number of packets that a scenario may name. If it
-// needs more, a rate describes it better.
+// maxNamedPackets is the maximum number of packets that a scenario may list
+// individually. If the failure needs more, a fault rate describes it better.
 const maxNamedPackets = 5
 
-// namePackets replaces the network's fault rates with one line for each packet that
-// they hit, and then drops the lines that do not matter. Typically one or two packets
-// in a thousand do. If too many remain, the rate itself matters, and the change is
-// undone.
+// namePackets replaces the network's fault rates with one line for each affected
+// packet, and then drops the lines that the failure does not need. Typically it needs
+// only one or two packets in a thousand. If too many lines remain, the failure depends
+// on the rate itself, and the change is undone.
 func (s *shrinker) namePackets() {
 	if s.keepRates || !slices.ContainsFunc(s.lines, hasRate) {
 		return
@@ -40,7 +40,7 @@ var emptyProfile = regexp.MustCompile(`^(network|link \S+( ->)? \S+)$`)
 
 func hasRate(line string) bool { return rateArgument.MatchString(line) }
 
-// countNamedPackets returns the number of lines that name a packet.
+// countNamedPackets returns the number of lines that affect an individual packet.
 func countNamedPackets(lines []string) (n int) {
 	for _, line := range lines {
 		if st, err := scenario.ParseStep(line); err == nil && slices.Contains([]string{"lose", "double", "delay"}, st.Verb) {
@@ -50,8 +50,8 @@ func countNamedPackets(lines []string) (n int) {
 	return n
 }
 
-// withNamedPackets returns the scenario with its rates replaced by the packets that
-// they hit, or nil if the scenario cannot be run.
+// withNamedPackets returns the scenario with its fault rates replaced by a line for
+// each affected packet, or nil if the scenario cannot be run.
 func (s *shrinker) withNamedPackets() []string {
 	sc, err := scenario.Parse("shrunk", strings.Join(s.lines, "\n"))
 	if err != nil {

@@ -57,7 +57,7 @@ type checkpoint struct {
 	lines  []string
 	fail   *world.Failure
 	seed   uint64
-	excess int
+	excess int // see Size.excess
 }
 
 func (s *shrinker) checkpoint() checkpoint {

@@ -19,7 +19,7 @@ func isFault(verb string) bool {
 	switch verb {
 	case "binary", "clock", "cpu", "disk", "doom", "flap", "link", "network", "partition", "rekey", "topology":
 		return true
-	case "restart", "join", "force-leave": // the ledger counts these, but they repair a cluster
+	case "restart", "join", "force-leave": // counted by fault.Ledger, but they repair a cluster
 		return false
 	}
 	for k := range fault.Kinds {

@@ -12,9 +12,10 @@ import (
 	"praetor/sim/world"
 )
 
-// A workload is one line that generates thousands of requests, from clients, lockers,
-// service operators, or applications that look up services. Each of those requests can
-// be written as a step of its own.
+// A workload is one line that generates thousands of requests, from key-value clients,
+// clients that compete for locks ("lockers"), operators that register services, or
+// applications that look up services. Each of those requests can be written as a step
+// of its own.
 
 // workloadVerbs lists the verbs that start a workload.
 var workloadVerbs = []string{"clients", "lockers", "services", "lookups", "users"}
@@ -28,7 +29,7 @@ func workloadOf(line string) string {
 }
 
 // dropWorkloads tries to drop all workloads, and then each one alone. Runs without
-// workloads are short.
+// workloads are much faster.
 func (s *shrinker) dropWorkloads() {
 	candidates := [][]string{slices.DeleteFunc(slices.Clone(s.lines), func(line string) bool { return workloadOf(line) != "" })}
 	for i, line := range s.lines {
@@ -56,9 +57,9 @@ func (s *shrinker) fewerClients() {
 }
 
 // nameRequests replaces workloads with one timed line for each request that they made.
-// Typically two or three requests in a thousand matter, and the reader wants to know
-// which. If replacing all workloads loses the failure, it tries each workload
-// separately.
+// Typically the failure needs only two or three requests in a thousand, and the reader
+// wants to know which. If the failure disappears when all workloads are replaced,
+// nameRequests tries each workload separately.
 func (s *shrinker) nameRequests() {
 	if s.try(s.withNamedRequests("")) {
 		return

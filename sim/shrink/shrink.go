@@ -56,7 +56,7 @@ type shrinker struct {
 }
 
 // Run shrinks a scenario that violates an invariant with the given seed. The result
-// violates the same invariant. Run stops after limit of wall-clock time.
+// violates the same invariant. Run stops once the wall-clock time limit has passed.
 func Run(scenario *scenario.Scenario, seed uint64, limit time.Duration, progress io.Writer) (Shrunk, error) {
 	start := time.Now()
 	s := &shrinker{seed: seed, deadline: start.Add(limit), progress: progress}
@@ -150,8 +150,8 @@ type pass struct {
 	run  func()
 }
 
-// repeat runs the passes until a round reduces the weight by no more than the fraction
-// minGain, or the deadline expires.
+// repeat runs the passes until a round reduces the scenario's weight by no more than
+// the fraction minGain, or the deadline expires.
 func (s *shrinker) repeat(passes []pass, minGain float64) {
 	for before := 0.0; math.Abs(s.weight()-before) > minGain*before && !s.expired(); {
 		before = s.weight()
@@ -245,10 +245,10 @@ func (s *shrinker) try(lines []string) bool {
 	return ok
 }
 
-// seedsFor returns the number of seeds to try for each of n large reductions. Removing
-// a line changes the timing of everything else, so a candidate may fail with one seed
-// and pass with another. When there are few candidates, each removes more and is worth
-// more seeds.
+// seedsFor returns the number of seeds to try for each of n candidates in a coarse
+// pass. Removing a line changes the timing of everything else, so a candidate may fail
+// with one seed and pass with another. When there are few candidates, each removes more
+// and is worth more seeds.
 func (s *shrinker) seedsFor(n int) int { return max(1, s.minSeeds) * max(1, seedBudget/max(1, n)) }
 
 // seedBudget is the number of seeds that the candidates share.

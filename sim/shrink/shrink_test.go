@@ -118,7 +118,7 @@ func appendEvents(t *testing.T, lines []string) (out []string) {
 }
 
 // A step's random choices must not depend on its line number, or dropping an earlier
-// line would change them.
+// line would change them. The draw= argument fixes them.
 func TestDrawIsIndependentOfLineNumber(t *testing.T) {
 	for line, want := range map[string]string{
 		"at 7s partition halves":             "at 7s partition halves draw=9",
@@ -223,7 +223,8 @@ func TestRobustnessRunsIgnoreDeadline(t *testing.T) {
 	}
 }
 
-// The fewer lines remain, the more a failure depends on the seed.
+// A candidate that fails only with a later seed is kept together with that seed. This
+// matters because the fewer lines remain, the more a failure depends on the seed.
 func TestCandidateAdoptsFailingSeed(t *testing.T) {
 	s := &shrinker{invariant: "scenario expectations hold", lines: []string{"servers 3 expect=3", "at 2s crash n1", "at 5s expect leader n2 within 1s"}}
 	fails := func(seed uint64) bool { return s.runSeed(s.lines, seed, 1) != nil }

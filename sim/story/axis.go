@@ -5,21 +5,22 @@ import (
 	"time"
 )
 
-// An axis maps time to a horizontal position in pixels. Where events are dense it is to
-// scale, except that it keeps a minimum distance between events. Where there is nothing
-// to draw it has a marked break.
+// An axis maps time to a horizontal position in pixels. Periods with many events are
+// drawn to scale, except that events are kept a minimum distance apart. A long period
+// with nothing to draw is collapsed into a marked break.
 type axis struct {
-	times  []time.Duration // sorted times whose positions are in xs
-	xs     []float64
+	times  []time.Duration // event times, sorted
+	xs     []float64       // position of each of the times
 	breaks []axisGap
 }
 
-// A axisGap is a break in the axis.
+// An axisGap is a break in the axis: a period that is not drawn to scale.
 type axisGap struct {
 	from, to time.Duration
 	x        float64 // position of its center
 }
 
+// Axis dimensions, in pixels.
 const (
 	axisMargin      = 18.0 // margin before the first event
 	latencyWidth    = 72.0 // width of a typical message latency

@@ -53,12 +53,12 @@ func isUserMessage(sent *Event) bool {
 // A datacenterBox is the area of a diagram that belongs to one datacenter.
 type datacenterBox struct {
 	name       string
-	first, end int // its range of lanes
+	first, end int // its lanes are first through end-1
 	isolated   []timeRange
 }
 
-// datacenterBoxes groups the lanes by datacenter and finds when each datacenter was isolated from
-// all others.
+// datacenterBoxes groups the lanes by datacenter and finds when each datacenter was
+// isolated from all others.
 func (p *picture) datacenterBoxes() (list []datacenterBox) {
 	if !p.record.multiDatacenter() {
 		return nil

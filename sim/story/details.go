@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// This file draws the events that only a detailed record has: what hosts conclude from
-// gossip, and the probes that lead to those conclusions.
+// This file draws the events that only a detailed record (see Record.Detailed) has: the
+// gossip probes, and the membership changes that result from them.
 
 //go:embed details.css
 var detailsStyle string
 
-// maxTimeRanges limits a diagram of gossip, whose messages do not count toward
-// maxDrawnEvents.
+// maxTimeRanges is the maximum number of separate periods in a diagram of a detailed
+// record. It is needed because gossip messages do not count toward maxDrawnEvents.
 const maxTimeRanges = 40
 
 // style returns the style sheet for a diagram of the record.
@@ -24,8 +24,8 @@ func (r *Record) style() string {
 	return pictureStyle
 }
 
-// detailInterestScore is like interest, but for the extra events in a detailed record.
-// Probes are interesting only in a run without elections.
+// detailInterestScore is like interestScore, but rates the extra events in a detailed
+// record. Probes are interesting only in a run without elections.
 func (r *Record) detailInterestScore(e *Event, hasElections bool) int {
 	switch {
 	case !r.Detailed:

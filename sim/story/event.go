@@ -67,8 +67,8 @@ type About struct {
 	First, Last uint64 // log indexes
 	Key         string // key of a client request
 	Topic       string // message category: "raft", "heartbeat", "forward", "gossip", or "exchange"
-	Asked       int    // for an Answer, the ID of its Ask
-	Failed      bool   // the Answer was not "ok", or the Say reports a problem
+	Asked       int    // for a client response (Answer), the ID of its request (Ask)
+	Failed      bool   // the response was not "ok", or the trace line reports a problem
 	Label       string // diagram label; set only in a detailed record
 }
 

@@ -9,7 +9,7 @@ import (
 
 // A Breach describes an invariant violation.
 type Breach struct {
-	Rule    string
+	Rule    string // name of the invariant
 	Section string // where the invariant is specified
 	Says    string // the invariant, in one sentence
 	Detail  string // what the checker found
@@ -22,7 +22,7 @@ type Breach struct {
 	Terms   []uint64 // terms involved
 	Indexes []uint64 // log indexes involved
 	Keys    []string // keys of the requests involved
-	Asked   []int    // IDs of those requests' Ask events
+	Asked   []int    // IDs of the Ask events of the requests involved
 }
 
 // A Line is one step of an explanation: what a host did while handling one event.
@@ -131,8 +131,8 @@ func (ex *explainer) root(id int) int {
 	}
 }
 
-// selectEvents returns the IDs of the events to show, in order. It picks events by descending
-// weight, preferring later events on a tie, until they fill the given number of lines.
+// selectEvents returns the IDs of the events to show, in order. It picks events by
+// descending weight, preferring later events on a tie, until they fill lineLimit lines.
 func (ex *explainer) selectEvents(lineLimit int) []int {
 	type weighted struct{ id, weight int }
 	var all []weighted
@@ -185,8 +185,9 @@ func (ex *explainer) lines(chosen []int) []Line {
 	return lines
 }
 
-// causeLines returns the nearest line in the causal chain of a root event. A message
-// blocked by a cut link is attributed to the event that cut the link.
+// causeLines returns the nearest line in the causal chain of a root event, as a slice
+// of at most one index. A message blocked by a cut link is attributed to the event that
+// cut the link.
 func (ex *explainer) causeLines(root int, lineOf map[int]int) []int {
 	e := ex.record.Event(root)
 	if e.Kind == Drop || e.Kind == Stall {
@@ -219,7 +220,8 @@ func (ex *explainer) findCut(lost *Event) *Event {
 	return nil
 }
 
-// addVoteLines adds to lines the lines of the votes that elected a leader.
+// addVoteLines finds the votes that elected a leader and adds their line indexes to
+// lines.
 func (ex *explainer) addVoteLines(lines []int, lead *Event, chosen []int, lineOf map[int]int) []int {
 	name := " " + ex.record.HostName(lead.Host) + " "
 	for _, id := range chosen {

@@ -59,7 +59,7 @@ func (r *Record) pauses() []intervals {
 }
 
 // gossipStates returns the intervals during which each host was suspected or considered
-// dead, according to the most recent conclusion of any other host.
+// dead, according to the most recent membership change that any other host reported.
 func (r *Record) gossipStates() []intervals {
 	all := make([]intervals, len(r.Hosts))
 	for i := range r.Events {

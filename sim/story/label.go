@@ -57,7 +57,7 @@ func messageLabel(e *Event) string {
 	return word
 }
 
-// formatIndexRange returns "5" or "5-7".
+// formatIndexRange formats a range of log indexes as "5" or "5-7".
 func formatIndexRange(first, last uint64) string {
 	if first >= last {
 		return fmt.Sprint(last)

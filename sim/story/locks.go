@@ -114,7 +114,8 @@ func (t *lockTracker) releaseEnded(at time.Duration, ended func(id string) bool)
 	}
 }
 
-// drawLocks draws a row for each lock below the requests. It is empty while the lock is free.
+// drawLocks draws a row for each lock below the requests. A row is blank while its lock
+// is free.
 func (c *canvas) drawLocks() {
 	for i, row := range c.locks {
 		top := c.lockTop + float64(i)*barRowHeight

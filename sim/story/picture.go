@@ -13,7 +13,7 @@ type picture struct {
 	lanes      []int   // hosts, from top to bottom
 	laneOf     []int   // by host: its index in lanes, or -1
 	arrivals   [][]int // by ID of a shown Send: its Receive, Drop, and Stall events
-	omitted    int     // drawable events outside the chosen time ranges
+	omitted    int     // number of drawable events outside the selected time ranges
 	gossipOnly bool    // gossip is the only traffic, so it gets space on the axis
 	steps      []*Event
 	bars       []bar
@@ -88,7 +88,7 @@ func (p *picture) selectEvents(ranges []timeRange) {
 }
 
 // maxGossipEvents is the maximum number of gossip events in a diagram. They are
-// displayed only on request.
+// displayed only when the reader turns on gossip.
 const maxGossipEvents = 1000
 
 // addCounterparts adds the other end of each message and request that is shown.
@@ -110,8 +110,9 @@ func (p *picture) addCounterparts() {
 	}
 }
 
-// addMessageEnd adds the end of a message. An end outside the diagram's time range
-// extends the axis only if it is the arrival of a non-gossip message.
+// addMessageEnd adds the event that ends a message: a Receive, Drop, or Stall. If that
+// event is outside the diagram's time range, it extends the axis only if the message
+// was not gossip and was not dropped.
 func (p *picture) addMessageEnd(e *Event) {
 	switch {
 	case p.shown[e.ID]:
@@ -208,8 +209,8 @@ func (p *picture) layoutSegments() {
 	}
 }
 
-// layoutBars finds the client requests and assigns each a row in which it overlaps no
-// other.
+// layoutBars creates a bar for each client request and assigns it a row in which it
+// overlaps no other bar.
 func (p *picture) layoutBars() {
 	responses := map[int]*Event{}
 	for i := range p.record.Events {
@@ -264,7 +265,7 @@ func (p *picture) layoutBands() {
 	}
 	type link struct{ from, to int }
 	cut := map[link]bool{}
-	openBands := make([]band, len(p.lanes)-1) // to is 0 while the link is intact
+	openBands := make([]band, len(p.lanes)-1) // by lane; the field to is 1 while the link is cut, and 0 otherwise
 	flush := func(lane int, at time.Duration) {
 		if b := openBands[lane]; b.to > 0 && at > p.from && b.from < p.to && at > b.from {
 			p.bands = append(p.bands, band{lane, max(b.from, p.from), min(at, p.to), b.oneWay})

@@ -83,7 +83,8 @@ func (s *sheet) reserve(at spot, width float64) {
 	}
 }
 
-// countCovered returns how many line cells a label would cover, and whether the label fits.
+// countCovered returns how many line cells a label would cover, and whether the label
+// fits.
 func (s *sheet) countCovered(at spot, width float64) (n int, fits bool) {
 	for c := range s.cellsUnder(at, width) {
 		switch {
@@ -96,8 +97,9 @@ func (s *sheet) countCovered(at spot, width float64) (n int, fits bool) {
 	return n, true
 }
 
-// choose reserves and returns the first of the spots that cover the fewest line cells.
-// It finds none if every spot is taken or covers more than limit cells.
+// choose picks the spot where a label covers the fewest line cells, preferring earlier
+// spots, and reserves it. found is false if every spot is taken or would cover more
+// than limit cells.
 func (s *sheet) choose(spots []spot, width float64, limit int) (best spot, found bool) {
 	for _, at := range spots {
 		if n, fits := s.countCovered(at, width); fits && n <= limit {
@@ -113,8 +115,8 @@ func (s *sheet) choose(spots []spot, width float64, limit int) (best spot, found
 	return best, found
 }
 
-// drawLabel draws a horizontal label at the best of the spots, and reports whether one was
-// free.
+// drawLabel draws a horizontal label at the best of the spots, and reports whether any
+// spot was free.
 func (c *canvas) drawLabel(label string, spots ...spot) bool {
 	at, found := c.sheet.choose(spots, textWidth(label), math.MaxInt)
 	if found {
@@ -123,8 +125,8 @@ func (c *canvas) drawLabel(label string, spots ...spot) bool {
 	return found
 }
 
-// A caption labels something with a duration, such as a partition. It may be placed
-// anywhere along it.
+// A caption labels a period, such as a partition. The caption may be placed anywhere
+// between the positions from and to.
 type caption struct {
 	class, label string
 	from, to, y  float64

@@ -82,7 +82,8 @@ func newCanvas(p *picture) *canvas {
 	return c
 }
 
-// layoutSteps assigns each scenario step a row in which it overlaps no other.
+// layoutSteps assigns each scenario step a row in which its label overlaps no other
+// label.
 func (c *canvas) layoutSteps() {
 	var ends [3]float64
 	for _, e := range c.steps {
@@ -100,8 +101,8 @@ func stepLabel(e *Event) string { return truncate(strings.Join(e.words(), " "), 
 
 func (c *canvas) x(t time.Duration) float64 { return leftMargin + c.axis.x(t) }
 
-// endX returns the position at which something ends. Anything that lasts to the end of
-// the diagram extends slightly past it.
+// endX returns the position of the end of a period. A period that lasts to the end of
+// the diagram extends slightly past the last event.
 func (c *canvas) endX(t time.Duration) float64 {
 	if t >= c.to {
 		return c.width - rightMargin + 20
@@ -202,7 +203,8 @@ func (c *canvas) drawTicks() {
 	}
 }
 
-// formatTime formats a time with enough digits to distinguish it from its neighbors.
+// formatTime formats a time in seconds, with enough digits to distinguish it from its
+// neighbors.
 func formatTime(t time.Duration) string {
 	return fmt.Sprintf("%.4f s", t.Seconds())
 }

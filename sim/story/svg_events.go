@@ -76,13 +76,14 @@ type arrow struct {
 // hidden reports whether a message is displayed only when the reader turns on gossip.
 func (p *picture) hidden(e *Event) bool { return e.isGossip() && !p.gossipOnly }
 
-// stubLength is the horizontal and vertical length of each end of an arrow that crosses a
-// break.
+// stubLength is the horizontal and vertical length of each end of an arrow that crosses
+// a break.
 const stubLength = 18.0
 
 func sign(f float64) float64 { return math.Copysign(1, f) }
 
-// arrowEnds returns the start of an arrow and the point where it would end if delivered.
+// arrowEnds returns the start of an arrow and the point where it would end if the
+// message were delivered.
 func (c *canvas) arrowEnds(sent, arrival *Event) (from, to point) {
 	direction := 1.0
 	if c.laneOf[sent.Peer] < c.laneOf[sent.Host] {
@@ -148,8 +149,9 @@ func (c *canvas) labelArrows() {
 	}
 }
 
-// maxCoveredCells is the number of line cells that a message label may cover, which is about
-// three crossing lines. With more, it would be unclear which line the label belongs to.
+// maxCoveredCells is the number of line cells that a message label may cover, which is
+// about three crossing lines. With more, it would be unclear which line the label
+// belongs to.
 const maxCoveredCells = 26
 
 // spots returns candidate positions for a label along an arrow, from the middle

@@ -34,7 +34,8 @@ func eventText(r *Record, e *Event) string {
 	return e.Text
 }
 
-// messageSummary returns the start of a message's text, without the sender and receiver.
+// messageSummary returns the start of a message's text, without the sender and
+// receiver.
 func messageSummary(r *Record, e *Event) string {
 	from, to := r.HostName(e.Host), r.HostName(e.Peer)
 	if e.Kind == Receive {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Weights of events in an explanation. Events at or below weightFiller are shown only if
-// there is room, and events with weight 0 are never shown.
+// Weights of events in an explanation. Events at or below weightFiller are shown only
+// if there is room, and events with weight 0 are never shown.
 const (
 	weightEssential = 100 // directly concerns the violation
 	weightHigh      = 80  // changed the leader or the stored data
@@ -64,8 +64,8 @@ func (ex *explainer) requestWeight(e *Event) int {
 }
 
 // concernsResponse reports whether e is a client response for a key and index involved
-// in the violation. The checkers see such a response immediately, even if the servers
-// involved do not.
+// in the violation. The invariant checkers see every response immediately, so a
+// response can matter even if it is not in the causal past of any server involved.
 func (b *Breach) concernsResponse(e *Event) bool {
 	return e.Kind == Answer && slices.Contains(b.Keys, e.About.Key) && slices.Contains(b.Indexes, e.About.Last)
 }
@@ -108,6 +108,8 @@ func (ex *explainer) electionWeight(e *Event) int {
 	return weightFault
 }
 
+// aboutRaft reports whether the violated invariant concerns Raft, as opposed to gossip
+// or the reconciliation of members with the catalog.
 func (ex *explainer) aboutRaft() bool {
 	return !strings.HasPrefix(ex.breach.Section, "swim") && !strings.Contains(ex.breach.Section, "reconciliation")
 }

@@ -11,8 +11,8 @@ type Window struct {
 	From, To time.Duration // in virtual time; if both are 0, the most interesting parts are drawn
 }
 
-// maxDrawnEvents is the maximum number of non-gossip events in a diagram. Further events are
-// omitted, and the diagram says so.
+// maxDrawnEvents is the maximum number of non-gossip events in a diagram. Further
+// events are omitted, and the diagram says so.
 const maxDrawnEvents = 600
 
 // A timeRange is a period to draw, including both ends.
@@ -92,7 +92,8 @@ func (r *Record) catchUpTimes() (times []time.Duration) {
 	return times
 }
 
-// interestScore rates how interesting an event is in a run without a failure, from 0 upward.
+// interestScore rates how interesting an event is in a run without a failure. Events
+// with higher scores are drawn first; 0 means not interesting.
 func (r *Record) interestScore(e *Event) int {
 	switch e.Kind {
 	case Crash, Stop, Lead:
@@ -168,5 +169,5 @@ func (e *Event) drawable() bool {
 }
 
 // isGossip reports whether the event concerns a gossip message. There are so many of
-// these that a diagram shows them only on request.
+// these that a diagram shows them only when the reader turns on gossip.
 func (e *Event) isGossip() bool { return e.About.Topic == "gossip" || e.About.Topic == "exchange" }

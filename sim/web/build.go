@@ -30,9 +30,9 @@ var assets = []string{
 	"sim/story/*.js", "sim/story/*.css", "ui/page/vendor/*", "ui/page/icon.svg",
 }
 
-// welcomeScenario is the start page's scenario. It has no expectations, so any fault can be
-// added to it. It is run at build time, so the first diagram does not have to wait for
-// the WebAssembly program.
+// welcomeScenario is the start page's scenario. It has no expectations, so any fault
+// can be added to it. It is run at build time, so the first diagram does not have to
+// wait for the WebAssembly program.
 //
 //go:embed welcome.txt
 var welcomeScenario string

@@ -23,8 +23,8 @@ const (
 //	effects                           ^          ^                 ^
 //
 // A burst ends after a random duration or, as in the agent, on a tick. It also ends
-// when a snapshot has been loaded, and on a gossip message, because the checkers match
-// each gossip message to the packets that it causes.
+// when a snapshot has been loaded. Finally, it ends on a gossip message, because the
+// checkers match each gossip message to the packets that it causes.
 type burst struct {
 	rand   *rand.Rand
 	events int           // handled since effects were last applied

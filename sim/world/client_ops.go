@@ -22,7 +22,7 @@ func (w *world) startOp(client string, via *host, req history.Ask, done func(*hi
 		return w.forwardOp(client, f, req, done)
 	}
 	op := &history.Op{Ask: req, Client: client, Via: via.name, Group: via.group, Begin: w.now}
-	if w.requests != nil && client != "client" { // "client" requests are already scenario steps
+	if w.requests != nil && client != "client" { // the client named "client" makes the requests of scenario steps
 		w.logRequest(requestStep(op))
 	}
 	if req.Datacenter != "" && req.Datacenter != via.datacenter() {
@@ -130,8 +130,8 @@ func outcomeOf(kind history.Kind, resp server.Response) history.Outcome {
 	return history.Unknown
 }
 
-// A watch is a blocking query: a read that waits for a change. As in api/read.go,
-// package blocking decides when it ends.
+// A watch is a read in progress. If it is a blocking query, it waits for a change, and
+// package blocking decides when it ends, as in api/read.go.
 type watch struct {
 	op        *history.Op
 	proc      *process
@@ -142,8 +142,8 @@ type watch struct {
 	done      func(*history.Op)
 }
 
-// startWatch evaluates a read on the latest View. If the read is a blocking query, it is
-// evaluated again whenever the data that it read changes.
+// startWatch evaluates a read on the latest View. If the read is a blocking query, it
+// is evaluated again whenever the data that it read changes.
 func (p *process) startWatch(op *history.Op, done func(*history.Op)) {
 	wt := &watch{op: op, proc: p, query: blocking.Query{Index: op.Past}, done: done}
 	p.watches = append(p.watches, wt)
@@ -252,8 +252,9 @@ func (wt *watch) stop() {
 	wt.proc.watches = slices.DeleteFunc(wt.proc.watches, func(other *watch) bool { return other == wt })
 }
 
-// readTxnKeys reads a pair of keys from v in one transaction, as the API does. It returns
-// the pair as one row, or no rows if both keys are absent.
+// readTxnKeys reads the two keys of a TxnGet operation from v in one transaction, as
+// the API does. The two keys are always written together, so it returns them as one
+// row, or no rows if both are absent.
 func (wt *watch) readTxnKeys(v *state.View) (rows []history.Row, index uint64) {
 	keys := wt.op.Keys()
 	out := v.ReadTxn([]state.Operation{
@@ -283,7 +284,7 @@ func (w *world) logRequest(step string) {
 // amount of time.
 const anyOutcome = " outcome=any nowait=1"
 
-// requestStep returns a scenario step that makes the same request as o.
+// requestStep returns a scenario step that makes the same request as op.
 func requestStep(op *history.Op) string {
 	var args string
 	if op.Kind.Puts() {

@@ -122,7 +122,8 @@ func (p *process) enqueuePacket(d *datagram) bool {
 	return true
 }
 
-// scheduleDrain ensures that drain is called as soon as the agent can continue.
+// scheduleDrain ensures that drain is called as soon as the agent can handle another
+// event.
 func (p *process) scheduleDrain() {
 	if c := p.cpu; !c.drainScheduled && c.pauseCause == nil && len(c.queue) > 0 {
 		c.drainScheduled = true
@@ -146,7 +147,7 @@ func (p *process) drain() {
 	}
 }
 
-// charge accounts for the time spent handling one event.
+// charge keeps the CPU busy for the time that one event takes.
 func (c *cpu) charge(now time.Duration) {
 	if c != nil && c.cost > 0 {
 		c.freeAt = max(c.freeAt, now) + c.cost

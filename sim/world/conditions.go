@@ -136,7 +136,8 @@ func (r *runner) leaderCondition(args []string, wantLeader bool) (condition, err
 	}, nil
 }
 
-// countAlive returns how many members h's agent considers alive, including itself.
+// countAlive returns how many members h's agent considers alive or suspect, including
+// itself.
 func (r *runner) countAlive(h *host) (n int) {
 	for _, other := range r.hosts {
 		if s := h.proc.memberState(other); s == "alive" || s == "suspect" {

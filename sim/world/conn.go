@@ -37,8 +37,8 @@ type conn struct {
 	peerGeneration    int                  // generation of the remote process, while open
 	queue             []server.PeerMessage // messages waiting for the dial to finish
 	inFlight          fifo[frame]          // messages sent but not yet delivered
-	deliveryScheduled bool                 // a call to pump is in the world's queue
-	deliverDueFunc    func()               // the method value c.pump, allocated once
+	deliveryScheduled bool                 // a call to deliverDue is in the world's queue
+	deliverDueFunc    func()               // the method value c.deliverDue, allocated once
 	stalledAt         time.Duration        // when the link was found to be cut, or 0
 	retryDelay        time.Duration        // retransmission delay, while stalled
 }
@@ -168,8 +168,9 @@ func (c *conn) transmit(m server.PeerMessage) {
 	}
 }
 
-// scheduleDelivery ensures that pump is called no later than t. The call happens even if the
-// sender crashes, because messages in flight still arrive.
+// scheduleDelivery schedules a call to deliverDue at time t, unless one is already
+// scheduled. The call happens even if the sender crashes, because messages in flight
+// still arrive.
 func (c *conn) scheduleDelivery(t time.Duration) {
 	if !c.deliveryScheduled {
 		c.deliveryScheduled = true
@@ -218,7 +219,8 @@ func (c *conn) deliverOrEnqueue(p *process, f frame) {
 	p.enqueue(func() { c.deliver(p, queued) })
 }
 
-// stall retries a blocked link after a delay, like TCP retransmission.
+// stall retries delivery over a blocked link after a delay, like TCP retransmission. It
+// aborts the connection after sendTimeout.
 func (c *conn) stall() {
 	w := c.world()
 	if c.stalledAt == 0 {
@@ -292,8 +294,8 @@ func (c *conn) abort() {
 	}
 }
 
-// deliver passes a message to the receiving server. A corrupt message must be rejected,
-// which also resets the connection, as it does in the real driver.
+// deliver passes a message to the receiving server. If the message is corrupt, decoding
+// must fail, and the connection is then reset, as in the real driver.
 func (c *conn) deliver(p *process, f frame) {
 	w, from, to := c.world(), c.from, c.to
 	w.counts.Messages++

@@ -16,7 +16,8 @@ import (
 
 func (w *world) detailed() bool { return w.record != nil && w.record.record.Detailed }
 
-// lineLabels lists the trace lines that a diagram marks on a host's lifeline.
+// lineLabels lists the trace lines that a sequence diagram shows on a host's lifeline,
+// and the label for each.
 var lineLabels = []struct {
 	line      *regexp.Regexp
 	label     string
@@ -34,7 +35,8 @@ var lineLabels = []struct {
 	{regexp.MustCompile(`^resumes`), "resumes", false},
 }
 
-// describeLine returns the label for a trace line that matches one of lineLabels.
+// describeLine returns the record metadata for a trace line. It is empty unless the
+// line matches one of lineLabels.
 func describeLine(text string) story.About {
 	for _, l := range lineLabels {
 		if m := l.line.FindStringSubmatchIndex(text); m != nil {
@@ -44,7 +46,8 @@ func describeLine(text string) story.About {
 	return story.About{}
 }
 
-// describePacket describes a gossip packet. The label is the packet's first message.
+// describePacket returns the text and record metadata for a gossip packet. The label is
+// the packet's first message.
 func (w *world) describePacket(data []byte) (string, story.About) {
 	var messages []string
 	if w.detailed() {

@@ -9,8 +9,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// A failed expectation reports each host's state, and a step that has no effect says
-// so.
+// A failed expectation reports each host's state, and a step that has no effect is
+// reported in the trace.
 func TestRunDiagnostics(t *testing.T) {
 	const cluster = "servers 3\nexpect leader\nexpect node n1 within 20s\nput a 1\n"
 	for name, test := range map[string]struct{ steps, want string }{

@@ -20,8 +20,8 @@ import (
 const segmentSize = 16 << 10
 
 // storage runs the agent's disk queue and WAL on the simulated disk. Jobs that arrive
-// during a sync wait, and the next sync makes all their writes durable together. Its
-// other diskqueue.Driver methods are in snapshots.go.
+// during a sync are queued, and the next sync makes all their writes durable together.
+// The remaining methods of diskqueue.Driver are in snapshots.go.
 type storage struct {
 	proc  *process
 	wal   *wal.WAL
@@ -61,7 +61,8 @@ func loadSnapshot(w *wal.WAL) (*state.View, error) {
 	return state.LoadView(src)
 }
 
-// Enqueue adds jobs to the queue. A power failure can target any job that has a stage.
+// Enqueue adds jobs to the queue. A job that has a stage runs within that diskStage, so
+// that a crashPoint can interrupt it.
 func (s *storage) Enqueue(jobs ...diskqueue.Job) {
 	for _, j := range jobs {
 		if do, at := j.Do, diskStage(j.Stage); at != "" {
@@ -156,7 +157,7 @@ type diskFaults struct {
 	powerLost      bool                              // power has failed, but the process has not stopped yet
 	bitRot         *injection                        // the step that flipped a bit, or nil
 	survivors      disk.Leaves                       // which unsynced writes survive a crash
-	survivorsCause *injection                        // the step that set leaves, or nil
+	survivorsCause *injection                        // the step that set survivors, or nil
 	streams        faultStreams
 }
 
@@ -224,9 +225,10 @@ func (h *host) pickDiskFault(op disk.Op) disk.Fault {
 }
 
 // checkRecovery checks that the server could recover if power failed right now, by
-// opening the WAL on a crashed copy of the disk. It does so only in strict runs, and
-// only with probability 1/oneIn. Actual crashes are too rare to hit each of the short
-// windows in which files are created, renamed, and removed.
+// opening the WAL on a crashed copy of the disk. Actual crashes are too rare to hit
+// each of the short windows in which files are created, renamed, and removed. The check
+// runs only in strict runs, and only with probability 1/oneIn. moment describes the
+// current operation in a failure message.
 func (h *host) checkRecovery(oneIn int, moment any) {
 	if !h.world.check.IsStrict() || h.proc == nil || h.faults.bitRot != nil || h.recoveryRand.IntN(oneIn) > 0 {
 		return

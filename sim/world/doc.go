@@ -11,7 +11,10 @@
 // with its own clock and connections. A crash ends the process. A restart creates a new
 // process, which recovers its state from the disk.
 //
-// A runner executes the steps of a scenario in a world.
+// A runner executes the steps of a scenario in a world. A group is a set of hosts that
+// form one cluster. The ledger counts, for each kind of fault, how often it was
+// requested, how often it fired, and how often it had an effect. A strict run (see the
+// "strict" step) also checks the protocols' internal behavior.
 //
 // # Guide to the files
 //
@@ -38,7 +41,7 @@
 //	wan.go            the WAN gossip pool, which connects datacenters
 //	wan_forward.go    requests from one datacenter to another
 //
-//	workloads.go      the interface to the simulated users (sim/internal/workload)
+//	workloads.go      the interface to the simulated clients (sim/internal/workload)
 //	tokens.go         resolving and caching ACL tokens
 //	services.go       services on the hosts, and their true health
 //	observed.go       the view of a world that the checkers (package check) get

@@ -74,7 +74,9 @@ func (r *runner) expectFor(st scenario.Step, d time.Duration, c condition, holds
 }
 
 // predicateFor returns a function that reports whether c holds on the hosts that a step
-// selects with "on": either all listed hosts or a majority of the group's servers.
+// selects with "on". If selector is empty, c's own hosts are checked. If it is
+// "majority", c must hold on a majority of the group's servers. Otherwise c must hold
+// on all selected hosts.
 func (r *runner) predicateFor(c condition, selector string) (func() bool, error) {
 	fails := func(h *host) bool { return !c.ok(h) }
 	switch selector {

@@ -12,8 +12,9 @@ import (
 	"praetor/sim/scenario"
 )
 
-// volatileText matches the text that unrelated edits change: source positions, times, and
-// event counts. Golden explanations replace it with N.
+// volatileText matches the text that unrelated edits change: source positions, times,
+// and event counts. It is replaced with N before an explanation is compared with its
+// golden file.
 var volatileText = regexp.MustCompile(`(\.go:|forward |reply | of |at |-seed )[0-9.]+|( +)[0-9]+\.[0-9]{6}( )`)
 
 // goldenExplanations lists the tests whose explanations are compared with golden files.

@@ -27,7 +27,7 @@ func (w *world) inject(f fault.Kind) *injection {
 	return &injection{world: w, kind: f}
 }
 
-// fire records that the fault has found its target. d may be nil.
+// fire records that the fault has found its target. inj may be nil.
 func (inj *injection) fire() {
 	if inj == nil {
 		return
@@ -39,7 +39,7 @@ func (inj *injection) fire() {
 	}
 }
 
-// recordEffect records that the fault changed something. d may be nil.
+// recordEffect records that the fault changed something. inj may be nil.
 func (inj *injection) recordEffect() {
 	if inj == nil {
 		return
@@ -81,8 +81,9 @@ func (s *faultStreams) roll(w *world, f fault.Kind, p fault.PPM) bool {
 	return fired
 }
 
-// checkFaultCounts compares the faults that fired with those that were configured, at the end of a
-// run. In a built-in scenario, every fault and every trigger must have fired.
+// checkFaultCounts compares the faults that fired with those that were configured, at
+// the end of a run. In a built-in scenario, every fault and every trigger must have
+// fired.
 func (r *runner) checkFaultCounts() {
 	for _, h := range r.runningServers() {
 		h.proc.recordDriftEffect()

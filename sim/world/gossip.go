@@ -256,7 +256,7 @@ func (x *exchange) arrive() {
 	}
 }
 
-// serve has the receiver handle the request and reply.
+// serve passes the request to the receiving agent and sends its reply.
 func (x *exchange) serve(p *process) {
 	w, inbound := x.world, x.to.link(x.from.host)
 	w.counts.Messages++

@@ -43,7 +43,7 @@ type host struct {
 	id         raft.NodeID
 	gossip     netip.AddrPort
 	group      int // servers in the same group form a cluster
-	gossipPool int // hosts in the same pool must see each other in gossip
+	gossipPool int // hosts with the same number must see each other in gossip
 	spec       spec
 	links      []*link // indexed by destination host number; nil until used
 
@@ -70,10 +70,10 @@ type host struct {
 	changedAt          time.Duration          // when the agent last started or stopped
 	impairedAt         time.Duration          // when recordImpairment last found it impaired
 	leaving            bool                   // it was asked to leave
-	autoRestart        bool                   // faults have ended; restart it if an earlier one still stops it
+	autoRestart        bool                   // recovery has begun, so restart the agent if a pending shutdown stops it
 	shuttingDown       bool                   // it is shutting down gracefully
 	restartPending     bool                   // a step asked to restart it after the shutdown
-	removedByOperator  bool                   // an operator removed it from the cluster
+	removedByOperator  bool                   // it was removed from the Raft configuration on request
 	removedWhileDown   bool                   // it has been down since before an operator removed it
 
 	inMaintenance map[string]bool // by service ID; "" is the whole host
@@ -93,7 +93,7 @@ type spec struct {
 
 // storageProfile describes the speed of a disk.
 type storageProfile struct {
-	minSync, jitter time.Duration // a sync takes between sync and sync+jitter
+	minSync, jitter time.Duration // a sync takes between minSync and minSync+jitter
 	rand            *rand.Rand
 	slowCause       *injection // the step that made it slow, or nil
 }
@@ -263,6 +263,7 @@ func (h *host) formatDisk() {
 }
 
 // move gives the host a new address if its agent is down, and reports whether it did.
+// The number of moves is the second byte of the address, so it is limited to 255.
 func (h *host) move(inj *injection) bool {
 	if h.proc != nil || h.moves == 255 {
 		return false
@@ -298,8 +299,8 @@ func (h *host) wipe() bool {
 	return len(names) > 0
 }
 
-// restoreDiskBackup replaces the disk of a stopped server with its backup, and reports whether it
-// did.
+// restoreDiskBackup replaces the disk of a stopped server with its backup, and reports
+// whether it did.
 func (h *host) restoreDiskBackup() bool {
 	if h.backup == nil || !h.wipe() {
 		return false

@@ -45,7 +45,7 @@ var hostActions = map[string]func(*runner, scenario.Step) error{
 type hostFaults struct {
 	program program
 	key     gossipKey
-	skew    skew // of its clock
+	skew    skew // clock error
 }
 
 // clearFaults removes all faults from a host and starts its agent.
@@ -155,8 +155,8 @@ func (r *runner) backup(st scenario.Step) error {
 
 // wipe erases the disks of stopped servers. A server that returns with its old ID has
 // forgotten its votes and acknowledgments. The cluster survives as long as a majority
-// still has its state. In a random scenario other servers may have lost theirs too, so
-// "if=out" wipes only servers that were removed from the cluster.
+// still has its state. In a random scenario, other servers may have lost their state
+// too, so "if=out" wipes only servers that were removed from the cluster.
 func (r *runner) wipe(st scenario.Step) error {
 	hs, err := r.selectHosts(st.Args[0])
 	inj := r.inject(fault.Wipe)

@@ -17,14 +17,14 @@ import (
 // A joiner drives package join when an agent starts. It contacts the hosts in the
 // agent's configuration and those that the agent knew before it restarted.
 //
-// A strict run staggers the requests, as the agent does. Other runs contact all targets
-// concurrently so that their clusters form quickly.
+// In a strict run it staggers the requests, as the real agent does. In other runs it
+// contacts all targets concurrently so that clusters form quickly.
 type joiner struct {
 	targets   []*host
 	round     join.Round
 	failed    bool // a request in this round failed
 	backoff   time.Duration
-	nextCalls int  // calls to next; a later call cancels a pending stagger
+	nextCalls int  // number of calls to next; each call cancels the timer of the previous one
 	idle      bool // between rounds, or after the last one
 }
 

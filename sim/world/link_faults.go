@@ -111,7 +111,7 @@ func (l *link) setCut(cut *injection) {
 	l.setFaults(f)
 }
 
-// cut severs the links between two sets of hosts.
+// cut cuts the links between two sets of hosts.
 func (r *runner) cut(st scenario.Step) error {
 	kind := fault.Cut
 	switch {
@@ -124,7 +124,7 @@ func (r *runner) cut(st scenario.Step) error {
 	return r.eachLink(st, func(l *link) error { l.cutIfIntact(inj); return nil })
 }
 
-// isolate severs the links between some hosts and all others.
+// isolate cuts the links between the selected hosts and all others.
 func (r *runner) isolate(st scenario.Step) error {
 	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {

@@ -157,8 +157,8 @@ func (w *world) resolve(h *host, service string, done func(check.Answer)) {
 	})
 }
 
-// executeQuery runs a prepared query on an agent, as the API does, and checks the result
-// against the invariants. It calls done once, unless a client agent stops first.
+// executeQuery runs a prepared query on an agent, as the API does, and checks the
+// result against the invariants. It calls done once, unless a client agent stops first.
 func (w *world) executeQuery(h *host, name string, rng *rand.Rand, done func(check.Answer)) {
 	if f, ok := h.proc.registry.servers.(*forwarder); ok {
 		f.executeQuery(name, rng, done)

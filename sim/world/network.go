@@ -34,7 +34,7 @@ func SlowerLAN(percent int) string {
 	return fmt.Sprintf("network delay=%v jitter=%v", lanProfile.delay*scale/100, lanProfile.jitter*scale/100)
 }
 
-// slowerThan reports whether a packet may take longer than with profile o.
+// slowerThan reports whether a packet may take longer with p than with other.
 func (p *profile) slowerThan(other profile) bool { return p.delay+p.jitter > other.delay+other.jitter }
 
 // network holds the settings that all links share.
@@ -57,7 +57,7 @@ type link struct {
 	streams      faultStreams
 }
 
-// linkState is the link state that depends on earlier packets.
+// linkState is the state of a link that depends on earlier packets.
 type linkState struct {
 	freeAt     time.Duration // when the packets queued for bandwidth will have been sent
 	inBurst    bool          // a loss burst is in progress
@@ -97,7 +97,7 @@ const (
 	datagramReorderRange = 1500 * time.Millisecond // for a datagram
 	streamReorderRange   = 30 * time.Millisecond   // for a TCP packet, which delays all packets behind it
 	minTailDelay         = 20 * time.Millisecond
-	maxTailDoublings     = 7 // gives 2.56 s
+	maxTailDoublings     = 7 // limits the delay to 2.56 s
 )
 
 // latency returns a random latency for a packet of the given size.
@@ -185,7 +185,8 @@ func (l *link) reliableLatency(kind string, size int) time.Duration {
 	return l.baseLatency(l.rand, size) + faults.delay
 }
 
-// retransmitDelay returns a random delay caused by TCP retransmissions of a packet.
+// retransmitDelay returns a random delay caused by TCP retransmissions of a packet. It
+// simulates at most six.
 func (l *link) retransmitDelay() (d time.Duration) {
 	wait := retransmitAfter
 	for range 6 {

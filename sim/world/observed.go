@@ -14,7 +14,7 @@ import (
 )
 
 // This file implements the interfaces through which the checkers observe a world. The
-// methods are documented in package check.
+// methods are documented in full in package check.
 
 var (
 	_ check.World = (*world)(nil)
@@ -22,15 +22,20 @@ var (
 	_ check.Agent = (*process)(nil)
 )
 
-func (w *world) Now() time.Duration            { return w.now }
-func (w *world) Hosts() []check.Host           { return w.checkHosts }
-func (w *world) Disturbed() time.Duration      { return w.disturbedAt }
+func (w *world) Now() time.Duration  { return w.now }
+func (w *world) Hosts() []check.Host { return w.checkHosts }
+
+// Disturbed returns when a fault last fired or had an effect.
+func (w *world) Disturbed() time.Duration { return w.disturbedAt }
+
+// Expelled reports whether a step deregistered the node from the catalog.
 func (w *world) Expelled(node string) bool     { return slices.Contains(w.deregistered, node) }
 func (w *world) At(t time.Duration, do func()) { w.at(t, do) }
 func (w *world) Failed() bool                  { return w.failed != nil }
 
-// Early implements check.World. It always returns false once a "progress" step has
-// passed, because that step has already waited for convergence.
+// Early reports whether the current "quiet" step is too short to check an invariant
+// that needs the required time to converge. It always returns false once a "progress"
+// step has passed, because that step has already waited for convergence.
 func (w *world) Early(rule *check.Rule, required time.Duration) bool {
 	if w.quietFor == 0 || w.progressPassed || required <= w.quietFor {
 		return false
@@ -63,7 +68,8 @@ func (h *host) Datacenter() string {
 	return h.datacenter()
 }
 
-// Well implements check.Host.
+// Well reports whether the host is healthy: its agent is running, it has not been
+// impaired or restarted since the given time, and its disk has no faults.
 func (h *host) Well(since time.Duration) bool {
 	f := &h.faults
 	return h.proc != nil && h.TroubledAt() < since && h.storage.slowCause == nil && f.failNextSync == nil && f.rates == [fault.LastDiskRate + 1]fault.PPM{}
@@ -76,6 +82,8 @@ func (h *host) Agent() check.Agent {
 	return h.proc
 }
 
+// TroubledAt returns when the host was last impaired, or when its agent last changed
+// state.
 func (h *host) TroubledAt() time.Duration {
 	h.recordImpairment()
 	return max(h.impairedAt, h.changedAt)
@@ -92,21 +100,31 @@ func (h *host) Instances() []check.Instance {
 	return list
 }
 
-func (p *process) Host() check.Host                       { return p.host }
-func (p *process) Life() int                              { return p.generation }
-func (p *process) Now() time.Duration                     { return p.now() }
+func (p *process) Host() check.Host { return p.host }
+
+// Life returns the process's generation: the number of times its agent has started.
+func (p *process) Life() int          { return p.generation }
+func (p *process) Now() time.Duration { return p.now() }
+
+// Asleep reports whether the machine is suspended.
 func (p *process) Asleep() bool                           { return p.cpu != nil && p.cpu.suspended != nil }
 func (p *process) Self() swim.Member                      { return p.core.Self() }
 func (p *process) Member(name string) (swim.Member, bool) { return p.core.Member(name) }
+
+// Abroad returns a member of the WAN gossip pool.
 func (p *process) Abroad(name string) (swim.Member, bool) { return p.wan.core.Member(name) }
 func (p *process) Members() []swim.Member                 { return p.core.Members() }
 func (p *process) LiveMembers() int                       { return p.core.Alive() }
 func (p *process) GossipStats() swim.Stats                { return p.core.Stats() }
 func (p *process) Gossip() *swim.Config                   { return &p.gossip }
-func (p *process) Ticks() bool                            { return p.ticking }
-func (p *process) Services() []local.ServiceState         { return p.registry.state.Services() }
-func (p *process) Checks() []local.CheckState             { return p.registry.state.Checks() }
-func (p *process) Later(d time.Duration, do func())       { p.after(d, do) }
+
+// Ticks reports whether the core is handling an expired deadline.
+func (p *process) Ticks() bool                    { return p.ticking }
+func (p *process) Services() []local.ServiceState { return p.registry.state.Services() }
+func (p *process) Checks() []local.CheckState     { return p.registry.state.Checks() }
+
+// Later calls do after d, if the process is still running then.
+func (p *process) Later(d time.Duration, do func()) { p.after(d, do) }
 
 func (p *process) Server() check.Server {
 	if p.server == nil {
@@ -115,11 +133,13 @@ func (p *process) Server() check.Server {
 	return p.server
 }
 
+// Waits reports whether a request is still pending.
 func (p *process) Waits(id server.RequestID) bool {
 	_, waits := p.pending[id]
 	return waits
 }
 
+// Watches calls do for each blocking query that is waiting for a change.
 func (p *process) Watches(do func(op *history.Op, seen uint64)) {
 	for _, wt := range p.watches {
 		if wt.waiter != nil && !wt.waiter.Fired() {
@@ -170,7 +190,8 @@ func (w *world) recordImpairments() {
 	}
 }
 
-// everyLink reports whether all links within datacenters satisfy ok.
+// everyLink reports whether the profiles of all links within datacenters satisfy ok. It
+// returns false if the topology adds more than 100 ms to any of those links.
 func (w *world) everyLink(ok func(*profile) bool) bool {
 	for _, h := range w.hosts {
 		for _, l := range h.links {
@@ -182,14 +203,16 @@ func (w *world) everyLink(ok func(*profile) bool) bool {
 	return ok(&w.net.base)
 }
 
-// Clear implements check.World.
+// Clear reports whether the network is fault-free: no link has a fault rate, a
+// bandwidth limit, or a high latency.
 func (w *world) Clear() bool { return w.everyLink((*profile).isFaultFree) }
 
 func (p *profile) isFaultFree() bool {
 	return p.rates == [fault.NetworkRates]fault.PPM{} && p.bandwidth == 0 && p.delay+p.jitter < 100*time.Millisecond
 }
 
-// Fair implements check.World. Gossip is designed to tolerate a fair network.
+// Fair reports whether the network's fault rates, bandwidth, and latency are within the
+// limits that gossip is designed to tolerate.
 func (w *world) Fair() bool { return w.everyLink((*profile).isFair) }
 
 func (p *profile) isFair() bool {
@@ -201,7 +224,8 @@ func (p *profile) isFair() bool {
 	return (p.bandwidth == 0 || p.bandwidth >= fault.LeastBandwidth) && p.delay+p.jitter < 100*time.Millisecond
 }
 
-// Calm implements check.World.
+// Calm reports whether the cluster is stable: it has a leader, and no fault has
+// occurred for check.BoundCalm.
 func (w *world) Calm() bool {
 	if w.net.base.isUnreliable() {
 		w.disturbedAt = w.now

@@ -82,7 +82,7 @@ var packetKinds = []string{
 
 // A packetFault describes what happens to one packet.
 type packetFault struct {
-	lost       bool          // a TCP packet is retransmitted
+	lost       bool          // dropped, or retransmitted if it is a TCP packet
 	duplicated bool          // datagrams only: TCP drops duplicates
 	delay      time.Duration // added to the link's latency
 }

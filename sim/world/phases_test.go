@@ -29,7 +29,7 @@ func TestProgressChecksQuorumInvariants(t *testing.T) {
 	}
 }
 
-// lateHealStep heals all links 35 s after the first pre-vote request.
+// lateHealStep is a trigger that heals all links 35 s after the first pre-vote request.
 const lateHealStep = "when any says \"asks for pre-votes\", after 35s: heal\n"
 
 // The partition lasts as long as in the test above, but n1 and n2 cannot know each

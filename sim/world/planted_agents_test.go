@@ -20,8 +20,8 @@ import (
 // The tests in this file check that each invariant about agents detects the violation
 // that it is meant for.
 
-// startClusterWithAgent returns a world with three running servers and the client agent a1, which
-// has the service web registered. It also runs the extra steps.
+// startClusterWithAgent returns a world with three running servers and the client agent
+// a1, which has the service web registered. It also runs the extra steps.
 func startClusterWithAgent(t *testing.T, extraSteps string) *runner {
 	t.Helper()
 	sc, err := scenario.Parse("agent", "servers 3 expect=3\nagents 1\nexpect leader n1 within 5s\nexpect members 4 alive within 5s\n"+
@@ -41,8 +41,8 @@ func (r *runner) setCalmFor(d time.Duration) { r.disturbedAt = r.now - d }
 
 var webQuery = catalog.Query{Name: "q", Service: catalog.ServiceQuery{Service: "web"}}
 
-// agentViolations lists a violation of each invariant about agents: scenario steps to
-// run first, and a function that fakes behavior that correct code never shows.
+// agentViolations lists a violation of each invariant about agents. Each entry has
+// scenario steps to run first, and a function that then fakes incorrect behavior.
 var agentViolations = []struct {
 	rule, steps string
 	plant       func(r *runner, agent *host)

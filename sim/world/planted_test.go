@@ -358,10 +358,10 @@ func (r *runner) fakeDiskState(proc *process, hard raft.HardState) {
 
 func TestDetectsMessageSentBeforePersisting(t *testing.T) {
 	for name, m := range map[string]raft.Message{
-		"a vote":        {To: "n2", Term: 9, Body: raft.VoteResponse{Granted: true}},
-		"a campaign":    {To: "n2", Term: 9, Body: raft.VoteRequest{}},
-		"an append ack": {To: "n2", Term: 9, Body: raft.AppendAccept{Match: 1 << 20}},
-		"another vote":  {To: "n2", Term: 1, Body: raft.VoteResponse{Granted: true}},
+		"vote in a new term":    {To: "n2", Term: 9, Body: raft.VoteResponse{Granted: true}},
+		"vote request":          {To: "n2", Term: 9, Body: raft.VoteRequest{}},
+		"append ack":            {To: "n2", Term: 9, Body: raft.AppendAccept{Match: 1 << 20}},
+		"second vote in a term": {To: "n2", Term: 1, Body: raft.VoteResponse{Granted: true}},
 	} {
 		r := startCluster(t)
 		proc := r.hosts[0].proc

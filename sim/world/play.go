@@ -69,11 +69,12 @@ type runner struct {
 	marks         []time.Duration                 // times of the marks so far; step times are relative to the last one
 	restores      int                             // number of backups restored so far
 	observations  map[string]workload.Observation // what earlier steps learned about each key
-	workloadSet   *workload.Set                   // created by workloads on first use
+	workloadSet   *workload.Set                   // created on first use; see the workloads method
 	stepEndTimes  *[]time.Duration                // receives the completion time of each step; may be nil
 }
 
-// InRepository is the command that starts the simulator from the repository root.
+// InRepository is the default value of Options.Program: the command that starts the
+// simulator from the repository root.
 const InRepository = "go run ./cmd/sim"
 
 // Play runs a scenario. It returns an error only if the scenario itself is invalid. If

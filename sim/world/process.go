@@ -169,8 +169,8 @@ func (p *process) now() time.Duration {
 	return p.clock.toLocal(p.host.world.now)
 }
 
-// recordDriftEffect records in the ledger whether clock drift had an effect. It is called when
-// a process stops, and ignores processes that ran for a second or less.
+// recordDriftEffect records in the ledger whether clock drift had an effect. It is
+// called when a process stops, and ignores processes that ran for a second or less.
 func (p *process) recordDriftEffect() {
 	if elapsed := p.host.world.now - p.clock.start; p.clock.drift != 0 && elapsed > time.Second {
 		inj := p.host.skew.driftCause
@@ -181,8 +181,8 @@ func (p *process) recordDriftEffect() {
 	}
 }
 
-// recordOffsetEffect records in the ledger whether a clock offset had an effect. It is called
-// when a process starts.
+// recordOffsetEffect records in the ledger whether a clock offset had an effect. It is
+// called when a process starts.
 func (p *process) recordOffsetEffect() {
 	if inj := p.host.skew.offsetCause; inj != nil {
 		inj.fire()
@@ -434,8 +434,9 @@ func (w *world) countFalseDeaths(events []swim.Event) {
 	}
 }
 
-// core is the logic that a process drives: a server or a client agent. Both are
-// members of a gossip pool, and most of the methods are those of [swim.Pool].
+// core is the deterministic state machine that a process drives: a server or a client
+// agent. Both are members of a gossip pool, and most of the methods are those of
+// [swim.Pool].
 type core interface {
 	Tick(now time.Duration)
 	Deadline() time.Duration

@@ -286,7 +286,7 @@ func ExplainRun(s *scenario.Scenario, o Options, r Result) (*story.Explanation, 
 	return story.Explain(r.Record, r.Failure.toBreach(r.Record)), r, nil
 }
 
-// toBreach converts a failure to the form that package story explains.
+// toBreach converts a failure to a story.Breach, which is the input to story.Explain.
 func (f *Failure) toBreach(r *story.Record) story.Breach {
 	rule := f.Law()
 	b := story.Breach{

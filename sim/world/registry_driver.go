@@ -20,16 +20,16 @@ import (
 	"praetor/swim"
 )
 
-// A registryDriver manages the services and checks of one running agent. It drives the
-// local state core and makes the calls that keep the catalog in sync. Its counterpart
-// in the real agent is Registry in internal/agent/services.
+// A registryDriver manages the services and checks of one running agent. It drives a
+// local.State and sends the anti-entropy requests that keep the catalog in sync. Its
+// counterpart in the real agent is Registry in internal/agent/services.
 type registryDriver struct {
 	proc        *process
 	state       *local.State
 	deadline    time.Duration // of the next tick, on the process's clock
 	servers     catalogClient
 	waiting     []func()       // calls waiting for a server to be known
-	checkEpochs map[string]int // by check ID: number of starts and stops
+	checkEpochs map[string]int // by check ID; incremented to cancel the check's probe loop
 	leaving     bool           // make no more calls
 }
 
@@ -108,7 +108,7 @@ func (d *registryDriver) startCheck(c local.Check) {
 	d.checkEpochs[c.ID]++
 	epoch := d.checkEpochs[c.ID]
 	h := d.proc.host
-	successes := 0 // consecutive; the agent ignores them below the check's threshold
+	successes := 0 // consecutive successes; the agent ignores them below the check's threshold
 	var probe func()
 	probe = func() {
 		if d.checkEpochs[c.ID] != epoch {
@@ -227,7 +227,7 @@ func fileName(key string) string {
 	return kind + "-" + hex.EncodeToString([]byte(id))
 }
 
-// put saves a definition.
+// put saves a service or check definition under key.
 func (r registrations) put(key string, b []byte) error {
 	name := fileName(key)
 	if err := r.disk.Remove(name + tmpSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -48,7 +48,8 @@ func (f *forwarder) send(r request, done func(resp []byte, err error)) {
 	fwd.start(forward.Options{Redial: true})
 }
 
-// A forwardedRequest drives a forward.Request, as package transport does in the agent.
+// A forwardedRequest is a request in progress, including its retries. It drives a
+// forward.Request, as package transport does in the agent.
 type forwardedRequest struct {
 	request
 	from      *process

@@ -92,8 +92,8 @@ func (r *runner) longestDown() *host {
 	return first
 }
 
-// sliceOrNil returns a list that contains h, or an empty list if h is nil. As a result, a
-// fault that targets the leader does nothing while there is no leader.
+// sliceOrNil returns a slice that contains h, or nil if h is nil. As a result, a fault
+// that targets the leader does nothing while there is no leader.
 func sliceOrNil(h *host) []*host {
 	if h == nil {
 		return nil
@@ -117,8 +117,8 @@ func (r *runner) hostsByName(selector string) ([]*host, error) {
 	return []*host{h}, nil
 }
 
-// oneRunningHost returns the host that word selects. It must select exactly one host,
-// whose agent must be running.
+// oneRunningHost returns the host that selector selects. It must select exactly one
+// host, whose agent must be running.
 func (r *runner) oneRunningHost(selector string) (*host, error) {
 	hs, err := r.selectHosts(selector)
 	if err != nil {

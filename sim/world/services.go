@@ -106,7 +106,7 @@ func (h *host) app(id string) *app {
 	return nil
 }
 
-// check returns the definition of its health check, or nil.
+// check returns the definition of the instance's health check, or nil.
 func (a *app) check() *local.Check {
 	if len(a.def.Checks) == 0 {
 		return nil
@@ -195,7 +195,7 @@ func (h *host) onReaped(id string) {
 	if a == nil {
 		return
 	}
-	// The agent's clock may run up to 5% fast.
+	// The agent's clock may run up to 5% fast, so allow a margin of 10%.
 	if c := a.check(); c == nil || c.Policy.DeregisterAfter == 0 || h.world.now-a.healthyAt < c.Policy.DeregisterAfter*9/10 {
 		h.world.Fail(ruleHealthyNotReaped, []string{h.name}, "the agent deregistered %s, although it saw a non-critical result at %.6fs", id, a.healthyAt.Seconds())
 	}

@@ -11,9 +11,9 @@ import (
 	"praetor/sim/scenario"
 )
 
-// snapshotLatencyFactor is the time to persist a snapshot, as a multiple of the log's sync
-// time. It is long enough for a crash, or a snapshot from the leader, to occur in
-// between.
+// snapshotLatencyFactor is the time to persist a snapshot, as a multiple of the log's
+// sync time. It is long enough that a crash can occur, or a snapshot from the leader
+// can arrive, before the snapshot is committed.
 const snapshotLatencyFactor = 10
 
 // MakeRoom does nothing, because the simulated disk has unlimited space.
@@ -65,7 +65,7 @@ func (s *storage) Load(t *server.LoadTask, src io.ReadCloser, size int64) {
 		if old := p.server.Loaded(p.now(), t, v, err); old != nil {
 			old.WakeAll()
 		}
-		p.applyEffects() // Loaded has published a View, which the checkers must see before any reader does
+		p.applyEffects() // Loaded has replaced the View, and the checkers must see it before any reader does
 	})
 }
 

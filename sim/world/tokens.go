@@ -16,7 +16,7 @@ type authenticator struct {
 	states map[*process]*tokenState
 }
 
-// Identify implements workload.Authenticator.
+// ResolveToken implements workload.Authenticator.
 func (a *authenticator) Identify(at check.Agent, secret string, stale bool, done func(acl.Identity, bool)) {
 	p := at.(*process)
 	if a.states[p] == nil {
@@ -29,8 +29,8 @@ func (a *authenticator) Identify(at check.Agent, secret string, stale bool, done
 	}
 }
 
-// tokenState is one agent's knowledge about tokens. It is the counterpart of package
-// access.
+// tokenState is one agent's knowledge about tokens. Its counterpart in the real agent
+// is package access.
 type tokenState struct {
 	confirmed   bool            // a read barrier has completed on this server
 	confirmedAt time.Duration   // when the last barrier started

@@ -62,7 +62,7 @@ func (t *trace) line(at time.Duration, source, format string, args ...any) {
 	}
 }
 
-// event adds n to the hash, and prints it if the trace is verbose.
+// event adds e to the hash, and prints it if the trace is verbose.
 func (t *trace) event(at time.Duration, source string, e workload.Event) {
 	t.mix(uint64(at))
 	e.Mix(traceHash{t})
@@ -77,7 +77,7 @@ type traceHash struct{ t *trace }
 func (h traceHash) Mix(v uint64)  { h.t.mix(v) }
 func (h traceHash) Text(s string) { h.t.mixString(s) }
 
-// isVerbose reports whether messages and notes are printed.
+// isVerbose reports whether messages and workload events are printed.
 func (t *trace) isVerbose() bool { return t.out != nil && t.verbose }
 
 // message adds a message to the hash. If the trace is verbose, it also calls describe

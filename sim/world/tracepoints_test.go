@@ -21,9 +21,9 @@ var rareTracepoints = []string{
 	"wal: drops a superseded snapshot",
 }
 
-// Together, the scenarios, a few random runs per focus, and one seed chosen for a rare
-// case must reach every tracepoint in the cores. A missed tracepoint needs a new
-// scenario; an unreachable one marks dead code.
+// Together, the scenarios, a few random runs for each random.Focus, and one seed chosen
+// for a rare case must reach every tracepoint in the protocol code. A missed tracepoint
+// needs a new scenario; an unreachable one marks dead code.
 func TestEveryTracepointIsReached(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it runs every scenario and many random ones")
 	run := func(s *scenario.Scenario, seed uint64) {

@@ -49,7 +49,7 @@ func (ev hostEvent) String() string {
 	return fmt.Sprintf("%s up to %d", scenario.KindNames[ev.kind], ev.n)
 }
 
-// formatRange returns "7" or "5 to 7".
+// formatRange formats a range of indexes as "7" or "5 to 7".
 func formatRange(from, to uint64) string {
 	if from >= to {
 		return fmt.Sprint(to)
@@ -169,7 +169,7 @@ type trigger struct {
 	canceled      bool // it must no longer fire
 }
 
-// when adds a trigger.
+// when runs the "when" step, which adds a trigger.
 func (r *runner) when(st scenario.Step) error {
 	if len(st.Trap.Conditions) == 0 {
 		return r.scheduleStep(st)
@@ -189,10 +189,10 @@ func (r *runner) when(st scenario.Step) error {
 	return nil
 }
 
-// scheduleStep runs the step of a "when TIME" at that time, no matter which step is then in
-// progress. That step may be "quiet" or "progress", which assume that all faults have
-// ended, so their checks are disabled from then on. The invariants that must always
-// hold still apply.
+// scheduleStep runs the step of a "when TIME" trigger at that time, no matter which
+// other step is then in progress. The other step may be "quiet" or "progress", which
+// assume that all faults have ended, so their checks are disabled from then on. The
+// invariants that must always hold still apply.
 func (r *runner) scheduleStep(st scenario.Step) error {
 	if st.Trap.Delay < r.now {
 		return fmt.Errorf("the run has already reached %v; move the line up", r.now)

@@ -51,9 +51,9 @@ func checkName(kind, word string, names []string) error {
 	return fmt.Errorf("unknown %s %q%s", kind, word, spelling.DidYouMean(word, names, nil))
 }
 
-// logSkipped lists, at the end of a successful run, the faults that the scenario set up
-// but that never fired. Otherwise its author would assume that the cluster survived
-// them.
+// logSkipped logs, at the end of a successful run, the faults that the scenario set up
+// but that never fired. Without these lines, the scenario's author would assume that
+// the cluster survived those faults.
 func (r *runner) logSkipped() {
 	if r.failed != nil || r.limitReached() {
 		return

@@ -190,8 +190,9 @@ func (r *runner) enableStrict(scenario.Step) error {
 	return nil
 }
 
-// disableInvariant disables an invariant. A bug often violates several invariants, and the
-// first violation ends the run, but it is rarely the one that a user would notice.
+// disableInvariant runs the "overlook" step. A bug often violates several invariants,
+// and the first violation ends the run. Disabling that invariant exposes later
+// violations, which a user is more likely to notice.
 func (r *runner) disableInvariant(st scenario.Step) error {
 	r.disabledRules = append(r.disabledRules, former.CurrentName(strings.Join(st.Args, " ")))
 	return nil

@@ -179,7 +179,7 @@ func (r *runner) setDiskFaults(h *host, st scenario.Step) (err error) {
 	return nil
 }
 
-// flipDiskBit flips a bit on each disk.
+// flipDiskBit runs the "rot" step, which flips a bit on each selected disk.
 func (r *runner) flipDiskBit(st scenario.Step) error {
 	hs, err := r.selectHosts(st.Args[0])
 	flip := (*disk.Disk).Rot
@@ -217,10 +217,10 @@ func (r *runner) setCrashPoint(st scenario.Step) error {
 	return nil
 }
 
-// A pendingRestore is a backup restore in progress. To clients, it looks as if one writer had
-// deleted every key and written the backup's keys, all at one index. The simulator
-// therefore builds the backup from such writes, with new values, and the checkers need
-// no special case.
+// A pendingRestore is a backup restore in progress. To clients, it looks as if one
+// writer had deleted every key and written the backup's keys, all at one index. The
+// simulator therefore builds the backup from such writes, with new values, and the
+// checkers need no special case.
 type pendingRestore struct{ writes []*history.Op }
 
 // restoreChunkSize is the number of backup bytes per log entry.

@@ -81,8 +81,8 @@ func (r *runner) newSession(st scenario.Step) (session kv.Session, err error) {
 	return session, nil
 }
 
-// startLockOp executes a session or lock request through a running server. It calls done once,
-// with the completed request.
+// startLockOp executes a session or lock request through a running server. It calls
+// done once, with the completed request.
 func (w *world) startLockOp(via *host, op *workload.LockOp, done func(*workload.LockOp)) {
 	op.Via, op.Begin = via.name, w.now
 	if op.Kind == workload.LockDestroy {

@@ -9,8 +9,9 @@ import (
 	"praetor/sim/scenario"
 )
 
-// leave makes agents leave gracefully. A server may leave only if the cluster can do
-// without it; "unasked=1" skips that check, as the first release did.
+// leave makes agents leave gracefully. A server may leave only if the cluster can keep
+// its quorum without it. With "unasked=1", the server skips that check, as servers of
+// the first release did.
 func (r *runner) leave(st scenario.Step) error {
 	do := (*process).leave
 	if st.Named["unasked"] == "1" {
@@ -75,8 +76,9 @@ func (r *runner) forceLeave(st scenario.Step) error {
 	return nil
 }
 
-// removeServers simulates an operator removing servers from the cluster, whether or not they
-// are running. The request goes through the group's first running server.
+// removeServers runs the "demote" step: an operator removes servers from the cluster,
+// whether or not they are running. The request goes through the group's first running
+// server.
 func (r *runner) removeServers(st scenario.Step) error {
 	hs, err := r.selectHosts(st.Args[0])
 	if err != nil {

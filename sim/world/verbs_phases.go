@@ -102,10 +102,10 @@ func joinNames(hs []*host) string {
 }
 
 // pickQuorum picks a random minimal set of servers that can elect a leader. The set
-// must be a majority of every configuration that some server considers the latest, and
-// at least one of its servers must have a configuration. A server cannot hold an
-// election under a configuration that it has not received, and until that configuration
-// is committed, such servers may be a majority of it.
+// must be a majority of every configuration that some server considers the latest. At
+// least one of its servers must also have a configuration, because a server without one
+// cannot start an election. Until a configuration is committed, a majority of its
+// servers may not have received it.
 //
 // The result is empty if too many servers have lost their disks, or if nothing has been
 // committed yet, because bootstrapping requires all servers.
@@ -243,8 +243,8 @@ func (p *process) knowsAddressOf(other *host) bool {
 }
 
 // quorumWriter returns a condition that writes a key through each of the quorum's
-// servers in turn until a write succeeds. A leader outside the quorum may be
-// unreachable for some of them, but never for all.
+// servers in turn until a write succeeds. If the leader is outside the quorum, some of
+// the quorum's servers may be unable to reach it, but at least one can.
 func (r *runner) quorumWriter() func() bool {
 	attempts, busy, done := 0, false, false
 	return func() bool {
@@ -267,16 +267,16 @@ func (r *runner) quorumWriter() func() bool {
 }
 
 // quorumAlive returns a condition that holds once each server in the quorum has seen
-// each of the others alive, not necessarily at the same time. A member outside the
-// quorum may be able to send but not receive. It then keeps declaring a quorum server
-// dead, and that server can only refute each time. The catalog follows gossip, so it
-// flaps in the same way.
+// each of the others alive, not necessarily at the same time. Requiring the same time
+// would be too strict: a member outside the quorum may be able to send but not receive,
+// so it keeps declaring a quorum server dead, and that server refutes the claim each
+// time. The catalog follows gossip, so it flaps in the same way.
 func (r *runner) quorumAlive() func() bool {
 	return r.everyPairOnce(func(h, other *host) bool { return h.proc != nil && h.proc.seesAlive(other) })
 }
 
 // maxDeadMembers returns the largest number of members that any server in the quorum
-// considers dead, or 1 if that is larger.
+// considers dead. The result is at least 1.
 func (r *runner) maxDeadMembers() int {
 	highest := 1
 	for _, h := range r.quorum {
@@ -318,7 +318,7 @@ func (p *process) seesAlive(other *host) bool {
 
 // quorumPassing returns a condition that holds once the leader's catalog has listed
 // each server in the quorum as healthy. A leader outside the quorum is exempt, because
-// it may not be able to reach them.
+// it may not be able to reach the quorum's servers.
 func (r *runner) quorumPassing() func() bool {
 	return r.everyPairOnce(func(_, other *host) bool {
 		l := r.leader()

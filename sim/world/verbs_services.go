@@ -36,9 +36,9 @@ func (r *runner) registerService(st scenario.Step) error {
 	})
 }
 
-// parseService returns the service definition that a step describes. The port is set only
-// if the step gives one. Unless the step has check=none, the service gets an HTTP or
-// TTL check.
+// parseService returns the service definition that a step describes. The port is set
+// only if the step gives one. Unless the step has check=none, the service gets an HTTP
+// or TTL check.
 func parseService(st scenario.Step, name string) (d local.Service, err error) {
 	d.Spec = catalog.Service{Service: name, ID: cmp.Or(st.Named["id"], name)}
 	if d.Spec.Port, err = st.Number("port"); err != nil {

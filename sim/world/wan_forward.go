@@ -150,7 +150,7 @@ func (m *wanMember) query(to string, q *catalog.Query, seed uint64, timeout time
 	m.send(to, "", request{name: "query " + q.Name, readOnly: true, data: []byte(q.Name), serve: serve, timeout: timeout}, nil, decodeResponse(done))
 }
 
-// executeQuery executes a prepared query on a server.
+// executeQuery forwards a prepared query to a server for execution.
 func (f *forwarder) executeQuery(name string, rng *rand.Rand, done func(check.Answer)) {
 	var result check.Answer
 	f.send(request{name: "query " + name, readOnly: true, data: []byte(name), serve: func(at *process, reply func(any, error)) {

@@ -14,7 +14,7 @@ import (
 	"praetor/sim/model"
 )
 
-// workloads returns the simulated users of the run.
+// workloads returns the run's workloads, creating the set on first use.
 func (r *runner) workloads() *workload.Set {
 	if r.workloadSet == nil {
 		r.workloadSet = workload.NewSet(workloadWorld{r}, r.seed, r.check, &r.ledger)
@@ -23,8 +23,8 @@ func (r *runner) workloads() *workload.Set {
 }
 
 // workloadWorld implements workload.World, where its methods are documented. If
-// Options.Requests is set, it also records each request as a scenario step, so
-// that the shrinker can replace a workload with the requests that it made.
+// Options.Requests is set, it also records each request as a scenario step, so that
+// package shrink can replace a workload with the requests that it made.
 type workloadWorld struct{ *runner }
 
 func (w workloadWorld) After(d time.Duration, do func())       { w.after(d, do) }

@@ -11,8 +11,8 @@ import (
 
 // The parameters have the same values as in Serf.
 const (
-	errorGain        = 0.25 // how much one measurement changes the error (vivaldi 3.4)
-	stepGain         = 0.25 // how far the member moves along the spring (vivaldi 3.4)
+	errorGain        = 0.25 // c_e in vivaldi 3.4: how much one measurement changes the error
+	stepGain         = 0.25 // c_c in vivaldi 3.4: how far the member moves along the spring
 	adjustmentWindow = 20   // number of measurements averaged into the adjustment
 	medianFilterSize = 3    // number of RTT samples per peer in the median filter
 	gravityRho       = 150  // the radius, in seconds, at which gravity is strong
@@ -64,9 +64,9 @@ func (c *Client) Peers() int { return len(c.peers) }
 // Forget drops the samples of a peer.
 func (c *Client) Forget(peer string) { delete(c.peers, peer) }
 
-// Update adjusts the coordinate using the measured RTT to a peer and other, the
-// coordinate that the peer sent. If the measurement is invalid, Update returns an error
-// and changes nothing.
+// Update adjusts this member's coordinate after a measurement. rtt is the measured
+// round-trip time to peer, and other is the coordinate that peer sent. If the
+// measurement is invalid, Update returns an error and changes nothing.
 func (c *Client) Update(peer string, other Coordinate, rtt time.Duration) error {
 	switch {
 	case rtt < 0 || rtt > maxRTT:
@@ -156,8 +156,9 @@ func (c *Client) randomUnitVector() (v [Dimensions]float64) {
 	return v
 }
 
-// updateAdjustment updates the mean of the residuals that the space cannot model. Each
-// of two members contributes half of its mean to a prediction (Lee 2010).
+// updateAdjustment records the residual, which is the measured RTT minus the distance
+// between the coordinates. It sets Adjustment to half the mean of the recent residuals,
+// because a prediction adds the adjustments of both members (Lee 2010).
 func (c *Client) updateAdjustment(other *Coordinate, rtt float64) {
 	c.residuals[c.nextResidual] = rtt - c.coord.rawDistance(other)
 	c.nextResidual = (c.nextResidual + 1) % adjustmentWindow

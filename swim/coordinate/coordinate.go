@@ -97,8 +97,8 @@ func appendFloat(dst []byte, v float64) []byte {
 	return binary.BigEndian.AppendUint64(dst, math.Float64bits(v))
 }
 
-// Decode decodes a coordinate written by Append. It fails r if the coordinate is not
-// Valid.
+// Decode decodes a coordinate written by Append. If the coordinate is not Valid, Decode
+// records an error in r and returns the zero Coordinate.
 func Decode(r *wire.Reader) Coordinate {
 	b := r.Next(Size)
 	if r.Err() != nil {

@@ -24,15 +24,15 @@
 //	 o-->  the local point moves by a quarter of the difference, or less
 //	       if its error estimate is lower than the peer's
 //
-// Each member moves only its own point. Coordinates need no messages of their own,
-// because the failure detector's pings provide the measurements (vivaldi 3).
+// Each member moves only its own point. Coordinates need no extra messages, because the
+// failure detector's pings provide the measurements (vivaldi 3).
 //
 //	Vec         the point; distances between points obey the triangle inequality
 //	Height      the latency of the member's access link, which is part of every
 //	            path and cannot be modeled by a point (vivaldi 5.4)
 //	Error       the relative prediction error; the member with the larger error
 //	            moves farther
-//	Adjustment  the mean of the last 20 residuals that the space cannot model
+//	Adjustment  a correction based on the last 20 prediction errors (residuals)
 //
 // All fields except Error are in seconds. The predicted RTT between a and b is
 //

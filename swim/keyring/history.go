@@ -12,8 +12,9 @@ import (
 // is immutable, and the zero value is empty.
 //
 // Each key has a counter of its removals and reinstallations, so an odd count means
-// that the key is removed. The higher of two counts is the more recent, so members
-// converge regardless of the order in which they merge histories (a causal-length set).
+// that the key is removed. When two histories are merged, the higher count wins because
+// it is more recent. Members therefore converge regardless of the order of merges. This
+// structure is known as a causal-length set.
 type History struct{ records []record } // least recently changed first
 
 type record struct {
@@ -76,7 +77,8 @@ func (r *Ring) CatchUp(local History, peerKeys []Key, peer History) (*Ring, Hist
 	merged := local
 	for _, rec := range peer.records {
 		localCount := merged.changeCount(rec.digest)
-		// Two full histories must not keep displacing each other's records.
+		// If the history is full, add a record only for a key in the ring. Otherwise
+		// two full histories would keep evicting each other's records.
 		canAdd := localCount > 0 || len(merged.records) < maxRecords ||
 			slices.ContainsFunc(r.keys, func(s sealer) bool { return s.key.digest() == rec.digest })
 		if rec.changes > localCount && canAdd {
@@ -86,13 +88,13 @@ func (r *Ring) CatchUp(local History, peerKeys []Key, peer History) (*Ring, Hist
 	keys := r.Keys()
 	if merged.Removed(keys[0]) {
 		if len(peerKeys) == 0 || merged.Removed(peerKeys[0]) {
-			return r, local // no other key is known to work
+			return r, local // keep the removed primary; there is no usable replacement
 		}
 		keys[0] = peerKeys[0]
 	}
 	for _, k := range peerKeys {
 		if local.Removed(k) {
-			keys = append(keys, k) // kept only if the peer has seen it reinstalled
+			keys = append(keys, k) // deleted again below unless the peer has seen it reinstalled
 		}
 	}
 	next, err := New(slices.DeleteFunc(keys, merged.Removed)...)

@@ -80,10 +80,10 @@ func TestOpenRequiresMatchingContext(t *testing.T) {
 	r := newTestRing(t, keyA)
 	sealed := r.Seal(nil, testContext, Nonce{7}, []byte("x"))
 	for name, other := range map[string]Context{
-		"another label":        {Label: "dc2", Kind: Datagram},
-		"no label":             {Kind: Datagram},
-		"another kind":         {Label: "dc1", Kind: Exchange},
-		"another conversation": {Label: "dc1", Kind: Datagram, Previous: Nonce{1}},
+		"another label":          {Label: "dc2", Kind: Datagram},
+		"no label":               {Kind: Datagram},
+		"another kind":           {Label: "dc1", Kind: Exchange},
+		"another previous nonce": {Label: "dc1", Kind: Datagram, Previous: Nonce{1}},
 	} {
 		if plain, _, err := r.Open(other, sealed); err == nil {
 			t.Errorf("%s: Open() = %q, want an error", name, plain)

@@ -44,8 +44,8 @@ type Reply struct {
 	Err  string
 }
 
-// Size limits in bytes: MaxControl for a Request or Reply, maxErrLen for the error in a
-// reply, and maxSecretLen for a key.
+// Size limits in bytes: MaxControl for an encoded Request or Reply, maxErrLen for the
+// error in a reply, and maxSecretLen for a key.
 const (
 	MaxControl   = 2048
 	maxErrLen    = 1024

@@ -39,7 +39,7 @@ type Context struct {
 	Previous Nonce // nonce of the message that this one responds to; zero for the first
 }
 
-// Errors returned when a message cannot be opened.
+// Errors returned by Open. ErrClear means that the message is in cleartext.
 var (
 	ErrClear     = errors.New("message is not encrypted")
 	ErrKey       = errors.New("no installed key can decrypt the message")
@@ -52,8 +52,8 @@ func (c Context) additionalData() []byte {
 	return append(wire.AppendString(b, c.Label), c.Previous[:]...)
 }
 
-// IsSealed reports whether a message's header marks it as encrypted and, if so, returns
-// its kind.
+// IsSealed returns the kind of an encrypted message. sealed is false if the header does
+// not mark the message as encrypted.
 func IsSealed(b []byte) (kind Kind, sealed bool) {
 	if len(b) < 2 || b[0] != version {
 		return 0, false

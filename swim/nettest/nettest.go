@@ -25,7 +25,8 @@ type Handler struct {
 	Reply  func(id swim.StreamID, b []byte, err error)
 }
 
-// Edge is one member's connection to the network.
+// Edge is one member's network endpoint. Do sends the given datagrams and starts the
+// given stream exchanges.
 type Edge struct {
 	Addr  netip.AddrPort // the address at which peers reach this edge
 	Do    func(packets []swim.Packet, streams []swim.Stream)

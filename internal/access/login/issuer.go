@@ -12,8 +12,8 @@ import (
 
 // Timing of the cache of an issuer's keys. Ages are measured from the start of a fetch.
 const (
-	refreshAfter = 10 * time.Second // a login with a cached key triggers a fetch after this age
-	minFetchGap  = time.Second      // any other login does after this age, so that clients cannot flood the issuer
+	refreshAfter = 10 * time.Second // key age at which a login with a cached key triggers a fetch
+	minFetchGap  = time.Second      // minimum time between fetches, so that clients cannot flood the issuer
 	refreshWait  = 3 * time.Second  // how long a fetch delays logins with a cached key
 	maxCacheAge  = time.Hour        // how long keys and the discovery document stay valid while fetches fail
 )

@@ -46,8 +46,9 @@ func (l *leeway) UnmarshalJSON(b []byte) error {
 
 func (l leeway) seconds() float64 { return float64(min(max(0, l), maxLeeway)) }
 
-// ConvertConsulLeeways rewrites the leeways in a Consul auth method Config that would otherwise
-// be misread as seconds.
+// ConvertConsulLeeways rewrites the small unitless leeways in a Consul auth method
+// Config as duration strings. Consul means nanoseconds, but this package would read
+// them as seconds.
 func ConvertConsulLeeways(config map[string]any) {
 	for key, v := range config { // unordered: each entry is changed independently
 		n, err := strconv.ParseFloat(fmt.Sprint(v), 64)

@@ -47,8 +47,8 @@ type configurableMethod interface {
 }
 
 // New returns the Method for a configuration. New makes no requests; the Method uses n
-// to reach its issuer. Because they may already be stored, New accepts some
-// configurations that [Check] rejects. It caps their leeways and ignores their weak
+// to reach its issuer. New accepts some configurations that [Check] rejects, because an
+// earlier release may have stored them. It caps their leeways and ignores their weak
 // keys.
 func New(n network.Network, kind string, config []byte) (Method, error) {
 	return parse(n, kind, config)

@@ -43,7 +43,8 @@ func parseToken(bearer string) (t signedToken, err error) {
 	return t, nil
 }
 
-// A member is a registered JSON member name, with a check for the type of its value.
+// A member is a JSON member name that an RFC defines, with a check for the type of its
+// value.
 type member struct {
 	name  string
 	valid func(any) bool

@@ -88,6 +88,8 @@ func (a *ACL) downPolicySetting() setting {
 	return oneOf(&a.DownPolicy, string(acl.DownExtend), string(acl.DownAsync), string(acl.DownDeny), string(acl.DownAllow))
 }
 
+// oneOf returns a setting for a string that must be empty or one of choices, ignoring
+// case.
 func oneOf(p *string, choices ...string) setting {
 	return parsed(p, func(s string) error {
 		if *p = strings.ToLower(s); s != "" && !slices.Contains(choices, *p) {
@@ -97,8 +99,8 @@ func oneOf(p *string, choices ...string) setting {
 	})
 }
 
-// tokenSetting returns the setting for the token with purpose p. finishACL validates the
-// token.
+// tokenSetting returns the setting for the token with purpose p. finishACL validates
+// the token.
 func (a *ACL) tokenSetting(p access.Purpose) setting {
 	return secret(parsed(nil, func(s string) error { a.setToken(p, s); return nil }))
 }

@@ -103,6 +103,7 @@ func (b *builder) finishAddresses(env Environment) (warnings []string, err error
 	return warnings, err
 }
 
+// finishFamilies parses the advertised addresses that are specific to IPv4 or IPv6.
 func (b *builder) finishFamilies() (err error) {
 	a, text := &b.Addresses, &b.families
 	for _, f := range []struct {
@@ -154,8 +155,8 @@ func (a *Addresses) Tagged() map[string]string {
 // every system.
 const maxSocketPath = 103
 
-// extractSockets moves the Unix sockets in addresses.http to c.Sockets and returns the
-// remaining addresses.
+// extractSockets copies the Unix socket paths in addresses.http to Config.Sockets and
+// returns the remaining addresses.
 func (b *builder) extractSockets() string {
 	var ips []string
 	for _, s := range strings.Fields(b.httpAddr) {
@@ -194,7 +195,7 @@ func parseAddrs(key, value, clientAddr string) ([]netip.Addr, error) {
 	return out, nil
 }
 
-// sharedAddressSpace is the shared address space of RFC 6598, which many container clusters
+// sharedAddressSpace is the address range of RFC 6598, which many container clusters
 // use as their private network.
 var sharedAddressSpace = netip.MustParsePrefix("100.64.0.0/10")
 

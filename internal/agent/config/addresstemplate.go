@@ -22,8 +22,8 @@ type Interface struct {
 	Default bool // the default route uses this interface
 }
 
-// expandAddress expands the templates in an address, which lets many machines share one
-// configuration file:
+// expandAddress expands the templates in an address. Templates let many machines share
+// one configuration file:
 //
 //	{{ GetPrivateIP }}
 //	{{ GetInterfaceIP "eth0" }}

@@ -34,8 +34,8 @@ func (a Autopilot) StateConfig() state.AutopilotConfig {
 	}
 }
 
-// autopilot returns the setting for the autopilot block. Consul starts with any
-// duration, so a duration that the cluster would reject is only a warning.
+// autopilot returns the setting for the autopilot block. Consul accepts any duration at
+// startup, so a duration that the cluster would reject causes only a warning.
 func (b *builder) autopilot() setting {
 	a := &b.Autopilot
 	validatedDuration := func(p *time.Duration) setting {

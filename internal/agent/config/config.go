@@ -58,7 +58,7 @@ type Server struct {
 
 // Storage specifies where the agent stores its data.
 type Storage struct {
-	Dir      string `key:"data_dir"` // "" if Memory is set
+	Dir      string `key:"data_dir"` // "" if InMemory is set
 	InMemory bool   `key:"-dev"`     // write nothing to disk (-dev)
 	PIDFile  string `key:"pid_file"` // "" for none
 }
@@ -118,8 +118,8 @@ type Join struct {
 	ReapAfterWAN time.Duration `key:"reconnect_timeout_wan"`
 }
 
-// Encrypt configures gossip encryption. Incoming and Outgoing allow encryption to be
-// enabled in stages in a running cluster.
+// Encrypt configures gossip encryption. VerifyIncoming and VerifyOutgoing allow
+// encryption to be enabled in stages in a running cluster.
 type Encrypt struct {
 	Key            keyring.Key `key:"encrypt"`                 // if zero, gossip is encrypted only if the data directory has a keyring
 	VerifyIncoming bool        `key:"encrypt_verify_incoming"` // accept only encrypted gossip
@@ -234,8 +234,8 @@ type UI struct {
 type Limits struct {
 	HTTPConns       int  `key:"limits.http_max_conns_per_client"` // connections from one client address; 0 means no limit
 	BlockingQueries int  `key:"limits.http_max_blocking_queries"` // concurrent blocking queries
-	KVValueBytes    int  `key:"limits.kv_max_value_size"`         // bytes
-	TxnBodyBytes    int  `key:"limits.txn_max_req_len"`           // bytes
+	KVValueBytes    int  `key:"limits.kv_max_value_size"`
+	TxnBodyBytes    int  `key:"limits.txn_max_req_len"`
 	Rate            Rate `key:"limits.request_limits."`
 
 	SessionTTLMin time.Duration `key:"session_ttl_min"` // for sessions with a TTL

@@ -207,7 +207,7 @@ func TestFlagsAreDistinct(t *testing.T) {
 					t.Errorf("flag -%s is defined twice", name)
 				}
 				seen[name] = true
-				if o.set == nil && !slices.Contains([]string{"dev", "config-file", "config-dir", "config-format", "hcl"}, name) { // see define
+				if o.set == nil && !slices.Contains([]string{"dev", "config-file", "config-dir", "config-format", "hcl"}, name) { // arguments.define handles these flags
 					t.Errorf("flag -%s has no setter", name)
 				}
 			}

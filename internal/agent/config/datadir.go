@@ -32,11 +32,11 @@ func (b *builder) isStateFile(name string, env Environment) bool {
 	}
 	var members map[string]json.RawMessage
 	if json.Unmarshal(text, &members) != nil {
-		return json.Valid(text) // a syntax error must be reported
+		return json.Valid(text) // a file with a syntax error is loaded, so that the error is reported
 	}
 	keys := b.keys()
 	for key := range members {
-		if _, ok := keys[key]; ok { // not keys.find: state has keys such as "Datacenter"
+		if _, ok := keys[key]; ok { // match exactly, because state files have keys such as "Datacenter"
 			return false
 		}
 	}

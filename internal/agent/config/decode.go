@@ -72,8 +72,8 @@ func (d *decoder) expectKind(v *hcl.Value, k hcl.Kind) bool {
 	if v.Kind == k {
 		return true
 	}
-	// Do not print a possible secret. A scalar in place of a list or object counts as
-	// one, because its key is unknown.
+	// Do not print a value that may be a secret. A scalar found in place of a list or
+	// object may be one, because there is no nested key that says what it holds.
 	if d.secret || k == hcl.Object || k == hcl.List || !isHarmless(v.Text) {
 		d.fail(v.Offset, "expected %v, found %v", k, v.Kind)
 	} else {
@@ -169,8 +169,8 @@ func optionalBool(p **bool) setting {
 }
 
 // number returns a setting for an integer. An out-of-range value is not worth stopping
-// the agent for, so it is clamped with a warning. If the value is 0 and that is below
-// the minimum, the default is used instead.
+// the agent for, so it is clamped with a warning. If the value is zero or negative and
+// lo is positive, the current value (usually the default) is kept instead.
 func number(p *int, lo, hi int) setting {
 	return integer(p, func(d *decoder, v *hcl.Value, n int) {
 		if warning := storeClamped(p, n, lo, hi); warning != "" {
@@ -238,6 +238,7 @@ func rate(p *float64) setting {
 	}}
 }
 
+// seconds returns a setting for a whole number of seconds.
 func seconds(p *uint32) setting {
 	n := 0
 	read := number(&n, 0, 1<<31-1)
@@ -298,8 +299,8 @@ func listOf(item setting) setting {
 	}}
 }
 
-// mapSetting returns a setting that calls set for each member of an object with arbitrary
-// keys.
+// mapSetting returns a setting that calls set for each member of an object with
+// arbitrary keys.
 func mapSetting(form string, set func(d *decoder, key string, v *hcl.Value)) setting {
 	return setting{form: form, set: func(d *decoder, v *hcl.Value) {
 		if v = mergeBlocks(v); !d.expectKind(v, hcl.Object) {
@@ -323,7 +324,8 @@ func stringMap(p *map[string]string) setting {
 }
 
 // parsed returns a setting that passes a string to set and reports its error. field
-// points to the value that set assigns, or is nil if that value has a different form.
+// points to the variable that set assigns, so that [Keys] can show its default. It is
+// nil if the variable does not print like the configured value.
 func parsed(field any, set func(string) error) setting {
 	return setting{form: "string", field: field, set: func(d *decoder, v *hcl.Value) {
 		if d.expectKind(v, hcl.String) {

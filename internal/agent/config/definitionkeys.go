@@ -16,7 +16,8 @@ import (
 )
 
 // Package api parses the fields of services and checks, both in files and in requests.
-// This file passes it one field at a time, so that each error has a position.
+// The code in this file passes the fields to package api one at a time, so that each
+// error has a position.
 
 // parsedService is a service definition as read from a file.
 type parsedService struct {
@@ -33,9 +34,9 @@ type parsedCheck struct {
 	err   error // why the check is unusable
 }
 
-// withKeys adds the space-separated keys to t, all with setting s. Keys without a
-// setter are parsed by package api, and are listed only for the manual, spelling
-// suggestions and secret masking.
+// withKeys adds the space-separated keys to t, all with setting s, and returns t. Keys
+// without a setter are parsed by package api, and are listed only for the manual,
+// spelling suggestions and secret masking.
 func (t table) withKeys(s setting, keys string) table {
 	for key := range strings.FieldsSeq(keys) {
 		t[key] = s
@@ -134,16 +135,18 @@ func readCheck(d *decoder, v *hcl.Value) (r parsedCheck, ok bool) {
 func (d *decoder) definition(v *hcl.Value, def json.Unmarshaler, t table) bool {
 	for _, m := range mergeBlocks(v).Members {
 		key, listed := t.find(m.Key)
-		if !listed && setField(def, m.Key, &hcl.Value{}) == nil { // null changes nothing
+		if !listed && setField(def, m.Key, &hcl.Value{}) == nil { // test whether def knows the key; a null value changes nothing
 			key, t[m.Key] = m.Key, setting{secret: true}
 		}
 		if s, ok := t[key]; ok && (s.set == nil || d.forAPI && s.ignoredBecause != "") {
 			s.set = func(d *decoder, v *hcl.Value) {
 				if s.form == "object" || strings.HasPrefix(s.form, "pairs") {
-					if v = mergeBlocks(v); v.Kind == hcl.List && isBlank(v) { // any number of blocks, even none
+					if v = mergeBlocks(v); v.Kind == hcl.List && isBlank(v) { // an empty list means zero blocks
 						return
 					}
 				}
+				// A bare number is in nanoseconds. If it is below a millisecond, the
+				// unit was probably forgotten.
 				if n, _ := strconv.ParseFloat(v.Text, 64); s.form == "duration" && v.Kind == hcl.Number && n != 0 && n < 1e6 && !d.forAPI {
 					d.fail(v.Offset, "expected a duration with a unit, such as \"%ss\", found %v", v.Text, v)
 				} else if err := setField(def, key, v); err != nil {

@@ -8,11 +8,11 @@
 // A later source overrides an earlier one. Lists (retry_join, recursors,
 // services, checks) are appended.
 //
-// Each key is one entry in a table (keys.go and definitions.go) that maps its name to a
-// setting, which stores the value. The tables form the complete schema, and [Keys]
-// lists them for the manual. An unknown key is an error that suggests the most similar
-// known key. A Consul key that has no effect in Praetor (unsupported.go) produces a
-// warning. Every message shows the position in the file:
+// Each key is one entry in a table (keys.go and definitionkeys.go) that maps its name
+// to a setting, which decodes and stores the value. The tables form the complete
+// schema, and [Keys] lists them for the manual. An unknown key is an error that
+// suggests the most similar known key. A Consul key that has no effect in Praetor
+// (unsupported.go) produces a warning. Every message shows the position in the file:
 //
 //	web.json:4:17: service.check.interval: expected a duration such as "30s" or "5m", found "30 sec"
 //	    "interval": "30 sec"

@@ -51,7 +51,7 @@ func (b *builder) finish(env Environment) ([]string, error) {
 }
 
 // finishDurations replaces zero durations that the agent cannot run with. They are not
-// errors, because Consul starts with 0 in all these settings.
+// errors, because Consul accepts 0 for all these settings.
 func (b *builder) finishDurations(Environment) (warnings []string, err error) {
 	replace := func(key string, p *time.Duration, fallback time.Duration) {
 		if *p == 0 {
@@ -77,6 +77,7 @@ func (b *builder) finishDurations(Environment) (warnings []string, err error) {
 	return warnings, nil
 }
 
+// finishRole validates the server and bootstrap settings.
 func (b *builder) finishRole(Environment) (warnings []string, err error) {
 	s := &b.Server
 	if b.Storage.InMemory && !s.Enabled { // -dev -server=false is an in-memory client

@@ -190,7 +190,7 @@ type arguments struct {
 	files       []configPath           // in the order given
 	defaultHCL  bool                   // parse files as HCL by default
 	hclSnippets []string               // values of -hcl
-	beforeFiles []func(*builder) error // list flags, applied before the files
+	beforeFiles []func(*builder) error // join and recursor flags, whose values precede those in files
 	afterFiles  []func(*builder) error // all other flags, applied after the files
 
 	warnings []string // about flags that have no effect

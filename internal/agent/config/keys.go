@@ -403,8 +403,8 @@ func (b *builder) dnsKeys() table {
 	}
 }
 
-// truncateSetting returns the setting that enables or disables the TC bit for all clients. By
-// default, the bit is set only for clients that can use TCP.
+// truncateSetting returns the setting that enables or disables the TC bit for all
+// clients. By default, the bit is set only for clients that can use TCP.
 func truncateSetting(c *DNS) setting {
 	return setting{form: "boolean", set: func(d *decoder, v *hcl.Value) {
 		if d.expectKind(v, hcl.Bool) {

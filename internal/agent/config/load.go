@@ -28,7 +28,7 @@ type Environment struct {
 	Interfaces   func() ([]Interface, error)
 	LookupHost   func(name string) ([]string, error) // nil to accept only IP addresses
 	OtherMachine bool                                // the configuration is for another machine, whose interfaces are unknown
-	ReadFile     func(name string) ([]byte, error)   // at most the first maxFileSize+1 bytes
+	ReadFile     func(name string) ([]byte, error)   // reads at most maxFileSize+1 bytes
 	ReadDir      func(name string) ([]string, error) // sorted names of the files in a directory
 }
 

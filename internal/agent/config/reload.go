@@ -39,7 +39,7 @@ func Reload(running, next *Config) (*Config, []string) {
 			return
 		}
 		change := fmt.Sprintf("is now %v in the files but %v in the running agent", newValue, oldValue)
-		if key == "http_config.response_headers" { // the only secret setting here whose type prints its value
+		if key == "http_config.response_headers" { // may contain secrets; the other secret types redact themselves
 			change = "has changed in the files"
 		}
 		warnings = append(warnings, redact.Text(key+" "+change+": restart the agent to apply the change"))
@@ -47,8 +47,8 @@ func Reload(running, next *Config) (*Config, []string) {
 	return &c, warnings
 }
 
-// KeysRequiringRestart returns the sorted keys that differ between running and next and take
-// effect only after a restart.
+// KeysRequiringRestart returns the sorted keys that differ between running and next and
+// take effect only after a restart.
 func KeysRequiringRestart(running, next *Config) (keys []string) {
 	forEachDiff("", reflect.ValueOf(*running), reflect.ValueOf(*next), func(key string, _, _ reflect.Value) {
 		if key == "leave on interrupt" {

@@ -16,9 +16,9 @@ func secret(s setting) setting {
 	return s
 }
 
-// publicKeys records in public, for each folded key name, whether its values may be
-// shown. A line that fails to parse cannot be located in the schema, so a name is
-// public only if it is not secret anywhere.
+// publicKeys records in public whether the values of each key may be shown, indexed by
+// foldKey. When a line fails to parse, its position in the schema is unknown. A key
+// name is therefore public only if no table marks it as secret.
 func (t table) publicKeys(public map[string]bool) map[string]bool {
 	for key, s := range t {
 		name := foldKey(key)
@@ -32,8 +32,9 @@ func (t table) publicKeys(public map[string]bool) map[string]bool {
 	return public
 }
 
-// public caches the schema's publicKeys. It is initialized lazily to avoid an
-// initialization cycle: the schema's setters report errors, which use it.
+// publicKeyCache caches the schema's publicKeys. It is initialized lazily to avoid an
+// initialization cycle: the schema's setters report errors, and error reporting reads
+// the cache.
 var (
 	schemaOnce     sync.Once
 	publicKeyCache map[string]bool

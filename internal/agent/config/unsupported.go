@@ -9,9 +9,9 @@ const (
 	retriesForever  = "a server retries indefinitely, because its datacenter works without the others"
 )
 
-// unsupportedKeys maps the keys of Consul features that Praetor lacks to the reason. An
-// agent can start with a configuration written for Consul, and logs which keys have no
-// effect.
+// unsupportedKeys maps the keys of Consul features that Praetor lacks to the reason why
+// they have no effect. An agent can start with a configuration written for Consul, and
+// logs a warning for each of these keys.
 var unsupportedKeys = map[string]string{
 	"connect": noMesh, "config_entries": noMesh, "enable_central_service_config": noMesh, "xds": noMesh,
 	"peering": noMesh, "default_intention_policy": noMesh,

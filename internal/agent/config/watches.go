@@ -49,6 +49,7 @@ func (b *builder) watch(d *decoder, v *hcl.Value) {
 	w := newWatch()
 	before := len(d.errs)
 	d.object(v, watchKeys(&w))
+	// "-" marks the types that require no argument.
 	requiredArg := map[string]string{"key": w.Key, "keyprefix": w.Prefix, "service": w.Service, "services": "-", "nodes": "-", "checks": "-", "event": "-"}
 	value, known := requiredArg[w.Type]
 	switch {
@@ -68,8 +69,8 @@ func (b *builder) watch(d *decoder, v *hcl.Value) {
 	}
 }
 
-// stringOrList returns a setting that decodes a list with list and any other value with
-// single.
+// stringOrList returns a setting that uses the list setting if the value is a list, and
+// the single setting otherwise.
 func stringOrList(single, list setting) setting {
 	return setting{form: "string or list of strings", set: func(d *decoder, v *hcl.Value) {
 		if v.Kind == hcl.List {

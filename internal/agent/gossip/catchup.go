@@ -23,8 +23,8 @@ import (
 //
 // It requests the history by sending two list requests on one connection
 // (keyring_rpc.go). The peer follows its second reply with a frame that contains the
-// history. A release that predates histories replies to both requests and closes the
-// connection.
+// history. A peer whose release has no key history replies to both requests and closes
+// the connection.
 
 // HistorySuffix is appended to the name of a keyring file to form the name of its
 // history file. The history contains no keys, so it is written even if the keyring is

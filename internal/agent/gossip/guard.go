@@ -31,15 +31,15 @@ type Guard struct {
 	// failure, agents with an outdated configuration could form a pool using a removed
 	// key.
 	spare atomic.Pointer[keyring.Ring]
-	// retainedSpare is a copy of spare that remains usable until retainedUntil. Agents that
-	// missed the same rotation may find each other first and discard their spares. With
-	// retainedSpare, they still switch to the configured key when a peer's history shows
-	// that their key was removed.
+	// retainedSpare is a copy of spare that remains usable until retainedUntil. Agents
+	// that missed the same rotation may find each other first and discard their spares.
+	// With retainedSpare, they still switch to the configured key when a peer's history
+	// shows that their key was removed.
 	retainedSpare *keyring.Ring
 	retainedUntil time.Time
-	// sendPlaintext and acceptPlaintext allow encryption to be enabled in stages in a running
-	// cluster. First, all agents get a key with both options set. Then sendPlaintext is
-	// turned off on all agents, and finally acceptPlaintext.
+	// sendPlaintext and acceptPlaintext allow encryption to be enabled in stages in a
+	// running cluster. First, all agents get a key with both options set. Then
+	// sendPlaintext is turned off on all agents, and finally acceptPlaintext.
 	sendPlaintext, acceptPlaintext bool
 	rejectPlaintext                atomic.Bool               // overrides acceptPlaintext
 	twin                           *Guard                    // the other pool's guard, which mirrors key changes; may be nil
@@ -165,7 +165,8 @@ func (g *Guard) sealWith(r *keyring.Ring, kind keyring.Kind, previous keyring.No
 	return r.Seal(nil, g.context(kind, previous), n, b), n
 }
 
-// adoptSpare replaces the ring with spare, after a peer has accepted spare's primary key.
+// adoptSpare replaces the ring with spare, after a peer has accepted spare's primary
+// key.
 func (g *Guard) adoptSpare(spare *keyring.Ring) {
 	g.ringMu.Lock()
 	defer g.ringMu.Unlock()
@@ -235,6 +236,7 @@ func (g *Guard) openDatagram(from netip.AddrPort, b []byte) (plain []byte, ok bo
 	return plain, true
 }
 
+// recordNonce remembers n and reports whether it is new.
 func (g *Guard) recordNonce(n keyring.Nonce) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

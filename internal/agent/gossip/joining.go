@@ -111,7 +111,7 @@ func (p *Pool) JoinCluster(ctx context.Context, onContacted func()) error {
 			onContacted()
 		}
 		if n > 0 || err == nil { // without an error, this agent is the only target
-			p.log.Info("agent: joined the gossip pool", "through", n)
+			p.log.Info("agent: joined the gossip pool", "peers", n)
 			p.mergeSplitPools(ctx, targets)
 			return nil
 		}
@@ -129,7 +129,7 @@ func (p *Pool) JoinCluster(ctx context.Context, onContacted func()) error {
 		}
 		wait = join.Backoff(wait, p.join.MaxInterval)
 		pause := p.jitter(wait)
-		p.log.Warn(msg, "in", pause.Round(time.Millisecond), "error", err)
+		p.log.Warn(msg, "retry_in", pause.Round(time.Millisecond), "error", err)
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -168,15 +168,15 @@ func (p *Pool) mergeSplitPools(ctx context.Context, initial []string) {
 		for _, addr := range p.missingAddrs(ctx, targets, aliases) {
 			if err := p.joinAddr(ctx, addr); err == nil {
 				aliases[addr] = true
-				p.log.Info("agent: merged with a separate part of the gossip pool", "through", addr)
+				p.log.Info("agent: merged with a separate part of the gossip pool", "peer", addr)
 				break // the other addresses may belong to the same part
 			}
 		}
 	}
 }
 
-// missingAddrs resolves targets and returns a random sample of the addresses that
-// join.Missing selects.
+// missingAddrs resolves targets and returns a random sample of the addresses at which
+// no live or failed member is known. See [join.Missing].
 func (p *Pool) missingAddrs(ctx context.Context, targets []string, aliases map[netip.AddrPort]bool) (list []netip.AddrPort) {
 	for _, t := range targets {
 		addrs, _ := p.resolve(ctx, t)

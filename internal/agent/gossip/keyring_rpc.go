@@ -76,9 +76,9 @@ func (g *Guard) serveKeyringRPC(c net.Conn, b []byte) {
 	}
 }
 
-// Do applies a request to g's ring and makes the same change to the twin's ring. A
-// server is also in the WAN pool, where the member that requested the change may not
-// know it.
+// Do applies a request to g's ring and makes the same change to the twin's ring. The
+// twin is updated here because the member that requested the change may not see this
+// server in the WAN pool.
 func (g *Guard) Do(req keyring.Request) keyring.Reply {
 	reply := g.applyRequest(req)
 	if g.twin != nil && req.Op != keyring.List && reply.Err == "" {

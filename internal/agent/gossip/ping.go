@@ -9,7 +9,7 @@ import (
 )
 
 // Ping sends a datagram to a member, regardless of its state, and waits for the ack.
-// ctx must eventually be done, because the ack may never arrive.
+// ctx should have a deadline, because the ack may never arrive.
 func (p *Pool) Ping(ctx context.Context, member string) error {
 	var id swim.PingID
 	var err error

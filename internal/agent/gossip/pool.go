@@ -29,8 +29,8 @@ import (
 //	+---------------------------+    +---------------------------+
 //	    s1.dc1  s2.dc1  s3.dc1   WAN   s4.dc2  s5.dc2  s6.dc2
 type Pool struct {
-	// Loop runs the membership core. On a server, that core is part of the server core,
-	// and the server's driver takes over the loop.
+	// Loop is the event loop that runs the membership core. On a server, the membership
+	// core is part of the server core, and the server's driver takes over the loop.
 	Loop   *loop.Loop
 	Guard  *Guard
 	core   *swim.Pool
@@ -38,7 +38,7 @@ type Pool struct {
 	log    *slog.Logger
 	events Events
 
-	// Pending joins, pings and leaves. Only the loop accesses them.
+	// Pending joins, pings and leaves. Only the goroutine that runs Loop accesses them.
 	joins   map[netip.AddrPort][]chan error
 	pings   map[swim.PingID]chan struct{}
 	leaving []chan struct{}
@@ -54,7 +54,8 @@ type Pool struct {
 	left   bool       // the file records that the agent has left
 }
 
-// Events holds callbacks that run on the pool's loop. Any of them may be nil.
+// Events holds callbacks that run on the goroutine of Pool.Loop. Any of them may be
+// nil.
 type Events struct {
 	OnChange    func([]swim.Member)              // the members have changed; the list includes pruned ones
 	OnReturn    func()                           // other members had marked this agent as failed or left
@@ -124,8 +125,8 @@ func (p *Pool) Coordinate(ctx context.Context) (c coordinate.Coordinate, ok bool
 	return c, ok, err
 }
 
-// Coordinates returns the known network coordinates of the listed members, by name.
-// Coordinates are comparable only within one pool.
+// Coordinates returns the known network coordinates of the members, by name, excluding
+// pruned members. Coordinates are comparable only within one pool.
 func (p *Pool) Coordinates(ctx context.Context) (map[string]coordinate.Coordinate, error) {
 	all := map[string]coordinate.Coordinate{}
 	err := p.Loop.Call(ctx, func(time.Duration) {
@@ -139,7 +140,7 @@ func (p *Pool) Coordinates(ctx context.Context) (map[string]coordinate.Coordinat
 }
 
 // RTT returns the round-trip time to a member, or 0 if it has not been measured. It
-// must be called on the pool's loop.
+// must be called on the goroutine of p.Loop.
 func (p *Pool) RTT(member string) time.Duration { return p.core.RTT(member) }
 
 // SetTags changes the tags that this agent advertises to the pool.
@@ -220,6 +221,8 @@ func (p *Pool) handleEvents(events []swim.Event) {
 	}
 }
 
+// publishMembers updates the list that Members returns, and notifies Events.OnChange
+// and persistMembers.
 func (p *Pool) publishMembers() {
 	all := p.core.Members()
 	listed := slices.DeleteFunc(slices.Clone(all), func(m swim.Member) bool { return m.State == swim.Pruned })

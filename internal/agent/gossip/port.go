@@ -28,6 +28,7 @@ type Port struct {
 	Guard *Guard
 	log   *slog.Logger
 
+	// Handlers for incoming datagrams and exchanges. Set them before calling Run.
 	Packet func(from netip.AddrPort, b []byte)
 	Stream func(ctx context.Context, from netip.AddrPort, b []byte) ([]byte, error)
 
@@ -45,8 +46,9 @@ const (
 	maxInboundStreams  = 128
 	maxOutboundStreams = 128
 	inboundSlotWait    = 100 * time.Millisecond
-	// In a pool of thousands of members, a full-state exchange keeps the loop busy for
-	// milliseconds. On a server, the same loop also sends Raft heartbeats.
+	// In a pool of thousands of members, a full-state exchange keeps the event loop
+	// busy for milliseconds. The number of these exchanges is limited because, on a
+	// server, the same loop also sends Raft heartbeats.
 	maxActiveStateSyncs = 4
 	maxQueuedStateSyncs = 24
 	stateSyncWait       = 3 * time.Second

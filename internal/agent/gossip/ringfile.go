@@ -46,7 +46,7 @@ func (g *Guard) loadRing(path string, configured keyring.Key) error {
 		}
 		if r != nil {
 			if removed {
-				g.log.Warn("agent: the configured gossip key was removed from the keyring and is ignored; set encrypt to the current key", "record", g.historyFile)
+				g.log.Warn("agent: the configured gossip key was removed from the keyring and is ignored; set encrypt to the current key", "history_file", g.historyFile)
 				configured = keyring.Key{}
 			}
 			if !configured.IsZero() && configured != r.Primary() {

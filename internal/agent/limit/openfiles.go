@@ -16,7 +16,7 @@ type OpenFiles int
 const (
 	reservedFiles = 100
 	LowFileLimit  = 4096    // the agent warns if the limit is below this
-	maxFileLimit  = 1 << 20 // assumed if the limit is unknown
+	maxFileLimit  = 1 << 20 // upper bound; also assumed if the limit is unknown
 )
 
 // share returns the fraction num/denom of the unreserved files, capped at limit.
@@ -32,12 +32,14 @@ func (n OpenFiles) HTTPConns(isServer bool) int {
 	return n.share(3, 4, maxFileLimit)
 }
 
-// ServerPortConns returns the maximum number of connections to the server port.
+// ServerPortConns returns the maximum number of connections to the server port, at most
+// limit.
 func (n OpenFiles) ServerPortConns(limit int) int { return n.share(1, 4, limit) }
 
-// GossipConns returns the maximum number of incoming connections to one gossip port.
+// GossipConns returns the maximum number of incoming connections to one gossip port, at
+// most limit.
 func (n OpenFiles) GossipConns(limit int) int { return n.share(1, 16, limit) }
 
-// DNSConns returns the maximum number of TCP connections for each DNS address, given the
-// number of addresses.
+// DNSConns returns the maximum number of TCP connections for each DNS address, at most
+// limit.
 func (n OpenFiles) DNSConns(addresses, limit int) int { return n.share(1, 8*max(1, addresses), limit) }

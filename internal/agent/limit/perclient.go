@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// perClientListener limits the open connections from each client address, so that a program
-// that leaks connections cannot lock out other clients. It also limits the total, so
-// that the agent has enough file descriptors left for itself. A connection over either
-// limit is sent an error response, without reading its request, and closed.
+// perClientListener limits the open connections from each client address, so that a
+// program that leaks connections cannot lock out other clients. It also limits the
+// total, so that the agent has enough file descriptors left for itself. If a connection
+// exceeds either limit, the listener sends an error response without reading the
+// request, and closes the connection.
 type perClientListener struct {
 	net.Listener
 	limit                       func() int    // 0 means no limit
@@ -42,9 +43,9 @@ func (p *perClientListener) Accept() (net.Conn, error) {
 		}
 		if !p.acquire(host) {
 			reject(c, clientLimitResponse)
-			if times := p.clientWarning.Count(); times > 0 { // few clients display the response
+			if times := p.clientWarning.Count(); times > 0 { // log it too, because few clients display the response
 				p.warn("agent: rejected an HTTP connection because the client has too many open connections",
-					"client", host, "limit", p.limit(), "times", times, "raise", "limits.http_max_conns_per_client")
+					"client", host, "limit", p.limit(), "count", times, "setting", "limits.http_max_conns_per_client")
 			}
 			continue
 		}
@@ -57,7 +58,7 @@ func (p *perClientListener) Accept() (net.Conn, error) {
 		reject(c, totalLimitResponse)
 		if times := p.totalWarning.Count(); times > 0 {
 			p.warn("agent: rejected an HTTP connection because the agent has too many open connections",
-				"client", host, "limit", cap(p.slots), "times", times, "raise", "the open file limit (ulimit -n, LimitNOFILE=)")
+				"client", host, "limit", cap(p.slots), "count", times, "setting", "the open file limit (ulimit -n, LimitNOFILE=)")
 		}
 	}
 }
@@ -98,7 +99,7 @@ func (p *perClientListener) release(host string) {
 	}
 }
 
-// countedConn is a connection that calls done when it is closed.
+// countedConn is a connection that calls onClose when it is first closed.
 type countedConn struct {
 	net.Conn
 	once    sync.Once

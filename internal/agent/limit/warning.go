@@ -5,8 +5,8 @@ import "time"
 // warningInterval is the minimum time between two warnings about the same condition.
 const warningInterval = time.Minute
 
-// Warning limits a warning to once a minute, because remote peers can trigger it as
-// often as they like. It is not safe for concurrent use.
+// Warning rate-limits a log message to once a minute, because remote peers can trigger
+// the message as often as they like. It is not safe for concurrent use.
 type Warning struct {
 	suppressed uint64    // occurrences since the last warning
 	last       time.Time // the time of the last warning; zero if there was none

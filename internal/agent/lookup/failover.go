@@ -20,15 +20,16 @@ const (
 	// its servers have no leader and only older state, the next datacenter is a better
 	// choice.
 	failoverMaxStale = 10 * time.Second
-	// A datacenter that has timed out is allowed only penaltyTimeout for the next
-	// penaltyPeriod, so that clients quickly get a result from the next datacenter.
+	// After a datacenter times out, queries to it use the shorter penaltyTimeout for
+	// the duration of penaltyPeriod, so that clients quickly get a result from the next
+	// datacenter.
 	penaltyTimeout = 400 * time.Millisecond
 	penaltyPeriod  = 30 * time.Second
 )
 
-// Elsewhere returns the means for a prepared query to reach other datacenters. nearest
-// lists their names, nearest first. Each datacenter gets at most half of the remaining
-// time.
+// Elsewhere returns the failover targets for a prepared query, along with a function
+// that queries them. nearest lists the other datacenters, nearest first. Each
+// datacenter gets at most half of the remaining time.
 func (s *Source) Elsewhere(ctx context.Context, nearest []string) catalog.Elsewhere {
 	if len(nearest) == 0 {
 		return catalog.Elsewhere{}

@@ -17,7 +17,7 @@ import (
 	"praetor/internal/access"
 )
 
-// maxResponseBytes is the maximum response size, in bytes.
+// maxResponseBytes is the maximum size of a response.
 const maxResponseBytes = 64 << 20
 
 // get sends a request to the agent's HTTP API and decodes the response into dst. If the

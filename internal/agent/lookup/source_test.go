@@ -67,7 +67,7 @@ func TestPendingLookupsAreLimitedPerDatacenter(t *testing.T) {
 		<-arrived
 	}
 	if err := query("stalled"); !errors.Is(err, errTooManyLookups) {
-		t.Errorf("lookup over the limit = %v, want errBusy", err)
+		t.Errorf("lookup over the limit = %v, want errTooManyLookups", err)
 	}
 	if err := query("dc2"); err != nil {
 		t.Errorf("lookup in another datacenter = %v, want nil", err)

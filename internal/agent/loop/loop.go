@@ -9,8 +9,8 @@ import (
 )
 
 // Clock measures the time since the agent started. It keeps running while the process
-// is paused, so a lease cannot outlive a pause. It stops while the whole machine is
-// suspended, which callers can detect with [Clock.WallAndMonotonic].
+// is paused, so a lease expires on time even during a pause. It stops while the whole
+// machine is suspended. Callers can detect a suspend with [Clock.WallAndMonotonic].
 type Clock struct{ start time.Time }
 
 // NewClock returns a clock that starts now.

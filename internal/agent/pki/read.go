@@ -19,8 +19,8 @@ const maxFileSize = 4 << 20
 
 var errNoCertificate = errors.New("no PEM certificate found")
 
-// pemBoundary matches the start of a PEM block's first or last line, even if that line is
-// truncated.
+// pemBoundary matches the start of a PEM block's BEGIN or END line, even if that line
+// is truncated.
 var pemBoundary = regexp.MustCompile(`(?m)^-----[BE]`)
 
 func readFile(name string) ([]byte, error) {

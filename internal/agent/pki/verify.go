@@ -53,9 +53,9 @@ func VerifyAgent(c Chain, cas *x509.CertPool, now time.Time) error {
 	return err
 }
 
-// CheckExpiry returns an error if a certificate has expired or is due for renewal,
-// which it is during its last 30 days or the last quarter of its lifetime, whichever is
-// shorter.
+// CheckExpiry returns an error if a certificate has expired or is due for renewal.
+// Renewal is due in the last 30 days or the last quarter of the certificate's lifetime,
+// whichever is shorter.
 func CheckExpiry(c *x509.Certificate, now time.Time) error {
 	expiry := c.NotAfter.UTC().Format(time.RFC3339)
 	switch remaining := c.NotAfter.Sub(now); {

@@ -23,8 +23,8 @@ type syncWaiter struct {
 
 // awaitCatalog waits until the catalog is in sync for a service, or for the node if
 // service is "". Programs written for Consul often register a service and look it up
-// immediately. If no server is reachable, they do not have to wait: the agent stores
-// the registration, and anti-entropy delivers it later.
+// immediately. If no server is reachable, awaitCatalog gives up after syncTimeout. The
+// agent has stored the registration, and anti-entropy delivers it later.
 func (r *Registry) awaitCatalog(ctx context.Context, service string) {
 	w := syncWaiter{service, make(chan struct{})}
 	if r.loop.Post(ctx, func(time.Duration) { r.waiters.list = append(r.waiters.list, w) }) != nil {

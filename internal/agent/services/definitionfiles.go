@@ -183,8 +183,8 @@ type definitionFile struct {
 }
 
 // encodeServiceFiles returns the files that store a service. Each check has its own
-// file, because it can be changed or removed separately. The checks are written before
-// the service, which would appear healthy without them.
+// file, because it can be changed or removed separately. The check files come first: if
+// a crash left only the service file, the service would appear healthy.
 func encodeServiceFiles(d local.Service) (files []definitionFile, err error) {
 	for _, c := range d.Checks {
 		b, err := local.EncodeCheck(c)

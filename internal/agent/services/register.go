@@ -185,7 +185,7 @@ func (r *Registry) Maintenance(ctx context.Context, service string, on bool, rea
 	if err != nil {
 		return apiErr(err)
 	}
-	r.log.Info("agent: maintenance mode changed", "on", on, "service", cmp.Or(service, "(the whole node)"), "reason", reason)
+	r.log.Info("agent: maintenance mode changed", "enabled", on, "service", cmp.Or(service, "(the whole node)"), "reason", reason)
 	if !on {
 		r.removeFiles(maintenanceDir, service)
 		return nil

@@ -63,9 +63,9 @@ type Registry struct {
 	tokens     *access.Tokens
 	agentToken func() access.Credential
 
-	// definitionMu is held while a definition is changed and its file is written. Without
-	// it, two concurrent changes could leave the file with an older definition than the
-	// agent has.
+	// definitionMu is held while a definition is changed and its file is written.
+	// Without it, two concurrent changes could leave the file with an older definition
+	// than the agent has.
 	definitionMu sync.Mutex
 	dir          string
 	unusable     unusableFiles
@@ -132,9 +132,9 @@ func (r *Registry) Run(ctx context.Context) {
 // Close stops all checks.
 func (r *Registry) Close() { r.runner.Close() }
 
-// Reload replaces the node's metadata and the definitions from the configuration
-// files. It returns one error for each unusable definition.
-func (r *Registry) Reload(ctx context.Context, node catalog.Node, services []local.Service, checks []local.Check) (unusable []error, err error) {
+// ReloadDefinitions replaces the node metadata and the definitions from the config files.
+// It returns one error for each unusable definition.
+func (r *Registry) ReloadDefinitions(ctx context.Context, node catalog.Node, services []local.Service, checks []local.Check) (unusable []error, err error) {
 	var found []error // the loop may still write this after Call fails
 	err = r.loop.Call(ctx, func(now time.Duration) {
 		r.state.SetNode(node)
@@ -157,9 +157,9 @@ func (r *Registry) SetClusterSize(n int) {
 	r.loop.TryPost(func(time.Duration) { r.state.SetClusterSize(n) })
 }
 
-// SyncSoon schedules an anti-entropy run soon. Call it when other members had
-// considered this agent gone, because its services may have been removed along with its
-// node.
+// SyncSoon schedules an anti-entropy run after a short delay. Call it when other
+// members had marked this agent as failed or left, because its services may have been
+// removed along with its node.
 func (r *Registry) SyncSoon() {
 	r.loop.TryPost(func(now time.Duration) { r.state.SyncSoon(now, local.RejoinSyncWindow) })
 }
@@ -224,7 +224,8 @@ func (r *Registry) applyEffects(now time.Duration) {
 	}
 }
 
-// handleEvent logs an event from the core.
+// handleEvent logs an event from the core. If a service was reaped, it also removes the
+// service's files.
 func (r *Registry) handleEvent(ev local.Event) {
 	switch ev.Kind {
 	case local.ServiceReaped:

@@ -48,7 +48,7 @@ func (r *Registry) restoreReports(now time.Duration) {
 	downtime := max(0, time.Since(saved.At)) // the clock may have been set back
 	for i, c := range saved.Checks {
 		saved.Checks[i].Left -= downtime
-		if !saved.Whole && !c.Initial { // a first report would have been written immediately
+		if !saved.Whole && !c.Initial { // the first report is always saved immediately, so it cannot have been lost
 			saved.Checks[i].Left += reportsInterval
 		}
 	}

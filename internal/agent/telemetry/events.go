@@ -51,9 +51,9 @@ func UserEvent(u swim.UserEvent) api.UserEvent {
 	}
 }
 
-// MatchesNode reports whether an event's filters match a node with these services.
-// The node's name must match, and so must the name of one service. If there is
-// a tag filter, one of that service's tags must match as well.
+// MatchesNode reports whether an event's filters match a node with these services. The
+// node's name must match, and so must the name of one service. If there is a tag
+// filter, one of that service's tags must match as well.
 func MatchesNode(e api.UserEvent, node string, services []*catalog.Service) bool {
 	if !matches(e.NodeFilter, node) {
 		return false

@@ -30,7 +30,7 @@ func TestEventFilters(t *testing.T) {
 	} {
 		e := api.UserEvent{NodeFilter: c.node, ServiceFilter: c.service, TagFilter: c.tag}
 		if got := MatchesNode(e, "n1", services); got != c.want {
-			t.Errorf("ForNode(node %q, service %q, tag %q) = %v, want the opposite", c.node, c.service, c.tag, got)
+			t.Errorf("MatchesNode(node %q, service %q, tag %q) = %v, want the opposite", c.node, c.service, c.tag, got)
 		}
 	}
 }
@@ -49,6 +49,6 @@ func TestEventLogKeepsNewestEvents(t *testing.T) {
 	select {
 	case <-added:
 	default:
-		t.Error("Add did not close the channel returned by Newest")
+		t.Error("Add did not close the channel returned by Events")
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// logTimeFormat is the timestamp format for JSON logs. It matches hclog, Consul's logger.
+// logTimeFormat is the timestamp format for JSON logs. It matches hclog, Consul's
+// logger.
 const logTimeFormat = "2006-01-02T15:04:05.000000Z07:00"
 
 // NewLogJSON returns a handler that writes each record as JSON. It uses Consul's keys,
@@ -17,7 +18,7 @@ func NewLogJSON(w io.Writer, level slog.Leveler) slog.Handler {
 	return slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: consulKey})
 }
 
-// consulKey renames slog's built-in attributes to Consul's names. An agent attribute
+// consulKey renames slog's built-in attributes to Consul's names. A caller's attribute
 // that happens to be called level or time has a different type and keeps its name.
 func consulKey(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) > 0 {

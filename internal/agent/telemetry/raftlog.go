@@ -26,9 +26,9 @@ var (
 	numbers    = regexp.MustCompile(` [0-9]+( |$)`) // standalone numbers only, not digits in names
 )
 
-// Log logs one event. Gossip events are logged at debug level, because the pool logs
-// their outcome. So are repeated messages, such as the pre-votes of a partitioned
-// server.
+// Log logs one event. Gossip events are logged at debug level, because package gossip
+// already logs the resulting membership changes. Repeated messages, such as the
+// pre-votes of a partitioned server, are also logged at debug level.
 func (l *RaftLog) Log(e server.TraceEvent) {
 	level := slog.LevelInfo
 	pattern := numbers.ReplaceAllString(e.What, " ")

@@ -19,9 +19,9 @@ type ServerMetrics struct {
 	Entries    atomic.Uint64       // the number of entries written to the log on disk
 
 	roles         [raft.Leader + 1]atomic.Uint64 // transitions into each role
-	leaderChanges atomic.Uint64                  // leader changes
+	leaderChanges atomic.Uint64
 
-	last *server.Status // accessed only on the loop
+	last *server.Status // accessed only on the server's event loop
 }
 
 // writeTimes holds write latencies by command type. The field names match the names

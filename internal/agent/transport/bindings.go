@@ -14,6 +14,8 @@ import (
 	"praetor/internal/wan"
 )
 
+// A binding associates a datacenter name with the cluster that owns it; see package
+// wan.
 const maxBindingsSize = 4 << 20 // bytes in a wan.Message
 
 // ErrNoBindings means that a server accepted the connection and closed it without
@@ -43,8 +45,8 @@ func (d Dialer) ExchangeBindings(ctx context.Context, server netip.AddrPort, m w
 	return wan.Message{}, ErrNoBindings
 }
 
-// ServeBindings sets f as the handler for [Dialer.Exchange] requests. Call it before
-// Run.
+// ServeBindings sets f as the handler for [Dialer.ExchangeBindings] requests. Call it
+// before Run.
 func (p *Port) ServeBindings(f func(wan.Message) wan.Message) { p.bindings = f }
 
 func (p *Port) serveBindings(c net.Conn, r io.Reader) error {

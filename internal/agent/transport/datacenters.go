@@ -36,8 +36,8 @@ type Datacenters struct {
 	changed   chan struct{} // closed and replaced by Change
 }
 
-// NewDatacenters returns a Datacenters that initially knows only localDC. id is this
-// server's ID.
+// NewDatacenters returns a Datacenters that initially knows only localDC. serverID is
+// this server's ID.
 func NewDatacenters(ctx context.Context, d Dialer, localDC, serverID string, leaderWait time.Duration, log *slog.Logger) *Datacenters {
 	return &Datacenters{
 		sender: newSender(ctx, d, log), leaderWait: leaderWait, localDC: localDC, Self: func() roster.Identity { return roster.Identity{} },
@@ -178,7 +178,7 @@ func (d *Datacenters) send(pool *forward.Pool, id *roster.Identity, datacenter s
 }
 
 // Ping sends a small request to one server to test whether it is reachable. If id is
-// nonzero, Reach also fails if the server has a different identity.
+// nonzero, Ping also fails if the server has a different identity.
 func (d *Datacenters) Ping(ctx context.Context, server netip.AddrPort, id roster.Identity) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, pathProbe, nil)
 	if err != nil {
@@ -221,8 +221,8 @@ func (d *Datacenters) route(ctx context.Context, datacenter, from string) (pool 
 	return pool, id, err
 }
 
-// RequireAcceptedCluster wraps h to reject requests from a cluster whose datacenter name is bound
-// to a different cluster.
+// RequireAcceptedCluster wraps h to reject requests from a cluster whose datacenter
+// name is bound to a different cluster.
 func (d *Datacenters) RequireAcceptedCluster(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var err error

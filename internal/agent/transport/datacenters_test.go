@@ -15,8 +15,8 @@ import (
 	"praetor/swim"
 )
 
-// newDatacentersWithDC2 returns a Datacenters that knows the given servers in dc2, and tries them in
-// that order.
+// newDatacentersWithDC2 returns a Datacenters that knows the given servers in dc2, and
+// tries them in that order.
 func newDatacentersWithDC2(t *testing.T, servers ...*fakeServer) *Datacenters {
 	t.Helper()
 	d := NewDatacenters(t.Context(), plainDialer, "dc1", "a server", 0, slog.New(slog.DiscardHandler))
@@ -42,9 +42,9 @@ func TestRemoteWriteIsNotSentTwice(t *testing.T) {
 		status                int
 		text                  string
 	}{
-		{name: "a write that was not sent", method: "PUT", closed: true, wantSecond: 1, status: 200, text: "true"},
-		{name: "a write that was sent", method: "PUT", wantFirst: 1, status: 500, text: "the write may have been applied there"},
-		{name: "a read", method: "GET", wantFirst: 1, wantSecond: 1, status: 200, text: "true"},
+		{name: "unsent write is retried", method: "PUT", closed: true, wantSecond: 1, status: 200, text: "true"},
+		{name: "sent write is not retried", method: "PUT", wantFirst: 1, status: 500, text: "the write may have been applied there"},
+		{name: "read is retried", method: "GET", wantFirst: 1, wantSecond: 1, status: 200, text: "true"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			first, second := newFakeServer(t, abort), newFakeServer(t, succeed)
@@ -86,8 +86,9 @@ func TestUnreachableDatacenterErrorListsServers(t *testing.T) {
 	}
 }
 
-// A remote server rejects agents of other clusters and misdirected agents, so a
-// forwarded request must not carry headers that would trigger that rejection.
+// A forwarded request must name the datacenter that it comes from. It must not carry
+// the local cluster's ID in headerCluster, because the remote server would reject it as
+// meant for another cluster.
 func TestForwardedRequestIdentifiesOrigin(t *testing.T) {
 	var got http.Header
 	s := newFakeServer(t, func(http.ResponseWriter) {})
@@ -100,6 +101,6 @@ func TestForwardedRequestIdentifiesOrigin(t *testing.T) {
 	}
 	req.Header.Set(headerFromDatacenter, "dc3")
 	if _, err := d.Do("dc2", req); !errors.As(err, new(*wan.LoopError)) || s.requests.Load() != 1 {
-		t.Errorf("Do() on an already forwarded request = %v, want a CircleError", err)
+		t.Errorf("Do() on an already forwarded request = %v, want a LoopError", err)
 	}
 }

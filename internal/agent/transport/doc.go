@@ -8,7 +8,7 @@
 //
 // A client agent holds no cluster state. It forwards user requests unchanged:
 //
-//	servers := transport.NewServers(ctx, dialer, "dc1", hold, log)
+//	servers := transport.NewServers(ctx, dialer, "dc1", leaderWait, log)
 //	servers.SetMembers(pool.Members())    // servers are discovered by gossip
 //	http.Handle("/", servers.Proxy())
 //

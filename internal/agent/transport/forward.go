@@ -20,7 +20,7 @@ type forwarder struct {
 	pool *forward.Pool
 
 	// Guarded by sender.mu.
-	identity *roster.Identity // cluster the servers must belong to; zero means any; may change while a request is held
+	identity *roster.Identity // required cluster; zero means any; may change while the request waits
 	request  forward.Request
 }
 
@@ -185,11 +185,14 @@ type watchedAttempt struct {
 	ended     bool // a late timer must do nothing
 }
 
-// Close implements io.Closer. The HTTP/2 transport's Close waits for its pending read
-// of the request body, unless the context is canceled. An HTTP/2 client that sees an
-// early rejection stops sending and waits for the end of the response, so the two would
-// deadlock. An HTTP/1 client relies on Content-Length instead, and its body must not be
-// in use when the handler returns.
+// Close implements io.Closer. If an HTTP/2 client is still uploading, Close cancels the
+// attempt first to avoid a deadlock. The HTTP/2 transport's Close waits for its pending
+// read of the request body unless the context is canceled, while a client that sees an
+// early rejection stops sending and waits for the end of the response.
+//
+// An HTTP/1 client does not wait, because it relies on Content-Length. For such a
+// client, Close lets the read finish, because the request body must not be in use when
+// the handler returns.
 func (a *watchedAttempt) Close() error {
 	if a.uploading {
 		a.cancel()

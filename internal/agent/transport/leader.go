@@ -29,7 +29,7 @@ const (
 	maxProbeResponse = 1 << 10 // bytes read from a probe response or a rejection
 )
 
-// headerTrue is the value of headerNoHold in a forwarded request.
+// headerTrue is the value of a header that serves as a flag, such as headerNoHold.
 var headerTrue = []string{"1"}
 
 // errLeaderless means that a server rejected an attempt because it has no leader.

@@ -97,8 +97,8 @@ func (l *link) run() {
 	}
 }
 
-// retire removes the link from the table unless a message has been queued, and reports
-// whether it did.
+// retire removes the link from Links.byID unless a message has been queued, and reports
+// whether it removed the link.
 func (l *link) retire() bool {
 	l.links.mu.Lock()
 	defer l.links.mu.Unlock()
@@ -109,9 +109,9 @@ func (l *link) retire() bool {
 	return true
 }
 
-// connectAndSend opens a connection and sends first, followed by further messages until the
-// connection breaks or goes idle. If this server's credentials change, it returns the
-// next message, to be sent on a new connection.
+// connectAndSend opens a connection and sends the message first, followed by further
+// messages until the connection breaks or goes idle. If this server's credentials
+// change, it returns the next message, to be sent on a new connection.
 func (l *link) connectAndSend(first server.PeerMessage) (next *server.PeerMessage) {
 	credentials := l.links.dialer.credentials()
 	ctx, cancel := context.WithTimeout(l.links.ctx, linkDialTimeout)

@@ -113,7 +113,8 @@ func misdirectedError(req *http.Request, resp *http.Response) error {
 	return dialError(err)
 }
 
-// RequireOwnCluster wraps h to reject requests from agents that belong to another cluster.
+// RequireOwnCluster wraps h to reject requests from agents that belong to another
+// cluster.
 func RequireOwnCluster(status func() *server.Status, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		st := status()

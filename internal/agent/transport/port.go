@@ -228,8 +228,9 @@ func withCaller(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, foreignKey{}, c.(*handoffConn).foreign)
 }
 
-// markForeign treats requests from a foreign caller as coming from another datacenter,
-// even if their headers do not say so.
+// markForeign marks a request as coming from another datacenter if its caller
+// authenticated only as a server of another datacenter, even if the request's headers
+// do not say so.
 func markForeign(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Context().Value(foreignKey{}) == true && r.Header.Get(headerFromDatacenter) == "" {

@@ -115,10 +115,11 @@ func writeError(w http.ResponseWriter, err error) {
 	http.Error(w, err.Error(), status)
 }
 
-// maxNodeName is the maximum length in bytes of the node name in a pathCoordinate request.
+// maxNodeName is the maximum length in bytes of the node name in a pathCoordinate
+// request.
 const maxNodeName = 512
 
-// coordinateHandler returns the handler for requests from Servers.Locate.
+// coordinateHandler returns the handler for requests from Servers.UpdateCoordinate.
 func coordinateHandler(cluster Cluster) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		b, err := io.ReadAll(http.MaxBytesReader(w, req.Body, maxNodeName+coordinate.Size+8))

@@ -41,7 +41,7 @@ func (d Dialer) forProtocol(protocol byte) func(context.Context, string) (net.Co
 		if err != nil {
 			return nil, err
 		}
-		to, _ := netip.ParseAddrPort(addr) // attempt formatted addr from an AddrPort
+		to, _ := netip.ParseAddrPort(addr) // cannot fail: addr was formatted from an AddrPort
 		c, err := d.Handshake(raw, to, protocol)
 		if err != nil {
 			raw.Close()

@@ -37,8 +37,8 @@ func newSender(ctx context.Context, d Dialer, log *slog.Logger) *sender {
 func (s *sender) now() time.Duration { return time.Since(s.start) }
 
 // attempt sends req to one server, and gives up when ctx is done. identity is the
-// cluster that the server must belong to; zero means any. For mayReject, see
-// forward.Effects.
+// cluster that the server must belong to; zero means any. If mayReject is set, a server
+// without a leader rejects the request instead of waiting for one.
 func (s *sender) attempt(ctx context.Context, req *http.Request, identity roster.Identity, server netip.AddrPort, mayReject bool) (*http.Response, error) {
 	attempt := req.WithContext(ctx) // a shallow copy is cheaper than Clone
 	attempt.URL = &url.URL{Scheme: "http", Host: server.String(), Path: req.URL.Path, RawPath: req.URL.RawPath, RawQuery: req.URL.RawQuery}

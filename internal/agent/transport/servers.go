@@ -30,7 +30,8 @@ type Cluster interface {
 	Write(ctx context.Context, cmd []byte) (state.Result, error)
 	// NodeEntries returns a node's entries in the catalog. The result is never stale.
 	NodeEntries(ctx context.Context, node string) (local.View, error)
-	// UpdateCoordinate reports the network coordinate of a node. The report may be lost.
+	// UpdateCoordinate reports the network coordinate of a node. The report may be
+	// lost.
 	UpdateCoordinate(ctx context.Context, node string, coord coordinate.Coordinate) error
 }
 
@@ -52,7 +53,8 @@ type Servers struct {
 	file    string             // stores the cluster identity; "" means no file
 	changed chan []swim.Member // the latest members, until Run receives them
 
-	// OnNewEpoch, if set before Run, is called when the agent's cluster has a new epoch.
+	// OnNewEpoch, if set before Run, is called when the agent's cluster has a new
+	// epoch, which happens when the cluster is recovered.
 	OnNewEpoch func(roster.Identity)
 
 	sent, failed atomic.Uint64 // request counters
@@ -144,8 +146,9 @@ func (s *Servers) SetMembers(members []swim.Member) {
 	s.changed <- members
 }
 
-// Run updates the server list whenever the members change, until ctx is done. It writes
-// to disk, so it must not run on the gossip pool's loop.
+// Run updates the server list whenever the members change, until ctx is done. selfID is
+// this agent's node ID. Run writes to disk, so it must not run on the event loop that
+// handles gossip.
 func (s *Servers) Run(ctx context.Context, selfID string) {
 	for {
 		select {
@@ -173,7 +176,7 @@ func (s *Servers) update(members []swim.Member, selfID string) {
 	}
 	if old.Cluster != 0 && next.OwnCluster.Cluster != old.Cluster {
 		s.log.Warn("agent: this agent's cluster is permanently gone; switching to the servers of another cluster",
-			"was", fmt.Sprintf("%x", uint64(old.Cluster)), "now", fmt.Sprintf("%x", uint64(next.OwnCluster.Cluster)))
+			"old_cluster", fmt.Sprintf("%x", uint64(old.Cluster)), "new_cluster", fmt.Sprintf("%x", uint64(next.OwnCluster.Cluster)))
 	}
 	if old.Cluster == next.OwnCluster.Cluster && old.Epoch < next.OwnCluster.Epoch {
 		s.log.Warn("agent: the cluster was recovered; servers that missed the recovery are no longer used", "epoch", next.OwnCluster.Epoch.String())

@@ -23,9 +23,10 @@
 //
 // # Revocation
 //
-// Both ends retain the credentials that the peer proved, as does the HTTPS port.
-// [Policy.Run] repeats each connection's admission check against the current
-// keys, CAs, settings and time, and closes the connection if the check fails.
+// Both ends of a connection to the server port retain the credentials that the peer
+// proved. The HTTPS port does the same for its clients. [Policy.Run] repeats each
+// connection's admission check against the current keys, CAs, settings and time, and
+// closes the connection if the check fails.
 //
 // # Agents that support only plaintext
 //

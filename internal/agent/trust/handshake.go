@@ -40,7 +40,7 @@ func (p *Policy) HandshakeWAN(c net.Conn, addr netip.AddrPort, protocol byte) (n
 type callee struct {
 	name          string               // the name required in its certificate
 	keys          func() []keyring.Key // keys of the shared pool
-	plaintextOnly bool                 // it supports only plaintext
+	plaintextOnly bool
 }
 
 // allowsPlaintext reports whether the connection to the server may use plaintext.

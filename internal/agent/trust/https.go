@@ -12,9 +12,10 @@ import (
 	"time"
 )
 
-// HTTPSListener returns a listener that serves TLS on l and offers HTTP/2. Each connection uses
-// the settings from the latest reload. [Policy.Run] closes a connection, including its
-// streams and blocking queries, once its client would no longer be admitted.
+// HTTPSListener returns a listener that serves TLS on l and offers HTTP/2. Each
+// connection uses the settings from the latest reload. [Policy.Run] closes a
+// connection, including its streams and blocking queries, once its client would no
+// longer be admitted.
 func (p *Policy) HTTPSListener(l net.Listener) net.Listener {
 	l = wrappingListener{l, func(c net.Conn) net.Conn { return &lingeringConn{watchedConn: p.openConns.wrap(c)} }}
 	return tls.NewListener(l, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
@@ -84,6 +85,7 @@ func (l wrappingListener) Accept() (net.Conn, error) {
 	return l.wrap(c), nil
 }
 
+// plainConn is a connection to the plain HTTP port that detects TLS clients.
 type plainConn struct {
 	net.Conn
 	policy  *Policy

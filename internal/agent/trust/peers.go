@@ -4,10 +4,9 @@ import (
 	"strings"
 )
 
-// TagRequirements is the gossip tag in which a server lists its requirements for callers. A
-// server with weaker settings adopts the same requirements, so that one forgotten
-// setting does not expose the cluster. As with the ACL mode, the tags of failed servers
-// count too.
+// TagRequirements is the gossip tag in which a server lists its requirements for
+// callers. A server with weaker settings adopts the same requirements, so that one
+// forgotten setting does not expose the cluster. The tags of failed servers count too.
 const TagRequirements = "demands"
 
 // The letters in the value of TagRequirements.
@@ -18,7 +17,8 @@ const (
 	acceptsKeyInstead   = "a" // verify_incoming and auto_encrypt
 )
 
-// Requirements returns this agent's value for TagRequirements, based only on its own settings.
+// Requirements returns this agent's value for TagRequirements, based only on its own
+// settings.
 func (p *Policy) Requirements() (letters string) {
 	s := p.current.Load()
 	for _, d := range []struct {
@@ -37,10 +37,12 @@ func (p *Policy) Requirements() (letters string) {
 	return letters
 }
 
-// SetPeerRequirements records the TagRequirements letters that the other servers advertise.
+// SetPeerRequirements records the TagRequirements letters that the other servers
+// advertise.
 func (p *Policy) SetPeerRequirements(letters string) { p.peerRequirements.Store(letters) }
 
-// peersRequire reports whether another server advertises the given TagRequirements letter.
+// peersRequire reports whether another server advertises the given TagRequirements
+// letter.
 func (p *Policy) peersRequire(letter string) bool {
 	letters, _ := p.peerRequirements.Load().(string)
 	return strings.Contains(letters, letter)

@@ -115,9 +115,9 @@ func (p *Policy) verifyOwnCerts(s *settings, now time.Time) {
 	}
 }
 
-// checkRegression returns an error if f's certificate fails verification and old's did
-// not. An agent that started with such a certificate may still work, and must be able
-// to reload.
+// checkRegression returns an error if the new certificate fails verification but the
+// old one passed. If the old one failed too, the reload is allowed: an agent that
+// started with such a certificate may still work, and must be able to reload.
 func (certs portCerts) checkRegression(old portCerts, c config.TLSPort) error {
 	if certs.ownErr == nil || old.ownErr != nil {
 		return nil
@@ -164,7 +164,8 @@ func (p *Policy) HasKey() bool { return len(p.lan.Keys()) > 0 }
 
 func (p *Policy) serverName() string { return pki.ServerName(p.cfg.Node.Datacenter, p.cfg.DNS.Domain) }
 
-// HealthCheckConfig returns the TLS configuration for health checks. The caller may modify it.
+// HealthCheckConfig returns the TLS configuration for health checks. The caller may
+// modify it.
 func (p *Policy) HealthCheckConfig() *tls.Config {
 	s := p.current.Load()
 	if !s.ForChecks {

@@ -44,10 +44,12 @@ func (p *Policy) assess(caller *Caller) {
 	})
 }
 
-// ProtocolRaft identifies the protocol that only servers in the same datacenter may use.
+// ProtocolRaft identifies the protocol that only servers in the same datacenter may
+// use.
 const ProtocolRaft = 'P'
 
-// ProtocolBindings identifies the protocol that only servers, in any datacenter, may use.
+// ProtocolBindings identifies the protocol that only servers, in any datacenter, may
+// use.
 const ProtocolBindings = 'B'
 
 // Rule specifies which callers the server port admits. The zero value admits all
@@ -72,8 +74,8 @@ func (p *Policy) Rule() Rule {
 	return Rule{requireKey: p.keyNotRequiredReason() == ""}
 }
 
-// keyNotRequiredReason returns the reason that the server cannot require the gossip key, or "" if it
-// can.
+// keyNotRequiredReason returns the reason that the server cannot require the gossip
+// key, or "" if it can.
 func (p *Policy) keyNotRequiredReason() string {
 	switch {
 	case !p.HasKey():

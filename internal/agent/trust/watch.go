@@ -79,7 +79,7 @@ type peerChain struct {
 	until     time.Time // when a certificate next becomes valid or expires; zero means never
 }
 
-// verify returns an error unless the chain currently leads to one of the CAs in f.
+// verify returns an error unless the chain currently leads to one of the CAs in certs.
 func (c *peerChain) verify(certs *portCerts) error {
 	now := time.Now()
 	if c.cachedFor == certs && (c.until.IsZero() || now.Before(c.until)) {
@@ -97,8 +97,8 @@ func (c *peerChain) verify(certs *portCerts) error {
 }
 
 // Credentials identifies what an agent presents to servers and requires of them. When
-// it changes, callers switch to new connections, so that later revoking the old key or
-// certificate interrupts as little as possible.
+// the credentials change, the agent switches to new connections, so that revoking the
+// old key or certificate later interrupts as few requests as possible.
 type Credentials struct {
 	tls      [32]byte
 	lan, wan keyring.Key

@@ -29,7 +29,7 @@ func readLayers(text string) map[string]int {
 	return ranks
 }
 
-// cores lists the packages that are deterministic step functions, or helpers for them.
+// cores lists the packages that are deterministic state machines, or helpers for them.
 // Their subdirectories are not cores unless they are also listed.
 var cores = []string{
 	"raft", "swim", "swim/coordinate", "swim/keyring", "kv", "catalog", "internal/state", "internal/acl", "internal/lib/hcl", "internal/lib/spelling", "internal/server", "internal/roster", "internal/wan", "internal/driver/blocking", "internal/driver/join", "internal/driver/forward", "internal/lib/radix", "internal/lib/wire", "internal/lib/tracepoint", "internal/local", "sim/disk",
@@ -72,8 +72,8 @@ var thirdParty = []struct {
 	{"github.com/google/go-cmp", nil, []string{""}},
 }
 
-// impureRemedies maps the standard packages that perform I/O or are nondeterministic to the
-// remedy for importing them. Cores may not import them.
+// impureRemedies maps the standard packages that perform I/O or are nondeterministic to
+// the remedy for importing them. Cores may not import them.
 var impureRemedies = map[string]string{
 	"net":         "take addresses as strings or net/netip values, and let the driver do the I/O",
 	"os":          "take a small interface, and let the driver open files",
@@ -82,8 +82,8 @@ var impureRemedies = map[string]string{
 	"math/rand":   "take a *rand.Rand from math/rand/v2",
 }
 
-// pureSubpackages lists the subpackages of impure packages that have no side effects, which cores
-// may import.
+// pureSubpackages lists the exceptions to impureRemedies: subpackages that have no side
+// effects and that cores may import.
 var pureSubpackages = []string{"net/netip", "net/url", "math/rand/v2"}
 
 // within reports whether dir is name or a subdirectory of it. Every directory is within
@@ -107,9 +107,9 @@ func layerKey(dir string) string {
 	return ""
 }
 
-// CheckImports checks that every import of a file points down. Tests may also import
-// internal/dev/script, internal/dev/testdepth, go-cmp, what is beneath their own
-// folder, and the few in allowedTestImports.
+// CheckImports checks that a file imports only packages in lower layers and approved
+// external packages. Tests may also import internal/dev/script, internal/dev/testdepth,
+// go-cmp, packages under their own directory, and the packages in allowedTestImports.
 func CheckImports(s *Source) []Finding {
 	var out []Finding
 	for _, spec := range s.AST.Imports {

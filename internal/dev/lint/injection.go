@@ -33,16 +33,17 @@ var bypasses = map[string][]string{
 	"praetor/internal/lib/network": {"System"},
 }
 
-// falseMatches lists the names that match a prefix in bypasses but do not use the network.
+// falseMatches lists the names that match a prefix in bypasses but do not use the
+// network.
 var falseMatches = []string{"net.Listener", "http.Header"}
 
 // needsField maps a type to the field that its literals must set to avoid using the
 // system's network.
 var needsField = map[string]string{"http.Transport": "DialContext", "http.Client": "Transport"}
 
-// CheckInjection checks that an agent gets every socket, name lookup and random number through
-// agent.Options. Anything obtained another way would be outside the fault tests'
-// control.
+// CheckInjection checks that an agent gets every socket, name lookup and random number
+// through the dependencies injected in agent.Options. Anything obtained another way
+// would be outside the fault tests' control.
 func CheckInjection(s *Source) []Finding {
 	if s.IsTest() || isCore(s.Dir()) || !withinAny(s.Dir(), agentCode) || withinAny(s.Dir(), nonAgentCode) {
 		return nil

@@ -19,13 +19,13 @@ const orderRemedy = "sort the keys first, or explain why the order does not matt
 // orderComment matches a comment that justifies a loop over a map.
 var orderComment = regexp.MustCompile(`^// ?(un)?ordered: \w`)
 
-// CheckMapOrder checks, as far as is statically possible, that no loop in a core depends on
-// map iteration order. Each loop over a map must either have a comment that explains
-// why the order does not matter, or only collect keys that are then sorted. The
-// iterators from package maps must be passed directly to a sort.
+// CheckMapOrder checks, as far as is statically possible, that no loop in a core
+// depends on map iteration order. Each loop over a map must either have a comment that
+// explains why the order does not matter, or only collect keys that are then sorted.
+// The iterators from package maps must be passed directly to a sort.
 //
-// CheckMapOrder type-checks the cores. A package with compile errors is checked as far as
-// possible.
+// CheckMapOrder type-checks the cores. A package with compile errors is checked as far
+// as possible.
 func CheckMapOrder(sources []*Source) []Finding {
 	l := &loader{files: make(map[string][]*Source), loaded: make(map[string]*types.Package), info: make(map[string]*types.Info)}
 	for _, s := range sources {

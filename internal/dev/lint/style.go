@@ -16,7 +16,8 @@ const (
 	maxFunctionLines = 80
 )
 
-// unfinishedMarker matches the markers for deferred work.
+// unfinishedMarker matches the markers for deferred work. The words are split so that a
+// search for them does not find this line.
 var unfinishedMarker = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 
 // CheckStyle checks the length of a file and its functions, and that no comment marks

@@ -15,29 +15,31 @@ type Action int
 // The actions.
 const (
 	Respond   Action = iota // evaluate once and respond
-	Wait                    // evaluate on each change, until Changed or a timeout
-	AskLeader               // run a default barrier for up to LeaderTimeout, then call Confirmed
+	Wait                    // evaluate on each change, until Changed is true or a timeout
+	AskLeader               // run a default-mode read barrier for up to LeaderTimeout, then call AfterLeaderCheck
 )
 
 // LeaderTimeout limits how long to wait for the leader to confirm whether this server
-// is behind. It is added to ?wait, and clients time out soon after ?wait.
+// is behind. It is short because it adds to the query's ?wait duration, and clients
+// time out soon after that duration.
 const LeaderTimeout = 200 * time.Millisecond
 
 // Query is a read that waits for a result newer than Index.
 type Query struct {
 	Index uint64 // index of the client's current result; 0 means do not wait
 
-	clientHasLastResult bool // whether the client is known to have last
+	clientHasLastResult bool // whether the client is known to have lastResult
 	lastResult          any
 }
 
-// Begin returns the first action, given the view after the read's barrier.
+// Begin returns the first action. v is the state after the read barrier that mode
+// requires.
 //
-// An index ahead of the view usually predates a rebuild of the cluster, so the client
-// gets the current state immediately. A stale read has no barrier, however, so its
-// index may come from a server that was slightly ahead of this one, and responding
-// would show the client an older state than it has already seen. Only the leader can
-// distinguish the two cases.
+// If the query's index is ahead of v, it usually dates from before the cluster was
+// rebuilt, so the client gets the current state immediately. A stale read has no
+// barrier, however, so its index may instead come from a server that was slightly ahead
+// of this one. Responding would then show the client an older state than it has already
+// seen. Only the leader can distinguish the two cases.
 func (q *Query) Begin(mode state.ReadMode, v *state.View) Action {
 	switch {
 	case q.Index > 0 && !q.isAheadOf(v):
@@ -48,8 +50,8 @@ func (q *Query) Begin(mode state.ReadMode, v *state.View) Action {
 	return Respond
 }
 
-// AfterLeaderCheck returns the action that follows AskLeader, given the barrier's error and
-// the view after the barrier. If there is no leader, the client waits.
+// AfterLeaderCheck returns the action that follows AskLeader, given the read barrier's
+// error and the view after the barrier. If there is no leader, the client waits.
 func (q *Query) AfterLeaderCheck(err error, v *state.View) Action {
 	if err == nil && q.isAheadOf(v) {
 		return Respond

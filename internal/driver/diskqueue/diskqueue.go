@@ -2,9 +2,10 @@
 // write-ahead log. It is shared by the agent and the simulator. It starts no goroutines
 // and reads no clock: a [Driver] decides when and where each step runs.
 //
-// Taking a snapshot of the server's state involves these steps:
+// Taking a snapshot of the server's state involves the following steps, from left to
+// right. Each row shows where a step runs:
 //
-//	queue        make room                  use it                     compact
+//	queue        free space                  switch to it                compact
 //	background             write, commit
 //	server                                          SnapshotSaved
 package diskqueue
@@ -29,9 +30,10 @@ type Driver interface {
 	// Save calls write in the background, and then calls the commit function that write
 	// returns.
 	Save(write func() (commit func()))
-	// Saved calls the server's SnapshotSaved and passes the result to done.
+	// Saved calls the server's SnapshotSaved. It passes the result, the first log index
+	// to retain, to done.
 	Saved(meta raft.SnapshotMeta, err error, done func(first raft.Index))
-	// Read calls the server's SnapshotData.
+	// Read passes a chunk that was read from the snapshot to the server's SnapshotData.
 	Read(r raft.SnapshotRead, data []byte, last bool, err error)
 	// Load runs the task on src in the background, closes src, and calls the
 	// server's Loaded.
@@ -110,9 +112,9 @@ type Batch struct {
 	InstalledSnapshot bool // whether a write switched to the leader's snapshot
 }
 
-// Run executes jobs. If they include writes, the driver must then sync the log
-// once and pass Last to the server's Persisted. After an error the state of the
-// disk is unknown, and the server must stop.
+// Run executes jobs. If they include writes, the driver must then sync the log once and
+// pass b.LastWrite to the server's Persisted. After an error the state of the disk is
+// unknown, and the server must stop.
 func (q *Queue) Run(jobs []Job) (b Batch, err error) {
 	for _, j := range jobs {
 		if w := j.Write; w != nil {
@@ -128,8 +130,8 @@ func (q *Queue) Run(jobs []Job) (b Batch, err error) {
 	return b, nil
 }
 
-// receiveChunk stores a chunk of the leader's snapshot. The raft.Write that follows the last
-// chunk switches the log to the snapshot.
+// receiveChunk stores a chunk of the leader's snapshot. The raft.Write that follows the
+// last chunk switches the log to the snapshot.
 func (q *Queue) receiveChunk(p raft.SnapshotPart) (err error) {
 	if p.Offset == 0 {
 		if q.incoming != nil {
@@ -205,7 +207,8 @@ func (q *Queue) useSnapshot(meta raft.SnapshotMeta) error {
 	q.outgoing.Rest()
 	q.driver.Saved(meta, nil, func(first raft.Index) {
 		// The server may have accepted a newer snapshot from the leader earlier in the
-		// same batch of events. That snapshot is not in the queue yet.
+		// same batch of events. That snapshot is not in the queue yet, so compact only
+		// the entries that this snapshot covers.
 		first = min(first, meta.Index+1)
 		q.driver.Enqueue(Job{Stage: Compact, Do: func() error { return q.log.Compact(first) }})
 	})

@@ -2,16 +2,17 @@
 // on that server, and whether to try another. Client agents use it for their own
 // datacenter, servers for other datacenters, and the simulator for both.
 //
-// A [Pool] holds the servers of one datacenter. A [Request] is a step function:
+// A [Pool] holds the servers of one datacenter. A [Request] is a state machine that the
+// caller advances with Step:
 //
-//	r := pool.NewRequest(now, forward.Options{Read: true, Hold: 7 * time.Second})
+//	r := pool.NewRequest(now, forward.Options{Read: true, LeaderWait: 7 * time.Second})
 //	e := r.Step(now, forward.Tick)     // e.Send is the server; call again at e.Wake
 //	e = r.Step(now, forward.Responded) // or another outcome of the attempt
 //
-// Requests stick to one server while it works. A timeout cannot distinguish a slow
-// request from a dead server, so a waiting request triggers probes, which query a
-// server for its leader. Probes are shared by all requests, and an idle agent sends
-// none.
+// Requests keep going to the same server as long as it works. A timeout cannot
+// distinguish a slow request from a dead server, so a request that has been waiting
+// triggers probes. A probe asks a server which leader it knows. Probes are shared by
+// all requests, and an idle agent sends none.
 //
 //	0 ms     a write goes to s1, the leader, which has just been partitioned
 //	250 ms   no response: probe s1

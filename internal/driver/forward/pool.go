@@ -115,7 +115,7 @@ type ProbeResult struct {
 	LeaderAge time.Duration  // how long the server has known that leader; negative if not reported
 }
 
-// RecordProbe reports the result of a probe. The driver calls it once for each address
+// RecordProbe records the result of a probe. The driver calls it once for each address
 // in Effects.Probe, even if the request has ended.
 func (p *Pool) RecordProbe(now time.Duration, addr netip.AddrPort, result ProbeResult) {
 	m := p.find(addr)

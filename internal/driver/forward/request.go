@@ -17,15 +17,15 @@ const (
 	blockingProbeInterval = 2 * time.Second
 	blockingCheckInterval = 500 * time.Millisecond
 
-	// How long a server may be unresponsive or leaderless before an attempt is
-	// abandoned, plus two round trips. An abandoned read is retried elsewhere, but an
-	// abandoned write fails, so a write waits much longer unless a recent election
-	// explains the delay.
+	// The grace periods say how long a server may be unresponsive or leaderless before
+	// an attempt is abandoned. Two round-trip times are added to each. An abandoned
+	// read is retried elsewhere, but an abandoned write fails, so a write waits much
+	// longer unless a recent election explains the delay.
 	readGrace     = 300 * time.Millisecond
 	electionGrace = 600 * time.Millisecond
 	writeGrace    = 4 * time.Second
 
-	recentElectionWindow   = 15 * time.Second       // longer than a connection to a dead server survives
+	recentElectionWindow   = 15 * time.Second       // outlasts any connection to a dead server
 	leaderPropagationDelay = 250 * time.Millisecond // time for all servers to learn of a new leader
 	maxAbandons            = 4                      // maximum abandoned attempts per request
 )
@@ -34,8 +34,8 @@ const (
 type Options struct {
 	Read       bool          // the request has no side effects and may be resent
 	Stream     bool          // the body can be sent only once
-	Redial     bool          // also hold the request while no server is reachable
-	LeaderWait time.Duration // how long to hold the request while no server has a leader
+	Redial     bool          // also wait up to LeaderWait while no server is reachable
+	LeaderWait time.Duration // how long to wait while no server has a leader
 	Wait       time.Duration // wait time of a blocking query; otherwise 0
 	Timeout    time.Duration // total for all attempts, in addition to Wait; 0 means none
 }
@@ -67,9 +67,9 @@ const (
 // Effects is what the driver must do after a step.
 type Effects struct {
 	Send      netip.AddrPort   // if valid, start an attempt on this server
-	MayReject bool             // a leaderless server should reject the attempt rather than hold it
+	MayReject bool             // a leaderless server should reject the attempt rather than wait
 	Abandon   bool             // cancel the attempt, then report how it ended
-	Probe     []netip.AddrPort // probe these servers, then call Pool.Probed
+	Probe     []netip.AddrPort // probe these servers, then call Pool.RecordProbe
 	Wake      time.Duration    // when the next Tick is due, replacing any earlier Wake; 0 means never
 	Fail      Failure          // if not 0, the request has failed
 }
@@ -165,7 +165,7 @@ func (r *Request) firstUntried() *member {
 	return nil
 }
 
-// dispatch starts an attempt, holds the request, or fails it.
+// dispatch starts an attempt, schedules a later retry, or fails the request.
 func (r *Request) dispatch(now time.Duration, e *Effects) {
 	m := r.firstUntried()
 	canWait := now < r.leaderWaitUntil && !r.expired(now)
@@ -227,8 +227,8 @@ func (r *Request) monitorAttempt(now time.Duration, e *Effects) {
 	}
 }
 
-// findReplacement returns a server that justifies abandoning the current attempt, or
-// nil.
+// findReplacement returns a responsive server to switch to if the current attempt
+// should be abandoned, or nil if the attempt should continue.
 func (r *Request) findReplacement(now time.Duration) *member {
 	m := r.server
 	var unhealthyFor time.Duration // how long the server has been unresponsive or leaderless

@@ -41,8 +41,8 @@ var (
 	leaderless   = fakeServer{outcome: Rejected}
 )
 
-// simulateRequest drives one request for up to 20 s and returns a trace of its attempts and
-// outcome.
+// simulateRequest drives one request for up to 20 s. It returns a trace of the attempts
+// and the outcome, the pool, and the number of probes sent.
 func simulateRequest(o Options, servers []fakeServer) (trace string, pool *Pool, probes int) {
 	pool = new(Pool)
 	var all []Server
@@ -110,9 +110,9 @@ func TestRetryAndFailoverPolicy(t *testing.T) {
 		{"lost read is retried", read, []fakeServer{{outcome: Lost}, healthy}, "1 2: ok at 0s", "21"},
 		{"lost stream is not resent", Options{Read: true, Stream: true}, []fakeServer{{outcome: Lost}, healthy}, "1: unknown at 0s", "21"},
 		{"rejected write skips a dead server", write, []fakeServer{leaderless, dead, healthy}, "1 3: ok at 100ms", "312"},
-		{"held without a leader", write, []fakeServer{leaderless, leaderless, dead}, "1: no leader at 7s", "123"},
+		{"write waits for a leader, then fails", write, []fakeServer{leaderless, leaderless, dead}, "1: no leader at 7s", "123"},
 		{"no server reachable", write, []fakeServer{unreachable, unreachable}, "1 2: unreachable at 0s", "12"},
-		{"redial", Options{Redial: true, LeaderWait: 300 * ms}, []fakeServer{unreachable}, "1 1 1: unreachable at 400ms", "1"},
+		{"unreachable server is redialed", Options{Redial: true, LeaderWait: 300 * ms}, []fakeServer{unreachable}, "1 1 1: unreachable at 400ms", "1"},
 		{"read abandons a dead server", read, []fakeServer{dead, dead, healthy}, "1 3: ok at 600ms", "321"},
 		{"stale read needs no leader", read, []fakeServer{dead, {outcome: RespondedLeaderless}}, "1 2: ok at 600ms", "21"},
 		{"blocking query abandons a dead server", Options{Read: true, Wait: time.Minute}, []fakeServer{dead, healthy}, "1 2: ok at 3s", "21"},
@@ -121,10 +121,10 @@ func TestRetryAndFailoverPolicy(t *testing.T) {
 		{"round trips extend the grace period", write, []fakeServer{dead, distant}, "1: unknown at 1.5s", "21"},
 		{"write to a silent follower", write, []fakeServer{dead, healthy}, "1: unknown at 4.3s", "21"},
 		{"upload to a silent follower", Options{Stream: true}, []fakeServer{dead, healthy}, "1: waits", "21"},
-		{"slow request", write, []fakeServer{slow, newlyElected}, "1: ok at 15s", "12"},
-		{"only server", read, []fakeServer{dead}, "1: waits", "1"},
+		{"slow request is not abandoned", write, []fakeServer{slow, newlyElected}, "1: ok at 15s", "12"},
+		{"sole server is not abandoned", read, []fakeServer{dead}, "1: waits", "1"},
 		{"all servers silent", read, []fakeServer{dead, dead}, "1: waits", "12"},
-		{"timeout", Options{Read: true, Timeout: time.Second, Wait: time.Second}, []fakeServer{dead, dead}, "1: unknown at 2s", "21"},
+		{"timeout adds to the blocking wait", Options{Read: true, Timeout: time.Second, Wait: time.Second}, []fakeServer{dead, dead}, "1: unknown at 2s", "21"},
 		{"caller gives up on a dead server", read, []fakeServer{{outcome: Canceled, after: 500 * ms, silent: true}, dead}, "1: canceled at 500ms", "21"},
 		{"caller gives up on a healthy server", read, []fakeServer{{outcome: Canceled, after: 500 * ms, leader: 1}, healthy}, "1: canceled at 500ms", "12"},
 	} {

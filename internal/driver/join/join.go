@@ -23,7 +23,7 @@ const (
 	StaggerDelay = time.Second
 
 	firstRetryDelay     = 500 * time.Millisecond // short, because agents are often started together
-	maxPersistedMembers = 64                     // maximum number of members to persist
+	maxPersistedMembers = 64
 )
 
 // RequiredJoins returns the number of members that an agent joins through. One is
@@ -36,9 +36,9 @@ func RequiredJoins(server bool) int {
 	return 1
 }
 
-// Round is one pass over the targets. Until the round is done, the driver calls Next at
-// the start, after each response, and whenever Stagger has elapsed since the last
-// request.
+// Round is one pass over the join targets. Until the round is done, the driver calls
+// Next at the start, after each response, and whenever StaggerDelay has elapsed since
+// the last request.
 type Round struct {
 	Targets  int // number of targets
 	Required int // number of successful joins that completes the round
@@ -78,10 +78,11 @@ func Backoff(previous, longest time.Duration) time.Duration {
 	return min(2*previous, longest)
 }
 
-// UnjoinedAddrs returns the addresses that have no known member, or only members that have
-// left. Joining through them merges pools that are unaware of each other. It omits the
-// addresses of failed members, which gossip retries by itself, and aliases, which are
-// addresses that led to a member known under another address.
+// UnjoinedAddrs returns the addresses in addrs that have no known member, or only
+// members that have left. Joining through them merges pools that are unaware of each
+// other. The addresses of failed members are omitted, because gossip retries them by
+// itself. An address in aliases is also omitted: it has already led to a member that is
+// known under another address.
 func UnjoinedAddrs(members []swim.Member, addrs []netip.AddrPort, aliases map[netip.AddrPort]bool) (missing []netip.AddrPort) {
 	gone := map[netip.AddrPort]bool{} // whether all members at the address have left
 	for _, m := range members {
@@ -96,9 +97,9 @@ func UnjoinedAddrs(members []swim.Member, addrs []netip.AddrPort, aliases map[ne
 	return missing
 }
 
-// AddrsToPersist selects the members to persist for the next start: live members, with servers
-// first. Each agent selects a different set, so that they do not all contact the same
-// members after a power failure.
+// AddrsToPersist returns the addresses to save so that the agent can rejoin after a
+// restart. It selects live members, servers first. Each agent selects a different set,
+// so that they do not all contact the same members after a power failure.
 func AddrsToPersist(members []swim.Member, self string) (addrs []netip.AddrPort) {
 	var servers, clients []swim.Member
 	for _, m := range members {

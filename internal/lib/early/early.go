@@ -15,8 +15,8 @@ import (
 // drainTimeout is how long a client may keep sending after the response.
 const drainTimeout = 5 * time.Second
 
-// MayHaveLargeBody reports whether a request's body may exceed the amount of unread body that
-// net/http drains automatically.
+// MayHaveLargeBody reports whether a request's body may exceed 256 KiB, the amount of
+// unread body that net/http drains automatically.
 func MayHaveLargeBody(r *http.Request) bool { return r.ContentLength < 0 || r.ContentLength > 256<<10 }
 
 // Respond calls respond, flushes the response, and then discards the remaining request

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// Some clients read the response before they finish the body, and others afterward.
+// Some clients read the response before they finish sending the body, and others read
+// it afterward.
 func TestRejectReachesClientStillSending(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		Reject(w, r, "no", http.StatusForbidden)

@@ -1,5 +1,6 @@
 // Package entropy supplies an agent's random numbers, which are used for IDs, secrets,
-// nonces and jitter, and to seed the cores' generators.
+// nonces and jitter, and to seed the generators of deterministic components such as
+// Raft and SWIM.
 //
 // In production they come from the operating system. Tests pass a seeded source in
 // agent.Options instead, so that failures are reproducible.

@@ -43,7 +43,7 @@ func (t token) String() string {
 type scanner struct {
 	text string
 	pos  int
-	json bool // ${ has no special meaning
+	json bool // JSON mode, in which ${ has no special meaning
 }
 
 func errorAt(offset int, format string, args ...any) error {

@@ -2,7 +2,7 @@
 // of goroutines without locking, and reports their percentiles.
 //
 //	var d metric.Distribution
-//	d.Since(start)
+//	d.AddSince(start)
 //	d.Summary().Quantile(0.99)
 //
 // A reported percentile is at most 1/128 above the true value. The design follows G.
@@ -24,7 +24,7 @@ import (
 //	row        0                 1                  2
 const (
 	rowBits       = 7
-	bucketsPerRow = 1 << rowBits // buckets in a row
+	bucketsPerRow = 1 << rowBits
 	numRows       = 63 - rowBits + 1
 )
 
@@ -77,7 +77,7 @@ func bucketOf(t time.Duration) int {
 	if t < bucketsPerRow {
 		return int(t)
 	}
-	shift := bits.Len64(uint64(t)) - 1 - rowBits // puts t>>shift in [width, 2*width)
+	shift := bits.Len64(uint64(t)) - 1 - rowBits // puts t>>shift in [bucketsPerRow, 2*bucketsPerRow)
 	return shift*bucketsPerRow + int(t>>shift)
 }
 

@@ -19,7 +19,8 @@ import (
 
 var localhost = netip.MustParseAddr("127.0.0.1")
 
-// TestConformance checks every behavior that agents rely on against both networks.
+// TestConformance checks that both the system network and memnet have every behavior
+// that agents rely on.
 func TestConformance(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, network.Network){
 		"a stream keeps its order and ends with EOF": testStream,

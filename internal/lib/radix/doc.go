@@ -67,8 +67,9 @@
 // Notify visits the nodes and leaves that the transaction replaced, and every node
 // under a removed prefix. There may be many, so NotifySome does the same work in
 // batches. A replaced leaf means a changed key. A key that was created and deleted
-// within one transaction also counts as changed, because servers batch log entries
-// differently but must wake the same waiters.
+// within one transaction also counts as changed. The reason is that two Raft servers
+// may group the same log entries into different transactions, and both must wake the
+// same waiters.
 //
 // A node may be replaced without any change to the data that its waiters read, for
 // example when an edge above it is split or merged, or when a neighbor of an absent key
@@ -81,10 +82,13 @@
 // When an entire tree is replaced, for example by a snapshot from another server, there
 // is no transaction to notify its waiters. WakeAll fires them instead.
 //
-// A write costs one step for each waiter on the changed data, each waiter on a prefix
-// whose edge it splits or merges, and, if it creates or deletes a key directly below a
-// node, each waiter on an absent key at that node. Other waiters cost nothing,
-// regardless of their number. In a tree of a million keys, each entry uses 144 to 153
-// bytes in addition to its key and value; single-write transactions use the most
-// (BenchmarkMemory).
+// A write costs one step for each of these waiters:
+//   - waiters on the changed data;
+//   - waiters on a prefix whose edge the write splits or merges;
+//   - waiters on an absent key at a node, if the write creates or deletes a key
+//     directly below that node.
+//
+// Other waiters cost nothing, regardless of their number. In a tree of a million keys,
+// each entry uses 144 to 153 bytes in addition to its key and value; single-write
+// transactions use the most (BenchmarkMemory).
 package radix

@@ -16,7 +16,7 @@ func TestKeyPrefixMatchesWholeFirstName(t *testing.T) {
 			got++
 		}
 		if got != want {
-			t.Errorf("Under(%q) matches %d keys, want %d", name, got, want)
+			t.Errorf("KeyPrefix(%q) matches %d keys, want %d", name, got, want)
 		}
 	}
 }

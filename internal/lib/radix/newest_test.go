@@ -7,7 +7,8 @@ import (
 )
 
 // Newest returns the maximum over all values, even when a transaction writes some
-// values and deletes others, which makes old branches look new.
+// values and deletes others. A deletion gives the nodes on its path a new timestamp
+// although their values are old.
 func TestNewestReturnsMaximum(t *testing.T) {
 	for _, maxLen := range []int{3, 7} {
 		k := keyspace{rng: rand.New(rand.NewPCG(9, uint64(maxLen))), alphabet: "abc", maxLen: maxLen}

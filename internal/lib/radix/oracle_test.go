@@ -146,9 +146,9 @@ func checkIter(t *testing.T, op string, seq iter.Seq2[string, int], want []strin
 	}
 }
 
-// longFactor returns the value of RADIX_LONG, which multiplies the number of random
-// operations. With RADIX_LONG=20 the tests run about twenty million. Each factor uses a
-// different seed.
+// longFactor returns the value of the environment variable RADIX_LONG, which multiplies
+// the number of random operations. With RADIX_LONG=20 the tests run about twenty
+// million. Each factor uses a different seed.
 func longFactor(tb testing.TB) int {
 	n, err := strconv.Atoi(cmp.Or(os.Getenv("RADIX_LONG"), "1"))
 	if err != nil || n < 1 {

@@ -48,9 +48,9 @@ func (s *scriptRunner) run(c script.Command) string {
 	return "unknown verb " + c.Verb
 }
 
-// txn applies changes ("+key", "-key" or "*prefix") in one transaction. It prints the
-// next version, with a star after each node not shared with the previous version,
-// followed by the waiters that fired.
+// txn applies changes ("+key", "-key" or "*prefix") in one transaction. It returns a
+// drawing of the next version, with a star after each node not shared with the previous
+// version, followed by the waiters that fired.
 func (s *scriptRunner) txn(changes []string) string {
 	old := s.tree
 	s.tree = commit(old, changes...)
@@ -66,7 +66,8 @@ func (s *scriptRunner) txn(changes []string) string {
 	return out
 }
 
-// describeWaiters prints each node that has waiters, and the list they are on.
+// describeWaiters returns one line for each nonempty wait list, with the node's path,
+// the list's name and the keys being waited on.
 func (s *scriptRunner) describeWaiters() string {
 	var b strings.Builder
 	show := func(path, listName string, l *waitList) {

@@ -21,8 +21,8 @@ type node[V any] struct {
 }
 
 // edge points to a child. It duplicates the first byte of the child's prefix so that
-// searching the children does not have to dereference them. The size field is free,
-// because it fits in the padding after label.
+// searching the children does not have to dereference them. The size field takes no
+// extra memory, because it fits in the padding after label.
 type edge[V any] struct {
 	label byte
 	size  uint32 // number of entries under node, including its own

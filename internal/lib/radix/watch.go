@@ -198,9 +198,9 @@ func (t *Txn[V]) notifyPrefixWaiters(n *node[V], regs []*registration) {
 }
 
 // notifyGapWaiters fires or moves the waiters for absent keys and prefixes on the
-// replaced node n. A waiter fires if its key now exists or was transient. If n's
-// replacement has the same edges, no key was created or deleted there, and the entire
-// list is moved in one step.
+// replaced node n. A waiter fires if its key now exists, or was created and deleted
+// within the transaction. If n's replacement has the same edges, no key was created or
+// deleted there, and the entire list is moved in one step.
 func (t *Txn[V]) notifyGapWaiters(n *node[V], gap *waitList) {
 	m, rest := t.next.root.descend(gap.path)
 	unchanged := rest == "" && sameShape(n, m) && !t.wasTransient(gap.path, anyWithPrefix)

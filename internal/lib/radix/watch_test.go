@@ -165,7 +165,7 @@ func (q query) covers(key string) bool {
 	return q.key == key || q.prefix && strings.HasPrefix(key, q.key)
 }
 
-// shouldFire reports whether a waiter on r must fire, given the keys that were written
+// shouldFire reports whether a waiter on q must fire, given the keys that were written
 // or deleted.
 func (q query) shouldFire(touched map[string]bool) bool {
 	for key := range touched {

@@ -30,9 +30,9 @@ func (n *node[V]) without(remove func(key string, value V) bool) (l *leaf[V], ke
 	return l, kept, unchanged
 }
 
-// withoutNode returns the node that replaces n: n itself if nothing under it was removed,
-// or nil if everything was. A new node keeps n's timestamp, because nothing was
-// written.
+// withoutNode returns the node that replaces n after the removals: n itself if nothing
+// under it was removed, or nil if everything was. A new node keeps n's timestamp,
+// because nothing was written.
 func (n *node[V]) withoutNode(remove func(key string, value V) bool) *node[V] {
 	l, children, unchanged := n.without(remove)
 	switch {

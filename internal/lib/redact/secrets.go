@@ -15,8 +15,9 @@ import (
 // ordinary text.
 const minSecretLen = 4
 
-// Secrets holds the secret values in a check or watch definition, which the server or
-// command that receives them may echo in its output. The zero value is empty.
+// Secrets holds the secret values in a check or watch definition. The check's HTTP
+// server or command receives these values and may echo them in its output. The zero
+// value is empty.
 type Secrets struct{ values []string }
 
 // Add adds a value, along with the encodings in which a server might echo it.
@@ -151,8 +152,9 @@ func (s *Secrets) Hide(output string) string {
 }
 
 // HideTruncated is like [Secrets.Hide] for output that may have been truncated in the
-// middle of a secret. It also masks a partial secret at the end, at the start, or at
-// the start of the line after a status line.
+// middle of a secret. It also masks a partial secret at the end of the output or at the
+// start of its first or second line. The second line is included because the first may
+// be a status line.
 func (s *Secrets) HideTruncated(output string) string {
 	parts := strings.SplitN(s.Hide(output), "\n", 2)
 	last := &parts[len(parts)-1]

@@ -13,13 +13,16 @@ func DidYouMean(word string, names []string, normalize func(string) string) stri
 	return fmt.Sprintf(", did you mean %q?", best)
 }
 
-// Nearest returns the name most similar to word, or "" if none is similar. If normalize
-// is not nil, it is applied to each name before comparing.
+// Nearest returns the name most similar to word, or "" if none is similar. A name is
+// similar if the edit distance is at most 2 or a third of the length of word, whichever
+// is greater, and less than the length of word. If normalize is not nil, it is applied
+// to each name before comparing.
 func Nearest(word string, names []string, normalize func(string) string) string {
 	return NearestWithin(min(max(2, len(word)/3), len(word)-1), word, names, normalize)
 }
 
-// NearestWithin is like Nearest but only considers names within maxDistance edits of word.
+// NearestWithin is like Nearest but only considers names within maxDistance edits of
+// word.
 func NearestWithin(maxDistance int, word string, names []string, normalize func(string) string) string {
 	best, bestDistance := "", maxDistance+1
 	for _, name := range names {

@@ -13,8 +13,8 @@ import (
 
 var errOddLength = errors.New("UTF-16 text ends in the middle of a character")
 
-// ToUTF8 converts b to UTF-8 without a byte order mark. It accepts UTF-8 and UTF-16 as
-// written by Windows, detected by a byte order mark or a zero byte in the first
+// ToUTF8 converts b to UTF-8 without a byte order mark. It accepts UTF-8, and UTF-16 as
+// written by Windows, which it detects by a byte order mark or a zero byte in the first
 // character. Any other encoding is an error that reports the position, because guessing
 // wrong would silently change characters. If all lines end in a bare carriage return,
 // the line endings are converted to line feeds.
@@ -26,7 +26,7 @@ func ToUTF8(b []byte) ([]byte, error) {
 	return b, err
 }
 
-// Read reads a file and converts it with [UTF8]. Errors include the file name.
+// Read reads a file and converts it with [ToUTF8]. Errors include the file name.
 func Read(name string) ([]byte, error) {
 	b, err := os.ReadFile(name)
 	if err != nil {
@@ -38,11 +38,12 @@ func Read(name string) ([]byte, error) {
 	return b, nil
 }
 
-// ErrEmpty is returned by [Secret] for empty input.
+// ErrEmpty is returned by [ParseSecret] for empty input.
 var ErrEmpty = errors.New("the file or input that should contain the secret is empty")
 
-// ParseSecret converts b with [UTF8] and trims surrounding white space. An empty result is
-// an error, because the command that should have written the secret probably failed.
+// ParseSecret converts b with [ToUTF8] and trims surrounding white space. An empty
+// result is an error, because the command that should have written the secret probably
+// failed.
 func ParseSecret(b []byte) (string, error) {
 	b, err := ToUTF8(b)
 	if b = bytes.TrimSpace(b); err == nil && len(b) == 0 {
@@ -51,7 +52,8 @@ func ParseSecret(b []byte) (string, error) {
 	return string(b), err
 }
 
-// ReadSecret reads a file and passes it to [Secret]. Errors include the file name.
+// ReadSecret reads a file and passes its contents to [ParseSecret]. Errors include the
+// file name.
 func ReadSecret(name string) (string, error) {
 	b, err := os.ReadFile(name)
 	if err != nil {

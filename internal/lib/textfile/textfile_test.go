@@ -13,7 +13,7 @@ func TestToUTF8(t *testing.T) {
 		"UTF-16, little, no BOM": "{\x00\"\x00a\x00\"\x00:\x00\n\x00\"\x00\xdf\x00\xac\x20\x3d\xd8\x00\xde\"\x00}\x00",
 	} {
 		if got, err := ToUTF8([]byte(in)); string(got) != text || err != nil {
-			t.Errorf("%s: UTF8() = %q, %v; want the original text", name, got, err)
+			t.Errorf("%s: ToUTF8() = %q, %v; want the original text", name, got, err)
 		}
 	}
 	for in, want := range map[string]string{
@@ -21,7 +21,7 @@ func TestToUTF8(t *testing.T) {
 		"\xff\xfe{\x00\"":    errOddLength.Error(),
 	} {
 		if got, err := ToUTF8([]byte(in)); err == nil || err.Error() != want {
-			t.Errorf("UTF8(%q) = %q, %v; want error %s", in, got, err, want)
+			t.Errorf("ToUTF8(%q) = %q, %v; want error %s", in, got, err, want)
 		}
 	}
 }

@@ -1,6 +1,6 @@
-// Package tracepoint identifies events in the cores, much as errors.New identifies
-// errors: a package declares each tracepoint once, and other code compares it by
-// identity instead of by its text.
+// Package tracepoint identifies events in deterministic state machines such as Raft and
+// SWIM, much as errors.New identifies errors: a package declares each tracepoint once,
+// and other code compares it by identity instead of by its text.
 //
 //	var votesFor = tracepoint.New("raft: votes for %s")
 //	...
@@ -14,11 +14,12 @@
 // Many branches are worth tracking but not logging:
 //
 //	if behind {
-//		deniesBehind.Hit()
-//		return deny
+//		rejectsStaleLog.Hit()
+//		return reject
 //	}
 //
-// A core's behavior never depends on a tracepoint. A hit costs about a nanosecond.
+// A state machine's behavior never depends on a tracepoint. A hit costs about a
+// nanosecond.
 package tracepoint
 
 import (

@@ -177,8 +177,8 @@ func (r *Reader) Bytes(limit int) []byte {
 // String reads a length-prefixed string of at most limit bytes.
 func (r *Reader) String(limit int) string { return string(r.Bytes(limit)) }
 
-// Next reads exactly n bytes, without a length prefix. They share memory with
-// the message.
+// Next reads exactly n bytes, without a length prefix. They share memory with the
+// message.
 func (r *Reader) Next(n int) []byte {
 	if n < 0 || n > len(r.b) {
 		r.Fail(ErrShort)

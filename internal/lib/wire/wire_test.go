@@ -39,7 +39,7 @@ func TestReaderErrors(t *testing.T) {
 		{"bool of 2", []byte{2}, func(r *Reader) { r.Bool() }, ErrValue},
 		{"count beyond the message", []byte{200, 1, 0}, func(r *Reader) { r.Count(1) }, ErrShort},
 		{"bytes left over", []byte{1, 2}, func(r *Reader) { r.Byte() }, ErrTrailing},
-		{"take too much", []byte{1, 2}, func(r *Reader) { r.Next(3) }, ErrShort},
+		{"Next beyond the message", []byte{1, 2}, func(r *Reader) { r.Next(3) }, ErrShort},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := NewReader(tc.in)

@@ -36,8 +36,8 @@ type client struct {
 	stopped      bool
 }
 
-// Observation is a client's knowledge of a key, which it needs for conditional writes and
-// watches.
+// An Observation is what a response revealed about a key. A client needs it for
+// conditional writes and watches.
 type Observation struct {
 	ModifyIndex   uint64 // index at which the key was written; 0 if it is absent
 	ResponseIndex uint64 // index of the response that reported this
@@ -239,9 +239,9 @@ func (req *pendingRequest) finish(outcome history.Outcome) {
 	c.scheduleNext()
 }
 
-// recordObservations records what a response revealed. It ignores stale reads, which may be
-// older than what the client already knows, unless the client always uses the same
-// server.
+// recordObservations records what a response revealed. It ignores stale reads, which
+// may be older than what the client already knows, unless the client always uses the
+// same server.
 func (c *client) recordObservations(op *history.Op) {
 	if op.Outcome != history.Acked || !op.Kind.Writes() && op.Mode == state.Stale && !c.sticky {
 		return
@@ -331,7 +331,7 @@ func (c *client) newValue() string {
 // opResult is the trace event for a completed operation.
 type opResult struct{ *history.Op }
 
-// Mix adds the operation's result to the trace hash.
+// AddToHash adds the operation's result to the trace hash.
 func (o opResult) Mix(h Hash) {
 	h.Mix(uint64(o.ID)<<16 | uint64(o.Kind)<<8 | uint64(o.Outcome))
 	h.Mix(o.Index)
@@ -369,13 +369,14 @@ var requestTypes = []requestType{
 	{name: "txn-stale", kind: history.TxnGet, mode: state.Stale},
 }
 
-// A mix gives the relative frequency of each task.
+// A mix gives the relative frequency of each element of requestTypes.
 type mix []int
 
-// defaultMix is the mix used when the step gives none. The last tasks have no weight.
+// defaultMix is the mix used when the step gives none. The request types after
+// "watch-list" have weight 0.
 var defaultMix = mix{8, 4, 2, 4, 4, 2, 2, 1, 1, 1}
 
-// pick picks a random task according to the weights.
+// pick picks a random request type according to the weights.
 func (m mix) pick(r *rand.Rand) requestType {
 	sum := 0
 	for _, w := range m {
@@ -396,7 +397,7 @@ func CheckMix(s string) error {
 	return err
 }
 
-// parseMix parses a mix such as put:2,get:1. Tasks that it omits get weight 0.
+// parseMix parses a mix such as put:2,get:1. Request types that it omits get weight 0.
 func parseMix(s string) (mix, error) {
 	m, sum := make(mix, len(requestTypes)), 0
 	for part := range strings.SplitSeq(s, ",") {

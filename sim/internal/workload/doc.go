@@ -1,5 +1,5 @@
-// Package workload implements the simulated users that put load on a cluster.
-// It is internal to the simulator.
+// Package workload implements the simulated clients that put load on a cluster. It is
+// internal to the simulator.
 //
 // A scenario step such as "clients 3" starts a workload, which then schedules its own
 // requests in virtual time until it is stopped. Each workload has its own random

@@ -30,7 +30,7 @@ type locker struct {
 	name      string
 	group     int
 	rand      *rand.Rand
-	strayRand *rand.Rand    // for stray writes and flags
+	strayRand *rand.Rand    // for stray writes (see strayPercent) and flags
 	sessions  int           // number of sessions created so far
 	writes    int           // number of stray writes so far
 	lease     *sessionLease // nil if it has no session

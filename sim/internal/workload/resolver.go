@@ -64,7 +64,7 @@ func (r *resolver) next() {
 }
 
 // query executes the prepared query for a service on h's server. If the query does not
-// exist, it creates it instead, and half of the time binds it to an existing session.
+// exist, query creates it, and half of the time binds it to an existing session.
 func (r *resolver) query(h check.Host, service string) {
 	name := "q-" + service
 	bind, sessionPick := r.rand.IntN(2) == 0, r.rand.Uint64()

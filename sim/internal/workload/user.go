@@ -15,8 +15,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// A user is a program that sends random commands of every kind to random servers. It
-// neither waits for responses nor interprets them; package model checks them.
+// A user is a randomized workload that sends commands of every kind to random servers.
+// It neither waits for responses nor interprets them; package model checks them.
 type user struct {
 	*Set
 	name         string
@@ -95,8 +95,8 @@ func (u *user) saveOrRestore(via check.Host) {
 	u.backup = nil
 }
 
-// Flood runs the "flood" step, which writes enough keys that the store deletes them
-// through a different code path.
+// Flood runs the "flood" step, which writes thousands of keys and then deletes them as
+// a tree. The store uses a different code path to delete that many keys.
 func (s *Set) Flood(scenario.Step) error {
 	servers := s.runningServersIn(s.world.Group())
 	if len(servers) == 0 {

@@ -28,7 +28,7 @@ type Simulator interface {
 
 	// Hosts returns all hosts. The caller must not modify the slice.
 	Hosts() []check.Host
-	// Select returns the hosts that a scenario argument names, such as "n1,n2".
+	// SelectHosts returns the hosts that a scenario argument names, such as "n1,n2".
 	Select(selector string) ([]check.Host, error)
 	// Group returns the number of the cluster that scenario steps currently address.
 	Group() int
@@ -39,16 +39,16 @@ type Simulator interface {
 	// ServiceNames returns the sorted names of all services that were ever installed.
 	ServiceNames() []string
 
-	// Say adds a line to the trace.
+	// Logf adds a line to the trace.
 	Say(source, format string, args ...any)
-	// Note adds an event to the trace's hash, and prints it in a verbose trace.
+	// LogEvent adds an event to the trace's hash, and prints it in a verbose trace.
 	Note(source string, e Event)
 }
 
 // Cluster sends requests to agents, which must be running. A done callback is
 // called at most once, possibly before the method returns.
 type Cluster interface {
-	// Ask sends a key-value request to any agent and records it in the history.
+	// StartOp sends a key-value request to any agent and records it in the history.
 	Ask(client string, via check.Host, a history.Ask, done func(*history.Op))
 	// Lock sends a session or lock request to a server and fills in its result.
 	Lock(via check.Host, o *LockOp, done func(*LockOp))
@@ -58,7 +58,7 @@ type Cluster interface {
 	Restore(client string, via check.Host, backup []byte)
 	// LookUp sends a DNS query for a service. Only the checkers see the response.
 	LookUp(via check.Host, service string)
-	// Execute runs a prepared query.
+	// ExecuteQuery runs a prepared query.
 	Execute(via check.Host, query string, rng *rand.Rand, done func(check.Answer))
 	// Install starts a service instance on a host, and registers it as soon as the
 	// host's agent is running.
@@ -83,14 +83,15 @@ type Service interface {
 
 // Authenticator resolves ACL tokens the way an agent does.
 type Authenticator interface {
-	// Identify resolves a secret at an agent. If stale is set, a server may skip the
-	// read barrier. The argument current reports whether the identity was read after
-	// a barrier. If the agent cannot resolve the secret, done is not called.
+	// ResolveToken resolves a secret at an agent. If stale is set, a server may skip
+	// the read barrier. The current argument of done reports whether the identity was
+	// read after a barrier. If the agent cannot resolve the secret, done is not called.
 	Identify(at check.Agent, secret string, stale bool, done func(id acl.Identity, current bool))
 }
 
-// Event is something that only a verbose trace prints. Mix adds its distinguishing
-// values to the trace's hash, which is cheaper than formatting and hashing its text.
+// An Event is an occurrence that only a verbose trace prints. AddToHash adds its
+// distinguishing values to the trace's hash, which is cheaper than formatting and
+// hashing its text.
 type Event interface {
 	fmt.Stringer
 	Mix(Hash)

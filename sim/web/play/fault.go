@@ -16,8 +16,8 @@ type Fault struct {
 	Step string // such as "crash n1"
 }
 
-// minTimeAfterFault is how long a run continues after a fault, at a minimum, to show
-// its effect.
+// minTimeAfterFault is the minimum time that a run continues after a fault, so that the
+// fault's effect is visible.
 const minTimeAfterFault = 10 * time.Second
 
 // addTo returns the scenario with the line "when AT: STEP" inserted before the step

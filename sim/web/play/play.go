@@ -44,7 +44,7 @@ const maxEvents = 400_000
 // previewEvents is the length of a preview, which is enough to fill a screen.
 const previewEvents = 1000
 
-// Run runs the scenario that q describes.
+// Run runs the scenario that req describes.
 func Run(req Request) Reply {
 	r := Reply{Text: req.Text}
 	if err := r.run(req); err != nil {

@@ -54,8 +54,8 @@ func (w *warnings) clamp(field string, n, lo, hi int) int {
 	return used
 }
 
-// optionalDuration returns the value of an optional duration. As in Consul, a negative duration
-// is treated as unset.
+// optionalDuration returns the value of an optional duration. As in Consul, a negative
+// duration is treated as unset.
 func (w *warnings) optionalDuration(field string, d time.Duration) time.Duration {
 	if d < 0 {
 		*w = append(*w, fmt.Sprintf("%s: %v is negative, so it is ignored", field, d))

@@ -23,10 +23,10 @@
 //	h2ping  echoes an HTTP/2 PING                   error, timeout
 //
 // A check's output is limited to the size in its policy, and no more than that is
-// buffered. For a script, the end is kept, because errors appear there; for an HTTP
-// response, the beginning. A script runs in its own process group. The whole group is
-// killed on timeout, on Stop and Close, and when the script exits, so that background
-// processes do not accumulate.
+// buffered. For a script, the end of the output is kept, because errors appear there.
+// For an HTTP response, the beginning is kept. A script runs in its own process group.
+// The whole group is killed on timeout, on Stop and Close, and when the script exits,
+// so that background processes do not accumulate.
 //
 // Anyone who can define a script check can run programs. Script checks are therefore
 // disabled unless [Options] enables them. A disabled check never passes, and its output

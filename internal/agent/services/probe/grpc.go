@@ -107,8 +107,8 @@ func encodeHealthRequest(service string) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)
 }
 
-// parseHealthResponse returns the state in a framed HealthCheckResponse. If the
-// field is absent, the state is 0, which means UNKNOWN.
+// parseHealthResponse returns the state in a framed HealthCheckResponse. If the field
+// is absent, the state is 0, which means UNKNOWN.
 func parseHealthResponse(b []byte) (uint64, error) {
 	if len(b) < 5 || b[0] != 0 || uint64(binary.BigEndian.Uint32(b[1:])) != uint64(len(b)-5) {
 		return 0, fmt.Errorf("response of %d bytes is not a single uncompressed message", len(b))

@@ -20,7 +20,7 @@ import (
 	"praetor/internal/local"
 )
 
-// maxHeaderBytes is the maximum size of a response header, in bytes.
+// maxHeaderBytes is the maximum size of a response header.
 const maxHeaderBytes = 64 << 10
 
 // httpCheck sends the request and maps the response code to a check status. It follows
@@ -109,8 +109,9 @@ func (pr prober) tcpCheck(ctx context.Context, p *local.Probe) (status, output s
 	return catalog.Passing, fmt.Sprintf("TCP connect %s: Success", p.Target)
 }
 
-// udpCheck sends an empty datagram and waits for any response. No response is critical,
-// because a machine that is powered off does not respond either.
+// udpCheck sends an empty datagram and waits for any response. The check is critical if
+// no response arrives, because silence cannot be distinguished from a machine that is
+// powered off.
 func (pr prober) udpCheck(ctx context.Context, p *local.Probe) (status, output string) {
 	conn, err := pr.net.DialContext(ctx, "udp", p.Target)
 	if err != nil {

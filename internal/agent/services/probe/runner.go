@@ -35,7 +35,8 @@ type Options struct {
 	// Report receives each result. It is called from many goroutines. A check does not
 	// run again until Report returns.
 	Report func(id, status, output string)
-	// FetchAliasedNode returns the catalog entries of the node that an alias check follows.
+	// FetchAliasedNode returns the catalog entries of the node that an alias check
+	// follows.
 	FetchAliasedNode func(context.Context, local.Check) (local.View, error)
 }
 
@@ -85,8 +86,8 @@ func (r *Runner) Start(def local.Check) (warning string) {
 
 // disabledStatus returns the status of a script check that is not allowed to run. A
 // service check is critical, because the service's health is unknown. A node check is
-// only a warning: it applies to all services on the node, and a missing permission must
-// not remove them all from discovery.
+// only a warning, because it applies to all services on the node. A disabled script
+// must not remove them all from discovery.
 func disabledStatus(def local.Check) string {
 	if def.ServiceID == "" {
 		return catalog.Warning
@@ -228,7 +229,8 @@ type prober struct {
 	tls func() *tls.Config // see Options.TLS
 }
 
-// probe runs a check that depends only on its definition.
+// probe runs a check once. It handles every active kind except node aliases, which need
+// the catalog.
 func (pr prober) probe(ctx context.Context, def local.Check) (status, output string) {
 	p, limit := &def.Probe, def.Policy.OutputMax
 	switch p.Kind {

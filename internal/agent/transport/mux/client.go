@@ -109,7 +109,7 @@ func isClosed(c <-chan struct{}) bool {
 func (c *Client) run(l *link, addr string) {
 	conn, err := c.connect(addr)
 	if err == nil {
-		stop := context.AfterFunc(c.ctx, func() { conn.Close() }) // stops pump and receive
+		stop := context.AfterFunc(c.ctx, func() { conn.Close() }) // stops writeLoop and receive
 		defer stop()
 		close(l.up)
 		go func() {

@@ -210,8 +210,8 @@ func TestProtocolMismatchIsDialError(t *testing.T) {
 		serve func(net.Conn)
 		want  string
 	}{
-		{"closes", func(c net.Conn) { c.Close() }, "older"},
-		{"newer", func(c net.Conn) { _, _ = c.Write([]byte{version + 1}) }, "version 2"},
+		{"server closes connection", func(c net.Conn) { c.Close() }, "older"},
+		{"server has newer version", func(c net.Conn) { _, _ = c.Write([]byte{version + 1}) }, "version 2"},
 	} {
 		c := NewClient(t.Context(), func(context.Context, string) (net.Conn, error) {
 			a, b := net.Pipe()

@@ -28,7 +28,7 @@ const maxInFlight = 16384
 func Serve(ctx context.Context, conn net.Conn, r *bufio.Reader, h http.Handler, log *slog.Logger) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	s := &serverConn{ctx: ctx, handler: h, log: log, remote: conn.RemoteAddr().String(), queue: make(chan []byte, queueLength)}
-	stop := context.AfterFunc(ctx, func() { conn.Close() }) // stops pump and receive
+	stop := context.AfterFunc(ctx, func() { conn.Close() }) // stops writeLoop and receive
 	defer stop()
 	s.running.Go(func() { cancel(writeLoop(conn, s.queue, ctx.Done())) })
 	s.send([]byte{version})
@@ -160,5 +160,6 @@ func (w *responseWriter) finish() []byte {
 	if w.outcome == completed && len(w.frame)-lengthPrefixSize <= MaxResponse {
 		return endFrame(w.frame)
 	}
+	// Keep the length prefix and the 8-byte ID, and replace the rest with the outcome.
 	return endFrame(append(w.frame[:lengthPrefixSize+8], byte(max(w.outcome, tooLong))))
 }

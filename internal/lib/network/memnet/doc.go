@@ -7,7 +7,7 @@
 //	l, err := b.Listen("tcp", "127.0.0.2:8300")
 //	c, err := a.DialContext(ctx, "tcp", "127.0.0.2:8300")
 //
-//	heal := n.Add(memnet.Rule{From: addrA, To: addrB, Port: 8300, Loss: 1})
+//	heal := n.AddRule(memnet.Rule{From: addrA, To: addrB, Port: 8300, Loss: 1})
 //	b.PowerOff()
 //
 // # The model

@@ -95,8 +95,8 @@ func (c *conn) send(s segment) {
 	}
 }
 
-// schedule sets the arrival time and loss of a transmission of s that starts after
-// wait.
+// schedule plans a transmission of s that starts after wait. It decides when the
+// segment arrives and whether it is lost.
 func (c *conn) schedule(s *segment, wait time.Duration) {
 	delay, lost := c.host.net.transmit(c.local.Addr(), c.peer.local)
 	s.arrival, s.lost = time.Now().Add(wait+delay), lost

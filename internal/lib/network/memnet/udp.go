@@ -12,7 +12,7 @@ import (
 
 // The limits of a UDP socket.
 const (
-	maxDatagramBytes = 65507 // bytes; the largest payload over IPv4
+	maxDatagramBytes = 65507 // the largest payload over IPv4
 	maxQueued        = 1024  // datagrams waiting to be read; any more are dropped
 )
 
