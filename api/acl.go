@@ -129,7 +129,7 @@ func readRow[R aclRow](a *API, find func(*acl.State, string, *radix.Waiter) R, c
 			if r := find(s, c.pathArg, w); r != zero {
 				return convert(c, s, r)
 			}
-			return Missingf("Requested %s does not exist: %v", zero.Kind(), acl.ErrNotFound)
+			return NotFoundf("Requested %s does not exist: %v", zero.Kind(), acl.ErrNotFound)
 		})
 	}
 }
@@ -146,7 +146,7 @@ func deleteRow[R aclRow](a *API) handler {
 		}
 		r := acl.Get[R](a.cfg.Store.View().ACL, c.pathArg, nil)
 		if r == zero {
-			return nil, Missingf("Cannot find %s to delete", zero.Kind())
+			return nil, NotFoundf("Cannot find %s to delete", zero.Kind())
 		}
 		return a.deleteACLRow(c, r)
 	}

@@ -52,7 +52,7 @@ func (a *API) authMethodList(c *call) (any, error) {
 
 func (a *API) authMethodPut(c *call) (any, error) {
 	m, ttl, op := new(acl.AuthMethod), Duration(0), acl.OpCreate
-	if err := c.decode(&aclBody{m, apitypes.Fields{"MaxTokenTTL": &ttl, "NamespaceRules": apitypes.Absent}}); err != nil {
+	if err := c.decode(&aclBody{m, apitypes.Fields{"MaxTokenTTL": &ttl, "NamespaceRules": apitypes.Unsupported}}); err != nil {
 		return nil, err
 	}
 	if c.pathArg != "" {

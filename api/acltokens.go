@@ -153,7 +153,7 @@ func (a *API) expandToken(c *call, s *acl.State, t *acl.Token) expandedToken {
 func (a *API) tokenPut(c *call) (any, error) {
 	t, ttl := new(acl.Token), Duration(0)
 	body := &aclBody{t, grantFields(&t.Grants)}
-	body.extraFields["ExpirationTTL"], body.extraFields["AuthMethodNamespace"], body.extraFields["CreateTime"] = &ttl, apitypes.Absent, nil
+	body.extraFields["ExpirationTTL"], body.extraFields["AuthMethodNamespace"], body.extraFields["CreateTime"] = &ttl, apitypes.Unsupported, nil
 	accessor, clone := strings.CutSuffix(c.pathArg, "/clone")
 	decode := c.decode
 	if clone {
@@ -231,7 +231,7 @@ func (a *API) tokenDelete(c *call) (any, error) {
 func (a *API) agentTokenSet(c *call) (any, error) {
 	purpose, ok := access.PurposeByName[c.pathArg]
 	if !ok {
-		return nil, Missingf("Token type is unknown: expected default, agent, dns, agent_recovery, replication or %s", access.ServiceRegistration)
+		return nil, NotFoundf("Token type is unknown: expected default, agent, dns, agent_recovery, replication or %s", access.ServiceRegistration)
 	}
 	var body struct{ Token string }
 	if err := c.decode(&aclBody{dst: &body}); err != nil {

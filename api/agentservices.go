@@ -65,7 +65,7 @@ func (a *API) agentService(c *call) (any, error) {
 func (a *API) findAgentService(list []*catalog.Service, id string) (AgentService, error) {
 	i := slices.IndexFunc(list, func(s *catalog.Service) bool { return s.ID == id })
 	if i < 0 {
-		return AgentService{}, Missingf("unknown service ID: %s. Ensure that the service ID is passed, not the service name.", id)
+		return AgentService{}, NotFoundf("unknown service ID: %s. Ensure that the service ID is passed, not the service name.", id)
 	}
 	service := toAgentService(list[i], a.cfg.Datacenter)
 	b, err := json.Marshal(service)

@@ -122,7 +122,7 @@ func (a *API) coordinateUpdate(c *call) (any, error) {
 		return nil, Invalidf("Invalid coordinate: Error must be between 0 and %v, Height must not be negative, and no component may exceed 100 s", coordinate.ErrorMax)
 	}
 	_, err := a.write(c, state.CatalogCommand(catalog.Command{
-		Op: catalog.OpLocate, Coordinates: []catalog.Coordinate{{Node: body.Node, Coord: coord}},
+		Op: catalog.OpUpdateCoordinates, Coordinates: []catalog.Coordinate{{Node: body.Node, Coord: coord}},
 	}))
 	return nil, err
 }
@@ -142,7 +142,7 @@ type coordinateFields struct {
 
 // UnmarshalJSON accepts the same field spellings as Consul.
 func (b *coordinateBody) UnmarshalJSON(data []byte) error {
-	return apitypes.DecodeFields(data, b, apitypes.Fields{"Segment": apitypes.Absent})
+	return apitypes.DecodeFields(data, b, apitypes.Fields{"Segment": apitypes.Unsupported})
 }
 
 // UnmarshalJSON accepts the same field spellings as Consul.

@@ -19,8 +19,8 @@ func TestEntryListMatchesEncodingJSON(t *testing.T) {
 			i.Node.CreateIndex, i.Service.ModifyIndex = r.Uint64(), r.Uint64()
 			i.Service.Weights.Warning = r.IntN(9) - 4
 			if r.IntN(3) == 0 {
-				i.Service.Meta[catalog.KeptField+"Connect"] = `{"Native":true}`
-				i.Service.Meta[catalog.KeptField+"SocketPath"] = `"/run/<a>.sock"`
+				i.Service.Meta[catalog.PassthroughMetaPrefix+"Connect"] = `{"Native":true}`
+				i.Service.Meta[catalog.PassthroughMetaPrefix+"SocketPath"] = `"/run/<a>.sock"`
 			}
 			for _, c := range i.Checks {
 				c.Node, c.CheckID, c.Notes, c.ServiceID = tricky[r.IntN(5)], tricky[r.IntN(5)], tricky[r.IntN(5)], tricky[r.IntN(5)]

@@ -36,8 +36,8 @@ func Invalidf(format string, args ...any) error {
 	return &Error{kindInvalid, fmt.Sprintf(format, args...)}
 }
 
-// Missingf returns an error with status 404: the requested object does not exist.
-func Missingf(format string, args ...any) error {
+// NotFoundf returns an error with status 404: the requested object does not exist.
+func NotFoundf(format string, args ...any) error {
 	return &Error{kindMissing, fmt.Sprintf(format, args...)}
 }
 
@@ -124,10 +124,10 @@ var errACLDisabled = &Error{kindDisabled, "ACL support disabled"}
 func noRouteError(path string) error {
 	for _, unsupported := range unsupportedPaths {
 		if strings.HasPrefix(path+"/", unsupported.prefix) {
-			return Missingf("%s not supported by Praetor yet", unsupported.feature)
+			return NotFoundf("%s not supported by Praetor yet", unsupported.feature)
 		}
 	}
-	return Missingf("Invalid URL path: %q is not an HTTP API endpoint", path)
+	return NotFoundf("Invalid URL path: %q is not an HTTP API endpoint", path)
 }
 
 // In error messages, a word longer than maxWordBytes is reduced to its first

@@ -62,7 +62,7 @@ type Operator interface {
 
 // Agent is the API's interface to the local agent, including its gossip membership and
 // its registered services and checks. Its methods are safe for concurrent use. They
-// report errors that a client can correct with [Invalidf] or [Missingf]; any other
+// report errors that a client can correct with [Invalidf] or [NotFoundf]; any other
 // error is treated as an agent failure.
 type Agent interface {
 	Pool
@@ -98,7 +98,7 @@ type Pool interface {
 	Leave(ctx context.Context) error
 	// ForceLeave marks a failed member as left. If prune is set, it also removes the
 	// member from the member list. A server in another datacenter is named
-	// NODE.DATACENTER. ForceLeave returns a [Missingf] error if the member is unknown
+	// NODE.DATACENTER. ForceLeave returns a [NotFoundf] error if the member is unknown
 	// and an [Invalidf] error if it is alive.
 	ForceLeave(ctx context.Context, name string, prune bool) error
 	// Keyring sends a keyring request to all live members and returns their responses,
@@ -129,20 +129,20 @@ type Registry interface {
 	// replaceChecks, it removes the checks of the service that are not in the
 	// definition.
 	RegisterService(ctx context.Context, def ServiceDefinition, replaceChecks bool) error
-	// DeregisterService removes a service and its checks. It returns a [Missingf] error
+	// DeregisterService removes a service and its checks. It returns a [NotFoundf] error
 	// if the ID is unknown.
 	DeregisterService(ctx context.Context, id string) error
 	// RegisterCheck adds or replaces a check.
 	RegisterCheck(ctx context.Context, def CheckDefinition) error
-	// DeregisterCheck removes a check. It returns a [Missingf] error if the ID is
+	// DeregisterCheck removes a check. It returns a [NotFoundf] error if the ID is
 	// unknown.
 	DeregisterCheck(ctx context.Context, id string) error
 	// UpdateTTL sets a TTL check's status (catalog.Passing, Warning or Critical) and
-	// output, and resets its TTL. It returns a [Missingf] error if the ID is unknown
+	// output, and resets its TTL. It returns a [NotFoundf] error if the ID is unknown
 	// and an [Invalidf] error if the check is not a TTL check.
 	UpdateTTL(ctx context.Context, id, status, output string) error
 	// Maintenance enables or disables maintenance mode for a service, or for the whole
-	// node if service is empty. It returns a [Missingf] error if the service is
+	// node if service is empty. It returns a [NotFoundf] error if the service is
 	// unknown.
 	Maintenance(ctx context.Context, service string, on bool, reason string) error
 }

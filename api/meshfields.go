@@ -35,7 +35,7 @@ func appendKeptFields(b []byte, kept apitypes.KeptFields) []byte {
 func (c *call) warnAboutMeshFields(meta map[string]string) {
 	var names []string
 	for key := range meta {
-		if name, ok := strings.CutPrefix(key, catalog.KeptField); ok && apitypes.IsMeshField(name) {
+		if name, ok := strings.CutPrefix(key, catalog.PassthroughMetaPrefix); ok && apitypes.IsMeshField(name) {
 			names = append(names, name)
 		}
 	}

@@ -166,7 +166,7 @@ func suggestParam(name string, m method) string {
 		maxDistance = 1
 	}
 	names := strings.Fields(m.params + " " + commonParams)
-	normalize := func(s string) string { return strings.ReplaceAll(apitypes.Fold(s), "-", "") }
+	normalize := func(s string) string { return strings.ReplaceAll(apitypes.FoldName(s), "-", "") }
 	suggestion := spelling.NearestWithin(maxDistance, normalize(name), names, normalize)
 	if suggestion == "" && len(name) >= 3 { // ?csa has the same letters as ?cas
 		letters := func(s string) string { return string(slices.Sorted(slices.Values([]byte(normalize(s))))) }

@@ -144,7 +144,7 @@ func (a *API) reauthorize(c *call, kind string) error {
 	}
 	reqs := c.permission.requests(a, c)
 	if reqs == nil {
-		return Missingf("Unknown %s ID %q. Ensure that the %[1]s ID is passed, not the %[1]s name.", kind, c.pathArg)
+		return NotFoundf("Unknown %s ID %q. Ensure that the %[1]s ID is passed, not the %[1]s name.", kind, c.pathArg)
 	}
 	return c.caller.Require(reqs...)
 }
@@ -178,7 +178,7 @@ func (a *API) authorizeCheck(c *call, def CheckDefinition) error {
 	owner := []acl.Request{acl.Node.Write(a.cfg.Access.Node)}
 	if def.ServiceID != "" {
 		if owner = a.localServiceRequests(def.ServiceID, acl.Write); owner == nil {
-			return Missingf("ServiceID %q does not exist", def.ServiceID)
+			return NotFoundf("ServiceID %q does not exist", def.ServiceID)
 		}
 	}
 	return c.caller.Require(slices.Concat(owner, a.extraCheckRequests(def), a.localCheckRequests(cmp.Or(def.ID, def.Name)))...)

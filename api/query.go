@@ -99,7 +99,7 @@ func (a *API) checkQueryIDForWrite(c *call) error {
 	return checkQueryID(c)
 }
 
-var errNoQuery = Missingf("%v", catalog.ErrNoQuery)
+var errNoQuery = NotFoundf("%v", catalog.ErrNoQuery)
 
 // queryWriteError converts the result of a write to an error, which is errNoQuery if
 // the query did not exist.
@@ -240,9 +240,9 @@ func (a *API) addOriginHeaders(r *http.Request) *http.Request {
 
 // queryOrigin returns the origin of a request, from ?near and the headers set by
 // addOriginHeaders.
-func queryOrigin(c *call) catalog.Asker {
+func queryOrigin(c *call) catalog.QueryClient {
 	addr, _ := netip.ParseAddr(c.r.Header.Get(headerClient)) // the zero Addr means unknown
-	return catalog.Asker{Near: c.params.text("near"), Node: c.r.Header.Get(headerAgent), Addr: addr}
+	return catalog.QueryClient{Near: c.params.text("near"), Node: c.r.Header.Get(headerAgent), Addr: addr}
 }
 
 // QueryBody is the body of POST /v1/query and of PUT /v1/query/:id.
@@ -277,7 +277,7 @@ func (q *QueryBody) UnmarshalJSON(b []byte) error {
 func (s *queryServiceBody) UnmarshalJSON(b []byte) error {
 	return apitypes.DecodeFields(b, s, apitypes.Fields{
 		"Failover": (*queryFailoverBody)(&s.Failover),
-		"Connect":  apitypes.Absent, "SamenessGroup": apitypes.Absent, "Peer": apitypes.Absent,
+		"Connect":  apitypes.Unsupported, "SamenessGroup": apitypes.Unsupported, "Peer": apitypes.Unsupported,
 	})
 }
 

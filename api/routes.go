@@ -12,7 +12,7 @@ type Route struct {
 // Method describes the parameters that one HTTP method accepts on a path.
 type Method struct {
 	Name       string      // "GET", "PUT", "POST" or "DELETE"; GET implies HEAD
-	Parameters []Parameter // in addition to those returned by Everywhere
+	Parameters []Parameter // in addition to those returned by CommonParameters
 }
 
 // Parameter describes a query parameter. Form is the type of its value, such as "flag"
@@ -34,9 +34,9 @@ func (a *API) Routes() []Route {
 	})
 }
 
-// Everywhere returns the common query parameters, which every method of every path
+// CommonParameters returns the common query parameters, which every method of every path
 // accepts.
-func Everywhere() []Parameter { return describeParams(commonParams) }
+func CommonParameters() []Parameter { return describeParams(commonParams) }
 
 // describeParams returns a Parameter for each of the space-separated names.
 func describeParams(names string) []Parameter {
@@ -45,8 +45,8 @@ func describeParams(names string) []Parameter {
 	})
 }
 
-// Needs returns a description of the ACL permission that a method of a route requires.
-func (a *API) Needs(path, method string) string {
+// RequiredPermission returns a description of the ACL permission that a method of a route requires.
+func (a *API) RequiredPermission(path, method string) string {
 	if r := a.router.exact[path]; r != nil {
 		if m, ok := r.method(method); ok {
 			return m.permission.text

@@ -302,7 +302,7 @@ func (a *API) sessionRenew(c *call) (any, error) {
 	case err != nil:
 		return nil, err
 	case session == nil:
-		return nil, Missingf("Session id '%s' not found", id)
+		return nil, NotFoundf("Session id '%s' not found", id)
 	}
 	return []Session{toAPISession(session)}, nil
 }

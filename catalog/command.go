@@ -11,13 +11,13 @@ import (
 type Op uint8
 
 const (
-	OpRegister    Op = iota // apply Registration
-	OpDeregister            // apply Deregistration
-	OpReap                  // discard tombstones up to index UpTo
-	OpLocate                // update the network Coordinates of registered nodes
-	OpCreateQuery           // store Query as a new query
-	OpUpdateQuery           // replace the stored query that has Query's ID
-	OpDeleteQuery           // remove the query with the ID QueryID
+	OpRegister          Op = iota // apply Registration
+	OpDeregister                  // apply Deregistration
+	OpReap                        // discard tombstones up to index UpTo
+	OpUpdateCoordinates           // update the network Coordinates of registered nodes
+	OpCreateQuery                 // store Query as a new query
+	OpUpdateQuery                 // replace the stored query that has Query's ID
+	OpDeleteQuery                 // remove the query with the ID QueryID
 )
 
 // Command is a single change to the catalog, as recorded in the replicated log. Only
@@ -54,7 +54,7 @@ func AppendCommand(dst []byte, c Command) []byte {
 		dst = appendFields(dst, c.Deregistration.Node, c.Deregistration.ServiceID, c.Deregistration.CheckID)
 	case OpReap:
 		dst = wire.AppendUvarint(dst, c.UpTo)
-	case OpLocate:
+	case OpUpdateCoordinates:
 		dst = wire.AppendUvarint(dst, uint64(len(c.Coordinates)))
 		for i := range c.Coordinates {
 			dst = appendCoordinate(dst, &c.Coordinates[i])
@@ -83,7 +83,7 @@ func DecodeCommand(b []byte) (Command, error) {
 		c.Deregistration = Deregistration{Node: r.String(MaxName), ServiceID: r.String(MaxName), CheckID: r.String(MaxName)}
 	case OpReap:
 		c.UpTo = r.Uvarint()
-	case OpLocate:
+	case OpUpdateCoordinates:
 		for range readCount(r, MaxCoordinates) {
 			c.Coordinates = append(c.Coordinates, decodeCoordinate(r))
 		}

@@ -83,13 +83,13 @@ func TestTakeLossesReportsRemovalsAndCriticalChecks(t *testing.T) {
 	}
 }
 
-// When a State is replaced without a transaction, Abandon wakes all of its waiters.
+// When a State is replaced without a transaction, WakeAll wakes all of its waiters.
 func TestAbandonWakesAllWaiters(t *testing.T) {
 	s := txnWithNodes(t, map[string]string{"ab1": "n1"}).Commit()
 	present, absent := radix.NewWaiter(nil), radix.NewWaiter(nil)
 	s.Node("n1", present)
 	s.Instances("web", absent)
-	s.Abandon()
+	s.WakeAll()
 	if !present.Fired() || !absent.Fired() {
 		t.Errorf("Fired() = %v for an existing node and %v for an absent service, want true for both", present.Fired(), absent.Fired())
 	}

@@ -29,7 +29,7 @@ func (n *referenceCatalog) apply(index uint64, c Command) bool {
 		return n.register(index, c.Registration.Normalize())
 	case OpDeregister:
 		n.deregister(c.Deregistration)
-	case OpLocate:
+	case OpUpdateCoordinates:
 		return n.updateCoordinates(c.Coordinates)
 	case OpCreateQuery, OpUpdateQuery:
 		return n.setQuery(index, c.Op, *c.Query)

@@ -165,7 +165,7 @@ func randomCommand(rng *rand.Rand, index uint64) Command {
 	case n < 64:
 		return Command{Op: OpRegister, Registration: randomRegistration(rng)}
 	case n < 70:
-		c := Command{Op: OpLocate}
+		c := Command{Op: OpUpdateCoordinates}
 		for range rng.IntN(3) {
 			coord := coordinate.Origin()
 			coord.Height = float64(rng.IntN(3))

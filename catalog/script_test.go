@@ -44,7 +44,7 @@ func (r *scriptRunner) run(c script.Command) string {
 	case "locate":
 		coord := coordinate.Origin()
 		coord.Height = float64(c.Int("ms", 0)) / 1000
-		return r.write(Command{Op: OpLocate, Coordinates: []Coordinate{{c.Arg(0), coord}}})
+		return r.write(Command{Op: OpUpdateCoordinates, Coordinates: []Coordinate{{c.Arg(0), coord}}})
 	case "reap":
 		return r.write(Command{Op: OpReap, UpTo: uint64(c.Int("index", 0))})
 	case "create-query", "update-query", "delete-query", "end-session", "queries", "query", "resolve", "execute":

@@ -121,7 +121,7 @@ func (t *Txn) Apply(index uint64, c Command) error {
 		t.deregister(c.Deregistration)
 	case OpReap:
 		t.marks.reap(c.UpTo)
-	case OpLocate:
+	case OpUpdateCoordinates:
 		err = t.updateCoordinates(c.Coordinates)
 	case OpCreateQuery:
 		err = t.createQuery(c.Query)
@@ -167,6 +167,6 @@ func (t *Txn) rebuildStaleInstances() {
 	t.staleInstances = t.staleInstances[:0]
 }
 
-// Abandon wakes all waiters on s. Call it after s has been replaced by a State that was
+// WakeAll wakes all waiters on s. Call it after s has been replaced by a State that was
 // not derived from it by a transaction, such as a restored one.
-func (s *State) Abandon() { s.marks.live.WakeAll() }
+func (s *State) WakeAll() { s.marks.live.WakeAll() }

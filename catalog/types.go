@@ -36,9 +36,9 @@ type Weights struct {
 	Warning int
 }
 
-// KeptField is the prefix of the service metadata keys under which the HTTP API stores
+// PassthroughMetaPrefix is the prefix of the service metadata keys under which the HTTP API stores
 // fields that the catalog does not interpret.
-const KeptField = "praetor-kept-"
+const PassthroughMetaPrefix = "praetor-kept-"
 
 // ServiceAddress is one of a service's tagged addresses.
 type ServiceAddress struct {

@@ -10,6 +10,11 @@ import (
 // AnswerQuery executes the named prepared query, without failover.
 //
 // Deprecated: use [Snapshot.Query].
-func AnswerQuery(s *catalog.State, rng *rand.Rand, name string, client catalog.Asker) (*QueryAnswer, error) {
+func AnswerQuery(s *catalog.State, rng *rand.Rand, name string, client catalog.QueryClient) (*QueryAnswer, error) {
 	return (&Snapshot{State: func() *catalog.State { return s }}).Query(context.Background(), rng, "", name, client)
 }
+
+// Place is the former name of [Endpoint].
+//
+// Deprecated: Use [Endpoint].
+type Place = Endpoint

@@ -38,7 +38,7 @@ func (m *memorySource) addQuery(t *testing.T, c script.Command) {
 }
 
 // Query scans one datacenter after another for the instances that the query selects.
-func (m *memorySource) Query(_ context.Context, _ *rand.Rand, dc, name string, _ catalog.Asker) (*QueryAnswer, error) {
+func (m *memorySource) Query(_ context.Context, _ *rand.Rand, dc, name string, _ catalog.QueryClient) (*QueryAnswer, error) {
 	if _, err := m.datacenter(dc); err != nil {
 		return nil, err
 	}
@@ -81,7 +81,7 @@ func TestPreparedQuerySortsByDistance(t *testing.T) {
 		apply(catalog.Command{Op: catalog.OpRegister, Registration: catalog.Registration{Node: n, Service: &catalog.Service{Service: "web", Port: i}}})
 		coord := coordinate.Origin()
 		coord.Height = float64(i) / 1000
-		apply(catalog.Command{Op: catalog.OpLocate, Coordinates: []catalog.Coordinate{{Node: n.Node, Coord: coord}}})
+		apply(catalog.Command{Op: catalog.OpUpdateCoordinates, Coordinates: []catalog.Coordinate{{Node: n.Node, Coord: coord}}})
 	}
 	for _, near := range []string{catalog.NearAgent, catalog.NearIP, "n2"} {
 		apply(catalog.Command{Op: catalog.OpCreateQuery, Query: &catalog.Query{ID: near, Name: near,

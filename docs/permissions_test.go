@@ -21,7 +21,7 @@ func TestManualListsRoutePermissions(t *testing.T) {
 	var permissions []string
 	for _, r := range a.Routes() {
 		for _, m := range r.Methods {
-			permission := a.Needs(r.Path, m.Name)
+			permission := a.RequiredPermission(r.Path, m.Name)
 			if requests[permission] == nil {
 				permissions = append(permissions, permission)
 			}

@@ -243,7 +243,7 @@ func TestReferenceListsCommonParameters(t *testing.T) {
 	for _, line := range p.prose() {
 		table = s.parseRow(table, line)
 	}
-	compareParameters(t, "every endpoint", []*section{&s}, api.Everywhere())
+	compareParameters(t, "every endpoint", []*section{&s}, api.CommonParameters())
 }
 
 // TestQuotedErrorsExistInSource checks that the error messages quoted in the reference

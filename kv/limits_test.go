@@ -43,7 +43,7 @@ func TestAbandonWakesAllWaiters(t *testing.T) {
 	s.Sessions(newWaiter("all sessions"))
 	s.NodeSessions("n1", newWaiter("the sessions of a node"))
 	s.NodeSessions("n2", newWaiter("the sessions of another node"))
-	s.Abandon()
+	s.WakeAll()
 	for name, w := range waiters {
 		if !w.Fired() {
 			t.Errorf("waiter on %s did not fire", name)

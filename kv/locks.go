@@ -231,9 +231,9 @@ func (t *Txn) endLockDelay(c Command) bool {
 	return true
 }
 
-// Begun returns the timers that this transaction started, in order. Some may already
+// StartedTimers returns the timers that this transaction started, in order. Some may already
 // have ended within the same transaction; see State.Running.
-func (t *Txn) Begun() []Timer {
+func (t *Txn) StartedTimers() []Timer {
 	if t.sessionChanges == nil {
 		return nil
 	}

@@ -17,9 +17,9 @@ type prefixTombstone struct {
 	index uint64
 	keys  radix.Tree[*Entry]
 
-	// A tombstone needs only the key, so Tidy frees the entries, in key order.
+	// A tombstone needs only the key, so Compact frees the entries, in key order.
 	nextToFree   string // the first key that still has its entry
-	entriesFreed bool   // Tidy has freed all entries
+	entriesFreed bool   // Compact has freed all entries
 }
 
 // minPrefixTombstoneKeys is the smallest deletion that becomes a prefixTombstone. Below
@@ -150,9 +150,9 @@ func (t *Txn) releaseUnder(prefix string) {
 	}
 }
 
-// Untidy reports whether s still holds the entries of deleted keys in memory, as it
-// does after a large deletion. Call Tidy to free them.
-func (s *State) Untidy() bool { return s.firstUnfreed() >= 0 }
+// NeedsCompaction reports whether s still holds the entries of deleted keys in memory, as it
+// does after a large deletion. Call Compact to free them.
+func (s *State) NeedsCompaction() bool { return s.firstUnfreed() >= 0 }
 
 // firstUnfreed returns the position of the first prefix tombstone that still has
 // entries, or -1 if there is none.
@@ -160,10 +160,10 @@ func (s *State) firstUnfreed() int {
 	return slices.IndexFunc(s.deleted.prefixes, func(p prefixTombstone) bool { return !p.entriesFreed })
 }
 
-// Tidy frees the memory of up to limit deleted entries and returns the resulting State,
-// which replaces s as the base of the next transaction. Call it only if s.Untidy() is
+// Compact frees the memory of up to limit deleted entries and returns the resulting State,
+// which replaces s as the base of the next transaction. Call it only if NeedsCompaction is
 // true. No read result changes, so no waiters need to be notified.
-func (s *State) Tidy(limit int) *State {
+func (s *State) Compact(limit int) *State {
 	next, i := *s, s.firstUnfreed()
 	next.deleted.prefixes = slices.Clone(s.deleted.prefixes)
 	next.deleted.prefixes[i] = s.deleted.prefixes[i].freeEntries(limit)

@@ -90,8 +90,8 @@ func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
 			t.Fatal("the second replica has prefix tombstones, want none")
 		}
 		peak = max(peak, len(p[0].deleted.prefixes))
-		if p[0].Untidy() && rng.IntN(3) == 0 {
-			p[0] = p[0].Tidy(1 + rng.IntN(3))
+		if p[0].NeedsCompaction() && rng.IntN(3) == 0 {
+			p[0] = p[0].Compact(1 + rng.IntN(3))
 			tidied++
 		}
 	}
@@ -166,8 +166,8 @@ func TestTidyFreesDeletedEntries(t *testing.T) {
 		p[i] = txn.Commit()
 	})
 	s, calls := p[0], 0
-	for ; s.Untidy(); calls++ {
-		s = s.Tidy(4)
+	for ; s.NeedsCompaction(); calls++ {
+		s = s.Compact(4)
 	}
 	for key, e := range s.deleted.prefixes[0].keys.All("", nil) {
 		if e != nil {

@@ -29,7 +29,7 @@ import (
 // Merge calls report for each key whose merged state differs from its saved state. The
 // new State has no record of which keys were deleted, so Changes returns a full listing
 // to any client with an older index. Merge wakes no waiters: make the new State visible
-// to readers, then call AbandonKeys on s.
+// to readers, then call WakeKeyWaiters on s.
 func (s *State) Merge(index uint64, saved *State, report func(key, reason string)) *State {
 	t := s.beginRestore(index, saved, report)
 	keep := func(e *Entry, reason string) {
@@ -106,7 +106,7 @@ func (s *State) Restore(index uint64, saved *State) (*State, []Timer) {
 			t.sessions().startLockDelay(Delay{Key: key, For: sess.LockDelay, Index: index})
 		}
 	}
-	return t.Commit(), t.Begun()
+	return t.Commit(), t.StartedTimers()
 }
 
 // holder returns the session that holds the key's lock, or "".
@@ -117,5 +117,5 @@ func (s *State) holder(key string) string {
 	return ""
 }
 
-// AbandonKeys wakes all waiters on keys of s. It is safe to call from any goroutine.
-func (s *State) AbandonKeys() { s.entries.WakeAll() }
+// WakeKeyWaiters wakes all waiters on keys of s. It is safe to call from any goroutine.
+func (s *State) WakeKeyWaiters() { s.entries.WakeAll() }

@@ -141,7 +141,7 @@ func TestRestoreWakesOnlyKeyWaiters(t *testing.T) {
 	if len(woken) > 0 {
 		t.Fatalf("waiters %v woke before the new state was published", woken)
 	}
-	s.AbandonKeys()
+	s.WakeKeyWaiters()
 	if slices.Sort(woken); !slices.Equal(woken, []string{"key", "list"}) {
 		t.Errorf("woken waiters = %v, want [key list]", woken)
 	}

@@ -89,7 +89,7 @@ func (r *scriptRunner) applyEntry(fn func(*Txn) string) string {
 	out := fmt.Sprintf("%d: %s", r.index, fn(txn))
 	r.state = txn.Commit()
 	txn.Notify()
-	for _, timer := range txn.Begun() {
+	for _, timer := range txn.StartedTimers() {
 		if r.state.Running(timer) {
 			out += fmt.Sprintf("\nbegins %s", renderTimer(timer))
 		}

@@ -204,9 +204,9 @@ func (t *Txn) removeTree(index uint64, prefix string) {
 	}
 }
 
-// Abandon wakes all waiters on s. Call it after s has been replaced wholesale by
+// WakeAll wakes all waiters on s. Call it after s has been replaced wholesale by
 // another State, such as one loaded from a snapshot.
-func (s *State) Abandon() {
+func (s *State) WakeAll() {
 	s.entries.WakeAll()
 	s.sessions.byID.WakeAll()
 	s.sessions.byNode.WakeAll()

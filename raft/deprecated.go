@@ -2,6 +2,7 @@ package raft
 
 import (
 	"bytes"
+	"time"
 
 	"praetor/internal/lib/wire"
 )
@@ -78,3 +79,8 @@ func Recover(s Stored, c Configuration) (Write, error) {
 	hard.Term, hard.Vote = max(hard.Term, e.Term|(recoveryTermJump-1))+1, ""
 	return Write{Hard: &hard, Entries: []Entry{e}}, nil
 }
+
+// Withdraw is the former name of [Raft.CancelBootstrap].
+//
+// Deprecated: Use [Raft.CancelBootstrap].
+func (r *Raft) Withdraw(now time.Duration) { r.CancelBootstrap(now) }

@@ -204,16 +204,16 @@ func (r *Raft) adoptCluster(c ClusterID) {
 		return
 	}
 	if !r.members.provisional.IsZero() {
-		r.Withdraw(r.now)
+		r.CancelBootstrap(r.now)
 	}
 	r.hard.Cluster = c
 	r.disk.markHardStateChanged()
 	r.trace(joinsCluster, c)
 }
 
-// Withdraw cancels a Bootstrap so that another server can bootstrap the cluster. It
+// CancelBootstrap cancels a Bootstrap so that another server can bootstrap the cluster. It
 // does nothing once the log has an entry.
-func (r *Raft) Withdraw(now time.Duration) {
+func (r *Raft) CancelBootstrap(now time.Duration) {
 	r.advanceClock(now)
 	if r.members.provisional.IsZero() {
 		return

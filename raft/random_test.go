@@ -295,7 +295,7 @@ func (w *world) wipe(m *worldMember) {
 	m.disk, m.snapshotData = Stored{}, nil
 	w.wiped = true
 	if bootstrapper := w.members[0]; bootstrapper.raft != nil {
-		bootstrapper.raft.Withdraw(w.clock(bootstrapper)) // gossip would have told it that the cluster exists
+		bootstrapper.raft.CancelBootstrap(w.clock(bootstrapper)) // gossip would have told it that the cluster exists
 	}
 	w.network = slices.DeleteFunc(w.network, func(msg Message) bool { return msg.From == m.id })
 }

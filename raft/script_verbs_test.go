@@ -90,7 +90,7 @@ func (c *scriptCluster) bootstrap(cmd script.Command) {
 // withdraw implements "withdraw n1", which cancels n1's bootstrap.
 func (c *scriptCluster) withdraw(cmd script.Command) {
 	m := c.member(cmd)
-	m.raft.Withdraw(c.clock(m))
+	m.raft.CancelBootstrap(c.clock(m))
 }
 
 // timeout implements "timeout n1", which advances the clock past n1's deadline and far

@@ -5,3 +5,13 @@ package swim
 //
 // Deprecated: It has no effect.
 type Descriptions struct{}
+
+// Said is the former name of [Statement].
+//
+// Deprecated: Use [Statement].
+type Said = Statement
+
+// IsState is the former name of [IsPushPull].
+//
+// Deprecated: Use [IsPushPull].
+func IsState(b []byte) bool { return IsPushPull(b) }

@@ -8,10 +8,10 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// Said is a decoded message section: a ping, ack, nack or ping-req, or a claim about a
+// Statement is a decoded message section: a ping, ack, nack or ping-req, or a claim about a
 // member's state. It is for programs that observe a pool from outside, such as
 // simulators and packet analyzers.
-type Said struct {
+type Statement struct {
 	Kind        string // "ping", "ack", "nack", "ping-req", or the name of a State
 	Seq         uint32 // sequence number of a ping, ack, nack or ping-req
 	Name        []byte // the subject or target member; aliases the message
@@ -23,8 +23,8 @@ type Said struct {
 // Inspect returns the probe messages and membership claims in a datagram or stream
 // frame. It ignores the label and the checksum, and stops at the first section that it
 // cannot read. It omits user events and push-pull state.
-func Inspect(b []byte) iter.Seq[Said] {
-	return func(yield func(Said) bool) {
+func Inspect(b []byte) iter.Seq[Statement] {
+	return func(yield func(Statement) bool) {
 		for kind, section := range sectionsOf(b) {
 			body := wire.NewReader(section)
 			if s, ok := inspectSection(kind, body); ok && body.Err() == nil && !yield(s) {
@@ -35,8 +35,8 @@ func Inspect(b []byte) iter.Seq[Said] {
 }
 
 // InspectState is like Inspect but returns the member records of a push-pull.
-func InspectState(b []byte) iter.Seq[Said] {
-	return func(yield func(Said) bool) {
+func InspectState(b []byte) iter.Seq[Statement] {
+	return func(yield func(Statement) bool) {
 		for kind, section := range sectionsOf(b) {
 			if kind != kindMembers {
 				continue
@@ -68,24 +68,24 @@ func sectionsOf(b []byte) iter.Seq2[sectionKind, []byte] {
 	}
 }
 
-func (c *claim) toSaid() Said {
-	return Said{Kind: c.state.String(), Name: c.Name, Incarnation: c.incarnation, Addr: c.Addr, Accuser: c.accuser}
+func (c *claim) toSaid() Statement {
+	return Statement{Kind: c.state.String(), Name: c.Name, Incarnation: c.incarnation, Addr: c.Addr, Accuser: c.accuser}
 }
 
 // inspectSection decodes one section. ok is false unless it is a probe message or a
 // claim.
-func inspectSection(kind sectionKind, body *wire.Reader) (s Said, ok bool) {
+func inspectSection(kind sectionKind, body *wire.Reader) (s Statement, ok bool) {
 	var c claim
 	switch kind {
 	case kindPing, kindAck, kindNack, kindPingReq:
 		p := decodeProbe(kind, body)
-		return Said{Kind: probeKindNames[kind], Seq: uint32(p.seq), Name: p.target}, true
+		return Statement{Kind: probeKindNames[kind], Seq: uint32(p.seq), Name: p.target}, true
 	case kindAlive:
 		c = decodeAlive(body)
 	case kindSuspect, kindDead, kindLeft, kindPruned:
 		c = decodeAccusation(kind, body)
 	default:
-		return Said{}, false
+		return Statement{}, false
 	}
 	return c.toSaid(), true
 }

@@ -130,10 +130,10 @@ func (p *Pool) decodeStream(b []byte) ([]section, error) {
 	return p.decodeMessage(nil, b)
 }
 
-// IsState reports whether the stream request b is a push-pull, in which two members
+// IsPushPull reports whether the stream request b is a push-pull, in which two members
 // exchange their full state. In a large pool, a push-pull costs as much as thousands of
 // other requests, so a driver should serve only a few at a time.
-func IsState(b []byte) bool {
+func IsPushPull(b []byte) bool {
 	r := wire.NewReader(b)
 	r.Next(fixedHeaderSize)
 	r.Bytes(MaxLabel)

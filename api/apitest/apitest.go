@@ -269,7 +269,7 @@ func (a *Agent) LeaveWAN(context.Context) error { a.record("leave-wan"); return 
 func (a *Agent) ForceLeave(_ context.Context, name string, prune bool) error {
 	a.record("force-leave %s prune=%v", name, prune)
 	if name == "nobody" {
-		return api.Missingf("agent: No node found with name %q", name)
+		return api.NotFoundf("agent: No node found with name %q", name)
 	}
 	return nil
 }
@@ -392,7 +392,7 @@ func (a *Agent) DeregisterService(_ context.Context, id string) error {
 	after := slices.DeleteFunc(slices.Clone(before), func(s *catalog.Service) bool { return s.ID == id })
 	a.setServices(after)
 	if len(after) == len(before) {
-		return api.Missingf("Unknown service ID %q. Ensure that the service ID is passed, not the service name.", id)
+		return api.NotFoundf("Unknown service ID %q. Ensure that the service ID is passed, not the service name.", id)
 	}
 	return nil
 }
@@ -415,7 +415,7 @@ func (a *Agent) DeregisterCheck(_ context.Context, id string) error {
 }
 
 func unknownCheck(id string) error {
-	return api.Missingf("Unknown check ID %q. Ensure that the check ID is passed, not the check name.", id)
+	return api.NotFoundf("Unknown check ID %q. Ensure that the check ID is passed, not the check name.", id)
 }
 
 // UpdateTTL implements api.Agent. It creates the check if necessary. An ID of the form
@@ -439,7 +439,7 @@ func (a *Agent) UpdateTTL(_ context.Context, id, status, output string) error {
 func (a *Agent) Maintenance(_ context.Context, service string, on bool, reason string) error {
 	a.record("maintenance %q on=%v %q", service, on, reason)
 	if service == "nothing" {
-		return api.Missingf("Unknown service ID %q. Ensure that the service ID is passed, not the service name.", service)
+		return api.NotFoundf("Unknown service ID %q. Ensure that the service ID is passed, not the service name.", service)
 	}
 	return nil
 }

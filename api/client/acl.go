@@ -82,7 +82,7 @@ func (t ACLTable[T]) Delete(ctx context.Context, id string) error {
 }
 
 // Get returns the object with the given ID. If it does not exist, the error satisfies
-// IsMissing, except for tokens, where the status is 403.
+// IsNotFound, except for tokens, where the status is 403.
 func (t ACLTable[T]) Get(ctx context.Context, id string, o QueryOptions) (*T, QueryMeta, error) {
 	v := new(T)
 	h, err := t.c.get(ctx, aclPath+t.singular+"/"+id, o.values(), v)

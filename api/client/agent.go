@@ -89,7 +89,7 @@ func (a Agent) Checks(ctx context.Context) (byID map[string]apitypes.Check, err 
 }
 
 // Service returns a service registered with the agent. If it does not exist, the error
-// satisfies IsMissing.
+// satisfies IsNotFound.
 func (a Agent) Service(ctx context.Context, id string) (s apitypes.AgentService, err error) {
 	_, err = a.c.get(ctx, "/v1/agent/service/"+id, nil, &s)
 	return s, err

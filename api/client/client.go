@@ -183,8 +183,8 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s %s: %d %s", e.Method, e.Path, e.Status, cmp.Or(e.Message, http.StatusText(e.Status)))
 }
 
-// IsMissing reports whether err is an *Error with status 404 Not Found.
-func IsMissing(err error) bool {
+// IsNotFound reports whether err is an *Error with status 404 Not Found.
+func IsNotFound(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.Status == http.StatusNotFound
 }

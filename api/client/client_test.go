@@ -236,7 +236,7 @@ func TestErrorHasStatusAndMessage(t *testing.T) {
 		t.Fatalf("Get() error = %v, want 500 No cluster leader", err)
 	}
 	assertEqual(t, "text", err.Error(), "GET /v1/kv/a: 500 No cluster leader", nil)
-	if err := c.Agent.DeregisterService(t.Context(), "nothing"); !client.IsMissing(err) {
+	if err := c.Agent.DeregisterService(t.Context(), "nothing"); !client.IsNotFound(err) {
 		t.Errorf("DeregisterService() = %v, want status 404", err)
 	}
 	err = c.KV.Put(t.Context(), "a", make([]byte, kv.DefaultMaxValue+1), 0)

@@ -23,7 +23,7 @@ func (c Coordinate) Datacenters(ctx context.Context) (list []apitypes.Datacenter
 
 // Node returns the coordinate of a node, or an empty list if it has none.
 func (c Coordinate) Node(ctx context.Context, node string) (list []apitypes.Coordinate, err error) {
-	if _, err = c.c.get(ctx, "/v1/coordinate/node/"+node, nil, &list); IsMissing(err) {
+	if _, err = c.c.get(ctx, "/v1/coordinate/node/"+node, nil, &list); IsNotFound(err) {
 		err = nil
 	}
 	return list, err

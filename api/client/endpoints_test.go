@@ -36,7 +36,7 @@ func TestSessionsHoldKeys(t *testing.T) {
 	if err := c.Session.Destroy(ctx, id); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Session.Renew(ctx, id); !client.IsMissing(err) {
+	if err := c.Session.Renew(ctx, id); !client.IsNotFound(err) {
 		t.Errorf("Renew() of a destroyed session = %v, want status 404", err)
 	}
 	all, _, err := c.Session.List(ctx, o)
@@ -100,7 +100,7 @@ func TestPreparedQueryLifecycle(t *testing.T) {
 	}
 	got, _, err = c.Query.Get(ctx, q.ID, o)
 	assertEqual(t, "get after Delete", got, (*catalog.Query)(nil), err)
-	if _, _, err := c.Query.Execute(ctx, "find", o); !client.IsMissing(err) {
+	if _, _, err := c.Query.Execute(ctx, "find", o); !client.IsNotFound(err) {
 		t.Errorf("Execute() after Delete: error = %v, want status 404", err)
 	}
 }

@@ -32,7 +32,7 @@ func (k KV) List(ctx context.Context, prefix string, o QueryOptions) ([]kv.Entry
 func (k KV) read(ctx context.Context, key string, v url.Values) ([]kv.Entry, QueryMeta, error) {
 	var list []kv.Entry
 	h, err := k.c.get(ctx, "/v1/kv/"+key, v, &list)
-	if IsMissing(err) {
+	if IsNotFound(err) {
 		err = nil
 	}
 	return list, parseQueryMeta(h), err
@@ -49,7 +49,7 @@ func (k KV) Keys(ctx context.Context, prefix, separator string, o QueryOptions) 
 	}
 	var list []string
 	h, err := k.c.get(ctx, "/v1/kv/"+prefix, v, &list)
-	if IsMissing(err) {
+	if IsNotFound(err) {
 		err = nil
 	}
 	return list, parseQueryMeta(h), err

@@ -122,7 +122,7 @@ func (l *Lease) renew() {
 		case err == nil:
 			l.recordRenewal(sent)
 			next = l.window / renewalsPerWindow
-		case IsMissing(err):
+		case IsNotFound(err):
 			l.cancel(l.invalidatedError())
 		default:
 			next = l.window / retriesPerWindow

@@ -247,7 +247,7 @@ func (l *Lock) markLost() {
 	lost := &LostError{What: l.key, Reason: "it was released or deleted manually"}
 	ctx, cancel := context.WithTimeout(l.ctx, sessionCheckTimeout)
 	defer cancel()
-	if err := l.lease.c.Session.Renew(ctx, l.lease.ID); IsMissing(err) {
+	if err := l.lease.c.Session.Renew(ctx, l.lease.ID); IsNotFound(err) {
 		lost = l.lease.invalidatedError()
 		lost.What = l.key
 	}

@@ -69,7 +69,7 @@ func TestLockRejectsNonLockKey(t *testing.T) {
 			if err := c.KV.Put(t.Context(), "k", e.Value, e.Flags); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := c.Lock(t.Context(), "k", client.LockOptions{}); err == nil || !strings.Contains(err.Error(), "delete this key") {
+			if _, err := c.Lock(t.Context(), "k", client.LockOptions{}); err == nil || !strings.Contains(err.Error(), "delete this one") {
 				t.Errorf("Lock on entry %+v: error = %v, want advice to delete the key", e, err)
 			}
 		}

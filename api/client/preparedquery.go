@@ -32,7 +32,7 @@ func (q Query) Delete(ctx context.Context, id string) error {
 // Get returns the query with this ID, or nil if it does not exist.
 func (q Query) Get(ctx context.Context, id string, o QueryOptions) (*catalog.Query, QueryMeta, error) {
 	list, meta, err := q.list(ctx, "/v1/query/"+id, o)
-	if IsMissing(err) || err == nil && len(list) == 0 {
+	if IsNotFound(err) || err == nil && len(list) == 0 {
 		return nil, meta, nil
 	}
 	if err != nil {
@@ -52,7 +52,7 @@ func (q Query) list(ctx context.Context, path string, o QueryOptions) (list []ca
 }
 
 // Execute runs the query with the given ID or name and returns the result. If the query
-// does not exist, the error satisfies IsMissing.
+// does not exist, the error satisfies IsNotFound.
 func (q Query) Execute(ctx context.Context, idOrName string, o QueryOptions) (result apitypes.QueryExecution, meta QueryMeta, err error) {
 	h, err := q.c.get(ctx, "/v1/query/"+idOrName+"/execute", o.values(), &result)
 	return result, parseQueryMeta(h), err

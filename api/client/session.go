@@ -87,7 +87,7 @@ func (s Session) Destroy(ctx context.Context, id string) error {
 }
 
 // Renew resets a session's TTL. If the session has ended, the error satisfies
-// IsMissing.
+// IsNotFound.
 func (s Session) Renew(ctx context.Context, id string) error {
 	return s.c.putExpectingBody(ctx, "/v1/session/renew/"+id, nil)
 }

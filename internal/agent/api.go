@@ -138,9 +138,9 @@ func (a agentAPI) deregisterUnknownNode(ctx context.Context, name string) error 
 	failed := slices.ContainsFunc(v.Checks, func(c *catalog.Check) bool { return c.CheckID == catalog.SerfHealth && c.Status == catalog.Critical })
 	if v.Node == nil || !failed {
 		if !a.inWAN() && strings.Contains(name, ".") {
-			return api.Missingf("no member named %q is known to this agent; to remove a server in another datacenter, use -http-addr to select a server", name)
+			return api.NotFoundf("no member named %q is known to this agent; to remove a server in another datacenter, use -http-addr to select a server", name)
 		}
-		return api.Missingf("no member named %q is known", name)
+		return api.NotFoundf("no member named %q is known", name)
 	}
 	a.log.Info("agent: removing node from the catalog after force-leave", "node", v.Node.Node)
 	return services.ResultError(a.cluster.Write(ctx, state.DeregisterCommand(catalog.Deregistration{Node: v.Node.Node})))

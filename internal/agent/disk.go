@@ -64,7 +64,7 @@ func (d *disk) Save(write func() (commit func())) {
 	}()
 }
 
-func (d *disk) Saved(meta raft.SnapshotMeta, err error, then func(raft.Index)) {
+func (d *disk) SnapshotSaved(meta raft.SnapshotMeta, err error, then func(raft.Index)) {
 	go func() { then(d.snapshotSaved(meta, err)) }()
 }
 

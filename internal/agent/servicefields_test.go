@@ -105,7 +105,7 @@ func loadServiceFile(t *testing.T, fields []serviceField) *config.Config {
 		}
 		services = append(services, map[string]any{"name": "file-" + f.name, f.name: f.value})
 		if !slices.ContainsFunc(config.Keys(), func(k config.Key) bool {
-			return strings.HasPrefix(apitypes.Fold(k.Name)+".", apitypes.Fold("service."+f.name+"."))
+			return strings.HasPrefix(apitypes.FoldName(k.Name)+".", apitypes.FoldName("service."+f.name+"."))
 		}) {
 			t.Errorf("serviceKeys in package config has no key for %s", f.name)
 		}

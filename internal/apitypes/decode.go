@@ -52,7 +52,7 @@ func DecodeFields(b []byte, v any, extra ...Fields) error {
 			continue
 		case !known:
 			return dst.unknownFieldError(name)
-		case target == Absent && ignored != nil && Absent.UnmarshalJSON(value) != nil:
+		case target == Unsupported && ignored != nil && Unsupported.UnmarshalJSON(value) != nil:
 			*ignored = append(*ignored, fmt.Sprintf("unsupported field %.40q", name))
 			continue
 		case target == nil || string(value) == "null": // null is the same as omitting the field
@@ -87,7 +87,7 @@ func (d decodeTarget) ignoredFields() *IgnoredFields {
 
 // commonFields lists the fields that every object may have.
 var commonFields = Fields{
-	"Namespace": Absent, "Partition": Absent, "PeerName": Absent,
+	"Namespace": Unsupported, "Partition": Unsupported, "PeerName": Unsupported,
 	"Token": nil, "WriteRequest": nil, // accepted like ?token
 }
 
@@ -154,12 +154,12 @@ func (d decodeTarget) unknownFieldError(name string) error {
 	}
 	for _, f := range d.extra {
 		for n, target := range f {
-			known[n] = target != nil && target != Absent && n != "*"
+			known[n] = target != nil && target != Unsupported && n != "*"
 		}
 	}
 	maps.DeleteFunc(known, func(_ string, supported bool) bool { return !supported })
 	names := slices.Sorted(maps.Keys(known))
-	hint := spelling.DidYouMean(Fold(name), names, Fold)
+	hint := spelling.DidYouMean(FoldName(name), names, FoldName)
 	if hint == "" {
 		hint = ": expected " + strings.Join(names, ", ")
 	}
@@ -182,9 +182,9 @@ func decodeValue(b []byte, target any) error {
 	return err
 }
 
-// Fold returns the case-folded form of a field name, without underscores. It is the
+// FoldName returns the case-folded form of a field name, without underscores. It is the
 // same for all spellings of the name.
-func Fold(name string) string {
+func FoldName(name string) string {
 	return strings.ToLower(strings.ReplaceAll(name, "_", ""))
 }
 
@@ -264,9 +264,9 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 // value is an error, so that the client learns that the field has no effect.
 type unsupportedField struct{ _ byte }
 
-// Absent is the decoding target for all unsupported fields. Such a field must be absent
+// Unsupported is the decoding target for all unsupported fields. Such a field must be absent
 // or empty.
-var Absent = new(unsupportedField)
+var Unsupported = new(unsupportedField)
 
 // UnmarshalJSON accepts only empty values, as defined by isEmpty.
 func (*unsupportedField) UnmarshalJSON(b []byte) error {
@@ -289,7 +289,7 @@ func isEmpty(v any) bool {
 	switch v := v.(type) {
 	case map[string]any:
 		for name, value := range v {
-			if !isEmpty(value) || value != nil && Fold(name) == "sidecarservice" {
+			if !isEmpty(value) || value != nil && FoldName(name) == "sidecarservice" {
 				return false
 			}
 		}

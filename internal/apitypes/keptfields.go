@@ -12,7 +12,7 @@ import (
 
 // KeptFields are pass-through service fields: Praetor stores and returns them but does
 // not interpret them. Each is stored as JSON in the service's metadata, under the key
-// catalog.KeptField plus its name. The log, snapshots and anti-entropy already handle
+// catalog.PassthroughMetaPrefix plus its name. The log, snapshots and anti-entropy already handle
 // metadata, so a new field changes no format, and older servers preserve it.
 //
 // To add a field, declare it here with the tag `json:",omitempty"`, and follow
@@ -41,7 +41,7 @@ func IsMeshField(name string) bool {
 // keptFieldTargets returns decoding targets that store a request's kept fields in meta.
 func keptFieldTargets(meta *map[string]string) Fields {
 	f := metaFields[KeptFields](meta)
-	f["AI"] = Absent
+	f["AI"] = Unsupported
 	return f
 }
 
@@ -81,7 +81,7 @@ func (f *metaField) UnmarshalJSON(b []byte) error {
 	if *f.meta == nil {
 		*f.meta = map[string]string{}
 	}
-	(*f.meta)[catalog.KeptField+f.name] = strings.ToValidUTF8(compact.String(), "\ufffd")
+	(*f.meta)[catalog.PassthroughMetaPrefix+f.name] = strings.ToValidUTF8(compact.String(), "\ufffd")
 	return nil
 }
 
@@ -97,7 +97,7 @@ func FromMeta(meta map[string]string) (userMeta map[string]string, kept KeptFiel
 func splitMeta[T any](meta map[string]string) (userMeta map[string]string, kept T) {
 	var found *T
 	for key, value := range meta {
-		name, ok := strings.CutPrefix(key, catalog.KeptField)
+		name, ok := strings.CutPrefix(key, catalog.PassthroughMetaPrefix)
 		if !ok {
 			continue
 		}

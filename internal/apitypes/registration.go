@@ -183,7 +183,7 @@ func (d *CheckDefinition) UnmarshalJSON(b []byte) error {
 		"SuccessBeforePassing":   &lenientValue{&d.SuccessBeforePassing},
 		"FailuresBeforeWarning":  &lenientValue{&d.FailuresBeforeWarning},
 		"FailuresBeforeCritical": &lenientValue{&d.FailuresBeforeCritical},
-		"OSService":              Absent,
+		"OSService":              Unsupported,
 		// Clients send these back with a check that they have read.
 		"Node": nil, "Output": nil, "ServiceName": nil, "ServiceTags": nil, "Type": nil, "ExposedPort": nil,
 		"Definition": nil, "CreateIndex": nil, "ModifyIndex": nil, "ProxyHTTP": nil,

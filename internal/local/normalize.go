@@ -134,7 +134,7 @@ func validateService(s *catalog.Service) error {
 		if n := len(key); n == 0 || n > MaxMetaKey {
 			return fail("meta key %.20q is %d bytes, must be 1 to %d", key, n, MaxMetaKey)
 		}
-		if n := len(s.Meta[key]); n > MaxMetaValue && !strings.HasPrefix(key, catalog.KeptField) {
+		if n := len(s.Meta[key]); n > MaxMetaValue && !strings.HasPrefix(key, catalog.PassthroughMetaPrefix) {
 			return fail("the value of meta key %q is %d bytes, limit is %d", key, n, MaxMetaValue)
 		}
 	}

@@ -73,7 +73,7 @@ func (s *Server) runBootstrap(now time.Duration) {
 	b.peers = peers
 	if peers == nil {
 		bootstrapAbandoned.Hit()
-		s.raft.Withdraw(now) // gossip now shows that another server should bootstrap
+		s.raft.CancelBootstrap(now) // gossip now shows that another server should bootstrap
 		return
 	}
 	if err := s.raft.Bootstrap(now, b.cluster, raft.Configuration{Voters: peers}); err != nil {

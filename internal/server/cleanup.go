@@ -17,7 +17,7 @@ const (
 
 // needsCleanup reports whether a deletion has left deferred work.
 func (s *Server) needsCleanup() bool {
-	return len(s.machine.PendingWakeups) > 0 || s.machine.View.KV.Untidy()
+	return len(s.machine.PendingWakeups) > 0 || s.machine.View.KV.NeedsCompaction()
 }
 
 // cleanUp performs one step of the deferred work, if a step is due.

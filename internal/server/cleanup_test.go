@@ -40,11 +40,11 @@ func TestLargeDeletionIsCleanedUpInBackground(t *testing.T) {
 	g.nextID++
 	l.Submit(g.now, g.nextID, state.KVCommand(kv.Command{Op: kv.OpDeleteTree, Key: "many/"}))
 	g.drain()
-	if n := l.View().KV.Len(); n != 0 || countBlocked() == 0 || !l.View().KV.Untidy() {
-		t.Errorf("right after the deletion: %d keys, %d blocked watchers, cleanup pending = %v; want 0, some, true", n, countBlocked(), l.View().KV.Untidy())
+	if n := l.View().KV.Len(); n != 0 || countBlocked() == 0 || !l.View().KV.NeedsCompaction() {
+		t.Errorf("right after the deletion: %d keys, %d blocked watchers, cleanup pending = %v; want 0, some, true", n, countBlocked(), l.View().KV.NeedsCompaction())
 	}
 	g.waitUntil("all watchers are woken", time.Second, func() bool { return countBlocked() == 0 })
-	g.waitUntil("the deleted entries are released", time.Second, func() bool { return !l.View().KV.Untidy() })
+	g.waitUntil("the deleted entries are released", time.Second, func() bool { return !l.View().KV.NeedsCompaction() })
 	if l.needsCleanup() || l.View().KV.Tombstones() != keys {
 		t.Errorf("needsCleanup() = %v with %d tombstones, want false with %d", l.needsCleanup(), l.View().KV.Tombstones(), keys)
 	}

@@ -53,7 +53,7 @@ func (s *Server) writeCoordinates(now time.Duration) {
 		}
 		s.addWrite(now, &write{
 			localResponse: new(Response), deadline: now + s.cfg.HoldTimeout,
-			cmd: state.CatalogCommand(catalog.Command{Op: catalog.OpLocate, Coordinates: batch}),
+			cmd: state.CatalogCommand(catalog.Command{Op: catalog.OpUpdateCoordinates, Coordinates: batch}),
 		})
 	}
 }

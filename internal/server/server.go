@@ -324,7 +324,7 @@ func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 	}
 	s.machine.StartedTimers = nil
 	for _, old := range s.machine.ReplacedKV {
-		s.out.Wake = append(s.out.Wake, old.AbandonKeys)
+		s.out.Wake = append(s.out.Wake, old.WakeKeyWaiters)
 	}
 	s.machine.ReplacedKV = nil
 	s.loadBackup(now)

@@ -273,7 +273,7 @@ func TestSessionWithMissingOrCriticalDependencyIsRejected(t *testing.T) {
 		{kv.Session{Node: "nowhere"}, "Missing node registration"},
 		{kv.Session{Node: "web1", NodeChecks: []string{"serfHealth"}}, "Missing check 'serfHealth' registration"},
 		{kv.Session{Node: "web1", ServiceChecks: []kv.ServiceCheck{{ID: "disk"}}}, "Check 'disk' is in critical state"},
-		{kv.Session{Node: "web1", LockDelay: time.Hour}, "at most 1m0s is possible"},
+		{kv.Session{Node: "web1", LockDelay: time.Hour}, "must be between 0 and 1m0s"},
 	} {
 		tc.session.ID, tc.session.Behavior = "s", kv.BehaviorRelease
 		if resp := g.requestKV(l, kv.Command{Op: kv.OpSessionCreate, Create: &tc.session}); !strings.Contains(resp.Result.Err, tc.want) {

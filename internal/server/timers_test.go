@@ -68,7 +68,7 @@ func applyKVCommand(t *testing.T, s *kv.State, index uint64, c kv.Command, onSta
 	if _, err := txn.Apply(index, c); err != nil {
 		t.Fatal(err)
 	}
-	onStart(txn.Begun())
+	onStart(txn.StartedTimers())
 	return txn.Commit()
 }
 

@@ -20,7 +20,7 @@ type Machine struct {
 	// them.
 	Restored      bool        // a saved state was restored
 	StartedTimers []kv.Timer  // session TTLs and lock-delays that started
-	ReplacedKV    []*kv.State // KV states replaced by a restore; call AbandonKeys on each, on another goroutine
+	ReplacedKV    []*kv.State // KV states replaced by a restore; call WakeKeyWaiters on each, on another goroutine
 
 	PendingWakeups []*kv.Txn // large deletions whose waiters have not all been woken
 	batch          batch     // the last batch, retained to reuse its memory
@@ -89,7 +89,7 @@ func (s *stores) catalogTxn() *catalog.Txn {
 func (s *stores) commit() {
 	if s.kv != nil {
 		s.kvState, s.committed = s.kv.Commit(), append(s.committed, s.kv)
-		s.startedTimers = append(s.startedTimers, s.kv.Begun()...)
+		s.startedTimers = append(s.startedTimers, s.kv.StartedTimers()...)
 	}
 	if s.catalog != nil {
 		s.catalogState, s.committed = s.catalog.Commit(), append(s.committed, s.catalog)
@@ -242,7 +242,7 @@ func (v *View) Apply(cmd []byte) (next *View, res Result, notify func(), err err
 			m.WakeSome()
 		}
 		for _, s := range m.ReplacedKV {
-			s.AbandonKeys()
+			s.WakeKeyWaiters()
 		}
 	}, nil
 }
@@ -277,6 +277,6 @@ func (m *Machine) WakeSome() {
 // m.View.KV.Untidy() is true.
 func (m *Machine) Tidy() {
 	v := *m.View
-	v.KV = v.KV.Tidy(tidyBatchSize)
+	v.KV = v.KV.Compact(tidyBatchSize)
 	m.View = &v
 }

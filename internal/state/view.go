@@ -29,7 +29,7 @@ func (v *View) ClientIndex() uint64 { return v.Index + v.IndexOffset }
 // another View and that View is visible to readers. It is safe to call from any
 // goroutine.
 func (v *View) WakeAll() {
-	v.KV.Abandon()
-	v.Catalog.Abandon()
+	v.KV.WakeAll()
+	v.Catalog.WakeAll()
 	v.ACL.WakeAll()
 }

@@ -27,3 +27,8 @@ func (w *WAL) SaveSnapshot(meta raft.SnapshotMeta, body io.WriterTo) error {
 	}
 	return w.UseSnapshot(meta)
 }
+
+// Rest is the former name of [Outgoing.CloseIdle].
+//
+// Deprecated: Use [Outgoing.CloseIdle].
+func (o *Outgoing) Rest() { o.CloseIdle() }

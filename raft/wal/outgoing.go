@@ -73,11 +73,11 @@ func (o *Outgoing) closeTransfer(to raft.NodeID) {
 	}
 }
 
-// Rest closes idle transfers. A transfer is idle if it is complete, or if it has made
+// CloseIdle closes idle transfers. A transfer is idle if it is complete, or if it has made
 // no progress since the previous call because the follower is gone or leadership has
 // changed. Call Rest after each new snapshot, because a removed file occupies disk
 // space while it is open.
-func (o *Outgoing) Rest() {
+func (o *Outgoing) CloseIdle() {
 	for to, t := range o.transfers {
 		if t.idle {
 			o.closeTransfer(to)

@@ -18,7 +18,7 @@ func TestTransferOutlivesReplacedSnapshot(t *testing.T) {
 	save := func(index raft.Index) {
 		t.Helper()
 		r.must(r.saveSnapshot(index))
-		out.Rest()
+		out.CloseIdle()
 	}
 	read := func(to raft.NodeID, offset uint64) (string, bool, error) {
 		b, last, err := out.Read(raft.SnapshotRead{To: to, Meta: raft.SnapshotMeta{Index: 3, Term: 1}, Offset: offset, Max: 8})

@@ -63,7 +63,7 @@ func viewOf(a Agent, name string) memberView {
 
 // apply updates the view with a claim that the member is in the given state, unless the
 // view already has newer information.
-func (v *memberView) apply(state swim.State, claim swim.Said) {
+func (v *memberView) apply(state swim.State, claim swim.Statement) {
 	incarnation := claim.Incarnation
 	if state == swim.Dead && v.state.Live() {
 		state = swim.Suspect // another member's report only starts a suspicion
@@ -78,7 +78,7 @@ func (v *memberView) apply(state swim.State, claim swim.Said) {
 }
 
 // claimedState returns the member state that s asserts, and whether s is a claim.
-func claimedState(s swim.Said) (swim.State, bool) {
+func claimedState(s swim.Statement) (swim.State, bool) {
 	for state := swim.Alive; state <= swim.Pruned; state++ {
 		if s.Kind == state.String() {
 			return state, true

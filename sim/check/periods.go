@@ -34,7 +34,7 @@ type probeTiming struct {
 	periodEnd  time.Duration // when the protocol period ends
 
 	receivedFrom netip.AddrPort
-	received     swim.Said // the ping, ack or ping-req just received
+	received     swim.Statement // the ping, ack or ping-req just received
 	relays       []relay
 	suspicions   map[string]*suspicionTimer
 	declaredDead map[string]swim.Incarnation // highest incarnation at which others declared each member dead
@@ -57,14 +57,14 @@ type suspicionTimer struct {
 }
 
 // controlSection returns the ping, ack, nack or ping-req at the start of a message.
-func controlSection(message []byte) swim.Said {
+func controlSection(message []byte) swim.Statement {
 	for s := range swim.Inspect(message) {
 		if _, isClaim := claimedState(s); !isClaim {
 			return s
 		}
 		break
 	}
-	return swim.Said{}
+	return swim.Statement{}
 }
 
 // onMessage records a message that an agent is about to receive.
@@ -101,7 +101,7 @@ func (p *probeTiming) recordAccusation(a Agent, member string) {
 
 // sentControl is a ping, ack, nack or ping-req that an agent sends.
 type sentControl struct {
-	swim.Said
+	swim.Statement
 	swim.Packet
 }
 
@@ -109,7 +109,7 @@ type sentControl struct {
 func (c *probeTimingChecker) Gossiped(a Agent, packets []swim.Packet) {
 	p := c.agents.of(a)
 	received := p.received
-	if p.received = (swim.Said{}); a.Host().Leaving() || received.Kind == "" && !a.Ticks() {
+	if p.received = (swim.Statement{}); a.Host().Leaving() || received.Kind == "" && !a.Ticks() {
 		return
 	}
 	var out []sentControl
@@ -129,7 +129,7 @@ func hasReply(out []sentControl, kind string, req pingID) bool {
 }
 
 // checkResponse checks how an agent responds to a ping, a ping-req or an ack.
-func (c *probeTimingChecker) checkResponse(a Agent, p *probeTiming, received swim.Said, out []sentControl) {
+func (c *probeTimingChecker) checkResponse(a Agent, p *probeTiming, received swim.Statement, out []sentControl) {
 	self, req := a.Self(), pingID{p.receivedFrom, received.Seq}
 	switch received.Kind {
 	case "ping":

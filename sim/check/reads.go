@@ -94,7 +94,7 @@ func (c *orderChecker) checkWrite(op *history.Op) {
 			c.Fail(ruleWritesOrder, []string{op.Via}, "%v, but the key was already at index %d when the write started at %.6fs", op, f.Index, op.Begin.Seconds())
 		}
 	}
-	if op.Told() {
+	if op.RevealsIndex() {
 		c.floorsOf(op.Group).raise(op.Key, op.Index)
 	}
 }

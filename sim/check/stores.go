@@ -79,7 +79,7 @@ func (c *storeChecker) Committed(a Agent, _ raft.Entry, _ *state.View) {
 // the violated invariant is contentRule.
 func (c *storeChecker) report(contentRule *Rule, hosts []string, index raft.Index, p *model.Problem) {
 	if p != nil {
-		rule := [...]*Rule{model.WrongOutcome: contentRule, model.WrongAnswer: contentRule, model.WrongIndex: ruleIndexMonotonic, model.NotWoken: ruleWatchSeesChange, model.WokenInVain: ruleNoSpuriousWake}[p.Kind]
+		rule := [...]*Rule{model.WrongOutcome: contentRule, model.WrongAnswer: contentRule, model.WrongIndex: ruleIndexMonotonic, model.NotWoken: ruleWatchSeesChange, model.SpuriousWakeup: ruleNoSpuriousWake}[p.Kind]
 		c.Fail(rule, hosts, "at index %d: %s", index, p.Text)
 	}
 }
@@ -130,7 +130,7 @@ func (c *storeChecker) compare(a Agent, v *state.View) {
 // Submits checks that a command of the randomized workload is unchanged by encoding and
 // decoding.
 func (c *storeChecker) Submits(command model.Command) {
-	c.report(ruleModel, nil, 0, model.Lost(command))
+	c.report(ruleModel, nil, 0, model.CheckRoundTrip(command))
 }
 
 // Result checks that a client of the randomized workload receives the result of its own

@@ -33,7 +33,7 @@ type updateState struct {
 }
 
 // stateFor returns the updateState for the member and incarnation in s.
-func (c *updateChecker) stateFor(a Agent, s swim.Said) *updateState {
+func (c *updateChecker) stateFor(a Agent, s swim.Statement) *updateState {
 	all := c.agents.of(a)
 	if *all == nil {
 		*all = map[string]*updateState{}

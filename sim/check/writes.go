@@ -144,7 +144,7 @@ func (c *writeChecker) Answered(op *history.Op, _ Agent) {
 		if op.Kind.Conditional() && op.Met != (op.Outcome == history.Acked) {
 			c.Fail(ruleCASCondition, []string{op.Via}, "%v: but replaying the log gives the opposite outcome", op)
 		}
-		if op.Told() {
+		if op.RevealsIndex() {
 			c.recordAcked(op)
 		}
 	case history.Refused:

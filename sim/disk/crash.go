@@ -97,11 +97,11 @@ func (d *Disk) flipBit(name string, rng *rand.Rand) string {
 	return node.name
 }
 
-// Litter writes garbage after the end of the log: 64 random bytes after the last
+// AppendGarbage writes garbage after the end of the log: 64 random bytes after the last
 // nonzero byte of a file, like a file system that exposes a block's previous contents.
 // It picks the last file in name order that has room, because that file holds the end
 // of the log. It returns the file's name, or "" if no file has room.
-func (d *Disk) Litter(rng *rand.Rand) string {
+func (d *Disk) AppendGarbage(rng *rand.Rand) string {
 	const size, align = 64, 32
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(d.durable))) {
 		node := d.durable[name]

@@ -49,8 +49,8 @@ func (l *Ledger) Fire(k Kind) { l.counts[k].fired++ }
 // Effect records that a fault had an effect.
 func (l *Ledger) Effect(k Kind) { l.counts[k].effective++ }
 
-// CallOff records that n faults were canceled.
-func (l *Ledger) CallOff(n int) { l.canceled += int64(n) }
+// Cancel records that n faults were canceled.
+func (l *Ledger) Cancel(n int) { l.canceled += int64(n) }
 
 // Add adds the counts of another run.
 func (l *Ledger) Add(other Ledger) {

@@ -31,7 +31,7 @@ func (h *History) Write(id int) *Op {
 // Last returns the newest acknowledged write of a key, or nil.
 func (h *History) Last(key string) (last *Op) {
 	for _, op := range h.Ops {
-		if op.Key == key && op.Told() && (last == nil || op.Index > last.Index) {
+		if op.Key == key && op.RevealsIndex() && (last == nil || op.Index > last.Index) {
 			last = op
 		}
 	}
@@ -121,9 +121,9 @@ func (o *Op) IndexOf(key string) uint64 {
 	return o.Index
 }
 
-// Told reports whether the operation is an acknowledged write whose response reveals
+// RevealsIndex reports whether the operation is an acknowledged write whose response reveals
 // the new index of its key. The response to a tree deletion does not, because it does
 // not list the deleted keys.
-func (o *Op) Told() bool {
+func (o *Op) RevealsIndex() bool {
 	return o.Changed && o.Kind != DeleteTree && (o.Outcome == Acked || o.Outcome == Unmet)
 }

@@ -17,7 +17,7 @@ func (s *State) applyCatalog(c catalog.Command) Status {
 		return s.register(c.Registration.Normalize())
 	case catalog.OpDeregister:
 		s.deregister(c.Deregistration)
-	case catalog.OpLocate:
+	case catalog.OpUpdateCoordinates:
 		return s.setCoordinates(c.Coordinates)
 	case catalog.OpCreateQuery, catalog.OpUpdateQuery:
 		return s.setQuery(c.Op, *c.Query)

@@ -163,7 +163,7 @@ func (g generator) nodeCommand() *catalog.Command {
 	case n == 0:
 		return &catalog.Command{Op: catalog.OpReap, UpTo: g.reapIndex()}
 	case n < 3:
-		c := &catalog.Command{Op: catalog.OpLocate}
+		c := &catalog.Command{Op: catalog.OpUpdateCoordinates}
 		for range 1 + g.IntN(3) {
 			coord := coordinate.Origin()
 			coord.Height = float64(1+g.IntN(3)) / 1000
@@ -321,9 +321,9 @@ func (g generator) txnOperation() state.Operation {
 	return state.Operation{Verb: pick(g, state.VerbGet, state.VerbSet, state.VerbSet, state.VerbCAS, state.VerbDelete, state.VerbDeleteCAS), Row: &r, Index: g.nearIndex(index)}
 }
 
-// Lost checks that a command survives a round trip through Encode and Decode. It
+// CheckRoundTrip checks that a command survives a round trip through Encode and Decode. It
 // returns a Problem if the command changes, and otherwise nil.
-func Lost(c Command) *Problem {
+func CheckRoundTrip(c Command) *Problem {
 	if decoded, _ := Decode(c.Encode()); !equivalent(c, decoded) {
 		return newProblem(WrongOutcome, "%v is decoded as %v", c, decoded)
 	}

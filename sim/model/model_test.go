@@ -60,7 +60,7 @@ func TestStoresMatchModel(t *testing.T) {
 		var backup []byte
 		for n := 1; n <= 600; n++ {
 			c := Draw(h.rng, h.view)
-			h.requireNoProblem(Lost(c))
+			h.requireNoProblem(CheckRoundTrip(c))
 			outcomes[OutcomeOf(h.apply(c.Encode())).Status]++
 			switch n % 100 {
 			case 0:

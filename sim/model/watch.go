@@ -19,11 +19,11 @@ type Kind uint8
 
 // The kinds of problems.
 const (
-	WrongOutcome Kind = iota // a command had the wrong result
-	WrongAnswer              // a read returned the wrong data
-	WrongIndex               // a read returned the wrong index
-	NotWoken                 // a blocking query missed a change
-	WokenInVain              // a blocking query had a spurious wakeup
+	WrongOutcome   Kind = iota // a command had the wrong result
+	WrongAnswer                // a read returned the wrong data
+	WrongIndex                 // a read returned the wrong index
+	NotWoken                   // a blocking query missed a change
+	SpuriousWakeup             // a blocking query had a spurious wakeup
 )
 
 func newProblem(kind Kind, format string, args ...any) *Problem {
@@ -78,7 +78,7 @@ func (w *Watch) See(v *state.View, single bool) *Problem {
 		case changed && cur.index <= before.ClientIndex(), cur.index < prev.index, cur.index > v.ClientIndex(), strict && !changed && cur.index != prev.index:
 			return newProblem(WrongIndex, "%s: the index went from %d to %d, and the result from %s to %s", q.Name, prev.index, cur.index, summarize(prev.result), summarize(cur.result))
 		case strict && !changed && woken:
-			return newProblem(WokenInVain, "%s: the query was woken, but the result is still %s", q.Name, summarize(cur.result))
+			return newProblem(SpuriousWakeup, "%s: the query was woken, but the result is still %s", q.Name, summarize(cur.result))
 		}
 	}
 	return nil

@@ -265,7 +265,7 @@ func (x *exchange) serve(p *process) {
 	port := x.request.To.Port()
 	from := netip.AddrPortFrom(x.from.host.gossip.Addr(), port)
 	state := x.request.Data
-	if x.corrupt || !swim.IsState(state) {
+	if x.corrupt || !swim.IsPushPull(state) {
 		state = nil
 	}
 	p.reportGossipInput(check.Exchange, from, port, state)

@@ -116,7 +116,7 @@ func (q *dnsQuery) ByAddress(context.Context, string, netip.Addr) (dns.Holders, 
 }
 
 // Query implements dns.Source. The simulator does not run prepared queries over DNS.
-func (q *dnsQuery) Query(context.Context, *rand.Rand, string, string, catalog.Asker) (*dns.QueryAnswer, error) {
+func (q *dnsQuery) Query(context.Context, *rand.Rand, string, string, catalog.QueryClient) (*dns.QueryAnswer, error) {
 	return nil, nil
 }
 
@@ -143,7 +143,7 @@ type lookupResult struct {
 
 func (r lookupResult) String() string { return fmt.Sprintf("dns: %s: %v", r.service, r.Answer) }
 
-func (r lookupResult) Mix(h workload.Hash) { h.Text(r.String()) }
+func (r lookupResult) AddToHash(h workload.Hash) { h.MixString(r.String()) }
 
 // resolve looks up a service and checks the result.
 func (w *world) resolve(h *host, service string, done func(check.Answer)) {
@@ -196,7 +196,7 @@ func (w *world) executeQuery(h *host, name string, rng *rand.Rand, done func(che
 // toAnswer converts instances to the result that a client sees.
 func toAnswer(instances []catalog.Instance) (a check.Answer) {
 	for _, i := range instances {
-		a.Places = append(a.Places, dns.Place{Node: i.Node.Node, Port: uint16(i.Service.Port)})
+		a.Places = append(a.Places, dns.Endpoint{Node: i.Node.Node, Port: uint16(i.Service.Port)})
 	}
 	slices.SortFunc(a.Places, check.ComparePlaces)
 	return a

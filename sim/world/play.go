@@ -171,7 +171,7 @@ type postponed struct {
 func (r *runner) postpone(st scenario.Step, saved postponed) {
 	r.after(rolePollInterval, func() {
 		if r.healCount > saved.healCount {
-			r.ledger.CallOff(1)
+			r.ledger.Cancel(1)
 			return
 		}
 		group, triggerHost := r.group, r.triggerHost

@@ -30,8 +30,8 @@ func (s *storage) Save(write func() (commit func())) {
 	})
 }
 
-// Saved reports the result of saving a snapshot to the server.
-func (s *storage) Saved(meta raft.SnapshotMeta, err error, then func(raft.Index)) {
+// SnapshotSaved reports the result of saving a snapshot to the server.
+func (s *storage) SnapshotSaved(meta raft.SnapshotMeta, err error, then func(raft.Index)) {
 	p := s.proc
 	if p.host.powerLost() {
 		s.fail(err)

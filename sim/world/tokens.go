@@ -17,7 +17,7 @@ type authenticator struct {
 }
 
 // ResolveToken implements workload.Authenticator.
-func (a *authenticator) Identify(at check.Agent, secret string, stale bool, done func(acl.Identity, bool)) {
+func (a *authenticator) ResolveToken(at check.Agent, secret string, stale bool, done func(acl.Identity, bool)) {
 	p := at.(*process)
 	if a.states[p] == nil {
 		a.states[p] = &tokenState{inFlight: map[string]bool{}}

@@ -65,7 +65,7 @@ func (t *trace) line(at time.Duration, source, format string, args ...any) {
 // event adds e to the hash, and prints it if the trace is verbose.
 func (t *trace) event(at time.Duration, source string, e workload.Event) {
 	t.mix(uint64(at))
-	e.Mix(traceHash{t})
+	e.AddToHash(traceHash{t})
 	if t.isVerbose() {
 		t.out.Write(formatLine(nil, at, source, "%v", e))
 	}
@@ -74,8 +74,8 @@ func (t *trace) event(at time.Duration, source string, e workload.Event) {
 // traceHash exposes the hash of a trace to workload events.
 type traceHash struct{ t *trace }
 
-func (h traceHash) Mix(v uint64)  { h.t.mix(v) }
-func (h traceHash) Text(s string) { h.t.mixString(s) }
+func (h traceHash) Mix(v uint64)       { h.t.mix(v) }
+func (h traceHash) MixString(s string) { h.t.mixString(s) }
 
 // isVerbose reports whether messages and workload events are printed.
 func (t *trace) isVerbose() bool { return t.out != nil && t.verbose }

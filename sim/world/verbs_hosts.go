@@ -185,7 +185,7 @@ func (r *runner) flipDiskBit(st scenario.Step) error {
 	flip := (*disk.Disk).Rot
 	switch st.Named["at"] {
 	case "end":
-		flip = (*disk.Disk).Litter
+		flip = (*disk.Disk).AppendGarbage
 	case "snapshot":
 		flip = (*disk.Disk).RotSnapshot
 	}

@@ -79,7 +79,7 @@ func (r *runner) canElect(hs []*host) bool {
 // cancelTriggers cancels all triggers that have not run, whether they are waiting for a
 // condition or for their delay.
 func (r *runner) cancelTriggers() {
-	r.ledger.CallOff(r.pendingTriggers())
+	r.ledger.Cancel(r.pendingTriggers())
 	for _, t := range r.triggers {
 		t.canceled = true
 	}

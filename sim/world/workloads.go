@@ -27,15 +27,15 @@ func (r *runner) workloads() *workload.Set {
 // package shrink can replace a workload with the requests that it made.
 type workloadWorld struct{ *runner }
 
-func (w workloadWorld) After(d time.Duration, do func())       { w.after(d, do) }
-func (w workloadWorld) Group() int                             { return w.group }
-func (w workloadWorld) Datacenters() int                       { return w.datacenters }
-func (w workloadWorld) DatacenterNamed(name string) int        { return w.datacenterNamed(name) }
-func (w workloadWorld) ServiceNames() []string                 { return w.serviceNames() }
-func (w workloadWorld) Say(source, format string, args ...any) { w.logf(source, format, args...) }
-func (w workloadWorld) Note(source string, e workload.Event)   { w.logVerbose(source, e) }
+func (w workloadWorld) After(d time.Duration, do func())         { w.after(d, do) }
+func (w workloadWorld) Group() int                               { return w.group }
+func (w workloadWorld) Datacenters() int                         { return w.datacenters }
+func (w workloadWorld) DatacenterNamed(name string) int          { return w.datacenterNamed(name) }
+func (w workloadWorld) ServiceNames() []string                   { return w.serviceNames() }
+func (w workloadWorld) Logf(source, format string, args ...any)  { w.logf(source, format, args...) }
+func (w workloadWorld) LogEvent(source string, e workload.Event) { w.logVerbose(source, e) }
 
-func (w workloadWorld) Select(selector string) ([]check.Host, error) {
+func (w workloadWorld) SelectHosts(selector string) ([]check.Host, error) {
 	hs, err := w.selectHosts(selector)
 	selected := make([]check.Host, len(hs))
 	for i, h := range hs {
@@ -44,7 +44,7 @@ func (w workloadWorld) Select(selector string) ([]check.Host, error) {
 	return selected, err
 }
 
-func (w workloadWorld) Ask(client string, via check.Host, req history.Ask, done func(*history.Op)) {
+func (w workloadWorld) StartOp(client string, via check.Host, req history.Ask, done func(*history.Op)) {
 	w.startOp(client, via.(*host), req, done)
 }
 
@@ -67,7 +67,7 @@ func (w workloadWorld) LookUp(via check.Host, service string) {
 	w.resolve(via.(*host), service, func(check.Answer) {})
 }
 
-func (w workloadWorld) Execute(via check.Host, query string, rng *rand.Rand, done func(check.Answer)) {
+func (w workloadWorld) ExecuteQuery(via check.Host, query string, rng *rand.Rand, done func(check.Answer)) {
 	w.executeQuery(via.(*host), query, rng, done)
 }
 

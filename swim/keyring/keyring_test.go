@@ -100,9 +100,9 @@ func TestOpenRequiresMatchingContext(t *testing.T) {
 func TestOpenErrorIdentifiesCause(t *testing.T) {
 	r := newTestRing(t, keyA)
 	for in, want := range map[string]error{
-		"":                                ErrClear,
-		"\x01gossip":                      ErrClear,
-		"\x81":                            ErrClear,
+		"":                                ErrNotEncrypted,
+		"\x01gossip":                      ErrNotEncrypted,
+		"\x81":                            ErrNotEncrypted,
 		"\x81d too short":                 ErrMalformed,
 		"\x81q" + strings.Repeat("x", 40): ErrMalformed,
 		"\x81d" + strings.Repeat("x", 40): ErrKey,

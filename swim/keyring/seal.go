@@ -39,11 +39,11 @@ type Context struct {
 	Previous Nonce // nonce of the message that this one responds to; zero for the first
 }
 
-// Errors returned by Open. ErrClear means that the message is in cleartext.
+// Errors returned by Open. ErrNotEncrypted means that the message is in cleartext.
 var (
-	ErrClear     = errors.New("message is not encrypted")
-	ErrKey       = errors.New("no installed key can decrypt the message")
-	ErrMalformed = errors.New("message is malformed")
+	ErrNotEncrypted = errors.New("message is not encrypted")
+	ErrKey          = errors.New("no installed key can decrypt the message")
+	ErrMalformed    = errors.New("message is malformed")
 )
 
 // additionalData returns the bytes that are authenticated with a message but not sent.
@@ -70,12 +70,12 @@ func (r *Ring) Seal(dst []byte, c Context, n Nonce, plain []byte) []byte {
 }
 
 // Open authenticates and decrypts a message, trying each key in turn. The error wraps
-// ErrClear, ErrKey or ErrMalformed.
+// ErrNotEncrypted, ErrKey or ErrMalformed.
 func (r *Ring) Open(c Context, b []byte) (plain []byte, n Nonce, err error) {
 	kind, sealed := IsSealed(b)
 	switch {
 	case !sealed:
-		return nil, n, ErrClear
+		return nil, n, ErrNotEncrypted
 	case len(b) < Overhead:
 		return nil, n, fmt.Errorf("%w: %d bytes", ErrMalformed, len(b))
 	case kind != c.Kind:

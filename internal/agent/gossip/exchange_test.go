@@ -25,7 +25,7 @@ func TestSmallExchangesBypassStateExchangeLimit(t *testing.T) {
 	}
 	busy, release := make(chan struct{}), make(chan struct{})
 	port.Stream = func(_ context.Context, _ netip.AddrPort, b []byte) ([]byte, error) {
-		if swim.IsState(b) {
+		if swim.IsPushPull(b) {
 			busy <- struct{}{}
 			<-release
 		}

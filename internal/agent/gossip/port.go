@@ -141,7 +141,7 @@ func (port *Port) serve(ctx context.Context, c net.Conn) {
 		port.Guard.recordDrop(from, err)
 		return
 	}
-	if swim.IsState(b) {
+	if swim.IsPushPull(b) {
 		if !port.stateQueue.Enter(stateSyncWait) {
 			port.Guard.recordDrop(from, errBusy)
 			return // the peer retries or tries another member
@@ -184,7 +184,7 @@ func (port *Port) StartStreams(ctx context.Context, ss []swim.Stream, reply func
 				defer func() { <-port.outbound }()
 				b, err := port.exchange(ctx, s)
 				reply(s.ID, b, err)
-				if err == nil && swim.IsState(s.Data) && port.Guard.Encrypts() {
+				if err == nil && swim.IsPushPull(s.Data) && port.Guard.Encrypts() {
 					_ = port.Guard.catchUp(ctx, port.net, s.To, port.Guard.ring.Load()) // the next exchange tries again
 				}
 			}()

@@ -52,7 +52,7 @@ func apiErr(err error) error {
 	case err == nil, errors.Is(err, loop.ErrStopped), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return err
 	case errors.As(err, &unknown):
-		return api.Missingf("%v", err)
+		return api.NotFoundf("%v", err)
 	}
 	return api.Invalidf("%v", err)
 }

@@ -30,9 +30,9 @@ type Driver interface {
 	// Save calls write in the background, and then calls the commit function that write
 	// returns.
 	Save(write func() (commit func()))
-	// Saved calls the server's SnapshotSaved. It passes the result, the first log index
+	// SnapshotSaved calls the server's SnapshotSaved. It passes the result, the first log index
 	// to retain, to done.
-	Saved(meta raft.SnapshotMeta, err error, done func(first raft.Index))
+	SnapshotSaved(meta raft.SnapshotMeta, err error, done func(first raft.Index))
 	// Read passes a chunk that was read from the snapshot to the server's SnapshotData.
 	Read(r raft.SnapshotRead, data []byte, last bool, err error)
 	// Load runs the task on src in the background, closes src, and calls the
@@ -193,7 +193,7 @@ func (q *Queue) save(t *server.SnapshotTask) error {
 
 // reportSaveFailure reports a failed snapshot to the server, which retries later.
 func (q *Queue) reportSaveFailure(meta raft.SnapshotMeta, err error) {
-	q.driver.Saved(meta, err, func(raft.Index) {})
+	q.driver.SnapshotSaved(meta, err, func(raft.Index) {})
 }
 
 // useSnapshot switches the log to a committed snapshot and then compacts the log.
@@ -204,8 +204,8 @@ func (q *Queue) useSnapshot(meta raft.SnapshotMeta) error {
 	} else if err != nil {
 		return err
 	}
-	q.outgoing.Rest()
-	q.driver.Saved(meta, nil, func(first raft.Index) {
+	q.outgoing.CloseIdle()
+	q.driver.SnapshotSaved(meta, nil, func(first raft.Index) {
 		// The server may have accepted a newer snapshot from the leader earlier in the
 		// same batch of events. That snapshot is not in the queue yet, so compact only
 		// the entries that this snapshot covers.

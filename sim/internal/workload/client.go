@@ -90,7 +90,7 @@ func (s *Set) StartClients(st scenario.Step) error {
 		via = func() []check.Host { return s.runningAgentsIn(group) } // client agents, too
 	}
 	if word, ok := st.Named["via"]; ok {
-		hs, err := s.world.Select(word)
+		hs, err := s.world.SelectHosts(word)
 		if err != nil {
 			return err
 		}
@@ -200,7 +200,7 @@ func (c *client) request(via check.Host, a history.Ask) {
 		timeout /= 10
 	}
 	c.world.After(timeout, req.onTimeout)
-	c.world.Ask(c.name, via, a, req.onResponse)
+	c.world.StartOp(c.name, via, a, req.onResponse)
 }
 
 // onTimeout stops waiting if no response has arrived yet.
@@ -213,7 +213,7 @@ func (req *pendingRequest) onTimeout() {
 
 // onResponse handles the response, which may arrive after the timeout.
 func (req *pendingRequest) onResponse(op *history.Op) {
-	req.client.world.Note(req.client.name, opResult{op})
+	req.client.world.LogEvent(req.client.name, opResult{op})
 	if !req.finished {
 		req.client.recordObservations(op)
 	}
@@ -332,7 +332,7 @@ func (c *client) newValue() string {
 type opResult struct{ *history.Op }
 
 // AddToHash adds the operation's result to the trace hash.
-func (o opResult) Mix(h Hash) {
+func (o opResult) AddToHash(h Hash) {
 	h.Mix(uint64(o.ID)<<16 | uint64(o.Kind)<<8 | uint64(o.Outcome))
 	h.Mix(o.Index)
 	for _, f := range o.Found {

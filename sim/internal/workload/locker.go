@@ -222,7 +222,7 @@ func (l *locker) request(via check.Host, op *LockOp) {
 		}
 	})
 	l.world.Lock(via, op, func(op *LockOp) {
-		l.world.Note(l.name, op)
+		l.world.LogEvent(l.name, op)
 		if waiting {
 			waiting = false
 			l.handleResponse(lease, op)

@@ -90,7 +90,7 @@ func (o *LockOp) String() string {
 }
 
 // AddToHash adds the request's outcome to the trace hash.
-func (o *LockOp) Mix(h Hash) { h.Mix(uint64(o.Kind)<<8 | uint64(o.Outcome)) }
+func (o *LockOp) AddToHash(h Hash) { h.Mix(uint64(o.Kind)<<8 | uint64(o.Outcome)) }
 
 // Step returns a scenario step that makes the same request.
 func (o *LockOp) Step() string {

@@ -68,7 +68,7 @@ func (r *resolver) next() {
 func (r *resolver) query(h check.Host, service string) {
 	name := "q-" + service
 	bind, sessionPick := r.rand.IntN(2) == 0, r.rand.Uint64()
-	r.world.Execute(h, name, r.rand, func(a check.Answer) {
+	r.world.ExecuteQuery(h, name, r.rand, func(a check.Answer) {
 		if !errors.Is(a.Err, catalog.ErrNoQuery) || h.Agent() == nil {
 			return
 		}

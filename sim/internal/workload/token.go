@@ -141,11 +141,11 @@ func (t *tokenWorkload) use() {
 	u.Request = acl.Request{Resource: acl.Key, Access: acl.Access(1 + t.rand.IntN(3)), Name: t.randomName(), Tree: t.rand.IntN(4) == 0}
 	authorize := func(id acl.Identity, current bool) {
 		u.Current, u.Known, u.Allowed = current, len(id.Rules) > 0, acl.Decide(id.Rules, false, u.Request).Allow
-		t.world.Note(agent.Host().Name(), aclDecision(u))
+		t.world.LogEvent(agent.Host().Name(), aclDecision(u))
 		t.check.Used(agent.Host(), u)
 	}
 	stale := agent.Server() != nil && t.rand.IntN(2) == 0
-	t.auth.Identify(agent, u.Secret, stale, authorize)
+	t.auth.ResolveToken(agent, u.Secret, stale, authorize)
 }
 
 // aclDecision is the trace event for an authorization decision.
@@ -155,4 +155,4 @@ func (d aclDecision) String() string {
 	return fmt.Sprintf("acl: %s requests %v: allowed=%v", d.Secret, d.Request, d.Allowed)
 }
 
-func (d aclDecision) Mix(h Hash) { h.Text(d.String()) }
+func (d aclDecision) AddToHash(h Hash) { h.MixString(d.String()) }

@@ -74,7 +74,7 @@ func (u *user) next() {
 		u.check.Stores.Submits(c)
 		command := c.Encode()
 		u.world.Submit(agent, command, func(resp server.Response) {
-			u.world.Note(u.name, commandResult{c, resp})
+			u.world.LogEvent(u.name, commandResult{c, resp})
 			if resp.Err == nil {
 				u.check.Stores.Result(agent, command, resp.Result)
 			}
@@ -100,7 +100,7 @@ func (u *user) saveOrRestore(via check.Host) {
 func (s *Set) Flood(scenario.Step) error {
 	servers := s.runningServersIn(s.world.Group())
 	if len(servers) == 0 {
-		s.world.Say("--", "flood does nothing: no server is running")
+		s.world.Logf("--", "flood does nothing: no server is running")
 		return nil
 	}
 	for _, c := range model.Flood() {
@@ -124,4 +124,4 @@ func (c commandResult) String() string {
 	return fmt.Sprintf("%v: %s at index %d", c.command, model.OutcomeOf(c.resp.Result).Status, c.resp.Result.Index)
 }
 
-func (c commandResult) Mix(h Hash) { h.Mix(c.resp.Result.Index) }
+func (c commandResult) AddToHash(h Hash) { h.Mix(c.resp.Result.Index) }

@@ -29,7 +29,7 @@ type Simulator interface {
 	// Hosts returns all hosts. The caller must not modify the slice.
 	Hosts() []check.Host
 	// SelectHosts returns the hosts that a scenario argument names, such as "n1,n2".
-	Select(selector string) ([]check.Host, error)
+	SelectHosts(selector string) ([]check.Host, error)
 	// Group returns the number of the cluster that scenario steps currently address.
 	Group() int
 	// Datacenters returns the number of datacenters, or 0 if the scenario declares none.
@@ -40,16 +40,16 @@ type Simulator interface {
 	ServiceNames() []string
 
 	// Logf adds a line to the trace.
-	Say(source, format string, args ...any)
+	Logf(source, format string, args ...any)
 	// LogEvent adds an event to the trace's hash, and prints it in a verbose trace.
-	Note(source string, e Event)
+	LogEvent(source string, e Event)
 }
 
 // Cluster sends requests to agents, which must be running. A done callback is
 // called at most once, possibly before the method returns.
 type Cluster interface {
 	// StartOp sends a key-value request to any agent and records it in the history.
-	Ask(client string, via check.Host, a history.Ask, done func(*history.Op))
+	StartOp(client string, via check.Host, a history.Ask, done func(*history.Op))
 	// Lock sends a session or lock request to a server and fills in its result.
 	Lock(via check.Host, o *LockOp, done func(*LockOp))
 	// Submit sends an encoded log command to a server.
@@ -59,7 +59,7 @@ type Cluster interface {
 	// LookUp sends a DNS query for a service. Only the checkers see the response.
 	LookUp(via check.Host, service string)
 	// ExecuteQuery runs a prepared query.
-	Execute(via check.Host, query string, rng *rand.Rand, done func(check.Answer))
+	ExecuteQuery(via check.Host, query string, rng *rand.Rand, done func(check.Answer))
 	// Install starts a service instance on a host, and registers it as soon as the
 	// host's agent is running.
 	Install(on check.Host, def local.Service) (Service, error)
@@ -86,7 +86,7 @@ type Authenticator interface {
 	// ResolveToken resolves a secret at an agent. If stale is set, a server may skip
 	// the read barrier. The current argument of done reports whether the identity was
 	// read after a barrier. If the agent cannot resolve the secret, done is not called.
-	Identify(at check.Agent, secret string, stale bool, done func(id acl.Identity, current bool))
+	ResolveToken(at check.Agent, secret string, stale bool, done func(id acl.Identity, current bool))
 }
 
 // An Event is an occurrence that only a verbose trace prints. AddToHash adds its
@@ -94,11 +94,11 @@ type Authenticator interface {
 // hashing its text.
 type Event interface {
 	fmt.Stringer
-	Mix(Hash)
+	AddToHash(Hash)
 }
 
 // Hash is the running hash of a trace.
 type Hash interface {
 	Mix(v uint64)
-	Text(s string)
+	MixString(s string)
 }

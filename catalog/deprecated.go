@@ -1,0 +1,21 @@
+package catalog
+
+// Abandon is the former name of [State.WakeAll].
+//
+// Deprecated: Use [State.WakeAll].
+func (s *State) Abandon() { s.WakeAll() }
+
+// OpLocate is the former name of [OpUpdateCoordinates].
+//
+// Deprecated: Use [OpUpdateCoordinates].
+const OpLocate = OpUpdateCoordinates
+
+// Asker is the former name of [QueryClient].
+//
+// Deprecated: Use [QueryClient].
+type Asker = QueryClient
+
+// KeptField is the former name of [PassthroughMetaPrefix].
+//
+// Deprecated: Use [PassthroughMetaPrefix].
+const KeptField = PassthroughMetaPrefix

@@ -1,0 +1,6 @@
+package fault
+
+// CallOff is the former name of [Ledger.Cancel].
+//
+// Deprecated: Use [Ledger.Cancel].
+func (l *Ledger) CallOff(n int) { l.Cancel(n) }

@@ -1,0 +1,6 @@
+package keyring
+
+// ErrClear is the former name of [ErrNotEncrypted].
+//
+// Deprecated: Use [ErrNotEncrypted].
+var ErrClear = ErrNotEncrypted
