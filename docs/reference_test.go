@@ -83,7 +83,11 @@ func (s *section) parseRow(table, line string) string {
 	case "":
 		return cells[0]
 	case "parameter":
-		s.parameters = append(s.parameters, api.Parameter{Name: strings.Trim(cells[0], "`?"), Form: cells[1]})
+		form := cells[1]
+		if form == "string" {
+			form = "text" // the name that api.Parameter uses
+		}
+		s.parameters = append(s.parameters, api.Parameter{Name: strings.Trim(cells[0], "`?"), Form: form})
 	case "status":
 		for _, m := range codeSpan.FindAllStringSubmatch(cells[1], -1) {
 			s.errorTexts = append(s.errorTexts, m[1])
@@ -247,9 +251,10 @@ func TestReferenceListsCommonParameters(t *testing.T) {
 }
 
 // TestQuotedErrorsExistInSource checks that the error messages quoted in the reference
-// appear in the source. Messages are split at ellipses, and each part is searched for
-// separately.
+// appear in the source, outside comments. Messages are split at ellipses, and each part
+// is searched for separately.
 func TestQuotedErrorsExistInSource(t *testing.T) {
+	commentLine := regexp.MustCompile(`(?m)^\s*//.*$`)
 	var source strings.Builder
 	for _, dir := range []string{"api", "kv", "catalog", "swim", "internal"} {
 		err := filepath.WalkDir(filepath.Join(root, dir), func(file string, _ fs.DirEntry, err error) error {
@@ -257,7 +262,7 @@ func TestQuotedErrorsExistInSource(t *testing.T) {
 				return err
 			}
 			b, err := os.ReadFile(file)
-			source.Write(b)
+			source.Write(commentLine.ReplaceAll(b, nil))
 			return err
 		})
 		if err != nil {
